@@ -21,6 +21,10 @@ import (
 //	/topics/<tenant>/<namespace>/<domain>/<topic>     managedledger's info: the list of ledgers
 //	/cursors/<tenant>/<namespace>/<domain>/<topic>/<subscription>
 //	/dedup/<tenant>/<namespace>/<domain>/<topic>
+//	/topicpolicies/<tenant>/<namespace>/<domain>/<topic>
+//	/schemas/<tenant>/<namespace>/<topic>             which versions of the topic's schema are live, and their series
+//	/schemaversions/<series>/<version>                binary: one version of a schema
+//	/schemaindex/<series>/<fingerprint>               decimal text: the version that has this fingerprint
 //	/leftovers/<ledger>                               ledgers of a deleted topic, of which this is one: to be deleted
 //	/settings/<name>                                  SettingInfo: above what brokers have in their files
 //
@@ -43,6 +47,11 @@ const (
 	DedupPrefix       = "/dedup/"
 	LeftoversPrefix   = "/leftovers/"
 	SettingsPrefix    = "/settings/"
+
+	TopicPoliciesPrefix  = "/topicpolicies/"
+	SchemasPrefix        = "/schemas/"
+	SchemaVersionsPrefix = "/schemaversions/"
+	SchemaIndexPrefix    = "/schemaindex/"
 
 	// rawPart marks keys derived from a topic key that is none of TopicKey. Escape never makes it.
 	rawPart = "%raw/"
@@ -127,6 +136,34 @@ func CursorName(key string) (string, bool) {
 
 // DedupKey is the key of a topic's deduplication snapshot.
 func DedupKey(topicKey string) string { return DedupPrefix + below(topicKey) }
+
+// TopicPoliciesKey is the key of the policies that are set on a topic.
+func TopicPoliciesKey(tenant, namespace, domain, topic string) string {
+	return join(TopicPoliciesPrefix, tenant, namespace, domain, topic)
+}
+
+// SchemaKey is the key of the head of a topic's schema. Both domains and all partitions share it.
+func SchemaKey(tenant, namespace, topic string) string {
+	return join(SchemasPrefix, tenant, namespace, topic)
+}
+
+// SchemaPrefix is before the SchemaKeys of all topics of a namespace.
+func SchemaPrefix(tenant, namespace string) string {
+	return join(SchemasPrefix, tenant, namespace) + "/"
+}
+
+// SchemaVersionKey is the key of one version of a schema.
+func SchemaVersionKey(series string, version int64) string {
+	return join(SchemaVersionsPrefix, series, strconv.FormatInt(version, 10))
+}
+
+// SchemaFingerprintKey is the key that says which version of a series has a fingerprint.
+func SchemaFingerprintKey(series, fingerprint string) string {
+	return join(SchemaIndexPrefix, series, fingerprint)
+}
+
+// SchemaFingerprintPrefix is before the SchemaFingerprintKeys of a series.
+func SchemaFingerprintPrefix(series string) string { return join(SchemaIndexPrefix, series) + "/" }
 
 // LeftoversKey is the key of the ledgers that a deleted topic has left, by the first of them.
 func LeftoversKey(first ledger.ID) string {
