@@ -11,7 +11,7 @@ SIMULATIONS ?= 500
 DAMAGES  ?= 500
 RUN_DATA ?= data/standalone
 
-.PHONY: build run cluster test race fuzz integration client-suite client-suite-fast lint gen gen-check conf images bench storage-bench pgo sweep cost connections properties mutations simulation damage storage restart stress chaos bookies bookies-race campaigns clean
+.PHONY: build run cluster test race fuzz integration client-suite client-suite-fast clients clients-fast lint gen gen-check conf images bench storage-bench pgo sweep cost connections properties mutations simulation damage storage restart stress chaos bookies bookies-race campaigns clean
 
 build: ## static binaries in bin/
 	CGO_ENABLED=0 $(GO) build -trimpath -pgo=cmd/daemons.pgo -o $(BIN)/ ./cmd/...
@@ -43,6 +43,12 @@ client-suite: build ## the official client's own tests on a standalone and on a 
 
 client-suite-fast: build ## those of them that take a second
 	cd integration && $(GO) run ./cmd/clientsuite -bin ../$(BIN) -fast
+
+clients: build ## the clients of all languages on a standalone and on a cluster; integration/clients/README.md says what they need
+	cd integration && $(GO) run ./cmd/clients -bin ../$(BIN) -doc ../docs/compatibility.md
+
+clients-fast: build ## both Java versions and Python's program
+	cd integration && $(GO) run ./cmd/clients -bin ../$(BIN) -fast -clients java,python
 
 lint: ## golangci-lint at a pinned version, built from source
 	GOBIN=$(CURDIR)/$(BIN) $(GO) install $(GOLANGCI)

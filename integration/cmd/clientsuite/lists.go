@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 )
 
@@ -13,6 +14,21 @@ type test struct {
 	tries  int
 	fast   bool
 	reason string // not applicable; empty: to be run
+}
+
+// findLists returns the files that comma-separated patterns match.
+func findLists(patterns string) (paths []string, err error) {
+	for pattern := range strings.SplitSeq(patterns, ",") {
+		found, err := filepath.Glob(pattern)
+		if err != nil {
+			return nil, fmt.Errorf("-lists %s: %w", pattern, err)
+		}
+		if len(found) == 0 {
+			return nil, fmt.Errorf("-lists %s: no such file", pattern)
+		}
+		paths = append(paths, found...)
+	}
+	return paths, nil
 }
 
 // readList reads a list: a test per line; # begins a comment. In front of the name, "+ " marks a test of the fast part;

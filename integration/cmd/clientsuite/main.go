@@ -15,12 +15,15 @@ import (
 	"os/signal"
 	"strings"
 	"time"
+
+	"geminga/integration/doctable"
+	"geminga/integration/netns"
 )
 
 func main() {
 	o := &options{}
 	flag.StringVar(&o.bin, "bin", "../bin", "directory of the built daemons")
-	flag.StringVar(&o.lists, "lists", "clientsuite/t1.txt,clientsuite/t2.txt,clientsuite/t3.txt", "lists of tests, comma-separated")
+	flag.StringVar(&o.lists, "lists", "clientsuite/*.txt", "lists of tests, comma-separated files or patterns")
 	flag.StringVar(&o.on, "on", "standalone,cluster", "servers to run them against, comma-separated: standalone, cluster")
 	flag.StringVar(&o.work, "work", "", "directory for the client's source, data and logs, kept afterwards; empty: a temporary one")
 	flag.StringVar(&o.doc, "doc", "", "file whose table of results is rewritten")
@@ -28,16 +31,12 @@ func main() {
 	flag.DurationVar(&o.timeout, "timeout", 60*time.Second, "of one test")
 	flag.BoolVar(&o.fast, "fast", false, "run only the tests that are marked as the fast part")
 	flag.BoolVar(&o.all, "all", false, "run the tests that are marked as not applicable, too")
-	flag.BoolVar(&o.inside, "inside", false, "the client is built and the network is ours: set by the command itself")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	err := o.run(ctx)
 	stop()
 	if err == nil {
 		return
-	}
-	if o.inside && errors.Is(err, errNoNamespace) {
-		os.Exit(exitNoNamespace)
 	}
 	fmt.Fprintln(os.Stderr, "clientsuite:", err)
 	os.Exit(1)
@@ -47,14 +46,11 @@ type options struct {
 	bin, lists, on, work, doc string
 	parallel                  int
 	timeout                   time.Duration
-	fast, all, inside         bool
+	fast, all                 bool
 }
 
 func (o *options) run(ctx context.Context) error {
-	if o.inside {
-		if err := loopbackUp(); err != nil {
-			return fmt.Errorf("%w: loopback: %w", errNoNamespace, err)
-		}
+	if netns.Enter() {
 		return o.runLists(ctx)
 	}
 	if o.work == "" {
@@ -70,23 +66,24 @@ func (o *options) run(ctx context.Context) error {
 		return err
 	}
 	fmt.Printf("tests of %s %s\n", client, version)
-	err = o.runInside(ctx)
-	if !errors.Is(err, errNoNamespace) {
+	err = netns.Rerun(ctx, append(os.Args[1:], "-work", o.work))
+	if !errors.Is(err, netns.ErrUnavailable) {
 		return err
 	}
 	fmt.Println(err)
-	if err := portsFree(); err != nil {
-		return err
-	}
 	return o.runLists(ctx)
 }
 
 // runLists runs every list against every kind of server.
 func (o *options) runLists(ctx context.Context) error {
+	paths, err := findLists(o.lists)
+	if err != nil {
+		return err
+	}
 	var all []result
 	failed := 0
 	for on := range strings.SplitSeq(o.on, ",") {
-		for path := range strings.SplitSeq(o.lists, ",") {
+		for _, path := range paths {
 			r, err := o.runList(ctx, on, path)
 			if err != nil {
 				return err
@@ -96,7 +93,7 @@ func (o *options) runLists(ctx context.Context) error {
 	}
 	fmt.Println(table(all))
 	if o.doc != "" {
-		if err := rewrite(o.doc, all); err != nil {
+		if err := doctable.Rewrite(o.doc, "client-suite", table(all)); err != nil {
 			return err
 		}
 	}

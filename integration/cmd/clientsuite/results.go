@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"strings"
 )
 
@@ -20,24 +19,4 @@ func table(all []result) string {
 		fmt.Fprintf(&b, "| `%s.txt` | %s | %d | %d | %d |\n", r.list, r.on, r.passed, r.failed, r.left)
 	}
 	return b.String()
-}
-
-// The table in a file stands between these lines.
-const (
-	tableBegins = "<!-- client-suite -->\n"
-	tableEnds   = "<!-- end of client-suite -->"
-)
-
-// rewrite replaces the table in a file.
-func rewrite(path string, all []result) error {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	head, rest, begins := strings.Cut(string(text), tableBegins)
-	_, tail, ends := strings.Cut(rest, tableEnds)
-	if !begins || !ends {
-		return fmt.Errorf("%s has no place for the table", path)
-	}
-	return os.WriteFile(path, []byte(head+tableBegins+table(all)+tableEnds+tail), 0o644)
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"geminga/integration/harness"
 )
 
 // runList runs one list against servers of its own.
@@ -28,13 +30,15 @@ func (o *options) runList(ctx context.Context, on, path string) (result, error) 
 	if err := os.MkdirAll(logs, 0o755); err != nil {
 		return r, err
 	}
-	stop, err := o.start(ctx, on, logs)
-	if stop != nil {
-		defer stop()
-	}
+	servers, err := harness.StartOnLocalhost(ctx, on, harness.Options{
+		Bin: o.bin, Dir: filepath.Join(logs, "servers"),
+		// As in the suite's own server configuration. Of three keys, consistent hashing may give one consumer all.
+		BrokerSets: []string{"maxMessageSize=1048576", "subscriptionKeySharedUseConsistentHashing=false"},
+	})
 	if err != nil {
 		return r, err
 	}
+	defer servers.Kill()
 	for _, err := range o.runAll(ctx, tests, logs) {
 		if err == nil {
 			r.passed++

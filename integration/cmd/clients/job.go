@@ -1,0 +1,73 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+
+	"geminga/integration/harness"
+)
+
+// outside is the server that -url names.
+const outside = "outside"
+
+// job is the run of one client against one server.
+type job struct {
+	opts   *options
+	client client
+	server string // standalone, cluster or outside
+}
+
+func (j job) String() string { return j.client.String() + " on " + j.server }
+
+// dir keeps the logs of the job's latest run.
+func (j job) dir() string { return filepath.Join(j.opts.work, "runs", j.client.String(), j.server) }
+
+func (j job) log() string { return filepath.Join(j.dir(), "client.log") }
+
+// run starts the servers and runs the client in the network of this process. The client's output goes to j.log.
+func (j job) run(ctx context.Context) error {
+	if j.server == outside {
+		return j.test(ctx, "PULSAR_URL="+j.opts.url, "PULSAR_HTTP_URL="+j.opts.httpURL)
+	}
+	settings, err := readOptionalLines(filepath.Join(j.opts.dir, j.client.language, "settings"))
+	if err != nil {
+		return err
+	}
+	servers, err := harness.StartOnLocalhost(ctx, j.server, harness.Options{Bin: j.opts.bin, Dir: j.dir(), BrokerSets: settings})
+	if err != nil {
+		return fmt.Errorf("%s: %w", j, err)
+	}
+	kill := httptest.NewServer(newKillHandler(ctx, servers))
+	err = j.test(ctx, "PULSAR_URL="+servers.ServiceURL(), "PULSAR_HTTP_URL=http://localhost:8080", "KILL_URL="+kill.URL+"/kill")
+	kill.Close()
+	servers.Kill()
+	for _, p := range servers.All() {
+		if fault := p.Fault(); fault != "" {
+			err = errors.Join(err, fmt.Errorf("%s: %s crashed: %s", j, p.Name, fault))
+		}
+		err = errors.Join(err, os.RemoveAll(filepath.Join(j.dir(), p.Name))) // its data; the log stays
+	}
+	return err
+}
+
+func (j job) test(ctx context.Context, env ...string) error {
+	tmp := filepath.Join(j.dir(), "tmp")
+	if err := os.MkdirAll(tmp, 0o755); err != nil {
+		return err
+	}
+	log, err := os.Create(j.log())
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	ctx, cancel := context.WithTimeoutCause(ctx, j.opts.timeout, fmt.Errorf("not finished after %v", j.opts.timeout))
+	defer cancel()
+	if err := j.opts.call(ctx, j.client, "test", append(env, "TMPDIR="+tmp), log); err != nil {
+		return fmt.Errorf("%s: %w", j, err)
+	}
+	return nil
+}

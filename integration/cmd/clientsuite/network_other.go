@@ -1,9 +1,0 @@
-//go:build !linux
-
-package main
-
-import "context"
-
-func (*options) runInside(context.Context) error { return errNoNamespace }
-
-func loopbackUp() error { return errNoNamespace }
