@@ -10,12 +10,15 @@ import (
 )
 
 // Delete removes all versions of a topic's schema. The deletion takes a version number, which Delete returns, and the
-// next schema gets the one after it. With force nothing of the topic is kept, and numbers start at 0 again.
-// Forced on a topic that has no schema, it is one read and returns -1.
+// next schema gets the one after it. With force nothing of the topic is kept, numbers start at 0 again, and the
+// result is -1. Forced on a topic that has no schema, it is one read.
 func (r *Registry) Delete(ctx context.Context, id ID, force bool) (int64, error) {
 	version, err := r.markDeleted(ctx, id, force)
 	if err != nil || version < 0 {
 		return version, err
+	}
+	if force {
+		version = -1
 	}
 	return withHead(ctx, r, id, func(h head) (int64, error) {
 		if h.live() { // who registered the new schema has swept
