@@ -59,7 +59,7 @@
 //	5 managedledger/cursor_read.go:Cursor.park nothing there: sleeps until managedledger/add.go:ManagedLedger.notify
 //	6 topic/dispatch.go:subscription.dispatch  chooses a consumer for each entry; what nobody can take is read again later
 //	7 topic/dispatch.go:subscription.handOver  one call of broker/sink.go:sink.Deliver for each consumer ══▶ the loop
-//	8 broker/loop.go:writeDeliveries           cmd_subscribe.go:conn.deliver writes the header and refers to the payload
+//	8 broker/loop.go:writeDeliveries           deliver.go:conn.deliver writes the header and refers to the payload
 //	9 broker/sink.go:sink.settle               wakes consumers whose connection had been full
 //
 // Acknowledge: from ACK to ACK_RESPONSE.

@@ -99,7 +99,7 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	o.AdvertisedWebURL = "http://" + s.conf.advertise(s.conf.webPort)
 	o.ID = s.conf.advertise(s.conf.port)
 	o.Bookies, o.Store, o.Watch = s.client, s.client, s.client.Watch
-	if !s.alone() {
+	if o.Standalone = s.alone(); !o.Standalone {
 		o.Members = &s.members
 	}
 	o.Logger, o.MeterProvider = s.log, s.tele.MeterProvider()

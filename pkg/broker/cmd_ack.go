@@ -24,7 +24,7 @@ func handleAck(c *conn, _ *eventloop.Root) error {
 		c.ackFailed(a, pulsarpb.ServerError_ConsumerNotFound, errNoConsumer.Error())
 		return nil
 	case a.InTxn && (a.TxnLeast != 0 || a.TxnMost != 0):
-		c.ackFailed(a, pulsarpb.ServerError_NotAllowedError, "Transactions are not enabled")
+		c.ackFailed(a, pulsarpb.ServerError_NotAllowedError, errNoTransactions.Error())
 		return nil
 	}
 	t := c.state.acks.get()

@@ -3,17 +3,13 @@ package broker
 import "geminga/rpc/pulsarpb"
 
 // CLOSE_PRODUCER takes a producer away. SUCCESS comes when everything sent before has its receipt. One that is still
-// being opened is given up. An id that is not registered is ERROR UnknownError, as in Pulsar.
+// being opened is given up. An id that is not registered is SUCCESS, as in Pulsar.
 func handleCloseProducer(c *conn, cmd *pulsarpb.BaseCommand) error {
 	id, request := cmd.CloseProducer.GetProducerId(), cmd.CloseProducer.GetRequestId()
 	p := c.producers[id]
 	switch {
 	case p == nil:
-		if _, closed := c.dropped[id]; closed { // both sides closed it at once
-			c.succeed(request)
-			return nil
-		}
-		c.fail(request, errNoProducer)
+		c.succeed(request)
 	case p.state == opening:
 		p.undone, p.state = errMoved, leaving
 		p.leave(nil)

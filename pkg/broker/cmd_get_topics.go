@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -29,20 +30,14 @@ func handleGetTopics(c *conn, cmd *pulsarpb.BaseCommand) error {
 		c.topicList(request, transient)
 		return nil
 	}
-	if err := c.beganLookup(); err != nil {
-		c.fail(request, err)
-		return nil
-	}
-	c.server.listTopics(ns, func(names []string, err error) {
-		c.server.lookups.leave()
-		c.post(func() {
-			c.ended()
-			if err != nil {
-				c.fail(request, errMetadata)
-				return
-			}
-			c.topicList(request, append(names, transient...))
-		})
+	askMetadata(c, func(ctx context.Context) ([]string, error) {
+		return await(ctx, "topics", func(done func([]string, error)) { c.server.listTopics(ns, done) })
+	}, func(names []string, err error) {
+		if err != nil {
+			c.fail(request, err)
+			return
+		}
+		c.topicList(request, append(names, transient...))
 	})
 	return nil
 }

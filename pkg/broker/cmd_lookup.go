@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -11,8 +12,7 @@ import (
 
 // LOOKUP tells which broker serves a topic. Connect: this one, which owns the topic's bundle now. Redirect: another,
 // which is asked again and with authoritative set takes the bundle itself if nobody has it, so there are few hops.
-// Failed: try again; the code is MetadataError, since on ServiceNotReady clients close the whole connection, or
-// TooManyRequests when too many lookups are under way.
+// Failed comes for trouble that may pass only after holdBack, with the code of quietCode.
 func handleLookup(c *conn, cmd *pulsarpb.BaseCommand) error {
 	req := cmd.LookupTopic
 	request, began := req.GetRequestId(), time.Now()
@@ -21,18 +21,17 @@ func handleLookup(c *conn, cmd *pulsarpb.BaseCommand) error {
 		c.located(request, place{}, err)
 		return nil
 	}
-	if err := c.beganLookup(); err != nil {
-		c.located(request, place{}, err)
+	answer := func(p place, err error) {
+		c.server.metrics.lookup(p, err, time.Since(began))
+		c.located(request, p, err)
+	}
+	if b := c.server.owners.owned(name); b != nil && !c.server.closing.Load() {
+		answer(place{bundle: b}, nil)
 		return nil
 	}
-	c.server.owners.lookup(name, req.GetAuthoritative(), func(p place, err error) {
-		c.server.lookups.leave()
-		c.server.metrics.lookup(p, err, time.Since(began))
-		c.post(func() {
-			c.ended()
-			c.located(request, p, err)
-		})
-	})
+	askMetadata(c, func(ctx context.Context) (place, error) {
+		return c.server.Directory().find(ctx, name, req.GetAuthoritative())
+	}, answer)
 	return nil
 }
 
@@ -49,17 +48,17 @@ func (c *conn) located(request uint64, p place, err error) {
 	r := &pulsarpb.CommandLookupTopicResponse{RequestId: proto.Uint64(request)}
 	switch {
 	case err != nil:
-		code := c.server.quietCode(err)
+		code := c.quietCode(err)
 		r.Response = pulsarpb.CommandLookupTopicResponse_Failed.Enum()
 		r.Error, r.Message = code.Enum(), proto.String(c.server.text(code, err))
 	case p.bundle != nil:
 		u := c.server.urls.Load()
 		p.url, p.urlTLS = u.plain, u.tls
 		r.Response = pulsarpb.CommandLookupTopicResponse_Connect.Enum()
-		r.Authoritative = proto.Bool(true)
+		r.Authoritative, r.ProxyThroughServiceUrl = proto.Bool(true), proto.Bool(c.server.opts.Standalone)
 	default:
 		r.Response = pulsarpb.CommandLookupTopicResponse_Redirect.Enum()
-		r.Authoritative = proto.Bool(true)
+		r.Authoritative, r.ProxyThroughServiceUrl = proto.Bool(true), proto.Bool(false)
 	}
 	if p.url != "" {
 		r.BrokerServiceUrl = proto.String(p.url)

@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"context"
+
 	"google.golang.org/protobuf/proto"
 
 	"geminga/pkg/protocol"
@@ -10,33 +12,32 @@ import (
 // PARTITIONED_METADATA tells how many partitions a topic has; 0 for one that is not partitioned or does not exist yet. One
 // that does not exist is made, if topics that clients name are to have partitions. If topics must not be made, by the
 // rules or because the client says so (metadata_auto_creation_enabled), it is TopicNotFound.
-// Trouble with the metadata is MetadataError: on ServiceNotReady in this answer clients close the whole connection.
+// Clients with transactions begin by asking for the coordinators' topic: NotAllowedError makes them fail at once.
 func handlePartitionedMetadata(c *conn, cmd *pulsarpb.BaseCommand) error {
 	req := cmd.PartitionMetadata
 	request := req.GetRequestId()
 	name, err := protocol.ParseTopicName(req.GetTopic())
+	if req.GetTopic() == coordinatorsTopic {
+		err = errNoTransactions
+	}
 	if err != nil {
 		c.partitions(request, 0, err)
 		return nil
 	}
-	if err := c.beganLookup(); err != nil {
-		c.partitions(request, 0, err)
-		return nil
-	}
-	c.server.partitionsOrMake(name, req.GetMetadataAutoCreationEnabled(), func(n uint32, err error) {
-		c.server.lookups.leave()
-		c.post(func() {
-			c.ended()
-			c.partitions(request, n, err)
+	askMetadata(c, func(ctx context.Context) (uint32, error) {
+		return await(ctx, "partitions", func(done func(uint32, error)) {
+			c.server.partitionsOrMake(name, req.GetMetadataAutoCreationEnabled(), done)
 		})
-	})
+	}, func(n uint32, err error) { c.partitions(request, n, err) })
 	return nil
 }
+
+const coordinatorsTopic = "persistent://pulsar/system/transaction_coordinator_assign"
 
 func (c *conn) partitions(request uint64, n uint32, err error) {
 	r := &pulsarpb.CommandPartitionedTopicMetadataResponse{RequestId: proto.Uint64(request)}
 	if err != nil {
-		code := c.server.quietCode(err)
+		code := c.quietCode(err)
 		r.Response = pulsarpb.CommandPartitionedTopicMetadataResponse_Failed.Enum()
 		r.Error, r.Message = code.Enum(), proto.String(c.server.text(code, err))
 	} else {
@@ -49,10 +50,10 @@ func (c *conn) partitions(request uint64, n uint32, err error) {
 }
 
 // quietCode is codeOf for the answers to lookups, where ServiceNotReady costs the client its connection. That is right
-// only when this broker goes away.
-func (s *Server) quietCode(err error) protocol.ServerError {
-	code := s.codeOf(err)
-	if code == pulsarpb.ServerError_ServiceNotReady && !s.closing.Load() {
+// only when this broker goes away, or when the client would give up otherwise.
+func (c *conn) quietCode(err error) protocol.ServerError {
+	code := c.server.codeOf(err)
+	if code == pulsarpb.ServerError_ServiceNotReady && !c.server.closing.Load() && !c.givesUpOnMetadataError() {
 		return pulsarpb.ServerError_MetadataError
 	}
 	return code

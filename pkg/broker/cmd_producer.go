@@ -38,14 +38,13 @@ func handleProducer(c *conn, cmd *pulsarpb.BaseCommand) error {
 	case len(req.GetProducerName()) > maxClientName:
 		err = fmt.Errorf("producer of %d bytes: %w", len(req.GetProducerName()), errBadName)
 	default:
-		if err = room(len(c.producers), c.server.opts.Limits.Producers); err == nil {
-			err = c.began()
-		}
+		err = room(len(c.producers), c.server.opts.Limits.Producers)
 	}
 	if err != nil {
 		c.fail(req.GetRequestId(), err)
 		return nil
 	}
+	c.began()
 	p := &producer{c: c, id: id, name: req.GetProducerName(), request: req}
 	if c.producers == nil {
 		c.producers = make(map[uint64]*producer)
@@ -89,6 +88,8 @@ type producer struct {
 	hosted  *hosted
 	topic   *topic.Producer
 	last    int64
+
+	schemaVersion []byte
 }
 
 // register adds the producer to its topic, on the topic's executor.
@@ -113,7 +114,7 @@ func (p *producer) register(probed bool) {
 		}
 		p.last = last
 		if sub := req.GetInitialSubscriptionName(); err == nil && sub != "" {
-			h.t.CreateSubscription(sub, ledger.Latest, func(err error) { p.finish(t, err) })
+			h.t.CreateSubscription(sub, ledger.Earliest, func(err error) { p.finish(t, err) })
 			return
 		}
 		p.finish(t, err)
@@ -153,16 +154,24 @@ func (p *producer) opened(t *topic.Producer, err error) {
 	p.announce(request)
 }
 
-// announce sends PRODUCER_SUCCESS.
+// success is a PRODUCER_SUCCESS with all fields that clients read without asking whether they are there.
+func (p *producer) success(request uint64, name string, last int64, ready bool) *pulsarpb.BaseCommand {
+	return &pulsarpb.BaseCommand{
+		Type: pulsarpb.BaseCommand_PRODUCER_SUCCESS.Enum(),
+		ProducerSuccess: &pulsarpb.CommandProducerSuccess{
+			RequestId: &request, ProducerName: &name, LastSequenceId: &last, ProducerReady: &ready,
+			SchemaVersion: append([]byte{}, p.schemaVersion...),
+		},
+	}
+}
+
+// announce tells the client that its producer is ready.
 func (p *producer) announce(request uint64) {
-	m := &pulsarpb.CommandProducerSuccess{
-		RequestId: proto.Uint64(request), ProducerName: proto.String(p.name), LastSequenceId: proto.Int64(p.last),
-		ProducerReady: proto.Bool(true),
-	}
+	cmd := p.success(request, p.name, p.last, true)
 	if e := p.topic.TopicEpoch; e != 0 {
-		m.TopicEpoch = proto.Uint64(e)
+		cmd.ProducerSuccess.TopicEpoch = proto.Uint64(e)
 	}
-	p.c.reply(&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_PRODUCER_SUCCESS.Enum(), ProducerSuccess: m})
+	p.c.reply(cmd)
 }
 
 // waits tells the client that it has to wait for the topic, so that its request does not run out of time.
@@ -173,12 +182,7 @@ func (p *producer) waits(name string) {
 		p.leave(nil)
 		return
 	}
-	p.c.reply(&pulsarpb.BaseCommand{
-		Type: pulsarpb.BaseCommand_PRODUCER_SUCCESS.Enum(),
-		ProducerSuccess: &pulsarpb.CommandProducerSuccess{
-			RequestId: p.request.RequestId, ProducerName: proto.String(name), ProducerReady: proto.Bool(false),
-		},
-	})
+	p.c.reply(p.success(p.request.GetRequestId(), name, -1, false))
 }
 
 // leave takes the producer off its topic, behind the sends that came before. drained is called on the topic's executor;

@@ -6,7 +6,7 @@ import (
 )
 
 // REDELIVER_UNACKNOWLEDGED_MESSAGES gives entries back that the consumer has not acknowledged, the named ones or all.
-// There is no answer.
+// There is no answer; messages that are dispatched from now on carry its consumer_epoch.
 func handleRedeliver(c *conn, cmd *pulsarpb.BaseCommand) error {
 	req := cmd.RedeliverUnacknowledgedMessages
 	k := c.consumers[req.GetConsumerId()]
@@ -18,6 +18,19 @@ func handleRedeliver(c *conn, cmd *pulsarpb.BaseCommand) error {
 		positions = append(positions, ledger.Position{Ledger: ledger.ID(id.GetLedgerId()), Entry: ledger.EntryID(id.GetEntryId())})
 	}
 	t := k.topic
-	t.Executor().PostFunc(func() { t.Redeliver(positions) })
+	t.Executor().PostFunc(func() {
+		if epoch := epochOf(req.ConsumerEpoch); epoch != nil {
+			t.RaiseEpoch(*epoch)
+		}
+		t.Redeliver(positions)
+	})
 	return nil
+}
+
+// epochOf reads a consumer_epoch, where clients write -1 for none.
+func epochOf(epoch *uint64) *uint64 {
+	if epoch == nil || int64(*epoch) < 0 {
+		return nil
+	}
+	return epoch
 }

@@ -43,7 +43,7 @@ func handleSend(c *conn, root *eventloop.Root) error {
 		return c.broken(err, nil)
 	}
 	if s.InTxn && (s.TxnLeast != 0 || s.TxnMost != 0) {
-		c.sendError(s, pulsarpb.ServerError_NotAllowedError, "Transactions are not enabled")
+		c.sendError(s, pulsarpb.ServerError_NotAllowedError, errNoTransactions.Error())
 		return nil
 	}
 	messages := st.meta.NumMessages // the command's own number is not looked at: consumers see the metadata's

@@ -1,12 +1,11 @@
 package broker
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"geminga/pkg/executor"
 	"geminga/pkg/ledger"
@@ -20,7 +19,7 @@ import (
 // An exclusive subscription that has a consumer is ERROR ConsumerBusy, which ends some clients' consumers for good: so it
 // is said only after the connection of the other one has been found alive; so is ConsumerAssignError, when the ranges of
 // hashes that a sticky Key_Shared consumer names are taken. force_topic_creation=false asks for a topic
-// that exists, else ERROR TopicNotFound. A consumer that comes back too often is ERROR TooManyRequests: Pulsar says
+// that exists, else ERROR TopicNotFound. A consumer that comes back too often waits for the next period: Pulsar says
 // NotAllowedError, on which clients give the consumer up.
 func handleSubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 	req := cmd.Subscribe
@@ -34,21 +33,14 @@ func handleSubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 		return nil
 	}
 	name, err := protocol.ParseTopicName(req.GetTopic())
-	switch {
-	case err != nil:
-	case req.GetSubscription() == "" || len(req.GetSubscription()) > maxSubscriptionName:
-		err = fmt.Errorf("subscription: %w", errBadName)
-	case len(req.GetConsumerName()) > maxClientName:
-		err = fmt.Errorf("consumer of %d bytes: %w", len(req.GetConsumerName()), errBadName)
-	default:
-		if err = room(len(c.consumers), c.server.opts.Limits.Consumers); err == nil {
-			err = c.began()
-		}
+	if err == nil {
+		err = cmp.Or(checkSubscribe(req), room(len(c.consumers), c.server.opts.Limits.Consumers))
 	}
 	if err != nil {
 		c.fail(req.GetRequestId(), err)
 		return nil
 	}
+	c.began()
 	k := &consumer{c: c, id: id, subscription: req.GetSubscription(), request: req}
 	if c.consumers == nil {
 		c.consumers = make(map[uint64]*consumer)
@@ -59,14 +51,30 @@ func handleSubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 			k.finish(nil, err)
 			return
 		}
-		who := subscriber{hostOf(c.ec.RemoteAddr()), req.GetConsumerName(), id}
-		if err := h.subscribes.pass(who, c.server.subscribes.Load(), time.Now()); err != nil {
-			k.finish(nil, err)
-			return
-		}
 		k.hosted = h
-		k.register(false)
+		k.awaitTurn()
 	})
+	return nil
+}
+
+// maxSubscriptionProperties bounds the bytes of names and values, which are stored with the cursor.
+const maxSubscriptionProperties = 256 << 10
+
+func checkSubscribe(req *pulsarpb.CommandSubscribe) error {
+	size := 0
+	for _, p := range req.SubscriptionProperties {
+		size += len(p.GetKey()) + len(p.GetValue())
+	}
+	switch kind := topic.SubType(req.GetSubType()); {
+	case req.GetSubscription() == "" || len(req.GetSubscription()) > maxSubscriptionName:
+		return fmt.Errorf("subscription: %w", errBadName)
+	case len(req.GetConsumerName()) > maxClientName:
+		return fmt.Errorf("consumer of %d bytes: %w", len(req.GetConsumerName()), errBadName)
+	case size > maxSubscriptionProperties:
+		return fmt.Errorf("subscription properties of %d bytes, more than %d: %w", size, maxSubscriptionProperties, topic.ErrNotAllowed)
+	case req.GetReadCompacted() && kind != topic.Exclusive && kind != topic.Failover:
+		return fmt.Errorf("readCompacted on a %s subscription: %w", kind, topic.ErrNotAllowed)
+	}
 	return nil
 }
 
@@ -82,6 +90,19 @@ type consumer struct {
 	topic        *topic.Consumer
 }
 
+// awaitTurn goes on when the subscribe rate allows it. On the topic's executor.
+func (k *consumer) awaitTurn() {
+	c, h := k.c, k.hosted
+	who := subscriber{hostOf(c.ec.RemoteAddr()), k.request.GetConsumerName(), k.id}
+	if c.sink.gone.Load() {
+		k.finish(nil, topic.ErrConsumerClosed)
+	} else if wait := h.subscribes.pass(who, c.server.subscribes.Load(), time.Now()); wait > 0 {
+		h.exec.After(wait, executor.Func(k.awaitTurn))
+	} else {
+		k.register(false)
+	}
+}
+
 // register connects the consumer, on the topic's executor.
 func (k *consumer) register(probed bool) {
 	h, req := k.hosted, k.request
@@ -90,13 +111,14 @@ func (k *consumer) register(probed bool) {
 		Subscription: k.subscription, Type: topic.SubType(req.GetSubType()), Durable: req.GetDurable(),
 		Existing: k.c.server.rules.Load().DisableAutoSubscriptionCreation,
 		Start:    startOf(req), ConsumerID: k.id, ConsumerName: req.GetConsumerName(),
+		StartTime: startTimeOf(req), Properties: properties(req.SubscriptionProperties), Epoch: epochOf(req.ConsumerEpoch),
 		Keys: policy, KeyRanges: ranges,
 		PriorityLevel: req.GetPriorityLevel(), Metadata: properties(req.Metadata),
 		Address: k.c.remote, ClientVersion: k.c.clientVersion, Sink: &k.c.sink,
 	}
 	h.t.Subscribe(r, func(t *topic.Consumer, err error) {
 		full := errors.Is(err, topic.ErrTooManyConsumers)
-		taken := full || errors.Is(err, topic.ErrConsumerBusy) || errors.Is(err, topic.ErrConsumerAssign)
+		taken := full || errors.Is(err, topic.ErrConsumerBusy) || errors.Is(err, topic.ErrConsumerAssign) || errors.Is(err, topic.ErrTypeMismatch)
 		if taken && !probed {
 			k.c.server.probe(h.subscribers(k.subscription, full), k.c, func(gone bool) {
 				if gone {
@@ -133,6 +155,16 @@ func startOf(req *pulsarpb.CommandSubscribe) ledger.Position {
 		return ledger.Earliest
 	}
 	return ledger.Latest
+}
+
+// startTimeOf is the time in ms at which a reader with a rollback begins; 0 without one.
+func startTimeOf(req *pulsarpb.CommandSubscribe) int64 {
+	now := time.Now()
+	seconds := min(int64(req.GetStartMessageRollbackDurationSec()), now.Unix()-1)
+	if seconds <= 0 {
+		return 0
+	}
+	return now.UnixMilli() - seconds*1000
 }
 
 // positionOf translates an id: clients write -1:-1 for the earliest and the largest int64 twice for the latest message.
@@ -183,51 +215,4 @@ func (k *consumer) leave(done func(error)) {
 	}
 	t.Executor().PostFunc(func() { t.Close(done) })
 	k.hosted.leaveConsumer(k) // after the post, as for producers
-}
-
-// resumeConsumers tells the consumers of a connection that it is writable again.
-func (c *conn) resumeConsumers() {
-	for _, k := range c.consumers {
-		if t := k.topic; k.state == ready {
-			t.Executor().Post(executor.Func(t.Resume))
-		}
-	}
-}
-
-// versionActiveChange is the protocol version from which on clients know ACTIVE_CONSUMER_CHANGE.
-const versionActiveChange = 12
-
-// activeChanged tells the client that its failover consumer is or is not active.
-func (c *conn) activeChanged(t *topic.Consumer, active bool) {
-	k := c.consumers[t.ID]
-	if c.closed || k == nil || k.topic != t || k.state != ready || c.version < versionActiveChange {
-		return
-	}
-	c.reply(&pulsarpb.BaseCommand{
-		Type: pulsarpb.BaseCommand_ACTIVE_CONSUMER_CHANGE.Enum(),
-		ActiveConsumerChange: &pulsarpb.CommandActiveConsumerChange{
-			ConsumerId: proto.Uint64(k.id), IsActive: proto.Bool(active),
-		},
-	})
-}
-
-// deliver writes one entry. The caller releases the payload.
-func (c *conn) deliver(d *delivery) {
-	data := d.Entry.Payload.Data
-	c.sink.queued.Add(-int64(len(data)))
-	k := c.consumers[d.consumer.ID]
-	if c.closed || k == nil || k.topic != d.consumer || k.state == opening {
-		return
-	}
-	if !c.brokerEntries {
-		data = protocol.CutBrokerEntry(data)
-	}
-	m := protocol.Message{
-		ConsumerID: k.id, Ledger: uint64(d.Entry.Position.Ledger), Entry: uint64(d.Entry.Position.Entry),
-		Partition: int32(k.hosted.name.Partition), RedeliveryCount: d.Redelivery, AckSet: d.AckSet,
-	}
-	c.state.buf = protocol.AppendMessageHeader(c.state.buf[:0], &m, len(data))
-	c.ec.Write(c.state.buf)
-	c.ec.WriteRef(data, d.Entry.Payload.Owner)
-	k.hosted.out.add(int64(d.Messages), int64(len(data)))
 }

@@ -1,9 +1,15 @@
 package broker
 
-import "geminga/rpc/pulsarpb"
+import (
+	"errors"
+	"fmt"
+
+	"geminga/pkg/topic"
+	"geminga/rpc/pulsarpb"
+)
 
 // UNSUBSCRIBE removes the consumer's subscription with its position; SUCCESS comes when it is gone for good. With other
-// consumers connected it is an ERROR, unless forced: then those are closed.
+// consumers connected it is ERROR MetadataError, as in Pulsar, unless forced: then those are closed.
 func handleUnsubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 	req := cmd.Unsubscribe
 	id, request := req.GetConsumerId(), req.GetRequestId()
@@ -13,6 +19,9 @@ func handleUnsubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 		return nil
 	}
 	k.topic.Unsubscribe(req.GetForce(), func(err error) {
+		if errors.Is(err, topic.ErrConsumerBusy) {
+			err = fmt.Errorf("%q: %w", k.subscription, errOtherConsumers)
+		}
 		c.post(func() {
 			if err != nil {
 				c.fail(request, err)

@@ -37,7 +37,7 @@ func commandTable() []command {
 		pulsarpb.BaseCommand_UNSUBSCRIBE:                       {handle: handleUnsubscribe},
 		pulsarpb.BaseCommand_CLOSE_CONSUMER:                    {handle: handleCloseConsumer},
 
-		pulsarpb.BaseCommand_CONSUMER_STATS:            unsupported,
+		pulsarpb.BaseCommand_CONSUMER_STATS:            {handle: handleConsumerStats},
 		pulsarpb.BaseCommand_GET_SCHEMA:                unsupported,
 		pulsarpb.BaseCommand_GET_OR_CREATE_SCHEMA:      unsupported,
 		pulsarpb.BaseCommand_AUTH_RESPONSE:             {handle: handleAuthResponse},

@@ -62,9 +62,7 @@ type Location struct {
 // Locate returns where a topic is served. A topic that nobody owns is taken by this broker if it is the candidate, or if
 // authoritative: another broker thought that it is.
 func (d Directory) Locate(ctx context.Context, name protocol.TopicName, authoritative bool) (Location, error) {
-	p, err := await(ctx, "lookup of "+name.String(), func(done func(place, error)) {
-		d.server.owners.lookup(name, authoritative, done)
-	})
+	p, err := d.find(ctx, name, authoritative)
 	switch {
 	case err != nil:
 		return Location{}, err
@@ -73,6 +71,10 @@ func (d Directory) Locate(ctx context.Context, name protocol.TopicName, authorit
 		return Location{true, true, u.plain, u.tls, d.server.opts.AdvertisedWebURL}, nil
 	}
 	return Location{false, p.owned, p.url, p.urlTLS, p.web}, nil
+}
+
+func (d Directory) find(ctx context.Context, name protocol.TopicName, authoritative bool) (place, error) {
+	return await(ctx, "lookup of "+name.String(), func(done func(place, error)) { d.server.owners.lookup(name, authoritative, done) })
 }
 
 // await turns an asynchronous call into a blocking one.

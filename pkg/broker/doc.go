@@ -34,7 +34,7 @@
 //   - A SEND for a producer that we have closed is no offence: it was on its way. conn.dropped (TestUnload).
 //   - SEND_ERROR makes clients drop the whole connection, so storage trouble never makes one (TestLostTopic).
 //   - Clients match words in error texts: Server.text (TestTransientTexts).
-//   - ServiceNotReady in the answer to a lookup closes the client's connection: quietCode (TestLookupErrors).
+//   - ServiceNotReady in the answer to a lookup closes the client's connection: quietCode (TestLookupsWaitForTheMetadata).
 //   - sink.Room and the loop must not miss each other: the order in sink (TestSlowConsumer).
 //   - A consumer on a loop that is short of room for output gets a little each time it has read everything, and no more:
 //     what slow ones keep is bounded for all together, and none is starved by them (TestSlowConsumersShareABudget).

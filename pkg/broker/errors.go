@@ -16,17 +16,18 @@ import (
 var ErrTopicNotHere = errors.New("topic is not open on this broker")
 
 var (
-	errNotOwner      = errors.New("topic is not served here, look it up again")
-	errNoOwner       = errors.New("topic has no owner yet, look it up again")
-	errMetadata      = errors.New("metadata is not reachable at the moment")
-	errShuttingDown  = errors.New("broker is shutting down")
-	errNoSuchTopic   = errors.New("topic does not exist")
-	errNotPersistent = errors.New("not for non-persistent topics")
-	errPresent       = errors.New("request for the same id is under way on this connection")
-	errMoved         = errors.New("topic moved meanwhile, look it up again")
-	errNoConsumer    = errors.New("consumer not found")
-	errNoProducer    = errors.New("producer was not registered on the connection")
-	errBadName       = errors.New("name is empty or too long")
+	errNotOwner       = errors.New("topic is not served here, look it up again")
+	errNoOwner        = errors.New("topic has no owner yet, look it up again")
+	errMetadata       = errors.New("metadata is not reachable at the moment")
+	errShuttingDown   = errors.New("broker is shutting down")
+	errNoSuchTopic    = errors.New("topic does not exist")
+	errNotPersistent  = errors.New("not for non-persistent topics")
+	errPresent        = errors.New("request for the same id is under way on this connection")
+	errMoved          = errors.New("topic moved meanwhile, look it up again")
+	errNoConsumer     = errors.New("consumer not found")
+	errOtherConsumers = errors.New("cannot unsubscribe while other consumers are connected")
+	errNoTransactions = errors.New("Transactions are not enabled") //nolint:staticcheck // Pulsar's words
+	errBadName        = errors.New("name is empty or too long")
 
 	// Reasons to close a connection.
 	errProtocol   = errors.New("protocol violation")
@@ -63,6 +64,7 @@ func faults() []fault {
 		{topic.ErrProducerBusy, pulsarpb.ServerError_ProducerBusy},
 		{topic.ErrTooManyProducers, pulsarpb.ServerError_ProducerBusy},
 		{topic.ErrProducerFenced, pulsarpb.ServerError_ProducerFenced},
+		{topic.ErrTerminated, pulsarpb.ServerError_TopicTerminatedError},
 		{topic.ErrConsumerBusy, pulsarpb.ServerError_ConsumerBusy},
 		{topic.ErrTypeMismatch, pulsarpb.ServerError_ConsumerBusy},
 		{topic.ErrTooManyConsumers, pulsarpb.ServerError_ConsumerBusy},
@@ -77,12 +79,10 @@ func faults() []fault {
 		{errNotPersistent, pulsarpb.ServerError_NotAllowedError},
 		{errBadName, pulsarpb.ServerError_NotAllowedError},
 		{errNoSuchTopic, pulsarpb.ServerError_TopicNotFound},
-		{errTooManyLookups, pulsarpb.ServerError_TooManyRequests},
-		{errTooManyRequests, pulsarpb.ServerError_TooManyRequests},
 		{errTooManyHandles, pulsarpb.ServerError_TooManyRequests},
-		{errSubscribesTooFast, pulsarpb.ServerError_TooManyRequests},
 		{errNoConsumer, pulsarpb.ServerError_MetadataError},
-		{errNoProducer, pulsarpb.ServerError_UnknownError},
+		{errOtherConsumers, pulsarpb.ServerError_MetadataError},
+		{errNoTransactions, pulsarpb.ServerError_NotAllowedError},
 		{protocol.ErrBadTopicName, pulsarpb.ServerError_InvalidTopicName},
 		{protocol.ErrBadNamespace, pulsarpb.ServerError_InvalidTopicName},
 		{protocol.ErrChecksum, pulsarpb.ServerError_ChecksumError},
@@ -117,7 +117,7 @@ func (s *Server) text(code protocol.ServerError, err error) string {
 	const most = 1000
 	t := err.Error()
 	if len(t) > most {
-		t = t[:most]
+		t = strings.ToValidUTF8(t[:most], "")
 	}
 	if code != pulsarpb.ServerError_ServiceNotReady && code != pulsarpb.ServerError_MetadataError {
 		return t

@@ -6,7 +6,6 @@ import (
 	"math"
 	"net"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"geminga/pkg/protocol"
@@ -22,7 +21,7 @@ type Limits struct {
 	// lookups and openings of producers and consumers that are not answered yet.
 	Producers, Consumers, Requests int
 
-	Lookups       int           // maxConcurrentLookupRequest: of all connections, beyond which they are refused
+	Lookups       int           // maxConcurrentLookupRequest: of all connections, at a time; others wait
 	TopicLoads    int           // maxConcurrentTopicLoadRequest: at a time, others wait
 	SubscribeRate SubscribeRate // subscribeThrottlingRatePerConsumer in subscribeRatePeriodPerConsumerInSecond
 }
@@ -35,27 +34,9 @@ func (l *Limits) validate(check func(ok bool, format string, args ...any)) {
 }
 
 var (
-	errTooManyConns      = errors.New("Reached the maximum number of connections") //nolint:staticcheck // Pulsar's words
-	errTooManyLookups    = errors.New("too many lookups are under way, try again")
-	errTooManyRequests   = errors.New("too many requests of this connection are under way, try again")
-	errTooManyHandles    = errors.New("this connection has as many producers or consumers as it may have")
-	errSubscribesTooFast = errors.New("this consumer subscribes too often, try again later")
+	errTooManyConns   = errors.New("Reached the maximum number of connections") //nolint:staticcheck // Pulsar's words
+	errTooManyHandles = errors.New("this connection has as many producers or consumers as it may have")
 )
-
-// gate lets so many in at a time. Any goroutine.
-type gate struct{ most, inside atomic.Int64 }
-
-// enter reports whether there was room; then leave must follow.
-func (g *gate) enter() bool {
-	n, most := g.inside.Add(1), g.most.Load()
-	if most > 0 && n > most {
-		g.inside.Add(-1)
-		return false
-	}
-	return true
-}
-
-func (g *gate) leave() { g.inside.Add(-1) }
 
 // refusing is how many connections beyond the limit are let in to be told so. Still more are closed without a word.
 const refusing = 100
@@ -124,30 +105,6 @@ func hostOf(a net.Addr) string {
 	return a.String()
 }
 
-// began counts a request that is answered later; ended must follow. On the loop.
-func (c *conn) began() error {
-	if most := c.server.opts.Limits.Requests; most > 0 && c.requests >= most {
-		return errTooManyRequests
-	}
-	c.requests++
-	return nil
-}
-
-func (c *conn) ended() { c.requests-- }
-
-// beganLookup is began for requests that only read the metadata, which are bounded for all connections together, too.
-// lookups.leave must be called when the metadata has answered, and ended on the loop.
-func (c *conn) beganLookup() error {
-	if err := c.began(); err != nil {
-		return err
-	}
-	if !c.server.lookups.enter() {
-		c.ended()
-		return errTooManyLookups
-	}
-	return nil
-}
-
 // room reports whether a connection with n producers or consumers may have one more.
 func room(n, most int) error {
 	if most > 0 && n >= most {
@@ -174,19 +131,20 @@ type subscribeLimit struct {
 	times map[subscriber]int
 }
 
-func (l *subscribeLimit) pass(who subscriber, r *SubscribeRate, now time.Time) error {
+// pass counts a request, or returns how long it has to wait before it asks again.
+func (l *subscribeLimit) pass(who subscriber, r *SubscribeRate, now time.Time) (wait time.Duration) {
 	if r.Times == 0 {
 		l.times = nil
-		return nil
+		return 0
 	}
 	if l.times == nil || now.Sub(l.since) >= r.Period {
 		l.since, l.times = now, map[subscriber]int{}
 	}
 	if l.times[who] >= r.Times {
-		return errSubscribesTooFast
+		return r.Period - now.Sub(l.since)
 	}
 	l.times[who]++
-	return nil
+	return 0
 }
 
 // refuse answers CONNECT when the connection is not to be served: with an error that no request has asked for, as Pulsar

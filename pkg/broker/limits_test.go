@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"bytes"
 	"errors"
 	"math"
 	"net"
@@ -108,38 +109,37 @@ func tooMany(t *testing.T, what string, code *pulsarpb.ServerError) {
 	}
 }
 
-// While the metadata is silent, lookups pile up to the limit of the connection or of the broker; then clients are told
-// TooManyRequests, on which they try again. Every answer makes room.
+// load returns how many jobs run and wait.
+func (g *gate) load() (running, waiting int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.mu.running, len(g.mu.waiting)
+}
+
+// While the metadata is silent, lookups pile up to the limit of the connection or of the broker. The others wait, and
+// all succeed.
 func TestLookupLimits(t *testing.T) {
-	for what, limits := range map[string]Limits{"connection": {Requests: 3}, "broker": {Lookups: 3}} {
+	for queued, limits := range map[int]Limits{0: {Requests: 3}, 7: {Lookups: 3}} {
 		bubble.Test(t, func(t *testing.T) {
 			s, store := startHeld(t, func(o *Options) { o.Limits = limits })
 			p := pipe(t, s)
 			p.handshake()
 			store.hold()
-			for range 3 {
-				p.send(lookupCommand(name(1), p.id()))
-			}
-			tooMany(t, what, p.lookup(name(2)).Error)
-			p.send(partitionsCommand(name(1), p.id()))
-			tooMany(t, what, p.expect(pulsarpb.BaseCommand_PARTITIONED_METADATA_RESPONSE).PartitionMetadataResponse.Error)
-			if what == "connection" {
-				tooMany(t, what, p.fails(producerCommand(name(1), 1, *p.id(), "")).Error)
-				tooMany(t, what, p.fails(subscribing{topic: name(1), name: "s"}.command(p.id())).Error)
-				other := pipe(t, s)
-				other.handshake()
-				other.send(lookupCommand(name(1), other.id()))
-				defer other.expect(pulsarpb.BaseCommand_LOOKUP_RESPONSE)
+			p.write(bytes.Repeat(lookupFrame(t), 10))
+			synctest.Wait()
+			if running, waiting := s.lookups.load(); running != 3 || waiting != queued {
+				t.Errorf("%+v: %d run, %d wait", limits, running, waiting)
 			}
 			store.release()
-			for range 3 {
+			for range 10 {
 				if r := p.expect(pulsarpb.BaseCommand_LOOKUP_RESPONSE).LookupTopicResponse; r.Error != nil {
-					t.Errorf("%s: %v", what, r)
+					t.Errorf("%+v: %v", limits, r)
 				}
 			}
 			p.producer(name(1), 1, "")
 			p.subscribe(subscribing{topic: name(1), name: "s"})
-			if n := s.lookups.inside.Load(); what == "broker" && n != 0 {
+			synctest.Wait()
+			if n, _ := s.lookups.load(); n != 0 {
 				t.Errorf("%d lookups are counted for ever", n)
 			}
 		})
@@ -172,7 +172,7 @@ func TestLookupsOfTheGone(t *testing.T) {
 			s.topics.mu.Lock()
 			loading, queued := s.topics.mu.loading, len(s.topics.mu.queue)
 			s.topics.mu.Unlock()
-			if n := s.lookups.inside.Load(); n != 0 || loading != 0 || queued != 0 {
+			if n, _ := s.lookups.load(); n != 0 || loading != 0 || queued != 0 {
 				t.Errorf("round %d: %d lookups are under way, %d topics load, %d wait", round, n, loading, queued)
 			}
 		}
@@ -215,7 +215,7 @@ func TestHandleLimits(t *testing.T) {
 	p.producer(name(1), 7, "")
 }
 
-// One consumer may subscribe twice in ten seconds; others are not touched, and the next period is new.
+// One consumer may subscribe twice in ten seconds; others are not touched, and a third request waits for the next period.
 func TestSubscribeRate(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := bookietest.New(bookietest.Options{})
@@ -239,15 +239,22 @@ func TestSubscribeRate(t *testing.T) {
 				p.expect(pulsarpb.BaseCommand_SUCCESS)
 			}
 		}
+		began := time.Now()
+		at := func(what string, want time.Duration) {
+			t.Helper()
+			if got := time.Since(began).Truncate(time.Second); got != want {
+				t.Errorf("%s after %v instead of %v", what, got, want)
+			}
+		}
 		twice(1)
-		tooMany(t, "third", p.fails(again(1)).Error)
 		twice(2)
-		elapse(9 * time.Second)
-		tooMany(t, "within the period", p.fails(again(1)).Error)
-		elapse(2 * time.Second)
+		at("within the rate", 0)
+		elapse(3 * time.Second)
 		twice(1)
+		at("beyond the rate", 10*time.Second)
 		s.setLimits(&Limits{})
 		twice(1)
+		at("without a rate", 10*time.Second)
 	})
 }
 

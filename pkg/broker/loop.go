@@ -134,6 +134,7 @@ type receipt struct {
 type delivery struct {
 	c        *conn
 	consumer *topic.Consumer
+	epoch    *uint64 // the consumer's when the entry was dispatched
 	topic.Delivery
 }
 

@@ -36,12 +36,8 @@ func TestOddOrders(t *testing.T) {
 			CloseConsumer: &pulsarpb.CommandCloseConsumer{ConsumerId: &id, RequestId: p.id()},
 		}
 	}
-	if got := p.fails(closeProducer(5)).GetError(); got != pulsarpb.ServerError_UnknownError {
-		t.Errorf("closing an unknown producer: %v", got)
-	}
-	if got := p.fails(closeConsumer(5)).GetError(); got != pulsarpb.ServerError_MetadataError {
-		t.Errorf("closing an unknown consumer: %v", got)
-	}
+	p.succeeds(closeProducer(5)) // ids that nobody has
+	p.succeeds(closeConsumer(5))
 	if got := p.fails(producerCommand(name(1), 1, *p.id(), "")).GetError(); got != pulsarpb.ServerError_ServiceNotReady {
 		t.Errorf("producer without lookup: %v", got)
 	}
@@ -296,7 +292,7 @@ func TestMembersSettle(t *testing.T) {
 	asked := func(then func()) *pulsarpb.CommandLookupTopicResponse {
 		t.Helper()
 		b.send(lookupCommand(name(1), b.id()))
-		eventually(t, "the lookup waits", func() bool { return server.lookups.inside.Load() == 1 })
+		eventually(t, "the lookup waits", func() bool { n, _ := server.lookups.load(); return n == 1 })
 		then()
 		return b.expect(pulsarpb.BaseCommand_LOOKUP_RESPONSE).LookupTopicResponse
 	}
@@ -465,14 +461,32 @@ func TestShutdown(t *testing.T) {
 	}
 }
 
-// Lookups say MetadataError while the metadata is away: on ServiceNotReady clients would drop the connection.
+// Lookups wait while the metadata is away, and tell the reason before clients give up: with MetadataError, since on
+// ServiceNotReady they drop the connection, unless that is final for the client.
+func TestLookupsWaitForTheMetadata(t *testing.T) {
+	for client, want := range map[string]pulsarpb.ServerError{
+		"Pulsar-Java-v4.0.8": pulsarpb.ServerError_MetadataError, "DotPulsar 4.3": pulsarpb.ServerError_ServiceNotReady,
+	} {
+		onStage(t, nil, func(g *stage) {
+			g.onLoop(func() { g.c.clientVersion = client })
+			g.cluster.FailNext(bookietest.Get, 8, ledger.ErrUnknown)
+			if r := g.lookup("a/b/c"); r.GetResponse() != pulsarpb.CommandLookupTopicResponse_Connect {
+				t.Errorf("after a short outage: %v", r)
+			}
+			g.cluster.FailNext(bookietest.Get, 1000, ledger.ErrUnknown)
+			g.send(lookupCommand("d/e/f", g.id()))
+			elapse(holdBack)
+			r := g.expect(pulsarpb.BaseCommand_LOOKUP_RESPONSE).LookupTopicResponse
+			if r.GetError() != want || !strings.Contains(r.GetMessage(), "metadata") {
+				t.Errorf("%s after a long outage: %v", client, r)
+			}
+		})
+	}
+}
+
 func TestLookupErrors(t *testing.T) {
 	s, cluster := start(t)
 	p := connect(t, s)
-	cluster.FailNext(bookietest.Get, 1, ledger.ErrUnknown)
-	if r := p.lookup(name(1)); r.GetError() != pulsarpb.ServerError_MetadataError || r.GetMessage() == "" {
-		t.Errorf("%v", r)
-	}
 	cluster.UnknownNext(bookietest.Commit, 1)
 	if r := p.lookup(name(1)); r.GetResponse() != pulsarpb.CommandLookupTopicResponse_Connect {
 		t.Errorf("after a commit of unknown outcome: %v", r)

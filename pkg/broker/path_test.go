@@ -63,7 +63,7 @@ func TestPublishAndConsume(t *testing.T) {
 func TestPipe(t *testing.T) {
 	s, _ := start(t)
 	p := pipe(t, s)
-	if got := p.handshake(); got.GetMaxMessageSize() != 5<<20 || got.GetProtocolVersion() != 20 {
+	if got := p.handshake(); got.GetMaxMessageSize() != 5<<20 || got.GetProtocolVersion() != 21 {
 		t.Errorf("%v", got)
 	}
 	p.producer(name(1), 1, "mine")
@@ -166,7 +166,7 @@ func TestUnsubscribe(t *testing.T) {
 			Unsubscribe: &pulsarpb.CommandUnsubscribe{ConsumerId: &id, RequestId: p.id(), Force: &force},
 		}
 	}
-	if got := p.fails(ask(1, false)).GetError(); got != pulsarpb.ServerError_ConsumerBusy {
+	if got := p.fails(ask(1, false)).GetError(); got != pulsarpb.ServerError_MetadataError {
 		t.Errorf("with another consumer: %v", got)
 	}
 	p.send(ask(1, true))

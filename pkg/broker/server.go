@@ -41,6 +41,7 @@ type Server struct {
 
 	urls    atomic.Pointer[urls] // nil until the listeners are open
 	closing atomic.Bool
+	life    context.Context // ends when the broker has closed its topics
 	stop    context.CancelFunc
 
 	maxSend      int // maxPendingPublishRequestsPerConnection
@@ -92,18 +93,17 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 	if err := s.openTopicEnv(); err != nil {
 		return nil, err
 	}
+	s.life, s.stop = context.WithCancel(context.Background())
 	if err := s.openLoops(ctx); err != nil {
 		return nil, errors.Join(err, s.closeAll(ctx))
 	}
-	watching, stop := context.WithCancel(context.Background())
-	s.stop = stop
-	s.sweeping.Go(func() { s.sweep(watching) })
-	s.sweeping.Go(func() { s.clear(watching) })
+	s.sweeping.Go(func() { s.sweep(s.life) })
+	s.sweeping.Go(func() { s.clear(s.life) })
 	if o.Watch != nil {
-		o.Watch(watching, metadata.OwnersPrefix, s.owners.changed)
-		o.Watch(watching, metadata.NamespacesPrefix, s.rates.changed)
+		o.Watch(s.life, metadata.OwnersPrefix, s.owners.changed)
+		o.Watch(s.life, metadata.NamespacesPrefix, s.rates.changed)
 		if o.Settings != nil {
-			o.Watch(watching, metadata.SettingsPrefix, s.stored.changed)
+			o.Watch(s.life, metadata.SettingsPrefix, s.stored.changed)
 		}
 	}
 	return s, nil

@@ -156,7 +156,7 @@ func (s *Server) reconfigure(o *Options) {
 
 // setLimits brings the dynamic ones of the limits in force.
 func (s *Server) setLimits(l *Limits) {
-	s.lookups.most.Store(int64(l.Lookups))
+	s.lookups.setLimit(l.Lookups)
 	s.topics.setLoads(l.TopicLoads)
 	rate := l.SubscribeRate
 	s.subscribes.Store(&rate)

@@ -45,12 +45,12 @@ func (s *sink) Deliver(consumer *topic.Consumer, ds []topic.Delivery) {
 		}
 		return
 	}
-	bytes := 0
+	bytes, epoch := 0, consumer.Epoch()
 	o := &s.c.state.out
 	o.mu.Lock()
 	for i := range ds {
 		bytes += len(ds[i].Entry.Payload.Data)
-		*o.mu.deliveries.add() = delivery{s.c, consumer, ds[i]}
+		*o.mu.deliveries.add() = delivery{s.c, consumer, epoch, ds[i]}
 	}
 	s.queued.Add(int64(bytes))
 	o.bytes.Add(int64(bytes))
@@ -74,6 +74,9 @@ func (s *sink) close(what pulsarpb.BaseCommand_Type, id uint64) {
 func (s *sink) ActiveChanged(consumer *topic.Consumer, active bool) {
 	s.c.post(func() { s.c.activeChanged(consumer, active) })
 }
+
+// ReachedEnd implements topic.Sink.
+func (s *sink) ReachedEnd(consumer *topic.Consumer) { s.c.post(func() { s.c.reachedEnd(consumer) }) }
 
 // scantRoom is what a connection gets at a time, once it has read all it got, on a loop that is short of room for output.
 const scantRoom = 32 << 10

@@ -20,6 +20,7 @@ const (
 	throttleBrokerRate                      // the broker's is
 	throttleOutbound                        // the client does not read
 	throttleCooldown                        // after throttleOutbound, its requests of this second are used up
+	throttleRequests                        // too many of its lookups and openings are not answered
 	throttleShutdown
 )
 

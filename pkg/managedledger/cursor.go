@@ -30,10 +30,11 @@ import (
 //     up or down over time. A batch of which a part is deleted counts as not deleted.
 //  3. The stored state of a durable cursor is one that it has had, and no older than any answered receipt.
 type Cursor struct {
-	m        *ManagedLedger
-	name     string
-	executor *executor.Executor
-	store    *cursorStore // nil: not durable
+	m          *ManagedLedger
+	name       string
+	executor   *executor.Executor
+	store      *cursorStore // nil: not durable
+	properties map[string]string
 
 	deletions
 	read   ledger.Position // the next to read; may lie behind the end of its ledger
@@ -54,7 +55,7 @@ type wake struct{ c *Cursor }
 func (w *wake) Run() { w.c.woken() }
 
 func newCursor(m *ManagedLedger, o CursorOptions) *Cursor {
-	c := &Cursor{m: m, name: o.Name, executor: o.Executor}
+	c := &Cursor{m: m, name: o.Name, executor: o.Executor, properties: o.Properties}
 	c.asked.Store(math.MinInt64)
 	c.wake.c = c
 	return c
@@ -62,6 +63,9 @@ func newCursor(m *ManagedLedger, o CursorOptions) *Cursor {
 
 // Name returns the name. Any goroutine.
 func (c *Cursor) Name() string { return c.name }
+
+// Properties returns those that the cursor was created with, not to be changed. Any goroutine.
+func (c *Cursor) Properties() map[string]string { return c.properties }
 
 // Durable reports whether the state survives. Any goroutine.
 func (c *Cursor) Durable() bool { return c.store != nil }

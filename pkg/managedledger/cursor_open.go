@@ -16,9 +16,10 @@ type CursorOptions struct {
 	Durable bool
 	// Initial is where a new cursor begins: ledger.Earliest, ledger.Latest (behind the last entry) or an entry, which is
 	// the first to read if Inclusive, else the last not to read. A durable cursor that exists keeps its own place.
-	Initial   ledger.Position
-	Inclusive bool
-	Executor  *executor.Executor // the subscription's
+	Initial    ledger.Position
+	Inclusive  bool
+	Executor   *executor.Executor // the subscription's
+	Properties map[string]string  // of a new cursor
 }
 
 // OpenCursor opens, recovers or creates a cursor. done comes on the cursor's executor, never inline. An error that is
@@ -134,7 +135,7 @@ func (o *cursorOpening) loaded(item metadata.Item) {
 	s.record.version = item.Version
 	if item.Version == 0 {
 		state, _, _ := appendRecord(nil, link{}, o.c.content(), m.opts.metadataBounds())
-		s.info = cursorInfo{State: state}
+		s.info = cursorInfo{State: state, Properties: o.c.properties}
 		o.claim()
 		return
 	}
@@ -201,7 +202,7 @@ func (o *cursorOpening) finish(err error) {
 		done(nil, fmt.Errorf("open cursor %s of %s: %w", c.name, c.m.key, err))
 		return
 	}
-	c.store = o.store
+	c.store, c.properties = o.store, o.store.info.Properties
 	if left := c.store.info.Left; left != nil {
 		c.m.discard(left.ref())
 	}

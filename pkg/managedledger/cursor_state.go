@@ -16,6 +16,8 @@ type cursorInfo struct {
 	State  []byte         `json:"state,omitempty"`
 	// Left is the ledger that was named before the state came in here. Whoever opens the cursor has it deleted, should it still be there.
 	Left *DeletingLedger `json:"left,omitempty"`
+	// Properties are those that the cursor was created with.
+	Properties map[string]string `json:"properties,omitempty"`
 }
 
 // all lists what the bookies may have of the cursor.

@@ -257,6 +257,7 @@ func (a *stateAppend) handle(err error) {
 
 // put names another ledger, or the state itself, in the metadata, then deletes the ledger named before.
 func (s *cursorStore) put(info cursorInfo, done func()) {
+	info.Properties = s.info.Properties
 	value, err := info.encode()
 	if err != nil {
 		s.fail(err)

@@ -21,6 +21,10 @@ type Info struct {
 	Epoch      ledger.Epoch      `json:"epoch"`
 	Ledgers    []LedgerInfo      `json:"ledgers"`
 	Properties map[string]string `json:"properties,omitempty"`
+	// CreatedAt is in Unix milliseconds; 0 in the list of a topic that a build without schemas created.
+	CreatedAt int64 `json:"createdAt,omitempty"`
+	// Terminated says that the topic takes no more messages.
+	Terminated bool `json:"terminated,omitempty"`
 	// Deleting are ledgers that were in the list and that the bookies may still have.
 	Deleting []DeletingLedger `json:"deleting,omitempty"`
 }

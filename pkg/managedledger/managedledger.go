@@ -136,6 +136,16 @@ func (m *ManagedLedger) Exists(p ledger.Position) bool { return m.snapshot().exi
 // Cursors returns the names of the durable cursors.
 func (m *ManagedLedger) Cursors() []string { return slices.Clone(m.cursors.names) }
 
+// Terminated reports whether this owner or an earlier one has called Terminate.
+func (m *ManagedLedger) Terminated() bool { return m.list.info.Terminated }
+
+// Terminate notes in the list that the topic takes no more messages; the topic refuses them. done comes when that is
+// stored, and not at all if the managed ledger ends first.
+func (m *ManagedLedger) Terminate(done func()) {
+	m.assertCurrent()
+	m.list.change(func(info *Info) { info.Terminated = true }, done)
+}
+
 // Stats describe a managed ledger.
 type Stats struct {
 	Ledgers       int   // with entries, and the current one
@@ -143,9 +153,10 @@ type Stats struct {
 	Bytes         int64 // as far as known
 	LastConfirmed ledger.Position
 	Current       ledger.Ref
-	Pending       int // ops not completed
-	Cursors       int // open
-	Replaced      int // ledgers given up because of trouble
+	Pending       int   // ops not completed
+	Cursors       int   // open
+	Replaced      int   // ledgers given up because of trouble
+	CreatedAt     int64 // see Info
 }
 
 // Stats returns figures.
@@ -153,7 +164,7 @@ func (m *ManagedLedger) Stats() Stats {
 	s := m.snapshot()
 	st := Stats{
 		Ledgers: len(s.segments), Entries: s.total(), Bytes: m.writer.bytes, LastConfirmed: s.last(), Current: m.writer.ref,
-		Pending: m.ring.len(), Cursors: len(m.cursors.open), Replaced: m.roll.replaced,
+		Pending: m.ring.len(), Cursors: len(m.cursors.open), Replaced: m.roll.replaced, CreatedAt: m.list.info.CreatedAt,
 	}
 	for _, seg := range s.segments {
 		st.Bytes += seg.bytes

@@ -64,17 +64,16 @@ func (w *frameWriter) text(num protowire.Number, s string) {
 	w.b = protowire.AppendString(protowire.AppendTag(w.b, num, protowire.BytesType), s)
 }
 
-// messageID appends a MessageIdData with its place in a topic; partition is left out when negative.
-func (w *frameWriter) messageID(num protowire.Number, ledger, entry uint64, partition int32) {
+// openMessageID begins a MessageIdData, to which more fields may be added; closeMessageID takes what it returns.
+func (w *frameWriter) openMessageID(num protowire.Number, ledger, entry uint64) (start int) {
 	w.b = append(protowire.AppendTag(w.b, num, protowire.BytesType), 0)
-	start := len(w.b)
+	start = len(w.b)
 	w.u64(1, ledger)
 	w.u64(2, entry)
-	if partition >= 0 {
-		w.u64(3, uint64(partition))
-	}
-	w.b[start-1] = byte(len(w.b) - start) // at most 33
+	return start
 }
+
+func (w *frameWriter) closeMessageID(start int) { w.b[start-1] = byte(len(w.b) - start) } // at most 33
 
 // SendReceipt says that a message is stored.
 type SendReceipt struct {
@@ -87,10 +86,8 @@ func AppendSendReceipt(b []byte, r *SendReceipt) []byte {
 	w := open(b, pulsarpb.BaseCommand_SEND_RECEIPT)
 	w.u64(1, r.ProducerID)
 	w.u64(2, r.SequenceID)
-	w.messageID(3, r.Ledger, r.Entry, -1)
-	if r.HighestSequenceID != 0 {
-		w.u64(4, r.HighestSequenceID)
-	}
+	w.closeMessageID(w.openMessageID(3, r.Ledger, r.Entry))
+	w.u64(4, r.HighestSequenceID)
 	return w.close(0)
 }
 
@@ -108,9 +105,10 @@ func AppendSendError(b []byte, producer, sequence uint64, code ServerError, text
 type Message struct {
 	ConsumerID      uint64
 	Ledger, Entry   uint64
-	Partition       int32 // negative: none
+	Partition       int32 // -1: none
 	RedeliveryCount uint32
 	AckSet          []int64 // a set bit: to be consumed
+	ConsumerEpoch   *uint64 // nil: left out
 }
 
 // AppendMessageHeader appends what comes before a payload section of payloadSize bytes in a MESSAGE frame. The caller
@@ -118,12 +116,17 @@ type Message struct {
 func AppendMessageHeader(b []byte, m *Message, payloadSize int) []byte {
 	w := open(b, pulsarpb.BaseCommand_MESSAGE)
 	w.u64(1, m.ConsumerID)
-	w.messageID(2, m.Ledger, m.Entry, m.Partition)
+	id := w.openMessageID(2, m.Ledger, m.Entry)
+	w.u64(3, uint64(m.Partition))
+	w.closeMessageID(id)
 	if m.RedeliveryCount != 0 {
 		w.u64(3, uint64(m.RedeliveryCount))
 	}
 	for _, word := range m.AckSet {
 		w.u64(4, uint64(word))
+	}
+	if m.ConsumerEpoch != nil {
+		w.u64(5, *m.ConsumerEpoch)
 	}
 	return w.close(payloadSize)
 }

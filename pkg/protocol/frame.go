@@ -12,7 +12,7 @@ import (
 
 const (
 	// Version is the newest protocol version that we speak.
-	Version = 20
+	Version = 21
 	// DefaultMaxMessageSize is what clients assume until CONNECTED tells them otherwise.
 	DefaultMaxMessageSize = 5 << 20
 	// FramePadding is the room a frame may take beyond the largest message, for command and metadata.

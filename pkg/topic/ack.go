@@ -176,15 +176,16 @@ func (s *subscription) acked(c *Consumer, messages int64) {
 	s.metrics.acked(messages)
 }
 
-// ackCumulative acknowledges everything up to p, or up to the entry before p and a part of p.
+// ackCumulative acknowledges everything up to p, or up to the entry before p and a part of p. The Java client
+// names entry -1 for what lies before the first batch of a ledger.
 func (s *subscription) ackCumulative(c *Consumer, p ledger.Position, r *AckRequest) {
-	if last := s.last(); last.Less(p) || p.Entry < 0 {
+	if last := s.last(); last.Less(p) || p.Entry < ledger.NoEntry {
 		r.answer(fmt.Errorf("acknowledgement of %s, the last message is %s: %w", p, last, ErrBadRequest))
 		return
 	}
 	to := p
 	var failed error
-	if set := r.set(0); len(set) > 0 && !s.cursor.IsDeleted(p) && !s.again.highest.Less(p) {
+	if set := r.set(0); len(set) > 0 && p.Entry >= 0 && !s.cursor.IsDeleted(p) && !s.again.highest.Less(p) {
 		var left bool
 		if left, _, failed = s.ackPart(c, p, set); left {
 			to.Entry--

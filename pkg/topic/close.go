@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"geminga/pkg/executor"
+	"geminga/pkg/ledger"
 )
 
 // drainTimeout bounds how long a closing topic waits for the messages in flight. After it they are dropped: the clients
@@ -61,9 +62,11 @@ func (t *Topic) lost(err error) {
 	}
 }
 
-// advanceClose takes the next step of closing, if it is time. It is called after everything that a step may wait for.
+// advanceClose takes the next step of closing or terminating, if it is time. It is called after everything that a step may wait for.
 func (t *Topic) advanceClose() {
 	switch t.state {
+	case running:
+		t.advanceTermination()
 	case draining:
 		if t.pub.pending.len() > 0 && !t.closing.deadline && t.closing.lost == nil {
 			return
@@ -75,6 +78,7 @@ func (t *Topic) advanceClose() {
 		}
 		t.closing.timer.Stop()
 		t.state = ending
+		t.termination.finish(ledger.Position{}, ErrNotReady)
 		t.dropPending()
 		t.closeProducers()
 		t.closeSubscriptions()

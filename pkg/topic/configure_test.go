@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"geminga/pkg/ledger"
+	"geminga/pkg/managedledger"
 )
 
 // configure changes options of the open topic and waits until nothing moves.
@@ -56,9 +57,9 @@ func TestConfigureArrives(t *testing.T) {
 				f.SetInt(f.Int() + 3)
 			}
 			w.on(func() {
-				w.topic.openSlot("opening", false, ledger.Latest, nil)
+				w.topic.openSlot(managedledger.CursorOptions{Name: "opening", Durable: false, Initial: ledger.Latest}, nil)
 				w.topic.Configure(next)
-				w.topic.openSlot("later", false, ledger.Latest, nil)
+				w.topic.openSlot(managedledger.CursorOptions{Name: "later", Durable: false, Initial: ledger.Latest}, nil)
 			})
 			for sub, slot := range w.topic.slots {
 				got := reflect.ValueOf(slot.sub.opts).Elem().Field(i).Interface()

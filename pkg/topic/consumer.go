@@ -23,6 +23,8 @@ type Consumer struct {
 	closed   bool
 	answered bool // its client's request
 	told     notice
+	toldEnd  bool
+	epoch    *uint64 // replaced, never changed
 
 	// INVARIANT: permits = granted − delivered; both only grow.
 	granted, delivered int64
@@ -55,7 +57,7 @@ func newConsumer(s *subscription, r *SubscribeRequest) *Consumer {
 	return &Consumer{
 		ID: r.ConsumerID, Name: r.ConsumerName, Type: r.Type, PriorityLevel: r.PriorityLevel, Metadata: r.Metadata,
 		Address: r.Address, ClientVersion: r.ClientVersion, ConnectedSince: time.Now(), Sink: r.Sink,
-		sub: s, average: newAverage(),
+		sub: s, average: newAverage(), epoch: r.Epoch,
 	}
 }
 
@@ -67,6 +69,22 @@ func (c *Consumer) Topic() *Topic { return c.sub.topic }
 
 // Subscription returns the name. Any goroutine.
 func (c *Consumer) Subscription() string { return c.sub.name }
+
+// Epoch is what deliveries are marked with now; nil: nothing. The client of an Exclusive or Failover consumer raises it when
+// it asks for everything again, and drops the messages that were on their way, so that they do not come out of order.
+func (c *Consumer) Epoch() *uint64 {
+	if !c.sub.single() {
+		return nil
+	}
+	return c.epoch
+}
+
+// RaiseEpoch comes before the Redeliver that the epoch was sent with.
+func (c *Consumer) RaiseEpoch(epoch uint64) {
+	if c.epoch == nil || epoch > *c.epoch {
+		c.epoch = &epoch
+	}
+}
 
 // Flow grants permits for n more messages.
 func (c *Consumer) Flow(n uint32) {

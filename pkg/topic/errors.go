@@ -7,6 +7,7 @@ import "errors"
 var (
 	ErrProducerBusy     = errors.New("producer with this name is connected")
 	ErrProducerFenced   = errors.New("producer was fenced")
+	ErrTerminated       = errors.New("topic was terminated and takes no more messages")
 	ErrConsumerBusy     = errors.New("subscription has a connected consumer already")
 	ErrConsumerAssign   = errors.New("hashes of keys cannot be assigned")
 	ErrTypeMismatch     = errors.New("subscription has consumers of another type")

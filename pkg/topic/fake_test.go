@@ -359,6 +359,8 @@ func (s *fakeSink) CloseConsumer(id uint64) {
 	s.events = append(s.events, fmt.Sprintf("%s: close consumer %d", s.name, id))
 }
 
+func (s *fakeSink) ReachedEnd(*Consumer) {}
+
 func (s *fakeSink) ActiveChanged(_ *Consumer, active bool) {
 	what := "inactive"
 	if active {

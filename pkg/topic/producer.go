@@ -75,6 +75,9 @@ func (t *Topic) addProducer(r *ProducerRequest) (*Producer, error) {
 	if err := t.ready(); err != nil {
 		return nil, err
 	}
+	if t.log.Terminated() {
+		return nil, fmt.Errorf("%s: %w", t.text, ErrTerminated)
+	}
 	if r.Name == "" {
 		r.Name = t.env.Names.Next()
 	}

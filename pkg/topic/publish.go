@@ -51,6 +51,7 @@ func (t *Topic) Publish(batch []Message) {
 	t.exec.AssertCurrent()
 	pub := &t.pub
 	ops := pub.ops[:0]
+	refuses := t.state != running || t.termination.underWay()
 	for i := range batch {
 		m := &batch[i]
 		p := m.Producer
@@ -59,7 +60,7 @@ func (t *Topic) Publish(batch []Message) {
 			producer: p, sequence: m.SequenceID, highest: m.HighestSequenceID,
 			size: len(m.Payload.Data), messages: m.Messages,
 		}
-		if p.gone || t.state != running {
+		if p.gone || refuses {
 			t.answer(&f, ledger.Position{}, ErrDropped)
 			continue
 		}

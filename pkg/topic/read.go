@@ -98,6 +98,9 @@ func (s *subscription) pump() {
 		}
 	}
 	s.read.pumping = false
+	if s.terminated {
+		s.announceEnd()
+	}
 	s.check()
 }
 

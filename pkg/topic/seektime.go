@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 
+	"geminga/pkg/executor"
 	"geminga/pkg/ledger"
 	"geminga/pkg/managedledger"
 	"geminga/pkg/protocol"
@@ -39,7 +40,9 @@ func (c *Consumer) seekTime(millis uint64, scan int64, done func(error)) {
 		return
 	}
 	t := s.topic
-	search := &timeSearch{sub: s, time: int64(min(millis, math.MaxInt64)), least: scan}
+	search := &timeSearch{
+		exec: s.exec, opts: s.opts, ended: func() bool { return s.ended }, time: int64(min(millis, math.MaxInt64)), least: scan,
+	}
 	search.done = func(p ledger.Position, err error) {
 		if err != nil {
 			done(fmt.Errorf("seek on %q: %w", s.name, err))
@@ -47,20 +50,37 @@ func (c *Consumer) seekTime(millis uint64, scan int64, done func(error)) {
 		}
 		c.Seek(p, done)
 	}
-	t.exec.PostFunc(func() {
-		t.log.OpenCursor(managedledger.CursorOptions{
-			Name: t.env.Names.Next(), Initial: ledger.Earliest, Inclusive: true, Executor: s.exec,
-		}, search.begin)
-	})
+	t.exec.PostFunc(func() { search.open(t) })
 }
 
-// timeSearch looks for an entry by its publish time, on the subscription's executor, with a cursor of its own.
+// subscribeAtTime finds the entry of r.StartTime, then subscribes from there.
+func (t *Topic) subscribeAtTime(r SubscribeRequest, done func(*Consumer, error)) {
+	search := &timeSearch{exec: t.exec, opts: t.opts, ended: func() bool { return t.state != running }, time: r.StartTime, least: seekScan}
+	search.done = func(p ledger.Position, err error) {
+		if err != nil {
+			done(nil, fmt.Errorf("start of %q: %w", r.Subscription, err))
+			return
+		}
+		r.Start, r.StartTime = p, 0
+		t.Subscribe(r, done)
+	}
+	search.open(t)
+}
+
+// timeSearch looks for an entry by its publish time, with a cursor of its own.
 type timeSearch struct {
-	sub    *subscription
+	exec   *executor.Executor
+	opts   *Options
+	ended  func() bool // nobody needs the result any more
 	cursor *managedledger.Cursor
 	time   int64 // ms
 	least  int64 // entries that are not halved further
 	done   func(ledger.Position, error)
+}
+
+// open starts the search. On the topic's executor; all else runs on the search's.
+func (f *timeSearch) open(t *Topic) {
+	t.log.OpenCursor(managedledger.CursorOptions{Name: t.env.Names.Next(), Initial: ledger.Earliest, Inclusive: true, Executor: f.exec}, f.begin)
 }
 
 func (f *timeSearch) begin(c *managedledger.Cursor, err error) {
@@ -83,14 +103,14 @@ func (f *timeSearch) begin(c *managedledger.Cursor, err error) {
 // scan reads on. Other work on the executor comes between two reads.
 func (f *timeSearch) scan() {
 	switch {
-	case f.sub.ended:
+	case f.ended():
 		f.end(ledger.Position{}, ErrConsumerClosed)
 		return
 	case !f.cursor.HasMore():
 		f.end(f.cursor.ReadPosition(), nil) // not Latest: what comes meanwhile is not passed over
 		return
 	}
-	limits := ledger.Limits{Entries: f.sub.opts.DispatcherMaxReadBatchSize, Bytes: f.sub.opts.DispatcherMaxReadSizeBytes}
+	limits := ledger.Limits{Entries: f.opts.DispatcherMaxReadBatchSize, Bytes: f.opts.DispatcherMaxReadSizeBytes}
 	f.cursor.Read(limits, func(entries []ledger.Entry, err error) {
 		defer release(entries)
 		if err != nil {
@@ -103,7 +123,7 @@ func (f *timeSearch) scan() {
 				return
 			}
 		}
-		f.sub.exec.PostFunc(f.scan)
+		f.exec.PostFunc(f.scan)
 	})
 }
 

@@ -43,6 +43,8 @@ type Sink interface {
 	// ActiveChanged tells the client whether its consumer of a failover subscription is the active one. It comes after
 	// the consumer was given to whoever subscribed.
 	ActiveChanged(c *Consumer, active bool)
+	// ReachedEnd tells the client that the topic is terminated and the consumer's subscription has no backlog.
+	ReachedEnd(c *Consumer)
 	// Room is how many payload bytes are worth a Deliver now; an entry that is larger may be delivered all the same. It
 	// is 0 while much output is queued. When it is not any more the broker calls Consumer.Resume on the executor of each
 	// consumer of the connection: the change is visible here before Resume is posted.

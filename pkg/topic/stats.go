@@ -2,6 +2,7 @@ package topic
 
 import (
 	"fmt"
+	"maps"
 	"time"
 
 	"geminga/pkg/managedledger"
@@ -63,6 +64,8 @@ type SubscriptionStats struct {
 	BlockedOn                        Reason          `json:"blockedOn,omitempty"`
 	WhyIdle                          string          `json:"whyIdle,omitempty"`
 	Consumers                        []ConsumerStats `json:"consumers"`
+
+	SubscriptionProperties map[string]string `json:"subscriptionProperties"`
 }
 
 // ConsumerStats are of one consumer.
@@ -159,8 +162,9 @@ func (s *subscription) stats(now time.Time) *SubscriptionStats {
 		BytesOutCounter:  s.counts.out.bytes, MsgOutCounter: s.counts.out.messages,
 		UnackedMessages: s.share.unacked, BlockedSubscriptionOnUnackedMsgs: s.share.blocked,
 		MsgInReplay: s.again.replay.len(), MsgDelayed: len(s.delays.heap), MsgDropCounter: s.dropped.Load(),
-		Consumers: make([]ConsumerStats, 0, len(s.consumers)),
+		Consumers: make([]ConsumerStats, 0, len(s.consumers)), SubscriptionProperties: map[string]string{},
 	}
+	maps.Copy(st.SubscriptionProperties, s.properties)
 	st.BlockedOn = s.whyIdle()
 	st.WhyIdle = st.BlockedOn.Text()
 	if !s.ended {
@@ -199,6 +203,15 @@ func (k *keyed) stats(st *SubscriptionStats, cs []*Consumer) {
 			st.Consumers[i].KeyHashRanges = append(st.Consumers[i].KeyHashRanges, fmt.Sprintf("[%d, %d]", r.Start, r.End))
 		})
 	}
+}
+
+// Stats returns the consumer's figures and the backlog of its subscription, in entries.
+func (c *Consumer) Stats() (stats ConsumerStats, backlog int64) {
+	c.sub.exec.AssertCurrent()
+	if !c.sub.ended {
+		backlog = c.sub.cursor.Backlog()
+	}
+	return c.stats(time.Now()), backlog
 }
 
 func (c *Consumer) stats(now time.Time) ConsumerStats {

@@ -38,8 +38,11 @@ type SubscribeRequest struct {
 	Subscription  string
 	Type          SubType
 	Durable       bool
-	Existing      bool            // a durable subscription that does not exist is ErrNoSubscription, and is not made
-	Start         ledger.Position // of a new subscription: ledger.Earliest, ledger.Latest, or the first entry to deliver
+	Existing      bool              // a durable subscription that does not exist is ErrNoSubscription, and is not made
+	Start         ledger.Position   // of a new subscription: ledger.Earliest, ledger.Latest, or the first entry to deliver
+	StartTime     int64             // if not 0 it replaces Start: the first entry that was published then (ms since 1970) or later
+	Properties    map[string]string // of a new subscription
+	Epoch         *uint64           // see Consumer.Epoch
 	ConsumerID    uint64
 	ConsumerName  string // "": a unique one is made
 	PriorityLevel int32  // 0 is served first; not for Key_Shared
@@ -99,12 +102,16 @@ func (t *Topic) Subscribe(r SubscribeRequest, done func(*Consumer, error)) {
 		done(nil, fmt.Errorf("%q: %w", r.Subscription, ErrNoSubscription))
 		return
 	}
+	if s == nil && r.StartTime != 0 && t.name.IsPersistent() {
+		t.subscribeAtTime(r, done)
+		return
+	}
 	if s == nil {
 		if err := t.mayOpenSlot(); err != nil {
 			done(nil, err)
 			return
 		}
-		s = t.openSlot(r.Subscription, r.Durable, r.Start, nil)
+		s = t.openSlot(managedledger.CursorOptions{Name: r.Subscription, Durable: r.Durable, Initial: r.Start, Properties: r.Properties}, nil)
 	}
 	if s.durable != r.Durable {
 		done(nil, fmt.Errorf("%q is a subscription with durable=%t: %w", s.name, s.durable, ErrNotAllowed))
@@ -151,7 +158,7 @@ func (t *Topic) CreateSubscription(name string, start ledger.Position, done func
 			done(err)
 			return
 		}
-		s = t.openSlot(name, true, start, nil)
+		s = t.openSlot(managedledger.CursorOptions{Name: name, Durable: true, Initial: start}, nil)
 	}
 	switch {
 	case !s.durable:
@@ -178,22 +185,21 @@ func (t *Topic) mayOpenSlot() error {
 }
 
 // openSlot opens the cursor of a subscription, on an executor of the subscription's own. done may be nil.
-func (t *Topic) openSlot(name string, durable bool, start ledger.Position, done func(error)) *slot {
-	s := &slot{name: name, durable: durable, sub: newSubscription(t, name, durable)}
+func (t *Topic) openSlot(o managedledger.CursorOptions, done func(error)) *slot {
+	s := &slot{name: o.Name, durable: o.Durable, sub: newSubscription(t, o.Name, o.Durable)}
 	if done != nil {
 		s.waiting = append(s.waiting, done)
 	}
-	t.slots[name] = s
+	t.slots[o.Name] = s
 	if !t.name.IsPersistent() {
-		s.sub.cursor, s.sub.transient = &nothing{last: s.sub.last}, true
+		s.sub.cursor, s.sub.transient, s.sub.properties = &nothing{last: s.sub.last}, true, o.Properties
 		t.exec.PostFunc(func() { t.slotOpened(s, nil) })
 		return s
 	}
-	t.log.OpenCursor(managedledger.CursorOptions{
-		Name: name, Durable: durable, Initial: start, Inclusive: true, Executor: s.sub.exec,
-	}, func(c *managedledger.Cursor, err error) {
+	o.Inclusive, o.Executor = true, s.sub.exec
+	t.log.OpenCursor(o, func(c *managedledger.Cursor, err error) {
 		if err == nil {
-			s.sub.cursor = c
+			s.sub.cursor, s.sub.properties = c, c.Properties()
 		}
 		t.exec.PostFunc(func() { t.slotOpened(s, err) })
 	})

@@ -57,19 +57,21 @@ type subscription struct {
 	connected atomic.Int32           // len(consumers), for the topic
 	last      func() ledger.Position // last readable entry
 
-	cursor    cursor
-	kind      SubType
-	consumers []*Consumer // by priority level, then order of connection (failover: name)
-	active    *Consumer   // of Exclusive and Failover
-	takeover  takeover
-	keys      *keyed         // of Key_Shared, else nil
-	delays    delays         // of Shared and Key_Shared
-	rates     *dispatchRates // nil: no limits
-	ended     bool
-	seeks     int
-	transient bool         // of a topic that is not persistent
-	offered   atomic.Int32 // entries of a transient topic on their way here
-	dropped   atomic.Int64 // messages of a transient topic that nobody could take
+	cursor     cursor
+	kind       SubType
+	consumers  []*Consumer // by priority level, then order of connection (failover: name)
+	active     *Consumer   // of Exclusive and Failover
+	takeover   takeover
+	keys       *keyed         // of Key_Shared, else nil
+	delays     delays         // of Shared and Key_Shared
+	rates      *dispatchRates // nil: no limits
+	ended      bool
+	seeks      int
+	terminated bool // the topic is
+	properties map[string]string
+	transient  bool         // of a topic that is not persistent
+	offered    atomic.Int32 // entries of a transient topic on their way here
+	dropped    atomic.Int64 // messages of a transient topic that nobody could take
 
 	read    reading
 	again   redelivery
@@ -104,12 +106,13 @@ type subCounters struct {
 
 func newSubscription(t *Topic, name string, durable bool) *subscription {
 	s := &subscription{
-		topic:     t,
-		name:      name,
-		durable:   durable,
-		exec:      t.env.Subscriptions.For(t.text + "/" + name),
-		partition: t.name.Partition,
-		last:      t.log.LastConfirmed,
+		topic:      t,
+		name:       name,
+		durable:    durable,
+		exec:       t.env.Subscriptions.For(t.text + "/" + name),
+		partition:  t.name.Partition,
+		last:       t.log.LastConfirmed,
+		terminated: t.log.Terminated(),
 	}
 	s.setUp(t.opts, t.env.Metrics, t.env.Logger.With("subscription", name))
 	s.setUpBrokerShare(t.env.Unacked)

@@ -80,6 +80,8 @@ type Topic struct {
 	numbering numbering
 	closing   closing
 	use       use
+
+	termination termination
 }
 
 // Open recovers or creates the topic with its durable subscriptions; one that is not persistent begins with nothing. done comes on the topic's executor, never inline.
@@ -154,7 +156,7 @@ func (t *Topic) recoverSubscriptions(done func(*Topic, error)) {
 	}
 	var failed error
 	for _, name := range names {
-		t.openSlot(name, true, ledger.Latest, func(err error) {
+		t.openSlot(managedledger.CursorOptions{Name: name, Durable: true, Initial: ledger.Latest}, func(err error) {
 			if err != nil && failed == nil {
 				failed = err
 			}

@@ -20,6 +20,8 @@ type messageLog interface {
 	OpenCursor(o managedledger.CursorOptions, done func(*managedledger.Cursor, error))
 	DeleteCursor(name string, done func(error))
 	Stats() managedledger.Stats
+	Terminated() bool
+	Terminate(done func())
 	Close(done func(error))
 	Delete(done func(error))
 }
@@ -155,6 +157,12 @@ func (l *transient) DeleteCursor(_ string, done func(error)) { l.later(done) }
 func (l *transient) Stats() managedledger.Stats {
 	return managedledger.Stats{LastConfirmed: l.LastConfirmed()}
 }
+
+// Terminated implements messageLog.
+func (l *transient) Terminated() bool { return false }
+
+// Terminate implements messageLog. Topic.Terminate refuses a topic that is not persistent.
+func (l *transient) Terminate(func()) {}
 
 // Close implements messageLog.
 func (l *transient) Close(done func(error)) { l.later(done) }

@@ -309,6 +309,7 @@ const (
 	ProtocolVersion_v18 ProtocolVersion = 18
 	ProtocolVersion_v19 ProtocolVersion = 19
 	ProtocolVersion_v20 ProtocolVersion = 20
+	ProtocolVersion_v21 ProtocolVersion = 21
 )
 
 // Enum value maps for ProtocolVersion.
@@ -335,6 +336,7 @@ var (
 		18: "v18",
 		19: "v19",
 		20: "v20",
+		21: "v21",
 	}
 	ProtocolVersion_value = map[string]int32{
 		"v0":  0,
@@ -358,6 +360,7 @@ var (
 		"v18": 18,
 		"v19": 19,
 		"v20": 20,
+		"v21": 21,
 	}
 )
 
@@ -597,6 +600,8 @@ const (
 	Schema_LocalTime      Schema_Type = 18
 	Schema_LocalDateTime  Schema_Type = 19
 	Schema_ProtobufNative Schema_Type = 20
+	Schema_AutoConsume    Schema_Type = 21
+	Schema_External       Schema_Type = 22
 )
 
 // Enum value maps for Schema_Type.
@@ -623,6 +628,8 @@ var (
 		18: "LocalTime",
 		19: "LocalDateTime",
 		20: "ProtobufNative",
+		21: "AutoConsume",
+		22: "External",
 	}
 	Schema_Type_value = map[string]int32{
 		"None":           0,
@@ -646,6 +653,8 @@ var (
 		"LocalTime":      18,
 		"LocalDateTime":  19,
 		"ProtobufNative": 20,
+		"AutoConsume":    21,
+		"External":       22,
 	}
 )
 
@@ -7596,7 +7605,7 @@ const file_pulsar_proto_rawDesc = "" +
 	"\x16first_chunk_message_id\x18\a \x01(\v2 .geminga.pulsar.v1.MessageIdDataR\x13firstChunkMessageId\"2\n" +
 	"\bIntRange\x12\x14\n" +
 	"\x05start\x18\x01 \x02(\x05R\x05start\x12\x10\n" +
-	"\x03end\x18\x02 \x02(\x05R\x03end\"\xbe\x03\n" +
+	"\x03end\x18\x02 \x02(\x05R\x03end\"\xdd\x03\n" +
 	"\x06Schema\x12\x12\n" +
 	"\x04name\x18\x01 \x02(\tR\x04name\x12\x1f\n" +
 	"\vschema_data\x18\x03 \x02(\fR\n" +
@@ -7604,7 +7613,7 @@ const file_pulsar_proto_rawDesc = "" +
 	"\x04type\x18\x04 \x02(\x0e2\x1e.geminga.pulsar.v1.Schema.TypeR\x04type\x12;\n" +
 	"\n" +
 	"properties\x18\x05 \x03(\v2\x1b.geminga.pulsar.v1.KeyValueR\n" +
-	"properties\"\x8d\x02\n" +
+	"properties\"\xac\x02\n" +
 	"\x04Type\x12\b\n" +
 	"\x04None\x10\x00\x12\n" +
 	"\n" +
@@ -7629,7 +7638,9 @@ const file_pulsar_proto_rawDesc = "" +
 	"\tLocalDate\x10\x11\x12\r\n" +
 	"\tLocalTime\x10\x12\x12\x11\n" +
 	"\rLocalDateTime\x10\x13\x12\x12\n" +
-	"\x0eProtobufNative\x10\x14\"\x92\x03\n" +
+	"\x0eProtobufNative\x10\x14\x12\x0f\n" +
+	"\vAutoConsume\x10\x15\x12\f\n" +
+	"\bExternal\x10\x16\"\x92\x03\n" +
 	"\fFeatureFlags\x129\n" +
 	"\x15supports_auth_refresh\x18\x01 \x01(\b:\x05falseR\x13supportsAuthRefresh\x12J\n" +
 	"\x1esupports_broker_entry_metadata\x18\x02 \x01(\b:\x05falseR\x1bsupportsBrokerEntryMetadata\x12A\n" +
@@ -8298,7 +8309,7 @@ const file_pulsar_proto_rawDesc = "" +
 	"AuthMethod\x12\x12\n" +
 	"\x0eAuthMethodNone\x10\x00\x12\x13\n" +
 	"\x0fAuthMethodYcaV1\x10\x01\x12\x14\n" +
-	"\x10AuthMethodAthens\x10\x02*\xc4\x01\n" +
+	"\x10AuthMethodAthens\x10\x02*\xcd\x01\n" +
 	"\x0fProtocolVersion\x12\x06\n" +
 	"\x02v0\x10\x00\x12\x06\n" +
 	"\x02v1\x10\x01\x12\x06\n" +
@@ -8321,7 +8332,8 @@ const file_pulsar_proto_rawDesc = "" +
 	"\x03v17\x10\x11\x12\a\n" +
 	"\x03v18\x10\x12\x12\a\n" +
 	"\x03v19\x10\x13\x12\a\n" +
-	"\x03v20\x10\x14*_\n" +
+	"\x03v20\x10\x14\x12\a\n" +
+	"\x03v21\x10\x15*_\n" +
 	"\x12ProducerAccessMode\x12\n" +
 	"\n" +
 	"\x06Shared\x10\x00\x12\r\n" +

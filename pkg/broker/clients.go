@@ -1,0 +1,15 @@
+package broker
+
+import "strings"
+
+// Where clients differ in what they can be sent, by what they say of themselves in CONNECT.
+
+func (c *conn) knowsActiveChange() bool { return c.version >= 12 }
+
+// knowsEndOfTopic leaves out the Go client, which closes its connection on REACHED_END_OF_TOPIC, with every producer and
+// consumer on it.
+func (c *conn) knowsEndOfTopic() bool {
+	return c.version >= 9 && !strings.HasPrefix(c.clientVersion, "Pulsar-Go") && !strings.HasPrefix(c.clientVersion, "Pulsar Go")
+}
+
+func (c *conn) givesUpOnMetadataError() bool { return strings.Contains(c.clientVersion, "DotPulsar") }

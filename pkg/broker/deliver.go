@@ -1,0 +1,69 @@
+package broker
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"geminga/pkg/executor"
+	"geminga/pkg/protocol"
+	"geminga/pkg/topic"
+	"geminga/rpc/pulsarpb"
+)
+
+// resumeConsumers tells the consumers of a connection that it is writable again.
+func (c *conn) resumeConsumers() {
+	for _, k := range c.consumers {
+		if t := k.topic; k.state == ready {
+			t.Executor().Post(executor.Func(t.Resume))
+		}
+	}
+}
+
+// serves reports whether the client knows the consumer as open.
+func (c *conn) serves(t *topic.Consumer) bool {
+	k := c.consumers[t.ID]
+	return !c.closed && k != nil && k.topic == t && k.state == ready
+}
+
+// activeChanged tells the client that its failover consumer is or is not active.
+func (c *conn) activeChanged(t *topic.Consumer, active bool) {
+	if !c.serves(t) || !c.knowsActiveChange() {
+		return
+	}
+	c.reply(&pulsarpb.BaseCommand{
+		Type: pulsarpb.BaseCommand_ACTIVE_CONSUMER_CHANGE.Enum(),
+		ActiveConsumerChange: &pulsarpb.CommandActiveConsumerChange{
+			ConsumerId: proto.Uint64(t.ID), IsActive: proto.Bool(active),
+		},
+	})
+}
+
+// reachedEnd tells the client that its consumer will get nothing more.
+func (c *conn) reachedEnd(t *topic.Consumer) {
+	if c.serves(t) && c.knowsEndOfTopic() {
+		c.reply(&pulsarpb.BaseCommand{
+			Type:              pulsarpb.BaseCommand_REACHED_END_OF_TOPIC.Enum(),
+			ReachedEndOfTopic: &pulsarpb.CommandReachedEndOfTopic{ConsumerId: proto.Uint64(t.ID)},
+		})
+	}
+}
+
+// deliver writes one entry. The caller releases the payload.
+func (c *conn) deliver(d *delivery) {
+	data := d.Entry.Payload.Data
+	c.sink.queued.Add(-int64(len(data)))
+	k := c.consumers[d.consumer.ID]
+	if c.closed || k == nil || k.topic != d.consumer || k.state == opening {
+		return
+	}
+	if !c.brokerEntries {
+		data = protocol.CutBrokerEntry(data)
+	}
+	m := protocol.Message{
+		ConsumerID: k.id, Ledger: uint64(d.Entry.Position.Ledger), Entry: uint64(d.Entry.Position.Entry),
+		Partition: int32(k.hosted.name.Partition), RedeliveryCount: d.Redelivery, AckSet: d.AckSet, ConsumerEpoch: d.epoch,
+	}
+	c.state.buf = protocol.AppendMessageHeader(c.state.buf[:0], &m, len(data))
+	c.ec.Write(c.state.buf)
+	c.ec.WriteRef(data, d.Entry.Payload.Owner)
+	k.hosted.out.add(int64(d.Messages), int64(len(data)))
+}

@@ -1,0 +1,69 @@
+package topic
+
+import (
+	"fmt"
+
+	"geminga/pkg/ledger"
+)
+
+// termination is a Terminate under way: messages in flight get their receipts, then the log stores that it has ended.
+type termination struct {
+	waiting []func(ledger.Position, error)
+	storing bool
+}
+
+func (e *termination) underWay() bool { return len(e.waiting) > 0 }
+
+func (e *termination) finish(last ledger.Position, err error) {
+	waiting := e.waiting
+	*e = termination{}
+	for _, done := range waiting {
+		done(last, err)
+	}
+}
+
+// Terminate makes the topic refuse messages for good. Producers are closed; consumers are told when their subscription
+// has no backlog left. done gets the last entry, on the topic's executor.
+func (t *Topic) Terminate(done func(last ledger.Position, err error)) {
+	switch err := t.ready(); {
+	case err != nil:
+		done(ledger.Position{}, err)
+	case !t.name.IsPersistent():
+		done(ledger.Position{}, fmt.Errorf("terminate %s: %w", t.text, errTransient))
+	default:
+		t.termination.waiting = append(t.termination.waiting, done)
+		t.advanceTermination()
+	}
+}
+
+func (t *Topic) advanceTermination() {
+	e := &t.termination
+	if !e.underWay() || e.storing || t.pub.pending.len() > 0 {
+		return
+	}
+	e.storing = true
+	t.log.Terminate(func() {
+		t.closeProducers()
+		for _, s := range t.slots {
+			s.sub.exec.PostFunc(func() {
+				s.sub.terminated = true
+				s.sub.announceEnd()
+			})
+		}
+		e.finish(t.log.LastConfirmed(), nil)
+	})
+}
+
+// announceEnd tells each consumer of a terminated topic, once, that nothing is left for its subscription. It waits for
+// the consumer's first permits: before those, its client may not know the consumer yet.
+func (s *subscription) announceEnd() {
+	if len(s.consumers) == 0 || s.cursor.Backlog() > 0 {
+		return
+	}
+	for _, c := range s.consumers {
+		if !c.toldEnd && c.granted > 0 {
+			c.toldEnd = true
+			c.Sink.ReachedEnd(c)
+		}
+	}
+}
