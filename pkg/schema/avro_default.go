@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// fits reports whether Java's Avro can make a value of type t from a default. It takes any JSON value for an empty
-// array, map or record, except where it chooses the branch of a union: then strict is set.
+// fits reports whether Java's Avro can make a value of type t from a default. Unless strict, it takes any
+// number for an integer, and any scalar for an empty array, map or record, as Java's readers do.
 func (c *resolver) fits(t *avroType, v any, strict bool) bool {
 	c.depth++
 	defer func() { c.depth-- }()
@@ -15,12 +15,15 @@ func (c *resolver) fits(t *avroType, v any, strict bool) bool {
 	}
 	switch t.kind {
 	case kindUnion:
-		i := slices.IndexFunc(t.branches, func(b *avroType) bool { return c.fits(b, v, true) })
-		return i >= 0 && (strict || c.fits(t.branches[i], v, false))
+		return slices.ContainsFunc(t.branches, func(b *avroType) bool { return c.fits(b, v, strict) })
 	case kindRecord:
 		return c.fitsRecord(t, v, strict)
 	case kindArray, kindMap:
 		return c.fitsContainer(t, v, strict)
+	case "int", "long":
+		if !strict {
+			return is[json.Number](v)
+		}
 	case kindEnum:
 		symbol, ok := v.(string)
 		return ok && (strict || len(symbol) <= maxNameSize && t.symbols[symbol])

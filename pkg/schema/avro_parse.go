@@ -122,16 +122,30 @@ func (p *avroParser) define(o object, kind, namespace string) (*avroType, error)
 	if err != nil {
 		return nil, err
 	}
-	if t.kind != "" {
+	if t.kind == "" {
+		return t, p.fill(t, o, kind)
+	}
+	// An enum or fixed may be repeated as it was.
+	again := &avroType{name: full}
+	if kind == kindRecord || kind != t.kind || p.fill(again, o, kind) != nil || again.extras != t.extras {
 		return nil, fmt.Errorf("the type %q is defined twice", full)
 	}
-	namespace, _ = splitName(full)
+	return t, nil
+}
+
+func (p *avroParser) fill(t *avroType, o object, kind string) (err error) {
+	namespace, _ := splitName(t.name)
 	if t.aliases, err = p.aliases(o, namespace); err != nil {
-		return nil, err
+		return err
+	}
+	for _, alias := range t.aliases {
+		if err := checkName(shortName(alias)); err != nil {
+			return fmt.Errorf("an alias of %s: %w", t.name, err)
+		}
 	}
 	switch t.kind = kind; kind {
 	case kindEnum:
-		err = p.symbols(t, o["symbols"])
+		err = p.symbols(t, o)
 		t.extras = p.typeExtras(o, "size", "default")
 	case kindFixed:
 		var ok bool
@@ -144,11 +158,11 @@ func (p *avroParser) define(o object, kind, namespace string) (*avroType, error)
 		err = p.fields(t, o["fields"], namespace)
 		t.extras = p.typeExtras(o, "size", "symbols")
 	}
-	return t, err
+	return err
 }
 
-func (p *avroParser) symbols(t *avroType, v any) error {
-	list, ok := v.([]any)
+func (p *avroParser) symbols(t *avroType, o object) error {
+	list, ok := o["symbols"].([]any)
 	if !ok {
 		return fmt.Errorf(`%s has no array "symbols"`, t)
 	}
@@ -163,6 +177,9 @@ func (p *avroParser) symbols(t *avroType, v any) error {
 		}
 		t.symbols[symbol] = true
 		p.keep(symbol)
+	}
+	if symbol, ok := o["default"].(string); ok && !t.symbols[symbol] {
+		return fmt.Errorf("the default %.40q is no symbol of %s", symbol, t)
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 
 	"github.com/twmb/avro"
 )
@@ -26,6 +27,7 @@ type resolver struct {
 	named   map[string]*avroType // of the reader
 	records map[typePair]*recordMatch
 	leaves  map[[2]leaf]bool
+	strict  bool // about the defaults that the reader needs
 	steps   int
 	depth   int
 }
@@ -56,10 +58,10 @@ var (
 	errBadDefault = errors.New("the writer lacks it, and its default does not fit its type")
 )
 
-func canRead(reader, writer *avroType) error {
+func canRead(reader, writer *avroType, strict bool) error {
 	c := resolver{
 		renamed: map[string]string{}, named: map[string]*avroType{},
-		records: map[typePair]*recordMatch{}, leaves: map[[2]leaf]bool{},
+		records: map[typePair]*recordMatch{}, leaves: map[[2]leaf]bool{}, strict: strict,
 	}
 	types, _ := reachable(reader)
 	for _, t := range types {
@@ -98,11 +100,7 @@ func (c *resolver) check(r, w *avroType) error {
 	case !c.spend(1):
 		return errTooComplex
 	case w.kind == kindUnion:
-		for _, b := range w.branches {
-			if err := c.check(r, b); err != nil {
-				return err
-			}
-		}
+		return c.checkUnion(r, w)
 	case r.kind == kindUnion:
 		b := c.branch(r, w)
 		if b == nil {
@@ -115,6 +113,20 @@ func (c *resolver) check(r, w *avroType) error {
 		return c.check(r.element, w.element)
 	case !c.readsLeaf(r, w):
 		return fmt.Errorf("%s cannot be read as %s", w, r)
+	}
+	return nil
+}
+
+func (c *resolver) checkUnion(r, w *avroType) error {
+	for i, b := range w.branches {
+		// An enum or fixed that keeps its place in a union, and its symbols, may move to another namespace.
+		if len(r.branches) == len(w.branches) && c.spend(1+len(b.symbols)) &&
+			maps.Equal(r.branches[i].symbols, b.symbols) && c.readsLeaf(r.branches[i], b) {
+			continue
+		}
+		if err := c.check(r, b); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -156,7 +168,7 @@ func (c *resolver) match(r, w *avroType) *recordMatch {
 		case m.written[i] != nil:
 		case !f.hasDefault:
 			m.err = &fieldError{r.name, f.name, errNoDefault}
-		case !c.fits(f.typ, f.value, false):
+		case !c.fits(f.typ, f.value, false), c.strict && !c.fits(f.typ, f.value, true):
 			m.err = &fieldError{r.name, f.name, errBadDefault}
 		}
 	}

@@ -79,6 +79,7 @@ func (d *definition) follows(old *definition, r rule) error {
 	switch {
 	case d.typ != old.typ:
 		return fmt.Errorf("the type is %s and cannot become %s", old.typ, d.typ)
+	case d.fingerprint == old.fingerprint && !r.transitive: // also pairs that differ in their primitive types alone
 	case d.typ == KeyValue:
 		if err := d.key.follows(old.key, r); err != nil {
 			return fmt.Errorf("key: %w", err)
@@ -99,12 +100,12 @@ func (d *definition) followsAvro(old *definition, r rule) error {
 		return nil
 	}
 	if r.backward {
-		if err := canRead(d.avro, old.avro); err != nil {
+		if err := canRead(d.avro, old.avro, r.producer); err != nil {
 			return fmt.Errorf("the new schema cannot read what the old one wrote: %w", err)
 		}
 	}
 	if r.forward {
-		if err := canRead(old.avro, d.avro); err != nil {
+		if err := canRead(old.avro, d.avro, r.producer); err != nil {
 			return fmt.Errorf("the old schema cannot read what the new one writes: %w", err)
 		}
 	}

@@ -69,7 +69,7 @@ type record struct {
 	timestamp int64
 }
 
-func encodeRecord(s Schema, timestamp int64) ([]byte, error) {
+func toWire(s Schema) *pulsarpb.Schema {
 	wire := &pulsarpb.Schema{Name: new(""), Type: new(pulsarpb.Schema_Type(s.Type)), SchemaData: s.Data}
 	if s.Data == nil {
 		wire.SchemaData = []byte{} // the field is required
@@ -77,7 +77,11 @@ func encodeRecord(s Schema, timestamp int64) ([]byte, error) {
 	for key, value := range s.Properties {
 		wire.Properties = append(wire.Properties, &pulsarpb.KeyValue{Key: &key, Value: &value})
 	}
-	return proto.MarshalOptions{}.MarshalAppend(binary.BigEndian.AppendUint64(nil, uint64(timestamp)), wire)
+	return wire
+}
+
+func encodeRecord(s Schema, timestamp int64) ([]byte, error) {
+	return proto.MarshalOptions{}.MarshalAppend(binary.BigEndian.AppendUint64(nil, uint64(timestamp)), toWire(s))
 }
 
 func decodeRecord(item metadata.Item) (record, error) {

@@ -36,6 +36,7 @@ func ParseStrategy(name string) (Strategy, error) {
 // rule is what a strategy demands of a producer's or a consumer's schema.
 type rule struct {
 	strategy   Strategy
+	producer   bool
 	backward   bool // the new schema reads what the old one wrote
 	forward    bool // the old schema reads what the new one writes
 	transitive bool // of all versions, not only of the latest
@@ -44,6 +45,7 @@ type rule struct {
 func (s Strategy) forProducer() rule {
 	return rule{
 		strategy:   s,
+		producer:   true,
 		backward:   s != Forward && s != ForwardTransitive,
 		forward:    s != Backward && s != BackwardTransitive,
 		transitive: s == BackwardTransitive || s == ForwardTransitive || s == FullTransitive,
@@ -51,8 +53,5 @@ func (s Strategy) forProducer() rule {
 }
 
 func (s Strategy) forConsumer() rule {
-	if s == BackwardTransitive || s == FullTransitive {
-		return s.forProducer()
-	}
-	return rule{strategy: s, backward: true}
+	return rule{strategy: s, backward: true, forward: s == FullTransitive, transitive: s == BackwardTransitive || s == FullTransitive}
 }
