@@ -11,6 +11,7 @@ import (
 // registerTopics has the settings that say which topics and subscriptions come and go by themselves.
 func (c *config) registerTopics(s *settings.Set) {
 	r := &c.options.Rules
+	s.Func("allowAutoNamespaceCreation", "true", "create a namespace, and its tenant, with the first topic in it; false: refuse the topic, as Pulsar does", settings.Inverted(&r.DisableAutoNamespaceCreation)).Dynamic()
 	s.Func("allowAutoTopicCreation", "true", "create topics when a producer or consumer names them", settings.Inverted(&r.DisableAutoTopicCreation)).Dynamic()
 	s.Func("allowAutoTopicCreationType", "non-partitioned", "partitioned, or non-partitioned: how they are created",
 		oneOf(&r.AutoPartitioned, "non-partitioned", "partitioned")).Dynamic()

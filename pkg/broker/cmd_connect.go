@@ -32,7 +32,7 @@ func handleConnect(c *conn, cmd *pulsarpb.BaseCommand) error {
 			ProtocolVersion: proto.Int32(c.version),
 			MaxMessageSize:  proto.Int32(int32(c.server.opts.MaxMessageSize)),
 			FeatureFlags: &pulsarpb.FeatureFlags{
-				SupportsTopicWatchers: proto.Bool(false), SupportsGetPartitionedMetadataWithoutAutoCreation: proto.Bool(true),
+				SupportsTopicWatchers: proto.Bool(c.server.opts.Watch != nil), SupportsGetPartitionedMetadataWithoutAutoCreation: proto.Bool(true),
 			},
 		},
 	})

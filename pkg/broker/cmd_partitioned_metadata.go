@@ -24,11 +24,9 @@ func handlePartitionedMetadata(c *conn, cmd *pulsarpb.BaseCommand) error {
 		c.partitions(request, 0, err)
 		return nil
 	}
-	askMetadata(c, func(ctx context.Context) (uint32, error) {
-		return await(ctx, "partitions", func(done func(uint32, error)) {
-			c.server.partitionsOrMake(name, req.GetMetadataAutoCreationEnabled(), done)
-		})
-	}, func(n uint32, err error) { c.partitions(request, n, err) })
+	askMetadata(c, func(ctx context.Context) (int, error) {
+		return c.server.Directory().PartitionsForClient(ctx, name, req.GetMetadataAutoCreationEnabled())
+	}, func(n int, err error) { c.partitions(request, uint32(n), err) })
 	return nil
 }
 

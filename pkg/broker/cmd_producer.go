@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 
@@ -34,9 +36,9 @@ func handleProducer(c *conn, cmd *pulsarpb.BaseCommand) error {
 	switch {
 	case err != nil:
 	case len(req.GetInitialSubscriptionName()) > maxSubscriptionName:
-		err = fmt.Errorf("initial subscription: %w", errBadName)
+		err = fmt.Errorf("initial subscription: %w", ErrBadName)
 	case len(req.GetProducerName()) > maxClientName:
-		err = fmt.Errorf("producer of %d bytes: %w", len(req.GetProducerName()), errBadName)
+		err = fmt.Errorf("producer of %d bytes: %w", len(req.GetProducerName()), ErrBadName)
 	default:
 		err = room(len(c.producers), c.server.opts.Limits.Producers)
 	}
@@ -57,7 +59,7 @@ func handleProducer(c *conn, cmd *pulsarpb.BaseCommand) error {
 			return
 		}
 		p.hosted = h
-		p.register(false)
+		p.admit()
 	})
 	return nil
 }
@@ -92,6 +94,25 @@ type producer struct {
 	schemaVersion []byte
 }
 
+// admit registers the producer if the metadata has nothing against it. On the topic's executor.
+func (p *producer) admit() {
+	h, d := p.hosted, p.c.server.Directory()
+	if !h.stranded {
+		p.register(false)
+		return
+	}
+	h.aside(func(ctx context.Context) error {
+		r, err := d.topicRecords(ctx, h.name)
+		return cmp.Or(err, r.stranded())
+	}, func(err error) {
+		if err != nil {
+			p.finish(nil, err)
+			return
+		}
+		p.register(false)
+	})
+}
+
 // register adds the producer to its topic, on the topic's executor.
 func (p *producer) register(probed bool) {
 	h, req := p.hosted, p.request
@@ -114,7 +135,7 @@ func (p *producer) register(probed bool) {
 		}
 		p.last = last
 		if sub := req.GetInitialSubscriptionName(); err == nil && sub != "" {
-			h.t.CreateSubscription(sub, ledger.Earliest, func(err error) { p.finish(t, err) })
+			h.t.CreateSubscription(sub, ledger.Earliest, nil, func(err error) { p.finish(t, err) })
 			return
 		}
 		p.finish(t, err)

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -57,25 +58,27 @@ func handleSubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 	return nil
 }
 
-// maxSubscriptionProperties bounds the bytes of names and values, which are stored with the cursor.
+// maxSubscriptionProperties bounds them in bytes of JSON, as they are stored with the cursor.
 const maxSubscriptionProperties = 256 << 10
 
-func checkSubscribe(req *pulsarpb.CommandSubscribe) error {
-	size := 0
-	for _, p := range req.SubscriptionProperties {
-		size += len(p.GetKey()) + len(p.GetValue())
+func checkSubscription(name string, properties map[string]string) error {
+	if name == "" || len(name) > maxSubscriptionName {
+		return fmt.Errorf("subscription: %w", ErrBadName)
 	}
+	if stored, _ := json.Marshal(properties); len(stored) > maxSubscriptionProperties {
+		return fmt.Errorf("subscription properties of %d bytes, more than %d: %w", len(stored), maxSubscriptionProperties, topic.ErrNotAllowed)
+	}
+	return nil
+}
+
+func checkSubscribe(req *pulsarpb.CommandSubscribe) error {
 	switch kind := topic.SubType(req.GetSubType()); {
-	case req.GetSubscription() == "" || len(req.GetSubscription()) > maxSubscriptionName:
-		return fmt.Errorf("subscription: %w", errBadName)
 	case len(req.GetConsumerName()) > maxClientName:
-		return fmt.Errorf("consumer of %d bytes: %w", len(req.GetConsumerName()), errBadName)
-	case size > maxSubscriptionProperties:
-		return fmt.Errorf("subscription properties of %d bytes, more than %d: %w", size, maxSubscriptionProperties, topic.ErrNotAllowed)
+		return fmt.Errorf("consumer of %d bytes: %w", len(req.GetConsumerName()), ErrBadName)
 	case req.GetReadCompacted() && kind != topic.Exclusive && kind != topic.Failover:
 		return fmt.Errorf("readCompacted on a %s subscription: %w", kind, topic.ErrNotAllowed)
 	}
-	return nil
+	return checkSubscription(req.GetSubscription(), properties(req.SubscriptionProperties))
 }
 
 // consumer is a consumer of a connection. Ownership as for producer.

@@ -48,8 +48,8 @@ func commandTable() []command {
 		pulsarpb.BaseCommand_END_TXN_ON_PARTITION:      unsupported,
 		pulsarpb.BaseCommand_END_TXN_ON_SUBSCRIPTION:   unsupported,
 		pulsarpb.BaseCommand_TC_CLIENT_CONNECT_REQUEST: unsupported,
-		pulsarpb.BaseCommand_WATCH_TOPIC_LIST:          unsupported,
-		pulsarpb.BaseCommand_WATCH_TOPIC_LIST_CLOSE:    unsupported,
+		pulsarpb.BaseCommand_WATCH_TOPIC_LIST:          {handle: handleWatchTopicList},
+		pulsarpb.BaseCommand_WATCH_TOPIC_LIST_CLOSE:    {handle: handleWatchTopicListClose},
 	}
 	return table[:]
 }

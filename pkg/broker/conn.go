@@ -34,6 +34,7 @@ type conn struct {
 
 	producers map[uint64]*producer
 	consumers map[uint64]*consumer
+	watchers  map[uint64]*watcher
 	// dropped holds ids of producers that we closed while the client may still have sends under way for them.
 	dropped map[uint64]struct{}
 
@@ -137,6 +138,9 @@ func (h *handler) Closed(ec *eventloop.Conn, err error) {
 	}
 	for _, k := range c.consumers {
 		k.leave(nil)
+	}
+	for id := range c.watchers {
+		c.closeWatcher(id)
 	}
 	for _, p := range c.probes {
 		p.done(false)

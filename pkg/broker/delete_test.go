@@ -159,11 +159,11 @@ func TestOpenWhileOthersAreDeleted(t *testing.T) {
 	s, _ := start(t)
 	connect(t, s).producer(name(1), 1, "")
 	n, asked := parse(t, name(1)), 0
-	there := func(_ protocol.TopicName, done func(bool, error)) {
+	there := func(context.Context, protocol.TopicName) (bool, error) {
 		if asked++; asked < 100 {
 			s.topics.deletions(name(1 + asked)).Add(1)
 		}
-		done(true, nil)
+		return true, nil
 	}
 	_, err := await(t.Context(), "open", func(done func(*hosted, error)) { s.topics.openIf(there, n, s.owners.owned(n), done) })
 	steps(t, err, nil)

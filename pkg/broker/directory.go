@@ -17,38 +17,44 @@ func (s *Server) Directory() Directory { return Directory{s} }
 
 // TopicStats returns the figures of a topic that exists and that this broker serves; it is opened if need be.
 func (d Directory) TopicStats(ctx context.Context, name protocol.TopicName) (topic.Stats, error) {
-	return await(ctx, "stats of "+name.String(), func(done func(topic.Stats, error)) {
-		d.open(name, func(h *hosted, err error) {
+	return onTopic(ctx, d, name, func(h *hosted, done func(topic.Stats, error)) {
+		h.t.Stats(func(st topic.Stats) { done(st, nil) })
+	})
+}
+
+// onTopic calls do on the executor of a topic that exists and that this broker is to serve, and waits for its answer.
+func onTopic[T any](ctx context.Context, d Directory, name protocol.TopicName, do func(*hosted, func(T, error))) (zero T, _ error) {
+	b, err := d.take(ctx, name)
+	if err != nil {
+		return zero, err
+	}
+	return await(ctx, name.String(), func(done func(T, error)) {
+		d.server.topics.openIf(d.exists, name, b, func(h *hosted, err error) {
 			if err != nil {
-				done(topic.Stats{}, err)
+				var none T
+				done(none, err)
 				return
 			}
-			h.t.Stats(func(st topic.Stats) { done(st, nil) })
+			do(h, done)
 		})
 	})
 }
 
-// NamespaceTopics returns the full names of the topics of a namespace, served here or not; partitions one by one.
-// ErrNoNamespace says that nobody has made or used the namespace.
-func (d Directory) NamespaceTopics(ctx context.Context, ns protocol.NamespaceName) ([]string, error) {
-	names, err := await(ctx, "topics of "+ns.String(), func(done func([]string, error)) {
-		d.server.listTopics(ns, done)
+// change is onTopic without a result.
+func (d Directory) change(ctx context.Context, name protocol.TopicName, do func(*hosted, func(error))) error {
+	_, err := onTopic(ctx, d, name, func(h *hosted, done func(struct{}, error)) {
+		do(h, func(err error) { done(struct{}{}, err) })
 	})
-	if err != nil || len(names) > 0 || ns.Tenant == defaultTenant && ns.Local() == "default" {
-		return names, err
-	}
-	r, err := d.namespace(ctx, ns)
-	if err == nil && !r.exists() {
-		err = ErrNoNamespace
-	}
-	return nil, err
+	return err
 }
 
-// Partitions returns the number of partitions of a topic, 0 for a topic without.
-func (d Directory) Partitions(ctx context.Context, name protocol.TopicName) (int, error) {
-	return await(ctx, "partitions of "+name.String(), func(done func(int, error)) {
-		readPartitions(d.server.opts.Store, name, func(n uint32, err error) { done(int(n), err) })
-	})
+// take returns the bundle of a topic that this broker is to serve.
+func (d Directory) take(ctx context.Context, name protocol.TopicName) (*bundle, error) {
+	p, err := d.find(ctx, name, true)
+	if err == nil && p.bundle == nil {
+		err = fmt.Errorf("%w: %s", errNotOwner, p.url)
+	}
+	return p.bundle, err
 }
 
 // Location is where a topic is served.
@@ -74,6 +80,9 @@ func (d Directory) Locate(ctx context.Context, name protocol.TopicName, authorit
 }
 
 func (d Directory) find(ctx context.Context, name protocol.TopicName, authoritative bool) (place, error) {
+	if err := d.checkNamespace(ctx, name.NamespaceName()); err != nil {
+		return place{}, err
+	}
 	return await(ctx, "lookup of "+name.String(), func(done func(place, error)) { d.server.owners.lookup(name, authoritative, done) })
 }
 

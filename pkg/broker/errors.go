@@ -15,6 +15,9 @@ import (
 // ErrTopicNotHere says that a topic is not open on this broker.
 var ErrTopicNotHere = errors.New("topic is not open on this broker")
 
+// ErrBadName is about the name of a subscription, producer or consumer.
+var ErrBadName = errors.New("name is empty or too long")
+
 var (
 	errNotOwner       = errors.New("topic is not served here, look it up again")
 	errNoOwner        = errors.New("topic has no owner yet, look it up again")
@@ -27,7 +30,6 @@ var (
 	errNoConsumer     = errors.New("consumer not found")
 	errOtherConsumers = errors.New("cannot unsubscribe while other consumers are connected")
 	errNoTransactions = errors.New("Transactions are not enabled") //nolint:staticcheck // Pulsar's words
-	errBadName        = errors.New("name is empty or too long")
 
 	// Reasons to close a connection.
 	errProtocol   = errors.New("protocol violation")
@@ -40,7 +42,7 @@ var (
 // Transient reports that nothing is wrong with a request: the topic is on its way to another broker, this one ends, or the
 // metadata does not answer. The same request may succeed a moment later.
 func Transient(err error) bool {
-	for _, e := range []error{errNotOwner, errNoOwner, errMetadata, errShuttingDown, errMoved} {
+	for _, e := range []error{errNotOwner, errNoOwner, errMetadata, errShuttingDown, errMoved, errConflict, errDeleting} {
 		if errors.Is(err, e) {
 			return true
 		}
@@ -77,8 +79,12 @@ func faults() []fault {
 		{topic.ErrConsumerClosed, pulsarpb.ServerError_ServiceNotReady},
 		{topic.ErrBadSnapshot, pulsarpb.ServerError_PersistenceError},
 		{errNotPersistent, pulsarpb.ServerError_NotAllowedError},
-		{errBadName, pulsarpb.ServerError_NotAllowedError},
+		{ErrBadName, pulsarpb.ServerError_NotAllowedError},
 		{errNoSuchTopic, pulsarpb.ServerError_TopicNotFound},
+		{ErrNoNamespace, pulsarpb.ServerError_TopicNotFound},
+		{ErrPartitioned, pulsarpb.ServerError_NotAllowedError},
+		{ErrStrayPartition, pulsarpb.ServerError_NotAllowedError},
+		{errBadPattern, pulsarpb.ServerError_NotAllowedError},
 		{errTooManyHandles, pulsarpb.ServerError_TooManyRequests},
 		{errNoConsumer, pulsarpb.ServerError_MetadataError},
 		{errOtherConsumers, pulsarpb.ServerError_MetadataError},

@@ -27,7 +27,7 @@ var (
 	ErrPolicyNotSupported = errors.New("this policy is not supported, so it cannot be set")
 )
 
-// A namespace need not be made: it is there from the first use of a topic in it. Its record, then, holds the number of its
+// With allowAutoNamespaceCreation a namespace is there from the first use of a topic in it. Its record, then, holds the number of its
 // bundles; one that an administrator makes has those policies too that are enforced (parsePolicies). A namespace that is
 // deleted leaves its record with a mark, and its owner records: the epochs of bundles must go on, should it come back.
 
@@ -56,38 +56,32 @@ func decodeNamespace(item metadata.Item) (namespaceRecord, error) {
 
 func (r *namespaceRecord) exists() bool { return r.version != 0 && r.fields[fieldDeleted] == nil }
 
-func (d Directory) get(ctx context.Context, key string) (metadata.Item, error) {
-	item, err := await(ctx, "read "+key, func(done func(metadata.Item, error)) { d.server.opts.Store.Get(key, done) })
-	if err != nil {
-		err = fmt.Errorf("%w: %w", errMetadata, err)
-	}
-	return item, err
-}
-
-// put writes a key that has the version; conflict is the error when it has another one.
-func (d Directory) put(ctx context.Context, key string, version int64, value any, conflict error) error {
-	b, err := json.Marshal(value)
-	if err != nil {
-		return err
-	}
-	out, err := await(ctx, "write "+key, func(done func(metadata.Outcome, error)) {
-		d.server.opts.Store.Commit(metadata.Txn{}.If(key, version).Then(metadata.Put(key, b)), done)
-	})
-	switch {
-	case err != nil:
-		return fmt.Errorf("%w: %w", errMetadata, err)
-	case errors.Is(out.Err, metadata.ErrBadVersion):
-		return conflict
-	}
-	return out.Err
-}
-
 func (d Directory) namespace(ctx context.Context, ns protocol.NamespaceName) (namespaceRecord, error) {
 	item, err := d.get(ctx, metadata.NamespaceKey(ns.Tenant, ns.Local()))
 	if err != nil {
 		return namespaceRecord{}, err
 	}
 	return decodeNamespace(item)
+}
+
+// existingNamespace reads the record of a namespace that was made or used, or of public/default, which needs neither.
+func (d Directory) existingNamespace(ctx context.Context, ns protocol.NamespaceName) (namespaceRecord, error) {
+	r, err := d.namespace(ctx, ns)
+	if err == nil && !r.exists() && (ns.Tenant != defaultTenant || ns.Local() != "default") {
+		err = ErrNoNamespace
+	}
+	return r, err
+}
+
+// checkNamespace refuses a namespace that does not exist and may not come with its first topic.
+func (d Directory) checkNamespace(ctx context.Context, ns protocol.NamespaceName) error {
+	if !d.server.rules.Load().DisableAutoNamespaceCreation {
+		return nil
+	}
+	if _, err := d.existingNamespace(ctx, ns); err != nil {
+		return fmt.Errorf("%w: %s", err, ns)
+	}
+	return nil
 }
 
 // CreateNamespace makes a namespace with policies, a JSON object or nothing. ErrPolicyNotSupported, if one of them would not
@@ -133,7 +127,7 @@ func (d Directory) DeleteNamespace(ctx context.Context, ns protocol.NamespaceNam
 	case !r.exists():
 		return ErrNoNamespace
 	}
-	topics, err := await(ctx, "topics of "+ns.String(), func(done func([]string, error)) { d.server.listTopics(ns, done) })
+	topics, err := d.persistentTopics(ctx, ns)
 	switch {
 	case err != nil:
 		return err
@@ -220,9 +214,9 @@ func (d Directory) CreateTenant(ctx context.Context, tenant string, info []byte)
 
 // list returns the first parts of the keys below a prefix, each once, in order.
 func (d Directory) list(ctx context.Context, prefix string, take func(metadata.Item) bool) ([]string, error) {
-	items, err := await(ctx, "list "+prefix, func(done func([]metadata.Item, error)) { d.server.opts.Store.List(prefix, done) })
+	items, err := d.items(ctx, prefix)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errMetadata, err)
+		return nil, err
 	}
 	names := []string{}
 	for i := range items {

@@ -1,11 +1,13 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"geminga/pkg/managedledger"
 	"geminga/pkg/metadata"
@@ -18,200 +20,197 @@ var (
 	ErrNoSuchTopic     = errNoSuchTopic
 	ErrTopicExists     = errors.New("This topic already exists") //nolint:staticcheck // Pulsar's words, which its clients print
 	ErrFewerPartitions = errors.New("a partitioned topic cannot lose partitions")
+	ErrStrayPartition  = errors.New("no consumer of the partitioned topic would read it: delete it, or ask for more partitions")
 )
 
-// A partitioned topic is a number in the metadata. Its partitions are topics of their own, which come into being when
-// they are used; lists of topics name them before.
+var errDeleting = errors.New("the partitioned topic is being deleted")
 
-// partitionedInfo is the value of a PartitionedKey.
-type partitionedInfo struct {
+// partitioned is the record of a partitioned topic, the value of a PartitionedKey. The partitions are topics of their own,
+// which are created when they are first used (create.go); lists of topics name them before.
+type partitioned struct {
 	Partitions uint32 `json:"partitions"`
+	// Inherit says that a partition gets the subscriptions of the others when it is created. It is set once partitions
+	// were added or deleted. Before, a subscription that a partition lacks was made for single partitions on purpose.
+	Inherit bool `json:"inherit,omitempty"`
+	// Deleting keeps clients that reconnect from creating partitions again while they are being deleted.
+	Deleting bool `json:"deleting,omitempty"`
+
+	version int64 // 0: the topic has no partitions
 }
+
+func (p *partitioned) has(index int) bool { return index >= 0 && int64(index) < int64(p.Partitions) }
 
 func partitionedKey(n protocol.TopicName) string {
 	return metadata.PartitionedKey(n.Tenant, n.NamespaceName().Local(), n.Domain, n.Local)
 }
 
-// readPartitions reads the number of partitions of a topic. done comes on a goroutine of the store.
-func readPartitions(store managedledger.Store, n protocol.TopicName, done func(uint32, error)) {
-	getPartitions(store, n, func(info partitionedInfo, _ int64, err error) { done(info.Partitions, err) })
-}
-
-// getPartitions is readPartitions with the version of the key, 0 for a topic without partitions.
-func getPartitions(store managedledger.Store, n protocol.TopicName, done func(partitionedInfo, int64, error)) {
-	key := partitionedKey(n)
-	store.Get(key, func(item metadata.Item, err error) {
-		var info partitionedInfo
-		switch {
-		case err != nil:
-			err = fmt.Errorf("%w: %w", errMetadata, err)
-		case item.Version != 0:
-			if bad := json.Unmarshal(item.Value, &info); bad != nil {
-				err = fmt.Errorf("%w: %s: %w", managedledger.ErrCorrupt, key, bad)
-			}
+func (d Directory) partitioned(ctx context.Context, name protocol.TopicName) (partitioned, error) {
+	item, err := d.get(ctx, partitionedKey(name))
+	p := partitioned{version: item.Version}
+	if err == nil && item.Version != 0 {
+		if bad := json.Unmarshal(item.Value, &p); bad != nil {
+			err = fmt.Errorf("%w: %s: %w", managedledger.ErrCorrupt, item.Key, bad)
 		}
-		done(info, item.Version, err)
-	})
-}
-
-// isThere reports whether there is a topic: the metadata has it or, if it is not persistent, it is open here. done comes on
-// any goroutine.
-func (s *Server) isThere(n protocol.TopicName, done func(bool, error)) {
-	if !n.IsPersistent() {
-		done(s.topics.serving(n.String()) != nil, nil)
-		return
 	}
-	s.opts.Store.Get(topic.Key(n), func(item metadata.Item, err error) {
-		if err != nil {
-			err = fmt.Errorf("%w: %w", errMetadata, err)
-		}
-		done(item.Version != 0, err)
-	})
+	return p, err
 }
 
-// exists reports whether clients may use a topic that must not be made for them: it is there, or it is a partition, used
-// before or not, of a topic that has so many. done comes on any goroutine.
-func (s *Server) exists(n protocol.TopicName, done func(bool, error)) {
-	s.isThere(n, func(ok bool, err error) {
-		if ok || err != nil || n.Partition < 0 {
-			done(ok, err)
-			return
+// putPartitioned writes the record if it has not changed, and the conditions of txn hold.
+func (d Directory) putPartitioned(ctx context.Context, txn metadata.Txn, name protocol.TopicName, p *partitioned) error {
+	value, err := json.Marshal(p)
+	if err != nil {
+		return err
+	}
+	key := partitionedKey(name)
+	out, err := d.commit(ctx, txn.If(key, p.version).Then(metadata.Put(key, value)))
+	if err == nil {
+		p.version = out.Versions[0]
+	}
+	return err
+}
+
+// editPartitioned changes the record of a partitioned topic and returns it; ErrNoSuchTopic when there is none.
+func (d Directory) editPartitioned(ctx context.Context, name protocol.TopicName, edit func(*partitioned) error) (p partitioned, err error) {
+	err = d.server.retry(ctx, func(ctx context.Context) (err error) {
+		if p, err = d.partitioned(ctx, name); err != nil || p.version == 0 {
+			return cmp.Or(err, fmt.Errorf("%s: %w", name, ErrNoSuchTopic))
 		}
-		readPartitions(s.opts.Store, n.Partitioned(), func(count uint32, err error) { done(int64(n.Partition) < int64(count), err) })
+		before := p
+		if err := edit(&p); err != nil || p == before {
+			return err
+		}
+		return d.putPartitioned(ctx, metadata.Txn{}, name, &p)
 	})
+	return p, err
+}
+
+// Partitions returns the number of partitions of a topic, 0 for a topic without.
+func (d Directory) Partitions(ctx context.Context, name protocol.TopicName) (int, error) {
+	p, err := d.partitioned(ctx, name)
+	return int(p.Partitions), err
+}
+
+// StoredPartitions returns the indexes of the stored topics that are named like partitions of a topic, in order.
+func (d Directory) StoredPartitions(ctx context.Context, name protocol.TopicName) ([]int, error) {
+	items, err := d.items(ctx, topic.Key(name)+"-partition-")
+	var indexes []int
+	for _, item := range items {
+		_, _, _, local, _ := metadata.ParseTopicKey(item.Key)
+		if n := name.WithLocal(local); n.Partition >= 0 && n.Partitioned() == name {
+			indexes = append(indexes, n.Partition)
+		}
+	}
+	slices.Sort(indexes)
+	return indexes, err
 }
 
 // CreatePartitions makes a partitioned topic. ErrTopicExists says that there is a topic of this name, partitioned or not.
 func (d Directory) CreatePartitions(ctx context.Context, name protocol.TopicName, partitions int) error {
-	txn := metadata.Txn{}.If(topic.Key(name), 0)
-	return d.putPartitions(ctx, txn, name, 0, partitions)
-}
-
-// UpdatePartitions gives a partitioned topic more partitions.
-func (d Directory) UpdatePartitions(ctx context.Context, name protocol.TopicName, partitions int) error {
-	now, version, err := d.partitioned(ctx, name)
-	switch {
-	case err != nil:
-		return err
-	case int64(partitions) < int64(now.Partitions):
-		return fmt.Errorf("%s has %d: %w", name, now.Partitions, ErrFewerPartitions)
-	}
-	return d.putPartitions(ctx, metadata.Txn{}, name, version, partitions)
-}
-
-// partitioned reads the record of a partitioned topic and its version; ErrNoSuchTopic when there is none.
-func (d Directory) partitioned(ctx context.Context, name protocol.TopicName) (partitionedInfo, int64, error) {
-	type record struct {
-		info    partitionedInfo
-		version int64
-	}
-	r, err := await(ctx, "partitions of "+name.String(), func(done func(record, error)) {
-		getPartitions(d.server.opts.Store, name, func(info partitionedInfo, version int64, err error) {
-			done(record{info, version}, err)
-		})
-	})
-	if err == nil && r.version == 0 {
-		err = fmt.Errorf("%s: %w", name, ErrNoSuchTopic)
-	}
-	return r.info, r.version, err
-}
-
-func (d Directory) putPartitions(ctx context.Context, txn metadata.Txn, name protocol.TopicName, version int64, n int) error {
 	switch {
 	case !name.IsPersistent():
 		return errNotPersistent
 	case name.Partition >= 0:
 		return fmt.Errorf("%w: %s is a partition", protocol.ErrBadTopicName, name)
 	}
-	txn, err := withPartitions(txn, name, version, n)
+	if err := d.checkNamespace(ctx, name.NamespaceName()); err != nil {
+		return err
+	}
+	stored, err := d.StoredPartitions(ctx, name)
 	if err != nil {
 		return err
 	}
-	outcome, err := await(ctx, "partitions of "+name.String(), func(done func(metadata.Outcome, error)) {
-		d.server.opts.Store.Commit(txn, done)
-	})
-	switch {
-	case err != nil:
-		return fmt.Errorf("%w: %w", errMetadata, err)
-	case errors.Is(outcome.Err, metadata.ErrBadVersion):
+	if p, err := d.partitioned(ctx, name); err != nil || p.version != 0 {
+		return cmp.Or(err, ErrTopicExists)
+	}
+	if n := len(stored); n > 0 && stored[n-1] >= partitions {
+		return fmt.Errorf("%s exists, and %w", name.WithPartition(stored[n-1]), ErrStrayPartition)
+	}
+	p := partitioned{Partitions: uint32(partitions), Inherit: len(stored) > 0}
+	if err = d.putPartitioned(ctx, metadata.Txn{}.If(topic.Key(name), 0), name, &p); errors.Is(err, errConflict) {
 		return ErrTopicExists
 	}
-	return outcome.Err
+	return err
 }
 
-// withPartitions adds to a transaction that a topic gets a number of partitions, if its record has the version.
-func withPartitions(txn metadata.Txn, name protocol.TopicName, version int64, n int) (metadata.Txn, error) {
-	value, err := json.Marshal(partitionedInfo{uint32(n)})
-	if err != nil {
-		return txn, err
-	}
-	key := partitionedKey(name)
-	return txn.If(key, version).Then(metadata.Put(key, value)), nil
-}
-
-// CreateTopic makes a topic without partitions, on the broker that serves it.
-func (d Directory) CreateTopic(ctx context.Context, name protocol.TopicName) error {
-	if !name.IsPersistent() {
-		return errNotPersistent
-	}
-	s := d.server
-	for _, key := range []string{topic.Key(name), partitionedKey(name)} {
-		item, err := await(ctx, "create "+name.String(), func(done func(metadata.Item, error)) { s.opts.Store.Get(key, done) })
+// UpdatePartitions gives a partitioned topic more partitions.
+func (d Directory) UpdatePartitions(ctx context.Context, name protocol.TopicName, partitions int) error {
+	_, err := d.editPartitioned(ctx, name, func(p *partitioned) error {
 		switch {
-		case err != nil:
-			return fmt.Errorf("%w: %w", errMetadata, err)
-		case item.Version != 0:
-			return ErrTopicExists
+		case p.Deleting:
+			return fmt.Errorf("%s: %w", name, errDeleting)
+		case partitions < int(p.Partitions):
+			return fmt.Errorf("%s has %d: %w", name, p.Partitions, ErrFewerPartitions)
+		case partitions > int(p.Partitions):
+			p.Partitions, p.Inherit = uint32(partitions), true
 		}
-	}
-	_, err := await(ctx, "create "+name.String(), func(done func(*hosted, error)) {
-		s.owners.lookup(name, true, func(p place, err error) {
-			switch {
-			case err != nil:
-				done(nil, err)
-			case p.bundle == nil:
-				done(nil, fmt.Errorf("%w: %s", errNotOwner, p.url))
-			default:
-				s.topics.open(name, p.bundle, done)
-			}
-		})
+		return nil
 	})
 	return err
 }
 
-// listTopics reads the names of the persistent topics of a namespace, sorted. done comes on a goroutine of the store.
-func (s *Server) listTopics(ns protocol.NamespaceName, done func([]string, error)) {
-	start := protocol.Persistent + "://" + ns.String() + "/"
-	topics := metadata.TopicPrefix(ns.Tenant, ns.Local(), protocol.Persistent)
-	partitioned := metadata.PartitionedTopicPrefix(ns.Tenant, ns.Local(), protocol.Persistent)
-	s.opts.Store.List(topics, func(items []metadata.Item, err error) {
-		if err != nil {
-			done(nil, fmt.Errorf("%w: %w", errMetadata, err))
-			return
-		}
-		names := make([]string, 0, len(items))
-		for i := range items {
-			if local, ok := metadata.Unescape(items[i].Key[len(topics):]); ok {
-				names = append(names, start+local)
-			}
-		}
-		s.opts.Store.List(partitioned, func(items []metadata.Item, err error) {
-			if err != nil {
-				done(nil, fmt.Errorf("%w: %w", errMetadata, err))
-				return
-			}
-			for i := range items {
-				var info partitionedInfo
-				local, ok := metadata.Unescape(items[i].Key[len(partitioned):])
-				if !ok || json.Unmarshal(items[i].Value, &info) != nil {
-					continue
-				}
-				for p := range info.Partitions {
-					names = append(names, fmt.Sprintf("%s%s-partition-%d", start, local, p))
-				}
-			}
-			slices.Sort(names)
-			done(slices.Compact(names), nil)
+// DeletePartitions removes a partitioned topic: first its partitions, by remove, since other brokers may serve some of
+// them; then its record, unless a partition is left. Those behind one that fails are deleted all the same. remove is called on many
+// goroutines at a time. A partition that is not there (ErrNoSuchTopic) has never been used.
+func (d Directory) DeletePartitions(ctx context.Context, name protocol.TopicName, remove func(protocol.TopicName) error) error {
+	mark := func(ctx context.Context, deleting bool) (partitioned, error) {
+		return d.editPartitioned(ctx, name, func(p *partitioned) error {
+			p.Deleting, p.Inherit = deleting, true
+			return nil
 		})
+	}
+	p, err := mark(ctx, true)
+	if err == nil {
+		err = d.deleteMarked(ctx, name, p, remove)
+	}
+	if err != nil && !errors.Is(err, ErrNoSuchTopic) {
+		_, undo := mark(d.server.life, false) // ctx may be what has ended
+		if errors.Is(undo, ErrNoSuchTopic) {
+			return nil // deleted after all, or by another request
+		}
+		err = errors.Join(err, undo)
+	}
+	return err
+}
+
+func (d Directory) deleteMarked(ctx context.Context, name protocol.TopicName, p partitioned, remove func(protocol.TopicName) error) error {
+	err := EachPartition(name, int(p.Partitions), func(partition protocol.TopicName) error {
+		if err := remove(partition); !errors.Is(err, ErrNoSuchTopic) {
+			return err
+		}
+		return nil
 	})
+	if err != nil {
+		return err
+	}
+	key := partitionedKey(name)
+	_, err = d.commit(ctx, metadata.Txn{}.If(key, p.version).Then(metadata.Delete(key)))
+	return err
+}
+
+// partitionsAtOnce is how many partitions are worked on at a time. One that cannot be opened may take as long as a request.
+const partitionsAtOnce = 100
+
+// EachPartition calls do for all partitions of a topic, many at a time, whether some fail or not.
+func EachPartition(name protocol.TopicName, partitions int, do func(protocol.TopicName) error) error {
+	failed, places := make([]error, partitions), make(chan struct{}, partitionsAtOnce)
+	var all sync.WaitGroup
+	for i := range failed {
+		places <- struct{}{}
+		all.Go(func() {
+			failed[i] = do(name.WithPartition(i))
+			<-places
+		})
+	}
+	all.Wait()
+	return someOf(failed)
+}
+
+// someOf joins the first few errors and says how many there are: mostly all have one cause, and somebody has to read it.
+func someOf(errs []error) error {
+	const few = 5
+	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
+	if n := len(errs); n > few {
+		errs = append(errs[:few:few], fmt.Errorf("and %d others", n-few))
+	}
+	return errors.Join(errs...)
 }

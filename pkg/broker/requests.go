@@ -28,7 +28,7 @@ func askMetadata[T any](c *conn, ask func(context.Context) (T, error), answer fu
 	c.began()
 	c.server.lookups.run(func() {
 		var result T
-		err := c.server.retry(func(ctx context.Context) (err error) {
+		err := c.server.retry(c.server.life, func(ctx context.Context) (err error) {
 			if c.sink.gone.Load() {
 				return context.Canceled
 			}
@@ -46,23 +46,20 @@ func askMetadata[T any](c *conn, ask func(context.Context) (T, error), answer fu
 const holdBack = 18 * time.Second
 
 // retry calls try until it succeeds, fails for good, or holdBack is over. It blocks.
-func (s *Server) retry(try func(context.Context) error) error {
+func (s *Server) retry(ctx context.Context, try func(context.Context) error) error {
 	began := time.Now()
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, time.Second) {
-		err := try(s.life)
-		if !passes(err) || s.closing.Load() || time.Since(began) > holdBack {
+		err := try(ctx)
+		if !passes(err) || s.closing.Load() || time.Since(began) > holdBack || !receive(ctx, time.After(pause)) {
 			return err
-		}
-		select {
-		case <-s.life.Done():
-			return errShuttingDown
-		case <-time.After(pause):
 		}
 	}
 }
 
 // passes reports whether the same request may succeed on this broker a moment later.
-func passes(err error) bool { return errors.Is(err, errMetadata) || errors.Is(err, errNoOwner) }
+func passes(err error) bool {
+	return errors.Is(err, errMetadata) || errors.Is(err, errNoOwner) || errors.Is(err, errConflict)
+}
 
 // gate runs so many jobs at a time, and the others in their order. Any goroutine.
 type gate struct {

@@ -3,18 +3,17 @@ package broker
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"geminga/pkg/managedledger"
 	"geminga/pkg/metadata"
 	"geminga/pkg/protocol"
-	"geminga/pkg/topic"
 )
 
 // TopicRules say which topics and subscriptions come into being because a client names them, and which topics go because
 // nobody uses them. All of it can be changed at run time. The zero value makes everything and deletes nothing.
 type TopicRules struct {
+	DisableAutoNamespaceCreation    bool // allowAutoNamespaceCreation=false
 	DisableAutoTopicCreation        bool // allowAutoTopicCreation=false
 	DisableAutoSubscriptionCreation bool // allowAutoSubscriptionCreation=false
 	AutoPartitioned                 bool // allowAutoTopicCreationType=partitioned: topics that clients make have partitions
@@ -74,14 +73,7 @@ func (s *Server) clear(ctx context.Context) {
 
 // nextCheck waits until it is time for one. False: ctx has ended.
 func (s *Server) nextCheck(ctx context.Context) bool {
-	timer := time.NewTimer(s.rules.Load().InactiveCheck)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
-	}
+	return receive(ctx, time.After(s.rules.Load().InactiveCheck))
 }
 
 // removeUnused deletes a topic that nobody has used for long. On its executor, on which clients come and go, too: whoever
@@ -130,43 +122,4 @@ func (ts *topics) resume() {
 // mayMake reports whether a topic comes into being because a client names it, and allows it.
 func (s *Server) mayMake(allowed bool) bool {
 	return allowed && !s.rules.Load().DisableAutoTopicCreation
-}
-
-// partitionsOrMake reads the number of partitions of a topic that a client wants to use. A topic that does not exist is made
-// with partitions, if the rules say so; errNoSuchTopic, if it must not be made at all. done comes on any goroutine.
-func (s *Server) partitionsOrMake(n protocol.TopicName, create bool, done func(uint32, error)) {
-	getPartitions(s.opts.Store, n, func(info partitionedInfo, version int64, err error) {
-		r := s.rules.Load()
-		switch {
-		case err != nil || version != 0 || !n.IsPersistent():
-			done(info.Partitions, err)
-		case !s.mayMake(create):
-			s.exists(n, func(ok bool, err error) {
-				if err == nil && !ok {
-					err = fmt.Errorf("%s: %w", n, errNoSuchTopic)
-				}
-				done(0, err)
-			})
-		case r.AutoPartitioned && n.Partition < 0:
-			s.makePartitioned(n, r.DefaultPartitions, done)
-		default:
-			done(0, nil)
-		}
-	})
-}
-
-// makePartitioned makes a topic with partitions unless it exists; done gets their number, 0 if it exists without.
-func (s *Server) makePartitioned(n protocol.TopicName, partitions int, done func(uint32, error)) {
-	txn, err := withPartitions(metadata.Txn{}.If(topic.Key(n), 0), n, 0, partitions)
-	if err != nil {
-		done(0, err)
-		return
-	}
-	s.opts.Store.Commit(txn, func(_ metadata.Outcome, err error) {
-		if err != nil {
-			done(0, fmt.Errorf("%w: %w", errMetadata, err))
-			return
-		}
-		readPartitions(s.opts.Store, n, done) // ours, or another's that was faster
-	})
 }

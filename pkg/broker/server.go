@@ -38,6 +38,7 @@ type Server struct {
 	topicEnv  topic.Env // without its Options
 	topics    topics
 	owners    ownership
+	watches   topicWatches
 
 	urls    atomic.Pointer[urls] // nil until the listeners are open
 	closing atomic.Bool
@@ -78,6 +79,7 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 	s.topics.init(s)
 	s.owners.init(s)
 	s.rates.init(s)
+	s.watches.init(s)
 	var err error
 	if s.metrics, err = newMetrics(s); err != nil {
 		return nil, fmt.Errorf("broker: %w", err)

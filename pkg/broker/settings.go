@@ -204,11 +204,9 @@ func (d Directory) RuntimeSettings() (map[string]string, error) {
 
 // StoredSettings returns the settings that are stored for all brokers.
 func (d Directory) StoredSettings(ctx context.Context) (map[string]string, error) {
-	items, err := await(ctx, "list settings", func(done func([]metadata.Item, error)) {
-		d.server.opts.Store.List(metadata.SettingsPrefix, done)
-	})
+	items, err := d.items(ctx, metadata.SettingsPrefix)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errMetadata, err)
+		return nil, err
 	}
 	values := map[string]string{}
 	for i := range items {
@@ -239,7 +237,8 @@ func (d Directory) StoreSetting(ctx context.Context, name, value string) error {
 	if err != nil {
 		return err
 	}
-	return d.commit(ctx, "store setting "+name, metadata.Put(metadata.SettingKey(name), b))
+	_, err = d.commit(ctx, metadata.Txn{}.Then(metadata.Put(metadata.SettingKey(name), b)))
+	return err
 }
 
 // RemoveSetting removes a stored setting: each broker goes back to its own value. It is no error if none is stored.
@@ -247,7 +246,8 @@ func (d Directory) RemoveSetting(ctx context.Context, name string) error {
 	if err := d.checkDynamic(name); err != nil {
 		return err
 	}
-	return d.commit(ctx, "remove setting "+name, metadata.Delete(metadata.SettingKey(name)))
+	_, err := d.commit(ctx, metadata.Txn{}.Then(metadata.Delete(metadata.SettingKey(name))))
+	return err
 }
 
 func (d Directory) checkDynamic(name string) error {
@@ -256,14 +256,4 @@ func (d Directory) checkDynamic(name string) error {
 		err = fmt.Errorf("%w: %s", ErrNotDynamic, name)
 	}
 	return err
-}
-
-func (d Directory) commit(ctx context.Context, what string, op metadata.Operation) error {
-	out, err := await(ctx, what, func(done func(metadata.Outcome, error)) {
-		d.server.opts.Store.Commit(metadata.Txn{}.Then(op), done)
-	})
-	if err != nil {
-		return fmt.Errorf("%w: %w", errMetadata, err)
-	}
-	return out.Err
 }

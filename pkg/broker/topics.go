@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -56,6 +57,7 @@ type hosted struct {
 	peers   peers
 	limit   publishLimit
 
+	stranded   bool           // when it was opened; see create.go
 	subscribes subscribeLimit // on exec
 
 	// Guarded by topics.mu.
@@ -63,6 +65,15 @@ type hosted struct {
 	waiting []func(*hosted, error)
 	closed  []func(error)
 	doomed  bool // to be closed as soon as it is open
+}
+
+// aside runs work that waits for the metadata on a goroutine of its own, again after errors that pass. then runs on the
+// topic's executor.
+func (h *hosted) aside(work func(context.Context) error, then func(error)) {
+	go func() {
+		err := h.server.retry(h.server.life, work)
+		h.exec.PostFunc(func() { then(err) })
+	}()
 }
 
 // traffic counts messages and bytes.
@@ -95,11 +106,8 @@ func (ts *topics) get(name protocol.TopicName, create bool, done func(*hosted, e
 		ts.open(name, b, done)
 		return
 	}
-	ts.openIf(s.exists, name, b, done)
+	ts.openIf(s.Directory().exists, name, b, done)
 }
-
-// existence is isThere or exists.
-type existence func(protocol.TopicName, func(bool, error))
 
 // deletions counts how often a topic, or one of the few that share its counter, has been deleted here. With one counter for all no topic
 // could be opened while thousands are deleted.
@@ -107,22 +115,25 @@ func (ts *topics) deletions(text string) *atomic.Int64 {
 	return &ts.deleted[crc32.ChecksumIEEE([]byte(text))%uint32(len(ts.deleted))]
 }
 
-// openIf opens a topic only if it is there. What it knows is too old when a topic was deleted meanwhile.
-func (ts *topics) openIf(there existence, name protocol.TopicName, b *bundle, done func(*hosted, error)) {
+// existence is Directory.exists.
+type existence func(context.Context, protocol.TopicName) (bool, error)
+
+// openIf opens a topic only if it exists. What it knows is too old when a topic was deleted meanwhile.
+func (ts *topics) openIf(exists existence, name protocol.TopicName, b *bundle, done func(*hosted, error)) {
 	deletions := ts.deletions(name.String())
 	before := deletions.Load()
-	there(name, func(ok bool, err error) {
-		switch {
+	go func() {
+		switch ok, err := exists(ts.server.life, name); {
 		case err != nil:
 			done(nil, err)
 		case !ok:
 			done(nil, fmt.Errorf("%s: %w", name, errNoSuchTopic))
 		case before != deletions.Load():
-			ts.openIf(there, name, b, done)
+			ts.openIf(exists, name, b, done)
 		default:
 			ts.open(name, b, done)
 		}
-	})
+	}()
 }
 
 func (ts *topics) open(name protocol.TopicName, b *bundle, done func(*hosted, error)) {
@@ -162,7 +173,7 @@ func (ts *topics) addLocked(name protocol.TopicName, b *bundle) *hosted {
 	return h
 }
 
-// load opens the topic itself.
+// load opens the topic itself, and creates it first if need be.
 func (ts *topics) load(h *hosted) {
 	env := ts.server.topicEnv
 	env.Ledger.Executor = h.exec
@@ -170,9 +181,19 @@ func (ts *topics) load(h *hosted) {
 	env.Ledger.Epoch = h.bundle.epoch
 	env.Lost = func(_ *topic.Topic, err error) { ts.lost(h, err) }
 	ts.server.metrics.loading(1)
-	topic.Open(env, h.name, func(t *topic.Topic, err error) { // on the topic's executor
+	opened := func(t *topic.Topic, err error) { // on the topic's executor
 		ts.server.metrics.loading(-1)
 		ts.opened(h, t, err)
+	}
+	h.aside(func(ctx context.Context) (err error) {
+		h.stranded, err = ts.server.Directory().prepare(ctx, h.name)
+		return err
+	}, func(err error) {
+		if err != nil {
+			opened(nil, err)
+			return
+		}
+		topic.Open(env, h.name, opened)
 	})
 }
 
@@ -345,10 +366,20 @@ func (ts *topics) remove(h *hosted, force bool, done func(error)) {
 	h.closed = append(h.closed, done)
 	ts.mu.Unlock()
 	h.limit.close()
-	h.t.Delete(true, func(err error) {
-		ts.deletions(h.text).Add(1)
+	hadSubscriptions := len(h.t.Subscriptions()) > 0
+	h.t.Delete(true, func(err error) { ts.removed(h, hadSubscriptions, err) })
+}
+
+// removed ends a deletion, on the topic's executor.
+func (ts *topics) removed(h *hosted, hadSubscriptions bool, err error) {
+	ts.deletions(h.text).Add(1)
+	if err != nil {
 		ts.ended(h, err)
-	})
+		return
+	}
+	h.aside(func(ctx context.Context) error {
+		return ts.server.Directory().afterDeletion(ctx, h.name, hadSubscriptions)
+	}, func(err error) { ts.ended(h, err) })
 }
 
 // erase deletes a topic by force. One that is not open is not opened for it: if its ledgers do not answer, it cannot be, and clients
@@ -371,8 +402,7 @@ func (ts *topics) erase(name protocol.TopicName, b *bundle, done func(error)) {
 			if errors.Is(err, managedledger.ErrLost) {
 				ts.server.owners.lost(b)
 			}
-			ts.deletions(h.text).Add(1)
-			ts.ended(h, err)
+			ts.removed(h, true, err)
 		})
 	case h.state == hostedServing:
 		ts.mu.Unlock()

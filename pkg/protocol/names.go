@@ -149,6 +149,12 @@ func (t TopicName) WithPartition(i int) TopicName {
 	return t
 }
 
+// WithLocal is the name of another topic of the same domain and namespace.
+func (t TopicName) WithLocal(local string) TopicName {
+	t.Local, t.Partition = local, partitionOf(local)
+	return t
+}
+
 // partitionOf returns the number behind "-partition-", or -1: "x-partition-01" and "x-partition--1" are ordinary names.
 func partitionOf(local string) int {
 	i := strings.LastIndex(local, partitionSuffix)

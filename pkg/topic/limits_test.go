@@ -35,8 +35,8 @@ func TestLimits(t *testing.T) {
 		refused("fourth of the topic", "b", ErrTooManyConsumers)
 		refused("third subscription", "c", ErrNotAllowed)
 		w.on(func() {
-			w.topic.CreateSubscription("c", ledger.Latest, func(err error) { fails(t, "created", err, ErrNotAllowed) })
-			w.topic.CreateSubscription("a", ledger.Latest, func(err error) { fails(t, "exists", err, nil) })
+			w.topic.CreateSubscription("c", ledger.Latest, nil, func(err error) { fails(t, "created", err, ErrNotAllowed) })
+			w.topic.CreateSubscription("a", ledger.Latest, nil, func(err error) { fails(t, "exists", err, nil) })
 		})
 		w.closeConsumer(cs[2])
 		refused("still too many of the subscription", "a", ErrTooManyConsumers)

@@ -142,7 +142,7 @@ func (t *Topic) checkSubscribe(r *SubscribeRequest) error {
 
 // CreateSubscription makes a durable subscription without a consumer. One that exists is left as it is. done on the
 // topic's executor.
-func (t *Topic) CreateSubscription(name string, start ledger.Position, done func(error)) {
+func (t *Topic) CreateSubscription(name string, start ledger.Position, properties map[string]string, done func(error)) {
 	if err := t.ready(); err != nil {
 		done(err)
 		return
@@ -158,7 +158,7 @@ func (t *Topic) CreateSubscription(name string, start ledger.Position, done func
 			done(err)
 			return
 		}
-		s = t.openSlot(managedledger.CursorOptions{Name: name, Durable: true, Initial: start}, nil)
+		s = t.openSlot(managedledger.CursorOptions{Name: name, Durable: true, Initial: start, Properties: properties}, nil)
 	}
 	switch {
 	case !s.durable:
@@ -171,7 +171,7 @@ func (t *Topic) CreateSubscription(name string, start ledger.Position, done func
 				done(err)
 				return
 			}
-			t.CreateSubscription(name, start, done)
+			t.CreateSubscription(name, start, properties, done)
 		})
 	}
 }

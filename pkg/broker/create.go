@@ -1,0 +1,195 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"geminga/pkg/managedledger"
+	"geminga/pkg/metadata"
+	"geminga/pkg/protocol"
+	"geminga/pkg/topic"
+)
+
+// A topic is created only under a name that consumers will find. A producer keeps the names that it learned when it
+// started, so each creation is checked against the record of the partitioned topic, and committed on the condition that
+// the record has not changed:
+//
+//	name            t is not there                t is plain   t has n partitions
+//	t               created                       exists       refused
+//	t-partition-i   only for who names it itself  refused      created if i < n, else refused
+//
+// A stored topic whose name the last column refuses is stranded: it takes no producers, and consumers may drain it.
+
+// topicRecords is what the metadata says about the name of a persistent topic.
+type topicRecords struct {
+	name   protocol.TopicName
+	stored bool
+	whole  partitioned // of the name without a partition's suffix
+}
+
+func (d Directory) topicRecords(ctx context.Context, name protocol.TopicName) (r topicRecords, err error) {
+	r.name = name
+	if r.stored, err = d.has(ctx, topic.Key(name)); err == nil {
+		r.whole, err = d.partitioned(ctx, name.Partitioned())
+	}
+	return r, err
+}
+
+// stranded returns why the consumers of the partitioned topic do not read the topic.
+func (r *topicRecords) stranded() error {
+	switch {
+	case r.whole.version == 0 || r.whole.has(r.name.Partition):
+		return nil
+	case r.name.Partition < 0:
+		return fmt.Errorf("%s: %w: ask for its partitions again", r.name, ErrPartitioned)
+	}
+	return fmt.Errorf("%s: %w: there are %d partitions", r.name, errNoSuchTopic, r.whole.Partitions)
+}
+
+// isThere reports whether there is a topic: the metadata has it or, if it is not persistent, it is open here.
+func (d Directory) isThere(ctx context.Context, name protocol.TopicName) (bool, error) {
+	if !name.IsPersistent() {
+		return d.server.topics.serving(name.String()) != nil, nil
+	}
+	return d.has(ctx, topic.Key(name))
+}
+
+// exists is isThere, or a partition that has not been used yet.
+func (d Directory) exists(ctx context.Context, name protocol.TopicName) (bool, error) {
+	if ok, err := d.isThere(ctx, name); ok || err != nil || name.Partition < 0 {
+		return ok, err
+	}
+	p, err := d.partitioned(ctx, name.Partitioned())
+	return p.has(name.Partition), err
+}
+
+// checkTopic is errNoSuchTopic unless the topic exists or has partitions.
+func (d Directory) checkTopic(ctx context.Context, name protocol.TopicName) error {
+	if ok, err := d.exists(ctx, name); ok || err != nil {
+		return err
+	}
+	if n, err := d.Partitions(ctx, name); n > 0 || err != nil {
+		return err
+	}
+	return fmt.Errorf("%s: %w", name, errNoSuchTopic)
+}
+
+// opsAtOnce cursors with the largest properties fit into a transaction.
+const opsAtOnce = 16
+
+// create stores a topic that is not stored. named says that a user has asked for this very name.
+func (d Directory) create(ctx context.Context, r topicRecords, named bool) error {
+	key, whole := topic.Key(r.name), r.name.Partitioned()
+	var cursors []metadata.Item
+	err := cmp.Or(r.stranded(), d.checkNamespace(ctx, r.name.NamespaceName()))
+	switch {
+	case err != nil:
+	case r.whole.Deleting:
+		err = fmt.Errorf("%s: %w", r.name, errDeleting)
+	case r.whole.Inherit:
+		cursors, err = d.cursorsToInherit(ctx, whole)
+	case r.name.Partition >= 0 && r.whole.version == 0:
+		var plain bool
+		if plain, err = d.has(ctx, topic.Key(whole)); err == nil && (plain || !named) {
+			err = fmt.Errorf("%s: %w: %s has no partitions", r.name, errNoSuchTopic, whole.Local)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	ops, err := managedledger.Creation(key, cursors)
+	if err != nil {
+		return err
+	}
+	for some := range slices.Chunk(ops, opsAtOnce) {
+		if _, err := d.commit(ctx, metadata.Txn{Ops: some}.If(key, 0).If(partitionedKey(whole), r.whole.version)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// cursorsToInherit returns the records of the subscriptions of the first partition that is stored.
+func (d Directory) cursorsToInherit(ctx context.Context, whole protocol.TopicName) ([]metadata.Item, error) {
+	stored := []int{0}
+	ok, err := d.has(ctx, topic.Key(whole.WithPartition(0)))
+	if err == nil && !ok {
+		stored, err = d.StoredPartitions(ctx, whole)
+	}
+	if err != nil || len(stored) == 0 {
+		return nil, err
+	}
+	return d.items(ctx, metadata.CursorPrefix(topic.Key(whole.WithPartition(stored[0]))))
+}
+
+// prepare creates a topic that is about to be opened, unless it is stored.
+func (d Directory) prepare(ctx context.Context, name protocol.TopicName) (stranded bool, err error) {
+	if !name.IsPersistent() {
+		return false, d.checkNamespace(ctx, name.NamespaceName())
+	}
+	r, err := d.topicRecords(ctx, name)
+	if err != nil || r.stored {
+		return r.stranded() != nil, err
+	}
+	return false, d.create(ctx, r, false)
+}
+
+// CreateTopic makes a topic without partitions, on the broker that serves it.
+func (d Directory) CreateTopic(ctx context.Context, name protocol.TopicName) error {
+	if !name.IsPersistent() {
+		return errNotPersistent
+	}
+	err := errConflict
+	for errors.Is(err, errConflict) {
+		var r topicRecords
+		if r, err = d.topicRecords(ctx, name); err != nil || r.stored || name.Partition < 0 && r.whole.version != 0 {
+			return cmp.Or(err, ErrTopicExists)
+		}
+		err = d.create(ctx, r, true)
+	}
+	if err != nil {
+		return err
+	}
+	return d.change(ctx, name, func(_ *hosted, done func(error)) { done(nil) })
+}
+
+// PartitionsForClient returns the number of partitions of a topic that a client wants to use. A topic that does not exist
+// is made with partitions, if the rules say so; ErrNoSuchTopic, if the rules or the client do not allow to make it.
+func (d Directory) PartitionsForClient(ctx context.Context, name protocol.TopicName, create bool) (int, error) {
+	if err := d.checkNamespace(ctx, name.NamespaceName()); err != nil || !name.IsPersistent() {
+		return 0, err
+	}
+	for {
+		n, err := d.partitionsOrCreate(ctx, name, d.server.mayMake(create))
+		if !errors.Is(err, errConflict) && !errors.Is(err, ErrTopicExists) { // else another client was faster
+			return n, err
+		}
+	}
+}
+
+func (d Directory) partitionsOrCreate(ctx context.Context, name protocol.TopicName, create bool) (int, error) {
+	rules := d.server.rules.Load()
+	// As in Pulsar, dead letter and retry letter topics get no partitions.
+	partitions := rules.AutoPartitioned && !strings.HasSuffix(name.Local, "-DLQ") && !strings.HasSuffix(name.Local, "-RETRY")
+	if create && !partitions && name.Partition < 0 {
+		return d.Partitions(ctx, name)
+	}
+	r, err := d.topicRecords(ctx, name)
+	switch {
+	case err != nil:
+		return 0, err
+	case name.Partition < 0 && r.whole.version != 0:
+		return int(r.whole.Partitions), nil
+	case r.stored || r.whole.has(name.Partition):
+		return 0, nil
+	case !create:
+		return 0, fmt.Errorf("%s: %w", name, errNoSuchTopic)
+	case name.Partition >= 0:
+		return 0, d.create(ctx, r, true)
+	}
+	return rules.DefaultPartitions, d.CreatePartitions(ctx, name, rules.DefaultPartitions)
+}

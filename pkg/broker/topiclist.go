@@ -1,0 +1,163 @@
+package broker
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"math/bits"
+	"regexp"
+	"slices"
+	"strings"
+
+	"geminga/pkg/metadata"
+	"geminga/pkg/protocol"
+)
+
+// topicSet is the persistent topics of a namespace, put together from the records below its two prefixes.
+type topicSet struct {
+	model                           protocol.TopicName // any topic of the namespace
+	storedPrefix, partitionedPrefix string
+
+	stored     map[string]bool // by local name
+	partitions map[string]int
+}
+
+func newTopicSet(ns protocol.NamespaceName) *topicSet {
+	return &topicSet{
+		model:             protocol.TopicName{Domain: protocol.Persistent, Tenant: ns.Tenant, Cluster: ns.Cluster, Namespace: ns.Namespace},
+		storedPrefix:      metadata.TopicPrefix(ns.Tenant, ns.Local(), protocol.Persistent),
+		partitionedPrefix: metadata.PartitionedTopicPrefix(ns.Tenant, ns.Local(), protocol.Persistent),
+		stored:            map[string]bool{}, partitions: map[string]int{},
+	}
+}
+
+func (s *topicSet) prefixes() []string { return []string{s.storedPrefix, s.partitionedPrefix} }
+
+// take notes records and their deletions, and reports whether the names may have changed.
+func (s *topicSet) take(items []metadata.Item) (changed bool) {
+	for _, item := range items {
+		local, ok := metadata.Unescape(item.Key[strings.LastIndexByte(item.Key, '/')+1:])
+		switch {
+		case !ok:
+		case strings.HasPrefix(item.Key, s.storedPrefix):
+			changed = setOrDelete(s.stored, local, item.Version != 0) || changed
+		default:
+			var p partitioned
+			_ = json.Unmarshal(item.Value, &p) // a record that is deleted or damaged names no partitions
+			changed = setOrDelete(s.partitions, local, int(p.Partitions)) || changed
+		}
+	}
+	return changed
+}
+
+// setOrDelete keeps zero values out of a map, and reports whether the value is another than before.
+func setOrDelete[V comparable](m map[string]V, key string, value V) bool {
+	var zero V
+	before := m[key]
+	if m[key] = value; value == zero {
+		delete(m, key)
+	}
+	return before != value
+}
+
+// names returns the full names, sorted; partitions one by one, used or not.
+func (s *topicSet) names() []string {
+	names := make([]string, 0, len(s.stored))
+	for local := range s.stored {
+		names = append(names, s.model.WithLocal(local).String())
+	}
+	for local, n := range s.partitions {
+		for i := range n {
+			names = append(names, s.model.WithLocal(local).WithPartition(i).String())
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func (d Directory) persistentTopics(ctx context.Context, ns protocol.NamespaceName) ([]string, error) {
+	set := newTopicSet(ns)
+	for _, prefix := range set.prefixes() {
+		items, err := d.items(ctx, prefix)
+		if err != nil {
+			return nil, err
+		}
+		set.take(items)
+	}
+	return set.names(), nil
+}
+
+// NamespaceTopics returns the full names of the persistent topics of a namespace, served here or not; partitions one by
+// one. ErrNoNamespace says that nobody has made or used the namespace.
+func (d Directory) NamespaceTopics(ctx context.Context, ns protocol.NamespaceName) ([]string, error) {
+	names, err := d.persistentTopics(ctx, ns)
+	if err == nil && len(names) == 0 {
+		_, err = d.existingNamespace(ctx, ns)
+	}
+	return names, err
+}
+
+// PartitionedTopics returns the full names of the partitioned topics of a namespace, sorted.
+func (d Directory) PartitionedTopics(ctx context.Context, ns protocol.NamespaceName) (names []string, err error) {
+	set := newTopicSet(ns)
+	items, err := d.items(ctx, set.partitionedPrefix)
+	if err == nil && len(items) == 0 {
+		_, err = d.existingNamespace(ctx, ns)
+	}
+	set.take(items)
+	for _, local := range slices.Sorted(maps.Keys(set.partitions)) {
+		names = append(names, set.model.WithLocal(local).String())
+	}
+	return names, err
+}
+
+// NonPersistentTopics returns those of a namespace that are open on this broker, sorted.
+func (d Directory) NonPersistentTopics(ns protocol.NamespaceName) []string {
+	prefix := protocol.NonPersistent + "://" + ns.String() + "/"
+	return slices.DeleteFunc(d.server.Topics(), func(name string) bool { return !strings.HasPrefix(name, prefix) })
+}
+
+// topicsHash is what clients compute of the sorted names to tell whether a list has changed.
+func topicsHash(names []string) string {
+	sum := crc32.Checksum([]byte(strings.Join(names, ",")), crc32.MakeTable(crc32.Castagnoli))
+	return fmt.Sprintf("%08x", bits.ReverseBytes32(sum))
+}
+
+const maxPattern = 4096 // bytes
+
+var errBadPattern = errors.New("the broker cannot apply this pattern of topics")
+
+// topicPattern matches all of tenant/namespace/topic, without the domain and without a partition's suffix.
+type topicPattern struct{ re *regexp.Regexp }
+
+func compilePattern(pattern string) (topicPattern, error) {
+	if len(pattern) > maxPattern {
+		return topicPattern{}, fmt.Errorf("%w: it is longer than %d bytes", errBadPattern, maxPattern)
+	}
+	if domain, rest, ok := strings.Cut(pattern, "://"); ok {
+		pattern = rest
+		if strings.HasPrefix(domain, `\Q`) { // Java's Pattern.quote of a full name
+			pattern = `\Q` + rest
+		}
+	}
+	re, err := regexp.Compile(pattern)
+	if err != nil {
+		return topicPattern{}, fmt.Errorf("%w: %w", errBadPattern, err)
+	}
+	re.Longest()
+	return topicPattern{re}, nil
+}
+
+func (p topicPattern) filter(names []string) (matching []string) {
+	for _, name := range names {
+		_, path, _ := strings.Cut(name, "://")
+		path = protocol.TopicName{}.WithLocal(path).Partitioned().Local
+		if at := p.re.FindStringIndex(path); at != nil && at[1]-at[0] == len(path) {
+			matching = append(matching, name)
+		}
+	}
+	return matching
+}

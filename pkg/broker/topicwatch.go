@@ -1,0 +1,163 @@
+package broker
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"geminga/pkg/metadata"
+	"geminga/pkg/protocol"
+)
+
+// topicWatches follows the topics of the namespaces in which clients have watchers, once for each namespace.
+//
+//	watches of the metadata ─▶ topicSet ─wake─▶ namespaceWatch.run: what came and went ─▶ each topicWatcher ─▶ its loop
+type topicWatches struct {
+	server *Server
+	mu     struct {
+		sync.Mutex
+		byNamespace map[protocol.NamespaceName]*namespaceWatch
+	}
+}
+
+type namespaceWatch struct {
+	stop     context.CancelFunc
+	woken    chan struct{}
+	watchers map[*topicWatcher]struct{} // guarded by topicWatches.mu
+	mu       struct {
+		sync.Mutex
+		set    *topicSet
+		synced map[string]bool // by prefix
+	}
+}
+
+// topicWatcher is a client's interest in the topics that match a pattern. Its functions are called on the goroutine of its
+// namespace, begin first and once.
+type topicWatcher struct {
+	namespace protocol.NamespaceName
+	pattern   topicPattern
+	begin     func(names []string)
+	update    func(names, added, removed []string)
+
+	begun bool
+	names []string
+}
+
+// updatePause gathers changes, so that thousands of new topics cost a few updates a second.
+const updatePause = 100 * time.Millisecond
+
+func (ws *topicWatches) init(s *Server) {
+	ws.server = s
+	ws.mu.byNamespace = map[protocol.NamespaceName]*namespaceWatch{}
+}
+
+func (ws *topicWatches) add(w *topicWatcher) {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	n := ws.mu.byNamespace[w.namespace]
+	if n == nil {
+		ctx, stop := context.WithCancel(ws.server.life)
+		n = &namespaceWatch{stop: stop, woken: make(chan struct{}, 1), watchers: map[*topicWatcher]struct{}{}}
+		n.mu.set, n.mu.synced = newTopicSet(w.namespace), map[string]bool{}
+		ws.mu.byNamespace[w.namespace] = n
+		go n.run(ctx, ws)
+	}
+	n.watchers[w] = struct{}{}
+	n.wake()
+}
+
+func (ws *topicWatches) remove(w *topicWatcher) {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	n := ws.mu.byNamespace[w.namespace]
+	if delete(n.watchers, w); len(n.watchers) == 0 {
+		n.stop()
+		delete(ws.mu.byNamespace, w.namespace)
+	}
+}
+
+func (ws *topicWatches) watchersOf(n *namespaceWatch) []*topicWatcher {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	return slices.Collect(maps.Keys(n.watchers))
+}
+
+func (n *namespaceWatch) wake() {
+	select {
+	case n.woken <- struct{}{}:
+	default:
+	}
+}
+
+func (n *namespaceWatch) changed(prefix string, items []metadata.Item, synced bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if changed := n.mu.set.take(items); setOrDelete(n.mu.synced, prefix, synced) || changed {
+		n.wake()
+	}
+}
+
+// names returns the topics, once the watches have told of all.
+func (n *namespaceWatch) names() (_ []string, complete bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if len(n.mu.synced) < len(n.mu.set.prefixes()) {
+		return nil, false
+	}
+	return n.mu.set.names(), true
+}
+
+func (n *namespaceWatch) run(ctx context.Context, ws *topicWatches) {
+	for _, prefix := range n.mu.set.prefixes() {
+		ws.server.opts.Watch(ctx, prefix, func(items []metadata.Item, synced bool) { n.changed(prefix, items, synced) })
+	}
+	var before []string
+	for receive(ctx, n.woken) {
+		names, complete := n.names()
+		if !complete {
+			continue
+		}
+		added, removed := without(names, before), without(before, names)
+		for _, w := range ws.watchersOf(n) {
+			w.tell(names, added, removed)
+		}
+		before = names
+		receive(ctx, time.After(updatePause))
+	}
+}
+
+// tell passes on what matches.
+func (w *topicWatcher) tell(names, added, removed []string) {
+	if !w.begun {
+		w.begun, w.names = true, w.pattern.filter(names)
+		w.begin(w.names)
+		return
+	}
+	if added, removed = w.pattern.filter(added), w.pattern.filter(removed); len(added)+len(removed) > 0 {
+		w.names = append(without(w.names, removed), added...)
+		slices.Sort(w.names)
+		w.update(w.names, added, removed)
+	}
+}
+
+// without returns the names that are not among the sorted others.
+func without(names, others []string) (rest []string) {
+	for _, name := range names {
+		if _, found := slices.BinarySearch(others, name); !found {
+			rest = append(rest, name)
+		}
+	}
+	return rest
+}
+
+// receive waits for a value. False: ctx has ended.
+func receive[T any](ctx context.Context, c <-chan T) bool {
+	select {
+	case <-c:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

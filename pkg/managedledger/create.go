@@ -1,0 +1,32 @@
+package managedledger
+
+import (
+	"fmt"
+	"time"
+
+	"geminga/pkg/ledger"
+	"geminga/pkg/metadata"
+)
+
+// Creation returns the operations that create a managed ledger without ledgers, for a caller that commits them under
+// conditions of its own. For each of the records of another topic's cursors it gets a cursor of the same name and
+// properties, in front of its first entry. The last operation is the one that makes it exist.
+func Creation(key string, cursors []metadata.Item) ([]metadata.Operation, error) {
+	start := deletions{mark: ledger.Earliest}
+	state, _, _ := appendRecord(nil, link{}, start.content(), bounds{})
+	var ops []metadata.Operation
+	for _, item := range cursors {
+		name, ok := metadata.CursorName(item.Key)
+		model, err := decodeCursorInfo(item.Value)
+		if !ok || err != nil {
+			return nil, fmt.Errorf("%w: %s", ErrCorrupt, item.Key)
+		}
+		value, err := (&cursorInfo{State: state, Properties: model.Properties}).encode()
+		if err != nil {
+			return nil, err
+		}
+		ops = append(ops, metadata.Put(metadata.CursorKey(key, name), value))
+	}
+	value, err := (&Info{CreatedAt: time.Now().UnixMilli()}).Encode()
+	return append(ops, metadata.Put(key, value)), err
+}
