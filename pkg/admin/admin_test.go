@@ -43,6 +43,12 @@ func (f *fakeBroker) TopicStats(_ context.Context, name protocol.TopicName) (top
 	return topic.Stats{MsgInCounter: 7, Subscriptions: map[string]*topic.SubscriptionStats{"s": {MsgBacklog: 3}}}, nil
 }
 
+func (f *fakeBroker) NonPersistentTopics(protocol.NamespaceName) []string { return nil }
+
+func (f *fakeBroker) PartitionedTopics(context.Context, protocol.NamespaceName) ([]string, error) {
+	return nil, nil
+}
+
 func (f *fakeBroker) NamespaceTopics(_ context.Context, ns protocol.NamespaceName) ([]string, error) {
 	switch ns.String() {
 	case "public/default":

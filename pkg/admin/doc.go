@@ -18,5 +18,5 @@
 //     bookies are down makes matters worse. /readyz and /admin/v2/brokers/health do depend on them.
 //   - A check that ignores its context cannot hang a probe: it is reported as too slow, and is not started again before
 //     it has come back.
-//   - Topic names may hold an escaped slash (%2F): paths are matched in their escaped form.
+//   - Topic names may hold an escaped slash (%2F): paths are matched in their escaped form. names.go decodes them.
 package admin

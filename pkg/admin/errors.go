@@ -17,8 +17,9 @@ var (
 	errNotYet   = errors.New("not supported yet")
 	errNoPath   = errors.New("no such path")
 	errBadBody  = errors.New("the body is too long or did not come")
+	errBadValue = errors.New("the request has a value that this path does not take")
 	errBadEntry = errors.New("ledger and entry must be numbers")
-	errBadCount = errors.New("the number of partitions must be a JSON number from 1 to 10000")
+	errBadCount = errors.New("the number of partitions must be a whole number from 1 to 10000")
 )
 
 // codes is the table from errors to HTTP status, as Pulsar answers them; the first match counts.
@@ -34,6 +35,10 @@ func codes() []struct {
 		{broker.ErrTopicExists, http.StatusConflict},
 		{broker.ErrFewerPartitions, http.StatusConflict},
 		{broker.ErrPartitioned, http.StatusConflict},
+		{broker.ErrStrayPartition, http.StatusConflict},
+		{broker.ErrSubscriptionExists, http.StatusConflict},
+		{broker.ErrBadName, http.StatusPreconditionFailed},
+		{errBadValue, http.StatusBadRequest},
 		{broker.ErrNoTenant, http.StatusNotFound},
 		{broker.ErrTenantExists, http.StatusConflict},
 		{broker.ErrNoNamespace, http.StatusNotFound},

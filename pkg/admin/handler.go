@@ -68,8 +68,7 @@ func (h *handler) routeBroker() {
 	}
 	h.mux.HandleFunc("GET /admin/v2/brokers/ready", h.serveStatusPage)
 	h.mux.HandleFunc("GET /admin/v2/clusters", h.serveClusters)
-	h.mux.HandleFunc("GET /admin/v2/namespaces/{tenant}/{namespace}/topics", h.serveTopics)
-	h.mux.HandleFunc("GET /admin/v2/persistent/{tenant}/{namespace}", h.serveTopics)
+	h.routeLists()
 	h.routeTopics(protocol.Persistent)
 	h.routeTopics(protocol.NonPersistent)
 	h.routeNamespaces()
@@ -80,6 +79,7 @@ func (h *handler) routeBroker() {
 // ServeHTTP bounds the request, and answers what has no route in JSON.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
+	normalize(r.URL)
 	route, pattern := h.mux.Handler(r)
 	if pattern != "" {
 		h.mux.ServeHTTP(w, r) // not route: the mux sets the path's values

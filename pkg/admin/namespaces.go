@@ -33,7 +33,7 @@ func (h *handler) routeNamespaces() {
 	h.mux.HandleFunc("GET "+namespaces, h.withNamespaces(func(n Namespaces, w http.ResponseWriter, r *http.Request) error {
 		return answer(w)(n.Namespaces(r.Context(), r.PathValue("tenant")))
 	}))
-	h.mux.HandleFunc("GET "+namespaces+"/{namespace}", h.withNamespace(
+	h.mux.HandleFunc("GET "+namespaces+"/{namespace}", inNamespace(h,
 		func(n Namespaces, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
 			policies, err := n.NamespacePolicies(r.Context(), ns)
 			if err == nil {
@@ -42,7 +42,7 @@ func (h *handler) routeNamespaces() {
 			}
 			return err
 		}))
-	h.mux.HandleFunc("PUT "+namespaces+"/{namespace}", h.withNamespace(
+	h.mux.HandleFunc("PUT "+namespaces+"/{namespace}", inNamespace(h,
 		func(n Namespaces, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
 			policies, err := io.ReadAll(r.Body)
 			if err != nil {
@@ -50,7 +50,7 @@ func (h *handler) routeNamespaces() {
 			}
 			return answerDone(w, n.CreateNamespace(r.Context(), ns, policies))
 		}))
-	h.mux.HandleFunc("DELETE "+namespaces+"/{namespace}", h.withNamespace(
+	h.mux.HandleFunc("DELETE "+namespaces+"/{namespace}", inNamespace(h,
 		func(n Namespaces, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
 			return answerDone(w, n.DeleteNamespace(r.Context(), ns))
 		}))
@@ -61,12 +61,10 @@ func (h *handler) withNamespaces(serve func(Namespaces, http.ResponseWriter, *ht
 	return with(h, serve)
 }
 
-// withNamespace is withNamespaces for a request about one namespace.
-func (h *handler) withNamespace(
-	serve func(Namespaces, protocol.NamespaceName, http.ResponseWriter, *http.Request) error,
-) http.HandlerFunc {
-	return h.withNamespaces(func(n Namespaces, w http.ResponseWriter, r *http.Request) error {
-		ns, err := protocol.ParseNamespaceName(r.PathValue("tenant") + "/" + r.PathValue("namespace"))
+// inNamespace is with for a request about one namespace.
+func inNamespace[T any](h *handler, serve func(T, protocol.NamespaceName, http.ResponseWriter, *http.Request) error) http.HandlerFunc {
+	return with(h, func(n T, w http.ResponseWriter, r *http.Request) error {
+		ns, err := namespaceOf(r)
 		if err != nil {
 			return err
 		}

@@ -22,11 +22,6 @@ type Broker interface {
 	TopicStats(ctx context.Context, name protocol.TopicName) (topic.Stats, error)
 }
 
-// Lister tells the full names of the topics of a namespace, served here or not, partitions one by one.
-type Lister interface {
-	NamespaceTopics(ctx context.Context, namespace protocol.NamespaceName) ([]string, error)
-}
-
 // Counter tells the number of partitions of a topic, 0 for a topic without.
 type Counter interface {
 	Partitions(ctx context.Context, name protocol.TopicName) (int, error)

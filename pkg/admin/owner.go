@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -25,15 +27,19 @@ func authoritative(r *http.Request) bool { return r.URL.Query().Get(queryAuthori
 // withOwned is withTopic on the broker that serves the topic.
 func (h *handler) withOwned(w http.ResponseWriter, r *http.Request, serve func(context.Context, protocol.TopicName) error) {
 	h.withTopic(w, r, func(ctx context.Context, name protocol.TopicName) error {
-		at, err := h.locate(ctx, name, authoritative(r))
-		switch {
-		case err != nil:
-			return err
-		case at.Here:
-			return serve(ctx, name)
-		}
-		return redirect(w, r, at)
+		return h.hereOrRedirect(w, r.WithContext(ctx), name, func() error { return serve(ctx, name) })
 	})
+}
+
+func (h *handler) hereOrRedirect(w http.ResponseWriter, r *http.Request, name protocol.TopicName, here func() error) error {
+	at, err := h.locate(r.Context(), name, authoritative(r))
+	switch {
+	case err != nil:
+		return err
+	case at.Here:
+		return here()
+	}
+	return redirect(w, r, at)
 }
 
 func (h *handler) locate(ctx context.Context, name protocol.TopicName, authoritative bool) (broker.Location, error) {
@@ -70,33 +76,48 @@ type elsewhereError struct {
 
 func (e *elsewhereError) Error() string { return e.reason }
 
-// deleteAnywhere deletes a topic, here or at the broker that serves it.
-func (h *handler) deleteAnywhere(ctx context.Context, s Stored, name protocol.TopicName, force bool) error {
+// call is a request about a topic, for another broker.
+type call struct {
+	method, below string
+	force         bool
+	body, answer  any // JSON; nil: none
+}
+
+// atOwner calls here if this broker serves the topic, and else makes the call to the broker that does.
+func (h *handler) atOwner(ctx context.Context, name protocol.TopicName, c call, here func() error) error {
 	at, err := h.locate(ctx, name, false)
 	switch {
 	case err != nil:
 		return err
 	case at.Here:
-		return s.DeleteTopic(ctx, name, force)
+		return here()
 	case at.WebURL == "":
 		return fmt.Errorf("%w: %s", errNoWebURL, at.ServiceURL)
 	}
-	target := fmt.Sprintf("%s/admin/v2/%s/%s/%s/%s?force=%t&%s=%t", at.WebURL, name.Domain, name.Tenant,
-		name.NamespaceName().Local(), url.PathEscape(name.Local), force, queryAuthoritative, !at.Owned)
-	req, err := http.NewRequestWithContext(ctx, http.MethodDelete, target, http.NoBody)
+	var body []byte
+	if c.body != nil {
+		if body, err = json.Marshal(c.body); err != nil {
+			return err
+		}
+	}
+	target := fmt.Sprintf("%s%s%s?force=%t&%s=%t", at.WebURL, topicPath(name), c.below, c.force, queryAuthoritative, !at.Owned)
+	req, err := http.NewRequestWithContext(ctx, c.method, target, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
 	resp, err := h.opts.Client.Do(req)
 	if err != nil {
-		return &elsewhereError{http.StatusServiceUnavailable, fmt.Sprintf("delete %s: %v", name, err)}
+		return &elsewhereError{http.StatusServiceUnavailable, fmt.Sprintf("%s: %v", name, err)}
 	}
 	defer resp.Body.Close()
-	switch reason, _ := io.ReadAll(io.LimitReader(resp.Body, maxBody)); {
+	switch {
 	case resp.StatusCode == http.StatusNotFound:
 		return fmt.Errorf("%s: %w", name, broker.ErrNoSuchTopic)
 	case resp.StatusCode/100 != 2:
-		return &elsewhereError{resp.StatusCode, fmt.Sprintf("delete %s at %s: %s", name, at.WebURL, reasonIn(reason))}
+		reason, _ := io.ReadAll(io.LimitReader(resp.Body, maxBody))
+		return &elsewhereError{resp.StatusCode, fmt.Sprintf("%s at %s: %s", name, at.WebURL, reasonIn(reason))}
+	case c.answer != nil:
+		return json.NewDecoder(resp.Body).Decode(c.answer)
 	}
 	return nil
 }

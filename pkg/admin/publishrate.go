@@ -27,7 +27,7 @@ type publishRate struct {
 
 func (h *handler) routePublishRates() {
 	const path = "/admin/v2/namespaces/{tenant}/{namespace}/publishRate"
-	h.mux.HandleFunc("GET "+path, withRates(h, func(p PublishRates, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+	h.mux.HandleFunc("GET "+path, inNamespace(h, func(p PublishRates, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
 		rate, ok, err := p.PublishRate(r.Context(), ns)
 		if err == nil && ok {
 			writeJSON(w, http.StatusOK, publishRate{orNone(rate.Messages), orNone(rate.Bytes)})
@@ -35,7 +35,7 @@ func (h *handler) routePublishRates() {
 		}
 		return answerDone(w, err)
 	}))
-	h.mux.HandleFunc("POST "+path, withRates(h, func(p PublishRates, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+	h.mux.HandleFunc("POST "+path, inNamespace(h, func(p PublishRates, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
 			return errBadBody
@@ -46,7 +46,7 @@ func (h *handler) routePublishRates() {
 		}
 		return answerDone(w, p.SetPublishRate(r.Context(), ns, &broker.Rate{Messages: max(0, rate.Messages), Bytes: max(0, rate.Bytes)}))
 	}))
-	h.mux.HandleFunc("DELETE "+path, withRates(h, func(p PublishRates, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+	h.mux.HandleFunc("DELETE "+path, inNamespace(h, func(p PublishRates, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
 		return answerDone(w, p.SetPublishRate(r.Context(), ns, nil))
 	}))
 }
@@ -57,14 +57,4 @@ func orNone(n int64) int64 {
 		return -1
 	}
 	return n
-}
-
-func withRates(h *handler, serve func(PublishRates, protocol.NamespaceName, http.ResponseWriter, *http.Request) error) http.HandlerFunc {
-	return with(h, func(p PublishRates, w http.ResponseWriter, r *http.Request) error {
-		ns, err := protocol.ParseNamespaceName(r.PathValue("tenant") + "/" + r.PathValue("namespace"))
-		if err != nil {
-			return err
-		}
-		return serve(p, ns, w, r)
-	})
 }

@@ -34,7 +34,7 @@ func (h *handler) routeOpen(handle topicRoutes) {
 		}))
 	handle("DELETE", "/subscription/{subscription}", h.withStored(
 		func(s Stored, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-			return answerDone(w, s.DeleteSubscription(r.Context(), name, r.PathValue("subscription"), forced(r)))
+			return answerDone(w, s.DeleteSubscription(r.Context(), name, subscriptionOf(r), forced(r)))
 		}))
 }
 
@@ -66,7 +66,9 @@ func (h *handler) deletePartitions(w http.ResponseWriter, r *http.Request) {
 			return errNotYet
 		}
 		return answerDone(w, s.DeletePartitions(ctx, name, func(partition protocol.TopicName) error {
-			return h.deleteAnywhere(ctx, s, partition, forced(r))
+			return h.atOwner(ctx, partition, call{method: http.MethodDelete, force: forced(r)}, func() error {
+				return s.DeleteTopic(ctx, partition, forced(r))
+			})
 		}))
 	})
 }

@@ -11,9 +11,6 @@ import (
 
 const maxPartitions = 10_000
 
-// pathDomain is the path value that says whether a topic is persistent.
-const pathDomain = "domain"
-
 // topicRoutes adds what is served below the path of a topic.
 type topicRoutes func(method, below string, serve http.HandlerFunc)
 
@@ -34,18 +31,13 @@ func (h *handler) routeTopics(domain string) {
 	handle("GET", "/internalStats", h.serveInternalStats)
 	handle("GET", "/partitions", h.servePartitions)
 	h.routeOpen(handle)
+	h.routeManaged(handle, domain)
 	if domain == protocol.Persistent {
 		handle("PUT", "", h.createTopic)
 		handle("PUT", "/partitions", h.createPartitions)
 		handle("POST", "/partitions", h.updatePartitions)
 		h.routeStored(handle)
 	}
-}
-
-// topicOf parses the topic that a path names.
-func topicOf(r *http.Request) (protocol.TopicName, error) {
-	return protocol.ParseTopicName(r.PathValue(pathDomain) + "://" + r.PathValue("tenant") + "/" + r.PathValue("namespace") + "/" +
-		r.PathValue("topic"))
 }
 
 // withTopic serves one request about a topic, within RequestTimeout.
@@ -61,29 +53,19 @@ func (h *handler) withTopic(w http.ResponseWriter, r *http.Request, serve func(c
 	}
 }
 
-func (h *handler) serveClusters(w http.ResponseWriter, _ *http.Request) {
-	writeJSON(w, http.StatusOK, append([]string{}, h.opts.Clusters...))
+// onTopic is with for a request about one topic, on any broker.
+func onTopic[T any](h *handler, serve func(T, protocol.TopicName, http.ResponseWriter, *http.Request) error) http.HandlerFunc {
+	return with(h, func(part T, w http.ResponseWriter, r *http.Request) error {
+		name, err := topicOf(r)
+		if err != nil {
+			return err
+		}
+		return serve(part, name, w, r)
+	})
 }
 
-func (h *handler) serveTopics(w http.ResponseWriter, r *http.Request) {
-	ns, err := protocol.ParseNamespaceName(r.PathValue("tenant") + "/" + r.PathValue("namespace"))
-	if err != nil {
-		h.fail(w, r, err)
-		return
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), h.opts.RequestTimeout)
-	defer cancel()
-	l, ok := h.opts.Broker.(Lister)
-	if !ok {
-		h.fail(w, r, errNotYet)
-		return
-	}
-	topics, err := l.NamespaceTopics(ctx, ns)
-	if err != nil {
-		h.fail(w, r, err)
-		return
-	}
-	writeJSON(w, http.StatusOK, append([]string{}, topics...))
+func (h *handler) serveClusters(w http.ResponseWriter, _ *http.Request) {
+	writeJSON(w, http.StatusOK, append([]string{}, h.opts.Clusters...))
 }
 
 func (h *handler) serveStats(w http.ResponseWriter, r *http.Request) {
@@ -141,6 +123,9 @@ func (h *handler) servePartitions(w http.ResponseWriter, r *http.Request) {
 			return errNotYet
 		}
 		n, err := c.Partitions(ctx, name)
+		if m, ok := c.(Manager); ok && err == nil && n == 0 && r.URL.Query().Get("checkAllowAutoCreation") == "true" {
+			n, err = m.PartitionsForClient(ctx, name, true)
+		}
 		if err == nil {
 			writeJSON(w, http.StatusOK, partitionsAnswer{Partitions: n})
 		}
@@ -153,7 +138,14 @@ func (h *handler) createPartitions(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h *handler) updatePartitions(w http.ResponseWriter, r *http.Request) {
-	h.changePartitions(w, r, Partitioner.UpdatePartitions)
+	h.changePartitions(w, r, func(p Partitioner, ctx context.Context, name protocol.TopicName, n int) error {
+		if m, ok := p.(Manager); ok {
+			if err := h.adoptPartitions(ctx, m, name, n); err != nil {
+				return err
+			}
+		}
+		return p.UpdatePartitions(ctx, name, n)
+	})
 }
 
 type partitionChange func(p Partitioner, ctx context.Context, name protocol.TopicName, n int) error
@@ -176,17 +168,21 @@ func (h *handler) changePartitions(w http.ResponseWriter, r *http.Request, chang
 	})
 }
 
-// partitionCount reads 4 or {"partitions": 4}: older and newer clients, with a content type of their own.
+// partitionCount reads 4, "4" or {"partitions": 4}: older and newer clients, with a content type of their own.
 func partitionCount(body io.Reader) (int, error) {
 	var raw json.RawMessage
 	if err := json.NewDecoder(body).Decode(&raw); err != nil {
 		return 0, errBadCount
 	}
-	var m struct{ Partitions int }
-	if json.Unmarshal(raw, &m.Partitions) != nil && json.Unmarshal(raw, &m) != nil || m.Partitions < 1 || m.Partitions > maxPartitions {
+	var m struct{ Partitions json.Number }
+	if json.Unmarshal(raw, &m.Partitions) != nil && json.Unmarshal(raw, &m) != nil {
 		return 0, errBadCount
 	}
-	return m.Partitions, nil
+	n, err := m.Partitions.Int64()
+	if err != nil || n < 1 || n > maxPartitions {
+		return 0, errBadCount
+	}
+	return int(n), nil
 }
 
 // createTopic makes a topic without partitions. The body holds properties, which are not kept.
