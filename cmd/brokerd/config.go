@@ -60,6 +60,7 @@ func (c *config) register() *settings.Set {
 	c.registerLimits(s)
 	c.registerDispatch(s)
 	c.registerTopics(s)
+	c.registerSchemas(s)
 	c.registerStorage(s)
 	s.String(&c.log.Level, "logLevel", "info", "debug, info, warn or error")
 	s.String(&c.log.Format, "logFormat", "text", "text or json")

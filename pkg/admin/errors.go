@@ -8,6 +8,7 @@ import (
 
 	"geminga/pkg/broker"
 	"geminga/pkg/protocol"
+	"geminga/pkg/schema"
 	"geminga/pkg/topic"
 )
 
@@ -48,6 +49,9 @@ func codes() []struct {
 		{broker.ErrPolicyNotSupported, http.StatusPreconditionFailed},
 		{broker.ErrNotDynamic, http.StatusPreconditionFailed},
 		{broker.ErrBadSetting, http.StatusPreconditionFailed},
+		{broker.ErrBadPolicy, http.StatusBadRequest},
+		{schema.ErrIncompatible, http.StatusConflict},
+		{schema.ErrInvalid, http.StatusUnprocessableEntity},
 		{topic.ErrNoEntry, http.StatusNotFound},
 		{topic.ErrNoSubscription, http.StatusNotFound},
 		{topic.ErrInUse, http.StatusPreconditionFailed},

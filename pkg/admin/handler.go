@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/pprof"
+	"strings"
 
 	"geminga/pkg/protocol"
 )
@@ -74,11 +75,17 @@ func (h *handler) routeBroker() {
 	h.routeNamespaces()
 	h.routeConfiguration()
 	h.routePublishRates()
+	h.routePolicies()
+	h.routeSchemas()
 }
 
 // ServeHTTP bounds the request, and answers what has no route in JSON.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
+	limit := int64(maxBody)
+	if strings.HasPrefix(r.URL.Path, "/admin/v2/schemas/") {
+		limit = maxSchemaBody
+	}
+	r.Body = http.MaxBytesReader(w, r.Body, limit)
 	normalize(r.URL)
 	route, pattern := h.mux.Handler(r)
 	if pattern != "" {

@@ -14,19 +14,20 @@ const maxPartitions = 10_000
 // topicRoutes adds what is served below the path of a topic.
 type topicRoutes func(method, below string, serve http.HandlerFunc)
 
+func (h *handler) topicRoutes(root, domain string) topicRoutes {
+	return func(method, below string, serve http.HandlerFunc) {
+		pattern := method + " " + root + "/" + domain + "/{tenant}/{namespace}/{topic}" + below
+		h.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			r.SetPathValue(pathDomain, domain)
+			serve(w, r)
+		})
+	}
+}
+
 // routeTopics are the paths of the topics of a domain. Those that are not persistent have nothing that is stored.
 func (h *handler) routeTopics(domain string) {
-	below := func(root string) topicRoutes {
-		return func(method, below string, serve http.HandlerFunc) {
-			pattern := method + " " + root + "/" + domain + "/{tenant}/{namespace}/{topic}" + below
-			h.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-				r.SetPathValue(pathDomain, domain)
-				serve(w, r)
-			})
-		}
-	}
-	below("/lookup/v2/topic")("GET", "", h.serveLookup)
-	handle := below("/admin/v2")
+	h.topicRoutes("/lookup/v2/topic", domain)("GET", "", h.serveLookup)
+	handle := h.topicRoutes("/admin/v2", domain)
 	handle("GET", "/stats", h.serveStats)
 	handle("GET", "/internalStats", h.serveInternalStats)
 	handle("GET", "/partitions", h.servePartitions)

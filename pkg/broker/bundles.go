@@ -81,7 +81,7 @@ func (o *ownership) bundles(ns protocol.NamespaceName, done func(int, error)) {
 }
 
 func (o *ownership) readNamespace(ns protocol.NamespaceName, attempt int) {
-	key := metadata.NamespaceKey(ns.Tenant, ns.Local())
+	key := namespaceKey(ns)
 	o.server.opts.Store.Get(key, func(item metadata.Item, err error) {
 		fields := map[string]json.RawMessage{}
 		var info namespaceInfo
@@ -106,7 +106,7 @@ func (o *ownership) readNamespace(ns protocol.NamespaceName, attempt int) {
 
 // writeNamespace stores the number of bundles, keeping what else the record holds.
 func (o *ownership) writeNamespace(ns protocol.NamespaceName, old metadata.Item, fields map[string]json.RawMessage, attempt int) {
-	key := metadata.NamespaceKey(ns.Tenant, ns.Local())
+	key := namespaceKey(ns)
 	value, err := json.Marshal(fields)
 	if err != nil {
 		o.knowNamespace(ns, 0, err)

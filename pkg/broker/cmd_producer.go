@@ -15,8 +15,9 @@ import (
 )
 
 // PRODUCER registers a producer of a topic, which is opened and, if need be, created. PRODUCER_SUCCESS tells its name,
-// ours if it has none, and the last sequence id stored of that name (-1: none). schema_version stays empty, because
-// clients without schema break on one. A producer that has the topic for itself is told its epoch, which it shows when it
+// ours if it has none, and the last sequence id stored of that name (-1: none). schema_version is that of its
+// schema, which is registered if it is new; empty without one. A schema that is refused is ERROR IncompatibleSchema.
+// A producer that has the topic for itself is told its epoch, which it shows when it
 // comes back; one that waits for that is told at once with producer_ready=false, and with true when it has got it; one
 // that cannot have it is ERROR ProducerFenced. A name that is connected already is ERROR ProducerBusy, unless the old
 // registration is the same client's (smaller epoch) or its connection turns out to be dead. A request for an id that is
@@ -47,7 +48,7 @@ func handleProducer(c *conn, cmd *pulsarpb.BaseCommand) error {
 		return nil
 	}
 	c.began()
-	p := &producer{c: c, id: id, name: req.GetProducerName(), request: req}
+	p := &producer{c: c, id: id, name: req.GetProducerName(), request: req, schemaVersion: noVersion}
 	if c.producers == nil {
 		c.producers = make(map[uint64]*producer)
 	}
@@ -91,26 +92,27 @@ type producer struct {
 	topic   *topic.Producer
 	last    int64
 
-	schemaVersion []byte
+	schemaVersion int64
 }
 
 // admit registers the producer if the metadata has nothing against it. On the topic's executor.
 func (p *producer) admit() {
 	h, d := p.hosted, p.c.server.Directory()
-	if !h.stranded {
+	policies, known := h.server.policies.known(h.name)
+	if !h.stranded && p.request.Schema == nil && known && !*policies.SchemaValidation {
 		p.register(false)
 		return
 	}
-	h.aside(func(ctx context.Context) error {
-		r, err := d.topicRecords(ctx, h.name)
-		return cmp.Or(err, r.stranded())
-	}, func(err error) {
-		if err != nil {
-			p.finish(nil, err)
-			return
+	h.aside(func(ctx context.Context) (err error) {
+		if h.stranded {
+			r, err := d.topicRecords(ctx, h.name)
+			if err := cmp.Or(err, r.stranded()); err != nil {
+				return err
+			}
 		}
-		p.register(false)
-	})
+		p.schemaVersion, err = d.producerSchema(ctx, h.name, p.request.Schema)
+		return err
+	}, func(err error) { p.finish(nil, err) }, func() { p.register(false) })
 }
 
 // register adds the producer to its topic, on the topic's executor.
@@ -181,7 +183,7 @@ func (p *producer) success(request uint64, name string, last int64, ready bool) 
 		Type: pulsarpb.BaseCommand_PRODUCER_SUCCESS.Enum(),
 		ProducerSuccess: &pulsarpb.CommandProducerSuccess{
 			RequestId: &request, ProducerName: &name, LastSequenceId: &last, ProducerReady: &ready,
-			SchemaVersion: append([]byte{}, p.schemaVersion...),
+			SchemaVersion: encodeVersion(p.schemaVersion),
 		},
 	}
 }

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -43,6 +44,7 @@ func handleSubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 	}
 	c.began()
 	k := &consumer{c: c, id: id, subscription: req.GetSubscription(), request: req}
+	k.autoConsume = req.GetSchema().GetType() == pulsarpb.Schema_AutoConsume
 	if c.consumers == nil {
 		c.consumers = make(map[uint64]*consumer)
 	}
@@ -86,6 +88,7 @@ type consumer struct {
 	c            *conn
 	id           uint64
 	subscription string
+	autoConsume  bool // it reads whatever schema the messages have
 	request      *pulsarpb.CommandSubscribe
 	state        phase
 	undone       error
@@ -102,8 +105,21 @@ func (k *consumer) awaitTurn() {
 	} else if wait := h.subscribes.pass(who, c.server.subscribes.Load(), time.Now()); wait > 0 {
 		h.exec.After(wait, executor.Func(k.awaitTurn))
 	} else {
-		k.register(false)
+		k.admit()
 	}
+}
+
+// admit registers the consumer if its schema allows it. On the topic's executor.
+func (k *consumer) admit() {
+	h := k.hosted
+	if k.request.Schema == nil || k.autoConsume {
+		k.register(false)
+		return
+	}
+	use := h.use()
+	h.aside(func(ctx context.Context) error {
+		return h.server.Directory().consumerSchema(ctx, h.name, k.request.Schema, use)
+	}, func(err error) { k.finish(nil, err) }, func() { k.register(false) })
 }
 
 // register connects the consumer, on the topic's executor.

@@ -3,23 +3,29 @@ package broker
 import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"geminga/pkg/protocol"
 	"geminga/rpc/pulsarpb"
 )
 
-// Commands that are not there yet are answered with ERROR, NotAllowedError and the id of the request, which every client
-// takes for a failed request. Transactions get the words that clients know: "Transactions are not enabled".
+// Commands of transactions are answered with ERROR, NotAllowedError and the id of the request, which every client takes for
+// a failed request. The Go client overlooks an error in TC_CLIENT_CONNECT_RESPONSE.
 func handleUnsupported(c *conn, cmd *pulsarpb.BaseCommand) error {
 	id, ok := requestID(cmd)
 	if !ok {
 		return c.violation("command without request id", "command", cmd.GetType().String())
 	}
-	text := cmd.GetType().String() + " is not supported yet"
-	if t := cmd.GetType(); t >= pulsarpb.BaseCommand_NEW_TXN && t <= pulsarpb.BaseCommand_TC_CLIENT_CONNECT_RESPONSE {
-		text = "Transactions are not enabled"
-	}
-	c.state.buf = protocol.AppendError(c.state.buf[:0], id, pulsarpb.ServerError_NotAllowedError, text)
-	c.write(c.state.buf)
+	c.fail(id, errNoTransactions)
+	return nil
+}
+
+// NEW_TXN finds no coordinator. The Java client waits for this response and no other.
+func handleNewTxn(c *conn, cmd *pulsarpb.BaseCommand) error {
+	c.reply(&pulsarpb.BaseCommand{
+		Type: pulsarpb.BaseCommand_NEW_TXN_RESPONSE.Enum(),
+		NewTxnResponse: &pulsarpb.CommandNewTxnResponse{
+			RequestId: new(cmd.NewTxn.GetRequestId()), TxnidMostBits: new(cmd.NewTxn.GetTcId()),
+			Error: pulsarpb.ServerError_TransactionCoordinatorNotFound.Enum(), Message: new(errNoTransactions.Error()),
+		},
+	})
 	return nil
 }
 

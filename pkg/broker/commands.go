@@ -36,20 +36,20 @@ func commandTable() []command {
 		pulsarpb.BaseCommand_SEEK:                              {handle: handleSeek},
 		pulsarpb.BaseCommand_UNSUBSCRIBE:                       {handle: handleUnsubscribe},
 		pulsarpb.BaseCommand_CLOSE_CONSUMER:                    {handle: handleCloseConsumer},
+		pulsarpb.BaseCommand_CONSUMER_STATS:                    {handle: handleConsumerStats},
+		pulsarpb.BaseCommand_GET_SCHEMA:                        {handle: handleGetSchema},
+		pulsarpb.BaseCommand_GET_OR_CREATE_SCHEMA:              {handle: handleGetOrCreateSchema},
+		pulsarpb.BaseCommand_WATCH_TOPIC_LIST:                  {handle: handleWatchTopicList},
+		pulsarpb.BaseCommand_WATCH_TOPIC_LIST_CLOSE:            {handle: handleWatchTopicListClose},
 
-		pulsarpb.BaseCommand_CONSUMER_STATS:            {handle: handleConsumerStats},
-		pulsarpb.BaseCommand_GET_SCHEMA:                unsupported,
-		pulsarpb.BaseCommand_GET_OR_CREATE_SCHEMA:      unsupported,
 		pulsarpb.BaseCommand_AUTH_RESPONSE:             {handle: handleAuthResponse},
-		pulsarpb.BaseCommand_NEW_TXN:                   unsupported,
+		pulsarpb.BaseCommand_NEW_TXN:                   {handle: handleNewTxn},
 		pulsarpb.BaseCommand_ADD_PARTITION_TO_TXN:      unsupported,
 		pulsarpb.BaseCommand_ADD_SUBSCRIPTION_TO_TXN:   unsupported,
 		pulsarpb.BaseCommand_END_TXN:                   unsupported,
 		pulsarpb.BaseCommand_END_TXN_ON_PARTITION:      unsupported,
 		pulsarpb.BaseCommand_END_TXN_ON_SUBSCRIPTION:   unsupported,
 		pulsarpb.BaseCommand_TC_CLIENT_CONNECT_REQUEST: unsupported,
-		pulsarpb.BaseCommand_WATCH_TOPIC_LIST:          {handle: handleWatchTopicList},
-		pulsarpb.BaseCommand_WATCH_TOPIC_LIST_CLOSE:    {handle: handleWatchTopicListClose},
 	}
 	return table[:]
 }

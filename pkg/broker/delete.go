@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 
+	"geminga/pkg/metadata"
 	"geminga/pkg/protocol"
+	"geminga/pkg/schema"
 )
 
 // ErrPartitioned says that a request is for topics without partitions.
@@ -41,8 +43,31 @@ func (d Directory) afterDeletion(ctx context.Context, name protocol.TopicName, h
 		p.Inherit = p.Inherit || hadSubscriptions
 		return nil
 	})
-	if errors.Is(err, ErrNoSuchTopic) {
-		return nil
+	if !errors.Is(err, ErrNoSuchTopic) {
+		return err
+	}
+	// The persistent and the non-persistent topic of a name share a schema, and so do topics that are named like partitions.
+	namesake := name.Partitioned()
+	namesake.Domain = protocol.Persistent
+	if name != namesake {
+		if err := d.checkTopic(ctx, namesake); !errors.Is(err, errNoSuchTopic) {
+			return err
+		}
+	}
+	return d.deleteSchemaAndPolicies(ctx, namesake)
+}
+
+// deleteSchemaAndPolicies keeps them as long as a topic that is named like a partition is stored: its messages may need them.
+func (d Directory) deleteSchemaAndPolicies(ctx context.Context, name protocol.TopicName) error {
+	if stored, err := d.StoredPartitions(ctx, name); err != nil || len(stored) > 0 {
+		return err
+	}
+	if _, err := d.server.schemas.Delete(ctx, schema.IDOf(name), true); err != nil {
+		return err
+	}
+	has, err := d.has(ctx, policiesKey(name))
+	if has {
+		_, err = d.commit(ctx, metadata.Txn{}.Then(metadata.Delete(policiesKey(name))))
 	}
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"geminga/pkg/managedledger"
 	"geminga/pkg/metadata"
 	"geminga/pkg/protocol"
+	"geminga/pkg/schema"
 	"geminga/pkg/topic"
 	"geminga/rpc/pulsarpb"
 )
@@ -42,7 +43,7 @@ var (
 // Transient reports that nothing is wrong with a request: the topic is on its way to another broker, this one ends, or the
 // metadata does not answer. The same request may succeed a moment later.
 func Transient(err error) bool {
-	for _, e := range []error{errNotOwner, errNoOwner, errMetadata, errShuttingDown, errMoved, errConflict, errDeleting} {
+	for _, e := range []error{errNotOwner, errNoOwner, errMetadata, errShuttingDown, errMoved, errConflict, errDeleting, schema.ErrUnavailable} {
 		if errors.Is(err, e) {
 			return true
 		}
@@ -78,6 +79,9 @@ func faults() []fault {
 		{topic.ErrNotReady, pulsarpb.ServerError_ServiceNotReady},
 		{topic.ErrConsumerClosed, pulsarpb.ServerError_ServiceNotReady},
 		{topic.ErrBadSnapshot, pulsarpb.ServerError_PersistenceError},
+		{schema.ErrNotFound, pulsarpb.ServerError_TopicNotFound},
+		{schema.ErrIncompatible, pulsarpb.ServerError_IncompatibleSchema},
+		{schema.ErrInvalid, pulsarpb.ServerError_IncompatibleSchema},
 		{errNotPersistent, pulsarpb.ServerError_NotAllowedError},
 		{ErrBadName, pulsarpb.ServerError_NotAllowedError},
 		{errNoSuchTopic, pulsarpb.ServerError_TopicNotFound},
@@ -107,6 +111,12 @@ func (s *Server) codeOf(err error) protocol.ServerError {
 		}
 	}
 	return pulsarpb.ServerError_ServiceNotReady
+}
+
+// describe returns code and text for the fields of a response.
+func (s *Server) describe(err error) (*protocol.ServerError, *string) {
+	code := s.codeOf(err)
+	return &code, new(s.text(code, err))
 }
 
 // fatalWords make clients give up, wherever in a text they find them.

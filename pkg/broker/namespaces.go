@@ -23,6 +23,7 @@ var (
 	ErrNamespaceExists   = errors.New("Namespace already exists")
 	ErrNamespaceNotEmpty = errors.New("Cannot delete non empty namespace")
 	ErrBadPolicies       = errors.New("policies must be a JSON object")
+	ErrBadPolicy         = errors.New("a policy cannot have this value")
 	// ErrPolicyNotSupported says that nothing here enforces a policy.
 	ErrPolicyNotSupported = errors.New("this policy is not supported, so it cannot be set")
 )
@@ -57,7 +58,7 @@ func decodeNamespace(item metadata.Item) (namespaceRecord, error) {
 func (r *namespaceRecord) exists() bool { return r.version != 0 && r.fields[fieldDeleted] == nil }
 
 func (d Directory) namespace(ctx context.Context, ns protocol.NamespaceName) (namespaceRecord, error) {
-	item, err := d.get(ctx, metadata.NamespaceKey(ns.Tenant, ns.Local()))
+	item, err := d.get(ctx, namespaceKey(ns))
 	if err != nil {
 		return namespaceRecord{}, err
 	}
@@ -115,7 +116,7 @@ func (d Directory) CreateNamespace(ctx context.Context, ns protocol.NamespaceNam
 	if p.bundles > 0 && r.fields[fieldBundles] == nil {
 		r.fields[fieldBundles] = json.RawMessage(strconv.Itoa(p.bundles))
 	}
-	return d.put(ctx, metadata.NamespaceKey(ns.Tenant, ns.Local()), r.version, r.fields, ErrNamespaceExists)
+	return d.put(ctx, namespaceKey(ns), r.version, r.fields, ErrNamespaceExists)
 }
 
 // DeleteNamespace removes a namespace that has no topics.
@@ -134,19 +135,20 @@ func (d Directory) DeleteNamespace(ctx context.Context, ns protocol.NamespaceNam
 	case len(topics) > 0:
 		return ErrNamespaceNotEmpty
 	}
+	if err := d.server.schemas.DeleteNamespace(ctx, ns.Tenant, ns.Local()); err != nil {
+		return err
+	}
 	delete(r.fields, fieldPolicies)
 	r.fields[fieldDeleted] = json.RawMessage("true")
-	return d.put(ctx, metadata.NamespaceKey(ns.Tenant, ns.Local()), r.version, r.fields, ErrNoNamespace)
+	return d.put(ctx, namespaceKey(ns), r.version, r.fields, ErrNoNamespace)
 }
 
-// NamespacePolicies returns the policies that a namespace was made with, as a JSON object.
+// NamespacePolicies returns the policies of a namespace, as a JSON object.
 func (d Directory) NamespacePolicies(ctx context.Context, ns protocol.NamespaceName) ([]byte, error) {
-	r, err := d.namespace(ctx, ns)
+	r, err := d.existingNamespace(ctx, ns)
 	switch {
 	case err != nil:
 		return nil, err
-	case !r.exists():
-		return nil, ErrNoNamespace
 	case r.fields[fieldPolicies] == nil:
 		return []byte("{}"), nil
 	}

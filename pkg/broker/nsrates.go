@@ -67,7 +67,7 @@ func (n *namespaceRates) changed(items []metadata.Item, _ bool) {
 }
 
 func (h *hosted) namespaceKey() string {
-	return metadata.NamespaceKey(h.name.Tenant, h.name.NamespaceName().Local())
+	return namespaceKey(h.name.NamespaceName())
 }
 
 // rate is the rate of each topic of a namespace. The lock is held.
@@ -105,7 +105,7 @@ func (s *Server) rateIn(item metadata.Item) (rate Rate, ok bool, err error) {
 
 // PublishRate returns the publish rate that a namespace's policies give to each of its topics, if they do.
 func (d Directory) PublishRate(ctx context.Context, ns protocol.NamespaceName) (rate Rate, ok bool, err error) {
-	item, err := d.get(ctx, metadata.NamespaceKey(ns.Tenant, ns.Local()))
+	item, err := d.get(ctx, namespaceKey(ns))
 	if err != nil {
 		return Rate{}, false, err
 	}
@@ -146,7 +146,7 @@ func (d Directory) SetPublishRate(ctx context.Context, ns protocol.NamespaceName
 	if err != nil {
 		return err
 	}
-	return d.put(ctx, metadata.NamespaceKey(ns.Tenant, ns.Local()), r.version, r.fields, errMetadata)
+	return d.put(ctx, namespaceKey(ns), r.version, r.fields, errMetadata)
 }
 
 // objectIn decodes a JSON object; nothing, and null, which clients write for what they leave open, are an empty one.

@@ -18,6 +18,7 @@ import (
 	"geminga/pkg/managedledger"
 	"geminga/pkg/metadata"
 	"geminga/pkg/protocol"
+	"geminga/pkg/schema"
 	"geminga/pkg/topic"
 )
 
@@ -83,6 +84,7 @@ type Options struct {
 
 	Admission Admission
 	Limits    Limits
+	Schemas   SchemaOptions
 	Settings  Settings // nil: the options are never changed
 
 	Topic  topic.Options
@@ -110,6 +112,7 @@ func (o *Options) EnsureDefaults() {
 	def(&o.KeepAliveInterval, 30*time.Second)
 	def(&o.HandshakeTimeout, 10*time.Second)
 	def(&o.ConnectionLivenessCheckTimeout, 5*time.Second)
+	def(&o.Schemas.Strategy, schema.Full)
 	o.Admission.EnsureDefaults()
 	o.Rules.EnsureDefaults()
 	o.Topic.EnsureDefaults()

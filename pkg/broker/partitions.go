@@ -179,6 +179,9 @@ func (d Directory) deleteMarked(ctx context.Context, name protocol.TopicName, p 
 		}
 		return nil
 	})
+	if err == nil {
+		err = d.deleteSchemaAndPolicies(ctx, name)
+	}
 	if err != nil {
 		return err
 	}

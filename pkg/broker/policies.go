@@ -49,7 +49,8 @@ func parsePolicies(text []byte, cluster string) (p namespacePolicies, err error)
 			return p, err
 		}
 	}
-	return p, nil
+	_, err = decodePolicies(text)
+	return p, err
 }
 
 // take keeps a policy that is set.
@@ -64,7 +65,9 @@ func (p *namespacePolicies) take(name string, text json.RawMessage, cluster stri
 	case "auth_policies":
 		return onlyAnonymous(text) // and not kept: they are all there is
 	default:
-		err = fmt.Errorf("%s: %w", name, ErrPolicyNotSupported)
+		if !slices.Contains(policyNames, name) {
+			err = fmt.Errorf("%s: %w", name, ErrPolicyNotSupported)
+		}
 	}
 	p.all[name] = text
 	return err

@@ -11,11 +11,12 @@ import (
 // Policies that are enforced are kept, those that are not set are left out, and all others are refused by name.
 func TestPolicies(t *testing.T) {
 	for text, want := range map[string]string{
-		``:                             "",
-		`null`:                         "",
-		`{}`:                           "",
-		`{"bundles":null}`:             "",
-		`{"bundles":{"numBundles":3}}`: "bundles",
+		``:                               "",
+		`null`:                           "",
+		`{}`:                             "",
+		`{"deduplicationEnabled":false}`: "deduplicationEnabled", // the broker's setting may say true
+		`{"bundles":null}`:               "",
+		`{"bundles":{"numBundles":3}}`:   "bundles",
 		`{"auth_policies":{"namespace_auth":{"anonymous":["produce","consume"]}}}`:                                                                "",
 		`{"bundles":{"numBundles":1,"boundaries":["0x00000000","0xffffffff"]},"publishMaxMessageRate":{"here":{"publishThrottlingRateInMsg":5}}}`: "bundles publishMaxMessageRate",
 		`{"deleted":false,"encryption_required":false,"offload_threshold":-1,"subscription_auth_mode":"None","max_consumers_per_topic":null,` +
@@ -35,8 +36,8 @@ func TestPolicies(t *testing.T) {
 		`{"bundles":{"numBundles":2,"boundaries":["0x00000000","0x10000000","0xffffffff"]}}`: ErrPolicyNotSupported,
 		`{"publishMaxMessageRate":{"there":{"publishThrottlingRateInMsg":5}}}`:               ErrPolicyNotSupported,
 		`{"replication_clusters":["here","there"]}`:                                          ErrPolicyNotSupported,
-		`{"deduplicationEnabled":true}`:                                                      ErrPolicyNotSupported,
-		`{"deduplicationEnabled":false}`:                                                     ErrPolicyNotSupported, // the broker's setting may say true
+		`{"deduplicationEnabled":7}`:                                                         ErrBadPolicy,
+		`{"schema_compatibility_strategy":"SIDEWAYS"}`:                                       ErrBadPolicy,
 		`{"max_consumers_per_topic":0}`:                                                      ErrPolicyNotSupported,
 		`{"retention_policies":{"retentionTimeInMinutes":5,"retentionSizeInMB":0}}`:          ErrPolicyNotSupported,
 		`{"auth_policies":{"namespace_auth":{"anonymous":["produce"]}}}`:                     ErrPolicyNotSupported,

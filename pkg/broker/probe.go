@@ -56,6 +56,20 @@ func (h *hosted) leaveConsumer(k *consumer) {
 	}
 }
 
+// commitToSchema reports that a client is connected that would not follow a new schema, as AUTO_CONSUME does.
+func (p *peers) commitToSchema() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, set := range p.consumers {
+		for k := range set {
+			if !k.autoConsume {
+				return true
+			}
+		}
+	}
+	return len(p.producers) > 0
+}
+
 // publishers returns the connections of the producers of these names.
 func (h *hosted) publishers(names ...string) []*conn {
 	h.peers.mu.Lock()

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"geminga/pkg/schema"
 )
 
 // Requests wait instead of being refused for something that passes: the clients for C++, Python, Node and Rust take
@@ -58,7 +60,7 @@ func (s *Server) retry(ctx context.Context, try func(context.Context) error) err
 
 // passes reports whether the same request may succeed on this broker a moment later.
 func passes(err error) bool {
-	return errors.Is(err, errMetadata) || errors.Is(err, errNoOwner) || errors.Is(err, errConflict)
+	return errors.Is(err, errMetadata) || errors.Is(err, errNoOwner) || errors.Is(err, errConflict) || errors.Is(err, schema.ErrUnavailable)
 }
 
 // gate runs so many jobs at a time, and the others in their order. Any goroutine.

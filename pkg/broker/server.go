@@ -14,6 +14,7 @@ import (
 	"geminga/pkg/executor"
 	"geminga/pkg/managedledger"
 	"geminga/pkg/metadata"
+	"geminga/pkg/schema"
 	"geminga/pkg/topic"
 )
 
@@ -39,6 +40,8 @@ type Server struct {
 	topics    topics
 	owners    ownership
 	watches   topicWatches
+	policies  policyWatch
+	schemas   *schema.Registry
 
 	urls    atomic.Pointer[urls] // nil until the listeners are open
 	closing atomic.Bool
@@ -72,7 +75,7 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 	}
 	s := &Server{
 		opts: o, opened: time.Now(), log: o.Logger, commands: commandTable(), faults: faults(), fatal: fatalWords(),
-		maxSend: o.MaxPendingPublishRequestsPerConnection,
+		maxSend: o.MaxPendingPublishRequestsPerConnection, schemas: schema.NewRegistry(o.Store),
 	}
 	s.complain.log = o.Logger
 	s.batches.New = func() any { return new(batch) }
@@ -80,6 +83,7 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 	s.owners.init(s)
 	s.rates.init(s)
 	s.watches.init(s)
+	s.policies.init(s)
 	var err error
 	if s.metrics, err = newMetrics(s); err != nil {
 		return nil, fmt.Errorf("broker: %w", err)
@@ -104,6 +108,8 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 	if o.Watch != nil {
 		o.Watch(s.life, metadata.OwnersPrefix, s.owners.changed)
 		o.Watch(s.life, metadata.NamespacesPrefix, s.rates.changed)
+		s.policies.follow(metadata.NamespacesPrefix)
+		s.policies.follow(metadata.TopicPoliciesPrefix)
 		if o.Settings != nil {
 			o.Watch(s.life, metadata.SettingsPrefix, s.stored.changed)
 		}

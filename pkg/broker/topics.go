@@ -57,8 +57,9 @@ type hosted struct {
 	peers   peers
 	limit   publishLimit
 
-	stranded   bool           // when it was opened; see create.go
-	subscribes subscribeLimit // on exec
+	stranded     bool // when it was opened; see create.go
+	deduplicates bool
+	subscribes   subscribeLimit // on exec
 
 	// Guarded by topics.mu.
 	state   hostedState
@@ -67,12 +68,14 @@ type hosted struct {
 	doomed  bool // to be closed as soon as it is open
 }
 
-// aside runs work that waits for the metadata on a goroutine of its own, again after errors that pass. then runs on the
-// topic's executor.
-func (h *hosted) aside(work func(context.Context) error, then func(error)) {
+// aside runs work that waits for the metadata on a goroutine of its own, again after errors that pass. failed or next
+// follows on the topic's executor.
+func (h *hosted) aside(work func(context.Context) error, failed func(error), next func()) {
 	go func() {
-		err := h.server.retry(h.server.life, work)
-		h.exec.PostFunc(func() { then(err) })
+		if err := h.server.retry(h.server.life, work); err != nil {
+			next = func() { failed(err) }
+		}
+		h.exec.PostFunc(next)
 	}()
 }
 
@@ -185,14 +188,16 @@ func (ts *topics) load(h *hosted) {
 		ts.server.metrics.loading(-1)
 		ts.opened(h, t, err)
 	}
-	h.aside(func(ctx context.Context) (err error) {
+	h.aside(func(ctx context.Context) error {
+		policies, err := ts.server.policies.get(ctx, h.name)
+		if err != nil {
+			return err
+		}
+		h.deduplicates = *policies.Deduplication
 		h.stranded, err = ts.server.Directory().prepare(ctx, h.name)
 		return err
-	}, func(err error) {
-		if err != nil {
-			opened(nil, err)
-			return
-		}
+	}, func(err error) { opened(nil, err) }, func() {
+		env.Options.BrokerDeduplicationEnabled = h.deduplicates
 		topic.Open(env, h.name, opened)
 	})
 }
@@ -263,6 +268,7 @@ func (ts *topics) opened(h *hosted, t *topic.Topic, err error) {
 	}
 	if err == nil {
 		t.Configure(*ts.server.topicOptions.Load()) // they may have changed since load
+		ts.server.policies.enforce(h)
 	}
 	if t == nil {
 		for _, f := range closed { // first: whoever waits may ask for it anew at once, and it may have to be erased
@@ -379,7 +385,7 @@ func (ts *topics) removed(h *hosted, hadSubscriptions bool, err error) {
 	}
 	h.aside(func(ctx context.Context) error {
 		return ts.server.Directory().afterDeletion(ctx, h.name, hadSubscriptions)
-	}, func(err error) { ts.ended(h, err) })
+	}, func(err error) { ts.ended(h, err) }, func() { ts.ended(h, nil) })
 }
 
 // erase deletes a topic by force. One that is not open is not opened for it: if its ledgers do not answer, it cannot be, and clients

@@ -135,6 +135,9 @@ func (t *Topic) Stats(done func(Stats)) {
 	finish()
 }
 
+// LedgerStats is Stats.Ledger alone, at once.
+func (t *Topic) LedgerStats() managedledger.Stats { return t.log.Stats() }
+
 func (st *Stats) add(name string, s *SubscriptionStats) {
 	st.Subscriptions[name] = s
 	st.MsgRateOut += s.MsgRateOut

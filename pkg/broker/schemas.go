@@ -1,0 +1,101 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"geminga/pkg/protocol"
+	"geminga/pkg/schema"
+	"geminga/rpc/pulsarpb"
+)
+
+// SchemaOptions hold for the topics and namespaces whose Policies say nothing else.
+type SchemaOptions struct {
+	Strategy           schema.Strategy // schemaCompatibilityStrategy
+	DisableAutoUpdate  bool            // isAllowAutoUpdateSchemaEnabled=false
+	ValidationEnforced bool            // isSchemaValidationEnforced
+}
+
+// noVersion is the version of a producer without a schema.
+const noVersion = -1
+
+// SchemaRegistry returns the schemas of all topics.
+func (d Directory) SchemaRegistry() *schema.Registry { return d.server.schemas }
+
+// SchemaStrategy returns the strategy in force for a topic, which need not exist.
+func (d Directory) SchemaStrategy(ctx context.Context, name protocol.TopicName) (schema.Strategy, error) {
+	_, p, err := d.policiesOf(ctx, name)
+	return p.SchemaStrategy, cmp.Or(err, d.checkNamespace(ctx, name.NamespaceName()))
+}
+
+func schemaOf(s *pulsarpb.Schema) schema.Schema {
+	return schema.Schema{Type: schema.Type(s.GetType()), Data: s.GetSchemaData(), Properties: properties(s.Properties)}
+}
+
+// producerSchema returns the version under which messages of a schema are published; declared is nil for none.
+func (d Directory) producerSchema(ctx context.Context, name protocol.TopicName, declared *pulsarpb.Schema) (int64, error) {
+	registry, id := d.server.schemas, schema.IDOf(name)
+	_, p, err := d.policiesOf(ctx, name)
+	switch {
+	case err != nil || declared == nil && !*p.SchemaValidation:
+		return noVersion, err
+	case declared == nil:
+		has, err := registry.Exists(ctx, id)
+		if has {
+			err = fmt.Errorf("%w: %s has a schema and validation is enforced, so producers must have one", schema.ErrIncompatible, name)
+		}
+		return noVersion, err
+	case *p.AutoUpdateSchema:
+		return registry.Register(ctx, id, schemaOf(declared), p.SchemaStrategy)
+	}
+	version, err := registry.Find(ctx, id, schemaOf(declared))
+	if errors.Is(err, schema.ErrNotFound) {
+		err = fmt.Errorf("%w: %s has no such version, and schema auto updating is disabled: upload it first", schema.ErrIncompatible, name)
+	}
+	return version, err
+}
+
+// topicUse is what decides about a consumer's schema on a topic that has none.
+type topicUse uint8
+
+const (
+	// topicIdle takes the consumer's schema for its own.
+	topicIdle topicUse = iota
+	// topicUsed has messages or clients, and those are without a schema.
+	topicUsed
+	// topicUsedBeforeSchemas was created by a build that ignored schemas, so its messages may well have the consumer's.
+	topicUsedBeforeSchemas
+)
+
+// use is called on the topic's executor.
+func (h *hosted) use() topicUse {
+	log := h.t.LedgerStats()
+	switch {
+	case log.LastConfirmed.Entry < 0 && !h.peers.commitToSchema():
+		return topicIdle
+	case h.name.IsPersistent() && log.CreatedAt == 0:
+		return topicUsedBeforeSchemas
+	}
+	return topicUsed
+}
+
+// consumerSchema says whether a consumer with a schema may subscribe. use must be older than this call: a producer that
+// came in between has registered its schema by now.
+func (d Directory) consumerSchema(ctx context.Context, name protocol.TopicName, declared *pulsarpb.Schema, use topicUse) error {
+	_, p, err := d.policiesOf(ctx, name)
+	if err != nil {
+		return err
+	}
+	switch err := d.server.schemas.CheckConsumer(ctx, schema.IDOf(name), schemaOf(declared), p.SchemaStrategy); {
+	case !errors.Is(err, schema.ErrNotFound):
+		return err
+	case use == topicIdle:
+		_, err := d.producerSchema(ctx, name, declared)
+		return err
+	case use == topicUsedBeforeSchemas || p.SchemaStrategy == schema.AlwaysCompatible || declared.GetType() == pulsarpb.Schema_None:
+		return nil
+	}
+	return fmt.Errorf("%w: %s is in use without a schema, so a consumer cannot give it one", schema.ErrIncompatible, name)
+}
