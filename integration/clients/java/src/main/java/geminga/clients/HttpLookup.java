@@ -41,6 +41,7 @@ final class HttpLookup extends Fixture {
     /** The client first asks whether retry and dead letter topics of an older naming scheme exist. */
     @Check("http-lookup")
     void retryTopic() throws Exception {
+        useOwnNamespace();
         var consumer = consumer(Shared).enableRetry(true).subscribe();
         send(producer().create(), 0, 1);
         consumer.reconsumeLater(receive(consumer), 100, MILLISECONDS);

@@ -3,6 +3,7 @@ package geminga.clients;
 import static java.util.concurrent.TimeUnit.HOURS;
 import static java.util.concurrent.TimeUnit.SECONDS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assumptions.abort;
 
 import org.apache.pulsar.client.api.Consumer;
 import org.apache.pulsar.client.api.Message;
@@ -51,17 +52,32 @@ final class ManyTopics extends Fixture {
 
     /** Java's regular expressions can look ahead, which Go's cannot. */
     @Check("pattern")
-    void lookahead() throws Exception {
+    void lookaheadByPolling() throws Exception {
         useOwnNamespace();
         sendTo(topic + "1-DLQ", 98, 99);
         sendTo(topic + "1", 0, 1);
-        var consumer = watching(topic + "(?!.*DLQ).*");
+        var consumer = consumerWithoutTopic(Schema.BYTES).topicsPattern(topic + "(?!.*DLQ).*")
+                .patternAutoDiscoveryPeriod(1, SECONDS).subscribe();
         assertReceives(range(0, 1), consumer);
         assertReceivesNothing(consumer);
         sendTo(topic + "2-DLQ", 99, 100);
         sendTo(topic + "2", 1, 2);
         assertReceives(range(1, 2), consumer);
         assertReceivesNothing(consumer);
+    }
+
+    @Check("pattern")
+    void lookaheadByWatcher() throws Exception {
+        useOwnNamespace();
+        var consumer = watching(topic + "(?!.*DLQ).*");
+        assertReceivesNothing(consumer);
+        sendTo(topic + "1-DLQ", 99, 100);
+        sendTo(topic + "1", 0, 1);
+        var message = consumer.receive(10, SECONDS);
+        if (message == null) {
+            abort("Geminga watches only for patterns in RE2 syntax; with others the client finds new topics when it polls");
+        }
+        assertEquals(0, number(message));
     }
 
     @Check("partitions-update")

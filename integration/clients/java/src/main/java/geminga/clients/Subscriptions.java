@@ -79,18 +79,16 @@ final class Subscriptions extends Fixture {
                 active.put(consumer.getConsumerName(), false);
             }
         };
-        Map<String, Consumer<byte[]>> consumers = new HashMap<>();
-        for (String name : List.of("a", "b")) {
-            consumers.put(name, consumer(Failover).consumerName(name).consumerEventListener(listener).subscribe());
-        }
-        awaitEquals(Map.of("a", true, "b", false), () -> active);
+        var main = consumer(Failover).consumerName("main").priorityLevel(0).consumerEventListener(listener).subscribe();
+        var standby = consumer(Failover).consumerName("standby").priorityLevel(1).consumerEventListener(listener).subscribe();
+        awaitEquals(Map.of("main", true, "standby", false), () -> active);
         send(producer().create(), 0, 10);
-        consumers.get("a").acknowledgeCumulative(receive(consumers.get("a"), 10).get(3));
+        main.acknowledgeCumulative(receive(main, 10).get(3));
         awaitBacklog(6);
-        assertReceivesNothing(consumers.get("b"));
-        consumers.get("a").close();
-        assertReceives(range(4, 10), consumers.get("b"));
-        awaitEquals(true, () -> active.get("b"));
+        assertReceivesNothing(standby);
+        main.close();
+        assertReceives(range(4, 10), standby);
+        awaitEquals(true, () -> active.get("standby"));
     }
 
     @Check("key-shared")
