@@ -115,6 +115,9 @@ func (s *session) handshake() error {
 		reply.ProducerSuccess = &pulsarpb.CommandProducerSuccess{
 			RequestId: cmd.Producer.RequestId, ProducerName: &name, LastSequenceId: &sequence,
 		}
+		if cmd.Producer.Schema != nil {
+			reply.ProducerSuccess.SchemaVersion = make([]byte, 8)
+		}
 	default:
 		return nil
 	}

@@ -31,7 +31,7 @@ func open(o options, addr string) (*clients, error) {
 	r := o.reading
 	for s := range r.subscriptions {
 		for i := range r.consumers {
-			c, err := subscribe(r, addr, s, i)
+			c, err := subscribe(o, addr, s, i)
 			if err != nil {
 				return cl, fmt.Errorf("subscription %d, consumer %d: %w", s, i, err)
 			}

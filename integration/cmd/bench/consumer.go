@@ -35,7 +35,8 @@ type consumer struct {
 }
 
 // subscribe opens consumer i of a subscription. It has no permits until it consumes.
-func subscribe(r reading, addr string, subscription, i int) (*consumer, error) {
+func subscribe(o options, addr string, subscription, i int) (*consumer, error) {
+	r := o.reading
 	c, err := dial(addr, benchTopic)
 	if err != nil {
 		return nil, err
@@ -45,7 +46,7 @@ func subscribe(r reading, addr string, subscription, i int) (*consumer, error) {
 		Type: pulsarpb.BaseCommand_SUBSCRIBE.Enum(),
 		Subscribe: &pulsarpb.CommandSubscribe{
 			Topic: proto.String(benchTopic), Subscription: proto.String("bench-" + strconv.Itoa(subscription)), SubType: &kind,
-			ConsumerId: proto.Uint64(1), RequestId: proto.Uint64(2), ConsumerName: proto.String(strconv.Itoa(i)),
+			ConsumerId: proto.Uint64(1), RequestId: proto.Uint64(2), ConsumerName: proto.String(strconv.Itoa(i)), Schema: o.avroSchema(),
 		},
 	}, pulsarpb.BaseCommand_SUCCESS)
 	if err != nil {

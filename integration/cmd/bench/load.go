@@ -15,6 +15,7 @@ type result struct {
 	delivering           time.Duration // to the last delivery, from the same start
 	receipts, deliveries *histogram
 	loadCPU              time.Duration
+	withSchema           bool // the messages carried a schema version
 }
 
 // load publishes a warm-up and then the messages that are measured, until all are delivered to every subscription.
@@ -43,7 +44,7 @@ func (cl *clients) publishAndDrain(ctx context.Context, count int) error {
 
 // measure warms up before, and ends the clients: what the consumers have timed is theirs until then.
 func (cl *clients) measure(ctx context.Context, o options, d daemons) (result, error) {
-	var r result
+	r := result{withSchema: cl.producers[0].schemaVersion != nil}
 	err := cl.publishAndDrain(ctx, o.count/10)
 	if err != nil {
 		return r, fmt.Errorf("warm-up: %w", err)

@@ -4,6 +4,8 @@
 //	bench sweep    a row for each numIOThreads, then one for each dispatcherMaxReadBatchSize
 //	bench cost     what a delivered message costs: subscriptions, their types, consumers, acks; what an unacked one keeps
 //
+// With -against DIR the first form measures two builds in turn, and prints their medians side by side.
+//
 // Many connections publish unbatched messages, each with a window of unanswered ones; others consume them meanwhile. A
 // measurement ends when every subscription has received every message, and fails when the counts of producers,
 // consumers and brokerd do not agree. CPU time and bytes written of each process come from the kernel.
@@ -39,6 +41,9 @@ func main() {
 func parse() options {
 	var o options
 	flag.StringVar(&o.bin, "bin", "../bin", "directory of the built daemons")
+	flag.StringVar(&o.against, "against", "", "directory of another build, which is measured in turn with that of -bin")
+	flag.IntVar(&o.rounds, "rounds", 5, "measurements of each build, with -against")
+	flag.BoolVar(&o.schema, "schema", false, "produce and consume with an Avro schema")
 	flag.StringVar(&o.dir, "dir", "", "directory for data and logs; empty: a temporary one")
 	flag.IntVar(&o.producers, "producers", 100, "connections, one producer each")
 	flag.IntVar(&o.window, "window", 100, "unanswered messages per producer")
@@ -78,9 +83,13 @@ func run(o options, args []string) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	fmt.Printf("%d producers × window %d, %d bytes unbatched; %d CPUs, shared by three bookied, brokerd and the load generator; %s\n\n",
-		o.producers, o.window, o.size, runtime.NumCPU(), runtime.Version())
+	fmt.Printf("%d producers × window %d, %d bytes unbatched, schema %t; %d CPUs, shared by three bookied, brokerd and the load generator; %s\n\n",
+		o.producers, o.window, o.size, o.schema, runtime.NumCPU(), runtime.Version())
 	switch mode := append(args, "")[0]; {
+	case o.against != "" && mode != "":
+		return fmt.Errorf("-against does not go with %q", mode)
+	case o.against != "":
+		return against(ctx, o)
 	case mode == "sweep":
 		return sweep(ctx, o)
 	case mode == "cost":

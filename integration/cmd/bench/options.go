@@ -21,6 +21,10 @@ type options struct {
 	bookieSets        harness.Sets
 	bareServer        string
 	profile           string
+	against           string
+	rounds            int
+	schema            bool
+	schemaOptional    bool // a broker that ignores the schema is measured without it
 }
 
 // reading says how the messages are consumed meanwhile.
@@ -55,6 +59,8 @@ func (o *options) validate() error {
 	check(o.keys > 0 && o.keys < 1e8, "%d keys", o.keys)
 	check(r.subscriptions > 0 && r.consumers >= 0, "%d subscriptions of %d consumers", r.subscriptions, r.consumers)
 	check(o.unacked == 0 || r.consumers > 0, "without consumers nothing is unacknowledged")
+	check(o.against == "" || o.rounds > 0, "-against needs at least one round, not %d", o.rounds)
+	check(o.against == "" || o.unacked == 0 && o.profile == "", "-against goes with neither -unacked nor -profile")
 	_, known := pulsarpb.CommandSubscribe_SubType_value[r.kind]
 	check(known, "subscription type %q is none of Exclusive, Failover, Shared, Key_Shared", r.kind)
 	check(r.kind != "Exclusive" || r.consumers <= 1, "an Exclusive subscription has one consumer, not %d", r.consumers)

@@ -17,6 +17,8 @@ func TestOptionsThatMakeNoSense(t *testing.T) {
 		"two on an Exclusive":            func(o *options) { o.reading.kind = "Exclusive" },
 		"cumulative on a Key_Shared":     func(o *options) { o.reading.acks = acksCumulative },
 		"unacknowledged without readers": func(o *options) { o.unacked, o.reading.consumers = 1, 0 },
+		"two builds, no rounds":          func(o *options) { o.against = "old" },
+		"two builds, one profile":        func(o *options) { o.against, o.rounds, o.profile = "old", 1, "dir" },
 		"nobody publishes":               func(o *options) { o.producers = 0 },
 	} {
 		o := good

@@ -29,32 +29,43 @@ type producer struct {
 	sent     int
 	sentAt   []time.Duration // of the unanswered messages, at their number modulo window
 	receipts histogram       // from publication to receipt
+
+	schemaVersion []byte // in each message; nil: none
 }
 
 // openProducers opens them all; what was opened is returned with an error, too.
 func openProducers(o options, addr string, clk clock) ([]*producer, error) {
 	var out []*producer
 	for i := range o.producers {
-		t, err := newTemplate(1, o.size)
-		if err != nil {
-			return out, err
-		}
 		c, err := dial(addr, benchTopic)
 		if err != nil {
 			return out, fmt.Errorf("producer %d: %w", i, err)
 		}
-		out = append(out, &producer{
-			c: c, t: t, clock: clk, window: o.window, key: i, keys: o.keys, sentAt: make([]time.Duration, o.window),
-		})
-		err = c.call(&pulsarpb.BaseCommand{
-			Type:     pulsarpb.BaseCommand_PRODUCER.Enum(),
-			Producer: &pulsarpb.CommandProducer{Topic: proto.String(benchTopic), ProducerId: proto.Uint64(1), RequestId: proto.Uint64(2)},
-		}, pulsarpb.BaseCommand_PRODUCER_SUCCESS)
-		if err != nil {
+		p := &producer{c: c, clock: clk, window: o.window, key: i, keys: o.keys, sentAt: make([]time.Duration, o.window)}
+		out = append(out, p)
+		if err := p.create(o); err != nil {
 			return out, fmt.Errorf("producer %d: %w", i, err)
 		}
 	}
 	return out, nil
+}
+
+// create sends PRODUCER, and makes the template with the schema version of the answer.
+func (p *producer) create(o options) error {
+	err := p.c.call(&pulsarpb.BaseCommand{
+		Type: pulsarpb.BaseCommand_PRODUCER.Enum(),
+		Producer: &pulsarpb.CommandProducer{
+			Topic: proto.String(benchTopic), ProducerId: proto.Uint64(1), RequestId: proto.Uint64(2), Schema: o.avroSchema(),
+		},
+	}, pulsarpb.BaseCommand_PRODUCER_SUCCESS)
+	if err != nil {
+		return err
+	}
+	if p.schemaVersion, err = o.schemaVersionOf(&p.c.frame); err != nil {
+		return err
+	}
+	p.t, err = newTemplate(1, o.size, p.schemaVersion)
+	return err
 }
 
 // publish spreads count messages over the producers and waits for all receipts.

@@ -40,10 +40,11 @@ type message struct {
 	stamp time.Duration // time of publication, since an epoch of the caller's
 }
 
-// newTemplate makes a frame with a payload of size bytes, at least stampSize.
-func newTemplate(producer uint64, size int) (*template, error) {
+// newTemplate makes a frame with a payload of size bytes, at least stampSize. schemaVersion may be nil.
+func newTemplate(producer uint64, size int, schemaVersion []byte) (*template, error) {
 	section, err := protocol.AppendSection(nil, &pulsarpb.MessageMetadata{
 		ProducerName: proto.String("bench"), SequenceId: proto.Uint64(0), PublishTime: proto.Uint64(1), PartitionKey: proto.String(noKey),
+		SchemaVersion: schemaVersion,
 	}, make([]byte, size))
 	if err != nil {
 		return nil, err

@@ -4,12 +4,15 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"geminga/pkg/protocol"
+	"geminga/rpc/pulsarpb"
 )
 
 // What the template gives must be what a broker would accept, with the values in it.
 func TestTemplate(t *testing.T) {
-	tmpl, err := newTemplate(7, 16)
+	tmpl, err := newTemplate(7, 16, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,18 +45,34 @@ func TestTemplate(t *testing.T) {
 			t.Errorf("got %+v, producer %d, %d bytes; want %+v", got, send.ProducerID, len(section.Body), want)
 		}
 	}
-	if _, err := newTemplate(1, stampSize-1); err == nil {
+	if _, err := newTemplate(1, stampSize-1, nil); err == nil {
 		t.Error("a payload without room for the time")
 	}
 }
 
 func TestTemplateDoesNotAllocate(t *testing.T) {
-	tmpl, err := newTemplate(1, 128)
+	tmpl, err := newTemplate(1, 128, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	buf := make([]byte, 0, 1024)
 	if n := testing.AllocsPerRun(100, func() { tmpl.appendTo(buf, message{1, 2, 3}) }); n != 0 {
 		t.Errorf("%v allocations", n)
+	}
+}
+
+func TestTemplateCarriesSchemaVersion(t *testing.T) {
+	const version = "\x00\x00\x00\x00\x00\x00\x00\x03"
+	tmpl, err := newTemplate(1, 16, []byte(version))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var section protocol.Section
+	if err := section.Parse(tmpl.appendTo(nil, message{1, 2, 3})[tmpl.section:]); err != nil {
+		t.Fatal(err)
+	}
+	var meta pulsarpb.MessageMetadata
+	if err := proto.Unmarshal(section.Metadata, &meta); err != nil || string(meta.SchemaVersion) != version {
+		t.Errorf("version %q (%v)", meta.SchemaVersion, err)
 	}
 }
