@@ -76,6 +76,13 @@ suite_can_run() {
 	return 1
 }
 
+# left_out prints the client's tests that are not run against this server, each with its reason.
+left_out() {
+	local cluster=d
+	[[ $PULSAR_URL != *,* ]] || cluster=s///
+	sed -e '/^#/d' -e "/^cluster: /$cluster" "$HERE/left-out.txt"
+}
+
 main() {
 	need curl
 	case "${1:-}" in

@@ -1,4 +1,4 @@
-"""Runs the client's own tests unmodified: suite.py DIRECTORY [PREFIX].
+"""Runs the client's own tests unmodified: suite.py DIRECTORY [PREFIX] < LEFT-OUT.
 
 They share topics and change their namespace's policies, so they run in turn. Each gets a process, because many
 receive without a time-out. What they print goes to $TMPDIR/suite.log.
@@ -16,8 +16,7 @@ TIMEOUT = 90
 
 
 def left_out():
-    lines = Path(__file__).with_name("left-out.txt").read_text().splitlines()
-    return dict(line.split(" ", 1) for line in lines if line and not line.startswith("#"))
+    return dict(line.split(maxsplit=1) for line in sys.stdin if line.strip())
 
 
 def flatten(suite):
@@ -60,6 +59,8 @@ def main(directory, prefix=""):
         return 1
     sys.path.insert(0, directory)
     reasons, failed = left_out(), False
+    if not reasons:
+        sys.exit("suite.py needs the tests to leave out on its standard input: some dial other hosts")
     os.chdir(os.environ["TMPDIR"])
     with open("suite.log", "w") as log:
         for path in sorted(Path(directory).glob("*_test.py")):
