@@ -23,6 +23,7 @@ type Consumer struct {
 	closed   bool
 	answered bool // its client's request
 	told     notice
+	filter   *keyFilter // nil: it takes every entry
 	toldEnd  bool
 	epoch    *uint64 // replaced, never changed
 
@@ -57,7 +58,7 @@ func newConsumer(s *subscription, r *SubscribeRequest) *Consumer {
 	return &Consumer{
 		ID: r.ConsumerID, Name: r.ConsumerName, Type: r.Type, PriorityLevel: r.PriorityLevel, Metadata: r.Metadata,
 		Address: r.Address, ClientVersion: r.ClientVersion, ConnectedSince: time.Now(), Sink: r.Sink,
-		sub: s, average: newAverage(), epoch: r.Epoch,
+		sub: s, average: newAverage(), epoch: r.Epoch, filter: newKeyFilter(r),
 	}
 }
 

@@ -39,13 +39,7 @@ func (s *subscription) dispatch(entries []ledger.Entry, replayed bool, known []k
 				continue
 			}
 		}
-		if c := s.choose(e.Position, it.hash); c != nil {
-			s.give(c, e, it)
-		} else {
-			s.putBack(e.Position, waitingItem{it.hash, it.messages})
-			e.Payload.Release()
-			s.aside = append(s.aside, e.Position)
-		}
+		s.route(e, it)
 	}
 	if len(s.aside) > 0 {
 		s.cursor.WillReadAt(s.aside)
@@ -57,6 +51,24 @@ func (s *subscription) dispatch(entries []ledger.Entry, replayed bool, known []k
 	if len(entries) > 0 {
 		s.read.bytes.sample(float64(bytes) / float64(len(entries)))
 		s.handOver()
+	}
+}
+
+// route gives an entry to a consumer, lets it wait, or passes over it.
+func (s *subscription) route(e *ledger.Entry, it item) {
+	if it.chunk.message != 0 {
+		s.dispatchChunk(e, it)
+		return
+	}
+	switch c := s.choose(e.Position, it.hash); {
+	case c == nil:
+		s.putBack(e.Position, waitingItem{it.hash, it.messages})
+		e.Payload.Release()
+		s.aside = append(s.aside, e.Position)
+	case c.filter != nil && !c.filter.takes(e.Payload.Data):
+		e.Payload.Release()
+	default:
+		s.give(c, e, it)
 	}
 }
 
@@ -204,6 +216,7 @@ type item struct {
 	messages  int32
 	hash      keyHash // Key_Shared only
 	deliverAt int64   // ms; 0: at once
+	chunk     chunk
 }
 
 // recall finds what was seen of an entry when it was looked into before, no messages: nothing. rest is what is known of
@@ -229,6 +242,8 @@ func (s *subscription) inspect(payload []byte) item {
 		it.messages, it.deliverAt = max(1, md.NumMessages), md.DeliverAt
 	}
 	switch {
+	case parsed && md.Chunks > 1 && s.kind == Shared && !s.transient:
+		it.chunk = newChunk(&md)
 	case s.keys == nil:
 	case parsed:
 		it.hash = s.keys.hasher.hash(&md)

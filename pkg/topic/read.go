@@ -116,6 +116,7 @@ func (s *subscription) startReads() {
 	if s.ended || s.read.retry != nil || s.throttled() {
 		return
 	}
+	s.serveChunks()
 	s.serveDelays()
 	if s.again.replay.len() > 0 {
 		if len(s.read.replaying) == 0 {

@@ -19,6 +19,17 @@ func (s *replaySet) has(p ledger.Position) bool {
 	return ok
 }
 
+// hasBefore reports that a position in front of p is a member. A nil set has none.
+func (s *replaySet) hasBefore(p ledger.Position) bool {
+	if s == nil || len(s.members) == 0 {
+		return false
+	}
+	for !s.has(s.heap[0]) {
+		s.heap.pop()
+	}
+	return s.heap[0].Less(p)
+}
+
 func (s *replaySet) add(p ledger.Position) {
 	if s.members == nil {
 		s.members = make(map[ledger.Position]struct{})

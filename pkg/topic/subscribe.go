@@ -47,7 +47,7 @@ type SubscribeRequest struct {
 	ConsumerName  string // "": a unique one is made
 	PriorityLevel int32  // 0 is served first; not for Key_Shared
 	Keys          KeyPolicy
-	KeyRanges     []KeyRange // with Keys.Sticky: the consumer's own
+	KeyRanges     []KeyRange // with Keys.Sticky: the consumer's own. An Exclusive consumer gets these keys only
 	Metadata      map[string]string
 	Address       string // of the client, for stats
 	ClientVersion string

@@ -39,7 +39,7 @@ type cursor interface {
 //     after, so they go below zero by less than one entry.
 //  2. Shared: every entry that was delivered and not acknowledged is in the pending map of exactly one consumer, or in
 //     the replay set, or in a replay read that is under way. unacked counts the messages of the first kind. One that was
-//     read before its time is in delays.
+//     read before its time is in delays; a chunk that waits for the consumer of its message is in chunks.
 //  3. An entry that was acknowledged is in none of these, and is not delivered again.
 //  4. If there is something to deliver and a consumer that can take it, then a read is under way, or scheduled after a
 //     failure or for when the rates allow it (the reverse of a stalled subscription).
@@ -64,6 +64,7 @@ type subscription struct {
 	takeover   takeover
 	keys       *keyed         // of Key_Shared, else nil
 	delays     delays         // of Shared and Key_Shared
+	chunks     chunking       // of Shared
 	rates      *dispatchRates // nil: no limits
 	ended      bool
 	seeks      int
@@ -232,6 +233,7 @@ func (s *subscription) startOver() {
 	s.read.forget(s)
 	s.delays.clear()
 	s.again.replay.clear()
+	s.chunks = chunking{}
 	if s.keys != nil {
 		s.keys.clear()
 	}
@@ -253,7 +255,8 @@ func (s *subscription) remove(c *Consumer) {
 	if s.share.turn == c {
 		s.share.turn = nil
 	}
-	demand := c.pending.len() > 0 || s.single() || s.keys != nil // else its going changes nothing for the others
+	parked := s.chunks.leave(c, &s.again.replay)
+	demand := parked || c.pending.len() > 0 || s.single() || s.keys != nil // else its going changes nothing for the others
 	for p, e := range c.pending.all() {
 		s.putBack(p, waitingItem{hash: e.hash})
 		s.letGo(e.hash)

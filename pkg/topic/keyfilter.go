@@ -1,0 +1,31 @@
+package topic
+
+import (
+	"slices"
+
+	"geminga/pkg/protocol"
+)
+
+// keyFilter is the ranges of hashes that an Exclusive consumer, mostly a reader, has asked for. Entries with other keys
+// are passed over, not acknowledged.
+type keyFilter struct {
+	ranges []KeyRange
+	hasher keyHasher
+}
+
+func newKeyFilter(r *SubscribeRequest) *keyFilter {
+	if r.Type != Exclusive || !r.Keys.Sticky || len(r.KeyRanges) == 0 {
+		return nil
+	}
+	return &keyFilter{ranges: r.KeyRanges}
+}
+
+func (f *keyFilter) takes(payload []byte) bool {
+	var section protocol.Section
+	var md protocol.Metadata
+	hash := f.hasher.none()
+	if section.Parse(payload) == nil && md.Parse(section.Metadata) == nil {
+		hash = f.hasher.hash(&md)
+	}
+	return slices.ContainsFunc(f.ranges, func(r KeyRange) bool { return r.Start <= int32(hash) && int32(hash) <= r.End })
+}
