@@ -124,8 +124,10 @@ func (h *handler) servePartitions(w http.ResponseWriter, r *http.Request) {
 			return errNotYet
 		}
 		n, err := c.Partitions(ctx, name)
-		if m, ok := c.(Manager); ok && err == nil && n == 0 && r.URL.Query().Get("checkAllowAutoCreation") == "true" {
-			n, err = m.PartitionsForClient(ctx, name, true)
+		// Clients that look topics up by HTTP say whether a missing one may be created. To others it has no partitions.
+		create := r.URL.Query().Get("checkAllowAutoCreation")
+		if m, ok := c.(Manager); ok && err == nil && n == 0 && create != "" {
+			n, err = m.PartitionsForClient(ctx, name, create == "true")
 		}
 		if err == nil {
 			writeJSON(w, http.StatusOK, partitionsAnswer{Partitions: n})

@@ -13,6 +13,7 @@ func TestMetrics(t *testing.T) {
 	reader := sdk.NewManualReader()
 	s, _ := start(t, func(o *Options) { o.MeterProvider = sdk.NewMeterProvider(sdk.WithReader(reader)) })
 	p := connect(t, s)
+	steps(t, s.Directory().CreatePartitions(t.Context(), parse(t, name(1)), 4), nil)
 	p.producer(name(1)+"-partition-3", 1, "")
 	p.publish(1, 0, "x")
 	p.publish(1, 1, "y")
