@@ -20,7 +20,8 @@ func TestSettingsArrive(t *testing.T) {
 		"brokerEntryMetadataInterceptors": "AppendIndexMetadataInterceptor", "subscriptionKeySharedUseConsistentHashing": "false",
 		"maxUnackedMessagesPerSubscriptionOnBrokerBlocked": "0.5", "inProgressRequestFrameMemoryLimitEnabled": "TRACKING",
 		"maxMessagePublishBufferSizeInMB": "7", "maxOutboundBufferSizeInMB": "7", "brokerDeleteInactiveTopicsMaxInactiveDurationSeconds": "7",
-		"logFormat": "json", "advertisedAddress": "127.0.0.9",
+		"logFormat": "json", "advertisedAddress": "127.0.0.9", "schemaCompatibilityStrategy": "BACKWARD",
+		"advertisedListeners": "outside:pulsar://127.0.0.9:1",
 	}
 	before, _, _, _, err := parseConfig("test", nil)
 	if err != nil {

@@ -72,6 +72,7 @@ func (c *config) registerNetwork(s *settings.Set) {
 	s.String(&c.cluster, "clusterName", "standalone", "name of the cluster in generated producer names and in the admin API")
 	s.String(&c.bind, "bindAddress", "0.0.0.0", "address on which all ports listen")
 	s.String(&c.advertised, "advertisedAddress", "", "host that lookups answer and others dial; empty: bindAddress; when that is 0.0.0.0, the name of this machine, or localhost in standalone")
+	s.Func("advertisedListeners", "", "name:pulsar://host:port,…: what lookups answer to clients that name a listener; other schemes have no effect", listeners(&c.options.Listeners))
 	s.Int(&c.port, "brokerServicePort", 6650, ports, "port of the Pulsar binary protocol")
 	s.Int(&c.webPort, "webServicePort", 8080, ports, "port of the admin API, health and metrics")
 	s.String(&c.metadataURL, "metadataStoreUrl", "", "bookied:host:port,host:port of some bookies; the others are found through them")

@@ -24,7 +24,7 @@ func TestStorable(t *testing.T) {
 		"inProgressRequestFrameMemoryLimitEnabled": "TRACKING", "allowAutoTopicCreation": "false", "managedLedgerCacheCopyEntries": "true",
 		"allowAutoTopicCreationType": "partitioned", "allowAutoSubscriptionCreation": "false", "brokerDeleteInactiveTopicsEnabled": "false",
 		"brokerDeleteInactiveTopicsMode": "delete_when_subscriptions_caught_up", "dispatchThrottlingOnNonBacklogConsumerEnabled": "false",
-		"maxUnackedMessagesPerSubscriptionOnBrokerBlocked": "0.5",
+		"maxUnackedMessagesPerSubscriptionOnBrokerBlocked": "0.5", "allowAutoNamespaceCreation": "false",
 	}
 	for _, name := range c.brokerOptions().Settings.Dynamic() {
 		value := other[name]

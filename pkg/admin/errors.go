@@ -38,6 +38,7 @@ func codes() []struct {
 		{broker.ErrPartitioned, http.StatusConflict},
 		{broker.ErrStrayPartition, http.StatusConflict},
 		{broker.ErrSubscriptionExists, http.StatusConflict},
+		{broker.ErrNoListener, http.StatusPreconditionFailed},
 		{broker.ErrBadName, http.StatusPreconditionFailed},
 		{errBadValue, http.StatusBadRequest},
 		{broker.ErrNoTenant, http.StatusNotFound},

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -25,12 +26,17 @@ func handleLookup(c *conn, cmd *pulsarpb.BaseCommand) error {
 		c.server.metrics.lookup(p, err, time.Since(began))
 		c.located(request, p, err)
 	}
-	if b := c.server.owners.owned(name); b != nil && !c.server.closing.Load() {
+	d, listener := c.server.Directory(), req.GetAdvertisedListenerName()
+	if b := c.server.owners.owned(name); b != nil && listener == "" && !c.server.closing.Load() {
 		answer(place{bundle: b}, nil)
 		return nil
 	}
 	askMetadata(c, func(ctx context.Context) (place, error) {
-		return c.server.Directory().find(ctx, name, req.GetAuthoritative())
+		p, err := d.find(ctx, name, req.GetAuthoritative())
+		if err == nil {
+			p.url, err = d.ListenerURL(ctx, cmp.Or(p.url, c.server.ServiceURL()), listener)
+		}
+		return p, err
 	}, answer)
 	return nil
 }
@@ -53,7 +59,7 @@ func (c *conn) located(request uint64, p place, err error) {
 		r.Error, r.Message = code.Enum(), proto.String(c.server.text(code, err))
 	case p.bundle != nil:
 		u := c.server.urls.Load()
-		p.url, p.urlTLS = u.plain, u.tls
+		p.url, p.urlTLS = cmp.Or(p.url, u.plain), u.tls
 		r.Response = pulsarpb.CommandLookupTopicResponse_Connect.Enum()
 		r.Authoritative, r.ProxyThroughServiceUrl = proto.Bool(true), proto.Bool(c.server.opts.Standalone)
 	default:

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 
 	"google.golang.org/protobuf/proto"
 
@@ -48,10 +49,10 @@ func (c *conn) partitions(request uint64, n uint32, err error) {
 }
 
 // quietCode is codeOf for the answers to lookups, where ServiceNotReady costs the client its connection. That is right
-// only when this broker goes away, or when the client would give up otherwise.
+// only when this broker goes away, or when the client would give up otherwise; and for an unknown listener, as in Pulsar.
 func (c *conn) quietCode(err error) protocol.ServerError {
 	code := c.server.codeOf(err)
-	if code == pulsarpb.ServerError_ServiceNotReady && !c.server.closing.Load() && !c.givesUpOnMetadataError() {
+	if code == pulsarpb.ServerError_ServiceNotReady && !c.server.closing.Load() && !c.givesUpOnMetadataError() && !errors.Is(err, ErrNoListener) {
 		return pulsarpb.ServerError_MetadataError
 	}
 	return code

@@ -61,7 +61,8 @@ type Options struct {
 	TLSConfig        *tls.Config
 	AdvertisedURL    string // what lookups answer; by default pulsar:// and the address listened on
 	AdvertisedURLTLS string
-	AdvertisedWebURL string // http:// of the admin API, for requests about topics that are served here
+	AdvertisedWebURL string            // http:// of the admin API, for requests about topics that are served here
+	Listeners        map[string]string // advertisedListeners: service URLs by name
 	// Standalone says that there is no other broker: lookups tell clients to keep to the address that they have dialled.
 	Standalone bool
 

@@ -105,6 +105,9 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 	}
 	s.sweeping.Go(func() { s.sweep(s.life) })
 	s.sweeping.Go(func() { s.clear(s.life) })
+	if len(o.Listeners) > 0 {
+		s.sweeping.Go(func() { s.storeListeners(s.life) })
+	}
 	if o.Watch != nil {
 		o.Watch(s.life, metadata.OwnersPrefix, s.owners.changed)
 		o.Watch(s.life, metadata.NamespacesPrefix, s.rates.changed)

@@ -26,6 +26,7 @@ import (
 //	/schemaversions/<series>/<version>                binary: one version of a schema
 //	/schemaindex/<series>/<fingerprint>               decimal text: the version that has this fingerprint
 //	/leftovers/<ledger>                               ledgers of a deleted topic, of which this is one: to be deleted
+//	/listeners/<service URL>                          a broker's advertisedListeners: their service URLs by name
 //	/settings/<name>                                  SettingInfo: above what brokers have in their files
 //
 // Each <part> is escaped (Escape), so it holds no slash and is not empty: the parts of a key can be told apart, no two
@@ -169,6 +170,9 @@ func SchemaFingerprintPrefix(series string) string { return join(SchemaIndexPref
 func LeftoversKey(first ledger.ID) string {
 	return LeftoversPrefix + strconv.FormatUint(uint64(first), 10)
 }
+
+// ListenersKey is the key of the other addresses of the broker that has this one.
+func ListenersKey(serviceURL string) string { return "/listeners/" + Escape(serviceURL) }
 
 // SettingKey is the key of a setting that the cluster has stored for all brokers.
 func SettingKey(name string) string { return SettingsPrefix + Escape(name) }
