@@ -15,6 +15,7 @@ const (
 	maxDepth = 10_000
 
 	pairSteps = 16 // what remembering a pair counts for
+	leafSteps = 64 // and a question to the library
 )
 
 var errTooComplex = fmt.Errorf("comparing the schemas takes more than %d steps or %d levels", maxSteps, maxDepth)
@@ -107,7 +108,7 @@ func (c *resolver) check(r, w *avroType) error {
 			return fmt.Errorf("the reader's union has no branch for %s", w)
 		}
 		return c.check(b, w)
-	case r.kind == w.kind && r.kind == kindRecord:
+	case r.kind == kindRecord && w.kind == kindRecord:
 		return c.checkRecord(r, w)
 	case r.kind == w.kind && r.element != nil:
 		return c.check(r.element, w.element)
@@ -240,7 +241,7 @@ func (c *resolver) matchesOutermost(r, w *avroType) bool {
 		return true
 	case r.kind == kindUnion:
 		return c.branch(r, w) != nil
-	case r.kind == w.kind && r.kind == kindRecord:
+	case r.kind == kindRecord && w.kind == kindRecord:
 		return c.match(r, w).err == nil
 	}
 	return c.readsLeaf(r, w)
@@ -261,7 +262,7 @@ func (c *resolver) readsLeaf(r, w *avroType) bool {
 		return true
 	}
 	reads, known := c.leaves[pair]
-	if !known && c.spend(pairSteps) {
+	if !known && c.spend(leafSteps) {
 		reader, readerErr := pair[0].schema()
 		writer, writerErr := pair[1].schema()
 		reads = readerErr == nil && writerErr == nil && avro.CheckCompatibility(writer, reader) == nil

@@ -41,18 +41,18 @@ func (r *Registry) validate(ctx context.Context, s Schema) (candidate, error) {
 		return candidate{}, err
 	}
 	h := hash(s)
-	p, known := r.definitions.peek(h.digest)
-	if !known {
+	fingerprint, err := r.fingerprints.get(ctx, h.digest, func() (string, int, error) {
 		if err := r.workers.acquire(ctx); err != nil {
-			return candidate{}, err
+			return "", 0, err
 		}
 		defer r.workers.release()
-		p.definition, p.err = r.definition(ctx, h)
-	}
-	if p.err != nil {
-		return candidate{}, p.err
-	}
-	return candidate{h, p.definition.fingerprint}, nil
+		d, err := r.definition(ctx, h)
+		if err != nil {
+			return "", 0, err
+		}
+		return d.fingerprint, 0, nil
+	})
+	return candidate{h, fingerprint}, err
 }
 
 // parsed holds the error too, because clients bring a malformed schema again and again.

@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	recordCacheSize     = 32 << 20
-	definitionCacheSize = 32 << 20
-	verdictCacheSize    = 4 << 20
+	recordCacheSize      = 32 << 20
+	definitionCacheSize  = 32 << 20
+	fingerprintCacheSize = 8 << 20
+	verdictCacheSize     = 4 << 20
 
 	maxWorkers = 4
 )
@@ -30,19 +31,21 @@ type Registry struct {
 	// workers bounds parsing and comparing, which take many times a schema's size in memory.
 	workers semaphore
 
-	records     *cache[string, record]
-	definitions *cache[digest, parsed]
-	verdicts    *cache[question, verdict]
+	records      *cache[string, record]
+	definitions  *cache[digest, parsed]
+	fingerprints *cache[digest, string] // all that a known schema needs, however large its definition
+	verdicts     *cache[question, verdict]
 }
 
 // NewRegistry returns a registry over a store, which other registries may share.
 func NewRegistry(store Store) *Registry {
 	return &Registry{
-		store:       store,
-		workers:     make(semaphore, min(maxWorkers, runtime.GOMAXPROCS(0))),
-		records:     newCache[string, record](recordCacheSize),
-		definitions: newCache[digest, parsed](definitionCacheSize),
-		verdicts:    newCache[question, verdict](verdictCacheSize),
+		store:        store,
+		workers:      make(semaphore, min(maxWorkers, runtime.GOMAXPROCS(0))),
+		records:      newCache[string, record](recordCacheSize),
+		definitions:  newCache[digest, parsed](definitionCacheSize),
+		fingerprints: newCache[digest, string](fingerprintCacheSize),
+		verdicts:     newCache[question, verdict](verdictCacheSize),
 	}
 }
 
