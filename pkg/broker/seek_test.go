@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -74,5 +75,32 @@ func TestSeek(t *testing.T) {
 	p.subscribe(subscribing{topic: name(1), name: "s", id: 7})
 	if got := p.fails(p.seek(7, nil)).GetError(); got != pulsarpb.ServerError_NotAllowedError {
 		t.Errorf("nowhere: %v", got)
+	}
+}
+
+// A consumer that is back before its seek is stored gets no answer, and so no message, before the seek's SUCCESS.
+func TestSubscribeWaitsForTheSeek(t *testing.T) {
+	for _, seek := range []*pulsarpb.CommandSeek{
+		{MessageId: &pulsarpb.MessageIdData{LedgerId: new(^uint64(0)), EntryId: new(^uint64(0))}}, {MessagePublishTime: new(uint64(1))},
+	} {
+		onStage(t, nil, func(g *stage) {
+			s := subscribing{topic: name(1), name: "s", id: 1}
+			g.subscribe(s)
+			g.publish(1, 0, "x")
+			g.cluster.Delay(1, time.Second)
+			seek.ConsumerId, seek.RequestId = &s.id, g.id()
+			g.send(&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_SEEK.Enum(), Seek: seek})
+			g.expect(pulsarpb.BaseCommand_CLOSE_CONSUMER)
+			again := g.id()
+			g.send(s.command(again))
+			for _, want := range []uint64{*seek.RequestId, *again} {
+				if got := g.expect(pulsarpb.BaseCommand_SUCCESS).Success.GetRequestId(); got != want {
+					t.Errorf("request %d is answered where %d should be", got, want)
+				}
+			}
+			g.cluster.Delay(1, 0)
+			g.flow(1, 1)
+			g.receive()
+		})
 	}
 }

@@ -334,6 +334,9 @@ func (r *randomRun) ranges() []KeyRange {
 }
 
 func (r *randomRun) joinWith(ranges []KeyRange) {
+	if r.kind == Exclusive {
+		ranges = nil // they would filter
+	}
 	r.ids++
 	m := &model{sink: newFakeSink(r.t, "c"), pending: map[int]bool{}, last: -1}
 	r.s.connect(SubscribeRequest{

@@ -14,7 +14,7 @@ const seekGrace = time.Minute
 // Seek moves the consumer's subscription: p is the next entry to be delivered, everything behind it is delivered again,
 // acknowledged or not. ledger.Earliest and ledger.Latest are the first entry and behind the last one. All consumers are
 // closed, this one too: their clients subscribe again. done comes on the subscription's executor, when the new place is
-// durable.
+// durable. Consumers that come back earlier wait for that: on the answer to a seek, clients drop what they have received.
 func (c *Consumer) Seek(p ledger.Position, done func(error)) {
 	s := c.sub
 	s.exec.AssertCurrent()
@@ -30,7 +30,16 @@ func (c *Consumer) Seek(p ledger.Position, done func(error)) {
 	s.startOver()
 	s.again.highest = ledger.Earliest
 	clear(s.again.counts)
-	s.cursor.Seek(p, done)
+	s.seeking = true
+	s.cursor.Seek(p, func(err error) {
+		s.seeking = false
+		done(err)
+		held := s.held
+		s.held = nil
+		for _, connect := range held {
+			connect()
+		}
+	})
 	if !s.durable {
 		s.awaitConsumers()
 	}

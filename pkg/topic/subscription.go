@@ -68,7 +68,9 @@ type subscription struct {
 	rates      *dispatchRates // nil: no limits
 	ended      bool
 	seeks      int
-	terminated bool // the topic is
+	seeking    bool     // the new place is being stored
+	held       []func() // consumers that connect when it is
+	terminated bool     // the topic is
 	properties map[string]string
 	transient  bool         // of a topic that is not persistent
 	offered    atomic.Int32 // entries of a transient topic on their way here
@@ -142,6 +144,10 @@ func (s *subscription) connect(r SubscribeRequest, done func(*Consumer, error)) 
 	s.exec.AssertCurrent()
 	if s.ended {
 		s.topic.exec.PostFunc(func() { s.topic.Subscribe(r, done) })
+		return
+	}
+	if s.seeking {
+		s.held = append(s.held, func() { s.connect(r, done) })
 		return
 	}
 	c, err := s.admit(&r)
