@@ -84,6 +84,7 @@ const opsAtOnce = 16
 // create stores a topic that is not stored. named says that a user has asked for this very name.
 func (d Directory) create(ctx context.Context, r topicRecords, named bool) error {
 	key, whole := topic.Key(r.name), r.name.Partitioned()
+	lone := r.name.Partition >= 0 && r.whole.version == 0
 	var cursors []metadata.Item
 	err := cmp.Or(r.stranded(), d.checkNamespace(ctx, r.name.NamespaceName()))
 	switch {
@@ -92,7 +93,7 @@ func (d Directory) create(ctx context.Context, r topicRecords, named bool) error
 		err = fmt.Errorf("%s: %w", r.name, errDeleting)
 	case r.whole.Inherit:
 		cursors, err = d.cursorsToInherit(ctx, whole)
-	case r.name.Partition >= 0 && r.whole.version == 0:
+	case lone:
 		var plain bool
 		if plain, err = d.has(ctx, topic.Key(whole)); err == nil && (plain || !named) {
 			err = fmt.Errorf("%s: %w: %s has no partitions", r.name, errNoSuchTopic, whole.Local)
@@ -104,6 +105,9 @@ func (d Directory) create(ctx context.Context, r topicRecords, named bool) error
 	ops, err := managedledger.Creation(key, cursors)
 	if err != nil {
 		return err
+	}
+	if lone { // makes a CreatePartitions that has not seen this topic look again
+		ops = append(ops, metadata.Add(metadata.LonePartitionsKey, 1))
 	}
 	for some := range slices.Chunk(ops, opsAtOnce) {
 		if _, err := d.commit(ctx, metadata.Txn{Ops: some}.If(key, 0).If(partitionedKey(whole), r.whole.version)); err != nil {

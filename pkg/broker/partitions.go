@@ -115,21 +115,30 @@ func (d Directory) CreatePartitions(ctx context.Context, name protocol.TopicName
 	if err := d.checkNamespace(ctx, name.NamespaceName()); err != nil {
 		return err
 	}
-	stored, err := d.StoredPartitions(ctx, name)
+	for {
+		if err := d.createPartitions(ctx, name, partitions); !errors.Is(err, errConflict) {
+			return err
+		}
+	}
+}
+
+func (d Directory) createPartitions(ctx context.Context, name protocol.TopicName, partitions int) error {
+	if r, err := d.topicRecords(ctx, name); err != nil || r.stored || r.whole.version != 0 {
+		return cmp.Or(err, ErrTopicExists)
+	}
+	lone, err := d.get(ctx, metadata.LonePartitionsKey)
 	if err != nil {
 		return err
 	}
-	if p, err := d.partitioned(ctx, name); err != nil || p.version != 0 {
-		return cmp.Or(err, ErrTopicExists)
+	stored, err := d.StoredPartitions(ctx, name)
+	if err != nil {
+		return err
 	}
 	if n := len(stored); n > 0 && stored[n-1] >= partitions {
 		return fmt.Errorf("%s exists, and %w", name.WithPartition(stored[n-1]), ErrStrayPartition)
 	}
 	p := partitioned{Partitions: uint32(partitions), Inherit: len(stored) > 0}
-	if err = d.putPartitioned(ctx, metadata.Txn{}.If(topic.Key(name), 0), name, &p); errors.Is(err, errConflict) {
-		return ErrTopicExists
-	}
-	return err
+	return d.putPartitioned(ctx, metadata.Txn{}.If(topic.Key(name), 0).If(metadata.LonePartitionsKey, lone.Version), name, &p)
 }
 
 // UpdatePartitions gives a partitioned topic more partitions.

@@ -11,6 +11,7 @@ import (
 //
 //	/cluster                                          ClusterInfo
 //	/counters/ledger                                  decimal text: the ledger ids given out
+//	/counters/lonepartitions                          decimal text: topics created as t-partition-i where there was no t
 //	/bookies/<bookie>                                 BookieInfo
 //	/bookiemodes/<bookie>                             BookieMode
 //	/groups/<group>                                   GroupInfo
@@ -33,8 +34,9 @@ import (
 // lists of names give one key, and no name reaches out of its prefix. A prefix ends with a slash, so that the topic
 // "ab" is not below the prefix of the topic "a".
 const (
-	ClusterKey       = "/cluster"
-	LedgerCounterKey = "/counters/ledger"
+	ClusterKey        = "/cluster"
+	LedgerCounterKey  = "/counters/ledger"
+	LonePartitionsKey = "/counters/lonepartitions"
 
 	BookiesPrefix     = "/bookies/"
 	BookieModesPrefix = "/bookiemodes/"
