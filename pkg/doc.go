@@ -24,6 +24,7 @@
 //	└──────────────────────────────────────────────────────────────────────────────────────┘
 //
 // Beside the path: cluster (gossip: who is alive), metadata (versioned keys, replicated by a Raft group of the bookies),
+// schema (the registry, in the metadata: asked when producers and consumers come, never for a message),
 // admin (HTTP), telemetry (the OpenTelemetry SDK, set up by cmd only), invariant (assertions that compile away),
 // bookietest (bookies in memory for tests of everything above them), bubble (tests in virtual time).
 //

@@ -100,7 +100,7 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	o.ID = s.conf.advertise(s.conf.port)
 	o.Bookies, o.Store, o.Watch = s.client, s.client, s.client.Watch
 	if o.Standalone = s.alone(); !o.Standalone {
-		o.Members = &s.members
+		o.Members, o.TopicsAt = &s.members, admin.NonPersistentTopicsAt
 	}
 	o.Logger, o.MeterProvider = s.log, s.tele.MeterProvider()
 	if files, asked := openFiles(), o.Limits.Connections; forClients(files, asked) != asked {

@@ -43,7 +43,11 @@ func (f *fakeBroker) TopicStats(_ context.Context, name protocol.TopicName) (top
 	return topic.Stats{MsgInCounter: 7, Subscriptions: map[string]*topic.SubscriptionStats{"s": {MsgBacklog: 3}}}, nil
 }
 
-func (f *fakeBroker) NonPersistentTopics(protocol.NamespaceName) []string { return nil }
+func (f *fakeBroker) NonPersistentTopics(context.Context, protocol.NamespaceName) []string {
+	return nil
+}
+
+func (f *fakeBroker) NonPersistentTopicsHere(protocol.NamespaceName) []string { return nil }
 
 func (f *fakeBroker) PartitionedTopics(context.Context, protocol.NamespaceName) ([]string, error) {
 	return nil, nil

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"io"
 	"net/http"
 
 	"geminga/pkg/broker"
@@ -112,6 +114,14 @@ func writeReason(w http.ResponseWriter, code int, reason string) {
 	writeJSON(w, code, struct {
 		Reason string `json:"reason"`
 	}{reason})
+}
+
+// readJSON leaves v as it is when there is no body.
+func readJSON(r *http.Request, v any) error {
+	if err := json.NewDecoder(r.Body).Decode(v); err != nil && !errors.Is(err, io.EOF) {
+		return fmt.Errorf("%w: %w", errBadValue, err)
+	}
+	return nil
 }
 
 // writeJSON answers v. A failure to write is the client's: there is nobody left to tell.

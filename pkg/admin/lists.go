@@ -12,7 +12,8 @@ import (
 type Lister interface {
 	// NamespaceTopics are the persistent ones, served here or not, partitions one by one.
 	NamespaceTopics(ctx context.Context, ns protocol.NamespaceName) ([]string, error)
-	NonPersistentTopics(ns protocol.NamespaceName) []string
+	NonPersistentTopics(ctx context.Context, ns protocol.NamespaceName) []string
+	NonPersistentTopicsHere(ns protocol.NamespaceName) []string
 	PartitionedTopics(ctx context.Context, ns protocol.NamespaceName) ([]string, error)
 }
 
@@ -27,8 +28,11 @@ func (h *handler) routeLists() {
 	handle("persistent/{tenant}/{namespace}", func(l Lister, ns protocol.NamespaceName, r *http.Request) ([]string, error) {
 		return l.NamespaceTopics(r.Context(), ns)
 	})
-	handle("non-persistent/{tenant}/{namespace}", func(l Lister, ns protocol.NamespaceName, _ *http.Request) ([]string, error) {
-		return l.NonPersistentTopics(ns), nil
+	handle("non-persistent/{tenant}/{namespace}", func(l Lister, ns protocol.NamespaceName, r *http.Request) ([]string, error) {
+		if r.URL.Query().Get("local") == "true" {
+			return l.NonPersistentTopicsHere(ns), nil
+		}
+		return l.NonPersistentTopics(r.Context(), ns), nil
 	})
 	handle("persistent/{tenant}/{namespace}/partitioned", func(l Lister, ns protocol.NamespaceName, r *http.Request) ([]string, error) {
 		return l.PartitionedTopics(r.Context(), ns)
@@ -42,9 +46,16 @@ func topicsByMode(l Lister, ns protocol.NamespaceName, r *http.Request) ([]strin
 	names, err := l.NamespaceTopics(r.Context(), ns)
 	switch strings.ToUpper(r.URL.Query().Get("mode")) {
 	case "NON_PERSISTENT":
-		return l.NonPersistentTopics(ns), err
+		return l.NonPersistentTopics(r.Context(), ns), err
 	case "ALL":
-		return append(names, l.NonPersistentTopics(ns)...), err
+		return append(names, l.NonPersistentTopics(r.Context(), ns)...), err
 	}
+	return names, err
+}
+
+// NonPersistentTopicsAt returns those of a namespace that are open on another broker.
+func NonPersistentTopicsAt(ctx context.Context, webURL string, ns protocol.NamespaceName) (names []string, err error) {
+	target := webURL + "/admin/v2/non-persistent/" + ns.Tenant + "/" + escape(ns.Local()) + "?local=true"
+	err = call{method: http.MethodGet, answer: &names}.send(ctx, http.DefaultClient, target)
 	return names, err
 }

@@ -42,6 +42,19 @@ func (h *handler) hereOrRedirect(w http.ResponseWriter, r *http.Request, name pr
 	return redirect(w, r, at)
 }
 
+// plainOrPartitioned serves a topic without partitions on its owner, and a partitioned one on any broker.
+func (h *handler) plainOrPartitioned(w http.ResponseWriter, r *http.Request, name protocol.TopicName, plain func() error, partitioned func(n int) error) error {
+	if c, ok := h.opts.Broker.(Counter); ok {
+		switch n, err := c.Partitions(r.Context(), name); {
+		case err != nil:
+			return err
+		case n > 0:
+			return partitioned(n)
+		}
+	}
+	return h.hereOrRedirect(w, r, name, plain)
+}
+
 func (h *handler) locate(ctx context.Context, name protocol.TopicName, authoritative bool) (broker.Location, error) {
 	if l, ok := h.opts.Broker.(Locator); ok {
 		return l.Locate(ctx, name, authoritative)
@@ -76,7 +89,7 @@ type elsewhereError struct {
 
 func (e *elsewhereError) Error() string { return e.reason }
 
-// call is a request about a topic, for another broker.
+// call is a request for another broker.
 type call struct {
 	method, below string
 	force         bool
@@ -94,28 +107,37 @@ func (h *handler) atOwner(ctx context.Context, name protocol.TopicName, c call, 
 	case at.WebURL == "":
 		return fmt.Errorf("%w: %s", errNoWebURL, at.ServiceURL)
 	}
+	target := fmt.Sprintf("%s%s%s?force=%t&%s=%t", at.WebURL, topicPath(name), c.below, c.force, queryAuthoritative, !at.Owned)
+	switch err := c.send(ctx, h.opts.Client, target); {
+	case err == nil:
+		return nil
+	case h.code(err) == http.StatusNotFound:
+		return fmt.Errorf("%s: %w", name, broker.ErrNoSuchTopic)
+	default:
+		return fmt.Errorf("%s at %s: %w", name, at.WebURL, err)
+	}
+}
+
+func (c call) send(ctx context.Context, client *http.Client, target string) (err error) {
 	var body []byte
 	if c.body != nil {
 		if body, err = json.Marshal(c.body); err != nil {
 			return err
 		}
 	}
-	target := fmt.Sprintf("%s%s%s?force=%t&%s=%t", at.WebURL, topicPath(name), c.below, c.force, queryAuthoritative, !at.Owned)
 	req, err := http.NewRequestWithContext(ctx, c.method, target, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
-	resp, err := h.opts.Client.Do(req)
+	resp, err := client.Do(req)
 	if err != nil {
-		return &elsewhereError{http.StatusServiceUnavailable, fmt.Sprintf("%s: %v", name, err)}
+		return &elsewhereError{http.StatusServiceUnavailable, err.Error()}
 	}
 	defer resp.Body.Close()
 	switch {
-	case resp.StatusCode == http.StatusNotFound:
-		return fmt.Errorf("%s: %w", name, broker.ErrNoSuchTopic)
 	case resp.StatusCode/100 != 2:
 		reason, _ := io.ReadAll(io.LimitReader(resp.Body, maxBody))
-		return &elsewhereError{resp.StatusCode, fmt.Sprintf("%s at %s: %s", name, at.WebURL, reasonIn(reason))}
+		return &elsewhereError{resp.StatusCode, reasonIn(reason)}
 	case c.answer != nil:
 		return json.NewDecoder(resp.Body).Decode(c.answer)
 	}

@@ -92,6 +92,10 @@ func TestPartitionedTopicsAsAWhole(t *testing.T) {
 		POST $T/p/partitions 4 => 204
 		GET $T/p-partition-2/subscriptions => 200 ["s"]
 		GET $T/p-partition-3/subscriptions => 200 ["s"]
+		PUT $T/p-partition-1/subscription/one => 204
+		GET $T/p/subscriptions => 200 ["one","s"]
+		DELETE $T/p/subscription/one => 204
+		DELETE $T/p/subscription/one => 404
 		POST $T/p/terminate => 405
 		POST $T/p/terminate/partitions => 200 {"0":{"ledgerId":`)
 }

@@ -28,14 +28,8 @@ func (h *handler) routeOpen(handle topicRoutes) {
 		func(s Stored, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
 			return answerDone(w, s.DeleteTopic(r.Context(), name, forced(r)))
 		}))
-	handle("GET", "/subscriptions", h.withStored(
-		func(s Stored, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-			return answer(w)(s.Subscriptions(r.Context(), name))
-		}))
-	handle("DELETE", "/subscription/{subscription}", h.withStored(
-		func(s Stored, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-			return answerDone(w, s.DeleteSubscription(r.Context(), name, subscriptionOf(r), forced(r)))
-		}))
+	handle("GET", "/subscriptions", onTopic(h, h.listSubscriptions))
+	handle("DELETE", "/subscription/{subscription}", onTopic(h, h.deleteSubscription))
 }
 
 // routeStored are the paths of what only persistent topics have.

@@ -8,7 +8,7 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// GET_LAST_MESSAGE_ID tells where the consumer's topic ends (entry -1 when it is empty; batch_index of the last message
+// GET_LAST_MESSAGE_ID tells where the consumer's topic ends (-1:-1 when it is empty; batch_index of the last message
 // in a batch, else -1) and how far the subscription has acknowledged, which readers need and break without.
 func handleGetLastMessageID(c *conn, cmd *pulsarpb.BaseCommand) error {
 	req := cmd.GetLastMessageId
@@ -29,8 +29,8 @@ func handleGetLastMessageID(c *conn, cmd *pulsarpb.BaseCommand) error {
 					Type: pulsarpb.BaseCommand_GET_LAST_MESSAGE_ID_RESPONSE.Enum(),
 					GetLastMessageIdResponse: &pulsarpb.CommandGetLastMessageIdResponse{
 						RequestId:                  proto.Uint64(request),
-						LastMessageId:              messageID(m.Position, partition, m.BatchIndex),
-						ConsumerMarkDeletePosition: messageID(m.MarkDeleted, partition, -1),
+						LastMessageId:              lastMessageID(m, partition),
+						ConsumerMarkDeletePosition: messageID(m.MarkDeleted),
 					},
 				})
 			})
@@ -39,9 +39,15 @@ func handleGetLastMessageID(c *conn, cmd *pulsarpb.BaseCommand) error {
 	return nil
 }
 
-func messageID(p ledger.Position, partition, batchIndex int32) *pulsarpb.MessageIdData {
-	return &pulsarpb.MessageIdData{
-		LedgerId: proto.Uint64(uint64(p.Ledger)), EntryId: proto.Uint64(uint64(p.Entry)),
-		Partition: proto.Int32(partition), BatchIndex: proto.Int32(batchIndex),
+func messageID(p ledger.Position) *pulsarpb.MessageIdData {
+	return &pulsarpb.MessageIdData{LedgerId: proto.Uint64(uint64(p.Ledger)), EntryId: proto.Uint64(uint64(p.Entry))}
+}
+
+func lastMessageID(m topic.LastMessage, partition int32) *pulsarpb.MessageIdData {
+	if m.Position.Entry == ledger.NoEntry {
+		m.Position = topic.NoPosition
 	}
+	id := messageID(m.Position)
+	id.Partition, id.BatchIndex = &partition, &m.BatchIndex
+	return id
 }

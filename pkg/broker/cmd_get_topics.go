@@ -11,7 +11,7 @@ import (
 
 // GET_TOPICS_OF_NAMESPACE lists the topics of a namespace by their full names, partitions each by itself, or says that the
 // client's hash is still that of the list. A pattern that the broker cannot apply is left to the client (filtered=false). A
-// namespace that does not exist has no topics. Topics that are not persistent are those that are open on this broker.
+// namespace that does not exist has no topics. Topics that are not persistent are those that are open on some broker.
 func handleGetTopics(c *conn, cmd *pulsarpb.BaseCommand) error {
 	req := cmd.GetTopicsOfNamespace
 	askMetadata(c, func(ctx context.Context) (*pulsarpb.CommandGetTopicsOfNamespaceResponse, error) {
@@ -36,7 +36,7 @@ func topicList(ctx context.Context, d Directory, req *pulsarpb.CommandGetTopicsO
 		return nil, err
 	}
 	if req.GetMode() != pulsarpb.CommandGetTopicsOfNamespace_PERSISTENT {
-		names = append(d.NonPersistentTopics(ns), names...) // they sort first
+		names = append(d.NonPersistentTopics(ctx, ns), names...) // they sort first
 	}
 	pattern, err := compilePattern(req.GetTopicsPattern())
 	filtered := req.TopicsPattern != nil && err == nil

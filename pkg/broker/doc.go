@@ -12,10 +12,11 @@
 //	 subscription's:     Flow, Ack, Redeliver, Close          ─────────────────┘
 //
 //	 beside the path: topics (map of open topics) · ownership (bundles, compare-and-set) · probe (is that client alive?)
+//	                  create (which names may become topics) · schemas · policyWatch · topicWatches (lists for clients)
 //
 // Who owns what: a conn with its producers and consumers belongs to its loop; a topic to its executor; the maps of topics
 // and bundles to a lock each, under which nothing is called. Every handler runs on a loop and never blocks: what takes
-// time is asked of an executor or of the store, and the answer is posted back to the loop.
+// time is asked of an executor, or of the Directory on a goroutine (askMetadata, hosted.aside), and the answer is posted back to the loop.
 //
 // What is taken in is bounded. Before each frame a connection is asked whether there is a reason to stop it: its sends
 // or its loop's bytes in flight, a publish rate, output that the client does not read (throttle). Stopped, neither its
@@ -23,7 +24,7 @@
 // when request frames keep too many receive buffers; it never stops a frame that is there.
 //
 // Promises to clients: a request is answered once, with its id; receipts of a producer come in the order of its sends;
-// MESSAGE never precedes SUCCESS; whatever may pass by itself is an error that clients retry; one producer's trouble
+// MESSAGE never precedes SUCCESS; whatever may pass by itself waits, or is an error that clients retry; one producer's trouble
 // never costs the others on the connection. Bytes that are no protocol close the connection and leave at most one line
 // per kind and ten seconds in the log.
 //

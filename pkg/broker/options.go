@@ -70,6 +70,8 @@ type Options struct {
 	Store   managedledger.Store
 	Watch   Watch   // nil: owner records are not watched; a lost topic is noticed by its next write
 	Members Members // nil: this broker is alone
+	// TopicsAt asks another broker for its NonPersistentTopicsHere; nil: others are not asked.
+	TopicsAt func(ctx context.Context, webURL string, ns protocol.NamespaceName) ([]string, error)
 
 	Loops                                  int               // numIOThreads
 	Backend                                eventloop.Backend // of the plain port

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -355,7 +356,7 @@ func (o *ownership) releaseAll(ctx context.Context) error {
 // live returns the brokers that are alive, this one always among them.
 func (o *ownership) live() []Member {
 	s := o.server
-	u := s.urls.Load()
+	u := cmp.Or(s.urls.Load(), &urls{}) // a client may be served before listen has returned
 	me := Member{ID: s.opts.ID, Incarnation: s.opts.Incarnation, ServiceURL: u.plain, TLSURL: u.tls}
 	out := []Member{me}
 	if s.opts.Members != nil {

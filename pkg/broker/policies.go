@@ -11,7 +11,7 @@ import (
 // a list or an object without anything in it, says so.
 func neutral(name string) any {
 	switch name {
-	case "deleted", "encryption_required", "schema_validation_enforced":
+	case "deleted", "migrated", "encryption_required", "schema_validation_enforced":
 		return false
 	case "offload_threshold", "offload_threshold_in_seconds":
 		return -1.0

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"geminga/pkg/metadata"
 	"geminga/pkg/protocol"
@@ -114,8 +115,36 @@ func (d Directory) PartitionedTopics(ctx context.Context, ns protocol.NamespaceN
 	return names, err
 }
 
-// NonPersistentTopics returns those of a namespace that are open on this broker, sorted.
-func (d Directory) NonPersistentTopics(ns protocol.NamespaceName) []string {
+// NonPersistentTopics returns those of a namespace that are open on any broker, sorted. The metadata knows nothing of
+// them, so the brokers are asked; one that does not answer is taken for dead, and its topics with it.
+func (d Directory) NonPersistentTopics(ctx context.Context, ns protocol.NamespaceName) []string {
+	s := d.server
+	ctx, cancel := context.WithTimeout(ctx, s.opts.ConnectionLivenessCheckTimeout)
+	defer cancel()
+	brokers := s.owners.live()
+	lists := make([][]string, len(brokers))
+	var all sync.WaitGroup
+	for i, m := range brokers {
+		switch {
+		case m.ID == s.opts.ID:
+			lists[i] = d.NonPersistentTopicsHere(ns)
+		case s.opts.TopicsAt != nil:
+			all.Go(func() {
+				var err error
+				if lists[i], err = s.opts.TopicsAt(ctx, m.WebURL, ns); err != nil {
+					s.log.Warn("Non-persistent topics of a broker are not listed", "broker", m.ID, "reason", err)
+				}
+			})
+		}
+	}
+	all.Wait()
+	names := slices.Concat(lists...)
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// NonPersistentTopicsHere returns those of a namespace that are open on this broker, sorted.
+func (d Directory) NonPersistentTopicsHere(ns protocol.NamespaceName) []string {
 	prefix := protocol.NonPersistent + "://" + ns.String() + "/"
 	return slices.DeleteFunc(d.server.Topics(), func(name string) bool { return !strings.HasPrefix(name, prefix) })
 }
