@@ -62,11 +62,9 @@ func (t *Topic) lost(err error) {
 	}
 }
 
-// advanceClose takes the next step of closing or terminating, if it is time. It is called after everything that a step may wait for.
+// advanceClose takes the next step of closing, if it is time. It is called after everything that a step may wait for.
 func (t *Topic) advanceClose() {
 	switch t.state {
-	case running:
-		t.advanceTermination()
 	case draining:
 		if t.pub.pending.len() > 0 && !t.closing.deadline && t.closing.lost == nil {
 			return

@@ -126,6 +126,7 @@ func (t *Topic) completed(ops []managedledger.Op, first ledger.Position) {
 	if t.dedup != nil && entries > 0 {
 		t.snapshotDedup(entries, now)
 	}
+	t.advanceTermination()
 	t.advanceClose()
 }
 
