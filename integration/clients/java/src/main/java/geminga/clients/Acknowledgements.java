@@ -3,11 +3,15 @@ package geminga.clients;
 import static java.util.concurrent.TimeUnit.HOURS;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static java.util.concurrent.TimeUnit.SECONDS;
+import static org.apache.pulsar.client.api.SubscriptionType.Failover;
 import static org.apache.pulsar.client.api.SubscriptionType.Key_Shared;
 import static org.apache.pulsar.client.api.SubscriptionType.Shared;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import java.util.List;
+import org.apache.pulsar.client.api.ConsumerBuilder;
+import org.apache.pulsar.client.api.Message;
+import org.apache.pulsar.client.api.SubscriptionType;
 import org.apache.pulsar.client.impl.MessageImpl;
 
 /** Acknowledged messages stay away, and the others come again. */
@@ -49,7 +53,7 @@ final class Acknowledgements extends Fixture {
 
     @Check("grouped-ack")
     void batchIndexes() throws Exception {
-        var builder = consumer(Shared).enableBatchIndexAcknowledgment(true);
+        var builder = acknowledgingIndexes(Shared);
         // More than 64, so that the set of indexes takes two words.
         send(batchingProducer(100).create(), 0, 100);
         var left = List.of(0, 63, 64, 99);
@@ -66,17 +70,23 @@ final class Acknowledgements extends Fixture {
             assertEquals(n, number(message));
             second.acknowledge(message);
         }
+        second.close();
         awaitBacklog(0);
     }
 
     @Check("grouped-ack")
     void cumulativeInsideABatch() throws Exception {
-        var builder = consumer().enableBatchIndexAcknowledgment(true);
+        var builder = acknowledgingIndexes(SubscriptionType.Exclusive);
         send(batchingProducer(5).create(), 0, 15);
         try (var first = builder.subscribe()) {
             first.acknowledgeCumulative(receive(first, 15).get(7));
         }
         assertReceives(range(8, 15), builder.subscribe());
+    }
+
+    /** It sends its acknowledgements when it closes: the client's timed flush can miss an index that is added meanwhile. */
+    private ConsumerBuilder<byte[]> acknowledgingIndexes(SubscriptionType type) {
+        return consumer(type).enableBatchIndexAcknowledgment(true).acknowledgmentGroupTime(1, HOURS);
     }
 
     @Check("negative-ack")
@@ -92,6 +102,30 @@ final class Acknowledgements extends Fixture {
                 assertEquals(count, message.getRedeliveryCount());
             }
         }
+    }
+
+    /** The client returns no permits for acknowledged messages of a batch, so the broker must not charge for them. */
+    @Check("grouped-ack")
+    void partOfABatchKeepsThePermits() throws Exception {
+        for (var type : List.of(Shared, Key_Shared, Failover)) {
+            topic += "_";
+            var builder = acknowledgingIndexes(type).receiverQueueSize(10);
+            send(batchingProducer(10).create(), 0, 100);
+            try (var first = builder.subscribe()) {
+                first.acknowledge(receive(first, 100).stream().filter(m -> number(m) % 10 != 0).map(Message::getMessageId).toList());
+            }
+            assertReceivesInAnyOrder(range(0, 10).stream().map(n -> 10 * n).toList(), builder.subscribe());
+        }
+    }
+
+    @Check("negative-ack")
+    void redeliverAllOnPartitions() throws Exception {
+        admin.topics().createPartitionedTopic(topic, 3);
+        var consumer = consumer(Failover).subscribe();
+        send(producer().create(), 0, 9);
+        assertReceivesInAnyOrder(range(0, 9), consumer);
+        consumer.redeliverUnacknowledgedMessages();
+        assertReceivesInAnyOrder(range(0, 9), consumer);
     }
 
     @Check("negative-ack")

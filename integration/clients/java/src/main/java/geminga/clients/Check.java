@@ -12,6 +12,6 @@ import java.lang.annotation.Target;
     /** The feature: a row of the table. */
     String value();
 
-    /** The check disturbs others, so it runs after them, by itself. */
+    /** The check disturbs others or is disturbed by them, so it runs afterwards, by itself. */
     boolean alone() default false;
 }

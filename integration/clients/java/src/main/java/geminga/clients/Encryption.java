@@ -13,7 +13,10 @@ import org.apache.pulsar.client.api.ConsumerCryptoFailureAction;
 import org.apache.pulsar.client.api.Producer;
 import org.apache.pulsar.client.api.ProducerBuilder;
 
-/** End-to-end encryption: the broker passes on messages that it cannot read. */
+/**
+ * End-to-end encryption: the broker passes on messages that it cannot read. The checks run alone because the client loads
+ * Bouncy Castle on its I/O thread, and answers no PING while that thread waits for a processor.
+ */
 final class Encryption extends Fixture {
     private final KeyPair keys;
 
@@ -23,7 +26,7 @@ final class Encryption extends Fixture {
         keys = generator.generateKeyPair();
     }
 
-    @Check("encryption")
+    @Check(value = "encryption", alone = true)
     void singleAndBatched() throws Exception {
         var consumer = consumer().defaultCryptoKeyReader(privateKey()).subscribe();
         send(encrypting(producer()), 0, 3);
@@ -31,7 +34,7 @@ final class Encryption extends Fixture {
         assertReceives(range(0, 13), consumer);
     }
 
-    @Check("encryption")
+    @Check(value = "encryption", alone = true)
     void unreadableWithoutTheKey() throws Exception {
         var consumer = consumer().cryptoFailureAction(ConsumerCryptoFailureAction.CONSUME).subscribe();
         encrypting(producer()).send("secret".getBytes(UTF_8));
@@ -40,7 +43,7 @@ final class Encryption extends Fixture {
         assertEquals(Set.of("app"), message.getEncryptionCtx().orElseThrow().getKeys().keySet());
     }
 
-    @Check("encryption")
+    @Check(value = "encryption", alone = true)
     void discardedWithoutTheKey() throws Exception {
         var consumer = consumer().cryptoFailureAction(ConsumerCryptoFailureAction.DISCARD).subscribe();
         send(encrypting(producer()), 0, 1);

@@ -19,6 +19,7 @@ import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import org.apache.pulsar.client.admin.PulsarAdmin;
+import org.apache.pulsar.client.api.ClientBuilder;
 import org.apache.pulsar.client.api.Consumer;
 import org.apache.pulsar.client.api.ConsumerBuilder;
 import org.apache.pulsar.client.api.Message;
@@ -59,7 +60,11 @@ abstract class Fixture implements AutoCloseable {
     }
 
     PulsarClient connect(String url) throws Exception {
-        PulsarClient connected = PulsarClient.builder().serviceUrl(url).ioThreads(1).listenerThreads(1)
+        return connect(PulsarClient.builder().serviceUrl(url));
+    }
+
+    PulsarClient connect(ClientBuilder builder) throws Exception {
+        PulsarClient connected = builder.ioThreads(1).listenerThreads(1)
                 .operationTimeout(WAIT_SECONDS, SECONDS).maxBackoffInterval(2, SECONDS).build();
         clients.add(connected);
         return connected;
@@ -74,7 +79,7 @@ abstract class Fixture implements AutoCloseable {
     }
 
     <T> ProducerBuilder<T> producer(Schema<T> schema) {
-        return client.newProducer(schema).topic(topic).enableBatching(false);
+        return client.newProducer(schema).topic(topic).enableBatching(false).sendTimeout(WAIT_SECONDS, SECONDS);
     }
 
     ProducerBuilder<byte[]> producer() {

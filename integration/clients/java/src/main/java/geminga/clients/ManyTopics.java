@@ -5,8 +5,10 @@ import static java.util.concurrent.TimeUnit.SECONDS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assumptions.abort;
 
+import java.util.Set;
 import org.apache.pulsar.client.api.Consumer;
 import org.apache.pulsar.client.api.Message;
+import org.apache.pulsar.client.api.RegexSubscriptionMode;
 import org.apache.pulsar.client.api.Schema;
 import org.apache.pulsar.client.api.SubscriptionInitialPosition;
 
@@ -78,6 +80,31 @@ final class ManyTopics extends Fixture {
             abort("Geminga watches only for patterns in RE2 syntax; with others the client finds new topics when it polls");
         }
         assertEquals(0, number(message));
+    }
+
+    @Check("pattern")
+    void watcherSeesNewPartitions() throws Exception {
+        useOwnNamespace();
+        admin.topics().createPartitionedTopic(topic, 2);
+        var consumer = watching(topic + ".*");
+        assertReceivesNothing(consumer);
+        admin.topics().updatePartitionedTopic(topic, 4);
+        sendTo(topic, 0, 8);
+        assertReceivesInAnyOrder(range(0, 8), consumer);
+    }
+
+    @Check("pattern")
+    void nonPersistentTopics() throws Exception {
+        useOwnNamespace();
+        topic = "non-" + topic;
+        // Enough topics for each broker of a cluster to own some.
+        for (int n = 0; n < 12; n++) {
+            producer().topic(topic + n).create();
+        }
+        consumerWithoutTopic(Schema.BYTES).topicsPattern(topic + ".*").subscriptionTopicsMode(RegexSubscriptionMode.NonPersistentOnly).subscribe();
+        for (int n = 0; n < 12; n++) {
+            assertEquals(Set.of(SUBSCRIPTION), admin.topics().getStats(topic + n).getSubscriptions().keySet(), topic + n);
+        }
     }
 
     @Check("partitions-update")

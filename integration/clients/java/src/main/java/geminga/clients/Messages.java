@@ -6,6 +6,7 @@ import static java.util.concurrent.TimeUnit.SECONDS;
 import static org.apache.pulsar.client.api.SubscriptionType.Shared;
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -101,7 +102,7 @@ final class Messages extends Fixture {
         awaitBacklog(0);
     }
 
-    @Check("chunks")
+    @Check(value = "chunks", alone = true)
     void largerThanTheBrokerAllows() throws Exception {
         byte[] large = randomBytes(11 << 20);
         var consumer = consumer().subscribe();
@@ -126,6 +127,29 @@ final class Messages extends Fixture {
             sent.add(ByteBuffer.wrap(randomBytes(size)));
         }
         awaitEquals(sent, () -> received);
+    }
+
+    @Check("chunks")
+    void redeliveredThroughASmallQueue() throws Exception {
+        byte[] large = randomBytes(30_000);
+        var builder = consumer(Shared).receiverQueueSize(4);
+        var first = builder.subscribe();
+        producer().enableChunking(true).chunkMaxMessageSize(1000).create().send(large);
+        assertArrayEquals(large, receive(first).getValue());
+        var second = builder.subscribe();
+        first.close();
+        assertArrayEquals(large, receive(second).getValue());
+    }
+
+    @Check("chunks")
+    void readerSeeksToOne() throws Exception {
+        var producer = producer().enableChunking(true).chunkMaxMessageSize(1000).create();
+        producer.send(randomBytes(5000));
+        MessageId second = producer.send(randomBytes(6000));
+        var reader = reader(MessageId.earliest).startMessageIdInclusive().create();
+        reader.seek(second);
+        assertArrayEquals(randomBytes(6000), await(reader.readNextAsync()).getValue());
+        assertFalse(reader.hasMessageAvailable());
     }
 
     @Check("compression")

@@ -68,9 +68,8 @@ final class Readers extends Fixture {
     @Check("reader")
     void rollbackDuration() throws Exception {
         Clock twoHoursAgo = Clock.offset(Clock.systemUTC(), Duration.ofHours(-2));
-        try (var past = PulsarClient.builder().serviceUrl(server.url()).clock(twoHoursAgo).build()) {
-            send(past.newProducer().topic(topic).create(), 0, 3);
-        }
+        var past = connect(PulsarClient.builder().serviceUrl(server.url()).clock(twoHoursAgo));
+        send(past.newProducer().topic(topic).create(), 0, 3);
         send(producer().create(), 3, 6);
         for (var hoursAndFirst : Map.of(1, 3, 3, 0).entrySet()) {
             var reader = client.newReader().topic(topic).startMessageFromRollbackDuration(hoursAndFirst.getKey(), HOURS).create();
@@ -97,6 +96,17 @@ final class Readers extends Fixture {
                 assertEquals(n, number(await(reader.readNextAsync())));
             }
         }
+    }
+
+    @Check("reader")
+    void continuesInsideABatchAfterUnload() throws Exception {
+        consumer().subscribe().close();
+        send(batchingProducer(4).create(), 0, 12);
+        var reader = reader(MessageId.earliest).receiverQueueSize(2).create();
+        assertEquals(0, number(reader.readNext()));
+        admin.topics().unload(topic);
+        awaitEquals(true, () -> admin.topics().getStats(topic).getSubscriptions().size() == 2 && reader.isConnected());
+        assertEquals(range(1, 12), readAvailable(reader));
     }
 
     @Check("table-view")

@@ -1,12 +1,14 @@
 package geminga.clients;
 
 import static java.util.concurrent.TimeUnit.HOURS;
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static org.apache.pulsar.client.api.SubscriptionType.Shared;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 
 import java.util.Map;
 import org.apache.pulsar.client.api.MessageId;
+import org.apache.pulsar.client.api.PulsarClient;
 
 /** Consumers and readers move to a message or to a time. */
 final class Seeks extends Fixture {
@@ -24,6 +26,20 @@ final class Seeks extends Fixture {
         consumer.seek(MessageId.latest);
         send(producer, 10, 11);
         assertReceives(range(10, 11), consumer);
+    }
+
+    /** The client empties its queue when the seek is answered, so it loses what the broker delivers before the answer. */
+    @Check("seek")
+    void clientReconnectsAtOnce() throws Exception {
+        client = connect(PulsarClient.builder().serviceUrl(server.url()).startingBackoffInterval(1, MILLISECONDS));
+        var consumer = consumer().subscribe();
+        send(producer().create(), 0, 3);
+        for (int i = 0; i < 30; i++) {
+            consumer.acknowledgeCumulative(receive(consumer, 3).get(0));
+            awaitBacklog(2);
+            consumer.seek(MessageId.earliest);
+        }
+        assertReceives(range(0, 3), consumer);
     }
 
     @Check("seek")
@@ -48,9 +64,13 @@ final class Seeks extends Fixture {
         admin.topics().createPartitionedTopic(topic, 3);
         var consumer = consumer(Shared).subscribe();
         long middle = sendTenAroundATime();
-        receive(consumer, 10);
         consumer.seek(middle);
-        assertReceivesInAnyOrder(range(5, 10), consumer);
+        // The client drops what one partition delivers while another still seeks, so a new consumer reads.
+        awaitEquals(true, consumer::isConnected);
+        consumer.close();
+        var next = consumer(Shared).subscribe();
+        assertReceivesInAnyOrder(range(5, 10), next);
+        assertReceivesNothing(next);
     }
 
     @Check("seek")

@@ -47,7 +47,9 @@ final class TopicAdmin extends Fixture {
 
     @Check("produce-consume")
     void provisionedAtStartUp() throws Exception {
-        String namespace = useOwnNamespace();
+        String namespace = server.namespace() + "-provisioned";
+        admin.namespaces().createNamespace(namespace, Set.copyOf(admin.clusters().getClusters()));
+        topic = "persistent://" + namespace + "/t";
         admin.topics().createPartitionedTopic(topic, 2);
         assertThrows(PulsarAdminException.ConflictException.class, () -> admin.topics().createPartitionedTopic(topic, 2));
         admin.topics().createNonPartitionedTopic(topic + "2");
