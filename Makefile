@@ -48,7 +48,7 @@ clients: build ## the clients of all languages on a standalone and on a cluster;
 	cd integration && $(GO) run ./cmd/clients -bin ../$(BIN) -doc ../docs/compatibility.md
 
 clients-fast: build ## both Java versions and Python's program
-	cd integration && $(GO) run ./cmd/clients -bin ../$(BIN) -fast -clients java,python
+	cd integration && $(GO) run ./cmd/clients -bin ../$(BIN) -fast -parallel 2 -clients java,python
 
 lint: ## golangci-lint at a pinned version, built from source
 	GOBIN=$(CURDIR)/$(BIN) $(GO) install $(GOLANGCI)
