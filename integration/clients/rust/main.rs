@@ -1,6 +1,7 @@
 //! Runs the checks side by side, then the one that kills a broker: checks [PREFIX]
 
 mod case;
+mod client_log;
 mod messaging;
 mod schemas;
 
@@ -32,7 +33,7 @@ fn check<F: Future<Output = Outcome>>(name: &'static str, body: impl FnOnce(Case
 
 #[tokio::main]
 async fn main() -> ExitCode {
-    env_logger::Builder::from_env(env_logger::Env::new().default_filter_or("off")).init();
+    client_log::init();
     let mut passed = join_all(messaging::checks().into_iter().chain(schemas::checks())).await;
     if env::var("KILL_URL").unwrap_or_default().is_empty() {
         println!("SKIP reconnect/broker-killed: an outside server cannot be killed");

@@ -160,7 +160,7 @@ async fn pattern(t: Case) -> Outcome {
         .subscription(Exclusive)
         .with_lookup_namespace(env::var("NAMESPACE")?)
         .with_topic_regex(format!("{}-in-.*", t.topic).parse()?)
-        .with_topic_refresh(Duration::from_secs(1))
+        .with_topic_refresh(Duration::from_secs(10)) // a refresh abandons a SUBSCRIBE of the one before
         .build()
         .await?;
     expect(&mut consumer, &["old"]).await?;
@@ -168,6 +168,8 @@ async fn pattern(t: Case) -> Outcome {
     expect(&mut consumer, &["new"]).await.map(drop)
 }
 
+// After a seek the client subscribes twice for a moment, with Pulsar too. So it hangs on an Exclusive subscription,
+// and on a Shared one the order may change.
 async fn seek(t: Case) -> Outcome {
     let mut consumer = t.consumer(Shared).await?;
     for content in ["a", "b", "c"] {
@@ -176,7 +178,8 @@ async fn seek(t: Case) -> Outcome {
     }
     let messages = expect(&mut consumer, &["a", "b", "c"]).await?;
     consumer.seek(None, Some(messages[1].message_id().clone()), None, t.client.clone()).await?;
-    expect(&mut consumer, &["b", "c"]).await?;
+    let again = timeout(WAIT, consumer.by_ref().take(2).map_ok(|m| m.payload.data).try_collect()).await??;
+    equal(again, HashSet::from([b"b".to_vec(), b"c".to_vec()]))?;
     consumer.seek(None, None, Some(messages[2].metadata().publish_time), t.client.clone()).await?;
     expect(&mut consumer, &["c"]).await.map(drop)
 }
@@ -210,5 +213,11 @@ pub async fn reconnect(t: Case) -> Outcome {
     expect(&mut consumer, &["before"]).await?;
     http("POST", format!("{}?topic={}", env::var("KILL_URL")?, t.topic), "").await?;
     send(&mut producer, &["after"]).await?;
+    // The client dials again so fast that it may reach the dying process's listener, and then ends the consumer for good.
+    // It does so with Pulsar too, and its user has to subscribe anew.
+    if crate::client_log::gave_up_on_reset() {
+        println!("the client gave up on a reset while it connected: subscribing anew");
+        consumer = t.consumer(Exclusive).await?;
+    }
     expect(&mut consumer, &["before", "after"]).await.map(drop)
 }
