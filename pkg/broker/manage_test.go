@@ -103,3 +103,26 @@ func TestCumulativeAckBeforeTheFirstEntry(t *testing.T) {
 		g.receive()
 	})
 }
+
+// A producer that comes while its topic is being unloaded or deleted waits, and gets the next one.
+func TestProducerWaitsForAClosingTopic(t *testing.T) {
+	for _, deleted := range []bool{false, true} {
+		onStage(t, nil, func(g *stage) {
+			g.cluster.Hold(1)
+			g.write(sendFrame(t, 1, 0, "keeps the topic closing"))
+			synctest.Wait()
+			if h := g.s.topics.serving(name(1)); deleted {
+				g.s.topics.erase(h.name, h.bundle, func(error) {})
+			} else {
+				g.s.topics.unload(h, func(error) {})
+			}
+			synctest.Wait()
+			p := pipe(g.t, g.s)
+			p.handshake()
+			p.send(producerCommand(name(1), 1, *p.id(), ""))
+			p.hearsNothing()
+			g.cluster.Release(1)
+			p.expect(pulsarpb.BaseCommand_PRODUCER_SUCCESS)
+		})
+	}
+}

@@ -77,7 +77,7 @@ func (s *Server) nextCheck(ctx context.Context) bool {
 }
 
 // removeUnused deletes a topic that nobody has used for long. On its executor, on which clients come and go, too: whoever
-// comes before is seen here, whoever comes later finds the topic closing, is told to come again, and makes a new one.
+// comes before is seen here, whoever comes later finds the topic closing, waits, and makes a new one.
 func (ts *topics) removeUnused(h *hosted, r *TopicRules) {
 	if ts.serving(h.text) != h {
 		return

@@ -105,6 +105,9 @@ func (ts *topics) get(name protocol.TopicName, create bool, done func(*hosted, e
 		done(nil, errNotOwner)
 		return
 	}
+	if ts.afterClosing(name, func() { ts.get(name, create, done) }) {
+		return
+	}
 	if s.mayMake(create) {
 		ts.open(name, b, done)
 		return
@@ -116,6 +119,19 @@ func (ts *topics) get(name protocol.TopicName, create bool, done func(*hosted, e
 // could be opened while thousands are deleted.
 func (ts *topics) deletions(text string) *atomic.Int64 {
 	return &ts.deleted[crc32.ChecksumIEEE([]byte(text))%uint32(len(ts.deleted))]
+}
+
+// afterClosing reports whether a topic is closing or being deleted; then again is called when that has ended. A client that
+// is told to come again might give up instead: the one for Go does when it creates a producer.
+func (ts *topics) afterClosing(name protocol.TopicName, again func()) bool {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	h := ts.mu.byName[name.String()]
+	if h == nil || h.state != hostedClosing {
+		return false
+	}
+	h.closed = append(h.closed, func(error) { h.exec.PostFunc(again) }) // posted: a deletion that waits as well comes first
+	return true
 }
 
 // existence is Directory.exists.
@@ -355,7 +371,7 @@ func (ts *topics) ended(h *hosted, err error) {
 	}
 }
 
-// remove deletes a topic. It is closing until all of it is gone: whoever asks for it meanwhile is told to come again, and
+// remove deletes a topic. It is closing until all of it is gone: whoever asks for it meanwhile waits, and
 // makes a new one then, or none. On its executor; done comes there too.
 func (ts *topics) remove(h *hosted, force bool, done func(error)) {
 	if !force && h.t.InUse() {
