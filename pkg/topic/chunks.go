@@ -35,8 +35,18 @@ type openMessage struct {
 	latest   ledger.Position // delivered
 }
 
+// dropped reports that the consumer has given its chunks back, or has acknowledged them without the last one.
+func (m openMessage) dropped() bool {
+	_, pending := m.consumer.pending.get(m.latest)
+	return !pending
+}
+
 // dispatchChunk gives a chunk to the consumer of its message, or lets it wait.
 func (s *subscription) dispatchChunk(e *ledger.Entry, it item) {
+	if m, ok := s.chunks.open[it.chunk.message]; ok && it.chunk.first && m.dropped() { // any consumer may begin it anew
+		delete(s.chunks.open, it.chunk.message)
+		s.chunks.unparkAll(m.consumer, &s.again.replay)
+	}
 	p, c := e.Position, s.chunks.open[it.chunk.message].consumer
 	overtakes := s.again.replay.hasBefore(p) || len(s.read.replaying) > 0
 	switch {
@@ -80,10 +90,7 @@ func (k *chunking) given(c *Consumer, p ledger.Position, part chunk) {
 		k.open = map[uint64]openMessage{}
 	}
 	if len(k.open) >= least+k.pruneAt {
-		maps.DeleteFunc(k.open, func(_ uint64, m openMessage) bool {
-			_, pending := m.consumer.pending.get(m.latest)
-			return !pending
-		})
+		maps.DeleteFunc(k.open, func(_ uint64, m openMessage) bool { return m.dropped() })
 		k.pruneAt = 2 * len(k.open)
 	}
 	k.open[part.message] = openMessage{c, p}
@@ -114,6 +121,10 @@ func (s *subscription) serveChunks() {
 // leave frees the messages of a consumer that has gone, and reports whether chunks waited for it.
 func (k *chunking) leave(c *Consumer, replay *replaySet) bool {
 	maps.DeleteFunc(k.open, func(_ uint64, m openMessage) bool { return m.consumer == c })
+	return k.unparkAll(c, replay)
+}
+
+func (k *chunking) unparkAll(c *Consumer, replay *replaySet) bool {
 	parked := k.parked[c]
 	if parked != nil {
 		k.unpark(c, parked.len(), replay)

@@ -21,7 +21,7 @@ func TestRandomChunks(t *testing.T) {
 			defer close(done)
 			r := &chunkRun{t: t, rnd: rand.New(rand.NewPCG(uint64(seed), 3)), f: newFakeCursor()}
 			r.f.inline = seed%3 == 0
-			r.s = newTestSubscription(exec, Options{DispatcherMaxRoundRobinBatchSize: 1 + seed%2}, r.f)
+			r.s = newTestSubscription(exec, Options{DispatcherMaxRoundRobinBatchSize: 1 + seed%2, MaxUnackedMessagesPerConsumer: seed % 5}, r.f)
 			r.run()
 		})
 		<-done
@@ -81,7 +81,12 @@ func (r *chunkRun) run() {
 		for w := &r.writing[i]; w.index < w.of; {
 			r.publish(w)
 		}
-		a.sink.blocked = false
+		if a.sink.blocked = i == 0; a.sink.blocked { // it stalls for good, and gives back what it has
+			r.receive()
+			a.c.Redeliver(nil)
+			clear(a.has)
+			continue
+		}
 		a.c.Flow(10_000)
 	}
 	for r.receive(); r.f.complete() || r.s.read.yielded; r.receive() {

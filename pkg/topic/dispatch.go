@@ -126,6 +126,9 @@ func (s *subscription) give(c *Consumer, e *ledger.Entry, it item) {
 		s.again.highest = e.Position
 	}
 	if !s.single() && !s.transient {
+		if it.chunk.message != 0 && !it.chunk.last {
+			messages = 0 // a consumer that is blocked in the middle of a message has nothing to acknowledge
+		}
 		s.trackPending(c, e.Position, pendingEntry{messages, it.hash})
 	}
 }
