@@ -103,16 +103,18 @@ func (p *producer) admit() {
 		p.register(false)
 		return
 	}
-	h.aside(func(ctx context.Context) (err error) {
+	h.checkSchema(schemaUseOf(p.request.Schema, false), func(ctx context.Context) (int64, error) {
 		if h.stranded {
 			r, err := d.topicRecords(ctx, h.name)
 			if err := cmp.Or(err, r.stranded()); err != nil {
-				return err
+				return noVersion, err
 			}
 		}
-		p.schemaVersion, err = d.producerSchema(ctx, h.name, p.request.Schema)
-		return err
-	}, func(err error) { p.finish(nil, err) }, func() { p.register(false) })
+		return d.producerSchema(ctx, h.name, p.request.Schema)
+	}, func(err error) { p.finish(nil, err) }, func(version int64) {
+		p.schemaVersion = version
+		p.register(false)
+	})
 }
 
 // register adds the producer to its topic, on the topic's executor.

@@ -117,9 +117,9 @@ func (k *consumer) admit() {
 		return
 	}
 	use := h.use()
-	h.aside(func(ctx context.Context) error {
-		return h.server.Directory().consumerSchema(ctx, h.name, k.request.Schema, use)
-	}, func(err error) { k.finish(nil, err) }, func() { k.register(false) })
+	h.checkSchema(schemaUseOf(k.request.Schema, true), func(ctx context.Context) (int64, error) {
+		return noVersion, h.server.Directory().consumerSchema(ctx, h.name, k.request.Schema, use)
+	}, func(err error) { k.finish(nil, err) }, func(int64) { k.register(false) })
 }
 
 // register connects the consumer, on the topic's executor.

@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"fmt"
+	"time"
 
 	"geminga/pkg/protocol"
 	"geminga/pkg/topic"
@@ -32,6 +33,7 @@ func handleWatchTopicList(c *conn, cmd *pulsarpb.BaseCommand) error {
 		c.watchers = map[uint64]*watcher{}
 	}
 	c.watchers[id] = w
+	w.unanswered = time.AfterFunc(holdBack, func() { c.post(w.giveUp) })
 	return nil
 }
 
@@ -45,10 +47,10 @@ func handleWatchTopicListClose(c *conn, cmd *pulsarpb.BaseCommand) error {
 // watcher is a topic watcher of a connection.
 type watcher struct {
 	topicWatcher
-	c        *conn
-	id       uint64
-	request  *pulsarpb.CommandWatchTopicList
-	answered bool // loop-owned
+	c          *conn
+	id         uint64
+	request    *pulsarpb.CommandWatchTopicList
+	unanswered *time.Timer // nil once it is answered; loop-owned
 }
 
 func (c *conn) closeWatcher(id uint64) {
@@ -58,8 +60,15 @@ func (c *conn) closeWatcher(id uint64) {
 	}
 	delete(c.watchers, id)
 	c.server.watches.remove(&w.topicWatcher)
-	if !w.answered {
-		c.fail(w.request.GetRequestId(), errPresent)
+	if w.unanswered != nil {
+		w.unanswered.Stop()
+		c.fail(w.request.GetRequestId(), errMetadata)
+	}
+}
+
+func (w *watcher) giveUp() {
+	if w.c.watchers[w.id] == w && w.unanswered != nil {
+		w.c.closeWatcher(w.id)
 	}
 }
 
@@ -84,9 +93,13 @@ func (w *watcher) notify(names, added, removed []string) {
 
 func (w *watcher) send(cmd *pulsarpb.BaseCommand) {
 	w.c.post(func() {
-		if w.c.watchers[w.id] == w {
-			w.answered = true
-			w.c.reply(cmd)
+		if w.c.watchers[w.id] != w {
+			return
 		}
+		if w.unanswered != nil {
+			w.unanswered.Stop()
+			w.unanswered = nil
+		}
+		w.c.reply(cmd)
 	})
 }

@@ -22,7 +22,7 @@ import (
 //	t               created                       exists       refused
 //	t-partition-i   only for who names it itself  refused      created if i < n, else refused
 //
-// A stored topic whose name the last column refuses is stranded: it takes no producers, and consumers may drain it.
+// A stored topic whose name the last column refuses is stranded: it takes no producers.
 
 // topicRecords is what the metadata says about the name of a persistent topic.
 type topicRecords struct {
@@ -38,6 +38,9 @@ func (d Directory) topicRecords(ctx context.Context, name protocol.TopicName) (r
 	}
 	return r, err
 }
+
+// lone reports the name of a partition of a topic that has none.
+func (r *topicRecords) lone() bool { return r.name.Partition >= 0 && r.whole.version == 0 }
 
 // stranded returns why the consumers of the partitioned topic do not read the topic.
 func (r *topicRecords) stranded() error {
@@ -82,31 +85,22 @@ func (d Directory) checkTopic(ctx context.Context, name protocol.TopicName) erro
 const opsAtOnce = 16
 
 // create stores a topic that is not stored. named says that a user has asked for this very name.
-func (d Directory) create(ctx context.Context, r topicRecords, named bool) error {
+func (d Directory) create(ctx context.Context, r topicRecords, named bool) (err error) {
 	key, whole := topic.Key(r.name), r.name.Partitioned()
-	lone := r.name.Partition >= 0 && r.whole.version == 0
-	var cursors []metadata.Item
-	err := cmp.Or(r.stranded(), d.checkNamespace(ctx, r.name.NamespaceName()))
-	switch {
-	case err != nil:
-	case r.whole.Deleting:
-		err = fmt.Errorf("%s: %w", r.name, errDeleting)
-	case r.whole.Inherit:
-		cursors, err = d.cursorsToInherit(ctx, whole)
-	case lone:
-		var plain bool
-		if plain, err = d.has(ctx, topic.Key(whole)); err == nil && (plain || !named) {
-			err = fmt.Errorf("%s: %w: %s has no partitions", r.name, errNoSuchTopic, whole.Local)
-		}
-	}
-	if err != nil {
+	if err := d.mayCreate(ctx, r, named); err != nil {
 		return err
+	}
+	var cursors []metadata.Item
+	if r.whole.Inherit {
+		if cursors, err = d.cursorsOfSibling(ctx, r.name); err != nil {
+			return err
+		}
 	}
 	ops, err := managedledger.Creation(key, cursors)
 	if err != nil {
 		return err
 	}
-	if lone { // makes a CreatePartitions that has not seen this topic look again
+	if r.lone() { // makes a CreatePartitions that has not seen this topic look again
 		ops = append(ops, metadata.Add(metadata.LonePartitionsKey, 1))
 	}
 	for some := range slices.Chunk(ops, opsAtOnce) {
@@ -117,12 +111,30 @@ func (d Directory) create(ctx context.Context, r topicRecords, named bool) error
 	return nil
 }
 
-// cursorsToInherit returns the records of the subscriptions of the first partition that is stored.
-func (d Directory) cursorsToInherit(ctx context.Context, whole protocol.TopicName) ([]metadata.Item, error) {
-	stored := []int{0}
+func (d Directory) mayCreate(ctx context.Context, r topicRecords, named bool) error {
+	whole := r.name.Partitioned()
+	switch err := cmp.Or(r.stranded(), d.checkNamespace(ctx, r.name.NamespaceName())); {
+	case err != nil:
+		return err
+	case r.whole.deleting():
+		return fmt.Errorf("%s: %w", r.name, errDeleting)
+	case r.whole.DeletingUntil != 0: // run out. Should that deletion still go on, it fails at the changed record
+		return cmp.Or(r.whole.unmarkDeleting(), d.putPartitioned(ctx, metadata.Txn{}, whole, &r.whole), errConflict)
+	case r.lone():
+		if plain, err := d.has(ctx, topic.Key(whole)); err != nil || plain || !named {
+			return cmp.Or(err, fmt.Errorf("%s: %w: %s has no partitions", r.name, errNoSuchTopic, whole.Local))
+		}
+	}
+	return nil
+}
+
+// cursorsOfSibling returns the records of the subscriptions of the first other partition that is stored.
+func (d Directory) cursorsOfSibling(ctx context.Context, partition protocol.TopicName) ([]metadata.Item, error) {
+	whole, stored := partition.Partitioned(), []int{0}
 	ok, err := d.has(ctx, topic.Key(whole.WithPartition(0)))
-	if err == nil && !ok {
+	if err == nil && (!ok || partition.Partition == 0) {
 		stored, err = d.StoredPartitions(ctx, whole)
+		stored = slices.DeleteFunc(stored, func(i int) bool { return i == partition.Partition })
 	}
 	if err != nil || len(stored) == 0 {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"geminga/pkg/bookietest"
 	"geminga/pkg/metadata"
@@ -51,11 +52,12 @@ func TestNamesThatNobodyReads(t *testing.T) {
 		g.partitions("own-partition-5", true)
 		g.producer("own-partition-5", 21, "")
 		steps(t, d.CreatePartitions(ctx, parse(t, "own"), 5), ErrStrayPartition, d.CreatePartitions(ctx, parse(t, "own"), 6), nil)
+		steps(t, d.DeleteTopic(ctx, parse(t, "t"), true), nil, d.DeleteTopic(ctx, parse(t, "t"), true), ErrPartitioned)
 	})
 }
 
 // Partitions that are added, or deleted and used again, get the subscriptions, also more than fit into a transaction and
-// through a commit whose outcome is not known. Those that were there from the start do not.
+// through a commit whose outcome is not known. One that has never shared a subscription does not.
 func TestPartitionsInheritSubscriptions(t *testing.T) {
 	onStage(t, nil, func(g *stage) {
 		const many = 2*opsAtOnce + 1
@@ -77,6 +79,7 @@ func TestPartitionsInheritSubscriptions(t *testing.T) {
 		}
 		steps(t, d.CreatePartitions(ctx, whole, 2), nil)
 		subscribe(0)
+		steps(t, d.CreateSubscription(ctx, whole.WithPartition(1), "its own", MessageID{}, nil), nil, d.DeleteTopic(ctx, whole.WithPartition(1), false), nil)
 		subscribe(1)
 		steps(t, d.DeleteTopic(ctx, whole.WithPartition(0), false), nil)
 		inherits(0)
@@ -96,6 +99,12 @@ func TestNoPartitionsDuringADeletion(t *testing.T) {
 			return failed
 		}), failed)
 		g.producer("t-partition-0", 2, "")
+
+		steps(t, d.CreatePartitions(ctx, parse(t, "u"), 1), nil)
+		_, err := d.editPartitioned(ctx, parse(t, "u"), (*partitioned).markDeleting) // by a broker that then dies
+		steps(t, err, nil)
+		elapse(2 * time.Minute)
+		g.producer("u-partition-0", 3, "")
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"geminga/pkg/metadata"
 	"geminga/pkg/protocol"
 	"geminga/pkg/schema"
+	"geminga/pkg/topic"
 )
 
 // ErrPartitioned says that a request is for topics without partitions.
@@ -18,11 +19,15 @@ var ErrPartitioned = errors.New("topic is partitioned")
 // and consumers are topic.ErrInUse, unless forced: then they are closed, and a topic that cannot be opened goes, too. A client that
 // is still there may make a new one.
 func (d Directory) DeleteTopic(ctx context.Context, name protocol.TopicName, force bool) error {
-	if n, err := d.Partitions(ctx, name); err != nil || n > 0 {
-		return cmp.Or(err, fmt.Errorf("%s: %w", name, ErrPartitioned))
-	}
 	if ok, err := d.isThere(ctx, name); !ok {
-		return cmp.Or(err, fmt.Errorf("%s: %w", name, errNoSuchTopic))
+		n, unknown := d.Partitions(ctx, name)
+		if n > 0 {
+			return fmt.Errorf("%s: %w", name, ErrPartitioned)
+		}
+		return cmp.Or(err, unknown, fmt.Errorf("%s: %w", name, errNoSuchTopic))
+	}
+	if err := d.beforeDeletion(ctx, name); err != nil {
+		return err
 	}
 	if !force || !name.IsPersistent() {
 		return d.change(ctx, name, func(h *hosted, done func(error)) { d.server.topics.remove(h, force, done) })
@@ -37,22 +42,39 @@ func (d Directory) DeleteTopic(ctx context.Context, name protocol.TopicName, for
 	return err
 }
 
-// afterDeletion brings the records around a deleted topic up to date, before anybody can create it again.
-func (d Directory) afterDeletion(ctx context.Context, name protocol.TopicName, hadSubscriptions bool) error {
-	_, err := d.editPartitioned(ctx, name.Partitioned(), func(p *partitioned) error {
-		p.Inherit = p.Inherit || hadSubscriptions
+// beforeDeletion sees to it that a partition that shares a subscription with the others gets it again when it is created again.
+func (d Directory) beforeDeletion(ctx context.Context, name protocol.TopicName) error {
+	if name.Partition < 0 {
 		return nil
-	})
-	if !errors.Is(err, ErrNoSuchTopic) {
+	}
+	p, err := d.partitioned(ctx, name.Partitioned())
+	if err != nil || !p.has(name.Partition) || p.Inherit || p.DeletingUntil != 0 {
 		return err
 	}
+	cursors, err := d.cursorsOfSibling(ctx, name)
+	for _, cursor := range cursors {
+		subscription, _ := metadata.CursorName(cursor.Key)
+		shared, err := d.has(ctx, metadata.CursorKey(topic.Key(name), subscription))
+		if shared {
+			_, err = d.editPartitioned(ctx, name.Partitioned(), func(p *partitioned) error {
+				p.Inherit = true
+				return nil
+			})
+		}
+		if shared || err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// afterDeletion removes the schema and the policies of a deleted topic, before anybody can create it again.
+func (d Directory) afterDeletion(ctx context.Context, name protocol.TopicName) error {
 	// The persistent and the non-persistent topic of a name share a schema, and so do topics that are named like partitions.
 	namesake := name.Partitioned()
 	namesake.Domain = protocol.Persistent
-	if name != namesake {
-		if err := d.checkTopic(ctx, namesake); !errors.Is(err, errNoSuchTopic) {
-			return err
-		}
+	if err := d.checkTopic(ctx, namesake); !errors.Is(err, errNoSuchTopic) {
+		return err
 	}
 	return d.deleteSchemaAndPolicies(ctx, namesake)
 }

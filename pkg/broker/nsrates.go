@@ -60,14 +60,10 @@ func (n *namespaceRates) changed(items []metadata.Item, _ bool) {
 		return
 	}
 	for _, h := range n.server.topics.all(nil) {
-		if key := h.namespaceKey(); touched[key] {
+		if key := h.namespaceKey; touched[key] {
 			h.limit.set(n.rate(key), time.Now())
 		}
 	}
-}
-
-func (h *hosted) namespaceKey() string {
-	return namespaceKey(h.name.NamespaceName())
 }
 
 // rate is the rate of each topic of a namespace. The lock is held.
@@ -83,7 +79,7 @@ func (n *namespaceRates) apply(hs ...*hosted) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, h := range hs {
-		h.limit.set(n.rate(h.namespaceKey()), time.Now())
+		h.limit.set(n.rate(h.namespaceKey), time.Now())
 	}
 }
 

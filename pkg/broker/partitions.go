@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"geminga/pkg/managedledger"
 	"geminga/pkg/metadata"
@@ -32,13 +33,29 @@ type partitioned struct {
 	// Inherit says that a partition gets the subscriptions of the others when it is created. It is set once partitions
 	// were added or deleted. Before, a subscription that a partition lacks was made for single partitions on purpose.
 	Inherit bool `json:"inherit,omitempty"`
-	// Deleting keeps clients that reconnect from creating partitions again while they are being deleted.
-	Deleting bool `json:"deleting,omitempty"`
+	// DeletingUntil, in Unix seconds, keeps clients that reconnect from creating partitions again while they are being
+	// deleted. It runs out in case the deletion cannot take it back.
+	DeletingUntil int64 `json:"deletingUntil,omitempty"`
 
 	version int64 // 0: the topic has no partitions
 }
 
 func (p *partitioned) has(index int) bool { return index >= 0 && int64(index) < int64(p.Partitions) }
+
+func (p *partitioned) deleting() bool { return time.Now().Unix() < p.DeletingUntil }
+
+// markDeleting leaves a mark as it is that will outlast this request, so that two deletions do not fail each other.
+func (p *partitioned) markDeleting() error {
+	if now := time.Now().Unix(); p.DeletingUntil < now+60 {
+		p.DeletingUntil = now + 120
+	}
+	return nil
+}
+
+func (p *partitioned) unmarkDeleting() error {
+	p.DeletingUntil, p.Inherit = 0, true
+	return nil
+}
 
 func partitionedKey(n protocol.TopicName) string {
 	return metadata.PartitionedKey(n.Tenant, n.NamespaceName().Local(), n.Domain, n.Local)
@@ -145,7 +162,7 @@ func (d Directory) createPartitions(ctx context.Context, name protocol.TopicName
 func (d Directory) UpdatePartitions(ctx context.Context, name protocol.TopicName, partitions int) error {
 	_, err := d.editPartitioned(ctx, name, func(p *partitioned) error {
 		switch {
-		case p.Deleting:
+		case p.deleting():
 			return fmt.Errorf("%s: %w", name, errDeleting)
 		case partitions < int(p.Partitions):
 			return fmt.Errorf("%s has %d: %w", name, p.Partitions, ErrFewerPartitions)
@@ -161,18 +178,12 @@ func (d Directory) UpdatePartitions(ctx context.Context, name protocol.TopicName
 // them; then its record, unless a partition is left. Those behind one that fails are deleted all the same. remove is called on many
 // goroutines at a time. A partition that is not there (ErrNoSuchTopic) has never been used.
 func (d Directory) DeletePartitions(ctx context.Context, name protocol.TopicName, remove func(protocol.TopicName) error) error {
-	mark := func(ctx context.Context, deleting bool) (partitioned, error) {
-		return d.editPartitioned(ctx, name, func(p *partitioned) error {
-			p.Deleting, p.Inherit = deleting, true
-			return nil
-		})
-	}
-	p, err := mark(ctx, true)
+	p, err := d.editPartitioned(ctx, name, (*partitioned).markDeleting)
 	if err == nil {
 		err = d.deleteMarked(ctx, name, p, remove)
 	}
 	if err != nil && !errors.Is(err, ErrNoSuchTopic) {
-		_, undo := mark(d.server.life, false) // ctx may be what has ended
+		_, undo := d.editPartitioned(d.server.life, name, (*partitioned).unmarkDeleting) // ctx may be what has ended
 		if errors.Is(undo, ErrNoSuchTopic) {
 			return nil // deleted after all, or by another request
 		}

@@ -28,16 +28,21 @@ func (w *policyWatch) init(s *Server) {
 func (w *policyWatch) follow(prefix string) {
 	s := w.server
 	s.opts.Watch(s.life, prefix, func(items []metadata.Item, synced bool) {
-		if w.take(prefix, items, synced) {
-			for _, h := range s.topics.all(nil) {
+		keys, all := w.take(prefix, items, synced)
+		if len(keys) == 0 && !all {
+			return
+		}
+		for _, h := range s.topics.all(nil) {
+			if all || keys[h.policiesKey] || keys[h.namespaceKey] {
 				w.enforce(h)
 			}
 		}
 	})
 }
 
-// take reports whether the deduplication of some topic may have changed.
-func (w *policyWatch) take(prefix string, items []metadata.Item, synced bool) (deduplication bool) {
+// take returns the records that have or had a say in deduplication, and whether the watch has just told of all.
+func (w *policyWatch) take(prefix string, items []metadata.Item, synced bool) (keys map[string]bool, all bool) {
+	keys = map[string]bool{}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, item := range items {
@@ -46,10 +51,12 @@ func (w *policyWatch) take(prefix string, items []metadata.Item, synced bool) (d
 			w.server.log.Warn("Policies are not applied", "record", item.Key, "reason", err)
 			continue
 		}
-		deduplication = deduplication || p.Deduplication != nil || w.mu.byKey[item.Key].Deduplication != nil
+		if p.Deduplication != nil || w.mu.byKey[item.Key].Deduplication != nil {
+			keys[item.Key] = true
+		}
 		setOrDelete(w.mu.byKey, item.Key, p)
 	}
-	return setOrDelete(w.mu.waiting, prefix, !synced) || deduplication
+	return keys, setOrDelete(w.mu.waiting, prefix, !synced)
 }
 
 // known returns the policies in force for a topic as the watches have told them; false until they have told of all.

@@ -79,21 +79,28 @@ func (s *Server) nextCheck(ctx context.Context) bool {
 // removeUnused deletes a topic that nobody has used for long. On its executor, on which clients come and go, too: whoever
 // comes before is seen here, whoever comes later finds the topic closing, waits, and makes a new one.
 func (ts *topics) removeUnused(h *hosted, r *TopicRules) {
-	if ts.serving(h.text) != h {
-		return
-	}
-	h.t.UnusedFor(r.CaughtUp, func(d time.Duration) {
-		if d < r.InactiveAfter {
-			return
+	ifUnused := func(then func(time.Duration)) {
+		if ts.serving(h.text) == h {
+			h.t.UnusedFor(r.CaughtUp, func(d time.Duration) {
+				if d >= r.InactiveAfter {
+					then(d)
+				}
+			})
 		}
+	}
+	failed := func(err error) { ts.server.log.Warn("Inactive topic is not deleted", "topic", h.text, "reason", err) }
+	remove := func(d time.Duration) {
 		ts.remove(h, false, func(err error) {
 			if err != nil {
-				ts.server.log.Warn("Inactive topic is not deleted", "topic", h.text, "reason", err)
+				failed(err)
 				ts.remain(h.name)
 				return
 			}
 			ts.server.log.Info("Inactive topic deleted", "topic", h.text, "unused", d)
 		})
+	}
+	ifUnused(func(time.Duration) {
+		h.aside(func(ctx context.Context) error { return ts.server.Directory().beforeDeletion(ctx, h.name) }, failed, func() { ifUnused(remove) })
 	})
 }
 

@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 
@@ -98,4 +99,47 @@ func (d Directory) consumerSchema(ctx context.Context, name protocol.TopicName, 
 		return nil
 	}
 	return fmt.Errorf("%w: %s is in use without a schema, so a consumer cannot give it one", schema.ErrIncompatible, name)
+}
+
+// schemaUse is a schema as a producer or a consumer has declared it.
+type schemaUse struct {
+	consumer bool
+	kind     pulsarpb.Schema_Type
+	digest   [sha256.Size]byte
+}
+
+func schemaUseOf(declared *pulsarpb.Schema, consumer bool) schemaUse {
+	if declared == nil {
+		return schemaUse{}
+	}
+	return schemaUse{consumer, declared.GetType(), sha256.Sum256(declared.GetSchemaData())}
+}
+
+// checkSchema is aside for the check of a client's schema. If the metadata is silent, a schema that the open topic has
+// admitted before passes again: topics go on without the metadata, and so must clients that reconnect or seek.
+func (h *hosted) checkSchema(use schemaUse, check func(context.Context) (int64, error), failed func(error), next func(version int64)) {
+	const mostAdmitted = 1000
+	version, known := h.admitted[use]
+	h.aside(func(ctx context.Context) error {
+		if known {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, 2*silence)
+			defer cancel()
+		}
+		checked, err := check(ctx)
+		if known && passes(err) {
+			return nil
+		}
+		version = checked
+		return err
+	}, func(err error) {
+		delete(h.admitted, use)
+		failed(err)
+	}, func() {
+		if h.admitted == nil || len(h.admitted) == mostAdmitted {
+			h.admitted = map[schemaUse]int64{}
+		}
+		h.admitted[use] = version
+		next(version)
+	})
 }

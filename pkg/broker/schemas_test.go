@@ -125,3 +125,22 @@ func TestDeduplicationPolicy(t *testing.T) {
 		deduplicates(false)
 	})
 }
+
+// While the metadata is silent, clients come back to an open topic with the schemas and versions that they had.
+func TestKnownSchemasNeedNoMetadata(t *testing.T) {
+	store := &heldStore{}
+	onStage(t, func(o *Options) { store.Store, o.Store, o.Schemas.Strategy = o.Store, store, schema.AlwaysCompatible }, func(g *stage) {
+		g.admitsProducer(true, "t", aNumber)
+		g.admitsProducer(true, "t", aString)
+		g.admitsConsumer(true, "t", aString)
+		store.hold()
+		defer store.release()
+		g.admitsConsumer(true, "t", aString)
+		cmd := producerCommand("t", 99, *g.id(), "")
+		cmd.Producer.Schema = aString
+		g.send(cmd)
+		if v, err := decodeVersion(g.expect(pulsarpb.BaseCommand_PRODUCER_SUCCESS).ProducerSuccess.SchemaVersion); v != 1 {
+			t.Errorf("version %d, %v", v, err)
+		}
+	})
+}

@@ -46,18 +46,20 @@ const (
 
 // hosted is a topic that is in the map.
 type hosted struct {
-	server  *Server
-	name    protocol.TopicName
-	text    string
-	bundle  *bundle
-	exec    *executor.Executor
-	t       *topic.Topic // set before hostedServing
-	batches []*batch     // by loop; each owned by its loop
-	in, out traffic
-	peers   peers
-	limit   publishLimit
+	server                    *Server
+	name                      protocol.TopicName
+	text                      string
+	policiesKey, namespaceKey string
+	bundle                    *bundle
+	exec                      *executor.Executor
+	t                         *topic.Topic // set before hostedServing
+	batches                   []*batch     // by loop; each owned by its loop
+	in, out                   traffic
+	peers                     peers
+	limit                     publishLimit
 
-	stranded     bool // when it was opened; see create.go
+	stranded     bool                // when it was opened; see create.go
+	admitted     map[schemaUse]int64 // versions; on exec
 	deduplicates bool
 	subscribes   subscribeLimit // on exec
 
@@ -185,7 +187,7 @@ func (ts *topics) addLocked(name protocol.TopicName, b *bundle) *hosted {
 	text := name.String()
 	h := &hosted{
 		server: ts.server, name: name, text: text, bundle: b, exec: ts.server.topicPool.For(text),
-		batches: make([]*batch, len(ts.server.states)),
+		batches: make([]*batch, len(ts.server.states)), policiesKey: policiesKey(name), namespaceKey: namespaceKey(name.NamespaceName()),
 	}
 	h.limit.why = throttleTopicRate
 	ts.mu.byName[text] = h
@@ -388,19 +390,18 @@ func (ts *topics) remove(h *hosted, force bool, done func(error)) {
 	h.closed = append(h.closed, done)
 	ts.mu.Unlock()
 	h.limit.close()
-	hadSubscriptions := len(h.t.Subscriptions()) > 0
-	h.t.Delete(true, func(err error) { ts.removed(h, hadSubscriptions, err) })
+	h.t.Delete(true, func(err error) { ts.removed(h, err) })
 }
 
 // removed ends a deletion, on the topic's executor.
-func (ts *topics) removed(h *hosted, hadSubscriptions bool, err error) {
+func (ts *topics) removed(h *hosted, err error) {
 	ts.deletions(h.text).Add(1)
-	if err != nil {
+	if err != nil || !h.name.IsPersistent() && len(h.admitted) == 0 {
 		ts.ended(h, err)
 		return
 	}
 	h.aside(func(ctx context.Context) error {
-		return ts.server.Directory().afterDeletion(ctx, h.name, hadSubscriptions)
+		return ts.server.Directory().afterDeletion(ctx, h.name)
 	}, func(err error) { ts.ended(h, err) }, func() { ts.ended(h, nil) })
 }
 
@@ -424,7 +425,7 @@ func (ts *topics) erase(name protocol.TopicName, b *bundle, done func(error)) {
 			if errors.Is(err, managedledger.ErrLost) {
 				ts.server.owners.lost(b)
 			}
-			ts.removed(h, true, err)
+			ts.removed(h, err)
 		})
 	case h.state == hostedServing:
 		ts.mu.Unlock()

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geminga/pkg/metadata"
 	"geminga/pkg/protocol"
 	"geminga/rpc/pulsarpb"
 )
@@ -32,14 +34,29 @@ func TestPatterns(t *testing.T) {
 	}
 }
 
+func (p *peer) watch() {
+	p.send(&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_WATCH_TOPIC_LIST.Enum(), WatchTopicList: &pulsarpb.CommandWatchTopicList{
+		RequestId: p.id(), WatcherId: new(uint64(1)), Namespace: new("public/default"), TopicsPattern: new("public/default/topic-[1-4]"),
+	}})
+}
+
+func TestWatcherWithoutTheMetadata(t *testing.T) {
+	onStage(t, func(o *Options) { o.Watch = func(context.Context, string, func([]metadata.Item, bool)) {} }, func(g *stage) {
+		g.watch()
+		g.hearsNothing()
+		elapse(holdBack)
+		if e := g.expect(pulsarpb.BaseCommand_ERROR).Error; e.GetError() != pulsarpb.ServerError_ServiceNotReady {
+			t.Error(e)
+		}
+	})
+}
+
 // Topics come, grow and go at random. Within a second a watcher's updates add up to the list, each with its hash, and
 // nothing is watched once the client has gone.
 func TestWatcherFollowsTheList(t *testing.T) {
 	onStage(t, nil, func(g *stage) {
 		d, ctx, rnd := g.s.Directory(), g.t.Context(), rand.New(rand.NewPCG(1, 2))
-		g.send(&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_WATCH_TOPIC_LIST.Enum(), WatchTopicList: &pulsarpb.CommandWatchTopicList{
-			RequestId: g.id(), WatcherId: new(uint64(1)), Namespace: new("public/default"), TopicsPattern: new("public/default/topic-[1-4]"),
-		}})
+		g.watch()
 		known := g.expect(pulsarpb.BaseCommand_WATCH_TOPIC_LIST_SUCCESS).WatchTopicListSuccess.Topic
 		for range 150 {
 			n, began := parse(t, name(2+rnd.IntN(4))), time.Now()
