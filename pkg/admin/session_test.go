@@ -93,6 +93,7 @@ func TestPartitionedTopicsAsAWhole(t *testing.T) {
 		GET $T/p-partition-2/subscriptions => 200 ["s"]
 		GET $T/p-partition-3/subscriptions => 200 ["s"]
 		PUT $T/p-partition-1/subscription/one => 204
+		PUT $T/p-partition-0-s-DLQ/subscription/other => 204
 		GET $T/p/subscriptions => 200 ["one","s"]
 		DELETE $T/p/subscription/one => 204
 		DELETE $T/p/subscription/one => 404

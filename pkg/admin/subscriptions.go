@@ -16,17 +16,8 @@ import (
 // A partitioned topic has the subscriptions that any of its partitions has.
 
 func (h *handler) listSubscriptions(s Stored, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-	ctx := r.Context()
-	return h.plainOrPartitioned(w, r, name, func() error { return answer(w)(s.Subscriptions(ctx, name)) }, func(n int) error {
-		each := make([][]string, n)
-		err := broker.EachPartition(name, n, func(p protocol.TopicName) (err error) {
-			each[p.Partition], err = h.subscriptionsOf(ctx, s, p)
-			return err
-		})
-		names := slices.Concat(each...)
-		slices.Sort(names)
-		return answer(w)(slices.Compact(names), err)
-	})
+	list := func() error { return answer(w)(s.Subscriptions(r.Context(), name)) }
+	return h.plainOrPartitioned(w, r, name, list, func(int) error { return list() })
 }
 
 func (h *handler) deleteSubscription(s Stored, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
@@ -98,7 +89,7 @@ func (h *handler) adoptPartitions(ctx context.Context, m Manager, name protocol.
 	if stranded = slices.DeleteFunc(stranded, func(i int) bool { return i < now || i >= n }); err != nil || len(stranded) == 0 {
 		return err
 	}
-	subscriptions, err := h.subscriptionsOf(ctx, m, name.WithPartition(0))
+	subscriptions, err := m.Subscriptions(ctx, name)
 	for _, i := range stranded {
 		for _, subscription := range subscriptions {
 			earliest := newSubscription{MessageID: broker.MessageID{Ledger: -1, Entry: -1}, name: subscription}
@@ -108,12 +99,4 @@ func (h *handler) adoptPartitions(ctx context.Context, m Manager, name protocol.
 		}
 	}
 	return err
-}
-
-func (h *handler) subscriptionsOf(ctx context.Context, s Stored, name protocol.TopicName) (names []string, err error) {
-	err = h.atOwner(ctx, name, call{method: http.MethodGet, below: "/subscriptions", answer: &names}, func() (err error) {
-		names, err = s.Subscriptions(ctx, name)
-		return err
-	})
-	return names, err
 }

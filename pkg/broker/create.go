@@ -85,16 +85,14 @@ func (d Directory) checkTopic(ctx context.Context, name protocol.TopicName) erro
 const opsAtOnce = 16
 
 // create stores a topic that is not stored. named says that a user has asked for this very name.
-func (d Directory) create(ctx context.Context, r topicRecords, named bool) (err error) {
+func (d Directory) create(ctx context.Context, r topicRecords, named bool) error {
 	key, whole := topic.Key(r.name), r.name.Partitioned()
 	if err := d.mayCreate(ctx, r, named); err != nil {
 		return err
 	}
-	var cursors []metadata.Item
-	if r.whole.Inherit {
-		if cursors, err = d.cursorsOfSibling(ctx, r.name); err != nil {
-			return err
-		}
+	cursors, err := d.inheritedCursors(ctx, r)
+	if err != nil {
+		return err
 	}
 	ops, err := managedledger.Creation(key, cursors)
 	if err != nil {
@@ -126,20 +124,6 @@ func (d Directory) mayCreate(ctx context.Context, r topicRecords, named bool) er
 		}
 	}
 	return nil
-}
-
-// cursorsOfSibling returns the records of the subscriptions of the first other partition that is stored.
-func (d Directory) cursorsOfSibling(ctx context.Context, partition protocol.TopicName) ([]metadata.Item, error) {
-	whole, stored := partition.Partitioned(), []int{0}
-	ok, err := d.has(ctx, topic.Key(whole.WithPartition(0)))
-	if err == nil && (!ok || partition.Partition == 0) {
-		stored, err = d.StoredPartitions(ctx, whole)
-		stored = slices.DeleteFunc(stored, func(i int) bool { return i == partition.Partition })
-	}
-	if err != nil || len(stored) == 0 {
-		return nil, err
-	}
-	return d.items(ctx, metadata.CursorPrefix(topic.Key(whole.WithPartition(stored[0]))))
 }
 
 // prepare creates a topic that is about to be opened, unless it is stored.

@@ -83,7 +83,7 @@ func TestPartitionsInheritSubscriptions(t *testing.T) {
 		subscribe(1)
 		steps(t, d.DeleteTopic(ctx, whole.WithPartition(0), false), nil)
 		inherits(0)
-		steps(t, d.UpdatePartitions(ctx, whole, 3), nil)
+		steps(t, d.UpdatePartitions(ctx, whole, 3), nil, d.CreateSubscription(ctx, whole.WithPartition(0), "later, its own", MessageID{}, nil), nil)
 		inherits(2)
 	})
 }
@@ -101,7 +101,7 @@ func TestNoPartitionsDuringADeletion(t *testing.T) {
 		g.producer("t-partition-0", 2, "")
 
 		steps(t, d.CreatePartitions(ctx, parse(t, "u"), 1), nil)
-		_, err := d.editPartitioned(ctx, parse(t, "u"), (*partitioned).markDeleting) // by a broker that then dies
+		_, err := d.markDeleting(ctx, parse(t, "u")) // by a broker that then dies
 		steps(t, err, nil)
 		elapse(2 * time.Minute)
 		g.producer("u-partition-0", 3, "")

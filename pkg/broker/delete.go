@@ -9,7 +9,6 @@ import (
 	"geminga/pkg/metadata"
 	"geminga/pkg/protocol"
 	"geminga/pkg/schema"
-	"geminga/pkg/topic"
 )
 
 // ErrPartitioned says that a request is for topics without partitions.
@@ -39,32 +38,6 @@ func (d Directory) DeleteTopic(ctx context.Context, name protocol.TopicName, for
 	_, err = await(ctx, "delete "+name.String(), func(done func(struct{}, error)) {
 		d.server.topics.erase(name, b, func(err error) { done(struct{}{}, err) })
 	})
-	return err
-}
-
-// beforeDeletion sees to it that a partition that shares a subscription with the others gets it again when it is created again.
-func (d Directory) beforeDeletion(ctx context.Context, name protocol.TopicName) error {
-	if name.Partition < 0 {
-		return nil
-	}
-	p, err := d.partitioned(ctx, name.Partitioned())
-	if err != nil || !p.has(name.Partition) || p.Inherit || p.DeletingUntil != 0 {
-		return err
-	}
-	cursors, err := d.cursorsOfSibling(ctx, name)
-	for _, cursor := range cursors {
-		subscription, _ := metadata.CursorName(cursor.Key)
-		shared, err := d.has(ctx, metadata.CursorKey(topic.Key(name), subscription))
-		if shared {
-			_, err = d.editPartitioned(ctx, name.Partitioned(), func(p *partitioned) error {
-				p.Inherit = true
-				return nil
-			})
-		}
-		if shared || err != nil {
-			return err
-		}
-	}
 	return err
 }
 

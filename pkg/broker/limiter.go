@@ -21,6 +21,7 @@ const (
 	kindKeepAlive
 	kindSlowReader
 	kindRefused
+	kindNotAdmitted
 	kinds
 )
 

@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 
 	"geminga/pkg/ledger"
+	"geminga/pkg/metadata"
 	"geminga/pkg/protocol"
 	"geminga/pkg/topic"
 )
@@ -22,9 +25,23 @@ type MessageID struct {
 	Entry  int64 `json:"entryId"`
 }
 
-// Subscriptions returns the names of the durable subscriptions of a topic.
+// Subscriptions returns the names of the durable subscriptions of a topic. Of a partitioned one any broker tells them, and
+// opens no partition for it.
 func (d Directory) Subscriptions(ctx context.Context, name protocol.TopicName) ([]string, error) {
-	return onTopic(ctx, d, name, func(h *hosted, done func([]string, error)) { done(h.t.Subscriptions(), nil) })
+	n, err := d.Partitions(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if n == 0 {
+		return onTopic(ctx, d, name, func(h *hosted, done func([]string, error)) { done(h.t.Subscriptions(), nil) })
+	}
+	prefix := strings.TrimSuffix(metadata.CursorPrefix(topic.Key(name.WithPartition(0))), "0/")
+	cursors, err := d.items(ctx, prefix)
+	return cursorNames(slices.DeleteFunc(cursors, func(cursor metadata.Item) bool {
+		index, _, _ := strings.Cut(cursor.Key[len(prefix):], "/")
+		i, _ := strconv.Atoi(index)
+		return index != strconv.Itoa(i) || i < 0 || i >= n // another topic whose name begins alike
+	})), err
 }
 
 // CreateSubscription makes a durable subscription whose first message is start, and the topic if clients could make it.

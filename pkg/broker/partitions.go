@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -30,9 +31,8 @@ var errDeleting = errors.New("the partitioned topic is being deleted")
 // which are created when they are first used (create.go); lists of topics name them before.
 type partitioned struct {
 	Partitions uint32 `json:"partitions"`
-	// Inherit says that a partition gets the subscriptions of the others when it is created. It is set once partitions
-	// were added or deleted. Before, a subscription that a partition lacks was made for single partitions on purpose.
-	Inherit bool `json:"inherit,omitempty"`
+	// Inherit names the subscriptions that a partition is created with, sorted; see inherit.go.
+	Inherit []string `json:"inherit,omitempty"`
 	// DeletingUntil, in Unix seconds, keeps clients that reconnect from creating partitions again while they are being
 	// deleted. It runs out in case the deletion cannot take it back.
 	DeletingUntil int64 `json:"deletingUntil,omitempty"`
@@ -44,16 +44,8 @@ func (p *partitioned) has(index int) bool { return index >= 0 && int64(index) < 
 
 func (p *partitioned) deleting() bool { return time.Now().Unix() < p.DeletingUntil }
 
-// markDeleting leaves a mark as it is that will outlast this request, so that two deletions do not fail each other.
-func (p *partitioned) markDeleting() error {
-	if now := time.Now().Unix(); p.DeletingUntil < now+60 {
-		p.DeletingUntil = now + 120
-	}
-	return nil
-}
-
 func (p *partitioned) unmarkDeleting() error {
-	p.DeletingUntil, p.Inherit = 0, true
+	p.DeletingUntil = 0
 	return nil
 }
 
@@ -93,7 +85,7 @@ func (d Directory) editPartitioned(ctx context.Context, name protocol.TopicName,
 			return cmp.Or(err, fmt.Errorf("%s: %w", name, ErrNoSuchTopic))
 		}
 		before := p
-		if err := edit(&p); err != nil || p == before {
+		if err := edit(&p); err != nil || reflect.DeepEqual(p, before) {
 			return err
 		}
 		return d.putPartitioned(ctx, metadata.Txn{}, name, &p)
@@ -154,7 +146,12 @@ func (d Directory) createPartitions(ctx context.Context, name protocol.TopicName
 	if n := len(stored); n > 0 && stored[n-1] >= partitions {
 		return fmt.Errorf("%s exists, and %w", name.WithPartition(stored[n-1]), ErrStrayPartition)
 	}
-	p := partitioned{Partitions: uint32(partitions), Inherit: len(stored) > 0}
+	p := partitioned{Partitions: uint32(partitions)}
+	if len(stored) > 0 {
+		if err := d.noteSubscriptions(ctx, name, &p); err != nil {
+			return err
+		}
+	}
 	return d.putPartitioned(ctx, metadata.Txn{}.If(topic.Key(name), 0).If(metadata.LonePartitionsKey, lone.Version), name, &p)
 }
 
@@ -167,7 +164,8 @@ func (d Directory) UpdatePartitions(ctx context.Context, name protocol.TopicName
 		case partitions < int(p.Partitions):
 			return fmt.Errorf("%s has %d: %w", name, p.Partitions, ErrFewerPartitions)
 		case partitions > int(p.Partitions):
-			p.Partitions, p.Inherit = uint32(partitions), true
+			p.Partitions = uint32(partitions)
+			return d.noteSubscriptions(ctx, name, p)
 		}
 		return nil
 	})
@@ -178,7 +176,7 @@ func (d Directory) UpdatePartitions(ctx context.Context, name protocol.TopicName
 // them; then its record, unless a partition is left. Those behind one that fails are deleted all the same. remove is called on many
 // goroutines at a time. A partition that is not there (ErrNoSuchTopic) has never been used.
 func (d Directory) DeletePartitions(ctx context.Context, name protocol.TopicName, remove func(protocol.TopicName) error) error {
-	p, err := d.editPartitioned(ctx, name, (*partitioned).markDeleting)
+	p, err := d.markDeleting(ctx, name)
 	if err == nil {
 		err = d.deleteMarked(ctx, name, p, remove)
 	}
@@ -187,9 +185,21 @@ func (d Directory) DeletePartitions(ctx context.Context, name protocol.TopicName
 		if errors.Is(undo, ErrNoSuchTopic) {
 			return nil // deleted after all, or by another request
 		}
-		err = errors.Join(err, undo)
+		err = fmt.Errorf("not all partitions are deleted, a repeated request goes on: %w", errors.Join(err, undo))
 	}
 	return err
+}
+
+// markDeleting leaves a mark as it is that will outlast this request, so that two deletions do not fail each other.
+func (d Directory) markDeleting(ctx context.Context, name protocol.TopicName) (partitioned, error) {
+	return d.editPartitioned(ctx, name, func(p *partitioned) error {
+		now := time.Now().Unix()
+		if p.DeletingUntil >= now+60 {
+			return nil
+		}
+		p.DeletingUntil = now + 120
+		return d.noteSubscriptions(ctx, name, p) // should only some partitions go
+	})
 }
 
 func (d Directory) deleteMarked(ctx context.Context, name protocol.TopicName, p partitioned, remove func(protocol.TopicName) error) error {

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"time"
 
 	"geminga/pkg/protocol"
 	"geminga/pkg/schema"
@@ -134,6 +135,7 @@ func (h *hosted) checkSchema(use schemaUse, check func(context.Context) (int64, 
 		return err
 	}, func(err error) {
 		delete(h.admitted, use)
+		h.server.complain.say(kindNotAdmitted, time.Now(), "Producer or consumer refused", "topic", h.text, "reason", err)
 		failed(err)
 	}, func() {
 		if h.admitted == nil || len(h.admitted) == mostAdmitted {

@@ -138,9 +138,7 @@ func (d Directory) NonPersistentTopics(ctx context.Context, ns protocol.Namespac
 		}
 	}
 	all.Wait()
-	names := slices.Concat(lists...)
-	slices.Sort(names)
-	return slices.Compact(names)
+	return sortedSet(slices.Concat(lists...))
 }
 
 // NonPersistentTopicsHere returns those of a namespace that are open on this broker, sorted.
