@@ -62,6 +62,8 @@ func (p *namespacePolicies) take(name string, text json.RawMessage, cluster stri
 		err = onlyRatesOf(cluster, text)
 	case "replication_clusters":
 		return onlyCluster(cluster, text) // and not kept: where else
+	case "clusterThatCanDeleteNamespace":
+		return nil // no policy: the Java client 4.0 derives it from replication_clusters
 	case "auth_policies":
 		return onlyAnonymous(text) // and not kept: they are all there is
 	default:

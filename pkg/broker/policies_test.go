@@ -20,7 +20,8 @@ func TestPolicies(t *testing.T) {
 		`{"auth_policies":{"namespace_auth":{"anonymous":["produce","consume"]}}}`:                                                                "",
 		`{"bundles":{"numBundles":1,"boundaries":["0x00000000","0xffffffff"]},"publishMaxMessageRate":{"here":{"publishThrottlingRateInMsg":5}}}`: "bundles publishMaxMessageRate",
 		`{"deleted":false,"migrated":false,"encryption_required":false,"offload_threshold":-1,"subscription_auth_mode":"None","max_consumers_per_topic":null,` +
-			`"auth_policies":{"namespace_auth":{},"topicAuth":{}},"backlog_quota_map":{},"replication_clusters":["here"]}`: "",
+			`"auth_policies":{"namespace_auth":{},"topicAuth":{}},"backlog_quota_map":{},"replication_clusters":["here"],` +
+			`"clusterThatCanDeleteNamespace":"here"}`: "",
 	} {
 		p, err := parsePolicies([]byte(text), "here")
 		if got := strings.Join(slices.Sorted(maps.Keys(p.all)), " "); err != nil || got != want {
