@@ -55,6 +55,8 @@ func cell(feature string, found checks) string {
 		return "–"
 	case len(found.with(fail)) > 0:
 		return "**fails**"
+	case feature == ownSuite && passed == 0:
+		return "not run"
 	case feature == ownSuite:
 		return fmt.Sprintf("%d of %d", passed, len(found))
 	case passed == len(found):
