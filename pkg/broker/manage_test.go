@@ -27,7 +27,7 @@ func (p *peer) refusal(topic string) pulsarpb.ServerError {
 // What is in flight is stored and answered, what comes later is not. The next owner knows of the end, and tells a
 // consumer of it once, when it has acknowledged everything; unless its client would drop the connection.
 func TestTerminate(t *testing.T) {
-	for client, told := range map[string]bool{"Pulsar-Java-v4.2.4": true, "Pulsar-Go-version-v0.19.0": false} {
+	for client, told := range map[string]bool{"Pulsar-Java-v4.2.4": true, "Pulsar-Go-version-v0.19.0": false, "Pulsar-CPP-v4.1.0": false} {
 		onStage(t, nil, func(g *stage) {
 			d, ctx, n := g.s.Directory(), g.t.Context(), parse(t, name(1))
 			g.onLoop(func() { g.c.clientVersion = client })
