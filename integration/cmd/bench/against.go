@@ -31,7 +31,7 @@ func against(ctx context.Context, o options) error {
 func reportAgainst(o options, other, this []result) {
 	fmt.Printf("\n%d messages; read by %v, acks %s; median (least to most) of %d rounds\n", o.count, o.reading, o.reading.acks, o.rounds)
 	if o.schema && !other[0].withSchema {
-		fmt.Printf("%s has no schemas: its column is without one, and its messages carry no schema version.\n", o.against)
+		fmt.Printf("%s has no schemas: it gets the same messages, with a made-up schema version.\n", o.against)
 	}
 	fmt.Printf("\n| | %s | %s | second ÷ first, round by round |\n|---|---|---|---|\n", o.against, o.bin)
 	row := func(name string, of func(*result) float64) {

@@ -106,13 +106,23 @@ func (c *consumer) message() error {
 	if err != nil {
 		return err
 	}
-	c.acknowledge(id)
+	c.acknowledge(ledgerAndEntry(id))
 	if c.spent++; c.spent == permits/2 {
 		c.flow(permits / 2)
 		c.spent = 0
 	}
 	c.received.Add(1)
 	return nil
+}
+
+// ledgerAndEntry is the first two fields of a message id, which is all that the Go client acknowledges with.
+func ledgerAndEntry(id []byte) []byte {
+	end := 0
+	for range 2 {
+		_, _, n := protowire.ConsumeField(id[end:])
+		end += max(0, n)
+	}
+	return id[:end]
 }
 
 // acknowledge notes a message, and all that are noted are acknowledged when there are enough of them.

@@ -15,7 +15,7 @@ type result struct {
 	delivering           time.Duration // to the last delivery, from the same start
 	receipts, deliveries *histogram
 	loadCPU              time.Duration
-	withSchema           bool // the messages carried a schema version
+	withSchema           bool // the broker gave the schema a version
 }
 
 // load publishes a warm-up and then the messages that are measured, until all are delivered to every subscription.

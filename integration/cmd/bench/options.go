@@ -24,7 +24,7 @@ type options struct {
 	against           string
 	rounds            int
 	schema            bool
-	schemaOptional    bool // a broker that ignores the schema is measured without it
+	schemaOptional    bool // a broker that ignores the schema is measured all the same
 }
 
 // reading says how the messages are consumed meanwhile.

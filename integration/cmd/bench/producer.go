@@ -30,7 +30,7 @@ type producer struct {
 	sentAt   []time.Duration // of the unanswered messages, at their number modulo window
 	receipts histogram       // from publication to receipt
 
-	schemaVersion []byte // in each message; nil: none
+	schemaVersion []byte // that the broker gave; nil: none
 }
 
 // openProducers opens them all; what was opened is returned with an error, too.
@@ -64,7 +64,11 @@ func (p *producer) create(o options) error {
 	if p.schemaVersion, err = o.schemaVersionOf(&p.c.frame); err != nil {
 		return err
 	}
-	p.t, err = newTemplate(1, o.size, p.schemaVersion)
+	version := p.schemaVersion
+	if version == nil && o.schema {
+		version = make([]byte, 8) // so that two builds move the same bytes
+	}
+	p.t, err = newTemplate(1, o.size, version)
 	return err
 }
 
