@@ -36,7 +36,7 @@ fuzz: ## frames, then commands (hand decoder against generated one), FUZZTIME ea
 
 # The detector would watch the official client here, not the daemons, and triples the time; make chaos builds the daemons with it.
 integration: build ## real client, real processes
-	cd integration && $(GO) vet ./... && $(GO) test -count=1 -timeout 20m ./...
+	cd integration && $(GO) vet ./... && $(GO) test -p 1 -count=1 -timeout 20m ./...
 
 client-suite: build ## the official client's own tests on a standalone and on a cluster; needs the network when its modules are not cached
 	cd integration && $(GO) run ./cmd/clientsuite -bin ../$(BIN) -doc ../docs/compatibility.md
@@ -70,8 +70,8 @@ conf: build ## rewrite deploy/conf from the settings that the daemons have
 gen-check: ## fail when rpc/ is stale
 	$(GO) build -C tools -o ../$(BIN)/gen ./gen && ./$(BIN)/gen -check
 
-bench: build ## throughput and cost of the whole path beside the bare loop
-	cd integration && $(GO) run ./cmd/bench -bin ../$(BIN)
+bench: build ## throughput and cost of the whole path beside the bare loop; BENCH has further flags
+	cd integration && $(GO) run ./cmd/bench -bin ../$(BIN) $(BENCH)
 
 properties: ## the tests over random operations, SEEDS seeds each
 	$(GO) test ./pkg/topic -run '^TestRandom' -timeout 60m -properties.seeds $(SEEDS)
