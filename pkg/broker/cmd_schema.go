@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -28,9 +29,12 @@ func handleGetSchema(c *conn, cmd *pulsarpb.BaseCommand) error {
 		return c.server.schemas.Get(ctx, schema.IDOf(name), version)
 	}, func(s schema.Stored, err error) {
 		r := &pulsarpb.CommandGetSchemaResponse{RequestId: proto.Uint64(req.GetRequestId())}
-		if err != nil {
+		switch {
+		case errors.Is(err, schema.ErrNotFound): // in Pulsar's words, which users search for
+			r.ErrorCode, r.ErrorMessage = pulsarpb.ServerError_TopicNotFound.Enum(), new("Topic not found or no-schema "+name.String())
+		case err != nil:
 			r.ErrorCode, r.ErrorMessage = c.server.describe(err)
-		} else {
+		default:
 			r.Schema, r.SchemaVersion = encodeSchema(schema.IDOf(name), s.Schema), encodeVersion(s.Version)
 		}
 		c.reply(&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_GET_SCHEMA_RESPONSE.Enum(), GetSchemaResponse: r})
@@ -80,7 +84,7 @@ func decodeVersion(b []byte) (int64, error) {
 	case b == nil:
 		return schema.Latest, nil
 	case len(b) == 0:
-		return 0, fmt.Errorf("%w: Empty schema version: the message was published without a schema", schema.ErrIncompatible)
+		return 0, errEmptyVersion
 	case len(b) < 8:
 		return 0, fmt.Errorf("%w: a version has 8 bytes, not %d", schema.ErrInvalid, len(b))
 	}

@@ -30,6 +30,7 @@ var (
 	errMoved          = errors.New("topic moved meanwhile, look it up again")
 	errNoConsumer     = errors.New("consumer not found")
 	errOtherConsumers = errors.New("cannot unsubscribe while other consumers are connected")
+	errEmptyVersion   = errors.New("Empty schema version")         //nolint:staticcheck // Pulsar's words
 	errNoTransactions = errors.New("Transactions are not enabled") //nolint:staticcheck // Pulsar's words
 
 	// Reasons to close a connection.
@@ -79,7 +80,7 @@ func faults() []fault {
 		{topic.ErrNotReady, pulsarpb.ServerError_ServiceNotReady},
 		{topic.ErrConsumerClosed, pulsarpb.ServerError_ServiceNotReady},
 		{topic.ErrBadSnapshot, pulsarpb.ServerError_PersistenceError},
-		{schema.ErrNotFound, pulsarpb.ServerError_TopicNotFound},
+		{errEmptyVersion, pulsarpb.ServerError_IncompatibleSchema},
 		{schema.ErrIncompatible, pulsarpb.ServerError_IncompatibleSchema},
 		{schema.ErrInvalid, pulsarpb.ServerError_IncompatibleSchema},
 		{errNotPersistent, pulsarpb.ServerError_NotAllowedError},
