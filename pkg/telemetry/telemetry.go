@@ -61,6 +61,7 @@ func (o *Options) Validate() error {
 type Telemetry struct {
 	provider *sdk.MeterProvider
 	handler  http.Handler
+	source   *source
 }
 
 // New sets the SDK up.
@@ -83,12 +84,14 @@ func New(o Options) (*Telemetry, error) {
 	if err != nil {
 		return nil, fmt.Errorf("telemetry: prometheus exporter: %w", err)
 	}
+	source := &source{}
 	return &Telemetry{
+		source: source,
 		provider: sdk.NewMeterProvider(
 			sdk.WithReader(reader), sdk.WithResource(o.resource()), sdk.WithView(bucketsByUnit),
 			sdk.WithCardinalityLimit(o.SeriesPerInstrument), sdk.WithExemplarFilter(exemplar.AlwaysOffFilter),
 		),
-		handler: promhttp.HandlerFor(registry, promhttp.HandlerOpts{
+		handler: promhttp.HandlerFor(source.beside(registry), promhttp.HandlerOpts{
 			ErrorLog: logErrors{o.Logger}, ErrorHandling: promhttp.ContinueOnError,
 			Registry: registry, MaxRequestsInFlight: maxScrapes,
 		}),
