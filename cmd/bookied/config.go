@@ -30,6 +30,7 @@ type config struct {
 	writeTimeout           time.Duration
 	groupWait              time.Duration
 	scrub                  int
+	first                  firstStartFlags
 	space                  spaceConfig
 	groups, replicas       int
 	placement              placementConfig
@@ -83,6 +84,8 @@ func (c *config) register() *settings.Set {
 func parseConfig(name string, args []string) (c *config, set *settings.Set, data string, report settings.Report, err error) {
 	fs := flag.NewFlagSet(name, flag.ContinueOnError)
 	fs.StringVar(&data, "data", "", "data directory, prepared by bookied init")
+	c = &config{}
+	c.first.register(fs)
 	file := fs.String("conf", "", "settings file, name=value lines")
 	var sets daemon.Sets
 	fs.Var(&sets, "set", "name=value, overrides the file and the environment; may be repeated")
@@ -93,7 +96,6 @@ func parseConfig(name string, args []string) (c *config, set *settings.Set, data
 	if fs.NArg() > 0 {
 		return nil, nil, "", report, fmt.Errorf("unexpected argument %q", fs.Arg(0))
 	}
-	c = &config{}
 	set = c.register()
 	report, err = set.Load(settings.Sources{File: *file, Environ: os.Environ(), Sets: sets, Strict: *strict})
 	if err == nil {

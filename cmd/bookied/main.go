@@ -15,13 +15,14 @@ func main() {
 		Doc:  "stores the ledgers and the metadata of a Geminga cluster",
 		Commands: []daemon.Command{
 			{Name: "init", Doc: "prepare an empty data directory, once", Run: initCommand},
-			{Name: "run", Doc: "serve a prepared data directory", Run: runCommand},
+			{Name: "run", Doc: "serve a data directory; with the flags of init, prepare it at the first start", Run: runCommand},
 			{Name: "decommission", Doc: "move all replicas of a bookie to others, and say how far it is", Run: op.decommission},
 			{Name: "read-only", Doc: "make a bookie take no entries in the groups that it leads, or take them again", Run: op.readOnly},
 			{Name: "inspect", Doc: "list groups, ledgers or segments of a stopped bookie's directory", Run: look.inspect},
 			{Name: "verify", Doc: "check every checksum in a stopped bookie's directory", Run: look.verify},
 			{Name: "dump", Doc: "print entries of a ledger from a stopped bookie's directory", Run: look.dump},
 			{Name: "salvage", Doc: "say what is left of a damaged group that no other replica can help, and let it begin with that", Run: look.salvage},
+			{Name: "health", Doc: "ask the bookied that runs here with these settings whether it is ready: exit code 0 or 1", Run: healthCommand},
 			{Name: "config", Doc: "print the settings and where each value comes from", Run: configCommand},
 		},
 	}.Main(os.Args[1:]))

@@ -46,6 +46,12 @@ func runCommand(ctx context.Context, args []string) error {
 	}
 	report.Log(log, "bookied")
 	s := &server{conf: conf, log: log}
+	switch err := s.firstStart(ctx, data); {
+	case errors.Is(err, context.Canceled):
+		return daemon.Finish(s.log, "bookied", nil, s.close)
+	case err != nil:
+		return err
+	}
 	if err := s.open(ctx, data); err != nil {
 		return errors.Join(err, s.close())
 	}

@@ -14,6 +14,7 @@ func main() {
 		Commands: []daemon.Command{
 			{Name: "run", Doc: "serve as a broker of a cluster", Run: runCommand},
 			{Name: "standalone", Doc: "serve with embedded bookies, everything in one process", Run: standaloneCommand},
+			{Name: "health", Doc: "ask the brokerd that runs here with these settings whether it is ready: exit code 0 or 1", Run: healthCommand},
 			{Name: "config", Doc: "print the settings and where each value comes from", Run: configCommand},
 		},
 	}.Main(os.Args[1:]))

@@ -23,7 +23,7 @@ type InitOptions struct {
 	Metadata  []Member // of the metadata group, the same list for all bookies: 1, 3 or 5
 }
 
-// Init makes a data directory, once in the life of a bookie. It is the only way a metadata group comes into being, and
+// Init makes a data directory, once in the life of a bookie. Only it and FirstStart create a metadata group, and
 // it refuses a directory that holds anything: a group that was bootstrapped again over lost state would elect a
 // leader that knows nothing.
 //
@@ -61,19 +61,34 @@ func Init(o InitOptions) (clusterID string, err error) {
 	if err := o.FS.MkdirAll(o.DataDir); err != nil {
 		return "", fmt.Errorf("init: %w", err)
 	}
+	return c.ClusterID, writeDirectory(o, c)
+}
+
+func writeDirectory(o InitOptions, c *clusterJSON) error {
 	if c.isMember() {
 		if err := bootstrapMetadata(o.MetadataDir, c); err != nil {
-			return "", fmt.Errorf("init: metadata group: %w", err)
+			return fmt.Errorf("init: metadata group: %w", err)
 		}
 	}
 	b, err := json.MarshalIndent(c, "", "  ")
 	if err != nil {
-		return "", err
+		return err
 	}
-	return c.ClusterID, writeFile(o.FS, filepath.Join(o.DataDir, clusterFile), append(b, '\n'))
+	if err := writeFile(o.FS, filepath.Join(o.DataDir, clusterFile), append(b, '\n')); err != nil {
+		return err
+	}
+	if err := o.FS.Remove(filepath.Join(o.DataDir, firstStartFile)); !isNotExist(err) {
+		return err
+	}
+	return nil
 }
 
-// refuseState fails when anything is there already. lost+found is what a fresh volume has.
+// holdsNoState is true of what a fresh volume has, and of what FirstStart leaves when it is refused.
+func holdsNoState(name string) bool {
+	return name == "lost+found" || name == lockFile || name == firstStartFile || name == firstStartFile+".tmp"
+}
+
+// refuseState fails when anything is there already.
 func refuseState(o InitOptions) error {
 	names, err := o.FS.List(o.DataDir)
 	if err != nil && !isNotExist(err) {
@@ -83,7 +98,7 @@ func refuseState(o InitOptions) error {
 		if name == clusterFile {
 			return fmt.Errorf("init: %w: %s belongs to a bookie already; start it without init", ErrExistingState, o.DataDir)
 		}
-		if name != "lost+found" {
+		if !holdsNoState(name) {
 			return fmt.Errorf("init: %w: %s holds %q", ErrExistingState, o.DataDir, name)
 		}
 	}

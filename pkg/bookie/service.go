@@ -22,7 +22,8 @@ type bookieService struct {
 }
 
 // Status implements bookiepb.BookieServer.
-func (s *bookieService) Status(context.Context, *bookiepb.StatusRequest) (*bookiepb.StatusResponse, error) {
+func (s *bookieService) Status(ctx context.Context, _ *bookiepb.StatusRequest) (*bookiepb.StatusResponse, error) {
+	s.b.tellCallerInstance(ctx)
 	return s.b.Status(), nil
 }
 

@@ -1,0 +1,91 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"geminga/pkg/admin"
+	"geminga/pkg/bookie"
+	"geminga/pkg/vfs"
+)
+
+// firstStartFlags are the flags of init. Given to run, they let it prepare an empty directory.
+type firstStartFlags struct{ id, clusterID, members string }
+
+func (f *firstStartFlags) register(fs *flag.FlagSet) {
+	fs.StringVar(&f.id, "id", "", "with --cluster-id and --members, as for init: prepare an empty directory at the first start. A prepared one keeps its id")
+	fs.StringVar(&f.clusterID, "cluster-id", "", "see --id")
+	fs.StringVar(&f.members, "members", "", "see --id")
+}
+
+// firstStart prepares an empty data directory if the flags ask for it. While it waits, /readyz and the log say for what.
+func (s *server) firstStart(ctx context.Context, data string) error {
+	f := s.conf.first
+	if f == (firstStartFlags{}) {
+		return nil
+	}
+	if f.id == "" || f.clusterID == "" || f.members == "" {
+		return errors.New("run needs all of --id, --cluster-id and --members, or none")
+	}
+	members, err := parseMembers(f.members)
+	if err != nil {
+		return err
+	}
+	switch _, clusterID, err := bookie.Identity(vfs.Disk{}, data); {
+	case err == nil && clusterID != f.clusterID:
+		return fmt.Errorf("%w: %s belongs to cluster %q, --cluster-id is %q", bookie.ErrWrongCluster, data, clusterID, f.clusterID)
+	case !errors.Is(err, bookie.ErrNotInitialized):
+		return err
+	}
+	var reason atomic.Value
+	reason.Store("asking the other bookies")
+	port, err := admin.Open(admin.Options{Address: s.conf.address(s.conf.httpPort), Logger: s.log, Ready: []admin.Check{{
+		Name: "first start", Func: func(context.Context) error { return fmt.Errorf("%s is empty: %s", data, reason.Load()) },
+	}}})
+	if err != nil {
+		return fmt.Errorf("httpServerPort: %w", err)
+	}
+	defer func() { _ = port.Close(ctx) }() // at worst it cuts a probe off
+	s.log.Info("the data directory is not prepared: asking the other bookies whether this is a first start", "data", data, "bookie", f.id)
+	complained := time.Now()
+	err = bookie.FirstStart(ctx, bookie.FirstStartOptions{
+		DataDir: data, BookieID: f.id, ClusterID: f.clusterID, Metadata: members, ListenAddress: s.conf.address(s.conf.port),
+		Waiting: func(err error) {
+			reason.Store(err.Error())
+			if time.Since(complained) >= complainEvery {
+				complained = time.Now()
+				s.log.Warn("bookied is not ready yet", "bookie", f.id, "reason", err)
+			}
+		},
+	})
+	if errors.Is(err, bookie.ErrNotFirstStart) {
+		return fmt.Errorf("%w.\n%s", err, f.howToReplace(data, members))
+	}
+	return err
+}
+
+func (f *firstStartFlags) howToReplace(data string, members []bookie.Member) string {
+	var addresses []string
+	for _, m := range members {
+		addresses = append(addresses, m.Address)
+	}
+	return fmt.Sprintf(`If the volume of %[1]s is only not mounted, mount it. If it is lost, stop this bookie and give it an id that was never used:
+  bookied init --data %[2]s --id NEW-ID --cluster-id %[3]s --members %[4]s
+Start it as before, and move the replicas of the id that the lost volume had:
+  bookied decommission --bookies %[5]s --id %[1]s
+With Compose, write "docker compose run --rm SERVICE" for the first "bookied" and "docker compose exec SERVICE /bookied" for the second`,
+		f.id, shellWord(data), f.clusterID, shellWord(f.members), shellWord(strings.Join(addresses, ",")))
+}
+
+// shellWord quotes what a shell would not take as it is.
+func shellWord(s string) string {
+	if !strings.ContainsAny(s, " \t\n'\"\\$`!&|;<>()[]{}*?~#") {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}

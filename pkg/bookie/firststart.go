@@ -1,0 +1,126 @@
+package bookie
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"geminga/pkg/metadata"
+	"geminga/pkg/vfs"
+)
+
+// firstStartFile holds the instance of a directory that waits for its first start. Other members may have recorded that
+// instance, so it has to survive a restart.
+const firstStartFile = "first-start"
+
+// ErrNotFirstStart says that a data directory is empty although the cluster has a bookie of its id.
+var ErrNotFirstStart = errors.New("the data directory is empty, but this is not the bookie's first start")
+
+// FirstStartOptions say what an empty directory on the real disk becomes.
+type FirstStartOptions struct {
+	DataDir, BookieID, ClusterID string
+	Metadata                     []Member
+	ListenAddress                string      // the bookie's own: other members ask there
+	Waiting                      func(error) // is told after each attempt what is missing
+}
+
+// FirstStart does what Init does, once the other bookies have shown that the directory is new and not a lost one. Silence
+// shows nothing: it waits until ctx ends. A directory that is prepared is left alone.
+func FirstStart(ctx context.Context, o FirstStartOptions) error {
+	disk := vfs.Disk{}
+	if _, err := readCluster(disk, o.DataDir); !errors.Is(err, ErrNotInitialized) {
+		return err
+	}
+	instance, err := newID()
+	if err != nil {
+		return err
+	}
+	c := &clusterJSON{Format: clusterFormat, ClusterID: o.ClusterID, BookieID: o.BookieID, Instance: instance, Metadata: o.Metadata}
+	if err := c.validate(); err != nil {
+		return err
+	}
+	if err := disk.MkdirAll(o.DataDir); err != nil {
+		return err
+	}
+	lock, err := disk.Lock(filepath.Join(o.DataDir, lockFile))
+	if err != nil {
+		return fmt.Errorf("cannot lock %s: %w", o.DataDir, err)
+	}
+	defer lock.Close()
+	dirs := InitOptions{FS: disk, DataDir: o.DataDir, MetadataDir: filepath.Join(o.DataDir, "metadata")}
+	if c.Instance, err = beginFirstStart(dirs, instance); err != nil {
+		return err
+	}
+	peers, err := awaitFirstStart(ctx, o, c)
+	if err != nil {
+		return err
+	}
+	if err := refuseState(dirs); err != nil { // init may have run meanwhile
+		return err
+	}
+	b, _ := json.Marshal(peers) // strings always encode
+	if err := writeFile(disk, filepath.Join(o.DataDir, peersFile), b); err != nil {
+		return err
+	}
+	return writeDirectory(dirs, c)
+}
+
+// beginFirstStart returns the instance of an earlier attempt, whose other files it removes, or else stores the one given.
+func beginFirstStart(o InitOptions, instance string) (string, error) {
+	path := filepath.Join(o.DataDir, firstStartFile)
+	earlier, err := readFile(o.FS, path)
+	switch {
+	case isNotExist(err):
+		if err := refuseState(o); err != nil {
+			return "", err
+		}
+		return instance, writeFile(o.FS, path, []byte(instance))
+	case err != nil:
+		return "", err
+	case !idPattern.Match(earlier):
+		return "", fmt.Errorf("%s is damaged", path)
+	}
+	names, err := o.FS.List(o.DataDir)
+	if err != nil {
+		return "", err
+	}
+	unfinished := []string{peersFile, peersFile + ".tmp", "metadata", clusterFile + ".tmp"}
+	for _, name := range names {
+		if !holdsNoState(name) && !slices.Contains(unfinished, name) {
+			return "", fmt.Errorf("%w: %s holds %q", ErrExistingState, o.DataDir, name)
+		}
+	}
+	for _, name := range unfinished {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(o.DataDir, name)))
+	}
+	return string(earlier), err
+}
+
+// awaitFirstStart asks the cluster until it has an answer, and returns the members whose instances are to be recorded.
+func awaitFirstStart(ctx context.Context, o FirstStartOptions, c *clusterJSON) (map[string]metadata.BookieInfo, error) {
+	listener, err := net.Listen("tcp", o.ListenAddress)
+	if err != nil {
+		return nil, fmt.Errorf("cannot listen on %s: %w", o.ListenAddress, err)
+	}
+	defer answerAsEmpty(listener, c)()
+	ask := askRegistry
+	if c.isMember() {
+		ask = askMembers
+	}
+	for {
+		peers, err := ask(ctx, c)
+		if err == nil || errors.Is(err, ErrNotFirstStart) {
+			return peers, err
+		}
+		o.Waiting(err)
+		if err := pause(ctx, 200*time.Millisecond); err != nil {
+			return nil, err
+		}
+	}
+}
