@@ -21,9 +21,10 @@ func TestSettingsArrive(t *testing.T) {
 		"maxUnackedMessagesPerSubscriptionOnBrokerBlocked": "0.5", "inProgressRequestFrameMemoryLimitEnabled": "TRACKING",
 		"maxMessagePublishBufferSizeInMB": "7", "maxOutboundBufferSizeInMB": "7", "brokerDeleteInactiveTopicsMaxInactiveDurationSeconds": "7",
 		"logFormat": "json", "advertisedAddress": "127.0.0.9", "schemaCompatibilityStrategy": "BACKWARD",
-		"advertisedListeners": "outside:pulsar://127.0.0.9:1",
+		"advertisedListeners": "outside:pulsar://127.0.0.9:1", "bindAddresses": "outside:pulsar://127.0.0.9:1",
 	}
-	before, _, _, _, err := parseConfig("test", nil)
+	const listener = "--set=advertisedListeners=outside:pulsar://127.0.0.8:1" // for bindAddresses
+	before, _, _, _, err := parseConfig("test", []string{listener})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +33,7 @@ func TestSettingsArrive(t *testing.T) {
 		if !ok {
 			value = another(def)
 		}
-		c, _, _, _, err := parseConfig("test", []string{"--set", name + "=" + value})
+		c, _, _, _, err := parseConfig("test", []string{listener, "--set", name + "=" + value})
 		if err != nil {
 			t.Error(err)
 			continue

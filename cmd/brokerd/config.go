@@ -26,6 +26,7 @@ type config struct {
 	everywhere                      string // what others dial when bind is all addresses
 	port, webPort, gossip           int
 	metadataURL, bookieCluster      string
+	binds                           []listenerEntry
 	join                            []string
 	gossipKey                       string
 	pprof                           bool
@@ -72,7 +73,7 @@ func (c *config) registerNetwork(s *settings.Set) {
 	s.String(&c.cluster, "clusterName", "standalone", "name of the cluster in generated producer names and in the admin API")
 	s.String(&c.bind, "bindAddress", "0.0.0.0", "address on which all ports listen")
 	s.String(&c.advertised, "advertisedAddress", "", "host that lookups answer and others dial; empty: bindAddress; when that is 0.0.0.0, the name of this machine, or localhost in standalone")
-	s.Func("advertisedListeners", "", "name:pulsar://host:port,…: what lookups answer to clients that name a listener; other schemes have no effect", listeners(&c.options.Listeners))
+	c.registerListeners(s)
 	s.Int(&c.port, "brokerServicePort", 6650, ports, "port of the Pulsar binary protocol")
 	s.Int(&c.webPort, "webServicePort", 8080, ports, "port of the admin API, health and metrics")
 	s.String(&c.metadataURL, "metadataStoreUrl", "", "bookied:host:port,host:port of some bookies; the others are found through them")
@@ -144,6 +145,9 @@ func (c *config) check() error {
 	if err := settings.CheckAdvertised(c.advertised); err != nil {
 		return err
 	}
+	if err := c.checkBinds(); err != nil {
+		return err
+	}
 	o := c.brokerOptions()
 	o.EnsureDefaults()
 	if err := o.CheckSettings(); err != nil {
@@ -200,7 +204,7 @@ func (c *config) bookies() ([]string, error) {
 func (c *config) brokerOptions() broker.Options {
 	o := c.options
 	o.ClusterName = c.cluster
-	o.ListenAddress = c.address(c.port)
+	o.ListenAddress, o.BindAddresses = c.address(c.port), c.bindAddresses("pulsar")
 	o.Topic = noLimit(o.Topic)
 	o.Ledger.MaxEntriesPerLedger = int64(c.maxEntries)
 	o.Ledger.MaxBytesPerLedger = int64(c.maxSizeMB) << 20

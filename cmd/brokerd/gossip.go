@@ -68,7 +68,7 @@ func (s *server) openGossip(ctx context.Context, bookies []string) error {
 		Name: s.broker.ID(), Role: cluster.Broker, Cluster: id,
 		Services: map[string]string{
 			servicePulsar: s.broker.ServiceURL(), serviceIncarnation: s.broker.Incarnation(),
-			serviceWeb: "http://" + s.conf.advertise(s.conf.webPort),
+			serviceWeb: s.conf.webURL(),
 		},
 		Bind:      s.conf.address(s.conf.gossip),
 		Advertise: s.conf.gossipAdvertise(),

@@ -29,6 +29,8 @@ type server struct {
 	http    *admin.Server
 	members members // gossip; unused in standalone
 
+	webListeners []*admin.Server // the http:// ports of bindAddresses
+
 	hush   context.CancelFunc // ends join and announce
 	joined sync.WaitGroup
 	failed chan error // why the daemon cannot go on
@@ -95,8 +97,8 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 		return err
 	}
 	o := s.conf.brokerOptions()
-	o.AdvertisedURL = "pulsar://" + s.conf.advertise(s.conf.port)
-	o.AdvertisedWebURL = "http://" + s.conf.advertise(s.conf.webPort)
+	o.AdvertisedURL = s.conf.serviceURL()
+	o.AdvertisedWebURL = s.conf.webURL()
 	o.ID = s.conf.advertise(s.conf.port)
 	o.Bookies, o.Store, o.Watch = s.client, s.client, s.client.Watch
 	if o.Standalone = s.alone(); !o.Standalone {
@@ -113,6 +115,9 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	}
 	if s.http, err = admin.Open(s.adminOptions()); err != nil {
 		return fmt.Errorf("webServicePort: %w", err)
+	}
+	if err := s.openWebListeners(); err != nil {
+		return err
 	}
 	s.log.Info("brokerd listens", "cluster", s.conf.cluster, "pulsar", s.broker.ServiceURL(), "http", s.http.Addr().String())
 	ctx, s.hush = context.WithCancel(ctx)
@@ -185,6 +190,9 @@ func (s *server) close() error {
 	}
 	if c := s.members.cluster.Load(); c != nil {
 		errs = append(errs, c.Close())
+	}
+	for _, port := range s.webListeners {
+		errs = append(errs, port.Close(ctx))
 	}
 	if s.http != nil {
 		errs = append(errs, s.http.Close(ctx))

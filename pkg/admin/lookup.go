@@ -1,17 +1,11 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 
 	"geminga/pkg/protocol"
 )
-
-// Listeners translates a broker's service URL for a client that names a listener.
-type Listeners interface {
-	ListenerURL(ctx context.Context, serviceURL, listener string) (string, error)
-}
 
 // lookupAnswer is Pulsar's LookupData.
 type lookupAnswer struct {
@@ -33,13 +27,15 @@ func (h *handler) serveLookup(w http.ResponseWriter, r *http.Request) {
 		case err != nil:
 			return err
 		case !at.Owned:
-			return redirect(w, r, at)
+			return h.redirect(w, r, at)
 		}
 		if l, ok := h.opts.Broker.(Listeners); ok {
-			listener := cmp.Or(r.URL.Query().Get("listenerName"), r.Header.Get("X-Pulsar-ListenerName"))
-			if at.ServiceURL, err = l.ListenerURL(ctx, at.ServiceURL, listener); err != nil {
+			if at.ServiceURL, err = l.ListenerURL(ctx, at.ServiceURL, h.listener(r)); err != nil {
 				return err
 			}
+		}
+		if at.WebURL, err = h.clientWebURL(r, at.WebURL); err != nil {
+			return err
 		}
 		writeJSON(w, http.StatusOK, lookupAnswer{
 			BrokerURL: at.ServiceURL, BrokerURLTLS: at.TLSURL, HTTPURL: at.WebURL, NativeURL: at.ServiceURL,

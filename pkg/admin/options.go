@@ -53,7 +53,8 @@ type Check struct {
 
 // Options of the HTTP port. Whatever is nil is not served.
 type Options struct {
-	Address string // host:port, for Open
+	Address  string // host:port, for Open
+	Listener string // of requests that name none: lookups and redirects answer its addresses
 
 	Ready    []Check                                // all must hold: /readyz, /status.html, /admin/v2/brokers/ready
 	Health   func(ctx context.Context) error        // a message's round trip, or as much of it as can be: /admin/v2/brokers/health

@@ -39,7 +39,7 @@ func (h *handler) hereOrRedirect(w http.ResponseWriter, r *http.Request, name pr
 	case at.Here:
 		return here()
 	}
-	return redirect(w, r, at)
+	return h.redirect(w, r, at)
 }
 
 // plainOrPartitioned serves a topic without partitions on its owner, and a partitioned one on any broker.
@@ -63,8 +63,12 @@ func (h *handler) locate(ctx context.Context, name protocol.TopicName, authorita
 }
 
 // redirect sends a request to where its topic is.
-func redirect(w http.ResponseWriter, r *http.Request, at broker.Location) error {
-	target, err := url.Parse(at.WebURL)
+func (h *handler) redirect(w http.ResponseWriter, r *http.Request, at broker.Location) error {
+	webURL, err := h.clientWebURL(r, at.WebURL)
+	if err != nil {
+		return err
+	}
+	target, err := url.Parse(webURL)
 	if err != nil || target.Host == "" {
 		return fmt.Errorf("%w: %s", errNoWebURL, at.ServiceURL)
 	}

@@ -26,9 +26,10 @@ func handleLookup(c *conn, cmd *pulsarpb.BaseCommand) error {
 		c.server.metrics.lookup(p, err, time.Since(began))
 		c.located(request, p, err)
 	}
-	d, listener := c.server.Directory(), req.GetAdvertisedListenerName()
-	if b := c.server.owners.owned(name); b != nil && listener == "" && !c.server.closing.Load() {
-		answer(place{bundle: b}, nil)
+	d, listener := c.server.Directory(), cmp.Or(req.GetAdvertisedListenerName(), c.listener())
+	own, known := c.server.opts.Listeners[listener]
+	if b := c.server.owners.owned(name); b != nil && (known || listener == "") && !c.server.closing.Load() {
+		answer(place{bundle: b, url: own}, nil)
 		return nil
 	}
 	askMetadata(c, func(ctx context.Context) (place, error) {

@@ -63,6 +63,9 @@ type Options struct {
 	AdvertisedURLTLS string
 	AdvertisedWebURL string            // http:// of the admin API, for requests about topics that are served here
 	Listeners        map[string]string // advertisedListeners: service URLs by name
+	WebListeners     map[string]string // and their http:// URLs
+	InternalListener string            // internalListenerName: the name of AdvertisedURL and AdvertisedWebURL
+	BindAddresses    []BindAddress     // the pulsar:// ports of bindAddresses
 	// Standalone says that there is no other broker: lookups tell clients to keep to the address that they have dialled.
 	Standalone bool
 

@@ -65,7 +65,10 @@ type Server struct {
 }
 
 // urls are the addresses of this broker, as clients are told them.
-type urls struct{ plain, tls string }
+type urls struct {
+	plain, tls string
+	bound      []boundPort
+}
 
 // Open starts a broker. It listens when Open returns; ctx bounds the opening only.
 func Open(ctx context.Context, o Options) (*Server, error) {
@@ -105,7 +108,7 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 	}
 	s.sweeping.Go(func() { s.sweep(s.life) })
 	s.sweeping.Go(func() { s.clear(s.life) })
-	if len(o.Listeners) > 0 {
+	if len(o.Listeners)+len(o.WebListeners) > 0 {
 		s.sweeping.Go(func() { s.storeListeners(s.life) })
 	}
 	if o.Watch != nil {
@@ -185,6 +188,9 @@ func (s *Server) listen(ctx context.Context) error {
 		return fmt.Errorf("broker: listen on %s (brokerServicePort): %w", o.ListenAddress, err)
 	}
 	def(&u.plain, "pulsar://"+addr.String())
+	if u.bound, err = s.bindListeners(ctx, addr); err != nil {
+		return err
+	}
 	if o.ListenAddressTLS != "" {
 		addr, err := s.group.ListenTLS(ctx, "tcp", o.ListenAddressTLS, o.TLSConfig)
 		if err != nil {
