@@ -117,9 +117,6 @@ func (b *Bookie) open() error {
 	b.groups = newGroups(groupDeps{
 		opts: o, journal: b.journal, links: b.links, metrics: b.metrics, log: b.log, intake: &b.intake, reserve: b.reserve,
 	}, b.self.bookieID, b.fail)
-	if err := b.observeLost(o.MeterProvider); err != nil {
-		return err
-	}
 	b.groups.confirm = b.confirmLeft
 	b.groups.ask, b.groups.ctx = b.statusOf, b.ctx
 	b.groups.opened = func(g *group) {
@@ -130,10 +127,14 @@ func (b *Bookie) open() error {
 		return err
 	}
 	b.checkSpace() // before anybody can give it replicas
+	if b.metrics.state, err = observeState(b); err != nil {
+		return err
+	}
 	b.serve()
 	b.work.start(b.enroll)
 	b.work.start(b.watchJournal)
 	b.work.start(b.watchdog)
+	b.work.start(b.logProblems)
 	b.work.start(b.takeSnapshots)
 	b.work.start(b.reclaim)
 	b.work.start(b.halt)
@@ -291,6 +292,7 @@ func (b *Bookie) close(ctx context.Context) error {
 	polite, cancel := context.WithTimeout(ctx, politeClose)
 	defer cancel()
 	b.cancel()
+	b.metrics.close()
 	if b.groups != nil && b.server != nil {
 		b.groups.refuse(polite)
 	}

@@ -32,7 +32,7 @@ func (b *Bookie) checkSpace() {
 	}
 	least := b.opts.MinFreeSpace
 	if b.intake.full.Load() {
-		least = b.opts.MinFreeSpaceLwm + b.reserve.missing()
+		least = b.resumesAt()
 	}
 	low := free < least || b.reserve.short.Load()
 	if low {
@@ -42,11 +42,15 @@ func (b *Bookie) checkSpace() {
 		return
 	}
 	if low {
-		b.log.Warn("disk nearly full: no entries are taken, reads and deletes go on", "dir", dir, "free", free)
+		b.log.Warn("disk nearly full: no entries are taken, reads and deletes go on; make room or delete topics, it goes on by itself",
+			"dir", dir, "free", free, "needed", b.resumesAt())
 	} else {
 		b.log.Info("disk has room again: entries are taken", "dir", dir, "free", free)
 	}
 }
+
+// resumesAt is the free space from which a full bookie takes entries again.
+func (b *Bookie) resumesAt() uint64 { return b.opts.MinFreeSpaceLwm + b.reserve.missing() }
 
 // shed has the journal keep less for itself: what reclaim gave back has to become free space.
 func (b *Bookie) shed() {

@@ -2,14 +2,11 @@ package bookie
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
-
-	"go.opentelemetry.io/otel/metric"
 
 	"geminga/pkg/ledger"
 )
@@ -124,17 +121,6 @@ func (gs *groups) unreadable() error {
 // Unreadable returns nil unless entries of a group are known to be damaged or missing here, and no other replica has them, or
 // there is none. Everything else is served meanwhile.
 func (b *Bookie) Unreadable() error { return b.groups.unreadable() }
-
-// observeLost makes the metric of it.
-func (b *Bookie) observeLost(provider metric.MeterProvider) error {
-	_, err := provider.Meter("geminga/bookie").Int64ObservableGauge("geminga.bookie.unreadable.groups",
-		metric.WithDescription("ledger groups with entries that cannot be read here, and that no other replica has"),
-		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
-			o.Observe(b.groups.unreadableGroups())
-			return nil
-		}))
-	return err
-}
 
 func (gs *groups) unreadableGroups() (n int64) {
 	for _, g := range gs.all() {

@@ -3,6 +3,7 @@ package bookie
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -36,6 +37,9 @@ type metrics struct {
 	compares  metric.Int64Counter
 	differs   metric.Int64Counter
 
+	elections atomic.Int64
+	state     metric.Registration // of stateMetrics
+
 	ok, refused, unknown metric.MeasurementOption
 }
 
@@ -61,7 +65,7 @@ func newMetrics(provider metric.MeterProvider) (*metrics, error) {
 	m.bytes = counter("geminga.bookie.proposal.bytes", "By", "bytes proposed")
 	m.commands = counter("geminga.bookie.submissions", "", "runs of commands gathered into proposals")
 	latency, err := meter.Float64Histogram("geminga.bookie.apply.duration", metric.WithUnit("s"),
-		metric.WithDescription("from the proposal to its results"),
+		metric.WithDescription("time from a Raft proposal to its results"),
 		metric.WithExplicitBucketBoundaries(0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10))
 	m.latency, errs = latency, append(errs, err)
 	m.queue = gauge("geminga.bookie.queue.bytes", "By", "commands that wait to be proposed")
@@ -86,10 +90,17 @@ func newMetrics(provider metric.MeterProvider) (*metrics, error) {
 		return nil, err
 	}
 	// What nobody has counted yet is not exported, and an alert on its increase would miss the first fault.
-	for _, fault := range []metric.Int64Counter{m.rot, m.drift, m.repairs, m.differs} {
+	for _, fault := range []metric.Int64Counter{m.rot, m.drift, m.repairs, m.differs, m.fetches, m.fetchSize} {
 		fault.Add(context.Background(), 0)
 	}
 	return m, nil
+}
+
+// close is safe after a partial open.
+func (m *metrics) close() {
+	if m != nil && m.state != nil {
+		_ = m.state.Unregister() // the SDK's is never an error
+	}
 }
 
 func (m *metrics) repaired() { m.repairs.Add(context.Background(), 1) }
@@ -149,6 +160,7 @@ func (m *metrics) leading(yes bool) {
 	n := int64(-1)
 	if yes {
 		n = 1
+		m.elections.Add(1)
 	}
 	m.leaders.Add(context.Background(), n)
 }

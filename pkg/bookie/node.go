@@ -128,6 +128,7 @@ func (n *node) follow() {
 	for {
 		select {
 		case leading = <-n.notify:
+			n.transport.followers.reset()
 			if !leading {
 				n.setReady(0)
 				idle = time.After(aloneRetry)

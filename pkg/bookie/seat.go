@@ -124,7 +124,11 @@ func opensLater(err error) bool {
 func (s *seat) open() error {
 	d := metaDeps{
 		opts: &s.b.opts, links: s.b.links, spare: s.b.reserve, joining: s.now.State == seatJoining,
-		onReady: func(bool) { s.b.place() }, failed: func(err error) {
+		onReady: func(leading bool) {
+			s.b.metrics.elections.Add(oneIf(leading))
+			s.b.place()
+		},
+		failed: func(err error) {
 			if !errors.Is(err, errUnwritten) { // else see again
 				s.b.fail(err)
 			}

@@ -2,6 +2,7 @@ package bookie
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 // simLog keeps the last lines that the bookies of a simulation logged: a failure is printed with them.
 type simLog struct {
+	level slog.Leveler // nil: everything
 	mu    sync.Mutex
 	lines []string
 }
@@ -29,7 +31,7 @@ func (l *simLog) Write(p []byte) (int, error) {
 }
 
 func (l *simLog) logger() *slog.Logger {
-	return slog.New(slog.NewTextHandler(l, &slog.HandlerOptions{Level: slog.LevelDebug, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+	return slog.New(slog.NewTextHandler(l, &slog.HandlerOptions{Level: cmp.Or[slog.Leveler](l.level, slog.LevelDebug), ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey {
 			return slog.Attr{}
 		}

@@ -36,6 +36,7 @@ type transport struct {
 	ahead     atomic.Pointer[ahead]         // nil: calls go as raft makes them
 	lagging   *lagging
 	witnesses witnesses
+	followers followers
 	thrift    *thrift
 	goal      atomic.Uint64                // what the group had committed when its leader first said so; 0: not yet
 	silent    atomic.Bool                  // the replica is not asked for its vote, nor to stand for election
@@ -53,6 +54,7 @@ func newTransport(group ledger.GroupID, links *links, h *health, o RaftOptions) 
 		group: group, self: links.self.bookieID, links: links, health: h,
 		timeout: o.RPCTimeout, snapshots: o.SnapshotTimeout,
 		inbox: make(chan raft.RPC), closed: make(chan struct{}), lagging: &lagging{},
+		followers: followers{by: map[raft.ServerID]lastAnswer{}},
 	}
 }
 
@@ -119,6 +121,7 @@ func (t *transport) appendEntries(id raft.ServerID, args *raft.AppendEntriesRequ
 	appendResultFromPB(r, resp)
 	if resp.Term == args.Term {
 		t.witnesses.answered(id, args.Term, call)
+		t.followers.answered(id, args, resp)
 	}
 	return nil
 }

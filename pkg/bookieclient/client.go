@@ -29,6 +29,7 @@ type Client struct {
 	conns    *conns
 	topology *topology
 	sick     sick
+	outages  outages
 	streams  streams
 	ids      ids
 	foreign  sync.Map  // addresses of bookies of other clusters, as logged
@@ -52,6 +53,10 @@ func Open(opts Options) (*Client, error) {
 	c.conns.cluster.join(opts.ClusterID)
 	c.topology = newTopology(opts.Bookies, opts.StatusInterval)
 	c.conns.cluster.resident = c.topology.resident
+	if m.storage, err = c.observeStorage(); err != nil {
+		c.cancel()
+		return nil, fmt.Errorf("bookieclient: %w", err)
+	}
 	c.life.start(c.pollStatus)
 	c.life.start(c.watchTopology)
 	c.life.start(c.watchStreams)
@@ -67,6 +72,7 @@ func (c *Client) Shutdown() {
 	c.cancel()
 	c.life.wait()
 	c.conns.close()
+	_ = c.metrics.storage.Unregister() // the SDK's is never an error
 }
 
 // async runs f, which ends with a callback, on a goroutine of the client. After Shutdown it still runs, on one that

@@ -71,6 +71,7 @@ func (t *topology) applyGroup(it metadata.Item) error {
 func (c *Client) pollStatus() {
 	for {
 		c.pollOnce()
+		c.noteOutages()
 		wait := c.opts.StatusInterval
 		if !c.topology.anyReady() {
 			wait /= 5

@@ -14,8 +14,14 @@ import (
 // avoid none). Ids grow over all brokers.
 func (c *Client) Create(epoch ledger.Epoch, avoid ledger.GroupID, done func(ledger.Ref, error)) {
 	c.async(func() {
+		began := time.Now()
 		ref, err := c.create(epoch, avoid)
-		if err == nil {
+		known, _ := c.outages.ofCreating()
+		c.outages.created(began, err)
+		if err != nil {
+			c.metrics.createFailed()
+			err = c.explain(known, err)
+		} else {
 			c.metrics.created()
 			if s := c.stream(ref.Group); s != nil {
 				s.opened(ref.ID)
@@ -29,8 +35,8 @@ func (c *Client) create(epoch ledger.Epoch, avoid ledger.GroupID) (ledger.Ref, e
 	ctx, cancel := context.WithTimeout(c.ctx, c.opts.CallTimeout)
 	defer cancel()
 	var id ledger.ID
-	last := ledger.ErrNoBookies
-	for attempt := 0; c.pause(ctx, attempt); attempt++ {
+	last, began := ledger.ErrNoBookies, time.Now()
+	for attempt := 0; !c.staysFull(began, last) && c.pause(ctx, attempt); attempt++ {
 		if id == 0 {
 			fresh, err := c.nextID(ctx)
 			if err != nil && ctx.Err() != nil && errors.Is(last, ledger.ErrReadOnly) {
@@ -54,7 +60,7 @@ func (c *Client) create(epoch ledger.Epoch, avoid ledger.GroupID) (ledger.Ref, e
 		if ctx.Err() == nil || !errors.Is(last, ledger.ErrReadOnly) { // the end cuts an attempt short: that is not why
 			last = err
 		}
-		c.log.Warn("cannot create a ledger", "group", ref.Group, "error", err)
+		c.log.Debug("cannot create a ledger", "group", ref.Group, "error", err)
 		switch {
 		case errors.Is(err, ledger.ErrExists):
 			id = 0 // somebody else's, who may need it
@@ -150,6 +156,9 @@ func (c *Client) execute(ctx context.Context, ref ledger.Ref, cmd *ledger.Comman
 			unknown = true
 		}
 		last = describe(r)
+	}
+	if cmd.Op != ledger.OpCreate { // which goes on to other groups
+		last = c.explain(c.outages.ofGroup(ref.Group), last)
 	}
 	if unknown {
 		return ledger.NoEntry, fmt.Errorf("%w: %s of %v: %w", ledger.ErrUnknown, cmd.Op, ref, last)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 )
 
@@ -20,6 +21,8 @@ type metrics struct {
 	creates  metric.Int64Counter
 	reads    metric.Int64Counter
 	retries  metric.Int64Counter
+	failures metric.Int64Counter
+	storage  metric.Registration
 }
 
 func newMetrics(provider metric.MeterProvider) (*metrics, error) {
@@ -38,6 +41,7 @@ func newMetrics(provider metric.MeterProvider) (*metrics, error) {
 		resent:   counter("geminga.bookieclient.append.resent", "{command}", "Append commands sent again."),
 		sessions: counter("geminga.bookieclient.append.sessions", "{stream}", "Append streams opened."),
 		creates:  counter("geminga.bookieclient.creates", "{ledger}", "Ledgers created."),
+		failures: counter("geminga.bookieclient.create.failures", "{call}", "Ledgers that no group could create in time."),
 		reads:    counter("geminga.bookieclient.reads", "{call}", "Reads answered."),
 		retries:  counter("geminga.bookieclient.retries", "{try}", "Attempts beyond the first of calls and reads."),
 	}
@@ -45,8 +49,11 @@ func newMetrics(provider metric.MeterProvider) (*metrics, error) {
 	m.answers, err = meter.Float64Histogram("geminga.bookieclient.append.duration", metric.WithUnit("s"),
 		metric.WithDescription("From sending an append message to its last answer."),
 		metric.WithExplicitBucketBoundaries(.0005, .001, .002, .005, .01, .02, .05, .1, .25, .5, 1, 2.5))
-	faults = append(faults, err)
-	return m, errors.Join(faults...)
+	if err := errors.Join(append(faults, err)...); err != nil {
+		return nil, err
+	}
+	m.failures.Add(context.Background(), 0) // or an alert on its increase would miss the first
+	return m, nil
 }
 
 func (m *metrics) sent(b *batch) {
@@ -67,3 +74,45 @@ func (m *metrics) opened()  { m.sessions.Add(context.Background(), 1) }
 func (m *metrics) created() { m.creates.Add(context.Background(), 1) }
 func (m *metrics) read()    { m.reads.Add(context.Background(), 1) }
 func (m *metrics) retried() { m.retries.Add(context.Background(), 1) }
+
+func (m *metrics) createFailed() { m.failures.Add(context.Background(), 1) }
+
+func (c *Client) observeStorage() (metric.Registration, error) {
+	meter := c.opts.MeterProvider.Meter("geminga/bookieclient")
+	var faults []error
+	gauge := func(name, unit, text string) metric.Int64ObservableGauge {
+		g, err := meter.Int64ObservableGauge(name, metric.WithUnit(unit), metric.WithDescription(text))
+		faults = append(faults, err)
+		return g
+	}
+	bookies := gauge("geminga.bookieclient.bookies", "{bookie}", "Bookies as this broker sees them: writable, read_only or silent.")
+	groups := gauge("geminga.bookieclient.groups", "{group}", "Ledger groups as this broker sees them: writable, read_only or leaderless.")
+	writable := gauge("geminga.bookieclient.writable", "", "1 while this broker can create a ledger, else 0.")
+	if err := errors.Join(faults...); err != nil {
+		return nil, err
+	}
+	return meter.RegisterCallback(func(_ context.Context, o metric.Observer) error {
+		put := func(g metric.Int64ObservableGauge, counts map[State]int64) {
+			for state, n := range counts {
+				o.ObserveInt64(g, n, metric.WithAttributes(attribute.String("state", string(state))))
+			}
+		}
+		s := c.Storage()
+		counts := map[State]int64{Writable: 0, ReadOnly: 0, Silent: 0}
+		for _, b := range s.Bookies {
+			counts[b.State]++
+		}
+		put(bookies, counts)
+		counts = map[State]int64{Writable: 0, ReadOnly: 0, Leaderless: 0}
+		for _, g := range s.Groups {
+			counts[g.State]++
+		}
+		put(groups, counts)
+		if c.CanCreate() == nil {
+			o.ObserveInt64(writable, 1)
+		} else {
+			o.ObserveInt64(writable, 0)
+		}
+		return nil
+	}, bookies, groups, writable)
+}

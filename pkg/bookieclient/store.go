@@ -188,6 +188,9 @@ func (c *Client) askLeader(ctx context.Context, repeatable bool, call leaderCall
 			break
 		}
 	}
+	if ctx.Err() != nil {
+		last = c.explain(c.outages.ofGroup(ledger.MetadataGroup), last)
+	}
 	if unknown {
 		return fmt.Errorf("%w: %w", ledger.ErrUnknown, last)
 	}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+	"go.opentelemetry.io/otel/metric"
 )
 
 // Cluster is this process's membership. Make it with Open.
@@ -30,6 +32,8 @@ type Cluster struct {
 	once   sync.Once
 
 	subscribers subscribers
+	departures  departures
+	metrics     metric.Registration
 }
 
 // Open starts gossiping. It joins the others in the background, again and again, and so succeeds when it is alone.
@@ -47,6 +51,10 @@ func Open(opts Options) (*Cluster, error) {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.publish(nil)
 	c.lost.Store(&map[string]time.Time{})
+	if c.metrics, err = c.observeMembers(); err != nil {
+		c.cancel()
+		return nil, fmt.Errorf("cluster: %w", err)
+	}
 	c.wg.Go(c.follow)
 
 	c.opened = time.Now()
@@ -57,7 +65,7 @@ func Open(opts Options) (*Cluster, error) {
 	if err != nil {
 		c.cancel()
 		c.wg.Wait()
-		return nil, fmt.Errorf("cluster: bind %s: %w", opts.Bind, err)
+		return nil, fmt.Errorf("cluster: bind %s: %w", opts.Bind, errors.Join(err, c.metrics.Unregister()))
 	}
 	c.self, _ = parseNode(c.list.LocalNode())
 	c.wg.Go(c.keepJoining)
@@ -135,7 +143,7 @@ func (c *Cluster) Close() error {
 		if leaveErr := c.list.Leave(c.opts.LeaveTimeout); leaveErr != nil {
 			c.log.Warn("could not tell everybody about leaving", "error", leaveErr)
 		}
-		err = c.list.Shutdown()
+		err = errors.Join(c.list.Shutdown(), c.metrics.Unregister())
 		c.wg.Wait()
 	})
 	if err != nil {

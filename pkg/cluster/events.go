@@ -90,6 +90,7 @@ func (c *Cluster) take(alive map[string]Member, ev *event) {
 		delete(alive, ev.node.Name)
 		c.log.Info("member gone", "member", m.Name, "incarnation", m.Incarnation)
 		c.remember(m.Address, true)
+		c.departures.add(m)
 	default:
 		level := slog.LevelInfo
 		if _, known := alive[ev.node.Name]; known {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+	"go.opentelemetry.io/otel/metric"
+	"go.opentelemetry.io/otel/metric/noop"
 )
 
 // Role says what a member does.
@@ -41,7 +43,8 @@ type Options struct {
 	// SecretKey encrypts gossip when set: 16, 24 or 32 bytes, the same for all.
 	SecretKey []byte
 
-	Logger *slog.Logger
+	Logger        *slog.Logger
+	MeterProvider metric.MeterProvider
 
 	// ProbeInterval and ProbeTimeout decide how soon a dead member is noticed. On starved machines raise them (5 s, 2 s):
 	// wrong accusations cost more than late ones.
@@ -63,6 +66,9 @@ type Options struct {
 func (o *Options) EnsureDefaults() {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.MeterProvider == nil {
+		o.MeterProvider = noop.NewMeterProvider()
 	}
 	if o.ProbeInterval == 0 {
 		o.ProbeInterval = time.Second

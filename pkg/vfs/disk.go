@@ -94,7 +94,16 @@ func (Disk) Lock(name string) (io.Closer, error) {
 }
 
 // FreeSpace implements FS.
-func (Disk) FreeSpace(dir string) (uint64, error) { return freeSpace(dir) }
+func (Disk) FreeSpace(dir string) (uint64, error) {
+	_, free, err := space(dir)
+	return free, err
+}
+
+// TotalSpace implements FS.
+func (Disk) TotalSpace(dir string) (uint64, error) {
+	total, _, err := space(dir)
+	return total, err
+}
 
 // diskFile is an *os.File with the calls that os does not have.
 type diskFile struct {

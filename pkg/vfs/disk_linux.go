@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -54,3 +55,5 @@ func wrapSyscall(op string, f *os.File, err error) error {
 	}
 	return &os.PathError{Op: op, Path: f.Name(), Err: err}
 }
+
+func size(s *unix.Statfs_t) uint64 { return s.Blocks * uint64(cmp.Or(s.Frsize, s.Bsize)) }

@@ -36,3 +36,5 @@ func (*directFile) write(*os.File, []byte, int64) (n int, err error, done bool) 
 }
 
 func (*directFile) close() error { return nil }
+
+func size(s *unix.Statfs_t) uint64 { return s.Blocks * uint64(s.Bsize) }

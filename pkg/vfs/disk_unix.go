@@ -24,10 +24,10 @@ func flock(f *os.File, how int) error {
 	return err
 }
 
-func freeSpace(dir string) (uint64, error) {
+func space(dir string) (total, free uint64, err error) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(dir, &s); err != nil {
-		return 0, &os.PathError{Op: "statfs", Path: dir, Err: err}
+		return 0, 0, &os.PathError{Op: "statfs", Path: dir, Err: err}
 	}
-	return available(&s), nil
+	return size(&s), available(&s), nil
 }

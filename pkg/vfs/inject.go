@@ -257,6 +257,9 @@ func (i *Inject) FreeSpace(dir string) (uint64, error) {
 	return i.fs.FreeSpace(dir)
 }
 
+// TotalSpace implements FS.
+func (i *Inject) TotalSpace(dir string) (uint64, error) { return i.fs.TotalSpace(dir) }
+
 type injectFile struct {
 	i    *Inject
 	f    File

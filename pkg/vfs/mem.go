@@ -277,6 +277,13 @@ func (m *Mem) FreeSpace(string) (uint64, error) {
 	return uint64(max(0, m.capacity-m.usedLocked())), nil
 }
 
+// TotalSpace implements FS.
+func (m *Mem) TotalSpace(string) (uint64, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return uint64(m.capacity), nil
+}
+
 func (m *Mem) usedLocked() int64 {
 	var used int64
 	for _, d := range m.dirs {

@@ -42,6 +42,9 @@ func (r ReadOnly) List(dir string) ([]string, error) { return r.fs.List(dir) }
 // FreeSpace implements FS.
 func (r ReadOnly) FreeSpace(dir string) (uint64, error) { return r.fs.FreeSpace(dir) }
 
+// TotalSpace implements FS.
+func (r ReadOnly) TotalSpace(dir string) (uint64, error) { return r.fs.TotalSpace(dir) }
+
 // Lock implements FS, without making the file: a lock that nobody ever took has no file, and then nothing is held. On
 // a disk several readers may hold it at once, and none together with a holder that writes.
 func (r ReadOnly) Lock(name string) (io.Closer, error) {

@@ -23,6 +23,8 @@ type FS interface {
 	Lock(name string) (io.Closer, error)
 	// FreeSpace returns the bytes that an unprivileged process may still allocate where dir is.
 	FreeSpace(dir string) (uint64, error)
+	// TotalSpace returns the size of the file system where dir is.
+	TotalSpace(dir string) (uint64, error)
 }
 
 // File is an open file.

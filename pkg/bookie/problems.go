@@ -1,0 +1,145 @@
+package bookie
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"geminga/pkg/vfs"
+)
+
+// Disk is the file system of one of a bookie's directories.
+type Disk struct {
+	Use  string `json:"use"` // data, journal or metadata
+	Dir  string `json:"dir"`
+	Size uint64 `json:"sizeBytes"`
+	Free uint64 `json:"freeBytes"`
+}
+
+// Disks lists those whose space can be read. Several may be the same file system.
+func (b *Bookie) Disks() (disks []Disk) {
+	add := func(use string, fs vfs.FS, dir string) {
+		size, sizeErr := fs.TotalSpace(dir)
+		if free, err := fs.FreeSpace(dir); err == nil && sizeErr == nil {
+			disks = append(disks, Disk{use, dir, size, free})
+		}
+	}
+	add("data", b.opts.FS, b.opts.DataDir)
+	add("journal", b.opts.FS, b.opts.Journal.Dir)
+	if b.meta() != nil {
+		add("metadata", vfs.Disk{}, b.opts.MetadataDir)
+	}
+	return disks
+}
+
+// DiskFull is nil unless the bookie refuses entries for lack of space. The error says how much it needs.
+func (b *Bookie) DiskFull() error {
+	if !b.intake.full.Load() {
+		return nil
+	}
+	dir, free, err := b.freeSpace()
+	if err != nil {
+		return fmt.Errorf("the disk of bookie %s was nearly full, and its free space cannot be read: %w", b.self.bookieID, err)
+	}
+	return fmt.Errorf("the disk of bookie %s is nearly full and takes no entries: %s has %d MiB free; make room or delete topics, it goes on by itself at %d MiB",
+		b.self.bookieID, dir, free>>20, b.resumesAt()>>20)
+}
+
+// Warnings names what an operator should know, though the bookie may be ready.
+func (b *Bookie) Warnings() (all []string) {
+	if b.intake.ordered.Load() {
+		all = append(all, fmt.Sprintf("bookie %s is set read-only: \"bookied read-only --off\" ends that", b.self.bookieID))
+	}
+	for _, id := range b.silentBookies() {
+		all = append(all, fmt.Sprintf("bookie %s does not answer bookie %s, which leads a group of it", id, b.self.bookieID))
+	}
+	for _, g := range b.groups.all() {
+		if g.isReady() && g.crowded() {
+			all = append(all, fmt.Sprintf("ledger group %d takes no entries: no majority of its replicas answers and has room on its disk", g.id))
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// raftNodes are the replicas that run here, that of the metadata first.
+func (b *Bookie) raftNodes() (nodes []*node) {
+	if m := b.meta(); m != nil {
+		nodes = append(nodes, &m.node)
+	}
+	for _, g := range b.groups.all() {
+		nodes = append(nodes, &g.node)
+	}
+	slices.SortFunc(nodes, func(x, y *node) int { return cmp.Compare(x.id, y.id) })
+	return nodes
+}
+
+// leaderless are the replicas that know no leader. One without a log does not count: its group has yet to take it in.
+func (b *Bookie) leaderless() []*node {
+	return slices.DeleteFunc(b.raftNodes(), func(n *node) bool {
+		_, leader := n.raft.LeaderWithID()
+		return leader != "" || n.raft.LastIndex() == 0
+	})
+}
+
+func (b *Bookie) silentBookies() (ids []string) {
+	for _, f := range b.followerStates() {
+		if f.silent && !slices.Contains(ids, f.bookie) {
+			ids = append(ids, f.bookie)
+		}
+	}
+	return ids
+}
+
+// problemSeconds is how long a problem lasts before it is logged: an election or a restart takes less.
+const problemSeconds = 5
+
+// logProblems logs once that a group has no leader or a follower is silent, and once that the group has a leader again.
+func (b *Bookie) logProblems() {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	leaderless, silent := streaks[*node]{}, streaks[string]{}
+	for {
+		select {
+		case <-tick.C:
+		case <-b.ctx.Done():
+			return
+		}
+		began, ended := leaderless.count(b.leaderless())
+		for _, n := range began {
+			b.log.Warn("a group has no leader: a majority of its replicas must run, reach each other and have space on their disks",
+				"group", groupName(n.id), "replicas", n.servers())
+		}
+		for _, n := range ended {
+			if _, leader := n.raft.LeaderWithID(); leader != "" { // else the replica was closed
+				b.log.Info("a group has a leader again", "group", groupName(n.id), "leader", leader)
+			}
+		}
+		ids, _ := silent.count(b.silentBookies())
+		for _, id := range ids {
+			b.log.Warn("a bookie does not answer, its groups go on without it: start it again, or decommission it", "peer", id)
+		}
+	}
+}
+
+// streaks counts for how many seconds in a row each problem was seen.
+type streaks[K comparable] map[K]int
+
+// count takes the problems of this second. It returns those that have just lasted problemSeconds, and those that had and are over.
+func (s streaks[K]) count(now []K) (began, ended []K) {
+	for k, seconds := range s {
+		if !slices.Contains(now, k) {
+			delete(s, k)
+			if seconds >= problemSeconds {
+				ended = append(ended, k)
+			}
+		}
+	}
+	for _, k := range now {
+		if s[k]++; s[k] == problemSeconds {
+			began = append(began, k)
+		}
+	}
+	return began, ended
+}

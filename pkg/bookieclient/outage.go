@@ -1,0 +1,126 @@
+package bookieclient
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"geminga/pkg/ledger"
+)
+
+// outages follows since when, and why, ledgers cannot be created and groups have no leader. It never keeps a call from being
+// tried: it explains those that have failed.
+type outages struct {
+	mu         sync.Mutex
+	creating   outage
+	leaderless map[ledger.GroupID]outage
+	wasWell    bool // ledgers could be created at some time
+	logged     bool // of noteOutages alone, without the lock
+
+	// Creating may fail for a reason that no status shows, such as a quota. The failure is the outage then.
+	unexplained outage
+	accounted   time.Time // when a ledger was last created, or the statuses last said why none can be
+}
+
+// outage is a problem and its beginning; the zero value is none.
+type outage struct {
+	reason string
+	since  time.Time
+}
+
+func (o outage) continued(reason string) outage {
+	if o.reason == "" {
+		o.since = time.Now()
+	}
+	return outage{reason, o.since}
+}
+
+func (o outage) lasted(d time.Duration) bool { return o.reason != "" && time.Since(o.since) >= d }
+
+// update takes a round of statuses. An unexplained failure that no other follows within forget is over.
+func (o *outages) update(s Storage, forget time.Duration) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	reason := s.problem()
+	if reason != "" {
+		o.accounted, o.unexplained = time.Now(), outage{}
+	} else if !o.unexplained.lasted(forget) {
+		reason = o.unexplained.reason
+	}
+	o.creating, o.wasWell = o.creating.continued(reason), o.wasWell || reason == ""
+	next := map[ledger.GroupID]outage{}
+	for _, g := range append([]GroupState{s.Metadata}, s.Groups...) {
+		if g.State == Leaderless {
+			next[g.Group] = o.leaderless[g.Group].continued(g.Problem)
+		}
+	}
+	o.leaderless = next
+}
+
+// created takes the outcome of a Create.
+func (o *outages) created(began time.Time, err error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	switch {
+	case err == nil:
+		o.accounted, o.unexplained = time.Now(), outage{}
+		o.creating, o.wasWell = outage{}, true
+	case !o.accounted.After(began):
+		o.unexplained = outage{err.Error(), time.Now()}
+		o.creating = o.creating.continued(err.Error())
+	}
+}
+
+func (o *outages) ofCreating() (_ outage, wasWell bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.creating, o.wasWell
+}
+
+func (o *outages) ofGroup(group ledger.GroupID) outage {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.leaderless[group]
+}
+
+// noteOutages follows each round of statuses, on one goroutine. It logs an outage once, and its end.
+func (c *Client) noteOutages() {
+	c.outages.update(c.Storage(), 3*c.opts.CallTimeout)
+	switch now, _ := c.outages.ofCreating(); {
+	case !c.outages.logged && now.lasted(5*c.opts.StatusInterval):
+		c.outages.logged = true
+		c.log.Warn("no ledger can be created: sends wait and topics do not open; both go on by themselves once this is mended", "reason", now.reason)
+	case c.outages.logged && now.reason == "":
+		c.outages.logged = false
+		c.log.Info("ledgers can be created again")
+	}
+}
+
+// CanCreate is nil when a ledger can be created, as far as is known, and else says why not. A change of leaders does not show.
+func (c *Client) CanCreate() error {
+	switch now, wasWell := c.outages.ofCreating(); {
+	case !wasWell && now.reason == "":
+		return errors.New("cannot create a ledger: no bookie has answered yet")
+	case !wasWell || now.lasted(2*c.opts.StatusInterval):
+		return fmt.Errorf("cannot create a ledger: %s", now.reason)
+	}
+	return nil
+}
+
+// explain puts the reason in front of the error of a call that has run out of time.
+func (c *Client) explain(o outage, err error) error {
+	switch {
+	case o.reason == "":
+		return err
+	case o.lasted(c.opts.CallTimeout):
+		return fmt.Errorf("%w: %s (%w)", ledger.ErrOutage, o.reason, err)
+	}
+	return fmt.Errorf("%s (%w)", o.reason, err)
+}
+
+// staysFull says that a Create need not use up its time: unlike an election, a disk that has been full for a while will hardly pass in it.
+func (c *Client) staysFull(began time.Time, last error) bool {
+	now, _ := c.outages.ofCreating()
+	return errors.Is(last, ledger.ErrReadOnly) && time.Since(began) > c.opts.TryTimeout && now.lasted(c.opts.CallTimeout)
+}
