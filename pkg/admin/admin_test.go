@@ -162,7 +162,7 @@ func TestBrokerPaths(t *testing.T) {
 		{"PUT", "/admin/v2/non-persistent/public/default/orders", "", 405, `{"reason":`},
 		{"GET", "/", "", 404, `{"reason":"no such path: /"}`},
 		{"GET", "/admin/v2/unknown", "", 404, `{"reason":"no such path: /admin/v2/unknown"}`},
-		{"DELETE", orders + "/stats", "", 405, `{"reason":"method DELETE is not supported here"}`},
+		{"DELETE", orders + "/stats", "", 405, `{"reason":"no such path for the method DELETE, only for GET: `},
 		{"POST", "/healthz", "", 405, `{"reason":`},
 		{"GET", "/debug/pprof/", "", 404, `{"reason":`},
 		{"GET", "/status", "", 404, `{"reason":`},

@@ -14,23 +14,25 @@ type Configuration interface {
 	RemoveSetting(ctx context.Context, name string) error
 }
 
-func (h *handler) routeConfiguration() {
+func (h *handler) configurationRoutes() []route {
 	const path = "/admin/v2/brokers/configuration"
-	h.mux.HandleFunc("GET "+path, with(h, func(c Configuration, w http.ResponseWriter, _ *http.Request) error {
-		return answer(w)(c.DynamicSettings())
-	}))
-	h.mux.HandleFunc("GET "+path+"/runtime", with(h, func(c Configuration, w http.ResponseWriter, _ *http.Request) error {
-		return answerMap(w)(c.RuntimeSettings())
-	}))
-	h.mux.HandleFunc("GET "+path+"/values", with(h, func(c Configuration, w http.ResponseWriter, r *http.Request) error {
-		return answerMap(w)(c.StoredSettings(r.Context()))
-	}))
-	h.mux.HandleFunc("POST "+path+"/{name}/{value}", with(h, func(c Configuration, w http.ResponseWriter, r *http.Request) error {
-		return answerDone(w, c.StoreSetting(r.Context(), r.PathValue("name"), r.PathValue("value")))
-	}))
-	h.mux.HandleFunc("DELETE "+path+"/{name}", with(h, func(c Configuration, w http.ResponseWriter, r *http.Request) error {
-		return answerDone(w, c.RemoveSetting(r.Context(), r.PathValue("name")))
-	}))
+	return []route{
+		{"GET", path, superuser, "the settings that can be changed at run time", with(h, func(c Configuration, w http.ResponseWriter, _ *http.Request) error {
+			return answer(w)(c.DynamicSettings())
+		})},
+		{"GET", path + "/runtime", superuser, "every setting in force on this broker", with(h, func(c Configuration, w http.ResponseWriter, _ *http.Request) error {
+			return answerMap(w)(c.RuntimeSettings())
+		})},
+		{"GET", path + "/values", superuser, "the settings that are stored for all brokers", with(h, func(c Configuration, w http.ResponseWriter, r *http.Request) error {
+			return answerMap(w)(c.StoredSettings(r.Context()))
+		})},
+		{"POST", path + "/{name}/{value}", superuser, "store a setting for all brokers", with(h, func(c Configuration, w http.ResponseWriter, r *http.Request) error {
+			return answerDone(w, c.StoreSetting(r.Context(), r.PathValue("name"), r.PathValue("value")))
+		})},
+		{"DELETE", path + "/{name}", superuser, "remove a stored setting", with(h, func(c Configuration, w http.ResponseWriter, r *http.Request) error {
+			return answerDone(w, c.RemoveSetting(r.Context(), r.PathValue("name")))
+		})},
+	}
 }
 
 // with serves requests, within RequestTimeout, by a part of the Broker that it may not have.

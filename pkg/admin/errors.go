@@ -9,6 +9,7 @@ import (
 	"net/http"
 
 	"geminga/pkg/broker"
+	"geminga/pkg/policy"
 	"geminga/pkg/protocol"
 	"geminga/pkg/schema"
 	"geminga/pkg/topic"
@@ -49,10 +50,11 @@ func codes() []struct {
 		{broker.ErrNamespaceExists, http.StatusConflict},
 		{broker.ErrNamespaceNotEmpty, http.StatusConflict},
 		{broker.ErrBadPolicies, http.StatusBadRequest},
-		{broker.ErrPolicyNotSupported, http.StatusPreconditionFailed},
+		{policy.ErrOutOfRange, http.StatusPreconditionFailed},
+		{policy.ErrNotSupported, http.StatusPreconditionFailed},
 		{broker.ErrNotDynamic, http.StatusPreconditionFailed},
 		{broker.ErrBadSetting, http.StatusPreconditionFailed},
-		{broker.ErrBadPolicy, http.StatusBadRequest},
+		{policy.ErrMalformed, http.StatusBadRequest},
 		{schema.ErrIncompatible, http.StatusConflict},
 		{schema.ErrInvalid, http.StatusUnprocessableEntity},
 		{topic.ErrNoEntry, http.StatusNotFound},
@@ -60,7 +62,6 @@ func codes() []struct {
 		{topic.ErrInUse, http.StatusPreconditionFailed},
 		{topic.ErrConsumerBusy, http.StatusPreconditionFailed},
 		{errBadBody, http.StatusBadRequest},
-		{errBadRate, http.StatusBadRequest},
 		{errBadEntry, http.StatusPreconditionFailed},
 		{protocol.ErrBadTopicName, http.StatusPreconditionFailed},
 		{protocol.ErrBadNamespace, http.StatusPreconditionFailed},

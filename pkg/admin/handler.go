@@ -5,8 +5,6 @@ import (
 	"net/http"
 	"net/http/pprof"
 	"strings"
-
-	"geminga/pkg/protocol"
 )
 
 const maxBody = 64 << 10
@@ -14,7 +12,8 @@ const maxBody = 64 << 10
 // handler serves one daemon.
 type handler struct {
 	opts  Options
-	mux   *http.ServeMux
+	mux   *http.ServeMux // the paths that every daemon has
+	rest  router         // Pulsar's paths
 	ready []*probe
 	alive *probe // Options.Health
 	codes []struct {
@@ -34,8 +33,11 @@ func New(o Options) (http.Handler, error) {
 		h.ready = append(h.ready, newProbe(c))
 	}
 	h.routeOperations()
+	if o.Health != nil {
+		h.alive = newProbe(Check{Name: "health", Func: o.Health})
+	}
 	if o.Broker != nil {
-		h.routeBroker()
+		h.rest = newRouter(h.routes())
 	}
 	return h, nil
 }
@@ -61,24 +63,6 @@ func (h *handler) routeOperations() {
 	}
 }
 
-// routeBroker are Pulsar's paths.
-func (h *handler) routeBroker() {
-	if h.opts.Health != nil {
-		h.alive = newProbe(Check{Name: "health", Func: h.opts.Health})
-		h.mux.HandleFunc("GET /admin/v2/brokers/health", h.serveHealth)
-	}
-	h.mux.HandleFunc("GET /admin/v2/brokers/ready", h.serveStatusPage)
-	h.mux.HandleFunc("GET /admin/v2/clusters", h.serveClusters)
-	h.routeLists()
-	h.routeTopics(protocol.Persistent)
-	h.routeTopics(protocol.NonPersistent)
-	h.routeNamespaces()
-	h.routeConfiguration()
-	h.routePublishRates()
-	h.routePolicies()
-	h.routeSchemas()
-}
-
 // ServeHTTP bounds the request, and answers what has no route in JSON.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	limit := int64(maxBody)
@@ -87,6 +71,9 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, limit)
 	normalize(r.URL)
+	if h.rest.serve(w, r) {
+		return
+	}
 	route, pattern := h.mux.Handler(r)
 	if pattern != "" {
 		h.mux.ServeHTTP(w, r) // not route: the mux sets the path's values

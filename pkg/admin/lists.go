@@ -17,29 +17,36 @@ type Lister interface {
 	PartitionedTopics(ctx context.Context, ns protocol.NamespaceName) ([]string, error)
 }
 
-// routeLists serves both domains, because the admin clients ask both for every list.
-func (h *handler) routeLists() {
-	handle := func(path string, list func(Lister, protocol.NamespaceName, *http.Request) ([]string, error)) {
-		h.mux.HandleFunc("GET /admin/v2/"+path, inNamespace(h, func(l Lister, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+// listRoutes serve both domains, because the admin clients ask both for every list.
+func (h *handler) listRoutes() []route {
+	get := func(path, does string, list func(Lister, protocol.NamespaceName, *http.Request) ([]string, error)) route {
+		return route{"GET", path, mayConsume, does, inNamespace(h, func(l Lister, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
 			return answer(w)(list(l, ns, r))
-		}))
+		})}
 	}
-	handle("namespaces/{tenant}/{namespace}/topics", topicsByMode)
-	handle("persistent/{tenant}/{namespace}", func(l Lister, ns protocol.NamespaceName, r *http.Request) ([]string, error) {
+	const path = pathAdmin + "/{domain}/{tenant}/{namespace}"
+	return []route{
+		get(pathNamespace+"/topics", "topics and partitions, by `mode`", topicsByMode),
+		get(path, "topics and partitions", topicsOfDomain),
+		get(path+"/partitioned", "partitioned topics", partitionedTopics),
+	}
+}
+
+func topicsOfDomain(l Lister, ns protocol.NamespaceName, r *http.Request) ([]string, error) {
+	switch {
+	case r.PathValue(pathDomain) == protocol.Persistent:
 		return l.NamespaceTopics(r.Context(), ns)
-	})
-	handle("non-persistent/{tenant}/{namespace}", func(l Lister, ns protocol.NamespaceName, r *http.Request) ([]string, error) {
-		if r.URL.Query().Get("local") == "true" {
-			return l.NonPersistentTopicsHere(ns), nil
-		}
-		return l.NonPersistentTopics(r.Context(), ns), nil
-	})
-	handle("persistent/{tenant}/{namespace}/partitioned", func(l Lister, ns protocol.NamespaceName, r *http.Request) ([]string, error) {
-		return l.PartitionedTopics(r.Context(), ns)
-	})
-	handle("non-persistent/{tenant}/{namespace}/partitioned", func(Lister, protocol.NamespaceName, *http.Request) ([]string, error) {
+	case r.URL.Query().Get("local") == "true":
+		return l.NonPersistentTopicsHere(ns), nil
+	}
+	return l.NonPersistentTopics(r.Context(), ns), nil
+}
+
+func partitionedTopics(l Lister, ns protocol.NamespaceName, r *http.Request) ([]string, error) {
+	if r.PathValue(pathDomain) != protocol.Persistent {
 		return nil, nil // only persistent topics can have partitions
-	})
+	}
+	return l.PartitionedTopics(r.Context(), ns)
 }
 
 func topicsByMode(l Lister, ns protocol.NamespaceName, r *http.Request) ([]string, error) {

@@ -23,15 +23,6 @@ type Manager interface {
 	Unload(ctx context.Context, name protocol.TopicName) error
 }
 
-func (h *handler) routeManaged(handle topicRoutes, domain string) {
-	handle("PUT", "/unload", onTopic(h, h.unload))
-	if domain == protocol.Persistent {
-		handle("POST", "/terminate", onTopic(h, h.terminate))
-		handle("POST", "/terminate/partitions", onTopic(h, h.terminatePartitions))
-		handle("PUT", "/subscription/{subscription}", onTopic(h, h.createSubscription))
-	}
-}
-
 func (h *handler) unload(m Manager, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
 	ctx := r.Context()
 	return h.plainOrPartitioned(w, r, name, func() error { return answerDone(w, m.Unload(ctx, name)) }, func(n int) error {

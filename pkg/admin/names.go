@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -47,7 +48,7 @@ func topicOf(r *http.Request) (protocol.TopicName, error) {
 	if err != nil {
 		return protocol.TopicName{}, fmt.Errorf("%w: %w", protocol.ErrBadTopicName, err)
 	}
-	return protocol.ParseTopicName(r.PathValue(pathDomain) + "://" + r.PathValue("tenant") + "/" + r.PathValue("namespace") + "/" + local)
+	return protocol.ParseTopicName(cmp.Or(r.PathValue(pathDomain), protocol.Persistent) + "://" + r.PathValue("tenant") + "/" + r.PathValue("namespace") + "/" + local)
 }
 
 // subscriptionOf is the subscription that a path names. One that cannot be decoded again, such as 100%, was encoded once.

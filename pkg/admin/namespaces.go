@@ -18,42 +18,44 @@ type Namespaces interface {
 	DeleteNamespace(ctx context.Context, ns protocol.NamespaceName) error
 }
 
-func (h *handler) routeNamespaces() {
+func (h *handler) namespaceRoutes() []route {
 	const tenants, namespaces = "/admin/v2/tenants", "/admin/v2/namespaces/{tenant}"
-	h.mux.HandleFunc("GET "+tenants, h.withNamespaces(func(n Namespaces, w http.ResponseWriter, r *http.Request) error {
-		return answer(w)(n.Tenants(r.Context()))
-	}))
-	h.mux.HandleFunc("PUT "+tenants+"/{tenant}", h.withNamespaces(func(n Namespaces, w http.ResponseWriter, r *http.Request) error {
-		info, err := io.ReadAll(r.Body)
-		if err != nil {
-			return errBadBody
-		}
-		return answerDone(w, n.CreateTenant(r.Context(), r.PathValue("tenant"), info))
-	}))
-	h.mux.HandleFunc("GET "+namespaces, h.withNamespaces(func(n Namespaces, w http.ResponseWriter, r *http.Request) error {
-		return answer(w)(n.Namespaces(r.Context(), r.PathValue("tenant")))
-	}))
-	h.mux.HandleFunc("GET "+namespaces+"/{namespace}", inNamespace(h,
-		func(n Namespaces, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
-			policies, err := n.NamespacePolicies(r.Context(), ns)
-			if err == nil {
-				w.Header().Set("Content-Type", "application/json")
-				_, _ = w.Write(policies)
-			}
-			return err
-		}))
-	h.mux.HandleFunc("PUT "+namespaces+"/{namespace}", inNamespace(h,
-		func(n Namespaces, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
-			policies, err := io.ReadAll(r.Body)
+	return []route{
+		{"GET", tenants, superuser, "list the tenants", h.withNamespaces(func(n Namespaces, w http.ResponseWriter, r *http.Request) error {
+			return answer(w)(n.Tenants(r.Context()))
+		})},
+		{"PUT", tenants + "/{tenant}", superuser, "create a tenant", h.withNamespaces(func(n Namespaces, w http.ResponseWriter, r *http.Request) error {
+			info, err := io.ReadAll(r.Body)
 			if err != nil {
 				return errBadBody
 			}
-			return answerDone(w, n.CreateNamespace(r.Context(), ns, policies))
-		}))
-	h.mux.HandleFunc("DELETE "+namespaces+"/{namespace}", inNamespace(h,
-		func(n Namespaces, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
-			return answerDone(w, n.DeleteNamespace(r.Context(), ns))
-		}))
+			return answerDone(w, n.CreateTenant(r.Context(), r.PathValue("tenant"), info))
+		})},
+		{"GET", namespaces, tenantAdmin, "list a tenant's namespaces", h.withNamespaces(func(n Namespaces, w http.ResponseWriter, r *http.Request) error {
+			return answer(w)(n.Namespaces(r.Context(), r.PathValue("tenant")))
+		})},
+		{"GET", namespaces + "/{namespace}", tenantAdmin, "all policies of a namespace", inNamespace(h,
+			func(n Namespaces, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+				policies, err := n.NamespacePolicies(r.Context(), ns)
+				if err == nil {
+					w.Header().Set("Content-Type", "application/json")
+					_, _ = w.Write(policies)
+				}
+				return err
+			})},
+		{"PUT", namespaces + "/{namespace}", tenantAdmin, "create a namespace", inNamespace(h,
+			func(n Namespaces, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+				policies, err := io.ReadAll(r.Body)
+				if err != nil {
+					return errBadBody
+				}
+				return answerDone(w, n.CreateNamespace(r.Context(), ns, policies))
+			})},
+		{"DELETE", namespaces + "/{namespace}", tenantAdmin, "delete a namespace", inNamespace(h,
+			func(n Namespaces, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+				return answerDone(w, n.DeleteNamespace(r.Context(), ns))
+			})},
+	}
 }
 
 // withNamespaces serves a request within RequestTimeout.

@@ -2,103 +2,198 @@ package admin
 
 import (
 	"cmp"
-	"context"
+	"encoding/json"
 	"fmt"
-	"net/http"
+	"slices"
 
-	"geminga/pkg/broker"
-	"geminga/pkg/protocol"
+	"geminga/pkg/policy"
 	"geminga/pkg/schema"
 )
 
-// Policies reads and changes the policies of namespaces and topics, on any broker.
-type Policies interface {
-	PoliciesOfNamespace(ctx context.Context, ns protocol.NamespaceName) (own, applied broker.Policies, err error)
-	PoliciesOfTopic(ctx context.Context, name protocol.TopicName) (own, applied broker.Policies, err error)
-	EditNamespacePolicies(ctx context.Context, ns protocol.NamespaceName, edit func(*broker.Policies)) error
-	EditTopicPolicies(ctx context.Context, name protocol.TopicName, edit func(*broker.Policies)) error
+// policyRow is a policy with its paths below a namespace and below a topic.
+type policyRow struct {
+	ofNamespace, ofTopic policyPath
+	does                 string
+	field                policyField
 }
 
-// policy is the routes of one field of broker.Policies: GET, a method that sets it, and DELETE.
-type policy[T comparable] struct {
-	path, set string
-	field     func(*broker.Policies) *T
-	unset     T    // what GET answers if the policy is not set; zero: no body
-	applied   bool // GET answers what is in force, also without ?applied=true
-}
-
-func (h *handler) routePolicies() {
-	strategy := func(p *broker.Policies) *schema.Strategy { return &p.SchemaStrategy }
-	oldStrategy := func(p *broker.Policies) *string { return &p.AutoUpdateStrategy }
-	autoUpdate := func(p *broker.Policies) **bool { return &p.AutoUpdateSchema }
-	validation := func(p *broker.Policies) **bool { return &p.SchemaValidation }
-	deduplication := func(p *broker.Policies) **bool { return &p.Deduplication }
-
-	policy[schema.Strategy]{path: "schemaCompatibilityStrategy", set: "PUT", field: strategy, unset: schema.Undefined}.ofNamespaces(h)
-	policy[string]{path: "schemaAutoUpdateCompatibilityStrategy", set: "PUT", field: oldStrategy}.ofNamespaces(h)
-	policy[*bool]{path: "isAllowAutoUpdateSchema", set: "POST", field: autoUpdate, applied: true}.ofNamespaces(h)
-	policy[*bool]{path: "schemaValidationEnforced", set: "POST", field: validation, unset: new(false)}.ofNamespaces(h)
-	policy[*bool]{path: "deduplication", set: "POST", field: deduplication}.ofNamespaces(h)
-
-	policy[schema.Strategy]{path: "schemaCompatibilityStrategy", set: "PUT", field: strategy}.ofTopics(h)
-	policy[*bool]{path: "schemaValidationEnforced", set: "POST", field: validation, unset: new(false)}.ofTopics(h)
-	policy[*bool]{path: "deduplicationEnabled", set: "POST", field: deduplication}.ofTopics(h)
-}
-
-func (p policy[T]) ofNamespaces(h *handler) {
-	path := " /admin/v2/namespaces/{tenant}/{namespace}/" + p.path
-	h.mux.HandleFunc("GET"+path, inNamespace(h, func(b Policies, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
-		return p.answer(w, r)(b.PoliciesOfNamespace(r.Context(), ns))
-	}))
-	change := inNamespace(h, func(b Policies, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
-		edit, err := p.edit(r)
-		if err != nil {
-			return err
+func (h *handler) policyRoutes() (routes []route) {
+	for _, row := range slices.Concat(storagePolicies(), limitPolicies(), clientPolicies(), keptPolicies()) {
+		add := func(root string, p policyPath) {
+			if p.name != "" {
+				path, set := root+"/"+p.name, h.atLevel(p.set(row.field))
+				routes = append(routes, route{"GET", path, tenantAdmin, row.does, h.atLevel(p.get(row.field))},
+					route{p.method, path, tenantAdmin, row.does, set}, route{"DELETE", path, tenantAdmin, row.does, set})
+			}
 		}
-		return answerDone(w, b.EditNamespacePolicies(r.Context(), ns, edit))
-	})
-	h.mux.HandleFunc(p.set+path, change)
-	h.mux.HandleFunc("DELETE"+path, change)
+		add(pathNamespace, row.ofNamespace)
+		add(pathTopic, row.ofTopic)
+	}
+	quotas := h.atLevel(policyPath{unset: struct{}{}}.get(field(func(p *policies) *map[string]*policy.BacklogQuota { return &p.BacklogQuotas })))
+	return append(routes,
+		route{"DELETE", pathNamespace + "/removeOffloadPolicies", tenantAdmin, noOffload, h.atLevel(func(l level) error {
+			return l.change(func(p *policies) { p.Offload = nil })
+		})},
+		route{"GET", pathNamespace + "/backlogQuotaMap", tenantAdmin, "both backlog quotas", quotas},
+		route{"GET", pathTopic + "/backlogQuotaMap", tenantAdmin, "both backlog quotas", quotas},
+		route{"DELETE", pathTopic + "/policies", tenantAdmin, "remove all policies of a topic", h.atLevel(func(l level) error {
+			return l.change(func(p *policies) { *p = policies{Properties: p.Properties, Permissions: p.Permissions} })
+		})})
 }
 
-func (p policy[T]) ofTopics(h *handler) {
-	handle := h.topicRoutes("/admin/v2", protocol.Persistent)
-	handle("GET", "/"+p.path, onTopic(h, func(b Policies, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-		return p.answer(w, r)(b.PoliciesOfTopic(r.Context(), name))
-	}))
-	change := onTopic(h, func(b Policies, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-		edit, err := p.edit(r)
-		if err != nil {
-			return err
-		}
-		return answerDone(w, b.EditTopicPolicies(r.Context(), name, edit))
-	})
-	handle(p.set, "/"+p.path, change)
-	handle("DELETE", "/"+p.path, change)
-}
-
-func (p policy[T]) answer(w http.ResponseWriter, r *http.Request) func(own, applied broker.Policies, err error) error {
-	return func(own, applied broker.Policies, err error) error {
-		var zero T
-		value := cmp.Or(*p.field(&own), p.unset)
-		if p.applied || r.URL.Query().Get("applied") == "true" {
-			value = cmp.Or(*p.field(&applied), value)
-		}
-		if err != nil || value == zero {
-			return answerDone(w, err)
-		}
-		writeJSON(w, http.StatusOK, value)
-		return nil
+func storagePolicies() []policyRow {
+	return []policyRow{
+		{byPost("retention"), byPost("retention"), "how long and how much is kept that no subscription needs",
+			field(func(p *policies) **policy.Retention { return &p.Retention })},
+		{byPost("messageTTL"), byQuery("messageTTL"), "seconds after which a message is acknowledged for all subscriptions",
+			field(func(p *policies) **int32 { return &p.MessageTTL })},
+		{byPost("backlogQuota"), byPost("backlogQuota"), "the largest or oldest backlog, by `backlogQuotaType`, and what happens beyond",
+			entry(quotaKind, func(p *policies) *map[string]*policy.BacklogQuota { return &p.BacklogQuotas })},
+		{byPost("subscriptionExpirationTime"), byQuery("subscriptionExpirationTime"), "minutes after which an unused subscription is deleted",
+			field(func(p *policies) **int32 { return &p.SubscriptionExpiration })},
+		{byPost("inactiveTopicPolicies"), byPost("inactiveTopicPolicies"), "whether and when an unused topic is deleted",
+			field(func(p *policies) **policy.InactiveTopics { return &p.InactiveTopics })},
+		{byPut("compactionThreshold"), byPost("compactionThreshold"), noEffect + "there is no compaction",
+			field(func(p *policies) **int64 { return &p.CompactionThreshold })},
 	}
 }
 
-// edit is the change that a request asks for. As in Pulsar, no body or null takes the policy away.
-func (p policy[T]) edit(r *http.Request) (func(*broker.Policies), error) {
-	var value T
-	if r.Method != http.MethodDelete {
-		if err := readJSON(r, &value); err != nil {
-			return nil, fmt.Errorf("%s: %w", p.path, err)
-		}
+func limitPolicies() []policyRow {
+	return []policyRow{
+		{byPost("publishRate").or(noContent{}), byPost("publishRate").or(noContent{}), "messages and bytes a second into each topic or partition",
+			entry(thisCluster, func(p *policies) *map[string]*policy.PublishRate { return &p.PublishRate })},
+		{byPost("dispatchRate"), byPost("dispatchRate"), "messages and bytes a period out of each topic or partition",
+			entry(thisCluster, func(p *policies) *map[string]*policy.DispatchRate { return &p.DispatchRate })},
+		{byPost("subscriptionDispatchRate"), byPost("subscriptionDispatchRate"), "messages and bytes a period to each subscription",
+			entry(thisCluster, func(p *policies) *map[string]*policy.DispatchRate { return &p.SubscriptionDispatchRate })},
+		{policyPath{}, byPost("{subscription}/dispatchRate"), "messages and bytes a period to one subscription",
+			namedDispatchRate()},
+		{byPost("subscribeRate"), byPost("subscribeRate"), "how often in a period one consumer may subscribe",
+			entry(thisCluster, func(p *policies) *map[string]*policy.SubscribeRate { return &p.SubscribeRate })},
+		{byPost("maxTopicsPerNamespace").or(0), policyPath{}, "most persistent topics, each partition counted",
+			field(func(p *policies) **int32 { return &p.MaxTopics })},
+		{byPost("maxProducersPerTopic"), byPost("maxProducers"), "most producers of a topic",
+			field(func(p *policies) **int32 { return &p.MaxProducers })},
+		{byPost("maxConsumersPerTopic"), byPost("maxConsumers"), "most consumers of a topic",
+			field(func(p *policies) **int32 { return &p.MaxConsumers })},
+		{byPost("maxConsumersPerSubscription"), byPost("maxConsumersPerSubscription").or(noContent{}), "most consumers of a subscription",
+			field(func(p *policies) **int32 { return &p.MaxConsumersPerSubscription })},
+		{byPost("maxSubscriptionsPerTopic"), byPost("maxSubscriptionsPerTopic").or(noContent{}), "most subscriptions of a topic",
+			field(func(p *policies) **int32 { return &p.MaxSubscriptions })},
+		{byPost("maxUnackedMessagesPerConsumer"), byPost("maxUnackedMessagesOnConsumer"), "most unacknowledged messages of a consumer",
+			field(func(p *policies) **int32 { return &p.MaxUnackedPerConsumer })},
+		{byPost("maxUnackedMessagesPerSubscription"), byPost("maxUnackedMessagesOnSubscription"), "most unacknowledged messages of a subscription",
+			field(func(p *policies) **int32 { return &p.MaxUnackedPerSubscription })},
+		{policyPath{}, byPost("maxMessageSize").or(noContent{}), "most bytes of a message or batch, with its metadata",
+			field(func(p *policies) **int32 { return &p.MaxMessageSize })},
 	}
-	return func(policies *broker.Policies) { *p.field(policies) = value }, nil
+}
+
+func clientPolicies() []policyRow {
+	return []policyRow{
+		{byPost("deduplication"), byPost("deduplicationEnabled"), "whether resent messages are stored only once",
+			field(func(p *policies) **bool { return &p.Deduplication })},
+		{byPost("deduplicationSnapshotInterval"), byPost("deduplicationSnapshotInterval"), "seconds between two snapshots of sequence ids",
+			field(func(p *policies) **int32 { return &p.DeduplicationInterval })},
+		{byPost("delayedDelivery"), byPost("delayedDelivery"), "whether messages wait for their time, how exactly, and how long at most",
+			field(func(p *policies) **policy.DelayedDelivery { return &p.DelayedDelivery })},
+		{byPost("autoTopicCreation"), policyPath{}, "whether clients create topics, and with how many partitions",
+			field(func(p *policies) **policy.AutoTopicCreation { return &p.AutoTopicCreation })},
+		{byPost("autoSubscriptionCreation"), byPost("autoSubscriptionCreation"), "whether clients create durable subscriptions",
+			field(func(p *policies) **policy.AutoSubscriptionCreation { return &p.AutoSubscriptionCreation })},
+		{byPost("subscriptionTypesEnabled").or([]string{}), byPost("subscriptionTypesEnabled").or([]string{}), "the types that consumers may subscribe with",
+			field(func(p *policies) *[]string { return &p.SubscriptionTypes })},
+		{byPost("encryptionRequired").or(false), policyPath{}, "whether producers must encrypt",
+			field(func(p *policies) *bool { return &p.EncryptionRequired })},
+		{byPut("schemaCompatibilityStrategy").or(schema.Undefined), byPut("schemaCompatibilityStrategy"), "how a schema may change",
+			field(func(p *policies) *schema.Strategy { return &p.SchemaStrategy })},
+		{byPut("schemaAutoUpdateCompatibilityStrategy"), policyPath{}, "the older form of `schemaCompatibilityStrategy`",
+			field(func(p *policies) *string { return &p.AutoUpdateStrategy })},
+		{byPost("isAllowAutoUpdateSchema").orApplied(), policyPath{}, "whether clients may add schemas",
+			field(func(p *policies) **bool { return &p.AutoUpdateSchema })},
+		{byPost("schemaValidationEnforced").or(false), byPost("schemaValidationEnforced").or(false), "whether producers need a schema where the topic has one",
+			field(func(p *policies) **bool { return &p.SchemaValidation })},
+	}
+}
+
+const (
+	noReplication   = noEffect + "there is no geo-replication"
+	noQuorums       = noEffect + "the Raft groups of the bookies decide where replicas are"
+	noOffload       = noEffect + "there is no tiered storage"
+	noAuthorization = noEffect + "there is no authorization"
+)
+
+func keptPolicies() []policyRow {
+	return []policyRow{
+		{byPost("replication").orApplied().with200(), byPost("replication"), noReplication,
+			field(func(p *policies) *[]string { return &p.Replication })},
+		{byPost("allowedClusters").or([]string{}).with200(), policyPath{}, noReplication,
+			field(func(p *policies) *[]string { return &p.AllowedClusters })},
+		{byPost("replicatorDispatchRate"), byPost("replicatorDispatchRate"), noReplication,
+			entry(thisCluster, func(p *policies) *map[string]*policy.DispatchRate { return &p.ReplicatorDispatchRate })},
+		{byPost("persistence"), byPost("persistence"), noQuorums,
+			field(func(p *policies) **policy.Persistence { return &p.Persistence })},
+		{byPost("persistence/bookieAffinity"), policyPath{}, noQuorums,
+			field(func(p *policies) *map[string]*string { return &p.BookieAffinity })},
+		{byPost("antiAffinity"), policyPath{}, noEffect + "bundles are placed by their hashes",
+			antiAffinity()},
+		{byPost("offloadPolicies"), byPost("offloadPolicies"), noOffload,
+			field(func(p *policies) *map[string]json.RawMessage { return &p.Offload })},
+		{byPut("offloadThreshold").or(-1), policyPath{}, noOffload,
+			field(func(p *policies) **int64 { return &p.OffloadThreshold })},
+		{byPut("offloadThresholdInSeconds").or(-1), policyPath{}, noOffload,
+			field(func(p *policies) **int64 { return &p.OffloadThresholdSeconds })},
+		{byPut("offloadDeletionLagMs"), policyPath{}, noOffload,
+			field(func(p *policies) **int64 { return &p.OffloadDeletionLag })},
+		{byPost("subscriptionAuthMode").or("None"), policyPath{}, noAuthorization,
+			field(func(p *policies) *string { return &p.SubscriptionAuthMode })},
+		{byCall("dispatcherPauseOnAckStatePersistent"), byCall("dispatcherPauseOnAckStatePersistent"), noEffect + "dispatch does not wait for cursors",
+			field(func(p *policies) *bool { return &p.PauseOnAckState })},
+		{byPost("allowedTopicPropertyKeysForMetrics"), policyPath{}, noEffect + "properties do not become labels",
+			field(func(p *policies) *[]string { return &p.MetricProperties })},
+		{byPost("entryFilters"), byPost("entryFilters"), "never set: there are no entry filters",
+			neverSet("entry filters")},
+		{policyPath{}, byPut("shadowTopics"), "never set: there are no shadow topics",
+			neverSet("shadow topics")},
+	}
+}
+
+func thisCluster(l level) string { return l.broker.ClusterName() }
+
+func quotaKind(l level) string {
+	return cmp.Or(l.r.URL.Query().Get("backlogQuotaType"), policy.QuotaOfSize)
+}
+
+// namedDispatchRate falls back on the rate of all subscriptions when it is asked what applies.
+func namedDispatchRate() policyField {
+	f := entry(func(l level) string { return subscriptionOf(l.r) }, func(p *policies) *map[string]*policy.DispatchRate { return &p.NamedDispatchRate })
+	return policyField{parse: f.parse, get: func(l level, p *policies) any {
+		if l.r.URL.Query().Get("applied") == "true" {
+			return cmp.Or(f.get(l, p), ifSet(p.SubscriptionDispatchRate[thisCluster(l)]))
+		}
+		return f.get(l, p)
+	}}
+}
+
+// antiAffinity is the body as it comes, with or without quotes.
+func antiAffinity() policyField {
+	return policyField{
+		get: func(_ level, p *policies) any { return bare(p.AntiAffinity) },
+		parse: func(_ level, text []byte) (func(*policies), error) {
+			return func(p *policies) { p.AntiAffinity = string(text) }, nil
+		},
+	}
+}
+
+// neverSet is a policy that would change what consumers get, so it is refused rather than kept without effect.
+func neverSet(feature string) policyField {
+	return policyField{
+		get: func(level, *policies) any { return nil },
+		parse: func(_ level, text []byte) (func(*policies), error) {
+			if len(text) > 0 {
+				return nil, fmt.Errorf("%w: %s are not supported", errBadValue, feature)
+			}
+			return func(*policies) {}, nil
+		},
+	}
 }

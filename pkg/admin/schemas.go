@@ -28,22 +28,23 @@ type schemaCall struct {
 	id       schema.ID
 }
 
-// routeSchemas needs no redirects: every broker serves the schemas of all topics.
-func (h *handler) routeSchemas() {
-	const base = " /admin/v2/schemas/{tenant}/{namespace}/{topic}/"
-	h.mux.HandleFunc("GET"+base+"schema", h.withSchema(schemaCall.get))
-	h.mux.HandleFunc("GET"+base+"schema/{version}", h.withSchema(schemaCall.get))
-	h.mux.HandleFunc("GET"+base+"schemas", h.withSchema(schemaCall.list))
-	h.mux.HandleFunc("GET"+base+"metadata", h.withSchema(schemaCall.index))
-	h.mux.HandleFunc("POST"+base+"schema", h.withSchema(schemaCall.upload))
-	h.mux.HandleFunc("POST"+base+"compatibility", h.withSchema(schemaCall.check))
-	h.mux.HandleFunc("POST"+base+"version", h.withSchema(schemaCall.find))
-	h.mux.HandleFunc("DELETE"+base+"schema", h.withSchema(schemaCall.delete))
+// schemaRoutes need no redirects: every broker serves the schemas of all topics.
+func (h *handler) schemaRoutes() []route {
+	const base = pathAdmin + "/schemas/{tenant}/{namespace}/{topic}/"
+	return []route{
+		{"GET", base + "schema", mayLookUp, "the newest version", h.withSchema(schemaCall.get)},
+		{"GET", base + "schema/{version}", mayLookUp, "one version", h.withSchema(schemaCall.get)},
+		{"GET", base + "schemas", mayLookUp, "all versions", h.withSchema(schemaCall.list)},
+		{"GET", base + "metadata", mayLookUp, "the index of versions", h.withSchema(schemaCall.index)},
+		{"POST", base + "schema", mayProduce, "add a version", h.withSchema(schemaCall.upload)},
+		{"POST", base + "compatibility", mayLookUp, "whether a schema would be accepted", h.withSchema(schemaCall.check)},
+		{"POST", base + "version", mayLookUp, "the version that a schema has", h.withSchema(schemaCall.find)},
+		{"DELETE", base + "schema", tenantAdmin, "delete the schema", h.withSchema(schemaCall.delete)},
+	}
 }
 
 func (h *handler) withSchema(serve func(schemaCall, context.Context) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		r.SetPathValue(pathDomain, protocol.Persistent)
 		h.withTopic(w, r, func(ctx context.Context, name protocol.TopicName) error {
 			b, ok := h.opts.Broker.(Schemas)
 			if !ok {

@@ -106,7 +106,7 @@ func TestPolicyRoutes(t *testing.T) {
 		GET $N/schemaCompatibilityStrategy => 200 "UNDEFINED"
 		GET $N/isAllowAutoUpdateSchema => 200 true
 		GET $N/schemaValidationEnforced => 200 false
-		GET $N/deduplication => 204
+		GET $N/deduplication => 200
 		GET $N-none/deduplication => 404
 		PUT $N/schemaCompatibilityStrategy "BACKWARD" => 204
 		POST $N/publishRate {"publishThrottlingRateInMsg":5} => 204
@@ -116,7 +116,7 @@ func TestPolicyRoutes(t *testing.T) {
 		GET $N => 200 {"deduplicationEnabled":false,"publishMaxMessageRate":
 		GET $T/t/schemaCompatibilityStrategy => 404
 		PUT $T/t/partitions 2 => 204
-		GET $T/t/schemaCompatibilityStrategy => 204
+		GET $T/t/schemaCompatibilityStrategy => 200
 		PUT $T/t-partition-0/schemaCompatibilityStrategy "FORWARD" => 412
 		PUT $T/t/schemaCompatibilityStrategy "FORWARD" => 204
 		GET $T/t/schemaCompatibilityStrategy?applied=true => 200 "FORWARD"

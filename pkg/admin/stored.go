@@ -22,20 +22,8 @@ type Stored interface {
 	ReadEntry(ctx context.Context, name protocol.TopicName, ledger, entry int64) (broker.StoredEntry, error)
 }
 
-// routeOpen are the paths of what every topic has.
-func (h *handler) routeOpen(handle topicRoutes) {
-	handle("DELETE", "", h.withStored(
-		func(s Stored, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-			return answerDone(w, s.DeleteTopic(r.Context(), name, forced(r)))
-		}))
-	handle("GET", "/subscriptions", onTopic(h, h.listSubscriptions))
-	handle("DELETE", "/subscription/{subscription}", onTopic(h, h.deleteSubscription))
-}
-
-// routeStored are the paths of what only persistent topics have.
-func (h *handler) routeStored(handle topicRoutes) {
-	handle("DELETE", "/partitions", h.deletePartitions)
-	handle("GET", "/ledger/{ledger}/entry/{entry}", h.withStored(serveEntry))
+func deleteTopic(s Stored, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	return answerDone(w, s.DeleteTopic(r.Context(), name, forced(r)))
 }
 
 func (h *handler) withStored(

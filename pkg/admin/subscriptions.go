@@ -15,6 +15,14 @@ import (
 
 // A partitioned topic has the subscriptions that any of its partitions has.
 
+func (h *handler) subscriptionRoutes() []route {
+	return []route{
+		{"GET", pathTopic + "/subscriptions", mayConsume, "list the subscriptions", onTopic(h, h.listSubscriptions)},
+		{"PUT", pathPersistent + "/subscription/{subscription}", mayConsume, "create a subscription", onTopic(h, h.createSubscription)},
+		{"DELETE", pathTopic + "/subscription/{subscription}", mayConsume, "delete a subscription", onTopic(h, h.deleteSubscription)},
+	}
+}
+
 func (h *handler) listSubscriptions(s Stored, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
 	list := func() error { return answer(w)(s.Subscriptions(r.Context(), name)) }
 	return h.plainOrPartitioned(w, r, name, list, func(int) error { return list() })

@@ -6,38 +6,24 @@ import (
 	"io"
 	"net/http"
 
+	"geminga/pkg/policy"
 	"geminga/pkg/protocol"
 )
 
-const maxPartitions = 10_000
-
-// topicRoutes adds what is served below the path of a topic.
-type topicRoutes func(method, below string, serve http.HandlerFunc)
-
-func (h *handler) topicRoutes(root, domain string) topicRoutes {
-	return func(method, below string, serve http.HandlerFunc) {
-		pattern := method + " " + root + "/" + domain + "/{tenant}/{namespace}/{topic}" + below
-		h.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			r.SetPathValue(pathDomain, domain)
-			serve(w, r)
-		})
-	}
-}
-
-// routeTopics are the paths of the topics of a domain. Those that are not persistent have nothing that is stored.
-func (h *handler) routeTopics(domain string) {
-	h.topicRoutes("/lookup/v2/topic", domain)("GET", "", h.serveLookup)
-	handle := h.topicRoutes("/admin/v2", domain)
-	handle("GET", "/stats", h.serveStats)
-	handle("GET", "/internalStats", h.serveInternalStats)
-	handle("GET", "/partitions", h.servePartitions)
-	h.routeOpen(handle)
-	h.routeManaged(handle, domain)
-	if domain == protocol.Persistent {
-		handle("PUT", "", h.createTopic)
-		handle("PUT", "/partitions", h.createPartitions)
-		handle("POST", "/partitions", h.updatePartitions)
-		h.routeStored(handle)
+func (h *handler) topicRoutes() []route {
+	return []route{
+		{"GET", "/lookup/v2/topic/{domain}/{tenant}/{namespace}/{topic}", mayLookUp, "the broker that serves a topic", h.serveLookup},
+		{"PUT", pathPersistent, tenantAdmin, "create a topic without partitions", h.createTopic},
+		{"DELETE", pathTopic, tenantAdmin, "delete a topic without partitions", h.withStored(deleteTopic)},
+		{"GET", pathTopic + "/partitions", mayLookUp, "the number of partitions", h.servePartitions},
+		{"PUT", pathPersistent + "/partitions", tenantAdmin, "create a partitioned topic", h.createPartitions},
+		{"POST", pathPersistent + "/partitions", tenantAdmin, "add partitions", h.updatePartitions},
+		{"DELETE", pathPersistent + "/partitions", tenantAdmin, "delete a partitioned topic", h.deletePartitions},
+		{"PUT", pathTopic + "/unload", tenantAdmin, "close a topic; its clients open it again", onTopic(h, h.unload)},
+		{"POST", pathPersistent + "/terminate", tenantAdmin, "take no more messages", onTopic(h, h.terminate)},
+		{"POST", pathPersistent + "/terminate/partitions", tenantAdmin, "terminate all partitions", onTopic(h, h.terminatePartitions)},
+		{"GET", pathPersistent + "/ledger/{ledger}/entry/{entry}", mayConsume, "one entry", h.withStored(serveEntry)},
+		{"GET", pathTopic + "/internalStats", mayLookUp, "ledgers and cursors", h.serveInternalStats},
 	}
 }
 
@@ -62,20 +48,6 @@ func onTopic[T any](h *handler, serve func(T, protocol.TopicName, http.ResponseW
 			return err
 		}
 		return serve(part, name, w, r)
-	})
-}
-
-func (h *handler) serveClusters(w http.ResponseWriter, _ *http.Request) {
-	writeJSON(w, http.StatusOK, append([]string{}, h.opts.Clusters...))
-}
-
-func (h *handler) serveStats(w http.ResponseWriter, r *http.Request) {
-	h.withOwned(w, r, func(ctx context.Context, name protocol.TopicName) error {
-		stats, err := h.opts.Broker.TopicStats(ctx, name)
-		if err == nil {
-			writeJSON(w, http.StatusOK, stats)
-		}
-		return err
 	})
 }
 
@@ -182,7 +154,7 @@ func partitionCount(body io.Reader) (int, error) {
 		return 0, errBadCount
 	}
 	n, err := m.Partitions.Int64()
-	if err != nil || n < 1 || n > maxPartitions {
+	if err != nil || n < 1 || n > policy.MaxPartitions {
 		return 0, errBadCount
 	}
 	return int(n), nil

@@ -94,19 +94,17 @@ func (s *Server) SetFrameMemoryLimit(bytes int64) {
 // SetBrokerPublishRate changes the rate of all that is published here.
 func (s *Server) SetBrokerPublishRate(r Rate) { s.publishLimit.set(r, time.Now()) }
 
-// SetTopicPublishRate changes the rate of each topic whose namespace has none of its own.
+// SetTopicPublishRate changes the rate of each topic that no policy gives one.
 func (s *Server) SetTopicPublishRate(r Rate) {
 	s.topicRate.Store(&r)
-	s.rates.apply(s.topics.all(nil)...)
+	s.enforceAll()
 }
 
 // SetTopicOptions changes what topic.Configure can change, in topics that are open and in those to come.
 func (s *Server) SetTopicOptions(o topic.Options) {
 	s.topicOptions.Store(&o)
 	s.topicEnv.Unacked.Set(o)
-	for _, h := range s.topics.all(nil) {
-		s.topics.configure(h)
-	}
+	s.enforceAll()
 }
 
 // SetCopyEntries changes managedLedgerCacheCopyEntries for what enters the cache from now on.

@@ -98,8 +98,7 @@ type producer struct {
 // admit registers the producer if the metadata has nothing against it. On the topic's executor.
 func (p *producer) admit() {
 	h, d := p.hosted, p.c.server.Directory()
-	policies, known := h.server.policies.known(h.name)
-	if !h.stranded && p.request.Schema == nil && known && !*policies.SchemaValidation {
+	if !h.stranded && p.request.Schema == nil && !*h.policies.Load().SchemaValidation {
 		p.register(false)
 		return
 	}

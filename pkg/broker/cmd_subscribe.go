@@ -128,7 +128,7 @@ func (k *consumer) register(probed bool) {
 	policy, ranges := keysOf(req)
 	r := topic.SubscribeRequest{
 		Subscription: k.subscription, Type: topic.SubType(req.GetSubType()), Durable: req.GetDurable(),
-		Existing: k.c.server.rules.Load().DisableAutoSubscriptionCreation,
+		Existing: !h.policies.Load().AutoSubscriptionCreation.Allow,
 		Start:    startOf(req), ConsumerID: k.id, ConsumerName: req.GetConsumerName(),
 		StartTime: startTimeOf(req), Properties: properties(req.SubscriptionProperties), Epoch: epochOf(req.ConsumerEpoch),
 		Keys: policy, KeyRanges: ranges,

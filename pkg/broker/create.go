@@ -10,6 +10,7 @@ import (
 
 	"geminga/pkg/managedledger"
 	"geminga/pkg/metadata"
+	"geminga/pkg/policy"
 	"geminga/pkg/protocol"
 	"geminga/pkg/topic"
 )
@@ -163,19 +164,22 @@ func (d Directory) PartitionsForClient(ctx context.Context, name protocol.TopicN
 	if err := d.checkNamespace(ctx, name.NamespaceName()); err != nil || !name.IsPersistent() {
 		return 0, err
 	}
+	auto, err := d.server.autoCreation(ctx, name, create)
+	if err != nil {
+		return 0, err
+	}
 	for {
-		n, err := d.partitionsOrCreate(ctx, name, d.server.mayMake(create))
+		n, err := d.partitionsOrCreate(ctx, name, auto)
 		if !errors.Is(err, errConflict) && !errors.Is(err, ErrTopicExists) { // else another client was faster
 			return n, err
 		}
 	}
 }
 
-func (d Directory) partitionsOrCreate(ctx context.Context, name protocol.TopicName, create bool) (int, error) {
-	rules := d.server.rules.Load()
+func (d Directory) partitionsOrCreate(ctx context.Context, name protocol.TopicName, auto policy.AutoTopicCreation) (int, error) {
 	// As in Pulsar, dead letter and retry letter topics get no partitions.
-	partitions := rules.AutoPartitioned && !strings.HasSuffix(name.Local, "-DLQ") && !strings.HasSuffix(name.Local, "-RETRY")
-	if create && !partitions && name.Partition < 0 {
+	partitions := auto.Type == policy.Partitioned && !strings.HasSuffix(name.Local, "-DLQ") && !strings.HasSuffix(name.Local, "-RETRY")
+	if auto.Allow && !partitions && name.Partition < 0 {
 		return d.Partitions(ctx, name)
 	}
 	r, err := d.topicRecords(ctx, name)
@@ -186,10 +190,10 @@ func (d Directory) partitionsOrCreate(ctx context.Context, name protocol.TopicNa
 		return int(r.whole.Partitions), nil
 	case r.stored || r.whole.has(name.Partition):
 		return 0, nil
-	case !create:
+	case !auto.Allow:
 		return 0, fmt.Errorf("%s: %w", name, errNoSuchTopic)
 	case name.Partition >= 0:
 		return 0, d.create(ctx, r, true)
 	}
-	return rules.DefaultPartitions, d.CreatePartitions(ctx, name, rules.DefaultPartitions)
+	return int(*auto.Partitions), d.CreatePartitions(ctx, name, int(*auto.Partitions))
 }

@@ -16,6 +16,7 @@ import (
 	"geminga/pkg/bookietest"
 	"geminga/pkg/eventloop"
 	"geminga/pkg/metadata"
+	"geminga/pkg/policy"
 	"geminga/pkg/protocol"
 	"geminga/pkg/topic"
 	"geminga/rpc/pulsarpb"
@@ -377,7 +378,7 @@ func TestNamespaces(t *testing.T) {
 		d.CreateTenant(ctx, "acme", nil), ErrTenantExists,
 		d.CreateTenant(ctx, "public", nil), ErrTenantExists,
 		d.CreateTenant(ctx, "a b/c", nil), protocol.ErrBadNamespace,
-		d.CreateNamespace(ctx, ns("acme/one"), []byte(`{"bundles":{"numBundles":3},"x":1}`)), ErrPolicyNotSupported,
+		d.CreateNamespace(ctx, ns("acme/one"), []byte(`{"bundles":{"numBundles":3},"x":1}`)), policy.ErrNotSupported,
 		d.CreateNamespace(ctx, ns("acme/one"), []byte(`{"bundles":{"numBundles":3},"deleted":false}`)), nil,
 		d.CreateNamespace(ctx, ns("acme/one"), nil), ErrNamespaceExists,
 		d.CreateNamespace(ctx, ns("acme/two"), []byte(`[]`)), ErrBadPolicies,

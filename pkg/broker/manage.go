@@ -49,7 +49,11 @@ func (d Directory) CreateSubscription(ctx context.Context, name protocol.TopicNa
 	if err := checkSubscription(subscription, properties); err != nil {
 		return err
 	}
-	if d.server.mayMake(true) {
+	auto, err := d.server.autoCreation(ctx, name, true)
+	if err != nil {
+		return err
+	}
+	if auto.Allow {
 		if err := d.CreateTopic(ctx, name); err != nil && !errors.Is(err, ErrTopicExists) {
 			return err
 		}

@@ -23,9 +23,6 @@ var (
 	ErrNamespaceExists   = errors.New("Namespace already exists")
 	ErrNamespaceNotEmpty = errors.New("Cannot delete non empty namespace")
 	ErrBadPolicies       = errors.New("policies must be a JSON object")
-	ErrBadPolicy         = errors.New("a policy cannot have this value")
-	// ErrPolicyNotSupported says that nothing here enforces a policy.
-	ErrPolicyNotSupported = errors.New("this policy is not supported, so it cannot be set")
 )
 
 // With allowAutoNamespaceCreation a namespace is there from the first use of a topic in it. Its record, then, holds the number of its
@@ -85,8 +82,8 @@ func (d Directory) checkNamespace(ctx context.Context, ns protocol.NamespaceName
 	return nil
 }
 
-// CreateNamespace makes a namespace with policies, a JSON object or nothing. ErrPolicyNotSupported, if one of them would not
-// be enforced.
+// CreateNamespace makes a namespace with policies, a JSON object or nothing. policy.ErrNotSupported, if one of them would not
+// be known here.
 func (d Directory) CreateNamespace(ctx context.Context, ns protocol.NamespaceName, policies []byte) error {
 	p, err := parsePolicies(policies, d.server.opts.ClusterName)
 	if err != nil {

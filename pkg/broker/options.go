@@ -17,6 +17,7 @@ import (
 	"geminga/pkg/eventloop"
 	"geminga/pkg/managedledger"
 	"geminga/pkg/metadata"
+	"geminga/pkg/policy"
 	"geminga/pkg/protocol"
 	"geminga/pkg/schema"
 	"geminga/pkg/topic"
@@ -86,7 +87,8 @@ type Options struct {
 	HandshakeTimeout                       time.Duration
 	ConnectionLivenessCheckTimeout         time.Duration // connectionLivenessCheckTimeoutMillis
 	Rules                                  TopicRules
-	ExposeBrokerEntryMetadata              bool // exposingBrokerEntryMetadataToClientEnabled
+	Policies                               policy.Policies // the lowest level of those policies that no other option stands for; dynamic
+	ExposeBrokerEntryMetadata              bool            // exposingBrokerEntryMetadataToClientEnabled
 
 	Admission Admission
 	Limits    Limits

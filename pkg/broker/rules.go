@@ -7,6 +7,7 @@ import (
 
 	"geminga/pkg/managedledger"
 	"geminga/pkg/metadata"
+	"geminga/pkg/policy"
 	"geminga/pkg/protocol"
 )
 
@@ -126,7 +127,11 @@ func (ts *topics) resume() {
 	}
 }
 
-// mayMake reports whether a topic comes into being because a client names it, and allows it.
-func (s *Server) mayMake(allowed bool) bool {
-	return allowed && !s.rules.Load().DisableAutoTopicCreation
+// autoCreation tells whether and how a topic is created for a client, who may not want it.
+func (s *Server) autoCreation(ctx context.Context, name protocol.TopicName, wanted bool) (policy.AutoTopicCreation, error) {
+	if !wanted {
+		return policy.AutoTopicCreation{}, nil
+	}
+	p, err := s.policies.get(ctx, name)
+	return *p.AutoTopicCreation, err
 }

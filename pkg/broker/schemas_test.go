@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 
 	"geminga/pkg/metadata"
+	"geminga/pkg/policy"
 	"geminga/pkg/protocol"
 	"geminga/pkg/schema"
 	"geminga/rpc/pulsarpb"
@@ -46,19 +47,21 @@ func (g *stage) admitsConsumer(want bool, topic string, s *pulsarpb.Schema) {
 func TestSchemaPolicies(t *testing.T) {
 	onStage(t, func(o *Options) { o.Schemas = SchemaOptions{schema.AlwaysCompatible, true, true} }, func(g *stage) {
 		d, ctx, n := g.s.Directory(), g.t.Context(), parse(t, "t")
-		namespace := func(edit func(*Policies)) { steps(t, d.EditNamespacePolicies(ctx, n.NamespaceName(), edit), nil) }
+		namespace := func(edit func(*policy.Policies)) {
+			steps(t, d.EditNamespacePolicies(ctx, n.NamespaceName(), edit), nil)
+		}
 		g.admitsProducer(true, "t", nil)
 		g.admitsProducer(false, "t", aString)
-		namespace(func(p *Policies) { p.AutoUpdateSchema = new(true) })
+		namespace(func(p *policy.Policies) { p.AutoUpdateSchema = new(true) })
 		g.admitsProducer(true, "t", aString)
 		g.admitsProducer(false, "t", nil)
 		g.admitsConsumer(true, "t", aNumber)
-		namespace(func(p *Policies) { p.AutoUpdateStrategy = "Full" })
+		namespace(func(p *policy.Policies) { p.AutoUpdateStrategy = "Full" })
 		g.admitsConsumer(false, "t", aNumber)
 		g.admitsProducer(false, "t", aNumber)
-		steps(t, d.EditTopicPolicies(ctx, n, func(p *Policies) { p.SchemaStrategy = schema.AlwaysCompatible }), nil)
+		steps(t, d.EditTopicPolicies(ctx, n, func(p *policy.Policies) { p.SchemaStrategy = schema.AlwaysCompatible }), nil)
 		g.admitsProducer(true, "t", aNumber)
-		namespace(func(p *Policies) { p.AutoUpdateSchema = nil })
+		namespace(func(p *policy.Policies) { p.AutoUpdateSchema = nil })
 		g.admitsProducer(true, "t", aString)
 	})
 }
@@ -90,7 +93,7 @@ func TestSchemaGoesWithItsTopic(t *testing.T) {
 		plain, whole := parse(t, "plain"), parse(t, "whole")
 		steps(t, d.CreateTopic(ctx, plain), nil, d.CreatePartitions(ctx, whole, 2), nil)
 		for n, other := range map[protocol.TopicName]string{plain: "non-persistent://public/default/plain", whole: "whole-partition-1"} {
-			steps(t, d.EditTopicPolicies(ctx, n, func(p *Policies) { p.SchemaValidation = new(true) }), nil)
+			steps(t, d.EditTopicPolicies(ctx, n, func(p *policy.Policies) { p.SchemaValidation = new(true) }), nil)
 			g.admitsProducer(true, other, aString)
 			steps(t, remove(parse(t, other)), nil)
 			g.expect(pulsarpb.BaseCommand_CLOSE_PRODUCER)
@@ -117,11 +120,11 @@ func TestDeduplicationPolicy(t *testing.T) {
 				t.Errorf("with deduplication %t the second receipt is %v", want, again)
 			}
 		}
-		steps(t, d.EditNamespacePolicies(ctx, n.NamespaceName(), func(p *Policies) { p.Deduplication = new(true) }), nil)
+		steps(t, d.EditNamespacePolicies(ctx, n.NamespaceName(), func(p *policy.Policies) { p.Deduplication = new(true) }), nil)
 		deduplicates(true)
-		steps(t, d.EditNamespacePolicies(ctx, n.NamespaceName(), func(p *Policies) { p.SchemaStrategy = schema.Forward }), nil)
+		steps(t, d.EditNamespacePolicies(ctx, n.NamespaceName(), func(p *policy.Policies) { p.SchemaStrategy = schema.Forward }), nil)
 		g.hearsNothing()
-		steps(t, d.EditTopicPolicies(ctx, n, func(p *Policies) { p.Deduplication = new(false) }), nil)
+		steps(t, d.EditTopicPolicies(ctx, n, func(p *policy.Policies) { p.Deduplication = new(false) }), nil)
 		deduplicates(false)
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"geminga/pkg/executor"
 	"geminga/pkg/managedledger"
 	"geminga/pkg/metadata"
+	"geminga/pkg/policy"
 	"geminga/pkg/schema"
 	"geminga/pkg/topic"
 )
@@ -59,7 +60,7 @@ type Server struct {
 	conns        connections
 	lookups      gate
 	subscribes   atomic.Pointer[SubscribeRate]
-	rates        namespaceRates
+	defaults     atomic.Pointer[policy.Policies] // Options.Policies in force
 	stored       storedSettings
 	dynamic      dynamicOptions // in force; guarded by stored.mu
 }
@@ -84,13 +85,13 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 	s.batches.New = func() any { return new(batch) }
 	s.topics.init(s)
 	s.owners.init(s)
-	s.rates.init(s)
 	s.watches.init(s)
 	s.policies.init(s)
 	var err error
 	if s.metrics, err = newMetrics(s); err != nil {
 		return nil, fmt.Errorf("broker: %w", err)
 	}
+	s.defaults.Store(&s.opts.Policies)
 	s.rules.Store(&s.opts.Rules)
 	s.topicOptions.Store(&s.opts.Topic)
 	s.conns.most, s.conns.mostPerIP = o.Limits.Connections, o.Limits.ConnectionsPerIP
@@ -113,7 +114,6 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 	}
 	if o.Watch != nil {
 		o.Watch(s.life, metadata.OwnersPrefix, s.owners.changed)
-		o.Watch(s.life, metadata.NamespacesPrefix, s.rates.changed)
 		s.policies.follow(metadata.NamespacesPrefix)
 		s.policies.follow(metadata.TopicPoliciesPrefix)
 		if o.Settings != nil {

@@ -152,6 +152,8 @@ func (s *Server) reconfigure(o *Options) {
 	change(&now.Topic, o.Topic, s.SetTopicOptions)
 	s.rules.Store(&o.Rules)
 	s.setLimits(&o.Limits)
+	s.defaults.Store(&o.Policies)
+	s.enforceAll()
 }
 
 // setLimits brings the dynamic ones of the limits in force.

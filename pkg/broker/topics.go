@@ -11,6 +11,7 @@ import (
 
 	"geminga/pkg/executor"
 	"geminga/pkg/managedledger"
+	"geminga/pkg/policy"
 	"geminga/pkg/protocol"
 	"geminga/pkg/topic"
 )
@@ -57,6 +58,7 @@ type hosted struct {
 	in, out                   traffic
 	peers                     peers
 	limit                     publishLimit
+	policies                  atomic.Pointer[policy.Policies] // in force; set before hostedServing
 
 	stranded     bool                // when it was opened; see create.go
 	admitted     map[schemaUse]int64 // versions; on exec
@@ -95,7 +97,7 @@ func (ts *topics) init(s *Server) {
 }
 
 // get gives the topic to done on the topic's executor, opening it if need be. Errors come on any goroutine, perhaps
-// inline. create allows a topic that does not exist to be made, if the broker does such things at all.
+// inline. create allows a topic that does not exist to be made, if the policies do.
 func (ts *topics) get(name protocol.TopicName, create bool, done func(*hosted, error)) {
 	s := ts.server
 	if s.closing.Load() {
@@ -110,11 +112,16 @@ func (ts *topics) get(name protocol.TopicName, create bool, done func(*hosted, e
 	if ts.afterClosing(name, func() { ts.get(name, create, done) }) {
 		return
 	}
-	if s.mayMake(create) {
+	if p, ok := s.policies.known(name); create && ok && p.AutoTopicCreation.Allow {
 		ts.open(name, b, done)
 		return
 	}
-	ts.openIf(s.Directory().exists, name, b, done)
+	ts.openIf(func(ctx context.Context, name protocol.TopicName) (bool, error) {
+		if auto, err := s.autoCreation(ctx, name, create); auto.Allow || err != nil {
+			return true, err
+		}
+		return s.Directory().exists(ctx, name)
+	}, name, b, done)
 }
 
 // deletions counts how often a topic, or one of the few that share its counter, has been deleted here. With one counter for all no topic
@@ -179,7 +186,6 @@ func (ts *topics) open(name protocol.TopicName, b *bundle, done func(*hosted, er
 	h = ts.addLocked(name, b)
 	h.waiting = []func(*hosted, error){done}
 	ts.mu.Unlock()
-	ts.server.rates.apply(h)
 	ts.enqueue(h)
 }
 
@@ -198,7 +204,6 @@ func (ts *topics) addLocked(name protocol.TopicName, b *bundle) *hosted {
 func (ts *topics) load(h *hosted) {
 	env := ts.server.topicEnv
 	env.Ledger.Executor = h.exec
-	env.Options = *ts.server.topicOptions.Load()
 	env.Ledger.Epoch = h.bundle.epoch
 	env.Lost = func(_ *topic.Topic, err error) { ts.lost(h, err) }
 	ts.server.metrics.loading(1)
@@ -211,11 +216,12 @@ func (ts *topics) load(h *hosted) {
 		if err != nil {
 			return err
 		}
+		h.policies.Store(&policies)
 		h.deduplicates = *policies.Deduplication
 		h.stranded, err = ts.server.Directory().prepare(ctx, h.name)
 		return err
 	}, func(err error) { opened(nil, err) }, func() {
-		env.Options.BrokerDeduplicationEnabled = h.deduplicates
+		env.Options = h.options(h.policies.Load())
 		topic.Open(env, h.name, opened)
 	})
 }
@@ -285,8 +291,7 @@ func (ts *topics) opened(h *hosted, t *topic.Topic, err error) {
 		}
 	}
 	if err == nil {
-		t.Configure(*ts.server.topicOptions.Load()) // they may have changed since load
-		ts.server.policies.enforce(h)
+		h.enforce()
 	}
 	if t == nil {
 		for _, f := range closed { // first: whoever waits may ask for it anew at once, and it may have to be erased
@@ -304,14 +309,6 @@ func (ts *topics) opened(h *hosted, t *topic.Topic, err error) {
 		ts.shut(h)
 	}
 	ts.loadNext()
-}
-
-// configure puts the options in force in an open topic. One that is opening looks at them when it is open, which is after
-// they have changed.
-func (ts *topics) configure(h *hosted) {
-	if ts.serving(h.text) == h {
-		h.exec.PostFunc(func() { h.t.Configure(*ts.server.topicOptions.Load()) })
-	}
 }
 
 // lost forgets a topic that another owner has taken, or whose log failed. On its executor. The topic has closed its

@@ -2,12 +2,11 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"testing"
 
 	"geminga/pkg/bookietest"
-	"geminga/pkg/metadata"
+	"geminga/pkg/policy"
 	"geminga/pkg/protocol"
 )
 
@@ -16,6 +15,12 @@ func (s *Server) rateOf(topic string) Rate {
 	h.limit.mu.Lock()
 	defer h.limit.mu.Unlock()
 	return h.limit.mu.rate.Rate()
+}
+
+func setPublishRate(ctx context.Context, d Directory, ns protocol.NamespaceName, r Rate) error {
+	return d.EditNamespacePolicies(ctx, ns, func(p *policy.Policies) {
+		p.PublishRate = map[string]*policy.PublishRate{d.ClusterName(): {Messages: r.Messages, Bytes: r.Bytes}}
+	})
 }
 
 // A namespace's rate counts for its topics on every broker, open or to be opened, above the broker's, until it is removed.
@@ -27,9 +32,6 @@ func TestNamespaceRates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := d.SetPublishRate(ctx, ns, &Rate{Messages: 1}); !errors.Is(err, ErrNoNamespace) {
-		t.Errorf("before its first use: %v", err)
-	}
 	p := connect(t, s)
 	p.producer(name(1), 1, "")
 	p.producer("persistent://public/other/x", 2, "")
@@ -37,7 +39,7 @@ func TestNamespaceRates(t *testing.T) {
 		t.Errorf("the broker's rate is %v", r)
 	}
 	want := Rate{Messages: 500, Bytes: 9}
-	if err := d.SetPublishRate(ctx, ns, &want); err != nil {
+	if err := setPublishRate(ctx, d, ns, want); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the namespace's rate", func() bool { return s.rateOf(name(1)) == want })
@@ -46,25 +48,19 @@ func TestNamespaceRates(t *testing.T) {
 		t.Errorf("a topic that is opened later has %v", r)
 	}
 	s.SetTopicPublishRate(Rate{Messages: 8})
-	if a, b := s.rateOf(name(1)), s.rateOf("persistent://public/other/x"); a != want || b != (Rate{Messages: 8}) {
-		t.Errorf("after the broker's has changed: %v, %v", a, b)
-	}
-	if r, ok, err := d.PublishRate(ctx, ns); r != want || !ok || err != nil {
-		t.Errorf("%v %t %v", r, ok, err)
+	eventually(t, "the broker's new rate", func() bool { return s.rateOf("persistent://public/other/x") == Rate{Messages: 8} })
+	if r := s.rateOf(name(1)); r != want {
+		t.Errorf("after the broker's has changed: %v", r)
 	}
 	two := startOn(t, cluster, func(o *Options) { o.ID = "broker-2" })
 	eventually(t, "another broker to know it", func() bool {
-		two.rates.mu.Lock()
-		defer two.rates.mu.Unlock()
-		return two.rates.rate(metadata.NamespaceKey("public", "default")) == want
+		p, ok := two.policies.known(parse(t, name(1)))
+		return ok && p.PublishRate[d.ClusterName()].Messages == want.Messages
 	})
-	if err := d.SetPublishRate(ctx, ns, nil); err != nil {
+	if err := d.EditNamespacePolicies(ctx, ns, func(p *policy.Policies) { p.PublishRate = nil }); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the broker's rate", func() bool { return s.rateOf(name(1)) == Rate{Messages: 8} })
-	if _, ok, err := d.PublishRate(ctx, ns); ok || err != nil {
-		t.Errorf("%t %v", ok, err)
-	}
 	p.lookup(name(1)) // its bundles are untouched
 }
 
@@ -77,11 +73,11 @@ func TestNamespaceRateOfNull(t *testing.T) {
 		if err := d.CreateNamespace(t.Context(), ns, []byte(policies)); err != nil {
 			t.Fatal(err)
 		}
-		if err := d.SetPublishRate(t.Context(), ns, &want); err != nil {
+		if err := setPublishRate(t.Context(), d, ns, want); err != nil {
 			t.Errorf("%s: %v", policies, err)
 		}
-		if r, ok, err := d.PublishRate(t.Context(), ns); r != want || !ok || err != nil {
-			t.Errorf("%s: %v %t %v", policies, r, ok, err)
+		if p, _, err := d.PoliciesOfNamespace(t.Context(), ns); err != nil || p.PublishRate[d.ClusterName()].Messages != want.Messages {
+			t.Errorf("%s: %v %v", policies, p, err)
 		}
 	}
 }

@@ -1,0 +1,164 @@
+package admin
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"reflect"
+	"strings"
+)
+
+// policyField reads and writes one policy.
+type policyField struct {
+	get func(level, *policies) any // nil: not set
+	// parse returns the edit that sets a value. As in Pulsar, no text or null takes the policy away.
+	parse func(l level, text []byte) (func(*policies), error)
+}
+
+// field is a policy with a field of its own.
+func field[T any](at func(*policies) *T) policyField {
+	return policyField{
+		get: func(_ level, p *policies) any { return ifSet(*at(p)) },
+		parse: func(_ level, text []byte) (func(*policies), error) {
+			value, err := decodePolicy[T](text)
+			return func(p *policies) { *at(p) = value }, err
+		},
+	}
+}
+
+// entry is a policy in a map.
+func entry[T any](key func(level) string, at func(*policies) *map[string]*T) policyField {
+	return policyField{
+		get: func(l level, p *policies) any { return ifSet((*at(p))[key(l)]) },
+		parse: func(l level, text []byte) (func(*policies), error) {
+			value, err := decodePolicy[*T](text)
+			return func(p *policies) {
+				if put(at(p), key(l), value); value == nil {
+					delete(*at(p), key(l))
+				}
+			}, err
+		},
+	}
+}
+
+func ifSet(value any) any {
+	if reflect.ValueOf(value).IsZero() {
+		return nil
+	}
+	return value
+}
+
+// decodePolicy takes numbers and booleans in quotes too, as Pulsar does.
+func decodePolicy[T any](text []byte) (value T, _ error) {
+	if len(bytes.TrimSpace(text)) == 0 {
+		return value, nil
+	}
+	var quoted string
+	err := json.Unmarshal(text, &value)
+	if err != nil && (json.Unmarshal(text, &quoted) != nil || json.Unmarshal([]byte(quoted), &value) != nil) {
+		return value, fmt.Errorf("%w: %w", errBadValue, err)
+	}
+	return value, nil
+}
+
+// policyPath is where one level has a policy: GET, a method that sets it, and DELETE. The zero value is nowhere.
+type policyPath struct {
+	method, name string
+	unset        any                                 // what GET answers if the policy is not set
+	applied      bool                                // GET answers what is in force, also without ?applied=true
+	done         any                                 // the answer to a change
+	value        func(*http.Request) ([]byte, error) // finds the JSON to set
+}
+
+func byPost(name string) policyPath { return byMethod(http.MethodPost, name) }
+func byPut(name string) policyPath  { return byMethod(http.MethodPut, name) }
+
+func byMethod(method, name string) policyPath {
+	return policyPath{method: method, name: name, done: noContent{}, value: func(r *http.Request) ([]byte, error) {
+		text, err := io.ReadAll(r.Body)
+		if err != nil {
+			return nil, errBadBody
+		}
+		return text, nil
+	}}
+}
+
+// byQuery takes the value from the query's parameter of the same name.
+func byQuery(name string) policyPath {
+	p := byPost(name)
+	p.value = func(r *http.Request) ([]byte, error) {
+		if !r.URL.Query().Has(name) {
+			return nil, fmt.Errorf("%w: give it as ?%s=", errBadValue, name)
+		}
+		return []byte(r.URL.Query().Get(name)), nil
+	}
+	return p
+}
+
+// byCall is a switch that a POST without a value turns on.
+func byCall(name string) policyPath {
+	p := byPost(name).or(false)
+	p.value = func(*http.Request) ([]byte, error) { return []byte("true"), nil }
+	return p
+}
+
+func (p policyPath) or(unset any) policyPath {
+	p.unset = unset
+	return p
+}
+
+func (p policyPath) orApplied() policyPath {
+	p.applied = true
+	return p
+}
+
+// with200 is for the few changes that Pulsar does not answer with 204.
+func (p policyPath) with200() policyPath {
+	p.done = nil
+	return p
+}
+
+// noEffect begins the description of what is only kept and shown.
+const noEffect = "no effect: "
+
+// warnOfNoEffect tells the caller of a route with such a description, in a header that no script trips over.
+func warnOfNoEffect(does string, serve http.HandlerFunc) http.HandlerFunc {
+	if !strings.HasPrefix(does, noEffect) {
+		return serve
+	}
+	return func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Warning", `299 - "`+does+`"`)
+		serve(w, r)
+	}
+}
+
+func (p policyPath) get(f policyField) func(level) error {
+	return func(l level) error {
+		shown, applied, err := l.read()
+		if p.applied || l.r.URL.Query().Get("applied") == "true" {
+			shown = applied
+		}
+		if value := f.get(l, &shown); value != nil {
+			return l.answer(value, err)
+		}
+		return l.answer(p.unset, err)
+	}
+}
+
+func (p policyPath) set(f policyField) func(level) error {
+	return func(l level) (err error) {
+		var text []byte
+		if l.r.Method != http.MethodDelete {
+			if text, err = p.value(l.r); err != nil {
+				return err
+			}
+		}
+		edit, err := f.parse(l, text)
+		if err != nil {
+			return fmt.Errorf("%s: %w", p.name, err)
+		}
+		return l.answer(p.done, l.edit(edit))
+	}
+}
