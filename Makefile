@@ -11,7 +11,7 @@ SIMULATIONS ?= 500
 DAMAGES  ?= 500
 RUN_DATA ?= data/standalone
 
-.PHONY: build run cluster test race fuzz integration client-suite client-suite-fast clients clients-fast lint gen gen-check conf images bench storage-bench pgo sweep cost connections properties mutations simulation damage storage restart stress chaos bookies bookies-race campaigns clean
+.PHONY: build run cluster test race fuzz integration client-suite client-suite-fast clients clients-fast lint gen gen-check conf image-binaries images containers alerts bench storage-bench pgo sweep cost connections properties mutations simulation damage storage restart stress chaos bookies bookies-race campaigns clean
 
 build: ## static binaries in bin/
 	CGO_ENABLED=0 $(GO) build -trimpath -pgo=cmd/daemons.pgo -o $(BIN)/ ./cmd/...
@@ -55,10 +55,23 @@ lint: ## golangci-lint at a pinned version, built from source
 	GOLANGCI_LINT_CACHE=$(CURDIR)/$(BIN)/lint-cache $(BIN)/golangci-lint run ./...
 	cd integration && GOLANGCI_LINT_CACHE=$(CURDIR)/$(BIN)/lint-cache ../$(BIN)/golangci-lint run -c ../.golangci.yml ./...
 
-images: build ## geminga/bookied and geminga/brokerd from scratch, for deploy/docker/compose.yaml
-	mkdir -p $(BIN)/image/empty && cp $(BIN)/brokerd $(BIN)/bookied $(BIN)/image
+image-binaries: # for Linux, whatever the host is
+	GOOS=linux $(MAKE) build BIN=$(BIN)/image
+
+# For OTLP endpoints with https.
+CA_BUNDLE ?= $(firstword $(wildcard /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt /etc/ssl/cert.pem) /dev/null)
+
+images: image-binaries ## geminga/bookied and geminga/brokerd from scratch, for deploy/docker/compose.yaml
+	mkdir -p $(BIN)/image/empty $(BIN)/image/certs && cat $(CA_BUNDLE) > $(BIN)/image/certs/ca-certificates.crt
+	chmod -R a+rX $(BIN)/image
 	docker build -q -t geminga/bookied -f deploy/docker/bookied.Dockerfile $(BIN)/image
 	docker build -q -t geminga/brokerd -f deploy/docker/brokerd.Dockerfile $(BIN)/image
+
+containers: images ## the compose files with kills, restarts and a lost volume; OBSERVERS=collector,prometheus,grafana adds the profile
+	cd integration && CGO_ENABLED=0 $(GO) test -count=1 -timeout 20m -v ./containers -docker -observers=$(OBSERVERS)
+
+alerts: build ## Prometheus watches a cluster in which every alert comes true; needs root; PICTURES=docs/dashboards draws the panels
+	cd integration && $(GO) test -count=1 -timeout 20m -v ./dashboards -prometheus -pictures=$(abspath $(PICTURES))
 
 gen: ## regenerate rpc/ from the .proto files
 	$(GO) build -C tools -o ../$(BIN)/gen ./gen && ./$(BIN)/gen

@@ -1,0 +1,91 @@
+# `make alerts` makes each of these fire on a real cluster.
+groups:
+  - name: geminga
+    rules:
+      - alert: GemingaProcessDown
+        expr: up{job=~"brokerd|bookied"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} at {{ $labels.instance }} does not answer Prometheus"
+          description: If it has ended, the last line of its log says why.
+
+      - alert: GemingaMemberGone
+        expr: max by (role) (geminga_cluster_members{state="gone"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster has lost {{ $value }} {{ $labels.role }}(s)"
+          description: Start it again. One that was removed on purpose is forgotten after an hour.
+
+      - alert: GemingaReplicaSilent
+        expr: geminga_bookie_silent_followers > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Replicas of groups that {{ $labels.bookie }} leads do not answer"
+          description: A bookie is dead, frozen or cut off, and new messages have fewer copies. Start or replace it.
+
+      - alert: GemingaNoLeader
+        expr: geminga_bookie_leaderless_groups > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} group(s) on {{ $labels.bookie }} have no leader"
+          description: Its /readyz names the bookies of which a majority must run and reach each other.
+
+      - alert: GemingaBrokerCannotWrite
+        expr: geminga_bookieclient_writable == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "The broker at {{ $labels.instance }} cannot create a ledger"
+          description: Producers wait or fail. Its /readyz says whether bookies are full or missing.
+
+      - alert: GemingaDiskFillingUp
+        expr: min without (dir) (geminga_bookie_disk_free_bytes / geminga_bookie_disk_size_bytes) < 0.15
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.bookie }} has {{ $value | humanizePercentage }} of its disk left"
+          description: Add space, shorten retention, or clear the largest backlogs.
+
+      - alert: GemingaDiskFull
+        expr: geminga_bookie_read_only{reason="disk"} == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.bookie }} takes no entries because its disk is full"
+          description: Make room or delete topics. It goes on by itself above minFreeSpaceLwmMB.
+
+      - alert: GemingaDiskDamage
+        expr: increase(geminga_bookie_scrub_damage_total[1h]) > 0
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: "The bookie at {{ $labels.instance }} has found damage in its files"
+          description: It fetches the entries from other replicas, if there are any. Check the disk.
+
+      - alert: GemingaSubscriptionStuck
+        expr: max without (reason) (geminga_broker_subscription_stalled_seconds{reason!~"delayed|noConsumers"}) > 15
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.pulsar_subscription_name }} of {{ or $labels.pulsar_topic $labels.pulsar_namespace }} has a backlog, and its consumers acknowledge nothing"
+          description: The panel Stalled subscriptions of the Topics dashboard shows the reason.
+
+      - alert: GemingaSubscriptionWithoutConsumers
+        expr: geminga_broker_subscription_stalled_seconds{reason="noConsumers"} > 15
+        for: 1h
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.pulsar_subscription_name }} of {{ or $labels.pulsar_topic $labels.pulsar_namespace }} has a backlog and no consumer"
+          description: Its backlog stays on disk. Start the consumer, or delete the subscription.
+
+      - alert: GemingaProducersThrottled
+        expr: rate(geminga_broker_connection_throttle_count_total{reason=~"publishBuffer|topicPublishRate|brokerPublishRate"}[1m]) > 0
+        for: 10m
+        labels: {severity: info}
+        annotations:
+          summary: "The broker at {{ $labels.instance }} keeps pausing producers for {{ $labels.reason }}"
+          description: Raise that limit. With publishBuffer, look at the sync latency of the bookies first.
