@@ -97,6 +97,7 @@ func (a *appendStream) receive() {
 			a.refused(&piece{err: err})
 			return
 		}
+		a.startSpans(pieces, req.GetTraces())
 		for _, p := range pieces {
 			if !a.add(p) {
 				return
@@ -175,6 +176,7 @@ func (a *appendStream) push(p *piece) {
 }
 
 func (a *appendStream) finish(p *piece, results []ledger.Result, err error) {
+	p.sub.spans.End(err)
 	if err != nil && !terminal(codeOf(err)) {
 		results, err = refusals(p.sub.data, err), nil
 	}

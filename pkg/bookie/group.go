@@ -107,7 +107,7 @@ func openGroup(d groupDeps, info metadata.GroupInfo) (*group, error) {
 	}
 	g.proposer = newProposer(d.opts, d.metrics)
 	g.proposer.refuses = g.refuses
-	guarded := &guardedStore{store: g.store, health: g.health, reserve: d.reserve, stop: g.stop}
+	guarded := &guardedStore{store: g.proposer.timed(g.store), health: g.health, reserve: d.reserve, stop: g.stop}
 	err = g.start(d.links, d.opts.Raft, nodeOptions{
 		id: info.ID, timeout: timeout, fsm: g.fsm,
 		store:     guarded,

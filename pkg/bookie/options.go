@@ -13,6 +13,7 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"geminga/pkg/journal"
+	"geminga/pkg/tracing"
 	"geminga/pkg/vfs"
 	"geminga/rpc/bookiepb"
 )
@@ -72,6 +73,7 @@ type Options struct {
 
 	Logger        *slog.Logger
 	MeterProvider metric.MeterProvider
+	Tracer        *tracing.Tracer // nil: no traces
 }
 
 // Dial connects to an address. An error that is ECONNREFUSED says that nobody listens there.

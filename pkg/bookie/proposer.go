@@ -13,6 +13,7 @@ import (
 
 	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
+	"geminga/pkg/tracing"
 )
 
 // submission is a run of encoded commands of one stream that is proposed in one piece.
@@ -26,6 +27,7 @@ type submission struct {
 	gone <-chan struct{}
 	// urgent goes before all that waits and is not urgent, and waits for no room: it is small, and in no order with appends.
 	urgent bool
+	spans  tracing.Spans // of its sampled entries
 }
 
 // proposal is what raft gets.
@@ -65,6 +67,7 @@ type proposer struct {
 	refuses  func() bool // nothing that takes lasting space may be proposed; asked again for what has waited in the queue
 	opts     *Options
 	metrics  *metrics
+	writes   *timedStore // nil when traces are off
 	slots    chan struct{}
 	inflight chan *proposal // to the completer, in order
 	proposed atomic.Uint64  // bytes in all
@@ -261,6 +264,7 @@ func (p *proposer) propose(pr *proposal) {
 	go func() {
 		err := future.Error()
 		results, _ := future.Response().([]ledger.Result)
+		p.traceCommit(pr, future, err)
 		pr.answer <- applied{results, err}
 		<-p.slots
 	}()

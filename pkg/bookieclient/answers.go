@@ -50,6 +50,7 @@ func (s *stream) answered(results []bookiepb.PlainResult) error {
 		}
 	}
 	s.mu.Unlock()
+	s.endSpans(results)
 	for i := range s.notices {
 		n := &s.notices[i]
 		n.waiter.Appended(n.ref, n.last, n.err)

@@ -12,6 +12,8 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"geminga/pkg/tracing"
 )
 
 // Options configures a Client.
@@ -23,6 +25,7 @@ type Options struct {
 
 	Logger        *slog.Logger
 	MeterProvider metric.MeterProvider
+	Tracer        *tracing.Tracer // nil: no traces
 	// Credentials of the connections; plain text by default.
 	Credentials credentials.TransportCredentials
 	// Dial replaces the dialer, for tests.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"geminga/pkg/ledger"
+	"geminga/pkg/tracing"
 	"geminga/rpc/bookiepb"
 )
 
@@ -32,6 +33,7 @@ type command struct {
 	closes bool // last one of its message
 	alone  bool // the only one of its message
 	at     time.Time
+	spans  tracing.Spans // of its sampled entries, while it is in flight
 }
 
 // size is its length on the wire.

@@ -49,10 +49,13 @@ func (c *Client) read(ref ledger.Ref, first, confirmed ledger.EntryID, max ledge
 	r.max.Entries = clamp(r.max.Entries)
 	r.max.Bytes = clamp(r.max.Bytes)
 	var last error
+	began := c.opts.Tracer.Now()
 	for attempt := 0; c.pause(ctx, attempt); attempt++ {
-		err := c.readFrom(ctx, r.pick(c.topology.replicas(ref.Group), &c.sick), r)
+		address := r.pick(c.topology.replicas(ref.Group), &c.sick)
+		err := c.readFrom(ctx, address, r)
 		switch {
 		case len(r.entries) > 0:
+			c.markRead(r, address, began)
 			return r.entries, nil // a part is an answer; what stopped it will come up again
 		case errors.Is(err, ledger.ErrNoEntry), errors.Is(err, ledger.ErrNoLedger), errors.Is(err, ledger.ErrBadCommand):
 			return nil, err

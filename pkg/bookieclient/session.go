@@ -55,7 +55,7 @@ func (s *stream) run() {
 		}
 		address := s.client.topology.pick(s.group, attempt)
 		progress, err := s.converse(address)
-		s.report(address, err, attempt)
+		s.report(s.failSpans(err), address, err, attempt)
 		if progress {
 			attempt = -1
 			if isOverload(err) {
@@ -68,12 +68,12 @@ func (s *stream) run() {
 }
 
 // report logs the end of a session: loudly once, when a few in a row have come to nothing.
-func (s *stream) report(address string, err error, attempt int) {
+func (s *stream) report(ctx context.Context, address string, err error, attempt int) {
 	level := slog.LevelDebug
 	if attempt == 3 && s.client.ctx.Err() == nil {
 		level = slog.LevelWarn
 	}
-	s.client.log.Log(s.client.ctx, level, "append stream ended", "group", s.group, "bookie", address, "error", err)
+	s.client.log.Log(ctx, level, "append stream ended", "group", s.group, "bookie", address, "error", err)
 }
 
 // awaitWork sleeps until something is queued; false when the client is closed.
@@ -158,6 +158,7 @@ func (s *stream) send(se *session, rpc appendStream) {
 		for _, cmd := range s.batch.commands {
 			cmd.encode(&s.body)
 		}
+		s.startSpans(se)
 		s.unpin()
 		s.client.metrics.sent(&s.batch)
 		if err := rpc.SendMsg(&s.body); err != nil {

@@ -54,10 +54,14 @@ func handleSend(c *conn, root *eventloop.Root) error {
 		return errHeld
 	}
 	root.Retain()
-	st.add(p.hosted, c.ec.Loop().Index(), &topic.Message{
+	m := topic.Message{
 		Producer: p.topic, SequenceID: s.SequenceID, HighestSequenceID: s.HighestSequenceID,
 		Messages: messages, Payload: ledger.Payload{Data: f.Payload, Owner: root}, Chunk: s.IsChunk,
-	})
+	}
+	if c.server.opts.Tracer != nil {
+		c.tracePublish(p, &m)
+	}
+	st.add(p.hosted, c.ec.Loop().Index(), &m)
 	c.sent(len(f.Payload))
 	return nil
 }

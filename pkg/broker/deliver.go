@@ -65,5 +65,8 @@ func (c *conn) deliver(d *delivery) {
 	c.state.buf = protocol.AppendMessageHeader(c.state.buf[:0], &m, len(data))
 	c.ec.Write(c.state.buf)
 	c.ec.WriteRef(data, d.Entry.Payload.Owner)
+	if d.dispatched != 0 {
+		c.traceDelivery(k, d)
+	}
 	k.hosted.out.add(int64(d.Messages), int64(len(data)))
 }

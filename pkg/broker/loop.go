@@ -132,9 +132,10 @@ type receipt struct {
 }
 
 type delivery struct {
-	c        *conn
-	consumer *topic.Consumer
-	epoch    *uint64 // the consumer's when the entry was dispatched
+	c          *conn
+	consumer   *topic.Consumer
+	epoch      *uint64 // the consumer's when the entry was dispatched
+	dispatched int64   // Unix nanoseconds; 0 when traces are off
 	topic.Delivery
 }
 
@@ -182,6 +183,9 @@ func writeReceipts(rs []receipt) {
 		for ; i < len(rs) && rs[i].c == c; i++ {
 			r := &rs[i]
 			bytes += int64(r.Size)
+			if r.Spans != nil {
+				c.traceReceipt(&r.Receipt)
+			}
 			if r.Err != nil {
 				continue // its producer is closed; the client sends it again
 			}

@@ -21,6 +21,7 @@ import (
 	"geminga/pkg/protocol"
 	"geminga/pkg/schema"
 	"geminga/pkg/topic"
+	"geminga/pkg/tracing"
 )
 
 // Member is a broker of the cluster as gossip sees it.
@@ -101,6 +102,7 @@ type Options struct {
 
 	Logger        *slog.Logger
 	MeterProvider metric.MeterProvider
+	Tracer        *tracing.Tracer // nil: no traces
 
 	quiet bool // for tests: nothing is listened on, connections come by Serve
 }

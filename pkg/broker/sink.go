@@ -45,12 +45,12 @@ func (s *sink) Deliver(consumer *topic.Consumer, ds []topic.Delivery) {
 		}
 		return
 	}
-	bytes, epoch := 0, consumer.Epoch()
+	bytes, epoch, now := 0, consumer.Epoch(), s.c.server.opts.Tracer.Now()
 	o := &s.c.state.out
 	o.mu.Lock()
 	for i := range ds {
 		bytes += len(ds[i].Entry.Payload.Data)
-		*o.mu.deliveries.add() = delivery{s.c, consumer, epoch, ds[i]}
+		*o.mu.deliveries.add() = delivery{s.c, consumer, epoch, now, ds[i]}
 	}
 	s.queued.Add(int64(bytes))
 	o.bytes.Add(int64(bytes))

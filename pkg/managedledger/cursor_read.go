@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"geminga/pkg/ledger"
+	"geminga/pkg/tracing"
 )
 
 // reader is the one Read that a cursor may have outstanding.
@@ -279,7 +280,7 @@ func (m *ManagedLedger) cache(entries []ledger.Entry) {
 	}
 	payloads := make([]ledger.Payload, len(entries))
 	for i := range entries {
-		payloads[i] = entries[i].Payload
+		payloads[i] = tracing.ForCache(entries[i].Payload)
 	}
 	first := entries[0].Position
 	m.env.Cache.insert(m.env.Executor, first.Ledger, first.Entry, payloads, 0)

@@ -6,6 +6,7 @@ import (
 	"geminga/pkg/ledger"
 	"geminga/pkg/managedledger"
 	"geminga/pkg/protocol"
+	"geminga/pkg/tracing"
 )
 
 // numbering gives entries what the broker knows of them, before they are stored: the time, and the index of their last
@@ -41,7 +42,7 @@ func (t *Topic) number(ops []managedledger.Op) {
 		start := len(buf)
 		buf = protocol.AppendBrokerEntry(buf, front)
 		buf = append(buf, ops[i].Payload.Data...)
-		ops[i].Payload = ledger.Payload{Data: buf[start:len(buf):len(buf)]}
+		ops[i].Payload = tracing.Replace(ops[i].Payload, buf[start:len(buf):len(buf)])
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"geminga/pkg/invariant"
 	"geminga/pkg/ledger"
 	"geminga/pkg/managedledger"
+	"geminga/pkg/tracing"
 )
 
 // Message is one SEND: a message, or a batch that travels and is stored as one entry.
@@ -15,11 +16,13 @@ type Message struct {
 	HighestSequenceID uint64 // of the last one; 0: not said
 	Payload           ledger.Payload
 	Messages          int32
-	Chunk             bool // part of a larger message
+	Chunk             bool           // part of a larger message
+	Spans             *tracing.Spans // nil unless sampled; comes back in the Receipt
 }
 
 // inFlight is a message between Publish and its receipt.
 type inFlight struct {
+	spans     *tracing.Spans
 	producer  *Producer
 	sequence  uint64
 	highest   uint64
@@ -58,7 +61,7 @@ func (t *Topic) Publish(batch []Message) {
 		invariant.Assert(p.topic == t, "message of another topic's producer")
 		f := inFlight{
 			producer: p, sequence: m.SequenceID, highest: m.HighestSequenceID,
-			size: len(m.Payload.Data), messages: m.Messages,
+			size: len(m.Payload.Data), messages: m.Messages, spans: m.Spans,
 		}
 		if p.gone || refuses {
 			t.answer(&f, ledger.Position{}, ErrDropped)
@@ -159,7 +162,7 @@ func (t *Topic) answer(f *inFlight, position ledger.Position, err error) {
 	}
 	o.receipts = append(o.receipts, Receipt{
 		ProducerID: f.producer.ID, SequenceID: f.sequence, HighestSequenceID: f.highest,
-		Position: position, Size: f.size, Err: err,
+		Position: position, Size: f.size, Err: err, Spans: f.spans,
 	})
 }
 

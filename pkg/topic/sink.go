@@ -2,6 +2,7 @@ package topic
 
 import (
 	"geminga/pkg/ledger"
+	"geminga/pkg/tracing"
 )
 
 // NoPosition is in the receipt of a message that was stored before (a duplicate): all bits set, as clients expect.
@@ -15,6 +16,7 @@ type Receipt struct {
 	Position          ledger.Position // NoPosition for a duplicate
 	Err               error           // nil, or ErrDropped wrapped: then nothing is to be sent to the client
 	Size              int             // payload bytes as given to Publish
+	Spans             *tracing.Spans  // as given to Publish
 }
 
 // Delivery is an entry on its way to a consumer.

@@ -25,6 +25,8 @@ const minChunk = 2048
 //
 // Use: Begin, then Tail/SetTail and Ref in the order of the bytes, then pass it to SendMsg, once; or Discard.
 type AppendBody struct {
+	Traces []byte // the field of that name; appended to after Begin
+
 	pool  mem.BufferPool
 	chunk *[]byte
 	refs  []bodyRef
@@ -90,6 +92,7 @@ func (b *AppendBody) Discard() {
 
 func (b *AppendBody) clear() {
 	clear(b.refs)
+	b.Traces = b.Traces[:0]
 	b.chunk, b.refs, b.size, b.lease = nil, b.refs[:0], 0, nil
 }
 
@@ -126,6 +129,9 @@ func (b *AppendBody) marshalWire(mem.BufferPool) (mem.BufferSlice, error) {
 	}
 	if end := len(*b.chunk); end > start {
 		out = append(out, whole.Slice(start, end))
+	}
+	if len(b.Traces) > 0 {
+		out = append(out, mem.SliceBuffer(protowire.AppendBytes(protowire.AppendTag(nil, 2, protowire.BytesType), b.Traces)))
 	}
 	return out, nil
 }

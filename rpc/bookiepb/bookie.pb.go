@@ -207,6 +207,7 @@ func (x *Result) GetMessage() string {
 type AppendRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Commands      []byte                 `protobuf:"bytes,1,opt,name=commands,proto3" json:"commands,omitempty"`
+	Traces        []byte                 `protobuf:"bytes,2,opt,name=traces,proto3" json:"traces,omitempty"` // contexts of sampled entries (package tracing describes the encoding); never stored, may be ignored
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -244,6 +245,13 @@ func (*AppendRequest) Descriptor() ([]byte, []int) {
 func (x *AppendRequest) GetCommands() []byte {
 	if x != nil {
 		return x.Commands
+	}
+	return nil
+}
+
+func (x *AppendRequest) GetTraces() []byte {
+	if x != nil {
+		return x.Traces
 	}
 	return nil
 }
@@ -3011,9 +3019,10 @@ const file_bookie_proto_rawDesc = "" +
 	"\x04last\x18\x03 \x01(\x03R\x04last\x12\x14\n" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06leader\x18\x05 \x01(\tR\x06leader\x12\x18\n" +
-	"\amessage\x18\x06 \x01(\tR\amessage\"+\n" +
+	"\amessage\x18\x06 \x01(\tR\amessage\"C\n" +
 	"\rAppendRequest\x12\x1a\n" +
-	"\bcommands\x18\x01 \x01(\fR\bcommands\"E\n" +
+	"\bcommands\x18\x01 \x01(\fR\bcommands\x12\x16\n" +
+	"\x06traces\x18\x02 \x01(\fR\x06traces\"E\n" +
 	"\x0eAppendResponse\x123\n" +
 	"\aresults\x18\x01 \x03(\v2\x19.geminga.bookie.v1.ResultR\aresults\"@\n" +
 	"\x0eExecuteRequest\x12\x14\n" +

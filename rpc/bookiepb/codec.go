@@ -79,8 +79,11 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 func unmarshalAppendRequest(data mem.BufferSlice, m *AppendRequest) error {
 	m.Reset()
 	return eachField(data.Materialize(), func(f field) error {
-		if f.number == 1 && f.kind == protowire.BytesType {
+		switch {
+		case f.number == 1 && f.kind == protowire.BytesType:
 			m.Commands = f.bytes
+		case f.number == 2 && f.kind == protowire.BytesType:
+			m.Traces = f.bytes
 		}
 		return nil
 	})

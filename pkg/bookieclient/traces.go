@@ -1,0 +1,71 @@
+package bookieclient
+
+import (
+	"context"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/trace"
+
+	"geminga/pkg/tracing"
+	"geminga/rpc/bookiepb"
+)
+
+// startSpans starts a span for each sampled entry of the batch, whose commands are pinned, and names them in the request.
+func (s *stream) startSpans(se *session) {
+	t := s.client.opts.Tracer
+	if t == nil {
+		return
+	}
+	for i, cmd := range s.batch.commands {
+		for _, p := range cmd.entries {
+			parent := tracing.MarkOf(p)
+			if parent == nil {
+				continue
+			}
+			name, rpc := tracing.RPC(bookiepb.Bookie_Append_FullMethodName)
+			span := t.Child(*parent, name, rpc, trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(
+				attribute.String("server.address", se.address),
+				attribute.Int64("geminga.ledger", int64(cmd.writer.ref.ID)),
+				attribute.Int("geminga.append.entries", s.batch.entries),
+			))
+			cmd.spans = append(cmd.spans, span)
+			s.body.Traces = tracing.AppendContext(s.body.Traces, i, span.SpanContext())
+		}
+	}
+}
+
+// endSpans ends the spans of the commands that the results have settled, one each.
+func (s *stream) endSpans(results []bookiepb.PlainResult) {
+	for i, cmd := range s.spent {
+		if cmd.spans != nil {
+			cmd.spans.End(describe(results[i]))
+		}
+	}
+}
+
+// failSpans ends the spans that a session has left unanswered; a resend gets new ones. The context names one of them.
+func (s *stream) failSpans(err error) context.Context {
+	var open tracing.Spans
+	s.mu.Lock()
+	for _, cmd := range s.flight.all() {
+		open, cmd.spans = append(open, cmd.spans...), nil
+	}
+	s.mu.Unlock()
+	open.End(err)
+	return open.Context(s.client.ctx)
+}
+
+// markRead lets the entries tell where and when they were read.
+func (c *Client) markRead(r *reading, address string, began int64) {
+	if c.opts.Tracer == nil {
+		return
+	}
+	read := &tracing.Read{
+		Method: bookiepb.Bookie_Read_FullMethodName, Address: address, Entries: len(r.entries), Tries: r.asked,
+		Began: time.Unix(0, began), Ended: time.Now(),
+	}
+	for i := range r.entries {
+		r.entries[i].Payload.Owner = read
+	}
+}
