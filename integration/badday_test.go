@@ -259,7 +259,8 @@ func TestDiskFilledByOthers(t *testing.T) {
 	filler := filepath.Join(small, "somebody-elses")
 	for round := range 2 {
 		fillDisk(t, filler)
-		waitStatus(ctx, t, c.Brokers[0].HTTP, http.StatusOK)
+		pageShows(ctx, t, c.Brokers[0], "/readyz?exclude=writes", http.StatusOK, `"ready":true`)
+		saysNotReady(ctx, t, c.Brokers[0], "cannot create a ledger.*disk nearly full")
 		refuses(ctx, t, c.Bookies[0])
 		reader := must[pulsar.Reader](t)(newClient(t, c.URLs[0]).CreateReader(pulsar.ReaderOptions{
 			Topic: s.log.Topic, StartMessageID: pulsar.EarliestMessageID(),
@@ -271,9 +272,7 @@ func TestDiskFilledByOthers(t *testing.T) {
 		if round == 0 {
 			t.Log("killing everything on the full disk")
 			c.Kill()
-			if err := c.Start(ctx); err != nil {
-				t.Fatal(err)
-			}
+			startOnFullDisks(ctx, t, c.All())
 			refuses(ctx, t, c.Bookies[0])
 		}
 		if err := os.Remove(filler); err != nil {
@@ -283,6 +282,21 @@ func TestDiskFilledByOthers(t *testing.T) {
 	}
 	s.stop()
 	verify(ctx, t, client, s.log)
+}
+
+// startOnFullDisks starts processes and waits until they serve everything but writes.
+func startOnFullDisks(ctx context.Context, t *testing.T, all []*harness.Proc) {
+	t.Helper()
+	for _, p := range all {
+		if err := p.Start(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, p := range all {
+		if err := p.WaitServing(ctx); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 // refuses waits until a bookie says that it takes no entries.
@@ -296,6 +310,7 @@ func refuses(ctx context.Context, t *testing.T, bookie *harness.Proc) {
 			t.Fatalf("%v\n%s", err, bookie.Tail(20))
 		}
 		if readOnly {
+			saysNotReady(ctx, t, bookie, "is nearly full")
 			return
 		}
 		select {

@@ -68,9 +68,7 @@ func (c *campaign) fullByOthers(disks []string) {
 		what = "from room on all disks to receipts of all writers"
 		c.refused()
 		c.cluster.Kill()
-		if err := c.cluster.Start(c.ctx); err != nil {
-			c.Fatal(err)
-		}
+		startOnFullDisks(c.ctx, c.T, c.cluster.All())
 		c.refused()
 	}
 	for _, d := range disks {

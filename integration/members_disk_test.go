@@ -55,15 +55,8 @@ func TestMembersDisksFull(t *testing.T) {
 	for _, p := range c.Bookies {
 		p.Kill()
 	}
+	startOnFullDisks(ctx, t, c.Bookies)
 	for _, p := range c.Bookies {
-		if err := p.Start(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for _, p := range c.Bookies {
-		if err := p.WaitReady(ctx); err != nil {
-			t.Fatalf("%s: %v\n%s", p.Name, err, p.Tail(20))
-		}
 		refuses(ctx, t, p)
 	}
 	for _, p := range c.Bookies {

@@ -2,13 +2,10 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
-
-	"google.golang.org/protobuf/encoding/protojson"
 
 	"geminga/cmd/internal/daemon"
 	"geminga/pkg/admin"
@@ -111,21 +108,20 @@ func (s *server) gossipOptions() cluster.Options {
 	return cluster.Options{
 		Name: s.bookie.BookieID(), Role: cluster.Bookie, Cluster: s.bookie.ClusterID(), Services: map[string]string{"grpc": s.bookie.Address()},
 		Bind: s.conf.address(s.conf.gossip), Advertise: s.conf.gossipAdvertise(),
-		Join: s.conf.join, SecretKey: []byte(s.conf.gossipKey), Logger: s.log,
+		Join: s.conf.join, SecretKey: []byte(s.conf.gossipKey), Logger: s.log, MeterProvider: s.tele.MeterProvider(),
 	}
 }
 
 func (s *server) adminOptions() admin.Options {
 	return admin.Options{
-		Address: s.conf.address(s.conf.httpPort),
-		Ready:   []admin.Check{{Name: "bookie", Func: s.ready}, {Name: "entries", Func: s.entries}},
-		Status: func(context.Context) (any, error) {
-			b, err := protojson.Marshal(s.bookie.Status())
-			return json.RawMessage(b), err
-		},
-		Metrics: s.tele.Handler(),
-		Pprof:   s.conf.pprof,
-		Logger:  s.log,
+		Address:  s.conf.address(s.conf.httpPort),
+		Ready:    []admin.Check{{Name: "bookie", Func: s.ready}, {Name: "entries", Func: s.entries}},
+		Status:   s.status,
+		Writable: s.bookie.DiskFull,
+		Warnings: s.bookie.Warnings,
+		Metrics:  s.tele.Handler(),
+		Pprof:    s.conf.pprof,
+		Logger:   s.log,
 	}
 }
 

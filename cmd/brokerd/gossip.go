@@ -72,7 +72,7 @@ func (s *server) openGossip(ctx context.Context, bookies []string) error {
 		},
 		Bind:      s.conf.address(s.conf.gossip),
 		Advertise: s.conf.gossipAdvertise(),
-		Join:      s.conf.join, SecretKey: []byte(s.conf.gossipKey), Logger: s.log,
+		Join:      s.conf.join, SecretKey: []byte(s.conf.gossipKey), Logger: s.log, MeterProvider: s.tele.MeterProvider(),
 	})
 	if err != nil {
 		return fmt.Errorf("gossipPort: %w", err)
@@ -116,6 +116,7 @@ func (s *server) announce(ctx context.Context, bookies []string) {
 		err := s.broker.Ready(try)
 		cancel()
 		if err == nil {
+			_ = s.awaitWritable(ctx) // the client of the bookies logs it if that takes longer
 			s.log.Info("brokerd is ready", "pulsar", s.broker.ServiceURL(), "http", s.http.Addr().String())
 			return
 		}

@@ -140,11 +140,14 @@ func (s *server) checkCluster(ctx context.Context) error {
 
 func (s *server) adminOptions() admin.Options {
 	return admin.Options{
-		Address: s.conf.address(s.conf.webPort),
-		Ready:   []admin.Check{{Name: "broker", Func: s.ready}},
-		Health:  s.ready,
-		Metrics: s.tele.Handler(),
-		Broker:  s.broker.Directory(),
+		Address:  s.conf.address(s.conf.webPort),
+		Ready:    []admin.Check{{Name: "broker", Func: s.serves}},
+		Writable: s.writable,
+		Warnings: s.warnings,
+		Status:   s.status,
+		Health:   s.healthy,
+		Metrics:  s.tele.Handler(),
+		Broker:   s.broker.Directory(),
 		Clusters: []string{
 			s.conf.cluster,
 		},

@@ -97,11 +97,18 @@ func (p *Proc) Exited(ctx context.Context) (int, error) {
 }
 
 // WaitReady polls the readiness endpoint until it answers 200, the process ends, or ctx is done.
-func (p *Proc) WaitReady(ctx context.Context) error {
+func (p *Proc) WaitReady(ctx context.Context) error { return p.waitFor(ctx, "/readyz") }
+
+// WaitServing is WaitReady for a process that need not take writes, as on a full disk.
+func (p *Proc) WaitServing(ctx context.Context) error {
+	return p.waitFor(ctx, "/readyz?exclude=writes")
+}
+
+func (p *Proc) waitFor(ctx context.Context, path string) error {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		if ready(ctx, p.HTTP) {
+		if ready(ctx, "http://"+p.HTTP+path) {
 			return nil
 		}
 		select {
@@ -115,10 +122,10 @@ func (p *Proc) WaitReady(ctx context.Context) error {
 	}
 }
 
-func ready(ctx context.Context, addr string) bool {
+func ready(ctx context.Context, url string) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/readyz", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return false
 	}

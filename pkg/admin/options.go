@@ -64,6 +64,10 @@ type Options struct {
 	Clusters []string                               // /admin/v2/clusters
 	Pprof    bool                                   // /debug/pprof: costs CPU and shows internals
 
+	// Writable is the check "writes" of /readyz alone: load balancers go on sending consumers and operators, who can make room.
+	Writable func() error
+	Warnings func() []string // what /readyz names without failing
+
 	CheckTimeout   time.Duration // of a probe
 	RequestTimeout time.Duration // of a request to the Broker
 

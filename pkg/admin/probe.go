@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"net/http"
+	"strconv"
 	"time"
 )
 
@@ -56,8 +57,22 @@ type Reason struct {
 
 // Readiness is the answer of /readyz.
 type Readiness struct {
-	Ready   bool     `json:"ready"`
-	Reasons []Reason `json:"reasons"`
+	Ready    bool     `json:"ready"`
+	Reasons  []Reason `json:"reasons"`
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// WritesCheck is the name of Options.Writable among the reasons.
+const WritesCheck = "writes"
+
+// NewReadiness is ready until an error is added.
+func NewReadiness() Readiness { return Readiness{Ready: true, Reasons: []Reason{}} }
+
+// Add takes the outcome of a check.
+func (r *Readiness) Add(check string, err error) {
+	if err != nil {
+		r.Ready, r.Reasons = false, append(r.Reasons, Reason{check, err.Error()})
+	}
 }
 
 // readiness runs all checks at the same time.
@@ -68,18 +83,26 @@ func (h *handler) readiness(ctx context.Context) Readiness {
 	for i, p := range h.ready {
 		answers[i] = p.start(ctx)
 	}
-	res := Readiness{Ready: true, Reasons: []Reason{}}
+	res := NewReadiness()
 	for i, answer := range answers {
-		if err := wait(ctx, answer); err != nil {
-			res.Ready = false
-			res.Reasons = append(res.Reasons, Reason{h.ready[i].check.Name, err.Error()})
-		}
+		res.Add(h.ready[i].check.Name, wait(ctx, answer))
 	}
 	return res
 }
 
 func (h *handler) serveReady(w http.ResponseWriter, r *http.Request) {
+	exclude := r.URL.Query().Get("exclude")
+	if exclude != "" && exclude != WritesCheck {
+		writeReason(w, http.StatusBadRequest, "only the check "+WritesCheck+" can be excluded, not "+strconv.Quote(exclude))
+		return
+	}
 	res := h.readiness(r.Context())
+	if h.opts.Writable != nil && exclude == "" {
+		res.Add(WritesCheck, h.opts.Writable())
+	}
+	if h.opts.Warnings != nil {
+		res.Warnings = h.opts.Warnings()
+	}
 	code := http.StatusOK
 	if !res.Ready {
 		code = http.StatusServiceUnavailable

@@ -134,7 +134,7 @@ func (b *Bookie) open() error {
 	b.work.start(b.enroll)
 	b.work.start(b.watchJournal)
 	b.work.start(b.watchdog)
-	b.work.start(b.logProblems)
+	b.work.start(b.logLeaderless)
 	b.work.start(b.takeSnapshots)
 	b.work.start(b.reclaim)
 	b.work.start(b.halt)

@@ -51,8 +51,10 @@ func (b *Bookie) Warnings() (all []string) {
 	if b.intake.ordered.Load() {
 		all = append(all, fmt.Sprintf("bookie %s is set read-only: \"bookied read-only --off\" ends that", b.self.bookieID))
 	}
-	for _, id := range b.silentBookies() {
-		all = append(all, fmt.Sprintf("bookie %s does not answer bookie %s, which leads a group of it", id, b.self.bookieID))
+	for _, f := range b.followerStates() {
+		if f.silent {
+			all = append(all, fmt.Sprintf("bookie %s does not answer bookie %s, which leads a group of it", f.bookie, b.self.bookieID))
+		}
 	}
 	for _, g := range b.groups.all() {
 		if g.isReady() && g.crowded() {
@@ -60,7 +62,7 @@ func (b *Bookie) Warnings() (all []string) {
 		}
 	}
 	slices.Sort(all)
-	return all
+	return slices.Compact(all)
 }
 
 // raftNodes are the replicas that run here, that of the metadata first.
@@ -83,63 +85,32 @@ func (b *Bookie) leaderless() []*node {
 	})
 }
 
-func (b *Bookie) silentBookies() (ids []string) {
-	for _, f := range b.followerStates() {
-		if f.silent && !slices.Contains(ids, f.bookie) {
-			ids = append(ids, f.bookie)
-		}
-	}
-	return ids
-}
+// leaderlessSeconds is how long a group has no leader before that is logged: an election takes less.
+const leaderlessSeconds = 5
 
-// problemSeconds is how long a problem lasts before it is logged: an election or a restart takes less.
-const problemSeconds = 5
-
-// logProblems logs once that a group has no leader or a follower is silent, and once that the group has a leader again.
-func (b *Bookie) logProblems() {
+// logLeaderless logs once that a group has no leader, and once that it has one again.
+func (b *Bookie) logLeaderless() {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	leaderless, silent := streaks[*node]{}, streaks[string]{}
+	var seconds map[*node]int
 	for {
 		select {
 		case <-tick.C:
 		case <-b.ctx.Done():
 			return
 		}
-		began, ended := leaderless.count(b.leaderless())
-		for _, n := range began {
-			b.log.Warn("a group has no leader: a majority of its replicas must run, reach each other and have space on their disks",
-				"group", groupName(n.id), "replicas", n.servers())
-		}
-		for _, n := range ended {
-			if _, leader := n.raft.LeaderWithID(); leader != "" { // else the replica was closed
-				b.log.Info("a group has a leader again", "group", groupName(n.id), "leader", leader)
+		next := map[*node]int{}
+		for _, n := range b.leaderless() {
+			if next[n] = seconds[n] + 1; next[n] == leaderlessSeconds {
+				b.log.Warn("a group has no leader: a majority of its replicas must run, reach each other and have space on their disks",
+					"group", groupName(n.id), "replicas", n.servers())
 			}
 		}
-		ids, _ := silent.count(b.silentBookies())
-		for _, id := range ids {
-			b.log.Warn("a bookie does not answer, its groups go on without it: start it again, or decommission it", "peer", id)
-		}
-	}
-}
-
-// streaks counts for how many seconds in a row each problem was seen.
-type streaks[K comparable] map[K]int
-
-// count takes the problems of this second. It returns those that have just lasted problemSeconds, and those that had and are over.
-func (s streaks[K]) count(now []K) (began, ended []K) {
-	for k, seconds := range s {
-		if !slices.Contains(now, k) {
-			delete(s, k)
-			if seconds >= problemSeconds {
-				ended = append(ended, k)
+		for _, n := range b.raftNodes() {
+			if seconds[n] >= leaderlessSeconds && next[n] == 0 {
+				b.log.Info("a group has a leader again", "group", groupName(n.id))
 			}
 		}
+		seconds = next
 	}
-	for _, k := range now {
-		if s[k]++; s[k] == problemSeconds {
-			began = append(began, k)
-		}
-	}
-	return began, ended
 }

@@ -3,6 +3,7 @@ package bookieclient
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -111,7 +112,7 @@ func (c *Client) CanCreate() error {
 // explain puts the reason in front of the error of a call that has run out of time.
 func (c *Client) explain(o outage, err error) error {
 	switch {
-	case o.reason == "":
+	case o.reason == "", strings.Contains(err.Error(), o.reason): // a call within this one has said it
 		return err
 	case o.lasted(c.opts.CallTimeout):
 		return fmt.Errorf("%w: %s (%w)", ledger.ErrOutage, o.reason, err)

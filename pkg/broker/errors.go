@@ -42,9 +42,9 @@ var (
 )
 
 // Transient reports that nothing is wrong with a request: the topic is on its way to another broker, this one ends, or the
-// metadata does not answer. The same request may succeed a moment later.
+// metadata or the bookies do not answer. The same request may succeed a moment later.
 func Transient(err error) bool {
-	for _, e := range []error{errNotOwner, errNoOwner, errMetadata, errShuttingDown, errMoved, errConflict, errDeleting, schema.ErrUnavailable} {
+	for _, e := range []error{errNotOwner, errNoOwner, errMetadata, errShuttingDown, errMoved, errConflict, errDeleting, schema.ErrUnavailable, ledger.ErrOutage} {
 		if errors.Is(err, e) {
 			return true
 		}

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"geminga/pkg/executor"
+	"geminga/pkg/ledger"
 	"geminga/pkg/managedledger"
 	"geminga/pkg/policy"
 	"geminga/pkg/protocol"
@@ -284,7 +285,7 @@ func (ts *topics) opened(h *hosted, t *topic.Topic, err error) {
 		h.closed = nil
 	}
 	ts.mu.Unlock()
-	if err != nil && !doomed {
+	if err != nil && !doomed && !errors.Is(err, ledger.ErrOutage) { // an outage is logged once, not for each client that tries
 		ts.server.log.Warn("Topic cannot be opened", "topic", h.text, "error", err)
 		if errors.Is(err, managedledger.ErrLost) {
 			ts.server.owners.lost(h.bundle)

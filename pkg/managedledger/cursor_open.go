@@ -99,7 +99,7 @@ func (o *cursorOpening) retry(err error) bool {
 	switch {
 	case err == nil:
 		return false
-	case errors.Is(err, ledger.ErrShutdown):
+	case errors.Is(err, ledger.ErrShutdown), errors.Is(err, ledger.ErrOutage):
 		o.finish(err)
 	case errors.Is(err, ledger.ErrFenced):
 		o.finish(fmt.Errorf("%w: %w", ErrLost, err))

@@ -84,9 +84,9 @@ func (o *opening) call(f func()) {
 	})
 }
 
-// again runs step after a while.
+// again runs step after a while. In an outage it gives up instead, so that clients hear the reason before they stop waiting.
 func (o *opening) again(what string, err error, step func()) {
-	if errors.Is(err, ledger.ErrShutdown) {
+	if errors.Is(err, ledger.ErrShutdown) || errors.Is(err, ledger.ErrOutage) {
 		o.finish(nil, err)
 		return
 	}

@@ -147,7 +147,9 @@ func (m *ManagedLedger) create(avoid ledger.GroupID, done func(ledger.Ref)) {
 					m.create(avoid, done)
 				}
 			case wanted:
-				m.log.Warn("cannot create a ledger", "avoid", avoid, "err", err)
+				if m.roll.attempts == 0 {
+					m.log.Warn("cannot create a ledger; it is tried until there is one", "avoid", avoid, "err", err)
+				}
 				m.after(backoff(m.roll.attempts), func() {
 					if m.live() && turn == m.roll.turn {
 						m.create(avoid, done)

@@ -1,0 +1,92 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"geminga/pkg/admin"
+	"geminga/pkg/bookie"
+	"geminga/pkg/bookieclient"
+)
+
+// leaderlessPatience is how long a check waits for metadata that are known to have no leader: probes give up after a second.
+const leaderlessPatience = 500 * time.Millisecond
+
+// serves is ready, with a prompt answer that names the bookies when the metadata have no leader.
+func (s *server) serves(ctx context.Context) error {
+	problem := s.client.Storage().Metadata.Problem
+	if problem == "" || s.client.CanCreate() == nil {
+		return s.ready(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, leaderlessPatience)
+	defer cancel()
+	err := s.ready(ctx)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return errors.New(problem)
+	}
+	return err
+}
+
+// writable is nil when the broker can create a ledger. The bookies of a standalone know better than their client which disk is full.
+func (s *server) writable() error {
+	for _, b := range s.bookies {
+		if err := b.DiskFull(); err != nil {
+			return err
+		}
+	}
+	return s.client.CanCreate()
+}
+
+// healthy answers Pulsar's health check, which fails when no message can be published.
+func (s *server) healthy(ctx context.Context) error {
+	if err := s.serves(ctx); err != nil {
+		return err
+	}
+	return s.awaitWritable(ctx)
+}
+
+// awaitWritable gives the client of the bookies the time to hear of them once more: at a start the metadata answer first.
+func (s *server) awaitWritable(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	for s.writable() != nil && ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+	return s.writable()
+}
+
+func (s *server) warnings() []string {
+	all := s.client.Storage().Warnings()
+	for _, b := range s.bookies {
+		if err := b.Unreadable(); err != nil {
+			all = append(all, b.BookieID()+": "+err.Error())
+		}
+	}
+	return all
+}
+
+// brokerStatus is the answer of /status.
+type brokerStatus struct {
+	BrokerID string `json:"brokerId"`
+	Cluster  string `json:"cluster"`
+	admin.Readiness
+	bookieclient.Storage
+	Disks []bookie.Disk `json:"disks,omitempty"` // of a standalone
+}
+
+func (s *server) status(ctx context.Context) (any, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	st := brokerStatus{BrokerID: s.broker.ID(), Cluster: s.conf.cluster, Readiness: admin.NewReadiness()}
+	st.Add("broker", s.serves(ctx))
+	st.Add(admin.WritesCheck, s.writable())
+	st.Readiness.Warnings, st.Storage = s.warnings(), s.client.Storage()
+	for _, b := range s.bookies {
+		st.Disks = append(st.Disks, b.Disks()...)
+	}
+	return st, nil
+}
