@@ -109,6 +109,16 @@ sweep: build ## a row for each numIOThreads, then for each dispatcherMaxReadBatc
 cost: build ## what a delivered message costs, by subscriptions, consumers and acks, and what an unacknowledged one keeps
 	cd integration && $(GO) run ./cmd/bench -bin ../$(BIN) -count $(COST_COUNT) cost
 
+.PHONY: otelcol collector otlp-cost
+otelcol: ## the OpenTelemetry Collector, from its Go modules, as bin/otelcol
+	CGO_ENABLED=0 $(GO) build -C tools/otelcol -trimpath -o $(abspath $(BIN))/otelcol .
+
+collector: build otelcol ## a cluster exports to that collector over gRPC and HTTP: every metric, logs, whole traces
+	cd integration && $(GO) test -count=1 -v -run '^TestCollector$$' . -bin ../$(BIN) -otelcol ../$(BIN)/otelcol
+
+otlp-cost: build ## CPU time with OTLP off, on, and with 1 % of traces; BENCH='-silent 10m': memory with a silent collector
+	cd integration && $(GO) run ./cmd/bench -bin ../$(BIN) -rounds 3 $(BENCH) otlp
+
 storage-bench: ## bookies beside the bare disk, raft-wal and raft-boltdb: appends, latency, reads, memory, in less than eight minutes
 	cd integration && $(GO) run ./cmd/storagebench
 

@@ -37,34 +37,33 @@ func runCommand(ctx context.Context, args []string) error {
 	if data == "" {
 		return errors.New("run needs --data, a directory prepared by bookied init")
 	}
-	log, err := daemon.NewLogger(conf.log)
+	id, clusterID, err := bookie.Identity(vfs.Disk{}, data)
+	if errors.Is(err, bookie.ErrNotInitialized) && conf.first != (firstStartFlags{}) {
+		id, clusterID = conf.first.id, conf.first.clusterID
+	} else if err != nil {
+		return err
+	}
+	tele, err := daemon.OpenTelemetry(conf.log, telemetry.Options{ServiceName: "bookied", Instance: id, Cluster: clusterID})
 	if err != nil {
 		return err
 	}
-	report.Log(log, "bookied")
-	s := &server{conf: conf, log: log}
+	s := &server{conf: conf, log: tele.Logger(), tele: tele}
+	report.Log(s.log, "bookied")
 	switch err := s.firstStart(ctx, data); {
 	case errors.Is(err, context.Canceled):
-		return daemon.Finish(s.log, "bookied", nil, s.close)
+		return daemon.Finish(s.tele, "bookied", nil, s.close)
 	case err != nil:
-		return err
+		return daemon.Finish(s.tele, "bookied", err, s.close)
 	}
 	if err := s.open(ctx, data); err != nil {
-		return errors.Join(err, s.close())
+		return daemon.Finish(s.tele, "bookied", err, s.close)
 	}
-	return daemon.Finish(s.log, "bookied", s.wait(ctx), s.close)
+	return daemon.Finish(s.tele, "bookied", s.wait(ctx), s.close)
 }
 
 func (s *server) open(ctx context.Context, data string) (err error) {
-	id, clusterID, err := bookie.Identity(vfs.Disk{}, data)
-	if err != nil {
-		return err
-	}
-	if s.tele, err = telemetry.New(telemetry.Options{ServiceName: "bookied", Instance: id, Cluster: clusterID, Logger: s.log}); err != nil {
-		return err
-	}
 	options := s.conf.bookieOptions(data)
-	options.Logger, options.MeterProvider = s.log, s.tele.MeterProvider()
+	options.Logger, options.MeterProvider, options.Tracer = s.log, s.tele.MeterProvider(), s.tele.Tracer()
 	if s.bookie, err = bookie.Open(ctx, options); err != nil {
 		return err
 	}
@@ -153,9 +152,6 @@ func (s *server) close() error {
 	}
 	if s.bookie != nil {
 		errs = append(errs, s.bookie.Close(ctx))
-	}
-	if s.tele != nil {
-		errs = append(errs, s.tele.Shutdown(ctx))
 	}
 	return errors.Join(errs...)
 }

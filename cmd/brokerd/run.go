@@ -57,31 +57,19 @@ func runCommand(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := s.openCluster(ctx, bookies); err != nil {
-		return errors.Join(err, s.close())
+	if err := s.openBroker(ctx, bookies); err != nil {
+		return daemon.Finish(s.tele, "brokerd", err, s.close)
 	}
-	return daemon.Finish(s.log, "brokerd", s.wait(ctx), s.close)
+	return daemon.Finish(s.tele, "brokerd", s.wait(ctx), s.close)
 }
 
 func newServer(conf *config, report settings.Report) (*server, error) {
-	log, err := daemon.NewLogger(conf.log)
+	tele, err := daemon.OpenTelemetry(conf.log, telemetry.Options{ServiceName: "brokerd", Instance: conf.advertise(conf.port), Cluster: conf.cluster})
 	if err != nil {
 		return nil, err
 	}
-	report.Log(log, "brokerd")
-	return &server{conf: conf, log: log, failed: make(chan error)}, nil
-}
-
-func (s *server) openTelemetry() (err error) {
-	s.tele, err = telemetry.New(telemetry.Options{ServiceName: "brokerd", Instance: s.conf.advertise(s.conf.port), Cluster: s.conf.cluster, Logger: s.log})
-	return err
-}
-
-func (s *server) openCluster(ctx context.Context, bookies []string) error {
-	if err := s.openTelemetry(); err != nil {
-		return err
-	}
-	return s.openBroker(ctx, bookies)
+	report.Log(tele.Logger(), "brokerd")
+	return &server{conf: conf, log: tele.Logger(), tele: tele, failed: make(chan error)}, nil
 }
 
 // openBroker opens what every broker has: the client of the bookies, the server, the HTTP port, and in the background, in
@@ -89,6 +77,7 @@ func (s *server) openCluster(ctx context.Context, bookies []string) error {
 func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	s.client, err = bookieclient.Open(bookieclient.Options{
 		Bookies: bookies, ClusterID: s.conf.bookieCluster, Logger: s.log, MeterProvider: s.tele.MeterProvider(),
+		Tracer: s.tele.Tracer(),
 	})
 	if err != nil {
 		return err
@@ -105,6 +94,7 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 		o.Members, o.TopicsAt = &s.members, admin.NonPersistentTopicsAt
 	}
 	o.Logger, o.MeterProvider = s.log, s.tele.MeterProvider()
+	o.Tracer, o.Version = s.tele.Tracer(), daemon.ThisBuild().Version
 	if files, asked := openFiles(), o.Limits.Connections; forClients(files, asked) != asked {
 		o.Limits.Connections = forClients(files, asked)
 		s.log.Info("clients may have as many connections as leave descriptors for others",
@@ -205,9 +195,6 @@ func (s *server) close() error {
 	}
 	for _, b := range s.bookies {
 		errs = append(errs, b.Close(ctx))
-	}
-	if s.tele != nil {
-		errs = append(errs, s.tele.Shutdown(ctx))
 	}
 	return errors.Join(errs...)
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -27,15 +26,12 @@ func standaloneCommand(ctx context.Context, args []string) error {
 		return err
 	}
 	if err := s.openStandalone(ctx, data); err != nil {
-		return errors.Join(err, s.close())
+		return daemon.Finish(s.tele, "brokerd", err, s.close)
 	}
-	return daemon.Finish(s.log, "brokerd", s.wait(ctx), s.close)
+	return daemon.Finish(s.tele, "brokerd", s.wait(ctx), s.close)
 }
 
 func (s *server) openStandalone(ctx context.Context, data string) error {
-	if err := s.openTelemetry(); err != nil {
-		return err
-	}
 	members, err := prepare(data, s.conf)
 	if err != nil {
 		return err
@@ -44,6 +40,7 @@ func (s *server) openStandalone(ctx context.Context, data string) error {
 		b, err := bookie.Open(ctx, bookie.Options{
 			DataDir: filepath.Join(data, m.ID), ListenAddress: m.Address,
 			ReplicationFactor: len(members), Journal: s.conf.journalOf(m.ID), Logger: s.log, MeterProvider: s.tele.MeterProvider(),
+			Tracer: s.tele.Tracer(),
 		})
 		if err != nil {
 			return fmt.Errorf("embedded %s: %w", m.ID, err)

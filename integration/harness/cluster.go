@@ -25,6 +25,8 @@ type Options struct {
 	// BookieSets and BrokerSets are name=value settings for every process of a kind.
 	BookieSets []string
 	BrokerSets []string
+	// Env are NAME=value variables for every process.
+	Env []string
 }
 
 // Cluster is a set of bookies and brokers, each a process.
@@ -142,7 +144,7 @@ func (c *Cluster) bookie(bin string, a bookieAddrs, gossip []string) *Proc {
 		"gossipJoin=" + strings.Join(gossip, ","),
 		"httpServerPort=" + port(a.http),
 	})
-	return &Proc{Name: a.id, Args: withSets(args, c.opts.BookieSets), HTTP: a.http, Log: filepath.Join(c.opts.Dir, a.id+".log"), GRPC: a.service}
+	return &Proc{Name: a.id, Env: c.opts.Env, Args: withSets(args, c.opts.BookieSets), HTTP: a.http, Log: filepath.Join(c.opts.Dir, a.id+".log"), GRPC: a.service}
 }
 
 // Tests read topics from the beginning whatever subscriptions they have, so brokers keep everything unless told otherwise.
@@ -175,7 +177,7 @@ func (c *Cluster) NewBroker(sets ...string) (*Proc, error) {
 		"gossipJoin=" + strings.Join(c.gossip, ","),
 	})
 	c.URLs = append(c.URLs, "pulsar://"+addrs[0])
-	return &Proc{Name: name, Args: withSets(args, sets), HTTP: addrs[1], Log: filepath.Join(c.opts.Dir, name+".log")}, nil
+	return &Proc{Name: name, Env: c.opts.Env, Args: withSets(args, sets), HTTP: addrs[1], Log: filepath.Join(c.opts.Dir, name+".log")}, nil
 }
 
 // fixPorts puts the ports that are asked for in place of the free ones.
@@ -290,6 +292,6 @@ func NewStandalone(o Options) (*Proc, string, error) {
 		"webServicePort=" + port(addrs[1]),
 		"bookiePort=" + port(addrs[2]),
 	})
-	p := &Proc{Name: "standalone", Args: withSets(args, o.BrokerSets), HTTP: addrs[1], Log: filepath.Join(o.Dir, "standalone.log")}
+	p := &Proc{Name: "standalone", Env: o.Env, Args: withSets(args, o.BrokerSets), HTTP: addrs[1], Log: filepath.Join(o.Dir, "standalone.log")}
 	return p, "pulsar://" + addrs[0], nil
 }

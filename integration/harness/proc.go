@@ -25,6 +25,7 @@ type Proc struct {
 	HTTP string   // address of its HTTP port, for readiness
 	Log  string   // file that collects its output over all starts
 	GRPC string   // of a bookie: address of its own port
+	Env  []string // NAME=value, beside the variables that it inherits
 
 	cmd  *exec.Cmd
 	done chan error
@@ -39,7 +40,7 @@ func (p *Proc) Start() error {
 	defer f.Close()
 	fmt.Fprintf(f, "--- start %s\n", strings.Join(p.Args, " "))
 	cmd := exec.Command(p.Args[0], p.Args[1:]...)
-	cmd.Stdout, cmd.Stderr = f, f
+	cmd.Stdout, cmd.Stderr, cmd.Env = f, f, environ(p.Env)
 	cmd.SysProcAttr = dieWithParent()
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", p.Name, err)

@@ -1,8 +1,9 @@
 // Package telemetry sets up the OpenTelemetry SDK for a daemon: a meter provider whose instruments are served in
-// Prometheus text, together with the figures of the Go runtime and of the process.
+// Prometheus text, together with the figures of the Go runtime and of the process; and, as far as OTEL_* variables ask for
+// it (env.go), the export of metrics, traces and logs (exports.go).
 //
 //	cmd ─ New ─▶ MeterProvider ─▶ Options of every package ─▶ instruments
-//	                                                              │ collected at each scrape, pushed nowhere
+//	                                                              │ collected at each scrape, and for each export
 //	                            Prometheus ── GET /metrics ──▶ Handler
 //
 // Only cmd imports it; everything else knows OpenTelemetry's API alone. It has no globals: two daemons in one process

@@ -1,7 +1,6 @@
 package telemetry
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -26,6 +25,7 @@ const maxScrapes = 3
 type Options struct {
 	ServiceName string // brokerd, bookied
 	Version     string
+	Commit      string
 	Instance    string // what tells this process from others of the service
 	Cluster     string
 
@@ -57,14 +57,15 @@ func (o *Options) Validate() error {
 	return errors.Join(errs...)
 }
 
-// Telemetry is a meter provider and where its figures are read.
+// Telemetry is the metrics, traces and logs of a process, and where they go.
 type Telemetry struct {
 	provider *sdk.MeterProvider
 	handler  http.Handler
 	source   *source
+	exports  *exports
 }
 
-// New sets the SDK up.
+// New sets the SDK up, with the exports that the OTEL_* variables of the process ask for.
 func New(o Options) (*Telemetry, error) {
 	o.EnsureDefaults()
 	if err := o.Validate(); err != nil {
@@ -85,28 +86,33 @@ func New(o Options) (*Telemetry, error) {
 		return nil, fmt.Errorf("telemetry: prometheus exporter: %w", err)
 	}
 	source := &source{}
-	return &Telemetry{
-		source: source,
-		provider: sdk.NewMeterProvider(
-			sdk.WithReader(reader), sdk.WithResource(o.resource()), sdk.WithView(bucketsByUnit),
+	res := o.resource()
+	exports := openExports(o.Logger, res, source)
+	t := &Telemetry{
+		source: source, exports: exports,
+		provider: sdk.NewMeterProvider(exports.withReaders(
+			sdk.WithReader(reader), sdk.WithResource(res), sdk.WithView(bucketsByUnit),
 			sdk.WithCardinalityLimit(o.SeriesPerInstrument), sdk.WithExemplarFilter(exemplar.AlwaysOffFilter),
-		),
+		)...),
 		handler: promhttp.HandlerFor(source.beside(registry), promhttp.HandlerOpts{
 			ErrorLog: logErrors{o.Logger}, ErrorHandling: promhttp.ContinueOnError,
 			Registry: registry, MaxRequestsInFlight: maxScrapes,
 		}),
-	}, nil
+	}
+	return t, t.observeProcess(&o)
 }
 
-// resource is served as target_info.
+// resource is served as target_info. OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES override it.
 func (o *Options) resource() *resource.Resource {
-	return resource.NewSchemaless(
+	own := resource.NewSchemaless(
 		attribute.String("service.namespace", "geminga"),
 		attribute.String("service.name", o.ServiceName),
 		attribute.String("service.version", o.Version),
 		attribute.String("service.instance.id", o.Instance),
 		attribute.String("pulsar.cluster", o.Cluster),
 	)
+	merged, _ := resource.Merge(own, resource.Environment()) // fails only for two schemas
+	return merged
 }
 
 // MeterProvider makes the instruments.
@@ -114,9 +120,6 @@ func (t *Telemetry) MeterProvider() metric.MeterProvider { return t.provider }
 
 // Handler serves the figures in Prometheus' and OpenMetrics' text formats.
 func (t *Telemetry) Handler() http.Handler { return t.handler }
-
-// Shutdown ends the provider; instruments measure nothing from then on.
-func (t *Telemetry) Shutdown(ctx context.Context) error { return t.provider.Shutdown(ctx) }
 
 // logErrors is the exporter's way to complain.
 type logErrors struct{ log *slog.Logger }

@@ -14,7 +14,6 @@ import (
 	"sort"
 	"strings"
 	"syscall"
-	"time"
 )
 
 // Command is one subcommand.
@@ -57,6 +56,10 @@ func (p Program) Main(args []string) int {
 		p.usage(os.Stdout)
 		return 0
 	}
+	if args[0] == "version" || args[0] == "-version" || args[0] == "--version" {
+		fmt.Println(p.Name, ThisBuild())
+		return 0
+	}
 	for _, c := range p.Commands {
 		if c.Name != args[0] {
 			continue
@@ -90,18 +93,7 @@ func (p Program) usage(w io.Writer) {
 	for _, c := range p.Commands {
 		fmt.Fprintf(w, "  %-12s %s\n", c.Name, c.Doc)
 	}
-	fmt.Fprintf(w, "\n%s COMMAND -h prints the flags of a command\n", p.Name)
-}
-
-// Finish closes a daemon that ran until failed (nil: it was asked to stop) and says how that went, so that the log of a
-// clean stop ends with a line that says so.
-func Finish(log *slog.Logger, name string, failed error, closeAll func() error) error {
-	start := time.Now()
-	err := closeAll()
-	if err == nil && failed == nil {
-		log.Info(name+" has stopped", "took", time.Since(start))
-	}
-	return errors.Join(failed, err)
+	fmt.Fprintf(w, "\n%[1]s COMMAND -h prints the flags of a command, %[1]s --version the version\n", p.Name)
 }
 
 // explain adds what to do to the errors that an operator meets most.

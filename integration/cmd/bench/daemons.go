@@ -96,7 +96,7 @@ func withCluster(ctx context.Context, o options, f func(addr string, d daemons) 
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	c, err := harness.NewCluster(harness.Options{
-		Bin: o.bin, Dir: dir, Bookies: 3, Brokers: 1, BrokerSets: o.brokerSets, BookieSets: o.bookieSets,
+		Bin: o.bin, Dir: dir, Bookies: 3, Brokers: 1, BrokerSets: o.brokerSets, BookieSets: o.bookieSets, Env: o.env,
 	})
 	if err != nil {
 		return err

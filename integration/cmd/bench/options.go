@@ -19,6 +19,8 @@ type options struct {
 	limit             time.Duration
 	brokerSets        harness.Sets
 	bookieSets        harness.Sets
+	env               []string // of the daemons
+	silent            time.Duration
 	bareServer        string
 	profile           string
 	against           string
