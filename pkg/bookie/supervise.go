@@ -151,7 +151,7 @@ func (b *Bookie) tellSilent(before map[string]bool, seen *census) {
 	now := seen.quiet(silentProbes * b.opts.ProbeInterval)
 	for id := range now {
 		if !before[id] {
-			b.log.Warn("a bookie does not answer", "peer", id, "replacedAfter", b.opts.ReplaceAfter)
+			b.log.Warn("a bookie does not answer: start it again, or decommission it", "peer", id, "replacedAfter", b.opts.ReplaceAfter)
 		}
 	}
 	for id := range before {

@@ -18,6 +18,8 @@
 //     it is answered or the client is closed.
 //  5. "Does not exist" is said only when bookies have proved it. What could not be read is ledger.ErrUnreadable, what
 //     was not answered ledger.ErrUnknown.
+//  6. A call that runs out of time names the bookies that are silent or full, and is also ledger.ErrOutage once that has
+//     lasted a CallTimeout. Storage and CanCreate say the same to health checks.
 //
 // Every method may be called from any goroutine. Brokers' executors call, so nothing in a call blocks: the only locks
 // are short and at the leaves. How much may be queued is the callers' admission to decide; the client bounds only
