@@ -41,6 +41,7 @@ type config struct {
 	journalMB                       int
 	journalNoSync, journalBuffered  bool
 	journalTimeout                  time.Duration
+	policies                        policySettings
 	options                         broker.Options
 	loaded                          *settings.Set // that all of this comes from
 }
@@ -61,6 +62,7 @@ func (c *config) register() *settings.Set {
 	c.registerLimits(s)
 	c.registerDispatch(s)
 	c.registerTopics(s)
+	c.policies.register(s)
 	c.registerSchemas(s)
 	c.registerStorage(s)
 	s.String(&c.log.Level, "logLevel", "info", "debug, info, warn or error")
@@ -215,6 +217,7 @@ func (c *config) brokerOptions() broker.Options {
 	}
 	o.Ledger.CursorMaxEntriesPerLedger = int64(c.cursorEntries)
 	o.Cache = managedledger.CacheOptions{Bytes: int64(c.cacheMB) << 20, CopyEntries: c.cacheCopy}
+	c.policies.fill(&o.Policies, &o.Topic)
 	o.Settings = storable{c.loaded}
 	return o
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 
@@ -24,7 +25,7 @@ func TestStorable(t *testing.T) {
 		"inProgressRequestFrameMemoryLimitEnabled": "TRACKING", "allowAutoTopicCreation": "false", "managedLedgerCacheCopyEntries": "true",
 		"allowAutoTopicCreationType": "partitioned", "allowAutoSubscriptionCreation": "false", "brokerDeleteInactiveTopicsEnabled": "false",
 		"brokerDeleteInactiveTopicsMode": "delete_when_subscriptions_caught_up", "dispatchThrottlingOnNonBacklogConsumerEnabled": "false",
-		"maxUnackedMessagesPerSubscriptionOnBrokerBlocked": "0.5", "allowAutoNamespaceCreation": "false",
+		"maxUnackedMessagesPerSubscriptionOnBrokerBlocked": "0.5", "allowAutoNamespaceCreation": "false", "encryptionRequireOnProducer": "true",
 	}
 	for _, name := range c.brokerOptions().Settings.Dynamic() {
 		value := other[name]
@@ -46,5 +47,6 @@ func TestStorable(t *testing.T) {
 
 // sameDynamic compares what dynamic settings may change.
 func sameDynamic(a, b *broker.Options) bool {
-	return a.Admission == b.Admission && a.Limits == b.Limits && a.Cache.CopyEntries == b.Cache.CopyEntries && a.Rules == b.Rules && a.Topic == b.Topic
+	return a.Admission == b.Admission && a.Limits == b.Limits && a.Cache.CopyEntries == b.Cache.CopyEntries && a.Rules == b.Rules && a.Topic == b.Topic &&
+		reflect.DeepEqual(a.Policies, b.Policies)
 }

@@ -42,6 +42,7 @@ func codes() []struct {
 		{broker.ErrStrayPartition, http.StatusConflict},
 		{broker.ErrSubscriptionExists, http.StatusConflict},
 		{broker.ErrNoListener, http.StatusPreconditionFailed},
+		{broker.ErrTooManyTopics, http.StatusPreconditionFailed},
 		{broker.ErrBadName, http.StatusPreconditionFailed},
 		{errBadValue, http.StatusBadRequest},
 		{broker.ErrNoTenant, http.StatusNotFound},

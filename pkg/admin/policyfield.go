@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"reflect"
+	"regexp"
 	"strings"
 )
 
@@ -55,9 +56,8 @@ func decodePolicy[T any](text []byte) (value T, _ error) {
 	if len(bytes.TrimSpace(text)) == 0 {
 		return value, nil
 	}
-	var quoted string
 	err := json.Unmarshal(text, &value)
-	if err != nil && (json.Unmarshal(text, &quoted) != nil || json.Unmarshal([]byte(quoted), &value) != nil) {
+	if err != nil && json.Unmarshal(regexp.MustCompile(`"(-?[0-9.]+|true|false)"`).ReplaceAll(text, []byte("$1")), &value) != nil {
 		return value, fmt.Errorf("%w: %w", errBadValue, err)
 	}
 	return value, nil

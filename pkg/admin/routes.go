@@ -46,6 +46,8 @@ func (h *handler) routes() []section {
 		{"Topics", h.topicRoutes()},
 		{"Subscriptions", h.subscriptionRoutes()},
 		{"Policies", h.policyRoutes()},
+		{"Properties", h.propertyRoutes()},
+		{"Permissions", h.permissionRoutes()},
 		{"Statistics", h.statsRoutes()},
 		{"Schemas", h.schemaRoutes()},
 	}

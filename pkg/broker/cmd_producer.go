@@ -55,6 +55,9 @@ func handleProducer(c *conn, cmd *pulsarpb.BaseCommand) error {
 	c.producers[id] = p
 	delete(c.dropped, id)
 	c.server.topics.get(name, true, func(h *hosted, err error) {
+		if err == nil {
+			err = h.mayProduce(req)
+		}
 		if err != nil {
 			p.finish(nil, err)
 			return

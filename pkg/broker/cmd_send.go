@@ -14,6 +14,7 @@ import (
 // is stored, in the order of the sends of its producer.
 //
 // A bad checksum is answered with SEND_ERROR ChecksumError; clients then close the connection and send everything anew.
+// What a policy refuses gets its SEND_ERROR in the order of the receipts (policychecks.go).
 // Storage trouble never makes a SEND_ERROR, because it would cost the client all its producers and consumers: the topic
 // closes the producer instead. A send for a producer that we have closed is dropped: it was on its way when we did. A send
 // for a producer that never was closes the connection, as does a payload that does not parse, that names more messages than
@@ -57,6 +58,7 @@ func handleSend(c *conn, root *eventloop.Root) error {
 	m := topic.Message{
 		Producer: p.topic, SequenceID: s.SequenceID, HighestSequenceID: s.HighestSequenceID,
 		Messages: messages, Payload: ledger.Payload{Data: f.Payload, Owner: root}, Chunk: s.IsChunk,
+		Refused: refusalOf(p.hosted.policies.Load(), &st.meta, len(f.Payload)),
 	}
 	if c.server.opts.Tracer != nil {
 		c.tracePublish(p, &m)

@@ -50,6 +50,9 @@ func handleSubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 	}
 	c.consumers[id] = k
 	c.server.topics.get(name, req.GetForceTopicCreation(), func(h *hosted, err error) {
+		if err == nil {
+			err = h.maySubscribe(topic.SubType(req.GetSubType()))
+		}
 		if err != nil {
 			k.finish(nil, err)
 			return
@@ -102,7 +105,7 @@ func (k *consumer) awaitTurn() {
 	who := subscriber{hostOf(c.ec.RemoteAddr()), k.request.GetConsumerName(), k.id}
 	if c.sink.gone.Load() {
 		k.finish(nil, topic.ErrConsumerClosed)
-	} else if wait := h.subscribes.pass(who, c.server.subscribes.Load(), time.Now()); wait > 0 {
+	} else if wait := h.subscribes.pass(who, h.subscribeRate(), time.Now()); wait > 0 {
 		h.exec.After(wait, executor.Func(k.awaitTurn))
 	} else {
 		k.admit()

@@ -102,12 +102,18 @@ func (d Directory) create(ctx context.Context, r topicRecords, named bool) error
 	if r.lone() { // makes a CreatePartitions that has not seen this topic look again
 		ops = append(ops, metadata.Add(metadata.LonePartitionsKey, 1))
 	}
-	for some := range slices.Chunk(ops, opsAtOnce) {
-		if _, err := d.commit(ctx, metadata.Txn{Ops: some}.If(key, 0).If(partitionedKey(whole), r.whole.version)); err != nil {
-			return err
-		}
+	more := 1
+	if r.whole.version != 0 {
+		more = 0 // a partition counts from the creation of its topic
 	}
-	return nil
+	return d.withRoomFor(ctx, r.name, more, func() error {
+		for some := range slices.Chunk(ops, opsAtOnce) {
+			if _, err := d.commit(ctx, metadata.Txn{Ops: some}.If(key, 0).If(partitionedKey(whole), r.whole.version)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 func (d Directory) mayCreate(ctx context.Context, r topicRecords, named bool) error {

@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"cmp"
+	"math"
 	"time"
 
 	"geminga/pkg/policy"
@@ -52,6 +54,14 @@ func (h *hosted) options(p *policy.Policies) topic.Options {
 	limit(&o.MaxSubscriptionsPerTopic, p.MaxSubscriptions, 0)
 	limit(&o.MaxUnackedMessagesPerConsumer, p.MaxUnackedPerConsumer, -1)
 	limit(&o.MaxUnackedMessagesPerSubscription, p.MaxUnackedPerSubscription, -1)
+	h.setDispatchRates(&o, p)
+	if d := p.DelayedDelivery; d != nil {
+		o.DelayedDeliveryDisabled = !d.Active
+		o.DelayedDeliveryTickTime = cmp.Or(policy.Duration(d.TickMillis, time.Millisecond), o.DelayedDeliveryTickTime)
+	}
+	if seconds := p.DeduplicationInterval; seconds != nil { // 0: only by the number of entries
+		o.BrokerDeduplicationSnapshotInterval = cmp.Or(time.Duration(*seconds)*time.Second, math.MaxInt64)
+	}
 	o.BrokerDeduplicationEnabled = h.deduplicates
 	return o
 }

@@ -89,6 +89,8 @@ func faults() []fault {
 		{ErrNoNamespace, pulsarpb.ServerError_TopicNotFound},
 		{ErrPartitioned, pulsarpb.ServerError_NotAllowedError},
 		{ErrStrayPartition, pulsarpb.ServerError_NotAllowedError},
+		{ErrTooManyTopics, pulsarpb.ServerError_NotAllowedError},
+		{errNotEncrypted, pulsarpb.ServerError_MetadataError},
 		{errBadPattern, pulsarpb.ServerError_NotAllowedError},
 		{errTooManyHandles, pulsarpb.ServerError_TooManyRequests},
 		{errNoConsumer, pulsarpb.ServerError_MetadataError},

@@ -187,7 +187,8 @@ func writeReceipts(rs []receipt) {
 				c.traceReceipt(&r.Receipt)
 			}
 			if r.Err != nil {
-				continue // its producer is closed; the client sends it again
+				st.buf = appendRefusal(st.buf, &r.Receipt)
+				continue
 			}
 			st.buf = protocol.AppendSendReceipt(st.buf, &protocol.SendReceipt{
 				ProducerID: r.ProducerID, SequenceID: r.SequenceID, HighestSequenceID: r.HighestSequenceID,

@@ -170,7 +170,7 @@ func (o *Options) CheckSettings() error {
 	o.Rules.validate(check)
 	o.Limits.validate(check)
 	errs = append(errs, o.Topic.Validate(), o.Ledger.Validate())
-	return errors.Join(errs...)
+	return errors.Join(append(errs, o.Policies.Check(o.ClusterName))...)
 }
 
 func def[T comparable](p *T, v T) {

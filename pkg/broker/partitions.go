@@ -88,7 +88,9 @@ func (d Directory) editPartitioned(ctx context.Context, name protocol.TopicName,
 		if err := edit(&p); err != nil || reflect.DeepEqual(p, before) {
 			return err
 		}
-		return d.putPartitioned(ctx, metadata.Txn{}, name, &p)
+		return d.withRoomFor(ctx, name, int(p.Partitions-before.Partitions), func() error {
+			return d.putPartitioned(ctx, metadata.Txn{}, name, &p)
+		})
 	})
 	return p, err
 }
@@ -152,7 +154,9 @@ func (d Directory) createPartitions(ctx context.Context, name protocol.TopicName
 			return err
 		}
 	}
-	return d.putPartitioned(ctx, metadata.Txn{}.If(topic.Key(name), 0).If(metadata.LonePartitionsKey, lone.Version), name, &p)
+	return d.withRoomFor(ctx, name, partitions-len(stored), func() error {
+		return d.putPartitioned(ctx, metadata.Txn{}.If(topic.Key(name), 0).If(metadata.LonePartitionsKey, lone.Version), name, &p)
+	})
 }
 
 // UpdatePartitions gives a partitioned topic more partitions.

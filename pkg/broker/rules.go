@@ -48,10 +48,8 @@ func (r *TopicRules) validate(check func(ok bool, format string, args ...any)) {
 func (s *Server) sweep(ctx context.Context) {
 	for s.nextCheck(ctx) {
 		s.topics.resume()
-		if r := s.rules.Load(); r.DeleteInactive {
-			for _, h := range s.topics.all(nil) {
-				h.exec.PostFunc(func() { s.topics.removeUnused(h, r) })
-			}
+		for _, h := range s.topics.all(nil) {
+			h.exec.PostFunc(func() { s.topics.removeUnused(h) })
 		}
 	}
 }
@@ -77,11 +75,30 @@ func (s *Server) nextCheck(ctx context.Context) bool {
 	return receive(ctx, time.After(s.rules.Load().InactiveCheck))
 }
 
+// inactivity returns the rules for deleting the topic when it is unused. As in Pulsar, it stays as long as retention keeps
+// its messages.
+func (h *hosted) inactivity() TopicRules {
+	r, p, retention := *h.server.rules.Load(), h.policies.Load(), h.server.opts.Ledger.RetentionTime
+	if i := p.InactiveTopics; i != nil {
+		r.DeleteInactive, r.CaughtUp, r.InactiveAfter = i.Delete, i.Mode == policy.CaughtUp, max(1, time.Duration(i.Seconds)*time.Second)
+	}
+	if p.Retention != nil {
+		retention = p.Retention.Time()
+	}
+	if h.name.IsPersistent() {
+		r.DeleteInactive, r.InactiveAfter = r.DeleteInactive && retention >= 0, max(r.InactiveAfter, retention)
+	}
+	return r
+}
+
 // removeUnused deletes a topic that nobody has used for long. On its executor, on which clients come and go, too: whoever
 // comes before is seen here, whoever comes later finds the topic closing, waits, and makes a new one.
-func (ts *topics) removeUnused(h *hosted, r *TopicRules) {
+func (ts *topics) removeUnused(h *hosted) {
 	ifUnused := func(then func(time.Duration)) {
-		if ts.serving(h.text) == h {
+		if ts.serving(h.text) != h {
+			return
+		}
+		if r := h.inactivity(); r.DeleteInactive {
 			h.t.UnusedFor(r.CaughtUp, func(d time.Duration) {
 				if d >= r.InactiveAfter {
 					then(d)

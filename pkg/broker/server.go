@@ -61,6 +61,7 @@ type Server struct {
 	lookups      gate
 	subscribes   atomic.Pointer[SubscribeRate]
 	defaults     atomic.Pointer[policy.Policies] // Options.Policies in force
+	topicCounts  topicCounts
 	stored       storedSettings
 	dynamic      dynamicOptions // in force; guarded by stored.mu
 }

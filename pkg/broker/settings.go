@@ -138,7 +138,7 @@ func (s *Server) with(stored map[string]string) (Options, map[string]string, err
 	o.Admission.validate(check)
 	o.Rules.validate(check)
 	o.Limits.validate(check)
-	return o, values, errors.Join(append(errs, o.Topic.Validate())...)
+	return o, values, errors.Join(append(errs, o.Topic.Validate(), o.Policies.Check(o.ClusterName))...)
 }
 
 // reconfigure brings the dynamic part of the options in force.

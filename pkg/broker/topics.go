@@ -65,6 +65,7 @@ type hosted struct {
 	admitted     map[schemaUse]int64 // versions; on exec
 	deduplicates bool
 	subscribes   subscribeLimit // on exec
+	inflow       inflow         // on exec
 
 	// Guarded by topics.mu.
 	state   hostedState

@@ -31,6 +31,10 @@ func (o *Options) with(n *Options) Options {
 	next.DispatcherMaxRoundRobinBatchSize = n.DispatcherMaxRoundRobinBatchSize
 	next.DispatchRatePerTopic = n.DispatchRatePerTopic
 	next.DispatchRatePerSubscription = n.DispatchRatePerSubscription
+	next.DispatchRateOf = n.DispatchRateOf
+	next.DelayedDeliveryDisabled = n.DelayedDeliveryDisabled
+	next.DelayedDeliveryTickTime = n.DelayedDeliveryTickTime
+	next.BrokerDeduplicationSnapshotInterval = n.BrokerDeduplicationSnapshotInterval
 	next.DispatchThrottlingOnlyOfBacklog = n.DispatchThrottlingOnlyOfBacklog
 	next.MaxUnackedMessagesPerConsumer = n.MaxUnackedMessagesPerConsumer
 	next.MaxUnackedMessagesPerSubscription = n.MaxUnackedMessagesPerSubscription
@@ -47,8 +51,8 @@ func (o *Options) with(n *Options) Options {
 }
 
 // sameRates reports that nothing about the rates of dispatch differs.
-func (o *Options) sameRates(n *Options) bool {
-	return o.DispatchRatePerTopic == n.DispatchRatePerTopic && o.DispatchRatePerSubscription == n.DispatchRatePerSubscription &&
+func (o *Options) sameRates(n *Options, subscription string) bool {
+	return o.DispatchRatePerTopic == n.DispatchRatePerTopic && o.rateOf(subscription) == n.rateOf(subscription) &&
 		o.DispatchThrottlingOnlyOfBacklog == n.DispatchThrottlingOnlyOfBacklog
 }
 
@@ -63,7 +67,7 @@ func (s *subscription) configure(o *Options, shared *RateLimit) {
 	if s.keys != nil {
 		s.keys.opts = o
 	}
-	if !s.transient && !before.sameRates(o) {
+	if !s.transient && !before.sameRates(o, s.name) {
 		s.changeRates(shared)
 	}
 	for _, c := range s.consumers {
@@ -98,7 +102,7 @@ func (s *subscription) changeRates(shared *RateLimit) {
 		return
 	}
 	r := s.rates
-	r.own = changed(r.own, s.opts.DispatchRatePerSubscription)
+	r.own = changed(r.own, s.opts.rateOf(s.name))
 	r.shared = shared
 	r.reserved.messages, r.reserved.bytes = 0, 0
 	r.backlogOnly = s.opts.DispatchThrottlingOnlyOfBacklog

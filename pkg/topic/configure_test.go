@@ -32,9 +32,9 @@ func TestConfigureArrives(t *testing.T) {
 	stay := map[string]bool{
 		"WholeBatchesOnly": true, "ActiveConsumerFailoverDelay": true, "ActiveConsumerFailoverConsistentHashing": true,
 		"SubscriptionKeySharedHashRanges": true, "SubscriptionKeySharedConsistentHashingReplicaPoints": true,
-		"DelayedDeliveryDisabled": true, "DelayedDeliveryTickTime": true, "DelayedDeliveryStrict": true,
+		"DelayedDeliveryStrict": true,
 		"AppendBrokerTimestamp": true, "AppendIndex": true,
-		"BrokerDeduplicationEnabled": true, "BrokerDeduplicationEntriesInterval": true, "BrokerDeduplicationSnapshotInterval": true,
+		"BrokerDeduplicationEnabled": true, "BrokerDeduplicationEntriesInterval": true,
 		"BrokerDeduplicationMaxNumberOfProducers": true, "BrokerDeduplicationProducerInactivityTimeout": true,
 		"ReadRetryMin": true, "ReadRetryMax": true,
 	}
@@ -51,6 +51,8 @@ func TestConfigureArrives(t *testing.T) {
 				f.SetBool(!f.Bool())
 			case reflect.Float64:
 				f.SetFloat(f.Float() / 2)
+			case reflect.Pointer:
+				f.Set(reflect.New(f.Type().Elem()))
 			case reflect.Struct:
 				f.Field(0).SetInt(7)
 			default:

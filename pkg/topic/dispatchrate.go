@@ -37,9 +37,18 @@ func newDispatchLimit(r MaxRate) *RateLimit {
 	return l
 }
 
+func (o *Options) rateOf(subscription string) MaxRate {
+	if o.DispatchRateOf != nil {
+		if r, ok := (*o.DispatchRateOf)[subscription]; ok {
+			return r
+		}
+	}
+	return o.DispatchRatePerSubscription
+}
+
 // setUpRates gives the subscription its rates: its own, and those of its topic.
 func (s *subscription) setUpRates(shared *RateLimit) {
-	own := newDispatchLimit(s.opts.DispatchRatePerSubscription)
+	own := newDispatchLimit(s.opts.rateOf(s.name))
 	if own == nil && shared == nil {
 		return
 	}

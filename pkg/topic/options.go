@@ -12,9 +12,10 @@ type Options struct {
 	DispatcherMaxReadSizeBytes       int // most bytes per read
 	DispatcherMaxRoundRobinBatchSize int // most entries to one consumer of a shared subscription before the next one's turn
 
-	DispatchRatePerTopic            MaxRate // delivered of a topic to all of its subscriptions together
-	DispatchRatePerSubscription     MaxRate // delivered to each subscription
-	DispatchThrottlingOnlyOfBacklog bool    // dispatchThrottlingOnNonBacklogConsumerEnabled=false: not while all has been read
+	DispatchRatePerTopic            MaxRate      // delivered of a topic to all of its subscriptions together
+	DispatchRatePerSubscription     MaxRate      // delivered to each subscription
+	DispatchRateOf                  *RatesByName // instead of that, for some; never changed, only replaced
+	DispatchThrottlingOnlyOfBacklog bool         // dispatchThrottlingOnNonBacklogConsumerEnabled=false: not while all has been read
 
 	MaxUnackedMessagesPerConsumer     int // shared subscriptions; -1: no limit
 	MaxUnackedMessagesPerSubscription int // shared subscriptions; -1: no limit

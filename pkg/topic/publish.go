@@ -16,20 +16,22 @@ type Message struct {
 	HighestSequenceID uint64 // of the last one; 0: not said
 	Payload           ledger.Payload
 	Messages          int32
-	Chunk             bool           // part of a larger message
+	Chunk             bool // part of a larger message
+	Refused           Refusal
 	Spans             *tracing.Spans // nil unless sampled; comes back in the Receipt
 }
 
 // inFlight is a message between Publish and its receipt.
 type inFlight struct {
-	spans     *tracing.Spans
-	producer  *Producer
-	sequence  uint64
-	highest   uint64
-	mark      mark // for deduplication
-	size      int
-	messages  int32
-	duplicate bool // no entry: a barrier that completes after what was added before
+	spans    *tracing.Spans
+	producer *Producer
+	sequence uint64
+	highest  uint64
+	mark     mark // for deduplication
+	size     int
+	messages int32
+	refused  Refusal
+	barrier  bool // no entry: a barrier that completes after what was added before
 }
 
 // publishing is the part of a Topic that sends pass through.
@@ -48,7 +50,7 @@ type publishing struct {
 	duplicates int64
 }
 
-// Publish stores messages in order. Each comes back as one Receipt: stored, a duplicate, or dropped because its producer
+// Publish stores messages in order. Each comes back as one Receipt: stored, a duplicate, refused, or dropped because its producer
 // is gone. It takes the references to payloads that it needs; the slice and the references given are the caller's again.
 func (t *Topic) Publish(batch []Message) {
 	t.exec.AssertCurrent()
@@ -68,13 +70,15 @@ func (t *Topic) Publish(batch []Message) {
 			continue
 		}
 		op := managedledger.Op{Payload: m.Payload, Messages: m.Messages}
-		if t.dedup != nil && t.dedup.seen(m, &f) {
+		if m.Refused != 0 {
+			f.refused, f.barrier, op = m.Refused, true, managedledger.Op{Barrier: true}
+		} else if t.dedup != nil && t.dedup.seen(m, &f) {
 			pub.duplicates++
 			if p.pending == 0 && !p.dedup.persisted.less(f.mark) {
 				t.answer(&f, NoPosition, nil)
 				continue
 			}
-			f.duplicate = true
+			f.barrier = true
 			op = managedledger.Op{Barrier: true}
 		}
 		p.pending++
@@ -104,7 +108,7 @@ func (t *Topic) completed(ops []managedledger.Op, first ledger.Position) {
 		f := t.pub.pending.pop()
 		p := f.producer
 		position := NoPosition
-		if !f.duplicate {
+		if !f.barrier {
 			position = first
 			first.Entry++
 			entries++
@@ -117,7 +121,7 @@ func (t *Topic) completed(ops []managedledger.Op, first ledger.Position) {
 				p.dedup.persisted = max2(p.dedup.persisted, f.mark)
 			}
 		}
-		t.answer(&f, position, nil)
+		t.answer(&f, position, f.refused.orNil())
 		t.finished(p)
 	}
 	if last >= 0 {

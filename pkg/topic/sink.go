@@ -14,7 +14,7 @@ type Receipt struct {
 	SequenceID        uint64
 	HighestSequenceID uint64
 	Position          ledger.Position // NoPosition for a duplicate
-	Err               error           // nil, or ErrDropped wrapped: then nothing is to be sent to the client
+	Err               error           // nil, a Refusal, or ErrDropped wrapped: then nothing is to be sent to the client
 	Size              int             // payload bytes as given to Publish
 	Spans             *tracing.Spans  // as given to Publish
 }

@@ -2,6 +2,7 @@ package topic
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -49,11 +50,15 @@ func newTransient(t *Topic) *transient { return &transient{topic: t} }
 // Add completes at once.
 func (l *transient) Add(ops []managedledger.Op) {
 	t := l.topic
-	n := int64(len(ops)) // barriers are for duplicates, which a topic that keeps nothing does not know
+	entries := ops
+	if isBarrier := func(op managedledger.Op) bool { return op.Barrier }; slices.ContainsFunc(ops, isBarrier) {
+		entries = slices.DeleteFunc(slices.Clone(ops), isBarrier)
+	}
+	n := int64(len(entries))
 	first := ledger.Position{Entry: ledger.EntryID(l.next.Add(n) - n)}
 	for _, s := range t.slots {
 		if s.state == slotOpen {
-			l.offer(s.sub, ops, first)
+			l.offer(s.sub, entries, first)
 		}
 	}
 	t.completed(ops, first)

@@ -1,0 +1,60 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"geminga/pkg/protocol"
+)
+
+// ErrTooManyTopics says that a namespace has reached maxTopicsPerNamespace.
+var ErrTooManyTopics = errors.New("Exceed maximum number of topics in namespace") //nolint:staticcheck // Pulsar's words
+
+// topicCounts has a *topicCount for each namespace with a limit, by its name.
+type topicCounts struct{ sync.Map }
+
+// topicCount lets the creations in a namespace pass one at a time. So one broker keeps the limit exactly; brokers that
+// create at the same moment may each take the last place.
+type topicCount struct {
+	turn    chan struct{}
+	topics  int
+	counted time.Time
+}
+
+// recountWithin is how near to its limit a namespace is listed for every creation. Further from it, once a second is enough.
+const recountWithin = 100
+
+// withRoomFor calls create unless so many more topics or partitions would exceed the limit of a topic's namespace.
+func (d Directory) withRoomFor(ctx context.Context, name protocol.TopicName, more int, create func() error) error {
+	p, err := d.server.policies.get(ctx, name)
+	if err != nil {
+		return err
+	}
+	if more <= 0 || !name.IsPersistent() || p.MaxTopics == nil || *p.MaxTopics == 0 {
+		return create()
+	}
+	ns, most := name.NamespaceName(), int(*p.MaxTopics)
+	found, _ := d.server.topicCounts.LoadOrStore(ns, &topicCount{turn: make(chan struct{}, 1)})
+	c := found.(*topicCount)
+	select {
+	case c.turn <- struct{}{}:
+		defer func() { <-c.turn }()
+	case <-ctx.Done():
+		return unreachable(ctx.Err())
+	}
+	if c.topics+more > most-recountWithin || time.Since(c.counted) > time.Second {
+		topics, err := d.persistentTopics(ctx, ns)
+		if err != nil {
+			return err
+		}
+		c.topics, c.counted = len(topics), time.Now()
+	}
+	if c.topics+more > most {
+		return fmt.Errorf("%w: %s has %d, and maxTopicsPerNamespace is %d", ErrTooManyTopics, ns, c.topics, most)
+	}
+	c.topics += more
+	return create()
+}

@@ -1,0 +1,65 @@
+package broker
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"geminga/pkg/policy"
+	"geminga/pkg/protocol"
+	"geminga/pkg/topic"
+	"geminga/rpc/pulsarpb"
+)
+
+// What policies have against a producer, a consumer or a message.
+
+var errNotEncrypted = errors.New("Encryption is required") //nolint:staticcheck // Pulsar's words
+
+func (h *hosted) mayProduce(req *pulsarpb.CommandProducer) error {
+	if h.policies.Load().EncryptionRequired && !req.GetEncrypted() {
+		return fmt.Errorf("%w in %s", errNotEncrypted, h.text)
+	}
+	return nil
+}
+
+func (h *hosted) maySubscribe(kind topic.SubType) error {
+	if types := h.policies.Load().SubscriptionTypes; len(types) > 0 && !slices.Contains(types, kind.String()) {
+		return fmt.Errorf("%s subscription on %s, whose subscriptionTypesEnabled are %s: %w", kind, h.text, types, topic.ErrNotAllowed)
+	}
+	return nil
+}
+
+func (h *hosted) subscribeRate() *SubscribeRate {
+	if r := h.policies.Load().SubscribeRate[h.server.opts.ClusterName]; r != nil {
+		return &SubscribeRate{Times: max(0, int(r.Times)), Period: time.Duration(r.Seconds) * time.Second}
+	}
+	return h.server.subscribes.Load()
+}
+
+// refusalOf is called for every message, on its loop. Chunks are as large as the broker's limit, so a topic's is not for them.
+func refusalOf(p *policy.Policies, m *protocol.Metadata, size int) topic.Refusal {
+	switch delay, most := p.DelayedDelivery, p.MaxMessageSize; {
+	case p.EncryptionRequired && !m.Encrypted:
+		return topic.NotEncrypted
+	case most != nil && *most > 0 && size > int(*most) && m.Chunks == 0:
+		return topic.TooLarge
+	case m.DeliverAt > 0 && delay != nil && delay.Active && delay.MaxMillis > 0 && m.DeliverAt-int64(m.PublishTime) > delay.MaxMillis:
+		return topic.TooLate
+	}
+	return 0
+}
+
+// appendRefusal writes SEND_ERROR for a message that a policy has refused. One that was dropped gets no answer: its producer
+// is closed, and the client sends it again.
+func appendRefusal(buf []byte, r *topic.Receipt) []byte {
+	refusal, ok := errors.AsType[topic.Refusal](r.Err)
+	if !ok {
+		return buf
+	}
+	code := pulsarpb.ServerError_NotAllowedError
+	if refusal == topic.NotEncrypted {
+		code = pulsarpb.ServerError_MetadataError // the client connects again, and learns that its producer is refused
+	}
+	return protocol.AppendSendError(buf, r.ProducerID, r.SequenceID, code, refusal.Error())
+}

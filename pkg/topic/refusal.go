@@ -1,0 +1,29 @@
+package topic
+
+// Refusal is why a policy does not let a message be stored; 0: it does. The message still passes through Publish, because
+// clients take an error only after the receipts of the messages before it.
+type Refusal uint8
+
+// The refusals.
+const (
+	TooLarge Refusal = iota + 1
+	TooLate
+	NotEncrypted
+)
+
+func (r Refusal) Error() string {
+	switch r {
+	case TooLarge:
+		return "the message is larger than the topic's maxMessageSize"
+	case TooLate:
+		return "the message's delay is longer than maxDeliveryDelayInMillis"
+	}
+	return "messages must be encrypted"
+}
+
+func (r Refusal) orNil() error {
+	if r == 0 {
+		return nil
+	}
+	return r
+}
