@@ -45,7 +45,7 @@ func sample(by tracing.Sampler, topic string, s *protocol.Section, m *protocol.M
 	if hasParent || by.Ratio == 0 {
 		return out
 	}
-	e := tracing.Entry{Topic: topic, Producer: m.ProducerName, SequenceID: m.SequenceID, PublishTime: m.PublishTime, Chunk: m.ChunkID}
+	e := tracing.Entry{Topic: topic, Producer: m.ProducerName, SequenceID: m.SequenceID, PublishTime: m.PublishTime, Checksum: s.Checksum}
 	if ids, ok := by.Begins(&e); ok {
 		return []sampled{{context: ids, root: true, index: -1}}
 	}

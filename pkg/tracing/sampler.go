@@ -63,7 +63,7 @@ type Entry struct {
 	Producer    []byte
 	SequenceID  uint64
 	PublishTime uint64
-	Chunk       int32
+	Checksum    uint32 // differs between chunks, and where an application repeats its sequence ids
 }
 
 // Begins reports whether an entry without a traceparent is traced, and returns the ids of its first span. They are a hash
@@ -74,7 +74,7 @@ func (s Sampler) Begins(e *Entry) (trace.SpanContext, bool) {
 	binary.LittleEndian.PutUint64(b[8:], xxhash.Sum64(e.Producer))
 	binary.LittleEndian.PutUint64(b[16:], e.SequenceID)
 	binary.LittleEndian.PutUint64(b[24:], e.PublishTime)
-	binary.LittleEndian.PutUint32(b[32:], uint32(e.Chunk))
+	binary.LittleEndian.PutUint32(b[32:], e.Checksum)
 	hash := func(salt byte) uint64 {
 		b[36] = salt
 		return xxhash.Sum64(b[:])

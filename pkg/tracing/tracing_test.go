@@ -37,7 +37,7 @@ func TestRatioAgreesWithTheSDK(t *testing.T) {
 func TestBeginsTakesItsShare(t *testing.T) {
 	traces := map[string]bool{}
 	for i := range 100_000 {
-		if ids, ok := (Sampler{Ratio: 0.01}).Begins(&Entry{Topic: fmt.Sprint(i % 2), SequenceID: uint64(i / 2)}); ok {
+		if ids, ok := (Sampler{Ratio: 0.01}).Begins(&Entry{Topic: fmt.Sprint(i % 2), SequenceID: uint64(i / 2 % 100), Checksum: uint32(i / 200)}); ok {
 			traces[ids.TraceID().String()] = true
 		}
 	}

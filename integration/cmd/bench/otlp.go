@@ -34,11 +34,12 @@ func otlp(ctx context.Context, o options) error {
 	rows := []struct {
 		name    string
 		env     []string
+		traced  bool
 		columns [5][]float64
 	}{
 		{name: "off"},
 		{name: "on", env: exporting(collector.URL, "http/protobuf", 0)},
-		{name: "on, 1 % of traces", env: exporting(collector.URL, "http/protobuf", 0.01)},
+		{name: "on, 1 % of traces", env: exporting(collector.URL, "http/protobuf", 0.01), traced: true},
 	}
 	for turn := range o.rounds * len(rows) {
 		row := &rows[(turn+turn/len(rows))%len(rows)]
@@ -46,6 +47,9 @@ func otlp(ctx context.Context, o options) error {
 		r, traces, err := measureExporting(ctx, o, collector)
 		if err != nil {
 			return fmt.Errorf("OTLP %s: %w", row.name, err)
+		}
+		if row.traced != (traces > 0) {
+			return fmt.Errorf("OTLP %s: the collector has received %d traces", row.name, traces)
 		}
 		for i, v := range []float64{
 			perMillion(r.broker.CPU, r.published), perMillion(r.bookies.CPU, r.published), per(1e3*r.mallocs, r.published),
