@@ -77,7 +77,7 @@ func lookupText(url, topic string) string {
 // Without deduplication: a producer that was made to send again would show as duplicates.
 func TestStandaloneNamesItsFullDisk(t *testing.T) {
 	t.Parallel()
-	ctx, disk := deadline(t, 3*time.Minute), smallDisk(t, "1g")
+	ctx, disk := deadline(t, 3*time.Minute), smallDisk(t, "512m")
 	p, url := startStandalone(t, "journalDirectory="+disk, "journalMaxSizeMB=16")
 	client, topic := newClient(t, url), topicName(t)
 	s := startStream(ctx, t, client, topic, false)
@@ -87,7 +87,7 @@ func TestStandaloneNamesItsFullDisk(t *testing.T) {
 	fillDisk(t, filepath.Join(disk, filler))
 	saysNotReady(ctx, t, p, "the disk of bookie bookie-1 is nearly full.*"+regexp.QuoteMeta(disk))
 	hasSeries(ctx, t, p, `geminga_bookie_read_only{bookie="bookie-1",reason="disk"} 1`, "geminga_bookieclient_writable 0",
-		`geminga_bookie_disk_size_bytes{bookie="bookie-1",dir="journal"} 1.073741824e+09`)
+		`geminga_bookie_disk_size_bytes{bookie="bookie-1",dir="journal"} 5.36870912e+08`)
 	pageShows(ctx, t, p, "/admin/v2/brokers/health", http.StatusServiceUnavailable, "nearly full")
 	pageShows(ctx, t, p, "/status.html", http.StatusOK, "ok")
 	pageShows(ctx, t, p, "/readyz?exclude=writes", http.StatusOK, `"warnings":.*nearly full`)

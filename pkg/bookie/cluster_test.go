@@ -25,10 +25,9 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// A cluster mostly waits for its elections, so one more of them runs than the usual two cores suggest.
+// A cluster mostly waits for its elections, so more of them run at once than the usual two cores suggest. -parallel overrides it.
 func TestMain(m *testing.M) {
-	flag.Parse()
-	if err := flag.Set("test.parallel", "3"); err != nil {
+	if err := flag.Set("test.parallel", "6"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -59,6 +58,9 @@ type testBookie struct {
 }
 
 const patience = 60 * time.Second
+
+// testTail is the memory of a journal in tests, which open a thousand: clearing 32 MiB for each is a sixth of their CPU time.
+const testTail = 1 << 20
 
 func newCluster(t testing.TB, n int, change func(*Options)) *cluster {
 	t.Helper()
@@ -110,12 +112,20 @@ func (c *cluster) join(id string) {
 	c.ready(id)
 }
 
+// portsGiven keeps a new bookie off the port of one that another test has stopped for a while.
+var portsGiven sync.Map
+
 func listen(t testing.TB, addr string) net.Listener {
 	t.Helper()
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}
+	if _, given := portsGiven.LoadOrStore(l.Addr().String(), true); given && addr != l.Addr().String() {
+		_ = l.Close()
+		return listen(t, addr)
+	}
+	t.Cleanup(func() { portsGiven.Delete(l.Addr().String()) })
 	return l
 }
 
@@ -139,6 +149,9 @@ func (c *cluster) options(b *testBookie, l net.Listener) Options {
 		},
 		MinFreeSpace: 1, Reserve: 1 << 20, ProbeInterval: 100 * time.Millisecond, LeadAfter: -1, lostAfter: 1,
 		Logger: testLogger(c.t),
+	}
+	if _, bench := c.t.(*testing.B); !bench {
+		o.Journal.tailSize = testTail
 	}
 	if c.change != nil {
 		c.change(&o)

@@ -21,7 +21,7 @@ import (
 func (c *cluster) edit(id string, change func(g *journal.Group)) {
 	c.t.Helper()
 	b := c.nodes[id]
-	j, err := journal.Open(journal.Options{Dir: filepath.Join(b.data, "journal"), FS: b.disk, SegmentSize: 4 << 20, SyncData: true, WriteDeadline: time.Minute})
+	j, err := journal.Open(journal.Options{Dir: filepath.Join(b.data, "journal"), FS: b.disk, SegmentSize: 4 << 20, SyncData: true, WriteDeadline: time.Minute, TailSize: testTail})
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -46,7 +46,7 @@ func TestLostJournalIsNotBegunAgain(t *testing.T) {
 // emptyData returns the options of a bookie whose data directory is empty.
 func emptyData(t *testing.T, fs vfs.FS) Options {
 	t.Helper()
-	o := Options{DataDir: "/data", FS: fs, Journal: JournalOptions{SegmentSize: 64 << 10}}
+	o := Options{DataDir: "/data", FS: fs, Journal: JournalOptions{SegmentSize: 64 << 10, tailSize: testTail}}
 	o.EnsureDefaults()
 	if err := fs.MkdirAll(o.DataDir); err != nil {
 		t.Fatal(err)
@@ -87,7 +87,7 @@ func TestJournalOfAnotherIsRefused(t *testing.T) {
 		return j.Close()
 	}
 	for i := range o {
-		o[i] = Options{DataDir: fmt.Sprintf("/%d", i), FS: fs, Journal: JournalOptions{SegmentSize: 64 << 10}}
+		o[i] = Options{DataDir: fmt.Sprintf("/%d", i), FS: fs, Journal: JournalOptions{SegmentSize: 64 << 10, tailSize: testTail}}
 		o[i].EnsureDefaults()
 		if err := errors.Join(fs.MkdirAll(o[i].DataDir), begin(i, i)); err != nil {
 			t.Fatal(err)
@@ -155,6 +155,7 @@ func TestUnreadableMark(t *testing.T) {
 // Nobody can read the id of a journal, for a moment or for good. It keeps the one that is in the mark: with another one it could not be
 // opened any more once its old segments can be read again.
 func TestJournalWhoseIDIsNotRead(t *testing.T) {
+	t.Parallel() // it waits for the disk to read again
 	fs := vfs.NewInject(vfs.NewMem())
 	o := emptyData(t, fs)
 	for range 3 {

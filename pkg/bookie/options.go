@@ -88,7 +88,8 @@ type JournalOptions struct {
 	WriteTimeout time.Duration // a write or sync that takes longer has failed, and the process ends; default 4 s
 	MaxGroupWait time.Duration // a write waits so long for others to share its sync; default 0
 
-	loseEnd bool // see openJournal
+	loseEnd  bool // see openJournal
+	tailSize int  // for tests
 }
 
 // RaftOptions are the timeouts of the groups. All heartbeats pass through the main loop of a group, behind its
@@ -207,6 +208,6 @@ func (o *Options) journalOptions() journal.Options {
 		Dir: o.Journal.Dir, FS: o.FS, SegmentSize: o.Journal.SegmentSize, SyncData: !o.Journal.NoSync, Buffered: o.Journal.Buffered,
 		WriteDeadline: o.Journal.WriteTimeout, MaxGroupWait: o.Journal.MaxGroupWait, LoseEnd: o.Journal.loseEnd,
 		ReadPatience: o.Journal.WriteTimeout, // who waits for a write waits for a read
-		Logger:       o.Logger, MeterProvider: o.MeterProvider,
+		Logger:       o.Logger, MeterProvider: o.MeterProvider, TailSize: o.Journal.tailSize,
 	}
 }

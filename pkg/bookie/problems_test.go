@@ -26,7 +26,6 @@ type watched struct {
 }
 
 func watch(t *testing.T, test func(*testing.T, watched)) {
-	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		w := watched{sim: prepareSim(t, rand.New(rand.NewPCG(1, 1)), 3, 3), reader: metric.NewManualReader()}
 		defer w.stopAll()

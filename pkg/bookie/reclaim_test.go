@@ -25,7 +25,7 @@ const testSegment = 64 << 10
 
 func openTestJournal(t *testing.T, fs vfs.FS) *journal.Journal {
 	t.Helper()
-	j, err := journal.Open(journal.Options{Dir: "/j", FS: fs, SegmentSize: testSegment, SyncData: true})
+	j, err := journal.Open(journal.Options{Dir: "/j", FS: fs, SegmentSize: testSegment, SyncData: true, TailSize: testTail})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,7 +165,7 @@ func TestReclaimInterleaved(t *testing.T) {
 func TestReclaimHurried(t *testing.T) {
 	mem := vfs.NewMem()
 	const segment = 1 << 20
-	j, err := journal.Open(journal.Options{Dir: "/j", FS: mem, SegmentSize: segment})
+	j, err := journal.Open(journal.Options{Dir: "/j", FS: mem, SegmentSize: segment, TailSize: testTail})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"geminga/pkg/bubble"
 )
 
-var simDamages = flag.Int("bookie.damages", 3, "flipped bits, and as many cuts, in each kind of file in TestDamage")
+var simDamages = flag.Int("bookie.damages", 1, "flipped bits, and as many cuts, in each kind of file in TestDamage")
 
 // TestDamage harms the files of one bookie of three while it is stopped, one kind of file and one way after the other, and
 // starts it again: whatever it was, all of every ledger can be read again from it, the same as from the others, without

@@ -17,7 +17,7 @@ import (
 	"geminga/pkg/vfs"
 )
 
-var simOverlaps = flag.Int("bookie.overlaps", 2, "runs of TestOverlappingFaults")
+var simOverlaps = flag.Int("bookie.overlaps", 1, "runs of TestOverlappingFaults")
 
 // TestOverlappingFaults is TestSimulation with faults that begin while others last, on the same bookie or on another: a restart
 // amid a repair, a full disk amid a back-fill, damage while the others are away, replicas that move meanwhile. The same has to

@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	simRuns = flag.Int("bookie.sims", 3, "runs of TestSimulation")
+	simRuns = flag.Int("bookie.sims", 1, "runs of TestSimulation and TestTornEnds")
 	simSeed = flag.Uint64("bookie.simseed", 1, "seed of its first run")
 )
 

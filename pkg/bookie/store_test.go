@@ -19,7 +19,7 @@ import (
 
 func openJournal(t *testing.T, fs vfs.FS) *journal.Journal {
 	t.Helper()
-	j, err := journal.Open(journal.Options{Dir: "/j", FS: fs, SegmentSize: 1 << 20, SyncData: true, WriteDeadline: time.Second})
+	j, err := journal.Open(journal.Options{Dir: "/j", FS: fs, SegmentSize: 1 << 20, SyncData: true, WriteDeadline: time.Second, TailSize: testTail})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -325,7 +325,7 @@ func TestRecentAgainstJournal(t *testing.T) {
 func TestBootstrapOnce(t *testing.T) {
 	for n := int64(1); ; n++ {
 		mem := vfs.NewMem()
-		j, err := journal.Open(journal.Options{Dir: "/j", FS: mem, SegmentSize: 64 << 10, SyncData: true})
+		j, err := journal.Open(journal.Options{Dir: "/j", FS: mem, SegmentSize: 64 << 10, SyncData: true, TailSize: testTail})
 		if err != nil {
 			t.Fatal(err)
 		}
