@@ -38,6 +38,7 @@ func newAcking(t *testing.T) *acking {
 
 // TestAcksSurviveKills acknowledges every odd one of 200,000 messages: 100,000 holes, in receipts for 20 of them each.
 func TestAcksSurviveKills(t *testing.T) {
+	t.Parallel()
 	a := newAcking(t)
 	a.messages, a.batch = 200_000, 1
 	a.keep = func(n uint64) bool { return n%2 == 0 }
@@ -46,6 +47,7 @@ func TestAcksSurviveKills(t *testing.T) {
 
 // TestPartsOfBatchesSurviveKills acknowledges a third of the messages of every batch, one receipt each.
 func TestPartsOfBatchesSurviveKills(t *testing.T) {
+	t.Parallel()
 	a := newAcking(t)
 	a.messages, a.batch = 3_000, 10
 	a.keep = func(n uint64) bool { return n%3 != 0 }

@@ -105,6 +105,7 @@ func TestBrokerOfAnotherCluster(t *testing.T) {
 }
 
 func TestNoQuorumIsNotReadyAndHeals(t *testing.T) {
+	t.Parallel()
 	ctx := deadline(t, 2*time.Minute)
 	c := startCluster(t, harness.Options{Bookies: 3, Brokers: 1})
 	c.Bookies[0].Kill()
@@ -228,6 +229,7 @@ func fillDisk(t *testing.T, path string) {
 // between: nobody dies of it, what was published can be read, everything starts again on the full disk, and publishing goes
 // on by itself when there is room.
 func TestDiskFilledByOthers(t *testing.T) {
+	t.Parallel()
 	small, logs := smallDisk(t, "320m"), workDir(t)
 	ctx := deadline(t, 4*time.Minute)
 	c, err := harness.NewCluster(harness.Options{

@@ -157,6 +157,7 @@ func (c *campaign) finish() {
 // TestBookies kills bookies under writers that use them directly, three and five of them, and checks every copy of every
 // entry. make bookies gives it larger sizes and prints the times.
 func TestBookies(t *testing.T) {
+	t.Parallel()
 	r := newReport()
 	for _, n := range []int{3, 5} {
 		t.Run(map[int]string{3: "three", 5: "five"}[n], func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 // TestChunkPartlyAcknowledged: the first part of a chunked message was acknowledged when consumer and broker end. The rest
 // of it is of no use to anybody; what comes behind it is delivered all the same, whole chunked messages included.
 func TestChunkPartlyAcknowledged(t *testing.T) {
+	t.Parallel()
 	const chunk = 1000
 	for _, kind := range []pulsar.SubscriptionType{pulsar.Exclusive, pulsar.Shared, pulsar.Failover, pulsar.KeyShared} {
 		t.Run(subscriptionName(kind), func(t *testing.T) {

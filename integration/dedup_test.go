@@ -32,6 +32,7 @@ func sizes(short, long int) int {
 // names send numbered messages. When a block of them fails, and now and then when it does not, its producer begins anew
 // under the same name and sends the block again from its start. In the end each message is in the topic once, in order.
 func TestDeduplicationWhileStorageFails(t *testing.T) {
+	t.Parallel()
 	rounds := sizes(6, 60)
 	ctx := deadline(t, time.Minute+time.Duration(rounds)*20*time.Second)
 	c := startCluster(t, harness.Options{
@@ -219,6 +220,7 @@ func expectNumbers(ctx context.Context, t *testing.T, client pulsar.Client, topi
 // one. Then each name is taken by a new producer, which is told where its sequence ended; it sends a new message,
 // and the one before again.
 func TestManyNamedProducers(t *testing.T) {
+	t.Parallel()
 	count, connections := sizes(1000, 10_000), 8
 	ctx := deadline(t, time.Minute+time.Duration(count)*60*time.Millisecond)
 	c := startCluster(t, harness.Options{Bookies: 1, Brokers: 2, BrokerSets: []string{"brokerDeduplicationEnabled=true"}})

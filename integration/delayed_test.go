@@ -17,6 +17,7 @@ import (
 // TestDelayedMessages delays messages over a minute and kills the broker that serves them twice meanwhile. Each is
 // delivered, none before its time, and none again whose acknowledgement had its receipt before a kill.
 func TestDelayedMessages(t *testing.T) {
+	t.Parallel()
 	count, span := sizes(10_000, 100_000), time.Duration(sizes(12, 60))*time.Second
 	ctx := deadline(t, 3*time.Minute+time.Duration(count)*5*time.Millisecond)
 	c := startCluster(t, harness.Options{Bookies: 3, Brokers: 2})

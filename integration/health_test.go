@@ -115,16 +115,9 @@ func TestFrozenBookiesAreNamed(t *testing.T) {
 	s := startStream(ctx, t, client, topic, false)
 	s.progress(ctx, t, 100, "before bookies freeze")
 	hasSeries(ctx, t, broker, `geminga_cluster_members{role="bookie",state="alive"} 3`)
-	signal := func(sig syscall.Signal, bookies ...*harness.Proc) {
-		for _, p := range bookies {
-			if err := p.Signal(sig); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
 
 	before := len(broker.Tail(1 << 20))
-	signal(syscall.SIGSTOP, c.Bookies[1:]...)
+	signal(t, syscall.SIGSTOP, c.Bookies[1:])
 	lookup := make(chan string, 1) // the Go client shows the code of a failed lookup, and drops its text
 	go func() { lookup <- lookupText(c.URLs[0], "persistent://public/elsewhere/topic") }()
 	producerIsRefused(t, client, topic+"-new", "MetadataError")
@@ -137,11 +130,11 @@ func TestFrozenBookiesAreNamed(t *testing.T) {
 	hasSeries(ctx, t, broker, "geminga_bookieclient_writable 0", `geminga_bookieclient_bookies{state="silent"} 2`)
 	loggedOnce(t, broker, before, "no ledger can be created")
 
-	signal(syscall.SIGCONT, c.Bookies[1])
+	signal(t, syscall.SIGCONT, c.Bookies[1:2])
 	pageShows(ctx, t, broker, "/readyz", http.StatusOK, `"warnings":\["no answer from bookie-3"\]`)
 	s.progress(ctx, t, 100, "a majority is back")
 	s.stop()
-	signal(syscall.SIGCONT, c.Bookies[2])
+	signal(t, syscall.SIGCONT, c.Bookies[2:])
 	for _, p := range c.All() {
 		pageShows(ctx, t, p, "/readyz", http.StatusOK, `{"ready":true,"reasons":\[\]}`)
 	}

@@ -13,6 +13,7 @@ import (
 // TestKeySharedStuckKey: a consumer keeps one message unacknowledged whose key is another's by now. That key waits, since
 // its order would break; the keys that have moved with it do not. Then consumers reconnect, under load, and are served.
 func TestKeySharedStuckKey(t *testing.T) {
+	t.Parallel()
 	const keys = 100
 	_, url := startStandalone(t)
 	ctx := deadline(t, time.Minute)

@@ -22,6 +22,7 @@ const (
 // one by one. Each key has to be received in order, and all of it: whoever is given a key next goes on behind the last
 // acknowledgement, or at the start of the batch that it is in.
 func TestKeyShared(t *testing.T) {
+	t.Parallel()
 	for _, hashing := range []bool{true, false} {
 		t.Run(fmt.Sprintf("consistentHashing=%t", hashing), func(t *testing.T) {
 			_, url := startStandalone(t, fmt.Sprintf("subscriptionKeySharedUseConsistentHashing=%t", hashing))

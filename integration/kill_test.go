@@ -91,6 +91,7 @@ func (s *stream) progress(ctx context.Context, t *testing.T, n int64, what strin
 // TestKills kills the bookie that leads the topic's group, then the broker that owns the topic, then everything at
 // once, while the messages of the volume test are published. Afterwards every message with a receipt is read once, in order.
 func TestKills(t *testing.T) {
+	t.Parallel()
 	ctx := deadline(t, 6*time.Minute)
 	c := startCluster(t, harness.Options{Bookies: 3, Brokers: 2, BrokerSets: []string{"brokerDeduplicationEnabled=true"}})
 	topic := topicName(t)

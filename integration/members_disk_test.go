@@ -17,6 +17,7 @@ import (
 // and with new topics. Then it fills the disks of all three: none dies, none takes entries, and the full ones start again when
 // they are killed. When there is room everything goes on by itself, and every message with a receipt is read once, in order.
 func TestMembersDisksFull(t *testing.T) {
+	t.Parallel()
 	ctx := deadline(t, 5*time.Minute)
 	dir := workDir(t)
 	disk := func(id string) string { return filepath.Join(dir, id) }

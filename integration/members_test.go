@@ -17,6 +17,7 @@ import (
 // another id. Then one of the dead comes back with all that it knew, and all is started anew. The cluster serves all the time,
 // and in the end every message with a receipt is read once, in order.
 func TestMetadataMembersMove(t *testing.T) {
+	t.Parallel()
 	ctx := deadline(t, 8*time.Minute)
 	c := startCluster(t, harness.Options{
 		Bookies: 3, Brokers: 2, BookieSets: []string{"lostBookieRecoveryDelay=10"}, BrokerSets: []string{"brokerDeduplicationEnabled=true"},

@@ -16,6 +16,7 @@ import (
 // are told which cluster the bookies must be of. Brokers that do not see each other find no owner, or take topics from
 // each other for ever.
 func TestBrokersAgree(t *testing.T) {
+	t.Parallel()
 	ctx := deadline(t, time.Minute)
 	c := startCluster(t, harness.Options{Bookies: 1, Brokers: 1, BrokerSets: []string{"bookieClusterId=harness"}})
 	second := must[*harness.Proc](t)(c.NewBroker())
@@ -41,6 +42,7 @@ func TestBrokersAgree(t *testing.T) {
 // TestAnyBrokerAdministers: a topic is made, looked at and deleted by way of brokers that do not serve it, and so is a
 // partitioned topic whose partitions both brokers serve.
 func TestAnyBrokerAdministers(t *testing.T) {
+	t.Parallel()
 	ctx := deadline(t, time.Minute)
 	c := startCluster(t, harness.Options{Bookies: 1, Brokers: 2})
 	request := func(p *harness.Proc, method, topic, rest, body string) int {

@@ -14,6 +14,7 @@ import (
 
 // TestTopicNames shares one cluster among the tests of what a name points to.
 func TestTopicNames(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, harness.Options{Bookies: 1, Brokers: 2, BrokerSets: []string{"brokerDeleteInactiveTopicsEnabled=false"}})
 	t.Run("partitions", func(t *testing.T) { partitionsLoseNothing(t, c) })
 	t.Run("races", func(t *testing.T) { racesLoseNothing(t, c) })
@@ -152,6 +153,7 @@ func (a *audit) deletionRefused() {
 
 // TestPartitionsAfterNewStart: a producer outlives a broker's data, and the topic comes back with fewer partitions.
 func TestPartitionsAfterNewStart(t *testing.T) {
+	t.Parallel()
 	broker, url := startStandalone(t)
 	a := newAudit(t, url, broker)
 	a.create(6)
@@ -171,6 +173,7 @@ func TestPartitionsAfterNewStart(t *testing.T) {
 
 // TestPartitionsInactive: a subscription with a backlog in one partition must not lose the idle ones.
 func TestPartitionsInactive(t *testing.T) {
+	t.Parallel()
 	broker, url := startStandalone(t, "brokerDeleteInactiveTopicsFrequencySeconds=1",
 		"brokerDeleteInactiveTopicsMode=delete_when_subscriptions_caught_up",
 		"defaultRetentionTimeInMinutes=0", "defaultRetentionSizeInMB=0")

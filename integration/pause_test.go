@@ -12,6 +12,7 @@ import (
 // bookie that leads the topic's group, then all bookies, then the broker that owns the topic. No process may take its
 // own absence for a fault of its disk, and nothing that was promised is lost.
 func TestPauses(t *testing.T) {
+	t.Parallel()
 	ctx := deadline(t, 3*time.Minute)
 	c := startCluster(t, harness.Options{
 		Bookies: 3, Brokers: 2,

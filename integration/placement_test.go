@@ -15,6 +15,7 @@ import (
 // replicas of both end up on the rest. The dead one's disk is replaced: it is refused under its old id, and is a new
 // bookie under another one. In the end every message with a receipt is read once, in order.
 func TestReplicasMove(t *testing.T) {
+	t.Parallel()
 	ctx := deadline(t, 6*time.Minute)
 	c := startCluster(t, harness.Options{
 		Bookies: 5, Brokers: 2, BookieSets: []string{"lostBookieRecoveryDelay=10"}, BrokerSets: []string{"brokerDeduplicationEnabled=true"},
@@ -73,6 +74,7 @@ func TestReplicasMove(t *testing.T) {
 // TestClusterGrows begins with one bookie and gets two more while messages flow. Then the first one is killed, which was all there
 // was: the others have the metadata and every message with a receipt, and take more.
 func TestClusterGrows(t *testing.T) {
+	t.Parallel()
 	ctx := deadline(t, 2*time.Minute)
 	c := startCluster(t, harness.Options{Bookies: 1, Brokers: 1, BrokerSets: []string{"brokerDeduplicationEnabled=true"}})
 	client := newClient(t, c.URLs[0])

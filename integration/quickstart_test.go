@@ -12,6 +12,7 @@ import (
 // TestQuickStart runs the README as it is written: the command that starts the server is `make run`, the program is
 // the first Go block. Only the ports differ, so that the test does not collide with a server that runs already.
 func TestQuickStart(t *testing.T) {
+	t.Parallel()
 	readme, err := os.ReadFile("../README.md")
 	if err != nil {
 		t.Fatal(err)

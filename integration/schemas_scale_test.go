@@ -25,6 +25,7 @@ type schemaLoad struct {
 
 // TestSchemasAtScale reports times and memory as the registry fills. It asserts the answers and a bound on memory.
 func TestSchemasAtScale(t *testing.T) {
+	t.Parallel()
 	l := schemaLoad{t, startCluster(t, harness.Options{
 		Bookies: 3, Brokers: 1, BrokerSets: []string{"schemaCompatibilityStrategy=FULL_TRANSITIVE"},
 	})}

@@ -18,6 +18,7 @@ func userSchema(moreFields string) string {
 // TestSchemasSurviveAKill: after all processes were killed, both brokers serve the versions, old messages are decoded
 // by theirs, and an incompatible change is refused until the topic is deleted.
 func TestSchemasSurviveAKill(t *testing.T) {
+	t.Parallel()
 	ctx := deadline(t, 3*time.Minute)
 	c := startCluster(t, harness.Options{Bookies: 3, Brokers: 2})
 	const topic, path = "users", "/admin/v2/schemas/public/default/users/schema"

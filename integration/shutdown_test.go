@@ -16,6 +16,7 @@ import (
 // most of those that have the topic's ledger, when the metadata still answers. It says that topics are not handed over and
 // ends in order, well before its limit. The message gets to the next owner when the bookies go on.
 func TestShutdownWhileBookiesAreSilent(t *testing.T) {
+	t.Parallel()
 	all := func(_ context.Context, _ *testing.T, c *harness.Cluster, _ string) []*harness.Proc { return c.Bookies }
 	for _, silent := range []struct {
 		name   string
@@ -27,6 +28,7 @@ func TestShutdownWhileBookiesAreSilent(t *testing.T) {
 		{"ledgers", mostOfGroup, true, "Ledgers do not answer"},
 	} {
 		t.Run(silent.name, func(t *testing.T) {
+			t.Parallel()
 			ctx := deadline(t, 2*time.Minute)
 			c := startCluster(t, harness.Options{
 				// The topic waits for its group, instead of going on in another one.
@@ -39,7 +41,7 @@ func TestShutdownWhileBookiesAreSilent(t *testing.T) {
 			stopped := silent.which(ctx, t, c, topic)
 			signal(t, syscall.SIGSTOP, stopped)
 			if silent.serves { // the metadata may have to elect another leader
-				if err := broker.WaitReady(ctx); err != nil {
+				if err := broker.WaitServing(ctx); err != nil {
 					t.Fatal(err)
 				}
 			}

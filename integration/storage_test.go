@@ -20,6 +20,7 @@ var storageMB = flag.Int("storage.mb", 24, "MiB that are written in TestCatchUp 
 // TestCatchUp takes a bookie away while much more is written than the others keep in their logs. It comes back by
 // snapshots, fetches the entries that it missed, and is ready when it has them, while writers go on.
 func TestCatchUp(t *testing.T) {
+	t.Parallel()
 	ctx := deadline(t, 4*time.Minute+time.Duration(*storageMB)*time.Second/4)
 	c := startCluster(t, harness.Options{
 		Bookies: 3, Brokers: 1, BrokerSets: []string{"brokerDeduplicationEnabled=true"},

@@ -21,6 +21,7 @@ import (
 // is lost on its readiness endpoint, also after another start, and does not say so before. When the loss is accepted the topic goes on with
 // what was before.
 func TestDamageNobodyCanRepairIsSaid(t *testing.T) {
+	t.Parallel()
 	ctx := deadline(t, 2*time.Minute)
 	dir := workDir(t)
 	c := startCluster(t, harness.Options{Dir: dir, Bookies: 1, Brokers: 1})

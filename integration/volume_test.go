@@ -18,11 +18,13 @@ const (
 )
 
 func TestVolumeStandalone(t *testing.T) {
+	t.Parallel()
 	_, url := startStandalone(t)
 	volume(t, url)
 }
 
 func TestVolumeCluster(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, harness.Options{Bookies: 3, Brokers: 2})
 	volume(t, c.URLs[0])
 }
