@@ -64,6 +64,7 @@ func (c *config) register() *settings.Set {
 	c.registerTopics(s)
 	c.policies.register(s)
 	c.registerSchemas(s)
+	c.registerMetrics(s)
 	c.registerStorage(s)
 	s.String(&c.log.Level, "logLevel", "info", "debug, info, warn or error")
 	s.String(&c.log.Format, "logFormat", "text", "text or json")

@@ -103,6 +103,7 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	if s.broker, err = broker.Open(ctx, o); err != nil {
 		return err
 	}
+	s.tele.SetSource(s.broker.Metrics)
 	if s.http, err = admin.Open(s.adminOptions()); err != nil {
 		return fmt.Errorf("webServicePort: %w", err)
 	}

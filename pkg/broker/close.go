@@ -105,7 +105,6 @@ func (s *Server) closeAll(ctx context.Context) error {
 	case <-ctx.Done():
 		err = errors.Join(err, fmt.Errorf("broker: executors: %w", ctx.Err()))
 	}
-	s.metrics.close()
 	return err
 }
 

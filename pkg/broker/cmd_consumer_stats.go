@@ -23,15 +23,15 @@ func handleConsumerStats(c *conn, cmd *pulsarpb.BaseCommand) error {
 	}
 	t := k.topic
 	t.Executor().PostFunc(func() {
-		st, backlog := t.Stats()
+		st, sub := t.Stats()
 		r := &pulsarpb.CommandConsumerStatsResponse{
 			ConsumerName: &st.ConsumerName, Address: &st.Address, ConnectedSince: &st.ConnectedSince, Type: proto.String(t.Type.String()),
 			MsgRateOut: &st.MsgRateOut, MsgThroughputOut: &st.MsgThroughputOut, MsgRateRedeliver: &st.MsgRateRedeliver,
 			MessageAckRate: &st.MessageAckRate, BlockedConsumerOnUnackedMsgs: &st.BlockedConsumerOnUnackedMsgs,
 			AvailablePermits: proto.Uint64(uint64(max(0, st.AvailablePermits))),
 			UnackedMessages:  proto.Uint64(uint64(st.UnackedMessages)),
-			MsgBacklog:       proto.Uint64(uint64(backlog)),
-			MsgRateExpired:   proto.Float64(0), // messages do not expire
+			MsgBacklog:       proto.Uint64(uint64(sub.MsgBacklog)),
+			MsgRateExpired:   &sub.MsgRateExpired,
 		}
 		c.post(func() { answer(r) })
 	})

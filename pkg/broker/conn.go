@@ -56,8 +56,8 @@ func (h *handler) Opened(ec *eventloop.Conn) {
 	c := &conn{server: h.s, state: st, ec: ec, remote: ec.RemoteAddr().String(), opened: ec.Loop().Now()}
 	c.sink.c = c
 	ec.SetContext(c)
-	h.s.metrics.opened()
 	c.refusal = h.s.conns.enter(ec.RemoteAddr())
+	h.s.metrics.connOpened(c.refusal)
 	if h.s.closing.Load() {
 		ec.Close(errShuttingDown)
 	}
@@ -131,6 +131,7 @@ func (h *handler) Writable(ec *eventloop.Conn) {
 func (h *handler) Closed(ec *eventloop.Conn, err error) {
 	c := ec.Context().(*conn)
 	c.closed = true
+	h.s.metrics.throttled(c.throttles, 0)
 	c.sink.gone.Store(true)
 	c.state.flush()
 	for _, p := range c.producers {
@@ -154,7 +155,7 @@ func (h *handler) Closed(ec *eventloop.Conn, err error) {
 		h.s.conns.leave(ec.RemoteAddr())
 	}
 	c.producers, c.consumers, c.probes = nil, nil, nil
-	h.s.metrics.closed()
+	h.s.metrics.closed.Add(1)
 	h.s.log.Debug("Connection closed", "remote", c.remote, "reason", err)
 }
 

@@ -8,9 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	sdk "go.opentelemetry.io/otel/sdk/metric"
-	"go.opentelemetry.io/otel/sdk/metric/metricdata"
-
 	"geminga/rpc/pulsarpb"
 )
 
@@ -187,10 +184,8 @@ func TestSmallFramesPinRoots(t *testing.T) {
 	const conns = 200
 	for _, mode := range []FrameMemoryMode{FrameMemoryDisabled, FrameMemoryTracking, FrameMemoryAuto, FrameMemoryEnabled} {
 		t.Run(mode.String(), func(t *testing.T) {
-			reader := sdk.NewManualReader()
 			onStage(t, func(o *Options) {
 				o.Admission.FrameMemory, o.Admission.MaxPublishBuffer = mode, 64<<20
-				o.MeterProvider = sdk.NewMeterProvider(sdk.WithReader(reader))
 			}, func(g *stage) {
 				g.s.SetFrameMemoryLimit(conns / 2 << 10) // half of what they are going to keep: a root of 1 KiB each
 				peers := []*peer{g.peer}
@@ -219,7 +214,7 @@ func TestSmallFramesPinRoots(t *testing.T) {
 						t.Errorf("%d bytes counted, want %d; held %t", used, conns<<10, held)
 					}
 				}
-				usage, throttled := g.gauges(reader)
+				usage, throttled := g.gauges()
 				if usage != used || throttled != (mode == FrameMemoryEnabled) {
 					t.Errorf("metrics say %d, %t", usage, throttled)
 				}
@@ -229,7 +224,7 @@ func TestSmallFramesPinRoots(t *testing.T) {
 				}
 				time.Sleep(time.Minute) // the cache copies; what is left is written
 				g.idle()
-				if usage, throttled := g.gauges(reader); usage != 0 || throttled {
+				if usage, throttled := g.gauges(); usage != 0 || throttled {
 					t.Errorf("in the end metrics say %d, %t", usage, throttled)
 				}
 			})
@@ -237,24 +232,16 @@ func TestSmallFramesPinRoots(t *testing.T) {
 	}
 }
 
-func (g *stage) gauges(r *sdk.ManualReader) (usage int64, throttled bool) {
-	var data metricdata.ResourceMetrics
-	if err := r.Collect(g.t.Context(), &data); err != nil {
-		g.t.Fatal(err)
-	}
+func (g *stage) gauges() (usage int64, throttled bool) {
 	found := 0
-	for _, scope := range data.ScopeMetrics {
-		for _, m := range scope.Metrics {
-			gauge, ok := m.Data.(metricdata.Gauge[int64])
-			if !ok {
-				continue
-			}
+	for _, m := range g.s.Metrics() {
+		for p := range m.Points {
 			switch m.Name {
 			case "pulsar.broker.publish.in.progress.buffer.memory.usage":
-				usage = gauge.DataPoints[0].Value
+				usage = int64(p.Values[0])
 				found++
 			case "pulsar.broker.publish.in.progress.buffer.memory.throttled":
-				throttled = gauge.DataPoints[0].Value == 1
+				throttled = p.Values[0] == 1
 				found++
 			}
 		}

@@ -3,6 +3,7 @@ package broker
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"geminga/pkg/eventloop"
 	"geminga/pkg/protocol"
@@ -40,12 +41,13 @@ type batch struct {
 	messages []topic.Message
 	bytes    int
 	count    int64
+	read     time.Time
 }
 
 // Run publishes on the topic's executor, then gives the references and itself back.
 func (b *batch) Run() {
 	h := b.topic
-	h.t.Publish(b.messages)
+	h.t.PublishAt(b.messages, b.read)
 	for i := range b.messages {
 		b.messages[i].Payload.Release()
 	}
@@ -93,6 +95,7 @@ func (st *loopState) post(h *hosted) {
 	i := st.out.loop.Index()
 	if b := h.batches[i]; b != nil {
 		h.batches[i] = nil
+		b.read = st.out.loop.Now()
 		h.in.add(b.count, int64(b.bytes))
 		h.exec.Post(b)
 	}

@@ -1,57 +1,87 @@
 package broker
 
 import (
+	"context"
+	"math"
+	"net/http/httptest"
+	"slices"
+	"strconv"
+	"strings"
 	"testing"
 
-	"go.opentelemetry.io/otel/attribute"
-	sdk "go.opentelemetry.io/otel/sdk/metric"
-	"go.opentelemetry.io/otel/sdk/metric/metricdata"
+	"geminga/pkg/telemetry"
 )
+
+// measured starts a broker, and returns how to read its /metrics.
+func measured(t *testing.T, change ...func(*Options)) (*Server, func() scraped) {
+	t.Helper()
+	tel, err := telemetry.New(telemetry.Options{ServiceName: "brokerd"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { tel.Shutdown(context.Background()) })
+	s, _ := start(t, append(change, func(o *Options) { o.MeterProvider = tel.MeterProvider() })...)
+	tel.SetSource(s.Metrics)
+	return s, func() scraped {
+		w := httptest.NewRecorder()
+		tel.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+		return scraped{t, w.Body.String()}
+	}
+}
+
+type scraped struct {
+	t    *testing.T
+	text string
+}
+
+var absent = math.Inf(-1)
+
+// sum adds the series that a query selects: a name, then texts that their labels contain or, after a "!", do not.
+func (s scraped) sum(query string) (sum float64, n int) {
+	words := strings.Fields(query)
+	for line := range strings.Lines(s.text) {
+		rest, ok := strings.CutPrefix(line, words[0])
+		if !ok || rest[0] != '{' && rest[0] != ' ' || slices.ContainsFunc(words[1:], func(w string) bool {
+			w, not := strings.CutPrefix(w, "!")
+			return strings.Contains(rest, w) == not
+		}) {
+			continue
+		}
+		v, _ := strconv.ParseFloat(strings.TrimSpace(rest[strings.LastIndexByte(rest, ' '):]), 64)
+		sum, n = sum+v, n+1
+	}
+	if n == 0 {
+		return absent, 0
+	}
+	return sum, n
+}
+
+func (s scraped) has(want map[string]float64) {
+	s.t.Helper()
+	for query, v := range want {
+		if got, _ := s.sum(query); got != v && !(math.Abs(got-v) < 1e-9) {
+			s.t.Errorf("%s is %v, want %v", query, got, v)
+		}
+	}
+}
 
 // The instruments carry Pulsar's names and attributes, and count what happens.
 func TestMetrics(t *testing.T) {
-	reader := sdk.NewManualReader()
-	s, _ := start(t, func(o *Options) { o.MeterProvider = sdk.NewMeterProvider(sdk.WithReader(reader)) })
+	s, scrape := measured(t)
 	p := connect(t, s)
 	steps(t, s.Directory().CreatePartitions(t.Context(), parse(t, name(1)), 4), nil)
 	p.producer(name(1)+"-partition-3", 1, "")
 	p.publish(1, 0, "x")
 	p.publish(1, 1, "y")
-	var data metricdata.ResourceMetrics
-	if err := reader.Collect(t.Context(), &data); err != nil {
-		t.Fatal(err)
-	}
-	sums := map[string]int64{}
-	for _, scope := range data.ScopeMetrics {
-		for _, m := range scope.Metrics {
-			sum, ok := m.Data.(metricdata.Sum[int64])
-			if !ok {
-				sums[m.Name]++
-				continue
-			}
-			for _, point := range sum.DataPoints {
-				sums[m.Name] += point.Value
-				if m.Name == "pulsar.broker.topic.message.incoming.count" {
-					if i, _ := point.Attributes.Value(attribute.Key("pulsar.partition.index")); i.AsInt64() != 3 {
-						t.Errorf("attributes %v", point.Attributes)
-					}
-					if v, _ := point.Attributes.Value(attribute.Key("pulsar.topic")); v.AsString() != name(1) {
-						t.Errorf("attributes %v", point.Attributes)
-					}
-				}
-			}
-		}
-	}
-	for what, want := range map[string]int64{
-		"pulsar.broker.topic.message.incoming.count":      2,
-		"pulsar.broker.connection.create.operation.count": 1,
-		"pulsar.broker.connection.count":                  2, // one active, one opened
-		"pulsar.broker.topic.load.concurrent.usage":       0,
-		"pulsar.broker.request.topic.lookup.duration":     1,
-		"pulsar.broker.topic.message.outgoing.count":      0,
-	} {
-		if got, ok := sums[what]; !ok || got != want {
-			t.Errorf("%s is %d (%t), want %d", what, got, ok, want)
-		}
-	}
+	labels := ` {pulsar_domain="persistent",pulsar_namespace="public/default",pulsar_partition_index="3",pulsar_tenant="public",pulsar_topic="` + name(1) + `"}`
+	classic := ` {cluster="standalone",namespace="public/default",topic="` + name(1) + `-partition-3"}`
+	scrape().has(map[string]float64{
+		"pulsar_broker_topic_message_incoming_count_total" + labels: 2,
+		"pulsar_in_messages_total" + classic:                        2,
+		"pulsar_broker_connection_create_operation_count_total":     1,
+		"pulsar_broker_connection_count":                            2, // one active, one opened
+		"pulsar_broker_topic_load_concurrent_usage":                 0,
+		"pulsar_broker_request_topic_lookup_duration_seconds_count": 1,
+		"pulsar_broker_topic_message_outgoing_count_total":          0,
+	})
 }

@@ -94,6 +94,7 @@ type Options struct {
 	Admission Admission
 	Limits    Limits
 	Schemas   SchemaOptions
+	Metrics   MetricsOptions
 	Settings  Settings // nil: the options are never changed
 
 	Topic  topic.Options
@@ -132,9 +133,6 @@ func (o *Options) EnsureDefaults() {
 	}
 	if o.MeterProvider == nil {
 		o.MeterProvider = noop.NewMeterProvider()
-	}
-	if o.Cache.MeterProvider == nil {
-		o.Cache.MeterProvider = o.MeterProvider
 	}
 }
 

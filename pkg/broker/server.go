@@ -80,7 +80,7 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 	}
 	s := &Server{
 		opts: o, opened: time.Now(), log: o.Logger, commands: commandTable(), faults: faults(), fatal: fatalWords(),
-		maxSend: o.MaxPendingPublishRequestsPerConnection, schemas: schema.NewRegistry(o.Store),
+		maxSend: o.MaxPendingPublishRequestsPerConnection,
 	}
 	s.complain.log = o.Logger
 	s.batches.New = func() any { return new(batch) }
@@ -93,6 +93,9 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 		return nil, fmt.Errorf("broker: %w", err)
 	}
 	s.defaults.Store(&s.opts.Policies)
+	s.opts.Store = measuredStore{o.Store, s.metrics}
+	s.schemas = schema.NewRegistry(s.opts.Store)
+	s.schemas.Observe(s.metrics.schemaCall)
 	s.rules.Store(&s.opts.Rules)
 	s.topicOptions.Store(&s.opts.Topic)
 	s.conns.most, s.conns.mostPerIP = o.Limits.Connections, o.Limits.ConnectionsPerIP

@@ -31,9 +31,8 @@ var errHeld = errors.New("frame held back")
 func (c *conn) throttle(why throttle) {
 	if c.throttles == 0 {
 		c.ec.PauseRead()
-		c.server.metrics.paused()
 	}
-	c.throttles |= why
+	c.setThrottles(c.throttles | why)
 }
 
 // unthrottle takes a reason away. With the last one the frames that wait are worked on, and then reading goes on.
@@ -41,11 +40,17 @@ func (c *conn) unthrottle(why throttle) {
 	if c.throttles&why == 0 {
 		return
 	}
-	c.throttles &^= why
+	c.setThrottles(c.throttles &^ why)
 	if c.throttles == 0 {
 		c.ec.ResumeRead()
-		c.server.metrics.resumed()
 	}
+}
+
+func (c *conn) setThrottles(to throttle) {
+	if !c.closed { // else they have been counted out
+		c.server.metrics.throttled(c.throttles, to)
+	}
+	c.throttles = to
 }
 
 // admitted reports whether the connection's next frame may be worked on, whatever it is.
@@ -89,6 +94,7 @@ func (c *conn) mayPublish(h *hosted, messages, bytes int) bool {
 		if l.on.Load() && !l.pass(c, now) {
 			c.line, c.called = l, nil
 			c.throttle(l.why)
+			h.rateLimited.Add(1)
 			return false
 		}
 	}

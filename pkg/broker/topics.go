@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"geminga/pkg/executor"
 	"geminga/pkg/ledger"
@@ -57,6 +58,8 @@ type hosted struct {
 	t                         *topic.Topic // set before hostedServing
 	batches                   []*batch     // by loop; each owned by its loop
 	in, out                   traffic
+	rateLimited               atomic.Int64
+	last                      lastStats
 	peers                     peers
 	limit                     publishLimit
 	policies                  atomic.Pointer[policy.Policies] // in force; set before hostedServing
@@ -208,9 +211,9 @@ func (ts *topics) load(h *hosted) {
 	env.Ledger.Executor = h.exec
 	env.Ledger.Epoch = h.bundle.epoch
 	env.Lost = func(_ *topic.Topic, err error) { ts.lost(h, err) }
-	ts.server.metrics.loading(1)
+	began := time.Now()
 	opened := func(t *topic.Topic, err error) { // on the topic's executor
-		ts.server.metrics.loading(-1)
+		ts.server.metrics.loaded(began, err)
 		ts.opened(h, t, err)
 	}
 	h.aside(func(ctx context.Context) error {

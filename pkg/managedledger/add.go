@@ -20,9 +20,11 @@ func (m *ManagedLedger) Add(ops []Op) {
 	if m.state != stateOpen {
 		return
 	}
+	now := time.Since(m.activity.epoch)
 	for i := range ops {
 		ops[i].Payload.Retain()
 		m.ring.push(&ops[i])
+		m.ring.at(m.ring.tail - 1).times.added = now
 	}
 	m.send()
 	m.kickBarrier()
@@ -47,9 +49,10 @@ func (m *ManagedLedger) send() {
 func (m *ManagedLedger) sendBatch(most int) {
 	w := m.writer
 	m.batch = m.batch[:0]
-	size := 0
+	size, now := 0, time.Since(m.activity.epoch)
 	for m.ring.sent != m.ring.tail && len(m.batch) < most && size < sendBytes {
 		op := m.ring.at(m.ring.sent)
+		op.times.sent = now
 		if !op.Barrier {
 			m.batch = append(m.batch, op.Payload)
 			size += len(op.Payload.Data)
@@ -133,7 +136,7 @@ func (m *ManagedLedger) complete(last ledger.EntryID) {
 		clear(m.batch)
 		m.batch = m.batch[:0]
 		w.confirmed.Store(int64(last)) // from here on readers find them
-		m.env.Metrics.added(entries, size)
+		m.countAdded(end, entries, size)
 	}
 	m.tell(first, end)
 	m.notify()

@@ -5,19 +5,16 @@ import (
 	"sync/atomic"
 	"time"
 
-	"go.opentelemetry.io/otel/metric"
-
 	"geminga/pkg/executor"
 	"geminga/pkg/ledger"
 )
 
 // CacheOptions are the settings of a Cache.
 type CacheOptions struct {
-	Bytes         int64                // managedLedgerCacheSizeMB; default 64 MiB
-	CopyEntries   bool                 // managedLedgerCacheCopyEntries
-	TTL           time.Duration        // managedLedgerCacheEvictionTimeThresholdMillis; default 1 s
-	Watermark     float64              // managedLedgerCacheEvictionWatermark; default 0.9
-	MeterProvider metric.MeterProvider // default: not measured
+	Bytes       int64         // managedLedgerCacheSizeMB; default 64 MiB
+	CopyEntries bool          // managedLedgerCacheCopyEntries
+	TTL         time.Duration // managedLedgerCacheEvictionTimeThresholdMillis; default 1 s
+	Watermark   float64       // managedLedgerCacheEvictionWatermark; default 0.9
 }
 
 // EnsureDefaults fills what is zero.
@@ -63,10 +60,9 @@ type Cache struct {
 	free    sync.Pool   // *block
 	epoch   time.Time   // block times count from here
 	armed   atomic.Bool // a sweep is scheduled
-	metrics metric.Registration
 }
 
-type cacheCounts struct{ hits, misses, hitBytes, inserted, evicted atomic.Int64 }
+type cacheCounts struct{ hits, misses, hitBytes, missBytes, inserted, evicted atomic.Int64 }
 
 const (
 	cacheShards = 32
@@ -109,9 +105,7 @@ func NewCache(o CacheOptions) (*Cache, error) {
 	for i := range c.shards {
 		c.shards[i].blocks = make(map[blockKey]*block)
 	}
-	var err error
-	c.metrics, err = c.register(o.MeterProvider)
-	return c, err
+	return c, nil
 }
 
 // SetCopyEntries changes what inserts do from now on: keep a copy, or a reference to the memory that the entry came in.
@@ -127,9 +121,6 @@ func (c *Cache) Entries() int64 { return c.entries.Load() }
 func (c *Cache) Close() {
 	for i := range c.shards {
 		c.release(c.shards[i].take(func(*block) verdict { return evict }))
-	}
-	if c.metrics != nil {
-		_ = c.metrics.Unregister() // cannot fail but by being unregistered already
 	}
 }
 

@@ -46,6 +46,8 @@ type Cursor struct {
 	waiting atomic.Bool  // a Read waits for entries; see park
 	asked   atomic.Int64 // time of the last Read, by the cache's clock
 	wake    wake
+
+	activity CursorActivity
 }
 
 // wake is the task that the topic's executor posts when there are entries.
@@ -138,7 +140,7 @@ func (c *Cursor) MarkDelete(p ledger.Position, done func(error)) {
 	}
 	if p = s.floor(p); p.Compare(c.mark) > 0 {
 		c.moveTo(s, p)
-		c.m.env.Metrics.markDeleted()
+		c.countMarkDelete()
 		c.changed(done)
 		return
 	}
@@ -172,7 +174,7 @@ func (c *Cursor) Delete(ps []ledger.Position, done func(error)) {
 		}
 	}
 	if c.mark != mark {
-		c.m.env.Metrics.markDeleted()
+		c.countMarkDelete()
 	}
 	if changed {
 		c.changed(done)

@@ -37,7 +37,7 @@ func (c *Cursor) DeletePart(p ledger.Position, unacked []int64) (left []int64, e
 	}
 	most := c.m.opts.MaxBatchDeletedIndexes
 	if was == nil && c.parts.len() >= most || len(left) > mostPartWords || c.parts.words+len(left) > meanPartWords*most {
-		c.m.env.Metrics.truncated()
+		c.m.env.Metrics.BatchesTruncated.Add(1)
 		return nil, fmt.Errorf("%w: %d batches", ErrTooManyParts, c.parts.len())
 	}
 	c.parts.set(p, left)

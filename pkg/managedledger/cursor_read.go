@@ -222,11 +222,10 @@ func (c *Cursor) fetch(s snapshot, want span) {
 // readBookies reads a span, in any case not more than is confirmed.
 func (m *ManagedLedger) readBookies(s snapshot, want span, done func([]ledger.Entry, error)) {
 	i := s.find(want.ledger)
-	if m.env.Cache != nil {
-		m.env.Cache.counts.misses.Add(1)
-	}
-	m.env.Metrics.cacheMissed()
-	m.env.Bookies.Read(s.segments[i].ref, want.first, ledger.EntryID(s.size(i)-1), want.max, done)
+	m.env.Bookies.Read(s.segments[i].ref, want.first, ledger.EntryID(s.size(i)-1), want.max, func(entries []ledger.Entry, err error) {
+		m.countFetched(entries)
+		done(entries, err)
+	})
 }
 
 func (c *Cursor) fetched(turn int, want span, entries []ledger.Entry, err error) {
@@ -308,11 +307,7 @@ func release(entries []ledger.Entry) {
 // deliver ends the Read.
 func (c *Cursor) deliver(out []ledger.Entry, err error) {
 	r := &c.reader
-	size := int64(0)
-	for i := range out {
-		size += int64(len(out[i].Payload.Data))
-	}
-	c.m.env.Metrics.read(size, err)
+	c.m.countRead(out, err)
 	if len(out) > 0 {
 		c.read = maxPosition(c.read, after(out[len(out)-1].Position))
 	}

@@ -64,6 +64,7 @@ func (o *cursorOpening) read(first, last ledger.EntryID, done func([]ledger.Entr
 			if o.done != nil && !o.retry(err) {
 				done(entries)
 			}
+			o.c.activity.ReadBytes += payloadBytes(entries)
 			release(entries)
 		})
 	})

@@ -161,6 +161,7 @@ func (r *replay) finish(err error) {
 	if len(r.out) > 0 {
 		err = nil
 	}
+	r.c.m.countRead(r.out, err)
 	r.done(r.out, err)
 	if cap(r.out) <= maxReplayKept {
 		clear(r.out)

@@ -129,11 +129,12 @@ func (s *cursorStore) take(ref ledger.Ref, entry ledger.EntryID) []byte {
 	s.flying = append(s.flying, s.waiting...)
 	s.waiting, s.mark = nil, s.c.mark
 	record, over := s.chain.next(ref, entry, &s.c.deletions, &s.changes, s.c.m.opts.recordBounds())
+	s.c.countRecord(len(record), s.c.m.replicas(ref))
 	if s.chain.length > 1 {
 		return record
 	}
 	if over != (cut{}) {
-		s.c.m.env.Metrics.truncated()
+		s.c.m.env.Metrics.truncated(over)
 		if !s.cut {
 			s.c.m.log.Warn("cursor has more acknowledged ranges than are kept: those beyond will be delivered again after a crash",
 				"cursor", s.c.name, "ranges", over.ranges, "batches", over.parts)
@@ -264,6 +265,7 @@ func (s *cursorStore) put(info cursorInfo, done func()) {
 		return
 	}
 	s.record.put(value, func(err error) {
+		s.c.countPut(err)
 		switch {
 		case s.phase >= storeFailed:
 		case errors.Is(err, errConflict):
@@ -284,7 +286,7 @@ func (s *cursorStore) put(info cursorInfo, done func()) {
 // written answers the receipts of a record that is durable.
 func (s *cursorStore) written() {
 	s.phase = storeIdle
-	s.c.m.env.Metrics.persisted(nil)
+	s.c.countPersist(nil)
 	mark := s.mark
 	if s.c.mark.Less(mark) { // a Seek went back meanwhile, and needs what lies in between
 		mark = s.c.mark
@@ -324,7 +326,7 @@ func (s *cursorStore) fail(err error) {
 	if s.phase >= storeFailed {
 		return
 	}
-	s.c.m.env.Metrics.persisted(err)
+	s.c.countPersist(err)
 	s.end(storeFailed, err)
 }
 

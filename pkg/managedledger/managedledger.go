@@ -75,6 +75,7 @@ type ManagedLedger struct {
 
 	cursors    cursors
 	trimming   trimming
+	activity   activity
 	batch      []ledger.Payload // scratch
 	kick       kick
 	stallTimer *executor.Timer
@@ -205,7 +206,7 @@ func (m *ManagedLedger) end(s state) {
 	stopTimer(&m.trimming.timer)
 	m.env.Bookies.Abandon(m.writer.ref)
 	if n := m.ring.len(); n > 0 {
-		m.env.Metrics.addsFailed(n)
+		m.countAddsFailed(n)
 		m.ring.pop(n)
 	}
 }

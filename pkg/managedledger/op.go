@@ -1,6 +1,10 @@
 package managedledger
 
-import "geminga/pkg/ledger"
+import (
+	"time"
+
+	"geminga/pkg/ledger"
+)
 
 // Op is one addition to the log. Messages, Owner, Sequence and Highest are the caller's: they come back in
 // Listener.Completed untouched.
@@ -12,6 +16,8 @@ type Op struct {
 	Messages int32  // messages in the entry
 	// Barrier marks an op without an entry, which completes when everything added before it has.
 	Barrier bool
+
+	times struct{ added, sent time.Duration } // since activity.epoch
 }
 
 // Listener is implemented by the topic. Its methods are called on the topic's executor, never from inside Add.

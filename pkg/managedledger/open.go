@@ -244,6 +244,7 @@ func (o *opening) listCursors() {
 func (o *opening) build() *ManagedLedger {
 	m := &ManagedLedger{env: o.env, opts: o.opts, key: o.key, log: o.log}
 	m.kick.m = m
+	m.activity.epoch = time.Now()
 	m.list = list{m: m, record: o.record, info: o.info}
 	m.cursors.names = o.names
 	var segments []segment

@@ -4,14 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 )
 
 // CheckConsumer says whether a consumer with the schema s may subscribe. It is ErrNotFound if the topic has no schema.
-func (r *Registry) CheckConsumer(ctx context.Context, id ID, s Schema, strategy Strategy) error {
+func (r *Registry) CheckConsumer(ctx context.Context, id ID, s Schema, strategy Strategy) (err error) {
+	defer r.ended(id, RequestCheck, time.Now(), &err)
 	if err := s.checkLimits(); err != nil {
 		return err
 	}
-	_, err := withHead(ctx, r, id, func(h head) (any, error) {
+	_, err = withHead(ctx, r, id, func(h head) (any, error) {
 		if !h.live() {
 			return nil, ErrNotFound
 		}
@@ -21,7 +23,8 @@ func (r *Registry) CheckConsumer(ctx context.Context, id ID, s Schema, strategy 
 }
 
 // CheckUpdate says whether the strategy allows s as the next version, and changes nothing.
-func (r *Registry) CheckUpdate(ctx context.Context, id ID, s Schema, strategy Strategy) error {
+func (r *Registry) CheckUpdate(ctx context.Context, id ID, s Schema, strategy Strategy) (err error) {
+	defer r.ended(id, RequestCheck, time.Now(), &err)
 	c, err := r.validate(ctx, s)
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"geminga/pkg/metadata"
 )
@@ -12,7 +13,8 @@ import (
 // Delete removes all versions of a topic's schema. The deletion takes a version number, which Delete returns, and the
 // next schema gets the one after it. With force nothing of the topic is kept, numbers start at 0 again, and the
 // result is -1. Forced on a topic that has no schema, it is one read.
-func (r *Registry) Delete(ctx context.Context, id ID, force bool) (int64, error) {
+func (r *Registry) Delete(ctx context.Context, id ID, force bool) (_ int64, err error) {
+	defer r.ended(id, RequestDelete, time.Now(), &err)
 	version, err := r.markDeleted(ctx, id, force)
 	if err != nil || version < 0 {
 		return version, err

@@ -25,7 +25,8 @@ const (
 // Registry reads and changes the schemas of all topics. Its methods block, and any goroutine may call them. They keep
 // no reference to the Schema that they are given.
 type Registry struct {
-	store Store
+	store    Store
+	observer Observer
 	// writers keeps the producers that bring the same new schema from each sending it to the metadata.
 	writers keyedLock[ID]
 	// workers bounds parsing and comparing, which take many times a schema's size in memory.
@@ -55,7 +56,8 @@ func (r *Registry) Exists(ctx context.Context, id ID) (bool, error) {
 }
 
 // Get returns a live version, or the Latest.
-func (r *Registry) Get(ctx context.Context, id ID, version int64) (Stored, error) {
+func (r *Registry) Get(ctx context.Context, id ID, version int64) (_ Stored, err error) {
+	defer r.ended(id, RequestGet, time.Now(), &err)
 	return withHead(ctx, r, id, func(h head) (Stored, error) {
 		if version == Latest {
 			return r.stored(ctx, h, h.Next-1)
@@ -73,7 +75,8 @@ func (r *Registry) stored(ctx context.Context, h head, version int64) (Stored, e
 }
 
 // All returns the live versions, the oldest first.
-func (r *Registry) All(ctx context.Context, id ID) ([]Stored, error) {
+func (r *Registry) All(ctx context.Context, id ID) (_ []Stored, err error) {
+	defer r.ended(id, RequestList, time.Now(), &err)
 	return withHead(ctx, r, id, func(h head) (all []Stored, _ error) {
 		for version := h.First; version < h.Next; version++ {
 			s, err := r.stored(ctx, h, version)
@@ -87,7 +90,8 @@ func (r *Registry) All(ctx context.Context, id ID) ([]Stored, error) {
 }
 
 // Find returns the live version that is equal to s, or ErrNotFound.
-func (r *Registry) Find(ctx context.Context, id ID, s Schema) (int64, error) {
+func (r *Registry) Find(ctx context.Context, id ID, s Schema) (_ int64, err error) {
+	defer r.ended(id, RequestGet, time.Now(), &err)
 	c, err := r.validate(ctx, s)
 	if err != nil {
 		return 0, err
@@ -96,7 +100,8 @@ func (r *Registry) Find(ctx context.Context, id ID, s Schema) (int64, error) {
 }
 
 // Register returns the live version that is equal to s. If there is none and the strategy allows s, it adds one.
-func (r *Registry) Register(ctx context.Context, id ID, s Schema, strategy Strategy) (int64, error) {
+func (r *Registry) Register(ctx context.Context, id ID, s Schema, strategy Strategy) (_ int64, err error) {
+	defer r.ended(id, RequestPut, time.Now(), &err)
 	c, err := r.validate(ctx, s)
 	if err != nil {
 		return 0, err

@@ -66,6 +66,11 @@ func (c Column[T]) With(key, value string) Column[T] {
 	return c
 }
 
+// Also is the column before it once more, with another value of the attribute that With has given that one.
+func Also[T any, N Number](value string, read func(*T) N) Column[T] {
+	return number(Desc{}, Sum, read).With("", value)
+}
+
 // By returns the column with another way to merge.
 func (c Column[T]) By(m Merge) Column[T] {
 	c.Merge = m

@@ -90,6 +90,10 @@ func (t *Table[T]) setUp() {
 	t.members, t.offsets = map[ID]*member{}, []int{0}
 	for i := range t.Columns {
 		c := &t.Columns[i]
+		if c.Name == "" { // see Also
+			before := &t.Columns[i-1]
+			c.Desc, c.Merge, c.Extra.Key = before.Desc, before.Merge, before.Extra.Key
+		}
 		t.offsets = append(t.offsets, t.offsets[i]+c.width())
 		if c.Merge == Growth {
 			t.growing += c.width()

@@ -170,10 +170,9 @@ func (s *subscription) unack(c *Consumer, n int64) {
 
 func (s *subscription) acked(c *Consumer, messages int64) {
 	now := time.Now()
-	c.counts.acked.add(now, messages, 0)
-	c.counts.lastAck = now
-	s.counts.acked += messages
-	s.metrics.acked(messages)
+	c.counts.acknowledged(now, messages)
+	s.counts.acknowledged(now, messages)
+	s.metrics.Acked.Add(messages)
 }
 
 // ackCumulative acknowledges everything up to p, or up to the entry before p and a part of p. The Java client

@@ -39,19 +39,11 @@ type Consumer struct {
 	distance int32           // failover: from the topic's place on the ring, see ringDistance
 	lined    ring[*keyQueue] // key_shared: entries that wait and could be delivered
 
-	out     []Delivery // being gathered
-	outMsgs int
+	out       []Delivery // being gathered
+	outMsgs   int
+	outChunks int64
 
 	counts consumerCounters
-}
-
-type consumerCounters struct {
-	out         meter
-	redelivered meter
-	acked       meter
-	lastFlow    time.Time
-	lastAck     time.Time
-	lastOut     time.Time
 }
 
 func newConsumer(s *subscription, r *SubscribeRequest) *Consumer {
@@ -94,7 +86,9 @@ func (c *Consumer) Flow(n uint32) {
 		return
 	}
 	c.granted += int64(n)
-	c.counts.lastFlow = time.Now()
+	now := time.Now()
+	c.counts.flows.note(now)
+	c.sub.counts.flows.note(now)
 	c.sub.pump()
 }
 

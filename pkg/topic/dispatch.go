@@ -121,6 +121,9 @@ func (s *subscription) give(c *Consumer, e *ledger.Entry, it item) {
 	}
 	c.delivered += int64(messages)
 	c.outMsgs += int(messages)
+	if it.chunked {
+		c.outChunks++
+	}
 	c.out = append(c.out, Delivery{Entry: *e, AckSet: acked, Redelivery: count, Messages: messages})
 	if s.again.highest.Less(e.Position) {
 		s.again.highest = e.Position
@@ -189,18 +192,14 @@ func (s *subscription) handOver() {
 		}
 		messages := int64(c.outMsgs)
 		c.average.sample(c.outMsgs, len(c.out))
-		c.counts.out.add(now, messages, bytes)
-		c.counts.lastOut = now
-		s.counts.out.add(now, messages, bytes)
-		if again > 0 {
-			c.counts.redelivered.add(now, again, 0)
-			s.counts.redelivered.add(now, again, 0)
-		}
-		s.metrics.delivered(messages, bytes)
+		c.counts.delivered(now, messages, bytes, again, c.outChunks)
+		s.counts.delivered(now, messages, bytes, again, c.outChunks)
+		s.topic.counts.out.add(messages, bytes)
+		s.metrics.Out.add(messages, bytes)
 		entries, allMessages, allBytes = entries+len(c.out), allMessages+messages, allBytes+bytes
 		c.Sink.Deliver(c, c.out)
 		clear(c.out)
-		c.out, c.outMsgs = c.out[:0], 0
+		c.out, c.outMsgs, c.outChunks = c.out[:0], 0, 0
 	}
 	if s.rates != nil && entries > 0 {
 		s.rates.spend(entries, allMessages, allBytes, now)
@@ -218,7 +217,8 @@ func (s *subscription) settle(p ledger.Position) {
 type item struct {
 	messages  int32
 	hash      keyHash // Key_Shared only
-	deliverAt int64   // ms; 0: at once
+	chunked   bool
+	deliverAt int64 // ms; 0: at once
 	chunk     chunk
 }
 
@@ -242,7 +242,7 @@ func (s *subscription) inspect(payload []byte) item {
 	it := item{messages: 1}
 	parsed := section.Parse(payload) == nil && md.Parse(section.Metadata) == nil
 	if parsed {
-		it.messages, it.deliverAt = max(1, md.NumMessages), md.DeliverAt
+		it.messages, it.deliverAt, it.chunked = max(1, md.NumMessages), md.DeliverAt, md.Chunks > 1
 	}
 	switch {
 	case parsed && md.Chunks > 1 && s.kind == Shared && !s.transient:

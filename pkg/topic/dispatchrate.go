@@ -73,8 +73,10 @@ func (s *subscription) throttled() bool {
 		return false
 	}
 	now := time.Now()
-	wait := r.reserve(now)
+	wait := r.reserve(now, &s.counts.ofTopic)
 	if r.own != nil && !r.own.Affordable(now) {
+		messages, bytes := r.own.Left(now)
+		s.counts.ownRate.count(messages <= 0, bytes <= 0)
 		wait = max(wait, r.own.Wait(now))
 	}
 	if wait > 0 {
@@ -84,16 +86,18 @@ func (s *subscription) throttled() bool {
 }
 
 // reserve sees to it that there is something of the shared limit, and returns the time until it may be used.
-func (r *dispatchRates) reserve(now time.Time) (wait time.Duration) {
+func (r *dispatchRates) reserve(now time.Time, events *throttleEvents) (wait time.Duration) {
 	if r.shared == nil {
 		return 0
 	}
 	if r.reserved.messages <= 0 {
 		r.reserved.messages, wait = r.shared.messages.reserve(now)
+		events.count(wait > 0, false)
 	}
 	if r.reserved.bytes <= 0 {
 		var d time.Duration
 		r.reserved.bytes, d = r.shared.bytes.reserve(now)
+		events.count(false, d > 0)
 		wait = max(wait, d)
 	}
 	return wait

@@ -201,6 +201,9 @@ func (k *keyed) letGo(h keyHash) {
 		return
 	}
 	k.cleared++
+	if has.by != nil {
+		has.by.counts.drained++
+	}
 	k.drained = append(k.drained, h)
 	if k.opts.KeySharedUnblockingInterval <= 0 {
 		k.lineUpDrained()

@@ -2,35 +2,39 @@ package topic
 
 import (
 	"context"
-	"errors"
+	"sync/atomic"
+	"time"
 
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
+
+	"geminga/pkg/series"
 )
 
-// Metrics are the instruments of all topics of a broker.
+// Metrics count for all topics of a broker, closed ones included.
 type Metrics struct {
-	messagesIn, bytesIn   metric.Int64Counter
-	messagesOut, bytesOut metric.Int64Counter
-	messagesAcked         metric.Int64Counter
+	In, Out        Traffic
+	Searched       Traffic // entries read to find a time
+	Acked          atomic.Int64
+	PublishLatency series.Summary
+
+	searches metric.Float64Histogram
+	serials  atomic.Uint64
+}
+
+// Traffic counts messages and bytes. Any goroutine.
+type Traffic struct{ Messages, Bytes atomic.Int64 }
+
+func (t *Traffic) add(messages, bytes int64) {
+	t.Messages.Add(messages)
+	t.Bytes.Add(bytes)
 }
 
 // NewMetrics makes them.
 func NewMetrics(p metric.MeterProvider) (*Metrics, error) {
-	meter := p.Meter("geminga/pkg/topic")
-	var errs [5]error
-	m := &Metrics{}
-	m.messagesIn, errs[0] = meter.Int64Counter("pulsar.broker.message.incoming.count",
-		metric.WithUnit("{message}"), metric.WithDescription("messages stored"))
-	m.bytesIn, errs[1] = meter.Int64Counter("pulsar.broker.message.incoming.size",
-		metric.WithUnit("By"), metric.WithDescription("bytes stored"))
-	m.messagesOut, errs[2] = meter.Int64Counter("pulsar.broker.message.outgoing.count",
-		metric.WithUnit("{message}"), metric.WithDescription("messages delivered"))
-	m.bytesOut, errs[3] = meter.Int64Counter("pulsar.broker.message.outgoing.size",
-		metric.WithUnit("By"), metric.WithDescription("bytes delivered"))
-	m.messagesAcked, errs[4] = meter.Int64Counter("pulsar.broker.consumer.message.ack.count",
-		metric.WithUnit("{ack}"), metric.WithDescription("messages acknowledged"))
-	return m, errors.Join(errs[:]...)
+	searches, err := p.Meter("geminga/pkg/topic").Float64Histogram("pulsar.broker.message.find.duration",
+		metric.WithUnit("s"), metric.WithDescription("Time to find a message by its publish time."))
+	return &Metrics{searches: searches}, err
 }
 
 func noMetrics() *Metrics {
@@ -38,16 +42,141 @@ func noMetrics() *Metrics {
 	return m
 }
 
-func (m *Metrics) published(messages, bytes int64) {
-	m.messagesIn.Add(context.Background(), messages)
-	m.bytesIn.Add(context.Background(), bytes)
+func (m *Metrics) searchEnded(began time.Time) {
+	m.searches.Record(context.Background(), time.Since(began).Seconds())
 }
 
-func (m *Metrics) delivered(messages, bytes int64) {
-	m.messagesOut.Add(context.Background(), messages)
-	m.bytesOut.Add(context.Background(), bytes)
+// serial returns the number that tells a producer, subscription or consumer from others of its name, drawing it at first.
+func (m *Metrics) serial(kept *uint64) uint64 {
+	if *kept == 0 {
+		*kept = m.serials.Add(1)
+	}
+	return *kept
 }
 
-func (m *Metrics) acked(messages int64) {
-	m.messagesAcked.Add(context.Background(), messages)
+type topicCounters struct {
+	opened      time.Time // inFlight.received counts from here
+	in          series.Meter
+	out         Traffic // also of subscriptions that are gone
+	latency     series.Buckets
+	chunked     bool
+	lastPublish int64 // ms; 0: not known
+	readingLast bool
+}
+
+type producerCounters struct {
+	serial     uint64
+	in, chunks series.Meter
+}
+
+// deliveryCounters are those that consumers and subscriptions both have.
+type deliveryCounters struct {
+	serial                          uint64
+	out, redelivered, acked, chunks series.Meter
+	flows, deliveries, acks         moments
+}
+
+// moments are the first and the latest time of something, in ms.
+type moments struct{ first, last int64 }
+
+func (m *moments) note(now time.Time) {
+	if m.last = now.UnixMilli(); m.first == 0 {
+		m.first = m.last
+	}
+}
+
+type consumerCounters struct {
+	deliveryCounters
+	drained int64 // hashes
+}
+
+type subCounters struct {
+	deliveryCounters
+	dropped          series.Meter
+	ownRate, ofTopic throttleEvents
+	hadConsumer      bool
+	stalledAt        int64 // messages acknowledged
+	stalledSince     time.Time
+}
+
+// throttleEvents count how often reading had to wait for tokens of each kind.
+type throttleEvents struct{ messages, bytes int64 }
+
+func (e *throttleEvents) count(messages, bytes bool) {
+	if messages {
+		e.messages++
+	}
+	if bytes {
+		e.bytes++
+	}
+}
+
+// stalledFor returns how long the subscription has been seen with a backlog and without an acknowledgement. Expiry is
+// no progress: it would hide a consumer that is stuck.
+func (c *subCounters) stalledFor(now time.Time, backlog, acked int64) time.Duration {
+	if backlog == 0 {
+		c.stalledSince = time.Time{}
+		return 0
+	}
+	if c.stalledSince.IsZero() || acked != c.stalledAt {
+		c.stalledAt, c.stalledSince = acked, now
+	}
+	return max(0, now.Sub(c.stalledSince))
+}
+
+func (c *deliveryCounters) delivered(now time.Time, messages, bytes, again, chunks int64) {
+	c.out.Add(now, messages, bytes)
+	c.deliveries.note(now)
+	if again > 0 {
+		c.redelivered.Add(now, again, 0)
+	}
+	if chunks > 0 {
+		c.chunks.Add(now, chunks, 0)
+	}
+}
+
+func (c *deliveryCounters) acknowledged(now time.Time, messages int64) {
+	c.acked.Add(now, messages, 0)
+	c.acks.note(now)
+}
+
+// countDropped brings the meter up to the count, to which the topic's executor adds as well.
+func (s *subscription) countDropped() {
+	if n := s.dropped.Load(); n > 0 {
+		now := time.Now()
+		s.counts.dropped.Add(now, n-s.counts.dropped.Read(now).Count, 0)
+	}
+}
+
+// storedRun gathers stored entries that came in one batch, so that they are counted at once.
+type storedRun struct {
+	received                 time.Duration
+	entries, messages, bytes int64
+}
+
+func (r *storedRun) add(t *Topic, now time.Time, f *inFlight) {
+	if f.received != r.received {
+		r.count(t, now)
+		*r = storedRun{received: f.received}
+	}
+	r.entries++
+	r.messages += int64(f.messages)
+	r.bytes += int64(f.size)
+	f.producer.counts.in.Add(now, int64(f.messages), int64(f.size))
+	if f.chunk {
+		f.producer.counts.chunks.Add(now, 1, 0)
+		t.counts.chunked = true
+	}
+}
+
+func (r *storedRun) count(t *Topic, now time.Time) {
+	if r.entries == 0 {
+		return
+	}
+	took := now.Sub(t.counts.opened) - r.received
+	t.counts.in.Add(now, r.messages, r.bytes)
+	t.counts.latency.AddLatency(took, r.entries)
+	t.counts.lastPublish = now.UnixMilli()
+	t.env.Metrics.In.add(r.messages, r.bytes)
+	t.env.Metrics.PublishLatency.Add(now, took, r.entries)
 }

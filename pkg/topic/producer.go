@@ -45,7 +45,7 @@ type Producer struct {
 	pending int    // messages in flight
 	drained func() // called when a removed producer has nothing in flight any more; nil: nobody asked
 	dedup   *dedupProducer
-	in      meter
+	counts  producerCounters
 }
 
 // Topic returns the topic. Any goroutine.

@@ -29,7 +29,9 @@ type inFlight struct {
 	highest  uint64
 	mark     mark // for deduplication
 	size     int
+	received time.Duration // since topicCounters.opened
 	messages int32
+	chunk    bool
 	refused  Refusal
 	barrier  bool // no entry: a barrier that completes after what was added before
 }
@@ -44,16 +46,19 @@ type publishing struct {
 	dirty      []*outbox          // have receipts to hand over
 	drained    []func()           // to call after that
 	dropped    bool               // what was in flight has been answered as dropped; completions come too late
-	in         meter
-	last       ledger.Position // of the last entry that completed here
-	lastIndex  int32           // index of the last message in it; -1: no batch
+	last       ledger.Position    // of the last entry that completed here
+	lastIndex  int32              // index of the last message in it; -1: no batch
 	duplicates int64
 }
 
 // Publish stores messages in order. Each comes back as one Receipt: stored, a duplicate, refused, or dropped because its producer
 // is gone. It takes the references to payloads that it needs; the slice and the references given are the caller's again.
-func (t *Topic) Publish(batch []Message) {
+func (t *Topic) Publish(batch []Message) { t.PublishAt(batch, time.Now()) }
+
+// PublishAt is Publish of messages that the broker has read at the given time.
+func (t *Topic) PublishAt(batch []Message, read time.Time) {
 	t.exec.AssertCurrent()
+	received := read.Sub(t.counts.opened)
 	pub := &t.pub
 	ops := pub.ops[:0]
 	refuses := t.state != running || t.termination.underWay()
@@ -63,7 +68,7 @@ func (t *Topic) Publish(batch []Message) {
 		invariant.Assert(p.topic == t, "message of another topic's producer")
 		f := inFlight{
 			producer: p, sequence: m.SequenceID, highest: m.HighestSequenceID,
-			size: len(m.Payload.Data), messages: m.Messages, spans: m.Spans,
+			size: len(m.Payload.Data), messages: m.Messages, spans: m.Spans, chunk: m.Chunk, received: received,
 		}
 		if p.gone || refuses {
 			t.answer(&f, ledger.Position{}, ErrDropped)
@@ -101,7 +106,8 @@ func (t *Topic) completed(ops []managedledger.Op, first ledger.Position) {
 	if t.pub.dropped {
 		return
 	}
-	var messages, bytes, entries int64
+	var entries int64
+	var run storedRun
 	now := time.Now()
 	last := -1
 	for i := range ops {
@@ -112,9 +118,7 @@ func (t *Topic) completed(ops []managedledger.Op, first ledger.Position) {
 			position = first
 			first.Entry++
 			entries++
-			messages += int64(f.messages)
-			bytes += int64(f.size)
-			p.in.add(now, int64(f.messages), int64(f.size))
+			run.add(t, now, &f)
 			t.pub.last = position
 			last = i
 			if p.dedup != nil {
@@ -127,8 +131,7 @@ func (t *Topic) completed(ops []managedledger.Op, first ledger.Position) {
 	if last >= 0 {
 		t.pub.lastIndex = lastBatchIndex(ops[last].Payload.Data)
 	}
-	t.pub.in.add(now, messages, bytes)
-	t.env.Metrics.published(messages, bytes)
+	run.count(t, now)
 	t.flush()
 	if t.dedup != nil && entries > 0 {
 		t.snapshotDedup(entries, now)

@@ -156,7 +156,7 @@ func TestReasons(t *testing.T) {
 				r.s.exec.PostFunc(func() { x.do(r) })
 				synctest.Wait()
 				var st *SubscriptionStats
-				r.s.exec.PostFunc(func() { st = r.s.stats(time.Now()) })
+				r.s.exec.PostFunc(func() { st = r.s.stats(time.Now(), StatsOptions{}) })
 				synctest.Wait()
 				if st.BlockedOn != want || st.WhyIdle != want.Text() || (st.WhyIdle == "") != (want == "") {
 					t.Errorf("blocked on %q: %q", st.BlockedOn, st.WhyIdle)

@@ -3,6 +3,7 @@ package topic
 import (
 	"fmt"
 	"math"
+	"time"
 
 	"geminga/pkg/executor"
 	"geminga/pkg/ledger"
@@ -76,10 +77,14 @@ type timeSearch struct {
 	time   int64 // ms
 	least  int64 // entries that are not halved further
 	done   func(ledger.Position, error)
+
+	metrics *Metrics
+	began   time.Time
 }
 
 // open starts the search. On the topic's executor; all else runs on the search's.
 func (f *timeSearch) open(t *Topic) {
+	f.metrics, f.began = t.env.Metrics, time.Now()
 	t.log.OpenCursor(managedledger.CursorOptions{Name: t.env.Names.Next(), Initial: ledger.Earliest, Inclusive: true, Executor: f.exec}, f.begin)
 }
 
@@ -90,7 +95,7 @@ func (f *timeSearch) begin(c *managedledger.Cursor, err error) {
 	}
 	f.cursor = c
 	early := f.time - min(f.time, seekDisorder)
-	c.Bisect(f.least, func(payload []byte) bool { return publishTime(payload) < early }, func(p ledger.Position, err error) {
+	c.Bisect(f.least, func(payload []byte) bool { return f.timeOf(payload) < early }, func(p ledger.Position, err error) {
 		if err != nil {
 			f.end(p, err)
 			return
@@ -118,7 +123,7 @@ func (f *timeSearch) scan() {
 			return
 		}
 		for i := range entries {
-			if publishTime(entries[i].Payload.Data) >= f.time {
+			if f.timeOf(entries[i].Payload.Data) >= f.time {
 				f.end(entries[i].Position, nil)
 				return
 			}
@@ -127,7 +132,13 @@ func (f *timeSearch) scan() {
 	})
 }
 
+func (f *timeSearch) timeOf(payload []byte) int64 {
+	f.metrics.Searched.add(1, int64(len(payload)))
+	return publishTime(payload)
+}
+
 func (f *timeSearch) end(p ledger.Position, err error) {
+	f.metrics.searchEnded(f.began)
 	f.cursor.Close(nil)
 	f.done(p, err)
 }

@@ -1,188 +1,202 @@
 package topic
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
+	"math"
+	"slices"
 	"time"
+	"unsafe"
 
+	"geminga/pkg/ledger"
 	"geminga/pkg/managedledger"
 )
 
-// Stats are what the administrator sees of a topic, in Pulsar's names.
-type Stats struct {
-	MsgRateIn           float64                       `json:"msgRateIn"`
-	MsgThroughputIn     float64                       `json:"msgThroughputIn"`
-	MsgRateOut          float64                       `json:"msgRateOut"`
-	MsgThroughputOut    float64                       `json:"msgThroughputOut"`
-	BytesInCounter      int64                         `json:"bytesInCounter"`
-	MsgInCounter        int64                         `json:"msgInCounter"`
-	BytesOutCounter     int64                         `json:"bytesOutCounter"`
-	MsgOutCounter       int64                         `json:"msgOutCounter"`
-	AverageMsgSize      float64                       `json:"averageMsgSize"`
-	StorageSize         int64                         `json:"storageSize"`
-	DeduplicationStatus string                        `json:"deduplicationStatus"`
-	Publishers          []PublisherStats              `json:"publishers"`
-	Subscriptions       map[string]*SubscriptionStats `json:"subscriptions"`
-	Ledger              managedledger.Stats           `json:"-"`
+// StatsOptions choose the parts of Stats.
+type StatsOptions struct {
+	NoPublishers, NoConsumers bool
+	NoBacklogSize             bool // of subscriptions: -1
+	EarliestTime              bool // of backlogs; the only part that waits for the storage
+	// Brief leaves out what no metric needs and takes time: texts, properties, hashes of keys, sizes of ranges.
+	Brief bool
 }
 
-// PublisherStats are of one producer.
-type PublisherStats struct {
-	AccessMode      string            `json:"accessMode"`
-	ProducerID      uint64            `json:"producerId"`
-	ProducerName    string            `json:"producerName"`
-	MsgRateIn       float64           `json:"msgRateIn"`
-	MsgThroughputIn float64           `json:"msgThroughputIn"`
-	AverageMsgSize  float64           `json:"averageMsgSize"`
-	Address         string            `json:"address"`
-	ConnectedSince  string            `json:"connectedSince"`
-	ClientVersion   string            `json:"clientVersion"`
-	Metadata        map[string]string `json:"metadata"`
-}
+// Stats is StatsWith the usual parts.
+func (t *Topic) Stats(done func(Stats)) { t.StatsWith(StatsOptions{}, func(st *Stats) { done(*st) }) }
 
-// SubscriptionStats are of one subscription. BlockedOn and WhyIdle are ours: why the
-// backlog does not move, in a word (Reason) and in a sentence.
-type SubscriptionStats struct {
-	Type                             string          `json:"type"`
-	ActiveConsumerName               string          `json:"activeConsumerName,omitempty"`
-	IsDurable                        bool            `json:"isDurable"`
-	MsgRateOut                       float64         `json:"msgRateOut"`
-	MsgThroughputOut                 float64         `json:"msgThroughputOut"`
-	MsgRateRedeliver                 float64         `json:"msgRateRedeliver"`
-	BytesOutCounter                  int64           `json:"bytesOutCounter"`
-	MsgOutCounter                    int64           `json:"msgOutCounter"`
-	MsgBacklog                       int64           `json:"msgBacklog"`
-	UnackedMessages                  int64           `json:"unackedMessages"`
-	BlockedSubscriptionOnUnackedMsgs bool            `json:"blockedSubscriptionOnUnackedMsgs"`
-	MsgInReplay                      int             `json:"msgInReplay"`
-	MsgDelayed                       int             `json:"msgDelayed"`
-	MsgDropCounter                   int64           `json:"msgDropCounter,omitempty"`
-	KeySharedMode                    string          `json:"keySharedMode,omitempty"`
-	AllowOutOfOrderDelivery          bool            `json:"allowOutOfOrderDelivery"`
-	DrainingHashesCount              int             `json:"drainingHashesCount"`
-	DrainingHashesClearedTotal       int64           `json:"drainingHashesClearedTotal"`
-	BlockedOn                        Reason          `json:"blockedOn,omitempty"`
-	WhyIdle                          string          `json:"whyIdle,omitempty"`
-	Consumers                        []ConsumerStats `json:"consumers"`
-
-	SubscriptionProperties map[string]string `json:"subscriptionProperties"`
-}
-
-// ConsumerStats are of one consumer.
-type ConsumerStats struct {
-	ConsumerName                 string            `json:"consumerName"`
-	MsgRateOut                   float64           `json:"msgRateOut"`
-	MsgThroughputOut             float64           `json:"msgThroughputOut"`
-	MsgRateRedeliver             float64           `json:"msgRateRedeliver"`
-	MessageAckRate               float64           `json:"messageAckRate"`
-	BytesOutCounter              int64             `json:"bytesOutCounter"`
-	MsgOutCounter                int64             `json:"msgOutCounter"`
-	AvailablePermits             int64             `json:"availablePermits"`
-	UnackedMessages              int64             `json:"unackedMessages"`
-	AvgMessagesPerEntry          int               `json:"avgMessagesPerEntry"`
-	BlockedConsumerOnUnackedMsgs bool              `json:"blockedConsumerOnUnackedMsgs"`
-	KeyHashRanges                []string          `json:"keyHashRanges,omitempty"`
-	DrainingHashesCount          int               `json:"drainingHashesCount"`
-	LastConsumedFlowTimestamp    int64             `json:"lastConsumedFlowTimestamp"`
-	LastConsumedTimestamp        int64             `json:"lastConsumedTimestamp"`
-	LastAckedTimestamp           int64             `json:"lastAckedTimestamp"`
-	Address                      string            `json:"address"`
-	ConnectedSince               string            `json:"connectedSince"`
-	ClientVersion                string            `json:"clientVersion"`
-	Metadata                     map[string]string `json:"metadata"`
-}
-
-// Stats gathers figures from the topic and its subscriptions. done on the topic's executor.
-func (t *Topic) Stats(done func(Stats)) {
+// StatsWith gathers figures from the topic and its subscriptions. done on the topic's executor.
+func (t *Topic) StatsWith(o StatsOptions, done func(*Stats)) {
 	t.exec.AssertCurrent()
 	now := time.Now()
-	rate := t.pub.in.read(now)
-	st := &Stats{
-		MsgRateIn: rate.Messages, MsgThroughputIn: rate.Bytes,
-		BytesInCounter: t.pub.in.bytes, MsgInCounter: t.pub.in.messages,
-		AverageMsgSize:      mean(t.pub.in.bytes, t.pub.in.messages),
-		DeduplicationStatus: "Disabled",
-		Publishers:          make([]PublisherStats, 0, len(t.producers)),
-		Subscriptions:       make(map[string]*SubscriptionStats),
-		Ledger:              t.log.Stats(),
-	}
-	st.StorageSize = st.Ledger.Bytes
-	if t.dedup != nil {
-		st.DeduplicationStatus = "Enabled"
-	}
-	for _, p := range t.producers {
-		st.Publishers = append(st.Publishers, p.stats(now))
+	st := t.ownStats(now)
+	if !o.NoPublishers {
+		for _, name := range slices.Sorted(maps.Keys(t.producers)) {
+			st.Publishers = append(st.Publishers, t.producers[name].stats(now))
+		}
 	}
 	waiting := 1
 	finish := func() {
 		if waiting--; waiting == 0 {
-			done(*st)
+			st.MsgOutCounter, st.BytesOutCounter = t.counts.out.Messages.Load(), t.counts.out.Bytes.Load()
+			done(st)
 		}
 	}
-	for name, s := range t.slots {
-		if s.state != slotOpen {
+	add := func(name string, sub *SubscriptionStats) {
+		if st.add(name, sub); o.NoBacklogSize && t.name.IsPersistent() {
+			sub.BacklogSize = -1
+		}
+		finish()
+	}
+	for name, slot := range t.slots {
+		if slot.state != slotOpen {
 			continue
 		}
 		waiting++
-		s.sub.exec.PostFunc(func() {
-			sub := s.sub.stats(now)
-			t.exec.PostFunc(func() {
-				st.add(name, sub)
-				finish()
-			})
+		s := slot.sub
+		s.exec.PostFunc(func() {
+			s.gather(o, func(sub *SubscriptionStats) { t.exec.PostFunc(func() { add(name, sub) }) })
 		})
 	}
 	finish()
 }
 
+func (t *Topic) ownStats(now time.Time) *Stats {
+	in, log := t.counts.in.Read(now), t.log.Stats()
+	st := &Stats{
+		MsgRateIn: in.Rate, MsgThroughputIn: in.Throughput, BytesInCounter: in.Bytes, MsgInCounter: in.Count,
+		AverageMsgSize: mean(in.Bytes, in.Count), MsgChunkPublished: t.counts.chunked,
+		StorageSize: log.Bytes, TopicCreationTimeStamp: log.CreatedAt, LastPublishTimeStamp: t.counts.lastPublish,
+		WaitingPublishers: len(t.access.waiting), TopicEpoch: t.access.epoch, DeduplicationStatus: "Disabled",
+		Publishers: []PublisherStats{}, Subscriptions: make(map[string]*SubscriptionStats),
+		Ledger: log, PublishLatency: t.counts.latency, ProducerCount: len(t.producers),
+	}
+	if t.dedup != nil {
+		st.DeduplicationStatus = "Enabled"
+	}
+	if m, ok := t.log.(*managedledger.ManagedLedger); ok {
+		st.Activity = m.Activity(now)
+		t.backlogStats(st)
+	}
+	return st
+}
+
 // LedgerStats is Stats.Ledger alone, at once.
 func (t *Topic) LedgerStats() managedledger.Stats { return t.log.Stats() }
+
+// RecallLastPublish reads the last entry for Stats.LastPublishTimeStamp, unless that is known or being read. done on the
+// topic's executor.
+func (t *Topic) RecallLastPublish(done func()) {
+	c, last := &t.counts, t.log.LastConfirmed()
+	if c.lastPublish != 0 || c.readingLast || last.Entry == ledger.NoEntry || t.ready() != nil {
+		done()
+		return
+	}
+	c.readingLast = true
+	t.readEntry(last, func(payload []byte) {
+		if at := publishTime(payload); at != math.MaxInt64 {
+			c.lastPublish = cmp.Or(c.lastPublish, at)
+		}
+	}, func(error) {
+		c.readingLast = false
+		done()
+	})
+}
 
 func (st *Stats) add(name string, s *SubscriptionStats) {
 	st.Subscriptions[name] = s
 	st.MsgRateOut += s.MsgRateOut
 	st.MsgThroughputOut += s.MsgThroughputOut
-	st.BytesOutCounter += s.BytesOutCounter
-	st.MsgOutCounter += s.MsgOutCounter
+	st.MsgBacklog += s.MsgBacklog
+	st.MsgDelayed += s.MsgDelayed
+	st.ConsumerCount += s.ConsumerCount
+	st.IndexStats.merge(&s.IndexStats)
+	if !s.IsDurable { // a reader keeps nothing from being deleted
+		return
+	}
+	st.BacklogSize = max(st.BacklogSize, s.BacklogSize)
+	st.EarliestMsgPublishTimeInBacklogs = earlier(st.EarliestMsgPublishTimeInBacklogs, s.EarliestMsgPublishTimeInBacklog)
+	if s.BacklogAge > st.OldestBacklogMessageAgeSeconds {
+		st.OldestBacklogMessageAgeSeconds, st.OldestBacklogMessageSubscriptionName = s.BacklogAge, name
+	}
 }
 
 func (p *Producer) stats(now time.Time) PublisherStats {
-	rate := p.in.read(now)
+	in := p.counts.in.Read(now)
 	return PublisherStats{
 		AccessMode: p.AccessMode.String(), ProducerID: p.ID, ProducerName: p.Name,
-		MsgRateIn: rate.Messages, MsgThroughputIn: rate.Bytes, AverageMsgSize: mean(p.in.bytes, p.in.messages),
+		MsgRateIn: in.Rate, MsgThroughputIn: in.Throughput, AverageMsgSize: mean(in.Bytes, in.Count),
+		MsgInCounter: in.Count, BytesInCounter: in.Bytes, ChunkedMessageRate: p.counts.chunks.Read(now).Rate,
 		Address: p.Address, ConnectedSince: p.ConnectedSince.Format(time.RFC3339Nano),
-		ClientVersion: p.ClientVersion, Metadata: p.Metadata,
+		ClientVersion: p.ClientVersion, Metadata: copyOf(p.Metadata), Serial: p.topic.env.Metrics.serial(&p.counts.serial),
 	}
 }
 
-func (s *subscription) stats(now time.Time) *SubscriptionStats {
-	rate := s.counts.out.read(now)
-	st := &SubscriptionStats{
-		Type: s.kind.String(), IsDurable: s.durable,
-		MsgRateOut: rate.Messages, MsgThroughputOut: rate.Bytes,
-		MsgRateRedeliver: s.counts.redelivered.read(now).Messages,
-		BytesOutCounter:  s.counts.out.bytes, MsgOutCounter: s.counts.out.messages,
-		UnackedMessages: s.share.unacked, BlockedSubscriptionOnUnackedMsgs: s.share.blocked,
-		MsgInReplay: s.again.replay.len(), MsgDelayed: len(s.delays.heap), MsgDropCounter: s.dropped.Load(),
-		Consumers: make([]ConsumerStats, 0, len(s.consumers)), SubscriptionProperties: map[string]string{},
+func (c *deliveryCounters) stats(now time.Time, m *Metrics, unacked int64) DeliveryStats {
+	out, again, acked := c.out.Read(now), c.redelivered.Read(now), c.acked.Read(now)
+	return DeliveryStats{
+		MsgRateOut: out.Rate, MsgThroughputOut: out.Throughput, MsgOutCounter: out.Count, BytesOutCounter: out.Bytes,
+		MsgRateRedeliver: again.Rate, Redelivered: again.Count, MessageAckRate: acked.Rate, Acked: acked.Count,
+		ChunkedMessageRate: c.chunks.Read(now).Rate, UnackedMessages: unacked, Serial: m.serial(&c.serial),
+		LastConsumedFlowTimestamp: c.flows.last, LastConsumedTimestamp: c.deliveries.last, LastAckedTimestamp: c.acks.last,
 	}
-	maps.Copy(st.SubscriptionProperties, s.properties)
-	st.BlockedOn = s.whyIdle()
-	st.WhyIdle = st.BlockedOn.Text()
+}
+
+func (s *subscription) stats(now time.Time, o StatsOptions) *SubscriptionStats {
+	n := &s.counts
+	st := &SubscriptionStats{
+		Type: "None", IsDurable: s.durable, Durable: s.durable, DeliveryStats: n.stats(now, s.metrics, s.share.unacked),
+		BlockedOn: s.whyIdle(), BlockedSubscriptionOnUnackedMsgs: s.share.blocked,
+		MsgInReplay: s.again.replay.len(), MsgDelayed: len(s.delays.heap),
+		MsgDropCounter: s.dropped.Load(), MsgDropRate: n.dropped.Read(now).Rate,
+		DispatchThrottledMsgEventsBySubscriptionLimit: n.ownRate.messages, DispatchThrottledBytesEventsBySubscriptionLimit: n.ownRate.bytes,
+		DispatchThrottledMsgEventsByTopicLimit: n.ofTopic.messages, DispatchThrottledBytesEventsByTopicLimit: n.ofTopic.bytes,
+		Consumers: []ConsumerStats{}, ConsumerCount: len(s.consumers), BacklogAge: -1,
+	}
+	st.DelayedMessageIndexSizeInBytes = cap(s.delays.heap) * int(unsafe.Sizeof(delayed{}))
+	if n.hadConsumer {
+		st.Type = s.kind.String()
+	}
 	if !s.ended {
-		st.MsgBacklog = s.cursor.Backlog()
+		s.cursorStats(st, now, o)
 	}
 	if s.active != nil {
 		st.ActiveConsumerName = s.active.Name
 	}
-	for _, c := range s.consumers {
+	listed := s.consumers
+	if o.NoConsumers {
+		listed = nil
+	}
+	for _, c := range listed {
 		st.Consumers = append(st.Consumers, c.stats(now))
 	}
+	if k := s.keys; k != nil {
+		st.MsgInReplay += k.wait.len() + len(k.taken)
+	}
+	if o.Brief {
+		return st
+	}
+	st.WhyIdle, st.SubscriptionProperties = st.BlockedOn.Text(), copyOf(s.properties)
 	if s.keys != nil {
-		s.keys.stats(st, s.consumers)
+		s.keys.stats(st, listed)
 	}
 	return st
+}
+
+func (s *subscription) cursorStats(st *SubscriptionStats, now time.Time, o StatsOptions) {
+	st.MsgBacklog = s.cursor.Backlog()
+	st.MsgBacklogNoDelayed = max(0, st.MsgBacklog-int64(st.MsgDelayed))
+	st.Stalled = s.counts.stalledFor(now, st.MsgBacklog, st.Acked)
+	c, ok := s.cursor.(*managedledger.Cursor)
+	if !ok {
+		return
+	}
+	st.Cursor = c.Activity()
+	st.NonContiguousDeletedMessagesRanges, st.LastMarkDeleteAdvancedTimestamp = st.Cursor.Ranges, millis(st.Cursor.MarkDeleted)
+	if !o.Brief {
+		st.NonContiguousDeletedMessagesRangesSerializedSize = c.RangesSize()
+	}
+	s.backlogStats(st, now)
 }
 
 // stats adds how the keys are shared. Consumers in st are in the order of cs.
@@ -192,47 +206,56 @@ func (k *keyed) stats(st *SubscriptionStats, cs []*Consumer) {
 		st.KeySharedMode = "STICKY"
 	}
 	st.AllowOutOfOrderDelivery, st.DrainingHashesClearedTotal = k.policy.OutOfOrder, k.cleared
-	st.MsgInReplay += k.wait.len() + len(k.taken)
-	draining := map[*Consumer]int{}
+	draining := map[*Consumer][]DrainingHash{}
 	k.states.each(func(h keyHash, has keyState) {
-		if has.n > 0 && k.spans.owner(h) != has.by {
-			draining[has.by]++
-			st.DrainingHashesCount++
+		if has.n == 0 || k.spans.owner(h) == has.by {
+			return
 		}
+		d := DrainingHash{Hash: int(h), UnackMsgs: int(has.n)}
+		if has.queue != nil {
+			d.BlockedAttempts = has.queue.n
+		}
+		draining[has.by] = append(draining[has.by], d)
+		st.DrainingHashesCount++
+		st.DrainingHashesUnackedMessages += d.UnackMsgs
 	})
 	for i, c := range cs {
-		st.Consumers[i].DrainingHashesCount = draining[c]
+		of := &st.Consumers[i]
+		of.DrainingHashes = append([]DrainingHash{}, draining[c]...)
+		of.DrainingHashesCount, of.DrainingHashesClearedTotal = len(draining[c]), c.counts.drained
+		for _, d := range draining[c] {
+			of.DrainingHashesUnackedMessages += d.UnackMsgs
+		}
 		k.spans.each(c, func(r KeyRange) {
-			st.Consumers[i].KeyHashRanges = append(st.Consumers[i].KeyHashRanges, fmt.Sprintf("[%d, %d]", r.Start, r.End))
+			of.KeyHashRanges = append(of.KeyHashRanges, fmt.Sprintf("[%d, %d]", r.Start, r.End))
+			of.KeyHashRangeArrays = append(of.KeyHashRangeArrays, [2]int{int(r.Start), int(r.End)})
 		})
 	}
 }
 
-// Stats returns the consumer's figures and the backlog of its subscription, in entries.
-func (c *Consumer) Stats() (stats ConsumerStats, backlog int64) {
+// Stats returns the consumer's figures and the brief ones of its subscription.
+func (c *Consumer) Stats() (ConsumerStats, *SubscriptionStats) {
 	c.sub.exec.AssertCurrent()
-	if !c.sub.ended {
-		backlog = c.sub.cursor.Backlog()
-	}
-	return c.stats(time.Now()), backlog
+	now := time.Now()
+	return c.stats(now), c.sub.stats(now, StatsOptions{NoConsumers: true, Brief: true})
 }
 
 func (c *Consumer) stats(now time.Time) ConsumerStats {
-	rate := c.counts.out.read(now)
+	n := &c.counts
 	return ConsumerStats{
-		ConsumerName: c.Name, MsgRateOut: rate.Messages, MsgThroughputOut: rate.Bytes,
-		MsgRateRedeliver: c.counts.redelivered.read(now).Messages,
-		MessageAckRate:   c.counts.acked.read(now).Messages,
-		BytesOutCounter:  c.counts.out.bytes, MsgOutCounter: c.counts.out.messages,
-		AvailablePermits: c.permits(), UnackedMessages: c.unacked,
-		AvgMessagesPerEntry: int(c.average.value + 0.5), BlockedConsumerOnUnackedMsgs: c.blocked,
-		LastConsumedFlowTimestamp: millis(c.counts.lastFlow),
-		LastConsumedTimestamp:     millis(c.counts.lastOut),
-		LastAckedTimestamp:        millis(c.counts.lastAck),
-		Address:                   c.Address, ConnectedSince: c.ConnectedSince.Format(time.RFC3339Nano),
-		ClientVersion: c.ClientVersion, Metadata: c.Metadata,
+		ConsumerName: c.Name, ConsumerID: c.ID, DeliveryStats: n.stats(now, c.sub.metrics, c.unacked),
+		AvailablePermits: c.permits(), AvgMessagesPerEntry: int(c.average.value + 0.5), BlockedConsumerOnUnackedMsgs: c.blocked,
+		FirstMessagesSentTimestamp: n.deliveries.first, FirstConsumedFlowTimestamp: n.flows.first,
+		LastAckedTime: timeText(n.acks.last), LastConsumedTime: timeText(n.deliveries.last),
+		Address: c.Address, ConnectedSince: c.ConnectedSince.Format(time.RFC3339Nano),
+		ClientVersion: c.ClientVersion, Metadata: copyOf(c.Metadata),
 	}
 }
+
+// copyOf is never nil, which would be null in JSON.
+func copyOf(m map[string]string) map[string]string { return maps.Collect(maps.All(m)) }
+
+func timeText(millis int64) string { return time.UnixMilli(millis).UTC().Format(time.RFC3339Nano) }
 
 func millis(t time.Time) int64 {
 	if t.IsZero() {

@@ -101,12 +101,6 @@ type sharing struct {
 	blocked bool // too many unacknowledged messages in the subscription
 }
 
-type subCounters struct {
-	out         meter
-	redelivered meter
-	acked       int64
-}
-
 func newSubscription(t *Topic, name string, durable bool) *subscription {
 	s := &subscription{
 		topic:      t,
@@ -221,6 +215,7 @@ func (s *subscription) order(a, b *Consumer) int {
 
 // begin makes the subscription what its first consumer wants it to be.
 func (s *subscription) begin(r *SubscribeRequest) {
+	s.counts.hadConsumer = true
 	if s.kind != r.Type {
 		s.startOver()
 		s.kind, s.keys = r.Type, nil

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"strconv"
 	"sync/atomic"
+	"time"
 
 	"geminga/pkg/executor"
 	"geminga/pkg/ledger"
@@ -77,6 +78,7 @@ type Topic struct {
 	rate      *RateLimit   // of dispatch, shared by the subscriptions; nil: no limit
 	dedup     *dedup       // nil: off
 	pub       publishing
+	counts    topicCounters
 	numbering numbering
 	closing   closing
 	use       use
@@ -107,6 +109,7 @@ func Open(env Env, name protocol.TopicName, done func(*Topic, error)) {
 		slots:     make(map[string]*slot),
 		rate:      newDispatchLimit(env.Options.DispatchRatePerTopic),
 	}
+	t.counts.opened = time.Now()
 	t.env.Logger = env.Logger.With("topic", t.text)
 	t.env.Ledger.Listener = listener{t}
 	if !name.IsPersistent() {

@@ -129,6 +129,7 @@ func (s *subscription) passOn(entries []ledger.Entry) {
 		}
 		s.give(c, e, it)
 	}
+	s.countDropped()
 	s.handOver()
 	s.check()
 }

@@ -87,7 +87,7 @@ func TestUnackedLimitOfTheBroker(t *testing.T) {
 		w.publish(1, 200)
 		same(t, "up to the limit", w.got(1), 40)
 		w.on(1, func() {
-			same(t, "reason", w.subs[1].stats(w.cs[1].ConnectedSince).WhyIdle, "too many unacknowledged messages in the broker")
+			same(t, "reason", w.subs[1].stats(w.cs[1].ConnectedSince, StatsOptions{}).WhyIdle, "too many unacknowledged messages in the broker")
 		})
 		w.publish(2, 30)
 		same(t, "a small one goes on, up to its share and the rest of a batch", w.got(2), 25)

@@ -1,0 +1,132 @@
+package broker
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+
+	"geminga/pkg/series"
+)
+
+// table makes metrics of a reading.
+type table func(*reading) []series.Family
+
+// label is an attribute of a row. The zero Value leaves it out.
+type label[T any] struct {
+	key   string
+	value func(*T) attribute.Value
+}
+
+func textLabel[T any](key string, value func(*T) string) label[T] {
+	return label[T]{key, func(row *T) (none attribute.Value) {
+		if v := value(row); v != "" {
+			return attribute.StringValue(v)
+		}
+		return none
+	}}
+}
+
+func fixedLabel[T any](key, value string) label[T] {
+	return textLabel(key, func(*T) string { return value })
+}
+
+// naming has the labels of a table. So many rows as limit says have all of them. Further rows lack own, and so are summed by
+// namespace; beyond metricsMaxSeriesPerMetric namespaces they lack shared, too.
+type naming[T any] struct {
+	always, shared, own []label[T]
+	limit               int
+}
+
+func (n naming[T]) with(own ...label[T]) naming[T] {
+	n.own = slices.Concat(n.own, own)
+	return n
+}
+
+func newTable[T interface{ id() series.ID }](s *Server, rows func(*reading) []T, n naming[T], columns ...series.Column[T]) table {
+	all := slices.Concat(n.always, n.shared, n.own)
+	t := &series.Table[T]{Columns: columns, Since: s.opened, ID: func(row *T) series.ID { return (*row).id() }, Levels: []series.Level[T]{
+		level(n.limit, all), level(s.opts.Metrics.MaxSeries, slices.Concat(n.always, n.shared)), level(0, n.always),
+	}}
+	for _, l := range all {
+		t.Keys = append(t.Keys, l.key)
+	}
+	return func(r *reading) []series.Family { return t.Collect(time.Now(), rows(r)) }
+}
+
+func level[T any](limit int, labels []label[T]) series.Level[T] {
+	return series.Level[T]{Limit: limit, Attributes: func(row *T) (kvs []attribute.KeyValue) {
+		for _, l := range labels {
+			if v := l.value(row); v != (attribute.Value{}) {
+				kvs = append(kvs, attribute.KeyValue{Key: attribute.Key(l.key), Value: v})
+			}
+		}
+		return kvs
+	}}
+}
+
+// ofTopic is a row that belongs to a topic.
+type ofTopic interface{ host() *hosted }
+
+func hostLabel[T ofTopic](key string, value func(*hosted) string) label[T] {
+	return textLabel(key, func(row *T) string { return value((*row).host()) })
+}
+
+func (h *hosted) namespaceText() string   { return h.name.NamespaceName().String() }
+func (h *hosted) partitionedText() string { return h.name.Partitioned().String() }
+
+// ledgerName is what Pulsar calls the topic's managed ledger.
+func (h *hosted) ledgerName() string { return h.namespaceText() + "/persistent/" + h.name.Local }
+
+func (o *MetricsOptions) topicLimit() int {
+	if o.NoTopics {
+		return 0
+	}
+	return o.MaxSeries
+}
+
+func topicNaming[T ofTopic](s *Server) naming[T] {
+	return naming[T]{
+		limit: s.opts.Metrics.topicLimit(),
+		shared: []label[T]{
+			hostLabel[T]("pulsar.domain", func(h *hosted) string { return h.name.Domain }),
+			hostLabel[T]("pulsar.tenant", func(h *hosted) string { return h.name.Tenant }),
+			hostLabel[T]("pulsar.namespace", (*hosted).namespaceText),
+		},
+		own: []label[T]{
+			hostLabel[T]("pulsar.topic", (*hosted).partitionedText),
+			{"pulsar.partition.index", func(row *T) (none attribute.Value) {
+				if i := (*row).host().name.Partition; i >= 0 {
+					return attribute.IntValue(i)
+				}
+				return none
+			}},
+		},
+	}
+}
+
+func namespaceNaming[T ofTopic]() naming[T] {
+	return naming[T]{shared: []label[T]{hostLabel[T]("pulsar.namespace", (*hosted).namespaceText)}}
+}
+
+func ledgerNaming[T ofTopic](s *Server) naming[T] {
+	n := namespaceNaming[T]().with(hostLabel[T]("pulsar.managed_ledger.name", (*hosted).ledgerName))
+	n.limit = s.opts.Metrics.topicLimit()
+	return n
+}
+
+// classicSums names sums over the topics that have the same value of one label.
+func classicSums[T ofTopic](s *Server, key string, value func(*hosted) string) naming[T] {
+	return naming[T]{always: []label[T]{fixedLabel[T]("cluster", s.opts.ClusterName)}, shared: []label[T]{hostLabel[T](key, value)}}
+}
+
+func classicNaming[T ofTopic](s *Server) naming[T] {
+	n := classicSums[T](s, "namespace", (*hosted).namespaceText)
+	n.limit = s.opts.Metrics.topicLimit()
+	if s.opts.Metrics.SplitPartition {
+		return n.with(hostLabel[T]("topic", (*hosted).partitionedText),
+			hostLabel[T]("partition", func(h *hosted) string { return strconv.Itoa(h.name.Partition) }))
+	}
+	return n.with(hostLabel[T]("topic", func(h *hosted) string { return h.text }))
+}

@@ -1,0 +1,167 @@
+package topic
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Merge adds the stats of a partition to those of its partitioned topic, which begin as the zero value. It merges what
+// JSON carries, and does not change p.
+func (st *Stats) Merge(p *Stats) {
+	if st.Subscriptions == nil {
+		st.Subscriptions, st.Publishers = map[string]*SubscriptionStats{}, []PublisherStats{}
+	}
+	st.MsgRateIn += p.MsgRateIn
+	st.MsgThroughputIn += p.MsgThroughputIn
+	st.MsgRateOut += p.MsgRateOut
+	st.MsgThroughputOut += p.MsgThroughputOut
+	st.BytesInCounter += p.BytesInCounter
+	st.MsgInCounter += p.MsgInCounter
+	st.BytesOutCounter += p.BytesOutCounter
+	st.MsgOutCounter += p.MsgOutCounter
+	st.AverageMsgSize = mean(st.BytesInCounter, st.MsgInCounter)
+	st.MsgChunkPublished = st.MsgChunkPublished || p.MsgChunkPublished
+	st.StorageSize += p.StorageSize
+	st.BacklogSize += p.BacklogSize
+	st.BacklogQuotaLimitSize = cmp.Or(p.BacklogQuotaLimitSize, st.BacklogQuotaLimitSize)
+	st.BacklogQuotaLimitTime = cmp.Or(p.BacklogQuotaLimitTime, st.BacklogQuotaLimitTime)
+	if p.OldestBacklogMessageAgeSeconds > st.OldestBacklogMessageAgeSeconds {
+		st.OldestBacklogMessageAgeSeconds = p.OldestBacklogMessageAgeSeconds
+		st.OldestBacklogMessageSubscriptionName = p.OldestBacklogMessageSubscriptionName
+	}
+	st.EarliestMsgPublishTimeInBacklogs = earlier(st.EarliestMsgPublishTimeInBacklogs, p.EarliestMsgPublishTimeInBacklogs)
+	st.PublishRateLimitedTimes += p.PublishRateLimitedTimes
+	st.WaitingPublishers += p.WaitingPublishers
+	st.DeduplicationStatus = cmp.Or(st.DeduplicationStatus, p.DeduplicationStatus)
+	st.TopicCreationTimeStamp = earlier(st.TopicCreationTimeStamp, p.TopicCreationTimeStamp)
+	st.LastPublishTimeStamp = max(st.LastPublishTimeStamp, p.LastPublishTimeStamp)
+	st.IndexStats.merge(&p.IndexStats)
+	st.Publishers = mergeClients(st.Publishers, p.Publishers, func(p *PublisherStats) string { return p.ProducerName }, (*PublisherStats).merge)
+	for name, s := range p.Subscriptions {
+		if sum := st.Subscriptions[name]; sum != nil {
+			sum.merge(s)
+			continue
+		}
+		first := *s
+		first.Consumers = slices.Clone(s.Consumers)
+		st.Subscriptions[name] = &first
+	}
+}
+
+// earlier returns the earlier of two times, of which those up to 0 stand for none.
+func earlier(a, b int64) int64 {
+	if a <= 0 || b <= 0 {
+		return max(a, b)
+	}
+	return min(a, b)
+}
+
+// mergeClients pairs the producers or consumers of a partition with those of the sum: by name, and the others in order,
+// because a client that gives no name gets another one for each partition.
+func mergeClients[T any](sum, more []T, name func(*T) string, merge func(into, from *T)) []T {
+	byName, paired := map[string][]int{}, make([]bool, len(sum))
+	for i := range sum {
+		byName[name(&sum[i])] = append(byName[name(&sum[i])], i)
+	}
+	var others []T
+	for _, c := range more {
+		at := byName[name(&c)]
+		if len(at) == 0 {
+			others = append(others, c)
+			continue
+		}
+		merge(&sum[at[0]], &c)
+		byName[name(&c)], paired[at[0]] = at[1:], true
+	}
+	for i := range sum {
+		if !paired[i] && len(others) > 0 {
+			merge(&sum[i], &others[0])
+			others = others[1:]
+		}
+	}
+	return append(sum, others...)
+}
+
+// common returns what two partitions agree on, or nothing.
+func common(a, b string) string {
+	if a != b {
+		return ""
+	}
+	return a
+}
+
+func (st *IndexStats) merge(o *IndexStats) {
+	st.NonContiguousDeletedMessagesRanges += o.NonContiguousDeletedMessagesRanges
+	st.NonContiguousDeletedMessagesRangesSerializedSize += o.NonContiguousDeletedMessagesRangesSerializedSize
+	st.DelayedMessageIndexSizeInBytes += o.DelayedMessageIndexSizeInBytes
+}
+
+func (st *PublisherStats) merge(o *PublisherStats) {
+	st.ProducerName, st.Address = common(st.ProducerName, o.ProducerName), common(st.Address, o.Address)
+	st.MsgRateIn += o.MsgRateIn
+	st.MsgThroughputIn += o.MsgThroughputIn
+	st.MsgInCounter += o.MsgInCounter
+	st.BytesInCounter += o.BytesInCounter
+	st.AverageMsgSize = mean(st.BytesInCounter, st.MsgInCounter)
+	st.ChunkedMessageRate += o.ChunkedMessageRate
+}
+
+func (st *DeliveryStats) merge(o *DeliveryStats) {
+	st.MsgRateOut += o.MsgRateOut
+	st.MsgThroughputOut += o.MsgThroughputOut
+	st.MsgRateRedeliver += o.MsgRateRedeliver
+	st.MessageAckRate += o.MessageAckRate
+	st.ChunkedMessageRate += o.ChunkedMessageRate
+	st.BytesOutCounter += o.BytesOutCounter
+	st.MsgOutCounter += o.MsgOutCounter
+	st.UnackedMessages += o.UnackedMessages
+	st.LastConsumedFlowTimestamp = max(st.LastConsumedFlowTimestamp, o.LastConsumedFlowTimestamp)
+	st.LastConsumedTimestamp = max(st.LastConsumedTimestamp, o.LastConsumedTimestamp)
+	st.LastAckedTimestamp = max(st.LastAckedTimestamp, o.LastAckedTimestamp)
+	st.DrainingHashesCount += o.DrainingHashesCount
+	st.DrainingHashesClearedTotal += o.DrainingHashesClearedTotal
+	st.DrainingHashesUnackedMessages += o.DrainingHashesUnackedMessages
+}
+
+func (st *SubscriptionStats) merge(o *SubscriptionStats) {
+	st.DeliveryStats.merge(&o.DeliveryStats)
+	st.IndexStats.merge(&o.IndexStats)
+	if st.Type == "None" {
+		st.Type, st.KeySharedMode, st.AllowOutOfOrderDelivery = o.Type, o.KeySharedMode, o.AllowOutOfOrderDelivery
+	}
+	st.ActiveConsumerName = common(st.ActiveConsumerName, o.ActiveConsumerName)
+	if o.MsgBacklog > st.MsgBacklog { // the reason of a partition that has most of the backlog
+		st.BlockedOn, st.WhyIdle = o.BlockedOn, o.WhyIdle
+	}
+	st.MsgBacklog += o.MsgBacklog
+	st.MsgBacklogNoDelayed += o.MsgBacklogNoDelayed
+	st.BacklogSize = max(-1, st.BacklogSize+o.BacklogSize)
+	st.EarliestMsgPublishTimeInBacklog = earlier(st.EarliestMsgPublishTimeInBacklog, o.EarliestMsgPublishTimeInBacklog)
+	st.BlockedSubscriptionOnUnackedMsgs = st.BlockedSubscriptionOnUnackedMsgs || o.BlockedSubscriptionOnUnackedMsgs
+	st.MsgInReplay += o.MsgInReplay
+	st.MsgDelayed += o.MsgDelayed
+	st.MsgRateExpired += o.MsgRateExpired
+	st.MsgExpired += o.MsgExpired
+	st.TotalMsgExpired += o.TotalMsgExpired
+	st.LastExpireTimestamp = max(st.LastExpireTimestamp, o.LastExpireTimestamp)
+	st.LastMarkDeleteAdvancedTimestamp = max(st.LastMarkDeleteAdvancedTimestamp, o.LastMarkDeleteAdvancedTimestamp)
+	st.MsgDropRate += o.MsgDropRate
+	st.MsgDropCounter += o.MsgDropCounter
+	st.DispatchThrottledMsgEventsBySubscriptionLimit += o.DispatchThrottledMsgEventsBySubscriptionLimit
+	st.DispatchThrottledBytesEventsBySubscriptionLimit += o.DispatchThrottledBytesEventsBySubscriptionLimit
+	st.DispatchThrottledMsgEventsByTopicLimit += o.DispatchThrottledMsgEventsByTopicLimit
+	st.DispatchThrottledBytesEventsByTopicLimit += o.DispatchThrottledBytesEventsByTopicLimit
+	st.Consumers = mergeClients(st.Consumers, o.Consumers, func(c *ConsumerStats) string { return c.ConsumerName }, (*ConsumerStats).merge)
+}
+
+func (st *ConsumerStats) merge(o *ConsumerStats) {
+	st.DeliveryStats.merge(&o.DeliveryStats)
+	st.ConsumerName, st.Address = common(st.ConsumerName, o.ConsumerName), common(st.Address, o.Address)
+	st.AvailablePermits += o.AvailablePermits
+	st.AvgMessagesPerEntry = max(st.AvgMessagesPerEntry, o.AvgMessagesPerEntry)
+	st.BlockedConsumerOnUnackedMsgs = st.BlockedConsumerOnUnackedMsgs || o.BlockedConsumerOnUnackedMsgs
+	st.KeyHashRanges, st.KeyHashRangeArrays, st.DrainingHashes = nil, nil, nil // each partition has its own
+	st.FirstMessagesSentTimestamp = earlier(st.FirstMessagesSentTimestamp, o.FirstMessagesSentTimestamp)
+	st.FirstConsumedFlowTimestamp = earlier(st.FirstConsumedFlowTimestamp, o.FirstConsumedFlowTimestamp)
+	st.LastAckedTime, st.LastConsumedTime = timeText(st.LastAckedTimestamp), timeText(st.LastConsumedTimestamp)
+}
