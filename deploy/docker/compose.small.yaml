@@ -8,11 +8,13 @@ name: geminga-small
 services:
   bookie:
     extends: {file: daemons.yaml, service: bookied}
+    healthcheck: {interval: 1s}
     command: [run, --data=/data, --id=bookie, --cluster-id=geminga, "--members=bookie=bookie:3181"]
     environment:
       GEMINGA_advertisedAddress: bookie
   broker:
     extends: {file: daemons.yaml, service: brokerd}
+    healthcheck: {interval: 1s}
     depends_on: {bookie: {condition: service_healthy}}
     environment:
       GEMINGA_metadataStoreUrl: bookied:bookie:3181

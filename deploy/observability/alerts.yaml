@@ -59,7 +59,7 @@ groups:
           description: Make room or delete topics. It goes on by itself above minFreeSpaceLwmMB.
 
       - alert: GemingaDiskDamage
-        expr: increase(geminga_bookie_scrub_damage_total[1h]) > 0
+        expr: increase(geminga_bookie_scrub_damage_total[1h]) > 0 or increase(geminga_journal_corrupt_total[1h]) > 0
         for: 30s
         labels: {severity: warning}
         annotations:

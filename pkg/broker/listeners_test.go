@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"net"
 	"strings"
 	"testing"
 
@@ -28,6 +29,31 @@ func TestListeners(t *testing.T) {
 			if r.GetBrokerServiceUrl() != want || want == "" && !strings.Contains(r.GetMessage(), listener) {
 				t.Errorf("%q at %s: %v", listener, s.ID(), r)
 			}
+		}
+	}
+}
+
+func TestListenerOfThePort(t *testing.T) {
+	s := startOn(t, bookietest.New(bookietest.Options{}), func(o *Options) {
+		o.Listeners, o.InternalListener = map[string]string{"out": "pulsar://out:1"}, "in"
+		o.BindAddresses = []BindAddress{{"out", "localhost:0"}}
+	})
+	c, err := net.Dial("tcp", s.urls.Load().bound[0].addr.String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	outer := &peer{t: t, conn: c}
+	outer.handshake()
+	for i, tc := range []struct {
+		p           *peer
+		named, want string
+	}{{outer, "", "pulsar://out:1"}, {outer, "in", s.ServiceURL()}, {connect(t, s), "", s.ServiceURL()}, {outer, "", "pulsar://out:1"}} {
+		cmd := lookupCommand(name(1), tc.p.id())
+		cmd.LookupTopic.AdvertisedListenerName = &tc.named
+		tc.p.send(cmd)
+		if r := tc.p.expect(pulsarpb.BaseCommand_LOOKUP_RESPONSE).LookupTopicResponse; r.GetBrokerServiceUrl() != tc.want {
+			t.Errorf("lookup %d: %v, want %s", i, r, tc.want)
 		}
 	}
 }
