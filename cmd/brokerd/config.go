@@ -62,6 +62,7 @@ func (c *config) register() *settings.Set {
 	c.registerLimits(s)
 	c.registerDispatch(s)
 	c.registerTopics(s)
+	c.registerNamespaces(s)
 	c.policies.register(s)
 	c.registerSchemas(s)
 	c.registerMetrics(s)

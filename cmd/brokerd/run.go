@@ -139,11 +139,8 @@ func (s *server) adminOptions() admin.Options {
 		Health:   s.healthy,
 		Metrics:  s.tele.Handler(),
 		Broker:   s.broker.Directory(),
-		Clusters: []string{
-			s.conf.cluster,
-		},
-		Pprof:  s.conf.pprof,
-		Logger: s.log,
+		Pprof:    s.conf.pprof,
+		Logger:   s.log,
 	}
 }
 

@@ -25,6 +25,7 @@ func TestStorable(t *testing.T) {
 		"inProgressRequestFrameMemoryLimitEnabled": "TRACKING", "allowAutoTopicCreation": "false", "managedLedgerCacheCopyEntries": "true",
 		"allowAutoTopicCreationType": "partitioned", "allowAutoSubscriptionCreation": "false", "brokerDeleteInactiveTopicsEnabled": "false",
 		"brokerDeleteInactiveTopicsMode": "delete_when_subscriptions_caught_up", "dispatchThrottlingOnNonBacklogConsumerEnabled": "false",
+		"forceDeleteNamespaceAllowed": "true", "forceDeleteTenantAllowed": "true",
 		"maxUnackedMessagesPerSubscriptionOnBrokerBlocked": "0.5", "allowAutoNamespaceCreation": "false", "encryptionRequireOnProducer": "true",
 	}
 	for _, name := range c.brokerOptions().Settings.Dynamic() {

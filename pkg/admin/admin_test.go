@@ -109,7 +109,7 @@ func do(h http.Handler, method, path, body string) (int, string) {
 
 func brokerOptions(b Broker) Options {
 	return Options{
-		Broker: b, Clusters: []string{"standalone"},
+		Broker:  b,
 		Health:  func(context.Context) error { return nil },
 		Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "figures") }),
 	}
@@ -130,7 +130,6 @@ func TestBrokerPaths(t *testing.T) {
 		{"GET", "/metrics/", "", 200, "figures"},
 		{"GET", "/admin/v2/brokers/health?topicVersion=V2", "", 200, "ok"},
 		{"GET", "/admin/v2/brokers/ready", "", 200, "ok"},
-		{"GET", "/admin/v2/clusters", "", 200, `["standalone"]`},
 		{"GET", "/admin/v2/persistent/public/default", "", 200, `["persistent://public/default/orders"]`},
 		{"GET", "/admin/v2/namespaces/public/default/topics", "", 200, `["persistent://public/default/orders"]`},
 		{"GET", "/admin/v2/persistent/public/empty", "", 200, `[]`},

@@ -21,13 +21,18 @@ type Lister interface {
 func (h *handler) listRoutes() []route {
 	get := func(path, does string, list func(Lister, protocol.NamespaceName, *http.Request) ([]string, error)) route {
 		return route{"GET", path, mayConsume, does, inNamespace(h, func(l Lister, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
-			return answer(w)(list(l, ns, r))
+			names, err := list(l, ns, r)
+			if b, ok := l.(Bundles); ok && err == nil {
+				names, err = inBundle(b, ns, r, names)
+			}
+			return answer(w)(names, err)
 		})}
 	}
 	const path = pathAdmin + "/{domain}/{tenant}/{namespace}"
 	return []route{
 		get(pathNamespace+"/topics", "topics and partitions, by `mode`", topicsByMode),
-		get(path, "topics and partitions", topicsOfDomain),
+		get(path, "topics and partitions, all or of one `bundle`", topicsOfDomain),
+		get(pathAdmin+"/non-persistent/{tenant}/{namespace}/{bundle}", "the open topics of a bundle", topicsOfDomain),
 		get(path+"/partitioned", "partitioned topics", partitionedTopics),
 	}
 }

@@ -2,9 +2,11 @@ package admin
 
 import (
 	"context"
+	"encoding/json"
 	"io"
 	"net/http"
 
+	"geminga/pkg/broker"
 	"geminga/pkg/protocol"
 )
 
@@ -18,49 +20,90 @@ type Namespaces interface {
 	DeleteNamespace(ctx context.Context, ns protocol.NamespaceName) error
 }
 
+// Tenants reads, changes and deletes tenants.
+type Tenants interface {
+	Tenant(ctx context.Context, tenant string) (broker.TenantInfo, error)
+	UpdateTenant(ctx context.Context, tenant string, info []byte) error
+	DeleteTenant(ctx context.Context, tenant string) error
+}
+
+// ForcedDeleter deletes tenants and namespaces with their topics, for each of which it calls remove.
+type ForcedDeleter interface {
+	Stored
+	ForceDeleteTenant(ctx context.Context, tenant string, remove func(protocol.TopicName) error) error
+	ForceDeleteNamespace(ctx context.Context, ns protocol.NamespaceName, remove func(protocol.TopicName) error) error
+}
+
 func (h *handler) namespaceRoutes() []route {
-	const tenants, namespaces = "/admin/v2/tenants", "/admin/v2/namespaces/{tenant}"
+	const tenant = pathAdmin + "/tenants/{tenant}"
 	return []route{
-		{"GET", tenants, superuser, "list the tenants", h.withNamespaces(func(n Namespaces, w http.ResponseWriter, r *http.Request) error {
-			return answer(w)(n.Tenants(r.Context()))
-		})},
-		{"PUT", tenants + "/{tenant}", superuser, "create a tenant", h.withNamespaces(func(n Namespaces, w http.ResponseWriter, r *http.Request) error {
-			info, err := io.ReadAll(r.Body)
-			if err != nil {
-				return errBadBody
-			}
-			return answerDone(w, n.CreateTenant(r.Context(), r.PathValue("tenant"), info))
-		})},
-		{"GET", namespaces, tenantAdmin, "list a tenant's namespaces", h.withNamespaces(func(n Namespaces, w http.ResponseWriter, r *http.Request) error {
-			return answer(w)(n.Namespaces(r.Context(), r.PathValue("tenant")))
-		})},
-		{"GET", namespaces + "/{namespace}", tenantAdmin, "all policies of a namespace", inNamespace(h,
-			func(n Namespaces, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
-				policies, err := n.NamespacePolicies(r.Context(), ns)
-				if err == nil {
-					w.Header().Set("Content-Type", "application/json")
-					_, _ = w.Write(policies)
-				}
-				return err
-			})},
-		{"PUT", namespaces + "/{namespace}", tenantAdmin, "create a namespace", inNamespace(h,
-			func(n Namespaces, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
-				policies, err := io.ReadAll(r.Body)
-				if err != nil {
-					return errBadBody
-				}
-				return answerDone(w, n.CreateNamespace(r.Context(), ns, policies))
-			})},
-		{"DELETE", namespaces + "/{namespace}", tenantAdmin, "delete a namespace", inNamespace(h,
-			func(n Namespaces, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
-				return answerDone(w, n.DeleteNamespace(r.Context(), ns))
-			})},
+		{"GET", pathAdmin + "/tenants", superuser, "list the tenants", with(h, listTenants)},
+		{"GET", tenant, superuser, "a tenant's roles and clusters", with(h, serveTenant)},
+		{"PUT", tenant, superuser, "create a tenant", with(h, storeTenant(Namespaces.CreateTenant))},
+		{"POST", tenant, superuser, "replace a tenant's roles and clusters", with(h, storeTenant(Tenants.UpdateTenant))},
+		{"DELETE", tenant, superuser, "delete a tenant; with `force`, its namespaces too", with(h, h.deleteTenant)},
+		{"GET", pathAdmin + "/namespaces/{tenant}", tenantAdmin, "list a tenant's namespaces", with(h, listNamespaces)},
+		{"GET", pathNamespace, tenantAdmin, "all policies of a namespace", inNamespace(h, serveNamespace)},
+		{"PUT", pathNamespace, tenantAdmin, "create a namespace, with bundles and policies", inNamespace(h, createNamespace)},
+		{"DELETE", pathNamespace, tenantAdmin, "delete a namespace; with `force`, its topics too", inNamespace(h, h.deleteNamespace)},
 	}
 }
 
-// withNamespaces serves a request within RequestTimeout.
-func (h *handler) withNamespaces(serve func(Namespaces, http.ResponseWriter, *http.Request) error) http.HandlerFunc {
-	return with(h, serve)
+func listTenants(n Namespaces, w http.ResponseWriter, r *http.Request) error {
+	return answer(w)(n.Tenants(r.Context()))
+}
+
+func serveTenant(t Tenants, w http.ResponseWriter, r *http.Request) error {
+	return answerOK(w)(t.Tenant(r.Context(), r.PathValue("tenant")))
+}
+
+func storeTenant[T any](store func(T, context.Context, string, []byte) error) func(T, http.ResponseWriter, *http.Request) error {
+	return func(t T, w http.ResponseWriter, r *http.Request) error {
+		info, err := io.ReadAll(r.Body)
+		if err != nil {
+			return errBadBody
+		}
+		return answerDone(w, store(t, r.Context(), r.PathValue("tenant"), info))
+	}
+}
+
+func (h *handler) deleteTenant(t Tenants, w http.ResponseWriter, r *http.Request) error {
+	ctx, tenant := r.Context(), r.PathValue("tenant")
+	if f, ok := t.(ForcedDeleter); ok && forced(r) {
+		return answerDone(w, f.ForceDeleteTenant(ctx, tenant, h.removeByForce(ctx, f)))
+	}
+	return answerDone(w, t.DeleteTenant(ctx, tenant))
+}
+
+func listNamespaces(n Namespaces, w http.ResponseWriter, r *http.Request) error {
+	return answer(w)(n.Namespaces(r.Context(), r.PathValue("tenant")))
+}
+
+func serveNamespace(n Namespaces, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+	object, err := n.NamespacePolicies(r.Context(), ns)
+	return answerOK(w)(json.RawMessage(object), err)
+}
+
+func createNamespace(n Namespaces, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+	object, err := io.ReadAll(r.Body)
+	if err != nil {
+		return errBadBody
+	}
+	return answerDone(w, n.CreateNamespace(r.Context(), ns, object))
+}
+
+func (h *handler) deleteNamespace(n Namespaces, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+	ctx := r.Context()
+	if f, ok := n.(ForcedDeleter); ok && forced(r) {
+		return answerDone(w, f.ForceDeleteNamespace(ctx, ns, h.removeByForce(ctx, f)))
+	}
+	return answerDone(w, n.DeleteNamespace(ctx, ns))
+}
+
+func (h *handler) removeByForce(ctx context.Context, s Stored) func(protocol.TopicName) error {
+	return func(name protocol.TopicName) error {
+		return h.atOwner(ctx, name, call{method: http.MethodDelete, force: true}, func() error { return s.DeleteTopic(ctx, name, true) })
+	}
 }
 
 // inNamespace is with for a request about one namespace.
@@ -79,6 +122,16 @@ func answer(w http.ResponseWriter) func([]string, error) error {
 	return func(names []string, err error) error {
 		if err == nil {
 			writeJSON(w, http.StatusOK, append([]string{}, names...))
+		}
+		return err
+	}
+}
+
+// answerOK writes a value, unless there is an error.
+func answerOK(w http.ResponseWriter) func(any, error) error {
+	return func(value any, err error) error {
+		if err == nil {
+			writeJSON(w, http.StatusOK, value)
 		}
 		return err
 	}

@@ -56,13 +56,12 @@ type Options struct {
 	Address  string // host:port, for Open
 	Listener string // of requests that name none: lookups and redirects answer its addresses
 
-	Ready    []Check                                // all must hold: /readyz, /status.html, /admin/v2/brokers/ready
-	Health   func(ctx context.Context) error        // a message's round trip, or as much of it as can be: /admin/v2/brokers/health
-	Status   func(ctx context.Context) (any, error) // for people, as JSON: /status
-	Metrics  http.Handler                           // /metrics
-	Broker   Broker                                 // /admin/v2/persistent/…, /lookup/v2/…
-	Clusters []string                               // /admin/v2/clusters
-	Pprof    bool                                   // /debug/pprof: costs CPU and shows internals
+	Ready   []Check                                // all must hold: /readyz, /status.html, /admin/v2/brokers/ready
+	Health  func(ctx context.Context) error        // a message's round trip, or as much of it as can be: /admin/v2/brokers/health
+	Status  func(ctx context.Context) (any, error) // for people, as JSON: /status
+	Metrics http.Handler                           // /metrics
+	Broker  Broker                                 // /admin/v2/persistent/…, /lookup/v2/…
+	Pprof   bool                                   // /debug/pprof: costs CPU and shows internals
 
 	// Writable is the check "writes" of /readyz alone: load balancers go on sending consumers and operators, who can make room.
 	Writable func() error

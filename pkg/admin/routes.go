@@ -39,9 +39,12 @@ type section struct {
 // routes is the table. The rows of each section stand beside their handlers.
 func (h *handler) routes() []section {
 	return []section{
+		{"Clusters", h.clusterRoutes()},
 		{"Brokers", h.brokerRoutes()},
 		{"Settings", h.configurationRoutes()},
 		{"Tenants and namespaces", h.namespaceRoutes()},
+		{"Bundles", h.bundleRoutes()},
+		{"Subscriptions of a namespace", h.namespaceBacklogRoutes()},
 		{"Lists of topics", h.listRoutes()},
 		{"Topics", h.topicRoutes()},
 		{"Subscriptions", h.subscriptionRoutes()},

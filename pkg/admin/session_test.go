@@ -113,7 +113,8 @@ func TestPolicyRoutes(t *testing.T) {
 		PUT $N/schemaCompatibilityStrategy "SIDEWAYS" => 400
 		POST $N/deduplication 7 => 400
 		POST $N/deduplication false => 204
-		GET $N => 200 {"deduplicationEnabled":false,"publishMaxMessageRate":
+		GET $N/deduplication => 200 false
+		GET $N/publishRate => 200 {"publishThrottlingRateInMsg":5
 		GET $T/t/schemaCompatibilityStrategy => 404
 		PUT $T/t/partitions 2 => 204
 		GET $T/t/schemaCompatibilityStrategy => 200

@@ -1,33 +1,14 @@
 package broker
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
-	"hash/crc32"
 	"hash/fnv"
 
 	"geminga/pkg/metadata"
 	"geminga/pkg/protocol"
 )
-
-const maxBundles = 1 << 16
-
-// bundleName returns the range "0x00000000_0x08000000" that the topic's hash lies in, when the hash space is cut into
-// count pieces of one size. The last one ends with 0xffffffff. Hash and names are those of Pulsar.
-func bundleName(n protocol.TopicName, count int) string {
-	hash := uint64(crc32.ChecksumIEEE([]byte(n.String())))
-	size := (uint64(1) << 32) / uint64(count)
-	i := min(hash/size, uint64(count-1))
-	low, high := i*size, (i+1)*size
-	if i == uint64(count-1) {
-		high = 0xffffffff
-	}
-	return fmt.Sprintf("0x%08x_0x%08x", low, high)
-}
-
-func bundleKey(n protocol.TopicName, count int) string {
-	return metadata.OwnerKey(n.Tenant, n.NamespaceName().Local(), bundleName(n, count))
-}
 
 // candidate chooses among the live brokers by rendezvous hashing: all who see the same members choose the same, and a
 // member that comes or goes moves only its own share.
@@ -56,24 +37,22 @@ func mix(h uint64) uint64 {
 	return h ^ h>>33
 }
 
-// namespaceInfo is the part of a namespace's record that the broker needs to know.
-type namespaceInfo struct {
-	Bundles int `json:"bundles"`
+func (s *Server) defaultBoundaries() Boundaries {
+	return evenBoundaries(s.opts.DefaultNumberOfNamespaceBundles)
 }
 
-// bundles tells into how many bundles a namespace is cut. The number is stored with the namespace when it is first used,
-// because epochs belong to bundles: were the number to follow a setting, a topic could find itself in a bundle with
-// smaller epochs than it has seen.
-func (o *ownership) bundles(ns protocol.NamespaceName, done func(int, error)) {
-	name := ns.String()
+// boundaries tells the bundles of a namespace as they were last read, or reads them again. They are stored with the namespace
+// when it is first used, because epochs belong to bundles: were they to follow a setting, a topic could find itself in a
+// bundle with smaller epochs than it has seen.
+func (o *ownership) boundaries(ns protocol.NamespaceName, again bool, done func(Boundaries, error)) {
 	o.mu.Lock()
-	if n := o.mu.counts[name]; n > 0 {
+	if b := o.mu.boundaries[ns]; b != nil && !again {
 		o.mu.Unlock()
-		done(n, nil)
+		done(b, nil)
 		return
 	}
-	o.mu.waiting[name] = append(o.mu.waiting[name], done)
-	first := len(o.mu.waiting[name]) == 1
+	o.mu.waiting[ns] = append(o.mu.waiting[ns], done)
+	first := len(o.mu.waiting[ns]) == 1
 	o.mu.Unlock()
 	if first {
 		o.readNamespace(ns, 0)
@@ -81,54 +60,48 @@ func (o *ownership) bundles(ns protocol.NamespaceName, done func(int, error)) {
 }
 
 func (o *ownership) readNamespace(ns protocol.NamespaceName, attempt int) {
-	key := namespaceKey(ns)
-	o.server.opts.Store.Get(key, func(item metadata.Item, err error) {
-		fields := map[string]json.RawMessage{}
-		var info namespaceInfo
-		if err == nil && item.Version != 0 {
-			if err = json.Unmarshal(item.Value, &fields); err == nil {
-				err = json.Unmarshal(item.Value, &info)
-			}
-		}
-		switch {
+	o.server.opts.Store.Get(namespaceKey(ns), func(item metadata.Item, err error) {
+		r, badRecord := decodeNamespace(item)
+		b, badBundles := r.boundaries()
+		switch err := cmp.Or(err, badRecord, badBundles); {
 		case err != nil:
-			o.knowNamespace(ns, 0, fmt.Errorf("%w: namespace: %w", errMetadata, err))
-		case info.Bundles > 0 && info.Bundles <= maxBundles:
-			o.knowNamespace(ns, info.Bundles, nil)
+			o.knowNamespace(ns, nil, fmt.Errorf("%w: namespace: %w", errMetadata, err))
+		case b != nil:
+			o.knowNamespace(ns, b, nil)
 		case attempt == maxAttempts:
-			o.knowNamespace(ns, 0, errMetadata)
+			o.knowNamespace(ns, nil, errMetadata)
 		default:
-			fields["bundles"], _ = json.Marshal(o.server.opts.DefaultNumberOfNamespaceBundles)
-			o.writeNamespace(ns, item, fields, attempt)
+			o.writeNamespace(ns, r, attempt)
 		}
 	})
 }
 
-// writeNamespace stores the number of bundles, keeping what else the record holds.
-func (o *ownership) writeNamespace(ns protocol.NamespaceName, old metadata.Item, fields map[string]json.RawMessage, attempt int) {
-	key := namespaceKey(ns)
-	value, err := json.Marshal(fields)
+// writeNamespace stores the default bundles, keeping what else the record holds.
+func (o *ownership) writeNamespace(ns protocol.NamespaceName, r namespaceRecord, attempt int) {
+	r.fields[fieldBundles] = o.server.defaultBoundaries().stored()
+	if !r.existsAs(ns) && r.version == 0 {
+		r.fields[fieldUnused] = json.RawMessage("true")
+	}
+	value, err := json.Marshal(r.fields)
 	if err != nil {
-		o.knowNamespace(ns, 0, err)
+		o.knowNamespace(ns, nil, err)
 		return
 	}
-	var txn metadata.Txn
-	txn = txn.If(key, old.Version).Then(metadata.Put(key, value))
-	o.server.opts.Store.Commit(txn, func(metadata.Outcome, error) {
+	key := namespaceKey(ns)
+	o.server.opts.Store.Commit(metadata.Txn{}.If(key, r.version).Then(metadata.Put(key, value)), func(metadata.Outcome, error) {
 		o.readNamespace(ns, attempt+1) // whoever won, and whatever became of it, the record tells
 	})
 }
 
-func (o *ownership) knowNamespace(ns protocol.NamespaceName, count int, err error) {
-	name := ns.String()
+func (o *ownership) knowNamespace(ns protocol.NamespaceName, b Boundaries, err error) {
 	o.mu.Lock()
 	if err == nil {
-		o.mu.counts[name] = count
+		o.mu.boundaries[ns] = b
 	}
-	waiting := o.mu.waiting[name]
-	delete(o.mu.waiting, name)
+	waiting := o.mu.waiting[ns]
+	delete(o.mu.waiting, ns)
 	o.mu.Unlock()
 	for _, done := range waiting {
-		done(count, err)
+		done(b, err)
 	}
 }

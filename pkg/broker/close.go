@@ -50,15 +50,15 @@ func (s *Server) handOver(ctx context.Context) {
 		ctx, cancel = context.WithDeadline(ctx, end.Add(-silence))
 		defer cancel()
 	}
-	if left := s.topics.closeAll(ctx); left > 0 {
+	if left := s.topics.closeAll(ctx, nil); left > 0 {
 		s.log.Warn("Ledgers do not answer: topics are not handed over, their next owners recover them", "topics", left)
 	}
 }
 
-// closeAll closes every topic and returns how many have not closed, or not in order, when ctx ends or none has closed for
-// a while.
-func (ts *topics) closeAll(ctx context.Context) (left int) {
-	all := ts.all(nil)
+// closeAll closes the topics of a bundle, or of all (nil), and returns how many have not closed, or not in order, when ctx
+// ends or none has closed for a while.
+func (ts *topics) closeAll(ctx context.Context, b *bundle) (left int) {
+	all := ts.all(b)
 	done := make(chan error, len(all))
 	for _, h := range all {
 		ts.unload(h, func(err error) { done <- err })

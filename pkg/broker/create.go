@@ -118,7 +118,7 @@ func (d Directory) create(ctx context.Context, r topicRecords, named bool) error
 
 func (d Directory) mayCreate(ctx context.Context, r topicRecords, named bool) error {
 	whole := r.name.Partitioned()
-	switch err := cmp.Or(r.stranded(), d.checkNamespace(ctx, r.name.NamespaceName())); {
+	switch err := cmp.Or(r.stranded(), d.useNamespace(ctx, r.name.NamespaceName())); {
 	case err != nil:
 		return err
 	case r.whole.deleting():
@@ -136,7 +136,7 @@ func (d Directory) mayCreate(ctx context.Context, r topicRecords, named bool) er
 // prepare creates a topic that is about to be opened, unless it is stored.
 func (d Directory) prepare(ctx context.Context, name protocol.TopicName) (stranded bool, err error) {
 	if !name.IsPersistent() {
-		return false, d.checkNamespace(ctx, name.NamespaceName())
+		return false, d.useNamespace(ctx, name.NamespaceName())
 	}
 	r, err := d.topicRecords(ctx, name)
 	if err != nil || r.stored {

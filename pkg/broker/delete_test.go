@@ -377,7 +377,7 @@ func TestNamespaces(t *testing.T) {
 		d.CreateTenant(ctx, "acme", []byte("null")), nil,
 		d.CreateTenant(ctx, "acme", nil), ErrTenantExists,
 		d.CreateTenant(ctx, "public", nil), ErrTenantExists,
-		d.CreateTenant(ctx, "a b/c", nil), protocol.ErrBadNamespace,
+		d.CreateTenant(ctx, "a b/c", nil), ErrInvalidName,
 		d.CreateNamespace(ctx, ns("acme/one"), []byte(`{"bundles":{"numBundles":3},"x":1}`)), policy.ErrNotSupported,
 		d.CreateNamespace(ctx, ns("acme/one"), []byte(`{"bundles":{"numBundles":3},"deleted":false}`)), nil,
 		d.CreateNamespace(ctx, ns("acme/one"), nil), ErrNamespaceExists,
@@ -389,14 +389,14 @@ func TestNamespaces(t *testing.T) {
 	p := connect(t, s)
 	p.producer(topicName, 1, "")
 	s.owners.mu.Lock()
-	if n := s.owners.mu.counts["acme/one"]; n != 3 {
+	if n := len(s.owners.mu.boundaries[ns("acme/one")]) - 1; n != 3 {
 		t.Errorf("%d bundles", n)
 	}
 	s.owners.mu.Unlock()
 	if got, err := d.Namespaces(ctx, "acme"); err != nil || !slices.Equal(got, []string{"acme/one", "acme/two"}) {
 		t.Errorf("%q, %v", got, err)
 	}
-	if got, err := d.NamespacePolicies(ctx, ns("acme/one")); err != nil || string(got) != `{"bundles":{"numBundles":3}}` {
+	if got, err := d.NamespacePolicies(ctx, ns("acme/one")); err != nil || !strings.Contains(string(got), `"numBundles":3}`) {
 		t.Errorf("%s, %v", got, err)
 	}
 	_, noTopics := d.NamespaceTopics(ctx, ns("acme/three"))
@@ -411,7 +411,7 @@ func TestNamespaces(t *testing.T) {
 		t.Errorf("%q, %v", got, err)
 	}
 	steps(t, d.CreateNamespace(ctx, ns("acme/one"), nil), nil)
-	if got, err := d.Tenants(ctx); err != nil || !slices.Equal(got, []string{"acme", "public"}) {
+	if got, err := d.Tenants(ctx); err != nil || !slices.Equal(got, []string{"acme", "public", "pulsar"}) {
 		t.Errorf("%q, %v", got, err)
 	}
 }

@@ -1,33 +1,30 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
-	"strconv"
-	"strings"
 
 	"geminga/pkg/metadata"
 	"geminga/pkg/protocol"
 )
 
-// Outcomes of changes to tenants and namespaces, for the admin API, in Pulsar's words, which its clients print and test.
+// Outcomes of changes to namespaces, for the admin API, in Pulsar's words, which its clients print and test.
 //
 //nolint:staticcheck // the words
 var (
-	ErrNoTenant          = errors.New("Tenant does not exist")
-	ErrTenantExists      = errors.New("Tenant already exist")
 	ErrNoNamespace       = errors.New("Namespace does not exist")
 	ErrNamespaceExists   = errors.New("Namespace already exists")
 	ErrNamespaceNotEmpty = errors.New("Cannot delete non empty namespace")
 	ErrBadPolicies       = errors.New("policies must be a JSON object")
 )
 
-// With allowAutoNamespaceCreation a namespace is there from the first use of a topic in it. Its record, then, holds the number of its
-// bundles; one that an administrator makes has those policies too that are enforced (parsePolicies). A namespace that is
-// deleted leaves its record with a mark, and its owner records: the epochs of bundles must go on, should it come back.
+// With allowAutoNamespaceCreation a namespace comes with its first topic. Its record holds its bundles and its policies. A
+// deleted namespace leaves its record with a mark, and its owner records: the epochs of bundles must go on, should it come back.
 
 // namespaceRecord is the value of a NamespaceKey. Fields that are not known are kept.
 type namespaceRecord struct {
@@ -39,6 +36,8 @@ const (
 	fieldBundles  = "bundles"
 	fieldPolicies = "policies"
 	fieldDeleted  = "deleted"
+	fieldUnused   = "unused"        // only a lookup has named the namespace, and needed its bundles
+	fieldDeleting = "deletingUntil" // Unix time
 )
 
 func decodeNamespace(item metadata.Item) (namespaceRecord, error) {
@@ -52,7 +51,22 @@ func decodeNamespace(item metadata.Item) (namespaceRecord, error) {
 	return r, nil
 }
 
-func (r *namespaceRecord) exists() bool { return r.version != 0 && r.fields[fieldDeleted] == nil }
+func (r *namespaceRecord) exists() bool {
+	return r.version != 0 && r.fields[fieldDeleted] == nil && r.fields[fieldUnused] == nil
+}
+
+const defaultNamespace = defaultTenant + "/default"
+
+// existsAs is exists, but public/default needs no record.
+func (r *namespaceRecord) existsAs(ns protocol.NamespaceName) bool {
+	return r.exists() || r.version == 0 && ns.String() == defaultNamespace
+}
+
+func (r *namespaceRecord) unmark() {
+	delete(r.fields, fieldDeleted)
+	delete(r.fields, fieldUnused)
+	delete(r.fields, fieldDeleting)
+}
 
 func (d Directory) namespace(ctx context.Context, ns protocol.NamespaceName) (namespaceRecord, error) {
 	item, err := d.get(ctx, namespaceKey(ns))
@@ -62,13 +76,55 @@ func (d Directory) namespace(ctx context.Context, ns protocol.NamespaceName) (na
 	return decodeNamespace(item)
 }
 
-// existingNamespace reads the record of a namespace that was made or used, or of public/default, which needs neither.
+// noTenantError is ErrNoNamespace where the tenant is missing too. Admin clients compare its text.
+type noTenantError struct{}
+
+func (noTenantError) Error() string { return ErrNoTenant.Error() }
+func (noTenantError) Unwrap() error { return ErrNoNamespace }
+
+// existingNamespace reads the record of a namespace that exists. One that has topics does, whatever its record says: a topic
+// may have been created while it was deleted, or by an earlier build. The record is mended then.
 func (d Directory) existingNamespace(ctx context.Context, ns protocol.NamespaceName) (namespaceRecord, error) {
 	r, err := d.namespace(ctx, ns)
-	if err == nil && !r.exists() && (ns.Tenant != defaultTenant || ns.Local() != "default") {
-		err = ErrNoNamespace
+	if err != nil || r.existsAs(ns) {
+		return r, err
 	}
-	return r, err
+	switch topics, err := d.persistentTopics(ctx, ns); {
+	case err != nil:
+		return r, err
+	case len(topics) > 0:
+		return d.ensureNamespace(ctx, ns)
+	}
+	if _, err = d.tenant(ctx, ns.Tenant); errors.Is(err, ErrNoTenant) {
+		return r, noTenantError{}
+	}
+	return r, cmp.Or(err, ErrNoNamespace)
+}
+
+// ensureNamespace makes a namespace unless it exists.
+func (d Directory) ensureNamespace(ctx context.Context, ns protocol.NamespaceName) (namespaceRecord, error) {
+	for {
+		r, err := d.namespace(ctx, ns)
+		if err != nil || r.existsAs(ns) {
+			return r, err
+		}
+		r.unmark()
+		if err := d.put(ctx, namespaceKey(ns), r.version, r.fields, nil); err != nil {
+			return r, err
+		}
+	}
+}
+
+// useNamespace comes before a topic is created. It makes the namespace, if that is needed and allowed.
+func (d Directory) useNamespace(ctx context.Context, ns protocol.NamespaceName) error {
+	read := d.ensureNamespace
+	if d.server.rules.Load().DisableAutoNamespaceCreation {
+		read = d.existingNamespace
+	}
+	if r, err := read(ctx, ns); err != nil || r.deleting() {
+		return fmt.Errorf("namespace %s: %w", ns, cmp.Or(err, errDeleting))
+	}
+	return nil
 }
 
 // checkNamespace refuses a namespace that does not exist and may not come with its first topic.
@@ -89,145 +145,101 @@ func (d Directory) CreateNamespace(ctx context.Context, ns protocol.NamespaceNam
 	if err != nil {
 		return err
 	}
-	tenants, err := d.Tenants(ctx)
-	if err != nil {
+	if _, err := d.tenant(ctx, ns.Tenant); err != nil {
 		return err
 	}
-	if !slices.Contains(tenants, ns.Tenant) {
-		return ErrNoTenant
-	}
-	r, err := d.namespace(ctx, ns)
-	switch {
-	case err != nil:
-		return err
-	case r.exists():
-		return ErrNamespaceExists
-	}
-	delete(r.fields, fieldDeleted)
-	delete(r.fields, fieldPolicies)
-	if len(p.all) > 0 {
-		if r.fields[fieldPolicies], err = json.Marshal(p.all); err != nil {
+	for {
+		if err := d.createNamespace(ctx, ns, p); !errors.Is(err, errConflict) {
 			return err
 		}
 	}
-	if p.bundles > 0 && r.fields[fieldBundles] == nil {
-		r.fields[fieldBundles] = json.RawMessage(strconv.Itoa(p.bundles))
-	}
-	return d.put(ctx, namespaceKey(ns), r.version, r.fields, ErrNamespaceExists)
 }
 
-// DeleteNamespace removes a namespace that has no topics.
-func (d Directory) DeleteNamespace(ctx context.Context, ns protocol.NamespaceName) error {
+func (d Directory) createNamespace(ctx context.Context, ns protocol.NamespaceName, p namespacePolicies) error {
 	r, err := d.namespace(ctx, ns)
-	switch {
-	case err != nil:
-		return err
-	case !r.exists():
-		return ErrNoNamespace
+	old, bad := r.boundaries()
+	if err != nil || bad != nil || r.exists() {
+		return cmp.Or(err, bad, ErrNamespaceExists)
 	}
-	topics, err := d.persistentTopics(ctx, ns)
-	switch {
-	case err != nil:
+	r.unmark()
+	if r.fields[fieldPolicies], err = json.Marshal(p.all); err != nil {
 		return err
-	case len(topics) > 0:
-		return ErrNamespaceNotEmpty
+	}
+	if p.bundles == nil {
+		p.bundles = d.server.defaultBoundaries()
+	}
+	if old != nil && len(old)+len(p.bundles) > metadata.MaxTxnParts {
+		p.bundles = old // too many to replace in one transaction
+	}
+	if err = d.putBoundaries(ctx, ns, r, p.bundles, Member{}); err == nil && len(p.all) > 0 {
+		d.server.policies.awaitChange(ctx, namespaceKey(ns), r.version)
+	}
+	return err
+}
+
+// DeleteNamespace removes a namespace that has no persistent topics.
+func (d Directory) DeleteNamespace(ctx context.Context, ns protocol.NamespaceName) error {
+	r, err := d.existingNamespace(ctx, ns)
+	if err != nil {
+		return err
+	}
+	if topics, err := d.persistentTopics(ctx, ns); err != nil || len(topics) > 0 {
+		return cmp.Or(err, ErrNamespaceNotEmpty)
 	}
 	if err := d.server.schemas.DeleteNamespace(ctx, ns.Tenant, ns.Local()); err != nil {
 		return err
 	}
 	delete(r.fields, fieldPolicies)
 	r.fields[fieldDeleted] = json.RawMessage("true")
-	return d.put(ctx, namespaceKey(ns), r.version, r.fields, ErrNoNamespace)
+	return d.put(ctx, namespaceKey(ns), r.version, r.fields, errConflict)
 }
 
-// NamespacePolicies returns the policies of a namespace, as a JSON object.
+// NamespacePolicies returns the policies and the bundles of a namespace, as the JSON object that Pulsar shows.
 func (d Directory) NamespacePolicies(ctx context.Context, ns protocol.NamespaceName) ([]byte, error) {
-	r, err := d.existingNamespace(ctx, ns)
-	switch {
-	case err != nil:
+	own, applied, err := d.PoliciesOfNamespace(ctx, ns)
+	if err != nil {
 		return nil, err
-	case r.fields[fieldPolicies] == nil:
-		return []byte("{}"), nil
 	}
-	return r.fields[fieldPolicies], nil
+	own.Replication, own.AutoUpdateSchema = []string{d.ClusterName()}, applied.AutoUpdateSchema
+	fields, bad := own.Shown()
+	bundles, err := d.Bundles(ctx, ns)
+	if err := cmp.Or(err, bad); err != nil {
+		return nil, err
+	}
+	if fields[fieldBundles], err = json.Marshal(bundles); err != nil {
+		return nil, err
+	}
+	return json.Marshal(fields)
 }
 
-// Namespaces returns the namespaces of a tenant.
+// Namespaces returns the namespaces of a tenant, sorted.
 func (d Directory) Namespaces(ctx context.Context, tenant string) ([]string, error) {
-	tenants, err := d.Tenants(ctx)
-	if err != nil {
+	if _, err := d.tenant(ctx, tenant); err != nil {
 		return nil, err
 	}
-	if !slices.Contains(tenants, tenant) {
-		return nil, ErrNoTenant
-	}
-	names, err := d.list(ctx, metadata.NamespacePrefix(tenant), func(item metadata.Item) bool {
-		r, err := decodeNamespace(item)
-		return err == nil && r.exists()
-	})
-	for i := range names {
-		names[i] = tenant + "/" + names[i]
-	}
-	return names, err
-}
-
-// defaultTenant is there from the beginning.
-const defaultTenant = "public"
-
-// Tenants returns all tenants: those that were made, and those that have namespaces because somebody uses topics there.
-func (d Directory) Tenants(ctx context.Context) ([]string, error) {
-	all := func(metadata.Item) bool { return true }
-	made, err := d.list(ctx, metadata.TenantsPrefix, all)
-	if err != nil {
-		return nil, err
-	}
-	used, err := d.list(ctx, metadata.NamespacesPrefix, all)
-	if err != nil {
-		return nil, err
-	}
-	names := append(append(made, used...), defaultTenant)
-	slices.Sort(names)
-	return slices.Compact(names), nil
-}
-
-// CreateTenant makes a tenant. What it may do is kept and not looked at yet.
-func (d Directory) CreateTenant(ctx context.Context, tenant string, info []byte) error {
-	if _, err := protocol.ParseNamespaceName(tenant + "/default"); err != nil {
-		return err
-	}
-	if len(info) == 0 || string(info) == "null" {
-		info = []byte("{}")
-	}
-	if json.Unmarshal(info, &struct{}{}) != nil {
-		return ErrBadPolicies
-	}
-	tenants, err := d.Tenants(ctx)
-	if err != nil {
-		return err
-	}
-	if slices.Contains(tenants, tenant) {
-		return ErrTenantExists
-	}
-	return d.put(ctx, metadata.TenantKey(tenant), 0, json.RawMessage(info), ErrTenantExists)
-}
-
-// list returns the first parts of the keys below a prefix, each once, in order.
-func (d Directory) list(ctx context.Context, prefix string, take func(metadata.Item) bool) ([]string, error) {
+	prefix := metadata.NamespacePrefix(tenant)
 	items, err := d.items(ctx, prefix)
-	if err != nil {
-		return nil, err
+	names := map[string]bool{}
+	setOrDelete(names, defaultNamespace, tenant == defaultTenant)
+	for _, item := range items {
+		r, bad := decodeNamespace(item)
+		setOrDelete(names, tenant+"/"+nameBelow(prefix, item), bad == nil && r.exists())
 	}
-	names := []string{}
-	for i := range items {
-		if name, ok := firstPart(items[i].Key[len(prefix):]); ok && take(items[i]) {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names), nil
+	return slices.Sorted(maps.Keys(names)), err
 }
 
-func firstPart(rest string) (string, bool) {
-	part, _, _ := strings.Cut(rest, "/")
-	return metadata.Unescape(part)
+// NamespaceSubscriptions returns the durable subscriptions of a namespace by the full names of their topics. It opens none.
+func (d Directory) NamespaceSubscriptions(ctx context.Context, ns protocol.NamespaceName) (map[string][]string, error) {
+	if _, err := d.existingNamespace(ctx, ns); err != nil {
+		return nil, err
+	}
+	prefix, model := metadata.NamespaceCursorPrefix(ns.Tenant, ns.Local(), protocol.Persistent), newTopicSet(ns).model
+	cursors, err := d.items(ctx, prefix)
+	byTopic := map[string][]string{}
+	for _, cursor := range cursors {
+		name := model.WithLocal(nameBelow(prefix, cursor)).String()
+		subscription, _ := metadata.CursorName(cursor.Key)
+		byTopic[name] = append(byTopic[name], subscription)
+	}
+	return byTopic, err
 }

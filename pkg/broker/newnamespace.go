@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 
 	"geminga/pkg/policy"
 )
@@ -28,7 +29,7 @@ func neutral(name string) any {
 
 // namespacePolicies are what a namespace is created with. All is what is stored.
 type namespacePolicies struct {
-	bundles int // 0: the broker's number
+	bundles Boundaries // nil: the broker's number
 	all     map[string]json.RawMessage
 }
 
@@ -45,7 +46,7 @@ func parsePolicies(text []byte, cluster string) (p namespacePolicies, err error)
 		if json.Unmarshal(fields[name], &v) != nil {
 			return p, ErrBadPolicies
 		}
-		if asksNothing(v) || v == neutral(name) {
+		if asksNothing(v) || v == "" || v == neutral(name) {
 			continue
 		}
 		if err := p.take(name, fields[name]); err != nil {
@@ -61,6 +62,7 @@ func (p *namespacePolicies) take(name string, text json.RawMessage) (err error) 
 	switch name {
 	case fieldBundles:
 		p.bundles, err = bundlesIn(text)
+		return err
 	case "clusterThatCanDeleteNamespace":
 		return nil // no policy: the Java client 4.0 derives it from replication_clusters
 	default:
@@ -72,19 +74,26 @@ func (p *namespacePolicies) take(name string, text json.RawMessage) (err error) 
 	return err
 }
 
-// bundlesIn reads a number of bundles. Which hashes each has cannot be chosen.
-func bundlesIn(text json.RawMessage) (int, error) {
-	var b struct {
-		NumBundles int      `json:"numBundles"`
-		Boundaries []string `json:"boundaries"`
+// bundlesIn reads the boundaries of bundles, or else their number.
+func bundlesIn(text json.RawMessage) (b Boundaries, _ error) {
+	var data bundlesData
+	if json.Unmarshal(text, &data) != nil || data.NumBundles < 0 || data.NumBundles > maxBundles {
+		return nil, fmt.Errorf("%w, and bundles one with boundaries, or with numBundles up to %d", ErrBadPolicies, maxBundles)
 	}
-	if json.Unmarshal(text, &b) != nil || b.NumBundles < 0 || b.NumBundles > maxBundles {
-		return 0, ErrBadPolicies
+	if len(data.Boundaries) == 0 && data.NumBundles > 0 {
+		return evenBoundaries(data.NumBundles), nil
 	}
-	if len(b.Boundaries) > 0 && (b.NumBundles != 1 || !slices.Equal(b.Boundaries, []string{"0x00000000", "0xffffffff"})) {
-		return 0, fmt.Errorf("boundaries of bundles: %w", policy.ErrNotSupported)
+	for _, boundary := range data.Boundaries {
+		hash, err := strconv.ParseUint(boundary, 0, 32)
+		if err != nil {
+			return nil, fmt.Errorf("%w: boundaries of bundles: %w", policy.ErrMalformed, err)
+		}
+		b = append(b, uint32(hash))
 	}
-	return b.NumBundles, nil
+	if slices.Sort(b); b != nil && !b.valid() {
+		return nil, fmt.Errorf("%w: boundaries of bundles must differ, and reach from 0x00000000 to 0xffffffff", policy.ErrMalformed)
+	}
+	return b, nil
 }
 
 // asksNothing reports that a value is null, or has nothing but such values in it.

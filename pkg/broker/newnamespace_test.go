@@ -18,9 +18,9 @@ func TestPolicies(t *testing.T) {
 		`{}`:                             "",
 		`{"deduplicationEnabled":false}`: "deduplicationEnabled", // the broker's setting may say true
 		`{"bundles":null}`:               "",
-		`{"bundles":{"numBundles":3}}`:   "bundles",
+		`{"bundles":{"numBundles":3}}`:   "",
 		`{"auth_policies":{"namespace_auth":{"anonymous":["produce","consume"]}}}`:                                                                "auth_policies",
-		`{"bundles":{"numBundles":1,"boundaries":["0x00000000","0xffffffff"]},"publishMaxMessageRate":{"here":{"publishThrottlingRateInMsg":5}}}`: "bundles publishMaxMessageRate",
+		`{"bundles":{"numBundles":1,"boundaries":["0x00000000","0xffffffff"]},"publishMaxMessageRate":{"here":{"publishThrottlingRateInMsg":5}}}`: "publishMaxMessageRate",
 		`{"deleted":false,"migrated":false,"encryption_required":false,"offload_threshold":-1,"subscription_auth_mode":"None","max_consumers_per_topic":null,` +
 			`"auth_policies":{"namespace_auth":{},"topicAuth":{}},"backlog_quota_map":{},"replication_clusters":["here"],` +
 			`"clusterThatCanDeleteNamespace":"here"}`: "replication_clusters",
@@ -36,7 +36,7 @@ func TestPolicies(t *testing.T) {
 		`{"bundles":{"numBundles":-1}}`: ErrBadPolicies,
 		`{"publishMaxMessageRate":7}`:   policy.ErrMalformed,
 		`{"replication_clusters":7}`:    policy.ErrMalformed,
-		`{"bundles":{"numBundles":2,"boundaries":["0x00000000","0x10000000","0xffffffff"]}}`: policy.ErrNotSupported,
+		`{"bundles":{"numBundles":2,"boundaries":["0x00000000","0x10000000","0xfffffffe"]}}`: policy.ErrMalformed,
 		`{"replication_clusters":["here","there"]}`:                                          policy.ErrNotSupported,
 		`{"deduplicationEnabled":7}`:                                                         policy.ErrMalformed,
 		`{"schema_compatibility_strategy":"SIDEWAYS"}`:                                       policy.ErrMalformed,

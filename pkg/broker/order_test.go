@@ -556,7 +556,7 @@ func TestBundleNames(t *testing.T) {
 		found := false
 		for i := range 1000 {
 			n, _ := protocol.ParseTopicName(name(i))
-			found = found || bundleName(n, count) == want
+			found = found || evenBoundaries(count).Of(n.String()).String() == want
 		}
 		if !found {
 			t.Errorf("no topic is in %s of %d", want, count)

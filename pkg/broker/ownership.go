@@ -38,9 +38,9 @@ type ownership struct {
 	server *Server
 	mu     struct {
 		sync.Mutex
-		counts  map[string]int // bundles of a namespace
-		waiting map[string][]func(int, error)
-		bundles map[string]*bundle // by key
+		boundaries map[protocol.NamespaceName]Boundaries // may be from before a split
+		waiting    map[protocol.NamespaceName][]func(Boundaries, error)
+		bundles    map[string]*bundle // by key
 	}
 }
 
@@ -52,7 +52,7 @@ type bundle struct {
 	owned   bool
 	epoch   ledger.Epoch
 	version int64 // of the record
-	busy    bool  // a search is under way
+	busy    bool  // a search or an unloading is under way
 	stale   bool  // the record has changed since the search has read it
 	waiting []seeker
 }
@@ -67,8 +67,8 @@ const maxAttempts = 5
 
 func (o *ownership) init(s *Server) {
 	o.server = s
-	o.mu.counts = make(map[string]int)
-	o.mu.waiting = make(map[string][]func(int, error))
+	o.mu.boundaries = make(map[protocol.NamespaceName]Boundaries)
+	o.mu.waiting = make(map[protocol.NamespaceName][]func(Boundaries, error))
 	o.mu.bundles = make(map[string]*bundle)
 }
 
@@ -76,11 +76,12 @@ func (o *ownership) init(s *Server) {
 func (o *ownership) owned(n protocol.TopicName) *bundle {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	count := o.mu.counts[n.NamespaceName().String()]
-	if count == 0 {
+	ns := n.NamespaceName()
+	all := o.mu.boundaries[ns]
+	if all == nil {
 		return nil
 	}
-	if b := o.mu.bundles[bundleKey(n, count)]; b != nil && b.owned {
+	if b := o.mu.bundles[all.Of(n.String()).key(ns)]; b != nil && b.owned {
 		return b
 	}
 	return nil
@@ -89,20 +90,27 @@ func (o *ownership) owned(n protocol.TopicName) *bundle {
 // lookup finds who serves a topic, and takes its bundle if it is ours to take. done comes on any goroutine, perhaps
 // inline.
 func (o *ownership) lookup(n protocol.TopicName, authoritative bool, done func(place, error)) {
+	o.lookupHash(n.NamespaceName(), TopicHash(n.String()), seeker{authoritative, done}, 0)
+}
+
+// lookupHash reads the boundaries again when they have led to a retired bundle.
+func (o *ownership) lookupHash(ns protocol.NamespaceName, hash uint32, s seeker, attempt int) {
 	if o.server.urls.Load() == nil || o.server.closing.Load() {
-		done(place{}, errShuttingDown)
+		s.done(place{}, errShuttingDown)
 		return
 	}
-	if b := o.owned(n); b != nil {
-		done(place{bundle: b}, nil)
-		return
-	}
-	o.bundles(n.NamespaceName(), func(count int, err error) {
+	o.boundaries(ns, attempt > 0, func(all Boundaries, err error) {
 		if err != nil {
-			done(place{}, err)
+			s.done(place{}, err)
 			return
 		}
-		o.seek(bundleKey(n, count), seeker{authoritative, done})
+		o.seek(all.at(hash).key(ns), seeker{s.authoritative, func(p place, err error) {
+			if errors.Is(err, errRetired) && attempt < maxAttempts {
+				o.lookupHash(ns, hash, s, attempt+1)
+				return
+			}
+			s.done(p, err)
+		}})
 	})
 }
 
@@ -142,12 +150,10 @@ func (o *ownership) read(b *bundle, authoritative bool, attempt int) {
 			o.finish(b, place{}, fmt.Errorf("%w: %w", errMetadata, err))
 			return
 		}
-		var info metadata.OwnerInfo
-		if item.Version != 0 {
-			if err := json.Unmarshal(item.Value, &info); err != nil {
-				o.finish(b, place{}, fmt.Errorf("owner record %s does not decode: %w", b.key, err))
-				return
-			}
+		info, err := decodeOwner(item)
+		if err != nil {
+			o.finish(b, place{}, err)
+			return
 		}
 		o.decide(b, info, item.Version, authoritative, attempt)
 	})
@@ -157,8 +163,8 @@ func (o *ownership) read(b *bundle, authoritative bool, attempt int) {
 func (o *ownership) decide(b *bundle, info metadata.OwnerInfo, version int64, authoritative bool, attempt int) {
 	me := &o.server.opts
 	if info.Broker == me.ID && info.Incarnation == me.Incarnation {
-		// Ours by a compare-and-set whose answer was lost, or given up by us a moment ago: its epoch is used up by then,
-		// so it is taken anew.
+		// Ours by a compare-and-set whose answer was lost, or by an unload or a split. Or given up by us a moment ago: its
+		// epoch is used up by then, so it is taken anew.
 		if !o.take(b, info.Epoch, version) {
 			o.claim(b, info, version, authoritative, attempt)
 		}
@@ -230,24 +236,14 @@ func (o *ownership) claim(b *bundle, old metadata.OwnerInfo, version int64, auth
 		o.finish(b, place{}, errShuttingDown)
 		return
 	}
-	u := s.urls.Load()
-	info := metadata.OwnerInfo{
-		Broker: s.opts.ID, Incarnation: s.opts.Incarnation, Epoch: old.Epoch + 1, ServiceURL: u.plain, TLSURL: u.tls,
-		WebURL: s.opts.AdvertisedWebURL,
-	}
-	value, err := json.Marshal(info)
-	if err != nil {
-		o.finish(b, place{}, err)
-		return
-	}
-	var txn metadata.Txn
-	txn = txn.If(b.key, version).Then(metadata.Put(b.key, value))
+	epoch := old.Epoch + 1
+	txn := metadata.Txn{}.If(b.key, version).Then(metadata.Put(b.key, ownerRecord(o.live()[0], epoch)))
 	s.opts.Store.Commit(txn, func(out metadata.Outcome, err error) {
 		if err != nil || out.Err != nil || len(out.Versions) != 1 {
 			o.read(b, authoritative, attempt+1) // lost the race, or do not know: the record tells
 			return
 		}
-		if !o.take(b, info.Epoch, out.Versions[0]) {
+		if !o.take(b, epoch, out.Versions[0]) {
 			o.read(b, authoritative, attempt+1)
 		}
 	})
@@ -353,11 +349,11 @@ func (o *ownership) releaseAll(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// live returns the brokers that are alive, this one always among them.
+// live returns the brokers that are alive, this one first.
 func (o *ownership) live() []Member {
 	s := o.server
 	u := cmp.Or(s.urls.Load(), &urls{}) // a client may be served before listen has returned
-	me := Member{ID: s.opts.ID, Incarnation: s.opts.Incarnation, ServiceURL: u.plain, TLSURL: u.tls}
+	me := Member{ID: s.opts.ID, Incarnation: s.opts.Incarnation, ServiceURL: u.plain, TLSURL: u.tls, WebURL: s.opts.AdvertisedWebURL}
 	out := []Member{me}
 	if s.opts.Members != nil {
 		for _, m := range s.opts.Members.Brokers() {

@@ -25,7 +25,7 @@ var (
 	ErrStrayPartition  = errors.New("no consumer of the partitioned topic would read it: delete it, or ask for more partitions")
 )
 
-var errDeleting = errors.New("the partitioned topic is being deleted")
+var errDeleting = errors.New("a deletion is under way")
 
 // partitioned is the record of a partitioned topic, the value of a PartitionedKey. The partitions are topics of their own,
 // which are created when they are first used (create.go); lists of topics name them before.
@@ -123,7 +123,7 @@ func (d Directory) CreatePartitions(ctx context.Context, name protocol.TopicName
 	case name.Partition >= 0:
 		return fmt.Errorf("%w: %s is a partition", protocol.ErrBadTopicName, name)
 	}
-	if err := d.checkNamespace(ctx, name.NamespaceName()); err != nil {
+	if err := d.useNamespace(ctx, name.NamespaceName()); err != nil {
 		return err
 	}
 	for {
@@ -229,12 +229,17 @@ const partitionsAtOnce = 100
 
 // EachPartition calls do for all partitions of a topic, many at a time, whether some fail or not.
 func EachPartition(name protocol.TopicName, partitions int, do func(protocol.TopicName) error) error {
-	failed, places := make([]error, partitions), make(chan struct{}, partitionsAtOnce)
+	return Each(partitions, func(i int) error { return do(name.WithPartition(i)) })
+}
+
+// Each calls do for 0 to n-1 in the same way.
+func Each(n int, do func(int) error) error {
+	failed, places := make([]error, n), make(chan struct{}, partitionsAtOnce)
 	var all sync.WaitGroup
 	for i := range failed {
 		places <- struct{}{}
 		all.Go(func() {
-			failed[i] = do(name.WithPartition(i))
+			failed[i] = do(i)
 			<-places
 		})
 	}

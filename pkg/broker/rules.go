@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"geminga/pkg/managedledger"
-	"geminga/pkg/metadata"
 	"geminga/pkg/policy"
 	"geminga/pkg/protocol"
 )
@@ -19,6 +18,9 @@ type TopicRules struct {
 	DisableAutoSubscriptionCreation bool // allowAutoSubscriptionCreation=false
 	AutoPartitioned                 bool // allowAutoTopicCreationType=partitioned: topics that clients make have partitions
 	DefaultPartitions               int  // defaultNumPartitions: so many
+
+	ForceDeleteNamespaces bool // forceDeleteNamespaceAllowed
+	ForceDeleteTenants    bool // forceDeleteTenantAllowed
 
 	DeleteInactive bool // brokerDeleteInactiveTopicsEnabled
 	// CaughtUp deletes topics whose subscriptions have no backlog, too; else those without subscriptions only
@@ -58,7 +60,7 @@ func (s *Server) sweep(ctx context.Context) {
 // One of the live brokers does it for all; should two think that they are the one, no harm is done.
 func (s *Server) clear(ctx context.Context) {
 	for s.nextCheck(ctx) {
-		if candidate(metadata.LeftoversPrefix, s.owners.live()).ID != s.opts.ID {
+		if s.Directory().Leader().ID != s.opts.ID {
 			continue
 		}
 		_, err := await(ctx, "delete leftovers", func(done func(struct{}, error)) {

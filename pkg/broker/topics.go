@@ -191,6 +191,9 @@ func (ts *topics) open(name protocol.TopicName, b *bundle, done func(*hosted, er
 	h = ts.addLocked(name, b)
 	h.waiting = []func(*hosted, error){done}
 	ts.mu.Unlock()
+	if !ts.server.owners.holds(b) { // whoever closed the topics of the bundle may have missed this one
+		ts.unload(h, func(error) {})
+	}
 	ts.enqueue(h)
 }
 

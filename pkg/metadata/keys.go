@@ -10,12 +10,13 @@ import (
 // The layout of the keys. Values are JSON unless said.
 //
 //	/cluster                                          ClusterInfo
+//	/clusters/<name>                                  what administrators have stored about a cluster
 //	/counters/ledger                                  decimal text: the ledger ids given out
 //	/counters/lonepartitions                          decimal text: topics created as t-partition-i where there was no t
 //	/bookies/<bookie>                                 BookieInfo
 //	/bookiemodes/<bookie>                             BookieMode
 //	/groups/<group>                                   GroupInfo
-//	/owners/<tenant>/<namespace>/<bundle>             OwnerInfo
+//	/owners/<tenant>/<namespace>/<bundle>             OwnerInfo, or "retired" after a split
 //	/tenants/<tenant>
 //	/namespaces/<tenant>/<namespace>
 //	/partitioned/<tenant>/<namespace>/<domain>/<topic>
@@ -40,6 +41,7 @@ const (
 
 	BookiesPrefix     = "/bookies/"
 	BookieModesPrefix = "/bookiemodes/"
+	ClustersPrefix    = "/clusters/"
 	GroupsPrefix      = "/groups/"
 	OwnersPrefix      = "/owners/"
 	TenantsPrefix     = "/tenants/"
@@ -76,6 +78,9 @@ func OwnerKey(tenant, namespace, bundle string) string {
 
 // OwnerPrefix is before the OwnerKeys of all bundles of a namespace.
 func OwnerPrefix(tenant, namespace string) string { return join(OwnersPrefix, tenant, namespace) + "/" }
+
+// ClusterDataKey is the key of the addresses of a cluster.
+func ClusterDataKey(name string) string { return ClustersPrefix + Escape(name) }
 
 // TenantKey is the key of a tenant.
 func TenantKey(tenant string) string { return TenantsPrefix + Escape(tenant) }
@@ -128,6 +133,11 @@ func CursorKey(topicKey, subscription string) string {
 
 // CursorPrefix is before the CursorKeys of all subscriptions of a topic.
 func CursorPrefix(topicKey string) string { return CursorsPrefix + below(topicKey) + "/" }
+
+// NamespaceCursorPrefix is before the CursorKeys of all topics of a namespace and domain.
+func NamespaceCursorPrefix(tenant, namespace, domain string) string {
+	return join(CursorsPrefix, tenant, namespace, domain) + "/"
+}
 
 // CursorName returns the subscription of a CursorKey.
 func CursorName(key string) (string, bool) {

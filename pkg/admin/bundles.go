@@ -1,0 +1,198 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"geminga/pkg/broker"
+	"geminga/pkg/protocol"
+)
+
+// Bundles knows the bundles of namespaces. UnloadBundle and SplitBundle are for the owner.
+type Bundles interface {
+	Lister
+	Bundles(ctx context.Context, ns protocol.NamespaceName) (broker.Boundaries, error)
+	BundlesInUse(ctx context.Context, ns protocol.NamespaceName) ([]broker.Range, error)
+	LocateBundle(ctx context.Context, ns protocol.NamespaceName, r broker.Range, authoritative bool) (broker.Location, error)
+	UnloadBundle(ctx context.Context, ns protocol.NamespaceName, r broker.Range, destination string) error
+	SplitBundle(ctx context.Context, ns protocol.NamespaceName, r broker.Range, at []uint32, release bool) error
+}
+
+const pathBundle = pathNamespace + "/{bundle}"
+
+func (h *handler) bundleRoutes() []route {
+	return []route{
+		{"GET", pathNamespace + "/bundles", tenantAdmin, "the boundaries of the bundles", inNamespace(h, serveBundles)},
+		{"GET", "/lookup/v2/topic/{domain}/{tenant}/{namespace}/{topic}/bundle", mayLookUp, "the bundle of a topic", onTopic(h, serveBundleOfTopic)},
+		{"GET", pathBundle + "/topicHashPositions", tenantAdmin, "the hashes of a bundle's topics, or of the named `topics`", inNamespace(h, serveHashes)},
+		{"PUT", pathNamespace + "/unload", superuser, "unload all bundles", inNamespace(h, h.unloadNamespace)},
+		{"PUT", pathBundle + "/unload", superuser, "close a bundle's topics and release it, or give it to `destinationBroker`", h.onBundleOwner(unloadBundle)},
+		{"PUT", pathBundle + "/split", superuser, "split a bundle by `splitAlgorithmName`; with `unload`, release the parts", h.onBundleOwner(splitBundle)},
+	}
+}
+
+func serveBundles(b Bundles, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+	return answerOK(w)(b.Bundles(r.Context(), ns))
+}
+
+func serveBundleOfTopic(b Bundles, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	all, err := b.Bundles(r.Context(), name.NamespaceName())
+	if err == nil {
+		writeText(w, http.StatusOK, all.Of(name.String()).String())
+	}
+	return err
+}
+
+// bundleNamed takes a range, or LARGEST for the bundle with most topics.
+func bundleNamed(ctx context.Context, b Bundles, ns protocol.NamespaceName, name string) (broker.Range, error) {
+	all, err := b.Bundles(ctx, ns)
+	if err != nil {
+		return broker.Range{}, err
+	}
+	if name != "LARGEST" {
+		return all.Named(name)
+	}
+	names, err := b.NamespaceTopics(ctx, ns)
+	largest, topics := broker.Range{High: all[1]}, map[broker.Range]int{}
+	for _, name := range names {
+		r := all.Of(name)
+		if topics[r]++; topics[r] > topics[largest] {
+			largest = r
+		}
+	}
+	return largest, err
+}
+
+// inBundle keeps the topics of the bundle that a request names in its path or query; all, if it names none.
+func inBundle(b Bundles, ns protocol.NamespaceName, r *http.Request, topics []string) ([]string, error) {
+	name := cmp.Or(r.PathValue("bundle"), r.URL.Query().Get("bundle"))
+	if name == "" {
+		return topics, nil
+	}
+	bundle, err := bundleNamed(r.Context(), b, ns, name)
+	return slices.DeleteFunc(topics, func(topic string) bool { return !bundle.Has(topic) }), err
+}
+
+func serveHashes(b Bundles, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+	names, err := b.NamespaceTopics(r.Context(), ns)
+	if err == nil {
+		names, err = inBundle(b, ns, r, names)
+	}
+	wanted, hashes := map[string]bool{}, map[string]uint32{}
+	for _, text := range r.URL.Query()["topics"] {
+		if twice, bad := url.QueryUnescape(text); bad == nil && !strings.Contains(text, "/") { // as the Java client sends it
+			text = twice
+		}
+		name, bad := protocol.ParseTopicName(text)
+		wanted[name.String()], err = true, cmp.Or(err, bad)
+	}
+	for _, text := range names {
+		if name, _ := protocol.ParseTopicName(text); len(wanted) == 0 || wanted[text] || wanted[name.Partitioned().String()] {
+			hashes[text] = broker.TopicHash(text)
+		}
+	}
+	return answerOK(w)(map[string]any{"namespace": ns.String(), "bundle": r.PathValue("bundle"), "topicHashPositions": hashes}, err)
+}
+
+// onBundleOwner makes a change to a bundle of this broker, and redirects to the owner of any other.
+func (h *handler) onBundleOwner(change func(Bundles, protocol.NamespaceName, broker.Range, *http.Request) error) http.HandlerFunc {
+	return inNamespace(h, func(b Bundles, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+		bundle, err := bundleNamed(r.Context(), b, ns, r.PathValue("bundle"))
+		if err != nil {
+			return err
+		}
+		switch at, err := b.LocateBundle(r.Context(), ns, bundle, authoritative(r)); {
+		case err != nil:
+			return err
+		case !at.Here:
+			return h.redirect(w, r, at)
+		}
+		return answerDone(w, change(b, ns, bundle, r))
+	})
+}
+
+func unloadBundle(b Bundles, ns protocol.NamespaceName, bundle broker.Range, r *http.Request) error {
+	return b.UnloadBundle(r.Context(), ns, bundle, r.URL.Query().Get("destinationBroker"))
+}
+
+func (h *handler) unloadNamespace(b Bundles, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+	ctx := r.Context()
+	bundles, err := b.BundlesInUse(ctx, ns)
+	if err != nil {
+		return err
+	}
+	return answerDone(w, broker.Each(len(bundles), func(i int) error {
+		at, err := b.LocateBundle(ctx, ns, bundles[i], false)
+		switch {
+		case err != nil || !at.Owned:
+			return err
+		case at.Here:
+			return b.UnloadBundle(ctx, ns, bundles[i], "")
+		}
+		target := fmt.Sprintf("%s%s/namespaces/%s/%s/%s/unload", at.WebURL, pathAdmin, ns.Tenant, escape(ns.Local()), bundles[i])
+		return call{method: http.MethodPut}.send(ctx, h.opts.Client, target)
+	}))
+}
+
+// Values of splitAlgorithmName.
+const (
+	splitByRange     = "range_equally_divide"
+	splitByTopics    = "topic_count_equally_divide"
+	splitByPositions = "specified_positions_divide"
+)
+
+func splitBundle(b Bundles, ns protocol.NamespaceName, bundle broker.Range, r *http.Request) (err error) {
+	var at []uint32
+	query := r.URL.Query()
+	switch algorithm := cmp.Or(query.Get("splitAlgorithmName"), splitByRange); algorithm {
+	case splitByRange:
+		at = []uint32{bundle.Low + (bundle.High-bundle.Low)/2}
+	case splitByTopics:
+		names, err := b.NamespaceTopics(r.Context(), ns)
+		if at = medianHash(bundle, names); err != nil || at == nil {
+			return err // as in Pulsar, a bundle with fewer than two topics stays as it is
+		}
+	case splitByPositions:
+		if at, err = splitPositions(r); err != nil {
+			return err
+		}
+	default:
+		return fmt.Errorf("%w: splitAlgorithmName %.50q is none of %s, %s, %s", broker.ErrBadBundle, algorithm, splitByRange, splitByTopics, splitByPositions)
+	}
+	return b.SplitBundle(r.Context(), ns, bundle, at, query.Get("unload") == "true")
+}
+
+// medianHash returns the position that has half of a bundle's topics on each side, or nothing.
+func medianHash(bundle broker.Range, topics []string) []uint32 {
+	var hashes []uint32
+	for _, name := range topics {
+		if bundle.Has(name) {
+			hashes = append(hashes, broker.TopicHash(name))
+		}
+	}
+	if len(hashes) < 2 {
+		return nil
+	}
+	slices.Sort(hashes)
+	below, above := hashes[len(hashes)/2-1], hashes[len(hashes)/2]
+	return []uint32{above - (above-below)/2}
+}
+
+// splitPositions reads a JSON list in the body, and splitBoundaries in the query.
+func splitPositions(r *http.Request) (at []uint32, _ error) {
+	err := readJSON(r, &at)
+	for _, text := range r.URL.Query()["splitBoundaries"] {
+		hash, bad := strconv.ParseUint(text, 0, 32)
+		if bad != nil {
+			return nil, fmt.Errorf("%w: splitBoundaries: %w", errBadValue, bad)
+		}
+		at = append(at, uint32(hash))
+	}
+	return at, err
+}

@@ -1,0 +1,152 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"geminga/pkg/metadata"
+	"geminga/pkg/protocol"
+)
+
+// Outcomes of changes to tenants, in Pulsar's words, which its clients print and test.
+//
+//nolint:staticcheck // the words
+var (
+	ErrNoTenant       = errors.New("Tenant does not exist")
+	ErrTenantExists   = errors.New("Tenant already exist")
+	ErrTenantNotEmpty = errors.New("The tenant still has active namespaces")
+	ErrBadTenant      = errors.New("a tenant is a JSON object with the lists adminRoles and allowedClusters")
+	ErrInvalidName    = errors.New("name is not valid")
+)
+
+// These two tenants, and those that came with a topic, need no record. So a deleted tenant leaves deletedTenant.
+const (
+	defaultTenant = "public"
+	systemTenant  = "pulsar"
+	deletedTenant = `"deleted"`
+)
+
+// TenantInfo is kept and shown. Without authorization and geo-replication it has no effect.
+type TenantInfo struct {
+	AdminRoles      []string `json:"adminRoles"`
+	AllowedClusters []string `json:"allowedClusters"`
+}
+
+// checkName checks the name of a new tenant or cluster.
+func checkName(kind, name string) error {
+	if _, err := protocol.ParseNamespaceName(name + "/default"); err != nil || strings.Contains(name, "/") {
+		return fmt.Errorf("%s %w: %.100q is too long, or has more than letters, digits and -=:._", kind, ErrInvalidName, name)
+	}
+	return nil
+}
+
+// nameBelow returns the first part of an item's key behind a prefix.
+func nameBelow(prefix string, item metadata.Item) string {
+	part, _, _ := strings.Cut(item.Key[len(prefix):], "/")
+	name, _ := metadata.Unescape(part)
+	return name
+}
+
+// tenantsIn returns the set of tenants that exist according to records of tenants and of namespaces.
+func tenantsIn(tenants, namespaces []metadata.Item) map[string]bool {
+	exists := map[string]bool{defaultTenant: true, systemTenant: true}
+	for _, item := range tenants {
+		if item.Version != 0 {
+			exists[nameBelow(metadata.TenantsPrefix, item)] = string(item.Value) != deletedTenant
+		}
+	}
+	for _, item := range namespaces {
+		tenant := nameBelow(metadata.NamespacesPrefix, item)
+		if there, recorded := exists[tenant]; !there {
+			if r, _ := decodeNamespace(item); r.exists() || !recorded && r.fields[fieldUnused] == nil {
+				exists[tenant] = true
+			}
+		}
+	}
+	maps.DeleteFunc(exists, func(_ string, there bool) bool { return !there })
+	return exists
+}
+
+// Tenants returns all tenants, sorted.
+func (d Directory) Tenants(ctx context.Context) ([]string, error) {
+	tenants, err := d.items(ctx, metadata.TenantsPrefix)
+	if err != nil {
+		return nil, err
+	}
+	namespaces, err := d.items(ctx, metadata.NamespacesPrefix)
+	return slices.Sorted(maps.Keys(tenantsIn(tenants, namespaces))), err
+}
+
+// tenant returns a tenant's record, also with ErrNoTenant.
+func (d Directory) tenant(ctx context.Context, name string) (metadata.Item, error) {
+	item, err := d.get(ctx, metadata.TenantKey(name))
+	record := []metadata.Item{item}
+	if err != nil || tenantsIn(record, nil)[name] {
+		return item, err
+	}
+	namespaces, err := d.items(ctx, metadata.NamespacePrefix(name))
+	if err == nil && !tenantsIn(record, namespaces)[name] {
+		err = ErrNoTenant
+	}
+	return item, err
+}
+
+// Tenant returns what is stored of a tenant. One that names no cluster has this one.
+func (d Directory) Tenant(ctx context.Context, name string) (info TenantInfo, _ error) {
+	item, err := d.tenant(ctx, name)
+	_ = json.Unmarshal(item.Value, &info) // there may be no record, and earlier builds stored any object
+	info.AdminRoles = append([]string{}, info.AdminRoles...)
+	if len(info.AllowedClusters) == 0 {
+		info.AllowedClusters = []string{d.ClusterName()}
+	}
+	return info, err
+}
+
+// CreateTenant makes a tenant from the JSON of a TenantInfo, or from nothing.
+func (d Directory) CreateTenant(ctx context.Context, name string, info []byte) error {
+	if err := checkName("Tenant", name); err != nil {
+		return err
+	}
+	item, err := d.tenant(ctx, name)
+	if !errors.Is(err, ErrNoTenant) {
+		return cmp.Or(err, ErrTenantExists)
+	}
+	return d.putTenant(ctx, name, item.Version, info, ErrTenantExists)
+}
+
+// UpdateTenant replaces what is stored of a tenant.
+func (d Directory) UpdateTenant(ctx context.Context, name string, info []byte) error {
+	return d.server.retry(ctx, func(ctx context.Context) error {
+		item, err := d.tenant(ctx, name)
+		if err != nil {
+			return err
+		}
+		return d.putTenant(ctx, name, item.Version, info, errConflict)
+	})
+}
+
+func (d Directory) putTenant(ctx context.Context, name string, version int64, text []byte, conflict error) error {
+	var info TenantInfo
+	if err := json.Unmarshal(text, &info); err != nil && len(text) > 0 {
+		return fmt.Errorf("%w: %w", ErrBadTenant, err)
+	}
+	if err := d.CheckClusters(ctx, info.AllowedClusters); err != nil {
+		return err
+	}
+	return d.put(ctx, metadata.TenantKey(name), version, info, conflict)
+}
+
+// DeleteTenant removes a tenant that has no namespaces. Its name need not be valid: earlier builds took some that are not.
+func (d Directory) DeleteTenant(ctx context.Context, name string) error {
+	if namespaces, err := d.Namespaces(ctx, name); err != nil || len(namespaces) > 0 {
+		return cmp.Or(err, ErrTenantNotEmpty)
+	}
+	_, err := d.commit(ctx, metadata.Txn{}.Then(metadata.Put(metadata.TenantKey(name), []byte(deletedTenant))))
+	return err
+}
