@@ -135,6 +135,8 @@ func (m *ManagedLedger) complete(last ledger.EntryID) {
 		}
 		clear(m.batch)
 		m.batch = m.batch[:0]
+		m.entriesAdded += int64(entries)
+		w.confirmedSize.Add(size)
 		w.confirmed.Store(int64(last)) // from here on readers find them
 		m.countAdded(end, entries, size)
 	}

@@ -66,8 +66,21 @@ func newCursor(m *ManagedLedger, o CursorOptions) *Cursor {
 // Name returns the name. Any goroutine.
 func (c *Cursor) Name() string { return c.name }
 
-// Properties returns those that the cursor was created with, not to be changed. Any goroutine.
+// Properties returns the cursor's, not to be changed.
 func (c *Cursor) Properties() map[string]string { return c.properties }
+
+// SetProperties replaces them. done as in MarkDelete.
+func (c *Cursor) SetProperties(properties map[string]string, done func(error)) {
+	c.assertCurrent()
+	if c.closed {
+		answer(done, ErrClosed)
+		return
+	}
+	if c.properties = properties; c.store != nil {
+		c.store.edited = true
+	}
+	c.changed(done)
+}
 
 // Durable reports whether the state survives. Any goroutine.
 func (c *Cursor) Durable() bool { return c.store != nil }

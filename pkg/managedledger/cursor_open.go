@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"geminga/pkg/executor"
 	"geminga/pkg/ledger"
@@ -135,7 +136,7 @@ func (o *cursorOpening) loaded(item metadata.Item) {
 	s.record.version = item.Version
 	if item.Version == 0 {
 		state, _, _ := appendRecord(nil, link{}, o.c.content(), m.opts.metadataBounds())
-		s.info = cursorInfo{State: state, Properties: o.c.properties}
+		s.info = cursorInfo{State: state, Properties: o.c.properties, CreatedAt: time.Now().UnixMilli()}
 		o.claim()
 		return
 	}

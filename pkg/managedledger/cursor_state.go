@@ -16,7 +16,8 @@ type cursorInfo struct {
 	State  []byte         `json:"state,omitempty"`
 	// Left is the ledger that was named before the state came in here. Whoever opens the cursor has it deleted, should it still be there.
 	Left *DeletingLedger `json:"left,omitempty"`
-	// Properties are those that the cursor was created with.
+	// CreatedAt is in Unix milliseconds; 0 in the records of older builds.
+	CreatedAt  int64             `json:"createdAt,omitempty"`
 	Properties map[string]string `json:"properties,omitempty"`
 }
 

@@ -28,6 +28,7 @@ type cursorStore struct {
 	c      *Cursor
 	record record
 	info   cursorInfo // as put last
+	edited bool       // the properties have changed since: the next record is followed by a put
 
 	phase    storePhase
 	failure  error      // FAILED
@@ -234,7 +235,7 @@ func (a *stateAppend) handle(err error) {
 	s.turn++
 	stopTimer(&s.stall)
 	switch {
-	case err == nil && s.ledger.ID == s.info.Ledger:
+	case err == nil && s.ledger.ID == s.info.Ledger && !s.edited:
 		s.stalls, s.failures = 0, 0
 		s.written()
 	case err == nil:
@@ -258,7 +259,7 @@ func (a *stateAppend) handle(err error) {
 
 // put names another ledger, or the state itself, in the metadata, then deletes the ledger named before.
 func (s *cursorStore) put(info cursorInfo, done func()) {
-	info.Properties = s.info.Properties
+	info.Properties, info.CreatedAt, s.edited = s.c.properties, s.info.CreatedAt, false
 	value, err := info.encode()
 	if err != nil {
 		s.fail(err)

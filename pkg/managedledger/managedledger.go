@@ -71,7 +71,9 @@ type ManagedLedger struct {
 	state  state
 	closer *closer // while closing
 
-	telling bool // Listener.Completed is being called
+	telling      bool // Listener.Completed is being called
+	sampling     bool // see EstimateSizes
+	entriesAdded int64
 
 	cursors    cursors
 	trimming   trimming
@@ -168,7 +170,7 @@ func (m *ManagedLedger) Stats() Stats {
 		Pending: m.ring.len(), Cursors: len(m.cursors.open), Replaced: m.roll.replaced, CreatedAt: m.list.info.CreatedAt,
 	}
 	for _, seg := range s.segments {
-		st.Bytes += seg.bytes
+		st.Bytes += seg.bytes + seg.estimate
 	}
 	return st
 }

@@ -254,7 +254,7 @@ func (o *opening) build() *ManagedLedger {
 		}
 	}
 	m.writer = newWriter(m, o.fresh)
-	m.view.Store(newView(segments, o.fresh, &m.writer.confirmed))
+	m.view.Store(m.writer.view(segments))
 	m.watchAge(m.opts.MaxRolloverTime)
 	m.sweep()
 	m.watchTrim()

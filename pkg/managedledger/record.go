@@ -27,6 +27,7 @@ type record struct {
 	executor *executor.Executor
 	key      string
 	version  int64
+	putAt    int64 // Unix milliseconds
 
 	value   []byte // being put; nil: being deleted
 	done    func(error)
@@ -45,6 +46,7 @@ func backoff(n int) time.Duration { return min(retryFirst<<min(n, 20), retryMost
 // put writes the value. One at a time. done: nil, errConflict, or an error that no retry can heal.
 func (r *record) put(value []byte, done func(error)) {
 	r.value, r.done, r.retries = value, done, 0
+	r.putAt = time.Now().UnixMilli()
 	r.commit()
 }
 

@@ -90,6 +90,9 @@ func (m *ManagedLedger) due(share float64) bool {
 	if w.entries() == 0 || m.roll.phase == phaseSteady && len(m.list.info.Ledgers) >= m.opts.MaxLedgers {
 		return false // empty, or the list has no room for a ledger that is not needed
 	}
+	if len(w.onRolled) > 0 {
+		return true
+	}
 	full := float64(w.entries()) >= share*float64(m.opts.MaxEntriesPerLedger) ||
 		float64(w.bytes) >= share*float64(m.opts.MaxBytesPerLedger)
 	if !full && m.ageTimer != nil {
@@ -185,8 +188,11 @@ func (m *ManagedLedger) drained() {
 func (m *ManagedLedger) use(ref ledger.Ref) {
 	old := m.view.Load()
 	bytes := m.writer.bytes
+	for _, done := range m.writer.onRolled {
+		m.env.Executor.PostFunc(done)
+	}
 	m.writer = newWriter(m, ref)
-	m.view.Store(newView(old.closed(bytes), ref, &m.writer.confirmed))
+	m.view.Store(m.writer.view(old.closed(bytes)))
 	m.roll.phase, m.roll.next = phaseSteady, ledger.Ref{}
 	m.roll.turn++
 	m.ring.sent = m.ring.head

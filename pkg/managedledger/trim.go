@@ -12,19 +12,20 @@ import (
 // trimming deletes closed ledgers that nobody needs: every durable cursor has stored a mark-delete position behind their
 // last entry, no Hold is in them, and retention does not keep them. Without durable cursors that is all closed ledgers.
 // Cursors that are not durable keep nothing; one that is in a trimmed ledger goes on with the first entry there is
-// (Cursor.log). The ledger of the last entry stays in any case: it tells the last message id, and the last index.
+// (Cursor.log). The ledger of the last entry stays, except in Truncate: it tells the last message id, and the last index.
 //
 //	put the list: ledgers ─▶ deleting ──▶ new view ──▶ Bookies.Delete ──▶ some later put: no longer deleting
 //
 // The list never names a ledger that may be gone, and always names one that may be left: whoever opens the topic after a
 // crash deletes what is still in deleting, once more if need be.
 type trimming struct {
-	hold    ledger.Position // see Hold
-	holding bool
-	putting bool
-	again   bool // something has changed meanwhile
-	sweeps  map[ledger.ID]sweep
-	timer   *executor.Timer
+	hold      ledger.Position // see Hold
+	holding   bool
+	truncated ledger.ID // see Truncate
+	putting   bool
+	again     bool // something has changed meanwhile
+	sweeps    map[ledger.ID]sweep
+	timer     *executor.Timer
 }
 
 // sweep is what is known of the deletion of a ledger.
@@ -102,7 +103,7 @@ func (m *ManagedLedger) unneeded() (ids []ledger.ID) {
 
 // needed returns the first ledger that somebody needs; not ok while that is not known of a cursor.
 func (m *ManagedLedger) needed(s snapshot) (from ledger.ID, ok bool) {
-	from = s.last().Ledger
+	from = max(s.last().Ledger, m.trimming.truncated)
 	if m.trimming.holding {
 		from = min(from, s.next(m.trimming.hold).Ledger)
 	}
@@ -122,7 +123,7 @@ func (m *ManagedLedger) needed(s snapshot) (from ledger.ID, ok bool) {
 
 // retained reports that retention keeps a closed ledger, left being the bytes behind it.
 func (m *ManagedLedger) retained(id ledger.ID, left int64) bool {
-	if limit := m.opts.RetentionBytes; limit >= 0 && left >= limit {
+	if limit := m.opts.RetentionBytes; limit >= 0 && left >= limit || id < m.trimming.truncated {
 		return false
 	}
 	if m.opts.RetentionTime < 0 {

@@ -21,30 +21,34 @@ import (
 type view struct {
 	segments  []segment
 	confirmed *atomic.Int64   // last readable entry of the last segment
+	openBytes *atomic.Int64   // of the last segment, up to about that entry
 	before    ledger.Position // last entry before the last segment; {its id, NoEntry} when there is none
 }
 
 type segment struct {
-	ref     ledger.Ref
-	start   int64 // entries in the segments before it
-	entries int64 // of a closed one
-	bytes   int64 // of a closed one, as far as known
+	ref      ledger.Ref
+	start    int64 // entries in the segments before it
+	entries  int64 // of a closed one
+	bytes    int64 // of a closed one, as far as known
+	estimate int64 // instead of bytes that are not known; see EstimateSizes
+	offset   int64 // bytes and estimates of the segments before it
 }
 
 func newView(closed []segment, open ledger.Ref, confirmed *atomic.Int64) *view {
 	v := &view{confirmed: confirmed, before: ledger.Position{Ledger: open.ID, Entry: ledger.NoEntry}}
 	v.segments = make([]segment, 0, len(closed)+1)
-	var start int64
+	var start, offset int64
 	for _, s := range closed {
 		if s.entries == 0 {
 			continue
 		}
-		s.start = start
+		s.start, s.offset = start, offset
+		offset += s.bytes + s.estimate
 		start += s.entries
 		v.segments = append(v.segments, s)
 		v.before = ledger.Position{Ledger: s.ref.ID, Entry: ledger.EntryID(s.entries - 1)}
 	}
-	v.segments = append(v.segments, segment{ref: open, start: start})
+	v.segments = append(v.segments, segment{ref: open, start: start, offset: offset})
 	return v
 }
 
@@ -61,7 +65,9 @@ func (v *view) without(ids []ledger.ID) *view {
 	closed := slices.Clone(v.segments)
 	last := closed[len(closed)-1]
 	closed = slices.DeleteFunc(closed, func(s segment) bool { return s.ref == last.ref || slices.Contains(ids, s.ref.ID) })
-	return newView(closed, last.ref, v.confirmed)
+	next := newView(closed, last.ref, v.confirmed)
+	next.openBytes = v.openBytes
+	return next
 }
 
 func (v *view) lastConfirmed() ledger.Position {

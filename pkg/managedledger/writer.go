@@ -27,8 +27,10 @@ type writer struct {
 	bytes    int64          // sent
 	progress time.Time      // of the latest acknowledgement, or the first append after a pause
 	broken   error          // the stream's verdict: nothing beyond acked will come
+	onRolled []func()       // those who have called Roll
 
-	confirmed atomic.Int64 // completed and readable; readers look at it through the view
+	confirmed     atomic.Int64 // completed and readable; readers look at it through the view
+	confirmedSize atomic.Int64 // bytes of that
 
 	// The stream's.
 	acked   atomic.Int64
@@ -41,6 +43,13 @@ func newWriter(m *ManagedLedger, ref ledger.Ref) *writer {
 	w.confirmed.Store(int64(ledger.NoEntry))
 	w.acked.Store(int64(ledger.NoEntry))
 	return w
+}
+
+// view returns the log in which w follows the closed segments.
+func (w *writer) view(closed []segment) *view {
+	v := newView(closed, w.ref, &w.confirmed)
+	v.openBytes = &w.confirmedSize
+	return v
 }
 
 // Appended implements ledger.Waiter.

@@ -21,6 +21,8 @@ type closing struct {
 	logging  bool // the managed ledger is being closed
 	lost     error
 	remove   bool // the topic is to be deleted
+
+	requests map[*func(error)]bool // see untilClosed
 }
 
 // Close ends the topic: no new messages, those in flight are answered, producers and consumers are closed (their
@@ -34,6 +36,10 @@ func (t *Topic) Close(done func(error)) {
 		return
 	case opening, running:
 		t.state = draining
+		t.scheduleChecks()
+		for done := range t.closing.requests {
+			(*done)(ErrNotReady)
+		}
 		t.closing.timer = t.exec.After(drainTimeout, executor.Func(func() {
 			t.closing.deadline = true
 			t.advanceClose()

@@ -16,6 +16,7 @@ func (t *Topic) Configure(o Options) {
 		return
 	}
 	t.opts = &next
+	t.scheduleChecks()
 	t.rate = changed(t.rate, next.DispatchRatePerTopic)
 	shared := t.rate
 	for _, s := range t.slots {
@@ -47,6 +48,8 @@ func (o *Options) with(n *Options) Options {
 	next.MaxConsumersPerTopic = n.MaxConsumersPerTopic
 	next.MaxConsumersPerSubscription = n.MaxConsumersPerSubscription
 	next.MaxSubscriptionsPerTopic = n.MaxSubscriptionsPerTopic
+	next.Backlog = n.Backlog
+	next.BacklogScanMaxEntries = n.BacklogScanMaxEntries
 	return next
 }
 

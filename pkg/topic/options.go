@@ -58,6 +58,9 @@ type Options struct {
 	MaxConsumersPerSubscription int
 	MaxSubscriptionsPerTopic    int
 
+	Backlog               BacklogRules
+	BacklogScanMaxEntries int // subscriptionBacklogScanMaxEntries
+
 	ReadRetryMin time.Duration // first wait after a failed read; doubles
 	ReadRetryMax time.Duration
 }
@@ -80,6 +83,8 @@ func (o *Options) EnsureDefaults() {
 	setDefault(&o.BrokerDeduplicationSnapshotInterval, 2*time.Minute)
 	setDefault(&o.BrokerDeduplicationMaxNumberOfProducers, 10_000)
 	setDefault(&o.BrokerDeduplicationProducerInactivityTimeout, 6*time.Hour)
+	o.Backlog.ensureDefaults()
+	setDefault(&o.BacklogScanMaxEntries, 10_000)
 	setDefault(&o.ReadRetryMin, 50*time.Millisecond)
 	setDefault(&o.ReadRetryMax, 15*time.Second)
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // TestRandomDispatch drives subscriptions with random joins, leaves, grants, acknowledgements, redeliveries, blocked
-// connections, failing reads, seeks, publishes, times of delivery, rates, and a limit that it shares with others, and checks after each step what
+// connections, failing reads, seeks, skips, publishes, times of delivery, rates, and a limit that it shares with others, and checks after each step what
 // subscription promises: permits conserved, unacknowledged never negative, nothing acknowledged delivered again, nothing
 // before its time, nothing
 // from before a seek, nothing to consumers that have left, order without gaps on Exclusive and Failover, order of each key on Key_Shared
@@ -180,6 +180,8 @@ func (r *randomRun) note(format string, args ...any) {
 func (r *randomRun) step() {
 	m := r.any()
 	switch n := r.rnd.IntN(100); {
+	case n < 2:
+		r.skip()
 	case n < 20:
 		r.publish(1 + r.rnd.IntN(10))
 	case n < 28:
@@ -295,6 +297,25 @@ func (r *randomRun) seek(m *model) {
 		r.acked[i] = true
 	}
 	r.keys.restore()
+}
+
+// skip acknowledges a prefix of the backlog behind the backs of the consumers, as expiry and eviction do.
+func (r *randomRun) skip() {
+	to := min(r.f.mark+r.rnd.IntN(25), len(r.f.log)-1)
+	r.note("skip to %d", to)
+	for i := range to + 1 {
+		r.acked[i] = true
+		r.forget(i)
+	}
+	moves := to > r.f.mark
+	r.s.skipTo(r.f.at(to), nil)
+	for i := 0; moves && i <= to; i++ {
+		p := r.f.at(i)
+		waits := slices.ContainsFunc(r.s.delays.heap, func(d delayed) bool { return d.at == p })
+		if waits || r.s.again.replay.has(p) || r.s.keys != nil && r.s.keys.waits(p) {
+			r.t.Errorf("entry %d still waits", i)
+		}
+	}
 }
 
 func (r *randomRun) any() *model {

@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -26,20 +27,42 @@ func (c *Consumer) Seek(p ledger.Position, done func(error)) {
 		done(fmt.Errorf("seek on %q: %w", s.name, errTransient))
 		return
 	}
+	s.seek(p, nil, done)
+}
+
+// seek moves the subscription to an entry or, with unacked, to those messages of it.
+func (s *subscription) seek(p ledger.Position, unacked ackSet, done func(error)) {
+	switch {
+	case s.ended:
+		done(ErrNotReady)
+		return
+	case s.seeking:
+		s.held = append(s.held, func() { s.seek(p, unacked, done) })
+		return
+	}
+	s.lastActive = time.Now()
 	s.closeConsumers(nil)
 	s.startOver()
 	s.again.highest = ledger.Earliest
 	clear(s.again.counts)
 	s.seeking = true
-	s.cursor.Seek(p, func(err error) {
+	var failed error
+	stored := func(err error) {
 		s.seeking = false
-		done(err)
+		done(cmp.Or(err, failed))
 		held := s.held
 		s.held = nil
 		for _, connect := range held {
 			connect()
 		}
-	})
+	}
+	if unacked == nil {
+		s.cursor.Seek(p, stored)
+	} else {
+		s.cursor.Seek(p, nil)
+		_, failed = s.cursor.DeletePart(p, unacked)
+		s.cursor.Delete(nil, stored)
+	}
 	if !s.durable {
 		s.awaitConsumers()
 	}

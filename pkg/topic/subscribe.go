@@ -2,6 +2,7 @@ package topic
 
 import (
 	"fmt"
+	"time"
 
 	"geminga/pkg/ledger"
 	"geminga/pkg/managedledger"
@@ -200,6 +201,7 @@ func (t *Topic) openSlot(o managedledger.CursorOptions, done func(error)) *slot 
 	t.log.OpenCursor(o, func(c *managedledger.Cursor, err error) {
 		if err == nil {
 			s.sub.cursor, s.sub.properties = c, c.Properties()
+			s.sub.managed, s.sub.lastActive = c, time.Now()
 		}
 		t.exec.PostFunc(func() { t.slotOpened(s, err) })
 	})

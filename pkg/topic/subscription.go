@@ -10,6 +10,7 @@ import (
 
 	"geminga/pkg/executor"
 	"geminga/pkg/ledger"
+	"geminga/pkg/managedledger"
 )
 
 // cursor is what a subscription needs of a managedledger.Cursor.
@@ -75,6 +76,11 @@ type subscription struct {
 	transient  bool         // of a topic that is not persistent
 	offered    atomic.Int32 // entries of a transient topic on their way here
 	dropped    atomic.Int64 // messages of a transient topic that nobody could take
+
+	managed    *managedledger.Cursor // cursor; nil: not persistent
+	lastActive time.Time             // when it was opened, or a consumer left
+	expiry     expiry
+	oldest     oldest
 
 	read    reading
 	again   redelivery
@@ -252,7 +258,7 @@ func (s *subscription) remove(c *Consumer) {
 	s.consumers = slices.Delete(s.consumers, i, i+1)
 	s.topic.consumers.Add(-1)
 	s.connected.Store(int32(len(s.consumers)))
-	c.closed = true
+	c.closed, s.lastActive = true, time.Now()
 	if s.share.turn == c {
 		s.share.turn = nil
 	}
@@ -280,7 +286,7 @@ func (s *subscription) remove(c *Consumer) {
 	}
 }
 
-// endEmpty ends a non-durable subscription that has lost its last consumer.
+// endEmpty ends and removes a subscription that has no consumer.
 func (s *subscription) endEmpty() {
 	s.end()
 	t := s.topic

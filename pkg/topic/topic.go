@@ -84,6 +84,10 @@ type Topic struct {
 	use       use
 
 	termination termination
+
+	managed *managedledger.ManagedLedger // log; nil: not persistent
+	checks  *checks                      // nil: no BacklogRules
+	quotas  quotas
 }
 
 // Open recovers or creates the topic with its durable subscriptions; one that is not persistent begins with nothing. done comes on the topic's executor, never inline.
@@ -122,7 +126,7 @@ func Open(env Env, name protocol.TopicName, done func(*Topic, error)) {
 			done(nil, fmt.Errorf("open %s: %w", t.text, err))
 			return
 		}
-		t.log = m
+		t.log, t.managed = m, m
 		t.recover(done)
 	})
 }
@@ -181,6 +185,10 @@ func (t *Topic) opened(done func(*Topic, error)) {
 		return
 	}
 	t.state = running
+	if t.managed != nil {
+		t.managed.EstimateSizes()
+	}
+	t.scheduleChecks()
 	done(t, nil)
 }
 

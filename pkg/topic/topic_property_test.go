@@ -85,6 +85,8 @@ func (r *topicRun) step() {
 	w := r.w
 	s := r.producers[r.rnd.IntN(len(r.producers))]
 	switch n := r.rnd.IntN(100); {
+	case n < 3:
+		r.skip(n == 0)
 	case n < 50:
 		var seqs []uint64
 		for range 1 + r.rnd.IntN(5) {
@@ -211,6 +213,26 @@ func (r *topicRun) seek() {
 	synctest.Wait()
 	r.in.took()
 	r.subscribe()
+}
+
+// skip takes the whole backlog away, by expiry or as a skip.
+func (r *topicRun) skip(expire bool) {
+	if r.down {
+		return
+	}
+	got, t := make(chan error, 1), r.w.topic
+	t.exec.PostFunc(func() {
+		if done := func(err error) { got <- err }; expire {
+			t.Expire("s", time.Hour, done) // all were published in 1970
+		} else {
+			t.Skip("s", 1<<62, done)
+		}
+	})
+	if <-got == nil {
+		for _, p := range r.known {
+			r.acked[p] = true
+		}
+	}
 }
 
 func (r *topicRun) deliveries() {

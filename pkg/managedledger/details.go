@@ -1,0 +1,70 @@
+package managedledger
+
+import (
+	"time"
+
+	"geminga/pkg/ledger"
+)
+
+// RecordDetails describe a key in the metadata. Times are in Unix milliseconds; 0: not known.
+type RecordDetails struct{ Version, CreatedAt, ModifiedAt int64 }
+
+// Details are what administrators see of a managed ledger beyond its Stats.
+type Details struct {
+	Record       RecordDetails
+	Ledgers      []LedgerInfo // those with entries, then the current one
+	CurrentSince time.Time
+	Added        int64 // entries since it was opened
+}
+
+// Details lists the ledgers.
+func (m *ManagedLedger) Details() Details {
+	m.assertCurrent()
+	s, r := m.snapshot(), &m.list.record
+	d := Details{Record: RecordDetails{r.version, m.list.info.CreatedAt, r.putAt}, CurrentSince: m.writer.created, Added: m.entriesAdded}
+	closedAt := map[ledger.ID]int64{}
+	for _, l := range m.list.info.Ledgers {
+		closedAt[l.ID] = l.ClosedAt
+	}
+	for i, seg := range s.segments {
+		d.Ledgers = append(d.Ledgers, LedgerInfo{
+			ID: seg.ref.ID, Group: seg.ref.Group, Entries: s.size(i), Bytes: s.bytes(i), Closed: seg.ref != m.writer.ref, ClosedAt: closedAt[seg.ref.ID],
+		})
+	}
+	return d
+}
+
+// CursorDetails are what administrators see of a cursor.
+type CursorDetails struct {
+	Record             RecordDetails
+	Mark, Read         ledger.Position
+	Backlog, SinceMark int64                // entries; SinceMark up to and including Read
+	Deleted            [][2]ledger.Position // behind the first, up to and including the second; at most mostRangesShown
+	Ranges             int                  // all of them
+	Ledger, LastEntry  int64                // that this owner stores the state in; -1: none
+	Waiting, Fetching  bool
+}
+
+const mostRangesShown = 10_000
+
+// Details describes the cursor.
+func (c *Cursor) Details() CursorDetails {
+	c.assertCurrent()
+	s := c.log()
+	d := CursorDetails{
+		Mark: c.mark, Read: s.ceil(c.read), Backlog: c.Backlog(), SinceMark: s.rank(before(c.read)) - s.rank(c.mark) + 1,
+		Ledger: -1, LastEntry: -1, Waiting: c.reader.phase == readWaiting, Fetching: c.reader.phase == readFetching,
+	}
+	for r := range c.acks.ranges() {
+		if d.Ranges++; d.Ranges <= mostRangesShown {
+			d.Deleted = append(d.Deleted, [2]ledger.Position{{Ledger: r.ledger, Entry: r.first - 1}, {Ledger: r.ledger, Entry: r.last}})
+		}
+	}
+	if st := c.store; st != nil {
+		d.Record = RecordDetails{st.record.version, st.info.CreatedAt, st.record.putAt}
+		if st.ledger.ID != 0 {
+			d.Ledger, d.LastEntry = int64(st.ledger.ID), int64(st.next)-1
+		}
+	}
+	return d
+}

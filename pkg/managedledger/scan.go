@@ -1,0 +1,104 @@
+package managedledger
+
+import (
+	"geminga/pkg/executor"
+	"geminga/pkg/ledger"
+)
+
+// Scan shows visit the entries that are confirmed now, from a position on, until it returns false. visit keeps no payload.
+// The cache is left to the consumers. Any goroutine; visit and done come on exec, done perhaps inline.
+func (m *ManagedLedger) Scan(exec *executor.Executor, from ledger.Position, visit func(ledger.Entry) bool, done func(error)) {
+	(&scan{m: m, exec: exec, last: m.LastConfirmed(), ceil: snapshot.ceil, visit: visit, done: done}).read(from, 1)
+}
+
+// Scan is ManagedLedger.Scan of the entries that are not deleted.
+func (c *Cursor) Scan(from ledger.Position, visit func(ledger.Entry) bool, done func(error)) {
+	c.assertCurrent()
+	(&scan{
+		m: c.m, exec: c.executor, last: c.m.LastConfirmed(), ceil: c.undeleted, done: done,
+		visit: func(e ledger.Entry) bool { return c.IsDeleted(e.Position) || visit(e) },
+	}).read(maxPosition(from, after(c.mark)), 1)
+}
+
+type scan struct {
+	m     *ManagedLedger
+	exec  *executor.Executor
+	last  ledger.Position
+	ceil  func(snapshot, ledger.Position) ledger.Position
+	visit func(ledger.Entry) bool
+	done  func(error)
+}
+
+// read asks for n entries, and for more each time: most scans end at their first entry.
+func (r *scan) read(from ledger.Position, n int) {
+	s := r.m.snapshot()
+	if from = r.ceil(s, from); r.last.Less(from) {
+		r.done(nil)
+		return
+	}
+	i := s.find(from.Ledger)
+	want := span{ledger: from.Ledger, first: from.Entry, max: ledger.Limits{Entries: n, Bytes: 1 << 20}}
+	r.m.env.Bookies.Read(s.segments[i].ref, from.Entry, ledger.EntryID(s.size(i)-1), want.max, func(entries []ledger.Entry, err error) {
+		if err == nil {
+			err = want.verify(entries)
+		}
+		r.exec.PostFunc(func() {
+			defer release(entries)
+			switch {
+			case err != nil && !r.m.Exists(from): // trimmed meanwhile
+				r.read(from, n)
+			case err == nil && r.show(entries):
+				r.read(after(entries[len(entries)-1].Position), min(8*n, 4096))
+			default:
+				r.done(err)
+			}
+		})
+	})
+}
+
+func (r *scan) show(entries []ledger.Entry) (more bool) {
+	for _, e := range entries {
+		if r.last.Less(e.Position) || !r.visit(e) {
+			return false
+		}
+	}
+	return true
+}
+
+// Nth returns entry n of the log, counted from 1, or the nearest one. Any goroutine.
+func (m *ManagedLedger) Nth(n int64) ledger.Position {
+	s := m.snapshot()
+	return s.nth(min(max(n, 1), s.total()))
+}
+
+// Nth returns entry n of the backlog, counted from 1; the last entry of the log and false when the backlog is shorter.
+func (c *Cursor) Nth(n int64) (ledger.Position, bool) {
+	s := c.log()
+	rank := s.rank(c.mark)
+	if n > s.total()-rank-c.acks.count() {
+		return s.last(), false
+	}
+	rank += n
+	for r := range c.acks.ranges() {
+		if s.rank(ledger.Position{Ledger: r.ledger, Entry: r.first}) > rank {
+			break
+		}
+		rank += int64(r.last-r.first) + 1
+	}
+	return s.nth(rank), true
+}
+
+// BacklogTo returns the number of entries up to and including p that are not deleted.
+func (c *Cursor) BacklogTo(p ledger.Position) int64 {
+	s := c.log()
+	end := s.rank(p)
+	n := max(0, end-s.rank(c.mark))
+	for r := range c.acks.ranges() {
+		first := s.rank(ledger.Position{Ledger: r.ledger, Entry: r.first})
+		if first > end {
+			break
+		}
+		n -= min(int64(r.last-r.first), end-first) + 1
+	}
+	return n
+}

@@ -1,0 +1,84 @@
+package managedledger
+
+import (
+	"slices"
+	"sort"
+
+	"geminga/pkg/ledger"
+)
+
+// Only the size of a whole ledger is known. A part of one is reckoned by its mean entry, as in Pulsar.
+
+// bytes returns the size of segment i.
+func (s snapshot) bytes(i int) int64 {
+	if i == len(s.segments)-1 {
+		return s.openBytes.Load()
+	}
+	return s.segments[i+1].offset - s.segments[i].offset
+}
+
+func (s snapshot) bytesAfter(p ledger.Position) int64 {
+	if !p.Less(s.last()) {
+		return 0
+	}
+	p = s.next(p)
+	i := s.find(p.Ledger)
+	passed := int64(float64(s.bytes(i)) * float64(p.Entry) / float64(max(1, s.size(i))))
+	return s.open().offset + s.openBytes.Load() - s.segments[i].offset - passed
+}
+
+// BytesAfter returns the size of the entries behind p. Any goroutine.
+func (m *ManagedLedger) BytesAfter(p ledger.Position) int64 { return m.snapshot().bytesAfter(p) }
+
+// Leaving returns the first position that has at most so many bytes behind it. Any goroutine.
+func (m *ManagedLedger) Leaving(bytes int64) ledger.Position {
+	s := m.snapshot()
+	return s.nth(int64(sort.Search(int(s.total()), func(n int) bool { return s.bytesAfter(s.nth(int64(n))) <= bytes })))
+}
+
+// EstimateSizes samples the ledgers in a backlog whose size nobody noted, because their owner crashed. The estimates count
+// for backlogs. Retention does not go by them: it would delete too early when one is too high.
+func (m *ManagedLedger) EstimateSizes() {
+	m.assertCurrent()
+	s := m.snapshot()
+	from := s.open().ref.ID
+	for _, c := range m.cursors.open {
+		if mark := c.stored.Load(); mark != nil {
+			from = min(from, s.next(*mark).Ledger)
+		}
+	}
+	closed := s.segments[s.find(from) : len(s.segments)-1]
+	i := slices.IndexFunc(closed, func(seg segment) bool { return seg.bytes+seg.estimate == 0 })
+	if i >= 0 && !m.sampling && m.live() {
+		m.sampling = true
+		m.sample(closed[i], 0, 0)
+	}
+}
+
+// sample reads the first entries of each quarter of a ledger, from an entry on; bytes is the estimate up to there.
+func (m *ManagedLedger) sample(seg segment, from, bytes int64) {
+	if from == seg.entries {
+		v := m.view.Load()
+		closed := slices.Clone(v.segments[:len(v.segments)-1])
+		if i := slices.IndexFunc(closed, func(s segment) bool { return s.ref == seg.ref }); i >= 0 {
+			closed[i].estimate = max(1, bytes)
+			m.view.Store(m.writer.view(closed))
+		}
+		m.sampling = false
+		m.EstimateSizes()
+		return
+	}
+	n := min((seg.entries+3)/4, seg.entries-from)
+	m.env.Bookies.Read(seg.ref, ledger.EntryID(from), ledger.EntryID(from+n-1), ledger.Limits{Entries: 64, Bytes: 64 << 10}, func(entries []ledger.Entry, err error) {
+		var size int64
+		for _, e := range entries {
+			size += int64(len(e.Payload.Data))
+		}
+		release(entries)
+		m.env.Executor.PostFunc(func() {
+			if m.sampling = err == nil && len(entries) > 0 && m.live(); m.sampling {
+				m.sample(seg, from+n, bytes+size*n/int64(len(entries)))
+			}
+		})
+	})
+}

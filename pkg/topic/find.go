@@ -1,0 +1,134 @@
+package topic
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"geminga/pkg/ledger"
+	"geminga/pkg/managedledger"
+	"geminga/pkg/protocol"
+)
+
+// How administrators find stored messages. Every done comes on the topic's executor.
+
+// Why nothing can be found.
+var (
+	ErrEmpty   = errors.New("the topic has no messages")
+	ErrNoIndex = errors.New("messages have no index: brokerEntryMetadataInterceptors lacks AppendIndexMetadataInterceptor")
+)
+
+// FindInBacklog finds entry n of a subscription's backlog, counted from 1.
+func (t *Topic) FindInBacklog(name string, n int64, done func(ledger.Position, error)) {
+	if _, err := t.stored(); err != nil {
+		done(ledger.Position{}, err)
+		return
+	}
+	askOne(t, name, func(s *subscription, done func(ledger.Position, error)) {
+		p, ok := s.managed.Nth(max(1, n))
+		if !ok {
+			done(p, fmt.Errorf("%w: the backlog of %q has %d entries", ErrNoEntry, name, s.managed.Backlog()))
+			return
+		}
+		done(p, nil)
+	}, done)
+}
+
+// FindNth finds entry n, counted from 1 at either end of the topic, or the nearest one.
+func (t *Topic) FindNth(n int64, fromEnd bool) (ledger.Position, error) {
+	m, err := t.stored()
+	if err != nil || m.LastConfirmed().Entry == ledger.NoEntry {
+		return ledger.Position{}, cmp.Or(err, ErrEmpty)
+	}
+	if fromEnd {
+		n = m.Stats().Entries - max(1, n) + 1
+	}
+	return m.Nth(n), nil
+}
+
+// FindTime finds the first entry that was published at a time or later, or where it will be; ledger.Earliest when no entry
+// lies before it.
+func (t *Topic) FindTime(millis int64, done func(ledger.Position, error)) {
+	m, err := t.stored()
+	if err != nil {
+		done(ledger.Position{}, err)
+		return
+	}
+	search := &timeSearch{exec: t.exec, opts: t.opts, ended: func() bool { return t.state != running }, time: max(0, millis), least: seekScan}
+	search.done = func(p ledger.Position, err error) {
+		if p == m.First() {
+			p = ledger.Earliest
+		}
+		done(p, cmp.Or(t.ready(), err))
+	}
+	search.open(t)
+}
+
+// FindIndex finds the entry with the message of an index, or the first one if that has been trimmed.
+func (t *Topic) FindIndex(index int64, done func(ledger.Position, error)) {
+	m, err := t.stored()
+	if err != nil || !t.opts.AppendIndex {
+		done(ledger.Position{}, cmp.Or(err, ErrNoIndex))
+		return
+	}
+	precedes := func(payload []byte) bool {
+		var section protocol.Section
+		var entry protocol.BrokerEntry
+		return section.Parse(payload) != nil || entry.Parse(section.BrokerEntry) != nil || !entry.HasIndex || entry.Index < uint64(index)
+	}
+	m.OpenCursor(managedledger.CursorOptions{Name: t.env.Names.Next(), Initial: ledger.Earliest, Executor: t.exec}, func(c *managedledger.Cursor, err error) {
+		if err != nil {
+			done(ledger.Position{}, err)
+			return
+		}
+		last := m.LastConfirmed()
+		c.Bisect(0, precedes, func(p ledger.Position, err error) {
+			if c.Close(nil); err == nil && last.Less(p) {
+				err = fmt.Errorf("index %d: %w", index, ErrNoEntry)
+			}
+			done(p, err)
+		})
+	})
+}
+
+// BytesAfter estimates the size of the entries behind a position.
+func (t *Topic) BytesAfter(p ledger.Position) (int64, error) {
+	m, err := t.stored()
+	if err != nil {
+		return 0, err
+	}
+	return m.BytesAfter(p), nil
+}
+
+// Analysis is what reading a backlog has found.
+type Analysis struct {
+	Entries, Messages int64
+	First, Last       ledger.Position
+	Aborted           bool // there is more
+}
+
+// Analyze counts the unacknowledged messages of a subscription from a position on, within BacklogScanMaxEntries and a time.
+func (t *Topic) Analyze(name string, from ledger.Position, within time.Duration, done func(Analysis, error)) {
+	var a Analysis
+	if _, err := t.stored(); err != nil {
+		done(a, err)
+		return
+	}
+	began := time.Now()
+	askOne(t, name, func(s *subscription, done func(Analysis, error)) {
+		s.managed.Scan(from, func(e ledger.Entry) bool {
+			if a.Aborted = s.ended || a.Entries >= int64(s.opts.BacklogScanMaxEntries) || time.Since(began) > within; a.Aborted {
+				return false
+			}
+			messages := max(1, lastBatchIndex(e.Payload.Data)+1)
+			if part := ackSet(s.managed.Part(e.Position)); part != nil {
+				messages = part.left(messages)
+			}
+			a.Entries++
+			a.Messages += int64(messages)
+			a.First, a.Last = cmp.Or(a.First, e.Position), e.Position
+			return true
+		}, func(err error) { done(a, err) })
+	}, done)
+}

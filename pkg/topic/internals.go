@@ -1,0 +1,49 @@
+package topic
+
+import "geminga/pkg/managedledger"
+
+// Internals are the ledgers and cursors of a topic.
+type Internals struct {
+	managedledger.Details
+	Stats      managedledger.Stats
+	Terminated bool
+	Cursors    map[string]CursorInternals
+}
+
+// CursorInternals are those of a subscription.
+type CursorInternals struct {
+	managedledger.CursorDetails
+	Durable, Connected, Reading, Replaying bool
+}
+
+// Internals gathers them. done on the topic's executor.
+func (t *Topic) Internals(done func(Internals, error)) {
+	ask(t, t.eachSubscription(true), func(s *subscription, done func(CursorInternals, error)) {
+		c := CursorInternals{Durable: s.durable, Connected: len(s.consumers) > 0}
+		if s.managed != nil {
+			c.CursorDetails, c.Reading, c.Replaying = s.managed.Details(), s.read.ahead, len(s.read.replaying) > 0
+		}
+		done(c, nil)
+	}, func(cursors map[*subscription]CursorInternals, err error) {
+		in := Internals{Stats: t.log.Stats(), Terminated: t.log.Terminated(), Cursors: map[string]CursorInternals{}}
+		if t.managed != nil {
+			in.Details = t.managed.Details()
+		} else {
+			in.Added = int64(in.Stats.LastConfirmed.Entry) + 1
+		}
+		for s, c := range cursors {
+			in.Cursors[s.name] = c
+		}
+		done(in, err)
+	})
+}
+
+// Readers returns the names of the subscriptions that are not durable.
+func (t *Topic) Readers() (names []string) {
+	for _, s := range t.eachSubscription(true) {
+		if !s.durable {
+			names = append(names, s.name)
+		}
+	}
+	return names
+}

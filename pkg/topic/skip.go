@@ -1,0 +1,154 @@
+package topic
+
+import (
+	"time"
+
+	"geminga/pkg/ledger"
+)
+
+// Skip acknowledges the first n entries of a subscription's backlog; of all durable ones for "". Consumers stay connected,
+// and keep what they have received. done comes on the topic's executor, when that is stored.
+func (t *Topic) Skip(name string, n int64, done func(error)) {
+	t.move(name, func(s *subscription, done func(error)) {
+		p, _ := s.managed.Nth(max(0, n))
+		s.skipTo(p, done)
+	}, done)
+}
+
+// skipTo acknowledges everything up to and including p, wherever it is: at a consumer, waiting, or being read.
+func (s *subscription) skipTo(p ledger.Position, done func(error)) {
+	if s.cursor.MarkDeleted().Less(p) {
+		s.forgetTo(p)
+	}
+	s.cursor.MarkDelete(p, done)
+	s.pump()
+}
+
+func (s *subscription) forgetTo(p ledger.Position) {
+	s.settleTo(p)
+	s.delays.heap.removeTo(p)
+	for c, parked := range s.chunks.parked {
+		if parked.removeTo(p); parked.len() == 0 {
+			delete(s.chunks.parked, c)
+		}
+	}
+	if s.keys != nil {
+		s.keys.removeTo(p)
+	}
+	for _, c := range s.consumers {
+		for _, q := range c.pending.positions() {
+			if p.Less(q) {
+				break
+			}
+			s.ackEntry(c, q)
+		}
+	}
+	if s.again.highest.Less(p) {
+		s.again.highest = p // so that dispatch asks the cursor about the entries of a read under way
+	}
+}
+
+func (h *delayHeap) removeTo(p ledger.Position) {
+	var left delayHeap
+	for _, e := range *h {
+		if p.Less(e.at) {
+			left.push(e)
+		}
+	}
+	*h = left
+}
+
+func (k *keyed) removeTo(p ledger.Position) {
+	k.states.each(func(_ keyHash, has keyState) {
+		for q := has.queue; q != nil && q.n > 0 && !p.Less(k.least(q)); {
+			k.remove(k.least(q))
+		}
+	})
+}
+
+// SetRetention says how long, and how much of, what no subscription needs is kept. Negative: no limit.
+func (t *Topic) SetRetention(age time.Duration, bytes int64) {
+	if m, err := t.stored(); err == nil {
+		m.SetRetention(age, bytes)
+	}
+}
+
+// Trim deletes the ledgers that neither a subscription nor retention keeps. done on the topic's executor.
+func (t *Topic) Trim(done func(error)) {
+	done = t.untilClosed(done)
+	t.move("", func(s *subscription, stored func(error)) { s.cursor.Delete(nil, stored) }, func(err error) {
+		if err != nil {
+			done(err)
+			return
+		}
+		t.snapshotNow(func() { t.managed.Trim(func() { done(nil) }) })
+	})
+}
+
+// Truncate clears all backlogs and deletes the messages, whatever retention says. With AppendIndex the last ledger stays:
+// the next owner counts on from its last entry. done on the topic's executor.
+func (t *Topic) Truncate(done func(error)) {
+	m, err := t.stored()
+	if err != nil {
+		done(err)
+		return
+	}
+	done = t.untilClosed(done)
+	m.Roll(func() {
+		last, keep := m.LastConfirmed(), m.Stats().Current.ID
+		if t.opts.AppendIndex {
+			keep = last.Ledger
+		}
+		t.tell(t.eachSubscription(true), func(s *subscription, done func(error)) { s.skipTo(last, done) }, func(err error) {
+			if err != nil {
+				done(err)
+				return
+			}
+			t.snapshotNow(func() { m.Truncate(keep, func() { done(nil) }) })
+		})
+	})
+}
+
+// snapshotNow tries to store the deduplication state, which holds the ledgers behind its last snapshot.
+func (t *Topic) snapshotNow(then func()) {
+	if t.dedup == nil {
+		then()
+		return
+	}
+	t.afterSnapshot(func() {
+		t.writeSnapshot(time.Now())
+		t.afterSnapshot(then)
+	})
+}
+
+// afterSnapshot waits for a snapshot that is being written. then does not come if the topic closes.
+func (t *Topic) afterSnapshot(then func()) {
+	switch s := &t.dedup.snapshot; {
+	case t.state != running:
+	case s.writing:
+		before := s.idle
+		s.idle = func() {
+			if before != nil {
+				before()
+			}
+			t.afterSnapshot(then)
+		}
+	default:
+		then()
+	}
+}
+
+// untilClosed returns a done that is called once at most, and with ErrNotReady if the topic closes first.
+func (t *Topic) untilClosed(done func(error)) (once func(error)) {
+	once = func(err error) {
+		if t.closing.requests[&once] {
+			delete(t.closing.requests, &once)
+			done(err)
+		}
+	}
+	if t.closing.requests == nil {
+		t.closing.requests = map[*func(error)]bool{}
+	}
+	t.closing.requests[&once] = true
+	return once
+}
