@@ -27,6 +27,7 @@
 // schema (the registry, in the metadata: asked when producers and consumers come, never for a message),
 // admin (HTTP), telemetry (the OpenTelemetry SDK, set up by cmd only), invariant (assertions that compile away),
 // tracing (which messages are traced, and how their context travels), otlptest (collectors for tests),
+// series (metrics of topics, read from their counters when collected),
 // bookietest (bookies in memory for tests of everything above them), bubble (tests in virtual time).
 //
 // Three rules give the shape. Down the path only: an upper package may import a lower one, never the reverse; the way

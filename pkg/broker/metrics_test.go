@@ -12,25 +12,23 @@ import (
 	"geminga/pkg/telemetry"
 )
 
-// measured starts a broker, and returns how to read its /metrics.
-func measured(t *testing.T, change ...func(*Options)) (*Server, func() scraped) {
-	t.Helper()
+func newTelemetry(t testing.TB) *telemetry.Telemetry {
 	tel, err := telemetry.New(telemetry.Options{ServiceName: "brokerd"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { tel.Shutdown(context.Background()) })
-	s, _ := start(t, append(change, func(o *Options) { o.MeterProvider = tel.MeterProvider() })...)
-	tel.SetSource(s.Metrics)
-	return s, func() scraped {
-		w := httptest.NewRecorder()
-		tel.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
-		return scraped{t, w.Body.String()}
-	}
+	return tel
+}
+
+func scrapeOf(t testing.TB, tel *telemetry.Telemetry) scraped {
+	w := httptest.NewRecorder()
+	tel.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	return scraped{t, w.Body.String()}
 }
 
 type scraped struct {
-	t    *testing.T
+	t    testing.TB
 	text string
 }
 
@@ -67,7 +65,9 @@ func (s scraped) has(want map[string]float64) {
 
 // The instruments carry Pulsar's names and attributes, and count what happens.
 func TestMetrics(t *testing.T) {
-	s, scrape := measured(t)
+	tel := newTelemetry(t)
+	s, _ := start(t, func(o *Options) { o.MeterProvider = tel.MeterProvider() })
+	tel.SetSource(s.Metrics)
 	p := connect(t, s)
 	steps(t, s.Directory().CreatePartitions(t.Context(), parse(t, name(1)), 4), nil)
 	p.producer(name(1)+"-partition-3", 1, "")
@@ -75,7 +75,7 @@ func TestMetrics(t *testing.T) {
 	p.publish(1, 1, "y")
 	labels := ` {pulsar_domain="persistent",pulsar_namespace="public/default",pulsar_partition_index="3",pulsar_tenant="public",pulsar_topic="` + name(1) + `"}`
 	classic := ` {cluster="standalone",namespace="public/default",topic="` + name(1) + `-partition-3"}`
-	scrape().has(map[string]float64{
+	scrapeOf(t, tel).has(map[string]float64{
 		"pulsar_broker_topic_message_incoming_count_total" + labels: 2,
 		"pulsar_in_messages_total" + classic:                        2,
 		"pulsar_broker_connection_create_operation_count_total":     1,
