@@ -24,10 +24,10 @@ cluster: build ## three bookied and two brokerd as processes on 127.0.0.1 to .5,
 
 test: gen-check race fuzz integration client-suite-fast ## everything that must pass before a change lands
 
-race: ## unit tests with the race detector, then with invariants compiled in
+race: ## unit tests with the race detector and invariants; then, since both allocate, the tests of allocations without them
 	$(GO) vet ./...
-	$(GO) test -race -timeout 20m ./...
-	$(GO) test -tags invariants -timeout 20m ./pkg/...
+	$(GO) test -race -tags invariants -timeout 20m ./...
+	$(GO) test -run 'Alloc|^TestAssert|^TestGoroutine$$' ./pkg/...
 
 # A number of runs: before Go 1.27 a time that is over fails now and then with "context deadline exceeded" (go.dev/issue/75804).
 fuzz: ## frames, then commands (hand decoder against generated one), FUZZTIME each
@@ -36,7 +36,7 @@ fuzz: ## frames, then commands (hand decoder against generated one), FUZZTIME ea
 
 # The detector would watch the official client here, not the daemons, and triples the time; make chaos builds the daemons with it.
 integration: build ## real client, real processes
-	cd integration && $(GO) vet ./... && $(GO) test -p 1 -count=1 -timeout 20m ./...
+	cd integration && $(GO) vet ./... && $(GO) test -p 1 -parallel 4 -count=1 -timeout 20m ./...
 
 client-suite: build ## the official client's own tests on a standalone and on a cluster; needs the network when its modules are not cached
 	cd integration && $(GO) run ./cmd/clientsuite -bin ../$(BIN) -doc ../docs/compatibility.md
@@ -127,6 +127,7 @@ connections: build ## memory of 10,000 idle connections, and 5,000 clients that 
 
 simulation: ## clusters of bookies in virtual time, with everything broken that can be, SIMULATIONS runs
 	$(GO) test ./pkg/bookie -count=1 -timeout 120m -v -run '^TestSimulation' -bookie.sims $(SIMULATIONS)
+	$(GO) test ./pkg/bookie -count=1 -v -run '^(TestTornEnds|TestOverlappingFaults)$$' -bookie.sims 3 -bookie.overlaps 2
 
 damage: ## the files of one of three bookies flipped and cut, DAMAGES of each kind of file and way
 	$(GO) test ./pkg/bookie -count=1 -timeout 120m -run '^(TestDamage|TestMetaLog.*)$$' -bookie.damages $(DAMAGES) -v | grep -v ' cut '
@@ -163,7 +164,7 @@ bookies-race: ## the same at a fifth of the size, with daemons that have the rac
 		-bookies.pauses 1 -bookies.moves 2 -bookies.full 1
 
 campaigns: build ## the integration tests that have larger sizes, in these: deduplication, named producers, delayed messages
-	cd integration && $(GO) test -count=1 -timeout 60m -full -v -run 'TestDeduplication|TestManyNamed|TestDelayed' .
+	cd integration && $(GO) test -count=1 -parallel 1 -timeout 60m -full -v -run 'TestDeduplication|TestManyNamed|TestDelayed' .
 
 clean:
 	rm -rf $(BIN) data
