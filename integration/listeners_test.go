@@ -13,6 +13,7 @@ import (
 
 // Lookups and redirects keep an HTTP client on the listener of the port that it has asked.
 func TestHTTPListeners(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, harness.Options{Bookies: 1})
 	inner, outer := map[string]string{}, map[string]string{} // service URLs by web URL
 	for i := range 2 {
