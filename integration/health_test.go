@@ -141,3 +141,20 @@ func TestFrozenBookiesAreNamed(t *testing.T) {
 	roundTrip(ctx, t, client, topic+"-new")
 	verify(ctx, t, client, s.log)
 }
+
+// A bookie that an operator has set read-only does not hold a rolling restart up.
+func TestRollingRestartByReadyz(t *testing.T) {
+	t.Parallel()
+	ctx := deadline(t, 3*time.Minute)
+	c := startCluster(t, harness.Options{Bookies: 3, Brokers: 1})
+	must[string](t)(c.Order(ctx, "read-only", "bookie-3"))
+	pageShows(ctx, t, c.Bookies[2], "/readyz", http.StatusOK, `"warnings":.*bookie-3 is set read-only`)
+	client := newClient(t, c.URLs[0])
+	for _, p := range c.All() {
+		if err := p.Term(30 * time.Second); err != nil {
+			t.Fatal(err)
+		}
+		restart(ctx, t, p)
+		roundTrip(ctx, t, client, topicName(t))
+	}
+}
