@@ -20,7 +20,8 @@ func TestSettingsArrive(t *testing.T) {
 		"brokerEntryMetadataInterceptors": "AppendIndexMetadataInterceptor", "subscriptionKeySharedUseConsistentHashing": "false",
 		"maxUnackedMessagesPerSubscriptionOnBrokerBlocked": "0.5", "inProgressRequestFrameMemoryLimitEnabled": "TRACKING",
 		"maxMessagePublishBufferSizeInMB": "7", "maxOutboundBufferSizeInMB": "7", "brokerDeleteInactiveTopicsMaxInactiveDurationSeconds": "7",
-		"logFormat": "json", "subscriptionTypesEnabled": "Shared", "advertisedAddress": "127.0.0.9", "schemaCompatibilityStrategy": "BACKWARD",
+		"backlogQuotaDefaultRetentionPolicy": "producer_exception",
+		"logFormat":                          "json", "subscriptionTypesEnabled": "Shared", "advertisedAddress": "127.0.0.9", "schemaCompatibilityStrategy": "BACKWARD",
 		"advertisedListeners": "outside:pulsar://127.0.0.9:1", "bindAddresses": "outside:pulsar://127.0.0.9:1",
 	}
 	const listener = "--set=advertisedListeners=outside:pulsar://127.0.0.8:1" // for bindAddresses

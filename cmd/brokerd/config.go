@@ -42,6 +42,7 @@ type config struct {
 	journalNoSync, journalBuffered  bool
 	journalTimeout                  time.Duration
 	policies                        policySettings
+	backlog                         backlogSettings
 	options                         broker.Options
 	loaded                          *settings.Set // that all of this comes from
 }
@@ -64,6 +65,7 @@ func (c *config) register() *settings.Set {
 	c.registerTopics(s)
 	c.registerNamespaces(s)
 	c.policies.register(s)
+	c.backlog.register(s, &c.options.Topic)
 	c.registerSchemas(s)
 	c.registerMetrics(s)
 	c.registerStorage(s)
@@ -220,6 +222,7 @@ func (c *config) brokerOptions() broker.Options {
 	o.Ledger.CursorMaxEntriesPerLedger = int64(c.cursorEntries)
 	o.Cache = managedledger.CacheOptions{Bytes: int64(c.cacheMB) << 20, CopyEntries: c.cacheCopy}
 	c.policies.fill(&o.Policies, &o.Topic)
+	c.backlog.fill(&o.Policies, &o.Topic)
 	o.Settings = storable{c.loaded}
 	return o
 }

@@ -25,6 +25,7 @@ func TestStorable(t *testing.T) {
 		"inProgressRequestFrameMemoryLimitEnabled": "TRACKING", "allowAutoTopicCreation": "false", "managedLedgerCacheCopyEntries": "true",
 		"allowAutoTopicCreationType": "partitioned", "allowAutoSubscriptionCreation": "false", "brokerDeleteInactiveTopicsEnabled": "false",
 		"brokerDeleteInactiveTopicsMode": "delete_when_subscriptions_caught_up", "dispatchThrottlingOnNonBacklogConsumerEnabled": "false",
+		"backlogQuotaCheckEnabled": "false", "backlogQuotaDefaultRetentionPolicy": "producer_exception",
 		"forceDeleteNamespaceAllowed": "true", "forceDeleteTenantAllowed": "true",
 		"maxUnackedMessagesPerSubscriptionOnBrokerBlocked": "0.5", "allowAutoNamespaceCreation": "false", "encryptionRequireOnProducer": "true",
 	}

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"net/http"
+	"slices"
 	"strings"
 
 	"geminga/pkg/protocol"
@@ -48,10 +49,8 @@ func topicsOfDomain(l Lister, ns protocol.NamespaceName, r *http.Request) ([]str
 }
 
 func partitionedTopics(l Lister, ns protocol.NamespaceName, r *http.Request) ([]string, error) {
-	if r.PathValue(pathDomain) != protocol.Persistent {
-		return nil, nil // only persistent topics can have partitions
-	}
-	return l.PartitionedTopics(r.Context(), ns)
+	names, err := l.PartitionedTopics(r.Context(), ns)
+	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, r.PathValue(pathDomain)) }), err
 }
 
 func topicsByMode(l Lister, ns protocol.NamespaceName, r *http.Request) ([]string, error) {

@@ -16,9 +16,13 @@ import (
 type Manager interface {
 	Counter
 	Stored
+	Creator
 	PartitionsForClient(ctx context.Context, name protocol.TopicName, create bool) (int, error)
 	StoredPartitions(ctx context.Context, name protocol.TopicName) ([]int, error)
 	CreateSubscription(ctx context.Context, name protocol.TopicName, subscription string, start broker.MessageID, properties map[string]string) error
+	SubscriptionProperties(ctx context.Context, name protocol.TopicName, subscription string) (map[string]string, error)
+	SetSubscriptionProperties(ctx context.Context, name protocol.TopicName, subscription string, properties map[string]string) error
+	Connected(ctx context.Context, name protocol.TopicName) (broker.Connected, error)
 	Terminate(ctx context.Context, name protocol.TopicName) (broker.MessageID, error)
 	Unload(ctx context.Context, name protocol.TopicName) error
 }

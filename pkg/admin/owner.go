@@ -93,10 +93,16 @@ type elsewhereError struct {
 
 func (e *elsewhereError) Error() string { return e.reason }
 
+// Is takes whatever the other broker has not found for a missing topic.
+func (e *elsewhereError) Is(target error) bool {
+	return target == broker.ErrNoSuchTopic && e.code == http.StatusNotFound && !unknownPath(e)
+}
+
 // call is a request for another broker.
 type call struct {
 	method, below string
 	force         bool
+	query         url.Values
 	body, answer  any // JSON; nil: none
 }
 
@@ -112,14 +118,13 @@ func (h *handler) atOwner(ctx context.Context, name protocol.TopicName, c call, 
 		return fmt.Errorf("%w: %s", errNoWebURL, at.ServiceURL)
 	}
 	target := fmt.Sprintf("%s%s%s?force=%t&%s=%t", at.WebURL, topicPath(name), c.below, c.force, queryAuthoritative, !at.Owned)
-	switch err := c.send(ctx, h.opts.Client, target); {
-	case err == nil:
-		return nil
-	case h.code(err) == http.StatusNotFound:
-		return fmt.Errorf("%s: %w", name, broker.ErrNoSuchTopic)
-	default:
+	if len(c.query) > 0 {
+		target += "&" + c.query.Encode()
+	}
+	if err := c.send(ctx, h.opts.Client, target); err != nil {
 		return fmt.Errorf("%s at %s: %w", name, at.WebURL, err)
 	}
+	return nil
 }
 
 func (c call) send(ctx context.Context, client *http.Client, target string) (err error) {

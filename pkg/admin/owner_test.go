@@ -37,6 +37,10 @@ func (p *placed) TopicStats(_ context.Context, n protocol.TopicName) (topic.Stat
 	return topic.Stats{}, p.note("stats %s", n.Local)
 }
 
+func (p *placed) Internals(_ context.Context, n protocol.TopicName) (topic.Internals, error) {
+	return topic.Internals{}, p.note("internals %s", n.Local)
+}
+
 func newPlaced(t *testing.T) (*placed, http.Handler) {
 	p := &placed{other: "http://other:8080"}
 	return p, newHandler(t, brokerOptions(p))

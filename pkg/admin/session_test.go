@@ -78,7 +78,7 @@ func TestPartitionedTopicsAsAWhole(t *testing.T) {
 	cluster := memoryBookies(t)
 	session(t, cluster, `
 		GET $T/p/partitions?checkAllowAutoCreation=false => 404
-		GET $T/p/partitions => 200 {"partitions":0
+		GET $T/p/partitions => 404
 		PUT $T/p/unload => 404
 		PUT $T/p/partitions 2 => 204
 		GET $T/partitioned => 200 ["p"]

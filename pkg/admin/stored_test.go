@@ -11,6 +11,7 @@ import (
 	"geminga/pkg/broker"
 	"geminga/pkg/protocol"
 	"geminga/pkg/topic"
+	"geminga/rpc/pulsarpb"
 )
 
 // What broker.Directory has.
@@ -47,11 +48,11 @@ func (k *keeper) DeleteSubscription(_ context.Context, n protocol.TopicName, sub
 	return k.note("delete %s of %s %t", sub, n.Local, force)
 }
 
-func (k *keeper) ReadEntry(_ context.Context, _ protocol.TopicName, ledger, entry int64) (broker.StoredEntry, error) {
-	return broker.StoredEntry{
-		Ledger: ledger, Entry: entry, ProducerName: "p", PublishTime: 1_700_000_000_123, Batch: 2, PartitionKey: "k",
-		Properties: map[string]string{"a": "b\n"}, Body: []byte("body"), Compression: "LZ4",
-	}, k.fail
+func (k *keeper) ReadEntry(_ context.Context, _ protocol.TopicName, _, _ int64) (broker.StoredEntry, error) {
+	return broker.StoredEntry{Body: []byte("body"), Metadata: &pulsarpb.MessageMetadata{
+		ProducerName: new("p"), PublishTime: new(uint64(1_700_000_000_123)), NumMessagesInBatch: new(int32(2)), PartitionKey: new("k\x00\r\nl"),
+		Properties: []*pulsarpb.KeyValue{{Key: new("a"), Value: new("b\né😀")}}, Compression: pulsarpb.CompressionType_LZ4.Enum(),
+	}}, k.fail
 }
 
 func (k *keeper) Tenants(context.Context) ([]string, error) {
@@ -134,11 +135,11 @@ func TestEntry(t *testing.T) {
 		t.Errorf("%d %q", rec.Code, rec.Body)
 	}
 	for name, want := range map[string]string{
-		"X-Pulsar-Message-ID": "3:4", "X-Pulsar-Publish-Time": "2023-11-14T22:13:20.123Z", "X-Pulsar-Num-Batch-Message": "2",
-		"X-Pulsar-Property": `{"a":"b\n"}`, "X-Pulsar-Partition-Key": "k", "X-Pulsar-Event-Time": "", "X-Pulsar-Compression": "LZ4",
-		"X-Pulsar-Producer-Name": "p", "X-Pulsar-Sequence-Id": "0",
+		"X-Pulsar-Message-ID": "3:4", "X-Pulsar-publish-time": "2023-11-14T22:13:20.123Z", "X-Pulsar-num-batch-message": "2",
+		"X-Pulsar-PROPERTY": `{"a":"b\n\u00e9\ud83d\ude00"}`, "X-Pulsar-partition-key": "k   l", "X-Pulsar-event-time": "", "X-Pulsar-compression": "LZ4",
+		"X-Pulsar-producer-name": "p", "X-Pulsar-sequence-id": "0",
 	} {
-		if got := rec.Header().Get(name); got != want {
+		if got := strings.Join(rec.Header()[name], ","); got != want {
 			t.Errorf("%s: %q instead of %q", name, got, want)
 		}
 	}

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"net/http"
 	"slices"
@@ -18,14 +19,84 @@ import (
 func (h *handler) subscriptionRoutes() []route {
 	return []route{
 		{"GET", pathTopic + "/subscriptions", mayConsume, "list the subscriptions", onTopic(h, h.listSubscriptions)},
-		{"PUT", pathPersistent + "/subscription/{subscription}", mayConsume, "create a subscription", onTopic(h, h.createSubscription)},
-		{"DELETE", pathTopic + "/subscription/{subscription}", mayConsume, "delete a subscription", onTopic(h, h.deleteSubscription)},
+		{"PUT", pathSubscription, mayConsume, "create a subscription", onTopic(h, h.createSubscription)},
+		{"DELETE", pathSubscription, mayConsume, "delete a subscription", onTopic(h, h.deleteSubscription)},
+		{"GET", pathSubscription + "/properties", mayConsume, "the properties of a subscription", h.withProperties(mergedProperties)},
+		{"PUT", pathSubscription + "/properties", mayConsume, "replace them", onTopic(h, h.setSubscriptionProperties)},
+		{"GET", pathSubscription + "/replicatedSubscriptionStatus", mayConsume, "false for each partition: there is no geo-replication", h.withProperties(notReplicated)},
 	}
 }
 
+// listSubscriptions names the durable ones and those of readers. Readers on a broker that does not answer are taken for gone.
 func (h *handler) listSubscriptions(s Stored, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-	list := func() error { return answer(w)(s.Subscriptions(r.Context(), name)) }
-	return h.plainOrPartitioned(w, r, name, list, func(int) error { return list() })
+	list := func(connected ...broker.Connected) error {
+		names, err := s.Subscriptions(r.Context(), name)
+		for _, c := range connected {
+			names = append(names, c.Readers...)
+		}
+		slices.Sort(names)
+		return answer(w)(slices.Compact(names), err)
+	}
+	return h.plainOrPartitioned(w, r, name, func() error {
+		m, ok := s.(Manager)
+		if !ok {
+			return list()
+		}
+		c, err := m.Connected(r.Context(), name)
+		if err != nil {
+			return err
+		}
+		return list(c)
+	}, func(n int) error {
+		ctx, cancel := context.WithTimeout(r.Context(), h.opts.CheckTimeout)
+		defer cancel()
+		connected, _ := h.connected(r.WithContext(ctx), name, n)
+		return list(connected...)
+	})
+}
+
+// withProperties answers what show makes of a subscription's properties, by the topics or partitions that have it.
+func (h *handler) withProperties(show func(byTopic map[string]map[string]string) object) http.HandlerFunc {
+	return onTopic(h, func(m Manager, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+		here := func(p protocol.TopicName) (map[string]string, error) {
+			return m.SubscriptionProperties(r.Context(), p, subscriptionOf(r))
+		}
+		return h.plainOrPartitioned(w, r, name, func() error {
+			properties, err := here(name)
+			return reply(w, show(map[string]map[string]string{name.String(): properties}), err)
+		}, func(n int) error {
+			all, err := askEach(h, r, name, n, question[map[string]string]{subscriptionPath(subscriptionOf(r)) + "/properties", here})
+			return reply(w, show(all), err)
+		})
+	})
+}
+
+func mergedProperties(byTopic map[string]map[string]string) object {
+	merged := object{}
+	for _, name := range slices.Sorted(maps.Keys(byTopic)) {
+		for key, value := range byTopic[name] {
+			merged[key] = value
+		}
+	}
+	return merged
+}
+
+func notReplicated(byTopic map[string]map[string]string) object {
+	status := object{}
+	for name := range byTopic {
+		status[name] = false
+	}
+	return status
+}
+
+func (h *handler) setSubscriptionProperties(m Manager, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	var properties map[string]string
+	if err := readJSON(r, &properties); err != nil {
+		return err
+	}
+	return h.changeWhole(w, r, name, properties, func(p protocol.TopicName) error {
+		return m.SetSubscriptionProperties(r.Context(), p, subscriptionOf(r), properties)
+	})
 }
 
 func (h *handler) deleteSubscription(s Stored, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
@@ -66,6 +137,9 @@ type newSubscription struct {
 }
 
 func (h *handler) createSubscription(m Manager, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	if !name.IsPersistent() {
+		return fmt.Errorf("%w: a subscription of a non-persistent topic comes and goes with its consumers", errBadValue)
+	}
 	ctx := r.Context()
 	s := newSubscription{MessageID: broker.MessageID{Ledger: math.MaxInt64, Entry: math.MaxInt64}, name: subscriptionOf(r)}
 	if err := readJSON(r, &s); err != nil {

@@ -1,11 +1,16 @@
 package admin
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"io"
 	"net/http"
 
+	"geminga/pkg/broker"
 	"geminga/pkg/policy"
 	"geminga/pkg/protocol"
 )
@@ -13,17 +18,17 @@ import (
 func (h *handler) topicRoutes() []route {
 	return []route{
 		{"GET", "/lookup/v2/topic/{domain}/{tenant}/{namespace}/{topic}", mayLookUp, "the broker that serves a topic", h.serveLookup},
-		{"PUT", pathPersistent, tenantAdmin, "create a topic without partitions", h.createTopic},
+		{"PUT", pathTopic, tenantAdmin, "create a topic without partitions", h.createTopic},
 		{"DELETE", pathTopic, tenantAdmin, "delete a topic without partitions", h.withStored(deleteTopic)},
-		{"GET", pathTopic + "/partitions", mayLookUp, "the number of partitions", h.servePartitions},
-		{"PUT", pathPersistent + "/partitions", tenantAdmin, "create a partitioned topic", h.createPartitions},
-		{"POST", pathPersistent + "/partitions", tenantAdmin, "add partitions", h.updatePartitions},
-		{"DELETE", pathPersistent + "/partitions", tenantAdmin, "delete a partitioned topic", h.deletePartitions},
+		{"GET", pathTopic + "/partitions", mayLookUp, "the number of partitions", onTopic(h, h.servePartitions)},
+		{"PUT", pathTopic + "/partitions", tenantAdmin, "create a partitioned topic", onTopic(h, h.createPartitions)},
+		{"POST", pathTopic + "/partitions", tenantAdmin, "add partitions", onTopic(h, h.updatePartitions)},
+		{"DELETE", pathTopic + "/partitions", tenantAdmin, "delete a partitioned topic", h.deletePartitions},
+		{"POST", pathTopic + "/createMissedPartitions", tenantAdmin, "create the partitions that nobody has used yet", onTopic(h, h.createMissedPartitions)},
+		{"GET", pathTopic + "/connected", mayLookUp, "whether clients use a topic, and its readers (not in Pulsar)", onTopic(h, h.serveConnected)},
 		{"PUT", pathTopic + "/unload", tenantAdmin, "close a topic; its clients open it again", onTopic(h, h.unload)},
-		{"POST", pathPersistent + "/terminate", tenantAdmin, "take no more messages", onTopic(h, h.terminate)},
-		{"POST", pathPersistent + "/terminate/partitions", tenantAdmin, "terminate all partitions", onTopic(h, h.terminatePartitions)},
-		{"GET", pathPersistent + "/ledger/{ledger}/entry/{entry}", mayConsume, "one entry", h.withStored(serveEntry)},
-		{"GET", pathTopic + "/internalStats", mayLookUp, "ledgers and cursors", h.serveInternalStats},
+		{"POST", pathTopic + "/terminate", tenantAdmin, "take no more messages", onPersistent(h, h.terminate)},
+		{"POST", pathTopic + "/terminate/partitions", tenantAdmin, "terminate all partitions", onPersistent(h, h.terminatePartitions)},
 	}
 }
 
@@ -51,126 +56,134 @@ func onTopic[T any](h *handler, serve func(T, protocol.TopicName, http.ResponseW
 	})
 }
 
-// internalStats is the part of Pulsar's PersistentTopicInternalStats that exists, plus the ledger group. Of the ledgers
-// only the open one is named.
-type internalStats struct {
-	NumberOfEntries    int64            `json:"numberOfEntries"`
-	TotalSize          int64            `json:"totalSize"`
-	LedgerCount        int              `json:"ledgerCount"`
-	LastConfirmedEntry string           `json:"lastConfirmedEntry"`
-	PendingAddEntries  int              `json:"pendingAddEntriesCount"`
-	LedgersReplaced    int              `json:"ledgersReplaced"`
-	Ledgers            []internalLedger `json:"ledgers"`
-}
-
-type internalLedger struct {
-	LedgerID uint64 `json:"ledgerId"`
-	Group    uint32 `json:"group"`
-}
-
-func (h *handler) serveInternalStats(w http.ResponseWriter, r *http.Request) {
-	h.withOwned(w, r, func(ctx context.Context, name protocol.TopicName) error {
-		stats, err := h.opts.Broker.TopicStats(ctx, name)
-		if err == nil {
-			l := stats.Ledger
-			writeJSON(w, http.StatusOK, internalStats{
-				NumberOfEntries: l.Entries, TotalSize: l.Bytes, LedgerCount: l.Ledgers,
-				LastConfirmedEntry: l.LastConfirmed.String(), PendingAddEntries: l.Pending, LedgersReplaced: l.Replaced,
-				Ledgers: []internalLedger{{uint64(l.Current.ID), uint32(l.Current.Group)}},
-			})
-		}
-		return err
-	})
-}
-
 // partitionsAnswer is Pulsar's PartitionedTopicMetadata.
 type partitionsAnswer struct {
-	Partitions int  `json:"partitions"`
-	Deleted    bool `json:"deleted"`
+	Partitions int               `json:"partitions"`
+	Deleted    bool              `json:"deleted"`
+	Properties map[string]string `json:"properties,omitempty"`
 }
 
-func (h *handler) servePartitions(w http.ResponseWriter, r *http.Request) {
-	h.withTopic(w, r, func(ctx context.Context, name protocol.TopicName) error {
-		c, ok := h.opts.Broker.(Counter)
-		if !ok {
-			return errNotYet
-		}
-		n, err := c.Partitions(ctx, name)
-		// Clients that look topics up by HTTP say whether a missing one may be created. To others it has no partitions.
-		create := r.URL.Query().Get("checkAllowAutoCreation")
-		if m, ok := c.(Manager); ok && err == nil && n == 0 && create != "" {
-			n, err = m.PartitionsForClient(ctx, name, create == "true")
-		}
-		if err == nil {
-			writeJSON(w, http.StatusOK, partitionsAnswer{Partitions: n})
-		}
+func (h *handler) servePartitions(c Counter, name protocol.TopicName, w http.ResponseWriter, r *http.Request) (err error) {
+	var a partitionsAnswer
+	a.Partitions, err = c.Partitions(r.Context(), name)
+	if m, ok := c.(Manager); ok && err == nil && a.Partitions == 0 {
+		// Clients that look topics up by HTTP say whether a missing one may be created.
+		a.Partitions, err = m.PartitionsForClient(r.Context(), name, r.URL.Query().Get("checkAllowAutoCreation") == "true")
+	}
+	if err == nil && a.Partitions > 0 {
+		a.Properties, err = h.topicProperties(r.Context(), name)
+	}
+	return reply(w, a, err)
+}
+
+func (h *handler) createPartitions(p Partitioner, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	wanted, err := readPartitions(r.Body)
+	if err != nil {
 		return err
-	})
-}
-
-func (h *handler) createPartitions(w http.ResponseWriter, r *http.Request) {
-	h.changePartitions(w, r, Partitioner.CreatePartitions)
-}
-
-func (h *handler) updatePartitions(w http.ResponseWriter, r *http.Request) {
-	h.changePartitions(w, r, func(p Partitioner, ctx context.Context, name protocol.TopicName, n int) error {
-		if m, ok := p.(Manager); ok {
-			if err := h.adoptPartitions(ctx, m, name, n); err != nil {
-				return err
-			}
-		}
-		return p.UpdatePartitions(ctx, name, n)
-	})
-}
-
-type partitionChange func(p Partitioner, ctx context.Context, name protocol.TopicName, n int) error
-
-func (h *handler) changePartitions(w http.ResponseWriter, r *http.Request, change partitionChange) {
-	h.withTopic(w, r, func(ctx context.Context, name protocol.TopicName) error {
-		p, ok := h.opts.Broker.(Partitioner)
-		if !ok {
-			return errNotYet
-		}
-		n, err := partitionCount(r.Body)
-		if err != nil {
+	}
+	create := func() error {
+		if err := p.CreatePartitions(r.Context(), name, wanted.Partitions); err != nil {
 			return err
 		}
-		if err := change(p, ctx, name, n); err != nil {
-			return err
-		}
-		w.WriteHeader(http.StatusNoContent)
-		return nil
-	})
+		return answerDone(w, h.setTopicProperties(r.Context(), name, wanted.Properties))
+	}
+	if name.IsPersistent() {
+		return create()
+	}
+	return h.hereOrRedirect(w, r, name, create) // only the owner knows whether a topic of the name is open
 }
 
-// partitionCount reads 4, "4" or {"partitions": 4}: older and newer clients, with a content type of their own.
-func partitionCount(body io.Reader) (int, error) {
+func (h *handler) updatePartitions(p Partitioner, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	wanted, err := readPartitions(r.Body)
+	if m, ok := p.(Manager); ok && err == nil {
+		err = h.adoptPartitions(r.Context(), m, name, wanted.Partitions)
+	}
+	if err != nil {
+		return err
+	}
+	return answerDone(w, p.UpdatePartitions(r.Context(), name, wanted.Partitions))
+}
+
+var errNoPartitions = errors.New("the number of partitions must be more than 0")
+
+// readPartitions reads 4, "4" or {"partitions": 4}: older and newer clients, with a content type of their own.
+func readPartitions(body io.Reader) (none partitionsAnswer, _ error) {
 	var raw json.RawMessage
 	if err := json.NewDecoder(body).Decode(&raw); err != nil {
-		return 0, errBadCount
+		return none, errBadCount
 	}
-	var m struct{ Partitions json.Number }
-	if json.Unmarshal(raw, &m.Partitions) != nil && json.Unmarshal(raw, &m) != nil {
-		return 0, errBadCount
+	var m struct {
+		Partitions json.Number
+		Properties map[string]string
 	}
-	n, err := m.Partitions.Int64()
-	if err != nil || n < 1 || n > policy.MaxPartitions {
-		return 0, errBadCount
+	if json.Unmarshal(raw, &m.Partitions) != nil {
+		if err := json.Unmarshal(raw, &m); err != nil {
+			return none, fmt.Errorf("%w, and properties must be strings", errBadCount)
+		}
 	}
-	return int(n), nil
+	switch n, err := m.Partitions.Int64(); {
+	case err != nil || n > policy.MaxPartitions:
+		return none, errBadCount
+	case n < 1:
+		return none, errNoPartitions
+	default:
+		return partitionsAnswer{Partitions: int(n), Properties: m.Properties}, nil
+	}
 }
 
-// createTopic makes a topic without partitions. The body holds properties, which are not kept.
+func (h *handler) createMissedPartitions(m Manager, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	n, err := m.Partitions(r.Context(), name)
+	if err != nil || n == 0 {
+		return cmp.Or(err, fmt.Errorf("partitioned %w: %s", broker.ErrNoSuchTopic, name))
+	}
+	return answerDone(w, broker.EachPartition(name, n, func(p protocol.TopicName) error {
+		err := h.atOwner(r.Context(), p, call{method: http.MethodPut}, func() error { return m.CreateTopic(r.Context(), p) })
+		if h.code(err) == http.StatusConflict {
+			return nil
+		}
+		return err
+	}))
+}
+
+// createTopic makes a topic without partitions. The body holds its properties, if it is an object: some clients send 0.
 func (h *handler) createTopic(w http.ResponseWriter, r *http.Request) {
 	h.withOwned(w, r, func(ctx context.Context, name protocol.TopicName) error {
 		c, ok := h.opts.Broker.(Creator)
 		if !ok {
 			return errNotYet
 		}
+		var properties map[string]string
+		body, err := io.ReadAll(r.Body)
+		if err == nil && bytes.HasPrefix(bytes.TrimSpace(body), []byte("{")) {
+			err = json.Unmarshal(body, &properties)
+		}
+		if err != nil {
+			return fmt.Errorf("%w: properties: %w", errBadValue, err)
+		}
 		if err := c.CreateTopic(ctx, name); err != nil {
 			return err
 		}
-		w.WriteHeader(http.StatusNoContent)
-		return nil
+		return answerDone(w, h.setTopicProperties(ctx, name, properties))
 	})
+}
+
+func (h *handler) topicProperties(ctx context.Context, name protocol.TopicName) (map[string]string, error) {
+	p, ok := h.opts.Broker.(Policies)
+	if !ok {
+		return nil, nil
+	}
+	own, _, err := p.PoliciesOfTopic(ctx, name)
+	return own.Properties, err
+}
+
+// setTopicProperties stores those of a new topic. A partition has the properties of its topic.
+func (h *handler) setTopicProperties(ctx context.Context, name protocol.TopicName, properties map[string]string) error {
+	p, ok := h.opts.Broker.(Policies)
+	if !ok || len(properties) == 0 || name.Partition >= 0 {
+		return nil
+	}
+	if err := p.EditTopicPolicies(ctx, name, func(p *policy.Policies) { p.Properties = properties }); err != nil {
+		return fmt.Errorf("the topic is created, but without its properties: %w", err)
+	}
+	return nil
 }

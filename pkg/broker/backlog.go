@@ -19,7 +19,9 @@ type Place struct {
 	Excluded   bool  `json:"excluded"`
 }
 
-func (id MessageID) position() ledger.Position { return positionOf(uint64(id.Ledger), uint64(id.Entry)) }
+func (id MessageID) position() ledger.Position {
+	return positionOf(uint64(id.Ledger), uint64(id.Entry))
+}
 
 // IDAt is a position as clients write it.
 func IDAt(p ledger.Position) MessageID {

@@ -63,7 +63,7 @@ func handleProducer(c *conn, cmd *pulsarpb.BaseCommand) error {
 			return
 		}
 		p.hosted = h
-		p.admit()
+		p.admitWithinQuotas()
 	})
 	return nil
 }

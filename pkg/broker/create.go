@@ -136,7 +136,7 @@ func (d Directory) mayCreate(ctx context.Context, r topicRecords, named bool) er
 // prepare creates a topic that is about to be opened, unless it is stored.
 func (d Directory) prepare(ctx context.Context, name protocol.TopicName) (stranded bool, err error) {
 	if !name.IsPersistent() {
-		return false, d.useNamespace(ctx, name.NamespaceName())
+		return false, cmp.Or(d.useNamespace(ctx, name.NamespaceName()), d.mayOpenNonPersistent(ctx, name))
 	}
 	r, err := d.topicRecords(ctx, name)
 	if err != nil || r.stored {
@@ -148,7 +148,7 @@ func (d Directory) prepare(ctx context.Context, name protocol.TopicName) (strand
 // CreateTopic makes a topic without partitions, on the broker that serves it.
 func (d Directory) CreateTopic(ctx context.Context, name protocol.TopicName) error {
 	if !name.IsPersistent() {
-		return errNotPersistent
+		return d.createNonPersistent(ctx, name)
 	}
 	err := errConflict
 	for errors.Is(err, errConflict) {
@@ -167,8 +167,11 @@ func (d Directory) CreateTopic(ctx context.Context, name protocol.TopicName) err
 // PartitionsForClient returns the number of partitions of a topic that a client wants to use. A topic that does not exist
 // is made with partitions, if the rules say so; ErrNoSuchTopic, if the rules or the client do not allow to make it.
 func (d Directory) PartitionsForClient(ctx context.Context, name protocol.TopicName, create bool) (int, error) {
-	if err := d.checkNamespace(ctx, name.NamespaceName()); err != nil || !name.IsPersistent() {
+	if err := d.checkNamespace(ctx, name.NamespaceName()); err != nil {
 		return 0, err
+	}
+	if !name.IsPersistent() {
+		return d.Partitions(ctx, name)
 	}
 	auto, err := d.server.autoCreation(ctx, name, create)
 	if err != nil {

@@ -29,7 +29,11 @@ func (d Directory) DeleteTopic(ctx context.Context, name protocol.TopicName, for
 		return err
 	}
 	if !force || !name.IsPersistent() {
-		return d.change(ctx, name, func(h *hosted, done func(error)) { d.server.topics.remove(h, force, done) })
+		err := d.change(ctx, name, func(h *hosted, done func(error)) { d.server.topics.remove(h, force, done) })
+		if err == nil && !name.IsPersistent() && name.Partition < 0 {
+			err = d.deletePolicies(ctx, name)
+		}
+		return err
 	}
 	b, err := d.take(ctx, name)
 	if err != nil {
@@ -43,6 +47,11 @@ func (d Directory) DeleteTopic(ctx context.Context, name protocol.TopicName, for
 
 // afterDeletion removes the schema and the policies of a deleted topic, before anybody can create it again.
 func (d Directory) afterDeletion(ctx context.Context, name protocol.TopicName) error {
+	if !name.IsPersistent() && name.Partition >= 0 {
+		if n, err := d.Partitions(ctx, name.Partitioned()); err != nil || n > 0 {
+			return err // the other partitions need the schema
+		}
+	}
 	// The persistent and the non-persistent topic of a name share a schema, and so do topics that are named like partitions.
 	namesake := name.Partitioned()
 	namesake.Domain = protocol.Persistent
@@ -60,6 +69,10 @@ func (d Directory) deleteSchemaAndPolicies(ctx context.Context, name protocol.To
 	if _, err := d.server.schemas.Delete(ctx, schema.IDOf(name), true); err != nil {
 		return err
 	}
+	return d.deletePolicies(ctx, name)
+}
+
+func (d Directory) deletePolicies(ctx context.Context, name protocol.TopicName) error {
 	has, err := d.has(ctx, policiesKey(name))
 	if has {
 		_, err = d.commit(ctx, metadata.Txn{}.Then(metadata.Delete(policiesKey(name))))

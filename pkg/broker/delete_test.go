@@ -353,7 +353,7 @@ func TestDeleteWhileTopicsAreMade(t *testing.T) {
 	p.producer(name(1), 1, "")
 	id := p.publish(1, 0, "here")
 	e, err := d.ReadEntry(ctx, n, int64(id.GetLedgerId()), int64(id.GetEntryId()))
-	if err != nil || string(e.Body) != "here" || e.ProducerName != "p" || e.PublishTime != 1 || e.Batch != 0 {
+	if err != nil || string(e.Body) != "here" || e.Metadata.GetProducerName() != "p" || e.Metadata.GetPublishTime() != 1 || e.Metadata.NumMessagesInBatch != nil {
 		t.Errorf("%+v, %v", e, err)
 	}
 	_, err = d.ReadEntry(ctx, n, int64(id.GetLedgerId()), 1)

@@ -33,6 +33,7 @@ func (h *hosted) enforce() {
 	}
 	h.limit.set(rate, time.Now())
 	h.t.Configure(h.options(p))
+	h.t.SetRetention(h.retention())
 	if h.name.IsPersistent() && *p.Deduplication != h.deduplicates {
 		s.topics.unload(h, func(error) {}) // a topic recovers its producers' sequence ids when it opens
 	}
@@ -63,5 +64,6 @@ func (h *hosted) options(p *policy.Policies) topic.Options {
 		o.BrokerDeduplicationSnapshotInterval = cmp.Or(time.Duration(*seconds)*time.Second, math.MaxInt64)
 	}
 	o.BrokerDeduplicationEnabled = h.deduplicates
+	h.setBacklogRules(&o.Backlog, p)
 	return o
 }

@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 
@@ -11,57 +13,38 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// StoredEntry is an entry as it is stored: a message, or a batch of them.
+// StoredEntry is a message, or a batch of them.
 type StoredEntry struct {
-	Ledger, Entry             int64
-	ProducerName              string
-	SequenceID                uint64
-	PublishTime, EventTime    uint64 // ms; EventTime 0: none
-	DeliverAt                 int64  // ms; 0: at once
-	PartitionKey, OrderingKey string
-	KeyBase64                 bool
-	Batch                     int               // messages; 0: not a batch
-	Compression               string            // "": none
-	Encrypted                 bool              // by the producer
-	Properties                map[string]string // of a message; those of a batch are inside
-	Body                      []byte            // as the producer made it: compressed, encrypted
+	Metadata *pulsarpb.MessageMetadata
+	Broker   protocol.BrokerEntry
+	Size     int    // of the body as it is stored
+	Body     []byte // decompressed, unless it is encrypted or a chunk
 }
 
 // ReadEntry reads one entry of a topic, acknowledged or not.
 func (d Directory) ReadEntry(ctx context.Context, name protocol.TopicName, ledgerID, entry int64) (StoredEntry, error) {
 	at := ledger.Position{Ledger: ledger.ID(ledgerID), Entry: ledger.EntryID(entry)}
-	return onTopic(ctx, d, name, func(h *hosted, done func(StoredEntry, error)) {
-		h.t.ReadEntry(at, func(payload []byte, err error) {
-			e := StoredEntry{Ledger: ledgerID, Entry: entry}
-			if err == nil {
-				err = e.parse(payload)
-			}
-			done(e, err)
-		})
+	payload, err := onTopic(ctx, d, name, func(h *hosted, done func([]byte, error)) {
+		h.t.ReadEntry(at, func(payload []byte, err error) { done(bytes.Clone(payload), err) })
 	})
+	if err != nil {
+		return StoredEntry{}, err
+	}
+	return parseEntry(payload)
 }
 
-// parse copies what payload has.
-func (e *StoredEntry) parse(payload []byte) error {
+func parseEntry(payload []byte) (e StoredEntry, err error) {
 	var section protocol.Section
 	if err := section.Parse(payload); err != nil {
-		return err
+		return e, err
 	}
-	var md pulsarpb.MessageMetadata
-	if err := proto.Unmarshal(section.Metadata, &md); err != nil {
-		return fmt.Errorf("%w: %w", protocol.ErrBadPayload, err)
+	md := &pulsarpb.MessageMetadata{}
+	if err := cmp.Or(proto.Unmarshal(section.Metadata, md), e.Broker.Parse(section.BrokerEntry)); err != nil {
+		return e, fmt.Errorf("%w: %w", protocol.ErrBadPayload, err)
 	}
-	e.ProducerName, e.SequenceID = md.GetProducerName(), md.GetSequenceId()
-	e.PublishTime, e.EventTime, e.DeliverAt = md.GetPublishTime(), md.GetEventTime(), md.GetDeliverAtTime()
-	e.PartitionKey, e.OrderingKey, e.KeyBase64 = md.GetPartitionKey(), string(md.GetOrderingKey()), md.GetPartitionKeyB64Encoded()
-	if md.NumMessagesInBatch != nil {
-		e.Batch = int(max(1, md.GetNumMessagesInBatch()))
+	e.Metadata, e.Size, e.Body = md, len(section.Body), section.Body
+	if len(md.EncryptionKeys) == 0 && md.GetNumChunksFromMsg() <= 1 {
+		e.Body, err = protocol.Decompress(md.GetCompression(), section.Body, md.GetUncompressedSize())
 	}
-	if c := md.GetCompression(); c != pulsarpb.CompressionType_NONE {
-		e.Compression = c.String()
-	}
-	e.Encrypted = len(md.EncryptionKeys) > 0
-	e.Properties = properties(md.Properties)
-	e.Body = append([]byte(nil), section.Body...)
-	return nil
+	return e, err
 }

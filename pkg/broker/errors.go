@@ -25,7 +25,6 @@ var (
 	errMetadata       = errors.New("metadata is not reachable at the moment")
 	errShuttingDown   = errors.New("broker is shutting down")
 	errNoSuchTopic    = errors.New("topic does not exist")
-	errNotPersistent  = errors.New("not for non-persistent topics")
 	errPresent        = errors.New("request for the same id is under way on this connection")
 	errMoved          = errors.New("topic moved meanwhile, look it up again")
 	errNoConsumer     = errors.New("consumer not found")
@@ -68,6 +67,8 @@ func faults() []fault {
 		{topic.ErrProducerBusy, pulsarpb.ServerError_ProducerBusy},
 		{topic.ErrTooManyProducers, pulsarpb.ServerError_ProducerBusy},
 		{topic.ErrProducerFenced, pulsarpb.ServerError_ProducerFenced},
+		{topic.ErrQuotaHolds, pulsarpb.ServerError_ProducerBlockedQuotaExceededError},
+		{topic.ErrQuotaRefuses, pulsarpb.ServerError_ProducerBlockedQuotaExceededException},
 		{topic.ErrTerminated, pulsarpb.ServerError_TopicTerminatedError},
 		{topic.ErrConsumerBusy, pulsarpb.ServerError_ConsumerBusy},
 		{topic.ErrTypeMismatch, pulsarpb.ServerError_ConsumerBusy},
@@ -83,7 +84,6 @@ func faults() []fault {
 		{errEmptyVersion, pulsarpb.ServerError_IncompatibleSchema},
 		{schema.ErrIncompatible, pulsarpb.ServerError_IncompatibleSchema},
 		{schema.ErrInvalid, pulsarpb.ServerError_IncompatibleSchema},
-		{errNotPersistent, pulsarpb.ServerError_NotAllowedError},
 		{ErrBadName, pulsarpb.ServerError_NotAllowedError},
 		{errNoSuchTopic, pulsarpb.ServerError_TopicNotFound},
 		{ErrNoNamespace, pulsarpb.ServerError_TopicNotFound},
@@ -138,7 +138,8 @@ func (s *Server) text(code protocol.ServerError, err error) string {
 	if len(t) > most {
 		t = strings.ToValidUTF8(t[:most], "")
 	}
-	if code != pulsarpb.ServerError_ServiceNotReady && code != pulsarpb.ServerError_MetadataError {
+	quota := errors.Is(err, topic.ErrQuotaHolds) || errors.Is(err, topic.ErrQuotaRefuses)
+	if code != pulsarpb.ServerError_ServiceNotReady && code != pulsarpb.ServerError_MetadataError && !quota {
 		return t
 	}
 	for _, w := range s.fatal {

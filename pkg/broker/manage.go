@@ -63,7 +63,7 @@ func (d Directory) CreateSubscription(ctx context.Context, name protocol.TopicNa
 			done(fmt.Errorf("%q: %w", subscription, ErrSubscriptionExists))
 			return
 		}
-		h.t.CreateSubscription(subscription, positionOf(uint64(start.Ledger), uint64(start.Entry)), properties, done)
+		h.t.CreateSubscription(subscription, start.position(), properties, done)
 	})
 }
 
@@ -72,6 +72,19 @@ func (d Directory) DeleteSubscription(ctx context.Context, name protocol.TopicNa
 	return d.change(ctx, name, func(h *hosted, done func(error)) {
 		h.t.Unsubscribe(topic.UnsubscribeRequest{Subscription: subscription, Force: force}, done)
 	})
+}
+
+// SubscriptionProperties returns those of a subscription, which are not to be changed.
+func (d Directory) SubscriptionProperties(ctx context.Context, name protocol.TopicName, subscription string) (map[string]string, error) {
+	return onTopic(ctx, d, name, func(h *hosted, done func(map[string]string, error)) { h.t.SubscriptionProperties(subscription, done) })
+}
+
+// SetSubscriptionProperties replaces all of them.
+func (d Directory) SetSubscriptionProperties(ctx context.Context, name protocol.TopicName, subscription string, properties map[string]string) error {
+	if err := checkSubscription(subscription, properties); err != nil {
+		return err
+	}
+	return d.change(ctx, name, func(h *hosted, done func(error)) { h.t.SetSubscriptionProperties(subscription, properties, done) })
 }
 
 // Terminate makes a topic refuse messages for good, and returns its last one.

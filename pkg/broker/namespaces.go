@@ -183,6 +183,9 @@ func (d Directory) DeleteNamespace(ctx context.Context, ns protocol.NamespaceNam
 	if err != nil {
 		return err
 	}
+	if topics, err := d.nonPersistentPartitioned(ctx, ns); err != nil || len(topics) > 0 {
+		return cmp.Or(err, ErrNamespaceNotEmpty)
+	}
 	if topics, err := d.persistentTopics(ctx, ns); err != nil || len(topics) > 0 {
 		return cmp.Or(err, ErrNamespaceNotEmpty)
 	}

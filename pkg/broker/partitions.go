@@ -118,8 +118,8 @@ func (d Directory) StoredPartitions(ctx context.Context, name protocol.TopicName
 // CreatePartitions makes a partitioned topic. ErrTopicExists says that there is a topic of this name, partitioned or not.
 func (d Directory) CreatePartitions(ctx context.Context, name protocol.TopicName, partitions int) error {
 	switch {
-	case !name.IsPersistent():
-		return errNotPersistent
+	case !name.IsPersistent() && d.server.topics.serving(name.String()) != nil:
+		return ErrTopicExists
 	case name.Partition >= 0:
 		return fmt.Errorf("%w: %s is a partition", protocol.ErrBadTopicName, name)
 	}
@@ -213,8 +213,12 @@ func (d Directory) deleteMarked(ctx context.Context, name protocol.TopicName, p 
 		}
 		return nil
 	})
-	if err == nil {
+	switch {
+	case err != nil:
+	case name.IsPersistent():
 		err = d.deleteSchemaAndPolicies(ctx, name)
+	default:
+		err = cmp.Or(d.deletePolicies(ctx, name), d.afterDeletion(ctx, name))
 	}
 	if err != nil {
 		return err

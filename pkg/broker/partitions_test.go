@@ -27,7 +27,7 @@ func TestCreateTopics(t *testing.T) {
 		{d.CreatePartitions(ctx, plain, 2), ErrTopicExists},
 		{d.UpdatePartitions(ctx, plain, 2), ErrNoSuchTopic},
 		{d.CreatePartitions(ctx, parse(t, name(1)+"-partition-0"), 2), protocol.ErrBadTopicName},
-		{d.CreatePartitions(ctx, parse(t, "non-persistent://public/default/x"), 2), errNotPersistent},
+		{d.CreatePartitions(ctx, parse(t, "non-persistent://public/default/x"), 2), nil},
 	} {
 		if !errors.Is(step.err, step.want) {
 			t.Errorf("step %d: %v instead of %v", i, step.err, step.want)

@@ -101,7 +101,7 @@ func (d Directory) NamespaceTopics(ctx context.Context, ns protocol.NamespaceNam
 	return names, err
 }
 
-// PartitionedTopics returns the full names of the partitioned topics of a namespace, sorted.
+// PartitionedTopics returns the full names of the partitioned topics of a namespace: the persistent ones, sorted, then the others.
 func (d Directory) PartitionedTopics(ctx context.Context, ns protocol.NamespaceName) (names []string, err error) {
 	set := newTopicSet(ns)
 	items, err := d.items(ctx, set.partitionedPrefix)
@@ -112,7 +112,11 @@ func (d Directory) PartitionedTopics(ctx context.Context, ns protocol.NamespaceN
 	for _, local := range slices.Sorted(maps.Keys(set.partitions)) {
 		names = append(names, set.model.WithLocal(local).String())
 	}
-	return names, err
+	if err != nil {
+		return nil, err
+	}
+	others, err := d.nonPersistentPartitioned(ctx, ns)
+	return append(names, others...), err
 }
 
 // NonPersistentTopics returns those of a namespace that are open on any broker, sorted. The metadata knows nothing of

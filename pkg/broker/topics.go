@@ -230,6 +230,7 @@ func (ts *topics) load(h *hosted) {
 		return err
 	}, func(err error) { opened(nil, err) }, func() {
 		env.Options = h.options(h.policies.Load())
+		env.LedgerOptions.RetentionTime, env.LedgerOptions.RetentionBytes = h.retention()
 		topic.Open(env, h.name, opened)
 	})
 }
