@@ -150,7 +150,10 @@ func writeJSON(w http.ResponseWriter, code int, v any) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
-	_, _ = w.Write(append(body, '\n'))
+	if body[0] == '{' || body[0] == '[' { // the Go admin client parses a lone string or number by hand
+		body = append(body, '\n')
+	}
+	_, _ = w.Write(body)
 }
 
 func writeText(w http.ResponseWriter, code int, text string) {

@@ -94,6 +94,12 @@ func TestBundleRoutes(t *testing.T) {
 		GET $N/bundles => 200 {"boundaries":["0x00000000","0x00000001","0x00000002","0x00000003","0xffffffff"]
 		PUT $N/LARGEST/split?splitAlgorithmName=topic_count_equally_divide => 204
 		GET $T?bundle=LARGEST => 200 ["a"]
+		PUT $T/a/subscription/s => 204
+		PUT $T/a/subscription/t => 204
+		PUT $T/b/subscription/s => 204
+		POST $N/LARGEST/unsubscribe/s => 204
+		GET $T/a/subscriptions => 200 ["t"]
+		GET $T/b/subscriptions => 200 ["s"]
 		DELETE $T/a => 204
 		DELETE $T/b => 204
 		DELETE $N => 204

@@ -242,9 +242,13 @@ func (c *Consumer) Stats() (ConsumerStats, *SubscriptionStats) {
 
 func (c *Consumer) stats(now time.Time) ConsumerStats {
 	n := &c.counts
+	perEntry := 0
+	if c.average.primed { // before, it is only the dispatcher's guess
+		perEntry = int(c.average.value + 0.5)
+	}
 	return ConsumerStats{
 		ConsumerName: c.Name, ConsumerID: c.ID, DeliveryStats: n.stats(now, c.sub.metrics, c.unacked),
-		AvailablePermits: c.permits(), AvgMessagesPerEntry: int(c.average.value + 0.5), BlockedConsumerOnUnackedMsgs: c.blocked,
+		AvailablePermits: c.permits(), AvgMessagesPerEntry: perEntry, BlockedConsumerOnUnackedMsgs: c.blocked,
 		FirstMessagesSentTimestamp: n.deliveries.first, FirstConsumedFlowTimestamp: n.flows.first,
 		LastAckedTime: timeText(n.acks.last), LastConsumedTime: timeText(n.deliveries.last),
 		Address: c.Address, ConnectedSince: c.ConnectedSince.Format(time.RFC3339Nano),
