@@ -90,8 +90,10 @@ func newMetrics(provider metric.MeterProvider) (*metrics, error) {
 		return nil, err
 	}
 	// What nobody has counted yet is not exported, and an alert on its increase would miss the first fault.
-	for _, fault := range []metric.Int64Counter{m.rot, m.drift, m.repairs, m.differs, m.fetches, m.fetchSize} {
-		fault.Add(context.Background(), 0)
+	for _, rare := range []metric.Int64Counter{
+		m.rot, m.drift, m.repairs, m.differs, m.fetches, m.fetchSize, m.snapshots, m.snapBytes, m.freed, m.moved, m.compares, m.rounds,
+	} {
+		rare.Add(context.Background(), 0)
 	}
 	return m, nil
 }

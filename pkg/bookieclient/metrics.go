@@ -52,7 +52,9 @@ func newMetrics(provider metric.MeterProvider) (*metrics, error) {
 	if err := errors.Join(append(faults, err)...); err != nil {
 		return nil, err
 	}
-	m.failures.Add(context.Background(), 0) // or an alert on its increase would miss the first
+	for _, rare := range []metric.Int64Counter{m.failures, m.resent, m.retries} {
+		rare.Add(context.Background(), 0) // or an alert on its increase would miss the first
+	}
 	return m, nil
 }
 

@@ -59,6 +59,8 @@ func newMetrics(p metric.MeterProvider) (*metrics, error) {
 	}
 	all.damaged(0) // exported from the start: an alert on its increase would miss the first one
 	all.noSpace.Add(context.Background(), 0)
+	all.scrubbed(0)
+	all.reads.Add(context.Background(), 0, all.disk...)
 	return all, nil
 }
 

@@ -61,7 +61,12 @@ func NewMetrics(provider metric.MeterProvider) (*Metrics, error) {
 	var err error
 	m.switchLatency, err = meter.Float64Histogram("pulsar.broker.managed_ledger.ledger.switch.latency", metric.WithUnit("s"),
 		metric.WithDescription("Time from the decision to use another ledger to its use."))
-	return m, errors.Join(append(errs, err)...)
+	if err := errors.Join(append(errs, err)...); err != nil {
+		return nil, err
+	}
+	m.crowds.Add(context.Background(), 0) // or an alert on its increase would miss the first
+	m.trimmed(0)
+	return m, nil
 }
 
 func (m *Metrics) crowded() { m.crowds.Add(context.Background(), 1) }
