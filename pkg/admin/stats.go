@@ -106,7 +106,7 @@ func (h *handler) servePartitionedStats(c Counter, name protocol.TopicName, w ht
 
 func (h *handler) statsAtOwner(ctx context.Context, name protocol.TopicName, query url.Values) (*topic.Stats, error) {
 	stats := &topic.Stats{}
-	err := h.atOwner(ctx, name, call{method: http.MethodGet, below: "/stats", answer: stats}, func() (err error) {
+	err := h.atOwner(ctx, name, call{method: http.MethodGet, below: "/stats", query: query, answer: stats}, func() (err error) {
 		stats, err = h.statsHere(ctx, name, query)
 		return err
 	})

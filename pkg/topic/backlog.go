@@ -32,7 +32,7 @@ func (s *subscription) backlog() backlog {
 type oldest struct {
 	at      ledger.Position
 	millis  int64
-	reading bool // for oldestKnown
+	reading bool // for refreshOldest
 }
 
 // readOldest tells when the first entry of the backlog was published; 0 when there is none, or it cannot be read. done may
@@ -54,15 +54,6 @@ func (s *subscription) readOldest(done func(millis int64)) {
 		o.at, o.millis = e.Position, millis
 		return false
 	}, func(error) { done(millis) })
-}
-
-// oldestKnown is readOldest for callers that cannot wait: they get what the call before has read.
-func (s *subscription) oldestKnown() int64 {
-	if o := &s.oldest; !o.reading {
-		o.reading = true
-		s.readOldest(func(int64) { o.reading = false })
-	}
-	return s.oldest.millis
 }
 
 // stored returns the log of a running topic that has one.

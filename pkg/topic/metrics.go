@@ -2,6 +2,7 @@ package topic
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,8 +19,9 @@ type Metrics struct {
 	Acked          atomic.Int64
 	PublishLatency series.Summary
 
-	searches metric.Float64Histogram
-	serials  atomic.Uint64
+	searches    metric.Float64Histogram
+	serials     atomic.Uint64
+	oldestReads sync.Map // *readQueue by executor
 }
 
 // Traffic counts messages and bytes. Any goroutine.

@@ -17,7 +17,7 @@ import (
 type StatsOptions struct {
 	NoPublishers, NoConsumers bool
 	NoBacklogSize             bool // of subscriptions: -1
-	EarliestTime              bool // of backlogs; the only part that waits for the storage
+	EarliestTime              bool // of backlogs; waits for the storage, however long it takes
 	// Brief leaves out what no metric needs and takes time: texts, properties, hashes of keys, sizes of ranges.
 	Brief bool
 }

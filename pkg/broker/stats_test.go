@@ -1,0 +1,102 @@
+package broker
+
+import (
+	"fmt"
+	"path"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"geminga/pkg/topic"
+	"geminga/rpc/pulsarpb"
+)
+
+func (g *stage) figures(gotAndWant map[string][2]any) {
+	g.t.Helper()
+	for what, v := range gotAndWant {
+		if got, want := fmt.Sprint(v[0]), fmt.Sprint(v[1]); got != want {
+			g.t.Errorf("%s is %s, want %s", what, got, want)
+		}
+	}
+}
+
+func TestStatsOfAKnownWorkload(t *testing.T) {
+	observed(t, func(*Options) {}, func(g *stage, _ func() scraped) {
+		began := time.Now().UnixMilli()
+		c, size := g.workload()
+		st := g.statsOf(name(1), topic.StatsOptions{})
+		s := st.Subscriptions["s"]
+		g.figures(map[string][2]any{
+			"owner": {st.OwnerBroker, "me:8080"}, "created": {st.TopicCreationTimeStamp, began}, "published": {st.LastPublishTimeStamp, began + 70},
+			"storage": {st.StorageSize, 10 * size}, "backlog": {st.BacklogSize, 8 * size}, "its backlog": {s.BacklogSize, 8 * size},
+			"age": {st.OldestBacklogMessageAgeSeconds, time.Now().Unix()}, "oldest": {st.OldestBacklogMessageSubscriptionName, "s"},
+			"ranges": {st.NonContiguousDeletedMessagesRanges, 2}, "their size": {s.NonContiguousDeletedMessagesRangesSerializedSize > 0, true},
+			"acked": {s.LastAckedTimestamp, began + 70}, "marked": {s.LastMarkDeleteAdvancedTimestamp, began + 70},
+			"first sent": {s.Consumers[0].FirstMessagesSentTimestamp, began + 7}, "last sent": {s.LastConsumedTimestamp, began + 56},
+			"earliest": {s.EarliestMsgPublishTimeInBacklog, 0}, "quota": {st.BacklogQuotaLimitSize, -1},
+		})
+		st = g.statsOf(name(1), topic.StatsOptions{NoPublishers: true, NoConsumers: true, NoBacklogSize: true, EarliestTime: true})
+		s = st.Subscriptions["s"]
+		g.figures(map[string][2]any{
+			"clients": {len(st.Publishers) + len(s.Consumers), 0}, "unacked": {s.UnackedMessages, 3},
+			"backlog": {st.BacklogSize, 8 * size}, "its backlog": {s.BacklogSize, -1}, "earliest": {st.EarliestMsgPublishTimeInBacklogs, 1},
+		})
+
+		d := g.s.Directory()
+		load := d.LoadReport()
+		all, _ := d.TopicSummaries(g.t.Context())
+		summary := all["public/default"][path.Base(load.Bundles[0])]["persistent"][name(1)]
+		namespace := d.MetricSets()[2]
+		g.figures(map[string][2]any{
+			"load": {load.MsgRateOut, 0.8}, "of the bundle": {load.LastStats[load.Bundles[0]].Producers, 1},
+			"summary": {summary.MsgInCount, 10}, "since the first unacknowledged": {summary.Subscriptions["s"].SinceFirstUnacked, 7},
+			"namespace": {namespace.Dimensions["namespace"], "public/default"}, "its backlog": {namespace.Metrics["brk_msg_backlog"], 5},
+		})
+
+		c.send(&pulsarpb.BaseCommand{
+			Type: pulsarpb.BaseCommand_UNSUBSCRIBE.Enum(), Unsubscribe: &pulsarpb.CommandUnsubscribe{ConsumerId: new(uint64(7)), RequestId: c.id()},
+		})
+		c.expect(pulsarpb.BaseCommand_SUCCESS)
+		g.figures(map[string][2]any{"delivered, without the subscription": {g.statsOf(name(1), topic.StatsOptions{}).MsgOutCounter, 8}})
+	})
+}
+
+func TestStatsWhileBookiesDoNotAnswer(t *testing.T) {
+	observed(t, func(*Options) {}, func(g *stage, _ func() scraped) {
+		g.workload()
+		steps(g.t, g.s.Unload(g.t.Context(), name(1)), nil)
+		g.join()
+		g.cluster.Hold(1)
+		st := g.statsOf(name(1), topic.StatsOptions{})
+		g.figures(map[string][2]any{"backlog": {st.MsgBacklog, 5}, "published": {st.LastPublishTimeStamp, 0}, "age": {st.OldestBacklogMessageAgeSeconds, -1}})
+		g.cluster.Release(1)
+		synctest.Wait()
+		g.figures(map[string][2]any{"published, by the stored entry": {g.statsOf(name(1), topic.StatsOptions{}).LastPublishTimeStamp, 1}})
+	})
+}
+
+func TestExpiryAndEvictionShow(t *testing.T) {
+	for rules, want := range map[topic.BacklogRules]map[string]float64{
+		{TTL: time.Minute}: {"pulsar_subscription_total_msg_expired": 5, "pulsar_storage_backlog_age_seconds": -1},
+		{SizeQuota: topic.Quota{Limit: 1000, Action: topic.EvictBacklog}}: {
+			`pulsar_broker_topic_storage_backlog_quota_eviction_count_total "size"`: 1, "pulsar_storage_backlog_quota_limit": 1000,
+		},
+	} {
+		observed(t, func(o *Options) { o.Topic.Backlog = rules }, func(g *stage, scrape func() scraped) {
+			g.workload()
+			elapse(10 * time.Minute)
+			scrape().has(want)
+		})
+	}
+}
+
+func TestAgesOfManyBacklogs(t *testing.T) {
+	observed(t, func(*Options) {}, func(g *stage, scrape func() scraped) {
+		for i := range 30 {
+			g.consumer(name(1), fmt.Sprint(i), 1).conn.Close()
+		}
+		g.publish(1, 0, "x") // at 1 ms of 1970
+		elapse(time.Second / 2)
+		scrape().has(map[string]float64{"pulsar_subscription_storage_backlog_age_seconds": 30 * float64(time.Now().Unix())})
+	})
+}
