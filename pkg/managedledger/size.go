@@ -36,18 +36,12 @@ func (m *ManagedLedger) Leaving(bytes int64) ledger.Position {
 	return s.nth(int64(sort.Search(int(s.total()), func(n int) bool { return s.bytesAfter(s.nth(int64(n))) <= bytes })))
 }
 
-// EstimateSizes samples the ledgers in a backlog whose size nobody noted, because their owner crashed. The estimates count
-// for backlogs. Retention does not go by them: it would delete too early when one is too high.
+// EstimateSizes samples the ledgers whose size nobody noted, because their owner crashed. The estimates count
+// for backlogs and stats. Retention does not go by them: it would delete too early when one is too high.
 func (m *ManagedLedger) EstimateSizes() {
 	m.assertCurrent()
 	s := m.snapshot()
-	from := s.open().ref.ID
-	for _, c := range m.cursors.open {
-		if mark := c.stored.Load(); mark != nil {
-			from = min(from, s.next(*mark).Ledger)
-		}
-	}
-	closed := s.segments[s.find(from) : len(s.segments)-1]
+	closed := s.segments[:len(s.segments)-1]
 	i := slices.IndexFunc(closed, func(seg segment) bool { return seg.bytes+seg.estimate == 0 })
 	if i >= 0 && !m.sampling && m.live() {
 		m.sampling = true
@@ -69,7 +63,7 @@ func (m *ManagedLedger) sample(seg segment, from, bytes int64) {
 		return
 	}
 	n := min((seg.entries+3)/4, seg.entries-from)
-	m.env.Bookies.Read(seg.ref, ledger.EntryID(from), ledger.EntryID(from+n-1), ledger.Limits{Entries: 64, Bytes: 64 << 10}, func(entries []ledger.Entry, err error) {
+	m.env.Bookies.Read(seg.ref, ledger.EntryID(from), ledger.EntryID(from+n-1), ledger.Limits{Entries: 16, Bytes: 16 << 10}, func(entries []ledger.Entry, err error) {
 		var size int64
 		for _, e := range entries {
 			size += int64(len(e.Payload.Data))
