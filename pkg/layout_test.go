@@ -33,13 +33,14 @@ var layout = map[string]rules{
 	"protocol":      {[]string{"pkg/invariant", "rpc/pulsarpb"}, false, false},
 	"managedledger": {[]string{"pkg/tracing", "pkg/invariant", "pkg/executor", "pkg/ledger", "pkg/metadata", "pkg/series"}, false, true},
 	"schema":        {[]string{"pkg/metadata", "pkg/protocol", "rpc/pulsarpb"}, false, true},
+	"compaction":    {[]string{"pkg/ledger", "pkg/protocol", "rpc/pulsarpb"}, false, false},
 	"policy":        {[]string{"pkg/schema"}, false, false},
 	"topic": {[]string{
 		"pkg/tracing", "pkg/invariant", "pkg/protocol", "pkg/executor", "pkg/managedledger", "pkg/ledger", "pkg/metadata", "pkg/series", "rpc/pulsarpb",
 	}, false, false},
 	"broker": {[]string{
 		"pkg/tracing", "pkg/invariant", "pkg/protocol", "pkg/eventloop", "pkg/executor", "pkg/topic", "pkg/managedledger", "pkg/ledger",
-		"pkg/metadata", "pkg/auth", "pkg/policy", "pkg/schema", "pkg/series", "rpc/pulsarpb",
+		"pkg/metadata", "pkg/auth", "pkg/compaction", "pkg/policy", "pkg/schema", "pkg/series", "rpc/pulsarpb",
 	}, true, true},
 	"bookieclient": {[]string{"pkg/tracing", "pkg/invariant", "rpc/bookiepb", "pkg/ledger", "pkg/metadata"}, true, true},
 	"bookie":       {[]string{"pkg/tracing", "pkg/invariant", "rpc/bookiepb", "pkg/ledger", "pkg/metadata", "pkg/journal", "pkg/vfs"}, true, true},

@@ -65,6 +65,7 @@ func (c *config) register() *settings.Set {
 	c.registerTopics(s)
 	c.registerNamespaces(s)
 	c.policies.register(s)
+	c.registerCompaction(s)
 	c.backlog.register(s, &c.options.Topic)
 	c.registerSchemas(s)
 	c.registerMetrics(s)

@@ -6,11 +6,11 @@ import (
 	"geminga/pkg/topic"
 )
 
-// policySettings are the broker's level of policies about clients.
+// policySettings are the broker's level of the policies that no other option stands for.
 type policySettings struct {
-	maxTopics, maxDelay int
-	types               []string
-	encrypted           bool
+	maxTopics, maxDelay, compactAt int
+	types                          []string
+	encrypted                      bool
 }
 
 func (c *policySettings) register(s *settings.Set) {
@@ -22,6 +22,7 @@ func (c *policySettings) register(s *settings.Set) {
 
 func (c *policySettings) fill(p *policy.Policies, t *topic.Options) {
 	p.MaxTopics, p.SubscriptionTypes, p.EncryptionRequired = new(int32(c.maxTopics)), c.types, c.encrypted
+	p.CompactionThreshold = new(int64(c.compactAt))
 	p.DelayedDelivery = &policy.DelayedDelivery{
 		Active: !t.DelayedDeliveryDisabled, TickMillis: t.DelayedDeliveryTickTime.Milliseconds(), MaxMillis: int64(c.maxDelay),
 	}

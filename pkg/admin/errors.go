@@ -69,6 +69,7 @@ func codes() []struct {
 		{policy.ErrMalformed, http.StatusBadRequest},
 		{schema.ErrIncompatible, http.StatusConflict},
 		{schema.ErrInvalid, http.StatusUnprocessableEntity},
+		{topic.ErrCompacting, http.StatusConflict},
 		{topic.ErrNoEntry, http.StatusNotFound},
 		{topic.ErrNoSubscription, http.StatusNotFound},
 		{topic.ErrNothingToExpire, http.StatusConflict},

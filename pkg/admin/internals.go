@@ -73,6 +73,9 @@ func (h *handler) internalStats(r *http.Request, i Inspector, name protocol.Topi
 		"schemaLedgers": []object{}, "compactedLedger": ledgerStats(-1, -1, -1),
 		"ledgerCount": in.Stats.Ledgers, "ledgersReplaced": in.Stats.Replaced,
 	}
+	if c := in.Stats.Compacted; c != nil {
+		stats["compactedLedger"] = ledgerStats(int64(c.ID), c.Entries, c.Bytes)
+	}
 	if in.Terminated {
 		stats["state"] = "Terminated"
 	}

@@ -53,7 +53,7 @@ func storagePolicies() []policyRow {
 			field(func(p *policies) **int32 { return &p.SubscriptionExpiration })},
 		{byPost("inactiveTopicPolicies"), byPost("inactiveTopicPolicies"), "whether and when an unused topic is deleted",
 			field(func(p *policies) **policy.InactiveTopics { return &p.InactiveTopics })},
-		{byPut("compactionThreshold"), byPost("compactionThreshold"), noEffect + "there is no compaction",
+		{byPut("compactionThreshold"), byPost("compactionThreshold"), "bytes after which a topic is compacted again",
 			field(func(p *policies) **int64 { return &p.CompactionThreshold })},
 	}
 }

@@ -51,6 +51,7 @@ func (h *handler) routes() []section {
 		{"Backlogs", h.backlogRoutes()},
 		{"Messages", h.messageRoutes()},
 		{"Ledgers and cursors", h.internalRoutes()},
+		{"Compaction", h.compactionRoutes()},
 		{"Policies", h.policyRoutes()},
 		{"Properties", h.propertyRoutes()},
 		{"Permissions", h.permissionRoutes()},

@@ -134,7 +134,7 @@ func (k *consumer) register(probed bool) {
 		Existing: !h.policies.Load().AutoSubscriptionCreation.Allow,
 		Start:    startOf(req), ConsumerID: k.id, ConsumerName: req.GetConsumerName(),
 		StartTime: startTimeOf(req), Properties: properties(req.SubscriptionProperties), Epoch: epochOf(req.ConsumerEpoch),
-		Keys: policy, KeyRanges: ranges,
+		Keys: policy, KeyRanges: ranges, ReadCompacted: req.GetReadCompacted(),
 		PriorityLevel: req.GetPriorityLevel(), Metadata: properties(req.Metadata),
 		Address: k.c.remote, ClientVersion: k.c.clientVersion, Sink: &k.c.sink,
 	}

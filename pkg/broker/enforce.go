@@ -55,6 +55,9 @@ func (h *hosted) options(p *policy.Policies) topic.Options {
 	limit(&o.MaxSubscriptionsPerTopic, p.MaxSubscriptions, 0)
 	limit(&o.MaxUnackedMessagesPerConsumer, p.MaxUnackedPerConsumer, -1)
 	limit(&o.MaxUnackedMessagesPerSubscription, p.MaxUnackedPerSubscription, -1)
+	if bytes := p.CompactionThreshold; bytes != nil {
+		o.CompactionThreshold = *bytes
+	}
 	h.setDispatchRates(&o, p)
 	if d := p.DelayedDelivery; d != nil {
 		o.DelayedDeliveryDisabled = !d.Active

@@ -88,6 +88,7 @@ type Options struct {
 	HandshakeTimeout                       time.Duration
 	ConnectionLivenessCheckTimeout         time.Duration // connectionLivenessCheckTimeoutMillis
 	Rules                                  TopicRules
+	Compaction                             CompactionOptions
 	Policies                               policy.Policies // the lowest level of those policies that no other option stands for; dynamic
 	ExposeBrokerEntryMetadata              bool            // exposingBrokerEntryMetadataToClientEnabled
 

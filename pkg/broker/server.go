@@ -61,6 +61,7 @@ type Server struct {
 	lookups      gate
 	subscribes   atomic.Pointer[SubscribeRate]
 	defaults     atomic.Pointer[policy.Policies] // Options.Policies in force
+	compactions  gate
 	topicCounts  topicCounts
 	stored       storedSettings
 	dynamic      dynamicOptions // in force; guarded by stored.mu
@@ -99,6 +100,7 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 	s.rules.Store(&s.opts.Rules)
 	s.topicOptions.Store(&s.opts.Topic)
 	s.conns.most, s.conns.mostPerIP = o.Limits.Connections, o.Limits.ConnectionsPerIP
+	s.compactions.setLimit(compactionsAtOnce)
 	s.setLimits(&o.Limits)
 	s.dynamic = dynamicOf(&s.opts)
 	if err := s.stored.open(s); err != nil {
@@ -112,6 +114,7 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 		return nil, errors.Join(err, s.closeAll(ctx))
 	}
 	s.sweeping.Go(func() { s.sweep(s.life) })
+	s.sweeping.Go(func() { s.compactWhenDue(s.life) })
 	s.sweeping.Go(func() { s.clear(s.life) })
 	if len(o.Listeners)+len(o.WebListeners) > 0 {
 		s.sweeping.Go(func() { s.storeListeners(s.life) })

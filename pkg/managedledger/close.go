@@ -156,6 +156,7 @@ func (d *deletion) loaded(item metadata.Item) {
 		d.info = info
 	}
 	d.info.remove(func(LedgerInfo) bool { return true })
+	d.info.dropCompacted()
 	d.env.Store.List(metadata.CursorPrefix(d.key), func(items []metadata.Item, err error) {
 		d.call(func() {
 			switch {

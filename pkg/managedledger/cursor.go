@@ -40,12 +40,13 @@ type Cursor struct {
 	read   ledger.Position // the next to read; may lie behind the end of its ledger
 	closed bool
 
-	stored  atomic.Pointer[ledger.Position] // mark of the stored state, which trimming respects; nil: not known
-	reader  reader
-	replay  *replay      // kept to be used again; nil: none
-	waiting atomic.Bool  // a Read waits for entries; see park
-	asked   atomic.Int64 // time of the last Read, by the cache's clock
-	wake    wake
+	stored    atomic.Pointer[ledger.Position] // mark of the stored state, which trimming respects; nil: not known
+	reader    reader
+	compacted *compactedReading // nil: it reads the log only
+	replay    *replay           // kept to be used again; nil: none
+	waiting   atomic.Bool       // a Read waits for entries; see park
+	asked     atomic.Int64      // time of the last Read, by the cache's clock
+	wake      wake
 
 	activity CursorActivity
 }
@@ -95,7 +96,12 @@ func (c *Cursor) MarkDeleted() ledger.Position { return c.mark }
 func (c *Cursor) ReadPosition() ledger.Position { return c.log().ceil(c.read) }
 
 // IsDeleted reports whether the entry is deleted.
-func (c *Cursor) IsDeleted(p ledger.Position) bool { return p.Compare(c.mark) <= 0 || c.acks.has(p) }
+func (c *Cursor) IsDeleted(p ledger.Position) bool {
+	if c.past != nil && p.Ledger < c.m.First().Ledger {
+		return c.deletedInPast(p)
+	}
+	return p.Compare(c.mark) <= 0 || c.acks.has(p)
+}
 
 // Backlog returns the number of entries that are confirmed and not deleted.
 func (c *Cursor) Backlog() int64 {
@@ -113,6 +119,9 @@ func (c *Cursor) HasMore() bool {
 func (c *Cursor) log() snapshot {
 	s := c.m.snapshot()
 	if first := s.first(); c.mark.Ledger < first.Ledger {
+		if c.store == nil {
+			c.keepPast(s, c.trueMark())
+		}
 		c.moveTo(s, before(first))
 	}
 	return s
@@ -151,9 +160,13 @@ func (c *Cursor) MarkDelete(p ledger.Position, done func(error)) {
 		answer(done, err)
 		return
 	}
+	changed := c.leavePast(s, p)
 	if p = s.floor(p); p.Compare(c.mark) > 0 {
 		c.moveTo(s, p)
 		c.countMarkDelete()
+		changed = true
+	}
+	if c.deleteScanned(s) || changed {
 		c.changed(done)
 		return
 	}
@@ -189,7 +202,7 @@ func (c *Cursor) Delete(ps []ledger.Position, done func(error)) {
 	if c.mark != mark {
 		c.countMarkDelete()
 	}
-	if changed {
+	if c.deleteCompacted(s, ps) || changed {
 		c.changed(done)
 		return
 	}
@@ -237,6 +250,7 @@ func (c *Cursor) moveTo(s snapshot, p ledger.Position) {
 func (c *Cursor) Rewind() {
 	c.assertCurrent()
 	c.read = after(c.mark)
+	c.rewindCompacted()
 	c.reader.restart(c)
 }
 
@@ -260,6 +274,8 @@ func (c *Cursor) place(s snapshot, p ledger.Position, inclusive bool) {
 	}
 	c.mark = s.floor(p)
 	c.read = after(c.mark)
+	c.keepPast(s, p)
+	c.rewindCompacted()
 	c.acks.clear()
 	c.parts.clear()
 	if c.store != nil {

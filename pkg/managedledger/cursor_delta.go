@@ -39,7 +39,7 @@ func (c *changes) reset() { *c = changes{acks: c.acks[:0], parts: c.parts[:0]} }
 
 // content is what has changed in d.
 func (c *changes) content(d *deletions) content {
-	return content{mark: d.mark, ranges: ranges(c.acks, d.mark), parts: changed(c.parts, d)}
+	return content{mark: d.trueMark(), ranges: ranges(c.acks, d.mark), parts: changed(c.parts, d)}
 }
 
 // ranges joins the entries behind mark to the longest ranges there are. It sorts the list.

@@ -13,8 +13,13 @@ const (
 )
 
 // Part returns the messages of a batch that are not deleted, as DeletePart takes them; nil when nothing of the entry is
-// deleted, or all. The slice is immutable.
-func (c *Cursor) Part(p ledger.Position) []int64 { return c.parts.get(p) }
+// deleted, or all. The slice is immutable. To a cursor that is not durable, what compaction has removed counts as deleted.
+func (c *Cursor) Part(p ledger.Position) []int64 {
+	if i, ok := c.compacted.find(p); ok && c.store == nil {
+		return c.compacted.out[i].left
+	}
+	return c.parts.get(p)
+}
 
 // DeletePart deletes the messages of a batch whose bits in unacked are 0, and returns those that are left, without zero
 // words at the end. When nothing is left the entry is as it was: the caller deletes it as a whole. It is durable when
@@ -26,6 +31,12 @@ func (c *Cursor) DeletePart(p ledger.Position, unacked []int64) (left []int64, e
 	s := c.log()
 	if err := c.check(s, p); err != nil {
 		return nil, err
+	}
+	if i, ok := c.compacted.find(p); ok {
+		kept := &c.compacted.out[i]
+		if kept.left = intersect(kept.left, unacked); len(kept.left) == 0 || !s.exists(p) {
+			return kept.left, nil
+		}
 	}
 	if c.IsDeleted(p) || !s.exists(p) {
 		return nil, nil

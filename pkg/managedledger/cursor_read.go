@@ -104,6 +104,9 @@ func (c *Cursor) pump() {
 func (c *Cursor) try() {
 	r := &c.reader
 	s := c.log()
+	if c.compacted != nil && c.tryCompacted(s) {
+		return
+	}
 	last := s.last()
 	out := r.out[:0]
 	left := r.max
@@ -310,6 +313,7 @@ func (c *Cursor) deliver(out []ledger.Entry, err error) {
 	c.m.countRead(out, err)
 	if len(out) > 0 {
 		c.read = maxPosition(c.read, after(out[len(out)-1].Position))
+		c.compacted.delivered(out[len(out)-1].Position)
 	}
 	done := r.done
 	r.phase, r.done = readIdle, nil

@@ -77,6 +77,7 @@ func (o *cursorOpening) recovered() {
 	c.deletions = o.state.deletions
 	o.state = recovery{}
 	c.read = ledger.Earliest
+	c.keepPast(s, c.mark)
 	c.moveTo(s, s.floor(c.mark))
 	c.tidy()
 	o.claim()

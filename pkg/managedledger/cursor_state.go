@@ -52,11 +52,20 @@ type deletions struct {
 	mark  ledger.Position
 	acks  ackSet
 	parts parts
+	past  *ledger.Position // see Cursor.keepPast; nil: none
+}
+
+// trueMark is the mark-delete position that is stored.
+func (d *deletions) trueMark() ledger.Position {
+	if d.past != nil {
+		return *d.past
+	}
+	return d.mark
 }
 
 // content is all of it.
 func (d *deletions) content() content {
-	return content{mark: d.mark, ranges: d.acks.ranges(), parts: d.parts.all()}
+	return content{mark: d.trueMark(), ranges: d.acks.ranges(), parts: d.parts.all()}
 }
 
 // tidy restores the invariant after records were applied.

@@ -25,6 +25,9 @@ type Info struct {
 	CreatedAt int64 `json:"createdAt,omitempty"`
 	// Terminated says that the topic takes no more messages.
 	Terminated bool `json:"terminated,omitempty"`
+	// Compacted is the result of the last compaction, and Compacting the ledger of one that has not ended.
+	Compacted  *Compacted     `json:"compacted,omitempty"`
+	Compacting DeletingLedger `json:"compacting,omitzero"`
 	// Deleting are ledgers that were in the list and that the bookies may still have.
 	Deleting []DeletingLedger `json:"deleting,omitempty"`
 }

@@ -75,6 +75,9 @@ type ManagedLedger struct {
 	sampling     bool // see EstimateSizes
 	entriesAdded int64
 
+	compacted   atomic.Pointer[Compacted]
+	compactions int // under way
+
 	cursors    cursors
 	trimming   trimming
 	activity   activity
@@ -156,10 +159,11 @@ type Stats struct {
 	Bytes         int64 // as far as known
 	LastConfirmed ledger.Position
 	Current       ledger.Ref
-	Pending       int   // ops not completed
-	Cursors       int   // open
-	Replaced      int   // ledgers given up because of trouble
-	CreatedAt     int64 // see Info
+	Compacted     *Compacted // nil: none
+	Pending       int        // ops not completed
+	Cursors       int        // open
+	Replaced      int        // ledgers given up because of trouble
+	CreatedAt     int64      // see Info
 }
 
 // Stats returns figures.
@@ -168,6 +172,7 @@ func (m *ManagedLedger) Stats() Stats {
 	st := Stats{
 		Ledgers: len(s.segments), Entries: s.total(), Bytes: m.writer.bytes, LastConfirmed: s.last(), Current: m.writer.ref,
 		Pending: m.ring.len(), Cursors: len(m.cursors.open), Replaced: m.roll.replaced, CreatedAt: m.list.info.CreatedAt,
+		Compacted: m.Compacted(),
 	}
 	for _, seg := range s.segments {
 		st.Bytes += seg.bytes + seg.estimate

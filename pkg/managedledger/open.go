@@ -197,6 +197,7 @@ func (o *opening) create() {
 func (o *opening) save() {
 	o.info.Epoch = o.env.Epoch
 	o.info.ensure(o.fresh)
+	o.info.dropCompacting()
 	value, err := o.info.Encode()
 	if err != nil {
 		o.finish(nil, err)
@@ -246,6 +247,7 @@ func (o *opening) build() *ManagedLedger {
 	m.kick.m = m
 	m.activity.epoch = time.Now()
 	m.list = list{m: m, record: o.record, info: o.info}
+	m.compacted.Store(o.info.Compacted)
 	m.cursors.names = o.names
 	var segments []segment
 	for _, l := range o.info.Ledgers {

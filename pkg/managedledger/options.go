@@ -51,6 +51,8 @@ type Options struct {
 	RetentionTime          time.Duration
 	RetentionBytes         int64
 	RetentionCheckInterval time.Duration
+
+	AwaitCompaction bool // nothing is trimmed before the first compaction
 	// LedgerStallTimeout (ledgerStallTimeout) without an acknowledgement makes the managed ledger move to another group.
 	LedgerStallTimeout time.Duration
 	// OpenTimeout bounds the retries while opening; CloseTimeout the wait for pending ops while closing.

@@ -10,7 +10,7 @@ import (
 )
 
 // trimming deletes closed ledgers that nobody needs: every durable cursor has stored a mark-delete position behind their
-// last entry, no Hold is in them, and retention does not keep them. Without durable cursors that is all closed ledgers.
+// last entry, no Hold is in them, no compaction waits for them, and retention does not keep them. Without durable cursors that is all closed ledgers.
 // Cursors that are not durable keep nothing; one that is in a trimmed ledger goes on with the first entry there is
 // (Cursor.log). The ledger of the last entry stays, except in Truncate: it tells the last message id, and the last index.
 //
@@ -104,6 +104,9 @@ func (m *ManagedLedger) unneeded() (ids []ledger.ID) {
 // needed returns the first ledger that somebody needs; not ok while that is not known of a cursor.
 func (m *ManagedLedger) needed(s snapshot) (from ledger.ID, ok bool) {
 	from = max(s.last().Ledger, m.trimming.truncated)
+	if p, ok := m.uncompacted(s); ok {
+		from = min(from, max(p.Ledger, m.trimming.truncated))
+	}
 	if m.trimming.holding {
 		from = min(from, s.next(m.trimming.hold).Ledger)
 	}

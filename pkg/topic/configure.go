@@ -16,6 +16,9 @@ func (t *Topic) Configure(o Options) {
 		return
 	}
 	t.opts = &next
+	if t.managed != nil {
+		t.managed.AwaitCompaction(next.CompactionThreshold > 0)
+	}
 	t.scheduleChecks()
 	t.rate = changed(t.rate, next.DispatchRatePerTopic)
 	shared := t.rate
@@ -50,6 +53,7 @@ func (o *Options) with(n *Options) Options {
 	next.MaxSubscriptionsPerTopic = n.MaxSubscriptionsPerTopic
 	next.Backlog = n.Backlog
 	next.BacklogScanMaxEntries = n.BacklogScanMaxEntries
+	next.CompactionThreshold = n.CompactionThreshold
 	return next
 }
 

@@ -44,13 +44,15 @@ type Consumer struct {
 	outChunks int64
 
 	counts consumerCounters
+
+	readCompacted bool
 }
 
 func newConsumer(s *subscription, r *SubscribeRequest) *Consumer {
 	return &Consumer{
 		ID: r.ConsumerID, Name: r.ConsumerName, Type: r.Type, PriorityLevel: r.PriorityLevel, Metadata: r.Metadata,
 		Address: r.Address, ClientVersion: r.ClientVersion, ConnectedSince: time.Now(), Sink: r.Sink,
-		sub: s, average: newAverage(), epoch: r.Epoch, filter: newKeyFilter(r),
+		sub: s, average: newAverage(), epoch: r.Epoch, filter: newKeyFilter(r), readCompacted: r.ReadCompacted,
 	}
 }
 

@@ -61,6 +61,8 @@ func (s *subscription) route(e *ledger.Entry, it item) {
 		return
 	}
 	switch c := s.choose(e.Position, it.hash); {
+	case c == nil && s.managed != nil && s.managed.Unread(e.Position):
+		e.Payload.Release()
 	case c == nil:
 		s.putBack(e.Position, waitingItem{it.hash, it.messages})
 		e.Payload.Release()

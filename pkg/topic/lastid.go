@@ -22,6 +22,11 @@ func (c *Consumer) LastMessage(done func(LastMessage, error)) {
 	mark := c.sub.cursor.MarkDeleted()
 	t := c.sub.topic
 	t.exec.PostFunc(func() {
+		if m, ok := c.lastCompacted(); ok {
+			m.MarkDeleted = mark
+			done(m, nil)
+			return
+		}
 		t.LastMessage(func(m LastMessage, err error) {
 			m.MarkDeleted = mark
 			done(m, err)

@@ -61,6 +61,8 @@ type Options struct {
 	Backlog               BacklogRules
 	BacklogScanMaxEntries int // subscriptionBacklogScanMaxEntries
 
+	CompactionThreshold int64 // bytes, see CompactionDue; 0: none
+
 	ReadRetryMin time.Duration // first wait after a failed read; doubles
 	ReadRetryMax time.Duration
 }

@@ -104,7 +104,7 @@ func (t *Topic) Truncate(done func(error)) {
 				done(err)
 				return
 			}
-			t.snapshotNow(func() { m.Truncate(keep, func() { done(nil) }) })
+			m.DropCompacted(func() { t.snapshotNow(func() { m.Truncate(keep, func() { done(nil) }) }) })
 		})
 	})
 }

@@ -30,6 +30,7 @@ func (t *Topic) StatsWith(o StatsOptions, done func(*Stats)) {
 	t.exec.AssertCurrent()
 	now := time.Now()
 	st := t.ownStats(now)
+	st.Compaction = t.compactions
 	if !o.NoPublishers {
 		for _, name := range slices.Sorted(maps.Keys(t.producers)) {
 			st.Publishers = append(st.Publishers, t.producers[name].stats(now))

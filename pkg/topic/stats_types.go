@@ -37,6 +37,7 @@ type Stats struct {
 	IndexStats
 	unusedTopicStats
 
+	Compaction    CompactionStats               `json:"compaction"`
 	Publishers    []PublisherStats              `json:"publishers"`
 	Subscriptions map[string]*SubscriptionStats `json:"subscriptions"`
 
@@ -175,25 +176,17 @@ type DrainingHash struct {
 
 // unusedTopicStats are of Pulsar's features that Geminga lacks. They are zero, as in a Pulsar that does not use them.
 type unusedTopicStats struct {
-	SystemTopicBytesInCounter   int64           `json:"systemTopicBytesInCounter"`
-	BytesOutInternalCounter     int64           `json:"bytesOutInternalCounter"`
-	OffloadedStorageSize        int64           `json:"offloadedStorageSize"`
-	LastOffloadLedgerID         int64           `json:"lastOffloadLedgerId"`
-	LastOffloadSuccessTimeStamp int64           `json:"lastOffloadSuccessTimeStamp"`
-	LastOffloadFailureTimeStamp int64           `json:"lastOffloadFailureTimeStamp"`
-	OngoingTxnCount             int64           `json:"ongoingTxnCount"`
-	AbortedTxnCount             int64           `json:"abortedTxnCount"`
-	CommittedTxnCount           int64           `json:"committedTxnCount"`
-	MsgDropRate                 float64         `json:"msgDropRate"` // of producers
-	Replication                 struct{}        `json:"replication"`
-	Compaction                  compactionStats `json:"compaction"`
-}
-
-type compactionStats struct {
-	LastCompactionRemovedEventCount   int64 `json:"lastCompactionRemovedEventCount"`
-	LastCompactionSucceedTimestamp    int64 `json:"lastCompactionSucceedTimestamp"`
-	LastCompactionFailedTimestamp     int64 `json:"lastCompactionFailedTimestamp"`
-	LastCompactionDurationTimeInMills int64 `json:"lastCompactionDurationTimeInMills"`
+	SystemTopicBytesInCounter   int64    `json:"systemTopicBytesInCounter"`
+	BytesOutInternalCounter     int64    `json:"bytesOutInternalCounter"`
+	OffloadedStorageSize        int64    `json:"offloadedStorageSize"`
+	LastOffloadLedgerID         int64    `json:"lastOffloadLedgerId"`
+	LastOffloadSuccessTimeStamp int64    `json:"lastOffloadSuccessTimeStamp"`
+	LastOffloadFailureTimeStamp int64    `json:"lastOffloadFailureTimeStamp"`
+	OngoingTxnCount             int64    `json:"ongoingTxnCount"`
+	AbortedTxnCount             int64    `json:"abortedTxnCount"`
+	CommittedTxnCount           int64    `json:"committedTxnCount"`
+	MsgDropRate                 float64  `json:"msgDropRate"` // of producers
+	Replication                 struct{} `json:"replication"`
 }
 
 // unusedSubscriptionStats are like unusedTopicStats.

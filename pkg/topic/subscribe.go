@@ -39,6 +39,7 @@ type SubscribeRequest struct {
 	Subscription  string
 	Type          SubType
 	Durable       bool
+	ReadCompacted bool              // Exclusive and Failover only
 	Existing      bool              // a durable subscription that does not exist is ErrNoSubscription, and is not made
 	Start         ledger.Position   // of a new subscription: ledger.Earliest, ledger.Latest, or the first entry to deliver
 	StartTime     int64             // if not 0 it replaces Start: the first entry that was published then (ms since 1970) or later
@@ -236,7 +237,9 @@ func (t *Topic) Unsubscribe(r UnsubscribeRequest, done func(error)) {
 	s := t.slots[r.Subscription]
 	switch {
 	case s == nil:
-		done(fmt.Errorf("%q: %w", r.Subscription, ErrNoSubscription))
+		if !t.dropCompacted(r.Subscription, done) {
+			done(fmt.Errorf("%q: %w", r.Subscription, ErrNoSubscription))
+		}
 		return
 	case s.state != slotOpen:
 		s.waiting = append(s.waiting, func(err error) {

@@ -244,6 +244,9 @@ func (s *subscription) startOver() {
 	if s.keys != nil {
 		s.keys.clear()
 	}
+	if c := s.takeover.serving; s.managed != nil {
+		s.managed.ReadCompacted(c != nil && c.readCompacted)
+	}
 	if s.cursor != nil {
 		s.cursor.Rewind()
 	}

@@ -84,6 +84,7 @@ type Topic struct {
 	use       use
 
 	termination termination
+	compactions CompactionStats
 
 	managed *managedledger.ManagedLedger // log; nil: not persistent
 	checks  *checks                      // nil: no BacklogRules
@@ -95,6 +96,7 @@ type Topic struct {
 func Open(env Env, name protocol.TopicName, done func(*Topic, error)) {
 	env.Options.EnsureDefaults()
 	env.LedgerOptions.EnsureDefaults()
+	env.LedgerOptions.AwaitCompaction = env.Options.CompactionThreshold > 0
 	if env.Logger == nil {
 		env.Logger = slog.New(slog.DiscardHandler)
 	}

@@ -16,7 +16,7 @@ type use struct {
 func (t *Topic) UnusedFor(caughtUp bool, done func(time.Duration)) {
 	t.exec.AssertCurrent()
 	u := &t.use
-	if !t.Idle() || len(t.slots) > 0 && !caughtUp {
+	if !t.Idle() || t.keepsKeys() || len(t.slots) > 0 && !caughtUp {
 		u.since = time.Time{}
 		done(0)
 		return

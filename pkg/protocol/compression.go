@@ -63,3 +63,30 @@ func decompress(kind pulsarpb.CompressionType, out, body []byte) (int, error) {
 	}
 	return 0, errors.ErrUnsupported
 }
+
+// Compress is the reverse of Decompress.
+func Compress(kind pulsarpb.CompressionType, body []byte) ([]byte, error) {
+	switch kind {
+	case pulsarpb.CompressionType_NONE:
+		return body, nil
+	case pulsarpb.CompressionType_LZ4:
+		out := make([]byte, lz4.CompressBlockBound(len(body)))
+		n, err := lz4.CompressBlock(body, out, nil)
+		return out[:n], err
+	case pulsarpb.CompressionType_ZLIB:
+		var out bytes.Buffer
+		w := zlib.NewWriter(&out)
+		_, err := w.Write(body)
+		err = cmp.Or(err, w.Close())
+		return out.Bytes(), err
+	case pulsarpb.CompressionType_ZSTD:
+		w, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithLowerEncoderMem(true))
+		if err != nil {
+			return nil, err
+		}
+		return w.EncodeAll(body, nil), nil
+	case pulsarpb.CompressionType_SNAPPY:
+		return snappy.Encode(nil, body), nil
+	}
+	return nil, errors.ErrUnsupported
+}

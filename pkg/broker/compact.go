@@ -1,0 +1,158 @@
+package broker
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"geminga/pkg/compaction"
+	"geminga/pkg/ledger"
+	"geminga/pkg/managedledger"
+	"geminga/pkg/protocol"
+	"geminga/pkg/topic"
+)
+
+// CompactionOptions are the settings of compaction that are no policies.
+type CompactionOptions struct {
+	Check       time.Duration // brokerServiceCompactionMonitorIntervalInSeconds; 0 or less: only on request
+	KeepKeyless bool          // topicCompactionRetainNullKey
+}
+
+const (
+	compactionsAtOnce = 1 // of a broker, as each keeps the keys of its topic in memory
+	compactionStep    = 30 * time.Second
+)
+
+// Compact starts a compaction of a topic that this broker serves.
+func (d Directory) Compact(ctx context.Context, name protocol.TopicName) error {
+	return d.change(ctx, name, func(h *hosted, done func(error)) { done(h.compact()) })
+}
+
+// Compactions tells how they went.
+func (d Directory) Compactions(ctx context.Context, name protocol.TopicName) (topic.CompactionStats, error) {
+	return onTopic(ctx, d, name, func(h *hosted, done func(topic.CompactionStats, error)) { done(h.t.Compactions(), nil) })
+}
+
+// compactWhenDue enforces compaction thresholds until ctx ends.
+func (s *Server) compactWhenDue(ctx context.Context) {
+	for check := s.opts.Compaction.Check; check > 0 && receive(ctx, time.After(check)); {
+		for _, h := range s.topics.all(nil) {
+			h.exec.PostFunc(func() {
+				if s.topics.serving(h.text) == h && h.t.CompactionDue() {
+					_ = h.compact() // refused only while one runs
+				}
+			})
+		}
+	}
+}
+
+// compact is called on the topic's executor.
+func (h *hosted) compact() error {
+	log, err := h.t.BeginCompaction()
+	if err != nil {
+		return err
+	}
+	s := h.server
+	s.compactions.run(func() {
+		began, c := time.Now(), compacting{hosted: h, keys: compaction.New(s.opts.Compaction.KeepKeyless), lastIndex: -1}
+		err := c.run(log)
+		work := c.work
+		work.Removed, work.Took = c.keys.Removed, time.Since(began)
+		if err != nil {
+			s.log.Warn("Topic is not compacted", "topic", h.text, "reason", err)
+		} else {
+			s.log.Info("Topic compacted", "topic", h.text, "removed", work.Removed, "bytes", work.BytesWritten, "took", work.Took)
+		}
+		h.exec.PostFunc(func() { h.t.EndCompaction(work, err) })
+	})
+	return nil
+}
+
+// compacting is one compaction, on a goroutine of its own.
+type compacting struct {
+	hosted    *hosted
+	keys      *compaction.Compactor
+	store     *managedledger.Compaction
+	lastIndex int32
+	work      topic.CompactionWork
+}
+
+func (c *compacting) run(log *managedledger.ManagedLedger) error {
+	err := c.step(func(done func(error)) { c.store = log.BeginCompaction(done) })
+	if c.store != nil {
+		defer c.store.End()
+	}
+	if err == nil {
+		err = c.pass(c.note)
+	}
+	if err == nil {
+		err = c.pass(c.keep)
+	}
+	if err != nil {
+		return err
+	}
+	return c.step(func(done func(error)) { c.store.Commit(c.lastIndex, done) })
+}
+
+// step waits for a call to the storage, unless the topic is closed.
+func (c *compacting) step(call func(done func(error))) error {
+	h := c.hosted
+	if h.server.topics.serving(h.text) != h {
+		return errMoved
+	}
+	ctx, cancel := context.WithTimeout(h.server.life, compactionStep)
+	defer cancel()
+	_, err := await(ctx, "compaction", func(done func(struct{}, error)) { call(func(err error) { done(struct{}{}, err) }) })
+	return err
+}
+
+// pass shows all entries to visit, many at a time. They are copies, so a read that answers too late leaves nothing to release.
+func (c *compacting) pass(visit func([]ledger.Entry) error) error {
+	for read := int64(0); ; {
+		var copies []ledger.Entry
+		err := c.step(func(done func(error)) {
+			c.store.Read(read, func(entries []ledger.Entry, err error) {
+				for _, e := range entries {
+					copies = append(copies, ledger.Entry{Position: e.Position, Payload: ledger.Payload{Data: slices.Clone(e.Payload.Data)}})
+					e.Payload.Release()
+				}
+				done(err)
+			})
+		})
+		if err != nil || len(copies) == 0 {
+			return err
+		}
+		if err := visit(copies); err != nil {
+			return err
+		}
+		read += int64(len(copies))
+	}
+}
+
+func (c *compacting) note(entries []ledger.Entry) error {
+	for _, e := range entries {
+		c.work.BytesRead += int64(len(e.Payload.Data))
+		if err := c.keys.Note(e.Position, e.Payload.Data); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *compacting) keep(entries []ledger.Entry) error {
+	var kept []managedledger.Kept
+	for _, e := range entries {
+		rest, err := c.keys.Keep(e.Position, e.Payload.Data)
+		if err != nil {
+			return err
+		}
+		if e.Payload.Data = rest.Payload; rest.Payload != nil {
+			kept, c.lastIndex = append(kept, managedledger.Kept{Entry: e, Messages: rest.Messages}), rest.LastIndex
+			c.work.BytesWritten += int64(len(rest.Payload))
+		}
+	}
+	if len(kept) == 0 {
+		return nil
+	}
+	return c.step(func(done func(error)) { c.store.Append(kept, done) })
+}

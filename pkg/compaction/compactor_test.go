@@ -1,0 +1,52 @@
+package compaction
+
+import (
+	"fmt"
+	"testing"
+
+	"geminga/pkg/ledger"
+	"geminga/pkg/protocol"
+	"geminga/rpc/pulsarpb"
+)
+
+// Batches and plain messages are compared with a model in pkg/broker. These are the other kinds of entries.
+func TestWhatIsKept(t *testing.T) {
+	type meta = pulsarpb.MessageMetadata
+	key, keys := new("k"), []*pulsarpb.EncryptionKeys{{Key: new("k"), Value: []byte("v")}}
+	chunk := func(uuid string, id int32) *meta {
+		return &meta{PartitionKey: key, Uuid: &uuid, ChunkId: &id, NumChunksFromMsg: new(int32(2))}
+	}
+	for name, c := range map[string]struct {
+		keyless bool
+		entries []*meta
+		want    string
+	}{
+		"without a key":       {false, []*meta{{}, {PartitionKey: new("")}}, "[1]"},
+		"without a key, kept": {true, []*meta{{}, {}}, "[0 1]"},
+		"interleaved chunks":  {false, []*meta{chunk("a", 0), chunk("b", 0), chunk("b", 1), chunk("a", 1)}, "[0 3]"},
+		"unfinished chunks":   {false, []*meta{{PartitionKey: key}, chunk("a", 0)}, "[0 1]"},
+		"replaced chunks":     {false, []*meta{chunk("a", 0), chunk("a", 1), {PartitionKey: key}}, "[2]"},
+		"encrypted":           {false, []*meta{{PartitionKey: key}, {PartitionKey: key, EncryptionKeys: keys}}, "[1]"},
+		"encrypted tombstone": {false, []*meta{{PartitionKey: key}, {PartitionKey: key, EncryptionKeys: keys, UncompressedSize: new(uint32(0))}}, "[]"},
+		"encrypted batch":     {false, []*meta{{PartitionKey: key, EncryptionKeys: keys, NumMessagesInBatch: new(int32(2))}, {PartitionKey: key}}, "[0 1]"},
+		"foreign batch":       {false, []*meta{{NumMessagesInBatch: new(int32(2))}}, "[0]"},
+	} {
+		compactor, payloads, kept := New(c.keyless), [][]byte{}, []int{}
+		for i, m := range c.entries {
+			m.ProducerName, m.SequenceId, m.PublishTime = new("p"), new(uint64(0)), new(uint64(1))
+			payload, _ := protocol.AppendSection(nil, m, []byte("some bytes"))
+			payloads = append(payloads, payload)
+			if err := compactor.Note(ledger.Position{Entry: ledger.EntryID(i)}, payload); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for i, payload := range payloads {
+			if rest, _ := compactor.Keep(ledger.Position{Entry: ledger.EntryID(i)}, payload); rest.Payload != nil {
+				kept = append(kept, i)
+			}
+		}
+		if fmt.Sprint(kept) != c.want {
+			t.Errorf("%s: %v, want %s", name, kept, c.want)
+		}
+	}
+}

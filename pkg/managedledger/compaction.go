@@ -1,0 +1,162 @@
+package managedledger
+
+import (
+	"errors"
+	"sync/atomic"
+
+	"geminga/pkg/ledger"
+)
+
+// Compaction writes the successor of the compacted ledger; its caller decides what is kept. The list names the new ledger
+// before it gets an entry, so whoever opens the topic after a crash deletes it.
+//
+//	BeginCompaction ──▶ put the list: compacting ──▶ Read, Append … ──▶ Commit: put the list, the old one is deleting ──▶ End
+//
+// Its methods are for one goroutine at a time, any. Each done comes on another, and not at all if the managed ledger ends first.
+type Compaction struct {
+	m      *ManagedLedger
+	log    snapshot
+	before *Compacted
+	result Compacted
+}
+
+var errCompactionDropped = errors.New("the compacted ledger was dropped meanwhile")
+
+// BeginCompaction prepares a compaction of everything that is confirmed. End must follow, whatever done is told.
+func (m *ManagedLedger) BeginCompaction(done func(error)) *Compaction {
+	c := &Compaction{m: m}
+	c.post(func() {
+		m.compactions++
+		m.env.Bookies.Create(m.env.Epoch, 0, func(ref ledger.Ref, err error) {
+			if err != nil {
+				done(err)
+				return
+			}
+			m.env.Executor.PostFunc(func() { c.list(ref, done) })
+		})
+	})
+	return c
+}
+
+func (c *Compaction) post(f func()) {
+	c.m.env.Executor.PostFunc(func() {
+		if c.m.state == stateOpen {
+			f()
+		}
+	})
+}
+
+func (c *Compaction) list(ref ledger.Ref, done func(error)) {
+	m := c.m
+	if m.state != stateOpen {
+		m.env.Bookies.Delete(ref, ignore)
+		done(ErrClosed)
+		return
+	}
+	c.result = Compacted{ID: ref.ID, Group: ref.Group, Last: ledger.Earliest}
+	m.list.change(func(info *Info) {
+		info.dropCompacting()
+		info.Compacting = DeletingLedger{ID: ref.ID, Group: ref.Group}
+	}, func() {
+		c.log, c.before = m.snapshot(), m.Compacted()
+		c.result.Horizon = c.log.last()
+		done(nil)
+	})
+}
+
+// Read reads the input, which is the compacted ledger and the log behind it, after so many entries. None: that was all.
+// done releases the payloads, and may come inline.
+func (c *Compaction) Read(skip int64, done func([]ledger.Entry, error)) {
+	max := ledger.Limits{Entries: 1000, Bytes: 4 << 20}
+	if old := c.before; old != nil {
+		if skip < old.Entries {
+			old.read(c.m.env.Bookies, skip, max, func(kept []Kept, err error) {
+				entries := make([]ledger.Entry, len(kept))
+				for i := range kept {
+					entries[i] = kept[i].Entry
+				}
+				done(entries, err)
+			})
+			return
+		}
+		skip += c.log.rank(old.Horizon) - old.Entries
+	}
+	if skip >= c.log.total() {
+		done(nil, nil)
+		return
+	}
+	p := c.log.nth(skip + 1)
+	want := span{ledger: p.Ledger, first: p.Entry, max: max}
+	c.m.readBookies(c.log, want, func(entries []ledger.Entry, err error) {
+		if err == nil {
+			err = want.verify(entries)
+		}
+		done(entries, err)
+	})
+}
+
+// Append stores copies of at least one entry, in the order of their positions.
+func (c *Compaction) Append(kept []Kept, done func(error)) {
+	r, payloads := &c.result, make([]ledger.Payload, len(kept))
+	first := ledger.EntryID(r.Entries)
+	for i := range kept {
+		payloads[i].Data = kept[i].encode()
+		r.Entries, r.Bytes, r.Last = r.Entries+1, r.Bytes+int64(len(payloads[i].Data)), kept[i].Position
+	}
+	c.m.env.Bookies.Append(r.ref(), c.m.env.Epoch, first, payloads, &compactionAppend{last: ledger.EntryID(r.Entries - 1), done: done})
+}
+
+type compactionAppend struct {
+	last     ledger.EntryID
+	answered atomic.Bool
+	done     func(error)
+}
+
+// Appended implements ledger.Waiter.
+func (a *compactionAppend) Appended(_ ledger.Ref, last ledger.EntryID, err error) {
+	if (err != nil || last >= a.last) && a.answered.CompareAndSwap(false, true) {
+		a.done(err)
+	}
+}
+
+// Commit makes what was appended the compacted ledger.
+func (c *Compaction) Commit(lastIndex int32, done func(error)) {
+	m, r := c.m, c.result
+	r.LastIndex = lastIndex
+	c.post(func() {
+		err := errCompactionDropped
+		m.list.change(func(info *Info) {
+			if info.Compacting.ID == r.ID {
+				info.Compacting = DeletingLedger{}
+				info.dropCompacted()
+				info.Compacted, err = &r, nil
+			}
+		}, func() {
+			m.compacted.Store(m.list.info.Compacted)
+			m.env.Bookies.Close(r.ref(), ledger.EntryID(r.Entries-1), ignore)
+			done(err)
+		})
+	})
+}
+
+// End deletes what was not committed, and lets trimming go on.
+func (c *Compaction) End() {
+	m := c.m
+	m.env.Executor.PostFunc(func() {
+		if c.result.ID != 0 {
+			m.env.Bookies.Abandon(c.result.ref())
+		}
+		if m.state != stateOpen {
+			return
+		}
+		m.list.change(func(info *Info) {
+			if info.Compacting.ID == c.result.ID {
+				info.dropCompacting()
+			}
+		}, func() {
+			m.compactions--
+			m.trim()
+			m.watchTrim()
+		})
+	})
+}

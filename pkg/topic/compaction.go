@@ -1,0 +1,102 @@
+package topic
+
+import (
+	"errors"
+	"time"
+
+	"geminga/pkg/ledger"
+	"geminga/pkg/managedledger"
+)
+
+// ErrCompacting says that a compaction of the topic is under way.
+var ErrCompacting = errors.New("Compaction already in progress") //nolint:staticcheck // Pulsar's words
+
+// CompactionStats tell of the compactions since the topic was opened.
+type CompactionStats struct {
+	LastRemoved   int64 `json:"lastCompactionRemovedEventCount"`
+	LastSucceeded int64 `json:"lastCompactionSucceedTimestamp"`
+	LastFailed    int64 `json:"lastCompactionFailedTimestamp"`
+	LastMillis    int64 `json:"lastCompactionDurationTimeInMills"`
+
+	Running           bool           `json:"-"`
+	LastError         error          `json:"-"`
+	Succeeded, Failed int64          `json:"-"`
+	Work              CompactionWork `json:"-"` // of all
+}
+
+// CompactionWork is what compacting has taken.
+type CompactionWork struct {
+	Removed, BytesRead, BytesWritten int64
+	Took                             time.Duration
+}
+
+// Compactions returns the figures.
+func (t *Topic) Compactions() CompactionStats { return t.compactions }
+
+// BeginCompaction returns the log for the caller to compact. EndCompaction must follow.
+func (t *Topic) BeginCompaction() (*managedledger.ManagedLedger, error) {
+	if t.compactions.Running {
+		return nil, ErrCompacting
+	}
+	m, err := t.stored()
+	t.compactions.Running = err == nil
+	return m, err
+}
+
+// EndCompaction notes how it went.
+func (t *Topic) EndCompaction(work CompactionWork, err error) {
+	c, now := &t.compactions, time.Now().UnixMilli()
+	c.Running, c.LastError, c.LastMillis = false, err, work.Took.Milliseconds()
+	c.Work.Took += work.Took
+	c.Work.BytesRead += work.BytesRead
+	c.Work.BytesWritten += work.BytesWritten
+	if err != nil {
+		c.Failed, c.LastFailed = c.Failed+1, now
+		return
+	}
+	c.Succeeded, c.LastSucceeded, c.LastRemoved = c.Succeeded+1, now, work.Removed
+	c.Work.Removed += work.Removed
+}
+
+// CompactionDue reports that more than CompactionThreshold bytes have come since the last compaction.
+func (t *Topic) CompactionDue() bool {
+	m, err := t.stored()
+	if err != nil || t.opts.CompactionThreshold <= 0 {
+		return false
+	}
+	m.EstimateSizes()
+	horizon := ledger.Earliest
+	if c := m.Compacted(); c != nil {
+		horizon = c.Horizon
+	}
+	return m.BytesAfter(horizon) > t.opts.CompactionThreshold
+}
+
+// keepsKeys reports that compaction has, or will have, messages that are to stay whether or not anybody uses the topic.
+func (t *Topic) keepsKeys() bool {
+	return t.managed != nil && (t.managed.Compacted() != nil || t.compactions.Running ||
+		t.opts.CompactionThreshold > 0 && t.LastConfirmed().Entry != ledger.NoEntry)
+}
+
+// compactionSubscription is the subscription by which Pulsar compacts. To delete it deletes the compacted ledger, here too.
+const compactionSubscription = "__compaction"
+
+// dropCompacted reports whether a request to delete a subscription is one for the compacted ledger, and serves it.
+func (t *Topic) dropCompacted(subscription string, done func(error)) bool {
+	if subscription != compactionSubscription || t.managed == nil || t.managed.Compacted() == nil {
+		return false
+	}
+	done = t.untilClosed(done)
+	t.managed.DropCompacted(func() { done(nil) })
+	return true
+}
+
+// lastCompacted is where the topic ends for a consumer that reads compacted, if that is in the compacted ledger.
+func (c *Consumer) lastCompacted() (LastMessage, bool) {
+	if m := c.sub.topic.managed; c.readCompacted && m != nil {
+		if kept := m.Compacted(); kept != nil && !kept.Horizon.Less(m.LastConfirmed()) {
+			return LastMessage{Position: kept.Last, BatchIndex: kept.LastIndex}, true
+		}
+	}
+	return LastMessage{}, false
+}
