@@ -164,7 +164,7 @@ bookies-race: ## the same at a fifth of the size, with daemons that have the rac
 		-bookies.pauses 1 -bookies.moves 2 -bookies.full 1
 
 campaigns: build ## the integration tests that have larger sizes, in these: deduplication, named producers, delayed messages
-	cd integration && $(GO) test -count=1 -parallel 1 -timeout 60m -full -v -run 'TestDeduplication|TestManyNamed|TestDelayed' .
+	cd integration && $(GO) test -count=1 -parallel 1 -timeout 60m -full -v -run 'TestDeduplication|TestManyNamed|TestDelayed|TestBacklogs' .
 
 clean:
 	rm -rf $(BIN) data

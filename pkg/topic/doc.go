@@ -23,6 +23,8 @@
 //   - Consumers are given no more messages than they have asked for, save for the rest of one batch.
 //   - What a subscription, or all of a topic, are given per second is bounded by rates (dispatchRates), to ± 5 % each second
 //     that there is a backlog. Topics that are not persistent have none.
+//   - TTL, eviction and administrators acknowledge on behalf of consumers, who stay connected (skip.go). No message expires
+//     that is younger than its TTL, in whatever order the publish times are (expiring).
 //   - A topic that is not persistent keeps nothing and promises only the order (transient).
 //   - A topic that is closed or lost never makes a client drop its connection: its producers and consumers are closed
 //     one by one.
