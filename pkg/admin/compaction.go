@@ -18,6 +18,7 @@ func (h *handler) compactionRoutes() []route {
 	return []route{
 		{"PUT", pathTopic + "/compaction", tenantAdmin, "start a compaction", onPersistent(h, h.compact)},
 		{"GET", pathTopic + "/compaction", tenantAdmin, "how the last one since the topic was opened went", onPersistent(h, h.serveCompaction)},
+		{"GET", pathPersistent + "/offload", tenantAdmin, "always NOT_RUN: there is no tiered storage", h.serveOffload},
 	}
 }
 

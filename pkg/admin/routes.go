@@ -51,11 +51,12 @@ func (h *handler) routes() []section {
 		{"Backlogs", h.backlogRoutes()},
 		{"Messages", h.messageRoutes()},
 		{"Ledgers and cursors", h.internalRoutes()},
-		{"Compaction", h.compactionRoutes()},
+		{"Compaction and offload", h.compactionRoutes()},
 		{"Policies", h.policyRoutes()},
 		{"Properties", h.propertyRoutes()},
 		{"Permissions", h.permissionRoutes()},
 		{"Statistics", h.statsRoutes()},
 		{"Schemas", h.schemaRoutes()},
+		{"Not served", h.notServedRoutes()},
 	}
 }

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"math"
@@ -11,6 +12,17 @@ import (
 type Retention struct {
 	Minutes int32 `json:"retentionTimeInMinutes"`
 	MB      int64 `json:"retentionSizeInMB"`
+}
+
+// UnmarshalJSON refuses a value with nothing but unknown names: a slip in them would mean 0, and delete messages.
+func (r *Retention) UnmarshalJSON(text []byte) error {
+	type plain Retention
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.DisallowUnknownFields()
+	if err := d.Decode((*plain)(r)); err != nil && *r == (Retention{}) {
+		return err
+	}
+	return json.Unmarshal(text, (*plain)(r))
 }
 
 // Time is Minutes; negative: no limit.

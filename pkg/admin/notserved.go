@@ -1,0 +1,76 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"geminga/pkg/broker"
+	"geminga/pkg/protocol"
+)
+
+// notServedRoutes are Pulsar's paths of features that Geminga lacks. Each answers 501 and names its feature.
+func (h *handler) notServedRoutes() (routes []route) {
+	const cluster = pathAdmin + "/clusters/{cluster}"
+	for _, f := range []struct {
+		feature string
+		paths   []string
+	}{
+		{"transactions", []string{"/admin/v3/transactions/*"}},
+		{"functions and connectors", []string{"/admin/v3/functions/*", "/admin/v3/sources/*", "/admin/v3/source/*", "/admin/v3/sinks/*",
+			"/admin/v3/sink/*", pathAdmin + "/functions/*", pathAdmin + "/worker/*", pathAdmin + "/worker-stats/*"}},
+		{"package management", []string{"/admin/v3/packages/*"}},
+		{"producing by REST", []string{"/topics/{domain}/*"}},
+		{"the WebSocket API", []string{"/ws/*"}},
+		{"admin REST v1", []string{"/admin/{domain}/*", "/admin/namespaces/*", "/admin/properties/*", "/admin/clusters/*", "/admin/brokers/*",
+			"/lookup/v2/destination/*"}},
+		{"scalable topics", []string{pathAdmin + "/scalable/*"}},
+		{"tiered storage", []string{pathTopic + "/offload", pathNamespace + "/scanOffloadedLedgers"}},
+		{"geo-replication", []string{pathTopic + "/subscription/{subscription}/replicatedSubscriptionStatus"}},
+		{"cluster migration", []string{cluster + "/migrate", pathNamespace + "/migration"}},
+		{"failure domains", []string{cluster + "/failureDomains/{name}"}},
+		{"isolation policies", []string{cluster + "/namespaceIsolationPolicies/{name}/*"}},
+		{"rack awareness", []string{pathAdmin + "/bookies/racks-info/{bookie}"}},
+		{"resource groups", []string{pathAdmin + "/resourcegroups/{name}", pathNamespace + "/resourcegroup/*"}},
+		{"resource quotas", []string{pathAdmin + "/resource-quotas/*"}},
+		{"statistics of the JVM, Netty, BookKeeper and the simple load manager", []string{pathAdmin + "/broker-stats/mbeans",
+			pathAdmin + "/broker-stats/allocator-stats/*", pathAdmin + "/broker-stats/bookieops", pathAdmin + "/broker-stats/broker-resource-availability/*"}},
+		{"shutdown by REST (send SIGTERM)", []string{pathAdmin + "/brokers/shutdown"}},
+	} {
+		for _, path := range f.paths {
+			routes = append(routes, route{"*", path, anybody, f.feature, h.lacks(f.feature)})
+		}
+	}
+	// Whatever else follows a namespace has the shape of these two, and is more likely a policy's name with a slip in it.
+	return append(routes,
+		h.lacksIf("DELETE", "/{bundle}", "deleting one bundle", func(r *http.Request) bool { return strings.HasPrefix(r.PathValue("bundle"), "0x") }),
+		h.lacksIf("GET", "/{group}", "listing an anti-affinity group", func(r *http.Request) bool { return r.PathValue("namespace") == "antiAffinity" }))
+}
+
+func (h *handler) lacksIf(method, below, feature string, meant func(*http.Request) bool) route {
+	return route{method, pathNamespace + below, anybody, feature, func(w http.ResponseWriter, r *http.Request) {
+		if meant(r) {
+			h.lacks(feature)(w, r)
+		} else { // Pulsar's status
+			writeReason(w, http.StatusMethodNotAllowed, errNoPath.Error()+": "+r.URL.Path)
+		}
+	}}
+}
+
+func (h *handler) lacks(feature string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		h.fail(w, r, fmt.Errorf("%s: %w, so this path of Pulsar's is not served", feature, errNotYet))
+	}
+}
+
+// serveOffload says of a topic that exists that it was never offloaded.
+func (h *handler) serveOffload(w http.ResponseWriter, r *http.Request) {
+	h.withOwned(w, r, func(ctx context.Context, name protocol.TopicName) error {
+		_, err := h.opts.Broker.TopicStats(ctx, name)
+		return answerOK(w)(struct {
+			processStatus
+			First entryID `json:"firstUnoffloadedMessage"`
+		}{processStatus{Status: "NOT_RUN"}, wholeEntry(broker.MessageID{Ledger: -1, Entry: -1})}, err)
+	})
+}
