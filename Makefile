@@ -171,7 +171,7 @@ clean:
 
 .PHONY: metrics-doc scrape-bench
 metrics-doc: ## rewrite the tables of docs/metrics.md from the metrics that the daemons have
-	go test ./pkg/telemetry -run TestCatalog -update
+	$(GO) test ./pkg/telemetry -run TestCatalog -update
 
 scrape-bench: ## time, memory and size of /metrics at 10,000 topics, in one process
-	go test ./pkg/broker -run '^$$' -bench BenchmarkScrape -benchtime 10x
+	$(GO) test ./pkg/broker -run '^$$' -bench BenchmarkScrape -benchtime 10x

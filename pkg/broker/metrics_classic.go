@@ -18,6 +18,7 @@ func (s *Server) classicTables() []table {
 			classicGauge("pulsar_topics_count", "Topics that are open.", one[topicRow])),
 		newTable(s, (*reading).topicRows, classicNaming[topicRow](s), classicTopicColumns()...),
 		newTable(s, (*reading).ledgerRows, classicNaming[topicRow](s), append(classicStorageColumns(), classicBucketColumns()...)...),
+		newTable(s, (*reading).compactionRows, classicNaming[topicRow](s), classicCompactionColumns()...),
 		newTable(s, (*reading).subscriptionRows, classicNaming[subscriptionRow](s).with(subscription), classicSubscriptionColumns()...),
 	})
 	if o.Consumers {

@@ -26,6 +26,7 @@ func (s *Server) topicTables() []table {
 		newTable(s, (*reading).topicRows, traffic, trafficColumns()...),
 		newTable(s, (*reading).topicRows, topicNaming[topicRow](s), topicColumns()...),
 		newTable(s, (*reading).ledgerRows, topicNaming[topicRow](s), storageColumns()...),
+		newTable(s, (*reading).compactionRows, topicNaming[topicRow](s), compactionColumns()...),
 		newTable(s, (*reading).blockedRows, blocked, blockedColumns()...),
 	}
 	if o.Consumers {

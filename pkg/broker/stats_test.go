@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 	"path"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -98,5 +99,32 @@ func TestAgesOfManyBacklogs(t *testing.T) {
 		g.publish(1, 0, "x") // at 1 ms of 1970
 		elapse(time.Second / 2)
 		scrape().has(map[string]float64{"pulsar_subscription_storage_backlog_age_seconds": 30 * float64(time.Now().Unix())})
+	})
+}
+
+func TestCompactionShows(t *testing.T) {
+	const prefix = "pulsar_broker_topic_compaction_"
+	observed(t, func(*Options) {}, func(g *stage, scrape func() scraped) {
+		for i, key := range []string{"a", "b", "a", "a", "b"} {
+			g.write(frameWith(g.t, 1, uint64(i), &pulsarpb.MessageMetadata{PartitionKey: &key}, "x"))
+			g.expect(pulsarpb.BaseCommand_SEND_RECEIPT)
+		}
+		size := g.statsOf(name(1), topic.StatsOptions{}).AverageMsgSize
+		steps(g.t, g.s.Directory().Compact(g.t.Context(), parse(g.t, name(1))), nil)
+		elapse(3 * time.Second)
+		scrape().has(map[string]float64{
+			prefix + `operation_count_total "success"`: 1, prefix + "removed_message_count_total": 3, "pulsar_compaction_compacted_entries_count": 2,
+			prefix + "incoming_size_bytes_total": 5 * size, prefix + "outgoing_size_bytes_total": 2 * size,
+		})
+	})
+}
+
+func TestProducersInOneBatchCountApart(t *testing.T) {
+	observed(t, func(o *Options) { o.Metrics.Producers = true }, func(g *stage, scrape func() scraped) {
+		g.producer(name(1), 2, "")
+		go g.read(g.conn)
+		g.push(slices.Concat(sendFrame(g.t, 1, 0, "x"), sendFrame(g.t, 1, 1, "x"), batchFrame(g.t, 2, 0, 10), sendFrame(g.t, 1, 2, "x")))
+		const in = "pulsar_broker_producer_message_incoming_count_total"
+		scrape().has(map[string]float64{in + ` id="1"`: 3, in + ` id="2"`: 10, "pulsar_broker_publish_latency_count": 4})
 	})
 }

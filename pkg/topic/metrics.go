@@ -154,6 +154,9 @@ func (s *subscription) countDropped() {
 type storedRun struct {
 	received                 time.Duration
 	entries, messages, bytes int64
+
+	producer *Producer                       // of the latest entry
+	credited struct{ messages, bytes int64 } // to producers
 }
 
 func (r *storedRun) add(t *Topic, now time.Time, f *inFlight) {
@@ -161,13 +164,23 @@ func (r *storedRun) add(t *Topic, now time.Time, f *inFlight) {
 		r.count(t, now)
 		*r = storedRun{received: f.received}
 	}
+	if f.producer != r.producer {
+		r.credit(now)
+		r.producer = f.producer
+	}
 	r.entries++
 	r.messages += int64(f.messages)
 	r.bytes += int64(f.size)
-	f.producer.counts.in.Add(now, int64(f.messages), int64(f.size))
 	if f.chunk {
 		f.producer.counts.chunks.Add(now, 1, 0)
 		t.counts.chunked = true
+	}
+}
+
+func (r *storedRun) credit(now time.Time) {
+	if r.producer != nil {
+		r.producer.counts.in.Add(now, r.messages-r.credited.messages, r.bytes-r.credited.bytes)
+		r.credited.messages, r.credited.bytes = r.messages, r.bytes
 	}
 }
 
@@ -175,6 +188,7 @@ func (r *storedRun) count(t *Topic, now time.Time) {
 	if r.entries == 0 {
 		return
 	}
+	r.credit(now)
 	took := now.Sub(t.counts.opened) - r.received
 	t.counts.in.Add(now, r.messages, r.bytes)
 	t.counts.latency.AddLatency(took, r.entries)

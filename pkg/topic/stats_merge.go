@@ -36,6 +36,7 @@ func (st *Stats) Merge(p *Stats) {
 	st.TopicCreationTimeStamp = earlier(st.TopicCreationTimeStamp, p.TopicCreationTimeStamp)
 	st.LastPublishTimeStamp = max(st.LastPublishTimeStamp, p.LastPublishTimeStamp)
 	st.IndexStats.merge(&p.IndexStats)
+	st.Compaction.merge(&p.Compaction)
 	st.Publishers = mergeClients(st.Publishers, p.Publishers, func(p *PublisherStats) string { return p.ProducerName }, (*PublisherStats).merge)
 	for name, s := range p.Subscriptions {
 		if sum := st.Subscriptions[name]; sum != nil {
@@ -88,6 +89,12 @@ func common(a, b string) string {
 		return ""
 	}
 	return a
+}
+
+func (st *CompactionStats) merge(o *CompactionStats) {
+	st.LastRemoved += o.LastRemoved
+	st.LastMillis += o.LastMillis
+	st.LastSucceeded, st.LastFailed = max(st.LastSucceeded, o.LastSucceeded), max(st.LastFailed, o.LastFailed)
 }
 
 func (st *IndexStats) merge(o *IndexStats) {
