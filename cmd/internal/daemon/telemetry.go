@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/sdk/resource"
 
 	"geminga/pkg/telemetry"
 )
@@ -23,7 +24,11 @@ func OpenTelemetry(logOptions LogOptions, o telemetry.Options) (*telemetry.Telem
 	// The SDK's own handler would print in a format of its own, and the same error at each collection.
 	var last atomic.Value
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
-		if text := err.Error(); last.Swap(text) != text {
+		text := err.Error()
+		if errors.Is(err, resource.ErrPartialResource) {
+			text = "OTEL_RESOURCE_ATTRIBUTES: an item that is not name=value is left out"
+		}
+		if last.Swap(text) != text {
 			log.Warn("OpenTelemetry reports an error", "error", text)
 		}
 	}))
