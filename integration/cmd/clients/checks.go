@@ -29,7 +29,7 @@ var featureNames = []string{
 	"schema-primitive", "schema-avro", "schema-json", "schema-protobuf", "schema-key-value",
 	"schema-evolution", "schema-auto", "schema-per-message", "schema-admin",
 	"shared-failover", "key-shared", "negative-ack", "grouped-ack", "dead-letter", "retry-letter", "delayed",
-	"reader", "table-view", "multi-topic", "pattern", "seek", "interceptors", "exclusive-producer", "deduplication",
+	"reader", "table-view", "compaction", "multi-topic", "pattern", "seek", "interceptors", "exclusive-producer", "deduplication",
 	"partitions-update", "consumer-stats", "terminate", "http-lookup", "reconnect", "transactions",
 	ownSuite, wholeRun,
 }

@@ -7,8 +7,11 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.time.Clock;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import org.apache.pulsar.client.api.CompressionType;
 import org.apache.pulsar.client.api.MessageId;
 import org.apache.pulsar.client.api.PulsarClient;
 import org.apache.pulsar.client.api.Range;
@@ -107,6 +110,33 @@ final class Readers extends Fixture {
         admin.topics().unload(topic);
         awaitEquals(true, () -> admin.topics().getStats(topic).getSubscriptions().size() == 2 && reader.isConnected());
         assertEquals(range(1, 12), readAvailable(reader));
+    }
+
+    @Check("compaction")
+    void latestOfEachKey() throws Exception {
+        admin.topics().createSubscription(topic, "compacted", MessageId.earliest);
+        var want = new ArrayList<String>();
+        for (var compression : CompressionType.values()) {
+            var producer = producer(Schema.STRING).compressionType(compression).batchingMaxPublishDelay(1, TimeUnit.MINUTES).create();
+            producer.newMessage().key("kept-" + compression).value("old").sendAsync();
+            producer.newMessage().key("deleted").value("old").sendAsync();
+            producer.newMessage().key("kept-" + compression).value(compression.name()).sendAsync();
+            producer.newMessage().key("deleted").value(null).sendAsync();
+            producer.flush();
+            want.add(compression.name());
+        }
+        admin.topics().triggerCompaction(topic);
+        awaitEquals("SUCCESS", () -> admin.topics().compactionStatus(topic).status.name());
+        admin.topics().unload(topic);
+        var reader = client.newReader(Schema.STRING).topic(topic).readCompacted(true).receiverQueueSize(2).startMessageId(MessageId.earliest).create();
+        var consumer = client.newConsumer(Schema.STRING).topic(topic).readCompacted(true).receiverQueueSize(2).subscriptionName("compacted").subscribe();
+        for (var value : want) {
+            assertTrue(reader.hasMessageAvailable());
+            assertEquals(value, await(reader.readNextAsync()).getValue());
+            assertEquals(value, await(consumer.receiveAsync()).getValue());
+        }
+        assertEquals(false, reader.hasMessageAvailable());
+        assertEquals(want.size(), client.newTableViewBuilder(Schema.STRING).topic(topic).create().size());
     }
 
     @Check("table-view")
