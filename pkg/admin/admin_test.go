@@ -152,7 +152,7 @@ func TestBrokerPaths(t *testing.T) {
 		{"PUT", orders + "/partitions", "many", 412, `{"reason":"the number of partitions`},
 		{"PUT", orders + "/partitions", strings.Repeat(" ", maxBody) + "3", 412, `{"reason":"the number of partitions`},
 		{"GET", "/lookup/v2/topic/persistent/public/default/orders", "", 200,
-			`{"brokerUrl":"pulsar://b1:6650","brokerUrlTls":"pulsar+ssl://b1:6651","httpUrl":"http://b1:8080","httpUrlTls":"","nativeUrl":"pulsar://b1:6650"}`},
+			`{"brokerUrl":"pulsar://b1:6650","brokerUrlTls":"pulsar+ssl://b1:6651","httpUrl":"http://b1:8080","httpUrlTls":"","nativeUrl":"pulsar://b1:6650","brokerUrlSsl":"pulsar+ssl://b1:6651"}`},
 		{"GET", "/lookup/v2/topic/persistent/public/default/broken", "", 500, `{"reason":"boom"}`},
 		{"GET", "/lookup/v2/topic/non-persistent/public/default/orders", "", 200, `{"brokerUrl":"pulsar://b1:6650"`},
 		{"GET", "/lookup/v2/topic/volatile/public/default/orders", "", 404, `{"reason":"no such path: /lookup`},

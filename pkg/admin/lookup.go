@@ -14,6 +14,7 @@ type lookupAnswer struct {
 	HTTPURL      string `json:"httpUrl"`
 	HTTPURLTLS   string `json:"httpUrlTls"`
 	NativeURL    string `json:"nativeUrl"`
+	BrokerURLSSL string `json:"brokerUrlSsl"` // the older name of brokerUrlTls
 }
 
 // serveLookup names the owner. A broker that should become the owner is asked itself, by a redirect.
@@ -38,7 +39,7 @@ func (h *handler) serveLookup(w http.ResponseWriter, r *http.Request) {
 			return err
 		}
 		writeJSON(w, http.StatusOK, lookupAnswer{
-			BrokerURL: at.ServiceURL, BrokerURLTLS: at.TLSURL, HTTPURL: at.WebURL, NativeURL: at.ServiceURL,
+			BrokerURL: at.ServiceURL, BrokerURLTLS: at.TLSURL, HTTPURL: at.WebURL, NativeURL: at.ServiceURL, BrokerURLSSL: at.TLSURL,
 		})
 		return nil
 	})

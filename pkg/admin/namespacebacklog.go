@@ -47,7 +47,7 @@ func (h *handler) eachSubscriptionIn(change func(context.Context, NamespaceBackl
 		if err != nil {
 			return err
 		}
-		only := r.PathValue("subscription") // unlike below a topic, clients encode it once
+		only := r.PathValue("subscription") // decoded once, unlike below a topic
 		return answerDone(w, broker.EachTopic(topics, func(name protocol.TopicName) error {
 			for _, subscription := range byTopic[name.String()] {
 				if only != "" && only != subscription {

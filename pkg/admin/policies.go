@@ -60,7 +60,7 @@ func storagePolicies() []policyRow {
 
 func limitPolicies() []policyRow {
 	return []policyRow{
-		{byPost("publishRate"), byPost("publishRate").or(noContent{}), "messages and bytes a second into each topic or partition",
+		{byPost("publishRate").or(noContent{}), byPost("publishRate").or(noContent{}), "messages and bytes a second into each topic or partition",
 			entry(thisCluster, func(p *policies) *map[string]*policy.PublishRate { return &p.PublishRate })},
 		{byPost("dispatchRate"), byPost("dispatchRate"), "messages and bytes a period out of each topic or partition",
 			entry(thisCluster, func(p *policies) *map[string]*policy.DispatchRate { return &p.DispatchRate })},

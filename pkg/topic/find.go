@@ -47,8 +47,8 @@ func (t *Topic) FindNth(n int64, fromEnd bool) (ledger.Position, error) {
 	return m.Nth(n), nil
 }
 
-// FindTime finds the first entry that was published at a time or later, or where it will be; ledger.Earliest when no entry
-// lies before it.
+// FindTime finds the first entry that was published at a time or later, or where it will be; ledger.Earliest for the time 0,
+// as in Pulsar.
 func (t *Topic) FindTime(millis int64, done func(ledger.Position, error)) {
 	m, err := t.stored()
 	if err != nil {
@@ -57,7 +57,7 @@ func (t *Topic) FindTime(millis int64, done func(ledger.Position, error)) {
 	}
 	search := &timeSearch{exec: t.exec, opts: t.opts, ended: func() bool { return t.state != running }, time: max(0, millis), least: seekScan}
 	search.done = func(p ledger.Position, err error) {
-		if p == m.First() {
+		if p == m.First() && millis <= 0 {
 			p = ledger.Earliest
 		}
 		done(p, cmp.Or(t.ready(), err))
