@@ -122,6 +122,12 @@ otlp-cost: build ## CPU time with OTLP off, on, and with 1 % of traces; BENCH='-
 storage-bench: ## bookies beside the bare disk, raft-wal and raft-boltdb: appends, latency, reads, memory, in less than eight minutes
 	cd integration && $(GO) run ./cmd/storagebench
 
+ADMIN_TOPICS ?= 10000
+
+.PHONY: admin-scale
+admin-scale: build ## time and memory of lists, stats, a policy change and a scrape, with ADMIN_TOPICS open topics
+	cd integration && $(GO) test -count=1 -v -run TestAdminOfManyTopics . -admin.topics $(ADMIN_TOPICS)
+
 connections: build ## memory of 10,000 idle connections, and 5,000 clients that all come back at once
 	cd integration && $(GO) run ./cmd/connections -bin ../$(BIN)
 
@@ -164,7 +170,7 @@ bookies-race: ## the same at a fifth of the size, with daemons that have the rac
 		-bookies.pauses 1 -bookies.moves 2 -bookies.full 1
 
 campaigns: build ## the integration tests that have larger sizes, in these: deduplication, named producers, delayed messages
-	cd integration && $(GO) test -count=1 -parallel 1 -timeout 60m -full -v -run 'TestDeduplication|TestManyNamed|TestDelayed|TestBacklogs' .
+	cd integration && $(GO) test -count=1 -parallel 1 -timeout 60m -full -v -run 'TestDeduplication|TestManyNamed|TestNamespaces|TestDelayed|TestBacklogs' .
 
 clean:
 	rm -rf $(BIN) data

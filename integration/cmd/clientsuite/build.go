@@ -33,7 +33,7 @@ func (o *options) build(ctx context.Context) (version string, err error) {
 			return "", err
 		}
 	}
-	cmd = exec.CommandContext(ctx, "go", "test", "-c", "-o", o.binary(), "./pulsar")
+	cmd = exec.CommandContext(ctx, "go", "test", "-c", "-o", o.work+"/", "./pulsar", "./pulsaradmin/pkg/admin")
 	cmd.Dir, cmd.Env = o.source(), append(os.Environ(), "GOWORK=off", "GOFLAGS=-mod=mod")
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	return module.Version, cmd.Run()
@@ -41,4 +41,6 @@ func (o *options) build(ctx context.Context) (version string, err error) {
 
 func (o *options) source() string { return filepath.Join(o.work, "client") }
 
-func (o *options) binary() string { return filepath.Join(o.work, "pulsar.test") }
+func (o *options) binary(pkg string) string {
+	return filepath.Join(o.work, filepath.Base(pkg)+".test")
+}

@@ -16,6 +16,13 @@ type test struct {
 	reason string // not applicable; empty: to be run
 }
 
+// list is the tests of one file.
+type list struct {
+	pkg    string // directory in the client's module
+	serial bool
+	tests  []test
+}
+
 // findLists returns the files that comma-separated patterns match.
 func findLists(patterns string) (paths []string, err error) {
 	for pattern := range strings.SplitSeq(patterns, ",") {
@@ -33,11 +40,12 @@ func findLists(patterns string) (paths []string, err error) {
 
 // readList reads a list: a test per line; # begins a comment. In front of the name, "+ " marks a test of the fast part;
 // "- " one that is not applicable, with the reason behind; "~ " one that fails by chance whatever the broker does, with the
-// reason behind.
-func readList(path string) (tests []test, err error) {
+// reason behind. The line "package DIR" names another package than pulsar, and "serial" runs one test at a time.
+func readList(path string) (list, error) {
+	l := list{pkg: "pulsar"}
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, err
+		return l, err
 	}
 	defer f.Close()
 	lines := bufio.NewScanner(f)
@@ -46,19 +54,23 @@ func readList(path string) (tests []test, err error) {
 		fields := strings.Fields(text)
 		switch {
 		case len(fields) == 0:
+		case fields[0] == "package":
+			l.pkg = fields[len(fields)-1]
+		case fields[0] == "serial":
+			l.serial = true
 		case fields[0] == "-" && len(fields) > 2:
-			tests = append(tests, test{name: fields[1], tries: 1, reason: strings.Join(fields[2:], " ")})
+			l.tests = append(l.tests, test{name: fields[1], tries: 1, reason: strings.Join(fields[2:], " ")})
 		case fields[0] == "~" && len(fields) > 2:
-			tests = append(tests, test{name: fields[1], tries: 3})
+			l.tests = append(l.tests, test{name: fields[1], tries: 3})
 		case fields[0] == "+" && len(fields) == 2:
-			tests = append(tests, test{name: fields[1], tries: 1, fast: true})
+			l.tests = append(l.tests, test{name: fields[1], tries: 1, fast: true})
 		case len(fields) == 1 && strings.HasPrefix(fields[0], "Test"):
-			tests = append(tests, test{name: fields[0], tries: 1})
+			l.tests = append(l.tests, test{name: fields[0], tries: 1})
 		default:
-			return nil, fmt.Errorf("%s: %q is neither a test nor a test with a reason", path, lines.Text())
+			return l, fmt.Errorf("%s: %q is neither a test nor a test with a reason", path, lines.Text())
 		}
 	}
-	return tests, lines.Err()
+	return l, lines.Err()
 }
 
 // choose divides a list into what is run and what is left out.

@@ -18,11 +18,12 @@ import (
 // runList runs one list against servers of its own.
 func (o *options) runList(ctx context.Context, on, path string) (result, error) {
 	r := result{list: strings.TrimSuffix(filepath.Base(path), ".txt"), on: on}
-	list, err := readList(path)
+	l, err := readList(path)
 	if err != nil {
 		return r, err
 	}
-	tests, left := o.choose(list)
+	var left []test
+	l.tests, left = o.choose(l.tests)
 	logs := filepath.Join(o.work, on, r.list)
 	if err := os.RemoveAll(logs); err != nil {
 		return r, err
@@ -33,13 +34,13 @@ func (o *options) runList(ctx context.Context, on, path string) (result, error) 
 	servers, err := harness.StartOnLocalhost(ctx, on, harness.Options{
 		Bin: o.bin, Dir: filepath.Join(logs, "servers"),
 		// As in the suite's own server configuration. Of three keys, consistent hashing may give one consumer all.
-		BrokerSets: []string{"maxMessageSize=1048576", "subscriptionKeySharedUseConsistentHashing=false"},
+		BrokerSets: []string{"maxMessageSize=1048576", "subscriptionKeySharedUseConsistentHashing=false", "backlogQuotaCheckIntervalInSeconds=5"},
 	})
 	if err != nil {
 		return r, err
 	}
 	defer servers.Kill()
-	for _, err := range o.runAll(ctx, tests, logs) {
+	for _, err := range o.runAll(ctx, l, logs) {
 		if err == nil {
 			r.passed++
 		} else {
@@ -54,14 +55,18 @@ func (o *options) runList(ctx context.Context, on, path string) (result, error) 
 	return r, ctx.Err()
 }
 
-func (o *options) runAll(ctx context.Context, tests []test, logs string) []error {
+func (o *options) runAll(ctx context.Context, l list, logs string) []error {
+	tests, parallel := l.tests, o.parallel
+	if l.serial {
+		parallel = 1
+	}
 	results := make([]error, len(tests))
 	next := make(chan int)
 	var workers sync.WaitGroup
-	for range o.parallel {
+	for range parallel {
 		workers.Go(func() {
 			for i := range next {
-				results[i] = o.tries(ctx, tests[i], logs)
+				results[i] = o.tries(ctx, l.pkg, tests[i], logs)
 			}
 		})
 	}
@@ -74,11 +79,11 @@ func (o *options) runAll(ctx context.Context, tests []test, logs string) []error
 }
 
 // tries runs a test, and one that is known to fail by chance up to three times.
-func (o *options) tries(ctx context.Context, t test, logs string) error {
+func (o *options) tries(ctx context.Context, pkg string, t test, logs string) error {
 	log := filepath.Join(logs, t.name+".log")
 	for left := t.tries - 1; ; left-- {
 		began := time.Now()
-		err := o.one(ctx, t.name, log)
+		err := o.one(ctx, pkg, t.name, log)
 		if err == nil {
 			fmt.Printf("PASS %s (%.1f s)\n", t.name, time.Since(began).Seconds())
 			return nil
@@ -92,11 +97,11 @@ func (o *options) tries(ctx context.Context, t test, logs string) error {
 }
 
 // one runs one test. A binary that knows no test of this name succeeds, so its word is not enough.
-func (o *options) one(ctx context.Context, test, log string) error {
+func (o *options) one(ctx context.Context, pkg, test, log string) error {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout+10*time.Second)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, o.binary(), "-test.run", "^"+test+"$", "-test.v", "-test.timeout", o.timeout.String())
-	cmd.Dir = filepath.Join(o.source(), "pulsar") // the tests find their certificates and keys from there
+	cmd := exec.CommandContext(ctx, o.binary(pkg), "-test.run", "^"+test+"$", "-test.v", "-test.timeout", o.timeout.String())
+	cmd.Dir = filepath.Join(o.source(), pkg) // the tests find their certificates and keys from there
 	out, err := cmd.CombinedOutput()
 	if werr := os.WriteFile(log, out, 0o644); werr != nil {
 		return werr
