@@ -3,6 +3,7 @@ package integration
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -102,7 +103,7 @@ func (d *documentedMetric) check(m otlptest.Metric, before, after map[string]flo
 	return nil
 }
 
-// useRareMetrics does what some metrics need to have a series: a schema, and a seek by time.
+// useRareMetrics does what some metrics need to have a series: a schema, a seek by time, and a compaction.
 func useRareMetrics(t *testing.T, c *harness.Cluster) {
 	client, schema := newClient(t, c.URLs[0]), pulsar.NewStringSchema(nil)
 	producer := must[pulsar.Producer](t)(client.CreateProducer(pulsar.ProducerOptions{Topic: "rare", Schema: schema}))
@@ -111,6 +112,9 @@ func useRareMetrics(t *testing.T, c *harness.Cluster) {
 	if err := consumer.SeekByTime(time.Now()); err != nil {
 		t.Fatal(err)
 	}
+	url := "http://" + c.Brokers[0].HTTP + "/admin/v2/persistent/public/default/rare/compaction"
+	request := must[*http.Request](t)(http.NewRequestWithContext(deadline(t, time.Minute), http.MethodPut, url, nil))
+	must[*http.Response](t)(http.DefaultClient.Do(request)).Body.Close()
 }
 
 // checkDocumentedMetrics wants every row to arrive, and nothing else. A gauge may go up and down between two scrapes, so a row
