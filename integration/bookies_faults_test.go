@@ -53,7 +53,7 @@ func (c *campaign) freeze(kind, id string) {
 // it decommissions one, while another one is killed. Again and again, with writers that go on.
 func TestBookiesMove(t *testing.T) {
 	if *bookiesMoves == 0 {
-		t.Skip("needs -bookies.moves (make bookies)")
+		t.Skip("needs -bookies.moves (make campaign WHAT=bookies)")
 	}
 	r := newReport()
 	c := startCampaign(t, time.Duration(1+*bookiesMoves)*3*time.Minute, r, harness.Options{

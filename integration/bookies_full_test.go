@@ -20,7 +20,7 @@ var bookiesFull = flag.Int("bookies.full", 0, "how often TestBookiesFull fills t
 // writing goes on by itself when there is room: because somebody removed what was in the way, or because ledgers were deleted.
 func TestBookiesFull(t *testing.T) {
 	if *bookiesFull == 0 {
-		t.Skip("needs -bookies.full (make bookies)")
+		t.Skip("needs -bookies.full (make campaign WHAT=bookies)")
 	}
 	r := newReport()
 	for i := range *bookiesFull {

@@ -155,7 +155,7 @@ func (c *campaign) finish() {
 }
 
 // TestBookies kills bookies under writers that use them directly, three and five of them, and checks every copy of every
-// entry. make bookies gives it larger sizes and prints the times.
+// entry. make campaign WHAT=bookies gives it larger sizes and prints the times.
 func TestBookies(t *testing.T) {
 	t.Parallel()
 	r := newReport()

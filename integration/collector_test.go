@@ -30,7 +30,7 @@ service:
 
 func TestCollector(t *testing.T) {
 	if *otelcol == "" {
-		t.Skip("make collector runs it")
+		t.Skip("make campaign WHAT=collector runs it")
 	}
 	for listener, protocol := range map[string]string{"grpc": "grpc", "http": "http/protobuf"} {
 		t.Run(listener, func(t *testing.T) {

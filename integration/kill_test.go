@@ -148,7 +148,7 @@ func verify(ctx context.Context, t *testing.T, client pulsar.Client, log *worklo
 // TestChaos kills random processes for -chaos.rounds rounds; every tenth round kills all.
 func TestChaos(t *testing.T) {
 	if *chaosRounds == 0 {
-		t.Skip("needs -chaos.rounds (make chaos)")
+		t.Skip("needs -chaos.rounds (make campaign WHAT=chaos)")
 	}
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)

@@ -20,7 +20,7 @@ func TestAdminOfManyTopics(t *testing.T) {
 	const workers, ns = 32, "/admin/v2/namespaces/public/default"
 	n := *manyTopics
 	if n == 0 {
-		t.Skip("make admin-scale runs it")
+		t.Skip("make measure WHAT=topics runs it")
 	}
 	http.DefaultTransport.(*http.Transport).MaxIdleConnsPerHost = workers
 	ctx, broker := deadline(t, 10*time.Minute), startCluster(t, harness.Options{Bookies: 1, Brokers: 1}).Brokers[0]

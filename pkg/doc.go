@@ -1,5 +1,5 @@
 // Package pkg is the map of Geminga: the path of a message, the packages on it, and four journeys through the code.
-// It holds no code; layout_test.go beside this file makes the map binding.
+// It holds no code; layout_test.go beside this file makes the map binding. docs/architecture.md gives the reasons.
 //
 //	 producer                                                                consumer
 //	    │ SEND frame                                                             ▲ MESSAGE frame
@@ -23,12 +23,20 @@
 //	│ vfs            a disk, or a memory that crashes                                       │
 //	└──────────────────────────────────────────────────────────────────────────────────────┘
 //
-// Beside the path: cluster (gossip: who is alive), metadata (versioned keys, replicated by a Raft group of the bookies),
-// schema (the registry, in the metadata: asked when producers and consumers come, never for a message),
-// admin (HTTP), telemetry (the OpenTelemetry SDK, set up by cmd only), invariant (assertions that compile away),
-// tracing (which messages are traced, and how their context travels), otlptest (collectors for tests),
-// series (metrics of topics, read from their counters when collected),
-// bookietest (bookies in memory for tests of everything above them), bubble (tests in virtual time).
+// Beside the path:
+//
+//	admin       HTTP: health checks, admin REST, lookups
+//	policy      the policies of namespaces and topics, and which one wins; broker and topic enforce them
+//	schema      the registry: asked when producers and consumers connect, never for a message
+//	compaction  which messages a compacted topic keeps
+//	metadata    versioned keys, replicated by a Raft group of the bookies
+//	cluster     gossip: who is alive
+//	series      metrics of topics, read from their counters when collected
+//	tracing     which messages are traced, and how their context travels
+//	telemetry   /metrics and the export by OTLP; set up by cmd only
+//	invariant   assertions that compile away
+//
+// For tests: bookietest (bookies in memory), otlptest (collectors), bubble (virtual time).
 //
 // Three rules give the shape. Down the path only: an upper package may import a lower one, never the reverse; the way
 // back is a callback or a small interface that the upper package owns. Meaning in the middle, I/O at both ends: ledger

@@ -1,5 +1,4 @@
-// Package admin is the HTTP port of a daemon: its health, its figures, and the part of Pulsar's admin and lookup REST
-// that exists so far.
+// Package admin is the HTTP port of a daemon: health checks, metrics, and Pulsar's admin and lookup REST v2.
 //
 //	operators, probes ─▶ /healthz /readyz /status /status.html /metrics /debug/pprof
 //	pulsar-admin      ─▶ /admin/v2/…   ─┐
@@ -8,7 +7,9 @@
 // A broker gives a Broker through Options and has all of it; a bookie gives none and has the first line only. Unknown
 // paths, methods and failures answer in Pulsar's shape, {"reason": "…"}, which its clients print.
 //
-// A request about one topic is served by the topic's broker; any other redirects there (owner.go).
+// All of Pulsar's routes are rows of one table (routes.go), from which docs/admin.md is made; those of features that
+// Geminga lacks answer 501 (notserved.go). A request about one topic is served by the topic's broker, and any other
+// redirects there (owner.go). For a partitioned topic the broker calls the owner of each partition (partitioned.go).
 //
 // Handlers run on net/http's goroutines and hold no state; everything in Options must be safe for concurrent use. Every
 // request has a deadline, and everything that a client sends is bounded.

@@ -319,7 +319,7 @@ func (w *workload) clone() *workload {
 
 const sweepSteps = 56
 
-// sweeps multiplies the seeds of the sweeps of crashes, flips and truncations; make storage raises it.
+// sweeps multiplies the seeds of the sweeps of crashes, flips and truncations; make campaign WHAT=journal raises it.
 var sweeps = flag.Int("journal.sweeps", 1, "how many times the usual seeds")
 
 // sweepFaults runs the workload with a fault at the n-th operation of a kind, for every n. Everything must answer, and

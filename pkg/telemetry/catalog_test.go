@@ -27,7 +27,7 @@ var update = flag.Bool("update", false, "rewrite the tables of docs/metrics.md")
 
 const (
 	catalogPath = "../../docs/metrics.md"
-	catalogMark = "<!-- Everything below is made by make metrics-doc. -->\n"
+	catalogMark = "<!-- Everything below is made by make docs. -->\n"
 )
 
 // lateKeys are the attributes of instruments that have no series until something happens.
@@ -181,7 +181,7 @@ func TestCatalog(t *testing.T) {
 	if *update {
 		succeeds(t, os.WriteFile(catalogPath, []byte(want), 0o644))
 	} else if string(page) != want {
-		t.Error("docs/metrics.md is stale: run make metrics-doc")
+		t.Error("docs/metrics.md is stale: run make docs")
 	}
 
 	// Users' queries name these. A line is a name, a type and the labels.
