@@ -55,7 +55,7 @@ func listBrokers(b Brokers, w http.ResponseWriter, r *http.Request) error {
 func (h *handler) serveLeader(b Brokers, w http.ResponseWriter, r *http.Request) error {
 	leader := b.Leader()
 	address, err := h.clientWebURL(r, leader.WebURL)
-	return answerMap(w)(map[string]string{"serviceUrl": address, "brokerId": leader.Name()}, err)
+	return reply(w, map[string]string{"serviceUrl": address, "brokerId": leader.Name()}, err)
 }
 
 func serveOwnedBundles(b Brokers, w http.ResponseWriter, r *http.Request) error {
@@ -68,14 +68,14 @@ func serveOwnedBundles(b Brokers, w http.ResponseWriter, r *http.Request) error 
 	for _, name := range bundles {
 		owned[name] = notIsolated
 	}
-	return answerOK(w)(owned, err)
+	return reply(w, owned, err)
 }
 
 // serveInternalConfiguration gives the one store under Pulsar's four names. A standalone needs no setting for it.
 func serveInternalConfiguration(c Configuration, w http.ResponseWriter, _ *http.Request) error {
 	settings, err := c.RuntimeSettings()
 	store := settings["metadataStoreUrl"]
-	return answerMap(w)(map[string]string{
+	return reply(w, map[string]string{
 		"metadataStoreUrl": store, "configurationMetadataStoreUrl": store, "zookeeperServers": store, "configurationStoreServers": store,
 	}, err)
 }
@@ -86,7 +86,7 @@ func listBookies(b Brokers, w http.ResponseWriter, r *http.Request) error {
 	for i, bookie := range bookies {
 		shown[i] = map[string]string{"bookieId": bookie.ID, "address": bookie.Address}
 	}
-	return answerOK(w)(map[string]any{"bookies": shown}, err)
+	return reply(w, map[string]any{"bookies": shown}, err)
 }
 
 func serveRacks(b Brokers, w http.ResponseWriter, r *http.Request) error {
@@ -99,5 +99,5 @@ func serveRacks(b Brokers, w http.ResponseWriter, r *http.Request) error {
 			put(&groups.Default, bookie.ID, map[string]string{"rack": bookie.Rack, "hostname": host})
 		}
 	}
-	return answerOK(w)(groups, err)
+	return reply(w, groups, err)
 }

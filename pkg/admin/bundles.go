@@ -38,7 +38,8 @@ func (h *handler) bundleRoutes() []route {
 }
 
 func serveBundles(b Bundles, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
-	return answerOK(w)(b.Bundles(r.Context(), ns))
+	bundles, err := b.Bundles(r.Context(), ns)
+	return reply(w, bundles, err)
 }
 
 func serveBundleOfTopic(b Bundles, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
@@ -97,7 +98,7 @@ func serveHashes(b Bundles, ns protocol.NamespaceName, w http.ResponseWriter, r 
 			hashes[text] = broker.TopicHash(text)
 		}
 	}
-	return answerOK(w)(map[string]any{"namespace": ns.String(), "bundle": r.PathValue("bundle"), "topicHashPositions": hashes}, err)
+	return reply(w, map[string]any{"namespace": ns.String(), "bundle": r.PathValue("bundle"), "topicHashPositions": hashes}, err)
 }
 
 // onBundleOwner makes a change to a bundle of this broker, and redirects to the owner of any other.

@@ -48,7 +48,10 @@ func compactionStatus(ctx context.Context, c Compactor, name protocol.TopicName)
 // serveCompaction says of a partitioned topic that it has succeeded only when all partitions have.
 func (h *handler) serveCompaction(c Compactor, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
 	here := func(p protocol.TopicName) (processStatus, error) { return compactionStatus(r.Context(), c, p) }
-	return h.plainOrPartitioned(w, r, name, func() error { return answerOK(w)(here(name)) }, func(n int) error {
+	return h.plainOrPartitioned(w, r, name, func() error {
+		status, err := here(name)
+		return reply(w, status, err)
+	}, func(n int) error {
 		each, err := askEach(h, r, name, n, question[processStatus]{below: "/compaction", here: here})
 		whole, weight := processStatus{}, map[string]int{"SUCCESS": 1, "NOT_RUN": 2, "ERROR": 3, "RUNNING": 4}
 		for _, st := range each {
@@ -56,6 +59,6 @@ func (h *handler) serveCompaction(c Compactor, name protocol.TopicName, w http.R
 				whole = st
 			}
 		}
-		return answerOK(w)(whole, err)
+		return reply(w, whole, err)
 	})
 }

@@ -21,10 +21,12 @@ func (h *handler) configurationRoutes() []route {
 			return answer(w)(c.DynamicSettings())
 		})},
 		{"GET", path + "/runtime", superuser, "every setting in force on this broker", with(h, func(c Configuration, w http.ResponseWriter, _ *http.Request) error {
-			return answerMap(w)(c.RuntimeSettings())
+			values, err := c.RuntimeSettings()
+			return reply(w, values, err)
 		})},
 		{"GET", path + "/values", superuser, "the settings that are stored for all brokers", with(h, func(c Configuration, w http.ResponseWriter, r *http.Request) error {
-			return answerMap(w)(c.StoredSettings(r.Context()))
+			values, err := c.StoredSettings(r.Context())
+			return reply(w, values, err)
 		})},
 		{"POST", path + "/{name}/{value}", superuser, "store a setting for all brokers", with(h, func(c Configuration, w http.ResponseWriter, r *http.Request) error {
 			return answerDone(w, c.StoreSetting(r.Context(), r.PathValue("name"), r.PathValue("value")))
@@ -48,15 +50,5 @@ func with[T any](h *handler, serve func(T, http.ResponseWriter, *http.Request) e
 		if err := serve(part, w, r.WithContext(ctx)); err != nil {
 			h.fail(w, r, err)
 		}
-	}
-}
-
-// answerMap writes names and values, unless there is an error.
-func answerMap(w http.ResponseWriter) func(map[string]string, error) error {
-	return func(values map[string]string, err error) error {
-		if err == nil {
-			writeJSON(w, http.StatusOK, values)
-		}
-		return err
 	}
 }

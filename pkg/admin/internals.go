@@ -32,14 +32,6 @@ func (h *handler) internalRoutes() []route {
 // object is an answer in one of Pulsar's shapes that nothing here reads.
 type object = map[string]any
 
-// reply writes an answer, unless there is an error.
-func reply(w http.ResponseWriter, v any, err error) error {
-	if err == nil {
-		writeJSON(w, http.StatusOK, v)
-	}
-	return err
-}
-
 func (h *handler) serveInternalStats(i Inspector, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
 	return h.plainOrPartitioned(w, r, name, func() error {
 		stats, err := h.internalStats(r, i, name)

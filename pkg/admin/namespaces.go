@@ -54,7 +54,8 @@ func listTenants(n Namespaces, w http.ResponseWriter, r *http.Request) error {
 }
 
 func serveTenant(t Tenants, w http.ResponseWriter, r *http.Request) error {
-	return answerOK(w)(t.Tenant(r.Context(), r.PathValue("tenant")))
+	info, err := t.Tenant(r.Context(), r.PathValue("tenant"))
+	return reply(w, info, err)
 }
 
 func storeTenant[T any](store func(T, context.Context, string, []byte) error) func(T, http.ResponseWriter, *http.Request) error {
@@ -81,7 +82,7 @@ func listNamespaces(n Namespaces, w http.ResponseWriter, r *http.Request) error 
 
 func serveNamespace(n Namespaces, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
 	object, err := n.NamespacePolicies(r.Context(), ns)
-	return answerOK(w)(json.RawMessage(object), err)
+	return reply(w, json.RawMessage(object), err)
 }
 
 func createNamespace(n Namespaces, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
@@ -115,32 +116,4 @@ func inNamespace[T any](h *handler, serve func(T, protocol.NamespaceName, http.R
 		}
 		return serve(n, ns, w, r)
 	})
-}
-
-// answer writes a list, unless there is an error.
-func answer(w http.ResponseWriter) func([]string, error) error {
-	return func(names []string, err error) error {
-		if err == nil {
-			writeJSON(w, http.StatusOK, append([]string{}, names...))
-		}
-		return err
-	}
-}
-
-// answerOK writes a value, unless there is an error.
-func answerOK(w http.ResponseWriter) func(any, error) error {
-	return func(value any, err error) error {
-		if err == nil {
-			writeJSON(w, http.StatusOK, value)
-		}
-		return err
-	}
-}
-
-// answerDone says that a change has been made, unless there is an error.
-func answerDone(w http.ResponseWriter, err error) error {
-	if err == nil {
-		w.WriteHeader(http.StatusNoContent)
-	}
-	return err
 }

@@ -68,7 +68,7 @@ func (h *handler) lacks(feature string) http.HandlerFunc {
 func (h *handler) serveOffload(w http.ResponseWriter, r *http.Request) {
 	h.withOwned(w, r, func(ctx context.Context, name protocol.TopicName) error {
 		_, err := h.opts.Broker.TopicStats(ctx, name)
-		return answerOK(w)(struct {
+		return reply(w, struct {
 			processStatus
 			First entryID `json:"firstUnoffloadedMessage"`
 		}{processStatus{Status: "NOT_RUN"}, wholeEntry(broker.MessageID{Ledger: -1, Entry: -1})}, err)
