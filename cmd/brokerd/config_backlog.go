@@ -22,11 +22,11 @@ type backlogSettings struct {
 }
 
 func (c *backlogSettings) register(s *settings.Set, t *topic.Options) {
-	natural, positive := settings.Range{Min: 0, Max: math.MaxInt32}, settings.Range{Min: 1, Max: math.MaxInt32}
-	s.Int(&c.ttl, "ttlDurationDefaultInSeconds", 0, natural, "age at which unacknowledged messages expire; 0: never").In("s").Dynamic()
-	s.Int(&c.ttlCheck, "messageExpiryCheckIntervalInMinutes", 5, natural, "longest time between two looks for such messages; 0: no looks").In("minutes").Dynamic()
-	s.Int(&c.expiration, "subscriptionExpirationTimeMinutes", 0, natural, "time without consumers after which a subscription is deleted with its backlog; 0: never").In("minutes").Dynamic()
-	s.Int(&c.expirationCheck, "subscriptionExpiryCheckIntervalInMinutes", 5, natural, "longest time between two looks for such subscriptions; 0: no looks").In("minutes").Dynamic()
+	signed, positive := settings.Range{Min: math.MinInt32, Max: math.MaxInt32}, settings.Range{Min: 1, Max: math.MaxInt32}
+	s.Int(&c.ttl, "ttlDurationDefaultInSeconds", 0, signed, "age at which unacknowledged messages expire; 0: never").In("s").Dynamic()
+	s.Int(&c.ttlCheck, "messageExpiryCheckIntervalInMinutes", 5, signed, "longest time between two looks for such messages; 0: no looks").In("minutes").Dynamic()
+	s.Int(&c.expiration, "subscriptionExpirationTimeMinutes", 0, signed, "time without consumers after which a subscription is deleted with its backlog; 0: never").In("minutes").Dynamic()
+	s.Int(&c.expirationCheck, "subscriptionExpiryCheckIntervalInMinutes", 5, signed, "longest time between two looks for such subscriptions; 0: no looks").In("minutes").Dynamic()
 	s.Bool(&c.checkQuotas, "backlogQuotaCheckEnabled", true, "compare backlogs with their quotas regularly; false: only when a producer connects").Dynamic()
 	s.Int(&c.quotaCheck, "backlogQuotaCheckIntervalInSeconds", 60, positive, "time between two such checks").In("s").Dynamic()
 	s.Int(&c.quotaBytes, "backlogQuotaDefaultLimitBytes", -1, settings.Range{Min: math.MinInt64, Max: math.MaxInt64}, "largest backlog of a subscription; 0 or less: no limit").In("bytes").Dynamic()
@@ -36,7 +36,7 @@ func (c *backlogSettings) register(s *settings.Set, t *topic.Options) {
 		}
 		return nil
 	}).In("GiB").Dynamic()
-	s.Int(&c.quotaSeconds, "backlogQuotaDefaultLimitSecond", -1, settings.Range{Min: math.MinInt32, Max: math.MaxInt32}, "greatest age of a message in a backlog; 0 or less: no limit").In("s").Dynamic()
+	s.Int(&c.quotaSeconds, "backlogQuotaDefaultLimitSecond", -1, signed, "greatest age of a message in a backlog; 0 or less: no limit").In("s").Dynamic()
 	const actions = policy.HoldProducers + ", " + policy.RefuseProducers + " or " + policy.EvictBacklog
 	s.Func("backlogQuotaDefaultRetentionPolicy", policy.HoldProducers, "what happens at these limits: "+actions, func(v string) error {
 		if c.quotaAction = v; v != policy.HoldProducers && v != policy.RefuseProducers && v != policy.EvictBacklog {
@@ -54,9 +54,9 @@ func (c *backlogSettings) fill(p *policy.Policies, t *topic.Options) {
 	}
 	quota := &policy.BacklogQuota{OldBytes: bytes, Bytes: bytes, Seconds: int32(c.quotaSeconds), Action: c.quotaAction}
 	p.BacklogQuotas = map[string]*policy.BacklogQuota{policy.QuotaOfSize: quota, policy.QuotaOfAge: quota}
-	p.MessageTTL, p.SubscriptionExpiration = new(int32(c.ttl)), new(int32(c.expiration))
+	p.MessageTTL, p.SubscriptionExpiration = new(int32(max(0, c.ttl))), new(int32(max(0, c.expiration)))
 	every := func(n int, unit time.Duration) time.Duration {
-		if n == 0 {
+		if n <= 0 {
 			return -1
 		}
 		return policy.Duration(int64(n), unit)

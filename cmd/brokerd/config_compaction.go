@@ -2,6 +2,7 @@ package main
 
 import (
 	"math"
+	"strconv"
 	"time"
 
 	"geminga/cmd/internal/settings"
@@ -9,7 +10,11 @@ import (
 
 func (c *config) registerCompaction(s *settings.Set) {
 	o := &c.options.Compaction
-	s.Int(&c.policies.compactAt, "brokerServiceCompactionThresholdInBytes", 0, settings.Range{Min: 0, Max: math.MaxInt}, "compact a topic when so much has come since its last compaction; 0: only on request").In("bytes")
-	s.DurationOrNone(&o.Check, "brokerServiceCompactionMonitorIntervalInSeconds", 60, time.Second, "between two looks for such topics; 0: none")
+	s.Int(&c.policies.compactAt, "brokerServiceCompactionThresholdInBytes", 0, settings.Range{Min: math.MinInt, Max: math.MaxInt}, "compact a topic when so much has come since its last compaction; 0: only on request").In("bytes")
+	s.Func("brokerServiceCompactionMonitorIntervalInSeconds", "60", "between two looks for such topics; 0: none", func(v string) error {
+		n, err := strconv.ParseInt(v, 10, 32)
+		o.Check = time.Duration(max(0, n)) * time.Second
+		return err
+	}).In("seconds")
 	s.Bool(&o.KeepKeyless, "topicCompactionRetainNullKey", false, "compaction keeps messages without a key")
 }
