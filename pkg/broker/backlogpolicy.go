@@ -17,9 +17,14 @@ func (h *hosted) retention() (time.Duration, int64) {
 	return h.server.opts.Ledger.RetentionTime, h.server.opts.Ledger.RetentionBytes
 }
 
-// setBacklogRules sets none before the stored settings are known: they may allow more than the broker's own.
+// mayDelete is false at the start, until the watches have told of all stored settings and policies. Before that a topic goes
+// by the broker's own settings, and the stored ones may keep more.
+func (s *Server) mayDelete() bool {
+	return s.opts.Watch == nil || s.stored.known() && s.policies.complete()
+}
+
 func (h *hosted) setBacklogRules(r *topic.BacklogRules, p *policy.Policies) {
-	if !h.server.stored.known() {
+	if !h.server.mayDelete() {
 		return
 	}
 	if p.MessageTTL != nil {
@@ -43,7 +48,7 @@ var quotaActionNames = map[string]topic.QuotaAction{
 func (st *storedSettings) known() bool {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	return st.mu.synced || st.server.opts.Settings == nil || st.server.opts.Watch == nil
+	return st.mu.synced || st.server.opts.Settings == nil
 }
 
 // admitWithinQuotas is admit, unless a backlog keeps producers out.

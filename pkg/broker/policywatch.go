@@ -97,6 +97,12 @@ func (w *policyWatch) awaitChange(ctx context.Context, key string, after int64) 
 	}
 }
 
+func (w *policyWatch) complete() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.mu.waiting) == 0
+}
+
 // known returns the policies in force for a topic as the watches have told them; false until they have told of all.
 func (w *policyWatch) known(name protocol.TopicName) (policy.Policies, bool) {
 	ofTopic, ofNamespace := policiesKey(name), namespaceKey(name.NamespaceName())

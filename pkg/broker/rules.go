@@ -97,7 +97,7 @@ func (h *hosted) inactivity() TopicRules {
 // comes before is seen here, whoever comes later finds the topic closing, waits, and makes a new one.
 func (ts *topics) removeUnused(h *hosted) {
 	ifUnused := func(then func(time.Duration)) {
-		if ts.serving(h.text) != h {
+		if ts.serving(h.text) != h || !ts.server.mayDelete() {
 			return
 		}
 		if r := h.inactivity(); r.DeleteInactive {
