@@ -35,6 +35,7 @@ type compactedTopic struct {
 func idText(id *pulsarpb.MessageIdData) string { return fmt.Sprint(id.GetLedgerId(), id.GetEntryId()) }
 
 func (c *compactedTopic) publishSome() {
+	time.Sleep(time.Millisecond) // else no ledger gets old enough to be closed, and none is trimmed
 	number, size := len(c.numbers), c.rnd.IntN(5)
 	meta, body := &pulsarpb.MessageMetadata{Compression: pulsarpb.CompressionType(c.rnd.IntN(5)).Enum()}, []byte{}
 	for i := range max(1, size) {

@@ -6,6 +6,7 @@ import (
 	"hash/maphash"
 
 	"geminga/pkg/ledger"
+	"geminga/pkg/protocol"
 )
 
 // MaxKeys bounds the memory of one compaction, which is below 100 bytes for a key of any length.
@@ -19,7 +20,7 @@ type Compactor struct {
 	keepKeyless bool
 	seeds       [2]maphash.Seed
 	latest      map[digest]place           // by key
-	lastChunks  map[digest]ledger.Position // by the uuid of a chunked message
+	lastChunks  map[digest]ledger.Position // by chunked
 
 	Removed int64 // messages, by Keep so far
 }
@@ -44,6 +45,12 @@ func (c *Compactor) digest(text string) digest {
 	return digest{maphash.String(c.seeds[0], text), maphash.String(c.seeds[1], text)}
 }
 
+// chunked stands for the message of a chunk. Its uuid is not enough: that is the producer's name and a sequence id, which
+// begins at 0 again when the producer does.
+func (c *Compactor) chunked(m *protocol.Metadata) digest {
+	return c.digest(fmt.Sprintf("%q%q%d", m.UUID, m.PartitionKey, m.PublishTime))
+}
+
 // Note takes the entries of the first pass, in order. A chunked message counts where its last chunk is.
 func (c *Compactor) Note(at ledger.Position, payload []byte) error {
 	e := parse(payload)
@@ -51,7 +58,7 @@ func (c *Compactor) Note(at ledger.Position, payload []byte) error {
 		if e.meta.ChunkID < e.meta.Chunks-1 {
 			return nil
 		}
-		c.lastChunks[c.digest(string(e.meta.UUID))] = at
+		c.lastChunks[c.chunked(&e.meta)] = at
 	}
 	for i, m := range e.messages {
 		switch {
@@ -83,7 +90,7 @@ func (c *Compactor) Keep(at ledger.Position, payload []byte) (Rest, error) {
 	}
 	if e.meta.Chunks > 1 {
 		var complete bool
-		if at, complete = c.lastChunks[c.digest(string(e.meta.UUID))]; !complete {
+		if at, complete = c.lastChunks[c.chunked(&e.meta)]; !complete {
 			return whole, nil // its last chunk may still come
 		}
 	}

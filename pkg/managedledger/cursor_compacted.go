@@ -101,6 +101,7 @@ func (c *Cursor) fetchedCompacted(turn int, from *Compacted, index int64, kept [
 	for i, k := range kept {
 		if !stale {
 			r.next, r.scanned, r.ledger, r.index = after(k.Position), k.Position, from.ID, index+int64(i)+1
+			c.read = maxPosition(c.read, r.next)
 		}
 		if stale || c.IsDeleted(k.Position) {
 			k.Payload.Release()
@@ -144,6 +145,7 @@ func (c *Cursor) Unread(p ledger.Position) bool {
 	}
 	if i, ok := r.find(p); ok {
 		r.next, r.scanned, r.index, r.out = p, before(p), r.out[i].index, r.out[:i]
+		c.read = maxPosition(p, after(c.mark))
 	}
 	return true
 }
@@ -151,8 +153,8 @@ func (c *Cursor) Unread(p ledger.Position) bool {
 // deleteCompacted is the part of Delete that concerns the compacted ledger. It reports a change.
 func (c *Cursor) deleteCompacted(s snapshot, ps []ledger.Position) bool {
 	r := c.compacted
-	if r == nil {
-		return len(ps) > 0 && c.leavePast(s, c.mark)
+	if r == nil { // what is trimmed can only be acknowledged by an earlier consumer, which read compacted
+		return c.past != nil && slices.ContainsFunc(ps, s.exists) && c.leavePast(s, c.mark)
 	}
 	for _, p := range ps {
 		if i, ok := r.find(p); ok {

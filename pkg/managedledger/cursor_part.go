@@ -38,7 +38,12 @@ func (c *Cursor) DeletePart(p ledger.Position, unacked []int64) (left []int64, e
 			return kept.left, nil
 		}
 	}
-	if c.IsDeleted(p) || !s.exists(p) {
+	switch {
+	case c.IsDeleted(p):
+		return nil, nil
+	case c.past != nil && p.Less(s.first()): // the compacted ledger will deliver it again
+		return intersect(nil, unacked), nil
+	case !s.exists(p):
 		return nil, nil
 	}
 	was := c.parts.get(p)

@@ -184,7 +184,7 @@ func (s *subscription) ackCumulative(c *Consumer, p ledger.Position, r *AckReque
 	}
 	to := p
 	var failed error
-	if set := r.set(0); len(set) > 0 && p.Entry >= 0 && !s.cursor.IsDeleted(p) && !s.again.highest.Less(p) {
+	if set := r.set(0); !ackSet(set).empty() && p.Entry >= 0 && !s.cursor.IsDeleted(p) {
 		var left bool
 		if left, _, failed = s.ackPart(c, p, set); left {
 			to.Entry--

@@ -68,6 +68,9 @@ func (s *subscription) elect() {
 		s.takeOver()
 		return
 	}
+	if s.takeover.serving == nil && s.active.readCompacted {
+		s.startOver() // it may acknowledge before it is served, and the cursor must know how it reads
+	}
 	if settled {
 		s.takeover.due = time.Now().Add(s.opts.ActiveConsumerFailoverDelay)
 	}

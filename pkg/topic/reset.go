@@ -37,11 +37,14 @@ func (t *Topic) split(at Place, behind bool, done func(p ledger.Position, passed
 		return
 	}
 	t.ReadEntry(p, func(payload []byte, err error) {
-		if err != nil && !errors.Is(err, ErrNoEntry) {
+		switch {
+		case errors.Is(err, ErrNoEntry): // the compacted ledger may have it, with more messages
+			done(p, 0, 1)
+		case err != nil:
 			failed(err)
-			return
+		default:
+			cut(at.BatchIndex, max(1, lastBatchIndex(payload)+1))
 		}
-		cut(at.BatchIndex, max(1, lastBatchIndex(payload)+1))
 	})
 }
 
@@ -81,7 +84,11 @@ func (t *Topic) ExpireTo(name string, at Place, done func(error)) {
 				done(fmt.Errorf("%w: %s is behind the last message, %s", ErrNothingToExpire, at.Position, last))
 				return
 			}
-			s.expireTo(t.managed.Floor(preceding(p)), done)
+			to := preceding(p)
+			if floor := t.managed.Floor(to); floor.Less(to) { // else it is trimmed, and compacted messages may follow it
+				to = floor
+			}
+			s.expireTo(to, done)
 		}, done)
 	}, done)
 }

@@ -10,7 +10,11 @@ import (
 // and keep what they have received. done comes on the topic's executor, when that is stored.
 func (t *Topic) Skip(name string, n int64, done func(error)) {
 	t.move(name, func(s *subscription, done func(error)) {
-		p, _ := s.managed.Nth(max(0, n))
+		if n <= 0 {
+			done(nil)
+			return
+		}
+		p, _ := s.managed.Nth(n)
 		s.skipTo(p, done)
 	}, done)
 }

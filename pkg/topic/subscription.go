@@ -244,7 +244,7 @@ func (s *subscription) startOver() {
 	if s.keys != nil {
 		s.keys.clear()
 	}
-	if c := s.takeover.serving; s.managed != nil {
+	if c := cmp.Or(s.takeover.serving, s.active); s.managed != nil {
 		s.managed.ReadCompacted(c != nil && c.readCompacted)
 	}
 	if s.cursor != nil {
