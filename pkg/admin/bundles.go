@@ -122,23 +122,27 @@ func unloadBundle(b Bundles, ns protocol.NamespaceName, bundle broker.Range, r *
 	return b.UnloadBundle(r.Context(), ns, bundle, r.URL.Query().Get("destinationBroker"))
 }
 
+// unloadNamespace takes one bundle after the other: thousands of topics that close at once overload the metadata.
 func (h *handler) unloadNamespace(b Bundles, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
-	ctx := r.Context()
-	bundles, err := b.BundlesInUse(ctx, ns)
-	if err != nil {
-		return err
-	}
-	return answerDone(w, broker.Each(len(bundles), func(i int) error {
-		at, err := b.LocateBundle(ctx, ns, bundles[i], false)
-		switch {
-		case err != nil || !at.Owned:
-			return err
-		case at.Here:
-			return b.UnloadBundle(ctx, ns, bundles[i], "")
+	bundles, err := b.BundlesInUse(r.Context(), ns)
+	for i, bundle := range bundles {
+		if err := h.unloadAtOwner(r.Context(), b, ns, bundle); err != nil {
+			return fmt.Errorf("%d of %d bundles are unloaded, %s is not: %w", i, len(bundles), bundle, err)
 		}
-		target := fmt.Sprintf("%s%s/namespaces/%s/%s/%s/unload", at.WebURL, pathAdmin, ns.Tenant, escape(ns.Local()), bundles[i])
-		return call{method: http.MethodPut}.send(ctx, h.opts.Client, target)
-	}))
+	}
+	return answerDone(w, err)
+}
+
+func (h *handler) unloadAtOwner(ctx context.Context, b Bundles, ns protocol.NamespaceName, bundle broker.Range) error {
+	at, err := b.LocateBundle(ctx, ns, bundle, false)
+	switch {
+	case err != nil || !at.Owned:
+		return err
+	case at.Here:
+		return b.UnloadBundle(ctx, ns, bundle, "")
+	}
+	target := fmt.Sprintf("%s%s/namespaces/%s/%s/%s/unload", at.WebURL, pathAdmin, ns.Tenant, escape(ns.Local()), bundle)
+	return call{method: http.MethodPut}.send(ctx, h.opts.Client, target)
 }
 
 // Values of splitAlgorithmName.

@@ -12,8 +12,6 @@ import (
 )
 
 // Outcomes of changes to clusters, in Pulsar's words.
-//
-//nolint:staticcheck // the words
 var (
 	ErrNoCluster       = errors.New("Cluster does not exist")
 	ErrClusterExists   = errors.New("Cluster already exists")
