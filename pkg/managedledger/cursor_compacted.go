@@ -164,6 +164,19 @@ func (c *Cursor) deleteCompacted(s snapshot, ps []ledger.Position) bool {
 	return c.deleteScanned(s)
 }
 
+// deleteCompactedPart is the part of DeletePart that concerns the compacted ledger. False: the log's part is to follow.
+func (c *Cursor) deleteCompactedPart(s snapshot, p ledger.Position, unacked []int64) (left []int64, _ bool) {
+	if i, ok := c.compacted.find(p); ok {
+		kept := &c.compacted.out[i]
+		kept.left = intersect(kept.left, unacked)
+		return kept.left, len(kept.left) == 0 || !s.exists(p)
+	}
+	if c.past != nil && p.Less(s.first()) && !c.IsDeleted(p) { // it will be delivered again
+		return intersect(nil, unacked), true
+	}
+	return nil, false
+}
+
 func (c *Cursor) deleteScanned(s snapshot) (changed bool) {
 	r := c.compacted
 	if r == nil || c.store == nil {

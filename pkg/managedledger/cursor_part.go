@@ -32,18 +32,10 @@ func (c *Cursor) DeletePart(p ledger.Position, unacked []int64) (left []int64, e
 	if err := c.check(s, p); err != nil {
 		return nil, err
 	}
-	if i, ok := c.compacted.find(p); ok {
-		kept := &c.compacted.out[i]
-		if kept.left = intersect(kept.left, unacked); len(kept.left) == 0 || !s.exists(p) {
-			return kept.left, nil
-		}
+	if left, ok := c.deleteCompactedPart(s, p, unacked); ok {
+		return left, nil
 	}
-	switch {
-	case c.IsDeleted(p):
-		return nil, nil
-	case c.past != nil && p.Less(s.first()): // the compacted ledger will deliver it again
-		return intersect(nil, unacked), nil
-	case !s.exists(p):
+	if c.IsDeleted(p) || !s.exists(p) {
 		return nil, nil
 	}
 	was := c.parts.get(p)
