@@ -105,7 +105,7 @@ func clientPolicies() []policyRow {
 			field(func(p *policies) *[]string { return &p.SubscriptionTypes })},
 		{byPost("encryptionRequired").or(false), policyPath{}, "whether producers must encrypt",
 			field(func(p *policies) *bool { return &p.EncryptionRequired })},
-		{byPut("schemaCompatibilityStrategy").or(schema.Undefined), byPut("schemaCompatibilityStrategy"), "how a schema may change",
+		{byPut("schemaCompatibilityStrategy").or(schema.Undefined), byPut("schemaCompatibilityStrategy").neverGlobal(), "how a schema may change",
 			field(func(p *policies) *schema.Strategy { return &p.SchemaStrategy })},
 		{byPut("schemaAutoUpdateCompatibilityStrategy"), policyPath{}, "the older form of `schemaCompatibilityStrategy`",
 			field(func(p *policies) *string { return &p.AutoUpdateStrategy })},

@@ -28,6 +28,27 @@ func TestNearestPolicyWinsAndIsKept(t *testing.T) {
 		GET $T/t/properties => 200 {"a":"b"}`)
 }
 
+func TestGlobalPoliciesLieBetweenTopicAndNamespace(t *testing.T) {
+	cluster := memoryBookies(t)
+	session(t, cluster, `
+		PUT $T/t => 204
+		POST $N/maxProducersPerTopic?isGlobal=true 3 => 204
+		POST $T/t/maxProducers 7 => 204
+		DELETE $T/t/maxProducers?isGlobal=true => 204
+		POST $T/t/maxProducers?isGlobal=true 5 => 204
+		POST $T/t/maxProducers?isGlobal=true -1 => 412
+		PUT $N-new {"global":{"max_producers_per_topic":1}} => 400
+		PUT $T/t/schemaCompatibilityStrategy?isGlobal=true "FORWARD" => 204`)
+	session(t, cluster, `
+		GET $T/t/schemaCompatibilityStrategy => 200 "FORWARD"
+		GET $T/t/maxProducers?applied=true => 200 7
+		GET $T/t/maxProducers?isGlobal=true => 200 5
+		DELETE $T/t/maxProducers => 204
+		GET $T/t/maxProducers?applied=true => 200 5
+		DELETE $T/t/policies => 204
+		GET $T/t/maxProducers?applied=true => 200 3`)
+}
+
 func TestBadPoliciesChangeNothing(t *testing.T) {
 	session(t, memoryBookies(t), `
 		PUT $T/t => 204

@@ -68,6 +68,7 @@ type policyPath struct {
 	method, name string
 	unset        any                                 // what GET answers if the policy is not set
 	applied      bool                                // GET answers what is in force, also without ?applied=true
+	local        bool                                // ?isGlobal=true changes nothing, as in Pulsar
 	done         any                                 // the answer to a change
 	value        func(*http.Request) ([]byte, error) // finds the JSON to set
 }
@@ -114,6 +115,15 @@ func (p policyPath) orApplied() policyPath {
 	return p
 }
 
+func (p policyPath) neverGlobal() policyPath {
+	p.local = true
+	return p
+}
+
+func (p policyPath) global(l level) bool {
+	return l.topic != nil && !p.local && l.r.URL.Query().Get("isGlobal") == "true"
+}
+
 // with200 is for the few changes that Pulsar does not answer with 204.
 func (p policyPath) with200() policyPath {
 	p.done = nil
@@ -137,6 +147,10 @@ func warnOfNoEffect(does string, serve http.HandlerFunc) http.HandlerFunc {
 func (p policyPath) get(f policyField) func(level) error {
 	return func(l level) error {
 		shown, applied, err := l.read()
+		if p.global(l) {
+			shown = shown.Globals()
+			applied = shown.Over(applied)
+		}
 		if p.applied || l.r.URL.Query().Get("applied") == "true" {
 			shown = applied
 		}
@@ -159,6 +173,16 @@ func (p policyPath) set(f policyField) func(level) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", p.name, err)
 		}
+		if p.global(l) {
+			edit = inGlobals(edit)
+		}
 		return l.answer(p.done, l.edit(edit))
+	}
+}
+
+func inGlobals(edit func(*policies)) func(*policies) {
+	return func(p *policies) {
+		p.Global = new(p.Globals())
+		edit(p.Global)
 	}
 }

@@ -54,6 +54,9 @@ func parsePolicies(text []byte, cluster string) (p namespacePolicies, err error)
 		}
 	}
 	set, err := policy.Decode(text)
+	if set.Global != nil {
+		return p, fmt.Errorf("%w: only topics have global policies", policy.ErrMalformed)
+	}
 	return p, cmp.Or(err, set.Check(cluster), set.CheckQuotasFit())
 }
 

@@ -18,7 +18,7 @@ func (s *Server) inForce(topic, namespace policy.Policies) policy.Policies {
 	if rules.AutoPartitioned {
 		broker.AutoTopicCreation.Type, broker.AutoTopicCreation.Partitions = policy.Partitioned, new(int32(rules.DefaultPartitions))
 	}
-	p := topic.Over(namespace.Over(broker))
+	p := topic.Over(topic.Globals().Over(namespace.Over(broker)))
 	if o.ValidationEnforced { // cannot be turned off, as in Pulsar
 		p.SchemaValidation = new(true)
 	}

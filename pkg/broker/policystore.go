@@ -120,7 +120,7 @@ func (d Directory) edited(object json.RawMessage, below policy.Policies, edit fu
 	before, bad := policy.Decode(object)
 	p, _ := policy.Decode(object)
 	edit(&p)
-	if err := cmp.Or(err, bad, d.checkChange(before, p, below)); err != nil {
+	if err := cmp.Or(err, bad, d.checkChange(before.Globals(), p.Globals(), below), d.checkChange(before, p, p.Globals().Over(below))); err != nil {
 		return nil, err
 	}
 	for _, name := range policy.Names() {

@@ -54,6 +54,9 @@ type Policies struct {
 	Properties  map[string]string `json:"properties,omitempty"`
 	Permissions Permissions       `json:"auth_policies,omitzero"`
 
+	// Global is what a topic sets for all clusters. It lies between the topic's other policies and the namespace's.
+	Global *Policies `json:"global,omitempty"`
+
 	// These are kept and shown, and have no effect.
 	Replication             []string                   `json:"replication_clusters,omitempty"`
 	AllowedClusters         []string                   `json:"allowed_clusters,omitempty"`
@@ -69,6 +72,9 @@ type Policies struct {
 	PauseOnAckState         bool                       `json:"dispatcherPauseOnAckStatePersistentEnabled,omitempty"`
 	MetricProperties        []string                   `json:"allowed_topic_property_keys_for_metrics,omitempty"`
 }
+
+// Globals returns what a topic sets for all clusters, which may be nothing.
+func (p Policies) Globals() Policies { return *cmp.Or(p.Global, &Policies{}) }
 
 // Names returns the names that the policies have in JSON.
 func Names() (names []string) {
