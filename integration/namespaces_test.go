@@ -22,6 +22,7 @@ func TestNamespaces(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, harness.Options{Bookies: 1, Brokers: 2, BrokerSets: []string{
 		"brokerDeduplicationEnabled=true", "allowAutoNamespaceCreation=false", "forceDeleteNamespaceAllowed=true", "forceDeleteTenantAllowed=true",
+		"clusterName=geminga", // as in compose.yaml
 	}})
 	awaitBrokers(t, c)
 	admin := must[pulsaradmin.Client](t)(pulsaradmin.NewClient(&pulsaradmin.Config{WebServiceURL: "http://" + c.Brokers[0].HTTP}))
@@ -78,12 +79,12 @@ func lifeOfATenant(t *testing.T, c *harness.Cluster, admin pulsaradmin.Client) {
 	const partitions = 8
 	ns, topic := *must[*utils.NameSpaceName](t)(utils.GetNamespaceName("t/n")), *must[*utils.TopicName](t)(utils.GetTopicName("t/n/p"))
 	namespaces, client := admin.Namespaces(), newClient(t, c.ServiceURL())
-	allSucceed(t, admin.Tenants().Create(utils.TenantData{Name: "t", AllowedClusters: []string{"standalone"}}),
+	allSucceed(t, admin.Tenants().Create(utils.TenantData{Name: "t", AllowedClusters: []string{"geminga"}}),
 		namespaces.CreateNsWithNumBundles("t/n", 2), namespaces.CreateNsWithPolices("t/defaults", *utils.NewDefaultPolicies()))
 	allSucceed(t, namespaces.CreateNsWithPolices("t/copy", *must[*utils.Policies](t)(namespaces.GetPolicies("t/n"))))
 	for i, bundle := range []string{"t/n/0x00000000_0x80000000", "t/n/0x80000000_0xffffffff"} {
 		moveBundle(t, c.Brokers[0], c.Brokers[i], bundle)
-		if owned, err := admin.Brokers().GetOwnedNamespaces("standalone", c.Brokers[i].HTTP); !owned[bundle].IsActive {
+		if owned, err := admin.Brokers().GetOwnedNamespaces("geminga", c.Brokers[i].HTTP); !owned[bundle].IsActive {
 			t.Errorf("%s is not among %v, %v", bundle, owned, err)
 		}
 	}
