@@ -39,6 +39,7 @@ func codes() []struct {
 		{broker.ErrTopicExists, http.StatusConflict},
 		{broker.ErrFewerPartitions, http.StatusUnprocessableEntity},
 		{broker.ErrPartitioned, http.StatusConflict},
+		{broker.ErrNotPartitioned, http.StatusConflict},
 		{broker.ErrStrayPartition, http.StatusConflict},
 		{broker.ErrSubscriptionExists, http.StatusConflict},
 		{broker.ErrNoListener, http.StatusPreconditionFailed},

@@ -47,8 +47,12 @@ func (h *handler) servePartitionedInternals(i Inspector, name protocol.TopicName
 	case n == 0:
 		return fmt.Errorf("partitioned %w: %s", broker.ErrNoSuchTopic, name)
 	}
+	properties, err := h.topicProperties(r.Context(), name)
+	if err != nil {
+		return err
+	}
 	all, err := askEach(h, r, name, n, question[object]{"/internalStats", func(p protocol.TopicName) (object, error) { return h.internalStats(r, i, p) }})
-	return reply(w, object{"metadata": partitionsAnswer{Partitions: n}, "partitions": all}, err)
+	return reply(w, object{"metadata": partitionsAnswer{Partitions: n, Properties: properties}, "partitions": all}, err)
 }
 
 // internalStats is Pulsar's PersistentTopicInternalStats. ledgerCount, ledgersReplaced and a ledger's group are ours.

@@ -44,6 +44,11 @@ func (h *handler) serveStats(w http.ResponseWriter, r *http.Request) {
 		if err == nil {
 			writeJSON(w, http.StatusOK, stats)
 		}
+		if c, ok := h.opts.Broker.(Counter); ok && errors.Is(err, broker.ErrNoSuchTopic) {
+			if n, _ := c.Partitions(ctx, name); n > 0 {
+				return fmt.Errorf("%w by itself: it has %d partitions, ask for partitioned-stats", err, n)
+			}
+		}
 		return err
 	})
 }
@@ -80,6 +85,9 @@ func (h *handler) servePartitionedStats(c Counter, name protocol.TopicName, w ht
 	query := r.URL.Query()
 	query.Del(queryAuthoritative)
 	all := partitionedStats{Metadata: partitionsAnswer{Partitions: n}, Partitions: map[string]*topic.Stats{}}
+	if all.Metadata.Properties, err = h.topicProperties(r.Context(), name); err != nil {
+		return err
+	}
 	all.Merge(&topic.Stats{}) // so that lists are empty, not null, when no partition has been used
 	for first := 0; first < n; first += statsAtOnce {
 		stats, errs := make([]*topic.Stats, min(statsAtOnce, n-first)), [statsAtOnce]error{}

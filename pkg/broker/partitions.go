@@ -21,6 +21,7 @@ import (
 var (
 	ErrNoSuchTopic     = errNoSuchTopic
 	ErrTopicExists     = errors.New("This topic already exists") //nolint:staticcheck // Pulsar's words, which its clients print
+	ErrNotPartitioned  = errors.New("the topic exists, but has no partitions")
 	ErrFewerPartitions = errors.New("a partitioned topic cannot lose partitions")
 	ErrStrayPartition  = errors.New("no consumer of the partitioned topic would read it: delete it, or ask for more partitions")
 )
@@ -173,6 +174,17 @@ func (d Directory) UpdatePartitions(ctx context.Context, name protocol.TopicName
 		}
 		return nil
 	})
+	return d.orNotPartitioned(ctx, name, err)
+}
+
+// orNotPartitioned keeps a topic without partitions from being reported as missing, which a script takes for deleted.
+func (d Directory) orNotPartitioned(ctx context.Context, name protocol.TopicName, err error) error {
+	if !errors.Is(err, ErrNoSuchTopic) || !name.IsPersistent() {
+		return err
+	}
+	if ok, err := d.exists(ctx, name); ok || err != nil {
+		return cmp.Or(err, fmt.Errorf("%s: %w", name, ErrNotPartitioned))
+	}
 	return err
 }
 
@@ -181,6 +193,9 @@ func (d Directory) UpdatePartitions(ctx context.Context, name protocol.TopicName
 // goroutines at a time. A partition that is not there (ErrNoSuchTopic) has never been used.
 func (d Directory) DeletePartitions(ctx context.Context, name protocol.TopicName, remove func(protocol.TopicName) error) error {
 	p, err := d.markDeleting(ctx, name)
+	if errors.Is(err, ErrNoSuchTopic) {
+		return d.orNotPartitioned(ctx, name, err)
+	}
 	if err == nil {
 		err = d.deleteMarked(ctx, name, p, remove)
 	}
