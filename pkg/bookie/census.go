@@ -83,7 +83,7 @@ func (c *census) follow(groups []metadata.GroupInfo) {
 			behind[at] = now
 		}
 		if copies && len(g.Former) > 1 && len(g.Growing) == 0 {
-			waiting(g, behind)
+			resetQueued(g, behind)
 		}
 	}
 	c.behind = behind
@@ -98,9 +98,9 @@ func (c *census) remember(g *metadata.GroupInfo, id string, behind map[place]sta
 	}
 }
 
-// waiting begins anew with the replicas that have nothing yet, while another one copies the group: of those that take the places of
+// resetQueued begins anew with the replicas that have nothing yet, while another one copies the group: of those that take the places of
 // others, one comes after the other.
-func waiting(g *metadata.GroupInfo, behind map[place]standstill) {
+func resetQueued(g *metadata.GroupInfo, behind map[place]standstill) {
 	for _, id := range g.Replicas {
 		if at := (place{g.ID, id}); behind[at].at == [3]uint64{} {
 			delete(behind, at)

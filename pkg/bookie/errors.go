@@ -4,12 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/hashicorp/raft"
-
-	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
 	"geminga/pkg/metadata"
-	"geminga/pkg/vfs"
 	"geminga/rpc/bookiepb"
 )
 
@@ -42,25 +38,6 @@ var errStopped = errors.New("group stopped")
 
 // errUnread: the log cannot be read for the moment, and so it is not known what of it may go.
 var errUnread = errors.New("the log cannot be read now")
-
-// unread makes that of an error of reading, unless it says what is there: damage, or nothing.
-func unread(err error) error {
-	if err == nil || isDamage(err) || errors.Is(err, journal.ErrNotFound) || errors.Is(err, raft.ErrLogNotFound) {
-		return nil
-	}
-	return fmt.Errorf("%w: %w", errUnread, err)
-}
-
-// passes says whether something could not be done because a disk is full, the process has too many files open, or the log cannot be read
-// for the moment. Nothing is broken.
-func passes(err error) bool {
-	return errors.Is(err, errUnread) || errors.Is(err, journal.ErrNoSpace) || errors.Is(err, vfs.ErrNoSpace) || errors.Is(err, vfs.ErrTooManyOpen)
-}
-
-// isFull says whether an error that passes does so when somebody gives space back.
-func isFull(err error) bool {
-	return passes(err) && !errors.Is(err, errUnread) && !errors.Is(err, vfs.ErrTooManyOpen)
-}
 
 // codeOf maps the sentinels of a command's outcome to the code on the wire.
 //

@@ -81,7 +81,7 @@ func openGroup(d groupDeps, info metadata.GroupInfo) (*group, error) {
 	self := d.links.self.bookieID
 	g.record.Store(&info)
 	g.health = newHealth(func(err error) {
-		if own := isDamage(err) || startsAgain(err); !own || !g.ended() { // another replica may be in its place by now
+		if judgeFinal(err) == actExit || !g.ended() { // another replica may be in its place by now
 			d.failed(info.ID, err)
 		}
 	})
@@ -293,12 +293,4 @@ func (g *group) close(ctx context.Context) {
 	if !g.work.finishBy(ctx) {
 		g.log.Warn("what works with a group did not end in time", "group", g.id)
 	}
-}
-
-// startsAgain says whether an error is over when the replica is closed and opened.
-func startsAgain(err error) bool { return errors.Is(err, errDiverged) || errors.Is(err, errUnwritten) }
-
-// isDamage says whether an error concerns this replica only.
-func isDamage(err error) bool {
-	return errors.Is(err, ErrDamaged) || errors.Is(err, journal.ErrCorrupt)
 }

@@ -13,7 +13,7 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// rebuilding makes an index anew of which layers cannot be read, from what is here.
+// reindexing makes an index anew of which layers cannot be read, from what is here.
 //
 //	layers that are whole, blocks that are whole ─▶ entries that nothing names ─▶ append commands in the journal ─▶ layer
 //
@@ -24,7 +24,7 @@ import (
 //
 // It finds commands in records that are whole, and in pieces of records that reclaim has kept with their headers. Pieces that
 // were fetched from other replicas have none: what only those hold stays lost, unless a block names it.
-type rebuilding struct {
+type reindexing struct {
 	group *journal.Group
 	state *fsmState // all its layers can be read: what was damaged is salvaged
 	from  int       // the first layer that was damaged
@@ -88,7 +88,7 @@ func (s *fsmState) coverage() (*coverage, error) {
 }
 
 // run puts the layers of the state in order, and returns how many entries nothing names that is here.
-func (r *rebuilding) run(ctx context.Context) (lost int64, err error) {
+func (r *reindexing) run(ctx context.Context) (lost int64, err error) {
 	c, err := r.state.coverage()
 	if err != nil {
 		return 0, err
@@ -123,7 +123,7 @@ func (r *rebuilding) run(ctx context.Context) (lost int64, err error) {
 
 // with makes one layer of all from the first that was damaged on, and of what was found. One layer, because a newer one hides
 // what an older one has.
-func (r *rebuilding) with(layers []*layer, found map[ledger.ID][]run) ([]*layer, error) {
+func (r *reindexing) with(layers []*layer, found map[ledger.ID][]run) ([]*layer, error) {
 	all := maps.Clone(found)
 	for id := range all {
 		all[id] = slices.Clone(all[id])
@@ -149,7 +149,7 @@ func (r *rebuilding) with(layers []*layer, found map[ledger.ID][]run) ([]*layer,
 }
 
 // search looks through the journal for appends of entries that nothing names.
-func (r *rebuilding) search(ctx context.Context, gaps map[ledger.ID][]stretch) (map[ledger.ID][]run, error) {
+func (r *reindexing) search(ctx context.Context, gaps map[ledger.ID][]stretch) (map[ledger.ID][]run, error) {
 	appends := map[ledger.ID][]run{}
 	take := func(index uint64, offset int, c *ledger.Command) {
 		st, ok := r.state.machine.State(c.Ledger)
@@ -233,7 +233,7 @@ func (s stretch) fill(appends []run) []run {
 }
 
 // wrong returns the ledgers of those found whose entries are not what their running checksum says.
-func (r *rebuilding) wrong(found map[ledger.ID][]run, c *coverage) (out []ledger.ID) {
+func (r *reindexing) wrong(found map[ledger.ID][]run, c *coverage) (out []ledger.ID) {
 	for id := range found {
 		st, _ := r.state.machine.State(id)
 		if st.Summed != st.Last || len(c.gaps[id]) > 0 {
@@ -287,7 +287,7 @@ func (g *group) mendIndex(ctx context.Context) error {
 	}
 	state.index = &index{layers: layers, tail: state.index.tail}
 	patient := len(g.others()) == 0 || g.unread.Load() < unreadTries
-	r := &rebuilding{group: g.store.group, state: state, from: from, body: g.store.body, patient: patient}
+	r := &reindexing{group: g.store.group, state: state, from: from, body: g.store.body, patient: patient}
 	lost, err := r.run(ctx)
 	if errors.Is(err, vfs.ErrUnreadable) {
 		g.unread.Add(1)

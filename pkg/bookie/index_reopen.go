@@ -12,7 +12,7 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// fromJournal mends a replica whose newest snapshot names layers that cannot be read: see rebuilding. False: something else
+// fromJournal mends a replica whose newest snapshot names layers that cannot be read: see reindexing. False: something else
 // is wrong, or what is lacking may be had from another replica.
 func (r *repairing) fromJournal(ctx context.Context, alone bool) (bool, error) {
 	snaps, err := openSnapshotStore(r.deps.opts.FS, snapshotDir(r.deps.opts.DataDir, r.info.ID), r.deps.log)
@@ -38,7 +38,7 @@ func (r *repairing) fromJournal(ctx context.Context, alone bool) (bool, error) {
 			return false, err
 		}
 		s := newJournalStore(jg, 1, snaps, func() uint64 { return 0 })
-		lost, err := (&rebuilding{group: jg, state: state, from: from, body: s.body, patient: alone}).run(ctx)
+		lost, err := (&reindexing{group: jg, state: state, from: from, body: s.body, patient: alone}).run(ctx)
 		if err != nil || lost > 0 && !alone {
 			return false, err
 		}

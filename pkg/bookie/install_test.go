@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"testing"
 	"time"
 
@@ -190,7 +191,12 @@ func TestReadyIsMended(t *testing.T) {
 		ErrDamaged: false, errDiverged: false, errors.Join(errAlone, ErrDamaged): true, journal.ErrNoSpace: true,
 		errUnread: false, vfs.ErrTooManyOpen: false, errors.Join(journal.ErrNoSpace, vfs.ErrTooManyOpen): false,
 	} {
-		gs := &groups{synced: true, broken: map[ledger.GroupID]error{1: err}}
+		gs := newGroups(groupDeps{log: slog.New(slog.DiscardHandler)}, "a", nil)
+		gs.synced = true
+		gs.handle(1, judge(err), err)
+		if errors.Is(err, errAlone) {
+			gs.slots[1].state = stopped
+		}
 		if gs.allLed(true) != ready {
 			t.Errorf("%v: ready: %t", err, !ready)
 		}

@@ -37,11 +37,12 @@ func (gs *groups) part(id ledger.GroupID, forget func(ledger.GroupID) bool) {
 	if gs.closed {
 		return
 	}
-	gs.parting[id] = true
+	s := gs.slotLocked(id)
+	s.removing = true
 	gs.wg.Go(func() {
 		done := forget(id)
 		gs.mu.Lock()
-		delete(gs.parting, id)
+		s.removing = false
 		gs.mu.Unlock()
 		if !done {
 			return // it is tried again after a while
@@ -53,18 +54,8 @@ func (gs *groups) part(id ledger.GroupID, forget func(ledger.GroupID) bool) {
 	})
 }
 
-func (gs *groups) isParting(id ledger.GroupID) bool {
-	gs.mu.RLock()
-	defer gs.mu.RUnlock()
-	return gs.parting[id]
-}
-
-// has says whether something of a group runs, works, or was not forgotten when it should have been.
-func (gs *groups) has(id ledger.GroupID) bool {
-	gs.mu.RLock()
-	defer gs.mu.RUnlock()
-	return gs.byID[id] != nil || gs.hands[id] != nil || gs.leaving[id]
-}
+// has reports whether a replica runs, is being recovered, or is not fully removed yet.
+func (gs *groups) has(id ledger.GroupID) bool { return gs.peek(id).state != absent }
 
 // forget ends all that works with a replica, waits for it, and forgets the replica. It returns whether that is done.
 //
@@ -79,16 +70,14 @@ func (gs *groups) has(id ledger.GroupID) bool {
 // A leader adds only who runs a replica. So once ours has ended, the answer is good for as long as none runs.
 func (gs *groups) forget(id ledger.GroupID) bool {
 	gs.mu.Lock()
-	g, h := gs.byID[id], gs.hands[id]
+	s := gs.slotLocked(id)
+	g, h := s.group, s.recovery
 	if gs.closed {
 		gs.mu.Unlock()
 		return false
 	}
-	begun := gs.leaving[id] // before: some of it may be gone already
-	gs.leaving[id] = true
-	delete(gs.byID, id)
-	delete(gs.broken, id)
-	delete(gs.hands, id)
+	begun := s.state == leaving // before: some of it may be gone already
+	s.state, s.group, s.cause, s.recovery = leaving, nil, nil, nil
 	gs.mu.Unlock()
 	if h != nil {
 		h.cancel()
@@ -147,7 +136,7 @@ func (g *group) admits(peer string) bool {
 func (gs *groups) stay(id ledger.GroupID) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
-	delete(gs.leaving, id)
+	gs.slots[id].state = absent
 }
 
 // keeps says whether the journal holds anything of a group.

@@ -58,7 +58,7 @@ func TestRemovedWhileItIsRepaired(t *testing.T) {
 		t.Error("a replica runs that was removed")
 	}
 	old.health.fail(errDiffers) // somebody reads from it still
-	if err := gs.broken[1]; err != nil {
+	if err := gs.cause(1); err != nil {
 		t.Errorf("the next replica is barred by the one before it: %v", err)
 	}
 	c.forgotten(victim)
@@ -267,9 +267,9 @@ func TestOpenedOnAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	full := x.fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, ".seg") }, vfs.ErrNoSpace)
-	gs.reopen(1, errDiverged)
+	gs.failed(1, errDiverged)
 	<-full.Reached()
-	gs.open(metadata.GroupInfo{ID: 99, Replicas: []string{"a"}})
+	gs.ensure(metadata.GroupInfo{ID: 99, Replicas: []string{"a"}})
 	if err := x.health.err(); err != nil {
 		t.Fatalf("the bookie ended: %v", err)
 	}

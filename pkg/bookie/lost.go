@@ -100,8 +100,7 @@ func (g *group) unreadable() string {
 }
 
 // unreadable returns what cannot be read of the replicas that are here, and nobody else can help with.
-func (gs *groups) unreadable() error {
-	var errs []error
+func (gs *groups) unreadable() (errs []error) {
 	for _, g := range gs.all() {
 		if s := g.unreadable(); s != "" {
 			errs = append(errs, fmt.Errorf("%w: group %d: %s", ledger.ErrUnreadable, g.id, s))
@@ -109,31 +108,15 @@ func (gs *groups) unreadable() error {
 	}
 	gs.mu.RLock()
 	defer gs.mu.RUnlock()
-	for id, err := range gs.broken {
-		if errors.Is(err, errAlone) {
-			errs = append(errs, fmt.Errorf("%w: group %d cannot be opened: %w", ledger.ErrUnreadable, id, err))
+	for id, s := range gs.slots {
+		if s.state == stopped {
+			errs = append(errs, fmt.Errorf("%w: group %d cannot be opened: %w", ledger.ErrUnreadable, id, s.cause))
 		}
 	}
 	slices.SortFunc(errs, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
-	return errors.Join(errs...)
+	return errs
 }
 
 // Unreadable returns nil unless entries of a group are known to be damaged or missing here, and no other replica has them, or
 // there is none. Everything else is served meanwhile.
-func (b *Bookie) Unreadable() error { return b.groups.unreadable() }
-
-func (gs *groups) unreadableGroups() (n int64) {
-	for _, g := range gs.all() {
-		if g.unreadable() != "" {
-			n++
-		}
-	}
-	gs.mu.RLock()
-	defer gs.mu.RUnlock()
-	for _, err := range gs.broken {
-		if errors.Is(err, errAlone) {
-			n++
-		}
-	}
-	return n
-}
+func (b *Bookie) Unreadable() error { return errors.Join(b.groups.unreadable()...) }

@@ -215,7 +215,7 @@ func TestGroupIsLost(t *testing.T) {
 		if err := c.nodes["a"].Unreadable(); !errors.Is(err, ledger.ErrUnreadable) || !strings.Contains(err.Error(), "group 1 cannot be opened: there is no other replica") {
 			t.Error(err)
 		}
-		if n := c.nodes["a"].groups.unreadableGroups(); n != 1 {
+		if n := len(c.nodes["a"].groups.unreadable()); n != 1 {
 			t.Errorf("%d groups", n)
 		}
 		if _, res := c.read("a", &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 0, Confirmed: 39}); res.GetCode() != bookiepb.Code_NO_GROUP {

@@ -3,9 +3,6 @@ package bookie
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"io"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,9 +11,8 @@ import (
 	"google.golang.org/grpc"
 	grpcmeta "google.golang.org/grpc/metadata"
 
-	"geminga/pkg/ledger"
+	"geminga/pkg/bookierpc"
 	"geminga/pkg/metadata"
-	"geminga/rpc/bookiepb"
 )
 
 // metaClient is how a bookie itself uses the metadata: through the same service as everybody else, on whichever member
@@ -93,177 +89,83 @@ func (c *metaClient) lead() string {
 	return addr
 }
 
-// target returns a client of the presumed leader.
-func (c *metaClient) target() (bookiepb.MetadataClient, error) {
-	conn, err := c.conns.get(c.next())
-	if err != nil {
-		return nil, err
+// Next implements bookierpc.Route.
+func (c *metaClient) Next(ctx context.Context, attempt int) (string, bool) {
+	if attempt > 0 && pause(ctx, metaRetry) != nil {
+		return "", false
 	}
-	return bookiepb.NewMetadataClient(conn), nil
+	return c.next(), true
 }
 
-// learn takes an answer's word on who leads. settled: the leader has answered, and asking again changes nothing.
-func (c *metaClient) learn(r *bookiepb.Result, err error) (settled bool) {
+// Connect implements bookierpc.Route.
+func (c *metaClient) Connect(_ context.Context, address string) (*grpc.ClientConn, error) {
+	return c.conns.get(address)
+}
+
+// Trust implements bookierpc.Route.
+func (c *metaClient) Trust(header grpcmeta.MD) error { return c.book.vouch(header) }
+
+// Learn implements bookierpc.Route.
+func (c *metaClient) Learn(_ string, v bookierpc.Verdict, leader string) {
+	if v != bookierpc.NotHere && v != bookierpc.Maybe {
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err == nil {
-		switch r.GetCode() {
-		case bookiepb.Code_OVERLOADED:
-			return false // nothing was done; it is the leader, though
-		case bookiepb.Code_NOT_LEADER, bookiepb.Code_UNKNOWN:
-		default:
-			return true
-		}
-	}
-	leader := r.GetLeader()
-	if err != nil || leader == c.hint {
+	if leader == c.hint {
 		leader = "" // the hint is no good: ask around
 	}
 	c.hint = leader
-	return false
+}
+
+// Explain implements bookierpc.Route.
+func (c *metaClient) Explain(ctx context.Context, _ error) error { return ctx.Err() }
+
+func (c *metaClient) rpc() bookierpc.Metadata {
+	return bookierpc.Metadata{Route: c, TryTimeout: metaTimeout}
+}
+
+// commit tries until the outcome is known, so the transaction's conditions must fail when it is repeated. ErrBadVersion
+// does not tell who changed the key.
+func (c *metaClient) commit(ctx context.Context, txn metadata.Txn) error {
+	out, err := c.rpc().Commit(c.self.outgoing(ctx), txn, true)
+	return cmp.Or(err, out.Err)
+}
+
+// get reads one item.
+func (c *metaClient) get(ctx context.Context, key string) (metadata.Item, error) {
+	return c.rpc().Get(c.self.outgoing(ctx), key)
+}
+
+// watch calls changed with all items below prefix, and again after every change, until ctx ends. changed must not keep the map.
+func (c *metaClient) watch(ctx context.Context, prefix string, changed func(map[string]metadata.Item)) {
+	for ctx.Err() == nil {
+		state, fed := map[string]metadata.Item{}, false
+		_ = c.rpc().Watch(c.self.outgoing(ctx), c.next(), prefix, func(items []metadata.Item, synced bool) { // any error: start again
+			for _, it := range items {
+				if state[it.Key] = it; it.Version == 0 {
+					delete(state, it.Key)
+				}
+			}
+			if synced && !fed {
+				fed = true
+				c.fed.Add(1)
+			}
+			if fed {
+				changed(state)
+			}
+		})
+		if fed {
+			c.fed.Add(-1)
+		}
+		_ = pause(ctx, metaRetry)
+	}
 }
 
 const (
 	metaRetry   = 100 * time.Millisecond
 	metaTimeout = 5 * time.Second // of one attempt
 )
-
-// commit tries until the outcome is known. An attempt whose outcome is unknown is repeated, so the transaction must be
-// one that can be: its conditions fail when it was done before, and ErrBadVersion tells nothing about by whom.
-func (c *metaClient) commit(ctx context.Context, txn metadata.Txn) error {
-	b := txn.Encode()
-	for {
-		resp, err := c.tryCommit(ctx, b)
-		if c.learn(resp.GetResult(), err) {
-			switch code := resp.GetResult().GetCode(); code {
-			case bookiepb.Code_OK:
-				return nil
-			case bookiepb.Code_BAD_VERSION:
-				return metadata.ErrBadVersion
-			default:
-				return fmt.Errorf("metadata: %s: %s", code, resp.GetResult().GetMessage())
-			}
-		}
-		if err := pause(ctx, metaRetry); err != nil {
-			return err
-		}
-	}
-}
-
-func (c *metaClient) tryCommit(ctx context.Context, txn []byte) (*bookiepb.CommitResponse, error) {
-	client, err := c.target()
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(c.self.outgoing(ctx), metaTimeout)
-	defer cancel()
-	var head grpcmeta.MD
-	resp, err := client.Commit(ctx, &bookiepb.CommitRequest{Txn: txn}, grpc.Header(&head))
-	return resp, cmp.Or(err, c.book.vouch(head))
-}
-
-// get reads one item.
-func (c *metaClient) get(ctx context.Context, key string) (metadata.Item, error) {
-	for {
-		resp, err := c.tryGet(ctx, key)
-		if c.learn(resp.GetResult(), err) {
-			if code := resp.GetResult().GetCode(); code != bookiepb.Code_OK {
-				return metadata.Item{}, fmt.Errorf("metadata: %s: %s", code, resp.GetResult().GetMessage())
-			}
-			return itemFromPB(resp.GetItem()), nil
-		}
-		if err := pause(ctx, metaRetry); err != nil {
-			return metadata.Item{}, err
-		}
-	}
-}
-
-func (c *metaClient) tryGet(ctx context.Context, key string) (*bookiepb.GetResponse, error) {
-	client, err := c.target()
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(c.self.outgoing(ctx), metaTimeout)
-	defer cancel()
-	var head grpcmeta.MD
-	resp, err := client.Get(ctx, &bookiepb.GetRequest{Key: key}, grpc.Header(&head))
-	return resp, cmp.Or(err, c.book.vouch(head))
-}
-
-// watch keeps state up to date with the items below prefix and calls changed after every change once it is complete,
-// until ctx is done. The map is watch's own: changed reads it and does not keep it.
-func (c *metaClient) watch(ctx context.Context, prefix string, changed func(map[string]metadata.Item)) {
-	for ctx.Err() == nil {
-		_ = c.watchOnce(ctx, prefix, changed) // whatever it was: start again
-		_ = pause(ctx, metaRetry)
-	}
-}
-
-func (c *metaClient) watchOnce(ctx context.Context, prefix string, changed func(map[string]metadata.Item)) error {
-	ctx, cancel := context.WithCancel(c.self.outgoing(ctx))
-	defer cancel()
-	client, err := c.target()
-	if err != nil {
-		return err
-	}
-	stream, err := client.Watch(ctx, &bookiepb.WatchRequest{Prefix: prefix})
-	if err != nil {
-		c.learn(nil, err)
-		return err
-	}
-	// A member that does not begin to answer is as good as gone.
-	timer := time.AfterFunc(metaTimeout, cancel)
-	defer timer.Stop()
-	state, synced := map[string]metadata.Item{}, false
-	defer func() {
-		if synced {
-			c.fed.Add(-1)
-		}
-	}()
-	for {
-		resp, err := c.receive(stream)
-		timer.Stop()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			c.learn(nil, err)
-			return err
-		}
-		if resp.GetResult() != nil {
-			c.learn(resp.GetResult(), nil)
-			return ledger.ErrNotLeader
-		}
-		for _, ev := range resp.GetEvents() {
-			if it := itemFromPB(ev.GetItem()); it.Version == 0 {
-				delete(state, it.Key)
-			} else {
-				state[it.Key] = it
-			}
-		}
-		if resp.GetSynced() && !synced {
-			synced = true
-			c.fed.Add(1)
-		}
-		if synced {
-			changed(state)
-		}
-	}
-}
-
-// receive takes the next message of a watch.
-func (c *metaClient) receive(stream grpc.ServerStreamingClient[bookiepb.WatchResponse]) (*bookiepb.WatchResponse, error) {
-	resp, err := stream.Recv()
-	if err != nil {
-		return nil, err
-	}
-	head, err := stream.Header() // came before
-	return resp, cmp.Or(err, c.book.vouch(head))
-}
-
-func itemFromPB(it *bookiepb.Item) metadata.Item {
-	return metadata.Item{Key: it.GetKey(), Value: it.GetValue(), Version: it.GetVersion()}
-}
 
 // pause waits unless ctx ends first.
 func pause(ctx context.Context, d time.Duration) error {

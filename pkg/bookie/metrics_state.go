@@ -78,7 +78,7 @@ func (m *stateMetrics) observe(_ context.Context, o metric.Observer) error {
 	put(m.missing, missing)
 	put(m.leaderless, int64(len(b.leaderless())))
 	put(m.elections, b.metrics.elections.Load())
-	o.ObserveInt64(m.unreadable, b.groups.unreadableGroups())
+	o.ObserveInt64(m.unreadable, int64(len(b.groups.unreadable())))
 	return nil
 }
 

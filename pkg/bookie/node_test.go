@@ -101,7 +101,7 @@ func TestStartWithAnOlderSnapshot(t *testing.T) {
 		if err == nil {
 			n.close(t.Context())
 		}
-		if last < 8 && (!passes(err) || !errors.Is(err, vfs.ErrUnreadable)) || last > 8 && err != nil {
+		if last < 8 && (!judge(err).transient() || !errors.Is(err, vfs.ErrUnreadable)) || last > 8 && err != nil {
 			t.Errorf("the log ends at %d: %v", last, err)
 		}
 	}
@@ -123,7 +123,7 @@ func TestStartWithASnapshotThatIsNotRestored(t *testing.T) {
 		id: 1, timeout: neverStand, fsm: &tally{}, store: s,
 		snapshots: &lockedSnapshots{SnapshotStore: snaps, log: s, diverged: func(err error) { t.Error(err) }},
 	})
-	if !passes(err) {
+	if !judge(err).transient() {
 		t.Errorf("it starts: %v", err)
 	}
 }

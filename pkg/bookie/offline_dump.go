@@ -2,7 +2,6 @@ package bookie
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"geminga/pkg/journal"
@@ -116,11 +115,6 @@ func (d *Offline) dumpRun(l *OfflineLedger, r run, want DumpRange, visit func(*D
 		}
 	}
 	return nil
-}
-
-// isLost says whether a record is damaged, or not here: its replica would fetch it from others.
-func isLost(err error) bool {
-	return errors.Is(err, journal.ErrCorrupt) || errors.Is(err, journal.ErrNotFound)
 }
 
 // dumpLost hands out the entries of a command whose bytes are not here, or whose place is not known.

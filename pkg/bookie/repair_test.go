@@ -190,7 +190,7 @@ func TestMostSnapshotsAreNotReadForAWhile(t *testing.T) {
 		c.start(id, nil)
 	}
 	for _, id := range victims {
-		c.eventually("it is not opened", func() bool { return c.nodes[id].groups.stoppedBy(1, ErrDamaged) })
+		c.eventually("it is not opened", func() bool { return errors.Is(c.nodes[id].groups.cause(1), ErrDamaged) })
 		c.nodes[id].fs.Heal()
 	}
 	want = append(want, c.write(7, 5, 5)...)

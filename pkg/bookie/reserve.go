@@ -3,12 +3,10 @@ package bookie
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"syscall"
 
 	"github.com/hashicorp/raft"
 
@@ -192,12 +190,4 @@ func (s reservedStore) write(f func() error) error {
 		return fmt.Errorf("%w: %w", journal.ErrNoSpace, err)
 	}
 	return err
-}
-
-// foundNoSpace says whether a write was refused because the disk, or a quota, is full. bbolt has then changed nothing: it writes what is
-// new to pages that nothing refers to yet. A sync that fails is another matter, whatever its reason: what it leaves behind
-// is not known.
-func foundNoSpace(err error) bool {
-	var path *fs.PathError
-	return errors.As(err, &path) && path.Op == "write" && (errors.Is(path.Err, syscall.ENOSPC) || errors.Is(path.Err, syscall.EDQUOT))
 }

@@ -9,10 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync/atomic"
-	"syscall"
 	"time"
-
-	bolterrors "go.etcd.io/bbolt/errors"
 
 	"geminga/pkg/ledger"
 	"geminga/pkg/metadata"
@@ -110,13 +107,6 @@ func openSeat(b *Bookie) (*seat, error) {
 		return s, nil // see arrive
 	}
 	return s, err
-}
-
-// opensLater says whether the files of a replica of the metadata group are not to blame for an error: the disk is full, the process has too
-// many files open, or another one has not let go of them yet.
-func opensLater(err error) bool {
-	return slices.ContainsFunc([]error{syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE, syscall.ENFILE, bolterrors.ErrTimeout},
-		func(why error) bool { return errors.Is(err, why) })
 }
 
 // open opens the replica. That of a newcomer begins anew if it is damaged: power may have been lost while its files were made. Others may

@@ -22,6 +22,7 @@ func TestSimulationOfBrokers(t *testing.T) {
 	for i := range max(1, *simRuns/3) {
 		seed := *simSeed + uint64(i)
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
+			t.Parallel()
 			bubble.Test(t, func(t *testing.T) { simulateBrokers(t, seed) })
 		})
 	}

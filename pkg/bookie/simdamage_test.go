@@ -3,6 +3,7 @@ package bookie
 import (
 	"context"
 	"flag"
+	"fmt"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -29,13 +30,16 @@ func TestDamage(t *testing.T) {
 	}
 	for first := 0; first < len(jobs); first += rounds {
 		some := jobs[first:min(first+rounds, len(jobs))]
-		bubble.Test(t, func(t *testing.T) {
-			rng := rand.New(rand.NewPCG(*simSeed, uint64(first)))
-			s := newSim(t, rng, 3)
-			defer s.stopAll()
-			for _, j := range some {
-				s.damage("b", j.kind, j.cut)
-			}
+		t.Run(fmt.Sprintf("from=%d", first), func(t *testing.T) {
+			t.Parallel()
+			bubble.Test(t, func(t *testing.T) {
+				rng := rand.New(rand.NewPCG(*simSeed, uint64(first)))
+				s := newSim(t, rng, 3)
+				defer s.stopAll()
+				for _, j := range some {
+					s.damage("b", j.kind, j.cut)
+				}
+			})
 		})
 	}
 }

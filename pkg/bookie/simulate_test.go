@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -33,15 +34,18 @@ var (
 //
 // The metadata's log is in bbolt, which does its own I/O: it is on the real disk, and its power is never lost.
 func TestSimulation(t *testing.T) {
-	acked := 0
+	var acked atomic.Int64
+	t.Cleanup(func() {
+		if acked.Load() == 0 {
+			t.Error("nothing was acknowledged")
+		}
+	})
 	for i := range *simRuns {
 		seed := *simSeed + uint64(i)
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) { acked += simulate(t, seed) })
+			t.Parallel()
+			bubble.Test(t, func(t *testing.T) { acked.Add(int64(simulate(t, seed))) })
 		})
-	}
-	if acked == 0 {
-		t.Error("nothing was acknowledged")
 	}
 }
 

@@ -330,7 +330,7 @@ func (s *snapshotStore) agreed(log raft.LogStore) (uint64, error) {
 	var at raft.Log
 	oldest := s.metas[len(s.metas)-1]
 	err := log.GetLog(oldest.Index, &at)
-	if err == nil && at.Term == oldest.Term || isDamage(err) && len(s.info[oldest.ID].layers) > 0 {
+	if err == nil && at.Term == oldest.Term || judgeFinal(err) == actRebuild && len(s.info[oldest.ID].layers) > 0 {
 		return oldest.Index, nil
 	}
 	return 0, unread(err)

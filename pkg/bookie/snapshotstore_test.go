@@ -303,7 +303,7 @@ func TestSnapshotOfAnotherVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	ops := mem.Ops()
-	if _, err := openSnapshotStore(mem, "/s", slog.New(slog.DiscardHandler)); !errors.Is(err, errStateVersion) || isDamage(err) {
+	if _, err := openSnapshotStore(mem, "/s", slog.New(slog.DiscardHandler)); !errors.Is(err, errStateVersion) || judgeFinal(err) == actRebuild {
 		t.Fatalf("opened: %v", err)
 	}
 	if _, err := decodeState(b); !errors.Is(err, errStateVersion) {

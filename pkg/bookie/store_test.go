@@ -105,7 +105,7 @@ func TestLogThatCannotBeReadStays(t *testing.T) {
 			t.Helper()
 			fs.FailIf(vfs.Kinds(vfs.OpRead), fault)
 			defer fs.Heal()
-			if err := try(); !passes(err) || !errors.Is(err, fault) || s.group.FirstIndex() != 1 || s.group.LastIndex() != 10 {
+			if err := try(); !judge(err).transient() || !errors.Is(err, fault) || s.group.FirstIndex() != 1 || s.group.LastIndex() != 10 {
 				t.Errorf("%s: %v, the log is [%d, %d]", what, err, s.group.FirstIndex(), s.group.LastIndex())
 			}
 		}

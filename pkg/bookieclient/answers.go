@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"geminga/pkg/bookierpc"
 	"geminga/pkg/ledger"
 	"geminga/rpc/bookiepb"
 )
@@ -17,7 +18,7 @@ func (s *stream) receive(se *session, rpc appendStream) {
 	var results bookiepb.AppendResults
 	for {
 		if err := rpc.RecvMsg(&results); err != nil {
-			se.fail(transportError(se.address, err))
+			se.fail(bookierpc.TransportError(se.address, err))
 			return
 		}
 		if err := s.answered(results.Results); err != nil {
@@ -66,32 +67,32 @@ func (s *stream) answered(results []bookiepb.PlainResult) error {
 //
 //nolint:revive // the order of the cases is the meaning; apart they would say less
 func (s *stream) settleLocked(r *bookiepb.PlainResult, now time.Time) error {
-	o := outcomeOf(r.Code)
-	if o.verdict == notHere { // may come without a command
-		return &openError{o.verdict, r.Leader, describe(*r)}
+	o := bookierpc.OutcomeOf(r.Code)
+	if o.Verdict == bookierpc.NotHere { // may come without a command
+		return &openError{o.Verdict, r.Leader, bookierpc.Describe(*r)}
 	}
 	if s.flight.len() == 0 {
-		return fmt.Errorf("%w: an answer too many, for ledger %d", errProtocol, r.Ledger)
+		return fmt.Errorf("%w: an answer too many, for ledger %d", bookierpc.ErrProtocol, r.Ledger)
 	}
 	cmd := s.flight.peek()
 	w := cmd.writer
 	switch {
 	case cmd.pinned:
-		return fmt.Errorf("%w: an answer before the question, for ledger %d", errProtocol, r.Ledger)
+		return fmt.Errorf("%w: an answer before the question, for ledger %d", bookierpc.ErrProtocol, r.Ledger)
 	case r.Code == bookiepb.Code_BAD_REQUEST && !cmd.alone:
 		// Some command of the message is malformed, and the bookie has refused them all. Apart, they show which.
 		s.careful = s.flight.len()
-		return &openError{maybe, "", describe(*r)}
+		return &openError{bookierpc.Maybe, "", bookierpc.Describe(*r)}
 	case r.Code == bookiepb.Code_BAD_REQUEST && !cmd.dead: // concerns the message, names no ledger
-		s.loseLocked(w, cmd, describe(*r))
-		return &openError{maybe, "", describe(*r)}
+		s.loseLocked(w, cmd, bookierpc.Describe(*r))
+		return &openError{bookierpc.Maybe, "", bookierpc.Describe(*r)}
 	case r.Ledger != uint64(w.ref.ID):
-		return fmt.Errorf("%w: answer for ledger %d, expected %d", errProtocol, r.Ledger, w.ref.ID)
+		return fmt.Errorf("%w: answer for ledger %d, expected %d", bookierpc.ErrProtocol, r.Ledger, w.ref.ID)
 	case cmd.dead:
-	case o.verdict != settled, isGap(r, cmd, w):
-		return &openError{o.verdict, r.Leader, describe(*r)}
-	case o.err != nil:
-		s.loseLocked(w, cmd, describe(*r))
+	case o.Verdict != bookierpc.Settled, isGap(r, cmd, w):
+		return &openError{o.Verdict, r.Leader, bookierpc.Describe(*r)}
+	case o.Err != nil:
+		s.loseLocked(w, cmd, bookierpc.Describe(*r))
 		if n := &s.notices[len(s.notices)-1]; r.Code == bookiepb.Code_NOT_NEXT {
 			n.last = min(n.last, ledger.EntryID(r.Last)) // a caller that skipped entries learns where it stands
 		}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"geminga/pkg/bookierpc"
 	"geminga/pkg/bubble"
 	"geminga/pkg/ledger"
 	"geminga/pkg/managedledger"
@@ -718,16 +719,16 @@ func TestCodesAndErrors(t *testing.T) {
 	seen := map[error]bookiepb.Code{}
 	for n := range bookiepb.Code_name {
 		code := bookiepb.Code(n)
-		o := outcomeOf(code)
-		if other, twice := seen[o.err]; twice {
+		o := bookierpc.OutcomeOf(code)
+		if other, twice := seen[o.Err]; twice {
 			t.Errorf("%v and %v are one error", code, other)
 		}
-		seen[o.err] = code
-		if err := describe(bookiepb.PlainResult{Code: code, Message: "m"}); !errors.Is(err, o.err) {
+		seen[o.Err] = code
+		if err := bookierpc.Describe(bookiepb.PlainResult{Code: code, Message: "m"}); !errors.Is(err, o.Err) {
 			t.Errorf("%v: %v", code, err)
 		}
 	}
-	if o := outcomeOf(999); o.err != ledger.ErrUnknown || o.verdict != maybe {
+	if o := bookierpc.OutcomeOf(999); o.Err != ledger.ErrUnknown || o.Verdict != bookierpc.Maybe {
 		t.Errorf("a code of the future is %v", o)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"geminga/pkg/bookierpc"
 	"geminga/pkg/ledger"
 	"geminga/rpc/bookiepb"
 )
@@ -28,6 +29,7 @@ type Client struct {
 
 	conns    *conns
 	topology *topology
+	meta     bookierpc.Metadata
 	sick     sick
 	outages  outages
 	streams  streams
@@ -50,6 +52,7 @@ func Open(opts Options) (*Client, error) {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.commands.New = func() any { return &command{} }
 	c.conns = newConns(&c.opts)
+	c.meta = bookierpc.Metadata{Route: route{c}, TryTimeout: opts.TryTimeout}
 	c.conns.cluster.join(opts.ClusterID)
 	c.topology = newTopology(opts.Bookies, opts.StatusInterval)
 	c.conns.cluster.resident = c.topology.resident

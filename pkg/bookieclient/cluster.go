@@ -6,10 +6,11 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"geminga/rpc/bookiepb"
-
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
+
+	"geminga/pkg/bookierpc"
+	"geminga/rpc/bookiepb"
 )
 
 // cluster is which cluster the client belongs to: that of Options.ClusterID, or else of the first bookie that was heard.
@@ -48,7 +49,7 @@ func (c *cluster) named(ctx context.Context, conn *grpc.ClientConn) (context.Con
 	if id == "" {
 		status, err := bookiepb.NewBookieClient(conn).Status(ctx, &bookiepb.StatusRequest{})
 		if err != nil {
-			return nil, fmt.Errorf("%w: the bookie does not say of which cluster it is: %w", errNotSent, err)
+			return nil, fmt.Errorf("%w: the bookie does not say of which cluster it is: %w", bookierpc.ErrNotSent, err)
 		}
 		id = c.join(status.GetClusterId())
 	}

@@ -6,11 +6,12 @@ import (
 	"sync"
 	"time"
 
-	"geminga/rpc/bookiepb"
-
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/connectivity"
+
+	"geminga/pkg/bookierpc"
+	"geminga/rpc/bookiepb"
 )
 
 // lane keeps the bulk of reads from delaying appends and their answers: each has a connection of its own.
@@ -57,7 +58,7 @@ func (c *conns) turn(ctx context.Context, address string) (done func(), err erro
 	case reads <- struct{}{}:
 		return func() { <-reads }, nil
 	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: %s is busy with other reads: %w", errNotSent, address, ctx.Err())
+		return nil, fmt.Errorf("%w: %s is busy with other reads: %w", bookierpc.ErrNotSent, address, ctx.Err())
 	}
 }
 
@@ -68,7 +69,7 @@ func (c *conns) get(address string, l lane) (*grpc.ClientConn, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
-		return nil, fmt.Errorf("%w: client closed", errNotSent)
+		return nil, fmt.Errorf("%w: client closed", bookierpc.ErrNotSent)
 	}
 	pair := c.byAddr[address]
 	if pair == nil {
@@ -80,7 +81,7 @@ func (c *conns) get(address string, l lane) (*grpc.ClientConn, error) {
 	}
 	conn, err := grpc.NewClient(targetScheme+address, c.dialOptions()...)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s: %w", errNotSent, address, err)
+		return nil, fmt.Errorf("%w: %s: %w", bookierpc.ErrNotSent, address, err)
 	}
 	pair[l] = conn
 	return conn, nil
@@ -125,14 +126,14 @@ func (c *conns) ready(ctx context.Context, address string, l lane) (*grpc.Client
 		case connectivity.Idle:
 			conn.Connect()
 		case connectivity.Shutdown:
-			return nil, fmt.Errorf("%w: connection to %s closed", errNotSent, address)
+			return nil, fmt.Errorf("%w: connection to %s closed", bookierpc.ErrNotSent, address)
 		case connectivity.TransientFailure:
 			if wait == c.opts.ConnectTimeout { // it failed just now, while we waited
-				return nil, fmt.Errorf("%w: cannot connect to %s", errNotSent, address)
+				return nil, fmt.Errorf("%w: cannot connect to %s", bookierpc.ErrNotSent, address)
 			}
 		}
 		if !conn.WaitForStateChange(ctx, state) {
-			return nil, fmt.Errorf("%w: no connection to %s: %w", errNotSent, address, ctx.Err())
+			return nil, fmt.Errorf("%w: no connection to %s: %w", bookierpc.ErrNotSent, address, ctx.Err())
 		}
 	}
 }

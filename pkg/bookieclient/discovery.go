@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"geminga/pkg/ledger"
 	"geminga/pkg/metadata"
 	"geminga/rpc/bookiepb"
@@ -147,8 +149,8 @@ func (c *Client) dismiss(round map[string]*bookiepb.StatusResponse) {
 // vouches says whether the metadata that a bookie goes by know another one. If it does not lead them it names who does.
 func (c *Client) vouches(ctx context.Context, address, id string) (known bool) {
 	for tries := 0; tries < 2 && address != ""; tries++ {
-		r, err := c.askAt(ctx, address, func(ctx context.Context, m bookiepb.MetadataClient) (*bookiepb.Result, error) {
-			resp, err := m.Get(ctx, &bookiepb.GetRequest{Key: metadata.BookieKey(id)})
+		r, err := c.meta.AskAt(ctx, address, func(ctx context.Context, m bookiepb.MetadataClient, o grpc.CallOption) (*bookiepb.Result, error) {
+			resp, err := m.Get(ctx, &bookiepb.GetRequest{Key: metadata.BookieKey(id)}, o)
 			known = resp.GetItem().GetVersion() != 0
 			return resp.GetResult(), err
 		})

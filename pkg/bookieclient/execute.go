@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"geminga/pkg/bookierpc"
 	"geminga/pkg/ledger"
 	"geminga/rpc/bookiepb"
 )
@@ -139,23 +140,23 @@ func (c *Client) execute(ctx context.Context, ref ledger.Ref, cmd *ledger.Comman
 		r, err := c.executeAt(ctx, address, req)
 		if err != nil {
 			c.topology.notLeader(ref.Group, address)
-			unknown = unknown || !errors.Is(err, errNotSent)
+			unknown = unknown || !errors.Is(err, bookierpc.ErrNotSent)
 			last = err
 			continue
 		}
-		switch v := outcomeOf(r.Code).verdict; {
-		case v == settled:
+		switch v := bookierpc.OutcomeOf(r.Code).Verdict; {
+		case v == bookierpc.Settled:
 			c.topology.setLeader(ref.Group, address)
-			return ledger.EntryID(r.Last), describe(r)
+			return ledger.EntryID(r.Last), bookierpc.Describe(r)
 		case r.Code == bookiepb.Code_READ_ONLY && cmd.Op == ledger.OpCreate && !unknown:
-			return ledger.NoEntry, fmt.Errorf("%s of %v: %w", cmd.Op, ref, describe(r)) // another group may have room
-		case v == notHere:
+			return ledger.NoEntry, fmt.Errorf("%s of %v: %w", cmd.Op, ref, bookierpc.Describe(r)) // another group may have room
+		case v == bookierpc.NotHere:
 			c.topology.notLeader(ref.Group, address)
 			c.topology.setLeader(ref.Group, r.Leader)
-		case v == maybe:
+		case v == bookierpc.Maybe:
 			unknown = true
 		}
-		last = describe(r)
+		last = bookierpc.Describe(r)
 	}
 	if cmd.Op != ledger.OpCreate { // which goes on to other groups
 		last = c.explain(c.outages.ofGroup(ref.Group), last)
@@ -175,7 +176,7 @@ func (c *Client) executeAt(ctx context.Context, address string, req *bookiepb.Ex
 	}
 	resp, err := bookiepb.NewBookieClient(conn).Execute(ctx, req)
 	if err != nil {
-		return bookiepb.PlainResult{}, transportError(address, err)
+		return bookiepb.PlainResult{}, bookierpc.TransportError(address, err)
 	}
 	return resp.GetResult().Plain(), nil
 }

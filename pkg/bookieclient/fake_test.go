@@ -13,16 +13,17 @@ import (
 	"testing"
 	"time"
 
-	"geminga/pkg/ledger"
-	"geminga/pkg/metadata"
-	"geminga/rpc/bookiepb"
-
 	"go.uber.org/goleak"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	grpcmeta "google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
+
+	"geminga/pkg/bookierpc"
+	"geminga/pkg/ledger"
+	"geminga/pkg/metadata"
+	"geminga/rpc/bookiepb"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -263,7 +264,7 @@ func (f *fakeCluster) hint(g *fakeGroup) string {
 
 func toCode(err error) bookiepb.Code {
 	for code := range bookiepb.Code_name {
-		if o := outcomeOf(bookiepb.Code(code)); o.err == err {
+		if o := bookierpc.OutcomeOf(bookiepb.Code(code)); o.Err == err {
 			return bookiepb.Code(code)
 		}
 	}

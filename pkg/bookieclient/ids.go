@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 
+	"geminga/pkg/bookierpc"
 	"geminga/pkg/ledger"
 	"geminga/pkg/metadata"
 )
@@ -66,7 +67,7 @@ func (c *Client) drawIDs() {
 func (c *Client) addIDs(n int) (ledger.ID, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, c.opts.CallTimeout)
 	defer cancel()
-	out, err := c.commit(ctx, metadata.Txn{}.Then(metadata.Add(metadata.LedgerCounterKey, int64(n))), true)
+	out, err := c.meta.Commit(ctx, metadata.Txn{}.Then(metadata.Add(metadata.LedgerCounterKey, int64(n))), true)
 	if err == nil {
 		err = out.Err
 	}
@@ -74,7 +75,7 @@ func (c *Client) addIDs(n int) (ledger.ID, error) {
 		return 0, fmt.Errorf("next ledger id: %w", err)
 	}
 	if len(out.Versions) != 1 || out.Versions[0] < int64(n) {
-		return 0, fmt.Errorf("next ledger id: %w: counter is %v", errProtocol, out.Versions)
+		return 0, fmt.Errorf("next ledger id: %w: counter is %v", bookierpc.ErrProtocol, out.Versions)
 	}
 	return ledger.ID(out.Versions[0]), nil
 }

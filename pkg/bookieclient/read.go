@@ -8,6 +8,7 @@ import (
 	"math"
 	"time"
 
+	"geminga/pkg/bookierpc"
 	"geminga/pkg/ledger"
 	"geminga/rpc/bookiepb"
 )
@@ -116,16 +117,16 @@ func (c *Client) readFrom(ctx context.Context, address string, r *reading) error
 		MaxEntries: uint32(r.max.Entries), MaxBytes: uint32(r.max.Bytes),
 	})
 	if err != nil {
-		return transportError(address, err)
+		return bookierpc.TransportError(address, err)
 	}
 	for {
 		resp, err := rpc.Recv()
 		if errors.Is(err, io.EOF) {
-			return fmt.Errorf("%w: %s ended a read without a result", errProtocol, address)
+			return fmt.Errorf("%w: %s ended a read without a result", bookierpc.ErrProtocol, address)
 		}
 		if err != nil {
 			c.sick.failed(address, time.Since(began))
-			return transportError(address, err)
+			return bookierpc.TransportError(address, err)
 		}
 		if err := r.take(resp); err != nil {
 			return fmt.Errorf("%s: %w", address, err)
@@ -134,11 +135,11 @@ func (c *Client) readFrom(ctx context.Context, address string, r *reading) error
 			continue
 		}
 		r.leader = resp.Result.Leader
-		if err := describe(resp.Result.Plain()); err != nil {
+		if err := bookierpc.Describe(resp.Result.Plain()); err != nil {
 			return fmt.Errorf("%s: %w", address, err)
 		}
 		if len(r.entries) == 0 {
-			return fmt.Errorf("%w: %s read nothing and gave no reason", errProtocol, address)
+			return fmt.Errorf("%w: %s read nothing and gave no reason", bookierpc.ErrProtocol, address)
 		}
 		return nil
 	}
@@ -150,7 +151,7 @@ func (r *reading) take(resp *bookiepb.ReadResponse) error {
 		return nil
 	}
 	if ledger.EntryID(resp.First) != r.next {
-		return fmt.Errorf("%w: entries from %d, expected %d", errProtocol, resp.First, r.next)
+		return fmt.Errorf("%w: entries from %d, expected %d", bookierpc.ErrProtocol, resp.First, r.next)
 	}
 	body := resp.Entries
 	for range resp.Count {
@@ -159,7 +160,7 @@ func (r *reading) take(resp *bookiepb.ReadResponse) error {
 			return err
 		}
 		if r.next > r.confirmed || len(r.entries) >= r.max.Entries {
-			return fmt.Errorf("%w: more entries than asked for", errProtocol)
+			return fmt.Errorf("%w: more entries than asked for", bookierpc.ErrProtocol)
 		}
 		r.entries = append(r.entries, ledger.Entry{
 			Position: ledger.Position{Ledger: r.ref.ID, Entry: r.next},
@@ -169,7 +170,7 @@ func (r *reading) take(resp *bookiepb.ReadResponse) error {
 		body = rest
 	}
 	if len(body) != 0 {
-		return fmt.Errorf("%w: %d bytes after the last entry", errProtocol, len(body))
+		return fmt.Errorf("%w: %d bytes after the last entry", bookierpc.ErrProtocol, len(body))
 	}
 	return nil
 }

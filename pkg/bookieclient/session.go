@@ -9,11 +9,12 @@ import (
 	"sync"
 	"time"
 
-	"geminga/pkg/ledger"
-	"geminga/rpc/bookiepb"
-
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
+
+	"geminga/pkg/bookierpc"
+	"geminga/pkg/ledger"
+	"geminga/rpc/bookiepb"
 )
 
 var (
@@ -136,7 +137,7 @@ func (s *stream) dial(se *session) (appendStream, error) {
 func (s *stream) sessionEnded(se *session, err error) {
 	var left *openError
 	if errors.As(err, &left) {
-		if left.verdict == notHere {
+		if left.verdict == bookierpc.NotHere {
 			s.client.topology.notLeader(s.group, se.address)
 			s.client.topology.setLeader(s.group, left.leader)
 		}
@@ -298,12 +299,12 @@ func (s *stream) finish() {
 
 func isOverload(err error) bool {
 	var left *openError
-	return errors.As(err, &left) && left.verdict == notDone
+	return errors.As(err, &left) && left.verdict == bookierpc.NotDone
 }
 
 // openError ends a session: a command has no final answer yet.
 type openError struct {
-	verdict verdict
+	verdict bookierpc.Verdict
 	leader  string
 	err     error
 }

@@ -2,12 +2,13 @@ package bookieclient
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
+	"google.golang.org/grpc"
+	grpcmeta "google.golang.org/grpc/metadata"
+
+	"geminga/pkg/bookierpc"
 	"geminga/pkg/ledger"
 	"geminga/pkg/metadata"
-	"geminga/rpc/bookiepb"
 )
 
 // Get reads a key; version 0 means absent.
@@ -15,7 +16,7 @@ func (c *Client) Get(key string, done func(metadata.Item, error)) {
 	c.async(func() {
 		ctx, cancel := context.WithTimeout(c.ctx, c.opts.CallTimeout)
 		defer cancel()
-		it, err := c.get(ctx, key)
+		it, err := c.meta.Get(ctx, key)
 		done(it, c.orShutdown(err))
 	})
 }
@@ -25,7 +26,7 @@ func (c *Client) List(prefix string, done func([]metadata.Item, error)) {
 	c.async(func() {
 		ctx, cancel := context.WithTimeout(c.ctx, c.opts.CallTimeout)
 		defer cancel()
-		items, err := c.list(ctx, prefix)
+		items, err := c.meta.List(ctx, prefix)
 		done(items, c.orShutdown(err))
 	})
 }
@@ -36,7 +37,7 @@ func (c *Client) Commit(txn metadata.Txn, done func(metadata.Outcome, error)) {
 	c.async(func() {
 		ctx, cancel := context.WithTimeout(c.ctx, c.opts.CallTimeout)
 		defer cancel()
-		out, err := c.commit(ctx, txn, guardsItself(&txn))
+		out, err := c.meta.Commit(ctx, txn, guardsItself(&txn))
 		done(out, c.orShutdown(err))
 	})
 }
@@ -45,7 +46,7 @@ func (c *Client) Commit(txn metadata.Txn, done func(metadata.Outcome, error)) {
 func (c *Client) GetSync(ctx context.Context, key string) (metadata.Item, error) {
 	ctx, cancel := c.within(ctx)
 	defer cancel()
-	it, err := c.get(ctx, key)
+	it, err := c.meta.Get(ctx, key)
 	return it, c.orShutdown(err)
 }
 
@@ -53,7 +54,7 @@ func (c *Client) GetSync(ctx context.Context, key string) (metadata.Item, error)
 func (c *Client) ListSync(ctx context.Context, prefix string) ([]metadata.Item, error) {
 	ctx, cancel := c.within(ctx)
 	defer cancel()
-	items, err := c.list(ctx, prefix)
+	items, err := c.meta.List(ctx, prefix)
 	return items, c.orShutdown(err)
 }
 
@@ -61,7 +62,7 @@ func (c *Client) ListSync(ctx context.Context, prefix string) ([]metadata.Item, 
 func (c *Client) CommitSync(ctx context.Context, txn metadata.Txn) (metadata.Outcome, error) {
 	ctx, cancel := c.within(ctx)
 	defer cancel()
-	out, err := c.commit(ctx, txn, guardsItself(&txn))
+	out, err := c.meta.Commit(ctx, txn, guardsItself(&txn))
 	return out, c.orShutdown(err)
 }
 
@@ -70,73 +71,6 @@ func (c *Client) within(caller context.Context) (context.Context, context.Cancel
 	ctx, cancel := context.WithTimeout(c.ctx, c.opts.CallTimeout)
 	stop := context.AfterFunc(caller, cancel)
 	return ctx, func() { stop(); cancel() }
-}
-
-func (c *Client) get(ctx context.Context, key string) (metadata.Item, error) {
-	var it metadata.Item
-	err := c.askLeader(ctx, true, func(ctx context.Context, m bookiepb.MetadataClient) (*bookiepb.Result, error) {
-		resp, err := m.Get(ctx, &bookiepb.GetRequest{Key: key})
-		it = item(resp.GetItem())
-		it.Key = key
-		return resp.GetResult(), err
-	})
-	if err != nil {
-		return metadata.Item{}, fmt.Errorf("get %s: %w", key, err)
-	}
-	return it, nil
-}
-
-func (c *Client) list(ctx context.Context, prefix string) ([]metadata.Item, error) {
-	var items []metadata.Item
-	for after, more := "", true; more; {
-		var page *bookiepb.ListResponse
-		err := c.askLeader(ctx, true, func(ctx context.Context, m bookiepb.MetadataClient) (_ *bookiepb.Result, err error) {
-			page, err = m.List(ctx, &bookiepb.ListRequest{Prefix: prefix, After: after})
-			return page.GetResult(), err
-		})
-		if err != nil {
-			return nil, fmt.Errorf("list %s: %w", prefix, err)
-		}
-		for _, it := range page.Items {
-			items = append(items, item(it))
-		}
-		if more = page.More; more {
-			if len(page.Items) == 0 || page.Items[len(page.Items)-1].Key <= after {
-				return nil, fmt.Errorf("list %s: %w: a page that leads nowhere", prefix, errProtocol)
-			}
-			after = page.Items[len(page.Items)-1].Key
-		}
-	}
-	return items, nil
-}
-
-// commit sends a transaction. repeatable says that it may be sent again though an earlier try may have been applied.
-func (c *Client) commit(ctx context.Context, txn metadata.Txn, repeatable bool) (metadata.Outcome, error) {
-	if err := txn.Validate(); err != nil {
-		return metadata.Outcome{Err: err, Failed: -1}, nil //nolint:nilerr // it travels in the outcome: nothing was sent
-	}
-	req := &bookiepb.CommitRequest{Txn: txn.Encode()}
-	var resp *bookiepb.CommitResponse
-	tries := 0 // that may have been applied
-	err := c.askLeader(ctx, repeatable, func(ctx context.Context, m bookiepb.MetadataClient) (_ *bookiepb.Result, err error) {
-		resp, err = m.Commit(ctx, req)
-		if err != nil || outcomeOf(resp.GetResult().GetCode()).verdict == maybe {
-			tries++
-		}
-		return resp.GetResult(), err
-	})
-	switch {
-	case err == nil:
-		return metadata.Outcome{Failed: -1, Versions: resp.Versions, Revision: resp.Revision}, nil
-	case errors.Is(err, metadata.ErrBadVersion) && tries == 0:
-		return metadata.Outcome{Err: err, Failed: int(resp.Failed), Revision: resp.Revision}, nil
-	case errors.Is(err, metadata.ErrBadVersion):
-		// Either another's write, or our own earlier try, has moved the version: only the caller can tell, by reading.
-		return metadata.Outcome{}, fmt.Errorf("%w: commit: %w", ledger.ErrUnknown, err)
-	case errors.Is(err, ledger.ErrBadCommand):
-		return metadata.Outcome{Err: fmt.Errorf("%w: %w", metadata.ErrBadTxn, err), Failed: -1}, nil
-	}
-	return metadata.Outcome{}, fmt.Errorf("commit: %w", err)
 }
 
 // guardsItself reports whether a transaction can be sent again after an outcome that is unknown: it writes a key on
@@ -155,62 +89,31 @@ func guardsItself(txn *metadata.Txn) bool {
 	return false
 }
 
-type leaderCall func(ctx context.Context, m bookiepb.MetadataClient) (*bookiepb.Result, error)
+// route finds the leader of the metadata group in the client's topology. It implements bookierpc.Route.
+type route struct{ c *Client }
 
-// askLeader makes a call at the leader of the metadata group until it is settled or ctx ends. What is not repeatable
-// is given up with ledger.ErrUnknown as soon as a try may have been carried out.
-func (c *Client) askLeader(ctx context.Context, repeatable bool, call leaderCall) error {
-	last, unknown := ledger.ErrNotLeader, false
-	for attempt := 0; c.pause(ctx, attempt); attempt++ {
-		address := c.topology.pick(ledger.MetadataGroup, attempt)
-		r, err := c.askAt(ctx, address, call)
-		if err != nil {
-			c.topology.notLeader(ledger.MetadataGroup, address)
-			last = err
-			if !errors.Is(err, errNotSent) {
-				unknown = true
-			}
-		} else {
-			plain := r.Plain()
-			switch outcomeOf(plain.Code).verdict {
-			case settled:
-				c.topology.setLeader(ledger.MetadataGroup, address)
-				return describe(plain)
-			case notHere:
-				c.topology.notLeader(ledger.MetadataGroup, address)
-				c.topology.setLeader(ledger.MetadataGroup, plain.Leader)
-			case maybe:
-				unknown = true
-			}
-			last = describe(plain)
-		}
-		if unknown && !repeatable {
-			break
-		}
-	}
-	if ctx.Err() != nil {
-		last = c.explain(c.outages.ofGroup(ledger.MetadataGroup), last)
-	}
-	if unknown {
-		return fmt.Errorf("%w: %w", ledger.ErrUnknown, last)
-	}
-	return last
+func (r route) Next(ctx context.Context, attempt int) (string, bool) {
+	ok := r.c.pause(ctx, attempt)
+	return r.c.topology.pick(ledger.MetadataGroup, attempt), ok
 }
 
-func (c *Client) askAt(ctx context.Context, address string, call leaderCall) (*bookiepb.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.opts.TryTimeout)
-	defer cancel()
-	conn, err := c.conns.ready(ctx, address, callLane)
-	if err != nil {
-		return nil, err
-	}
-	r, err := call(ctx, bookiepb.NewMetadataClient(conn))
-	if err != nil {
-		return nil, transportError(address, err)
-	}
-	return r, nil
+func (r route) Connect(ctx context.Context, address string) (*grpc.ClientConn, error) {
+	return r.c.conns.ready(ctx, address, callLane)
 }
 
-func item(it *bookiepb.Item) metadata.Item {
-	return metadata.Item{Key: it.GetKey(), Value: it.GetValue(), Version: it.GetVersion()}
+// Trust has nothing to check: each request names the cluster and the instance that may answer it.
+func (route) Trust(grpcmeta.MD) error { return nil }
+
+func (r route) Learn(address string, v bookierpc.Verdict, leader string) {
+	switch v {
+	case bookierpc.Settled:
+		r.c.topology.setLeader(ledger.MetadataGroup, address)
+	case bookierpc.NotHere:
+		r.c.topology.notLeader(ledger.MetadataGroup, address)
+		r.c.topology.setLeader(ledger.MetadataGroup, leader)
+	}
+}
+
+func (r route) Explain(_ context.Context, last error) error {
+	return r.c.explain(r.c.outages.ofGroup(ledger.MetadataGroup), last)
 }

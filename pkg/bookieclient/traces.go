@@ -7,6 +7,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
 
+	"geminga/pkg/bookierpc"
 	"geminga/pkg/tracing"
 	"geminga/rpc/bookiepb"
 )
@@ -39,7 +40,7 @@ func (s *stream) startSpans(se *session) {
 func (s *stream) endSpans(results []bookiepb.PlainResult) {
 	for i, cmd := range s.spent {
 		if cmd.spans != nil {
-			cmd.spans.End(describe(results[i]))
+			cmd.spans.End(bookierpc.Describe(results[i]))
 		}
 	}
 }

@@ -2,12 +2,10 @@ package bookieclient
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"geminga/pkg/ledger"
 	"geminga/pkg/metadata"
-	"geminga/rpc/bookiepb"
 )
 
 // Watch calls fn with the items below prefix and then with every change, one call after another, on a goroutine of the
@@ -21,11 +19,12 @@ func (c *Client) Watch(ctx context.Context, prefix string, fn func(items []metad
 		life, cancel := context.WithCancel(c.ctx)
 		defer cancel()
 		defer context.AfterFunc(ctx, cancel)()
-		w := &watch{prefix: prefix, fn: fn, known: map[string]struct{}{}}
+		w := &watch{fn: fn, known: map[string]struct{}{}}
 		for attempt := 0; c.pause(life, attempt); attempt++ {
 			address := c.topology.pick(ledger.MetadataGroup, attempt)
 			began := time.Now()
-			err := c.follow(life, address, w)
+			w.seen = map[string]struct{}{}
+			err := c.meta.Watch(life, address, prefix, w.take)
 			if life.Err() != nil {
 				return
 			}
@@ -39,53 +38,15 @@ func (c *Client) Watch(ctx context.Context, prefix string, fn func(items []metad
 
 // watch is what is known on this side, so that deletions during an interruption can be told.
 type watch struct {
-	prefix string
 	fn     func([]metadata.Item, bool)
 	known  map[string]struct{}
 	seen   map[string]struct{} // of the initial items; nil once synced
 	synced bool                // ever
 }
 
-// follow watches through one bookie until the stream ends.
-func (c *Client) follow(ctx context.Context, address string, w *watch) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	conn, err := c.conns.ready(ctx, address, callLane)
-	if err != nil {
-		c.topology.notLeader(ledger.MetadataGroup, address)
-		return err
-	}
-	// The first answer has a deadline; then silence means that nothing changes.
-	timer := time.AfterFunc(c.opts.TryTimeout, cancel)
-	defer timer.Stop()
-	rpc, err := bookiepb.NewMetadataClient(conn).Watch(ctx, &bookiepb.WatchRequest{Prefix: w.prefix})
-	if err != nil {
-		return err
-	}
-	w.seen = map[string]struct{}{}
-	for {
-		resp, err := rpc.Recv()
-		if err != nil {
-			c.topology.notLeader(ledger.MetadataGroup, address)
-			return fmt.Errorf("%s: %w", address, err)
-		}
-		timer.Stop()
-		if r := resp.GetResult(); r.GetCode() != bookiepb.Code_OK {
-			if outcomeOf(r.GetCode()).verdict == notHere {
-				c.topology.notLeader(ledger.MetadataGroup, address)
-				c.topology.setLeader(ledger.MetadataGroup, r.GetLeader())
-			}
-			return describe(r.Plain())
-		}
-		w.take(resp)
-	}
-}
-
 // take hands one message on.
-func (w *watch) take(resp *bookiepb.WatchResponse) {
-	items := make([]metadata.Item, 0, len(resp.Events))
-	for _, ev := range resp.Events {
-		it := item(ev.GetItem())
+func (w *watch) take(items []metadata.Item, synced bool) {
+	for _, it := range items {
 		if it.Version == 0 {
 			delete(w.known, it.Key)
 			delete(w.seen, it.Key)
@@ -95,9 +56,8 @@ func (w *watch) take(resp *bookiepb.WatchResponse) {
 				w.seen[it.Key] = struct{}{}
 			}
 		}
-		items = append(items, it)
 	}
-	if resp.Synced && w.seen != nil {
+	if synced && w.seen != nil {
 		for key := range w.known {
 			if _, present := w.seen[key]; !present {
 				delete(w.known, key)
