@@ -103,7 +103,8 @@ simulation: ## clusters under random faults in virtual time, SIMULATIONS runs
 
 damage: SHELL := bash
 damage: ## flip and cut the files of one of three bookies, DAMAGES times for each kind
-	set -o pipefail; $(GO) test ./pkg/bookie -count=1 -timeout 120m -run '^(TestDamage|TestMetaLog.*)$$' -bookie.damages $(DAMAGES) -v | grep -v ' cut '
+	set -o pipefail; $(GO) test ./pkg/bookie -count=1 -timeout 120m -run '^TestDamage$$' -bookie.damages $(DAMAGES) -v | grep -v ' cut '
+	$(GO) test ./pkg/bookie/metagroup -count=1 -run '^TestMetaLog' -v
 
 campaign: campaign.$(or $(WHAT),none) ## one of these; ARGS overrides its flags, as in ARGS='-chaos.rounds 5'
 

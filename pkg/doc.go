@@ -36,6 +36,7 @@
 //	telemetry   /metrics and the export by OTLP; set up by cmd only
 //	invariant   assertions that compile away
 //
+// Shared by brokers and bookies: bookierpc (result codes, the metadata client), lifetime (goroutines that can be waited for).
 // For tests: bookietest (bookies in memory), otlptest (collectors), bubble (virtual time).
 //
 // Three rules give the shape. Down the path only: an upper package may import a lower one, never the reverse; the way
@@ -55,9 +56,9 @@
 //	 3 broker/conn.go:handler.TurnEnd           ══▶ the topic's executor, one task per batch: topic/publish.go:Topic.Publish
 //	 4 managedledger/add.go:ManagedLedger.Add   gives it an entry id and a place in the ring
 //	 5 bookieclient/stream.go:Client.Append     queues it; session.go:stream.send ══▶ leader of the ledger group, by gRPC
-//	 6 bookie/append.go:appendStream.receive    checks every checksum ══▶ proposer.go:proposer.run: one Raft proposal of many
-//	 7 bookie/store.go:journalStore.StoreLogs   on leader and followers; journal/writer.go:Journal.writeBatch: one write, one sync
-//	 8 bookie/fsm.go:fsm.ApplyBatch             the ledger machine decides ══▶ append.go:appendStream.send ══▶ broker
+//	 6 bookie/replica/append.go:appendStream.receive  checks every checksum ══▶ proposer.go:proposer.run: one Raft proposal of many
+//	 7 bookie/grouplog/store.go:Store.StoreLogs on leader and followers; journal/writer.go:Journal.writeBatch: one write, one sync
+//	 8 bookie/groupstate/fsm.go:FSM.ApplyBatch  the ledger machine decides ══▶ bookie/replica/append.go:appendStream.send ══▶ broker
 //	 9 bookieclient/answers.go:stream.answered  ══▶ the topic's executor: managedledger/add.go:ManagedLedger.progressed, complete
 //	10 topic/publish.go:Topic.completed         receipts to broker/sink.go:sink.Receipts ══▶ the loop: loop.go:writeReceipts
 //
@@ -66,7 +67,7 @@
 //	1 broker/cmd_flow.go:handleFlow            ══▶ the subscription's executor: topic/consumer.go:Consumer.Flow
 //	2 topic/read.go:subscription.pump          reads while somebody has permits and a writable connection
 //	3 managedledger/cursor_read.go:Cursor.Read from the cache, never beyond LastConfirmed; or else
-//	4 bookieclient/read.go:Client.Read         ══▶ bookie/read.go:bookieService.Read of any replica ══▶ managedledger/cursor_read.go:Cursor.fetched
+//	4 bookieclient/read.go:Client.Read         ══▶ bookie/replica/read.go:LedgerService.Read of any replica ══▶ managedledger/cursor_read.go:Cursor.fetched
 //	5 managedledger/cursor_read.go:Cursor.park nothing there: sleeps until managedledger/add.go:ManagedLedger.notify
 //	6 topic/dispatch.go:subscription.dispatch  chooses a consumer for each entry; what nobody can take is read again later
 //	7 topic/dispatch.go:subscription.handOver  one call of broker/sink.go:sink.Deliver for each consumer ══▶ the loop
@@ -101,6 +102,6 @@
 // # Locks
 //
 // Locks are leaves: under one, nothing is called that takes another. Two pairs are the exception, always in this order:
-// bookie's metaFSM.mu before a watcher.mu, bookieclient's streams.mu before lifetime.mu.
+// metagroup's FSM.mu before a watcher.mu, bookieclient's streams.mu before lifetime.Group.mu.
 // Under a lock nobody waits for a disk or a network. What must not be reordered is posted to an executor instead.
 package pkg

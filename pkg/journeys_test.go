@@ -16,7 +16,7 @@ func TestJourneys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	steps := regexp.MustCompile(`(?:([a-z]+)/)?([a-z_]+\.go):([A-Za-z]+(?:\.[A-Za-z]+)?)`).FindAllStringSubmatch(string(text), -1)
+	steps := regexp.MustCompile(`(?:([a-z/]+)/)?([a-z_]+\.go):([A-Za-z]+(?:\.[A-Za-z]+)?)`).FindAllStringSubmatch(string(text), -1)
 	if len(steps) < 40 {
 		t.Fatalf("only %d steps", len(steps))
 	}

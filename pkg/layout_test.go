@@ -22,7 +22,7 @@ type rules struct {
 	locks      bool
 }
 
-var layout = map[string]rules{
+var layout = withBookie(map[string]rules{
 	"invariant":     {nil, false, false},
 	"executor":      {[]string{"pkg/invariant"}, true, true},
 	"eventloop":     {[]string{"pkg/invariant"}, true, true},
@@ -43,8 +43,8 @@ var layout = map[string]rules{
 		"pkg/metadata", "pkg/auth", "pkg/compaction", "pkg/policy", "pkg/schema", "pkg/series", "rpc/pulsarpb",
 	}, true, true},
 	"bookierpc":    {[]string{"rpc/bookiepb", "pkg/ledger", "pkg/metadata"}, false, false},
-	"bookieclient": {[]string{"pkg/bookierpc", "pkg/tracing", "pkg/invariant", "rpc/bookiepb", "pkg/ledger", "pkg/metadata"}, true, true},
-	"bookie":       {[]string{"pkg/bookierpc", "pkg/tracing", "pkg/invariant", "rpc/bookiepb", "pkg/ledger", "pkg/metadata", "pkg/journal", "pkg/vfs"}, true, true},
+	"lifetime":     {nil, true, true},
+	"bookieclient": {[]string{"pkg/bookierpc", "pkg/lifetime", "pkg/tracing", "pkg/invariant", "rpc/bookiepb", "pkg/ledger", "pkg/metadata"}, true, true},
 	"cluster":      {[]string{"pkg/invariant"}, true, true},
 	"admin":        {[]string{"pkg/invariant", "pkg/broker", "pkg/topic", "pkg/protocol", "pkg/policy", "pkg/schema"}, true, false},
 	"series":       {nil, false, true},
@@ -53,6 +53,37 @@ var layout = map[string]rules{
 	"tracing":      {[]string{"pkg/ledger"}, false, false},
 	"bubble":       {nil, false, true},
 	"bookietest":   {[]string{"pkg/invariant", "pkg/ledger", "pkg/metadata"}, true, true},
+})
+
+// withBookie adds the bookie and its parts, each of which may import those before it.
+func withBookie(all map[string]rules) map[string]rules {
+	below := []string{"pkg/tracing", "pkg/invariant", "pkg/lifetime", "pkg/bookierpc", "rpc/bookiepb", "pkg/ledger", "pkg/metadata", "pkg/journal", "pkg/vfs"}
+	all["bookie/testkit"] = rules{below, true, true}
+	for _, part := range []struct {
+		name              string
+		goroutines, locks bool
+	}{
+		{"bookie/fault", false, true},
+		{"bookie/settings", false, false},
+		{"bookie/meters", false, false},
+		{"bookie/datadir", false, true},
+		{"bookie/placement", false, false},
+		{"bookie/peers", true, true},
+		{"bookie/raftnode", true, true},
+		{"bookie/metagroup", true, true},
+		{"bookie/runindex", false, false},
+		{"bookie/groupstate", false, true},
+		{"bookie/grouplog", false, true},
+		{"bookie/mend", true, true},
+		{"bookie/reclaim", false, false},
+		{"bookie/replica", true, true},
+		{"bookie/offline", false, false},
+		{"bookie", true, true},
+	} {
+		all[part.name] = rules{below, part.goroutines, part.locks}
+		below = append(below, "pkg/"+part.name)
+	}
+	return all
 }
 
 const (
@@ -88,14 +119,18 @@ func parsePackage(t *testing.T, dir string) []source {
 
 func eachPackage(t *testing.T, check func(t *testing.T, name string, files []source)) {
 	t.Helper()
-	entries, err := os.ReadDir(".")
+	err := filepath.WalkDir(".", func(dir string, e os.DirEntry, err error) error {
+		if err != nil || !e.IsDir() || dir == "." {
+			return err
+		}
+		if e.Name() == "testdata" {
+			return filepath.SkipDir
+		}
+		t.Run(dir, func(t *testing.T) { check(t, filepath.ToSlash(dir), parsePackage(t, dir)) })
+		return nil
+	})
 	if err != nil {
 		t.Fatal(err)
-	}
-	for _, e := range entries {
-		if e.IsDir() && e.Name() != "testdata" {
-			t.Run(e.Name(), func(t *testing.T) { check(t, e.Name(), parsePackage(t, e.Name())) })
-		}
 	}
 }
 

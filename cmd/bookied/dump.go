@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"geminga/pkg/bookie"
+	"geminga/pkg/bookie/offline"
 	"geminga/pkg/ledger"
 	"geminga/pkg/protocol"
 )
@@ -19,12 +19,12 @@ import (
 func (t tool) dump(ctx context.Context, args []string) error {
 	flags := t.flags("dump")
 	var id uint64
-	want := bookie.DumpRange{}
+	want := offline.DumpRange{}
 	flags.Uint64Var(&id, "ledger", 0, "id of the ledger")
 	flags.Int64Var((*int64)(&want.First), "first", 0, "first entry")
 	flags.Int64Var((*int64)(&want.Last), "last", math.MaxInt64, "last entry; beyond the end of the ledger: all there is")
 	raw := flags.Bool("raw", false, "print the payloads as they are")
-	return t.with(ctx, flags, args, func(d *bookie.Offline) error {
+	return t.with(ctx, flags, args, func(d *offline.Dir) error {
 		want.Ledger = ledger.ID(id)
 		show := t.dumpText
 		switch {
@@ -43,9 +43,9 @@ func (t tool) dump(ctx context.Context, args []string) error {
 	})
 }
 
-func (t tool) dumpRange(ctx context.Context, d *bookie.Offline, want bookie.DumpRange, show func(*bookie.DumpedEntry) error) error {
+func (t tool) dumpRange(ctx context.Context, d *offline.Dir, want offline.DumpRange, show func(*offline.DumpedEntry) error) error {
 	damage := false
-	l, err := d.Dump(ctx, want, func(e *bookie.DumpedEntry) error {
+	l, err := d.Dump(ctx, want, func(e *offline.DumpedEntry) error {
 		damage = damage || e.Err != nil
 		return show(e)
 	})
@@ -97,7 +97,7 @@ func messageOf(payload []byte) *message {
 	}
 }
 
-func (t tool) dumpJSON(e *bookie.DumpedEntry) error {
+func (t tool) dumpJSON(e *offline.DumpedEntry) error {
 	l := entryLine{
 		Ledger: e.Ledger, Entry: e.Entry, Group: e.Group, Index: e.Index, Segment: e.Segment, Offset: e.Offset, Size: len(e.Payload),
 		CRC: fmt.Sprintf("%08x", e.CRC), Message: messageOf(e.Payload), Payload: e.Payload, Note: assumption,
@@ -108,12 +108,12 @@ func (t tool) dumpJSON(e *bookie.DumpedEntry) error {
 	return t.line(l)
 }
 
-func (t tool) dumpRaw(e *bookie.DumpedEntry) error {
+func (t tool) dumpRaw(e *offline.DumpedEntry) error {
 	_, err := t.out.Write(e.Payload)
 	return err
 }
 
-func (t tool) dumpText(e *bookie.DumpedEntry) error {
+func (t tool) dumpText(e *offline.DumpedEntry) error {
 	fmt.Fprintf(t.out, "%d:%d  group %d  index %d  segment %d  offset %d  size %d  crc %08x\n",
 		e.Ledger, e.Entry, e.Group, e.Index, e.Segment, e.Offset, len(e.Payload), e.CRC)
 	if e.Err != nil {

@@ -11,6 +11,8 @@ import (
 
 	"geminga/pkg/admin"
 	"geminga/pkg/bookie"
+	"geminga/pkg/bookie/datadir"
+	"geminga/pkg/bookie/fault"
 	"geminga/pkg/vfs"
 )
 
@@ -36,10 +38,10 @@ func (s *server) firstStart(ctx context.Context, data string) error {
 	if err != nil {
 		return err
 	}
-	switch _, clusterID, err := bookie.Identity(vfs.Disk{}, data); {
+	switch _, clusterID, err := datadir.ReadIDs(vfs.Disk{}, data); {
 	case err == nil && clusterID != f.clusterID:
-		return fmt.Errorf("%w: %s belongs to cluster %q, --cluster-id is %q", bookie.ErrWrongCluster, data, clusterID, f.clusterID)
-	case !errors.Is(err, bookie.ErrNotInitialized):
+		return fmt.Errorf("%w: %s belongs to cluster %q, --cluster-id is %q", fault.ErrWrongCluster, data, clusterID, f.clusterID)
+	case !errors.Is(err, fault.ErrNotInitialized):
 		return err
 	}
 	var reason atomic.Value

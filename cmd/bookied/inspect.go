@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"geminga/cmd/internal/daemon"
-	"geminga/pkg/bookie"
+	"geminga/pkg/bookie/offline"
 	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
 )
@@ -18,7 +18,7 @@ import (
 // inspect lists groups, ledgers or segments: a table, or with --json one object per line. The exit code is 1 when a group is
 // damaged, whose ledgers may then be more than the list has.
 func (t tool) inspect(ctx context.Context, args []string) error {
-	lists := map[string]func(context.Context, *bookie.Offline, bool) error{
+	lists := map[string]func(context.Context, *offline.Dir, bool) error{
 		"groups": t.groups, "ledgers": t.ledgers, "segments": t.segments,
 	}
 	what := ""
@@ -33,13 +33,13 @@ func (t tool) inspect(ctx context.Context, args []string) error {
 		}
 		return &daemon.ExitError{Code: exitUnreadable, Err: fmt.Errorf("inspect what? %q is none of groups, ledgers, segments", what)}
 	}
-	return t.with(ctx, flags, args, func(d *bookie.Offline) error { return list(ctx, d, flags.json) })
+	return t.with(ctx, flags, args, func(d *offline.Dir) error { return list(ctx, d, flags.json) })
 }
 
-func (t tool) groups(_ context.Context, d *bookie.Offline, asJSON bool) error {
+func (t tool) groups(_ context.Context, d *offline.Dir, asJSON bool) error {
 	groups := d.Groups()
 	var err error
-	if slices.ContainsFunc(groups, func(g bookie.OfflineGroup) bool { return g.Damage != "" }) {
+	if slices.ContainsFunc(groups, func(g offline.Group) bool { return g.Damage != "" }) {
 		err = damaged()
 	}
 	if asJSON {
@@ -74,7 +74,7 @@ type ledgerLine struct {
 	Note     string         `json:"note"`
 }
 
-func (t tool) ledgers(ctx context.Context, d *bookie.Offline, asJSON bool) error {
+func (t tool) ledgers(ctx context.Context, d *offline.Dir, asJSON bool) error {
 	all, groups, err := d.Ledgers(ctx)
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func (t tool) ledgers(ctx context.Context, d *bookie.Offline, asJSON bool) error
 }
 
 // incomplete remarks on groups whose ledgers may be more, and further, than what was printed.
-func (t tool) incomplete(groups []*bookie.Applied) (err error) {
+func (t tool) incomplete(groups []*offline.Applied) (err error) {
 	for _, a := range groups {
 		if a.Err != nil {
 			err = damaged()
@@ -163,7 +163,7 @@ func (r *recordRef) String() string {
 	return fmt.Sprintf("%d/%d", r.Group, r.Index)
 }
 
-func (t tool) segments(_ context.Context, d *bookie.Offline, asJSON bool) error {
+func (t tool) segments(_ context.Context, d *offline.Dir, asJSON bool) error {
 	if asJSON {
 		for _, s := range d.Segments() {
 			err := t.line(segmentLine{

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"geminga/pkg/bookie"
+	"geminga/pkg/bookie/placement"
 	"geminga/pkg/bookieclient"
 	"geminga/pkg/ledger"
 	"geminga/pkg/metadata"
@@ -36,7 +36,7 @@ func (o operator) flags(name string) *orderFlags {
 }
 
 // connect parses the arguments, opens a client and looks at the whole cluster.
-func (f *orderFlags) connect(ctx context.Context, args []string) (*bookieclient.Client, *bookie.Survey, error) {
+func (f *orderFlags) connect(ctx context.Context, args []string) (*bookieclient.Client, *placement.Survey, error) {
 	if err := f.Parse(args); err != nil {
 		return nil, nil, err
 	}
@@ -96,7 +96,7 @@ func (o operator) decommission(ctx context.Context, args []string) error {
 }
 
 // known refuses a misspelled id.
-func known(s *bookie.Survey, id string) error {
+func known(s *placement.Survey, id string) error {
 	if !s.Known(id) {
 		return fmt.Errorf("no bookie %q is registered; registered are %s", id, strings.Join(ids(s), ", "))
 	}
@@ -104,7 +104,7 @@ func known(s *bookie.Survey, id string) error {
 }
 
 // mayLeave refuses what could never come to an end.
-func mayLeave(s *bookie.Survey, id string) error {
+func mayLeave(s *placement.Survey, id string) error {
 	stuck, err := s.Stuck(id)
 	stuck = slices.DeleteFunc(stuck, func(g ledger.GroupID) bool { return g == ledger.MetadataGroup }) // that may stay: see watch
 	if err == nil && len(stuck) > 0 {
@@ -113,7 +113,7 @@ func mayLeave(s *bookie.Survey, id string) error {
 	return err
 }
 
-func ids(s *bookie.Survey) []string {
+func ids(s *placement.Survey) []string {
 	var out []string
 	for _, b := range s.Bookies {
 		out = append(out, b.ID)
@@ -166,7 +166,7 @@ func (o operator) watch(ctx context.Context, c *bookieclient.Client, id string) 
 
 // holdings says what a bookie has to give away still: in words, how many ledger groups, and whether a place in the
 // metadata group.
-func holdings(s *bookie.Survey, id string) (line string, ledgers int, member bool) {
+func holdings(s *placement.Survey, id string) (line string, ledgers int, member bool) {
 	var b strings.Builder
 	for _, g := range s.Holding(id) {
 		name := fmt.Sprintf("group %d", g.ID)
@@ -205,7 +205,7 @@ func (o operator) readOnly(ctx context.Context, args []string) error {
 }
 
 // survey looks at the whole cluster.
-func survey(ctx context.Context, c *bookieclient.Client) (*bookie.Survey, error) {
+func survey(ctx context.Context, c *bookieclient.Client) (*placement.Survey, error) {
 	var lists [3][]metadata.Item
 	for i, prefix := range []string{metadata.BookiesPrefix, metadata.BookieModesPrefix, metadata.GroupsPrefix} {
 		var err error
@@ -213,7 +213,7 @@ func survey(ctx context.Context, c *bookieclient.Client) (*bookie.Survey, error)
 			return nil, err
 		}
 	}
-	return bookie.NewSurvey(lists[0], lists[1], lists[2], slices.Collect(maps.Values(c.Status(ctx))))
+	return placement.NewSurvey(lists[0], lists[1], lists[2], slices.Collect(maps.Values(c.Status(ctx))))
 }
 
 // order changes the record of what is ordered of a bookie.

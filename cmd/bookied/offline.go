@@ -11,7 +11,7 @@ import (
 	"text/tabwriter"
 
 	"geminga/cmd/internal/daemon"
-	"geminga/pkg/bookie"
+	"geminga/pkg/bookie/offline"
 	"geminga/pkg/vfs"
 )
 
@@ -81,7 +81,7 @@ func (f *offlineFlags) parse(args []string) error {
 }
 
 // with runs f on the opened directory, and gives errors the exit code of what could not be read.
-func (t tool) with(ctx context.Context, flags *offlineFlags, args []string, f func(*bookie.Offline) error) error {
+func (t tool) with(ctx context.Context, flags *offlineFlags, args []string, f func(*offline.Dir) error) error {
 	err := flags.parse(args)
 	if errors.Is(err, flag.ErrHelp) {
 		return err
@@ -99,8 +99,8 @@ func (t tool) with(ctx context.Context, flags *offlineFlags, args []string, f fu
 	return &daemon.ExitError{Code: exitUnreadable, Err: err}
 }
 
-func (t tool) open(ctx context.Context, flags *offlineFlags, f func(*bookie.Offline) error) error {
-	d, err := bookie.OpenOffline(ctx, bookie.OfflineOptions{DataDir: flags.data, JournalDir: flags.journal, FS: t.fs})
+func (t tool) open(ctx context.Context, flags *offlineFlags, f func(*offline.Dir) error) error {
+	d, err := offline.Open(ctx, offline.Options{DataDir: flags.data, JournalDir: flags.journal, FS: t.fs})
 	if err != nil {
 		return err
 	}

@@ -25,6 +25,7 @@ import (
 
 	"geminga/cmd/internal/daemon"
 	"geminga/pkg/bookie"
+	"geminga/pkg/bookie/offline"
 	"geminga/pkg/ledger"
 	"geminga/pkg/protocol"
 	"geminga/rpc/bookiepb"
@@ -278,7 +279,7 @@ func TestOfflineAndRunningExclude(t *testing.T) {
 	}
 	sameSums(t, filepath.Join(dir, "journal"), before)
 	r.stop()
-	one, err := bookie.OpenOffline(t.Context(), bookie.OfflineOptions{DataDir: dir})
+	one, err := offline.Open(t.Context(), offline.Options{DataDir: dir})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -369,7 +370,7 @@ func TestOfflineFindsDamage(t *testing.T) {
 	file, at := flip(t, dir, "entry 3 xxx")
 	before := sums(t, dir)
 	out, _, code := run(t, "verify", "--json", "--data", dir)
-	var r bookie.VerifyReport
+	var r offline.VerifyReport
 	if err := json.Unmarshal([]byte(out), &r); err != nil || code != exitDamage || r.Clean || len(r.Damage) != 1 {
 		t.Fatalf("%v, exit code %d: %s", err, code, out)
 	}

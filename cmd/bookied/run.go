@@ -10,6 +10,8 @@ import (
 	"geminga/cmd/internal/daemon"
 	"geminga/pkg/admin"
 	"geminga/pkg/bookie"
+	"geminga/pkg/bookie/datadir"
+	"geminga/pkg/bookie/fault"
 	"geminga/pkg/cluster"
 	"geminga/pkg/telemetry"
 	"geminga/pkg/vfs"
@@ -37,8 +39,8 @@ func runCommand(ctx context.Context, args []string) error {
 	if data == "" {
 		return errors.New("run needs --data, a directory prepared by bookied init")
 	}
-	id, clusterID, err := bookie.Identity(vfs.Disk{}, data)
-	if errors.Is(err, bookie.ErrNotInitialized) && conf.first != (firstStartFlags{}) {
+	id, clusterID, err := datadir.ReadIDs(vfs.Disk{}, data)
+	if errors.Is(err, fault.ErrNotInitialized) && conf.first != (firstStartFlags{}) {
 		id, clusterID = conf.first.id, conf.first.clusterID
 	} else if err != nil {
 		return err

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"geminga/cmd/internal/daemon"
-	"geminga/pkg/bookie"
+	"geminga/pkg/bookie/offline"
 	"geminga/pkg/ledger"
 )
 
@@ -16,7 +16,7 @@ func (t tool) salvage(ctx context.Context, args []string) error {
 	flags := t.flags("salvage")
 	group := flags.Uint("group", 0, "number of the group")
 	accept := flags.Bool("accept-loss", false, "let the group begin again with what is left; without it nothing is changed")
-	err := t.with(ctx, flags, args, func(d *bookie.Offline) error {
+	err := t.with(ctx, flags, args, func(d *offline.Dir) error {
 		if *group == 0 {
 			return errors.New("salvage needs --group, the number of a damaged group: inspect groups lists them")
 		}
@@ -38,8 +38,8 @@ func (t tool) salvage(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	o := bookie.OfflineOptions{DataDir: flags.data, JournalDir: flags.journal, FS: t.fs}
-	if _, err := bookie.AcceptLoss(ctx, o, ledger.GroupID(*group)); err != nil {
+	o := offline.Options{DataDir: flags.data, JournalDir: flags.journal, FS: t.fs}
+	if _, err := offline.AcceptLoss(ctx, o, ledger.GroupID(*group)); err != nil {
 		return &daemon.ExitError{Code: exitUnreadable, Err: err}
 	}
 	fmt.Fprintf(t.notes, "group %d begins again with this when the bookie starts\n", *group)
@@ -47,7 +47,7 @@ func (t tool) salvage(ctx context.Context, args []string) error {
 }
 
 // left prints what is left and what is lost.
-func (t tool) left(s *bookie.Salvage) error {
+func (t tool) left(s *offline.Salvage) error {
 	fmt.Fprintf(t.out, "group %d: %s\n", s.Group, s.Damage)
 	for _, r := range s.Records {
 		fmt.Fprintf(t.out, "records %d to %d of its log are lost\n", r.First, r.Last)

@@ -4,14 +4,14 @@ import (
 	"context"
 	"fmt"
 
-	"geminga/pkg/bookie"
+	"geminga/pkg/bookie/offline"
 )
 
 // verify checks everything: a table of the damage and a summary, or with --json one document. The exit code is 1 when
 // there is damage in what may be needed.
 func (t tool) verify(ctx context.Context, args []string) error {
 	flags := t.flags("verify")
-	return t.with(ctx, flags, args, func(d *bookie.Offline) error {
+	return t.with(ctx, flags, args, func(d *offline.Dir) error {
 		r, err := d.Verify(ctx)
 		if err != nil {
 			return err
@@ -28,7 +28,7 @@ func (t tool) verify(ctx context.Context, args []string) error {
 	})
 }
 
-func (t tool) report(r *bookie.VerifyReport) error {
+func (t tool) report(r *offline.VerifyReport) error {
 	places := 0
 	if len(r.Damage) > 0 {
 		tb := t.table("FILE", "OFFSET", "GROUP", "INDEX", "LEDGER", "ENTRY", "REASON")

@@ -2,7 +2,6 @@ package bookie
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,6 +11,13 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/groupstate"
+	"geminga/pkg/bookie/mend"
+	"geminga/pkg/bookie/offline"
+	"geminga/pkg/bookie/raftnode"
+	"geminga/pkg/bookie/runindex"
+	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
 	"geminga/pkg/vfs"
@@ -22,8 +28,8 @@ import (
 func (c *cluster) whole(id string) {
 	c.t.Helper()
 	c.eventually(id+" lacks nothing", func() bool {
-		g := c.nodes[id].groups.get(1)
-		return g != nil && g.fill.whole.Load() && g.fill.missing.Load() == 0
+		g := c.nodes[id].groups.Get(1)
+		return g != nil && g.Filler.Complete.Load() && g.Filler.Missing.Load() == 0
 	})
 }
 
@@ -44,7 +50,7 @@ func (c *cluster) follower() (id string, others []string) {
 // that it missed from the others: it answers for none of them before it has it, goes on where it ended when it is stopped
 // in between, and serves all of them in the end, with nobody else's help.
 func TestBackfill(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) { o.TrailingLogBytes, o.RecentBytes, o.fillRuns = -1, 1, 8 })
+	c := newCluster(t, 3, func(o *Options) { o.TrailingLogBytes, o.RecentBytes, o.FillRuns = -1, 1, 8 })
 	c.create(7)
 	want := c.write(7, 0, 20)
 	c.create(8)
@@ -62,8 +68,8 @@ func TestBackfill(t *testing.T) {
 	c.change = func(o *Options) { slow(o); o.BackfillBytesPerSecond = 1 } // one record, then a long pause
 	c.start(away, nil)
 	c.eventually(away+" has the snapshot", func() bool {
-		g := c.nodes[away].groups.get(1)
-		return g != nil && g.fsm.applied.Load() >= 60 && g.fill.missing.Load() > 0
+		g := c.nodes[away].groups.Get(1)
+		return g != nil && g.FSM.Applied.Load() >= 60 && g.Filler.Missing.Load() > 0
 	})
 	if got, res := c.read(away, &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 75, Confirmed: 79}); len(got) == 0 && res.Code != bookiepb.Code_UNREADABLE && res.Code != bookiepb.Code_BEHIND {
 		t.Errorf("an entry that is not here yet: %v", res)
@@ -82,33 +88,13 @@ func TestBackfill(t *testing.T) {
 	c.serves(away, 7, append(want, c.write(7, 80, 3)...))
 }
 
-// What is lacking is gathered in bounded memory, however much it is: the lowest records, each with all that it needs.
-func TestLackingIsBounded(t *testing.T) {
-	rng := rand.New(rand.NewPCG(6, 6))
-	for range 200 {
-		l, all := lacking{most: 1 + rng.IntN(20)}, []need{}
-		for range rng.IntN(300) {
-			n := need{ledger.ID(rng.IntN(5)), run{index: 1 + rng.Uint64N(100), offset: rng.Uint32()}}
-			all = append(all, n)
-			if l.add(n); len(l.needs) > 2*l.most+10 {
-				t.Fatalf("%d runs, most is %d", len(l.needs), l.most)
-			}
-		}
-		sortNeeds(all)
-		sortNeeds(l.needs)
-		if n := len(l.needs); !slices.Equal(l.needs, all[:n]) || l.below == 0 && n < len(all) || l.below != 0 && (n < l.most || all[n].run.index != l.below) {
-			t.Fatalf("%d runs of %d, below %d", n, len(all), l.below)
-		}
-	}
-}
-
 // A disk that does not give back what was written, and says so, is damage like any other: what lay there is fetched from the
 // others, be it a reader or reclaim that asked for it, and then nothing is needed of that place any more.
 func TestUnreadableSectorsAreReplaced(t *testing.T) {
 	for _, reads := range []bool{true, false} {
 		t.Run(map[bool]string{true: "read", false: "reclaim"}[reads], func(t *testing.T) {
 			c := newCluster(t, 3, func(o *Options) {
-				o.TrailingLogBytes, o.RecentBytes, o.Journal.SegmentSize, o.ReclaimInterval = -1, 1, 64<<10, patience
+				o.TrailingLogBytes, o.RecentBytes, o.Journal.SegmentSize, o.ReclaimInterval = -1, 1, 64<<10, testkit.Patience
 			})
 			c.create(7)
 			c.create(8)
@@ -118,16 +104,16 @@ func TestUnreadableSectorsAreReplaced(t *testing.T) {
 			victim, _ := c.follower()
 			c.serves(victim, 7, want)
 			c.eventually("it has applied all", func() bool {
-				_, there := c.nodes[victim].groups.get(1).fsm.state(8)
+				_, there := c.nodes[victim].groups.Get(1).FSM.State(8)
 				return !there
 			})
 			c.compact(victim)
 			b := c.forgetful(victim)
-			at, err := b.groups.get(1).fsm.find(7, 3)
-			if err != nil || !at.found {
+			at, err := b.groups.Get(1).FSM.Find(7, 3)
+			if err != nil || !at.Found {
 				t.Fatal(at, err)
 			}
-			place, _ := b.groups.get(1).store.group.HeldAt(at.run.index)
+			place, _ := b.groups.Get(1).Store.Group.HeldAt(at.Run.Index)
 			b.fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpRead && op.Name == journal.SegmentName(place.Segment) }, vfs.ErrUnreadable)
 			if reads {
 				c.serves(victim, 7, want)
@@ -150,29 +136,29 @@ func TestDamagedRecordIsFetched(t *testing.T) {
 	c.serves(victim, 7, want)
 	hurt := func(entry ledger.EntryID) {
 		t.Helper()
-		g := c.nodes[victim].groups.get(1)
-		var r run
+		g := c.nodes[victim].groups.Get(1)
+		var r runindex.Run
 		c.eventually("the entry is applied again", func() bool {
-			at, err := g.fsm.find(7, entry)
-			r = at.run
-			return err == nil && at.found
+			at, err := g.FSM.Find(7, entry)
+			r = at.Run
+			return err == nil && at.Found
 		})
 		var place journal.Place
-		g.store.group.Held(func(h journal.Held) bool {
+		g.Store.Group.Held(func(h journal.Held) bool {
 			place = h.Place
-			return h.Index != r.index
+			return h.Index != r.Index
 		})
-		f, err := c.nodes[victim].disk.Open(filepath.Join(c.nodes[victim].data, segmentFile(place.Segment)))
+		f, err := c.nodes[victim].disk.Open(filepath.Join(c.nodes[victim].data, offline.SegmentFile(place.Segment)))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := f.WriteAt([]byte("rotten"), place.DataOffset()+int64(r.offset)+20); err != nil {
+		if _, err := f.WriteAt([]byte("rotten"), place.DataOffset()+int64(r.Offset)+20); err != nil {
 			t.Fatal(err)
 		}
 	}
 	c.forgetful(victim)
-	g := c.nodes[victim].groups.get(1)
-	g.repair(g.store.group.LastIndex() + 100) // as scrub does with what is not applied yet: that waits, the others do not
+	g := c.nodes[victim].groups.Get(1)
+	g.Filler.Repair(g.Store.Group.LastIndex() + 100) // as scrub does with what is not applied yet: that waits, the others do not
 	hurt(3)
 	hurt(17)
 	c.serves(victim, 7, want)
@@ -188,8 +174,8 @@ func TestDamagedRecordIsFetched(t *testing.T) {
 	b, dead := c.nodes[victim], 0
 	_, err := b.journal.Scrub(t.Context(), journal.ScrubOptions{BytesPerSecond: 1 << 40, Report: func(why *journal.CorruptError) {
 		dead++
-		d := Damage{Group: ledger.GroupID(why.Group), Index: why.Index, Segment: why.Segment, Offset: why.Offset}
-		if b.groups.get(1).needs(d) || (&scrubber{b: b.Bookie}).found(d) {
+		d := offline.Damage{Group: ledger.GroupID(why.Group), Index: why.Index, Segment: why.Segment, Offset: why.Offset}
+		if isNeeded(b.groups.Get(1), d) || (&scrubber{b: b.Bookie}).found(d) {
 			t.Errorf("what was replaced is to be repaired again: %v", why)
 		}
 	}})
@@ -224,10 +210,10 @@ func TestDeleteAmidABackfill(t *testing.T) {
 		var proposal []byte
 		for id := range want {
 			want[id] = append(want[id], fmt.Sprintf("ledger %d, entry %d: %01000d", id, i, i))
-			proposal = append(proposal, testAppend(id, 1, i, want[id][i])...)
+			proposal = append(proposal, testkit.Append(id, 1, i, want[id][i])...)
 		}
 		c.eventually("it is committed", func() bool { // twice is as good as once
-			return c.nodes[c.leader(1)].groups.get(1).raft.Apply(proposal, patience).Error() == nil
+			return c.nodes[c.leader(1)].groups.Get(1).Raft.Apply(proposal, testkit.Patience).Error() == nil
 		})
 	}
 	for _, id := range others {
@@ -237,7 +223,7 @@ func TestDeleteAmidABackfill(t *testing.T) {
 	fast := c.change
 	c.change = func(o *Options) { fast(o); o.BackfillBytesPerSecond = 64 << 10 } // some seconds
 	c.start(away, nil)
-	c.eventually("it fetches", func() bool { g := c.nodes[away].groups.get(1); return g != nil && g.fill.missing.Load() > 0 })
+	c.eventually("it fetches", func() bool { g := c.nodes[away].groups.Get(1); return g != nil && g.Filler.Missing.Load() > 0 })
 	for id := range want {
 		if id != 7 {
 			c.want(c.execute(1, ledger.Command{Op: ledger.OpDelete, Ledger: id}), bookiepb.Code_OK, -1)
@@ -252,8 +238,8 @@ func TestDeleteAmidABackfill(t *testing.T) {
 		if err := c.nodes[away].Unreadable(); err != nil {
 			t.Fatalf("a false alarm: %v", err)
 		}
-		g := c.nodes[away].groups.get(1)
-		return g.fill.whole.Load() && g.fill.missing.Load() == 0
+		g := c.nodes[away].groups.Get(1)
+		return g.Filler.Complete.Load() && g.Filler.Missing.Load() == 0
 	})
 	c.serves(away, 7, want[7])
 }
@@ -265,19 +251,19 @@ func TestUncommittedEntriesAreNotSentToOthers(t *testing.T) {
 	c.create(7)
 	want := c.write(7, 0, 3)
 	c.serves("a", 7, want)
-	g := c.nodes["a"].groups.get(1)
-	at, err := g.fsm.find(7, 2)
-	if err != nil || !at.found {
+	g := c.nodes["a"].groups.Get(1)
+	at, err := g.FSM.Find(7, 2)
+	if err != nil || !at.Found {
 		t.Fatal(at, err)
 	}
 	ask := func(index uint64) (*bookiepb.FetchResponse, error) {
-		return g.gather(&bookiepb.FetchRecord{Index: index, Offsets: []uint32{at.run.offset}, Lengths: []uint32{at.run.length}})
+		return g.Filler.Serve(&bookiepb.FetchRecord{Index: index, Offsets: []uint32{at.Run.Offset}, Lengths: []uint32{at.Run.Length}})
 	}
-	if out, err := ask(at.run.index); err != nil || len(out.GetData()) != int(at.run.length) {
+	if out, err := ask(at.Run.Index); err != nil || len(out.GetData()) != int(at.Run.Length) {
 		t.Errorf("%v, %v", out, err)
 	}
-	next := g.store.group.LastIndex() + 1
-	if err := g.store.StoreLog(&raft.Log{Index: next, Term: 1, Type: raft.LogCommand, Data: testAppend(7, 1, 3, want[2])}); err != nil {
+	next := g.Store.Group.LastIndex() + 1
+	if err := g.Store.StoreLog(&raft.Log{Index: next, Term: 1, Type: raft.LogCommand, Data: testkit.Append(7, 1, 3, want[2])}); err != nil {
 		t.Fatal(err)
 	}
 	if out, err := ask(next); err == nil {
@@ -290,41 +276,19 @@ func TestUncommittedEntriesAreNotSentToOthers(t *testing.T) {
 func TestWhoCannotReadDoesNotSayThatItLacks(t *testing.T) {
 	c, _ := lonely(t)
 	b := c.forgetful("a")
-	g := b.groups.get(1)
-	at, err := g.fsm.find(7, 3)
-	if err != nil || !at.found {
+	g := b.groups.Get(1)
+	at, err := g.FSM.Find(7, 3)
+	if err != nil || !at.Found {
 		t.Fatal(at, err)
 	}
-	ask := &bookiepb.FetchRecord{Index: at.run.index, Offsets: []uint32{at.run.offset}, Lengths: []uint32{at.run.length}}
+	ask := &bookiepb.FetchRecord{Index: at.Run.Index, Offsets: []uint32{at.Run.Offset}, Lengths: []uint32{at.Run.Length}}
 	b.fs.FailIf(vfs.Kinds(vfs.OpRead), vfs.ErrTooManyOpen)
-	if out, err := g.gather(ask); err == nil {
+	if out, err := g.Filler.Serve(ask); err == nil {
 		t.Errorf("it says: %v", out)
 	}
 	b.fs.Heal()
-	if out, err := g.gather(ask); err != nil || len(out.GetData()) != int(at.run.length) {
+	if out, err := g.Filler.Serve(ask); err != nil || len(out.GetData()) != int(at.Run.Length) {
 		t.Errorf("%v, %v", out, err)
-	}
-}
-
-// While the state or the log of a replica is replaced, nobody finds out that it is whole: what is compared may be the old one.
-func TestNothingIsWholeWhileItIsReplaced(t *testing.T) {
-	f := newFiller()
-	before := f.generation()
-	done := f.replacing()
-	during := f.generation()
-	for _, generation := range []int{before, during} {
-		if f.conclude(generation, nil, true, nil); f.serves() {
-			t.Fatal("it serves while it is replaced")
-		}
-	}
-	done(false)
-	for _, generation := range []int{before, during} {
-		if f.conclude(generation, nil, true, nil); f.serves() {
-			t.Fatal("it serves by what was found out before")
-		}
-	}
-	if f.conclude(f.generation(), nil, true, nil); !f.serves() {
-		t.Error("it does not serve")
 	}
 }
 
@@ -345,30 +309,30 @@ func TestLogThatEndsBeforeItsSnapshot(t *testing.T) {
 	c.start(victim, nil)
 	c.whole(victim)
 	c.serves(victim, 7, want)
-	g := c.nodes[victim].groups.get(1)
-	at, err := g.fsm.find(7, 3)
-	if err != nil || !at.found {
+	g := c.nodes[victim].groups.Get(1)
+	at, err := g.FSM.Find(7, 3)
+	if err != nil || !at.Found {
 		t.Fatal(at, err)
 	}
-	own, later := at.run.index, at.run.index+10
-	if err := g.store.group.Append([]journal.Record{{Index: own, Term: 1, Data: []byte("never committed")}}); err != nil {
+	own, later := at.Run.Index, at.Run.Index+10
+	if err := g.Store.Group.Append([]journal.Record{{Index: own, Term: 1, Data: []byte("never committed")}}); err != nil {
 		t.Fatal(err)
 	}
-	g.store.group.Release([]uint64{later})
-	g.fill.signal()
+	g.Store.Group.Release([]uint64{later})
+	g.Filler.Signal()
 	c.eventually("it has what was lacking", func() bool {
-		_, here := g.store.group.HeldAt(later)
-		return here && g.store.group.LastIndex() == 0
+		_, here := g.Store.Group.HeldAt(later)
+		return here && g.Store.Group.LastIndex() == 0
 	})
 	c.whole(victim)
 	c.serves(victim, 7, want)
 	// Who goes on behind the snapshot meanwhile loses nothing.
-	newest, _ := g.snapshots.newest()
-	if err := g.store.StoreLog(&raft.Log{Index: newest.Index + 1, Term: newest.Term, Type: raft.LogNoop}); err != nil {
+	newest, _ := g.Snapshots.Newest()
+	if err := g.Store.StoreLog(&raft.Log{Index: newest.Index + 1, Term: newest.Term, Type: raft.LogNoop}); err != nil {
 		t.Fatal(err)
 	}
-	if err := g.store.clearShort(0, newest.Index); err != nil || g.store.group.LastIndex() != newest.Index+1 {
-		t.Errorf("the log ends at %d, %v", g.store.group.LastIndex(), err)
+	if err := g.Store.ClearShort(0, newest.Index); err != nil || g.Store.Group.LastIndex() != newest.Index+1 {
+		t.Errorf("the log ends at %d, %v", g.Store.Group.LastIndex(), err)
 	}
 }
 
@@ -377,13 +341,13 @@ func TestLogOutlivesASnapshotThatIsNotInstalled(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.RecentBytes = 1 })
 	c.create(7)
 	want := c.write(7, 0, 5)
-	g := c.nodes["a"].groups.get(1)
-	last := g.store.group.LastIndex()
-	if err := writeSnapshot(g.snapshots, newFSM(newHealth(nil)), last+10, g.raft.CurrentTerm()); err != nil {
+	g := c.nodes["a"].groups.Get(1)
+	last := g.Store.Group.LastIndex()
+	if err := writeSnapshot(g.Snapshots, groupstate.NewFSM(fault.NewHealth(nil)), last+10, g.Raft.CurrentTerm()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := g.makeWhole(t.Context()); err != nil || g.store.group.LastIndex() != last {
-		t.Fatalf("the log ended at %d, and ends at %d: %v", last, g.store.group.LastIndex(), err)
+	if _, err := g.Filler.Backfill(t.Context()); err != nil || g.Store.Group.LastIndex() != last {
+		t.Fatalf("the log ended at %d, and ends at %d: %v", last, g.Store.Group.LastIndex(), err)
 	}
 	c.serves("a", 7, want)
 }
@@ -392,7 +356,7 @@ func TestLogOutlivesASnapshotThatIsNotInstalled(t *testing.T) {
 // It does not say that entries are lost.
 func TestWhatOthersGaveUpIsNotLost(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) {
-		o.TrailingLogBytes, o.RecentBytes, o.ReclaimInterval, o.Journal.WriteTimeout = -1, 1, time.Hour, patience
+		o.TrailingLogBytes, o.RecentBytes, o.ReclaimInterval, o.Journal.WriteTimeout = -1, 1, time.Hour, testkit.Patience
 		patientElections(o)
 	})
 	c.create(7)
@@ -403,28 +367,28 @@ func TestWhatOthersGaveUpIsNotLost(t *testing.T) {
 		c.compact(id)
 		c.whole(id)
 	}
-	g := c.nodes[victim].groups.get(1)
-	at, err := g.fsm.find(7, 3)
-	if err != nil || !at.found {
+	g := c.nodes[victim].groups.Get(1)
+	at, err := g.FSM.Find(7, 3)
+	if err != nil || !at.Found {
 		t.Fatal(at, err)
 	}
-	g.store.group.Release([]uint64{at.run.index})
+	g.Store.Group.Release([]uint64{at.Run.Index})
 	hang := c.nodes[victim].fs.HangIf(vfs.Kinds(vfs.OpWrite)) // it takes no entries
 	defer hang.Release()
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpDelete, Ledger: 7}), bookiepb.Code_OK, -1)
 	for _, id := range others {
 		c.eventually("it has given them up", func() bool {
 			err := c.nodes[id].reclaimOnce(t.Context(), false)
-			_, held := c.nodes[id].groups.get(1).store.group.HeldAt(at.run.index)
+			_, held := c.nodes[id].groups.Get(1).Store.Group.HeldAt(at.Run.Index)
 			return err == nil && !held
 		})
 	}
-	if left, err := g.makeWhole(t.Context()); left != 1 || err == nil || g.fill.lost.Load() != nil {
-		t.Errorf("%d records are lacking, %v, lost: %v", left, err, g.unreadable())
+	if left, err := g.Filler.Backfill(t.Context()); left != 1 || err == nil || g.Filler.Lost.Load() != nil {
+		t.Errorf("%d records are lacking, %v, lost: %v", left, err, g.Filler.Unreadable())
 	}
 	hang.Release()
-	c.eventually("it has applied the deletion", func() bool { _, there := g.fsm.state(7); return !there })
-	if left, err := g.makeWhole(t.Context()); left != 0 || err != nil {
+	c.eventually("it has applied the deletion", func() bool { _, there := g.FSM.State(7); return !there })
+	if left, err := g.Filler.Backfill(t.Context()); left != 0 || err != nil {
 		t.Errorf("%d records are lacking, %v", left, err)
 	}
 }
@@ -436,22 +400,22 @@ func TestRecordIsReadOnceForAllThatIsWanted(t *testing.T) {
 	c.create(7)
 	var proposal []byte
 	for i := range ledger.EntryID(100) {
-		proposal = append(proposal, testAppend(7, 1, i, fmt.Sprint("entry ", i))...)
+		proposal = append(proposal, testkit.Append(7, 1, i, fmt.Sprint("entry ", i))...)
 	}
 	c.create(8)
 	for i := range ledger.EntryID(100) {
-		proposal = append(proposal, testAppend(8, 1, i, fmt.Sprint("entry ", i))...)
+		proposal = append(proposal, testkit.Append(8, 1, i, fmt.Sprint("entry ", i))...)
 	}
-	if err := c.nodes["a"].groups.get(1).raft.Apply(proposal, patience).Error(); err != nil {
+	if err := c.nodes["a"].groups.Get(1).Raft.Apply(proposal, testkit.Patience).Error(); err != nil {
 		t.Fatal(err)
 	}
 	c.compact("a")
 	b := c.forgetful("a")
 	c.whole("a")
-	g := b.groups.get(1)
-	state, ask := g.fsm.view(), &bookiepb.FetchRecord{}
-	err := state.runs(7, 99, func(r run) error {
-		ask.Index, ask.Offsets, ask.Lengths = r.index, append(ask.Offsets, r.offset), append(ask.Lengths, r.length)
+	g := b.groups.Get(1)
+	state, ask := g.FSM.View(), &bookiepb.FetchRecord{}
+	err := state.Runs(7, 99, func(r runindex.Run) error {
+		ask.Index, ask.Offsets, ask.Lengths = r.Index, append(ask.Offsets, r.Offset), append(ask.Lengths, r.Length)
 		return nil
 	})
 	if err != nil || len(ask.Offsets) != 100 {
@@ -464,14 +428,22 @@ func TestRecordIsReadOnceForAllThatIsWanted(t *testing.T) {
 		}
 		return false
 	}, nil)
-	if out, err := g.gather(ask); err != nil || out.GetMissing() || reads.Swap(0) != 1 {
+	if out, err := g.Filler.Serve(ask); err != nil || out.GetMissing() || reads.Swap(0) != 1 {
 		t.Errorf("it was not read once to be sent: %v, %v", out.GetMissing(), err)
 	}
-	if g.verifySome(t.Context(), state, []ledger.ID{7}, verification{generation: g.fill.generation()}) != 0 || reads.Load() != 1 {
+	if g.Filler.VerifySome(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Filler.Generation()}) != 0 || reads.Load() != 1 {
 		t.Errorf("it was read %d times to be summed", reads.Load())
 	}
 	reads.Store(0)
-	if wrong := g.verifySums(t.Context(), 0); wrong != 0 || reads.Load() != 1 {
+	if wrong := g.Filler.VerifySums(t.Context(), 0); wrong != 0 || reads.Load() != 1 {
 		t.Errorf("%d ledgers are wrong; it was read %d times for two ledgers", wrong, reads.Load())
 	}
+}
+
+func writeSnapshot(s *groupstate.SnapshotStore, f *groupstate.FSM, index, term uint64) error {
+	sink, err := s.Create(1, index, term, raftnode.ConfigurationOf([]string{"a", "b"}), 1, nil)
+	if err != nil {
+		return err
+	}
+	return f.View().Persist(sink)
 }

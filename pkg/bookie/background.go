@@ -8,6 +8,11 @@ import (
 	"slices"
 	"time"
 
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/peers"
+	"geminga/pkg/bookie/placement"
+	"geminga/pkg/ledger"
+	"geminga/pkg/lifetime"
 	"geminga/pkg/metadata"
 )
 
@@ -21,24 +26,24 @@ func (b *Bookie) enroll() {
 	}
 	b.registered.Store(true)
 	b.place()
-	b.work.start(b.obey)
-	b.work.start(func() {
-		b.client.watch(b.ctx, metadata.BookiesPrefix, func(items map[string]metadata.Item) {
-			infos := decodeAll[metadata.BookieInfo](items, b.log)
-			b.book.update(infos)
+	b.work.Go(b.watchMode)
+	b.work.Go(func() {
+		b.client.Watch(b.ctx, metadata.BookiesPrefix, func(items map[string]metadata.Item) {
+			infos := placement.DecodeAll[metadata.BookieInfo](items, b.log)
+			b.book.Update(infos)
 			b.place()
-			if slices.ContainsFunc(infos, func(i metadata.BookieInfo) bool { return i.ID == b.self.bookieID && isStruckOff(i) }) {
+			if slices.ContainsFunc(infos, func(i metadata.BookieInfo) bool { return i.ID == b.self.BookieID && hasNoAddress(i) }) {
 				b.reenroll()
 			}
 		})
 	})
-	b.work.start(func() {
+	b.work.Go(func() {
 		b.countGroups()
-		b.groups.keep(b.ctx)
+		b.groups.Run(b.ctx)
 	})
-	b.client.watch(b.ctx, metadata.GroupsPrefix, func(items map[string]metadata.Item) {
-		b.seat.follow(items)
-		b.groups.changed(items)
+	b.client.Watch(b.ctx, metadata.GroupsPrefix, func(items map[string]metadata.Item) {
+		b.member.follow(items)
+		b.groups.Changed(items)
 	})
 }
 
@@ -54,14 +59,14 @@ func (b *Bookie) reenroll() {
 // instance means that the disk is not the one that the cluster knows: it was wiped, swapped, or the id was given
 // twice. Such a bookie has forgotten votes and entries, and must not run under that name.
 func (b *Bookie) register(ctx context.Context) error {
-	info := metadata.BookieInfo{ID: b.self.bookieID, Address: b.address, Instance: b.self.instance, Rack: b.opts.Rack}
+	info := metadata.BookieInfo{ID: b.self.BookieID, Address: b.address, Instance: b.self.Instance, Rack: b.opts.Rack}
 	value, err := json.Marshal(info)
 	if err != nil {
 		return err
 	}
-	key := metadata.BookieKey(b.self.bookieID)
+	key := metadata.BookieKey(b.self.BookieID)
 	for {
-		it, err := b.client.get(ctx, key)
+		it, err := b.client.Get(ctx, key)
 		if err != nil {
 			return err
 		}
@@ -72,29 +77,28 @@ func (b *Bookie) register(ctx context.Context) error {
 			}
 			if known.Instance != info.Instance {
 				return fmt.Errorf("%w: %q is registered as instance %s, this data directory is %s: "+
-					"a bookie that lost its disk comes back under a new id", ErrIdentity, info.ID, known.Instance, info.Instance)
+					"a bookie that lost its disk comes back under a new id", fault.ErrIdentity, info.ID, known.Instance, info.Instance)
 			}
 			if known == info {
 				return nil
 			}
 		}
 		txn := metadata.Txn{}.If(key, it.Version).Then(metadata.Put(key, value))
-		if err := b.client.commit(ctx, txn); !errors.Is(err, metadata.ErrBadVersion) && err != nil {
+		if err := b.client.Commit(ctx, txn); !errors.Is(err, metadata.ErrBadVersion) && err != nil {
 			return err
 		}
 		// Read it again: what was committed may have been somebody else's.
 	}
 }
 
-// spaceInterval is how often the free space is looked at. What writers add meanwhile comes out of MinFreeSpace: in a second
-// they filled a disk to the end, and what gives space back needs some.
+// spaceInterval is how often free space is checked. In a whole second, writers can use up all of MinFreeSpace.
 const spaceInterval = 100 * time.Millisecond
 
 // watchJournal says when the disk is lost. It does nothing else, because all that does may hang on that disk.
 func (b *Bookie) watchJournal() {
 	select {
 	case <-b.journal.Failed():
-		b.fail(fmt.Errorf("%w: %w", ErrStore, b.journal.Err()))
+		b.fail(fmt.Errorf("%w: %w", fault.ErrStore, b.journal.Err()))
 	case <-b.ctx.Done():
 	}
 }
@@ -107,16 +111,85 @@ func (b *Bookie) watchdog() {
 	for {
 		select {
 		case now := <-tick.C:
-			if id, yes := b.groups.stalled(now, b.opts.StallTimeout); yes {
-				b.fail(fmt.Errorf("%w: group %d for %s", ErrStalled, id, b.opts.StallTimeout))
+			if id, yes := b.groups.Stalled(now, b.opts.StallTimeout); yes {
+				b.fail(fmt.Errorf("%w: group %d for %s", fault.ErrStalled, id, b.opts.StallTimeout))
 				return
 			}
-			b.groups.measure(now)
-			b.reserve.take()
+			b.groups.Measure(now)
+			b.reserve.Take()
 		case <-space.C:
 			b.checkSpace()
 		case <-b.ctx.Done():
 			return
 		}
 	}
+}
+
+// checkDuplicateCluster looks whether a bookie of this cluster's id, which is not registered here, belongs to another cluster. A later bookie that was
+// prepared as the only one of its --members founds metadata of its own, and then there are two clusters that nothing tells apart:
+//
+//	met, not registered here ──a while──▶ its metadata: is this bookie registered? ──no──▶ another cluster of the same id
+//	                            └─ registered now: it was new                   └─ yes: it will be
+//
+// Registrations are never deleted, so a member of this cluster is always found. Only an operator can tell which side to stop.
+func (b *Bookie) checkDuplicateCluster(id, address string) {
+	for wait := b.opts.ProbeInterval; lifetime.Pause(b.ctx, wait) == nil && !b.book.Known(id); wait = min(2*wait, peers.ComplainEvery) {
+		if b.registered.Load() && b.foreign(id, address) {
+			b.log.Error("there are two clusters of the same id, and brokers may write to either: the metadata of another bookie do not know "+
+				"this one. One of the two bookies was prepared by init with --members that name none of the other's cluster. Stop that one "+
+				"at once, and prepare an empty directory, under a new id, with the --members of the cluster that it is to be in",
+				"cluster", b.self.ClusterID, "other", id, "address", address)
+		}
+	}
+}
+
+// foreign reports whether the metadata that another bookie goes by do not know this one, which is registered in its own.
+func (b *Bookie) foreign(id, address string) bool {
+	ctx, cancel := context.WithTimeout(b.ctx, examineTimeout)
+	defer cancel()
+	other := []Member{{ID: id, Address: address}}
+	its := peers.NewMetaClient(b.self, other, peers.NewAddressBook(other), b.conns)
+	it, err := its.Get(ctx, metadata.BookieKey(b.self.BookieID))
+	return err == nil && it.Version == 0
+}
+
+// examineTimeout is how long the metadata of another bookie may take: it may be starting, and is asked again.
+const examineTimeout = 5 * time.Second
+
+// watchMode follows what operators order of this bookie, until it closes.
+func (b *Bookie) watchMode() {
+	key := metadata.BookieModeKey(b.self.BookieID)
+	b.client.Watch(b.ctx, metadata.BookieModesPrefix, func(items map[string]metadata.Item) {
+		var mode metadata.BookieMode
+		if it, ok := items[key]; ok {
+			if err := json.Unmarshal(it.Value, &mode); err != nil {
+				b.log.Error("cannot read what is ordered of this bookie; what held before holds on", "key", key, "error", err)
+				return
+			}
+		}
+		if b.readOnly.ByOperator.Swap(mode.ReadOnly) != mode.ReadOnly {
+			b.log.Info("ordered to take no entries, or to take them again", "readOnly", mode.ReadOnly)
+		}
+		if b.leaving.Swap(mode.Decommission) != mode.Decommission {
+			b.log.Info("ordered to move all replicas away, or to stay", "decommission", mode.Decommission)
+		}
+	})
+}
+
+// confirmLeft asks the metadata whether this bookie is no member of a group.
+func (b *Bookie) confirmLeft(id ledger.GroupID) error {
+	ctx, cancel := context.WithTimeout(b.ctx, b.opts.ApplyTimeout) // the replica that waits for it may be one that the metadata need
+	defer cancel()
+	it, err := b.client.Get(ctx, metadata.GroupKey(id))
+	if err != nil {
+		return err
+	}
+	var info metadata.GroupInfo
+	if err := json.Unmarshal(it.Value, &info); err != nil {
+		return err
+	}
+	if info.ID != id || len(info.Replicas) == 0 || slices.Contains(info.Members(), b.self.BookieID) {
+		return fmt.Errorf("the record of group %d says otherwise: %s", id, it.Value)
+	}
+	return nil
 }

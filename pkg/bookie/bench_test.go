@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"geminga/pkg/bookie/settings"
+	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/ledger"
 	"geminga/rpc/bookiepb"
 )
@@ -18,7 +20,7 @@ func BenchmarkAppend(b *testing.B) {
 }
 
 func benchAppend(b *testing.B, size, batch int) {
-	c := newClusterOn(b, 3, true, func(o *Options) { o.Raft, o.Journal = RaftOptions{}, JournalOptions{} })
+	c := newClusterOn(b, 3, true, func(o *Options) { o.Raft, o.Journal = settings.RaftOptions{}, JournalOptions{} })
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
 	s := c.openStream(b.Context(), c.leader(1), 1)
 	payloads := make([]string, batch)
@@ -34,7 +36,7 @@ func benchAppend(b *testing.B, size, batch int) {
 	go func() {
 		for i := range total {
 			credit <- struct{}{}
-			cmd := testAppend(7, 1, ledger.EntryID(i*batch), payloads...)
+			cmd := testkit.Append(7, 1, ledger.EntryID(i*batch), payloads...)
 			if s.Send(&bookiepb.AppendRequest{Commands: cmd}) != nil {
 				return
 			}

@@ -16,46 +16,62 @@ import (
 
 	"google.golang.org/grpc"
 
+	"geminga/pkg/bookie/datadir"
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/meters"
+	"geminga/pkg/bookie/peers"
+	"geminga/pkg/bookie/raftnode"
+	"geminga/pkg/bookie/replica"
+	"geminga/pkg/bookie/settings"
 	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
+	"geminga/pkg/lifetime"
 	"geminga/pkg/vfs"
 	"geminga/rpc/bookiepb"
+)
+
+// The types that Init and Open take.
+type (
+	Member         = datadir.Member
+	Options        = settings.Options
+	JournalOptions = settings.JournalOptions
+	RaftOptions    = settings.RaftOptions
 )
 
 // Bookie is a running bookie. Open makes one, Close ends it. When Failed delivers, only Close is left to do.
 type Bookie struct {
 	opts    Options
-	cluster *clusterJSON
-	self    identity
+	cluster *datadir.Cluster
+	self    datadir.Identity
 	address string // what others dial
 	log     *slog.Logger
-	metrics *metrics
+	metrics *meters.Metrics
 
 	listener net.Listener
 	server   *grpc.Server
-	lanes    *lanes
+	lanes    *peers.Lanes
 	lock     io.Closer
 	journal  *journal.Journal
-	book     *addressBook
-	conns    *conns
-	links    *links
-	client   *metaClient
-	seat     *seat
-	groups   *groups
+	book     *peers.AddressBook
+	conns    *peers.Conns
+	links    *peers.Links
+	client   *peers.MetaClient
+	member   *member
+	groups   *replica.Set
 
-	reserve    *reserve
-	intake     intake
+	reserve    *datadir.Reserve
+	readOnly   datadir.ReadOnly
 	leaving    atomic.Bool // it is being decommissioned
 	registered atomic.Bool
 	failures   chan error
-	health     *health
+	health     *fault.Health
 	scrubber   *scrubber     // nil when off
 	placement  chan struct{} // holds one: look whether groups are to be created or moved
 
 	ctx      context.Context // of the background work
 	cancel   context.CancelFunc
-	work     lifetime // background work
-	handlers lifetime // receivers of append streams
+	work     lifetime.Group // background work
+	handlers lifetime.Group // receivers of append streams
 	closing  sync.Once
 	closeErr error
 }
@@ -67,12 +83,12 @@ func Open(ctx context.Context, o Options) (*Bookie, error) {
 		return nil, fmt.Errorf("bookie: %w", err)
 	}
 	b := &Bookie{opts: o, failures: make(chan error, 1), placement: make(chan struct{}, 1)}
-	b.health = newHealth(b.failed)
+	b.health = fault.NewHealth(b.failed)
 	b.ctx, b.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	if err := b.open(); err != nil {
 		return nil, errors.Join(fmt.Errorf("bookie: %w", err), b.Close(ctx))
 	}
-	b.log.Info("listening", "address", b.address, "cluster", b.self.clusterID)
+	b.log.Info("listening", "address", b.address, "cluster", b.self.ClusterID)
 	return b, nil
 }
 
@@ -80,15 +96,15 @@ func Open(ctx context.Context, o Options) (*Bookie, error) {
 func (b *Bookie) open() error {
 	o := &b.opts
 	var err error
-	if b.cluster, err = readCluster(o.FS, o.DataDir); err != nil {
+	if b.cluster, err = datadir.ReadCluster(o.FS, o.DataDir); err != nil {
 		return err
 	}
-	b.self = b.cluster.identity()
-	if o.ClusterID != "" && o.ClusterID != b.self.clusterID {
-		return fmt.Errorf("%w: %s belongs to cluster %q, not %q", ErrWrongCluster, o.DataDir, b.self.clusterID, o.ClusterID)
+	b.self = b.cluster.Identity()
+	if o.ClusterID != "" && o.ClusterID != b.self.ClusterID {
+		return fmt.Errorf("%w: %s belongs to cluster %q, not %q", fault.ErrWrongCluster, o.DataDir, b.self.ClusterID, o.ClusterID)
 	}
-	b.log = o.Logger.With("bookie", b.self.bookieID)
-	if b.lock, err = o.FS.Lock(filepath.Join(o.DataDir, lockFile)); err != nil {
+	b.log = o.Logger.With("bookie", b.self.BookieID)
+	if b.lock, err = o.FS.Lock(filepath.Join(o.DataDir, datadir.LockFile)); err != nil {
 		if errors.Is(err, vfs.ErrLocked) {
 			return fmt.Errorf("data directory %s is in use by another process", o.DataDir)
 		}
@@ -97,53 +113,50 @@ func (b *Bookie) open() error {
 	if err := b.listen(); err != nil {
 		return err
 	}
-	if b.metrics, err = newMetrics(o.MeterProvider); err != nil {
+	if b.metrics, err = meters.NewMetrics(o.MeterProvider); err != nil {
 		return err
 	}
-	b.reserve = openReserve(o, b.log)
-	b.book = openAddressBook(o.FS, o.DataDir, b.cluster.Metadata, b.log)
-	b.book.moved(b.self.bookieID, b.address) // it may lead those whom it is to tell
-	b.conns = newConns(o.Dial)
-	b.links = newLinks(b.self, b.book, b.conns, b.log)
-	b.links.full = b.intake.full.Load
-	b.links.lost = (&deaths{
-		ctx: b.ctx, after: o.Raft.RefusedAfter, find: b.book.address, dial: o.Dial, died: b.succeed, start: b.work.start,
-		suspect: map[string]bool{},
-	}).lost
-	b.client = newMetaClient(b.self, b.cluster, b.book, b.conns)
+	b.reserve = datadir.OpenReserve(o, b.log)
+	b.book = peers.OpenAddressBook(o.FS, o.DataDir, b.cluster.Metadata, b.log)
+	b.book.Moved(b.self.BookieID, b.address) // it may itself be the metadata leader at which it registers
+	b.conns = peers.NewConns(o.Dial)
+	b.links = peers.NewLinks(b.self, b.book, b.conns, b.log)
+	b.links.Full = b.readOnly.DiskFull.Load
+	b.links.DetectCrashes(b.ctx, o.Raft.RefusedAfter, b.work.Go, b.replaceLeader)
+	b.client = peers.NewMetaClient(b.self, b.cluster.Metadata, b.book, b.conns)
 	if b.journal, err = b.openJournal(); err != nil {
 		return fmt.Errorf("journal in %s: %w", o.Journal.Dir, err)
 	}
-	b.groups = newGroups(groupDeps{
-		opts: o, journal: b.journal, links: b.links, metrics: b.metrics, log: b.log, intake: &b.intake, reserve: b.reserve,
-	}, b.self.bookieID, b.fail)
-	b.groups.confirm = b.confirmLeft
-	b.groups.ask, b.groups.ctx = b.statusOf, b.ctx
-	b.groups.opened = func(g *group) {
-		g.work.start(func() { b.tend(g) })
-		g.work.start(func() { g.tendEntries(b.ctx) })
+	b.groups = replica.NewSet(replica.Deps{
+		Opts: o, Journal: b.journal, Links: b.links, Metrics: b.metrics, Log: b.log, ReadOnly: &b.readOnly, Reserve: b.reserve,
+	}, b.self.BookieID, b.fail)
+	b.groups.Confirm = b.confirmLeft
+	b.groups.Ask, b.groups.Ctx = b.statusOf, b.ctx
+	b.groups.Opened = func(g *replica.Replica) {
+		g.Work.Go(func() { b.tend(g) })
+		g.Work.Go(func() { g.Filler.Run(b.ctx) })
 	}
-	if b.seat, err = openSeat(b); err != nil {
+	if b.member, err = openMember(b); err != nil {
 		return err
 	}
 	b.checkSpace() // before anybody can give it replicas
-	if b.metrics.state, err = observeState(b); err != nil {
+	if b.metrics.State, err = observeState(b); err != nil {
 		return err
 	}
 	b.serve()
-	b.work.start(b.enroll)
-	b.work.start(b.watchJournal)
-	b.work.start(b.watchdog)
-	b.work.start(b.logLeaderless)
-	b.work.start(b.takeSnapshots)
-	b.work.start(b.reclaim)
-	b.work.start(b.halt)
+	b.work.Go(b.enroll)
+	b.work.Go(b.watchJournal)
+	b.work.Go(b.watchdog)
+	b.work.Go(b.logLeaderless)
+	b.work.Go(b.takeSnapshots)
+	b.work.Go(b.reclaim)
+	b.work.Go(b.halt)
 	b.scrubber = startScrub(b)
-	if b.scrubber != nil { // who looks for no damage on the disk looks for none in memory
-		b.work.start(b.compareStates)
+	if b.scrubber != nil { // turning scrubbing off turns comparing off too
+		b.work.Go(b.compareStates)
 	}
-	b.seat.keep()
-	b.work.start(b.supervise)
+	b.member.run()
+	b.work.Go(b.supervise)
 	return nil
 }
 
@@ -174,50 +187,50 @@ func (b *Bookie) listen() error {
 }
 
 func (b *Bookie) serve() {
-	service := &raftService{links: b.links, find: b.transport, group: b.groups.get, opts: b.opts.Raft}
-	b.lanes = newLanes(service.exchange, b.log)
+	service := &raftnode.Service{Links: b.links, Find: b.transport, Opts: b.opts.Raft}
+	b.lanes = peers.NewLanes(service.Exchange, b.log)
 	b.server = grpc.NewServer(append(bookiepb.ServerOptions(), grpc.Creds(b.lanes),
 		grpc.ChainUnaryInterceptor(b.checkUnary), grpc.ChainStreamInterceptor(b.checkStream))...)
-	bookiepb.RegisterBookieServer(b.server, &bookieService{b: b})
+	bookiepb.RegisterBookieServer(b.server, &bookieService{&replica.LedgerService{Groups: b.groups, Handlers: &b.handlers}, b})
 	bookiepb.RegisterMetadataServer(b.server, &metadataService{b: b})
-	bookiepb.RegisterRaftServer(b.server, service)
-	b.work.start(func() {
+	bookiepb.RegisterRaftServer(b.server, &replica.PeerService{Service: service, Group: b.groups.Get})
+	b.work.Go(func() {
 		if err := b.server.Serve(b.listener); err != nil && b.ctx.Err() == nil {
 			b.fail(fmt.Errorf("listener failed: %w", err))
 		}
 	})
 }
 
-func (b *Bookie) transport(id ledger.GroupID) *transport {
+func (b *Bookie) transport(id ledger.GroupID) *raftnode.Transport {
 	if id == ledger.MetadataGroup {
 		if m := b.meta(); m != nil {
-			return m.transport
+			return m.Transport
 		}
 		return nil
 	}
-	if g := b.groups.get(id); g != nil {
-		return g.transport
+	if g := b.groups.Get(id); g != nil {
+		return g.Transport
 	}
 	return nil
 }
 
 // fail reports a reason why the process must not go on. The first counts.
-func (b *Bookie) fail(err error) { b.health.fail(err) }
+func (b *Bookie) fail(err error) { b.health.Fail(err) }
 
 // failed stops serving: a bookie that cannot write must not look alive. It may come while open still runs, and has then
 // nothing but the links to stop: see halt.
 func (b *Bookie) failed(err error) {
 	b.log.Error("bookie failed", "error", err)
 	b.failures <- err
-	b.links.stop()
+	b.links.Stop()
 }
 
 // halt stops the server once the bookie has failed.
 func (b *Bookie) halt() {
 	select {
-	case <-b.health.failed:
+	case <-b.health.Failed:
 		b.server.Stop()
-		b.lanes.stop()
+		b.lanes.Stop()
 	case <-b.ctx.Done(): // close does it
 	}
 }
@@ -228,21 +241,20 @@ func (b *Bookie) Failed() <-chan error { return b.failures }
 // Address is what others dial.
 func (b *Bookie) Address() string { return b.address }
 
-// Met says where another bookie listens now. After a restart with new addresses of most of them there is no metadata leader to
-// ask, and there will be none before they find one another. Who answers there has to prove who it is. One that is not registered is
-// examined.
+// Met gives the present address of another bookie, which must prove its identity there. If most bookies restart at new addresses,
+// they need this to elect a metadata leader. An unregistered bookie is checked for a duplicate cluster.
 func (b *Bookie) Met(id, address string) {
-	b.book.met(id, address)
-	if address != "" && !b.book.known(id) {
-		b.work.start(func() { b.examine(id, address) })
+	b.book.Met(id, address)
+	if address != "" && !b.book.Known(id) {
+		b.work.Go(func() { b.checkDuplicateCluster(id, address) })
 	}
 }
 
 // BookieID is the id that Init was given.
-func (b *Bookie) BookieID() string { return b.self.bookieID }
+func (b *Bookie) BookieID() string { return b.self.BookieID }
 
 // ClusterID is the id of the cluster.
-func (b *Bookie) ClusterID() string { return b.self.clusterID }
+func (b *Bookie) ClusterID() string { return b.self.ClusterID }
 
 // Ready returns nil when the bookie is registered, runs at least one replica, if it is to get any, and every replica knows a leader and has
 // caught up with it, that of the metadata included.
@@ -250,17 +262,17 @@ func (b *Bookie) Ready(ctx context.Context) error {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		if b.registered.Load() && b.groups.allLed(b.leaving.Load() || b.intake.refuses()) && !b.lacksMetadata() {
+		if b.registered.Load() && b.groups.Ready(b.leaving.Load() || b.readOnly.Refuses()) && !b.lacksMetadata() {
 			return nil
 		}
 		select {
 		case <-tick.C:
-		case <-b.health.failed:
-			return b.health.err()
+		case <-b.health.Failed:
+			return b.health.Err()
 		case <-b.ctx.Done():
-			return errClosed
+			return fault.ErrClosed
 		case <-ctx.Done():
-			return fmt.Errorf("bookie %s is not ready (registered: %t): %w", b.self.bookieID, b.registered.Load(), ctx.Err())
+			return fmt.Errorf("bookie %s is not ready (registered: %t): %w", b.self.BookieID, b.registered.Load(), ctx.Err())
 		}
 	}
 }
@@ -292,32 +304,32 @@ func (b *Bookie) close(ctx context.Context) error {
 	polite, cancel := context.WithTimeout(ctx, politeClose)
 	defer cancel()
 	b.cancel()
-	b.metrics.close()
+	b.metrics.Close()
 	if b.groups != nil && b.server != nil {
-		b.groups.refuse(polite)
+		b.groups.Refuse(polite)
 	}
 	if m := b.meta(); m != nil && b.server != nil {
-		m.transfer(polite)
+		m.Transfer(polite)
 	}
 	if b.server != nil {
 		b.server.Stop() // closes the listener
-		b.lanes.stop()
+		b.lanes.Stop()
 	} else if b.listener != nil {
 		_ = b.listener.Close() // nothing was accepted
 	}
 	var errs []error
 	if b.groups != nil {
-		b.groups.close(ctx)
+		b.groups.Close(ctx)
 	}
-	if b.seat != nil {
-		errs = append(errs, b.seat.close(ctx))
+	if b.member != nil {
+		errs = append(errs, b.member.close(ctx))
 	}
 	if b.links != nil {
-		b.links.close()
-		b.conns.close()
+		b.links.Close()
+		b.conns.Close()
 	}
-	b.work.finish()
-	b.handlers.finish()
+	b.work.Finish()
+	b.handlers.Finish()
 	b.scrubber.wait(ctx)
 	if b.journal != nil {
 		if err := b.journal.Close(); b.journal.Err() == nil { // a poisoned one was reported by Failed

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
+	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/ledger"
 	"geminga/pkg/vfs"
 	"geminga/rpc/bookiepb"
@@ -38,7 +40,7 @@ func testLedgerLife(t *testing.T, c *cluster) {
 		for j := range 4 {
 			p := fmt.Sprintf("entry %d", 4*i+j)
 			want = append(want, p)
-			req = append(req, testAppend(7, 1, ledger.EntryID(4*i+j), p)...)
+			req = append(req, testkit.Append(7, 1, ledger.EntryID(4*i+j), p)...)
 		}
 		if err := s.Send(&bookiepb.AppendRequest{Commands: req}); err != nil {
 			t.Fatal(err)
@@ -85,7 +87,7 @@ func testLedgerLife(t *testing.T, c *cluster) {
 		}
 	}
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpFence, Ledger: 7, Epoch: 2}), bookiepb.Code_OK, 199)
-	c.want(c.execute(1, command(testAppend(7, 1, 200, "late"))), bookiepb.Code_FENCED, 199)
+	c.want(c.execute(1, command(testkit.Append(7, 1, 200, "late"))), bookiepb.Code_FENCED, 199)
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpClose, Ledger: 7, Epoch: 2, Last: 150}), bookiepb.Code_OK, 150)
 	_, res := c.read(c.leader(1), &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 151, Confirmed: 199})
 	c.want(res, bookiepb.Code_NO_ENTRY, 150)
@@ -98,7 +100,7 @@ func testLedgerLife(t *testing.T, c *cluster) {
 	c.want(res, bookiepb.Code_NO_LEDGER, -1)
 }
 
-// command decodes what testAppend encoded.
+// command decodes what testkit.Append encoded.
 func command(b []byte) ledger.Command {
 	c, _, _ := ledger.NextCommand(b)
 	return c
@@ -119,7 +121,7 @@ func testRefusals(t *testing.T, c *cluster) {
 	c.want(c.executeAt(follower, 1, ledger.Command{Op: ledger.OpCreate, Ledger: 1, Epoch: 1}), bookiepb.Code_NOT_LEADER, -1)
 	c.want(c.executeAt(lead, 99, ledger.Command{Op: ledger.OpCreate, Ledger: 1, Epoch: 1}), bookiepb.Code_NO_GROUP, -1)
 
-	flipped := testAppend(1, 1, 0, "x")
+	flipped := testkit.Append(1, 1, 0, "x")
 	flipped[len(flipped)-1] ^= 1
 	for name, tc := range map[string]struct {
 		bookie string
@@ -127,9 +129,9 @@ func testRefusals(t *testing.T, c *cluster) {
 		req    []byte
 		want   bookiepb.Code
 	}{
-		"follower":  {follower, 1, testAppend(1, 1, 0, "x"), bookiepb.Code_NOT_LEADER},
-		"no group":  {lead, 99, testAppend(1, 1, 0, "x"), bookiepb.Code_NO_GROUP},
-		"no ledger": {lead, 1, testAppend(1, 1, 0, "x"), bookiepb.Code_NO_LEDGER},
+		"follower":  {follower, 1, testkit.Append(1, 1, 0, "x"), bookiepb.Code_NOT_LEADER},
+		"no group":  {lead, 99, testkit.Append(1, 1, 0, "x"), bookiepb.Code_NO_GROUP},
+		"no ledger": {lead, 1, testkit.Append(1, 1, 0, "x"), bookiepb.Code_NO_LEDGER},
 		"garbage":   {lead, 1, []byte("\xffnonsense and more of it"), bookiepb.Code_BAD_REQUEST},
 		"checksum":  {lead, 1, flipped, bookiepb.Code_BAD_REQUEST},
 		"cut":       {lead, 1, flipped[:len(flipped)-1], bookiepb.Code_BAD_REQUEST},
@@ -187,12 +189,12 @@ func testLeaderStops(t *testing.T, c *cluster) {
 		}
 	}()
 	for i := range n {
-		if s.Send(&bookiepb.AppendRequest{Commands: testAppend(103, 1, ledger.EntryID(i), fmt.Sprint(i))}) != nil {
+		if s.Send(&bookiepb.AppendRequest{Commands: testkit.Append(103, 1, ledger.EntryID(i), fmt.Sprint(i))}) != nil {
 			break
 		}
 		if i == n/2 {
 			c.nodes[old].server.Stop() // as if killed: nothing is handed over
-			c.nodes[old].links.stop()
+			c.nodes[old].links.Stop()
 		}
 	}
 	var acked int64 = -1
@@ -201,7 +203,7 @@ func testLeaderStops(t *testing.T, c *cluster) {
 	}
 	c.stop(old)
 	for i := range n {
-		if res := c.execute(1, command(testAppend(103, 1, ledger.EntryID(i), fmt.Sprint(i)))); res.Code != bookiepb.Code_OK {
+		if res := c.execute(1, command(testkit.Append(103, 1, ledger.EntryID(i), fmt.Sprint(i)))); res.Code != bookiepb.Code_OK {
 			t.Fatalf("retry of %d: %v", i, res)
 		}
 	}
@@ -214,7 +216,7 @@ func testLeaderStops(t *testing.T, c *cluster) {
 	if len(got) != n || acked >= n {
 		t.Fatalf("%d entries, acked up to %d", len(got), acked)
 	}
-	c.start(old, listen(t, c.nodes[old].addr))
+	c.start(old, testkit.Listen(t, c.nodes[old].addr))
 	c.ready(old)
 }
 
@@ -222,7 +224,7 @@ func testLeaderStops(t *testing.T, c *cluster) {
 func testPowerCutOfAll(t *testing.T, c *cluster) {
 	c.want(c.execute(2, ledger.Command{Op: ledger.OpCreate, Ledger: 104, Epoch: 1}), bookiepb.Code_OK, -1)
 	for i := range 40 {
-		c.want(c.execute(2, command(testAppend(104, 1, ledger.EntryID(i), fmt.Sprint("e", i)))), bookiepb.Code_OK, int64(i))
+		c.want(c.execute(2, command(testkit.Append(104, 1, ledger.EntryID(i), fmt.Sprint("e", i)))), bookiepb.Code_OK, int64(i))
 	}
 	seed := uint64(1)
 	after := map[string]*vfs.Mem{}
@@ -234,7 +236,7 @@ func testPowerCutOfAll(t *testing.T, c *cluster) {
 	for id, b := range c.nodes {
 		b.disk = after[id]
 		b.fs = vfs.NewInject(b.disk)
-		c.start(id, listen(t, b.addr))
+		c.start(id, testkit.Listen(t, b.addr))
 	}
 	for id := range c.nodes {
 		c.ready(id)
@@ -243,11 +245,11 @@ func testPowerCutOfAll(t *testing.T, c *cluster) {
 	if len(got) != 40 || got[39] != "e39" {
 		t.Fatalf("%d entries after the power cut", len(got))
 	}
-	c.want(c.execute(2, command(testAppend(104, 1, 40, "more"))), bookiepb.Code_OK, 40)
+	c.want(c.execute(2, command(testkit.Append(104, 1, 40, "more"))), bookiepb.Code_OK, 40)
 	c.eventually("replicas agree", func() bool {
 		var states []ledger.State
 		for _, b := range c.nodes {
-			st, _ := b.groups.get(2).fsm.state(104)
+			st, _ := b.groups.Get(2).FSM.State(104)
 			states = append(states, st)
 		}
 		return states[0] == states[1] && states[1] == states[2] && states[0].Last == 40
@@ -287,4 +289,14 @@ func testStatus(t *testing.T, c *cluster) {
 			t.Errorf("status of %s: %v", id, st)
 		}
 	}
+}
+
+// A failure may come at any moment of opening and closing.
+func TestFailureBesideOpenAndClose(t *testing.T) {
+	c := newCluster(t, 1, nil)
+	b := c.nodes["a"].Bookie
+	var wg sync.WaitGroup
+	wg.Go(func() { b.fail(errors.New("a test wants it")) })
+	wg.Go(func() { c.stop("a") })
+	wg.Wait()
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"io"
-	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -14,12 +12,12 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials/insecure"
 	grpcmeta "google.golang.org/grpc/metadata"
 
+	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/ledger"
 	"geminga/pkg/vfs"
 	"geminga/rpc/bookiepb"
@@ -31,8 +29,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	// The library may drop a future when it stops: what was committed and not yet applied then. Who waits for one is left behind.
-	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("github.com/hashicorp/raft.(*deferError).Error"))
+	testkit.Main(m)
 }
 
 // cluster is some bookies in this process, on loopback ports, each with a directory and a disk that can be made to
@@ -57,11 +54,6 @@ type testBookie struct {
 	data string
 }
 
-const patience = 60 * time.Second
-
-// testTail is the memory of a journal in tests, which open a thousand: clearing 32 MiB for each is a sixth of their CPU time.
-const testTail = 1 << 20
-
 func newCluster(t testing.TB, n int, change func(*Options)) *cluster {
 	t.Helper()
 	return newClusterOn(t, n, false, change)
@@ -77,7 +69,7 @@ func newClusterOn(t testing.TB, n int, onDisk bool, change func(*Options)) *clus
 	listeners := map[string]net.Listener{}
 	for i := range n {
 		id := string(rune('a' + i))
-		l := listen(t, "127.0.0.1:0")
+		l := testkit.Listen(t, "127.0.0.1:0")
 		listeners[id] = l
 		mem := vfs.NewMem()
 		b := &testBookie{id: id, addr: l.Addr().String(), disk: mem, fs: vfs.NewInject(mem), data: "/data"}
@@ -86,7 +78,7 @@ func newClusterOn(t testing.TB, n int, onDisk bool, change func(*Options)) *clus
 		}
 		c.nodes[id] = b
 		if i < 5 {
-			c.members = append(c.members, Member{id, l.Addr().String()})
+			c.members = append(c.members, Member{ID: id, Address: l.Addr().String()})
 		}
 	}
 	for id, b := range c.nodes {
@@ -103,30 +95,13 @@ func newClusterOn(t testing.TB, n int, onDisk bool, change func(*Options)) *clus
 // join adds a bookie that is no member of the metadata group.
 func (c *cluster) join(id string) {
 	c.t.Helper()
-	l := listen(c.t, "127.0.0.1:0")
+	l := testkit.Listen(c.t, "127.0.0.1:0")
 	mem := vfs.NewMem()
 	b := &testBookie{id: id, addr: l.Addr().String(), disk: mem, fs: vfs.NewInject(mem), data: "/data"}
 	c.nodes[id] = b
 	c.init(b)
 	c.start(id, l)
 	c.ready(id)
-}
-
-// portsGiven keeps a new bookie off the port of one that another test has stopped for a while.
-var portsGiven sync.Map
-
-func listen(t testing.TB, addr string) net.Listener {
-	t.Helper()
-	l, err := net.Listen("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, given := portsGiven.LoadOrStore(l.Addr().String(), true); given && addr != l.Addr().String() {
-		_ = l.Close()
-		return listen(t, addr)
-	}
-	t.Cleanup(func() { portsGiven.Delete(l.Addr().String()) })
-	return l
 }
 
 func (c *cluster) init(b *testBookie) {
@@ -147,25 +122,16 @@ func (c *cluster) options(b *testBookie, l net.Listener) Options {
 			PreferredTimeout: 400 * time.Millisecond, FollowerTimeout: 800 * time.Millisecond, MetadataTimeout: 500 * time.Millisecond,
 			RPCTimeout: 2 * time.Second,
 		},
-		MinFreeSpace: 1, Reserve: 1 << 20, ProbeInterval: 100 * time.Millisecond, LeadAfter: -1, lostAfter: 1,
-		Logger: testLogger(c.t),
+		MinFreeSpace: 1, Reserve: 1 << 20, ProbeInterval: 100 * time.Millisecond, LeadAfter: -1, LostAfter: 1,
+		Logger: testkit.Logger(c.t),
 	}
 	if _, bench := c.t.(*testing.B); !bench {
-		o.Journal.tailSize = testTail
+		o.Journal.TailSize = testkit.TailSize
 	}
 	if c.change != nil {
 		c.change(&o)
 	}
 	return o
-}
-
-func testLogger(t testing.TB) *slog.Logger {
-	w := io.Discard
-	if os.Getenv("BOOKIE_TEST_LOG") != "" {
-		w = os.Stderr
-	}
-	level, _ := strconv.Atoi(os.Getenv("BOOKIE_TEST_LOG"))
-	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: slog.Level(level)})).With("test", t.Name())
 }
 
 // start opens a bookie at its address.
@@ -180,7 +146,7 @@ func (c *cluster) start(id string, l net.Listener) {
 
 func (c *cluster) ready(id string) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 	defer cancel()
 	if err := c.nodes[id].Ready(ctx); err != nil {
 		c.t.Fatal(err)
@@ -219,7 +185,7 @@ func (c *cluster) stop(id string) {
 	if b.Bookie == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 	defer cancel()
 	if err := b.Close(ctx); err != nil {
 		c.t.Errorf("closing %s: %v", id, err)
@@ -285,11 +251,11 @@ func (c *cluster) leader(group ledger.GroupID, not ...string) string {
 			if b.Bookie == nil || containsString(not, id) {
 				continue
 			}
-			if group == ledger.MetadataGroup && b.meta() != nil && b.meta().isReady() {
+			if group == ledger.MetadataGroup && b.meta() != nil && b.meta().IsReady() {
 				found = id
 				return true
 			}
-			if g := b.groups.get(group); group != 0 && g != nil && g.isReady() {
+			if g := b.groups.Get(group); group != 0 && g != nil && g.IsReady() {
 				found = id
 				return true
 			}
@@ -310,16 +276,7 @@ func containsString(list []string, s string) bool {
 
 func (c *cluster) eventually(what string, cond func() bool) {
 	c.t.Helper()
-	deadline := time.After(patience)
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for !cond() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			c.t.Fatalf("did not come true: %s", what)
-		}
-	}
+	testkit.Eventually(c.t, what, cond)
 }
 
 // execute runs one command at the group's leader until the outcome is known.
@@ -339,7 +296,7 @@ func (c *cluster) execute(group ledger.GroupID, cmd ledger.Command) *bookiepb.Re
 }
 
 func (c *cluster) executeAt(id string, group ledger.GroupID, cmd ledger.Command) *bookiepb.Result {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 	defer cancel()
 	resp, err := c.bookie(id).Execute(ctx, &bookiepb.ExecuteRequest{Group: uint32(group), Command: cmd.AppendTo(nil)})
 	if err != nil {
@@ -369,7 +326,7 @@ func (c *cluster) openStream(ctx context.Context, id string, group ledger.GroupI
 // read reads from one bookie.
 func (c *cluster) read(id string, req *bookiepb.ReadRequest) ([]string, *bookiepb.Result) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 	defer cancel()
 	if req.MaxEntries == 0 {
 		req.MaxEntries = 1 << 20

@@ -9,13 +9,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/raft"
 	"go.opentelemetry.io/otel/sdk/metric"
 
-	"geminga/pkg/bubble"
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/runindex"
+	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
 	"geminga/rpc/bookiepb"
@@ -24,22 +24,22 @@ import (
 // spoil changes the state of a replica behind its back, as a flipped bit would.
 func (c *cluster) spoil(id string, cmd ledger.Command) {
 	c.t.Helper()
-	f := c.nodes[id].groups.get(1).fsm
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	res, change := f.machine.Apply(&cmd)
+	f := c.nodes[id].groups.Get(1).FSM
+	x, thaw := f.Freeze()
+	defer thaw()
+	res, change := f.Machine.Apply(&cmd)
 	if res.Err != nil {
 		c.t.Fatal(res.Err)
 	}
-	f.index.update(cmd.Ledger, change, run{index: 3, offset: 1, length: uint32(len(cmd.Body))})
+	x.Update(cmd.Ledger, change, runindex.Run{Index: 3, Offset: 1, Length: uint32(len(cmd.Body))})
 }
 
 // compareAll has each bookie compare once.
 func (c *cluster) compareAll() (errs map[string]error) {
 	errs = map[string]error{}
 	for id, b := range c.nodes {
-		if g := b.groups.get(1); g != nil {
-			errs[id] = g.compare(c.t.Context())
+		if g := b.groups.Get(1); g != nil {
+			errs[id] = g.Compare(c.t.Context())
 		}
 	}
 	return errs
@@ -73,7 +73,7 @@ func TestDifferentStateIsRepaired(t *testing.T) {
 			if !leads {
 				victim, _ = c.follower()
 			}
-			before := c.nodes[victim].groups.get(1)
+			before := c.nodes[victim].groups.Get(1)
 			c.spoil(victim, ledger.Command{Op: ledger.OpClose, Ledger: 7, Last: 9})
 			if !leads { // else one of the others might be given it
 				more := c.write(8, 3, 4)
@@ -88,10 +88,10 @@ func TestDifferentStateIsRepaired(t *testing.T) {
 			}
 			c.compareAll()
 			c.eventually("it has begun again", func() bool {
-				g := c.nodes[victim].groups.get(1)
-				return g != nil && g != before && g.fill.whole.Load()
+				g := c.nodes[victim].groups.Get(1)
+				return g != nil && g != before && g.Filler.Complete.Load()
 			})
-			if err := before.health.err(); !errors.Is(err, errDiffers) {
+			if err := before.Health.Err(); !errors.Is(err, fault.ErrStateDiffers) {
 				t.Errorf("stopped by %v", err)
 			}
 			c.serves(victim, 7, want)
@@ -101,7 +101,7 @@ func TestDifferentStateIsRepaired(t *testing.T) {
 						return false
 					}
 				}
-				return c.nodes[victim].groups.get(1) != nil
+				return c.nodes[victim].groups.Get(1) != nil
 			})
 			c.serves(victim, 7, append(want, c.write(7, 20, 3)...))
 			differences := int64(0)
@@ -131,16 +131,16 @@ func TestWhatAWrongStateGaveUpIsFetched(t *testing.T) {
 		var proposal []byte
 		for id := range want {
 			want[id] = append(want[id], fmt.Sprintf("ledger %d, entry %d: %01000d", id, i, i))
-			proposal = append(proposal, testAppend(id, 1, i, want[id][i])...)
+			proposal = append(proposal, testkit.Append(id, 1, i, want[id][i])...)
 		}
-		if err := c.nodes[c.leader(1)].groups.get(1).raft.Apply(proposal, patience).Error(); err != nil {
+		if err := c.nodes[c.leader(1)].groups.Get(1).Raft.Apply(proposal, testkit.Patience).Error(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for id := range want {
 		c.serves(victim, id, want[id])
 	}
-	before := c.nodes[victim].groups.get(1)
+	before := c.nodes[victim].groups.Get(1)
 	c.spoil(victim, ledger.Command{Op: ledger.OpDelete, Ledger: 8})
 	c.spoil(victim, ledger.Command{Op: ledger.OpDelete, Ledger: 9})
 	c.compact(victim)
@@ -149,8 +149,8 @@ func TestWhatAWrongStateGaveUpIsFetched(t *testing.T) {
 	}
 	c.compareAll()
 	c.eventually("it has begun again", func() bool {
-		g := c.nodes[victim].groups.get(1)
-		return g != nil && g != before && g.fill.whole.Load()
+		g := c.nodes[victim].groups.Get(1)
+		return g != nil && g != before && g.Filler.Complete.Load()
 	})
 	for id := range want {
 		c.serves(victim, id, want[id])
@@ -169,10 +169,10 @@ func TestCompareWhileWriting(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	for id, b := range c.nodes {
-		g := b.groups.get(1)
+		g := b.groups.Get(1)
 		wg.Go(func() {
 			for range 3 {
-				if err := g.compare(t.Context()); err != nil {
+				if err := g.Compare(t.Context()); err != nil {
 					t.Errorf("%s: %v", id, err)
 				}
 			}
@@ -209,7 +209,7 @@ func TestNoMajorityJudgesNobody(t *testing.T) {
 	}
 	c.compareAll()
 	for id, b := range c.nodes {
-		if g := b.groups.get(1); g == nil || !g.health.ok() {
+		if g := b.groups.Get(1); g == nil || !g.Health.OK() {
 			t.Errorf("%s has stopped", id)
 		}
 	}
@@ -229,72 +229,31 @@ func TestOtherEntriesAreReplaced(t *testing.T) {
 	victim, _ := c.follower()
 	c.serves(victim, 7, want)
 	c.compact(victim)
-	g := c.nodes[victim].groups.get(1)
-	at, err := g.fsm.find(7, 5)
-	if err != nil || !at.found {
+	g := c.nodes[victim].groups.Get(1)
+	at, err := g.FSM.Find(7, 5)
+	if err != nil || !at.Found {
 		t.Fatal(at, err)
 	}
-	r := at.run
+	r := at.Run
 	other := []byte(want[5])
 	slices.Reverse(other)
 	body := ledger.AppendEntry(nil, other)
-	if len(body) != int(r.length) {
-		t.Fatal(len(body), r.length)
+	if len(body) != int(r.Length) {
+		t.Fatal(len(body), r.Length)
 	}
-	err = g.store.group.Keep([]journal.Kept{{Index: r.index, Term: 1, Pieces: []journal.Piece{r.piece()}, Data: body}})
+	err = g.Store.Group.Keep([]journal.Kept{{Index: r.Index, Term: 1, Pieces: []journal.Piece{r.Piece()}, Data: body}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got, _ := c.read(victim, &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 5, Confirmed: 5}); got[0] != string(other) {
 		t.Fatal("the entry is not spoilt")
 	}
-	if wrong := g.verifySums(t.Context(), 1<<40); wrong != 1 {
+	if wrong := g.Filler.VerifySums(t.Context(), 1<<40); wrong != 1 {
 		t.Fatalf("%d ledgers are wrong", wrong)
 	}
-	c.eventually("it is right again", func() bool { return !g.fill.doubt.withholds(7) })
+	c.eventually("it is right again", func() bool { return !g.Filler.Quarantine.Withholds(7) })
 	c.serves(victim, 7, want)
-	if wrong := g.verifySums(t.Context(), 1<<40); wrong != 0 {
+	if wrong := g.Filler.VerifySums(t.Context(), 1<<40); wrong != 0 {
 		t.Errorf("%d ledgers are wrong", wrong)
 	}
-}
-
-// The state as of an index is that between its command and the next, whoever asks before or waits for it.
-func TestStateAtAnIndex(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		f := newFSM(newHealth(nil))
-		apply := func(index uint64, c ledger.Command) {
-			f.ApplyBatch([]*raft.Log{{Index: index, Type: raft.LogCommand, Data: c.AppendTo(nil)}})
-		}
-		apply(1, ledger.Command{Op: ledger.OpCreate, Ledger: 1, Epoch: 1})
-		got := make([]int, 4)
-		done := make(chan uint64, 3)
-		for _, index := range []uint64{1, 2, 3} {
-			go func() {
-				s, err := f.at(t.Context(), index)
-				if err == nil {
-					got[index] = s.machine.Len()
-				}
-				done <- index
-			}()
-			synctest.Wait()
-		}
-		f.ApplyBatch([]*raft.Log{ // 3 has no command
-			{Index: 2, Type: raft.LogCommand, Data: (&ledger.Command{Op: ledger.OpCreate, Ledger: 2, Epoch: 1}).AppendTo(nil)},
-			{Index: 4, Type: raft.LogCommand, Data: (&ledger.Command{Op: ledger.OpCreate, Ledger: 3, Epoch: 1}).AppendTo(nil)},
-		})
-		for range 3 {
-			<-done
-		}
-		if got[1] != 1 || got[2] != 2 || got[3] != 2 {
-			t.Errorf("%v ledgers by index", got)
-		}
-		if _, err := f.at(t.Context(), 3); !errors.Is(err, errPassed) {
-			t.Error(err)
-		}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		if _, err := f.at(ctx, 9); !errors.Is(err, context.DeadlineExceeded) || len(f.moments) != 0 {
-			t.Error(err, f.moments)
-		}
-	})
 }

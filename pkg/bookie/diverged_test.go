@@ -3,7 +3,6 @@ package bookie
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -12,16 +11,20 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"geminga/pkg/bookie/groupstate"
+	"geminga/pkg/bookie/mend"
+	"geminga/pkg/bookie/raftnode"
+	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
-	"geminga/pkg/vfs"
+	"geminga/pkg/metadata"
 )
 
 // edit changes what a stopped bookie has of group 1.
 func (c *cluster) edit(id string, change func(g *journal.Group)) {
 	c.t.Helper()
 	b := c.nodes[id]
-	j, err := journal.Open(journal.Options{Dir: filepath.Join(b.data, "journal"), FS: b.disk, SegmentSize: 4 << 20, SyncData: true, WriteDeadline: time.Minute, TailSize: testTail})
+	j, err := journal.Open(journal.Options{Dir: filepath.Join(b.data, "journal"), FS: b.disk, SegmentSize: 4 << 20, SyncData: true, WriteDeadline: time.Minute, TailSize: testkit.TailSize})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -34,7 +37,7 @@ func (c *cluster) edit(id string, change func(g *journal.Group)) {
 // setTerm makes a replica believe that it has heard of a term.
 func (c *cluster) setTerm(g *journal.Group, term uint64) {
 	c.t.Helper()
-	if err := g.SetStable([]byte(termKey), binary.BigEndian.AppendUint64(nil, term)); err != nil {
+	if err := g.SetStable([]byte(raftnode.TermKey), binary.BigEndian.AppendUint64(nil, term)); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -42,7 +45,7 @@ func (c *cluster) setTerm(g *journal.Group, term uint64) {
 // strays adds n appends to the log of a replica, in a term that it led in alone. It returns that term.
 func (c *cluster) strays(g *journal.Group, n int, data func(i ledger.EntryID) []byte) uint64 {
 	c.t.Helper()
-	v, err := g.GetStable([]byte(termKey))
+	v, err := g.GetStable([]byte(raftnode.TermKey))
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -75,7 +78,7 @@ func TestDivergedReplicaStartsAgain(t *testing.T) {
 	c.stopAll()
 	var term uint64
 	c.edit(away, func(g *journal.Group) {
-		term = c.strays(g, 100, func(ledger.EntryID) []byte { return testAppend(7, 1, 10, "never committed") })
+		term = c.strays(g, 100, func(ledger.EntryID) []byte { return testkit.Append(7, 1, 10, "never committed") })
 	})
 	for _, id := range others {
 		c.edit(id, func(g *journal.Group) { c.setTerm(g, term+5) })
@@ -91,7 +94,7 @@ func TestDivergedReplicaStartsAgain(t *testing.T) {
 	c.whole(away)
 	want = append(want, c.write(7, 30, 5)...)
 	c.serves(away, 7, want)
-	if err := c.nodes[away].health.err(); err != nil {
+	if err := c.nodes[away].health.Err(); err != nil {
 		t.Errorf("the bookie failed: %v", err)
 	}
 }
@@ -121,15 +124,15 @@ func testDivergedReplica(t *testing.T, forgotten bool) {
 	lead := c.leader(1)
 	var own []journal.Record
 	c.edit(away, func(g *journal.Group) {
-		for i := g.LastIndex() + 1; i <= c.nodes[lead].groups.get(1).store.group.LastIndex(); i++ {
+		for i := g.LastIndex() + 1; i <= c.nodes[lead].groups.Get(1).Store.Group.LastIndex(); i++ {
 			var rec journal.Record
-			if err := c.nodes[lead].groups.get(1).store.group.Get(i, &rec); err != nil {
+			if err := c.nodes[lead].groups.Get(1).Store.Group.Get(i, &rec); err != nil {
 				t.Fatal(err)
 			}
 			rec.Term--
 			if bytes.Contains(rec.Data, []byte("ledger 7, ")) {
 				entry := ledger.EntryID(10 + len(own))
-				rec.Data = testAppend(7, 1, entry, fmt.Sprintf("ledger 7, entry %d: %01000d", entry, 666))
+				rec.Data = testkit.Append(7, 1, entry, fmt.Sprintf("ledger 7, entry %d: %01000d", entry, 666))
 				own = append(own, rec)
 			}
 			if err := g.Append([]journal.Record{rec}); err != nil {
@@ -138,13 +141,13 @@ func testDivergedReplica(t *testing.T, forgotten bool) {
 		}
 	})
 	b := c.nodes[away]
-	snaps, err := openSnapshotStore(b.disk, snapshotDir(b.data, 1), testLogger(t))
+	snaps, err := groupstate.OpenSnapshotStore(b.disk, groupstate.SnapshotDir(b.data, 1), testkit.Logger(t))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for other := range c.nodes {
 		if other != away && other != lead {
-			if _, err := c.nodes[other].links.fetchSnapshot(t.Context(), lead, 1, own[len(own)-1].Index, snaps); err != nil {
+			if _, err := (&mend.Rebuild{Links: c.nodes[other].links, Info: metadata.GroupInfo{ID: 1}}).FetchSnapshot(t.Context(), lead, own[len(own)-1].Index, snaps); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -163,41 +166,6 @@ func testDivergedReplica(t *testing.T, forgotten bool) {
 	c.whole(away)
 }
 
-// The log of a replica disagrees with a snapshot that it is sent. Until it has ended, to start again, some still read from it: they do
-// not get what the log has where the snapshot has something else.
-func TestDivergedReplicaIsReadAsItWas(t *testing.T) {
-	create := (&ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}).AppendTo(nil)
-	logOf := func(term uint64, payload string) []*raft.Log {
-		return []*raft.Log{
-			{Index: 1, Term: 1, Type: raft.LogCommand, Data: create},
-			{Index: 2, Term: term, Type: raft.LogCommand, Data: testAppend(7, 1, 0, payload)},
-		}
-	}
-	s, f, leader := testStore(t, openJournal(t, vfs.NewMem()).Group(3), 1), newFSM(newHealth(nil)), newFSM(newHealth(nil))
-	own := logOf(1, "never committed")
-	if err := s.StoreLogs(own); err != nil {
-		t.Fatal(err)
-	}
-	f.ApplyBatch(own[:1])
-	leader.ApplyBatch(logOf(2, "what all agreed"))
-	if err := writeSnapshot(s.snapshots, leader, 2, 2); err != nil {
-		t.Fatal(err)
-	}
-	newest, _ := s.snapshots.newest()
-	locked := &lockedSnapshots{SnapshotStore: s.snapshots, log: s, diverged: f.health.fail}
-	_, state, err := locked.Open(newest.ID)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := f.Restore(state); !errors.Is(err, errDiverged) {
-		t.Errorf("the snapshot is taken over: %v", err)
-	}
-	if at, err := f.find(7, 0); err != nil || at.found {
-		body, _ := s.body(at.run)
-		t.Errorf("entry 0 reads %q, %v", body, err)
-	}
-}
-
 // A replica comes back with entries that nobody else has, and one of them is damaged: so it begins again with a snapshot of its leader. It is
 // killed when it has that, before its log is gone. The next try does not take the log for what the snapshot names: its entries may be whole,
 // and of the right size.
@@ -212,7 +180,7 @@ func TestRepairOfADivergedReplicaIsCutShort(t *testing.T) {
 	var damaged journal.Held
 	c.edit(away, func(g *journal.Group) {
 		term = c.strays(g, 20, func(i ledger.EntryID) []byte {
-			return testAppend(7, 1, 10+i, fmt.Sprintf("ledger %d, entry %d: %01000d", 7, 10+i, 0))
+			return testkit.Append(7, 1, 10+i, fmt.Sprintf("ledger %d, entry %d: %01000d", 7, 10+i, 0))
 		})
 		last = g.LastIndex()
 		g.Held(func(h journal.Held) bool {
@@ -235,13 +203,13 @@ func TestRepairOfADivergedReplicaIsCutShort(t *testing.T) {
 	want = append(want, c.write(7, 10, 10)...)
 	c.create(8)
 	c.write(8, 0, 20) // so that a snapshot has more than there was here
-	snaps, err := openSnapshotStore(b.disk, snapshotDir(b.data, 1), testLogger(t))
+	snaps, err := groupstate.OpenSnapshotStore(b.disk, groupstate.SnapshotDir(b.data, 1), testkit.Logger(t))
 	if err != nil {
 		t.Fatal(err)
 	}
 	leader := c.leader(1)
 	follower := others[(slices.Index(others, leader)+1)%2]
-	if _, err := c.nodes[follower].links.fetchSnapshot(t.Context(), leader, 1, last, snaps); err != nil {
+	if _, err := (&mend.Rebuild{Links: c.nodes[follower].links, Info: metadata.GroupInfo{ID: 1}}).FetchSnapshot(t.Context(), leader, last, snaps); err != nil {
 		t.Fatal(err)
 	}
 	c.start(away, nil)

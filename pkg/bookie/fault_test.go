@@ -15,6 +15,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"geminga/pkg/bookie/datadir"
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
 	"geminga/pkg/metadata"
@@ -32,20 +35,20 @@ func TestHungDiskOfTheLeader(t *testing.T) {
 	hang := c.nodes[old].fs.HangIf(vfs.Kinds(vfs.OpSync))
 	defer hang.Release()
 	res := make(chan *bookiepb.Result, 1)
-	go func() { res <- c.executeAt(old, 1, command(testAppend(7, 1, 0, "x"))) }()
+	go func() { res <- c.executeAt(old, 1, command(testkit.Append(7, 1, 0, "x"))) }()
 	select {
 	case err := <-c.nodes[old].Failed():
-		if !errors.Is(err, ErrStore) || !errors.Is(err, journal.ErrPoisoned) {
+		if !errors.Is(err, fault.ErrStore) || !errors.Is(err, journal.ErrPoisoned) {
 			t.Errorf("failed with %v", err)
 		}
-	case <-time.After(patience):
+	case <-time.After(testkit.Patience):
 		t.Fatal("the bookie does not notice that its disk hangs")
 	}
 	if r := <-res; r.Code != bookiepb.Code_UNKNOWN {
 		t.Errorf("the append on the hung disk: %v", r)
 	}
 	next := c.leader(1, old)
-	res2 := c.executeAt(next, 1, command(testAppend(7, 1, 0, "x")))
+	res2 := c.executeAt(next, 1, command(testkit.Append(7, 1, 0, "x")))
 	c.want(res2, bookiepb.Code_OK, 0)
 	hang.Release()
 }
@@ -74,7 +77,7 @@ func testFrozenFollower(t *testing.T, c *cluster) {
 	hang := c.nodes[follower].fs.HangIf(vfs.Kinds(vfs.OpSync))
 	defer hang.Release()
 	for i := range 30 {
-		res := c.execute(1, command(testAppend(101, 1, ledger.EntryID(i), "x")))
+		res := c.execute(1, command(testkit.Append(101, 1, ledger.EntryID(i), "x")))
 		if res.Code != bookiepb.Code_OK {
 			t.Fatalf("append %d: %v", i, res)
 		}
@@ -96,9 +99,9 @@ func testLaggingFollower(t *testing.T, c *cluster) {
 	const n = 10 // 8 of them are above the default limit of gRPC
 	large := strings.Repeat("0123456789abcdef", 520<<10/16)
 	for i := range n {
-		c.want(c.execute(1, command(testAppend(102, 1, ledger.EntryID(i), large))), bookiepb.Code_OK, int64(i))
+		c.want(c.execute(1, command(testkit.Append(102, 1, ledger.EntryID(i), large))), bookiepb.Code_OK, int64(i))
 	}
-	c.start(follower, listen(t, c.nodes[follower].addr))
+	c.start(follower, testkit.Listen(t, c.nodes[follower].addr))
 	c.eventually("the follower catches up", func() bool {
 		got, res := c.read(follower, &bookiepb.ReadRequest{Group: 1, Ledger: 102, First: n - 2, Confirmed: n - 1})
 		return res.Code == bookiepb.Code_OK && len(got) == 2 && got[1] == large
@@ -114,17 +117,17 @@ func TestUnreadableIsNotAbsent(t *testing.T) {
 	marker := "the quick brown fox"
 	for i := range n {
 		p := strings.Repeat(fmt.Sprintf("%s %d ", marker, i), 200)
-		c.want(c.execute(1, command(testAppend(7, 1, ledger.EntryID(i), p))), bookiepb.Code_OK, int64(i))
+		c.want(c.execute(1, command(testkit.Append(7, 1, ledger.EntryID(i), p))), bookiepb.Code_OK, int64(i))
 	}
 	lead := c.leader(1)
 	victim := map[string]string{"a": "b", "b": "c", "c": "a"}[lead]
 	c.eventually("the victim has applied all", func() bool {
-		st, ok := c.nodes[victim].groups.get(1).fsm.state(7)
+		st, ok := c.nodes[victim].groups.Get(1).FSM.State(7)
 		return ok && st.Last == n-1
 	})
 	c.stop(victim)
 	damage(t, c.nodes[victim].disk, fmt.Sprintf("%s 3 ", marker))
-	c.start(victim, listen(t, c.nodes[victim].addr))
+	c.start(victim, testkit.Listen(t, c.nodes[victim].addr))
 	// Either the journal finds it when it opens the group, or raft when it replays it. Until the others have helped, the
 	// replica says nothing about what there is; it repairs itself.
 	c.eventually("the damage is repaired", func() bool {
@@ -139,7 +142,7 @@ func TestUnreadableIsNotAbsent(t *testing.T) {
 		}
 		return len(got) == n
 	})
-	if g := c.nodes[victim].groups.get(1); g.store.group.FirstIndex() == 1 {
+	if g := c.nodes[victim].groups.Get(1); g.Store.Group.FirstIndex() == 1 {
 		t.Error("the damaged log is still there")
 	}
 	select {
@@ -157,12 +160,12 @@ func TestUnreadableIsNotAbsent(t *testing.T) {
 func TestUnreadableWhileRunning(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.Journal.SegmentSize = 64 << 10 })
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
-	g := c.nodes["a"].groups.get(1)
-	c.want(c.execute(1, command(testAppend(7, 1, 0, "good", "spoilt", "good"))), bookiepb.Code_OK, 2)
+	g := c.nodes["a"].groups.Get(1)
+	c.want(c.execute(1, command(testkit.Append(7, 1, 0, "good", "spoilt", "good"))), bookiepb.Code_OK, 2)
 	// As if the record came back from the disk with other bytes: the index points at what does not check.
-	g.fsm.mu.Lock()
-	g.fsm.index.tail[7][0].offset -= 3
-	g.fsm.mu.Unlock()
+	x, thaw := g.FSM.Freeze()
+	x.Tail[7][0].Offset -= 3
+	thaw()
 	_, res := c.read("a", &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 1, Confirmed: 2})
 	c.want(res, bookiepb.Code_UNREADABLE, 2)
 	_, res = c.read("a", &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 3, Confirmed: 3})
@@ -216,7 +219,7 @@ func (c *cluster) wiped(n *testBookie) Options {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	o := c.options(n, listen(c.t, n.addr))
+	o := c.options(n, testkit.Listen(c.t, n.addr))
 	o.MetadataDir = metadataDir
 	return o
 }
@@ -233,13 +236,13 @@ func TestWipedBookieIsRefused(t *testing.T) {
 	}
 	select {
 	case err := <-victim.Failed():
-		if !errors.Is(err, ErrIdentity) || !strings.Contains(err.Error(), "new id") {
+		if !errors.Is(err, fault.ErrIdentity) || !strings.Contains(err.Error(), "new id") {
 			t.Errorf("failed with %v", err)
 		}
-	case <-time.After(patience):
+	case <-time.After(testkit.Patience):
 		t.Fatal("a wiped bookie runs under its old id")
 	}
-	if victim.meta().raft.LastIndex() > 1 {
+	if victim.meta().Raft.LastIndex() > 1 {
 		t.Errorf("the metadata leader sent entries to a wiped member")
 	}
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
@@ -251,7 +254,7 @@ func TestWipedBookieIsSilent(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	victim := c.nodes["c"]
 	o := c.wiped(victim)
-	o.Dial = func(context.Context, string) (net.Conn, error) { return nil, errUnavailable } // so it learns nothing
+	o.Dial = func(context.Context, string) (net.Conn, error) { return nil, fault.ErrUnavailable } // so it learns nothing
 	var err error
 	if victim.Bookie, err = Open(context.Background(), o); err != nil {
 		t.Fatal(err)
@@ -261,7 +264,7 @@ func TestWipedBookieIsSilent(t *testing.T) {
 		if err == nil {
 			t.Fatal("a wiped bookie counts as alive")
 		}
-		return errors.Is(err, ErrIdentity)
+		return errors.Is(err, fault.ErrIdentity)
 	})
 }
 
@@ -269,12 +272,12 @@ func TestWipedBookieIsSilent(t *testing.T) {
 func TestStrangersAreRefused(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	a := c.nodes["a"]
-	term := a.groups.get(1).raft.CurrentTerm()
-	for name, id := range map[string]identity{
+	term := a.groups.Get(1).Raft.CurrentTerm()
+	for name, id := range map[string]datadir.Identity{
 		"nobody":          {},
-		"another cluster": {clusterID: "other", bookieID: "a", instance: a.self.instance},
-		"unknown id":      {clusterID: "test", bookieID: "stranger", instance: "i"},
-		"wrong instance":  {clusterID: "test", bookieID: "a", instance: "i"},
+		"another cluster": {ClusterID: "other", BookieID: "a", Instance: a.self.Instance},
+		"unknown id":      {ClusterID: "test", BookieID: "stranger", Instance: "i"},
+		"wrong instance":  {ClusterID: "test", BookieID: "a", Instance: "i"},
 	} {
 		raftClient := bookiepb.NewRaftClient(c.conn("a"))
 		conn, err := net.Dial("tcp", a.Address())
@@ -283,18 +286,18 @@ func TestStrangersAreRefused(t *testing.T) {
 		}
 		defer conn.Close()
 		lane := bookiepb.NewLane(conn)
-		if hello, err := lane.Call(id.hello()); err == nil && hello.GetError() == "" {
+		if hello, err := lane.Call(id.Hello()); err == nil && hello.GetError() == "" {
 			t.Errorf("%s: %v %v", name, hello, err)
 		}
 		err = errors.Join(lane.PutRequest(&bookiepb.RaftRequest{Group: 1, ClusterId: "test", Body: &bookiepb.RaftRequest_AppendEntries{
 			AppendEntries: &bookiepb.AppendEntries{
-				Header: &bookiepb.RaftHeader{ProtocolVersion: 3, Id: []byte(id.bookieID), Addr: []byte(id.bookieID)}, Term: term + 100,
+				Header: &bookiepb.RaftHeader{ProtocolVersion: 3, Id: []byte(id.BookieID), Addr: []byte(id.BookieID)}, Term: term + 100,
 			},
 		}}), lane.Flush()) // the other end may be closed by now
 		if resp, rerr := lane.ReadResponse(); rerr == nil {
 			t.Errorf("%s: %v, after %v", name, resp, err)
 		}
-		snapshot, err := raftClient.InstallSnapshot(id.outgoing(t.Context()))
+		snapshot, err := raftClient.InstallSnapshot(id.Outgoing(t.Context()))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -303,7 +306,7 @@ func TestStrangersAreRefused(t *testing.T) {
 			t.Errorf("%s: snapshot: %v %v", name, resp, err)
 		}
 	}
-	if now := a.groups.get(1).raft.CurrentTerm(); now != term {
+	if now := a.groups.Get(1).Raft.CurrentTerm(); now != term {
 		t.Errorf("term %d, before %d", now, term)
 	}
 }
@@ -315,7 +318,7 @@ func TestReadOnlyWhenNearlyFull(t *testing.T) {
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
 	b.disk.SetCapacity(7 << 20)
 	b.checkSpace()
-	c.want(c.execute(1, command(testAppend(7, 1, 0, "x"))), bookiepb.Code_READ_ONLY, -1)
+	c.want(c.execute(1, command(testkit.Append(7, 1, 0, "x"))), bookiepb.Code_READ_ONLY, -1)
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpClose, Ledger: 7, Epoch: 1, Last: -1}), bookiepb.Code_OK, -1)
 	b.disk.SetCapacity(100 << 20)
 	b.checkSpace()
@@ -329,7 +332,7 @@ func TestFullDiskPostponesAReplica(t *testing.T) {
 	c.fill(1, 7, 1)
 	b := c.nodes["a"]
 	b.fs.FailIf(vfs.Kinds(vfs.OpWrite), vfs.ErrNoSpace)
-	b.groups.ensure(metadata.GroupInfo{ID: 9, Replicas: []string{"a"}})
+	b.groups.Ensure(metadata.GroupInfo{ID: 9, Replicas: []string{"a"}})
 	select {
 	case err := <-b.Failed():
 		t.Fatalf("the whole bookie failed: %v", err)
@@ -362,50 +365,24 @@ func TestReadOnlyWhenTheJournalsDiskIsNearlyFull(t *testing.T) {
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
 	disk.full.Store(true)
 	b.checkSpace()
-	c.want(c.execute(1, command(testAppend(7, 1, 0, "x"))), bookiepb.Code_READ_ONLY, -1)
+	c.want(c.execute(1, command(testkit.Append(7, 1, 0, "x"))), bookiepb.Code_READ_ONLY, -1)
 	disk.full.Store(false)
 	b.checkSpace()
-	c.want(c.execute(1, command(testAppend(7, 1, 0, "x"))), bookiepb.Code_OK, 0)
-}
-
-// The watchdog counts the time in which it looked: not idle time, and not a time in which the process was stopped.
-func TestStallCountsWatchedTime(t *testing.T) {
-	var s stall
-	now := time.Unix(1000, 0)
-	for i, step := range []struct {
-		after    time.Duration
-		busy     bool
-		progress uint64
-		want     time.Duration
-	}{
-		{0, true, 5, 0},
-		{time.Second, true, 5, time.Second},
-		{time.Second, true, 5, 2 * time.Second},
-		{time.Hour, true, 5, 2*time.Second + maxLook},
-		{time.Second, true, 6, 0},
-		{time.Second, true, 6, time.Second},
-		{time.Second, false, 6, 0},
-		{time.Hour, true, 6, maxLook},
-	} {
-		now = now.Add(step.after)
-		if got := s.look(now, step.busy, step.progress); got != step.want {
-			t.Errorf("look %d: %v, want %v", i, got, step.want)
-		}
-	}
+	c.want(c.execute(1, command(testkit.Append(7, 1, 0, "x"))), bookiepb.Code_OK, 0)
 }
 
 func TestGroupStalledReportsFailure(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.StallTimeout = 100 * time.Millisecond })
-	g := c.nodes["a"].groups.get(1)
-	g.fsm.mu.Lock() // the machine stands still
-	defer g.fsm.mu.Unlock()
+	g := c.nodes["a"].groups.Get(1)
+	_, thaw := g.FSM.Freeze() // the machine stands still
+	defer thaw()
 	go c.executeAt("a", 1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1})
 	select {
 	case err := <-c.nodes["a"].Failed():
-		if !errors.Is(err, ErrStalled) {
+		if !errors.Is(err, fault.ErrStalled) {
 			t.Errorf("failed with %v", err)
 		}
-	case <-time.After(patience):
+	case <-time.After(testkit.Patience):
 		t.Fatal("the watchdog does not see it")
 	}
 }
@@ -420,7 +397,7 @@ func TestHungDiskDoesNotKeepTheProcess(t *testing.T) {
 	go func() { c.executeAt("a", 1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}) }()
 	select {
 	case <-b.Failed():
-	case <-time.After(patience):
+	case <-time.After(testkit.Patience):
 		t.Fatal("the bookie does not notice that its disk hangs")
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
@@ -429,13 +406,13 @@ func TestHungDiskDoesNotKeepTheProcess(t *testing.T) {
 	go func() { closed <- b.Close(ctx) }()
 	select {
 	case <-closed:
-	case <-time.After(patience):
+	case <-time.After(testkit.Patience):
 		t.Error("the bookie waits for its disk")
 	}
 	b.Bookie = nil
 	hang.Release()
 	c.eventually("it ends when the disk goes on", func() bool {
-		lock, err := b.disk.Lock(filepath.Join(b.data, lockFile))
+		lock, err := b.disk.Lock(filepath.Join(b.data, datadir.LockFile))
 		return err == nil && lock.Close() == nil
 	})
 }
@@ -444,10 +421,10 @@ func TestHungDiskDoesNotKeepTheProcess(t *testing.T) {
 func TestHungReserve(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.Reserve, o.Journal.WriteTimeout = 1<<20, 3*time.Second })
 	b := c.nodes["a"]
-	hang := b.fs.HangIf(func(op vfs.Op) bool { return op.Kind == vfs.OpPreallocate && op.Name == reserveFile })
+	hang := b.fs.HangIf(func(op vfs.Op) bool { return op.Kind == vfs.OpPreallocate && op.Name == datadir.ReserveFile })
 	defer hang.Release()
 	b.setFree(0)
-	b.reserve.release()
+	b.reserve.Release()
 	b.disk.SetCapacity(1 << 50)
 	<-hang.Reached()
 	b.fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".seg") }, nil)
@@ -457,7 +434,7 @@ func TestHungReserve(t *testing.T) {
 		if !errors.Is(err, journal.ErrPoisoned) {
 			t.Error(err)
 		}
-	case <-time.After(patience):
+	case <-time.After(testkit.Patience):
 		t.Error("nobody says that the journal has failed")
 	}
 }

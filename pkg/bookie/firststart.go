@@ -11,6 +11,10 @@ import (
 	"slices"
 	"time"
 
+	"geminga/pkg/bookie/datadir"
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/peers"
+	"geminga/pkg/lifetime"
 	"geminga/pkg/metadata"
 	"geminga/pkg/vfs"
 )
@@ -34,21 +38,18 @@ type FirstStartOptions struct {
 // shows nothing: it waits until ctx ends. A directory that is prepared is left alone.
 func FirstStart(ctx context.Context, o FirstStartOptions) error {
 	disk := vfs.Disk{}
-	if _, err := readCluster(disk, o.DataDir); !errors.Is(err, ErrNotInitialized) {
+	if _, err := datadir.ReadCluster(disk, o.DataDir); !errors.Is(err, fault.ErrNotInitialized) {
 		return err
 	}
-	instance, err := newID()
-	if err != nil {
-		return err
-	}
-	c := &clusterJSON{Format: clusterFormat, ClusterID: o.ClusterID, BookieID: o.BookieID, Instance: instance, Metadata: o.Metadata}
-	if err := c.validate(); err != nil {
+	instance := newID()
+	c := &datadir.Cluster{Format: datadir.ClusterFormat, ClusterID: o.ClusterID, BookieID: o.BookieID, Instance: instance, Metadata: o.Metadata}
+	if err := c.Validate(); err != nil {
 		return err
 	}
 	if err := disk.MkdirAll(o.DataDir); err != nil {
 		return err
 	}
-	lock, err := disk.Lock(filepath.Join(o.DataDir, lockFile))
+	lock, err := disk.Lock(filepath.Join(o.DataDir, datadir.LockFile))
 	if err != nil {
 		return fmt.Errorf("cannot lock %s: %w", o.DataDir, err)
 	}
@@ -57,15 +58,15 @@ func FirstStart(ctx context.Context, o FirstStartOptions) error {
 	if c.Instance, err = beginFirstStart(dirs, instance); err != nil {
 		return err
 	}
-	peers, err := awaitFirstStart(ctx, o, c)
+	members, err := awaitFirstStart(ctx, o, c)
 	if err != nil {
 		return err
 	}
 	if err := refuseState(dirs); err != nil { // init may have run meanwhile
 		return err
 	}
-	b, _ := json.Marshal(peers) // strings always encode
-	if err := writeFile(disk, filepath.Join(o.DataDir, peersFile), b); err != nil {
+	b, _ := json.Marshal(members) // strings always encode
+	if err := datadir.WriteFile(disk, filepath.Join(o.DataDir, peers.File), b); err != nil {
 		return err
 	}
 	return writeDirectory(dirs, c)
@@ -74,26 +75,26 @@ func FirstStart(ctx context.Context, o FirstStartOptions) error {
 // beginFirstStart returns the instance of an earlier attempt, whose other files it removes, or else stores the one given.
 func beginFirstStart(o InitOptions, instance string) (string, error) {
 	path := filepath.Join(o.DataDir, firstStartFile)
-	earlier, err := readFile(o.FS, path)
+	earlier, err := datadir.ReadFile(o.FS, path)
 	switch {
-	case isNotExist(err):
+	case errors.Is(err, os.ErrNotExist):
 		if err := refuseState(o); err != nil {
 			return "", err
 		}
-		return instance, writeFile(o.FS, path, []byte(instance))
+		return instance, datadir.WriteFile(o.FS, path, []byte(instance))
 	case err != nil:
 		return "", err
-	case !idPattern.Match(earlier):
+	case !datadir.IdPattern.Match(earlier):
 		return "", fmt.Errorf("%s is damaged", path)
 	}
 	names, err := o.FS.List(o.DataDir)
 	if err != nil {
 		return "", err
 	}
-	unfinished := []string{peersFile, peersFile + ".tmp", "metadata", clusterFile + ".tmp"}
+	unfinished := []string{peers.File, peers.File + ".tmp", "metadata", datadir.ClusterFile + ".tmp"}
 	for _, name := range names {
 		if !holdsNoState(name) && !slices.Contains(unfinished, name) {
-			return "", fmt.Errorf("%w: %s holds %q", ErrExistingState, o.DataDir, name)
+			return "", fmt.Errorf("%w: %s holds %q", fault.ErrExistingState, o.DataDir, name)
 		}
 	}
 	for _, name := range unfinished {
@@ -103,23 +104,23 @@ func beginFirstStart(o InitOptions, instance string) (string, error) {
 }
 
 // awaitFirstStart asks the cluster until it has an answer, and returns the members whose instances are to be recorded.
-func awaitFirstStart(ctx context.Context, o FirstStartOptions, c *clusterJSON) (map[string]metadata.BookieInfo, error) {
+func awaitFirstStart(ctx context.Context, o FirstStartOptions, c *datadir.Cluster) (map[string]metadata.BookieInfo, error) {
 	listener, err := net.Listen("tcp", o.ListenAddress)
 	if err != nil {
 		return nil, fmt.Errorf("cannot listen on %s: %w", o.ListenAddress, err)
 	}
 	defer answerAsEmpty(listener, c)()
 	ask := askRegistry
-	if c.isMember() {
+	if c.IsMember() {
 		ask = askMembers
 	}
 	for {
-		peers, err := ask(ctx, c)
+		members, err := ask(ctx, c)
 		if err == nil || errors.Is(err, ErrNotFirstStart) {
-			return peers, err
+			return members, err
 		}
 		o.Waiting(err)
-		if err := pause(ctx, 200*time.Millisecond); err != nil {
+		if err := lifetime.Pause(ctx, 200*time.Millisecond); err != nil {
 			return nil, err
 		}
 	}

@@ -15,6 +15,9 @@ import (
 	grpcmeta "google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"geminga/pkg/bookie/datadir"
+	"geminga/pkg/bookie/peers"
+	"geminga/pkg/bookie/settings"
 	"geminga/pkg/metadata"
 	"geminga/rpc/bookiepb"
 )
@@ -29,8 +32,8 @@ const (
 )
 
 // answerAsEmpty refuses every call as a bookie that is down would, and says in the trailer who waits here.
-func answerAsEmpty(listener net.Listener, c *clusterJSON) (stop func()) {
-	trailer := grpcmeta.Join(c.identity().pairs(), grpcmeta.Pairs(emptyKey, memberList(c.Metadata)))
+func answerAsEmpty(listener net.Listener, c *datadir.Cluster) (stop func()) {
+	trailer := grpcmeta.Join(c.Identity().Pairs(), grpcmeta.Pairs(emptyKey, memberList(c.Metadata)))
 	server := grpc.NewServer(append(bookiepb.ServerOptions(), grpc.ConnectionTimeout(firstStartTimeout),
 		grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 			stream.SetTrailer(trailer)
@@ -46,7 +49,7 @@ func answerAsEmpty(listener net.Listener, c *clusterJSON) (stop func()) {
 
 func (b *Bookie) tellCallerInstance(ctx context.Context) {
 	md, _ := grpcmeta.FromIncomingContext(ctx)
-	if instance, ok := b.book.instance(identityIn(md).bookieID); ok {
+	if instance, ok := b.book.Instance(datadir.IdentityIn(md).BookieID); ok {
 		_ = grpc.SetHeader(ctx, grpcmeta.Pairs(callerInstanceKey, instance)) // fails only when the call is over
 	}
 }
@@ -61,8 +64,8 @@ func memberList(members []Member) string {
 }
 
 // askMembers returns the other members with their instances if all agree that this is the first start.
-func askMembers(ctx context.Context, c *clusterJSON) (map[string]metadata.BookieInfo, error) {
-	peers := map[string]metadata.BookieInfo{}
+func askMembers(ctx context.Context, c *datadir.Cluster) (map[string]metadata.BookieInfo, error) {
+	found := map[string]metadata.BookieInfo{}
 	var missing []string
 	for _, m := range c.Metadata {
 		if m.ID == c.BookieID {
@@ -73,57 +76,54 @@ func askMembers(ctx context.Context, c *clusterJSON) (map[string]metadata.Bookie
 			return nil, err
 		case err != nil:
 			missing = append(missing, fmt.Sprintf("%s at %s: %v", m.ID, m.Address, err))
-		case is.bookieID != m.ID || is.clusterID != c.ClusterID:
-			missing = append(missing, fmt.Sprintf("%s at %s: bookie %q of cluster %q answers there", m.ID, m.Address, is.bookieID, is.clusterID))
+		case is.BookieID != m.ID || is.ClusterID != c.ClusterID:
+			missing = append(missing, fmt.Sprintf("%s at %s: bookie %q of cluster %q answers there", m.ID, m.Address, is.BookieID, is.ClusterID))
 		default:
-			peers[m.ID] = metadata.BookieInfo{ID: m.ID, Address: m.Address, Instance: is.instance}
+			found[m.ID] = metadata.BookieInfo{ID: m.ID, Address: m.Address, Instance: is.Instance}
 		}
 	}
 	if len(missing) > 0 {
 		return nil, fmt.Errorf("all other members must answer, to tell a first start from a lost disk: %s", strings.Join(missing, "; "))
 	}
-	return peers, nil
+	return found, nil
 }
 
-func askMember(ctx context.Context, c *clusterJSON, m Member) (identity, error) {
-	conns := newConns(dialTCP)
-	defer conns.close()
-	conn, err := conns.get(m.Address)
+func askMember(ctx context.Context, c *datadir.Cluster, m Member) (datadir.Identity, error) {
+	conns := peers.NewConns(settings.DialTCP)
+	defer conns.Close()
+	conn, err := conns.Get(m.Address)
 	if err != nil {
-		return identity{}, err
+		return datadir.Identity{}, err
 	}
-	ctx, cancel := context.WithTimeout(c.identity().outgoing(ctx), firstStartTimeout)
+	ctx, cancel := context.WithTimeout(c.Identity().Outgoing(ctx), firstStartTimeout)
 	defer cancel()
 	var header, trailer grpcmeta.MD
 	_, err = bookiepb.NewBookieClient(conn).Status(ctx, &bookiepb.StatusRequest{}, grpc.Header(&header), grpc.Trailer(&trailer))
 	switch members := trailer.Get(emptyKey); {
 	case slices.Contains(members, memberList(c.Metadata)):
-		return identityIn(trailer), nil
+		return datadir.IdentityIn(trailer), nil
 	case len(members) > 0:
-		return identity{}, fmt.Errorf("it was given other members, %q", members[0])
+		return datadir.Identity{}, fmt.Errorf("it was given other members, %q", members[0])
 	case err != nil:
-		return identity{}, errors.New(status.Convert(err).Message())
+		return datadir.Identity{}, errors.New(status.Convert(err).Message())
 	case !slices.Contains(header.Get(callerInstanceKey), c.Instance):
-		return identity{}, fmt.Errorf("%w: the bookie at %s is of a cluster that began without this directory", ErrNotFirstStart, m.Address)
+		return datadir.Identity{}, fmt.Errorf("%w: the bookie at %s is of a cluster that began without this directory", ErrNotFirstStart, m.Address)
 	}
-	return identityIn(header), nil
+	return datadir.IdentityIn(header), nil
 }
 
 // askRegistry is for a bookie that joins later. Registrations are never deleted, so an id without one is new.
-func askRegistry(ctx context.Context, c *clusterJSON) (map[string]metadata.BookieInfo, error) {
-	conns := newConns(dialTCP)
-	defer conns.close()
-	book := &addressBook{peers: map[string]metadata.BookieInfo{}}
-	for _, m := range c.Metadata {
-		book.peers[m.ID] = metadata.BookieInfo{ID: m.ID, Address: m.Address}
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(len(c.Metadata))*metaTimeout)
+func askRegistry(ctx context.Context, c *datadir.Cluster) (map[string]metadata.BookieInfo, error) {
+	conns := peers.NewConns(settings.DialTCP)
+	defer conns.Close()
+	book := peers.NewAddressBook(c.Metadata)
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(len(c.Metadata))*peers.MetaTimeout)
 	defer cancel()
-	switch item, err := newMetaClient(c.identity(), c, book, conns).get(ctx, metadata.BookieKey(c.BookieID)); {
+	switch item, err := peers.NewMetaClient(c.Identity(), c.Metadata, book, conns).Get(ctx, metadata.BookieKey(c.BookieID)); {
 	case err != nil:
 		return nil, fmt.Errorf("the metadata of cluster %q at %s must answer, to tell a first start from a lost disk: %w", c.ClusterID, memberList(c.Metadata), err)
 	case item.Version != 0:
 		return nil, fmt.Errorf("%w: %q is registered in the cluster", ErrNotFirstStart, c.BookieID)
 	}
-	return book.peers, nil
+	return peers.RecordsOf(c.Metadata), nil
 }

@@ -9,6 +9,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"geminga/pkg/bookie/datadir"
+	"geminga/pkg/bookie/fault"
 )
 
 // emptyBookies returns three members and a later bookie, all with empty directories.
@@ -21,7 +24,7 @@ func emptyBookies(t *testing.T) (a, b, c, later FirstStartOptions) {
 			t.Fatal(err)
 		}
 		defer l.Close()
-		members[i] = Member{id, l.Addr().String()}
+		members[i] = datadir.Member{ID: id, Address: l.Addr().String()}
 		all = append(all, FirstStartOptions{
 			DataDir: t.TempDir(), BookieID: id, ClusterID: "test", Metadata: members[:3], ListenAddress: members[i].Address, Waiting: func(error) {},
 		})
@@ -108,7 +111,7 @@ func TestFirstStartAndLostDirectories(t *testing.T) {
 func TestFirstStartNeedsTheSameCluster(t *testing.T) {
 	a, b, c, later := emptyBookies(t)
 	b.ClusterID = "other"
-	c.Metadata = []Member{c.Metadata[0], c.Metadata[2], {"later", later.ListenAddress}}
+	c.Metadata = []Member{c.Metadata[0], c.Metadata[2], {ID: "later", Address: later.ListenAddress}}
 	defer heldAtFirstStart(t, b, "a at")()
 	defer heldAtFirstStart(t, c, "a at")()
 	heldAtFirstStart(t, a, `of cluster "other"`)()
@@ -120,8 +123,8 @@ func TestFirstStartDeletesNoData(t *testing.T) {
 	heldAtFirstStart(t, b, "a at")()
 	a.Metadata = a.Metadata[:1]
 	wantFirstStart(t, a, nil)
-	os.Remove(filepath.Join(a.DataDir, clusterFile))
-	wantFirstStart(t, a, ErrExistingState)
+	os.Remove(filepath.Join(a.DataDir, datadir.ClusterFile))
+	wantFirstStart(t, a, fault.ErrExistingState)
 	os.Mkdir(filepath.Join(b.DataDir, "journal"), 0o755)
-	wantFirstStart(t, b, ErrExistingState)
+	wantFirstStart(t, b, fault.ErrExistingState)
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"geminga/pkg/bookie/placement"
+	"geminga/pkg/bookie/raftnode"
 	"geminga/pkg/bubble"
 	"geminga/pkg/ledger"
 	"geminga/pkg/metadata"
@@ -99,7 +101,7 @@ func (g *growth) event() {
 func (g *growth) order(id string, leave bool) {
 	value, err := json.Marshal(metadata.BookieMode{Decommission: leave})
 	if err == nil {
-		err = g.nodes["a"].client.commit(g.t.Context(), metadata.Txn{}.Then(metadata.Put(metadata.BookieModeKey(id), value)))
+		err = g.nodes["a"].client.Commit(g.t.Context(), metadata.Txn{}.Then(metadata.Put(metadata.BookieModeKey(id), value)))
 	}
 	if err != nil {
 		g.t.Fatal(err)
@@ -111,8 +113,8 @@ func (g *growth) order(id string, leave bool) {
 func (s *sim) placed() string {
 	var all []metadata.GroupInfo
 	for _, b := range s.nodes {
-		if g := b.meta(); g != nil && g.isReady() {
-			all, _ = groupRecords(g.below(metadata.GroupsPrefix))
+		if g := b.meta(); g != nil && g.IsReady() {
+			all, _ = placement.GroupRecords(g.Below(metadata.GroupsPrefix))
 		}
 	}
 	if len(all) <= len(s.ids) {
@@ -123,7 +125,7 @@ func (s *sim) placed() string {
 		for _, id := range info.Replicas {
 			var votes []string
 			if n := s.replica(id, info.ID); n != nil {
-				votes, _ = n.electors() // is never an error
+				votes = n.Voters()
 			}
 			if info.Changing() || len(info.Replicas) != 3 || !slices.Equal(sorted(votes), sorted(info.Replicas)) {
 				fmt.Fprintf(&out, "%s knows the votes %v of %+v\n", id, votes, info)
@@ -134,13 +136,13 @@ func (s *sim) placed() string {
 }
 
 // replica is what a bookie runs of a group, or nil.
-func (s *sim) replica(id string, group ledger.GroupID) *node {
+func (s *sim) replica(id string, group ledger.GroupID) *raftnode.Node {
 	if group == ledger.MetadataGroup {
 		if g := s.nodes[id].meta(); g != nil {
-			return &g.node
+			return &g.Node
 		}
-	} else if g := s.nodes[id].groups.get(group); g != nil {
-		return &g.node
+	} else if g := s.nodes[id].groups.Get(group); g != nil {
+		return &g.Node
 	}
 	return nil
 }

@@ -5,13 +5,76 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"geminga/pkg/bookie/replica"
+	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/bubble"
+	"geminga/pkg/ledger"
 	"geminga/rpc/bookiepb"
 )
+
+// crampedSim is a bookie with 8 MiB in ledger 7, and two that join it with disks of 6 MiB, a minute ago.
+func crampedSim(t *testing.T, entries int) *sim {
+	s := prepareSim(t, rand.New(rand.NewPCG(1, 1)), 3, 1)
+	s.begin("a")
+	s.ready("a")
+	s.soon("a leads", func() string { return "" }, func() bool { return s.nodes["a"].groups.Get(1).IsReady() })
+	create := ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}
+	s.propose("a", create.AppendTo(nil))
+	for i := range entries {
+		s.propose("a", testkit.Append(7, 1, ledger.EntryID(i), strings.Repeat("x", 8<<20/entries)))
+	}
+	for _, id := range []string{"b", "c"} {
+		s.nodes[id].disk.SetCapacity(6 << 20)
+		s.begin(id)
+	}
+	time.Sleep(time.Minute)
+	return s
+}
+
+// propose gives a command to the leader of group 1.
+func (s *sim) propose(lead string, cmd []byte) {
+	s.t.Helper()
+	done := make(chan error, 1)
+	err := s.nodes[lead].groups.Get(1).Submit(s.t.Context(), &replica.Submission{Data: cmd, Count: 1, Done: func(_ []ledger.Result, err error) { done <- err }})
+	if err == nil {
+		err = <-done
+	}
+	if err != nil {
+		s.t.Error(err)
+	}
+}
+
+// What the first bookie holds does not fit on the disks of those that join. They give back what they got of it, and take
+// entries of other groups.
+func TestGroupTooLargeToGrow(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := crampedSim(t, 512)
+		defer s.stopAll()
+		for _, id := range s.ids {
+			if g := s.nodes[id].groups.Get(3); g == nil || g.Refuses() {
+				t.Errorf("%s takes nothing\n%s", id, s.placed())
+			}
+		}
+		if now := s.nodes["a"].groups.Get(1).Info(); len(now.Members()) != 1 {
+			t.Errorf("its record is %+v", now)
+		}
+	})
+}
+
+// Few entries are missing on a bookie that joins, and they are so large that it will never have them. It gets no vote: the first
+// bookie could commit nothing without it.
+func TestFirstVoteIsGivenWhenAllIsThere(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := crampedSim(t, 40)
+		defer s.stopAll()
+		s.propose("a", testkit.Append(7, 1, 40, "more"))
+	})
+}
 
 // A cluster begins with one bookie, and two more join when there are ledgers. In the end every group, the metadata's too, has
 // three replicas with a vote and all that was acknowledged, though bookies lose their power, stop and are cut off all the time.
@@ -88,20 +151,20 @@ func TestLeaderOfAGrownGroupIsPatient(t *testing.T) {
 			s.revive()
 			return s.placed() == ""
 		})
-		lead := s.nodes["a"].groups.get(1)
-		s.soon("a leads", s.placed, lead.isReady)
-		term := lead.raft.CurrentTerm()
+		lead := s.nodes["a"].groups.Get(1)
+		s.soon("a leads", s.placed, lead.IsReady)
+		term := lead.Raft.CurrentTerm()
 		cut := func(cut bool) {
 			for _, id := range []string{"b", "c"} {
-				s.net.setCut(id, "a", cut)
+				s.net.SetCut(id, "a", cut)
 			}
 		}
 		cut(true)
-		time.Sleep(lead.opts.Raft.PreferredTimeout / 2)
+		time.Sleep(lead.Opts.Raft.PreferredTimeout / 2)
 		cut(false)
 		time.Sleep(time.Minute)
-		if now := lead.raft.CurrentTerm(); now != term || !lead.isReady() {
-			t.Errorf("term %d became %d, leads %t", term, now, lead.isReady())
+		if now := lead.Raft.CurrentTerm(); now != term || !lead.IsReady() {
+			t.Errorf("term %d became %d, leads %t", term, now, lead.IsReady())
 		}
 	})
 }

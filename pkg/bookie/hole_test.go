@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"geminga/pkg/bookie/offline"
 	"geminga/pkg/ledger"
 	"geminga/rpc/bookiepb"
 )
@@ -15,21 +16,21 @@ import (
 func (c *cluster) hole(id string, entry ledger.EntryID) {
 	c.t.Helper()
 	b := c.nodes[id]
-	g := b.groups.get(1)
-	at, err := g.fsm.find(7, entry)
-	if err != nil || !at.found {
+	g := b.groups.Get(1)
+	at, err := g.FSM.Find(7, entry)
+	if err != nil || !at.Found {
 		c.t.Fatal(at, err)
 	}
-	place, ok := g.store.group.HeldAt(at.run.index)
-	if !ok || g.store.group.FirstIndex() > at.run.index {
-		c.t.Fatalf("record %d is not in the log", at.run.index)
+	place, ok := g.Store.Group.HeldAt(at.Run.Index)
+	if !ok || g.Store.Group.FirstIndex() > at.Run.Index {
+		c.t.Fatalf("record %d is not in the log", at.Run.Index)
 	}
 	c.stop(id)
-	f, err := b.disk.Open(filepath.Join(b.data, segmentFile(place.Segment)))
+	f, err := b.disk.Open(filepath.Join(b.data, offline.SegmentFile(place.Segment)))
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	if _, err := f.WriteAt([]byte("rotten"), place.DataOffset()+int64(at.run.offset)+20); err != nil {
+	if _, err := f.WriteAt([]byte("rotten"), place.DataOffset()+int64(at.Run.Offset)+20); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -39,7 +40,7 @@ func TestHoleBehindASnapshot(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.RecentBytes = 1 })
 	c.create(7)
 	want := c.write(7, 0, 20)
-	if err := c.nodes["a"].groups.get(1).snapshot(t.Context()); err != nil {
+	if err := c.nodes["a"].groups.Get(1).Snapshot(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	want = append(want, c.write(7, 20, 3)...)
@@ -60,7 +61,7 @@ func TestHoleAtTheEndOfASnapshot(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.RecentBytes = 1 })
 	c.create(7)
 	want := c.write(7, 0, 20)
-	if err := c.nodes["a"].groups.get(1).snapshot(t.Context()); err != nil {
+	if err := c.nodes["a"].groups.Get(1).Snapshot(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	c.write(7, 20, 3)
@@ -81,7 +82,7 @@ func TestHolesOfMostReplicas(t *testing.T) {
 	want := c.write(7, 0, 20)
 	for id := range c.nodes {
 		c.serves(id, 7, want)
-		if err := c.nodes[id].groups.get(1).snapshot(t.Context()); err != nil {
+		if err := c.nodes[id].groups.Get(1).Snapshot(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}

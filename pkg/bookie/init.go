@@ -9,6 +9,10 @@ import (
 	"os"
 	"path/filepath"
 
+	"geminga/pkg/bookie/datadir"
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/metagroup"
+	"geminga/pkg/bookie/settings"
 	"geminga/pkg/vfs"
 )
 
@@ -33,23 +37,18 @@ func Init(o InitOptions) (clusterID string, err error) {
 	if o.FS == nil {
 		o.FS = vfs.Disk{}
 	}
-	setDefault(&o.MetadataDir, filepath.Join(o.DataDir, "metadata"))
+	settings.SetDefault(&o.MetadataDir, filepath.Join(o.DataDir, "metadata"))
 	if o.ClusterID == "" {
-		if o.ClusterID, err = newID(); err != nil {
-			return "", err
-		}
+		o.ClusterID = newID()
 		if len(o.Metadata) > 1 {
 			return "", errors.New("init: a cluster of several bookies needs a cluster id that all of them are given")
 		}
 	}
-	instance, err := newID()
-	if err != nil {
-		return "", err
+	instance := newID()
+	c := &datadir.Cluster{
+		Format: datadir.ClusterFormat, ClusterID: o.ClusterID, BookieID: o.BookieID, Instance: instance, Metadata: o.Metadata,
 	}
-	c := &clusterJSON{
-		Format: clusterFormat, ClusterID: o.ClusterID, BookieID: o.BookieID, Instance: instance, Metadata: o.Metadata,
-	}
-	if err := c.validate(); err != nil {
+	if err := c.Validate(); err != nil {
 		return "", fmt.Errorf("init: %w", err)
 	}
 	if o.DataDir == "" {
@@ -64,9 +63,9 @@ func Init(o InitOptions) (clusterID string, err error) {
 	return c.ClusterID, writeDirectory(o, c)
 }
 
-func writeDirectory(o InitOptions, c *clusterJSON) error {
-	if c.isMember() {
-		if err := bootstrapMetadata(o.MetadataDir, c); err != nil {
+func writeDirectory(o InitOptions, c *datadir.Cluster) error {
+	if c.IsMember() {
+		if err := metagroup.Bootstrap(o.MetadataDir, c); err != nil {
 			return fmt.Errorf("init: metadata group: %w", err)
 		}
 	}
@@ -74,10 +73,10 @@ func writeDirectory(o InitOptions, c *clusterJSON) error {
 	if err != nil {
 		return err
 	}
-	if err := writeFile(o.FS, filepath.Join(o.DataDir, clusterFile), append(b, '\n')); err != nil {
+	if err := datadir.WriteFile(o.FS, filepath.Join(o.DataDir, datadir.ClusterFile), append(b, '\n')); err != nil {
 		return err
 	}
-	if err := o.FS.Remove(filepath.Join(o.DataDir, firstStartFile)); !isNotExist(err) {
+	if err := o.FS.Remove(filepath.Join(o.DataDir, firstStartFile)); !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -85,21 +84,21 @@ func writeDirectory(o InitOptions, c *clusterJSON) error {
 
 // holdsNoState is true of what a fresh volume has, and of what FirstStart leaves when it is refused.
 func holdsNoState(name string) bool {
-	return name == "lost+found" || name == lockFile || name == firstStartFile || name == firstStartFile+".tmp"
+	return name == "lost+found" || name == datadir.LockFile || name == firstStartFile || name == firstStartFile+".tmp"
 }
 
 // refuseState fails when anything is there already.
 func refuseState(o InitOptions) error {
 	names, err := o.FS.List(o.DataDir)
-	if err != nil && !isNotExist(err) {
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("init: %w", err)
 	}
 	for _, name := range names {
-		if name == clusterFile {
-			return fmt.Errorf("init: %w: %s belongs to a bookie already; start it without init", ErrExistingState, o.DataDir)
+		if name == datadir.ClusterFile {
+			return fmt.Errorf("init: %w: %s belongs to a bookie already; start it without init", fault.ErrExistingState, o.DataDir)
 		}
 		if !holdsNoState(name) {
-			return fmt.Errorf("init: %w: %s holds %q", ErrExistingState, o.DataDir, name)
+			return fmt.Errorf("init: %w: %s holds %q", fault.ErrExistingState, o.DataDir, name)
 		}
 	}
 	entries, err := os.ReadDir(o.MetadataDir)
@@ -107,15 +106,13 @@ func refuseState(o InitOptions) error {
 		return fmt.Errorf("init: %w", err)
 	}
 	if len(entries) > 0 {
-		return fmt.Errorf("init: %w: %s holds %q", ErrExistingState, o.MetadataDir, entries[0].Name())
+		return fmt.Errorf("init: %w: %s holds %q", fault.ErrExistingState, o.MetadataDir, entries[0].Name())
 	}
 	return nil
 }
 
-func newID() (string, error) {
+func newID() string {
 	var b [16]byte
-	if _, err := rand.Read(b[:]); err != nil {
-		return "", err
-	}
-	return hex.EncodeToString(b[:]), nil
+	_, _ = rand.Read(b[:]) // never fails
+	return hex.EncodeToString(b[:])
 }

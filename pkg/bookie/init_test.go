@@ -8,26 +8,29 @@ import (
 	"strings"
 	"testing"
 
+	"geminga/pkg/bookie/fault"
 	"geminga/pkg/vfs"
 )
 
 func testInit(fs vfs.FS, dir string) InitOptions {
 	return InitOptions{
 		DataDir: "/data", MetadataDir: dir, FS: fs, BookieID: "a", ClusterID: "test",
-		Metadata: []Member{{"a", "127.0.0.1:1"}},
+		Metadata: []Member{{ID: "a", Address: "127.0.0.1:1"}},
 	}
 }
 
 func TestInitRefusals(t *testing.T) {
 	for name, change := range map[string]func(*InitOptions){
-		"1, 3 or 5":      func(o *InitOptions) { o.Metadata = append(o.Metadata, Member{"b", "127.0.0.1:2"}) },
-		"host:port":      func(o *InitOptions) { o.Metadata[0].Address = "nowhere" },
-		"bookie id":      func(o *InitOptions) { o.BookieID = "a/b" },
-		"named twice":    func(o *InitOptions) { o.Metadata = append(o.Metadata, o.Metadata[0], Member{"c", "h:1"}) },
+		"1, 3 or 5": func(o *InitOptions) { o.Metadata = append(o.Metadata, Member{ID: "b", Address: "127.0.0.1:2"}) },
+		"host:port": func(o *InitOptions) { o.Metadata[0].Address = "nowhere" },
+		"bookie id": func(o *InitOptions) { o.BookieID = "a/b" },
+		"named twice": func(o *InitOptions) {
+			o.Metadata = append(o.Metadata, o.Metadata[0], Member{ID: "c", Address: "h:1"})
+		},
 		"data directory": func(o *InitOptions) { o.DataDir = "" },
 		"needs a cluster ": func(o *InitOptions) {
 			o.ClusterID = ""
-			o.Metadata = []Member{{"a", "h:1"}, {"b", "h:2"}, {"c", "h:3"}}
+			o.Metadata = []Member{{ID: "a", Address: "h:1"}, {ID: "b", Address: "h:2"}, {ID: "c", Address: "h:3"}}
 		},
 	} {
 		fs := vfs.NewMem()
@@ -49,13 +52,13 @@ func TestInitOverState(t *testing.T) {
 	if _, err := Init(testInit(fs, dir)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Init(testInit(fs, dir)); !errors.Is(err, ErrExistingState) || !strings.Contains(err.Error(), "already") {
+	if _, err := Init(testInit(fs, dir)); !errors.Is(err, fault.ErrExistingState) || !strings.Contains(err.Error(), "already") {
 		t.Errorf("second init: %v", err)
 	}
 	if err := fs.Remove("/data/cluster.json"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Init(testInit(fs, dir)); !errors.Is(err, ErrExistingState) {
+	if _, err := Init(testInit(fs, dir)); !errors.Is(err, fault.ErrExistingState) {
 		t.Errorf("init over the metadata group's state: %v", err)
 	}
 	f, err := fs.Create("/data/something")
@@ -63,7 +66,7 @@ func TestInitOverState(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = f.Close()
-	if _, err := Init(testInit(fs, filepath.Join(t.TempDir(), "m"))); !errors.Is(err, ErrExistingState) {
+	if _, err := Init(testInit(fs, filepath.Join(t.TempDir(), "m"))); !errors.Is(err, fault.ErrExistingState) {
 		t.Errorf("init over a file: %v", err)
 	}
 }
@@ -81,13 +84,13 @@ func TestOpenRefusals(t *testing.T) {
 		}
 		return err
 	}
-	if err := open(func(*Options) {}); !errors.Is(err, ErrNotInitialized) || !strings.Contains(err.Error(), "bookied init") {
+	if err := open(func(*Options) {}); !errors.Is(err, fault.ErrNotInitialized) || !strings.Contains(err.Error(), "bookied init") {
 		t.Errorf("no cluster.json: %v", err)
 	}
 	if _, err := Init(testInit(fs, dir)); err != nil {
 		t.Fatal(err)
 	}
-	if err := open(func(o *Options) { o.ClusterID = "other" }); !errors.Is(err, ErrWrongCluster) {
+	if err := open(func(o *Options) { o.ClusterID = "other" }); !errors.Is(err, fault.ErrWrongCluster) {
 		t.Errorf("other cluster: %v", err)
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -106,7 +109,7 @@ func TestOpenRefusals(t *testing.T) {
 		t.Errorf("locked: %v", err)
 	}
 	_ = lock.Close()
-	if err := open(func(o *Options) { o.MetadataDir = t.TempDir() }); !errors.Is(err, ErrDamaged) {
+	if err := open(func(o *Options) { o.MetadataDir = t.TempDir() }); !errors.Is(err, fault.ErrDamaged) {
 		t.Errorf("metadata lost: %v", err)
 	}
 	if err := open(func(o *Options) { o.Raft.MaxAppendEntries = 64 }); err == nil || !strings.Contains(err.Error(), "does not fit") {

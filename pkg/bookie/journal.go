@@ -1,90 +1,108 @@
 package bookie
 
 import (
-	"bytes"
-	"encoding/binary"
+	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"path/filepath"
+	"slices"
+	"time"
 
+	"geminga/pkg/bookie/datadir"
+	"geminga/pkg/bookie/placement"
 	"geminga/pkg/journal"
+	"geminga/pkg/ledger"
+	"geminga/pkg/lifetime"
+	"geminga/pkg/metadata"
 	"geminga/pkg/vfs"
 )
 
-// journalFile is in the data directory from the moment at which its journal exists, and has the journal's id. The journal may be on
-// another disk, which can be lost, or not be mounted, or be mounted where another bookie's should be, while cluster.json is still
-// there; begun anew, or another's, under the old identity, it would not know of votes and acknowledged entries, and nobody
-// could tell.
-//
-//	                        journal is there           another journal is there    none is there
-//	no journalFile          first start that crashed   taken over                  first start
-//	journalFile             any other start            refused                     refused
-const journalFile = "journal.begun"
+// errNeeded: a group may need what this bookie has.
+var errNeeded = errors.New("a group may need what is here")
 
-// beginJournal opens the journal, and a new one only once in the life of a data directory.
-func beginJournal(o *Options) (*journal.Journal, error) {
-	mark, begun, err := readMark(o.FS, o.DataDir)
-	if err != nil {
-		return nil, err
-	}
-	id, there, err := journal.Exists(o.FS, o.Journal.Dir)
-	if err != nil {
-		return nil, err
-	}
-	if begun && !there {
-		return nil, fmt.Errorf("%w: it is gone; mount or name the directory that holds it. "+
-			"A bookie that lost its journal comes back under a new id", ErrDamaged)
-	}
-	if err := mark.belongs(id); err != nil {
-		return nil, err
-	}
-	jo := o.journalOptions()
-	jo.ID = uint64(mark)
-	j, err := journal.Open(jo)
-	if err != nil || mark != 0 {
+// dispensableTimeout bounds how long a start waits for others to say that they can do without it. The next one asks again.
+const dispensableTimeout = 5 * time.Second
+
+// openJournal opens the journal, also when the disk does not give back its end, as a loss of power may leave it. Votes and entries may
+// have been there that others count on, so all replicas begin again from their groups' leaders: see mend.Rebuild. That is no worse than a
+// bookie that is lost for good, as long as the groups can do without it, and until then it does not start:
+//
+//	end unreadable ──▶ every group that names us has a leader, who lacks nothing ──▶ still so when a leader without a majority
+//	                                                                                 would have stepped down ──▶ opened, all rebuilt
+func (b *Bookie) openJournal() (*journal.Journal, error) {
+	o := b.opts
+	j, err := datadir.OpenJournal(&o)
+	if !errors.Is(err, vfs.ErrUnreadable) {
 		return j, err
 	}
-	if id, _, err = journal.Exists(o.FS, o.Journal.Dir); err == nil {
-		err = writeFile(o.FS, filepath.Join(o.DataDir, journalFile), journalMark(id).encode())
+	needed := b.dispensable()
+	if needed == nil {
+		needed = lifetime.Pause(b.ctx, 2*max(o.Raft.FollowerTimeout, o.Raft.PreferredTimeout))
 	}
-	if begun { // it only says less than it could
-		return j, nil
+	if needed == nil {
+		needed = b.dispensable()
 	}
-	return j, err
+	if j, again := datadir.OpenJournal(&o); !errors.Is(again, vfs.ErrUnreadable) { // now the disk reads it
+		return j, again
+	}
+	if needed != nil {
+		return nil, errors.Join(err, needed)
+	}
+	b.log.Error("the journal's end cannot be read; the replicas here begin again from the leaders of their groups", "error", err)
+	o.Journal.LoseEnd = true
+	return datadir.OpenJournal(&o)
 }
 
-// journalMark is the id in journalFile; 0: it has none that can be read.
-type journalMark uint64
-
-// readMark reads journalFile, if it is there. What is damaged in it is made again.
-func readMark(fs vfs.FS, dir string) (m journalMark, there bool, err error) {
-	b, err := readFile(fs, filepath.Join(dir, journalFile))
-	if isNotExist(err) {
-		return 0, false, nil
+// dispensable returns nil if another bookie with all entries leads each group that names this one.
+func (b *Bookie) dispensable() error {
+	ctx, cancel := context.WithTimeout(b.ctx, dispensableTimeout)
+	defer cancel()
+	for id := ledger.GroupID(1); ; id++ { // they are numbered one after the other
+		it, err := b.client.Get(ctx, metadata.GroupKey(id))
+		if err != nil || it.Version == 0 {
+			return err
+		}
+		var info metadata.GroupInfo
+		if err := json.Unmarshal(it.Value, &info); err != nil {
+			return err
+		}
+		if slices.Contains(info.Members(), b.self.BookieID) && !b.ledByOthers(ctx, &info) {
+			return fmt.Errorf("%w: group %d has no leader who has all entries", errNeeded, id)
+		}
 	}
-	if err != nil && !errors.Is(err, vfs.ErrUnreadable) {
-		return 0, false, err
-	}
-	if len(b) == 12 {
-		m = journalMark(binary.BigEndian.Uint64(b))
-	}
-	if !bytes.Equal(b, m.encode()) {
-		m = 0
-	}
-	return m, true, nil
 }
 
-// encode adds a checksum.
-func (m journalMark) encode() []byte {
-	b := binary.BigEndian.AppendUint64(nil, uint64(m))
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+func (b *Bookie) ledByOthers(ctx context.Context, info *metadata.GroupInfo) bool {
+	return slices.ContainsFunc(info.Members(), func(id string) bool {
+		if id == b.self.BookieID {
+			return false
+		}
+		status, err := b.statusOf(ctx, id)
+		g := placement.GroupStatus(status, info.ID)
+		return err == nil && g.GetReady() && !g.GetFilling() && g.GetMissing() == 0 && g.GetUnreadable() == ""
+	})
 }
 
-// belongs refuses the journal of another data directory. An id that is not known is no reason to.
-func (m journalMark) belongs(id uint64) error {
-	if m == 0 || id == 0 || m == journalMark(id) {
-		return nil
+// countGroups learns which groups this bookie cannot have had anything of when it started. A journal that lost something once does not
+// know whose it was, and holds every group that it has never heard of for damaged, also one that is created years later. Such a
+// replica waits for the leader of its group; where most wait, there is none.
+//
+//	journal opened ──▶ group n+1 is asked for, and is not there ──▶ from n+1 on, whatever is created is new to this journal
+//
+// Groups are numbered one after the other, and never deleted.
+func (b *Bookie) countGroups() {
+	if !b.journal.Unsure() {
+		return
 	}
-	return fmt.Errorf("%w: it is that of another data directory; mount or name the one that belongs to this", ErrDamaged)
+	for id := ledger.GroupID(1); ; id++ {
+		it, err := b.client.Get(b.ctx, metadata.GroupKey(id))
+		if err != nil {
+			b.log.Warn("it is not known which groups are older than the journal's damage", "error", err)
+			return
+		}
+		if it.Version == 0 {
+			b.groups.FirstUnusedGroup = id
+			return
+		}
+	}
 }

@@ -1,18 +1,87 @@
 package bookie
 
 import (
+	"bytes"
 	"context"
 	"errors"
-	"fmt"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
-	"time"
 
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
 	"geminga/pkg/vfs"
 	"geminga/rpc/bookiepb"
 )
+
+// journalFiles lists the journal of a bookie.
+func (c *cluster) journalFiles(id string) (dir string, names []string) {
+	c.t.Helper()
+	dir = filepath.Join(c.nodes[id].data, "journal")
+	names, err := c.nodes[id].disk.List(dir)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return dir, names
+}
+
+// tearEnd makes the last page of the journal of a bookie unreadable, as if power had been lost while it was written.
+func (c *cluster) tearEnd(id string) {
+	c.t.Helper()
+	b := c.nodes[id]
+	dir, names := c.journalFiles(id)
+	for _, name := range names {
+		if strings.HasSuffix(name, ".sum") {
+			if err := b.disk.Remove(filepath.Join(dir, name)); err != nil {
+				c.t.Fatal(err)
+			}
+		}
+	}
+	used := func(name string) int64 {
+		f, err := b.disk.Open(filepath.Join(dir, name))
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		size, _ := f.Size()
+		all := make([]byte, size)
+		_, _ = f.ReadAt(all, 0)
+		return int64(len(bytes.TrimRight(all, "\x00")))
+	}
+	slices.Reverse(names)
+	newest := names[slices.IndexFunc(names, func(name string) bool { return strings.HasSuffix(name, ".seg") && used(name) > 0 })]
+	page := (used(newest) - 1) / 4096 * 4096
+	b.fs.FailIf(func(op vfs.Op) bool { return op.Touches(newest, page, page+4096) }, vfs.ErrUnreadable)
+}
+
+// A loss of power may leave a sector that cannot be read where the journal ends, and nobody can tell what was there. The bookie starts when
+// its groups can do without it, and has all from them again; it does not as long as they may need what is here.
+func TestUnreadableEndOfTheJournal(t *testing.T) {
+	c := newCluster(t, 3, nil)
+	victim, others := c.follower()
+	c.fill(1, 7, 20)
+	c.holds(victim, 1, 7, 20)
+	c.stop(victim)
+	c.tearEnd(victim)
+	c.stop(others[0])
+	if _, err := Open(t.Context(), c.options(c.nodes[victim], nil)); !errors.Is(err, vfs.ErrUnreadable) {
+		t.Fatalf("started though it may be needed: %v", err)
+	}
+	c.start(others[0], nil)
+	c.ready(others[0])
+	c.eventually("it starts", func() bool { // whoever leads when it asks may not be ready yet
+		b, err := Open(context.Background(), c.options(c.nodes[victim], nil))
+		c.nodes[victim].Bookie = b
+		return err == nil
+	})
+	c.ready(victim)
+	c.holds(victim, 1, 7, 20)
+	if err := c.nodes[victim].journal.Group(1).Damaged(); errors.Is(err, journal.ErrCorrupt) {
+		t.Error(err)
+	}
+}
 
 // A bookie whose journal is gone, while its identity is still there, does not begin another one: its replicas would vote
 // again in terms in which they have voted, and count for entries that they do not have.
@@ -21,7 +90,7 @@ func TestLostJournalIsNotBegunAgain(t *testing.T) {
 	b := c.nodes["a"]
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
 	c.stop("a")
-	c.start("a", listen(t, b.addr)) // with the journal it starts again
+	c.start("a", testkit.Listen(t, b.addr)) // with the journal it starts again
 	c.ready("a")
 	c.stop("a")
 
@@ -35,192 +104,50 @@ func TestLostJournalIsNotBegunAgain(t *testing.T) {
 		}
 	}
 	for range 2 { // the refusal leaves nothing behind that would pass for a journal
-		l := listen(t, b.addr)
+		l := testkit.Listen(t, b.addr)
 		_, err = Open(context.Background(), c.options(b, l))
-		if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "new id") {
+		if !errors.Is(err, fault.ErrDamaged) || !strings.Contains(err.Error(), "new id") {
 			t.Errorf("without its journal: %v", err)
 		}
 	}
 }
 
-// emptyData returns the options of a bookie whose data directory is empty.
-func emptyData(t *testing.T, fs vfs.FS) Options {
-	t.Helper()
-	o := Options{DataDir: "/data", FS: fs, Journal: JournalOptions{SegmentSize: 64 << 10, tailSize: testTail}}
-	o.EnsureDefaults()
-	if err := fs.MkdirAll(o.DataDir); err != nil {
-		t.Fatal(err)
-	}
-	return o
-}
-
-// A crash between the journal and its mark, in the first start, is a first start again.
-func TestJournalWithoutMark(t *testing.T) {
-	fs := vfs.NewMem()
-	o := emptyData(t, fs)
-	for range 2 {
-		j, err := beginJournal(&o)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := j.Close(); err != nil {
-			t.Fatal(err)
-		}
-		if err := fs.Remove("/data/" + journalFile); err != nil {
-			t.Fatal(err)
+// cutEnd takes away what the journal of a bookie that does not run had written last, as a broken disk or file system may.
+func (c *cluster) cutEnd(id string) {
+	c.t.Helper()
+	b := c.nodes[id]
+	dir, names := c.journalFiles(id)
+	newest := ""
+	for _, name := range names {
+		if strings.HasSuffix(name, ".sum") { // it says that the segment was in use
+			newest = strings.TrimSuffix(name, ".sum") + ".seg"
 		}
 	}
-}
-
-// The journal of another bookie is refused, wherever it came from: it has another's votes. A mark that is damaged, or of an
-// earlier build, is made again.
-func TestJournalOfAnotherIsRefused(t *testing.T) {
-	fs := vfs.NewMem()
-	var o [2]Options
-	begin := func(data, journal int) error {
-		o := o[data]
-		o.Journal.Dir = fmt.Sprintf("/%d/journal", journal)
-		j, err := beginJournal(&o)
-		if err != nil {
-			return err
-		}
-		return j.Close()
-	}
-	for i := range o {
-		o[i] = Options{DataDir: fmt.Sprintf("/%d", i), FS: fs, Journal: JournalOptions{SegmentSize: 64 << 10, tailSize: testTail}}
-		o[i].EnsureDefaults()
-		if err := errors.Join(fs.MkdirAll(o[i].DataDir), begin(i, i)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for _, mark := range [][]byte{nil, {}, []byte("rot"), []byte("twelve bytes")} {
-		if mark != nil {
-			if err := writeFile(fs, "/0/"+journalFile, mark); err != nil {
-				t.Fatal(err)
-			}
-		}
-		for range 2 {
-			if err := begin(0, 0); err != nil {
-				t.Errorf("its own journal, mark %q: %v", mark, err)
-			}
-		}
-		if err := begin(0, 1); !errors.Is(err, ErrDamaged) {
-			t.Errorf("another's journal, mark %q: %v", mark, err)
-		}
-	}
-}
-
-// So it is when the disk does not say for a moment whose journal it is.
-func TestUnreadJournalOfAnotherIsRefused(t *testing.T) {
-	fs := vfs.NewInject(vfs.NewMem())
-	o := emptyData(t, fs)
-	j, err := beginJournal(&o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(j.Close(), writeFile(fs, "/data/"+journalFile, journalMark(4711).encode())); err != nil {
-		t.Fatal(err)
-	}
-	opened := false
-	fs.FailIf(func(op vfs.Op) bool {
-		opened = opened || op.Kind == vfs.OpLock
-		return op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, ".seg") && !opened
-	}, vfs.ErrUnreadable)
-	if j, err := beginJournal(&o); !errors.Is(err, journal.ErrForeign) {
-		t.Error("it is taken over: ", err, j.Close())
-	}
-}
-
-// A bad sector under the mark is damage like any other: it is made again, and lies elsewhere then.
-func TestUnreadableMark(t *testing.T) {
-	mem := vfs.NewMem()
-	fs := vfs.NewInject(mem)
-	o := emptyData(t, fs)
-	for range 2 {
-		j, err := beginJournal(&o)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := j.Close(); err != nil {
-			t.Fatal(err)
-		}
-		fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpRead && op.Name == journalFile }, vfs.ErrUnreadable)
-	}
-	fs.Heal()
-	if m, there, err := readMark(mem, o.DataDir); m == 0 || !there || err != nil {
-		t.Error(m, there, err)
-	}
-}
-
-// Nobody can read the id of a journal, for a moment or for good. It keeps the one that is in the mark: with another one it could not be
-// opened any more once its old segments can be read again.
-func TestJournalWhoseIDIsNotRead(t *testing.T) {
-	t.Parallel() // it waits for the disk to read again
-	fs := vfs.NewInject(vfs.NewMem())
-	o := emptyData(t, fs)
-	for range 3 {
-		j, err := beginJournal(&o)
-		if err == nil {
-			err = j.Close()
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		if o.Journal.loseEnd = !o.Journal.loseEnd; o.Journal.loseEnd {
-			fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpOpen && strings.HasSuffix(op.Name, ".seg") }, vfs.ErrUnreadable)
-		} else {
-			fs.Heal()
-		}
-	}
-}
-
-// So it does when the header that had the id is damaged, wherever the power goes.
-func TestJournalWhoseIDIsDamaged(t *testing.T) {
-	mem := vfs.NewMem()
-	o := emptyData(t, mem)
-	j, err := beginJournal(&o)
+	f, err := b.disk.Open(filepath.Join(dir, newest))
 	if err == nil {
-		err = errors.Join(j.Group(1).SetStable([]byte("vote"), []byte("a")), j.Close())
+		err = f.Truncate(512)
 	}
 	if err != nil {
-		t.Fatal(err)
-	}
-	f, err := mem.Open("/data/journal/" + journal.SegmentName(1))
-	if err == nil {
-		_, err = f.WriteAt([]byte("rotten"), 0)
-	}
-	if err = errors.Join(err, f.Sync()); err != nil {
-		t.Fatal(err)
-	}
-	for n, begun := int64(1), false; !begun; n++ {
-		disk := mem.Crash(0)
-		disk.PowerOffAfter(n)
-		o.FS = disk
-		if j, err := beginJournal(&o); err == nil {
-			begun = true
-			_ = j.Close() // there may be no power
-		}
-		o.FS = disk.Crash(uint64(n))
-		j, err := beginJournal(&o)
-		if err != nil {
-			t.Errorf("power lost after %d changes: %v", n, err)
-			continue
-		}
-		if err := j.Close(); err != nil {
-			t.Error(err)
-		}
+		c.t.Fatal(err)
 	}
 }
 
-// Who gives a slow disk more time for a write gets it everywhere: for the metadata, and before a leader is taken for one that stands
-// still.
-func TestSlowDisksHaveTime(t *testing.T) {
-	o := Options{Journal: JournalOptions{WriteTimeout: time.Minute}}
-	o.EnsureDefaults()
-	if got := boltDeadline(&o); got < o.Journal.WriteTimeout {
-		t.Errorf("the metadata have %s", got)
+// A bookie whose journal has lost something once does not know of which groups, and gets from others what it may have had of them. It
+// has had nothing of a group that is created later: where most replicas come to such bookies, there would be nobody to ask, ever.
+func TestGroupsAreCreatedAfterDamage(t *testing.T) {
+	c := newCluster(t, 3, func(o *Options) { o.LedgerGroupsPerBookie = 1 })
+	for _, id := range []string{"a", "b", "c"} {
+		c.stop(id)
+		c.cutEnd(id)
+		c.start(id, nil)
+		c.eventually("it has all its replicas again", func() bool {
+			all := c.nodes[id].groups.All()
+			return len(all) == 3 && c.nodes[id].journal.Group(77).Damaged() != nil
+		})
+		for g := range ledger.GroupID(3) {
+			c.leader(g + 1)
+		}
 	}
-	if o.StallTimeout <= o.Journal.WriteTimeout {
-		t.Errorf("a leader has %s", o.StallTimeout)
-	}
+	c.join("d")
+	c.leader(4)
 }

@@ -6,6 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"geminga/pkg/bookie/groupstate"
+	"geminga/pkg/bookie/replica"
+	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/bubble"
 	"geminga/pkg/ledger"
 	"geminga/pkg/vfs"
@@ -16,7 +19,7 @@ type slowSnapshotFS struct{ vfs.FS }
 
 func (s slowSnapshotFS) Create(name string) (vfs.File, error) {
 	f, err := s.FS.Create(name)
-	if err == nil && strings.HasSuffix(name, unfinished) {
+	if err == nil && strings.HasSuffix(name, groupstate.Unfinished) {
 		f = slowWriteFile{f}
 	}
 	return f, err
@@ -38,14 +41,14 @@ func TestSlowInstallUnderLoad(t *testing.T) {
 		s := newSim(t, rand.New(rand.NewPCG(1, 1)), 3)
 		defer s.stopAll()
 		s.eventually("the preferred replica leads", func() bool {
-			g := s.nodes[s.leader(1)].groups.get(1)
-			return g.record.Load().Replicas[0] == g.transport.self
+			g := s.nodes[s.leader(1)].groups.Get(1)
+			return g.Info().Replicas[0] == g.Transport.Self
 		})
-		lead := s.nodes[s.leader(1)].groups.get(1)
+		lead := s.nodes[s.leader(1)].groups.Get(1)
 		next := ledger.EntryID(0)
 		propose := func(cmd []byte) {
 			done := make(chan error, 1)
-			err := lead.submit(t.Context(), &submission{data: cmd, count: 1, done: func(_ []ledger.Result, err error) { done <- err }})
+			err := lead.Submit(t.Context(), &replica.Submission{Data: cmd, Count: 1, Done: func(_ []ledger.Result, err error) { done <- err }})
 			if err == nil {
 				err = <-done
 			}
@@ -54,15 +57,15 @@ func TestSlowInstallUnderLoad(t *testing.T) {
 			}
 		}
 		write := func() {
-			propose(testAppend(7, 1, next, strings.Repeat("x", 8<<10)))
+			propose(testkit.Append(7, 1, next, strings.Repeat("x", 8<<10)))
 			next++
 			time.Sleep(50 * time.Millisecond)
 		}
 		create := ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}
 		propose(create.AppendTo(nil))
-		away := lead.record.Load().Replicas[1]
+		away := lead.Info().Replicas[1]
 		s.end(away)
-		for lead.store.group.FirstIndex() < 10 {
+		for lead.Store.Group.FirstIndex() < 10 {
 			write()
 		}
 		change := s.change
@@ -72,17 +75,17 @@ func TestSlowInstallUnderLoad(t *testing.T) {
 		}
 		s.begin(away)
 		behind := func() bool {
-			follower := s.nodes[away].groups.get(1)
-			return follower == nil || follower.raft.AppliedIndex()+20 < lead.raft.AppliedIndex()
+			follower := s.nodes[away].groups.Get(1)
+			return follower == nil || follower.Raft.AppliedIndex()+20 < lead.Raft.AppliedIndex()
 		}
 		for start := time.Now(); behind(); write() {
 			if time.Since(start) > time.Minute {
-				t.Fatalf("it is behind after %v; its leader has applied %d", time.Since(start), lead.raft.AppliedIndex())
+				t.Fatalf("it is behind after %v; its leader has applied %d", time.Since(start), lead.Raft.AppliedIndex())
 			}
 		}
 		s.eventually("nothing is kept for it any more", func() bool {
 			write()
-			return lead.store.lagging.least(1<<62) == 1<<62
+			return lead.Store.Lagging.Least(1<<62) == 1<<62
 		})
 	})
 }
@@ -93,75 +96,45 @@ func TestLeaderWithALateSnapshot(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := newSim(t, rand.New(rand.NewPCG(1, 1)), 3)
 		defer s.stopAll()
-		replicas := s.nodes["a"].groups.get(1).record.Load().Replicas
+		replicas := s.nodes["a"].groups.Get(1).Info().Replicas
 		late, behind := replicas[0], replicas[1]
-		at := func(id string) *group { return s.nodes[id].groups.get(1) }
+		at := func(id string) *replica.Replica { return s.nodes[id].groups.Get(1) }
 		follows := func(id string) func() bool {
-			return func() bool { return at(id).fsm.applied.Load() == at(s.leader(1)).fsm.applied.Load() }
+			return func() bool { return at(id).FSM.Applied.Load() == at(s.leader(1)).FSM.Applied.Load() }
 		}
 		nothing := func() string { return "" }
-		s.soon("the preferred replica leads", nothing, func() bool { return at(late).isReady() })
+		s.soon("the preferred replica leads", nothing, func() bool { return at(late).IsReady() })
 		create := ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}
 		s.propose(late, create.AppendTo(nil))
-		s.propose(late, testAppend(7, 1, 0, "entry"))
-		hang := s.nodes[late].fs.HangIf(func(op vfs.Op) bool { return op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, layerSuffix) })
+		s.propose(late, testkit.Append(7, 1, 0, "entry"))
+		hang := s.nodes[late].fs.HangIf(func(op vfs.Op) bool {
+			return op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, groupstate.LayerSuffix)
+		})
 		taken := make(chan error, 1)
-		go func() { taken <- at(late).raft.Snapshot().Error() }()
+		go func() { taken <- at(late).Raft.Snapshot().Error() }()
 		<-hang.Reached()
 		s.separate(late, true, true)
 		lead := s.leader(1, late)
 		for i := range ledger.EntryID(5) {
-			s.propose(lead, testAppend(7, 1, 1+i, "entry"))
+			s.propose(lead, testkit.Append(7, 1, 1+i, "entry"))
 		}
-		for range snapshotKept {
-			if err := at(lead).snapshot(t.Context()); err != nil {
+		for range groupstate.SnapshotKept {
+			if err := at(lead).Snapshot(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 		}
 		s.soon("the other one follows", nothing, follows(behind))
 		s.separate(late, false, false)
-		s.soon("the snapshot is installed", nothing, func() bool { return at(late).fsm.applied.Load() == at(lead).fsm.applied.Load() })
+		s.soon("the snapshot is installed", nothing, func() bool { return at(late).FSM.Applied.Load() == at(lead).FSM.Applied.Load() })
 		s.separate(behind, true, true)
 		hang.Release()
 		s.nodes[late].fs.Heal()
 		if err := <-taken; err == nil {
 			t.Fatal("the late one is kept: what follows may have no end, and take no time")
 		}
-		_ = at(lead).raft.Apply(testAppend(7, 1, 6, "entry"), patience).Error() // it may be giving the lead back
-		s.soon("it leads again", nothing, func() bool { return at(late).isReady() })
+		_ = at(lead).Raft.Apply(testkit.Append(7, 1, 6, "entry"), testkit.Patience).Error() // it may be giving the lead back
+		s.soon("it leads again", nothing, func() bool { return at(late).IsReady() })
 		s.separate(behind, false, false)
 		s.soon("the other one follows again", nothing, follows(behind))
-	})
-}
-
-// What a replica lacks is kept while it makes progress, and no longer.
-func TestLaggingIsGivenUp(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		l := &lagging{}
-		want := func(what string, index uint64) {
-			t.Helper()
-			if got := l.least(100); got != index {
-				t.Errorf("%s: up to %d may go, not %d", what, got, index)
-			}
-		}
-		l.appended("b", 5, true)
-		want("who was sent no snapshot", 100)
-		l.sending("b", 50, time.Hour)
-		l.sending("c", 60, time.Hour)
-		time.Sleep(30 * time.Minute)
-		want("while one is sent", 49)
-		l.sent("b", 50, false)
-		want("b is gone", 59)
-		l.sent("c", 60, true)
-		time.Sleep(laggingPatience / 2)
-		l.appended("c", 80, true)
-		time.Sleep(laggingPatience / 2)
-		want("c goes on", 79)
-		time.Sleep(laggingPatience)
-		want("c does not", 100)
-		l.sending("b", 50, time.Hour)
-		l.sent("b", 50, true)
-		l.appended("b", 99, false)
-		want("b has all", 100)
 	})
 }

@@ -3,9 +3,12 @@ package bookie
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
-	"github.com/hashicorp/raft"
+	"geminga/pkg/bookie/raftnode"
+	"geminga/pkg/bookie/replica"
+	"geminga/pkg/lifetime"
 )
 
 const (
@@ -15,27 +18,27 @@ const (
 	maxLeadTries = 5
 )
 
-// steward looks after a ledger group that this bookie leads: its Raft configuration is to be what its record says, and its
+// groupLeader looks after a ledger group that this bookie leads: its Raft configuration is to be what its record says, and its
 // preferred replica is to lead.
-type steward struct {
-	settler
-	g *group
+type groupLeader struct {
+	reconfigurer
+	g *replica.Replica
 
 	since time.Time // when the wish to give up the lead began
 	tries int       // attempts that failed since then
 }
 
-func newSteward(b *Bookie, g *group) *steward {
-	s := &steward{settler: settler{b: b, n: &g.node, record: g.record.Load, follow: g.followRecord, applied: g.fsm.applied.Load}, g: g}
+func newGroupLeader(b *Bookie, g *replica.Replica) *groupLeader {
+	s := &groupLeader{reconfigurer: reconfigurer{b: b, n: &g.Node, record: g.Info, follow: g.FollowRecord, applied: g.FSM.Applied.Load}, g: g}
 	s.leave = s.handOver
 	return s
 }
 
 // tend looks after a group until it is closed.
-func (b *Bookie) tend(g *group) {
-	ctx, cancel := g.while(b.ctx)
+func (b *Bookie) tend(g *replica.Replica) {
+	ctx, cancel := g.While(b.ctx)
 	defer cancel()
-	s := newSteward(b, g)
+	s := newGroupLeader(b, g)
 	tick := time.NewTicker(b.opts.ProbeInterval)
 	defer tick.Stop()
 	for {
@@ -44,15 +47,15 @@ func (b *Bookie) tend(g *group) {
 		case <-ctx.Done():
 			return
 		}
-		if g.transport.silent.Load() {
-			g.tune() // it may have got what it lacked
+		if g.Transport.Abstains.Load() {
+			g.Tune() // it may have got what it lacked
 		}
-		if !g.isReady() {
+		if !g.IsReady() {
 			s.since = time.Time{}
 			continue
 		}
-		if err := s.settle(ctx); err != nil {
-			b.log.Debug("a change of replicas; it is tried again", "group", g.id, "error", err)
+		if err := s.reconcile(ctx); err != nil {
+			b.log.Debug("a change of replicas; it is tried again", "group", g.ID, "error", err)
 		}
 		s.giveLead(ctx)
 	}
@@ -60,11 +63,11 @@ func (b *Bookie) tend(g *group) {
 
 // giveLead gives the lead to the replica that is preferred, once it has been well for LeadAfter: after a bookie was away its
 // groups have gone to others, and the load with them. A bookie that takes no entries waits for nothing: its writers do.
-func (s *steward) giveLead(ctx context.Context) {
+func (s *groupLeader) giveLead(ctx context.Context) {
 	wait := s.b.opts.LeadAfter
-	first := s.g.record.Load().Replicas[0] == s.g.transport.self
+	first := s.g.Info().Replicas[0] == s.g.Transport.Self
 	switch {
-	case s.b.intake.refuses() && !s.g.crowded():
+	case s.b.readOnly.Refuses() && !s.g.QuorumFull():
 		wait = 0
 	case wait < 0 || first:
 		s.since, s.tries = time.Time{}, 0
@@ -81,34 +84,25 @@ func (s *steward) giveLead(ctx context.Context) {
 
 // handOver gives the lead to the first replica in the record's order that is well and takes entries. It returns whether
 // another one leads now.
-func (s *steward) handOver(ctx context.Context) bool {
-	self := s.g.transport.self
-	for _, id := range s.g.record.Load().Replicas {
+func (s *groupLeader) handOver(ctx context.Context) bool {
+	self := s.g.Transport.Self
+	for _, id := range s.g.Info().Replicas {
 		if id == self {
-			if !s.b.intake.refuses() {
+			if !s.b.readOnly.Refuses() {
 				return false // nobody before this one
 			}
 			continue
 		}
 		status, err := s.b.statusOf(ctx, id)
-		if err != nil || status.GetReadOnly() || status.GetLeaving() || s.caughtUp(ctx, id) != nil || !s.votes(id) {
+		if err != nil || status.GetReadOnly() || status.GetLeaving() || s.caughtUp(ctx, id) != nil || !slices.Contains(s.n.Voters(), id) {
 			continue
 		}
 		if err := s.yield(ctx, id); err != nil {
-			s.b.log.Info("could not give the lead of a group away", "group", s.g.id, "to", id, "error", err)
+			s.b.log.Info("could not give the lead of a group away", "group", s.g.ID, "to", id, "error", err)
 			return false
 		}
-		s.b.log.Info("gave the lead of a group away", "group", s.g.id, "to", id)
+		s.b.log.Info("gave the lead of a group away", "group", s.g.ID, "to", id)
 		return true
-	}
-	return false
-}
-
-func (s *steward) votes(id string) bool {
-	for _, server := range s.servers() {
-		if string(server.ID) == id {
-			return server.Suffrage == raft.Voter
-		}
 	}
 	return false
 }
@@ -125,17 +119,15 @@ func (s *steward) votes(id string) bool {
 //
 // The message says no more than that an election timeout is over, which may be at any time. So whatever gets lost on the
 // way costs an election at worst.
-func (s *steward) yield(ctx context.Context, id string) error {
+func (s *groupLeader) yield(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
-	resume, err := s.g.proposer.hold(ctx)
+	resume, err := s.g.Proposer.Hold(ctx)
 	if err != nil {
 		return err
 	}
 	defer resume()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for last := s.g.raft.LastIndex(); ; {
+	for last := s.g.Raft.LastIndex(); ; {
 		g, err := s.replica(ctx, id)
 		if err != nil {
 			return err
@@ -143,21 +135,36 @@ func (s *steward) yield(ctx context.Context, id string) error {
 		if g.GetLastIndex() >= last {
 			break
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if lifetime.Pause(ctx, 5*time.Millisecond) != nil {
 			return fmt.Errorf("%w: its log ends at %d, not %d", errNotYet, g.GetLastIndex(), last)
 		}
 	}
-	if err := s.g.transport.timeoutNow(id); err != nil {
+	if err := s.g.Transport.SendTimeoutNow(id); err != nil {
 		return err
 	}
-	for s.g.leads() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+	for s.g.Leads() {
+		if lifetime.Pause(ctx, 5*time.Millisecond) != nil {
 			return fmt.Errorf("%w: it was not elected", errNotYet)
 		}
 	}
 	return nil
+}
+
+// replaceLeader lets the replicas whose leader has died stand for election, one after the other in the order of their group's
+// configuration: if all stood at once none might win. One whose log is too short loses, and the next is at its turn.
+func (b *Bookie) replaceLeader(peer string) {
+	b.log.Warn("a bookie refuses connections: its groups elect other leaders", "peer", peer)
+	left := slices.DeleteFunc(b.raftNodes(), func(n *raftnode.Node) bool { return n.Leader() != peer })
+	for round := 0; len(left) > 0; round++ {
+		left = slices.DeleteFunc(left, func(n *raftnode.Node) bool {
+			rank := n.Rank(peer)
+			if rank == round {
+				n.Campaign(peer, b.opts.Raft.Turn)
+			}
+			return rank <= round
+		})
+		if lifetime.Pause(b.ctx, b.opts.Raft.Turn) != nil {
+			return
+		}
+	}
 }

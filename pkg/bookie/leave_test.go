@@ -3,6 +3,7 @@ package bookie
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -10,6 +11,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/grouplog"
+	"geminga/pkg/bookie/groupstate"
 	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
 	"geminga/pkg/metadata"
@@ -20,15 +24,15 @@ import (
 func (c *cluster) forgotten(id string) {
 	c.t.Helper()
 	b := c.nodes[id]
-	names, err := b.disk.List(snapshotDir(b.data, 1))
-	if err != nil && !isNotExist(err) {
+	names, err := b.disk.List(groupstate.SnapshotDir(b.data, 1))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		c.t.Fatal(err)
 	}
 	jg := b.journal.Group(1)
-	if keeps(jg) || len(names) > 0 {
+	if grouplog.HasData(jg) || len(names) > 0 {
 		c.t.Errorf("of a replica that was removed there are %v, and a log that ends at %d", names, jg.LastIndex())
 	}
-	if v, err := jg.GetStable([]byte(bootstrapKey)); !errors.Is(err, journal.ErrNotFound) {
+	if v, err := jg.GetStable([]byte(grouplog.BootstrapKey)); !errors.Is(err, journal.ErrNotFound) {
 		c.t.Errorf("a replica that was removed says that it was bootstrapped: %v, %v", v, err)
 	}
 }
@@ -43,22 +47,22 @@ func TestRemovedWhileItIsRepaired(t *testing.T) {
 	c.serves(victim, 7, want)
 	lead := c.leader(1)
 	gs := c.nodes[victim].groups
-	gs.confirm = func(ledger.GroupID) error { return nil }
+	gs.Confirm = func(ledger.GroupID) error { return nil }
 	slow := c.nodes[lead].fs.HangIf(func(op vfs.Op) bool {
-		return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, unfinished)
+		return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, groupstate.Unfinished)
 	})
 	defer slow.Release()
-	old := gs.get(1)
-	gs.failed(1, errDiffers)
+	old := gs.Get(1)
+	gs.Failed(1, fault.ErrStateDiffers)
 	<-slow.Reached()
-	gs.leave(1)
+	gs.Leave(1)
 	slow.Release()
-	gs.wg.Wait()
-	if gs.get(1) != nil {
+	gs.Wait(t.Context())
+	if gs.Get(1) != nil {
 		t.Error("a replica runs that was removed")
 	}
-	old.health.fail(errDiffers) // somebody reads from it still
-	if err := gs.cause(1); err != nil {
+	old.Health.Fail(fault.ErrStateDiffers) // somebody reads from it still
+	if err := gs.Cause(1); err != nil {
 		t.Errorf("the next replica is barred by the one before it: %v", err)
 	}
 	c.forgotten(victim)
@@ -74,7 +78,7 @@ func departing(t *testing.T) (c *cluster, victim string) {
 	c.serves(victim, 7, want)
 	c.compact(victim)
 	c.whole(victim)
-	c.nodes[victim].groups.confirm = func(ledger.GroupID) error { return nil }
+	c.nodes[victim].groups.Confirm = func(ledger.GroupID) error { return nil }
 	return c, victim
 }
 
@@ -82,23 +86,23 @@ func departing(t *testing.T) (c *cluster, victim string) {
 func TestRemovedWhileItIsFilled(t *testing.T) {
 	c, victim := departing(t)
 	gs := c.nodes[victim].groups
-	g := gs.get(1)
+	g := gs.Get(1)
 	slow := c.nodes[victim].fs.HangIf(vfs.Kinds(vfs.OpRead))
 	defer slow.Release()
-	g.fill.signal()
+	g.Filler.Signal()
 	<-slow.Reached()
 	left := make(chan struct{})
 	go func() {
-		gs.leave(1)
+		gs.Leave(1)
 		close(left)
 	}()
-	c.eventually("raft has stopped", func() bool { return g.raft.State() == raft.Shutdown })
+	c.eventually("raft has stopped", func() bool { return g.Raft.State() == raft.Shutdown })
 	looks := 0
 	c.eventually("it is not forgotten for a while", func() bool {
 		looks++
-		return looks > 100 || !keeps(g.store.group)
+		return looks > 100 || !grouplog.HasData(g.Store.Group)
 	})
-	if !keeps(g.store.group) {
+	if !grouplog.HasData(g.Store.Group) {
 		t.Error("a replica is forgotten that is read from")
 	}
 	slow.Release()
@@ -114,16 +118,16 @@ func TestForgettingHoldsUpNoOther(t *testing.T) {
 	x, hung := c.nodes[victim], make(chan struct{})
 	end := sync.OnceFunc(func() { close(hung) })
 	defer end()
-	x.groups.get(1).work.start(func() { <-hung })
+	x.groups.Get(1).Work.Go(func() { <-hung })
 	c.replaced(1, victim, "d")
-	c.eventually("it serves no more", func() bool { return x.groups.get(1) == nil })
+	c.eventually("it serves no more", func() bool { return x.groups.Get(1) == nil })
 	c.replaced(2, victim, "d")
-	c.eventually("another group's replica is forgotten", func() bool { return !x.groups.has(2) && !keeps(x.journal.Group(2)) })
-	if !keeps(x.journal.Group(1)) {
+	c.eventually("another group's replica is forgotten", func() bool { return !x.groups.Has(2) && !grouplog.HasData(x.journal.Group(2)) })
+	if !grouplog.HasData(x.journal.Group(1)) {
 		t.Error("a replica is forgotten that is read from")
 	}
 	end()
-	c.eventually("it is forgotten", func() bool { return !x.groups.has(1) })
+	c.eventually("it is forgotten", func() bool { return !x.groups.Has(1) })
 	c.forgotten(victim)
 }
 
@@ -132,8 +136,8 @@ func TestForgettingHoldsUpNoOther(t *testing.T) {
 func (c *cluster) placedAgain(victim string, id ledger.GroupID) (answer func()) {
 	c.t.Helper()
 	gs, asked, late := c.nodes[victim].groups, make(chan struct{}), make(chan struct{})
-	confirm, first := gs.confirm, true
-	gs.confirm = func(of ledger.GroupID) error {
+	confirm, first := gs.Confirm, true
+	gs.Confirm = func(of ledger.GroupID) error {
 		err := confirm(of)
 		if of == id && first {
 			first = false
@@ -166,8 +170,8 @@ func TestPlacedAgainWhileItLeaves(t *testing.T) {
 	}
 	answer()
 	c.eventually("it runs as the record says", func() bool {
-		g := gs.get(1)
-		return g != nil && slices.Contains(g.record.Load().Replicas, victim)
+		g := gs.Get(1)
+		return g != nil && slices.Contains(g.Info().Replicas, victim)
 	})
 	if _, err := jg.GetStable(mark); err != nil {
 		t.Errorf("a replica with a vote was forgotten: %v", err)
@@ -185,7 +189,7 @@ func TestSeatedAgainWhileItLeaves(t *testing.T) {
 	g := c.nodes[victim].meta()
 	c.placedAgain(victim, ledger.MetadataGroup)()
 	for range 2 { // the second is taken once the first was looked at
-		c.nodes[victim].seat.news <- struct{}{}
+		c.nodes[victim].member.news <- struct{}{}
 	}
 	if c.nodes[victim].meta() != g {
 		t.Error("a member with a vote was forgotten")
@@ -201,39 +205,21 @@ func TestForgettingIsTriedAgain(t *testing.T) {
 	c.join("d")
 	c.fill(1, 7, 5)
 	c.compact(victim) // there is a snapshot
-	fault := x.fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpRemove && !strings.HasSuffix(op.Name, unfinished) }, nil)
+	injected := x.fs.FailIf(func(op vfs.Op) bool {
+		return op.Kind == vfs.OpRemove && !strings.HasSuffix(op.Name, groupstate.Unfinished)
+	}, nil)
 	c.replaced(1, victim, "d")
 	c.eventually("it is to be forgotten", func() bool {
 		select {
-		case <-fault.Reached():
+		case <-injected.Reached():
 			return true
 		default:
 			return false
 		}
 	})
 	x.fs.Heal()
-	c.eventually("it is forgotten", func() bool { return !keeps(x.journal.Group(1)) && !x.groups.has(1) })
+	c.eventually("it is forgotten", func() bool { return !grouplog.HasData(x.journal.Group(1)) && !x.groups.Has(1) })
 	c.forgotten(victim)
-}
-
-// A replica that fails while the bookie closes ends with it, and does not go on over a journal that is closed.
-func TestReplicaThatFailsInTheEnd(t *testing.T) {
-	c := newCluster(t, 1, nil)
-	for _, err := range []error{errDiffers, errDiverged} {
-		gs := c.nodes["a"].groups
-		g := gs.get(1)
-		gs.mu.Lock()
-		gs.closed = true
-		gs.mu.Unlock()
-		gs.failed(1, err)
-		c.stop("a")
-		if g.raft.State() != raft.Shutdown {
-			t.Errorf("after %v it runs on", err)
-			g.close(t.Context())
-		}
-		c.start("a", listen(t, c.nodes["a"].addr))
-		c.ready("a")
-	}
 }
 
 // A replica moves away while it waits for room to write down a term. It ends, and not the whole bookie.
@@ -241,16 +227,16 @@ func TestForgottenWhileItWaitsForRoom(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	victim, _ := c.follower()
 	x := c.nodes[victim]
-	g := x.groups.get(1)
+	g := x.groups.Get(1)
 	full := x.fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, ".seg") }, vfs.ErrNoSpace)
 	c.stop(c.leader(1))
 	<-full.Reached()
-	x.groups.confirm = func(ledger.GroupID) error { return nil }
-	x.groups.forget(1)
-	if g.raft.State() != raft.Shutdown {
+	x.groups.Confirm = func(ledger.GroupID) error { return nil }
+	x.groups.Remove(1)
+	if g.Raft.State() != raft.Shutdown {
 		t.Error("it runs on")
 	}
-	if err := x.health.err(); err != nil {
+	if err := x.health.Err(); err != nil {
 		t.Errorf("the bookie ended: %v", err)
 	}
 	x.fs.Heal()
@@ -263,21 +249,21 @@ func TestOpenedOnAFullDisk(t *testing.T) {
 	c.create(7)
 	x := c.nodes["a"]
 	gs := x.groups
-	if err := gs.get(1).snapshot(t.Context()); err != nil {
+	if err := gs.Get(1).Snapshot(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	full := x.fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, ".seg") }, vfs.ErrNoSpace)
-	gs.failed(1, errDiverged)
+	gs.Failed(1, fault.ErrLogDiverged)
 	<-full.Reached()
-	gs.ensure(metadata.GroupInfo{ID: 99, Replicas: []string{"a"}})
-	if err := x.health.err(); err != nil {
+	gs.Ensure(metadata.GroupInfo{ID: 99, Replicas: []string{"a"}})
+	if err := x.health.Err(); err != nil {
 		t.Fatalf("the bookie ended: %v", err)
 	}
 	x.fs.Heal()
 	for _, id := range []ledger.GroupID{1, 99} {
-		c.eventually(fmt.Sprintf("the replica of group %d runs", id), func() bool { return gs.get(id) != nil || !x.health.ok() })
+		c.eventually(fmt.Sprintf("the replica of group %d runs", id), func() bool { return gs.Get(id) != nil || !x.health.OK() })
 	}
-	if err := x.health.err(); err != nil {
+	if err := x.health.Err(); err != nil {
 		t.Errorf("the bookie ended: %v", err)
 	}
 }

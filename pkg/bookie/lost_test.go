@@ -10,6 +10,8 @@ import (
 
 	"go.opentelemetry.io/otel/sdk/metric"
 
+	"geminga/pkg/bookie/groupstate"
+	"geminga/pkg/bookie/placement"
 	"geminga/pkg/ledger"
 	"geminga/pkg/vfs"
 	"geminga/rpc/bookiepb"
@@ -56,7 +58,7 @@ func TestEntryIsLostEverywhere(t *testing.T) {
 		if len(got) > 0 {
 			t.Fatalf("%s has read %.30q", id, got[0])
 		}
-		st := groupStatus(c.nodes[id].Status(), 1)
+		st := placement.GroupStatus(c.nodes[id].Status(), 1)
 		return strings.Contains(st.GetUnreadable(), "1 entries cannot be read, and no other replica has them: 7:5-5") && st.GetMissing() == 1
 	}
 	for _, id := range ids {
@@ -120,7 +122,7 @@ func newClusterWithLoss(t *testing.T, whole int) (c *cluster, other []string) {
 // An entry is lost everywhere, and so is a bookie. Another one takes its place in the group, with all that there is: it would never
 // get its vote if it waited for that entry. The bookie that was lost may have it: it is let go when it is back and has been asked.
 func TestGroupWithALostEntryMoves(t *testing.T) {
-	c, other := newClusterWithLoss(t, 2*maxLag)
+	c, other := newClusterWithLoss(t, 2*placement.MaxLag)
 	gone, _ := c.follower()
 	c.join("d")
 	c.stop(gone)
@@ -145,7 +147,9 @@ func TestGroupWithALostEntryMoves(t *testing.T) {
 // More is lost than is looked at once, at the beginning of the journal. The rest of what is lacking is fetched nevertheless: a bookie never
 // was ready, and what it had not fetched yet was nowhere else soon.
 func TestMoreIsLostThanIsLookedAtOnce(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) { o.TrailingLogBytes, o.RecentBytes, o.fillRuns, o.ScrubBytesPerSecond = -1, 1, 20, -1 })
+	c := newCluster(t, 3, func(o *Options) {
+		o.TrailingLogBytes, o.RecentBytes, o.FillRuns, o.ScrubBytesPerSecond = -1, 1, 20, -1
+	})
 	c.create(7)
 	want := c.write(7, 0, 60)
 	for id := range c.nodes {
@@ -155,22 +159,22 @@ func TestMoreIsLostThanIsLookedAtOnce(t *testing.T) {
 	}
 	victim, others := c.follower()
 	lose := func(id string, from, to ledger.EntryID) {
-		g := c.nodes[id].groups.get(1)
+		g := c.nodes[id].groups.Get(1)
 		for e := from; e <= to; e++ {
-			at, err := g.fsm.find(7, e)
-			if err != nil || !at.found {
+			at, err := g.FSM.Find(7, e)
+			if err != nil || !at.Found {
 				t.Fatal(at, err)
 			}
-			g.store.group.Release([]uint64{at.run.index})
+			g.Store.Group.Release([]uint64{at.Run.Index})
 		}
 	}
 	for _, id := range others {
 		lose(id, 0, 29)
 	}
 	lose(victim, 0, 59)
-	g := c.nodes[victim].groups.get(1)
-	g.fill.signal()
-	c.eventually("it is known what is lost", func() bool { return strings.Contains(g.unreadable(), "30 entries cannot be read") })
+	g := c.nodes[victim].groups.Get(1)
+	g.Filler.Signal()
+	c.eventually("it is known what is lost", func() bool { return strings.Contains(g.Filler.Unreadable(), "30 entries cannot be read") })
 	got, res := c.read(victim, &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 30, Confirmed: 59})
 	if !slices.Equal(got, want[30:]) {
 		t.Errorf("%d entries of those that are not lost: %v", len(got), res)
@@ -183,12 +187,12 @@ func TestDiskReadsNothingWhileItsReplicaMoves(t *testing.T) {
 	c, want := lonely(t)
 	c.forgetful("a")
 	fast := c.change
-	c.change = func(o *Options) { fast(o); o.lostAfter = time.Hour }
+	c.change = func(o *Options) { fast(o); o.LostAfter = time.Hour }
 	c.nodes["a"].fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, ".seg") }, vfs.ErrUnreadable)
 	c.join("b")
 	c.replaced(1, "a", "b")
 	c.eventually("b is told that they are lost", func() bool { return c.nodes["b"].Unreadable() != nil })
-	if st := groupStatus(c.nodes["b"].Status(), 1); !st.GetFilling() {
+	if st := placement.GroupStatus(c.nodes["b"].Status(), 1); !st.GetFilling() {
 		t.Errorf("b waits for them no more: %v", st)
 	}
 	c.nodes["a"].fs.Heal()
@@ -206,7 +210,7 @@ func TestDiskReadsNothingWhileItsReplicaMoves(t *testing.T) {
 func TestGroupIsLost(t *testing.T) {
 	c, _ := lonely(t)
 	c.stop("a")
-	if n := c.rot("a", fileSuffix, -1); n != snapshotKept {
+	if n := c.rot("a", groupstate.FileSuffix, -1); n != groupstate.SnapshotKept {
 		t.Fatalf("%d snapshots", n)
 	}
 	for range 2 {
@@ -215,7 +219,7 @@ func TestGroupIsLost(t *testing.T) {
 		if err := c.nodes["a"].Unreadable(); !errors.Is(err, ledger.ErrUnreadable) || !strings.Contains(err.Error(), "group 1 cannot be opened: there is no other replica") {
 			t.Error(err)
 		}
-		if n := len(c.nodes["a"].groups.unreadable()); n != 1 {
+		if n := len(c.nodes["a"].groups.Unreadable()); n != 1 {
 			t.Errorf("%d groups", n)
 		}
 		if _, res := c.read("a", &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 0, Confirmed: 39}); res.GetCode() != bookiepb.Code_NO_GROUP {

@@ -7,17 +7,15 @@ import (
 
 	"google.golang.org/grpc"
 
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/metagroup"
 	"geminga/pkg/ledger"
 	"geminga/pkg/metadata"
 	"geminga/rpc/bookiepb"
 )
 
-const (
-	// listPage is the most items of one List answer.
-	listPage = 10_000
-	// watchPage is the most bytes of items in one message of a watch, give or take one item.
-	watchPage = 1 << 20
-)
+// watchPage is the most bytes of items in one message of a watch, give or take one item.
+const watchPage = 1 << 20
 
 // metadataService serves the versioned keys. Only the leader answers, and a read only after a quorum has confirmed,
 // since the read began, that it leads: so a read sees everything that was committed before it began. What was
@@ -28,16 +26,16 @@ type metadataService struct {
 }
 
 // leader returns the group when it may answer.
-func (s *metadataService) leader(ctx context.Context) (*metaGroup, *bookiepb.Result) {
+func (s *metadataService) leader(ctx context.Context) (*metagroup.Group, *bookiepb.Result) {
 	g := s.b.meta()
 	if g == nil {
-		return nil, failure(fmt.Errorf("%w: not a member of the metadata group", ledger.ErrNotLeader), s.b.metaHint())
+		return nil, fault.Failure(fmt.Errorf("%w: not a member of the metadata group", ledger.ErrNotLeader), s.b.client.LeaderHint())
 	}
-	if err := g.verifier.verify(ctx); err != nil {
+	if err := g.Verifier.Verify(ctx); err != nil {
 		if !errors.Is(err, ledger.ErrUnknown) {
 			err = ledger.ErrNotLeader // nothing was read: another member may answer
 		}
-		return nil, failure(err, g.hint())
+		return nil, fault.Failure(err, g.Hint())
 	}
 	return g, nil
 }
@@ -48,8 +46,8 @@ func (s *metadataService) Get(ctx context.Context, req *bookiepb.GetRequest) (*b
 	if refusal != nil {
 		return &bookiepb.GetResponse{Result: refusal}, nil
 	}
-	it, _ := g.fsm.get(req.GetKey())
-	return &bookiepb.GetResponse{Result: okResult(), Item: itemToPB(it, false)}, nil
+	it, _ := g.FSM.Get(req.GetKey())
+	return &bookiepb.GetResponse{Result: fault.OKResult(), Item: itemToPB(it, false)}, nil
 }
 
 // List implements bookiepb.MetadataServer.
@@ -58,12 +56,12 @@ func (s *metadataService) List(ctx context.Context, req *bookiepb.ListRequest) (
 	if refusal != nil {
 		return &bookiepb.ListResponse{Result: refusal}, nil
 	}
-	limit := listPage
+	limit := metagroup.ListPage
 	if n := int(req.GetLimit()); n > 0 {
 		limit = min(limit, n)
 	}
-	items, more := g.fsm.list(req.GetPrefix(), req.GetAfter(), limit)
-	out := &bookiepb.ListResponse{Result: okResult(), Items: make([]*bookiepb.Item, len(items)), More: more}
+	items, more := g.FSM.List(req.GetPrefix(), req.GetAfter(), limit)
+	out := &bookiepb.ListResponse{Result: fault.OKResult(), Items: make([]*bookiepb.Item, len(items)), More: more}
 	for i, it := range items {
 		out.Items[i] = itemToPB(it, req.GetKeysOnly())
 	}
@@ -75,19 +73,19 @@ func (s *metadataService) Commit(ctx context.Context, req *bookiepb.CommitReques
 	g := s.b.meta()
 	if g == nil {
 		err := fmt.Errorf("%w: not a member of the metadata group", ledger.ErrNotLeader)
-		return &bookiepb.CommitResponse{Result: failure(err, s.b.metaHint()), Failed: -1}, nil
+		return &bookiepb.CommitResponse{Result: fault.Failure(err, s.b.client.LeaderHint()), Failed: -1}, nil
 	}
 	txn, err := metadata.DecodeTxn(req.GetTxn())
 	if err != nil {
-		return &bookiepb.CommitResponse{Result: failure(err, ""), Failed: -1}, nil
+		return &bookiepb.CommitResponse{Result: fault.Failure(err, ""), Failed: -1}, nil
 	}
-	out, err := g.commit(ctx, &txn)
+	out, err := g.Commit(ctx, &txn)
 	if err != nil {
-		return &bookiepb.CommitResponse{Result: failure(err, g.hint()), Failed: -1}, nil
+		return &bookiepb.CommitResponse{Result: fault.Failure(err, g.Hint()), Failed: -1}, nil
 	}
-	resp := &bookiepb.CommitResponse{Result: okResult(), Versions: out.Versions, Revision: out.Revision, Failed: int32(out.Failed)}
+	resp := &bookiepb.CommitResponse{Result: fault.OKResult(), Versions: out.Versions, Revision: out.Revision, Failed: int32(out.Failed)}
 	if out.Err != nil {
-		resp.Result = failure(out.Err, "")
+		resp.Result = fault.Failure(out.Err, "")
 	}
 	return resp, nil
 }
@@ -96,31 +94,31 @@ func (s *metadataService) Commit(ctx context.Context, req *bookiepb.CommitReques
 // or with the client; the client starts again and gets the items anew.
 func (s *metadataService) Watch(req *bookiepb.WatchRequest, stream grpc.ServerStreamingServer[bookiepb.WatchResponse]) error {
 	ctx := stream.Context()
-	if err := stream.SetHeader(s.b.self.pairs()); err != nil {
+	if err := stream.SetHeader(s.b.self.Pairs()); err != nil {
 		return err
 	}
 	g, refusal := s.leader(ctx)
 	if refusal != nil {
 		return stream.Send(&bookiepb.WatchResponse{Result: refusal})
 	}
-	s.b.metrics.watching(1)
-	defer s.b.metrics.watching(-1)
-	state, w := g.fsm.watch(req.GetPrefix())
-	defer g.fsm.unwatch(w)
+	s.b.metrics.Watching(1)
+	defer s.b.metrics.Watching(-1)
+	state, w := g.FSM.Watch(req.GetPrefix())
+	defer g.FSM.Unwatch(w)
 	// Only now is it certain that losing the lead ends the watcher: the loss may have come between the two calls.
-	if !g.isReady() {
-		return stream.Send(&bookiepb.WatchResponse{Result: failure(ledger.ErrNotLeader, g.hint())})
+	if !g.IsReady() {
+		return stream.Send(&bookiepb.WatchResponse{Result: fault.Failure(ledger.ErrNotLeader, g.Hint())})
 	}
 	if err := sendState(stream, state, req.GetPrefix()); err != nil {
 		return err
 	}
 	for {
 		select {
-		case <-w.wake:
+		case <-w.Wake:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		events, revision, ended := w.take()
+		events, revision, ended := w.Take()
 		if ended {
 			return stream.Send(&bookiepb.WatchResponse{Result: s.watchEnd(g)})
 		}
@@ -131,18 +129,18 @@ func (s *metadataService) Watch(req *bookiepb.WatchRequest, stream grpc.ServerSt
 }
 
 // watchEnd says why a watch is over.
-func (s *metadataService) watchEnd(g *metaGroup) *bookiepb.Result {
-	if g.isReady() {
-		return failure(fmt.Errorf("%w: the watch fell behind", ledger.ErrOverloaded), "")
+func (s *metadataService) watchEnd(g *metagroup.Group) *bookiepb.Result {
+	if g.IsReady() {
+		return fault.Failure(fmt.Errorf("%w: the watch fell behind", ledger.ErrOverloaded), "")
 	}
-	return failure(ledger.ErrNotLeader, g.hint())
+	return fault.Failure(ledger.ErrNotLeader, g.Hint())
 }
 
 // sendState sends the items below the prefix, then "synced".
 func sendState(stream grpc.ServerStreamingServer[bookiepb.WatchResponse], state *metadata.Machine, prefix string) error {
 	after := ""
 	for {
-		items, more := state.List(prefix, after, listPage)
+		items, more := state.List(prefix, after, metagroup.ListPage)
 		if err := sendEvents(stream, items, state.Revision(), false); err != nil {
 			return err
 		}
@@ -167,8 +165,6 @@ func sendEvents(stream grpc.ServerStreamingServer[bookiepb.WatchResponse], items
 	}
 	return nil
 }
-
-func okResult() *bookiepb.Result { return &bookiepb.Result{Last: int64(ledger.NoEntry)} }
 
 func itemToPB(it metadata.Item, keyOnly bool) *bookiepb.Item {
 	out := &bookiepb.Item{Key: it.Key, Version: it.Version}

@@ -6,14 +6,12 @@ import (
 	"fmt"
 	"sync"
 	"testing"
-	"testing/synctest"
-	"time"
 
-	"github.com/hashicorp/raft"
 	"google.golang.org/grpc"
 
-	"geminga/pkg/bubble"
-	"geminga/pkg/ledger"
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/metagroup"
+	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/metadata"
 	"geminga/rpc/bookiepb"
 )
@@ -102,12 +100,12 @@ func testMetadataService(t *testing.T, c *cluster) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantSlice(t, "initial items", nextEvents(t, w), "/t/a=1", "/t/n=5")
+	testkit.WantSlice(t, "initial items", nextEvents(t, w), "/t/a=1", "/t/n=5")
 	c.commit(put("/other", "x"))
 	c.commit(put("/t/b", "3"))
-	wantSlice(t, "change", nextEvents(t, w), "/t/b=3")
+	testkit.WantSlice(t, "change", nextEvents(t, w), "/t/b=3")
 	c.commit(metadata.Txn{}.Then(metadata.Delete("/t/a"), metadata.Put("/t/c", []byte("4"))))
-	wantSlice(t, "transaction", nextEvents(t, w), "/t/a=", "/t/c=4")
+	testkit.WantSlice(t, "transaction", nextEvents(t, w), "/t/a=", "/t/c=4")
 
 	// The lead is lost: the watch ends, and one that begins at the next leader has missed nothing.
 	c.stop(lead)
@@ -121,26 +119,9 @@ func testMetadataService(t *testing.T, c *cluster) {
 	if w, err = c.metadata(next).Watch(ctx, &bookiepb.WatchRequest{Prefix: "/t/"}); err != nil {
 		t.Fatal(err)
 	}
-	wantSlice(t, "after the change of leaders", nextEvents(t, w), "/t/b=3", "/t/c=4", "/t/n=5")
-	c.start(lead, listen(t, c.nodes[lead].addr))
+	testkit.WantSlice(t, "after the change of leaders", nextEvents(t, w), "/t/b=3", "/t/c=4", "/t/n=5")
+	c.start(lead, testkit.Listen(t, c.nodes[lead].addr))
 	c.ready(lead)
-}
-
-// A watcher that does not keep up is cut off, not waited for.
-func TestSlowWatcherIsCutOff(t *testing.T) {
-	f := newMetaFSM(newHealth(nil), 10)
-	_, slow := f.watch("/a/")
-	_, other := f.watch("/b/")
-	for i := range 12 {
-		txn := metadata.Txn{}.Then(metadata.Put(fmt.Sprint("/a/", i), nil))
-		f.Apply(&raft.Log{Type: raft.LogCommand, Data: txn.Encode()})
-	}
-	if ev, _, ended := slow.take(); !ended || len(ev) != 0 {
-		t.Errorf("slow watcher: %d events, ended %t", len(ev), ended)
-	}
-	if _, _, ended := other.take(); ended || len(f.watchers) != 1 {
-		t.Error("the other watcher was cut off, too")
-	}
 }
 
 func TestMetadataSnapshotRestores(t *testing.T) {
@@ -148,12 +129,12 @@ func TestMetadataSnapshotRestores(t *testing.T) {
 	for i := range 20 {
 		c.commit(metadata.Txn{}.Then(metadata.Put(fmt.Sprint("/k/", i), []byte("v"))))
 	}
-	if err := c.nodes["a"].meta().raft.Snapshot().Error(); err != nil {
+	if err := c.nodes["a"].meta().Raft.Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 	c.commit(metadata.Txn{}.Then(metadata.Put("/k/after", nil)))
 	c.stop("a")
-	c.start("a", listen(t, c.nodes["a"].addr))
+	c.start("a", testkit.Listen(t, c.nodes["a"].addr))
 	c.ready("a")
 	list, err := c.metadata("a").List(t.Context(), &bookiepb.ListRequest{Prefix: "/k/"})
 	if err != nil || len(list.Items) != 21 {
@@ -172,12 +153,12 @@ func TestMetadataMemberCatchesUpBySnapshot(t *testing.T) {
 	away := map[string]string{"a": "b", "b": "c", "c": "a"}[lead]
 	c.stop(away)
 	// It comes back with entries of a term that was never elected.
-	bolt, err := openBolt(c.options(c.nodes[away], nil).MetadataDir)
+	bolt, err := metagroup.OpenBolt(c.options(c.nodes[away], nil).MetadataDir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	last, _ := bolt.LastIndex()
-	if err := bolt.StoreLogs(testLogs(last+1, last+40, 1)); err != nil {
+	if err := bolt.StoreLogs(testkit.Logs(last+1, last+40, 1)); err != nil {
 		t.Fatal(err)
 	}
 	if err := bolt.Close(); err != nil {
@@ -186,142 +167,57 @@ func TestMetadataMemberCatchesUpBySnapshot(t *testing.T) {
 	for i := range 20 {
 		c.commit(metadata.Txn{}.Then(metadata.Put(fmt.Sprint("/k/", i), []byte("v"))))
 	}
-	if err := c.nodes[c.leader(0)].meta().raft.Snapshot().Error(); err != nil {
+	if err := c.nodes[c.leader(0)].meta().Raft.Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
-	c.start(away, listen(t, c.nodes[away].addr))
+	c.start(away, testkit.Listen(t, c.nodes[away].addr))
 	caughtUp := func() bool {
-		_, rev := c.nodes[away].meta().fsm.get("")
-		_, want := c.nodes[c.leader(0)].meta().fsm.get("")
+		_, rev := c.nodes[away].meta().FSM.Get("")
+		_, want := c.nodes[c.leader(0)].meta().FSM.Get("")
 		return rev == want
 	}
 	// Nearly always the snapshot comes first and disagrees with the log. A call from before the compaction, which was
 	// still waiting for the member, may come before it and cut the log.
 	c.eventually("the member catches up, or notices that its log disagrees", func() bool {
-		return caughtUp() || !c.nodes[away].health.ok()
+		return caughtUp() || !c.nodes[away].health.OK()
 	})
-	if err := c.nodes[away].health.err(); err != nil {
-		if !errors.Is(err, errDiverged) {
+	if err := c.nodes[away].health.Err(); err != nil {
+		if !errors.Is(err, fault.ErrLogDiverged) {
 			t.Fatal(err)
 		}
 		c.stop(away) // a supervisor would
-		c.start(away, listen(t, c.nodes[away].addr))
+		c.start(away, testkit.Listen(t, c.nodes[away].addr))
 	}
 	c.eventually("the member catches up", caughtUp)
 	c.commit(metadata.Txn{}.Then(metadata.Put("/k/more", nil)))
 	c.eventually("the member follows", func() bool {
-		it, _ := c.nodes[away].meta().fsm.get("/k/more")
+		it, _ := c.nodes[away].meta().FSM.Get("/k/more")
 		return it.Version != 0
 	})
-}
-
-// A log that disagrees with the newest snapshot goes before raft sees it; one that agrees stays.
-func TestHealLog(t *testing.T) {
-	for _, c := range []struct {
-		term uint64 // of the snapshot's last entry
-		want uint64 // last index afterwards
-	}{{1, 9}, {2, 0}} {
-		store := raft.NewInmemStore()
-		if err := store.StoreLogs(testLogs(1, 9, 1)); err != nil {
-			t.Fatal(err)
-		}
-		snapshots := raft.NewInmemSnapshotStore()
-		_, trans := raft.NewInmemTransport("a")
-		sink, err := snapshots.Create(1, 5, c.term, raft.Configuration{}, 1, trans)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := sink.Close(); err != nil {
-			t.Fatal(err)
-		}
-		var reported error
-		locked := &lockedSnapshots{SnapshotStore: snapshots, log: store, diverged: func(err error) { reported = err }}
-		if _, r, err := locked.Open(sink.ID()); err != nil || r.Close() != nil || (reported != nil) != (c.term == 2) {
-			t.Errorf("term %d: reported %v (%v)", c.term, reported, err)
-		}
-		if err := healLog(store, snapshots, testLogger(t)); err != nil {
-			t.Fatal(err)
-		}
-		if last, _ := store.LastIndex(); last != c.want {
-			t.Errorf("term %d: the log ends at %d, want %d", c.term, last, c.want)
-		}
-	}
-}
-
-// A round of verification answers only those who came before it began.
-func TestVerifierCoalesces(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		rounds := make(chan chan error)
-		v := newVerifier(func(context.Context) error {
-			answer := make(chan error)
-			rounds <- answer
-			return <-answer
-		})
-		defer v.close()
-		var mu sync.Mutex
-		var done []string
-		read := func(name string) {
-			go func() {
-				err := v.verify(context.Background())
-				mu.Lock()
-				defer mu.Unlock()
-				done = append(done, fmt.Sprint(name, err))
-			}()
-			synctest.Wait()
-		}
-		read("a")
-		first := <-rounds
-		read("b")
-		read("b")
-		first <- nil
-		second := <-rounds
-		synctest.Wait()
-		mu.Lock()
-		wantSlice(t, "after one round", done, "a<nil>")
-		mu.Unlock()
-		second <- ledger.ErrNotLeader
-		synctest.Wait()
-		mu.Lock()
-		wantSlice(t, "after two rounds", done, "a<nil>", "b"+ledger.ErrNotLeader.Error(), "b"+ledger.ErrNotLeader.Error())
-		mu.Unlock()
-	})
-}
-
-func TestVerifierRespectsContext(t *testing.T) {
-	v := newVerifier(func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
-	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
-	defer cancel()
-	if err := v.verify(ctx); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("verify: %v", err)
-	}
-	v.close()
-	if err := v.verify(t.Context()); !errors.Is(err, errStopped) {
-		t.Errorf("after close: %v", err)
-	}
 }
 
 // Far more commits come than can be carried out, and who asked gives up. Those that raft has not taken yet are not done: it would have
 // no time for those that somebody waits for.
 func TestCommitsThatNobodyWaitsFor(t *testing.T) {
-	c := newCluster(t, 1, func(o *Options) { o.QueueTimeout = patience })
+	c := newCluster(t, 1, func(o *Options) { o.QueueTimeout = testkit.Patience })
 	g := c.nodes["a"].meta()
 	ctx, giveUp := context.WithCancel(t.Context())
-	g.fsm.mu.Lock() // the machine stands still
+	thaw := g.FSM.Freeze() // the machine stands still
 	var wg sync.WaitGroup
-	for i := range 3 * maxCommits {
+	for i := range 3 * metagroup.MaxCommits {
 		wg.Go(func() {
 			txn := metadata.Txn{}.Then(metadata.Put(fmt.Sprint("/k/", i), nil))
-			if _, err := g.commit(ctx, &txn); err == nil {
+			if _, err := g.Commit(ctx, &txn); err == nil {
 				t.Error("a commit is answered that was not done")
 			}
 		})
 	}
-	c.eventually("raft has enough", func() bool { return len(g.turns) == cap(g.turns) })
+	c.eventually("raft has enough", func() bool { return g.Pending() == metagroup.MaxCommits })
 	giveUp()
 	wg.Wait()
-	g.fsm.mu.Unlock()
-	c.eventually("all are done that raft has", func() bool { return len(g.turns) == 0 })
-	if n := len(g.below("/k/")); n > maxCommits {
+	thaw()
+	c.eventually("all are done that raft has", func() bool { return g.Pending() == 0 })
+	if n := len(g.Below("/k/")); n > metagroup.MaxCommits {
 		t.Errorf("%d commits were done, and nobody waited for any", n)
 	}
 	c.commit(metadata.Txn{}.Then(metadata.Put("/k/last", nil)))

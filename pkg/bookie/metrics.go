@@ -3,166 +3,88 @@ package bookie
 import (
 	"context"
 	"errors"
-	"sync/atomic"
-	"time"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
-
-	"geminga/pkg/ledger"
 )
 
-// metrics holds the instruments of a bookie. Nothing is per ledger or per peer, so their number is bounded.
-type metrics struct {
-	proposals metric.Int64Counter
-	bytes     metric.Int64Counter
-	commands  metric.Int64Counter
-	latency   metric.Float64Histogram
-	queue     metric.Int64UpDownCounter
-	reads     metric.Int64Counter
-	groups    metric.Int64UpDownCounter
-	leaders   metric.Int64UpDownCounter
-	open      metric.Int64UpDownCounter
-	watchers  metric.Int64UpDownCounter
-	rot       metric.Int64Counter
-	rounds    metric.Int64Counter
-	snapshots metric.Int64Counter
-	snapBytes metric.Int64Counter
-	fetches   metric.Int64Counter
-	fetchSize metric.Int64Counter
-	drift     metric.Int64Counter
-	freed     metric.Int64Counter
-	moved     metric.Int64Counter
-	repairs   metric.Int64Counter
-	compares  metric.Int64Counter
-	differs   metric.Int64Counter
+// stateMetrics are read from the bookie when they are collected. They carry its id, because the bookies of a standalone share
+// their instruments.
+type stateMetrics struct {
+	b *Bookie
 
-	elections atomic.Int64
-	state     metric.Registration // of stateMetrics
-
-	ok, refused, unknown metric.MeasurementOption
+	size, free, minFree, reserve, readOnly metric.Int64Observable
+	leaderless, lag, silent, missing       metric.Int64Observable
+	elections, unreadable                  metric.Int64Observable
 }
 
-func newMetrics(provider metric.MeterProvider) (*metrics, error) {
-	meter := provider.Meter("geminga/bookie")
-	m := &metrics{
-		ok:      metric.WithAttributeSet(attribute.NewSet(attribute.String("outcome", "ok"))),
-		refused: metric.WithAttributeSet(attribute.NewSet(attribute.String("outcome", "refused"))),
-		unknown: metric.WithAttributeSet(attribute.NewSet(attribute.String("outcome", "unknown"))),
-	}
+func observeState(b *Bookie) (metric.Registration, error) {
+	meter := b.opts.MeterProvider.Meter("geminga/bookie")
+	var all []metric.Observable
 	var errs []error
-	counter := func(name, unit, about string) metric.Int64Counter {
-		c, err := meter.Int64Counter(name, metric.WithUnit(unit), metric.WithDescription(about))
-		errs = append(errs, err)
-		return c
+	keep := func(i metric.Int64Observable, err error) metric.Int64Observable {
+		all, errs = append(all, i), append(errs, err)
+		return i
 	}
-	gauge := func(name, unit, about string) metric.Int64UpDownCounter {
-		c, err := meter.Int64UpDownCounter(name, metric.WithUnit(unit), metric.WithDescription(about))
-		errs = append(errs, err)
-		return c
+	gauge := func(name, unit, about string) metric.Int64Observable {
+		return keep(meter.Int64ObservableGauge(name, metric.WithUnit(unit), metric.WithDescription(about)))
 	}
-	m.proposals = counter("geminga.bookie.proposals", "", "Raft proposals answered, by outcome")
-	m.bytes = counter("geminga.bookie.proposal.bytes", "By", "bytes proposed")
-	m.commands = counter("geminga.bookie.submissions", "", "runs of commands gathered into proposals")
-	latency, err := meter.Float64Histogram("geminga.bookie.apply.duration", metric.WithUnit("s"),
-		metric.WithDescription("time from a Raft proposal to its results"),
-		metric.WithExplicitBucketBoundaries(0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10))
-	m.latency, errs = latency, append(errs, err)
-	m.queue = gauge("geminga.bookie.queue.bytes", "By", "commands that wait to be proposed")
-	m.reads = counter("geminga.bookie.read.bytes", "By", "entries sent to readers")
-	m.groups = gauge("geminga.bookie.groups", "", "replicas of ledger groups that run here")
-	m.leaders = gauge("geminga.bookie.leaders", "", "groups that this bookie leads and is ready in")
-	m.open = gauge("geminga.bookie.append.streams", "", "open append streams")
-	m.watchers = gauge("geminga.bookie.watchers", "", "open watches of metadata")
-	m.rot = counter("geminga.bookie.scrub.damage", "", "damaged places that scrubbing met, in each round again")
-	m.rounds = counter("geminga.bookie.scrub.rounds", "", "times that scrubbing has read the journal")
-	m.snapshots = counter("geminga.bookie.snapshots", "", "snapshots of ledger groups taken here")
-	m.snapBytes = counter("geminga.bookie.snapshot.bytes", "By", "size of the snapshots of ledger groups taken here")
-	m.fetches = counter("geminga.bookie.backfill.records", "", "log records of which entries were fetched from other replicas")
-	m.fetchSize = counter("geminga.bookie.backfill.bytes", "By", "entries fetched from other replicas")
-	m.drift = counter("geminga.bookie.diverged", "", "ledgers whose entries here are not those that the group has agreed on")
-	m.freed = counter("geminga.bookie.reclaim.segments", "", "segments of the journal given back")
-	m.moved = counter("geminga.bookie.reclaim.bytes", "By", "records copied out of sparse segments")
-	m.repairs = counter("geminga.bookie.repairs", "", "damaged replicas that began again with a snapshot of their leader")
-	m.compares = counter("geminga.bookie.compare.rounds", "", "times that the state of a replica was compared with the group's others")
-	m.differs = counter("geminga.bookie.compare.differences", "", "ledgers of which two replicas know something else at the same index of the log")
+	m := &stateMetrics{
+		b:          b,
+		size:       gauge("geminga.bookie.disk.size", "By", "size of the file system that holds a directory"),
+		free:       gauge("geminga.bookie.disk.free", "By", "free space of the file system that holds a directory"),
+		minFree:    gauge("geminga.bookie.disk.min.free", "By", "free space below which the bookie takes no entries"),
+		reserve:    gauge("geminga.bookie.disk.reserve", "By", "space held back for a full disk; 0 while it is given up"),
+		readOnly:   gauge("geminga.bookie.read.only", "", "1 while the bookie takes no entries, because of its disk or an operator's order"),
+		leaderless: gauge("geminga.bookie.leaderless.groups", "{group}", "groups whose replica here knows no leader, the metadata group included"),
+		lag:        gauge("geminga.bookie.follower.lag", "{record}", "log records that a follower lacks, in the groups that this bookie leads"),
+		silent:     gauge("geminga.bookie.silent.followers", "{replica}", "followers that do not answer, in the groups that this bookie leads"),
+		missing:    gauge("geminga.bookie.backfill.missing", "{record}", "log records whose entries are still to be fetched from other replicas"),
+		elections: keep(meter.Int64ObservableCounter("geminga.bookie.elections", metric.WithUnit("{election}"),
+			metric.WithDescription("elections that this bookie has won, in ledger groups and the metadata group"))),
+		// A sum, not a gauge: it has no attribute, and the bookies of a standalone add up.
+		unreadable: keep(meter.Int64ObservableUpDownCounter("geminga.bookie.unreadable.groups",
+			metric.WithDescription("ledger groups with entries that cannot be read here, and that no other replica has"))),
+	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	// What nobody has counted yet is not exported, and an alert on its increase would miss the first fault.
-	for _, rare := range []metric.Int64Counter{
-		m.rot, m.drift, m.repairs, m.differs, m.fetches, m.fetchSize, m.snapshots, m.snapBytes, m.freed, m.moved, m.compares, m.rounds,
-	} {
-		rare.Add(context.Background(), 0)
+	return meter.RegisterCallback(m.observe, all...)
+}
+
+func (m *stateMetrics) observe(_ context.Context, o metric.Observer) error {
+	b := m.b
+	put := func(i metric.Int64Observable, v int64, attrs ...attribute.KeyValue) {
+		o.ObserveInt64(i, v, metric.WithAttributes(append(attrs, attribute.String("bookie", b.self.BookieID))...))
 	}
-	return m, nil
-}
-
-// close is safe after a partial open.
-func (m *metrics) close() {
-	if m != nil && m.state != nil {
-		_ = m.state.Unregister() // the SDK's is never an error
+	for _, d := range b.Disks() {
+		put(m.size, int64(d.Size), attribute.String("dir", d.Use))
+		put(m.free, int64(d.Free), attribute.String("dir", d.Use))
 	}
-}
+	put(m.minFree, int64(b.opts.MinFreeSpace))
+	put(m.reserve, b.reserve.Size-int64(b.reserve.Missing()))
+	put(m.readOnly, oneIf(b.readOnly.DiskFull.Load()), attribute.String("reason", "disk"))
+	put(m.readOnly, oneIf(b.readOnly.ByOperator.Load()), attribute.String("reason", "operator"))
 
-func (m *metrics) repaired() { m.repairs.Add(context.Background(), 1) }
-
-func (m *metrics) reclaimed(s swept) {
-	m.freed.Add(context.Background(), int64(s.segments))
-	m.moved.Add(context.Background(), s.copied)
-}
-
-func (m *metrics) fetched(records, bytes int) {
-	m.fetches.Add(context.Background(), int64(records))
-	m.fetchSize.Add(context.Background(), int64(bytes))
-}
-
-func (m *metrics) compared()    { m.compares.Add(context.Background(), 1) }
-func (m *metrics) differ(n int) { m.differs.Add(context.Background(), int64(n)) }
-
-func (m *metrics) diverged() { m.drift.Add(context.Background(), 1) }
-
-func (m *metrics) snapshot(size int64) {
-	m.snapshots.Add(context.Background(), 1)
-	m.snapBytes.Add(context.Background(), size)
-}
-
-func (m *metrics) queued(n int) { m.queue.Add(context.Background(), int64(n)) }
-
-func (m *metrics) proposed(p *proposal) {
-	ctx := context.Background()
-	m.queue.Add(ctx, -int64(p.size))
-	m.bytes.Add(ctx, int64(p.size))
-	m.commands.Add(ctx, int64(len(p.parts)))
-}
-
-func (m *metrics) answered(p *proposal, err error) {
-	ctx := context.Background()
-	outcome := m.ok
-	switch {
-	case err == nil:
-		m.latency.Record(ctx, time.Since(p.began).Seconds())
-	case errors.Is(err, ledger.ErrUnknown):
-		outcome = m.unknown
-	default:
-		outcome = m.refused
+	var silent, missing int64
+	for _, f := range b.followerStates() {
+		put(m.lag, int64(f.lag), attribute.String("group", f.group), attribute.String("follower", f.bookie))
+		silent += oneIf(f.silent)
 	}
-	m.proposals.Add(ctx, 1, outcome)
+	for _, g := range b.groups.All() {
+		missing += g.Filler.Missing.Load()
+	}
+	put(m.silent, silent)
+	put(m.missing, missing)
+	put(m.leaderless, int64(len(b.leaderless())))
+	put(m.elections, b.metrics.Elections.Load())
+	o.ObserveInt64(m.unreadable, int64(len(b.groups.Unreadable())))
+	return nil
 }
 
-func (m *metrics) read(n int)     { m.reads.Add(context.Background(), int64(n)) }
-func (m *metrics) streams(n int)  { m.open.Add(context.Background(), int64(n)) }
-func (m *metrics) watching(n int) { m.watchers.Add(context.Background(), int64(n)) }
-func (m *metrics) rotten()        { m.rot.Add(context.Background(), 1) }
-func (m *metrics) scrubbed()      { m.rounds.Add(context.Background(), 1) }
-func (m *metrics) opened(n int)   { m.groups.Add(context.Background(), int64(n)) }
-
-// leading follows setReady, which calls it only when something changed.
-func (m *metrics) leading(yes bool) {
-	n := int64(-1)
+func oneIf(yes bool) int64 {
 	if yes {
-		n = 1
-		m.elections.Add(1)
+		return 1
 	}
-	m.leaders.Add(context.Background(), n)
+	return 0
 }

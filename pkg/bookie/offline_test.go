@@ -6,17 +6,19 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/hashicorp/raft"
-
+	"geminga/pkg/bookie/grouplog"
+	"geminga/pkg/bookie/groupstate"
+	"geminga/pkg/bookie/offline"
+	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
 	"geminga/rpc/bookiepb"
 )
 
-func (c *cluster) offline(t testing.TB, id string) *Offline {
+func (c *cluster) offline(t testing.TB, id string) *offline.Dir {
 	t.Helper()
 	b := c.nodes[id]
-	d, err := OpenOffline(t.Context(), OfflineOptions{DataDir: b.data, MetadataDir: filepath.Join(c.dir, b.id), FS: b.fs})
+	d, err := offline.Open(t.Context(), offline.Options{DataDir: b.data, MetadataDir: filepath.Join(c.dir, b.id), FS: b.fs})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,7 +26,7 @@ func (c *cluster) offline(t testing.TB, id string) *Offline {
 }
 
 // verify says what is damaged in the directory of a bookie that does not run.
-func (c *cluster) verify(id string) *VerifyReport {
+func (c *cluster) verify(id string) *offline.VerifyReport {
 	c.t.Helper()
 	d := c.offline(c.t, id)
 	r, err := d.Verify(c.t.Context())
@@ -40,13 +42,13 @@ func TestOfflineIsWhatRan(t *testing.T) {
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
 	const n = 40
 	for i := range n {
-		c.want(c.execute(1, command(testAppend(7, 1, ledger.EntryID(2*i), fmt.Sprintf("entry %d", 2*i), fmt.Sprintf("entry %d", 2*i+1)))), bookiepb.Code_OK, int64(2*i+1))
+		c.want(c.execute(1, command(testkit.Append(7, 1, ledger.EntryID(2*i), fmt.Sprintf("entry %d", 2*i), fmt.Sprintf("entry %d", 2*i+1)))), bookiepb.Code_OK, int64(2*i+1))
 	}
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpClose, Ledger: 7, Epoch: 1, Last: 2*n - 2}), bookiepb.Code_OK, 2*n-2)
 	want := map[string]ledger.State{}
 	for id, b := range c.nodes {
 		c.eventually(id+" has applied all", func() bool {
-			st, _ := b.groups.get(1).fsm.state(7)
+			st, _ := b.groups.Get(1).FSM.State(7)
 			want[id] = st
 			return st.Closed
 		})
@@ -60,8 +62,8 @@ func TestOfflineIsWhatRan(t *testing.T) {
 			t.Errorf("%s: %+v %v, ran with %+v", id, all, err, want[id])
 		}
 		next := ledger.EntryID(3)
-		_, err = d.Dump(t.Context(), DumpRange{Ledger: 7, First: 3, Last: 1 << 40}, func(e *DumpedEntry) error {
-			at, _ := b.disk.Open(filepath.Join(b.data, segmentFile(e.Segment)))
+		_, err = d.Dump(t.Context(), offline.DumpRange{Ledger: 7, First: 3, Last: 1 << 40}, func(e *offline.DumpedEntry) error {
+			at, _ := b.disk.Open(filepath.Join(b.data, offline.SegmentFile(e.Segment)))
 			there := make([]byte, len(e.Payload))
 			if _, err := at.ReadAt(there, e.Offset); err != nil || string(there) != string(e.Payload) {
 				t.Errorf("%s: %+v, but there is %q, %v", id, e, there, err)
@@ -78,7 +80,7 @@ func TestOfflineIsWhatRan(t *testing.T) {
 		if r, err := d.Verify(t.Context()); err != nil || !r.Clean || r.Entries < 2*n || r.Entries > 2*(n+c.retries) || r.Metadata == 0 {
 			t.Errorf("%s: %+v, %v", id, r, err)
 		}
-		if _, err := d.Dump(t.Context(), DumpRange{Ledger: 8, Last: 1}, nil); !errors.Is(err, ledger.ErrNoLedger) {
+		if _, err := d.Dump(t.Context(), offline.DumpRange{Ledger: 8, Last: 1}, nil); !errors.Is(err, ledger.ErrNoLedger) {
 			t.Errorf("%s: %v", id, err)
 		}
 		if err := d.Close(); err != nil || b.disk.Ops() != ops {
@@ -92,19 +94,19 @@ func TestOfflineVerifiesSnapshots(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
 	for i := range 10 {
-		c.want(c.execute(1, command(testAppend(7, 1, ledger.EntryID(i), "entry"))), bookiepb.Code_OK, int64(i))
+		c.want(c.execute(1, command(testkit.Append(7, 1, ledger.EntryID(i), "entry"))), bookiepb.Code_OK, int64(i))
 		if i%4 == 3 {
-			if err := c.nodes["a"].groups.get(1).snapshotLeaving(t.Context(), 0); err != nil {
+			if err := c.nodes["a"].groups.Get(1).SnapshotLeaving(t.Context(), 0); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 	b := c.nodes["a"]
-	snaps := b.groups.get(1).snapshots
-	newest, _ := snaps.newest()
-	layers := snaps.info[newest.ID].layers
+	snaps := b.groups.Get(1).Snapshots
+	newest, _ := snaps.Newest()
+	layers := snaps.Info[newest.ID].Layers
 	c.stopAll()
-	verify := func() []Damage {
+	verify := func() []offline.Damage {
 		t.Helper()
 		d := c.offline(t, "a")
 		defer func() { _ = d.Close() }() // it was only read
@@ -117,18 +119,18 @@ func TestOfflineVerifiesSnapshots(t *testing.T) {
 	if got := verify(); len(got) != 0 || len(layers) == 0 {
 		t.Fatalf("before: %+v", got)
 	}
-	dir := snapshotDir(b.data, 1)
+	dir := groupstate.SnapshotDir(b.data, 1)
 	f, err := b.disk.Open(filepath.Join(dir, layers[0]))
 	if err != nil {
 		t.Fatal(err)
 	}
-	flipByte(t, f, 1, 4)
+	testkit.FlipByte(t, f, 1, 4)
 	if got := verify(); len(got) != 1 || got[0].Group != 1 || filepath.Base(got[0].File) != layers[0] {
 		t.Errorf("a block is damaged: %+v", got)
 	}
 	d := c.offline(t, "a")
 	lost, next := 0, ledger.EntryID(0)
-	_, err = d.Dump(t.Context(), DumpRange{Ledger: 7, Last: 9}, func(e *DumpedEntry) error {
+	_, err = d.Dump(t.Context(), offline.DumpRange{Ledger: 7, Last: 9}, func(e *offline.DumpedEntry) error {
 		whole := e.Err == nil && string(e.Payload) == "entry"
 		if e.Entry != next || !whole && (e.Entry >= 8 || !errors.Is(e.Err, ledger.ErrUnreadable)) {
 			t.Errorf("a block is damaged: %+v, want entry %d", e, next)
@@ -141,8 +143,8 @@ func TestOfflineVerifiesSnapshots(t *testing.T) {
 	if err := errors.Join(err, d.Close()); err != nil || next != 10 || lost == 0 {
 		t.Errorf("a block is damaged: %d entries of 10, %d of them lost: %v", next, lost, err)
 	}
-	flipByte(t, f, 1, 4)
-	if err := removeSnapshots(b.disk, dir); err != nil {
+	testkit.FlipByte(t, f, 1, 4)
+	if err := groupstate.RemoveSnapshots(b.disk, dir); err != nil {
 		t.Fatal(err)
 	}
 	if got := verify(); len(got) != 1 || got[0].Group != 1 {
@@ -156,10 +158,10 @@ func TestOfflineMissesAllOfAGroup(t *testing.T) {
 	c.create(7)
 	c.write(7, 0, 10)
 	c.compact("a")
-	newest, _ := c.nodes["a"].groups.get(1).snapshots.newest()
+	newest, _ := c.nodes["a"].groups.Get(1).Snapshots.Newest()
 	c.stop("a")
 	c.edit("a", func(g *journal.Group) {
-		if err := errors.Join(g.Reset(newest.Index), g.SetStable([]byte(bootstrapKey), []byte{1})); err != nil {
+		if err := errors.Join(g.Reset(newest.Index), g.SetStable([]byte(grouplog.BootstrapKey), []byte{1})); err != nil {
 			t.Fatal(err)
 		}
 	})
@@ -173,7 +175,7 @@ func TestOfflineMissesAllOfAGroup(t *testing.T) {
 		}
 	}
 	look(false)
-	if err := removeSnapshots(c.nodes["a"].disk, snapshotDir(c.nodes["a"].data, 1)); err != nil {
+	if err := groupstate.RemoveSnapshots(c.nodes["a"].disk, groupstate.SnapshotDir(c.nodes["a"].data, 1)); err != nil {
 		t.Fatal(err)
 	}
 	look(true)
@@ -188,7 +190,7 @@ func TestOfflineMissesSegments(t *testing.T) {
 	c.write(7, 100, 100)
 	c.stop("a")
 	b := c.nodes["a"]
-	verify := func() *VerifyReport {
+	verify := func() *offline.VerifyReport {
 		d := c.offline(t, "a")
 		r, err := d.Verify(t.Context())
 		if err = errors.Join(err, d.Close()); err != nil {
@@ -205,7 +207,7 @@ func TestOfflineMissesSegments(t *testing.T) {
 		if s.State != journal.SegmentLive {
 			continue
 		}
-		path := filepath.Join(b.data, segmentFile(s.Number))
+		path := filepath.Join(b.data, offline.SegmentFile(s.Number))
 		if err := b.disk.Rename(path, path+".away"); err != nil {
 			t.Fatal(err)
 		}
@@ -233,23 +235,23 @@ func TestOfflineDamageInWhatWasDeleted(t *testing.T) {
 		c.serves("a", id, want[id])
 	}
 	for _, id := range []ledger.ID{7, 10} {
-		g := b.groups.get(1)
-		at, err := g.fsm.find(id, 2)
-		if err != nil || !at.found {
+		g := b.groups.Get(1)
+		at, err := g.FSM.Find(id, 2)
+		if err != nil || !at.Found {
 			t.Fatal(at, err)
 		}
-		places[id], _ = g.store.group.HeldAt(at.run.index)
+		places[id], _ = g.Store.Group.HeldAt(at.Run.Index)
 	}
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpDelete, Ledger: 10}), bookiepb.Code_OK, -1)
 	c.compact("a")
 	c.stop("a")
 	harm := func(p journal.Place, at int64) {
 		t.Helper()
-		f, err := b.disk.Open(filepath.Join(b.data, segmentFile(p.Segment)))
+		f, err := b.disk.Open(filepath.Join(b.data, offline.SegmentFile(p.Segment)))
 		if err != nil {
 			t.Fatal(err)
 		}
-		flipByte(t, f, p.Offset+at, 4)
+		testkit.FlipByte(t, f, p.Offset+at, 4)
 	}
 	inData := places[10].DataOffset() - places[10].Offset + 50
 	harm(places[10], inData)
@@ -262,48 +264,5 @@ func TestOfflineDamageInWhatWasDeleted(t *testing.T) {
 			t.Errorf("an entry is damaged: %+v", r)
 		}
 		harm(places[7], at)
-	}
-}
-
-// An entry that was damaged before the journal wrote it is found by its own checksum, and located.
-func TestEntryCheckLocates(t *testing.T) {
-	good := testAppend(7, 1, 0, "good", "spoilt", "good again")
-	spoilt := append([]byte{}, good...)
-	second := ledger.AppendHeaderLen + ledger.FramedLen(len("good"))
-	spoilt[second+ledger.EntryHeaderLen] ^= 1
-	broken := append([]byte{}, good...)
-	broken[second] = 0xff // its length
-	place := journal.Place{Segment: 3, Offset: 512, Length: 1000}
-	for _, tc := range []struct {
-		name    string
-		data    []byte
-		typ     raft.LogType
-		entries int
-		offset  int64 // of the damage in the data, -1: none
-		entry   ledger.EntryID
-	}{
-		{"whole", append(good, good...), raft.LogCommand, 6, -1, 0},
-		{"checksum", append(good[:len(good):len(good)], spoilt...), raft.LogCommand, 6, int64(len(good) + second), 1},
-		{"frame", broken, raft.LogCommand, 1, int64(second), 1},
-		{"no command", append(good[:len(good):len(good)], "junk"...), raft.LogCommand, 3, int64(len(good)), ledger.NoEntry},
-		{"not of ours", []byte("junk"), raft.LogConfiguration, 0, -1, 0},
-	} {
-		var c entryCheck
-		if err := c.visit(5, &journal.Record{Index: 9, Type: uint8(tc.typ), Data: tc.data}, place); err != nil {
-			t.Fatal(err)
-		}
-		if c.entries != tc.entries || len(c.damage) > 0 != (tc.offset >= 0) {
-			t.Errorf("%s: %d entries, damage %+v", tc.name, c.entries, c.damage)
-			continue
-		}
-		for _, d := range c.damage {
-			entry := ledger.NoEntry
-			if d.Entry != nil {
-				entry = *d.Entry
-			}
-			if d.Offset != place.DataOffset()+tc.offset || entry != tc.entry || d.Group != 5 || d.Index != 9 || d.Segment != 3 {
-				t.Errorf("%s: %+v", tc.name, d)
-			}
-		}
 	}
 }

@@ -2,10 +2,14 @@ package bookie
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/hashicorp/raft"
+
+	"geminga/pkg/bookie/raftnode"
 	"geminga/pkg/vfs"
 )
 
@@ -35,30 +39,30 @@ func (b *Bookie) Disks() (disks []Disk) {
 
 // DiskFull is nil unless the bookie refuses entries for lack of space. The error says how much it needs.
 func (b *Bookie) DiskFull() error {
-	if !b.intake.full.Load() {
+	if !b.readOnly.DiskFull.Load() {
 		return nil
 	}
 	dir, free, err := b.freeSpace()
 	if err != nil {
-		return fmt.Errorf("the disk of bookie %s was nearly full, and its free space cannot be read: %w", b.self.bookieID, err)
+		return fmt.Errorf("the disk of bookie %s was nearly full, and its free space cannot be read: %w", b.self.BookieID, err)
 	}
 	return fmt.Errorf("the disk of bookie %s is nearly full and takes no entries: %s has %d MiB free; make room or delete topics, it goes on by itself at %d MiB",
-		b.self.bookieID, dir, free>>20, b.resumesAt()>>20)
+		b.self.BookieID, dir, free>>20, b.resumesAt()>>20)
 }
 
 // Warnings names what an operator should know, though the bookie may be ready.
 func (b *Bookie) Warnings() (all []string) {
-	if b.intake.ordered.Load() {
-		all = append(all, fmt.Sprintf("bookie %s is set read-only: \"bookied read-only --off\" ends that", b.self.bookieID))
+	if b.readOnly.ByOperator.Load() {
+		all = append(all, fmt.Sprintf("bookie %s is set read-only: \"bookied read-only --off\" ends that", b.self.BookieID))
 	}
 	for _, f := range b.followerStates() {
 		if f.silent {
-			all = append(all, fmt.Sprintf("bookie %s does not answer bookie %s, which leads a group of it", f.bookie, b.self.bookieID))
+			all = append(all, fmt.Sprintf("bookie %s does not answer bookie %s, which leads a group of it", f.bookie, b.self.BookieID))
 		}
 	}
-	for _, g := range b.groups.all() {
-		if g.isReady() && g.crowded() {
-			all = append(all, fmt.Sprintf("ledger group %d takes no entries: no majority of its replicas answers and has room on its disk", g.id))
+	for _, g := range b.groups.All() {
+		if g.IsReady() && g.QuorumFull() {
+			all = append(all, fmt.Sprintf("ledger group %d takes no entries: no majority of its replicas answers and has room on its disk", g.ID))
 		}
 	}
 	slices.Sort(all)
@@ -66,22 +70,22 @@ func (b *Bookie) Warnings() (all []string) {
 }
 
 // raftNodes are the replicas that run here, that of the metadata first.
-func (b *Bookie) raftNodes() (nodes []*node) {
+func (b *Bookie) raftNodes() (nodes []*raftnode.Node) {
 	if m := b.meta(); m != nil {
-		nodes = append(nodes, &m.node)
+		nodes = append(nodes, &m.Node)
 	}
-	for _, g := range b.groups.all() {
-		nodes = append(nodes, &g.node)
+	for _, g := range b.groups.All() {
+		nodes = append(nodes, &g.Node)
 	}
-	slices.SortFunc(nodes, func(x, y *node) int { return cmp.Compare(x.id, y.id) })
+	slices.SortFunc(nodes, func(x, y *raftnode.Node) int { return cmp.Compare(x.ID, y.ID) })
 	return nodes
 }
 
 // leaderless are the replicas that know no leader. One without a log does not count: its group has yet to take it in.
-func (b *Bookie) leaderless() []*node {
-	return slices.DeleteFunc(b.raftNodes(), func(n *node) bool {
-		_, leader := n.raft.LeaderWithID()
-		return leader != "" || n.raft.LastIndex() == 0
+func (b *Bookie) leaderless() []*raftnode.Node {
+	return slices.DeleteFunc(b.raftNodes(), func(n *raftnode.Node) bool {
+		_, leader := n.Raft.LeaderWithID()
+		return leader != "" || n.Raft.LastIndex() == 0
 	})
 }
 
@@ -92,25 +96,52 @@ const leaderlessSeconds = 5
 func (b *Bookie) logLeaderless() {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	var seconds map[*node]int
+	var seconds map[*raftnode.Node]int
 	for {
 		select {
 		case <-tick.C:
 		case <-b.ctx.Done():
 			return
 		}
-		next := map[*node]int{}
+		next := map[*raftnode.Node]int{}
 		for _, n := range b.leaderless() {
 			if next[n] = seconds[n] + 1; next[n] == leaderlessSeconds {
 				b.log.Warn("a group has no leader: a majority of its replicas must run, reach each other and have space on their disks",
-					"group", groupName(n.id), "replicas", n.servers())
+					"group", raftnode.GroupName(n.ID), "replicas", n.Servers())
 			}
 		}
 		for _, n := range b.raftNodes() {
 			if seconds[n] >= leaderlessSeconds && next[n] == 0 {
-				b.log.Info("a group has a leader again", "group", groupName(n.id))
+				b.log.Info("a group has a leader again", "group", raftnode.GroupName(n.ID))
 			}
 		}
 		seconds = next
 	}
+}
+
+// Unreadable returns nil unless entries of a group are known to be damaged or missing here, and no other replica has them, or
+// there is none. Everything else is served meanwhile.
+func (b *Bookie) Unreadable() error { return errors.Join(b.groups.Unreadable()...) }
+
+// followerState is another replica of a group that this bookie leads.
+type followerState struct {
+	group, bookie string
+	lag           uint64 // log records
+	silent        bool
+}
+
+func (b *Bookie) followerStates() (all []followerState) {
+	for _, n := range b.raftNodes() {
+		if !n.IsReady() {
+			continue
+		}
+		end := n.Raft.LastIndex()
+		for _, id := range n.Servers() {
+			if id != b.self.BookieID {
+				last := n.Transport.Followers.Last(raft.ServerID(id), end)
+				all = append(all, followerState{raftnode.GroupName(n.ID), id, end - min(end, last.Index), time.Since(last.At) > b.opts.Raft.FollowerTimeout})
+			}
+		}
+	}
+	return all
 }

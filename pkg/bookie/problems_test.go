@@ -37,7 +37,7 @@ func watch(t *testing.T, test func(*testing.T, watched)) {
 		}
 		var err error
 		w.broker, err = bookieclient.Open(bookieclient.Options{
-			Bookies: []string{w.nodes["a"].addr}, Dial: w.net.dialer("client"), MeterProvider: provider, Logger: w.said.logger(),
+			Bookies: []string{w.nodes["a"].addr}, Dial: w.net.Dialer("client"), MeterProvider: provider, Logger: w.said.logger(),
 		})
 		if err != nil {
 			t.Fatal(err)

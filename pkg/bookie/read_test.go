@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/ledger"
 	"geminga/pkg/vfs"
 	"geminga/rpc/bookiepb"
@@ -23,8 +24,8 @@ func TestReadOfManyRunsReadsRecordsOnce(t *testing.T) {
 	for i := range commands {
 		one, two := fmt.Sprint("entry ", 2*i), fmt.Sprint("entry ", 2*i+1)
 		want = append(want, one, two)
-		request = append(request, testAppend(7, 1, ledger.EntryID(2*i), one, two)...)
-		request = append(request, testAppend(8, 1, ledger.EntryID(i), "of another")...)
+		request = append(request, testkit.Append(7, 1, ledger.EntryID(2*i), one, two)...)
+		request = append(request, testkit.Append(8, 1, ledger.EntryID(i), "of another")...)
 	}
 	s := c.openStream(t.Context(), c.leader(1), 1)
 	if err := s.Send(&bookiepb.AppendRequest{Commands: request}); err != nil {
@@ -43,7 +44,7 @@ func TestReadOfManyRunsReadsRecordsOnce(t *testing.T) {
 		got += len(resp.Results)
 	}
 	c.stop("a") // what is in memory is gone
-	c.start("a", listen(t, c.nodes["a"].addr))
+	c.start("a", testkit.Listen(t, c.nodes["a"].addr))
 	c.ready("a")
 	c.leader(1)
 	for _, part := range []struct{ first, entries, reads int64 }{{0, 2 * commands, 8}, {33, 60, 8}, {5, 1, 4}, {2*commands - 1, 1, 4}} {

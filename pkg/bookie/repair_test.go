@@ -8,7 +8,14 @@ import (
 	"strings"
 	"testing"
 
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/grouplog"
+	"geminga/pkg/bookie/groupstate"
+	"geminga/pkg/bookie/mend"
+	"geminga/pkg/bookie/replica"
+	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/journal"
+	"geminga/pkg/metadata"
 	"geminga/pkg/vfs"
 	"geminga/rpc/bookiepb"
 )
@@ -32,7 +39,7 @@ func compacted(t *testing.T, stop bool) (c *cluster, victim string, want []strin
 func (c *cluster) rot(id, suffix string, at int64) (n int) {
 	c.t.Helper()
 	b := c.nodes[id]
-	dir := snapshotDir(b.data, 1)
+	dir := groupstate.SnapshotDir(b.data, 1)
 	names, err := b.disk.List(dir)
 	if err != nil {
 		c.t.Fatal(err)
@@ -68,7 +75,7 @@ func (c *cluster) rot(id, suffix string, at int64) (n int) {
 // does one whose index cannot be made anew from its journal.
 func TestDamagedSnapshotsAreReplaced(t *testing.T) {
 	c, victim, want := compacted(t, true)
-	if n := c.rot(victim, fileSuffix, -1); n != snapshotKept {
+	if n := c.rot(victim, groupstate.FileSuffix, -1); n != groupstate.SnapshotKept {
 		t.Fatalf("%d files", n)
 	}
 	c.start(victim, nil)
@@ -88,15 +95,15 @@ func TestDamagedBlockOfALayerIsMended(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, victim, want := compacted(t, false)
-			if n := c.rot(victim, layerSuffix, 2); n != 1 {
+			if n := c.rot(victim, groupstate.LayerSuffix, 2); n != 1 {
 				t.Fatalf("%d layers", n)
 			}
-			g := c.nodes[victim].groups.get(1)
+			g := c.nodes[victim].groups.Get(1)
 			meet(c, victim)
 			c.serves(victim, 7, append(want, c.write(7, 20, 5)...))
 			c.whole(victim)
-			if !g.health.ok() {
-				t.Errorf("it began again: %v", g.health.err())
+			if !g.Health.OK() {
+				t.Errorf("it began again: %v", g.Health.Err())
 			}
 		})
 	}
@@ -117,24 +124,24 @@ func TestReplicaOfALaterTermIsLed(t *testing.T) {
 		}
 	}
 	b := c.nodes[victim]
-	snaps, err := openSnapshotStore(b.disk, snapshotDir(b.data, 1), testLogger(t))
+	snaps, err := groupstate.OpenSnapshotStore(b.disk, groupstate.SnapshotDir(b.data, 1), testkit.Logger(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := c.nodes[other].links.fetchSnapshot(t.Context(), leader, 1, 0, snaps)
+	got, err := (&mend.Rebuild{Links: c.nodes[other].links, Info: metadata.GroupInfo{ID: 1}}).FetchSnapshot(t.Context(), leader, 0, snaps)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c.edit(victim, func(g *journal.Group) {
-		if err := errors.Join(g.Reset(got.Index), g.SetStable([]byte(bootstrapKey), []byte{1})); err != nil {
+		if err := errors.Join(g.Reset(got.Index), g.SetStable([]byte(grouplog.BootstrapKey), []byte{1})); err != nil {
 			t.Fatal(err)
 		}
-		c.setTerm(g, c.nodes[leader].groups.get(1).raft.CurrentTerm()+1)
+		c.setTerm(g, c.nodes[leader].groups.Get(1).Raft.CurrentTerm()+1)
 	})
 	c.start(victim, nil)
 	c.serves(victim, 7, want)
 	c.whole(victim)
-	c.eventually("a leader leads the replica", func() bool { return c.nodes[victim].groups.get(1).leader() != "" })
+	c.eventually("a leader leads the replica", func() bool { return c.nodes[victim].groups.Get(1).Leader() != "" })
 }
 
 // While a replica cannot be repaired, the group's leader moves away. It is repaired by the next one, which was no replica when it
@@ -145,9 +152,11 @@ func TestRepairedByANewcomer(t *testing.T) {
 	x, lead := c.nodes[victim], c.leader(1)
 	c.join("d")
 	c.fill(1, 7, 5)
-	fault := x.fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, unfinished) }, nil)
-	x.groups.failed(1, errDiffers)
-	<-fault.Reached()
+	injected := x.fs.FailIf(func(op vfs.Op) bool {
+		return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, groupstate.Unfinished)
+	}, nil)
+	x.groups.Failed(1, fault.ErrStateDiffers)
+	<-injected.Reached()
 	c.replaced(1, lead, "d")
 	c.eventually("the old leader is out", func() bool { return !slices.Contains(c.voters(1), lead) })
 	x.fs.Heal()
@@ -163,8 +172,8 @@ func TestMostDisksReadNothingForAWhile(t *testing.T) {
 	want := c.write(7, 0, 5)
 	lead := c.leader(1)
 	victim, _ := c.follower()
-	for _, g := range []*group{c.nodes[lead].groups.get(1), c.nodes[victim].groups.get(1)} {
-		g.health.fail(fmt.Errorf("%w: entry 3: %w", ErrDamaged, vfs.ErrUnreadable))
+	for _, g := range []*replica.Replica{c.nodes[lead].groups.Get(1), c.nodes[victim].groups.Get(1)} {
+		g.Health.Fail(fmt.Errorf("%w: entry 3: %w", fault.ErrDamaged, vfs.ErrUnreadable))
 	}
 	want = append(want, c.write(7, 5, 5)...)
 	for id := range c.nodes {
@@ -184,13 +193,15 @@ func TestMostSnapshotsAreNotReadForAWhile(t *testing.T) {
 	}
 	for _, id := range victims {
 		c.stop(id)
-		c.nodes[id].fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, fileSuffix) }, vfs.ErrUnreadable)
+		c.nodes[id].fs.FailIf(func(op vfs.Op) bool {
+			return op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, groupstate.FileSuffix)
+		}, vfs.ErrUnreadable)
 	}
 	for _, id := range victims {
 		c.start(id, nil)
 	}
 	for _, id := range victims {
-		c.eventually("it is not opened", func() bool { return errors.Is(c.nodes[id].groups.cause(1), ErrDamaged) })
+		c.eventually("it is not opened", func() bool { return errors.Is(c.nodes[id].groups.Cause(1), fault.ErrDamaged) })
 		c.nodes[id].fs.Heal()
 	}
 	want = append(want, c.write(7, 5, 5)...)
@@ -204,14 +215,14 @@ func TestSnapshotsAreNotReadASecondTime(t *testing.T) {
 	c, victim, want := compacted(t, true)
 	opens := 0
 	c.nodes[victim].fs.FailIf(func(op vfs.Op) bool {
-		if op.Kind == vfs.OpOpen && strings.HasSuffix(op.Name, fileSuffix) {
+		if op.Kind == vfs.OpOpen && strings.HasSuffix(op.Name, groupstate.FileSuffix) {
 			opens++
 		}
-		return op.Kind == vfs.OpOpen && strings.HasSuffix(op.Name, fileSuffix) && opens > snapshotKept && opens <= 2*snapshotKept
+		return op.Kind == vfs.OpOpen && strings.HasSuffix(op.Name, groupstate.FileSuffix) && opens > groupstate.SnapshotKept && opens <= 2*groupstate.SnapshotKept
 	}, vfs.ErrUnreadable)
 	c.start(victim, nil)
 	c.serves(victim, 7, want)
-	if err := c.nodes[victim].health.err(); err != nil {
+	if err := c.nodes[victim].health.Err(); err != nil {
 		t.Errorf("the bookie failed: %v", err)
 	}
 }
@@ -220,7 +231,7 @@ func TestSnapshotsAreNotReadASecondTime(t *testing.T) {
 // other is written yet. It must not begin in one in which it may have voted.
 func TestRepairThatForgotItsTerm(t *testing.T) {
 	c, victim, want := compacted(t, true)
-	term := c.nodes[c.leader(1)].groups.get(1).raft.CurrentTerm()
+	term := c.nodes[c.leader(1)].groups.Get(1).Raft.CurrentTerm()
 	c.edit(victim, func(g *journal.Group) {
 		if err := g.Reset(1 << 40); err != nil {
 			t.Fatal(err)
@@ -228,7 +239,7 @@ func TestRepairThatForgotItsTerm(t *testing.T) {
 	})
 	c.start(victim, nil)
 	c.serves(victim, 7, append(want, c.write(7, 20, 5)...))
-	if now := c.nodes[victim].groups.get(1).raft.CurrentTerm(); now <= term {
+	if now := c.nodes[victim].groups.Get(1).Raft.CurrentTerm(); now <= term {
 		t.Errorf("it goes on in term %d, the group was in %d", now, term)
 	}
 }

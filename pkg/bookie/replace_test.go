@@ -8,11 +8,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/grouplog"
+	"geminga/pkg/bookie/groupstate"
+	"geminga/pkg/bookie/placement"
+	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/bubble"
 	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
@@ -34,111 +38,6 @@ func parseServers(text string) []raft.Server {
 	return out
 }
 
-func TestNextStep(t *testing.T) {
-	for _, c := range []struct{ group, servers, want string }{
-		{"1:abc", "a b c", "nothing"},
-		{"1:cab", "a b c", "nothing"},
-		{"1:dbc(a)", "a b c", "add d"},
-		{"1:dbc(a)", "a b c d+", "give a vote to d"},
-		{"1:dbc(a)", "a b c d", "remove a"},
-		{"1:dbc(a)", "b c d", "write the record"},
-		{"1:dbc", "b c d", "nothing"},
-		{"1:ebc(ad)", "a b c d+", "remove d"},
-		{"1:ebc(ad)", "a b c d", "add e"},
-		{"1:ebc(ad)", "a b c d e", "remove d"},
-		{"1:ebc(ad)", "b c d e", "remove d"},
-		{"1:efc(ab)", "a b c e+", "give a vote to e"},
-		{"1:adc(b)", "b a d c", "remove b"},
-		{"1:cde(ab)", "a b c d e", "remove b"}, // a leads
-		{"1:abc+", "a", "add b"},
-		{"1:abc+", "a b+", "add c"}, // none votes before all could
-		{"1:abc+", "a b+ c+", "give a vote to b"},
-		{"1:abc+", "a b c+", "give a vote to c"},
-		{"1:abc+", "a b c", "write the record"},
-		{"1:abd+(c)", "a b+ c+", "remove c"},
-		{"1:abd+(c)", "a b c+", "remove c"},
-		{"1:abd+(c)", "a b", "add d"},
-	} {
-		g := parseGroups(c.group)[0]
-		if got := nextStep(&g, parseServers(c.servers), "a").String(); got != c.want {
-			t.Errorf("%s in %q: %s, want %s", c.group, c.servers, got, c.want)
-		}
-	}
-}
-
-// Whatever the record says and however often it changes under way, the steps reach it, and there are never fewer votes than
-// the group began with.
-func TestStepsConverge(t *testing.T) {
-	g := parseGroups("1:abc")[0]
-	servers := parseServers("a b c")
-	changes := [][2]string{{"a", "d"}, {"d", "e"}, {"b", "f"}, {"c", "g"}, {"e", "h"}}
-	for round := 0; ; round++ {
-		if round%3 == 0 && len(changes) > 0 {
-			g = g.Replaced(changes[0][0], changes[0][1])
-			changes = changes[1:]
-		}
-		st := nextStep(&g, servers, "b")
-		at := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == st.id })
-		switch st.kind {
-		case stepAdd:
-			servers = append(servers, raft.Server{ID: raft.ServerID(st.id), Suffrage: raft.Nonvoter})
-		case stepPromote:
-			servers[at].Suffrage = raft.Voter
-		case stepRemove:
-			servers = slices.Delete(servers, at, at+1)
-		case stepRecord:
-			g = g.Settled()
-		case stepNone:
-			if len(changes) == 0 {
-				if got := showGroup(&g); got != "1:hfg" || len(servers) != 3 {
-					t.Fatalf("ends with %s and %v", got, servers)
-				}
-				return
-			}
-		}
-		votes := 0
-		for _, s := range servers {
-			if s.Suffrage == raft.Voter {
-				votes++
-			}
-		}
-		if votes < 3 || round > 100 {
-			t.Fatalf("round %d: %v", round, servers)
-		}
-	}
-}
-
-// Silence is counted only while somebody listens.
-func TestCensus(t *testing.T) {
-	var c census
-	now := time.Now()
-	up := &bookiepb.StatusResponse{}
-	round := func(later time.Duration, b *bookiepb.StatusResponse) time.Duration {
-		now = now.Add(later)
-		c.take(now, map[string]*bookiepb.StatusResponse{"a": up, "b": b}, 3*time.Second)
-		return c.silent["b"]
-	}
-	for i, step := range []struct {
-		later time.Duration
-		b     *bookiepb.StatusResponse
-		want  time.Duration
-	}{
-		{time.Hour, nil, 0}, // nobody listened before
-		{time.Second, nil, time.Second},
-		{2 * time.Second, nil, 3 * time.Second},
-		{time.Hour, nil, 6 * time.Second}, // this process was stopped
-		{time.Second, up, 0},
-		{time.Second, nil, time.Second},
-	} {
-		if got := round(step.later, step.b); got != step.want {
-			t.Errorf("round %d: silent for %s, want %s", i, got, step.want)
-		}
-	}
-	if len(c.silent) != 1 {
-		t.Errorf("silent: %v", c.silent)
-	}
-}
-
 // patientElections keeps the leaders where they are on a machine that has other things to do. With one of three away, a single
 // late answer of another makes a leader step down.
 func patientElections(o *Options) {
@@ -148,7 +47,7 @@ func patientElections(o *Options) {
 // record reads a group's record.
 func (c *cluster) record(id ledger.GroupID) metadata.GroupInfo {
 	c.t.Helper()
-	it, _ := c.nodes[c.leader(ledger.MetadataGroup)].meta().fsm.get(metadata.GroupKey(id))
+	it, _ := c.nodes[c.leader(ledger.MetadataGroup)].meta().FSM.Get(metadata.GroupKey(id))
 	var info metadata.GroupInfo
 	if err := json.Unmarshal(it.Value, &info); err != nil {
 		c.t.Fatalf("record of group %d: %v", id, err)
@@ -172,7 +71,7 @@ func (c *cluster) fill(group ledger.GroupID, id ledger.ID, n int) {
 	c.t.Helper()
 	c.want(c.execute(group, ledger.Command{Op: ledger.OpCreate, Ledger: id, Epoch: 1}), bookiepb.Code_OK, -1)
 	for i := range n {
-		c.want(c.execute(group, command(testAppend(id, 1, ledger.EntryID(i), fmt.Sprint(i)))), bookiepb.Code_OK, int64(i))
+		c.want(c.execute(group, command(testkit.Append(id, 1, ledger.EntryID(i), fmt.Sprint(i)))), bookiepb.Code_OK, int64(i))
 	}
 }
 
@@ -220,18 +119,18 @@ func TestReplicasMove(t *testing.T) {
 			return len(info.Former) == 0 && !slices.Contains(info.Replicas, gone) && slices.Contains(info.Replicas, "d")
 		})
 		c.holds("d", group, ledger.ID(100+group), n)
-		c.want(c.execute(group, command(testAppend(ledger.ID(100+group), 1, n, fmt.Sprint(n)))), bookiepb.Code_OK, n)
+		c.want(c.execute(group, command(testkit.Append(ledger.ID(100+group), 1, n, fmt.Sprint(n)))), bookiepb.Code_OK, n)
 		if got := c.voters(group); !slices.Equal(got, sorted(c.record(group).Replicas)) {
 			t.Errorf("group %d is recorded with %v, and has the voters %v", group, c.record(group).Replicas, got)
 		}
 	}
 
-	c.start(gone, listen(t, c.nodes[gone].addr))
+	c.start(gone, testkit.Listen(t, c.nodes[gone].addr))
 	c.ready(gone)
 	b := c.nodes[gone]
 	c.eventually("what has moved away is forgotten", func() bool {
 		for group := ledger.GroupID(1); group <= 3; group++ {
-			if b.groups.get(group) != nil || keeps(b.journal.Group(uint32(group))) {
+			if b.groups.Get(group) != nil || grouplog.HasData(b.journal.Group(uint32(group))) {
 				return false
 			}
 		}
@@ -240,7 +139,7 @@ func TestReplicasMove(t *testing.T) {
 
 	leaver := c.leader(2)
 	c.order(leaver, metadata.BookieMode{Decommission: true})
-	c.eventually(leaver+" has left all groups", func() bool { return len(c.nodes[leaver].groups.all()) == 0 })
+	c.eventually(leaver+" has left all groups", func() bool { return len(c.nodes[leaver].groups.All()) == 0 })
 	for group := ledger.GroupID(1); group <= 3; group++ {
 		info := c.record(group)
 		if slices.Contains(info.Members(), leaver) {
@@ -266,7 +165,7 @@ func TestFullNewcomerIsReplaced(t *testing.T) {
 	c.create(7)
 	big := strings.Repeat("x", 256<<10)
 	for i := range ledger.EntryID(64) {
-		c.want(c.execute(1, command(testAppend(7, 1, i, big))), bookiepb.Code_OK, int64(i))
+		c.want(c.execute(1, command(testkit.Append(7, 1, i, big))), bookiepb.Code_OK, int64(i))
 	}
 	out, _ := c.follower()
 	c.join("d")
@@ -277,7 +176,7 @@ func TestFullNewcomerIsReplaced(t *testing.T) {
 		info := c.record(1)
 		return len(info.Former) == 0 && !slices.Contains(info.Replicas, "d")
 	})
-	c.eventually("d has forgotten it", func() bool { return !keeps(c.nodes["d"].journal.Group(1)) })
+	c.eventually("d has forgotten it", func() bool { return !grouplog.HasData(c.nodes["d"].journal.Group(1)) })
 }
 
 // A newcomer that has nothing yet gets no vote, however little there is: should it never get that, the group could commit nothing.
@@ -286,14 +185,16 @@ func TestEmptyNewcomerGetsNoVote(t *testing.T) {
 	c.fill(1, 7, 5)
 	c.compact("a")
 	c.join("b")
-	fault := c.nodes["b"].fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, unfinished) }, nil)
+	injected := c.nodes["b"].fs.FailIf(func(op vfs.Op) bool {
+		return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, groupstate.Unfinished)
+	}, nil)
 	c.replaced(1, "a", "b")
-	<-fault.Reached()
-	s := newSteward(c.nodes["a"].Bookie, c.nodes["a"].groups.get(1))
+	<-injected.Reached()
+	s := newGroupLeader(c.nodes["a"].Bookie, c.nodes["a"].groups.Get(1))
 	if err := s.caughtUp(t.Context(), "b"); !errors.Is(err, errNotYet) {
 		t.Errorf("it has caught up: %v", err)
 	}
-	c.want(c.execute(1, command(testAppend(7, 1, 5, "5"))), bookiepb.Code_OK, 5)
+	c.want(c.execute(1, command(testkit.Append(7, 1, 5, "5"))), bookiepb.Code_OK, 5)
 	c.nodes["b"].fs.Heal()
 	c.eventually("b has it alone", func() bool { return len(c.record(1).Former) == 0 })
 	c.holds("b", 1, 7, 6)
@@ -311,10 +212,10 @@ func TestMoveIsSettledUnderLoad(t *testing.T) {
 	id, _ := c.follower()
 	slow := c.nodes[id].fs.HangIf(vfs.Kinds(vfs.OpWrite))
 	defer slow.Release()
-	c.want(c.execute(1, command(testAppend(7, 1, 1, "1"))), bookiepb.Code_OK, 1)
+	c.want(c.execute(1, command(testkit.Append(7, 1, 1, "1"))), bookiepb.Code_OK, 1)
 	<-slow.Reached()
 	info, done := c.record(1), make(chan error, 1)
-	go func() { done <- newSteward(lead.Bookie, lead.groups.get(1)).whole(t.Context(), &info) }()
+	go func() { done <- newGroupLeader(lead.Bookie, lead.groups.Get(1)).allComplete(t.Context(), &info) }()
 	looks := 0
 	c.eventually("it waits for a while", func() bool {
 		looks++
@@ -333,63 +234,33 @@ func TestChangeThatIsNotWritten(t *testing.T) {
 	c.fill(1, 7, 1)
 	lead := c.nodes[c.leader(1)]
 	out, _ := c.follower()
-	g := lead.groups.get(1)
+	g := lead.groups.Get(1)
 	lead.fs.FailIf(vfs.Kinds(vfs.OpWrite), vfs.ErrNoSpace)
-	err := newSteward(lead.Bookie, g).change(t.Context(), step{stepRemove, out})
+	err := newGroupLeader(lead.Bookie, g).change(t.Context(), placement.Step{Kind: placement.StepRemove, ID: out})
 	lead.fs.Heal()
 	if !errors.Is(err, journal.ErrNoSpace) {
 		t.Fatalf("on a full disk: %v", err)
 	}
-	_, _ = g.await(t.Context(), func() raft.Future { return g.raft.VerifyLeader() }) // its main loop has gone on
-	if votes, err := g.electors(); g.health.ok() && (err != nil || len(votes) != 3) {
-		t.Errorf("it goes by the votes of %v, %v", votes, err)
+	_, _ = g.Await(t.Context(), func() raft.Future { return g.Raft.VerifyLeader() }) // its main loop has gone on
+	if votes := g.Voters(); g.Health.OK() && len(votes) != 3 {
+		t.Errorf("it goes by the votes of %v", votes)
 	}
-	c.eventually("it runs again", func() bool { now := lead.groups.get(1); return now != nil && now.health.ok() })
-	c.want(c.execute(1, command(testAppend(7, 1, 1, "1"))), bookiepb.Code_OK, 1)
-	if votes, err := lead.groups.get(1).electors(); err != nil || len(votes) != 3 {
-		t.Errorf("it has the votes of %v, %v", votes, err)
+	c.eventually("it runs again", func() bool { now := lead.groups.Get(1); return now != nil && now.Health.OK() })
+	c.want(c.execute(1, command(testkit.Append(7, 1, 1, "1"))), bookiepb.Code_OK, 1)
+	if votes := lead.groups.Get(1).Voters(); len(votes) != 3 {
+		t.Errorf("it has the votes of %v", votes)
 	}
 	c.holds(lead.id, 1, 7, 2)
 }
 
 func (c *cluster) voters(group ledger.GroupID) []string {
-	return sorted(c.nodes[c.leader(group)].groups.get(group).servers())
+	return sorted(c.nodes[c.leader(group)].groups.Get(group).Servers())
 }
 
 func sorted(ids []string) []string {
 	ids = slices.Clone(ids)
 	slices.Sort(ids)
 	return ids
-}
-
-// A replica that was placed into a group begins with nothing, and never founds the group; founders found it once.
-func TestNewcomerDoesNotFoundAGroup(t *testing.T) {
-	j := openJournal(t, vfs.NewMem())
-	s := testStore(t, j.Group(1), 1)
-	if err := bootstrap(s, nil); err != nil {
-		t.Fatal(err)
-	}
-	if last, _ := s.LastIndex(); last != 0 || keeps(j.Group(1)) {
-		t.Fatalf("it wrote something: last %d", last)
-	}
-	if err := s.StoreLogs(testLogs(1, 5, 1)); err != nil {
-		t.Fatal(err)
-	}
-	if err := bootstrap(s, nil); !errors.Is(err, ErrDamaged) {
-		t.Errorf("its term is not known: %v", err)
-	}
-	if err := s.SetUint64([]byte(termKey), 1); err != nil {
-		t.Fatal(err)
-	}
-	if err := bootstrap(s, nil); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.DeleteRange(1, 5); err != nil {
-		t.Fatal(err)
-	}
-	if err := bootstrap(s, nil); err == nil {
-		t.Error("a replica that had entries and lost them began again")
-	}
 }
 
 // The preferred replica gets the lead back after it was away, and an append that comes meanwhile is not lost.
@@ -404,28 +275,31 @@ func TestLeadGoesBack(t *testing.T) {
 	first := c.record(1).Replicas[0]
 	c.stop(first)
 	c.leader(1, first)
-	c.start(first, listen(t, c.nodes[first].addr))
+	c.start(first, testkit.Listen(t, c.nodes[first].addr))
 	i := int64(0)
 	c.eventually("the preferred replica leads again", func() bool {
 		i++
-		c.want(c.execute(1, command(testAppend(101, 1, ledger.EntryID(i), fmt.Sprint(i)))), bookiepb.Code_OK, i)
-		return c.nodes[first].groups.get(1) != nil && c.nodes[first].groups.get(1).isReady()
+		c.want(c.execute(1, command(testkit.Append(101, 1, ledger.EntryID(i), fmt.Sprint(i)))), bookiepb.Code_OK, i)
+		return c.nodes[first].groups.Get(1) != nil && c.nodes[first].groups.Get(1).IsReady()
 	})
 	c.holds(first, 1, 101, int(i)+1)
 
 	// It gives the lead to another one when it is to take no entries.
 	c.order(first, metadata.BookieMode{ReadOnly: true})
 	c.leader(1, first)
-	c.eventually("it knows of its successor", func() bool { return !c.nodes[first].groups.get(1).leads() })
+	c.eventually("it knows of its successor", func() bool { return !c.nodes[first].groups.Get(1).Leads() })
 	i++
-	c.want(c.execute(1, command(testAppend(101, 1, ledger.EntryID(i), fmt.Sprint(i)))), bookiepb.Code_OK, i)
+	c.want(c.execute(1, command(testkit.Append(101, 1, ledger.EntryID(i), fmt.Sprint(i)))), bookiepb.Code_OK, i)
 }
 
 // newImpatientSim is a cluster of five in which a bookie that is silent, or comes no further, is replaced after ten seconds.
 func newImpatientSim(t *testing.T) *sim {
 	s := newSim(t, rand.New(rand.NewPCG(1, 1)), 5)
 	change := s.change
-	s.change = func(o *Options) { change(o); o.ReplaceAfter, o.Raft.SnapshotTimeout = 10*time.Second, 10*time.Second }
+	s.change = func(o *Options) {
+		change(o)
+		o.ReplaceAfter, o.Raft.SnapshotTimeout = 10*time.Second, 10*time.Second
+	}
 	for _, id := range s.ids {
 		s.end(id)
 		s.begin(id)
@@ -451,15 +325,15 @@ func TestNewcomerOutOfReachIsReplaced(t *testing.T) {
 		out := info.Replicas[0]
 		cut := func(yes bool) { // whoever of them leads
 			for _, id := range info.Replicas {
-				s.net.setCut(id, in, yes)
-				s.net.setCut(in, id, yes)
+				s.net.SetCut(id, in, yes)
+				s.net.SetCut(in, id, yes)
 			}
 		}
 		cut(true)
 		defer cut(false)
 		value, err := json.Marshal(info.Replaced(out, in))
 		if err == nil {
-			err = s.nodes[meta].client.commit(t.Context(), metadata.Txn{}.Then(metadata.Put(metadata.GroupKey(group), value)))
+			err = s.nodes[meta].client.Commit(t.Context(), metadata.Txn{}.Then(metadata.Put(metadata.GroupKey(group), value)))
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -468,5 +342,57 @@ func TestNewcomerOutOfReachIsReplaced(t *testing.T) {
 			now := s.record(group)
 			return len(now.Former) == 0 && !slices.Contains(now.Replicas, in)
 		})
+	})
+}
+
+// Nobody asks for ever for a bookie that is lost and whose replicas are elsewhere. One that was only away is a bookie like any
+// other again, whether it starts anew or never knew that it was missed; one that has lost its disk is refused as before.
+func TestLostBookieIsStruckOff(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := prepareSim(t, rand.New(rand.NewPCG(1, 1)), 5, 3)
+		defer s.stopAll()
+		change := s.change
+		s.change = func(o *Options) {
+			change(o)
+			o.ReplaceAfter = 6 * time.Second
+		}
+		s.revive()
+		for _, id := range s.ids {
+			s.ready(id)
+		}
+		listed := func(id string) bool {
+			it, _ := s.nodes[s.leader(0)].meta().FSM.Get(metadata.BookieKey(id))
+			var info metadata.BookieInfo
+			if err := json.Unmarshal(it.Value, &info); err != nil || info.Instance == "" {
+				t.Fatalf("record of %s: %s, %v", id, it.Value, err)
+			}
+			return !hasNoAddress(info)
+		}
+		none := func() string { return "" }
+
+		s.end("e")
+		s.soon("e is struck off", none, func() bool { return !listed("e") })
+		s.begin("e")
+		s.ready("e")
+		if !listed("e") {
+			t.Error("e is back and not listed")
+		}
+
+		s.separate("d", true, true)
+		s.soon("d is struck off", none, func() bool { return !listed("d") })
+		s.separate("d", false, false)
+		s.soon("d is listed again", none, func() bool { return listed("d") })
+		s.soon("d holds groups again", none, func() bool { return len(s.nodes["d"].groups.All()) > 0 })
+
+		s.end("e")
+		s.soon("e is struck off again", none, func() bool { return !listed("e") })
+		b := s.nodes["e"]
+		b.disk = vfs.NewMem()
+		b.fs = vfs.NewInject(b.disk)
+		s.init(b)
+		s.begin("e")
+		if err := <-b.Failed(); !errors.Is(err, fault.ErrIdentity) {
+			t.Errorf("e has lost its disk and fails with %v", err)
+		}
 	})
 }

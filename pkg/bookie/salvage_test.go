@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"geminga/pkg/bookie/offline"
+	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/ledger"
 	"geminga/pkg/vfs"
 	"geminga/rpc/bookiepb"
@@ -16,15 +18,15 @@ import (
 func (c *cluster) hideBatch(t *testing.T, id string, group uint32, index uint64) {
 	t.Helper()
 	d := c.offline(t, id)
-	p, there := d.journal.Place(group, index)
+	p, there := d.Journal.Place(group, index)
 	if err := d.Close(); err != nil || !there {
 		t.Fatal(err, there)
 	}
-	f, err := c.nodes[id].disk.Open(filepath.Join(c.nodes[id].data, segmentFile(p.Segment)))
+	f, err := c.nodes[id].disk.Open(filepath.Join(c.nodes[id].data, offline.SegmentFile(p.Segment)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	flipByte(t, f, p.Offset&^511+9, 4)
+	testkit.FlipByte(t, f, p.Offset&^511+9, 4)
 	if err := f.Sync(); err != nil {
 		t.Fatal(err)
 	}
@@ -47,9 +49,9 @@ func (c *cluster) killed(id string) {
 }
 
 // acceptLoss runs the command on a bookie that is stopped.
-func (c *cluster) acceptLoss(id string, group ledger.GroupID) (*Salvage, error) {
+func (c *cluster) acceptLoss(id string, group ledger.GroupID) (*offline.Salvage, error) {
 	b := c.nodes[id]
-	return AcceptLoss(c.t.Context(), OfflineOptions{DataDir: b.data, MetadataDir: filepath.Join(c.dir, b.id), FS: b.disk}, group)
+	return offline.AcceptLoss(c.t.Context(), offline.Options{DataDir: b.data, MetadataDir: filepath.Join(c.dir, b.id), FS: b.disk}, group)
 }
 
 // The only replica of a group loses records of its log, and nobody knows which, so it does not start any more; another group of the
@@ -64,9 +66,9 @@ func TestLossIsAccepted(t *testing.T) {
 			other := ledger.Command{Op: ledger.OpCreate, Ledger: 20, Epoch: 1}
 			c.want(c.execute(2, other), bookiepb.Code_OK, -1)
 			for i := range ledger.EntryID(5) {
-				c.want(c.execute(2, command(testAppend(20, 1, i, fmt.Sprint("other ", i)))), bookiepb.Code_OK, int64(i))
+				c.want(c.execute(2, command(testkit.Append(20, 1, i, fmt.Sprint("other ", i)))), bookiepb.Code_OK, int64(i))
 			}
-			log := c.nodes["a"].groups.get(1).store.group
+			log := c.nodes["a"].groups.Get(1).Store.Group
 			want := map[ledger.ID][]string{}
 			for id := ledger.ID(7); id <= 8; id++ {
 				c.create(id)
@@ -104,7 +106,7 @@ func TestLossIsAccepted(t *testing.T) {
 			if got, want := fmt.Sprint(s.Records, s.Ledgers, s.Entries), fmt.Sprintf("[{%d %d} {%d %d}] [{7 43 47} {8 44 44} {9 4 4}] []", created, created, lost, lost); got != want {
 				t.Errorf("%s, want %s", got, want)
 			}
-			if _, err := d.Salvage(t.Context(), 2); !errors.Is(err, ErrNotStuck) {
+			if _, err := d.Salvage(t.Context(), 2); !errors.Is(err, offline.ErrNotStuck) {
 				t.Errorf("a group that is whole: %v", err)
 			}
 			if err := d.Close(); err != nil || c.nodes["a"].disk.Ops() != ops {
@@ -115,7 +117,7 @@ func TestLossIsAccepted(t *testing.T) {
 			}
 			for _, group := range []ledger.GroupID{1, 2} {
 				ops := c.nodes["a"].disk.Ops()
-				if _, err := c.acceptLoss("a", group); !errors.Is(err, ErrNotStuck) || c.nodes["a"].disk.Ops() != ops {
+				if _, err := c.acceptLoss("a", group); !errors.Is(err, offline.ErrNotStuck) || c.nodes["a"].disk.Ops() != ops {
 					t.Errorf("group %d, again: %v, %d operations", group, err, c.nodes["a"].disk.Ops()-ops)
 				}
 			}
@@ -137,7 +139,7 @@ func TestLossIsAccepted(t *testing.T) {
 				if err := c.nodes["a"].Unreadable(); err != nil {
 					t.Error(err)
 				}
-				if first := c.nodes["a"].groups.get(1).store.group.FirstIndex(); first <= last {
+				if first := c.nodes["a"].groups.Get(1).Store.Group.FirstIndex(); first <= last {
 					t.Errorf("the log begins at %d, it had ended at %d", first, last)
 				}
 				if err := c.nodes["a"].reclaimOnce(t.Context(), false); err != nil {
@@ -156,11 +158,11 @@ func TestLossIsNotAcceptedForOthers(t *testing.T) {
 	want := c.write(7, 0, 10)
 	victim, _ := c.follower()
 	c.serves(victim, 7, want)
-	lost := c.nodes[victim].groups.get(1).store.group.LastIndex() - 2
+	lost := c.nodes[victim].groups.Get(1).Store.Group.LastIndex() - 2
 	c.stop(victim)
 	c.hideBatch(t, victim, 1, lost)
 	ops := c.nodes[victim].disk.Ops()
-	if _, err := c.acceptLoss(victim, 1); !errors.Is(err, ErrOthersHelp) || c.nodes[victim].disk.Ops() != ops {
+	if _, err := c.acceptLoss(victim, 1); !errors.Is(err, offline.ErrOthersHelp) || c.nodes[victim].disk.Ops() != ops {
 		t.Errorf("%v, %d operations", err, c.nodes[victim].disk.Ops()-ops)
 	}
 	c.start(victim, nil)
@@ -174,9 +176,9 @@ func TestLossIsNotAcceptedForOthersThatNobodyKnows(t *testing.T) {
 	c.join("d")
 	id := ledger.GroupID(0)
 	c.eventually("it has a group", func() bool {
-		for _, g := range c.nodes["d"].groups.all() {
-			if r := g.record.Load(); r.Replicas[0] == "d" && len(r.Replicas) == 3 {
-				id = g.id
+		for _, g := range c.nodes["d"].groups.All() {
+			if r := g.Info(); r.Replicas[0] == "d" && len(r.Replicas) == 3 {
+				id = g.ID
 			}
 		}
 		return id != 0
@@ -185,7 +187,7 @@ func TestLossIsNotAcceptedForOthersThatNobodyKnows(t *testing.T) {
 	c.stop("d")
 	c.killed("d")
 	c.hideBatch(t, "d", uint32(id), 1)
-	c.want(c.execute(id, command(testAppend(7, 1, 5, "5"))), bookiepb.Code_OK, 5)
+	c.want(c.execute(id, command(testkit.Append(7, 1, 5, "5"))), bookiepb.Code_OK, 5)
 	if s, err := c.acceptLoss("d", id); err != nil {
 		t.Fatal(s, err)
 	}
@@ -194,7 +196,7 @@ func TestLossIsNotAcceptedForOthersThatNobodyKnows(t *testing.T) {
 	if votes := c.voters(id); len(votes) != 3 {
 		t.Errorf("the votes of %v", votes)
 	}
-	c.want(c.execute(id, command(testAppend(7, 1, 6, "6"))), bookiepb.Code_OK, 6)
+	c.want(c.execute(id, command(testkit.Append(7, 1, 6, "6"))), bookiepb.Code_OK, 6)
 	for _, node := range c.record(id).Replicas {
 		c.holds(node, id, 7, 7)
 	}
@@ -206,9 +208,9 @@ func TestNoLossIsAccepted(t *testing.T) {
 	c.create(7)
 	want := c.write(7, 0, 5)
 	c.compact("a")
-	log := c.nodes["a"].groups.get(1).store.group
+	log := c.nodes["a"].groups.Get(1).Store.Group
 	last := log.LastIndex()
-	if newest, _ := c.nodes["a"].groups.get(1).snapshots.newest(); last == 0 {
+	if newest, _ := c.nodes["a"].groups.Get(1).Snapshots.Newest(); last == 0 {
 		last = newest.Index
 	}
 	want = append(want, c.write(7, 5, 5)...)
@@ -239,7 +241,7 @@ func TestAcceptingALossWhileTheDiskDoesNotRead(t *testing.T) {
 	})
 	c.create(7)
 	c.write(7, 0, 20)
-	lost := c.nodes["a"].groups.get(1).store.group.LastIndex()
+	lost := c.nodes["a"].groups.Get(1).Store.Group.LastIndex()
 	c.write(7, 20, 5)
 	c.stop("a")
 	c.killed("a")
@@ -256,7 +258,7 @@ func TestAcceptingALossWhileTheDiskDoesNotRead(t *testing.T) {
 		reads++
 		return reads <= 2
 	}, vfs.ErrUnreadable)
-	s, err := AcceptLoss(t.Context(), OfflineOptions{DataDir: b.data, MetadataDir: filepath.Join(c.dir, b.id), FS: fs}, 1)
+	s, err := offline.AcceptLoss(t.Context(), offline.Options{DataDir: b.data, MetadataDir: filepath.Join(c.dir, b.id), FS: fs}, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -265,8 +267,8 @@ func TestAcceptingALossWhileTheDiskDoesNotRead(t *testing.T) {
 	}
 	c.start("a", nil)
 	c.ready("a")
-	if err := b.Unreadable(); err != nil || b.groups.get(2) == nil {
-		t.Errorf("the other group runs: %t, %v", b.groups.get(2) != nil, err)
+	if err := b.Unreadable(); err != nil || b.groups.Get(2) == nil {
+		t.Errorf("the other group runs: %t, %v", b.groups.Get(2) != nil, err)
 	}
 }
 
@@ -278,7 +280,7 @@ func TestAcceptingALossIsCutShort(t *testing.T) {
 	c.write(7, 0, 10)
 	c.compact("a")
 	c.write(7, 10, 5)
-	lost := c.nodes["a"].groups.get(1).store.group.LastIndex()
+	lost := c.nodes["a"].groups.Get(1).Store.Group.LastIndex()
 	c.write(7, 15, 2)
 	c.write(8, 0, 5)
 	c.stop("a")
@@ -292,7 +294,7 @@ func TestAcceptingALossIsCutShort(t *testing.T) {
 		_, err := c.acceptLoss("a", 1)
 		done = err == nil
 		b.disk = b.disk.Crash(uint64(steps))
-		if _, err := c.acceptLoss("a", 1); err != nil && !errors.Is(err, ErrNotStuck) {
+		if _, err := c.acceptLoss("a", 1); err != nil && !errors.Is(err, offline.ErrNotStuck) {
 			t.Fatalf("after %d steps: %v", steps, err)
 		}
 		b.fs = vfs.NewInject(b.disk)
@@ -341,8 +343,8 @@ func TestLossIsAcceptedWithoutAnID(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		flipByte(t, f, 20, 4)
-		flipByte(t, f, 512+9, 4) // what the groups had before
+		testkit.FlipByte(t, f, 20, 4)
+		testkit.FlipByte(t, f, 512+9, 4) // what the groups had before
 	}
 	if _, err := c.acceptLoss("a", 1); err != nil {
 		t.Fatal(err)

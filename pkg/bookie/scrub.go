@@ -5,8 +5,11 @@ import (
 	"errors"
 	"time"
 
+	"geminga/pkg/bookie/offline"
+	"geminga/pkg/bookie/replica"
 	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
+	"geminga/pkg/lifetime"
 	"geminga/pkg/vfs"
 )
 
@@ -54,7 +57,7 @@ func (s *scrubber) wait(ctx context.Context) {
 func (s *scrubber) run(ctx context.Context) {
 	for {
 		s.round(ctx)
-		if pause(ctx, scrubPause) != nil {
+		if lifetime.Pause(ctx, scrubPause) != nil {
 			return
 		}
 	}
@@ -64,12 +67,12 @@ func (s *scrubber) run(ctx context.Context) {
 func (s *scrubber) round(ctx context.Context) {
 	s.scrubIndexes(ctx)
 	begun, places := time.Now(), 0
-	var check entryCheck
+	var check offline.EntryCheck
 	n, err := s.b.journal.Scrub(ctx, journal.ScrubOptions{
 		BytesPerSecond: s.b.opts.ScrubBytesPerSecond,
 		Report: func(c *journal.CorruptError) {
-			d := Damage{
-				File: segmentFile(c.Segment), Group: ledger.GroupID(c.Group), Index: c.Index, Segment: c.Segment, Offset: c.Offset, Reason: c.Reason,
+			d := offline.Damage{
+				File: offline.SegmentFile(c.Segment), Group: ledger.GroupID(c.Group), Index: c.Index, Segment: c.Segment, Offset: c.Offset, Reason: c.Reason,
 			}
 			if s.found(d) {
 				places++
@@ -79,56 +82,56 @@ func (s *scrubber) round(ctx context.Context) {
 			}
 		},
 		VisitKept: func(group uint32, k *journal.Kept, p journal.Place) error {
-			err := check.visitKept(group, k, p)
+			err := check.VisitKept(group, k, p)
 			s.report(&check, &places)
 			return err
 		},
 		Visit: func(group uint32, rec *journal.Record, p journal.Place) error {
-			err := check.visit(group, rec, p)
+			err := check.Visit(group, rec, p)
 			s.report(&check, &places)
 			return err
 		},
 	})
 	wrong := 0
-	for _, g := range s.b.groups.all() {
-		wrong += g.verifySums(ctx, s.b.opts.ScrubBytesPerSecond)
+	for _, g := range s.b.groups.All() {
+		wrong += g.Filler.VerifySums(ctx, s.b.opts.ScrubBytesPerSecond)
 	}
 	switch {
 	case ctx.Err() != nil:
 	case err != nil && !errors.Is(err, journal.ErrClosed):
 		s.b.log.Error("the journal cannot be read in full", "error", err)
 	default:
-		s.b.metrics.scrubbed()
-		s.b.log.Info("scrubbed the journal", "bytes", n, "entries", check.entries, "damaged", places, "wrong", wrong, "took", time.Since(begun))
+		s.b.metrics.Scrubbed()
+		s.b.log.Info("scrubbed the journal", "bytes", n, "entries", check.Entries, "damaged", places, "wrong", wrong, "took", time.Since(begun))
 	}
 }
 
 // report takes over what a check has found.
-func (s *scrubber) report(check *entryCheck, places *int) {
-	for _, d := range check.damage {
+func (s *scrubber) report(check *offline.EntryCheck, places *int) {
+	for _, d := range check.Damage {
 		if s.found(d) {
 			*places++
 		}
 	}
-	check.damage = check.damage[:0]
+	check.Damage = check.Damage[:0]
 }
 
 // found tells of damage, and has it repaired. False: the record was copied or fetched since, and these bytes are waiting
 // only for their segment to go.
-func (s *scrubber) found(d Damage) bool {
-	g := s.b.groups.get(d.Group)
-	if g != nil && d.Index > 0 && !g.needs(d) {
+func (s *scrubber) found(d offline.Damage) bool {
+	g := s.b.groups.Get(d.Group)
+	if g != nil && d.Index > 0 && !isNeeded(g, d) {
 		s.b.log.Debug("damage in bytes that nothing needs", "file", d.File, "offset", d.Offset, "group", d.Group, "index", d.Index)
 		return false
 	}
-	s.b.metrics.rotten()
+	s.b.metrics.FoundDamage()
 	args := []any{"file", d.File, "offset", d.Offset, "group", d.Group, "index", d.Index, "reason", d.Reason}
 	if d.Ledger != nil && d.Entry != nil {
 		args = append(args, "ledger", *d.Ledger, "entry", *d.Entry)
 	}
 	s.b.log.Error("damage in the journal", args...)
 	if g != nil && d.Index > 0 {
-		g.repair(d.Index)
+		g.Filler.Repair(d.Index)
 	}
 	return true
 }
@@ -136,23 +139,23 @@ func (s *scrubber) found(d Damage) bool {
 // hidden finds the records that damage hides, because it hit their headers or the disk does not read on: those from there on
 // that cannot be read. Of a disk that reads none of them it is not believed that they are lost.
 func (s *scrubber) hidden(ctx context.Context, from *journal.CorruptError) (places int) {
-	var damage []Damage
+	var damage []offline.Damage
 	read := 0
-	for _, g := range s.b.groups.all() {
-		g.store.group.Held(func(h journal.Held) bool {
+	for _, g := range s.b.groups.All() {
+		g.Store.Group.Held(func(h journal.Held) bool {
 			if h.Place.Segment != from.Segment || h.Place.Offset < from.Offset {
 				return true
 			}
-			_, err := g.store.group.ReadHeld(h.Index)
+			_, err := g.Store.Group.ReadHeld(h.Index)
 			if errors.Is(err, journal.ErrCorrupt) {
-				damage = append(damage, Damage{
-					File: segmentFile(from.Segment), Group: g.id, Index: h.Index, Segment: from.Segment, Offset: h.Place.Offset, Reason: err.Error(),
+				damage = append(damage, offline.Damage{
+					File: offline.SegmentFile(from.Segment), Group: g.ID, Index: h.Index, Segment: from.Segment, Offset: h.Place.Offset, Reason: err.Error(),
 				})
 			}
 			if !errors.Is(err, vfs.ErrUnreadable) {
 				read++
 			}
-			return pause(ctx, time.Duration(float64(h.Place.Length)/float64(s.b.opts.ScrubBytesPerSecond)*float64(time.Second))) == nil
+			return lifetime.Pause(ctx, time.Duration(float64(h.Place.Length)/float64(s.b.opts.ScrubBytesPerSecond)*float64(time.Second))) == nil
 		})
 	}
 	for _, d := range damage {
@@ -163,11 +166,44 @@ func (s *scrubber) hidden(ctx context.Context, from *journal.CorruptError) (plac
 	return places
 }
 
-// needs says whether damage is in the record that is held under its index, or may be.
-func (g *group) needs(d Damage) bool {
-	p, ok := g.store.group.HeldAt(d.Index)
+// isNeeded reports whether damage is in the record that is held under its index, or may be.
+func isNeeded(g *replica.Replica, d offline.Damage) bool {
+	p, ok := g.Store.Group.HeldAt(d.Index)
 	if !ok || p.Segment == 0 {
 		return ok
 	}
 	return p.Segment == d.Segment && d.Offset >= p.Offset && d.Offset < p.Offset+int64(p.Length)
+}
+
+// scrubIndexes reads the layers of all groups once, at the rate at which the journal is read.
+func (s *scrubber) scrubIndexes(ctx context.Context) {
+	for _, g := range s.b.groups.All() {
+		if err := g.Filler.ScrubIndex(ctx, s.b.opts.ScrubBytesPerSecond); err != nil && ctx.Err() == nil {
+			s.b.metrics.FoundDamage()
+			g.Filler.IndexDamaged(err)
+		}
+	}
+}
+
+// compareStates compares the state of each group that has a replica here with its other replicas, time and again. Replicas
+// that applied the same log are equal, or one of them is wrong: a bit that flipped in memory or in a snapshot while it was
+// written, or a fault of ours.
+//
+// Each replica judges itself, so that nobody has to believe another one that says "you are damaged":
+//
+//	equal to a majority of the voters, itself included    fine; who differs is named, and judges itself
+//	a majority agrees on something else                   this replica stops, begins again with the leader's state, and
+//	                                                      compares its entries with that before it serves them
+//	no majority agrees on anything                        nobody can tell who is right: only told
+func (b *Bookie) compareStates() {
+	for lifetime.Pause(b.ctx, replica.ComparePause) == nil {
+		for _, g := range b.groups.All() {
+			if err := g.Compare(b.ctx); err != nil && b.ctx.Err() == nil {
+				b.log.Debug("the replicas of a group were not compared", "group", g.ID, "error", err)
+			}
+			if lifetime.Pause(b.ctx, replica.CompareGap) != nil {
+				return
+			}
+		}
+	}
 }

@@ -13,6 +13,10 @@ import (
 	"go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
+	"geminga/pkg/bookie/mend"
+	"geminga/pkg/bookie/offline"
+	"geminga/pkg/bookie/runindex"
+	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
 	"geminga/pkg/vfs"
@@ -50,7 +54,7 @@ func TestScrubTellsOfDamage(t *testing.T) {
 	const n = 40
 	for i := range n {
 		p := strings.Repeat(fmt.Sprintf("the quick brown fox %d ", i), 200)
-		c.want(c.execute(1, command(testAppend(7, 1, ledger.EntryID(i), p))), bookiepb.Code_OK, int64(i))
+		c.want(c.execute(1, command(testkit.Append(7, 1, ledger.EntryID(i), p))), bookiepb.Code_OK, int64(i))
 	}
 	b := c.nodes["a"]
 	b.scrubber.round(t.Context())
@@ -58,12 +62,12 @@ func TestScrubTellsOfDamage(t *testing.T) {
 		t.Fatalf("a whole journal: %s", log.String())
 	}
 	damage(t, b.disk, "the quick brown fox 3 ")
-	at, err := b.groups.get(1).fsm.find(7, 3)
+	at, err := b.groups.Get(1).FSM.Find(7, 3)
 	if err != nil {
 		t.Fatal(err)
 	}
 	b.scrubber.round(t.Context())
-	for _, want := range []string{"damage in the journal", fmt.Sprintf("group=1 index=%d", at.run.index), "damaged=1"} {
+	for _, want := range []string{"damage in the journal", fmt.Sprintf("group=1 index=%d", at.Run.Index), "damaged=1"} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("the log does not say %q: %s", want, log.String())
 		}
@@ -71,7 +75,7 @@ func TestScrubTellsOfDamage(t *testing.T) {
 	if places := counted(t, reader, "geminga.bookie.scrub.damage"); places != 1 {
 		t.Errorf("%d places counted", places)
 	}
-	c.want(c.execute(1, command(testAppend(7, 1, n, "goes on"))), bookiepb.Code_OK, n)
+	c.want(c.execute(1, command(testkit.Append(7, 1, n, "goes on"))), bookiepb.Code_OK, n)
 }
 
 // counted returns what a counter or a gauge says, all its attributes together.
@@ -106,7 +110,7 @@ func counted(t *testing.T, reader metric.Reader, name string) (sum int64) {
 func TestScrubFindsWhatDamageHides(t *testing.T) {
 	for name, harm := range map[string]func(*testBookie, journal.Place){
 		"header": func(b *testBookie, p journal.Place) {
-			f, err := b.disk.Open(filepath.Join(b.data, segmentFile(p.Segment)))
+			f, err := b.disk.Open(filepath.Join(b.data, offline.SegmentFile(p.Segment)))
 			if err == nil {
 				_, err = f.WriteAt([]byte("rotten"), p.Offset)
 			}
@@ -129,22 +133,22 @@ func TestScrubFindsWhatDamageHides(t *testing.T) {
 			c.want(c.execute(1, ledger.Command{Op: ledger.OpClose, Ledger: 7, Epoch: 2, Last: 14}), bookiepb.Code_OK, 14)
 			victim, _ := c.follower()
 			c.eventually("it has applied all", func() bool {
-				st, _ := c.nodes[victim].groups.get(1).fsm.state(7)
+				st, _ := c.nodes[victim].groups.Get(1).FSM.State(7)
 				return st.Closed
 			})
 			c.compact(victim)
 			b := c.forgetful(victim)
-			g := b.groups.get(1)
-			at, err := g.fsm.find(7, 3)
-			if err != nil || !at.found {
+			g := b.groups.Get(1)
+			at, err := g.FSM.Find(7, 3)
+			if err != nil || !at.Found {
 				t.Fatal(at, err)
 			}
-			place, _ := g.store.group.HeldAt(at.run.index)
+			place, _ := g.Store.Group.HeldAt(at.Run.Index)
 			harm(b, place)
 			b.opts.ScrubBytesPerSecond = 1 << 40
 			(&scrubber{b: b.Bookie}).round(t.Context())
 			c.eventually("it was fetched", func() bool {
-				now, ok := g.store.group.HeldAt(at.run.index)
+				now, ok := g.Store.Group.HeldAt(at.Run.Index)
 				return ok && now.Segment != place.Segment
 			})
 			c.whole(victim)
@@ -161,20 +165,19 @@ func TestScrubFindsWhatDamageHides(t *testing.T) {
 func TestSumFindsAllDamage(t *testing.T) {
 	c, want := lonely(t)
 	b := c.forgetful("a")
-	g := b.groups.get(1)
+	g := b.groups.Get(1)
 	c.serves("a", 7, want[7])
 	first := journal.SegmentName(b.journal.Segments()[0])
 	b.fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpRead && op.Name == first }, vfs.ErrUnreadable)
-	state, there := g.fsm.view(), 0
-	if g.verifySome(t.Context(), state, []ledger.ID{7}, verification{generation: g.fill.generation()}) == 0 {
+	state, there := g.FSM.View(), 0
+	if g.Filler.VerifySome(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Filler.Generation()}) == 0 {
 		t.Error("it is whole")
 	}
-	g.fill.mu.Lock()
-	defer g.fill.mu.Unlock()
-	err := state.runs(7, 39, func(r run) error {
-		p, _ := g.store.group.HeldAt(r.index)
-		if _, known := g.fill.damaged[r.index]; known != (journal.SegmentName(p.Segment) == first) {
-			t.Errorf("record %d in segment %d: damaged %t", r.index, p.Segment, known)
+	damaged := g.Filler.DamagedRecords()
+	err := state.Runs(7, 39, func(r runindex.Run) error {
+		p, _ := g.Store.Group.HeldAt(r.Index)
+		if _, known := damaged[r.Index]; known != (journal.SegmentName(p.Segment) == first) {
+			t.Errorf("record %d in segment %d: damaged %t", r.Index, p.Segment, known)
 		}
 		there++
 		return nil
@@ -190,17 +193,17 @@ func TestSumOfALogThatIsEmptied(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.ScrubBytesPerSecond = -1 })
 	c.create(7)
 	c.serves("a", 7, c.write(7, 0, 5))
-	g := c.nodes["a"].groups.get(1)
-	g.fsm.mu.Lock()
-	g.fsm.index.tail[7][3].index = 1000 // as if that record had gone
-	g.fsm.mu.Unlock()
-	state, before := g.fsm.view(), g.fill.generation()
-	done := g.fill.replacing()
-	if g.verifySome(t.Context(), state, []ledger.ID{7}, verification{generation: before}) != 0 {
+	g := c.nodes["a"].groups.Get(1)
+	x, thaw := g.FSM.Freeze()
+	x.Tail[7][3].Index = 1000 // as if that record had gone
+	thaw()
+	state, before := g.FSM.View(), g.Filler.Generation()
+	done := g.Filler.Replacing()
+	if g.Filler.VerifySome(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: before}) != 0 {
 		t.Error("entries are wrong that are not there any more")
 	}
 	done(true)
-	if g.verifySome(t.Context(), state, []ledger.ID{7}, verification{generation: g.fill.generation()}) == 0 {
+	if g.Filler.VerifySome(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Filler.Generation()}) == 0 {
 		t.Error("an entry is not there, and that is right")
 	}
 }
@@ -214,19 +217,19 @@ func TestSumOfALedgerThatWasCutMeanwhile(t *testing.T) {
 	c.create(7)
 	c.serves("a", 7, c.write(7, 0, 5))
 	b := c.nodes["a"]
-	g := b.groups.get(1)
-	state := g.fsm.view()
+	g := b.groups.Get(1)
+	state := g.FSM.View()
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpClose, Ledger: 7, Last: 2}), bookiepb.Code_OK, 2)
 	c.compact("a")
 	if err := b.reclaimOnce(t.Context(), false); err != nil {
 		t.Fatal(err)
 	}
-	if r, _, err := state.find(7, 4); err != nil {
+	if r, _, err := state.Find(7, 4); err != nil {
 		t.Fatal(err)
-	} else if _, held := g.store.group.HeldAt(r.index); held {
+	} else if _, held := g.Store.Group.HeldAt(r.Index); held {
 		t.Fatal("what was discarded is still there")
 	}
-	if g.verifySome(t.Context(), state, []ledger.ID{7}, verification{generation: g.fill.generation()}) != 0 {
+	if g.Filler.VerifySome(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Filler.Generation()}) != 0 {
 		t.Error("the ledger is wrong")
 	}
 }
@@ -240,7 +243,7 @@ func TestScrubHangsAlone(t *testing.T) {
 	}
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
 	for i := range 20 {
-		c.want(c.execute(1, command(testAppend(7, 1, ledger.EntryID(i), strings.Repeat("x", 10000)))), bookiepb.Code_OK, int64(i))
+		c.want(c.execute(1, command(testkit.Append(7, 1, ledger.EntryID(i), strings.Repeat("x", 10000)))), bookiepb.Code_OK, int64(i))
 	}
 	hang := b.fs.HangIf(vfs.Kinds(vfs.OpRead))
 	defer hang.Release()
@@ -262,11 +265,11 @@ func TestScrubHangsAlone(t *testing.T) {
 func TestScrubOfAReplicaThatMovesAway(t *testing.T) {
 	c, victim := departing(t)
 	gs := c.nodes[victim].groups
-	g := gs.get(1)
-	if !gs.leave(1) {
+	g := gs.Get(1)
+	if !gs.Leave(1) {
 		t.Fatal("it is not forgotten")
 	}
-	if wrong := g.verifySums(t.Context(), 1<<40); wrong != 0 || len(g.fill.damaged) > 0 {
-		t.Errorf("%d ledgers are wrong, %d records damaged", wrong, len(g.fill.damaged))
+	if wrong := g.Filler.VerifySums(t.Context(), 1<<40); wrong != 0 || len(g.Filler.DamagedRecords()) > 0 {
+		t.Errorf("%d ledgers are wrong, %d records damaged", wrong, len(g.Filler.DamagedRecords()))
 	}
 }

@@ -42,7 +42,7 @@ func simulateBrokers(t *testing.T, seed uint64) {
 	for _, id := range s.ids {
 		addresses = append(addresses, s.nodes[id].addr)
 	}
-	c, err := bookieclient.Open(bookieclient.Options{Bookies: addresses[:1], Dial: s.net.dialer("client")})
+	c, err := bookieclient.Open(bookieclient.Options{Bookies: addresses[:1], Dial: s.net.Dialer("client")})
 	if err != nil {
 		t.Fatal(err)
 	}

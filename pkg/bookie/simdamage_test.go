@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"geminga/pkg/bookie/groupstate"
 	"geminga/pkg/bubble"
 )
 
@@ -24,7 +25,7 @@ func TestDamage(t *testing.T) {
 	}
 	var jobs []job
 	for range *simDamages {
-		for _, kind := range []string{".seg", ".sum", fileSuffix, layerSuffix} {
+		for _, kind := range []string{".seg", ".sum", groupstate.FileSuffix, groupstate.LayerSuffix} {
 			jobs = append(jobs, job{kind, false}, job{kind, true})
 		}
 	}
@@ -69,7 +70,7 @@ func (s *sim) more() {
 
 // stopAll leaves nothing in the bubble.
 func (s *sim) stopAll() {
-	s.conn.close()
+	s.conn.Close()
 	for _, id := range s.ids {
 		s.end(id)
 	}

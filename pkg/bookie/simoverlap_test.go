@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-
 	"time"
 
 	"geminga/pkg/bubble"
@@ -127,8 +126,8 @@ var simTroubles = []func(*sim) trouble{
 	},
 	func(s *sim) trouble {
 		id, to := s.some(), s.some()
-		s.net.setCut(id, to, true)
-		return trouble{"is not heard by " + to, id, func() { s.net.setCut(id, to, false) }}
+		s.net.SetCut(id, to, true)
+		return trouble{"is not heard by " + to, id, func() { s.net.SetCut(id, to, false) }}
 	},
 	func(s *sim) trouble {
 		id := s.some()
@@ -171,7 +170,7 @@ func (s *sim) decommission(id string, yes bool) bool {
 	defer cancel()
 	for _, by := range s.ids {
 		if b := s.nodes[by]; b.Bookie != nil {
-			return b.client.commit(ctx, metadata.Txn{}.Then(metadata.Put(metadata.BookieModeKey(id), value))) == nil
+			return b.client.Commit(ctx, metadata.Txn{}.Then(metadata.Put(metadata.BookieModeKey(id), value))) == nil
 		}
 	}
 	return false

@@ -15,6 +15,9 @@ import (
 	"testing"
 	"time"
 
+	"geminga/pkg/bookie/groupstate"
+	"geminga/pkg/bookie/peers"
+	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/bubble"
 	"geminga/pkg/ledger"
 	"geminga/pkg/vfs"
@@ -52,13 +55,13 @@ func TestSimulation(t *testing.T) {
 // sim is one run. Its bookies are touched by the test's own goroutine only; writers and readers go through the network.
 type sim struct {
 	*cluster
-	net     *simNet
+	net     *testkit.Net
 	rng     *rand.Rand
 	ids     []string
-	ports   map[string]*simListener
-	damaged string // the only bookie whose files are ever damaged
-	conn    *conns // of writers and readers
-	said    simLog // by the bookies
+	ports   map[string]*testkit.Listener
+	damaged string       // the only bookie whose files are ever damaged
+	conn    *peers.Conns // of writers and readers
+	said    simLog       // by the bookies
 
 	mu      sync.Mutex
 	ledgers []*simLedger
@@ -113,7 +116,7 @@ func (s *sim) allReady() {
 	for _, id := range s.ids {
 		s.soon(id+" is ready", func() string { return "" }, func() bool {
 			s.revive()
-			return s.nodes[id].registered.Load() && s.nodes[id].groups.allLed(false)
+			return s.nodes[id].registered.Load() && s.nodes[id].groups.Ready(false)
 		})
 	}
 }
@@ -134,7 +137,7 @@ func newSim(t *testing.T, rng *rand.Rand, n int) *sim {
 
 // prepareSim makes the disks of n bookies, the first of which are to hold the metadata. None of them runs.
 func prepareSim(t *testing.T, rng *rand.Rand, n, members int) *sim {
-	s := &sim{net: newSimNet(), rng: rng, ports: map[string]*simListener{}}
+	s := &sim{net: testkit.NewNet(), rng: rng, ports: map[string]*testkit.Listener{}}
 	s.cluster = &cluster{t: t, dir: t.TempDir(), nodes: map[string]*testBookie{}}
 	snapshot, replace := int64(16<<10<<rng.IntN(3)), time.Duration(-1)
 	if n > 3 && rng.IntN(2) == 0 {
@@ -147,14 +150,14 @@ func prepareSim(t *testing.T, rng *rand.Rand, n, members int) *sim {
 		o.ScrubBytesPerSecond = 64 << 10
 		o.MinFreeSpace, o.MinFreeSpaceLwm, o.Reserve = 256<<10, 512<<10, 256<<10
 	}
-	s.conn = newConns(s.net.dialer("client"))
+	s.conn = peers.NewConns(s.net.Dialer("client"))
 	for i := range n {
 		id := string(rune('a' + i))
 		mem := vfs.NewMem()
 		s.ids = append(s.ids, id)
-		s.nodes[id] = &testBookie{id: id, addr: simAddr(id).String(), disk: mem, fs: vfs.NewInject(mem), data: "/data"}
+		s.nodes[id] = &testBookie{id: id, addr: testkit.SimAddr(id).String(), disk: mem, fs: vfs.NewInject(mem), data: "/data"}
 		if i < members {
-			s.members = append(s.members, Member{id, simAddr(id).String()})
+			s.members = append(s.members, Member{ID: id, Address: testkit.SimAddr(id).String()})
 		}
 	}
 	for _, id := range s.ids {
@@ -173,12 +176,12 @@ func (s *sim) begin(id string) {
 
 func (s *sim) tryBegin(id string) (err error) {
 	b := s.nodes[id]
-	s.ports[id] = s.net.listen(id)
+	s.ports[id] = s.net.Listen(id)
 	o := s.options(b, s.ports[id])
-	o.AdvertisedAddress, o.Dial = b.addr, s.net.dialer(id)
+	o.AdvertisedAddress, o.Dial = b.addr, s.net.Dialer(id)
 	o.Logger = s.said.logger()
 	if b.Bookie, err = Open(context.Background(), o); err != nil {
-		s.ports[id].kill()
+		s.ports[id].Kill()
 	}
 	return err
 }
@@ -187,7 +190,7 @@ func (s *sim) tryBegin(id string) (err error) {
 func (s *sim) powerOff(ids ...string) {
 	for _, id := range ids {
 		s.nodes[id].disk.PowerOffAfter(0)
-		s.ports[id].kill()
+		s.ports[id].Kill()
 	}
 	for _, id := range ids {
 		s.end(id)
@@ -205,7 +208,7 @@ func (s *sim) end(id string) {
 	}
 	_ = b.Close(context.Background()) // what it says is what was done to it
 	b.Bookie = nil
-	s.ports[id].kill()
+	s.ports[id].Kill()
 	b.fs.Heal()
 }
 
@@ -314,8 +317,8 @@ func (s *sim) cutOff(out, in bool) {
 func (s *sim) separate(one string, out, in bool) {
 	for _, id := range append([]string{"client"}, s.ids...) {
 		if id != one {
-			s.net.setCut(one, id, out)
-			s.net.setCut(id, one, in)
+			s.net.SetCut(one, id, out)
+			s.net.SetCut(id, one, in)
 		}
 	}
 }
@@ -325,7 +328,7 @@ func (s *sim) files(disk *vfs.Mem) map[string][]string {
 	kinds := map[string][]string{}
 	dirs := []string{"/data/journal"}
 	for i := range s.ids {
-		dirs = append(dirs, snapshotDir("/data", ledger.GroupID(i+1)))
+		dirs = append(dirs, groupstate.SnapshotDir("/data", ledger.GroupID(i+1)))
 	}
 	for _, dir := range dirs {
 		names, err := disk.List(dir)
@@ -334,7 +337,7 @@ func (s *sim) files(disk *vfs.Mem) map[string][]string {
 		}
 		for _, name := range names {
 			switch kind := filepath.Ext(name); kind {
-			case ".seg", ".sum", fileSuffix, layerSuffix:
+			case ".seg", ".sum", groupstate.FileSuffix, groupstate.LayerSuffix:
 				kinds[kind] = append(kinds[kind], filepath.Join(dir, name))
 			}
 		}

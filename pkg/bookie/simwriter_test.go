@@ -12,6 +12,7 @@ import (
 
 	grpcmeta "google.golang.org/grpc/metadata"
 
+	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/ledger"
 	"geminga/rpc/bookiepb"
 )
@@ -123,9 +124,9 @@ func nap(ctx context.Context, rng *rand.Rand) {
 
 func (s *sim) client(rng *rand.Rand, hint string) bookiepb.BookieClient {
 	if hint == "" {
-		hint = simAddr(s.ids[rng.IntN(len(s.ids))]).String()
+		hint = testkit.SimAddr(s.ids[rng.IntN(len(s.ids))]).String()
 	}
-	conn, err := s.conn.get(hint)
+	conn, err := s.conn.Get(hint)
 	if err != nil {
 		panic(err) // it is closed when nobody calls any more
 	}
@@ -169,7 +170,7 @@ func (s *sim) stream(ctx context.Context, rng *rand.Rand, hint string, l *simLed
 	waiting := len(l.batches) - l.acked
 	first := len(l.entries(l.acked))
 	for _, batch := range l.batches[l.acked:] {
-		if err := stream.Send(&bookiepb.AppendRequest{Commands: testAppend(l.id, simEpochOfWriter, ledger.EntryID(first), batch...)}); err != nil {
+		if err := stream.Send(&bookiepb.AppendRequest{Commands: testkit.Append(l.id, simEpochOfWriter, ledger.EntryID(first), batch...)}); err != nil {
 			break // Recv says why
 		}
 		first += len(batch)
@@ -219,7 +220,7 @@ func (s *sim) finish(ctx context.Context, rng *rand.Rand, l *simLedger) bool {
 	if r.Code != bookiepb.Code_OK || r.Last < int64(acked)-1 || r.Last >= int64(sent) {
 		s.t.Errorf("fence of ledger %d: %v; %d entries are acknowledged, %d were sent", l.id, r, acked, sent)
 	}
-	late := command(testAppend(l.id, simEpochOfWriter, ledger.EntryID(r.Last)+1, "too late"))
+	late := command(testkit.Append(l.id, simEpochOfWriter, ledger.EntryID(r.Last)+1, "too late"))
 	if r := s.do(ctx, rng, l.group, late); r == nil {
 		return false
 	} else if r.Code != bookiepb.Code_FENCED {
@@ -375,7 +376,7 @@ func (s *sim) check() {
 		s.soon(fmt.Sprintf("all of ledger %d can be read everywhere", l.id), func() string { return said + "\n" + s.replicas(l) }, func() bool {
 			s.revive()
 			return s.everywhere(l, func(id string, _ ledger.State, _ bool) bool {
-				got, code := s.readFrom(s.t.Context(), s.client(nil, simAddr(id).String()), l, 0, int(st.Last))
+				got, code := s.readFrom(s.t.Context(), s.client(nil, testkit.SimAddr(id).String()), l, 0, int(st.Last))
 				s.compare(l, sent[:st.Last+1], got)
 				said = fmt.Sprintf("%s said %v after %d entries of %d", id, code, len(got), st.Last+1)
 				return code == bookiepb.Code_OK && len(got) == int(st.Last)+1
@@ -389,17 +390,17 @@ func (s *sim) replicas(l *simLedger) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "group %d, %d batches acknowledged of %d, last %d, fenced %t", l.group, l.acked, len(l.batches), l.last, l.fenced)
 	for _, id := range s.ids {
-		if g := s.nodes[id].groups.get(l.group); g != nil {
-			st, ok := g.fsm.state(l.id)
-			fmt.Fprintf(&b, "\n%s: %t %+v; applied %d, leader %q, record %+v", id, ok, st, g.fsm.applied.Load(), g.leader(), *g.record.Load())
-			got, code := s.readFrom(s.t.Context(), s.client(nil, simAddr(id).String()), l, 0, int(st.Last))
-			fmt.Fprintf(&b, "; reads say %v, %d entries, serves %t, log [%d, %d], raft applied %d of %d, missing %d", code, len(got), g.fill.serves(),
-				g.store.group.FirstIndex(), g.store.group.LastIndex(), g.raft.AppliedIndex(), g.raft.LastIndex(), g.fill.missing.Load())
-			fmt.Fprintf(&b, "; %s in term %d, silent %t, health %v", g.raft.State(), g.raft.CurrentTerm(), g.transport.silent.Load(), g.health.err())
-			lacks, _, _, err := g.lacks()
-			at, ferr := g.fsm.find(l.id, 0)
-			_, berr := g.store.body(at.run)
-			fmt.Fprintf(&b, "; lacks %d (%v), first run %+v (%v): %v", len(lacks), err, at.run, ferr, berr)
+		if g := s.nodes[id].groups.Get(l.group); g != nil {
+			st, ok := g.FSM.State(l.id)
+			fmt.Fprintf(&b, "\n%s: %t %+v; applied %d, leader %q, record %+v", id, ok, st, g.FSM.Applied.Load(), g.Leader(), *g.Info())
+			got, code := s.readFrom(s.t.Context(), s.client(nil, testkit.SimAddr(id).String()), l, 0, int(st.Last))
+			fmt.Fprintf(&b, "; reads say %v, %d entries, serves %t, log [%d, %d], raft applied %d of %d, missing %d", code, len(got), g.Filler.Serves(),
+				g.Store.Group.FirstIndex(), g.Store.Group.LastIndex(), g.Raft.AppliedIndex(), g.Raft.LastIndex(), g.Filler.Missing.Load())
+			fmt.Fprintf(&b, "; %s in term %d, silent %t, health %v", g.Raft.State(), g.Raft.CurrentTerm(), g.Transport.Abstains.Load(), g.Health.Err())
+			lacks, _, _, err := g.Filler.Lacks()
+			at, ferr := g.FSM.Find(l.id, 0)
+			_, berr := g.Store.Body(at.Run)
+			fmt.Fprintf(&b, "; lacks %d (%v), first run %+v (%v): %v", len(lacks), err, at.Run, ferr, berr)
 		}
 	}
 	return b.String()
@@ -409,12 +410,12 @@ func (s *sim) replicas(l *simLedger) string {
 func (s *sim) everywhere(l *simLedger, f func(id string, st ledger.State, exists bool) bool) bool {
 	found := 0
 	for _, id := range s.ids {
-		g := s.nodes[id].groups.get(l.group)
+		g := s.nodes[id].groups.Get(l.group)
 		if g == nil {
 			continue
 		}
 		found++
-		if st, ok := g.fsm.state(l.id); !f(id, st, ok) {
+		if st, ok := g.FSM.State(l.id); !f(id, st, ok) {
 			return false
 		}
 	}

@@ -5,6 +5,9 @@ import (
 	"slices"
 	"testing"
 
+	"geminga/pkg/bookie/groupstate"
+	"geminga/pkg/bookie/offline"
+	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/ledger"
 	"geminga/rpc/bookiepb"
 )
@@ -15,7 +18,7 @@ func (c *cluster) write(id ledger.ID, first ledger.EntryID, n int) []string {
 	var out []string
 	for i := range ledger.EntryID(n) {
 		p := fmt.Sprintf("ledger %d, entry %d: %01000d", id, first+i, first+i)
-		c.want(c.execute(1, command(testAppend(id, 1, first+i, p))), bookiepb.Code_OK, int64(first+i))
+		c.want(c.execute(1, command(testkit.Append(id, 1, first+i, p))), bookiepb.Code_OK, int64(first+i))
 		out = append(out, p)
 	}
 	return out
@@ -42,13 +45,13 @@ func (c *cluster) serves(id string, l ledger.ID, want []string) {
 // compact takes snapshots on a bookie until all but the newest few entries of group 1 have left the log.
 func (c *cluster) compact(id string) {
 	c.t.Helper()
-	g := c.nodes[id].groups.get(1)
-	for range snapshotKept {
-		if err := g.snapshot(c.t.Context()); err != nil {
+	g := c.nodes[id].groups.Get(1)
+	for range groupstate.SnapshotKept {
+		if err := g.Snapshot(c.t.Context()); err != nil {
 			c.t.Fatal(err)
 		}
 	}
-	if first, last := g.store.group.FirstIndex(), g.store.group.LastIndex(); first != 0 && last-first > 2 {
+	if first, last := g.Store.Group.FirstIndex(), g.Store.Group.LastIndex(); first != 0 && last-first > 2 {
 		c.t.Fatalf("%s: the log is [%d, %d] after two snapshots", id, first, last)
 	}
 }
@@ -61,7 +64,7 @@ func TestCompactedEntriesAreServed(t *testing.T) {
 	c.compact("a")
 	want = append(want, c.write(7, 60, 20)...)
 	c.serves("a", 7, want)
-	state, _ := c.nodes["a"].groups.get(1).fsm.state(7)
+	state, _ := c.nodes["a"].groups.Get(1).FSM.State(7)
 	c.stop("a")
 
 	d := c.offline(t, "a")
@@ -70,14 +73,14 @@ func TestCompactedEntriesAreServed(t *testing.T) {
 		t.Errorf("offline: %+v, %v", all, err)
 	}
 	n := 0
-	_, err = d.Dump(t.Context(), DumpRange{Ledger: 7, Last: 1 << 40}, func(e *DumpedEntry) error {
+	_, err = d.Dump(t.Context(), offline.DumpRange{Ledger: 7, Last: 1 << 40}, func(e *offline.DumpedEntry) error {
 		if e.Err != nil || string(e.Payload) != want[e.Entry] {
 			t.Errorf("offline: entry %d: %v", e.Entry, e.Err)
 		}
 		n++
 		return nil
 	})
-	if r, verr := d.Verify(t.Context()); err != nil || verr != nil || n != len(want) || !r.Clean || r.GroupSnapshots != snapshotKept {
+	if r, verr := d.Verify(t.Context()); err != nil || verr != nil || n != len(want) || !r.Clean || r.GroupSnapshots != groupstate.SnapshotKept {
 		t.Errorf("offline: %d entries, %+v, %v, %v", n, r, err, verr)
 	}
 	if err := d.Close(); err != nil {
@@ -87,8 +90,8 @@ func TestCompactedEntriesAreServed(t *testing.T) {
 	c.start("a", nil)
 	c.ready("a")
 	c.serves("a", 7, want)
-	g := c.nodes["a"].groups.get(1)
-	if got := g.fsm.applies.Load(); got > 30 {
+	g := c.nodes["a"].groups.Get(1)
+	if got := g.FSM.Applies.Load(); got > 30 {
 		t.Errorf("%d proposals were replayed, though a snapshot covers most", got)
 	}
 	c.serves("a", 7, append(want, c.write(7, 80, 5)...))
@@ -98,12 +101,12 @@ func TestCompactedEntriesAreServed(t *testing.T) {
 func TestSnapshotsAreTakenInTime(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.TrailingLogBytes, o.SnapshotLogBytes = -1, 8<<10 })
 	c.create(7)
-	g := c.nodes["a"].groups.get(1)
+	g := c.nodes["a"].groups.Get(1)
 	next := ledger.EntryID(0)
 	c.eventually("the log does not begin with its first entry any more", func() bool {
 		c.write(7, next, 1)
 		next++
-		return g.store.group.FirstIndex() > 1
+		return g.Store.Group.FirstIndex() > 1
 	})
 	if next < 10 {
 		t.Errorf("%d entries of a kilobyte were enough", next)
@@ -118,7 +121,7 @@ func TestOldLogOutlivesAnInstalledSnapshot(t *testing.T) {
 	want := c.write(7, 0, 20)
 	away, others := c.follower()
 	c.serves(away, 7, want)
-	if err := c.nodes[away].groups.get(1).snapshot(t.Context()); err != nil { // its first: the log stays
+	if err := c.nodes[away].groups.Get(1).Snapshot(t.Context()); err != nil { // its first: the log stays
 		t.Fatal(err)
 	}
 	c.stop(away)

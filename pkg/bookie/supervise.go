@@ -6,18 +6,22 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
+	"google.golang.org/grpc"
+	grpcmeta "google.golang.org/grpc/metadata"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/metagroup"
+	"geminga/pkg/bookie/placement"
+	"geminga/pkg/lifetime"
 	"geminga/pkg/metadata"
+	"geminga/rpc/bookiepb"
 )
 
 // place wakes supervise.
-func (b *Bookie) place() {
-	select {
-	case b.placement <- struct{}{}:
-	default:
-	}
-}
+func (b *Bookie) place() { lifetime.Signal(b.placement) }
 
 // supervise keeps the records of the ledger groups as they should be, on the member that leads the metadata group: it
 // creates groups that are missing, replaces the replicas of bookies that are gone or leave, and gives more of them to groups
@@ -26,7 +30,7 @@ func (b *Bookie) place() {
 func (b *Bookie) supervise() {
 	tick := time.NewTicker(b.opts.ProbeInterval)
 	defer tick.Stop()
-	var seen census
+	var seen placement.Census
 	var quiet time.Time // no attempts before it
 	for {
 		select {
@@ -36,8 +40,8 @@ func (b *Bookie) supervise() {
 			return
 		}
 		g := b.meta()
-		if g == nil || !g.isReady() {
-			seen = census{}
+		if g == nil || !g.IsReady() {
+			seen = placement.Census{}
 			continue
 		}
 		if time.Now().Before(quiet) {
@@ -45,7 +49,7 @@ func (b *Bookie) supervise() {
 		}
 		err := b.superviseOnce(b.ctx, g, &seen)
 		switch {
-		case errors.Is(err, errBadGroupRecord):
+		case errors.Is(err, placement.ErrBadGroupRecord):
 			b.log.Error("no ledger groups are created or moved until the record is repaired", "error", err)
 			quiet = time.Now().Add(badRecordRetry)
 		case err != nil:
@@ -57,76 +61,45 @@ func (b *Bookie) supervise() {
 // badRecordRetry is how often a record that cannot be read is looked at again, and complained about.
 const badRecordRetry = 30 * time.Second
 
-// errBadGroupRecord: which groups there are is not known.
-var errBadGroupRecord = errors.New("record of a ledger group cannot be read")
-
-// groupRecords decodes all records of groups or none: without one of them its id would look free, and its replicas
-// unplaced.
-func groupRecords(items map[string]metadata.Item) ([]metadata.GroupInfo, error) {
-	out := make([]metadata.GroupInfo, 0, len(items))
-	for key, it := range items {
-		g, err := groupRecord(it)
-		if err != nil {
-			return nil, err
-		}
-		if want := metadata.GroupKey(g.ID); want != key {
-			return nil, fmt.Errorf("%w: %s says that it is %s", errBadGroupRecord, key, want)
-		}
-		out = append(out, g)
-	}
-	return out, nil
-}
-
-func groupRecord(it metadata.Item) (metadata.GroupInfo, error) {
-	var g metadata.GroupInfo
-	if err := json.Unmarshal(it.Value, &g); err != nil {
-		return g, fmt.Errorf("%w: %s: %w", errBadGroupRecord, it.Key, err)
-	}
-	if len(g.Replicas) == 0 {
-		return g, fmt.Errorf("%w: %s has no replicas", errBadGroupRecord, it.Key)
-	}
-	return g, nil
-}
-
-func (b *Bookie) superviseOnce(ctx context.Context, meta *metaGroup, seen *census) error {
-	if it, _ := meta.fsm.get(metadata.ClusterKey); it.Version == 0 {
-		if err := meta.put(ctx, metadata.ClusterKey, 0, metadata.ClusterInfo{ID: b.self.clusterID}); err != nil {
+func (b *Bookie) superviseOnce(ctx context.Context, meta *metagroup.Group, seen *placement.Census) error {
+	if it, _ := meta.FSM.Get(metadata.ClusterKey); it.Version == 0 {
+		if err := meta.Put(ctx, metadata.ClusterKey, 0, metadata.ClusterInfo{ID: b.self.ClusterID}); err != nil {
 			return err
 		}
 	}
-	bookies := slices.DeleteFunc(decodeAll[metadata.BookieInfo](meta.below(metadata.BookiesPrefix), b.log), isStruckOff)
+	bookies := slices.DeleteFunc(placement.DecodeAll[metadata.BookieInfo](meta.Below(metadata.BookiesPrefix), b.log), hasNoAddress)
 	ids := make([]string, len(bookies))
 	for i := range bookies {
 		ids[i] = bookies[i].ID
 	}
-	before := seen.quiet(silentProbes * b.opts.ProbeInterval)
-	seen.take(time.Now(), b.probe(ctx, ids), b.opts.ProbeInterval+b.opts.Raft.RPCTimeout)
+	before := seen.Quiet(silentProbes * b.opts.ProbeInterval)
+	seen.Take(time.Now(), b.probe(ctx, ids), b.opts.ProbeInterval+b.opts.Raft.RPCTimeout)
 	b.tellSilent(before, seen)
-	items := meta.below(metadata.GroupsPrefix) // after the probe: it took its time
-	all, err := groupRecords(items)
+	items := meta.Below(metadata.GroupsPrefix) // after the probe: it took its time
+	all, err := placement.GroupRecords(items)
 	if err != nil {
 		return err
 	}
-	seen.follow(all)
-	groups, members := splitGroups(all)
-	board := newBoard(b.hosts(meta, bookies, seen), groups, b.opts.ReplicationFactor)
-	seen.cram(board)
-	board.idle, board.leaderless, board.cramped = seen.idle(groups), seen.leaderless(groups), seen.cramped
-	if err := b.strikeOff(ctx, meta, board.gone(all)); err != nil {
+	seen.Follow(all)
+	groups, members := placement.SplitGroups(all)
+	board := placement.NewPlanner(b.hosts(meta, bookies, seen), groups, b.opts.ReplicationFactor)
+	seen.NoteTooSmall(board)
+	board.Idle, board.Leaderless, board.TooSmall = seen.Idle(groups), seen.Leaderless(groups), seen.TooSmall
+	if err := b.clearAddresses(ctx, meta, board.Gone(all)); err != nil {
 		return err
 	}
 	if err := b.placeMembers(ctx, meta, board, members); err != nil {
 		return err
 	}
-	for _, g := range board.create(b.client.ids(), b.opts.LedgerGroupsPerBookie) {
-		if err := meta.put(ctx, metadata.GroupKey(g.ID), 0, g); err != nil {
+	for _, g := range board.Create(b.client.MemberIDs(), b.opts.LedgerGroupsPerBookie) {
+		if err := meta.Put(ctx, metadata.GroupKey(g.ID), 0, g); err != nil {
 			return err
 		}
 		b.log.Info("created group", "group", g.ID, "replicas", g.Replicas)
 	}
-	for _, m := range board.change() {
-		key := metadata.GroupKey(m.info.ID)
-		if err := meta.put(ctx, key, items[key].Version, m.info); err != nil {
+	for _, m := range board.Change() {
+		key := metadata.GroupKey(m.Info.ID)
+		if err := meta.Put(ctx, key, items[key].Version, m.Info); err != nil {
 			return err
 		}
 		b.tellMove(&m)
@@ -134,49 +107,49 @@ func (b *Bookie) superviseOnce(ctx context.Context, meta *metaGroup, seen *censu
 	return nil
 }
 
-func (b *Bookie) tellMove(m *move) {
+func (b *Bookie) tellMove(m *placement.Move) {
 	switch {
-	case m.out == "":
-		b.log.Info("a group is to have more replicas", "group", m.info.ID, "new", m.in, "replicas", m.info.Replicas)
-	case m.in == "":
+	case m.Out == "":
+		b.log.Info("a group is to have more replicas", "group", m.Info.ID, "new", m.In, "replicas", m.Info.Replicas)
+	case m.In == "":
 		b.log.Warn("a group has too few replicas and gets no more: it does not fit on the disks of other bookies",
-			"group", m.info.ID, "tried", m.out, "replicas", m.info.Replicas)
+			"group", m.Info.ID, "tried", m.Out, "replicas", m.Info.Replicas)
 	default:
-		b.log.Info("a replica of a group is to move", "group", m.info.ID, "from", m.out, "to", m.in, "replicas", m.info.Replicas)
+		b.log.Info("a replica of a group is to move", "group", m.Info.ID, "from", m.Out, "to", m.In, "replicas", m.Info.Replicas)
 	}
 }
 
-// tellSilent logs who has fallen silent, and who speaks again.
-func (b *Bookie) tellSilent(before map[string]bool, seen *census) {
-	now := seen.quiet(silentProbes * b.opts.ProbeInterval)
+// tellSilent logs the bookies that have stopped or resumed answering.
+func (b *Bookie) tellSilent(before map[string]bool, seen *placement.Census) {
+	now := seen.Quiet(silentProbes * b.opts.ProbeInterval)
 	for id := range now {
 		if !before[id] {
 			b.log.Warn("a bookie does not answer: start it again, or decommission it", "peer", id, "replacedAfter", b.opts.ReplaceAfter)
 		}
 	}
 	for id := range before {
-		if seen.answers[id] != nil {
+		if seen.Answers[id] != nil {
 			b.log.Info("a bookie answers again", "peer", id)
 		}
 	}
 }
 
-// isStruckOff says whether a bookie is looked for no more.
-func isStruckOff(info metadata.BookieInfo) bool { return info.Address == "" }
+// hasNoAddress reports whether a bookie is looked for no more.
+func hasNoAddress(info metadata.BookieInfo) bool { return info.Address == "" }
 
-// strikeOff takes the addresses out of the records of bookies that are gone, so that neither the metadata leader nor brokers
+// clearAddresses takes the addresses out of the records of bookies that are gone, so that neither the metadata leader nor brokers
 // ask them for ever. The records stay, because nothing else may come under those ids. A bookie that is back, or hears of it,
 // registers again.
-func (b *Bookie) strikeOff(ctx context.Context, meta *metaGroup, gone []string) error {
+func (b *Bookie) clearAddresses(ctx context.Context, meta *metagroup.Group, gone []string) error {
 	for _, id := range gone {
 		key := metadata.BookieKey(id)
-		it, _ := meta.fsm.get(key)
+		it, _ := meta.FSM.Get(key)
 		var info metadata.BookieInfo
 		if err := json.Unmarshal(it.Value, &info); err != nil {
 			return fmt.Errorf("record %s: %w", key, err)
 		}
 		info.Address = ""
-		if err := meta.put(ctx, key, it.Version, info); err != nil {
+		if err := meta.Put(ctx, key, it.Version, info); err != nil {
 			return err
 		}
 		b.log.Info("a bookie that is lost and holds nothing is looked for no more", "peer", id)
@@ -185,28 +158,28 @@ func (b *Bookie) strikeOff(ctx context.Context, meta *metaGroup, gone []string) 
 }
 
 // hosts joins what is registered, what is ordered, and what was seen.
-func (b *Bookie) hosts(meta *metaGroup, bookies []metadata.BookieInfo, seen *census) []host {
-	modes := meta.below(metadata.BookieModesPrefix)
-	out := make([]host, 0, len(bookies))
+func (b *Bookie) hosts(meta *metagroup.Group, bookies []metadata.BookieInfo, seen *placement.Census) []placement.Host {
+	modes := meta.Below(metadata.BookieModesPrefix)
+	out := make([]placement.Host, 0, len(bookies))
 	for _, info := range bookies {
-		h := host{id: info.ID, rack: info.Rack}
+		h := placement.Host{ID: info.ID, Rack: info.Rack}
 		var mode metadata.BookieMode
 		if it, ok := modes[metadata.BookieModeKey(info.ID)]; ok {
 			if err := json.Unmarshal(it.Value, &mode); err != nil {
 				b.log.Error("cannot read what is ordered of a bookie", "key", it.Key, "error", err)
 			}
 		}
-		h.leaving = mode.Decommission
-		h.ordered, h.full = mode.ReadOnly, mode.ReadOnly || seen.answers[info.ID].GetReadOnly()
-		if !mode.ReadOnly { // who is only ordered to take no entries has room for what moves
-			h.lacks = seen.lacks(info.ID)
+		h.Leaving = mode.Decommission
+		h.Ordered, h.Full = mode.ReadOnly, mode.ReadOnly || seen.Answers[info.ID].GetReadOnly()
+		if !mode.ReadOnly { // a bookie that is read-only by order still has room to catch up
+			h.Lacks = seen.Lacks(info.ID)
 		}
 		if b.opts.ReplaceAfter > 0 { // a snapshot on its way looks like a standstill
-			h.lacks = append(h.lacks, seen.stuck(info.ID, max(b.opts.ReplaceAfter, b.opts.Raft.SnapshotTimeout))...)
+			h.Lacks = append(h.Lacks, seen.Stuck(info.ID, max(b.opts.ReplaceAfter, b.opts.Raft.SnapshotTimeout))...)
 		}
-		h.silent = seen.silent[info.ID] >= silentProbes*b.opts.ProbeInterval
-		h.doubtful = !h.silent && seen.answers[info.ID] == nil
-		h.dead = b.opts.ReplaceAfter > 0 && seen.silent[info.ID] >= b.opts.ReplaceAfter
+		h.Silent = seen.Silent[info.ID] >= silentProbes*b.opts.ProbeInterval
+		h.Suspect = !h.Silent && seen.Answers[info.ID] == nil
+		h.Dead = b.opts.ReplaceAfter > 0 && seen.Silent[info.ID] >= b.opts.ReplaceAfter
 		out = append(out, h)
 	}
 	return out
@@ -215,27 +188,55 @@ func (b *Bookie) hosts(meta *metaGroup, bookies []metadata.BookieInfo, seen *cen
 // silentProbes is after how many probes without an answer a bookie gets no new replicas.
 const silentProbes = 3
 
-// below lists the items below a prefix, by key.
-func (g *metaGroup) below(prefix string) map[string]metadata.Item {
-	out := map[string]metadata.Item{}
-	for after, more := "", true; more; {
-		var items []metadata.Item
-		items, more = g.fsm.list(prefix, after, listPage)
-		for _, it := range items {
-			out[it.Key] = it
-			after = it.Key
-		}
+// probe asks all bookies for their status, at the same time.
+func (b *Bookie) probe(ctx context.Context, ids []string) map[string]*bookiepb.StatusResponse {
+	var (
+		wg    sync.WaitGroup
+		mu    sync.Mutex
+		round = map[string]*bookiepb.StatusResponse{}
+	)
+	for _, id := range ids {
+		wg.Go(func() {
+			status, err := b.statusOf(ctx, id)
+			if err != nil {
+				b.log.Debug("a bookie does not tell its status", "peer", id, "error", err)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			round[id] = status
+		})
 	}
-	return out
+	wg.Wait()
+	return round
 }
 
-// put writes a record that must have this version now.
-func (g *metaGroup) put(ctx context.Context, key string, version int64, record any) error {
-	value, err := json.Marshal(record)
-	if err != nil {
-		return err
+// statusOf asks one bookie, this one included. An answer under the id of another bookie counts as none, and so does that of a wiped one:
+// started again and again, it would pass for the bookie that is lost, whose replicas nobody would replace.
+func (b *Bookie) statusOf(ctx context.Context, id string) (*bookiepb.StatusResponse, error) {
+	if id == b.self.BookieID {
+		return b.Status(), nil
 	}
-	txn := metadata.Txn{}.If(key, version).Then(metadata.Put(key, value))
-	out, err := g.commit(ctx, &txn)
-	return errors.Join(err, out.Err)
+	ctx, cancel := context.WithTimeout(b.self.Outgoing(ctx), b.opts.Raft.RPCTimeout)
+	defer cancel()
+	addr, ok := b.book.Address(id)
+	if !ok {
+		return nil, fault.ErrUnavailable
+	}
+	conn, err := b.conns.Get(addr)
+	if err != nil {
+		return nil, err
+	}
+	var head grpcmeta.MD
+	status, err := bookiepb.NewBookieClient(conn).Status(ctx, &bookiepb.StatusRequest{}, grpc.Header(&head))
+	if err != nil {
+		return nil, err
+	}
+	if status.GetBookieId() != id || status.GetClusterId() != b.self.ClusterID {
+		b.links.DropMisrouted(conn, status.GetBookieId())
+		return nil, fault.ErrUnknownPeer
+	}
+	if err := b.book.CheckInstance(head); err != nil {
+		return nil, err
+	}
+	return status, nil
 }

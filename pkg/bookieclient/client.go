@@ -11,6 +11,7 @@ import (
 
 	"geminga/pkg/bookierpc"
 	"geminga/pkg/ledger"
+	"geminga/pkg/lifetime"
 	"geminga/rpc/bookiepb"
 )
 
@@ -25,7 +26,7 @@ type Client struct {
 
 	ctx    context.Context // ends with Shutdown
 	cancel context.CancelFunc
-	life   lifetime
+	life   lifetime.Group
 
 	conns    *conns
 	topology *topology
@@ -60,20 +61,20 @@ func Open(opts Options) (*Client, error) {
 		c.cancel()
 		return nil, fmt.Errorf("bookieclient: %w", err)
 	}
-	c.life.start(c.pollStatus)
-	c.life.start(c.watchTopology)
-	c.life.start(c.watchStreams)
+	c.life.Go(c.pollStatus)
+	c.life.Go(c.watchTopology)
+	c.life.Go(c.watchStreams)
 	return c, nil
 }
 
 // Shutdown ends the client: calls under way and unanswered appends end with ledger.ErrShutdown. It returns when all
 // goroutines have ended, so it must not be called from a callback.
 func (c *Client) Shutdown() {
-	if !c.life.end() {
+	if !c.life.End() {
 		return
 	}
 	c.cancel()
-	c.life.wait()
+	c.life.Finish()
 	c.conns.close()
 	_ = c.metrics.storage.Unregister() // the SDK's is never an error
 }
@@ -81,37 +82,10 @@ func (c *Client) Shutdown() {
 // async runs f, which ends with a callback, on a goroutine of the client. After Shutdown it still runs, on one that
 // nobody waits for, because the callback must come and must not come inline.
 func (c *Client) async(f func()) {
-	if !c.life.start(f) {
+	if !c.life.Go(f) {
 		go f()
 	}
 }
-
-// lifetime is the one door for goroutines: none starts after the end, and the end can be waited for.
-type lifetime struct {
-	mu    sync.Mutex
-	ended bool
-	wg    sync.WaitGroup
-}
-
-func (l *lifetime) start(f func()) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.ended {
-		return false
-	}
-	l.wg.Go(f)
-	return true
-}
-
-func (l *lifetime) end() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	first := !l.ended
-	l.ended = true
-	return first
-}
-
-func (l *lifetime) wait() { l.wg.Wait() }
 
 // streams maps groups to their append streams. Appends look up without a lock; adding copies.
 type streams struct {
@@ -130,7 +104,7 @@ func (c *Client) stream(group ledger.GroupID) *stream {
 		return s
 	}
 	s := newStream(c, group)
-	if !c.life.start(s.run) {
+	if !c.life.Go(s.run) {
 		return nil
 	}
 	next := map[ledger.GroupID]*stream{group: s}
@@ -167,12 +141,5 @@ func (c *Client) pauseUpTo(ctx context.Context, attempt int, most time.Duration)
 		d = most
 	}
 	d = d/2 + rand.N(d/2+1)
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
-	}
+	return lifetime.Pause(ctx, d) == nil
 }

@@ -15,7 +15,7 @@ import (
 // When the connection is lost the watch starts again by itself: items may then be given twice, and changes that
 // happened meanwhile are given at their end, deletions included; states in between are skipped.
 func (c *Client) Watch(ctx context.Context, prefix string, fn func(items []metadata.Item, synced bool)) {
-	c.life.start(func() {
+	c.life.Go(func() {
 		life, cancel := context.WithCancel(c.ctx)
 		defer cancel()
 		defer context.AfterFunc(ctx, cancel)()

@@ -3,7 +3,7 @@
 //
 //	broker/traces.go        publish ─┐ the context is the payload's Owner (payload.go)
 //	bookieclient/traces.go           Append ─┐ the context is a field of the request (wire.go)
-//	bookie/traces.go                         Append ─ raft commit ─ journal sync, raft replicate
+//	bookie/replica/traces.go                 Append ─ raft commit ─ journal sync, raft replicate
 //	broker/traces.go        deliver ─ Read
 //
 // Sampling is decided here, before the SDK is called, because the SDK allocates even for a span that it drops. Nothing

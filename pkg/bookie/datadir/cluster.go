@@ -1,0 +1,215 @@
+package datadir
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+
+	grpcmeta "google.golang.org/grpc/metadata"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/vfs"
+	"geminga/rpc/bookiepb"
+)
+
+// ClusterFile is in every data directory. It is written once.
+const ClusterFile = "cluster.json"
+
+// LockFile is locked by the process that works with the data directory.
+const LockFile = "lock"
+
+// ClusterFormat is the version of the file and of all that is in the directory: 2 since the metadata's log has checksums and
+// snapshots have layers. Nothing converts directories of version 1: there was no release with it.
+const ClusterFormat = 2
+
+// Member names a bookie of the metadata group.
+type Member struct {
+	ID      string `json:"id"`
+	Address string `json:"address"`
+}
+
+// Cluster is the content of ClusterFile.
+type Cluster struct {
+	Format    int      `json:"format"`
+	ClusterID string   `json:"clusterId"`
+	BookieID  string   `json:"bookieId"`
+	Instance  string   `json:"instance"` // drawn by Init: tells a wiped or swapped disk from the one that was registered
+	Metadata  []Member `json:"metadata"`
+}
+
+// Identity names a bookie, its cluster and its data directory.
+type Identity struct {
+	ClusterID string
+	BookieID  string
+	Instance  string
+}
+
+// Identity returns the bookie's identity.
+func (c *Cluster) Identity() Identity {
+	return Identity{ClusterID: c.ClusterID, BookieID: c.BookieID, Instance: c.Instance}
+}
+
+// IsMember reports whether the bookie is a founding member of the metadata group.
+func (c *Cluster) IsMember() bool {
+	return slices.ContainsFunc(c.Metadata, func(m Member) bool { return m.ID == c.BookieID })
+}
+
+// IdPattern keeps ids usable in file names, keys and headers.
+var IdPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
+
+// Validate checks the format, the ids and the members.
+func (c *Cluster) Validate() error {
+	if c.Format != ClusterFormat {
+		return fmt.Errorf("format %d, this build reads %d", c.Format, ClusterFormat)
+	}
+	for name, id := range map[string]string{"cluster id": c.ClusterID, "bookie id": c.BookieID, "instance": c.Instance} {
+		if !IdPattern.MatchString(id) {
+			return fmt.Errorf("%s %q is not 1 to 63 letters, digits, '.', '_' or '-'", name, id)
+		}
+	}
+	return validateMembers(c.Metadata)
+}
+
+func validateMembers(members []Member) error {
+	switch len(members) {
+	case 1, 3, 5:
+	default:
+		return fmt.Errorf("the metadata group needs 1, 3 or 5 members, not %d", len(members))
+	}
+	seen := map[string]bool{}
+	for _, m := range members {
+		if !IdPattern.MatchString(m.ID) {
+			return fmt.Errorf("metadata member id %q is not 1 to 63 letters, digits, '.', '_' or '-'", m.ID)
+		}
+		if _, _, err := net.SplitHostPort(m.Address); err != nil {
+			return fmt.Errorf("metadata member %s: address %q is not host:port", m.ID, m.Address)
+		}
+		if seen[m.ID] || seen[m.Address] {
+			return fmt.Errorf("metadata member %s=%s is named twice", m.ID, m.Address)
+		}
+		seen[m.ID], seen[m.Address] = true, true
+	}
+	return nil
+}
+
+// ReadCluster reads the identity of a data directory.
+func ReadCluster(fs vfs.FS, dir string) (*Cluster, error) {
+	b, err := ReadFile(fs, filepath.Join(dir, ClusterFile))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, notInitialized(dir)
+	}
+	if err != nil {
+		return nil, err
+	}
+	c := &Cluster{}
+	if err := json.Unmarshal(b, c); err != nil {
+		return nil, fmt.Errorf("%s in %s is damaged: %w", ClusterFile, dir, err)
+	}
+	if err := c.Validate(); err != nil {
+		return nil, fmt.Errorf("%s in %s: %w", ClusterFile, dir, err)
+	}
+	return c, nil
+}
+
+// ReadIDs says which bookie, of which cluster, a directory made by Init belongs to.
+func ReadIDs(fs vfs.FS, dir string) (bookieID, clusterID string, err error) {
+	c, err := ReadCluster(fs, dir)
+	if err != nil {
+		return "", "", err
+	}
+	return c.BookieID, c.ClusterID, nil
+}
+
+// notInitialized says what to do about a data directory without cluster.json.
+func notInitialized(dir string) error {
+	return fmt.Errorf("%w: %s has no %s; run \"bookied init\" once. If a bookie lost that file, it comes back under a new id, "+
+		"with an empty directory", fault.ErrNotInitialized, dir, ClusterFile)
+}
+
+// Outgoing adds the identity to the headers of a call.
+func (id Identity) Outgoing(ctx context.Context) context.Context {
+	return grpcmeta.NewOutgoingContext(ctx, id.Pairs())
+}
+
+// Pairs returns the identity as gRPC headers.
+func (id Identity) Pairs() grpcmeta.MD {
+	return grpcmeta.Pairs(bookiepb.ClusterHeader, id.ClusterID, fromKey, id.BookieID, instanceKey, id.Instance)
+}
+
+// Hello is what it says on a lane.
+func (id Identity) Hello() *bookiepb.RaftHello {
+	return &bookiepb.RaftHello{ClusterId: id.ClusterID, BookieId: id.BookieID, Instance: id.Instance}
+}
+
+// IdentityOf returns the identity in the greeting of a lane.
+func IdentityOf(h *bookiepb.RaftHello) Identity {
+	return Identity{ClusterID: h.GetClusterId(), BookieID: h.GetBookieId(), Instance: h.GetInstance()}
+}
+
+// IdentityIn is what the metadata of a stream says.
+func IdentityIn(md grpcmeta.MD) Identity {
+	get := func(key string) string {
+		if v := md.Get(key); len(v) == 1 {
+			return v[0]
+		}
+		return ""
+	}
+	return Identity{ClusterID: get(bookiepb.ClusterHeader), BookieID: get(fromKey), Instance: get(instanceKey)}
+}
+
+// Keys of the stream metadata by which bookies recognize one another.
+const (
+	fromKey     = "geminga-bookie"
+	instanceKey = "geminga-instance"
+)
+
+// MembershipFile, in the data directory, says what this bookie is in the metadata group. It is not there until that changes for
+// the first time: before, cluster.json tells.
+const MembershipFile = "seat.json"
+
+// MemberState is what a bookie is in the metadata group.
+type MemberState string
+
+const (
+	MemberJoining MemberState = "joining" // it has a replica that abstains from elections, which may be empty
+	MemberActive  MemberState = "held"    // it has a replica that others count on
+	MemberLeft    MemberState = "left"    // it has none, and what is left of one may go
+)
+
+// Membership is the content of MembershipFile.
+type Membership struct {
+	State   MemberState `json:"state"`
+	Version int64       `json:"version"` // of the group's record that made it so
+}
+
+// ReadMembership returns what the directory of a bookie says it is. A state is made up for a bookie that never changed it.
+func ReadMembership(fs vfs.FS, dir string, c *Cluster) (s Membership, err error) {
+	b, err := ReadFile(fs, filepath.Join(dir, MembershipFile))
+	switch {
+	case errors.Is(err, os.ErrNotExist) && c.IsMember():
+		return Membership{State: MemberActive}, nil
+	case errors.Is(err, os.ErrNotExist):
+		return Membership{State: MemberLeft}, nil
+	case err != nil:
+		return s, err
+	}
+	if err := json.Unmarshal(b, &s); err != nil {
+		return s, fmt.Errorf("%s in %s is damaged: %w", MembershipFile, dir, err)
+	}
+	if !slices.Contains([]MemberState{MemberJoining, MemberActive, MemberLeft}, s.State) {
+		return s, fmt.Errorf("%s in %s: unknown state %q", MembershipFile, dir, s.State)
+	}
+	return s, nil
+}
+
+// HoldsMetadata reports whether there is a replica of the metadata group in a directory.
+func HoldsMetadata(fs vfs.FS, dir string, c *Cluster) (bool, error) {
+	s, err := ReadMembership(fs, dir, c)
+	return s.State == MemberActive || s.State == MemberJoining, err
+}

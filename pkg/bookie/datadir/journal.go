@@ -1,0 +1,93 @@
+package datadir
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"path/filepath"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/settings"
+	"geminga/pkg/journal"
+	"geminga/pkg/vfs"
+)
+
+// journalFile records that the data directory has a journal, and its id. The journal's disk may be lost, unmounted or swapped:
+// with a new or foreign journal the bookie would silently forget its votes and acknowledged entries.
+//
+//	                        journal is there           another journal is there    none is there
+//	no journalFile          first start that crashed   taken over                  first start
+//	journalFile             any other start            refused                     refused
+const journalFile = "journal.begun"
+
+// OpenJournal opens the journal, and a new one only once in the life of a data directory.
+func OpenJournal(o *settings.Options) (*journal.Journal, error) {
+	mark, begun, err := ReadMark(o.FS, o.DataDir)
+	if err != nil {
+		return nil, err
+	}
+	id, there, err := journal.Exists(o.FS, o.Journal.Dir)
+	if err != nil {
+		return nil, err
+	}
+	if begun && !there {
+		return nil, fmt.Errorf("%w: it is gone; mount or name the directory that holds it. "+
+			"A bookie that lost its journal comes back under a new id", fault.ErrDamaged)
+	}
+	if err := mark.Belongs(id); err != nil {
+		return nil, err
+	}
+	jo := o.JournalOptions()
+	jo.ID = uint64(mark)
+	j, err := journal.Open(jo)
+	if err != nil || mark != 0 {
+		return j, err
+	}
+	if id, _, err = journal.Exists(o.FS, o.Journal.Dir); err == nil {
+		err = WriteFile(o.FS, filepath.Join(o.DataDir, journalFile), journalMark(id).encode())
+	}
+	if begun { // it only says less than it could
+		return j, nil
+	}
+	return j, err
+}
+
+// journalMark is the id in journalFile; 0: it has none that can be read.
+type journalMark uint64
+
+// ReadMark reads journalFile, if it exists. A damaged one reads as 0 and is written again.
+func ReadMark(fs vfs.FS, dir string) (m journalMark, there bool, err error) {
+	b, err := ReadFile(fs, filepath.Join(dir, journalFile))
+	if errors.Is(err, os.ErrNotExist) {
+		return 0, false, nil
+	}
+	if err != nil && !errors.Is(err, vfs.ErrUnreadable) {
+		return 0, false, err
+	}
+	if len(b) == 12 {
+		m = journalMark(binary.BigEndian.Uint64(b))
+	}
+	if !bytes.Equal(b, m.encode()) {
+		m = 0
+	}
+	return m, true, nil
+}
+
+// encode adds a checksum.
+func (m journalMark) encode() []byte {
+	b := binary.BigEndian.AppendUint64(nil, uint64(m))
+	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+}
+
+// Belongs refuses the journal of another data directory. An id that is not known is no reason to.
+func (m journalMark) Belongs(id uint64) error {
+	if m == 0 || id == 0 || m == journalMark(id) {
+		return nil
+	}
+	return fmt.Errorf("%w: it is that of another data directory; mount or name the one that belongs to this", fault.ErrDamaged)
+}
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)

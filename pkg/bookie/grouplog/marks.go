@@ -1,0 +1,75 @@
+package grouplog
+
+import (
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"geminga/pkg/journal"
+	"geminga/pkg/ledger"
+)
+
+// The quarantine is kept in the stable store, so that a restart does not serve entries that were about to be replaced.
+//
+//	state is not the majority's ── differsKey ──▶ replaced by the leader's ── quarantineKey: all ──▶ each ledger summed ──▶ nothing
+//	sum of a ledger is wrong ──────────────────────────────────────────────── quarantineKey: it ──▶ fetched, summed ─────▶ nothing
+const (
+	differsKey    = "geminga.differs"
+	quarantineKey = "geminga.doubt"
+)
+
+// Quarantined is the value of quarantineKey. An empty quarantine is stored as no bytes.
+type Quarantined struct {
+	All     bool        `json:"all,omitempty"`
+	Ledgers []ledger.ID `json:"ledgers,omitempty"` // ascending
+}
+
+// Equal reports whether both name the same ledgers.
+func (d Quarantined) Equal(o Quarantined) bool {
+	return d.All == o.All && slices.Equal(d.Ledgers, o.Ledgers)
+}
+
+// Write stores the quarantine durably.
+func (d Quarantined) Write(jg *journal.Group) error {
+	var b []byte
+	if !d.Equal(Quarantined{}) {
+		var err error
+		if b, err = json.Marshal(d); err != nil {
+			return err
+		}
+	}
+	return jg.SetStable([]byte(quarantineKey), b)
+}
+
+// ReadQuarantined quarantines everything if the value cannot be read.
+func ReadQuarantined(jg *journal.Group) (d Quarantined) {
+	b, err := jg.GetStable([]byte(quarantineKey))
+	if errors.Is(err, journal.ErrNotFound) || err == nil && len(b) == 0 {
+		return d
+	}
+	if err != nil || json.Unmarshal(b, &d) != nil {
+		return Quarantined{All: true}
+	}
+	return d
+}
+
+// MarkWrongState says that the state here is not to be used any more, or, once it is replaced, that it is.
+func MarkWrongState(jg *journal.Group, yes bool) error {
+	if HasWrongState(jg) == yes {
+		return nil
+	}
+	var b []byte
+	if yes {
+		b = []byte{1}
+	}
+	return jg.SetStable([]byte(differsKey), b)
+}
+
+// HasWrongState reports whether MarkWrongState is in force.
+func HasWrongState(jg *journal.Group) bool { return marked(jg, differsKey) }
+
+// marked reports whether a group's stable value is set. One that cannot be read is not: the group is damaged then, and begins again.
+func marked(jg *journal.Group, key string) bool {
+	b, err := jg.GetStable([]byte(key))
+	return err == nil && len(b) > 0
+}

@@ -1,0 +1,342 @@
+package grouplog
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/groupstate"
+	"geminga/pkg/bookie/raftnode"
+	"geminga/pkg/bookie/runindex"
+	"geminga/pkg/journal"
+)
+
+// Store is a group's view of the journal as raft's log and stable store. A write returns when it is durable,
+// or when the journal's deadline for writes is over: raft's main loop never hangs in it for ever.
+//
+// A record that leaves the log at its front stays in the journal as a kept one, because the ledgers are made of it: see
+// reclaim. Committed says up to where the log is known to be committed.
+type Store struct {
+	Group     *journal.Group
+	recent    *recent
+	snapshots *groupstate.SnapshotStore
+	committed func() uint64
+	Clearing  func() (done func(whole bool)) // called before the log is emptied, and done after it
+	Lagging   *raftnode.Lagging
+}
+
+// NewStore returns the log of a group, with up to recentBytes of its end cached.
+func NewStore(g *journal.Group, recentBytes int, snaps *groupstate.SnapshotStore, committed func() uint64) Store {
+	return Store{Group: g, recent: &recent{limit: recentBytes}, snapshots: snaps, committed: committed, Clearing: groupstate.Unwatched, Lagging: &raftnode.Lagging{}}
+}
+
+var _ raftnode.Store = Store{}
+
+// FirstIndex implements raft.LogStore.
+func (s Store) FirstIndex() (uint64, error) { return s.Group.FirstIndex(), nil }
+
+// LastIndex implements raft.LogStore.
+func (s Store) LastIndex() (uint64, error) { return s.Group.LastIndex(), nil }
+
+// GetLog implements raft.LogStore. What is not there is raft.ErrLogNotFound itself, because raft compares with ==.
+func (s Store) GetLog(index uint64, log *raft.Log) error {
+	if s.recent.get(index, log) {
+		return nil
+	}
+	var rec journal.Record
+	if err := s.Group.Get(index, &rec); err != nil {
+		if errors.Is(err, journal.ErrNotFound) {
+			return raft.ErrLogNotFound
+		}
+		return err
+	}
+	*log = raft.Log{Index: rec.Index, Term: rec.Term, Type: raft.LogType(rec.Type), Data: rec.Data, Extensions: rec.Extra}
+	if rec.Stamp != 0 {
+		log.AppendedAt = time.Unix(0, rec.Stamp)
+	}
+	return nil
+}
+
+// Size implements raftnode.sizedLog.
+func (s Store) Size(index uint64) (int, bool) {
+	p, err := s.Group.Place(index)
+	return int(p.Length), err == nil
+}
+
+// Body returns the framed entries of a run, whether its record is still in the log or kept. The error is
+// journal.ErrNotFound when the bytes are not here, and journal.ErrCorrupt when they are damaged.
+func (s Store) Body(r runindex.Run) ([]byte, error) {
+	if s.outdated(r.Index) {
+		return nil, journal.ErrNotFound
+	}
+	var rec raft.Log
+	if s.recent.get(r.Index, &rec) && uint64(r.Offset)+uint64(r.Length) <= uint64(len(rec.Data)) {
+		return rec.Data[r.Offset : r.Offset+r.Length], nil
+	}
+	return s.Group.ReadPiece(r.Index, r.Piece(), nil)
+}
+
+// RecordReader reads the entries of run after run. Any piece of a record costs reading and checking all of it, and one of a busy group has
+// a thousand runs: it is read once for those that follow each other.
+type RecordReader struct {
+	Store Store
+	held  journal.Kept
+	Read  int64 // bytes of records
+}
+
+// Body is like Store.Body. The caller must not change the result.
+func (r *RecordReader) Body(at runindex.Run) ([]byte, error) {
+	if r.held.Index != at.Index {
+		var rec raft.Log
+		var err error
+		switch {
+		case r.Store.outdated(at.Index):
+			return nil, journal.ErrNotFound
+		case r.Store.recent.get(at.Index, &rec):
+			r.held = journal.Kept{Index: at.Index, Data: rec.Data}
+		default:
+			r.held, err = r.Store.Group.ReadHeld(at.Index)
+		}
+		if err != nil {
+			return nil, err
+		}
+		r.Read += int64(len(r.held.Data))
+	}
+	b, ok := r.held.Piece(at.Piece())
+	if !ok {
+		return nil, journal.ErrNotFound
+	}
+	return b, nil
+}
+
+// outdated reports whether what the log has under an index may be another record than the one that was committed: a snapshot was installed
+// behind its end, and it is not emptied yet, which takes until there is room when the disk is full.
+func (s Store) outdated(index uint64) bool {
+	if index <= s.committed() {
+		return false
+	}
+	newest, _ := s.snapshots.Newest() // first: a state that names the index is not seen before its snapshot
+	first, last := s.Group.FirstIndex(), s.Group.LastIndex()
+	return first != 0 && index >= first && index <= last && last < newest.Index
+}
+
+// StoreLog implements raft.LogStore.
+func (s Store) StoreLog(log *raft.Log) error { return s.StoreLogs([]*raft.Log{log}) }
+
+// StoreLogs implements raft.LogStore.
+func (s Store) StoreLogs(logs []*raft.Log) error {
+	recs := make([]journal.Record, len(logs))
+	for i, l := range logs {
+		recs[i] = journal.Record{Index: l.Index, Term: l.Term, Type: uint8(l.Type), Data: l.Data, Extra: l.Extensions}
+		if !l.AppendedAt.IsZero() {
+			recs[i].Stamp = l.AppendedAt.UnixNano()
+		}
+	}
+	// After installing a snapshot raft appends without deleting the older log, and the journal takes no gaps.
+	if last := s.Group.LastIndex(); last != 0 && recs[0].Index > last+1 {
+		if err := s.Clear(s.committed()); err != nil {
+			return err
+		}
+	}
+	if err := s.Group.Append(recs); err != nil {
+		return err
+	}
+	s.recent.stored(logs)
+	return nil
+}
+
+// ClearIfBehind empties a log that ends before the newest snapshot, as a full disk leaves it: fetched entries cannot be stored
+// until then. If the state machine has not reached the snapshot, restoring failed and raft still uses the log.
+func (s Store) ClearIfBehind(applied uint64) error {
+	newest, _ := s.snapshots.Newest()
+	if last := s.Group.LastIndex(); last == 0 || last >= newest.Index || applied < newest.Index {
+		return nil
+	}
+	return s.ClearShort(s.committed(), newest.Index)
+}
+
+// Clear empties the log and keeps the records up to committed, or up to a snapshot that the log agrees with: after a restart only
+// those are known to be committed, and this may be their last copy. It deletes nothing while the log cannot be read.
+func (s Store) Clear(committed uint64) error { return s.ClearShort(committed, math.MaxUint64) }
+
+// ClearShort is clear for a log that ends before an index; another one has been cleared already.
+func (s Store) ClearShort(committed, end uint64) error {
+	agreed, err := s.snapshots.Agreed(s)
+	if err != nil {
+		return err
+	}
+	committed = min(max(committed, agreed), end-1)
+	defer s.Clearing()(false) // what the log had may have passed for what the snapshot names
+	s.recent.forget()
+	if err := s.Group.TruncateShort(committed+1, end); err != nil {
+		return err
+	}
+	return s.Group.CompactPrefix(committed)
+}
+
+// Trailing is how many entries at the end of the log have no more than limit bytes.
+func (s Store) Trailing(limit int64) uint64 {
+	first, last := s.Group.FirstIndex(), s.Group.LastIndex()
+	n := uint64(0)
+	for i := last; i >= first && i > 0; i-- {
+		p, err := s.Group.Place(i)
+		if limit -= int64(p.Length); err != nil || limit < 0 {
+			break
+		}
+		n++
+	}
+	return n
+}
+
+// DeleteRange implements raft.LogStore.
+//
+//	log          first ├──────────────┤ last
+//	prefix   [min ·····├──── max]     ·          of what a snapshot covers; what the older one does not cover, or a replica
+//	                                             lacks that follows from a snapshot on, stays
+//	all      [min ·····├──────────────┤ max  ┊   behind which a snapshot was installed: nothing joins on to it any more
+//	suffix             ·     [min ────┤··· max]  of what was never committed, so no snapshot covers it
+//	middle             · [min ── max] ·          raft never asks for it
+func (s Store) DeleteRange(lo, hi uint64) error {
+	first, last := s.Group.FirstIndex(), s.Group.LastIndex()
+	newest, _ := s.snapshots.Newest()
+	switch {
+	case last == 0 || lo > last || hi < first || lo > hi:
+		return nil
+	case lo <= first && last < newest.Index:
+		// Clear it now, or later entries cannot be kept. The call may be late: raft may already append behind a newer snapshot.
+		return s.ClearShort(s.committed(), newest.Index)
+	case lo <= first && hi <= newest.Index:
+		hi = s.Lagging.Least(min(hi, s.snapshots.Floor()))
+		s.recent.compacted(hi) // first: nobody may get what is not there any more
+		return s.Group.CompactPrefix(hi)
+	case hi >= last:
+		s.recent.forget()
+		return s.Group.TruncateSuffix(max(lo, first))
+	}
+	return fmt.Errorf("cannot delete [%d, %d] from the middle of [%d, %d]", lo, hi, first, last)
+}
+
+// CompactTo takes out of the log what the newest snapshot covers, up to an index, though the older one does not: raft takes no
+// second snapshot while a group is idle.
+func (s Store) CompactTo(index uint64) error {
+	newest, _ := s.snapshots.Newest()
+	if first := s.Group.FirstIndex(); first == 0 || first > index {
+		return nil
+	} else if index > newest.Index {
+		return fmt.Errorf("entry %d is damaged and cannot leave the log: the newest snapshot is of %d", index, newest.Index)
+	}
+	s.recent.compacted(index)
+	return s.Group.CompactPrefix(index)
+}
+
+// Set implements raft.StableStore.
+func (s Store) Set(key, val []byte) error { return s.Group.SetStable(key, val) }
+
+// Get implements raft.StableStore: nothing for a key that was never set.
+func (s Store) Get(key []byte) ([]byte, error) {
+	v, err := s.Group.GetStable(key)
+	if errors.Is(err, journal.ErrNotFound) {
+		return nil, nil
+	}
+	return v, err
+}
+
+// SetUint64 implements raft.StableStore.
+func (s Store) SetUint64(key []byte, val uint64) error {
+	return s.Set(key, binary.BigEndian.AppendUint64(nil, val))
+}
+
+// GetUint64 implements raft.StableStore: 0 for a key that was never set.
+func (s Store) GetUint64(key []byte) (uint64, error) {
+	v, err := s.Get(key)
+	if err != nil || len(v) == 0 {
+		return 0, err
+	}
+	return DecodeUint64(string(key), v)
+}
+
+// DecodeUint64 decodes a stable value; a wrong length is damage.
+func DecodeUint64(key string, v []byte) (uint64, error) {
+	if len(v) != 8 {
+		return 0, fmt.Errorf("%w: stable value %q has %d bytes", fault.ErrDamaged, key, len(v))
+	}
+	return binary.BigEndian.Uint64(v), nil
+}
+
+// recent keeps the newest entries of a group's log in memory, up to a number of bytes. Each is asked for again at once
+// after it was stored: by a leader once for each follower, by a follower when it applies it, and by readers at the tail.
+// Without it every such question would copy the entry out of the journal's memory.
+//
+// It holds no copies either: a proposal's bytes, and those of a received message, belong to the log once they are stored
+// and are never changed.
+//
+// INVARIANT: logs are contiguous, none is before the log's first index, and they end at its last, or there are none.
+type recent struct {
+	limit int
+
+	mu    sync.Mutex
+	logs  []raft.Log
+	bytes int
+}
+
+// stored takes over what was just made durable.
+func (r *recent) stored(logs []*raft.Log) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, l := range logs {
+		if n := len(r.logs); n > 0 && r.logs[n-1].Index+1 != l.Index {
+			r.dropLocked(n)
+		}
+		r.logs = append(r.logs, *l)
+		r.bytes += len(l.Data)
+	}
+	n, over := 0, r.bytes-r.limit
+	for ; over > 0 && n < len(r.logs); n++ {
+		over -= len(r.logs[n].Data)
+	}
+	r.dropLocked(n)
+}
+
+// dropLocked forgets the n oldest.
+func (r *recent) dropLocked(n int) {
+	for i := range r.logs[:n] {
+		r.bytes -= len(r.logs[i].Data)
+		r.logs[i] = raft.Log{}
+	}
+	r.logs = r.logs[n:]
+}
+
+// get returns an entry if it is here.
+func (r *recent) get(index uint64, log *raft.Log) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.logs) == 0 || index < r.logs[0].Index || index-r.logs[0].Index >= uint64(len(r.logs)) {
+		return false
+	}
+	*log = r.logs[index-r.logs[0].Index]
+	return true
+}
+
+// compacted drops the entries up to and including an index.
+func (r *recent) compacted(to uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	n := 0
+	for n < len(r.logs) && r.logs[n].Index <= to {
+		n++
+	}
+	r.dropLocked(n)
+}
+
+// forget drops everything: the log was cut.
+func (r *recent) forget() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.dropLocked(len(r.logs))
+}

@@ -1,0 +1,112 @@
+package groupstate
+
+import (
+	"context"
+	"errors"
+	"hash/crc64"
+	"slices"
+
+	"geminga/pkg/ledger"
+)
+
+// errPassed: the state as of an index cannot be had any more.
+var errPassed = errors.New("the index is passed")
+
+// stateWaiter waits for the state at an index of the log.
+type stateWaiter struct {
+	index uint64
+	got   chan *State // holds one; nil: passed
+}
+
+// At returns a copy of the state after the commands up to an index of the log and before the next one: what any replica has
+// there. It waits until ctx ends for an index that is still to come. errPassed says that it is too late.
+func (f *FSM) At(ctx context.Context, index uint64) (*State, error) {
+	m := stateWaiter{index: index, got: make(chan *State, 1)}
+	f.mu.Lock()
+	f.waiters = append(f.waiters, m)
+	f.reachedLocked(f.Applied.Load())
+	f.mu.Unlock()
+	select {
+	case s := <-m.got:
+		if s == nil {
+			return nil, errPassed
+		}
+		return s, nil
+	case <-ctx.Done():
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.waiters = slices.DeleteFunc(f.waiters, func(o stateWaiter) bool { return o.got == m.got })
+		return nil, ctx.Err()
+	}
+}
+
+// reachedLocked answers the waiters for the index just applied.
+func (f *FSM) reachedLocked(applied uint64) {
+	if len(f.waiters) > 0 {
+		f.serveLocked(func(index uint64) bool { return index == applied }, func(index uint64) bool { return index < applied })
+	}
+}
+
+// beforeLocked serves those whose moment ends with the next command.
+func (f *FSM) beforeLocked(next uint64) {
+	if len(f.waiters) > 0 {
+		f.serveLocked(func(index uint64) bool { return index < next }, func(uint64) bool { return false })
+	}
+}
+
+func (f *FSM) serveLocked(now, late func(index uint64) bool) {
+	var s *State
+	f.waiters = slices.DeleteFunc(f.waiters, func(m stateWaiter) bool {
+		switch {
+		case late(m.index):
+			m.got <- nil
+		case now(m.index):
+			if s == nil {
+				s = f.stateLocked()
+			}
+			m.got <- s
+		default:
+			return false
+		}
+		return true
+	})
+}
+
+// LedgerSum is a digest of what a machine knows of one ledger.
+type LedgerSum struct {
+	ID  ledger.ID
+	Sum uint64
+}
+
+// Sums returns the digests of all ledgers, by id, and one of all of them. They are made from the state itself, not kept
+// beside it: so what has changed without a command shows. Where the entries are is not in it: an index that is wrong finds
+// other entries than the running checksum is of, which VerifySums sees.
+func (s *State) Sums() (all []LedgerSum, digest uint64) {
+	table := crc64.MakeTable(crc64.ECMA)
+	all = make([]LedgerSum, 0, s.Machine.Len())
+	var b []byte
+	for id, st := range s.Machine.Ledgers() {
+		b = st.AppendTo(b[:0], id)
+		all = append(all, LedgerSum{id, crc64.Checksum(b, table)})
+		digest = crc64.Update(digest, table, b)
+	}
+	return all, digest
+}
+
+// Differing names the ledgers that are not the same on two replicas. Both lists ascend.
+func Differing(a, b []LedgerSum) (out []ledger.ID) {
+	for len(a) > 0 || len(b) > 0 {
+		switch {
+		case len(b) == 0 || len(a) > 0 && a[0].ID < b[0].ID:
+			out, a = append(out, a[0].ID), a[1:]
+		case len(a) == 0 || b[0].ID < a[0].ID:
+			out, b = append(out, b[0].ID), b[1:]
+		default:
+			if a[0].Sum != b[0].Sum {
+				out = append(out, a[0].ID)
+			}
+			a, b = a[1:], b[1:]
+		}
+	}
+	return out
+}

@@ -1,0 +1,361 @@
+package groupstate
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"hash"
+	"hash/crc32"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/hashicorp/raft"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/runindex"
+	"geminga/pkg/ledger"
+	"geminga/pkg/vfs"
+)
+
+// Layers lie beside the snapshots, in <number>.idx. The snapshots name them; a file that none of them names is removed
+// when another snapshot is added, or at the next start.
+const LayerSuffix = ".idx"
+
+// layerNumber is the number in the name of a layer's file; 0: it is none.
+func layerNumber(name string) uint64 {
+	digits, ok := strings.CutSuffix(name, LayerSuffix)
+	n, err := strconv.ParseUint(digits, 10, 64)
+	if !ok || err != nil {
+		return 0
+	}
+	return n
+}
+
+// stateInfo is what the store knows of a snapshot beside raft's description.
+type stateInfo struct {
+	Layers []string
+	bytes  int64 // of the state, without layers
+}
+
+// fileAt is a file that the garbage collector closes, because readers of a replaced index are not counted.
+type fileAt struct{ file vfs.File }
+
+func newFileAt(f vfs.File) *fileAt {
+	at := &fileAt{f}
+	runtime.AddCleanup(at, func(f vfs.File) { _ = f.Close() }, f) // it was only read
+	return at
+}
+
+// ReadAt implements io.ReaderAt.
+func (f *fileAt) ReadAt(b []byte, off int64) (int, error) {
+	n, err := f.file.ReadAt(b, off)
+	runtime.KeepAlive(f)
+	return n, err
+}
+
+// openLayer opens a layer that a snapshot names. A missing or wrong one is fault.ErrDamaged.
+func (s *SnapshotStore) openLayer(h layerHead) (*runindex.Layer, error) {
+	f, err := s.fs.Open(filepath.Join(s.dir, h.name))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, fmt.Errorf("%w: index %s: it is gone", fault.ErrDamaged, h.name)
+	}
+	if err != nil {
+		return nil, err
+	}
+	l, err := layerIn(f, h.name)
+	if err == nil && (l.Sum != h.sum || l.Size != h.size) {
+		return nil, fmt.Errorf("%w: index %s is another one", fault.ErrDamaged, h.name)
+	}
+	return l, err
+}
+
+// layerIn opens the layer in a file, which it takes over.
+func layerIn(f vfs.File, name string) (*runindex.Layer, error) {
+	at := newFileAt(f)
+	size, err := f.Size()
+	if err != nil {
+		return nil, err
+	}
+	return runindex.OpenLayer(name, at, size)
+}
+
+// VerifyLayer compares all checksums of a layer. A mismatch is fault.ErrDamaged.
+func (s *SnapshotStore) VerifyLayer(name string) error {
+	f, err := s.fs.Open(filepath.Join(s.dir, name))
+	if err != nil {
+		return err
+	}
+	l, err := layerIn(f, name)
+	if err != nil {
+		return err
+	}
+	return l.Verify()
+}
+
+// writeLayer makes a layer durable, and reads it back. It stays for good if a snapshot names it before referred is called.
+// A layer without runs is nil.
+func (s *SnapshotStore) writeLayer(fill func(*runindex.LayerWriter) error) (*runindex.Layer, error) {
+	s.mu.Lock()
+	s.number++
+	name := fmt.Sprintf("%08d%s", s.number, LayerSuffix)
+	s.making = append(s.making, name)
+	s.mu.Unlock()
+	l, err := s.makeLayer(name, fill)
+	if err != nil || l == nil {
+		s.referred(name)
+		return nil, errors.Join(err, s.sweep())
+	}
+	return l, nil
+}
+
+func (s *SnapshotStore) makeLayer(name string, fill func(*runindex.LayerWriter) error) (*runindex.Layer, error) {
+	f, err := s.fs.Create(filepath.Join(s.dir, name))
+	if err != nil {
+		return nil, err
+	}
+	at := newFileAt(f)
+	w := runindex.NewLayerWriter(io.NewOffsetWriter(f, 0))
+	if err := fill(w); err != nil || w.Runs == 0 {
+		return nil, err
+	}
+	if err := w.Finish(); err != nil {
+		return nil, err
+	}
+	size, err := f.Size()
+	if err != nil {
+		return nil, err
+	}
+	l, err := runindex.OpenLayer(name, at, size)
+	if err == nil {
+		err = l.Verify()
+	}
+	if err == nil {
+		err = f.Sync()
+	}
+	if err == nil {
+		err = s.fs.SyncDir(s.dir) // the name has to be there before a snapshot names it
+	}
+	return l, err
+}
+
+// unreadable reports a layer that cannot be read, so that it is rebuilt.
+func (s *SnapshotStore) unreadable(err error) {
+	if s.OnDamage != nil {
+		s.OnDamage(err)
+	}
+}
+
+// referred says that a layer is in a snapshot, or will not be.
+func (s *SnapshotStore) referred(name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.making = slices.DeleteFunc(s.making, func(n string) bool { return n == name })
+}
+
+// sweep removes the layers that no snapshot names.
+func (s *SnapshotStore) sweep() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.sweepLocked()
+}
+
+func (s *SnapshotStore) sweepLocked() error {
+	names, err := s.fs.List(s.dir)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if !strings.HasSuffix(name, LayerSuffix) || slices.Contains(s.making, name) || s.namedLocked(name) {
+			continue
+		}
+		if err := s.fs.Remove(filepath.Join(s.dir, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+			s.log.Warn("an old index stays", "file", name, "error", err)
+		}
+	}
+	return nil
+}
+
+func (s *SnapshotStore) namedLocked(layer string) bool {
+	for _, m := range s.Metas {
+		if slices.Contains(s.Info[m.ID].Layers, layer) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkLayers looks at the layers of a snapshot whose checksum was compared: those elsewhere are there, with a whole
+// directory; those in it are whole.
+func (s *SnapshotStore) checkLayers(h *stateHead, state io.ReaderAt) error {
+	at := h.length + h.machine
+	for _, lh := range h.layers {
+		if lh.name != "" {
+			if _, err := s.openLayer(lh); err != nil {
+				return err
+			}
+			continue
+		}
+		l, err := runindex.OpenLayer("", io.NewSectionReader(state, at, lh.size), lh.size)
+		if err == nil {
+			err = l.Verify()
+		}
+		if err != nil {
+			return err
+		}
+		at += lh.size
+	}
+	return nil
+}
+
+// namedState is an open snapshot whose layers are elsewhere. Restored here, it is read as it is; sent elsewhere, it reads
+// as if all layers were inline.
+type namedState struct {
+	io.Reader
+	file   vfs.File
+	head   *stateHead
+	at     io.ReaderAt // of the state in the file
+	layers []*runindex.Layer
+}
+
+// Close implements io.Closer.
+func (n *namedState) Close() error { return n.file.Close() }
+
+// openNamed opens the layers of a snapshot.
+func (s *SnapshotStore) openNamed(f vfs.File, h *stateHead, state io.ReaderAt) (*namedState, error) {
+	n := &namedState{file: f, head: h, at: state}
+	sum := crc32.New(castagnoli)
+	parts := []io.Reader{bytes.NewReader(h.inline().encode()), io.NewSectionReader(state, h.length, h.machine)}
+	for _, lh := range h.layers {
+		l, err := s.openLayer(lh)
+		if err != nil {
+			return nil, err
+		}
+		n.layers = append(n.layers, l)
+		parts = append(parts, l.Reader(s.unreadable))
+	}
+	n.Reader = io.MultiReader(io.TeeReader(io.MultiReader(parts...), sum), &sumReader{sum: sum})
+	return n, nil
+}
+
+// restore makes the state, without reading the runs.
+func (n *namedState) restore() (*State, error) {
+	b := make([]byte, n.head.machine)
+	if _, err := n.at.ReadAt(b, n.head.length); err != nil {
+		return nil, err
+	}
+	s := &State{
+		Applied: n.head.applied, Whole: n.head.flags&stateWhole != 0, Machine: ledger.NewMachine(), Index: runindex.New(),
+	}
+	s.Index.Layers = n.layers
+	if err := s.Machine.Restore(b); err != nil {
+		return nil, brokenState(err)
+	}
+	return s, nil
+}
+
+// sumReader reads a checksum when all before it was read.
+type sumReader struct {
+	sum  hash.Hash32
+	rest []byte
+	made bool
+}
+
+// Read implements io.Reader.
+func (r *sumReader) Read(b []byte) (int, error) {
+	if !r.made {
+		r.rest, r.made = r.sum.Sum(nil), true
+	}
+	if len(r.rest) == 0 {
+		return 0, io.EOF
+	}
+	n := copy(b, r.rest)
+	r.rest = r.rest[n:]
+	return n, nil
+}
+
+// underneath returns the reader that the store opened, whatever raft has put around it.
+func underneath(r io.Reader) io.Reader {
+	for {
+		w, ok := r.(raft.ReadCloserWrapper)
+		if !ok {
+			return r
+		}
+		r = w.WrappedReadCloser()
+	}
+}
+
+// Salvage reads a snapshot of which layers cannot be opened, with what is left of them, and says which was the first.
+func (s *SnapshotStore) Salvage(m *raft.SnapshotMeta) (_ *State, from int, err error) {
+	f, err := s.fs.Open(filepath.Join(s.dir, m.ID))
+	if err != nil {
+		return nil, 0, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	at, err := readFileMeta(f, m)
+	if err == nil {
+		err = checkState(at, at.Size())
+	}
+	if err != nil {
+		return nil, 0, fmt.Errorf("%w: %w", fault.ErrDamaged, err)
+	}
+	h, err := readStateHead(at, at.Size())
+	if err == nil && (len(h.layers) == 0 || h.isInline()) {
+		err = badState("its layers are in it")
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	state, err := (&namedState{head: h, at: at}).restore()
+	if err != nil {
+		return nil, 0, err
+	}
+	state.files, state.taken = s, func(*State, []*runindex.Layer) {}
+	from = len(h.layers)
+	for i, lh := range h.layers {
+		l, whole, err := s.salvageLayer(lh)
+		if err != nil {
+			return nil, 0, err
+		}
+		if state.Index.Layers = append(state.Index.Layers, l); !whole {
+			from = min(from, i)
+		}
+	}
+	if from == len(h.layers) {
+		return nil, 0, badState("its layers are whole")
+	}
+	return state, from, nil
+}
+
+// salvageLayer opens a layer, or makes one of what is left of it.
+func (s *SnapshotStore) salvageLayer(h layerHead) (l *runindex.Layer, whole bool, err error) {
+	l, err = s.openLayer(h)
+	switch {
+	case err == nil && l.Verify() == nil:
+		return l, true, nil
+	case err == nil:
+		l, err = l.Salvaged()
+		return l, false, err
+	case !errors.Is(err, fault.ErrDamaged) && !errors.Is(err, vfs.ErrUnreadable):
+		return nil, false, err
+	}
+	f, err := s.fs.Open(filepath.Join(s.dir, h.name))
+	if errors.Is(err, os.ErrNotExist) {
+		l, err = runindex.LayerOf(func(func(ledger.ID, runindex.Run) error) error { return nil })
+		return l, false, err
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	size, err := f.Size()
+	if err != nil {
+		return nil, false, err
+	}
+	l, err = runindex.SalvageFile(f, size)
+	return l, false, err
+}

@@ -1,0 +1,254 @@
+package groupstate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/runindex"
+	"geminga/pkg/journal"
+	"geminga/pkg/ledger"
+	"geminga/pkg/vfs"
+)
+
+// Reindexer rebuilds an index with unreadable layers from the local journal.
+//
+//	layers that are whole, blocks that are whole ─▶ entries that nothing names ─▶ append commands in the journal ─▶ layer
+//
+// Only the epoch that created a ledger appends to it, and each entry is written once. So any append of that epoch has the right
+// bytes, even one refused as too early. A ledger whose running checksum does not match gets nothing from the journal.
+//
+// It finds commands in records that are whole, and in pieces of records that reclaim has kept with their headers. Pieces that
+// were fetched from other replicas have none: what only those hold stays lost, unless a block names it.
+type Reindexer struct {
+	Group *journal.Group
+	State *State // all its layers can be read: what was damaged is salvaged
+	From  int    // the first layer that was damaged
+	Body  func(runindex.Run) ([]byte, error)
+	// Patient: what the disk does not give back is waited for, and not given up.
+	Patient bool
+	unread  error // not nil: there is such a record
+}
+
+// EntryRange is some entries of a ledger.
+type EntryRange struct{ First, Last ledger.EntryID }
+
+// Coverage finds the entries that ledgers have and the index does not name. It visits the runs of an index.
+type Coverage struct {
+	next map[ledger.ID]ledger.EntryID
+	Gaps map[ledger.ID][]EntryRange
+}
+
+// NewCoverage returns a Coverage that has seen no runs.
+func NewCoverage() *Coverage {
+	return &Coverage{next: map[ledger.ID]ledger.EntryID{}, Gaps: map[ledger.ID][]EntryRange{}}
+}
+
+// Visit takes the next run of a ledger.
+func (c *Coverage) Visit(id ledger.ID, r runindex.Run) {
+	if next := c.next[id]; r.First > next {
+		c.Gaps[id] = append(c.Gaps[id], EntryRange{next, r.First - 1})
+	}
+	c.next[id] = max(c.next[id], r.End()+1)
+}
+
+// End is called when all runs were visited.
+func (c *Coverage) End(m *ledger.Machine) {
+	for id, st := range m.Ledgers() {
+		if next := c.next[id]; next <= st.Last {
+			c.Gaps[id] = append(c.Gaps[id], EntryRange{next, st.Last})
+		}
+	}
+}
+
+// entries counts what is not named.
+func (c *Coverage) entries() (n int64) {
+	for _, gaps := range c.Gaps {
+		for _, s := range gaps {
+			n += int64(s.Last - s.First + 1)
+		}
+	}
+	return n
+}
+
+func (s *State) coverage() (*Coverage, error) {
+	c := NewCoverage()
+	err := s.Each(0, func(id ledger.ID, r runindex.Run) error {
+		c.Visit(id, r)
+		return nil
+	})
+	c.End(s.Machine)
+	return c, err
+}
+
+// Run puts the layers of the state in order, and returns how many entries nothing names that is here.
+func (r *Reindexer) Run(ctx context.Context) (lost int64, err error) {
+	c, err := r.State.coverage()
+	if err != nil {
+		return 0, err
+	}
+	found := map[ledger.ID][]runindex.Run{}
+	if len(c.Gaps) > 0 {
+		if found, err = r.search(ctx, c.Gaps); err != nil {
+			return 0, err
+		}
+	}
+	layers := r.State.Index.Layers
+	for {
+		if r.State.Index.Layers, err = r.with(layers, found); err != nil {
+			return 0, err
+		}
+		if c, err = r.State.coverage(); err != nil {
+			return 0, err
+		}
+		wrong := r.wrong(found, c)
+		if len(wrong) == 0 {
+			lost = c.entries()
+			if lost > 0 && r.Patient && r.unread != nil {
+				return lost, r.unread
+			}
+			return lost, nil
+		}
+		for _, id := range wrong {
+			delete(found, id)
+		}
+	}
+}
+
+// with makes one layer of all from the first that was damaged on, and of what was found. One layer, because a newer one hides
+// what an older one has.
+func (r *Reindexer) with(layers []*runindex.Layer, found map[ledger.ID][]runindex.Run) ([]*runindex.Layer, error) {
+	all := maps.Clone(found)
+	for id := range all {
+		all[id] = slices.Clone(all[id])
+	}
+	var sources []*runindex.Cursor
+	for _, l := range layers[r.From:] {
+		sources = append(sources, l.Cursor())
+	}
+	err := runindex.Merge(sources, r.State.Last, func(id ledger.ID, r runindex.Run) error {
+		all[id] = append(all[id], r)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, runs := range all {
+		slices.SortFunc(runs, func(a, b runindex.Run) int { return cmp.Compare(a.First, b.First) })
+	}
+	made, err := runindex.LayerOf(func(add func(ledger.ID, runindex.Run) error) error {
+		return runindex.Merge([]*runindex.Cursor{runindex.TailCursor(all)}, r.State.Last, add)
+	})
+	return append(slices.Clone(layers[:r.From]), made), err
+}
+
+// search looks through the journal for appends of entries that nothing names.
+func (r *Reindexer) search(ctx context.Context, gaps map[ledger.ID][]EntryRange) (map[ledger.ID][]runindex.Run, error) {
+	appends := map[ledger.ID][]runindex.Run{}
+	take := func(index uint64, offset int, c *ledger.Command) {
+		st, ok := r.State.Machine.State(c.Ledger)
+		if !ok || c.Op != ledger.OpAppend || c.Epoch != st.Owner || len(gaps[c.Ledger]) == 0 {
+			return
+		}
+		at := runindex.Run{First: c.First, Count: uint32(c.Count), Offset: uint32(offset), Length: uint32(len(c.Body)), Index: index}
+		if at.Check(c.Body) == nil {
+			appends[c.Ledger] = append(appends[c.Ledger], at)
+		}
+	}
+	var err error
+	r.Group.Held(func(h journal.Held) bool {
+		if h.Index > r.State.Applied || h.Damaged || ctx.Err() != nil {
+			return ctx.Err() == nil
+		}
+		var k journal.Kept
+		if k, err = r.Group.ReadHeld(h.Index); fault.IsLost(err) {
+			if errors.Is(err, vfs.ErrUnreadable) {
+				r.unread = err
+			}
+			err = nil
+			return true
+		}
+		if err != nil {
+			return false
+		}
+		commandsOf(&k, take)
+		return true
+	})
+	found := map[ledger.ID][]runindex.Run{}
+	for id := range gaps {
+		for _, s := range gaps[id] {
+			found[id] = append(found[id], s.fill(appends[id])...)
+		}
+	}
+	maps.DeleteFunc(found, func(_ ledger.ID, runs []runindex.Run) bool { return len(runs) == 0 })
+	return found, cmp.Or(err, ctx.Err())
+}
+
+// commandsOf visits the commands in what is held of a record, with the offset of their bodies in the proposal.
+func commandsOf(k *journal.Kept, visit func(index uint64, offset int, c *ledger.Command)) {
+	if len(k.Pieces) == 0 {
+		for rest := k.Data; len(rest) > 0; {
+			c, tail, err := ledger.NextCommand(rest)
+			if err != nil {
+				return // it is an entry of raft's own
+			}
+			visit(k.Index, len(k.Data)-len(tail)-len(c.Body), &c)
+			rest = tail
+		}
+		return
+	}
+	data := k.Data
+	for _, p := range k.Pieces {
+		if c, ok := CommandIn(data[:p.Length]); ok {
+			visit(k.Index, int(p.Offset)+ledger.AppendHeaderLen, &c)
+		}
+		data = data[p.Length:]
+	}
+}
+
+// CommandIn returns the append command that a piece is. False: there are entries only.
+func CommandIn(piece []byte) (ledger.Command, bool) {
+	c, rest, err := ledger.NextCommand(piece)
+	return c, err == nil && len(rest) == 0 && c.Op == ledger.OpAppend
+}
+
+// fill returns runs that have the entries of a stretch, as far as there are some.
+func (s EntryRange) fill(appends []runindex.Run) []runindex.Run {
+	slices.SortFunc(appends, func(a, b runindex.Run) int {
+		return cmp.Or(cmp.Compare(a.First, b.First), cmp.Compare(a.Index, b.Index))
+	})
+	var out []runindex.Run
+	for _, a := range appends {
+		if a.First >= s.First && a.First <= s.Last {
+			a = a.Clipped(s.Last)
+			out = append(out, a)
+			s.First = a.End() + 1
+		}
+	}
+	return out
+}
+
+// wrong returns the ledgers of those found whose entries are not what their running checksum says.
+func (r *Reindexer) wrong(found map[ledger.ID][]runindex.Run, c *Coverage) (out []ledger.ID) {
+	for id := range found {
+		st, _ := r.State.Machine.State(id)
+		if st.Summed != st.Last || len(c.Gaps[id]) > 0 {
+			continue
+		}
+		sum := uint64(0)
+		err := r.State.Runs(id, st.Last, func(at runindex.Run) error {
+			body, err := r.Body(at)
+			if err == nil {
+				sum, err = ledger.Sum(sum, at.First, body)
+			}
+			return err
+		})
+		if err == nil && sum != st.Checksum {
+			out = append(out, id)
+		}
+	}
+	return out
+}

@@ -1,0 +1,392 @@
+package groupstate
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+
+	"github.com/hashicorp/raft"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/runindex"
+	"geminga/pkg/ledger"
+)
+
+// A snapshot of a ledger group is its machine and its index. The entries are not in it: the journal keeps them.
+//
+//	┌─────────────┬────────────┬─────────────┬──────────┬────────────┬──────────────────┬─────────┬─────────┬────────┬────────────┐
+//	│ magic "GBS" │ version u8 │ applied u64 │ flags u8 │ layers u32 │ machine size u64 │ layer … │ machine │ inline │ crc32c u32 │
+//	└─────────────┴────────────┴─────────────┴──────────┴────────────┴──────────────────┴─────────┴─────────┴────────┴────────────┘
+//	layer: size u64 | sum u32 | name size u8 | name
+//
+// Fixed numbers are big endian. The checksum covers all before it. A layer with a name lies in a file of its own, which no
+// later snapshot writes again; those without lie one behind the other in inline.
+//
+//	taken here                     layers have names: it costs what came since the one before, and some merging
+//	sent to another replica        all are inline, whatever they were here; installed there, they are merged into a file by the next
+//	sent, one layer, no flags      equal states have equal snapshots, byte for byte
+const (
+	stateMagic   = "GBS"
+	stateVersion = 2
+	stateHeader  = len(stateMagic) + 1 + 8 + 1 + 4 + 8
+	stateLayer   = 8 + 4 + 1
+	stateTrailer = 4
+	maxLayers    = 1024
+
+	stateWhole = 1 << 0 // the replica had all entries: see mend.Filler
+)
+
+// stateHead is what a snapshot begins with.
+type stateHead struct {
+	applied uint64
+	flags   uint8
+	machine int64 // size
+	layers  []layerHead
+	length  int64 // of the head
+}
+
+// layerHead describes a layer. The checksum tells it from any other that has the name.
+type layerHead struct {
+	size int64
+	sum  uint32
+	name string // empty: inline
+}
+
+func (h *stateHead) encode() []byte {
+	b := append([]byte(stateMagic), stateVersion)
+	b = binary.BigEndian.AppendUint64(b, h.applied)
+	b = append(b, h.flags)
+	b = binary.BigEndian.AppendUint32(b, uint32(len(h.layers)))
+	b = binary.BigEndian.AppendUint64(b, uint64(h.machine))
+	for _, l := range h.layers {
+		b = binary.BigEndian.AppendUint64(b, uint64(l.size))
+		b = binary.BigEndian.AppendUint32(b, l.sum)
+		b = append(b, byte(len(l.name)))
+		b = append(b, l.name...)
+	}
+	return b
+}
+
+// inline describes the same state with all layers in it.
+func (h *stateHead) inline() *stateHead {
+	out := &stateHead{applied: h.applied, machine: h.machine, layers: make([]layerHead, len(h.layers))}
+	for i, l := range h.layers {
+		out.layers[i] = layerHead{size: l.size, sum: l.sum}
+	}
+	out.length = int64(stateHeader + stateLayer*len(out.layers))
+	return out
+}
+
+// isInline says that the layers are in the snapshot, and that there are some.
+func (h *stateHead) isInline() bool { return len(h.layers) > 0 && h.layers[0].name == "" }
+
+// size is what all of it takes.
+func (h *stateHead) size() int64 {
+	n := h.length + h.machine + stateTrailer
+	for _, l := range h.layers {
+		if l.name == "" {
+			n += l.size
+		}
+	}
+	return n
+}
+
+func badState(what string) error { return fmt.Errorf("%w: snapshot: %s", fault.ErrDamaged, what) }
+
+func brokenState(cause error) error { return fmt.Errorf("%w: snapshot: %w", fault.ErrDamaged, cause) }
+
+// errStateVersion: another build wrote it. It is whole and of use to that build, so it is not fault.ErrDamaged, for which it would
+// be replaced: a bookie that has one does not start.
+var errStateVersion = errors.New("snapshot of a ledger group")
+
+// readStateHead reads the head of a snapshot of so many bytes, whose checksum was compared. Errors are fault.ErrDamaged or
+// errStateVersion.
+func readStateHead(r io.ReaderAt, size int64) (*stateHead, error) {
+	in := io.NewSectionReader(r, 0, size)
+	b := make([]byte, stateHeader)
+	if _, err := io.ReadFull(in, b); err != nil {
+		return nil, brokenState(err)
+	}
+	if string(b[:len(stateMagic)]) != stateMagic {
+		return nil, badState("not that of a ledger group")
+	}
+	if v := b[len(stateMagic)]; v != stateVersion {
+		return nil, fmt.Errorf("%w: version %d, this build reads %d", errStateVersion, v, stateVersion)
+	}
+	b = b[len(stateMagic)+1:]
+	h := &stateHead{applied: binary.BigEndian.Uint64(b), flags: b[8], machine: int64(binary.BigEndian.Uint64(b[13:]))}
+	n := binary.BigEndian.Uint32(b[9:])
+	if n > maxLayers || h.machine < 0 || h.machine > size {
+		return nil, badState("head")
+	}
+	h.length = int64(stateHeader)
+	for range n {
+		l, err := readLayerHead(in)
+		if err != nil {
+			return nil, err
+		}
+		if l.name == "" && l.size > size || len(h.layers) > 0 && (h.layers[0].name == "") != (l.name == "") {
+			return nil, badState("layers")
+		}
+		h.layers = append(h.layers, l)
+		h.length += int64(stateLayer + len(l.name))
+	}
+	if h.size() != size {
+		return nil, badState(fmt.Sprintf("%d bytes of %d", size, h.size()))
+	}
+	return h, nil
+}
+
+func readLayerHead(in io.Reader) (l layerHead, err error) {
+	var b [stateLayer + 255]byte
+	if _, err := io.ReadFull(in, b[:stateLayer]); err != nil {
+		return l, brokenState(err)
+	}
+	name := b[stateLayer : stateLayer+int(b[stateLayer-1])]
+	if _, err := io.ReadFull(in, name); err != nil {
+		return l, brokenState(err)
+	}
+	l = layerHead{size: int64(binary.BigEndian.Uint64(b[:])), sum: binary.BigEndian.Uint32(b[8:]), name: string(name)}
+	if l.size < 0 {
+		return l, badState("size of a layer")
+	}
+	return l, nil
+}
+
+// checkState compares the checksum of a snapshot without taking it apart.
+func checkState(r io.Reader, size int64) error {
+	if size < stateTrailer {
+		return fmt.Errorf("%w: snapshot of %d bytes", fault.ErrDamaged, size)
+	}
+	sum := crc32.New(castagnoli)
+	if _, err := io.CopyN(sum, r, size-stateTrailer); err != nil {
+		return err
+	}
+	var trailer [stateTrailer]byte
+	if _, err := io.ReadFull(r, trailer[:]); err != nil {
+		return err
+	}
+	if binary.BigEndian.Uint32(trailer[:]) != sum.Sum32() {
+		return fmt.Errorf("%w: snapshot: checksum", fault.ErrDamaged)
+	}
+	return nil
+}
+
+// State is what a snapshot holds.
+type State struct {
+	Applied uint64 // index of the last command applied
+	Whole   bool   // the replica has all entries that the index names
+	Machine *ledger.Machine
+	Index   *runindex.Index
+
+	Generation int                                      // of the fsm's state: it changes when a snapshot replaces it
+	files      *SnapshotStore                           // nil: snapshots are inline
+	taken      func(s *State, layers []*runindex.Layer) // called when it is durable
+}
+
+// Persist implements raft.FSMSnapshot.
+func (s *State) Persist(sink raft.SnapshotSink) error {
+	if s.files == nil {
+		if err := s.encode(sink); err != nil {
+			return errors.Join(err, sink.Cancel())
+		}
+		return sink.Close()
+	}
+	layers, made, err := s.flushTail()
+	if err != nil {
+		return errors.Join(err, sink.Cancel())
+	}
+	if made != nil {
+		defer s.files.referred(made.Name)
+	}
+	if err := s.write(sink, layers); err != nil {
+		return errors.Join(err, sink.Cancel())
+	}
+	if err := sink.Close(); err != nil {
+		return err
+	}
+	s.taken(s, layers)
+	return nil
+}
+
+// Release implements raft.FSMSnapshot.
+func (s *State) Release() {}
+
+// flushTail puts what the tail has into a layer, with what it takes to keep layers few: each of those that stay has more runs
+// than all that are younger. So a run is written again some times, as often as the index doubles.
+func (s *State) flushTail() (layers []*runindex.Layer, made *runindex.Layer, err error) {
+	old := s.Index.Layers
+	n, keep := s.Index.RunsOf(), len(old)
+	for keep > 0 && (old[keep-1].Name == "" || n > 0 && old[keep-1].Runs <= n) {
+		keep--
+		n += old[keep].Runs
+	}
+	for i, l := range old[:keep] { // one that is in memory only has to be written, with all that are younger
+		if l.Name == "" {
+			keep = i
+			break
+		}
+	}
+	if n == 0 && keep == len(old) {
+		return old, nil, nil
+	}
+	made, err = s.files.writeLayer(func(w *runindex.LayerWriter) error { return s.merge(old[keep:], w.Add) })
+	if err != nil || made == nil {
+		return old[:keep:keep], nil, err
+	}
+	return append(old[:keep:keep], made), made, nil
+}
+
+// write writes a snapshot that names its layers.
+func (s *State) write(to io.Writer, layers []*runindex.Layer) error {
+	machine := s.Machine.AppendSnapshot(nil)
+	h := stateHead{applied: s.Applied, machine: int64(len(machine))}
+	if s.Whole {
+		h.flags |= stateWhole
+	}
+	for _, l := range layers {
+		h.layers = append(h.layers, layerHead{l.Size, l.Sum, l.Name})
+	}
+	return writeState(to, &h, machine, nil)
+}
+
+func writeState(to io.Writer, h *stateHead, machine, inline []byte) error {
+	sum := crc32.New(castagnoli)
+	both := io.MultiWriter(to, sum)
+	for _, b := range [][]byte{h.encode(), machine, inline} {
+		if _, err := both.Write(b); err != nil {
+			return err
+		}
+	}
+	_, err := to.Write(sum.Sum(nil))
+	return err
+}
+
+// encode writes the snapshot with one layer, inline.
+func (s *State) encode(to io.Writer) error {
+	var inline bytes.Buffer
+	w := runindex.NewLayerWriter(&inline)
+	if err := s.Each(0, w.Add); err != nil {
+		return err
+	}
+	if err := w.Finish(); err != nil {
+		return err
+	}
+	machine, b := s.Machine.AppendSnapshot(nil), inline.Bytes()
+	sum := binary.BigEndian.Uint32(b[len(b)-4:])
+	h := stateHead{applied: s.Applied, machine: int64(len(machine)), layers: []layerHead{{size: int64(len(b)), sum: sum}}}
+	return writeState(to, &h, machine, b)
+}
+
+// decodeState takes a snapshot apart that came from elsewhere: all layers are inline. Errors are those of readStateHead.
+func decodeState(b []byte) (*State, error) {
+	if err := checkState(bytes.NewReader(b), int64(len(b))); err != nil {
+		return nil, err
+	}
+	h, err := readStateHead(bytes.NewReader(b), int64(len(b)))
+	if err != nil {
+		return nil, err
+	}
+	s := &State{Applied: h.applied, Machine: ledger.NewMachine(), Index: runindex.New()}
+	b = b[h.length:]
+	if err := s.Machine.Restore(b[:h.machine]); err != nil {
+		return nil, brokenState(err)
+	}
+	b = b[h.machine:]
+	for _, lh := range h.layers {
+		if lh.name != "" {
+			return nil, badState("a layer is elsewhere")
+		}
+		l, err := runindex.OpenLayer("", bytes.NewReader(b[:lh.size:lh.size]), lh.size)
+		if err != nil {
+			return nil, err
+		}
+		s.Index.Layers = append(s.Index.Layers, l)
+		b = b[lh.size:]
+	}
+	return s, s.check()
+}
+
+// check reads the whole index: every ledger has its entries in order, each once. Some may be missing: a replica that nobody can help
+// has lost where they were, and is not to be the last that has the others (mend.lostEntries).
+func (s *State) check() error {
+	for _, l := range s.Index.Layers {
+		if err := l.Verify(); err != nil {
+			return err
+		}
+	}
+	next := map[ledger.ID]ledger.EntryID{}
+	return s.Each(0, func(id ledger.ID, r runindex.Run) error {
+		if r.First < next[id] {
+			return badState(fmt.Sprintf("index of ledger %d: entry %d after %d", id, r.First, next[id]-1))
+		}
+		next[id] = r.End() + 1
+		return nil
+	})
+}
+
+// Each visits the runs that name proposals from low on, and maybe others: what lies wholly before is not looked at.
+func (s *State) Each(low uint64, visit func(ledger.ID, runindex.Run) error) error {
+	var layers []*runindex.Layer
+	for _, l := range s.Index.Layers {
+		if l.High >= low {
+			layers = append(layers, l)
+		}
+	}
+	return s.merge(layers, visit)
+}
+
+// merge visits the runs of some layers and of the tail, and says when a layer cannot be read.
+func (s *State) merge(layers []*runindex.Layer, visit func(ledger.ID, runindex.Run) error) error {
+	var sources []*runindex.Cursor
+	for _, l := range layers {
+		sources = append(sources, l.Cursor())
+	}
+	err := runindex.Merge(append(sources, runindex.TailCursor(s.Index.Tail)), s.Last, visit)
+	for _, c := range sources {
+		if c.Err != nil && s.files != nil {
+			s.files.unreadable(c.Err)
+		}
+	}
+	return err
+}
+
+// Last says where a ledger ends.
+func (s *State) Last(id ledger.ID) (ledger.EntryID, bool) {
+	st, ok := s.Machine.State(id)
+	return st.Last, ok
+}
+
+// Find returns the run that holds an entry.
+func (s *State) Find(id ledger.ID, entry ledger.EntryID) (runindex.Run, bool, error) {
+	last, ok := s.Last(id)
+	if !ok || entry < 0 || entry > last {
+		return runindex.Run{}, false, nil
+	}
+	if r, ok := s.Index.FindTail(id, entry); ok {
+		return r.Clipped(last), true, nil
+	}
+	r, ok, err := runindex.FindLayer(s.Index.Layers, id, entry)
+	return r.Clipped(last), ok, err
+}
+
+// Runs visits where the entries of a ledger are.
+func (s *State) Runs(id ledger.ID, last ledger.EntryID, visit func(runindex.Run) error) error {
+	for next := ledger.EntryID(0); next <= last; {
+		r, ok, err := s.Find(id, next)
+		switch {
+		case err != nil:
+			return err
+		case !ok || r.Count == 0:
+			return fmt.Errorf("%w: index: entry %d of ledger %d is not in it", fault.ErrDamaged, next, id)
+		}
+		if err := visit(r); err != nil {
+			return err
+		}
+		next = r.End() + 1
+	}
+	return nil
+}

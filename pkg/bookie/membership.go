@@ -1,0 +1,345 @@
+package bookie
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"geminga/pkg/bookie/datadir"
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/metagroup"
+	"geminga/pkg/bookie/placement"
+	"geminga/pkg/ledger"
+	"geminga/pkg/lifetime"
+	"geminga/pkg/metadata"
+	"geminga/pkg/vfs"
+)
+
+// member is this bookie's place in the metadata group, which it may get and lose while it runs. It follows the group's record
+// as groups follows those of the ledger groups:
+//
+//	left ──record names us──▶ joining ──our copy of the record names us──▶ held
+//	  ▲                          │                                          │
+//	  └──────────────────────────┴─────record names us no more, confirmed───┘
+//
+// A joining bookie may be a former member that has forgotten its votes, and could help a removed member with an old configuration
+// to win. So it abstains until its own state machine holds the record that made it join: from then on its log is newer than that
+// of any removed member. The library alone would let it vote with an empty log.
+type member struct {
+	b     *Bookie
+	group atomic.Pointer[metagroup.Group] // nil: there is no replica here
+	seen  atomic.Pointer[metadata.Item]   // the group's record, as last seen
+	news  chan struct{}                   // holds one: look at seen
+	life  lifetime.Group
+
+	now datadir.Membership // belongs to run
+}
+
+// meta returns the replica of the metadata group, nil when there is none here.
+func (b *Bookie) meta() *metagroup.Group {
+	if b.member == nil {
+		return nil
+	}
+	return b.member.group.Load()
+}
+
+// lacksMetadata reports whether the group counts on a replica here that has yet to catch up. Where nobody leads there is nothing to catch
+// up with: the others may be down, and be started only once this bookie is ready.
+func (b *Bookie) lacksMetadata() bool {
+	g := b.meta()
+	return g != nil && g.Behind() && b.client.LiveWatches.Load() > 0
+}
+
+// openMember opens the replica, if there is to be one.
+func openMember(b *Bookie) (*member, error) {
+	s := &member{b: b, news: make(chan struct{}, 1)}
+	var err error
+	if s.now, err = datadir.ReadMembership(b.opts.FS, b.opts.DataDir, b.cluster); err != nil {
+		return nil, err
+	}
+	if s.now.State == datadir.MemberLeft {
+		return s, nil
+	}
+	if err = s.open(); s.now.State == datadir.MemberJoining && fault.BoltBusy(err) {
+		b.log.Warn("the replica of a new member of the metadata group cannot be opened yet; it is tried again", "error", err)
+		return s, nil // see finishJoin
+	}
+	return s, err
+}
+
+// open opens the replica. A joining member's starts empty if it is damaged, as by a power cut while its files were made. An intact
+// one is kept: it may have a vote before its state is saved as active.
+func (s *member) open() error {
+	d := metagroup.Deps{
+		Opts: &s.b.opts, Links: s.b.links, Reserve: s.b.reserve, Joining: s.now.State == datadir.MemberJoining,
+		OnReady: func(leading bool) {
+			s.b.metrics.Elections.Add(oneIf(leading))
+			s.b.place()
+		},
+		Failed: func(err error) {
+			if !errors.Is(err, fault.ErrConfigNotStored) { // else see restartIfNeeded
+				s.b.fail(err)
+			}
+		},
+	}
+	g, err := metagroup.Open(d)
+	if err != nil && d.Joining && !fault.BoltBusy(err) {
+		s.b.log.Warn("the replica of a new member of the metadata group begins anew", "error", err)
+		if err = metagroup.Remove(s.b.opts.MetadataDir); err == nil {
+			g, err = metagroup.Open(d)
+		}
+	}
+	if err == nil {
+		s.group.Store(g)
+	}
+	return err
+}
+
+// follow takes a newer record over. It does not wait for what follows from it.
+func (s *member) follow(items map[string]metadata.Item) {
+	it, ok := items[metadata.GroupKey(ledger.MetadataGroup)]
+	if !ok {
+		return
+	}
+	s.seen.Store(&it)
+	lifetime.Signal(s.news)
+}
+
+// run does what the record says, and looks after the group when it is led from here, until the bookie closes.
+func (s *member) run() {
+	s.life.Go(func() {
+		tick := time.NewTicker(s.b.opts.ProbeInterval)
+		defer tick.Stop()
+		for {
+			select {
+			case <-tick.C:
+			case <-s.news:
+			case <-s.b.ctx.Done():
+				return
+			}
+			s.restartIfNeeded()
+			if err := s.reconcile(); err != nil && s.b.ctx.Err() == nil {
+				s.b.log.Warn("the place in the metadata group; it is tried again", "error", err)
+			}
+			if g := s.group.Load(); g != nil && g.IsReady() {
+				s.tend(g)
+			}
+		}
+	})
+}
+
+// restartIfNeeded closes and opens a replica that could not write a change of the members: see raftnode.StoredChange. A full disk ends no process.
+func (s *member) restartIfNeeded() {
+	g := s.group.Load()
+	if g == nil || !errors.Is(g.Health.Err(), fault.ErrConfigNotStored) {
+		return
+	}
+	s.b.log.Warn("the replica of the metadata starts again", "reason", g.Health.Err())
+	s.group.Store(nil)
+	if err := errors.Join(g.Close(context.Background()), s.open()); err != nil {
+		s.b.fail(err)
+	}
+}
+
+// tend looks after the group that is led from here. A leader whose disk is full takes nothing, and nothing else would end its
+// lead: all topics would wait for that disk, though the others have room.
+func (s *member) tend(g *metagroup.Group) {
+	if s.b.reserve.Exhausted() {
+		s.b.wakeMember(s.b.ctx, g)
+		return
+	}
+	if err := s.b.metaReconfigurer(g).reconcile(s.b.ctx); err != nil {
+		s.b.log.Debug("a change of the metadata group; it is tried again", "error", err)
+	}
+}
+
+func (s *member) reconcile() error {
+	if s.now.State == datadir.MemberJoining {
+		if err := s.finishJoin(); err != nil {
+			return err
+		}
+	}
+	g := s.group.Load()
+	it := s.seen.Load()
+	if it == nil {
+		return nil
+	}
+	info, err := placement.GroupRecord(*it)
+	if err != nil {
+		return err
+	}
+	self := s.b.self.BookieID
+	s.b.client.Follow(info.Members())
+	switch {
+	case g == nil && it.Version > s.now.Version && slices.Contains(info.Replicas, self):
+		return s.join(it.Version)
+	case g != nil && it.Version > s.now.Version && !slices.Contains(info.Members(), self):
+		return s.leave(g, it.Version)
+	}
+	return nil
+}
+
+// finishJoin retries opening a joining member's replica, and lets it vote once it has applied the record that added it.
+func (s *member) finishJoin() error {
+	g := s.group.Load()
+	if g == nil {
+		return s.open()
+	}
+	if it, _ := g.FSM.Get(metadata.GroupKey(ledger.MetadataGroup)); it.Version < s.now.Version {
+		return nil
+	}
+	if err := s.saveState(datadir.MemberActive, s.now.Version); err != nil {
+		return err
+	}
+	g.Joined()
+	return nil
+}
+
+// saveState writes down what this bookie is now.
+func (s *member) saveState(state datadir.MemberState, version int64) error {
+	next := datadir.Membership{State: state, Version: version}
+	b, err := json.Marshal(next)
+	if err == nil {
+		err = datadir.WriteFile(s.b.opts.FS, filepath.Join(s.b.opts.DataDir, datadir.MembershipFile), b)
+	}
+	if err == nil {
+		s.now = next
+	}
+	return err
+}
+
+// join opens an empty replica. Should it not come to that, arrive or the next start does it.
+func (s *member) join(version int64) error {
+	dir := s.b.opts.MetadataDir
+	err := s.vacate(version - 1) // it may not have been written down that the last replica was given up
+	if err == nil {
+		err = os.MkdirAll(dir, 0o755)
+	}
+	if err == nil {
+		err = s.saveState(datadir.MemberJoining, version)
+	}
+	if err == nil {
+		err = s.open()
+	}
+	if err == nil {
+		err = errors.Join(vfs.Disk{}.SyncDir(dir), vfs.Disk{}.SyncDir(filepath.Dir(dir)))
+	}
+	if err == nil {
+		s.b.log.Info("joining the metadata group")
+	}
+	return err
+}
+
+// leave deletes the replica. That cannot be undone, so it asks the metadata before and after hiding the replica, which may have
+// got a vote again while the first answer was under way: see replica.Set.Remove.
+func (s *member) leave(g *metagroup.Group, version int64) error {
+	if err := s.b.groups.Confirm(ledger.MetadataGroup); err != nil {
+		return err
+	}
+	s.group.Store(nil)
+	if err := s.b.groups.Confirm(ledger.MetadataGroup); err != nil {
+		s.group.Store(g)
+		return err
+	}
+	if err := errors.Join(g.Close(context.Background()), s.vacate(version)); err != nil {
+		return err
+	}
+	s.b.log.Info("the metadata group has moved away and is forgotten here")
+	return nil
+}
+
+// vacate saves that the bookie is no member, then deletes its replica: an active member without files does not start.
+func (s *member) vacate(version int64) error {
+	if err := s.saveState(datadir.MemberLeft, version); err != nil {
+		return err
+	}
+	return metagroup.Remove(s.b.opts.MetadataDir)
+}
+
+// close ends the replica.
+func (s *member) close(ctx context.Context) error {
+	s.life.Finish()
+	if g := s.group.Load(); g != nil {
+		return g.Close(ctx)
+	}
+	return nil
+}
+
+// placeMembers keeps the record of the metadata group as it should be.
+func (b *Bookie) placeMembers(ctx context.Context, g *metagroup.Group, board *placement.Planner, known *metadata.GroupInfo) error {
+	key := metadata.GroupKey(ledger.MetadataGroup)
+	voters := g.Voters()
+	if known == nil { // the first leader of a cluster, or one that did not have the record before
+		return g.Put(ctx, key, 0, metadata.GroupInfo{ID: ledger.MetadataGroup, Replicas: voters})
+	}
+	m, ok := board.ReplaceMember(known, voters)
+	if !ok {
+		m, ok = board.GrowMembers(known)
+	}
+	if !ok || b.reserve.Exhausted() {
+		return nil
+	}
+	it, _ := g.FSM.Get(key)
+	if now := g.Record(); now == nil || !slices.Equal(now.Members(), known.Members()) {
+		return fmt.Errorf("%w: the record of the metadata group has changed meanwhile", errNotYet)
+	}
+	if err := g.Put(ctx, key, it.Version, m.Info); err != nil {
+		return err
+	}
+	if m.Out == "" {
+		b.log.Info("the metadata group is to have more members", "new", m.In, "members", m.Info.Replicas)
+		return nil
+	}
+	b.log.Info("a member of the metadata group is to move", "from", m.Out, "to", m.In, "members", m.Info.Replicas)
+	return nil
+}
+
+// metaReconfigurer carries the record of the metadata group out. A leader that is to go removes itself, which needs no transfer of
+// the lead; then it tells another one that its election timeout is over.
+func (b *Bookie) metaReconfigurer(g *metagroup.Group) *reconfigurer {
+	s := &reconfigurer{b: b, n: &g.Node, record: g.Record, follow: func(metadata.GroupInfo) {}, applied: g.Raft.AppliedIndex}
+	s.removed = func(ctx context.Context) { b.wakeSuccessor(ctx, g) }
+	return s
+}
+
+// wakeSuccessor spares a group whose leader has removed itself the wait for an election timeout. The message may be sent
+// by anybody at any time, so nothing depends on it.
+func (b *Bookie) wakeSuccessor(ctx context.Context, g *metagroup.Group) {
+	ctx, cancel := context.WithTimeout(ctx, handOverTime)
+	defer cancel()
+	for g.Leads() {
+		if lifetime.Pause(ctx, 5*time.Millisecond) != nil {
+			return
+		}
+	}
+	b.wakeMember(ctx, g)
+}
+
+// wakeMember tells another member that its election timeout is over: one that has all that is applied here, and takes entries,
+// so that its disk has room for the metadata.
+func (b *Bookie) wakeMember(ctx context.Context, g *metagroup.Group) {
+	info := g.Record()
+	if info == nil {
+		return
+	}
+	for _, id := range info.Replicas {
+		if id == b.self.BookieID {
+			continue
+		}
+		status, err := b.statusOf(ctx, id)
+		if err != nil || status.GetReadOnly() || status.GetMetadata().GetLastIndex() < g.Raft.AppliedIndex() {
+			continue
+		}
+		if err := g.Transport.SendTimeoutNow(id); err != nil {
+			b.log.Debug("could not wake the next metadata leader", "peer", id, "error", err)
+			continue
+		}
+		return
+	}
+}

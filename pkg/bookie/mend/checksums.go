@@ -1,0 +1,203 @@
+package mend
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/grouplog"
+	"geminga/pkg/bookie/groupstate"
+	"geminga/pkg/bookie/runindex"
+	"geminga/pkg/journal"
+	"geminga/pkg/ledger"
+	"geminga/pkg/lifetime"
+	"geminga/pkg/vfs"
+)
+
+// VerifySums compares the running checksums of all ledgers with the entries that are here, and reads rate bytes a second for it. It
+// returns how many were wrong.
+func (f *Filler) VerifySums(ctx context.Context, rate int64) (wrong int) {
+	ctx, cancel := f.Replica.While(ctx) // what a replica had that moves away is forgotten
+	defer cancel()
+	state, all := f.FSM.View(), []ledger.ID(nil)
+	for id := range state.Machine.Ledgers() {
+		all = append(all, id)
+	}
+	for _, ids := range f.batches(state, all) {
+		if ctx.Err() != nil || f.Replica.Ended() || !f.Node.Health.OK() {
+			return wrong
+		}
+		generation := f.Generation() // first: it is another one before anything is gone that was whole
+		if !f.Complete.Load() {
+			continue
+		}
+		for _, id := range ids {
+			f.Quarantine.resetTries(id)
+		}
+		wrong += f.VerifySome(ctx, state, ids, Verification{Generation: generation, rate: rate})
+	}
+	if f.Applied.Load() { // else the log may yet bring them
+		f.Quarantine.prune(f.FSM.View().Machine)
+	}
+	return wrong
+}
+
+// batches parts ledgers into those that are summed together: so many that their places fit into memory, and neighbours, which are
+// likely to be of one time.
+func (f *Filler) batches(state *groupstate.State, all []ledger.ID) (parts [][]ledger.ID) {
+	slices.Sort(all)
+	most, entries := ledger.EntryID(f.Opts.SumRuns), ledger.EntryID(0)
+	for _, id := range all {
+		last, _ := state.Last(id)
+		if entries += last + 1; len(parts) == 0 || entries > most {
+			parts, entries = append(parts, nil), last+1
+		}
+		parts[len(parts)-1] = append(parts[len(parts)-1], id)
+	}
+	return parts
+}
+
+// Verification is how ledgers are verified.
+type Verification struct {
+	Generation int   // of the state and the log: when it is another one, nothing was compared
+	rate       int64 // bytes a second; 0: no bound
+	// strict: a ledger whose checksum says nothing about what is left of it is wrong, unless its entries were just fetched.
+	strict bool
+}
+
+// VerifySome compares the running checksums of some ledgers with the entries that are here. It returns how many are wrong: their
+// entries are to be fetched.
+func (f *Filler) VerifySome(ctx context.Context, state *groupstate.State, ids []ledger.ID, how Verification) (wrong int) {
+	sums := summing{filler: f, from: grouplog.RecordReader{Store: f.Store}, rate: how.rate, began: time.Now(), of: map[ledger.ID]*summed{}}
+	for _, id := range ids {
+		st, ok := state.Machine.State(id)
+		switch {
+		case ok && st.Last != ledger.NoEntry && st.Summed == st.Last:
+			sums.of[id] = &summed{}
+		case ok && st.Last != ledger.NoEntry && how.strict && f.Quarantine.mismatch(id, 1): // entries were discarded that the checksum covers
+			if !f.repairLedger(state, id, st.Last) {
+				wrong++
+			}
+		default:
+			f.Quarantine.clear(id)
+		}
+	}
+	sums.run(ctx, state)
+	for id, s := range sums.of {
+		if ctx.Err() != nil || f.Generation() != how.Generation {
+			break
+		}
+		if !f.judgeSum(state, id, s) {
+			wrong++
+		}
+	}
+	return wrong
+}
+
+// judgeSum says what follows from the entries of a ledger that are here. False: they are to be fetched.
+func (f *Filler) judgeSum(state *groupstate.State, id ledger.ID, s *summed) bool {
+	st, _ := state.Machine.State(id)
+	switch err := s.err; {
+	case errors.Is(err, journal.ErrNotFound):
+		if f.gone(id, st.Last) || f.Missing.Load() > 0 { // deleted or cut meanwhile, or not here yet
+			return true
+		}
+		return f.repairLedger(state, id, st.Last) // a state that was wrong has given them up
+	case errors.Is(err, fault.ErrDamaged):
+		f.IndexDamaged(err)
+		return true
+	case errors.Is(err, journal.ErrCorrupt):
+		f.Log.Error("a ledger cannot be checked", "group", f.ID, "ledger", id, "error", err)
+		return false
+	case err == nil && s.sum == st.Checksum:
+		f.Quarantine.clear(id)
+		return true
+	}
+	f.Log.Error("entries are not those that the group has agreed on", "group", f.ID, "ledger", id,
+		"checksum", fmt.Sprintf("%016x", s.sum), "agreed", fmt.Sprintf("%016x", st.Checksum), "error", s.err)
+	return f.refetch(state, id, st.Last)
+}
+
+// summing computes the running checksums of ledgers. It reads in log order, because one record may hold a thousand ledgers.
+type summing struct {
+	filler *Filler
+	from   grouplog.RecordReader
+	rate   int64 // bytes a second; 0: no bound
+	began  time.Time
+	of     map[ledger.ID]*summed
+}
+
+// summed is what was found of a ledger.
+type summed struct {
+	sum uint64
+	err error // why there is no sum
+}
+
+func (s *summing) run(ctx context.Context, state *groupstate.State) {
+	var all []runindex.LedgerRun
+	for id, out := range s.of {
+		last, _ := state.Last(id)
+		from := len(all)
+		err := state.Runs(id, last, func(r runindex.Run) error {
+			if len(s.of) == 1 { // perhaps a large one: its places are not gathered
+				return s.add(ctx, out, r)
+			}
+			all = append(all, runindex.LedgerRun{Ledger: id, Run: r})
+			return ctx.Err()
+		})
+		if !slices.IsSortedFunc(all[from:], runindex.CompareByRecord) { // an index that was made anew may name an append that came too early
+			s.addAll(ctx, all[from:])
+			all = all[:from]
+		}
+		out.err = cmp.Or(out.err, err)
+	}
+	runindex.SortByRecord(all)
+	s.addAll(ctx, all)
+}
+
+func (s *summing) addAll(ctx context.Context, needs []runindex.LedgerRun) {
+	for _, n := range needs {
+		if ctx.Err() != nil {
+			return
+		}
+		_ = s.add(ctx, s.of[n.Ledger], n.Run) // is kept there
+	}
+}
+
+// add goes on with a ledger. A record that is damaged is to be fetched, and the others are looked at, too: all are fetched at
+// once. After any other error there is nothing to add to.
+func (s *summing) add(ctx context.Context, to *summed, r runindex.Run) error {
+	damaged := errors.Is(to.err, journal.ErrCorrupt)
+	if to.err != nil && !damaged {
+		return to.err
+	}
+	body, err := s.from.Body(r)
+	for errors.Is(err, vfs.ErrTooManyOpen) && lifetime.Pause(ctx, fillPoll) == nil { // that says nothing about the entries
+		body, err = s.from.Body(r)
+	}
+	if errors.Is(err, journal.ErrCorrupt) {
+		s.filler.Repair(r.Index)
+		to.err = err
+		return ctx.Err()
+	}
+	if err == nil {
+		err = r.Check(body)
+	}
+	if err == nil {
+		to.sum, err = ledger.Sum(to.sum, r.First, body)
+	}
+	if err != nil {
+		if !damaged {
+			to.err = err
+		}
+		return err
+	}
+	if s.rate <= 0 {
+		return ctx.Err()
+	}
+	return lifetime.Pause(ctx, time.Duration(float64(s.from.Read)/float64(s.rate)*float64(time.Second))-time.Since(s.began))
+}

@@ -1,0 +1,176 @@
+package mend
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/grouplog"
+	"geminga/pkg/bookie/peers"
+	"geminga/pkg/bookie/runindex"
+	"geminga/pkg/journal"
+	"geminga/pkg/lifetime"
+	"geminga/rpc/bookiepb"
+)
+
+// fetch asks a peer for some records and hands out what it has, checked. It returns what the peer had applied when it lacked some.
+func (f *Filler) fetch(ctx context.Context, peer string, want []runindex.Record, take func(*runindex.Record, journal.Kept) error) (applied uint64, err error) {
+	ls := f.Node.Transport.Links
+	req := &bookiepb.FetchRequest{Group: uint32(f.ID), ClusterId: ls.Self.ClusterID}
+	for i := range want {
+		r := &bookiepb.FetchRecord{Index: want[i].Index}
+		for _, n := range want[i].Runs {
+			r.Offsets, r.Lengths = append(r.Offsets, n.Run.Offset), append(r.Lengths, n.Run.Length)
+		}
+		req.Records = append(req.Records, r)
+	}
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	defer cancel()
+	stream, err := peers.OpenStream(ctx, ls, peer, bookiepb.RaftClient.Fetch, req)
+	for i := 0; i < len(want) && err == nil; i++ {
+		var m *bookiepb.FetchResponse
+		if m, err = stream.Recv(); err != nil {
+			break
+		}
+		if m.GetMissing() {
+			applied = max(applied, m.GetApplied())
+			continue
+		}
+		k, bad := want[i].Kept(m.GetData())
+		if bad != nil {
+			f.Log.Error("a peer sent damaged entries", "peer", peer, "group", f.ID, "error", bad)
+			continue
+		}
+		err = take(&want[i], k)
+	}
+	if errors.Is(err, io.EOF) {
+		err = fmt.Errorf("%s did not answer for all records", peer)
+	}
+	return applied, err
+}
+
+// Serve reads a record for another replica. It returns an error, not "missing", while it cannot tell, as for a record beyond the
+// applied index: when all peers say "missing", the last replica that has it may be removed.
+func (f *Filler) Serve(r *bookiepb.FetchRecord) (*bookiepb.FetchResponse, error) {
+	out := &bookiepb.FetchResponse{}
+	if applied := f.FSM.Applied.Load(); r.GetIndex() > applied {
+		return nil, status.Errorf(codes.Unavailable, "group %d has applied %d here, not %d", f.ID, applied, r.GetIndex())
+	}
+	if len(r.GetLengths()) != len(r.GetOffsets()) || f.Quarantine.all.Load() {
+		return f.lacking(), nil
+	}
+	from := grouplog.RecordReader{Store: f.Store}
+	for i, off := range r.GetOffsets() {
+		b, err := from.Body(runindex.Run{Index: r.GetIndex(), Offset: off, Length: r.GetLengths()[i]})
+		if err != nil && !fault.IsLost(err) { // no descriptor to read it with, perhaps
+			return nil, status.Errorf(codes.Unavailable, "record %d of group %d cannot be read now: %s", r.GetIndex(), f.ID, err)
+		}
+		if err != nil {
+			if errors.Is(err, journal.ErrCorrupt) {
+				f.Repair(r.GetIndex())
+			}
+			return f.lacking(), nil
+		}
+		out.Data = append(out.Data, b...)
+	}
+	return out, nil
+}
+
+// lacking is the answer for what is not here.
+func (f *Filler) lacking() *bookiepb.FetchResponse {
+	return &bookiepb.FetchResponse{Missing: true, Applied: f.FSM.Applied.Load()}
+}
+
+// fetchAll asks one peer for everything, at a bounded rate, and returns what it did not have. Some questions are under way
+// at once: each waits for the peer's disk, the network, and this disk's sync, which takes long while others write.
+func (f *Filler) fetchAll(ctx context.Context, peer string, lacks []runindex.Record) ([]runindex.Record, error) {
+	var (
+		wg   sync.WaitGroup
+		mu   sync.Mutex // of left and errs
+		left []runindex.Record
+		errs []error
+		next time.Time
+	)
+	room := make(chan struct{}, fetchParallel)
+	failed := func() bool {
+		mu.Lock()
+		defer mu.Unlock()
+		return len(errs) > 0
+	}
+	for len(lacks) > 0 && !failed() && lifetime.Pause(ctx, time.Until(next)) == nil {
+		select {
+		case room <- struct{}{}:
+		case <-ctx.Done():
+			continue
+		}
+		some, size := f.question(lacks)
+		lacks = lacks[len(some):]
+		next = time.Now().Add(time.Duration(float64(size) / float64(f.Opts.BackfillBytesPerSecond) * float64(time.Second)))
+		wg.Go(func() {
+			kept, err := f.fetchSome(ctx, peer, some)
+			mu.Lock()
+			defer mu.Unlock()
+			for i := range some {
+				if _, ok := kept[some[i].Index]; !ok {
+					left = append(left, some[i])
+				}
+			}
+			if err != nil {
+				errs = append(errs, err)
+			}
+			<-room
+		})
+	}
+	wg.Wait()
+	left = append(left, lacks...)
+	slices.SortFunc(left, func(a, b runindex.Record) int { return cmp.Compare(a.Index, b.Index) })
+	return left, errors.Join(append(errs, ctx.Err())...)
+}
+
+// question is what is asked for at once, and its bytes.
+func (f *Filler) question(lacks []runindex.Record) ([]runindex.Record, int64) {
+	most := min(fetchBatch, f.Opts.BackfillBytesPerSecond)
+	n, size := 0, int64(0)
+	for n < len(lacks) && n < fetchRecords && (n == 0 || size+lacks[n].Bytes() <= most) {
+		size += lacks[n].Bytes()
+		n++
+	}
+	return lacks[:n], size
+}
+
+// fetchSome asks one question and keeps what comes. It returns the indexes that are here now.
+func (f *Filler) fetchSome(ctx context.Context, peer string, want []runindex.Record) (map[uint64]struct{}, error) {
+	if f.Reserve.Released.Load() {
+		return nil, fmt.Errorf("%w: what is left is for the next start", journal.ErrNoSpace)
+	}
+	var list []journal.Kept
+	applied, err := f.fetch(ctx, peer, want, func(_ *runindex.Record, k journal.Kept) error {
+		list = append(list, k)
+		return nil
+	})
+	if kerr := f.Store.Group.Keep(list); kerr != nil {
+		return nil, errors.Join(err, kerr)
+	}
+	here, bytes := map[uint64]struct{}{}, 0
+	f.mu.Lock()
+	f.ahead = max(f.ahead, applied)
+	for i := range list {
+		here[list[i].Index] = struct{}{}
+		delete(f.damaged, list[i].Index)
+		bytes += len(list[i].Data)
+	}
+	f.mu.Unlock()
+	f.Missing.Add(-int64(len(list)))
+	f.bytes.Add(-int64(bytes))
+	f.Metrics.Fetched(len(list), bytes)
+	return here, err
+}

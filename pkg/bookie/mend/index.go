@@ -1,0 +1,107 @@
+package mend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/groupstate"
+	"geminga/pkg/bookie/runindex"
+	"geminga/pkg/lifetime"
+	"geminga/pkg/vfs"
+)
+
+// ScrubIndex compares the checksums of the layers that the index has now.
+func (f *Filler) ScrubIndex(ctx context.Context, rate int64) error {
+	var buf []byte
+	for _, l := range f.FSM.Layers() {
+		for number := range l.Dir {
+			b, err := l.Read(number, buf)
+			if err != nil {
+				return err
+			}
+			buf = b[:0]
+			if err := lifetime.Pause(ctx, time.Duration(float64(len(b))/float64(rate)*float64(time.Second))); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// IndexDamaged has an unreadable index rebuilt, from the journal or else from peers. Its readable parts stay in service.
+func (f *Filler) IndexDamaged(err error) {
+	if !errors.Is(err, fault.ErrDamaged) {
+		f.Log.Error("the index of a group cannot be read", "group", f.ID, "error", err)
+		return
+	}
+	if !f.badIndex.Swap(true) {
+		f.Log.Error("the index of a group is damaged; it is made anew from the journal", "group", f.ID, "error", err)
+		f.Signal()
+	}
+}
+
+// UnreadTries is how often reindexing waits for a disk that does not read before it turns to peers. Without it, a short failure of
+// the whole disk would rebuild every replica of the bookie.
+const UnreadTries = 6
+
+// reindexIfDamaged mends the index if it was found damaged; after an error it is tried again.
+func (f *Filler) reindexIfDamaged(ctx context.Context) error {
+	if !f.badIndex.Swap(false) {
+		return nil
+	}
+	err := f.MendIndex(ctx)
+	if err != nil {
+		f.badIndex.Store(true)
+	}
+	return err
+}
+
+// MendIndex rebuilds unreadable layers. If entries stay unlocated and there are peers, it fails the replica, which is rebuilt.
+func (f *Filler) MendIndex(ctx context.Context) error {
+	state := f.FSM.View()
+	old := state.Index.Layers
+	layers, from := slices.Clone(old), len(old)
+	for i, l := range old {
+		if err := l.Verify(); err == nil {
+			continue
+		}
+		whole, err := l.Salvaged()
+		if err != nil {
+			return err
+		}
+		layers[i], from = whole, min(from, i)
+	}
+	if from == len(old) { // the damage is in a snapshot, or in what only a snapshot names: the next is whole
+		return f.Replica.Snapshot(ctx)
+	}
+	state.Index = &runindex.Index{Layers: layers, Tail: state.Index.Tail}
+	patient := len(f.others()) == 0 || f.unread.Load() < UnreadTries
+	r := &groupstate.Reindexer{Group: f.Store.Group, State: state, From: from, Body: f.Store.Body, Patient: patient}
+	lost, err := r.Run(ctx)
+	if errors.Is(err, vfs.ErrUnreadable) {
+		f.unread.Add(1)
+	} else {
+		f.unread.Store(0)
+	}
+	switch {
+	case err != nil:
+		return err
+	case lost > 0 && len(f.others()) > 0:
+		err := fmt.Errorf("%w: index: %d entries are not found in the journal", fault.ErrDamaged, lost)
+		f.Node.Health.Fail(err)
+		return err
+	case !f.FSM.ReplaceLayers(state.Generation, old, state.Index.Layers, from):
+		f.badIndex.Store(true) // it has another state, or other layers, by now: again
+		f.Signal()
+		return nil
+	}
+	f.Log.Info("made the index of a group anew from the journal", "group", f.ID, "lost", lost)
+	if err := f.Replica.Snapshot(ctx); err != nil {
+		f.Log.Warn("no snapshot of a mended index could be taken", "group", f.ID, "error", err)
+	}
+	return nil
+}

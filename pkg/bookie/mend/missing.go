@@ -1,0 +1,166 @@
+package mend
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"geminga/pkg/bookie/groupstate"
+	"geminga/pkg/bookie/runindex"
+	"geminga/pkg/journal"
+	"geminga/pkg/ledger"
+)
+
+// Lacks computes what the index names and the journal does not hold whole, ascending by index, and what the index does not
+// name. More says that it is not all: a new replica lacks everything. In memory are a bit for each record, and what it returns.
+func (f *Filler) Lacks() (_ []runindex.Record, more bool, _ *groupstate.Coverage, _ error) {
+	state := f.FSM.View()
+	damaged := f.DamagedRecords()
+	here, alone, named := runindex.IndexSet{}, len(f.others()) == 0, groupstate.NewCoverage()
+	f.Store.Group.Held(func(h journal.Held) bool {
+		if _, known := damaged[h.Index]; !known && !h.Damaged || h.InLog && (!known || !alone) {
+			here.Add(h.Index)
+		}
+		return true
+	})
+	missing := lacking{most: f.Opts.FillRuns + f.unavailable} // or what nobody has would be all that is ever looked at
+	err := state.Each(0, func(id ledger.ID, r runindex.Run) error {
+		named.Visit(id, r)
+		delete(damaged, r.Index)
+		if !here.Has(r.Index) {
+			missing.add(runindex.LedgerRun{Ledger: id, Run: r})
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, false, nil, err
+	}
+	named.End(state.Machine)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for index := range damaged {
+		if index <= state.Applied {
+			delete(f.damaged, index) // no ledger needs it any more
+		}
+	}
+	return runindex.ByRecord(missing.needs), missing.below != 0, named, nil
+}
+
+// lacking gathers what is lacking of the lowest records, about most runs and less than twice as many.
+type lacking struct {
+	most  int
+	needs []runindex.LedgerRun
+	below uint64 // not 0: records from here on are left out
+}
+
+func (l *lacking) add(n runindex.LedgerRun) {
+	if l.below != 0 && n.Run.Index >= l.below {
+		return
+	}
+	l.needs = append(l.needs, n)
+	if len(l.needs) < 2*l.most {
+		return
+	}
+	runindex.SortByRecord(l.needs)
+	end := l.most
+	for ; end < len(l.needs) && l.needs[end].Run.Index == l.needs[end-1].Run.Index; end++ { // a record is fetched as a whole
+	}
+	if end < len(l.needs) {
+		l.below = l.needs[end].Run.Index
+		l.needs = l.needs[:end]
+	}
+}
+
+func runsIn(lacks []runindex.Record) (n int) {
+	for i := range lacks {
+		n += len(lacks[i].Runs)
+	}
+	return n
+}
+
+// lostNamed is how many stretches of lost entries are named one by one.
+const lostNamed = 8
+
+// lostEntries puts into words which entries are unreadable here, and were not found with any other replica. Nil: there are
+// none.
+func lostEntries(lacks []runindex.Record, unnamed *groupstate.Coverage) *string {
+	lost := map[ledger.ID][]groupstate.EntryRange{}
+	for id, gaps := range unnamed.Gaps {
+		lost[id] = slices.Clone(gaps)
+	}
+	for i := range lacks {
+		for _, n := range lacks[i].Runs {
+			lost[n.Ledger] = append(lost[n.Ledger], groupstate.EntryRange{First: n.Run.First, Last: n.Run.End()})
+		}
+	}
+	type part struct {
+		id ledger.ID
+		groupstate.EntryRange
+	}
+	var all []part
+	entries := int64(0)
+	for id, list := range lost {
+		for _, s := range list {
+			all = append(all, part{id, s})
+			entries += int64(s.Last - s.First + 1)
+		}
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	slices.SortFunc(all, func(a, b part) int { return cmp.Or(cmp.Compare(a.id, b.id), cmp.Compare(a.First, b.First)) })
+	var names []string
+	for _, p := range all[:min(len(all), lostNamed)] {
+		names = append(names, fmt.Sprintf("%d:%d-%d", p.id, p.First, p.Last))
+	}
+	if len(all) > lostNamed {
+		names = append(names, "…")
+	}
+	out := fmt.Sprintf("%d entries cannot be read, and no other replica has them: %s", entries, strings.Join(names, ", "))
+	return &out
+}
+
+// loss is what is lost, as far as is known.
+type loss struct {
+	what  string
+	since time.Time // all others have said so
+}
+
+// now is the loss as it was found just now; nil: there is none.
+func (l *loss) now(what *string) *loss {
+	switch {
+	case what == nil:
+		return nil
+	case l != nil && l.what == *what:
+		return l
+	}
+	return &loss{*what, time.Now()}
+}
+
+// anew restarts the clock of a loss, because a peer could not be asked.
+func (l *loss) anew() *loss {
+	if l == nil {
+		return nil
+	}
+	return &loss{l.what, time.Now()}
+}
+
+// AwaitsLost reports whether entries that no replica has may be there yet. The disk of the last one that has them may read nothing for a
+// while, and that replica may be on its way out: it forgets them when the others do not wait for them any more.
+func (f *Filler) AwaitsLost() bool {
+	l := f.Lost.Load()
+	return l != nil && time.Since(l.since) < f.Opts.LostAfter
+}
+
+// Unreadable says what of a replica cannot be read, as far as it is known and nobody else can help; empty: nothing.
+func (f *Filler) Unreadable() string {
+	if l := f.Lost.Load(); l != nil {
+		return l.what
+	}
+	if f.badIndex.Load() && len(f.others()) == 0 {
+		return "the index is damaged"
+	}
+	return ""
+}

@@ -1,0 +1,316 @@
+package mend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/grouplog"
+	"geminga/pkg/bookie/groupstate"
+	"geminga/pkg/bookie/meters"
+	"geminga/pkg/bookie/peers"
+	"geminga/pkg/bookie/placement"
+	"geminga/pkg/bookie/raftnode"
+	"geminga/pkg/bookie/settings"
+	"geminga/pkg/journal"
+	"geminga/pkg/ledger"
+	"geminga/pkg/lifetime"
+	"geminga/pkg/metadata"
+	"geminga/pkg/vfs"
+	"geminga/rpc/bookiepb"
+)
+
+// RepairRetry is how long to wait before a repair that failed is tried again.
+const RepairRetry = 2 * time.Second
+
+// Rebuild mends a replica whose log or snapshot cannot be read: the replica has stopped, and starts again from a fresh
+// snapshot of the group's leader.
+//
+//	stopped ──▶ leader: snapshot ≥ own last index ──▶ durable here ──▶ damaged log cleared ──▶ opened, fetches its entries
+//
+// The snapshot holds every committed entry that this replica acknowledged, and reaches at least its last index, for which the
+// leader still counts it. Term and vote are kept. If the journal may have lost those too, the replica starts in a term above that
+// of all other members. Each must answer, because it may have voted for any of them.
+type Rebuild struct {
+	Opts    *settings.Options
+	Journal *journal.Journal
+	Links   *peers.Links
+	Metrics *meters.Metrics
+	Log     *slog.Logger
+
+	Info             metadata.GroupInfo
+	Members          func() []string // of the group, now: those that it had when the replica was damaged may all have left
+	Ask              func(ctx context.Context, id string) (*bookiepb.StatusResponse, error)
+	FirstUnusedGroup ledger.GroupID // see replica.Set
+	// Differed: it was stopped because its state was another than the majority's, so its own snapshots are good for nothing.
+	Differed bool
+	// unsure: its log may have other entries than its snapshot names.
+	unsure bool
+	// Unread: it was stopped because the disk did not read, which may be over.
+	Unread bool
+}
+
+// Run tries until it is done, or ctx ends. Alone in its group, nobody can help with what is not here.
+func (r *Rebuild) Run(ctx context.Context) error {
+	if r.resetIfNew(ctx, r.Journal.Group(uint32(r.Info.ID))) {
+		return nil
+	}
+	peers := r.peers()
+	r.Differed = r.Differed || grouplog.HasWrongState(r.Journal.Group(uint32(r.Info.ID)))
+	var err error
+	if !r.Differed {
+		var done bool
+		done, err = r.fromJournal(ctx, len(peers) == 0)
+		if done {
+			return nil
+		}
+		if err != nil {
+			r.Log.Error("an index could not be made anew from the journal", "group", r.Info.ID, "error", err)
+		}
+	}
+	if len(peers) == 0 {
+		return errors.Join(fmt.Errorf("%w: group %d: %w", fault.ErrDamaged, r.Info.ID, fault.ErrNoOtherReplica), err)
+	}
+	for {
+		var errs []error
+		for _, id := range r.peers() {
+			err := r.from(ctx, id)
+			if err == nil {
+				return nil
+			}
+			errs = append(errs, fmt.Errorf("%s: %w", id, err))
+		}
+		r.Log.Warn("a damaged replica is not repaired yet; it is tried again", "group", r.Info.ID, "error", errors.Join(errs...))
+		if err := lifetime.Pause(ctx, RepairRetry); err != nil {
+			return err
+		}
+		if r.Unread && r.Journal.Group(uint32(r.Info.ID)).Damaged() == nil {
+			return nil // it is opened as it is: where most replicas wait here for their leader, there is none
+		}
+	}
+}
+
+func (r *Rebuild) peers() []string {
+	var out []string
+	for _, id := range r.Members() {
+		if id != r.Links.Self.BookieID {
+			out = append(out, id)
+		}
+	}
+	return out
+}
+
+// from mends the replica with the help of one peer, which has to lead the group.
+func (r *Rebuild) from(ctx context.Context, peer string) error {
+	jg := r.Journal.Group(uint32(r.Info.ID))
+	snaps, err := groupstate.OpenSnapshotStore(r.Opts.FS, groupstate.SnapshotDir(r.Opts.DataDir, r.Info.ID), r.Log)
+	if err != nil {
+		return err
+	}
+	s := grouplog.NewStore(jg, 1, snaps, func() uint64 { return 0 })
+	before, _ := snaps.Newest()
+	least := max(jg.LastIndex(), before.Index)
+	for _, d := range snaps.Damaged {
+		least = max(least, d.Index)
+	}
+	term := uint64(0)
+	_, stable := jg.GetStable([]byte(raftnode.TermKey))
+	// A replica with data has a term, unless an earlier rebuild was interrupted.
+	trusted := stable == nil || errors.Is(stable, journal.ErrNotFound) && least == 0
+	if !trusted {
+		if term, err = r.termAbove(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.quarantineIfUnsure(jg, snaps); err != nil {
+		return err
+	}
+	got, err := r.FetchSnapshot(ctx, peer, least, snaps)
+	if err != nil {
+		return err
+	}
+	if r.Differed {
+		err = snaps.Forget(got)
+	}
+	if err != nil {
+		return err
+	}
+	if trusted {
+		err = s.Clear(min(before.Index, jg.LastIndex()))
+	} else {
+		term, err = max(term, got.Term), jg.Reset(before.Index)
+	}
+	if err == nil {
+		err = r.adopt(s, term)
+	}
+	if err != nil {
+		return err
+	}
+	r.Metrics.Repaired()
+	r.Log.Info("replica of group begins again with a snapshot of the leader", "group", r.Info.ID, "leader", peer, "index", got.Index)
+	return nil
+}
+
+// quarantineIfUnsure finds out whether the log may have other entries than the snapshot names: what was never committed is kept with the rest, as it may
+// be nowhere else, but not handed out before it is summed. That is written down before the log goes, of which it could be learnt.
+func (r *Rebuild) quarantineIfUnsure(jg *journal.Group, snaps *groupstate.SnapshotStore) error {
+	newest, ok := snaps.Newest()
+	if _, err := jg.GetStable([]byte(raftnode.TermKey)); ok && errors.Is(err, journal.ErrNotFound) {
+		r.unsure = true // an earlier repair was cut short, and what it knew of this is forgotten
+	}
+	if first := jg.FirstIndex(); first == 0 || first > newest.Index || r.unsure {
+		return nil
+	}
+	same, err := grouplog.Covers(jg, snaps)
+	if err != nil || same {
+		return err
+	}
+	// A group that has lost records takes no stable values until its log is cleared: see adopt.
+	if err := (grouplog.Quarantined{All: true}).Write(jg); err != nil && !errors.Is(err, journal.ErrCorrupt) {
+		return err
+	}
+	r.unsure = true
+	return nil
+}
+
+// adopt makes the new state the replica's, and quarantines all entries if the old state or log may differ. The quarantine is
+// written before the new term (0: keep the old), so a replica with a term always has it.
+func (r *Rebuild) adopt(s grouplog.Store, term uint64) error {
+	if r.Differed || r.unsure {
+		if err := (grouplog.Quarantined{All: true}).Write(s.Group); err != nil {
+			return err
+		}
+	}
+	if term > 0 {
+		if err := s.SetUint64([]byte(raftnode.TermKey), term); err != nil {
+			return err
+		}
+	}
+	if err := grouplog.MarkWrongState(s.Group, false); err != nil {
+		return err
+	}
+	return s.Set([]byte(grouplog.BootstrapKey), []byte{1})
+}
+
+// termAbove returns a term in which no vote of this replica can still count. A bookie whose replica does not run counts no votes,
+// and is not waited for: two of five may be damaged at once.
+func (r *Rebuild) termAbove(ctx context.Context) (uint64, error) {
+	highest := uint64(0)
+	for _, id := range r.peers() {
+		status, err := r.Ask(ctx, id)
+		if err != nil {
+			return 0, err
+		}
+		highest = max(highest, placement.GroupStatus(status, r.Info.ID).GetTerm())
+	}
+	return highest + 1, nil
+}
+
+// FetchSnapshot asks a peer for a snapshot of at least an index, and puts it into a store.
+func (r *Rebuild) FetchSnapshot(ctx context.Context, peer string, least uint64, to *groupstate.SnapshotStore) (raft.SnapshotMeta, error) {
+	var none raft.SnapshotMeta
+	ls := r.Links
+	ctx, cancel := context.WithTimeout(ctx, snapshotTimeout)
+	defer cancel()
+	stream, err := peers.OpenStream(ctx, ls, peer, bookiepb.RaftClient.Snapshot, &bookiepb.SnapshotRequest{
+		Group: uint32(r.Info.ID), ClusterId: ls.Self.ClusterID, Index: least,
+	})
+	if err != nil {
+		return none, err
+	}
+	first, err := stream.Recv()
+	if err != nil {
+		return none, err
+	}
+	head, err := raftnode.SnapshotHeadFromPB(first.GetHead())
+	if err != nil {
+		return none, err
+	}
+	if head.LastLogIndex < least {
+		return none, fmt.Errorf("%s sent a snapshot of index %d, not %d", peer, head.LastLogIndex, least)
+	}
+	sink, err := to.Create(head.SnapshotVersion, head.LastLogIndex, head.LastLogTerm,
+		raft.DecodeConfiguration(head.Configuration), head.ConfigurationIndex, nil)
+	if err != nil {
+		return none, err
+	}
+	n, err := io.Copy(sink, raftnode.ReadChunks(first, stream.Recv))
+	if err == nil && n != head.Size {
+		err = fmt.Errorf("%s sent %d bytes of a snapshot of %d", peer, n, head.Size)
+	}
+	if err != nil {
+		return none, errors.Join(err, sink.Cancel())
+	}
+	return raft.SnapshotMeta{ID: sink.ID(), Index: head.LastLogIndex, Term: head.LastLogTerm}, sink.Close()
+}
+
+// snapshotTimeout is how long a leader may take to make a snapshot and to send it.
+const snapshotTimeout = 10 * time.Minute
+
+// fromJournal mends a replica whose newest snapshot names layers that cannot be read: see groupstate.Reindexer. False: something else
+// is wrong, or what is lacking may be had from another replica.
+func (r *Rebuild) fromJournal(ctx context.Context, alone bool) (bool, error) {
+	snaps, err := groupstate.OpenSnapshotStore(r.Opts.FS, groupstate.SnapshotDir(r.Opts.DataDir, r.Info.ID), r.Log)
+	if err != nil || len(snaps.Damaged) == 0 {
+		return false, err
+	}
+	jg := r.Journal.Group(uint32(r.Info.ID))
+	newest, _ := snaps.Newest()
+	var unread error
+	for i := range snaps.Damaged {
+		m := snaps.Damaged[i]
+		if m.Index < newest.Index {
+			break
+		}
+		state, from, err := snaps.Salvage(&m)
+		if errors.Is(err, fault.ErrDamaged) { // the snapshot itself is damaged
+			if errors.Is(err, vfs.ErrUnreadable) {
+				unread = err
+			}
+			continue
+		}
+		if err != nil {
+			return false, err
+		}
+		s := grouplog.NewStore(jg, 1, snaps, func() uint64 { return 0 })
+		lost, err := (&groupstate.Reindexer{Group: jg, State: state, From: from, Body: s.Body, Patient: alone}).Run(ctx)
+		if err != nil || lost > 0 && !alone {
+			return false, err
+		}
+		state.Whole = state.Whole && lost == 0
+		sink, err := snaps.Create(m.Version, m.Index, m.Term, m.Configuration, m.ConfigurationIndex, nil)
+		if err == nil {
+			err = state.Persist(sink)
+		}
+		if err == nil {
+			r.Metrics.Repaired()
+			r.Log.Info("replica of group begins again with an index made from the journal", "group", r.Info.ID, "index", m.Index, "lost", lost)
+		}
+		return err == nil, err
+	}
+	return false, unread
+}
+
+// resetIfNew lets a replica begin that waits for nobody, since there was nothing to lose. False: it may have lost something.
+func (r *Rebuild) resetIfNew(ctx context.Context, jg *journal.Group) bool {
+	if r.FirstUnusedGroup == 0 || r.Info.ID < r.FirstUnusedGroup {
+		return false
+	}
+	for jg.Damaged() != nil && jg.LastIndex() == 0 {
+		err := jg.Reset(0)
+		if err == nil {
+			return true
+		}
+		r.Log.Warn("a replica of a new group cannot begin yet; it is tried again", "group", r.Info.ID, "error", err)
+		if lifetime.Pause(ctx, RepairRetry) != nil {
+			return false
+		}
+	}
+	return false
+}

@@ -1,0 +1,308 @@
+package metagroup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"go.etcd.io/bbolt"
+
+	"geminga/pkg/bookie/datadir"
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/peers"
+	"geminga/pkg/bookie/placement"
+	"geminga/pkg/bookie/raftnode"
+	"geminga/pkg/bookie/settings"
+	"geminga/pkg/ledger"
+	"geminga/pkg/metadata"
+)
+
+// Group is a replica of the metadata group. Its log and stable store are in bbolt: small, rare, long-lived
+// records. It has a file of its own, on the real disk, because bbolt does its own I/O.
+type Group struct {
+	raftnode.Node
+	FSM      *FSM
+	Bolt     Log
+	opts     *settings.Options
+	reserve  *datadir.Reserve
+	Verifier *verifier
+	Joining  atomic.Bool   // it abstains from elections until Joined
+	turns    chan struct{} // one for each commit that raft has
+}
+
+// Deps is what a replica of the metadata group is opened with.
+type Deps struct {
+	Opts    *settings.Options
+	Links   *peers.Links
+	Reserve *datadir.Reserve
+	Joining bool // it may be empty, and abstains from elections
+	OnReady func(leading bool)
+	Failed  func(error)
+}
+
+const (
+	BoltFile      = "raft.db"
+	RaftSnapshots = "snapshots" // directory, named by the library
+	keepSnapshots = 2
+	// leastBoltDeadline is how long a write may take in any case, see boltDeadline.
+	leastBoltDeadline = 5 * time.Second
+	// BoltLockWait is how long to wait for the file's lock, which another process may be giving up just now.
+	BoltLockWait = time.Second
+	// MaxCommits is how many commits raft has at a time: some times as many as it stores together.
+	MaxCommits = 64
+)
+
+// boltDeadline is how long a write may take before the process ends. It grows with the journal's, for slow disks.
+func boltDeadline(o *settings.Options) time.Duration {
+	return max(leastBoltDeadline, o.Journal.WriteTimeout)
+}
+
+// OpenBolt opens the log. NoFreelistSync and the map freelist keep a commit small after a burst has grown the file;
+// NoSync is never set, or a member would forget what it acknowledged.
+func OpenBolt(dir string) (Log, error) {
+	options := *bbolt.DefaultOptions
+	options.Timeout = BoltLockWait
+	options.NoFreelistSync = true
+	options.FreelistType = bbolt.FreelistMapType
+	return OpenLog(dir, &options)
+}
+
+// Bootstrap makes the first state of a member. It is called by Init only.
+func Bootstrap(dir string, c *datadir.Cluster) (err error) {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	s, err := OpenBolt(dir)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	ids := make([]string, len(c.Metadata))
+	for i, m := range c.Metadata {
+		ids[i] = m.ID
+	}
+	conf := raft.DefaultConfig()
+	conf.LocalID = raft.ServerID(c.BookieID)
+	_, t := raft.NewInmemTransport(raft.ServerAddress(c.BookieID)) // only asked to encode addresses
+	return raft.BootstrapCluster(conf, s, s, raft.NewInmemSnapshotStore(), t, raftnode.ConfigurationOf(ids))
+}
+
+// Open opens a member's replica.
+func Open(d Deps) (_ *Group, err error) {
+	o, links, spare, log := d.Opts, d.Links, d.Reserve, d.Links.Log
+	bolt, err := OpenBolt(o.MetadataDir)
+	if fault.BoltNoSpace(err) && spare.Release() {
+		bolt, err = OpenBolt(o.MetadataDir)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, bolt.Close())
+		}
+	}()
+	files, err := raft.NewFileSnapshotStoreWithLogger(o.MetadataDir, keepSnapshots, raftnode.NewRaftLogger(log))
+	if err != nil {
+		return nil, fmt.Errorf("metadata snapshots: %w", err)
+	}
+	snapshots := metaSnapshots{files, o.MetadataDir, bolt}
+	if err := mayOpen(bolt, snapshots, d.Joining); err != nil {
+		return nil, fmt.Errorf("in %s: %w", o.MetadataDir, err)
+	}
+	if err := raftnode.HealLog(bolt, snapshots, log); err != nil {
+		return nil, fmt.Errorf("metadata group: %w", err)
+	}
+	g := &Group{Bolt: bolt, opts: o, reserve: spare, turns: make(chan struct{}, MaxCommits)}
+	g.Joining.Store(d.Joining)
+	g.Health = fault.NewHealth(d.Failed)
+	g.Book, g.Log, g.Wait, g.Stop = links.Book, log, o.ApplyTimeout, make(chan struct{})
+	g.FSM = newMetaFSM(g.Health, o.WatchBuffer)
+	g.Verifier = newVerifier(g.Node.Verify)
+	timeout, conf := g.timeout(), o.Raft
+	conf.PreferredTimeout = min(conf.PreferredTimeout, conf.MetadataTimeout) // which a newcomer gets later: see raftnode.raftConfig
+	err = g.Start(links, conf, raftnode.Options{
+		ID: ledger.MetadataGroup, Timeout: timeout, FSM: g.FSM,
+		Store:     &raftnode.GuardedStore{Store: raftnode.WithDeadline(raftnode.WithReserve(bolt, spare), boltDeadline(o)), Health: g.Health, Stop: g.Stop},
+		Snapshots: &raftnode.LockedSnapshots{SnapshotStore: snapshots, Log: bolt, Diverged: g.Health.Fail},
+		Every:     o.Raft.SnapshotEvery, Trailing: o.Raft.TrailingLogs,
+		OnReady: func(leading bool) {
+			if !leading {
+				g.FSM.cut() // the watches here would miss what the next leader commits
+			}
+			d.OnReady(leading)
+		},
+		Abstains: d.Joining,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("metadata group: %w", err)
+	}
+	return g, nil
+}
+
+// mayOpen refuses a replica that is empty and must not be: it has forgotten what it voted for and acknowledged.
+func mayOpen(bolt raft.LogStore, snapshots raft.SnapshotStore, joining bool) error {
+	last, err := bolt.LastIndex()
+	if err != nil || last > 0 || joining {
+		return err
+	}
+	if all, err := snapshots.List(); err != nil || len(all) > 0 {
+		return err
+	}
+	return fmt.Errorf("%w: the metadata log is gone", fault.ErrDamaged)
+}
+
+// timeout is the one for elections.
+func (g *Group) timeout() time.Duration {
+	if g.Joining.Load() {
+		return raftnode.NeverCampaign
+	}
+	return g.opts.Raft.MetadataTimeout
+}
+
+// Joined lets the replica take part in elections.
+func (g *Group) Joined() {
+	g.Joining.Store(false)
+	g.Transport.Abstains.Store(false)
+	if err := g.ReloadConfig(func(c *raft.ReloadableConfig) { c.HeartbeatTimeout, c.ElectionTimeout = g.timeout(), g.timeout() }); err != nil {
+		g.Log.Error("cannot change the timeouts of the metadata group", "error", err)
+	}
+}
+
+// Behind reports whether a member has yet to apply what the group had committed when it came, as replica.Replica.behind does.
+func (g *Group) Behind() bool {
+	goal := g.Transport.CatchUpTo.Load()
+	return !g.Leads() && !g.Joining.Load() && (goal == 0 || g.Raft.AppliedIndex() < goal) && !g.reserve.Released.Load()
+}
+
+// Record returns the group's own record as applied here, nil while there is none.
+func (g *Group) Record() *metadata.GroupInfo {
+	it, _ := g.FSM.Get(metadata.GroupKey(ledger.MetadataGroup))
+	info, err := placement.GroupRecord(it)
+	if err != nil {
+		return nil
+	}
+	return &info
+}
+
+// turn limits the commits that raft holds. When a broker dies thousands come at once, time out and come again; raft cannot cancel
+// any, and would work only for callers that are gone.
+func (g *Group) turn(ctx context.Context) error {
+	timer := time.NewTimer(g.opts.QueueTimeout)
+	defer timer.Stop()
+	select {
+	case g.turns <- struct{}{}:
+		return nil
+	case <-timer.C:
+	case <-g.Stop:
+	case <-ctx.Done():
+	}
+	return fmt.Errorf("%w: too many commits of metadata wait", ledger.ErrOverloaded)
+}
+
+// Commit proposes a transaction. The error is ErrNotLeader when nothing was done, ErrUnknown when it may be.
+func (g *Group) Commit(ctx context.Context, txn *metadata.Txn) (metadata.Outcome, error) {
+	if err := txn.Validate(); err != nil {
+		return metadata.Outcome{}, err
+	}
+	b := txn.Encode()
+	if len(b) > g.opts.MaxCommandBytes {
+		return metadata.Outcome{}, fmt.Errorf("%w: %d bytes, at most %d", metadata.ErrTooLarge, len(b), g.opts.MaxCommandBytes)
+	}
+	if !g.IsReady() {
+		return metadata.Outcome{}, ledger.ErrNotLeader
+	}
+	if g.reserve.Exhausted() {
+		return metadata.Outcome{}, fmt.Errorf("%w: the disk of the metadata is full", ledger.ErrOverloaded)
+	}
+	if err := g.turn(ctx); err != nil {
+		return metadata.Outcome{}, err
+	}
+	type answer struct {
+		out metadata.Outcome
+		ok  bool
+		err error
+	}
+	done := make(chan answer, 1)
+	go func() { // not waited for: raft may drop a future when it stops
+		defer func() { <-g.turns }()
+		f := g.Raft.Apply(b, g.Wait)
+		err := f.Error()
+		out, ok := f.Response().(metadata.Outcome)
+		done <- answer{out, ok, err}
+	}()
+	timer := time.NewTimer(g.Wait)
+	defer timer.Stop()
+	select {
+	case a := <-done:
+		err := fault.Outcome(a.err)
+		if errors.Is(err, ledger.ErrReadOnly) {
+			err = ledger.ErrNotLeader // the disk is full: raft has done nothing, and steps down
+		}
+		if err != nil {
+			return metadata.Outcome{}, err
+		}
+		if !a.ok {
+			return metadata.Outcome{}, ledger.ErrUnknown
+		}
+		return a.out, nil
+	case <-timer.C:
+	case <-g.Stop:
+	case <-ctx.Done():
+	}
+	return metadata.Outcome{}, ledger.ErrUnknown
+}
+
+// Close ends the watches, stops raft and closes the log.
+func (g *Group) Close(ctx context.Context) error {
+	g.FSM.cut()
+	g.Node.Close(ctx)
+	g.Verifier.close()
+	return g.Bolt.Close()
+}
+
+// Pending counts the commits that raft holds.
+func (g *Group) Pending() int { return len(g.turns) }
+
+// Below lists the items below a prefix, by key.
+func (g *Group) Below(prefix string) map[string]metadata.Item {
+	out := map[string]metadata.Item{}
+	for after, more := "", true; more; {
+		var items []metadata.Item
+		items, more = g.FSM.List(prefix, after, ListPage)
+		for _, it := range items {
+			out[it.Key] = it
+			after = it.Key
+		}
+	}
+	return out
+}
+
+// Put writes a record that must have this version now.
+func (g *Group) Put(ctx context.Context, key string, version int64, record any) error {
+	value, err := json.Marshal(record)
+	if err != nil {
+		return err
+	}
+	txn := metadata.Txn{}.If(key, version).Then(metadata.Put(key, value))
+	out, err := g.Commit(ctx, &txn)
+	return errors.Join(err, out.Err)
+}
+
+// Remove removes what Open makes. The directory itself may be a volume.
+func Remove(dir string) error {
+	err := os.Remove(filepath.Join(dir, BoltFile))
+	if os.IsNotExist(err) {
+		err = nil
+	}
+	return errors.Join(err, os.RemoveAll(filepath.Join(dir, RaftSnapshots)))
+}
+
+// ListPage is the most items of one List answer.
+const ListPage = 10_000

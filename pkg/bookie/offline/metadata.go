@@ -1,0 +1,247 @@
+package offline
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc64"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"go.etcd.io/bbolt"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/metagroup"
+	"geminga/pkg/bookie/raftnode"
+	"geminga/pkg/ledger"
+	"geminga/pkg/metadata"
+)
+
+// offlineMeta is the metadata group's replica of a bookie that does not run.
+type offlineMeta struct {
+	dir     string
+	log     metagroup.Log
+	entries []metagroup.IndexRange // the indexes in the log, ascending
+	err     error                  // why even the file cannot be opened
+}
+
+// openOfflineMeta opens the log. It cannot be opened through vfs: bbolt does its own I/O.
+func openOfflineMeta(dir string) (*offlineMeta, error) {
+	m := &offlineMeta{dir: dir}
+	options := *bbolt.DefaultOptions
+	options.Timeout, options.ReadOnly = metagroup.BoltLockWait, true
+	path := filepath.Join(dir, metagroup.BoltFile)
+	info, err := os.Stat(path)
+	if err == nil && info.Size() == 0 { // bbolt would begin a new one
+		err = fmt.Errorf("%w: the metadata log is empty", fault.ErrDamaged)
+	}
+	if err == nil {
+		m.log, err = metagroup.OpenLog(dir, &options)
+	}
+	if err == nil {
+		m.entries, err = metagroup.ReadBoltTree(path)
+	}
+	switch {
+	case errors.Is(err, bbolt.ErrTimeout): //nolint:staticcheck // it is the value that the library returns
+		return nil, fmt.Errorf("%s is in use by another process; stop the bookie first: %w", path, err)
+	case errors.Is(err, os.ErrPermission):
+		return nil, fmt.Errorf("metadata log: %w", err)
+	case err != nil:
+		m.err = err
+	}
+	return m, nil
+}
+
+func (m *offlineMeta) close() error { return m.log.Close() }
+
+// group describes the replica.
+func (m *offlineMeta) group() Group {
+	g := Group{Group: ledger.MetadataGroup, Kind: "metadata"}
+	err := m.err
+	if err == nil {
+		err = m.bounds(&g)
+	}
+	g.Damage = text(err)
+	return g
+}
+
+func (m *offlineMeta) bounds(g *Group) (err error) {
+	if g.Term, err = m.log.GetUint64([]byte(raftnode.TermKey)); err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
+		return err
+	}
+	if n := len(m.entries); n > 0 {
+		g.First, g.Last = m.entries[0].First, m.entries[n-1].Last
+	}
+	for i := range m.each {
+		var log raft.Log
+		if m.log.GetLog(i, &log) != nil {
+			g.Unreadable++
+			continue
+		}
+		g.Bytes += int64(len(log.Data))
+		g.LastTerm = log.Term
+	}
+	return nil
+}
+
+// each visits the indexes of the log. What lies between the first and the last is not all there when damage made one of
+// them another.
+func (m *offlineMeta) each(visit func(index uint64) bool) {
+	for _, r := range m.entries {
+		for i := r.First; ; i++ {
+			if !visit(i) {
+				return
+			}
+			if i == r.Last {
+				break
+			}
+		}
+	}
+}
+
+// verify decodes all of the log and of the snapshots.
+func (m *offlineMeta) verify(r *VerifyReport) error {
+	bad := func(file string, index uint64, format string, args ...any) {
+		r.Damage = append(r.Damage, Damage{File: filepath.Join("metadata", file), Index: index, Reason: fmt.Sprintf(format, args...)})
+	}
+	if m.err != nil {
+		bad(metagroup.BoltFile, 0, "%v", m.err)
+	} else {
+		m.verifyLog(r, bad)
+	}
+	covered, err := m.verifySnapshots(r, bad)
+	if err != nil {
+		return err
+	}
+	next := covered + 1
+	for _, there := range m.entries {
+		if there.First > next {
+			bad(metagroup.BoltFile, next, "entries %d to %d are missing, and in no snapshot", next, there.First-1)
+		}
+		next = max(next, there.Last+1)
+	}
+	return nil
+}
+
+// verifySnapshots checks all snapshots that were finished, and returns up to where the newest that is whole covers the log:
+// a member that was sent a snapshot has none of the entries before its end that it did not have already.
+func (m *offlineMeta) verifySnapshots(r *VerifyReport, bad func(string, uint64, string, ...any)) (covered uint64, err error) {
+	names, err := m.snapshots()
+	for _, name := range names {
+		r.Snapshots++
+		_, index, err := readMetaSnapshot(filepath.Join(m.dir, name))
+		if errors.Is(err, fault.ErrDamaged) {
+			bad(name, 0, "%v", err)
+		} else if err != nil {
+			return 0, err
+		}
+		covered = max(covered, index)
+	}
+	return covered, err
+}
+
+// snapshots names the directories of those that were finished.
+func (m *offlineMeta) snapshots() (names []string, err error) {
+	found, err := os.ReadDir(filepath.Join(m.dir, metagroup.RaftSnapshots))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	for _, d := range found {
+		if d.IsDir() && !strings.HasSuffix(d.Name(), ".tmp") {
+			names = append(names, filepath.Join(metagroup.RaftSnapshots, d.Name()))
+		}
+	}
+	return names, nil
+}
+
+// machine returns the metadata as if all of the log were committed.
+func (m *offlineMeta) machine() (*metadata.Machine, error) {
+	names, err := m.snapshots()
+	if err = errors.Join(m.err, err); err != nil {
+		return nil, err
+	}
+	out, covered := metadata.NewMachine(), uint64(0)
+	for _, name := range names {
+		found, index, err := readMetaSnapshot(filepath.Join(m.dir, name))
+		if err == nil && index > covered {
+			out, covered = found, index
+		} else if err != nil && !errors.Is(err, fault.ErrDamaged) {
+			return nil, err
+		}
+	}
+	for i := range m.each {
+		var log raft.Log
+		if i <= covered {
+			continue
+		}
+		if err := m.log.GetLog(i, &log); err != nil {
+			return nil, fmt.Errorf("%w: metadata log: entry %d: %w", fault.ErrDamaged, i, err)
+		}
+		if log.Type != raft.LogCommand {
+			continue
+		}
+		txn, err := metadata.DecodeTxn(log.Data)
+		if err != nil {
+			return nil, fmt.Errorf("%w: metadata log: entry %d: %w", fault.ErrDamaged, i, err)
+		}
+		out.Apply(txn)
+	}
+	return out, nil
+}
+
+func (m *offlineMeta) verifyLog(r *VerifyReport, bad func(string, uint64, string, ...any)) {
+	for i := range m.each {
+		var log raft.Log
+		r.Metadata++
+		err := m.log.GetLog(i, &log)
+		switch {
+		case err != nil:
+			bad(metagroup.BoltFile, i, "cannot be decoded: %v", err)
+		case log.Type == raft.LogCommand:
+			if _, err := metadata.DecodeTxn(log.Data); err != nil {
+				bad(metagroup.BoltFile, i, "%v", err)
+			}
+		}
+	}
+}
+
+// readMetaSnapshot reads a directory that raft.FileSnapshotStore made. The store itself cannot be asked: it writes when it
+// is opened. It returns the last index that is in it, too. Damage is fault.ErrDamaged.
+func readMetaSnapshot(dir string) (m *metadata.Machine, index uint64, err error) {
+	about, err := os.ReadFile(filepath.Join(dir, "meta.json"))
+	if err != nil {
+		return nil, 0, missing(err)
+	}
+	var meta struct {
+		raft.SnapshotMeta
+		CRC []byte
+	}
+	if err := json.Unmarshal(about, &meta); err != nil {
+		return nil, 0, fmt.Errorf("%w: meta.json: %w", fault.ErrDamaged, err)
+	}
+	state, err := os.ReadFile(filepath.Join(dir, "state.bin"))
+	if err != nil {
+		return nil, 0, missing(err)
+	}
+	sum := crc64.New(crc64.MakeTable(crc64.ECMA))
+	_, _ = sum.Write(state) // never fails
+	if !bytes.Equal(sum.Sum(nil), meta.CRC) {
+		return nil, 0, fmt.Errorf("%w: checksum of state.bin", fault.ErrDamaged)
+	}
+	m = metadata.NewMachine()
+	if err := m.Restore(state); err != nil {
+		return nil, 0, fmt.Errorf("%w: %w", fault.ErrDamaged, err)
+	}
+	return m, meta.Index, nil
+}
+
+func missing(err error) error {
+	if errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("%w: %w", fault.ErrDamaged, err)
+	}
+	return err
+}

@@ -1,0 +1,314 @@
+package offline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"geminga/pkg/bookie/datadir"
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/grouplog"
+	"geminga/pkg/bookie/groupstate"
+	"geminga/pkg/bookie/raftnode"
+	"geminga/pkg/bookie/settings"
+	"geminga/pkg/journal"
+	"geminga/pkg/ledger"
+	"geminga/pkg/vfs"
+)
+
+// Dir is the data directory of a bookie that does not run, opened for looking: nothing in it changes, and no
+// process can serve it meanwhile. It is what the tools of bookied stand on. One goroutine uses it at a time.
+//
+//	Open ── lock, shared ── cluster.json
+//	     │
+//	     ├── journal.Reader: every byte once ──▶ damage of records ──┐
+//	     │        └── each intact record ──▶ damage of entries ──────┤──▶ Verify
+//	     ├── raft.db, snapshots of the metadata group ───────────────┘
+//	     │
+//	     └── newest snapshot and log of a group ──▶ fsm, as when a bookie starts ──▶ Ledgers, Dump
+//
+// The disk does not say which entries are committed: raft learns that from a majority. Ledgers and Dump apply the whole log, so
+// another leader may still replace its newest entries when the bookie starts.
+type Dir struct {
+	opts    Options
+	cluster *datadir.Cluster
+	lock    io.Closer
+	Journal *journal.Reader
+	meta    *offlineMeta // nil when not a member of the metadata group
+	entries EntryCheck
+	applied map[ledger.GroupID]*Applied
+}
+
+// Options say where the data is.
+type Options struct {
+	DataDir     string // made by Init
+	JournalDir  string // default DataDir/journal
+	MetadataDir string // default DataDir/metadata, always on the real disk
+	FS          vfs.FS // of cluster.json and the journal; default the real disk
+
+	locked bool // the caller has locked the directory
+}
+
+func (o *Options) ensureDefaults() {
+	if o.FS == nil {
+		o.FS = vfs.Disk{}
+	}
+	settings.SetDefault(&o.JournalDir, filepath.Join(o.DataDir, "journal"))
+	settings.SetDefault(&o.MetadataDir, filepath.Join(o.DataDir, "metadata"))
+}
+
+// Group describes a replica of a group.
+type Group struct {
+	Group      ledger.GroupID `json:"group"`
+	Kind       string         `json:"kind"`  // ledgers or metadata
+	First      uint64         `json:"first"` // index of the first entry of the log, 0 when it is empty
+	Last       uint64         `json:"last"`
+	Term       uint64         `json:"term"`       // that the replica has voted in or heard of
+	LastTerm   uint64         `json:"lastTerm"`   // of the last entry; 0 when it cannot be read
+	Bytes      int64          `json:"bytes"`      // of the log's records
+	Unreadable int            `json:"unreadable"` // entries of the log
+	Damage     string         `json:"damage"`     // why the replica would not run, empty when it is whole
+}
+
+// offlinePatience is how long to ask a disk, in all, for what it does not give back: a loss is accepted for good.
+const offlinePatience = 10 * time.Second
+
+// Open opens the data directory of a bookie that does not run, and reads all of its journal. The error is about
+// what could not be read, a bookie that runs included; damage is what Verify returns.
+func Open(ctx context.Context, o Options) (*Dir, error) {
+	o.ensureDefaults()
+	o.FS = vfs.NewReadOnly(o.FS)
+	d := &Dir{opts: o, applied: map[ledger.GroupID]*Applied{}}
+	if err := d.open(ctx); err != nil {
+		return nil, errors.Join(err, d.Close())
+	}
+	return d, nil
+}
+
+func (d *Dir) open(ctx context.Context) (err error) {
+	o := &d.opts
+	d.cluster, err = datadir.ReadCluster(o.FS, o.DataDir)
+	if errors.Is(err, fault.ErrNotInitialized) {
+		return fmt.Errorf("%s is no data directory of a bookie, or has lost its %s", o.DataDir, datadir.ClusterFile)
+	}
+	if err != nil {
+		return err
+	}
+	if !o.locked {
+		if d.lock, err = o.FS.Lock(filepath.Join(o.DataDir, datadir.LockFile)); err != nil {
+			return inUse(o.DataDir, err)
+		}
+	}
+	if err := d.ownJournal(); err != nil {
+		return err
+	}
+	d.Journal, err = journal.OpenReader(ctx, journal.ReadOptions{
+		Dir: o.JournalDir, FS: o.FS, ReadPatience: offlinePatience, Visit: d.entries.Visit, VisitKept: d.entries.VisitKept,
+	})
+	if err == nil && len(d.Journal.Segments()) == 0 {
+		err = fs.ErrNotExist // of any segment, as where a disk is not mounted
+	}
+	if errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("no journal in %s: the bookie never ran, or its journal is elsewhere: %w", o.JournalDir, err)
+	}
+	if err != nil {
+		return inUse(o.JournalDir, err)
+	}
+	held, err := datadir.HoldsMetadata(o.FS, o.DataDir, d.cluster)
+	if err == nil && held {
+		d.meta, err = openOfflineMeta(o.MetadataDir)
+	}
+	return err
+}
+
+// ownJournal refuses a journal that belongs to another directory, as the bookie would.
+func (d *Dir) ownJournal() error {
+	mark, _, err := datadir.ReadMark(d.opts.FS, d.opts.DataDir)
+	if err != nil {
+		return err
+	}
+	id, _, err := journal.Exists(d.opts.FS, d.opts.JournalDir)
+	if err == nil {
+		err = mark.Belongs(id)
+	}
+	if err != nil {
+		return fmt.Errorf("journal in %s: %w", d.opts.JournalDir, err)
+	}
+	return nil
+}
+
+func inUse(dir string, err error) error {
+	if errors.Is(err, vfs.ErrLocked) {
+		return fmt.Errorf("%s is in use by another process; stop the bookie first: %w", dir, err)
+	}
+	return fmt.Errorf("cannot read %s: %w", dir, err)
+}
+
+// Close lets go of the directory.
+func (d *Dir) Close() error {
+	var errs []error
+	if d.meta != nil {
+		errs = append(errs, d.meta.close())
+	}
+	if d.Journal != nil {
+		errs = append(errs, d.Journal.Close())
+	}
+	if d.lock != nil {
+		errs = append(errs, d.lock.Close())
+	}
+	return errors.Join(errs...)
+}
+
+// Segments describes the files of the journal.
+func (d *Dir) Segments() []journal.SegmentInfo { return d.Journal.Segments() }
+
+// Groups describes the replicas, the metadata group's first.
+func (d *Dir) Groups() []Group {
+	var out []Group
+	if d.meta != nil {
+		out = append(out, d.meta.group())
+	}
+	for _, g := range d.Journal.Groups() {
+		info := Group{
+			Group: ledger.GroupID(g.ID), Kind: "ledgers", First: g.First, Last: g.Last, LastTerm: g.LastTerm, Bytes: g.Bytes,
+			Unreadable: g.Unreadable, Damage: text(g.Damage),
+		}
+		term, err := uint64Value(d.Journal.GetStable(g.ID, []byte(raftnode.TermKey)))
+		if info.Term = term; err != nil && info.Damage == "" {
+			info.Damage = fmt.Sprintf("its term: %v", err)
+		}
+		out = append(out, info)
+	}
+	return out
+}
+
+// uint64Value decodes a stable value as grouplog.Store.GetUint64 does.
+func uint64Value(b []byte, err error) (uint64, error) {
+	if errors.Is(err, journal.ErrNotFound) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	return grouplog.DecodeUint64(raftnode.TermKey, b)
+}
+
+func text(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
+}
+
+// Applied is a group's log applied to an empty machine, as if all of it were committed.
+type Applied struct {
+	Group ledger.GroupID
+	Index uint64 // of the last entry that was applied
+	Err   error  // why not all of the log was applied; nil: all was
+
+	fsm *groupstate.FSM
+}
+
+// apply restores the newest snapshot of a group and replays its log behind it. It stops at the first entry that cannot be
+// read: what follows depends on it.
+func (d *Dir) apply(ctx context.Context, g journal.GroupInfo) (*Applied, error) {
+	id := ledger.GroupID(g.ID)
+	if a := d.applied[id]; a != nil {
+		return a, nil
+	}
+	a := &Applied{Group: id, Err: g.Damage, fsm: groupstate.NewFSM(fault.NewHealth(nil))}
+	if err := d.restore(a); err != nil {
+		return nil, err
+	}
+	if gap := d.gap(g, a.Index); gap != "" {
+		a.Err = errors.Join(errors.New(gap), g.Damage)
+	}
+	for i := max(g.First, a.Index+1); i <= g.Last && g.First > 0; i++ {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		var rec journal.Record
+		err := d.Journal.Get(g.ID, i, &rec)
+		if errors.Is(err, journal.ErrCorrupt) {
+			a.Err = err
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		a.fsm.Apply(&raft.Log{Index: rec.Index, Term: rec.Term, Type: raft.LogType(rec.Type), Data: rec.Data})
+		a.Index = i
+	}
+	d.applied[id] = a
+	return a, nil
+}
+
+// gap says what is missing between the newest snapshot of a group, 0 if there is none, and its log. It is empty when nothing is.
+func (d *Dir) gap(g journal.GroupInfo, snapshot uint64) string {
+	if g.First > snapshot+1 {
+		return fmt.Sprintf("the log begins at %d, the newest snapshot ends at %d: what was between is not here", g.First, snapshot)
+	}
+	if _, err := d.Journal.GetStable(g.ID, []byte(grouplog.BootstrapKey)); err == nil && g.Last == 0 && snapshot == 0 {
+		return "the log is empty, and there is no snapshot: all that the group had is not here"
+	}
+	return ""
+}
+
+// restore begins with the newest snapshot that is whole, if there is one.
+func (d *Dir) restore(a *Applied) error {
+	snaps, err := d.snapshots(a.Group)
+	if err != nil {
+		return err
+	}
+	newest, ok := snaps.Newest()
+	if !ok {
+		return nil
+	}
+	_, r, err := snaps.Open(newest.ID)
+	if err != nil {
+		return err
+	}
+	a.Index = newest.Index
+	return a.fsm.Restore(r)
+}
+
+// snapshots reads the snapshots of a group; there need not be any.
+func (d *Dir) snapshots(id ledger.GroupID) (*groupstate.SnapshotStore, error) {
+	s, err := groupstate.ReadSnapshotStore(d.opts.FS, groupstate.SnapshotDir(d.opts.DataDir, id))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, fmt.Errorf("snapshots of group %d: %w", id, err)
+	}
+	return s, nil
+}
+
+// Ledger is a ledger as the log of its group makes it.
+type Ledger struct {
+	ID ledger.ID
+	ledger.State
+	Applied *Applied // how far the log of its group could be applied
+}
+
+// Ledgers returns the ledgers of all groups, by group and id. A group whose log could not be applied to the end may have
+// more, and these may have changed since.
+func (d *Dir) Ledgers(ctx context.Context) ([]Ledger, []*Applied, error) {
+	var out []Ledger
+	var groups []*Applied
+	for _, g := range d.Journal.Groups() {
+		a, err := d.apply(ctx, g)
+		if err != nil {
+			return nil, nil, err
+		}
+		groups = append(groups, a)
+		for id, st := range a.fsm.Machine.Ledgers() {
+			out = append(out, Ledger{ID: id, State: st, Applied: a})
+		}
+	}
+	return out, groups, nil
+}

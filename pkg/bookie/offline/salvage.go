@@ -1,0 +1,299 @@
+package offline
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/raft"
+
+	"geminga/pkg/bookie/datadir"
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/grouplog"
+	"geminga/pkg/bookie/groupstate"
+	"geminga/pkg/bookie/raftnode"
+	"geminga/pkg/journal"
+	"geminga/pkg/ledger"
+	"geminga/pkg/metadata"
+)
+
+// Why a group is not salvaged.
+var (
+	// ErrNotStuck: the group's log has lost nothing, or nothing that its newest snapshot does not cover.
+	ErrNotStuck = errors.New("its log is not what keeps the group from starting, if anything does")
+	// ErrOthersHelp: the group has other replicas, which may have what this one has lost.
+	ErrOthersHelp = errors.New("the group has other replicas")
+	// ErrNothingLeft: there is nothing that the group could begin with.
+	ErrNothingLeft = errors.New("nothing is left to begin with")
+)
+
+// Salvage is what is left of a group that has one replica only, when records of its log are lost: the state that comes of the others.
+//
+//	log       … 40 ┊ 41 to 44 are lost ┊ 45 … 90
+//	ledger 7  0 … 30        (31 … 36)    37 … 80     ends at 30: what does not follow is no use
+//	ledger 8  0 … 12                     13 … 50     is whole
+//
+// AcceptLoss makes that state the group's. If other replicas turn up at the next start, grouplog.CheckSalvaged discards it.
+type Salvage struct {
+	Group   ledger.GroupID    `json:"group"`
+	Damage  string            `json:"damage"`
+	Records []LostRecords     `json:"lostRecords"` // of the log; there may have been more at its end
+	Ledgers []SalvagedLedger  `json:"ledgers"`
+	Entries []Damage          `json:"lostEntries"` // that ledgers had before: their places are known, and nothing is there
+	fsm     *groupstate.FSM   // the state
+	end     raft.SnapshotMeta // of the log: Index, Term and Configuration
+	term    uint64            // that the replica has voted in or heard of, as far as it is known
+}
+
+// LostRecords are neighbours in the log of a group.
+type LostRecords struct {
+	First uint64 `json:"first"`
+	Last  uint64 `json:"last"`
+}
+
+// SalvagedLedger says up to where a ledger is left.
+type SalvagedLedger struct {
+	Ledger ledger.ID      `json:"ledger"`
+	Last   ledger.EntryID `json:"last"`
+	Had    ledger.EntryID `json:"had"` // the last entry that the log tells of: what is after Last is lost
+}
+
+// Salvage shows what AcceptLoss would leave of a group, and changes nothing on disk. Later calls of d show that state too.
+func (d *Dir) Salvage(ctx context.Context, id ledger.GroupID) (*Salvage, error) {
+	snaps, err := d.snapshots(id)
+	if err != nil {
+		return nil, err
+	}
+	newest, _ := snaps.Newest()
+	g, err := d.stuck(id, newest.Index)
+	if err != nil {
+		return nil, err
+	}
+	s := &Salvage{Group: id, Damage: text(g.Damage), Records: []LostRecords{}, Ledgers: []SalvagedLedger{}, Entries: []Damage{}}
+	d.Journal.Accept(g.ID)
+	a := &Applied{Group: id, fsm: groupstate.NewFSM(fault.NewHealth(nil))}
+	if err := d.restore(a); err != nil {
+		return nil, err
+	}
+	if max(a.Index, g.Last) == 0 || g.First > a.Index+1 && len(snaps.Damaged) > 0 {
+		return nil, fmt.Errorf("%w: group %d: its snapshots are damaged or gone, and its log does not say what was in them", ErrNothingLeft, id)
+	}
+	s.fsm, s.end = a.fsm, newest
+	if s.term, err = uint64Value(d.Journal.GetStable(g.ID, []byte(raftnode.TermKey))); err != nil {
+		return nil, err
+	}
+	had, err := d.replayLeft(ctx, g, s)
+	if err != nil {
+		return nil, err
+	}
+	if err := d.alone(s); err != nil {
+		return nil, err
+	}
+	for l, st := range s.fsm.Machine.Ledgers() {
+		if _, more := had[l]; !more {
+			had[l] = st.Last
+		}
+		s.Ledgers = append(s.Ledgers, SalvagedLedger{l, st.Last, max(st.Last, had[l])})
+	}
+	a.Index = s.end.Index
+	d.applied[id] = a
+	r := &VerifyReport{}
+	_, err = d.verifyIndex(ctx, *g, r)
+	s.Entries = append(s.Entries, r.Damage...)
+	return s, err
+}
+
+// stuck finds a group that is damaged beyond what its newest snapshot covers: see grouplog.CompactHoles.
+func (d *Dir) stuck(id ledger.GroupID, snapshot uint64) (*journal.GroupInfo, error) {
+	for _, g := range d.Journal.Groups() {
+		if g.ID != uint32(id) {
+			continue
+		}
+		var why *journal.CorruptError
+		if errors.As(g.Damage, &why) && (why.Index == 0 || why.Index > snapshot) {
+			return &g, nil
+		}
+		return nil, fmt.Errorf("%w: group %d", ErrNotStuck, id)
+	}
+	return nil, fmt.Errorf("there is no replica of group %d here: inspect groups lists them", id)
+}
+
+// replayLeft applies what is left of the log behind the snapshot. It returns, of ledgers that end too early now, the last entry that they had.
+func (d *Dir) replayLeft(ctx context.Context, g *journal.GroupInfo, s *Salvage) (map[ledger.ID]ledger.EntryID, error) {
+	had := map[ledger.ID]ledger.EntryID{}
+	for i := s.end.Index + 1; i <= g.Last; i++ { // the log may begin later, if it has lost what it began with
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		var rec journal.Record
+		err := d.Journal.Get(g.ID, i, &rec)
+		if err != nil && !fault.IsLost(err) {
+			return nil, err
+		}
+		log := &raft.Log{Index: i, Term: rec.Term, Type: raft.LogType(rec.Type), Data: rec.Data}
+		if err != nil {
+			s.lose(i)
+			log = &raft.Log{Index: i, Type: raft.LogNoop}
+		}
+		s.take(log, had)
+	}
+	return had, nil
+}
+
+// lose notes that a record is lost.
+func (s *Salvage) lose(index uint64) {
+	if n := len(s.Records); n > 0 && s.Records[n-1].Last == index-1 {
+		s.Records[n-1].Last = index
+		return
+	}
+	s.Records = append(s.Records, LostRecords{index, index})
+}
+
+// take applies a record, after others that are lost perhaps.
+func (s *Salvage) take(log *raft.Log, had map[ledger.ID]ledger.EntryID) {
+	s.end.Index, s.end.Term = log.Index, max(s.end.Term, log.Term)
+	if log.Type == raft.LogConfiguration {
+		s.end.Configuration, s.end.ConfigurationIndex = raft.DecodeConfiguration(log.Data), log.Index
+	}
+	after := log.Type == raft.LogCommand && len(s.Records) > 0
+	if after {
+		s.create(log.Data)
+	}
+	results, _ := s.fsm.Apply(log).([]ledger.Result)
+	if !after {
+		return
+	}
+	rest := log.Data
+	for _, res := range results {
+		c, tail, err := ledger.NextCommand(rest)
+		if err == nil && c.Op == ledger.OpAppend && errors.Is(res.Err, ledger.ErrNotNext) {
+			had[c.Ledger] = max(had[c.Ledger], c.First+ledger.EntryID(c.Count)-1)
+		}
+		rest = tail
+	}
+}
+
+// create makes the ledgers that commands append to and nobody knows. Their creation is lost, and without them their topics could not be
+// opened. One that was deleted may come back: it is found to be nobody's, and deleted again.
+func (s *Salvage) create(commands []byte) {
+	created := map[ledger.ID]bool{}
+	for rest := commands; len(rest) > 0; {
+		c, tail, err := ledger.NextCommand(rest)
+		if err != nil {
+			return
+		}
+		if _, known := s.fsm.Machine.State(c.Ledger); c.Op == ledger.OpAppend && !known && !created[c.Ledger] {
+			s.fsm.Machine.Apply(&ledger.Command{Op: ledger.OpCreate, Ledger: c.Ledger, Epoch: c.Epoch})
+		}
+		created[c.Ledger] = created[c.Ledger] || c.Op == ledger.OpCreate
+		rest = tail
+	}
+}
+
+// alone refuses a group of which others may have a replica, by its own configuration or, where the metadata are here, by its record.
+func (d *Dir) alone(s *Salvage) error {
+	self := d.cluster.Identity().BookieID
+	var others []string
+	for _, server := range s.end.Configuration.Servers {
+		others = append(others, string(server.ID))
+	}
+	if d.meta != nil {
+		m, err := d.meta.machine()
+		if err != nil {
+			return err
+		}
+		var info metadata.GroupInfo
+		if it, there := m.Get(metadata.GroupKey(s.Group)); there {
+			if err := json.Unmarshal(it.Value, &info); err != nil {
+				return fmt.Errorf("record of group %d: %w", s.Group, err)
+			}
+		}
+		others = append(others, info.Members()...)
+	}
+	slices.Sort(others)
+	others = slices.DeleteFunc(slices.Compact(others), func(id string) bool { return id == self })
+	if len(others) > 0 {
+		return fmt.Errorf("%w: start the bookies %s, and this one, and group %d is repaired", ErrOthersHelp, strings.Join(others, ", "), s.Group)
+	}
+	s.end.Configuration = raftnode.ConfigurationOf([]string{self}) // what named it first may be lost
+	return nil
+}
+
+// AcceptLoss makes what Salvage finds of a group the state that it starts with, for good. Nothing else in the directory changes.
+//
+//	snapshot of that state, twice ─▶ journal: no damage, a term above all others ─▶ the log leaves for the snapshot
+//
+// After a crash between two of these steps it can be done again, unless the group starts already.
+func AcceptLoss(ctx context.Context, o Options, id ledger.GroupID) (s *Salvage, err error) {
+	o.ensureDefaults()
+	lock, err := o.FS.Lock(filepath.Join(o.DataDir, datadir.LockFile))
+	if err != nil {
+		return nil, inUse(o.DataDir, err)
+	}
+	defer func() { err = errors.Join(err, lock.Close()) }()
+	o.locked = true
+	d, err := Open(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	s, err = d.Salvage(ctx, id)
+	size := int64(1 << 20)
+	for _, seg := range d.Segments() {
+		size = max(size, seg.Size) // so that spare files fit
+	}
+	if err = errors.Join(err, d.Close()); err != nil {
+		return nil, err
+	}
+	if err := s.persist(&o); err != nil {
+		return nil, err
+	}
+	return s, s.begin(&o, size)
+}
+
+// persist writes the state as often as snapshots are kept: the log before them is of no use, whichever gets damaged.
+func (s *Salvage) persist(o *Options) error {
+	snaps, err := groupstate.OpenSnapshotStore(o.FS, groupstate.SnapshotDir(o.DataDir, s.Group), slog.New(slog.DiscardHandler))
+	if err != nil {
+		return err
+	}
+	s.fsm.Files = snaps
+	for range groupstate.SnapshotKept {
+		state, err := s.fsm.Snapshot()
+		if err != nil {
+			return err
+		}
+		sink, err := snaps.Create(raft.SnapshotVersionMax, s.end.Index, s.end.Term, s.end.Configuration, max(s.end.ConfigurationIndex, 1), nil)
+		if err != nil {
+			return err
+		}
+		if err := state.Persist(sink); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// begin has the journal believe in what it holds of the group.
+func (s *Salvage) begin(o *Options, segmentSize int64) error {
+	value := func(v uint64) []byte { return binary.BigEndian.AppendUint64(nil, v) }
+	mark, _, err := datadir.ReadMark(o.FS, o.DataDir)
+	if err != nil {
+		return err
+	}
+	j, err := journal.Open(journal.Options{
+		Dir: o.JournalDir, FS: o.FS, SegmentSize: segmentSize, SyncData: true, ID: uint64(mark), ReadPatience: offlinePatience,
+		Accept: &journal.Acceptance{Group: uint32(s.Group), Stable: map[string][]byte{
+			raftnode.TermKey: value(max(s.term, s.end.Term) + 1), grouplog.JoinIndexKey: value(0), grouplog.BootstrapKey: {1}, grouplog.SalvagedKey: {1},
+		}},
+	})
+	if err != nil {
+		return err
+	}
+	return errors.Join(j.Group(uint32(s.Group)).CompactPrefix(s.end.Index), j.Close())
+}

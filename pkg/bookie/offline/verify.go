@@ -1,0 +1,361 @@
+package offline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/hashicorp/raft"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/groupstate"
+	"geminga/pkg/bookie/runindex"
+	"geminga/pkg/journal"
+	"geminga/pkg/ledger"
+)
+
+// Damage is a place in a data directory whose bytes are not what was written.
+type Damage struct {
+	File    string          `json:"file"`              // below the directory of its kind
+	Group   ledger.GroupID  `json:"group"`             // 0 with an empty Ledger: the damage hides whose it is, or it is the metadata group's
+	Index   uint64          `json:"index"`             // in the group's log; 0: hidden
+	Segment uint64          `json:"segment,omitempty"` // of the journal
+	Offset  int64           `json:"offset"`            // in the file
+	Ledger  *ledger.ID      `json:"ledger,omitempty"`
+	Entry   *ledger.EntryID `json:"entry,omitempty"`
+	Reason  string          `json:"reason"`
+	// Superseded: nothing needs these bytes any more, which wait for their segment to go. The group holds the record elsewhere, since it was
+	// copied or fetched, or what was in it is deleted.
+	Superseded bool `json:"superseded,omitempty"`
+}
+
+// Torn is a write that was under way when the process died. It was never answered, and goes when the bookie starts.
+type Torn struct {
+	Segment uint64 `json:"segment"`
+	Offset  int64  `json:"offset"`
+}
+
+// VerifyReport is what Verify found.
+type VerifyReport struct {
+	Clean          bool     `json:"clean"` // all damage is superseded, if there is any
+	Segments       int      `json:"segments"`
+	Batches        int      `json:"batches"`
+	Records        int      `json:"records"`      // entries of group logs, in the journal
+	Entries        int      `json:"entries"`      // of ledgers
+	Bytes          int64    `json:"bytes"`        // payload of the entries of ledgers
+	Metadata       int      `json:"metadataLogs"` // entries of the metadata group's log
+	Snapshots      int      `json:"metadataSnapshots"`
+	GroupSnapshots int      `json:"ledgerGroupSnapshots"`
+	Torn           []Torn   `json:"torn"`
+	Damage         []Damage `json:"damage"`
+}
+
+// Verify says what is damaged. Every record of the journal and every entry in it was compared with its checksum when the
+// directory was opened, those included that nothing needs any more. What is not there has no checksum: the logs and the
+// indexes of the groups say what should be.
+func (d *Dir) Verify(ctx context.Context) (*VerifyReport, error) {
+	r := &VerifyReport{
+		Entries: d.entries.Entries, Bytes: d.entries.bytes, Torn: []Torn{}, Damage: []Damage{},
+	}
+	for _, s := range d.Segments() {
+		if s.State == journal.SegmentUnused || s.State == journal.SegmentSpare {
+			continue
+		}
+		r.Segments++
+		r.Batches += s.Batches
+		r.Records += s.Entries
+		if s.TornAt > 0 {
+			r.Torn = append(r.Torn, Torn{s.Number, s.TornAt})
+		}
+	}
+	for _, c := range d.Journal.Damage() {
+		r.Damage = append(r.Damage, Damage{
+			File: SegmentFile(c.Segment), Group: ledger.GroupID(c.Group), Index: c.Index, Segment: c.Segment, Offset: c.Offset, Reason: c.Reason,
+		})
+	}
+	r.Damage = append(r.Damage, d.entries.Damage...)
+	inBytes, all := len(r.Damage), needs{}
+	for _, g := range d.Journal.Groups() {
+		r.lostRecords(&g)
+		if err := d.verifySnapshots(g, r); err != nil {
+			return nil, err
+		}
+		var err error
+		if all[ledger.GroupID(g.ID)], err = d.verifyIndex(ctx, g, r); err != nil {
+			return nil, err
+		}
+	}
+	d.supersede(r.Damage[:inBytes], all)
+	if d.meta != nil {
+		if err := d.meta.verify(r); err != nil {
+			return nil, err
+		}
+	}
+	r.Clean = !slices.ContainsFunc(r.Damage, func(d Damage) bool { return !d.Superseded })
+	return r, nil
+}
+
+// needs are the records that each group of the journal needs: those of its log, and those that its index names. Nil: that is not known,
+// or one of them is not here.
+type needs map[ledger.GroupID]runindex.IndexSet
+
+// supersede marks the damage in the journal that does no harm.
+func (d *Dir) supersede(damage []Damage, all needs) {
+	hides := d.hides(damage, all)
+	for i := range damage {
+		x := &damage[i]
+		x.Superseded = x.Index == 0 && !hides || x.Index > 0 && d.superseded(x, all)
+	}
+}
+
+// superseded says that damage is not in the record that is held under its index, or that nothing needs that one.
+func (d *Dir) superseded(x *Damage, all needs) bool {
+	need, here := all[x.Group]
+	if !here { // the group has left this bookie. The journal would make a new one
+		return true
+	}
+	p, held := d.Journal.Place(uint32(x.Group), x.Index)
+	if held && (p.Segment != x.Segment || x.Offset < p.Offset || x.Offset >= p.Offset+int64(p.Length)) {
+		return true
+	}
+	return need != nil && !need.Has(x.Index)
+}
+
+// hides reports whether damage that does not tell whose it is may have hit what is needed: not if each group has all it needs, and that can
+// be read, and a start would miss nothing.
+func (d *Dir) hides(damage []Damage, all needs) bool {
+	hurt, ended := d.hurt(damage)
+	if len(hurt) == 0 {
+		return false
+	}
+	if !ended || d.Journal.Unsure() {
+		return true
+	}
+	for id, need := range all {
+		lost := need == nil
+		d.Journal.Held(uint32(id), func(h journal.Held) bool {
+			lost = lost || need.Has(h.Index) && (h.Damaged || hurt[h.Place.Segment] && d.Journal.Check(uint32(id), h.Index) != nil)
+			return !lost
+		})
+		if lost {
+			return true
+		}
+	}
+	return false
+}
+
+// hurt returns the segments with such damage, and whether all of them have their end.
+func (d *Dir) hurt(damage []Damage) (hurt map[uint64]bool, ended bool) {
+	hurt = map[uint64]bool{}
+	for i := range damage {
+		if damage[i].Index == 0 {
+			hurt[damage[i].Segment] = true
+		}
+	}
+	n := 0
+	for _, s := range d.Segments() {
+		if hurt[s.Number] && s.Ended {
+			n++
+		}
+	}
+	return hurt, n == len(hurt)
+}
+
+// verifySnapshots compares the checksums of a group's snapshots and of the index that they name, and looks whether they
+// reach to where the log begins.
+func (d *Dir) verifySnapshots(g journal.GroupInfo, r *VerifyReport) error {
+	id := ledger.GroupID(g.ID)
+	snaps, err := d.snapshots(id)
+	if err != nil {
+		return err
+	}
+	bad := func(name string, index uint64, reason string) {
+		r.Damage = append(r.Damage, Damage{File: filepath.Join(groupstate.SnapshotsDir, fmt.Sprint(id), name), Group: id, Index: index, Reason: reason})
+	}
+	r.GroupSnapshots += len(snaps.Metas) + len(snaps.Damaged)
+	for _, m := range snaps.Damaged {
+		bad(m.ID, m.Index, snaps.Faults[m.ID].Error())
+	}
+	newest, _ := snaps.Newest()
+	if gap := d.gap(g, newest.Index); gap != "" && len(snaps.Damaged) == 0 {
+		bad("", g.First, gap)
+	}
+	seen := map[string]bool{}
+	for _, m := range snaps.Metas {
+		for _, name := range snaps.Info[m.ID].Layers {
+			if seen[name] {
+				continue
+			}
+			seen[name] = true
+			if err := snaps.VerifyLayer(name); errors.Is(err, fault.ErrDamaged) {
+				bad(name, m.Index, err.Error())
+			} else if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// lostRecords adds what is wrong with the log of a group, if no damaged bytes say it: a segment is gone, or was recycled since.
+func (r *VerifyReport) lostRecords(g *journal.GroupInfo) {
+	var why *journal.CorruptError
+	if !errors.As(g.Damage, &why) || why.Segment != 0 && slices.ContainsFunc(r.Damage, func(d Damage) bool {
+		return d.Segment == why.Segment && d.Offset == why.Offset && (d.Index == 0 || d.Group == ledger.GroupID(g.ID) && d.Index == why.Index)
+	}) {
+		return
+	}
+	r.Damage = append(r.Damage, Damage{
+		File: "journal", Group: ledger.GroupID(g.ID), Index: why.Index, Segment: why.Segment, Offset: why.Offset, Reason: why.Reason,
+	})
+}
+
+// verifyIndex looks for entries of which the index says where they are, and the journal has no record: their segment is gone,
+// or the replica was stopped before it had fetched them. It returns what the group needs.
+func (d *Dir) verifyIndex(ctx context.Context, g journal.GroupInfo, r *VerifyReport) (runindex.IndexSet, error) {
+	a, err := d.apply(ctx, g)
+	if err != nil || a.Err != nil { // behind damage there may be the deletion of a ledger
+		return nil, err
+	}
+	here, need := runindex.IndexSet{}, runindex.IndexSet{}
+	d.Journal.Held(g.ID, func(h journal.Held) bool {
+		here.Add(h.Index)
+		if h.InLog {
+			need.Add(h.Index)
+		}
+		return true
+	})
+	type gap struct {
+		ledger      ledger.ID
+		first, last ledger.EntryID
+		index       uint64
+	}
+	var gaps []gap
+	err = a.fsm.View().Each(0, func(id ledger.ID, run runindex.Run) error {
+		need.Add(run.Index)
+		n := len(gaps)
+		switch {
+		case here.Has(run.Index):
+		case n > 0 && gaps[n-1].ledger == id && gaps[n-1].last+1 == run.First:
+			gaps[n-1].last = run.End()
+		default:
+			gaps = append(gaps, gap{id, run.First, run.End(), run.Index})
+		}
+		return nil
+	})
+	for _, x := range gaps {
+		r.Damage = append(r.Damage, Damage{
+			File: "journal", Group: a.Group, Index: x.index, Ledger: &x.ledger, Entry: &x.first,
+			Reason: fmt.Sprintf("entries %d to %d are not here: a segment is gone, or they were not fetched yet", x.first, x.last),
+		})
+	}
+	switch {
+	case errors.Is(err, fault.ErrDamaged): // verifySnapshots has named the layer
+		return nil, nil
+	case len(gaps) > 0:
+		return nil, err
+	}
+	return need, err
+}
+
+// SegmentFile names a segment in reports.
+func SegmentFile(n uint64) string { return filepath.Join("journal", journal.SegmentName(n)) }
+
+// EntryCheck looks at every entry of every append command in the journal.
+type EntryCheck struct {
+	Entries int
+	bytes   int64
+	Damage  []Damage
+}
+
+// Visit checks a record that is intact in the journal. Damage in it came about earlier, on the network or in memory.
+func (c *EntryCheck) Visit(group uint32, rec *journal.Record, p journal.Place) error {
+	if raft.LogType(rec.Type) != raft.LogCommand {
+		return nil
+	}
+	d := Damage{File: SegmentFile(p.Segment), Group: ledger.GroupID(group), Index: rec.Index, Segment: p.Segment}
+	for rest := rec.Data; len(rest) > 0; {
+		d.Offset = p.DataOffset() + int64(len(rec.Data)-len(rest))
+		cmd, tail, err := ledger.NextCommand(rest)
+		if err != nil {
+			d.Reason = err.Error()
+			c.Damage = append(c.Damage, d)
+			return nil //nolint:nilerr // damage is what is looked for
+		}
+		if cmd.Op == ledger.OpAppend {
+			end := p.DataOffset() + int64(len(rec.Data)-len(tail))
+			c.body(&cmd, d, end-int64(len(cmd.Body)))
+		}
+		rest = tail
+	}
+	return nil
+}
+
+// VisitKept is called with what is left of a record, or was fetched: pieces with framed entries, one after the other.
+func (c *EntryCheck) VisitKept(group uint32, k *journal.Kept, p journal.Place) error {
+	d := Damage{File: SegmentFile(p.Segment), Group: ledger.GroupID(group), Index: k.Index, Segment: p.Segment}
+	pieces := k.Pieces
+	if len(pieces) == 0 {
+		pieces = []journal.Piece{{Length: uint32(len(k.Data))}}
+	}
+	off := p.DataOffset()
+	for data := k.Data; len(pieces) > 0; pieces = pieces[1:] {
+		body := data[:pieces[0].Length]
+		if cmd, ok := groupstate.CommandIn(body); ok {
+			body = cmd.Body
+		}
+		c.entriesOf(body, d, off+int64(pieces[0].Length)-int64(len(body)))
+		data, off = data[pieces[0].Length:], off+int64(pieces[0].Length)
+	}
+	return nil
+}
+
+// entriesOf checks the entries of a piece; off is where they begin in the segment.
+func (c *EntryCheck) entriesOf(body []byte, d Damage, off int64) {
+	for rest := body; len(rest) > 0; {
+		d.Offset = off + int64(len(body)-len(rest))
+		payload, crc, tail, ok := ledger.CutEntry(rest)
+		if !ok {
+			d.Reason = "broken frame of an entry"
+			c.Damage = append(c.Damage, d)
+			return
+		}
+		if got := ledger.Checksum(payload); got != crc {
+			d.Reason = fmt.Sprintf("checksum of the entry is %08x, expected %08x", got, crc)
+			c.Damage = append(c.Damage, d)
+		}
+		c.Entries++
+		c.bytes += int64(len(payload))
+		rest = tail
+	}
+}
+
+// body walks the entries of an append command; off is where its body begins in the segment.
+func (c *EntryCheck) body(cmd *ledger.Command, d Damage, off int64) {
+	report := func(entry ledger.EntryID, off int64, format string, args ...any) {
+		d := d
+		id := cmd.Ledger
+		d.Ledger, d.Entry, d.Offset, d.Reason = &id, &entry, off, fmt.Sprintf(format, args...)
+		c.Damage = append(c.Damage, d)
+	}
+	body := cmd.Body
+	for i := range cmd.Count {
+		entry, at := cmd.First+ledger.EntryID(i), off+int64(len(cmd.Body)-len(body))
+		payload, crc, rest, ok := ledger.CutEntry(body)
+		if !ok {
+			report(entry, at, "broken frame of an entry")
+			return
+		}
+		if got := ledger.Checksum(payload); got != crc {
+			report(entry, at, "checksum of the entry is %08x, expected %08x", got, crc)
+		}
+		c.Entries++
+		c.bytes += int64(len(payload))
+		body = rest
+	}
+	if len(body) > 0 {
+		report(cmd.First+ledger.EntryID(cmd.Count)-1, off+int64(len(cmd.Body)-len(body)), "%d bytes after the last entry of a command", len(body))
+	}
+}

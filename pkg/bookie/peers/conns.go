@@ -1,0 +1,172 @@
+package peers
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/settings"
+	"geminga/rpc/bookiepb"
+)
+
+// Conns holds one gRPC connection for each address. gRPC connects when it is first used and again when it broke.
+type Conns struct {
+	Dial   settings.Dial
+	mu     sync.Mutex
+	closed bool
+	byAddr map[string]*grpc.ClientConn
+}
+
+// NewConns returns an empty pool.
+func NewConns(dial settings.Dial) *Conns {
+	return &Conns{Dial: dial, byAddr: map[string]*grpc.ClientConn{}}
+}
+
+// Get returns the connection to an address without waiting for it.
+func (c *Conns) Get(addr string) (*grpc.ClientConn, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed {
+		return nil, fault.ErrStopped
+	}
+	if conn := c.byAddr[addr]; conn != nil {
+		return conn, nil
+	}
+	options := append(bookiepb.ClientOptions(),
+		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(c.Dial),
+		grpc.WithConnectParams(grpc.ConnectParams{
+			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 2 * time.Second},
+			MinConnectTimeout: 3 * time.Second,
+		}))
+	conn, err := grpc.NewClient("passthrough:///"+addr, options...)
+	if err != nil {
+		return nil, err
+	}
+	c.byAddr[addr] = conn
+	return conn, nil
+}
+
+// drop closes a connection, unless it is to a certain address. The next one to the same address is a new one.
+func (c *Conns) drop(conn *grpc.ClientConn, but string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for addr, known := range c.byAddr {
+		if known == conn && addr != but {
+			delete(c.byAddr, addr)
+			_ = conn.Close() // it reports only that it was closed before
+		}
+	}
+}
+
+// Close closes all connections; Get fails from then on.
+func (c *Conns) Close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.closed = true
+	for _, conn := range c.byAddr {
+		_ = conn.Close() // it reports only that it was closed before
+	}
+}
+
+// Lanes are the connections on which other bookies make their calls of Raft. They come to the same port as gRPC's. gRPC
+// shows a new connection to its credentials first, and lets go of it when told that it was for somebody else:
+//
+//	listener ─▶ gRPC ─▶ ServerHandshake ── first byte ──▶ anything else: back to gRPC
+//	                                            └───────▶ that of a lane: serve
+type Lanes struct {
+	credentials.TransportCredentials // for the rest
+	serve                            func(context.Context, net.Conn) error
+	log                              *slog.Logger
+	ctx                              context.Context
+	cancel                           context.CancelFunc
+
+	mu      sync.Mutex
+	stopped bool
+	open    map[net.Conn]struct{}
+	wg      sync.WaitGroup
+}
+
+// NewLanes returns server credentials that pass each lane to serve.
+func NewLanes(serve func(context.Context, net.Conn) error, log *slog.Logger) *Lanes {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &Lanes{
+		TransportCredentials: insecure.NewCredentials(), serve: serve, log: log, ctx: ctx, cancel: cancel, open: map[net.Conn]struct{}{},
+	}
+}
+
+// Clone implements credentials.TransportCredentials.
+func (ls *Lanes) Clone() credentials.TransportCredentials { return ls }
+
+// ServerHandshake implements credentials.TransportCredentials. gRPC calls it on a goroutine for each connection, and bounds
+// its time.
+func (ls *Lanes) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	first := make([]byte, 1)
+	if _, err := io.ReadFull(conn, first); err != nil {
+		return nil, nil, err
+	}
+	whole := &begun{Conn: conn, first: first}
+	if first[0] != bookiepb.LaneMagic[0] {
+		return ls.TransportCredentials.ServerHandshake(whole)
+	}
+	ls.start(whole)
+	return nil, nil, credentials.ErrConnDispatched
+}
+
+func (ls *Lanes) start(conn net.Conn) {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	if ls.stopped {
+		_ = conn.Close()
+		return
+	}
+	ls.open[conn] = struct{}{}
+	ls.wg.Go(func() {
+		err := ls.serve(ls.ctx, conn)
+		if !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
+			ls.log.Debug("a lane ended", "peer", conn.RemoteAddr(), "error", err)
+		}
+		_ = conn.Close()
+		ls.mu.Lock()
+		delete(ls.open, conn)
+		ls.mu.Unlock()
+	})
+}
+
+// Stop closes all and waits. It may be called again.
+func (ls *Lanes) Stop() {
+	ls.mu.Lock()
+	ls.stopped = true
+	ls.cancel()
+	for conn := range ls.open {
+		_ = conn.Close()
+	}
+	ls.mu.Unlock()
+	ls.wg.Wait()
+}
+
+// begun is a connection whose first byte was read already.
+type begun struct {
+	net.Conn
+	first []byte
+}
+
+// Read implements net.Conn.
+func (c *begun) Read(p []byte) (int, error) {
+	if len(c.first) == 0 || len(p) == 0 {
+		return c.Conn.Read(p)
+	}
+	n := copy(p, c.first)
+	c.first = c.first[n:]
+	return n, nil
+}

@@ -1,0 +1,467 @@
+package peers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"net"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	grpcmeta "google.golang.org/grpc/metadata"
+
+	"geminga/pkg/bookie/datadir"
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/ledger"
+	"geminga/pkg/lifetime"
+	"geminga/rpc/bookiepb"
+)
+
+// Links holds the connections to the other bookies for calls of Raft: two for each, made at the first call.
+type Links struct {
+	Self  datadir.Identity
+	Book  *AddressBook
+	Conns *Conns
+	Log   *slog.Logger
+	Ctx   context.Context
+	Stop  context.CancelFunc
+	wg    sync.WaitGroup
+
+	Refused logLimiter        // peers that were
+	Disks   DiskReports       // what peers say of their disks
+	Full    func() bool       // what they are told of this one
+	Lost    func(peer string) // a connection that was good broke; does not block
+
+	mu     sync.Mutex
+	byLane map[Lane]*link
+}
+
+// BulkMessage is the size from which a message travels on the bulk lane.
+const BulkMessage = 256 << 10
+
+// Lane names one of the two connections to a peer. Large calls have their own, so that a follower that catches up does not delay
+// the heartbeats and votes of other groups. Raft does not need calls in order.
+type Lane struct {
+	Peer string
+	bulk bool
+}
+
+// LaneFor chooses the connection for a call.
+func LaneFor(peer string, req *bookiepb.RaftRequest) Lane {
+	size := 0
+	for _, e := range req.GetAppendEntries().GetEntries() {
+		size += len(e.GetData()) + len(e.GetExtensions())
+	}
+	return Lane{peer, size >= BulkMessage}
+}
+
+// NewLinks returns links that connect at first use.
+func NewLinks(self datadir.Identity, book *AddressBook, conns *Conns, log *slog.Logger) *Links {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &Links{
+		Self: self, Book: book, Conns: conns, Log: log, Ctx: ctx, Stop: cancel, byLane: map[Lane]*link{},
+		Lost: func(string) {}, Full: func() bool { return false },
+	}
+}
+
+// Get returns a link, and starts it if it is new.
+func (ls *Links) Get(to Lane) *link {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	l := ls.byLane[to]
+	if l == nil {
+		l = &link{owner: ls, peer: to.Peer, out: make(chan *linkCall), pending: map[uint64]*linkCall{}}
+		ls.byLane[to] = l
+		if ls.Ctx.Err() == nil {
+			ls.wg.Go(l.run)
+		}
+	}
+	l.wanted = time.Now()
+	return l
+}
+
+// LinkPatience is for how long a peer that cannot be reached is dialled though nobody has anything to say to it. It was
+// replaced, or it leads: then its next death is noticed later (crashDetector).
+const LinkPatience = time.Hour
+
+// drop gives up a link that was neither up nor wanted for that long.
+func (ls *Links) drop(l *link, up bool) bool {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	if up {
+		l.wanted = time.Now()
+	}
+	if time.Since(l.wanted) < LinkPatience {
+		return false
+	}
+	maps.DeleteFunc(ls.byLane, func(_ Lane, other *link) bool { return other == l })
+	return true
+}
+
+// Close ends all links and waits for them.
+func (ls *Links) Close() {
+	ls.mu.Lock()
+	ls.Stop()
+	ls.mu.Unlock()
+	ls.wg.Wait()
+}
+
+// link is one lane to a peer, which carries the calls of all groups. One goroutine sends, one receives; calls are matched
+// with their answers by id.
+type link struct {
+	owner  *Links
+	peer   string
+	out    chan *linkCall
+	wanted time.Time // when it was got, or up, last; under the lock of its owner
+	up     time.Time // when the connection was made; session's own
+
+	mu      sync.Mutex
+	nextID  uint64
+	pending map[uint64]*linkCall // sent, not answered
+}
+
+// linkCall is one call on its way.
+type linkCall struct {
+	req    *bookiepb.RaftRequest
+	made   time.Time
+	answer chan *bookiepb.RaftResponse // holds one; nil: the connection broke
+}
+
+// Call sends a request and waits for its answer. While the link is down it waits for it to come back: an election
+// should not be lost because a connection was still being made.
+func (l *link) Call(req *bookiepb.RaftRequest, timeout time.Duration, closed <-chan struct{}) (*bookiepb.RaftResponse, error) {
+	req.ClusterId = l.owner.Self.ClusterID
+	c := &linkCall{req: req, made: time.Now(), answer: make(chan *bookiepb.RaftResponse, 1)}
+	timer := time.NewTimer(timeout)
+	defer timer.Stop()
+	select {
+	case l.out <- c:
+	case <-timer.C:
+		return nil, fmt.Errorf("%w: %s", fault.ErrUnavailable, l.peer)
+	case <-closed:
+		return nil, fault.ErrStopped
+	case <-l.owner.Ctx.Done():
+		return nil, fault.ErrStopped
+	}
+	select {
+	case resp := <-c.answer:
+		if resp == nil {
+			return nil, fmt.Errorf("%w: %s: connection lost", fault.ErrUnavailable, l.peer)
+		}
+		return resp, nil
+	case <-timer.C:
+		l.forget(c)
+		return nil, fmt.Errorf("%s gave no answer for %s", l.peer, timeout)
+	case <-closed:
+		l.forget(c)
+		return nil, fault.ErrStopped
+	case <-l.owner.Ctx.Done():
+		return nil, fault.ErrStopped
+	}
+}
+
+// run keeps a connection open until the bookie closes, or the peer is gone and nobody calls it any more.
+func (l *link) run() {
+	const least, most = 50 * time.Millisecond, 2 * time.Second
+	wait := least
+	for l.owner.Ctx.Err() == nil {
+		started := time.Now()
+		good, err := l.session()
+		if good {
+			l.owner.Lost(l.peer)
+		}
+		if time.Since(started) > most {
+			wait = least
+		}
+		l.owner.Log.Debug("link to bookie is down", "peer", l.peer, "error", err)
+		if l.owner.drop(l, good) {
+			return
+		}
+		_ = lifetime.Pause(l.owner.Ctx, wait) // the loop checks
+		wait = min(2*wait, most)
+	}
+}
+
+// session makes one connection and sends until it breaks. good says whether the peer had answered as it should.
+func (l *link) session() (good bool, err error) {
+	ctx, cancel := context.WithCancel(l.owner.Ctx)
+	defer cancel()
+	conn, lane, err := l.connect(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer conn.Close()
+	l.up = time.Now()
+	l.owner.Log.Debug("link to bookie is up", "peer", l.peer)
+	silence := time.AfterFunc(LaneSilence, func() { _ = conn.Close() })
+	defer silence.Stop()
+	broken := make(chan error, 1)
+	l.owner.wg.Go(func() {
+		broken <- l.receive(lane, silence)
+		_ = conn.Close() // a write that waits for room ends, too
+	})
+	defer l.dropPending()
+	ping := time.NewTicker(LanePing)
+	defer ping.Stop()
+	for {
+		select {
+		case c := <-l.out:
+			l.put(lane, c)
+		case <-ping.C:
+			lane.PutPing()
+		case err := <-broken:
+			return true, err
+		}
+		l.gather(lane)
+		if lane.Flush() != nil {
+			_ = conn.Close() // receive says why
+			return true, <-broken
+		}
+	}
+}
+
+const (
+	// LanePing is how often a bookie pings those that it has a lane to.
+	LanePing = 5 * time.Second
+	// LaneSilence is after how long without an answer to a ping the caller takes a lane for broken, and without a ping
+	// the other end.
+	LaneSilence = 20 * time.Second
+	// LaneGreeting bounds dialling and the two hellos, each.
+	LaneGreeting = bookiepb.Greeting
+	// LaneBurst is how many bytes are gathered from calls that wait before they are sent.
+	LaneBurst = 256 << 10
+)
+
+// connect makes a lane that ends with ctx.
+func (l *link) connect(ctx context.Context) (net.Conn, *bookiepb.Lane, error) {
+	addr, ok := l.owner.Book.Address(l.peer)
+	if !ok {
+		return nil, nil, fmt.Errorf("%w: address of bookie %q is not known", fault.ErrUnavailable, l.peer)
+	}
+	dialing, cancel := context.WithTimeout(ctx, LaneGreeting)
+	conn, err := l.owner.Conns.Dial(dialing, addr)
+	cancel()
+	if err != nil {
+		return nil, nil, err
+	}
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	// A listener that accepts and never answers must not hold the link: calls would wait for it one by one.
+	timer := time.AfterFunc(LaneGreeting, func() { _ = conn.Close() })
+	defer timer.Stop()
+	lane := bookiepb.NewLane(conn)
+	hello, err := lane.Call(l.owner.Self.Hello())
+	if err == nil && hello.GetError() != "" {
+		err = fmt.Errorf("%s refuses us: %s", l.peer, hello.GetError())
+	}
+	if err == nil {
+		l.owner.Book.answers(hello.GetBookieId(), addr)
+		if err = l.owner.CheckPeer(datadir.IdentityOf(hello), l.peer); err != nil {
+			l.owner.met(datadir.IdentityOf(hello), addr)
+		}
+	}
+	if err != nil {
+		_ = conn.Close()
+		return nil, nil, err
+	}
+	return conn, lane, nil
+}
+
+// met records that a known bookie answers at another's address. After all addresses change there is no metadata leader to ask.
+func (ls *Links) met(is datadir.Identity, addr string) {
+	if known, ok := ls.Book.Instance(is.BookieID); !ok || known != is.Instance || is.BookieID == ls.Self.BookieID || ls.CheckPeer(is, "") != nil {
+		return
+	}
+	if ls.Book.Moved(is.BookieID, addr) {
+		ls.Log.Info("a bookie listens at another address than before", "peer", is.BookieID, "address", addr)
+	}
+}
+
+// put queues a call; one that cannot be encoded fails alone. A call that waited for the connection loses its stale commit index,
+// because a returning follower takes the first one that it hears as the point to catch up to.
+func (l *link) put(lane *bookiepb.Lane, c *linkCall) {
+	if a := c.req.GetAppendEntries(); a != nil && c.made.Before(l.up) {
+		a.LeaderCommitIndex = 0
+	}
+	l.remember(c)
+	if err := lane.PutRequest(c.req); err != nil {
+		l.answer(c.req.Id, &bookiepb.RaftResponse{Error: err.Error()})
+	}
+}
+
+// gather adds the calls that wait already.
+func (l *link) gather(lane *bookiepb.Lane) {
+	for lane.Buffered() < LaneBurst {
+		select {
+		case c := <-l.out:
+			l.put(lane, c)
+		default:
+			return
+		}
+	}
+}
+
+func (l *link) conn() (*grpc.ClientConn, error) {
+	addr, ok := l.owner.Book.Address(l.peer)
+	if !ok {
+		return nil, fmt.Errorf("%w: address of bookie %q is not known", fault.ErrUnavailable, l.peer)
+	}
+	return l.owner.Conns.Get(addr)
+}
+
+func (l *link) receive(lane *bookiepb.Lane, silence *time.Timer) error {
+	for {
+		resp, err := lane.ReadResponse()
+		if err != nil {
+			return err
+		}
+		silence.Reset(LaneSilence)
+		if resp == nil {
+			continue // the answer to a ping
+		}
+		l.owner.Disks.heard(l.peer, resp.GetFull(), time.Now())
+		l.answer(resp.GetId(), resp)
+	}
+}
+
+func (l *link) remember(c *linkCall) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.nextID++
+	c.req.Id = l.nextID
+	l.pending[c.req.Id] = c
+}
+
+// forget drops a call that nobody waits for any more.
+func (l *link) forget(c *linkCall) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for id, p := range l.pending {
+		if p == c {
+			delete(l.pending, id)
+		}
+	}
+}
+
+func (l *link) answer(id uint64, resp *bookiepb.RaftResponse) {
+	l.mu.Lock()
+	c := l.pending[id]
+	delete(l.pending, id)
+	l.mu.Unlock()
+	if c != nil {
+		c.answer <- resp
+	}
+}
+
+// dropPending fails all calls that were sent and not answered. Those that still wait to be sent go on waiting.
+func (l *link) dropPending() {
+	l.mu.Lock()
+	all := l.pending
+	l.pending = map[uint64]*linkCall{}
+	l.mu.Unlock()
+	for _, c := range all {
+		c.answer <- nil
+	}
+}
+
+// SnapshotChunk is what one message of a snapshot carries.
+const SnapshotChunk = 256 << 10
+
+func (l *link) SendSnapshot(ctx context.Context, group ledger.GroupID, head *bookiepb.InstallSnapshotHead, data io.Reader) (*bookiepb.RaftResponse, error) {
+	conn, err := l.conn()
+	if err != nil {
+		return nil, err
+	}
+	stream, err := bookiepb.NewRaftClient(conn).InstallSnapshot(l.owner.Self.Outgoing(ctx))
+	if err != nil {
+		return nil, err
+	}
+	chunk := &bookiepb.SnapshotChunk{Group: uint32(group), ClusterId: l.owner.Self.ClusterID, Head: head}
+	buf := make([]byte, SnapshotChunk)
+	for {
+		if err := stream.Send(chunk); err != nil {
+			if errors.Is(err, io.EOF) { // the peer has answered already, or the stream is broken: CloseAndRecv says which
+				break
+			}
+			return nil, err
+		}
+		n, err := io.ReadFull(data, buf)
+		if n == 0 && errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
+			return nil, err
+		}
+		chunk = &bookiepb.SnapshotChunk{Data: buf[:n]}
+	}
+	resp, err := stream.CloseAndRecv()
+	if err != nil {
+		return nil, err
+	}
+	if head, herr := stream.Header(); herr == nil {
+		err = l.owner.checkEnd(conn, head, l.peer)
+	}
+	return resp, err
+}
+
+// CheckPeer compares what a peer says of itself with what the cluster knows. A bookie whose disk was wiped comes back
+// under its id with another instance: it has forgotten its votes and its entries, and must not be counted. One that is
+// not registered here yet is refused too, and tries again: raft itself would take entries from anybody.
+func (ls *Links) CheckPeer(is datadir.Identity, want string) error {
+	switch {
+	case is.ClusterID != ls.Self.ClusterID:
+		return fmt.Errorf("%w: peer is of cluster %q, this is %q", fault.ErrWrongCluster, is.ClusterID, ls.Self.ClusterID)
+	case want != "" && is.BookieID != want:
+		return fmt.Errorf("%w: expected bookie %q, found %q at its address", fault.ErrIdentity, want, is.BookieID)
+	case !ls.Book.Known(is.BookieID):
+		return fmt.Errorf("%w: %q is not registered", fault.ErrUnknownPeer, is.BookieID)
+	}
+	if known, ok := ls.Book.Instance(is.BookieID); ok && known != is.Instance {
+		return fmt.Errorf("%w: bookie %q is registered as instance %s, this is %s", fault.ErrIdentity, is.BookieID, known, is.Instance)
+	}
+	return nil
+}
+
+// checkEnd is CheckPeer for a connection of gRPC.
+func (ls *Links) checkEnd(conn *grpc.ClientConn, head grpcmeta.MD, want string) error {
+	is := datadir.IdentityIn(head)
+	if is.BookieID != "" && is.BookieID != want {
+		ls.DropMisrouted(conn, is.BookieID)
+	}
+	return ls.CheckPeer(is, want)
+}
+
+// DropMisrouted gives up a connection of gRPC that leads to another bookie than it should, unless that one is to be found there. A name was led
+// to it for a while, and the connection would last for as long as it lives.
+func (ls *Links) DropMisrouted(conn *grpc.ClientConn, is string) {
+	at, _ := ls.Book.Address(is)
+	ls.Conns.drop(conn, at)
+}
+
+// OpenStream starts a streaming call of the Raft service, and checks that the expected peer answers it.
+func OpenStream[Q any, S grpc.ClientStream](
+	ctx context.Context, ls *Links, peer string, method func(bookiepb.RaftClient, context.Context, Q, ...grpc.CallOption) (S, error), req Q,
+) (stream S, err error) {
+	conn, err := ls.Get(Lane{Peer: peer, bulk: true}).conn()
+	if err != nil {
+		return stream, err
+	}
+	if stream, err = method(bookiepb.NewRaftClient(conn), ls.Self.Outgoing(ctx), req); err != nil {
+		return stream, err
+	}
+	head, err := stream.Header()
+	if err != nil {
+		return stream, err
+	}
+	return stream, ls.checkEnd(conn, head, peer)
+}
+
+// Count is the number of links, up or down.
+func (ls *Links) Count() int {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	return len(ls.byLane)
+}

@@ -1,0 +1,124 @@
+package peers
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+
+	"geminga/pkg/bookie/datadir"
+	"geminga/pkg/bookie/settings"
+	"geminga/pkg/bookie/testkit"
+	"geminga/pkg/bubble"
+	"geminga/pkg/vfs"
+	"geminga/rpc/bookiepb"
+)
+
+func TestMain(m *testing.M) { testkit.Main(m) }
+
+// lanesOn serves lanes, and gRPC, on a host of a network in memory.
+func lanesOn(n *testkit.Net, host string, serve func(context.Context, net.Conn) error) (stop func()) {
+	ls := NewLanes(serve, slog.New(slog.DiscardHandler))
+	server := grpc.NewServer(append(bookiepb.ServerOptions(), grpc.Creds(ls))...)
+	return testkit.ServeOn(n, host, server, ls.Stop)
+}
+
+// A lane that comes when the bookie stops is closed, and so are those that are there.
+func TestLanesStop(t *testing.T) {
+	ls := NewLanes(func(ctx context.Context, conn net.Conn) error {
+		_, err := io.ReadAll(conn)
+		return errors.Join(err, ctx.Err())
+	}, slog.New(slog.DiscardHandler))
+	offer := func() net.Conn {
+		here, there := net.Pipe()
+		go func() { _, _ = here.Write([]byte(bookiepb.LaneMagic[:1])) }() // it may be closed before
+		if conn, _, err := ls.ServerHandshake(there); conn != nil || !errors.Is(err, credentials.ErrConnDispatched) {
+			t.Errorf("%v, %v", conn, err)
+		}
+		return here
+	}
+	before := offer()
+	ls.Stop()
+	after := offer()
+	for _, conn := range []net.Conn{before, after} {
+		if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+			t.Error(err)
+		}
+	}
+	ls.Stop()
+}
+
+// A call that nobody waits for any more is forgotten, whatever ended the wait.
+func TestCallsAreForgotten(t *testing.T) {
+	for name, closes := range map[string]bool{"time is up": false, "its replica closes": true} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				n := testkit.NewNet()
+				defer lanesOn(n, "b", func(_ context.Context, conn net.Conn) error {
+					lane := bookiepb.NewLane(conn)
+					err := lane.Answer(&bookiepb.RaftHello{ClusterId: "test", BookieId: "b"}, func(*bookiepb.RaftHello) error { return nil })
+					for err == nil {
+						_, err = lane.ReadRequest()
+					}
+					return err
+				})()
+				ls := testLinks(t, datadir.Member{ID: "b", Address: "b:1"})
+				ls.Conns.Dial = n.Dialer("a")
+				closed := make(chan struct{})
+				if closes {
+					time.AfterFunc(time.Second, func() { close(closed) })
+				}
+				l := ls.Get(Lane{Peer: "b"})
+				if resp, err := l.Call(&bookiepb.RaftRequest{Group: 1}, 3*time.Second, closed); err == nil {
+					t.Errorf("%v", resp)
+				}
+				l.mu.Lock()
+				defer l.mu.Unlock()
+				if l.nextID != 1 || len(l.pending) != 0 {
+					t.Errorf("%d calls were sent, %d are not forgotten", l.nextID, len(l.pending))
+				}
+			})
+		})
+	}
+}
+
+// testLinks are those of bookie a.
+func testLinks(t *testing.T, b datadir.Member) *Links {
+	t.Helper()
+	log := slog.New(slog.DiscardHandler)
+	book := OpenAddressBook(vfs.NewMem(), "/data", []datadir.Member{{ID: "a", Address: "nowhere"}, b}, log)
+	conns := NewConns(settings.DialTCP)
+	ls := NewLinks(datadir.Identity{ClusterID: "test", BookieID: "a"}, book, conns, log)
+	t.Cleanup(func() {
+		ls.Close()
+		conns.Close()
+	})
+	return ls
+}
+
+func TestLaneForSmallAndLarge(t *testing.T) {
+	entries := func(sizes ...int) *bookiepb.RaftRequest {
+		a := &bookiepb.AppendEntries{}
+		for _, n := range sizes {
+			a.Entries = append(a.Entries, &bookiepb.RaftLog{Data: make([]byte, n)})
+		}
+		return &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_AppendEntries{AppendEntries: a}}
+	}
+	for _, tc := range []struct {
+		req  *bookiepb.RaftRequest
+		bulk bool
+	}{
+		{entries(), false}, {entries(1000, 1000), false}, {entries(BulkMessage), true}, {entries(BulkMessage/2, BulkMessage/2), true},
+		{&bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_RequestVote{RequestVote: &bookiepb.RequestVote{}}}, false},
+	} {
+		if got := LaneFor("b", tc.req); got != (Lane{"b", tc.bulk}) {
+			t.Errorf("%v for %d entries", got, len(tc.req.GetAppendEntries().GetEntries()))
+		}
+	}
+}

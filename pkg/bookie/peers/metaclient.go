@@ -1,0 +1,169 @@
+package peers
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	grpcmeta "google.golang.org/grpc/metadata"
+
+	"geminga/pkg/bookie/datadir"
+	"geminga/pkg/bookierpc"
+	"geminga/pkg/lifetime"
+	"geminga/pkg/metadata"
+)
+
+// MetaClient is how a bookie itself uses the metadata: through the same service as everybody else, on whichever member
+// leads, itself included. A member that was wiped, and prepared as the only one, leads metadata in which no other bookie holds anything: what
+// it answers does not count, or all would forget what they hold (TestWipedBookieFoundsMetadata).
+type MetaClient struct {
+	self        datadir.Identity
+	book        *AddressBook
+	conns       *Conns
+	LiveWatches atomic.Int32 // watches that a leader feeds now
+
+	mu      sync.Mutex
+	members []string // ids, as last seen
+	hint    string   // address that was named as the leader's, or answered as the leader
+	turn    int      // next one to ask without a hint
+}
+
+// NewMetaClient starts from the members that the cluster began with.
+func NewMetaClient(self datadir.Identity, members []datadir.Member, book *AddressBook, conns *Conns) *MetaClient {
+	out := &MetaClient{self: self, book: book, conns: conns}
+	for _, m := range members {
+		out.members = append(out.members, m.ID)
+	}
+	return out
+}
+
+// Follow sets the members of the metadata group.
+func (c *MetaClient) Follow(members []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.members = slices.Clone(members)
+}
+
+// MemberIDs returns the members as last seen.
+func (c *MetaClient) MemberIDs() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.members)
+}
+
+// nonMemberTurn: without a hint, every so many attempts go to any bookie, because all known members may be gone.
+const nonMemberTurn = 4
+
+// pick returns the address of a bookie that may lead, or know the leader.
+func (c *MetaClient) pick() string {
+	others := c.book.ids()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.hint != "" {
+		return c.hint
+	}
+	turn, ids := c.turn, c.members
+	c.turn++
+	if turn%nonMemberTurn == nonMemberTurn-1 {
+		turn, ids = turn/nonMemberTurn, others
+	}
+	addr, _ := c.book.Address(ids[turn%len(ids)])
+	return addr
+}
+
+// LeaderHint is where the leader is believed to be, or at least another member.
+func (c *MetaClient) LeaderHint() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.hint != "" {
+		return c.hint
+	}
+	id := c.members[c.turn%len(c.members)]
+	if id == c.self.BookieID {
+		return "" // or the caller would ask us for ever
+	}
+	addr, _ := c.book.Address(id)
+	return addr
+}
+
+// Next implements bookierpc.Route.
+func (c *MetaClient) Next(ctx context.Context, attempt int) (string, bool) {
+	if attempt > 0 && lifetime.Pause(ctx, metaRetry) != nil {
+		return "", false
+	}
+	return c.pick(), true
+}
+
+// Connect implements bookierpc.Route.
+func (c *MetaClient) Connect(_ context.Context, address string) (*grpc.ClientConn, error) {
+	return c.conns.Get(address)
+}
+
+// Trust implements bookierpc.Route.
+func (c *MetaClient) Trust(header grpcmeta.MD) error { return c.book.CheckInstance(header) }
+
+// Learn implements bookierpc.Route.
+func (c *MetaClient) Learn(_ string, v bookierpc.Verdict, leader string) {
+	if v != bookierpc.NotHere && v != bookierpc.Maybe {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if leader == c.hint {
+		leader = "" // the hint is no good: ask around
+	}
+	c.hint = leader
+}
+
+// Explain implements bookierpc.Route.
+func (c *MetaClient) Explain(ctx context.Context, _ error) error { return ctx.Err() }
+
+func (c *MetaClient) rpc() bookierpc.Metadata {
+	return bookierpc.Metadata{Route: c, TryTimeout: MetaTimeout}
+}
+
+// Commit tries until the outcome is known, so the transaction's conditions must fail when it is repeated. ErrBadVersion
+// does not tell who changed the key.
+func (c *MetaClient) Commit(ctx context.Context, txn metadata.Txn) error {
+	out, err := c.rpc().Commit(c.self.Outgoing(ctx), txn, true)
+	return cmp.Or(err, out.Err)
+}
+
+// Get reads one item.
+func (c *MetaClient) Get(ctx context.Context, key string) (metadata.Item, error) {
+	return c.rpc().Get(c.self.Outgoing(ctx), key)
+}
+
+// Watch calls changed with all items below prefix, and again after every change, until ctx ends. changed must not keep the map.
+func (c *MetaClient) Watch(ctx context.Context, prefix string, changed func(map[string]metadata.Item)) {
+	for ctx.Err() == nil {
+		state, fed := map[string]metadata.Item{}, false
+		_ = c.rpc().Watch(c.self.Outgoing(ctx), c.pick(), prefix, func(items []metadata.Item, synced bool) { // any error: start again
+			for _, it := range items {
+				if state[it.Key] = it; it.Version == 0 {
+					delete(state, it.Key)
+				}
+			}
+			if synced && !fed {
+				fed = true
+				c.LiveWatches.Add(1)
+			}
+			if fed {
+				changed(state)
+			}
+		})
+		if fed {
+			c.LiveWatches.Add(-1)
+		}
+		_ = lifetime.Pause(ctx, metaRetry)
+	}
+}
+
+const (
+	metaRetry   = 100 * time.Millisecond
+	MetaTimeout = 5 * time.Second // of one attempt
+)

@@ -1,0 +1,207 @@
+package placement
+
+import (
+	"slices"
+	"time"
+
+	"geminga/pkg/ledger"
+	"geminga/pkg/metadata"
+	"geminga/rpc/bookiepb"
+)
+
+// Census counts how long each bookie has been silent while this metadata leader watched. Each leader starts its own, so time under
+// another leader, or while this process was stopped, does not count. It belongs to one goroutine.
+type Census struct {
+	looked   time.Time
+	elapsed  time.Duration // that the last round counts for
+	Answers  map[string]*bookiepb.StatusResponse
+	Silent   map[string]time.Duration
+	TooSmall map[ledger.GroupID][]string // bookies whose disks filled up while these groups were to grow
+	behind   map[place]standstill        // replicas of groups that change
+}
+
+// place is that of a bookie in a group.
+type place struct {
+	group  ledger.GroupID
+	bookie string
+}
+
+// standstill is for how long a replica that is behind its leader has come no further.
+type standstill struct {
+	at     [3]uint64 // what it has applied, where its log ends, and what it lacks
+	lasted time.Duration
+}
+
+// Take enters one round: the bookies that were asked, with nil for those that did not answer. A round counts for no longer
+// than most.
+func (c *Census) Take(now time.Time, round map[string]*bookiepb.StatusResponse, most time.Duration) {
+	var elapsed time.Duration
+	if !c.looked.IsZero() {
+		elapsed = min(now.Sub(c.looked), most)
+	}
+	silent := map[string]time.Duration{}
+	for id, status := range round {
+		if status == nil {
+			silent[id] = c.Silent[id] + elapsed
+		}
+	}
+	c.looked, c.elapsed, c.Answers, c.Silent = now, elapsed, round, silent
+}
+
+// Follow looks, once in a round, how the replicas of groups that change get on: a bookie may answer this one and be out of the
+// reach of a group's leader, or be unable to open a replica.
+func (c *Census) Follow(groups []metadata.GroupInfo) {
+	behind := map[place]standstill{}
+	for i := range groups {
+		g := &groups[i]
+		lead := c.leader(g.ID)
+		if !g.Changing() {
+			continue
+		}
+		copies := false
+		for _, id := range g.Members() {
+			if lead == nil || c.Answers[id] == nil {
+				c.remember(g, id, behind)
+				continue
+			}
+			st := GroupStatus(c.Answers[id], g.ID)
+			if keepsUp(st, lead) {
+				continue
+			}
+			now, at := standstill{at: [3]uint64{st.GetApplied(), st.GetLastIndex(), st.GetMissing()}}, place{g.ID, id}
+			was, known := c.behind[at]
+			if known && was.at == now.at {
+				now.lasted = was.lasted + c.elapsed
+			}
+			copies = copies || known && was.at != now.at
+			behind[at] = now
+		}
+		if copies && len(g.Former) > 1 && len(g.Growing) == 0 {
+			resetQueued(g, behind)
+		}
+	}
+	c.behind = behind
+}
+
+// remember carries over for how long a replica has come no further when it cannot be compared with its leader just now: one answer that is
+// missing is no progress. Those on their way out are to come no further.
+func (c *Census) remember(g *metadata.GroupInfo, id string, behind map[place]standstill) {
+	at := place{g.ID, id}
+	if was, known := c.behind[at]; known && slices.Contains(g.Replicas, id) {
+		behind[at] = was
+	}
+}
+
+// resetQueued restarts the clock of empty replicas that wait their turn while another one copies the group.
+func resetQueued(g *metadata.GroupInfo, behind map[place]standstill) {
+	for _, id := range g.Replicas {
+		if at := (place{g.ID, id}); behind[at].at == [3]uint64{} {
+			delete(behind, at)
+		}
+	}
+}
+
+// keepsUp reports whether a replica has about what its leader has.
+func keepsUp(st, lead *bookiepb.GroupStatus) bool {
+	return st.GetLeaderId() == lead.GetLeaderId() && st.GetApplied()+MaxLag >= lead.GetApplied() && st.GetMissing() <= lead.GetMissing()
+}
+
+// leader returns the status of a group at its leader; nil if no leader has answered.
+func (c *Census) leader(id ledger.GroupID) *bookiepb.GroupStatus {
+	for _, status := range c.Answers {
+		if g := GroupStatus(status, id); g.GetReady() {
+			return g
+		}
+	}
+	return nil
+}
+
+// Stuck lists the groups in which a bookie is behind and has come no further for so long.
+func (c *Census) Stuck(id string, least time.Duration) (out []ledger.GroupID) {
+	for at, s := range c.behind {
+		if at.bookie == id && s.lasted >= least {
+			out = append(out, at.group)
+		}
+	}
+	return out
+}
+
+// Quiet lists the bookies that have been silent for so long.
+func (c *Census) Quiet(least time.Duration) map[string]bool {
+	out := map[string]bool{}
+	for id, d := range c.Silent {
+		if d >= least {
+			out[id] = true
+		}
+	}
+	return out
+}
+
+// Lacks lists the groups of which a bookie that takes no entries lacks some.
+func (c *Census) Lacks(id string) (out []ledger.GroupID) {
+	for _, g := range c.Answers[id].GetGroups() {
+		if c.Answers[id].GetReadOnly() && g.GetMissing() > 0 {
+			out = append(out, ledger.GroupID(g.GetGroup()))
+		}
+	}
+	return out
+}
+
+// NoteTooSmall notes whose disks are too small for a group that grows. It is not tried again with them before another one leads the
+// metadata: they would fill up again and again, and take no entries meanwhile.
+func (c *Census) NoteTooSmall(b *Planner) {
+	for i := range b.groups {
+		g := &b.groups[i]
+		for _, id := range g.Members() {
+			if len(g.Growing) == 0 || !b.filled(id) || slices.Contains(c.TooSmall[g.ID], id) {
+				continue
+			}
+			if c.TooSmall == nil {
+				c.TooSmall = map[ledger.GroupID][]string{}
+			}
+			c.TooSmall[g.ID] = append(c.TooSmall[g.ID], id)
+		}
+	}
+}
+
+// Idle returns the groups that copy nothing now: no leader has answered, or the leader itself lacks entries.
+func (c *Census) Idle(groups []metadata.GroupInfo) map[ledger.GroupID]bool {
+	return c.without(groups, func(g *bookiepb.GroupStatus) bool { return g.GetReady() && g.GetMissing() == 0 })
+}
+
+// Leaderless returns the groups of which no leader has answered.
+func (c *Census) Leaderless(groups []metadata.GroupInfo) map[ledger.GroupID]bool {
+	return c.without(groups, (*bookiepb.GroupStatus).GetReady)
+}
+
+// without lists the groups of which no replica says something.
+func (c *Census) without(groups []metadata.GroupInfo, says func(*bookiepb.GroupStatus) bool) map[ledger.GroupID]bool {
+	out := map[ledger.GroupID]bool{}
+	for i := range groups {
+		out[groups[i].ID] = true
+	}
+	for _, status := range c.Answers {
+		for _, g := range status.GetGroups() {
+			if says(g) {
+				delete(out, ledger.GroupID(g.GetGroup()))
+			}
+		}
+	}
+	return out
+}
+
+// GroupStatus finds a group in a bookie's status, nil when it holds no replica.
+func GroupStatus(s *bookiepb.StatusResponse, id ledger.GroupID) *bookiepb.GroupStatus {
+	if id == ledger.MetadataGroup {
+		return s.GetMetadata()
+	}
+	for _, g := range s.GetGroups() {
+		if ledger.GroupID(g.GetGroup()) == id {
+			return g
+		}
+	}
+	return nil
+}
+
+// MaxLag is how many proposals a replica may be behind when it gets a vote or the lead: the group may need it at once.
+const MaxLag = 64

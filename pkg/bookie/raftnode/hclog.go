@@ -1,0 +1,61 @@
+package raftnode
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+
+	"github.com/hashicorp/go-hclog"
+
+	"geminga/pkg/bookie/fault"
+)
+
+// raftLogger passes raft's log lines to slog, two levels lower: what the library calls an error (a heartbeat that got
+// no answer) is ordinary life of a cluster, and what matters to people is logged by this package itself.
+type raftLogger struct {
+	hclog.Logger // discards: traces, debug lines, and what raft does not use
+	to           *slog.Logger
+}
+
+// NewRaftLogger adapts slog for the library.
+func NewRaftLogger(to *slog.Logger) hclog.Logger { return &raftLogger{hclog.NewNullLogger(), to} }
+
+func (l *raftLogger) Log(level hclog.Level, msg string, args ...any) {
+	to := slog.LevelDebug
+	switch level {
+	case hclog.Error:
+		if !isRoutine(msg, args) {
+			to = slog.LevelInfo
+		}
+	case hclog.Trace, hclog.Debug, hclog.Off:
+		return
+	}
+	if l.to.Enabled(context.Background(), to) {
+		l.to.Log(context.Background(), to, "raft: "+msg, args...)
+	}
+}
+
+// isRoutine recognizes raft's repeated complaints about an absent peer or a closed group.
+func isRoutine(msg string, args []any) bool {
+	switch msg {
+	case "failed to make requestVote RPC", "failed to heartbeat to", "failed to appendEntries to":
+		return true
+	}
+	for _, a := range args {
+		if err, ok := a.(error); ok && errors.Is(err, fault.ErrStopped) {
+			return true
+		}
+	}
+	return false
+}
+
+func (l *raftLogger) Info(msg string, args ...any)  { l.Log(hclog.Info, msg, args...) }
+func (l *raftLogger) Warn(msg string, args ...any)  { l.Log(hclog.Warn, msg, args...) }
+func (l *raftLogger) Error(msg string, args ...any) { l.Log(hclog.Error, msg, args...) }
+
+func (l *raftLogger) IsInfo() bool  { return l.to.Enabled(context.Background(), slog.LevelDebug) }
+func (l *raftLogger) IsWarn() bool  { return l.IsInfo() }
+func (l *raftLogger) IsError() bool { return l.to.Enabled(context.Background(), slog.LevelInfo) }
+
+func (l *raftLogger) With(args ...any) hclog.Logger { return NewRaftLogger(l.to.With(args...)) }
+func (l *raftLogger) Named(string) hclog.Logger     { return l }

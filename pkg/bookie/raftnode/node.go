@@ -1,0 +1,382 @@
+package raftnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/peers"
+	"geminga/pkg/bookie/settings"
+	"geminga/pkg/journal"
+	"geminga/pkg/ledger"
+	"geminga/pkg/lifetime"
+)
+
+// Node is one running raft.Raft with what it needs: the part that ledger groups and the metadata group have in common.
+type Node struct {
+	ID        ledger.GroupID
+	Raft      *raft.Raft
+	Transport *Transport
+	Health    *fault.Health
+	Book      *peers.AddressBook
+	Log       *slog.Logger
+	Wait      time.Duration // deadline of barriers
+
+	notify  chan bool
+	Stop    chan struct{}
+	wg      sync.WaitGroup
+	Ready   atomic.Uint64 // term in which this replica leads and has applied everything before it; 0: it does not
+	onReady func(leading bool)
+	tuning  sync.Mutex // from reading raft's reloadable settings to writing them
+}
+
+// ReloadConfig changes some of raft's settings. The library takes all of them at once, and others may be changing theirs.
+func (n *Node) ReloadConfig(change func(*raft.ReloadableConfig)) error {
+	n.tuning.Lock()
+	defer n.tuning.Unlock()
+	conf := n.Raft.ReloadableConfig()
+	change(&conf)
+	return n.Raft.ReloadConfig(conf)
+}
+
+// Options is what differs between groups.
+type Options struct {
+	ID        ledger.GroupID
+	Timeout   time.Duration // heartbeat and election timeout
+	FSM       raft.FSM
+	Store     Store
+	Log       sizedLog        // what is read for followers that lag; nil: they get what raft gives them
+	Lagging   *Lagging        // followers that hold back compaction; may be nil
+	FullDisk  *FullDiskFilter // what is not stored on a full disk; nil: everything is
+	Snapshots raft.SnapshotStore
+	Every     uint64 // entries between snapshots, 0: none
+	Trailing  uint64 // entries that stay in the log behind a snapshot
+	OnReady   func(leading bool)
+	Abstains  bool              // it takes no part in elections
+	Admits    func(string) bool // see Transport
+}
+
+// raftConfig makes the library's settings out of ours.
+func raftConfig(self string, timeout time.Duration, o settings.RaftOptions) *raft.Config {
+	c := raft.DefaultConfig()
+	c.LocalID = raft.ServerID(self)
+	c.HeartbeatTimeout, c.ElectionTimeout = timeout, timeout
+	// The timeout may become that of a preferred replica later, and the lease must not be longer.
+	c.LeaderLeaseTimeout = max(min(timeout, o.PreferredTimeout)*2/3, 5*time.Millisecond)
+	// How often an idle leader tells its followers what is committed: what an idle group costs, and how long its
+	// followers may be behind its leader in what they serve.
+	c.CommitTimeout = min(100*time.Millisecond, timeout/4)
+	c.MaxAppendEntries = o.MaxAppendEntries
+	// A removed replica stops when the metadata says so, never by itself.
+	c.ShutdownOnRemove = false
+	c.NoLegacyTelemetry = true
+	return c
+}
+
+// Start runs raft over a store that was bootstrapped before. The caller made n.health and n.stop.
+func (n *Node) Start(links *peers.Links, o settings.RaftOptions, no Options) error {
+	n.ID, n.onReady = no.ID, no.OnReady
+	n.Transport = newTransport(no.ID, links, n.Health, o)
+	n.Transport.Abstains.Store(no.Abstains)
+	n.Transport.fullDisk, n.Transport.admits = no.FullDisk, no.Admits
+	if no.Lagging != nil {
+		n.Transport.Lagging = no.Lagging
+	}
+	n.notify = make(chan bool, 8)
+	c := raftConfig(links.Self.BookieID, no.Timeout, o)
+	c.Logger = NewRaftLogger(n.Log)
+	c.NotifyCh = n.notify
+	c.SnapshotThreshold, c.SnapshotInterval = no.Every, 30*time.Second
+	c.TrailingLogs = no.Trailing
+	if no.Every == 0 {
+		c.SnapshotThreshold, c.SnapshotInterval = math.MaxUint64, 24*time.Hour
+	}
+	var r *raft.Raft
+	err := fault.CatchPanic(func() (err error) { // it panics when the log does not join on to the newest snapshot that can be read
+		r, err = raft.NewRaft(c, no.FSM, no.Store, no.Store, no.Snapshots, n.Transport)
+		return err
+	})
+	if s, ok := no.Snapshots.(*LockedSnapshots); ok && err != nil {
+		err = s.explain(err)
+	}
+	if err != nil {
+		return err
+	}
+	n.Raft = r
+	if no.Log != nil {
+		n.Transport.ahead.Store(newReadAhead(no.Log, o.MaxAppendEntries, r))
+	}
+	n.Transport.progress = func() (term, applied uint64) { return r.CurrentTerm(), r.AppliedIndex() }
+	n.wg.Go(n.follow)
+	return nil
+}
+
+// follow takes every change of leadership off raft's channel, which blocks raft when it is full.
+//
+//	false ──true──▶ leading, not ready ──barrier applied──▶ ready(term)
+//	  ▲                   │                                    │
+//	  └───────false───────┴───────────────false────────────────┘
+//
+// A replica that is alone in its group has nobody to wait for, and stands for election at once. It has the timeouts of any
+// other nevertheless: the library does not change the lease of a leader that runs, and the group may grow.
+func (n *Node) follow() {
+	barrier := make(chan uint64, 1) // term of a barrier that was applied; 0: it failed
+	leading, waiting := false, false
+	idle := time.After(0) // nobody leads
+	for {
+		select {
+		case leading = <-n.notify:
+			n.Transport.Followers.reset()
+			if !leading {
+				n.setReady(0)
+				idle = time.After(aloneRetry)
+			}
+		case <-idle:
+			if n.IsAlone() {
+				n.wg.Go(func() { n.Campaign("", n.Wait) })
+			}
+		case term := <-barrier:
+			waiting = false
+			if leading && term != 0 && term == n.Raft.CurrentTerm() {
+				n.setReady(term)
+			}
+		case <-n.Stop:
+			n.setReady(0)
+			return
+		}
+		if leading && !waiting && n.Ready.Load() == 0 {
+			waiting = true
+			go func() { barrier <- n.barrier() }() // not waited for: raft may drop a future when it stops
+		}
+	}
+}
+
+// aloneRetry is how long a replica that is alone waits when it could not go on leading.
+const aloneRetry = 100 * time.Millisecond
+
+// IsAlone reports whether this replica is the only voter.
+func (n *Node) IsAlone() bool { return slices.Equal(n.Voters(), []string{n.Transport.Self}) }
+
+// barrier returns the term in which everything up to now is applied.
+func (n *Node) barrier() uint64 {
+	term := n.Raft.CurrentTerm()
+	if err := n.Raft.Barrier(n.Wait).Error(); err != nil {
+		select { // not at once again
+		case <-time.After(20 * time.Millisecond):
+		case <-n.Stop:
+		}
+		return 0
+	}
+	return term
+}
+
+func (n *Node) setReady(term uint64) {
+	if n.Ready.Swap(term) == term {
+		return
+	}
+	if term != 0 {
+		n.Log.Info("leading", "group", GroupName(n.ID), "term", term)
+	} else {
+		n.Log.Info("not leading any more", "group", GroupName(n.ID))
+	}
+	if n.onReady != nil {
+		n.onReady(term != 0)
+	}
+}
+
+// GroupName is what people call a group.
+func GroupName(id ledger.GroupID) string {
+	if id == ledger.MetadataGroup {
+		return "metadata"
+	}
+	return strconv.FormatUint(uint64(id), 10)
+}
+
+// Leads reports whether raft takes proposals here, ready or not.
+func (n *Node) Leads() bool { return n.Health.OK() && n.Raft.State() == raft.Leader }
+
+// IsReady reports whether this replica leads and has applied everything that was committed before it led.
+func (n *Node) IsReady() bool { return n.Leads() && n.Ready.Load() == n.Raft.CurrentTerm() }
+
+// Hint is the address of the leader, if another one is known.
+func (n *Node) Hint() string {
+	_, id := n.Raft.LeaderWithID()
+	if id == "" || string(id) == n.Transport.Self {
+		return ""
+	}
+	addr, _ := n.Book.Address(string(id))
+	return addr
+}
+
+// verifyPause is the wait before Verify asks raft again.
+const verifyPause = 5 * time.Millisecond
+
+// Verify returns nil when a quorum has confirmed, after the call began, that this replica leads and is ready. Raft may be
+// content with older answers: then it is asked again, and has used those up. Or with those of replicas without a vote, as
+// long as it hears from no other.
+func (n *Node) Verify(ctx context.Context) error {
+	if !n.IsReady() {
+		return ledger.ErrNotLeader
+	}
+	began := n.Transport.Acks.Begun()
+	for again := false; ; again = true {
+		answered, err := n.Await(ctx, func() raft.Future { return n.Raft.VerifyLeader() })
+		term, servers := n.Ready.Load(), n.Raft.GetConfiguration().Configuration().Servers
+		switch {
+		case answered && (err != nil || !n.IsReady() || n.Rank("") < 0): // a leader that removed itself may have no voters to ask
+			return ledger.ErrNotLeader
+		case err != nil || n.Transport.Acks.confirm(n.Transport.Self, servers, term, began):
+			return err
+		case again:
+			if err := lifetime.Pause(ctx, verifyPause); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// Await asks raft for something and waits for the answer, which may never come: raft drops futures when it stops. answered
+// says whether the error is raft's.
+func (n *Node) Await(ctx context.Context, ask func() raft.Future) (answered bool, err error) {
+	done := make(chan error, 1)
+	go func() { done <- ask().Error() }() // not waited for, see above
+	timer := time.NewTimer(n.Wait)
+	defer timer.Stop()
+	select {
+	case err := <-done:
+		return true, err
+	case <-timer.C:
+		return false, ledger.ErrUnknown
+	case <-n.Stop:
+		return false, ledger.ErrShutdown
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
+}
+
+// Transfer asks another replica to take the lead: at shutdown only, because a transfer that is interrupted leaves the
+// library refusing proposals for ever.
+func (n *Node) Transfer(ctx context.Context) {
+	if !n.Leads() || len(n.Servers()) < 2 {
+		return
+	}
+	done := make(chan struct{})
+	go func() {
+		_ = n.Raft.LeadershipTransfer().Error() // an election comes anyway
+		close(done)
+	}()
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+}
+
+// Configuration returns the latest configuration, committed or not. Raft answers this at once and without an error.
+func (n *Node) Configuration() []raft.Server {
+	return n.Raft.GetConfiguration().Configuration().Servers
+}
+
+// Servers returns the ids of all replicas in the configuration.
+func (n *Node) Servers() (ids []string) {
+	for _, s := range n.Configuration() {
+		ids = append(ids, string(s.ID))
+	}
+	return ids
+}
+
+// Voters returns the ids of the replicas that have a vote.
+func (n *Node) Voters() (ids []string) {
+	for _, s := range n.Configuration() {
+		if s.Suffrage == raft.Voter {
+			ids = append(ids, string(s.ID))
+		}
+	}
+	return ids
+}
+
+// Close stops raft and waits for it, unless a store hangs longer than ctx allows.
+func (n *Node) Close(ctx context.Context) {
+	close(n.Stop)
+	done := make(chan struct{})
+	go func() {
+		_ = n.Raft.Shutdown().Error() // is never an error
+		close(done)
+	}()
+	n.Transport.close()
+	select {
+	case <-done:
+	case <-ctx.Done():
+		n.Log.Warn("a group did not stop in time", "group", GroupName(n.ID))
+	}
+	n.wg.Wait()
+}
+
+// Rank counts the voters that campaign before this replica when a peer has died. It is -1 if this one has no vote.
+func (n *Node) Rank(peer string) int {
+	self := n.Transport.Self
+	return slices.Index(slices.DeleteFunc(n.Voters(), func(id string) bool { return id == peer && id != self }), self)
+}
+
+// Leader returns the leader's id, empty if none is known.
+func (n *Node) Leader() string {
+	_, id := n.Raft.LeaderWithID()
+	return string(id)
+}
+
+// Campaign starts an election now, unless the replica abstains or knows a new leader. Peers vote without awaiting their timeout.
+func (n *Node) Campaign(peer string, patience time.Duration) {
+	if leader := n.Leader(); leader != peer && leader != "" || n.Raft.State() != raft.Follower || !n.Health.OK() || n.Transport.Abstains.Load() {
+		return
+	}
+	timer := time.NewTimer(patience)
+	defer timer.Stop()
+	select {
+	case n.Transport.inbox <- raft.RPC{Command: n.Transport.timeoutIsOver(), RespChan: make(chan raft.RPCResponse, 1)}:
+	case <-n.Transport.closed:
+	case <-timer.C: // raft's main loop waits for its disk; it will hear of the timeout in any case
+	}
+}
+
+// ConfigurationOf makes all of ids voters.
+func ConfigurationOf(ids []string) raft.Configuration {
+	var c raft.Configuration
+	for _, id := range ids {
+		c.Servers = append(c.Servers, raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
+	}
+	return c
+}
+
+// NeverCampaign is the election timeout of a replica that abstains from elections.
+const NeverCampaign = 24 * time.Hour
+
+// StoredChange is the wait for a change of a configuration. Raft goes by the new one though it could not store it, because the disk is full,
+// and makes the next change on top of it when it leads again. Those are two votes at once, and there may be two majorities:
+//
+//	leader b                            its log              the others'
+//	d gets a vote: disk full  a b c d   a b c + d(no vote)   a b c + d(no vote)
+//	leads again, removes a    b c d     b c d                until that comes, a and c can elect a leader without b and d
+//
+// So the replica starts again, with what is in its log.
+type StoredChange struct {
+	raft.Future
+	Health *fault.Health
+}
+
+// Error implements raft.Future.
+func (w StoredChange) Error() error {
+	err := w.Future.Error()
+	if errors.Is(err, journal.ErrNoSpace) {
+		w.Health.Fail(fmt.Errorf("%w: %w", fault.ErrConfigNotStored, err))
+	}
+	return err
+}

@@ -1,0 +1,166 @@
+package raftnode
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"sync"
+
+	"github.com/hashicorp/raft"
+
+	"geminga/pkg/bookie/fault"
+)
+
+// LockedSnapshots keeps raft's snapshots goroutine, which reaps old ones, and its reader, which lists and opens them,
+// apart.
+type LockedSnapshots struct {
+	raft.SnapshotStore
+	Log       raft.LogStore
+	Diverged  func(error)
+	RetryRead func(read func() error) error // tries again what cannot be read for the moment; nil: nothing is
+	mu        sync.Mutex
+	opened    bool  // one was
+	closed    error // why the last one that was not opened was not
+}
+
+// List implements raft.SnapshotStore.
+func (s *LockedSnapshots) List() ([]*raft.SnapshotMeta, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.SnapshotStore.List()
+}
+
+// Open implements raft.SnapshotStore. Raft opens a snapshot when it has installed it, which is when a log that disagrees
+// with it is noticed. Nothing is installed while that is not known.
+func (s *LockedSnapshots) Open(id string) (meta *raft.SnapshotMeta, r io.ReadCloser, err error) {
+	open := func() (err error) {
+		meta, r, err = s.open(id)
+		return err
+	}
+	if s.RetryRead == nil {
+		err = open()
+	} else {
+		err = s.RetryRead(open)
+	}
+	return meta, r, err
+}
+
+func (s *LockedSnapshots) open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	meta, r, err := s.SnapshotStore.Open(id)
+	if err != nil {
+		s.closed = err
+		return nil, nil, err
+	}
+	if err := s.outlived(meta); err != nil {
+		s.closed = cmp.Or(s.closed, err)
+		return nil, nil, errors.Join(err, r.Close())
+	}
+	other, err := Disagrees(s.Log, meta)
+	if err != nil {
+		return nil, nil, errors.Join(err, r.Close())
+	}
+	if other {
+		s.Diverged(fault.ErrLogDiverged)
+	}
+	s.opened = true
+	return meta, r, nil
+}
+
+// outlived returns an error for a snapshot behind which the log does not go as far as the newest one. Raft takes an older one when it starts and
+// cannot open the newest: it would have forgotten what it acknowledged.
+func (s *LockedSnapshots) outlived(meta *raft.SnapshotMeta) error {
+	all, err := s.SnapshotStore.List()
+	if err != nil || len(all) == 0 || all[0].Index <= meta.Index {
+		return err
+	}
+	if last, err := s.Log.LastIndex(); err != nil || last >= all[0].Index {
+		return err
+	}
+	return fmt.Errorf("%w: only the snapshot of index %d has what was acknowledged", fault.ErrDamaged, all[0].Index)
+}
+
+// explain adds why raft could start from no snapshot. They were just verified, and will be again, so the error is transient.
+func (s *LockedSnapshots) explain(err error) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed != nil || s.opened && !errors.Is(err, fault.ErrDamaged) {
+		return fmt.Errorf("%w: %w", fault.ErrLogUnavailable, errors.Join(err, s.closed))
+	}
+	return err
+}
+
+// Disagrees reports whether the log has another entry at a snapshot's end than the snapshot. One that is damaged does not say so: raft
+// finds it when it goes on from there. The error is fault.ErrLogUnavailable.
+func Disagrees(log raft.LogStore, meta *raft.SnapshotMeta) (bool, error) {
+	var at raft.Log
+	err := log.GetLog(meta.Index, &at)
+	return err == nil && at.Term != meta.Term, fault.AsUnavailable(err)
+}
+
+// HealLog deletes a log that disagrees with the newest snapshot.
+//
+// A member that was away with entries that nobody else has, and comes back when the leader has compacted its log beyond
+// them, gets a snapshot. The library then keeps its own entry at the snapshot's end, refuses the leader's next append
+// because the term there is not the leader's, and is sent the snapshot again, for ever. What is after an entry that a
+// snapshot contradicts was never committed, and what is before it is in the snapshot; so all of the log may go. It can
+// go only before raft reads where it ends: hence a restart.
+func HealLog(store raft.LogStore, snapshots raft.SnapshotStore, log *slog.Logger) error {
+	metas, err := snapshots.List()
+	if err != nil || len(metas) == 0 {
+		return err
+	}
+	if other, err := Disagrees(store, metas[0]); err != nil || !other {
+		return err
+	}
+	first, err := store.FirstIndex()
+	if err != nil {
+		return err
+	}
+	last, err := store.LastIndex()
+	if err != nil {
+		return err
+	}
+	log.Warn("deleting metadata log entries that were never committed", "snapshot", metas[0].Index, "first", first, "last", last)
+	if err := store.DeleteRange(first, last); err != nil {
+		return fmt.Errorf("deleting [%d, %d]: %w", first, last, err)
+	}
+	return nil
+}
+
+// Create implements raft.SnapshotStore.
+//
+//nolint:revive // the library's signature
+func (s *LockedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, ci uint64, t raft.Transport) (raft.SnapshotSink, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	sink, err := s.SnapshotStore.Create(v, index, term, c, ci, t)
+	if err != nil {
+		return nil, err
+	}
+	return &lockedSink{sink, s, index}, nil
+}
+
+// lockedSink reaps when it is closed.
+type lockedSink struct {
+	raft.SnapshotSink
+	store *LockedSnapshots
+	index uint64
+}
+
+// errLate: a newer snapshot was installed while this one was written. Raft would take the late one for the newest, and as a leader
+// send snapshots to a lagging follower for ever.
+var errLate = errors.New("a newer snapshot was installed meanwhile")
+
+// Close implements raft.SnapshotSink.
+func (s *lockedSink) Close() error {
+	s.store.mu.Lock()
+	defer s.store.mu.Unlock()
+	if all, err := s.store.SnapshotStore.List(); err != nil || len(all) > 0 && all[0].Index > s.index {
+		return errors.Join(cmp.Or(err, errLate), s.SnapshotSink.Cancel())
+	}
+	return s.SnapshotSink.Close()
+}

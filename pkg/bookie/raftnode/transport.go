@@ -1,0 +1,373 @@
+package raftnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/peers"
+	"geminga/pkg/bookie/settings"
+	"geminga/pkg/ledger"
+	"geminga/rpc/bookiepb"
+)
+
+// Transport is raft's view of the network for one group. All groups of a pair of bookies share one connection and its
+// two streams (peers.Lane); a transport only adds the group's number and waits for answers.
+//
+// Servers are addressed by bookie id. Where a bookie listens is looked up when its connection is made, so a bookie may
+// move without a change of any Raft configuration.
+//
+// There is no fast path for heartbeats: they go through Consumer like everything else, because the library handles
+// them in its main loop only then. There is no pipeline either. Both have broken groups in other systems. How followers
+// that lag catch up nevertheless: ahead.
+type Transport struct {
+	group     ledger.GroupID
+	Self      string
+	Links     *peers.Links
+	health    *fault.Health
+	timeout   time.Duration
+	snapshots time.Duration
+	inbox     chan raft.RPC
+	closed    chan struct{}
+	progress  func() (term, applied uint64) // of the replica; nil: not known
+	ahead     atomic.Pointer[readAhead]     // nil: calls go as raft makes them
+	Lagging   *Lagging
+	Acks      leaderAcks
+	Followers followers
+	fullDisk  *FullDiskFilter
+	CatchUpTo atomic.Uint64                // what the group had committed when its leader first said so; 0: not yet
+	Abstains  atomic.Bool                  // the replica is not asked for its vote, nor to stand for election
+	admits    func(peer string) bool       // whose calls reach the replica, and whose votes count for it; nil: everybody's
+	OnJoin    func(committed uint64) error // called before goal is set, and may refuse the call; nil: nobody has to know
+}
+
+var (
+	_ raft.Transport   = (*Transport)(nil)
+	_ raft.WithPreVote = (*Transport)(nil)
+)
+
+func newTransport(group ledger.GroupID, links *peers.Links, h *fault.Health, o settings.RaftOptions) *Transport {
+	return &Transport{
+		group: group, Self: links.Self.BookieID, Links: links, health: h,
+		timeout: o.RPCTimeout, snapshots: o.SnapshotTimeout,
+		inbox: make(chan raft.RPC), closed: make(chan struct{}), Lagging: &Lagging{},
+		Followers: followers{by: map[raft.ServerID]lastAnswer{}},
+	}
+}
+
+// Consumer implements raft.Transport.
+func (t *Transport) Consumer() <-chan raft.RPC { return t.inbox }
+
+// LocalAddr implements raft.Transport.
+func (t *Transport) LocalAddr() raft.ServerAddress { return raft.ServerAddress(t.Self) }
+
+// AppendEntriesPipeline implements raft.Transport.
+func (t *Transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
+	return nil, raft.ErrPipelineReplicationNotSupported
+}
+
+// SetHeartbeatHandler implements raft.Transport by ignoring the handler.
+func (t *Transport) SetHeartbeatHandler(func(raft.RPC)) {}
+
+// EncodePeer implements raft.Transport.
+func (t *Transport) EncodePeer(id raft.ServerID, _ raft.ServerAddress) []byte { return []byte(id) }
+
+// DecodePeer implements raft.Transport.
+func (t *Transport) DecodePeer(b []byte) raft.ServerAddress { return raft.ServerAddress(b) }
+
+// AppendEntries implements raft.Transport.
+//
+// A follower with a full disk refuses entries although its log matches. Raft would take that for a conflict, go back to its
+// snapshot and start over, a hundred times a second. So it gets the answer to a call without entries instead, and sends the same
+// entries again. That call is really made, because raft takes its answer as proof that it leads.
+func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	a, n := t.ahead.Load(), len(args.Entries)
+	a.extend(id, args)
+	err := t.appendEntries(id, args, resp)
+	took := err == nil && resp.Success
+	a.ended(id, args, took)
+	if err != nil {
+		a.unanswered(id, args)
+	}
+	if took && n > 0 {
+		t.Lagging.appended(id, args.Entries[len(args.Entries)-1].Index, a != nil && (n >= a.full || n > len(args.Entries)))
+	}
+	if err != nil || took || n == 0 || resp.NoRetryBackoff || resp.Term > args.Term {
+		return err
+	}
+	select {
+	case <-time.After(refusalTime):
+	case <-t.closed:
+	}
+	args.Entries = nil
+	return t.appendEntries(id, args, resp)
+}
+
+func (t *Transport) appendEntries(id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	call := t.Acks.calling()
+	m, err := t.call(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_AppendEntries{AppendEntries: AppendToPB(args)}})
+	if err != nil {
+		return err
+	}
+	r := m.GetAppendEntries()
+	if r == nil {
+		return wrongAnswer(m)
+	}
+	appendResultFromPB(r, resp)
+	if resp.Term == args.Term {
+		t.Acks.answered(id, args.Term, call)
+		t.Followers.answered(id, args, resp)
+	}
+	return nil
+}
+
+// RequestVote implements raft.Transport.
+func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	m, err := t.ask(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_RequestVote{RequestVote: voteToPB(args)}})
+	if err != nil {
+		return err
+	}
+	r := m.GetRequestVote()
+	if r == nil {
+		return wrongAnswer(m)
+	}
+	*resp = raft.RequestVoteResponse{RPCHeader: headerFromPB(r.GetHeader()), Term: r.GetTerm(), Peers: r.GetPeers(), Granted: r.GetGranted()}
+	return nil
+}
+
+// RequestPreVote implements raft.WithPreVote. Without it the library silently turns pre-votes off.
+func (t *Transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	m, err := t.ask(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_RequestPreVote{RequestPreVote: preVoteToPB(args)}})
+	if err != nil {
+		return err
+	}
+	r := m.GetRequestPreVote()
+	if r == nil {
+		return wrongAnswer(m)
+	}
+	*resp = raft.RequestPreVoteResponse{RPCHeader: headerFromPB(r.GetHeader()), Term: r.GetTerm(), Granted: r.GetGranted()}
+	return nil
+}
+
+// TimeoutNow implements raft.Transport.
+func (t *Transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+	m, err := t.call(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_TimeoutNow{
+		TimeoutNow: &bookiepb.TimeoutNow{Header: headerToPB(args.RPCHeader)},
+	}})
+	if err != nil {
+		return err
+	}
+	if m.GetTimeoutNow() == nil {
+		return wrongAnswer(m)
+	}
+	resp.RPCHeader = headerFromPB(m.GetTimeoutNow().GetHeader())
+	return nil
+}
+
+// SendTimeoutNow tells a replica that its election timeout is over.
+func (t *Transport) SendTimeoutNow(id string) error {
+	return t.TimeoutNow(raft.ServerID(id), raft.ServerAddress(id), t.timeoutIsOver(), &raft.TimeoutNowResponse{})
+}
+
+// timeoutIsOver is the message with which this replica says so.
+func (t *Transport) timeoutIsOver() *raft.TimeoutNowRequest {
+	self := []byte(t.Self)
+	return &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: self, Addr: self}}
+}
+
+// InstallSnapshot implements raft.Transport, on a stream of its own.
+func (t *Transport) InstallSnapshot(
+	id raft.ServerID, _ raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
+) (err error) {
+	t.Lagging.sending(id, args.LastLogIndex, t.snapshots)
+	defer func() { t.Lagging.sent(id, args.LastLogIndex, err == nil && resp.Success) }()
+	if err := t.checkHealth(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(t.Links.Ctx, t.snapshots)
+	defer cancel()
+	go func() { // ends with the call: raft's shutdown waits for it, and the peer may read nothing
+		select {
+		case <-t.closed:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	m, err := t.Links.Get(peers.Lane{Peer: string(id)}).SendSnapshot(ctx, t.group, SnapshotHeadToPB(args), data)
+	if err != nil {
+		return err
+	}
+	r := m.GetInstallSnapshot()
+	if m.GetError() != "" || r == nil {
+		return wrongAnswer(m)
+	}
+	*resp = raft.InstallSnapshotResponse{RPCHeader: headerFromPB(r.GetHeader()), Term: r.GetTerm(), Success: r.GetSuccess()}
+	return nil
+}
+
+// covered answers for a snapshot that says nothing new: one that was long on its way. Raft would take it and go back to
+// it, and not find the log that it compacted since. Nil: let raft see it. That is so for a leader of an older term, too,
+// which has to hear of the newer one: it may have nothing else to send than this snapshot, again and again, while this
+// replica refuses its heartbeats.
+func (t *Transport) covered(req *raft.InstallSnapshotRequest) (*raft.InstallSnapshotResponse, error) {
+	if t.progress == nil {
+		return nil, nil
+	}
+	term, applied := t.progress()
+	switch {
+	case req.LastLogIndex > applied, req.Term < term:
+		return nil, nil
+	case req.Term > term: // its heartbeats bring the term
+		return nil, fmt.Errorf("group %d has applied %d, beyond a snapshot of %d", t.group, applied, req.LastLogIndex)
+	}
+	return &raft.InstallSnapshotResponse{RPCHeader: req.RPCHeader, Term: term, Success: true}, t.checkHealth()
+}
+
+func (t *Transport) checkHealth() error {
+	if err := t.health.Err(); err != nil {
+		return fmt.Errorf("%w: %w", fault.ErrStopped, err)
+	}
+	return nil
+}
+
+// ask is call for votes: those that do not count are not asked for.
+func (t *Transport) ask(id raft.ServerID, req *bookiepb.RaftRequest) (*bookiepb.RaftResponse, error) {
+	if t.admits != nil && !t.admits(string(id)) {
+		return nil, fmt.Errorf("bookie %s has left the group", id)
+	}
+	return t.call(id, req)
+}
+
+func (t *Transport) call(id raft.ServerID, req *bookiepb.RaftRequest) (*bookiepb.RaftResponse, error) {
+	if err := t.checkHealth(); err != nil {
+		return nil, err
+	}
+	req.Group = uint32(t.group)
+	resp, err := t.Links.Get(peers.LaneFor(string(id), req)).Call(req, t.timeout, t.closed)
+	if err != nil {
+		return nil, err
+	}
+	if resp.GetError() != "" {
+		return nil, fmt.Errorf("%s: %s", id, resp.GetError())
+	}
+	return resp, nil
+}
+
+// ErrAbstains says that the replica takes no part in elections yet.
+var ErrAbstains = errors.New("this replica has no say in elections yet")
+
+// ErrLeft: the peer goes by a configuration of the group that is over.
+var ErrLeft = errors.New("the group has gone on without this bookie")
+
+func wrongAnswer(m *bookiepb.RaftResponse) error {
+	if m.GetError() != "" {
+		return fmt.Errorf("peer: %s", m.GetError())
+	}
+	return fmt.Errorf("peer answered with %T", m.GetBody())
+}
+
+// heard records the leader's commit index, 0 if it knows none yet. An error means that the call has to wait for one.
+func (t *Transport) heard(committed uint64) error {
+	if err := t.arrives(committed); err != nil {
+		return err
+	}
+	t.CatchUpTo.CompareAndSwap(0, committed)
+	return nil
+}
+
+// arrives notes that the group has committed at least so much, which is all that a snapshot says: what came behind it is heard with the
+// entries.
+func (t *Transport) arrives(committed uint64) error {
+	if t.CatchUpTo.Load() != 0 || t.OnJoin == nil {
+		return nil
+	}
+	return t.OnJoin(committed)
+}
+
+// accepts returns an error for a call that the replica is not to answer.
+func (t *Transport) accepts(command any) error {
+	if err := t.checkHealth(); err != nil {
+		return err
+	}
+	switch command.(type) {
+	case *raft.RequestVoteRequest, *raft.RequestPreVoteRequest, *raft.TimeoutNowRequest:
+		if t.Abstains.Load() {
+			return ErrAbstains
+		}
+	}
+	if caller, ok := command.(raft.WithRPCHeader); ok && t.admits != nil && !t.admits(string(caller.GetRPCHeader().ID)) {
+		return ErrLeft
+	}
+	return nil
+}
+
+// deliver hands raft a call that the replica hears, and waits for its answer. It never holds up another group: every call has a goroutine of
+// its own.
+func (t *Transport) deliver(ctx context.Context, command any, data io.Reader, timeout time.Duration) (any, error) {
+	answer := make(chan raft.RPCResponse, 1) // raft never waits for us
+	timer := time.NewTimer(timeout)
+	defer timer.Stop()
+	select {
+	case t.inbox <- raft.RPC{Command: command, Reader: data, RespChan: answer}:
+	case <-t.closed:
+		return nil, fault.ErrStopped
+	case <-t.health.Failed:
+		return nil, t.checkHealth()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-timer.C:
+		return nil, fmt.Errorf("group %d took no call for %s", t.group, timeout)
+	}
+	select {
+	case r := <-answer:
+		if err := t.checkHealth(); err != nil {
+			return nil, err // see fault.Health: what a failed replica says does not count
+		}
+		return r.Response, r.Error
+	case <-t.closed:
+		return nil, fault.ErrStopped
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-timer.C:
+		return nil, fmt.Errorf("group %d gave no answer for %s", t.group, timeout)
+	}
+}
+
+// close ends all waits, those of raft's own goroutines too, which its shutdown waits for: raft is to be shutting down.
+func (t *Transport) close() { close(t.closed) }
+
+// Serve delivers a call if the replica accepts it.
+func (t *Transport) Serve(ctx context.Context, command any, data io.Reader, timeout time.Duration) (any, error) {
+	if err := t.accepts(command); err != nil {
+		return nil, err
+	}
+	return t.deliver(ctx, command, data, timeout)
+}
+
+// stripApplied removes applied entries from a leader's call; they are committed, so nothing needs comparing. Raft refuses a late
+// or repeated call that continues a compacted entry. The leader would then go back, send a snapshot that brings nothing new, and
+// start over without end.
+//
+// It also holds a replica to what the paper says of the commit index, which the library takes to the end of the log,
+// whatever is there: an entry behind those of the call was not compared with the leader's.
+func (t *Transport) stripApplied(req *raft.AppendEntriesRequest) {
+	last := req.PrevLogEntry + uint64(len(req.Entries))
+	req.LeaderCommitIndex = min(req.LeaderCommitIndex, last)
+	if t.progress == nil {
+		return
+	}
+	term, applied := t.progress()
+	if req.Term < term || req.PrevLogEntry > applied {
+		return // raft refuses it, or compares
+	}
+	req.PrevLogEntry, req.PrevLogTerm = 0, 0
+	for len(req.Entries) > 0 && req.Entries[0].Index <= applied {
+		req.Entries = req.Entries[1:]
+	}
+}

@@ -1,0 +1,325 @@
+package reclaim
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/groupstate"
+	"geminga/pkg/bookie/runindex"
+	"geminga/pkg/journal"
+	"geminga/pkg/ledger"
+	"geminga/pkg/lifetime"
+	"geminga/pkg/vfs"
+)
+
+const (
+	// Share is the part of a segment that must be live for it to be left alone: copying three bytes gives one back.
+	Share = 0.75
+	// HurriedShare is the same while writers wait for space. Ledgers that were written at one time lie side by side in every
+	// segment, so what is deleted of them may leave each above the usual share, and the disk full. More would be copying
+	// in vain: a batch that does not fit leaves the end of a segment empty.
+	HurriedShare = 0.85
+	// Batch is about how many bytes are copied at once, and Part the part of a segment that it is at most: what
+	// does not fit any more leaves the end of a segment empty.
+	Batch, Part = 1 << 20, 16
+	// RecordOverhead is what a kept record takes of a segment beside its entries, and pieceOverhead each piece of it, which
+	// has the header of its command: see groupstate.Reindexer.
+	RecordOverhead, pieceOverhead = 48, 8 + ledger.AppendHeaderLen
+)
+
+// Holder is a group whose records lie in the journal.
+type Holder struct {
+	Group  *journal.Group
+	View   func() *groupstate.State // nil: its ledgers are not known here, so all that it holds is needed
+	Repair func(index uint64)       // a damaged record was met
+}
+
+// Sweeper gives the segments back that nothing needs.
+//
+//	mark     kept record, no ledger has entries in it ─▶ released
+//	         the rest, by segment ─▶ live bytes
+//	sweep    nothing live ─▶ recycled
+//	         little live ─▶ copied to the end of the journal, without what no ledger needs, then recycled
+//
+// A ledger's entries go only because the machine has applied its deletion, which is committed. What is needed of the
+// records up to the applied index only ever shrinks, so a state that is a little old keeps too much, never too little.
+// A copy is durable before the original goes; a crash in between leaves both.
+//
+// Log records are needed as a whole, whatever became of their ledgers. Snapshots make kept ones of them: see CompactDeleted.
+type Sweeper struct {
+	Journal *journal.Journal
+	FS      vfs.FS
+	Dir     string // of the journal
+	Rate    int64  // bytes a second that are copied
+	Share   float64
+	Batch   int64 // bytes that are copied at once
+}
+
+// swept is what a round did.
+type swept struct {
+	Released int   // records
+	Segments int   // recycled
+	Copied   int64 // bytes
+}
+
+// Sweep is one round. An error says why not all was done that could be; what was done is done.
+func (s *Sweeper) Sweep(ctx context.Context, holders []Holder) (out swept, err error) {
+	live := map[uint64]int64{}
+	holders = slices.Clone(holders)
+	var unknown error
+	defer func() { err = errors.Join(err, unknown) }()
+	for i := range holders {
+		h := &holders[i]
+		n, err := h.mark(live)
+		if err != nil { // what its ledgers need is not known: so it is all, and others get their space back
+			unknown = errors.Join(unknown, err)
+			h.View = nil
+			n, _ = h.mark(live) // reads no index
+		}
+		out.Released += n
+	}
+	numbers := s.Journal.Segments()
+	var sparse []uint64
+	share := map[uint64]float64{}
+	for _, n := range numbers[:max(len(numbers)-1, 0)] {
+		size, err := s.size(n)
+		if err != nil { // others can be given back
+			unknown = errors.Join(unknown, err)
+			continue
+		}
+		if share[n] = float64(live[n]) / float64(size); share[n] < s.Share {
+			sparse = append(sparse, n)
+		}
+	}
+	slices.SortFunc(sparse, func(a, b uint64) int { return cmp.Compare(share[a], share[b]) })
+	for _, n := range sparse {
+		err := s.free(ctx, n, live[n] > 0, holders, &out)
+		if err != nil && (ctx.Err() != nil || s.Journal.Err() != nil || errors.Is(err, journal.ErrNoSpace)) {
+			return out, err
+		}
+		unknown = errors.Join(unknown, err)
+	}
+	return out, nil
+}
+
+// free gives one segment back, after what is live in it was copied.
+func (s *Sweeper) free(ctx context.Context, segment uint64, live bool, holders []Holder, out *swept) error {
+	if live {
+		copied, err := s.evacuate(ctx, segment, holders)
+		if out.Copied += copied; err != nil {
+			return err
+		}
+	}
+	err := s.Journal.Recycle(segment)
+	if err == nil {
+		out.Segments++
+	}
+	if errors.Is(err, journal.ErrInUse) { // what is damaged, or came meanwhile, stays: a later round sees it
+		return nil
+	}
+	return err
+}
+
+func (s *Sweeper) size(segment uint64) (size int64, err error) {
+	f, err := s.FS.Open(filepath.Join(s.Dir, journal.SegmentName(segment)))
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	size, err = f.Size()
+	return max(size, 1), err
+}
+
+// mark releases what nothing needs and adds up the rest by segment. It returns how many records were released. In memory
+// are four bytes for each record.
+func (h *Holder) mark(live map[uint64]int64) (int, error) {
+	applied, needed, err := h.Weigh(0)
+	if err != nil {
+		return 0, err
+	}
+	var dead []uint64
+	h.Group.Held(func(r journal.Held) bool {
+		switch n := needed.Of(r.Index); {
+		case r.InLog || r.Index > applied && r.Place.Length > RecordOverhead: // raft's own entries are empty, and not applied
+			live[r.Place.Segment] += int64(r.Place.Length)
+		case n == 0:
+			dead = append(dead, r.Index)
+		default:
+			live[r.Place.Segment] += min(n+RecordOverhead, int64(r.Place.Length))
+		}
+		return true
+	})
+	h.Group.Release(dead)
+	return len(dead), nil
+}
+
+// Weigh adds up what the ledgers need of each record from an index on, up to the one that it returns. Above that all is needed.
+func (h *Holder) Weigh(low uint64) (applied uint64, needed runindex.Weights, err error) {
+	needed = runindex.Weights{}
+	if h.View == nil {
+		return 0, needed, nil
+	}
+	state := h.View()
+	err = state.Each(low, func(_ ledger.ID, r runindex.Run) error {
+		needed.Add(r.Index, int64(r.Length)+pieceOverhead)
+		return nil
+	})
+	return state.Applied, needed, err
+}
+
+// neededBytes is what a record takes that has only what is needed.
+func neededBytes(needs []runindex.LedgerRun) int64 {
+	n := int64(RecordOverhead)
+	for i := range needs {
+		n += int64(needs[i].Run.Length) + pieceOverhead
+	}
+	return n
+}
+
+// evacuate copies what is live in a segment to the end of the journal.
+func (s *Sweeper) evacuate(ctx context.Context, segment uint64, holders []Holder) (int64, error) {
+	total := int64(0)
+	for i := range holders {
+		moves, prunes, err := holders[i].live(segment)
+		if err != nil {
+			return total, err
+		}
+		n, err := s.copy(ctx, &holders[i], moves, prunes)
+		if total += n; err != nil {
+			return total, err
+		}
+	}
+	return total, nil
+}
+
+// live says what is needed in a segment: records as a whole, and pieces of others.
+func (h *Holder) live(segment uint64) (moves []journal.Held, prunes [][]runindex.LedgerRun, err error) {
+	var state *groupstate.State
+	if h.View != nil {
+		state = h.View()
+	}
+	parts := map[uint64]journal.Held{}
+	h.Group.Held(func(r journal.Held) bool {
+		switch {
+		case r.Place.Segment != segment:
+		case state == nil, r.InLog, r.Index > state.Applied:
+			moves = append(moves, r)
+		default:
+			parts[r.Index] = r
+		}
+		return true
+	})
+	if len(parts) == 0 {
+		return moves, nil, nil
+	}
+	var needs []runindex.LedgerRun
+	err = state.Each(slices.Min(slices.Collect(maps.Keys(parts))), func(id ledger.ID, r runindex.Run) error {
+		if _, ok := parts[r.Index]; ok {
+			needs = append(needs, runindex.LedgerRun{Ledger: id, Run: r})
+		}
+		return nil
+	})
+	for _, l := range runindex.ByRecord(needs) {
+		if r := parts[l.Index]; neededBytes(l.Runs) >= int64(r.Place.Length) {
+			moves = append(moves, r)
+		} else {
+			prunes = append(prunes, l.Runs)
+		}
+	}
+	return moves, prunes, err
+}
+
+// copy writes records again, whole ones and those of which parts are needed.
+func (s *Sweeper) copy(ctx context.Context, h *Holder, moves []journal.Held, prunes [][]runindex.LedgerRun) (int64, error) {
+	total := int64(0)
+	for len(moves) > 0 {
+		n, size := 0, int64(0)
+		for n < len(moves) && (n == 0 || size < s.Batch) {
+			size += int64(moves[n].Place.Length)
+			n++
+		}
+		if err := h.intact(h.Group.Move(moves[:n])); err != nil {
+			return total, err
+		}
+		moves = moves[n:]
+		if total += size; s.pace(ctx, size) != nil {
+			return total, ctx.Err()
+		}
+	}
+	for len(prunes) > 0 {
+		var list []journal.Kept
+		size := int64(0)
+		for len(prunes) > 0 && size < s.Batch {
+			k, err := h.prune(prunes[0])
+			switch {
+			case err == nil:
+				list = append(list, k)
+				size += int64(len(k.Data))
+			case !fault.IsLost(err):
+				return total, err
+			}
+			prunes = prunes[1:]
+		}
+		if err := h.Group.Keep(list); err != nil {
+			return total, err
+		}
+		if total += size; s.pace(ctx, size) != nil {
+			return total, ctx.Err()
+		}
+	}
+	return total, nil
+}
+
+func (s *Sweeper) pace(ctx context.Context, size int64) error {
+	return lifetime.Pause(ctx, time.Duration(float64(size)/float64(s.Rate)*float64(time.Second)))
+}
+
+// intact passes errors on, but for damage, all of which is reported.
+func (h *Holder) intact(err error) error {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		var rest []error
+		for _, e := range joined.Unwrap() {
+			rest = append(rest, h.intact(e))
+		}
+		return errors.Join(rest...)
+	}
+	var why *journal.CorruptError
+	if !errors.As(err, &why) {
+		return err
+	}
+	if h.Repair != nil {
+		h.Repair(why.Index)
+	}
+	return nil
+}
+
+// prune reads what is needed of a record.
+func (h *Holder) prune(needs []runindex.LedgerRun) (journal.Kept, error) {
+	k := journal.Kept{Index: needs[0].Run.Index}
+	held, err := h.Group.ReadHeld(k.Index)
+	if errors.Is(err, journal.ErrCorrupt) && h.Repair != nil {
+		h.Repair(k.Index)
+	}
+	if err != nil {
+		return k, err
+	}
+	for i := range needs {
+		p := needs[i].Run.Command()
+		b, ok := held.Piece(p)
+		if !ok { // it was fetched from another replica, which sends bodies only
+			p = needs[i].Run.Piece()
+			b, ok = held.Piece(p)
+		}
+		if !ok {
+			return k, journal.ErrNotFound
+		}
+		k.Pieces, k.Data = append(k.Pieces, p), append(k.Data, b...)
+	}
+	return k, nil
+}

@@ -1,0 +1,298 @@
+package reclaim
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/grouplog"
+	"geminga/pkg/bookie/groupstate"
+	"geminga/pkg/bookie/runindex"
+	"geminga/pkg/bookie/testkit"
+	"geminga/pkg/journal"
+	"geminga/pkg/ledger"
+	"geminga/pkg/vfs"
+)
+
+func TestMain(m *testing.M) { testkit.Main(m) }
+
+func testSpace(j *journal.Journal, fs vfs.FS) *Sweeper {
+	return &Sweeper{Journal: j, FS: fs, Dir: "/j", Rate: 1 << 40, Share: Share, Batch: Batch}
+}
+
+// stored writes a log to a journal, applies it and compacts all of it.
+func stored(t *testing.T, g *journal.Group, logs []*raft.Log) *groupstate.FSM {
+	t.Helper()
+	f := groupstate.NewFSM(fault.NewHealth(nil))
+	s := testStore(t, g, 1)
+	for _, l := range logs {
+		if err := s.StoreLog(l); err != nil {
+			t.Fatal(err)
+		}
+		f.Apply(l)
+	}
+	if err := g.CompactPrefix(logs[len(logs)-1].Index); err != nil {
+		t.Fatal(err)
+	}
+	return f
+}
+
+// liveBytes checks that every entry that the index names can be read, and counts their bytes.
+func liveBytes(t *testing.T, g *journal.Group, f *groupstate.FSM) int64 {
+	t.Helper()
+	n := int64(0)
+	err := f.View().Each(0, func(id ledger.ID, r runindex.Run) error {
+		b, err := g.ReadPiece(r.Index, r.Piece(), nil)
+		if err == nil {
+			err = r.Check(b)
+		}
+		if err != nil {
+			return fmt.Errorf("ledger %d, entry %d: %w", id, r.First, err)
+		}
+		n += int64(len(b))
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
+
+func diskUse(t *testing.T, fs vfs.FS) int64 {
+	t.Helper()
+	names, err := fs.List("/j")
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := int64(0)
+	for _, name := range names {
+		f, err := fs.Open(filepath.Join("/j", name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		size, err := f.Size()
+		if err != nil {
+			t.Fatal(err)
+		}
+		n += size
+		if err := f.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return n
+}
+
+// Half of the ledgers are deleted, and every proposal has entries of both halves. The disk use falls to what the other
+// half takes, and all of that stays readable.
+func TestReclaimInterleaved(t *testing.T) {
+	mem := vfs.NewMem()
+	j := testkit.OpenSmallJournal(t, mem)
+	f := stored(t, j.Group(1), testkit.Interleaved(8, 1500, 400))
+	before := diskUse(t, mem)
+	total := swept{}
+	for range 3 {
+		done, err := testSpace(j, mem).Sweep(t.Context(), []Holder{{Group: j.Group(1), View: f.View}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		total.Segments += done.Segments
+		total.Copied += done.Copied
+	}
+	live, after := liveBytes(t, j.Group(1), f), diskUse(t, mem)
+	const few = 8 * testkit.SegmentSize // the one being written, the next one, four spares, one that is half full, and summaries
+	if float64(after) > 1.3*float64(live)+few || before < 2*live {
+		t.Errorf("%d bytes on disk, before %d, live %d: %+v", after, before, live, total)
+	}
+	if total.Copied > 2*live {
+		t.Errorf("%d bytes were copied for %d that are live", total.Copied, live)
+	}
+	if err := j.Close(); err != nil {
+		t.Fatal(err)
+	}
+	j = testkit.OpenSmallJournal(t, mem)
+	liveBytes(t, j.Group(1), f)
+	if err := j.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// What is a fifth of each segment stays until it is waited for, and is then given back, which takes a while and no second round.
+func TestReclaimHurried(t *testing.T) {
+	mem := vfs.NewMem()
+	const segment = 1 << 20
+	j, err := journal.Open(journal.Options{Dir: "/j", FS: mem, SegmentSize: segment, TailSize: testkit.TailSize})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := stored(t, j.Group(1), testkit.InterleavedWithout(5, 5, 1000, 2000))
+	s, holders := testSpace(j, mem), []Holder{{Group: j.Group(1), View: f.View}}
+	s.Batch = segment / Part
+	sweep := func() swept {
+		t.Helper()
+		done, err := s.Sweep(t.Context(), holders)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return done
+	}
+	all := len(j.Segments())
+	if done := sweep(); done.Segments > 1 { // one at the end may be half empty
+		t.Errorf("without need: %+v of %d segments", done, all)
+	}
+	s.Share = HurriedShare
+	sweep()
+	if left := len(j.Segments()); left > all*17/20 {
+		t.Errorf("%d segments of %d are left of four fifths", left, all)
+	}
+	if done := sweep(); done.Segments > 1 {
+		t.Errorf("once more: %+v", done)
+	}
+	liveBytes(t, j.Group(1), f)
+	if err := j.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// A group whose index cannot be read loses nothing, and keeps no space back that others have left.
+func TestReclaimBesideAnUnreadableIndex(t *testing.T) {
+	mem := vfs.NewMem()
+	j := testkit.OpenSmallJournal(t, mem)
+	whole, bad := stored(t, j.Group(1), testkit.Interleaved(4, 60, 400)), stored(t, j.Group(2), testkit.Interleaved(4, 60, 400))
+	for id := range whole.Machine.Ledgers() {
+		c := ledger.Command{Op: ledger.OpDelete, Ledger: id}
+		whole.Apply(&raft.Log{Index: whole.Applied.Load() + 1, Type: raft.LogCommand, Data: c.AppendTo(nil)})
+	}
+	unreadable := func() *groupstate.State {
+		s := bad.View()
+		s.Index = &runindex.Index{Tail: s.Index.Tail, Layers: []*runindex.Layer{{Src: strings.NewReader(""), High: 1 << 40, Dir: []runindex.BlockRef{{End: 1}}}}}
+		return s
+	}
+	done, err := testSpace(j, mem).Sweep(t.Context(), []Holder{{Group: j.Group(1), View: whole.View}, {Group: j.Group(2), View: unreadable}})
+	if !errors.Is(err, fault.ErrDamaged) || done.Segments == 0 {
+		t.Errorf("%+v, %v", done, err)
+	}
+	liveBytes(t, j.Group(2), bad)
+	if err := j.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// A segment that cannot be opened, or read, keeps no space back that others have.
+func TestReclaimBesideAnUnreadableSegment(t *testing.T) {
+	for name, kind := range map[string]vfs.OpKind{"open": vfs.OpOpen, "read": vfs.OpRead} {
+		inject := vfs.NewInject(vfs.NewMem())
+		j := testkit.OpenSmallJournal(t, inject)
+		f := stored(t, j.Group(1), testkit.Interleaved(4, 400, 2000))
+		if err := j.Close(); err != nil { // and forget what is in memory
+			t.Fatal(err)
+		}
+		j = testkit.OpenSmallJournal(t, inject)
+		before := j.Segments()
+		bad := inject.FailIf(func(op vfs.Op) bool { return op.Kind == kind && op.Name == journal.SegmentName(before[1]) }, nil)
+		done, err := testSpace(j, inject).Sweep(t.Context(), []Holder{{Group: j.Group(1), View: f.View}})
+		<-bad.Reached()
+		if !errors.Is(err, vfs.ErrInjected) || done.Segments < len(before)/2 {
+			t.Errorf("%s: %d of %d segments were given back: %v", name, done.Segments, len(before), err)
+		}
+		inject.Heal()
+		liveBytes(t, j.Group(1), f)
+		if err := j.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// A crash at any operation of a round loses nothing that a ledger has.
+func TestReclaimCrash(t *testing.T) {
+	logs := testkit.Interleaved(4, 120, 400)
+	for n := int64(1); ; n++ {
+		mem := vfs.NewMem()
+		j := testkit.OpenSmallJournal(t, mem)
+		f := stored(t, j.Group(1), logs)
+		mem.PowerOffAfter(n)
+		_, err := testSpace(j, mem).Sweep(t.Context(), []Holder{{Group: j.Group(1), View: f.View}})
+		_ = j.Close() // its power may be off
+		back := testkit.OpenSmallJournal(t, mem.Crash(uint64(n)))
+		liveBytes(t, back.Group(1), f)
+		if cerr := back.Close(); cerr != nil {
+			t.Fatal(cerr)
+		}
+		if err == nil {
+			if n < 20 {
+				t.Errorf("a round has only %d operations", n)
+			}
+			return
+		}
+	}
+}
+
+// Whatever a group does, round after round beside it, what its ledgers have stays readable, and what they do not have
+// goes in the end.
+func TestReclaimRandom(t *testing.T) {
+	for seed := range uint64(10) {
+		rng := rand.New(rand.NewPCG(seed, 5))
+		mem := vfs.NewMem()
+		j := testkit.OpenSmallJournal(t, mem)
+		g, other := j.Group(1), j.Group(2)
+		f, s := groupstate.NewFSM(fault.NewHealth(nil)), testStore(t, g, 1)
+		if err := other.Append([]journal.Record{{Index: 1, Term: 1, Data: make([]byte, 2000)}}); err != nil {
+			t.Fatal(err)
+		}
+		holders := []Holder{{Group: g, View: f.View}, {Group: other}}
+		for _, l := range testkit.RandomLog(rng, 1500) {
+			if err := s.StoreLog(l); err != nil {
+				t.Fatal(err)
+			}
+			f.Apply(l)
+			if rng.IntN(50) == 0 {
+				if err := g.CompactPrefix(l.Index - uint64(rng.IntN(10))); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if rng.IntN(200) == 0 {
+				if _, err := testSpace(j, mem).Sweep(t.Context(), holders); err != nil {
+					t.Fatal(err)
+				}
+				liveBytes(t, g, f)
+			}
+		}
+		if _, err := other.Place(1); err != nil {
+			t.Fatalf("seed %d: the log of a group whose ledgers are not known: %v", seed, err)
+		}
+		if err := j.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// Of several errors of a move, all damage is reported and the others are passed on.
+func TestDamageAmongOtherErrors(t *testing.T) {
+	var indexes []uint64
+	h := Holder{Repair: func(index uint64) { indexes = append(indexes, index) }}
+	full := errors.New("full")
+	err := h.intact(errors.Join(&journal.CorruptError{Index: 3}, full, &journal.CorruptError{Index: 5}))
+	if !errors.Is(err, full) || errors.Is(err, journal.ErrCorrupt) || !slices.Equal(indexes, []uint64{3, 5}) {
+		t.Errorf("%v, reported %v", err, indexes)
+	}
+	if err := h.intact(errors.Join(&journal.CorruptError{Index: 7})); err != nil {
+		t.Errorf("damage alone: %v", err)
+	}
+}
+
+// testStore has its snapshots on a disk of their own. Nothing of its log is known to be committed.
+func testStore(t *testing.T, g *journal.Group, recentBytes int) grouplog.Store {
+	t.Helper()
+	snaps, err := groupstate.OpenSnapshotStore(vfs.NewMem(), "/snapshots", slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return grouplog.NewStore(g, recentBytes, snaps, func() uint64 { return 0 })
+}

@@ -1,0 +1,334 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"sync"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	grpcmeta "google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/settings"
+	"geminga/pkg/ledger"
+	"geminga/pkg/lifetime"
+	"geminga/rpc/bookiepb"
+)
+
+const (
+	// maxPiecesPerStream bounds what a stream may have outstanding; beyond it the stream is not read.
+	maxPiecesPerStream = 1024
+	// maxResultsPerResponse bounds one answer.
+	maxResultsPerResponse = 8192
+)
+
+// LedgerService serves the calls of bookiepb.BookieServer that concern ledgers.
+type LedgerService struct {
+	bookiepb.UnimplementedBookieServer
+	Groups   *Set
+	Handlers *lifetime.Group // of the receivers of append streams
+}
+
+// appendStream carries the commands of one broker to one group and their results back. Two goroutines share it: the
+// receiver checks and submits, the sender, which is the handler itself, sends results in the order of the commands.
+//
+//	Recv ─▶ check ─▶ pieces ≤ MaxProposalBytes ─▶ submit ─▶ (Replica) ─▶ done ─┐
+//	                    └──────────▶ fifo ◀── finished ──────────────────────┘
+//	Send ◀── everything finished at the head of the fifo, in one response
+type appendStream struct {
+	group  *Replica
+	stream grpc.BidiStreamingServer[bookiepb.AppendRequest, bookiepb.AppendResponse]
+	room   chan struct{} // one for each piece in fifo
+
+	mu    sync.Mutex
+	fifo  []*piece
+	ended bool // nothing is added any more
+	wake  chan struct{}
+}
+
+// piece is a submission of a stream and its outcome.
+type piece struct {
+	sub      Submission
+	finished bool
+	results  []ledger.Result
+	err      error // ends the stream
+}
+
+// Append implements bookiepb.BookieServer.
+func (s *LedgerService) Append(stream grpc.BidiStreamingServer[bookiepb.AppendRequest, bookiepb.AppendResponse]) error {
+	id, err := groupOf(stream.Context())
+	if err != nil {
+		return err
+	}
+	g := s.Groups.Get(id)
+	if g == nil {
+		return stream.Send(&bookiepb.AppendResponse{Results: []*bookiepb.Result{noGroup(id)}})
+	}
+	a := &appendStream{group: g, stream: stream, room: make(chan struct{}, maxPiecesPerStream), wake: make(chan struct{}, 1)}
+	s.Groups.deps.Metrics.Streams(1)
+	defer s.Groups.deps.Metrics.Streams(-1)
+	// The receiver ends when this handler returns, because gRPC then ends the stream.
+	if !s.Handlers.Go(a.receive) {
+		return status.Error(codes.Unavailable, fault.ErrClosed.Error())
+	}
+	return a.send()
+}
+
+func groupOf(ctx context.Context) (ledger.GroupID, error) {
+	md, _ := grpcmeta.FromIncomingContext(ctx)
+	v := md.Get(bookiepb.GroupHeader)
+	if len(v) != 1 {
+		return 0, status.Errorf(codes.InvalidArgument, "request metadata %q is missing", bookiepb.GroupHeader)
+	}
+	n, err := strconv.ParseUint(v[0], 10, 32)
+	if err != nil {
+		return 0, status.Errorf(codes.InvalidArgument, "request metadata %q: %q is no group", bookiepb.GroupHeader, v[0])
+	}
+	return ledger.GroupID(n), nil
+}
+
+func noGroup(id ledger.GroupID) *bookiepb.Result {
+	return fault.Failure(fmt.Errorf("%w: group %d", ledger.ErrNoGroup, id), "")
+}
+
+// receive reads requests until the client is done, the stream breaks, or a request makes no sense.
+func (a *appendStream) receive() {
+	defer a.end()
+	for {
+		req, err := a.stream.Recv()
+		if err != nil {
+			return // io.EOF: the client is done; else the stream is broken and Send says so
+		}
+		pieces, err := split(req.GetCommands(), a.group.Opts)
+		if err != nil {
+			a.refused(&piece{err: err})
+			return
+		}
+		a.startSpans(pieces, req.GetTraces())
+		for _, p := range pieces {
+			if !a.add(p) {
+				return
+			}
+		}
+	}
+}
+
+// split checks the commands of a request, checksums included, and cuts them into pieces that are proposed whole.
+func split(b []byte, o *settings.Options) ([]*piece, error) {
+	var pieces []*piece
+	start, count := b, 0
+	size := 0 // of the piece under way
+	flush := func() {
+		if count > 0 {
+			pieces = append(pieces, &piece{sub: Submission{Data: start[:size:size], Count: count}})
+			start, count, size = start[size:], 0, 0
+		}
+	}
+	for rest := b; len(rest) > 0; {
+		c, tail, err := ledger.NextCommand(rest)
+		if err != nil {
+			return nil, err
+		}
+		n := len(rest) - len(tail)
+		if n > o.MaxCommandBytes {
+			return nil, fmt.Errorf("%w: %s: %d bytes, at most %d", ledger.ErrBadCommand, &c, n, o.MaxCommandBytes)
+		}
+		if err := c.CheckBody(); err != nil {
+			return nil, err
+		}
+		if size+n > o.MaxProposalBytes {
+			flush()
+		}
+		count++
+		size += n
+		rest = tail
+	}
+	flush()
+	return pieces, nil
+}
+
+// add submits a piece, after the ones before it. It returns false when the stream cannot go on.
+func (a *appendStream) add(p *piece) bool {
+	ctx := a.stream.Context()
+	select {
+	case a.room <- struct{}{}:
+	case <-ctx.Done():
+		return false
+	}
+	a.push(p)
+	p.sub.Done = func(results []ledger.Result, err error) { a.finish(p, results, err) }
+	p.sub.gone = ctx.Done()
+	if err := a.group.Submit(ctx, &p.sub); err != nil {
+		a.finish(p, nil, err)
+		return !fault.Terminal(fault.CodeOf(err))
+	}
+	return true
+}
+
+// refused queues a piece that failed before it was submitted.
+func (a *appendStream) refused(p *piece) {
+	select {
+	case a.room <- struct{}{}:
+	case <-a.stream.Context().Done():
+		return
+	}
+	a.push(p)
+	a.finish(p, nil, p.err)
+}
+
+func (a *appendStream) push(p *piece) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.fifo = append(a.fifo, p)
+}
+
+func (a *appendStream) finish(p *piece, results []ledger.Result, err error) {
+	p.sub.spans.End(err)
+	if err != nil && !fault.Terminal(fault.CodeOf(err)) {
+		results, err = refusals(p.sub.Data, err), nil
+	}
+	a.mu.Lock()
+	p.finished, p.results, p.err = true, results, err
+	p.sub.Data = nil // the client may take its time to hear of it
+	head := a.fifo[0].finished
+	a.mu.Unlock()
+	if head {
+		a.signal()
+	}
+}
+
+func (a *appendStream) end() {
+	a.mu.Lock()
+	a.ended = true
+	a.mu.Unlock()
+	a.signal()
+}
+
+func (a *appendStream) signal() { lifetime.Signal(a.wake) }
+
+// send sends results until the stream ends.
+func (a *appendStream) send() error {
+	for {
+		select {
+		case <-a.wake:
+		case <-a.stream.Context().Done():
+			return status.FromContextError(a.stream.Context().Err()).Err()
+		case <-a.group.stopped:
+			return a.stream.Send(&bookiepb.AppendResponse{Results: []*bookiepb.Result{noGroup(a.group.ID)}})
+		}
+		for {
+			resp, last, done := a.gather()
+			if len(resp.Results) > 0 {
+				if err := a.stream.Send(resp); err != nil {
+					return err
+				}
+			}
+			if last {
+				return nil
+			}
+			if done {
+				break
+			}
+		}
+	}
+}
+
+// gather takes what is finished at the head of the fifo. last: the stream ends with it. done: nothing is left.
+func (a *appendStream) gather() (resp *bookiepb.AppendResponse, last, done bool) {
+	resp = &bookiepb.AppendResponse{}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for len(a.fifo) > 0 && a.fifo[0].finished {
+		if len(resp.Results) >= maxResultsPerResponse {
+			return resp, false, false
+		}
+		p := a.fifo[0]
+		a.fifo[0] = nil
+		a.fifo = a.fifo[1:]
+		<-a.room
+		var ends bool
+		if resp.Results, ends = p.appendTo(resp.Results, a.group); ends {
+			return resp, true, true
+		}
+	}
+	return resp, a.ended && len(a.fifo) == 0, true
+}
+
+// refusals is the same result for each of some commands.
+func refusals(data []byte, err error) (out []ledger.Result) {
+	for len(data) > 0 {
+		c, rest, broken := ledger.NextCommand(data)
+		if broken != nil {
+			break // cannot be: split has seen it
+		}
+		out = append(out, ledger.Result{Ledger: c.Ledger, Last: ledger.NoEntry, Err: err})
+		data = rest
+	}
+	return out
+}
+
+// appendTo adds the results of a piece. A refusal that ends the stream is one result, whatever number of commands the
+// piece has: none of them and none after them is answered.
+func (p *piece) appendTo(out []*bookiepb.Result, g *Replica) ([]*bookiepb.Result, bool) {
+	if p.err != nil {
+		return append(out, fault.Failure(p.err, g.Hint())), true
+	}
+	values := make([]bookiepb.Result, len(p.results))
+	for i := range p.results {
+		fill(&values[i], &p.results[i])
+		out = append(out, &values[i])
+	}
+	return out, false
+}
+
+func fill(r *bookiepb.Result, from *ledger.Result) {
+	r.Code, r.Ledger, r.Last, r.Epoch = fault.CodeOf(from.Err), uint64(from.Ledger), int64(from.Last), uint64(from.Epoch)
+	if from.Err != nil {
+		r.Message = from.Err.Error()
+	}
+}
+
+// Execute implements bookiepb.BookieServer.
+func (s *LedgerService) Execute(ctx context.Context, req *bookiepb.ExecuteRequest) (*bookiepb.ExecuteResponse, error) {
+	return &bookiepb.ExecuteResponse{Result: s.execute(ctx, req)}, nil
+}
+
+func (s *LedgerService) execute(ctx context.Context, req *bookiepb.ExecuteRequest) *bookiepb.Result {
+	id := ledger.GroupID(req.GetGroup())
+	g := s.Groups.Get(id)
+	if g == nil {
+		return noGroup(id)
+	}
+	pieces, err := split(req.GetCommand(), g.Opts)
+	if err == nil && (len(pieces) != 1 || pieces[0].sub.Count != 1) {
+		err = fmt.Errorf("%w: not one command", ledger.ErrBadCommand)
+	}
+	if err != nil {
+		return fault.Failure(err, "")
+	}
+	type answer struct {
+		results []ledger.Result
+		err     error
+	}
+	got := make(chan answer, 1)
+	sub := &pieces[0].sub
+	sub.urgent = len(sub.Data) <= ledger.CloseLen // no append
+	sub.Done = func(results []ledger.Result, err error) { got <- answer{results, err} }
+	if err := g.Submit(ctx, sub); err != nil {
+		return fault.Failure(err, g.Hint())
+	}
+	select {
+	case a := <-got:
+		if a.err != nil {
+			return fault.Failure(a.err, g.Hint())
+		}
+		r := &bookiepb.Result{}
+		fill(r, &a.results[0])
+		return r
+	case <-ctx.Done():
+		return fault.Failure(ledger.ErrUnknown, "")
+	}
+}

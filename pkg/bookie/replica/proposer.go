@@ -1,0 +1,361 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"sort"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/meters"
+	"geminga/pkg/bookie/raftnode"
+	"geminga/pkg/bookie/settings"
+	"geminga/pkg/ledger"
+	"geminga/pkg/lifetime"
+	"geminga/pkg/tracing"
+)
+
+// Submission is a run of encoded commands of one stream that is proposed in one piece.
+type Submission struct {
+	Data  []byte // commands, checked; not changed any more, and owned by the log once proposed
+	Count int    // number of commands
+	// Done is called exactly once after submit returned nil, in the order of the submits of a group. results has count
+	// elements when err is nil. It must not block.
+	Done func(results []ledger.Result, err error)
+	// gone is closed when the stream has ended; nil: never. A submission still queued then is dropped, without Done.
+	gone <-chan struct{}
+	// urgent goes before all that waits and is not urgent, and waits for no room: it is small, and in no order with appends.
+	urgent bool
+	spans  tracing.Spans // of its sampled entries
+}
+
+// proposal is what raft gets.
+type proposal struct {
+	parts  []*Submission
+	size   int
+	began  time.Time
+	answer chan applied // holds one
+}
+
+// applied is how a proposal ended.
+type applied struct {
+	results []ledger.Result
+	err     error
+}
+
+// proposer turns the appends of all streams of a group into Raft proposals.
+//
+//	stream ─┐ submit                 gather              completer
+//	stream ─┼──▶ queue ──▶ wait for a free slot, ──▶ raft.Apply ──▶ in the order of the log:
+//	stream ─┘            then take all there is                    results ──▶ done
+//
+// A proposal takes what has gathered when a slot gets free, up to MaxProposalBytes: when idle, one append goes at once
+// and alone; under load, a proposal is as large as what came in during the ones before it. There is no timer.
+//
+// A broker that has waited for too long gives its stream up, and sends all that was not answered again on another. So what waits
+// in the queue for a stream that is gone is dropped: a busy disk would else write nothing but what nobody waits for any more.
+//
+// Commands that come one by one go before the appends. Somebody waits for each, and for a second or two only: when a disk cannot
+// keep up, no topic could else go on in another ledger, or with another broker.
+//
+// Raft takes a proposal from Apply only between two fsyncs, so the slots in use are proposals in front of the main
+// loop, which it stores together with one fsync, and proposals under way to the followers.
+type proposer struct {
+	apply    func(cmd []byte, timeout time.Duration) raft.ApplyFuture
+	leads    func() bool
+	refuses  func() bool // nothing that takes lasting space may be proposed; asked again for what has waited in the queue
+	opts     *settings.Options
+	metrics  *meters.Metrics
+	writes   *timedStore // nil when traces are off
+	slots    chan struct{}
+	inflight chan *proposal // to the completer, in order
+	proposed atomic.Uint64  // bytes in all
+
+	mu      sync.Mutex
+	queue   []*Submission
+	bytes   int // in queue
+	flying  int // submissions proposed and not answered
+	stopped bool
+	wake    chan struct{} // holds one: there is something in the queue
+	room    chan struct{} // closed and made anew when the queue gets shorter
+	stop    chan struct{}
+	wg      sync.WaitGroup
+}
+
+func newProposer(o *settings.Options, m *meters.Metrics) *proposer {
+	return &proposer{
+		opts: o, metrics: m, refuses: func() bool { return false },
+		slots: make(chan struct{}, o.MaxInFlight), inflight: make(chan *proposal, o.MaxInFlight),
+		wake: make(chan struct{}, 1), room: make(chan struct{}), stop: make(chan struct{}),
+	}
+}
+
+func (p *proposer) start(apply func([]byte, time.Duration) raft.ApplyFuture, leads func() bool) {
+	p.apply, p.leads = apply, leads
+	p.wg.Go(p.run)
+	p.wg.Go(p.complete)
+}
+
+// submit queues a submission. While the queue is full it waits, which holds back one stream and no other; after
+// QueueTimeout it gives up. An error means that nothing was queued.
+func (p *proposer) submit(ctx context.Context, s *Submission) error {
+	size := len(s.Data) // which is its stream's again as soon as it is done
+	var timer *time.Timer
+	for {
+		if !p.leads() {
+			return ledger.ErrNotLeader
+		}
+		p.mu.Lock()
+		if p.stopped {
+			p.mu.Unlock()
+			return ledger.ErrShutdown
+		}
+		if s.urgent || p.bytes < p.opts.MaxQueueBytes { // whatever its size: in a busy queue there is never room for a large one
+			at := len(p.queue)
+			if s.urgent { // behind those that came before it: a delete may take back a create that got no answer
+				at = sort.Search(at, func(i int) bool { return !p.queue[i].urgent })
+			}
+			p.queue = slices.Insert(p.queue, at, s)
+			p.bytes += size
+			p.mu.Unlock()
+			p.metrics.Queued(size)
+			lifetime.Signal(p.wake)
+			return nil
+		}
+		room := p.room
+		p.mu.Unlock()
+		if timer == nil {
+			timer = time.NewTimer(p.opts.QueueTimeout)
+			defer timer.Stop()
+		}
+		select {
+		case <-room:
+		case <-timer.C:
+			return ledger.ErrOverloaded
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// run proposes until stop.
+func (p *proposer) run() {
+	defer close(p.inflight)
+	for {
+		select {
+		case <-p.wake:
+		case <-p.stop:
+			return
+		}
+		for {
+			select {
+			case p.slots <- struct{}{}:
+			case <-p.stop:
+				return
+			}
+			p.drop()
+			pr := p.take()
+			if pr == nil {
+				<-p.slots
+				break
+			}
+			if p.refuses() && grows(pr.parts) {
+				p.decline(pr)
+			} else {
+				p.propose(pr)
+			}
+		}
+	}
+}
+
+// drop takes out of the queue what nobody waits for any more.
+func (p *proposer) drop() {
+	p.mu.Lock()
+	size := 0
+	p.queue = slices.DeleteFunc(p.queue, func(s *Submission) bool {
+		select {
+		case <-s.gone:
+			size += len(s.Data)
+			return true
+		default:
+			return false
+		}
+	})
+	if size > 0 {
+		p.roomLocked(size)
+	}
+	p.mu.Unlock()
+	if size > 0 {
+		p.metrics.Queued(-size)
+	}
+}
+
+// roomLocked says that the queue has got shorter.
+func (p *proposer) roomLocked(size int) {
+	p.bytes -= size
+	close(p.room)
+	p.room = make(chan struct{})
+}
+
+// take gathers one proposal out of the queue.
+func (p *proposer) take() *proposal {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.queue) == 0 {
+		return nil
+	}
+	size, n := 0, 0
+	for n < len(p.queue) && (n == 0 || size+len(p.queue[n].Data) <= p.opts.MaxProposalBytes) {
+		size += len(p.queue[n].Data)
+		n++
+	}
+	pr := &proposal{parts: p.queue[:n:n], size: size, began: time.Now(), answer: make(chan applied, 1)}
+	if p.queue = p.queue[n:]; len(p.queue) == 0 {
+		p.queue = nil
+	}
+	p.flying += n
+	p.roomLocked(size)
+	return pr
+}
+
+// decline refuses a proposal in its turn, so that the queue does not fill the rest of a nearly full disk.
+func (p *proposer) decline(pr *proposal) {
+	p.metrics.Queued(-pr.size)
+	pr.answer <- applied{err: ledger.ErrReadOnly}
+	p.inflight <- pr
+	<-p.slots
+}
+
+// grows reports whether any command takes lasting space. Deletes and closes go on when the disk is full.
+func grows(parts []*Submission) bool {
+	return slices.ContainsFunc(parts, func(s *Submission) bool { return raftnode.Growing(s.Data) })
+}
+
+// propose hands a proposal to raft. The goroutine that waits for the outcome is not waited for by anybody: raft may
+// drop a future when it stops.
+func (p *proposer) propose(pr *proposal) {
+	p.proposed.Add(uint64(pr.size))
+	p.metrics.Proposed(pr.size, len(pr.parts))
+	data := pr.parts[0].Data
+	if len(pr.parts) > 1 {
+		data = make([]byte, 0, pr.size)
+		for _, s := range pr.parts {
+			data = append(data, s.Data...)
+		}
+	}
+	future := p.apply(data, p.opts.ApplyTimeout)
+	p.inflight <- pr // has room, or gets it: the completer waits for nobody for long
+	go func() {
+		err := future.Error()
+		results, _ := future.Response().([]ledger.Result)
+		p.traceCommit(pr, future, err)
+		pr.answer <- applied{results, err}
+		<-p.slots
+	}()
+}
+
+// complete answers the proposals in order.
+func (p *proposer) complete() {
+	timer := time.NewTimer(time.Hour)
+	defer timer.Stop()
+	for pr := range p.inflight {
+		timer.Reset(time.Until(pr.began.Add(p.opts.ApplyTimeout)))
+		p.finish(pr, p.await(pr, timer))
+	}
+	p.mu.Lock()
+	rest := p.queue
+	p.queue, p.bytes = nil, 0
+	p.mu.Unlock()
+	for _, s := range rest {
+		p.metrics.Queued(-len(s.Data))
+		s.Done(nil, ledger.ErrShutdown) // never proposed
+	}
+}
+
+// await waits for the outcome of a proposal until its deadline. Once the proposer stops, what raft has not answered
+// will not be answered.
+func (p *proposer) await(pr *proposal, timer *time.Timer) applied {
+	select {
+	case a := <-pr.answer:
+		return a
+	case <-timer.C:
+		return applied{err: ledger.ErrUnknown}
+	case <-p.stop:
+	}
+	select {
+	case a := <-pr.answer:
+		return a
+	case <-time.After(100 * time.Millisecond):
+		return applied{err: ledger.ErrUnknown}
+	}
+}
+
+func (p *proposer) finish(pr *proposal, a applied) {
+	err := fault.Outcome(a.err)
+	p.metrics.Answered(pr.began, err)
+	results := a.results
+	for _, s := range pr.parts {
+		switch {
+		case err != nil:
+			s.Done(nil, err)
+		case len(results) < s.Count: // the replica failed while it applied: what is left is of no part behind it either
+			results = nil
+			s.Done(nil, ledger.ErrUnknown)
+		default:
+			s.Done(results[:s.Count:s.Count], nil)
+			results = results[s.Count:]
+		}
+	}
+	p.mu.Lock()
+	p.flying -= len(pr.parts)
+	p.mu.Unlock()
+}
+
+// Hold waits until no proposal is under way and lets none begin until resume is called. Submissions queue up meanwhile. One
+// goroutine at a time may do so.
+func (p *proposer) Hold(ctx context.Context) (resume func(), err error) {
+	taken := 0
+	resume = func() {
+		for ; taken > 0; taken-- {
+			<-p.slots
+		}
+	}
+	for taken < cap(p.slots) {
+		select {
+		case p.slots <- struct{}{}:
+			taken++
+		case <-ctx.Done():
+			resume()
+			return nil, ctx.Err()
+		case <-p.stop:
+			resume()
+			return nil, fault.ErrStopped
+		}
+	}
+	return resume, nil
+}
+
+// Pending counts the submissions without an answer.
+func (p *proposer) Pending() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.queue) + p.flying
+}
+
+// refuse takes no more submissions.
+func (p *proposer) refuse() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.stopped = true
+}
+
+// close answers everything that is still there and ends. Raft may be stopped before or after.
+func (p *proposer) close() {
+	p.refuse()
+	close(p.stop)
+	p.wg.Wait()
+}

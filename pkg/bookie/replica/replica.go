@@ -1,0 +1,269 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"geminga/pkg/bookie/datadir"
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/grouplog"
+	"geminga/pkg/bookie/groupstate"
+	"geminga/pkg/bookie/mend"
+	"geminga/pkg/bookie/meters"
+	"geminga/pkg/bookie/peers"
+	"geminga/pkg/bookie/raftnode"
+	"geminga/pkg/bookie/settings"
+	"geminga/pkg/journal"
+	"geminga/pkg/ledger"
+	"geminga/pkg/lifetime"
+	"geminga/pkg/metadata"
+	"geminga/rpc/bookiepb"
+)
+
+// Replica is a replica of a ledger group.
+type Replica struct {
+	raftnode.Node
+	Opts        *settings.Options
+	record      atomic.Pointer[metadata.GroupInfo] // as last seen
+	established atomic.Bool                        // see admits
+	joinIndex   atomic.Uint64                      // index to reach before it votes, see recordJoin; 0: the replica did not come with nothing, or has not heard of any
+	Store       grouplog.Store
+	Snapshots   *groupstate.SnapshotStore
+	FSM         *groupstate.FSM
+	Filler      *mend.Filler
+	metrics     *meters.Metrics
+	Proposer    *proposer
+	readOnly    *datadir.ReadOnly // of the bookie
+	reserve     *datadir.Reserve  // of the bookie
+	fullWait    fullFollowerWait
+	peerDisks   *peers.DiskReports // of the other bookies
+	stopped     chan struct{}      // it serves no more
+	Work        lifetime.Group     // what else works with it; ends before it is closed
+
+	stall stall // watchdog's
+	rate  rate
+}
+
+// Deps is what groups share.
+type Deps struct {
+	Opts     *settings.Options
+	Journal  *journal.Journal
+	Links    *peers.Links
+	Metrics  *meters.Metrics
+	Log      *slog.Logger
+	ReadOnly *datadir.ReadOnly
+	Reserve  *datadir.Reserve
+	failed   func(ledger.GroupID, error)
+}
+
+func openGroup(d Deps, info metadata.GroupInfo) (*Replica, error) {
+	jg := d.Journal.Group(uint32(info.ID))
+	if err := grouplog.CheckSalvaged(jg, &info, d.Links.Self.BookieID); err != nil {
+		return nil, fmt.Errorf("group %d: %w", info.ID, err)
+	}
+	if grouplog.HasWrongState(jg) {
+		return nil, fmt.Errorf("group %d: %w", info.ID, fault.ErrStateDiffers)
+	}
+	snaps, err := groupstate.OpenSnapshotStore(d.Opts.FS, groupstate.SnapshotDir(d.Opts.DataDir, info.ID), d.Log)
+	if err != nil {
+		return nil, fmt.Errorf("snapshots of group %d: %w", info.ID, err)
+	}
+	if err := grouplog.CompactHoles(jg, snaps); err != nil {
+		return nil, fmt.Errorf("%w: group %d: %w", fault.ErrDamaged, info.ID, err)
+	}
+	g := &Replica{Opts: d.Opts, Snapshots: snaps, metrics: d.Metrics, readOnly: d.ReadOnly, reserve: d.Reserve, peerDisks: &d.Links.Disks, stopped: make(chan struct{})}
+	self := d.Links.Self.BookieID
+	g.record.Store(&info)
+	g.Health = fault.NewHealth(func(err error) {
+		if fault.JudgeFinal(err) == fault.Exit || !g.Ended() { // another replica may be in its place by now
+			d.failed(info.ID, err)
+		}
+	})
+	g.Book, g.Log, g.Wait, g.Stop = d.Links.Book, d.Log, d.Opts.ApplyTimeout, make(chan struct{})
+	g.FSM = groupstate.NewFSM(g.Health)
+	g.Store = grouplog.NewStore(jg, d.Opts.RecentBytes, snaps, g.FSM.Logged.Load)
+	g.Store.Clearing = func() func(bool) { return g.Filler.Replacing() }
+	g.Filler = mend.NewFiller(mend.Parts{
+		Replica: g, ID: info.ID, Node: &g.Node, Store: g.Store, FSM: g.FSM, Opts: d.Opts, Metrics: d.Metrics, Reserve: d.Reserve, Log: d.Log,
+	})
+	g.Filler.LoadQuarantine(jg)
+	g.FSM.Replacing, g.FSM.Whole, g.FSM.Files = g.Filler.Replacing, g.Filler.Trusted.Load, snaps
+	snaps.OnDamage = g.Filler.IndexDamaged
+	if err := grouplog.Bootstrap(g.Store, info.Founding(self)); err != nil {
+		return nil, fmt.Errorf("group %d: %w", info.ID, err)
+	}
+	needed, err := g.Store.GetUint64([]byte(grouplog.JoinIndexKey))
+	if err != nil {
+		return nil, fmt.Errorf("group %d: %w", info.ID, err)
+	}
+	g.joinIndex.Store(needed)
+	timeout := groupTimeout(self, info.Replicas, d.Opts.Raft)
+	if g.joining() {
+		timeout = raftnode.NeverCampaign
+	}
+	g.Proposer = newProposer(d.Opts, d.Metrics)
+	g.Proposer.refuses = g.Refuses
+	guarded := &raftnode.GuardedStore{Store: g.Proposer.timed(g.Store), Health: g.Health, Reserve: d.Reserve, Stop: g.Stop}
+	err = g.Start(d.Links, d.Opts.Raft, raftnode.Options{
+		ID: info.ID, Timeout: timeout, FSM: g.FSM,
+		Store:     guarded,
+		Log:       g.Store,
+		Lagging:   g.Store.Lagging,
+		FullDisk:  &raftnode.FullDiskFilter{Released: &d.Reserve.Released, Last: jg.LastIndex},
+		Snapshots: &raftnode.LockedSnapshots{SnapshotStore: snaps, Log: g.Store, Diverged: g.Health.Fail, RetryRead: guarded.RetryRead},
+		OnReady:   func(leading bool) { d.Metrics.Leading(leading) },
+		Admits:    g.admits,
+		Abstains:  g.joining(),
+	})
+	if err != nil {
+		return nil, fmt.Errorf("group %d: %w", info.ID, err)
+	}
+	g.Transport.OnJoin = func(committed uint64) error { return g.recordJoin(committed, guarded) }
+	g.Proposer.start(g.Raft.Apply, g.Leads)
+	return g, nil
+}
+
+// groupTimeout makes the first replica the likely winner of an election, so that leaders spread over the bookies
+// without anybody moving leadership.
+func groupTimeout(self string, replicas []string, o settings.RaftOptions) time.Duration {
+	if len(replicas) > 0 && replicas[0] == self {
+		return o.PreferredTimeout
+	}
+	return o.FollowerTimeout
+}
+
+// FollowRecord takes a newer record over: another replica may be the preferred leader now.
+func (g *Replica) FollowRecord(info metadata.GroupInfo) {
+	g.record.Store(&info)
+	g.Tune()
+}
+
+// Submit queues commands behind all that were submitted before.
+func (g *Replica) Submit(ctx context.Context, s *Submission) error {
+	if !g.Health.OK() {
+		return fmt.Errorf("%w: %w", ledger.ErrNoGroup, fault.ErrDamaged)
+	}
+	if g.Leads() && g.Refuses() && grows([]*Submission{s}) { // a follower answers NOT_LEADER instead
+		return ledger.ErrReadOnly
+	}
+	return g.Proposer.submit(ctx, s)
+}
+
+// behind reports whether a follower has yet to apply what the group had committed when it came. On a full disk that may take any time,
+// and nobody waits for it.
+func (g *Replica) behind() bool {
+	goal := g.Transport.CatchUpTo.Load()
+	return !g.Leads() && g.Raft.LastIndex() > 0 && (goal == 0 || g.Raft.AppliedIndex() < goal) && !g.reserve.Released.Load()
+}
+
+// refuse takes no more commands, and waits for the outcome of those that are under way.
+func (g *Replica) refuse(ctx context.Context) {
+	g.Proposer.refuse()
+	for g.Leads() && g.Proposer.Pending() > 0 {
+		if lifetime.Pause(ctx, 5*time.Millisecond) != nil {
+			return
+		}
+	}
+}
+
+// Ended reports whether the replica serves no more.
+func (g *Replica) Ended() bool {
+	select {
+	case <-g.stopped:
+		return true
+	default:
+		return false
+	}
+}
+
+// While derives a context that ends when the replica serves no more.
+func (g *Replica) While(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() { // ends with ctx
+		select {
+		case <-g.stopped:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, cancel
+}
+
+// close ends the replica, and what works with it.
+func (g *Replica) close(ctx context.Context) {
+	g.Proposer.refuse()
+	close(g.stopped)
+	g.Node.Close(ctx)
+	g.Proposer.close()
+	if !g.Work.FinishBy(ctx) {
+		g.Log.Warn("what works with a group did not end in time", "group", g.ID)
+	}
+}
+
+// Info returns the group's record as last seen.
+func (g *Replica) Info() *metadata.GroupInfo { return g.record.Load() }
+
+// Describe adds to a status what only ledger groups have.
+func (g *Replica) Describe(st *bookiepb.GroupStatus) {
+	st.Filling, st.Missing = !g.Filler.Complete.Load() || g.Transport.Abstains.Load() || g.Filler.AwaitsLost(), uint64(g.Filler.Missing.Load())
+	st.Unreadable = g.Filler.Unreadable()
+	record := g.Info()
+	st.Applied, st.Ledgers, st.Replicas, st.Former = g.FSM.Applied.Load(), uint64(g.FSM.Ledgers()), record.Replicas, record.Former
+	st.LastIndex, st.AppendRate, st.Growing = g.Raft.LastIndex(), g.rate.perSecond(), len(record.Growing) > 0
+	st.ReadOnly, st.Behind = st.Ready && g.Refuses(), g.behind()
+}
+
+// Refuses reports whether this leader takes nothing that grows: because of its own disk, by order, or for want of room on the
+// others'.
+func (g *Replica) Refuses() bool { return g.readOnly.Refuses() || g.QuorumFull() }
+
+// fullFollowers are the other replicas that have said lately that their disks are nearly full.
+func (g *Replica) fullFollowers() (ids []raft.ServerID) {
+	if g.peerDisks.Full.Load() == 0 {
+		return nil
+	}
+	since := time.Now().Add(-g.Opts.Raft.FollowerTimeout)
+	for _, s := range g.Configuration() {
+		if said, ok := g.peerDisks.Of(string(s.ID), since); ok && said.Full {
+			ids = append(ids, s.ID)
+		}
+	}
+	return ids
+}
+
+// QuorumFull reports whether a commit would need a nearly full disk. A follower cannot skip entries and would store them to the
+// last byte, leaving no room to reclaim space, so the leader has to stop.
+//
+//	a +     b +     c full     goes on; c stores what it can
+//	a +     b full  c full     refused
+//	a +     b full  c silent   refused: whatever is committed goes to b
+//	a +     b       c silent   raft's matter
+func (g *Replica) QuorumFull() bool {
+	if g.peerDisks.Full.Load() == 0 && !g.readOnly.DiskFull.Load() {
+		return false
+	}
+	voters, roomy, full := 0, 0, 0
+	since := time.Now().Add(-g.Opts.Raft.FollowerTimeout) // older reports do not count
+	for _, s := range g.Configuration() {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		said, ok := g.peerDisks.Of(string(s.ID), since)
+		if string(s.ID) == g.Transport.Self {
+			said.Full, ok = g.readOnly.DiskFull.Load(), true
+		}
+		switch {
+		case ok && said.Full:
+			full++
+		case ok:
+			roomy++
+		}
+	}
+	return full > 0 && 2*roomy <= voters
+}

@@ -1,0 +1,149 @@
+package runindex
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"sort"
+
+	"geminga/pkg/journal"
+	"geminga/pkg/ledger"
+)
+
+// Run is one committed append: where its entries are. There is one for each append command, however many entries it
+// carried, because entries of a command lie together.
+type Run struct {
+	First  ledger.EntryID
+	Count  uint32
+	Offset uint32 // of the body in the proposal
+	Length uint32 // of the body
+	Index  uint64 // of the proposal in the group's log
+}
+
+// End is the run's last entry.
+func (r Run) End() ledger.EntryID { return r.First + ledger.EntryID(r.Count) - 1 }
+
+// Piece is where the body is in its proposal.
+func (r Run) Piece() journal.Piece { return journal.Piece{Offset: r.Offset, Length: r.Length} }
+
+// Command is where the body is with the header of its command, which says whose it is.
+func (r Run) Command() journal.Piece {
+	return journal.Piece{Offset: r.Offset - ledger.AppendHeaderLen, Length: r.Length + ledger.AppendHeaderLen}
+}
+
+// Clipped is the run without what lies after last. The body stays longer: readers count.
+func (r Run) Clipped(last ledger.EntryID) Run {
+	if r.End() > last {
+		r.Count = uint32(max(last-r.First+1, 0))
+	}
+	return r
+}
+
+// Index says where the entries of a group's ledgers are: for each ledger its runs, in order, without gaps.
+//
+//	layers  immutable, on the disk, each of a stretch of the log ── tail, in memory: of what no snapshot covers
+//	├────────────────────────────────┼─────────────┼───────┼────┤▒▒▒▒▒▒▒│
+//	oldest and largest                                          ▲       applied
+//	                                                   newest snapshot
+//
+// It names the proposal by its index in the Raft log, not by its place in the journal: the journal keeps the places of
+// the log anyway, and these eight bytes stay true when a segment is copied.
+//
+// What a layer says is true as far as the machine knows the ledger: entries after its last one were discarded when it was
+// closed, and a ledger that the machine does not know was deleted. Should an id live a second time, its runs are in a
+// newer layer, or in the tail, and begin at its first entry: the newer hides the older.
+type Index struct {
+	Layers []*Layer // oldest first; the slice never changes in place
+	Tail   map[ledger.ID][]Run
+}
+
+// New returns an empty index.
+func New() *Index { return &Index{Tail: map[ledger.ID][]Run{}} }
+
+// Update follows what the machine did.
+func (x *Index) Update(id ledger.ID, change ledger.Change, r Run) {
+	switch {
+	case change.Appended:
+		r.First, r.Count = change.First, uint32(change.Count)
+		x.Tail[id] = append(x.Tail[id], r)
+	case change.Truncated:
+		x.truncate(id, change.Last)
+	case change.Deleted:
+		delete(x.Tail, id)
+	}
+}
+
+// truncate forgets what lies after last. It changes a copy of the runs: see Clone.
+func (x *Index) truncate(id ledger.ID, last ledger.EntryID) {
+	runs := x.Tail[id]
+	n := sort.Search(len(runs), func(i int) bool { return runs[i].First > last })
+	if n == 0 {
+		delete(x.Tail, id)
+		return
+	}
+	runs = slices.Clone(runs[:n])
+	runs[n-1] = runs[n-1].Clipped(last)
+	x.Tail[id] = runs
+}
+
+// Clone returns a copy that shares the runs, which are only appended to and never changed in place.
+func (x *Index) Clone() *Index { return &Index{Layers: x.Layers, Tail: maps.Clone(x.Tail)} }
+
+// Without returns the index when layers have taken over what the tail has up to a proposal.
+func (x *Index) Without(upTo uint64, layers []*Layer) *Index {
+	out := &Index{Layers: layers, Tail: make(map[ledger.ID][]Run, len(x.Tail))}
+	for id, runs := range x.Tail {
+		n := sort.Search(len(runs), func(i int) bool { return runs[i].Index > upTo })
+		if n < len(runs) {
+			out.Tail[id] = slices.Clone(runs[n:]) // the others are to be freed
+		}
+	}
+	return out
+}
+
+// FindTail returns the run of the tail that holds an entry.
+func (x *Index) FindTail(id ledger.ID, entry ledger.EntryID) (Run, bool) {
+	runs := x.Tail[id]
+	n := sort.Search(len(runs), func(i int) bool { return runs[i].End() >= entry })
+	if n == len(runs) || runs[n].First > entry {
+		return Run{}, false
+	}
+	return runs[n], true
+}
+
+// FindLayer returns the run that holds an entry, from the newest layer that has one. It reads from the disk.
+func FindLayer(layers []*Layer, id ledger.ID, entry ledger.EntryID) (Run, bool, error) {
+	for i := len(layers) - 1; i >= 0; i-- {
+		if r, ok, err := layers[i].find(id, entry); ok || err != nil {
+			return r, ok, err
+		}
+	}
+	return Run{}, false, nil
+}
+
+// RunsOf counts the runs of the tail.
+func (x *Index) RunsOf() uint64 {
+	n := uint64(0)
+	for _, runs := range x.Tail {
+		n += uint64(len(runs))
+	}
+	return n
+}
+
+// Check compares the checksums of a run's entries, and their number. There may be more of them than the run has: those
+// that the closing of the ledger discarded.
+func (r Run) Check(body []byte) error {
+	n := uint32(0)
+	for len(body) > 0 {
+		_, rest, err := ledger.NextEntry(body)
+		if err != nil {
+			return fmt.Errorf("entry %d: %w", r.First+ledger.EntryID(n), err)
+		}
+		body = rest
+		n++
+	}
+	if n < r.Count {
+		return fmt.Errorf("%w: %d entries of %d from %d on", ledger.ErrUnreadable, n, r.Count, r.First)
+	}
+	return nil
+}

@@ -1,0 +1,287 @@
+package runindex
+
+import (
+	"bufio"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"sort"
+	"sync/atomic"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/ledger"
+)
+
+// Layer is an immutable part of an index: the runs of a stretch of the log, sorted. Of it only the directory is in memory,
+// 24 bytes for some hundred runs. Any number of goroutines may use it.
+//
+//	┌─────────┬─────────┬───┬──────────────────────────────────────────────┬─────────────────────────────────────────────┐
+//	│ block 0 │ block 1 │ … │ directory, of each block:                    │ footer: magic "GBX1" | blocks u32 | runs u64│
+//	│         │         │   │ ledger u64 | first entry u64 | where it ends │ lowest index u64 | highest u64 | crc32c u32 │
+//	└─────────┴─────────┴───┴──────────────────────────────────────────────┴─────────────────────────────────────────────┘
+//
+// Numbers are big endian. The checksum covers directory and footer; blocks have their own. So to open a layer reads its
+// directory, and to find a run reads one block.
+type Layer struct {
+	Name string // of its file; empty when it is in memory only
+	Src  io.ReaderAt
+	Size int64
+	Sum  uint32 // the footer's, which no other layer of the group has
+	Runs uint64
+	low  uint64 // lowest index that it names
+	High uint64
+	Dir  []BlockRef
+	last atomic.Pointer[block] // read last: readers ask for neighbouring entries
+}
+
+// BlockRef says where a block is, and the key of its first run.
+type BlockRef struct {
+	key
+	End int64 // where it ends; it begins where the one before ended
+}
+
+// block is the content of a block.
+type block struct {
+	number int
+	b      []byte
+}
+
+const (
+	layerMagic  = "GBX1"
+	layerRef    = 24
+	layerFooter = 4 + 4 + 8 + 8 + 8 + 4
+	// maxBlock bounds what is read at once, whatever a directory says. A run has 60 bytes at most.
+	maxBlock = blockSize + 128
+)
+
+// LayerWriter writes a layer. Runs come by ledger and first entry.
+type LayerWriter struct {
+	w     *bufio.Writer
+	size  int64
+	block blockEncoder
+	first key
+	dir   []BlockRef
+	Runs  uint64
+	low   uint64
+	high  uint64
+}
+
+// NewLayerWriter begins a layer.
+func NewLayerWriter(to io.Writer) *LayerWriter {
+	w := &LayerWriter{w: bufio.NewWriterSize(to, 64<<10), low: ^uint64(0)}
+	w.block.reset()
+	return w
+}
+
+// Add writes the next run.
+func (w *LayerWriter) Add(id ledger.ID, r Run) error {
+	if len(w.block.b) == 0 {
+		w.first = key{id, r.First}
+	}
+	w.block.add(id, r)
+	w.Runs++
+	w.low, w.high = min(w.low, r.Index), max(w.high, r.Index)
+	if len(w.block.b) >= blockSize {
+		return w.endBlock()
+	}
+	return nil
+}
+
+func (w *LayerWriter) endBlock() error {
+	n, err := w.w.Write(w.block.finish())
+	w.size += int64(n)
+	w.dir = append(w.dir, BlockRef{w.first, w.size})
+	w.block.reset()
+	return err
+}
+
+// Finish writes what comes after the blocks.
+func (w *LayerWriter) Finish() error {
+	if len(w.block.b) > 0 {
+		if err := w.endBlock(); err != nil {
+			return err
+		}
+	}
+	b := make([]byte, 0, len(w.dir)*layerRef+layerFooter)
+	for _, d := range w.dir {
+		b = binary.BigEndian.AppendUint64(b, uint64(d.ledger))
+		b = binary.BigEndian.AppendUint64(b, uint64(d.first))
+		b = binary.BigEndian.AppendUint64(b, uint64(d.End))
+	}
+	b = append(b, layerMagic...)
+	b = binary.BigEndian.AppendUint32(b, uint32(len(w.dir)))
+	for _, v := range [...]uint64{w.Runs, w.low, w.high} {
+		b = binary.BigEndian.AppendUint64(b, v)
+	}
+	b = binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	if _, err := w.w.Write(b); err != nil {
+		return err
+	}
+	return w.w.Flush()
+}
+
+// OpenLayer reads the directory of a layer. Errors that are not of reading are fault.ErrDamaged.
+func OpenLayer(name string, src io.ReaderAt, size int64) (*Layer, error) {
+	bad := func(what string) (*Layer, error) {
+		return nil, fmt.Errorf("%w: index %s: %s", fault.ErrDamaged, name, what)
+	}
+	if size < layerFooter {
+		return bad("too short")
+	}
+	footer := make([]byte, layerFooter)
+	if _, err := src.ReadAt(footer, size-layerFooter); err != nil {
+		return nil, err
+	}
+	be := binary.BigEndian
+	blocks := int64(be.Uint32(footer[4:]))
+	at := size - layerFooter - blocks*layerRef
+	if string(footer[:4]) != layerMagic || at < 0 {
+		return bad("footer")
+	}
+	b := make([]byte, size-at)
+	if _, err := src.ReadAt(b, at); err != nil {
+		return nil, err
+	}
+	l := &Layer{Name: name, Src: src, Size: size, Sum: be.Uint32(b[len(b)-4:])}
+	if crc32.Checksum(b[:len(b)-4], castagnoli) != l.Sum {
+		return bad("checksum of the directory")
+	}
+	l.Runs, l.low, l.High = be.Uint64(footer[8:]), be.Uint64(footer[16:]), be.Uint64(footer[24:])
+	l.Dir = make([]BlockRef, blocks)
+	end := int64(0)
+	for i := range l.Dir {
+		d := BlockRef{key{ledger.ID(be.Uint64(b)), ledger.EntryID(be.Uint64(b[8:]))}, int64(be.Uint64(b[16:]))}
+		if d.End <= end || d.End-end > maxBlock || d.End > at || i > 0 && !l.Dir[i-1].less(d.key) {
+			return bad("directory")
+		}
+		l.Dir[i], end, b = d, d.End, b[layerRef:]
+	}
+	if end != at {
+		return bad("directory")
+	}
+	return l, nil
+}
+
+// Read returns the runs of a block, checked. It uses buf if it is large enough.
+func (l *Layer) Read(number int, buf []byte) ([]byte, error) {
+	from := int64(0)
+	if number > 0 {
+		from = l.Dir[number-1].End
+	}
+	n := int(l.Dir[number].End - from)
+	if cap(buf) < n {
+		buf = make([]byte, n)
+	}
+	buf = buf[:n]
+	if _, err := l.Src.ReadAt(buf, from); err != nil {
+		return nil, fmt.Errorf("%w: index %s: %w", fault.ErrDamaged, l.Name, err)
+	}
+	b, err := checkBlock(buf)
+	if err != nil {
+		return nil, fmt.Errorf("index %s, offset %d: %w", l.Name, from, err)
+	}
+	return b, nil
+}
+
+// find returns the run that holds an entry.
+func (l *Layer) find(id ledger.ID, entry ledger.EntryID) (Run, bool, error) {
+	want := key{id, entry}
+	number := sort.Search(len(l.Dir), func(i int) bool { return want.less(l.Dir[i].key) }) - 1
+	if number < 0 {
+		return Run{}, false, nil
+	}
+	at := l.last.Load()
+	if at == nil || at.number != number {
+		b, err := l.Read(number, nil)
+		if err != nil {
+			return Run{}, false, err
+		}
+		at = &block{number, b}
+		l.last.Store(at)
+	}
+	found, ok := Run{}, false
+	d := decodeBlock(at.b)
+	for d.next() && !want.less(key{d.ledger, d.run.First}) {
+		if found, ok = d.run, d.ledger == id && d.run.End() >= entry; ok {
+			break
+		}
+	}
+	if d.bad {
+		return Run{}, false, fmt.Errorf("%w: index %s, block %d", fault.ErrDamaged, l.Name, number)
+	}
+	return found, ok, nil
+}
+
+// Verify compares all checksums, and says what is wrong first.
+func (l *Layer) Verify() error {
+	c := l.Cursor()
+	before, runs := key{}, uint64(0)
+	for ; c.valid(); c.next() {
+		at := key{c.id, c.at.First}
+		if runs > 0 && !before.less(at) {
+			return fmt.Errorf("%w: index %s: order", fault.ErrDamaged, l.Name)
+		}
+		if c.at.Index < l.low || c.at.Index > l.High {
+			return fmt.Errorf("%w: index %s: proposal %d", fault.ErrDamaged, l.Name, c.at.Index)
+		}
+		before = at
+		runs++
+	}
+	if c.Err == nil && runs != l.Runs {
+		return fmt.Errorf("%w: index %s: %d runs of %d", fault.ErrDamaged, l.Name, runs, l.Runs)
+	}
+	return c.Err
+}
+
+// Reader reads the layer's file, and calls damaged for a block that cannot be read.
+func (l *Layer) Reader(damaged func(error)) io.Reader {
+	return &layerReader{layer: l, damaged: damaged}
+}
+
+// layerReader reads the bytes of a layer, every block compared with its checksum: what is damaged here is not to be sent.
+type layerReader struct {
+	layer   *Layer
+	damaged func(error)
+	block   int
+	buf     []byte
+	rest    []byte
+	ended   bool
+}
+
+// Read implements io.Reader.
+func (r *layerReader) Read(b []byte) (int, error) {
+	for len(r.rest) == 0 {
+		if r.ended {
+			return 0, io.EOF
+		}
+		if err := r.more(); err != nil {
+			return 0, err
+		}
+	}
+	n := copy(b, r.rest)
+	r.rest = r.rest[n:]
+	return n, nil
+}
+
+func (r *layerReader) more() error {
+	l := r.layer
+	if r.block < len(l.Dir) {
+		body, err := l.Read(r.block, r.buf)
+		if err != nil {
+			r.damaged(err)
+			return err
+		}
+		r.buf, r.rest = body[:0], body[:len(body)+blockTrailer]
+		r.block++
+		return nil
+	}
+	r.ended = true
+	from := int64(0)
+	if n := len(l.Dir); n > 0 {
+		from = l.Dir[n-1].End
+	}
+	r.rest = make([]byte, l.Size-from)
+	_, err := l.Src.ReadAt(r.rest, from)
+	return err
+}

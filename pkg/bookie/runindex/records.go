@@ -1,0 +1,126 @@
+package runindex
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/journal"
+	"geminga/pkg/ledger"
+)
+
+// IndexSet is a set of log indexes, dense in places: a bit for each.
+type IndexSet map[uint64]*[chunkWords]uint64
+
+// Weights has a number for each of some log indexes, dense in places: four bytes for each.
+type Weights map[uint64]*[chunkIndexes]uint32
+
+const (
+	chunkIndexes = 1024 // neighbours that are together
+	chunkWords   = chunkIndexes / 64
+)
+
+// Add inserts an index.
+func (s IndexSet) Add(index uint64) {
+	c := s[index/chunkIndexes]
+	if c == nil {
+		c = new([chunkWords]uint64)
+		s[index/chunkIndexes] = c
+	}
+	c[index%chunkIndexes/64] |= 1 << (index % 64)
+}
+
+// Has reports whether an index was added.
+func (s IndexSet) Has(index uint64) bool {
+	c := s[index/chunkIndexes]
+	return c != nil && c[index%chunkIndexes/64]&(1<<(index%64)) != 0
+}
+
+// Add increases the number of an index.
+func (w Weights) Add(index uint64, n int64) {
+	c := w[index/chunkIndexes]
+	if c == nil {
+		c = new([chunkIndexes]uint32)
+		w[index/chunkIndexes] = c
+	}
+	c[index%chunkIndexes] += uint32(n)
+}
+
+// Of returns 0 for what was never added.
+func (w Weights) Of(index uint64) int64 {
+	if c := w[index/chunkIndexes]; c != nil {
+		return int64(c[index%chunkIndexes])
+	}
+	return 0
+}
+
+// LedgerRun is a run of entries that a ledger has.
+type LedgerRun struct {
+	Ledger ledger.ID
+	Run    Run
+}
+
+// Record is a record of which a replica lacks what it needs: all its runs, by offset.
+type Record struct {
+	Index uint64
+	Runs  []LedgerRun
+}
+
+// Bytes is the size of the runs.
+func (l *Record) Bytes() int64 {
+	n := int64(0)
+	for i := range l.Runs {
+		n += int64(l.Runs[i].Run.Length)
+	}
+	return n
+}
+
+// Kept makes what the journal is to keep of what another replica sent, and says whether that is what was asked for: each
+// entry has its checksum, and each body the number of entries that the log says.
+func (l *Record) Kept(data []byte) (journal.Kept, error) {
+	k := journal.Kept{Index: l.Index, Data: data}
+	for i := range l.Runs {
+		r := &l.Runs[i].Run
+		if uint64(len(data)) < uint64(r.Length) {
+			return k, fmt.Errorf("%w: record %d: too short", fault.ErrDamaged, l.Index)
+		}
+		if err := r.Check(data[:r.Length]); err != nil {
+			return k, fmt.Errorf("ledger %d: %w", l.Runs[i].Ledger, err)
+		}
+		data = data[r.Length:]
+		k.Pieces = append(k.Pieces, r.Piece())
+	}
+	if len(data) > 0 {
+		return k, fmt.Errorf("%w: record %d: %d bytes too many", fault.ErrDamaged, l.Index, len(data))
+	}
+	return k, nil
+}
+
+// ByRecord gathers runs by their records.
+func ByRecord(missing []LedgerRun) []Record {
+	SortByRecord(missing)
+	var out []Record
+	for at := 0; at < len(missing); {
+		end := endOfRecord(missing, at)
+		out = append(out, Record{Index: missing[at].Run.Index, Runs: missing[at:end:end]})
+		at = end
+	}
+	return out
+}
+
+func endOfRecord(needs []LedgerRun, at int) int {
+	index := needs[at].Run.Index
+	for at < len(needs) && needs[at].Run.Index == index {
+		at++
+	}
+	return at
+}
+
+// SortByRecord sorts by the index of the record and the offset in it.
+func SortByRecord(needs []LedgerRun) { slices.SortFunc(needs, CompareByRecord) }
+
+// CompareByRecord orders runs as they lie in the log.
+func CompareByRecord(a, b LedgerRun) int {
+	return cmp.Or(cmp.Compare(a.Run.Index, b.Run.Index), cmp.Compare(a.Run.Offset, b.Run.Offset))
+}

@@ -1,0 +1,156 @@
+package bookie
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/reclaim"
+	"geminga/pkg/bookie/replica"
+	"geminga/pkg/ledger"
+	"geminga/pkg/lifetime"
+	"geminga/pkg/vfs"
+)
+
+// checkSpace stops taking entries before the disk is full, and goes on by itself when there is room again:
+//
+//	       MinFreeSpace        MinFreeSpaceLwm
+//	refuses ───┼─── as before ───┼─── takes        free space ──▶
+//
+// Without the gap, writers would take each freed byte at once, and fill the disks of followers that reclaim more slowly.
+func (b *Bookie) checkSpace() {
+	dir, free, err := b.freeSpace()
+	if err != nil {
+		b.log.Debug("free space is not known; what held before holds on", "error", err)
+		return
+	}
+	least := b.opts.MinFreeSpace
+	if b.readOnly.DiskFull.Load() {
+		least = b.resumesAt()
+	}
+	low := free < least || b.reserve.Released.Load()
+	if low {
+		b.shed()
+	}
+	if b.readOnly.DiskFull.Swap(low) == low {
+		return
+	}
+	if low {
+		b.log.Warn("disk nearly full: no entries are taken, reads and deletes go on; make room or delete topics, it goes on by itself",
+			"dir", dir, "free", free, "needed", b.resumesAt())
+	} else {
+		b.log.Info("disk has room again: entries are taken", "dir", dir, "free", free)
+	}
+}
+
+// resumesAt is the free space from which a full bookie takes entries again.
+func (b *Bookie) resumesAt() uint64 { return b.opts.MinFreeSpaceLwm + b.reserve.Missing() }
+
+// shed has the journal keep less for itself: what reclaim gave back has to become free space.
+func (b *Bookie) shed() {
+	n, err := b.journal.Shed()
+	switch {
+	case err != nil:
+		b.log.Warn("cannot remove spare files of the journal", "error", err)
+	case n > 0:
+		b.log.Debug("removed spare files of the journal", "files", n)
+	}
+}
+
+// freeSpace is that of the fullest disk, should the journal or the metadata have one of their own, and which directory is on it.
+func (b *Bookie) freeSpace() (dir string, free uint64, err error) {
+	dir = b.opts.DataDir
+	free, err = b.opts.FS.FreeSpace(dir)
+	look := func(fs vfs.FS, at string) {
+		n, lerr := fs.FreeSpace(at)
+		if err = errors.Join(err, lerr); n < free {
+			dir, free = at, n
+		}
+	}
+	look(b.opts.FS, b.opts.Journal.Dir)
+	if b.meta() != nil {
+		look(vfs.Disk{}, b.opts.MetadataDir)
+	}
+	return dir, free, err
+}
+
+// takeSnapshots takes a snapshot of each group whose log has grown enough, one after the other, until the bookie closes.
+//
+// Raft's own trigger counts entries. An entry here is a proposal of any size, and a snapshot is of any size too: what
+// keeps its cost down is that it is small against the log that it covers.
+func (b *Bookie) takeSnapshots() {
+	for lifetime.Pause(b.ctx, replica.SnapshotLook) == nil {
+		for _, g := range b.groups.All() {
+			trailing, due := g.SnapshotDue(time.Now())
+			if !due {
+				continue
+			}
+			if err := g.SnapshotLeaving(b.ctx, trailing); err != nil && b.ctx.Err() == nil && !errors.Is(err, fault.ErrStopped) {
+				b.log.Warn("no snapshot could be taken; the log goes on growing", "group", g.ID, "error", err)
+			}
+		}
+	}
+}
+
+const (
+	// hurriedReclaim is how often it is looked for space to give back while writers wait for it.
+	hurriedReclaim = time.Second
+	// idleReclaim is how often it is looked though nothing is known to have changed. Some changes are not counted: entries that were fetched
+	// leave their old places, and a replica may be forgotten after a round, or before a restart.
+	idleReclaim = time.Hour
+)
+
+// reclaim gives space back, round after round, until the bookie closes.
+func (b *Bookie) reclaim() {
+	seen, thorough, last, done := uint64(0), false, time.Now(), time.Time{}
+	for lifetime.Pause(b.ctx, min(b.opts.ReclaimInterval, hurriedReclaim)) == nil {
+		full := b.readOnly.DiskFull.Load()
+		if !full && time.Since(last) < b.opts.ReclaimInterval {
+			continue
+		}
+		last = time.Now()
+		now := b.groups.Changes()
+		if now == seen && (thorough || !full) && last.Sub(done) < idleReclaim {
+			continue // nothing was deleted, nothing left a log
+		}
+		if err := b.reclaimOnce(b.ctx, full); err != nil {
+			if b.ctx.Err() == nil {
+				b.log.Warn("not all space that is free could be given back; it is tried again", "error", err)
+			}
+			continue
+		}
+		seen, thorough, done = now, full, last
+	}
+}
+
+// reclaimOnce is one round. A hurried one copies more for the same space.
+func (b *Bookie) reclaimOnce(ctx context.Context, hurried bool) error {
+	began := time.Now()
+	s := &reclaim.Sweeper{
+		Journal: b.journal, FS: b.opts.FS, Dir: b.opts.Journal.Dir, Rate: b.opts.ReclaimBytesPerSecond,
+		Share: reclaim.Share, Batch: min(reclaim.Batch, b.opts.Journal.SegmentSize/reclaim.Part),
+	}
+	if hurried {
+		s.Share = reclaim.HurriedShare
+	}
+	var holders []reclaim.Holder
+	var errs []error
+	for _, id := range b.journal.Groups() {
+		h := reclaim.Holder{Group: b.journal.Group(id)}
+		if g := b.groups.Get(ledger.GroupID(id)); g != nil {
+			h.View, h.Repair = g.FSM.View, g.Filler.Repair
+			if err := g.CompactDeleted(ctx); err != nil {
+				errs = append(errs, fmt.Errorf("snapshot of group %d: %w", id, err))
+			}
+		}
+		holders = append(holders, h)
+	}
+	done, err := s.Sweep(ctx, holders)
+	b.metrics.Reclaimed(done.Segments, done.Copied)
+	if done.Segments > 0 {
+		b.log.Info("gave space back", "segments", done.Segments, "copied", done.Copied, "records", done.Released, "took", time.Since(began))
+	}
+	return errors.Join(append(errs, err)...)
+}

@@ -1,0 +1,132 @@
+package testkit
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"geminga/pkg/journal"
+	"geminga/pkg/ledger"
+	"geminga/pkg/vfs"
+)
+
+// TailSize is the memory of a journal in tests, which open a thousand: clearing 32 MiB for each is a sixth of their CPU time.
+const TailSize = 1 << 20
+
+// SegmentSize is that of OpenSmallJournal.
+const SegmentSize = 64 << 10
+
+// OpenJournal opens a journal that closes with the test.
+func OpenJournal(t *testing.T, fs vfs.FS) *journal.Journal {
+	t.Helper()
+	j, err := journal.Open(journal.Options{Dir: "/j", FS: fs, SegmentSize: 1 << 20, SyncData: true, WriteDeadline: time.Second, TailSize: TailSize})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = j.Close() })
+	return j
+}
+
+// OpenSmallJournal opens a journal of small segments.
+func OpenSmallJournal(t *testing.T, fs vfs.FS) *journal.Journal {
+	t.Helper()
+	j, err := journal.Open(journal.Options{Dir: "/j", FS: fs, SegmentSize: SegmentSize, SyncData: true, TailSize: TailSize})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return j
+}
+
+// Append encodes an append command.
+func Append(id ledger.ID, epoch ledger.Epoch, first ledger.EntryID, payloads ...string) []byte {
+	c := ledger.Command{Op: ledger.OpAppend, Ledger: id, Epoch: epoch, First: first, Count: len(payloads)}
+	for _, p := range payloads {
+		c.Body = ledger.AppendEntry(c.Body, []byte(p))
+	}
+	return c.AppendTo(nil)
+}
+
+// Interleaved is a log whose proposals have an entry for each of some ledgers; then the odd ledgers are deleted.
+func Interleaved(ledgers, proposals, size int) []*raft.Log {
+	return InterleavedWithout(2, ledgers, proposals, size)
+}
+
+// InterleavedWithout deletes one ledger in so many.
+func InterleavedWithout(oneIn, ledgers, proposals, size int) []*raft.Log {
+	var create, remove []byte
+	for l := range ledgers {
+		create = (&ledger.Command{Op: ledger.OpCreate, Ledger: ledger.ID(l), Epoch: 1}).AppendTo(create)
+		if l%oneIn == 1 {
+			remove = (&ledger.Command{Op: ledger.OpDelete, Ledger: ledger.ID(l)}).AppendTo(remove)
+		}
+	}
+	data := [][]byte{create}
+	for i := range proposals {
+		var b []byte
+		for l := range ledgers {
+			b = append(b, Append(ledger.ID(l), 1, ledger.EntryID(i), fmt.Sprintf("%d:%0*d", l, size, i))...)
+		}
+		data = append(data, b)
+	}
+	var logs []*raft.Log
+	for i, b := range append(data, remove) {
+		logs = append(logs, &raft.Log{Index: uint64(i + 1), Term: 1, Type: raft.LogCommand, Data: b})
+	}
+	return logs
+}
+
+// RandomLog is the log of a group with a few ledgers that are written, fenced, closed early and deleted.
+func RandomLog(rng *rand.Rand, entries int) []*raft.Log {
+	var logs []*raft.Log
+	last := map[ledger.ID]ledger.EntryID{}
+	next := ledger.ID(1)
+	for i := range entries {
+		var data []byte
+		for range 1 + rng.IntN(4) {
+			ids := slices.Sorted(maps.Keys(last))
+			if len(ids) < 2 || rng.IntN(20) == 0 {
+				data = (&ledger.Command{Op: ledger.OpCreate, Ledger: next, Epoch: 1}).AppendTo(data)
+				last[next] = ledger.NoEntry
+				next++
+				continue
+			}
+			id := ids[rng.IntN(len(ids))]
+			switch rng.IntN(12) {
+			case 0:
+				data = (&ledger.Command{Op: ledger.OpDelete, Ledger: id}).AppendTo(data)
+				delete(last, id)
+			case 1:
+				to := ledger.EntryID(rng.IntN(int(last[id])+2)) - 1
+				data = (&ledger.Command{Op: ledger.OpClose, Ledger: id, Epoch: 1, Last: to}).AppendTo(data)
+			case 2:
+				data = (&ledger.Command{Op: ledger.OpFence, Ledger: id, Epoch: 2}).AppendTo(data)
+			default:
+				payloads := make([]string, 1+rng.IntN(3))
+				for k := range payloads {
+					payloads[k] = fmt.Sprintf("ledger %d, entry %d", id, int(last[id])+1+k)
+				}
+				data = append(data, Append(id, 1, last[id]+1, payloads...)...)
+				last[id] += ledger.EntryID(len(payloads)) // refused ones end this ledger's appends; that is fine
+			}
+		}
+		logs = append(logs, &raft.Log{Index: uint64(i + 1), Term: 1, Type: raft.LogCommand, Data: data})
+	}
+	return logs
+}
+
+// Logs makes Raft entries of one term.
+func Logs(from, to, term uint64) []*raft.Log {
+	var out []*raft.Log
+	for i := from; i <= to; i++ {
+		out = append(out, &raft.Log{
+			Index: i, Term: term, Type: raft.LogCommand, Data: fmt.Append(nil, "data", i), Extensions: []byte("ext"),
+			AppendedAt: time.Unix(1000, int64(i)),
+		})
+	}
+	return out
+}

@@ -1,0 +1,81 @@
+package lifetime
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// Group is a set of goroutines: none starts after the end, and the end can be waited for.
+type Group struct {
+	mu    sync.Mutex
+	ended bool
+	wg    sync.WaitGroup
+}
+
+// Go runs f on a goroutine of its own, unless the end has come.
+func (l *Group) Go(f func()) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ended {
+		return false
+	}
+	l.wg.Go(f)
+	return true
+}
+
+// End lets nothing start any more, and reports whether it was the first to say so.
+func (l *Group) End() (first bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	first, l.ended = !l.ended, true
+	return first
+}
+
+// Finish lets nothing start any more and waits for what runs.
+func (l *Group) Finish() { l.FinishBy(context.Background()) }
+
+// FinishBy waits no longer than ctx, and says whether all has ended.
+func (l *Group) FinishBy(ctx context.Context) bool {
+	l.End()
+	return WaitBy(ctx, &l.wg)
+}
+
+// WaitBy waits until nothing runs or ctx ends, and says whether nothing runs.
+func WaitBy(ctx context.Context, wg *sync.WaitGroup) bool {
+	if ctx.Done() == nil {
+		wg.Wait()
+		return true
+	}
+	ended := make(chan struct{})
+	go func() { // ends with what it waits for
+		wg.Wait()
+		close(ended)
+	}()
+	select {
+	case <-ended:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// Signal wakes the reader of a channel of capacity one. It never blocks.
+func Signal(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
+}
+
+// Pause waits unless ctx ends first.
+func Pause(ctx context.Context, d time.Duration) error {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
