@@ -107,3 +107,7 @@ func TestBundleRoutes(t *testing.T) {
 		PUT $T/a => 204
 		GET /lookup/v2/topic/persistent/public/default/a/bundle => 200 0x00000000_0xffffffff`)
 }
+
+func TestTenantMayNameUnknownClustersByDefault(t *testing.T) {
+	session(t, memoryBookies(t), `PUT /admin/v2/tenants/a {"allowedClusters":["west"]} => 204`)
+}

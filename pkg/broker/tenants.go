@@ -136,7 +136,8 @@ func (d Directory) putTenant(ctx context.Context, name string, version int64, te
 	if err := json.Unmarshal(text, &info); err != nil && len(text) > 0 {
 		return fmt.Errorf("%w: %w", ErrBadTenant, err)
 	}
-	if err := d.CheckClusters(ctx, info.AllowedClusters); err != nil {
+	// Where names need not be created before they are used, scripts name clusters freely too.
+	if err := d.CheckClusters(ctx, info.AllowedClusters); err != nil && d.server.rules.Load().DisableAutoNamespaceCreation {
 		return err
 	}
 	return d.put(ctx, metadata.TenantKey(name), version, info, conflict)
