@@ -96,8 +96,8 @@ func countsAndSlashes(t *testing.T, client pulsar.Client, broker *harness.Proc, 
 			t.Errorf("after %s: %q, want %d partitions", method, got, 3+i)
 		}
 	}
-	const want = http.StatusPreconditionFailed // Pulsar says 400 to the first three, 406 to the others
-	for _, body := range []string{`"x"`, `[3]`, ``, `0`, `-1`} {
+	const noNumber, tooFew = http.StatusPreconditionFailed, http.StatusNotAcceptable // Pulsar says 400 to the first
+	for body, want := range map[string]int{`"x"`: noNumber, `[3]`: noNumber, ``: noNumber, `0`: tooFew, `-1`: tooFew} {
 		if status, answer := adminCall(deadline(t, time.Minute), broker, "PUT", path+"bad/partitions", body); status != want {
 			t.Errorf("a count of %#q: %d %s, want %d", body, status, answer, want)
 		}

@@ -91,6 +91,7 @@ func TestDispatchRatePolicies(t *testing.T) {
 			for n := range uint64(800) {
 				if n == 500 {
 					g.setPolicies(c.policies)
+					elapse(50 * time.Millisecond) // no message at the very moment at which a second ends
 					consumer.flow(1, 1000)
 					go func() {
 						for _, _, err := consumer.frame(); err == nil; _, _, err = consumer.frame() {
@@ -110,28 +111,28 @@ func TestDispatchRatePolicies(t *testing.T) {
 }
 
 func TestInactivityAndRetentionPolicies(t *testing.T) {
-	const never = 100
+	const never = 10
 	for i, c := range []struct {
 		policies policy.Policies
-		hours    int
+		minutes  int
 	}{
 		{policy.Policies{}, 0},
 		{policy.Policies{InactiveTopics: &policy.InactiveTopics{}}, never},
-		{policy.Policies{InactiveTopics: &policy.InactiveTopics{Delete: true, Seconds: 7200}}, 2},
-		{policy.Policies{Retention: &policy.Retention{Minutes: 180, MB: -1}}, 3},
+		{policy.Policies{InactiveTopics: &policy.InactiveTopics{Delete: true, Seconds: 120}}, 2},
+		{policy.Policies{Retention: &policy.Retention{Minutes: 3, MB: -1}}, 3},
 		{policy.Policies{Retention: &policy.Retention{Minutes: -1, MB: 5}}, never},
 		{policy.Policies{Retention: &policy.Retention{Minutes: 1<<31 - 1, MB: 1<<63 - 1}}, never},
 	} {
-		onStage(t, func(o *Options) { o.Rules = TopicRules{DeleteInactive: true, InactiveCheck: 20 * time.Minute} }, func(g *stage) {
+		onStage(t, func(o *Options) { o.Rules = TopicRules{DeleteInactive: true, InactiveCheck: 20 * time.Second} }, func(g *stage) {
 			g.publish(1, 0, "x")
 			g.setPolicies(c.policies)
 			g.closeProducer()
-			hours := 0
-			for elapse(time.Hour); hours < never && g.has("topic-1"); elapse(time.Hour) {
-				hours++
+			minutes := 0
+			for elapse(time.Minute); minutes < never && g.has("topic-1"); elapse(time.Minute) {
+				minutes++
 			}
-			if hours != c.hours {
-				t.Errorf("case %d: kept for %d hours, want %d", i, hours, c.hours)
+			if minutes != c.minutes {
+				t.Errorf("case %d: kept for %d minutes, want %d", i, minutes, c.minutes)
 			}
 		})
 	}

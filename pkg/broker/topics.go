@@ -293,14 +293,10 @@ func (ts *topics) opened(h *hosted, t *topic.Topic, err error) {
 		h.closed = nil
 	}
 	ts.mu.Unlock()
-	if err != nil && !doomed && !errors.Is(err, ledger.ErrOutage) { // an outage is logged once, not for each client that tries
-		ts.server.log.Warn("Topic cannot be opened", "topic", h.text, "error", err)
-		if errors.Is(err, managedledger.ErrLost) {
-			ts.server.owners.lost(h.bundle)
-		}
-	}
 	if err == nil {
 		h.enforce()
+	} else if !doomed {
+		ts.notOpened(h, err)
 	}
 	if t == nil {
 		for _, f := range closed { // first: whoever waits may ask for it anew at once, and it may have to be erased
@@ -318,6 +314,15 @@ func (ts *topics) opened(h *hosted, t *topic.Topic, err error) {
 		ts.shut(h)
 	}
 	ts.loadNext()
+}
+
+func (ts *topics) notOpened(h *hosted, err error) {
+	if !errors.Is(err, ledger.ErrOutage) { // an outage is logged once, not for each client that tries
+		ts.server.log.Warn("Topic cannot be opened", "topic", h.text, "error", err)
+	}
+	if errors.Is(err, managedledger.ErrLost) {
+		ts.server.owners.lost(h.bundle)
+	}
 }
 
 // lost forgets a topic that another owner has taken, or whose log failed. On its executor. The topic has closed its
