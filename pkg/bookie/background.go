@@ -55,9 +55,8 @@ func (b *Bookie) reenroll() {
 	}
 }
 
-// register puts this bookie's record, which says where it listens and which instance it is. A record of another
-// instance means that the disk is not the one that the cluster knows: it was wiped, swapped, or the id was given
-// twice. Such a bookie has forgotten votes and entries, and must not run under that name.
+// register writes this bookie's address and instance. If the id has another instance, the disk was wiped or swapped, or the id
+// given twice: the bookie has forgotten votes and entries, and must not run.
 func (b *Bookie) register(ctx context.Context) error {
 	info := metadata.BookieInfo{ID: b.self.BookieID, Address: b.address, Instance: b.self.Instance, Rack: b.opts.Rack}
 	value, err := json.Marshal(info)

@@ -30,7 +30,7 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// The types that Init and Open take.
+//nolint:revive // what Init and Open take; documented where they are defined
 type (
 	Member         = datadir.Member
 	Options        = settings.Options
@@ -217,8 +217,7 @@ func (b *Bookie) transport(id ledger.GroupID) *raftnode.Transport {
 // fail reports a reason why the process must not go on. The first counts.
 func (b *Bookie) fail(err error) { b.health.Fail(err) }
 
-// failed stops serving: a bookie that cannot write must not look alive. It may come while open still runs, and has then
-// nothing but the links to stop: see halt.
+// failed stops the links, so that a failed bookie does not look alive. It may run during open; halt stops the server.
 func (b *Bookie) failed(err error) {
 	b.log.Error("bookie failed", "error", err)
 	b.failures <- err

@@ -49,8 +49,7 @@ func (b *Bookie) meta() *metagroup.Group {
 	return b.member.group.Load()
 }
 
-// lacksMetadata reports whether the group counts on a replica here that has yet to catch up. Where nobody leads there is nothing to catch
-// up with: the others may be down, and be started only once this bookie is ready.
+// lacksMetadata reports whether this member has yet to catch up. Without a leader it has not: peers may wait for it.
 func (b *Bookie) lacksMetadata() bool {
 	g := b.meta()
 	return g != nil && g.Behind() && b.client.LiveWatches.Load() > 0
@@ -147,8 +146,7 @@ func (s *member) restartIfNeeded() {
 	}
 }
 
-// tend looks after the group that is led from here. A leader whose disk is full takes nothing, and nothing else would end its
-// lead: all topics would wait for that disk, though the others have room.
+// tend reconfigures the group that this member leads, or gives up the lead if its disk is full: nothing else would.
 func (s *member) tend(g *metagroup.Group) {
 	if s.b.reserve.Exhausted() {
 		s.b.wakeMember(s.b.ctx, g)
@@ -300,16 +298,14 @@ func (b *Bookie) placeMembers(ctx context.Context, g *metagroup.Group, board *pl
 	return nil
 }
 
-// metaReconfigurer carries the record of the metadata group out. A leader that is to go removes itself, which needs no transfer of
-// the lead; then it tells another one that its election timeout is over.
+// metaReconfigurer carries out the metadata group's record. A leader that is to go removes itself and wakes a successor.
 func (b *Bookie) metaReconfigurer(g *metagroup.Group) *reconfigurer {
 	s := &reconfigurer{b: b, n: &g.Node, record: g.Record, follow: func(metadata.GroupInfo) {}, applied: g.Raft.AppliedIndex}
 	s.removed = func(ctx context.Context) { b.wakeSuccessor(ctx, g) }
 	return s
 }
 
-// wakeSuccessor spares a group whose leader has removed itself the wait for an election timeout. The message may be sent
-// by anybody at any time, so nothing depends on it.
+// wakeSuccessor saves an election timeout after the leader has removed itself. Nothing depends on it.
 func (b *Bookie) wakeSuccessor(ctx context.Context, g *metagroup.Group) {
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
@@ -321,8 +317,7 @@ func (b *Bookie) wakeSuccessor(ctx context.Context, g *metagroup.Group) {
 	b.wakeMember(ctx, g)
 }
 
-// wakeMember tells another member that its election timeout is over: one that has all that is applied here, and takes entries,
-// so that its disk has room for the metadata.
+// wakeMember asks a member that has caught up and has room on its disk to campaign.
 func (b *Bookie) wakeMember(ctx context.Context, g *metagroup.Group) {
 	info := g.Record()
 	if info == nil {

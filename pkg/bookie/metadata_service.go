@@ -101,8 +101,8 @@ func (s *metadataService) Watch(req *bookiepb.WatchRequest, stream grpc.ServerSt
 	if refusal != nil {
 		return stream.Send(&bookiepb.WatchResponse{Result: refusal})
 	}
-	s.b.metrics.Watching(1)
-	defer s.b.metrics.Watching(-1)
+	s.b.metrics.Watchers.Add(1)
+	defer s.b.metrics.Watchers.Add(-1)
 	state, w := g.FSM.Watch(req.GetPrefix())
 	defer g.FSM.Unwatch(w)
 	// Only now is it certain that losing the lead ends the watcher: the loss may have come between the two calls.

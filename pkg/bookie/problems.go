@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"geminga/pkg/bookie/raftnode"
+	"geminga/pkg/lifetime"
 	"geminga/pkg/vfs"
 )
 
@@ -84,8 +85,7 @@ func (b *Bookie) raftNodes() (nodes []*raftnode.Node) {
 // leaderless are the replicas that know no leader. One without a log does not count: its group has yet to take it in.
 func (b *Bookie) leaderless() []*raftnode.Node {
 	return slices.DeleteFunc(b.raftNodes(), func(n *raftnode.Node) bool {
-		_, leader := n.Raft.LeaderWithID()
-		return leader != "" || n.Raft.LastIndex() == 0
+		return n.Leader() != "" || n.Raft.LastIndex() == 0
 	})
 }
 
@@ -94,15 +94,8 @@ const leaderlessSeconds = 5
 
 // logLeaderless logs once that a group has no leader, and once that it has one again.
 func (b *Bookie) logLeaderless() {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
 	var seconds map[*raftnode.Node]int
-	for {
-		select {
-		case <-tick.C:
-		case <-b.ctx.Done():
-			return
-		}
+	for lifetime.Pause(b.ctx, time.Second) == nil {
 		next := map[*raftnode.Node]int{}
 		for _, n := range b.leaderless() {
 			if next[n] = seconds[n] + 1; next[n] == leaderlessSeconds {

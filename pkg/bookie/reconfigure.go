@@ -130,8 +130,7 @@ func (s *reconfigurer) allComplete(ctx context.Context, info *metadata.GroupInfo
 	return nil
 }
 
-// holdsAll returns nil when a replica holds everything up to an index. While writers go on the slowest one is always a moment
-// behind the others: it gets that moment.
+// holdsAll returns nil when a replica has everything up to an index. It waits lagTime, as one always lags under load.
 func (s *reconfigurer) holdsAll(ctx context.Context, id string, at uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, lagTime)
 	defer cancel()
@@ -262,8 +261,7 @@ func (s *reconfigurer) removable(ctx context.Context, st placement.Step) error {
 	return s.mayRemoveSelf(ctx)
 }
 
-// mayPromote returns nil when all that have no vote yet could have it: those that come together get their votes together. The first
-// vote beside that of a replica that was alone is needed at once, for the next one as well.
+// mayPromote returns nil when all non-voters have caught up. Beside a single voter they must also be fit.
 func (s *reconfigurer) mayPromote(ctx context.Context) error {
 	alone := s.n.IsAlone()
 	for _, server := range s.n.Configuration() {

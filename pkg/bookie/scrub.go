@@ -101,7 +101,7 @@ func (s *scrubber) round(ctx context.Context) {
 	case err != nil && !errors.Is(err, journal.ErrClosed):
 		s.b.log.Error("the journal cannot be read in full", "error", err)
 	default:
-		s.b.metrics.Scrubbed()
+		s.b.metrics.ScrubRounds.Add(1)
 		s.b.log.Info("scrubbed the journal", "bytes", n, "entries", check.Entries, "damaged", places, "wrong", wrong, "took", time.Since(begun))
 	}
 }
@@ -116,15 +116,14 @@ func (s *scrubber) report(check *offline.EntryCheck, places *int) {
 	check.Damage = check.Damage[:0]
 }
 
-// found tells of damage, and has it repaired. False: the record was copied or fetched since, and these bytes are waiting
-// only for their segment to go.
+// found logs damage and has it repaired. It returns false if the bytes are an old copy that nothing needs.
 func (s *scrubber) found(d offline.Damage) bool {
 	g := s.b.groups.Get(d.Group)
 	if g != nil && d.Index > 0 && !isNeeded(g, d) {
 		s.b.log.Debug("damage in bytes that nothing needs", "file", d.File, "offset", d.Offset, "group", d.Group, "index", d.Index)
 		return false
 	}
-	s.b.metrics.FoundDamage()
+	s.b.metrics.Damage.Add(1)
 	args := []any{"file", d.File, "offset", d.Offset, "group", d.Group, "index", d.Index, "reason", d.Reason}
 	if d.Ledger != nil && d.Entry != nil {
 		args = append(args, "ledger", *d.Ledger, "entry", *d.Entry)
@@ -136,8 +135,7 @@ func (s *scrubber) found(d offline.Damage) bool {
 	return true
 }
 
-// hidden finds the records that damage hides, because it hit their headers or the disk does not read on: those from there on
-// that cannot be read. Of a disk that reads none of them it is not believed that they are lost.
+// hidden finds the unreadable records behind damage that names none, unless the disk reads no record at all.
 func (s *scrubber) hidden(ctx context.Context, from *journal.CorruptError) (places int) {
 	var damage []offline.Damage
 	read := 0
@@ -179,7 +177,7 @@ func isNeeded(g *replica.Replica, d offline.Damage) bool {
 func (s *scrubber) scrubIndexes(ctx context.Context) {
 	for _, g := range s.b.groups.All() {
 		if err := g.Filler.ScrubIndex(ctx, s.b.opts.ScrubBytesPerSecond); err != nil && ctx.Err() == nil {
-			s.b.metrics.FoundDamage()
+			s.b.metrics.Damage.Add(1)
 			g.Filler.IndexDamaged(err)
 		}
 	}

@@ -23,10 +23,8 @@ import (
 // place wakes supervise.
 func (b *Bookie) place() { lifetime.Signal(b.placement) }
 
-// supervise keeps the records of the ledger groups as they should be, on the member that leads the metadata group: it
-// creates groups that are missing, replaces the replicas of bookies that are gone or leave, and gives more of them to groups
-// that began when there were too few bookies. It writes what is to be;
-// the leaders of the groups carry it out.
+// supervise runs on the metadata leader. It writes the records that create missing groups, replace the replicas of dead or leaving
+// bookies, and grow small groups. The groups' leaders carry them out.
 func (b *Bookie) supervise() {
 	tick := time.NewTicker(b.opts.ProbeInterval)
 	defer tick.Stop()
@@ -137,9 +135,8 @@ func (b *Bookie) tellSilent(before map[string]bool, seen *placement.Census) {
 // hasNoAddress reports whether a bookie is looked for no more.
 func hasNoAddress(info metadata.BookieInfo) bool { return info.Address == "" }
 
-// clearAddresses takes the addresses out of the records of bookies that are gone, so that neither the metadata leader nor brokers
-// ask them for ever. The records stay, because nothing else may come under those ids. A bookie that is back, or hears of it,
-// registers again.
+// clearAddresses stops the cluster from dialling bookies that are gone. Their records stay, so that the ids are not used again. A
+// bookie that comes back registers again.
 func (b *Bookie) clearAddresses(ctx context.Context, meta *metagroup.Group, gone []string) error {
 	for _, id := range gone {
 		key := metadata.BookieKey(id)
@@ -210,8 +207,7 @@ func (b *Bookie) probe(ctx context.Context, ids []string) map[string]*bookiepb.S
 	return round
 }
 
-// statusOf asks one bookie, this one included. An answer under the id of another bookie counts as none, and so does that of a wiped one:
-// started again and again, it would pass for the bookie that is lost, whose replicas nobody would replace.
+// statusOf asks one bookie. Another or a wiped bookie's answer counts as none, or the lost one would never be replaced.
 func (b *Bookie) statusOf(ctx context.Context, id string) (*bookiepb.StatusResponse, error) {
 	if id == b.self.BookieID {
 		return b.Status(), nil

@@ -38,18 +38,18 @@ func (l *Group) Finish() { l.FinishBy(context.Background()) }
 // FinishBy waits no longer than ctx, and says whether all has ended.
 func (l *Group) FinishBy(ctx context.Context) bool {
 	l.End()
-	return WaitBy(ctx, &l.wg)
+	return WaitBy(ctx, l.wg.Wait)
 }
 
-// WaitBy waits until nothing runs or ctx ends, and says whether nothing runs.
-func WaitBy(ctx context.Context, wg *sync.WaitGroup) bool {
+// WaitBy calls wait and reports whether it returned before ctx ended. If not, it is left running.
+func WaitBy(ctx context.Context, wait func()) bool {
 	if ctx.Done() == nil {
-		wg.Wait()
+		wait()
 		return true
 	}
 	ended := make(chan struct{})
 	go func() { // ends with what it waits for
-		wg.Wait()
+		wait()
 		close(ended)
 	}()
 	select {

@@ -169,13 +169,14 @@ const (
 	instanceKey = "geminga-instance"
 )
 
-// MembershipFile, in the data directory, says what this bookie is in the metadata group. It is not there until that changes for
+// MembershipFile in the data directory says what this bookie is in the metadata group. It is not there until that changes for
 // the first time: before, cluster.json tells.
 const MembershipFile = "seat.json"
 
 // MemberState is what a bookie is in the metadata group.
 type MemberState string
 
+// The states, as they are stored.
 const (
 	MemberJoining MemberState = "joining" // it has a replica that abstains from elections, which may be empty
 	MemberActive  MemberState = "held"    // it has a replica that others count on

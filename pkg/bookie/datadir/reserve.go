@@ -11,7 +11,7 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// ReserveFile, in the data directory, holds space.
+// ReserveFile in the data directory holds space.
 const ReserveFile = "reserve"
 
 // Reserve is a file that takes up space, so that there is some to be had when a disk is full. The ledgers stop taking

@@ -72,8 +72,7 @@ func Terminal(c bookiepb.Code) bool {
 // OKResult is the result of a successful call that concerns no ledger.
 func OKResult() *bookiepb.Result { return &bookiepb.Result{Last: int64(ledger.NoEntry)} }
 
-// Outcome says what raft's error means for the commands: only what surely was not proposed is refused, all else is
-// unknown.
+// Outcome translates raft's error: a proposal is refused only if it surely was not proposed, and otherwise unknown.
 func Outcome(err error) error {
 	switch {
 	case err == nil:

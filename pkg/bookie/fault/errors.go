@@ -27,26 +27,26 @@ var (
 // ErrUnavailable is the answer of a link without a usable connection.
 var ErrUnavailable = errors.New("peer unavailable")
 
-// ErrUnknownPeer: a peer that the cluster does not know, or does not know yet.
+// ErrUnknownPeer says that a peer is not registered, or not yet.
 var ErrUnknownPeer = errors.New("unknown bookie")
 
 // ErrStopped is the answer of a group that has stopped.
 var ErrStopped = errors.New("group stopped")
 
-// ErrLogUnavailable: the log cannot be read for the moment, and so it is not known what of it may go.
+// ErrLogUnavailable says that the log cannot be read for the moment, and so it is not known what of it may go.
 var ErrLogUnavailable = errors.New("the log cannot be read now")
 
 // ErrLogDiverged is why a member restarts: see raftnode.HealLog.
 var ErrLogDiverged = errors.New("the log disagrees with a snapshot that the leader sent; starting again mends it")
 
-// ErrConfigNotStored: raft goes by a configuration that is not in its log.
+// ErrConfigNotStored says that raft goes by a configuration that is not in its log.
 var ErrConfigNotStored = errors.New("a change of the group's replicas could not be written; starting again takes it back")
 
-// ErrStateDiffers: a replica's state is not what the majority has come to from the same log. Neither it nor its entries can be
+// ErrStateDiffers says that a replica's state is not what the majority has come to from the same log. Neither it nor its entries can be
 // trusted.
 var ErrStateDiffers = fmt.Errorf("%w: its state is not that of the majority", ErrDamaged)
 
-// ErrNoOtherReplica: a group has no other replica that could help a damaged one.
+// ErrNoOtherReplica says that a group has no other replica that could help a damaged one.
 var ErrNoOtherReplica = errors.New("there is no other replica (\"bookied salvage\" says what can be saved when the bookie is stopped)")
 
 // ErrClosed is the reason when a bookie closes before what was asked for came true.

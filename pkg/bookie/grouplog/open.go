@@ -19,7 +19,7 @@ import (
 // group that has the key and no log has lost its log, and a fresh start would elect a leader that knows nothing.
 const BootstrapKey = "geminga.bootstrapped"
 
-// JoinIndexKey, in a group's stable store, is what the group had committed when this replica came to it with nothing.
+// JoinIndexKey in a group's stable store is what the group had committed when this replica came to it with nothing.
 const JoinIndexKey = "geminga.goal"
 
 // Bootstrap writes the first entry of a group's log, once in its life. All founders write the same entry, so it does
@@ -72,9 +72,8 @@ func takeOver(s Store, last uint64) error {
 	return fitToSnapshots(s, s.snapshots)
 }
 
-// CompactHoles takes damaged records out of the log of a ledger group as far as its newest snapshot covers them: raft needs them no
-// more, and what ledgers have in them is fetched from others, or named as lost, like any entry that is damaged. It returns what
-// is damaged still.
+// CompactHoles compacts damaged records out of the log as far as the newest snapshot covers them; backfill replaces their entries.
+// It returns the damage that remains.
 func CompactHoles(jg *journal.Group, snaps *groupstate.SnapshotStore) error {
 	damage := jg.Damaged()
 	newest, _ := snaps.Newest()

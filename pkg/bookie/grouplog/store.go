@@ -222,8 +222,7 @@ func (s Store) DeleteRange(lo, hi uint64) error {
 	return fmt.Errorf("cannot delete [%d, %d] from the middle of [%d, %d]", lo, hi, first, last)
 }
 
-// CompactTo takes out of the log what the newest snapshot covers, up to an index, though the older one does not: raft takes no
-// second snapshot while a group is idle.
+// CompactTo compacts the log up to an index that only the newest snapshot covers: an idle group gets no second one.
 func (s Store) CompactTo(index uint64) error {
 	newest, _ := s.snapshots.Newest()
 	if first := s.Group.FirstIndex(); first == 0 || first > index {

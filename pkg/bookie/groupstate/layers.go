@@ -22,7 +22,7 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// Layers lie beside the snapshots, in <number>.idx. The snapshots name them; a file that none of them names is removed
+// LayerSuffix ends the names of layers, which lie beside the snapshots. One that no snapshot names is removed
 // when another snapshot is added, or at the next start.
 const LayerSuffix = ".idx"
 
@@ -189,8 +189,7 @@ func (s *SnapshotStore) namedLocked(layer string) bool {
 	return false
 }
 
-// checkLayers looks at the layers of a snapshot whose checksum was compared: those elsewhere are there, with a whole
-// directory; those in it are whole.
+// checkLayers verifies a snapshot's inline layers, and the directories of those in files.
 func (s *SnapshotStore) checkLayers(h *stateHead, state io.ReaderAt) error {
 	at := h.length + h.machine
 	for _, lh := range h.layers {
@@ -212,8 +211,7 @@ func (s *SnapshotStore) checkLayers(h *stateHead, state io.ReaderAt) error {
 	return nil
 }
 
-// namedState is an open snapshot whose layers are elsewhere. Restored here, it is read as it is; sent elsewhere, it reads
-// as if all layers were inline.
+// namedState is an open snapshot whose layers are in files. As an io.Reader, for a peer, it has them inline.
 type namedState struct {
 	io.Reader
 	file   vfs.File

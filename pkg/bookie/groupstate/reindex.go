@@ -118,8 +118,7 @@ func (r *Reindexer) Run(ctx context.Context) (lost int64, err error) {
 	}
 }
 
-// with makes one layer of all from the first that was damaged on, and of what was found. One layer, because a newer one hides
-// what an older one has.
+// with merges the found runs and the layers from the first damaged one on. Separate layers would hide each other.
 func (r *Reindexer) with(layers []*runindex.Layer, found map[ledger.ID][]runindex.Run) ([]*runindex.Layer, error) {
 	all := maps.Clone(found)
 	for id := range all {

@@ -21,7 +21,7 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// SnapshotsDir, in the data directory, has a directory for each ledger group.
+// SnapshotsDir in the data directory has a directory for each ledger group.
 const SnapshotsDir = "snapshots"
 
 // SnapshotDir is the directory of a group's snapshots and layers.
@@ -57,6 +57,7 @@ type SnapshotStore struct {
 
 var _ raft.SnapshotStore = (*SnapshotStore)(nil)
 
+// The format and the names of the files.
 const (
 	fileMagic    = "GSF"
 	fileVersion  = 1
@@ -300,8 +301,7 @@ func (s *SnapshotStore) Newest() (raft.SnapshotMeta, bool) {
 	return s.Metas[0], true
 }
 
-// Own reports whether the newest snapshot is known to have been taken here, of this replica's own log: one that was installed has all
-// layers in it.
+// Own reports whether the newest snapshot was taken here: an installed one has its layers inline.
 func (s *SnapshotStore) Own() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

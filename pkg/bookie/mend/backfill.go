@@ -217,8 +217,7 @@ func (f *Filler) Run(ctx context.Context) {
 	}
 }
 
-// Backfill fetches what is lacking, from each of the other replicas in turn. It returns the number of records that none
-// of them had.
+// Backfill fetches missing records from the peers and returns how many none of them had.
 func (f *Filler) Backfill(ctx context.Context) (int, error) {
 	if err := f.Store.ClearIfBehind(f.FSM.Applied.Load()); err != nil {
 		return 0, err
@@ -303,8 +302,7 @@ func (f *Filler) askOthers(ctx context.Context, lacks []runindex.Record) (_ []ru
 	return lacks, asked, errors.Join(errs...)
 }
 
-// follow waits a moment until this replica has applied what the others had when they lacked something: they may have given it up
-// because its ledgers were deleted.
+// follow waits to apply what the peers had applied when they lacked a record: its ledgers may have been deleted.
 func (f *Filler) follow(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, fillRetry)
 	defer cancel()
@@ -366,8 +364,7 @@ func (f *Filler) touch(lacks []runindex.Record) (bytes int64) {
 	return bytes
 }
 
-// others are the other replicas, the leader first: it is the least likely to lack anything. Those that have left the group
-// are asked too, as long as they are to keep what they have.
+// others returns the peers, former ones included. The leader is first, as the least likely to lack anything.
 func (f *Filler) others() []string {
 	_, leader := f.Node.Raft.LeaderWithID()
 	out := []string{string(leader)}
@@ -379,8 +376,7 @@ func (f *Filler) others() []string {
 	return slices.DeleteFunc(out, func(id string) bool { return id == "" || id == f.Node.Transport.Self })
 }
 
-// compactDamaged takes records that are damaged out of the log: only then can others be kept in their place. It is for
-// those that this replica has applied, of which there is nothing to learn any more.
+// compactDamaged compacts applied, damaged records out of the log, so that fetched copies can replace them.
 func (f *Filler) compactDamaged(ctx context.Context) error {
 	highest, applied := uint64(0), f.Node.Raft.AppliedIndex()
 	f.mu.Lock()

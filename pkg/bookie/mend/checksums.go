@@ -18,8 +18,7 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// VerifySums compares the running checksums of all ledgers with the entries that are here, and reads rate bytes a second for it. It
-// returns how many were wrong.
+// VerifySums checks the running checksums of all ledgers, at rate bytes a second, and returns how many were wrong.
 func (f *Filler) VerifySums(ctx context.Context, rate int64) (wrong int) {
 	ctx, cancel := f.Replica.While(ctx) // what a replica had that moves away is forgotten
 	defer cancel()
@@ -46,8 +45,7 @@ func (f *Filler) VerifySums(ctx context.Context, rate int64) (wrong int) {
 	return wrong
 }
 
-// batches parts ledgers into those that are summed together: so many that their places fit into memory, and neighbours, which are
-// likely to be of one time.
+// batches splits ledgers into runs of neighbouring ids, whose places fit into memory together.
 func (f *Filler) batches(state *groupstate.State, all []ledger.ID) (parts [][]ledger.ID) {
 	slices.Sort(all)
 	most, entries := ledger.EntryID(f.Opts.SumRuns), ledger.EntryID(0)
@@ -69,8 +67,7 @@ type Verification struct {
 	strict bool
 }
 
-// VerifySome compares the running checksums of some ledgers with the entries that are here. It returns how many are wrong: their
-// entries are to be fetched.
+// VerifySome checks the running checksums of some ledgers, and returns how many have to be fetched again.
 func (f *Filler) VerifySome(ctx context.Context, state *groupstate.State, ids []ledger.ID, how Verification) (wrong int) {
 	sums := summing{filler: f, from: grouplog.RecordReader{Store: f.Store}, rate: how.rate, began: time.Now(), of: map[ledger.ID]*summed{}}
 	for _, id := range ids {
@@ -168,8 +165,7 @@ func (s *summing) addAll(ctx context.Context, needs []runindex.LedgerRun) {
 	}
 }
 
-// add goes on with a ledger. A record that is damaged is to be fetched, and the others are looked at, too: all are fetched at
-// once. After any other error there is nothing to add to.
+// add adds a run to a sum. It goes on after a damaged record, to find all of them, and stops at any other error.
 func (s *summing) add(ctx context.Context, to *summed, r runindex.Run) error {
 	damaged := errors.Is(to.err, journal.ErrCorrupt)
 	if to.err != nil && !damaged {

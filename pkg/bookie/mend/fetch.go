@@ -90,8 +90,7 @@ func (f *Filler) lacking() *bookiepb.FetchResponse {
 	return &bookiepb.FetchResponse{Missing: true, Applied: f.FSM.Applied.Load()}
 }
 
-// fetchAll asks one peer for everything, at a bounded rate, and returns what it did not have. Some questions are under way
-// at once: each waits for the peer's disk, the network, and this disk's sync, which takes long while others write.
+// fetchAll asks one peer for records, several requests at once and at a bounded rate. It returns those that it did not get.
 func (f *Filler) fetchAll(ctx context.Context, peer string, lacks []runindex.Record) ([]runindex.Record, error) {
 	var (
 		wg   sync.WaitGroup

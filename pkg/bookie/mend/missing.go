@@ -83,8 +83,7 @@ func runsIn(lacks []runindex.Record) (n int) {
 // lostNamed is how many stretches of lost entries are named one by one.
 const lostNamed = 8
 
-// lostEntries puts into words which entries are unreadable here, and were not found with any other replica. Nil: there are
-// none.
+// lostEntries describes the entries that neither this replica nor a peer can read; nil if there are none.
 func lostEntries(lacks []runindex.Record, unnamed *groupstate.Coverage) *string {
 	lost := map[ledger.ID][]groupstate.EntryRange{}
 	for id, gaps := range unnamed.Gaps {
@@ -147,8 +146,7 @@ func (l *loss) anew() *loss {
 	return &loss{l.what, time.Now()}
 }
 
-// AwaitsLost reports whether entries that no replica has may be there yet. The disk of the last one that has them may read nothing for a
-// while, and that replica may be on its way out: it forgets them when the others do not wait for them any more.
+// AwaitsLost reports whether lost entries may still turn up, on a leaving replica whose disk fails only for a while.
 func (f *Filler) AwaitsLost() bool {
 	l := f.Lost.Load()
 	return l != nil && time.Since(l.since) < f.Opts.LostAfter

@@ -149,10 +149,9 @@ func (f *Filler) checkQuarantine(ctx context.Context, generation int, lacks []ru
 	return true
 }
 
-// refetch has the entries of a ledger fetched, from one replica after the other, until their checksum is right. True: it has had
-// them from all.
+// refetch has a ledger with a wrong checksum fetched from the next peer. It returns true if all have been tried.
 func (f *Filler) refetch(state *groupstate.State, id ledger.ID, last ledger.EntryID) bool {
-	f.Metrics.Diverged()
+	f.Metrics.WrongChecksums.Add(1)
 	if !f.Quarantine.mismatch(id, max(len(f.others()), 1)) {
 		f.Log.Error("they were fetched from all other replicas already; they are not handed out", "group", f.ID, "ledger", id)
 		return true

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -97,13 +98,7 @@ func (r *Rebuild) Run(ctx context.Context) error {
 }
 
 func (r *Rebuild) peers() []string {
-	var out []string
-	for _, id := range r.Members() {
-		if id != r.Links.Self.BookieID {
-			out = append(out, id)
-		}
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(r.Members()), func(id string) bool { return id == r.Links.Self.BookieID })
 }
 
 // from mends the replica with the help of one peer, which has to lead the group.
@@ -152,7 +147,7 @@ func (r *Rebuild) from(ctx context.Context, peer string) error {
 	if err != nil {
 		return err
 	}
-	r.Metrics.Repaired()
+	r.Metrics.Repairs.Add(1)
 	r.Log.Info("replica of group begins again with a snapshot of the leader", "group", r.Info.ID, "leader", peer, "index", got.Index)
 	return nil
 }
@@ -253,8 +248,7 @@ func (r *Rebuild) FetchSnapshot(ctx context.Context, peer string, least uint64, 
 // snapshotTimeout is how long a leader may take to make a snapshot and to send it.
 const snapshotTimeout = 10 * time.Minute
 
-// fromJournal mends a replica whose newest snapshot names layers that cannot be read: see groupstate.Reindexer. False: something else
-// is wrong, or what is lacking may be had from another replica.
+// fromJournal rebuilds unreadable layers of the newest snapshot. It returns false if that is not enough.
 func (r *Rebuild) fromJournal(ctx context.Context, alone bool) (bool, error) {
 	snaps, err := groupstate.OpenSnapshotStore(r.Opts.FS, groupstate.SnapshotDir(r.Opts.DataDir, r.Info.ID), r.Log)
 	if err != nil || len(snaps.Damaged) == 0 {
@@ -289,7 +283,7 @@ func (r *Rebuild) fromJournal(ctx context.Context, alone bool) (bool, error) {
 			err = state.Persist(sink)
 		}
 		if err == nil {
-			r.Metrics.Repaired()
+			r.Metrics.Repairs.Add(1)
 			r.Log.Info("replica of group begins again with an index made from the journal", "group", r.Info.ID, "index", m.Index, "lost", lost)
 		}
 		return err == nil, err

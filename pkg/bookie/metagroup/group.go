@@ -46,6 +46,7 @@ type Deps struct {
 	Failed  func(error)
 }
 
+// Files and limits of the replica.
 const (
 	BoltFile      = "raft.db"
 	RaftSnapshots = "snapshots" // directory, named by the library

@@ -14,34 +14,42 @@ import (
 
 // Metrics holds the instruments of a bookie. Nothing is per ledger or per peer, so their number is bounded.
 type Metrics struct {
-	proposals metric.Int64Counter
-	bytes     metric.Int64Counter
-	commands  metric.Int64Counter
-	latency   metric.Float64Histogram
-	queue     metric.Int64UpDownCounter
-	reads     metric.Int64Counter
-	groups    metric.Int64UpDownCounter
-	leaders   metric.Int64UpDownCounter
-	open      metric.Int64UpDownCounter
-	watchers  metric.Int64UpDownCounter
-	rot       metric.Int64Counter
-	rounds    metric.Int64Counter
-	snapshots metric.Int64Counter
-	snapBytes metric.Int64Counter
-	fetches   metric.Int64Counter
-	fetchSize metric.Int64Counter
-	drift     metric.Int64Counter
-	freed     metric.Int64Counter
-	moved     metric.Int64Counter
-	repairs   metric.Int64Counter
-	compares  metric.Int64Counter
-	differs   metric.Int64Counter
+	proposals      Counter
+	bytes          Counter
+	commands       Counter
+	latency        metric.Float64Histogram
+	QueueBytes     Counter
+	ReadBytes      Counter
+	Groups         Counter
+	leaders        Counter
+	Streams        Counter
+	Watchers       Counter
+	Damage         Counter
+	ScrubRounds    Counter
+	snapshots      Counter
+	snapBytes      Counter
+	fetches        Counter
+	fetchSize      Counter
+	WrongChecksums Counter
+	freed          Counter
+	moved          Counter
+	Repairs        Counter
+	Comparisons    Counter
+	Differences    Counter
 
 	Elections atomic.Int64
 	State     metric.Registration // of stateMetrics
 
 	ok, refused, unknown metric.MeasurementOption
 }
+
+// Counter is an instrument without attributes.
+type Counter struct {
+	add func(context.Context, int64, ...metric.AddOption)
+}
+
+// Add counts n, which is negative only for an instrument that goes up and down.
+func (c Counter) Add(n int) { c.add(context.Background(), int64(n)) }
 
 // NewMetrics makes the instruments.
 func NewMetrics(provider metric.MeterProvider) (*Metrics, error) {
@@ -52,15 +60,15 @@ func NewMetrics(provider metric.MeterProvider) (*Metrics, error) {
 		unknown: metric.WithAttributeSet(attribute.NewSet(attribute.String("outcome", "unknown"))),
 	}
 	var errs []error
-	counter := func(name, unit, about string) metric.Int64Counter {
+	counter := func(name, unit, about string) Counter {
 		c, err := meter.Int64Counter(name, metric.WithUnit(unit), metric.WithDescription(about))
 		errs = append(errs, err)
-		return c
+		return Counter{c.Add}
 	}
-	gauge := func(name, unit, about string) metric.Int64UpDownCounter {
+	gauge := func(name, unit, about string) Counter {
 		c, err := meter.Int64UpDownCounter(name, metric.WithUnit(unit), metric.WithDescription(about))
 		errs = append(errs, err)
-		return c
+		return Counter{c.Add}
 	}
 	m.proposals = counter("geminga.bookie.proposals", "", "Raft proposals answered, by outcome")
 	m.bytes = counter("geminga.bookie.proposal.bytes", "By", "bytes proposed")
@@ -69,32 +77,32 @@ func NewMetrics(provider metric.MeterProvider) (*Metrics, error) {
 		metric.WithDescription("time from a Raft proposal to its results"),
 		metric.WithExplicitBucketBoundaries(0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10))
 	m.latency, errs = latency, append(errs, err)
-	m.queue = gauge("geminga.bookie.queue.bytes", "By", "commands that wait to be proposed")
-	m.reads = counter("geminga.bookie.read.bytes", "By", "entries sent to readers")
-	m.groups = gauge("geminga.bookie.groups", "", "replicas of ledger groups that run here")
+	m.QueueBytes = gauge("geminga.bookie.queue.bytes", "By", "commands that wait to be proposed")
+	m.ReadBytes = counter("geminga.bookie.read.bytes", "By", "entries sent to readers")
+	m.Groups = gauge("geminga.bookie.groups", "", "replicas of ledger groups that run here")
 	m.leaders = gauge("geminga.bookie.leaders", "", "groups that this bookie leads and is ready in")
-	m.open = gauge("geminga.bookie.append.streams", "", "open append streams")
-	m.watchers = gauge("geminga.bookie.watchers", "", "open watches of metadata")
-	m.rot = counter("geminga.bookie.scrub.damage", "", "damaged places that scrubbing met, in each round again")
-	m.rounds = counter("geminga.bookie.scrub.rounds", "", "times that scrubbing has read the journal")
+	m.Streams = gauge("geminga.bookie.append.streams", "", "open append streams")
+	m.Watchers = gauge("geminga.bookie.watchers", "", "open watches of metadata")
+	m.Damage = counter("geminga.bookie.scrub.damage", "", "damaged places that scrubbing met, in each round again")
+	m.ScrubRounds = counter("geminga.bookie.scrub.rounds", "", "times that scrubbing has read the journal")
 	m.snapshots = counter("geminga.bookie.snapshots", "", "snapshots of ledger groups taken here")
 	m.snapBytes = counter("geminga.bookie.snapshot.bytes", "By", "size of the snapshots of ledger groups taken here")
 	m.fetches = counter("geminga.bookie.backfill.records", "", "log records of which entries were fetched from other replicas")
 	m.fetchSize = counter("geminga.bookie.backfill.bytes", "By", "entries fetched from other replicas")
-	m.drift = counter("geminga.bookie.diverged", "", "ledgers whose entries here are not those that the group has agreed on")
+	m.WrongChecksums = counter("geminga.bookie.diverged", "", "ledgers whose entries here are not those that the group has agreed on")
 	m.freed = counter("geminga.bookie.reclaim.segments", "", "segments of the journal given back")
 	m.moved = counter("geminga.bookie.reclaim.bytes", "By", "records copied out of sparse segments")
-	m.repairs = counter("geminga.bookie.repairs", "", "damaged replicas that began again with a snapshot of their leader")
-	m.compares = counter("geminga.bookie.compare.rounds", "", "times that the state of a replica was compared with the group's others")
-	m.differs = counter("geminga.bookie.compare.differences", "", "ledgers of which two replicas know something else at the same index of the log")
+	m.Repairs = counter("geminga.bookie.repairs", "", "damaged replicas that began again with a snapshot of their leader")
+	m.Comparisons = counter("geminga.bookie.compare.rounds", "", "times that the state of a replica was compared with the group's others")
+	m.Differences = counter("geminga.bookie.compare.differences", "", "ledgers of which two replicas know something else at the same index of the log")
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
 	// What nobody has counted yet is not exported, and an alert on its increase would miss the first fault.
-	for _, rare := range []metric.Int64Counter{
-		m.rot, m.drift, m.repairs, m.differs, m.fetches, m.fetchSize, m.snapshots, m.snapBytes, m.freed, m.moved, m.compares, m.rounds,
+	for _, rare := range []Counter{
+		m.Damage, m.WrongChecksums, m.Repairs, m.Differences, m.fetches, m.fetchSize, m.snapshots, m.snapBytes, m.freed, m.moved, m.Comparisons, m.ScrubRounds,
 	} {
-		rare.Add(context.Background(), 0)
+		rare.Add(0)
 	}
 	return m, nil
 }
@@ -106,45 +114,29 @@ func (m *Metrics) Close() {
 	}
 }
 
-// Repaired counts a rebuilt replica.
-func (m *Metrics) Repaired() { m.repairs.Add(context.Background(), 1) }
-
 // Reclaimed counts recycled segments and copied bytes.
 func (m *Metrics) Reclaimed(segments int, copied int64) {
-	m.freed.Add(context.Background(), int64(segments))
-	m.moved.Add(context.Background(), copied)
+	m.freed.Add(segments)
+	m.moved.Add(int(copied))
 }
 
 // Fetched counts what backfill got.
 func (m *Metrics) Fetched(records, bytes int) {
-	m.fetches.Add(context.Background(), int64(records))
-	m.fetchSize.Add(context.Background(), int64(bytes))
+	m.fetches.Add(records)
+	m.fetchSize.Add(bytes)
 }
-
-// Compared counts a comparison of replicas.
-func (m *Metrics) Compared() { m.compares.Add(context.Background(), 1) }
-
-// Differ counts ledgers that differ between replicas.
-func (m *Metrics) Differ(n int) { m.differs.Add(context.Background(), int64(n)) }
-
-// Diverged counts a ledger with a wrong checksum.
-func (m *Metrics) Diverged() { m.drift.Add(context.Background(), 1) }
 
 // Snapshot counts a snapshot.
 func (m *Metrics) Snapshot(size int64) {
-	m.snapshots.Add(context.Background(), 1)
-	m.snapBytes.Add(context.Background(), size)
+	m.snapshots.Add(1)
+	m.snapBytes.Add(int(size))
 }
-
-// Queued adds to the bytes that wait to be proposed.
-func (m *Metrics) Queued(n int) { m.queue.Add(context.Background(), int64(n)) }
 
 // Proposed moves bytes from the queue into a proposal.
 func (m *Metrics) Proposed(size, parts int) {
-	ctx := context.Background()
-	m.queue.Add(ctx, -int64(size))
-	m.bytes.Add(ctx, int64(size))
-	m.commands.Add(ctx, int64(parts))
+	m.QueueBytes.Add(-size)
+	m.bytes.Add(size)
+	m.commands.Add(parts)
 }
 
 // Answered counts the outcome of a proposal.
@@ -159,33 +151,15 @@ func (m *Metrics) Answered(began time.Time, err error) {
 	default:
 		outcome = m.refused
 	}
-	m.proposals.Add(ctx, 1, outcome)
+	m.proposals.add(ctx, 1, outcome)
 }
-
-// Read counts bytes sent to readers.
-func (m *Metrics) Read(n int) { m.reads.Add(context.Background(), int64(n)) }
-
-// Streams adds to the open append streams.
-func (m *Metrics) Streams(n int) { m.open.Add(context.Background(), int64(n)) }
-
-// Watching adds to the open watches.
-func (m *Metrics) Watching(n int) { m.watchers.Add(context.Background(), int64(n)) }
-
-// FoundDamage counts a damaged place.
-func (m *Metrics) FoundDamage() { m.rot.Add(context.Background(), 1) }
-
-// Scrubbed counts a round of scrubbing.
-func (m *Metrics) Scrubbed() { m.rounds.Add(context.Background(), 1) }
-
-// Opened adds to the running replicas.
-func (m *Metrics) Opened(n int) { m.groups.Add(context.Background(), int64(n)) }
 
 // Leading follows setReady, which calls it only when something changed.
 func (m *Metrics) Leading(yes bool) {
-	n := int64(-1)
+	n := -1
 	if yes {
 		n = 1
 		m.Elections.Add(1)
 	}
-	m.leaders.Add(context.Background(), n)
+	m.leaders.Add(n)
 }

@@ -216,8 +216,7 @@ type Applied struct {
 	fsm *groupstate.FSM
 }
 
-// apply restores the newest snapshot of a group and replays its log behind it. It stops at the first entry that cannot be
-// read: what follows depends on it.
+// apply restores a group's newest snapshot and replays its log up to the first unreadable entry.
 func (d *Dir) apply(ctx context.Context, g journal.GroupInfo) (*Applied, error) {
 	id := ledger.GroupID(g.ID)
 	if a := d.applied[id]; a != nil {

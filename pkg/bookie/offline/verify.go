@@ -123,8 +123,7 @@ func (d *Dir) superseded(x *Damage, all needs) bool {
 	return need != nil && !need.Has(x.Index)
 }
 
-// hides reports whether damage that does not tell whose it is may have hit what is needed: not if each group has all it needs, and that can
-// be read, and a start would miss nothing.
+// hides reports whether damage that names no group may have hit something that a group needs.
 func (d *Dir) hides(damage []Damage, all needs) bool {
 	hurt, ended := d.hurt(damage)
 	if len(hurt) == 0 {
@@ -163,8 +162,7 @@ func (d *Dir) hurt(damage []Damage) (hurt map[uint64]bool, ended bool) {
 	return hurt, n == len(hurt)
 }
 
-// verifySnapshots compares the checksums of a group's snapshots and of the index that they name, and looks whether they
-// reach to where the log begins.
+// verifySnapshots checks a group's snapshots and their layers, and that they reach the start of the log.
 func (d *Dir) verifySnapshots(g journal.GroupInfo, r *VerifyReport) error {
 	id := ledger.GroupID(g.ID)
 	snaps, err := d.snapshots(id)

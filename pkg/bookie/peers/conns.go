@@ -57,7 +57,7 @@ func (c *Conns) Get(addr string) (*grpc.ClientConn, error) {
 	return conn, nil
 }
 
-// drop closes a connection, unless it is to a certain address. The next one to the same address is a new one.
+// drop closes a connection, unless it leads to the address given.
 func (c *Conns) drop(conn *grpc.ClientConn, but string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"geminga/pkg/bookie/settings"
+	"geminga/pkg/lifetime"
 )
 
 // crashDetector notices bookies whose process is gone. Silence proves little, so raft waits for an election timeout. A refused
@@ -50,8 +51,6 @@ func (d *crashDetector) lost(peer string) {
 // refuses dials until the peer has refused connections for long enough, or has not.
 func (d *crashDetector) refuses(peer string) bool {
 	start := time.Now()
-	tick := time.NewTicker(max(d.after/4, time.Millisecond))
-	defer tick.Stop()
 	for {
 		addr, ok := d.find(peer)
 		if !ok || !d.refused(addr) {
@@ -60,9 +59,7 @@ func (d *crashDetector) refuses(peer string) bool {
 		if time.Since(start) >= d.after {
 			return true
 		}
-		select {
-		case <-tick.C:
-		case <-d.ctx.Done():
+		if lifetime.Pause(d.ctx, max(d.after/4, time.Millisecond)) != nil {
 			return false
 		}
 	}

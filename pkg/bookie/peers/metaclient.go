@@ -164,6 +164,7 @@ func (c *MetaClient) Watch(ctx context.Context, prefix string, changed func(map[
 }
 
 const (
-	metaRetry   = 100 * time.Millisecond
-	MetaTimeout = 5 * time.Second // of one attempt
+	metaRetry = 100 * time.Millisecond
+	// MetaTimeout bounds one attempt.
+	MetaTimeout = 5 * time.Second
 )

@@ -32,8 +32,7 @@ type standstill struct {
 	lasted time.Duration
 }
 
-// Take enters one round: the bookies that were asked, with nil for those that did not answer. A round counts for no longer
-// than most.
+// Take records a round of probes, nil for no answer. A round counts for no longer than most.
 func (c *Census) Take(now time.Time, round map[string]*bookiepb.StatusResponse, most time.Duration) {
 	var elapsed time.Duration
 	if !c.looked.IsZero() {
@@ -83,8 +82,7 @@ func (c *Census) Follow(groups []metadata.GroupInfo) {
 	c.behind = behind
 }
 
-// remember carries over for how long a replica has come no further when it cannot be compared with its leader just now: one answer that is
-// missing is no progress. Those on their way out are to come no further.
+// remember keeps a replica's standstill when it cannot be compared with its leader: a missed answer is no progress.
 func (c *Census) remember(g *metadata.GroupInfo, id string, behind map[place]standstill) {
 	at := place{g.ID, id}
 	if was, known := c.behind[at]; known && slices.Contains(g.Replicas, id) {
@@ -147,8 +145,7 @@ func (c *Census) Lacks(id string) (out []ledger.GroupID) {
 	return out
 }
 
-// NoteTooSmall notes whose disks are too small for a group that grows. It is not tried again with them before another one leads the
-// metadata: they would fill up again and again, and take no entries meanwhile.
+// NoteTooSmall records bookies that filled up while a group grew onto them. This leader does not try them again.
 func (c *Census) NoteTooSmall(b *Planner) {
 	for i := range b.groups {
 		g := &b.groups[i]

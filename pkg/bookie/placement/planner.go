@@ -219,8 +219,7 @@ func (b *Planner) blocked(g *metadata.GroupInfo) bool {
 	})
 }
 
-// unfit reports whether a change of a group waits for a host that may never get all of it, or would be alone with it and takes no entries: see
-// reconfigurer.fit.
+// unfit reports whether a host cannot catch up with a group, or is full and would be its only replica.
 func (b *Planner) unfit(g *metadata.GroupInfo, h *Host) bool {
 	return h.cannotCatchUp(g.ID) || h.Full && len(g.Replicas) == 1
 }
@@ -246,8 +245,7 @@ func (b *Planner) Gone(groups []metadata.GroupInfo) (ids []string) {
 	return ids
 }
 
-// mostHoldersLive reports whether replicas may be moved. Bookies that are gone, hold none, and are no members of the metadata
-// group that is to change, do not count: when enough have come and gone nobody would be replaced any more.
+// mostHoldersLive reports whether replicas may move. Dead bookies that hold nothing do not count, as they pile up.
 func (b *Planner) mostHoldersLive(members ...string) bool {
 	live, holders := b.live(), 0
 	for i := range b.hosts {
@@ -277,8 +275,7 @@ func (b *Planner) replaceIn(g *metadata.GroupInfo) (Move, bool) {
 	return m, true
 }
 
-// withdraw takes back that a group is to grow when the disk of a newcomer has filled up and no other can take its place. It can
-// do without them, and they would take no entries of any group while they keep what they got.
+// withdraw cancels a group's growth when a newcomer has filled up, so that the newcomers free their disks.
 func (b *Planner) withdraw(g *metadata.GroupInfo) (Move, bool) {
 	if !slices.ContainsFunc(g.Growing, b.filled) {
 		return Move{}, false

@@ -12,11 +12,10 @@ import (
 	"geminga/pkg/metadata"
 )
 
-// ErrBadGroupRecord: which groups there are is not known.
+// ErrBadGroupRecord says that a group's record cannot be decoded.
 var ErrBadGroupRecord = errors.New("record of a ledger group cannot be read")
 
-// GroupRecords decodes all records of groups or none: without one of them its id would look free, and its replicas
-// unplaced.
+// GroupRecords decodes all records or none: the id of a skipped one would look free.
 func GroupRecords(items map[string]metadata.Item) ([]metadata.GroupInfo, error) {
 	out := make([]metadata.GroupInfo, 0, len(items))
 	for key, it := range items {
@@ -80,6 +79,7 @@ type Step struct {
 
 type stepKind uint8
 
+// The kinds of steps.
 const (
 	StepNone    stepKind = iota
 	StepAdd              // without a vote

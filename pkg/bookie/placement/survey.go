@@ -66,13 +66,7 @@ func (s *Survey) Mode(id string) (mode metadata.BookieMode, err error) {
 
 // Holding lists the groups that a bookie is a member of.
 func (s *Survey) Holding(id string) []metadata.GroupInfo {
-	var out []metadata.GroupInfo
-	for _, g := range s.Groups {
-		if slices.Contains(g.Members(), id) {
-			out = append(out, g)
-		}
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(s.Groups), func(g metadata.GroupInfo) bool { return !slices.Contains(g.Members(), id) })
 }
 
 // Stuck lists the groups that have a replica on a bookie and that no other bookie could take: one that answers, takes

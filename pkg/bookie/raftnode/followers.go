@@ -69,8 +69,7 @@ func (w *leaderAcks) confirm(self string, servers []raft.Server, term, after uin
 	return 2*here > votes
 }
 
-// followers is what a leader has heard from the other replicas of its group, which raft keeps to itself. It is for operators:
-// nothing is decided by it.
+// followers holds the last answers that a leader got, which raft does not expose. It is for operators only.
 type followers struct {
 	mu sync.Mutex
 	by map[raft.ServerID]lastAnswer

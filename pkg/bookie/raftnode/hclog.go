@@ -53,9 +53,4 @@ func (l *raftLogger) Info(msg string, args ...any)  { l.Log(hclog.Info, msg, arg
 func (l *raftLogger) Warn(msg string, args ...any)  { l.Log(hclog.Warn, msg, args...) }
 func (l *raftLogger) Error(msg string, args ...any) { l.Log(hclog.Error, msg, args...) }
 
-func (l *raftLogger) IsInfo() bool  { return l.to.Enabled(context.Background(), slog.LevelDebug) }
-func (l *raftLogger) IsWarn() bool  { return l.IsInfo() }
-func (l *raftLogger) IsError() bool { return l.to.Enabled(context.Background(), slog.LevelInfo) }
-
 func (l *raftLogger) With(args ...any) hclog.Logger { return NewRaftLogger(l.to.With(args...)) }
-func (l *raftLogger) Named(string) hclog.Logger     { return l }

@@ -245,8 +245,7 @@ func (n *Node) Verify(ctx context.Context) error {
 	}
 }
 
-// Await asks raft for something and waits for the answer, which may never come: raft drops futures when it stops. answered
-// says whether the error is raft's.
+// Await waits for a future, which raft may drop when it stops. answered says whether the error is raft's.
 func (n *Node) Await(ctx context.Context, ask func() raft.Future) (answered bool, err error) {
 	done := make(chan error, 1)
 	go func() { done <- ask().Error() }() // not waited for, see above
@@ -264,20 +263,10 @@ func (n *Node) Await(ctx context.Context, ask func() raft.Future) (answered bool
 	}
 }
 
-// Transfer asks another replica to take the lead: at shutdown only, because a transfer that is interrupted leaves the
-// library refusing proposals for ever.
+// Transfer asks another replica to lead. It is for shutdown only: after an interrupted transfer raft refuses all proposals.
 func (n *Node) Transfer(ctx context.Context) {
-	if !n.Leads() || len(n.Servers()) < 2 {
-		return
-	}
-	done := make(chan struct{})
-	go func() {
-		_ = n.Raft.LeadershipTransfer().Error() // an election comes anyway
-		close(done)
-	}()
-	select {
-	case <-done:
-	case <-ctx.Done():
+	if n.Leads() && len(n.Servers()) > 1 {
+		lifetime.WaitBy(ctx, func() { _ = n.Raft.LeadershipTransfer().Error() }) // if it fails there is an election
 	}
 }
 

@@ -83,39 +83,24 @@ func (s *Service) Exchange(ctx context.Context, conn net.Conn) error {
 	}
 }
 
-// respond sends answers, those that wait together.
-func respond(ctx context.Context, lane *bookiepb.Lane, answers <-chan *bookiepb.RaftResponse) error {
-	for {
+// respond sends answers, in one write as long as more are waiting. A nil answer is that to a ping.
+func respond(ctx context.Context, lane *bookiepb.Lane, answers <-chan *bookiepb.RaftResponse) (err error) {
+	for err == nil {
 		select {
 		case resp := <-answers:
-			if err := putAnswer(lane, resp); err != nil {
-				return err
+			if resp == nil {
+				lane.PutPing()
+			} else {
+				err = lane.PutResponse(resp)
 			}
 		case <-ctx.Done():
 			return nil
 		}
-		for more := true; more && lane.Buffered() < peers.LaneBurst; {
-			select {
-			case resp := <-answers:
-				if err := putAnswer(lane, resp); err != nil {
-					return err
-				}
-			default:
-				more = false
-			}
-		}
-		if err := lane.Flush(); err != nil {
-			return err
+		if err == nil && (len(answers) == 0 || lane.Buffered() >= peers.LaneBurst) {
+			err = lane.Flush()
 		}
 	}
-}
-
-func putAnswer(lane *bookiepb.Lane, resp *bookiepb.RaftResponse) error {
-	if resp == nil {
-		lane.PutPing()
-		return nil
-	}
-	return lane.PutResponse(resp)
+	return err
 }
 
 func (s *Service) answer(ctx context.Context, req *bookiepb.RaftRequest) *bookiepb.RaftResponse {

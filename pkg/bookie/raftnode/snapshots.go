@@ -13,8 +13,7 @@ import (
 	"geminga/pkg/bookie/fault"
 )
 
-// LockedSnapshots keeps raft's snapshots goroutine, which reaps old ones, and its reader, which lists and opens them,
-// apart.
+// LockedSnapshots keeps raft from reaping old snapshots while it lists or opens them.
 type LockedSnapshots struct {
 	raft.SnapshotStore
 	Log       raft.LogStore
@@ -70,8 +69,7 @@ func (s *LockedSnapshots) open(id string) (*raft.SnapshotMeta, io.ReadCloser, er
 	return meta, r, nil
 }
 
-// outlived returns an error for a snapshot behind which the log does not go as far as the newest one. Raft takes an older one when it starts and
-// cannot open the newest: it would have forgotten what it acknowledged.
+// outlived refuses to fall back on an older snapshot if the log does not reach the newest: entries would be lost.
 func (s *LockedSnapshots) outlived(meta *raft.SnapshotMeta) error {
 	all, err := s.SnapshotStore.List()
 	if err != nil || len(all) == 0 || all[0].Index <= meta.Index {

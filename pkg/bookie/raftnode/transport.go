@@ -262,7 +262,7 @@ func (t *Transport) call(id raft.ServerID, req *bookiepb.RaftRequest) (*bookiepb
 // ErrAbstains says that the replica takes no part in elections yet.
 var ErrAbstains = errors.New("this replica has no say in elections yet")
 
-// ErrLeft: the peer goes by a configuration of the group that is over.
+// ErrLeft says that the peer goes by a configuration of the group that is over.
 var ErrLeft = errors.New("the group has gone on without this bookie")
 
 func wrongAnswer(m *bookiepb.RaftResponse) error {
@@ -281,8 +281,7 @@ func (t *Transport) heard(committed uint64) error {
 	return nil
 }
 
-// arrives notes that the group has committed at least so much, which is all that a snapshot says: what came behind it is heard with the
-// entries.
+// arrives records a lower bound of the commit index, which is all that a snapshot tells.
 func (t *Transport) arrives(committed uint64) error {
 	if t.CatchUpTo.Load() != 0 || t.OnJoin == nil {
 		return nil
@@ -307,8 +306,7 @@ func (t *Transport) accepts(command any) error {
 	return nil
 }
 
-// deliver hands raft a call that the replica hears, and waits for its answer. It never holds up another group: every call has a goroutine of
-// its own.
+// deliver hands raft a call and waits for the answer. Each call has its own goroutine, so no other group waits.
 func (t *Transport) deliver(ctx context.Context, command any, data io.Reader, timeout time.Duration) (any, error) {
 	answer := make(chan raft.RPCResponse, 1) // raft never waits for us
 	timer := time.NewTimer(timeout)

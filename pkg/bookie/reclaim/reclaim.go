@@ -25,9 +25,10 @@ const (
 	// segment, so what is deleted of them may leave each above the usual share, and the disk full. More would be copying
 	// in vain: a batch that does not fit leaves the end of a segment empty.
 	HurriedShare = 0.85
-	// Batch is about how many bytes are copied at once, and Part the part of a segment that it is at most: what
-	// does not fit any more leaves the end of a segment empty.
-	Batch, Part = 1 << 20, 16
+	// Batch is about how many bytes are copied at once.
+	Batch = 1 << 20
+	// Part bounds a batch to that part of a segment: one that does not fit leaves the end of the segment empty.
+	Part = 16
 	// RecordOverhead is what a kept record takes of a segment beside its entries, and pieceOverhead each piece of it, which
 	// has the header of its command: see groupstate.Reindexer.
 	RecordOverhead, pieceOverhead = 48, 8 + ledger.AppendHeaderLen
@@ -136,8 +137,7 @@ func (s *Sweeper) size(segment uint64) (size int64, err error) {
 	return max(size, 1), err
 }
 
-// mark releases what nothing needs and adds up the rest by segment. It returns how many records were released. In memory
-// are four bytes for each record.
+// mark releases unneeded records and returns their number. It adds up the rest by segment, in four bytes a record.
 func (h *Holder) mark(live map[uint64]int64) (int, error) {
 	applied, needed, err := h.Weigh(0)
 	if err != nil {

@@ -68,8 +68,8 @@ func (s *LedgerService) Append(stream grpc.BidiStreamingServer[bookiepb.AppendRe
 		return stream.Send(&bookiepb.AppendResponse{Results: []*bookiepb.Result{noGroup(id)}})
 	}
 	a := &appendStream{group: g, stream: stream, room: make(chan struct{}, maxPiecesPerStream), wake: make(chan struct{}, 1)}
-	s.Groups.deps.Metrics.Streams(1)
-	defer s.Groups.deps.Metrics.Streams(-1)
+	s.Groups.deps.Metrics.Streams.Add(1)
+	defer s.Groups.deps.Metrics.Streams.Add(-1)
 	// The receiver ends when this handler returns, because gRPC then ends the stream.
 	if !s.Handlers.Go(a.receive) {
 		return status.Error(codes.Unavailable, fault.ErrClosed.Error())

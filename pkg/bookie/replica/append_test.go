@@ -41,10 +41,10 @@ func (s deafStream) Recv() (*bookiepb.AppendRequest, error) {
 // What waits for a client that does not read are results, whether its entries were taken or refused. The entries would be a
 // GiB for each such stream, and more.
 func TestAnsweredEntriesAreNotKept(t *testing.T) {
-	gs := soloSet(t)
-	defer gs.Close(t.Context())
-	g, create := gs.Get(1), ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}
-	res := (&LedgerService{Groups: gs}).execute(t.Context(), &bookiepb.ExecuteRequest{Group: 1, Command: create.AppendTo(nil)})
+	set := soloSet(t)
+	defer set.Close(t.Context())
+	g, create := set.Get(1), ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}
+	res := (&LedgerService{Groups: set}).execute(t.Context(), &bookiepb.ExecuteRequest{Group: 1, Command: create.AppendTo(nil)})
 	if res.GetCode() != bookiepb.Code_OK || res.GetLast() != -1 {
 		t.Fatal(res)
 	}

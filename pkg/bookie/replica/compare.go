@@ -132,7 +132,7 @@ func (g *Replica) judge(own stateDigest, others []stateDigest, voters int) error
 			seen++
 		}
 	}
-	g.metrics.Compared()
+	g.metrics.Comparisons.Add(1)
 	differ := false
 	for _, o := range others {
 		if o.err != nil || o.digest == own.digest {
@@ -140,7 +140,7 @@ func (g *Replica) judge(own stateDigest, others []stateDigest, voters int) error
 		}
 		differ = true
 		ids := groupstate.Differing(own.sums, o.sums)
-		g.metrics.Differ(len(ids))
+		g.metrics.Differences.Add(len(ids))
 		g.Log.Error("two replicas of a group have come to different states from the same log", "group", g.ID, "index", own.index, "other", o.bookie,
 			"replicas", seen, "agree", support[own.digest], "agreeOther", support[o.digest], "voters", voters,
 			"ledgers", len(ids), "first", ids[:min(len(ids), compareNamed)])

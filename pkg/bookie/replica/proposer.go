@@ -122,7 +122,7 @@ func (p *proposer) submit(ctx context.Context, s *Submission) error {
 			p.queue = slices.Insert(p.queue, at, s)
 			p.bytes += size
 			p.mu.Unlock()
-			p.metrics.Queued(size)
+			p.metrics.QueueBytes.Add(size)
 			lifetime.Signal(p.wake)
 			return nil
 		}
@@ -190,7 +190,7 @@ func (p *proposer) drop() {
 	}
 	p.mu.Unlock()
 	if size > 0 {
-		p.metrics.Queued(-size)
+		p.metrics.QueueBytes.Add(-size)
 	}
 }
 
@@ -224,7 +224,7 @@ func (p *proposer) take() *proposal {
 
 // decline refuses a proposal in its turn, so that the queue does not fill the rest of a nearly full disk.
 func (p *proposer) decline(pr *proposal) {
-	p.metrics.Queued(-pr.size)
+	p.metrics.QueueBytes.Add(-pr.size)
 	pr.answer <- applied{err: ledger.ErrReadOnly}
 	p.inflight <- pr
 	<-p.slots
@@ -271,13 +271,12 @@ func (p *proposer) complete() {
 	p.queue, p.bytes = nil, 0
 	p.mu.Unlock()
 	for _, s := range rest {
-		p.metrics.Queued(-len(s.Data))
+		p.metrics.QueueBytes.Add(-len(s.Data))
 		s.Done(nil, ledger.ErrShutdown) // never proposed
 	}
 }
 
-// await waits for the outcome of a proposal until its deadline. Once the proposer stops, what raft has not answered
-// will not be answered.
+// await waits for a proposal's outcome until its deadline, or briefly once the proposer stops.
 func (p *proposer) await(pr *proposal, timer *time.Timer) applied {
 	select {
 	case a := <-pr.answer:

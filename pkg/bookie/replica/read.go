@@ -56,7 +56,7 @@ func (s *LedgerService) Read(req *bookiepb.ReadRequest, stream grpc.ServerStream
 		sent += len(b.Entries)
 		return stream.SendMsg(b)
 	})
-	s.Groups.deps.Metrics.Read(sent)
+	s.Groups.deps.Metrics.ReadBytes.Add(sent)
 	var broken sendError
 	if errors.As(err, &broken) {
 		return broken.error
@@ -126,8 +126,7 @@ func (r *reading) find(ctx context.Context) (body []byte, limit ledger.EntryID, 
 	return body, min(r.confirmed, run.End()), nil
 }
 
-// gaveUp reports whether entries are not in their record, though that is here, and their ledger has them still: reclaim went by a
-// state that was wrong.
+// gaveUp reports whether reclaim dropped entries that their ledger still has, because the state was wrong.
 func (g *Replica) gaveUp(id ledger.ID, at runindex.Run) bool {
 	_, held := g.Store.Group.HeldAt(at.Index)
 	now, err := g.FSM.Find(id, at.First)

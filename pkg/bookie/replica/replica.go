@@ -61,7 +61,7 @@ type Deps struct {
 	failed   func(ledger.GroupID, error)
 }
 
-func openGroup(d Deps, info metadata.GroupInfo) (*Replica, error) {
+func openReplica(d Deps, info metadata.GroupInfo) (*Replica, error) {
 	jg := d.Journal.Group(uint32(info.ID))
 	if err := grouplog.CheckSalvaged(jg, &info, d.Links.Self.BookieID); err != nil {
 		return nil, fmt.Errorf("group %d: %w", info.ID, err)
@@ -76,7 +76,10 @@ func openGroup(d Deps, info metadata.GroupInfo) (*Replica, error) {
 	if err := grouplog.CompactHoles(jg, snaps); err != nil {
 		return nil, fmt.Errorf("%w: group %d: %w", fault.ErrDamaged, info.ID, err)
 	}
-	g := &Replica{Opts: d.Opts, Snapshots: snaps, metrics: d.Metrics, readOnly: d.ReadOnly, reserve: d.Reserve, peerDisks: &d.Links.Disks, stopped: make(chan struct{})}
+	g := &Replica{
+		Opts: d.Opts, Snapshots: snaps, metrics: d.Metrics, readOnly: d.ReadOnly, reserve: d.Reserve,
+		peerDisks: &d.Links.Disks, stopped: make(chan struct{}),
+	}
 	self := d.Links.Self.BookieID
 	g.record.Store(&info)
 	g.Health = fault.NewHealth(func(err error) {
@@ -116,7 +119,7 @@ func openGroup(d Deps, info metadata.GroupInfo) (*Replica, error) {
 		Lagging:   g.Store.Lagging,
 		FullDisk:  &raftnode.FullDiskFilter{Released: &d.Reserve.Released, Last: jg.LastIndex},
 		Snapshots: &raftnode.LockedSnapshots{SnapshotStore: snaps, Log: g.Store, Diverged: g.Health.Fail, RetryRead: guarded.RetryRead},
-		OnReady:   func(leading bool) { d.Metrics.Leading(leading) },
+		OnReady:   d.Metrics.Leading,
 		Admits:    g.admits,
 		Abstains:  g.joining(),
 	})
@@ -128,8 +131,7 @@ func openGroup(d Deps, info metadata.GroupInfo) (*Replica, error) {
 	return g, nil
 }
 
-// groupTimeout makes the first replica the likely winner of an election, so that leaders spread over the bookies
-// without anybody moving leadership.
+// groupTimeout makes the first replica the likely winner of an election, which spreads the leaders over the bookies.
 func groupTimeout(self string, replicas []string, o settings.RaftOptions) time.Duration {
 	if len(replicas) > 0 && replicas[0] == self {
 		return o.PreferredTimeout
@@ -218,8 +220,7 @@ func (g *Replica) Describe(st *bookiepb.GroupStatus) {
 	st.ReadOnly, st.Behind = st.Ready && g.Refuses(), g.behind()
 }
 
-// Refuses reports whether this leader takes nothing that grows: because of its own disk, by order, or for want of room on the
-// others'.
+// Refuses reports whether the leader takes no entries: it is read-only, or its quorum is full.
 func (g *Replica) Refuses() bool { return g.readOnly.Refuses() || g.QuorumFull() }
 
 // fullFollowers are the other replicas that have said lately that their disks are nearly full.

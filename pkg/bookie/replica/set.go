@@ -41,24 +41,24 @@ type Set struct {
 
 // NewSet returns an empty set. It calls fail for an error that must end the bookie.
 func NewSet(d Deps, self string, fail func(error)) *Set {
-	gs := &Set{
+	set := &Set{
 		self: self, fail: fail, slots: map[ledger.GroupID]*slot{},
 		records: make(chan []metadata.GroupInfo, 1), removed: make(chan struct{}, 1),
 	}
-	d.failed = gs.Failed
-	gs.deps = d
-	return gs
+	d.failed = set.Failed
+	set.deps = d
+	return set
 }
 
 // Get returns the running replica of a group, or nil.
-func (gs *Set) Get(id ledger.GroupID) *Replica { return gs.peek(id).group }
+func (set *Set) Get(id ledger.GroupID) *Replica { return set.peek(id).group }
 
 // All returns the running replicas.
-func (gs *Set) All() []*Replica {
-	gs.mu.RLock()
-	defer gs.mu.RUnlock()
-	out := make([]*Replica, 0, len(gs.slots))
-	for _, s := range gs.slots {
+func (set *Set) All() []*Replica {
+	set.mu.RLock()
+	defer set.mu.RUnlock()
+	out := make([]*Replica, 0, len(set.slots))
+	for _, s := range set.slots {
 		if s.state == running {
 			out = append(out, s.group)
 		}
@@ -67,97 +67,97 @@ func (gs *Set) All() []*Replica {
 }
 
 // Changed is called with all group records, by one goroutine. It does not wait for what follows from them: see Run.
-func (gs *Set) Changed(items map[string]metadata.Item) {
+func (set *Set) Changed(items map[string]metadata.Item) {
 	select {
-	case <-gs.records: // older ones, not looked at yet
+	case <-set.records: // older ones, not looked at yet
 	default:
 	}
-	gs.records <- placement.DecodeAll[metadata.GroupInfo](items, gs.deps.Log)
+	set.records <- placement.DecodeAll[metadata.GroupInfo](items, set.deps.Log)
 }
 
 // Run opens and removes replicas as the records say, until ctx ends. It retries failures, since no further record may come.
-func (gs *Set) Run(ctx context.Context) {
+func (set *Set) Run(ctx context.Context) {
 	var latest []metadata.GroupInfo
 	var again <-chan time.Time
 	for {
 		select {
-		case latest = <-gs.records:
-		case <-gs.removed:
+		case latest = <-set.records:
+		case <-set.removed:
 		case <-again:
 		case <-ctx.Done():
 			return
 		}
 		again = nil
-		if !gs.Reconcile(latest) {
+		if !set.Reconcile(latest) {
 			again = time.After(mend.RepairRetry)
 		}
 	}
 }
 
 // Reconcile does what the records say, and returns whether nothing is left to do.
-func (gs *Set) Reconcile(records []metadata.GroupInfo) bool {
+func (set *Set) Reconcile(records []metadata.GroupInfo) bool {
 	done := true
 	for _, info := range records {
 		switch {
 		case info.ID == ledger.MetadataGroup:
-		case gs.peek(info.ID).removing:
+		case set.peek(info.ID).removing:
 			done = false
-		case slices.Contains(info.Members(), gs.self):
-			done = gs.Ensure(info) && done
-		case gs.Has(info.ID) || grouplog.HasData(gs.deps.Journal.Group(uint32(info.ID))):
-			gs.startRemoval(info.ID, gs.Leave)
+		case slices.Contains(info.Members(), set.self):
+			done = set.Ensure(info) && done
+		case set.Has(info.ID) || grouplog.HasData(set.deps.Journal.Group(uint32(info.ID))):
+			set.startRemoval(info.ID, set.Leave)
 			done = false
 		}
 	}
-	gs.mu.Lock()
-	gs.synced = true
-	gs.mu.Unlock()
+	set.mu.Lock()
+	set.synced = true
+	set.mu.Unlock()
 	return done
 }
 
 // Ensure opens an absent replica, or gives a running one its new record. It returns false if the remains of an earlier
 // replica have to be removed first.
-func (gs *Set) Ensure(info metadata.GroupInfo) bool {
-	gs.mu.Lock()
-	s := gs.slotLocked(info.ID)
+func (set *Set) Ensure(info metadata.GroupInfo) bool {
+	set.mu.Lock()
+	s := set.slotLocked(info.ID)
 	s.record = &info
-	now, g, closed := s.state, s.group, gs.closed
-	gs.mu.Unlock()
+	now, g, closed := s.state, s.group, set.closed
+	set.mu.Unlock()
 	switch {
 	case now == running:
 		g.FollowRecord(info)
 	case closed:
 	case now == leaving:
-		gs.startRemoval(info.ID, gs.Remove)
+		set.startRemoval(info.ID, set.Remove)
 		return false
 	case now == absent:
-		if next := gs.open(info.ID); next.recovers() {
-			gs.mu.Lock()
-			defer gs.mu.Unlock()
-			gs.ownLocked(s, func(ctx context.Context) { gs.retry(ctx, info.ID, next) })
+		if next := set.open(info.ID); next.recovers() {
+			set.mu.Lock()
+			defer set.mu.Unlock()
+			set.ownLocked(s, func(ctx context.Context) { set.retry(ctx, info.ID, next) })
 		}
 	}
 	return true
 }
 
 // Ready reports whether every replica is ready. At least one must run, unless mayBeEmpty. Rolling restarts go by this.
-func (gs *Set) Ready(mayBeEmpty bool) bool {
-	gs.mu.RLock()
-	defer gs.mu.RUnlock()
+func (set *Set) Ready(mayBeEmpty bool) bool {
+	set.mu.RLock()
+	defer set.mu.RUnlock()
 	some := mayBeEmpty
-	for _, s := range gs.slots {
+	for _, s := range set.slots {
 		if !s.ready() {
 			return false
 		}
 		some = some || s.state == running
 	}
-	return gs.synced && some
+	return set.synced && some
 }
 
 // Refuse stops taking commands in all groups and hands their leadership over.
-func (gs *Set) Refuse(ctx context.Context) {
+func (set *Set) Refuse(ctx context.Context) {
 	var wg sync.WaitGroup
-	for _, g := range gs.All() {
+	for _, g := range set.All() {
 		wg.Go(func() {
 			g.refuse(ctx)
 			g.Transfer(ctx)
@@ -167,24 +167,24 @@ func (gs *Set) Refuse(ctx context.Context) {
 }
 
 // Close stops all replicas, waiting no longer than ctx.
-func (gs *Set) Close(ctx context.Context) {
-	gs.mu.Lock()
-	gs.closed = true
-	gs.mu.Unlock()
+func (set *Set) Close(ctx context.Context) {
+	set.mu.Lock()
+	set.closed = true
+	set.mu.Unlock()
 	var wg sync.WaitGroup
-	for _, g := range gs.All() {
+	for _, g := range set.All() {
 		wg.Go(func() { g.close(ctx) })
 	}
 	wg.Wait()
-	gs.Wait(ctx)
+	set.Wait(ctx)
 }
 
 // Wait returns when no recovery or removal is under way, or ctx ends.
-func (gs *Set) Wait(ctx context.Context) { lifetime.WaitBy(ctx, &gs.wg) }
+func (set *Set) Wait(ctx context.Context) { lifetime.WaitBy(ctx, set.wg.Wait) }
 
 // Stalled returns a group that leads with work and has applied nothing for longer than limit.
-func (gs *Set) Stalled(now time.Time, limit time.Duration) (ledger.GroupID, bool) {
-	for _, g := range gs.All() {
+func (set *Set) Stalled(now time.Time, limit time.Duration) (ledger.GroupID, bool) {
+	for _, g := range set.All() {
 		if g.stalled(now) > limit {
 			return g.ID, true
 		}
@@ -193,8 +193,8 @@ func (gs *Set) Stalled(now time.Time, limit time.Duration) (ledger.GroupID, bool
 }
 
 // Measure looks how fast the groups grow.
-func (gs *Set) Measure(now time.Time) {
-	for _, g := range gs.All() {
+func (set *Set) Measure(now time.Time) {
+	for _, g := range set.All() {
 		g.rate.look(now, g.Proposer.proposed.Load())
 	}
 }
@@ -207,38 +207,38 @@ func (gs *Set) Measure(now time.Time) {
 //	     └────────────────────────── placed here again: gets all from the leader ──────────────┘
 //
 // It returns whether nothing is left.
-func (gs *Set) Leave(id ledger.GroupID) bool {
-	if err := gs.Confirm(id); err != nil {
-		gs.deps.Log.Warn("it is not certain that a replica may be forgotten; it is tried again", "group", id, "error", err)
+func (set *Set) Leave(id ledger.GroupID) bool {
+	if err := set.Confirm(id); err != nil {
+		set.deps.Log.Warn("it is not certain that a replica may be forgotten; it is tried again", "group", id, "error", err)
 		return false
 	}
-	return gs.Remove(id)
+	return set.Remove(id)
 }
 
 // startRemoval removes a replica in the background: its readers must end first, which may take minutes. Run leaves the replica
 // alone meanwhile, and looks again as soon as it is gone.
-func (gs *Set) startRemoval(id ledger.GroupID, forget func(ledger.GroupID) bool) {
-	gs.mu.Lock()
-	defer gs.mu.Unlock()
-	if gs.closed {
+func (set *Set) startRemoval(id ledger.GroupID, forget func(ledger.GroupID) bool) {
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	if set.closed {
 		return
 	}
-	s := gs.slotLocked(id)
+	s := set.slotLocked(id)
 	s.removing = true
-	gs.wg.Go(func() {
+	set.wg.Go(func() {
 		done := forget(id)
-		gs.mu.Lock()
+		set.mu.Lock()
 		s.removing = false
-		gs.mu.Unlock()
+		set.mu.Unlock()
 		if !done {
 			return // it is tried again after a while
 		}
-		lifetime.Signal(gs.removed)
+		lifetime.Signal(set.removed)
 	})
 }
 
 // Has reports whether a replica runs, is being recovered, or is not fully removed yet.
-func (gs *Set) Has(id ledger.GroupID) bool { return gs.peek(id).state != absent }
+func (set *Set) Has(id ledger.GroupID) bool { return set.peek(id).state != absent }
 
 // Remove ends all that works with a replica, waits for it, and forgets the replica. It returns whether that is done.
 //
@@ -251,62 +251,62 @@ func (gs *Set) Has(id ledger.GroupID) bool { return gs.peek(id).state != absent 
 //	the answer is here: forget what others count on
 //
 // A leader adds only a running replica. So an answer got after ours has stopped holds as long as none runs.
-func (gs *Set) Remove(id ledger.GroupID) bool {
-	gs.mu.Lock()
-	s := gs.slotLocked(id)
+func (set *Set) Remove(id ledger.GroupID) bool {
+	set.mu.Lock()
+	s := set.slotLocked(id)
 	g, h := s.group, s.recovery
-	if gs.closed {
-		gs.mu.Unlock()
+	if set.closed {
+		set.mu.Unlock()
 		return false
 	}
 	begun := s.state == leaving // before: some of it may be gone already
 	s.state, s.group, s.cause, s.recovery = leaving, nil, nil, nil
-	gs.mu.Unlock()
+	set.mu.Unlock()
 	if h != nil {
 		h.cancel()
 		h.wg.Wait()
 	}
 	if g != nil {
-		gs.deps.Metrics.Opened(-1)
+		set.deps.Metrics.Groups.Add(-1)
 		g.close(context.Background())
 	}
 	if !begun {
-		if err := gs.Confirm(id); err != nil { // it is opened again with the next record, or forgotten later
-			gs.deps.Log.Warn("a replica that was to be forgotten is kept", "group", id, "error", err)
-			gs.markAbsent(id)
+		if err := set.Confirm(id); err != nil { // it is opened again with the next record, or forgotten later
+			set.deps.Log.Warn("a replica that was to be forgotten is kept", "group", id, "error", err)
+			set.markAbsent(id)
 			return false
 		}
 	}
-	err := groupstate.RemoveSnapshots(gs.deps.Opts.FS, groupstate.SnapshotDir(gs.deps.Opts.DataDir, id)) // first: without them a log is noticed
+	err := groupstate.RemoveSnapshots(set.deps.Opts.FS, groupstate.SnapshotDir(set.deps.Opts.DataDir, id)) // first: without them a log is noticed
 	if err == nil {
-		err = gs.deps.Journal.Group(uint32(id)).Reset(0)
+		err = set.deps.Journal.Group(uint32(id)).Reset(0)
 	}
 	if err != nil {
-		gs.deps.Log.Error("cannot forget a replica; it is tried again", "group", id, "error", err)
+		set.deps.Log.Error("cannot forget a replica; it is tried again", "group", id, "error", err)
 		return false
 	}
-	gs.markAbsent(id)
-	gs.deps.Log.Info("replica of group has moved away and is forgotten here", "group", id)
+	set.markAbsent(id)
+	set.deps.Log.Info("replica of group has moved away and is forgotten here", "group", id)
 	return true
 }
 
 // markAbsent lets a replica be opened again.
-func (gs *Set) markAbsent(id ledger.GroupID) {
-	gs.mu.Lock()
-	defer gs.mu.Unlock()
-	gs.slots[id].state = absent
+func (set *Set) markAbsent(id ledger.GroupID) {
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	set.slots[id].state = absent
 }
 
 // Unreadable returns what cannot be read of the replicas that are here, and nobody else can help with.
-func (gs *Set) Unreadable() (errs []error) {
-	for _, g := range gs.All() {
+func (set *Set) Unreadable() (errs []error) {
+	for _, g := range set.All() {
 		if s := g.Filler.Unreadable(); s != "" {
 			errs = append(errs, fmt.Errorf("%w: group %d: %s", ledger.ErrUnreadable, g.ID, s))
 		}
 	}
-	gs.mu.RLock()
-	defer gs.mu.RUnlock()
-	for id, s := range gs.slots {
+	set.mu.RLock()
+	defer set.mu.RUnlock()
+	for id, s := range set.slots {
 		if s.state == stopped {
 			errs = append(errs, fmt.Errorf("%w: group %d cannot be opened: %w", ledger.ErrUnreadable, id, s.cause))
 		}
@@ -316,9 +316,9 @@ func (gs *Set) Unreadable() (errs []error) {
 }
 
 // Changes counts what may have left space to be given back.
-func (gs *Set) Changes() uint64 {
+func (set *Set) Changes() uint64 {
 	n := uint64(0)
-	for _, g := range gs.All() {
+	for _, g := range set.All() {
 		n += g.Snapshots.Count() + g.FSM.Drops.Load() + 1
 	}
 	return n

@@ -23,8 +23,7 @@ const (
 	snapshotFactor = 8
 )
 
-// SnapshotDue reports whether the log has grown enough since the last snapshot, or is in the way of a follower, and how many
-// entries are to stay in it.
+// SnapshotDue reports whether the log has grown enough or blocks a full follower, and how many entries it should keep.
 func (g *Replica) SnapshotDue(now time.Time) (trailing uint64, due bool) {
 	if !g.Health.OK() {
 		return 0, false

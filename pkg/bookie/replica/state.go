@@ -73,95 +73,95 @@ func (s *slot) ready() bool {
 }
 
 // peek returns a copy of a slot.
-func (gs *Set) peek(id ledger.GroupID) slot {
-	gs.mu.RLock()
-	defer gs.mu.RUnlock()
-	if s := gs.slots[id]; s != nil {
+func (set *Set) peek(id ledger.GroupID) slot {
+	set.mu.RLock()
+	defer set.mu.RUnlock()
+	if s := set.slots[id]; s != nil {
 		return *s
 	}
 	return slot{}
 }
 
 // Cause returns why a replica does not run, or nil.
-func (gs *Set) Cause(id ledger.GroupID) error { return gs.peek(id).cause }
+func (set *Set) Cause(id ledger.GroupID) error { return set.peek(id).cause }
 
-func (gs *Set) slotLocked(id ledger.GroupID) *slot {
-	if gs.slots[id] == nil {
-		gs.slots[id] = &slot{}
+func (set *Set) slotLocked(id ledger.GroupID) *slot {
+	if set.slots[id] == nil {
+		set.slots[id] = &slot{}
 	}
-	return gs.slots[id]
+	return set.slots[id]
 }
 
 // mayRunLocked is false once a removal or the bookie's shutdown has taken the replica over.
-func (gs *Set) mayRunLocked(s *slot) bool { return !gs.closed && s.state != leaving }
+func (set *Set) mayRunLocked(s *slot) bool { return !set.closed && s.state != leaving }
 
 // ownLocked starts the goroutine that owns a failed replica until it runs again.
-func (gs *Set) ownLocked(s *slot, owner func(context.Context)) {
-	if !gs.mayRunLocked(s) {
+func (set *Set) ownLocked(s *slot, owner func(context.Context)) {
+	if !set.mayRunLocked(s) {
 		return
 	}
 	if s.recovery == nil {
 		s.recovery = &recovery{}
-		s.recovery.ctx, s.recovery.cancel = context.WithCancel(gs.Ctx)
+		s.recovery.ctx, s.recovery.cancel = context.WithCancel(set.Ctx)
 	}
 	r := s.recovery
 	r.wg.Add(1)
-	gs.wg.Go(func() {
+	set.wg.Go(func() {
 		defer r.wg.Done()
 		owner(r.ctx)
 	})
 }
 
 // open tries once to open a replica. It returns the state that the caller has to recover it from, if any.
-func (gs *Set) open(id ledger.GroupID) replicaState {
-	info := *gs.peek(id).record
-	g, err := openGroup(gs.deps, info)
+func (set *Set) open(id ledger.GroupID) replicaState {
+	info := *set.peek(id).record
+	g, err := openReplica(set.deps, info)
 	if err != nil {
-		return gs.handle(id, fault.Judge(err), err)
+		return set.handle(id, fault.Judge(err), err)
 	}
-	gs.mu.Lock()
-	s := gs.slots[id]
-	keep := gs.mayRunLocked(s) && g.Health.OK()
+	set.mu.Lock()
+	s := set.slots[id]
+	keep := set.mayRunLocked(s) && g.Health.OK()
 	if keep {
 		s.state, s.group, s.cause = running, g, nil
 	}
-	gs.mu.Unlock()
+	set.mu.Unlock()
 	if !keep {
 		err := g.Health.Err() // before closing adds an error of its own
 		g.close(context.Background())
-		return gs.handle(id, fault.JudgeFinal(err), err)
+		return set.handle(id, fault.JudgeFinal(err), err)
 	}
-	gs.Opened(g)
-	gs.deps.Metrics.Opened(1)
-	gs.deps.Log.Info("replica of group is running", "group", id, "replicas", info.Replicas)
+	set.Opened(g)
+	set.deps.Metrics.Groups.Add(1)
+	set.deps.Log.Info("replica of group is running", "group", id, "replicas", info.Replicas)
 	return running
 }
 
 // Failed stops one replica, or the bookie if the fault is not the replica's own. Raft's goroutines call it.
-func (gs *Set) Failed(id ledger.GroupID, err error) { gs.handle(id, fault.JudgeFinal(err), err) }
+func (set *Set) Failed(id ledger.GroupID, err error) { set.handle(id, fault.JudgeFinal(err), err) }
 
 // handle records an error of a replica. One that was running gets an owner here; otherwise the goroutine that is opening it
 // owns it, and recovers it from the state returned.
-func (gs *Set) handle(id ledger.GroupID, act fault.Action, err error) replicaState {
+func (set *Set) handle(id ledger.GroupID, act fault.Action, err error) replicaState {
 	next := waiting
 	switch act {
 	case fault.None:
 		return absent
 	case fault.Exit:
-		gs.fail(err)
+		set.fail(err)
 		return absent
 	case fault.Retry, fault.AwaitSpace:
-		gs.deps.Log.Warn("a replica cannot be opened yet; it is tried again", "group", id, "error", err)
+		set.deps.Log.Warn("a replica cannot be opened yet; it is tried again", "group", id, "error", err)
 	case fault.Restart:
-		gs.deps.Log.Warn("replica of group starts again", "group", id, "reason", err)
+		set.deps.Log.Warn("replica of group starts again", "group", id, "reason", err)
 	case fault.Rebuild:
-		gs.deps.Log.Error("replica of group stopped; other replicas, if it has any, serve on", "group", id, "error", err)
+		set.deps.Log.Error("replica of group stopped; other replicas, if it has any, serve on", "group", id, "error", err)
 		next = rebuilding
 	}
-	gs.mu.Lock()
-	defer gs.mu.Unlock()
-	s := gs.slotLocked(id)
-	if !gs.mayRunLocked(s) {
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	s := set.slotLocked(id)
+	if !set.mayRunLocked(s) {
 		return absent
 	}
 	if next == waiting {
@@ -171,10 +171,10 @@ func (gs *Set) handle(id ledger.GroupID, act fault.Action, err error) replicaSta
 	}
 	if g := s.group; g != nil {
 		s.group = nil
-		gs.deps.Metrics.Opened(-1)
-		gs.ownLocked(s, func(ctx context.Context) {
-			if gs.shutDown(ctx, g, err) {
-				gs.retry(ctx, id, gs.recover(ctx, id, next))
+		set.deps.Metrics.Groups.Add(-1)
+		set.ownLocked(s, func(ctx context.Context) {
+			if set.shutDown(ctx, g, err) {
+				set.retry(ctx, id, set.recover(ctx, id, next))
 			}
 		})
 	}
@@ -182,10 +182,10 @@ func (gs *Set) handle(id ledger.GroupID, act fault.Action, err error) replicaSta
 }
 
 // shutDown closes a failed replica, and empties a log that contradicts an installed snapshot. It reports whether to go on.
-func (gs *Set) shutDown(ctx context.Context, g *Replica, cause error) bool {
+func (set *Set) shutDown(ctx context.Context, g *Replica, cause error) bool {
 	if errors.Is(cause, fault.ErrStateDiffers) { // first, or a restart of the bookie would use the wrong state
 		if err := grouplog.MarkWrongState(g.Store.Group, true); err != nil {
-			gs.deps.Log.Warn("it cannot be written down that a replica is wrong", "group", g.ID, "error", err)
+			set.deps.Log.Warn("it cannot be written down that a replica is wrong", "group", g.ID, "error", err)
 		}
 	}
 	g.close(context.Background())
@@ -197,7 +197,7 @@ func (gs *Set) shutDown(ctx context.Context, g *Replica, cause error) bool {
 		case err == nil:
 			return true
 		case !fault.Judge(err).Transient():
-			gs.fail(err)
+			set.fail(err)
 			return false
 		case lifetime.Pause(ctx, mend.RepairRetry) != nil:
 			return false
@@ -206,39 +206,39 @@ func (gs *Set) shutDown(ctx context.Context, g *Replica, cause error) bool {
 }
 
 // retry recovers a replica until it runs or there is nothing left to try.
-func (gs *Set) retry(ctx context.Context, id ledger.GroupID, from replicaState) {
+func (set *Set) retry(ctx context.Context, id ledger.GroupID, from replicaState) {
 	for from.recovers() && lifetime.Pause(ctx, mend.RepairRetry) == nil {
-		from = gs.recover(ctx, id, from)
+		from = set.recover(ctx, id, from)
 	}
 }
 
-func (gs *Set) recover(ctx context.Context, id ledger.GroupID, from replicaState) replicaState {
-	if from == rebuilding && !gs.rebuild(ctx, id) {
+func (set *Set) recover(ctx context.Context, id ledger.GroupID, from replicaState) replicaState {
+	if from == rebuilding && !set.rebuild(ctx, id) {
 		return stopped
 	}
-	return gs.open(id)
+	return set.open(id)
 }
 
 // rebuild repairs a damaged replica and reports whether to open it. It gives up no data before another leader has sent a snapshot.
-func (gs *Set) rebuild(ctx context.Context, id ledger.GroupID) bool {
-	cause := gs.Cause(id)
+func (set *Set) rebuild(ctx context.Context, id ledger.GroupID) bool {
+	cause := set.Cause(id)
 	r := &mend.Rebuild{
-		Opts: gs.deps.Opts, Journal: gs.deps.Journal, Links: gs.deps.Links, Metrics: gs.deps.Metrics, Log: gs.deps.Log,
-		Info: *gs.peek(id).record, Ask: gs.Ask, FirstUnusedGroup: gs.FirstUnusedGroup,
-		Members:  func() []string { return gs.peek(id).record.Members() },
+		Opts: set.deps.Opts, Journal: set.deps.Journal, Links: set.deps.Links, Metrics: set.deps.Metrics, Log: set.deps.Log,
+		Info: *set.peek(id).record, Ask: set.Ask, FirstUnusedGroup: set.FirstUnusedGroup,
+		Members:  func() []string { return set.peek(id).record.Members() },
 		Differed: errors.Is(cause, fault.ErrStateDiffers), Unread: errors.Is(cause, vfs.ErrUnreadable),
 	}
 	err := r.Run(ctx)
-	gs.mu.Lock()
-	s := gs.slots[id]
-	wanted := gs.mayRunLocked(s)
+	set.mu.Lock()
+	s := set.slots[id]
+	wanted := set.mayRunLocked(s)
 	if wanted && s.state != stopped && errors.Is(err, fault.ErrNoOtherReplica) {
 		s.state, s.cause = stopped, fmt.Errorf("%w: %w", fault.ErrNoOtherReplica, cause)
 	}
-	gs.mu.Unlock()
+	set.mu.Unlock()
 	if err == nil || !wanted || ctx.Err() != nil {
 		return err == nil && wanted
 	}
-	gs.deps.Log.Error("a damaged replica cannot be repaired", "group", id, "error", err)
+	set.deps.Log.Error("a damaged replica cannot be repaired", "group", id, "error", err)
 	return errors.Is(errors.Join(err, cause), vfs.ErrUnreadable) && lifetime.Pause(ctx, unreadRetry) == nil // the disk may read again
 }

@@ -25,13 +25,13 @@ func TestReadyIsMended(t *testing.T) {
 		fault.ErrDamaged: false, fault.ErrLogDiverged: false, errors.Join(fault.ErrNoOtherReplica, fault.ErrDamaged): true, journal.ErrNoSpace: true,
 		fault.ErrLogUnavailable: false, vfs.ErrTooManyOpen: false, errors.Join(journal.ErrNoSpace, vfs.ErrTooManyOpen): false,
 	} {
-		gs := NewSet(Deps{Log: slog.New(slog.DiscardHandler)}, "a", nil)
-		gs.synced = true
-		gs.handle(1, fault.Judge(err), err)
+		set := NewSet(Deps{Log: slog.New(slog.DiscardHandler)}, "a", nil)
+		set.synced = true
+		set.handle(1, fault.Judge(err), err)
 		if errors.Is(err, fault.ErrNoOtherReplica) {
-			gs.slots[1].state = stopped
+			set.slots[1].state = stopped
 		}
-		if gs.Ready(true) != ready {
+		if set.Ready(true) != ready {
 			t.Errorf("%v: ready: %t", err, !ready)
 		}
 	}
@@ -40,13 +40,13 @@ func TestReadyIsMended(t *testing.T) {
 // A replica that fails while the bookie closes ends with it, and does not go on over a journal that is closed.
 func TestReplicaThatFailsInTheEnd(t *testing.T) {
 	for _, err := range []error{fault.ErrStateDiffers, fault.ErrLogDiverged} {
-		gs := soloSet(t)
-		g := gs.Get(1)
-		gs.mu.Lock()
-		gs.closed = true
-		gs.mu.Unlock()
-		gs.Failed(1, err)
-		gs.Close(t.Context())
+		set := soloSet(t)
+		g := set.Get(1)
+		set.mu.Lock()
+		set.closed = true
+		set.mu.Unlock()
+		set.Failed(1, err)
+		set.Close(t.Context())
 		if g.Raft.State() != raft.Shutdown {
 			t.Errorf("after %v it runs on", err)
 			g.close(t.Context())
@@ -65,11 +65,11 @@ func soloSet(t *testing.T) *Set {
 	}
 	links := peers.NewLinks(datadir.Identity{BookieID: "a"}, peers.NewAddressBook(nil), nil, o.Logger)
 	t.Cleanup(links.Close)
-	gs := NewSet(Deps{
+	set := NewSet(Deps{
 		Opts: o, Journal: testkit.OpenJournal(t, o.FS), Links: links, Metrics: m, Log: o.Logger, ReadOnly: &datadir.ReadOnly{}, Reserve: &datadir.Reserve{},
 	}, "a", func(err error) { t.Error(err) })
-	gs.Ctx, gs.Opened = t.Context(), func(*Replica) {}
-	gs.Ensure(metadata.GroupInfo{ID: 1, Replicas: []string{"a"}})
-	testkit.Eventually(t, "it leads", gs.Get(1).IsReady)
-	return gs
+	set.Ctx, set.Opened = t.Context(), func(*Replica) {}
+	set.Ensure(metadata.GroupInfo{ID: 1, Replicas: []string{"a"}})
+	testkit.Eventually(t, "it leads", set.Get(1).IsReady)
+	return set
 }

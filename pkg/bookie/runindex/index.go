@@ -10,8 +10,7 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// Run is one committed append: where its entries are. There is one for each append command, however many entries it
-// carried, because entries of a command lie together.
+// Run is where the entries of one committed append command lie, one after the other.
 type Run struct {
 	First  ledger.EntryID
 	Count  uint32
@@ -130,8 +129,7 @@ func (x *Index) RunsOf() uint64 {
 	return n
 }
 
-// Check compares the checksums of a run's entries, and their number. There may be more of them than the run has: those
-// that the closing of the ledger discarded.
+// Check verifies a run's entries. The body may hold more, which closing the ledger discarded.
 func (r Run) Check(body []byte) error {
 	n := uint32(0)
 	for len(body) > 0 {

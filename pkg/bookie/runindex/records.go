@@ -76,8 +76,7 @@ func (l *Record) Bytes() int64 {
 	return n
 }
 
-// Kept makes what the journal is to keep of what another replica sent, and says whether that is what was asked for: each
-// entry has its checksum, and each body the number of entries that the log says.
+// Kept checks a peer's answer, its checksums and numbers of entries, and returns it in the journal's form.
 func (l *Record) Kept(data []byte) (journal.Kept, error) {
 	k := journal.Kept{Index: l.Index, Data: data}
 	for i := range l.Runs {

@@ -288,7 +288,7 @@ func ServeOn(n *Net, host string, server *grpc.Server, also func()) (stop func()
 }
 
 // portsGiven keeps a new bookie off the port of one that another test has stopped for a while.
-var portsGiven sync.Map
+var portsGiven sync.Map //nolint:gochecknoglobals // ports belong to the process
 
 // Listen opens a real port.
 func Listen(t testing.TB, addr string) net.Listener {
