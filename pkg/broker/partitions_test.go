@@ -25,7 +25,7 @@ func TestCreateTopics(t *testing.T) {
 		{d.CreateTopic(ctx, plain), nil},
 		{d.CreateTopic(ctx, plain), ErrTopicExists},
 		{d.CreatePartitions(ctx, plain, 2), ErrTopicExists},
-		{d.UpdatePartitions(ctx, plain, 2), ErrNoSuchTopic},
+		{d.UpdatePartitions(ctx, plain, 2), ErrNotPartitioned},
 		{d.CreatePartitions(ctx, parse(t, name(1)+"-partition-0"), 2), protocol.ErrBadTopicName},
 		{d.CreatePartitions(ctx, parse(t, "non-persistent://public/default/x"), 2), nil},
 	} {
