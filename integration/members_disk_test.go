@@ -2,6 +2,7 @@ package integration
 
 import (
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -56,7 +57,12 @@ func TestMembersDisksFull(t *testing.T) {
 	for _, p := range c.Bookies {
 		p.Kill()
 	}
-	startOnFullDisks(ctx, t, c.Bookies)
+	// The first may have used up its reserve and missed entries. It says so then, and cannot fetch them before it has room.
+	if err := c.Bookies[at].Start(); err != nil {
+		t.Fatal(err)
+	}
+	startOnFullDisks(ctx, t, slices.Delete(slices.Clone(c.Bookies), at, at+1))
+	saysNotReady(ctx, t, c.Bookies[at], "is nearly full")
 	for _, p := range c.Bookies {
 		refuses(ctx, t, p)
 	}
@@ -67,6 +73,9 @@ func TestMembersDisksFull(t *testing.T) {
 	}
 	t.Logf("publishing again %v after there was room", s.progress(ctx, t, 500, "there is room again"))
 	newTopic("-all")
+	for _, p := range c.Bookies {
+		waitStatus(ctx, t, p.HTTP, http.StatusOK)
+	}
 	s.stop()
 	verify(ctx, t, client, s.log)
 }
