@@ -19,8 +19,11 @@ tool        = $(GO) build -C tools -o ../$(BIN)/$(1) ./$(1) && ./$(BIN)/$(1)
 ## Build and run
 .PHONY: build run cluster images image-binaries clean help
 
+# The version names the commit wherever Git can tell it, whatever `go env` says.
+VCS = $(shell git rev-parse HEAD >/dev/null 2>&1 && echo auto || echo false)
+
 build: ## static binaries in bin/
-	CGO_ENABLED=0 $(GO) build -trimpath -pgo=cmd/daemons.pgo -o $(BIN)/ ./cmd/...
+	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=$(VCS) -pgo=cmd/daemons.pgo -o $(BIN)/ ./cmd/...
 
 run: build ## broker and bookie in one process on 127.0.0.1: 6650 (Pulsar), 8080 (HTTP)
 	./$(BIN)/brokerd standalone --data $(RUN_DATA) --set bindAddress=127.0.0.1 --set advertisedAddress=localhost
