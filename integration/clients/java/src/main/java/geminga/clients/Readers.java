@@ -10,6 +10,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import org.apache.pulsar.client.api.CompressionType;
 import org.apache.pulsar.client.api.MessageId;
@@ -149,7 +150,7 @@ final class Readers extends Fixture {
         assertEquals(Map.of("a", "new", "b", "kept").entrySet(), view.entrySet());
         producer.newMessage().key("a").value(null).send();
         producer.newMessage().key("c").value("added").send();
-        awaitEquals(Map.of("b", "kept", "c", "added").entrySet(), view::entrySet);
+        awaitEquals(Map.of("b", "kept", "c", "added").entrySet(), () -> Set.copyOf(view.entrySet()));
     }
 
     @Check("table-view")
