@@ -46,14 +46,15 @@ func (c *cluster) serves(id string, l ledger.ID, want []string) {
 func (c *cluster) compact(id string) {
 	c.t.Helper()
 	g := c.nodes[id].groups.Get(1)
-	for range groupstate.SnapshotKept {
-		if err := g.Snapshot(c.t.Context()); err != nil {
-			c.t.Fatal(err)
+	c.eventually("snapshots shorten the log of "+id, func() bool { // a follower may not have applied everything yet
+		for range groupstate.SnapshotKept {
+			if err := g.Snapshot(c.t.Context()); err != nil {
+				c.t.Fatal(err)
+			}
 		}
-	}
-	if first, last := g.Store.Group.FirstIndex(), g.Store.Group.LastIndex(); first != 0 && last-first > 2 {
-		c.t.Fatalf("%s: the log is [%d, %d] after two snapshots", id, first, last)
-	}
+		first, last := g.Store.Group.FirstIndex(), g.Store.Group.LastIndex()
+		return first == 0 || last-first <= 2
+	})
 }
 
 // What left the log is read as before: while the bookie runs, after it starts again from its snapshot, and offline.
