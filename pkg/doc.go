@@ -31,6 +31,7 @@
 //	compaction  which messages a compacted topic keeps
 //	metadata    versioned keys, replicated by a Raft group of the bookies
 //	cluster     gossip: who is alive
+//	certs       TLS certificates that are read again when their files change; a small CA
 //	series      metrics of topics, read from their counters when collected
 //	tracing     which messages are traced, and how their context travels
 //	telemetry   /metrics and the export by OTLP; set up by cmd only

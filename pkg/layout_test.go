@@ -44,6 +44,7 @@ var layout = withBookie(map[string]rules{
 	}, true, true},
 	"bookierpc":    {[]string{"rpc/bookiepb", "pkg/ledger", "pkg/metadata"}, false, false},
 	"lifetime":     {nil, true, true},
+	"certs":        {nil, true, false},
 	"bookieclient": {[]string{"pkg/bookierpc", "pkg/lifetime", "pkg/tracing", "pkg/invariant", "rpc/bookiepb", "pkg/ledger", "pkg/metadata"}, true, true},
 	"cluster":      {[]string{"pkg/invariant"}, true, true},
 	"admin":        {[]string{"pkg/invariant", "pkg/broker", "pkg/topic", "pkg/protocol", "pkg/policy", "pkg/schema"}, true, false},
