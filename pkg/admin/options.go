@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"geminga/pkg/auth"
 	"geminga/pkg/broker"
 	"geminga/pkg/protocol"
 	"geminga/pkg/topic"
@@ -69,6 +70,8 @@ type Options struct {
 
 	CheckTimeout   time.Duration // of a probe
 	RequestTimeout time.Duration // of a request to the Broker
+
+	Authenticator *auth.Authenticator // nil: authentication is off
 
 	Client *http.Client // for requests to other brokers; nil: http.DefaultClient
 

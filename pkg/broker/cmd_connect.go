@@ -1,30 +1,61 @@
 package broker
 
 import (
+	"context"
+
 	"google.golang.org/protobuf/proto"
 
+	"geminga/pkg/auth"
 	"geminga/pkg/protocol"
 	"geminga/rpc/pulsarpb"
 )
 
 // CONNECT opens the conversation; nothing may come before it, and it comes once. Exactly one frame answers it:
-// CONNECTED, with the older of the two protocol versions and the largest message we take; or ERROR NotAllowedError with
-// request id -1, when there are too many connections, and then the connection is closed. A client that announces that it
-// reads broker entry metadata gets it with its messages, if the setting allows it. Authentication data is not looked at
-// yet.
+// CONNECTED, with the older of the two protocol versions and the largest message we take; or ERROR with request id -1,
+// when there are too many connections or the credentials are refused, and then the connection is closed. A client that
+// announces that it reads broker entry metadata gets it with its messages, if the setting allows it.
 func handleConnect(c *conn, cmd *pulsarpb.BaseCommand) error {
 	req := cmd.Connect
-	if c.connected {
+	if c.connected || c.auth.cancel != nil {
 		return c.violation("second CONNECT")
 	}
 	if c.refusal != nil {
 		c.refuse(c.refusal)
 		return nil //nolint:nilerr // the client is told
 	}
-	c.connected = true
 	c.version = min(req.GetProtocolVersion(), protocol.Version)
 	c.brokerEntries = c.server.opts.ExposeBrokerEntryMetadata && req.GetFeatureFlags().GetSupportsBrokerEntryMetadata()
 	c.clientVersion = clip(req.GetClientVersion(), 200)
+	if c.server.opts.Authenticator == nil {
+		c.accept()
+	} else {
+		c.authenticate(req)
+	}
+	return nil
+}
+
+// authenticate leaves what the client has sent after CONNECT alone until its credentials are accepted.
+func (c *conn) authenticate(req *pulsarpb.CommandConnect) {
+	peer := auth.Credentials{Method: req.GetAuthMethodName(), Data: string(req.GetAuthData())}
+	original := auth.Original{
+		Role:        req.GetOriginalPrincipal(),
+		Credentials: auth.Credentials{Method: req.GetOriginalAuthMethod(), Data: req.GetOriginalAuthData()},
+	}
+	c.auth.canRefresh = req.GetFeatureFlags().GetSupportsAuthRefresh()
+	c.ec.PauseRead()
+	checkCredentials(c, func(ctx context.Context) (auth.Identity, error) {
+		return c.server.opts.Authenticator.Connect(ctx, peer, original)
+	}, func(id auth.Identity) {
+		c.identity, c.auth.checked = id, c.ec.Loop().Now()
+		c.accept()
+		if c.throttles == 0 {
+			c.ec.ResumeRead()
+		}
+	})
+}
+
+func (c *conn) accept() {
+	c.connected = true
 	c.reply(&pulsarpb.BaseCommand{
 		Type: pulsarpb.BaseCommand_CONNECTED.Enum(),
 		Connected: &pulsarpb.CommandConnected{
@@ -36,7 +67,6 @@ func handleConnect(c *conn, cmd *pulsarpb.BaseCommand) error {
 			},
 		},
 	})
-	return nil
 }
 
 func clip(s string, most int) string {

@@ -29,11 +29,6 @@ func handleNewTxn(c *conn, cmd *pulsarpb.BaseCommand) error {
 	return nil
 }
 
-// handleAuthResponse takes an answer to a challenge that we never sent.
-func handleAuthResponse(c *conn, _ *pulsarpb.BaseCommand) error {
-	return c.violation("AUTH_RESPONSE without challenge")
-}
-
 // requestID finds the field request_id of whatever command cmd holds.
 func requestID(cmd *pulsarpb.BaseCommand) (uint64, bool) {
 	m := cmd.ProtoReflect()

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"geminga/pkg/auth"
 	"geminga/pkg/eventloop"
 	"geminga/pkg/protocol"
 	"geminga/rpc/pulsarpb"
@@ -31,6 +32,9 @@ type conn struct {
 	pinged        time.Time // zero: no PING is unanswered
 	probes        []probe
 	stuck         stuck
+
+	identity auth.Identity // set before connected; its roles never change
+	auth     authState
 
 	producers map[uint64]*producer
 	consumers map[uint64]*consumer
@@ -77,7 +81,7 @@ func (h *handler) Data(ec *eventloop.Conn, root *eventloop.Root, data []byte) (c
 	c := ec.Context().(*conn)
 	c.pinged = time.Time{}
 	c.alive()
-	maxFrame := protocol.MaxFrameSize(h.s.opts.MaxMessageSize)
+	maxFrame := c.maxFrame()
 	defer func() {
 		c.called = nil
 		h.s.memory.holdAtOnce(ec.Loop())
@@ -151,6 +155,7 @@ func (h *handler) Closed(ec *eventloop.Conn, err error) {
 		c.line = nil
 	}
 	c.cool.stop()
+	c.auth.stop()
 	if c.refusal == nil {
 		h.s.conns.leave(ec.RemoteAddr())
 	}
@@ -172,6 +177,7 @@ func (h *handler) Tick(l *eventloop.Loop, now time.Time) {
 func (c *conn) tick(now time.Time) {
 	o := &c.server.opts
 	c.checkProbes(now)
+	c.checkExpiry(now)
 	quiet := now.Sub(c.ec.LastRead())
 	switch {
 	case !c.connected && c.unheard():

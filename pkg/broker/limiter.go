@@ -22,6 +22,8 @@ const (
 	kindSlowReader
 	kindRefused
 	kindNotAdmitted
+	kindAuthentication
+	kindExpired
 	kinds
 )
 

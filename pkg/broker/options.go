@@ -14,6 +14,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
 
+	"geminga/pkg/auth"
 	"geminga/pkg/eventloop"
 	"geminga/pkg/managedledger"
 	"geminga/pkg/metadata"
@@ -91,6 +92,8 @@ type Options struct {
 	Compaction                             CompactionOptions
 	Policies                               policy.Policies // the lowest level of those policies that no other option stands for; dynamic
 	ExposeBrokerEntryMetadata              bool            // exposingBrokerEntryMetadataToClientEnabled
+
+	Authenticator *auth.Authenticator // nil: authentication is off
 
 	Admission Admission
 	Limits    Limits

@@ -1,0 +1,120 @@
+package auth
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Options of an Authenticator.
+type Options struct {
+	Providers                    []Provider // authenticationProviders, asked in this order
+	AnonymousRole                string     // anonymousUserRole; "": clients without credentials are refused
+	ProxyRoles                   []string
+	AuthenticateOriginalAuthData bool
+	RefreshCheck                 time.Duration // authenticationRefreshCheckSeconds
+}
+
+// Authenticator turns credentials into identities. Any goroutine; methods that take a context may block.
+type Authenticator struct {
+	opts Options
+}
+
+// New needs at least one provider.
+func New(o Options) (*Authenticator, error) {
+	if len(o.Providers) == 0 {
+		return nil, errors.New("authenticationEnabled is true, but authenticationProviders is empty")
+	}
+	if o.AnonymousRole != "" && slices.Contains(o.ProxyRoles, o.AnonymousRole) {
+		return nil, errors.New("anonymousUserRole is among proxyRoles: anybody could speak for any role")
+	}
+	o.RefreshCheck = cmp.Or(o.RefreshCheck, time.Minute)
+	return &Authenticator{opts: o}, nil
+}
+
+// RefreshCheck is how often open connections are checked for expired credentials, and how long they have to show new ones.
+func (a *Authenticator) RefreshCheck() time.Duration { return a.opts.RefreshCheck }
+
+// Original is what a proxy says of its client. It is zero for other peers.
+type Original struct {
+	Role        string
+	Credentials Credentials
+}
+
+// Connect authenticates a connection of the binary protocol.
+func (a *Authenticator) Connect(ctx context.Context, peer Credentials, original Original) (Identity, error) {
+	id, err := a.identify(ctx, peer)
+	if err != nil {
+		return Identity{}, err
+	}
+	id.Original = original.Role
+	if original.Role != "" && a.opts.AuthenticateOriginalAuthData {
+		client, err := a.identify(ctx, original.Credentials)
+		if err != nil {
+			return Identity{}, fmt.Errorf("the client behind the proxy: %w", err)
+		}
+		id = Identity{Role: id.Role, Original: client.Role, Forwarded: true, Method: client.Method, Expires: client.Expires}
+	}
+	return a.checkProxy(id)
+}
+
+// Refresh checks the answer to a challenge, and returns when it expires. The roles of a connection never change.
+func (a *Authenticator) Refresh(ctx context.Context, id Identity, data string) (time.Time, error) {
+	fresh, err := a.verify(ctx, Credentials{Method: id.Method, Data: data})
+	if err == nil && fresh.Role != cmp.Or(id.Original, id.Role) {
+		return time.Time{}, errRoleChanged
+	}
+	return fresh.Expires, err
+}
+
+// identify takes a client whose method no provider knows for anonymous.
+func (a *Authenticator) identify(ctx context.Context, c Credentials) (Identity, error) {
+	if a.opts.AnonymousRole != "" && !slices.ContainsFunc(a.opts.Providers, func(p Provider) bool { return p.Method() == c.Method }) {
+		return a.anonymous(), nil
+	}
+	return a.verify(ctx, c)
+}
+
+func (a *Authenticator) anonymous() Identity {
+	return Identity{Role: a.opts.AnonymousRole, Method: MethodNone}
+}
+
+// verify asks each provider that one of the credentials is for, until one accepts.
+func (a *Authenticator) verify(ctx context.Context, shown ...Credentials) (Identity, error) {
+	refused := ErrNoCredentials
+	for _, p := range a.opts.Providers {
+		i := slices.IndexFunc(shown, func(c Credentials) bool { return c.Method == p.Method() })
+		if i < 0 {
+			continue
+		}
+		who, err := p.Authenticate(ctx, shown[i])
+		if err == nil && strings.TrimSpace(who.Role) == "" {
+			err = errNoRole
+		}
+		if err == nil {
+			return Identity{Role: who.Role, Method: p.Method(), Expires: who.Expires}, nil
+		}
+		refused = err
+	}
+	return Identity{}, refused
+}
+
+// checkProxy lets proxies speak for others only, and nobody else.
+func (a *Authenticator) checkProxy(id Identity) (Identity, error) {
+	var fault string
+	switch proxy := slices.Contains(a.opts.ProxyRoles, id.Role); {
+	case proxy && strings.TrimSpace(id.Original) == "":
+		fault = "is among proxyRoles and names no original principal"
+	case proxy && slices.Contains(a.opts.ProxyRoles, id.Original):
+		fault = "names an original principal that is among proxyRoles"
+	case !proxy && id.Original != "":
+		fault = "names an original principal and is not among proxyRoles"
+	default:
+		return id, nil
+	}
+	return Identity{}, fmt.Errorf("%w: %q %s", ErrInvalidRoles, id.Role, fault)
+}

@@ -1,0 +1,37 @@
+package auth
+
+import (
+	"context"
+	"time"
+)
+
+// Identity is who is at the other end. It is zero when authentication is off.
+type Identity struct {
+	Role     string // of the peer, which may be a proxy
+	Original string // of the client behind a proxy; else empty
+	// Forwarded says that the proxy passed on its client's credentials. Method and Expires are then about those.
+	Forwarded bool
+	Method    string    // MethodNone for the anonymous role
+	Expires   time.Time // zero: never
+}
+
+// Expired reports whether the credentials must be shown anew.
+func (id Identity) Expired(now time.Time) bool {
+	return !id.Expires.IsZero() && !now.Before(id.Expires)
+}
+
+// Refreshable is false for a proxy that shows only its own credentials: it would pass a challenge on to its client.
+func (id Identity) Refreshable() bool { return id.Original == "" || id.Forwarded }
+
+type contextKey struct{}
+
+// NewContext returns a context that carries id.
+func NewContext(ctx context.Context, id Identity) context.Context {
+	return context.WithValue(ctx, contextKey{}, id)
+}
+
+// FromContext returns what NewContext has stored, or the zero Identity.
+func FromContext(ctx context.Context) Identity {
+	id, _ := ctx.Value(contextKey{}).(Identity)
+	return id
+}

@@ -1,0 +1,103 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"math"
+	"time"
+
+	"geminga/pkg/auth"
+	"geminga/pkg/protocol"
+	"geminga/rpc/pulsarpb"
+)
+
+// maxAuthFrame bounds what a stranger can make the broker hold. It has room for a proxy's token and its client's.
+const maxAuthFrame = 64 << 10
+
+// authState is how far a connection is with showing its credentials. Loop-owned.
+type authState struct {
+	cancel     context.CancelFunc // set while providers check credentials
+	checked    time.Time          // when the expiry was last looked at
+	canRefresh bool               // the client answers AUTH_CHALLENGE
+	challenged bool
+}
+
+func (a *authState) stop() {
+	if a.cancel != nil {
+		a.cancel()
+		a.cancel = nil
+	}
+}
+
+// maxFrame is the size of the largest frame that the client may send now.
+func (c *conn) maxFrame() int {
+	if !c.connected && c.server.opts.Authenticator != nil {
+		return maxAuthFrame
+	}
+	return protocol.MaxFrameSize(c.server.opts.MaxMessageSize)
+}
+
+// checkCredentials runs check on a goroutine of its own. Back on the loop it calls accepted, or closes the connection.
+func checkCredentials[T any](c *conn, check func(context.Context) (T, error), accepted func(T)) {
+	ctx, cancel := context.WithTimeout(c.server.life, c.server.opts.HandshakeTimeout)
+	c.auth.cancel = cancel
+	go func() {
+		result, err := check(ctx)
+		c.post(func() {
+			c.auth.stop()
+			switch {
+			case c.closed:
+			case err != nil:
+				c.refuseCredentials(err)
+			default:
+				accepted(result)
+			}
+		})
+	}()
+}
+
+func (c *conn) refuseCredentials(err error) {
+	const noRequest = math.MaxUint64
+	code := pulsarpb.ServerError_AuthenticationError
+	switch {
+	case errors.Is(err, auth.ErrInvalidRoles):
+		code = pulsarpb.ServerError_AuthorizationError
+	case errors.Is(err, auth.ErrUnavailable): // clients take AuthenticationError as final
+		code = pulsarpb.ServerError_ServiceNotReady
+	}
+	c.state.buf = protocol.AppendError(c.state.buf[:0], noRequest, code, "Failed to authenticate: "+err.Error())
+	c.write(c.state.buf)
+	c.say(kindAuthentication, "Connection closed: authentication failed", "error", err)
+	c.ec.CloseAfterFlush(err)
+}
+
+// checkExpiry asks a client whose credentials have expired for new ones, which must be there at the next check.
+func (c *conn) checkExpiry(now time.Time) {
+	a := &c.auth
+	if c.identity.Expires.IsZero() || a.cancel != nil || now.Sub(a.checked) < c.server.opts.Authenticator.RefreshCheck() {
+		return
+	}
+	a.checked = now
+	switch {
+	case !c.identity.Expired(now):
+	case a.challenged:
+		c.closeExpired("did not answer AUTH_CHALLENGE")
+	case !a.canRefresh || !c.identity.Refreshable():
+		c.closeExpired("cannot refresh them")
+	default:
+		a.challenged = true
+		c.reply(&pulsarpb.BaseCommand{
+			Type: pulsarpb.BaseCommand_AUTH_CHALLENGE.Enum(),
+			AuthChallenge: &pulsarpb.CommandAuthChallenge{
+				ProtocolVersion: new(c.version),
+				Challenge:       &pulsarpb.AuthData{AuthMethodName: new(c.identity.Method), AuthData: []byte("PulsarAuthRefresh")},
+			},
+		})
+	}
+}
+
+// closeExpired sends no error, so that the client connects again with the credentials that it has by then.
+func (c *conn) closeExpired(why string) {
+	c.say(kindExpired, "Connection closed: the credentials have expired and the client "+why, "role", c.identity.Role)
+	c.ec.Close(auth.ErrExpired)
+}
