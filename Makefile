@@ -5,6 +5,9 @@ export GOFLAGS =
 GO          ?= go
 BIN         := bin
 GOLANGCI    := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.12.2
+NFPM        := v2.46.3
+PGO         ?= cmd/daemons.pgo
+DIST        ?= $(BIN)/dist
 RUN_DATA    ?= data/standalone
 FUZZTIME    ?= 250000x
 SIMULATIONS ?= 500
@@ -22,8 +25,8 @@ tool        = $(GO) build -C tools -o ../$(BIN)/$(1) ./$(1) && ./$(BIN)/$(1)
 # The version names the commit wherever Git can tell it, whatever `go env` says.
 VCS = $(shell git rev-parse HEAD >/dev/null 2>&1 && echo auto || echo false)
 
-build: ## static binaries in bin/
-	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=$(VCS) -pgo=cmd/daemons.pgo -o $(BIN)/ ./cmd/...
+build: ## static binaries in bin/; PGO=off builds faster
+	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=$(VCS) -pgo=$(PGO) -o $(BIN)/ ./cmd/...
 
 run: build ## broker and bookie in one process on 127.0.0.1: 6650 (Pulsar), 8080 (HTTP)
 	./$(BIN)/brokerd standalone --data $(RUN_DATA) --set bindAddress=127.0.0.1 --set advertisedAddress=localhost
@@ -49,6 +52,32 @@ clean: ## delete bin/ and data/, with the messages of make run and make cluster
 help: ## this list
 	@awk -F ':[^#]*## ' '/^## / { print "\n" substr($$0, 4) } \
 		/^[a-z]/ && NF == 2 { sub(/^[a-z]+\./, "  WHAT=", $$1); printf "  %-21s %s\n", $$1, $$2 }' Makefile
+
+## Install (docs/install.md)
+.PHONY: install uninstall package stage
+
+HOST_GO  = CGO_ENABLED=0 GOOS= GOARCH= $(GO)
+# Manual pages and completion come from the daemons' help, so a build for another machine needs daemons that run here.
+CROSS    = $(filter-out $(shell $(GO) env GOHOSTOS GOHOSTARCH),$(shell $(GO) env GOOS GOARCH))
+HOST_BIN = $(abspath $(BIN))$(if $(CROSS),/host)
+
+install: stage ## daemons, units, settings, manual pages and completion under PREFIX (/usr/local); takes DESTDIR
+	$(BIN)/stage/install.sh
+
+uninstall: ## remove them; settings and messages stay
+	deploy/package/install.sh --uninstall
+
+package: stage $(BIN)/nfpm-$(NFPM)/nfpm ## a .deb and a .tar.gz in bin/dist; takes GOARCH and VERSION
+	@[ "$$($(GO) env GOOS)" = linux ] || { echo 'The packages are for Linux: run GOOS=linux make package' >&2; exit 2; }
+	deploy/package/package.sh $(BIN)/stage $$($(GO) env GOARCH) "$(abspath $(lastword $^))" "$(abspath $(DIST))"
+
+stage: build ## the files of both in bin/stage, with install.sh
+	$(if $(CROSS),$(HOST_GO) build -trimpath -buildvcs=false -o "$(HOST_BIN)/" ./cmd/...)
+	$(HOST_GO) build -C tools -trimpath -buildvcs=false -o "$(HOST_BIN)/" ./manual
+	deploy/package/stage.sh $(BIN) "$(HOST_BIN)"
+
+$(BIN)/nfpm-$(NFPM)/nfpm:
+	GOBIN="$(abspath $(@D))" $(HOST_GO) install -trimpath github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM)
 
 ## Test
 .PHONY: test lint client-suite clients clients-fast containers alerts
@@ -141,6 +170,12 @@ campaign.full-size: build ## the integration tests that make test runs at a smal
 
 campaign.collector: build otelcol ## export every metric, logs and traces to a real OpenTelemetry Collector
 	$(INTEGRATION) -v -run '^TestCollector$$' . -bin ../$(BIN) -otelcol ../$(BIN)/otelcol $(ARGS)
+
+campaign.install: stage ## the packages and a clone of HEAD in an empty Debian; needs root, mmdebstrap and systemd-nspawn
+	cd integration && CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout 30m -v -run TestEmptyMachine ./install -machines "$(abspath $(BIN))/_install" $(ARGS)
+
+campaign.chart: images ## lint the Helm chart and run its pods; needs Helm and Docker
+	cd integration && CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout 30m -v -run TestChart ./install -chart $(ARGS)
 
 otelcol:
 	CGO_ENABLED=0 $(GO) build -C tools/otelcol -trimpath -o $(abspath $(BIN))/otelcol .

@@ -15,6 +15,13 @@ import (
 	"geminga/pkg/ledger"
 )
 
+const inspectCommands = `
+commands:
+  groups       list each group's log: range, term and damage
+  ledgers      list each ledger's owner, epoch, last entry, state, size and checksum
+  segments     list the journal's segments, and whether a log needs them
+`
+
 // inspect lists groups, ledgers or segments: a table, or with --json one object per line. The exit code is 1 when a group is
 // damaged, whose ledgers may then be more than the list has.
 func (t tool) inspect(ctx context.Context, args []string) error {
@@ -29,6 +36,7 @@ func (t tool) inspect(ctx context.Context, args []string) error {
 	list := lists[what]
 	if list == nil {
 		if err := flags.Parse(args); errors.Is(err, flag.ErrHelp) {
+			fmt.Fprint(t.notes, inspectCommands)
 			return err
 		}
 		return &daemon.ExitError{Code: exitUnreadable, Err: fmt.Errorf("inspect what? %q is none of groups, ledgers, segments", what)}
