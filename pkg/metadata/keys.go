@@ -29,6 +29,9 @@ import (
 //	/schemaindex/<series>/<fingerprint>               decimal text: the version that has this fingerprint
 //	/leftovers/<ledger>                               ledgers of a deleted topic, of which this is one: to be deleted
 //	/listeners/<service URL>                          a broker's advertisedListeners: their service URLs by name
+//	/load/brokers/<broker>                            its load as a whole; all brokers watch these
+//	/load/bundles/<broker>                            the same with its notable bundles; the leader reads these
+//	/load/plan                                        the moves and splits that the leader has ordered last
 //	/settings/<name>                                  SettingInfo: above what brokers have in their files
 //
 // Each <part> is escaped (Escape), so it holds no slash and is not empty: the parts of a key can be told apart, no two
@@ -57,6 +60,10 @@ const (
 	SchemasPrefix        = "/schemas/"
 	SchemaVersionsPrefix = "/schemaversions/"
 	SchemaIndexPrefix    = "/schemaindex/"
+
+	BrokerLoadsPrefix = "/load/brokers/"
+	BundleLoadsPrefix = "/load/bundles/"
+	LoadPlanKey       = "/load/plan"
 
 	// rawPart marks keys derived from a topic key that is none of TopicKey. Escape never makes it.
 	rawPart = "%raw/"

@@ -120,6 +120,10 @@ type OwnerInfo struct {
 	ServiceURL  string       `json:"serviceUrl,omitempty"`
 	TLSURL      string       `json:"tlsUrl,omitempty"`
 	WebURL      string       `json:"webUrl,omitempty"`
+	// MovedAt is when the load balancer or an operator last moved the bundle, in Unix milliseconds.
+	MovedAt int64 `json:"movedAt,omitempty"`
+	// Topics are the local names of the persistent topics that the previous owner had open.
+	Topics []string `json:"topics,omitempty"`
 }
 
 // SettingInfo is the value of a SettingKey.
