@@ -36,7 +36,7 @@ func (h *handler) backlogRoutes() []route {
 		{"POST", pathSubscription + "/skip/{entries}", mayConsume, "acknowledge the first entries of the backlog", onPartition(h, skip)},
 		{"POST", pathSubscription + "/skip_all", mayConsume, "clear the backlog", onPersistent(h, h.skipAll)},
 		{"POST", pathSubscription + "/expireMessages/{seconds}", mayConsume, "acknowledge the messages that are older", onPersistent(h, h.expire)},
-		{"POST", pathTopic + "/all_subscription/expireMessages/{seconds}", mayConsume, "the same for all subscriptions", onPersistent(h, h.expire)},
+		{"POST", pathTopic + "/all_subscription/expireMessages/{seconds}", mayConsumeAll, "the same for all subscriptions", onPersistent(h, h.expire)},
 		{"POST", pathSubscription + "/expireMessages", mayConsume, "acknowledge up to a message", toPlace(h, Backlogs.ExpireTo)},
 		{"POST", pathSubscription + "/resetcursor/{millis}", mayConsume, "go on at a time", onPersistent(h, h.resetToTime)},
 		{"POST", pathSubscription + "/resetcursor", mayConsume, "go on at a message", toPlace(h, Backlogs.Reset)},

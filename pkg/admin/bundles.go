@@ -28,7 +28,7 @@ const pathBundle = pathNamespace + "/{bundle}"
 
 func (h *handler) bundleRoutes() []route {
 	return []route{
-		{"GET", pathNamespace + "/bundles", tenantAdmin, "the boundaries of the bundles", inNamespace(h, serveBundles)},
+		{"GET", pathNamespace + "/bundles", mayLookUp, "the boundaries of the bundles", inNamespace(h, serveBundles)},
 		{"GET", "/lookup/v2/topic/{domain}/{tenant}/{namespace}/{topic}/bundle", mayLookUp, "the bundle of a topic", onTopic(h, serveBundleOfTopic)},
 		{"GET", pathBundle + "/topicHashPositions", tenantAdmin, "the hashes of a bundle's topics, or of the named `topics`", inNamespace(h, serveHashes)},
 		{"PUT", pathNamespace + "/unload", superuser, "unload all bundles", inNamespace(h, h.unloadNamespace)},

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 
+	"geminga/pkg/authz"
 	"geminga/pkg/broker"
 	"geminga/pkg/policy"
 	"geminga/pkg/protocol"
@@ -35,6 +36,7 @@ func codes() []struct {
 		err  error
 		code int
 	}{
+		{authz.ErrDenied, http.StatusForbidden},
 		{broker.ErrNoSuchTopic, http.StatusNotFound},
 		{broker.ErrTopicExists, http.StatusConflict},
 		{broker.ErrFewerPartitions, http.StatusUnprocessableEntity},
@@ -116,7 +118,7 @@ func (h *handler) code(err error) int {
 func (h *handler) fail(w http.ResponseWriter, r *http.Request, err error) {
 	code := h.code(err)
 	if code == http.StatusInternalServerError {
-		h.opts.Logger.Warn("admin request failed", "method", r.Method, "path", r.URL.Path, "error", err)
+		h.opts.Logger.Warn("admin request failed", "method", r.Method, "path", loggedPath(r), "error", err)
 	}
 	writeReason(w, code, err.Error())
 }

@@ -38,8 +38,21 @@ func New(o Options) (http.Handler, error) {
 	}
 	if o.Broker != nil {
 		h.rest = newRouter(h.routes())
+		for i := range h.rest {
+			h.wrap(&h.rest[i].route)
+		}
 	}
 	return h, nil
+}
+
+// wrap puts what all routes share around the handler of one.
+func (h *handler) wrap(r *route) {
+	does := r.does
+	if _, on := h.authorizer(); !on && strings.HasPrefix(does, withAuthorization) {
+		does = noEffect + "authorizationEnabled is false"
+	}
+	r.serve = h.guarded(r.needs, warnOfNoEffect(does, r.serve))
+	r.serve = h.audited(*r)
 }
 
 // routeOperations are the paths that every daemon has.
@@ -52,18 +65,18 @@ func (h *handler) routeOperations() {
 		h.mux.Handle("GET /metrics/", h.opts.Metrics) // where Pulsar's redirect leads
 	}
 	if h.opts.Status != nil {
-		h.mux.HandleFunc("GET /status", h.serveStatus)
+		h.mux.HandleFunc("GET /status", h.guarded(superuser, h.serveStatus))
 	}
 	if h.opts.Pprof {
-		h.mux.HandleFunc("/debug/pprof/", pprof.Index)
-		h.mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
-		h.mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
-		h.mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
-		h.mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
+		h.mux.HandleFunc("/debug/pprof/", h.guarded(superuser, pprof.Index))
+		h.mux.HandleFunc("/debug/pprof/cmdline", h.guarded(superuser, pprof.Cmdline))
+		h.mux.HandleFunc("/debug/pprof/profile", h.guarded(superuser, pprof.Profile))
+		h.mux.HandleFunc("/debug/pprof/symbol", h.guarded(superuser, pprof.Symbol))
+		h.mux.HandleFunc("/debug/pprof/trace", h.guarded(superuser, pprof.Trace))
 	}
 }
 
-// ServeHTTP bounds the request, and answers what has no route in JSON.
+// ServeHTTP bounds and authenticates the request, and answers what has no route in JSON.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	limit := int64(maxBody)
 	if strings.HasPrefix(r.URL.Path, "/admin/v2/schemas/") {
@@ -71,6 +84,12 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, limit)
 	normalize(r.URL)
+	if !h.public(r) {
+		var ok bool
+		if r, ok = h.authenticate(w, r); !ok {
+			return
+		}
+	}
 	if h.rest.serve(w, r) {
 		return
 	}

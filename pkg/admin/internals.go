@@ -25,7 +25,7 @@ func (h *handler) internalRoutes() []route {
 		{"GET", pathTopic + "/internalStats", mayLookUp, "ledgers and cursors", onTopic(h, h.serveInternalStats)},
 		{"GET", pathTopic + "/partitioned-internalStats", mayLookUp, "the same of each partition", onTopic(h, h.servePartitionedInternals)},
 		{"GET", pathTopic + "/internal-info", mayLookUp, "the records of a topic and its cursors", onPersistent(h, h.serveInternalInfo)},
-		{"GET", pathTopic + "/backlog", mayLookUp, "the sizes of ledgers and backlogs", onPartition(h, h.serveBacklog)},
+		{"GET", pathTopic + "/backlog", mayConsume, "the sizes of ledgers and backlogs", onPartition(h, h.serveBacklog)},
 	}
 }
 

@@ -21,7 +21,7 @@ type Lister interface {
 // listRoutes serve both domains, because the admin clients ask both for every list.
 func (h *handler) listRoutes() []route {
 	get := func(path, does string, list func(Lister, protocol.NamespaceName, *http.Request) ([]string, error)) route {
-		return route{"GET", path, mayConsume, does, inNamespace(h, func(l Lister, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+		return route{"GET", path, mayLookUp, does, inNamespace(h, func(l Lister, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
 			names, err := list(l, ns, r)
 			if b, ok := l.(Bundles); ok && err == nil {
 				names, err = inBundle(b, ns, r, names)

@@ -29,7 +29,7 @@ func (h *handler) namespaceBacklogRoutes() (routes []route) {
 	})
 	for _, path := range []string{pathNamespace, pathBundle} {
 		routes = append(routes,
-			route{"POST", path + "/clearBacklog", mayConsume, "acknowledge everything for all subscriptions", skip},
+			route{"POST", path + "/clearBacklog", mayConsumeAll, "acknowledge everything for all subscriptions", skip},
 			route{"POST", path + "/clearBacklog/{subscription}", mayConsume, "acknowledge everything for the subscriptions of this name", skip},
 			route{"POST", path + "/unsubscribe/{subscription}", mayConsume, "delete the subscriptions of this name that have no consumers", remove})
 	}

@@ -38,10 +38,10 @@ func (h *handler) namespaceRoutes() []route {
 	const tenant = pathAdmin + "/tenants/{tenant}"
 	return []route{
 		{"GET", pathAdmin + "/tenants", superuser, "list the tenants", with(h, listTenants)},
-		{"GET", tenant, superuser, "a tenant's roles and clusters", with(h, serveTenant)},
+		{"GET", tenant, tenantAdmin, "a tenant's roles and clusters", with(h, serveTenant)},
 		{"PUT", tenant, superuser, "create a tenant", with(h, storeTenant(Namespaces.CreateTenant))},
-		{"POST", tenant, superuser, "replace a tenant's roles and clusters", with(h, storeTenant(Tenants.UpdateTenant))},
-		{"DELETE", tenant, superuser, "delete a tenant; with `force`, its namespaces too", with(h, h.deleteTenant)},
+		{"POST", tenant, tenantAdmin, "replace a tenant's roles and clusters", with(h, storeTenant(Tenants.UpdateTenant))},
+		{"DELETE", tenant, tenantAdmin, "delete a tenant; with `force`, its namespaces too", with(h, h.deleteTenant)},
 		{"GET", pathAdmin + "/namespaces/{tenant}", tenantAdmin, "list a tenant's namespaces", with(h, listNamespaces)},
 		{"GET", pathNamespace, tenantAdmin, "all policies of a namespace", inNamespace(h, serveNamespace)},
 		{"PUT", pathNamespace, tenantAdmin, "create a namespace, with bundles and policies", inNamespace(h, createNamespace)},

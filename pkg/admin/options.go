@@ -71,7 +71,8 @@ type Options struct {
 	CheckTimeout   time.Duration // of a probe
 	RequestTimeout time.Duration // of a request to the Broker
 
-	Authenticator *auth.Authenticator // nil: authentication is off
+	Authenticator       *auth.Authenticator // nil: authentication is off
+	AuthenticateMetrics bool                // else /metrics is open, as the probes always are
 
 	Client *http.Client // for requests to other brokers; nil: http.DefaultClient
 

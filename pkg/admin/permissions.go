@@ -4,28 +4,33 @@ import (
 	"net/http"
 	"slices"
 
+	"geminga/pkg/authz"
 	"geminga/pkg/policy"
 	"geminga/pkg/protocol"
 )
 
-func (h *handler) permissionRoutes() []route {
-	row := func(method, path string, serve func(level) error) route {
-		return route{method, path, tenantAdmin, noAuthorization, h.atLevel(serve)}
+// withAuthorization begins the description of what has no effect without it.
+const withAuthorization = "for [authorization](authorization.md): "
+
+func (h *handler) permissionRoutes() (routes []route) {
+	const (
+		ofRoles         = withAuthorization + "the actions of roles"
+		ofSubscriptions = withAuthorization + "the only roles that may use a subscription"
+		ofTopics        = withAuthorization + "the actions of roles on a list of topics; the caller must be an admin of all their tenants"
+	)
+	for _, path := range []string{pathNamespace + "/permissions", pathTopic + "/permissions"} {
+		routes = append(routes, route{"GET", path, tenantAdmin, ofRoles, h.atLevel(getPermissions)},
+			route{"POST", path + "/{role}", tenantAdmin, ofRoles, h.atLevel(grant)},
+			route{"DELETE", path + "/{role}", tenantAdmin, ofRoles, h.atLevel(revoke)})
 	}
-	return []route{
-		row("GET", pathNamespace+"/permissions", getPermissions),
-		row("POST", pathNamespace+"/permissions/{role}", grant),
-		row("DELETE", pathNamespace+"/permissions/{role}", revoke),
-		row("GET", pathNamespace+"/permissions/subscription", getSubscriptionRoles),
-		row("POST", pathNamespace+"/permissions/subscription/{subscription}", grantSubscription),
-		row("DELETE", pathNamespace+"/permissions/{subscription}/{role}", revokeSubscription),
-		row("GET", pathTopic+"/permissions", getPermissions),
-		row("POST", pathTopic+"/permissions/{role}", grant),
-		row("DELETE", pathTopic+"/permissions/{role}", revoke),
-		{"POST", pathAdmin + "/namespaces/grantPermissionsOnTopics", tenantAdmin, noAuthorization, h.onTopics(level.grant)},
-		{"POST", pathAdmin + "/namespaces/revokePermissionsOnTopics", tenantAdmin, noAuthorization,
+	return append(routes, []route{
+		{"GET", pathNamespace + "/permissions/subscription", tenantAdmin, ofSubscriptions, h.atLevel(getSubscriptionRoles)},
+		{"POST", pathNamespace + "/permissions/subscription/{subscription}", tenantAdmin, ofSubscriptions, h.atLevel(grantSubscription)},
+		{"DELETE", pathNamespace + "/permissions/{subscription}/{role}", tenantAdmin, ofSubscriptions, h.atLevel(revokeSubscription)},
+		{"POST", pathAdmin + "/namespaces/grantPermissionsOnTopics", anybody, ofTopics, h.onTopics(level.grant)},
+		{"POST", pathAdmin + "/namespaces/revokePermissionsOnTopics", anybody, ofTopics,
 			h.onTopics(func(l level, role string, _ []string) error { return l.revoke(role) })},
-	}
+	}...)
 }
 
 // getPermissions of a topic has those of its namespace too.
@@ -65,7 +70,7 @@ func (l level) revoke(role string) error {
 	return l.broker.EditNamespacePolicies(l.r.Context(), l.namespace, func(p *policies) { delete(p.Permissions.Topics[l.topic.String()], role) })
 }
 
-// onTopics makes the changes of a list one after the other, up to the first that fails.
+// onTopics makes the changes of a list one after the other, up to the first that fails; none unless all are allowed.
 func (h *handler) onTopics(change func(l level, role string, actions []string) error) http.HandlerFunc {
 	return with(h, func(b Policies, w http.ResponseWriter, r *http.Request) error {
 		var changes []struct {
@@ -73,11 +78,14 @@ func (h *handler) onTopics(change func(l level, role string, actions []string) e
 			Actions     []string
 		}
 		err := readJSON(r, &changes)
+		names := make([]protocol.TopicName, len(changes))
 		for i := 0; err == nil && i < len(changes); i++ {
-			var name protocol.TopicName
-			if name, err = protocol.ParseTopicName(changes[i].Topic); err == nil {
-				err = change(level{w, r, b, name.NamespaceName(), &name}, changes[i].Role, changes[i].Actions)
+			if names[i], err = protocol.ParseTopicName(changes[i].Topic); err == nil {
+				err = h.authorize(r, authz.OnTopic(tenantAdmin, names[i], ""))
 			}
+		}
+		for i := 0; err == nil && i < len(changes); i++ {
+			err = change(level{w, r, b, names[i].NamespaceName(), &names[i]}, changes[i].Role, changes[i].Actions)
 		}
 		return answerDone(w, err)
 	})

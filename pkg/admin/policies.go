@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"geminga/pkg/authz"
 	"geminga/pkg/policy"
 	"geminga/pkg/schema"
 )
@@ -22,8 +23,9 @@ func (h *handler) policyRoutes() (routes []route) {
 		add := func(root string, p policyPath) {
 			if p.name != "" {
 				path, set := root+"/"+p.name, h.atLevel(p.set(row.field))
-				routes = append(routes, route{"GET", path, tenantAdmin, row.does, h.atLevel(p.get(row.field))},
-					route{p.method, path, tenantAdmin, row.does, set}, route{"DELETE", path, tenantAdmin, row.does, set})
+				read, write := policyNeeds(path)
+				routes = append(routes, route{"GET", path, read, row.does, h.atLevel(p.get(row.field))},
+					route{p.method, path, write, row.does, set}, route{"DELETE", path, write, row.does, set})
 			}
 		}
 		add(pathNamespace, row.ofNamespace)
@@ -39,6 +41,17 @@ func (h *handler) policyRoutes() (routes []route) {
 		route{"DELETE", pathTopic + "/policies", tenantAdmin, "remove all policies of a topic", h.atLevel(func(l level) error {
 			return l.change(func(p *policies) { *p = policies{Properties: p.Properties, Permissions: p.Permissions} })
 		})})
+}
+
+// policyNeeds are Pulsar's.
+func policyNeeds(path string) (read, write authz.Need) {
+	switch path {
+	case pathNamespace + "/persistence/bookieAffinity":
+		return superuser, superuser
+	case pathNamespace + "/delayedDelivery":
+		return tenantAdmin, superuser
+	}
+	return tenantAdmin, tenantAdmin
 }
 
 func storagePolicies() []policyRow {
@@ -113,14 +126,15 @@ func clientPolicies() []policyRow {
 			field(func(p *policies) **bool { return &p.AutoUpdateSchema })},
 		{byPost("schemaValidationEnforced").or(false), byPost("schemaValidationEnforced").or(false), "whether producers need a schema where the topic has one",
 			field(func(p *policies) **bool { return &p.SchemaValidation })},
+		{byPost("subscriptionAuthMode").or("None"), policyPath{}, withAuthorization + "with `Prefix`, a subscription's name must begin with the role",
+			field(func(p *policies) *string { return &p.SubscriptionAuthMode })},
 	}
 }
 
 const (
-	noReplication   = noEffect + "there is no geo-replication"
-	noQuorums       = noEffect + "the Raft groups of the bookies decide where replicas are"
-	noOffload       = noEffect + "there is no tiered storage"
-	noAuthorization = noEffect + "there is no authorization"
+	noReplication = noEffect + "there is no geo-replication"
+	noQuorums     = noEffect + "the Raft groups of the bookies decide where replicas are"
+	noOffload     = noEffect + "there is no tiered storage"
 )
 
 func keptPolicies() []policyRow {
@@ -145,8 +159,6 @@ func keptPolicies() []policyRow {
 			field(func(p *policies) **int64 { return &p.OffloadThresholdSeconds })},
 		{byPut("offloadDeletionLagMs"), policyPath{}, noOffload,
 			field(func(p *policies) **int64 { return &p.OffloadDeletionLag })},
-		{byPost("subscriptionAuthMode").or("None"), policyPath{}, noAuthorization,
-			field(func(p *policies) *string { return &p.SubscriptionAuthMode })},
 		{byCall("dispatcherPauseOnAckStatePersistent"), byCall("dispatcherPauseOnAckStatePersistent"), noEffect + "dispatch does not wait for cursors",
 			field(func(p *policies) *bool { return &p.PauseOnAckState })},
 		{byPost("allowedTopicPropertyKeysForMetrics"), policyPath{}, noEffect + "properties do not become labels",

@@ -23,7 +23,6 @@ type compiled struct {
 func newRouter(sections []section) (rt router) {
 	for _, s := range sections {
 		for _, r := range s.routes {
-			r.serve = warnOfNoEffect(r.does, r.serve)
 			c := compiled{route: r, parts: strings.Split(r.path, "/")}
 			for _, part := range c.parts {
 				switch {

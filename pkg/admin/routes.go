@@ -1,26 +1,29 @@
 package admin
 
-import "net/http"
+import (
+	"net/http"
+
+	"geminga/pkg/authz"
+)
 
 // route is a row of the table of Pulsar's REST. docs/admin.md is made from the table.
 type route struct {
 	method string // *: any
 	path   string // {domain} is persistent or non-persistent, another {value} any one part, * any rest
-	needs  permission
+	needs  authz.Need
 	does   string
 	serve  http.HandlerFunc
 }
 
-// permission is what a caller needs where there is authorization.
-type permission string
-
+// What a route needs where there is authorization.
 const (
-	anybody     permission = "nothing"
-	mayLookUp   permission = "produce or consume"
-	mayProduce  permission = "produce"
-	mayConsume  permission = "consume"
-	tenantAdmin permission = "tenant admin"
-	superuser   permission = "superuser"
+	anybody       = authz.AnyRole
+	mayLookUp     = authz.Lookup
+	mayProduce    = authz.Produce
+	mayConsume    = authz.Consume
+	mayConsumeAll = authz.ConsumeAll
+	tenantAdmin   = authz.TenantAdmin
+	superuser     = authz.Superuser
 )
 
 // The beginnings of most paths.

@@ -37,7 +37,7 @@ func (h *handler) schemaRoutes() []route {
 		{"GET", base + "schemas", mayLookUp, "all versions", h.withSchema(schemaCall.list)},
 		{"GET", base + "metadata", mayLookUp, "the index of versions", h.withSchema(schemaCall.index)},
 		{"POST", base + "schema", mayProduce, "add a version", h.withSchema(schemaCall.upload)},
-		{"POST", base + "compatibility", mayLookUp, "whether a schema would be accepted", h.withSchema(schemaCall.check)},
+		{"POST", base + "compatibility", tenantAdmin, "whether a schema would be accepted", h.withSchema(schemaCall.check)},
 		{"POST", base + "version", mayLookUp, "the version that a schema has", h.withSchema(schemaCall.find)},
 		{"DELETE", base + "schema", tenantAdmin, "delete the schema", h.withSchema(schemaCall.delete)},
 	}

@@ -48,7 +48,7 @@ func handleProducer(c *conn, cmd *pulsarpb.BaseCommand) error {
 		return nil
 	}
 	c.began()
-	p := &producer{c: c, id: id, name: req.GetProducerName(), request: req, schemaVersion: noVersion}
+	p := &producer{c: c, id: id, topicName: name, name: req.GetProducerName(), request: req, schemaVersion: noVersion}
 	if c.producers == nil {
 		c.producers = make(map[uint64]*producer)
 	}
@@ -96,6 +96,7 @@ type producer struct {
 	last    int64
 
 	schemaVersion int64
+	topicName     protocol.TopicName
 }
 
 // admit registers the producer if the metadata has nothing against it. On the topic's executor.

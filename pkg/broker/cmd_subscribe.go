@@ -43,7 +43,7 @@ func handleSubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 		return nil
 	}
 	c.began()
-	k := &consumer{c: c, id: id, subscription: req.GetSubscription(), request: req}
+	k := &consumer{c: c, id: id, topicName: name, subscription: req.GetSubscription(), request: req}
 	k.autoConsume = req.GetSchema().GetType() == pulsarpb.Schema_AutoConsume
 	if c.consumers == nil {
 		c.consumers = make(map[uint64]*consumer)
@@ -90,6 +90,7 @@ func checkSubscribe(req *pulsarpb.CommandSubscribe) error {
 type consumer struct {
 	c            *conn
 	id           uint64
+	topicName    protocol.TopicName
 	subscription string
 	autoConsume  bool // it reads whatever schema the messages have
 	request      *pulsarpb.CommandSubscribe

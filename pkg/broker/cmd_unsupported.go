@@ -29,14 +29,23 @@ func handleNewTxn(c *conn, cmd *pulsarpb.BaseCommand) error {
 	return nil
 }
 
-// requestID finds the field request_id of whatever command cmd holds.
-func requestID(cmd *pulsarpb.BaseCommand) (uint64, bool) {
+// bodyOf returns the message of the command's type, or nil.
+func bodyOf(cmd *pulsarpb.BaseCommand) protoreflect.ProtoMessage {
 	m := cmd.ProtoReflect()
 	f := m.Descriptor().Fields().ByNumber(protoreflect.FieldNumber(cmd.GetType()))
 	if f == nil || f.Kind() != protoreflect.MessageKind || !m.Has(f) {
+		return nil
+	}
+	return m.Get(f).Message().Interface()
+}
+
+// requestID finds the field request_id of whatever command cmd holds.
+func requestID(cmd *pulsarpb.BaseCommand) (uint64, bool) {
+	body := bodyOf(cmd)
+	if body == nil {
 		return 0, false
 	}
-	inner := m.Get(f).Message()
+	inner := body.ProtoReflect()
 	id := inner.Descriptor().Fields().ByName("request_id")
 	if id == nil || !inner.Has(id) {
 		return 0, false

@@ -3,47 +3,52 @@ package broker
 import (
 	"errors"
 
+	"geminga/pkg/authz"
 	"geminga/pkg/eventloop"
 	"geminga/pkg/protocol"
 	"geminga/rpc/pulsarpb"
 )
 
-// command is how one command of the protocol is handled. Exactly one of the two is set; neither: a client must not send
-// it. A returned error closes the connection: it means that the client breaks the protocol, not that a request failed.
+// command is what a command of the protocol needs, and its one handler. A command without a need must not be sent.
+// A returned error closes the connection: it means that the client breaks the protocol, not that a request failed.
 type command struct {
+	needs  authz.Need // nothingMore for the hot ones
 	handle func(*conn, *pulsarpb.BaseCommand) error
 	hot    func(*conn, *eventloop.Root) error // decodes conn.state.frame itself
 }
 
+// nothingMore is the need of commands that touch only their connection and the producers and consumers it was allowed to open.
+const nothingMore authz.Need = "nothing more"
+
 // commandTable maps the number of a command to its handler. Each has a file of its own, cmd_*.go.
 func commandTable() []command {
-	unsupported := command{handle: handleUnsupported}
+	unsupported := command{needs: nothingMore, handle: handleUnsupported}
 	table := [...]command{
-		pulsarpb.BaseCommand_CONNECT:                           {handle: handleConnect},
-		pulsarpb.BaseCommand_PING:                              {hot: handlePing},
-		pulsarpb.BaseCommand_PONG:                              {hot: handlePong},
-		pulsarpb.BaseCommand_PARTITIONED_METADATA:              {handle: handlePartitionedMetadata},
-		pulsarpb.BaseCommand_LOOKUP:                            {handle: handleLookup},
-		pulsarpb.BaseCommand_GET_TOPICS_OF_NAMESPACE:           {handle: handleGetTopics},
-		pulsarpb.BaseCommand_PRODUCER:                          {handle: handleProducer},
-		pulsarpb.BaseCommand_SEND:                              {hot: handleSend},
-		pulsarpb.BaseCommand_CLOSE_PRODUCER:                    {handle: handleCloseProducer},
-		pulsarpb.BaseCommand_SUBSCRIBE:                         {handle: handleSubscribe},
-		pulsarpb.BaseCommand_FLOW:                              {hot: handleFlow},
-		pulsarpb.BaseCommand_ACK:                               {hot: handleAck},
-		pulsarpb.BaseCommand_REDELIVER_UNACKNOWLEDGED_MESSAGES: {handle: handleRedeliver},
-		pulsarpb.BaseCommand_GET_LAST_MESSAGE_ID:               {handle: handleGetLastMessageID},
-		pulsarpb.BaseCommand_SEEK:                              {handle: handleSeek},
-		pulsarpb.BaseCommand_UNSUBSCRIBE:                       {handle: handleUnsubscribe},
-		pulsarpb.BaseCommand_CLOSE_CONSUMER:                    {handle: handleCloseConsumer},
-		pulsarpb.BaseCommand_CONSUMER_STATS:                    {handle: handleConsumerStats},
-		pulsarpb.BaseCommand_GET_SCHEMA:                        {handle: handleGetSchema},
-		pulsarpb.BaseCommand_GET_OR_CREATE_SCHEMA:              {handle: handleGetOrCreateSchema},
-		pulsarpb.BaseCommand_WATCH_TOPIC_LIST:                  {handle: handleWatchTopicList},
-		pulsarpb.BaseCommand_WATCH_TOPIC_LIST_CLOSE:            {handle: handleWatchTopicListClose},
+		pulsarpb.BaseCommand_CONNECT:                           {needs: nothingMore, handle: handleConnect},
+		pulsarpb.BaseCommand_PING:                              {needs: nothingMore, hot: handlePing},
+		pulsarpb.BaseCommand_PONG:                              {needs: nothingMore, hot: handlePong},
+		pulsarpb.BaseCommand_PARTITIONED_METADATA:              {needs: authz.Lookup, handle: handlePartitionedMetadata},
+		pulsarpb.BaseCommand_LOOKUP:                            {needs: authz.Lookup, handle: handleLookup},
+		pulsarpb.BaseCommand_GET_TOPICS_OF_NAMESPACE:           {needs: authz.Lookup, handle: handleGetTopics},
+		pulsarpb.BaseCommand_PRODUCER:                          {needs: authz.Produce, handle: handleProducer},
+		pulsarpb.BaseCommand_SEND:                              {needs: nothingMore, hot: handleSend},
+		pulsarpb.BaseCommand_CLOSE_PRODUCER:                    {needs: nothingMore, handle: handleCloseProducer},
+		pulsarpb.BaseCommand_SUBSCRIBE:                         {needs: authz.Consume, handle: handleSubscribe},
+		pulsarpb.BaseCommand_FLOW:                              {needs: nothingMore, hot: handleFlow},
+		pulsarpb.BaseCommand_ACK:                               {needs: nothingMore, hot: handleAck},
+		pulsarpb.BaseCommand_REDELIVER_UNACKNOWLEDGED_MESSAGES: {needs: nothingMore, handle: handleRedeliver},
+		pulsarpb.BaseCommand_GET_LAST_MESSAGE_ID:               {needs: nothingMore, handle: handleGetLastMessageID},
+		pulsarpb.BaseCommand_SEEK:                              {needs: nothingMore, handle: handleSeek},
+		pulsarpb.BaseCommand_UNSUBSCRIBE:                       {needs: nothingMore, handle: handleUnsubscribe},
+		pulsarpb.BaseCommand_CLOSE_CONSUMER:                    {needs: nothingMore, handle: handleCloseConsumer},
+		pulsarpb.BaseCommand_CONSUMER_STATS:                    {needs: nothingMore, handle: handleConsumerStats},
+		pulsarpb.BaseCommand_GET_SCHEMA:                        {needs: authz.Lookup, handle: handleGetSchema},
+		pulsarpb.BaseCommand_GET_OR_CREATE_SCHEMA:              {needs: authz.Produce, handle: handleGetOrCreateSchema},
+		pulsarpb.BaseCommand_WATCH_TOPIC_LIST:                  {needs: authz.Lookup, handle: handleWatchTopicList},
+		pulsarpb.BaseCommand_WATCH_TOPIC_LIST_CLOSE:            {needs: nothingMore, handle: handleWatchTopicListClose},
 
-		pulsarpb.BaseCommand_AUTH_RESPONSE:             {handle: handleAuthResponse},
-		pulsarpb.BaseCommand_NEW_TXN:                   {handle: handleNewTxn},
+		pulsarpb.BaseCommand_AUTH_RESPONSE:             {needs: nothingMore, handle: handleAuthResponse},
+		pulsarpb.BaseCommand_NEW_TXN:                   {needs: nothingMore, handle: handleNewTxn},
 		pulsarpb.BaseCommand_ADD_PARTITION_TO_TXN:      unsupported,
 		pulsarpb.BaseCommand_ADD_SUBSCRIPTION_TO_TXN:   unsupported,
 		pulsarpb.BaseCommand_END_TXN:                   unsupported,

@@ -36,6 +36,9 @@ type conn struct {
 	identity auth.Identity // set before connected; its roles never change
 	auth     authState
 
+	authorizing   bool  // a command waits for Directory.Authorize
+	grantsChecked int64 // Server.grantChanges at the last closeRevoked
+
 	producers map[uint64]*producer
 	consumers map[uint64]*consumer
 	watchers  map[uint64]*watcher
@@ -178,6 +181,7 @@ func (c *conn) tick(now time.Time) {
 	o := &c.server.opts
 	c.checkProbes(now)
 	c.checkExpiry(now)
+	c.closeRevoked()
 	quiet := now.Sub(c.ec.LastRead())
 	switch {
 	case !c.connected && c.unheard():
@@ -235,7 +239,7 @@ func (c *conn) frame(root *eventloop.Root, b []byte) error {
 	if f.Type >= 0 && int(f.Type) < len(c.server.commands) {
 		cmd = &c.server.commands[f.Type]
 	}
-	if cmd == nil || cmd.hot == nil && cmd.handle == nil {
+	if cmd == nil || cmd.needs == "" {
 		return c.violation("unexpected command", "command", f.Type.String())
 	}
 	if !c.connected && f.Type != pulsarpb.BaseCommand_CONNECT {
@@ -248,6 +252,10 @@ func (c *conn) frame(root *eventloop.Root, b []byte) error {
 	var base pulsarpb.BaseCommand
 	if err := f.Unmarshal(&base); err != nil {
 		return c.broken(err, b)
+	}
+	if cmd.needs != nothingMore && c.server.opts.Authorization.Enabled {
+		base.Type = f.Type.Enum() // a frame may name two types: what is judged must be what is handled
+		return c.authorize(cmd, &base)
 	}
 	return cmd.handle(c, &base)
 }

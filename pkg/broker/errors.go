@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 
+	"geminga/pkg/authz"
 	"geminga/pkg/ledger"
 	"geminga/pkg/managedledger"
 	"geminga/pkg/metadata"
@@ -64,6 +65,7 @@ type fault struct {
 // a word that ends a producer or consumer for good (text below sees to it).
 func faults() []fault {
 	return []fault{
+		{authz.ErrDenied, pulsarpb.ServerError_AuthorizationError},
 		{topic.ErrProducerBusy, pulsarpb.ServerError_ProducerBusy},
 		{topic.ErrTooManyProducers, pulsarpb.ServerError_ProducerBusy},
 		{topic.ErrProducerFenced, pulsarpb.ServerError_ProducerFenced},

@@ -24,6 +24,7 @@ const (
 	kindNotAdmitted
 	kindAuthentication
 	kindExpired
+	kindDenied
 	kinds
 )
 

@@ -15,6 +15,7 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"geminga/pkg/auth"
+	"geminga/pkg/authz"
 	"geminga/pkg/eventloop"
 	"geminga/pkg/managedledger"
 	"geminga/pkg/metadata"
@@ -94,6 +95,7 @@ type Options struct {
 	ExposeBrokerEntryMetadata              bool            // exposingBrokerEntryMetadataToClientEnabled
 
 	Authenticator *auth.Authenticator // nil: authentication is off
+	Authorization authz.Rules
 
 	Admission Admission
 	Limits    Limits

@@ -10,8 +10,8 @@ import (
 	"geminga/pkg/protocol"
 )
 
-// policyWatch follows the policies of all namespaces and topics, so that clients need no read of the metadata for them, and
-// open topics learn of a change.
+// policyWatch follows the policies of all namespaces and topics and the admins of all tenants, so that clients need no
+// read of the metadata for them, and open topics learn of a change.
 type policyWatch struct {
 	server *Server
 	mu     struct {
@@ -24,13 +24,14 @@ type policyWatch struct {
 
 type watchedPolicies struct {
 	policy.Policies
-	posted int64 // the version of the record that the open topics have been told of
+	adminRoles []string // of a tenant
+	posted     int64    // the version of the record that the open topics have been told of
 }
 
 func (w *policyWatch) init(s *Server) {
 	w.server = s
 	w.mu.byKey = map[string]watchedPolicies{}
-	w.mu.waiting = map[string]bool{metadata.NamespacesPrefix: true, metadata.TopicPoliciesPrefix: true}
+	w.mu.waiting = map[string]bool{metadata.TenantsPrefix: true, metadata.NamespacesPrefix: true, metadata.TopicPoliciesPrefix: true}
 	w.mu.news = make(chan struct{})
 }
 
@@ -57,13 +58,16 @@ func (w *policyWatch) take(prefix string, items []metadata.Item, synced bool) (v
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, item := range items {
-		p, err := policiesIn(item)
+		p, err := watchedIn(item)
 		if err != nil {
 			w.server.log.Warn("Policies are not applied", "record", item.Key, "reason", err)
 			continue
 		}
 		versions[item.Key] = item.Version
-		if w.mu.byKey[item.Key] = (watchedPolicies{Policies: p}); item.Version == 0 {
+		if !p.grantsSame(w.mu.byKey[item.Key]) {
+			w.server.grantChanges.Add(1)
+		}
+		if w.mu.byKey[item.Key] = p; item.Version == 0 {
 			delete(w.mu.byKey, item.Key)
 		}
 	}
@@ -75,7 +79,8 @@ func (w *policyWatch) posted(versions map[string]int64) {
 	defer w.mu.Unlock()
 	for key, version := range versions {
 		if p, ok := w.mu.byKey[key]; ok {
-			w.mu.byKey[key] = watchedPolicies{p.Policies, version}
+			p.posted = version
+			w.mu.byKey[key] = p
 		}
 	}
 	close(w.mu.news)

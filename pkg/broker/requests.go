@@ -21,7 +21,13 @@ func (c *conn) began() {
 
 func (c *conn) ended() {
 	c.requests--
-	c.unthrottle(throttleRequests)
+	c.resumeRequests()
+}
+
+func (c *conn) resumeRequests() {
+	if most := c.server.opts.Limits.Requests; !c.authorizing && (most <= 0 || c.requests < most) {
+		c.unthrottle(throttleRequests)
+	}
 }
 
 // askMetadata serves a request that needs the metadata and no open topic. ask may block: it runs on a goroutine of its own

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"geminga/pkg/authz"
 	"geminga/pkg/eventloop"
 	"geminga/pkg/executor"
 	"geminga/pkg/managedledger"
@@ -43,6 +44,9 @@ type Server struct {
 	watches   topicWatches
 	policies  policyWatch
 	schemas   *schema.Registry
+
+	authorization atomic.Pointer[authz.Rules] // in force
+	grantChanges  atomic.Int64                // counts changes of those rules and of stored grants
 
 	urls    atomic.Pointer[urls] // nil until the listeners are open
 	closing atomic.Bool
@@ -97,6 +101,7 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 	s.opts.Store = measuredStore{o.Store, s.metrics}
 	s.schemas = schema.NewRegistry(s.opts.Store)
 	s.schemas.Observe(s.metrics.schemaCall)
+	s.authorization.Store(&s.opts.Authorization)
 	s.rules.Store(&s.opts.Rules)
 	s.topicOptions.Store(&s.opts.Topic)
 	s.conns.most, s.conns.mostPerIP = o.Limits.Connections, o.Limits.ConnectionsPerIP
@@ -121,6 +126,7 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 	}
 	if o.Watch != nil {
 		o.Watch(s.life, metadata.OwnersPrefix, s.owners.changed)
+		s.policies.follow(metadata.TenantsPrefix)
 		s.policies.follow(metadata.NamespacesPrefix)
 		s.policies.follow(metadata.TopicPoliciesPrefix)
 		if o.Settings != nil {

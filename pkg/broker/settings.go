@@ -151,6 +151,10 @@ func (s *Server) reconfigure(o *Options) {
 	change(&now.CopyEntries, o.Cache.CopyEntries, s.SetCopyEntries)
 	change(&now.Topic, o.Topic, s.SetTopicOptions)
 	s.rules.Store(&o.Rules)
+	rules := s.opts.Authorization
+	rules.Superusers = o.Authorization.Superusers
+	s.authorization.Store(&rules)
+	s.grantChanges.Add(1)
 	s.setLimits(&o.Limits)
 	s.defaults.Store(&o.Policies)
 	s.enforceAll()

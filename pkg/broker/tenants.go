@@ -32,7 +32,7 @@ const (
 	deletedTenant = `"deleted"`
 )
 
-// TenantInfo is kept and shown. Without authorization and geo-replication it has no effect.
+// TenantInfo is the record of a tenant. AllowedClusters is only kept and shown: there is no geo-replication.
 type TenantInfo struct {
 	AdminRoles      []string `json:"adminRoles"`
 	AllowedClusters []string `json:"allowedClusters"`
@@ -140,7 +140,11 @@ func (d Directory) putTenant(ctx context.Context, name string, version int64, te
 	if err := d.CheckClusters(ctx, info.AllowedClusters); err != nil && d.server.rules.Load().DisableAutoNamespaceCreation {
 		return err
 	}
-	return d.put(ctx, metadata.TenantKey(name), version, info, conflict)
+	err := d.put(ctx, metadata.TenantKey(name), version, info, conflict)
+	if err == nil && d.Authorizes() {
+		d.server.policies.awaitChange(ctx, metadata.TenantKey(name), version)
+	}
+	return err
 }
 
 // DeleteTenant removes a tenant that has no namespaces. Its name need not be valid: earlier builds took some that are not.
