@@ -24,8 +24,7 @@ const ClusterFile = "cluster.json"
 // LockFile is locked by the process that works with the data directory.
 const LockFile = "lock"
 
-// ClusterFormat is the version of the file and of all that is in the directory: 2 since the metadata's log has checksums and
-// snapshots have layers. Nothing converts directories of version 1: there was no release with it.
+// ClusterFormat is the version of the whole data directory. No release wrote version 1, so nothing converts it.
 const ClusterFormat = 2
 
 // Member names a bookie of the metadata group.
@@ -39,7 +38,7 @@ type Cluster struct {
 	Format    int      `json:"format"`
 	ClusterID string   `json:"clusterId"`
 	BookieID  string   `json:"bookieId"`
-	Instance  string   `json:"instance"` // drawn by Init: tells a wiped or swapped disk from the one that was registered
+	Instance  string   `json:"instance"` // random, set by Init: detects a wiped or swapped disk
 	Metadata  []Member `json:"metadata"`
 }
 
@@ -117,7 +116,7 @@ func ReadCluster(fs vfs.FS, dir string) (*Cluster, error) {
 	return c, nil
 }
 
-// ReadIDs says which bookie, of which cluster, a directory made by Init belongs to.
+// ReadIDs returns the bookie and the cluster that a data directory belongs to.
 func ReadIDs(fs vfs.FS, dir string) (bookieID, clusterID string, err error) {
 	c, err := ReadCluster(fs, dir)
 	if err != nil {
@@ -126,7 +125,6 @@ func ReadIDs(fs vfs.FS, dir string) (bookieID, clusterID string, err error) {
 	return c.BookieID, c.ClusterID, nil
 }
 
-// notInitialized says what to do about a data directory without cluster.json.
 func notInitialized(dir string) error {
 	return fmt.Errorf("%w: %s has no %s; run \"bookied init\" once. If a bookie lost that file, it comes back under a new id, "+
 		"with an empty directory", fault.ErrNotInitialized, dir, ClusterFile)
@@ -142,7 +140,7 @@ func (id Identity) Pairs() grpcmeta.MD {
 	return grpcmeta.Pairs(bookiepb.ClusterHeader, id.ClusterID, fromKey, id.BookieID, instanceKey, id.Instance)
 }
 
-// Hello is what it says on a lane.
+// Hello returns the identity as the greeting of a lane.
 func (id Identity) Hello() *bookiepb.RaftHello {
 	return &bookiepb.RaftHello{ClusterId: id.ClusterID, BookieId: id.BookieID, Instance: id.Instance}
 }
@@ -152,7 +150,7 @@ func IdentityOf(h *bookiepb.RaftHello) Identity {
 	return Identity{ClusterID: h.GetClusterId(), BookieID: h.GetBookieId(), Instance: h.GetInstance()}
 }
 
-// IdentityIn is what the metadata of a stream says.
+// IdentityIn returns the identity in gRPC headers.
 func IdentityIn(md grpcmeta.MD) Identity {
 	get := func(key string) string {
 		if v := md.Get(key); len(v) == 1 {
@@ -163,33 +161,32 @@ func IdentityIn(md grpcmeta.MD) Identity {
 	return Identity{ClusterID: get(bookiepb.ClusterHeader), BookieID: get(fromKey), Instance: get(instanceKey)}
 }
 
-// Keys of the stream metadata by which bookies recognize one another.
+// The gRPC headers that identify a bookie.
 const (
 	fromKey     = "geminga-bookie"
 	instanceKey = "geminga-instance"
 )
 
-// MembershipFile in the data directory says what this bookie is in the metadata group. It is not there until that changes for
-// the first time: before, cluster.json tells.
+// MembershipFile holds the bookie's role in the metadata group. Until that first changes, ClusterFile implies it.
 const MembershipFile = "seat.json"
 
-// MemberState is what a bookie is in the metadata group.
+// MemberState is a bookie's role in the metadata group.
 type MemberState string
 
 // The states, as they are stored.
 const (
-	MemberJoining MemberState = "joining" // it has a replica that abstains from elections, which may be empty
-	MemberActive  MemberState = "held"    // it has a replica that others count on
-	MemberLeft    MemberState = "left"    // it has none, and what is left of one may go
+	MemberJoining MemberState = "joining" // its replica may be empty, and abstains from elections
+	MemberActive  MemberState = "held"    // a full member
+	MemberLeft    MemberState = "left"    // no member; leftover files may be deleted
 )
 
 // Membership is the content of MembershipFile.
 type Membership struct {
 	State   MemberState `json:"state"`
-	Version int64       `json:"version"` // of the group's record that made it so
+	Version int64       `json:"version"` // of the group record that caused the state
 }
 
-// ReadMembership returns what the directory of a bookie says it is. A state is made up for a bookie that never changed it.
+// ReadMembership reads MembershipFile, or derives the state from c if there is none.
 func ReadMembership(fs vfs.FS, dir string, c *Cluster) (s Membership, err error) {
 	b, err := ReadFile(fs, filepath.Join(dir, MembershipFile))
 	switch {

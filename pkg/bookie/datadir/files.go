@@ -10,7 +10,6 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// maxSmallFile bounds what ReadFile takes into memory.
 const maxSmallFile = 16 << 20
 
 // ReadFile reads a small file.

@@ -23,7 +23,7 @@ import (
 //	journalFile             any other start            refused                     refused
 const journalFile = "journal.begun"
 
-// OpenJournal opens the journal, and a new one only once in the life of a data directory.
+// OpenJournal opens the journal. It creates one only at the first start of a data directory.
 func OpenJournal(o *settings.Options) (*journal.Journal, error) {
 	mark, begun, err := ReadMark(o.FS, o.DataDir)
 	if err != nil {
@@ -49,13 +49,13 @@ func OpenJournal(o *settings.Options) (*journal.Journal, error) {
 	if id, _, err = journal.Exists(o.FS, o.Journal.Dir); err == nil {
 		err = WriteFile(o.FS, filepath.Join(o.DataDir, journalFile), journalMark(id).encode())
 	}
-	if begun { // it only says less than it could
+	if begun { // the file exists, and only its id could not be restored
 		return j, nil
 	}
 	return j, err
 }
 
-// journalMark is the id in journalFile; 0: it has none that can be read.
+// journalMark is the journal id in journalFile; 0 if unknown.
 type journalMark uint64
 
 // ReadMark reads journalFile, if it exists. A damaged one reads as 0 and is written again.
@@ -76,13 +76,12 @@ func ReadMark(fs vfs.FS, dir string) (m journalMark, there bool, err error) {
 	return m, true, nil
 }
 
-// encode adds a checksum.
 func (m journalMark) encode() []byte {
 	b := binary.BigEndian.AppendUint64(nil, uint64(m))
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// Belongs refuses the journal of another data directory. An id that is not known is no reason to.
+// Belongs returns an error for the journal of another data directory. Unknown ids pass.
 func (m journalMark) Belongs(id uint64) error {
 	if m == 0 || id == 0 || m == journalMark(id) {
 		return nil

@@ -11,44 +11,40 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// ReserveFile in the data directory holds space.
+// ReserveFile is the name of the Reserve in the data directory.
 const ReserveFile = "reserve"
 
-// Reserve is a file that takes up space, so that there is some to be had when a disk is full. The ledgers stop taking
-// entries long before that (MinFreeSpace), but others may fill the disk. The log of the metadata group, in bbolt, has no space
-// of its own to write to, and a journal that is opened begins a new segment. It is given up when bbolt meets a full disk, or
-// when a bookie starts on one, and taken again when there is room. It helps what is on the disk of the data directory.
+// Reserve is a ballast file on the disk of the data directory, for when other programs fill that disk. It is released when
+// a start or an essential Raft write finds no space, and taken again once it fits beside MinFreeSpace.
 //
-//	held ──a start, or what raft cannot go on without, met a full disk──▶ given up ──room for it and MinFreeSpace──▶ held
-//
-// While it is given up, what takes lasting space is neither back-filled nor, if its group can do without (raftnode.FullDiskFilter), stored:
-// what is left is for the next start, and for what gives space back.
+// While it is released, backfill pauses and replicas store only what their group cannot commit without them
+// (raftnode.FullDiskFilter). That leaves space for the next start and for reclaim.
 type Reserve struct {
 	fs    vfs.FS
 	dir   string
-	Size  int64  // 0: there is none
-	spare uint64 // what has to be free beside it before it is taken
+	Size  int64  // 0: disabled
+	spare uint64 // must stay free beside the reserve
 	log   *slog.Logger
 
-	Released atomic.Bool // given up, and no room for it yet
+	Released atomic.Bool // released and not yet taken again
 
 	mu   sync.Mutex
 	Held bool
 }
 
-// OpenReserve finds the reserve of an earlier run or takes one. A disk that is full right now gets it back at once.
+// OpenReserve finds or creates the reserve. If the disk is full, it releases it at once.
 func OpenReserve(o *settings.Options, log *slog.Logger) *Reserve {
 	r := &Reserve{fs: o.FS, dir: o.DataDir, Size: max(0, o.Reserve), spare: o.MinFreeSpace, log: log}
 	r.Held = r.whole()
 	if free, err := r.fs.FreeSpace(r.dir); err == nil && free < uint64(r.Size) {
 		r.Release()
 	}
-	r.Released.Store(!r.Held && r.Size > 0) // given up by an earlier run, if not now, and used perhaps
+	r.Released.Store(!r.Held && r.Size > 0) // an earlier run may have released it
 	r.Take()
 	return r
 }
 
-// whole reports whether an earlier run left a reserve of the full size. It removes one that is too small or no longer wanted.
+// whole reports whether a reserve of the full size exists. It removes one that is too small or disabled.
 func (r *Reserve) whole() bool {
 	f, err := r.fs.Open(r.path())
 	if err != nil {
@@ -67,8 +63,8 @@ func (r *Reserve) whole() bool {
 
 func (r *Reserve) path() string { return filepath.Join(r.dir, ReserveFile) }
 
-// Release gives the space up. It returns whether there was any. Where so much is free that it would be taken again at once, it is
-// another disk that is full: the journal and the metadata may have their own.
+// Release deletes the reserve and reports whether that freed space. It does nothing if this disk has room: the journal and
+// the metadata may be on others.
 func (r *Reserve) Release() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -100,7 +96,7 @@ func (r *Reserve) Take() {
 		return
 	}
 	err = r.make()
-	r.Released.Store(errors.Is(err, vfs.ErrNoSpace)) // somebody was faster
+	r.Released.Store(errors.Is(err, vfs.ErrNoSpace)) // the disk filled up meanwhile
 	if err != nil {
 		r.log.Warn("cannot reserve space", "file", r.path(), "error", err)
 		return
@@ -108,7 +104,7 @@ func (r *Reserve) Take() {
 	r.Held = true
 }
 
-// Missing is what the reserve takes when there is room again: others are not to have that first.
+// Missing returns the bytes needed to take the reserve again.
 func (r *Reserve) Missing() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -133,10 +129,10 @@ func (r *Reserve) make() error {
 	return nil
 }
 
-// leastSpace is what proposals of the metadata leave over of a reserve: it is for what raft itself has to write.
+// leastSpace is the part of a released reserve that metadata commits leave for raft's own writes.
 const leastSpace = 4 << 20
 
-// Exhausted reports whether the reserve is given up and nearly used up.
+// Exhausted reports whether the reserve is released and its space nearly used up.
 func (r *Reserve) Exhausted() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -147,10 +143,10 @@ func (r *Reserve) Exhausted() bool {
 	return err == nil && free < uint64(min(leastSpace, r.Size/4))
 }
 
-// ReadOnly reports whether the groups that this bookie leads take entries.
+// ReadOnly holds the reasons why a bookie refuses new entries.
 type ReadOnly struct {
-	DiskFull   atomic.Bool // the disk is nearly full
-	ByOperator atomic.Bool // an operator wants it so
+	DiskFull   atomic.Bool
+	ByOperator atomic.Bool
 }
 
 // Refuses reports whether either reason holds.

@@ -11,10 +11,8 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// CodeOf maps the sentinels of a command's outcome to the code on the wire.
-//
-// Order matters for an error that wraps two of them: a command with a wrong checksum is malformed and unreadable, and
-// what the sender has to know is that it is refused for good.
+// CodeOf maps an error to its code on the wire. Order matters: a command with a wrong checksum is both malformed and
+// unreadable, and its sender must see the permanent refusal.
 func CodeOf(err error) bookiepb.Code {
 	switch {
 	case err == nil:
@@ -33,7 +31,7 @@ func CodeOf(err error) bookiepb.Code {
 	return codeOfService(err)
 }
 
-// codeOfService maps the outcomes that the shell produces, not the machine.
+// codeOfService maps the errors that do not come from the ledger machine.
 func codeOfService(err error) bookiepb.Code {
 	switch {
 	case errors.Is(err, ledger.ErrBadCommand), errors.Is(err, metadata.ErrBadTxn), errors.Is(err, metadata.ErrTooLarge):
@@ -58,13 +56,12 @@ func codeOfService(err error) bookiepb.Code {
 	return bookiepb.Code_UNKNOWN
 }
 
-// Failure makes a wire result of an error that concerns no ledger's state. Last is set to "empty" so that nobody
-// takes a zero for an entry.
+// Failure is the result for an error that carries no ledger state. Last is NoEntry, since 0 is a valid entry.
 func Failure(err error, leader string) *bookiepb.Result {
 	return &bookiepb.Result{Code: CodeOf(err), Last: int64(ledger.NoEntry), Leader: leader, Message: err.Error()}
 }
 
-// Terminal reports that a stream cannot go on after this code.
+// Terminal reports whether a code ends an append stream.
 func Terminal(c bookiepb.Code) bool {
 	return c == bookiepb.Code_NOT_LEADER || c == bookiepb.Code_NO_GROUP || c == bookiepb.Code_BAD_REQUEST
 }
@@ -72,7 +69,7 @@ func Terminal(c bookiepb.Code) bool {
 // OKResult is the result of a successful call that concerns no ledger.
 func OKResult() *bookiepb.Result { return &bookiepb.Result{Last: int64(ledger.NoEntry)} }
 
-// Outcome translates raft's error: a proposal is refused only if it surely was not proposed, and otherwise unknown.
+// Outcome translates raft's error. The outcome is unknown unless raft certainly did not replicate the proposal.
 func Outcome(err error) error {
 	switch {
 	case err == nil:
@@ -81,8 +78,8 @@ func Outcome(err error) error {
 		return ledger.ErrNotLeader
 	case errors.Is(err, raft.ErrEnqueueTimeout):
 		return ledger.ErrOverloaded
-	case errors.Is(err, ledger.ErrReadOnly), // declined
-		errors.Is(err, journal.ErrNoSpace): // a leader stores first, and sends what it has stored: it has done neither
+	case errors.Is(err, ledger.ErrReadOnly), // refused by the proposer
+		errors.Is(err, journal.ErrNoSpace): // a leader sends only what it has stored
 		return ledger.ErrReadOnly
 	}
 	return ledger.ErrUnknown

@@ -5,11 +5,8 @@ import (
 	"sync"
 )
 
-// Health reports whether a replica may still speak. Once it has failed it stays failed: its store takes no writes, its
-// machine applies nothing, and no answer or request of it leaves the process any more.
-//
-// The last point is what makes it safe that the store of a failed replica lies to raft, which panics when it cannot
-// persist its term and when it cannot read an entry that it applies:
+// Health records a replica's first failure. From then on the replica writes, applies and sends nothing. Its store can
+// therefore hide errors on which raft would panic:
 //
 //	raft's main loop                      transport
 //	SetUint64(term) fails
@@ -21,7 +18,7 @@ type Health struct {
 	mu     sync.Mutex
 	cause  error
 	Failed chan struct{}
-	onFail func(error) // called once, on a goroutine that must not block
+	onFail func(error) // called once; must not block
 }
 
 // NewHealth returns a Health that calls onFail, if not nil, with the first cause.
@@ -29,7 +26,7 @@ func NewHealth(onFail func(error)) *Health {
 	return &Health{Failed: make(chan struct{}), onFail: onFail}
 }
 
-// Fail records the first cause. A replica that is being closed has only stopped: nobody has to hear of it.
+// Fail records the first cause. ErrStopped is a normal shutdown and does not call onFail.
 func (h *Health) Fail(cause error) {
 	h.mu.Lock()
 	first := h.cause == nil
@@ -43,7 +40,7 @@ func (h *Health) Fail(cause error) {
 	}
 }
 
-// OK is the cheap question.
+// OK reports whether the replica has not failed. It takes no lock.
 func (h *Health) OK() bool {
 	select {
 	case <-h.Failed:

@@ -59,7 +59,7 @@ func isAny(err error, targets ...error) bool {
 	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
 
-// AsUnavailable makes that of an error of reading, unless it says what is there: damage, or nothing.
+// AsUnavailable wraps a transient read error in ErrLogUnavailable. It returns nil for "damaged" and "not found".
 func AsUnavailable(err error) error {
 	if err == nil || JudgeFinal(err) == Rebuild || isAny(err, journal.ErrNotFound, raft.ErrLogNotFound) {
 		return nil
@@ -67,20 +67,18 @@ func AsUnavailable(err error) error {
 	return fmt.Errorf("%w: %w", ErrLogUnavailable, err)
 }
 
-// IsLost reports whether a record is damaged, or not here: its replica would fetch it from others.
+// IsLost reports whether a record is damaged or missing, and so must be fetched from a peer.
 func IsLost(err error) bool {
 	return isAny(err, journal.ErrCorrupt, journal.ErrNotFound)
 }
 
-// BoltBusy reports whether the files of a replica of the metadata group are not to blame for an error: the disk is full, the process has too
-// many files open, or another one has not let go of them yet.
+// BoltBusy reports whether an error of bbolt is transient: a full disk, too many open files, or a locked file.
 func BoltBusy(err error) bool {
 	return isAny(err, syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE, syscall.ENFILE, bolterrors.ErrTimeout)
 }
 
-// BoltNoSpace reports whether a write was refused because the disk, or a quota, is full. bbolt has then changed nothing: it writes what is
-// new to pages that nothing refers to yet. A sync that fails is another matter, whatever its reason: what it leaves behind
-// is not known.
+// BoltNoSpace reports whether a write met a full disk or quota. bbolt copies on write, so its file is intact. That does not
+// hold for a failed sync.
 func BoltNoSpace(err error) bool {
 	var path *fs.PathError
 	return errors.As(err, &path) && path.Op == "write" && (errors.Is(path.Err, syscall.ENOSPC) || errors.Is(path.Err, syscall.EDQUOT))

@@ -9,10 +9,9 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// The quarantine is kept in the stable store, so that a restart does not serve entries that were about to be replaced.
-//
-//	state is not the majority's ── differsKey ──▶ replaced by the leader's ── quarantineKey: all ──▶ each ledger summed ──▶ nothing
-//	sum of a ledger is wrong ──────────────────────────────────────────────── quarantineKey: it ──▶ fetched, summed ─────▶ nothing
+// These marks are in the stable store, so that a restart does not serve suspect data. differsKey is set from when a replica
+// finds that it has diverged until it has the leader's state. quarantineKey lists the ledgers whose running checksums have
+// yet to be verified.
 const (
 	differsKey    = "geminga.differs"
 	quarantineKey = "geminga.doubt"
@@ -53,7 +52,7 @@ func ReadQuarantined(jg *journal.Group) (d Quarantined) {
 	return d
 }
 
-// MarkWrongState says that the state here is not to be used any more, or, once it is replaced, that it is.
+// MarkWrongState sets or clears the durable mark of a diverged replica.
 func MarkWrongState(jg *journal.Group, yes bool) error {
 	if HasWrongState(jg) == yes {
 		return nil
@@ -68,7 +67,7 @@ func MarkWrongState(jg *journal.Group, yes bool) error {
 // HasWrongState reports whether MarkWrongState is in force.
 func HasWrongState(jg *journal.Group) bool { return marked(jg, differsKey) }
 
-// marked reports whether a group's stable value is set. One that cannot be read is not: the group is damaged then, and begins again.
+// marked reports whether a stable value is set. An unreadable one counts as unset: that replica is rebuilt anyway.
 func marked(jg *journal.Group, key string) bool {
 	b, err := jg.GetStable([]byte(key))
 	return err == nil && len(b) > 0

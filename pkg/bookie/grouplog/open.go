@@ -15,25 +15,20 @@ import (
 	"geminga/pkg/metadata"
 )
 
-// BootstrapKey is set in a group's stable store once its first configuration is written. It is never written again: a
-// group that has the key and no log has lost its log, and a fresh start would elect a leader that knows nothing.
+// BootstrapKey marks a replica that has had a log. If that log is gone, bootstrapping again could elect an empty leader.
 const BootstrapKey = "geminga.bootstrapped"
 
-// JoinIndexKey in a group's stable store is what the group had committed when this replica came to it with nothing.
+// JoinIndexKey holds the group's commit index at the time that this replica joined, empty.
 const JoinIndexKey = "geminga.goal"
 
-// Bootstrap writes the first entry of a group's log, once in its life. All founders write the same entry, so it does
-// not matter who is first. A replica that is not among them, or has left the group since, gets the log from the leader:
-// founders that begin a second time could elect a leader that knows nothing.
-//
-// A crash in between leaves the entry without the key, or the key not yet durable: both steps are done again, and both
-// write what is there already.
+// Bootstrap writes a founder's first log entry, once; all founders write the same. Other replicas, returning founders
+// included, pass no founders and get the log from the leader. It can be repeated after a crash.
 func Bootstrap(s Store, founders []string) error {
 	done, err := s.Get([]byte(BootstrapKey))
 	if err != nil {
 		return err
 	}
-	last, _ := s.LastIndex() // is never an error
+	last, _ := s.LastIndex() // never fails
 	if len(done) > 0 {
 		if _, ok := s.snapshots.Newest(); last == 0 && !ok {
 			return s.snapshots.Damage("its log is gone, and it has no snapshot")
@@ -58,7 +53,7 @@ func Bootstrap(s Store, founders []string) error {
 	return s.Set([]byte(BootstrapKey), []byte{1})
 }
 
-// takeOver is bootstrap for a replica that gets its log from the leader: as soon as it has some, there is something to lose.
+// takeOver sets BootstrapKey for a replica that is no founder, once it has data to lose.
 func takeOver(s Store, last uint64) error {
 	if _, ok := s.snapshots.Newest(); last == 0 && !ok {
 		return nil
@@ -81,7 +76,7 @@ func CompactHoles(jg *journal.Group, snaps *groupstate.SnapshotStore) error {
 	if !errors.As(damage, &first) || first.Index == 0 || first.Index > newest.Index {
 		return damage
 	}
-	// What an installed snapshot contradicts is to be cleared, not kept.
+	// A log that contradicts an installed snapshot must be cleared instead.
 	if same, err := Covers(jg, snaps); err != nil {
 		return err
 	} else if !same {
@@ -93,23 +88,16 @@ func CompactHoles(jg *journal.Group, snaps *groupstate.SnapshotStore) error {
 	return jg.Damaged()
 }
 
-// Covers reports whether the newest snapshot is known to be of the log that there is up to its end: one that was installed may not be. The error
-// is fault.ErrLogUnavailable.
+// Covers reports whether the log is known to match the newest snapshot. The error is fault.ErrLogUnavailable.
 func Covers(jg *journal.Group, snaps *groupstate.SnapshotStore) (bool, error) {
 	newest, _ := snaps.Newest()
 	at, err := jg.ReadHeld(newest.Index)
 	return err == nil && at.Term == newest.Term || fault.IsLost(err) && snaps.Own(), fault.AsUnavailable(err)
 }
 
-// fitToSnapshots makes the log of a ledger group fit its snapshots, before raft reads either. It returns fault.ErrDamaged when they
-// cannot fit: then only a fresh snapshot of the leader helps.
-//
-//	snapshot        S                      S                    S                      S
-//	log      first ──┼── last     ── last  ┊           ── other ┼── last               ┊  first ──
-//	         fits                 removed: it was      removed: it was                 damaged
-//	                              installed            installed, see raftnode.HealLog
-//
-// What was committed for certain, because the log agrees with an older snapshot there, stays kept in the journal.
+// fitToSnapshots reconciles the log with the newest snapshot before raft reads them. It clears a log that ends before the
+// snapshot or contradicts it (see raftnode.HealLog), keeping the records known to be committed. A gap between the snapshot
+// and the start of the log is fault.ErrDamaged.
 func fitToSnapshots(store Store, snaps *groupstate.SnapshotStore) error {
 	first, last := store.Group.FirstIndex(), store.Group.LastIndex()
 	newest, ok := snaps.Newest()
@@ -139,7 +127,7 @@ func HasData(jg *journal.Group) bool {
 	if jg.LastIndex() != 0 || jg.Damaged() != nil {
 		return true
 	}
-	held := false // it may be that only what outlived the log is left
+	held := false // compacted records may remain
 	jg.Held(func(journal.Held) bool {
 		held = true
 		return false
@@ -148,11 +136,11 @@ func HasData(jg *journal.Group) bool {
 	return held || err == nil
 }
 
-// SalvagedKey says that a loss was accepted, and that the group's record was not looked at since.
+// SalvagedKey is set by an offline salvage and cleared by CheckSalvaged.
 const SalvagedKey = "geminga.salvaged"
 
-// CheckSalvaged disowns what was salvaged of a group that has other replicas after all: what told of them is lost, perhaps, and they have gone
-// on without this one. Those that the group is to get yet may have nothing, and do not count.
+// CheckSalvaged marks a salvaged replica as diverged if the record shows other replicas after all, which may have moved on.
+// Those still joining do not count.
 func CheckSalvaged(jg *journal.Group, info *metadata.GroupInfo, self string) error {
 	if !marked(jg, SalvagedKey) {
 		return nil

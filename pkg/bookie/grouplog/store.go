@@ -17,11 +17,8 @@ import (
 	"geminga/pkg/journal"
 )
 
-// Store is a group's view of the journal as raft's log and stable store. A write returns when it is durable,
-// or when the journal's deadline for writes is over: raft's main loop never hangs in it for ever.
-//
-// A record that leaves the log at its front stays in the journal as a kept one, because the ledgers are made of it: see
-// reclaim. Committed says up to where the log is known to be committed.
+// Store is a group's Raft log and stable store in the journal. A write returns when it is durable or the journal's deadline
+// has passed. Compacted records stay in the journal as kept records, since they hold the ledgers' entries.
 type Store struct {
 	Group     *journal.Group
 	recent    *recent
@@ -44,7 +41,7 @@ func (s Store) FirstIndex() (uint64, error) { return s.Group.FirstIndex(), nil }
 // LastIndex implements raft.LogStore.
 func (s Store) LastIndex() (uint64, error) { return s.Group.LastIndex(), nil }
 
-// GetLog implements raft.LogStore. What is not there is raft.ErrLogNotFound itself, because raft compares with ==.
+// GetLog implements raft.LogStore. It returns raft.ErrLogNotFound unwrapped, because raft compares with ==.
 func (s Store) GetLog(index uint64, log *raft.Log) error {
 	if s.recent.get(index, log) {
 		return nil
@@ -82,8 +79,8 @@ func (s Store) Body(r runindex.Run) ([]byte, error) {
 	return s.Group.ReadPiece(r.Index, r.Piece(), nil)
 }
 
-// RecordReader reads the entries of run after run. Any piece of a record costs reading and checking all of it, and one of a busy group has
-// a thousand runs: it is read once for those that follow each other.
+// RecordReader reads runs and caches the last record. The journal reads and checks a whole record for any piece of it, and
+// a record may hold a thousand runs.
 type RecordReader struct {
 	Store Store
 	held  journal.Kept
@@ -115,13 +112,13 @@ func (r *RecordReader) Body(at runindex.Run) ([]byte, error) {
 	return b, nil
 }
 
-// outdated reports whether what the log has under an index may be another record than the one that was committed: a snapshot was installed
-// behind its end, and it is not emptied yet, which takes until there is room when the disk is full.
+// outdated reports whether a log record may differ from the committed one: a newer snapshot was installed, and the log is
+// not cleared yet. On a full disk that can last.
 func (s Store) outdated(index uint64) bool {
 	if index <= s.committed() {
 		return false
 	}
-	newest, _ := s.snapshots.Newest() // first: a state that names the index is not seen before its snapshot
+	newest, _ := s.snapshots.Newest() // read first: the snapshot is stored before its state becomes visible
 	first, last := s.Group.FirstIndex(), s.Group.LastIndex()
 	return first != 0 && index >= first && index <= last && last < newest.Index
 }
@@ -161,18 +158,18 @@ func (s Store) ClearIfBehind(applied uint64) error {
 	return s.ClearShort(s.committed(), newest.Index)
 }
 
-// Clear empties the log and keeps the records up to committed, or up to a snapshot that the log agrees with: after a restart only
-// those are known to be committed, and this may be their last copy. It deletes nothing while the log cannot be read.
+// Clear empties the log. It keeps the records up to committed, or up to a snapshot that the log matches, since this may be
+// their last copy. It deletes nothing while the log cannot be read.
 func (s Store) Clear(committed uint64) error { return s.ClearShort(committed, math.MaxUint64) }
 
-// ClearShort is clear for a log that ends before an index; another one has been cleared already.
+// ClearShort is Clear, but does not truncate a log that has reached end.
 func (s Store) ClearShort(committed, end uint64) error {
 	agreed, err := s.snapshots.Agreed(s)
 	if err != nil {
 		return err
 	}
 	committed = min(max(committed, agreed), end-1)
-	defer s.Clearing()(false) // what the log had may have passed for what the snapshot names
+	defer s.Clearing()(false) // the dropped records may have been counted as present
 	s.recent.forget()
 	if err := s.Group.TruncateShort(committed+1, end); err != nil {
 		return err
@@ -180,7 +177,7 @@ func (s Store) ClearShort(committed, end uint64) error {
 	return s.Group.CompactPrefix(committed)
 }
 
-// Trailing is how many entries at the end of the log have no more than limit bytes.
+// Trailing returns how many entries at the end of the log fit into limit bytes.
 func (s Store) Trailing(limit int64) uint64 {
 	first, last := s.Group.FirstIndex(), s.Group.LastIndex()
 	n := uint64(0)
@@ -194,14 +191,8 @@ func (s Store) Trailing(limit int64) uint64 {
 	return n
 }
 
-// DeleteRange implements raft.LogStore.
-//
-//	log          first ├──────────────┤ last
-//	prefix   [min ·····├──── max]     ·          of what a snapshot covers; what the older one does not cover, or a replica
-//	                                             lacks that follows from a snapshot on, stays
-//	all      [min ·····├──────────────┤ max  ┊   behind which a snapshot was installed: nothing joins on to it any more
-//	suffix             ·     [min ────┤··· max]  of what was never committed, so no snapshot covers it
-//	middle             · [min ── max] ·          raft never asks for it
+// DeleteRange implements raft.LogStore. It compacts a prefix only as far as the older snapshot and lagging followers allow.
+// Raft never deletes from the middle.
 func (s Store) DeleteRange(lo, hi uint64) error {
 	first, last := s.Group.FirstIndex(), s.Group.LastIndex()
 	newest, _ := s.snapshots.Newest()
@@ -213,7 +204,7 @@ func (s Store) DeleteRange(lo, hi uint64) error {
 		return s.ClearShort(s.committed(), newest.Index)
 	case lo <= first && hi <= newest.Index:
 		hi = s.Lagging.Least(min(hi, s.snapshots.Floor()))
-		s.recent.compacted(hi) // first: nobody may get what is not there any more
+		s.recent.compacted(hi) // first, so that the cache serves no compacted entry
 		return s.Group.CompactPrefix(hi)
 	case hi >= last:
 		s.recent.forget()
@@ -268,14 +259,10 @@ func DecodeUint64(key string, v []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(v), nil
 }
 
-// recent keeps the newest entries of a group's log in memory, up to a number of bytes. Each is asked for again at once
-// after it was stored: by a leader once for each follower, by a follower when it applies it, and by readers at the tail.
-// Without it every such question would copy the entry out of the journal's memory.
+// recent caches the end of a group's log, which replication, apply and tailing readers ask for right after it is stored. It
+// shares the entries' data, which never changes.
 //
-// It holds no copies either: a proposal's bytes, and those of a received message, belong to the log once they are stored
-// and are never changed.
-//
-// INVARIANT: logs are contiguous, none is before the log's first index, and they end at its last, or there are none.
+// INVARIANT: logs is empty or a suffix of the log.
 type recent struct {
 	limit int
 
@@ -284,7 +271,6 @@ type recent struct {
 	bytes int
 }
 
-// stored takes over what was just made durable.
 func (r *recent) stored(logs []*raft.Log) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -302,7 +288,7 @@ func (r *recent) stored(logs []*raft.Log) {
 	r.dropLocked(n)
 }
 
-// dropLocked forgets the n oldest.
+// dropLocked evicts the n oldest entries.
 func (r *recent) dropLocked(n int) {
 	for i := range r.logs[:n] {
 		r.bytes -= len(r.logs[i].Data)
@@ -311,7 +297,6 @@ func (r *recent) dropLocked(n int) {
 	r.logs = r.logs[n:]
 }
 
-// get returns an entry if it is here.
 func (r *recent) get(index uint64, log *raft.Log) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -333,7 +318,6 @@ func (r *recent) compacted(to uint64) {
 	r.dropLocked(n)
 }
 
-// forget drops everything: the log was cut.
 func (r *recent) forget() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -9,17 +9,14 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// errPassed: the state as of an index cannot be had any more.
 var errPassed = errors.New("the index is passed")
 
-// stateWaiter waits for the state at an index of the log.
 type stateWaiter struct {
 	index uint64
-	got   chan *State // holds one; nil: passed
+	got   chan *State // capacity 1; nil if the index has been passed
 }
 
-// At returns a copy of the state after the commands up to an index of the log and before the next one: what any replica has
-// there. It waits until ctx ends for an index that is still to come. errPassed says that it is too late.
+// At waits until a log index is applied, and returns a copy of the state there. It returns errPassed if it is too late.
 func (f *FSM) At(ctx context.Context, index uint64) (*State, error) {
 	m := stateWaiter{index: index, got: make(chan *State, 1)}
 	f.mu.Lock()
@@ -47,7 +44,7 @@ func (f *FSM) reachedLocked(applied uint64) {
 	}
 }
 
-// beforeLocked serves those whose moment ends with the next command.
+// beforeLocked answers the waiters for indexes below next, which is about to be applied.
 func (f *FSM) beforeLocked(next uint64) {
 	if len(f.waiters) > 0 {
 		f.serveLocked(func(index uint64) bool { return index < next }, func(uint64) bool { return false })
@@ -72,15 +69,14 @@ func (f *FSM) serveLocked(now, late func(index uint64) bool) {
 	})
 }
 
-// LedgerSum is a digest of what a machine knows of one ledger.
+// LedgerSum is the digest of one ledger's state.
 type LedgerSum struct {
 	ID  ledger.ID
 	Sum uint64
 }
 
-// Sums returns the digests of all ledgers, by id, and one of all of them. They are made from the state itself, not kept
-// beside it: so what has changed without a command shows. Where the entries are is not in it: an index that is wrong finds
-// other entries than the running checksum is of, which VerifySums sees.
+// Sums returns the digest of each ledger, by id, and of the whole state. They are computed afresh, so they reveal
+// corruption in memory. They do not cover the index; mend's running checksums do.
 func (s *State) Sums() (all []LedgerSum, digest uint64) {
 	table := crc64.MakeTable(crc64.ECMA)
 	all = make([]LedgerSum, 0, s.Machine.Len())
@@ -93,7 +89,7 @@ func (s *State) Sums() (all []LedgerSum, digest uint64) {
 	return all, digest
 }
 
-// Differing names the ledgers that are not the same on two replicas. Both lists ascend.
+// Differing returns the ledgers that differ between two sorted lists.
 func Differing(a, b []LedgerSum) (out []ledger.ID) {
 	for len(a) > 0 || len(b) > 0 {
 		switch {

@@ -15,29 +15,24 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// FSM applies the log of a ledger group: the pure ledger.Machine, and the index of where entries are.
-//
-// Raft calls it on one goroutine and hands work over through a short channel, so a slow Apply stops the group's main
-// loop. It therefore does nothing but memory work. Readers share the lock only for a lookup, never for I/O.
-//
-// It is deterministic: two replicas that applied the same log have equal machines and equal indexes. After a restart
-// both come from the newest snapshot and the log behind it.
+// FSM applies a ledger group's log to the ledger.Machine and the index, deterministically. A slow Apply would block raft's
+// main loop, so it does no I/O, and neither do readers while they hold the lock.
 type FSM struct {
 	Health    *fault.Health
 	Replacing func() (done func(whole bool)) // called before a snapshot replaces the state, and done after it; must not block
-	Whole     func() bool                    // says, if not nil, whether all entries are here that the index names
-	Files     *SnapshotStore                 // where layers of the index go; nil: snapshots have all in them
+	Whole     func() bool                    // reports whether all indexed entries are stored locally; may be nil
+	Files     *SnapshotStore                 // stores the layers; nil: snapshots hold them inline
 	Applied   atomic.Uint64                  // index of the last command applied, or in the snapshot restored
 	Logged    atomic.Uint64                  // index of the last command applied from this replica's own log
 	Applies   atomic.Uint64                  // proposals applied, for the watchdog
-	Drops     atomic.Uint64                  // ledgers deleted or cut since the start
-	Bytes     atomic.Int64                   // of proposals applied that no snapshot covers
+	Drops     atomic.Uint64                  // ledgers deleted or truncated since the start
+	Bytes     atomic.Int64                   // applied since the last snapshot
 
 	mu         sync.RWMutex
 	Machine    *ledger.Machine
 	index      *runindex.Index
-	generation int           // how often a snapshot has replaced the state, or the index was made anew
-	waiters    []stateWaiter // for the state at an index
+	generation int           // counts restores and rebuilds of the index
+	waiters    []stateWaiter // see At
 }
 
 var _ raft.BatchingFSM = (*FSM)(nil)
@@ -47,7 +42,7 @@ func NewFSM(h *fault.Health) *FSM {
 	return &FSM{Health: h, Machine: ledger.NewMachine(), index: runindex.New(), Replacing: Unwatched}
 }
 
-// Unwatched is for whose replacements nobody has to know.
+// Unwatched is the default of FSM.Replacing; it does nothing.
 func Unwatched() (done func(bool)) { return func(bool) {} }
 
 // Apply implements raft.FSM.
@@ -60,7 +55,7 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	defer f.mu.Unlock()
 	for i, log := range logs {
 		if !f.Health.OK() {
-			return out // what was read for a failed replica may not be what was written
+			return out // the store of a failed replica returns placeholders
 		}
 		f.beforeLocked(log.Index)
 		if log.Type == raft.LogCommand {
@@ -80,8 +75,7 @@ func (f *FSM) applyLocked(log *raft.Log) []ledger.Result {
 	for rest := log.Data; len(rest) > 0; {
 		c, tail, err := ledger.NextCommand(rest)
 		if err != nil {
-			// Every command was checked before it was proposed. Should one be broken nevertheless, it is on all
-			// replicas, which skip the same bytes.
+			// Commands are checked before they are proposed. If one is malformed anyway, all replicas skip the same bytes.
 			return append(results, ledger.Result{Last: ledger.NoEntry, Err: ledger.ErrBadCommand})
 		}
 		res, change := f.Machine.Apply(&c)
@@ -98,22 +92,22 @@ func (f *FSM) applyLocked(log *raft.Log) []ledger.Result {
 	return results
 }
 
-// State returns what is known of a ledger.
+// State returns a ledger's state.
 func (f *FSM) State(id ledger.ID) (ledger.State, bool) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	return f.Machine.State(id)
 }
 
-// Located is what is known of a ledger and of where an entry of it is.
+// Located is the result of Find.
 type Located struct {
 	ledger.State
-	Exists bool // the ledger does
+	Exists bool // the ledger exists
 	Run    runindex.Run
 	Found  bool // the entry is in the run
 }
 
-// Find looks an entry up. Its ledger's state is right in any case; the error is that the index cannot be read.
+// Find looks an entry up. An error means that the index cannot be read; the ledger's state is valid even then.
 func (f *FSM) Find(id ledger.ID, entry ledger.EntryID) (Located, error) {
 	f.mu.RLock()
 	st, exists := f.Machine.State(id)
@@ -165,7 +159,7 @@ func (f *FSM) stateLocked() *State {
 	return s
 }
 
-// taken lets the tail go as far as a snapshot has it, unless another state has come meanwhile.
+// taken drops the part of the tail that a snapshot has flushed, unless the state was replaced meanwhile.
 func (f *FSM) taken(s *State, layers []*runindex.Layer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -180,7 +174,7 @@ func (f *FSM) Restore(r io.ReadCloser) error {
 	if err = errors.Join(err, r.Close()); err != nil {
 		return fmt.Errorf("group state: %w", err)
 	}
-	// Some read from the replica until it has ended, and its log has other entries than the snapshot names.
+	// Readers use the replica until it closes, and the snapshot's index would point into a diverged log.
 	if err := f.Health.Err(); errors.Is(err, fault.ErrLogDiverged) {
 		return err
 	}
@@ -189,7 +183,7 @@ func (f *FSM) Restore(r io.ReadCloser) error {
 	return nil
 }
 
-// readState reads a snapshot that was taken here, or all of one from elsewhere.
+// readState reads a local snapshot, or a peer's with inline layers.
 func readState(r io.Reader) (*State, error) {
 	if n, ok := underneath(r).(*namedState); ok {
 		return n.restore()
@@ -236,7 +230,7 @@ func (f *FSM) ReplaceLayers(life int, old, layers []*runindex.Layer, from int) b
 	if f.generation != life || n <= from {
 		return false
 	}
-	f.generation++ // a snapshot that is being written has the old ones
+	f.generation++ // a snapshot in progress must not bring the old layers back
 	f.index = &runindex.Index{Layers: slices.Concat(layers, now[n:]), Tail: f.index.Tail}
 	return true
 }

@@ -22,11 +22,10 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// LayerSuffix ends the names of layers, which lie beside the snapshots. One that no snapshot names is removed
-// when another snapshot is added, or at the next start.
+// LayerSuffix ends the file names of layers. Unreferenced layers are removed at the next snapshot or start.
 const LayerSuffix = ".idx"
 
-// layerNumber is the number in the name of a layer's file; 0: it is none.
+// layerNumber parses a layer's file name. It returns 0 for other files.
 func layerNumber(name string) uint64 {
 	digits, ok := strings.CutSuffix(name, LayerSuffix)
 	n, err := strconv.ParseUint(digits, 10, 64)
@@ -36,7 +35,7 @@ func layerNumber(name string) uint64 {
 	return n
 }
 
-// stateInfo is what the store knows of a snapshot beside raft's description.
+// stateInfo supplements raft.SnapshotMeta.
 type stateInfo struct {
 	Layers []string
 	bytes  int64 // of the state, without layers
@@ -51,7 +50,6 @@ func newFileAt(f vfs.File) *fileAt {
 	return at
 }
 
-// ReadAt implements io.ReaderAt.
 func (f *fileAt) ReadAt(b []byte, off int64) (int, error) {
 	n, err := f.file.ReadAt(b, off)
 	runtime.KeepAlive(f)
@@ -74,7 +72,7 @@ func (s *SnapshotStore) openLayer(h layerHead) (*runindex.Layer, error) {
 	return l, err
 }
 
-// layerIn opens the layer in a file, which it takes over.
+// layerIn opens a layer and takes ownership of its file.
 func layerIn(f vfs.File, name string) (*runindex.Layer, error) {
 	at := newFileAt(f)
 	size, err := f.Size()
@@ -97,8 +95,7 @@ func (s *SnapshotStore) VerifyLayer(name string) error {
 	return l.Verify()
 }
 
-// writeLayer makes a layer durable, and reads it back. It stays for good if a snapshot names it before referred is called.
-// A layer without runs is nil.
+// writeLayer writes, verifies and syncs a layer; an empty one is nil. The layer is safe from sweep until unpin.
 func (s *SnapshotStore) writeLayer(fill func(*runindex.LayerWriter) error) (*runindex.Layer, error) {
 	s.mu.Lock()
 	s.number++
@@ -138,7 +135,7 @@ func (s *SnapshotStore) makeLayer(name string, fill func(*runindex.LayerWriter) 
 		err = f.Sync()
 	}
 	if err == nil {
-		err = s.fs.SyncDir(s.dir) // the name has to be there before a snapshot names it
+		err = s.fs.SyncDir(s.dir) // before a snapshot refers to the file
 	}
 	return l, err
 }
@@ -150,14 +147,14 @@ func (s *SnapshotStore) unreadable(err error) {
 	}
 }
 
-// referred says that a layer is in a snapshot, or will not be.
+// referred lets sweep remove a new layer if no snapshot refers to it.
 func (s *SnapshotStore) referred(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.making = slices.DeleteFunc(s.making, func(n string) bool { return n == name })
 }
 
-// sweep removes the layers that no snapshot names.
+// sweep removes the layers that no snapshot refers to.
 func (s *SnapshotStore) sweep() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -220,7 +217,6 @@ type namedState struct {
 	layers []*runindex.Layer
 }
 
-// Close implements io.Closer.
 func (n *namedState) Close() error { return n.file.Close() }
 
 // openNamed opens the layers of a snapshot.
@@ -256,14 +252,13 @@ func (n *namedState) restore() (*State, error) {
 	return s, nil
 }
 
-// sumReader reads a checksum when all before it was read.
+// sumReader yields a hash's value as of its first Read.
 type sumReader struct {
 	sum  hash.Hash32
 	rest []byte
 	made bool
 }
 
-// Read implements io.Reader.
 func (r *sumReader) Read(b []byte) (int, error) {
 	if !r.made {
 		r.rest, r.made = r.sum.Sum(nil), true
@@ -276,7 +271,7 @@ func (r *sumReader) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// underneath returns the reader that the store opened, whatever raft has put around it.
+// underneath strips raft's wrappers from a reader.
 func underneath(r io.Reader) io.Reader {
 	for {
 		w, ok := r.(raft.ReadCloserWrapper)
@@ -287,7 +282,7 @@ func underneath(r io.Reader) io.Reader {
 	}
 }
 
-// Salvage reads a snapshot of which layers cannot be opened, with what is left of them, and says which was the first.
+// Salvage reads a snapshot with what is left of its damaged layers. from is the position of the first damaged one.
 func (s *SnapshotStore) Salvage(m *raft.SnapshotMeta) (_ *State, from int, err error) {
 	f, err := s.fs.Open(filepath.Join(s.dir, m.ID))
 	if err != nil {
@@ -329,7 +324,7 @@ func (s *SnapshotStore) Salvage(m *raft.SnapshotMeta) (_ *State, from int, err e
 	return state, from, nil
 }
 
-// salvageLayer opens a layer, or makes one of what is left of it.
+// salvageLayer opens a layer, or recovers its intact blocks.
 func (s *SnapshotStore) salvageLayer(h layerHead) (l *runindex.Layer, whole bool, err error) {
 	l, err = s.openLayer(h)
 	switch {

@@ -14,29 +14,25 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// Reindexer rebuilds an index with unreadable layers from the local journal.
+// Reindexer fills the gaps in a salvaged index by searching the local journal for append commands.
 //
-//	layers that are whole, blocks that are whole ─▶ entries that nothing names ─▶ append commands in the journal ─▶ layer
-//
-// Only the epoch that created a ledger appends to it, and each entry is written once. So any append of that epoch has the right
-// bytes, even one refused as too early. A ledger whose running checksum does not match gets nothing from the journal.
-//
-// It finds commands in records that are whole, and in pieces of records that reclaim has kept with their headers. Pieces that
-// were fetched from other replicas have none: what only those hold stays lost, unless a block names it.
+// Only the epoch that created a ledger appends to it, and it writes each entry once. So any append of that epoch has the
+// right bytes, even a refused one. The finds for a ledger are dropped if its running checksum does not match. Entries
+// fetched from peers have no command header, and cannot be found this way.
 type Reindexer struct {
 	Group *journal.Group
-	State *State // all its layers can be read: what was damaged is salvaged
+	State *State // with its damaged layers salvaged
 	From  int    // the first layer that was damaged
 	Body  func(runindex.Run) ([]byte, error)
-	// Patient: what the disk does not give back is waited for, and not given up.
+	// Patient makes Run fail, rather than report entries lost, if the disk returned a read error.
 	Patient bool
-	unread  error // not nil: there is such a record
+	unread  error // the last such error
 }
 
-// EntryRange is some entries of a ledger.
+// EntryRange is an inclusive range of a ledger's entries.
 type EntryRange struct{ First, Last ledger.EntryID }
 
-// Coverage finds the entries that ledgers have and the index does not name. It visits the runs of an index.
+// Coverage finds the entries that are missing from an index.
 type Coverage struct {
 	next map[ledger.ID]ledger.EntryID
 	Gaps map[ledger.ID][]EntryRange
@@ -64,7 +60,7 @@ func (c *Coverage) End(m *ledger.Machine) {
 	}
 }
 
-// entries counts what is not named.
+// entries counts the entries in gaps.
 func (c *Coverage) entries() (n int64) {
 	for _, gaps := range c.Gaps {
 		for _, s := range gaps {
@@ -84,7 +80,7 @@ func (s *State) coverage() (*Coverage, error) {
 	return c, err
 }
 
-// Run puts the layers of the state in order, and returns how many entries nothing names that is here.
+// Run replaces the damaged layers of State, and returns the number of entries that it could not locate.
 func (r *Reindexer) Run(ctx context.Context) (lost int64, err error) {
 	c, err := r.State.coverage()
 	if err != nil {
@@ -144,7 +140,7 @@ func (r *Reindexer) with(layers []*runindex.Layer, found map[ledger.ID][]runinde
 	return append(slices.Clone(layers[:r.From]), made), err
 }
 
-// search looks through the journal for appends of entries that nothing names.
+// search scans the journal for appends that fill the gaps.
 func (r *Reindexer) search(ctx context.Context, gaps map[ledger.ID][]EntryRange) (map[ledger.ID][]runindex.Run, error) {
 	appends := map[ledger.ID][]runindex.Run{}
 	take := func(index uint64, offset int, c *ledger.Command) {
@@ -186,13 +182,13 @@ func (r *Reindexer) search(ctx context.Context, gaps map[ledger.ID][]EntryRange)
 	return found, cmp.Or(err, ctx.Err())
 }
 
-// commandsOf visits the commands in what is held of a record, with the offset of their bodies in the proposal.
+// commandsOf visits the commands in a stored record, with the offsets of their bodies in the proposal.
 func commandsOf(k *journal.Kept, visit func(index uint64, offset int, c *ledger.Command)) {
 	if len(k.Pieces) == 0 {
 		for rest := k.Data; len(rest) > 0; {
 			c, tail, err := ledger.NextCommand(rest)
 			if err != nil {
-				return // it is an entry of raft's own
+				return // an internal entry of raft
 			}
 			visit(k.Index, len(k.Data)-len(tail)-len(c.Body), &c)
 			rest = tail
@@ -208,13 +204,13 @@ func commandsOf(k *journal.Kept, visit func(index uint64, offset int, c *ledger.
 	}
 }
 
-// CommandIn returns the append command that a piece is. False: there are entries only.
+// CommandIn parses a piece as one append command. It returns false for bare entries.
 func CommandIn(piece []byte) (ledger.Command, bool) {
 	c, rest, err := ledger.NextCommand(piece)
 	return c, err == nil && len(rest) == 0 && c.Op == ledger.OpAppend
 }
 
-// fill returns runs that have the entries of a stretch, as far as there are some.
+// fill picks runs that cover as much of the range as possible.
 func (s EntryRange) fill(appends []runindex.Run) []runindex.Run {
 	slices.SortFunc(appends, func(a, b runindex.Run) int {
 		return cmp.Or(cmp.Compare(a.First, b.First), cmp.Compare(a.Index, b.Index))
@@ -230,7 +226,7 @@ func (s EntryRange) fill(appends []runindex.Run) []runindex.Run {
 	return out
 }
 
-// wrong returns the ledgers of those found whose entries are not what their running checksum says.
+// wrong returns the ledgers in found whose running checksum does not match.
 func (r *Reindexer) wrong(found map[ledger.ID][]runindex.Run, c *Coverage) (out []ledger.ID) {
 	for id := range found {
 		st, _ := r.State.Machine.State(id)

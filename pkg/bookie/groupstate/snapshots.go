@@ -29,16 +29,15 @@ func SnapshotDir(dataDir string, id ledger.GroupID) string {
 	return filepath.Join(dataDir, SnapshotsDir, fmt.Sprint(id))
 }
 
-// SnapshotStore keeps the snapshots of one ledger group, each in a file of its own:
+// SnapshotStore keeps the snapshots of one ledger group, one file each. It is safe for concurrent use.
 //
 //	<index>-<term>-<number>.snap
 //	┌─────────────┬────────────┬─────────────────┬───────────────────┬────────────┬─────────────────────────────────┐
 //	│ magic "GSF" │ version u8 │ meta length u32 │ meta, JSON        │ crc32c u32 │ state, which ends with a crc32c │
 //	└─────────────┴────────────┴─────────────────┴───────────────────┴────────────┴─────────────────────────────────┘
 //
-// A file gets its name when all of it is durable and was read back, so what has a name and is bad was damaged later.
-// The newest two are kept, and the log from the older one on: when the newest is damaged the replica starts from the
-// other. Two may be of the same index; then they are copies. Any method may be called from any goroutine.
+// A file is verified and synced before it gets its name. The newest two are kept, with the log from the older one on, so
+// that a replica survives damage to either. Both may have the same index.
 type SnapshotStore struct {
 	fs       vfs.FS
 	dir      string
@@ -47,11 +46,11 @@ type SnapshotStore struct {
 
 	mu      sync.Mutex
 	number  uint64               // of the last file made
-	Metas   []raft.SnapshotMeta  // what can be restored, newest first; ID is the file's name
-	Damaged []raft.SnapshotMeta  // what cannot, by its name: Index, Term and ID only
-	Faults  map[string]error     // why not, by ID
-	Info    map[string]stateInfo // of what can be restored, by ID
-	making  []string             // layers that no snapshot names yet
+	Metas   []raft.SnapshotMeta  // intact snapshots, newest first; ID is the file name
+	Damaged []raft.SnapshotMeta  // only Index, Term and ID are set
+	Faults  map[string]error     // of damaged snapshots, by ID
+	Info    map[string]stateInfo // of intact snapshots, by ID
+	making  []string             // new layers, which sweep must keep
 	made    uint64               // snapshots since this was opened
 }
 
@@ -70,15 +69,14 @@ const (
 
 // fileMeta is the description of a snapshot in its file.
 type fileMeta struct {
-	Version            int    `json:"version"` // of raft's description
+	Version            int    `json:"version"` // raft.SnapshotVersion
 	Index              uint64 `json:"index"`
 	Term               uint64 `json:"term"`
 	Configuration      []byte `json:"configuration"` // in raft's encoding
 	ConfigurationIndex uint64 `json:"configurationIndex"`
 }
 
-// OpenSnapshotStore reads all snapshots of a directory, which it makes, and compares their checksums. The error is about
-// what could not be read; damage is logged and left out.
+// OpenSnapshotStore creates or opens a directory and verifies its snapshots. It logs and skips damaged ones.
 func OpenSnapshotStore(fs vfs.FS, dir string, log *slog.Logger) (*SnapshotStore, error) {
 	s := &SnapshotStore{fs: fs, dir: dir, log: log}
 	if err := fs.MkdirAll(dir); err != nil {
@@ -93,7 +91,7 @@ func ReadSnapshotStore(fs vfs.FS, dir string) (*SnapshotStore, error) {
 	return s, s.load(false)
 }
 
-// load looks through the directory. Clean: remove what was never finished.
+// load scans the directory. If clean is set, it removes unfinished files.
 func (s *SnapshotStore) load(clean bool) error {
 	names, err := s.fs.List(s.dir)
 	if err != nil {
@@ -126,13 +124,13 @@ func (s *SnapshotStore) load(clean bool) error {
 	}
 	slices.SortFunc(s.Metas, newestFirst)
 	slices.SortFunc(s.Damaged, newestFirst)
-	if clean && len(s.Damaged) == 0 { // what a damaged one names may be of use yet
+	if clean && len(s.Damaged) == 0 { // the layers of a damaged snapshot may still be salvaged
 		return s.sweep()
 	}
 	return nil
 }
 
-// Damage is the error of a replica that lacks a snapshot. It says so if the disk did not read one, which may be over.
+// Damage returns a fault.ErrDamaged, which also wraps a snapshot's read error, since that may be transient.
 func (s *SnapshotStore) Damage(what string) error {
 	for _, d := range s.Damaged {
 		if err := s.Faults[d.ID]; errors.Is(err, vfs.ErrUnreadable) {
@@ -154,7 +152,7 @@ func parseSnapshotName(name string) (m raft.SnapshotMeta, number uint64, ok bool
 	return m, number, err == nil && name == snapshotName(m.Index, m.Term, number)
 }
 
-// check completes a description from its file, compares the checksum of the state, and looks at the layers.
+// check verifies a snapshot and its layers, and completes m.
 func (s *SnapshotStore) check(m *raft.SnapshotMeta) (info stateInfo, err error) {
 	f, err := s.fs.Open(filepath.Join(s.dir, m.ID))
 	if err != nil {
@@ -164,7 +162,7 @@ func (s *SnapshotStore) check(m *raft.SnapshotMeta) (info stateInfo, err error) 
 	return s.examine(f, m)
 }
 
-// examine is check for a file that is open. Of the description, Size becomes that of what Open's reader reads.
+// examine is check for an open file. It sets m.Size to the size with inline layers.
 func (s *SnapshotStore) examine(f vfs.File, m *raft.SnapshotMeta) (stateInfo, error) {
 	state, err := readFileMeta(f, m)
 	if err != nil {
@@ -234,8 +232,8 @@ func (s *SnapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	return out, nil
 }
 
-// Open implements raft.SnapshotStore. A file that is open stays readable when it is removed. The checksum is compared once
-// more: what was damaged since the file was written would be sent with a new one.
+// Open implements raft.SnapshotStore. It verifies the file again, or damage would reach a peer under a fresh checksum. The
+// reader stays valid if the snapshot is removed.
 func (s *SnapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	m, state, r, err := s.open(id)
 	if err == nil {
@@ -255,7 +253,7 @@ func (s *SnapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	return m, r, nil
 }
 
-// open returns the state in the file, too, as it is there.
+// open also returns the state as stored, without its layers.
 func (s *SnapshotStore) open(id string) (*raft.SnapshotMeta, *io.SectionReader, io.ReadCloser, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -291,7 +289,7 @@ type snapshotReader struct {
 	io.Closer
 }
 
-// Newest returns the snapshot that a restart begins with; false: there is none.
+// Newest returns the latest intact snapshot, if any.
 func (s *SnapshotStore) Newest() (raft.SnapshotMeta, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -308,7 +306,7 @@ func (s *SnapshotStore) Own() bool {
 	return len(s.Metas) > 0 && len(s.Info[s.Metas[0].ID].Layers) > 0
 }
 
-// Cost is the size of the newest snapshot without layers of the index: what the next one costs, beside its share of those.
+// Cost is the size of the newest snapshot without its layers, which each snapshot has to write again.
 func (s *SnapshotStore) Cost() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -318,7 +316,7 @@ func (s *SnapshotStore) Cost() int64 {
 	return s.Info[s.Metas[0].ID].bytes
 }
 
-// Floor is the index up to which no log is needed, whichever of the snapshots gets damaged; 0: all of it is.
+// Floor is the index of the older snapshot, up to which the log may be compacted; 0 if there is only one.
 func (s *SnapshotStore) Floor() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -328,8 +326,8 @@ func (s *SnapshotStore) Floor() uint64 {
 	return s.Metas[SnapshotKept-1].Index
 }
 
-// Agreed is the index of the oldest snapshot if the log has the same entry there, and so the same ones before it; else 0. A damaged one
-// is the same if the snapshot was taken here. The error is fault.ErrLogUnavailable.
+// Agreed returns the index of the oldest snapshot if the log matches it there, and otherwise 0. A damaged entry matches a
+// snapshot taken locally. The error is fault.ErrLogUnavailable.
 func (s *SnapshotStore) Agreed(log raft.LogStore) (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -382,10 +380,8 @@ type snapshotSink struct {
 	size  int64
 }
 
-// ID implements raft.SnapshotSink.
 func (k *snapshotSink) ID() string { return k.meta.ID }
 
-// Write implements io.Writer.
 func (k *snapshotSink) Write(b []byte) (int, error) {
 	n, err := k.file.WriteAt(b, k.size)
 	k.size += int64(n)
@@ -404,8 +400,7 @@ func (k *snapshotSink) Cancel() error {
 	return errors.Join(err, k.store.fs.Remove(k.temporary()))
 }
 
-// Close implements raft.SnapshotSink: the snapshot is durable and was read back when it returns nil. Raft closes a sink
-// twice; the second call does nothing.
+// Close verifies the snapshot and makes it durable. Raft calls it twice; the second call does nothing.
 func (k *snapshotSink) Close() error {
 	if k.file == nil {
 		return nil
@@ -425,7 +420,7 @@ func (k *snapshotSink) Close() error {
 	return k.store.add(k)
 }
 
-// add gives a file its name, and removes the oldest.
+// add renames a finished snapshot into place and removes the old ones.
 func (s *SnapshotStore) add(k *snapshotSink) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

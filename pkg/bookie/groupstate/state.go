@@ -15,19 +15,16 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// A snapshot of a ledger group is its machine and its index. The entries are not in it: the journal keeps them.
+// A snapshot holds a group's ledger machine and index. The entries stay in the journal.
 //
 //	┌─────────────┬────────────┬─────────────┬──────────┬────────────┬──────────────────┬─────────┬─────────┬────────┬────────────┐
 //	│ magic "GBS" │ version u8 │ applied u64 │ flags u8 │ layers u32 │ machine size u64 │ layer … │ machine │ inline │ crc32c u32 │
 //	└─────────────┴────────────┴─────────────┴──────────┴────────────┴──────────────────┴─────────┴─────────┴────────┴────────────┘
 //	layer: size u64 | sum u32 | name size u8 | name
 //
-// Fixed numbers are big endian. The checksum covers all before it. A layer with a name lies in a file of its own, which no
-// later snapshot writes again; those without lie one behind the other in inline.
-//
-//	taken here                     layers have names: it costs what came since the one before, and some merging
-//	sent to another replica        all are inline, whatever they were here; installed there, they are merged into a file by the next
-//	sent, one layer, no flags      equal states have equal snapshots, byte for byte
+// Numbers are big endian, and the checksum covers everything before it. A local snapshot names its layers, which are
+// separate files, so it writes only what is new. A snapshot sent to a peer has them unnamed and inline. With one layer and
+// no flags, equal states encode to equal bytes.
 const (
 	stateMagic   = "GBS"
 	stateVersion = 2
@@ -39,7 +36,6 @@ const (
 	stateWhole = 1 << 0 // the replica had all entries: see mend.Filler
 )
 
-// stateHead is what a snapshot begins with.
 type stateHead struct {
 	applied uint64
 	flags   uint8
@@ -48,7 +44,7 @@ type stateHead struct {
 	length  int64 // of the head
 }
 
-// layerHead describes a layer. The checksum tells it from any other that has the name.
+// layerHead identifies a layer; size and sum detect a different file under its name.
 type layerHead struct {
 	size int64
 	sum  uint32
@@ -80,10 +76,9 @@ func (h *stateHead) inline() *stateHead {
 	return out
 }
 
-// isInline says that the layers are in the snapshot, and that there are some.
 func (h *stateHead) isInline() bool { return len(h.layers) > 0 && h.layers[0].name == "" }
 
-// size is what all of it takes.
+// size is the length of the encoded snapshot.
 func (h *stateHead) size() int64 {
 	n := h.length + h.machine + stateTrailer
 	for _, l := range h.layers {
@@ -98,12 +93,11 @@ func badState(what string) error { return fmt.Errorf("%w: snapshot: %s", fault.E
 
 func brokenState(cause error) error { return fmt.Errorf("%w: snapshot: %w", fault.ErrDamaged, cause) }
 
-// errStateVersion: another build wrote it. It is whole and of use to that build, so it is not fault.ErrDamaged, for which it would
-// be replaced: a bookie that has one does not start.
+// errStateVersion stops the bookie from starting. It is not fault.ErrDamaged, which would discard a snapshot that another
+// build can read.
 var errStateVersion = errors.New("snapshot of a ledger group")
 
-// readStateHead reads the head of a snapshot of so many bytes, whose checksum was compared. Errors are fault.ErrDamaged or
-// errStateVersion.
+// readStateHead parses the head of a verified snapshot. Errors are fault.ErrDamaged or errStateVersion.
 func readStateHead(r io.ReaderAt, size int64) (*stateHead, error) {
 	in := io.NewSectionReader(r, 0, size)
 	b := make([]byte, stateHeader)
@@ -156,7 +150,7 @@ func readLayerHead(in io.Reader) (l layerHead, err error) {
 	return l, nil
 }
 
-// checkState compares the checksum of a snapshot without taking it apart.
+// checkState verifies a snapshot's checksum.
 func checkState(r io.Reader, size int64) error {
 	if size < stateTrailer {
 		return fmt.Errorf("%w: snapshot of %d bytes", fault.ErrDamaged, size)
@@ -178,11 +172,11 @@ func checkState(r io.Reader, size int64) error {
 // State is what a snapshot holds.
 type State struct {
 	Applied uint64 // index of the last command applied
-	Whole   bool   // the replica has all entries that the index names
+	Whole   bool   // all indexed entries are stored locally
 	Machine *ledger.Machine
 	Index   *runindex.Index
 
-	Generation int                                      // of the fsm's state: it changes when a snapshot replaces it
+	Generation int                                      // see FSM.generation
 	files      *SnapshotStore                           // nil: snapshots are inline
 	taken      func(s *State, layers []*runindex.Layer) // called when it is durable
 }
@@ -215,8 +209,8 @@ func (s *State) Persist(sink raft.SnapshotSink) error {
 // Release implements raft.FSMSnapshot.
 func (s *State) Release() {}
 
-// flushTail puts what the tail has into a layer, with what it takes to keep layers few: each of those that stay has more runs
-// than all that are younger. So a run is written again some times, as often as the index doubles.
+// flushTail writes the tail to a new layer, merged with each older layer that is no larger than all newer ones together. A
+// run is therefore rewritten once each time the index doubles.
 func (s *State) flushTail() (layers []*runindex.Layer, made *runindex.Layer, err error) {
 	old := s.Index.Layers
 	n, keep := s.Index.RunsOf(), len(old)
@@ -224,7 +218,7 @@ func (s *State) flushTail() (layers []*runindex.Layer, made *runindex.Layer, err
 		keep--
 		n += old[keep].Runs
 	}
-	for i, l := range old[:keep] { // one that is in memory only has to be written, with all that are younger
+	for i, l := range old[:keep] { // a layer in memory must be written too, with all newer ones
 		if l.Name == "" {
 			keep = i
 			break
@@ -281,7 +275,7 @@ func (s *State) encode(to io.Writer) error {
 	return writeState(to, &h, machine, b)
 }
 
-// decodeState takes a snapshot apart that came from elsewhere: all layers are inline. Errors are those of readStateHead.
+// decodeState parses a peer's snapshot, whose layers are inline.
 func decodeState(b []byte) (*State, error) {
 	if err := checkState(bytes.NewReader(b), int64(len(b))); err != nil {
 		return nil, err
@@ -310,8 +304,8 @@ func decodeState(b []byte) (*State, error) {
 	return s, s.check()
 }
 
-// check reads the whole index: every ledger has its entries in order, each once. Some may be missing: a replica that nobody can help
-// has lost where they were, and is not to be the last that has the others (mend.lostEntries).
+// check verifies that each ledger's runs are in order and do not overlap. Gaps are allowed, so that a replica that has lost
+// some entries can still replicate the rest.
 func (s *State) check() error {
 	for _, l := range s.Index.Layers {
 		if err := l.Verify(); err != nil {
@@ -328,7 +322,7 @@ func (s *State) check() error {
 	})
 }
 
-// Each visits the runs that name proposals from low on, and maybe others: what lies wholly before is not looked at.
+// Each visits the live runs. It may skip those below log index low.
 func (s *State) Each(low uint64, visit func(ledger.ID, runindex.Run) error) error {
 	var layers []*runindex.Layer
 	for _, l := range s.Index.Layers {
@@ -339,7 +333,7 @@ func (s *State) Each(low uint64, visit func(ledger.ID, runindex.Run) error) erro
 	return s.merge(layers, visit)
 }
 
-// merge visits the runs of some layers and of the tail, and says when a layer cannot be read.
+// merge visits the runs of layers and the tail, and reports unreadable layers to the store.
 func (s *State) merge(layers []*runindex.Layer, visit func(ledger.ID, runindex.Run) error) error {
 	var sources []*runindex.Cursor
 	for _, l := range layers {
@@ -354,7 +348,7 @@ func (s *State) merge(layers []*runindex.Layer, visit func(ledger.ID, runindex.R
 	return err
 }
 
-// Last says where a ledger ends.
+// Last returns a ledger's last entry, and whether the ledger exists.
 func (s *State) Last(id ledger.ID) (ledger.EntryID, bool) {
 	st, ok := s.Machine.State(id)
 	return st.Last, ok
@@ -373,7 +367,7 @@ func (s *State) Find(id ledger.ID, entry ledger.EntryID) (runindex.Run, bool, er
 	return r.Clipped(last), ok, err
 }
 
-// Runs visits where the entries of a ledger are.
+// Runs visits a ledger's runs up to entry last.
 func (s *State) Runs(id ledger.ID, last ledger.EntryID, visit func(runindex.Run) error) error {
 	for next := ledger.EntryID(0); next <= last; {
 		r, ok, err := s.Find(id, next)

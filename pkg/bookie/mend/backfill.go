@@ -24,56 +24,43 @@ import (
 )
 
 const (
-	// fetchBatch is about how many bytes are asked for at once, if that is no more than a second's.
-	fetchBatch = 1 << 20
-	// fetchParallel is how many questions of a group are under way.
+	fetchBatch    = 1 << 20
 	fetchParallel = 4
-	// fetchRecords is how many records are asked for at once, at most.
-	fetchRecords = 4096
-	// fetchTimeout is how long the answer to one question may take.
-	fetchTimeout = 30 * time.Second
-	// fillRetry is how long to wait before what nobody had is asked for again.
-	fillRetry = 5 * time.Second
-	// fillPoll is how often it is looked whether the replica has applied its log again.
-	fillPoll = 100 * time.Millisecond
+	fetchRecords  = 4096
+	fetchTimeout  = 30 * time.Second
+	fillRetry     = 5 * time.Second
+	fillPoll      = 100 * time.Millisecond
 )
 
-// Filler makes a replica whole: it fetches from the other replicas the entries that the index names and the journal does
-// not hold, or holds damaged.
-//
-//	snapshot installed ──┐
-//	bookie started ──────┼─▶ log applied again ──▶ index − journal = lacks ──▶ fetch, check, Keep ──▶ whole
-//	damage met ──────────┘         ▲                                              │ nobody has it
-//	                               └──────────────────── after a while ───────────┘
-//
-// Fetched records are durable and missing ones are computed each time, so it resumes after a restart. A snapshot first compacts a
-// damaged record out of the log.
+// Filler is a replica's backfill: it fetches from peers the indexed entries that are missing or damaged in the journal. It
+// runs after a start, an installed snapshot or a report of damage, and retries what no peer had. Each round computes anew
+// what is missing, so it resumes after a restart.
 type Filler struct {
 	Parts
-	badIndex atomic.Bool  // the index is damaged, and that was logged
-	unread   atomic.Int32 // how often reindexing failed because the disk did not read
+	badIndex atomic.Bool  // the index needs rebuilding
+	unread   atomic.Int32 // consecutive reindexings that met a read error
 
-	wake        chan struct{} // holds one
-	Missing     atomic.Int64  // records, as of the last look
+	wake        chan struct{} // capacity 1
+	Missing     atomic.Int64  // records still to fetch
 	bytes       atomic.Int64  // of their entries
-	Complete    atomic.Bool   // all peers were asked since the last snapshot was installed, or since the start
-	Trusted     atomic.Bool   // nothing is known to be lacking: whole, or so before a restart
-	asked       atomic.Bool   // as whole, but for replicas on their way out: those may be gone for good
-	Applied     atomic.Bool   // what the log had at the start was applied, so it is known whether a snapshot has to come
+	Complete    atomic.Bool   // all peers were asked since the start or the last installed snapshot
+	Trusted     atomic.Bool   // no entry is known to be missing
+	asked       atomic.Bool   // like complete, but ignores leaving peers, which may be dead
+	Applied     atomic.Bool   // the log found at the start has been applied
 	Quarantine  quarantine
-	Lost        atomic.Pointer[loss]   // entries that no replica has that could be asked; nil: none are known
-	touched     map[ledger.ID]struct{} // ledgers of which entries were fetched, and not yet summed; belongs to Run
-	written     grouplog.Quarantined   // the quarantine as stored; belongs to Run
-	unavailable int                    // appends that nobody had when all were asked last; belongs to Run
+	Lost        atomic.Pointer[loss]   // entries that no peer has; nil if none
+	touched     map[ledger.ID]struct{} // ledgers with fetched entries, not yet verified; owned by Run
+	written     grouplog.Quarantined   // the quarantine as stored; owned by Run
+	unavailable int                    // runs that no peer had in the last round; owned by Run
 
 	mu       sync.Mutex
-	installs int                 // how often the state or the log was replaced, or began to be
+	installs int                 // see Generation
 	changing int                 // replacements under way
-	damaged  map[uint64]struct{} // indexes whose record was found damaged, though the journal may not know
-	ahead    uint64              // what others had applied when they lacked something that was asked for
+	damaged  map[uint64]struct{} // log indexes reported to Repair
+	ahead    uint64              // highest applied index of a peer that answered "missing"
 }
 
-// Replica is what a filler asks of the replica that it works for.
+// Replica is what a Filler needs of its replica.
 type Replica interface {
 	Info() *metadata.GroupInfo
 	Snapshot(ctx context.Context) error
@@ -82,7 +69,7 @@ type Replica interface {
 	Ended() bool
 }
 
-// Parts are the pieces of a replica that its filler works on.
+// Parts are the dependencies of a Filler.
 type Parts struct {
 	Replica Replica
 	ID      ledger.GroupID
@@ -98,31 +85,30 @@ type Parts struct {
 // NewFiller returns a Filler whose Run begins with a full check.
 func NewFiller(p Parts) *Filler {
 	f := &Filler{Parts: p, wake: make(chan struct{}, 1), damaged: map[uint64]struct{}{}, touched: map[ledger.ID]struct{}{}, Quarantine: quarantine{ledgers: map[ledger.ID]int{}}}
-	f.Trusted.Store(true) // what comes from the own log is here
+	f.Trusted.Store(true) // entries applied from the local log are present
 	f.Signal()
 	return f
 }
 
-// Serves reports whether there is no reason to believe that entries are lacking.
+// Serves reports whether backfill is far enough for the replica to count as ready.
 func (f *Filler) Serves() bool {
 	return f.Complete.Load() || f.asked.Load() || f.Trusted.Load() && f.Applied.Load()
 }
 
-// Generation tells one state from the next.
+// Generation changes before and after each replacement of the state or the log.
 func (f *Filler) Generation() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.installs
 }
 
-// changes reports whether the state or the log is being replaced.
 func (f *Filler) changes() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.changing > 0
 }
 
-// setComplete notes what is known of the state of a generation.
+// setComplete records a round's result, unless the state was replaced since generation.
 func (f *Filler) setComplete(generation int, whole, trusted bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -151,7 +137,7 @@ func (f *Filler) conclude(generation int, lost *string, asked bool, err error) {
 // Signal makes Run check again.
 func (f *Filler) Signal() { lifetime.Signal(f.wake) }
 
-// Repair has a damaged record fetched from others.
+// Repair schedules a damaged record to be fetched from a peer.
 func (f *Filler) Repair(index uint64) {
 	f.mu.Lock()
 	_, known := f.damaged[index]
@@ -163,11 +149,8 @@ func (f *Filler) Repair(index uint64) {
 	}
 }
 
-// Replacing is called before a snapshot replaces the state, or the log is emptied, and what it returns when that is done: nobody
-// is to see the new state and believe it whole, whatever was found out about the old one meanwhile.
-//
-// A snapshot that was taken here says itself whether nothing was lacking then: a restart need not compare everything before
-// it serves. It is compared all the same.
+// Replacing invalidates all results while a snapshot replaces the state or the log is cleared. trusted means that the
+// snapshot was taken here with nothing missing; the replica may then serve while it is checked again.
 func (f *Filler) Replacing() (done func(trusted bool)) {
 	f.replace(1, false)
 	return func(trusted bool) {
@@ -186,7 +169,7 @@ func (f *Filler) replace(changing int, trusted bool) {
 	f.Trusted.Store(trusted)
 }
 
-// Run keeps a replica whole until it stops.
+// Run backfills whenever it is signalled, until the replica stops.
 func (f *Filler) Run(ctx context.Context) {
 	ctx, cancel := f.Replica.While(ctx)
 	defer cancel()
@@ -197,7 +180,7 @@ func (f *Filler) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		for f.Node.Raft.AppliedIndex() < min(behind, f.Node.Raft.LastIndex()) { // a tail that was never committed may be cut
+		for f.Node.Raft.AppliedIndex() < min(behind, f.Node.Raft.LastIndex()) { // an uncommitted tail may be truncated
 			if lifetime.Pause(ctx, fillPoll) != nil {
 				return
 			}
@@ -207,7 +190,7 @@ func (f *Filler) Run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if err != nil || left > 0 || f.Lost.Load() != nil { // what is lost is named until its ledger is deleted
+		if err != nil || left > 0 || f.Lost.Load() != nil { // lost entries are retried until their ledger is deleted
 			f.Log.Warn("entries are missing here and could not be fetched; it is tried again", "group", f.ID, "records", left, "error", err)
 			if lifetime.Pause(ctx, fillRetry) != nil {
 				return
@@ -224,7 +207,7 @@ func (f *Filler) Backfill(ctx context.Context) (int, error) {
 	}
 	began, generation := time.Now(), f.Generation()
 	if f.changes() {
-		return 0, nil // it is asked for again when that is over
+		return 0, nil // Replacing signals when it is done
 	}
 	f.saveQuarantine()
 	defer f.saveQuarantine()
@@ -317,8 +300,8 @@ func (f *Filler) follow(ctx context.Context) error {
 	return nil
 }
 
-// outdated reports whether ledgers were deleted, or cut, while others were asked for what is lacking of them. They may have given it
-// up already, and say then that they do not have the record, though they have what others need of it: so it is asked again.
+// outdated reports whether a ledger with missing entries was deleted or truncated during the round. Peers may then have
+// answered "missing" for a record whose live parts they hold, so the round must be repeated.
 func (f *Filler) outdated(lacks []runindex.Record, unnamed *groupstate.Coverage) bool {
 	for i := range lacks {
 		if slices.ContainsFunc(lacks[i].Runs, func(n runindex.LedgerRun) bool { return f.gone(n.Ledger, n.Run.First) }) {
@@ -333,13 +316,13 @@ func (f *Filler) outdated(lacks []runindex.Record, unnamed *groupstate.Coverage)
 	return false
 }
 
-// gone reports whether an entry that there was does not exist any more.
+// gone reports whether an entry has been deleted or truncated away.
 func (f *Filler) gone(id ledger.ID, entry ledger.EntryID) bool {
 	st, there := f.FSM.State(id)
 	return !there || entry > st.Last
 }
 
-// readsAgain reports whether a record that nobody else had can be read here after all: the disk had failed for a while.
+// readsAgain reports whether a record is readable locally after all, as after a transient disk error.
 func (f *Filler) readsAgain(l runindex.Record) bool {
 	for _, n := range l.Runs {
 		b, err := f.Store.Body(n.Run)
@@ -353,7 +336,7 @@ func (f *Filler) readsAgain(l runindex.Record) bool {
 	return true
 }
 
-// touch adds up what is lacking, and notes of which ledgers it is.
+// touch marks the ledgers of missing records for verification, and returns the missing bytes.
 func (f *Filler) touch(lacks []runindex.Record) (bytes int64) {
 	for i := range lacks {
 		bytes += lacks[i].Bytes()
@@ -395,7 +378,7 @@ func (f *Filler) compactDamaged(ctx context.Context) error {
 		}
 	}
 	if len(f.others()) == 0 {
-		return nil // nobody has what would take its place
+		return nil // there is no copy to fetch
 	}
 	return f.Store.CompactTo(highest)
 }

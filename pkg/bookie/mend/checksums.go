@@ -20,7 +20,7 @@ import (
 
 // VerifySums checks the running checksums of all ledgers, at rate bytes a second, and returns how many were wrong.
 func (f *Filler) VerifySums(ctx context.Context, rate int64) (wrong int) {
-	ctx, cancel := f.Replica.While(ctx) // what a replica had that moves away is forgotten
+	ctx, cancel := f.Replica.While(ctx) // a removed replica's data is deleted
 	defer cancel()
 	state, all := f.FSM.View(), []ledger.ID(nil)
 	for id := range state.Machine.Ledgers() {
@@ -30,7 +30,7 @@ func (f *Filler) VerifySums(ctx context.Context, rate int64) (wrong int) {
 		if ctx.Err() != nil || f.Replica.Ended() || !f.Node.Health.OK() {
 			return wrong
 		}
-		generation := f.Generation() // first: it is another one before anything is gone that was whole
+		generation := f.Generation() // read first: it changes before any record is dropped
 		if !f.Complete.Load() {
 			continue
 		}
@@ -39,13 +39,13 @@ func (f *Filler) VerifySums(ctx context.Context, rate int64) (wrong int) {
 		}
 		wrong += f.VerifySome(ctx, state, ids, Verification{Generation: generation, rate: rate})
 	}
-	if f.Applied.Load() { // else the log may yet bring them
+	if f.Applied.Load() { // until then the log may still create the ledgers
 		f.Quarantine.prune(f.FSM.View().Machine)
 	}
 	return wrong
 }
 
-// batches splits ledgers into runs of neighbouring ids, whose places fit into memory together.
+// batches sorts ledgers and splits them into batches whose runs fit into memory.
 func (f *Filler) batches(state *groupstate.State, all []ledger.ID) (parts [][]ledger.ID) {
 	slices.Sort(all)
 	most, entries := ledger.EntryID(f.Opts.SumRuns), ledger.EntryID(0)
@@ -59,11 +59,11 @@ func (f *Filler) batches(state *groupstate.State, all []ledger.ID) (parts [][]le
 	return parts
 }
 
-// Verification is how ledgers are verified.
+// Verification holds the parameters of VerifySome.
 type Verification struct {
-	Generation int   // of the state and the log: when it is another one, nothing was compared
+	Generation int   // results are discarded if Filler.Generation differs
 	rate       int64 // bytes a second; 0: no bound
-	// strict: a ledger whose checksum says nothing about what is left of it is wrong, unless its entries were just fetched.
+	// strict fetches a truncated ledger once, since its running checksum cannot be verified.
 	strict bool
 }
 
@@ -75,7 +75,7 @@ func (f *Filler) VerifySome(ctx context.Context, state *groupstate.State, ids []
 		switch {
 		case ok && st.Last != ledger.NoEntry && st.Summed == st.Last:
 			sums.of[id] = &summed{}
-		case ok && st.Last != ledger.NoEntry && how.strict && f.Quarantine.mismatch(id, 1): // entries were discarded that the checksum covers
+		case ok && st.Last != ledger.NoEntry && how.strict && f.Quarantine.mismatch(id, 1): // the checksum covers truncated entries
 			if !f.repairLedger(state, id, st.Last) {
 				wrong++
 			}
@@ -95,15 +95,15 @@ func (f *Filler) VerifySome(ctx context.Context, state *groupstate.State, ids []
 	return wrong
 }
 
-// judgeSum says what follows from the entries of a ledger that are here. False: they are to be fetched.
+// judgeSum acts on a ledger's computed checksum. It returns false if the entries must be fetched.
 func (f *Filler) judgeSum(state *groupstate.State, id ledger.ID, s *summed) bool {
 	st, _ := state.Machine.State(id)
 	switch err := s.err; {
 	case errors.Is(err, journal.ErrNotFound):
-		if f.gone(id, st.Last) || f.Missing.Load() > 0 { // deleted or cut meanwhile, or not here yet
+		if f.gone(id, st.Last) || f.Missing.Load() > 0 { // deleted, truncated, or not fetched yet
 			return true
 		}
-		return f.repairLedger(state, id, st.Last) // a state that was wrong has given them up
+		return f.repairLedger(state, id, st.Last) // reclaim dropped them while the state was wrong
 	case errors.Is(err, fault.ErrDamaged):
 		f.IndexDamaged(err)
 		return true
@@ -128,7 +128,6 @@ type summing struct {
 	of     map[ledger.ID]*summed
 }
 
-// summed is what was found of a ledger.
 type summed struct {
 	sum uint64
 	err error // why there is no sum
@@ -140,13 +139,13 @@ func (s *summing) run(ctx context.Context, state *groupstate.State) {
 		last, _ := state.Last(id)
 		from := len(all)
 		err := state.Runs(id, last, func(r runindex.Run) error {
-			if len(s.of) == 1 { // perhaps a large one: its places are not gathered
+			if len(s.of) == 1 { // it may be large, so stream its runs
 				return s.add(ctx, out, r)
 			}
 			all = append(all, runindex.LedgerRun{Ledger: id, Run: r})
 			return ctx.Err()
 		})
-		if !slices.IsSortedFunc(all[from:], runindex.CompareByRecord) { // an index that was made anew may name an append that came too early
+		if !slices.IsSortedFunc(all[from:], runindex.CompareByRecord) { // a rebuilt index may point to an append that was refused as too early
 			s.addAll(ctx, all[from:])
 			all = all[:from]
 		}
@@ -161,7 +160,7 @@ func (s *summing) addAll(ctx context.Context, needs []runindex.LedgerRun) {
 		if ctx.Err() != nil {
 			return
 		}
-		_ = s.add(ctx, s.of[n.Ledger], n.Run) // is kept there
+		_ = s.add(ctx, s.of[n.Ledger], n.Run) // add records the error
 	}
 }
 
@@ -172,7 +171,7 @@ func (s *summing) add(ctx context.Context, to *summed, r runindex.Run) error {
 		return to.err
 	}
 	body, err := s.from.Body(r)
-	for errors.Is(err, vfs.ErrTooManyOpen) && lifetime.Pause(ctx, fillPoll) == nil { // that says nothing about the entries
+	for errors.Is(err, vfs.ErrTooManyOpen) && lifetime.Pause(ctx, fillPoll) == nil { // transient
 		body, err = s.from.Body(r)
 	}
 	if errors.Is(err, journal.ErrCorrupt) {

@@ -22,7 +22,7 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// fetch asks a peer for some records and hands out what it has, checked. It returns what the peer had applied when it lacked some.
+// fetch requests records from a peer and verifies them. If the peer lacks some, it returns the peer's applied index.
 func (f *Filler) fetch(ctx context.Context, peer string, want []runindex.Record, take func(*runindex.Record, journal.Kept) error) (applied uint64, err error) {
 	ls := f.Node.Transport.Links
 	req := &bookiepb.FetchRequest{Group: uint32(f.ID), ClusterId: ls.Self.ClusterID}
@@ -71,7 +71,7 @@ func (f *Filler) Serve(r *bookiepb.FetchRecord) (*bookiepb.FetchResponse, error)
 	from := grouplog.RecordReader{Store: f.Store}
 	for i, off := range r.GetOffsets() {
 		b, err := from.Body(runindex.Run{Index: r.GetIndex(), Offset: off, Length: r.GetLengths()[i]})
-		if err != nil && !fault.IsLost(err) { // no descriptor to read it with, perhaps
+		if err != nil && !fault.IsLost(err) { // too many open files, for example
 			return nil, status.Errorf(codes.Unavailable, "record %d of group %d cannot be read now: %s", r.GetIndex(), f.ID, err)
 		}
 		if err != nil {
@@ -85,7 +85,6 @@ func (f *Filler) Serve(r *bookiepb.FetchRecord) (*bookiepb.FetchResponse, error)
 	return out, nil
 }
 
-// lacking is the answer for what is not here.
 func (f *Filler) lacking() *bookiepb.FetchResponse {
 	return &bookiepb.FetchResponse{Missing: true, Applied: f.FSM.Applied.Load()}
 }
@@ -135,7 +134,7 @@ func (f *Filler) fetchAll(ctx context.Context, peer string, lacks []runindex.Rec
 	return left, errors.Join(append(errs, ctx.Err())...)
 }
 
-// question is what is asked for at once, and its bytes.
+// question returns the records of the next request, and their size.
 func (f *Filler) question(lacks []runindex.Record) ([]runindex.Record, int64) {
 	most := min(fetchBatch, f.Opts.BackfillBytesPerSecond)
 	n, size := 0, int64(0)
@@ -146,7 +145,7 @@ func (f *Filler) question(lacks []runindex.Record) ([]runindex.Record, int64) {
 	return lacks[:n], size
 }
 
-// fetchSome asks one question and keeps what comes. It returns the indexes that are here now.
+// fetchSome makes one request and stores the answer. It returns the indexes stored.
 func (f *Filler) fetchSome(ctx context.Context, peer string, want []runindex.Record) (map[uint64]struct{}, error) {
 	if f.Reserve.Released.Load() {
 		return nil, fmt.Errorf("%w: what is left is for the next start", journal.ErrNoSpace)

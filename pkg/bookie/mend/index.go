@@ -14,7 +14,7 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// ScrubIndex compares the checksums of the layers that the index has now.
+// ScrubIndex verifies the layers of the index, at rate bytes a second.
 func (f *Filler) ScrubIndex(ctx context.Context, rate int64) error {
 	var buf []byte
 	for _, l := range f.FSM.Layers() {
@@ -32,7 +32,7 @@ func (f *Filler) ScrubIndex(ctx context.Context, rate int64) error {
 	return nil
 }
 
-// IndexDamaged has an unreadable index rebuilt, from the journal or else from peers. Its readable parts stay in service.
+// IndexDamaged schedules a rebuild of the index. Its readable parts stay in service.
 func (f *Filler) IndexDamaged(err error) {
 	if !errors.Is(err, fault.ErrDamaged) {
 		f.Log.Error("the index of a group cannot be read", "group", f.ID, "error", err)
@@ -48,7 +48,6 @@ func (f *Filler) IndexDamaged(err error) {
 // the whole disk would rebuild every replica of the bookie.
 const UnreadTries = 6
 
-// reindexIfDamaged mends the index if it was found damaged; after an error it is tried again.
 func (f *Filler) reindexIfDamaged(ctx context.Context) error {
 	if !f.badIndex.Swap(false) {
 		return nil
@@ -75,7 +74,7 @@ func (f *Filler) MendIndex(ctx context.Context) error {
 		}
 		layers[i], from = whole, min(from, i)
 	}
-	if from == len(old) { // the damage is in a snapshot, or in what only a snapshot names: the next is whole
+	if from == len(old) { // the damage is only in a snapshot, so take a new one
 		return f.Replica.Snapshot(ctx)
 	}
 	state.Index = &runindex.Index{Layers: layers, Tail: state.Index.Tail}
@@ -95,7 +94,7 @@ func (f *Filler) MendIndex(ctx context.Context) error {
 		f.Node.Health.Fail(err)
 		return err
 	case !f.FSM.ReplaceLayers(state.Generation, old, state.Index.Layers, from):
-		f.badIndex.Store(true) // it has another state, or other layers, by now: again
+		f.badIndex.Store(true) // the state changed meanwhile: retry
 		f.Signal()
 		return nil
 	}

@@ -13,8 +13,8 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// Lacks computes what the index names and the journal does not hold whole, ascending by index, and what the index does not
-// name. More says that it is not all: a new replica lacks everything. In memory are a bit for each record, and what it returns.
+// Lacks returns the indexed records that are missing or damaged, in log order, and the gaps in the index. more means that
+// the list was cut to bound memory.
 func (f *Filler) Lacks() (_ []runindex.Record, more bool, _ *groupstate.Coverage, _ error) {
 	state := f.FSM.View()
 	damaged := f.DamagedRecords()
@@ -25,7 +25,7 @@ func (f *Filler) Lacks() (_ []runindex.Record, more bool, _ *groupstate.Coverage
 		}
 		return true
 	})
-	missing := lacking{most: f.Opts.FillRuns + f.unavailable} // or what nobody has would be all that is ever looked at
+	missing := lacking{most: f.Opts.FillRuns + f.unavailable} // or lost runs could fill every round
 	err := state.Each(0, func(id ledger.ID, r runindex.Run) error {
 		named.Visit(id, r)
 		delete(damaged, r.Index)
@@ -48,7 +48,7 @@ func (f *Filler) Lacks() (_ []runindex.Record, more bool, _ *groupstate.Coverage
 	return runindex.ByRecord(missing.needs), missing.below != 0, named, nil
 }
 
-// lacking gathers what is lacking of the lowest records, about most runs and less than twice as many.
+// lacking collects the missing runs of the lowest records: between most and twice as many.
 type lacking struct {
 	most  int
 	needs []runindex.LedgerRun
@@ -80,7 +80,7 @@ func runsIn(lacks []runindex.Record) (n int) {
 	return n
 }
 
-// lostNamed is how many stretches of lost entries are named one by one.
+// lostNamed is how many ranges of lost entries a message lists.
 const lostNamed = 8
 
 // lostEntries describes the entries that neither this replica nor a peer can read; nil if there are none.
@@ -121,13 +121,13 @@ func lostEntries(lacks []runindex.Record, unnamed *groupstate.Coverage) *string 
 	return &out
 }
 
-// loss is what is lost, as far as is known.
+// loss describes the entries that no replica has.
 type loss struct {
 	what  string
-	since time.Time // all others have said so
+	since time.Time // all peers have confirmed it since then
 }
 
-// now is the loss as it was found just now; nil: there is none.
+// now returns the current loss, or nil. An unchanged loss keeps its start time.
 func (l *loss) now(what *string) *loss {
 	switch {
 	case what == nil:
@@ -152,7 +152,7 @@ func (f *Filler) AwaitsLost() bool {
 	return l != nil && time.Since(l.since) < f.Opts.LostAfter
 }
 
-// Unreadable says what of a replica cannot be read, as far as it is known and nobody else can help; empty: nothing.
+// Unreadable describes the damage that no peer can repair, or returns "".
 func (f *Filler) Unreadable() string {
 	if l := f.Lost.Load(); l != nil {
 		return l.what

@@ -14,24 +14,18 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// quarantine lists the ledgers whose entries may differ from those that the group agreed on, although each entry is intact.
-// Reads refuse them until the running checksum of the ledger matches.
-//
-//	replica began again, because its state had differed ─▶ all ─▶ each ledger is summed ──▶ right: handed out again
-//	scrub, back-fill: a ledger's sum is wrong ───────────▶ it ──▶ all its entries are fetched ──▶ summed again
-//	                                                                   └─ wrong still: from the next replica;
-//	                                                                      when all were asked it stays so until the next scrub
-//
-// It is written down: see grouplog.Quarantined.
+// quarantine lists the ledgers whose entries are intact but may differ from the committed ones: one whose running checksum
+// did not match, or all after a diverged replica was rebuilt. Reads refuse them until the checksum matches. Each mismatch
+// fetches the ledger from the next peer; after the last peer it waits for the next scrub.
 type quarantine struct {
-	all   atomic.Bool  // the state was replaced, and not all entries were compared with it since
-	count atomic.Int64 // of ledgers
+	all   atomic.Bool  // all ledgers are quarantined
+	count atomic.Int64 // len(ledgers), for readers without the lock
 
 	mu      sync.Mutex
-	ledgers map[ledger.ID]int // whose sum was wrong: how often their entries were fetched for it, or are to be
+	ledgers map[ledger.ID]int // number of fetches so far
 }
 
-// Withholds reports whether entries of a ledger are not to be handed out.
+// Withholds reports whether a ledger is quarantined.
 func (d *quarantine) Withholds(id ledger.ID) bool {
 	if d.all.Load() {
 		return true
@@ -45,7 +39,7 @@ func (d *quarantine) Withholds(id ledger.ID) bool {
 	return in
 }
 
-// mismatch notes that a ledger's sum is wrong. It reports whether its entries are to be fetched, which is done so often at most.
+// mismatch quarantines a ledger, and reports whether it has been fetched fewer than most times.
 func (d *quarantine) mismatch(id ledger.ID, most int) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -55,7 +49,7 @@ func (d *quarantine) mismatch(id ledger.ID, most int) bool {
 	return n < most
 }
 
-// resetTries lets the entries of a ledger be fetched as if for the first time: others may have the right ones by now.
+// resetTries allows new fetches of a ledger: peers may have been repaired since.
 func (d *quarantine) resetTries(id ledger.ID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -64,7 +58,7 @@ func (d *quarantine) resetTries(id ledger.ID) {
 	}
 }
 
-// turn says how many of the other replicas have given wrong entries: the next one is to be asked first.
+// turn returns how many peers have sent wrong entries, so that the next one is asked first.
 func (d *quarantine) turn() (n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -74,7 +68,7 @@ func (d *quarantine) turn() (n int) {
 	return n
 }
 
-// Suspect notes that a ledger's entries are not to be handed out before they are summed.
+// Suspect quarantines a ledger until it is verified.
 func (d *quarantine) Suspect(id ledger.ID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -84,7 +78,6 @@ func (d *quarantine) Suspect(id ledger.ID) {
 	d.count.Store(int64(len(d.ledgers)))
 }
 
-// clear notes that a ledger's entries are right, or gone.
 func (d *quarantine) clear(id ledger.ID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -131,7 +124,7 @@ func (f *Filler) checkQuarantine(ctx context.Context, generation int, lacks []ru
 	for _, ids := range f.batches(state, here) {
 		wrong += f.VerifySome(ctx, state, ids, Verification{Generation: generation, strict: all})
 		if ctx.Err() != nil || f.Generation() != generation {
-			return false // they are summed again
+			return false // the next round verifies them
 		}
 		summed += len(ids)
 		for _, id := range ids {
@@ -159,7 +152,7 @@ func (f *Filler) refetch(state *groupstate.State, id ledger.ID, last ledger.Entr
 	return f.repairLedger(state, id, last)
 }
 
-// repairLedger has all records fetched that have entries of a ledger. False: so it is.
+// repairLedger schedules all records of a ledger to be fetched. It returns true if the index cannot be read.
 func (f *Filler) repairLedger(state *groupstate.State, id ledger.ID, last ledger.EntryID) bool {
 	err := state.Runs(id, last, func(r runindex.Run) error {
 		f.Repair(r.Index)
@@ -171,7 +164,7 @@ func (f *Filler) repairLedger(state *groupstate.State, id ledger.ID, last ledger
 	return err != nil
 }
 
-// LoadQuarantine restores the quarantine of before a restart.
+// LoadQuarantine restores the stored quarantine.
 func (f *Filler) LoadQuarantine(jg *journal.Group) {
 	f.written = grouplog.ReadQuarantined(jg)
 	f.Quarantine.all.Store(f.written.All)
@@ -195,7 +188,7 @@ func (f *Filler) saveQuarantine() {
 	f.written = now
 }
 
-// list is what is to be written down.
+// list returns the quarantine in its stored form.
 func (d *quarantine) list() grouplog.Quarantined {
 	if d.all.Load() {
 		return grouplog.Quarantined{All: true}

@@ -27,17 +27,15 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// RepairRetry is how long to wait before a repair that failed is tried again.
+// RepairRetry is the pause after a failed repair.
 const RepairRetry = 2 * time.Second
 
-// Rebuild mends a replica whose log or snapshot cannot be read: the replica has stopped, and starts again from a fresh
-// snapshot of the group's leader.
+// Rebuild repairs a stopped replica whose log or snapshot is damaged: it stores a fresh snapshot of the leader, then clears
+// the log. Backfill fetches the entries once the replica runs.
 //
-//	stopped ──▶ leader: snapshot ≥ own last index ──▶ durable here ──▶ damaged log cleared ──▶ opened, fetches its entries
-//
-// The snapshot holds every committed entry that this replica acknowledged, and reaches at least its last index, for which the
-// leader still counts it. Term and vote are kept. If the journal may have lost those too, the replica starts in a term above that
-// of all other members. Each must answer, because it may have voted for any of them.
+// The snapshot reaches at least the replica's last index, which the leader may still count as acknowledged. Term and vote
+// are kept. If they may be lost too, the replica starts in a term above that of all other members, each of which must
+// answer, because it may have voted for any of them.
 type Rebuild struct {
 	Opts    *settings.Options
 	Journal *journal.Journal
@@ -46,18 +44,18 @@ type Rebuild struct {
 	Log     *slog.Logger
 
 	Info             metadata.GroupInfo
-	Members          func() []string // of the group, now: those that it had when the replica was damaged may all have left
+	Members          func() []string // the current ones, which may change during the rebuild
 	Ask              func(ctx context.Context, id string) (*bookiepb.StatusResponse, error)
 	FirstUnusedGroup ledger.GroupID // see replica.Set
-	// Differed: it was stopped because its state was another than the majority's, so its own snapshots are good for nothing.
+	// Differed means that the replica's state differs from the majority's, so its snapshots are discarded.
 	Differed bool
-	// unsure: its log may have other entries than its snapshot names.
+	// unsure means that the log may contradict the snapshot.
 	unsure bool
-	// Unread: it was stopped because the disk did not read, which may be over.
+	// Unread means that a read error stopped the replica, which may be transient.
 	Unread bool
 }
 
-// Run tries until it is done, or ctx ends. Alone in its group, nobody can help with what is not here.
+// Run retries until the replica can be opened or ctx ends. Without peers it can only rebuild the index.
 func (r *Rebuild) Run(ctx context.Context) error {
 	if r.resetIfNew(ctx, r.Journal.Group(uint32(r.Info.ID))) {
 		return nil
@@ -92,7 +90,7 @@ func (r *Rebuild) Run(ctx context.Context) error {
 			return err
 		}
 		if r.Unread && r.Journal.Group(uint32(r.Info.ID)).Damaged() == nil {
-			return nil // it is opened as it is: where most replicas wait here for their leader, there is none
+			return nil // try to reopen it: if a majority waited here, there would be no leader
 		}
 	}
 }
@@ -101,7 +99,7 @@ func (r *Rebuild) peers() []string {
 	return slices.DeleteFunc(slices.Clone(r.Members()), func(id string) bool { return id == r.Links.Self.BookieID })
 }
 
-// from mends the replica with the help of one peer, which has to lead the group.
+// from rebuilds the replica from one peer, which must be the leader.
 func (r *Rebuild) from(ctx context.Context, peer string) error {
 	jg := r.Journal.Group(uint32(r.Info.ID))
 	snaps, err := groupstate.OpenSnapshotStore(r.Opts.FS, groupstate.SnapshotDir(r.Opts.DataDir, r.Info.ID), r.Log)
@@ -152,12 +150,12 @@ func (r *Rebuild) from(ctx context.Context, peer string) error {
 	return nil
 }
 
-// quarantineIfUnsure finds out whether the log may have other entries than the snapshot names: what was never committed is kept with the rest, as it may
-// be nowhere else, but not handed out before it is summed. That is written down before the log goes, of which it could be learnt.
+// quarantineIfUnsure quarantines all ledgers if the log may contradict the snapshot. The records are kept, as they may be
+// the last copy. This must be stored before the log, which is the evidence, is cleared.
 func (r *Rebuild) quarantineIfUnsure(jg *journal.Group, snaps *groupstate.SnapshotStore) error {
 	newest, ok := snaps.Newest()
 	if _, err := jg.GetStable([]byte(raftnode.TermKey)); ok && errors.Is(err, journal.ErrNotFound) {
-		r.unsure = true // an earlier repair was cut short, and what it knew of this is forgotten
+		r.unsure = true // an earlier rebuild was interrupted and lost the mark
 	}
 	if first := jg.FirstIndex(); first == 0 || first > newest.Index || r.unsure {
 		return nil
@@ -291,7 +289,7 @@ func (r *Rebuild) fromJournal(ctx context.Context, alone bool) (bool, error) {
 	return false, unread
 }
 
-// resetIfNew lets a replica begin that waits for nobody, since there was nothing to lose. False: it may have lost something.
+// resetIfNew resets a replica whose group was created after the journal's damage, and reports whether it did.
 func (r *Rebuild) resetIfNew(ctx context.Context, jg *journal.Group) bool {
 	if r.FirstUnusedGroup == 0 || r.Info.ID < r.FirstUnusedGroup {
 		return false

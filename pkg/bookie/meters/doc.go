@@ -1,3 +1,3 @@
-// Package meters holds the OpenTelemetry instruments that the parts of a bookie count into, from any goroutine. None is per ledger
-// or per peer, so the number of series is bounded. The counters of faults are exported from the start, with 0.
+// Package meters holds a bookie's OpenTelemetry instruments, which are safe for concurrent use. None has a ledger or peer
+// attribute, so the number of series is bounded. Fault counters are exported from the start, as 0.
 package meters

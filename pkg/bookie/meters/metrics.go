@@ -12,7 +12,7 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// Metrics holds the instruments of a bookie. Nothing is per ledger or per peer, so their number is bounded.
+// Metrics holds the instruments of a bookie.
 type Metrics struct {
 	proposals      Counter
 	bytes          Counter
@@ -98,7 +98,7 @@ func NewMetrics(provider metric.MeterProvider) (*Metrics, error) {
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	// What nobody has counted yet is not exported, and an alert on its increase would miss the first fault.
+	// Export these from the start, or an alert on their increase would miss the first fault.
 	for _, rare := range []Counter{
 		m.Damage, m.WrongChecksums, m.Repairs, m.Differences, m.fetches, m.fetchSize, m.snapshots, m.snapBytes, m.freed, m.moved, m.Comparisons, m.ScrubRounds,
 	} {
@@ -110,7 +110,7 @@ func NewMetrics(provider metric.MeterProvider) (*Metrics, error) {
 // Close is safe after a partial open.
 func (m *Metrics) Close() {
 	if m != nil && m.State != nil {
-		_ = m.State.Unregister() // the SDK's is never an error
+		_ = m.State.Unregister() // never fails
 	}
 }
 
@@ -154,7 +154,7 @@ func (m *Metrics) Answered(began time.Time, err error) {
 	m.proposals.add(ctx, 1, outcome)
 }
 
-// Leading follows setReady, which calls it only when something changed.
+// Leading counts a gain or loss of leadership.
 func (m *Metrics) Leading(yes bool) {
 	n := -1
 	if yes {

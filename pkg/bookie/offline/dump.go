@@ -14,7 +14,7 @@ import (
 type DumpRange struct {
 	Ledger ledger.ID
 	First  ledger.EntryID
-	Last   ledger.EntryID // beyond the last entry: up to that
+	Last   ledger.EntryID // clipped to the ledger's end
 }
 
 // DumpedEntry is an entry as it lies in the journal.
@@ -24,15 +24,14 @@ type DumpedEntry struct {
 	Group   ledger.GroupID
 	Index   uint64 // of the proposal in the group's log
 	Segment uint64
-	Offset  int64 // of the payload in the segment; 0: only parts of the record are left, and it was not looked for
+	Offset  int64 // of the payload in the segment; 0 if the record was pruned
 	CRC     uint32
-	Payload []byte // what is there, damaged or not
-	Err     error  // of damage: ledger.ErrUnreadable; then CRC is what it should be
+	Payload []byte // as stored, even if damaged
+	Err     error  // ledger.ErrUnreadable if damaged; CRC is then the expected one
 }
 
-// Dump hands out the entries of a range, in order; damaged ones have an Err. Besides the errors of reading and of visit
-// there are ledger.ErrNoLedger and ledger.ErrNoEntry, which are no proofs: see Dir. The ledger tells where the range
-// was cut, and by Applied.Err whether damage in the log of its group hides later entries.
+// Dump visits a range of entries in order, and returns their ledger. ledger.ErrNoLedger and ledger.ErrNoEntry are no proofs
+// here: see Dir. The ledger's Applied.Err tells whether damage hides later entries.
 func (d *Dir) Dump(ctx context.Context, r DumpRange, visit func(*DumpedEntry) error) (*Ledger, error) {
 	l, err := d.find(ctx, r.Ledger)
 	if err != nil {
@@ -50,7 +49,7 @@ func (d *Dir) Dump(ctx context.Context, r DumpRange, visit func(*DumpedEntry) er
 		if err == nil && !at.Found {
 			err = fmt.Errorf("entry %d is not in the index", next)
 		}
-		if err != nil { // whether what follows is found, its own lookup says
+		if err != nil { // the next entry gets its own lookup
 			at.Run = runindex.Run{First: next, Count: 1}
 			err = d.dumpLost(l, at.Run, r, visit, err)
 		} else {
@@ -84,7 +83,7 @@ func (d *Dir) find(ctx context.Context, id ledger.ID) (*Ledger, error) {
 	return nil, err
 }
 
-// dumpRun hands out the entries of one append command that are in the range.
+// dumpRun visits the entries of a run that are in the range.
 func (d *Dir) dumpRun(l *Ledger, r runindex.Run, want DumpRange, visit func(*DumpedEntry) error) error {
 	group := l.Applied.Group
 	body, err := d.Journal.ReadPiece(uint32(group), r.Index, r.Piece(), nil)
@@ -119,7 +118,7 @@ func (d *Dir) dumpRun(l *Ledger, r runindex.Run, want DumpRange, visit func(*Dum
 	return nil
 }
 
-// dumpLost hands out the entries of a command whose bytes are not here, or whose place is not known.
+// dumpLost visits, with an error, entries that cannot be read or located.
 func (d *Dir) dumpLost(l *Ledger, r runindex.Run, want DumpRange, visit func(*DumpedEntry) error, why error) error {
 	for id := max(r.First, want.First); id <= min(r.End(), want.Last); id++ {
 		e := DumpedEntry{Ledger: l.ID, Entry: id, Group: l.Applied.Group, Index: r.Index, Err: fmt.Errorf("%w: %w", ledger.ErrUnreadable, why)}
@@ -130,7 +129,7 @@ func (d *Dir) dumpLost(l *Ledger, r runindex.Run, want DumpRange, visit func(*Du
 	return nil
 }
 
-// place returns where a record is, and whether all of it is there: what is left of one has no header of a command.
+// place locates a record and reports whether it is unpruned.
 func (d *Dir) place(group uint32, index uint64) (journal.Place, bool) {
 	p, ok := d.Journal.Place(group, index)
 	_, err := d.Journal.ReadPiece(group, index, journal.Piece{Length: 1}, nil)

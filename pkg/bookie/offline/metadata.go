@@ -21,12 +21,12 @@ import (
 	"geminga/pkg/metadata"
 )
 
-// offlineMeta is the metadata group's replica of a bookie that does not run.
+// offlineMeta is the metadata replica of a stopped bookie.
 type offlineMeta struct {
 	dir     string
 	log     metagroup.Log
 	entries []metagroup.IndexRange // the indexes in the log, ascending
-	err     error                  // why even the file cannot be opened
+	err     error                  // why the file cannot be opened
 }
 
 // openOfflineMeta opens the log. It cannot be opened through vfs: bbolt does its own I/O.
@@ -36,7 +36,7 @@ func openOfflineMeta(dir string) (*offlineMeta, error) {
 	options.Timeout, options.ReadOnly = metagroup.BoltLockWait, true
 	path := filepath.Join(dir, metagroup.BoltFile)
 	info, err := os.Stat(path)
-	if err == nil && info.Size() == 0 { // bbolt would begin a new one
+	if err == nil && info.Size() == 0 { // bbolt would initialize it
 		err = fmt.Errorf("%w: the metadata log is empty", fault.ErrDamaged)
 	}
 	if err == nil {
@@ -58,7 +58,6 @@ func openOfflineMeta(dir string) (*offlineMeta, error) {
 
 func (m *offlineMeta) close() error { return m.log.Close() }
 
-// group describes the replica.
 func (m *offlineMeta) group() Group {
 	g := Group{Group: ledger.MetadataGroup, Kind: "metadata"}
 	err := m.err
@@ -88,8 +87,7 @@ func (m *offlineMeta) bounds(g *Group) (err error) {
 	return nil
 }
 
-// each visits the indexes of the log. What lies between the first and the last is not all there when damage made one of
-// them another.
+// each visits the indexes in the log. Damage may have left gaps between them.
 func (m *offlineMeta) each(visit func(index uint64) bool) {
 	for _, r := range m.entries {
 		for i := r.First; ; i++ {
@@ -127,8 +125,7 @@ func (m *offlineMeta) verify(r *VerifyReport) error {
 	return nil
 }
 
-// verifySnapshots checks all snapshots that were finished, and returns up to where the newest that is whole covers the log:
-// a member that was sent a snapshot has none of the entries before its end that it did not have already.
+// verifySnapshots checks the snapshots and returns the index of the newest intact one. The log may have gaps below it.
 func (m *offlineMeta) verifySnapshots(r *VerifyReport, bad func(string, uint64, string, ...any)) (covered uint64, err error) {
 	names, err := m.snapshots()
 	for _, name := range names {
@@ -144,7 +141,7 @@ func (m *offlineMeta) verifySnapshots(r *VerifyReport, bad func(string, uint64, 
 	return covered, err
 }
 
-// snapshots names the directories of those that were finished.
+// snapshots lists the directories of finished snapshots.
 func (m *offlineMeta) snapshots() (names []string, err error) {
 	found, err := os.ReadDir(filepath.Join(m.dir, metagroup.RaftSnapshots))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -209,8 +206,8 @@ func (m *offlineMeta) verifyLog(r *VerifyReport, bad func(string, uint64, string
 	}
 }
 
-// readMetaSnapshot reads a directory that raft.FileSnapshotStore made. The store itself cannot be asked: it writes when it
-// is opened. It returns the last index that is in it, too. Damage is fault.ErrDamaged.
+// readMetaSnapshot reads a snapshot of raft.FileSnapshotStore, which itself would write when opened. Damage is
+// fault.ErrDamaged.
 func readMetaSnapshot(dir string) (m *metadata.Machine, index uint64, err error) {
 	about, err := os.ReadFile(filepath.Join(dir, "meta.json"))
 	if err != nil {

@@ -23,19 +23,10 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// Dir is the data directory of a bookie that does not run, opened for looking: nothing in it changes, and no
-// process can serve it meanwhile. It is what the tools of bookied stand on. One goroutine uses it at a time.
+// Dir is the data directory of a stopped bookie, locked and opened read-only. It is not safe for concurrent use.
 //
-//	Open ── lock, shared ── cluster.json
-//	     │
-//	     ├── journal.Reader: every byte once ──▶ damage of records ──┐
-//	     │        └── each intact record ──▶ damage of entries ──────┤──▶ Verify
-//	     ├── raft.db, snapshots of the metadata group ───────────────┘
-//	     │
-//	     └── newest snapshot and log of a group ──▶ fsm, as when a bookie starts ──▶ Ledgers, Dump
-//
-// The disk does not say which entries are committed: raft learns that from a majority. Ledgers and Dump apply the whole log, so
-// another leader may still replace its newest entries when the bookie starts.
+// The disk does not record which entries are committed. Ledgers and Dump apply the whole log, so a leader may still replace
+// the newest entries when the bookie starts.
 type Dir struct {
 	opts    Options
 	cluster *datadir.Cluster
@@ -70,18 +61,17 @@ type Group struct {
 	Kind       string         `json:"kind"`  // ledgers or metadata
 	First      uint64         `json:"first"` // index of the first entry of the log, 0 when it is empty
 	Last       uint64         `json:"last"`
-	Term       uint64         `json:"term"`       // that the replica has voted in or heard of
+	Term       uint64         `json:"term"`       // the replica's current term
 	LastTerm   uint64         `json:"lastTerm"`   // of the last entry; 0 when it cannot be read
 	Bytes      int64          `json:"bytes"`      // of the log's records
 	Unreadable int            `json:"unreadable"` // entries of the log
-	Damage     string         `json:"damage"`     // why the replica would not run, empty when it is whole
+	Damage     string         `json:"damage"`     // why the replica would not start; empty if intact
 }
 
-// offlinePatience is how long to ask a disk, in all, for what it does not give back: a loss is accepted for good.
+// offlinePatience is the total time spent retrying read errors. It is long because accepting a loss is final.
 const offlinePatience = 10 * time.Second
 
-// Open opens the data directory of a bookie that does not run, and reads all of its journal. The error is about
-// what could not be read, a bookie that runs included; damage is what Verify returns.
+// Open locks a data directory and reads its whole journal. It fails if the bookie runs. Damage is no error: see Verify.
 func Open(ctx context.Context, o Options) (*Dir, error) {
 	o.ensureDefaults()
 	o.FS = vfs.NewReadOnly(o.FS)
@@ -113,7 +103,7 @@ func (d *Dir) open(ctx context.Context) (err error) {
 		Dir: o.JournalDir, FS: o.FS, ReadPatience: offlinePatience, Visit: d.entries.Visit, VisitKept: d.entries.VisitKept,
 	})
 	if err == nil && len(d.Journal.Segments()) == 0 {
-		err = fs.ErrNotExist // of any segment, as where a disk is not mounted
+		err = fs.ErrNotExist // the disk may not be mounted
 	}
 	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("no journal in %s: the bookie never ran, or its journal is elsewhere: %w", o.JournalDir, err)
@@ -151,7 +141,7 @@ func inUse(dir string, err error) error {
 	return fmt.Errorf("cannot read %s: %w", dir, err)
 }
 
-// Close lets go of the directory.
+// Close unlocks the directory.
 func (d *Dir) Close() error {
 	var errs []error
 	if d.meta != nil {
@@ -211,7 +201,7 @@ func text(err error) string {
 type Applied struct {
 	Group ledger.GroupID
 	Index uint64 // of the last entry that was applied
-	Err   error  // why not all of the log was applied; nil: all was
+	Err   error  // why the rest of the log was not applied
 
 	fsm *groupstate.FSM
 }
@@ -249,7 +239,7 @@ func (d *Dir) apply(ctx context.Context, g journal.GroupInfo) (*Applied, error) 
 	return a, nil
 }
 
-// gap says what is missing between the newest snapshot of a group, 0 if there is none, and its log. It is empty when nothing is.
+// gap describes what is missing between a group's newest snapshot (0 for none) and its log, or returns "".
 func (d *Dir) gap(g journal.GroupInfo, snapshot uint64) string {
 	if g.First > snapshot+1 {
 		return fmt.Sprintf("the log begins at %d, the newest snapshot ends at %d: what was between is not here", g.First, snapshot)
@@ -260,7 +250,7 @@ func (d *Dir) gap(g journal.GroupInfo, snapshot uint64) string {
 	return ""
 }
 
-// restore begins with the newest snapshot that is whole, if there is one.
+// restore loads the newest intact snapshot, if any.
 func (d *Dir) restore(a *Applied) error {
 	snaps, err := d.snapshots(a.Group)
 	if err != nil {
@@ -287,15 +277,14 @@ func (d *Dir) snapshots(id ledger.GroupID) (*groupstate.SnapshotStore, error) {
 	return s, nil
 }
 
-// Ledger is a ledger as the log of its group makes it.
+// Ledger is a ledger's state after replaying its group's log.
 type Ledger struct {
 	ID ledger.ID
 	ledger.State
 	Applied *Applied // how far the log of its group could be applied
 }
 
-// Ledgers returns the ledgers of all groups, by group and id. A group whose log could not be applied to the end may have
-// more, and these may have changed since.
+// Ledgers returns all ledgers, by group and id. The list is stale for a group whose Applied.Err is set.
 func (d *Dir) Ledgers(ctx context.Context) ([]Ledger, []*Applied, error) {
 	var out []Ledger
 	var groups []*Applied

@@ -25,43 +25,41 @@ import (
 
 // Why a group is not salvaged.
 var (
-	// ErrNotStuck: the group's log has lost nothing, or nothing that its newest snapshot does not cover.
-	ErrNotStuck = errors.New("its log is not what keeps the group from starting, if anything does")
-	// ErrOthersHelp: the group has other replicas, which may have what this one has lost.
-	ErrOthersHelp = errors.New("the group has other replicas")
-	// ErrNothingLeft: there is nothing that the group could begin with.
+	// ErrNotStuck means that the log has lost nothing after the newest snapshot.
+	ErrNotStuck    = errors.New("its log is not what keeps the group from starting, if anything does")
+	ErrOthersHelp  = errors.New("the group has other replicas")
 	ErrNothingLeft = errors.New("nothing is left to begin with")
 )
 
-// Salvage is what is left of a group that has one replica only, when records of its log are lost: the state that comes of the others.
+// Salvage is the state of a group's only replica after replaying its log without the lost records.
 //
 //	log       … 40 ┊ 41 to 44 are lost ┊ 45 … 90
 //	ledger 7  0 … 30        (31 … 36)    37 … 80     ends at 30: what does not follow is no use
 //	ledger 8  0 … 12                     13 … 50     is whole
 //
-// AcceptLoss makes that state the group's. If other replicas turn up at the next start, grouplog.CheckSalvaged discards it.
+// AcceptLoss makes it permanent. If other replicas turn up at the next start, grouplog.CheckSalvaged discards it.
 type Salvage struct {
-	Group   ledger.GroupID    `json:"group"`
-	Damage  string            `json:"damage"`
-	Records []LostRecords     `json:"lostRecords"` // of the log; there may have been more at its end
-	Ledgers []SalvagedLedger  `json:"ledgers"`
-	Entries []Damage          `json:"lostEntries"` // that ledgers had before: their places are known, and nothing is there
-	fsm     *groupstate.FSM   // the state
+	Group   ledger.GroupID   `json:"group"`
+	Damage  string           `json:"damage"`
+	Records []LostRecords    `json:"lostRecords"` // of the log; there may have been more at its end
+	Ledgers []SalvagedLedger `json:"ledgers"`
+	Entries []Damage         `json:"lostEntries"` // indexed, but missing from the journal
+	fsm     *groupstate.FSM
 	end     raft.SnapshotMeta // of the log: Index, Term and Configuration
-	term    uint64            // that the replica has voted in or heard of, as far as it is known
+	term    uint64            // the replica's last known term
 }
 
-// LostRecords are neighbours in the log of a group.
+// LostRecords is a range of log indexes.
 type LostRecords struct {
 	First uint64 `json:"first"`
 	Last  uint64 `json:"last"`
 }
 
-// SalvagedLedger says up to where a ledger is left.
+// SalvagedLedger tells how much of a ledger remains.
 type SalvagedLedger struct {
 	Ledger ledger.ID      `json:"ledger"`
 	Last   ledger.EntryID `json:"last"`
-	Had    ledger.EntryID `json:"had"` // the last entry that the log tells of: what is after Last is lost
+	Had    ledger.EntryID `json:"had"` // last entry seen in the log; those after Last are lost
 }
 
 // Salvage shows what AcceptLoss would leave of a group, and changes nothing on disk. Later calls of d show that state too.
@@ -124,10 +122,10 @@ func (d *Dir) stuck(id ledger.GroupID, snapshot uint64) (*journal.GroupInfo, err
 	return nil, fmt.Errorf("there is no replica of group %d here: inspect groups lists them", id)
 }
 
-// replayLeft applies what is left of the log behind the snapshot. It returns, of ledgers that end too early now, the last entry that they had.
+// replayLeft applies the surviving records after the snapshot. It returns the former last entries of shortened ledgers.
 func (d *Dir) replayLeft(ctx context.Context, g *journal.GroupInfo, s *Salvage) (map[ledger.ID]ledger.EntryID, error) {
 	had := map[ledger.ID]ledger.EntryID{}
-	for i := s.end.Index + 1; i <= g.Last; i++ { // the log may begin later, if it has lost what it began with
+	for i := s.end.Index + 1; i <= g.Last; i++ { // the start of the log may be lost too
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
@@ -146,7 +144,6 @@ func (d *Dir) replayLeft(ctx context.Context, g *journal.GroupInfo, s *Salvage) 
 	return had, nil
 }
 
-// lose notes that a record is lost.
 func (s *Salvage) lose(index uint64) {
 	if n := len(s.Records); n > 0 && s.Records[n-1].Last == index-1 {
 		s.Records[n-1].Last = index
@@ -155,7 +152,7 @@ func (s *Salvage) lose(index uint64) {
 	s.Records = append(s.Records, LostRecords{index, index})
 }
 
-// take applies a record, after others that are lost perhaps.
+// take applies a record, and notes in had the appends that fail because of an earlier loss.
 func (s *Salvage) take(log *raft.Log, had map[ledger.ID]ledger.EntryID) {
 	s.end.Index, s.end.Term = log.Index, max(s.end.Term, log.Term)
 	if log.Type == raft.LogConfiguration {
@@ -179,8 +176,8 @@ func (s *Salvage) take(log *raft.Log, had map[ledger.ID]ledger.EntryID) {
 	}
 }
 
-// create makes the ledgers that commands append to and nobody knows. Their creation is lost, and without them their topics could not be
-// opened. One that was deleted may come back: it is found to be nobody's, and deleted again.
+// create recreates the ledgers whose create command is lost, so that their topics can open. This may bring a deleted ledger
+// back.
 func (s *Salvage) create(commands []byte) {
 	created := map[ledger.ID]bool{}
 	for rest := commands; len(rest) > 0; {
@@ -196,7 +193,7 @@ func (s *Salvage) create(commands []byte) {
 	}
 }
 
-// alone refuses a group of which others may have a replica, by its own configuration or, where the metadata are here, by its record.
+// alone returns ErrOthersHelp if the Raft configuration, or the record in the local metadata, names another bookie.
 func (d *Dir) alone(s *Salvage) error {
 	self := d.cluster.Identity().BookieID
 	var others []string
@@ -221,15 +218,12 @@ func (d *Dir) alone(s *Salvage) error {
 	if len(others) > 0 {
 		return fmt.Errorf("%w: start the bookies %s, and this one, and group %d is repaired", ErrOthersHelp, strings.Join(others, ", "), s.Group)
 	}
-	s.end.Configuration = raftnode.ConfigurationOf([]string{self}) // what named it first may be lost
+	s.end.Configuration = raftnode.ConfigurationOf([]string{self}) // the original entry may be lost
 	return nil
 }
 
-// AcceptLoss makes what Salvage finds of a group the state that it starts with, for good. Nothing else in the directory changes.
-//
-//	snapshot of that state, twice ─▶ journal: no damage, a term above all others ─▶ the log leaves for the snapshot
-//
-// After a crash between two of these steps it can be done again, unless the group starts already.
+// AcceptLoss makes the result of Salvage permanent: it writes snapshots of it, clears the group's damage in the journal
+// under a higher term, and compacts the log. Other groups are untouched. It can be repeated after a crash.
 func AcceptLoss(ctx context.Context, o Options, id ledger.GroupID) (s *Salvage, err error) {
 	o.ensureDefaults()
 	lock, err := o.FS.Lock(filepath.Join(o.DataDir, datadir.LockFile))
@@ -256,7 +250,7 @@ func AcceptLoss(ctx context.Context, o Options, id ledger.GroupID) (s *Salvage, 
 	return s, s.begin(&o, size)
 }
 
-// persist writes the state as often as snapshots are kept: the log before them is of no use, whichever gets damaged.
+// persist replaces all kept snapshots, since an older one would need the damaged log.
 func (s *Salvage) persist(o *Options) error {
 	snaps, err := groupstate.OpenSnapshotStore(o.FS, groupstate.SnapshotDir(o.DataDir, s.Group), slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -279,7 +273,7 @@ func (s *Salvage) persist(o *Options) error {
 	return nil
 }
 
-// begin has the journal believe in what it holds of the group.
+// begin clears the group's damage in the journal and compacts its log.
 func (s *Salvage) begin(o *Options, segmentSize int64) error {
 	value := func(v uint64) []byte { return binary.BigEndian.AppendUint64(nil, v) }
 	mark, _, err := datadir.ReadMark(o.FS, o.DataDir)

@@ -18,20 +18,19 @@ import (
 
 // Damage is a place in a data directory whose bytes are not what was written.
 type Damage struct {
-	File    string          `json:"file"`              // below the directory of its kind
-	Group   ledger.GroupID  `json:"group"`             // 0 with an empty Ledger: the damage hides whose it is, or it is the metadata group's
-	Index   uint64          `json:"index"`             // in the group's log; 0: hidden
+	File    string          `json:"file"`              // relative path
+	Group   ledger.GroupID  `json:"group"`             // 0: unknown, or the metadata group
+	Index   uint64          `json:"index"`             // in the group's log; 0: unknown
 	Segment uint64          `json:"segment,omitempty"` // of the journal
 	Offset  int64           `json:"offset"`            // in the file
 	Ledger  *ledger.ID      `json:"ledger,omitempty"`
 	Entry   *ledger.EntryID `json:"entry,omitempty"`
 	Reason  string          `json:"reason"`
-	// Superseded: nothing needs these bytes any more, which wait for their segment to go. The group holds the record elsewhere, since it was
-	// copied or fetched, or what was in it is deleted.
+	// Superseded marks harmless damage: the record has a newer copy, or its entries are deleted.
 	Superseded bool `json:"superseded,omitempty"`
 }
 
-// Torn is a write that was under way when the process died. It was never answered, and goes when the bookie starts.
+// Torn is a write that a crash interrupted. It was never acknowledged, and the next start discards it.
 type Torn struct {
 	Segment uint64 `json:"segment"`
 	Offset  int64  `json:"offset"`
@@ -52,9 +51,7 @@ type VerifyReport struct {
 	Damage         []Damage `json:"damage"`
 }
 
-// Verify says what is damaged. Every record of the journal and every entry in it was compared with its checksum when the
-// directory was opened, those included that nothing needs any more. What is not there has no checksum: the logs and the
-// indexes of the groups say what should be.
+// Verify reports checksum errors, which Open has collected, and records that a log or an index refers to but are missing.
 func (d *Dir) Verify(ctx context.Context) (*VerifyReport, error) {
 	r := &VerifyReport{
 		Entries: d.entries.Entries, Bytes: d.entries.bytes, Torn: []Torn{}, Damage: []Damage{},
@@ -97,8 +94,7 @@ func (d *Dir) Verify(ctx context.Context) (*VerifyReport, error) {
 	return r, nil
 }
 
-// needs are the records that each group of the journal needs: those of its log, and those that its index names. Nil: that is not known,
-// or one of them is not here.
+// needs holds the live records of each group. A nil set means that they are unknown, or one is missing.
 type needs map[ledger.GroupID]runindex.IndexSet
 
 // supersede marks the damage in the journal that does no harm.
@@ -110,10 +106,10 @@ func (d *Dir) supersede(damage []Damage, all needs) {
 	}
 }
 
-// superseded says that damage is not in the record that is held under its index, or that nothing needs that one.
+// superseded reports whether damage is in an old copy of a record, or in a dead record.
 func (d *Dir) superseded(x *Damage, all needs) bool {
 	need, here := all[x.Group]
-	if !here { // the group has left this bookie. The journal would make a new one
+	if !here { // the group has left this bookie
 		return true
 	}
 	p, held := d.Journal.Place(uint32(x.Group), x.Index)
@@ -145,7 +141,7 @@ func (d *Dir) hides(damage []Damage, all needs) bool {
 	return false
 }
 
-// hurt returns the segments with such damage, and whether all of them have their end.
+// hurt returns the segments with damage that names no record, and whether all of them are sealed.
 func (d *Dir) hurt(damage []Damage) (hurt map[uint64]bool, ended bool) {
 	hurt = map[uint64]bool{}
 	for i := range damage {
@@ -197,7 +193,7 @@ func (d *Dir) verifySnapshots(g journal.GroupInfo, r *VerifyReport) error {
 	return nil
 }
 
-// lostRecords adds what is wrong with the log of a group, if no damaged bytes say it: a segment is gone, or was recycled since.
+// lostRecords adds a log's damage unless it is listed already. Its segment may be missing or recycled.
 func (r *VerifyReport) lostRecords(g *journal.GroupInfo) {
 	var why *journal.CorruptError
 	if !errors.As(g.Damage, &why) || why.Segment != 0 && slices.ContainsFunc(r.Damage, func(d Damage) bool {
@@ -210,11 +206,10 @@ func (r *VerifyReport) lostRecords(g *journal.GroupInfo) {
 	})
 }
 
-// verifyIndex looks for entries of which the index says where they are, and the journal has no record: their segment is gone,
-// or the replica was stopped before it had fetched them. It returns what the group needs.
+// verifyIndex reports indexed entries that are not in the journal, and returns the group's live records.
 func (d *Dir) verifyIndex(ctx context.Context, g journal.GroupInfo, r *VerifyReport) (runindex.IndexSet, error) {
 	a, err := d.apply(ctx, g)
-	if err != nil || a.Err != nil { // behind damage there may be the deletion of a ledger
+	if err != nil || a.Err != nil { // the unapplied records may delete ledgers
 		return nil, err
 	}
 	here, need := runindex.IndexSet{}, runindex.IndexSet{}
@@ -261,7 +256,7 @@ func (d *Dir) verifyIndex(ctx context.Context, g journal.GroupInfo, r *VerifyRep
 // SegmentFile names a segment in reports.
 func SegmentFile(n uint64) string { return filepath.Join("journal", journal.SegmentName(n)) }
 
-// EntryCheck looks at every entry of every append command in the journal.
+// EntryCheck verifies the checksums of the ledger entries in journal records.
 type EntryCheck struct {
 	Entries int
 	bytes   int64
@@ -291,7 +286,7 @@ func (c *EntryCheck) Visit(group uint32, rec *journal.Record, p journal.Place) e
 	return nil
 }
 
-// VisitKept is called with what is left of a record, or was fetched: pieces with framed entries, one after the other.
+// VisitKept checks a pruned or fetched record.
 func (c *EntryCheck) VisitKept(group uint32, k *journal.Kept, p journal.Place) error {
 	d := Damage{File: SegmentFile(p.Segment), Group: ledger.GroupID(group), Index: k.Index, Segment: p.Segment}
 	pieces := k.Pieces

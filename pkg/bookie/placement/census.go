@@ -9,26 +9,25 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// Census counts how long each bookie has been silent while this metadata leader watched. Each leader starts its own, so time under
-// another leader, or while this process was stopped, does not count. It belongs to one goroutine.
+// Census tracks how long each bookie has been silent or stuck, as seen by this metadata leader. Time under another leader,
+// or while this process was paused, does not count. It is not safe for concurrent use.
 type Census struct {
 	looked   time.Time
-	elapsed  time.Duration // that the last round counts for
+	elapsed  time.Duration // length of the last round
 	Answers  map[string]*bookiepb.StatusResponse
 	Silent   map[string]time.Duration
-	TooSmall map[ledger.GroupID][]string // bookies whose disks filled up while these groups were to grow
-	behind   map[place]standstill        // replicas of groups that change
+	TooSmall map[ledger.GroupID][]string // bookies that filled up while the group grew onto them
+	behind   map[place]standstill        // lagging replicas of changing groups
 }
 
-// place is that of a bookie in a group.
 type place struct {
 	group  ledger.GroupID
 	bookie string
 }
 
-// standstill is for how long a replica that is behind its leader has come no further.
+// standstill is how long a lagging replica has made no progress.
 type standstill struct {
-	at     [3]uint64 // what it has applied, where its log ends, and what it lacks
+	at     [3]uint64 // applied index, last index, missing records
 	lasted time.Duration
 }
 
@@ -47,8 +46,8 @@ func (c *Census) Take(now time.Time, round map[string]*bookiepb.StatusResponse, 
 	c.looked, c.elapsed, c.Answers, c.Silent = now, elapsed, round, silent
 }
 
-// Follow looks, once in a round, how the replicas of groups that change get on: a bookie may answer this one and be out of the
-// reach of a group's leader, or be unable to open a replica.
+// Follow tracks the progress of replicas in changing groups, once a round. A bookie may answer probes and yet be cut off
+// from a group's leader, or unable to open its replica.
 func (c *Census) Follow(groups []metadata.GroupInfo) {
 	behind := map[place]standstill{}
 	for i := range groups {
@@ -99,7 +98,7 @@ func resetQueued(g *metadata.GroupInfo, behind map[place]standstill) {
 	}
 }
 
-// keepsUp reports whether a replica has about what its leader has.
+// keepsUp reports whether a replica is within MaxLag of its leader and lacks no more records.
 func keepsUp(st, lead *bookiepb.GroupStatus) bool {
 	return st.GetLeaderId() == lead.GetLeaderId() && st.GetApplied()+MaxLag >= lead.GetApplied() && st.GetMissing() <= lead.GetMissing()
 }
@@ -114,7 +113,7 @@ func (c *Census) leader(id ledger.GroupID) *bookiepb.GroupStatus {
 	return nil
 }
 
-// Stuck lists the groups in which a bookie is behind and has come no further for so long.
+// Stuck lists the groups in which a bookie lags and has made no progress for least.
 func (c *Census) Stuck(id string, least time.Duration) (out []ledger.GroupID) {
 	for at, s := range c.behind {
 		if at.bookie == id && s.lasted >= least {
@@ -124,7 +123,7 @@ func (c *Census) Stuck(id string, least time.Duration) (out []ledger.GroupID) {
 	return out
 }
 
-// Quiet lists the bookies that have been silent for so long.
+// Quiet returns the bookies that have been silent for least or longer.
 func (c *Census) Quiet(least time.Duration) map[string]bool {
 	out := map[string]bool{}
 	for id, d := range c.Silent {
@@ -135,7 +134,7 @@ func (c *Census) Quiet(least time.Duration) map[string]bool {
 	return out
 }
 
-// Lacks lists the groups of which a bookie that takes no entries lacks some.
+// Lacks lists the groups whose entries a read-only bookie is still missing.
 func (c *Census) Lacks(id string) (out []ledger.GroupID) {
 	for _, g := range c.Answers[id].GetGroups() {
 		if c.Answers[id].GetReadOnly() && g.GetMissing() > 0 {
@@ -171,7 +170,7 @@ func (c *Census) Leaderless(groups []metadata.GroupInfo) map[ledger.GroupID]bool
 	return c.without(groups, (*bookiepb.GroupStatus).GetReady)
 }
 
-// without lists the groups of which no replica says something.
+// without returns the groups in which no replica's status satisfies says.
 func (c *Census) without(groups []metadata.GroupInfo, says func(*bookiepb.GroupStatus) bool) map[ledger.GroupID]bool {
 	out := map[ledger.GroupID]bool{}
 	for i := range groups {
@@ -200,5 +199,5 @@ func GroupStatus(s *bookiepb.StatusResponse, id ledger.GroupID) *bookiepb.GroupS
 	return nil
 }
 
-// MaxLag is how many proposals a replica may be behind when it gets a vote or the lead: the group may need it at once.
+// MaxLag is how many proposals a replica may lag when it becomes a voter or the leader.
 const MaxLag = 64

@@ -12,33 +12,32 @@ import (
 // Host is a bookie as placement sees it.
 type Host struct {
 	ID, Rack string
-	Dead     bool // it has been silent for longer than the grace time
-	Leaving  bool // it is being decommissioned
-	Full     bool // it takes no entries
-	Ordered  bool // that is so because an operator wants it
-	Silent   bool // it does not answer just now
-	Suspect  bool // it has not answered the last time, but may be well: a new leader of the metadata has asked only once
+	Dead     bool // silent for ReplaceAfter
+	Leaving  bool // being decommissioned
+	Full     bool // read-only, for either reason
+	Ordered  bool // read-only by an operator's command
+	Silent   bool // missed several probes
+	Suspect  bool // missed the last probe, but is not Silent yet
 
-	Lacks []ledger.GroupID // it will not get what it lacks of these groups: its disk is full, or it comes no further
+	Lacks []ledger.GroupID // groups that it cannot catch up with, being full or stuck
 }
 
 // takes reports whether the host may get replicas.
 func (h *Host) takes() bool { return !h.Dead && !h.Leaving && !h.Full && !h.Silent && !h.Suspect }
 
-// cannotCatchUp reports whether the host may never get all of a group.
 func (h *Host) cannotCatchUp(group ledger.GroupID) bool { return slices.Contains(h.Lacks, group) }
 
-// Planner decides on replicas from a picture of the bookies and groups.
+// Planner places replicas, given a snapshot of the bookies and groups.
 type Planner struct {
 	hosts  []Host // sorted by id
 	groups []metadata.GroupInfo
-	load   map[string]int // replicas of a bookie
-	firsts map[string]int // groups that prefer it as their leader
-	factor int            // replicas that a group is to have
+	load   map[string]int // number of replicas, by bookie
+	firsts map[string]int // number of groups that prefer the bookie as leader
+	factor int            // replication factor
 
-	Idle       map[ledger.GroupID]bool // nothing is copied in them now, whatever their record says
+	Idle       map[ledger.GroupID]bool // see Census.Idle
 	Leaderless map[ledger.GroupID]bool
-	TooSmall   map[ledger.GroupID][]string // whose disks were too small for the group when it was to grow
+	TooSmall   map[ledger.GroupID][]string // see Census.NoteTooSmall
 }
 
 // NewPlanner plans for groups of factor replicas.
@@ -66,13 +65,10 @@ func (b *Planner) host(id string) *Host {
 	return nil
 }
 
-// Create says which ledger groups are to be created.
+// Create plans new ledger groups, until each bookie is the first replica (the preferred leader) of perBookie groups.
 //
-// Every bookie is the first replica, and so the preferred leader, of perBookie groups; the others are taken from the
-// rest: of racks that the group does not use yet, of those the ones that held the fewest replicas before, else round
-// robin. Nothing is created before all members of the metadata group have registered, so that the first groups get all
-// their replicas, nor while it is open whether a bookie lives: a group without it may have too few replicas, and one that
-// begins with most of its replicas on dead bookies has no leader, ever, who could replace them.
+// It waits until all metadata members have registered and no bookie is suspect. Otherwise a group could start with too few
+// replicas, or with a dead majority, and never elect a leader to repair it.
 func (b *Planner) Create(members []string, perBookie int) []metadata.GroupInfo {
 	if slices.ContainsFunc(b.hosts, func(h Host) bool { return h.Suspect && !h.Leaving }) {
 		return nil
@@ -102,8 +98,8 @@ func (b *Planner) Create(members []string, perBookie int) []metadata.GroupInfo {
 	return out
 }
 
-// fill adds bookies to the chosen ones until there are factor of them, or no more. When there are too few, it takes those that
-// restart or are full just now as well, as long as most can lead and commit without them: what they miss they copy later.
+// fill extends chosen to factor bookies. If too few are eligible, it adds silent or full ones, as long as those remain a
+// minority; they catch up later.
 func (b *Planner) fill(chosen []string, from int) []string {
 	chosen = b.gather(chosen, nil, from, b.factor)
 	for i, takers := 0, len(chosen); i < len(b.hosts) && len(chosen) < min(b.factor, 2*takers-1); i++ {
@@ -115,7 +111,7 @@ func (b *Planner) fill(chosen []string, from int) []string {
 	return chosen
 }
 
-// gather adds bookies that take replicas, and are not barred, to the chosen ones until there are so many, or no more.
+// gather adds eligible bookies that are not barred to chosen, up to a total of many.
 func (b *Planner) gather(chosen, barred []string, from, many int) []string {
 	for len(chosen) < many {
 		id := b.best(chosen, barred, from)
@@ -127,8 +123,8 @@ func (b *Planner) gather(chosen, barred []string, from, many int) []string {
 	return chosen
 }
 
-// best is the bookie that goes best with those chosen: of a rack that few of them are in, with few replicas, and the next
-// one in ring order after the from-th. It is empty when nobody is left.
+// best picks the next bookie for a group: by least used rack, then fewest replicas, then ring order after position from. It
+// returns "" if none is eligible.
 func (b *Planner) best(chosen, barred []string, from int) string {
 	best, rank := "", [2]int{}
 	for i := range b.hosts {
@@ -144,7 +140,7 @@ func (b *Planner) best(chosen, barred []string, from int) string {
 	return best
 }
 
-// sharing counts those of a rack. Bookies whose rack is not known share none.
+// sharing counts the bookies of ids in a rack. An unknown rack matches none.
 func (b *Planner) sharing(rack string, ids []string) int {
 	n := 0
 	for _, id := range ids {
@@ -157,18 +153,14 @@ func (b *Planner) sharing(rack string, ids []string) int {
 
 // Move is a change of a group's replicas.
 type Move struct {
-	Info    metadata.GroupInfo // as it is to become
-	Out, In string             // out is empty when the group grows, and in when it is not to any more
+	Info    metadata.GroupInfo // the new record
+	Out, In string             // Out is empty when the group grows, In when its growth is cancelled
 }
 
-// Change says which groups are to have other replicas: those that have one on a dead bookie, or on one that is being
-// decommissioned, and then those that have too few, see growIn.
+// Change plans moves: first off dead and decommissioned bookies, then to grow under-replicated groups.
 //
-// Few groups change at a time, one for every two bookies that live, because each change copies a group's data. Those that grow
-// may take long and leave room for what is lost meanwhile, if there is any. A group changes one replica at a time, but for a
-// bookie that dies, fills up or comes no further before it has got everything: then another takes its place. While nobody can,
-// nothing is copied, and the group holds up no others.
-// When more than half of the bookies are silent nobody is replaced: that is a network, or a site, and comes back.
+// A move copies a group's data, so only one runs for every two live bookies, and growth leaves one of several slots free
+// for repairs. Blocked moves take no slot. Nothing moves while most bookies are dead: that is probably a partition.
 func (b *Planner) Change() []Move {
 	if !b.mostHoldersLive() {
 		return nil
@@ -211,7 +203,7 @@ func (b *Planner) Change() []Move {
 	return out
 }
 
-// blocked reports whether a change of a group waits for a bookie that is dead, full, or comes no further.
+// blocked reports whether a group's change waits for a dead, full or stuck bookie.
 func (b *Planner) blocked(g *metadata.GroupInfo) bool {
 	return slices.ContainsFunc(g.Replicas, func(id string) bool {
 		h := b.host(id)
@@ -234,7 +226,7 @@ func (b *Planner) live() int {
 	return n
 }
 
-// Gone lists the bookies that are dead and hold nothing, neither of these groups' data nor a vote that may still count.
+// Gone lists the dead bookies that are members of no group.
 func (b *Planner) Gone(groups []metadata.GroupInfo) (ids []string) {
 	for i := range b.hosts {
 		h := &b.hosts[i]
@@ -256,14 +248,14 @@ func (b *Planner) mostHoldersLive(members ...string) bool {
 	return 2*live >= holders
 }
 
-// replaceIn moves one replica of a group, if one is to move and somebody can take it.
+// replaceIn replaces one replica of a group, if one must go and another bookie is eligible.
 func (b *Planner) replaceIn(g *metadata.GroupInfo) (Move, bool) {
 	out := b.leaver(g)
 	if out == "" {
 		return Move{}, false
 	}
 	stay := slices.DeleteFunc(slices.Clone(g.Replicas), func(id string) bool { return id == out })
-	// One of the Former may be well again, and be better than nobody: it has kept what it holds.
+	// Former replicas are candidates too: one that has recovered still has its data.
 	in := b.best(stay, []string{out}, slices.IndexFunc(b.hosts, func(h Host) bool { return h.ID == out }))
 	if in == "" {
 		return Move{}, false
@@ -283,13 +275,12 @@ func (b *Planner) withdraw(g *metadata.GroupInfo) (Move, bool) {
 	return Move{Info: g.Withdrawn(), Out: strings.Join(g.Growing, ",")}, true
 }
 
-// filled reports whether a bookie's disk is full.
 func (b *Planner) filled(id string) bool {
 	h := b.host(id)
 	return h != nil && h.Full && !h.Ordered
 }
 
-// growPair is growIn for groups with an even number of replicas. They come first: a group of two stops for good with either.
+// growPair grows groups of even size. They come first, because a group of two survives no loss.
 func (b *Planner) growPair(g *metadata.GroupInfo) (Move, bool) {
 	if len(g.Replicas)%2 != 0 {
 		return Move{}, false
@@ -297,7 +288,7 @@ func (b *Planner) growPair(g *metadata.GroupInfo) (Move, bool) {
 	return b.growIn(g)
 }
 
-// growIn gives a ledger group the replicas that it lacks, because it began when there were fewer bookies.
+// growIn grows a ledger group that was created when there were too few bookies.
 func (b *Planner) growIn(g *metadata.GroupInfo) (Move, bool) {
 	if b.Leaderless[g.ID] {
 		return Move{}, false
@@ -311,9 +302,8 @@ func (b *Planner) growIn(g *metadata.GroupInfo) (Move, bool) {
 	return m, ok
 }
 
-// grow gives a group more replicas, so many at last. It gets all at once, so that the votes of the new ones come together, and
-// never an even number that is less than it should have: of two both are needed, and the loss of one would stop a group
-// that went on alone before. It grows only while all that it has are well, for it is them that are copied.
+// grow adds replicas up to a total of many, all at once so that they become voters together. It never stops short at an
+// even size, since two replicas are less available than one. All present replicas must be healthy.
 func (b *Planner) grow(g *metadata.GroupInfo, many int) (Move, bool) {
 	for _, id := range g.Replicas {
 		if h := b.host(id); h == nil || h.Dead || h.Silent || h.Suspect {
@@ -332,7 +322,7 @@ func (b *Planner) grow(g *metadata.GroupInfo, many int) (Move, bool) {
 	return Move{Info: g.Grown(more...), In: strings.Join(more, ",")}, true
 }
 
-// leaver is the replica of a group that is to move next: a dead one first.
+// leaver returns the replica to replace next, a dead one first.
 func (b *Planner) leaver(g *metadata.GroupInfo) string {
 	for _, id := range g.Replicas {
 		if h := b.host(id); h != nil && h.Dead {
@@ -362,7 +352,7 @@ func (b *Planner) blocker(g *metadata.GroupInfo) string {
 	return ""
 }
 
-// lead makes the replica that is preferred by the fewest groups the first one, if the first one was replaced.
+// lead picks a new preferred leader if the old one, was, is replaced: the replica that the fewest groups prefer.
 func (b *Planner) lead(g *metadata.GroupInfo, was string) {
 	if g.Replicas[0] == was {
 		return
@@ -374,7 +364,7 @@ func (b *Planner) lead(g *metadata.GroupInfo, was string) {
 	b.firsts[first]++
 }
 
-// stuck lists the groups that a bookie has a replica in and no other bookie could take.
+// stuck lists a bookie's groups for which there is no replacement.
 func (b *Planner) stuck(id string) []ledger.GroupID {
 	var out []ledger.GroupID
 	for _, g := range b.groups {
@@ -405,11 +395,10 @@ func (b *Planner) ReplaceMember(g *metadata.GroupInfo, votes []string) (Move, bo
 	return Move{Info: g.Replaced(out, in), Out: out, In: in}, in != ""
 }
 
-// wantedMembers is how many members a metadata group gets that began with one.
+// wantedMembers is the size to which a metadata group of one grows.
 const wantedMembers = 3
 
-// GrowMembers gives a metadata group of one bookie two more members when they are there: a cluster that began with one is
-// not to depend on its disk for ever.
+// GrowMembers grows a metadata group of one as soon as there are enough bookies.
 func (b *Planner) GrowMembers(g *metadata.GroupInfo) (Move, bool) {
 	if g.Changing() || len(g.Replicas) >= wantedMembers || b.factor < wantedMembers || !b.mostHoldersLive(g.Members()...) {
 		return Move{}, false

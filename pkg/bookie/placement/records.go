@@ -43,9 +43,7 @@ func GroupRecord(it metadata.Item) (metadata.GroupInfo, error) {
 	return g, nil
 }
 
-// The metadata group has a record like any other, which its own leader writes and carries out.
-
-// SplitGroups takes the record of the metadata group out of those of all groups; nil when there is none.
+// SplitGroups separates the ledger groups' records from the metadata group's, which may be nil.
 func SplitGroups(all []metadata.GroupInfo) (groups []metadata.GroupInfo, members *metadata.GroupInfo) {
 	for i := range all {
 		if all[i].ID == ledger.MetadataGroup {
@@ -57,7 +55,7 @@ func SplitGroups(all []metadata.GroupInfo) (groups []metadata.GroupInfo, members
 	return groups, members
 }
 
-// DecodeAll decodes JSON items and leaves away, with a log line, what cannot be decoded.
+// DecodeAll decodes JSON items. It logs and skips invalid ones.
 func DecodeAll[T any](items map[string]metadata.Item, log interface{ Error(string, ...any) }) []T {
 	out := make([]T, 0, len(items))
 	for key, it := range items {
@@ -82,10 +80,10 @@ type stepKind uint8
 // The kinds of steps.
 const (
 	StepNone    stepKind = iota
-	StepAdd              // without a vote
-	StepPromote          // to a vote
+	StepAdd              // as a non-voter
+	StepPromote          // to voter
 	StepRemove
-	StepRecord // nothing is left to do but to say so
+	StepRecord // mark the record as settled
 )
 
 // String names the step for errors and logs.
@@ -93,15 +91,15 @@ func (s Step) String() string {
 	return [...]string{"nothing", "add ", "give a vote to ", "remove ", "write the record"}[s.Kind] + s.ID
 }
 
-// NextStep says what brings a configuration nearer to a record. A group never has fewer votes than before in between:
-// those who leave do so after those who come have their votes; the leader itself leaves last.
+// NextStep returns the next change that moves a Raft configuration toward a record. New replicas become voters before old
+// ones are removed, and the leader is removed last.
 func NextStep(info *metadata.GroupInfo, servers []raft.Server, self string) Step {
 	find := func(id string) int {
 		return slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == id })
 	}
 	for _, s := range servers {
 		if s.Suffrage != raft.Voter && !slices.Contains(info.Replicas, string(s.ID)) {
-			return Step{StepRemove, string(s.ID)} // it was chosen, and is not any more
+			return Step{StepRemove, string(s.ID)} // a newcomer that was replaced in turn
 		}
 	}
 	missing := slices.IndexFunc(info.Replicas, func(id string) bool { return find(id) < 0 })

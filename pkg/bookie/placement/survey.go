@@ -10,7 +10,7 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// Survey is a picture of the cluster for operators' commands. It moves nothing.
+// Survey is a read-only view of the cluster for operators' commands.
 type Survey struct {
 	Bookies []metadata.BookieInfo
 	Modes   map[string]metadata.Item // by bookie
@@ -18,8 +18,7 @@ type Survey struct {
 	Status  map[string]*bookiepb.StatusResponse // by bookie; nil for those that do not answer
 }
 
-// NewSurvey puts one together from the items below metadata.BookiesPrefix, BookieModesPrefix and GroupsPrefix, and the
-// answers of the bookies, in any order and under any keys.
+// NewSurvey takes the items below metadata.BookiesPrefix, BookieModesPrefix and GroupsPrefix, and the bookies' statuses.
 func NewSurvey(bookies, modes, groups []metadata.Item, answers []*bookiepb.StatusResponse) (*Survey, error) {
 	s := &Survey{Modes: map[string]metadata.Item{}, Status: map[string]*bookiepb.StatusResponse{}}
 	for _, it := range bookies {
@@ -56,7 +55,7 @@ func (s *Survey) Known(id string) bool {
 	return slices.ContainsFunc(s.Bookies, func(b metadata.BookieInfo) bool { return b.ID == id })
 }
 
-// Mode is what is ordered of a bookie.
+// Mode returns the mode that an operator has set for a bookie.
 func (s *Survey) Mode(id string) (mode metadata.BookieMode, err error) {
 	if it, ok := s.Modes[id]; ok {
 		err = json.Unmarshal(it.Value, &mode)
@@ -69,8 +68,7 @@ func (s *Survey) Holding(id string) []metadata.GroupInfo {
 	return slices.DeleteFunc(slices.Clone(s.Groups), func(g metadata.GroupInfo) bool { return !slices.Contains(g.Members(), id) })
 }
 
-// Stuck lists the groups that have a replica on a bookie and that no other bookie could take: one that answers, takes
-// entries, and holds no replica of the group.
+// Stuck lists a bookie's groups for which no live, writable bookie is available as a replacement.
 func (s *Survey) Stuck(id string) ([]ledger.GroupID, error) {
 	hosts := make([]Host, len(s.Bookies))
 	for i, info := range s.Bookies {
@@ -87,7 +85,7 @@ func (s *Survey) Stuck(id string) ([]ledger.GroupID, error) {
 	return NewPlanner(hosts, s.Groups, 0).stuck(id), nil
 }
 
-// Progress says how far the replica of a group that is the farthest behind has come, as raft indexes.
+// Progress returns the applied indexes of a group's slowest and fastest replicas.
 func (s *Survey) Progress(g *metadata.GroupInfo) (applied, of uint64) {
 	applied = ^uint64(0)
 	for _, id := range g.Members() {

@@ -19,40 +19,31 @@ import (
 )
 
 const (
-	// Share is the part of a segment that must be live for it to be left alone: copying three bytes gives one back.
+	// Share is the live fraction below which a segment is compacted: at worst three bytes are copied to free one.
 	Share = 0.75
-	// HurriedShare is the same while writers wait for space. Ledgers that were written at one time lie side by side in every
-	// segment, so what is deleted of them may leave each above the usual share, and the disk full. More would be copying
-	// in vain: a batch that does not fit leaves the end of a segment empty.
+	// HurriedShare replaces Share on a full disk, where interleaved ledgers may keep every segment just above it. A higher
+	// value would gain nothing, because batches leave the ends of segments empty.
 	HurriedShare = 0.85
 	// Batch is about how many bytes are copied at once.
 	Batch = 1 << 20
-	// Part bounds a batch to that part of a segment: one that does not fit leaves the end of the segment empty.
+	// Part is the least number of batches in a segment, which bounds the waste at its end.
 	Part = 16
-	// RecordOverhead is what a kept record takes of a segment beside its entries, and pieceOverhead each piece of it, which
-	// has the header of its command: see groupstate.Reindexer.
+	// RecordOverhead and pieceOverhead are the header bytes of a kept record and of each piece in it.
 	RecordOverhead, pieceOverhead = 48, 8 + ledger.AppendHeaderLen
 )
 
 // Holder is a group whose records lie in the journal.
 type Holder struct {
 	Group  *journal.Group
-	View   func() *groupstate.State // nil: its ledgers are not known here, so all that it holds is needed
-	Repair func(index uint64)       // a damaged record was met
+	View   func() *groupstate.State // nil: the state is unknown, so all records are live
+	Repair func(index uint64)       // reports a damaged record
 }
 
-// Sweeper gives the segments back that nothing needs.
+// Sweeper frees journal segments by mark and sweep. Marking releases the kept records without live entries, and adds up the
+// rest by segment. Sweeping copies the live parts of sparse segments forward and recycles them.
 //
-//	mark     kept record, no ledger has entries in it ─▶ released
-//	         the rest, by segment ─▶ live bytes
-//	sweep    nothing live ─▶ recycled
-//	         little live ─▶ copied to the end of the journal, without what no ledger needs, then recycled
-//
-// A ledger's entries go only because the machine has applied its deletion, which is committed. What is needed of the
-// records up to the applied index only ever shrinks, so a state that is a little old keeps too much, never too little.
-// A copy is durable before the original goes; a crash in between leaves both.
-//
-// Log records are needed as a whole, whatever became of their ledgers. Snapshots make kept ones of them: see CompactDeleted.
+// The live part of an applied record only shrinks, so a stale state keeps too much, never too little. Records still in the
+// Raft log are live as a whole: see replica.Replica.CompactDeleted.
 type Sweeper struct {
 	Journal *journal.Journal
 	FS      vfs.FS
@@ -62,14 +53,13 @@ type Sweeper struct {
 	Batch   int64 // bytes that are copied at once
 }
 
-// swept is what a round did.
 type swept struct {
 	Released int   // records
 	Segments int   // recycled
 	Copied   int64 // bytes
 }
 
-// Sweep is one round. An error says why not all was done that could be; what was done is done.
+// Sweep runs one round. The result counts what it did, even with an error.
 func (s *Sweeper) Sweep(ctx context.Context, holders []Holder) (out swept, err error) {
 	live := map[uint64]int64{}
 	holders = slices.Clone(holders)
@@ -78,7 +68,7 @@ func (s *Sweeper) Sweep(ctx context.Context, holders []Holder) (out swept, err e
 	for i := range holders {
 		h := &holders[i]
 		n, err := h.mark(live)
-		if err != nil { // what its ledgers need is not known: so it is all, and others get their space back
+		if err != nil { // keep all of this group, and go on with the others
 			unknown = errors.Join(unknown, err)
 			h.View = nil
 			n, _ = h.mark(live) // reads no index
@@ -90,7 +80,7 @@ func (s *Sweeper) Sweep(ctx context.Context, holders []Holder) (out swept, err e
 	share := map[uint64]float64{}
 	for _, n := range numbers[:max(len(numbers)-1, 0)] {
 		size, err := s.size(n)
-		if err != nil { // others can be given back
+		if err != nil { // go on with the other segments
 			unknown = errors.Join(unknown, err)
 			continue
 		}
@@ -109,7 +99,7 @@ func (s *Sweeper) Sweep(ctx context.Context, holders []Holder) (out swept, err e
 	return out, nil
 }
 
-// free gives one segment back, after what is live in it was copied.
+// free evacuates a segment and recycles it.
 func (s *Sweeper) free(ctx context.Context, segment uint64, live bool, holders []Holder, out *swept) error {
 	if live {
 		copied, err := s.evacuate(ctx, segment, holders)
@@ -121,7 +111,7 @@ func (s *Sweeper) free(ctx context.Context, segment uint64, live bool, holders [
 	if err == nil {
 		out.Segments++
 	}
-	if errors.Is(err, journal.ErrInUse) { // what is damaged, or came meanwhile, stays: a later round sees it
+	if errors.Is(err, journal.ErrInUse) { // damaged or new records remain; a later round retries
 		return nil
 	}
 	return err
@@ -159,7 +149,7 @@ func (h *Holder) mark(live map[uint64]int64) (int, error) {
 	return len(dead), nil
 }
 
-// Weigh adds up what the ledgers need of each record from an index on, up to the one that it returns. Above that all is needed.
+// Weigh returns the live bytes of each record from low to applied. Later records are live as a whole.
 func (h *Holder) Weigh(low uint64) (applied uint64, needed runindex.Weights, err error) {
 	needed = runindex.Weights{}
 	if h.View == nil {
@@ -173,7 +163,7 @@ func (h *Holder) Weigh(low uint64) (applied uint64, needed runindex.Weights, err
 	return state.Applied, needed, err
 }
 
-// neededBytes is what a record takes that has only what is needed.
+// neededBytes is the size of a record pruned to these runs.
 func neededBytes(needs []runindex.LedgerRun) int64 {
 	n := int64(RecordOverhead)
 	for i := range needs {
@@ -198,7 +188,7 @@ func (s *Sweeper) evacuate(ctx context.Context, segment uint64, holders []Holder
 	return total, nil
 }
 
-// live says what is needed in a segment: records as a whole, and pieces of others.
+// live returns a segment's records to move whole, and the runs of those to prune.
 func (h *Holder) live(segment uint64) (moves []journal.Held, prunes [][]runindex.LedgerRun, err error) {
 	var state *groupstate.State
 	if h.View != nil {
@@ -235,7 +225,7 @@ func (h *Holder) live(segment uint64) (moves []journal.Held, prunes [][]runindex
 	return moves, prunes, err
 }
 
-// copy writes records again, whole ones and those of which parts are needed.
+// copy rewrites records at the end of the journal, in batches and at a bounded rate.
 func (s *Sweeper) copy(ctx context.Context, h *Holder, moves []journal.Held, prunes [][]runindex.LedgerRun) (int64, error) {
 	total := int64(0)
 	for len(moves) > 0 {
@@ -280,7 +270,7 @@ func (s *Sweeper) pace(ctx context.Context, size int64) error {
 	return lifetime.Pause(ctx, time.Duration(float64(size)/float64(s.Rate)*float64(time.Second)))
 }
 
-// intact passes errors on, but for damage, all of which is reported.
+// intact reports the damaged records in err for repair, and returns the other errors.
 func (h *Holder) intact(err error) error {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		var rest []error
@@ -299,7 +289,7 @@ func (h *Holder) intact(err error) error {
 	return nil
 }
 
-// prune reads what is needed of a record.
+// prune reads the live runs of a record.
 func (h *Holder) prune(needs []runindex.LedgerRun) (journal.Kept, error) {
 	k := journal.Kept{Index: needs[0].Run.Index}
 	held, err := h.Group.ReadHeld(k.Index)
@@ -312,7 +302,7 @@ func (h *Holder) prune(needs []runindex.LedgerRun) (journal.Kept, error) {
 	for i := range needs {
 		p := needs[i].Run.Command()
 		b, ok := held.Piece(p)
-		if !ok { // it was fetched from another replica, which sends bodies only
+		if !ok { // a fetched record has no command headers
 			p = needs[i].Run.Piece()
 			b, ok = held.Piece(p)
 		}

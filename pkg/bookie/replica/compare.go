@@ -17,33 +17,27 @@ import (
 )
 
 const (
-	// ComparePause is between two comparisons of a group with its other replicas. Each costs a digest of the group's state,
-	// and a message to each of them.
+	// ComparePause is the interval at which a replica compares its state with its peers'.
 	ComparePause = 10 * time.Minute
-	// CompareGap is between two groups.
-	CompareGap = time.Second
-	// compareWait is how long to wait for an index that is to be compared at. It is longer than a follower is behind.
-	compareWait = 3 * time.Second
-	// compareTries is how often another index is tried, until all replicas were seen at the same one.
+	// CompareGap is the pause between two groups.
+	CompareGap   = time.Second
+	compareWait  = 3 * time.Second
 	compareTries = 8
-	// compareAhead is how far ahead the index is chosen in a group that is busy, at first.
 	compareAhead = 16
-	// comparePage is how many digests of ledgers go into a message.
-	comparePage = 8192
-	// compareNamed is how many ledgers are named in the log.
+	comparePage  = 8192
 	compareNamed = 10
 )
 
 // stateDigest is the state of one replica at an index of the log, as digests.
 type stateDigest struct {
 	bookie string
-	index  uint64 // has been applied there; 0: it did not answer
+	index  uint64 // its applied index; 0 if it did not answer
 	digest uint64
-	sums   []groupstate.LedgerSum // of another replica: only if its digest is another than ours
-	err    error                  // not nil: it said nothing about the index
+	sums   []groupstate.LedgerSum // of a peer: only if its digest differs from ours
+	err    error                  // why there is no digest
 }
 
-// Compare asks the other voters once. The error says why too few of them were seen at the same index.
+// Compare checks the replica's state against the other voters'. It returns an error if too few answer for the same index.
 func (g *Replica) Compare(ctx context.Context) error {
 	voters := g.Voters()
 	if !slices.Contains(voters, g.Transport.Self) || len(voters) < 2 {
@@ -60,14 +54,14 @@ func (g *Replica) Compare(ctx context.Context) error {
 		highest, late := own.index, own.err != nil
 		for _, o := range others {
 			highest = max(highest, o.index)
-			late = late || o.err != nil && o.index > 0 // one that does not answer at all is not waited for
+			late = late || o.err != nil && o.index > 0 // do not retry for a silent peer
 		}
 		if !late {
 			break
 		}
-		if highest > index { // a busy group: all of them are to come there yet
+		if highest > index { // a busy group: pick an index that none has reached
 			index, ahead = highest+ahead, ahead*4
-		} else { // it is not, or not any more
+		} else { // an idle group
 			index = highest
 		}
 	}
@@ -77,7 +71,7 @@ func (g *Replica) Compare(ctx context.Context) error {
 	return g.judge(own, others, len(voters))
 }
 
-// digests asks all voters at the same time what they have at an index.
+// digests gets the digests of all voters at an index, concurrently.
 func (g *Replica) digests(ctx context.Context, voters []string, index uint64) (own stateDigest, others []stateDigest) {
 	ctx, cancel := context.WithTimeout(ctx, 2*compareWait)
 	defer cancel()
@@ -103,7 +97,6 @@ func (g *Replica) digests(ctx context.Context, voters []string, index uint64) (o
 	return own, slices.DeleteFunc(all, func(o stateDigest) bool { return o.bookie == "" })
 }
 
-// ownDigest makes this replica's own.
 func (g *Replica) ownDigest(ctx context.Context, index uint64) <-chan stateDigest {
 	out := make(chan stateDigest, 1)
 	go func() { // ends with ctx
@@ -161,10 +154,10 @@ func (g *Replica) judge(own stateDigest, others []stateDigest, voters int) error
 	return fmt.Errorf("only %d of %d voters were seen at index %d", seen, voters, own.index)
 }
 
-// askDigest asks a peer for its state at an index. Wanted says of its digest whether those of the ledgers are wanted too.
+// askDigest gets a peer's digest at an index, and those of its ledgers if wanted returns true.
 func (g *Replica) askDigest(ctx context.Context, peer string, index uint64, wanted func(digest uint64) bool) (o stateDigest) {
 	ls := g.Transport.Links
-	ctx, cancel := context.WithCancel(ctx) // ends the stream, if not all of it is wanted
+	ctx, cancel := context.WithCancel(ctx) // ends a stream that is not read to its end
 	defer cancel()
 	stream, err := peers.OpenStream(ctx, ls, peer, bookiepb.RaftClient.Compare, &bookiepb.CompareRequest{
 		Group: uint32(g.ID), ClusterId: ls.Self.ClusterID, Index: index,

@@ -11,17 +11,11 @@ import (
 	"geminga/pkg/bookie/raftnode"
 )
 
-// recordJoin writes that down, before raft gets the first entry.
+// recordJoin stores the commit index at which an empty replica joins; it abstains from elections until it gets there. On
+// the way it replays old configurations, in one of which it may have been the only voter, and could elect itself.
 //
-// A replica that comes with nothing gets the log from its beginning, and old configurations with it. In one of them it may have been
-// the only replica, before it left and forgot all:
-//
-//	the group           a ▶ a b c ▶ d b c ▶ d b c + a(no vote)
-//	what a has of it    a
-//
-// It would elect itself when its leader falls silent, and acknowledge entries alone. So it abstains until it reaches that index.
-//
-// A restarted leader knows no commit index at first. Its calls are refused until it does, for which it needs no empty replica.
+// A restarted leader knows no commit index at first. Its calls are refused until it does, for which it needs no empty
+// replica.
 func (g *Replica) recordJoin(committed uint64, s *raftnode.GuardedStore) error {
 	newest, _ := g.Snapshots.Newest()
 	switch {
@@ -30,22 +24,20 @@ func (g *Replica) recordJoin(committed uint64, s *raftnode.GuardedStore) error {
 	case committed == 0:
 		return errCommitUnknown
 	}
-	_ = s.SetUint64([]byte(grouplog.JoinIndexKey), committed) // is never an error
+	_ = s.SetUint64([]byte(grouplog.JoinIndexKey), committed) // never fails
 	g.joinIndex.Store(committed)
 	g.Tune()
 	return nil
 }
 
-// errCommitUnknown: an empty replica waits for the leader's commit index.
 var errCommitUnknown = errors.New("the leader does not say yet what is committed")
 
-// joining reports whether the replica has not yet what the group had committed when it came.
+// joining reports whether the replica has yet to reach its join index.
 func (g *Replica) joining() bool {
 	newest, _ := g.Snapshots.Newest()
 	return max(g.Store.Group.LastIndex(), newest.Index) < g.joinIndex.Load()
 }
 
-// timeout is the one for elections.
 func (g *Replica) timeout() time.Duration {
 	if g.joining() {
 		return raftnode.NeverCampaign
@@ -58,7 +50,7 @@ func (g *Replica) Tune() {
 	if g.Raft.ReloadableConfig().ElectionTimeout == g.timeout() {
 		return
 	}
-	err := g.ReloadConfig(func(c *raft.ReloadableConfig) { // all of it here: others may do the same
+	err := g.ReloadConfig(func(c *raft.ReloadableConfig) { // decide under the lock: calls may be concurrent
 		c.ElectionTimeout = g.timeout()
 		c.HeartbeatTimeout = c.ElectionTimeout
 		g.Transport.Abstains.Store(c.ElectionTimeout == raftnode.NeverCampaign)
@@ -83,7 +75,7 @@ func (g *Replica) admits(peer string) bool {
 		return true
 	}
 	info := g.Info()
-	if !info.Changing() || info.Founding(g.Transport.Self) != nil { // or it has been here since the group began
+	if !info.Changing() || info.Founding(g.Transport.Self) != nil { // a founder has forgotten nothing
 		g.established.Store(true)
 		return true
 	}

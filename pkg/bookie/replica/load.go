@@ -6,18 +6,16 @@ import (
 	"time"
 )
 
-// rateWindow is over how long a rate is a mean, give or take: long enough to be no reading of one burst, short enough that
-// ledgers which move are noticed before the next ones are placed.
+// rateWindow smooths out bursts, yet shows a moved ledger before the next ones are placed.
 const rateWindow = 10 * time.Second
 
-// rate is how fast a counter grows. One goroutine looks, any may ask.
+// rate is a moving average of a counter's growth. One goroutine samples it; any may read it.
 type rate struct {
-	value atomic.Uint64 // bits of a float64, a second
+	value atomic.Uint64 // float64 bits, per second
 	total uint64
 	at    time.Time
 }
 
-// look takes the counter's present value.
 func (r *rate) look(now time.Time, total uint64) {
 	elapsed := now.Sub(r.at)
 	if r.at.IsZero() || elapsed <= 0 {
@@ -31,7 +29,6 @@ func (r *rate) look(now time.Time, total uint64) {
 	r.total, r.at = total, now
 }
 
-// perSecond is the rate.
 func (r *rate) perSecond() uint64 { return uint64(math.Float64frombits(r.value.Load())) }
 
 // stall measures for how long there was work and no progress.
@@ -51,10 +48,10 @@ func (s *stall) look(now time.Time, busy bool, progress uint64) time.Duration {
 	return s.lasted
 }
 
-// maxLook is what counts between two looks: a process that was stopped did not stall in that time.
+// maxLook caps the time between two samples, so that a paused process does not count as stalled.
 const maxLook = 2 * time.Second
 
-// stalled says for how long this replica has led with work and applied nothing.
+// stalled returns how long this leader has had pending work and applied nothing.
 func (g *Replica) stalled(now time.Time) time.Duration {
 	return g.stall.look(now, g.Busy(), g.FSM.Applies.Load())
 }

@@ -21,24 +21,23 @@ import (
 
 // Submission is a run of encoded commands of one stream that is proposed in one piece.
 type Submission struct {
-	Data  []byte // commands, checked; not changed any more, and owned by the log once proposed
+	Data  []byte // checked commands; immutable, as the log shares them
 	Count int    // number of commands
-	// Done is called exactly once after submit returned nil, in the order of the submits of a group. results has count
-	// elements when err is nil. It must not block.
+	// Done is called once for a queued submission, in queue order, with Count results or an error. It must not block.
 	Done func(results []ledger.Result, err error)
-	// gone is closed when the stream has ended; nil: never. A submission still queued then is dropped, without Done.
+	// gone is closed when the stream ends, which drops a queued submission without Done. It may be nil.
 	gone <-chan struct{}
-	// urgent goes before all that waits and is not urgent, and waits for no room: it is small, and in no order with appends.
+	// urgent marks a small command that overtakes queued appends and ignores the queue's limit.
 	urgent bool
 	spans  tracing.Spans // of its sampled entries
 }
 
-// proposal is what raft gets.
+// proposal is one Raft log entry in flight.
 type proposal struct {
 	parts  []*Submission
 	size   int
 	began  time.Time
-	answer chan applied // holds one
+	answer chan applied // capacity 1
 }
 
 // applied is how a proposal ended.
@@ -47,41 +46,35 @@ type applied struct {
 	err     error
 }
 
-// proposer turns the appends of all streams of a group into Raft proposals.
+// proposer batches the appends of all streams of a group into Raft proposals.
 //
 //	stream ─┐ submit                 gather              completer
 //	stream ─┼──▶ queue ──▶ wait for a free slot, ──▶ raft.Apply ──▶ in the order of the log:
 //	stream ─┘            then take all there is                    results ──▶ done
 //
-// A proposal takes what has gathered when a slot gets free, up to MaxProposalBytes: when idle, one append goes at once
-// and alone; under load, a proposal is as large as what came in during the ones before it. There is no timer.
+// A proposal takes whatever is queued when a slot frees up, to at most MaxProposalBytes, so batches grow with the load and
+// need no timer. Raft stores the proposals that arrive during one fsync with the next.
 //
-// A broker that has waited for too long gives its stream up, and sends all that was not answered again on another. So what waits
-// in the queue for a stream that is gone is dropped: a busy disk would else write nothing but what nobody waits for any more.
-//
-// Commands that come one by one go before the appends. Somebody waits for each, and for a second or two only: when a disk cannot
-// keep up, no topic could else go on in another ledger, or with another broker.
-//
-// Raft takes a proposal from Apply only between two fsyncs, so the slots in use are proposals in front of the main
-// loop, which it stores together with one fsync, and proposals under way to the followers.
+// Two rules keep an overloaded disk useful. Submissions of a closed stream are dropped, since the broker resends them on
+// another. Create, fence, close and delete overtake appends, since failover waits for them only briefly.
 type proposer struct {
 	apply    func(cmd []byte, timeout time.Duration) raft.ApplyFuture
 	leads    func() bool
-	refuses  func() bool // nothing that takes lasting space may be proposed; asked again for what has waited in the queue
+	refuses  func() bool // reports whether the group is read-only; checked again after queueing
 	opts     *settings.Options
 	metrics  *meters.Metrics
 	writes   *timedStore // nil when traces are off
 	slots    chan struct{}
 	inflight chan *proposal // to the completer, in order
-	proposed atomic.Uint64  // bytes in all
+	proposed atomic.Uint64  // total bytes
 
 	mu      sync.Mutex
 	queue   []*Submission
 	bytes   int // in queue
 	flying  int // submissions proposed and not answered
 	stopped bool
-	wake    chan struct{} // holds one: there is something in the queue
-	room    chan struct{} // closed and made anew when the queue gets shorter
+	wake    chan struct{} // capacity 1: the queue is not empty
+	room    chan struct{} // closed and replaced when the queue shrinks
 	stop    chan struct{}
 	wg      sync.WaitGroup
 }
@@ -100,10 +93,9 @@ func (p *proposer) start(apply func([]byte, time.Duration) raft.ApplyFuture, lea
 	p.wg.Go(p.complete)
 }
 
-// submit queues a submission. While the queue is full it waits, which holds back one stream and no other; after
-// QueueTimeout it gives up. An error means that nothing was queued.
+// submit queues a submission, waiting up to QueueTimeout for room. An error means that nothing was queued.
 func (p *proposer) submit(ctx context.Context, s *Submission) error {
-	size := len(s.Data) // which is its stream's again as soon as it is done
+	size := len(s.Data) // read now: Done may clear Data
 	var timer *time.Timer
 	for {
 		if !p.leads() {
@@ -114,9 +106,9 @@ func (p *proposer) submit(ctx context.Context, s *Submission) error {
 			p.mu.Unlock()
 			return ledger.ErrShutdown
 		}
-		if s.urgent || p.bytes < p.opts.MaxQueueBytes { // whatever its size: in a busy queue there is never room for a large one
+		if s.urgent || p.bytes < p.opts.MaxQueueBytes { // ignore its size, or a large one would starve
 			at := len(p.queue)
-			if s.urgent { // behind those that came before it: a delete may take back a create that got no answer
+			if s.urgent { // keep their order: a delete may undo an unanswered create
 				at = sort.Search(at, func(i int) bool { return !p.queue[i].urgent })
 			}
 			p.queue = slices.Insert(p.queue, at, s)
@@ -142,7 +134,6 @@ func (p *proposer) submit(ctx context.Context, s *Submission) error {
 	}
 }
 
-// run proposes until stop.
 func (p *proposer) run() {
 	defer close(p.inflight)
 	for {
@@ -172,7 +163,7 @@ func (p *proposer) run() {
 	}
 }
 
-// drop takes out of the queue what nobody waits for any more.
+// drop removes the submissions of closed streams from the queue.
 func (p *proposer) drop() {
 	p.mu.Lock()
 	size := 0
@@ -194,7 +185,7 @@ func (p *proposer) drop() {
 	}
 }
 
-// roomLocked says that the queue has got shorter.
+// roomLocked wakes the streams that wait for room.
 func (p *proposer) roomLocked(size int) {
 	p.bytes -= size
 	close(p.room)
@@ -230,13 +221,12 @@ func (p *proposer) decline(pr *proposal) {
 	<-p.slots
 }
 
-// grows reports whether any command takes lasting space. Deletes and closes go on when the disk is full.
+// grows reports whether any command adds data. Deletes and closes are accepted on a full disk.
 func grows(parts []*Submission) bool {
 	return slices.ContainsFunc(parts, func(s *Submission) bool { return raftnode.Growing(s.Data) })
 }
 
-// propose hands a proposal to raft. The goroutine that waits for the outcome is not waited for by anybody: raft may
-// drop a future when it stops.
+// propose hands a proposal to raft. Its goroutine is not awaited, because raft may drop a future when it stops.
 func (p *proposer) propose(pr *proposal) {
 	p.proposed.Add(uint64(pr.size))
 	p.metrics.Proposed(pr.size, len(pr.parts))
@@ -248,7 +238,7 @@ func (p *proposer) propose(pr *proposal) {
 		}
 	}
 	future := p.apply(data, p.opts.ApplyTimeout)
-	p.inflight <- pr // has room, or gets it: the completer waits for nobody for long
+	p.inflight <- pr // blocks briefly at most: the completer's waits are bounded
 	go func() {
 		err := future.Error()
 		results, _ := future.Response().([]ledger.Result)
@@ -301,7 +291,7 @@ func (p *proposer) finish(pr *proposal, a applied) {
 		switch {
 		case err != nil:
 			s.Done(nil, err)
-		case len(results) < s.Count: // the replica failed while it applied: what is left is of no part behind it either
+		case len(results) < s.Count: // the replica failed while applying; later parts are unknown too
 			results = nil
 			s.Done(nil, ledger.ErrUnknown)
 		default:
@@ -314,8 +304,7 @@ func (p *proposer) finish(pr *proposal, a applied) {
 	p.mu.Unlock()
 }
 
-// Hold waits until no proposal is under way and lets none begin until resume is called. Submissions queue up meanwhile. One
-// goroutine at a time may do so.
+// Hold drains the proposals in flight and holds back new ones until resume. It must not be called concurrently.
 func (p *proposer) Hold(ctx context.Context) (resume func(), err error) {
 	taken := 0
 	resume = func() {
@@ -352,7 +341,7 @@ func (p *proposer) refuse() {
 	p.stopped = true
 }
 
-// close answers everything that is still there and ends. Raft may be stopped before or after.
+// close answers all pending submissions. Raft may be stopped before or after.
 func (p *proposer) close() {
 	p.refuse()
 	close(p.stop)

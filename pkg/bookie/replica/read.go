@@ -18,25 +18,23 @@ import (
 // readChunk is how many bytes of entries one message of a read carries, unless a single entry is larger.
 const readChunk = 1 << 20
 
-// reading is one read of entries under way.
+// reading is the state of one Read.
 type reading struct {
 	group     *Replica
 	id        ledger.ID
 	next      ledger.EntryID // first entry not sent yet
 	confirmed ledger.EntryID // last entry that may be sent
-	entries   int            // how many more
-	bytes     int            // how many more payload bytes
+	entries   int            // remaining limit
+	bytes     int            // remaining limit, in payload bytes
 	served    bool           // at least one entry was sent
-	near      span           // what was read last
+	near      span           // cache of the last read from the journal
 }
 
-// Read implements bookiepb.BookieServer. Any replica answers, for what it has applied. What it says about an entry
-// that it cannot serve is graded:
+// Read implements bookiepb.BookieServer. Any replica serves what it has applied. Otherwise it answers:
 //
-//	NO_LEDGER, NO_ENTRY  proved by the log: by a leader that a quorum has just confirmed, or by the entry that closed
-//	                     the ledger, after which nothing can come
-//	BEHIND               this replica cannot tell yet
-//	UNREADABLE           the log says that the entry exists; its bytes here are damaged
+//	NO_LEDGER, NO_ENTRY   proof of absence, by a leader that a quorum has just confirmed or from a closed ledger
+//	BEHIND                this replica cannot tell yet
+//	UNREADABLE            the entry exists, but the local copy is missing or damaged
 func (s *LedgerService) Read(req *bookiepb.ReadRequest, stream grpc.ServerStreamingServer[bookiepb.ReadResponse]) error {
 	id := ledger.GroupID(req.GetGroup())
 	g := s.Groups.Get(id)
@@ -67,8 +65,7 @@ func (s *LedgerService) Read(req *bookiepb.ReadRequest, stream grpc.ServerStream
 // sendError is a broken stream.
 type sendError struct{ error }
 
-// run sends chunks until a limit, the confirmed entry, or an error. An error after the first entry is dropped: the
-// reader has something, and meets it again when it asks on.
+// run sends chunks up to the limits. It drops an error after the first entry; the client's next read meets it again.
 func (r *reading) run(ctx context.Context, send func(*bookiepb.ReadBody) error) error {
 	for r.next <= r.confirmed && r.more() {
 		body, limit, err := r.find(ctx)
@@ -148,8 +145,8 @@ func (s *span) body(at runindex.Run) ([]byte, bool) {
 	return s.data[from : from+at.Length], true
 }
 
-// body returns the framed entries of a run. The journal reads and checks all of a record for any piece of it, and a record
-// may have tens of a ledger's runs: those that come next are read together with this one.
+// body returns the framed entries of a run. It reads ahead within the record, because the journal reads and checks a whole
+// record for any piece of it.
 func (r *reading) body(at runindex.Run) ([]byte, error) {
 	if b, ok := r.near.body(at); ok {
 		return b, nil
@@ -159,7 +156,7 @@ func (r *reading) body(at runindex.Run) ([]byte, error) {
 		wide.Length = r.reach(at)
 	}
 	b, err := r.group.Store.Body(wide)
-	if err != nil && wide != at { // perhaps only pieces are left of the record
+	if err != nil && wide != at { // the record may have been pruned
 		r.near = span{index: at.Index}
 		return r.group.Store.Body(at)
 	}
@@ -170,7 +167,7 @@ func (r *reading) body(at runindex.Run) ([]byte, error) {
 	return b[:at.Length], nil
 }
 
-// reach is how many bytes of the record, from a run on, hold what the request wants of it, up to about a message.
+// reach returns how many bytes of the record to read from a run on: what the request needs, up to about readChunk.
 func (r *reading) reach(at runindex.Run) uint32 {
 	end := at.Offset + at.Length
 	want := uint32(min(r.bytes, readChunk))
@@ -186,8 +183,7 @@ func (r *reading) reach(at runindex.Run) uint32 {
 	return end - at.Offset
 }
 
-// cut takes what one message may carry off a body. Every checksum has been compared when it returns. n is 0 when the
-// next entry is damaged, or when it would exceed a limit.
+// cut takes one message's worth of verified entries off body. n is 0 if the next entry is damaged or over a limit.
 func (r *reading) cut(body []byte, limit ledger.EntryID) (chunk []byte, n int, rest []byte, err error) {
 	rest = body
 	for r.next+ledger.EntryID(n) <= limit && r.entries > 0 {
@@ -210,13 +206,12 @@ func (r *reading) cut(body []byte, limit ledger.EntryID) (chunk []byte, n int, r
 	return body[:len(body)-len(rest)], n, rest, nil
 }
 
-// absent says why there is no place for the next entry.
+// absent returns the error for an entry that is not in the index.
 func (r *reading) absent(ctx context.Context, at groupstate.Located) error {
 	if at.Exists && at.Closed && r.next > at.Last {
 		return fmt.Errorf("%w: ledger %d is closed at %d", ledger.ErrNoEntry, r.id, at.Last)
 	}
-	// Everything answered to anybody before this request began is applied on a leader that is confirmed after it
-	// began: then the state, looked at again, is the truth.
+	// A leader confirmed now has applied everything acknowledged before this request, so a second lookup is conclusive.
 	if r.group.Verify(ctx) != nil {
 		return fmt.Errorf("%w: applied up to %d", ledger.ErrBehind, r.group.FSM.Applied.Load())
 	}
@@ -228,7 +223,7 @@ func (r *reading) absent(ctx context.Context, at groupstate.Located) error {
 	case !at.Exists:
 		return fmt.Errorf("%w: %d", ledger.ErrNoLedger, r.id)
 	case at.Found:
-		return ledger.ErrBehind // it came meanwhile
+		return ledger.ErrBehind // applied meanwhile
 	case r.next <= at.Last:
 		return fmt.Errorf("%w: entry %d is not in the index", ledger.ErrUnreadable, r.next)
 	}

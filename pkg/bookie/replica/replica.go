@@ -31,7 +31,7 @@ type Replica struct {
 	Opts        *settings.Options
 	record      atomic.Pointer[metadata.GroupInfo] // as last seen
 	established atomic.Bool                        // see admits
-	joinIndex   atomic.Uint64                      // index to reach before it votes, see recordJoin; 0: the replica did not come with nothing, or has not heard of any
+	joinIndex   atomic.Uint64                      // see recordJoin; 0 if there is none
 	Store       grouplog.Store
 	Snapshots   *groupstate.SnapshotStore
 	FSM         *groupstate.FSM
@@ -42,14 +42,14 @@ type Replica struct {
 	reserve     *datadir.Reserve  // of the bookie
 	fullWait    fullFollowerWait
 	peerDisks   *peers.DiskReports // of the other bookies
-	stopped     chan struct{}      // it serves no more
-	Work        lifetime.Group     // what else works with it; ends before it is closed
+	stopped     chan struct{}      // closed when the replica stops serving
+	Work        lifetime.Group     // background work, which close waits for
 
-	stall stall // watchdog's
+	stall stall // owned by the watchdog
 	rate  rate
 }
 
-// Deps is what groups share.
+// Deps is what the replicas of a bookie share.
 type Deps struct {
 	Opts     *settings.Options
 	Journal  *journal.Journal
@@ -83,7 +83,7 @@ func openReplica(d Deps, info metadata.GroupInfo) (*Replica, error) {
 	self := d.Links.Self.BookieID
 	g.record.Store(&info)
 	g.Health = fault.NewHealth(func(err error) {
-		if fault.JudgeFinal(err) == fault.Exit || !g.Ended() { // another replica may be in its place by now
+		if fault.JudgeFinal(err) == fault.Exit || !g.Ended() { // a late error must not stop this replica's successor
 			d.failed(info.ID, err)
 		}
 	})
@@ -139,7 +139,7 @@ func groupTimeout(self string, replicas []string, o settings.RaftOptions) time.D
 	return o.FollowerTimeout
 }
 
-// FollowRecord takes a newer record over: another replica may be the preferred leader now.
+// FollowRecord adopts a newer record, which may name another preferred leader.
 func (g *Replica) FollowRecord(info metadata.GroupInfo) {
 	g.record.Store(&info)
 	g.Tune()
@@ -156,14 +156,13 @@ func (g *Replica) Submit(ctx context.Context, s *Submission) error {
 	return g.Proposer.submit(ctx, s)
 }
 
-// behind reports whether a follower has yet to apply what the group had committed when it came. On a full disk that may take any time,
-// and nobody waits for it.
+// behind reports whether a follower is still catching up after its start. One with a full disk is not waited for.
 func (g *Replica) behind() bool {
 	goal := g.Transport.CatchUpTo.Load()
 	return !g.Leads() && g.Raft.LastIndex() > 0 && (goal == 0 || g.Raft.AppliedIndex() < goal) && !g.reserve.Released.Load()
 }
 
-// refuse takes no more commands, and waits for the outcome of those that are under way.
+// refuse rejects new commands and drains the pending ones.
 func (g *Replica) refuse(ctx context.Context) {
 	g.Proposer.refuse()
 	for g.Leads() && g.Proposer.Pending() > 0 {
@@ -173,7 +172,7 @@ func (g *Replica) refuse(ctx context.Context) {
 	}
 }
 
-// Ended reports whether the replica serves no more.
+// Ended reports whether the replica has stopped serving.
 func (g *Replica) Ended() bool {
 	select {
 	case <-g.stopped:
@@ -183,7 +182,7 @@ func (g *Replica) Ended() bool {
 	}
 }
 
-// While derives a context that ends when the replica serves no more.
+// While returns a context that is cancelled when the replica stops.
 func (g *Replica) While(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() { // ends with ctx
@@ -196,7 +195,6 @@ func (g *Replica) While(ctx context.Context) (context.Context, context.CancelFun
 	return ctx, cancel
 }
 
-// close ends the replica, and what works with it.
 func (g *Replica) close(ctx context.Context) {
 	g.Proposer.refuse()
 	close(g.stopped)
@@ -223,7 +221,7 @@ func (g *Replica) Describe(st *bookiepb.GroupStatus) {
 // Refuses reports whether the leader takes no entries: it is read-only, or its quorum is full.
 func (g *Replica) Refuses() bool { return g.readOnly.Refuses() || g.QuorumFull() }
 
-// fullFollowers are the other replicas that have said lately that their disks are nearly full.
+// fullFollowers returns the peers that have recently reported a nearly full disk.
 func (g *Replica) fullFollowers() (ids []raft.ServerID) {
 	if g.peerDisks.Full.Load() == 0 {
 		return nil

@@ -23,11 +23,11 @@ type Set struct {
 	deps             Deps
 	self             string
 	fail             func(error)                                                            // ends the whole bookie
-	Opened           func(*Replica)                                                         // called for each replica that starts running
+	Opened           func(*Replica)                                                         // called for each replica that starts
 	Ask              func(ctx context.Context, id string) (*bookiepb.StatusResponse, error) // another bookie's status
 	Ctx              context.Context                                                        // of recoveries
-	Confirm          func(ledger.GroupID) error                                             // returns nil if the metadata says now that no replica belongs here
-	FirstUnusedGroup ledger.GroupID                                                         // no group from this id on existed when the journal was opened; 0: not known
+	Confirm          func(ledger.GroupID) error                                             // returns nil if the current record does not name this bookie
+	FirstUnusedGroup ledger.GroupID                                                         // groups from this id on are newer than the journal's damage; 0: unknown
 
 	records chan []metadata.GroupInfo // holds the latest records
 	removed chan struct{}             // signals that a replica was removed
@@ -66,10 +66,10 @@ func (set *Set) All() []*Replica {
 	return out
 }
 
-// Changed is called with all group records, by one goroutine. It does not wait for what follows from them: see Run.
+// Changed passes all group records to Run without blocking. It must not be called concurrently.
 func (set *Set) Changed(items map[string]metadata.Item) {
 	select {
-	case <-set.records: // older ones, not looked at yet
+	case <-set.records: // drop an unprocessed older list
 	default:
 	}
 	set.records <- placement.DecodeAll[metadata.GroupInfo](items, set.deps.Log)
@@ -94,7 +94,7 @@ func (set *Set) Run(ctx context.Context) {
 	}
 }
 
-// Reconcile does what the records say, and returns whether nothing is left to do.
+// Reconcile opens and removes replicas to match the records. It reports whether all is done.
 func (set *Set) Reconcile(records []metadata.GroupInfo) bool {
 	done := true
 	for _, info := range records {
@@ -192,21 +192,15 @@ func (set *Set) Stalled(now time.Time, limit time.Duration) (ledger.GroupID, boo
 	return 0, false
 }
 
-// Measure looks how fast the groups grow.
+// Measure samples the append rates of the groups.
 func (set *Set) Measure(now time.Time) {
 	for _, g := range set.All() {
 		g.rate.look(now, g.Proposer.proposed.Load())
 	}
 }
 
-// Leave removes the replica of a group whose record names this bookie neither in Replicas nor in Former. That cannot be undone, so
-// it asks the metadata first, and Remove asks again once the replica has stopped.
-//
-//	record names us ──▶ running ──record names us no more──▶ leaving ──closed, confirmed──▶ forgotten
-//	     ▲                                                                                     │
-//	     └────────────────────────── placed here again: gets all from the leader ──────────────┘
-//
-// It returns whether nothing is left.
+// Leave removes the replica of a group whose record no longer names this bookie, and reports whether it is gone. That
+// cannot be undone, so it reads the record again first.
 func (set *Set) Leave(id ledger.GroupID) bool {
 	if err := set.Confirm(id); err != nil {
 		set.deps.Log.Warn("it is not certain that a replica may be forgotten; it is tried again", "group", id, "error", err)
@@ -231,7 +225,7 @@ func (set *Set) startRemoval(id ledger.GroupID, forget func(ledger.GroupID) bool
 		s.removing = false
 		set.mu.Unlock()
 		if !done {
-			return // it is tried again after a while
+			return // Run retries
 		}
 		lifetime.Signal(set.removed)
 	})
@@ -240,17 +234,10 @@ func (set *Set) startRemoval(id ledger.GroupID, forget func(ledger.GroupID) bool
 // Has reports whether a replica runs, is being recovered, or is not fully removed yet.
 func (set *Set) Has(id ledger.GroupID) bool { return set.peek(id).state != absent }
 
-// Remove ends all that works with a replica, waits for it, and forgets the replica. It returns whether that is done.
+// Remove stops a replica and deletes its data. It reports whether that is done.
 //
-// A replica that runs may be counted on again before it is known here that it should:
-//
-//	this bookie                                        the group's leader
-//	are we a member? no, says the answer on its way
-//	                                                   a record that places us here again
-//	                                                   we run a replica, and it has all: it gets a vote
-//	the answer is here: forget what others count on
-//
-// A leader adds only a running replica. So an answer got after ours has stopped holds as long as none runs.
+// It confirms the removal again after the replica has stopped: while the first answer was under way, the running replica
+// may have been placed here again and made a voter. A leader adds only running replicas, so the second answer stays true.
 func (set *Set) Remove(id ledger.GroupID) bool {
 	set.mu.Lock()
 	s := set.slotLocked(id)
@@ -259,7 +246,7 @@ func (set *Set) Remove(id ledger.GroupID) bool {
 		set.mu.Unlock()
 		return false
 	}
-	begun := s.state == leaving // before: some of it may be gone already
+	begun := s.state == leaving // an earlier attempt may have deleted some data
 	s.state, s.group, s.cause, s.recovery = leaving, nil, nil, nil
 	set.mu.Unlock()
 	if h != nil {
@@ -271,13 +258,13 @@ func (set *Set) Remove(id ledger.GroupID) bool {
 		g.close(context.Background())
 	}
 	if !begun {
-		if err := set.Confirm(id); err != nil { // it is opened again with the next record, or forgotten later
+		if err := set.Confirm(id); err != nil { // Run reopens it or retries
 			set.deps.Log.Warn("a replica that was to be forgotten is kept", "group", id, "error", err)
 			set.markAbsent(id)
 			return false
 		}
 	}
-	err := groupstate.RemoveSnapshots(set.deps.Opts.FS, groupstate.SnapshotDir(set.deps.Opts.DataDir, id)) // first: without them a log is noticed
+	err := groupstate.RemoveSnapshots(set.deps.Opts.FS, groupstate.SnapshotDir(set.deps.Opts.DataDir, id)) // first: a log without its snapshots is noticed after a crash
 	if err == nil {
 		err = set.deps.Journal.Group(uint32(id)).Reset(0)
 	}
@@ -297,7 +284,7 @@ func (set *Set) markAbsent(id ledger.GroupID) {
 	set.slots[id].state = absent
 }
 
-// Unreadable returns what cannot be read of the replicas that are here, and nobody else can help with.
+// Unreadable returns an error for each replica with damage that no peer can repair.
 func (set *Set) Unreadable() (errs []error) {
 	for _, g := range set.All() {
 		if s := g.Filler.Unreadable(); s != "" {
@@ -315,7 +302,7 @@ func (set *Set) Unreadable() (errs []error) {
 	return errs
 }
 
-// Changes counts what may have left space to be given back.
+// Changes returns a number that changes when there may be space to reclaim.
 func (set *Set) Changes() uint64 {
 	n := uint64(0)
 	for _, g := range set.All() {

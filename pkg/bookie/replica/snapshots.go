@@ -16,10 +16,9 @@ import (
 )
 
 const (
-	// SnapshotLook is how often it is looked whether a group is due.
+	// SnapshotLook is how often SnapshotDue is polled.
 	SnapshotLook = time.Second
-	// snapshotFactor times the size of the last snapshot, without its layers, is what the log must have grown by: so they
-	// are at most this part of what is written.
+	// snapshotFactor bounds write amplification: the log must grow by this many times a snapshot's Cost.
 	snapshotFactor = 8
 )
 
@@ -42,15 +41,14 @@ func (g *Replica) SnapshotDue(now time.Time) (trailing uint64, due bool) {
 	return trailing, true
 }
 
-// fullFollowerWait is a leader's log that is in the way of a full follower: the follower cannot store the entries in it, and so not the
-// deletes behind them, which would give it room. The snapshot that comes instead, when the log has been cut, takes no space
-// for entries. A log that grows is cut soon anyway. Of takeSnapshots alone.
+// fullFollowerWait times the compaction of a log for a follower with a full disk. That follower cannot store the appends,
+// so it never reaches the deletes behind them. Compaction makes raft send it a snapshot, which holds no entries.
 type fullFollowerWait struct {
-	since time.Time // zero: there was no such follower
-	last  uint64    // where the log ended then
+	since time.Time // zero if no follower is full
+	last  uint64    // last log index at that time
 }
 
-// due reports whether the log is to be cut, and how many entries have come within raftnode.FullFollowerGrace.
+// due reports whether to compact, and how many entries are younger than raftnode.FullFollowerGrace.
 func (e *fullFollowerWait) due(now time.Time, full bool, first, last uint64) (newer uint64, due bool) {
 	switch {
 	case !full:
@@ -67,12 +65,12 @@ func (e *fullFollowerWait) due(now time.Time, full bool, first, last uint64) (ne
 	return newer, due
 }
 
-// Snapshot takes one and compacts the log. When ctx or the group ends first, that goes on behind its back.
+// Snapshot takes a snapshot and compacts the log. If ctx ends first, raft finishes it in the background.
 func (g *Replica) Snapshot(ctx context.Context) error {
 	return g.SnapshotLeaving(ctx, g.Store.Trailing(g.Opts.TrailingLogBytes))
 }
 
-// SnapshotLeaving says how many entries are to stay in the log behind the snapshot.
+// SnapshotLeaving is Snapshot that keeps the last trailing entries in the log.
 func (g *Replica) SnapshotLeaving(ctx context.Context, trailing uint64) error {
 	began, bytes := time.Now(), g.FSM.Bytes.Load()
 	if err := g.ReloadConfig(func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing }); err != nil {
@@ -102,7 +100,7 @@ func (g *Replica) SnapshotLeaving(ctx context.Context, trailing uint64) error {
 	return nil
 }
 
-// CompactDeleted takes snapshots when much of the log is of entries that no ledger has any more, so that it leaves the log.
+// CompactDeleted compacts a log that holds many deleted entries, so that reclaim can free them.
 func (g *Replica) CompactDeleted(ctx context.Context) error {
 	h := reclaim.Holder{Group: g.Store.Group, View: g.FSM.View}
 	dead, trailing := int64(0), g.Store.Trailing(g.Opts.TrailingLogBytes)
@@ -127,8 +125,8 @@ func (g *Replica) CompactDeleted(ctx context.Context) error {
 	return nil
 }
 
-// freshSnapshot opens a snapshot with all that is committed, and of no lower index than least. The barrier adds an entry,
-// so that a quiet group gets beyond least in the end.
+// freshSnapshot opens a snapshot of everything committed, at index least or above. The barrier adds an entry, so retries
+// get an idle group there too.
 func (g *Replica) freshSnapshot(ctx context.Context, least uint64) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if err := g.Verify(ctx); err != nil {
 		return nil, nil, err

@@ -17,32 +17,32 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// replicaState is where a replica is in its life on this bookie.
+// replicaState is the lifecycle of a replica on this bookie.
 //
 //	absent ──▶ running ◀──▶ waiting
 //	  ▲           ▲
 //	  │           └───────▶ rebuilding ──no other replica──▶ stopped
 //	leaving ◀── any state, when the group's record no longer names this bookie
 //
-// One goroutine at a time owns a replica that does not run: the one that follows the records while it is absent, its
-// recovery while it is waiting, rebuilding or stopped, and its removal, which first ends the recovery, while it is leaving.
+// A replica that is not running has one owner: Set.Run while it is absent, its recovery while it is waiting, rebuilding or
+// stopped, and its removal, which first cancels the recovery, while it is leaving.
 type replicaState uint8
 
 const (
 	absent replicaState = iota
 	running
-	waiting    // to be opened again as it is
+	waiting    // to be reopened unchanged
 	rebuilding // damaged: it is rebuilt from the journal or from its leader
-	stopped    // damaged, and no other replica can help: an operator has to
+	stopped    // damaged and without peers: needs an operator
 	leaving    // its data is being removed; nothing opens or rebuilds it
 )
 
 func (s replicaState) recovers() bool { return s == waiting || s == rebuilding }
 
-// unreadRetry is how long a stopped replica whose disk does not read waits before it is opened again.
+// unreadRetry is the pause before reopening a replica that a read error has stopped.
 const unreadRetry = 10 * time.Second
 
-// slot is all that is known of one replica. The lock of the set guards it.
+// slot is the state of one replica, guarded by Set.mu.
 type slot struct {
 	state    replicaState
 	group    *Replica            // INVARIANT: not nil exactly while running
@@ -59,8 +59,8 @@ type recovery struct {
 	wg     sync.WaitGroup
 }
 
-// ready reports whether the replica knows its leader and has caught up. Nobody waits for one that has no log yet, needs
-// an operator, or needs room on a full disk.
+// ready reports whether the replica knows its leader and has caught up. One that has no log yet, needs an operator or waits
+// for disk space does not hold up readiness.
 func (s *slot) ready() bool {
 	if s.state.recovers() {
 		return fault.Judge(s.cause) == fault.AwaitSpace
@@ -240,5 +240,5 @@ func (set *Set) rebuild(ctx context.Context, id ledger.GroupID) bool {
 		return err == nil && wanted
 	}
 	set.deps.Log.Error("a damaged replica cannot be repaired", "group", id, "error", err)
-	return errors.Is(errors.Join(err, cause), vfs.ErrUnreadable) && lifetime.Pause(ctx, unreadRetry) == nil // the disk may read again
+	return errors.Is(errors.Join(err, cause), vfs.ErrUnreadable) && lifetime.Pause(ctx, unreadRetry) == nil // the read error may be transient
 }

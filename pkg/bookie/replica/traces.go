@@ -45,7 +45,7 @@ type logWrite struct {
 	began, ended time.Time
 }
 
-// timed returns the store that raft is to use, so that the proposer's traces show the journal.
+// timed wraps raft's store so that traces show the journal's sync.
 func (p *proposer) timed(s raftnode.Store) raftnode.Store {
 	if p.opts.Tracer == nil {
 		return s

@@ -10,21 +10,18 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// A block is a piece of a layer: some runs, by ledger and first entry.
+// A block holds runs, sorted by ledger and first entry. A run is a sequence of varints, usually 6 to 8 bytes:
 //
-//	┌──────────────────────────────────────────────┬────────────┐
-//	│ run, run, …                                  │ crc32c u32 │
-//	└──────────────────────────────────────────────┴────────────┘
-//	run:  2 × count (+ 1: ledger less that of the run before | first) | index less that of the run before, zigzag | offset | length
+//	block: run, run, … | crc32c u32
+//	run:   2 × count + flag | if flag: ledger delta, first entry | log index delta, zigzag | offset | length
 //
-// All numbers of a run are varints. Without the ledger a run belongs to that of the run before and goes on where that
-// ended. So most runs take 6 to 8 bytes. A block stands for itself: before its first run all is 0.
+// Without the flag, a run continues the previous one. Deltas start from 0 in each block.
 const (
 	blockSize    = 4 << 10 // about; a block ends with the run that reaches it
 	blockTrailer = 4
 )
 
-// key is where a run stands in a layer.
+// key is the sort key of a run.
 type key struct {
 	ledger ledger.ID
 	first  ledger.EntryID
@@ -34,11 +31,10 @@ func (k key) less(than key) bool {
 	return k.ledger < than.ledger || k.ledger == than.ledger && k.first < than.first
 }
 
-// blockEncoder makes blocks.
 type blockEncoder struct {
 	b      []byte
 	ledger ledger.ID
-	next   ledger.EntryID // that the run before would be followed by; -1 at the beginning
+	next   ledger.EntryID // entry after the previous run; -1 at the start
 	index  uint64
 }
 
@@ -59,12 +55,11 @@ func (e *blockEncoder) add(id ledger.ID, r Run) {
 	e.ledger, e.next, e.index = id, r.End()+1, r.Index
 }
 
-// finish ends the block with its checksum.
 func (e *blockEncoder) finish() []byte {
 	return binary.BigEndian.AppendUint32(e.b, crc32.Checksum(e.b, castagnoli))
 }
 
-// blockDecoder reads the runs of a block whose checksum was compared. It does not trust what it reads nevertheless.
+// blockDecoder reads the runs of a block. It checks all bounds, even though the checksum matched.
 type blockDecoder struct {
 	b      []byte
 	ledger ledger.ID
@@ -74,7 +69,7 @@ type blockDecoder struct {
 
 func decodeBlock(b []byte) blockDecoder { return blockDecoder{b: b} }
 
-// next steps to the next run. False: there is none, or bad says that it makes no sense.
+// next advances to the next run. It returns false at the end, or for a malformed run, which sets bad.
 func (d *blockDecoder) next() bool {
 	if len(d.b) == 0 || d.bad {
 		return false
@@ -108,7 +103,7 @@ func (d *blockDecoder) number(limit uint64) uint64 {
 	return v
 }
 
-// checkBlock compares the checksum and returns the runs.
+// checkBlock verifies and strips the checksum.
 func checkBlock(b []byte) ([]byte, error) {
 	if len(b) < blockTrailer {
 		return nil, fmt.Errorf("%w: block of an index of %d bytes", fault.ErrDamaged, len(b))

@@ -10,7 +10,7 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// Run is where the entries of one committed append command lie, one after the other.
+// Run locates the entries of one committed append command.
 type Run struct {
 	First  ledger.EntryID
 	Count  uint32
@@ -25,12 +25,12 @@ func (r Run) End() ledger.EntryID { return r.First + ledger.EntryID(r.Count) - 1
 // Piece is where the body is in its proposal.
 func (r Run) Piece() journal.Piece { return journal.Piece{Offset: r.Offset, Length: r.Length} }
 
-// Command is where the body is with the header of its command, which says whose it is.
+// Command is Piece extended by the command's header, which names the ledger.
 func (r Run) Command() journal.Piece {
 	return journal.Piece{Offset: r.Offset - ledger.AppendHeaderLen, Length: r.Length + ledger.AppendHeaderLen}
 }
 
-// Clipped is the run without what lies after last. The body stays longer: readers count.
+// Clipped drops the entries after last. Length is unchanged, so readers must go by Count.
 func (r Run) Clipped(last ledger.EntryID) Run {
 	if r.End() > last {
 		r.Count = uint32(max(last-r.First+1, 0))
@@ -38,19 +38,11 @@ func (r Run) Clipped(last ledger.EntryID) Run {
 	return r
 }
 
-// Index says where the entries of a group's ledgers are: for each ledger its runs, in order, without gaps.
+// Index holds the runs of a group's ledgers: layers on disk up to the newest snapshot, and a tail in memory after it. Runs
+// refer to Raft indexes, not file offsets, so they stay valid when reclaim moves a record.
 //
-//	layers  immutable, on the disk, each of a stretch of the log ── tail, in memory: of what no snapshot covers
-//	├────────────────────────────────┼─────────────┼───────┼────┤▒▒▒▒▒▒▒│
-//	oldest and largest                                          ▲       applied
-//	                                                   newest snapshot
-//
-// It names the proposal by its index in the Raft log, not by its place in the journal: the journal keeps the places of
-// the log anyway, and these eight bytes stay true when a segment is copied.
-//
-// What a layer says is true as far as the machine knows the ledger: entries after its last one were discarded when it was
-// closed, and a ledger that the machine does not know was deleted. Should an id live a second time, its runs are in a
-// newer layer, or in the tail, and begin at its first entry: the newer hides the older.
+// Layers may hold runs of deleted or truncated ledgers; the ledger machine decides what exists. If a ledger id is reused,
+// its newer runs hide the older ones.
 type Index struct {
 	Layers []*Layer // oldest first; the slice never changes in place
 	Tail   map[ledger.ID][]Run
@@ -59,7 +51,7 @@ type Index struct {
 // New returns an empty index.
 func New() *Index { return &Index{Tail: map[ledger.ID][]Run{}} }
 
-// Update follows what the machine did.
+// Update records the effect of an applied command.
 func (x *Index) Update(id ledger.ID, change ledger.Change, r Run) {
 	switch {
 	case change.Appended:
@@ -72,7 +64,7 @@ func (x *Index) Update(id ledger.ID, change ledger.Change, r Run) {
 	}
 }
 
-// truncate forgets what lies after last. It changes a copy of the runs: see Clone.
+// truncate drops the entries after last. It copies the runs, because clones share them.
 func (x *Index) truncate(id ledger.ID, last ledger.EntryID) {
 	runs := x.Tail[id]
 	n := sort.Search(len(runs), func(i int) bool { return runs[i].First > last })
@@ -88,13 +80,13 @@ func (x *Index) truncate(id ledger.ID, last ledger.EntryID) {
 // Clone returns a copy that shares the runs, which are only appended to and never changed in place.
 func (x *Index) Clone() *Index { return &Index{Layers: x.Layers, Tail: maps.Clone(x.Tail)} }
 
-// Without returns the index when layers have taken over what the tail has up to a proposal.
+// Without returns the index after the tail up to log index upTo has been flushed into layers.
 func (x *Index) Without(upTo uint64, layers []*Layer) *Index {
 	out := &Index{Layers: layers, Tail: make(map[ledger.ID][]Run, len(x.Tail))}
 	for id, runs := range x.Tail {
 		n := sort.Search(len(runs), func(i int) bool { return runs[i].Index > upTo })
 		if n < len(runs) {
-			out.Tail[id] = slices.Clone(runs[n:]) // the others are to be freed
+			out.Tail[id] = slices.Clone(runs[n:]) // copied, to free the flushed runs
 		}
 	}
 	return out

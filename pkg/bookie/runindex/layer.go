@@ -13,35 +13,33 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// Layer is an immutable part of an index: the runs of a stretch of the log, sorted. Of it only the directory is in memory,
-// 24 bytes for some hundred runs. Any number of goroutines may use it.
+// Layer is an immutable, sorted file with the runs of a range of the log. Only its directory is in memory: 24 bytes for
+// several hundred runs.
 //
 //	┌─────────┬─────────┬───┬──────────────────────────────────────────────┬─────────────────────────────────────────────┐
 //	│ block 0 │ block 1 │ … │ directory, of each block:                    │ footer: magic "GBX1" | blocks u32 | runs u64│
 //	│         │         │   │ ledger u64 | first entry u64 | where it ends │ lowest index u64 | highest u64 | crc32c u32 │
 //	└─────────┴─────────┴───┴──────────────────────────────────────────────┴─────────────────────────────────────────────┘
 //
-// Numbers are big endian. The checksum covers directory and footer; blocks have their own. So to open a layer reads its
-// directory, and to find a run reads one block.
+// Numbers are big endian. The checksum covers directory and footer; blocks have their own.
 type Layer struct {
 	Name string // of its file; empty when it is in memory only
 	Src  io.ReaderAt
 	Size int64
-	Sum  uint32 // the footer's, which no other layer of the group has
+	Sum  uint32 // the footer's checksum, which identifies the layer
 	Runs uint64
-	low  uint64 // lowest index that it names
+	low  uint64 // lowest log index of its runs
 	High uint64
 	Dir  []BlockRef
-	last atomic.Pointer[block] // read last: readers ask for neighbouring entries
+	last atomic.Pointer[block] // cached, as reads are mostly sequential
 }
 
 // BlockRef says where a block is, and the key of its first run.
 type BlockRef struct {
 	key
-	End int64 // where it ends; it begins where the one before ended
+	End int64 // file offset; blocks are contiguous
 }
 
-// block is the content of a block.
 type block struct {
 	number int
 	b      []byte
@@ -51,11 +49,11 @@ const (
 	layerMagic  = "GBX1"
 	layerRef    = 24
 	layerFooter = 4 + 4 + 8 + 8 + 8 + 4
-	// maxBlock bounds what is read at once, whatever a directory says. A run has 60 bytes at most.
+	// maxBlock bounds a read even if the directory is wrong. A run has at most 60 bytes.
 	maxBlock = blockSize + 128
 )
 
-// LayerWriter writes a layer. Runs come by ledger and first entry.
+// LayerWriter writes a layer. Runs must be added in order of ledger and first entry.
 type LayerWriter struct {
 	w     *bufio.Writer
 	size  int64
@@ -96,7 +94,7 @@ func (w *LayerWriter) endBlock() error {
 	return err
 }
 
-// Finish writes what comes after the blocks.
+// Finish writes the directory and the footer.
 func (w *LayerWriter) Finish() error {
 	if len(w.block.b) > 0 {
 		if err := w.endBlock(); err != nil {
@@ -121,7 +119,7 @@ func (w *LayerWriter) Finish() error {
 	return w.w.Flush()
 }
 
-// OpenLayer reads the directory of a layer. Errors that are not of reading are fault.ErrDamaged.
+// OpenLayer reads a layer's directory. A malformed one is fault.ErrDamaged.
 func OpenLayer(name string, src io.ReaderAt, size int64) (*Layer, error) {
 	bad := func(what string) (*Layer, error) {
 		return nil, fmt.Errorf("%w: index %s: %s", fault.ErrDamaged, name, what)
@@ -213,7 +211,7 @@ func (l *Layer) find(id ledger.ID, entry ledger.EntryID) (Run, bool, error) {
 	return found, ok, nil
 }
 
-// Verify compares all checksums, and says what is wrong first.
+// Verify checks all blocks and returns the first error.
 func (l *Layer) Verify() error {
 	c := l.Cursor()
 	before, runs := key{}, uint64(0)
@@ -239,7 +237,7 @@ func (l *Layer) Reader(damaged func(error)) io.Reader {
 	return &layerReader{layer: l, damaged: damaged}
 }
 
-// layerReader reads the bytes of a layer, every block compared with its checksum: what is damaged here is not to be sent.
+// layerReader verifies each block that it reads, so that damage is not sent to a peer.
 type layerReader struct {
 	layer   *Layer
 	damaged func(error)
@@ -249,7 +247,6 @@ type layerReader struct {
 	ended   bool
 }
 
-// Read implements io.Reader.
 func (r *layerReader) Read(b []byte) (int, error) {
 	for len(r.rest) == 0 {
 		if r.ended {

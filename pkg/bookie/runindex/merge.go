@@ -42,7 +42,6 @@ func TailCursor(tail map[ledger.ID][]Run) *Cursor {
 	return c
 }
 
-// valid says that id and at are those of a run.
 func (c *Cursor) valid() bool { return !c.done }
 
 func (c *Cursor) next() {
@@ -80,10 +79,8 @@ func (c *Cursor) nextOfTail() {
 	c.at, c.runs = c.runs[0], c.runs[1:]
 }
 
-// Merge visits the runs that the ledgers have, by ledger and first entry, until visit returns an error. Sources are oldest
-// first; last says where a ledger ends, false that there is none.
-//
-// A ledger's runs go on from source to source. What a newer source has hides what an older one has from there on.
+// Merge visits the live runs of all sources, by ledger and first entry. last returns a ledger's end, or false if it is
+// deleted. Sources are oldest first; a newer one hides the older ones from its first entry of a ledger on.
 func Merge(sources []*Cursor, last func(ledger.ID) (ledger.EntryID, bool), visit func(ledger.ID, Run) error) error {
 	for id, some := lowest(sources); some; id, some = lowest(sources) {
 		end, exists := last(id)
@@ -104,7 +101,7 @@ func Merge(sources []*Cursor, last func(ledger.ID) (ledger.EntryID, bool), visit
 	return nil
 }
 
-// visit visits the runs of a ledger up to an entry, and steps over the others.
+// visit visits a ledger's runs up to last and skips the rest.
 func (c *Cursor) visit(id ledger.ID, last ledger.EntryID, visit func(ledger.ID, Run) error) error {
 	for ; c.valid() && c.id == id; c.next() {
 		if c.at.First > last {
@@ -117,7 +114,7 @@ func (c *Cursor) visit(id ledger.ID, last ledger.EntryID, visit func(ledger.ID, 
 	return nil
 }
 
-// before is the entry before the first that newer sources have of a ledger.
+// before returns the last entry of a ledger that newer sources do not hide.
 func before(newer []*Cursor, id ledger.ID) ledger.EntryID {
 	limit := ledger.EntryID(math.MaxInt64)
 	for _, c := range newer {

@@ -10,14 +10,14 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// IndexSet is a set of log indexes, dense in places: a bit for each.
+// IndexSet is a sparse bitmap of log indexes.
 type IndexSet map[uint64]*[chunkWords]uint64
 
-// Weights has a number for each of some log indexes, dense in places: four bytes for each.
+// Weights is a sparse array of byte counts by log index.
 type Weights map[uint64]*[chunkIndexes]uint32
 
 const (
-	chunkIndexes = 1024 // neighbours that are together
+	chunkIndexes = 1024
 	chunkWords   = chunkIndexes / 64
 )
 
@@ -37,7 +37,7 @@ func (s IndexSet) Has(index uint64) bool {
 	return c != nil && c[index%chunkIndexes/64]&(1<<(index%64)) != 0
 }
 
-// Add increases the number of an index.
+// Add adds n to the weight of an index.
 func (w Weights) Add(index uint64, n int64) {
 	c := w[index/chunkIndexes]
 	if c == nil {
@@ -55,13 +55,13 @@ func (w Weights) Of(index uint64) int64 {
 	return 0
 }
 
-// LedgerRun is a run of entries that a ledger has.
+// LedgerRun is a run with its ledger.
 type LedgerRun struct {
 	Ledger ledger.ID
 	Run    Run
 }
 
-// Record is a record of which a replica lacks what it needs: all its runs, by offset.
+// Record is a log record with its live runs, sorted by offset.
 type Record struct {
 	Index uint64
 	Runs  []LedgerRun
@@ -96,7 +96,7 @@ func (l *Record) Kept(data []byte) (journal.Kept, error) {
 	return k, nil
 }
 
-// ByRecord gathers runs by their records.
+// ByRecord sorts runs and groups them by record.
 func ByRecord(missing []LedgerRun) []Record {
 	SortByRecord(missing)
 	var out []Record

@@ -11,7 +11,7 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// LayerOf makes a layer in memory of runs that come by ledger and first entry.
+// LayerOf builds a layer in memory from sorted runs.
 func LayerOf(each func(add func(ledger.ID, Run) error) error) (*Layer, error) {
 	var b bytes.Buffer
 	w := NewLayerWriter(&b)
@@ -21,7 +21,7 @@ func LayerOf(each func(add func(ledger.ID, Run) error) error) (*Layer, error) {
 	return OpenLayer("", bytes.NewReader(b.Bytes()), int64(b.Len()))
 }
 
-// Salvaged returns a layer in memory of those blocks that are whole.
+// Salvaged copies the intact blocks into a layer in memory.
 func (l *Layer) Salvaged() (*Layer, error) {
 	return LayerOf(func(add func(ledger.ID, Run) error) error {
 		to := inOrder{add: add}
@@ -34,7 +34,7 @@ func (l *Layer) Salvaged() (*Layer, error) {
 	})
 }
 
-// inOrder adds the runs of blocks to a layer, but for those that are out of order.
+// inOrder adds the runs of blocks to a layer, skipping those out of order.
 type inOrder struct {
 	add    func(ledger.ID, Run) error
 	some   bool
@@ -47,14 +47,14 @@ func (o *inOrder) block(b []byte) {
 		if o.some && !o.before.less(at) {
 			continue
 		}
-		if o.add(d.ledger, d.run) == nil { // into memory: is never an error
+		if o.add(d.ledger, d.run) == nil { // writing to memory never fails
 			o.some, o.before = true, at
 		}
 	}
 }
 
-// SalvageFile does the same for a file whose directory cannot be read: blocks lie one behind the other, and each ends where
-// the checksum of its runs is. It ends at the first that is damaged, or that the disk does not give back: where the next one begins is not known then.
+// SalvageFile is Salvaged for a file whose directory is damaged. It finds the end of each block by its checksum, so it must
+// stop at the first bad block.
 func SalvageFile(src io.ReaderAt, size int64) (*Layer, error) {
 	rest, err := io.ReadAll(io.NewSectionReader(src, 0, size))
 	if err != nil && !errors.Is(err, vfs.ErrUnreadable) {
@@ -73,7 +73,7 @@ func SalvageFile(src io.ReaderAt, size int64) (*Layer, error) {
 	})
 }
 
-// cutBlock finds the end of a block: behind a run, where its checksum is.
+// cutBlock returns the runs up to the first one that is followed by a matching checksum.
 func cutBlock(b []byte) ([]byte, bool) {
 	sum, at := uint32(0), 0
 	d := decodeBlock(b[:min(len(b), maxBlock)])

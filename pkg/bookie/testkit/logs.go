@@ -15,7 +15,7 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// TailSize is the memory of a journal in tests, which open a thousand: clearing 32 MiB for each is a sixth of their CPU time.
+// TailSize keeps test journals small: clearing the default 32 MiB would take a sixth of the tests' CPU time.
 const TailSize = 1 << 20
 
 // SegmentSize is that of OpenSmallJournal.
@@ -56,7 +56,7 @@ func Interleaved(ledgers, proposals, size int) []*raft.Log {
 	return InterleavedWithout(2, ledgers, proposals, size)
 }
 
-// InterleavedWithout deletes one ledger in so many.
+// InterleavedWithout is Interleaved that deletes one ledger in oneIn.
 func InterleavedWithout(oneIn, ledgers, proposals, size int) []*raft.Log {
 	var create, remove []byte
 	for l := range ledgers {

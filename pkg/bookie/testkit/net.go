@@ -13,9 +13,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Net is a network in memory, for virtual time: everything in it waits on conditions and channels. Hosts have names,
-// and addresses of the form name:1. What is sent from a host to another may be held back, in one direction or in both,
-// as by a cable that is cut: nobody is told, and everything goes on when it is mended.
+// Net is an in-memory network that works in virtual time. Addresses have the form host:1. A cut silently delays the traffic
+// in one direction until it is healed.
 type Net struct {
 	mu     sync.Mutex
 	hosts  map[string]*Listener
@@ -28,7 +27,7 @@ func NewNet() *Net {
 	return &Net{hosts: map[string]*Listener{}, cut: map[[2]string]bool{}, mended: make(chan struct{})}
 }
 
-// SetCut holds back what from sends to to, or lets it go.
+// SetCut cuts or heals one direction between two hosts.
 func (n *Net) SetCut(from, to string, cut bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -37,7 +36,7 @@ func (n *Net) SetCut(from, to string, cut bool) {
 	n.mended = make(chan struct{})
 }
 
-// pass returns when something may travel, or done is closed.
+// pass waits until a direction is not cut. It returns false if done closes first.
 func (n *Net) pass(from, to string, done <-chan struct{}) bool {
 	for {
 		n.mu.Lock()
@@ -63,14 +62,14 @@ func (n *Net) Listen(host string) *Listener {
 	return l
 }
 
-// Lead has the name of a host that does not listen lead to another one, until it listens again.
+// Lead routes a stopped host's address to another listener, until the host listens again.
 func (n *Net) Lead(host string, to *Listener) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.hosts[host] = to
 }
 
-// Dialer is what a host dials with.
+// Dialer returns the dial function of a host.
 func (n *Net) Dialer(from string) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, addr string) (net.Conn, error) {
 		to, _, err := net.SplitHostPort(addr)
@@ -271,7 +270,7 @@ func (p *simPipe) setDeadline(t time.Time) {
 	p.change.Broadcast()
 }
 
-// ServeOn runs a server on a host of a network in memory. also is what else there is to stop before it has ended.
+// ServeOn runs a gRPC server on a host. stop ends it, and calls also before it waits.
 func ServeOn(n *Net, host string, server *grpc.Server, also func()) (stop func()) {
 	port := n.Listen(host)
 	served := make(chan struct{})
