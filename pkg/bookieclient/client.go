@@ -12,6 +12,7 @@ import (
 	"geminga/pkg/bookierpc"
 	"geminga/pkg/ledger"
 	"geminga/pkg/lifetime"
+	"geminga/pkg/metadata"
 	"geminga/rpc/bookiepb"
 )
 
@@ -37,6 +38,13 @@ type Client struct {
 	ids      ids
 	foreign  sync.Map  // addresses of bookies of other clusters, as logged
 	commands sync.Pool // of *command
+
+	queues     sync.Map // *callQueue by queueKey
+	reads      sharedReads
+	gets       batcher[string, func(metadata.Item, error)]
+	lists      batcher[string, func([]metadata.Item, error)]
+	commits    batcher[struct{}, commit]
+	executions batcher[executeKey, *execution]
 }
 
 // Open starts a client. It does not wait for the bookies: calls do, within their deadlines.
@@ -52,6 +60,7 @@ func Open(opts Options) (*Client, error) {
 	c := &Client{opts: opts, log: opts.Logger, metrics: m}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.commands.New = func() any { return &command{} }
+	c.gets.send, c.lists.send, c.commits.send, c.executions.send = c.sendGet, c.sendList, c.sendCommits, c.sendExecutions
 	c.conns = newConns(&c.opts)
 	c.meta = bookierpc.Metadata{Route: route{c}, TryTimeout: opts.TryTimeout}
 	c.conns.cluster.join(opts.ClusterID)

@@ -4,7 +4,7 @@
 //	      ▲                       │  queue   what gathers while messages are under way
 //	      │                       │  flight  sent, not answered: kept, and sent again after trouble
 //	      └──── Waiter ◄──────────┴── AppendResponse ◄───────────────────┘
-//	              Create, Fence, Close, Delete ── unary, to the leader, hints followed ──►
+//	              Create, Fence, Close, Delete ── in batches, to the leader, hints followed ──►
 //	              Read ── any replica, the next one on trouble ──►
 //	              Get, List, Commit, Watch ── leader of the metadata group ──►
 //
@@ -15,7 +15,7 @@
 //  2. A Waiter is told growing entries, and after an error nothing more about the appends made before it.
 //  3. Every callback of a call comes exactly once, from a goroutine of the client, never from inside the call.
 //  4. Every wait ends: each try has a deadline, and each call has one, except Close of a ledger, which is retried until
-//     it is answered or the client is closed.
+//     it is answered or the client is closed. In a burst a call first waits for its turn (callqueue.go).
 //  5. "Does not exist" is said only when bookies have proved it. What could not be read is ledger.ErrUnreadable, what
 //     was not answered ledger.ErrUnknown.
 //  6. A call that runs out of time names the bookies that are silent or full, and is also ledger.ErrOutage once that has

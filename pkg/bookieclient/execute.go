@@ -14,7 +14,7 @@ import (
 // Create makes an empty ledger with a fresh id in a healthy group, not in avoid unless there is no better one (0:
 // avoid none). Ids grow over all brokers.
 func (c *Client) Create(epoch ledger.Epoch, avoid ledger.GroupID, done func(ledger.Ref, error)) {
-	c.async(func() {
+	c.queued(callCreate, ledger.MetadataGroup, func() {
 		began := time.Now()
 		ref, err := c.create(epoch, avoid)
 		known, _ := c.outages.ofCreating()
@@ -89,7 +89,7 @@ func (c *Client) createIn(ctx context.Context, ref ledger.Ref, epoch ledger.Epoc
 
 // Fence raises the epoch of a ledger and returns its last entry. It may be repeated.
 func (c *Client) Fence(ref ledger.Ref, epoch ledger.Epoch, done func(ledger.EntryID, error)) {
-	c.async(func() {
+	c.queued(callFence, ref.Group, func() {
 		last, err := c.executeBounded(ref, &ledger.Command{Op: ledger.OpFence, Ledger: ref.ID, Epoch: epoch})
 		done(last, c.orShutdown(err))
 	})
@@ -113,7 +113,7 @@ func (c *Client) Close(ref ledger.Ref, last ledger.EntryID, done func(error)) {
 
 // Delete removes a ledger. It may be repeated.
 func (c *Client) Delete(ref ledger.Ref, done func(error)) {
-	c.async(func() {
+	c.queued(callDelete, ref.Group, func() {
 		c.ended(ref)
 		_, err := c.executeBounded(ref, &ledger.Command{Op: ledger.OpDelete, Ledger: ref.ID})
 		done(c.orShutdown(err))
@@ -129,7 +129,6 @@ func (c *Client) executeBounded(ref ledger.Ref, cmd *ledger.Command) (ledger.Ent
 // execute has the group's leader carry out a command until it is settled or ctx ends. All commands that come here may
 // be repeated: the machine takes the second one as a retry.
 func (c *Client) execute(ctx context.Context, ref ledger.Ref, cmd *ledger.Command) (ledger.EntryID, error) {
-	req := &bookiepb.ExecuteRequest{Group: uint32(ref.Group), Command: cmd.AppendTo(nil)}
 	last, unknown := ledger.ErrNotLeader, false
 	most := c.opts.RetryMax
 	if cmd.Op == ledger.OpClose {
@@ -137,7 +136,7 @@ func (c *Client) execute(ctx context.Context, ref ledger.Ref, cmd *ledger.Comman
 	}
 	for attempt := 0; c.pauseUpTo(ctx, attempt, most); attempt++ {
 		address := c.topology.pick(ref.Group, attempt)
-		r, err := c.executeAt(ctx, address, req)
+		r, err := c.executeAt(ctx, address, ref.Group, cmd)
 		if err != nil {
 			c.topology.notLeader(ref.Group, address)
 			unknown = unknown || !errors.Is(err, bookierpc.ErrNotSent)
@@ -165,20 +164,6 @@ func (c *Client) execute(ctx context.Context, ref ledger.Ref, cmd *ledger.Comman
 		return ledger.NoEntry, fmt.Errorf("%w: %s of %v: %w", ledger.ErrUnknown, cmd.Op, ref, last)
 	}
 	return ledger.NoEntry, fmt.Errorf("%s of %v: %w", cmd.Op, ref, last)
-}
-
-func (c *Client) executeAt(ctx context.Context, address string, req *bookiepb.ExecuteRequest) (bookiepb.PlainResult, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.opts.TryTimeout)
-	defer cancel()
-	conn, err := c.conns.ready(ctx, address, callLane)
-	if err != nil {
-		return bookiepb.PlainResult{}, err
-	}
-	resp, err := bookiepb.NewBookieClient(conn).Execute(ctx, req)
-	if err != nil {
-		return bookiepb.PlainResult{}, bookierpc.TransportError(address, err)
-	}
-	return resp.GetResult().Plain(), nil
 }
 
 // ended takes a ledger off the load of its group.

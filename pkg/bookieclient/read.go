@@ -18,10 +18,14 @@ import (
 // ErrNoLedger, as soon as a replica has proved it. Else Read gives up after CallTimeout: with what it has, or with
 // ledger.ErrUnreadable when a replica said that it cannot read the entry, or ledger.ErrUnknown.
 func (c *Client) Read(ref ledger.Ref, first, confirmed ledger.EntryID, max ledger.Limits, done func([]ledger.Entry, error)) {
-	c.async(func() {
+	key := readKey{ref, first, confirmed, max}
+	if !c.reads.join(key, done) {
+		return
+	}
+	c.queued(callRead, ref.Group, func() {
 		entries, err := c.read(ref, first, confirmed, max)
 		c.metrics.read()
-		done(entries, c.orShutdown(err))
+		c.reads.answer(key, entries, c.orShutdown(err))
 	})
 }
 

@@ -2,6 +2,7 @@ package bookieclient
 
 import (
 	"context"
+	"slices"
 
 	"google.golang.org/grpc"
 	grpcmeta "google.golang.org/grpc/metadata"
@@ -11,34 +12,33 @@ import (
 	"geminga/pkg/metadata"
 )
 
-// Get reads a key; version 0 means absent.
-func (c *Client) Get(key string, done func(metadata.Item, error)) {
-	c.async(func() {
+// Get reads a key; version 0 means absent. Concurrent calls share a request that is sent after all of them were made.
+func (c *Client) Get(key string, done func(metadata.Item, error)) { c.gets.add(key, done) }
+
+func (c *Client) sendGet(key string, callers []func(metadata.Item, error), ended func()) {
+	c.queued(callRead, ledger.MetadataGroup, func() {
 		ctx, cancel := context.WithTimeout(c.ctx, c.opts.CallTimeout)
 		defer cancel()
 		it, err := c.meta.Get(ctx, key)
-		done(it, c.orShutdown(err))
+		ended()
+		for _, done := range callers {
+			done(it, c.orShutdown(err))
+		}
 	})
 }
 
-// List reads all items whose keys start with prefix, in order of their keys.
-func (c *Client) List(prefix string, done func([]metadata.Item, error)) {
-	c.async(func() {
+// List reads all items whose keys start with prefix, in order of their keys. Calls share requests as in Get.
+func (c *Client) List(prefix string, done func([]metadata.Item, error)) { c.lists.add(prefix, done) }
+
+func (c *Client) sendList(prefix string, callers []func([]metadata.Item, error), ended func()) {
+	c.queued(callRead, ledger.MetadataGroup, func() {
 		ctx, cancel := context.WithTimeout(c.ctx, c.opts.CallTimeout)
 		defer cancel()
 		items, err := c.meta.List(ctx, prefix)
-		done(items, c.orShutdown(err))
-	})
-}
-
-// Commit applies a transaction. A refusal (metadata.ErrBadVersion, ErrBadTxn, ErrTooLarge) is in Outcome.Err with a nil
-// error. An error means that the outcome is unknown, ledger.ErrUnknown, or that nothing was done.
-func (c *Client) Commit(txn metadata.Txn, done func(metadata.Outcome, error)) {
-	c.async(func() {
-		ctx, cancel := context.WithTimeout(c.ctx, c.opts.CallTimeout)
-		defer cancel()
-		out, err := c.meta.Commit(ctx, txn, guardsItself(&txn))
-		done(out, c.orShutdown(err))
+		ended()
+		for _, done := range callers {
+			done(slices.Clone(items), c.orShutdown(err))
+		}
 	})
 }
 

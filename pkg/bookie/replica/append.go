@@ -13,6 +13,7 @@ import (
 
 	"geminga/pkg/bookie/fault"
 	"geminga/pkg/bookie/settings"
+	"geminga/pkg/bookierpc"
 	"geminga/pkg/ledger"
 	"geminga/pkg/lifetime"
 	"geminga/rpc/bookiepb"
@@ -42,6 +43,7 @@ type appendStream struct {
 	group  *Replica
 	stream grpc.BidiStreamingServer[bookiepb.AppendRequest, bookiepb.AppendResponse]
 	room   chan struct{} // one for each piece in fifo
+	urgent bool          // see bookierpc.UrgentHeader
 
 	mu    sync.Mutex
 	fifo  []*piece
@@ -68,6 +70,7 @@ func (s *LedgerService) Append(stream grpc.BidiStreamingServer[bookiepb.AppendRe
 		return stream.Send(&bookiepb.AppendResponse{Results: []*bookiepb.Result{noGroup(id)}})
 	}
 	a := &appendStream{group: g, stream: stream, room: make(chan struct{}, maxPiecesPerStream), wake: make(chan struct{}, 1)}
+	a.urgent = len(grpcmeta.ValueFromIncomingContext(stream.Context(), bookierpc.UrgentHeader)) > 0
 	s.Groups.deps.Metrics.Streams.Add(1)
 	defer s.Groups.deps.Metrics.Streams.Add(-1)
 	// The receiver ends when this handler returns, because gRPC then ends the stream.
@@ -160,6 +163,7 @@ func (a *appendStream) add(p *piece) bool {
 	}
 	a.push(p)
 	p.sub.Done = func(results []ledger.Result, err error) { a.finish(p, results, err) }
+	p.sub.urgent = a.urgent && len(p.sub.Data) <= p.sub.Count*ledger.CloseLen
 	p.sub.gone = ctx.Done()
 	if err := a.group.Submit(ctx, &p.sub); err != nil {
 		a.finish(p, nil, err)

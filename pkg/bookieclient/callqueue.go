@@ -1,0 +1,93 @@
+package bookieclient
+
+import (
+	"sync"
+	"time"
+
+	"geminga/pkg/ledger"
+)
+
+// callsAtOnce is the limit of one callQueue.
+const callsAtOnce = 256
+
+// callKind keeps a burst of one kind of call from delaying the others.
+type callKind uint8
+
+const (
+	callRead callKind = iota
+	callCreate
+	callFence
+	callDelete
+)
+
+type queueKey struct {
+	kind  callKind
+	group ledger.GroupID
+}
+
+// callQueue runs a limited number of calls. A call's timeout starts when the call does, so a burst takes longer instead of
+// timing out as a whole and being repeated.
+type callQueue struct {
+	timeout time.Duration
+	spawn   func(func())
+
+	mu       sync.Mutex
+	running  int
+	waiting  []func()
+	answered time.Time // when a call last ended within the timeout
+}
+
+// queued runs a call on a goroutine of the client when it is its turn.
+func (c *Client) queued(kind callKind, group ledger.GroupID, call func()) {
+	q, ok := c.queues.Load(queueKey{kind, group})
+	if !ok {
+		q, _ = c.queues.LoadOrStore(queueKey{kind, group}, &callQueue{timeout: c.opts.CallTimeout, spawn: c.async})
+	}
+	q.(*callQueue).add(call)
+}
+
+func (q *callQueue) add(call func()) {
+	q.mu.Lock()
+	if q.running >= callsAtOnce {
+		q.waiting = append(q.waiting, call)
+		q.mu.Unlock()
+		return
+	}
+	q.running++
+	q.mu.Unlock()
+	q.spawn(func() {
+		for call != nil {
+			began := time.Now()
+			call()
+			for _, late := range q.ended(began) {
+				q.spawn(late)
+			}
+			call = q.next()
+		}
+	})
+}
+
+// ended empties the queue when nothing has been answered for a whole timeout. In an outage the calls then fail together,
+// instead of waiting for each other's timeouts.
+func (q *callQueue) ended(began time.Time) (released []func()) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if now := time.Now(); now.Sub(began) < q.timeout {
+		q.answered = now
+	} else if now.Sub(q.answered) >= q.timeout {
+		released, q.waiting = q.waiting, nil
+	}
+	return released
+}
+
+func (q *callQueue) next() (call func()) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.waiting) == 0 {
+		q.running--
+		q.waiting = nil
+		return nil
+	}
+	call, q.waiting[0], q.waiting = q.waiting[0], nil, q.waiting[1:]
+	return call
+}

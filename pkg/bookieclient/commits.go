@@ -1,0 +1,90 @@
+package bookieclient
+
+import (
+	"context"
+	"fmt"
+
+	"geminga/pkg/bookierpc"
+	"geminga/pkg/metadata"
+)
+
+// mergedBytes bounds the keys and values of a merged transaction.
+const mergedBytes = 256 << 10
+
+type commit struct {
+	txn  metadata.Txn
+	done func(metadata.Outcome, error)
+}
+
+// Commit applies a transaction. A refusal (metadata.ErrBadVersion, ErrBadTxn, ErrTooLarge) is in Outcome.Err with a nil
+// error. An error means that the outcome is unknown, ledger.ErrUnknown, or that nothing was done.
+// Concurrent transactions on different keys may be applied as one, and then share a revision.
+func (c *Client) Commit(txn metadata.Txn, done func(metadata.Outcome, error)) {
+	if guardsItself(&txn) {
+		c.commits.add(struct{}{}, commit{txn, done})
+		return
+	}
+	c.async(func() { c.commitTogether([]commit{{txn, done}}) })
+}
+
+func (c *Client) sendCommits(_ struct{}, all []commit, ended func()) {
+	c.async(func() {
+		defer ended()
+		for {
+			n := mergeable(all)
+			first := all[:n]
+			if all = all[n:]; len(all) == 0 {
+				c.commitTogether(first)
+				return
+			}
+			c.async(func() { c.commitTogether(first) })
+		}
+	})
+}
+
+// mergeable counts the first transactions that fit into one: none of them uses a key that an earlier one writes, so
+// together they do what they would do in turn.
+func mergeable(all []commit) int {
+	written, size, parts := make(map[string]bool, len(all)), 0, 0
+	for i, c := range all {
+		clash := false
+		for _, cond := range c.txn.Conditions {
+			clash, size = clash || written[cond.Key], size+len(cond.Key)
+		}
+		for _, op := range c.txn.Ops {
+			clash, size = clash || written[op.Key], size+len(op.Key)+len(op.Value)
+			written[op.Key] = true
+		}
+		if parts += max(len(c.txn.Conditions), len(c.txn.Ops)); clash || size > mergedBytes || parts > metadata.MaxTxnParts {
+			return max(i, 1)
+		}
+	}
+	return len(all)
+}
+
+// commitTogether sends transactions as one. If that is refused, each half is tried by itself, so only the transaction that
+// caused a refusal gets it.
+func (c *Client) commitTogether(all []commit) {
+	var txn metadata.Txn
+	for _, one := range all {
+		txn.Conditions, txn.Ops = append(txn.Conditions, one.txn.Conditions...), append(txn.Ops, one.txn.Ops...)
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, c.opts.CallTimeout)
+	defer cancel()
+	out, err := c.meta.Commit(ctx, txn, guardsItself(&all[0].txn))
+	if err == nil && out.Err == nil && len(out.Versions) != len(txn.Ops) {
+		err = fmt.Errorf("commit: %w: %d versions for %d operations", bookierpc.ErrProtocol, len(out.Versions), len(txn.Ops))
+	}
+	if half := len(all) / 2; out.Err != nil && half > 0 {
+		c.async(func() { c.commitTogether(all[half:]) })
+		c.commitTogether(all[:half])
+		return
+	}
+	for _, one := range all {
+		own := out
+		if n := len(one.txn.Ops); err == nil && out.Err == nil {
+			own.Versions, out.Versions = out.Versions[:n:n], out.Versions[n:]
+		}
+		one.done(own, c.orShutdown(err))
+	}
+}
