@@ -24,6 +24,10 @@ func (o *cursorOpening) readLast(last ledger.EntryID) {
 			return
 		}
 		o.state = recovery{ledger: ref.ID}
+		if n == 0 {
+			o.applyChain(entries, last)
+			return
+		}
 		o.readChain(last-ledger.EntryID(n), last)
 	})
 }
@@ -33,20 +37,22 @@ const chainPage = 8 << 20
 
 // readChain reads the records from next to last and puts the state together.
 func (o *cursorOpening) readChain(next, last ledger.EntryID) {
-	o.read(next, last, func(entries []ledger.Entry) {
-		s := o.c.m.snapshot()
-		for _, e := range entries {
-			if err := o.state.apply(e.Payload.Data, e.Position.Entry, s); err != nil {
-				o.finish(err)
-				return
-			}
-		}
-		if next += ledger.EntryID(len(entries)); next <= last {
-			o.readChain(next, last)
+	o.read(next, last, func(entries []ledger.Entry) { o.applyChain(entries, last) })
+}
+
+func (o *cursorOpening) applyChain(entries []ledger.Entry, last ledger.EntryID) {
+	s := o.c.m.snapshot()
+	for _, e := range entries {
+		if err := o.state.apply(e.Payload.Data, e.Position.Entry, s); err != nil {
+			o.finish(err)
 			return
 		}
-		o.recovered()
-	})
+	}
+	if next := entries[len(entries)-1].Position.Entry + 1; next <= last {
+		o.readChain(next, last)
+		return
+	}
+	o.recovered()
 }
 
 // read reads some records from first on; done has them during the call only.

@@ -62,8 +62,10 @@ func (m *ManagedLedger) sample(seg segment, from, bytes int64) {
 		m.EstimateSizes()
 		return
 	}
-	n := min((seg.entries+3)/4, seg.entries-from)
-	m.env.Bookies.Read(seg.ref, ledger.EntryID(from), ledger.EntryID(from+n-1), ledger.Limits{Entries: 16, Bytes: 16 << 10}, func(entries []ledger.Entry, err error) {
+	const sampled = 16
+	quarter := min((seg.entries+3)/4, seg.entries-from)
+	n := min(max(quarter, sampled), seg.entries-from) // one read may cover several quarters of a short ledger
+	m.env.Bookies.Read(seg.ref, ledger.EntryID(from), ledger.EntryID(from+n-1), ledger.Limits{Entries: sampled, Bytes: 16 << 10}, func(entries []ledger.Entry, err error) {
 		var size int64
 		for _, e := range entries {
 			size += int64(len(e.Payload.Data))
@@ -71,6 +73,7 @@ func (m *ManagedLedger) sample(seg segment, from, bytes int64) {
 		release(entries)
 		m.env.Executor.PostFunc(func() {
 			if m.sampling = err == nil && len(entries) > 0 && m.live(); m.sampling {
+				n := max(quarter, int64(len(entries)))
 				m.sample(seg, from+n, bytes+size*n/int64(len(entries)))
 			}
 		})
