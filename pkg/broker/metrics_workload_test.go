@@ -254,13 +254,13 @@ func TestMetricsOfSchemasSearchesAndDrops(t *testing.T) {
 		}
 		c := g.consumer(name(1), "s", 1)
 		c.send(&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_SEEK.Enum(), Seek: &pulsarpb.CommandSeek{
-			ConsumerId: proto.Uint64(7), RequestId: c.id(), MessagePublishTime: proto.Uint64(2),
+			ConsumerId: proto.Uint64(7), RequestId: c.id(), MessagePublishTime: proto.Uint64(1),
 		}})
 		elapse(11 * time.Second)
 		scrape().has(map[string]float64{
 			checks + ` "compatible" public/default`: 1, checks + ` "incompatible"`: 1,
 			`pulsar_broker_request_schema_registry_duration_seconds_count "put" "success"`: 1,
-			"pulsar_broker_message_find_duration_seconds_count":                            1, "pulsar_broker_message_find_entry_read_count_total": 5,
+			"pulsar_broker_message_find_duration_seconds_count":                            1, "pulsar_broker_message_find_entry_read_count_total": 1,
 			"pulsar_subscription_msg_drop_rate non-persistent": 0.3,
 		})
 	})

@@ -125,6 +125,7 @@ func (m *ManagedLedger) complete(last ledger.EntryID) {
 		if e > last {
 			break
 		}
+		m.indexTime(ledger.Position{Ledger: w.ref.ID, Entry: e}, op.Time)
 		e++
 		m.batch = append(m.batch, op.Payload)
 		size += int64(len(op.Payload.Data))
@@ -138,6 +139,7 @@ func (m *ManagedLedger) complete(last ledger.EntryID) {
 		m.entriesAdded += int64(entries)
 		w.confirmedSize.Add(size)
 		w.confirmed.Store(int64(last)) // from here on readers find them
+		m.sealTimes(spanEntries)
 		m.countAdded(end, entries, size)
 	}
 	m.tell(first, end)

@@ -30,6 +30,8 @@ func (m *ManagedLedger) OpenCursor(o CursorOptions, done func(*Cursor, error)) {
 	c := newCursor(m, o)
 	err := m.addCursor(c, o.Durable)
 	c.place(m.snapshot(), o.Initial, o.Inclusive)
+	listed := m.cursors.listed[o.Name]
+	delete(m.cursors.listed, o.Name)
 	o.Executor.PostFunc(func() {
 		switch {
 		case err != nil:
@@ -37,7 +39,7 @@ func (m *ManagedLedger) OpenCursor(o CursorOptions, done func(*Cursor, error)) {
 		case !o.Durable:
 			done(c, nil)
 		default:
-			(&cursorOpening{c: c, done: done}).begin()
+			(&cursorOpening{c: c, done: done}).begin(listed)
 		}
 	})
 }
@@ -79,11 +81,16 @@ type cursorOpening struct {
 	state recovery
 }
 
-func (o *cursorOpening) begin() {
+// begin starts from the listed record, if there is one. Should that be stale, the put fails and the record is read again.
+func (o *cursorOpening) begin(listed metadata.Item) {
 	m := o.c.m
 	o.store = &cursorStore{c: o.c}
 	o.store.record = record{store: m.env.Store, executor: o.c.executor, key: metadata.CursorKey(m.key, o.c.name)}
 	o.limit = o.store.after(m.opts.OpenTimeout, func() { o.finish(late(m.opts.OpenTimeout, o.why)) })
+	if listed.Version != 0 {
+		o.loaded(listed)
+		return
+	}
 	o.load()
 }
 
@@ -130,7 +137,7 @@ func (o *cursorOpening) load() {
 func (o *cursorOpening) loaded(item metadata.Item) {
 	s, m := o.store, o.c.m
 	if item.Version == 0 && s.record.version != 0 {
-		o.finish(fmt.Errorf("%w: the cursor has been deleted", ErrLost)) // to make it anew is for those who know that
+		o.finish(fmt.Errorf("%w: the cursor has been deleted", ErrLost)) // by another owner, so this one must not create it again
 		return
 	}
 	s.record.version = item.Version
@@ -215,6 +222,7 @@ func (o *cursorOpening) finish(err error) {
 // DeleteCursor removes a durable cursor for good, whether it is open or not. done comes on the executor, never inline.
 func (m *ManagedLedger) DeleteCursor(name string, done func(error)) {
 	m.assertCurrent()
+	delete(m.cursors.listed, name)
 	d := &cursorDeletion{m: m, name: name, done: done}
 	d.record = record{store: m.env.Store, executor: m.env.Executor, key: metadata.CursorKey(m.key, name)}
 	for _, c := range m.cursors.open {

@@ -34,7 +34,8 @@
 // What is where: managedledger.go the type and its invariants · open.go recovery · add.go adds and completions · roll.go
 // full ledgers · trouble.go troubled ones · trim.go those that nobody needs · close.go · view.go arithmetic of positions ·
 // cursor*.go · ackset.go and parts.go · cache.go · list.go and record.go versioned puts with unknown outcomes ·
-// size.go bytes of backlogs · scan.go reads without a place · retention.go and details.go for administrators.
+// size.go bytes of backlogs · scan.go reads without a place · retention.go and details.go for administrators ·
+// timeindex.go and findtime.go the search by time.
 //
 // Non-obvious:
 //

@@ -9,7 +9,7 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// Info is the value of a topic's metadata key: the list of its ledgers, in order. Who puts it with a newer epoch owns
+// Info is the value of a topic's metadata key: the list of its ledgers, in order. The broker that puts it with a newer epoch owns
 // the topic.
 //
 //	[ closed 50000 ] [ closed 17 ] [ open ]              usual
@@ -30,6 +30,8 @@ type Info struct {
 	Compacting DeletingLedger `json:"compacting,omitzero"`
 	// Deleting are ledgers that were in the list and that the bookies may still have.
 	Deleting []DeletingLedger `json:"deleting,omitempty"`
+	// Times is the time index. Builds that do not know it drop it, which only makes the next search by time slower.
+	Times []byte `json:"times,omitempty"`
 }
 
 // DeletingLedger is a ledger that nobody needs any more.

@@ -30,6 +30,7 @@ func (l *list) put() {
 		c.apply(&info)
 	}
 	l.m.forgetSwept(&info)
+	info.Times = l.m.encodeTimes()
 	value, err := info.Encode()
 	if err != nil {
 		l.m.lose(err)

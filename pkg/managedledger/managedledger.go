@@ -9,6 +9,7 @@ import (
 	"geminga/pkg/executor"
 	"geminga/pkg/invariant"
 	"geminga/pkg/ledger"
+	"geminga/pkg/metadata"
 )
 
 // ManagedLedger is one endless log made of many ledgers. It lives on the topic's executor: all methods run there unless
@@ -49,7 +50,7 @@ import (
 // list has another version means that a newer owner has decided otherwise: Lost.
 //
 // Consecutive stalls back off: each doubles the time that counts as a stall, up to 32 times LedgerStallTimeout;
-// ten seconds without one reset it. So a machine that is slow as a whole does not chase its own tail.
+// ten seconds without one reset it. So a machine that is slow as a whole does not keep replacing its ledgers.
 //
 // # Invariants
 //
@@ -80,6 +81,7 @@ type ManagedLedger struct {
 
 	cursors    cursors
 	trimming   trimming
+	times      timeIndex
 	activity   activity
 	batch      []ledger.Payload // scratch
 	kick       kick
@@ -101,6 +103,8 @@ type cursors struct {
 	open  []*Cursor
 	names []string     // durable
 	n     atomic.Int32 // len(open), for other executors
+
+	listed map[string]metadata.Item // records as Open read them; each saves the first OpenCursor of its name a read
 }
 
 // kick completes barriers that nothing else would complete.
@@ -211,6 +215,7 @@ func (m *ManagedLedger) end(s state) {
 	stopTimer(&m.stallTimer)
 	stopTimer(&m.ageTimer)
 	stopTimer(&m.trimming.timer)
+	stopTimer(&m.times.timer)
 	m.env.Bookies.Abandon(m.writer.ref)
 	if n := m.ring.len(); n > 0 {
 		m.countAddsFailed(n)

@@ -13,6 +13,7 @@ type Op struct {
 	Owner    any    // a pointer, of the producer
 	Sequence uint64 // first sequence id in the entry
 	Highest  uint64 // last sequence id in the entry
+	Time     int64  // of the entry, for FindTime; 0: unknown
 	Messages int32  // messages in the entry
 	// Barrier marks an op without an entry, which completes when everything added before it has.
 	Barrier bool

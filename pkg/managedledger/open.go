@@ -13,7 +13,7 @@ import (
 
 // opening makes a managed ledger out of what an earlier owner has left. It lives on the topic's executor.
 //
-//	read the list ──▶ fence the open ledgers, in order ──▶ create a ledger ──▶ put the list ──▶ read the cursors' names
+//	read the list ──▶ fence the open ledgers, in order ──▶ create a ledger ──▶ put the list ──▶ list the cursors
 //	     ▲                                                                        │
 //	     └────────────────────────── another version ─────────────────────────────┘
 //
@@ -40,6 +40,7 @@ type opening struct {
 	fresh  ledger.Ref // survives starting again
 	put    bool       // fresh may be in the list
 	names  []string
+	listed map[string]metadata.Item
 }
 
 type closing struct {
@@ -66,8 +67,7 @@ func Open(env Env, key string, opts Options, done func(*ManagedLedger, error)) {
 	})
 }
 
-// late is the error of what has been tried in vain for as long as it may. Why the last try failed is mostly why all did; nil:
-// it got no answer.
+// late is the error of an opening that has timed out. why is the error of its last attempt, or nil if that got no answer.
 func late(limit time.Duration, why error) error {
 	if why == nil {
 		return fmt.Errorf("no answer within %s: %w", limit, ledger.ErrUnknown)
@@ -218,7 +218,7 @@ func (o *opening) save() {
 	})
 }
 
-// follow tells the groups what the list says.
+// follow closes the fenced ledgers in their groups.
 func (o *opening) follow() {
 	for _, c := range o.closed {
 		o.env.Bookies.Close(c.ref, c.last, ignore)
@@ -232,9 +232,10 @@ func (o *opening) listCursors() {
 				o.again("cursors", err, o.listCursors)
 				return
 			}
+			o.listed = make(map[string]metadata.Item, len(items))
 			for _, item := range items {
 				if name, ok := metadata.CursorName(item.Key); ok {
-					o.names = append(o.names, name)
+					o.names, o.listed[name] = append(o.names, name), item
 				}
 			}
 			o.finish(o.build(), nil)
@@ -248,7 +249,8 @@ func (o *opening) build() *ManagedLedger {
 	m.activity.epoch = time.Now()
 	m.list = list{m: m, record: o.record, info: o.info}
 	m.compacted.Store(o.info.Compacted)
-	m.cursors.names = o.names
+	m.cursors.names, m.cursors.listed = o.names, o.listed
+	m.times.spans = decodeTimes(o.info.Times)
 	var segments []segment
 	for _, l := range o.info.Ledgers {
 		if l.Closed {

@@ -39,6 +39,9 @@ func (t *Topic) number(ops []managedledger.Op) {
 		}
 		t.numbering.next += uint64(ops[i].Messages)
 		front.Index = t.numbering.next - 1
+		if front.HasTimestamp {
+			ops[i].Time = int64(front.Timestamp)
+		}
 		start := len(buf)
 		buf = protocol.AppendBrokerEntry(buf, front)
 		buf = append(buf, ops[i].Payload.Data...)

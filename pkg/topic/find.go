@@ -55,14 +55,12 @@ func (t *Topic) FindTime(millis int64, done func(ledger.Position, error)) {
 		done(ledger.Position{}, err)
 		return
 	}
-	search := &timeSearch{exec: t.exec, opts: t.opts, ended: func() bool { return t.state != running }, time: max(0, millis), least: seekScan}
-	search.done = func(p ledger.Position, err error) {
+	t.searchTime(max(0, millis), seekScan, func(p ledger.Position, err error) {
 		if p == m.First() && millis <= 0 {
 			p = ledger.Earliest
 		}
 		done(p, cmp.Or(t.ready(), err))
-	}
-	search.open(t)
+	})
 }
 
 // FindIndex finds the entry with the message of an index, or the first one if that has been trimmed.

@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"math"
 	"time"
 
 	"geminga/pkg/invariant"
@@ -14,6 +15,7 @@ type Message struct {
 	Producer          *Producer
 	SequenceID        uint64 // of the first message
 	HighestSequenceID uint64 // of the last one; 0: not said
+	PublishTime       uint64 // of the payload's metadata; 0: the entry is left out of the time index
 	Payload           ledger.Payload
 	Messages          int32
 	Chunk             bool // part of a larger message
@@ -74,7 +76,7 @@ func (t *Topic) PublishAt(batch []Message, read time.Time) {
 			t.answer(&f, ledger.Position{}, ErrDropped)
 			continue
 		}
-		op := managedledger.Op{Payload: m.Payload, Messages: m.Messages}
+		op := managedledger.Op{Payload: m.Payload, Messages: m.Messages, Time: int64(min(m.PublishTime, math.MaxInt64))}
 		if m.Refused != 0 {
 			f.refused, f.barrier, op = m.Refused, true, managedledger.Op{Barrier: true}
 		} else if t.dedup != nil && t.dedup.seen(m, &f) {

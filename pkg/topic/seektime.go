@@ -1,29 +1,19 @@
 package topic
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"time"
 
-	"geminga/pkg/executor"
 	"geminga/pkg/ledger"
 	"geminga/pkg/managedledger"
 	"geminga/pkg/protocol"
 )
 
-// Producers' clocks differ and messages wait in batches, so publish times in the log go up, but not always. A search for
-// the first message at or after a time must not pass over one that lies before earlier ones:
-//
-//	time − seekDisorder     time
-//	        ▼                 ▼
-//	 … 3 4 5 7 6 8 | 9 11 10 13 12 14 15 …
-//	   halving: all  scan: each one
-//	   are earlier
-//
-// Halving is done with the time less seekDisorder; so it is right as long as no message lies behind one that is later by
-// more than that. What it leaves, and in a topic of up to seekScan entries all of them, is read one by one. To look further
-// back would be to read all of the topic; whoever has clocks that differ by more stores the broker's time with the entries
-// (AppendBrokerTimestamp), which goes by one clock.
+// Producers' clocks differ, so publish times need not ascend. A seek finds the first message at or after its time as long as no
+// message follows one that is later by more than seekDisorder, and in any order in a topic of up to seekScan entries.
+// With clocks that differ by more, AppendBrokerTimestamp gives all entries one clock.
 const (
 	seekDisorder = 10 * 60 * 1000 // ms
 	seekScan     = 10_000         // entries
@@ -40,107 +30,47 @@ func (c *Consumer) seekTime(millis uint64, scan int64, done func(error)) {
 		done(fmt.Errorf("seek on %q: %w", s.name, ErrConsumerClosed))
 		return
 	}
-	t := s.topic
-	search := &timeSearch{
-		exec: s.exec, opts: s.opts, ended: func() bool { return s.ended }, time: int64(min(millis, math.MaxInt64)), least: scan,
+	found := func(p ledger.Position, err error) {
+		s.exec.PostFunc(func() {
+			if err != nil {
+				done(fmt.Errorf("seek on %q: %w", s.name, err))
+				return
+			}
+			c.Seek(p, done)
+		})
 	}
-	search.done = func(p ledger.Position, err error) {
-		if err != nil {
-			done(fmt.Errorf("seek on %q: %w", s.name, err))
-			return
-		}
-		c.Seek(p, done)
-	}
-	t.exec.PostFunc(func() { search.open(t) })
+	s.topic.exec.PostFunc(func() { s.topic.searchTime(int64(min(millis, math.MaxInt64)), scan, found) })
 }
 
 // subscribeAtTime finds the entry of r.StartTime, then subscribes from there.
 func (t *Topic) subscribeAtTime(r SubscribeRequest, done func(*Consumer, error)) {
-	search := &timeSearch{exec: t.exec, opts: t.opts, ended: func() bool { return t.state != running }, time: r.StartTime, least: seekScan}
-	search.done = func(p ledger.Position, err error) {
+	t.searchTime(r.StartTime, seekScan, func(p ledger.Position, err error) {
 		if err != nil {
 			done(nil, fmt.Errorf("start of %q: %w", r.Subscription, err))
 			return
 		}
 		r.Start, r.StartTime = p, 0
 		t.Subscribe(r, done)
-	}
-	search.open(t)
-}
-
-// timeSearch looks for an entry by its publish time, with a cursor of its own.
-type timeSearch struct {
-	exec   *executor.Executor
-	opts   *Options
-	ended  func() bool // nobody needs the result any more
-	cursor *managedledger.Cursor
-	time   int64 // ms
-	least  int64 // entries that are not halved further
-	done   func(ledger.Position, error)
-
-	metrics *Metrics
-	began   time.Time
-}
-
-// open starts the search. On the topic's executor; all else runs on the search's.
-func (f *timeSearch) open(t *Topic) {
-	f.metrics, f.began = t.env.Metrics, time.Now()
-	t.log.OpenCursor(managedledger.CursorOptions{Name: t.env.Names.Next(), Initial: ledger.Earliest, Inclusive: true, Executor: f.exec}, f.begin)
-}
-
-func (f *timeSearch) begin(c *managedledger.Cursor, err error) {
-	if err != nil {
-		f.done(ledger.Position{}, err)
-		return
-	}
-	f.cursor = c
-	early := f.time - min(f.time, seekDisorder)
-	c.Bisect(f.least, func(payload []byte) bool { return f.timeOf(payload) < early }, func(p ledger.Position, err error) {
-		if err != nil {
-			f.end(p, err)
-			return
-		}
-		f.cursor.Seek(p, nil)
-		f.scan()
 	})
 }
 
-// scan reads on. Other work on the executor comes between two reads.
-func (f *timeSearch) scan() {
-	switch {
-	case f.ended():
-		f.end(ledger.Position{}, ErrConsumerClosed)
-		return
-	case !f.cursor.HasMore():
-		f.end(f.cursor.ReadPosition(), nil) // not Latest: what comes meanwhile is not passed over
+// searchTime finds the first entry at a time or after it. It and done run on the topic's executor.
+func (t *Topic) searchTime(millis, exact int64, done func(ledger.Position, error)) {
+	if t.managed == nil {
+		done(ledger.Position{}, errTransient)
 		return
 	}
-	limits := ledger.Limits{Entries: f.opts.DispatcherMaxReadBatchSize, Bytes: f.opts.DispatcherMaxReadSizeBytes}
-	f.cursor.Read(limits, func(entries []ledger.Entry, err error) {
-		defer release(entries)
-		if err != nil {
-			f.end(ledger.Position{}, err)
-			return
-		}
-		for i := range entries {
-			if f.timeOf(entries[i].Payload.Data) >= f.time {
-				f.end(entries[i].Position, nil)
-				return
-			}
-		}
-		f.exec.PostFunc(f.scan)
+	metrics, began := t.env.Metrics, time.Now()
+	var entries, bytes int64
+	q := managedledger.TimeQuery{Time: millis, Exact: exact, Disorder: seekDisorder, TimeOf: func(payload []byte) int64 {
+		entries, bytes = entries+1, bytes+int64(len(payload))
+		return publishTime(payload)
+	}}
+	t.managed.FindTime(q, func(p ledger.Position, err error) {
+		metrics.Searched.add(entries, bytes)
+		metrics.searchEnded(began)
+		done(p, cmp.Or(t.ready(), err))
 	})
-}
-
-func (f *timeSearch) timeOf(payload []byte) int64 {
-	f.metrics.Searched.add(1, int64(len(payload)))
-	return publishTime(payload)
-}
-
-func (f *timeSearch) end(p ledger.Position, err error) {
-	f.metrics.searchEnded(f.began)
-	f.cursor.Close(nil)
-	f.done(p, err)
 }
 
 // publishTime is the broker's time of an entry, if it has one, else the producer's. One that does not parse is at the end
