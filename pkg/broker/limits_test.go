@@ -169,9 +169,7 @@ func TestLookupsOfTheGone(t *testing.T) {
 			synctest.Wait()
 			store.release()
 			synctest.Wait()
-			s.topics.mu.Lock()
-			loading, queued := s.topics.mu.loading, len(s.topics.mu.queue)
-			s.topics.mu.Unlock()
+			loading, queued := s.topics.openings.load()
 			if n, _ := s.lookups.load(); n != 0 || loading != 0 || queued != 0 {
 				t.Errorf("round %d: %d lookups are under way, %d topics load, %d wait", round, n, loading, queued)
 			}
@@ -272,11 +270,7 @@ func TestTopicLoadsWait(t *testing.T) {
 			p.send(producerCommand(name(i), uint64(i), *p.id(), ""))
 		}
 		synctest.Wait()
-		loading := func() (loading, queued int) {
-			s.topics.mu.Lock()
-			defer s.topics.mu.Unlock()
-			return s.topics.mu.loading, len(s.topics.mu.queue)
-		}
+		loading := s.topics.openings.load
 		if n, queued := loading(); n != 2 || queued != 3 {
 			t.Errorf("%d load, %d wait", n, queued)
 		}
@@ -287,7 +281,7 @@ func TestTopicLoadsWait(t *testing.T) {
 		}
 		unloaded := make(chan error, 1)
 		s.topics.mu.Lock()
-		last := s.topics.mu.queue[1]
+		last := s.topics.mu.byName[name(4)]
 		s.topics.mu.Unlock()
 		s.topics.unload(last, func(err error) { unloaded <- err })
 		synctest.Wait()

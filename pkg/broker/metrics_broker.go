@@ -160,11 +160,7 @@ func (g *gate) occupancy() occupancy {
 	return occupancy{g.mu.running, len(g.mu.waiting), g.mu.most}
 }
 
-func (ts *topics) occupancy() occupancy {
-	ts.mu.Lock()
-	defer ts.mu.Unlock()
-	return occupancy{ts.mu.loading, len(ts.mu.queue), ts.mu.loads}
-}
+func (ts *topics) occupancy() occupancy { return ts.openings.occupancy() }
 
 func (m *frameMemory) limit() int64 {
 	m.mu.Lock()

@@ -42,10 +42,13 @@ func (w *policyWatch) follow(prefix string) {
 		if len(versions) == 0 && !all {
 			return
 		}
-		for _, h := range s.topics.all(nil) {
-			_, ofTopic := versions[h.policiesKey]
-			if _, ofNamespace := versions[h.namespaceKey]; all || ofTopic || ofNamespace {
-				h.exec.PostFunc(h.enforce)
+		if all {
+			s.enforceAll()
+		} else {
+			for key := range versions {
+				for _, h := range s.topics.governedBy(key) {
+					h.exec.PostFunc(h.enforce)
+				}
 			}
 		}
 		w.posted(versions)

@@ -93,22 +93,37 @@ func (h *hosted) inactivity() TopicRules {
 	return r
 }
 
-// removeUnused deletes a topic that nobody has used for long. On its executor, on which clients come and go, too: whoever
-// comes before is seen here, whoever comes later finds the topic closing, waits, and makes a new one.
-func (ts *topics) removeUnused(h *hosted) {
-	ifUnused := func(then func(time.Duration)) {
-		if ts.serving(h.text) != h || !ts.server.mayDelete() {
-			return
-		}
-		if r := h.inactivity(); r.DeleteInactive {
-			h.t.UnusedFor(r.CaughtUp, func(d time.Duration) {
-				if d >= r.InactiveAfter {
-					then(d)
-				}
-			})
-		}
+// ifUnused calls then if the topic has been unused for long enough to be deleted, and otherwise if not. Clients connect on
+// the same executor, so a client is either seen here or finds the topic closing, and then creates it again.
+func (ts *topics) ifUnused(h *hosted, then func(time.Duration), otherwise func()) {
+	if ts.serving(h.text) != h || !ts.server.mayDelete() || !h.inactivity().DeleteInactive {
+		otherwise()
+		return
 	}
-	failed := func(err error) { ts.server.log.Warn("Inactive topic is not deleted", "topic", h.text, "reason", err) }
+	r := h.inactivity()
+	h.t.UnusedFor(r.CaughtUp, func(d time.Duration) {
+		if d >= r.InactiveAfter {
+			then(d)
+		} else {
+			otherwise()
+		}
+	})
+}
+
+// removeUnused queues the deletion of an unused topic. On its executor.
+func (ts *topics) removeUnused(h *hosted) {
+	ts.ifUnused(h, func(time.Duration) {
+		ts.cleanups.add(&job{start: func(finished func(error)) { ts.cleanUp(h, finished) }})
+	}, func() {})
+}
+
+// cleanUp deletes a topic whose turn has come, unless a client has come meanwhile.
+func (ts *topics) cleanUp(h *hosted, finished func(error)) {
+	kept := func() { finished(nil) }
+	failed := func(err error) {
+		ts.server.log.Warn("Inactive topic is not deleted", "topic", h.text, "reason", err)
+		finished(err)
+	}
 	remove := func(d time.Duration) {
 		ts.remove(h, false, func(err error) {
 			if err != nil {
@@ -117,11 +132,13 @@ func (ts *topics) removeUnused(h *hosted) {
 				return
 			}
 			ts.server.log.Info("Inactive topic deleted", "topic", h.text, "unused", d)
+			finished(nil)
 		})
 	}
-	ifUnused(func(time.Duration) {
-		h.aside(func(ctx context.Context) error { return ts.server.Directory().beforeDeletion(ctx, h.name) }, failed, func() { ifUnused(remove) })
-	})
+	prepare := func(time.Duration) {
+		h.aside(func(ctx context.Context) error { return ts.server.Directory().beforeDeletion(ctx, h.name) }, failed, func() { ts.ifUnused(h, remove, kept) })
+	}
+	h.exec.PostFunc(func() { ts.ifUnused(h, prepare, kept) })
 }
 
 // remain remembers a topic whose deletion has failed.
@@ -131,7 +148,7 @@ func (ts *topics) remain(name protocol.TopicName) {
 	ts.mu.remains = append(ts.mu.remains, name)
 }
 
-// resume opens what is left of unused topics. Nobody else would, and only a topic that is open is deleted for that it is unused.
+// resume opens the topics whose deletion has failed, because only open topics are checked for use.
 func (ts *topics) resume() {
 	ts.mu.Lock()
 	names := ts.mu.remains

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -24,18 +25,18 @@ import (
 //	   ▲                 │ failed         │ topic.Lost
 //	   └─────────────────┴────────────────┘
 //
-// At most one opening of a topic is under way; all who ask meanwhile wait for its end. A failed one leaves nothing
-// behind: whoever asks next tries anew, and clients do.
+// A topic has one opening at a time, and all requests wait for it. After a failure the next request starts another.
 type topics struct {
-	server  *Server
-	deleted [1024]atomic.Int64 // topics deleted here, see deletions
-	mu      struct {
+	server   *Server
+	deleted  [1024]atomic.Int64 // topics deleted here, see deletions
+	openings pacer
+	closings pacer
+	cleanups pacer // deletions of unused topics
+	mu       struct {
 		sync.Mutex
-		byName  map[string]*hosted
-		loads   int                  // most at a time; 0: no limit
-		loading int                  // under way
-		queue   []*hosted            // that wait for their turn to load
-		remains []protocol.TopicName // unused topics of which something is left, see resume
+		byName     map[string]*hosted
+		byPolicies map[string]map[*hosted]struct{} // by policiesKey and by namespaceKey
+		remains    []protocol.TopicName            // unused topics of which something is left, see resume
 	}
 }
 
@@ -61,6 +62,7 @@ type hosted struct {
 	rateLimited               atomic.Int64
 	last                      lastStats
 	peers                     peers
+	opening                   job
 	limit                     publishLimit
 	policies                  atomic.Pointer[policy.Policies] // in force; set before hostedServing
 
@@ -99,6 +101,7 @@ func (t *traffic) add(messages, bytes int64) {
 func (ts *topics) init(s *Server) {
 	ts.server = s
 	ts.mu.byName = make(map[string]*hosted)
+	ts.mu.byPolicies = make(map[string]map[*hosted]struct{})
 }
 
 // get gives the topic to done on the topic's executor, opening it if need be. Errors come on any goroutine, perhaps
@@ -151,7 +154,7 @@ func (ts *topics) afterClosing(name protocol.TopicName, again func()) bool {
 // existence is Directory.exists.
 type existence func(context.Context, protocol.TopicName) (bool, error)
 
-// openIf opens a topic only if it exists. What it knows is too old when a topic was deleted meanwhile.
+// openIf opens a topic only if it exists. It asks again if the topic may have been deleted meanwhile.
 func (ts *topics) openIf(exists existence, name protocol.TopicName, b *bundle, done func(*hosted, error)) {
 	deletions := ts.deletions(name.String())
 	before := deletions.Load()
@@ -194,7 +197,7 @@ func (ts *topics) open(name protocol.TopicName, b *bundle, done func(*hosted, er
 	if !ts.server.owners.holds(b) { // whoever closed the topics of the bundle may have missed this one
 		ts.unload(h, func(error) {})
 	}
-	ts.enqueue(h)
+	ts.openings.add(&h.opening)
 }
 
 func (ts *topics) addLocked(name protocol.TopicName, b *bundle) *hosted {
@@ -204,12 +207,45 @@ func (ts *topics) addLocked(name protocol.TopicName, b *bundle) *hosted {
 		batches: make([]*batch, len(ts.server.states)), policiesKey: policiesKey(name), namespaceKey: namespaceKey(name.NamespaceName()),
 	}
 	h.limit.why = throttleTopicRate
+	h.opening.start = func(finished func(error)) { ts.load(h, finished) }
 	ts.mu.byName[text] = h
+	for _, key := range []string{h.policiesKey, h.namespaceKey} {
+		if ts.mu.byPolicies[key] == nil {
+			ts.mu.byPolicies[key] = map[*hosted]struct{}{}
+		}
+		ts.mu.byPolicies[key][h] = struct{}{}
+	}
 	return h
 }
 
-// load opens the topic itself, and creates it first if need be.
-func (ts *topics) load(h *hosted) {
+func (ts *topics) forgetLocked(h *hosted) {
+	delete(ts.mu.byName, h.text)
+	for _, key := range []string{h.policiesKey, h.namespaceKey} {
+		if delete(ts.mu.byPolicies[key], h); len(ts.mu.byPolicies[key]) == 0 {
+			delete(ts.mu.byPolicies, key)
+		}
+	}
+}
+
+// governedBy returns the topics to which a record of policies applies.
+func (ts *topics) governedBy(key string) []*hosted {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	return slices.Collect(maps.Keys(ts.mu.byPolicies[key]))
+}
+
+// load opens a topic whose turn has come, and creates it first if need be. Its timeouts start here.
+func (ts *topics) load(h *hosted, finished func(error)) {
+	ts.mu.Lock()
+	doomed := h.doomed
+	ts.mu.Unlock()
+	if doomed {
+		h.exec.PostFunc(func() {
+			ts.opened(h, nil, errMoved)
+			finished(errMoved)
+		})
+		return
+	}
 	env := ts.server.topicEnv
 	env.Ledger.Executor = h.exec
 	env.Ledger.Epoch = h.bundle.epoch
@@ -217,6 +253,7 @@ func (ts *topics) load(h *hosted) {
 	began := time.Now()
 	opened := func(t *topic.Topic, err error) { // on the topic's executor
 		ts.server.metrics.loaded(began, err)
+		finished(err)
 		ts.opened(h, t, err)
 	}
 	h.aside(func(ctx context.Context) error {
@@ -235,53 +272,18 @@ func (ts *topics) load(h *hosted) {
 	})
 }
 
-// enqueue loads a topic as soon as not too many others are loading.
-func (ts *topics) enqueue(h *hosted) {
-	ts.mu.Lock()
-	ts.mu.queue = append(ts.mu.queue, h)
-	ts.mu.Unlock()
-	ts.loadNext()
-}
-
 // setLoads changes maxConcurrentTopicLoadRequest.
-func (ts *topics) setLoads(most int) {
-	ts.mu.Lock()
-	ts.mu.loads = most
-	ts.mu.Unlock()
-	ts.loadNext()
-}
-
-// loadNext starts to load what may be loaded.
-func (ts *topics) loadNext() {
-	for {
-		ts.mu.Lock()
-		if len(ts.mu.queue) == 0 || ts.mu.loads > 0 && ts.mu.loading >= ts.mu.loads {
-			ts.mu.Unlock()
-			return
-		}
-		h := ts.mu.queue[0]
-		ts.mu.queue = slices.Delete(ts.mu.queue, 0, 1)
-		doomed := h.doomed
-		ts.mu.loading++
-		ts.mu.Unlock()
-		if doomed { // nobody wants it any more
-			h.exec.PostFunc(func() { ts.opened(h, nil, errMoved) })
-			continue
-		}
-		ts.load(h)
-	}
-}
+func (ts *topics) setLoads(most int) { ts.openings.setLimit(most) }
 
 func (ts *topics) opened(h *hosted, t *topic.Topic, err error) {
 	h.t = t
 	ts.mu.Lock()
-	ts.mu.loading--
 	waiting := h.waiting
 	h.waiting = nil
 	doomed := h.doomed
 	switch {
 	case err != nil:
-		delete(ts.mu.byName, h.text)
+		ts.forgetLocked(h)
 	case doomed:
 		h.state = hostedClosing
 		err = errMoved
@@ -299,7 +301,7 @@ func (ts *topics) opened(h *hosted, t *topic.Topic, err error) {
 		ts.notOpened(h, err)
 	}
 	if t == nil {
-		for _, f := range closed { // first: whoever waits may ask for it anew at once, and it may have to be erased
+		for _, f := range closed { // first, so that a waiting deletion comes before a client opens the topic again
 			f(nil)
 		}
 	}
@@ -313,7 +315,6 @@ func (ts *topics) opened(h *hosted, t *topic.Topic, err error) {
 	if t != nil && doomed {
 		ts.shut(h)
 	}
-	ts.loadNext()
 }
 
 func (ts *topics) notOpened(h *hosted, err error) {
@@ -349,30 +350,32 @@ func (ts *topics) unload(h *hosted, done func(error)) {
 		h.state = hostedClosing
 	}
 	h.doomed = true
-	turn := slices.Index(ts.mu.queue, h)
-	if turn >= 0 {
-		ts.mu.queue = slices.Delete(ts.mu.queue, turn, turn+1)
-		ts.mu.loading++
-	}
 	ts.mu.Unlock()
 	switch {
 	case before == hostedServing:
 		ts.shut(h)
-	case turn >= 0: // nobody wants it any more
+	case ts.openings.cancel(&h.opening):
 		h.exec.PostFunc(func() { ts.opened(h, nil, errMoved) })
 	}
 }
 
-// shut closes a topic in state closing.
+// shut closes a topic in state closing when its turn comes. Until then the topic serves the clients that it has.
 func (ts *topics) shut(h *hosted) {
-	h.limit.close()
-	h.exec.PostFunc(func() { h.t.Close(func(err error) { ts.ended(h, err) }) })
+	ts.closings.add(&job{start: func(finished func(error)) {
+		h.limit.close()
+		h.exec.PostFunc(func() {
+			h.t.Close(func(err error) {
+				finished(err)
+				ts.ended(h, err)
+			})
+		})
+	}})
 }
 
 // ended forgets a topic that has closed.
 func (ts *topics) ended(h *hosted, err error) {
 	ts.mu.Lock()
-	delete(ts.mu.byName, h.text)
+	ts.forgetLocked(h)
 	closed := h.closed
 	h.closed = nil
 	ts.mu.Unlock()
@@ -416,8 +419,7 @@ func (ts *topics) removed(h *hosted, err error) {
 	}, func(err error) { ts.ended(h, err) }, func() { ts.ended(h, nil) })
 }
 
-// erase deletes a topic by force. One that is not open is not opened for it: if its ledgers do not answer, it cannot be, and clients
-// that want it have it opening all the time. done comes on some goroutine.
+// erase deletes a topic by force, without opening it: that would fail while its ledgers do not answer. done comes on some goroutine.
 func (ts *topics) erase(name protocol.TopicName, b *bundle, done func(error)) {
 	if ts.server.closing.Load() {
 		done(errShuttingDown)

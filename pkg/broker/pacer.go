@@ -1,0 +1,118 @@
+package broker
+
+import (
+	"container/list"
+	"sync"
+	"time"
+)
+
+const (
+	leastWindow, firstWindow, mostWindow = 8, 64, 256
+
+	slowJob   = 2 * time.Second // well within the timeouts of opening and closing
+	leastHold = 500 * time.Millisecond
+	mostHold  = 30 * time.Second
+)
+
+// pacer starts jobs in their order, as fast as earlier ones finish. So thousands of topics that are to be opened or closed
+// do not share the bookies until all time out. Any goroutine.
+//
+// The window of jobs grows by one with each quick success and shrinks by one with each slow one. A job that takes several
+// times as long as usual gives up its place in the window, so that topics of a silent group do not block the others.
+type pacer struct {
+	mu struct {
+		sync.Mutex
+		waiting list.List // of *job
+		running int
+		most    int           // limit of running; 0: none
+		placed  int           // running jobs that have a place in the window
+		growth  int           // of the window, from firstWindow
+		usual   time.Duration // moving average of successes
+		stuck   int           // jobs that gave up their place since the last success
+	}
+}
+
+// job is work for a pacer. start must not block, and calls finished once, never inline.
+type job struct {
+	start  func(finished func(error))
+	queued *list.Element
+	placed bool
+}
+
+func (p *pacer) add(j *job) { p.change(func() { j.queued = p.mu.waiting.PushBack(j) }) }
+
+func (p *pacer) setLimit(most int) { p.change(func() { p.mu.most = most }) }
+
+// cancel reports whether the job was waiting; then it never starts.
+func (p *pacer) cancel(j *job) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if j.queued == nil {
+		return false
+	}
+	p.mu.waiting.Remove(j.queued)
+	j.queued = nil
+	return true
+}
+
+func (p *pacer) occupancy() occupancy {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return occupancy{p.mu.running, p.mu.waiting.Len(), p.mu.most}
+}
+
+// change calls f under the lock, then starts the jobs for which there is room.
+func (p *pacer) change(f func()) {
+	m := &p.mu
+	m.Lock()
+	f()
+	var due []*job
+	window := firstWindow + m.growth
+	for m.waiting.Len() > 0 && m.placed < window && (m.most == 0 || m.running < m.most) {
+		j := m.waiting.Remove(m.waiting.Front()).(*job)
+		j.queued, j.placed = nil, true
+		m.running++
+		m.placed++
+		due = append(due, j)
+	}
+	// While nothing succeeds the bookies may be overloaded, so further jobs start more slowly.
+	hold := min(max(4*m.usual, leastHold<<min(m.stuck/window, 2)), mostHold)
+	m.Unlock()
+	for _, j := range due {
+		p.run(j, hold)
+	}
+}
+
+func (p *pacer) run(j *job, hold time.Duration) {
+	m, began := &p.mu, time.Now()
+	vacate := func() {
+		if j.placed {
+			j.placed = false
+			m.placed--
+		}
+	}
+	timer := time.AfterFunc(hold, func() { p.change(func() { vacate(); m.stuck++ }) })
+	j.start(func(err error) {
+		timer.Stop()
+		p.change(func() {
+			vacate()
+			if m.running--; err == nil {
+				p.succeededLocked(time.Since(began))
+			}
+		})
+	})
+}
+
+func (p *pacer) succeededLocked(took time.Duration) {
+	m := &p.mu
+	m.stuck = 0
+	m.usual += (took - m.usual) / 16
+	switch {
+	case m.running == 0 && m.waiting.Len() == 0: // the next burst may meet other conditions
+		m.growth, m.usual = 0, 0
+	case took > slowJob:
+		m.growth = max(m.growth-1, leastWindow-firstWindow)
+	case m.waiting.Len() > 0:
+		m.growth = min(m.growth+1, mostWindow-firstWindow)
+	}
+}
