@@ -41,6 +41,7 @@ type config struct {
 	journalMB                       int
 	journalNoSync, journalBuffered  bool
 	journalTimeout                  time.Duration
+	tls                             tlsSettings
 	policies                        policySettings
 	backlog                         backlogSettings
 	options                         broker.Options
@@ -58,6 +59,7 @@ func (c *config) register() *settings.Set {
 	s := settings.New()
 	s.Foreign(settings.ParseForeign(pulsarSettings))
 	c.registerNetwork(s)
+	c.tls.register(s)
 	c.registerBroker(s)
 	c.registerAdmission(s)
 	c.registerLimits(s)
@@ -81,8 +83,8 @@ func (c *config) registerNetwork(s *settings.Set) {
 	s.String(&c.bind, "bindAddress", "0.0.0.0", "address on which all ports listen")
 	s.String(&c.advertised, "advertisedAddress", "", "host that lookups answer and others dial; empty: bindAddress; when that is 0.0.0.0, the name of this machine, or localhost in standalone")
 	c.registerListeners(s)
-	s.Int(&c.port, "brokerServicePort", 6650, ports, "port of the Pulsar binary protocol")
-	s.Int(&c.webPort, "webServicePort", 8080, ports, "port of the admin API, health and metrics")
+	s.Func("brokerServicePort", "6650", "port of the Pulsar binary protocol; empty: closed, if brokerServicePortTls is set", optionalPort(&c.port, &c.tls.emptyPlain, 6650)).KeepEmpty()
+	s.Func("webServicePort", "8080", "port of the admin API, health and metrics; empty: closed, if webServicePortTls is set", optionalPort(&c.webPort, &c.tls.emptyPlainWeb, 8080)).KeepEmpty()
 	s.String(&c.metadataURL, "metadataStoreUrl", "", "bookied:host:port,host:port of some bookies; the others are found through them")
 	s.String(&c.bookieCluster, "bookieClusterId", "", "cluster id that the bookies must have; empty: that of the first one that answers")
 	s.Int(&c.gossip, "gossipPort", 7946, ports, "port of the membership gossip, TCP and UDP")
@@ -152,7 +154,7 @@ func (c *config) check() error {
 	if err := settings.CheckAdvertised(c.advertised); err != nil {
 		return err
 	}
-	if err := c.checkBinds(); err != nil {
+	if err := errors.Join(c.checkTLS(), c.checkBinds()); err != nil {
 		return err
 	}
 	o := c.brokerOptions()

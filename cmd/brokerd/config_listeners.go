@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -23,12 +24,13 @@ func (e listenerEntry) String() string { return e.name + ":" + e.url.String() }
 
 func (c *config) registerListeners(s *settings.Set) {
 	o := &c.options
-	s.Func("advertisedListeners", "", "name:pulsar://host:port,name:http://host:port,…: what lookups and redirects answer to the clients of a listener; other schemes have no effect",
+	s.Func("advertisedListeners", "", "name:pulsar://host:port,name:http://host:port,…: what lookups and redirects answer to the clients of a listener; also pulsar+ssl:// and https://",
 		func(v string) error {
-			return cmp.Or(listeners(&o.Listeners, "pulsar")(v), listeners(&o.WebListeners, "http")(v))
+			return cmp.Or(listeners(&o.Listeners, "pulsar")(v), listeners(&o.WebListeners, "http")(v),
+				listeners(&o.ListenersTLS, "pulsar+ssl")(v), listeners(&o.WebListenersTLS, "https")(v))
 		})
 	s.String(&o.InternalListener, "internalListenerName", "", "listener of other brokers, and of clients that have none; where advertisedListeners has no address for it, advertisedAddress counts")
-	s.Func("bindAddresses", "", "name:pulsar://ip:port,name:http://ip:port,…: further ports, whose clients belong to that listener unless they name another",
+	s.Func("bindAddresses", "", "name:pulsar://ip:port,name:http://ip:port,…: further ports, whose clients belong to that listener unless they name another; also pulsar+ssl:// and https://",
 		func(v string) (err error) {
 			c.binds, err = parseListeners(v)
 			return err
@@ -68,22 +70,35 @@ func listeners(p *map[string]string, scheme string) func(string) error {
 	}
 }
 
-// serviceURL and webURL are the addresses of the internal listener.
-func (c *config) serviceURL() string {
-	return cmp.Or(c.options.Listeners[c.options.InternalListener], "pulsar://"+c.advertise(c.port))
+func (c *config) listenersOf(scheme string) map[string]string {
+	o := &c.options
+	return map[string]map[string]string{"pulsar": o.Listeners, "pulsar+ssl": o.ListenersTLS, "http": o.WebListeners, "https": o.WebListenersTLS}[scheme]
 }
 
-func (c *config) webURL() string {
-	return cmp.Or(c.options.WebListeners[c.options.InternalListener], "http://"+c.advertise(c.webPort))
+func (c *config) servesScheme(scheme string) bool {
+	return scheme == "pulsar" || scheme == "http" || (scheme == "pulsar+ssl" || scheme == "https") && c.servesTLS()
 }
+
+// internalURL returns an address of the internal listener; "" if it has none of this scheme.
+func (c *config) internalURL(scheme string) string {
+	listed := c.listenersOf(scheme)[c.options.InternalListener]
+	if port, open := c.mainPort(scheme); open {
+		return cmp.Or(listed, scheme+"://"+c.advertise(port))
+	}
+	if slices.ContainsFunc(c.bindAddresses(scheme), func(b broker.BindAddress) bool { return b.Listener == c.options.InternalListener }) && c.servesScheme(scheme) {
+		return listed
+	}
+	return ""
+}
+
+func (c *config) serviceURL() string { return c.internalURL("pulsar") }
+
+func (c *config) webURL() string { return c.internalURL("http") }
 
 // bindAddress returns where an entry of bindAddresses listens: the main port of its scheme if the two overlap.
 func (c *config) bindAddress(e listenerEntry) string {
-	port := c.port
-	if e.url.Scheme == "http" {
-		port = c.webPort
-	}
-	if e.url.Port() == strconv.Itoa(port) && (net.ParseIP(c.bind).IsUnspecified() || net.ParseIP(e.url.Hostname()).IsUnspecified()) {
+	port, open := c.mainPort(e.url.Scheme)
+	if open && e.url.Port() == strconv.Itoa(port) && (net.ParseIP(c.bind).IsUnspecified() || net.ParseIP(e.url.Hostname()).IsUnspecified()) {
 		return c.address(port)
 	}
 	return e.url.Host
@@ -115,15 +130,17 @@ func (c *config) checkBinds() error {
 
 func (c *config) checkBind(e listenerEntry) error {
 	o := &c.options
-	advertised, served := map[string]map[string]string{"pulsar": o.Listeners, "http": o.WebListeners}[e.url.Scheme]
+	advertised := c.listenersOf(e.url.Scheme)
 	switch port, err := strconv.ParseUint(e.url.Port(), 10, 16); {
 	case err != nil || port == 0:
 		return errors.New("it needs a port from 1 to 65535")
-	case !served || e.name == o.InternalListener:
+	case !c.servesScheme(e.url.Scheme) || e.name == o.InternalListener:
 	case advertised[e.name] == "":
 		return fmt.Errorf("advertisedListeners has no %s:// address of the listener %q", e.url.Scheme, e.name)
-	case c.bindAddress(e) == c.address(c.webPort) && advertised[e.name] != c.webURL():
+	case c.bindAddress(e) == c.mainAddress("http") && advertised[e.name] != c.webURL():
 		return errors.New("webServicePort is for the internal listener: choose another port, or set internalListenerName")
+	case c.bindAddress(e) == c.mainAddress("https") && advertised[e.name] != c.internalURL("https"):
+		return errors.New("webServicePortTls is for the internal listener: choose another port, or set internalListenerName")
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"geminga/pkg/cluster"
@@ -14,7 +15,16 @@ const (
 	servicePulsar      = "pulsar"
 	serviceIncarnation = "inc"
 	serviceWeb         = "web"
+	servicePulsarTLS   = "ssl"
+	serviceWebTLS      = "https"
 )
+
+// shortenURL leaves out the host if it is that of the broker's id: gossip has 512 bytes for all of a member's addresses.
+func shortenURL(url, id string) string { return strings.Replace(url, "//"+withoutPort(id), "//:", 1) }
+
+func expandURL(url, id string) string { return strings.Replace(url, "//:", "//"+withoutPort(id), 1) }
+
+func withoutPort(id string) string { return id[:strings.LastIndex(id, ":")+1] }
 
 var errNoGossip = errors.New("gossip has not begun: no bookie has told the id of the cluster yet")
 
@@ -68,7 +78,9 @@ func (s *server) openGossip(ctx context.Context, bookies []string) error {
 		Name: s.broker.ID(), Role: cluster.Broker, Cluster: id,
 		Services: map[string]string{
 			servicePulsar: s.broker.ServiceURL(), serviceIncarnation: s.broker.Incarnation(),
-			serviceWeb: s.conf.webURL(),
+			serviceWeb:       s.conf.webURL(),
+			servicePulsarTLS: shortenURL(s.broker.ServiceURLTLS(), s.broker.ID()),
+			serviceWebTLS:    shortenURL(s.conf.internalURL("https"), s.broker.ID()),
 		},
 		Bind:      s.conf.address(s.conf.gossip),
 		Advertise: s.conf.gossipAdvertise(),
@@ -117,7 +129,7 @@ func (s *server) announce(ctx context.Context, bookies []string) {
 		cancel()
 		if err == nil {
 			_ = s.awaitWritable(ctx) // the client of the bookies logs it if that takes longer
-			s.log.Info("brokerd is ready", "pulsar", s.broker.ServiceURL(), "http", s.http.Addr().String())
+			s.log.Info("brokerd is ready", s.portsForLog()...)
 			return
 		}
 		s.log.Warn("brokerd is not ready, trying again", "reason", err, "bookies", bookies)

@@ -6,24 +6,57 @@ import (
 	"geminga/pkg/admin"
 )
 
-// openWebListeners opens the http:// ports of bindAddresses; the broker has opened the pulsar:// ones.
-func (s *server) openWebListeners() error {
+// openWebPorts opens the HTTP ports; the broker has opened those of the binary protocol.
+func (s *server) openWebPorts() (err error) {
 	for _, e := range s.conf.binds {
-		if e.url.Scheme != "http" && e.url.Scheme != "pulsar" {
-			s.log.Warn("a port of bindAddresses stays closed: only pulsar:// and http:// are served", "entry", e.String())
+		if !s.conf.servesScheme(e.url.Scheme) {
+			s.log.Warn("a port of bindAddresses stays closed: its scheme is unknown or needs tlsCertificateFilePath", "entry", e.String())
 		}
 	}
-	for _, b := range s.conf.bindAddresses("http") {
-		o := s.adminOptions()
-		if b.Address == o.Address {
+	o := s.adminOptions()
+	if s.http, err = s.openWebScheme(o, "http", "webServicePort"); err != nil || s.serverCerts == nil {
+		return err
+	}
+	o.TLS, o.VerifyClient = s.portTLS(&s.conf.tls.web), s.serverCerts.VerifyClient
+	s.https, err = s.openWebScheme(o, "https", "webServicePortTls")
+	return err
+}
+
+// openWebScheme returns the main port of a scheme, or nil if that is closed.
+func (s *server) openWebScheme(o admin.Options, scheme, setting string) (main *admin.Server, err error) {
+	if o.Address = s.conf.mainAddress(scheme); o.Address != "" {
+		if main, err = admin.Open(o); err != nil {
+			return nil, fmt.Errorf("%s: %w", setting, err)
+		}
+		s.webPorts = append(s.webPorts, main)
+	}
+	for _, b := range s.conf.bindAddresses(scheme) {
+		if b.Address == s.conf.mainAddress(scheme) {
 			continue
 		}
 		o.Address, o.Listener = b.Address, b.Listener
 		port, err := admin.Open(o)
 		if err != nil {
-			return fmt.Errorf("bindAddresses: %w", err)
+			return nil, fmt.Errorf("bindAddresses: %w", err)
 		}
-		s.webListeners = append(s.webListeners, port)
+		s.webPorts = append(s.webPorts, port)
 	}
-	return nil
+	return main, nil
+}
+
+// portsForLog returns the main ports that are open, as attributes of a log line.
+func (s *server) portsForLog() (args []any) {
+	if url := s.broker.ServiceURL(); url != "" {
+		args = append(args, "pulsar", url)
+	}
+	if s.http != nil {
+		args = append(args, "http", s.http.Addr().String())
+	}
+	if url := s.broker.ServiceURLTLS(); url != "" {
+		args = append(args, "pulsarTls", url)
+	}
+	if s.https != nil {
+		args = append(args, "https", s.https.Addr().String())
+	}
+	return args
 }

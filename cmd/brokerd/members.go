@@ -32,13 +32,13 @@ func (m *members) Brokers() []broker.Member {
 	}
 	var out []broker.Member
 	for _, b := range cluster.WithRole(c.Members(), cluster.Broker) {
-		url := b.Services[servicePulsar]
-		if b.Name != c.Self().Name && m.reach.refuses(strings.TrimPrefix(url, "pulsar://")) {
-			continue
+		member := broker.Member{
+			ID: b.Name, Incarnation: b.Services[serviceIncarnation], ServiceURL: b.Services[servicePulsar], WebURL: b.Services[serviceWeb],
+			TLSURL: expandURL(b.Services[servicePulsarTLS], b.Name), WebURLTLS: expandURL(b.Services[serviceWebTLS], b.Name),
 		}
-		out = append(out, broker.Member{
-			ID: b.Name, Incarnation: b.Services[serviceIncarnation], ServiceURL: url, WebURL: b.Services[serviceWeb],
-		})
+		if b.Name == c.Self().Name || !m.reach.refuses(dialAddress(member.Service().Any())) {
+			out = append(out, member)
+		}
 	}
 	return out
 }
@@ -52,12 +52,16 @@ func (m *members) Settled() bool {
 // Answers tells whether a broker takes connections. Silence counts only of one that has answered before, since brokers need
 // not reach each other at the addresses that they name to clients, and only until gossip must have found out.
 func (m *members) Answers(serviceURL string, done func(bool)) {
-	addr := strings.TrimPrefix(serviceURL, "pulsar://")
+	addr := dialAddress(serviceURL)
 	if addr == "" {
 		done(true)
 		return
 	}
 	m.reach.ask(addr, done)
+}
+
+func dialAddress(serviceURL string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(serviceURL, "pulsar://"), "pulsar+ssl://")
 }
 
 const (

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"os"
 	"sync"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"geminga/pkg/bookie"
 	"geminga/pkg/bookieclient"
 	"geminga/pkg/broker"
+	"geminga/pkg/certs"
 	"geminga/pkg/telemetry"
 )
 
@@ -26,10 +28,12 @@ type server struct {
 	bookies []*bookie.Bookie // standalone only
 	client  *bookieclient.Client
 	broker  *broker.Server
-	http    *admin.Server
 	members members // gossip; unused in standalone
 
-	webListeners []*admin.Server // the http:// ports of bindAddresses
+	http, https            *admin.Server   // nil: closed
+	webPorts               []*admin.Server // these and those of bindAddresses
+	serverCerts, peerCerts *certs.Source
+	peers                  *http.Client // calls other brokers
 
 	hush   context.CancelFunc // ends join and announce
 	joined sync.WaitGroup
@@ -64,7 +68,7 @@ func runCommand(ctx context.Context, args []string) error {
 }
 
 func newServer(conf *config, report settings.Report) (*server, error) {
-	tele, err := daemon.OpenTelemetry(conf.log, telemetry.Options{ServiceName: "brokerd", Instance: conf.advertise(conf.port), Cluster: conf.cluster})
+	tele, err := daemon.OpenTelemetry(conf.log, telemetry.Options{ServiceName: "brokerd", Instance: conf.brokerID(), Cluster: conf.cluster})
 	if err != nil {
 		return nil, err
 	}
@@ -75,6 +79,9 @@ func newServer(conf *config, report settings.Report) (*server, error) {
 // openBroker opens what every broker has: the client of the bookies, the server, the HTTP port, and in the background, in
 // a cluster, gossip.
 func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
+	if err := s.openTLS(); err != nil {
+		return err
+	}
 	s.client, err = bookieclient.Open(bookieclient.Options{
 		Bookies: bookies, ClusterID: s.conf.bookieCluster, Logger: s.log, MeterProvider: s.tele.MeterProvider(),
 		Tracer: s.tele.Tracer(),
@@ -88,10 +95,11 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	o := s.conf.brokerOptions()
 	o.AdvertisedURL = s.conf.serviceURL()
 	o.AdvertisedWebURL = s.conf.webURL()
-	o.ID = s.conf.advertise(s.conf.port)
+	o.ID = s.conf.brokerID()
+	s.addTLS(&o)
 	o.Bookies, o.Store, o.Watch = s.client, s.client, s.client.Watch
 	if o.Standalone = s.alone(); !o.Standalone {
-		o.Members, o.TopicsAt = &s.members, admin.NonPersistentTopicsAt
+		o.Members, o.TopicsAt = &s.members, admin.NonPersistentTopicsBy(s.peers)
 	}
 	o.Logger, o.MeterProvider = s.log, s.tele.MeterProvider()
 	o.Tracer, o.Version = s.tele.Tracer(), daemon.ThisBuild().Version
@@ -104,13 +112,10 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 		return err
 	}
 	s.tele.SetSource(s.broker.Metrics)
-	if s.http, err = admin.Open(s.adminOptions()); err != nil {
-		return fmt.Errorf("webServicePort: %w", err)
-	}
-	if err := s.openWebListeners(); err != nil {
+	if err := s.openWebPorts(); err != nil {
 		return err
 	}
-	s.log.Info("brokerd listens", "cluster", s.conf.cluster, "pulsar", s.broker.ServiceURL(), "http", s.http.Addr().String())
+	s.log.With("cluster", s.conf.cluster).Info("brokerd listens", s.portsForLog()...)
 	ctx, s.hush = context.WithCancel(ctx)
 	s.joined.Go(func() { s.join(ctx, bookies) })
 	return nil
@@ -131,7 +136,6 @@ func (s *server) checkCluster(ctx context.Context) error {
 
 func (s *server) adminOptions() admin.Options {
 	return admin.Options{
-		Address:  s.conf.address(s.conf.webPort),
 		Ready:    []admin.Check{{Name: "broker", Func: s.serves}},
 		Writable: s.writable,
 		Warnings: s.warnings,
@@ -139,6 +143,8 @@ func (s *server) adminOptions() admin.Options {
 		Health:   s.healthy,
 		Metrics:  s.tele.Handler(),
 		Broker:   s.broker.Directory(),
+		Client:   s.peers,
+		PeerTLS:  s.conf.callsByTLS(),
 		Pprof:    s.conf.pprof,
 		Logger:   s.log,
 	}
@@ -182,12 +188,11 @@ func (s *server) close() error {
 	if c := s.members.cluster.Load(); c != nil {
 		errs = append(errs, c.Close())
 	}
-	for _, port := range s.webListeners {
+	for _, port := range s.webPorts {
 		errs = append(errs, port.Close(ctx))
 	}
-	if s.http != nil {
-		errs = append(errs, s.http.Close(ctx))
-	}
+	s.serverCerts.Close()
+	s.peerCerts.Close()
 	if s.client != nil {
 		s.client.Shutdown()
 	}

@@ -54,8 +54,8 @@ func listBrokers(b Brokers, w http.ResponseWriter, r *http.Request) error {
 
 func (h *handler) serveLeader(b Brokers, w http.ResponseWriter, r *http.Request) error {
 	leader := b.Leader()
-	address, err := h.clientWebURL(r, leader.WebURL)
-	return reply(w, map[string]string{"serviceUrl": address, "brokerId": leader.Name()}, err)
+	web, err := h.clientWebURLs(r, leader.Web())
+	return reply(w, map[string]string{"serviceUrl": web.For(r.TLS != nil), "brokerId": leader.Name()}, err)
 }
 
 func serveOwnedBundles(b Brokers, w http.ResponseWriter, r *http.Request) error {

@@ -140,8 +140,10 @@ func (h *handler) unloadAtOwner(ctx context.Context, b Bundles, ns protocol.Name
 		return err
 	case at.Here:
 		return b.UnloadBundle(ctx, ns, bundle, "")
+	case at.Web().For(h.opts.PeerTLS) == "":
+		return fmt.Errorf("%w: %s", errNoWebURL, at.Service().Any())
 	}
-	target := fmt.Sprintf("%s%s/namespaces/%s/%s/%s/unload", at.WebURL, pathAdmin, ns.Tenant, escape(ns.Local()), bundle)
+	target := fmt.Sprintf("%s%s/namespaces/%s/%s/%s/unload", at.Web().For(h.opts.PeerTLS), pathAdmin, ns.Tenant, escape(ns.Local()), bundle)
 	return call{method: http.MethodPut}.send(ctx, h.opts.Client, target)
 }
 

@@ -64,9 +64,14 @@ func topicsByMode(l Lister, ns protocol.NamespaceName, r *http.Request) ([]strin
 	return names, err
 }
 
-// NonPersistentTopicsAt returns those of a namespace that are open on another broker.
-func NonPersistentTopicsAt(ctx context.Context, webURL string, ns protocol.NamespaceName) (names []string, err error) {
-	target := webURL + "/admin/v2/non-persistent/" + ns.Tenant + "/" + escape(ns.Local()) + "?local=true"
-	err = call{method: http.MethodGet, answer: &names}.send(ctx, http.DefaultClient, target)
-	return names, err
+// NonPersistentTopicsBy returns a function that asks another broker which of a namespace are open there.
+func NonPersistentTopicsBy(client *http.Client) func(context.Context, string, protocol.NamespaceName) ([]string, error) {
+	return func(ctx context.Context, webURL string, ns protocol.NamespaceName) (names []string, err error) {
+		if webURL == "" {
+			return nil, errNoWebURL
+		}
+		target := webURL + "/admin/v2/non-persistent/" + ns.Tenant + "/" + escape(ns.Local()) + "?local=true"
+		err = call{method: http.MethodGet, answer: &names}.send(ctx, client, target)
+		return names, err
+	}
 }

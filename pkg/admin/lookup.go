@@ -30,16 +30,18 @@ func (h *handler) serveLookup(w http.ResponseWriter, r *http.Request) {
 		case !at.Owned:
 			return h.redirect(w, r, at)
 		}
+		service := at.Service()
 		if l, ok := h.opts.Broker.(Listeners); ok {
-			if at.ServiceURL, err = l.ListenerURL(ctx, at.ServiceURL, h.listener(r)); err != nil {
+			if service, err = l.ListenerURLs(ctx, service, h.listener(r)); err != nil {
 				return err
 			}
 		}
-		if at.WebURL, err = h.clientWebURL(r, at.WebURL); err != nil {
+		web, err := h.clientWebURLs(r, at.Web())
+		if err != nil {
 			return err
 		}
 		writeJSON(w, http.StatusOK, lookupAnswer{
-			BrokerURL: at.ServiceURL, BrokerURLTLS: at.TLSURL, HTTPURL: at.WebURL, NativeURL: at.ServiceURL, BrokerURLSSL: at.TLSURL,
+			BrokerURL: service.Plain, BrokerURLTLS: service.TLS, HTTPURL: web.Plain, HTTPURLTLS: web.TLS, NativeURL: service.Plain, BrokerURLSSL: service.TLS,
 		})
 		return nil
 	})

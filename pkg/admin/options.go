@@ -2,6 +2,8 @@ package admin
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -57,6 +59,10 @@ type Options struct {
 	Address  string // host:port, for Open
 	Listener string // of requests that name none: lookups and redirects answer its addresses
 
+	TLS *tls.Config // makes Open serve https
+	// VerifyClient checks the certificates of clients if TLS accepts them unchecked.
+	VerifyClient func([]*x509.Certificate) ([][]*x509.Certificate, error)
+
 	Ready   []Check                                // all must hold: /readyz, /status.html, /admin/v2/brokers/ready
 	Health  func(ctx context.Context) error        // a message's round trip, or as much of it as can be: /admin/v2/brokers/health
 	Status  func(ctx context.Context) (any, error) // for people, as JSON: /status
@@ -74,7 +80,8 @@ type Options struct {
 	Authenticator       *auth.Authenticator // nil: authentication is off
 	AuthenticateMetrics bool                // else /metrics is open, as the probes always are
 
-	Client *http.Client // for requests to other brokers; nil: http.DefaultClient
+	Client  *http.Client // for requests to other brokers; nil: http.DefaultClient
+	PeerTLS bool         // those requests never use plain HTTP
 
 	Logger *slog.Logger
 }

@@ -18,7 +18,7 @@ import (
 // the place: clients repeat the request there, method and body included. To a broker that does not own the topic yet the
 // redirect says that it should (authoritative=true), so there are at most two.
 
-var errNoWebURL = errors.New("the broker that serves the topic has no HTTP address")
+var errNoWebURL = errors.New("the broker that serves the topic has no HTTP address, or no webServicePortTls for a request by https")
 
 const queryAuthoritative = "authoritative"
 
@@ -64,13 +64,13 @@ func (h *handler) locate(ctx context.Context, name protocol.TopicName, authorita
 
 // redirect sends a request to where its topic is.
 func (h *handler) redirect(w http.ResponseWriter, r *http.Request, at broker.Location) error {
-	webURL, err := h.clientWebURL(r, at.WebURL)
+	web, err := h.clientWebURLs(r, at.Web())
 	if err != nil {
 		return err
 	}
-	target, err := url.Parse(webURL)
+	target, err := url.Parse(web.For(r.TLS != nil))
 	if err != nil || target.Host == "" {
-		return fmt.Errorf("%w: %s", errNoWebURL, at.ServiceURL)
+		return fmt.Errorf("%w: %s", errNoWebURL, at.Service().Any())
 	}
 	to := *r.URL
 	to.Scheme, to.Host = target.Scheme, target.Host
@@ -109,20 +109,21 @@ type call struct {
 // atOwner calls here if this broker serves the topic, and else makes the call to the broker that does.
 func (h *handler) atOwner(ctx context.Context, name protocol.TopicName, c call, here func() error) error {
 	at, err := h.locate(ctx, name, false)
+	webURL := at.Web().For(h.opts.PeerTLS)
 	switch {
 	case err != nil:
 		return err
 	case at.Here:
 		return here()
-	case at.WebURL == "":
-		return fmt.Errorf("%w: %s", errNoWebURL, at.ServiceURL)
+	case webURL == "":
+		return fmt.Errorf("%w: %s", errNoWebURL, at.Service().Any())
 	}
-	target := fmt.Sprintf("%s%s%s?force=%t&%s=%t", at.WebURL, topicPath(name), c.below, c.force, queryAuthoritative, !at.Owned)
+	target := fmt.Sprintf("%s%s%s?force=%t&%s=%t", webURL, topicPath(name), c.below, c.force, queryAuthoritative, !at.Owned)
 	if len(c.query) > 0 {
 		target += "&" + c.query.Encode()
 	}
 	if err := c.send(ctx, h.opts.Client, target); err != nil {
-		return fmt.Errorf("%s at %s: %w", name, at.WebURL, err)
+		return fmt.Errorf("%s at %s: %w", name, webURL, err)
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -28,6 +29,9 @@ func Open(o Options) (*Server, error) {
 	listener, err := net.Listen("tcp", o.Address)
 	if err != nil {
 		return nil, fmt.Errorf("admin: %w", err)
+	}
+	if o.TLS != nil {
+		listener, h = tls.NewListener(listener, o.TLS), verifyClients(h, o.VerifyClient)
 	}
 	s := &Server{listener: listener, http: &http.Server{
 		Handler:           h,

@@ -21,7 +21,7 @@ var (
 
 // Name is what the admin API calls a broker: host and port of its web service, as in Pulsar.
 func (m Member) Name() string {
-	_, address, _ := strings.Cut(m.WebURL, "://")
+	_, address, _ := strings.Cut(m.Web().Any(), "://")
 	return cmp.Or(address, m.ID)
 }
 
@@ -43,7 +43,7 @@ func (d Directory) Leader() Member {
 
 func (d Directory) brokerNamed(name string) (Member, error) {
 	for _, m := range d.server.owners.live() {
-		if name == m.Name() || name == m.WebURL {
+		if name == m.Name() || name != "" && (name == m.WebURL || name == m.WebURLTLS) {
 			return m, nil
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"geminga/pkg/metadata"
@@ -56,7 +57,9 @@ func (d Directory) cluster(ctx context.Context, name string) (c Cluster, version
 	case item.Version != 0:
 		err = json.Unmarshal(item.Value, &c)
 	case name == d.ClusterName():
-		c = Cluster{"serviceUrl": d.server.opts.AdvertisedWebURL, "brokerServiceUrl": d.server.ServiceURL()}
+		web, service := d.server.web(), d.server.service()
+		c = Cluster{"serviceUrl": web.Plain, "serviceUrlTls": web.TLS, "brokerServiceUrl": service.Plain, "brokerServiceUrlTls": service.TLS}
+		maps.DeleteFunc(c, func(_ string, url any) bool { return url == "" })
 	default:
 		err = ErrNoCluster
 	}

@@ -27,16 +27,23 @@ func handleLookup(c *conn, cmd *pulsarpb.BaseCommand) error {
 		c.located(request, p, err)
 	}
 	d, listener := c.server.Directory(), cmp.Or(req.GetAdvertisedListenerName(), c.listener())
-	own, known := c.server.opts.Listeners[listener]
-	if b := c.server.owners.owned(name); b != nil && (known || listener == "") && !c.server.closing.Load() {
-		answer(place{bundle: b, url: own}, nil)
-		return nil
+	if b := c.server.owners.owned(name); b != nil && !c.server.closing.Load() {
+		if own, known := c.server.ownListener(listener); known {
+			answer(place{bundle: b, url: own.Plain, urlTLS: own.TLS}, nil)
+			return nil
+		}
 	}
+	secure := c.ec.TLS()
 	askMetadata(c, func(ctx context.Context) (place, error) {
 		p, err := d.find(ctx, name, req.GetAuthoritative())
-		if err == nil {
-			p.url, err = d.ListenerURL(ctx, cmp.Or(p.url, c.server.ServiceURL()), listener)
+		if err == nil && p.bundle == nil && listener == "" {
+			err = p.service().checkTransport(secure)
 		}
+		if err != nil {
+			return place{}, err
+		}
+		at, err := d.ListenerURLs(ctx, cmp.Or(p.service(), c.server.service()), listener)
+		p.url, p.urlTLS = at.Plain, at.TLS
 		return p, err
 	}, answer)
 	return nil
@@ -49,6 +56,7 @@ type place struct {
 	url    string  // ask there
 	urlTLS string
 	web    string
+	webTLS string
 }
 
 func (c *conn) located(request uint64, p place, err error) {
@@ -59,8 +67,6 @@ func (c *conn) located(request uint64, p place, err error) {
 		r.Response = pulsarpb.CommandLookupTopicResponse_Failed.Enum()
 		r.Error, r.Message = code.Enum(), proto.String(c.server.text(code, err))
 	case p.bundle != nil:
-		u := c.server.urls.Load()
-		p.url, p.urlTLS = cmp.Or(p.url, u.plain), u.tls
 		r.Response = pulsarpb.CommandLookupTopicResponse_Connect.Enum()
 		r.Authoritative, r.ProxyThroughServiceUrl = proto.Bool(true), proto.Bool(c.server.opts.Standalone)
 	default:

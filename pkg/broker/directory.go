@@ -52,7 +52,7 @@ func (d Directory) change(ctx context.Context, name protocol.TopicName, do func(
 func (d Directory) take(ctx context.Context, name protocol.TopicName) (*bundle, error) {
 	p, err := d.find(ctx, name, true)
 	if err == nil && p.bundle == nil {
-		err = fmt.Errorf("%w: %s", errNotOwner, p.url)
+		err = fmt.Errorf("%w: %s", errNotOwner, p.service().Any())
 	}
 	return p.bundle, err
 }
@@ -61,8 +61,8 @@ func (d Directory) take(ctx context.Context, name protocol.TopicName) (*bundle, 
 type Location struct {
 	Here  bool // by this broker
 	Owned bool // false: by nobody so far; the addresses are those of the broker that should take it
-	// Addresses of the broker, empty when there is none of the kind: pulsar://, pulsar+ssl://, http://.
-	ServiceURL, TLSURL, WebURL string
+	// Addresses of the broker, empty when there is none of the kind: pulsar://, pulsar+ssl://, http://, https://.
+	ServiceURL, TLSURL, WebURL, WebURLTLS string
 }
 
 // Locate returns where a topic is served. A topic that nobody owns is taken by this broker if it is the candidate, or if
@@ -74,9 +74,9 @@ func (d Directory) Locate(ctx context.Context, name protocol.TopicName, authorit
 		return Location{}, err
 	case p.bundle != nil:
 		u := d.server.urls.Load()
-		return Location{true, true, u.plain, u.tls, d.server.opts.AdvertisedWebURL}, nil
+		return Location{true, true, u.plain, u.tls, d.server.opts.AdvertisedWebURL, d.server.opts.AdvertisedWebURLTLS}, nil
 	}
-	return Location{false, p.owned, p.url, p.urlTLS, p.web}, nil
+	return Location{false, p.owned, p.url, p.urlTLS, p.web, p.webTLS}, nil
 }
 
 func (d Directory) find(ctx context.Context, name protocol.TopicName, authoritative bool) (place, error) {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"time"
 
@@ -27,12 +28,27 @@ type boundPort struct {
 	addr     *net.TCPAddr
 }
 
-// bindListeners opens Options.BindAddresses. main is open already, and may be among them.
-func (s *Server) bindListeners(ctx context.Context, main net.Addr) (ports []boundPort, err error) {
-	for _, b := range s.opts.BindAddresses {
+// portSet is the ports of one scheme.
+type portSet struct {
+	scheme, setting string
+	main            string // "": none; it may be among binds
+	binds           []BindAddress
+	listen          func(ctx context.Context, network, address string) (net.Addr, error)
+	url             *string // gets that of the main port, if empty
+}
+
+func (p portSet) open(ctx context.Context) (ports []boundPort, err error) {
+	var main net.Addr
+	if p.main != "" {
+		if main, err = p.listen(ctx, "tcp", p.main); err != nil {
+			return nil, fmt.Errorf("broker: listen on %s (%s): %w", p.main, p.setting, err)
+		}
+		def(p.url, p.scheme+main.String())
+	}
+	for _, b := range p.binds {
 		addr := main
-		if b.Address != s.opts.ListenAddress {
-			if addr, err = s.group.Listen(ctx, "tcp", b.Address); err != nil {
+		if b.Address != p.main {
+			if addr, err = p.listen(ctx, "tcp", b.Address); err != nil {
 				return nil, fmt.Errorf("broker: listen on %s (bindAddresses): %w", b.Address, err)
 			}
 		}
@@ -54,13 +70,25 @@ func (c *conn) listener() string {
 	return ""
 }
 
+// tlsSuffix follows a listener's name in the key of its stored TLS address. No name has a colon.
+const tlsSuffix = ":tls"
+
+func listenersRecord(plain, tls map[string]string) []byte {
+	all := map[string]string{}
+	maps.Copy(all, plain)
+	for name, url := range tls {
+		all[name+tlsSuffix] = url
+	}
+	record, _ := json.Marshal(all) // strings always encode
+	return record
+}
+
 // storeListeners tries until it has succeeded or ctx ends.
 func (s *Server) storeListeners(ctx context.Context) {
-	service, _ := json.Marshal(s.opts.Listeners) // strings always encode
-	txn := metadata.Txn{}.Then(metadata.Put(metadata.ListenersKey(s.ServiceURL()), service))
-	if s.opts.AdvertisedWebURL != "" {
-		web, _ := json.Marshal(s.opts.WebListeners)
-		txn = txn.Then(metadata.Put(metadata.ListenersKey(s.opts.AdvertisedWebURL), web))
+	o := &s.opts
+	txn := metadata.Txn{}.Then(metadata.Put(metadata.ListenersKey(s.service().Any()), listenersRecord(o.Listeners, o.ListenersTLS)))
+	if web := s.web().Any(); web != "" {
+		txn = txn.Then(metadata.Put(metadata.ListenersKey(web), listenersRecord(o.WebListeners, o.WebListenersTLS)))
 	}
 	for {
 		if _, err := s.Directory().commit(ctx, txn); err == nil || !receive(ctx, time.After(time.Second)) {
@@ -69,45 +97,55 @@ func (s *Server) storeListeners(ctx context.Context) {
 	}
 }
 
-// ListenerURL translates the service URL of a broker for a client of a listener; "" names none. Another broker that has no
-// such listener keeps its URL, and tells the client itself.
-func (d Directory) ListenerURL(ctx context.Context, serviceURL, listener string) (string, error) {
-	own, ok := d.server.opts.Listeners[listener]
-	switch {
-	case listener == "" || listener == d.server.opts.InternalListener:
-		return serviceURL, nil
-	case !ok:
-		return "", fmt.Errorf("%w: %q", ErrNoListener, clip(listener, 100))
-	case serviceURL == d.server.ServiceURL():
-		return own, nil
+// ownListener returns this broker's service URLs for a listener; "" names none.
+func (s *Server) ownListener(listener string) (_ Endpoints, known bool) {
+	if listener == "" || listener == s.opts.InternalListener {
+		return s.service(), true
 	}
-	return d.storedListener(ctx, serviceURL, listener)
+	own := Endpoints{s.opts.Listeners[listener], s.opts.ListenersTLS[listener]}
+	return own, own.Any() != ""
 }
 
-// ListenerWebURL does the same for the URL of a broker's HTTP port. A listener without an http:// address leaves it as it is.
-func (d Directory) ListenerWebURL(ctx context.Context, webURL, listener string) (string, error) {
-	own, ok := d.server.opts.WebListeners[listener]
+// ListenerURLs translates the service URLs of a broker for a client of a listener. Another broker that has no
+// such listener keeps its URLs, and tells the client itself.
+func (d Directory) ListenerURLs(ctx context.Context, service Endpoints, listener string) (Endpoints, error) {
+	own, ok := d.server.ownListener(listener)
 	switch {
-	case !ok || webURL == "" || listener == d.server.opts.InternalListener:
-		return webURL, nil
-	case webURL == d.server.opts.AdvertisedWebURL:
+	case listener == "" || listener == d.server.opts.InternalListener:
+		return service, nil
+	case !ok:
+		return Endpoints{}, fmt.Errorf("%w: %q", ErrNoListener, clip(listener, 100))
+	case service.Any() == d.server.service().Any():
 		return own, nil
 	}
-	return d.storedListener(ctx, webURL, listener)
+	return d.storedListener(ctx, service, listener)
+}
+
+// ListenerWebURLs does the same for a broker's HTTP ports. A URL stays as it is if the listener has none of its scheme.
+func (d Directory) ListenerWebURLs(ctx context.Context, web Endpoints, listener string) (_ Endpoints, err error) {
+	o := &d.server.opts
+	outer := Endpoints{o.WebListeners[listener], o.WebListenersTLS[listener]}
+	switch {
+	case outer.Any() == "" || web.Any() == "" || listener == o.InternalListener:
+		return web, nil
+	case web.Any() != d.server.web().Any():
+		outer, err = d.storedListener(ctx, web, listener)
+	}
+	return Endpoints{cmp.Or(outer.Plain, web.Plain), cmp.Or(outer.TLS, web.TLS)}, err
 }
 
 // storedListener waits up to three seconds for a missing record: gossip may know a new broker before that has stored its
 // listeners, and the client may be unable to reach the inner address.
-func (d Directory) storedListener(ctx context.Context, inner, listener string) (string, error) {
+func (d Directory) storedListener(ctx context.Context, inner Endpoints, listener string) (Endpoints, error) {
 	for range 12 {
-		item, err := d.get(ctx, metadata.ListenersKey(inner))
+		item, err := d.get(ctx, metadata.ListenersKey(inner.Any()))
 		if err != nil {
-			return "", err
+			return Endpoints{}, err
 		}
 		if item.Version != 0 {
 			var theirs map[string]string
 			err := json.Unmarshal(item.Value, &theirs)
-			return cmp.Or(theirs[listener], inner), err
+			return cmp.Or(Endpoints{theirs[listener], theirs[listener+tlsSuffix]}, inner), err
 		}
 		if !receive(ctx, time.After(250*time.Millisecond)) {
 			break

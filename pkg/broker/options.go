@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -33,6 +34,7 @@ type Member struct {
 	ServiceURL  string
 	TLSURL      string
 	WebURL      string // http:// of its admin API
+	WebURLTLS   string
 }
 
 // Members tells which brokers are alive. It suggests and never decides: two brokers that disagree are kept apart by the
@@ -60,7 +62,7 @@ type Options struct {
 	Version     string // what CONNECTED says
 	ClusterName string // prefix of generated producer names
 
-	ListenAddress    string // brokerServicePort: host:port
+	ListenAddress    string // brokerServicePort: host:port; "" beside a TLS port: off
 	ListenAddressTLS string // brokerServicePortTls; "": off
 	TLSConfig        *tls.Config
 	AdvertisedURL    string // what lookups answer; by default pulsar:// and the address listened on
@@ -72,6 +74,14 @@ type Options struct {
 	BindAddresses    []BindAddress     // the pulsar:// ports of bindAddresses
 	// Standalone says that there is no other broker: lookups tell clients to keep to the address that they have dialled.
 	Standalone bool
+
+	// The same for https:// and pulsar+ssl://.
+	AdvertisedWebURLTLS           string
+	ListenersTLS, WebListenersTLS map[string]string
+	BindAddressesTLS              []BindAddress
+	PeerTLS                       bool // brokerClientTlsEnabled
+	// VerifyClient checks the certificates of clients if TLSConfig accepts them unchecked.
+	VerifyClient func([]*x509.Certificate) ([][]*x509.Certificate, error)
 
 	Bookies managedledger.Bookies
 	Store   managedledger.Store
@@ -116,8 +126,11 @@ type Options struct {
 
 // EnsureDefaults fills in what is not set.
 func (o *Options) EnsureDefaults() {
-	def(&o.ListenAddress, "127.0.0.1:6650")
+	if o.ListenAddressTLS == "" {
+		def(&o.ListenAddress, "127.0.0.1:6650")
+	}
 	def(&o.ID, o.ListenAddress)
+	def(&o.ID, o.ListenAddressTLS)
 	def(&o.Incarnation, draw())
 	def(&o.Version, "dev")
 	def(&o.ClusterName, "standalone")

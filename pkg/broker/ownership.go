@@ -178,15 +178,15 @@ func (o *ownership) decide(b *bundle, info metadata.OwnerInfo, version int64, au
 		i := slices.IndexFunc(live, func(m Member) bool { return m.ID == info.Broker })
 		switch {
 		case i >= 0 && (live[i].Incarnation == "" || live[i].Incarnation == info.Incarnation):
-			o.redirect(b, place{url: info.ServiceURL, urlTLS: info.TLSURL, web: info.WebURL, owned: true}, later)
+			o.redirect(b, place{url: info.ServiceURL, urlTLS: info.TLSURL, web: info.WebURL, webTLS: info.WebURLTLS, owned: true}, later)
 			return
 		case i < 0 && me.Members != nil && !me.Members.Settled():
 			later()
 			return
 		}
 	}
-	if c := candidate(b.key, live); !authoritative && c.ID != me.ID && c.ServiceURL != "" {
-		o.redirect(b, place{url: c.ServiceURL, urlTLS: c.TLSURL, web: c.WebURL}, later)
+	if c := candidate(b.key, live); !authoritative && c.ID != me.ID && c.Service().Any() != "" {
+		o.redirect(b, place{url: c.ServiceURL, urlTLS: c.TLSURL, web: c.WebURL, webTLS: c.WebURLTLS}, later)
 		return
 	}
 	o.claim(b, info, version, authoritative, attempt)
@@ -199,7 +199,7 @@ func (o *ownership) redirect(b *bundle, p place, later func()) {
 		o.finish(b, p, nil)
 		return
 	}
-	o.server.opts.Members.Answers(p.url, func(ok bool) {
+	o.server.opts.Members.Answers(p.service().Any(), func(ok bool) {
 		if ok {
 			o.finish(b, p, nil)
 		} else {
@@ -354,6 +354,7 @@ func (o *ownership) live() []Member {
 	s := o.server
 	u := cmp.Or(s.urls.Load(), &urls{}) // a client may be served before listen has returned
 	me := Member{ID: s.opts.ID, Incarnation: s.opts.Incarnation, ServiceURL: u.plain, TLSURL: u.tls, WebURL: s.opts.AdvertisedWebURL}
+	me.WebURLTLS = s.opts.AdvertisedWebURLTLS
 	out := []Member{me}
 	if s.opts.Members != nil {
 		for _, m := range s.opts.Members.Brokers() {

@@ -121,7 +121,7 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 	s.sweeping.Go(func() { s.sweep(s.life) })
 	s.sweeping.Go(func() { s.compactWhenDue(s.life) })
 	s.sweeping.Go(func() { s.clear(s.life) })
-	if len(o.Listeners)+len(o.WebListeners) > 0 {
+	if len(o.Listeners)+len(o.WebListeners)+len(o.ListenersTLS)+len(o.WebListenersTLS) > 0 {
 		s.sweeping.Go(func() { s.storeListeners(s.life) })
 	}
 	if o.Watch != nil {
@@ -179,7 +179,7 @@ func (s *Server) openLoops(ctx context.Context) error {
 	s.group, err = eventloop.New(&handler{s}, eventloop.Options{
 		Loops: o.Loops, Backend: o.Backend, MaxConns: maxConns(o.Limits.Connections), Logger: o.Logger, MeterProvider: o.MeterProvider,
 		RootMin: a.RecvMin, RootStart: a.RecvStart, RootMax: a.RecvMax, HighWater: a.HighWater, LowWater: a.LowWater,
-		MaxOutbound: max(0, a.MaxOutbound),
+		MaxOutbound: max(0, a.MaxOutbound), VerifyClient: o.VerifyClient,
 	})
 	if err != nil {
 		return fmt.Errorf("broker: %w", err)
@@ -196,26 +196,24 @@ func (s *Server) listen(ctx context.Context) error {
 		return nil
 	}
 	u := urls{plain: o.AdvertisedURL, tls: o.AdvertisedURLTLS}
-	addr, err := s.group.Listen(ctx, "tcp", o.ListenAddress)
-	if err != nil {
-		return fmt.Errorf("broker: listen on %s (brokerServicePort): %w", o.ListenAddress, err)
+	listenTLS := func(ctx context.Context, network, address string) (net.Addr, error) {
+		return s.group.ListenTLS(ctx, network, address, o.TLSConfig)
 	}
-	def(&u.plain, "pulsar://"+addr.String())
-	if u.bound, err = s.bindListeners(ctx, addr); err != nil {
-		return err
-	}
-	if o.ListenAddressTLS != "" {
-		addr, err := s.group.ListenTLS(ctx, "tcp", o.ListenAddressTLS, o.TLSConfig)
+	for _, p := range []portSet{
+		{"pulsar://", "brokerServicePort", o.ListenAddress, o.BindAddresses, s.group.Listen, &u.plain},
+		{"pulsar+ssl://", "brokerServicePortTls", o.ListenAddressTLS, o.BindAddressesTLS, listenTLS, &u.tls},
+	} {
+		bound, err := p.open(ctx)
 		if err != nil {
-			return fmt.Errorf("broker: listen on %s (brokerServicePortTls): %w", o.ListenAddressTLS, err)
+			return err
 		}
-		def(&u.tls, "pulsar+ssl://"+addr.String())
+		u.bound = append(u.bound, bound...)
 	}
 	s.urls.Store(&u)
 	return nil
 }
 
-// ServiceURL returns the address that lookups answer.
+// ServiceURL returns the plain address that lookups answer; "" if there is none.
 func (s *Server) ServiceURL() string { return s.urls.Load().plain }
 
 // ServiceURLTLS returns the TLS address that lookups answer; "" if there is none.

@@ -16,6 +16,7 @@ type LoadReport struct {
 	Type                string `json:"loadReportType"`
 	Version             string `json:"brokerVersionString"`
 	WebServiceURL       string `json:"webServiceUrl"`
+	WebServiceURLTLS    string `json:"webServiceUrlTls,omitempty"`
 	ServiceURL          string `json:"pulsarServiceUrl"`
 	ServiceURLTLS       string `json:"pulsarServiceUrlTls,omitempty"`
 	PersistentTopics    bool   `json:"persistentTopicsEnabled"`
@@ -94,7 +95,7 @@ func (d Directory) LoadReport() *LoadReport {
 	})
 	return &LoadReport{
 		Type: "LocalBrokerData", Version: s.opts.Version, PersistentTopics: true, NonPersistentTopics: true,
-		WebServiceURL: s.opts.AdvertisedWebURL, ServiceURL: s.ServiceURL(), ServiceURLTLS: s.ServiceURLTLS(),
+		WebServiceURL: s.opts.AdvertisedWebURL, WebServiceURLTLS: s.opts.AdvertisedWebURLTLS, ServiceURL: s.ServiceURL(), ServiceURLTLS: s.ServiceURLTLS(),
 		StartTimestamp: s.opened.UnixMilli(), LastUpdate: time.Now().UnixMilli(),
 		CPU: ResourceUsage{cpu, 100 * float64(runtime.GOMAXPROCS(0))}, Memory: heapUsage(),
 		DirectMemory: ResourceUsage{float64(s.group.RootBytes()) / mebibyte, float64(s.opts.Admission.MaxDirectMemory) / mebibyte},

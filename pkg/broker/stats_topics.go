@@ -32,7 +32,7 @@ func (d Directory) StatsOf(ctx context.Context, name protocol.TopicName, o topic
 // stats adds what the broker knows of the topic. On its executor.
 func (h *hosted) stats(o topic.StatsOptions, done func(*topic.Stats)) {
 	h.t.StatsWith(o, func(st *topic.Stats) {
-		_, st.OwnerBroker, _ = strings.Cut(h.server.opts.AdvertisedWebURL, "://")
+		_, st.OwnerBroker, _ = strings.Cut(h.server.web().Any(), "://")
 		st.PublishRateLimitedTimes = h.rateLimited.Load()
 		done(st)
 	})

@@ -135,7 +135,7 @@ func (d Directory) NonPersistentTopics(ctx context.Context, ns protocol.Namespac
 		case s.opts.TopicsAt != nil:
 			all.Go(func() {
 				var err error
-				if lists[i], err = s.opts.TopicsAt(ctx, m.WebURL, ns); err != nil {
+				if lists[i], err = s.opts.TopicsAt(ctx, m.Web().For(s.opts.PeerTLS), ns); err != nil {
 					s.log.Warn("Non-persistent topics of a broker are not listed", "broker", m.ID, "reason", err)
 				}
 			})

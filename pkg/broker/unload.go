@@ -39,7 +39,7 @@ func (d Directory) BundlesInUse(ctx context.Context, ns protocol.NamespaceName) 
 // LocateBundle is Locate for a bundle.
 func (d Directory) LocateBundle(ctx context.Context, ns protocol.NamespaceName, r Range, authoritative bool) (Location, error) {
 	p, err := d.findBundle(ctx, ns, r, authoritative)
-	return Location{Here: p.bundle != nil, Owned: p.owned || p.bundle != nil, ServiceURL: p.url, WebURL: p.web}, err
+	return Location{Here: p.bundle != nil, Owned: p.owned || p.bundle != nil, ServiceURL: p.url, TLSURL: p.urlTLS, WebURL: p.web, WebURLTLS: p.webTLS}, err
 }
 
 func (d Directory) findBundle(ctx context.Context, ns protocol.NamespaceName, r Range, authoritative bool) (place, error) {
@@ -65,7 +65,7 @@ func (d Directory) UnloadBundle(ctx context.Context, ns protocol.NamespaceName, 
 // ownerRecord gives a bundle to a broker, which takes it at its next lookup, or to nobody.
 func ownerRecord(m Member, epoch ledger.Epoch) json.RawMessage {
 	text, _ := json.Marshal(metadata.OwnerInfo{ // strings and a number always encode
-		Broker: m.ID, Incarnation: m.Incarnation, Epoch: epoch, ServiceURL: m.ServiceURL, TLSURL: m.TLSURL, WebURL: m.WebURL,
+		Broker: m.ID, Incarnation: m.Incarnation, Epoch: epoch, ServiceURL: m.ServiceURL, TLSURL: m.TLSURL, WebURL: m.WebURL, WebURLTLS: m.WebURLTLS,
 	})
 	return text
 }

@@ -14,6 +14,13 @@ func newPoller(Backend) (poller, error) { return newPark(), nil }
 // hungUp cannot tell: a peer that goes while its connection is paused is noticed when that is resumed or written to.
 func hungUp(net.Conn) bool { return false }
 
+// readAhead leaves all buffering to crypto/tls.
+type readAhead struct{}
+
+func (readAhead) empty() bool                              { return true }
+func (readAhead) drop()                                    {}
+func (readAhead) read(s *tlsSocket, b []byte) (int, error) { return s.Conn.Read(b) }
+
 func listenConfig() *net.ListenConfig { return &net.ListenConfig{} }
 
 func (g *Group) acceptSockets(ln net.Listener) error {

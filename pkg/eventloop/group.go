@@ -2,9 +2,9 @@ package eventloop
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"net"
+	"runtime"
 	"sync"
 	"sync/atomic"
 )
@@ -22,6 +22,9 @@ type Group struct {
 	nextID   atomic.Uint64
 	complain complaint
 	metrics  *metrics
+
+	handshakes chan struct{} // a token for each TLS handshake that computes
+	tlsBuffers sync.Pool
 
 	stop    chan struct{} // closed by Close: acceptors end
 	done    chan struct{} // closed when every goroutine has ended
@@ -48,6 +51,8 @@ func New(h Handler, o Options) (*Group, error) {
 	g := &Group{options: o, handler: h, stop: make(chan struct{}), done: make(chan struct{})}
 	g.writable, _ = h.(WritableHandler)
 	g.mu.listeners = map[acceptor]struct{}{}
+	g.handshakes = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
+	g.tlsBuffers.New = func() any { return new([tlsWriteSize]byte) }
 	g.complain.log = o.Logger
 	for i := range o.Loops {
 		p, err := o.newPoller()
@@ -99,16 +104,6 @@ func (g *Group) Listen(ctx context.Context, network, addr string) (net.Addr, err
 		return at, g.acceptSockets(ln)
 	}
 	return at, g.acceptPortable(ln)
-}
-
-// ListenTLS serves TLS connections to addr, each with goroutines of its own, on the same loops.
-func (g *Group) ListenTLS(ctx context.Context, network, addr string, config *tls.Config) (net.Addr, error) {
-	ln, err := listenConfig().Listen(ctx, network, addr)
-	if err != nil {
-		return nil, fmt.Errorf("event loops: %w", err)
-	}
-	at := ln.Addr()
-	return at, g.acceptPortable(tls.NewListener(ln, config))
 }
 
 // Serve serves a connection that exists already, of whatever kind, with goroutines of its own. The Group closes it in

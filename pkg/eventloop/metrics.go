@@ -31,6 +31,7 @@ func (d *load) publish(l *Loop) {
 // metrics are the instruments of a Group, read when they are collected.
 type metrics struct {
 	accepted, rejected atomic.Int64
+	failedHandshakes   atomic.Int64
 	registration       metric.Registration
 }
 
@@ -55,6 +56,7 @@ func newMetrics(g *Group) (*metrics, error) {
 	open := gauge("geminga.io.connections", "{connection}", "Open connections")
 	accepted := counter("geminga.io.connections.accepted", "{connection}", "Connections accepted")
 	rejected := counter("geminga.io.connections.rejected", "{connection}", "Connections refused at the limit")
+	handshakes := counter("geminga.tls.handshake.failures", "{handshake}", "TLS handshakes that failed on ports of the binary protocol")
 	turns := counter("geminga.io.turns", "{turn}", "Turns of the I/O loops")
 	sleeps := counter("geminga.io.sleeps", "{sleep}", "Turns before which a loop slept")
 	in := counter("geminga.io.read", "By", "Bytes read from sockets")
@@ -81,6 +83,7 @@ func newMetrics(g *Group) (*metrics, error) {
 		o.ObserveInt64(open, g.open.Load())
 		o.ObserveInt64(accepted, m.accepted.Load())
 		o.ObserveInt64(rejected, m.rejected.Load())
+		o.ObserveInt64(handshakes, m.failedHandshakes.Load())
 		o.ObserveInt64(turns, t)
 		o.ObserveInt64(sleeps, s)
 		o.ObserveInt64(in, i)
@@ -89,7 +92,7 @@ func newMetrics(g *Group) (*metrics, error) {
 		o.ObserveInt64(unsent, u)
 		o.ObserveInt64(tight, x)
 		return nil
-	}, open, accepted, rejected, turns, sleeps, in, out, roots, unsent, tight)
+	}, open, accepted, rejected, handshakes, turns, sleeps, in, out, roots, unsent, tight)
 	if err != nil {
 		return nil, fmt.Errorf("register instruments: %w", err)
 	}

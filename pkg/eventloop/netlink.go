@@ -18,6 +18,7 @@ import (
 type netLink struct {
 	c    *Conn
 	conn net.Conn
+	tls  *tlsConn // conn, if it is one
 
 	reads  chan []byte // to the reader; capacity 1
 	read   result      // by the reader, before its signal
@@ -38,7 +39,8 @@ type result struct {
 }
 
 func newNetLink(c *Conn, conn net.Conn) *netLink {
-	return &netLink{c: c, conn: conn, size: c.loop.group.options.RootMin}
+	secure, _ := conn.(*tlsConn)
+	return &netLink{c: c, conn: conn, tls: secure, size: c.loop.group.options.RootMin}
 }
 
 func (k *netLink) start() error {
@@ -83,6 +85,9 @@ func (k *netLink) reader() {
 		if err != nil {
 			break
 		}
+	}
+	if k.tls != nil {
+		k.tls.socket.ahead.drop()
 	}
 	k.c.loop.signal(signal{k, signalEnded})
 }
@@ -225,28 +230,23 @@ func (k *netLink) writer() {
 	k.c.loop.signal(signal{k, signalEnded})
 }
 
-// gather writes short segments together, because each Write to TLS is a record.
+// gather writes the segments in pieces that fill a TLS record, because each Write makes at least one.
 func (k *netLink) gather() (total result) {
-	const record = 16 << 10
-	scratch := k.c.loop.group.pool.get(record)
+	scratch := k.c.loop.group.pool.get(tlsRecord)
 	defer scratch.unhold()
-	for len(k.buffer) > 0 {
+	for len(k.buffer) > 0 && total.err == nil {
 		b := k.buffer[0]
-		k.buffer = k.buffer[1:]
-		if len(b) < record && len(k.buffer) > 0 {
-			n := copy(scratch.buf, b)
-			for len(k.buffer) > 0 && n+len(k.buffer[0]) <= record {
-				n += copy(scratch.buf[n:], k.buffer[0])
-				k.buffer = k.buffer[1:]
-			}
+		if len(b) > tlsRecord {
+			b, k.buffer[0] = b[:tlsRecord], b[tlsRecord:]
+		} else {
+			n, _ := k.buffer.Read(scratch.buf[:tlsRecord])
 			b = scratch.buf[:n]
 		}
-		n, err := k.conn.Write(b)
-		total.n += n
-		if err != nil {
-			total.err = err
-			return total
+		if k.tls != nil {
+			k.tls.socket.more.Store(len(k.buffer) > 0)
 		}
+		n, err := k.conn.Write(b)
+		total = result{total.n + n, err}
 	}
 	return total
 }

@@ -1,6 +1,7 @@
 package eventloop
 
 import (
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -38,6 +39,8 @@ type Options struct {
 	// MaxOutbound is how many bytes all connections together may have to write before each of them gets more only when it
 	// has nothing left (Loop.OutboundRoom). Each loop has an equal share. 0: no limit.
 	MaxOutbound int64
+	// VerifyClient checks, for Conn.PeerChain, certificates that a TLS handshake has accepted unchecked.
+	VerifyClient func([]*x509.Certificate) ([][]*x509.Certificate, error)
 
 	TickInterval  time.Duration // 1 s
 	Linger        time.Duration // how long a connection that is closed after its flush may take to leave, 5 s

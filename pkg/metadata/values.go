@@ -120,6 +120,7 @@ type OwnerInfo struct {
 	ServiceURL  string       `json:"serviceUrl,omitempty"`
 	TLSURL      string       `json:"tlsUrl,omitempty"`
 	WebURL      string       `json:"webUrl,omitempty"`
+	WebURLTLS   string       `json:"webUrlTls,omitempty"`
 	// MovedAt is when the load balancer or an operator last moved the bundle, in Unix milliseconds.
 	MovedAt int64 `json:"movedAt,omitempty"`
 	// Topics are the local names of the persistent topics that the previous owner had open.

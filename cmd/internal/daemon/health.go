@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -14,14 +15,23 @@ import (
 // AskReady asks /readyz of the daemon on this machine that listens on bind and port. It is the health check of images
 // that hold nothing but the daemon.
 func AskReady(ctx context.Context, bind string, port int) error {
+	return AskReadyTLS(ctx, bind, port, nil)
+}
+
+// AskReadyTLS is AskReady by https, unless config is nil.
+func AskReadyTLS(ctx context.Context, bind string, port int, config *tls.Config) error {
+	scheme := "http://"
+	if config != nil {
+		scheme = "https://"
+	}
 	if bind == "" || net.ParseIP(bind).IsUnspecified() {
 		bind = "127.0.0.1"
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(bind, strconv.Itoa(port))+"/readyz", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+net.JoinHostPort(bind, strconv.Itoa(port))+"/readyz", nil)
 	if err != nil {
 		return err
 	}
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 8 * time.Second} // no proxy
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: config}, Timeout: 8 * time.Second} // no proxy
 	resp, err := client.Do(req)
 	if err != nil {
 		return fmt.Errorf("not ready: %w", err)

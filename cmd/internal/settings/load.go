@@ -121,7 +121,7 @@ func (l *loading) assign(g line, fromFile bool) {
 	value := strings.TrimSpace(g.value)
 	if st := l.set.byName[g.name]; st != nil {
 		st.value, st.source = value, g.source
-		if value == "" {
+		if value == "" && !st.keepEmpty {
 			st.value, st.source = st.Default, fromDefault
 		}
 		return

@@ -38,12 +38,13 @@ type Setting struct {
 	Default string
 	Doc     string // what it does
 
-	unit    string
-	dynamic bool
-	secret  bool
-	value   string
-	source  string // fromDefault, or where the value came from
-	parse   func(string) error
+	unit      string
+	dynamic   bool
+	secret    bool
+	keepEmpty bool
+	value     string
+	source    string // fromDefault, or where the value came from
+	parse     func(string) error
 }
 
 // In says what the number counts.
@@ -54,6 +55,9 @@ func (st *Setting) Dynamic() *Setting { st.dynamic = true; return st }
 
 // Secret says that the value is never shown.
 func (st *Setting) Secret() *Setting { st.secret = true; return st }
+
+// KeepEmpty says that an empty value is parsed as it is, instead of standing for the default.
+func (st *Setting) KeepEmpty() *Setting { st.keepEmpty = true; return st }
 
 // masked is shown instead of a secret.
 const masked = "*****"

@@ -1,0 +1,68 @@
+package eventloop
+
+import (
+	"io"
+	"os"
+	"syscall"
+)
+
+// readAhead reads a socket in larger pieces than crypto/tls asks for. It has a buffer only while there are bytes in it.
+type readAhead struct {
+	raw  syscall.RawConn
+	fill func(fd uintptr) bool
+	root *Root
+	rest []byte
+	err  error
+}
+
+func (r *readAhead) empty() bool { return r.root == nil }
+
+func (r *readAhead) read(s *tlsSocket, b []byte) (n int, err error) {
+	if r.empty() && (!s.established || len(b) >= tlsRecord) {
+		return s.Conn.Read(b)
+	}
+	if r.raw == nil {
+		if r.raw, err = s.Conn.(syscall.Conn).SyscallConn(); err != nil {
+			return 0, err
+		}
+		r.fill = func(fd uintptr) bool { return r.try(&s.group.pool, int(fd)) }
+	}
+	for r.empty() && r.err == nil {
+		if err := r.raw.Read(r.fill); err != nil {
+			return 0, err
+		}
+	}
+	n = copy(b, r.rest)
+	if r.rest = r.rest[n:]; len(r.rest) == 0 {
+		r.drop()
+	}
+	return n, r.err
+}
+
+// try reads without waiting, and returns false if the socket is empty.
+func (r *readAhead) try(p *pool, fd int) bool {
+	r.root = p.get(tlsRecord)
+	n, err := syscall.Read(fd, r.root.buf)
+	if n > 0 {
+		r.rest = r.root.buf[:n]
+		return true
+	}
+	r.drop()
+	switch err { //nolint:errorlint // Read returns a bare Errno
+	case syscall.EAGAIN:
+		return false
+	case syscall.EINTR:
+	case nil:
+		r.err = io.EOF
+	default:
+		r.err = os.NewSyscallError("read", err)
+	}
+	return true
+}
+
+func (r *readAhead) drop() {
+	if r.root != nil {
+		r.root.unhold()
+		r.root, r.rest = nil, nil
+	}
+}
