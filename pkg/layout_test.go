@@ -42,7 +42,7 @@ var layout = withBookie(map[string]rules{
 		"pkg/tracing", "pkg/invariant", "pkg/protocol", "pkg/eventloop", "pkg/executor", "pkg/topic", "pkg/managedledger", "pkg/ledger",
 		"pkg/metadata", "pkg/auth", "pkg/authz", "pkg/compaction", "pkg/policy", "pkg/schema", "pkg/series", "rpc/pulsarpb",
 	}, true, true},
-	"bookierpc":    {[]string{"rpc/bookiepb", "pkg/ledger", "pkg/metadata"}, false, false},
+	"bookierpc":    {[]string{"rpc/bookiepb", "pkg/ledger", "pkg/metadata"}, true, false},
 	"lifetime":     {nil, true, true},
 	"certs":        {nil, true, false},
 	"bookieclient": {[]string{"pkg/bookierpc", "pkg/lifetime", "pkg/tracing", "pkg/invariant", "rpc/bookiepb", "pkg/ledger", "pkg/metadata"}, true, true},

@@ -193,6 +193,7 @@ func (b *Bookie) serve() {
 		grpc.ChainUnaryInterceptor(b.checkUnary), grpc.ChainStreamInterceptor(b.checkStream))...)
 	bookiepb.RegisterBookieServer(b.server, &bookieService{&replica.LedgerService{Groups: b.groups, Handlers: &b.handlers}, b})
 	bookiepb.RegisterMetadataServer(b.server, &metadataService{b: b})
+	b.serveRelay()
 	bookiepb.RegisterRaftServer(b.server, &replica.PeerService{Service: service, Group: b.groups.Get})
 	b.work.Go(func() {
 		if err := b.server.Serve(b.listener); err != nil && b.ctx.Err() == nil {

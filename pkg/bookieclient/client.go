@@ -73,6 +73,7 @@ func Open(opts Options) (*Client, error) {
 	c.life.Go(c.pollStatus)
 	c.life.Go(c.watchTopology)
 	c.life.Go(c.watchStreams)
+	c.life.Go(c.watchPaths)
 	return c, nil
 }
 

@@ -31,11 +31,12 @@ type conns struct {
 	mu     sync.Mutex
 	byAddr map[string]*[lanes]*grpc.ClientConn
 	reads  map[string]chan struct{} // by address; holds one for each read under way
+	via    map[string]string        // by address: the bookie that relays its calls, if any
 	closed bool
 }
 
 func newConns(opts *Options) *conns {
-	return &conns{opts: opts, byAddr: map[string]*[lanes]*grpc.ClientConn{}, reads: map[string]chan struct{}{}}
+	return &conns{opts: opts, byAddr: map[string]*[lanes]*grpc.ClientConn{}, reads: map[string]chan struct{}{}, via: map[string]string{}}
 }
 
 // maxReads is how many reads one bookie answers at a time. What they bring, mostly a mebibyte or less in a message, has to come
@@ -79,7 +80,7 @@ func (c *conns) get(address string, l lane) (*grpc.ClientConn, error) {
 	if pair[l] != nil {
 		return pair[l], nil
 	}
-	conn, err := grpc.NewClient(targetScheme+address, c.dialOptions()...)
+	conn, err := c.dial(address, c.via[address])
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", bookierpc.ErrNotSent, address, err)
 	}
