@@ -63,6 +63,10 @@ func (b *Bookie) register(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	cluster, err := b.client.Get(ctx, metadata.ClusterKey)
+	if err = errors.Join(err, metadata.CheckFormat(cluster)); err != nil {
+		return err
+	}
 	key := metadata.BookieKey(b.self.BookieID)
 	for {
 		it, err := b.client.Get(ctx, key)

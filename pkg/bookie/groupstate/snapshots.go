@@ -198,7 +198,7 @@ func readFileMeta(f vfs.File, m *raft.SnapshotMeta) (*io.SectionReader, error) {
 		return nil, err
 	}
 	n := binary.BigEndian.Uint32(head[len(head)-4:])
-	if string(head[:len(fileMagic)]) != fileMagic || head[len(fileMagic)] != fileVersion || n > maxFileMeta {
+	if string(head[:len(fileMagic)]) != fileMagic || n > maxFileMeta {
 		return nil, fmt.Errorf("%w: head of a snapshot file", fault.ErrDamaged)
 	}
 	b := make([]byte, fileHeader+int(n)+4)
@@ -209,6 +209,9 @@ func readFileMeta(f vfs.File, m *raft.SnapshotMeta) (*io.SectionReader, error) {
 	end := len(b) - 4
 	if crc32.Checksum(b[:end], castagnoli) != binary.BigEndian.Uint32(b[end:]) {
 		return nil, fmt.Errorf("%w: head of a snapshot file: checksum", fault.ErrDamaged)
+	}
+	if v := head[len(fileMagic)]; v != fileVersion {
+		return nil, fmt.Errorf("%w: file version %d, this build reads %d", errStateVersion, v, fileVersion)
 	}
 	if err := json.Unmarshal(b[fileHeader:end], &meta); err != nil {
 		return nil, fmt.Errorf("%w: head of a snapshot file: %w", fault.ErrDamaged, err)
