@@ -21,6 +21,9 @@ type Cluster struct {
 	self Member
 	list *memberlist.Memberlist
 
+	description atomic.Pointer[[]byte] // of this member
+	rejoin      chan struct{}
+
 	events   chan event
 	snapshot atomic.Pointer[[]Member]
 	lost     atomic.Pointer[map[string]time.Time] // gossip addresses of members that are gone, and since when
@@ -46,7 +49,8 @@ func Open(opts Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{opts: opts, log: opts.Logger, events: make(chan event, 1024)}
+	c := &Cluster{opts: opts, log: opts.Logger, events: make(chan event, 1024), rejoin: make(chan struct{}, 1)}
+	c.description.Store(&description)
 	c.self = Member{Name: opts.Name, Incarnation: newIncarnation(time.Now()), Role: opts.Role, Services: opts.Services}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.publish(nil)
@@ -58,7 +62,7 @@ func Open(opts Options) (*Cluster, error) {
 	c.wg.Go(c.follow)
 
 	c.opened = time.Now()
-	config, err := c.config(description)
+	config, err := c.config()
 	if err == nil {
 		c.list, err = memberlist.Create(config)
 	}
@@ -72,7 +76,7 @@ func Open(opts Options) (*Cluster, error) {
 	return c, nil
 }
 
-func (c *Cluster) config(description []byte) (*memberlist.Config, error) {
+func (c *Cluster) config() (*memberlist.Config, error) {
 	host, port, err := splitAddress(c.opts.Bind)
 	if err != nil {
 		return nil, err
@@ -97,7 +101,7 @@ func (c *Cluster) config(description []byte) (*memberlist.Config, error) {
 	config.TCPTimeout = max(4*c.opts.ProbeTimeout, time.Second)
 	config.DeadNodeReclaimTime = c.opts.RejoinInterval
 	config.Logger = newMemberlistLogger(c.log)
-	config.Delegate = delegate{description}
+	config.Delegate = delegate{&c.description}
 	config.Alive = doorman{}
 	config.Events = eventSink{c.events, c.ctx.Done()}
 	config.Transport = c.opts.transport

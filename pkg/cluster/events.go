@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -51,13 +52,14 @@ func (doorman) NotifyAlive(n *memberlist.Node) error {
 var errStranger = errors.New("not a member of this kind")
 
 // delegate gives memberlist our description. We gossip nothing else: tables belong into the metadata.
-type delegate struct{ description []byte }
+type delegate struct{ description *atomic.Pointer[[]byte] }
 
 func (d delegate) NodeMeta(limit int) []byte {
-	if len(d.description) > limit {
-		return nil // cannot happen: checked against the same limit at Open
+	description := *d.description.Load()
+	if len(description) > limit {
+		return nil // cannot happen: checked against the same limit when it was encoded
 	}
-	return d.description
+	return description
 }
 func (delegate) NotifyMsg([]byte)                {}
 func (delegate) GetBroadcasts(int, int) [][]byte { return nil }

@@ -24,6 +24,7 @@ func (c *Cluster) keepJoining() {
 		case <-c.ctx.Done():
 			timer.Stop()
 			return
+		case <-c.rejoin:
 		case <-timer.C:
 		}
 	}
