@@ -17,6 +17,7 @@ WHAT        :=
 
 INTEGRATION = cd integration && $(GO) test -count=1
 RUN_BENCH   = cd integration && $(GO) run ./cmd/bench -bin ../$(BIN)
+RELIABILITY = cd integration && $(GO) run ./cmd/reliability -bin ../$(BIN)
 tool        = $(GO) build -C tools -o ../$(BIN)/$(1) ./$(1) && ./$(BIN)/$(1)
 
 ## Build and run
@@ -156,6 +157,12 @@ campaign.chaos: ## kill brokers and bookies that are built with the race detecto
 	$(GO) build -race -o $(BIN)/race/ ./cmd/...
 	$(INTEGRATION) -timeout 60m -v -run TestChaos . -bin ../$(BIN)/race -chaos.rounds 40 $(ARGS)
 
+campaign.reliability: build ## kills, power cuts, partitions and clocks, as root; ARGS='-scale 0.05' for a short run
+	$(RELIABILITY) $(ARGS) faults
+
+campaign.upgrade: build ## a rolling restart under load from the released build, as root; ARGS='-from COMMIT_OR_DIR'
+	$(RELIABILITY) $(ARGS) upgrade
+
 campaign.bookies: build ## bookies alone: kills, pauses, lost and full disks; compares every copy of every entry
 	$(INTEGRATION) -timeout 90m -v -run TestBookies . \
 		-bookies.kills 100 -bookies.all 10 -bookies.pauses 3 -bookies.moves 5 -bookies.full 3 $(ARGS)
@@ -208,6 +215,9 @@ measure.connections: build ## 10,000 idle connections, and 5,000 clients that re
 
 measure.storage: ## bookies beside the bare disk, raft-wal and raft-boltdb
 	cd integration && $(GO) run ./cmd/storagebench $(BENCH)
+
+measure.failover: build ## the time without receipts after 50 kills of a topic's broker, as root
+	$(RELIABILITY) $(BENCH) failover
 
 measure.restart: build ## a bookie's start after a kill, with 1, 5 and 10 GiB
 	cd integration && $(GO) run ./cmd/restart -bin ../$(BIN) $(BENCH)
