@@ -1,21 +1,17 @@
-// Package ledgers writes to bookies as brokers do, through pkg/bookieclient, and checks afterwards what was promised, at
-// each bookie by itself.
+// Package ledgers writes to bookies through pkg/bookieclient, as brokers do, and then checks each bookie separately.
 //
-// A writer is what a topic is to its owner: a list of ledgers, of which the last one is open. Entries are acknowledged in
-// order. A ledger ends when it is full, when its group is silent (the writer closes it at its last acknowledged entry and
-// sends the rest again in another group, unless it was made to wait), or when another client takes the writer over: it
-// fences the ledger and closes it at the last entry that the fence names, while the one before goes on and does not know.
-// Who may end a ledger and where is decided under a lock, where brokers use the metadata.
+// A writer models a topic: a list of ledgers, the last one open, with entries acknowledged in order. A ledger ends when it
+// is full; when its group is silent, and the writer resends the unacknowledged entries to another group (unless told to
+// wait); or when another client fences it while the old one keeps writing. A lock stands in for the metadata's
+// compare-and-set. Payloads are derived from their positions and the list, so the test stores none.
 //
-// Every byte of an entry follows from its ledger, its id, and what the list says, so nothing that was written is kept.
+// It checks, for each ledger and replica:
 //
-// The promises, for each ledger, at each replica of its group:
+//  1. Every entry up to the closing one has the bytes that were sent. That includes all acknowledged entries.
+//  2. No entry follows the closing one.
+//  3. No entry after the one that a fence returned is ever acknowledged.
+//  4. Deleted ledgers are gone, and no others.
+//  5. Replicas agree on length, state and running checksum, in the directories of stopped bookies too.
 //
-//  1. Every entry up to the closing one is there with the bytes that were sent. That includes all that were acknowledged.
-//  2. There is no entry behind the closing one.
-//  3. No acknowledgement, early or late, is of an entry behind the one that a fence named.
-//  4. A ledger that was deleted is nowhere; no other is missing.
-//  5. Replicas agree on length, state and running checksum, also in the data directories of bookies that were stopped.
-//
-// And while bookies die: reads of acknowledged entries give their bytes, or no answer.
+// While bookies die, a read of an acknowledged entry returns the right bytes or times out.
 package ledgers

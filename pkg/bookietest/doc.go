@@ -1,20 +1,16 @@
-// Package bookietest is bookies in memory for the tests of everything above them: a Cluster runs the real
-// ledger.Machine and metadata.Machine, replicas and journals left out, and its Clients are structurally
-// managedledger.Bookies and managedledger.Store. It misbehaves on demand (faults.go).
+// Package bookietest provides in-memory bookies for tests. A Cluster runs the real ledger.Machine and metadata.Machine
+// without replicas or journals, and injects faults (faults.go). Its Clients implement managedledger.Bookies and
+// managedledger.Store.
 //
 //	managedledger ─▶ Client ─▶ queue of the group ─▶ machine ─▶ answers of the group ─▶ done, Waiter
 //	                   ▲ Cut       ▲ Hold, Down       ▲ FailNext    ▲ Delay, LoseAcks      on the cluster's goroutine
 //
-// One goroutine applies requests and calls back; nothing is called inline, and callbacks must not block on the
-// cluster. Requests of one client to one group are applied in order, answers of a group come in order. Clusters work
-// inside testing/synctest bubbles: create and Close them there.
-//
-// All methods of Cluster and Client may be called from any goroutine, also from callbacks.
+// One goroutine applies requests and runs callbacks, which are never inline and must not block on the cluster. Requests and
+// answers between a client and a group stay in order. All methods are safe for concurrent use, in callbacks too. To use a
+// Cluster in a synctest bubble, create and close it there.
 //
 // Non-obvious:
-//   - An append that fails breaks its ledger for that client: appends queued behind it vanish with it, and later ones
-//     meet the same error, until Abandon. That is what a client of real bookies does.
-//   - Abandon does not take back what has been sent: appends abandoned while the group is held are applied when it is
-//     released, without anybody being told.
-//   - Payloads handed to readers are overwritten after their last Release: use after release shows.
+//   - As with real bookies, a failed append drops those queued after it, and later ones fail too, until Abandon.
+//   - Abandon does not recall sent appends: a held group applies them silently when it is released.
+//   - Payloads are overwritten after their last Release, to expose use after release.
 package bookietest

@@ -1,23 +1,19 @@
-// Package cluster says who is alive: the brokers and bookies that gossip (memberlist) sees, with their roles and the
-// addresses of their services.
+// Package cluster lists the live brokers and bookies, with their roles and addresses, by gossip (memberlist).
 //
 //	peers ◄── gossip ──► memberlist ── events ──► channel ──► snapshot ──► Members, Subscribe
 //	                         ▲                                   │
 //	                         └──── join again ◄── whoever of the list is missing
 //
-// It is a suggestion and never a decision: two members may see different sets, for as long as a partition lasts or a
-// process starves. Who owns what is decided by compare-and-set in the metadata and enforced by epochs at the bookies;
-// the members seen here only say who should try.
+// The list is only a hint: members may disagree during a partition or under overload. Ownership is decided by
+// compare-and-set in the metadata and enforced by epochs on the bookies.
 //
-// All methods may be called from any goroutine, and none waits for the network except Open (it binds) and Close (it
-// takes leave). The set of members that it holds is merged from events, per process: a process is named by its stable
-// name and its incarnation, drawn at its start, so the news about a process that is gone never concerns its successor.
-// The merge is idempotent, commutative and associative over the processes that are alive (TestNewestLaws).
+// All methods are safe for concurrent use. Reading the list never waits for the network; Open binds, and Close announces
+// the departure. A process is identified by its name and an incarnation chosen at its start, so news of a dead process
+// never affects its successor. Merging is idempotent, commutative and associative over live processes (TestNewestLaws).
 //
 // Non-obvious:
-//   - memberlist calls back under its own lock: a callback that asks it anything deadlocks. Ours only send to a channel,
-//     whose reader never calls memberlist.
-//   - Two halves of a cluster that have declared each other dead forget each other after half a minute and would stay
-//     apart for ever; the join loop is what heals them (TestHealsAfterDeclaredDead).
-//   - After a restart old and new incarnation may both look alive for some seconds; the newer one counts.
+//   - memberlist holds its lock during callbacks, so ours only send to a channel whose reader never calls memberlist.
+//   - The halves of a partition forget each other after half a minute. The join loop reunites them
+//     (TestHealsAfterDeclaredDead).
+//   - After a restart both incarnations may look alive for some seconds; the newer one wins.
 package cluster

@@ -6,32 +6,29 @@
 //
 // Promises:
 //
-//   - A connection stays on one loop. All calls of the Handler for it, and all tasks posted to the loop, run there, one
-//     at a time; so the handler's state of a connection or a loop needs no lock.
-//   - Bytes are read into counted, pooled roots and never copied on the way to the handler, but for the remains of
-//     unfinished frames. Memory follows the bytes received, not those announced.
-//   - Reading can be paused for one connection, at any time; or held for a whole loop, which stops sockets only.
-//   - What frames keep in memory is charged to an Account, if there is one: whole roots, each once.
-//   - Output is gathered during a turn and written at its end, one system call per connection.
-//   - Nothing allocates per message or turn once warm (epoll backend).
+//   - A connection stays on one loop, which runs its Handler calls and posted tasks one at a time, so they need no locks.
+//   - Sockets are read into pooled, reference-counted buffers called roots. Only incomplete frames are copied. Memory grows
+//     with the bytes received, not with announced sizes.
+//   - Reading can be paused for one connection. It can also be held for a whole loop, which still processes buffered data.
+//   - An optional Account is charged once for each root that frames pin.
+//   - Output is written at the end of each turn, with one system call per connection.
+//   - Once warm, the epoll backend allocates nothing per message or turn.
 //
-// There are two kinds of links. On Linux, sockets from Listen are on the loop's epoll. Everything else (TLS, in-memory
-// connections, other systems) has a goroutine that reads and one that writes, and these hand what they did to the loop.
-// One Group serves both kinds on the same loops, and a handler cannot tell them apart.
+// On Linux, plain sockets from Listen use the loop's epoll. Others (TLS, in-memory connections, other systems) have a
+// reader and a writer goroutine that report to the loop. A handler sees no difference.
 //
-// Callers: the broker is the Handler; whoever completes work posts to the loop. Post, Group's methods, Root's Retain and
-// Release, and Conn's ID, Loop and addresses may be used from any goroutine; the rest belongs to the loop.
+// Post, Group's methods, Root's Retain and Release, and Conn's ID, Loop and addresses are safe on any goroutine; the rest
+// belongs to the loop.
 //
 // Non-obvious:
 //
-//   - A loop is woken only when it sleeps, once for any number of posts; the interleaving is at Loop.
-//   - Closed comes at the end of the turn, never inside Close; the handler is not re-entered (TestCloseInEveryCallback).
-//   - A peer that closes its sending half is treated as gone: what the handler wrote until the end of that turn is
-//     written as far as the kernel takes it, later answers are dropped (TestPeerClosesHalf).
-//   - What a call of Data leaves is moved out of the shared root at the end of the read: a byte per connection would
-//     keep whole roots alive (TestAnnouncedFramesCostNothing).
-//   - A peer that goes while its connection is paused or held is noticed too, and what it sent before is not read any more
-//     (TestPeerGoesWhilePaused): by EPOLLRDHUP, elsewhere once a tick, for in-memory connections not at all.
-//   - A connection that is closed after its flush lingers, or the peer's kernel would throw the last answer away
+//   - Only a sleeping loop is woken, once for any number of posts: see Loop.
+//   - Closed is called at the end of the turn, never inside Close (TestCloseInEveryCallback).
+//   - A half-closed peer counts as gone. That turn's output is written as far as the kernel takes it, and later output is
+//     dropped (TestPeerClosesHalf).
+//   - Bytes that Data leaves are copied out of the shared root, or one byte could pin it (TestAnnouncedFramesCostNothing).
+//   - A disconnect is noticed while reading is paused or held, and unread input is dropped (TestPeerGoesWhilePaused). That
+//     uses EPOLLRDHUP, or else a check each tick; in-memory connections have neither.
+//   - A connection lingers after its final flush, or the peer's kernel would discard the last answer
 //     (TestLastAnswerArrives).
 package eventloop

@@ -1,5 +1,5 @@
-// Package topic is a topic: its producers, deduplication of what they send, its subscriptions with their dispatchers, and
-// their consumers. It gives the log of managedledger its meaning as a Pulsar topic.
+// Package topic implements a Pulsar topic over a managed ledger: producers, deduplication, subscriptions, dispatchers and
+// consumers.
 //
 //	broker: one batch per (loop turn, topic)                      Sink.Deliver ──▶ broker ▲
 //	   │ Publish                                                                          │
@@ -11,38 +11,34 @@
 //
 // Promises:
 //
-//   - Receipts of a producer come in the order of its messages, each message exactly one, and a receipt without error
-//     means that the message is stored.
-//   - What was acknowledged is not delivered again while the topic lives; what was not acknowledged is, once somebody can
-//     take it. Order is that of the log on Exclusive and Failover subscriptions, and within a key on Key_Shared ones.
-//   - A key of a Key_Shared subscription is unacknowledged at one consumer at a time, and one that is stuck holds back no
-//     other.
+//   - Each message gets one receipt, in its producer's order. A receipt without an error means that it is stored.
+//   - While the topic is open, acknowledged messages are not redelivered, and all others are. Exclusive and Failover
+//     subscriptions keep the log's order, Key_Shared the order within a key.
+//   - On Key_Shared, only one consumer at a time has unacknowledged messages of a key, and a stuck key blocks no other.
 //   - The chunks of a message go to one consumer, in order.
-//   - A message with a time of delivery comes at that time or later, on Shared and Key_Shared subscriptions; one that is
-//     due does not wait behind one that is not (delays).
-//   - Consumers are given no more messages than they have asked for, save for the rest of one batch.
-//   - What a subscription, or all of a topic, are given per second is bounded by rates (dispatchRates), to ± 5 % each second
-//     that there is a backlog. Topics that are not persistent have none.
-//   - TTL, eviction and administrators acknowledge on behalf of consumers, who stay connected (skip.go). No message expires
-//     that is younger than its TTL, in whatever order the publish times are (expiring).
-//   - A topic that is not persistent keeps nothing and promises only the order (transient).
-//   - A topic that is closed or lost never makes a client drop its connection: its producers and consumers are closed
-//     one by one.
+//   - On Shared and Key_Shared, a delayed message is never early, and does not hold back those that are due (delays).
+//   - A consumer gets no more messages than its permits, except to finish a batch.
+//   - Dispatch rates of persistent topics and their subscriptions hold to ± 5 % in each second with a backlog
+//     (dispatchRates).
+//   - TTL, eviction and administrators skip messages without disconnecting consumers (skip.go). No message expires before
+//     its TTL, even if publish times are out of order (expiring).
+//   - A non-persistent topic stores nothing and promises only order (transient).
+//   - Closing or losing a topic closes its producers and consumers, never their connections.
 //
-// The broker calls it. Methods of Topic run on the topic's executor, methods of Consumer on the subscription's; state
-// crosses from one to the other by posted tasks only. The package starts no goroutines and has no locks.
+// Methods of Topic run on the topic's executor, and those of Consumer on the subscription's; the two communicate by posted
+// tasks. The package has no goroutines or locks.
 //
 // Non-obvious:
 //
-//   - A registration that was removed still has messages in flight; they complete and come back as receipts to its Sink.
-//   - A duplicate of something in flight is a Barrier in the log: its receipt waits for the original and keeps its place
+//   - A removed producer's messages in flight still complete, with receipts to its Sink.
+//   - A duplicate of a message in flight becomes a Barrier, so its receipt waits for the original's and stays in order
 //     (testdata/dedup).
-//   - A read ahead may wait at the end of the log for ever, so reads of entries to replay run beside it.
-//   - Cursor.Read may complete before it returns; pump is a loop so that this does not recurse.
-//   - Permits are granted − delivered and nothing else. They survive redelivery, blocking and unblocking untouched.
-//   - To Key_Shared a key is a hash of 16 bits; a queue per hash keeps the order and a count of holders per hash tells
-//     when it may move (keyed). Both are kept at all times, not from a join or leave on.
-//   - While a failover subscription's active consumer changes, what is read goes to the replay set; only when the new one
-//     is served is all that forgotten and the cursor rewound (testdata/failover).
+//   - A read at the end of the log may wait for ever, so replay reads run beside it.
+//   - Cursor.Read may complete inline; pump loops to avoid recursion.
+//   - Permits are granted minus delivered. Redelivery and blocking do not change them.
+//   - Key_Shared works on 16-bit hashes. Each has a queue for order and a count that tells when it may move to another
+//     consumer (keyed). Both are kept at all times, not only after a join or leave.
+//   - While a Failover subscription switches consumers, entries read go to the replay set. It is cleared, and the cursor
+//     rewound, only when the new consumer starts (testdata/failover).
 //   - A subscription ends on its own executor first; see slot for the race with Subscribe.
 package topic

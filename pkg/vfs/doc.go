@@ -1,5 +1,4 @@
-// Package vfs is the file system as the journal sees it: nine operations on names, nine on files, and three
-// implementations of them.
+// Package vfs is the file system interface of the journal and the bookie, with three implementations.
 //
 //	           journal · bookie
 //	                  │ FS, File
@@ -10,26 +9,18 @@
 //	fallocate,   synced; Crash     of another FS
 //	flock        is a power cut
 //
-// ReadOnly wraps any of them and refuses what would change anything: tools that look at a stopped process's files cannot
-// do harm by mistake.
+// ReadOnly wraps any of them for offline tools.
 //
-// The contract of FS and File is that of POSIX with nothing added: data is safe after SyncData of its file returned
-// nil, a name is safe after SyncDir of its directory returned nil, and nothing else is. Mem is as mean as that
-// contract allows, so that code tested on it does not lean on what one kernel happens to do.
+// The contract is that of POSIX: data is durable only after SyncData, and a name only after SyncDir. A crash of Mem may
+// lose anything else, so that tested code does not depend on one kernel's behaviour. Methods are safe for concurrent use,
+// except for overlapping writes and for Close.
 //
-// Concurrency: every method may be called from any goroutine. Two writes to overlapping bytes of a file are the
-// caller's own problem, as is a Close during another call.
+// Non-obvious:
 //
-// Non-obvious
-//
-//   - A failed sync says that the bytes written before it are in an unknown state for ever; a later sync that returns
-//     nil proves nothing about them (the kernel drops the dirty mark when it reports the error). TestFailedSyncSavesNothing
-//     shows it; the users of this package stop writing after the first error.
-//   - SyncData also saves the length of the file, as fdatasync does, but not its name. Create, then SyncData, then a
-//     power cut may leave no file: TestMemUnsyncedNameIsLost.
-//   - Rename is atomic in itself but not durable before SyncDir: TestMemRenameIsWholeOrNotAtAll.
-//   - Reads go through the page cache even where WriteDirect goes past it, and never find what was there before a write
-//     that has returned: TestDirectWritesAreSeen.
-//   - Preallocate on Linux leaves unwritten extents. Their first overwrite still changes metadata, overwriting a
-//     recycled file does not.
+//   - After a failed sync, earlier writes stay in an unknown state even if a later sync succeeds, because the kernel has
+//     marked them clean. Callers must stop writing (TestFailedSyncSavesNothing).
+//   - SyncData saves a file's length, but not its name (TestMemUnsyncedNameIsLost).
+//   - Rename is atomic, but not durable before SyncDir (TestMemRenameIsWholeOrNotAtAll).
+//   - Reads use the page cache, and still see every completed WriteDirect (TestDirectWritesAreSeen).
+//   - On Linux, the first write to preallocated space updates file metadata. Overwriting a recycled file does not.
 package vfs

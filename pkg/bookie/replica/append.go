@@ -20,9 +20,8 @@ import (
 )
 
 const (
-	// maxPiecesPerStream bounds what a stream may have outstanding; beyond it the stream is not read.
-	maxPiecesPerStream = 1024
-	// maxResultsPerResponse bounds one answer.
+	// maxPiecesPerStream bounds a stream's unanswered pieces; at the limit it is not read.
+	maxPiecesPerStream    = 1024
 	maxResultsPerResponse = 8192
 )
 
@@ -33,8 +32,8 @@ type LedgerService struct {
 	Handlers *lifetime.Group // of the receivers of append streams
 }
 
-// appendStream carries the commands of one broker to one group and their results back. Two goroutines share it: the
-// receiver checks and submits, the sender, which is the handler itself, sends results in the order of the commands.
+// appendStream carries one broker's commands to one group. A receiver goroutine checks and submits them; the gRPC handler
+// sends the results in the same order.
 //
 //	Recv ─▶ check ─▶ pieces ≤ MaxProposalBytes ─▶ submit ─▶ (Replica) ─▶ done ─┐
 //	                    └──────────▶ fifo ◀── finished ──────────────────────┘
@@ -42,12 +41,12 @@ type LedgerService struct {
 type appendStream struct {
 	group  *Replica
 	stream grpc.BidiStreamingServer[bookiepb.AppendRequest, bookiepb.AppendResponse]
-	room   chan struct{} // one for each piece in fifo
+	room   chan struct{} // semaphore for fifo
 	urgent bool          // see bookierpc.UrgentHeader
 
 	mu    sync.Mutex
 	fifo  []*piece
-	ended bool // nothing is added any more
+	ended bool // the receiver has returned
 	wake  chan struct{}
 }
 
@@ -97,13 +96,13 @@ func noGroup(id ledger.GroupID) *bookiepb.Result {
 	return fault.Failure(fmt.Errorf("%w: group %d", ledger.ErrNoGroup, id), "")
 }
 
-// receive reads requests until the client is done, the stream breaks, or a request makes no sense.
+// receive reads requests until the stream ends or one is malformed.
 func (a *appendStream) receive() {
 	defer a.end()
 	for {
 		req, err := a.stream.Recv()
 		if err != nil {
-			return // io.EOF: the client is done; else the stream is broken and Send says so
+			return // if the stream is broken, Send reports it
 		}
 		pieces, err := split(req.GetCommands(), a.group.Opts)
 		if err != nil {
@@ -196,7 +195,7 @@ func (a *appendStream) finish(p *piece, results []ledger.Result, err error) {
 	}
 	a.mu.Lock()
 	p.finished, p.results, p.err = true, results, err
-	p.sub.Data = nil // the client may take its time to hear of it
+	p.sub.Data = nil // free it now: the client may be slow to read
 	head := a.fifo[0].finished
 	a.mu.Unlock()
 	if head {
@@ -240,7 +239,7 @@ func (a *appendStream) send() error {
 	}
 }
 
-// gather takes what is finished at the head of the fifo. last: the stream ends with it. done: nothing is left.
+// gather takes the finished pieces at the head of fifo. last ends the stream; done means that no more are finished.
 func (a *appendStream) gather() (resp *bookiepb.AppendResponse, last, done bool) {
 	resp = &bookiepb.AppendResponse{}
 	a.mu.Lock()
@@ -261,12 +260,12 @@ func (a *appendStream) gather() (resp *bookiepb.AppendResponse, last, done bool)
 	return resp, a.ended && len(a.fifo) == 0, true
 }
 
-// refusals is the same result for each of some commands.
+// refusals returns err as the result of each command in data.
 func refusals(data []byte, err error) (out []ledger.Result) {
 	for len(data) > 0 {
 		c, rest, broken := ledger.NextCommand(data)
 		if broken != nil {
-			break // cannot be: split has seen it
+			break // unreachable: split has checked it
 		}
 		out = append(out, ledger.Result{Ledger: c.Ledger, Last: ledger.NoEntry, Err: err})
 		data = rest
@@ -274,8 +273,7 @@ func refusals(data []byte, err error) (out []ledger.Result) {
 	return out
 }
 
-// appendTo adds the results of a piece. A refusal that ends the stream is one result, whatever number of commands the
-// piece has: none of them and none after them is answered.
+// appendTo adds a piece's results and reports whether the stream ends. A terminal error is a single result.
 func (p *piece) appendTo(out []*bookiepb.Result, g *Replica) ([]*bookiepb.Result, bool) {
 	if p.err != nil {
 		return append(out, fault.Failure(p.err, g.Hint())), true
@@ -319,7 +317,7 @@ func (s *LedgerService) execute(ctx context.Context, req *bookiepb.ExecuteReques
 	}
 	got := make(chan answer, 1)
 	sub := &pieces[0].sub
-	sub.urgent = len(sub.Data) <= ledger.CloseLen // no append
+	sub.urgent = len(sub.Data) <= ledger.CloseLen // not an append
 	sub.Done = func(results []ledger.Result, err error) { got <- answer{results, err} }
 	if err := g.Submit(ctx, sub); err != nil {
 		return fault.Failure(err, g.Hint())
