@@ -7,11 +7,11 @@ import (
 
 const (
 	batchCalls = 512                   // in one request
-	batchWait  = 25 * time.Millisecond // so that a request that hangs does not hold up others
+	batchWait  = 50 * time.Millisecond // so that a request that hangs does not hold up others
 )
 
 // batcher turns concurrent calls of one key into few requests. A call goes at once if no request of its key is under way.
-// Otherwise it goes with the others that have gathered when a request ends, when there are batchCalls, or after batchWait.
+// Otherwise it goes with the others that have gathered when the last one ends, when there are batchCalls, or after batchWait.
 type batcher[K comparable, C any] struct {
 	send func(key K, calls []C, ended func()) // must not block
 
@@ -60,6 +60,6 @@ func (b *batcher[K, C]) change(key K, f func(*gathering[C]) (send bool)) {
 	}
 	b.mu.Unlock()
 	if calls != nil {
-		b.send(key, calls, func() { b.change(key, func(g *gathering[C]) bool { g.requests--; return true }) })
+		b.send(key, calls, func() { b.change(key, func(g *gathering[C]) bool { g.requests--; return g.requests == 0 }) })
 	}
 }

@@ -46,12 +46,12 @@ func TestCallQueue(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			var all sync.WaitGroup
 			var ran atomic.Int64
-			q, began := callQueue{timeout: timeout, spawn: all.Go}, time.Now()
-			for range rounds * callsAtOnce {
+			q, began := callQueue{most: readsAtOnce, timeout: timeout, spawn: all.Go}, time.Now()
+			for range rounds * readsAtOnce {
 				q.add(func() { time.Sleep(each); ran.Add(1) })
 			}
 			all.Wait()
-			if took := time.Since(began); took != want || ran.Load() != rounds*callsAtOnce || q.running != 0 {
+			if took := time.Since(began); took != want || ran.Load() != rounds*readsAtOnce || q.running != 0 {
 				t.Errorf("%d calls of %v took %v, want %v; %d still run", ran.Load(), each, took, want, q.running)
 			}
 		})

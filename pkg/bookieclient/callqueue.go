@@ -7,8 +7,8 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// callsAtOnce is the limit of one callQueue.
-const callsAtOnce = 256
+// The limits of one callQueue. Commands share requests, reads have one each.
+const commandsAtOnce, readsAtOnce = 1024, 128
 
 // callKind keeps a burst of one kind of call from delaying the others.
 type callKind uint8
@@ -28,6 +28,7 @@ type queueKey struct {
 // callQueue runs a limited number of calls. A call's timeout starts when the call does, so a burst takes longer instead of
 // timing out as a whole and being repeated.
 type callQueue struct {
+	most    int
 	timeout time.Duration
 	spawn   func(func())
 
@@ -41,14 +42,18 @@ type callQueue struct {
 func (c *Client) queued(kind callKind, group ledger.GroupID, call func()) {
 	q, ok := c.queues.Load(queueKey{kind, group})
 	if !ok {
-		q, _ = c.queues.LoadOrStore(queueKey{kind, group}, &callQueue{timeout: c.opts.CallTimeout, spawn: c.async})
+		most := commandsAtOnce
+		if kind == callRead {
+			most = readsAtOnce
+		}
+		q, _ = c.queues.LoadOrStore(queueKey{kind, group}, &callQueue{most: most, timeout: c.opts.CallTimeout, spawn: c.async})
 	}
 	q.(*callQueue).add(call)
 }
 
 func (q *callQueue) add(call func()) {
 	q.mu.Lock()
-	if q.running >= callsAtOnce {
+	if q.running >= q.most {
 		q.waiting = append(q.waiting, call)
 		q.mu.Unlock()
 		return
