@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -22,26 +23,35 @@ func TestSettingsArrive(t *testing.T) {
 		"maxMessagePublishBufferSizeInMB": "7", "maxOutboundBufferSizeInMB": "7", "brokerDeleteInactiveTopicsMaxInactiveDurationSeconds": "7",
 		"backlogQuotaDefaultRetentionPolicy": "producer_exception",
 		"logFormat":                          "json", "subscriptionTypesEnabled": "Shared", "advertisedAddress": "127.0.0.9", "schemaCompatibilityStrategy": "BACKWARD",
+		"brokerServicePortTls": "7", "webServicePortTls": "7", "tokenSettingPrefix": "my_",
 		"advertisedListeners": "outside:pulsar://127.0.0.9:1", "bindAddresses": "outside:pulsar://127.0.0.9:1",
 	}
 	const listener = "--set=advertisedListeners=outside:pulsar://127.0.0.8:1" // for bindAddresses
-	before, _, _, _, err := parseConfig("test", []string{listener})
-	if err != nil {
-		t.Fatal(err)
+	tlsFiles := "--set=tlsCertificateFilePath=c --set=tlsKeyFilePath=k --set=tlsTrustCertsFilePath=t"
+	needs := map[string]string{ // settings that mean something only beside others
+		"authorizationEnabled": "--set=authenticationEnabled=true", "brokerServicePortTls": tlsFiles, "webServicePortTls": tlsFiles,
+		"tlsEnabled": tlsFiles + " --set=webServicePortTls=1", "tlsRequireTrustedClientCertOnConnect": tlsFiles + " --set=webServicePortTls=1",
+		"tokenSettingPrefix": "--conf=testdata/token-prefix.conf",
 	}
-	for name, def := range before.loaded.Values() {
+	for name, def := range new(config).register().Values() {
+		base := append(strings.Fields(needs[name]), listener)
+		before, _, _, _, err := parseConfig("test", base)
+		if err != nil {
+			t.Fatal(err)
+		}
 		value, ok := others[name]
 		if !ok {
 			value = another(def)
 		}
-		c, _, _, _, err := parseConfig("test", []string{listener, "--set", name + "=" + value})
+		c, _, _, _, err := parseConfig("test", append(base, "--set", name+"="+value))
 		if err != nil {
 			t.Error(err)
 			continue
 		}
 		was, is := before.brokerOptions(), c.brokerOptions()
 		was.Settings, is.Settings = nil, nil
-		arrived := !reflect.DeepEqual(was, is)
+		// The settings of security reach the options when their files are read.
+		arrived := !reflect.DeepEqual([]any{was, before.tls, before.authn, before.authz}, []any{is, c.tls, c.authn, c.authz})
 		if slices.Contains(ofCommands, name) {
 			was, is := *before, *c
 			was.loaded, is.loaded = nil, nil

@@ -44,6 +44,8 @@ type config struct {
 	tls                             tlsSettings
 	policies                        policySettings
 	backlog                         backlogSettings
+	authn                           authenticationSettings
+	authz                           authorizationSettings
 	options                         broker.Options
 	loaded                          *settings.Set // that all of this comes from
 }
@@ -60,6 +62,8 @@ func (c *config) register() *settings.Set {
 	s.Foreign(settings.ParseForeign(pulsarSettings))
 	c.registerNetwork(s)
 	c.tls.register(s)
+	c.authn.register(s)
+	c.registerAuthorization(s)
 	c.registerBroker(s)
 	c.registerAdmission(s)
 	c.registerLimits(s)
@@ -137,7 +141,7 @@ func parseConfig(name string, args []string) (c *config, set *settings.Set, data
 		return nil, nil, "", report, err
 	}
 	if fs.NArg() > 0 {
-		return nil, nil, "", report, fmt.Errorf("unexpected argument %q", fs.Arg(0))
+		return nil, nil, "", report, fmt.Errorf("unexpected argument %q", settings.RedactArgument(fs.Arg(0), sets))
 	}
 	c = &config{everywhere: "localhost"}
 	set = c.register()
@@ -155,6 +159,9 @@ func (c *config) check() error {
 		return err
 	}
 	if err := errors.Join(c.checkTLS(), c.checkBinds()); err != nil {
+		return err
+	}
+	if err := c.checkAuthorization(); err != nil {
 		return err
 	}
 	o := c.brokerOptions()

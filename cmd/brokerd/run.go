@@ -13,6 +13,7 @@ import (
 	"geminga/cmd/internal/daemon"
 	"geminga/cmd/internal/settings"
 	"geminga/pkg/admin"
+	"geminga/pkg/auth"
 	"geminga/pkg/bookie"
 	"geminga/pkg/bookieclient"
 	"geminga/pkg/broker"
@@ -33,7 +34,9 @@ type server struct {
 	http, https            *admin.Server   // nil: closed
 	webPorts               []*admin.Server // these and those of bindAddresses
 	serverCerts, peerCerts *certs.Source
-	peers                  *http.Client // calls other brokers
+	peers                  *http.Client        // calls other brokers
+	credentials            auth.Client         // that it shows them
+	authenticator          *auth.Authenticator // nil: off
 
 	hush   context.CancelFunc // ends join and announce
 	joined sync.WaitGroup
@@ -79,9 +82,13 @@ func newServer(conf *config, report settings.Report) (*server, error) {
 // openBroker opens what every broker has: the client of the bookies, the server, the HTTP port, and in the background, in
 // a cluster, gossip.
 func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
+	if err := s.openAuthentication(); err != nil {
+		return err
+	}
 	if err := s.openTLS(); err != nil {
 		return err
 	}
+	s.addCredentials(s.members.Brokers)
 	s.client, err = bookieclient.Open(bookieclient.Options{
 		Bookies: bookies, ClusterID: s.conf.bookieCluster, Logger: s.log, MeterProvider: s.tele.MeterProvider(),
 		Tracer: s.tele.Tracer(),
@@ -97,6 +104,7 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	o.AdvertisedWebURL = s.conf.webURL()
 	o.ID = s.conf.brokerID()
 	s.addTLS(&o)
+	o.Authenticator = s.authenticator
 	o.Bookies, o.Store, o.Watch = s.client, s.client, s.client.Watch
 	if o.Standalone = s.alone(); !o.Standalone {
 		o.Members, o.TopicsAt = &s.members, admin.NonPersistentTopicsBy(s.peers)
@@ -147,6 +155,9 @@ func (s *server) adminOptions() admin.Options {
 		PeerTLS:  s.conf.callsByTLS(),
 		Pprof:    s.conf.pprof,
 		Logger:   s.log,
+
+		Authenticator:       s.authenticator,
+		AuthenticateMetrics: s.conf.authz.metrics,
 	}
 }
 

@@ -50,5 +50,5 @@ func TestStorable(t *testing.T) {
 // sameDynamic compares what dynamic settings may change.
 func sameDynamic(a, b *broker.Options) bool {
 	return a.Admission == b.Admission && a.Limits == b.Limits && a.Cache.CopyEntries == b.Cache.CopyEntries && a.Rules == b.Rules && a.Topic == b.Topic &&
-		reflect.DeepEqual(a.Policies, b.Policies)
+		reflect.DeepEqual(a.Policies, b.Policies) && reflect.DeepEqual(a.Authorization, b.Authorization)
 }

@@ -26,7 +26,7 @@ func (s *server) openTLS() (err error) {
 	if s.alone() {
 		return nil
 	}
-	if s.peerCerts, err = s.openCerts("broker-client", t.client.options()); err != nil {
+	if s.peerCerts, err = s.openCerts("broker-client", s.peerFiles()); err != nil {
 		if s.conf.servesTLS() {
 			return fmt.Errorf("files of the brokerClient settings: %w", err)
 		}

@@ -17,11 +17,14 @@ type Options struct {
 	ProxyRoles                   []string
 	AuthenticateOriginalAuthData bool
 	RefreshCheck                 time.Duration // authenticationRefreshCheckSeconds
+	// NoAuthorization says that roles decide nothing. As in Pulsar, a proxy then need not be among ProxyRoles.
+	NoAuthorization bool
 }
 
 // Authenticator turns credentials into identities. Any goroutine; methods that take a context may block.
 type Authenticator struct {
-	opts Options
+	opts     Options
+	counters counters
 }
 
 // New needs at least one provider.
@@ -85,6 +88,7 @@ func (a *Authenticator) anonymous() Identity {
 
 // verify asks each provider that one of the credentials is for, until one accepts.
 func (a *Authenticator) verify(ctx context.Context, shown ...Credentials) (Identity, error) {
+	var refuser Provider
 	refused := ErrNoCredentials
 	for _, p := range a.opts.Providers {
 		i := slices.IndexFunc(shown, func(c Credentials) bool { return c.Method == p.Method() })
@@ -96,9 +100,15 @@ func (a *Authenticator) verify(ctx context.Context, shown ...Credentials) (Ident
 			err = errNoRole
 		}
 		if err == nil {
+			a.counters.count(p, who, nil)
 			return Identity{Role: who.Role, Method: p.Method(), Expires: who.Expires}, nil
 		}
-		refused = err
+		if refuser == nil || relevance(err) > relevance(refused) {
+			refuser, refused = p, err
+		}
+	}
+	if refuser != nil {
+		a.counters.count(refuser, Principal{}, refused)
 	}
 	return Identity{}, refused
 }
@@ -107,6 +117,8 @@ func (a *Authenticator) verify(ctx context.Context, shown ...Credentials) (Ident
 func (a *Authenticator) checkProxy(id Identity) (Identity, error) {
 	var fault string
 	switch proxy := slices.Contains(a.opts.ProxyRoles, id.Role); {
+	case a.opts.NoAuthorization:
+		return id, nil
 	case proxy && strings.TrimSpace(id.Original) == "":
 		fault = "is among proxyRoles and names no original principal"
 	case proxy && slices.Contains(a.opts.ProxyRoles, id.Original):

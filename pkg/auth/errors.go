@@ -11,7 +11,33 @@ var (
 	ErrUnavailable = errors.New("the credentials cannot be checked now")
 )
 
+// The errors of libraries may quote their input, so providers return these instead.
 var (
-	errNoRole      = errors.New("the credentials name no role")
-	errRoleChanged = errors.New("the new credentials are those of another role")
+	errNoRole        = errors.New("the credentials name no role")
+	errRoleChanged   = errors.New("the new credentials are those of another role")
+	errNoCertificate = errors.New("no client certificate of a trusted CA")
+	errNoPassword    = errors.New("want user:password, of at most 1024 bytes")
+	errPassword      = errors.New("unknown user or wrong password")
+	errNoToken       = errors.New("the token is empty")
+	errMalformed     = errors.New("the token is not a well-formed signed JWT")
+	errAlgorithm     = errors.New("the token's algorithm does not fit the key")
+	errSignature     = errors.New("the token's signature is wrong")
+	errNotYet        = errors.New("the token is not valid yet")
+	errAudience      = errors.New("the token is for another audience")
+	errIssuer        = errors.New("the token's issuer is not allowed")
+	errKeyID         = errors.New("the issuer has no key with the token's key id")
+	errClaims        = errors.New("the token lacks one of the claims sub, iat and exp")
 )
+
+// relevance ranks the errors of several providers: the one that the credentials were meant for gets furthest with them.
+func relevance(err error) int {
+	switch {
+	case errors.Is(err, errIssuer):
+		return 0
+	case errors.Is(err, errAlgorithm):
+		return 1
+	case errors.Is(err, errSignature):
+		return 2
+	}
+	return 3
+}

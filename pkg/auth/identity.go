@@ -20,8 +20,11 @@ func (id Identity) Expired(now time.Time) bool {
 	return !id.Expires.IsZero() && !now.Before(id.Expires)
 }
 
-// Refreshable is false for a proxy that shows only its own credentials: it would pass a challenge on to its client.
-func (id Identity) Refreshable() bool { return id.Original == "" || id.Forwarded }
+// Refreshable is false for a certificate, which takes a new handshake, and for a proxy that shows only its own credentials:
+// it would pass a challenge on to its client.
+func (id Identity) Refreshable() bool {
+	return id.Method != MethodTLS && (id.Original == "" || id.Forwarded)
+}
 
 type contextKey struct{}
 

@@ -37,6 +37,9 @@ func handleConnect(c *conn, cmd *pulsarpb.BaseCommand) error {
 // authenticate leaves what the client has sent after CONNECT alone until its credentials are accepted.
 func (c *conn) authenticate(req *pulsarpb.CommandConnect) {
 	peer := auth.Credentials{Method: req.GetAuthMethodName(), Data: string(req.GetAuthData())}
+	if chain := c.ec.PeerChain(); len(chain) > 0 {
+		peer.Certificate = chain[0]
+	}
 	original := auth.Original{
 		Role:        req.GetOriginalPrincipal(),
 		Credentials: auth.Credentials{Method: req.GetOriginalAuthMethod(), Data: req.GetOriginalAuthData()},

@@ -84,7 +84,7 @@ func (s *Server) Metrics() (families []series.Family) {
 	c := &s.metrics.collector
 	s.withReading(func(r *reading) {
 		if c.tables == nil {
-			c.tables = slices.Concat(s.brokerTables(), s.topicTables(), s.ledgerTables(), s.schemaTables(), s.classicTables())
+			c.tables = slices.Concat(s.brokerTables(), s.topicTables(), s.ledgerTables(), s.schemaTables(), s.authenticationTables(), s.classicTables())
 		}
 		for _, t := range c.tables {
 			families = append(families, t(r)...)

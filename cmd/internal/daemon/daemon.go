@@ -14,6 +14,8 @@ import (
 	"sort"
 	"strings"
 	"syscall"
+
+	"geminga/cmd/internal/settings"
 )
 
 // Command is one subcommand.
@@ -52,6 +54,7 @@ func (p Program) Main(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)
+	hideSecretArguments()
 	if len(args) == 0 || args[0] == "help" || args[0] == "-h" || args[0] == "--help" {
 		p.usage(os.Stdout)
 		return 0
@@ -69,6 +72,15 @@ func (p Program) Main(args []string) int {
 	fmt.Fprintf(os.Stderr, "%s: no command %q\n", p.Name, args[0])
 	p.usage(os.Stderr)
 	return 2
+}
+
+// hideSecretArguments replaces os.Args, which /debug/pprof/cmdline serves.
+func hideSecretArguments() {
+	shown := make([]string, len(os.Args))
+	for i, argument := range os.Args {
+		shown[i] = settings.Redact(argument)
+	}
+	os.Args = shown
 }
 
 // finish says what went wrong and returns the exit code.

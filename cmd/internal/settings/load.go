@@ -48,22 +48,25 @@ func (s *Set) Load(src Sources) (Report, error) {
 		return Report{}, err
 	}
 	l := loading{set: s, strict: src.Strict}
-	for _, g := range given {
-		l.assign(g, true)
-	}
+	inFile := len(given)
 	for _, kv := range src.Environ {
 		name, value, ok := strings.Cut(kv, "=")
 		if name, found := strings.CutPrefix(name, EnvPrefix); ok && found {
-			l.assign(line{name, value, "environment " + EnvPrefix + name}, false)
+			given = append(given, line{name, value, "environment " + EnvPrefix + name})
 		}
 	}
 	for _, kv := range src.Sets {
 		name, value, ok := strings.Cut(kv, "=")
 		if !ok {
-			l.fault("--set %s: want name=value", kv)
+			l.fault("--set %s: want name=value", Redact(kv))
 			continue
 		}
-		l.assign(line{strings.TrimSpace(name), value, "--set"}, false)
+		given = append(given, line{strings.TrimSpace(name), value, "--set"})
+	}
+	l.named = s.byGivenName(given)
+	l.hideStraySecrets(given)
+	for i, g := range given {
+		l.assign(g, i < inFile)
 	}
 	l.errs = append(l.errs, s.parse())
 	return l.report(), errors.Join(l.errs...)
@@ -107,6 +110,7 @@ type line struct{ name, value, source string }
 // loading is one call of Load.
 type loading struct {
 	set         *Set
+	named       map[string]*Setting
 	strict      bool
 	errs        []error
 	unknown     map[string]struct{}
@@ -119,7 +123,7 @@ func (l *loading) fault(format string, args ...any) {
 
 func (l *loading) assign(g line, fromFile bool) {
 	value := strings.TrimSpace(g.value)
-	if st := l.set.byName[g.name]; st != nil {
+	if st := l.named[g.name]; st != nil {
 		st.value, st.source = value, g.source
 		if value == "" && !st.keepEmpty {
 			st.value, st.source = st.Default, fromDefault
@@ -129,7 +133,7 @@ func (l *loading) assign(g line, fromFile bool) {
 	foreign, def, protects := l.set.foreign.find(g.name)
 	switch {
 	case foreign && protects && value != "" && value != def:
-		l.fault("%s: %s=%s is not supported, and without it there would be less protection than asked for; remove it to go on", g.source, g.name, value)
+		l.fault("%s: %s is not supported, and without it there would be less protection than asked for; remove it to go on", g.source, Redact(g.name+"="+value))
 	case foreign:
 		if l.unsupported == nil {
 			l.unsupported = map[string]bool{}

@@ -43,7 +43,8 @@ type Setting struct {
 	secret    bool
 	keepEmpty bool
 	value     string
-	source    string // fromDefault, or where the value came from
+	source    string   // fromDefault, or where the value came from
+	prefix    *Setting // whose value stands before Name; nil: none
 	parse     func(string) error
 }
 
@@ -81,7 +82,7 @@ type Set struct {
 func New() *Set { return &Set{byName: map[string]*Setting{}} }
 
 func (s *Set) add(name, def, doc string, parse func(string) error) *Setting {
-	st := &Setting{Name: name, Default: def, Doc: doc, value: def, source: fromDefault, parse: parse}
+	st := &Setting{Name: name, Default: def, Doc: doc, value: def, source: fromDefault, parse: parse, secret: secretName(name)}
 	s.byName[name] = st
 	s.order = append(s.order, name)
 	return st
@@ -236,7 +237,7 @@ func (s *Set) Print(to io.Writer) error {
 		if st.secret && st.value != "" {
 			hide = "# "
 		}
-		fmt.Fprintf(w, "# %s\n# %s\n%s%s=%s\n", st.Doc, facts, hide, name, st.shown())
+		fmt.Fprintf(w, "# %s\n# %s\n%s%s=%s\n", st.Doc, facts, hide, st.givenAs(), st.shown())
 	}
 	_, err := w.WriteTo(to)
 	return err

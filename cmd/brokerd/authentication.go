@@ -1,0 +1,95 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"net/http"
+	"slices"
+	"time"
+
+	"geminga/pkg/auth"
+	"geminga/pkg/broker"
+	"geminga/pkg/certs"
+)
+
+// openAuthentication reads the keys that check clients, and the credentials for other brokers.
+func (s *server) openAuthentication() (err error) {
+	if s.credentials, err = s.readCredentials(); err != nil {
+		if s.conf.authn.enabled {
+			return err
+		}
+		s.log.Warn("other brokers are called without credentials", "error", err)
+	}
+	if !s.conf.authn.enabled {
+		return nil
+	}
+	if s.authenticator, err = s.newAuthenticator(); err != nil {
+		return err
+	}
+	for _, warning := range s.authenticationWarnings() {
+		s.log.Warn(warning)
+	}
+	return nil
+}
+
+func (s *server) newAuthenticator() (*auth.Authenticator, error) {
+	a := s.conf.authn
+	a.providers.OpenID.Logger, a.providers.OpenID.Kubernetes = s.log, auth.InPod()
+	for _, class := range a.classes {
+		p, err := auth.NewProvider(class, a.providers)
+		if err != nil {
+			return nil, err
+		}
+		a.options.Providers = append(a.options.Providers, p)
+	}
+	a.options.RefreshCheck = cmp.Or(time.Duration(a.refreshSeconds)*time.Second, math.MaxInt64)
+	a.options.NoAuthorization = !s.conf.options.Authorization.Enabled
+	return auth.New(a.options)
+}
+
+// readCredentials does not depend on authenticationEnabled, so that it can be turned on broker by broker.
+func (s *server) readCredentials() (auth.Client, error) {
+	if s.alone() {
+		return auth.Client{}, nil
+	}
+	c, err := auth.NewClient(s.conf.authn.clientPlugin, s.conf.authn.clientParameters)
+	if c.Method() == auth.MethodTLS && !s.conf.callsByTLS() {
+		return auth.Client{}, errors.New("brokerClientAuthenticationPlugin: AuthenticationTls needs brokerClientTlsEnabled=true and webServicePortTls")
+	}
+	return c, err
+}
+
+func (s *server) authenticationWarnings() (all []string) {
+	if t := s.conf.authn.providers.Token; t.SecretKey != "" && t.PublicKey != "" {
+		all = append(all, "tokenPublicKey is not used, because tokenSecretKey is set")
+	}
+	switch {
+	case s.alone():
+	case s.credentials.Method() == "" && s.peerFiles().CertFile == "":
+		all = append(all, "without brokerClientAuthenticationPlugin, requests that need several brokers fail, such as the stats of a partitioned topic")
+	case s.credentials.Method() != "" && !s.conf.callsByTLS():
+		all = append(all, "without brokerClientTlsEnabled, this broker sends its credentials unencrypted to any member of the gossip")
+	}
+	return all
+}
+
+// peerFiles prefers the certificate of AuthenticationTls to that of the brokerClient settings.
+func (s *server) peerFiles() certs.Options {
+	o := s.conf.tls.client.options()
+	if c := s.credentials; c.CertFile != "" {
+		o.CertFile, o.KeyFile, o.DecodePair = c.CertFile, c.KeyFile, nil
+	}
+	return o
+}
+
+// addCredentials makes the client that calls other brokers prove this one's role.
+func (s *server) addCredentials(brokers func() []broker.Member) {
+	base := s.peers.Transport.(*http.Transport).Clone()
+	if s.credentials.Method() != "" {
+		base.Proxy = nil // it would read them
+	}
+	s.peers.Transport = s.credentials.Transport(base, func(origin string) bool {
+		return slices.ContainsFunc(brokers(), func(m broker.Member) bool { return m.Web().For(s.conf.callsByTLS()) == origin })
+	})
+}

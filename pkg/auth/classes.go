@@ -1,0 +1,35 @@
+package auth
+
+import "fmt"
+
+// The names of Pulsar's classes.
+const (
+	nameTLS    = "AuthenticationProviderTls"
+	nameToken  = "AuthenticationProviderToken"
+	nameBasic  = "AuthenticationProviderBasic"
+	nameOpenID = "AuthenticationProviderOpenID"
+
+	providerPackage = "org.apache.pulsar.broker.authentication."
+)
+
+// ProviderOptions are the settings of all providers.
+type ProviderOptions struct {
+	Token     TokenOptions
+	OpenID    OpenIDOptions
+	BasicConf string
+}
+
+// NewProvider returns the provider that stands for a class of Pulsar, whose package may be left out.
+func NewProvider(class string, o ProviderOptions) (Provider, error) {
+	switch class {
+	case nameTLS, providerPackage + nameTLS:
+		return NewTLS(), nil
+	case nameToken, providerPackage + nameToken:
+		return NewToken(o.Token)
+	case nameBasic, providerPackage + nameBasic:
+		return NewBasic(o.BasicConf)
+	case nameOpenID, providerPackage + "oidc." + nameOpenID:
+		return NewOpenID(o.OpenID)
+	}
+	return nil, fmt.Errorf("authenticationProviders: %q is none of %s, %s, %s, %s", class, nameTLS, nameToken, nameBasic, nameOpenID)
+}

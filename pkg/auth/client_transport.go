@@ -1,0 +1,60 @@
+package auth
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+)
+
+// Transport adds the credentials to the requests of base, which must verify the hosts of https:// URLs. It sends nothing, after
+// a redirect either, unless isBroker knows the request's scheme://host:port. A refusal of the credentials becomes an error:
+// passed on as 401, it would blame the user whose request the broker is serving.
+func (c Client) Transport(base http.RoundTripper, isBroker func(origin string) bool) http.RoundTripper {
+	return &transport{c, base, isBroker}
+}
+
+type transport struct {
+	Client
+	base     http.RoundTripper
+	isBroker func(string) bool
+}
+
+func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	if err := t.addCredentials(r); err != nil {
+		if r.Body != nil {
+			r.Body.Close()
+		}
+		return nil, err
+	}
+	resp, err := t.base.RoundTrip(r)
+	if err != nil || resp.StatusCode != http.StatusUnauthorized && resp.StatusCode != http.StatusForbidden {
+		return resp, err
+	}
+	resp.Body.Close()
+	if t.method == "" {
+		return nil, errors.New("that broker wants credentials of this one: set brokerClientAuthenticationPlugin and brokerClientAuthenticationParameters")
+	}
+	if t.forget != nil {
+		t.forget()
+	}
+	return nil, fmt.Errorf("that broker answers this one with %d: brokerClientAuthenticationParameters must be valid credentials of a role in superUserRoles", resp.StatusCode)
+}
+
+func (t *transport) addCredentials(r *http.Request) error {
+	if t.method == "" {
+		return nil
+	}
+	if !t.isBroker(r.URL.Scheme + "://" + r.URL.Host) {
+		return errors.New("no live broker of this cluster has that address, so it gets no credentials")
+	}
+	r.Header.Set(headerMethod, t.method)
+	if t.header != nil {
+		header, err := t.header(r.Context())
+		if err != nil {
+			return fmt.Errorf("brokerClientAuthenticationParameters: %w", err)
+		}
+		r.Header.Set("Authorization", header)
+	}
+	return nil
+}

@@ -1,0 +1,24 @@
+package auth
+
+import (
+	"context"
+	"time"
+)
+
+type tlsProvider struct{}
+
+// NewTLS returns the provider that takes the common name of a client's certificate for its role.
+func NewTLS() Provider { return tlsProvider{} }
+
+func (tlsProvider) Name() string   { return nameTLS }
+func (tlsProvider) Method() string { return MethodTLS }
+
+func (tlsProvider) Authenticate(_ context.Context, c Credentials) (Principal, error) {
+	switch {
+	case c.Certificate == nil:
+		return Principal{}, errNoCertificate
+	case time.Now().After(c.Certificate.NotAfter): // the handshake of an HTTP connection may be long ago
+		return Principal{}, ErrExpired
+	}
+	return Principal{c.Certificate.Subject.CommonName, c.Certificate.NotAfter}, nil
+}
