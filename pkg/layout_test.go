@@ -23,6 +23,7 @@ type rules struct {
 }
 
 var layout = withBookie(map[string]rules{
+	"balance":       {nil, false, false},
 	"invariant":     {nil, false, false},
 	"executor":      {[]string{"pkg/invariant"}, true, true},
 	"eventloop":     {[]string{"pkg/invariant"}, true, true},
@@ -40,7 +41,7 @@ var layout = withBookie(map[string]rules{
 	}, false, false},
 	"broker": {[]string{
 		"pkg/tracing", "pkg/invariant", "pkg/protocol", "pkg/eventloop", "pkg/executor", "pkg/topic", "pkg/managedledger", "pkg/ledger",
-		"pkg/metadata", "pkg/auth", "pkg/authz", "pkg/compaction", "pkg/policy", "pkg/schema", "pkg/series", "rpc/pulsarpb",
+		"pkg/metadata", "pkg/auth", "pkg/authz", "pkg/balance", "pkg/compaction", "pkg/policy", "pkg/schema", "pkg/series", "rpc/pulsarpb",
 	}, true, true},
 	"bookierpc":    {[]string{"rpc/bookiepb", "pkg/ledger", "pkg/metadata"}, true, false},
 	"lifetime":     {nil, true, true},
