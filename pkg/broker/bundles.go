@@ -5,6 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/fnv"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
 
 	"geminga/pkg/metadata"
 	"geminga/pkg/protocol"
@@ -13,14 +17,19 @@ import (
 // candidate chooses among the live brokers by rendezvous hashing: all who see the same members choose the same, and a
 // member that comes or goes moves only its own share.
 func candidate(key string, live []Member) Member {
+	return weightedCandidate(key, live, slices.Repeat([]float64{1}, len(live)))
+}
+
+// weightedCandidate chooses each broker for a part of the keys that is proportional to its weight.
+func weightedCandidate(key string, live []Member, weights []float64) Member {
 	var best Member
-	var score uint64
+	var score float64
 	for i, m := range live {
 		h := fnv.New64a()
 		_, _ = h.Write([]byte(m.ID))
 		_, _ = h.Write([]byte{0})
 		_, _ = h.Write([]byte(key))
-		s := mix(h.Sum64())
+		s := weights[i] / -math.Log((float64(mix(h.Sum64())>>12)+0.5)/(1<<52))
 		if i == 0 || s > score || s == score && m.ID < best.ID {
 			best, score = m, s
 		}
@@ -35,6 +44,24 @@ func mix(h uint64) uint64 {
 	h ^= h >> 33
 	h *= 0xc4ceb9fe1a85ec53
 	return h ^ h>>33
+}
+
+// bundleOfKey is the inverse of Range.key.
+func bundleOfKey(key string) (protocol.NamespaceName, Range) {
+	name := (&bundle{key: key}).fullName()
+	slash := strings.LastIndexByte(name, '/')
+	ns, _ := protocol.ParseNamespaceName(name[:max(slash, 0)])
+	from, to, _ := strings.Cut(name[slash+1:], "_")
+	low, _ := strconv.ParseUint(from, 0, 32)
+	high, _ := strconv.ParseUint(to, 0, 32)
+	return ns, Range{uint32(low), uint32(high)}
+}
+
+// knownBundles returns how many bundles a namespace had when they were last read.
+func (o *ownership) knownBundles(ns protocol.NamespaceName) int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.mu.boundaries[ns]) - 1
 }
 
 func (s *Server) defaultBoundaries() Boundaries {

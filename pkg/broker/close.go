@@ -10,22 +10,28 @@ import (
 )
 
 // Close shuts the broker down: no new topics and producers, sends in flight are answered, producers and consumers are
-// closed, bundles released, connections closed. It gives up what is not done when ctx ends; nothing that was
+// closed, bundles given away, connections closed. It gives up what is not done when ctx ends; nothing that was
 // acknowledged is lost either way. Bookies that are silent are not waited for, and that is no error: without the metadata
 // no topic can be handed over, without a topic's ledgers that topic cannot, and whoever takes it next recovers it, as after
 // a crash.
 func (s *Server) Close(ctx context.Context) error {
-	if s.closing.Swap(true) {
+	if s.load.leaving.Swap(true) {
 		return nil
 	}
+	var rest []parting
+	err := s.reachable(ctx)
+	if err == nil {
+		rest = s.leave(ctx)
+	}
+	s.closing.Store(true)
 	s.publishLimit.close()
 	s.pauseReading()
-	if err := s.reachable(ctx); err != nil {
+	if err != nil {
 		s.log.Warn("Bookies do not answer: topics are not handed over, their next owners recover them", "reason", err)
 		return s.closeAll(ctx)
 	}
 	s.handOver(ctx)
-	released := s.owners.releaseAll(ctx)
+	released := s.release(ctx, rest)
 	return errors.Join(released, s.closeAll(ctx))
 }
 

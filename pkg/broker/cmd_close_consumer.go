@@ -1,9 +1,6 @@
 package broker
 
-import (
-	"geminga/pkg/protocol"
-	"geminga/rpc/pulsarpb"
-)
+import "geminga/rpc/pulsarpb"
 
 // CLOSE_CONSUMER takes a consumer away; what it has not acknowledged is delivered again, to it or to others. SUCCESS
 // comes when it is off the subscription, so that a client may subscribe again at once. One that is still being opened is
@@ -31,10 +28,4 @@ func handleCloseConsumer(c *conn, cmd *pulsarpb.BaseCommand) error {
 		})
 	}
 	return nil
-}
-
-// sendClose tells a client that a producer or consumer of its is closed and may be opened again where a lookup says.
-func (c *conn) sendClose(what pulsarpb.BaseCommand_Type, id uint64) {
-	c.state.buf = protocol.AppendClose(c.state.buf[:0], what, id, "", "")
-	c.write(c.state.buf)
 }

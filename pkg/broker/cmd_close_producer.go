@@ -59,7 +59,7 @@ func (c *conn) producerClosed(id uint64) {
 		}
 		c.dropped[id] = struct{}{}
 		p.leave(nil)
-		c.sendClose(pulsarpb.BaseCommand_CLOSE_PRODUCER, id)
+		c.sendClose(pulsarpb.BaseCommand_CLOSE_PRODUCER, id, p.hosted)
 	}
 }
 
@@ -75,6 +75,6 @@ func (c *conn) consumerClosed(id uint64) {
 	case ready:
 		delete(c.consumers, id)
 		k.leave(nil)
-		c.sendClose(pulsarpb.BaseCommand_CLOSE_CONSUMER, id)
+		c.sendClose(pulsarpb.BaseCommand_CLOSE_CONSUMER, id, k.hosted)
 	}
 }

@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"context"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -27,6 +28,7 @@ func handleLookup(c *conn, cmd *pulsarpb.BaseCommand) error {
 		c.located(request, p, err)
 	}
 	d, listener := c.server.Directory(), cmp.Or(req.GetAdvertisedListenerName(), c.listener())
+	c.lookedUp, c.lookupListener = true, strings.Clone(clip(listener, maxClientName))
 	if b := c.server.owners.owned(name); b != nil && !c.server.closing.Load() {
 		if own, known := c.server.ownListener(listener); known {
 			answer(place{bundle: b, url: own.Plain, urlTLS: own.TLS}, nil)

@@ -39,6 +39,9 @@ type conn struct {
 	authorizing   bool  // a command waits for Directory.Authorize
 	grantsChecked int64 // Server.grantChanges at the last closeRevoked
 
+	lookedUp       bool
+	lookupListener string // of its last LOOKUP
+
 	producers map[uint64]*producer
 	consumers map[uint64]*consumer
 	watchers  map[uint64]*watcher

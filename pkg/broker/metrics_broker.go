@@ -9,7 +9,7 @@ import (
 
 // brokerTables are the metrics of the broker as a whole.
 func (s *Server) brokerTables() []table {
-	columns := slices.Concat(connectionColumns(), throttleColumns(), loadColumns(), messageColumns(), cacheColumns(), totalColumns(&s.opts.Metrics))
+	columns := slices.Concat(connectionColumns(), throttleColumns(), loadColumns(), balancerColumns(), messageColumns(), cacheColumns(), totalColumns(&s.opts.Metrics))
 	return []table{newTable(s, (*reading).brokerRows, naming[reading]{}, columns...)}
 }
 

@@ -171,7 +171,7 @@ func (d Directory) createNamespace(ctx context.Context, ns protocol.NamespaceNam
 	if old != nil && len(old)+len(p.bundles) > metadata.MaxTxnParts {
 		p.bundles = old // too many to replace in one transaction
 	}
-	if err = d.putBoundaries(ctx, ns, r, p.bundles, Member{}); err == nil && len(p.all) > 0 {
+	if err = d.putBoundaries(ctx, ns, r, p.bundles, &departure{}); err == nil && len(p.all) > 0 {
 		d.server.policies.awaitChange(ctx, namespaceKey(ns), r.version)
 	}
 	return err

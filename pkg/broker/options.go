@@ -109,6 +109,7 @@ type Options struct {
 
 	Admission Admission
 	Limits    Limits
+	Load      LoadOptions
 	Schemas   SchemaOptions
 	Metrics   MetricsOptions
 	Settings  Settings // nil: the options are never changed

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"geminga/pkg/ledger"
@@ -35,8 +36,9 @@ import (
 // An owner that does not answer, or that gossip has yet to tell of after our start, is not given up at once: the decision is
 // made again until more is known, and clients wait meanwhile.
 type ownership struct {
-	server *Server
-	mu     struct {
+	server            *Server
+	arrivals, reopens gate
+	mu                struct {
 		sync.Mutex
 		boundaries map[protocol.NamespaceName]Boundaries // may be from before a split
 		waiting    map[protocol.NamespaceName][]func(Boundaries, error)
@@ -46,7 +48,10 @@ type ownership struct {
 
 // bundle is a bundle that this broker owns or is about to take.
 type bundle struct {
-	key string
+	key       string
+	movedAt   int64                     // as in its record
+	departure atomic.Pointer[departure] // set if the clients are to be told the next owner
+	carried   atomic.Pointer[[]protocol.TopicName]
 
 	// Guarded by ownership.mu; epoch is read freely by those who got the bundle as owned: it never changes then.
 	owned   bool
@@ -54,6 +59,7 @@ type bundle struct {
 	version int64 // of the record
 	busy    bool  // a search or an unloading is under way
 	stale   bool  // the record has changed since the search has read it
+	newest  int64 // the version that the watch has told last
 	waiting []seeker
 }
 
@@ -67,6 +73,8 @@ const maxAttempts = 5
 
 func (o *ownership) init(s *Server) {
 	o.server = s
+	o.arrivals.setLimit(arrivalChecks)
+	o.reopens.setLimit(reopensAtOnce)
 	o.mu.boundaries = make(map[protocol.NamespaceName]Boundaries)
 	o.mu.waiting = make(map[protocol.NamespaceName][]func(Boundaries, error))
 	o.mu.bundles = make(map[string]*bundle)
@@ -85,6 +93,28 @@ func (o *ownership) owned(n protocol.TopicName) *bundle {
 		return b
 	}
 	return nil
+}
+
+// ownedByKey is owned for the key of a bundle.
+func (o *ownership) ownedByKey(key string) *bundle {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if b := o.mu.bundles[key]; b != nil && b.owned {
+		return b
+	}
+	return nil
+}
+
+// all returns the bundles that this broker owns.
+func (o *ownership) all() (mine []*bundle) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, b := range o.mu.bundles {
+		if b.owned {
+			mine = append(mine, b)
+		}
+	}
+	return mine
 }
 
 // lookup finds who serves a topic, and takes its bundle if it is ours to take. done comes on any goroutine, perhaps
@@ -165,7 +195,7 @@ func (o *ownership) decide(b *bundle, info metadata.OwnerInfo, version int64, au
 	if info.Broker == me.ID && info.Incarnation == me.Incarnation {
 		// Ours by a compare-and-set whose answer was lost, or by an unload or a split. Or given up by us a moment ago: its
 		// epoch is used up by then, so it is taken anew.
-		if !o.take(b, info.Epoch, version) {
+		if !o.take(b, info, version) {
 			o.claim(b, info, version, authoritative, attempt)
 		}
 		return
@@ -185,7 +215,7 @@ func (o *ownership) decide(b *bundle, info metadata.OwnerInfo, version int64, au
 			return
 		}
 	}
-	if c := candidate(b.key, live); !authoritative && c.ID != me.ID && c.Service().Any() != "" {
+	if c := o.server.load.candidate(b.key, live); !authoritative && c.ID != me.ID && c.Service().Any() != "" {
 		o.redirect(b, place{url: c.ServiceURL, urlTLS: c.TLSURL, web: c.WebURL, webTLS: c.WebURLTLS}, later)
 		return
 	}
@@ -236,33 +266,37 @@ func (o *ownership) claim(b *bundle, old metadata.OwnerInfo, version int64, auth
 		o.finish(b, place{}, errShuttingDown)
 		return
 	}
-	epoch := old.Epoch + 1
-	txn := metadata.Txn{}.If(b.key, version).Then(metadata.Put(b.key, ownerRecord(o.live()[0], epoch)))
+	info := metadata.OwnerInfo{Epoch: old.Epoch + 1, MovedAt: old.MovedAt}
+	txn := metadata.Txn{}.If(b.key, version).Then(metadata.Put(b.key, ownerRecord(o.live()[0], info)))
 	s.opts.Store.Commit(txn, func(out metadata.Outcome, err error) {
 		if err != nil || out.Err != nil || len(out.Versions) != 1 {
 			o.read(b, authoritative, attempt+1) // lost the race, or do not know: the record tells
 			return
 		}
-		if !o.take(b, epoch, out.Versions[0]) {
+		if !o.take(b, info, out.Versions[0]) {
 			o.read(b, authoritative, attempt+1)
 		}
 	})
 }
 
-// take notes that the bundle is ours. An epoch that was ours before and has been given up is refused.
-func (o *ownership) take(b *bundle, epoch ledger.Epoch, version int64) bool {
+// take notes that the bundle is ours. An epoch that was ours before and has been given up is refused, and so is a
+// record that has been replaced already.
+func (o *ownership) take(b *bundle, info metadata.OwnerInfo, version int64) bool {
 	o.mu.Lock()
-	if epoch <= b.epoch {
+	if info.Epoch <= b.epoch || version < b.newest {
 		o.mu.Unlock()
 		return false
 	}
 	// The bundle is replaced, so that epoch never changes in one that was given out.
-	n := &bundle{key: b.key, owned: true, epoch: epoch, version: version}
+	n := &bundle{key: b.key, owned: true, epoch: info.Epoch, version: version, movedAt: info.MovedAt}
 	o.mu.bundles[b.key] = n
 	waiting := b.waiting
 	b.waiting, b.busy = nil, false
 	o.mu.Unlock()
-	o.server.log.Info("Bundle taken", "bundle", b.key, "epoch", epoch)
+	o.server.log.Info("Bundle taken", "bundle", b.key, "epoch", n.epoch)
+	if len(info.Topics) > 0 {
+		o.reopen(n, info.Topics)
+	}
 	for _, w := range waiting {
 		w.done(place{bundle: n}, nil)
 	}
@@ -302,11 +336,14 @@ func (o *ownership) changed(items []metadata.Item, _ bool) {
 		b := o.mu.bundles[items[i].Key]
 		newer := b != nil && b.owned && (items[i].Version > b.version || items[i].Version == 0)
 		if b != nil {
-			b.stale = true
+			b.stale, b.newest = true, items[i].Version
 		}
 		o.mu.Unlock()
 		if newer {
 			o.lost(b)
+		}
+		if o.server.clustered() {
+			o.accept(items[i], func(place, error) {})
 		}
 	}
 }
@@ -324,7 +361,7 @@ func (o *ownership) releaseAll(ctx context.Context) error {
 	o.mu.Unlock()
 	done := make(chan error, len(mine))
 	for _, b := range mine {
-		value, err := json.Marshal(metadata.OwnerInfo{Epoch: b.epoch})
+		value, err := json.Marshal(metadata.OwnerInfo{Epoch: b.epoch, MovedAt: b.movedAt})
 		if err != nil {
 			return err
 		}

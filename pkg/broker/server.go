@@ -41,6 +41,8 @@ type Server struct {
 	topicEnv  topic.Env // without its Options
 	topics    topics
 	owners    ownership
+	load      loadManager
+	waves     sync.WaitGroup // of bundles that depart at shutdown
 	watches   topicWatches
 	policies  policyWatch
 	schemas   *schema.Registry
@@ -91,6 +93,7 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 	s.batches.New = func() any { return new(batch) }
 	s.topics.init(s)
 	s.owners.init(s)
+	s.load.init(s)
 	s.watches.init(s)
 	s.policies.init(s)
 	var err error
@@ -124,6 +127,7 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 	if len(o.Listeners)+len(o.WebListeners)+len(o.ListenersTLS)+len(o.WebListenersTLS) > 0 {
 		s.sweeping.Go(func() { s.storeListeners(s.life) })
 	}
+	s.load.start()
 	if o.Watch != nil {
 		o.Watch(s.life, metadata.OwnersPrefix, s.owners.changed)
 		s.policies.follow(metadata.TenantsPrefix)
@@ -230,7 +234,7 @@ func (s *Server) Serve(c net.Conn) error { return s.group.Serve(c) }
 
 // Ready reports why the broker cannot serve: it is shutting down, or the metadata cannot be read.
 func (s *Server) Ready(ctx context.Context) error {
-	if s.closing.Load() {
+	if s.load.leaving.Load() {
 		return errShuttingDown
 	}
 	return s.reach(ctx)

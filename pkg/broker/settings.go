@@ -156,6 +156,7 @@ func (s *Server) reconfigure(o *Options) {
 	s.authorization.Store(&rules)
 	s.grantChanges.Add(1)
 	s.setLimits(&o.Limits)
+	s.load.configure(o.Load)
 	s.defaults.Store(&o.Policies)
 	s.enforceAll()
 }

@@ -37,10 +37,21 @@ func (d Directory) SplitBundle(ctx context.Context, ns protocol.NamespaceName, r
 	if len(at) == 0 || len(at) > maxSplitPositions || slices.Min(at) <= r.Low || slices.Max(at) >= r.High {
 		return fmt.Errorf("%w: a split of %s takes 1 to %d positions between %d and %d", ErrBadBundle, r, maxSplitPositions, r.Low, r.High)
 	}
-	var next Member
-	if !release {
-		next = d.server.owners.live()[0]
+	b, err := d.takeBundle(ctx, ns, r)
+	if err != nil {
+		return err
 	}
+	dep := &departure{why: reasonAdmin, movedAt: b.movedAt}
+	if !release {
+		dep.to = d.server.owners.live()[0]
+	}
+	return d.server.split(ctx, b, dep, at, maxBundles)
+}
+
+// split divides a bundle, unless its namespace would have more than most.
+func (s *Server) split(ctx context.Context, b *bundle, dep *departure, at []uint32, most int) error {
+	d := s.Directory()
+	ns, _ := bundleOfKey(b.key)
 	split := func(ctx context.Context) error {
 		record, err := d.namespace(ctx, ns)
 		old, bad := record.boundaries()
@@ -48,17 +59,22 @@ func (d Directory) SplitBundle(ctx context.Context, ns protocol.NamespaceName, r
 			return err
 		}
 		now := Boundaries(slices.Compact(slices.Sorted(slices.Values(append(old, at...)))))
-		if !now.valid() {
-			return fmt.Errorf("%w: a namespace has at most %d bundles", ErrBadBundle, maxBundles)
+		if !now.valid() || len(now)-1 > most {
+			return fmt.Errorf("%w: a namespace has at most %d bundles", ErrBadBundle, most)
 		}
-		return d.putBoundaries(ctx, ns, record, now, next)
+		return d.putBoundaries(ctx, ns, record, now, dep)
 	}
-	return d.giveUp(ctx, ns, r, func(ctx context.Context, _ *bundle) error { return d.server.retry(ctx, split) })
+	err := s.giveUp(ctx, b, dep, func(ctx context.Context) error { return s.retry(ctx, split) })
+	if err == nil {
+		s.load.counts.splits.add(dep.why)
+		s.log.Info("Bundle split", dep.facts(b, "parts", len(at)+1)...)
+	}
+	return err
 }
 
 // putBoundaries stores the record of a namespace with new boundaries. The same transaction retires the bundles that go,
-// provided that nobody has taken one meanwhile, and gives those that come to next, with an epoch above all of theirs.
-func (d Directory) putBoundaries(ctx context.Context, ns protocol.NamespaceName, record namespaceRecord, now Boundaries, next Member) error {
+// provided that nobody has taken one meanwhile, and gives those that come to dep.to, with an epoch above all of theirs.
+func (d Directory) putBoundaries(ctx context.Context, ns protocol.NamespaceName, record namespaceRecord, now Boundaries, dep *departure) error {
 	old, bad := record.boundaries()
 	record.fields[fieldBundles] = now.stored()
 	value, err := json.Marshal(record.fields)
@@ -80,7 +96,7 @@ func (d Directory) putBoundaries(ctx context.Context, ns protocol.NamespaceName,
 		txn = txn.If(r.key(ns), item.Version).Then(metadata.Put(r.key(ns), []byte(retired)))
 	}
 	for _, r := range now.without(old) {
-		txn = txn.Then(metadata.Put(r.key(ns), ownerRecord(next, epoch+1)))
+		txn = txn.Then(metadata.Put(r.key(ns), dep.ownerRecord(r, epoch+1)))
 	}
 	_, err = d.commit(ctx, txn)
 	return err

@@ -11,7 +11,7 @@ import (
 	"geminga/pkg/series"
 )
 
-// LoadReport is Pulsar's LocalBrokerData. Geminga only reports it: bundles are placed by their hash.
+// LoadReport is Pulsar's LocalBrokerData. The load balancer works with the smaller storedReport.
 type LoadReport struct {
 	Type                string `json:"loadReportType"`
 	Version             string `json:"brokerVersionString"`
@@ -82,6 +82,9 @@ func (d Directory) LoadReport() *LoadReport {
 	var all BundleLoad
 	var cpu float64
 	bundles := map[string]*BundleLoad{}
+	for _, b := range s.owners.all() {
+		bundles[b.fullName()] = &BundleLoad{}
+	}
 	s.withReading(func(r *reading) {
 		cpu = s.metrics.cpu.percent(time.Now())
 		for _, t := range r.hosts {

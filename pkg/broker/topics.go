@@ -114,7 +114,7 @@ func (ts *topics) get(name protocol.TopicName, create bool, done func(*hosted, e
 	}
 	b := s.owners.owned(name)
 	if b == nil {
-		done(nil, errNotOwner)
+		s.owners.awaitArrival(name, func() { ts.get(name, create, done) }, func() { done(nil, errNotOwner) })
 		return
 	}
 	if ts.afterClosing(name, func() { ts.get(name, create, done) }) {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"time"
 
-	"geminga/pkg/ledger"
 	"geminga/pkg/metadata"
 	"geminga/pkg/protocol"
 )
@@ -51,41 +51,40 @@ func (d Directory) findBundle(ctx context.Context, ns protocol.NamespaceName, r 
 // UnloadBundle closes the topics of a bundle on its owner, and gives the bundle to the named broker. Without a name, the
 // next lookup decides.
 func (d Directory) UnloadBundle(ctx context.Context, ns protocol.NamespaceName, r Range, destination string) (err error) {
-	var next Member
+	dep := &departure{why: reasonAdmin, movedAt: time.Now().UnixMilli()}
 	if destination != "" {
-		if next, err = d.brokerNamed(destination); err != nil {
+		if dep.to, err = d.brokerNamed(destination); err != nil {
 			return fmt.Errorf("%w: %w", ErrBadDestination, err)
 		}
+		if report, _ := d.server.load.reportOf(dep.to); report.Leaving {
+			return fmt.Errorf("%w: %s is shutting down", ErrBadDestination, dep.to.Name())
+		}
 	}
-	return d.giveUp(ctx, ns, r, func(ctx context.Context, b *bundle) error {
-		return d.put(ctx, b.key, b.version, ownerRecord(next, b.epoch+1), errMoved)
-	})
-}
-
-// ownerRecord gives a bundle to a broker, which takes it at its next lookup, or to nobody.
-func ownerRecord(m Member, epoch ledger.Epoch) json.RawMessage {
-	text, _ := json.Marshal(metadata.OwnerInfo{ // strings and a number always encode
-		Broker: m.ID, Incarnation: m.Incarnation, Epoch: epoch, ServiceURL: m.ServiceURL, TLSURL: m.TLSURL, WebURL: m.WebURL, WebURLTLS: m.WebURLTLS,
-	})
-	return text
-}
-
-// giveUp closes the topics of a bundle, then lets record say what becomes of it. Lookups wait meanwhile, and then read the
-// owner record: if that is unchanged, this broker takes the bundle again.
-func (d Directory) giveUp(ctx context.Context, ns protocol.NamespaceName, r Range, record func(context.Context, *bundle) error) error {
-	s := d.server
-	p, err := d.findBundle(ctx, ns, r, true)
+	b, err := d.takeBundle(ctx, ns, r)
 	if err != nil {
 		return err
 	}
-	b := p.bundle
-	if b == nil || b.key != r.key(ns) || !s.owners.suspend(b) {
-		return fmt.Errorf("bundle %s: %w", r, errConflict)
+	if destination == "" {
+		dep.movedAt = b.movedAt
 	}
-	defer s.owners.resume(b)
-	left := s.topics.closeAll(ctx, b)
-	s.log.Info("Bundle unloaded", "bundle", b.key, "epoch", b.epoch, "topicsToRecover", left)
-	return record(ctx, b)
+	return d.server.move(ctx, b, dep)
+}
+
+// ownerRecord gives a bundle to a broker, or to nobody.
+func ownerRecord(m Member, info metadata.OwnerInfo) json.RawMessage {
+	info.Broker, info.Incarnation = m.ID, m.Incarnation
+	info.ServiceURL, info.TLSURL, info.WebURL, info.WebURLTLS = m.ServiceURL, m.TLSURL, m.WebURL, m.WebURLTLS
+	text, _ := json.Marshal(info) // strings and numbers always encode
+	return text
+}
+
+// takeBundle returns a bundle that this broker is to own.
+func (d Directory) takeBundle(ctx context.Context, ns protocol.NamespaceName, r Range) (*bundle, error) {
+	p, err := d.findBundle(ctx, ns, r, true)
+	if err == nil && (p.bundle == nil || p.bundle.key != r.key(ns)) {
+		err = fmt.Errorf("bundle %s: %w", r, errConflict)
+	}
+	return p.bundle, err
 }
 
 // suspend ends the ownership of a bundle, and makes lookups wait for resume. False: it has ended already.

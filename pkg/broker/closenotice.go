@@ -1,0 +1,59 @@
+package broker
+
+import (
+	"slices"
+
+	"geminga/pkg/protocol"
+	"geminga/rpc/pulsarpb"
+)
+
+// sendClose tells a client that a producer or consumer of its is closed and may be opened again: at the next owner if the
+// bundle is departing, else where a lookup says.
+func (c *conn) sendClose(what pulsarpb.BaseCommand_Type, id uint64, h *hosted) {
+	send := func(next Endpoints) {
+		c.state.buf = protocol.AppendClose(c.state.buf[:0], what, id, next.Plain, next.TLS)
+		c.write(c.state.buf)
+	}
+	dep := h.bundle.departure.Load()
+	if dep == nil {
+		send(Endpoints{})
+		return
+	}
+	dep.whenOver(func(addresses map[string]Endpoints) {
+		c.post(func() {
+			reused := c.consumers[id] != nil
+			if what == pulsarpb.BaseCommand_CLOSE_PRODUCER {
+				reused = c.producers[id] != nil
+			}
+			if !reused && !c.closed {
+				send(c.addressAmong(addresses))
+			}
+		})
+	})
+}
+
+// addressAmong chooses by the client's listener. It chooses none if that is not known: a lookup costs less than an address
+// that cannot be reached.
+func (c *conn) addressAmong(byListener map[string]Endpoints) Endpoints {
+	if c.lookedUp {
+		return byListener[c.lookupListener]
+	}
+	for name := range c.server.outerListeners() {
+		if !slices.ContainsFunc(c.server.urls.Load().bound, func(p boundPort) bool { return p.listener == name }) {
+			return Endpoints{} // the clients of that listener may come by any port
+		}
+	}
+	return byListener[c.listener()]
+}
+
+// outerListeners returns this broker's advertisedListeners without the internal one.
+func (s *Server) outerListeners() map[string]Endpoints {
+	all := map[string]Endpoints{}
+	for _, urls := range []map[string]string{s.opts.Listeners, s.opts.ListenersTLS} {
+		for name := range urls {
+			all[name], _ = s.ownListener(name)
+		}
+	}
+	delete(all, s.opts.InternalListener)
+	return all
+}

@@ -1,0 +1,114 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"geminga/pkg/balance"
+)
+
+// waveTopics are closed at a time while a leaving broker has time to spare: the fewer, the shorter each one pauses.
+const waveTopics = 64
+
+// parting is a bundle of a broker that shuts down.
+type parting struct {
+	*bundle
+	dep  *departure
+	open []*hosted
+}
+
+// leave gives the bundles to other brokers, the busiest first, and serves the rest meanwhile. That may take a quarter of
+// the time. The departure of those that are left then has begun; release ends it, once their topics are closed.
+func (s *Server) leave(ctx context.Context) (rest []parting) {
+	if !s.clustered() || !s.load.opts.Load().Enabled {
+		return nil
+	}
+	spare := silence
+	if end, ok := ctx.Deadline(); ok {
+		spare = time.Until(end) / 4
+	}
+	gently, cancel := context.WithTimeout(ctx, spare)
+	defer cancel()
+	rest = s.nameSuccessors(gently)
+	for len(rest) > 0 && gently.Err() == nil {
+		var wave sync.WaitGroup
+		for topics := 0; len(rest) > 0 && topics < waveTopics; rest = rest[1:] {
+			p := rest[0]
+			topics += max(1, len(p.open))
+			wave.Go(func() {
+				if err := s.move(ctx, p.bundle, p.dep); err != nil && !errors.Is(err, errConflict) {
+					s.log.Warn("Bundle is not handed over", "bundle", p.key, "error", err)
+				}
+			})
+		}
+		over := make(chan struct{})
+		s.waves.Go(func() { wave.Wait(); close(over) })
+		receive(gently, over)
+	}
+	return slices.DeleteFunc(rest, func(p parting) bool { return !s.depart(p.bundle, p.dep, p.open) })
+}
+
+// nameSuccessors tells the other brokers to give this one nothing more, and deals its bundles out to them.
+func (s *Server) nameSuccessors(ctx context.Context) (all []parting) {
+	l, sample := &s.load, s.load.last.Load()
+	if err := l.store(ctx, l.newReport(sample, l.done.Load())); err != nil {
+		return nil
+	}
+	members, loads := l.staying(s.answering(ctx, s.owners.live()[1:]))
+	if len(members) == 0 {
+		return nil
+	}
+	open := map[*bundle][]*hosted{}
+	for _, h := range s.topics.all(nil) {
+		open[h.bundle] = append(open[h.bundle], h)
+	}
+	var bundles []balance.Bundle
+	mine := s.owners.all()
+	for _, b := range mine {
+		bundles = append(bundles, balance.Bundle{Key: b.key, Rates: sample.bundles[b.key].Rates, Topics: max(len(open[b]), len(b.unopened()))})
+	}
+	next := balance.Successors(bundles, loads, l.opts.Load().Options)
+	for _, b := range mine {
+		to := members[slices.IndexFunc(members, func(m Member) bool { return m.ID == next[b.key] })]
+		// No new cool-down: after a restart the bundle may come back.
+		all = append(all, parting{b, &departure{to: to, why: reasonShutdown, movedAt: b.movedAt, reopen: true}, open[b]})
+	}
+	slices.SortFunc(all, func(a, b parting) int {
+		return cmp.Compare(sample.bundles[b.key].Traffic(), sample.bundles[a.key].Traffic())
+	})
+	return all
+}
+
+// answering keeps the brokers that take connections.
+func (s *Server) answering(ctx context.Context, members []Member) []Member {
+	var asked sync.WaitGroup
+	for i, m := range members {
+		asked.Go(func() {
+			if !s.answers(ctx, m) {
+				members[i].ID = ""
+			}
+		})
+	}
+	asked.Wait()
+	return slices.DeleteFunc(members, func(m Member) bool { return m.ID == "" })
+}
+
+// release writes the owner records of what leave has left, and of all that has no successor.
+func (s *Server) release(ctx context.Context, rest []parting) error {
+	errs := make([]error, len(rest))
+	for i, p := range rest {
+		s.waves.Go(func() {
+			err := s.recordMove(ctx, p.bundle, p.dep)
+			if s.departed(p.bundle, p.dep, err); !errors.Is(err, errMoved) {
+				errs[i] = err
+			}
+		})
+	}
+	err := s.owners.releaseAll(ctx)
+	s.waves.Wait()
+	return errors.Join(err, cmp.Or(errs...))
+}

@@ -1,0 +1,109 @@
+package broker
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"geminga/pkg/balance"
+	"geminga/pkg/metadata"
+)
+
+// storedPlan is the value of metadata.LoadPlanKey.
+type storedPlan struct {
+	Leader string          `json:"leader"`
+	Orders []balance.Order `json:"orders"`
+}
+
+// planTime is how long brokers work on a plan. One that has not finished in twice the time is left out of the next ones.
+const planTime = time.Minute
+
+// leadership is what the leader keeps between its rounds. None of it must outlive the leader.
+type leadership struct {
+	planner balance.Planner
+	plan    int64     // the version
+	since   time.Time // of that version
+	brokers []string  // incarnations
+	calm    time.Time // since when no order was under way, and no broker came or went
+	round   time.Time
+}
+
+func (l *loadManager) lead(ctx context.Context) {
+	var state leadership
+	for receive(ctx, time.After(l.opts.Load().ReportEvery)) {
+		s, o := l.server, l.opts.Load()
+		members := slices.DeleteFunc(s.owners.live(), func(m Member) bool { r, _ := l.reportOf(m); return !r.Balances || r.Leaving })
+		leads := candidate(metadata.LeftoversPrefix, members).ID == s.opts.ID && s.opts.Members.Settled()
+		if l.counts.leads.Store(leads); !leads {
+			state = leadership{}
+			continue
+		}
+		members = l.upToDate(&state, members)
+		if time.Since(state.calm) < settleSamples*o.ReportEvery || time.Since(state.round) < o.Interval {
+			continue
+		}
+		state.round = time.Now()
+		if err := l.planRound(ctx, &state, members); err != nil {
+			s.log.Debug("No plan for the load in this round", "error", err)
+		}
+		l.deleteReportsOfGone(ctx)
+	}
+}
+
+// upToDate returns the brokers that have carried out the last plan, and notes whatever makes their reports unreliable.
+func (l *loadManager) upToDate(state *leadership, members []Member) (done []Member) {
+	now := time.Now()
+	if version := l.plan.Load().Version; version != state.plan {
+		state.plan, state.since, state.calm = version, now, now
+	}
+	var brokers []string
+	for _, m := range members {
+		if r, _ := l.reportOf(m); r.Plan >= state.plan {
+			done, brokers = append(done, m), append(brokers, m.Incarnation)
+		}
+	}
+	slices.Sort(brokers)
+	if !slices.Equal(brokers, state.brokers) || len(done) < len(members) && now.Sub(state.since) < 2*planTime {
+		state.brokers, state.calm = brokers, now
+	}
+	return done
+}
+
+func (l *loadManager) planRound(ctx context.Context, state *leadership, members []Member) error {
+	stored, err := l.wholeReports(ctx, members)
+	if err != nil {
+		return err
+	}
+	reports := make([]balance.Report, len(stored))
+	for i := range stored {
+		reports[i] = stored[i].Report
+	}
+	o := l.opts.Load().Options
+	o.Split = o.Split && l.allReport()
+	const fitInRecord = 1000
+	if o.MaxMoves == 0 || o.MaxMoves > fitInRecord {
+		o.MaxMoves = fitInRecord
+	}
+	orders := state.planner.Plan(reports, o)
+	if len(orders) == 0 {
+		return nil
+	}
+	return l.server.Directory().put(ctx, metadata.LoadPlanKey, state.plan, storedPlan{l.server.opts.ID, orders}, errConflict)
+}
+
+// deleteReportsOfGone keeps the reports of brokers with ever new names from piling up. One that lives stores its own again.
+func (l *loadManager) deleteReportsOfGone(ctx context.Context) {
+	l.mu.Lock()
+	reports := maps.Clone(l.mu.reports)
+	l.mu.Unlock()
+	for _, m := range l.server.owners.live() {
+		delete(reports, metadata.BrokerLoadsPrefix+metadata.Escape(m.ID))
+	}
+	for key, r := range reports {
+		txn := metadata.Txn{}.If(key, r.version).Then(metadata.Delete(key), metadata.Delete(metadata.BundleLoadsPrefix+metadata.Escape(r.Broker)))
+		if _, err := l.server.Directory().commit(ctx, txn); err != nil {
+			return // until the next round
+		}
+	}
+}

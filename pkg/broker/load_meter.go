@@ -1,0 +1,122 @@
+package broker
+
+import (
+	"math"
+	"runtime"
+	runtimemetrics "runtime/metrics"
+	"slices"
+	"time"
+
+	"geminga/pkg/balance"
+	"geminga/pkg/protocol"
+)
+
+// loadSample is the load of this broker at one time. It is never changed.
+type loadSample struct {
+	total       balance.Report // without bundles
+	cpu, memory float64        // cores, bytes
+	bundles     map[string]sampledBundle
+}
+
+type sampledBundle struct {
+	balance.Bundle
+	namespace protocol.NamespaceName
+	topics    []balance.Topic
+}
+
+// loadMeter makes rates of the topics' counters. It asks no executor, so a sample costs the messages nothing.
+type loadMeter struct {
+	at     time.Time
+	used   time.Duration // CPU time
+	cpu    average
+	topics map[string]*topicMeter
+}
+
+type topicMeter struct {
+	of              *hosted
+	counted         balance.Rates
+	messages, bytes average
+}
+
+// average is a moving one that begins as the plain mean, so that a topic which has just arrived is not taken for idle.
+type average struct{ value, samples float64 }
+
+func (a *average) add(v, history float64) {
+	a.samples++
+	a.value += (v - a.value) * max(1-history, 1/a.samples)
+}
+
+// rounded reaches 0 when a topic has fallen idle.
+func (a *average) rounded() float64 { return math.Round(a.value*100) / 100 }
+
+func (m *loadMeter) sample(s *Server, o *LoadOptions) *loadSample {
+	now, used := time.Now(), processCPU()
+	seconds := now.Sub(m.at).Seconds()
+	if !m.at.IsZero() {
+		m.cpu.add((used-m.used).Seconds()/seconds, o.History)
+	}
+	m.at, m.used = now, used
+	topics := m.sampleTopics(s.topics.all(nil), seconds, o.History)
+	out := &loadSample{cpu: m.cpu.value, bundles: map[string]sampledBundle{}}
+	out.total = balance.Report{Broker: s.opts.ID, Cores: runtime.GOMAXPROCS(0)}
+	for _, b := range s.owners.all() {
+		ns, _ := bundleOfKey(b.key)
+		load := balance.Summarize(topics[b], o.Limits)
+		load.Key, load.Epoch, load.Pinned = b.key, uint64(b.epoch), o.pins(ns, b)
+		load.Topics = max(load.Topics, len(b.unopened()))
+		if o.MaxBundles > 0 && s.owners.knownBundles(ns) >= o.MaxBundles {
+			load.Divisible, load.Exceeds = false, ""
+		}
+		out.bundles[b.key] = sampledBundle{load, ns, topics[b]}
+		out.total.Rates, out.total.Topics = out.total.Plus(load.Rates), out.total.Topics+load.Topics
+	}
+	// Live heap, because garbage fills whatever GOMEMLIMIT allows.
+	heap := []runtimemetrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
+	runtimemetrics.Read(heap)
+	out.memory = float64(heap[0].Value.Uint64())
+	out.total.Usage = max(o.CPUWeight*out.cpu/float64(out.total.Cores), o.MemoryWeight*out.memory/float64(max(1, heap[1].Value.Uint64())))
+	if limit := s.opts.Admission.MaxDirectMemory; limit > 0 {
+		out.total.Usage = max(out.total.Usage, o.DirectMemoryWeight*float64(s.group.RootBytes())/float64(limit))
+	}
+	return out
+}
+
+func (m *loadMeter) sampleTopics(hosts []*hosted, seconds, history float64) map[*bundle][]balance.Topic {
+	byBundle, meters := map[*bundle][]balance.Topic{}, make(map[string]*topicMeter, len(hosts))
+	for _, h := range hosts {
+		counted := balance.Rates{Messages: float64(h.in.messages.Load() + h.out.messages.Load()), Bytes: float64(h.in.bytes.Load() + h.out.bytes.Load())}
+		t := m.topics[h.text]
+		switch {
+		case t == nil:
+			t = &topicMeter{}
+		case t.of == h:
+			t.messages.add((counted.Messages-t.counted.Messages)/seconds, history)
+			t.bytes.add((counted.Bytes-t.counted.Bytes)/seconds, history)
+		}
+		t.of, t.counted, meters[h.text] = h, counted, t
+		rates := balance.Rates{Messages: t.messages.rounded(), Bytes: t.bytes.rounded()}
+		byBundle[h.bundle] = append(byBundle[h.bundle], balance.Topic{Rates: rates, Hash: TopicHash(h.text), Sessions: h.peers.sessions()})
+	}
+	m.topics = meters
+	return byBundle
+}
+
+func (p *peers) sessions() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	n := len(p.producers)
+	for _, consumers := range p.consumers {
+		n += len(consumers)
+	}
+	return n
+}
+
+// pins reports whether the balancer must leave a bundle where it is. A time in the future is that of a clock that is ahead.
+func (o *LoadOptions) pins(ns protocol.NamespaceName, b *bundle) bool {
+	return b.movedAt != 0 && time.Since(time.UnixMilli(b.movedAt)).Abs() < o.CoolDown || slices.Contains(o.Excluded, ns.String())
+}
+
+// TrafficSplit returns the hashes that divide a bundle of this broker by the traffic of its topics; none if it has no traffic.
+func (d Directory) TrafficSplit(ns protocol.NamespaceName, r Range) []uint32 {
+	return balance.SplitByTraffic(d.server.load.last.Load().bundles[r.key(ns)].topics)
+}

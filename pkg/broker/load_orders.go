@@ -1,0 +1,103 @@
+package broker
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"time"
+
+	"geminga/pkg/balance"
+	"geminga/pkg/metadata"
+)
+
+var (
+	errPinned        = errors.New("the bundle is in its cool-down, or its namespace is excluded")
+	errNoDestination = errors.New("the destination is gone, leaving, or does not answer")
+	errOldBrokers    = errors.New("a broker reports no load, and so may not understand splits")
+)
+
+// planChanged is told by the watch of the plan.
+func (l *loadManager) planChanged(items []metadata.Item, _ bool) {
+	for _, item := range items {
+		l.plan.Store(&item)
+		select {
+		case l.ordered <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// obey carries out the orders for this broker's bundles, one at a time, so that each keeps its clients waiting only briefly.
+func (l *loadManager) obey(ctx context.Context) {
+	for receive(ctx, l.ordered) {
+		item, began := l.plan.Load(), time.Now()
+		if item.Version == l.done.Load() {
+			continue
+		}
+		var plan storedPlan
+		if err := json.Unmarshal(item.Value, &plan); err != nil && item.Version != 0 {
+			l.server.log.Warn("The load balancer's plan does not decode", "error", err)
+		}
+		for _, order := range plan.Orders {
+			b := l.server.owners.ownedByKey(order.Bundle)
+			if b == nil || uint64(b.epoch) != order.Epoch || l.leaving.Load() || time.Since(began) > planTime {
+				continue
+			}
+			if err := l.carryOut(ctx, b, order); err != nil {
+				l.counts.failed.Add(1)
+				l.server.log.Warn("Order of the load balancer is not carried out", "bundle", b.key, "to", order.To, "reason", order.Reason, "error", err)
+			}
+		}
+		l.done.Store(item.Version)
+	}
+}
+
+func (l *loadManager) carryOut(ctx context.Context, b *bundle, order balance.Order) error {
+	s := l.server
+	dep := &departure{why: order.Reason, detail: order.Detail, movedAt: b.movedAt, reopen: true}
+	if order.To == "" {
+		return l.split(ctx, b, dep)
+	}
+	if ns, _ := bundleOfKey(b.key); l.opts.Load().pins(ns, b) {
+		return errPinned
+	}
+	members, _ := l.staying(s.owners.live())
+	i := slices.IndexFunc(members, func(m Member) bool { return m.ID == order.To })
+	if i < 0 || !s.answers(ctx, members[i]) {
+		return errNoDestination
+	}
+	dep.to, dep.movedAt = members[i], time.Now().UnixMilli()
+	return s.move(ctx, b, dep)
+}
+
+// split leaves the parts here: the next rounds move those that should move.
+func (l *loadManager) split(ctx context.Context, b *bundle, dep *departure) error {
+	if !l.allReport() {
+		return errOldBrokers
+	}
+	s := l.server
+	ns, r := bundleOfKey(b.key)
+	all, err := await(ctx, "bundles of "+ns.String(), func(done func(Boundaries, error)) { s.owners.boundaries(ns, true, done) })
+	if err != nil {
+		return err
+	}
+	most := maxBundles
+	if limit := l.opts.Load().MaxBundles; limit > 0 {
+		most = min(most, limit)
+	}
+	at := slices.DeleteFunc(balance.SplitFor(dep.why, l.last.Load().bundles[b.key].topics), func(hash uint32) bool { return hash >= r.High })
+	if at = at[:max(0, min(len(at), most-(len(all)-1)))]; len(at) == 0 {
+		return nil // the next report says that it cannot be split
+	}
+	dep.to = s.owners.live()[0]
+	return s.split(ctx, b, dep, at, most)
+}
+
+// answers reports whether a broker takes connections.
+func (s *Server) answers(ctx context.Context, m Member) bool {
+	ok, _ := await(ctx, m.ID, func(done func(bool, error)) {
+		s.opts.Members.Answers(m.Service().Any(), func(ok bool) { done(ok, nil) })
+	})
+	return ok
+}

@@ -1,0 +1,204 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"geminga/pkg/balance"
+	"geminga/pkg/metadata"
+	"geminga/pkg/protocol"
+)
+
+// storedReport is the value of a broker's two keys below /load/. The one that all brokers watch has no bundles.
+type storedReport struct {
+	balance.Report
+	Incarnation string  `json:"incarnation"`
+	CPU         float64 `json:"cpu"`    // cores in use
+	Memory      float64 `json:"memory"` // bytes of live heap
+	Balances    bool    `json:"balances"`
+	Leaving     bool    `json:"leaving,omitempty"`
+	Plan        int64   `json:"plan"` // the version of the last one that it has carried out
+
+	Listeners map[string]Endpoints `json:"listeners,omitempty"`
+	Hottest   map[string]float64   `json:"hottest,omitempty"` // traffic of the busiest bundle of each namespace, by key
+}
+
+// heardReport is a report as the watch has told it.
+type heardReport struct {
+	storedReport
+	version int64
+}
+
+const (
+	maxReportBundles    = 1000
+	maxReportNamespaces = 256
+	// settleSamples are taken before the rates of a bundle that has just arrived count as known.
+	settleSamples = 4
+)
+
+// report samples the load until ctx ends, and stores it when there is news. So an idle cluster writes next to nothing.
+func (l *loadManager) report(ctx context.Context) {
+	var (
+		meter     loadMeter
+		stored    storedReport
+		storedAt  time.Time
+		unsettled int
+	)
+	for ok := true; ok && !l.leaving.Load(); ok = receive(ctx, time.After(l.opts.Load().ReportEvery)) {
+		o, done := l.opts.Load(), l.done.Load()
+		sample := meter.sample(l.server, o)
+		if before := l.last.Swap(sample); !maps.EqualFunc(before.bundles, sample.bundles, func(a, b sampledBundle) bool { return a.Epoch == b.Epoch }) {
+			unsettled = settleSamples
+		}
+		if !l.server.clustered() {
+			continue
+		}
+		r := l.newReport(sample, done)
+		_, listed := l.reportOf(Member{ID: r.Broker, Incarnation: r.Incarnation})
+		if unsettled--; listed && unsettled < 0 && !r.replaces(&stored, time.Since(storedAt), o) {
+			continue
+		}
+		if err := l.store(ctx, r); err != nil {
+			l.server.log.Debug("Load report is not stored", "error", err)
+			continue
+		}
+		stored, storedAt = r, time.Now()
+	}
+}
+
+// replaces reports whether r is worth storing. While there is traffic, each round of the leader gets new figures.
+func (r *storedReport) replaces(old *storedReport, age time.Duration, o *LoadOptions) bool {
+	return age >= o.ReportAtLeast || age >= o.Interval && r.Traffic() > 0 || r.Plan != old.Plan || r.Differs(&old.Report, o.ReportChange) ||
+		!maps.EqualFunc(r.Hottest, old.Hottest, func(_, _ float64) bool { return true })
+}
+
+func (l *loadManager) newReport(sample *loadSample, plan int64) storedReport {
+	s, o := l.server, l.opts.Load()
+	r := storedReport{
+		Report: sample.total, Incarnation: s.opts.Incarnation, CPU: sample.cpu, Memory: sample.memory, Balances: o.Enabled,
+		Leaving: l.leaving.Load(), Plan: plan, Listeners: s.outerListeners(), Hottest: sample.hottest(),
+	}
+	for _, b := range sample.bundles {
+		r.Bundles = append(r.Bundles, b.Bundle)
+	}
+	r.Broker, r.Bundles = s.opts.ID, balance.Notable(r.Bundles, o.ReportBundles)
+	return r
+}
+
+func (s *loadSample) hottest() map[string]float64 {
+	hottest, seen := map[string]float64{}, map[protocol.NamespaceName]bool{}
+	for _, b := range slices.SortedFunc(maps.Values(s.bundles), func(a, b sampledBundle) int {
+		return cmp.Or(cmp.Compare(b.Traffic(), a.Traffic()), cmp.Compare(a.Key, b.Key))
+	}) {
+		if !seen[b.namespace] && b.Traffic() > 0 && len(seen) < maxReportNamespaces {
+			seen[b.namespace], hottest[b.Key] = true, b.Traffic()
+		}
+	}
+	return hottest
+}
+
+func (l *loadManager) store(ctx context.Context, r storedReport) error {
+	whole, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	r.Bundles, r.Hottest = nil, nil
+	brief, _ := json.Marshal(r) // a part of what has been encoded
+	id := metadata.Escape(r.Broker)
+	txn := metadata.Txn{}.Then(metadata.Put(metadata.BrokerLoadsPrefix+id, brief), metadata.Put(metadata.BundleLoadsPrefix+id, whole))
+	_, err = l.server.Directory().commit(ctx, txn)
+	return err
+}
+
+// heard is told by the watch of reports. One that does not decode counts as none.
+func (l *loadManager) heard(items []metadata.Item, _ bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, item := range items {
+		delete(l.mu.reports, item.Key)
+		if r := (heardReport{version: item.Version}); json.Unmarshal(item.Value, &r.storedReport) == nil {
+			l.mu.reports[item.Key] = r
+		}
+	}
+}
+
+// reportOf returns what a broker has reported since its start. The released build reports nothing.
+func (l *loadManager) reportOf(m Member) (storedReport, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if r, ok := l.mu.reports[metadata.BrokerLoadsPrefix+metadata.Escape(m.ID)]; ok && r.Incarnation == m.Incarnation {
+		return r.storedReport, true
+	}
+	return storedReport{}, false
+}
+
+// allReport reports whether every broker is known to understand splits.
+func (l *loadManager) allReport() bool {
+	silent := func(m Member) bool { _, ok := l.reportOf(m); return !ok }
+	return l.server.opts.Members.Settled() && !slices.ContainsFunc(l.server.owners.live(), silent)
+}
+
+// staying returns the brokers that are not leaving, and their loads. One that reports nothing counts as average.
+func (l *loadManager) staying(live []Member) (members []Member, loads []balance.Report) {
+	var silent []Member
+	var sum balance.Report
+	for _, m := range live {
+		switch r, ok := l.reportOf(m); {
+		case r.Leaving || m.ID == l.server.opts.ID && l.leaving.Load():
+		case ok:
+			members, loads = append(members, m), append(loads, r.Report)
+			sum.Rates, sum.Topics, sum.Cores = sum.Plus(r.Rates), sum.Topics+r.Topics, sum.Cores+r.Cores
+		default:
+			silent = append(silent, m)
+		}
+	}
+	n := max(1, len(loads))
+	for _, m := range silent {
+		loads = append(loads, balance.Report{Broker: m.ID, Rates: balance.Rates{Messages: sum.Traffic() / float64(n)}, Topics: sum.Topics / n, Cores: sum.Cores / n})
+	}
+	return append(members, silent...), loads
+}
+
+// candidate returns the broker that should take a bundle which nobody owns.
+func (l *loadManager) candidate(key string, live []Member) Member {
+	o := l.opts.Load()
+	members, loads := l.staying(live)
+	if !o.Enabled || len(members) == 0 {
+		return candidate(key, live)
+	}
+	return weightedCandidate(key, members, balance.Weights(loads, o.Options))
+}
+
+// wholeReports reads the reports of these brokers with their bundles.
+func (l *loadManager) wholeReports(ctx context.Context, of []Member) (reports []storedReport, _ error) {
+	items, err := l.server.Directory().items(ctx, metadata.BundleLoadsPrefix)
+	for _, item := range items {
+		var r storedReport
+		if json.Unmarshal(item.Value, &r) == nil && slices.ContainsFunc(of, func(m Member) bool { return m.ID == r.Broker && m.Incarnation == r.Incarnation }) {
+			reports = append(reports, r)
+		}
+	}
+	return reports, err
+}
+
+// BundleTraffic returns the traffic of each broker's busiest bundle of a namespace. Some may have been split since.
+func (d Directory) BundleTraffic(ctx context.Context, ns protocol.NamespaceName) (traffic map[Range]float64, err error) {
+	l := &d.server.load
+	reports := []storedReport{{Hottest: l.last.Load().hottest()}}
+	if d.server.clustered() {
+		reports, err = l.wholeReports(ctx, d.server.owners.live())
+	}
+	traffic = map[Range]float64{}
+	for _, report := range reports {
+		for key, t := range report.Hottest {
+			if of, r := bundleOfKey(key); of == ns {
+				traffic[r] = t
+			}
+		}
+	}
+	return traffic, err
+}
