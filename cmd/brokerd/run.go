@@ -105,7 +105,7 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	o.ID = s.conf.brokerID()
 	s.addTLS(&o)
 	o.Authenticator = s.authenticator
-	o.Bookies, o.Store, o.Watch = s.client, s.client, s.client.Watch
+	o.Bookies, o.Store, o.Watch = s.client, &checkedStore{Client: s.client}, s.client.Watch
 	if o.Standalone = s.alone(); !o.Standalone {
 		o.Members, o.TopicsAt = &s.members, admin.NonPersistentTopicsBy(s.peers)
 	}
