@@ -30,6 +30,7 @@ var errNoGossip = errors.New("gossip has not begun: no bookie has told the id of
 
 // join makes the broker known and says when it is ready. What gossip cannot do without ends the daemon.
 func (s *server) join(ctx context.Context, bookies []string) {
+	s.watchFormat(ctx)
 	if !s.alone() {
 		if err := s.openGossip(ctx, bookies); err != nil {
 			select {
@@ -39,6 +40,7 @@ func (s *server) join(ctx context.Context, bookies []string) {
 			return
 		}
 		s.joined.Go(func() { s.meet(ctx) })
+		s.joined.Go(func() { s.watchContact(ctx) })
 	}
 	s.announce(ctx, bookies)
 }

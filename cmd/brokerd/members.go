@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"net"
 	"strings"
@@ -24,7 +25,7 @@ type members struct {
 	reach   reach
 }
 
-// Brokers returns the brokers that are alive. It never blocks.
+// Brokers returns the brokers that are alive and not cut off from the bookies. It never blocks.
 func (m *members) Brokers() []broker.Member {
 	c := m.cluster.Load()
 	if c == nil {
@@ -36,11 +37,15 @@ func (m *members) Brokers() []broker.Member {
 			ID: b.Name, Incarnation: b.Services[serviceIncarnation], ServiceURL: b.Services[servicePulsar], WebURL: b.Services[serviceWeb],
 			TLSURL: expandURL(b.Services[servicePulsarTLS], b.Name), WebURLTLS: expandURL(b.Services[serviceWebTLS], b.Name),
 		}
-		if b.Name == c.Self().Name || !m.reach.refuses(dialAddress(member.Service().Any())) {
+		if b.Name == c.Self().Name || !m.refuses(b) && b.Services[serviceStorage] != storageCutOff {
 			out = append(out, member)
 		}
 	}
 	return out
+}
+
+func (m *members) refuses(b cluster.Member) bool {
+	return m.reach.refuses(dialAddress(cmp.Or(b.Services[servicePulsar], expandURL(b.Services[servicePulsarTLS], b.Name))))
 }
 
 // Settled reports whether gossip runs and had the time to tell of everybody.

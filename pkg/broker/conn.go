@@ -70,6 +70,8 @@ func (h *handler) Opened(ec *eventloop.Conn) {
 	h.s.metrics.connOpened(c.refusal)
 	if h.s.closing.Load() {
 		ec.Close(errShuttingDown)
+	} else if h.s.cutOff.Load() {
+		ec.Close(errCutOff)
 	}
 }
 
@@ -187,6 +189,8 @@ func (c *conn) tick(now time.Time) {
 	c.closeRevoked()
 	quiet := now.Sub(c.ec.LastRead())
 	switch {
+	case c.server.cutOff.Load():
+		c.ec.Close(errCutOff)
 	case !c.connected && c.unheard():
 		c.opened = now
 	case !c.connected:

@@ -52,6 +52,7 @@ type Server struct {
 
 	urls    atomic.Pointer[urls] // nil until the listeners are open
 	closing atomic.Bool
+	cutOff  atomic.Bool
 	life    context.Context // ends when the broker has closed its topics
 	stop    context.CancelFunc
 

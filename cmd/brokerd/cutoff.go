@@ -1,0 +1,104 @@
+package main
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"geminga/pkg/bookieclient"
+	"geminga/pkg/cluster"
+	"geminga/pkg/lifetime"
+)
+
+// What a broker gossips about its contact with the bookies. Older builds say nothing.
+const (
+	serviceStorage = "storage"
+
+	storageReached = "ok"
+	storageMissing = "none" // it keeps its clients, since no other broker is known to do better
+	storageCutOff  = "cut"  // it turns its clients away, and the others take its bundles
+)
+
+// Times are counted in checks, so that a process that was frozen concludes nothing from that.
+const (
+	contactCheck = 500 * time.Millisecond
+	cutOffAfter  = 10 // brokers notice the start and the end of a general outage a few seconds apart
+	forgetAfter  = 20 // gossip may notice a partition before the bookie client does
+)
+
+// contact tells a broker that is cut off from an outage of the bookies. In an outage it must keep its clients: they would
+// find nothing better, and would send their pending messages twice.
+type contact struct {
+	others  map[string]*otherBroker
+	worse   int                       // checks in a row in which another broker did better
+	stopped func(cluster.Member) bool // its port refuses connections
+}
+
+type otherBroker struct {
+	cluster.Member
+	absent int // from gossip, in checks
+}
+
+// check returns what to gossip. A broker that fell silent while it reached the bookies is presumed to be on their side of a
+// partition; that guess is acted on only if there is no ledger group left to serve from.
+func (c *contact) check(storage bookieclient.Storage, others []cluster.Member) string {
+	hasLeader := func(g bookieclient.GroupState) bool { return g.State != bookieclient.Leaderless }
+	ledgers := slices.ContainsFunc(storage.Groups, hasLeader)
+	reached := ledgers && hasLeader(storage.Metadata)
+	for name, o := range c.others {
+		if o.absent++; reached && o.absent > forgetAfter {
+			delete(c.others, name)
+		}
+	}
+	for _, m := range others {
+		c.others[m.Name] = &otherBroker{Member: m}
+	}
+	switch {
+	case reached:
+		c.worse = 0
+		return storageReached
+	case c.anotherReaches(!ledgers):
+		c.worse++
+	default:
+		c.worse = 0
+	}
+	if c.worse >= cutOffAfter {
+		return storageCutOff
+	}
+	return storageMissing
+}
+
+func (c *contact) anotherReaches(silentToo bool) bool {
+	for _, o := range c.others {
+		if o.Services[serviceStorage] == storageReached && (o.absent == 0 || silentToo) && !c.stopped(o.Member) {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *server) watchContact(ctx context.Context) {
+	gossip := s.members.cluster.Load()
+	c := contact{others: map[string]*otherBroker{}, stopped: s.members.refuses}
+	for was := ""; lifetime.Pause(ctx, contactCheck) == nil; {
+		others := slices.DeleteFunc(cluster.WithRole(gossip.Members(), cluster.Broker), func(m cluster.Member) bool { return m.Name == gossip.Self().Name })
+		storage := s.client.Storage()
+		now := c.check(storage, others)
+		switch {
+		case now == was:
+			continue
+		case now == storageCutOff:
+			s.log.Warn("Cut off from the bookies: clients are turned away, so that they go to other brokers", "reason", storage.Metadata.Problem)
+		case was == storageCutOff:
+			s.log.Info("Clients are served again")
+		}
+		if now == storageReached {
+			gossip.Rejoin() // or it would take the bundles of brokers that it still believes dead
+		}
+		s.broker.SetCutOff(now == storageCutOff)
+		if err := gossip.SetService(serviceStorage, now); err != nil {
+			s.log.Warn("Cannot tell the other brokers whether this one reaches the bookies", "error", err)
+		}
+		was = now
+	}
+}
