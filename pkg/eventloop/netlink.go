@@ -232,6 +232,9 @@ func (k *netLink) writer() {
 
 // gather writes the segments in pieces that fill a TLS record, because each Write makes at least one.
 func (k *netLink) gather() (total result) {
+	if k.tls != nil {
+		total.err = k.tls.Handshake() // or Write would run it, with its records held back
+	}
 	scratch := k.c.loop.group.pool.get(tlsRecord)
 	defer scratch.unhold()
 	for len(k.buffer) > 0 && total.err == nil {
