@@ -17,12 +17,20 @@ const (
 // StartOnLocalhost starts a "standalone", or a "cluster" of three bookies and two brokers, with the first broker on
 // localhost:6650 and :8080. A standalone is returned as a Cluster of one broker and no bookies.
 func StartOnLocalhost(ctx context.Context, kind string, o Options) (*Cluster, error) {
+	return StartWithCredentials(ctx, kind, o, nil)
+}
+
+// StartWithCredentials is StartOnLocalhost with TLS on 6651 and 8443, authentication and authorization, unless creds is nil.
+func StartWithCredentials(ctx context.Context, kind string, o Options, creds *Credentials) (*Cluster, error) {
 	if err := usualPortsFree(); err != nil {
 		return nil, err
 	}
 	o.Bookies, o.Brokers, o.PulsarPort, o.WebPort = 3, 2, usualPulsarPort, usualWebPort
 	o.BrokerSets = append([]string{"advertisedAddress=localhost"}, o.BrokerSets...)
 	c, err := newOfKind(kind, o)
+	if err == nil && creds != nil {
+		err = creds.configure(c.Brokers)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -31,7 +39,10 @@ func StartOnLocalhost(ctx context.Context, kind string, o Options) (*Cluster, er
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	if err := c.Start(ctx); err != nil {
+	if err = c.Start(ctx); err == nil && creds != nil {
+		err = creds.grant(ctx)
+	}
+	if err != nil {
 		c.Kill()
 		return nil, err
 	}

@@ -8,6 +8,7 @@ package torture
 
 import (
 	"bufio"
+	"crypto/tls"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -43,10 +44,17 @@ func Dial(broker, from string) (*Client, error) {
 }
 
 // Join connects and shakes hands.
-func Join(broker, from string) (*Client, error) {
+func Join(broker, from string) (*Client, error) { return JoinTLS(broker, from, nil) }
+
+// JoinTLS is Join with TLS, unless config is nil.
+func JoinTLS(broker, from string, config *tls.Config) (*Client, error) {
 	c, err := Dial(broker, from)
 	if err != nil {
 		return nil, err
+	}
+	if config != nil {
+		_ = c.SetReadDeadline(time.Now().Add(patience))
+		c.Conn = tls.Client(c.Conn, config)
 	}
 	if _, err := c.Ask(Connect(), pulsarpb.BaseCommand_CONNECTED); err != nil {
 		_ = c.Close()
@@ -57,6 +65,9 @@ func Join(broker, from string) (*Client, error) {
 
 // Reset closes the connection so that the broker gets a reset.
 func (c *Client) Reset() {
+	if secure, ok := c.Conn.(*tls.Conn); ok {
+		c.Conn = secure.NetConn()
+	}
 	if tcp, ok := c.Conn.(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0)
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"crypto/tls"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -23,10 +24,13 @@ type conn struct {
 }
 
 // dial connects, shakes hands and looks the topic up, which makes the broker own it.
-func dial(addr, topic string) (*conn, error) {
+func dial(addr, topic string, config *tls.Config) (*conn, error) {
 	nc, err := net.Dial("tcp", addr)
 	if err != nil {
 		return nil, err
+	}
+	if config != nil {
+		nc = tls.Client(nc, config)
 	}
 	c := &conn{Conn: nc, r: bufio.NewReaderSize(nc, 64<<10)}
 	err = c.call(&pulsarpb.BaseCommand{

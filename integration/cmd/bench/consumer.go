@@ -37,7 +37,7 @@ type consumer struct {
 // subscribe opens consumer i of a subscription. It has no permits until it consumes.
 func subscribe(o options, addr string, subscription, i int) (*consumer, error) {
 	r := o.reading
-	c, err := dial(addr, benchTopic)
+	c, err := dial(addr, benchTopic, o.tls)
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@
 //	bench sweep    a row for each numIOThreads, then one for each dispatcherMaxReadBatchSize
 //	bench cost     what a delivered message costs: subscriptions, their types, consumers, acks; what an unacked one keeps
 //	bench otlp     CPU time with OTLP off, on, and with 1 % of traces; with -silent, memory while a collector never answers
+//	bench tls      CPU time with clients on the plain port and on the TLS port
 //
 // With -against DIR the first form measures two builds in turn, and prints their medians side by side.
 //
@@ -43,7 +44,7 @@ func parse() options {
 	var o options
 	flag.StringVar(&o.bin, "bin", "../bin", "directory of the built daemons")
 	flag.StringVar(&o.against, "against", "", "directory of another build, which is measured in turn with that of -bin")
-	flag.IntVar(&o.rounds, "rounds", 5, "measurements of each build, with -against, or of each row of otlp")
+	flag.IntVar(&o.rounds, "rounds", 5, "measurements of each build, with -against, or of each row of otlp and tls")
 	flag.DurationVar(&o.silent, "silent", 0, "with otlp: watch memory for so long under a light load, with a collector that never answers")
 	flag.BoolVar(&o.schema, "schema", false, "produce and consume with an Avro schema")
 	flag.StringVar(&o.dir, "dir", "", "directory for data and logs; empty: a temporary one")
@@ -98,8 +99,10 @@ func run(o options, args []string) error {
 		return cost(ctx, o)
 	case mode == "otlp":
 		return otlp(ctx, o)
+	case mode == "tls":
+		return tlsCost(ctx, o)
 	case mode != "":
-		return fmt.Errorf("%q is none of sweep, cost, otlp", mode)
+		return fmt.Errorf("%q is none of sweep, cost, otlp, tls", mode)
 	case o.unacked > 0:
 		return unacked(ctx, o)
 	}

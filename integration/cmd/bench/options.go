@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"time"
@@ -19,7 +20,8 @@ type options struct {
 	limit             time.Duration
 	brokerSets        harness.Sets
 	bookieSets        harness.Sets
-	env               []string // of the daemons
+	env               []string    // of the daemons
+	tls               *tls.Config // of the clients; nil: none
 	silent            time.Duration
 	bareServer        string
 	profile           string

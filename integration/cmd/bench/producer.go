@@ -37,7 +37,7 @@ type producer struct {
 func openProducers(o options, addr string, clk clock) ([]*producer, error) {
 	var out []*producer
 	for i := range o.producers {
-		c, err := dial(addr, benchTopic)
+		c, err := dial(addr, benchTopic, o.tls)
 		if err != nil {
 			return out, fmt.Errorf("producer %d: %w", i, err)
 		}

@@ -31,6 +31,7 @@ var featureNames = []string{
 	"shared-failover", "key-shared", "negative-ack", "grouped-ack", "dead-letter", "retry-letter", "delayed",
 	"reader", "table-view", "compaction", "multi-topic", "pattern", "seek", "interceptors", "exclusive-producer", "deduplication",
 	"partitions-update", "consumer-stats", "terminate", "http-lookup", "reconnect", "transactions",
+	"tls", "authentication", "authorization",
 	ownSuite, wholeRun,
 }
 

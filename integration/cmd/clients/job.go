@@ -33,23 +33,44 @@ func (j job) run(ctx context.Context) error {
 	if j.server == outside {
 		return j.test(ctx, "PULSAR_URL="+j.opts.url, "PULSAR_HTTP_URL="+j.opts.httpURL)
 	}
-	settings, err := readOptionalLines(filepath.Join(j.opts.dir, j.client.language, "settings"))
+	folder := filepath.Join(j.opts.dir, j.client.language)
+	err := j.round(ctx, j.dir(), filepath.Join(folder, "settings"), nil)
+	if _, missing := os.Stat(filepath.Join(folder, "secure-settings")); missing != nil || j.opts.fast && j.server == "cluster" {
+		return err
+	}
+	dir := filepath.Join(j.dir(), "secure")
+	creds, secureErr := harness.NewCredentials(filepath.Join(dir, "credentials"))
+	if secureErr == nil {
+		secureErr = j.round(ctx, dir, filepath.Join(folder, "secure-settings"), creds)
+	}
+	return errors.Join(err, secureErr)
+}
+
+// round runs the client against new servers, which authenticate and authorize unless creds is nil.
+func (j job) round(ctx context.Context, dir, settingsFile string, creds *harness.Credentials) error {
+	settings, err := readOptionalLines(settingsFile)
 	if err != nil {
 		return err
 	}
-	servers, err := harness.StartOnLocalhost(ctx, j.server, harness.Options{Bin: j.opts.bin, Dir: j.dir(), BrokerSets: settings})
+	servers, err := harness.StartWithCredentials(ctx, j.server, harness.Options{Bin: j.opts.bin, Dir: dir, BrokerSets: settings}, creds)
 	if err != nil {
 		return fmt.Errorf("%s: %w", j, err)
 	}
 	kill := httptest.NewServer(newKillHandler(ctx, servers))
-	err = j.test(ctx, "PULSAR_URL="+servers.ServiceURL(), "PULSAR_HTTP_URL=http://localhost:8080", "KILL_URL="+kill.URL+"/kill")
+	env := []string{"PULSAR_URL=" + servers.ServiceURL(), "PULSAR_HTTP_URL=http://localhost:8080"}
+	if creds == nil {
+		env = append(env, "KILL_URL="+kill.URL+"/kill")
+	} else {
+		env = append(env, "PULSAR_CREDENTIALS="+creds.Certs)
+	}
+	err = j.test(ctx, env...)
 	kill.Close()
 	servers.Kill()
 	for _, p := range servers.All() {
 		if fault := p.Fault(); fault != "" {
 			err = errors.Join(err, fmt.Errorf("%s: %s crashed: %s", j, p.Name, fault))
 		}
-		err = errors.Join(err, os.RemoveAll(filepath.Join(j.dir(), p.Name))) // its data; the log stays
+		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, p.Name))) // its data; the log stays
 	}
 	return err
 }
@@ -59,7 +80,7 @@ func (j job) test(ctx context.Context, env ...string) error {
 	if err := os.MkdirAll(tmp, 0o755); err != nil {
 		return err
 	}
-	log, err := os.Create(j.log())
+	log, err := os.OpenFile(j.log(), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
 		return err
 	}

@@ -18,9 +18,10 @@ type test struct {
 
 // list is the tests of one file.
 type list struct {
-	pkg    string // directory in the client's module
-	serial bool
-	tests  []test
+	pkg           string // directory in the client's module
+	serial        bool
+	authenticated bool
+	tests         []test
 }
 
 // findLists returns the files that comma-separated patterns match.
@@ -41,6 +42,7 @@ func findLists(patterns string) (paths []string, err error) {
 // readList reads a list: a test per line; # begins a comment. In front of the name, "+ " marks a test of the fast part;
 // "- " one that is not applicable, with the reason behind; "~ " one that fails by chance whatever the broker does, with the
 // reason behind. The line "package DIR" names another package than pulsar, and "serial" runs one test at a time.
+// "authenticated" turns on TLS, authentication and authorization with the suite's own keys.
 func readList(path string) (list, error) {
 	l := list{pkg: "pulsar"}
 	f, err := os.Open(path)
@@ -56,6 +58,8 @@ func readList(path string) (list, error) {
 		case len(fields) == 0:
 		case fields[0] == "package":
 			l.pkg = fields[len(fields)-1]
+		case fields[0] == "authenticated":
+			l.authenticated = true
 		case fields[0] == "serial":
 			l.serial = true
 		case fields[0] == "-" && len(fields) > 2:

@@ -31,11 +31,15 @@ func (o *options) runList(ctx context.Context, on, path string) (result, error) 
 	if err := os.MkdirAll(logs, 0o755); err != nil {
 		return r, err
 	}
-	servers, err := harness.StartOnLocalhost(ctx, on, harness.Options{
+	var creds *harness.Credentials
+	if dir := filepath.Join(o.source(), "integration-tests"); l.authenticated {
+		creds = &harness.Credentials{Certs: dir + "/certs", TokenKey: dir + "/tokens/secret.key", Passwords: dir + "/conf/.htpasswd"}
+	}
+	servers, err := harness.StartWithCredentials(ctx, on, harness.Options{
 		Bin: o.bin, Dir: filepath.Join(logs, "servers"),
 		// As in the suite's own server configuration. Of three keys, consistent hashing may give one consumer all.
 		BrokerSets: []string{"maxMessageSize=1048576", "subscriptionKeySharedUseConsistentHashing=false", "backlogQuotaCheckIntervalInSeconds=5"},
-	})
+	}, creds)
 	if err != nil {
 		return r, err
 	}

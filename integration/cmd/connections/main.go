@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -26,6 +27,7 @@ type options struct {
 	sources int
 	dialers int
 	limit   time.Duration
+	tls     bool
 	sets    harness.Sets
 }
 
@@ -38,6 +40,7 @@ func main() {
 	flag.IntVar(&o.sources, "sources", 10, "client addresses, 127.0.0.1 and following; each has some 28,000 ports")
 	flag.IntVar(&o.dialers, "dialers", 100, "connections that are opened at a time")
 	flag.DurationVar(&o.limit, "limit", 5*time.Minute, "time for all of it")
+	flag.BoolVar(&o.tls, "tls", false, "connect with TLS")
 	flag.Var(&o.sets, "broker-set", "name=value for brokerd")
 	flag.Parse()
 	if err := run(o); err != nil {
@@ -49,7 +52,7 @@ func main() {
 // rig is a running broker.
 type rig struct {
 	options
-	addr  string
+	port  *harness.TLSPort // without -tls, only the plain address
 	watch torture.Watch
 }
 
@@ -64,6 +67,13 @@ func run(o options) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+	port := &harness.TLSPort{}
+	if o.tls {
+		if port, err = harness.NewTLSPort(dir); err != nil {
+			return err
+		}
+		o.sets = append(o.sets, port.Sets...)
+	}
 	p, url, err := harness.NewStandalone(harness.Options{Bin: o.bin, Dir: dir, BrokerSets: append(o.sets, "pprofEnabled=true")})
 	if err != nil {
 		return err
@@ -75,8 +85,9 @@ func run(o options) error {
 	if err := p.WaitReady(ctx); err != nil {
 		return err
 	}
-	r := &rig{options: o, addr: url[len("pulsar://"):], watch: torture.Watch{PID: p.PID(), HTTP: p.HTTP}}
-	fmt.Printf("%d CPUs, %s\n", runtime.NumCPU(), runtime.Version())
+	port.Addr = cmp.Or(port.Addr, url[len("pulsar://"):])
+	r := &rig{options: o, port: port, watch: torture.Watch{PID: p.PID(), HTTP: p.HTTP}}
+	fmt.Printf("%d CPUs, %s, TLS %t\n", runtime.NumCPU(), runtime.Version(), o.tls)
 	return errors.Join(r.measureIdle(ctx), r.measureStorm(ctx))
 }
 
@@ -204,7 +215,7 @@ func (r *rig) open(n int, attach func(int, *torture.Client) error) ([]*torture.C
 	for range r.dialers {
 		wg.Go(func() {
 			for i := range next {
-				conns[i], errs[i] = torture.Join(r.addr, fmt.Sprintf("127.0.0.%d", 1+i%r.sources))
+				conns[i], errs[i] = torture.JoinTLS(r.port.Addr, fmt.Sprintf("127.0.0.%d", 1+i%r.sources), r.port.Client)
 				if errs[i] == nil && attach != nil {
 					errs[i] = attach(i, conns[i])
 				}
