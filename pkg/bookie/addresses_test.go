@@ -82,7 +82,7 @@ func TestNameThatLedToAnother(t *testing.T) {
 		others := slices.DeleteFunc(slices.Clone(s.ids), func(id string) bool { return id == lead })
 		away, there := others[0], others[1]
 		s.end(away)
-		s.net.Lead(away, s.ports[there])
+		s.net.Redirect(away, s.ports[there])
 		time.Sleep(10 * time.Second)
 		s.begin(away)
 		s.ready(away)

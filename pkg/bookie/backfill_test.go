@@ -29,7 +29,7 @@ func (c *cluster) whole(id string) {
 	c.t.Helper()
 	c.eventually(id+" lacks nothing", func() bool {
 		g := c.nodes[id].groups.Get(1)
-		return g != nil && g.Filler.Complete.Load() && g.Filler.Missing.Load() == 0
+		return g != nil && g.Filler.Complete() && g.Filler.Missing() == 0
 	})
 }
 
@@ -69,7 +69,7 @@ func TestBackfill(t *testing.T) {
 	c.start(away, nil)
 	c.eventually(away+" has the snapshot", func() bool {
 		g := c.nodes[away].groups.Get(1)
-		return g != nil && g.FSM.Applied.Load() >= 60 && g.Filler.Missing.Load() > 0
+		return g != nil && g.FSM.Applied() >= 60 && g.Filler.Missing() > 0
 	})
 	if got, res := c.read(away, &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 75, Confirmed: 79}); len(got) == 0 && res.Code != bookiepb.Code_UNREADABLE && res.Code != bookiepb.Code_BEHIND {
 		t.Errorf("an entry that is not here yet: %v", res)
@@ -223,7 +223,7 @@ func TestDeleteAmidABackfill(t *testing.T) {
 	fast := c.change
 	c.change = func(o *Options) { fast(o); o.BackfillBytesPerSecond = 64 << 10 } // some seconds
 	c.start(away, nil)
-	c.eventually("it fetches", func() bool { g := c.nodes[away].groups.Get(1); return g != nil && g.Filler.Missing.Load() > 0 })
+	c.eventually("it fetches", func() bool { g := c.nodes[away].groups.Get(1); return g != nil && g.Filler.Missing() > 0 })
 	for id := range want {
 		if id != 7 {
 			c.want(c.execute(1, ledger.Command{Op: ledger.OpDelete, Ledger: id}), bookiepb.Code_OK, -1)
@@ -239,7 +239,7 @@ func TestDeleteAmidABackfill(t *testing.T) {
 			t.Fatalf("a false alarm: %v", err)
 		}
 		g := c.nodes[away].groups.Get(1)
-		return g.Filler.Complete.Load() && g.Filler.Missing.Load() == 0
+		return g.Filler.Complete() && g.Filler.Missing() == 0
 	})
 	c.serves(away, 7, want[7])
 }
@@ -383,7 +383,7 @@ func TestWhatOthersGaveUpIsNotLost(t *testing.T) {
 			return err == nil && !held
 		})
 	}
-	if left, err := g.Filler.Backfill(t.Context()); left != 1 || err == nil || g.Filler.Lost.Load() != nil {
+	if left, err := g.Filler.Backfill(t.Context()); left != 1 || err == nil || g.Filler.Unreadable() != "" {
 		t.Errorf("%d records are lacking, %v, lost: %v", left, err, g.Filler.Unreadable())
 	}
 	hang.Release()
@@ -431,7 +431,7 @@ func TestRecordIsReadOnceForAllThatIsWanted(t *testing.T) {
 	if out, err := g.Filler.Serve(ask); err != nil || out.GetMissing() || reads.Swap(0) != 1 {
 		t.Errorf("it was not read once to be sent: %v, %v", out.GetMissing(), err)
 	}
-	if g.Filler.VerifySome(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Filler.Generation()}) != 0 || reads.Load() != 1 {
+	if g.Filler.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Filler.Generation()}) != 0 || reads.Load() != 1 {
 		t.Errorf("it was read %d times to be summed", reads.Load())
 	}
 	reads.Store(0)

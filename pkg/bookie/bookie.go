@@ -306,7 +306,7 @@ func (b *Bookie) close(ctx context.Context) error {
 	b.cancel()
 	b.metrics.Close()
 	if b.groups != nil && b.server != nil {
-		b.groups.Refuse(polite)
+		b.groups.Drain(polite)
 	}
 	if m := b.meta(); m != nil && b.server != nil {
 		m.Transfer(polite)

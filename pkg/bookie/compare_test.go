@@ -25,9 +25,9 @@ import (
 func (c *cluster) spoil(id string, cmd ledger.Command) {
 	c.t.Helper()
 	f := c.nodes[id].groups.Get(1).FSM
-	x, thaw := f.Freeze()
+	machine, x, thaw := f.Freeze()
 	defer thaw()
-	res, change := f.Machine.Apply(&cmd)
+	res, change := machine.Apply(&cmd)
 	if res.Err != nil {
 		c.t.Fatal(res.Err)
 	}
@@ -89,7 +89,7 @@ func TestDifferentStateIsRepaired(t *testing.T) {
 			c.compareAll()
 			c.eventually("it has begun again", func() bool {
 				g := c.nodes[victim].groups.Get(1)
-				return g != nil && g != before && g.Filler.Complete.Load()
+				return g != nil && g != before && g.Filler.Complete()
 			})
 			if err := before.Health.Err(); !errors.Is(err, fault.ErrStateDiffers) {
 				t.Errorf("stopped by %v", err)
@@ -150,7 +150,7 @@ func TestWhatAWrongStateGaveUpIsFetched(t *testing.T) {
 	c.compareAll()
 	c.eventually("it has begun again", func() bool {
 		g := c.nodes[victim].groups.Get(1)
-		return g != nil && g != before && g.Filler.Complete.Load()
+		return g != nil && g != before && g.Filler.Complete()
 	})
 	for id := range want {
 		c.serves(victim, id, want[id])
@@ -251,7 +251,7 @@ func TestOtherEntriesAreReplaced(t *testing.T) {
 	if wrong := g.Filler.VerifySums(t.Context(), 1<<40); wrong != 1 {
 		t.Fatalf("%d ledgers are wrong", wrong)
 	}
-	c.eventually("it is right again", func() bool { return !g.Filler.Quarantine.Withholds(7) })
+	c.eventually("it is right again", func() bool { return !g.Filler.Quarantine.Contains(7) })
 	c.serves(victim, 7, want)
 	if wrong := g.Filler.VerifySums(t.Context(), 1<<40); wrong != 0 {
 		t.Errorf("%d ledgers are wrong", wrong)

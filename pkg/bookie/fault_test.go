@@ -163,7 +163,7 @@ func TestUnreadableWhileRunning(t *testing.T) {
 	g := c.nodes["a"].groups.Get(1)
 	c.want(c.execute(1, command(testkit.Append(7, 1, 0, "good", "spoilt", "good"))), bookiepb.Code_OK, 2)
 	// As if the record came back from the disk with other bytes: the index points at what does not check.
-	x, thaw := g.FSM.Freeze()
+	_, x, thaw := g.FSM.Freeze()
 	x.Tail[7][0].Offset -= 3
 	thaw()
 	_, res := c.read("a", &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 1, Confirmed: 2})
@@ -374,7 +374,7 @@ func TestReadOnlyWhenTheJournalsDiskIsNearlyFull(t *testing.T) {
 func TestGroupStalledReportsFailure(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.StallTimeout = 100 * time.Millisecond })
 	g := c.nodes["a"].groups.Get(1)
-	_, thaw := g.FSM.Freeze() // the machine stands still
+	_, _, thaw := g.FSM.Freeze() // the machine stands still
 	defer thaw()
 	go c.executeAt("a", 1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1})
 	select {

@@ -84,7 +84,7 @@ func beginFirstStart(o InitOptions, instance string) (string, error) {
 		return instance, datadir.WriteFile(o.FS, path, []byte(instance))
 	case err != nil:
 		return "", err
-	case !datadir.IdPattern.Match(earlier):
+	case !datadir.IDPattern.Match(earlier):
 		return "", fmt.Errorf("%s is damaged", path)
 	}
 	names, err := o.FS.List(o.DataDir)

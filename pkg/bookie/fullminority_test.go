@@ -41,7 +41,7 @@ func TestFullMinorityStartsAgain(t *testing.T) {
 		write()
 		c.stop(small)
 		c.start(small, nil)
-		if !x.reserve.Released.Load() {
+		if !x.reserve.Released() {
 			continue // what had not been committed for all it knew made way for a snapshot
 		}
 		full++
@@ -57,7 +57,7 @@ func TestFullMinorityStartsAgain(t *testing.T) {
 			return ok && st.Last >= entries/2
 		})
 		_, err := g.Filler.Backfill(t.Context())
-		if !x.reserve.Released.Load() {
+		if !x.reserve.Released() {
 			continue // space was given back meanwhile, and the reserve has it again
 		}
 		if !errors.Is(err, journal.ErrNoSpace) {

@@ -39,13 +39,10 @@ func crampedSim(t *testing.T, entries int) *sim {
 // propose gives a command to the leader of group 1.
 func (s *sim) propose(lead string, cmd []byte) {
 	s.t.Helper()
-	done := make(chan error, 1)
-	err := s.nodes[lead].groups.Get(1).Submit(s.t.Context(), &replica.Submission{Data: cmd, Count: 1, Done: func(_ []ledger.Result, err error) { done <- err }})
-	if err == nil {
-		err = <-done
-	}
-	if err != nil {
-		s.t.Error(err)
+	service := &replica.LedgerService{Groups: s.nodes[lead].groups}
+	resp, err := service.Execute(s.t.Context(), &bookiepb.ExecuteRequest{Group: 1, Command: cmd})
+	if err != nil || resp.GetResult().GetCode() != bookiepb.Code_OK {
+		s.t.Error(resp, err)
 	}
 }
 
@@ -160,7 +157,7 @@ func TestLeaderOfAGrownGroupIsPatient(t *testing.T) {
 			}
 		}
 		cut(true)
-		time.Sleep(lead.Opts.Raft.PreferredTimeout / 2)
+		time.Sleep(s.nodes[lead.Transport.Self].opts.Raft.PreferredTimeout / 2)
 		cut(false)
 		time.Sleep(time.Minute)
 		if now := lead.Raft.CurrentTerm(); now != term || !lead.IsReady() {

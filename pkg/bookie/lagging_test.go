@@ -19,7 +19,7 @@ type slowSnapshotFS struct{ vfs.FS }
 
 func (s slowSnapshotFS) Create(name string) (vfs.File, error) {
 	f, err := s.FS.Create(name)
-	if err == nil && strings.HasSuffix(name, groupstate.Unfinished) {
+	if err == nil && strings.HasSuffix(name, groupstate.TempSuffix) {
 		f = slowWriteFile{f}
 	}
 	return f, err
@@ -47,13 +47,8 @@ func TestSlowInstallUnderLoad(t *testing.T) {
 		lead := s.nodes[s.leader(1)].groups.Get(1)
 		next := ledger.EntryID(0)
 		propose := func(cmd []byte) {
-			done := make(chan error, 1)
-			err := lead.Submit(t.Context(), &replica.Submission{Data: cmd, Count: 1, Done: func(_ []ledger.Result, err error) { done <- err }})
-			if err == nil {
-				err = <-done
-			}
-			if err != nil {
-				t.Fatal(err)
+			if s.propose(lead.Transport.Self, cmd); t.Failed() {
+				t.FailNow()
 			}
 		}
 		write := func() {
@@ -100,7 +95,7 @@ func TestLeaderWithALateSnapshot(t *testing.T) {
 		late, behind := replicas[0], replicas[1]
 		at := func(id string) *replica.Replica { return s.nodes[id].groups.Get(1) }
 		follows := func(id string) func() bool {
-			return func() bool { return at(id).FSM.Applied.Load() == at(s.leader(1)).FSM.Applied.Load() }
+			return func() bool { return at(id).FSM.Applied() == at(s.leader(1)).FSM.Applied() }
 		}
 		nothing := func() string { return "" }
 		s.soon("the preferred replica leads", nothing, func() bool { return at(late).IsReady() })
@@ -125,7 +120,7 @@ func TestLeaderWithALateSnapshot(t *testing.T) {
 		}
 		s.soon("the other one follows", nothing, follows(behind))
 		s.separate(late, false, false)
-		s.soon("the snapshot is installed", nothing, func() bool { return at(late).FSM.Applied.Load() == at(lead).FSM.Applied.Load() })
+		s.soon("the snapshot is installed", nothing, func() bool { return at(late).FSM.Applied() == at(lead).FSM.Applied() })
 		s.separate(behind, true, true)
 		hang.Release()
 		s.nodes[late].fs.Heal()

@@ -29,14 +29,14 @@ type groupLeader struct {
 }
 
 func newGroupLeader(b *Bookie, g *replica.Replica) *groupLeader {
-	s := &groupLeader{reconfigurer: reconfigurer{b: b, n: &g.Node, record: g.Info, follow: g.FollowRecord, applied: g.FSM.Applied.Load}, g: g}
+	s := &groupLeader{reconfigurer: reconfigurer{b: b, n: &g.Node, record: g.Info, follow: g.FollowRecord, applied: g.FSM.Applied}, g: g}
 	s.leave = s.handOver
 	return s
 }
 
 // tend looks after a group until it is closed.
 func (b *Bookie) tend(g *replica.Replica) {
-	ctx, cancel := g.While(b.ctx)
+	ctx, cancel := g.UntilStopped(b.ctx)
 	defer cancel()
 	s := newGroupLeader(b, g)
 	tick := time.NewTicker(b.opts.ProbeInterval)
@@ -48,7 +48,7 @@ func (b *Bookie) tend(g *replica.Replica) {
 			return
 		}
 		if g.Transport.Abstains.Load() {
-			g.Tune() // it may have got what it lacked
+			g.UpdateTimeouts() // it may have got what it lacked
 		}
 		if !g.IsReady() {
 			s.since = time.Time{}

@@ -112,14 +112,9 @@ func TestOldAnswerConfirmsNobody(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.eventually("another one leads", s.nodes[next].groups.Get(1).IsReady)
-		done := make(chan error, 1)
 		create := ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}
-		err := s.nodes[next].groups.Get(1).Submit(t.Context(), &replica.Submission{
-			Data: create.AppendTo(nil), Count: 1, Done: func(_ []ledger.Result, err error) { done <- err },
-		})
-		if err = errors.Join(err, <-done); err != nil {
-			t.Fatal(err)
-		}
+		s.propose(next, create.AppendTo(nil))
+		done := make(chan error, 1)
 		g := s.nodes[old].groups.Get(1)
 		if !g.IsReady() {
 			t.Fatal("the old leader knows already")

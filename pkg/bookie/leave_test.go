@@ -49,7 +49,7 @@ func TestRemovedWhileItIsRepaired(t *testing.T) {
 	gs := c.nodes[victim].groups
 	gs.Confirm = func(ledger.GroupID) error { return nil }
 	slow := c.nodes[lead].fs.HangIf(func(op vfs.Op) bool {
-		return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, groupstate.Unfinished)
+		return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, groupstate.TempSuffix)
 	})
 	defer slow.Release()
 	old := gs.Get(1)
@@ -206,7 +206,7 @@ func TestForgettingIsTriedAgain(t *testing.T) {
 	c.fill(1, 7, 5)
 	c.compact(victim) // there is a snapshot
 	injected := x.fs.FailIf(func(op vfs.Op) bool {
-		return op.Kind == vfs.OpRemove && !strings.HasSuffix(op.Name, groupstate.Unfinished)
+		return op.Kind == vfs.OpRemove && !strings.HasSuffix(op.Name, groupstate.TempSuffix)
 	}, nil)
 	c.replaced(1, victim, "d")
 	c.eventually("it is to be forgotten", func() bool {

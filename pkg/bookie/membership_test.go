@@ -284,7 +284,7 @@ func TestChangeBearsTheSilent(t *testing.T) {
 	g := c.nodes[lead].meta()
 	s := c.nodes[lead].metaReconfigurer(g)
 	others := slices.DeleteFunc([]string{"a", "b", "c"}, func(id string) bool { return id == lead })
-	servers := parseServers("a b c x+")
+	servers := testkit.Servers("a b c x+")
 	add, remove := placement.Step{Kind: placement.StepPromote, ID: "x"}, placement.Step{Kind: placement.StepRemove, ID: others[0]}
 	// A fourth vote that nobody answers for: 3 of 4 is enough.
 	c.eventually("three of four", func() bool { return s.keepsQuorum(t.Context(), servers, add) == nil })

@@ -72,7 +72,7 @@ func (m *stateMetrics) observe(_ context.Context, o metric.Observer) error {
 		silent += oneIf(f.silent)
 	}
 	for _, g := range b.groups.All() {
-		missing += g.Filler.Missing.Load()
+		missing += g.Filler.Missing()
 	}
 	put(m.silent, silent)
 	put(m.missing, missing)

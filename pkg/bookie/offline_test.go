@@ -96,15 +96,16 @@ func TestOfflineVerifiesSnapshots(t *testing.T) {
 	for i := range 10 {
 		c.want(c.execute(1, command(testkit.Append(7, 1, ledger.EntryID(i), "entry"))), bookiepb.Code_OK, int64(i))
 		if i%4 == 3 {
-			if err := c.nodes["a"].groups.Get(1).SnapshotLeaving(t.Context(), 0); err != nil {
+			if err := c.nodes["a"].groups.Get(1).SnapshotKeeping(t.Context(), 0); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 	b := c.nodes["a"]
-	snaps := b.groups.Get(1).Snapshots
-	newest, _ := snaps.Newest()
-	layers := snaps.Info[newest.ID].Layers
+	var layers []string
+	for _, l := range b.groups.Get(1).FSM.Layers() {
+		layers = append(layers, l.Name)
+	}
 	c.stopAll()
 	verify := func() []offline.Damage {
 		t.Helper()

@@ -48,7 +48,7 @@ func TestDoubtOutlivesARestart(t *testing.T) {
 	if wrong := c.nodes[victim].groups.Get(1).Filler.VerifySums(t.Context(), 1<<40); wrong != 1 {
 		t.Fatalf("%d ledgers are wrong", wrong)
 	}
-	c.eventually("it fetches others", func() bool { return c.nodes[victim].groups.Get(1).Filler.Missing.Load() > 0 })
+	c.eventually("it fetches others", func() bool { return c.nodes[victim].groups.Get(1).Filler.Missing() > 0 })
 	for range 2 {
 		c.stop(victim)
 		c.start(victim, nil)
@@ -71,11 +71,11 @@ func TestDoubtOutlivesAnEarlyScrub(t *testing.T) {
 	c.create(7)
 	c.whole("a")
 	f := c.nodes["a"].groups.Get(1).Filler
-	f.Quarantine.Suspect(8)
+	f.Quarantine.Add(8)
 	for _, applied := range []bool{false, true} {
 		f.Applied.Store(applied)
 		c.nodes["a"].groups.Get(1).Filler.VerifySums(t.Context(), 1<<40)
-		if f.Quarantine.Withholds(8) == applied {
+		if f.Quarantine.Contains(8) == applied {
 			t.Errorf("log applied: %t, ledger in doubt: %t", applied, applied)
 		}
 	}
@@ -93,7 +93,7 @@ func TestWrongStateOutlivesNoRestart(t *testing.T) {
 	c.spoil(victim, ledger.Command{Op: ledger.OpClose, Ledger: 7, Last: 9})
 	c.compact(victim)
 	injected := x.fs.FailIf(func(op vfs.Op) bool {
-		return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, groupstate.Unfinished)
+		return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, groupstate.TempSuffix)
 	}, nil)
 	c.eventually("it is being replaced", func() bool {
 		c.compareAll()
@@ -151,6 +151,6 @@ func TestWrongEntryOfTheLeaderIsNotTheLastWord(t *testing.T) {
 	if wrong := g.Filler.VerifySums(t.Context(), 1<<40); wrong != 1 {
 		t.Fatalf("%d ledgers are wrong", wrong)
 	}
-	c.eventually("it is right again", func() bool { return !g.Filler.Quarantine.Withholds(7) })
+	c.eventually("it is right again", func() bool { return !g.Filler.Quarantine.Contains(7) })
 	c.serves(victim, 7, want)
 }

@@ -70,7 +70,7 @@ func (s *reconfigurer) reconcile(ctx context.Context) error {
 		case placement.StepNone:
 			s.follow(info)
 			return nil
-		case placement.StepRecord:
+		case placement.StepSettle:
 			err = s.write(ctx, info, version)
 		default:
 			err = s.change(ctx, st)

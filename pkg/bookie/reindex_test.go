@@ -179,7 +179,7 @@ func TestDiskReadsNothingForAWhile(t *testing.T) {
 			b.fs.FailIf(vfs.Kinds(vfs.OpRead), vfs.ErrUnreadable)
 			_, res := c.read("a", &bookiepb.ReadRequest{Group: 1, Ledger: 7, Confirmed: 39})
 			c.want(res, bookiepb.Code_UNREADABLE, 39)
-			if err := g.Filler.MendIndex(t.Context()); !errors.Is(err, vfs.ErrUnreadable) {
+			if err := g.Filler.RebuildIndex(t.Context()); !errors.Is(err, vfs.ErrUnreadable) {
 				t.Errorf("an index was made of nothing: %v", err)
 			}
 			b.fs.Heal()
@@ -213,7 +213,7 @@ func TestReplicasOutlastADiskThatReadsNothing(t *testing.T) {
 	b.fs.FailIf(vfs.Kinds(vfs.OpRead), vfs.ErrUnreadable)
 	_, res := c.read(victim, &bookiepb.ReadRequest{Group: 1, Ledger: 7, Confirmed: 29})
 	c.want(res, bookiepb.Code_UNREADABLE, 29)
-	if err := g.Filler.MendIndex(t.Context()); !errors.Is(err, vfs.ErrUnreadable) {
+	if err := g.Filler.RebuildIndex(t.Context()); !errors.Is(err, vfs.ErrUnreadable) {
 		t.Errorf("an index was made of what is in memory: %v", err)
 	}
 	b.fs.Heal()
@@ -229,8 +229,8 @@ func TestReplicasOutlastADiskThatReadsNothing(t *testing.T) {
 	place, _ := g.Store.Group.HeldAt(at.Run.Index)
 	bad := []string{g.FSM.View().Index.Layers[0].Name, journal.SegmentName(place.Segment)}
 	b.fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpRead && slices.Contains(bad, op.Name) }, vfs.ErrUnreadable)
-	for tries := 0; g.Health.OK() && tries < 2*mend.UnreadTries; tries++ {
-		if g.Filler.MendIndex(t.Context()) == nil {
+	for tries := 0; g.Health.OK() && tries < 2*mend.MaxReadFailures; tries++ {
+		if g.Filler.RebuildIndex(t.Context()) == nil {
 			t.Fatal("an index was made of nothing")
 		}
 	}

@@ -153,7 +153,7 @@ func TestRepairedByANewcomer(t *testing.T) {
 	c.join("d")
 	c.fill(1, 7, 5)
 	injected := x.fs.FailIf(func(op vfs.Op) bool {
-		return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, groupstate.Unfinished)
+		return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, groupstate.TempSuffix)
 	}, nil)
 	x.groups.Failed(1, fault.ErrStateDiffers)
 	<-injected.Reached()

@@ -25,19 +25,6 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// parseServers reads "a b c+": ids, with + for those without a vote.
-func parseServers(text string) []raft.Server {
-	var out []raft.Server
-	for _, word := range strings.Fields(text) {
-		s := raft.Server{ID: raft.ServerID(strings.TrimSuffix(word, "+")), Suffrage: raft.Voter}
-		if strings.HasSuffix(word, "+") {
-			s.Suffrage = raft.Nonvoter
-		}
-		out = append(out, s)
-	}
-	return out
-}
-
 // patientElections keeps the leaders where they are on a machine that has other things to do. With one of three away, a single
 // late answer of another makes a leader step down.
 func patientElections(o *Options) {
@@ -186,7 +173,7 @@ func TestEmptyNewcomerGetsNoVote(t *testing.T) {
 	c.compact("a")
 	c.join("b")
 	injected := c.nodes["b"].fs.FailIf(func(op vfs.Op) bool {
-		return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, groupstate.Unfinished)
+		return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, groupstate.TempSuffix)
 	}, nil)
 	c.replaced(1, "a", "b")
 	<-injected.Reached()

@@ -162,7 +162,7 @@ func TestLossIsNotAcceptedForOthers(t *testing.T) {
 	c.stop(victim)
 	c.hideBatch(t, victim, 1, lost)
 	ops := c.nodes[victim].disk.Ops()
-	if _, err := c.acceptLoss(victim, 1); !errors.Is(err, offline.ErrOthersHelp) || c.nodes[victim].disk.Ops() != ops {
+	if _, err := c.acceptLoss(victim, 1); !errors.Is(err, offline.ErrHasPeers) || c.nodes[victim].disk.Ops() != ops {
 		t.Errorf("%v, %d operations", err, c.nodes[victim].disk.Ops()-ops)
 	}
 	c.start(victim, nil)

@@ -170,7 +170,7 @@ func TestSumFindsAllDamage(t *testing.T) {
 	first := journal.SegmentName(b.journal.Segments()[0])
 	b.fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpRead && op.Name == first }, vfs.ErrUnreadable)
 	state, there := g.FSM.View(), 0
-	if g.Filler.VerifySome(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Filler.Generation()}) == 0 {
+	if g.Filler.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Filler.Generation()}) == 0 {
 		t.Error("it is whole")
 	}
 	damaged := g.Filler.DamagedRecords()
@@ -194,16 +194,16 @@ func TestSumOfALogThatIsEmptied(t *testing.T) {
 	c.create(7)
 	c.serves("a", 7, c.write(7, 0, 5))
 	g := c.nodes["a"].groups.Get(1)
-	x, thaw := g.FSM.Freeze()
+	_, x, thaw := g.FSM.Freeze()
 	x.Tail[7][3].Index = 1000 // as if that record had gone
 	thaw()
 	state, before := g.FSM.View(), g.Filler.Generation()
 	done := g.Filler.Replacing()
-	if g.Filler.VerifySome(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: before}) != 0 {
+	if g.Filler.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: before}) != 0 {
 		t.Error("entries are wrong that are not there any more")
 	}
 	done(true)
-	if g.Filler.VerifySome(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Filler.Generation()}) == 0 {
+	if g.Filler.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Filler.Generation()}) == 0 {
 		t.Error("an entry is not there, and that is right")
 	}
 }
@@ -229,7 +229,7 @@ func TestSumOfALedgerThatWasCutMeanwhile(t *testing.T) {
 	} else if _, held := g.Store.Group.HeldAt(r.Index); held {
 		t.Fatal("what was discarded is still there")
 	}
-	if g.Filler.VerifySome(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Filler.Generation()}) != 0 {
+	if g.Filler.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Filler.Generation()}) != 0 {
 		t.Error("the ledger is wrong")
 	}
 }

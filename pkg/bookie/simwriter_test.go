@@ -392,12 +392,12 @@ func (s *sim) replicas(l *simLedger) string {
 	for _, id := range s.ids {
 		if g := s.nodes[id].groups.Get(l.group); g != nil {
 			st, ok := g.FSM.State(l.id)
-			fmt.Fprintf(&b, "\n%s: %t %+v; applied %d, leader %q, record %+v", id, ok, st, g.FSM.Applied.Load(), g.Leader(), *g.Info())
+			fmt.Fprintf(&b, "\n%s: %t %+v; applied %d, leader %q, record %+v", id, ok, st, g.FSM.Applied(), g.Leader(), *g.Info())
 			got, code := s.readFrom(s.t.Context(), s.client(nil, testkit.SimAddr(id).String()), l, 0, int(st.Last))
-			fmt.Fprintf(&b, "; reads say %v, %d entries, serves %t, log [%d, %d], raft applied %d of %d, missing %d", code, len(got), g.Filler.Serves(),
-				g.Store.Group.FirstIndex(), g.Store.Group.LastIndex(), g.Raft.AppliedIndex(), g.Raft.LastIndex(), g.Filler.Missing.Load())
+			fmt.Fprintf(&b, "; reads say %v, %d entries, serves %t, log [%d, %d], raft applied %d of %d, missing %d", code, len(got), g.Filler.Ready(),
+				g.Store.Group.FirstIndex(), g.Store.Group.LastIndex(), g.Raft.AppliedIndex(), g.Raft.LastIndex(), g.Filler.Missing())
 			fmt.Fprintf(&b, "; %s in term %d, silent %t, health %v", g.Raft.State(), g.Raft.CurrentTerm(), g.Transport.Abstains.Load(), g.Health.Err())
-			lacks, _, _, err := g.Filler.Lacks()
+			lacks, _, _, err := g.Filler.FindMissing()
 			at, ferr := g.FSM.Find(l.id, 0)
 			_, berr := g.Store.Body(at.Run)
 			fmt.Fprintf(&b, "; lacks %d (%v), first run %+v (%v): %v", len(lacks), err, at.Run, ferr, berr)

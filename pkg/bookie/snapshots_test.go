@@ -92,7 +92,7 @@ func TestCompactedEntriesAreServed(t *testing.T) {
 	c.ready("a")
 	c.serves("a", 7, want)
 	g := c.nodes["a"].groups.Get(1)
-	if got := g.FSM.Applies.Load(); got > 30 {
+	if got := g.FSM.Applies(); got > 30 {
 		t.Errorf("%d proposals were replayed, though a snapshot covers most", got)
 	}
 	c.serves("a", 7, append(want, c.write(7, 80, 5)...))

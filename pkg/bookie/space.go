@@ -30,7 +30,7 @@ func (b *Bookie) checkSpace() {
 	if b.readOnly.DiskFull.Load() {
 		least = b.resumesAt()
 	}
-	low := free < least || b.reserve.Released.Load()
+	low := free < least || b.reserve.Released()
 	if low {
 		b.shed()
 	}
@@ -81,13 +81,13 @@ func (b *Bookie) freeSpace() (dir string, free uint64, err error) {
 // Raft's own trigger counts entries. An entry here is a proposal of any size, and a snapshot is of any size too: what
 // keeps its cost down is that it is small against the log that it covers.
 func (b *Bookie) takeSnapshots() {
-	for lifetime.Pause(b.ctx, replica.SnapshotLook) == nil {
+	for lifetime.Pause(b.ctx, replica.SnapshotInterval) == nil {
 		for _, g := range b.groups.All() {
 			trailing, due := g.SnapshotDue(time.Now())
 			if !due {
 				continue
 			}
-			if err := g.SnapshotLeaving(b.ctx, trailing); err != nil && b.ctx.Err() == nil && !errors.Is(err, fault.ErrStopped) {
+			if err := g.SnapshotKeeping(b.ctx, trailing); err != nil && b.ctx.Err() == nil && !errors.Is(err, fault.ErrStopped) {
 				b.log.Warn("no snapshot could be taken; the log goes on growing", "group", g.ID, "error", err)
 			}
 		}
@@ -130,10 +130,10 @@ func (b *Bookie) reclaimOnce(ctx context.Context, hurried bool) error {
 	began := time.Now()
 	s := &reclaim.Sweeper{
 		Journal: b.journal, FS: b.opts.FS, Dir: b.opts.Journal.Dir, Rate: b.opts.ReclaimBytesPerSecond,
-		Share: reclaim.Share, Batch: min(reclaim.Batch, b.opts.Journal.SegmentSize/reclaim.Part),
+		LiveRatio: reclaim.LiveRatio, Batch: min(reclaim.BatchBytes, b.opts.Journal.SegmentSize/reclaim.BatchesPerSegment),
 	}
 	if hurried {
-		s.Share = reclaim.HurriedShare
+		s.LiveRatio = reclaim.FullDiskLiveRatio
 	}
 	var holders []reclaim.Holder
 	var errs []error

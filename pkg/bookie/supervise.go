@@ -70,15 +70,15 @@ func (b *Bookie) superviseOnce(ctx context.Context, meta *metagroup.Group, seen 
 	for i := range bookies {
 		ids[i] = bookies[i].ID
 	}
-	before := seen.Quiet(silentProbes * b.opts.ProbeInterval)
-	seen.Take(time.Now(), b.probe(ctx, ids), b.opts.ProbeInterval+b.opts.Raft.RPCTimeout)
+	before := seen.SilentFor(silentProbes * b.opts.ProbeInterval)
+	seen.Record(time.Now(), b.probe(ctx, ids), b.opts.ProbeInterval+b.opts.Raft.RPCTimeout)
 	b.tellSilent(before, seen)
 	items := meta.Below(metadata.GroupsPrefix) // after the probe: it took its time
 	all, err := placement.GroupRecords(items)
 	if err != nil {
 		return err
 	}
-	seen.Follow(all)
+	seen.TrackProgress(all)
 	groups, members := placement.SplitGroups(all)
 	board := placement.NewPlanner(b.hosts(meta, bookies, seen), groups, b.opts.ReplicationFactor)
 	seen.NoteTooSmall(board)
@@ -95,7 +95,7 @@ func (b *Bookie) superviseOnce(ctx context.Context, meta *metagroup.Group, seen 
 		}
 		b.log.Info("created group", "group", g.ID, "replicas", g.Replicas)
 	}
-	for _, m := range board.Change() {
+	for _, m := range board.Moves() {
 		key := metadata.GroupKey(m.Info.ID)
 		if err := meta.Put(ctx, key, items[key].Version, m.Info); err != nil {
 			return err
@@ -119,7 +119,7 @@ func (b *Bookie) tellMove(m *placement.Move) {
 
 // tellSilent logs the bookies that have stopped or resumed answering.
 func (b *Bookie) tellSilent(before map[string]bool, seen *placement.Census) {
-	now := seen.Quiet(silentProbes * b.opts.ProbeInterval)
+	now := seen.SilentFor(silentProbes * b.opts.ProbeInterval)
 	for id := range now {
 		if !before[id] {
 			b.log.Warn("a bookie does not answer: start it again, or decommission it", "peer", id, "replacedAfter", b.opts.ReplaceAfter)
@@ -167,7 +167,7 @@ func (b *Bookie) hosts(meta *metagroup.Group, bookies []metadata.BookieInfo, see
 			}
 		}
 		h.Leaving = mode.Decommission
-		h.Ordered, h.Full = mode.ReadOnly, mode.ReadOnly || seen.Answers[info.ID].GetReadOnly()
+		h.SetReadOnly, h.Full = mode.ReadOnly, mode.ReadOnly || seen.Answers[info.ID].GetReadOnly()
 		if !mode.ReadOnly { // a bookie that is read-only by order still has room to catch up
 			h.Lacks = seen.Lacks(info.ID)
 		}

@@ -59,8 +59,8 @@ func (c *Cluster) IsMember() bool {
 	return slices.ContainsFunc(c.Metadata, func(m Member) bool { return m.ID == c.BookieID })
 }
 
-// IdPattern keeps ids usable in file names, keys and headers.
-var IdPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
+// IDPattern keeps ids usable in file names, keys and headers.
+var IDPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
 // Validate checks the format, the ids and the members.
 func (c *Cluster) Validate() error {
@@ -68,7 +68,7 @@ func (c *Cluster) Validate() error {
 		return fmt.Errorf("format %d, this build reads %d", c.Format, ClusterFormat)
 	}
 	for name, id := range map[string]string{"cluster id": c.ClusterID, "bookie id": c.BookieID, "instance": c.Instance} {
-		if !IdPattern.MatchString(id) {
+		if !IDPattern.MatchString(id) {
 			return fmt.Errorf("%s %q is not 1 to 63 letters, digits, '.', '_' or '-'", name, id)
 		}
 	}
@@ -83,7 +83,7 @@ func validateMembers(members []Member) error {
 	}
 	seen := map[string]bool{}
 	for _, m := range members {
-		if !IdPattern.MatchString(m.ID) {
+		if !IDPattern.MatchString(m.ID) {
 			return fmt.Errorf("metadata member id %q is not 1 to 63 letters, digits, '.', '_' or '-'", m.ID)
 		}
 		if _, _, err := net.SplitHostPort(m.Address); err != nil {

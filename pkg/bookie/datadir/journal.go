@@ -25,7 +25,7 @@ const journalFile = "journal.begun"
 
 // OpenJournal opens the journal. It creates one only at the first start of a data directory.
 func OpenJournal(o *settings.Options) (*journal.Journal, error) {
-	mark, begun, err := ReadMark(o.FS, o.DataDir)
+	mark, begun, err := ReadJournalID(o.FS, o.DataDir)
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +37,7 @@ func OpenJournal(o *settings.Options) (*journal.Journal, error) {
 		return nil, fmt.Errorf("%w: it is gone; mount or name the directory that holds it. "+
 			"A bookie that lost its journal comes back under a new id", fault.ErrDamaged)
 	}
-	if err := mark.Belongs(id); err != nil {
+	if err := mark.Check(id); err != nil {
 		return nil, err
 	}
 	jo := o.JournalOptions()
@@ -47,7 +47,7 @@ func OpenJournal(o *settings.Options) (*journal.Journal, error) {
 		return j, err
 	}
 	if id, _, err = journal.Exists(o.FS, o.Journal.Dir); err == nil {
-		err = WriteFile(o.FS, filepath.Join(o.DataDir, journalFile), journalMark(id).encode())
+		err = WriteFile(o.FS, filepath.Join(o.DataDir, journalFile), journalID(id).encode())
 	}
 	if begun { // the file exists, and only its id could not be restored
 		return j, nil
@@ -55,11 +55,11 @@ func OpenJournal(o *settings.Options) (*journal.Journal, error) {
 	return j, err
 }
 
-// journalMark is the journal id in journalFile; 0 if unknown.
-type journalMark uint64
+// journalID is the journal id in journalFile; 0 if unknown.
+type journalID uint64
 
-// ReadMark reads journalFile, if it exists. A damaged one reads as 0 and is written again.
-func ReadMark(fs vfs.FS, dir string) (m journalMark, there bool, err error) {
+// ReadJournalID reads journalFile, if it exists. A damaged one reads as 0 and is written again.
+func ReadJournalID(fs vfs.FS, dir string) (m journalID, there bool, err error) {
 	b, err := ReadFile(fs, filepath.Join(dir, journalFile))
 	if errors.Is(err, os.ErrNotExist) {
 		return 0, false, nil
@@ -68,7 +68,7 @@ func ReadMark(fs vfs.FS, dir string) (m journalMark, there bool, err error) {
 		return 0, false, err
 	}
 	if len(b) == 12 {
-		m = journalMark(binary.BigEndian.Uint64(b))
+		m = journalID(binary.BigEndian.Uint64(b))
 	}
 	if !bytes.Equal(b, m.encode()) {
 		m = 0
@@ -76,14 +76,14 @@ func ReadMark(fs vfs.FS, dir string) (m journalMark, there bool, err error) {
 	return m, true, nil
 }
 
-func (m journalMark) encode() []byte {
+func (m journalID) encode() []byte {
 	b := binary.BigEndian.AppendUint64(nil, uint64(m))
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// Belongs returns an error for the journal of another data directory. Unknown ids pass.
-func (m journalMark) Belongs(id uint64) error {
-	if m == 0 || id == 0 || m == journalMark(id) {
+// Check returns an error for the journal of another data directory. Unknown ids pass.
+func (m journalID) Check(id uint64) error {
+	if m == 0 || id == 0 || m == journalID(id) {
 		return nil
 	}
 	return fmt.Errorf("%w: it is that of another data directory; mount or name the one that belongs to this", fault.ErrDamaged)

@@ -90,7 +90,7 @@ func TestUnreadJournalOfAnotherIsRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(j.Close(), WriteFile(fs, "/data/"+journalFile, journalMark(4711).encode())); err != nil {
+	if err := errors.Join(j.Close(), WriteFile(fs, "/data/"+journalFile, journalID(4711).encode())); err != nil {
 		t.Fatal(err)
 	}
 	opened := false
@@ -119,7 +119,7 @@ func TestUnreadableMark(t *testing.T) {
 		fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpRead && op.Name == journalFile }, vfs.ErrUnreadable)
 	}
 	fs.Heal()
-	if m, there, err := ReadMark(mem, o.DataDir); m == 0 || !there || err != nil {
+	if m, there, err := ReadJournalID(mem, o.DataDir); m == 0 || !there || err != nil {
 		t.Error(m, there, err)
 	}
 }

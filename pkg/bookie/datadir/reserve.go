@@ -26,26 +26,26 @@ type Reserve struct {
 	spare uint64 // must stay free beside the reserve
 	log   *slog.Logger
 
-	Released atomic.Bool // released and not yet taken again
+	released atomic.Bool
 
 	mu   sync.Mutex
-	Held bool
+	held bool
 }
 
 // OpenReserve finds or creates the reserve. If the disk is full, it releases it at once.
 func OpenReserve(o *settings.Options, log *slog.Logger) *Reserve {
 	r := &Reserve{fs: o.FS, dir: o.DataDir, Size: max(0, o.Reserve), spare: o.MinFreeSpace, log: log}
-	r.Held = r.whole()
+	r.held = r.exists()
 	if free, err := r.fs.FreeSpace(r.dir); err == nil && free < uint64(r.Size) {
 		r.Release()
 	}
-	r.Released.Store(!r.Held && r.Size > 0) // an earlier run may have released it
+	r.released.Store(!r.held && r.Size > 0) // an earlier run may have released it
 	r.Take()
 	return r
 }
 
-// whole reports whether a reserve of the full size exists. It removes one that is too small or disabled.
-func (r *Reserve) whole() bool {
+// exists reports whether a reserve of the full size exists. It removes one that is too small or disabled.
+func (r *Reserve) exists() bool {
 	f, err := r.fs.Open(r.path())
 	if err != nil {
 		return false
@@ -68,7 +68,7 @@ func (r *Reserve) path() string { return filepath.Join(r.dir, ReserveFile) }
 func (r *Reserve) Release() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.Held {
+	if !r.held {
 		return false
 	}
 	if free, err := r.fs.FreeSpace(r.dir); err == nil && free >= uint64(r.Size)+r.spare {
@@ -78,8 +78,8 @@ func (r *Reserve) Release() bool {
 		r.log.Error("cannot give up the reserved space", "file", r.path(), "error", err)
 		return false
 	}
-	r.Held = false
-	r.Released.Store(true)
+	r.held = false
+	r.released.Store(true)
 	r.log.Warn("disk is full: the reserved space is given up", "bytes", r.Size)
 	return true
 }
@@ -88,33 +88,36 @@ func (r *Reserve) Release() bool {
 func (r *Reserve) Take() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.Held || r.Size == 0 {
+	if r.held || r.Size == 0 {
 		return
 	}
 	free, err := r.fs.FreeSpace(r.dir)
 	if err != nil || free < uint64(r.Size)+r.spare {
 		return
 	}
-	err = r.make()
-	r.Released.Store(errors.Is(err, vfs.ErrNoSpace)) // the disk filled up meanwhile
+	err = r.create()
+	r.released.Store(errors.Is(err, vfs.ErrNoSpace)) // the disk filled up meanwhile
 	if err != nil {
 		r.log.Warn("cannot reserve space", "file", r.path(), "error", err)
 		return
 	}
-	r.Held = true
+	r.held = true
 }
+
+// Released reports whether the reserve is released and not yet taken again. It takes no lock.
+func (r *Reserve) Released() bool { return r.released.Load() }
 
 // Missing returns the bytes needed to take the reserve again.
 func (r *Reserve) Missing() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.Held {
+	if r.held {
 		return 0
 	}
 	return uint64(r.Size)
 }
 
-func (r *Reserve) make() error {
+func (r *Reserve) create() error {
 	f, err := r.fs.Create(r.path())
 	if err != nil {
 		return err
@@ -136,7 +139,7 @@ const leastSpace = 4 << 20
 func (r *Reserve) Exhausted() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.Held || r.Size == 0 {
+	if r.held || r.Size == 0 {
 		return false
 	}
 	free, err := r.fs.FreeSpace(r.dir)

@@ -6,33 +6,13 @@ import (
 	"testing"
 
 	"geminga/pkg/bookie/settings"
+	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/vfs"
 )
 
-// roomFS is a disk on which a certain space is free beside what is on it.
-type roomFS struct {
-	*vfs.Mem
-	size uint64
-}
-
-func (f *roomFS) FreeSpace(dir string) (uint64, error) {
-	used := uint64(0)
-	names, err := f.List(dir)
-	for _, name := range names {
-		file, err := f.Open(dir + "/" + name)
-		if err != nil {
-			return 0, err
-		}
-		n, _ := file.Size()
-		used += uint64(n)
-		_ = file.Close()
-	}
-	return f.size - min(f.size, used), err
-}
-
 // What there is of a reserve does not pass for all of it: a process was killed while it made the file, or another size is wanted since.
 func TestReserveIsWhole(t *testing.T) {
-	disk := &roomFS{vfs.NewMem(), 100 << 10}
+	disk := &testkit.SizedDisk{Mem: vfs.NewMem(), Size: 100 << 10}
 	if err := disk.MkdirAll("/m"); err != nil {
 		t.Fatal(err)
 	}
@@ -43,8 +23,8 @@ func TestReserveIsWhole(t *testing.T) {
 	for _, size := range []int64{16 << 10, 32 << 10, -1} {
 		r := OpenReserve(&settings.Options{FS: disk, DataDir: "/m", Reserve: size, MinFreeSpace: 10 << 10}, slog.New(slog.DiscardHandler))
 		free, err := disk.FreeSpace("/m")
-		if want := uint64(100<<10 - max(0, size)); free != want || err != nil || r.Held != (size > 0) {
-			t.Errorf("a reserve of %d bytes leaves %d free, want %d (%v); held %t", size, free, want, err, r.Held)
+		if want := uint64(100<<10 - max(0, size)); free != want || err != nil || r.held != (size > 0) {
+			t.Errorf("a reserve of %d bytes leaves %d free, want %d (%v); held %t", size, free, want, err, r.held)
 		}
 	}
 }

@@ -14,46 +14,38 @@ import (
 // CodeOf maps an error to its code on the wire. Order matters: a command with a wrong checksum is both malformed and
 // unreadable, and its sender must see the permanent refusal.
 func CodeOf(err error) bookiepb.Code {
-	switch {
-	case err == nil:
+	if err == nil {
 		return bookiepb.Code_OK
-	case errors.Is(err, ledger.ErrNotNext):
-		return bookiepb.Code_NOT_NEXT
-	case errors.Is(err, ledger.ErrFenced):
-		return bookiepb.Code_FENCED
-	case errors.Is(err, ledger.ErrClosed):
-		return bookiepb.Code_CLOSED
-	case errors.Is(err, ledger.ErrNoLedger):
-		return bookiepb.Code_NO_LEDGER
-	case errors.Is(err, ledger.ErrExists):
-		return bookiepb.Code_EXISTS
 	}
-	return codeOfService(err)
-}
-
-// codeOfService maps the errors that do not come from the ledger machine.
-func codeOfService(err error) bookiepb.Code {
-	switch {
-	case errors.Is(err, ledger.ErrBadCommand), errors.Is(err, metadata.ErrBadTxn), errors.Is(err, metadata.ErrTooLarge):
-		return bookiepb.Code_BAD_REQUEST
-	case errors.Is(err, ledger.ErrNoEntry):
-		return bookiepb.Code_NO_ENTRY
-	case errors.Is(err, ledger.ErrUnreadable):
-		return bookiepb.Code_UNREADABLE
-	case errors.Is(err, ledger.ErrBehind):
-		return bookiepb.Code_BEHIND
-	case errors.Is(err, ledger.ErrNotLeader):
-		return bookiepb.Code_NOT_LEADER
-	case errors.Is(err, ledger.ErrNoGroup):
-		return bookiepb.Code_NO_GROUP
-	case errors.Is(err, ledger.ErrOverloaded):
-		return bookiepb.Code_OVERLOADED
-	case errors.Is(err, ledger.ErrReadOnly), errors.Is(err, ledger.ErrShutdown):
-		return bookiepb.Code_READ_ONLY
-	case errors.Is(err, metadata.ErrBadVersion):
-		return bookiepb.Code_BAD_VERSION
+	for _, row := range codeTable {
+		if errors.Is(err, row.err) {
+			return row.code
+		}
 	}
 	return bookiepb.Code_UNKNOWN
+}
+
+var codeTable = []struct {
+	err  error
+	code bookiepb.Code
+}{
+	{ledger.ErrNotNext, bookiepb.Code_NOT_NEXT},
+	{ledger.ErrFenced, bookiepb.Code_FENCED},
+	{ledger.ErrClosed, bookiepb.Code_CLOSED},
+	{ledger.ErrNoLedger, bookiepb.Code_NO_LEDGER},
+	{ledger.ErrExists, bookiepb.Code_EXISTS},
+	{ledger.ErrBadCommand, bookiepb.Code_BAD_REQUEST},
+	{metadata.ErrBadTxn, bookiepb.Code_BAD_REQUEST},
+	{metadata.ErrTooLarge, bookiepb.Code_BAD_REQUEST},
+	{ledger.ErrNoEntry, bookiepb.Code_NO_ENTRY},
+	{ledger.ErrUnreadable, bookiepb.Code_UNREADABLE},
+	{ledger.ErrBehind, bookiepb.Code_BEHIND},
+	{ledger.ErrNotLeader, bookiepb.Code_NOT_LEADER},
+	{ledger.ErrNoGroup, bookiepb.Code_NO_GROUP},
+	{ledger.ErrOverloaded, bookiepb.Code_OVERLOADED},
+	{ledger.ErrReadOnly, bookiepb.Code_READ_ONLY},
+	{ledger.ErrShutdown, bookiepb.Code_READ_ONLY},
+	{metadata.ErrBadVersion, bookiepb.Code_BAD_VERSION},
 }
 
 // Failure is the result for an error that carries no ledger state. Last is NoEntry, since 0 is a valid entry.

@@ -36,7 +36,7 @@ func Bootstrap(s Store, founders []string) error {
 		return fitToSnapshots(s, s.snapshots)
 	}
 	if len(founders) == 0 {
-		return takeOver(s, last)
+		return markJoined(s, last)
 	}
 	if _, ok := s.snapshots.Newest(); ok || last > 1 {
 		return fmt.Errorf("%w: it has entries or a snapshot, but it was never bootstrapped", fault.ErrDamaged)
@@ -53,8 +53,8 @@ func Bootstrap(s Store, founders []string) error {
 	return s.Set([]byte(BootstrapKey), []byte{1})
 }
 
-// takeOver sets BootstrapKey for a replica that is no founder, once it has data to lose.
-func takeOver(s Store, last uint64) error {
+// markJoined sets BootstrapKey for a replica that is no founder, once it has data to lose.
+func markJoined(s Store, last uint64) error {
 	if _, ok := s.snapshots.Newest(); last == 0 && !ok {
 		return nil
 	}
@@ -77,7 +77,7 @@ func CompactHoles(jg *journal.Group, snaps *groupstate.SnapshotStore) error {
 		return damage
 	}
 	// A log that contradicts an installed snapshot must be cleared instead.
-	if same, err := Covers(jg, snaps); err != nil {
+	if same, err := MatchesSnapshot(jg, snaps); err != nil {
 		return err
 	} else if !same {
 		return damage
@@ -88,11 +88,11 @@ func CompactHoles(jg *journal.Group, snaps *groupstate.SnapshotStore) error {
 	return jg.Damaged()
 }
 
-// Covers reports whether the log is known to match the newest snapshot. The error is fault.ErrLogUnavailable.
-func Covers(jg *journal.Group, snaps *groupstate.SnapshotStore) (bool, error) {
+// MatchesSnapshot reports whether the log is known to match the newest snapshot. The error is fault.ErrLogUnavailable.
+func MatchesSnapshot(jg *journal.Group, snaps *groupstate.SnapshotStore) (bool, error) {
 	newest, _ := snaps.Newest()
 	at, err := jg.ReadHeld(newest.Index)
-	return err == nil && at.Term == newest.Term || fault.IsLost(err) && snaps.Own(), fault.AsUnavailable(err)
+	return err == nil && at.Term == newest.Term || fault.IsLost(err) && snaps.NewestIsLocal(), fault.AsUnavailable(err)
 }
 
 // fitToSnapshots reconciles the log with the newest snapshot before raft reads them. It clears a log that ends before the
@@ -101,7 +101,7 @@ func Covers(jg *journal.Group, snaps *groupstate.SnapshotStore) (bool, error) {
 func fitToSnapshots(store Store, snaps *groupstate.SnapshotStore) error {
 	first, last := store.Group.FirstIndex(), store.Group.LastIndex()
 	newest, ok := snaps.Newest()
-	for _, d := range snaps.Damaged {
+	for _, d := range snaps.Damaged() {
 		if d.Index > max(newest.Index, last) {
 			return snaps.Damage(fmt.Sprintf("its snapshot of index %d, and its log ends at %d", d.Index, last))
 		}

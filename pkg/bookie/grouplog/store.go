@@ -21,7 +21,7 @@ import (
 // has passed. Compacted records stay in the journal as kept records, since they hold the ledgers' entries.
 type Store struct {
 	Group     *journal.Group
-	recent    *recent
+	recent    *tailCache
 	snapshots *groupstate.SnapshotStore
 	committed func() uint64
 	Clearing  func() (done func(whole bool)) // called before the log is emptied, and done after it
@@ -30,7 +30,7 @@ type Store struct {
 
 // NewStore returns the log of a group, with up to recentBytes of its end cached.
 func NewStore(g *journal.Group, recentBytes int, snaps *groupstate.SnapshotStore, committed func() uint64) Store {
-	return Store{Group: g, recent: &recent{limit: recentBytes}, snapshots: snaps, committed: committed, Clearing: groupstate.Unwatched, Lagging: &raftnode.Lagging{}}
+	return Store{Group: g, recent: &tailCache{limit: recentBytes}, snapshots: snaps, committed: committed, Clearing: groupstate.IgnoreReplacing, Lagging: &raftnode.Lagging{}}
 }
 
 var _ raftnode.Store = Store{}
@@ -82,9 +82,9 @@ func (s Store) Body(r runindex.Run) ([]byte, error) {
 // RecordReader reads runs and caches the last record. The journal reads and checks a whole record for any piece of it, and
 // a record may hold a thousand runs.
 type RecordReader struct {
-	Store Store
-	held  journal.Kept
-	Read  int64 // bytes of records
+	Store     Store
+	held      journal.Kept
+	BytesRead int64 // bytes of records
 }
 
 // Body is like Store.Body. The caller must not change the result.
@@ -103,7 +103,7 @@ func (r *RecordReader) Body(at runindex.Run) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		r.Read += int64(len(r.held.Data))
+		r.BytesRead += int64(len(r.held.Data))
 	}
 	b, ok := r.held.Piece(at.Piece())
 	if !ok {
@@ -164,13 +164,13 @@ func (s Store) Clear(committed uint64) error { return s.ClearShort(committed, ma
 
 // ClearShort is Clear, but does not truncate a log that has reached end.
 func (s Store) ClearShort(committed, end uint64) error {
-	agreed, err := s.snapshots.Agreed(s)
+	agreed, err := s.snapshots.MatchedIndex(s)
 	if err != nil {
 		return err
 	}
 	committed = min(max(committed, agreed), end-1)
 	defer s.Clearing()(false) // the dropped records may have been counted as present
-	s.recent.forget()
+	s.recent.reset()
 	if err := s.Group.TruncateShort(committed+1, end); err != nil {
 		return err
 	}
@@ -207,7 +207,7 @@ func (s Store) DeleteRange(lo, hi uint64) error {
 		s.recent.compacted(hi) // first, so that the cache serves no compacted entry
 		return s.Group.CompactPrefix(hi)
 	case hi >= last:
-		s.recent.forget()
+		s.recent.reset()
 		return s.Group.TruncateSuffix(max(lo, first))
 	}
 	return fmt.Errorf("cannot delete [%d, %d] from the middle of [%d, %d]", lo, hi, first, last)
@@ -259,11 +259,11 @@ func DecodeUint64(key string, v []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(v), nil
 }
 
-// recent caches the end of a group's log, which replication, apply and tailing readers ask for right after it is stored. It
+// tailCache caches the end of a group's log, which replication, apply and tailing readers ask for right after it is stored. It
 // shares the entries' data, which never changes.
 //
 // INVARIANT: logs is empty or a suffix of the log.
-type recent struct {
+type tailCache struct {
 	limit int
 
 	mu    sync.Mutex
@@ -271,7 +271,7 @@ type recent struct {
 	bytes int
 }
 
-func (r *recent) stored(logs []*raft.Log) {
+func (r *tailCache) stored(logs []*raft.Log) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, l := range logs {
@@ -289,7 +289,7 @@ func (r *recent) stored(logs []*raft.Log) {
 }
 
 // dropLocked evicts the n oldest entries.
-func (r *recent) dropLocked(n int) {
+func (r *tailCache) dropLocked(n int) {
 	for i := range r.logs[:n] {
 		r.bytes -= len(r.logs[i].Data)
 		r.logs[i] = raft.Log{}
@@ -297,7 +297,7 @@ func (r *recent) dropLocked(n int) {
 	r.logs = r.logs[n:]
 }
 
-func (r *recent) get(index uint64, log *raft.Log) bool {
+func (r *tailCache) get(index uint64, log *raft.Log) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.logs) == 0 || index < r.logs[0].Index || index-r.logs[0].Index >= uint64(len(r.logs)) {
@@ -308,7 +308,7 @@ func (r *recent) get(index uint64, log *raft.Log) bool {
 }
 
 // compacted drops the entries up to and including an index.
-func (r *recent) compacted(to uint64) {
+func (r *tailCache) compacted(to uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	n := 0
@@ -318,7 +318,7 @@ func (r *recent) compacted(to uint64) {
 	r.dropLocked(n)
 }
 
-func (r *recent) forget() {
+func (r *tailCache) reset() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.dropLocked(len(r.logs))

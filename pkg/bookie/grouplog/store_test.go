@@ -366,7 +366,7 @@ func TestRecentAgainstJournal(t *testing.T) {
 		for i := range last + 3 {
 			var got, want raft.Log
 			err := s.GetLog(i, &got)
-			if wantErr := (Store{Group: s.Group, recent: &recent{}}).GetLog(i, &want); err != wantErr {
+			if wantErr := (Store{Group: s.Group, recent: &tailCache{}}).GetLog(i, &want); err != wantErr {
 				t.Fatalf("entry %d: %v, want %v", i, err, wantErr)
 			}
 			if err == nil && (got.Term != want.Term || got.Index != want.Index || string(got.Data) != string(want.Data)) {

@@ -21,7 +21,7 @@ func (f *FSM) At(ctx context.Context, index uint64) (*State, error) {
 	m := stateWaiter{index: index, got: make(chan *State, 1)}
 	f.mu.Lock()
 	f.waiters = append(f.waiters, m)
-	f.reachedLocked(f.Applied.Load())
+	f.reachedLocked(f.applied.Load())
 	f.mu.Unlock()
 	select {
 	case s := <-m.got:
@@ -37,27 +37,17 @@ func (f *FSM) At(ctx context.Context, index uint64) (*State, error) {
 	}
 }
 
-// reachedLocked answers the waiters for the index just applied.
-func (f *FSM) reachedLocked(applied uint64) {
-	if len(f.waiters) > 0 {
-		f.serveLocked(func(index uint64) bool { return index == applied }, func(index uint64) bool { return index < applied })
-	}
-}
+// reachedLocked answers the waiters up to the index just applied.
+func (f *FSM) reachedLocked(applied uint64) { f.serveLocked(applied, applied+1) }
 
-// beforeLocked answers the waiters for indexes below next, which is about to be applied.
-func (f *FSM) beforeLocked(next uint64) {
-	if len(f.waiters) > 0 {
-		f.serveLocked(func(index uint64) bool { return index < next }, func(uint64) bool { return false })
-	}
-}
-
-func (f *FSM) serveLocked(now, late func(index uint64) bool) {
+// serveLocked gives the current state to the waiters for indexes in [from, to), and fails the earlier ones.
+func (f *FSM) serveLocked(from, to uint64) {
 	var s *State
 	f.waiters = slices.DeleteFunc(f.waiters, func(m stateWaiter) bool {
 		switch {
-		case late(m.index):
+		case m.index < from:
 			m.got <- nil
-		case now(m.index):
+		case m.index < to:
 			if s == nil {
 				s = f.stateLocked()
 			}

@@ -18,18 +18,15 @@ import (
 // FSM applies a ledger group's log to the ledger.Machine and the index, deterministically. A slow Apply would block raft's
 // main loop, so it does no I/O, and neither do readers while they hold the lock.
 type FSM struct {
-	Health    *fault.Health
-	Replacing func() (done func(whole bool)) // called before a snapshot replaces the state, and done after it; must not block
-	Whole     func() bool                    // reports whether all indexed entries are stored locally; may be nil
-	Files     *SnapshotStore                 // stores the layers; nil: snapshots hold them inline
-	Applied   atomic.Uint64                  // index of the last command applied, or in the snapshot restored
-	Logged    atomic.Uint64                  // index of the last command applied from this replica's own log
-	Applies   atomic.Uint64                  // proposals applied, for the watchdog
-	Drops     atomic.Uint64                  // ledgers deleted or truncated since the start
-	Bytes     atomic.Int64                   // applied since the last snapshot
+	Health                          *fault.Health
+	Replacing                       func() (done func(whole bool)) // called before a snapshot replaces the state, and done after it; must not block
+	Complete                        func() bool                    // reports whether all indexed entries are stored locally; may be nil
+	Files                           *SnapshotStore                 // stores the layers; nil: snapshots hold them inline
+	applied, logged, applies, drops atomic.Uint64
+	bytes                           atomic.Int64
 
 	mu         sync.RWMutex
-	Machine    *ledger.Machine
+	machine    *ledger.Machine
 	index      *runindex.Index
 	generation int           // counts restores and rebuilds of the index
 	waiters    []stateWaiter // see At
@@ -39,11 +36,29 @@ var _ raft.BatchingFSM = (*FSM)(nil)
 
 // NewFSM returns an empty state machine, which stops applying when h fails.
 func NewFSM(h *fault.Health) *FSM {
-	return &FSM{Health: h, Machine: ledger.NewMachine(), index: runindex.New(), Replacing: Unwatched}
+	return &FSM{Health: h, machine: ledger.NewMachine(), index: runindex.New(), Replacing: IgnoreReplacing}
 }
 
-// Unwatched is the default of FSM.Replacing; it does nothing.
-func Unwatched() (done func(bool)) { return func(bool) {} }
+// IgnoreReplacing is the default of FSM.Replacing; it does nothing.
+func IgnoreReplacing() (done func(bool)) { return func(bool) {} }
+
+// Applied is the index of the last command, applied or restored from a snapshot.
+func (f *FSM) Applied() uint64 { return f.applied.Load() }
+
+// Logged is the index of the last command applied from this replica's own log.
+func (f *FSM) Logged() uint64 { return f.logged.Load() }
+
+// Applies counts the proposals applied since the start.
+func (f *FSM) Applies() uint64 { return f.applies.Load() }
+
+// Drops counts the ledgers deleted or truncated since the start.
+func (f *FSM) Drops() uint64 { return f.drops.Load() }
+
+// Bytes is the size of the log applied since the last snapshot began.
+func (f *FSM) Bytes() int64 { return f.bytes.Load() }
+
+// SnapshotFailed adds a failed snapshot's Bytes back, so that another is due.
+func (f *FSM) SnapshotFailed(bytes int64) { f.bytes.Add(bytes) }
 
 // Apply implements raft.FSM.
 func (f *FSM) Apply(log *raft.Log) any { return f.ApplyBatch([]*raft.Log{log})[0] }
@@ -57,20 +72,20 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 		if !f.Health.OK() {
 			return out // the store of a failed replica returns placeholders
 		}
-		f.beforeLocked(log.Index)
+		f.serveLocked(0, log.Index) // raft does not pass every index on
 		if log.Type == raft.LogCommand {
 			out[i] = f.applyLocked(log)
 		}
-		f.Bytes.Add(int64(len(log.Data)))
-		f.Applied.Store(log.Index)
-		f.Logged.Store(log.Index)
+		f.bytes.Add(int64(len(log.Data)))
+		f.applied.Store(log.Index)
+		f.logged.Store(log.Index)
 	}
-	f.reachedLocked(f.Applied.Load())
+	f.reachedLocked(f.applied.Load())
 	return out
 }
 
 func (f *FSM) applyLocked(log *raft.Log) []ledger.Result {
-	f.Applies.Add(1)
+	f.applies.Add(1)
 	results := make([]ledger.Result, 0, 8)
 	for rest := log.Data; len(rest) > 0; {
 		c, tail, err := ledger.NextCommand(rest)
@@ -78,9 +93,9 @@ func (f *FSM) applyLocked(log *raft.Log) []ledger.Result {
 			// Commands are checked before they are proposed. If one is malformed anyway, all replicas skip the same bytes.
 			return append(results, ledger.Result{Last: ledger.NoEntry, Err: ledger.ErrBadCommand})
 		}
-		res, change := f.Machine.Apply(&c)
+		res, change := f.machine.Apply(&c)
 		if change.Deleted || change.Truncated {
-			f.Drops.Add(1)
+			f.drops.Add(1)
 		}
 		end := len(log.Data) - len(tail)
 		f.index.Update(c.Ledger, change, runindex.Run{
@@ -96,7 +111,7 @@ func (f *FSM) applyLocked(log *raft.Log) []ledger.Result {
 func (f *FSM) State(id ledger.ID) (ledger.State, bool) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return f.Machine.State(id)
+	return f.machine.State(id)
 }
 
 // Located is the result of Find.
@@ -110,7 +125,7 @@ type Located struct {
 // Find looks an entry up. An error means that the index cannot be read; the ledger's state is valid even then.
 func (f *FSM) Find(id ledger.ID, entry ledger.EntryID) (Located, error) {
 	f.mu.RLock()
-	st, exists := f.Machine.State(id)
+	st, exists := f.machine.State(id)
 	r, found := f.index.FindTail(id, entry)
 	layers := f.index.Layers
 	f.mu.RUnlock()
@@ -137,7 +152,7 @@ func (f *FSM) View() *State {
 func (f *FSM) Ledgers() int {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return f.Machine.Len()
+	return f.machine.Len()
 }
 
 // Snapshot implements raft.FSM. It costs a small copy for each ledger; the runs are shared, and encoded later.
@@ -147,24 +162,24 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	if !f.Health.OK() {
 		return nil, fault.ErrStopped
 	}
-	f.Bytes.Store(0)
+	f.bytes.Store(0)
 	return f.stateLocked(), nil
 }
 
 func (f *FSM) stateLocked() *State {
 	s := &State{
-		Applied: f.Applied.Load(), Machine: f.Machine.Clone(), Index: f.index.Clone(), Generation: f.generation, files: f.Files, taken: f.taken,
+		Applied: f.applied.Load(), Machine: f.machine.Clone(), Index: f.index.Clone(), Generation: f.generation, files: f.Files, persisted: f.persisted,
 	}
-	s.Whole = f.Whole != nil && f.Whole()
+	s.Complete = f.Complete != nil && f.Complete()
 	return s
 }
 
-// taken drops the part of the tail that a snapshot has flushed, unless the state was replaced meanwhile.
-func (f *FSM) taken(s *State, layers []*runindex.Layer) {
+// persisted drops the part of the tail that a snapshot has flushed, unless the state was replaced meanwhile.
+func (f *FSM) persisted(s *State, layers []*runindex.Layer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.generation == s.Generation {
-		f.index = f.index.Without(s.Applied, layers)
+		f.index = f.index.Flushed(s.Applied, layers)
 	}
 }
 
@@ -178,14 +193,14 @@ func (f *FSM) Restore(r io.ReadCloser) error {
 	if err := f.Health.Err(); errors.Is(err, fault.ErrLogDiverged) {
 		return err
 	}
-	defer f.Replacing()(s.Whole)
+	defer f.Replacing()(s.Complete)
 	f.adopt(s)
 	return nil
 }
 
 // readState reads a local snapshot, or a peer's with inline layers.
 func readState(r io.Reader) (*State, error) {
-	if n, ok := underneath(r).(*namedState); ok {
+	if n, ok := unwrapReader(r).(*localSnapshot); ok {
 		return n.restore()
 	}
 	b, err := io.ReadAll(io.LimitReader(r, maxSnapshot))
@@ -198,10 +213,10 @@ func readState(r io.Reader) (*State, error) {
 func (f *FSM) adopt(s *State) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.Machine, f.index = s.Machine, s.Index
+	f.machine, f.index = s.Machine, s.Index
 	f.generation++
-	f.Applied.Store(s.Applied)
-	f.Bytes.Store(0)
+	f.applied.Store(s.Applied)
+	f.bytes.Store(0)
 	f.reachedLocked(s.Applied)
 }
 
@@ -213,21 +228,28 @@ func (f *FSM) Layers() []*runindex.Layer {
 }
 
 // Freeze blocks the state machine, so that a test can stall it or damage its index.
-func (f *FSM) Freeze() (_ *runindex.Index, thaw func()) {
+func (f *FSM) Freeze() (_ *ledger.Machine, _ *runindex.Index, thaw func()) {
 	f.mu.Lock()
-	return f.index, f.mu.Unlock
+	return f.machine, f.index, f.mu.Unlock
+}
+
+// Recreate creates a ledger outside the log, for a salvage that has lost its create command.
+func (f *FSM) Recreate(id ledger.ID, epoch ledger.Epoch) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.machine.Apply(&ledger.Command{Op: ledger.OpCreate, Ledger: id, Epoch: epoch})
 }
 
 // ReplaceLayers swaps in rebuilt layers, which differ from old at position from and after. It fails if the state or that layer has
 // changed since. Layers added meanwhile stay on top.
-func (f *FSM) ReplaceLayers(life int, old, layers []*runindex.Layer, from int) bool {
+func (f *FSM) ReplaceLayers(generation int, old, layers []*runindex.Layer, from int) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now, n := f.index.Layers, 0
 	for n < min(len(now), len(old)) && now[n] == old[n] {
 		n++
 	}
-	if f.generation != life || n <= from {
+	if f.generation != generation || n <= from {
 		return false
 	}
 	f.generation++ // a snapshot in progress must not bring the old layers back

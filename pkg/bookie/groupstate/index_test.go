@@ -99,10 +99,10 @@ func (r *indexRig) propose() {
 	r.fsm.Apply(log)
 }
 
-func (r *indexRig) snapshot() error { return writeSnapshot(r.store, r.fsm, r.fsm.Applied.Load(), 1) }
+func (r *indexRig) snapshot() error { return writeSnapshot(r.store, r.fsm, r.fsm.applied.Load(), 1) }
 
 // replay applies what came behind the newest snapshot.
-func (r *indexRig) replay() { r.fsm.ApplyBatch(r.log[r.fsm.Applied.Load():]) }
+func (r *indexRig) replay() { r.fsm.ApplyBatch(r.log[r.fsm.applied.Load():]) }
 
 // compare looks every entry up, and those around.
 func (r *indexRig) compare(what string) {
@@ -207,8 +207,8 @@ func (r *indexRig) files() {
 		r.t.Fatal(err)
 	}
 	named := map[string]bool{}
-	for _, info := range r.store.Info {
-		for _, l := range info.Layers {
+	for _, info := range r.store.info {
+		for _, l := range info.layers {
 			named[l] = true
 		}
 	}
@@ -238,12 +238,12 @@ func TestLayersCrash(t *testing.T) {
 			if finished = r.snapshot() == nil; !finished {
 				break
 			}
-			done = r.fsm.Applied.Load()
+			done = r.fsm.applied.Load()
 		}
 		r.mem = r.mem.Crash(uint64(n))
 		r.open()
-		if got := r.fsm.Applied.Load(); len(r.store.Damaged) > 0 || got < done || got > done+12 {
-			t.Fatalf("crash at %d: snapshot of %d (%d damaged), %d was done", n, got, len(r.store.Damaged), done)
+		if got := r.fsm.applied.Load(); len(r.store.damaged) > 0 || got < done || got > done+12 {
+			t.Fatalf("crash at %d: snapshot of %d (%d damaged), %d was done", n, got, len(r.store.damaged), done)
 		}
 		r.replay()
 		r.compare(fmt.Sprintf("crash at %d", n))
@@ -265,7 +265,7 @@ func TestDamagedLayer(t *testing.T) {
 		t.Fatal(err)
 	}
 	m, _ := r.store.Newest()
-	name := filepath.Join("/s", r.store.Info[m.ID].Layers[0])
+	name := filepath.Join("/s", r.store.info[m.ID].layers[0])
 	file, err := r.mem.Open(name)
 	if err != nil {
 		t.Fatal(err)
@@ -275,7 +275,7 @@ func TestDamagedLayer(t *testing.T) {
 	for range 300 {
 		at, bit := r.rng.Int64N(size), byte(1)<<r.rng.IntN(8)
 		testkit.FlipByte(t, file, at, bit)
-		if s := openSnapshots(t, r.mem); len(s.Damaged) == 1 {
+		if s := openSnapshots(t, r.mem); len(s.damaged) == 1 {
 			unopened++
 		} else {
 			unread++
@@ -289,7 +289,7 @@ func TestDamagedLayer(t *testing.T) {
 	if err := file.Truncate(size - 1); err != nil {
 		t.Fatal(err)
 	}
-	if s := openSnapshots(t, r.mem); len(s.Damaged) != 1 {
+	if s := openSnapshots(t, r.mem); len(s.damaged) != 1 {
 		t.Error("a layer that is cut was opened")
 	}
 }
@@ -297,10 +297,10 @@ func TestDamagedLayer(t *testing.T) {
 // unread checks a store with a damaged block.
 func (r *indexRig) unread(s *SnapshotStore) {
 	r.t.Helper()
-	if err := s.VerifyLayer(s.Info[s.Metas[0].ID].Layers[0]); !errors.Is(err, fault.ErrDamaged) {
+	if err := s.verifyLayer(s.info[s.metas[0].ID].layers[0]); !errors.Is(err, fault.ErrDamaged) {
 		r.t.Fatalf("offline: %v", err)
 	}
-	_, state, err := s.Open(s.Metas[0].ID)
+	_, state, err := s.Open(s.metas[0].ID)
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -331,7 +331,7 @@ func (r *indexRig) unread(s *SnapshotStore) {
 func TestSnapshotSaysWhetherItsReplicaWasWhole(t *testing.T) {
 	for _, whole := range []bool{false, true} {
 		r := newIndexRig(t, 8)
-		r.fsm.Whole = func() bool { return whole }
+		r.fsm.Complete = func() bool { return whole }
 		for range 50 {
 			r.propose()
 		}
@@ -351,7 +351,7 @@ func TestSnapshotSaysWhetherItsReplicaWasWhole(t *testing.T) {
 			f := NewFSM(fault.NewHealth(nil))
 			var said []bool
 			f.Replacing = func() func(bool) {
-				if f.Applied.Load() != 0 {
+				if f.applied.Load() != 0 {
 					t.Error("told when the state was replaced already")
 				}
 				return func(whole bool) { said = append(said, whole) }
@@ -383,7 +383,7 @@ func TestIndexIsMadeAnewUnderLoad(t *testing.T) {
 			t.Fatal(old.Index.Layers, err)
 		}
 		more(3)
-		sink, err := r.store.Create(1, r.fsm.Applied.Load(), 1, raftnode.ConfigurationOf([]string{"a"}), 1, nil)
+		sink, err := r.store.Create(1, r.fsm.applied.Load(), 1, raftnode.ConfigurationOf([]string{"a"}), 1, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -37,7 +37,7 @@ func layerNumber(name string) uint64 {
 
 // stateInfo supplements raft.SnapshotMeta.
 type stateInfo struct {
-	Layers []string
+	layers []string
 	bytes  int64 // of the state, without layers
 }
 
@@ -82,8 +82,29 @@ func layerIn(f vfs.File, name string) (*runindex.Layer, error) {
 	return runindex.OpenLayer(name, at, size)
 }
 
-// VerifyLayer compares all checksums of a layer. A mismatch is fault.ErrDamaged.
-func (s *SnapshotStore) VerifyLayer(name string) error {
+// Verify reports the damaged snapshots and layers of a store opened by ReadSnapshotStore, and counts the snapshots.
+func (s *SnapshotStore) Verify(report func(file string, index uint64, reason string)) (snapshots int, err error) {
+	for _, m := range s.damaged {
+		report(m.ID, m.Index, s.faults[m.ID].Error())
+	}
+	seen := map[string]bool{}
+	for _, m := range s.metas {
+		for _, name := range s.info[m.ID].layers {
+			if seen[name] {
+				continue
+			}
+			seen[name] = true
+			if err := s.verifyLayer(name); errors.Is(err, fault.ErrDamaged) {
+				report(name, m.Index, err.Error())
+			} else if err != nil {
+				return 0, err
+			}
+		}
+	}
+	return len(s.metas) + len(s.damaged), nil
+}
+
+func (s *SnapshotStore) verifyLayer(name string) error {
 	f, err := s.fs.Open(filepath.Join(s.dir, name))
 	if err != nil {
 		return err
@@ -100,11 +121,11 @@ func (s *SnapshotStore) writeLayer(fill func(*runindex.LayerWriter) error) (*run
 	s.mu.Lock()
 	s.number++
 	name := fmt.Sprintf("%08d%s", s.number, LayerSuffix)
-	s.making = append(s.making, name)
+	s.pinned = append(s.pinned, name)
 	s.mu.Unlock()
 	l, err := s.makeLayer(name, fill)
 	if err != nil || l == nil {
-		s.referred(name)
+		s.unpin(name)
 		return nil, errors.Join(err, s.sweep())
 	}
 	return l, nil
@@ -140,18 +161,18 @@ func (s *SnapshotStore) makeLayer(name string, fill func(*runindex.LayerWriter) 
 	return l, err
 }
 
-// unreadable reports a layer that cannot be read, so that it is rebuilt.
-func (s *SnapshotStore) unreadable(err error) {
+// reportDamage reports a layer that cannot be read, so that it is rebuilt.
+func (s *SnapshotStore) reportDamage(err error) {
 	if s.OnDamage != nil {
 		s.OnDamage(err)
 	}
 }
 
-// referred lets sweep remove a new layer if no snapshot refers to it.
-func (s *SnapshotStore) referred(name string) {
+// unpin lets sweep remove a new layer if no snapshot refers to it.
+func (s *SnapshotStore) unpin(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.making = slices.DeleteFunc(s.making, func(n string) bool { return n == name })
+	s.pinned = slices.DeleteFunc(s.pinned, func(n string) bool { return n == name })
 }
 
 // sweep removes the layers that no snapshot refers to.
@@ -167,7 +188,7 @@ func (s *SnapshotStore) sweepLocked() error {
 		return err
 	}
 	for _, name := range names {
-		if !strings.HasSuffix(name, LayerSuffix) || slices.Contains(s.making, name) || s.namedLocked(name) {
+		if !strings.HasSuffix(name, LayerSuffix) || slices.Contains(s.pinned, name) || s.referencedLocked(name) {
 			continue
 		}
 		if err := s.fs.Remove(filepath.Join(s.dir, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -177,9 +198,9 @@ func (s *SnapshotStore) sweepLocked() error {
 	return nil
 }
 
-func (s *SnapshotStore) namedLocked(layer string) bool {
-	for _, m := range s.Metas {
-		if slices.Contains(s.Info[m.ID].Layers, layer) {
+func (s *SnapshotStore) referencedLocked(layer string) bool {
+	for _, m := range s.metas {
+		if slices.Contains(s.info[m.ID].layers, layer) {
 			return true
 		}
 	}
@@ -208,8 +229,8 @@ func (s *SnapshotStore) checkLayers(h *stateHead, state io.ReaderAt) error {
 	return nil
 }
 
-// namedState is an open snapshot whose layers are in files. As an io.Reader, for a peer, it has them inline.
-type namedState struct {
+// localSnapshot is an open snapshot whose layers are in files. As an io.Reader, for a peer, it has them inline.
+type localSnapshot struct {
 	io.Reader
 	file   vfs.File
 	head   *stateHead
@@ -217,11 +238,11 @@ type namedState struct {
 	layers []*runindex.Layer
 }
 
-func (n *namedState) Close() error { return n.file.Close() }
+func (n *localSnapshot) Close() error { return n.file.Close() }
 
-// openNamed opens the layers of a snapshot.
-func (s *SnapshotStore) openNamed(f vfs.File, h *stateHead, state io.ReaderAt) (*namedState, error) {
-	n := &namedState{file: f, head: h, at: state}
+// openLocal opens the layers of a snapshot.
+func (s *SnapshotStore) openLocal(f vfs.File, h *stateHead, state io.ReaderAt) (*localSnapshot, error) {
+	n := &localSnapshot{file: f, head: h, at: state}
 	sum := crc32.New(castagnoli)
 	parts := []io.Reader{bytes.NewReader(h.inline().encode()), io.NewSectionReader(state, h.length, h.machine)}
 	for _, lh := range h.layers {
@@ -230,20 +251,20 @@ func (s *SnapshotStore) openNamed(f vfs.File, h *stateHead, state io.ReaderAt) (
 			return nil, err
 		}
 		n.layers = append(n.layers, l)
-		parts = append(parts, l.Reader(s.unreadable))
+		parts = append(parts, l.Reader(s.reportDamage))
 	}
 	n.Reader = io.MultiReader(io.TeeReader(io.MultiReader(parts...), sum), &sumReader{sum: sum})
 	return n, nil
 }
 
 // restore makes the state, without reading the runs.
-func (n *namedState) restore() (*State, error) {
+func (n *localSnapshot) restore() (*State, error) {
 	b := make([]byte, n.head.machine)
 	if _, err := n.at.ReadAt(b, n.head.length); err != nil {
 		return nil, err
 	}
 	s := &State{
-		Applied: n.head.applied, Whole: n.head.flags&stateWhole != 0, Machine: ledger.NewMachine(), Index: runindex.New(),
+		Applied: n.head.applied, Complete: n.head.flags&stateComplete != 0, Machine: ledger.NewMachine(), Index: runindex.New(),
 	}
 	s.Index.Layers = n.layers
 	if err := s.Machine.Restore(b); err != nil {
@@ -254,25 +275,19 @@ func (n *namedState) restore() (*State, error) {
 
 // sumReader yields a hash's value as of its first Read.
 type sumReader struct {
-	sum  hash.Hash32
-	rest []byte
-	made bool
+	sum   hash.Hash32
+	value *bytes.Reader
 }
 
 func (r *sumReader) Read(b []byte) (int, error) {
-	if !r.made {
-		r.rest, r.made = r.sum.Sum(nil), true
+	if r.value == nil {
+		r.value = bytes.NewReader(r.sum.Sum(nil))
 	}
-	if len(r.rest) == 0 {
-		return 0, io.EOF
-	}
-	n := copy(b, r.rest)
-	r.rest = r.rest[n:]
-	return n, nil
+	return r.value.Read(b)
 }
 
-// underneath strips raft's wrappers from a reader.
-func underneath(r io.Reader) io.Reader {
+// unwrapReader strips raft's wrappers from a reader.
+func unwrapReader(r io.Reader) io.Reader {
 	for {
 		w, ok := r.(raft.ReadCloserWrapper)
 		if !ok {
@@ -303,11 +318,11 @@ func (s *SnapshotStore) Salvage(m *raft.SnapshotMeta) (_ *State, from int, err e
 	if err != nil {
 		return nil, 0, err
 	}
-	state, err := (&namedState{head: h, at: at}).restore()
+	state, err := (&localSnapshot{head: h, at: at}).restore()
 	if err != nil {
 		return nil, 0, err
 	}
-	state.files, state.taken = s, func(*State, []*runindex.Layer) {}
+	state.files, state.persisted = s, func(*State, []*runindex.Layer) {}
 	from = len(h.layers)
 	for i, lh := range h.layers {
 		l, whole, err := s.salvageLayer(lh)

@@ -24,9 +24,9 @@ type Reindexer struct {
 	State *State // with its damaged layers salvaged
 	From  int    // the first layer that was damaged
 	Body  func(runindex.Run) ([]byte, error)
-	// Patient makes Run fail, rather than report entries lost, if the disk returned a read error.
-	Patient bool
-	unread  error // the last such error
+	// FailOnReadError makes Run fail, rather than report entries lost, if the disk returned a read error.
+	FailOnReadError bool
+	readErr         error // the last such error
 }
 
 // EntryRange is an inclusive range of a ledger's entries.
@@ -94,17 +94,17 @@ func (r *Reindexer) Run(ctx context.Context) (lost int64, err error) {
 	}
 	layers := r.State.Index.Layers
 	for {
-		if r.State.Index.Layers, err = r.with(layers, found); err != nil {
+		if r.State.Index.Layers, err = r.mergeFound(layers, found); err != nil {
 			return 0, err
 		}
 		if c, err = r.State.coverage(); err != nil {
 			return 0, err
 		}
-		wrong := r.wrong(found, c)
+		wrong := r.mismatched(found, c)
 		if len(wrong) == 0 {
 			lost = c.entries()
-			if lost > 0 && r.Patient && r.unread != nil {
-				return lost, r.unread
+			if lost > 0 && r.FailOnReadError && r.readErr != nil {
+				return lost, r.readErr
 			}
 			return lost, nil
 		}
@@ -114,8 +114,8 @@ func (r *Reindexer) Run(ctx context.Context) (lost int64, err error) {
 	}
 }
 
-// with merges the found runs and the layers from the first damaged one on. Separate layers would hide each other.
-func (r *Reindexer) with(layers []*runindex.Layer, found map[ledger.ID][]runindex.Run) ([]*runindex.Layer, error) {
+// mergeFound merges the found runs and the layers from the first damaged one on. Separate layers would hide each other.
+func (r *Reindexer) mergeFound(layers []*runindex.Layer, found map[ledger.ID][]runindex.Run) ([]*runindex.Layer, error) {
 	all := maps.Clone(found)
 	for id := range all {
 		all[id] = slices.Clone(all[id])
@@ -161,7 +161,7 @@ func (r *Reindexer) search(ctx context.Context, gaps map[ledger.ID][]EntryRange)
 		var k journal.Kept
 		if k, err = r.Group.ReadHeld(h.Index); fault.IsLost(err) {
 			if errors.Is(err, vfs.ErrUnreadable) {
-				r.unread = err
+				r.readErr = err
 			}
 			err = nil
 			return true
@@ -226,8 +226,8 @@ func (s EntryRange) fill(appends []runindex.Run) []runindex.Run {
 	return out
 }
 
-// wrong returns the ledgers in found whose running checksum does not match.
-func (r *Reindexer) wrong(found map[ledger.ID][]runindex.Run, c *Coverage) (out []ledger.ID) {
+// mismatched returns the ledgers in found whose running checksum does not match.
+func (r *Reindexer) mismatched(found map[ledger.ID][]runindex.Run, c *Coverage) (out []ledger.ID) {
 	for id := range found {
 		st, _ := r.State.Machine.State(id)
 		if st.Summed != st.Last || len(c.Gaps[id]) > 0 {

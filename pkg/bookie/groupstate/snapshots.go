@@ -46,11 +46,11 @@ type SnapshotStore struct {
 
 	mu      sync.Mutex
 	number  uint64               // of the last file made
-	Metas   []raft.SnapshotMeta  // intact snapshots, newest first; ID is the file name
-	Damaged []raft.SnapshotMeta  // only Index, Term and ID are set
-	Faults  map[string]error     // of damaged snapshots, by ID
-	Info    map[string]stateInfo // of intact snapshots, by ID
-	making  []string             // new layers, which sweep must keep
+	metas   []raft.SnapshotMeta  // intact snapshots, newest first; ID is the file name
+	damaged []raft.SnapshotMeta  // only Index, Term and ID are set
+	faults  map[string]error     // of damaged snapshots, by ID
+	info    map[string]stateInfo // of intact snapshots, by ID
+	pinned  []string             // new layers, which sweep must keep
 	made    uint64               // snapshots since this was opened
 }
 
@@ -62,7 +62,7 @@ const (
 	fileVersion  = 1
 	fileHeader   = len(fileMagic) + 1 + 4
 	FileSuffix   = ".snap"
-	Unfinished   = ".tmp"
+	TempSuffix   = ".tmp"
 	maxFileMeta  = 1 << 20
 	SnapshotKept = 2
 )
@@ -97,9 +97,9 @@ func (s *SnapshotStore) load(clean bool) error {
 	if err != nil {
 		return err
 	}
-	s.Info, s.Faults = map[string]stateInfo{}, map[string]error{}
+	s.info, s.faults = map[string]stateInfo{}, map[string]error{}
 	for _, name := range names {
-		if strings.HasSuffix(name, Unfinished) && clean {
+		if strings.HasSuffix(name, TempSuffix) && clean {
 			if err := s.fs.Remove(filepath.Join(s.dir, name)); err != nil {
 				return err
 			}
@@ -113,18 +113,18 @@ func (s *SnapshotStore) load(clean bool) error {
 		info, err := s.check(&meta)
 		if errors.Is(err, fault.ErrDamaged) || errors.Is(err, vfs.ErrUnreadable) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			s.log.Error("snapshot is damaged", "file", filepath.Join(s.dir, name), "error", err)
-			s.Damaged, s.Faults[meta.ID] = append(s.Damaged, meta), err
+			s.damaged, s.faults[meta.ID] = append(s.damaged, meta), err
 			continue
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", filepath.Join(s.dir, name), err)
 		}
-		s.Metas = append(s.Metas, meta)
-		s.Info[meta.ID] = info
+		s.metas = append(s.metas, meta)
+		s.info[meta.ID] = info
 	}
-	slices.SortFunc(s.Metas, newestFirst)
-	slices.SortFunc(s.Damaged, newestFirst)
-	if clean && len(s.Damaged) == 0 { // the layers of a damaged snapshot may still be salvaged
+	slices.SortFunc(s.metas, newestFirst)
+	slices.SortFunc(s.damaged, newestFirst)
+	if clean && len(s.damaged) == 0 { // the layers of a damaged snapshot may still be salvaged
 		return s.sweep()
 	}
 	return nil
@@ -132,8 +132,8 @@ func (s *SnapshotStore) load(clean bool) error {
 
 // Damage returns a fault.ErrDamaged, which also wraps a snapshot's read error, since that may be transient.
 func (s *SnapshotStore) Damage(what string) error {
-	for _, d := range s.Damaged {
-		if err := s.Faults[d.ID]; errors.Is(err, vfs.ErrUnreadable) {
+	for _, d := range s.damaged {
+		if err := s.faults[d.ID]; errors.Is(err, vfs.ErrUnreadable) {
 			return fmt.Errorf("%w: %s: %w", fault.ErrDamaged, what, err)
 		}
 	}
@@ -159,11 +159,11 @@ func (s *SnapshotStore) check(m *raft.SnapshotMeta) (info stateInfo, err error) 
 		return info, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	return s.examine(f, m)
+	return s.checkFile(f, m)
 }
 
-// examine is check for an open file. It sets m.Size to the size with inline layers.
-func (s *SnapshotStore) examine(f vfs.File, m *raft.SnapshotMeta) (stateInfo, error) {
+// checkFile is check for an open file. It sets m.Size to the size with inline layers.
+func (s *SnapshotStore) checkFile(f vfs.File, m *raft.SnapshotMeta) (stateInfo, error) {
 	state, err := readFileMeta(f, m)
 	if err != nil {
 		return stateInfo{}, err
@@ -178,7 +178,7 @@ func (s *SnapshotStore) examine(f vfs.File, m *raft.SnapshotMeta) (stateInfo, er
 	info := stateInfo{bytes: state.Size()}
 	for _, l := range h.layers {
 		if l.name != "" {
-			info.Layers = append(info.Layers, l.name)
+			info.layers = append(info.layers, l.name)
 		} else {
 			info.bytes -= l.size
 		}
@@ -228,8 +228,8 @@ func readFileMeta(f vfs.File, m *raft.SnapshotMeta) (*io.SectionReader, error) {
 func (s *SnapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	out := make([]*raft.SnapshotMeta, len(s.Metas))
-	for i, m := range s.Metas {
+	out := make([]*raft.SnapshotMeta, len(s.metas))
+	for i, m := range s.metas {
 		out[i] = &m
 	}
 	return out, nil
@@ -248,7 +248,7 @@ func (s *SnapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 		err = brokenState(err)
 	}
 	if errors.Is(err, fault.ErrDamaged) {
-		s.unreadable(err)
+		s.reportDamage(err)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -260,7 +260,7 @@ func (s *SnapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 func (s *SnapshotStore) open(id string) (*raft.SnapshotMeta, *io.SectionReader, io.ReadCloser, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	i := slices.IndexFunc(s.Metas, func(m raft.SnapshotMeta) bool { return m.ID == id })
+	i := slices.IndexFunc(s.metas, func(m raft.SnapshotMeta) bool { return m.ID == id })
 	if i < 0 {
 		return nil, nil, nil, fmt.Errorf("no snapshot %s", id)
 	}
@@ -268,7 +268,7 @@ func (s *SnapshotStore) open(id string) (*raft.SnapshotMeta, *io.SectionReader, 
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	m := s.Metas[i]
+	m := s.metas[i]
 	state, err := readFileMeta(f, &m)
 	if err != nil {
 		return nil, nil, nil, errors.Join(err, f.Close())
@@ -280,7 +280,7 @@ func (s *SnapshotStore) open(id string) (*raft.SnapshotMeta, *io.SectionReader, 
 	if h.isInline() {
 		return &m, state, snapshotReader{state, f}, nil
 	}
-	n, err := s.openNamed(f, h, state)
+	n, err := s.openLocal(f, h, state)
 	if err != nil {
 		return nil, nil, nil, errors.Join(err, f.Close())
 	}
@@ -292,55 +292,62 @@ type snapshotReader struct {
 	io.Closer
 }
 
+// Damaged returns the snapshots that cannot be restored, newest first.
+func (s *SnapshotStore) Damaged() []raft.SnapshotMeta {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.damaged
+}
+
 // Newest returns the latest intact snapshot, if any.
 func (s *SnapshotStore) Newest() (raft.SnapshotMeta, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.Metas) == 0 {
+	if len(s.metas) == 0 {
 		return raft.SnapshotMeta{}, false
 	}
-	return s.Metas[0], true
+	return s.metas[0], true
 }
 
-// Own reports whether the newest snapshot was taken here: an installed one has its layers inline.
-func (s *SnapshotStore) Own() bool {
+// NewestIsLocal reports whether the newest snapshot was taken here: an installed one has its layers inline.
+func (s *SnapshotStore) NewestIsLocal() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.Metas) > 0 && len(s.Info[s.Metas[0].ID].Layers) > 0
+	return len(s.metas) > 0 && len(s.info[s.metas[0].ID].layers) > 0
 }
 
 // Cost is the size of the newest snapshot without its layers, which each snapshot has to write again.
 func (s *SnapshotStore) Cost() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.Metas) == 0 {
+	if len(s.metas) == 0 {
 		return 0
 	}
-	return s.Info[s.Metas[0].ID].bytes
+	return s.info[s.metas[0].ID].bytes
 }
 
 // Floor is the index of the older snapshot, up to which the log may be compacted; 0 if there is only one.
 func (s *SnapshotStore) Floor() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.Metas) < SnapshotKept {
+	if len(s.metas) < SnapshotKept {
 		return 0
 	}
-	return s.Metas[SnapshotKept-1].Index
+	return s.metas[SnapshotKept-1].Index
 }
 
-// Agreed returns the index of the oldest snapshot if the log matches it there, and otherwise 0. A damaged entry matches a
+// MatchedIndex returns the index of the oldest snapshot if the log matches it there, and otherwise 0. A damaged entry matches a
 // snapshot taken locally. The error is fault.ErrLogUnavailable.
-func (s *SnapshotStore) Agreed(log raft.LogStore) (uint64, error) {
+func (s *SnapshotStore) MatchedIndex(log raft.LogStore) (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.Metas) == 0 {
+	if len(s.metas) == 0 {
 		return 0, nil
 	}
 	var at raft.Log
-	oldest := s.Metas[len(s.Metas)-1]
+	oldest := s.metas[len(s.metas)-1]
 	err := log.GetLog(oldest.Index, &at)
-	if err == nil && at.Term == oldest.Term || fault.JudgeFinal(err) == fault.Rebuild && len(s.Info[oldest.ID].Layers) > 0 {
+	if err == nil && at.Term == oldest.Term || fault.JudgeFinal(err) == fault.Rebuild && len(s.info[oldest.ID].layers) > 0 {
 		return oldest.Index, nil
 	}
 	return 0, fault.AsUnavailable(err)
@@ -360,7 +367,7 @@ func (s *SnapshotStore) Create(v raft.SnapshotVersion, index, term uint64, c raf
 	s.number++
 	name := snapshotName(index, term, s.number)
 	s.mu.Unlock()
-	f, err := s.fs.Create(filepath.Join(s.dir, name+Unfinished))
+	f, err := s.fs.Create(filepath.Join(s.dir, name+TempSuffix))
 	if err != nil {
 		return nil, err
 	}
@@ -391,7 +398,7 @@ func (k *snapshotSink) Write(b []byte) (int, error) {
 	return n, err
 }
 
-func (k *snapshotSink) temporary() string { return filepath.Join(k.store.dir, k.meta.ID+Unfinished) }
+func (k *snapshotSink) temporary() string { return filepath.Join(k.store.dir, k.meta.ID+TempSuffix) }
 
 // Cancel implements raft.SnapshotSink. After Close it does nothing.
 func (k *snapshotSink) Cancel() error {
@@ -408,7 +415,7 @@ func (k *snapshotSink) Close() error {
 	if k.file == nil {
 		return nil
 	}
-	info, err := k.store.examine(k.file, &k.meta)
+	info, err := k.store.checkFile(k.file, &k.meta)
 	if err == nil {
 		err = k.file.Sync()
 	}
@@ -433,21 +440,21 @@ func (s *SnapshotStore) add(k *snapshotSink) error {
 	if err := s.fs.SyncDir(s.dir); err != nil {
 		return err
 	}
-	s.Metas = append(s.Metas, k.meta)
-	s.Info[k.meta.ID] = k.info
-	slices.SortFunc(s.Metas, newestFirst)
+	s.metas = append(s.metas, k.meta)
+	s.info[k.meta.ID] = k.info
+	slices.SortFunc(s.metas, newestFirst)
 	s.made++
-	stale := s.Damaged
-	if len(s.Metas) > SnapshotKept {
-		stale = append(stale, s.Metas[SnapshotKept:]...)
-		s.Metas = s.Metas[:SnapshotKept:SnapshotKept]
+	stale := s.damaged
+	if len(s.metas) > SnapshotKept {
+		stale = append(stale, s.metas[SnapshotKept:]...)
+		s.metas = s.metas[:SnapshotKept:SnapshotKept]
 	}
-	s.Damaged = nil
+	s.damaged = nil
 	for _, m := range stale {
 		if err := s.fs.Remove(filepath.Join(s.dir, m.ID)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			s.log.Warn("an old snapshot stays", "file", m.ID, "error", err)
 		}
-		delete(s.Info, m.ID)
+		delete(s.info, m.ID)
 	}
 	if err := s.fs.SyncDir(s.dir); err != nil { // a snapshot must not come back without its layers
 		return err
@@ -455,17 +462,17 @@ func (s *SnapshotStore) add(k *snapshotSink) error {
 	return s.sweepLocked()
 }
 
-// Forget removes all snapshots but one.
-func (s *SnapshotStore) Forget(but raft.SnapshotMeta) error {
+// KeepOnly removes all snapshots but one.
+func (s *SnapshotStore) KeepOnly(but raft.SnapshotMeta) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var err error
-	s.Metas = slices.DeleteFunc(s.Metas, func(m raft.SnapshotMeta) bool {
+	s.metas = slices.DeleteFunc(s.metas, func(m raft.SnapshotMeta) bool {
 		if m.ID == but.ID {
 			return false
 		}
 		err = errors.Join(err, s.fs.Remove(filepath.Join(s.dir, m.ID)))
-		delete(s.Info, m.ID)
+		delete(s.info, m.ID)
 		return true
 	})
 	if err = errors.Join(err, s.fs.SyncDir(s.dir)); err != nil {

@@ -118,7 +118,7 @@ func TestSnapshotAndReplayIsReplay(t *testing.T) {
 		}
 		back.ApplyBatch(logs[cut:])
 		whole.ApplyBatch(logs)
-		if !bytes.Equal(encodeFSM(t, back), encodeFSM(t, whole)) || back.Applied.Load() != whole.Applied.Load() {
+		if !bytes.Equal(encodeFSM(t, back), encodeFSM(t, whole)) || back.applied.Load() != whole.applied.Load() {
 			t.Fatalf("seed %d: snapshot at %d and replay differ from replay", seed, cut)
 		}
 		if !slices.Equal(allRuns(t, back), allRuns(t, whole)) {
@@ -194,7 +194,7 @@ func TestSnapshotIsDueAfterAnInstalledOne(t *testing.T) {
 		if f.Files = nil; own {
 			f.Files = s
 		}
-		if err := writeSnapshot(s, f, f.Applied.Load(), 1); err != nil {
+		if err := writeSnapshot(s, f, f.applied.Load(), 1); err != nil {
 			t.Fatal(err)
 		}
 		cost[own] = s.Cost()
@@ -223,15 +223,15 @@ func TestSnapshotStoreCrash(t *testing.T) {
 		}
 		s = openSnapshots(t, mem.Crash(uint64(n)))
 		back, meta := restoreNewest(t, s)
-		if len(s.Damaged) > 0 || meta.Index < done || meta.Index > done+20 {
-			t.Fatalf("crash at %d: snapshot %d (%d damaged), %d was done", n, meta.Index, len(s.Damaged), done)
+		if len(s.damaged) > 0 || meta.Index < done || meta.Index > done+20 {
+			t.Fatalf("crash at %d: snapshot %d (%d damaged), %d was done", n, meta.Index, len(s.damaged), done)
 		}
-		if back != nil && (back.Applied.Load() != meta.Index || len(meta.Configuration.Servers) != 2) {
-			t.Fatalf("crash at %d: %+v restored up to %d", n, meta, back.Applied.Load())
+		if back != nil && (back.applied.Load() != meta.Index || len(meta.Configuration.Servers) != 2) {
+			t.Fatalf("crash at %d: %+v restored up to %d", n, meta, back.applied.Load())
 		}
 		if finished {
-			if n < 10 || len(s.Metas) != SnapshotKept || s.Floor() != 40 {
-				t.Fatalf("after %d operations %d snapshots, floor %d", n, len(s.Metas), s.Floor())
+			if n < 10 || len(s.metas) != SnapshotKept || s.Floor() != 40 {
+				t.Fatalf("after %d operations %d snapshots, floor %d", n, len(s.metas), s.Floor())
 			}
 			return
 		}
@@ -271,8 +271,8 @@ func TestDamagedSnapshotIsLeftOut(t *testing.T) {
 		}
 		flip()
 		s := openSnapshots(t, mem)
-		if m, _ := s.Newest(); m.Index != 20 || len(s.Damaged) != 1 || s.Damaged[0].Index != 40 {
-			t.Fatalf("byte %d of %d, bit %d: newest is %d, %d damaged", at, size, bit, m.Index, len(s.Damaged))
+		if m, _ := s.Newest(); m.Index != 20 || len(s.damaged) != 1 || s.damaged[0].Index != 40 {
+			t.Fatalf("byte %d of %d, bit %d: newest is %d, %d damaged", at, size, bit, m.Index, len(s.damaged))
 		}
 		flip()
 	}

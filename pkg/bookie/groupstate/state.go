@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"slices"
 
 	"github.com/hashicorp/raft"
 
@@ -33,7 +34,7 @@ const (
 	stateTrailer = 4
 	maxLayers    = 1024
 
-	stateWhole = 1 << 0 // the replica had all entries: see mend.Filler
+	stateComplete = 1 << 0 // the replica had all entries: see mend.Filler
 )
 
 type stateHead struct {
@@ -171,14 +172,14 @@ func checkState(r io.Reader, size int64) error {
 
 // State is what a snapshot holds.
 type State struct {
-	Applied uint64 // index of the last command applied
-	Whole   bool   // all indexed entries are stored locally
-	Machine *ledger.Machine
-	Index   *runindex.Index
+	Applied  uint64 // index of the last command applied
+	Complete bool   // all indexed entries are stored locally
+	Machine  *ledger.Machine
+	Index    *runindex.Index
 
 	Generation int                                      // see FSM.generation
 	files      *SnapshotStore                           // nil: snapshots are inline
-	taken      func(s *State, layers []*runindex.Layer) // called when it is durable
+	persisted  func(s *State, layers []*runindex.Layer) // called when it is durable
 }
 
 // Persist implements raft.FSMSnapshot.
@@ -194,7 +195,7 @@ func (s *State) Persist(sink raft.SnapshotSink) error {
 		return errors.Join(err, sink.Cancel())
 	}
 	if made != nil {
-		defer s.files.referred(made.Name)
+		defer s.files.unpin(made.Name)
 	}
 	if err := s.write(sink, layers); err != nil {
 		return errors.Join(err, sink.Cancel())
@@ -202,7 +203,7 @@ func (s *State) Persist(sink raft.SnapshotSink) error {
 	if err := sink.Close(); err != nil {
 		return err
 	}
-	s.taken(s, layers)
+	s.persisted(s, layers)
 	return nil
 }
 
@@ -213,16 +214,13 @@ func (s *State) Release() {}
 // run is therefore rewritten once each time the index doubles.
 func (s *State) flushTail() (layers []*runindex.Layer, made *runindex.Layer, err error) {
 	old := s.Index.Layers
-	n, keep := s.Index.RunsOf(), len(old)
+	n, keep := s.Index.TailRuns(), len(old)
 	for keep > 0 && (old[keep-1].Name == "" || n > 0 && old[keep-1].Runs <= n) {
 		keep--
 		n += old[keep].Runs
 	}
-	for i, l := range old[:keep] { // a layer in memory must be written too, with all newer ones
-		if l.Name == "" {
-			keep = i
-			break
-		}
+	if i := slices.IndexFunc(old[:keep], func(l *runindex.Layer) bool { return l.Name == "" }); i >= 0 {
+		keep = i // a layer in memory must be written too, with all newer ones
 	}
 	if n == 0 && keep == len(old) {
 		return old, nil, nil
@@ -238,8 +236,8 @@ func (s *State) flushTail() (layers []*runindex.Layer, made *runindex.Layer, err
 func (s *State) write(to io.Writer, layers []*runindex.Layer) error {
 	machine := s.Machine.AppendSnapshot(nil)
 	h := stateHead{applied: s.Applied, machine: int64(len(machine))}
-	if s.Whole {
-		h.flags |= stateWhole
+	if s.Complete {
+		h.flags |= stateComplete
 	}
 	for _, l := range layers {
 		h.layers = append(h.layers, layerHead{l.Size, l.Sum, l.Name})
@@ -324,12 +322,7 @@ func (s *State) check() error {
 
 // Each visits the live runs. It may skip those below log index low.
 func (s *State) Each(low uint64, visit func(ledger.ID, runindex.Run) error) error {
-	var layers []*runindex.Layer
-	for _, l := range s.Index.Layers {
-		if l.High >= low {
-			layers = append(layers, l)
-		}
-	}
+	layers := slices.DeleteFunc(slices.Clone(s.Index.Layers), func(l *runindex.Layer) bool { return l.High < low })
 	return s.merge(layers, visit)
 }
 
@@ -342,7 +335,7 @@ func (s *State) merge(layers []*runindex.Layer, visit func(ledger.ID, runindex.R
 	err := runindex.Merge(append(sources, runindex.TailCursor(s.Index.Tail)), s.Last, visit)
 	for _, c := range sources {
 		if c.Err != nil && s.files != nil {
-			s.files.unreadable(c.Err)
+			s.files.reportDamage(c.Err)
 		}
 	}
 	return err

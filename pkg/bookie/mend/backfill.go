@@ -24,11 +24,11 @@ import (
 )
 
 const (
-	fetchBatch    = 1 << 20
-	fetchParallel = 4
-	fetchRecords  = 4096
-	fetchTimeout  = 30 * time.Second
-	fillRetry     = 5 * time.Second
+	fetchBatch    = 1 << 20          // bytes per request, or a second's worth if that is less
+	fetchRecords  = 4096             // records per request
+	fetchParallel = 4                // requests in flight per group
+	fetchTimeout  = 30 * time.Second // of one request
+	fillRetry     = 5 * time.Second  // pause before asking again for records that no peer had
 	fillPoll      = 100 * time.Millisecond
 )
 
@@ -37,35 +37,34 @@ const (
 // what is missing, so it resumes after a restart.
 type Filler struct {
 	Parts
-	badIndex atomic.Bool  // the index needs rebuilding
-	unread   atomic.Int32 // consecutive reindexings that met a read error
+	badIndex     atomic.Bool  // the index needs rebuilding
+	readFailures atomic.Int32 // consecutive reindexings that met a read error
 
 	wake        chan struct{} // capacity 1
-	Missing     atomic.Int64  // records still to fetch
-	bytes       atomic.Int64  // of their entries
-	Complete    atomic.Bool   // all peers were asked since the start or the last installed snapshot
-	Trusted     atomic.Bool   // no entry is known to be missing
-	asked       atomic.Bool   // like complete, but ignores leaving peers, which may be dead
-	Applied     atomic.Bool   // the log found at the start has been applied
+	missing     atomic.Int64
+	complete    atomic.Bool
+	trusted     atomic.Bool
+	asked       atomic.Bool // like complete, but ignores leaving peers, which may be dead
+	Applied     atomic.Bool // the log found at the start has been applied
 	Quarantine  quarantine
-	Lost        atomic.Pointer[loss]   // entries that no peer has; nil if none
-	touched     map[ledger.ID]struct{} // ledgers with fetched entries, not yet verified; owned by Run
+	lost        atomic.Pointer[loss]   // entries that no peer has; nil if none
+	unverified  map[ledger.ID]struct{} // ledgers with fetched entries, not yet verified; owned by Run
 	written     grouplog.Quarantined   // the quarantine as stored; owned by Run
 	unavailable int                    // runs that no peer had in the last round; owned by Run
 
-	mu       sync.Mutex
-	installs int                 // see Generation
-	changing int                 // replacements under way
-	damaged  map[uint64]struct{} // log indexes reported to Repair
-	ahead    uint64              // highest applied index of a peer that answered "missing"
+	mu          sync.Mutex
+	generation  int                 // see Generation
+	changing    int                 // replacements under way
+	damaged     map[uint64]struct{} // log indexes reported to Repair
+	peerApplied uint64              // highest applied index of a peer that answered "missing"
 }
 
 // Replica is what a Filler needs of its replica.
 type Replica interface {
 	Info() *metadata.GroupInfo
 	Snapshot(ctx context.Context) error
-	SnapshotLeaving(ctx context.Context, trailing uint64) error
-	While(ctx context.Context) (context.Context, context.CancelFunc)
+	SnapshotKeeping(ctx context.Context, trailing uint64) error
+	UntilStopped(ctx context.Context) (context.Context, context.CancelFunc)
 	Ended() bool
 }
 
@@ -84,25 +83,34 @@ type Parts struct {
 
 // NewFiller returns a Filler whose Run begins with a full check.
 func NewFiller(p Parts) *Filler {
-	f := &Filler{Parts: p, wake: make(chan struct{}, 1), damaged: map[uint64]struct{}{}, touched: map[ledger.ID]struct{}{}, Quarantine: quarantine{ledgers: map[ledger.ID]int{}}}
-	f.Trusted.Store(true) // entries applied from the local log are present
+	f := &Filler{Parts: p, wake: make(chan struct{}, 1), damaged: map[uint64]struct{}{}, unverified: map[ledger.ID]struct{}{}, Quarantine: quarantine{ledgers: map[ledger.ID]int{}}}
+	f.trusted.Store(true) // entries applied from the local log are present
 	f.Signal()
 	return f
 }
 
-// Serves reports whether backfill is far enough for the replica to count as ready.
-func (f *Filler) Serves() bool {
-	return f.Complete.Load() || f.asked.Load() || f.Trusted.Load() && f.Applied.Load()
+// Missing counts the records still to fetch.
+func (f *Filler) Missing() int64 { return f.missing.Load() }
+
+// Complete reports whether all peers were asked since the start or the last installed snapshot.
+func (f *Filler) Complete() bool { return f.complete.Load() }
+
+// Trusted reports whether no entry is known to be missing.
+func (f *Filler) Trusted() bool { return f.trusted.Load() }
+
+// Ready reports whether backfill is far enough for the replica to count as ready.
+func (f *Filler) Ready() bool {
+	return f.complete.Load() || f.asked.Load() || f.trusted.Load() && f.Applied.Load()
 }
 
 // Generation changes before and after each replacement of the state or the log.
 func (f *Filler) Generation() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.installs
+	return f.generation
 }
 
-func (f *Filler) changes() bool {
+func (f *Filler) isReplacing() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.changing > 0
@@ -112,9 +120,9 @@ func (f *Filler) changes() bool {
 func (f *Filler) setComplete(generation int, whole, trusted bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.installs == generation && f.changing == 0 {
-		f.Complete.Store(whole)
-		f.Trusted.Store(trusted)
+	if f.generation == generation && f.changing == 0 {
+		f.complete.Store(whole)
+		f.trusted.Store(trusted)
 		f.asked.Store(whole)
 	}
 }
@@ -122,14 +130,14 @@ func (f *Filler) setComplete(generation int, whole, trusted bool) {
 // conclude records the result of asking all peers; err names those that could not be asked.
 func (f *Filler) conclude(generation int, lost *string, asked bool, err error) {
 	if err == nil {
-		f.Lost.Store(f.Lost.Load().now(lost)) // first: see AwaitsLost
+		f.lost.Store(f.lost.Load().updated(lost)) // first: see AwaitsLost
 		f.setComplete(generation, true, lost == nil)
 		return
 	}
-	f.Lost.Store(f.Lost.Load().anew())
+	f.lost.Store(f.lost.Load().restarted())
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.installs == generation && f.changing == 0 {
+	if f.generation == generation && f.changing == 0 {
 		f.asked.Store(asked)
 	}
 }
@@ -162,16 +170,16 @@ func (f *Filler) Replacing() (done func(trusted bool)) {
 func (f *Filler) replace(changing int, trusted bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.installs++
+	f.generation++
 	f.changing += changing
-	f.Complete.Store(false)
+	f.complete.Store(false)
 	f.asked.Store(false)
-	f.Trusted.Store(trusted)
+	f.trusted.Store(trusted)
 }
 
 // Run backfills whenever it is signalled, until the replica stops.
 func (f *Filler) Run(ctx context.Context) {
-	ctx, cancel := f.Replica.While(ctx)
+	ctx, cancel := f.Replica.UntilStopped(ctx)
 	defer cancel()
 	behind := f.Store.Group.LastIndex() // what may have been applied before a restart
 	for {
@@ -190,7 +198,7 @@ func (f *Filler) Run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if err != nil || left > 0 || f.Lost.Load() != nil { // lost entries are retried until their ledger is deleted
+		if err != nil || left > 0 || f.lost.Load() != nil { // lost entries are retried until their ledger is deleted
 			f.Log.Warn("entries are missing here and could not be fetched; it is tried again", "group", f.ID, "records", left, "error", err)
 			if lifetime.Pause(ctx, fillRetry) != nil {
 				return
@@ -202,11 +210,11 @@ func (f *Filler) Run(ctx context.Context) {
 
 // Backfill fetches missing records from the peers and returns how many none of them had.
 func (f *Filler) Backfill(ctx context.Context) (int, error) {
-	if err := f.Store.ClearIfBehind(f.FSM.Applied.Load()); err != nil {
+	if err := f.Store.ClearIfBehind(f.FSM.Applied()); err != nil {
 		return 0, err
 	}
 	began, generation := time.Now(), f.Generation()
-	if f.changes() {
+	if f.isReplacing() {
 		return 0, nil // Replacing signals when it is done
 	}
 	f.saveQuarantine()
@@ -214,26 +222,22 @@ func (f *Filler) Backfill(ctx context.Context) (int, error) {
 	if err := errors.Join(f.reindexIfDamaged(ctx), f.compactDamaged(ctx)); err != nil {
 		return 0, err
 	}
-	lacks, more, unnamed, err := f.Lacks()
+	lacks, more, unnamed, err := f.FindMissing()
 	if err != nil {
 		return 0, err
 	}
-	f.Missing.Store(int64(len(lacks)))
+	f.missing.Store(int64(len(lacks)))
 	first := len(lacks)
-	total := f.touch(lacks)
-	f.bytes.Store(total)
+	total := f.markUnverified(lacks)
 	if first > 0 {
 		f.setComplete(generation, false, false)
 		f.Log.Info("fetching entries from other replicas", "group", f.ID, "records", first, "bytes", total)
 	}
-	lacks, asked, err := f.askOthers(ctx, lacks)
+	lacks, asked, err := f.fetchFromPeers(ctx, lacks)
 	if ctx.Err() != nil {
 		return len(lacks), ctx.Err()
 	}
-	f.Missing.Store(int64(len(lacks)))
-	if len(lacks) == 0 {
-		f.bytes.Store(0)
-	}
+	f.missing.Store(int64(len(lacks)))
 	if f.outdated(lacks, unnamed) {
 		f.Signal()
 		return 0, err
@@ -257,13 +261,13 @@ func (f *Filler) Backfill(ctx context.Context) (int, error) {
 	return len(lacks), err
 }
 
-// askOthers fetches from each peer in turn and returns the records that none had. The error names unreachable peers; asked is true
+// fetchFromPeers fetches from each peer in turn and returns the records that none had. The error names unreachable peers; asked is true
 // if all of those are leaving the group.
-func (f *Filler) askOthers(ctx context.Context, lacks []runindex.Record) (_ []runindex.Record, asked bool, _ error) {
+func (f *Filler) fetchFromPeers(ctx context.Context, lacks []runindex.Record) (_ []runindex.Record, asked bool, _ error) {
 	var errs []error
 	asked = true
-	peers := f.others()
-	if turn := f.Quarantine.turn(); turn < len(peers) {
+	peers := f.peerIDs()
+	if turn := f.Quarantine.peersTried(); turn < len(peers) {
 		peers = slices.Concat(peers[turn:], peers[:turn])
 	}
 	for _, peer := range peers {
@@ -279,22 +283,22 @@ func (f *Filler) askOthers(ctx context.Context, lacks []runindex.Record) (_ []ru
 	if lacks = slices.DeleteFunc(lacks, f.readsAgain); len(lacks) == 0 {
 		return nil, true, nil
 	}
-	if err := f.follow(ctx); err != nil {
+	if err := f.awaitPeerIndex(ctx); err != nil {
 		return lacks, false, errors.Join(append(errs, err)...)
 	}
 	return lacks, asked, errors.Join(errs...)
 }
 
-// follow waits to apply what the peers had applied when they lacked a record: its ledgers may have been deleted.
-func (f *Filler) follow(ctx context.Context) error {
+// awaitPeerIndex waits to apply what the peers had applied when they lacked a record: its ledgers may have been deleted.
+func (f *Filler) awaitPeerIndex(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, fillRetry)
 	defer cancel()
 	f.mu.Lock()
-	index := f.ahead
+	index := f.peerApplied
 	f.mu.Unlock()
-	for f.FSM.Applied.Load() < index {
+	for f.FSM.Applied() < index {
 		if lifetime.Pause(ctx, fillPoll) != nil {
-			return fmt.Errorf("others may have given up what is not needed any more: they had applied %d, and this one %d", index, f.FSM.Applied.Load())
+			return fmt.Errorf("others may have given up what is not needed any more: they had applied %d, and this one %d", index, f.FSM.Applied())
 		}
 	}
 	return nil
@@ -326,7 +330,7 @@ func (f *Filler) gone(id ledger.ID, entry ledger.EntryID) bool {
 func (f *Filler) readsAgain(l runindex.Record) bool {
 	for _, n := range l.Runs {
 		b, err := f.Store.Body(n.Run)
-		if err != nil || n.Run.Check(b) != nil || f.Quarantine.Withholds(n.Ledger) {
+		if err != nil || n.Run.Check(b) != nil || f.Quarantine.Contains(n.Ledger) {
 			return false
 		}
 	}
@@ -336,21 +340,20 @@ func (f *Filler) readsAgain(l runindex.Record) bool {
 	return true
 }
 
-// touch marks the ledgers of missing records for verification, and returns the missing bytes.
-func (f *Filler) touch(lacks []runindex.Record) (bytes int64) {
+// markUnverified marks the ledgers of missing records for verification, and returns the missing bytes.
+func (f *Filler) markUnverified(lacks []runindex.Record) (bytes int64) {
 	for i := range lacks {
 		bytes += lacks[i].Bytes()
 		for _, n := range lacks[i].Runs {
-			f.touched[n.Ledger] = struct{}{}
+			f.unverified[n.Ledger] = struct{}{}
 		}
 	}
 	return bytes
 }
 
-// others returns the peers, former ones included. The leader is first, as the least likely to lack anything.
-func (f *Filler) others() []string {
-	_, leader := f.Node.Raft.LeaderWithID()
-	out := []string{string(leader)}
+// peerIDs returns the peers, former ones included. The leader is first, as the least likely to lack anything.
+func (f *Filler) peerIDs() []string {
+	out := []string{f.Node.Leader()}
 	for _, id := range slices.Concat(f.Node.Servers(), f.Replica.Info().Members()) {
 		if !slices.Contains(out, id) {
 			out = append(out, id)
@@ -373,11 +376,11 @@ func (f *Filler) compactDamaged(ctx context.Context) error {
 		return nil
 	}
 	for range groupstate.SnapshotKept {
-		if err := f.Replica.SnapshotLeaving(ctx, f.Store.Group.LastIndex()-highest); err != nil {
+		if err := f.Replica.SnapshotKeeping(ctx, f.Store.Group.LastIndex()-highest); err != nil {
 			return err
 		}
 	}
-	if len(f.others()) == 0 {
+	if len(f.peerIDs()) == 0 {
 		return nil // there is no copy to fetch
 	}
 	return f.Store.CompactTo(highest)

@@ -16,7 +16,7 @@ func TestMain(m *testing.M) { testkit.Main(m) }
 func TestLackingIsBounded(t *testing.T) {
 	rng := rand.New(rand.NewPCG(6, 6))
 	for range 200 {
-		l, all := lacking{most: 1 + rng.IntN(20)}, []runindex.LedgerRun{}
+		l, all := missingRuns{most: 1 + rng.IntN(20)}, []runindex.LedgerRun{}
 		for range rng.IntN(300) {
 			n := runindex.LedgerRun{Ledger: ledger.ID(rng.IntN(5)), Run: runindex.Run{Index: 1 + rng.Uint64N(100), Offset: rng.Uint32()}}
 			all = append(all, n)
@@ -39,17 +39,17 @@ func TestNothingIsWholeWhileItIsReplaced(t *testing.T) {
 	done := f.Replacing()
 	during := f.Generation()
 	for _, generation := range []int{before, during} {
-		if f.conclude(generation, nil, true, nil); f.Serves() {
+		if f.conclude(generation, nil, true, nil); f.Ready() {
 			t.Fatal("it serves while it is replaced")
 		}
 	}
 	done(false)
 	for _, generation := range []int{before, during} {
-		if f.conclude(generation, nil, true, nil); f.Serves() {
+		if f.conclude(generation, nil, true, nil); f.Ready() {
 			t.Fatal("it serves by what was found out before")
 		}
 	}
-	if f.conclude(f.Generation(), nil, true, nil); !f.Serves() {
+	if f.conclude(f.Generation(), nil, true, nil); !f.Ready() {
 		t.Error("it does not serve")
 	}
 }

@@ -20,7 +20,7 @@ import (
 
 // VerifySums checks the running checksums of all ledgers, at rate bytes a second, and returns how many were wrong.
 func (f *Filler) VerifySums(ctx context.Context, rate int64) (wrong int) {
-	ctx, cancel := f.Replica.While(ctx) // a removed replica's data is deleted
+	ctx, cancel := f.Replica.UntilStopped(ctx) // a removed replica's data is deleted
 	defer cancel()
 	state, all := f.FSM.View(), []ledger.ID(nil)
 	for id := range state.Machine.Ledgers() {
@@ -31,13 +31,13 @@ func (f *Filler) VerifySums(ctx context.Context, rate int64) (wrong int) {
 			return wrong
 		}
 		generation := f.Generation() // read first: it changes before any record is dropped
-		if !f.Complete.Load() {
+		if !f.complete.Load() {
 			continue
 		}
 		for _, id := range ids {
 			f.Quarantine.resetTries(id)
 		}
-		wrong += f.VerifySome(ctx, state, ids, Verification{Generation: generation, rate: rate})
+		wrong += f.VerifyLedgers(ctx, state, ids, Verification{Generation: generation, rate: rate})
 	}
 	if f.Applied.Load() { // until then the log may still create the ledgers
 		f.Quarantine.prune(f.FSM.View().Machine)
@@ -59,7 +59,7 @@ func (f *Filler) batches(state *groupstate.State, all []ledger.ID) (parts [][]le
 	return parts
 }
 
-// Verification holds the parameters of VerifySome.
+// Verification holds the parameters of VerifyLedgers.
 type Verification struct {
 	Generation int   // results are discarded if Filler.Generation differs
 	rate       int64 // bytes a second; 0: no bound
@@ -67,14 +67,14 @@ type Verification struct {
 	strict bool
 }
 
-// VerifySome checks the running checksums of some ledgers, and returns how many have to be fetched again.
-func (f *Filler) VerifySome(ctx context.Context, state *groupstate.State, ids []ledger.ID, how Verification) (wrong int) {
-	sums := summing{filler: f, from: grouplog.RecordReader{Store: f.Store}, rate: how.rate, began: time.Now(), of: map[ledger.ID]*summed{}}
+// VerifyLedgers checks the running checksums of some ledgers, and returns how many have to be fetched again.
+func (f *Filler) VerifyLedgers(ctx context.Context, state *groupstate.State, ids []ledger.ID, how Verification) (wrong int) {
+	sums := checksummer{filler: f, from: grouplog.RecordReader{Store: f.Store}, rate: how.rate, began: time.Now(), of: map[ledger.ID]*checksumResult{}}
 	for _, id := range ids {
 		st, ok := state.Machine.State(id)
 		switch {
 		case ok && st.Last != ledger.NoEntry && st.Summed == st.Last:
-			sums.of[id] = &summed{}
+			sums.of[id] = &checksumResult{}
 		case ok && st.Last != ledger.NoEntry && how.strict && f.Quarantine.mismatch(id, 1): // the checksum covers truncated entries
 			if !f.repairLedger(state, id, st.Last) {
 				wrong++
@@ -88,19 +88,19 @@ func (f *Filler) VerifySome(ctx context.Context, state *groupstate.State, ids []
 		if ctx.Err() != nil || f.Generation() != how.Generation {
 			break
 		}
-		if !f.judgeSum(state, id, s) {
+		if !f.handleChecksum(state, id, s) {
 			wrong++
 		}
 	}
 	return wrong
 }
 
-// judgeSum acts on a ledger's computed checksum. It returns false if the entries must be fetched.
-func (f *Filler) judgeSum(state *groupstate.State, id ledger.ID, s *summed) bool {
+// handleChecksum acts on a ledger's computed checksum. It returns false if the entries must be fetched.
+func (f *Filler) handleChecksum(state *groupstate.State, id ledger.ID, s *checksumResult) bool {
 	st, _ := state.Machine.State(id)
 	switch err := s.err; {
 	case errors.Is(err, journal.ErrNotFound):
-		if f.gone(id, st.Last) || f.Missing.Load() > 0 { // deleted, truncated, or not fetched yet
+		if f.gone(id, st.Last) || f.missing.Load() > 0 { // deleted, truncated, or not fetched yet
 			return true
 		}
 		return f.repairLedger(state, id, st.Last) // reclaim dropped them while the state was wrong
@@ -119,21 +119,21 @@ func (f *Filler) judgeSum(state *groupstate.State, id ledger.ID, s *summed) bool
 	return f.refetch(state, id, st.Last)
 }
 
-// summing computes the running checksums of ledgers. It reads in log order, because one record may hold a thousand ledgers.
-type summing struct {
+// checksummer computes the running checksums of ledgers. It reads in log order, because one record may hold a thousand ledgers.
+type checksummer struct {
 	filler *Filler
 	from   grouplog.RecordReader
 	rate   int64 // bytes a second; 0: no bound
 	began  time.Time
-	of     map[ledger.ID]*summed
+	of     map[ledger.ID]*checksumResult
 }
 
-type summed struct {
+type checksumResult struct {
 	sum uint64
 	err error // why there is no sum
 }
 
-func (s *summing) run(ctx context.Context, state *groupstate.State) {
+func (s *checksummer) run(ctx context.Context, state *groupstate.State) {
 	var all []runindex.LedgerRun
 	for id, out := range s.of {
 		last, _ := state.Last(id)
@@ -155,7 +155,7 @@ func (s *summing) run(ctx context.Context, state *groupstate.State) {
 	s.addAll(ctx, all)
 }
 
-func (s *summing) addAll(ctx context.Context, needs []runindex.LedgerRun) {
+func (s *checksummer) addAll(ctx context.Context, needs []runindex.LedgerRun) {
 	for _, n := range needs {
 		if ctx.Err() != nil {
 			return
@@ -165,7 +165,7 @@ func (s *summing) addAll(ctx context.Context, needs []runindex.LedgerRun) {
 }
 
 // add adds a run to a sum. It goes on after a damaged record, to find all of them, and stops at any other error.
-func (s *summing) add(ctx context.Context, to *summed, r runindex.Run) error {
+func (s *checksummer) add(ctx context.Context, to *checksumResult, r runindex.Run) error {
 	damaged := errors.Is(to.err, journal.ErrCorrupt)
 	if to.err != nil && !damaged {
 		return to.err
@@ -194,5 +194,5 @@ func (s *summing) add(ctx context.Context, to *summed, r runindex.Run) error {
 	if s.rate <= 0 {
 		return ctx.Err()
 	}
-	return lifetime.Pause(ctx, time.Duration(float64(s.from.Read)/float64(s.rate)*float64(time.Second))-time.Since(s.began))
+	return lifetime.Pause(ctx, lifetime.AtRate(s.from.BytesRead, s.rate)-time.Since(s.began))
 }

@@ -23,7 +23,7 @@ import (
 )
 
 // fetch requests records from a peer and verifies them. If the peer lacks some, it returns the peer's applied index.
-func (f *Filler) fetch(ctx context.Context, peer string, want []runindex.Record, take func(*runindex.Record, journal.Kept) error) (applied uint64, err error) {
+func (f *Filler) fetch(ctx context.Context, peer string, want []runindex.Record) (got []journal.Kept, applied uint64, err error) {
 	ls := f.Node.Transport.Links
 	req := &bookiepb.FetchRequest{Group: uint32(f.ID), ClusterId: ls.Self.ClusterID}
 	for i := range want {
@@ -50,23 +50,23 @@ func (f *Filler) fetch(ctx context.Context, peer string, want []runindex.Record,
 			f.Log.Error("a peer sent damaged entries", "peer", peer, "group", f.ID, "error", bad)
 			continue
 		}
-		err = take(&want[i], k)
+		got = append(got, k)
 	}
 	if errors.Is(err, io.EOF) {
 		err = fmt.Errorf("%s did not answer for all records", peer)
 	}
-	return applied, err
+	return got, applied, err
 }
 
 // Serve reads a record for another replica. It returns an error, not "missing", while it cannot tell, as for a record beyond the
 // applied index: when all peers say "missing", the last replica that has it may be removed.
 func (f *Filler) Serve(r *bookiepb.FetchRecord) (*bookiepb.FetchResponse, error) {
 	out := &bookiepb.FetchResponse{}
-	if applied := f.FSM.Applied.Load(); r.GetIndex() > applied {
+	if applied := f.FSM.Applied(); r.GetIndex() > applied {
 		return nil, status.Errorf(codes.Unavailable, "group %d has applied %d here, not %d", f.ID, applied, r.GetIndex())
 	}
 	if len(r.GetLengths()) != len(r.GetOffsets()) || f.Quarantine.all.Load() {
-		return f.lacking(), nil
+		return f.missingResponse(), nil
 	}
 	from := grouplog.RecordReader{Store: f.Store}
 	for i, off := range r.GetOffsets() {
@@ -78,15 +78,15 @@ func (f *Filler) Serve(r *bookiepb.FetchRecord) (*bookiepb.FetchResponse, error)
 			if errors.Is(err, journal.ErrCorrupt) {
 				f.Repair(r.GetIndex())
 			}
-			return f.lacking(), nil
+			return f.missingResponse(), nil
 		}
 		out.Data = append(out.Data, b...)
 	}
 	return out, nil
 }
 
-func (f *Filler) lacking() *bookiepb.FetchResponse {
-	return &bookiepb.FetchResponse{Missing: true, Applied: f.FSM.Applied.Load()}
+func (f *Filler) missingResponse() *bookiepb.FetchResponse {
+	return &bookiepb.FetchResponse{Missing: true, Applied: f.FSM.Applied()}
 }
 
 // fetchAll asks one peer for records, several requests at once and at a bounded rate. It returns those that it did not get.
@@ -110,9 +110,9 @@ func (f *Filler) fetchAll(ctx context.Context, peer string, lacks []runindex.Rec
 		case <-ctx.Done():
 			continue
 		}
-		some, size := f.question(lacks)
+		some, size := f.nextRequest(lacks)
 		lacks = lacks[len(some):]
-		next = time.Now().Add(time.Duration(float64(size) / float64(f.Opts.BackfillBytesPerSecond) * float64(time.Second)))
+		next = time.Now().Add(lifetime.AtRate(size, f.Opts.BackfillBytesPerSecond))
 		wg.Go(func() {
 			kept, err := f.fetchSome(ctx, peer, some)
 			mu.Lock()
@@ -134,8 +134,8 @@ func (f *Filler) fetchAll(ctx context.Context, peer string, lacks []runindex.Rec
 	return left, errors.Join(append(errs, ctx.Err())...)
 }
 
-// question returns the records of the next request, and their size.
-func (f *Filler) question(lacks []runindex.Record) ([]runindex.Record, int64) {
+// nextRequest returns the records of the next request, and their size.
+func (f *Filler) nextRequest(lacks []runindex.Record) ([]runindex.Record, int64) {
 	most := min(fetchBatch, f.Opts.BackfillBytesPerSecond)
 	n, size := 0, int64(0)
 	for n < len(lacks) && n < fetchRecords && (n == 0 || size+lacks[n].Bytes() <= most) {
@@ -147,28 +147,23 @@ func (f *Filler) question(lacks []runindex.Record) ([]runindex.Record, int64) {
 
 // fetchSome makes one request and stores the answer. It returns the indexes stored.
 func (f *Filler) fetchSome(ctx context.Context, peer string, want []runindex.Record) (map[uint64]struct{}, error) {
-	if f.Reserve.Released.Load() {
+	if f.Reserve.Released() {
 		return nil, fmt.Errorf("%w: what is left is for the next start", journal.ErrNoSpace)
 	}
-	var list []journal.Kept
-	applied, err := f.fetch(ctx, peer, want, func(_ *runindex.Record, k journal.Kept) error {
-		list = append(list, k)
-		return nil
-	})
+	list, applied, err := f.fetch(ctx, peer, want)
 	if kerr := f.Store.Group.Keep(list); kerr != nil {
 		return nil, errors.Join(err, kerr)
 	}
 	here, bytes := map[uint64]struct{}{}, 0
 	f.mu.Lock()
-	f.ahead = max(f.ahead, applied)
+	f.peerApplied = max(f.peerApplied, applied)
 	for i := range list {
 		here[list[i].Index] = struct{}{}
 		delete(f.damaged, list[i].Index)
 		bytes += len(list[i].Data)
 	}
 	f.mu.Unlock()
-	f.Missing.Add(-int64(len(list)))
-	f.bytes.Add(-int64(bytes))
+	f.missing.Add(-int64(len(list)))
 	f.Metrics.Fetched(len(list), bytes)
 	return here, err
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"geminga/pkg/bookie/fault"
 	"geminga/pkg/bookie/groupstate"
@@ -18,13 +17,13 @@ import (
 func (f *Filler) ScrubIndex(ctx context.Context, rate int64) error {
 	var buf []byte
 	for _, l := range f.FSM.Layers() {
-		for number := range l.Dir {
-			b, err := l.Read(number, buf)
+		for number := range l.Blocks() {
+			b, err := l.ReadBlock(number, buf)
 			if err != nil {
 				return err
 			}
 			buf = b[:0]
-			if err := lifetime.Pause(ctx, time.Duration(float64(len(b))/float64(rate)*float64(time.Second))); err != nil {
+			if err := lifetime.Pause(ctx, lifetime.AtRate(int64(len(b)), rate)); err != nil {
 				return err
 			}
 		}
@@ -44,23 +43,23 @@ func (f *Filler) IndexDamaged(err error) {
 	}
 }
 
-// UnreadTries is how often reindexing waits for a disk that does not read before it turns to peers. Without it, a short failure of
+// MaxReadFailures is how often reindexing waits for a disk that does not read before it turns to peers. Without it, a short failure of
 // the whole disk would rebuild every replica of the bookie.
-const UnreadTries = 6
+const MaxReadFailures = 6
 
 func (f *Filler) reindexIfDamaged(ctx context.Context) error {
 	if !f.badIndex.Swap(false) {
 		return nil
 	}
-	err := f.MendIndex(ctx)
+	err := f.RebuildIndex(ctx)
 	if err != nil {
 		f.badIndex.Store(true)
 	}
 	return err
 }
 
-// MendIndex rebuilds unreadable layers. If entries stay unlocated and there are peers, it fails the replica, which is rebuilt.
-func (f *Filler) MendIndex(ctx context.Context) error {
+// RebuildIndex rebuilds unreadable layers. If entries stay unlocated and there are peers, it fails the replica, which is rebuilt.
+func (f *Filler) RebuildIndex(ctx context.Context) error {
 	state := f.FSM.View()
 	old := state.Index.Layers
 	layers, from := slices.Clone(old), len(old)
@@ -78,18 +77,18 @@ func (f *Filler) MendIndex(ctx context.Context) error {
 		return f.Replica.Snapshot(ctx)
 	}
 	state.Index = &runindex.Index{Layers: layers, Tail: state.Index.Tail}
-	patient := len(f.others()) == 0 || f.unread.Load() < UnreadTries
-	r := &groupstate.Reindexer{Group: f.Store.Group, State: state, From: from, Body: f.Store.Body, Patient: patient}
+	patient := len(f.peerIDs()) == 0 || f.readFailures.Load() < MaxReadFailures
+	r := &groupstate.Reindexer{Group: f.Store.Group, State: state, From: from, Body: f.Store.Body, FailOnReadError: patient}
 	lost, err := r.Run(ctx)
 	if errors.Is(err, vfs.ErrUnreadable) {
-		f.unread.Add(1)
+		f.readFailures.Add(1)
 	} else {
-		f.unread.Store(0)
+		f.readFailures.Store(0)
 	}
 	switch {
 	case err != nil:
 		return err
-	case lost > 0 && len(f.others()) > 0:
+	case lost > 0 && len(f.peerIDs()) > 0:
 		err := fmt.Errorf("%w: index: %d entries are not found in the journal", fault.ErrDamaged, lost)
 		f.Node.Health.Fail(err)
 		return err

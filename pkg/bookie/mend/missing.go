@@ -13,19 +13,19 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// Lacks returns the indexed records that are missing or damaged, in log order, and the gaps in the index. more means that
+// FindMissing returns the indexed records that are missing or damaged, in log order, and the gaps in the index. more means that
 // the list was cut to bound memory.
-func (f *Filler) Lacks() (_ []runindex.Record, more bool, _ *groupstate.Coverage, _ error) {
+func (f *Filler) FindMissing() (_ []runindex.Record, more bool, _ *groupstate.Coverage, _ error) {
 	state := f.FSM.View()
 	damaged := f.DamagedRecords()
-	here, alone, named := runindex.IndexSet{}, len(f.others()) == 0, groupstate.NewCoverage()
+	here, alone, named := runindex.IndexSet{}, len(f.peerIDs()) == 0, groupstate.NewCoverage()
 	f.Store.Group.Held(func(h journal.Held) bool {
 		if _, known := damaged[h.Index]; !known && !h.Damaged || h.InLog && (!known || !alone) {
 			here.Add(h.Index)
 		}
 		return true
 	})
-	missing := lacking{most: f.Opts.FillRuns + f.unavailable} // or lost runs could fill every round
+	missing := missingRuns{most: f.Opts.FillRuns + f.unavailable} // or lost runs could fill every round
 	err := state.Each(0, func(id ledger.ID, r runindex.Run) error {
 		named.Visit(id, r)
 		delete(damaged, r.Index)
@@ -48,14 +48,14 @@ func (f *Filler) Lacks() (_ []runindex.Record, more bool, _ *groupstate.Coverage
 	return runindex.ByRecord(missing.needs), missing.below != 0, named, nil
 }
 
-// lacking collects the missing runs of the lowest records: between most and twice as many.
-type lacking struct {
+// missingRuns collects the missing runs of the lowest records: between most and twice as many.
+type missingRuns struct {
 	most  int
 	needs []runindex.LedgerRun
 	below uint64 // not 0: records from here on are left out
 }
 
-func (l *lacking) add(n runindex.LedgerRun) {
+func (l *missingRuns) add(n runindex.LedgerRun) {
 	if l.below != 0 && n.Run.Index >= l.below {
 		return
 	}
@@ -80,30 +80,29 @@ func runsIn(lacks []runindex.Record) (n int) {
 	return n
 }
 
-// lostNamed is how many ranges of lost entries a message lists.
-const lostNamed = 8
+// maxLostListed is how many ranges of lost entries a message lists.
+const maxLostListed = 8
 
 // lostEntries describes the entries that neither this replica nor a peer can read; nil if there are none.
 func lostEntries(lacks []runindex.Record, unnamed *groupstate.Coverage) *string {
-	lost := map[ledger.ID][]groupstate.EntryRange{}
-	for id, gaps := range unnamed.Gaps {
-		lost[id] = slices.Clone(gaps)
-	}
-	for i := range lacks {
-		for _, n := range lacks[i].Runs {
-			lost[n.Ledger] = append(lost[n.Ledger], groupstate.EntryRange{First: n.Run.First, Last: n.Run.End()})
-		}
-	}
 	type part struct {
 		id ledger.ID
 		groupstate.EntryRange
 	}
 	var all []part
 	entries := int64(0)
-	for id, list := range lost {
-		for _, s := range list {
+	add := func(id ledger.ID, lost ...groupstate.EntryRange) {
+		for _, s := range lost {
 			all = append(all, part{id, s})
 			entries += int64(s.Last - s.First + 1)
+		}
+	}
+	for id, gaps := range unnamed.Gaps {
+		add(id, gaps...)
+	}
+	for i := range lacks {
+		for _, n := range lacks[i].Runs {
+			add(n.Ledger, groupstate.EntryRange{First: n.Run.First, Last: n.Run.End()})
 		}
 	}
 	if len(all) == 0 {
@@ -111,10 +110,10 @@ func lostEntries(lacks []runindex.Record, unnamed *groupstate.Coverage) *string 
 	}
 	slices.SortFunc(all, func(a, b part) int { return cmp.Or(cmp.Compare(a.id, b.id), cmp.Compare(a.First, b.First)) })
 	var names []string
-	for _, p := range all[:min(len(all), lostNamed)] {
+	for _, p := range all[:min(len(all), maxLostListed)] {
 		names = append(names, fmt.Sprintf("%d:%d-%d", p.id, p.First, p.Last))
 	}
-	if len(all) > lostNamed {
+	if len(all) > maxLostListed {
 		names = append(names, "…")
 	}
 	out := fmt.Sprintf("%d entries cannot be read, and no other replica has them: %s", entries, strings.Join(names, ", "))
@@ -127,8 +126,8 @@ type loss struct {
 	since time.Time // all peers have confirmed it since then
 }
 
-// now returns the current loss, or nil. An unchanged loss keeps its start time.
-func (l *loss) now(what *string) *loss {
+// updated returns the current loss, or nil. An unchanged loss keeps its start time.
+func (l *loss) updated(what *string) *loss {
 	switch {
 	case what == nil:
 		return nil
@@ -138,8 +137,8 @@ func (l *loss) now(what *string) *loss {
 	return &loss{*what, time.Now()}
 }
 
-// anew restarts the clock of a loss, because a peer could not be asked.
-func (l *loss) anew() *loss {
+// restarted restarts the clock of a loss, because a peer could not be asked.
+func (l *loss) restarted() *loss {
 	if l == nil {
 		return nil
 	}
@@ -148,16 +147,16 @@ func (l *loss) anew() *loss {
 
 // AwaitsLost reports whether lost entries may still turn up, on a leaving replica whose disk fails only for a while.
 func (f *Filler) AwaitsLost() bool {
-	l := f.Lost.Load()
+	l := f.lost.Load()
 	return l != nil && time.Since(l.since) < f.Opts.LostAfter
 }
 
 // Unreadable describes the damage that no peer can repair, or returns "".
 func (f *Filler) Unreadable() string {
-	if l := f.Lost.Load(); l != nil {
+	if l := f.lost.Load(); l != nil {
 		return l.what
 	}
-	if f.badIndex.Load() && len(f.others()) == 0 {
+	if f.badIndex.Load() && len(f.peerIDs()) == 0 {
 		return "the index is damaged"
 	}
 	return ""

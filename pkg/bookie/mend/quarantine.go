@@ -25,8 +25,8 @@ type quarantine struct {
 	ledgers map[ledger.ID]int // number of fetches so far
 }
 
-// Withholds reports whether a ledger is quarantined.
-func (d *quarantine) Withholds(id ledger.ID) bool {
+// Contains reports whether a ledger is quarantined.
+func (d *quarantine) Contains(id ledger.ID) bool {
 	if d.all.Load() {
 		return true
 	}
@@ -58,8 +58,8 @@ func (d *quarantine) resetTries(id ledger.ID) {
 	}
 }
 
-// turn returns how many peers have sent wrong entries, so that the next one is asked first.
-func (d *quarantine) turn() (n int) {
+// peersTried returns how many peers have sent wrong entries, so that the next one is asked first.
+func (d *quarantine) peersTried() (n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, fetched := range d.ledgers {
@@ -68,8 +68,8 @@ func (d *quarantine) turn() (n int) {
 	return n
 }
 
-// Suspect quarantines a ledger until it is verified.
-func (d *quarantine) Suspect(id ledger.ID) {
+// Add quarantines a ledger until it is verified.
+func (d *quarantine) Add(id ledger.ID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if _, in := d.ledgers[id]; !in {
@@ -99,7 +99,7 @@ func (d *quarantine) prune(m *ledger.Machine) {
 // checkQuarantine verifies the ledgers that got entries, or all if all are quarantined, but not those that still lack some. It
 // returns false if entries must be fetched again or the state was replaced.
 func (f *Filler) checkQuarantine(ctx context.Context, generation int, lacks []runindex.Record) bool {
-	d, state, touched := &f.Quarantine, f.FSM.View(), f.touched
+	d, state, touched := &f.Quarantine, f.FSM.View(), f.unverified
 	all := d.all.Load()
 	if all {
 		for id := range state.Machine.Ledgers() {
@@ -118,11 +118,11 @@ func (f *Filler) checkQuarantine(ctx context.Context, generation int, lacks []ru
 		if !lacking[id] {
 			here = append(here, id)
 		} else if all {
-			d.Suspect(id)
+			d.Add(id)
 		}
 	}
 	for _, ids := range f.batches(state, here) {
-		wrong += f.VerifySome(ctx, state, ids, Verification{Generation: generation, strict: all})
+		wrong += f.VerifyLedgers(ctx, state, ids, Verification{Generation: generation, strict: all})
 		if ctx.Err() != nil || f.Generation() != generation {
 			return false // the next round verifies them
 		}
@@ -145,7 +145,7 @@ func (f *Filler) checkQuarantine(ctx context.Context, generation int, lacks []ru
 // refetch has a ledger with a wrong checksum fetched from the next peer. It returns true if all have been tried.
 func (f *Filler) refetch(state *groupstate.State, id ledger.ID, last ledger.EntryID) bool {
 	f.Metrics.WrongChecksums.Add(1)
-	if !f.Quarantine.mismatch(id, max(len(f.others()), 1)) {
+	if !f.Quarantine.mismatch(id, max(len(f.peerIDs()), 1)) {
 		f.Log.Error("they were fetched from all other replicas already; they are not handed out", "group", f.ID, "ledger", id)
 		return true
 	}
@@ -170,7 +170,7 @@ func (f *Filler) LoadQuarantine(jg *journal.Group) {
 	f.Quarantine.all.Store(f.written.All)
 	for _, id := range f.written.Ledgers {
 		f.Quarantine.ledgers[id] = 0
-		f.touched[id] = struct{}{}
+		f.unverified[id] = struct{}{}
 	}
 	f.Quarantine.count.Store(int64(len(f.written.Ledgers)))
 }
@@ -190,20 +190,12 @@ func (f *Filler) saveQuarantine() {
 
 // list returns the quarantine in its stored form.
 func (d *quarantine) list() grouplog.Quarantined {
-	if d.all.Load() {
-		return grouplog.Quarantined{All: true}
-	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(d.ledgers) > maxQuarantined {
+	if d.all.Load() || len(d.ledgers) > maxQuarantined {
 		return grouplog.Quarantined{All: true}
 	}
-	var out grouplog.Quarantined
-	for id := range d.ledgers {
-		out.Ledgers = append(out.Ledgers, id)
-	}
-	slices.Sort(out.Ledgers)
-	return out
+	return grouplog.Quarantined{Ledgers: slices.Sorted(maps.Keys(d.ledgers))}
 }
 
 // maxQuarantined is how many ledgers are stored by id; beyond it a restart quarantines all.

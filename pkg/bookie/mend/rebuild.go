@@ -47,12 +47,12 @@ type Rebuild struct {
 	Members          func() []string // the current ones, which may change during the rebuild
 	Ask              func(ctx context.Context, id string) (*bookiepb.StatusResponse, error)
 	FirstUnusedGroup ledger.GroupID // see replica.Set
-	// Differed means that the replica's state differs from the majority's, so its snapshots are discarded.
-	Differed bool
+	// Diverged means that the replica's state differs from the majority's, so its snapshots are discarded.
+	Diverged bool
 	// unsure means that the log may contradict the snapshot.
 	unsure bool
-	// Unread means that a read error stopped the replica, which may be transient.
-	Unread bool
+	// ReadFailed means that a read error stopped the replica, which may be transient.
+	ReadFailed bool
 }
 
 // Run retries until the replica can be opened or ctx ends. Without peers it can only rebuild the index.
@@ -61,9 +61,9 @@ func (r *Rebuild) Run(ctx context.Context) error {
 		return nil
 	}
 	peers := r.peers()
-	r.Differed = r.Differed || grouplog.HasWrongState(r.Journal.Group(uint32(r.Info.ID)))
+	r.Diverged = r.Diverged || grouplog.HasWrongState(r.Journal.Group(uint32(r.Info.ID)))
 	var err error
-	if !r.Differed {
+	if !r.Diverged {
 		var done bool
 		done, err = r.fromJournal(ctx, len(peers) == 0)
 		if done {
@@ -79,7 +79,7 @@ func (r *Rebuild) Run(ctx context.Context) error {
 	for {
 		var errs []error
 		for _, id := range r.peers() {
-			err := r.from(ctx, id)
+			err := r.fromLeader(ctx, id)
 			if err == nil {
 				return nil
 			}
@@ -89,7 +89,7 @@ func (r *Rebuild) Run(ctx context.Context) error {
 		if err := lifetime.Pause(ctx, RepairRetry); err != nil {
 			return err
 		}
-		if r.Unread && r.Journal.Group(uint32(r.Info.ID)).Damaged() == nil {
+		if r.ReadFailed && r.Journal.Group(uint32(r.Info.ID)).Damaged() == nil {
 			return nil // try to reopen it: if a majority waited here, there would be no leader
 		}
 	}
@@ -99,8 +99,8 @@ func (r *Rebuild) peers() []string {
 	return slices.DeleteFunc(slices.Clone(r.Members()), func(id string) bool { return id == r.Links.Self.BookieID })
 }
 
-// from rebuilds the replica from one peer, which must be the leader.
-func (r *Rebuild) from(ctx context.Context, peer string) error {
+// fromLeader rebuilds the replica from one peer, which must be the leader.
+func (r *Rebuild) fromLeader(ctx context.Context, peer string) error {
 	jg := r.Journal.Group(uint32(r.Info.ID))
 	snaps, err := groupstate.OpenSnapshotStore(r.Opts.FS, groupstate.SnapshotDir(r.Opts.DataDir, r.Info.ID), r.Log)
 	if err != nil {
@@ -109,7 +109,7 @@ func (r *Rebuild) from(ctx context.Context, peer string) error {
 	s := grouplog.NewStore(jg, 1, snaps, func() uint64 { return 0 })
 	before, _ := snaps.Newest()
 	least := max(jg.LastIndex(), before.Index)
-	for _, d := range snaps.Damaged {
+	for _, d := range snaps.Damaged() {
 		least = max(least, d.Index)
 	}
 	term := uint64(0)
@@ -125,11 +125,8 @@ func (r *Rebuild) from(ctx context.Context, peer string) error {
 		return err
 	}
 	got, err := r.FetchSnapshot(ctx, peer, least, snaps)
-	if err != nil {
-		return err
-	}
-	if r.Differed {
-		err = snaps.Forget(got)
+	if err == nil && r.Diverged {
+		err = snaps.KeepOnly(got)
 	}
 	if err != nil {
 		return err
@@ -160,7 +157,7 @@ func (r *Rebuild) quarantineIfUnsure(jg *journal.Group, snaps *groupstate.Snapsh
 	if first := jg.FirstIndex(); first == 0 || first > newest.Index || r.unsure {
 		return nil
 	}
-	same, err := grouplog.Covers(jg, snaps)
+	same, err := grouplog.MatchesSnapshot(jg, snaps)
 	if err != nil || same {
 		return err
 	}
@@ -175,7 +172,7 @@ func (r *Rebuild) quarantineIfUnsure(jg *journal.Group, snaps *groupstate.Snapsh
 // adopt makes the new state the replica's, and quarantines all entries if the old state or log may differ. The quarantine is
 // written before the new term (0: keep the old), so a replica with a term always has it.
 func (r *Rebuild) adopt(s grouplog.Store, term uint64) error {
-	if r.Differed || r.unsure {
+	if r.Diverged || r.unsure {
 		if err := (grouplog.Quarantined{All: true}).Write(s.Group); err != nil {
 			return err
 		}
@@ -249,14 +246,13 @@ const snapshotTimeout = 10 * time.Minute
 // fromJournal rebuilds unreadable layers of the newest snapshot. It returns false if that is not enough.
 func (r *Rebuild) fromJournal(ctx context.Context, alone bool) (bool, error) {
 	snaps, err := groupstate.OpenSnapshotStore(r.Opts.FS, groupstate.SnapshotDir(r.Opts.DataDir, r.Info.ID), r.Log)
-	if err != nil || len(snaps.Damaged) == 0 {
+	if err != nil || len(snaps.Damaged()) == 0 {
 		return false, err
 	}
 	jg := r.Journal.Group(uint32(r.Info.ID))
 	newest, _ := snaps.Newest()
 	var unread error
-	for i := range snaps.Damaged {
-		m := snaps.Damaged[i]
+	for _, m := range snaps.Damaged() {
 		if m.Index < newest.Index {
 			break
 		}
@@ -271,11 +267,11 @@ func (r *Rebuild) fromJournal(ctx context.Context, alone bool) (bool, error) {
 			return false, err
 		}
 		s := grouplog.NewStore(jg, 1, snaps, func() uint64 { return 0 })
-		lost, err := (&groupstate.Reindexer{Group: jg, State: state, From: from, Body: s.Body, Patient: alone}).Run(ctx)
+		lost, err := (&groupstate.Reindexer{Group: jg, State: state, From: from, Body: s.Body, FailOnReadError: alone}).Run(ctx)
 		if err != nil || lost > 0 && !alone {
 			return false, err
 		}
-		state.Whole = state.Whole && lost == 0
+		state.Complete = state.Complete && lost == 0
 		sink, err := snaps.Create(m.Version, m.Index, m.Term, m.Configuration, m.ConfigurationIndex, nil)
 		if err == nil {
 			err = state.Persist(sink)

@@ -179,7 +179,7 @@ func (g *Group) Joined() {
 // Behind reports whether a member has yet to apply what the group had committed when it came, as replica.Replica.behind does.
 func (g *Group) Behind() bool {
 	goal := g.Transport.CatchUpTo.Load()
-	return !g.Leads() && !g.Joining.Load() && (goal == 0 || g.Raft.AppliedIndex() < goal) && !g.reserve.Released.Load()
+	return !g.Leads() && !g.Joining.Load() && (goal == 0 || g.Raft.AppliedIndex() < goal) && !g.reserve.Released()
 }
 
 // Record returns the group's own record as applied here, nil while there is none.

@@ -145,25 +145,11 @@ func TestSeatFile(t *testing.T) {
 	}
 }
 
-// fullStore is a log that finds the disk full unless the reserve was given up, if that helps.
-type fullStore struct {
-	*raft.InmemStore
-	full func() bool
-	err  error
-}
-
-func (s fullStore) StoreLogs(logs []*raft.Log) error {
-	if s.full() {
-		return s.err
-	}
-	return s.InmemStore.StoreLogs(logs)
-}
-
 // A leader of the metadata that finds its disk full has done nothing and steps down: the caller is to ask the next one. A bookie
 // that registers would end by anything else.
 func TestMetadataOnAFullDiskIsAskedElsewhere(t *testing.T) {
 	full := false
-	log := fullStore{raft.NewInmemStore(), func() bool { return full }, journal.ErrNoSpace}
+	log := testkit.NewFullStore(func() bool { return full }, journal.ErrNoSpace)
 	conf, snapshots := raft.DefaultConfig(), raft.NewInmemSnapshotStore()
 	conf.LocalID, conf.Logger = "a", raftnode.NewRaftLogger(slog.New(slog.DiscardHandler))
 	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = 50*time.Millisecond, 50*time.Millisecond, 50*time.Millisecond

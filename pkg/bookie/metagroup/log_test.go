@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -19,17 +18,6 @@ import (
 	"geminga/pkg/bookie/raftnode"
 	"geminga/pkg/bookie/testkit"
 )
-
-// written is what a Log of the tests holds.
-func written() []*raft.Log {
-	var logs []*raft.Log
-	for i := range 40 {
-		logs = append(logs, &raft.Log{
-			Index: uint64(i + 1), Term: uint64(i/10 + 1), Type: raft.LogCommand, Data: bytes.Repeat([]byte(fmt.Sprintf("entry %d;", i)), i+1),
-		})
-	}
-	return logs
-}
 
 const testTerm = 0x1122334455667788
 
@@ -46,7 +34,7 @@ func look(t *testing.T, dir string) (damaged bool) {
 		}
 		return err != nil
 	}
-	for _, want := range written() {
+	for _, want := range testkit.GrowingLogs() {
 		var got raft.Log
 		err := s.GetLog(want.Index, &got)
 		if err == raft.ErrLogNotFound { // the library compares so, too
@@ -79,7 +67,7 @@ func TestMetaLogNoticesFlips(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(s.StoreLogs(written()), s.Set([]byte("candidate"), []byte("a")), s.SetUint64([]byte(raftnode.TermKey), testTerm), s.Close()); err != nil {
+	if err := errors.Join(s.StoreLogs(testkit.GrowingLogs()), s.Set([]byte("candidate"), []byte("a")), s.SetUint64([]byte(raftnode.TermKey), testTerm), s.Close()); err != nil {
 		t.Fatal(err)
 	}
 	if look(t, dir) {
@@ -100,7 +88,7 @@ func TestMetaLogNoticesFlips(t *testing.T) {
 		must bool // it says something: it has to be noticed
 	}
 	places := []place{{term, true}, {term + 7, true}, {term + 8, true}, {term + 11, true}}
-	for _, log := range written() { // names and values, as the library encodes them, the data before index, term and type
+	for _, log := range testkit.GrowingLogs() { // names and values, as the library encodes them, the data before index, term and type
 		data := bytes.Index(whole, log.Data)
 		if data < 0 {
 			t.Fatalf("entry %d is not found", log.Index)
@@ -225,7 +213,7 @@ func writeBolt(t *testing.T, dir string) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(s.StoreLogs(written()), s.SetUint64([]byte(raftnode.TermKey), testTerm), s.Close()); err != nil {
+	if err := errors.Join(s.StoreLogs(testkit.GrowingLogs()), s.SetUint64([]byte(raftnode.TermKey), testTerm), s.Close()); err != nil {
 		t.Fatal(err)
 	}
 	b, err := os.ReadFile(filepath.Join(dir, BoltFile))
@@ -233,13 +221,6 @@ func writeBolt(t *testing.T, dir string) []byte {
 		t.Fatal(err)
 	}
 	return b
-}
-
-func rewrite(t *testing.T, path string, b []byte) {
-	t.Helper()
-	if err := os.WriteFile(path, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
 }
 
 // Whatever a bit of what pages say of one another becomes, the file is either refused or can be read to its end, and so it is
@@ -264,7 +245,7 @@ func TestMetaLogOfDamagedPages(t *testing.T) {
 	for _, at := range pages["branch"] { // some are not in use any more
 		b := bytes.Clone(whole)
 		copy(b[at+boltHeaderLen+8:], b[at:at+8]) // the page below is the page itself
-		rewrite(t, path, b)
+		testkit.WriteFile(t, path, b)
 		if s, err := OpenLog(dir, &bbolt.Options{ReadOnly: true}); errors.Is(err, fault.ErrDamaged) {
 			refused++
 		} else if err := errors.Join(err, s.Close()); err != nil { // nothing else may be asked of it
@@ -273,7 +254,7 @@ func TestMetaLogOfDamagedPages(t *testing.T) {
 	}
 	for _, name := range []string{boltValues, raftnode.TermKey} { // a value under another name would be forgotten
 		b := bytes.ReplaceAll(whole, []byte(name), append([]byte{name[0] ^ 1}, name[1:]...))
-		rewrite(t, path, b)
+		testkit.WriteFile(t, path, b)
 		if !look(t, dir) {
 			t.Errorf("another name than %s is not noticed", name)
 		}
@@ -288,7 +269,7 @@ func TestMetaLogOfDamagedPages(t *testing.T) {
 		at := all[rng.IntN(len(all))] + rng.IntN(boltHeaderLen+20*boltElementLen)
 		b := bytes.Clone(whole)
 		b[at] ^= 1 << rng.IntN(8)
-		rewrite(t, path, b)
+		testkit.WriteFile(t, path, b)
 		if look(t, dir) {
 			noticed++
 		}
@@ -298,7 +279,7 @@ func TestMetaLogOfDamagedPages(t *testing.T) {
 	}
 	noticed = 0
 	for n := range len(whole) / size { // the last pages are not in use
-		rewrite(t, path, whole[:n*size+size/2])
+		testkit.WriteFile(t, path, whole[:n*size+size/2])
 		if look(t, dir) {
 			noticed++
 		}

@@ -68,8 +68,8 @@ type Group struct {
 	Damage     string         `json:"damage"`     // why the replica would not start; empty if intact
 }
 
-// offlinePatience is the total time spent retrying read errors. It is long because accepting a loss is final.
-const offlinePatience = 10 * time.Second
+// readRetryTime is the total time spent retrying read errors. It is long because accepting a loss is final.
+const readRetryTime = 10 * time.Second
 
 // Open locks a data directory and reads its whole journal. It fails if the bookie runs. Damage is no error: see Verify.
 func Open(ctx context.Context, o Options) (*Dir, error) {
@@ -96,11 +96,11 @@ func (d *Dir) open(ctx context.Context) (err error) {
 			return inUse(o.DataDir, err)
 		}
 	}
-	if err := d.ownJournal(); err != nil {
+	if err := d.checkJournalID(); err != nil {
 		return err
 	}
 	d.Journal, err = journal.OpenReader(ctx, journal.ReadOptions{
-		Dir: o.JournalDir, FS: o.FS, ReadPatience: offlinePatience, Visit: d.entries.Visit, VisitKept: d.entries.VisitKept,
+		Dir: o.JournalDir, FS: o.FS, ReadPatience: readRetryTime, Visit: d.entries.Visit, VisitKept: d.entries.VisitKept,
 	})
 	if err == nil && len(d.Journal.Segments()) == 0 {
 		err = fs.ErrNotExist // the disk may not be mounted
@@ -118,15 +118,15 @@ func (d *Dir) open(ctx context.Context) (err error) {
 	return err
 }
 
-// ownJournal refuses a journal that belongs to another directory, as the bookie would.
-func (d *Dir) ownJournal() error {
-	mark, _, err := datadir.ReadMark(d.opts.FS, d.opts.DataDir)
+// checkJournalID refuses a journal that belongs to another directory, as the bookie would.
+func (d *Dir) checkJournalID() error {
+	mark, _, err := datadir.ReadJournalID(d.opts.FS, d.opts.DataDir)
 	if err != nil {
 		return err
 	}
 	id, _, err := journal.Exists(d.opts.FS, d.opts.JournalDir)
 	if err == nil {
-		err = mark.Belongs(id)
+		err = mark.Check(id)
 	}
 	if err != nil {
 		return fmt.Errorf("journal in %s: %w", d.opts.JournalDir, err)
@@ -294,7 +294,7 @@ func (d *Dir) Ledgers(ctx context.Context) ([]Ledger, []*Applied, error) {
 			return nil, nil, err
 		}
 		groups = append(groups, a)
-		for id, st := range a.fsm.Machine.Ledgers() {
+		for id, st := range a.fsm.View().Machine.Ledgers() {
 			out = append(out, Ledger{ID: id, State: st, Applied: a})
 		}
 	}

@@ -27,7 +27,7 @@ import (
 var (
 	// ErrNotStuck means that the log has lost nothing after the newest snapshot.
 	ErrNotStuck    = errors.New("its log is not what keeps the group from starting, if anything does")
-	ErrOthersHelp  = errors.New("the group has other replicas")
+	ErrHasPeers    = errors.New("the group has other replicas")
 	ErrNothingLeft = errors.New("nothing is left to begin with")
 )
 
@@ -69,7 +69,7 @@ func (d *Dir) Salvage(ctx context.Context, id ledger.GroupID) (*Salvage, error) 
 		return nil, err
 	}
 	newest, _ := snaps.Newest()
-	g, err := d.stuck(id, newest.Index)
+	g, err := d.damagedGroup(id, newest.Index)
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +79,7 @@ func (d *Dir) Salvage(ctx context.Context, id ledger.GroupID) (*Salvage, error) 
 	if err := d.restore(a); err != nil {
 		return nil, err
 	}
-	if max(a.Index, g.Last) == 0 || g.First > a.Index+1 && len(snaps.Damaged) > 0 {
+	if max(a.Index, g.Last) == 0 || g.First > a.Index+1 && len(snaps.Damaged()) > 0 {
 		return nil, fmt.Errorf("%w: group %d: its snapshots are damaged or gone, and its log does not say what was in them", ErrNothingLeft, id)
 	}
 	s.fsm, s.end = a.fsm, newest
@@ -90,10 +90,10 @@ func (d *Dir) Salvage(ctx context.Context, id ledger.GroupID) (*Salvage, error) 
 	if err != nil {
 		return nil, err
 	}
-	if err := d.alone(s); err != nil {
+	if err := d.checkNoPeers(s); err != nil {
 		return nil, err
 	}
-	for l, st := range s.fsm.Machine.Ledgers() {
+	for l, st := range s.fsm.View().Machine.Ledgers() {
 		if _, more := had[l]; !more {
 			had[l] = st.Last
 		}
@@ -107,8 +107,8 @@ func (d *Dir) Salvage(ctx context.Context, id ledger.GroupID) (*Salvage, error) 
 	return s, err
 }
 
-// stuck finds a group that is damaged beyond what its newest snapshot covers: see grouplog.CompactHoles.
-func (d *Dir) stuck(id ledger.GroupID, snapshot uint64) (*journal.GroupInfo, error) {
+// damagedGroup finds a group that is damaged beyond what its newest snapshot covers: see grouplog.CompactHoles.
+func (d *Dir) damagedGroup(id ledger.GroupID, snapshot uint64) (*journal.GroupInfo, error) {
 	for _, g := range d.Journal.Groups() {
 		if g.ID != uint32(id) {
 			continue
@@ -136,15 +136,15 @@ func (d *Dir) replayLeft(ctx context.Context, g *journal.GroupInfo, s *Salvage) 
 		}
 		log := &raft.Log{Index: i, Term: rec.Term, Type: raft.LogType(rec.Type), Data: rec.Data}
 		if err != nil {
-			s.lose(i)
+			s.noteLost(i)
 			log = &raft.Log{Index: i, Type: raft.LogNoop}
 		}
-		s.take(log, had)
+		s.apply(log, had)
 	}
 	return had, nil
 }
 
-func (s *Salvage) lose(index uint64) {
+func (s *Salvage) noteLost(index uint64) {
 	if n := len(s.Records); n > 0 && s.Records[n-1].Last == index-1 {
 		s.Records[n-1].Last = index
 		return
@@ -152,8 +152,8 @@ func (s *Salvage) lose(index uint64) {
 	s.Records = append(s.Records, LostRecords{index, index})
 }
 
-// take applies a record, and notes in had the appends that fail because of an earlier loss.
-func (s *Salvage) take(log *raft.Log, had map[ledger.ID]ledger.EntryID) {
+// apply applies a record, and notes in had the appends that fail because of an earlier loss.
+func (s *Salvage) apply(log *raft.Log, had map[ledger.ID]ledger.EntryID) {
 	s.end.Index, s.end.Term = log.Index, max(s.end.Term, log.Term)
 	if log.Type == raft.LogConfiguration {
 		s.end.Configuration, s.end.ConfigurationIndex = raft.DecodeConfiguration(log.Data), log.Index
@@ -185,16 +185,16 @@ func (s *Salvage) create(commands []byte) {
 		if err != nil {
 			return
 		}
-		if _, known := s.fsm.Machine.State(c.Ledger); c.Op == ledger.OpAppend && !known && !created[c.Ledger] {
-			s.fsm.Machine.Apply(&ledger.Command{Op: ledger.OpCreate, Ledger: c.Ledger, Epoch: c.Epoch})
+		if _, known := s.fsm.State(c.Ledger); c.Op == ledger.OpAppend && !known && !created[c.Ledger] {
+			s.fsm.Recreate(c.Ledger, c.Epoch)
 		}
 		created[c.Ledger] = created[c.Ledger] || c.Op == ledger.OpCreate
 		rest = tail
 	}
 }
 
-// alone returns ErrOthersHelp if the Raft configuration, or the record in the local metadata, names another bookie.
-func (d *Dir) alone(s *Salvage) error {
+// checkNoPeers returns ErrHasPeers if the Raft configuration, or the record in the local metadata, names another bookie.
+func (d *Dir) checkNoPeers(s *Salvage) error {
 	self := d.cluster.Identity().BookieID
 	var others []string
 	for _, server := range s.end.Configuration.Servers {
@@ -216,7 +216,7 @@ func (d *Dir) alone(s *Salvage) error {
 	slices.Sort(others)
 	others = slices.DeleteFunc(slices.Compact(others), func(id string) bool { return id == self })
 	if len(others) > 0 {
-		return fmt.Errorf("%w: start the bookies %s, and this one, and group %d is repaired", ErrOthersHelp, strings.Join(others, ", "), s.Group)
+		return fmt.Errorf("%w: start the bookies %s, and this one, and group %d is repaired", ErrHasPeers, strings.Join(others, ", "), s.Group)
 	}
 	s.end.Configuration = raftnode.ConfigurationOf([]string{self}) // the original entry may be lost
 	return nil
@@ -247,7 +247,7 @@ func AcceptLoss(ctx context.Context, o Options, id ledger.GroupID) (s *Salvage, 
 	if err := s.persist(&o); err != nil {
 		return nil, err
 	}
-	return s, s.begin(&o, size)
+	return s, s.clearDamage(&o, size)
 }
 
 // persist replaces all kept snapshots, since an older one would need the damaged log.
@@ -273,15 +273,15 @@ func (s *Salvage) persist(o *Options) error {
 	return nil
 }
 
-// begin clears the group's damage in the journal and compacts its log.
-func (s *Salvage) begin(o *Options, segmentSize int64) error {
+// clearDamage clears the group's damage in the journal and compacts its log.
+func (s *Salvage) clearDamage(o *Options, segmentSize int64) error {
 	value := func(v uint64) []byte { return binary.BigEndian.AppendUint64(nil, v) }
-	mark, _, err := datadir.ReadMark(o.FS, o.DataDir)
+	mark, _, err := datadir.ReadJournalID(o.FS, o.DataDir)
 	if err != nil {
 		return err
 	}
 	j, err := journal.Open(journal.Options{
-		Dir: o.JournalDir, FS: o.FS, SegmentSize: segmentSize, SyncData: true, ID: uint64(mark), ReadPatience: offlinePatience,
+		Dir: o.JournalDir, FS: o.FS, SegmentSize: segmentSize, SyncData: true, ID: uint64(mark), ReadPatience: readRetryTime,
 		Accept: &journal.Acceptance{Group: uint32(s.Group), Stable: map[string][]byte{
 			raftnode.TermKey: value(max(s.term, s.end.Term) + 1), grouplog.JoinIndexKey: value(0), grouplog.BootstrapKey: {1}, grouplog.SalvagedKey: {1},
 		}},

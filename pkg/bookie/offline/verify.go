@@ -73,7 +73,7 @@ func (d *Dir) Verify(ctx context.Context) (*VerifyReport, error) {
 		})
 	}
 	r.Damage = append(r.Damage, d.entries.Damage...)
-	inBytes, all := len(r.Damage), needs{}
+	inBytes, all := len(r.Damage), liveRecords{}
 	for _, g := range d.Journal.Groups() {
 		r.lostRecords(&g)
 		if err := d.verifySnapshots(g, r); err != nil {
@@ -94,12 +94,12 @@ func (d *Dir) Verify(ctx context.Context) (*VerifyReport, error) {
 	return r, nil
 }
 
-// needs holds the live records of each group. A nil set means that they are unknown, or one is missing.
-type needs map[ledger.GroupID]runindex.IndexSet
+// liveRecords holds the live records of each group. A nil set means that they are unknown, or one is missing.
+type liveRecords map[ledger.GroupID]runindex.IndexSet
 
 // supersede marks the damage in the journal that does no harm.
-func (d *Dir) supersede(damage []Damage, all needs) {
-	hides := d.hides(damage, all)
+func (d *Dir) supersede(damage []Damage, all liveRecords) {
+	hides := d.hidesLiveRecord(damage, all)
 	for i := range damage {
 		x := &damage[i]
 		x.Superseded = x.Index == 0 && !hides || x.Index > 0 && d.superseded(x, all)
@@ -107,7 +107,7 @@ func (d *Dir) supersede(damage []Damage, all needs) {
 }
 
 // superseded reports whether damage is in an old copy of a record, or in a dead record.
-func (d *Dir) superseded(x *Damage, all needs) bool {
+func (d *Dir) superseded(x *Damage, all liveRecords) bool {
 	need, here := all[x.Group]
 	if !here { // the group has left this bookie
 		return true
@@ -119,9 +119,9 @@ func (d *Dir) superseded(x *Damage, all needs) bool {
 	return need != nil && !need.Has(x.Index)
 }
 
-// hides reports whether damage that names no group may have hit something that a group needs.
-func (d *Dir) hides(damage []Damage, all needs) bool {
-	hurt, ended := d.hurt(damage)
+// hidesLiveRecord reports whether damage that names no group may have hit something that a group needs.
+func (d *Dir) hidesLiveRecord(damage []Damage, all liveRecords) bool {
+	hurt, ended := d.damagedSegments(damage)
 	if len(hurt) == 0 {
 		return false
 	}
@@ -141,8 +141,8 @@ func (d *Dir) hides(damage []Damage, all needs) bool {
 	return false
 }
 
-// hurt returns the segments with damage that names no record, and whether all of them are sealed.
-func (d *Dir) hurt(damage []Damage) (hurt map[uint64]bool, ended bool) {
+// damagedSegments returns the segments with damage that names no record, and whether all of them are sealed.
+func (d *Dir) damagedSegments(damage []Damage) (hurt map[uint64]bool, ended bool) {
 	hurt = map[uint64]bool{}
 	for i := range damage {
 		if damage[i].Index == 0 {
@@ -168,29 +168,13 @@ func (d *Dir) verifySnapshots(g journal.GroupInfo, r *VerifyReport) error {
 	bad := func(name string, index uint64, reason string) {
 		r.Damage = append(r.Damage, Damage{File: filepath.Join(groupstate.SnapshotsDir, fmt.Sprint(id), name), Group: id, Index: index, Reason: reason})
 	}
-	r.GroupSnapshots += len(snaps.Metas) + len(snaps.Damaged)
-	for _, m := range snaps.Damaged {
-		bad(m.ID, m.Index, snaps.Faults[m.ID].Error())
-	}
 	newest, _ := snaps.Newest()
-	if gap := d.gap(g, newest.Index); gap != "" && len(snaps.Damaged) == 0 {
+	if gap := d.gap(g, newest.Index); gap != "" && len(snaps.Damaged()) == 0 {
 		bad("", g.First, gap)
 	}
-	seen := map[string]bool{}
-	for _, m := range snaps.Metas {
-		for _, name := range snaps.Info[m.ID].Layers {
-			if seen[name] {
-				continue
-			}
-			seen[name] = true
-			if err := snaps.VerifyLayer(name); errors.Is(err, fault.ErrDamaged) {
-				bad(name, m.Index, err.Error())
-			} else if err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	n, err := snaps.Verify(bad)
+	r.GroupSnapshots += n
+	return err
 }
 
 // lostRecords adds a log's damage unless it is listed already. Its segment may be missing or recycled.
@@ -307,22 +291,26 @@ func (c *EntryCheck) VisitKept(group uint32, k *journal.Kept, p journal.Place) e
 
 // entriesOf checks the entries of a piece; off is where they begin in the segment.
 func (c *EntryCheck) entriesOf(body []byte, d Damage, off int64) {
-	for rest := body; len(rest) > 0; {
+	for rest, ok := body, true; ok && len(rest) > 0; {
 		d.Offset = off + int64(len(body)-len(rest))
-		payload, crc, tail, ok := ledger.CutEntry(rest)
-		if !ok {
-			d.Reason = "broken frame of an entry"
-			c.Damage = append(c.Damage, d)
-			return
-		}
-		if got := ledger.Checksum(payload); got != crc {
-			d.Reason = fmt.Sprintf("checksum of the entry is %08x, expected %08x", got, crc)
+		if rest, d.Reason, ok = c.next(rest); d.Reason != "" {
 			c.Damage = append(c.Damage, d)
 		}
-		c.Entries++
-		c.bytes += int64(len(payload))
-		rest = tail
 	}
+}
+
+// next checks and counts one entry. It returns false if the following ones cannot be found.
+func (c *EntryCheck) next(body []byte) (rest []byte, damage string, ok bool) {
+	payload, crc, rest, ok := ledger.CutEntry(body)
+	if !ok {
+		return nil, "broken frame of an entry", false
+	}
+	if got := ledger.Checksum(payload); got != crc {
+		damage = fmt.Sprintf("checksum of the entry is %08x, expected %08x", got, crc)
+	}
+	c.Entries++
+	c.bytes += int64(len(payload))
+	return rest, damage, true
 }
 
 // body walks the entries of an append command; off is where its body begins in the segment.
@@ -336,16 +324,13 @@ func (c *EntryCheck) body(cmd *ledger.Command, d Damage, off int64) {
 	body := cmd.Body
 	for i := range cmd.Count {
 		entry, at := cmd.First+ledger.EntryID(i), off+int64(len(cmd.Body)-len(body))
-		payload, crc, rest, ok := ledger.CutEntry(body)
+		rest, damage, ok := c.next(body)
+		if damage != "" {
+			report(entry, at, "%s", damage)
+		}
 		if !ok {
-			report(entry, at, "broken frame of an entry")
 			return
 		}
-		if got := ledger.Checksum(payload); got != crc {
-			report(entry, at, "checksum of the entry is %08x, expected %08x", got, crc)
-		}
-		c.Entries++
-		c.bytes += int64(len(payload))
 		body = rest
 	}
 	if len(body) > 0 {

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -23,17 +22,6 @@ import (
 
 func TestMain(m *testing.M) { testkit.Main(m) }
 
-// written is what a metagroup.Log of the tests holds.
-func written() []*raft.Log {
-	var logs []*raft.Log
-	for i := range 40 {
-		logs = append(logs, &raft.Log{
-			Index: uint64(i + 1), Term: uint64(i/10 + 1), Type: raft.LogCommand, Data: bytes.Repeat([]byte(fmt.Sprintf("entry %d;", i)), i+1),
-		})
-	}
-	return logs
-}
-
 const testTerm = 0x1122334455667788
 
 // writeBolt makes a metadata log of several pages, and returns the bytes of the file.
@@ -43,7 +31,7 @@ func writeBolt(t *testing.T, dir string) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(s.StoreLogs(written()), s.SetUint64([]byte(raftnode.TermKey), testTerm), s.Close()); err != nil {
+	if err := errors.Join(s.StoreLogs(testkit.GrowingLogs()), s.SetUint64([]byte(raftnode.TermKey), testTerm), s.Close()); err != nil {
 		t.Fatal(err)
 	}
 	b, err := os.ReadFile(filepath.Join(dir, metagroup.BoltFile))
@@ -51,13 +39,6 @@ func writeBolt(t *testing.T, dir string) []byte {
 		t.Fatal(err)
 	}
 	return b
-}
-
-func rewrite(t *testing.T, path string, b []byte) {
-	t.Helper()
-	if err := os.WriteFile(path, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
 }
 
 // verifyMeta verifies a metadata directory.
@@ -81,7 +62,7 @@ func TestOfflineIndexFarAway(t *testing.T) {
 		dir := t.TempDir()
 		whole := writeBolt(t, dir)
 		key, other := binary.BigEndian.AppendUint64(nil, 40), binary.BigEndian.AppendUint64(nil, 40|far)
-		rewrite(t, filepath.Join(dir, metagroup.BoltFile), bytes.ReplaceAll(whole, key, other))
+		testkit.WriteFile(t, filepath.Join(dir, metagroup.BoltFile), bytes.ReplaceAll(whole, key, other))
 		m, err := openOfflineMeta(dir)
 		if err != nil || m.err != nil {
 			t.Fatal(err, m.err)
@@ -125,7 +106,7 @@ func TestOfflineMetadataSnapshots(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(dir, metagroup.RaftSnapshots), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	rewrite(t, filepath.Join(dir, metagroup.RaftSnapshots, "notes"), nil)
+	testkit.WriteFile(t, filepath.Join(dir, metagroup.RaftSnapshots, "notes"), nil)
 	take := func(index uint64) string {
 		t.Helper()
 		files, err := raft.NewFileSnapshotStore(dir, 1, io.Discard)
@@ -151,7 +132,7 @@ func TestOfflineMetadataSnapshots(t *testing.T) {
 			t.Errorf("with a snapshot up to %d: %+v, %+v", tc.snapshot, got, g)
 		}
 	}
-	rewrite(t, filepath.Join(take(12), "state.bin"), []byte("something else"))
+	testkit.WriteFile(t, filepath.Join(take(12), "state.bin"), []byte("something else"))
 	if got, _ := verifyMeta(t, dir); len(got) == 0 || got[0].File == filepath.Join("metadata", metagroup.BoltFile) {
 		b, _ := json.Marshal(got)
 		t.Errorf("a snapshot is damaged: %s", b)

@@ -12,30 +12,30 @@ import (
 // Census tracks how long each bookie has been silent or stuck, as seen by this metadata leader. Time under another leader,
 // or while this process was paused, does not count. It is not safe for concurrent use.
 type Census struct {
-	looked   time.Time
-	elapsed  time.Duration // length of the last round
-	Answers  map[string]*bookiepb.StatusResponse
-	Silent   map[string]time.Duration
-	TooSmall map[ledger.GroupID][]string // bookies that filled up while the group grew onto them
-	behind   map[place]standstill        // lagging replicas of changing groups
+	lastRound time.Time
+	elapsed   time.Duration // length of the last round
+	Answers   map[string]*bookiepb.StatusResponse
+	Silent    map[string]time.Duration
+	TooSmall  map[ledger.GroupID][]string // bookies that filled up while the group grew onto them
+	behind    map[replicaKey]stall        // lagging replicas of changing groups
 }
 
-type place struct {
+type replicaKey struct {
 	group  ledger.GroupID
 	bookie string
 }
 
-// standstill is how long a lagging replica has made no progress.
-type standstill struct {
+// stall is how long a lagging replica has made no progress.
+type stall struct {
 	at     [3]uint64 // applied index, last index, missing records
 	lasted time.Duration
 }
 
-// Take records a round of probes, nil for no answer. A round counts for no longer than most.
-func (c *Census) Take(now time.Time, round map[string]*bookiepb.StatusResponse, most time.Duration) {
+// Record records a round of probes, nil for no answer. A round counts for no longer than most.
+func (c *Census) Record(now time.Time, round map[string]*bookiepb.StatusResponse, most time.Duration) {
 	var elapsed time.Duration
-	if !c.looked.IsZero() {
-		elapsed = min(now.Sub(c.looked), most)
+	if !c.lastRound.IsZero() {
+		elapsed = min(now.Sub(c.lastRound), most)
 	}
 	silent := map[string]time.Duration{}
 	for id, status := range round {
@@ -43,13 +43,13 @@ func (c *Census) Take(now time.Time, round map[string]*bookiepb.StatusResponse, 
 			silent[id] = c.Silent[id] + elapsed
 		}
 	}
-	c.looked, c.elapsed, c.Answers, c.Silent = now, elapsed, round, silent
+	c.lastRound, c.elapsed, c.Answers, c.Silent = now, elapsed, round, silent
 }
 
-// Follow tracks the progress of replicas in changing groups, once a round. A bookie may answer probes and yet be cut off
+// TrackProgress tracks the progress of replicas in changing groups, once a round. A bookie may answer probes and yet be cut off
 // from a group's leader, or unable to open its replica.
-func (c *Census) Follow(groups []metadata.GroupInfo) {
-	behind := map[place]standstill{}
+func (c *Census) TrackProgress(groups []metadata.GroupInfo) {
+	behind := map[replicaKey]stall{}
 	for i := range groups {
 		g := &groups[i]
 		lead := c.leader(g.ID)
@@ -59,14 +59,14 @@ func (c *Census) Follow(groups []metadata.GroupInfo) {
 		copies := false
 		for _, id := range g.Members() {
 			if lead == nil || c.Answers[id] == nil {
-				c.remember(g, id, behind)
+				c.keepStall(g, id, behind)
 				continue
 			}
 			st := GroupStatus(c.Answers[id], g.ID)
 			if keepsUp(st, lead) {
 				continue
 			}
-			now, at := standstill{at: [3]uint64{st.GetApplied(), st.GetLastIndex(), st.GetMissing()}}, place{g.ID, id}
+			now, at := stall{at: [3]uint64{st.GetApplied(), st.GetLastIndex(), st.GetMissing()}}, replicaKey{g.ID, id}
 			was, known := c.behind[at]
 			if known && was.at == now.at {
 				now.lasted = was.lasted + c.elapsed
@@ -81,18 +81,18 @@ func (c *Census) Follow(groups []metadata.GroupInfo) {
 	c.behind = behind
 }
 
-// remember keeps a replica's standstill when it cannot be compared with its leader: a missed answer is no progress.
-func (c *Census) remember(g *metadata.GroupInfo, id string, behind map[place]standstill) {
-	at := place{g.ID, id}
+// keepStall keeps a replica's standstill when it cannot be compared with its leader: a missed answer is no progress.
+func (c *Census) keepStall(g *metadata.GroupInfo, id string, behind map[replicaKey]stall) {
+	at := replicaKey{g.ID, id}
 	if was, known := c.behind[at]; known && slices.Contains(g.Replicas, id) {
 		behind[at] = was
 	}
 }
 
 // resetQueued restarts the clock of empty replicas that wait their turn while another one copies the group.
-func resetQueued(g *metadata.GroupInfo, behind map[place]standstill) {
+func resetQueued(g *metadata.GroupInfo, behind map[replicaKey]stall) {
 	for _, id := range g.Replicas {
-		if at := (place{g.ID, id}); behind[at].at == [3]uint64{} {
+		if at := (replicaKey{g.ID, id}); behind[at].at == [3]uint64{} {
 			delete(behind, at)
 		}
 	}
@@ -123,8 +123,8 @@ func (c *Census) Stuck(id string, least time.Duration) (out []ledger.GroupID) {
 	return out
 }
 
-// Quiet returns the bookies that have been silent for least or longer.
-func (c *Census) Quiet(least time.Duration) map[string]bool {
+// SilentFor returns the bookies that have been silent for least or longer.
+func (c *Census) SilentFor(least time.Duration) map[string]bool {
 	out := map[string]bool{}
 	for id, d := range c.Silent {
 		if d >= least {
@@ -149,7 +149,7 @@ func (c *Census) NoteTooSmall(b *Planner) {
 	for i := range b.groups {
 		g := &b.groups[i]
 		for _, id := range g.Members() {
-			if len(g.Growing) == 0 || !b.filled(id) || slices.Contains(c.TooSmall[g.ID], id) {
+			if len(g.Growing) == 0 || !b.diskFull(id) || slices.Contains(c.TooSmall[g.ID], id) {
 				continue
 			}
 			if c.TooSmall == nil {
@@ -162,16 +162,16 @@ func (c *Census) NoteTooSmall(b *Planner) {
 
 // Idle returns the groups that copy nothing now: no leader has answered, or the leader itself lacks entries.
 func (c *Census) Idle(groups []metadata.GroupInfo) map[ledger.GroupID]bool {
-	return c.without(groups, func(g *bookiepb.GroupStatus) bool { return g.GetReady() && g.GetMissing() == 0 })
+	return c.groupsWithout(groups, func(g *bookiepb.GroupStatus) bool { return g.GetReady() && g.GetMissing() == 0 })
 }
 
 // Leaderless returns the groups of which no leader has answered.
 func (c *Census) Leaderless(groups []metadata.GroupInfo) map[ledger.GroupID]bool {
-	return c.without(groups, (*bookiepb.GroupStatus).GetReady)
+	return c.groupsWithout(groups, (*bookiepb.GroupStatus).GetReady)
 }
 
-// without returns the groups in which no replica's status satisfies says.
-func (c *Census) without(groups []metadata.GroupInfo, says func(*bookiepb.GroupStatus) bool) map[ledger.GroupID]bool {
+// groupsWithout returns the groups in which no replica's status satisfies says.
+func (c *Census) groupsWithout(groups []metadata.GroupInfo, says func(*bookiepb.GroupStatus) bool) map[ledger.GroupID]bool {
 	out := map[ledger.GroupID]bool{}
 	for i := range groups {
 		out[groups[i].ID] = true

@@ -28,17 +28,17 @@ func TestNewcomerWaitsForItsTurn(t *testing.T) {
 				first = says("a", i, false)
 			}
 			now = now.Add(time.Second)
-			seen.Take(now, map[string]*bookiepb.StatusResponse{
+			seen.Record(now, map[string]*bookiepb.StatusResponse{
 				"a": says("a", 1e6, true), "b": nil, "c": says("a", 1e6, false), "d": first, "e": says("", 0, false), "f": {},
 			}, time.Minute)
-			seen.Follow(groups)
+			seen.TrackProgress(groups)
 		}
 		hosts := parseHosts("a- b! c d e f")
 		for i := range hosts {
 			hosts[i].Lacks = seen.Stuck(hosts[i].ID, time.Minute)
 		}
 		got := ""
-		for _, m := range NewPlanner(hosts, groups, 3).Change() {
+		for _, m := range NewPlanner(hosts, groups, 3).Moves() {
 			got += showGroup(&m.Info)
 		}
 		if got != c.want {
@@ -56,17 +56,17 @@ func TestWhoHasLeftHoldsUpNobody(t *testing.T) {
 	}
 	for range 100 {
 		now = now.Add(time.Second)
-		seen.Take(now, map[string]*bookiepb.StatusResponse{
+		seen.Record(now, map[string]*bookiepb.StatusResponse{
 			"a": says("", 1000, false), "b": says("b", 2000, true), "c": says("", 1200, false), "d": says("b", 2000, false), "e": {},
 		}, time.Minute)
-		seen.Follow(groups)
+		seen.TrackProgress(groups)
 	}
 	hosts := parseHosts("a- b c d e")
 	for i := range hosts {
 		hosts[i].Lacks = seen.Stuck(hosts[i].ID, time.Minute)
 	}
 	got := ""
-	for _, m := range NewPlanner(hosts, groups, 3).Change() {
+	for _, m := range NewPlanner(hosts, groups, 3).Moves() {
 		got += showGroup(&m.Info)
 	}
 	if want := "1:dbe(ac)"; got != want {
@@ -88,10 +88,10 @@ func TestStandstillOutlastsSilence(t *testing.T) {
 			answers["d"] = nil
 		}
 		now = now.Add(time.Second)
-		seen.Take(now, answers, time.Second)
-		seen.Follow(groups)
+		seen.Record(now, answers, time.Second)
+		seen.TrackProgress(groups)
 	}
 	if got := seen.Stuck("d", time.Minute); len(got) != 1 {
-		t.Errorf("a newcomer that has come no further for %s is not stuck", seen.behind[place{1, "d"}].lasted)
+		t.Errorf("a newcomer that has come no further for %s is not stuck", seen.behind[replicaKey{1, "d"}].lasted)
 	}
 }

@@ -11,29 +11,29 @@ import (
 
 // Host is a bookie as placement sees it.
 type Host struct {
-	ID, Rack string
-	Dead     bool // silent for ReplaceAfter
-	Leaving  bool // being decommissioned
-	Full     bool // read-only, for either reason
-	Ordered  bool // read-only by an operator's command
-	Silent   bool // missed several probes
-	Suspect  bool // missed the last probe, but is not Silent yet
+	ID, Rack    string
+	Dead        bool // silent for ReplaceAfter
+	Leaving     bool // being decommissioned
+	Full        bool // read-only, for either reason
+	SetReadOnly bool // read-only by an operator's command
+	Silent      bool // missed several probes
+	Suspect     bool // missed the last probe, but is not Silent yet
 
 	Lacks []ledger.GroupID // groups that it cannot catch up with, being full or stuck
 }
 
-// takes reports whether the host may get replicas.
-func (h *Host) takes() bool { return !h.Dead && !h.Leaving && !h.Full && !h.Silent && !h.Suspect }
+// eligible reports whether the host may get replicas.
+func (h *Host) eligible() bool { return !h.Dead && !h.Leaving && !h.Full && !h.Silent && !h.Suspect }
 
 func (h *Host) cannotCatchUp(group ledger.GroupID) bool { return slices.Contains(h.Lacks, group) }
 
 // Planner places replicas, given a snapshot of the bookies and groups.
 type Planner struct {
-	hosts  []Host // sorted by id
-	groups []metadata.GroupInfo
-	load   map[string]int // number of replicas, by bookie
-	firsts map[string]int // number of groups that prefer the bookie as leader
-	factor int            // replication factor
+	hosts     []Host // sorted by id
+	groups    []metadata.GroupInfo
+	load      map[string]int // number of replicas, by bookie
+	preferred map[string]int // number of groups that prefer the bookie as leader
+	factor    int            // replication factor
 
 	Idle       map[ledger.GroupID]bool // see Census.Idle
 	Leaderless map[ledger.GroupID]bool
@@ -42,14 +42,14 @@ type Planner struct {
 
 // NewPlanner plans for groups of factor replicas.
 func NewPlanner(hosts []Host, groups []metadata.GroupInfo, factor int) *Planner {
-	b := &Planner{hosts: slices.Clone(hosts), groups: slices.Clone(groups), load: map[string]int{}, firsts: map[string]int{}, factor: factor}
+	b := &Planner{hosts: slices.Clone(hosts), groups: slices.Clone(groups), load: map[string]int{}, preferred: map[string]int{}, factor: factor}
 	slices.SortFunc(b.hosts, func(x, y Host) int { return cmp.Compare(x.ID, y.ID) })
 	slices.SortFunc(b.groups, func(x, y metadata.GroupInfo) int { return cmp.Compare(x.ID, y.ID) })
 	for _, g := range groups {
 		for i, r := range g.Replicas {
 			b.load[r]++
 			if i == 0 {
-				b.firsts[r]++
+				b.preferred[r]++
 			}
 		}
 	}
@@ -87,7 +87,7 @@ func (b *Planner) Create(members []string, perBookie int) []metadata.GroupInfo {
 	for range perBookie {
 		for i := range b.hosts {
 			h := &b.hosts[i]
-			if !h.takes() || b.firsts[h.ID]+firsts[h.ID] >= perBookie {
+			if !h.eligible() || b.preferred[h.ID]+firsts[h.ID] >= perBookie {
 				continue
 			}
 			out = append(out, metadata.GroupInfo{ID: next, Replicas: b.fill([]string{h.ID}, i)})
@@ -101,7 +101,7 @@ func (b *Planner) Create(members []string, perBookie int) []metadata.GroupInfo {
 // fill extends chosen to factor bookies. If too few are eligible, it adds silent or full ones, as long as those remain a
 // minority; they catch up later.
 func (b *Planner) fill(chosen []string, from int) []string {
-	chosen = b.gather(chosen, nil, from, b.factor)
+	chosen = b.addEligible(chosen, nil, from, b.factor)
 	for i, takers := 0, len(chosen); i < len(b.hosts) && len(chosen) < min(b.factor, 2*takers-1); i++ {
 		h := &b.hosts[(from+1+i)%len(b.hosts)]
 		if !h.Dead && !h.Leaving && !slices.Contains(chosen, h.ID) {
@@ -111,8 +111,8 @@ func (b *Planner) fill(chosen []string, from int) []string {
 	return chosen
 }
 
-// gather adds eligible bookies that are not barred to chosen, up to a total of many.
-func (b *Planner) gather(chosen, barred []string, from, many int) []string {
+// addEligible adds eligible bookies that are not barred to chosen, up to a total of many.
+func (b *Planner) addEligible(chosen, barred []string, from, many int) []string {
 	for len(chosen) < many {
 		id := b.best(chosen, barred, from)
 		if id == "" {
@@ -129,10 +129,10 @@ func (b *Planner) best(chosen, barred []string, from int) string {
 	best, rank := "", [2]int{}
 	for i := range b.hosts {
 		h := &b.hosts[(from+1+i)%len(b.hosts)]
-		if !h.takes() || slices.Contains(chosen, h.ID) || slices.Contains(barred, h.ID) {
+		if !h.eligible() || slices.Contains(chosen, h.ID) || slices.Contains(barred, h.ID) {
 			continue
 		}
-		r := [2]int{b.sharing(h.Rack, chosen), b.load[h.ID]}
+		r := [2]int{b.countInRack(h.Rack, chosen), b.load[h.ID]}
 		if best == "" || slices.Compare(r[:], rank[:]) < 0 {
 			best, rank = h.ID, r
 		}
@@ -140,8 +140,8 @@ func (b *Planner) best(chosen, barred []string, from int) string {
 	return best
 }
 
-// sharing counts the bookies of ids in a rack. An unknown rack matches none.
-func (b *Planner) sharing(rack string, ids []string) int {
+// countInRack counts the bookies of ids in a rack. An unknown rack matches none.
+func (b *Planner) countInRack(rack string, ids []string) int {
 	n := 0
 	for _, id := range ids {
 		if h := b.host(id); h != nil && rack != "" && h.Rack == rack {
@@ -157,11 +157,11 @@ type Move struct {
 	Out, In string             // Out is empty when the group grows, In when its growth is cancelled
 }
 
-// Change plans moves: first off dead and decommissioned bookies, then to grow under-replicated groups.
+// Moves plans moves: first off dead and decommissioned bookies, then to grow under-replicated groups.
 //
 // A move copies a group's data, so only one runs for every two live bookies, and growth leaves one of several slots free
 // for repairs. Blocked moves take no slot. Nothing moves while most bookies are dead: that is probably a partition.
-func (b *Planner) Change() []Move {
+func (b *Planner) Moves() []Move {
 	if !b.mostHoldersLive() {
 		return nil
 	}
@@ -173,7 +173,7 @@ func (b *Planner) Change() []Move {
 		}
 		m, ok := b.replaceIn(&g)
 		if !ok {
-			m, ok = b.withdraw(&g)
+			m, ok = b.cancelGrowth(&g)
 		}
 		if ok {
 			out = append(out, m)
@@ -198,8 +198,8 @@ func (b *Planner) Change() []Move {
 		}
 	}
 	next(most, b.replaceIn)
-	next(max(1, most-1), b.growPair)
-	next(max(1, most-1), b.growIn)
+	next(max(1, most-1), b.growEven)
+	next(max(1, most-1), b.growGroup)
 	return out
 }
 
@@ -250,7 +250,7 @@ func (b *Planner) mostHoldersLive(members ...string) bool {
 
 // replaceIn replaces one replica of a group, if one must go and another bookie is eligible.
 func (b *Planner) replaceIn(g *metadata.GroupInfo) (Move, bool) {
-	out := b.leaver(g)
+	out := b.nextToReplace(g)
 	if out == "" {
 		return Move{}, false
 	}
@@ -263,33 +263,33 @@ func (b *Planner) replaceIn(g *metadata.GroupInfo) (Move, bool) {
 	m := Move{Info: g.Replaced(out, in), Out: out, In: in}
 	b.load[out]--
 	b.load[in]++
-	b.lead(&m.Info, g.Replicas[0])
+	b.pickPreferred(&m.Info, g.Replicas[0])
 	return m, true
 }
 
-// withdraw cancels a group's growth when a newcomer has filled up, so that the newcomers free their disks.
-func (b *Planner) withdraw(g *metadata.GroupInfo) (Move, bool) {
-	if !slices.ContainsFunc(g.Growing, b.filled) {
+// cancelGrowth cancels a group's growth when a newcomer has filled up, so that the newcomers free their disks.
+func (b *Planner) cancelGrowth(g *metadata.GroupInfo) (Move, bool) {
+	if !slices.ContainsFunc(g.Growing, b.diskFull) {
 		return Move{}, false
 	}
 	return Move{Info: g.Withdrawn(), Out: strings.Join(g.Growing, ",")}, true
 }
 
-func (b *Planner) filled(id string) bool {
+func (b *Planner) diskFull(id string) bool {
 	h := b.host(id)
-	return h != nil && h.Full && !h.Ordered
+	return h != nil && h.Full && !h.SetReadOnly
 }
 
-// growPair grows groups of even size. They come first, because a group of two survives no loss.
-func (b *Planner) growPair(g *metadata.GroupInfo) (Move, bool) {
+// growEven grows groups of even size. They come first, because a group of two survives no loss.
+func (b *Planner) growEven(g *metadata.GroupInfo) (Move, bool) {
 	if len(g.Replicas)%2 != 0 {
 		return Move{}, false
 	}
-	return b.growIn(g)
+	return b.growGroup(g)
 }
 
-// growIn grows a ledger group that was created when there were too few bookies.
-func (b *Planner) growIn(g *metadata.GroupInfo) (Move, bool) {
+// growGroup grows a ledger group that was created when there were too few bookies.
+func (b *Planner) growGroup(g *metadata.GroupInfo) (Move, bool) {
 	if b.Leaderless[g.ID] {
 		return Move{}, false
 	}
@@ -311,7 +311,7 @@ func (b *Planner) grow(g *metadata.GroupInfo, many int) (Move, bool) {
 		}
 	}
 	first := slices.IndexFunc(b.hosts, func(h Host) bool { return h.ID == g.Replicas[0] })
-	all := b.gather(slices.Clone(g.Replicas), b.TooSmall[g.ID], first, many)
+	all := b.addEligible(slices.Clone(g.Replicas), b.TooSmall[g.ID], first, many)
 	if len(all) < many && len(all)%2 == 0 {
 		all = all[:len(all)-1]
 	}
@@ -322,8 +322,8 @@ func (b *Planner) grow(g *metadata.GroupInfo, many int) (Move, bool) {
 	return Move{Info: g.Grown(more...), In: strings.Join(more, ",")}, true
 }
 
-// leaver returns the replica to replace next, a dead one first.
-func (b *Planner) leaver(g *metadata.GroupInfo) string {
+// nextToReplace returns the replica to replace next, a dead one first.
+func (b *Planner) nextToReplace(g *metadata.GroupInfo) string {
 	for _, id := range g.Replicas {
 		if h := b.host(id); h != nil && h.Dead {
 			return id
@@ -352,16 +352,16 @@ func (b *Planner) blocker(g *metadata.GroupInfo) string {
 	return ""
 }
 
-// lead picks a new preferred leader if the old one, was, is replaced: the replica that the fewest groups prefer.
-func (b *Planner) lead(g *metadata.GroupInfo, was string) {
+// pickPreferred picks a new preferred leader if the old one, was, is replaced: the replica that the fewest groups prefer.
+func (b *Planner) pickPreferred(g *metadata.GroupInfo, was string) {
 	if g.Replicas[0] == was {
 		return
 	}
-	first := slices.MinFunc(g.Replicas, func(x, y string) int { return cmp.Compare(b.firsts[x], b.firsts[y]) })
+	first := slices.MinFunc(g.Replicas, func(x, y string) int { return cmp.Compare(b.preferred[x], b.preferred[y]) })
 	at := slices.Index(g.Replicas, first)
 	g.Replicas[0], g.Replicas[at] = g.Replicas[at], g.Replicas[0]
-	b.firsts[was]--
-	b.firsts[first]++
+	b.preferred[was]--
+	b.preferred[first]++
 }
 
 // stuck lists a bookie's groups for which there is no replacement.
@@ -386,7 +386,7 @@ func (b *Planner) ReplaceMember(g *metadata.GroupInfo, votes []string) (Move, bo
 	if g.Changing() {
 		movable.Replicas = slices.DeleteFunc(slices.Clone(g.Replicas), func(id string) bool { return slices.Contains(votes, id) })
 	}
-	out := b.leaver(&movable)
+	out := b.nextToReplace(&movable)
 	if out == "" {
 		return Move{}, false
 	}

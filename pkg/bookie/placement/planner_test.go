@@ -202,7 +202,7 @@ func TestReplace(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var got []string
-			for _, m := range NewPlanner(parseHosts(c.hosts), parseGroups(c.groups), 3).Change() {
+			for _, m := range NewPlanner(parseHosts(c.hosts), parseGroups(c.groups), 3).Moves() {
 				got = append(got, showGroup(&m.Info))
 				if slices.Contains(m.Info.Replicas, m.Out) || !slices.Contains(m.Info.Replicas, m.In) || !slices.Contains(m.Info.Former, m.Out) {
 					t.Errorf("%s for %s gives %s", m.In, m.Out, showGroup(&m.Info))
@@ -253,7 +253,7 @@ func TestGrow(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var got []string
-			for _, m := range NewPlanner(parseHosts(c.hosts), parseGroups(c.groups), c.factor).Change() {
+			for _, m := range NewPlanner(parseHosts(c.hosts), parseGroups(c.groups), c.factor).Moves() {
 				got = append(got, showGroup(&m.Info))
 			}
 			if s := strings.Join(got, " "); s != c.want {
@@ -270,7 +270,7 @@ func TestLostGroupsHoldUpNoOthers(t *testing.T) {
 	for range 10 {
 		b := NewPlanner(hosts, groups, 3)
 		b.Idle = map[ledger.GroupID]bool{1: true, 5: true}
-		for _, m := range b.Change() {
+		for _, m := range b.Moves() {
 			groups[m.Info.ID-1] = m.Info
 			if !b.Idle[m.Info.ID] {
 				groups[m.Info.ID-1] = m.Info.Settled()
@@ -292,7 +292,7 @@ func TestReplaceSettles(t *testing.T) {
 	for _, gone := range []int{0, 3, 6, 1} {
 		hosts[gone].Dead, hosts[gone].Leaving = gone%2 == 0, gone%2 == 1
 		for round := 0; ; round++ {
-			moves := NewPlanner(hosts, groups, 3).Change()
+			moves := NewPlanner(hosts, groups, 3).Moves()
 			if len(moves) == 0 {
 				break
 			}

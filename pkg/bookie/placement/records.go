@@ -83,7 +83,7 @@ const (
 	StepAdd              // as a non-voter
 	StepPromote          // to voter
 	StepRemove
-	StepRecord // mark the record as settled
+	StepSettle // mark the record as settled
 )
 
 // String names the step for errors and logs.
@@ -117,7 +117,7 @@ func NextStep(info *metadata.GroupInfo, servers []raft.Server, self string) Step
 		}
 	}
 	if out.Kind == StepNone && info.Changing() {
-		out.Kind = StepRecord
+		out.Kind = StepSettle
 	}
 	return out
 }

@@ -2,27 +2,14 @@ package placement
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"geminga/pkg/bookie/testkit"
 	"geminga/rpc/bookiepb"
 )
-
-// parseServers reads "a b c+": ids, with + for those without a vote.
-func parseServers(text string) []raft.Server {
-	var out []raft.Server
-	for _, word := range strings.Fields(text) {
-		s := raft.Server{ID: raft.ServerID(strings.TrimSuffix(word, "+")), Suffrage: raft.Voter}
-		if strings.HasSuffix(word, "+") {
-			s.Suffrage = raft.Nonvoter
-		}
-		out = append(out, s)
-	}
-	return out
-}
 
 func TestNextStep(t *testing.T) {
 	for _, c := range []struct{ group, servers, want string }{
@@ -50,7 +37,7 @@ func TestNextStep(t *testing.T) {
 		{"1:abd+(c)", "a b", "add d"},
 	} {
 		g := parseGroups(c.group)[0]
-		if got := NextStep(&g, parseServers(c.servers), "a").String(); got != c.want {
+		if got := NextStep(&g, testkit.Servers(c.servers), "a").String(); got != c.want {
 			t.Errorf("%s in %q: %s, want %s", c.group, c.servers, got, c.want)
 		}
 	}
@@ -60,7 +47,7 @@ func TestNextStep(t *testing.T) {
 // the group began with.
 func TestStepsConverge(t *testing.T) {
 	g := parseGroups("1:abc")[0]
-	servers := parseServers("a b c")
+	servers := testkit.Servers("a b c")
 	changes := [][2]string{{"a", "d"}, {"d", "e"}, {"b", "f"}, {"c", "g"}, {"e", "h"}}
 	for round := 0; ; round++ {
 		if round%3 == 0 && len(changes) > 0 {
@@ -76,7 +63,7 @@ func TestStepsConverge(t *testing.T) {
 			servers[at].Suffrage = raft.Voter
 		case StepRemove:
 			servers = slices.Delete(servers, at, at+1)
-		case StepRecord:
+		case StepSettle:
 			g = g.Settled()
 		case StepNone:
 			if len(changes) == 0 {
@@ -105,7 +92,7 @@ func TestCensus(t *testing.T) {
 	up := &bookiepb.StatusResponse{}
 	round := func(later time.Duration, b *bookiepb.StatusResponse) time.Duration {
 		now = now.Add(later)
-		c.Take(now, map[string]*bookiepb.StatusResponse{"a": up, "b": b}, 3*time.Second)
+		c.Record(now, map[string]*bookiepb.StatusResponse{"a": up, "b": b}, 3*time.Second)
 		return c.Silent["b"]
 	}
 	for i, step := range []struct {

@@ -3,7 +3,6 @@ package raftnode
 import (
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -26,7 +25,7 @@ const refusalTime = time.Second
 // A log has no holes, so what follows a refused entry is refused with it, deletions too. The replica goes on with a
 // snapshot, which takes no room for entries (replica.fullFollowerWait).
 type FullDiskFilter struct {
-	Released *atomic.Bool  // the reserve is given up
+	Released func() bool   // the reserve is given up
 	Last     func() uint64 // where the log ends
 
 	mu    sync.Mutex
@@ -36,7 +35,7 @@ type FullDiskFilter struct {
 
 // cut removes refused entries from a call and reports whether there were any. A nil filter refuses nothing.
 func (t *FullDiskFilter) cut(req *raft.AppendEntriesRequest) bool {
-	if t == nil || !t.Released.Load() {
+	if t == nil || !t.Released() {
 		return false
 	}
 	last := t.Last()

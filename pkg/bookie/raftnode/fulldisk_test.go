@@ -61,8 +61,7 @@ func TestFullFollowerIsAskedAgain(t *testing.T) {
 				here, there := testLinks(t, datadir.Member{ID: "b", Address: "b:1"}), testLinks(t, datadir.Member{ID: "b", Address: "b:1"})
 				here.Conns.Dial, there.Self.BookieID = n.Dialer("a"), "b"
 				follower := newTransport(1, there, fault.NewHealth(nil), o)
-				follower.fullDisk = &FullDiskFilter{Released: &atomic.Bool{}, Last: func() uint64 { return 5 }}
-				follower.fullDisk.Released.Store(tc.short)
+				follower.fullDisk = &FullDiskFilter{Released: func() bool { return tc.short }, Last: func() uint64 { return 5 }}
 				service := &Service{Links: there, Find: func(ledger.GroupID) *Transport { return follower }, Opts: o}
 				defer lanesOn(n, "b", service.Exchange)()
 				var said []answer
@@ -97,93 +96,58 @@ func TestFullFollowerIsAskedAgain(t *testing.T) {
 	}
 }
 
-// roomFS is a disk on which a certain space is free beside what is on it.
-type roomFS struct {
-	*vfs.Mem
-	size uint64
-}
-
-func (f *roomFS) FreeSpace(dir string) (uint64, error) {
-	used := uint64(0)
-	names, err := f.List(dir)
-	for _, name := range names {
-		file, err := f.Open(dir + "/" + name)
-		if err != nil {
-			return 0, err
-		}
-		n, _ := file.Size()
-		used += uint64(n)
-		_ = file.Close()
-	}
-	return f.size - min(f.size, used), err
-}
-
-// fullStore is a log that finds the disk full unless the reserve was given up, if that helps.
-type fullStore struct {
-	*raft.InmemStore
-	full func() bool
-	err  error
-}
-
-func (s fullStore) StoreLogs(logs []*raft.Log) error {
-	if s.full() {
-		return s.err
-	}
-	return s.InmemStore.StoreLogs(logs)
-}
-
 // A full disk takes the reserve and no more; when that does not help, the write is refused and the process lives. When
 // there is room the reserve is taken again.
 func TestReserve(t *testing.T) {
-	disk := &roomFS{vfs.NewMem(), 100 << 10}
+	disk := &testkit.SizedDisk{Mem: vfs.NewMem(), Size: 100 << 10}
 	if err := disk.MkdirAll("/m"); err != nil {
 		t.Fatal(err)
 	}
 	o := &settings.Options{FS: disk, DataDir: "/m", Reserve: 16 << 10, MinFreeSpace: 10 << 10}
 	r := datadir.OpenReserve(o, slog.New(slog.DiscardHandler))
-	if free, _ := disk.FreeSpace("/m"); !r.Held || free != 84<<10 || r.Exhausted() {
-		t.Fatalf("held %t, %d bytes free", r.Held, free)
+	if free, _ := disk.FreeSpace("/m"); r.Missing() > 0 || free != 84<<10 || r.Exhausted() {
+		t.Fatalf("held %t, %d bytes free", r.Missing() == 0, free)
 	}
 
 	h := fault.NewHealth(nil)
 	helps := true
-	bolt := fullStore{raft.NewInmemStore(), func() bool { return r.Held || !helps }, &fs.PathError{Op: "write", Path: "raft.db", Err: syscall.ENOSPC}}
+	bolt := testkit.NewFullStore(func() bool { return r.Missing() == 0 || !helps }, &fs.PathError{Op: "write", Path: "raft.db", Err: syscall.ENOSPC})
 	s := &GuardedStore{Store: WithReserve(bolt, r), Health: h, Stop: make(chan struct{})}
-	disk.size = 16 << 10 // somebody else has filled it
-	if err := s.StoreLogs(testkit.Logs(1, 1, 1)); err != nil || r.Held {
-		t.Fatalf("with the reserve: %v, held %t", err, r.Held)
+	disk.Size = 16 << 10 // somebody else has filled it
+	if err := s.StoreLogs(testkit.Logs(1, 1, 1)); err != nil || r.Missing() == 0 {
+		t.Fatalf("with the reserve: %v, held %t", err, r.Missing() == 0)
 	}
 	if r.Exhausted() {
 		t.Error("nothing of it is used yet")
 	}
 	r.Take()
-	if r.Held {
+	if r.Missing() == 0 {
 		t.Error("taken again though there is no room beside it")
 	}
-	disk.size, helps = 3<<10, false
+	disk.Size, helps = 3<<10, false
 	if err := s.StoreLogs(testkit.Logs(2, 2, 1)); !errors.Is(err, journal.ErrNoSpace) {
 		t.Errorf("without space: %v", err)
 	}
 	if !r.Exhausted() || !h.OK() {
 		t.Errorf("exhausted %t, alive %t", r.Exhausted(), h.OK())
 	}
-	disk.size, helps = 26<<10, true
+	disk.Size, helps = 26<<10, true
 	r.Take()
-	if !r.Held {
+	if r.Missing() > 0 {
 		t.Error("there is room, and it is not taken")
 	}
 
 	// It is there after a restart, and given up at once when the disk is full.
-	if again := datadir.OpenReserve(o, slog.New(slog.DiscardHandler)); !again.Held {
+	if again := datadir.OpenReserve(o, slog.New(slog.DiscardHandler)); again.Missing() > 0 {
 		t.Error("not found after a restart")
 	}
-	disk.size = 17 << 10
-	if full := datadir.OpenReserve(o, slog.New(slog.DiscardHandler)); full.Held {
+	disk.Size = 17 << 10
+	if full := datadir.OpenReserve(o, slog.New(slog.DiscardHandler)); full.Missing() == 0 {
 		t.Error("kept though the disk is full at the start")
 	}
 
 	// A sync that fails for want of space may have lost what was written: that is fatal.
-	bolt.err, helps = &fs.PathError{Op: "sync", Path: "raft.db", Err: syscall.ENOSPC}, false
+	bolt.Err, helps = &fs.PathError{Op: "sync", Path: "raft.db", Err: syscall.ENOSPC}, false
 	s.Store = WithReserve(bolt, r)
 	if err := s.StoreLogs(testkit.Logs(3, 3, 1)); err == nil || h.OK() {
 		t.Errorf("after a failed sync: %v, alive %t", err, h.OK())
@@ -194,7 +158,7 @@ func TestReserve(t *testing.T) {
 func TestQuotaOfTheMetadata(t *testing.T) {
 	full := &fs.PathError{Op: "write", Path: "raft.db", Err: syscall.EDQUOT}
 	h := fault.NewHealth(nil)
-	s := &GuardedStore{Store: WithReserve(fullStore{raft.NewInmemStore(), func() bool { return true }, full}, &datadir.Reserve{}), Health: h}
+	s := &GuardedStore{Store: WithReserve(testkit.NewFullStore(func() bool { return true }, full), &datadir.Reserve{}), Health: h}
 	if err := s.StoreLogs(testkit.Logs(1, 1, 1)); !errors.Is(err, journal.ErrNoSpace) || !h.OK() {
 		t.Errorf("%v; alive %t", err, h.OK())
 	}
@@ -203,40 +167,40 @@ func TestQuotaOfTheMetadata(t *testing.T) {
 // Entries that take the place of others, which are gone already, are what raft cannot go on without: they take the reserve.
 // Others do not.
 func TestReserveIsForWhatReplacesACutTail(t *testing.T) {
-	disk := &roomFS{vfs.NewMem(), 100 << 10}
+	disk := &testkit.SizedDisk{Mem: vfs.NewMem(), Size: 100 << 10}
 	if err := disk.MkdirAll("/m"); err != nil {
 		t.Fatal(err)
 	}
 	r := datadir.OpenReserve(&settings.Options{FS: disk, DataDir: "/m", Reserve: 16 << 10}, slog.New(slog.DiscardHandler))
-	log := fullStore{raft.NewInmemStore(), func() bool { return r.Held }, journal.ErrNoSpace}
+	log := testkit.NewFullStore(func() bool { return r.Missing() == 0 }, journal.ErrNoSpace)
 	if err := log.InmemStore.StoreLogs(testkit.Logs(1, 9, 1)); err != nil {
 		t.Fatal(err)
 	}
 	s := &GuardedStore{Store: log, Health: fault.NewHealth(nil), Reserve: r, Stop: make(chan struct{})}
-	if err := s.StoreLogs(testkit.Logs(10, 10, 1)); !errors.Is(err, journal.ErrNoSpace) || !r.Held {
-		t.Errorf("what can wait: %v, held %t", err, r.Held)
+	if err := s.StoreLogs(testkit.Logs(10, 10, 1)); !errors.Is(err, journal.ErrNoSpace) || r.Missing() > 0 {
+		t.Errorf("what can wait: %v, held %t", err, r.Missing() == 0)
 	}
 	if err := s.DeleteRange(5, 9); err != nil {
 		t.Fatal(err)
 	}
-	disk.size = 16 << 10
-	if err := s.StoreLogs(testkit.Logs(5, 6, 2)); err != nil || r.Held {
-		t.Errorf("what cannot wait: %v, held %t", err, r.Held)
+	disk.Size = 16 << 10
+	if err := s.StoreLogs(testkit.Logs(5, 6, 2)); err != nil || r.Missing() == 0 {
+		t.Errorf("what cannot wait: %v, held %t", err, r.Missing() == 0)
 	}
 }
 
 // The metadata have a disk of their own, and that is full. The reserve, on another one, would not help: a replica without it takes no
 // entries that its group can do without.
 func TestReserveIsNotForOtherDisks(t *testing.T) {
-	disk := &roomFS{vfs.NewMem(), 100 << 10}
+	disk := &testkit.SizedDisk{Mem: vfs.NewMem(), Size: 100 << 10}
 	if err := disk.MkdirAll("/m"); err != nil {
 		t.Fatal(err)
 	}
 	r := datadir.OpenReserve(&settings.Options{FS: disk, DataDir: "/m", Reserve: 16 << 10, MinFreeSpace: 10 << 10}, slog.New(slog.DiscardHandler))
 	full := &fs.PathError{Op: "write", Path: "raft.db", Err: syscall.ENOSPC}
-	s := WithReserve(fullStore{raft.NewInmemStore(), func() bool { return true }, full}, r)
-	if err := s.StoreLogs(testkit.Logs(1, 1, 1)); !errors.Is(err, journal.ErrNoSpace) || !r.Held || r.Released.Load() {
-		t.Errorf("%v; held %t, short %t", err, r.Held, r.Released.Load())
+	s := WithReserve(testkit.NewFullStore(func() bool { return true }, full), r)
+	if err := s.StoreLogs(testkit.Logs(1, 1, 1)); !errors.Is(err, journal.ErrNoSpace) || r.Missing() > 0 || r.Released() {
+		t.Errorf("%v; held %t, short %t", err, r.Missing() == 0, r.Released())
 	}
 }
 
@@ -274,7 +238,7 @@ func TestThrift(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				var short atomic.Bool
-				th := &FullDiskFilter{Released: &short, Last: func() uint64 { return end }}
+				th := &FullDiskFilter{Released: short.Load, Last: func() uint64 { return end }}
 				for i, call := range tt.calls {
 					time.Sleep(call.after)
 					short.Store(call.short)

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"geminga/pkg/bookie/fault"
 	"geminga/pkg/bookie/groupstate"
@@ -19,15 +18,15 @@ import (
 )
 
 const (
-	// Share is the live fraction below which a segment is compacted: at worst three bytes are copied to free one.
-	Share = 0.75
-	// HurriedShare replaces Share on a full disk, where interleaved ledgers may keep every segment just above it. A higher
+	// LiveRatio is the live fraction below which a segment is compacted: at worst three bytes are copied to free one.
+	LiveRatio = 0.75
+	// FullDiskLiveRatio replaces LiveRatio on a full disk, where interleaved ledgers may keep every segment just above it. A higher
 	// value would gain nothing, because batches leave the ends of segments empty.
-	HurriedShare = 0.85
-	// Batch is about how many bytes are copied at once.
-	Batch = 1 << 20
-	// Part is the least number of batches in a segment, which bounds the waste at its end.
-	Part = 16
+	FullDiskLiveRatio = 0.85
+	// BatchBytes is about how many bytes are copied at once.
+	BatchBytes = 1 << 20
+	// BatchesPerSegment is the least number of batches in a segment, which bounds the waste at its end.
+	BatchesPerSegment = 16
 	// RecordOverhead and pieceOverhead are the header bytes of a kept record and of each piece in it.
 	RecordOverhead, pieceOverhead = 48, 8 + ledger.AppendHeaderLen
 )
@@ -45,22 +44,22 @@ type Holder struct {
 // The live part of an applied record only shrinks, so a stale state keeps too much, never too little. Records still in the
 // Raft log are live as a whole: see replica.Replica.CompactDeleted.
 type Sweeper struct {
-	Journal *journal.Journal
-	FS      vfs.FS
-	Dir     string // of the journal
-	Rate    int64  // bytes a second that are copied
-	Share   float64
-	Batch   int64 // bytes that are copied at once
+	Journal   *journal.Journal
+	FS        vfs.FS
+	Dir       string // of the journal
+	Rate      int64  // bytes a second that are copied
+	LiveRatio float64
+	Batch     int64 // bytes that are copied at once
 }
 
-type swept struct {
+type sweepResult struct {
 	Released int   // records
 	Segments int   // recycled
 	Copied   int64 // bytes
 }
 
 // Sweep runs one round. The result counts what it did, even with an error.
-func (s *Sweeper) Sweep(ctx context.Context, holders []Holder) (out swept, err error) {
+func (s *Sweeper) Sweep(ctx context.Context, holders []Holder) (out sweepResult, err error) {
 	live := map[uint64]int64{}
 	holders = slices.Clone(holders)
 	var unknown error
@@ -84,7 +83,7 @@ func (s *Sweeper) Sweep(ctx context.Context, holders []Holder) (out swept, err e
 			unknown = errors.Join(unknown, err)
 			continue
 		}
-		if share[n] = float64(live[n]) / float64(size); share[n] < s.Share {
+		if share[n] = float64(live[n]) / float64(size); share[n] < s.LiveRatio {
 			sparse = append(sparse, n)
 		}
 	}
@@ -100,7 +99,7 @@ func (s *Sweeper) Sweep(ctx context.Context, holders []Holder) (out swept, err e
 }
 
 // free evacuates a segment and recycles it.
-func (s *Sweeper) free(ctx context.Context, segment uint64, live bool, holders []Holder, out *swept) error {
+func (s *Sweeper) free(ctx context.Context, segment uint64, live bool, holders []Holder, out *sweepResult) error {
 	if live {
 		copied, err := s.evacuate(ctx, segment, holders)
 		if out.Copied += copied; err != nil {
@@ -129,7 +128,7 @@ func (s *Sweeper) size(segment uint64) (size int64, err error) {
 
 // mark releases unneeded records and returns their number. It adds up the rest by segment, in four bytes a record.
 func (h *Holder) mark(live map[uint64]int64) (int, error) {
-	applied, needed, err := h.Weigh(0)
+	applied, needed, err := h.LiveBytes(0)
 	if err != nil {
 		return 0, err
 	}
@@ -149,8 +148,8 @@ func (h *Holder) mark(live map[uint64]int64) (int, error) {
 	return len(dead), nil
 }
 
-// Weigh returns the live bytes of each record from low to applied. Later records are live as a whole.
-func (h *Holder) Weigh(low uint64) (applied uint64, needed runindex.Weights, err error) {
+// LiveBytes returns the live bytes of each record from low to applied. Later records are live as a whole.
+func (h *Holder) LiveBytes(low uint64) (applied uint64, needed runindex.Weights, err error) {
 	needed = runindex.Weights{}
 	if h.View == nil {
 		return 0, needed, nil
@@ -234,7 +233,7 @@ func (s *Sweeper) copy(ctx context.Context, h *Holder, moves []journal.Held, pru
 			size += int64(moves[n].Place.Length)
 			n++
 		}
-		if err := h.intact(h.Group.Move(moves[:n])); err != nil {
+		if err := h.reportDamage(h.Group.Move(moves[:n])); err != nil {
 			return total, err
 		}
 		moves = moves[n:]
@@ -267,15 +266,15 @@ func (s *Sweeper) copy(ctx context.Context, h *Holder, moves []journal.Held, pru
 }
 
 func (s *Sweeper) pace(ctx context.Context, size int64) error {
-	return lifetime.Pause(ctx, time.Duration(float64(size)/float64(s.Rate)*float64(time.Second)))
+	return lifetime.Pause(ctx, lifetime.AtRate(size, s.Rate))
 }
 
-// intact reports the damaged records in err for repair, and returns the other errors.
-func (h *Holder) intact(err error) error {
+// reportDamage reports the damaged records in err for repair, and returns the other errors.
+func (h *Holder) reportDamage(err error) error {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		var rest []error
 		for _, e := range joined.Unwrap() {
-			rest = append(rest, h.intact(e))
+			rest = append(rest, h.reportDamage(e))
 		}
 		return errors.Join(rest...)
 	}

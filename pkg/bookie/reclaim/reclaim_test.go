@@ -1,13 +1,13 @@
 package reclaim
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -25,7 +25,7 @@ import (
 func TestMain(m *testing.M) { testkit.Main(m) }
 
 func testSpace(j *journal.Journal, fs vfs.FS) *Sweeper {
-	return &Sweeper{Journal: j, FS: fs, Dir: "/j", Rate: 1 << 40, Share: Share, Batch: Batch}
+	return &Sweeper{Journal: j, FS: fs, Dir: "/j", Rate: 1 << 40, LiveRatio: LiveRatio, Batch: BatchBytes}
 }
 
 // stored writes a log to a journal, applies it and compacts all of it.
@@ -97,7 +97,7 @@ func TestReclaimInterleaved(t *testing.T) {
 	j := testkit.OpenSmallJournal(t, mem)
 	f := stored(t, j.Group(1), testkit.Interleaved(8, 1500, 400))
 	before := diskUse(t, mem)
-	total := swept{}
+	total := sweepResult{}
 	for range 3 {
 		done, err := testSpace(j, mem).Sweep(t.Context(), []Holder{{Group: j.Group(1), View: f.View}})
 		if err != nil {
@@ -134,8 +134,8 @@ func TestReclaimHurried(t *testing.T) {
 	}
 	f := stored(t, j.Group(1), testkit.InterleavedWithout(5, 5, 1000, 2000))
 	s, holders := testSpace(j, mem), []Holder{{Group: j.Group(1), View: f.View}}
-	s.Batch = segment / Part
-	sweep := func() swept {
+	s.Batch = segment / BatchesPerSegment
+	sweep := func() sweepResult {
 		t.Helper()
 		done, err := s.Sweep(t.Context(), holders)
 		if err != nil {
@@ -147,7 +147,7 @@ func TestReclaimHurried(t *testing.T) {
 	if done := sweep(); done.Segments > 1 { // one at the end may be half empty
 		t.Errorf("without need: %+v of %d segments", done, all)
 	}
-	s.Share = HurriedShare
+	s.LiveRatio = FullDiskLiveRatio
 	sweep()
 	if left := len(j.Segments()); left > all*17/20 {
 		t.Errorf("%d segments of %d are left of four fifths", left, all)
@@ -166,13 +166,23 @@ func TestReclaimBesideAnUnreadableIndex(t *testing.T) {
 	mem := vfs.NewMem()
 	j := testkit.OpenSmallJournal(t, mem)
 	whole, bad := stored(t, j.Group(1), testkit.Interleaved(4, 60, 400)), stored(t, j.Group(2), testkit.Interleaved(4, 60, 400))
-	for id := range whole.Machine.Ledgers() {
+	for id := range whole.View().Machine.Ledgers() {
 		c := ledger.Command{Op: ledger.OpDelete, Ledger: id}
-		whole.Apply(&raft.Log{Index: whole.Applied.Load() + 1, Type: raft.LogCommand, Data: c.AppendTo(nil)})
+		whole.Apply(&raft.Log{Index: whole.Applied() + 1, Type: raft.LogCommand, Data: c.AppendTo(nil)})
+	}
+	var file bytes.Buffer
+	w := runindex.NewLayerWriter(&file)
+	if err := errors.Join(w.Add(0, runindex.Run{Count: 1, Index: 1 << 40}), w.Finish()); err != nil {
+		t.Fatal(err)
+	}
+	file.Bytes()[0] ^= 1
+	damaged, err := runindex.OpenLayer("", bytes.NewReader(file.Bytes()), int64(file.Len()))
+	if err != nil {
+		t.Fatal(err)
 	}
 	unreadable := func() *groupstate.State {
 		s := bad.View()
-		s.Index = &runindex.Index{Tail: s.Index.Tail, Layers: []*runindex.Layer{{Src: strings.NewReader(""), High: 1 << 40, Dir: []runindex.BlockRef{{End: 1}}}}}
+		s.Index = &runindex.Index{Tail: s.Index.Tail, Layers: []*runindex.Layer{damaged}}
 		return s
 	}
 	done, err := testSpace(j, mem).Sweep(t.Context(), []Holder{{Group: j.Group(1), View: whole.View}, {Group: j.Group(2), View: unreadable}})
@@ -278,11 +288,11 @@ func TestDamageAmongOtherErrors(t *testing.T) {
 	var indexes []uint64
 	h := Holder{Repair: func(index uint64) { indexes = append(indexes, index) }}
 	full := errors.New("full")
-	err := h.intact(errors.Join(&journal.CorruptError{Index: 3}, full, &journal.CorruptError{Index: 5}))
+	err := h.reportDamage(errors.Join(&journal.CorruptError{Index: 3}, full, &journal.CorruptError{Index: 5}))
 	if !errors.Is(err, full) || errors.Is(err, journal.ErrCorrupt) || !slices.Equal(indexes, []uint64{3, 5}) {
 		t.Errorf("%v, reported %v", err, indexes)
 	}
-	if err := h.intact(errors.Join(&journal.CorruptError{Index: 7})); err != nil {
+	if err := h.reportDamage(errors.Join(&journal.CorruptError{Index: 7})); err != nil {
 		t.Errorf("damage alone: %v", err)
 	}
 }

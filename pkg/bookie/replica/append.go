@@ -52,7 +52,7 @@ type appendStream struct {
 
 // piece is a submission of a stream and its outcome.
 type piece struct {
-	sub      Submission
+	sub      submission
 	finished bool
 	results  []ledger.Result
 	err      error // ends the stream
@@ -104,9 +104,11 @@ func (a *appendStream) receive() {
 		if err != nil {
 			return // if the stream is broken, Send reports it
 		}
-		pieces, err := split(req.GetCommands(), a.group.Opts)
+		pieces, err := split(req.GetCommands(), a.group.opts)
 		if err != nil {
-			a.refused(&piece{err: err})
+			if p := new(piece); a.push(p) {
+				a.finish(p, nil, err)
+			}
 			return
 		}
 		a.startSpans(pieces, req.GetTraces())
@@ -125,7 +127,7 @@ func split(b []byte, o *settings.Options) ([]*piece, error) {
 	size := 0 // of the piece under way
 	flush := func() {
 		if count > 0 {
-			pieces = append(pieces, &piece{sub: Submission{Data: start[:size:size], Count: count}})
+			pieces = append(pieces, &piece{sub: submission{data: start[:size:size], count: count}})
 			start, count, size = start[size:], 0, 0
 		}
 	}
@@ -154,48 +156,41 @@ func split(b []byte, o *settings.Options) ([]*piece, error) {
 
 // add submits a piece, after the ones before it. It returns false when the stream cannot go on.
 func (a *appendStream) add(p *piece) bool {
-	ctx := a.stream.Context()
-	select {
-	case a.room <- struct{}{}:
-	case <-ctx.Done():
+	if !a.push(p) {
 		return false
 	}
-	a.push(p)
-	p.sub.Done = func(results []ledger.Result, err error) { a.finish(p, results, err) }
-	p.sub.urgent = a.urgent && len(p.sub.Data) <= p.sub.Count*ledger.CloseLen
+	ctx := a.stream.Context()
+	p.sub.done = func(results []ledger.Result, err error) { a.finish(p, results, err) }
+	p.sub.urgent = a.urgent && len(p.sub.data) <= p.sub.count*ledger.CloseLen
 	p.sub.gone = ctx.Done()
-	if err := a.group.Submit(ctx, &p.sub); err != nil {
+	if err := a.group.submit(ctx, &p.sub); err != nil {
 		a.finish(p, nil, err)
 		return !fault.Terminal(fault.CodeOf(err))
 	}
 	return true
 }
 
-// refused queues a piece that failed before it was submitted.
-func (a *appendStream) refused(p *piece) {
+// push waits for room in fifo. It returns false if the stream ends first.
+func (a *appendStream) push(p *piece) bool {
 	select {
 	case a.room <- struct{}{}:
 	case <-a.stream.Context().Done():
-		return
+		return false
 	}
-	a.push(p)
-	a.finish(p, nil, p.err)
-}
-
-func (a *appendStream) push(p *piece) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.fifo = append(a.fifo, p)
+	return true
 }
 
 func (a *appendStream) finish(p *piece, results []ledger.Result, err error) {
 	p.sub.spans.End(err)
 	if err != nil && !fault.Terminal(fault.CodeOf(err)) {
-		results, err = refusals(p.sub.Data, err), nil
+		results, err = refusals(p.sub.data, err), nil
 	}
 	a.mu.Lock()
 	p.finished, p.results, p.err = true, results, err
-	p.sub.Data = nil // free it now: the client may be slow to read
+	p.sub.data = nil // free it now: the client may be slow to read
 	head := a.fifo[0].finished
 	a.mu.Unlock()
 	if head {
@@ -304,22 +299,18 @@ func (s *LedgerService) execute(ctx context.Context, req *bookiepb.ExecuteReques
 	if g == nil {
 		return noGroup(id)
 	}
-	pieces, err := split(req.GetCommand(), g.Opts)
-	if err == nil && (len(pieces) != 1 || pieces[0].sub.Count != 1) {
+	pieces, err := split(req.GetCommand(), g.opts)
+	if err == nil && (len(pieces) != 1 || pieces[0].sub.count != 1) {
 		err = fmt.Errorf("%w: not one command", ledger.ErrBadCommand)
 	}
 	if err != nil {
 		return fault.Failure(err, "")
 	}
-	type answer struct {
-		results []ledger.Result
-		err     error
-	}
-	got := make(chan answer, 1)
+	got := make(chan applied, 1)
 	sub := &pieces[0].sub
-	sub.urgent = len(sub.Data) <= ledger.CloseLen // not an append
-	sub.Done = func(results []ledger.Result, err error) { got <- answer{results, err} }
-	if err := g.Submit(ctx, sub); err != nil {
+	sub.urgent = len(sub.data) <= ledger.CloseLen // not an append
+	sub.done = func(results []ledger.Result, err error) { got <- applied{results, err} }
+	if err := g.submit(ctx, sub); err != nil {
 		return fault.Failure(err, g.Hint())
 	}
 	select {

@@ -74,7 +74,7 @@ func keepsNothing(t *testing.T, g *Replica) {
 		for _, p := range a.fifo {
 			if p.finished {
 				finished++
-				kept += len(p.sub.Data)
+				kept += len(p.sub.data)
 			}
 		}
 		if kept > 0 {

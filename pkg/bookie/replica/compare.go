@@ -21,11 +21,11 @@ const (
 	ComparePause = 10 * time.Minute
 	// CompareGap is the pause between two groups.
 	CompareGap   = time.Second
-	compareWait  = 3 * time.Second
-	compareTries = 8
-	compareAhead = 16
-	comparePage  = 8192
-	compareNamed = 10
+	compareWait  = 3 * time.Second // for a replica to reach the index; more than a follower's usual lag
+	compareTries = 8               // indexes to try
+	compareAhead = 16              // initial lead of the index in a busy group
+	comparePage  = 8192            // ledger digests per message
+	compareNamed = 10              // ledger ids per log line
 )
 
 // stateDigest is the state of one replica at an index of the log, as digests.
@@ -43,7 +43,7 @@ func (g *Replica) Compare(ctx context.Context) error {
 	if !slices.Contains(voters, g.Transport.Self) || len(voters) < 2 {
 		return nil
 	}
-	index, ahead := g.FSM.Applied.Load(), uint64(compareAhead)
+	index, ahead := g.FSM.Applied(), uint64(compareAhead)
 	var own stateDigest
 	var others []stateDigest
 	for range compareTries {
@@ -75,7 +75,6 @@ func (g *Replica) Compare(ctx context.Context) error {
 func (g *Replica) digests(ctx context.Context, voters []string, index uint64) (own stateDigest, others []stateDigest) {
 	ctx, cancel := context.WithTimeout(ctx, 2*compareWait)
 	defer cancel()
-	state := g.ownDigest(ctx, index)
 	ready := make(chan struct{})
 	var wg sync.WaitGroup
 	all := make([]stateDigest, len(voters))
@@ -91,28 +90,21 @@ func (g *Replica) digests(ctx context.Context, voters []string, index uint64) (o
 			all[i].bookie = id
 		})
 	}
-	own = <-state
+	own = g.ownDigest(ctx, index)
 	close(ready)
 	wg.Wait()
 	return own, slices.DeleteFunc(all, func(o stateDigest) bool { return o.bookie == "" })
 }
 
-func (g *Replica) ownDigest(ctx context.Context, index uint64) <-chan stateDigest {
-	out := make(chan stateDigest, 1)
-	go func() { // ends with ctx
-		ctx, cancel := context.WithTimeout(ctx, compareWait)
-		defer cancel()
-		o := stateDigest{bookie: g.Transport.Self}
-		var s *groupstate.State
-		if s, o.err = g.FSM.At(ctx, index); o.err == nil {
-			o.sums, o.digest = s.Sums()
-			o.index = index
-		} else {
-			o.index = g.FSM.Applied.Load()
-		}
-		out <- o
-	}()
-	return out
+func (g *Replica) ownDigest(ctx context.Context, index uint64) stateDigest {
+	ctx, cancel := context.WithTimeout(ctx, compareWait)
+	defer cancel()
+	s, err := g.FSM.At(ctx, index)
+	if err != nil {
+		return stateDigest{index: g.FSM.Applied(), err: err}
+	}
+	sums, digest := s.Sums()
+	return stateDigest{index: index, digest: digest, sums: sums}
 }
 
 // judge fails this replica if a majority agrees on another digest.

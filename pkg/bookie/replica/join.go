@@ -26,7 +26,7 @@ func (g *Replica) recordJoin(committed uint64, s *raftnode.GuardedStore) error {
 	}
 	_ = s.SetUint64([]byte(grouplog.JoinIndexKey), committed) // never fails
 	g.joinIndex.Store(committed)
-	g.Tune()
+	g.UpdateTimeouts()
 	return nil
 }
 
@@ -38,20 +38,24 @@ func (g *Replica) joining() bool {
 	return max(g.Store.Group.LastIndex(), newest.Index) < g.joinIndex.Load()
 }
 
-func (g *Replica) timeout() time.Duration {
-	if g.joining() {
+// timeout returns the election timeout. The first replica's is shorter, which spreads the leaders over the bookies.
+func (g *Replica) timeout(self string) time.Duration {
+	switch {
+	case g.joining():
 		return raftnode.NeverCampaign
+	case slices.Index(g.Info().Replicas, self) == 0:
+		return g.opts.Raft.PreferredTimeout
 	}
-	return groupTimeout(g.Transport.Self, g.Info().Replicas, g.Opts.Raft)
+	return g.opts.Raft.FollowerTimeout
 }
 
-// Tune brings the election timeout, and whether the replica abstains, up to date.
-func (g *Replica) Tune() {
-	if g.Raft.ReloadableConfig().ElectionTimeout == g.timeout() {
+// UpdateTimeouts brings the election timeout, and whether the replica abstains, up to date.
+func (g *Replica) UpdateTimeouts() {
+	if g.Raft.ReloadableConfig().ElectionTimeout == g.timeout(g.Transport.Self) {
 		return
 	}
 	err := g.ReloadConfig(func(c *raft.ReloadableConfig) { // decide under the lock: calls may be concurrent
-		c.ElectionTimeout = g.timeout()
+		c.ElectionTimeout = g.timeout(g.Transport.Self)
 		c.HeartbeatTimeout = c.ElectionTimeout
 		g.Transport.Abstains.Store(c.ElectionTimeout == raftnode.NeverCampaign)
 	})

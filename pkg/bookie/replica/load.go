@@ -16,7 +16,7 @@ type rate struct {
 	at    time.Time
 }
 
-func (r *rate) look(now time.Time, total uint64) {
+func (r *rate) sample(now time.Time, total uint64) {
 	elapsed := now.Sub(r.at)
 	if r.at.IsZero() || elapsed <= 0 {
 		r.total, r.at = total, now
@@ -34,26 +34,26 @@ func (r *rate) perSecond() uint64 { return uint64(math.Float64frombits(r.value.L
 // stall measures for how long there was work and no progress.
 type stall struct {
 	progress uint64
-	looked   time.Time
+	sampled  time.Time
 	lasted   time.Duration
 }
 
-func (s *stall) look(now time.Time, busy bool, progress uint64) time.Duration {
-	if !busy || progress != s.progress || s.looked.IsZero() {
+func (s *stall) sample(now time.Time, busy bool, progress uint64) time.Duration {
+	if !busy || progress != s.progress || s.sampled.IsZero() {
 		s.lasted = 0
 	} else {
-		s.lasted += min(now.Sub(s.looked), maxLook)
+		s.lasted += min(now.Sub(s.sampled), maxSampleGap)
 	}
-	s.progress, s.looked = progress, now
+	s.progress, s.sampled = progress, now
 	return s.lasted
 }
 
-// maxLook caps the time between two samples, so that a paused process does not count as stalled.
-const maxLook = 2 * time.Second
+// maxSampleGap caps the time between two samples, so that a paused process does not count as stalled.
+const maxSampleGap = 2 * time.Second
 
 // stalled returns how long this leader has had pending work and applied nothing.
 func (g *Replica) stalled(now time.Time) time.Duration {
-	return g.stall.look(now, g.Busy(), g.FSM.Applies.Load())
+	return g.stall.sample(now, g.Busy(), g.FSM.Applies())
 }
 
 // Busy reports whether this leader has pending work. Work that waits for full followers does not count: any leader would wait.

@@ -20,14 +20,14 @@ func TestStallCountsWatchedTime(t *testing.T) {
 		{0, true, 5, 0},
 		{time.Second, true, 5, time.Second},
 		{time.Second, true, 5, 2 * time.Second},
-		{time.Hour, true, 5, 2*time.Second + maxLook},
+		{time.Hour, true, 5, 2*time.Second + maxSampleGap},
 		{time.Second, true, 6, 0},
 		{time.Second, true, 6, time.Second},
 		{time.Second, false, 6, 0},
-		{time.Hour, true, 6, maxLook},
+		{time.Hour, true, 6, maxSampleGap},
 	} {
 		now = now.Add(step.after)
-		if got := s.look(now, step.busy, step.progress); got != step.want {
+		if got := s.sample(now, step.busy, step.progress); got != step.want {
 			t.Errorf("look %d: %v, want %v", i, got, step.want)
 		}
 	}
@@ -71,7 +71,7 @@ func TestRate(t *testing.T) {
 	look := func(seconds int, each uint64) uint64 {
 		for range seconds {
 			now, total = now.Add(time.Second), total+each
-			r.look(now, total)
+			r.sample(now, total)
 		}
 		return r.perSecond()
 	}

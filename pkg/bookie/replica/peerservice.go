@@ -31,7 +31,7 @@ func (s *PeerService) Compare(req *bookiepb.CompareRequest, stream grpc.ServerSt
 	if err != nil {
 		return err
 	}
-	own := <-g.ownDigest(stream.Context(), req.GetIndex())
+	own := g.ownDigest(stream.Context(), req.GetIndex())
 	if !g.Health.OK() {
 		return status.Error(codes.Unavailable, fault.ErrStopped.Error())
 	}

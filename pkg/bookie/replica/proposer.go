@@ -19,13 +19,13 @@ import (
 	"geminga/pkg/tracing"
 )
 
-// Submission is a run of encoded commands of one stream that is proposed in one piece.
-type Submission struct {
-	Data  []byte // checked commands; immutable, as the log shares them
-	Count int    // number of commands
-	// Done is called once for a queued submission, in queue order, with Count results or an error. It must not block.
-	Done func(results []ledger.Result, err error)
-	// gone is closed when the stream ends, which drops a queued submission without Done. It may be nil.
+// submission is a run of encoded commands of one stream that is proposed in one piece.
+type submission struct {
+	data  []byte // checked commands; immutable, as the log shares them
+	count int    // number of commands
+	// done is called once for a queued submission, in queue order, with count results or an error. It must not block.
+	done func(results []ledger.Result, err error)
+	// gone is closed when the stream ends, which drops a queued submission without done. It may be nil.
 	gone <-chan struct{}
 	// urgent marks a small command that overtakes queued appends and ignores the queue's limit.
 	urgent bool
@@ -34,7 +34,7 @@ type Submission struct {
 
 // proposal is one Raft log entry in flight.
 type proposal struct {
-	parts  []*Submission
+	parts  []*submission
 	size   int
 	began  time.Time
 	answer chan applied // capacity 1
@@ -68,15 +68,15 @@ type proposer struct {
 	inflight chan *proposal // to the completer, in order
 	proposed atomic.Uint64  // total bytes
 
-	mu      sync.Mutex
-	queue   []*Submission
-	bytes   int // in queue
-	flying  int // submissions proposed and not answered
-	stopped bool
-	wake    chan struct{} // capacity 1: the queue is not empty
-	room    chan struct{} // closed and replaced when the queue shrinks
-	stop    chan struct{}
-	wg      sync.WaitGroup
+	mu         sync.Mutex
+	queue      []*submission
+	bytes      int // in queue
+	unanswered int // submissions proposed and not answered
+	stopped    bool
+	wake       chan struct{} // capacity 1: the queue is not empty
+	room       chan struct{} // closed and replaced when the queue shrinks
+	stop       chan struct{}
+	wg         sync.WaitGroup
 }
 
 func newProposer(o *settings.Options, m *meters.Metrics) *proposer {
@@ -94,8 +94,8 @@ func (p *proposer) start(apply func([]byte, time.Duration) raft.ApplyFuture, lea
 }
 
 // submit queues a submission, waiting up to QueueTimeout for room. An error means that nothing was queued.
-func (p *proposer) submit(ctx context.Context, s *Submission) error {
-	size := len(s.Data) // read now: Done may clear Data
+func (p *proposer) submit(ctx context.Context, s *submission) error {
+	size := len(s.data) // read now: done may clear data
 	var timer *time.Timer
 	for {
 		if !p.leads() {
@@ -167,10 +167,10 @@ func (p *proposer) run() {
 func (p *proposer) drop() {
 	p.mu.Lock()
 	size := 0
-	p.queue = slices.DeleteFunc(p.queue, func(s *Submission) bool {
+	p.queue = slices.DeleteFunc(p.queue, func(s *submission) bool {
 		select {
 		case <-s.gone:
-			size += len(s.Data)
+			size += len(s.data)
 			return true
 		default:
 			return false
@@ -200,15 +200,15 @@ func (p *proposer) take() *proposal {
 		return nil
 	}
 	size, n := 0, 0
-	for n < len(p.queue) && (n == 0 || size+len(p.queue[n].Data) <= p.opts.MaxProposalBytes) {
-		size += len(p.queue[n].Data)
+	for n < len(p.queue) && (n == 0 || size+len(p.queue[n].data) <= p.opts.MaxProposalBytes) {
+		size += len(p.queue[n].data)
 		n++
 	}
 	pr := &proposal{parts: p.queue[:n:n], size: size, began: time.Now(), answer: make(chan applied, 1)}
 	if p.queue = p.queue[n:]; len(p.queue) == 0 {
 		p.queue = nil
 	}
-	p.flying += n
+	p.unanswered += n
 	p.roomLocked(size)
 	return pr
 }
@@ -222,19 +222,19 @@ func (p *proposer) decline(pr *proposal) {
 }
 
 // grows reports whether any command adds data. Deletes and closes are accepted on a full disk.
-func grows(parts []*Submission) bool {
-	return slices.ContainsFunc(parts, func(s *Submission) bool { return raftnode.Growing(s.Data) })
+func grows(parts []*submission) bool {
+	return slices.ContainsFunc(parts, func(s *submission) bool { return raftnode.Growing(s.data) })
 }
 
 // propose hands a proposal to raft. Its goroutine is not awaited, because raft may drop a future when it stops.
 func (p *proposer) propose(pr *proposal) {
 	p.proposed.Add(uint64(pr.size))
 	p.metrics.Proposed(pr.size, len(pr.parts))
-	data := pr.parts[0].Data
+	data := pr.parts[0].data
 	if len(pr.parts) > 1 {
 		data = make([]byte, 0, pr.size)
 		for _, s := range pr.parts {
-			data = append(data, s.Data...)
+			data = append(data, s.data...)
 		}
 	}
 	future := p.apply(data, p.opts.ApplyTimeout)
@@ -261,8 +261,8 @@ func (p *proposer) complete() {
 	p.queue, p.bytes = nil, 0
 	p.mu.Unlock()
 	for _, s := range rest {
-		p.metrics.QueueBytes.Add(-len(s.Data))
-		s.Done(nil, ledger.ErrShutdown) // never proposed
+		p.metrics.QueueBytes.Add(-len(s.data))
+		s.done(nil, ledger.ErrShutdown) // never proposed
 	}
 }
 
@@ -290,17 +290,17 @@ func (p *proposer) finish(pr *proposal, a applied) {
 	for _, s := range pr.parts {
 		switch {
 		case err != nil:
-			s.Done(nil, err)
-		case len(results) < s.Count: // the replica failed while applying; later parts are unknown too
+			s.done(nil, err)
+		case len(results) < s.count: // the replica failed while applying; later parts are unknown too
 			results = nil
-			s.Done(nil, ledger.ErrUnknown)
+			s.done(nil, ledger.ErrUnknown)
 		default:
-			s.Done(results[:s.Count:s.Count], nil)
-			results = results[s.Count:]
+			s.done(results[:s.count:s.count], nil)
+			results = results[s.count:]
 		}
 	}
 	p.mu.Lock()
-	p.flying -= len(pr.parts)
+	p.unanswered -= len(pr.parts)
 	p.mu.Unlock()
 }
 
@@ -331,7 +331,7 @@ func (p *proposer) Hold(ctx context.Context) (resume func(), err error) {
 func (p *proposer) Pending() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.queue) + p.flying
+	return len(p.queue) + p.unanswered
 }
 
 // refuse takes no more submissions.

@@ -89,8 +89,8 @@ func startProposer(t *testing.T, change func(*settings.Options)) (*proposer, *fa
 	p.start(r.apply, r.leads)
 	log := &outcomeLog{}
 	return p, r, func(data string) *outcomeLog {
-		s := &Submission{Data: []byte(data), Count: 1}
-		s.Done = func(_ []ledger.Result, err error) { log.add(data, err) }
+		s := &submission{data: []byte(data), count: 1}
+		s.done = func(_ []ledger.Result, err error) { log.add(data, err) }
 		if err := p.submit(context.Background(), s); err != nil {
 			log.add(data, fmt.Errorf("refused: %w", err))
 		}
@@ -128,7 +128,7 @@ func TestProposerDropsWhatNobodyWaitsFor(t *testing.T) {
 		}
 		stream, giveUp := context.WithCancel(t.Context())
 		for _, data := range []string{"cccccccccc", "dddddddddd"} { // and these the queue
-			old := &Submission{Data: []byte(data), Count: 1, gone: stream.Done(), Done: func([]ledger.Result, error) { t.Error(data, "is answered") }}
+			old := &submission{data: []byte(data), count: 1, gone: stream.Done(), done: func([]ledger.Result, error) { t.Error(data, "is answered") }}
 			if err := p.submit(stream, old); err != nil {
 				t.Fatal(err)
 			}
@@ -159,7 +159,7 @@ func TestProposerTakesUrgentOnesFirst(t *testing.T) {
 			synctest.Wait()
 		}
 		answered := false
-		fence := &Submission{Data: []byte("fence"), Count: 1, urgent: true, Done: func([]ledger.Result, error) { answered = true }}
+		fence := &submission{data: []byte("fence"), count: 1, urgent: true, done: func([]ledger.Result, error) { answered = true }}
 		if err := p.submit(t.Context(), fence); err != nil {
 			t.Fatal(err)
 		}
@@ -189,7 +189,7 @@ func TestProposerKeepsTheOrderOfUrgentOnes(t *testing.T) {
 			synctest.Wait()
 		}
 		for _, data := range []string{"create", "delete"} {
-			s := &Submission{Data: []byte(data), Count: 1, urgent: true, Done: func([]ledger.Result, error) {}}
+			s := &submission{data: []byte(data), count: 1, urgent: true, done: func([]ledger.Result, error) {}}
 			if err := p.submit(t.Context(), s); err != nil {
 				t.Fatal(err)
 			}
@@ -380,7 +380,7 @@ func TestProposerTakesLargeOnesInAFullQueue(t *testing.T) {
 		for range 8 {
 			wg.Go(func() {
 				for ctx.Err() == nil {
-					_ = p.submit(ctx, &Submission{Data: make([]byte, 4), Count: 1, Done: func([]ledger.Result, error) {}})
+					_ = p.submit(ctx, &submission{data: make([]byte, 4), count: 1, done: func([]ledger.Result, error) {}})
 				}
 			})
 		}
@@ -396,7 +396,7 @@ func TestProposerTakesLargeOnesInAFullQueue(t *testing.T) {
 			}
 		})
 		time.Sleep(100 * time.Millisecond)
-		err := p.submit(ctx, &Submission{Data: make([]byte, 10), Count: 1, Done: func([]ledger.Result, error) {}})
+		err := p.submit(ctx, &submission{data: make([]byte, 10), count: 1, done: func([]ledger.Result, error) {}})
 		if err != nil {
 			t.Error(err)
 		}
@@ -450,8 +450,8 @@ func TestSplit(t *testing.T) {
 	var counts []int
 	var whole []byte
 	for _, p := range pieces {
-		counts = append(counts, p.sub.Count)
-		whole = append(whole, p.sub.Data...)
+		counts = append(counts, p.sub.count)
+		whole = append(whole, p.sub.data...)
 	}
 	if fmt.Sprint(counts) != "[2 1 2 1]" || string(whole) != string(req) {
 		t.Errorf("pieces of %v commands", counts)
@@ -476,15 +476,15 @@ func TestResultsGoToTheirParts(t *testing.T) {
 	}
 	p := newProposer(&settings.Options{MaxInFlight: 1}, m)
 	var got []string
-	part := func(name string, count int) *Submission {
-		return &Submission{Count: count, Done: func(r []ledger.Result, err error) {
+	part := func(name string, count int) *submission {
+		return &submission{count: count, done: func(r []ledger.Result, err error) {
 			got = append(got, fmt.Sprint(name, len(r), err))
 			if len(r) > 0 && r[0].Ledger != 1 {
 				t.Errorf("%s got the result of ledger %d", name, r[0].Ledger)
 			}
 		}}
 	}
-	pr := &proposal{parts: []*Submission{part("a", 1), part("b", 3), part("c", 1)}}
+	pr := &proposal{parts: []*submission{part("a", 1), part("b", 3), part("c", 1)}}
 	p.finish(pr, applied{results: []ledger.Result{{Ledger: 1}, {Ledger: 2}, {Ledger: 2}}})
 	unknown := ledger.ErrUnknown
 	testkit.WantSlice(t, "answers", got, fmt.Sprint("a", 1, nil), fmt.Sprint("b", 0, unknown), fmt.Sprint("c", 0, unknown))

@@ -27,7 +27,7 @@ type reading struct {
 	entries   int            // remaining limit
 	bytes     int            // remaining limit, in payload bytes
 	served    bool           // at least one entry was sent
-	near      span           // cache of the last read from the journal
+	cached    span           // cache of the last read from the journal
 }
 
 // Read implements bookiepb.BookieServer. Any replica serves what it has applied. Otherwise it answers:
@@ -106,11 +106,11 @@ func (r *reading) find(ctx context.Context) (body []byte, limit ledger.EntryID, 
 		return nil, 0, r.absent(ctx, at)
 	}
 	run := at.Run
-	if r.group.Filler.Quarantine.Withholds(r.id) {
+	if r.group.Filler.Quarantine.Contains(r.id) {
 		return nil, 0, fmt.Errorf("%w: the entries of ledger %d here are not yet known to be the right ones", ledger.ErrUnreadable, r.id)
 	}
 	if body, err = r.body(run); err != nil {
-		if errors.Is(err, journal.ErrCorrupt) || errors.Is(err, journal.ErrNotFound) && r.group.gaveUp(r.id, run) {
+		if errors.Is(err, journal.ErrCorrupt) || errors.Is(err, journal.ErrNotFound) && r.group.wronglyPruned(r.id, run) {
 			r.group.Filler.Repair(run.Index)
 		}
 		return nil, 0, fmt.Errorf("%w: %w", ledger.ErrUnreadable, err)
@@ -123,8 +123,8 @@ func (r *reading) find(ctx context.Context) (body []byte, limit ledger.EntryID, 
 	return body, min(r.confirmed, run.End()), nil
 }
 
-// gaveUp reports whether reclaim dropped entries that their ledger still has, because the state was wrong.
-func (g *Replica) gaveUp(id ledger.ID, at runindex.Run) bool {
+// wronglyPruned reports whether reclaim dropped entries that their ledger still has, because the state was wrong.
+func (g *Replica) wronglyPruned(id ledger.ID, at runindex.Run) bool {
 	_, held := g.Store.Group.HeldAt(at.Index)
 	now, err := g.FSM.Find(id, at.First)
 	return held && err == nil && now.Found && now.Run.Index == at.Index
@@ -148,27 +148,27 @@ func (s *span) body(at runindex.Run) ([]byte, bool) {
 // body returns the framed entries of a run. It reads ahead within the record, because the journal reads and checks a whole
 // record for any piece of it.
 func (r *reading) body(at runindex.Run) ([]byte, error) {
-	if b, ok := r.near.body(at); ok {
+	if b, ok := r.cached.body(at); ok {
 		return b, nil
 	}
 	wide := at
-	if r.near.index != at.Index || len(r.near.data) > 0 {
-		wide.Length = r.reach(at)
+	if r.cached.index != at.Index || len(r.cached.data) > 0 {
+		wide.Length = r.readAhead(at)
 	}
 	b, err := r.group.Store.Body(wide)
 	if err != nil && wide != at { // the record may have been pruned
-		r.near = span{index: at.Index}
+		r.cached = span{index: at.Index}
 		return r.group.Store.Body(at)
 	}
 	if err != nil {
 		return nil, err
 	}
-	r.near = span{at.Index, at.Offset, b}
+	r.cached = span{at.Index, at.Offset, b}
 	return b[:at.Length], nil
 }
 
-// reach returns how many bytes of the record to read from a run on: what the request needs, up to about readChunk.
-func (r *reading) reach(at runindex.Run) uint32 {
+// readAhead returns how many bytes of the record to read from a run on: what the request needs, up to about readChunk.
+func (r *reading) readAhead(at runindex.Run) uint32 {
 	end := at.Offset + at.Length
 	want := uint32(min(r.bytes, readChunk))
 	for last, entries := at.End(), int(at.Count); last < r.confirmed && entries < r.entries && end-at.Offset < want; {
@@ -213,7 +213,7 @@ func (r *reading) absent(ctx context.Context, at groupstate.Located) error {
 	}
 	// A leader confirmed now has applied everything acknowledged before this request, so a second lookup is conclusive.
 	if r.group.Verify(ctx) != nil {
-		return fmt.Errorf("%w: applied up to %d", ledger.ErrBehind, r.group.FSM.Applied.Load())
+		return fmt.Errorf("%w: applied up to %d", ledger.ErrBehind, r.group.FSM.Applied())
 	}
 	at, err := r.group.FSM.Find(r.id, r.next)
 	switch {
@@ -231,7 +231,7 @@ func (r *reading) absent(ctx context.Context, at groupstate.Located) error {
 }
 
 func (r *reading) result(err error) *bookiepb.Result {
-	out := &bookiepb.Result{Last: int64(ledger.NoEntry)}
+	out := fault.OKResult()
 	if err != nil {
 		out = fault.Failure(err, r.group.Hint())
 	}

@@ -28,7 +28,7 @@ import (
 // Replica is a replica of a ledger group.
 type Replica struct {
 	raftnode.Node
-	Opts        *settings.Options
+	opts        *settings.Options
 	record      atomic.Pointer[metadata.GroupInfo] // as last seen
 	established atomic.Bool                        // see admits
 	joinIndex   atomic.Uint64                      // see recordJoin; 0 if there is none
@@ -77,7 +77,7 @@ func openReplica(d Deps, info metadata.GroupInfo) (*Replica, error) {
 		return nil, fmt.Errorf("%w: group %d: %w", fault.ErrDamaged, info.ID, err)
 	}
 	g := &Replica{
-		Opts: d.Opts, Snapshots: snaps, metrics: d.Metrics, readOnly: d.ReadOnly, reserve: d.Reserve,
+		opts: d.Opts, Snapshots: snaps, metrics: d.Metrics, readOnly: d.ReadOnly, reserve: d.Reserve,
 		peerDisks: &d.Links.Disks, stopped: make(chan struct{}),
 	}
 	self := d.Links.Self.BookieID
@@ -89,13 +89,13 @@ func openReplica(d Deps, info metadata.GroupInfo) (*Replica, error) {
 	})
 	g.Book, g.Log, g.Wait, g.Stop = d.Links.Book, d.Log, d.Opts.ApplyTimeout, make(chan struct{})
 	g.FSM = groupstate.NewFSM(g.Health)
-	g.Store = grouplog.NewStore(jg, d.Opts.RecentBytes, snaps, g.FSM.Logged.Load)
+	g.Store = grouplog.NewStore(jg, d.Opts.RecentBytes, snaps, g.FSM.Logged)
 	g.Store.Clearing = func() func(bool) { return g.Filler.Replacing() }
 	g.Filler = mend.NewFiller(mend.Parts{
 		Replica: g, ID: info.ID, Node: &g.Node, Store: g.Store, FSM: g.FSM, Opts: d.Opts, Metrics: d.Metrics, Reserve: d.Reserve, Log: d.Log,
 	})
 	g.Filler.LoadQuarantine(jg)
-	g.FSM.Replacing, g.FSM.Whole, g.FSM.Files = g.Filler.Replacing, g.Filler.Trusted.Load, snaps
+	g.FSM.Replacing, g.FSM.Complete, g.FSM.Files = g.Filler.Replacing, g.Filler.Trusted, snaps
 	snaps.OnDamage = g.Filler.IndexDamaged
 	if err := grouplog.Bootstrap(g.Store, info.Founding(self)); err != nil {
 		return nil, fmt.Errorf("group %d: %w", info.ID, err)
@@ -105,19 +105,15 @@ func openReplica(d Deps, info metadata.GroupInfo) (*Replica, error) {
 		return nil, fmt.Errorf("group %d: %w", info.ID, err)
 	}
 	g.joinIndex.Store(needed)
-	timeout := groupTimeout(self, info.Replicas, d.Opts.Raft)
-	if g.joining() {
-		timeout = raftnode.NeverCampaign
-	}
 	g.Proposer = newProposer(d.Opts, d.Metrics)
 	g.Proposer.refuses = g.Refuses
 	guarded := &raftnode.GuardedStore{Store: g.Proposer.timed(g.Store), Health: g.Health, Reserve: d.Reserve, Stop: g.Stop}
 	err = g.Start(d.Links, d.Opts.Raft, raftnode.Options{
-		ID: info.ID, Timeout: timeout, FSM: g.FSM,
+		ID: info.ID, Timeout: g.timeout(self), FSM: g.FSM,
 		Store:     guarded,
 		Log:       g.Store,
 		Lagging:   g.Store.Lagging,
-		FullDisk:  &raftnode.FullDiskFilter{Released: &d.Reserve.Released, Last: jg.LastIndex},
+		FullDisk:  &raftnode.FullDiskFilter{Released: d.Reserve.Released, Last: jg.LastIndex},
 		Snapshots: &raftnode.LockedSnapshots{SnapshotStore: snaps, Log: g.Store, Diverged: g.Health.Fail, RetryRead: guarded.RetryRead},
 		OnReady:   d.Metrics.Leading,
 		Admits:    g.admits,
@@ -131,26 +127,18 @@ func openReplica(d Deps, info metadata.GroupInfo) (*Replica, error) {
 	return g, nil
 }
 
-// groupTimeout makes the first replica the likely winner of an election, which spreads the leaders over the bookies.
-func groupTimeout(self string, replicas []string, o settings.RaftOptions) time.Duration {
-	if len(replicas) > 0 && replicas[0] == self {
-		return o.PreferredTimeout
-	}
-	return o.FollowerTimeout
-}
-
 // FollowRecord adopts a newer record, which may name another preferred leader.
 func (g *Replica) FollowRecord(info metadata.GroupInfo) {
 	g.record.Store(&info)
-	g.Tune()
+	g.UpdateTimeouts()
 }
 
-// Submit queues commands behind all that were submitted before.
-func (g *Replica) Submit(ctx context.Context, s *Submission) error {
+// submit queues commands behind all that were submitted before.
+func (g *Replica) submit(ctx context.Context, s *submission) error {
 	if !g.Health.OK() {
 		return fmt.Errorf("%w: %w", ledger.ErrNoGroup, fault.ErrDamaged)
 	}
-	if g.Leads() && g.Refuses() && grows([]*Submission{s}) { // a follower answers NOT_LEADER instead
+	if g.Leads() && g.Refuses() && raftnode.Growing(s.data) { // a follower answers NOT_LEADER instead
 		return ledger.ErrReadOnly
 	}
 	return g.Proposer.submit(ctx, s)
@@ -159,11 +147,11 @@ func (g *Replica) Submit(ctx context.Context, s *Submission) error {
 // behind reports whether a follower is still catching up after its start. One with a full disk is not waited for.
 func (g *Replica) behind() bool {
 	goal := g.Transport.CatchUpTo.Load()
-	return !g.Leads() && g.Raft.LastIndex() > 0 && (goal == 0 || g.Raft.AppliedIndex() < goal) && !g.reserve.Released.Load()
+	return !g.Leads() && g.Raft.LastIndex() > 0 && (goal == 0 || g.Raft.AppliedIndex() < goal) && !g.reserve.Released()
 }
 
-// refuse rejects new commands and drains the pending ones.
-func (g *Replica) refuse(ctx context.Context) {
+// drain rejects new commands and drains the pending ones.
+func (g *Replica) drain(ctx context.Context) {
 	g.Proposer.refuse()
 	for g.Leads() && g.Proposer.Pending() > 0 {
 		if lifetime.Pause(ctx, 5*time.Millisecond) != nil {
@@ -182,17 +170,9 @@ func (g *Replica) Ended() bool {
 	}
 }
 
-// While returns a context that is cancelled when the replica stops.
-func (g *Replica) While(ctx context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(ctx)
-	go func() { // ends with ctx
-		select {
-		case <-g.stopped:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
-	return ctx, cancel
+// UntilStopped returns a context that is cancelled when the replica stops.
+func (g *Replica) UntilStopped(ctx context.Context) (context.Context, context.CancelFunc) {
+	return lifetime.Until(ctx, g.stopped)
 }
 
 func (g *Replica) close(ctx context.Context) {
@@ -210,10 +190,10 @@ func (g *Replica) Info() *metadata.GroupInfo { return g.record.Load() }
 
 // Describe adds to a status what only ledger groups have.
 func (g *Replica) Describe(st *bookiepb.GroupStatus) {
-	st.Filling, st.Missing = !g.Filler.Complete.Load() || g.Transport.Abstains.Load() || g.Filler.AwaitsLost(), uint64(g.Filler.Missing.Load())
+	st.Filling, st.Missing = !g.Filler.Complete() || g.Transport.Abstains.Load() || g.Filler.AwaitsLost(), uint64(g.Filler.Missing())
 	st.Unreadable = g.Filler.Unreadable()
 	record := g.Info()
-	st.Applied, st.Ledgers, st.Replicas, st.Former = g.FSM.Applied.Load(), uint64(g.FSM.Ledgers()), record.Replicas, record.Former
+	st.Applied, st.Ledgers, st.Replicas, st.Former = g.FSM.Applied(), uint64(g.FSM.Ledgers()), record.Replicas, record.Former
 	st.LastIndex, st.AppendRate, st.Growing = g.Raft.LastIndex(), g.rate.perSecond(), len(record.Growing) > 0
 	st.ReadOnly, st.Behind = st.Ready && g.Refuses(), g.behind()
 }
@@ -226,7 +206,7 @@ func (g *Replica) fullFollowers() (ids []raft.ServerID) {
 	if g.peerDisks.Full.Load() == 0 {
 		return nil
 	}
-	since := time.Now().Add(-g.Opts.Raft.FollowerTimeout)
+	since := time.Now().Add(-g.opts.Raft.FollowerTimeout)
 	for _, s := range g.Configuration() {
 		if said, ok := g.peerDisks.Of(string(s.ID), since); ok && said.Full {
 			ids = append(ids, s.ID)
@@ -247,7 +227,7 @@ func (g *Replica) QuorumFull() bool {
 		return false
 	}
 	voters, roomy, full := 0, 0, 0
-	since := time.Now().Add(-g.Opts.Raft.FollowerTimeout) // older reports do not count
+	since := time.Now().Add(-g.opts.Raft.FollowerTimeout) // older reports do not count
 	for _, s := range g.Configuration() {
 		if s.Suffrage != raft.Voter {
 			continue

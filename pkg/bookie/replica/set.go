@@ -154,12 +154,12 @@ func (set *Set) Ready(mayBeEmpty bool) bool {
 	return set.synced && some
 }
 
-// Refuse stops taking commands in all groups and hands their leadership over.
-func (set *Set) Refuse(ctx context.Context) {
+// Drain stops taking commands in all groups and hands their leadership over.
+func (set *Set) Drain(ctx context.Context) {
 	var wg sync.WaitGroup
 	for _, g := range set.All() {
 		wg.Go(func() {
-			g.refuse(ctx)
+			g.drain(ctx)
 			g.Transfer(ctx)
 		})
 	}
@@ -195,7 +195,7 @@ func (set *Set) Stalled(now time.Time, limit time.Duration) (ledger.GroupID, boo
 // Measure samples the append rates of the groups.
 func (set *Set) Measure(now time.Time) {
 	for _, g := range set.All() {
-		g.rate.look(now, g.Proposer.proposed.Load())
+		g.rate.sample(now, g.Proposer.proposed.Load())
 	}
 }
 
@@ -211,7 +211,7 @@ func (set *Set) Leave(id ledger.GroupID) bool {
 
 // startRemoval removes a replica in the background: its readers must end first, which may take minutes. Run leaves the replica
 // alone meanwhile, and looks again as soon as it is gone.
-func (set *Set) startRemoval(id ledger.GroupID, forget func(ledger.GroupID) bool) {
+func (set *Set) startRemoval(id ledger.GroupID, remove func(ledger.GroupID) bool) {
 	set.mu.Lock()
 	defer set.mu.Unlock()
 	if set.closed {
@@ -220,7 +220,7 @@ func (set *Set) startRemoval(id ledger.GroupID, forget func(ledger.GroupID) bool
 	s := set.slotLocked(id)
 	s.removing = true
 	set.wg.Go(func() {
-		done := forget(id)
+		done := remove(id)
 		set.mu.Lock()
 		s.removing = false
 		set.mu.Unlock()
@@ -306,7 +306,7 @@ func (set *Set) Unreadable() (errs []error) {
 func (set *Set) Changes() uint64 {
 	n := uint64(0)
 	for _, g := range set.All() {
-		n += g.Snapshots.Count() + g.FSM.Drops.Load() + 1
+		n += g.Snapshots.Count() + g.FSM.Drops() + 1
 	}
 	return n
 }

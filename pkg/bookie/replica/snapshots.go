@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// SnapshotLook is how often SnapshotDue is polled.
-	SnapshotLook = time.Second
+	// SnapshotInterval is how often SnapshotDue is polled.
+	SnapshotInterval = time.Second
 	// snapshotFactor bounds write amplification: the log must grow by this many times a snapshot's Cost.
 	snapshotFactor = 8
 )
@@ -29,11 +29,11 @@ func (g *Replica) SnapshotDue(now time.Time) (trailing uint64, due bool) {
 	}
 	full := g.fullFollowers()
 	newer, held := g.fullWait.due(now, g.Leads() && len(full) > 0, g.Store.Group.FirstIndex(), g.Store.Group.LastIndex())
-	due = held || g.FSM.Bytes.Load() > max(g.Opts.SnapshotLogBytes, snapshotFactor*g.Snapshots.Cost())
+	due = held || g.FSM.Bytes() > max(g.opts.SnapshotLogBytes, snapshotFactor*g.Snapshots.Cost())
 	if !due {
 		return 0, false
 	}
-	trailing = g.Store.Trailing(g.Opts.TrailingLogBytes)
+	trailing = g.Store.Trailing(g.opts.TrailingLogBytes)
 	if held {
 		g.Transport.Lagging.LetGo(full, now)
 		trailing = min(trailing, newer)
@@ -67,12 +67,12 @@ func (e *fullFollowerWait) due(now time.Time, full bool, first, last uint64) (ne
 
 // Snapshot takes a snapshot and compacts the log. If ctx ends first, raft finishes it in the background.
 func (g *Replica) Snapshot(ctx context.Context) error {
-	return g.SnapshotLeaving(ctx, g.Store.Trailing(g.Opts.TrailingLogBytes))
+	return g.SnapshotKeeping(ctx, g.Store.Trailing(g.opts.TrailingLogBytes))
 }
 
-// SnapshotLeaving is Snapshot that keeps the last trailing entries in the log.
-func (g *Replica) SnapshotLeaving(ctx context.Context, trailing uint64) error {
-	began, bytes := time.Now(), g.FSM.Bytes.Load()
+// SnapshotKeeping is Snapshot that keeps the last trailing entries in the log.
+func (g *Replica) SnapshotKeeping(ctx context.Context, trailing uint64) error {
+	began, bytes := time.Now(), g.FSM.Bytes()
 	if err := g.ReloadConfig(func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing }); err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (g *Replica) SnapshotLeaving(ctx context.Context, trailing uint64) error {
 	case errors.Is(err, raft.ErrNothingNewToSnapshot):
 		return nil
 	case err != nil:
-		g.FSM.Bytes.Add(bytes) // due again
+		g.FSM.SnapshotFailed(bytes)
 		return fmt.Errorf("snapshot: %w", err)
 	}
 	newest, _ := g.Snapshots.Newest()
@@ -103,9 +103,9 @@ func (g *Replica) SnapshotLeaving(ctx context.Context, trailing uint64) error {
 // CompactDeleted compacts a log that holds many deleted entries, so that reclaim can free them.
 func (g *Replica) CompactDeleted(ctx context.Context) error {
 	h := reclaim.Holder{Group: g.Store.Group, View: g.FSM.View}
-	dead, trailing := int64(0), g.Store.Trailing(g.Opts.TrailingLogBytes)
+	dead, trailing := int64(0), g.Store.Trailing(g.opts.TrailingLogBytes)
 	first, last := g.Store.Group.FirstIndex(), g.Store.Group.LastIndex()
-	applied, needed, err := h.Weigh(max(first, 1))
+	applied, needed, err := h.LiveBytes(max(first, 1))
 	if err != nil {
 		return err
 	}
@@ -114,7 +114,7 @@ func (g *Replica) CompactDeleted(ctx context.Context) error {
 			dead += max(int64(p.Length)-needed.Of(i)-reclaim.RecordOverhead, 0)
 		}
 	}
-	if dead <= g.Opts.SnapshotLogBytes/2 {
+	if dead <= g.opts.SnapshotLogBytes/2 {
 		return nil
 	}
 	for range groupstate.SnapshotKept {

@@ -39,8 +39,8 @@ const (
 
 func (s replicaState) recovers() bool { return s == waiting || s == rebuilding }
 
-// unreadRetry is the pause before reopening a replica that a read error has stopped.
-const unreadRetry = 10 * time.Second
+// readErrorRetry is the pause before reopening a replica that a read error has stopped.
+const readErrorRetry = 10 * time.Second
 
 // slot is the state of one replica, guarded by Set.mu.
 type slot struct {
@@ -69,7 +69,7 @@ func (s *slot) ready() bool {
 	if g == nil || g.Raft.LastIndex() == 0 {
 		return true
 	}
-	return g.Filler.Serves() && g.Leader() != "" && (!g.Leads() || g.IsReady()) && !g.behind()
+	return g.Filler.Ready() && g.Leader() != "" && (!g.Leads() || g.IsReady()) && !g.behind()
 }
 
 // peek returns a copy of a slot.
@@ -193,7 +193,7 @@ func (set *Set) shutDown(ctx context.Context, g *Replica, cause error) bool {
 		return true
 	}
 	for {
-		switch err := g.Store.Clear(g.FSM.Logged.Load()); {
+		switch err := g.Store.Clear(g.FSM.Logged()); {
 		case err == nil:
 			return true
 		case !fault.Judge(err).Transient():
@@ -226,7 +226,7 @@ func (set *Set) rebuild(ctx context.Context, id ledger.GroupID) bool {
 		Opts: set.deps.Opts, Journal: set.deps.Journal, Links: set.deps.Links, Metrics: set.deps.Metrics, Log: set.deps.Log,
 		Info: *set.peek(id).record, Ask: set.Ask, FirstUnusedGroup: set.FirstUnusedGroup,
 		Members:  func() []string { return set.peek(id).record.Members() },
-		Differed: errors.Is(cause, fault.ErrStateDiffers), Unread: errors.Is(cause, vfs.ErrUnreadable),
+		Diverged: errors.Is(cause, fault.ErrStateDiffers), ReadFailed: errors.Is(cause, vfs.ErrUnreadable),
 	}
 	err := r.Run(ctx)
 	set.mu.Lock()
@@ -240,5 +240,5 @@ func (set *Set) rebuild(ctx context.Context, id ledger.GroupID) bool {
 		return err == nil && wanted
 	}
 	set.deps.Log.Error("a damaged replica cannot be repaired", "group", id, "error", err)
-	return errors.Is(errors.Join(err, cause), vfs.ErrUnreadable) && lifetime.Pause(ctx, unreadRetry) == nil // the read error may be transient
+	return errors.Is(errors.Join(err, cause), vfs.ErrUnreadable) && lifetime.Pause(ctx, readErrorRetry) == nil // the read error may be transient
 }

@@ -16,7 +16,7 @@ import (
 
 // startSpans starts a span for each entry that the broker has sampled, in the piece that holds its command.
 func (a *appendStream) startSpans(pieces []*piece, contexts []byte) {
-	t := a.group.Opts.Tracer
+	t := a.group.opts.Tracer
 	if t == nil || len(contexts) == 0 {
 		return
 	}
@@ -24,7 +24,7 @@ func (a *appendStream) startSpans(pieces []*piece, contexts []byte) {
 	group := trace.WithAttributes(attribute.Int64("geminga.group", int64(a.group.ID)))
 	for command, parent := range tracing.Contexts(contexts) {
 		for _, p := range pieces {
-			if command -= p.sub.Count; command < 0 {
+			if command -= p.sub.count; command < 0 {
 				p.sub.spans = append(p.sub.spans, t.Child(parent, name, rpc, group, trace.WithSpanKind(trace.SpanKindServer)))
 				break
 			}

@@ -80,8 +80,8 @@ func (x *Index) truncate(id ledger.ID, last ledger.EntryID) {
 // Clone returns a copy that shares the runs, which are only appended to and never changed in place.
 func (x *Index) Clone() *Index { return &Index{Layers: x.Layers, Tail: maps.Clone(x.Tail)} }
 
-// Without returns the index after the tail up to log index upTo has been flushed into layers.
-func (x *Index) Without(upTo uint64, layers []*Layer) *Index {
+// Flushed returns the index after the tail up to log index upTo has been flushed into layers.
+func (x *Index) Flushed(upTo uint64, layers []*Layer) *Index {
 	out := &Index{Layers: layers, Tail: make(map[ledger.ID][]Run, len(x.Tail))}
 	for id, runs := range x.Tail {
 		n := sort.Search(len(runs), func(i int) bool { return runs[i].Index > upTo })
@@ -112,8 +112,8 @@ func FindLayer(layers []*Layer, id ledger.ID, entry ledger.EntryID) (Run, bool, 
 	return Run{}, false, nil
 }
 
-// RunsOf counts the runs of the tail.
-func (x *Index) RunsOf() uint64 {
+// TailRuns counts the runs of the tail.
+func (x *Index) TailRuns() uint64 {
 	n := uint64(0)
 	for _, runs := range x.Tail {
 		n += uint64(len(runs))

@@ -24,20 +24,20 @@ import (
 // Numbers are big endian. The checksum covers directory and footer; blocks have their own.
 type Layer struct {
 	Name string // of its file; empty when it is in memory only
-	Src  io.ReaderAt
+	src  io.ReaderAt
 	Size int64
 	Sum  uint32 // the footer's checksum, which identifies the layer
 	Runs uint64
 	low  uint64 // lowest log index of its runs
 	High uint64
-	Dir  []BlockRef
+	dir  []blockRef
 	last atomic.Pointer[block] // cached, as reads are mostly sequential
 }
 
-// BlockRef says where a block is, and the key of its first run.
-type BlockRef struct {
+// blockRef says where a block is, and the key of its first run.
+type blockRef struct {
 	key
-	End int64 // file offset; blocks are contiguous
+	end int64 // file offset; blocks are contiguous
 }
 
 type block struct {
@@ -59,7 +59,7 @@ type LayerWriter struct {
 	size  int64
 	block blockEncoder
 	first key
-	dir   []BlockRef
+	dir   []blockRef
 	Runs  uint64
 	low   uint64
 	high  uint64
@@ -89,7 +89,7 @@ func (w *LayerWriter) Add(id ledger.ID, r Run) error {
 func (w *LayerWriter) endBlock() error {
 	n, err := w.w.Write(w.block.finish())
 	w.size += int64(n)
-	w.dir = append(w.dir, BlockRef{w.first, w.size})
+	w.dir = append(w.dir, blockRef{w.first, w.size})
 	w.block.reset()
 	return err
 }
@@ -105,7 +105,7 @@ func (w *LayerWriter) Finish() error {
 	for _, d := range w.dir {
 		b = binary.BigEndian.AppendUint64(b, uint64(d.ledger))
 		b = binary.BigEndian.AppendUint64(b, uint64(d.first))
-		b = binary.BigEndian.AppendUint64(b, uint64(d.End))
+		b = binary.BigEndian.AppendUint64(b, uint64(d.end))
 	}
 	b = append(b, layerMagic...)
 	b = binary.BigEndian.AppendUint32(b, uint32(len(w.dir)))
@@ -141,19 +141,19 @@ func OpenLayer(name string, src io.ReaderAt, size int64) (*Layer, error) {
 	if _, err := src.ReadAt(b, at); err != nil {
 		return nil, err
 	}
-	l := &Layer{Name: name, Src: src, Size: size, Sum: be.Uint32(b[len(b)-4:])}
+	l := &Layer{Name: name, src: src, Size: size, Sum: be.Uint32(b[len(b)-4:])}
 	if crc32.Checksum(b[:len(b)-4], castagnoli) != l.Sum {
 		return bad("checksum of the directory")
 	}
 	l.Runs, l.low, l.High = be.Uint64(footer[8:]), be.Uint64(footer[16:]), be.Uint64(footer[24:])
-	l.Dir = make([]BlockRef, blocks)
+	l.dir = make([]blockRef, blocks)
 	end := int64(0)
-	for i := range l.Dir {
-		d := BlockRef{key{ledger.ID(be.Uint64(b)), ledger.EntryID(be.Uint64(b[8:]))}, int64(be.Uint64(b[16:]))}
-		if d.End <= end || d.End-end > maxBlock || d.End > at || i > 0 && !l.Dir[i-1].less(d.key) {
+	for i := range l.dir {
+		d := blockRef{key{ledger.ID(be.Uint64(b)), ledger.EntryID(be.Uint64(b[8:]))}, int64(be.Uint64(b[16:]))}
+		if d.end <= end || d.end-end > maxBlock || d.end > at || i > 0 && !l.dir[i-1].less(d.key) {
 			return bad("directory")
 		}
-		l.Dir[i], end, b = d, d.End, b[layerRef:]
+		l.dir[i], end, b = d, d.end, b[layerRef:]
 	}
 	if end != at {
 		return bad("directory")
@@ -161,18 +161,26 @@ func OpenLayer(name string, src io.ReaderAt, size int64) (*Layer, error) {
 	return l, nil
 }
 
-// Read returns the runs of a block, checked. It uses buf if it is large enough.
-func (l *Layer) Read(number int, buf []byte) ([]byte, error) {
-	from := int64(0)
-	if number > 0 {
-		from = l.Dir[number-1].End
+// Blocks returns the number of blocks.
+func (l *Layer) Blocks() int { return len(l.dir) }
+
+// offset returns where a block starts; the directory follows the last one.
+func (l *Layer) offset(number int) int64 {
+	if number == 0 {
+		return 0
 	}
-	n := int(l.Dir[number].End - from)
+	return l.dir[number-1].end
+}
+
+// ReadBlock returns the runs of a block, checked. It uses buf if it is large enough.
+func (l *Layer) ReadBlock(number int, buf []byte) ([]byte, error) {
+	from := l.offset(number)
+	n := int(l.dir[number].end - from)
 	if cap(buf) < n {
 		buf = make([]byte, n)
 	}
 	buf = buf[:n]
-	if _, err := l.Src.ReadAt(buf, from); err != nil {
+	if _, err := l.src.ReadAt(buf, from); err != nil {
 		return nil, fmt.Errorf("%w: index %s: %w", fault.ErrDamaged, l.Name, err)
 	}
 	b, err := checkBlock(buf)
@@ -185,13 +193,13 @@ func (l *Layer) Read(number int, buf []byte) ([]byte, error) {
 // find returns the run that holds an entry.
 func (l *Layer) find(id ledger.ID, entry ledger.EntryID) (Run, bool, error) {
 	want := key{id, entry}
-	number := sort.Search(len(l.Dir), func(i int) bool { return want.less(l.Dir[i].key) }) - 1
+	number := sort.Search(len(l.dir), func(i int) bool { return want.less(l.dir[i].key) }) - 1
 	if number < 0 {
 		return Run{}, false, nil
 	}
 	at := l.last.Load()
 	if at == nil || at.number != number {
-		b, err := l.Read(number, nil)
+		b, err := l.ReadBlock(number, nil)
 		if err != nil {
 			return Run{}, false, err
 		}
@@ -263,8 +271,8 @@ func (r *layerReader) Read(b []byte) (int, error) {
 
 func (r *layerReader) more() error {
 	l := r.layer
-	if r.block < len(l.Dir) {
-		body, err := l.Read(r.block, r.buf)
+	if r.block < len(l.dir) {
+		body, err := l.ReadBlock(r.block, r.buf)
 		if err != nil {
 			r.damaged(err)
 			return err
@@ -274,11 +282,8 @@ func (r *layerReader) more() error {
 		return nil
 	}
 	r.ended = true
-	from := int64(0)
-	if n := len(l.Dir); n > 0 {
-		from = l.Dir[n-1].End
-	}
+	from := l.offset(len(l.dir))
 	r.rest = make([]byte, l.Size-from)
-	_, err := l.Src.ReadAt(r.rest, from)
+	_, err := l.src.ReadAt(r.rest, from)
 	return err
 }

@@ -37,10 +37,10 @@ func TestLayerOfManyBlocks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(l.Dir) < 50 || l.Runs != uint64(runs) {
-		t.Fatalf("%d blocks, %d runs of %d", len(l.Dir), l.Runs, runs)
+	if len(l.dir) < 50 || l.Runs != uint64(runs) {
+		t.Fatalf("%d blocks, %d runs of %d", len(l.dir), l.Runs, runs)
 	}
-	t.Logf("%.1f bytes for each run, %.2f of them in memory", float64(b.Len())/float64(runs), float64(len(l.Dir)*layerRef)/float64(runs))
+	t.Logf("%.1f bytes for each run, %.2f of them in memory", float64(b.Len())/float64(runs), float64(len(l.dir)*layerRef)/float64(runs))
 	for id := range ledger.ID(600) {
 		for _, r := range tail[id] {
 			for _, e := range []ledger.EntryID{r.First, r.End()} {
@@ -75,17 +75,17 @@ func TestBlocksAreSalvaged(t *testing.T) {
 	}
 	all := b.Bytes()
 	whole, err := OpenLayer("", bytes.NewReader(all), int64(len(all)))
-	if err != nil || len(whole.Dir) < 10 {
-		t.Fatal(err, len(whole.Dir))
+	if err != nil || len(whole.dir) < 10 {
+		t.Fatal(err, len(whole.dir))
 	}
-	blocks := all[:whole.Dir[len(whole.Dir)-1].End]
+	blocks := all[:whole.dir[len(whole.dir)-1].end]
 	got, err := SalvageFile(bytes.NewReader(blocks), int64(len(blocks)))
 	if err != nil || got.Verify() != nil || got.Runs != 100*100 {
 		t.Errorf("%+v, %v", got, err)
 	}
-	all[whole.Dir[4].End+1] ^= 1 // in the sixth
+	all[whole.dir[4].end+1] ^= 1 // in the sixth
 	got, err = SalvageFile(bytes.NewReader(blocks), int64(len(blocks)))
-	if err != nil || got.Verify() != nil || len(got.Dir) != 5 {
+	if err != nil || got.Verify() != nil || len(got.dir) != 5 {
 		t.Errorf("%+v, %v", got, err)
 	}
 	some, err := whole.Salvaged()

@@ -53,11 +53,11 @@ func (c *Cursor) next() {
 		if c.dec.bad {
 			c.Err = fmt.Errorf("%w: index %s, block %d", fault.ErrDamaged, c.layer.Name, c.block-1)
 		}
-		if c.Err != nil || c.block == len(c.layer.Dir) {
+		if c.Err != nil || c.block == len(c.layer.dir) {
 			c.done = true
 			return
 		}
-		b, err := c.layer.Read(c.block, c.buf)
+		b, err := c.layer.ReadBlock(c.block, c.buf)
 		if err != nil {
 			c.Err, c.done = err, true
 			return
@@ -88,7 +88,7 @@ func Merge(sources []*Cursor, last func(ledger.ID) (ledger.EntryID, bool), visit
 			end = ledger.NoEntry
 		}
 		for i, c := range sources {
-			if err := c.visit(id, min(end, before(sources[i+1:], id)), visit); err != nil {
+			if err := c.visit(id, min(end, lastVisible(sources[i+1:], id)), visit); err != nil {
 				return err
 			}
 		}
@@ -114,8 +114,8 @@ func (c *Cursor) visit(id ledger.ID, last ledger.EntryID, visit func(ledger.ID, 
 	return nil
 }
 
-// before returns the last entry of a ledger that newer sources do not hide.
-func before(newer []*Cursor, id ledger.ID) ledger.EntryID {
+// lastVisible returns the last entry of a ledger that newer sources do not hide.
+func lastVisible(newer []*Cursor, id ledger.ID) ledger.EntryID {
 	limit := ledger.EntryID(math.MaxInt64)
 	for _, c := range newer {
 		if c.valid() && c.id == id {

@@ -101,19 +101,14 @@ func ByRecord(missing []LedgerRun) []Record {
 	SortByRecord(missing)
 	var out []Record
 	for at := 0; at < len(missing); {
-		end := endOfRecord(missing, at)
+		end := at + 1
+		for end < len(missing) && missing[end].Run.Index == missing[at].Run.Index {
+			end++
+		}
 		out = append(out, Record{Index: missing[at].Run.Index, Runs: missing[at:end:end]})
 		at = end
 	}
 	return out
-}
-
-func endOfRecord(needs []LedgerRun, at int) int {
-	index := needs[at].Run.Index
-	for at < len(needs) && needs[at].Run.Index == index {
-		at++
-	}
-	return at
 }
 
 // SortByRecord sorts by the index of the record and the offset in it.

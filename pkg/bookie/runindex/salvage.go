@@ -25,8 +25,8 @@ func LayerOf(each func(add func(ledger.ID, Run) error) error) (*Layer, error) {
 func (l *Layer) Salvaged() (*Layer, error) {
 	return LayerOf(func(add func(ledger.ID, Run) error) error {
 		to := inOrder{add: add}
-		for number := range l.Dir {
-			if b, err := l.Read(number, nil); err == nil {
+		for number := range l.dir {
+			if b, err := l.ReadBlock(number, nil); err == nil {
 				to.block(b)
 			}
 		}

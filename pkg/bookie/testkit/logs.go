@@ -1,10 +1,12 @@
 package testkit
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -129,4 +131,25 @@ func Logs(from, to, term uint64) []*raft.Log {
 		})
 	}
 	return out
+}
+
+// GrowingLogs makes 40 Raft entries of increasing size, in four terms.
+func GrowingLogs() (logs []*raft.Log) {
+	for i := range 40 {
+		data := bytes.Repeat(fmt.Appendf(nil, "entry %d;", i), i+1)
+		logs = append(logs, &raft.Log{Index: uint64(i + 1), Term: uint64(i/10 + 1), Type: raft.LogCommand, Data: data})
+	}
+	return logs
+}
+
+// Servers parses a Raft configuration such as "a b c+", where + marks a non-voter.
+func Servers(text string) (servers []raft.Server) {
+	for _, word := range strings.Fields(text) {
+		s := raft.Server{ID: raft.ServerID(strings.TrimSuffix(word, "+")), Suffrage: raft.Voter}
+		if strings.HasSuffix(word, "+") {
+			s.Suffrage = raft.Nonvoter
+		}
+		servers = append(servers, s)
+	}
+	return servers
 }

@@ -62,8 +62,8 @@ func (n *Net) Listen(host string) *Listener {
 	return l
 }
 
-// Lead routes a stopped host's address to another listener, until the host listens again.
-func (n *Net) Lead(host string, to *Listener) {
+// Redirect routes a stopped host's address to another listener, until the host listens again.
+func (n *Net) Redirect(host string, to *Listener) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.hosts[host] = to
