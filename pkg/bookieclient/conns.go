@@ -110,8 +110,8 @@ const reviveTimeout = 100 * time.Millisecond
 // failed before is tried again at once, because callers have pauses of their own.
 func (c *conns) ready(ctx context.Context, address string, l lane) (*grpc.ClientConn, error) {
 	conn, err := c.get(address, l)
-	if err != nil {
-		return nil, err
+	if err != nil || conn.GetState() == connectivity.Ready {
+		return conn, err
 	}
 	wait := c.opts.ConnectTimeout
 	if conn.GetState() == connectivity.TransientFailure {

@@ -72,15 +72,20 @@ func (ts *topics) closeAll(ctx context.Context, b *bundle) (left int) {
 	patience := time.NewTimer(stalled)
 	defer patience.Stop()
 	left = len(all)
-	for range all {
+	for pending := len(all); pending > 0; {
 		select {
 		case err := <-done:
+			pending--
 			patience.Reset(stalled)
 			if err == nil {
 				left--
 			}
 		case <-patience.C:
-			return left
+			quiet := time.Since(ts.closings.lastSuccess()) // topics of other bundles may be ahead in the queue
+			if quiet >= stalled {
+				return left
+			}
+			patience.Reset(stalled - quiet)
 		case <-ctx.Done():
 			return left
 		}

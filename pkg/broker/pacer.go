@@ -7,12 +7,20 @@ import (
 )
 
 const (
-	leastWindow, firstWindow, mostWindow = 8, 64, 256
+	leastWindow, firstWindow = 16, 64
 
-	slowJob   = 2 * time.Second // well within the timeouts of opening and closing
 	leastHold = 500 * time.Millisecond
 	mostHold  = 30 * time.Second
 )
+
+// pace suits a pacer to its jobs. A wider window makes larger batches of calls to the bookies, which cost less.
+type pace struct {
+	mostWindow int
+	slow       time.Duration // well within the timeout of a job
+}
+
+func openingPace() pace { return pace{1024, 5 * time.Second} }
+func closingPace() pace { return pace{256, 2 * time.Second} }
 
 // pacer starts jobs in their order, as fast as earlier ones finish. So thousands of topics that are to be opened or closed
 // do not share the bookies until all time out. Any goroutine.
@@ -20,6 +28,7 @@ const (
 // The window of jobs grows by one with each quick success and shrinks by one with each slow one. A job that takes several
 // times as long as usual gives up its place in the window, so that topics of a silent group do not block the others.
 type pacer struct {
+	pace
 	mu struct {
 		sync.Mutex
 		waiting list.List // of *job
@@ -29,6 +38,7 @@ type pacer struct {
 		growth  int           // of the window, from firstWindow
 		usual   time.Duration // moving average of successes
 		stuck   int           // jobs that gave up their place since the last success
+		success time.Time     // the last one
 	}
 }
 
@@ -59,6 +69,12 @@ func (p *pacer) occupancy() occupancy {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return occupancy{p.mu.running, p.mu.waiting.Len(), p.mu.most}
+}
+
+func (p *pacer) lastSuccess() time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.success
 }
 
 // change calls f under the lock, then starts the jobs for which there is room.
@@ -105,14 +121,14 @@ func (p *pacer) run(j *job, hold time.Duration) {
 
 func (p *pacer) succeededLocked(took time.Duration) {
 	m := &p.mu
-	m.stuck = 0
+	m.stuck, m.success = 0, time.Now()
 	m.usual += (took - m.usual) / 16
 	switch {
 	case m.running == 0 && m.waiting.Len() == 0: // the next burst may meet other conditions
 		m.growth, m.usual = 0, 0
-	case took > slowJob:
+	case took > p.slow:
 		m.growth = max(m.growth-1, leastWindow-firstWindow)
 	case m.waiting.Len() > 0:
-		m.growth = min(m.growth+1, mostWindow-firstWindow)
+		m.growth = min(m.growth+1, p.mostWindow-firstWindow)
 	}
 }

@@ -27,9 +27,9 @@ func (b *bottleneck) serve(done func()) {
 }
 
 func TestPacerFollowsWhatFinishes(t *testing.T) {
-	for each, want := range map[time.Duration][2]int{time.Millisecond: {mostWindow, mostWindow}, 100 * time.Millisecond: {leastWindow, firstWindow - 1}} {
+	for each, want := range map[time.Duration][2]int{time.Millisecond: {256, 256}, 100 * time.Millisecond: {leastWindow, firstWindow - 1}} {
 		bubble.Test(t, func(t *testing.T) {
-			var p pacer
+			p := pacer{pace: closingPace()}
 			b := bottleneck{each: each}
 			for range 2000 {
 				p.add(&job{start: func(finished func(error)) { b.serve(func() { finished(nil) }) }})
@@ -45,7 +45,7 @@ func TestPacerFollowsWhatFinishes(t *testing.T) {
 
 func TestPacerPassesJobsThatHang(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		var p pacer
+		p := pacer{pace: closingPace()}
 		for i := range 3000 {
 			p.add(&job{start: func(finished func(error)) {
 				if i%3 > 0 {
@@ -83,11 +83,13 @@ func TestManyTopicsOpenAndCloseInTurn(t *testing.T) {
 		t.Cleanup(cluster.Close)
 		s := startOn(t, cluster, inBubble, func(o *Options) {
 			o.Store = slowCommits{o.Store, &bottleneck{each: 10 * time.Millisecond}}
-			o.DefaultNumberOfNamespaceBundles, o.Ledger.OpenTimeout = 1, 5*time.Second
+			o.DefaultNumberOfNamespaceBundles, o.Ledger.OpenTimeout = 2, 8*time.Second
 		})
 		p := pipe(t, s)
 		p.handshake()
-		p.lookup(name(0))
+		for i := range 20 { // takes both bundles
+			p.lookup(name(i))
+		}
 		opened := make(chan error, topics)
 		for i := range topics {
 			n, _ := protocol.ParseTopicName(name(i))
@@ -102,7 +104,15 @@ func TestManyTopicsOpenAndCloseInTurn(t *testing.T) {
 		if one, all := len(s.topics.governedBy(h.policiesKey)), len(s.topics.governedBy(h.namespaceKey)); one != 1 || all != topics {
 			t.Errorf("a topic's policies concern %d topics, its namespace's %d", one, all)
 		}
-		if left := s.topics.closeAll(t.Context(), nil); left > 0 || len(s.topics.governedBy(h.namespaceKey)) > 0 {
+		others := make(chan int, 1)
+		for _, other := range s.topics.all(nil) {
+			if other.bundle != h.bundle {
+				go func() { others <- s.topics.closeAll(t.Context(), other.bundle) }()
+				break
+			}
+		}
+		time.Sleep(time.Millisecond) // the second bundle waits for the whole first one
+		if left := s.topics.closeAll(t.Context(), h.bundle) + <-others; left > 0 || len(s.topics.governedBy(h.namespaceKey)) > 0 {
 			t.Errorf("%d topics are not handed over, or are still listed", left)
 		}
 	})

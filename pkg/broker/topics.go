@@ -100,6 +100,7 @@ func (t *traffic) add(messages, bytes int64) {
 
 func (ts *topics) init(s *Server) {
 	ts.server = s
+	ts.openings.pace, ts.closings.pace, ts.cleanups.pace = openingPace(), closingPace(), closingPace()
 	ts.mu.byName = make(map[string]*hosted)
 	ts.mu.byPolicies = make(map[string]map[*hosted]struct{})
 }
@@ -117,7 +118,7 @@ func (ts *topics) get(name protocol.TopicName, create bool, done func(*hosted, e
 		s.owners.awaitArrival(name, func() { ts.get(name, create, done) }, func() { done(nil, errNotOwner) })
 		return
 	}
-	if ts.afterClosing(name, func() { ts.get(name, create, done) }) {
+	if ts.join(name, create, done) || ts.afterClosing(name, func() { ts.get(name, create, done) }) {
 		return
 	}
 	if p, ok := s.policies.known(name); create && ok && p.AutoTopicCreation.Allow {
@@ -130,6 +131,21 @@ func (ts *topics) get(name protocol.TopicName, create bool, done func(*hosted, e
 		}
 		return s.Directory().exists(ctx, name)
 	}, name, b, done)
+}
+
+// join serves a request from a topic that is open or opening, which saves asking whether it exists or may be created.
+func (ts *topics) join(name protocol.TopicName, create bool, done func(*hosted, error)) bool {
+	ts.mu.Lock()
+	h := ts.mu.byName[name.String()]
+	serving, opening := h != nil && h.state == hostedServing, h != nil && h.state == hostedOpening && create
+	if opening {
+		h.waiting = append(h.waiting, done)
+	}
+	ts.mu.Unlock()
+	if serving {
+		h.exec.PostFunc(func() { done(h, nil) })
+	}
+	return serving || opening
 }
 
 // deletions counts how often a topic, or one of the few that share its counter, has been deleted here. With one counter for all no topic
