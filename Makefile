@@ -207,6 +207,9 @@ measure.otlp: build ## CPU time with OTLP off, on, and with 1 % of traces
 measure.topics: build ## lists, stats, a policy change and a scrape with 10,000 open topics
 	$(INTEGRATION) -v -run TestAdminOfManyTopics . -admin.topics 10000 $(BENCH)
 
+measure.recovery: build ## 10,000 topics after kill -9 and SIGTERM; seeks by time among 2,000,000 entries
+	$(INTEGRATION) -timeout 30m -v -run '^TestRecovery(OfManyTopics|AndSeek)$$' . -recovery.topics 10000 -recovery.entries 2000000 $(BENCH)
+
 measure.scrape: ## time, memory and size of /metrics at 10,000 topics, in one process
 	$(GO) test ./pkg/broker -run '^$$' -bench BenchmarkScrape -benchtime 10x $(BENCH)
 
