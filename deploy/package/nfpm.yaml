@@ -10,7 +10,7 @@ description: |-
   message broker cluster for Apache Pulsar's clients
   brokerd serves Pulsar's protocol and admin REST API. bookied stores the
   messages and replicates them with Raft.
-depends: [passwd]
+depends: ["systemd-standalone-sysusers | systemd-sysusers | systemd"]
 recommends: [ca-certificates]
 contents:
   - {src: root/usr, dst: /usr, type: tree}

@@ -1,7 +1,8 @@
 # What the scripts for an empty machine share.
 set -eux
 trap '[ $? = 0 ] || journalctl --no-pager -n 30 -u "geminga*"' EXIT
-useradd --create-home --uid 1000 alice
+systemd-sysusers --inline 'u alice 1000 - /home/alice'
+install -d -o alice /home/alice
 
 alice() { runuser -u alice -- "$@"; }
 client() { alice /given/client -test.run '^TestClient$' "$@" >&2; }
