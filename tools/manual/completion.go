@@ -72,7 +72,7 @@ for word in $words[2,CURRENT-1]; do
 done
 case $cmd in
 %sesac
-compset -P 1 -- '--*=' && prev=${IPREFIX%%=}
+compset -P 1 '[-]-*=' && prev=${IPREFIX%%=}
 if [[ $prev == --set ]] && ! compset -P 1 '*='; then
 	choices=(%s)
 	_describe setting choices -S =

@@ -10,7 +10,9 @@ for unit in geminga-{standalone,broker,bookie}.service; do
 	tail -n 1 /tmp/exposure
 done
 
-mandoc -T lint -W warning /usr/share/man/man[15]/{brokerd,bookied}.*
+for page in /usr/share/man/man[15]/{brokerd,bookied}.*; do
+	zcat "$page" | mandoc -T lint -W warning
+done
 while IFS='|' read -r typed completed; do
 	fish -c 'complete -C $argv' "$typed" | grep -qe "^$completed"
 	timeout 60 zsh /given/tab.zsh "$typed" | grep -qe " $completed"

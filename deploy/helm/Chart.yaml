@@ -1,0 +1,7 @@
+apiVersion: v2
+name: geminga
+description: A message broker cluster for Apache Pulsar's clients
+type: application
+version: 0.1.0
+appVersion: 0.1.0
+kubeVersion: ">=1.27.0-0"

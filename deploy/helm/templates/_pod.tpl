@@ -1,0 +1,113 @@
+{{/* The spec of a role's pods. Takes (dict "root" $ "role" ROLE). */}}
+{{- define "geminga.pod" -}}
+{{- $all := .root.Values -}}
+{{- $values := get $all .role -}}
+{{- $settings := include "geminga.settings" . | fromJson -}}
+{{- $ports := include "geminga.ports" . | fromYaml -}}
+{{- $secrets := dict "cluster" $all.clusterTls.bookieSecretName -}}
+{{- if eq .role "broker" -}}
+{{- $secrets = dict "cluster" $all.clusterTls.brokerSecretName "tls" $all.tls.secretName "tokens" $all.tokens.secretName -}}
+{{- end -}}
+{{- $web := ternary "http" "https" (hasKey $ports "http") -}}
+{{- if and (eq $web "https") (eq (toString $settings.tlsRequireTrustedClientCertOnConnect) "true") -}}
+{{- fail "probes have no client certificate: with tlsRequireTrustedClientCertOnConnect, also set broker.settings.webServicePort" -}}
+{{- end -}}
+# A Service named geminga would give variables named GEMINGA_*, which the daemons refuse as unknown settings.
+enableServiceLinks: false
+automountServiceAccountToken: false
+terminationGracePeriodSeconds: {{ $values.terminationGracePeriodSeconds }}
+imagePullSecrets: {{ toJson $all.image.pullSecrets }}
+# The daemons dial full names, which need no search list.
+dnsConfig: {options: [{name: ndots, value: "3"}]}
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+{{- $term := dict "topologyKey" $values.topologyKey "labelSelector" (dict "matchLabels" (include "geminga.selector" . | fromYaml)) | toJson }}
+{{- if eq $values.antiAffinity "required" }}
+affinity:
+  podAntiAffinity:
+    requiredDuringSchedulingIgnoredDuringExecution: [{{ $term }}]
+{{- else if eq $values.antiAffinity "preferred" }}
+affinity:
+  podAntiAffinity:
+    preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {{ $term }}}]
+{{- end }}
+containers:
+  - name: {{ .role }}
+    image: {{ printf "%s/%sd:%s" ($all.image.repository | default "geminga") .role $all.image.tag | quote }}
+    # The name geminga is not ours in any public registry.
+    imagePullPolicy: {{ empty $all.image.repository | ternary "Never" $all.image.pullPolicy }}
+    args:
+      - run
+      {{- if eq .role "bookie" }}
+      - --data=/data/bookie
+      - --id=$(POD_NAME)$(ID_SUFFIX)
+      - --cluster-id={{ include "geminga.name" .root }}
+      - --members={{ include "geminga.members" .root }}
+      {{- end }}
+    env:
+      - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+      - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+      - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+      {{- if eq .role "bookie" }}
+      - {name: ID_SUFFIX, valueFrom: {configMapKeyRef: {name: {{ include "geminga.name" .root }}-bookie, key: idSuffix}}}
+      {{- end }}
+      {{- range $values.env }}
+      - {{ toJson . }}
+      {{- end }}
+      {{- range $name, $value := $settings }}
+      - name: GEMINGA_{{ $name }}
+        {{- if kindIs "map" $value }}
+        valueFrom: {{ toJson $value }}
+        {{- else if kindIs "string" $value }}
+        value: {{ toJson $value }}
+        {{- else }}
+        value: {{ toJson $value | quote }} # quote alone writes large numbers with an exponent
+        {{- end }}
+      {{- end }}
+    ports:
+      {{- range $name, $port := $ports }}
+      - {name: {{ $name }}, containerPort: {{ $port }}}
+      {{- end }}
+    # A daemon that waits for others is alive: only readiness asks /readyz. A bookie opens its port after reading its journal.
+    startupProbe:
+      httpGet: {path: /healthz, port: {{ $web }}, scheme: {{ upper $web }}}
+      periodSeconds: 2
+      timeoutSeconds: 5
+      failureThreshold: 900
+    livenessProbe:
+      httpGet: {path: /healthz, port: {{ $web }}, scheme: {{ upper $web }}}
+      timeoutSeconds: 5
+      failureThreshold: 6
+    readinessProbe:
+      httpGet: {path: {{ quote $values.readinessPath }}, port: {{ $web }}, scheme: {{ upper $web }}}
+      periodSeconds: 5
+      timeoutSeconds: 5
+    resources: {{ toJson $values.resources }}
+    terminationMessagePolicy: FallbackToLogsOnError
+    securityContext:
+      allowPrivilegeEscalation: false
+      readOnlyRootFilesystem: true
+      capabilities: {drop: [ALL]}
+    volumeMounts:
+      {{- if eq .role "bookie" }}
+      - {name: data, mountPath: /data}
+      {{- end }}
+      {{- range $name, $secret := $secrets }}{{ if $secret }}
+      - {name: {{ $name }}, mountPath: /secrets/{{ $name }}, readOnly: true}
+      {{- end }}{{ end }}
+      {{- range $values.volumeMounts }}
+      - {{ toJson . }}
+      {{- end }}
+volumes:
+  {{- range $name, $secret := $secrets }}{{ if $secret }}
+  - {name: {{ $name }}, secret: {secretName: {{ quote $secret }}, defaultMode: 0440}}
+  {{- end }}{{ end }}
+  {{- range $values.volumes }}
+  - {{ toJson . }}
+  {{- end }}
+{{- end -}}

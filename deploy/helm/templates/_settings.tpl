@@ -1,0 +1,81 @@
+{{/* The settings of a role, as JSON: the chart's, overridden by the user's. Takes (dict "root" $ "role" ROLE). */}}
+{{- define "geminga.settings" -}}
+{{- $settings := include (printf "geminga.%sSettings" .role) .root | fromYaml -}}
+{{- $values := .root.Values -}}
+{{- $name := include "geminga.name" .root -}}
+{{- $domain := include "geminga.domain" .root -}}
+{{- /* The kubelet puts this full name into /etc/hosts, so gossip learns the pod's own address even while DNS is behind. */ -}}
+{{- $_ := set $settings "advertisedAddress" (printf "$(POD_NAME).%s-%s.%s" $name .role $domain) -}}
+{{- $_ = set $settings "gossipJoin" (printf "%s-bookie.%s:%v" $name $domain ($values.bookie.settings.gossipPort | default 7946)) -}}
+{{- if ne (empty $values.clusterTls.bookieSecretName) (empty $values.clusterTls.brokerSecretName) -}}
+{{- fail "clusterTls needs both bookieSecretName and brokerSecretName" -}}
+{{- else if $values.clusterTls.bookieSecretName -}}
+{{- $_ = set $settings "clusterSecretsDirectory" "/secrets/cluster" -}}
+{{- end -}}
+{{- range $key, $value := (get $values .role).settings -}}
+{{- $_ = set $settings $key $value -}}
+{{- end -}}
+{{- toJson $settings -}}
+{{- end -}}
+
+{{/* The first bookies, as id=host:port,… */}}
+{{- define "geminga.members" -}}
+{{- $set := printf "%s-bookie" (include "geminga.name" .) -}}
+{{- range $i := until (int .Values.bookie.initialMembers) -}}
+{{ if $i }},{{ end }}{{ $set }}-{{ $i }}={{ $set }}-{{ $i }}.{{ $set }}.{{ include "geminga.domain" $ }}:{{ $.Values.bookie.settings.bookiePort | default 3181 }}
+{{- end -}}
+{{- end -}}
+
+{{- define "geminga.bookieSettings" -}}
+bookiePort: 3181
+httpServerPort: 8000
+shutdownTimeoutSeconds: {{ sub .Values.bookie.terminationGracePeriodSeconds 15 }}
+{{- end -}}
+
+{{- define "geminga.brokerSettings" -}}
+clusterName: {{ include "geminga.name" . | quote }}
+bookieClusterId: {{ include "geminga.name" . | quote }}
+metadataStoreUrl: bookied:{{ regexReplaceAll "[^,]+=" (include "geminga.members" .) "" }}
+brokerShutdownTimeoutMs: {{ sub .Values.broker.terminationGracePeriodSeconds 15 | mul 1000 }}
+{{- if .Values.tls.secretName }}
+brokerServicePort: ""
+webServicePort: ""
+brokerServicePortTls: 6651
+webServicePortTls: 8443
+tlsCertificateFilePath: /secrets/tls/tls.crt
+tlsKeyFilePath: /secrets/tls/tls.key
+brokerClientTlsEnabled: true
+brokerClientTrustCertsFilePath: /secrets/tls/ca.crt
+{{- else }}
+brokerServicePort: 6650
+webServicePort: 8080
+{{- end }}
+{{- if .Values.tokens.secretName }}
+authenticationEnabled: true
+authenticationProviders: AuthenticationProviderToken
+authorizationEnabled: true
+superUserRoles: {{ join "," .Values.tokens.superUserRoles | replace "$" "$$" | quote }}
+brokerClientAuthenticationPlugin: AuthenticationToken
+brokerClientAuthenticationParameters: file:///secrets/tokens/token
+{{- if hasPrefix "HS" .Values.tokens.algorithm }}
+tokenSecretKey: file:///secrets/tokens/key
+{{- else }}
+tokenPublicKey: file:///secrets/tokens/key
+tokenPublicAlg: {{ .Values.tokens.algorithm }}
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{/* The open ports of a role by name, as YAML. */}}
+{{- define "geminga.ports" -}}
+{{- $settings := include "geminga.settings" . | fromJson -}}
+{{- $names := dict "bookiePort" "bookie" "httpServerPort" "http" -}}
+{{- if eq .role "broker" -}}
+{{- $names = dict "brokerServicePort" "pulsar" "brokerServicePortTls" "pulsar-tls" "webServicePort" "http" "webServicePortTls" "https" -}}
+{{- end -}}
+{{- range $setting, $name := $names -}}
+{{- with get $settings $setting }}
+{{ $name }}: {{ int . }}
+{{- end -}}
+{{- end -}}
+{{- end -}}
