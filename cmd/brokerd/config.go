@@ -115,7 +115,7 @@ func (c *config) registerBroker(s *settings.Set) {
 	s.Duration(&o.KeepAliveInterval, "keepAliveIntervalSeconds", 30, time.Second, "seconds of silence after which a client is pinged")
 	s.Duration(&o.ConnectionLivenessCheckTimeout, "connectionLivenessCheckTimeoutMillis", 5000, time.Millisecond,
 		"how long an old connection may take to answer when another claims its exclusive subscription or producer name")
-	s.Duration(&c.shutdown, "brokerShutdownTimeoutMs", 8000, time.Millisecond, "how long a clean shutdown may take")
+	s.Duration(&c.shutdown, "brokerShutdownTimeoutMs", 60000, time.Millisecond, "how long a clean shutdown may take")
 
 	t := &o.Topic
 	s.Bool(&t.BrokerDeduplicationEnabled, "brokerDeduplicationEnabled", false, "drop what a producer sends a second time with the same sequence id")

@@ -184,6 +184,9 @@ func (s *server) wait(ctx context.Context) error {
 	}
 }
 
+// webShutdown is how long a shutdown waits for HTTP requests. The longer brokerShutdownTimeoutMs is for handing over topics.
+const webShutdown = 8 * time.Second
+
 // close is safe after a partial open. The broker goes first: it answers what is under way and hands its topics over.
 func (s *server) close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), s.conf.shutdown)
@@ -199,8 +202,10 @@ func (s *server) close() error {
 	if c := s.members.cluster.Load(); c != nil {
 		errs = append(errs, c.Close())
 	}
+	web, cancelWeb := context.WithTimeout(ctx, webShutdown)
+	defer cancelWeb()
 	for _, port := range s.webPorts {
-		errs = append(errs, port.Close(ctx))
+		errs = append(errs, port.Close(web))
 	}
 	s.serverCerts.Close()
 	s.peerCerts.Close()

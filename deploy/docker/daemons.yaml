@@ -74,7 +74,7 @@ x-otel: &otel
 
 x-daemon: &daemon
   pull_policy: never # `make images` builds them; the names are not ours in any registry
-  stop_grace_period: 15s
+  stop_grace_period: 75s
   extra_hosts: ["host.docker.internal:host-gateway"]
 
 x-health: &health {interval: 2s, timeout: 10s, retries: 5, start_period: 2m}
