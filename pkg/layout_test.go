@@ -44,6 +44,7 @@ var layout = withBookie(map[string]rules{
 		"pkg/metadata", "pkg/auth", "pkg/authz", "pkg/balance", "pkg/compaction", "pkg/policy", "pkg/schema", "pkg/series", "rpc/pulsarpb",
 	}, true, true},
 	"bookierpc":    {[]string{"rpc/bookiepb", "pkg/ledger", "pkg/metadata"}, true, false},
+	"mtls":         {[]string{"pkg/certs", "pkg/lifetime"}, true, true},
 	"lifetime":     {nil, true, true},
 	"certs":        {nil, true, false},
 	"bookieclient": {[]string{"pkg/bookierpc", "pkg/lifetime", "pkg/tracing", "pkg/invariant", "rpc/bookiepb", "pkg/ledger", "pkg/metadata"}, true, true},
@@ -61,7 +62,7 @@ var layout = withBookie(map[string]rules{
 
 // withBookie adds the bookie and its parts, each of which may import those before it.
 func withBookie(all map[string]rules) map[string]rules {
-	below := []string{"pkg/tracing", "pkg/invariant", "pkg/lifetime", "pkg/bookierpc", "rpc/bookiepb", "pkg/ledger", "pkg/metadata", "pkg/journal", "pkg/vfs"}
+	below := []string{"pkg/mtls", "pkg/tracing", "pkg/invariant", "pkg/lifetime", "pkg/bookierpc", "rpc/bookiepb", "pkg/ledger", "pkg/metadata", "pkg/journal", "pkg/vfs"}
 	all["bookie/testkit"] = rules{below, true, true}
 	for _, part := range []struct {
 		name              string

@@ -12,7 +12,10 @@ import (
 func TestSettingsArrive(t *testing.T) {
 	ofCommand := []string{
 		"gossipJoin", "gossipPort", "gossipSecretKey", "httpServerPort", "logFormat", "logLevel", "pprofEnabled", "shutdownTimeoutSeconds",
+		"clusterSecretsDirectory", "clusterSecurityPhase", "gossipKeyringFile", "authenticateMetricsEndpoint", "tlsCertificatePath", "tlsKeyStore",
+		"tlsTrustStore", "tlsCertFilesRefreshDurationSeconds", "tlsClientAuthentication", "tlsProviderFactoryClass",
 	}
+	t.Setenv("GEMINGA_clusterSecretsDirectory", "secrets") // one file alone is refused
 	before, set, _, _, err := parseConfig("test", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -22,6 +25,8 @@ func TestSettingsArrive(t *testing.T) {
 		switch name {
 		case "advertisedAddress":
 			value = "127.0.0.9"
+		case "clusterSecurityPhase":
+			value = "send"
 		case "logFormat":
 			value = "json"
 		}

@@ -23,6 +23,7 @@ type config struct {
 	port, httpPort, gossip int
 	join                   []string
 	gossipKey              string
+	links                  linksConfig
 	pprof                  bool
 	noSync, buffered       bool
 	journalDir             string
@@ -57,6 +58,7 @@ func (c *config) register() *settings.Set {
 	s.Int(&c.gossip, "gossipPort", 7946, ports, "port of the membership gossip, TCP and UDP")
 	s.List(&c.join, "gossipJoin", "", "host:port of some members; asked again every 30 s for those that are lost")
 	s.String(&c.gossipKey, "gossipSecretKey", "", "16, 24 or 32 characters that encrypt the gossip; the same everywhere").Secret()
+	c.links.register(s)
 	s.Bool(&c.pprof, "pprofEnabled", false, "serve /debug/pprof on the HTTP port")
 	s.Func("journalSyncData", "true", "answer after the journal is on disk; false loses acknowledged entries on power loss", settings.Inverted(&c.noSync))
 	s.Func("journalDirectIO", "true", "write the journal past the page cache (O_DIRECT) where the file system can; false: through it, which costs more CPU and keeps what was written lately in memory for readers. Without journalSyncData always false", settings.Inverted(&c.buffered))
@@ -117,7 +119,7 @@ func (c *config) check() error {
 		}
 	}
 	_, err := daemon.NewLogger(c.log)
-	return errors.Join(append(errs, settings.CheckAdvertised(c.advertised), err)...)
+	return errors.Join(append(errs, settings.CheckAdvertised(c.advertised), c.links.check(), err)...)
 }
 
 func configCommand(_ context.Context, args []string) error {

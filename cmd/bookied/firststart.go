@@ -57,11 +57,12 @@ func (s *server) firstStart(ctx context.Context, data string) error {
 	complained := time.Now()
 	err = bookie.FirstStart(ctx, bookie.FirstStartOptions{
 		DataDir: data, BookieID: f.id, ClusterID: f.clusterID, Metadata: members, ListenAddress: s.conf.address(s.conf.port),
+		TLS: s.tls,
 		Waiting: func(err error) {
 			reason.Store(err.Error())
 			if time.Since(complained) >= complainEvery {
 				complained = time.Now()
-				s.log.Warn("bookied is not ready yet", "bookie", f.id, "reason", err)
+				s.log.Warn("bookied is not ready yet", "bookie", f.id, "reason", errors.Join(err, s.tls.Diagnose(ctx, addressesOf(members))))
 			}
 		},
 	})
@@ -71,17 +72,20 @@ func (s *server) firstStart(ctx context.Context, data string) error {
 	return err
 }
 
-func (f *firstStartFlags) howToReplace(data string, members []bookie.Member) string {
-	var addresses []string
+func addressesOf(members []bookie.Member) (addresses []string) {
 	for _, m := range members {
 		addresses = append(addresses, m.Address)
 	}
+	return addresses
+}
+
+func (f *firstStartFlags) howToReplace(data string, members []bookie.Member) string {
 	return fmt.Sprintf(`If the volume of %[1]s is only not mounted, mount it. If it is lost, stop this bookie and give it an id that was never used:
   bookied init --data %[2]s --id NEW-ID --cluster-id %[3]s --members %[4]s
 Start it as before, and move the replicas of the id that the lost volume had:
   bookied decommission --bookies %[5]s --id %[1]s
 With Compose, write "docker compose run --rm SERVICE" for the first "bookied" and "docker compose exec SERVICE /bookied" for the second`,
-		f.id, shellWord(data), f.clusterID, shellWord(f.members), shellWord(strings.Join(addresses, ",")))
+		f.id, shellWord(data), f.clusterID, shellWord(f.members), shellWord(strings.Join(addressesOf(members), ",")))
 }
 
 // shellWord quotes what a shell would not take as it is.

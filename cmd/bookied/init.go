@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"os"
 	"strings"
 
 	"geminga/pkg/bookie"
@@ -16,6 +17,7 @@ func initCommand(_ context.Context, args []string) error {
 	id := fs.String("id", "", "id of this bookie, unique in the cluster and never used again after a disk was lost")
 	clusterID := fs.String("cluster-id", "", "id of the cluster, the same for every bookie of it")
 	members := fs.String("members", "", "bookies that hold the metadata at first, the same list for every bookie: id=host:port,id=host:port,…")
+	certs := fs.String("certs", "", "also run certs create in this directory, for the members, broker and operator; on one machine only")
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
@@ -33,6 +35,12 @@ func initCommand(_ context.Context, args []string) error {
 		return err
 	}
 	fmt.Printf("%s is ready for bookie %s of cluster %s\n", *data, *id, *clusterID)
+	if *certs == "" {
+		return nil
+	}
+	if err := createCerts(os.Stdout, *certs, list); err != nil {
+		return fmt.Errorf("--certs: %w; go on with bookied certs create", err)
+	}
 	return nil
 }
 

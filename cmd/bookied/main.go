@@ -16,6 +16,7 @@ func main() {
 		Commands: []daemon.Command{
 			{Name: "init", Doc: "prepare an empty data directory, once", Run: initCommand},
 			{Name: "run", Doc: "serve a data directory; with the flags of init, prepare it at the first start", Run: runCommand},
+			{Name: "certs", Doc: "make and replace the CA, certificates and gossip key that secure the links between the daemons", Run: op.certs},
 			{Name: "decommission", Doc: "move all replicas of a bookie to others, and say how far it is", Run: op.decommission},
 			{Name: "read-only", Doc: "make a bookie take no entries in the groups that it leads, or take them again", Run: op.readOnly},
 			{Name: "inspect", Doc: "list groups, ledgers or segments of a stopped bookie's directory", Run: look.inspect},

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"geminga/cmd/internal/daemon"
 	"geminga/pkg/bookie/placement"
 	"geminga/pkg/bookieclient"
 	"geminga/pkg/ledger"
@@ -25,13 +26,16 @@ type operator struct{ out io.Writer }
 // orderFlags are what all of these commands take.
 type orderFlags struct {
 	*flag.FlagSet
-	bookies, id string
+	bookies, id, conf string
+	sets              daemon.Sets
 }
 
 func (o operator) flags(name string) *orderFlags {
 	f := &orderFlags{FlagSet: flag.NewFlagSet("bookied "+name, flag.ContinueOnError)}
 	f.StringVar(&f.bookies, "bookies", "", "host:port of some bookies of the cluster, separated by commas")
 	f.StringVar(&f.id, "id", "", "id of the bookie that the order is for")
+	f.StringVar(&f.conf, "conf", "", "settings file of a bookie, for its TLS files")
+	f.Var(&f.sets, "set", "name=value of a TLS setting, such as clusterSecretsDirectory; may be repeated")
 	return f
 }
 
@@ -46,14 +50,20 @@ func (f *orderFlags) connect(ctx context.Context, args []string) (*bookieclient.
 	if f.bookies == "" || f.id == "" {
 		return nil, nil, fmt.Errorf("%s needs --bookies and --id", f.Name())
 	}
-	c, err := bookieclient.Open(bookieclient.Options{Bookies: strings.Split(f.bookies, ",")})
+	tls, err := operatorTLS(f.conf, f.sets)
+	if err != nil {
+		return nil, nil, err
+	}
+	context.AfterFunc(ctx, tls.Close)
+	bookies := strings.Split(f.bookies, ",")
+	c, err := bookieclient.Open(bookieclient.Options{Bookies: bookies, Dial: tls.Dialer()})
 	if err != nil {
 		return nil, nil, err
 	}
 	s, err := survey(ctx, c)
 	if err != nil {
 		c.Shutdown()
-		return nil, nil, err
+		return nil, nil, errors.Join(err, tls.Diagnose(ctx, bookies))
 	}
 	return c, s, nil
 }

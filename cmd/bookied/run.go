@@ -13,6 +13,7 @@ import (
 	"geminga/pkg/bookie/datadir"
 	"geminga/pkg/bookie/fault"
 	"geminga/pkg/cluster"
+	"geminga/pkg/mtls"
 	"geminga/pkg/telemetry"
 	"geminga/pkg/vfs"
 )
@@ -22,6 +23,7 @@ type server struct {
 	conf   *config
 	log    *slog.Logger
 	tele   *telemetry.Telemetry
+	tls    *mtls.Endpoint
 	bookie *bookie.Bookie
 	gossip *cluster.Cluster
 	http   *admin.Server
@@ -51,6 +53,9 @@ func runCommand(ctx context.Context, args []string) error {
 	}
 	s := &server{conf: conf, log: tele.Logger(), tele: tele}
 	report.Log(s.log, "bookied")
+	if err := s.openTLS(); err != nil {
+		return daemon.Finish(s.tele, "bookied", err, s.close)
+	}
 	switch err := s.firstStart(ctx, data); {
 	case errors.Is(err, context.Canceled):
 		return daemon.Finish(s.tele, "bookied", nil, s.close)
@@ -66,13 +71,13 @@ func runCommand(ctx context.Context, args []string) error {
 func (s *server) open(ctx context.Context, data string) (err error) {
 	options := s.conf.bookieOptions(data)
 	options.Logger, options.MeterProvider, options.Tracer = s.log, s.tele.MeterProvider(), s.tele.Tracer()
-	if s.bookie, err = bookie.Open(ctx, options); err != nil {
+	if s.bookie, err = s.openBookie(ctx, options); err != nil {
 		return err
 	}
 	if s.gossip, err = cluster.Open(s.gossipOptions()); err != nil {
 		return fmt.Errorf("gossipPort: %w", err)
 	}
-	if s.http, err = admin.Open(s.adminOptions()); err != nil {
+	if s.http, err = admin.OpenGuarded(s.adminOptions(), s.guardHTTP); err != nil {
 		return fmt.Errorf("httpServerPort: %w", err)
 	}
 	s.log.Info("bookied listens", "bookie", s.bookie.BookieID(), "cluster", s.bookie.ClusterID(),
@@ -109,7 +114,8 @@ func (s *server) gossipOptions() cluster.Options {
 	return cluster.Options{
 		Name: s.bookie.BookieID(), Role: cluster.Bookie, Cluster: s.bookie.ClusterID(), Services: map[string]string{"grpc": s.bookie.Address()},
 		Bind: s.conf.address(s.conf.gossip), Advertise: s.conf.gossipAdvertise(),
-		Join: s.conf.join, SecretKey: []byte(s.conf.gossipKey), Logger: s.log, MeterProvider: s.tele.MeterProvider(),
+		Join: s.conf.join, SecretKey: []byte(s.conf.gossipKey), Keyring: s.conf.links.Keyring(),
+		Logger: s.log, MeterProvider: s.tele.MeterProvider(),
 	}
 }
 
@@ -155,5 +161,6 @@ func (s *server) close() error {
 	if s.bookie != nil {
 		errs = append(errs, s.bookie.Close(ctx))
 	}
+	s.tls.Close()
 	return errors.Join(errs...)
 }

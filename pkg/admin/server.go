@@ -20,7 +20,10 @@ type Server struct {
 }
 
 // Open listens on Options.Address and serves until Close.
-func Open(o Options) (*Server, error) {
+func Open(o Options) (*Server, error) { return OpenGuarded(o, nil) }
+
+// OpenGuarded is Open, but guard may first change the server and wrap its listener.
+func OpenGuarded(o Options, guard func(*http.Server, net.Listener) net.Listener) (*Server, error) {
 	o.EnsureDefaults()
 	h, err := New(o)
 	if err != nil {
@@ -42,6 +45,9 @@ func Open(o Options) (*Server, error) {
 		MaxHeaderBytes:    64 << 10,
 		ErrorLog:          slog.NewLogLogger(o.Logger.Handler(), slog.LevelDebug),
 	}}
+	if guard != nil {
+		listener = guard(s.http, listener)
+	}
 	s.serving.Go(func() {
 		if err := s.http.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 			o.Logger.Error("HTTP port failed", "address", listener.Addr().String(), "error", err)

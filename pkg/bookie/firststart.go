@@ -14,8 +14,10 @@ import (
 	"geminga/pkg/bookie/datadir"
 	"geminga/pkg/bookie/fault"
 	"geminga/pkg/bookie/peers"
+	"geminga/pkg/bookie/settings"
 	"geminga/pkg/lifetime"
 	"geminga/pkg/metadata"
+	"geminga/pkg/mtls"
 	"geminga/pkg/vfs"
 )
 
@@ -30,8 +32,9 @@ var ErrNotFirstStart = errors.New("the data directory is empty, but this is not 
 type FirstStartOptions struct {
 	DataDir, BookieID, ClusterID string
 	Metadata                     []Member
-	ListenAddress                string      // the bookie's own: other members ask there
-	Waiting                      func(error) // is told after each attempt what is missing
+	ListenAddress                string         // the bookie's own: other members ask there
+	TLS                          *mtls.Endpoint // nil: plain TCP
+	Waiting                      func(error)    // is told after each attempt what is missing
 }
 
 // FirstStart does what Init does, once the other bookies have shown that the directory is new and not a lost one. Silence
@@ -109,13 +112,17 @@ func awaitFirstStart(ctx context.Context, o FirstStartOptions, c *datadir.Cluste
 	if err != nil {
 		return nil, fmt.Errorf("cannot listen on %s: %w", o.ListenAddress, err)
 	}
-	defer answerAsEmpty(listener, c)()
+	defer answerAsEmpty(o.TLS.Listener(listener), c)()
+	dial := o.TLS.Dialer()
+	if dial == nil {
+		dial = settings.DialTCP
+	}
 	ask := askRegistry
 	if c.IsMember() {
 		ask = askMembers
 	}
 	for {
-		members, err := ask(ctx, c)
+		members, err := ask(ctx, dial, c)
 		if err == nil || errors.Is(err, ErrNotFirstStart) {
 			return members, err
 		}

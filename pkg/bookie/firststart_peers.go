@@ -64,14 +64,14 @@ func memberList(members []Member) string {
 }
 
 // askMembers returns the other members with their instances if all agree that this is the first start.
-func askMembers(ctx context.Context, c *datadir.Cluster) (map[string]metadata.BookieInfo, error) {
+func askMembers(ctx context.Context, dial settings.Dial, c *datadir.Cluster) (map[string]metadata.BookieInfo, error) {
 	found := map[string]metadata.BookieInfo{}
 	var missing []string
 	for _, m := range c.Metadata {
 		if m.ID == c.BookieID {
 			continue
 		}
-		switch is, err := askMember(ctx, c, m); {
+		switch is, err := askMember(ctx, dial, c, m); {
 		case errors.Is(err, ErrNotFirstStart):
 			return nil, err
 		case err != nil:
@@ -88,8 +88,8 @@ func askMembers(ctx context.Context, c *datadir.Cluster) (map[string]metadata.Bo
 	return found, nil
 }
 
-func askMember(ctx context.Context, c *datadir.Cluster, m Member) (datadir.Identity, error) {
-	conns := peers.NewConns(settings.DialTCP)
+func askMember(ctx context.Context, dial settings.Dial, c *datadir.Cluster, m Member) (datadir.Identity, error) {
+	conns := peers.NewConns(dial)
 	defer conns.Close()
 	conn, err := conns.Get(m.Address)
 	if err != nil {
@@ -113,8 +113,8 @@ func askMember(ctx context.Context, c *datadir.Cluster, m Member) (datadir.Ident
 }
 
 // askRegistry is for a bookie that joins later. Registrations are never deleted, so an id without one is new.
-func askRegistry(ctx context.Context, c *datadir.Cluster) (map[string]metadata.BookieInfo, error) {
-	conns := peers.NewConns(settings.DialTCP)
+func askRegistry(ctx context.Context, dial settings.Dial, c *datadir.Cluster) (map[string]metadata.BookieInfo, error) {
+	conns := peers.NewConns(dial)
 	defer conns.Close()
 	book := peers.NewAddressBook(c.Metadata)
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(len(c.Metadata))*peers.MetaTimeout)

@@ -1,6 +1,7 @@
 package bookie
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,6 +81,7 @@ func (s *metadataService) Commit(ctx context.Context, req *bookiepb.CommitReques
 		return &bookiepb.CommitResponse{Result: fault.Failure(err, ""), Failed: -1}, nil
 	}
 	out, err := g.Commit(ctx, &txn)
+	s.b.audit(ctx, &txn, cmp.Or(err, out.Err))
 	if err != nil {
 		return &bookiepb.CommitResponse{Result: fault.Failure(err, g.Hint()), Failed: -1}, nil
 	}

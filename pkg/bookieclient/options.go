@@ -28,7 +28,7 @@ type Options struct {
 	Tracer        *tracing.Tracer // nil: no traces
 	// Credentials of the connections; plain text by default.
 	Credentials credentials.TransportCredentials
-	// Dial replaces the dialer, for tests.
+	// Dial replaces the TCP dialer, as with one that does TLS.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 
 	// ConnectTimeout bounds one attempt to connect.

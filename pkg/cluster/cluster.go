@@ -93,7 +93,6 @@ func (c *Cluster) config() (*memberlist.Config, error) {
 			return nil, err
 		}
 	}
-	config.SecretKey = c.opts.SecretKey
 	config.ProbeInterval, config.ProbeTimeout = c.opts.ProbeInterval, c.opts.ProbeTimeout
 	config.SuspicionMult = c.opts.SuspicionMult
 	config.GossipInterval = min(config.GossipInterval, c.opts.ProbeInterval/2)
@@ -105,7 +104,7 @@ func (c *Cluster) config() (*memberlist.Config, error) {
 	config.Alive = doorman{}
 	config.Events = eventSink{c.events, c.ctx.Done()}
 	config.Transport = c.opts.transport
-	return config, nil
+	return config, c.encrypt(config)
 }
 
 // resolve turns a name into the IP that gossip needs.

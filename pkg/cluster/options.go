@@ -42,6 +42,8 @@ type Options struct {
 	Join []string
 	// SecretKey encrypts gossip when set: 16, 24 or 32 bytes, the same for all.
 	SecretKey []byte
+	// Keyring takes the place of SecretKey if it names a file.
+	Keyring Keyring
 
 	Logger        *slog.Logger
 	MeterProvider metric.MeterProvider

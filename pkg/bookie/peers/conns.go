@@ -16,6 +16,7 @@ import (
 
 	"geminga/pkg/bookie/fault"
 	"geminga/pkg/bookie/settings"
+	"geminga/pkg/mtls"
 	"geminga/rpc/bookiepb"
 )
 
@@ -43,7 +44,7 @@ func (c *Conns) Get(addr string) (*grpc.ClientConn, error) {
 		return conn, nil
 	}
 	options := append(bookiepb.ClientOptions(),
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithTransportCredentials(insecure.NewCredentials()), // Dial does the TLS
 		grpc.WithContextDialer(c.Dial),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 2 * time.Second},
@@ -90,6 +91,7 @@ type Lanes struct {
 	log                              *slog.Logger
 	ctx                              context.Context
 	cancel                           context.CancelFunc
+	warnings                         logLimiter
 
 	mu      sync.Mutex
 	stopped bool
@@ -114,6 +116,9 @@ func (ls *Lanes) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo,
 	first := make([]byte, 1)
 	if _, err := io.ReadFull(conn, first); err != nil {
 		return nil, nil, err
+	}
+	if first[0] == mtls.FirstByte && ls.warnings.Due(time.Now(), "TLS") {
+		ls.log.Warn("a peer uses TLS, and this bookie does not: see clusterSecretsDirectory", "peer", conn.RemoteAddr().String())
 	}
 	whole := &begun{Conn: conn, first: first}
 	if first[0] != bookiepb.LaneMagic[0] {
