@@ -45,11 +45,11 @@ func RedactArgument(argument string, sets []string) string {
 // on a line of its own.
 func (l *loading) hideStraySecrets(given []line) {
 	for i, g := range given {
-		if foreign, _, _ := l.set.foreign.find(g.name); foreign || l.named[g.name] != nil {
+		if l.named[g.name] != nil {
 			continue
 		}
 		given[i].name = Redact(g.name)
-		if i > 0 && secretName(given[i-1].name) && strings.Trim(g.value, "=") == "" {
+		if foreign, _, _ := l.set.foreign.find(g.name); !foreign && i > 0 && secretName(given[i-1].name) && strings.Trim(g.value, "=") == "" {
 			given[i].name = masked + " (" + g.source + ")"
 		}
 	}
