@@ -96,7 +96,7 @@ func parseConfig(name string, args []string) (c *config, set *settings.Set, data
 		return nil, nil, "", report, err
 	}
 	if fs.NArg() > 0 {
-		return nil, nil, "", report, fmt.Errorf("unexpected argument %q", fs.Arg(0))
+		return nil, nil, "", report, fmt.Errorf("unexpected argument %q", settings.RedactArgument(fs.Arg(0), sets))
 	}
 	set = c.register()
 	report, err = set.Load(settings.Sources{File: *file, Environ: os.Environ(), Sets: sets, Strict: *strict})
