@@ -6,7 +6,7 @@ import (
 	"sort"
 )
 
-// position orders everything that was ever written: the segment, then the offset in it.
+// position orders all writes: by segment, then by offset.
 type position uint64
 
 func positionOf(segment uint64, offset int64) position { return position(segment<<32 | uint64(offset)) }
@@ -15,15 +15,14 @@ func (p position) segment() uint64 { return uint64(p >> 32) }
 
 func (p place) position() position { return positionOf(uint64(p.segment), int64(p.offset)) }
 
-// cut says that what was written before a position under the indexes from … is dead.
+// cut marks as dead the records with index >= from that were written before at.
 type cut struct {
 	at   position
 	from uint64
 }
 
-// cuts remember every truncation, every reset and every beginning of a log as long as there may be a record that it
-// made dead. The record of the truncation itself does not do: its segment may be recycled before that of the dead
-// records, and recovery would take these for kept ones. So the heads of segments repeat the cuts.
+// cuts lists the truncations, resets and new starts of a log while records that they killed may be on disk. Every head
+// repeats them: the segment with the truncation may be recycled first, and recovery would take the dead records for kept.
 //
 //	segment 4        segment 5         segment 6
 //	50 51 52 53      truncate 51       head: cut (5, 51)
@@ -31,8 +30,7 @@ type cut struct {
 //	                 ╰── all moved forward or released, and recycled: without the cut
 //	                     51, 52 and 53 would be back
 //
-// They ascend by at and by from alike, because a later cut that begins at or before an earlier one makes that
-// superfluous.
+// Both at and from ascend, because a later cut with an equal or lower from replaces an earlier one.
 type cuts []cut
 
 func (c *cuts) add(at position, from uint64) {
@@ -49,7 +47,7 @@ func (c cuts) dead(index uint64, p position) bool {
 	return i > 0 && p < c[i-1].at
 }
 
-// forget drops the cuts that can concern nothing any more: oldest is the oldest segment there is.
+// forget drops the cuts made before the oldest segment.
 func (c *cuts) forget(oldest uint64) {
 	n := 0
 	for n < len(*c) && (*c)[n].at.segment() < oldest {
@@ -66,12 +64,12 @@ func (c cuts) since(segment uint64) cuts {
 
 const cutLen = 16
 
-// encodeState lays out what a state record has beside its header: the position of doubt, then the cuts.
-func encodeState(doubt position, c cuts) []byte {
-	if doubt == 0 && len(c) == 0 {
+// encodeState encodes the data of a state record: table.staleBefore, then the cuts.
+func encodeState(staleBefore position, c cuts) []byte {
+	if staleBefore == 0 && len(c) == 0 {
 		return nil
 	}
-	b := binary.LittleEndian.AppendUint64(make([]byte, 0, stateLen(c)), uint64(doubt))
+	b := binary.LittleEndian.AppendUint64(make([]byte, 0, stateLen(c)), uint64(staleBefore))
 	for _, cut := range c {
 		b = binary.LittleEndian.AppendUint64(b, uint64(cut.at))
 		b = binary.LittleEndian.AppendUint64(b, cut.from)
@@ -82,19 +80,19 @@ func encodeState(doubt position, c cuts) []byte {
 // stateLen bounds what encodeState returns.
 func stateLen(c cuts) int { return 8 + cutLen*len(c) }
 
-// decodeState reads what encodeState made; false if it did not make b.
-func decodeState(b []byte) (doubt position, c cuts, ok bool) {
+// decodeState is the inverse of encodeState. It returns false for malformed data.
+func decodeState(b []byte) (staleBefore position, c cuts, ok bool) {
 	if len(b) == 0 {
 		return 0, nil, true
 	}
 	if len(b)%cutLen != 8 {
 		return 0, nil, false
 	}
-	doubt, b = position(binary.LittleEndian.Uint64(b)), b[8:]
+	staleBefore, b = position(binary.LittleEndian.Uint64(b)), b[8:]
 	for ; len(b) > 0; b = b[cutLen:] {
 		c = append(c, cut{position(binary.LittleEndian.Uint64(b)), binary.LittleEndian.Uint64(b[8:])})
 	}
-	return doubt, c, true
+	return staleBefore, c, true
 }
 
 // noIndex is above every index.

@@ -68,7 +68,7 @@
 //	reset      all above index is forgotten  index
 //	stable     a value is set                data = value, extra = key
 //	state      what holds now (head only)    index = first, term = last, stamp = records so far, type 1 = damaged,
-//	                                         data = doubt 8, then cuts: position 8, from 8 (cut.go)
+//	                                         data = stale before 8, then cuts: position 8, from 8 (cut.go)
 //	move       a copy: its place is here now all fields
 //	keep       pieces are kept               index, term, data = pieces, extra = of each piece: offset 4, length 4
 //
@@ -107,7 +107,7 @@
 //   - A failed request is not reused, because the writer may still hold it (poison.go, requests.put).
 //   - Group.ops counts records, so that the next head shows which groups lost some. A new kind of record must be counted in
 //     both publish and replay (TestBitFlips).
-//   - State that lost records may have changed is marked damaged. Heads carry the mark (table.doubt) until the loss is
+//   - State that lost records may have changed is marked damaged. Heads carry the mark (table.staleBefore) until the loss is
 //     accepted (Acceptance, TestAcceptedLoss).
 //   - Summaries are never synced, and never replace reading the newest segment (TestSummariesAgreeWithSegments). One that
 //     exists proves where its segment ended (TestEndThatIsGone).

@@ -5,16 +5,14 @@ import (
 	"fmt"
 )
 
-// Sentinels of this package; compare with errors.Is. ErrNotFound is returned exactly as it is by Get, Place and
-// GetStable, so that it may be compared with == too.
+// The errors of this package. Get, Place and GetStable return ErrNotFound unwrapped.
 var (
 	// ErrNotFound says that an index is not held, or lies outside [FirstIndex, LastIndex] for what concerns the log, or
 	// that a stable key was never set.
 	ErrNotFound = errors.New("journal: not found")
 	// ErrCorrupt marks bytes that were synced once and are damaged now. The error is a *CorruptError.
 	ErrCorrupt = errors.New("journal: corrupt")
-	// ErrNoSpace says that the disk is full, mostly because no segment could be allocated. Nothing was written that counts; the
-	// call may be tried again.
+	// ErrNoSpace means that the disk is full. The call had no effect and may be retried.
 	ErrNoSpace = errors.New("journal: no space")
 	// ErrNotNext says that an append does not start right after LastIndex, or is not contiguous in itself.
 	ErrNotNext = errors.New("journal: append is not contiguous")
@@ -30,13 +28,13 @@ var (
 	ErrInUse = errors.New("journal: segment in use")
 	// ErrInLog says that Keep was asked for an index that is in the log, or beyond it.
 	ErrInLog = errors.New("journal: index is in the log")
-	// ErrPieces says that the pieces of a Kept overlap, are empty, or are not what its Data has.
+	// ErrPieces means that the pieces of a Kept overlap, are empty, or do not match its Data.
 	ErrPieces = errors.New("journal: pieces do not fit")
 	// ErrForeign says that a directory holds something that is not a segment of this journal.
 	ErrForeign = errors.New("journal: not a segment of this journal")
 )
 
-// CorruptError says what is damaged. Group and Index are 0 when the damage hides them.
+// CorruptError locates damage. Group and Index are 0 if unknown.
 type CorruptError struct {
 	Group   uint32
 	Index   uint64
@@ -52,7 +50,7 @@ func (e *CorruptError) Error() string {
 		e.Group, e.Index, e.Segment, e.Offset, e.Reason)
 }
 
-// Unwrap returns what the disk said, if it did not give the bytes back: nil if it gave others.
+// Unwrap returns the disk's read error, or nil if the bytes were read but wrong.
 func (e *CorruptError) Unwrap() error { return e.cause }
 
 // Is makes errors.Is(err, ErrCorrupt) true.

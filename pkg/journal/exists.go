@@ -10,8 +10,8 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// Exists reports whether a directory holds a journal: any segment at all. The id is that of the journal, which no other has; 0
-// when no segment tells. A directory that is not there holds none.
+// Exists reports whether a directory holds a segment, and returns the journal's unique id, or 0 if no header is readable. A
+// missing directory is no error.
 func Exists(fsys vfs.FS, dir string) (id uint64, there bool, err error) {
 	names, err := fsys.List(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -30,7 +30,7 @@ func Exists(fsys vfs.FS, dir string) (id uint64, there bool, err error) {
 	return 0, there, nil
 }
 
-// idIn reads the id in the header of a segment, 0 if that is not valid. What version it has is for Open to say.
+// idIn reads the id in a segment's header, or 0 if that is invalid. Open reports an unknown version.
 func idIn(fsys vfs.FS, path string, number uint64) (uint64, error) {
 	f, err := fsys.Open(path)
 	if errors.Is(err, vfs.ErrUnreadable) {
@@ -41,7 +41,7 @@ func idIn(fsys vfs.FS, path string, number uint64) (uint64, error) {
 	}
 	b := make([]byte, segmentHeaderLen)
 	_, err = f.ReadAt(b, 0)
-	if errors.Is(err, io.EOF) || errors.Is(err, vfs.ErrUnreadable) { // Open goes on beside it
+	if errors.Is(err, io.EOF) || errors.Is(err, vfs.ErrUnreadable) { // Open handles it
 		err = nil
 	}
 	if err = errors.Join(err, f.Close()); err != nil {

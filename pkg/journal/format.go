@@ -23,11 +23,11 @@ const (
 	kindEntry    = uint8(1) // an entry of a group's log
 	kindTruncate = uint8(2) // the log ends before index
 	kindCompact  = uint8(3) // the log begins after index
-	kindReset    = uint8(4) // the group is as if it had never been, but that it keeps what is held up to index
+	kindReset    = uint8(4) // clears the group, but keeps its records up to index
 	kindStable   = uint8(5) // extra = key, data = value
 	kindState    = uint8(6) // in a head only: index = first, term = last, stamp = operations so far, data = cuts
-	kindMove     = uint8(7) // a copy of an entry that is held: its place is here now
-	kindKeep     = uint8(8) // data = what is kept of an entry, extra = which pieces that is, empty for all of it
+	kindMove     = uint8(7) // a copy of a record, which replaces the original
+	kindKeep     = uint8(8) // data = kept pieces of a record, extra = their offsets; none for the whole record
 )
 
 // Flags of a batch.
@@ -43,11 +43,8 @@ const segmentSynced = uint32(1) // each batch was synced before the next was wri
 // stateLost in the type of a state record says that records of the group were lost for good.
 const stateLost = uint8(1)
 
-// seed is the start value of every checksum over a header in a segment. It makes what a recycled file held before, and
-// what belongs to another place in the same file, invalid.
-//
-// Two segments never have the same seed: the steps below can all be undone, and numbers have 32 bits. A checksum that
-// starts from another value always ends in another one, over the same bytes.
+// seed starts every header checksum in a segment, which invalidates a recycled file's old contents and misplaced writes.
+// seedOf is a bijection on 32 bits, and different seeds always give different checksums of the same bytes.
 type seed uint32
 
 func seedOf(segment uint64) seed {
@@ -110,8 +107,7 @@ func (h *segmentHeader) parse(b []byte, segment uint64) (bool, error) {
 	return h.segment == segment, nil
 }
 
-// batchHeader opens every write. Batches start at sectors, so that no write touches a sector that holds what an
-// earlier one was answered for.
+// batchHeader starts every write. Batches are sector-aligned, so no write touches a sector with acknowledged data.
 type batchHeader struct {
 	number uint64
 	length uint32 // of the records, without this header and the padding behind them
@@ -119,7 +115,7 @@ type batchHeader struct {
 	groups uint64 // bit g%64 is set for each group g in the batch
 	before uint64 // groups of the batch before
 	flags  uint32
-	check  uint32 // over the checksums of the records, in order: no other write to the same place left one of them; 0: not told
+	check  uint32 // over the records' checksums, to detect leftovers of another write; 0: absent
 }
 
 func (h *batchHeader) put(b []byte, s seed, offset int64) {
@@ -164,7 +160,7 @@ type recordHeader struct {
 // size is the length of the whole record.
 func (h *recordHeader) size() int64 { return recordHeaderLen + int64(h.length) + int64(h.extra) }
 
-// checkNext goes on with batchHeader.check over the next record, which b begins with.
+// checkNext extends batchHeader.check by the record at the start of b.
 func checkNext(check uint32, b []byte) uint32 { return crc32.Update(check, castagnoli(), b[:4]) }
 
 func (h *recordHeader) put(b []byte, s seed, offset int64) {

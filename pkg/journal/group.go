@@ -16,24 +16,24 @@ type Group struct {
 	j  *Journal
 	id uint32
 
-	shadow shadow // the writer's
+	shadow shadow // owned by the writer
 
 	mu sync.RWMutex
 	table
 	stable map[string][]byte // values are never changed in place
 	ops    uint64            // records ever written for the group; recovery compares it with heads
-	lost   *CorruptError     // records were lost, nobody knows which: only Reset heals
+	lost   *CorruptError     // unknown records were lost; only Reset clears it
 	holes  *CorruptError     // the first entry of the log that cannot be read
 }
 
-// shadow is what the log will be when the batch that is being gathered is durable, and what is no more in its place.
+// shadow is a group's state as it will be after the batch being built.
 type shadow struct {
 	batch       uint64
 	first, last uint64
-	dead        uint64   // what had a place from this index on has not any more
-	carried     []uint64 // nor have these indexes
-	damage      bool     // no appends
-	lost        bool     // nothing but Reset
+	dead        uint64   // the batch invalidates places from this index on
+	rewritten   []uint64 // and those of these rewritten records
+	damage      bool     // appends are refused
+	lost        bool     // everything but Reset is refused
 }
 
 // ID returns the group's id.
@@ -53,9 +53,8 @@ func (g *Group) LastIndex() uint64 {
 	return g.log.last()
 }
 
-// Damaged returns the *CorruptError that stopped the group, nil when it is whole. A damaged group answers Get and
-// Append with it. When it is known which entries are bad, truncating or compacting them away heals the group; when
-// records were lost altogether, only Reset does, and stable values are not to be trusted either.
+// Damaged returns the *CorruptError with which Get and Append fail, or nil. Truncating or compacting the bad entries clears
+// it. If unknown records were lost, only Reset does, and the stable values cannot be trusted either.
 func (g *Group) Damaged() error {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
@@ -89,20 +88,18 @@ func (g *Group) Append(recs []Record) error {
 // TruncateSuffix removes the records with index >= from. Durable when it returns.
 func (g *Group) TruncateSuffix(from uint64) error { return g.bound(kindTruncate, from) }
 
-// TruncateShort is TruncateSuffix for a log that ends before an index. One that reaches it by then stays as it is: what was
-// appended meanwhile is not lost.
+// TruncateShort is TruncateSuffix, but does nothing if the log has reached end by then.
 func (g *Group) TruncateShort(from, end uint64) error {
 	r := g.j.reqs.get(g, kindTruncate)
 	r.index, r.end = from, end
 	return g.j.submit(r)
 }
 
-// CompactPrefix takes the records with index <= to out of the log. They stay held, under their index, until they are
-// released: compact only what is final, and truncate what a leader may yet replace. Durable when it returns.
+// CompactPrefix durably removes the records up to index to from the log. They are kept until they are released, so they
+// must be committed.
 func (g *Group) CompactPrefix(to uint64) error { return g.bound(kindCompact, to) }
 
-// Reset forgets the log, the stable values and the damage of the group. Records that are held with index <= keep stay
-// held, out of the log; all others are forgotten. Durable when it returns.
+// Reset durably clears the group's log, stable values and damage. Records up to index keep remain as kept records.
 func (g *Group) Reset(keep uint64) error { return g.bound(kindReset, keep) }
 
 func (g *Group) bound(kind uint8, index uint64) error {
@@ -150,7 +147,7 @@ func (g *Group) Place(index uint64) (Place, error) {
 	return p.public(), nil
 }
 
-// accept takes what is left of a group that has lost records for all there is.
+// accept applies an Acceptance.
 func (g *Group) accept(stable map[string][]byte) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -159,17 +156,17 @@ func (g *Group) accept(stable map[string][]byte) {
 	}
 	seen := *g.lost
 	g.lost = nil
-	g.believe()
+	g.clearStale()
 	maps.Copy(g.stable, stable)
 	g.findHolesLocked(seen)
 }
 
-// admit decides in the writer whether a request takes effect. False with a nil error: there is nothing to do.
+// admit runs in the writer and decides whether to write a request. False without an error is a no-op.
 func (g *Group) admit(r *request, batch uint64) (bool, error) {
 	s := &g.shadow
 	if s.batch != batch {
 		*s = shadow{
-			batch: batch, first: g.log.first, last: g.log.last(), dead: noIndex, carried: s.carried[:0],
+			batch: batch, first: g.log.first, last: g.log.last(), dead: noIndex, rewritten: s.rewritten[:0],
 			damage: g.lost != nil || g.holes != nil, lost: g.lost != nil,
 		}
 	}
@@ -185,7 +182,7 @@ func (g *Group) admit(r *request, batch uint64) (bool, error) {
 	case kindCompact:
 		return s.compact(r.index), nil
 	case kindReset:
-		*s = shadow{batch: batch, dead: min(s.dead, r.index+1), carried: s.carried}
+		*s = shadow{batch: batch, dead: min(s.dead, r.index+1), rewritten: s.rewritten}
 	case kindKeep:
 		return g.admitCopies(r)
 	}
@@ -247,7 +244,7 @@ func (g *Group) publish(r *request, segment uint64) {
 	}
 }
 
-// applyLocked carries out what is not an entry or a value; recovery does the same.
+// applyLocked applies a truncation, compaction or reset, during recovery too.
 func (g *Group) applyLocked(kind uint8, index uint64, at position) {
 	switch kind {
 	case kindTruncate:

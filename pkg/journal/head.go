@@ -16,9 +16,8 @@ func headSize(groups []*Group) int64 {
 	return segmentHeaderLen + padded(size)
 }
 
-// enter goes on in another segment. It comes into the table once its head is durable: until then the state of the groups is
-// in the segment before, which is therefore the newest that others see, and is not recycled. ErrNoSpace leaves the writer there,
-// and the file open.
+// enter switches the writer to a new segment. It lists the segment only once its head is durable, so that the previous one,
+// which has the groups' state, cannot be recycled before. On ErrNoSpace the writer stays, and file stays open.
 func (j *Journal) enter(number uint64, file vfs.File, size int64, groups []*Group, head int64) error {
 	w := &j.w
 	before := *w
@@ -42,7 +41,7 @@ func (j *Journal) enter(number uint64, file vfs.File, size int64, groups []*Grou
 // bounds of its log and its stable values. With it no older segment is needed for anything but the entries in it.
 func (j *Journal) writeHead(groups []*Group, size int64) error {
 	w := &j.w
-	buf := make([]byte, size) // mostly more than it takes: cuts are dropped, and what is released is not named
+	buf := make([]byte, size) // an upper bound
 	h := segmentHeader{id: j.id, segment: w.seg.number, first: w.batch, stamp: time.Now().UnixNano()}
 	if j.opts.SyncData {
 		h.flags = segmentSynced
@@ -74,19 +73,21 @@ func (j *Journal) writeHead(groups []*Group, size int64) error {
 	return nil
 }
 
-// blankLocked reports that there is nothing to say about a group.
+// blankLocked reports whether the group is empty.
 func (g *Group) blankLocked() bool {
 	return g.ops == 0 && g.lost == nil && g.log.first == 0 && g.kept.n == 0 && len(g.stable) == 0
 }
 
-// silentLocked reports that a head need not name the group.
-func (g *Group) silentLocked() bool { return g.blankLocked() && len(g.cuts) == 0 && g.doubt == 0 }
+// omittedLocked reports whether a head may omit the group.
+func (g *Group) omittedLocked() bool {
+	return g.blankLocked() && len(g.cuts) == 0 && g.staleBefore == 0
+}
 
 // stateSize bounds what encodeState will take.
 func (g *Group) stateSize() int64 {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
-	if g.silentLocked() {
+	if g.omittedLocked() {
 		return 0
 	}
 	size := int64(recordHeaderLen + stateLen(g.cuts))
@@ -96,16 +97,15 @@ func (g *Group) stateSize() int64 {
 	return size
 }
 
-// encodeState writes the group's state and returns the number of records.
-// What concerns only segments before the oldest is dropped.
+// encodeState writes the group's state, without cuts older than segment oldest, and returns the number of records.
 func (g *Group) encodeState(e *encoder, oldest uint64) int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.forget(oldest)
-	if g.silentLocked() {
+	if g.omittedLocked() {
 		return 0
 	}
-	state := encodeState(g.doubt, g.cuts)
+	state := encodeState(g.staleBefore, g.cuts)
 	h := recordHeader{sum: dataSum(state, nil), group: g.id, kind: kindState, index: g.log.first, term: g.log.last(), stamp: int64(g.ops)}
 	if g.lost != nil {
 		h.typ = stateLost

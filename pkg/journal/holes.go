@@ -8,37 +8,34 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// holedFile is a file of which not all can be read: what the device does not give back reads as bytes that no checksum fits.
-// So damage is found where it is, and what lies around it is read. A device that gives back less than half is another matter,
-// which may pass: then the read fails, but for one of a few sectors, which may all lie in one bad place.
+// holedFile fills unreadable pages with bytes that fail checksums, so that the data around them can be read. A read fails
+// if more than half of it, and more than one page, is unreadable: the whole device may be failing briefly.
 type holedFile struct {
 	vfs.File
-	holes    []int64 // that were met
+	holes    []int64 // offsets of the unreadable pages so far
 	patience *patience
 }
 
-// patience is how long to wait yet, in all, for a device that may have failed for a moment only. Nil: not at all.
+// patience is the remaining time for retrying read errors. nil means no retries.
 type patience time.Duration
 
-// readPause is between two reads of the same.
 const readPause = 100 * time.Millisecond
 
-// read reads until the device gives something back. A bad sector may take it seconds each time: they count, too.
+// read retries f while it returns vfs.ErrUnreadable. The reads count toward the time, as each may take seconds.
 func (p *patience) read(f func() error) error {
 	err := f()
 	for p != nil && *p > 0 && errors.Is(err, vfs.ErrUnreadable) {
 		began := time.Now()
-		<-time.After(readPause) // nothing tells when it reads again
+		<-time.After(readPause)
 		err = f()
 		*p -= patience(time.Since(began))
 	}
 	return err
 }
 
-// holeSize is what the kernel reads at once, and gives up together.
+// holeSize is the kernel's page size, the unit in which reads fail.
 const holeSize = 4 << 10
 
-// ReadAt implements io.ReaderAt.
 func (f *holedFile) ReadAt(b []byte, off int64) (int, error) {
 	n, err := f.File.ReadAt(b, off)
 	if !errors.Is(err, vfs.ErrUnreadable) {
@@ -68,7 +65,7 @@ func (f *holedFile) ReadAt(b []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// whole returns an error if something between two offsets was met that cannot be read.
+// whole returns an error if a page between two offsets was unreadable.
 func (f *holedFile) whole(from, to int64) error {
 	for _, at := range f.holes {
 		if at < to && from < at-at%holeSize+holeSize {

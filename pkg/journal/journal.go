@@ -14,11 +14,8 @@ import (
 //
 // # Group commit
 //
-// A disk does some hundred to some ten thousand syncs a second, whatever their size, and a bookie has tens of groups
-// that each want one per proposal. So the groups do not sync: they queue, and one goroutine, the writer, takes
-// whatever has gathered, writes it with one pwrite, makes it durable with one fdatasync, and releases everybody whose
-// bytes were in it. While that sync is under way the next batch gathers. Nobody waits for a timer: an idle journal
-// writes the first request at once, and a busy one makes batches exactly as large as the disk is slow.
+// Syncs are the disk's scarce resource, so groups queue their requests. One goroutine, the writer, stores all that is
+// queued with one pwrite and one fdatasync, while the next batch gathers. There is no timer: batches grow with the load.
 //
 //	  callers (Raft groups)                        writer
 //	1 A: checksum, queue, sleep
@@ -29,45 +26,34 @@ import (
 //	6 A wakes: Append returns nil                  takes [B C]; pwrite(B C)
 //	7 A: reads its record, from memory             fdatasync …, publishes B and C, releases B and C
 //
-// What makes it right:
+// Invariants:
 //
-//  1. A caller is released only after the sync that began after its bytes were written returned (3, 4): B, which queued
-//     while A's sync ran, is not in that sync's answer though its bytes might have been on their way.
-//  2. Nobody sees a record before it is durable: views change between sync and release (5).
-//  3. Batch n+1 is written only after batch n was synced. Recovery leans on this: a valid batch n+1 proves that batch n
-//     was durable once, so damage in n is corruption; damage in the last batch is a torn write, which nobody was
-//     answered for, and is cut.
-//  4. Requests of one group are admitted, written and published in the order in which they were queued. Whether an
-//     append is contiguous is decided by the writer, against what the batch holds so far.
+//  1. A caller returns only after a sync that began after its bytes were written (steps 3, 4).
+//  2. Readers see a record only once it is durable (step 5).
+//  3. Batch n+1 is written only after batch n is synced. Recovery therefore treats damage before a valid batch as
+//     corruption, and damage in the last batch as a torn, unacknowledged write.
+//  4. A group's requests take effect in queue order. The writer checks that appends are contiguous.
 //
 // # When the disk fails
 //
-// After a failed write or sync nobody knows what is on the disk, and a later sync that succeeds does not say (the
-// kernel has dropped the pages). So the first failure poisons the journal: everybody gets the error, for ever, and the
-// process has to end and recover. A write that hangs is treated the same after WriteDeadline, because a Raft leader
-// whose disk hangs keeps its office and answers nobody. The system call may still return, and the bytes may still
-// land; therefore nothing is written after it, and the memory it reads is the journal's own, never a caller's.
-// A full disk is different: segments are allocated before they are begun, so it shows before a byte is written, only
-// the calls at hand are refused (ErrNoSpace), and the next one tries again. File systems that put every write in a new place, and
-// volumes that promise more than they have, find it out in the middle of one: what it left is a torn batch, and the next takes
-// its place.
+// After a failed write or sync the disk's contents are unknown, and a later sync proves nothing. The first failure
+// therefore poisons the journal: all writes fail, and the process must restart. So does a write that exceeds WriteDeadline,
+// because a Raft leader with a hung disk would stay leader. That write may still land, so it only uses the journal's own
+// memory.
+//
+// A full disk only refuses the current calls, with ErrNoSpace. It usually shows when a segment is allocated. Copy-on-write
+// file systems and thin volumes may fail in mid-write, leaving a torn batch that the next overwrites.
 //
 // # Rejected
 //
-//   - A log per group: n groups share one disk and sync n times. Measured at 32 groups, a third of the throughput.
-//   - Gathering on a timer (BookKeeper waits a millisecond by default): adds its wait to every idle write, and nothing
-//     to a busy one. MaxGroupWait exists for disks that bill by the sync.
-//   - pwritev over the callers' slices instead of a copy: saves about 1 µs per 16 KiB, but a caller released by the
-//     deadline would get back memory that a hung system call still reads, and serving the tail from memory would need
-//     the copy anyway.
-//   - A pipeline with two syncs in flight: breaks 3, without which torn and corrupt look the same.
-//   - Zeroing new segments, so that the first pass changes no metadata either: writes every byte twice in a journal
-//     whose segments are kept as the storage of ledgers.
-//   - Appending to the last segment after a restart: what is left of a torn batch behind the cut could come back.
-//     Each Open begins a new segment, and the old one is trimmed.
+//   - A log per group: a third of the throughput at 32 groups.
+//   - Batching by timer, as BookKeeper does: it only delays idle writes. MaxGroupWait is for disks that bill per sync.
+//   - pwritev over the callers' slices: see decision 004.
+//   - Two syncs in flight: it breaks invariant 3.
+//   - Zeroing new segments: every byte is written twice.
+//   - Reusing the last segment after a restart: the remains of a torn batch could reappear.
 //
-// Locking: one mutex for queue and fate; each Group has one for its view; the tables of files and the tail have their
-// own. None is held while another is taken, except a Group's or the tail's under nothing.
+// The queue, each Group, the segment table and the tail have one lock each, and the locks do not nest.
 type Journal struct {
 	opts    Options
 	id      uint64
@@ -84,11 +70,11 @@ type Journal struct {
 	ended   chan struct{} // closed when writer and preparer are done
 	w       writer
 	old     oldSegment
-	unsure  bool // see flagUnsure; recovery says it
+	unsure  bool // see flagUnsure; set by recovery
 
-	patience patience // recovery's
+	patience patience // used by recovery
 
-	fate
+	sharedState
 }
 
 // oldSegment is where recovery ended.
@@ -96,16 +82,16 @@ type oldSegment struct {
 	number  uint64
 	last    int64 // where its last batch begins, end mark aside
 	end     int64
-	ended   bool     // by a mark
+	ended   bool     // it has an end mark
 	sum     *summary // nil if it is damaged
-	damaged bool     // something in the journal is
-	lost    bool     // its end is: see Options.LoseEnd
+	damaged bool     // recovery found damage anywhere
+	lost    bool     // its end is lost: see Options.LoseEnd
 }
 
-// fate is what the callers and the writer share.
-type fate struct {
+// sharedState is the state that callers and the writer share.
+type sharedState struct {
 	mu       sync.Mutex
-	wake     *sync.Cond // the writer: there is something to do
+	wake     *sync.Cond // wakes the writer
 	groups   map[uint32]*Group
 	queue    []*request
 	queued   int64 // bytes in queue
@@ -113,8 +99,8 @@ type fate struct {
 	closing  bool
 	closed   bool
 	err      error     // INVARIANT: once set, never changed; set exactly when failed is closed
-	armed    string    // what the writer is doing that may hang
-	steps    int       // that it has left before it counts as hung
+	armed    string    // the operation under the deadline
+	steps    int       // left until it counts as hung
 	due      time.Time // when the present step is over
 	hung     bool
 }
@@ -155,7 +141,7 @@ func (j *Journal) start() error {
 	if err := j.restore(); err != nil {
 		return err
 	}
-	if a := j.opts.Accept; a != nil { // the head of the next segment says so
+	if a := j.opts.Accept; a != nil { // the next head makes it durable
 		j.Group(a.Group).accept(a.Stable)
 	}
 	j.prep.start(&j.done)
@@ -194,8 +180,8 @@ func (j *Journal) unlock() error {
 	return j.lock.Close()
 }
 
-// Close writes what is queued, marks the end, and lets go of the directory. After a hung write it returns at once, and
-// keeps the directory locked until the process ends, because the write may still land.
+// Close writes what is queued, marks the end and unlocks the directory. After a hung write, which may still land, it
+// returns at once and keeps the lock.
 func (j *Journal) Close() error {
 	j.mu.Lock()
 	if j.closed {
@@ -248,8 +234,7 @@ func (j *Journal) groupLocked(id uint32) *Group {
 	return g
 }
 
-// Unsure reports that records were lost, at some time, of groups that are not known. So every group of which there is nothing is damaged,
-// until it is Reset.
+// Unsure reports whether records of unknown groups were ever lost. Every new group then counts as damaged until Reset.
 func (j *Journal) Unsure() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -312,11 +297,8 @@ func (j *Journal) submit(r *request) error {
 // Segments returns the numbers of all segments, oldest first. The last one is being written.
 func (j *Journal) Segments() []uint64 { return j.segs.numbers() }
 
-// Recycle gives up a segment: its places become invalid and its file is used again. ErrInUse says that a group holds
-// records in it, in its log or kept, or may, or that it is the one being written.
-//
-// What lay there is nowhere else any more only if it was released: what was moved is durable in its new place, also
-// without Options.SyncData.
+// Recycle frees a segment and invalidates its places. It returns ErrInUse for the current segment, or one in which a group
+// may hold records. Moved records are durable first, even without Options.SyncData.
 func (j *Journal) Recycle(segment uint64) error {
 	if err := j.Err(); err != nil {
 		return err
@@ -324,7 +306,7 @@ func (j *Journal) Recycle(segment uint64) error {
 	if ns := j.Segments(); len(ns) == 0 || segment >= ns[len(ns)-1] {
 		return fmt.Errorf("%w: %d is being written", ErrInUse, segment)
 	}
-	if j.segs.isShut(segment) { // the next start may open it, and nobody else may have what it finds
+	if j.segs.isUnopenable(segment) { // it may hold the only copy, and open at the next start
 		return fmt.Errorf("%w: %d could not be opened by the start", ErrInUse, segment)
 	}
 	for _, g := range j.allGroups() {
@@ -343,12 +325,10 @@ func (j *Journal) Recycle(segment uint64) error {
 	return j.segs.recycle(segment)
 }
 
-// Shed gives the space of recycled files back that the journal keeps for its next segments, but for one, with which it goes on
-// when others take the rest.
+// Shed deletes all spare segment files but one, which lets the journal go on if the disk fills up.
 func (j *Journal) Shed() (files int, err error) { return j.segs.shed(1) }
 
-// syncNewest makes durable what was moved, which a journal without SyncData has not done yet. Older segments were synced
-// when they were sealed.
+// syncNewest makes moved records durable when SyncData is off. Older segments were synced when they were sealed.
 func (j *Journal) syncNewest() error {
 	numbers := j.Segments()
 	if len(numbers) == 0 {

@@ -12,7 +12,7 @@ type Piece struct{ Offset, Length uint32 }
 
 func (p Piece) end() uint64 { return uint64(p.Offset) + uint64(p.Length) }
 
-// Kept is what Keep is to hold of a record.
+// Kept is a record, or pieces of it, outside the log.
 type Kept struct {
 	Index, Term uint64
 	// Pieces says which parts of the record's Data there are, ascending and apart. Empty: Data is all of it.
@@ -42,31 +42,28 @@ type Held struct {
 	Pruned  bool // only pieces are there, those of the last Keep
 }
 
-// Keep holds records out of the log, instead of what was held under their indexes until now: what was fetched from
-// elsewhere, or what is left to be needed of a record. Each must lie before the beginning of the log: ErrInLog. They are
-// durable when it returns nil; after an error some of them may be kept. It keeps no reference to recs.
+// Keep durably stores fetched or pruned records, replacing earlier copies. They must precede the log, or the error is
+// ErrInLog. After an error some may have been stored. It keeps no reference to recs.
 func (g *Group) Keep(recs []Kept) error {
-	list := make([]carried, len(recs))
+	list := make([]rewrite, len(recs))
 	for i := range recs {
-		c, err := recs[i].carry(g.j.opts.MaxRecordSize)
+		c, err := recs[i].toRewrite(g.j.opts.MaxRecordSize)
 		if err != nil {
 			return err
 		}
 		list[i] = c
 	}
-	return g.carry(list)
+	return g.rewrite(list)
 }
 
-// Move copies records to the end of the journal, as a rule to free the segments in which they are, and they are held
-// there from then on. Index and Place say what and from where; a record that is not at that place any more is left out,
-// and so is one that cannot be read, which the error names with a *CorruptError. What was moved is durable when it
-// returns nil or only such errors.
+// Move copies records to the end of the journal, to free their segments. It skips those that have left their Place, and
+// returns a *CorruptError for each unreadable one. The rest are durable unless there is another error.
 func (g *Group) Move(recs []Held) error {
 	var damage []error
 	for len(recs) > 0 {
-		list, size := []carried(nil), 0
-		for len(recs) > 0 && size < carryBytes {
-			c, err := g.pick(recs[0].Index, recs[0].Place)
+		list, size := []rewrite(nil), 0
+		for len(recs) > 0 && size < rewriteBytes {
+			c, err := g.readForMove(recs[0].Index, recs[0].Place)
 			switch {
 			case errors.Is(err, ErrCorrupt):
 				damage = append(damage, err)
@@ -78,17 +75,15 @@ func (g *Group) Move(recs []Held) error {
 			}
 			recs = recs[1:]
 		}
-		if err := g.carry(list); err != nil {
+		if err := g.rewrite(list); err != nil {
 			return errors.Join(append(damage, err)...)
 		}
 	}
 	return errors.Join(damage...)
 }
 
-// Release forgets that records are kept. Those in the log stay, and so does what is not held. It is not durable: after
-// a restart the records are held again, unless their segments were recycled, and the caller releases them again.
-//
-// There may be millions, and while the writer waits for the group's lock it writes for no other group either: so it gets in between.
+// Release drops kept records, and ignores other indexes. It is not durable: the caller repeats it after a restart. It works
+// in chunks, because holding the group's lock blocks the writer for all groups.
 func (g *Group) Release(indexes []uint64) {
 	for some := range slices.Chunk(indexes, 1024) {
 		g.releaseSome(some)
@@ -103,9 +98,8 @@ func (g *Group) releaseSome(indexes []uint64) {
 	}
 }
 
-// Held visits what the group holds, ascending by index, until visit returns false. It takes no lock during a visit, and
-// is no snapshot: what changes meanwhile is visited as it was or as it is; what is held all the time, exactly once.
-// Entries of the log whose place is lost are left out.
+// Held visits the group's records in order, without a lock, until visit returns false. It is no snapshot, but visits each
+// record that stays exactly once. It skips log entries whose place is lost.
 func (g *Group) Held(visit func(Held) bool) {
 	const some = 1024
 	list := make([]held, 0, some+chunkSpan)
@@ -132,11 +126,10 @@ func (h held) public(first uint64) Held {
 	}
 }
 
-// ReadPiece returns a part of the Data of a record as it was appended, checked. It uses buf if the record, headers
-// included, fits into its capacity; the result starts where buf starts then.
+// ReadPiece returns a verified part of a record's original Data. It reads into buf if the whole record fits.
 //
-// ErrNotFound says that this group does not hold the index, or not that part of it; nothing follows from that for what
-// others hold. A *CorruptError says that it is held and cannot be read. Damage elsewhere in the group does not matter.
+// The error is ErrNotFound if this journal lacks that part, and a *CorruptError if it is unreadable. Damage to the group's
+// other records does not matter.
 func (g *Group) ReadPiece(index uint64, piece Piece, buf []byte) ([]byte, error) {
 	for {
 		p, err := g.holds(index)
@@ -180,8 +173,7 @@ func (g *Group) ReadHeld(index uint64) (Kept, error) {
 	}
 }
 
-// HeldAt returns where the record is that the group holds under an index, in the log or kept, damaged or not: the zero Place
-// when that is lost; false when it holds none. Bytes of the index elsewhere are dead: they were copied, replaced or released.
+// HeldAt returns the current copy of a record, damaged or not. The Place is zero if it is lost.
 func (g *Group) HeldAt(index uint64) (Place, bool) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
@@ -230,17 +222,17 @@ func (g *Group) readPiece(index uint64, p place, piece Piece, buf []byte) ([]byt
 	return b[:n], nil
 }
 
-// carried is a record that is written once more: moved, or kept.
-type carried struct {
+// rewrite is a record that Move or Keep rewrites.
+type rewrite struct {
 	Record
 	kind uint8
 	sum  uint32
-	from Place // where it must still be; zero: anywhere, or nowhere
+	from Place // for Move: where it must still be
 }
 
-func (c *carried) size() int64 { return recordHeaderLen + int64(len(c.Data)) + int64(len(c.Extra)) }
+func (c *rewrite) size() int64 { return recordHeaderLen + int64(len(c.Data)) + int64(len(c.Extra)) }
 
-func (c *carried) place(segment uint64, at int64) place {
+func (c *rewrite) place(segment uint64, at int64) place {
 	p := c.Record.place(segment, at)
 	if c.kind == kindKeep && len(c.Extra) > 0 {
 		p.length |= prunedBit
@@ -248,14 +240,14 @@ func (c *carried) place(segment uint64, at int64) place {
 	return p
 }
 
-// carryBytes is about what is carried in one request: as much as makes a good write, and no more memory than that.
-const carryBytes = 1 << 20
+// rewriteBytes is the approximate size of one request of Move or Keep.
+const rewriteBytes = 1 << 20
 
-// carry makes records durable, in several requests if they are large.
-func (g *Group) carry(list []carried) error {
+// rewrite makes records durable, in several requests if they are large.
+func (g *Group) rewrite(list []rewrite) error {
 	for len(list) > 0 {
 		n, size := 0, int64(0)
-		for n < len(list) && (n == 0 || size < carryBytes) {
+		for n < len(list) && (n == 0 || size < rewriteBytes) {
 			size += list[n].size()
 			n++
 		}
@@ -269,9 +261,9 @@ func (g *Group) carry(list []carried) error {
 	return nil
 }
 
-// carry checks a record to be kept.
-func (k *Kept) carry(maxSize int) (carried, error) {
-	c := carried{kind: kindKeep, Record: Record{Index: k.Index, Term: k.Term, Data: k.Data}}
+// rewrite validates and converts a record for Keep.
+func (k *Kept) toRewrite(maxSize int) (rewrite, error) {
+	c := rewrite{kind: kindKeep, Record: Record{Index: k.Index, Term: k.Term, Data: k.Data}}
 	if k.Index == 0 || k.Index >= 1<<62 {
 		return c, fmt.Errorf("%w: index %d is not valid", ErrNotNext, k.Index)
 	}
@@ -293,20 +285,20 @@ func (k *Kept) carry(maxSize int) (carried, error) {
 	return c, nil
 }
 
-// pick reads a record that is to be moved. ErrNotFound: it is not there any more.
-func (g *Group) pick(index uint64, from Place) (carried, error) {
+// readForMove reads a record that is to be moved. ErrNotFound: it is not there any more.
+func (g *Group) readForMove(index uint64, from Place) (rewrite, error) {
 	p, err := g.holds(index)
 	if err == nil && !p.is(from) {
 		err = ErrNotFound
 	}
 	if err != nil {
-		return carried{}, err
+		return rewrite{}, err
 	}
 	h, b, err := g.read(index, from, nil)
 	if err != nil {
-		return carried{}, err
+		return rewrite{}, err
 	}
-	c := carried{kind: h.kind, sum: h.sum, from: from, Record: h.record(b)}
+	c := rewrite{kind: h.kind, sum: h.sum, from: from, Record: h.record(b)}
 	if c.kind == kindEntry {
 		c.kind = kindMove
 	}
@@ -331,14 +323,14 @@ func decodePieces(b []byte) []Piece {
 	return pieces
 }
 
-// pieceIn returns where a piece is in the data that some pieces make, noIndex if not all of it is there.
+// pieceIn returns the offset of want in the concatenated pieces, or noIndex if they do not cover it.
 func pieceIn(pieces []Piece, want Piece) uint64 {
 	at, found, end := uint64(0), noIndex, uint64(want.Offset)
 	for _, p := range pieces {
 		switch {
 		case found == noIndex && p.Offset <= want.Offset && uint64(want.Offset) < p.end():
 			found, end = at+uint64(want.Offset-p.Offset), p.end()
-		case found != noIndex && uint64(p.Offset) == end: // goes on where the one before ended
+		case found != noIndex && uint64(p.Offset) == end: // adjacent
 			end = p.end()
 		case found != noIndex:
 			return noIndex
@@ -364,7 +356,7 @@ func (g *Group) admitCopies(r *request) (bool, error) {
 			if s.first != 0 && c.Index >= s.first {
 				return false, fmt.Errorf("%w: index %d of group %d, whose log begins at %d", ErrInLog, c.Index, g.id, s.first)
 			}
-		} else if p, _, ok := g.at(c.Index); !ok || !p.is(c.from) || c.Index >= s.dead || slices.Contains(s.carried, c.Index) {
+		} else if p, _, ok := g.at(c.Index); !ok || !p.is(c.from) || c.Index >= s.dead || slices.Contains(s.rewritten, c.Index) {
 			continue
 		}
 		list = append(list, *c)
@@ -372,12 +364,12 @@ func (g *Group) admitCopies(r *request) (bool, error) {
 	r.copies = list
 	r.measure()
 	for i := range list {
-		s.carried = append(s.carried, list[i].Index)
+		s.rewritten = append(s.rewritten, list[i].Index)
 	}
 	return len(list) > 0, nil
 }
 
-// publishCopiesLocked shows where records are now. What was released since it was admitted stays released.
+// publishCopiesLocked updates the places of rewritten records. A moved record that was released meanwhile stays released.
 func (g *Group) publishCopiesLocked(r *request, segment uint64) {
 	at := r.at
 	for i := range r.copies {

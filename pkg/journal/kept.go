@@ -6,14 +6,13 @@ import (
 	"slices"
 )
 
-// kept is the table of the records that outlived their log: index → place. It is pure: callers see to the locking.
+// kept maps the indexes of compacted records to their places. Callers lock it.
 //
-// A chunk has the places of up to 256 neighbouring indexes in a row, and a bit for each index that is there. So a place
-// costs 12 bytes, and a chunk 64, whether prefixes of a log come in whole or what was released leaves gaps; and to add
-// or take away one in the middle moves some kilobytes, not the table.
+// A chunk covers 256 indexes with a bitmap and a packed slice. A record costs 12 bytes and a chunk 64, with or without
+// gaps, and a change moves at most one chunk's places.
 type kept struct {
 	chunks  []chunk // ascending by number
-	emptied int     // of them, since those that are empty were taken out
+	emptied int     // chunks emptied since the last cleanup
 	n       int     // places in all
 }
 
@@ -121,7 +120,7 @@ func (k *kept) remove(index uint64) (place, bool) {
 		c.places = nil
 		k.emptied++
 	}
-	if k.emptied > len(k.chunks)/2 { // one by one would move the table each time, which takes minutes for millions
+	if k.emptied > len(k.chunks)/2 { // removing them singly would be quadratic
 		k.chunks = slices.DeleteFunc(k.chunks, func(c chunk) bool { return len(c.places) == 0 })
 		k.emptied = 0
 	}

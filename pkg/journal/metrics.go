@@ -8,7 +8,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 )
 
-// metrics are the journal's instruments. The verbs are safe from any goroutine.
+// metrics holds the journal's instruments. It is safe for concurrent use.
 type metrics struct {
 	bytes    metric.Int64Counter
 	records  metric.Int64Counter

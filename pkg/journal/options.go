@@ -12,7 +12,7 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// Options say where a journal lives and how careful it is.
+// Options configures a journal.
 type Options struct {
 	// Dir holds the segments and nothing else. It is made if missing.
 	Dir string
@@ -24,21 +24,19 @@ type Options struct {
 	// SyncData makes every write wait for fdatasync. The zero value answers after the write reached the kernel, which
 	// survives the death of the process but not of the machine; DefaultOptions sets it to true.
 	SyncData bool
-	// Buffered writes segments through the page cache. Zero value: past it where that can be done, see vfs.File.WriteDirect.
-	// Ignored without SyncData, which is always through it.
+	// Buffered writes through the page cache instead of by vfs.File.WriteDirect. It is implied if SyncData is off.
 	Buffered bool
-	// LoseEnd starts a journal though the device does not give back its end, and nobody can tell what was there. All groups are damaged
-	// then, and what they hold may be out of date. Default: Open fails with vfs.ErrUnreadable.
+	// LoseEnd opens a journal whose end is unreadable, and marks all groups as damaged. By default Open fails with
+	// vfs.ErrUnreadable.
 	LoseEnd bool
-	// ReadPatience is how long a start asks once more, in all, for what the device does not give back. What it has not given back by then is
-	// damaged, or lost: groups stop for it, and nobody takes that back. Default 0.
+	// ReadPatience is the total time that Open retries read errors before it treats them as permanent damage. Default 0.
 	ReadPatience time.Duration
-	// ID is the journal's, as far as the caller knows it: see Exists. Segments of another one are ErrForeign. It counts when no segment tells,
-	// perhaps for a moment only; a journal that got another one could not be opened any more. Default: such a journal gets another one.
+	// ID is the expected journal id, if known: see Exists. Other segments are ErrForeign. Without it, a journal whose
+	// headers are all briefly unreadable would get a new id, and never open again.
 	ID uint64
-	// Accept starts a group of which records were lost with what is left of it. Default: it stays damaged until it is Reset.
+	// Accept reopens a group that has lost records. By default it stays damaged until Reset.
 	Accept *Acceptance
-	// MaxGroupWait lets a batch wait for company. Default 0: a batch is what gathered during the one before it.
+	// MaxGroupWait delays each write to gather a larger batch. Default 0.
 	MaxGroupWait time.Duration
 	// MaxRecordSize bounds Data plus Extra of one record. Default 64 MiB.
 	MaxRecordSize int
@@ -56,12 +54,11 @@ type Options struct {
 	MeterProvider metric.MeterProvider
 }
 
-// Acceptance says that nobody has what a group has lost, so that what is left of it is all there is: it is out of date at worst. What is missing
-// in its log is damaged still, as far as that shows. All or nothing of it is durable when Open returns. A group that has lost nothing stays as
-// it is.
+// Acceptance declares the surviving records of a group valid, though they may be stale. Holes in its log stay damaged. Open
+// stores it atomically. It does not affect a group that has lost nothing.
 type Acceptance struct {
 	Group  uint32
-	Stable map[string][]byte // instead of the group's own values of these keys, which may be out of date, too
+	Stable map[string][]byte // overrides these stable values
 }
 
 const (

@@ -5,11 +5,8 @@ import (
 	"time"
 )
 
-// arm starts the clock for an operation of the writer that may hang. The memory that callers own is not touched
-// between arm and disarm: when the clock runs out they get it back, while the operation may still be under way.
-//
-// The deadline is counted in steps, and a step is at most one however long it took. So a process that was stopped, or
-// a machine that slept, does not take its own absence for a hung disk.
+// arm starts the deadline of an operation of the writer. Until disarm, the writer must not touch callers' memory, which
+// they get back on a timeout. The deadline counts in steps, so that a paused process does not look like a hung disk.
 func (j *Journal) arm(what string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -39,7 +36,7 @@ func (j *Journal) disarm(err error) error {
 	return j.err
 }
 
-// disarmFull stops the clock for an operation that found the disk full, which may pass.
+// disarmFull is disarm for a full disk, which does not poison the journal.
 func (j *Journal) disarmFull(err error) error {
 	if poisoned := j.disarm(nil); poisoned != nil {
 		return poisoned
@@ -47,7 +44,7 @@ func (j *Journal) disarmFull(err error) error {
 	return fmt.Errorf("%w: %w", ErrNoSpace, err)
 }
 
-// expired runs when a step is over. A late call for an operation that has returned finds another due time, or none.
+// expired counts one step of the deadline. It ignores a late timer of an earlier operation.
 func (j *Journal) expired() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -62,14 +59,13 @@ func (j *Journal) expired() {
 	j.poisonLocked(fmt.Errorf("%s: %w (%v)", j.armed, ErrDeadline, j.opts.WriteDeadline))
 }
 
-// poisonLocked ends the journal's life as something that can be written: nobody knows any more what is on the disk,
-// and no later sync can tell. Everybody who waits gets the error now.
+// poisonLocked fails all waiting and future writes.
 func (j *Journal) poisonLocked(cause error) {
 	if j.err != nil {
 		return
 	}
 	j.err = fmt.Errorf("%w: %w", ErrPoisoned, cause)
-	close(j.failed) // before anybody is released, so that who has the error finds it closed
+	close(j.failed) // first, so that a caller with the error finds it closed
 	for _, r := range j.inflight {
 		r.finishLocked(j.err)
 	}

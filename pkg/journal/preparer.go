@@ -20,7 +20,7 @@ type preparer struct {
 	ended  chan struct{}
 	log    *slog.Logger
 
-	asked bool // writer's: an answer is due
+	asked bool // an answer is due; owned by the writer
 }
 
 type prepared struct {
@@ -55,7 +55,7 @@ func (p *preparer) run() {
 	}
 }
 
-// last keeps the summary of the segment with which the journal was closed: the next start knows by it how far that went.
+// last writes the final segment's summary, which tells the next start where it ended.
 func (p *preparer) last() {
 	select {
 	case sum := <-p.sums:
@@ -64,14 +64,14 @@ func (p *preparer) last() {
 	}
 }
 
-// keep writes a summary. What fails costs time at the next start only.
+// keep writes a summary. A failure only slows the next start.
 func (p *preparer) keep(sum sealed) {
 	if err := p.segs.writeSummary(sum); err != nil {
 		p.log.Warn("journal cannot summarise a segment", "segment", sum.segment, "err", err)
 	}
 }
 
-// summarise has a summary written. One that still waits gives way: the newest proves how far the journal went. Writer only.
+// summarise queues a summary, replacing a waiting one: the newest proves where the journal ends. Writer only.
 func (p *preparer) summarise(sum sealed) {
 	select {
 	case <-p.sums:
@@ -100,13 +100,13 @@ func (p *preparer) take(number uint64, stop <-chan struct{}) (prepared, bool) {
 	}
 }
 
-// back returns a segment that was taken, and is not to be used yet. Writer only.
+// back returns an unused segment for the next take. Writer only.
 func (p *preparer) back(got prepared) {
 	p.asked = true
 	p.answer <- got
 }
 
-// close ends the goroutine once it is done with what it was asked for, and closes a file that nobody took. Writer only.
+// close ends the goroutine after its current request. Writer only.
 func (p *preparer) close() {
 	close(p.ask)
 }

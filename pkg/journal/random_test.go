@@ -705,7 +705,7 @@ func (w *random) drawKeep(g *Group, m *model) call {
 		if pruned {
 			rec = prunedTo(rec, testPieces())
 		}
-		c, err := rec.carry(1 << 20)
+		c, err := rec.toRewrite(1 << 20)
 		must(w.t, err)
 		r.copies = append(r.copies, c)
 		next.kept[index] = keptModel{gen, pruned}
@@ -733,7 +733,7 @@ func (w *random) drawMove(g *Group) call {
 	from := numbers[w.rng.IntN(min(2, len(numbers)))]
 	g.Held(func(h Held) bool {
 		if h.Place.Segment == from && !w.one(4) {
-			c, err := g.pick(h.Index, h.Place)
+			c, err := g.readForMove(h.Index, h.Place)
 			if errors.Is(err, vfs.ErrPowerOff) {
 				return false
 			}

@@ -35,8 +35,7 @@ func (g *Group) load(index uint64, p Place, rec *Record) error {
 	return err
 }
 
-// read reads the record at p, which has to be that of index, as fetch does. A *CorruptError names the index, also when
-// the damage hides whose record it was.
+// read is fetch that also checks the record's group and index, and names them in a *CorruptError.
 func (g *Group) read(index uint64, p Place, buf []byte) (recordHeader, []byte, error) {
 	h, b, err := g.j.fetch(p, buf)
 	var why *CorruptError
@@ -50,8 +49,7 @@ func (g *Group) read(index uint64, p Place, buf []byte) (recordHeader, []byte, e
 	return h, b, err
 }
 
-// recent returns a piece of a whole record from memory, where nothing but the header needs to be checked, and so nothing
-// else of a large record is looked at. False: the record has to be read. On the disk a piece cannot be checked alone.
+// recent copies a piece from the tail in memory, which avoids checksumming the whole record. It returns false on a miss.
 func (g *Group) recent(index uint64, p Place, piece Piece, buf []byte) ([]byte, bool) {
 	if piece.end() > uint64(p.Length) {
 		return nil, false
@@ -76,7 +74,7 @@ func (g *Group) recent(index uint64, p Place, piece Piece, buf []byte) ([]byte, 
 	return buf, true
 }
 
-// record returns what the header and the bytes that begin with it say.
+// record decodes the record in b, whose header is h.
 func (h *recordHeader) record(b []byte) Record {
 	end := recordHeaderLen + int(h.length)
 	rec := Record{Index: h.index, Term: h.term, Type: h.typ, Stamp: h.stamp, Data: b[recordHeaderLen:end:end]}
@@ -159,7 +157,7 @@ func (j *Journal) readFile(p Place, buf []byte) error {
 		j.metrics.damaged(1)
 		return &CorruptError{0, 0, p.Segment, p.Offset, "the segment ends before the record does", nil}
 	}
-	if errors.Is(err, fs.ErrNotExist) { // somebody else has removed it
+	if errors.Is(err, fs.ErrNotExist) { // the file was deleted from outside
 		j.metrics.damaged(1)
 		return &CorruptError{0, 0, p.Segment, p.Offset, err.Error(), nil}
 	}

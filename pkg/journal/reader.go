@@ -10,12 +10,8 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// Reader is a journal that no process writes, opened by OpenReader: what recovery would make of it, without the
-// recovery. Not one byte of the directory changes. One goroutine uses it at a time.
-//
-// It shares the code that finds and checks segments, batches and records with Open, so the two agree on what is there
-// and what is damaged. It does not do what Open does then: seal the newest segment, trim it, begin another, keep or
-// remove spares.
+// Reader is a read-only view of a stopped journal. It shares the recovery code with Open, so both agree on the contents and
+// the damage. It is not safe for concurrent use.
 type Reader struct {
 	j        *Journal
 	segments []SegmentInfo
@@ -40,13 +36,13 @@ type ReadOptions struct {
 	VisitKept func(group uint32, k *Kept, p Place) error
 }
 
-// SegmentState says what a segment's file is good for.
+// SegmentState is the role of a segment file.
 type SegmentState string
 
 // The states of a segment.
 const (
 	SegmentLive       SegmentState = "live"       // a group holds an entry in it, in its log or kept
-	SegmentRecyclable SegmentState = "recyclable" // no group does: Recycle would take it
+	SegmentRecyclable SegmentState = "recyclable" // it holds no live record
 	SegmentNewest     SegmentState = "newest"     // what was written last
 	SegmentUnused     SegmentState = "unused"     // prepared, never begun
 	SegmentSpare      SegmentState = "spare"      // a recycled file; Number is its own
@@ -62,10 +58,10 @@ type SegmentInfo struct {
 	FirstBatch  uint64 // number
 	Entries     int    // records of entries: appended, moved, kept
 	First, Last EntryRef
-	LiveEntries int   // entries that a group holds here; what was released counts, that is not on the disk
+	LiveEntries int   // including released ones, since releases are not stored
 	LiveBytes   int64 // of their records
 	Ended       bool  // by an end mark: it was followed by another segment, or the journal was closed
-	TornAt      int64 // offset of a last batch that was cut because it is torn and was never answered; 0: none
+	TornAt      int64 // offset of a torn last batch, or 0
 }
 
 // EntryRef names an entry. Group 0 and index 0: none.
@@ -82,14 +78,13 @@ type GroupInfo struct {
 	LastTerm    uint64 // of the last entry; 0 when it cannot be read
 	Bytes       int64  // of the records
 	Unreadable  int    // entries of the log that are damaged or lost
-	Kept        int    // records that outlived the log; what was released counts, that is not on the disk
+	Kept        int    // compacted records, including released ones
 	KeptBytes   int64  // of these records
 	KeptDamaged int    // of them, how many cannot be read
 	Damage      error  // what would stop the group: a *CorruptError, or nil
 }
 
-// OpenReader locks the directory against a process that writes it, and reads every byte of the journal once. The error
-// is about what could not be read at all; damage is what Damage returns.
+// OpenReader locks the directory against writers and reads the whole journal. Damage is no error: see Damage.
 func OpenReader(ctx context.Context, o ReadOptions) (*Reader, error) {
 	jo := Options{Dir: o.Dir, FS: o.FS, SyncData: true}
 	jo.EnsureDefaults()
@@ -100,7 +95,7 @@ func OpenReader(ctx context.Context, o ReadOptions) (*Reader, error) {
 	}
 	r := &Reader{visit: visitor{o.Visit, o.VisitKept}, ctx: ctx, j: &Journal{
 		opts: jo, metrics: m, segs: newSegments(&jo), tail: newTail(0), patience: patience(o.ReadPatience),
-		fate: fate{groups: map[uint32]*Group{}},
+		sharedState: sharedState{groups: map[uint32]*Group{}},
 	}}
 	if err := r.read(); err != nil {
 		return nil, errors.Join(err, r.Close())
@@ -109,7 +104,7 @@ func OpenReader(ctx context.Context, o ReadOptions) (*Reader, error) {
 	return r, nil
 }
 
-// Close lets go of the directory.
+// Close unlocks the directory.
 func (r *Reader) Close() error { return errors.Join(r.j.segs.closeAll(nil), r.j.unlock()) }
 
 func (r *Reader) read() (err error) {
@@ -123,7 +118,7 @@ func (r *Reader) read() (err error) {
 	}
 	used, err := j.used(files)
 	var why *CorruptError
-	if errors.As(err, &why) { // Open would refuse; what the segment holds is nevertheless looked at
+	if errors.As(err, &why) { // Open would fail, but a Reader goes on
 		r.damage, used, err = append(r.damage, *why), len(files), nil
 	}
 	if err != nil {
@@ -151,7 +146,7 @@ func (r *Reader) read() (err error) {
 	return r.addSpares(spares)
 }
 
-// segment returns what is known of a segment: there are few, and the newest is asked for.
+// segment finds a segment, searching from the newest.
 func (r *Reader) segment(number uint64) *SegmentInfo {
 	for i := len(r.segments) - 1; i >= 0; i-- {
 		if r.segments[i].Number == number {
@@ -163,7 +158,7 @@ func (r *Reader) segment(number uint64) *SegmentInfo {
 
 func (r *Reader) damaged(why *CorruptError) { r.damage = append(r.damage, *why) }
 
-// mark makes damage that only the bytes show, beside an intact summary, the groups' own.
+// mark records in the groups the damage that scan found under an intact summary.
 func (r *Reader) mark() {
 	for i := range r.damage {
 		why := &r.damage[i]
@@ -265,8 +260,7 @@ func (r *Reader) addSpares(names []string) error {
 // Segments returns the segments, oldest first, then the spares.
 func (r *Reader) Segments() []SegmentInfo { return r.segments }
 
-// Damage returns every damaged place in the order in which they were met, those included that do no harm because
-// nothing needs what was there.
+// Damage returns all damaged places in the order found, harmless ones included.
 func (r *Reader) Damage() []CorruptError { return r.damage }
 
 // Groups returns what is known of each group, ascending by id.
@@ -298,9 +292,7 @@ func (r *Reader) Groups() []GroupInfo {
 	return infos
 }
 
-// Get reads a record into rec, whose slices are fresh memory. Other than Group.Get it also reads what is intact in the
-// log of a damaged group, and what has left the log and is there as it was appended; whether that is all that once was there,
-// GroupInfo.Damage says.
+// Get reads a record into fresh memory. Unlike Group.Get it also reads from damaged groups, and unpruned kept records.
 func (r *Reader) Get(group uint32, index uint64, rec *Record) error {
 	g := r.j.Group(group)
 	p, _, ok := g.at(index)
@@ -317,7 +309,7 @@ func (r *Reader) Get(group uint32, index uint64, rec *Record) error {
 	return g.load(index, p.public(), rec)
 }
 
-// Accept looks at a group from now on as Options.Accept would start it.
+// Accept applies Options.Accept to a group, in memory.
 func (r *Reader) Accept(group uint32) { r.j.Group(group).accept(nil) }
 
 // Place returns where a record is, in the log or kept, damaged or not; false when that is not known.
@@ -331,7 +323,7 @@ func (r *Reader) ReadPiece(group uint32, index uint64, p Piece, buf []byte) ([]b
 	return r.j.Group(group).ReadPiece(index, p, buf)
 }
 
-// Check reads what is held of a record, and returns what is wrong with it.
+// Check verifies a record.
 func (r *Reader) Check(group uint32, index uint64) error {
 	_, err := r.j.Group(group).ReadHeld(index)
 	return err

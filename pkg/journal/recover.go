@@ -42,7 +42,7 @@ func (j *Journal) restore() error {
 	if err := j.replaceLost(files); err != nil {
 		return err
 	}
-	if len(files) == 0 { // what is recycled here is of another journal, and what it held may be valid under the same numbers
+	if len(files) == 0 { // spares of an earlier journal could be valid under the same segment numbers
 		if _, err := j.segs.shed(0); err != nil {
 			return err
 		}
@@ -53,7 +53,7 @@ func (j *Journal) restore() error {
 	return j.replay(files, watch{sealed: j.prep.keep})
 }
 
-// dropSummaries removes those whose segments are gone.
+// dropSummaries removes the summaries of all segments not in files.
 func (j *Journal) dropSummaries(files []*file) error {
 	names, err := j.opts.FS.List(j.opts.Dir)
 	if err != nil {
@@ -97,9 +97,8 @@ func (j *Journal) survey() (files []*file, spares []string, err error) {
 	return files, spares, nil
 }
 
-// lostNewest returns the number of the newest segment if it was ended and its file is gone, as when somebody repaired the file system;
-// 0: it is there. What tells is the summary: without its segment it is left over from recycling, but that takes none before a later
-// one has its header.
+// lostNewest returns the number of a sealed newest segment whose file is gone, as after fsck, or 0. The evidence is a
+// summary with no valid segment after it, which recycling never leaves.
 func lostNewest(files []*file, names []string) uint64 {
 	newest := uint64(0)
 	for _, name := range names {
@@ -118,7 +117,7 @@ func lostNewest(files []*file, names []string) uint64 {
 	return newest
 }
 
-// replaceLost makes an empty file for a segment that is gone. So the next starts find the loss, too, until there is a head that tells of it.
+// replaceLost creates an empty file for a lost segment, so that later starts see the loss until a head records it.
 func (j *Journal) replaceLost(files []*file) error {
 	for _, f := range files {
 		if !f.gone {
@@ -149,7 +148,7 @@ func (j *Journal) inspect(number uint64) (*file, error) {
 	f := &file{number: number}
 	handle, err := j.open(number)
 	if errors.Is(err, vfs.ErrUnreadable) {
-		f.shut = true
+		f.unopenable = true
 		return f, nil
 	}
 	if err != nil {
@@ -190,8 +189,7 @@ func (j *Journal) discard(path string) error {
 	return nil
 }
 
-// dropUnused takes away the segments at the end that were never in use. That is durable before another one begins, with whose
-// name the directory is synced.
+// dropUnused removes the unused segments at the end. Creating the next segment syncs the directory.
 func (j *Journal) dropUnused(files []*file) ([]*file, error) {
 	used, err := j.used(files)
 	if err != nil || used == len(files) {
@@ -205,11 +203,10 @@ func (j *Journal) dropUnused(files []*file) ([]*file, error) {
 	return files[:used], nil
 }
 
-// used returns how many of the files were in use. Those after them are segments whose beginning never became durable:
-// prepared ones, and one whose head was torn. Nothing was ever answered for them, if they hold no batch behind the head.
+// used returns how many files were in use. The rest were only prepared, or have a torn head, and hold nothing acknowledged.
 //
-// A damaged header on a segment that was in use must not pass for that. It shows by a batch behind the head, or by the
-// segment before being gone, which is recycled only once this one's head is durable, or by a summary: that was synced.
+// A used segment with a damaged header is recognized by a batch after its head, by a summary, or by a missing predecessor,
+// which is recycled only once this head is durable.
 func (j *Journal) used(files []*file) (int, error) {
 	n := len(files)
 	for ; n > 0 && !files[n-1].valid; n-- {
@@ -227,8 +224,8 @@ func (j *Journal) used(files []*file) (int, error) {
 
 // inUse reports whether a segment without a valid header has a batch behind its head, or was ended.
 func (j *Journal) inUse(f *file) (bool, error) {
-	if f.shut { // even if it opens now: not so much as its size is known
-		return j.hides(f, vfs.ErrUnreadable)
+	if f.unopenable { // its size is unknown, even if it opens now
+		return j.unreadableNewest(f, vfs.ErrUnreadable)
 	}
 	if j.opts.SyncData {
 		if ended, err := j.segs.hasSummary(f.number, &j.patience); err != nil || ended {
@@ -249,7 +246,7 @@ func (j *Journal) inUse(f *file) (bool, error) {
 			return false, err
 		}
 		if hidden := device.whole(0, holeSize); !ok && hidden != nil {
-			return j.hides(f, hidden)
+			return j.unreadableNewest(f, hidden)
 		}
 		if !ok || h.flags&flagHead == 0 {
 			return ok, nil
@@ -258,8 +255,8 @@ func (j *Journal) inUse(f *file) (bool, error) {
 	}
 }
 
-// hides decides about a newest segment of which nobody can tell whether it was in use: it may have all that was written last.
-func (j *Journal) hides(f *file, why error) (bool, error) {
+// unreadableNewest handles an unreadable newest segment, which may hold the latest writes.
+func (j *Journal) unreadableNewest(f *file, why error) (bool, error) {
 	if j.opts.LoseEnd {
 		return true, nil
 	}
@@ -280,7 +277,7 @@ func (j *Journal) putAside(f *file) error {
 	return nil
 }
 
-// identify checks that all segments belong to one journal, and to that which the caller knows.
+// identify checks that all segments have the same journal id, Options.ID if set.
 func (j *Journal) identify(files []*file) error {
 	j.id = j.opts.ID
 	for _, f := range files {
@@ -315,11 +312,11 @@ func (j *Journal) replay(files []*file, w watch) error {
 			}
 		} else {
 			var err error
-			if b.least, err = j.leastOf(f); err != nil {
+			if b.least, err = j.leastBatch(f); err != nil {
 				return err
 			}
 		}
-		j.segs.add(&segment{number: f.number, shut: f.shut})
+		j.segs.add(&segment{number: f.number, unopenable: f.unopenable})
 		if err := j.replayFile(r, f, b); err != nil {
 			return err
 		}
@@ -327,7 +324,7 @@ func (j *Journal) replay(files []*file, w watch) error {
 	r.finish()
 	j.w.batch, j.w.groups, j.unsure = r.batch+1, r.before, r.unseen != 0
 	j.old = oldSegment{number: r.prev, last: r.last, end: r.end, ended: r.ended, damaged: r.damage > 0, lost: r.endLost}
-	if r.endLost { // more than were there, so that whoever reads it later misses some, too, whatever becomes of the next head
+	if r.endLost { // skip more batch numbers than fit, so that the loss shows even if the next head is damaged
 		j.w.batch += uint64(r.size / sectorSize)
 	}
 	if r.clean {
@@ -340,15 +337,15 @@ func (j *Journal) replay(files []*file, w watch) error {
 	return nil
 }
 
-// leastOf returns the number of a batch that the newest segment had, if a summary tells.
-func (j *Journal) leastOf(f *file) (uint64, error) {
+// leastBatch returns a batch number that the newest segment reached, according to its summary.
+func (j *Journal) leastBatch(f *file) (uint64, error) {
 	if f.valid || !j.opts.SyncData {
 		return j.segs.sealedUpTo(f, &j.patience)
 	}
 	if ended, err := j.segs.hasSummary(f.number, &j.patience); err != nil || !ended {
 		return 0, err
 	}
-	return 1, nil // more is not known, and not needed: without the header all groups are suspects
+	return 1, nil // enough: without the header all groups are suspect
 }
 
 func (j *Journal) replayFile(r *replay, f *file, b bounds) error {
@@ -361,7 +358,7 @@ func (j *Journal) replayFile(r *replay, f *file, b bounds) error {
 			return r.summarised(f, sum)
 		}
 	}
-	if f.gone || f.shut {
+	if f.gone || f.unopenable {
 		return r.withoutFile(f, b)
 	}
 	handle, err := j.open(f.number)
@@ -380,19 +377,19 @@ func (j *Journal) replayFile(r *replay, f *file, b bounds) error {
 	return err
 }
 
-// withoutFile goes on behind a segment that is gone or cannot be opened.
+// withoutFile replays a missing or unopenable segment as an empty one.
 func (r *replay) withoutFile(f *file, b bounds) error {
 	r.device = &holedFile{}
 	r.reset(r.device, f.number, 0)
 	err := r.segment(f, b)
-	if f.shut && !b.sealed {
+	if f.unopenable && !b.sealed {
 		r.endLost, r.size = true, maxSegmentSize
 	}
 	return err
 }
 
-// begin makes what recovery found durable, since it may have come from the page cache only, and begins a segment. An end that is lost
-// is not touched before: written over or cut off, it would pass for one behind which nothing was.
+// begin syncs the recovered data, which may be only in the page cache, and starts a new segment. It leaves a lost end
+// untouched until then, or the next recovery would take it for a clean one.
 func (j *Journal) begin() error {
 	if j.old.number > 0 && !j.old.lost {
 		if err := j.withOld(j.sealOld); err != nil {
@@ -406,14 +403,14 @@ func (j *Journal) begin() error {
 	head, number := headSize(groups), j.old.number+1
 	size := max(j.opts.SegmentSize, head+2*sectorSize)
 	handle, err := j.nextFile(number, size)
-	full := errors.Is(err, ErrNoSpace) && j.old.number > 0 // what begins needs a disk with room, and says so
+	full := errors.Is(err, ErrNoSpace) && j.old.number > 0 // a new journal fails instead
 	if full {
 		handle, size, err = j.smallFile(number, head+2*sectorSize)
 	}
 	if err != nil {
 		return err
 	}
-	if j.old.sum != nil { // not before: it takes room
+	if j.old.sum != nil { // only now, because it takes space
 		j.prep.summarise(sealed{j.old.number, j.old.sum.whole()})
 		j.old.sum = nil
 	}
@@ -430,8 +427,7 @@ func (j *Journal) begin() error {
 	return j.recycleEmpty()
 }
 
-// recycleEmpty gives back the segments that hold nothing. Starts that come to nothing else each leave one, which in the end would
-// fill what a full disk has left. Failing costs room only.
+// recycleEmpty frees empty segments, or repeated starts would use up a full disk. A failure only wastes space.
 func (j *Journal) recycleEmpty() error {
 	j.arm("recycle")
 	for _, n := range j.Segments() {
@@ -442,8 +438,8 @@ func (j *Journal) recycleEmpty() error {
 	return j.disarm(nil)
 }
 
-// smallFile makes a segment of half of what is left of a full disk: a start does not fail for want of room, nor does it leave
-// none to the next one. There may be less than the disk says, as with a quota. When nothing fits, summaries go.
+// smallFile creates a segment on a full disk, with half of the free space so that the next start has some too. It tries
+// smaller sizes, since a quota may allow less, and last deletes summaries.
 func (j *Journal) smallFile(number uint64, least int64) (vfs.File, int64, error) {
 	free, err := j.opts.FS.FreeSpace(j.opts.Dir)
 	if err != nil {
@@ -456,7 +452,7 @@ func (j *Journal) smallFile(number uint64, least int64) (vfs.File, int64, error)
 		size = max(least, size/2&^(sectorSize-1))
 		file, err = j.segs.create(j.segs.path(number), size)
 	}
-	if errors.Is(err, vfs.ErrNoSpace) && j.dropSummaries(j.telling()) == nil {
+	if errors.Is(err, vfs.ErrNoSpace) && j.dropSummaries(j.neededSummaries()) == nil {
 		file, err = j.segs.create(j.segs.path(number), size)
 	}
 	if errors.Is(err, vfs.ErrNoSpace) {
@@ -465,19 +461,18 @@ func (j *Journal) smallFile(number uint64, least int64) (vfs.File, int64, error)
 	return file, size, j.disarm(err)
 }
 
-// telling returns the old segment if its summary may be all that tells of its loss: if this start goes no further, the next one has to
-// know of it.
-func (j *Journal) telling() []*file {
+// neededSummaries returns the old segment if its summary must stay, as the only evidence of a lost end.
+func (j *Journal) neededSummaries() []*file {
 	if !j.old.lost {
 		return nil
 	}
 	return []*file{{number: j.old.number}}
 }
 
-// trimOld gives back what the old segment never used: on a full disk the next one is made of it. It is durable, since the
-// next start trims another one. Failing costs room only. One that recovery could not open is left as it is: see segment.shut.
+// trimOld durably frees the unused end of the old segment, which a full disk needs for the next one. A failure only wastes
+// space. It skips a segment that recovery could not open.
 func (j *Journal) trimOld() error {
-	if j.segs.isShut(j.old.number) {
+	if j.segs.isUnopenable(j.old.number) {
 		return nil
 	}
 	j.arm("trim a segment")
@@ -493,14 +488,13 @@ func (j *Journal) trimOld() error {
 	return j.disarm(nil)
 }
 
-// sealOld ends the segment that was written last, over what is left of a torn batch, and syncs all of it. Its last batch is
-// written again: if the sync of that failed, it was read from the page cache only, and no later sync makes it durable. So is the
-// end mark, but not with it: whoever finds that takes all before it for durable.
+// sealOld ends and syncs the old segment. It rewrites the last batch, which after a failed sync may be only in the page
+// cache. The end mark is a separate write, because it asserts that everything before it is durable.
 func (j *Journal) sealOld(f vfs.File) error {
 	old := &j.old
 	from := old.last
 	if from == segmentHeaderLen {
-		from = 0 // the header came with it
+		from = 0 // the segment header is part of the first write
 	}
 	buf := vfs.Aligned(int(old.end - from))
 	_, err := f.ReadAt(buf, from)
@@ -531,8 +525,8 @@ func (j *Journal) sealOld(f vfs.File) error {
 	return nil
 }
 
-// markOld writes the end mark that the old segment has not. It does without if that fails: a bad sector may be in the way, and may be why
-// the last process ended. The header of the next segment says as well how far this one went.
+// markOld writes the old segment's end mark. It tolerates a failure, as on the bad sector that ended the last process: the
+// next segment's header also tells where this one ends.
 func (j *Journal) markOld(f vfs.File) error {
 	old, groups, sum := &j.old, j.w.groups, j.old.sum
 	if sum == nil {

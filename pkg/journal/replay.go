@@ -2,31 +2,27 @@ package journal
 
 import "fmt"
 
-// replay rebuilds the groups from segments, in order.
+// replay rebuilds the groups from the segments, in order. Damage to a synced batch has three grades:
 //
-// Three things can be wrong with a batch that was synced once, and they cost differently:
+//	a record's data      that entry is marked as damaged
+//	a record's header    the groups in the batch header become suspect
+//	a batch's header     the groups that the next batch lists for it become suspect, or all if more is missing
 //
-//	record header good, bytes bad      that entry is a damaged place in its group's log
-//	record header bad                  the groups of the batch (its header names them) are suspects
-//	batch header bad, or batches gone  the groups that the next batch names are, or all groups
+// The next head clears a suspect, because it has the group's record count, log bounds and cuts. Missing log entries become
+// holes, which are harmless once compacted. A group still suspect at the end has lost unknown records, so its earlier ones
+// may be stale.
 //
-// A suspect is cleared by the next head: it tells how many records each group had written by then, the bounds of its
-// log, and its cuts. So of what was lost nothing is left in doubt: truncated records are dead, compacted ones kept, and
-// what is missing from the log becomes holes. Holes that later are compacted away did no harm. A group that is still a
-// suspect at the end has lost records, and nobody knows which: what was written for it before may be out of date.
-//
-// Segments that were recycled are simply not there. Nothing that a group holds was in them, so the next head after the
-// gap is believed where it differs; what was moved out of them follows. A segment whose head was torn has none: its
-// batches, if it has more than the end mark, do not settle what the gap left open.
+// Recycled segments leave gaps. They held nothing live, so the next head overrides the state, and moved records follow. A
+// segment with a torn head does not close a gap.
 type replay struct {
 	scanner
 	groups map[uint32]*Group
 	new    func(id uint32) *Group
 
-	prev    uint64 // the present segment, once it was begun
-	read    uint64 // the one up to which all was read that concerns what is there: the last before a gap
-	chained bool   // nothing is missing between that and the present one
-	gap     bool   // something is, and no head has yet told what
+	prev    uint64 // the current segment
+	read    uint64 // the last segment before a gap
+	chained bool   // no segment is missing between read and the current one
+	gap     bool   // a segment is missing, and no head has followed yet
 	batch   uint64 // number of the last batch applied
 	before  uint64 // its groups, as bits
 	end     int64  // where it ends in its segment
@@ -38,18 +34,18 @@ type replay struct {
 	unseen   uint64 // bits of groups that may have lost all of their records
 	list     []found
 	sum      summary // of the present segment
-	clean    bool    // it was read, and nothing is wrong with it
+	clean    bool    // the current segment was read without damage
 	damage   int
 	first    *CorruptError
 	watch    watch
 	loseEnd  bool // see Options
-	endLost  bool // what the newest segment ended with cannot be read
+	endLost  bool // the end of the newest segment is unreadable
 }
 
 // suspicion says that records of a group may have been lost.
 type suspicion struct {
 	CorruptError
-	doubt position // nothing was lost after it
+	staleBefore position // nothing was lost after it
 }
 
 const (
@@ -57,23 +53,23 @@ const (
 	allBits   = ^uint64(0)
 )
 
-// watch is told what replay meets. Recovery listens to nothing; a Reader reports it.
+// watch holds the optional callbacks of a replay.
 type watch struct {
-	batch  func(r *replay, h *batchHeader, off int64) error // it is about to be applied; r.list has its records
-	torn   func(segment uint64, off int64)                  // it is cut: damaged, and not proved to have been synced
+	batch  func(r *replay, h *batchHeader, off int64) error // before a batch is applied; r.list has its records
+	torn   func(segment uint64, off int64)                  // a torn batch is cut off
 	damage func(why *CorruptError)
-	sealed func(sum sealed)           // a segment that has no summary could have this one
-	scan   func(segment uint64) error // a segment was taken from its summary, its bytes were not looked at
+	sealed func(sum sealed)           // offers a missing summary
+	scan   func(segment uint64) error // a segment was replayed from its summary
 }
 
 // file is a segment as it was found in the directory.
 type file struct {
-	number uint64
-	size   int64
-	header segmentHeader
-	valid  bool // the header is
-	gone   bool // it was not found, and must have been there: see lostNewest
-	shut   bool // the file system has lost the way to what is in it: all of that is damaged
+	number     uint64
+	size       int64
+	header     segmentHeader
+	valid      bool // the header is valid
+	gone       bool // see lostNewest
+	unopenable bool // the file cannot be opened, so all of it counts as damaged
 }
 
 // bounds say how far a segment's batches must go.
@@ -119,12 +115,12 @@ func (r *replay) segment(f *file, b bounds) error {
 		off, expected = next, r.batch+1
 	}
 	last := r.batch
-	if r.ended { // perhaps by a start that met the same and went no further
+	if r.ended { // an interrupted start may have added the mark
 		last--
 	}
 	if b.sealed && !r.ended && r.batch != b.last || last < b.least {
 		r.suspectAll(r.corrupt(r.end, fmt.Sprintf("batches from %d on are missing", expected)), f.size)
-		r.endLost = !b.sealed // what tells of it now may be gone after the next loss of power
+		r.endLost = !b.sealed // the summary that shows it may not survive a power loss
 	}
 	return nil
 }
@@ -155,7 +151,7 @@ func (r *replay) step(f *file, b bounds, off int64, expected uint64) (int64, boo
 	}
 	end := h.end(off)
 	if !whole && !b.sealed {
-		later, err := r.proof(f, end, expected+1)
+		later, err := r.provedSynced(f, end, expected+1)
 		if err == nil && !later {
 			err = r.torn(f, b, off, end, expected)
 		}
@@ -177,9 +173,9 @@ func (r *replay) step(f *file, b bounds, off int64, expected uint64) (int64, boo
 	return end, true, nil
 }
 
-// torn is told of a batch that nothing follows and that is not whole.
+// torn handles an incomplete last batch.
 func (r *replay) torn(f *file, b bounds, off, end int64, number uint64) error {
-	if err := r.hidden(b, off, end); err != nil {
+	if err := r.checkEndReadable(b, off, end); err != nil {
 		return err
 	}
 	if r.watch.torn != nil && number > b.least {
@@ -188,12 +184,10 @@ func (r *replay) torn(f *file, b bounds, off, end int64, number uint64) error {
 	return nil
 }
 
-// hidden returns an error if the device keeps back where the newest segment ends, between two offsets, and nothing else tells how far it
-// went. It may be a write that power cut off, or what was answered for: votes, and entries of any group.
-//
-// All groups can start in doubt, and have what they lack from others: Options.LoseEnd. But a loss of power leaves such a sector to several
-// bookies at once. Then there are no others, and what would have been there after all is written over: so the caller has to know.
-func (r *replay) hidden(b bounds, from, to int64) error {
+// checkEndReadable returns an error if the newest segment ends in an unreadable range and has no summary. That may be a torn write,
+// or acknowledged votes and entries. Going on needs Options.LoseEnd, because a power loss may do this to several bookies at
+// once, which could then not rebuild from each other.
+func (r *replay) checkEndReadable(b bounds, from, to int64) error {
 	err := r.device.whole(from, to)
 	if err == nil || b.sealed || b.least > 0 {
 		return nil
@@ -203,7 +197,7 @@ func (r *replay) hidden(b bounds, from, to int64) error {
 		r.suspectAll(r.corrupt(from, "what was written last cannot be read"), r.scanner.size)
 		return nil
 	}
-	if r.watch.damage != nil { // who only looks is told
+	if r.watch.damage != nil { // a Reader only reports it
 		r.watch.damage(r.corrupt(from, "what was written last cannot be read"))
 		return nil
 	}
@@ -219,7 +213,7 @@ func (r *replay) summarise(h *batchHeader) {
 	r.sum.batch(h.flags)
 }
 
-// summarised applies a segment's summary, which fits, instead of what is in the file.
+// summarised replays a segment from its summary.
 func (r *replay) summarised(f *file, s *summaryReader) error {
 	r.reset(nil, f.number, f.size)
 	r.follow(f.number)
@@ -236,8 +230,8 @@ func (r *replay) summarised(f *file, s *summaryReader) error {
 	return nil
 }
 
-// proof reports whether a batch from off on shows that those before it were synced.
-func (r *replay) proof(f *file, off int64, min uint64) (bool, error) {
+// provedSynced reports whether a later batch proves that those before off were synced.
+func (r *replay) provedSynced(f *file, off int64, min uint64) (bool, error) {
 	if f.valid && f.header.flags&segmentSynced == 0 {
 		return false, nil
 	}
@@ -245,7 +239,7 @@ func (r *replay) proof(f *file, off int64, min uint64) (bool, error) {
 	return ok, err
 }
 
-// skip handles a place where a batch should be and is not: the end, a torn write, or damage.
+// skip handles a missing batch: the end of the segment, a torn write, or damage.
 func (r *replay) skip(f *file, b bounds, off int64, expected uint64) (int64, bool, error) {
 	h, at, ok, err := r.next(off, expected)
 	if err != nil {
@@ -258,11 +252,11 @@ func (r *replay) skip(f *file, b bounds, off int64, expected uint64) (int64, boo
 		ok = false
 	}
 	if !ok {
-		return 0, false, r.hidden(b, off, off+batchHeaderLen)
+		return 0, false, r.checkEndReadable(b, off, off+batchHeaderLen)
 	}
 	why := r.corrupt(off, fmt.Sprintf("batches %d to %d cannot be read", expected, h.number-1))
 	switch {
-	case h.number == expected: // nothing is missing, but a summary could not say where it is
+	case h.number == expected: // nothing is missing, but a summary cannot express the gap
 		r.clean = false
 	case h.number == expected+1 && (r.chained || expected != f.header.first):
 		r.suspectBits(h.before, why, at)
@@ -288,8 +282,7 @@ func (r *replay) note(why *CorruptError) {
 	}
 }
 
-// suspect says that records of a group may have been lost before the offset in the present segment; noEntries for a
-// stable value.
+// suspect notes that a group may have lost records before an offset, or a stable value if that is noEntries.
 func (r *replay) suspect(g *Group, why CorruptError, before int64) {
 	s := r.suspects[g.id]
 	if s == nil {
@@ -298,7 +291,7 @@ func (r *replay) suspect(g *Group, why CorruptError, before int64) {
 		r.suspects[g.id] = s
 	}
 	if before >= 0 {
-		s.doubt = positionOf(r.scanner.segment, before)
+		s.staleBefore = positionOf(r.scanner.segment, before)
 	}
 }
 
@@ -312,7 +305,7 @@ func (r *replay) suspectAll(why *CorruptError, before int64) {
 
 func (r *replay) suspectBits(bits uint64, why *CorruptError, before int64) {
 	r.note(why)
-	r.unseen |= bits // those that are known may only share them
+	r.unseen |= bits // an unknown group may share a bit with a known one
 	for _, g := range r.groups {
 		if bits&groupBit(g.id) != 0 {
 			r.suspect(g, *why, before)
@@ -332,17 +325,17 @@ func (r *replay) group(id uint32) *Group {
 	return g
 }
 
-// apply takes over a batch. Whole and known are what scanner.records said of it.
+// apply applies a batch. whole and known are the results of scanner.records.
 func (r *replay) apply(h *batchHeader, whole, known bool, off int64) {
 	head := h.flags&flagHead != 0
 	if head && r.chained && !whole {
 		r.note(r.corrupt(off, "state of the groups"))
-		return // it only repeats what the segments before have told
+		return // it only repeats the state so far
 	}
 	for i := range r.list {
 		r.record(&r.list[i], head)
 	}
-	r.gap = r.gap && !head // of a damaged one all groups are suspects, or those that it names
+	r.gap = r.gap && !head // a damaged head makes its groups suspect instead
 	switch {
 	case head && known:
 		r.headDone(h)
@@ -353,7 +346,7 @@ func (r *replay) apply(h *batchHeader, whole, known bool, off int64) {
 	}
 }
 
-// headDone clears what a complete head settles: the groups it does not name are as if nobody had met them.
+// headDone drops the groups that a complete head does not name.
 func (r *replay) headDone(h *batchHeader) {
 	named := map[uint32]bool{}
 	for i := range r.list {
@@ -399,7 +392,7 @@ func (r *replay) record(f *found, head bool) {
 		r.copied(g, f)
 	case kindReset:
 		if s := r.suspects[f.group]; s != nil {
-			g.distrust(s.doubt)
+			g.markStale(s.staleBefore)
 			delete(r.suspects, f.group)
 		}
 		g.applyLocked(f.kind, f.index, r.position(f))
@@ -424,8 +417,7 @@ func (r *replay) place(f *found) place {
 	return p
 }
 
-// copied applies what was moved or kept. A damaged one does no harm as long as there is what it replaces. The index may
-// tell of records that were lost.
+// copied applies a move or keep record. It ignores a damaged copy of an intact record. An impossible index reveals a loss.
 func (r *replay) copied(g *Group, f *found) {
 	switch last := g.log.last(); {
 	case f.kind == kindKeep && g.log.first != 0 && f.index >= g.log.first:
@@ -443,7 +435,7 @@ func (r *replay) copied(g *Group, f *found) {
 // state applies what a head says about a group.
 func (r *replay) state(g *Group, f *found) {
 	first, last, ops := f.index, f.term, uint64(f.stamp)
-	doubt, cuts, ok := decodeState(f.val)
+	staleBefore, cuts, ok := decodeState(f.val)
 	if !f.good || !ok {
 		r.suspect(g, *r.corrupt(f.off, "state of the group"), f.off)
 		return
@@ -455,12 +447,12 @@ func (r *replay) state(g *Group, f *found) {
 	}
 	switch {
 	case suspect || r.chained && !same:
-		g.bury(cuts)
-	case !r.chained: // what was cut before the gap has been read
-		g.bury(cuts.since(r.read))
+		g.dropDead(cuts)
+	case !r.chained: // earlier cuts are already applied
+		g.dropDead(cuts.since(r.read))
 	}
 	g.cuts = cuts
-	g.judge(doubt)
+	g.adoptStale(staleBefore)
 	enough := g.adopt(first, last)
 	g.ops, g.lost = ops, nil
 	clear(g.stable)
@@ -470,14 +462,14 @@ func (r *replay) state(g *Group, f *found) {
 	}
 }
 
-// finish turns what is left of suspicion into damage.
+// finish marks the remaining suspects as damaged.
 func (r *replay) finish() {
 	for id, s := range r.suspects {
 		g := r.groups[id]
 		if g.lost == nil {
 			g.lost = &s.CorruptError
 		}
-		g.distrust(s.doubt)
+		g.markStale(s.staleBefore)
 	}
 	for _, g := range r.groups {
 		if g.lost != nil {

@@ -10,12 +10,12 @@ type request struct {
 	g      *Group
 	kind   uint8
 	index  uint64    // of kindTruncate and kindCompact
-	end    uint64    // of kindTruncate, if not 0: a log that reaches it stays
+	end    uint64    // of kindTruncate: see TruncateShort
 	key    []byte    // of kindStable
 	val    []byte    // of kindStable
 	recs   []Record  // of kindEntry
 	sums   []uint32  // dataSum of each record, computed by the caller
-	copies []carried // of kindKeep
+	copies []rewrite // of kindKeep
 	size   int64     // of all its records
 	at     int64     // offset of its first record, once encoded
 
@@ -43,7 +43,7 @@ func (p *requests) get(g *Group, kind uint8) *request {
 	return r
 }
 
-// put takes a request back whose answer was nil: after an error the writer may still hold it.
+// put recycles a successful request. The writer may still hold a failed one.
 func (p *requests) put(r *request) {
 	*r = request{sums: r.sums[:0], done: r.done}
 	p.pool.Put(r)
@@ -127,7 +127,6 @@ func (e *encoder) request(r *request) {
 	}
 }
 
-// checkRecords validates what an append brings before anything is done with it.
 func checkRecords(recs []Record, maxSize int) error {
 	total := int64(0)
 	for i := range recs {

@@ -69,8 +69,7 @@ func (s *scanner) batch(off int64) (batchHeader, bool, error) {
 	return h, ok, nil
 }
 
-// next looks for the first batch from off on whose number is at least min. Batches of an earlier life of the file are
-// not valid under this segment's seed.
+// next finds the first batch from off on with a number of at least min.
 func (s *scanner) next(off int64, min uint64) (batchHeader, int64, bool, error) {
 	for ; off+batchHeaderLen <= s.size; off += sectorSize {
 		h, ok, err := s.batch(off)
@@ -93,8 +92,7 @@ type found struct {
 	val  []byte // of a stable value or a state
 }
 
-// records decodes a batch into list. Whole is false if anything in it is bad; known is false if some of its records
-// could not even be told.
+// records decodes a batch into list. whole means that it is intact, known that all its record headers are.
 func (s *scanner) records(b *batchHeader, off int64, list []found) (out []found, whole, known bool, err error) {
 	whole, pos, end, check := true, off+batchHeaderLen, off+batchHeaderLen+int64(b.length), uint32(0)
 	for pos < end {
@@ -123,13 +121,13 @@ func (s *scanner) records(b *batchHeader, off int64, list []found) (out []found,
 	return list, whole && known, known, nil
 }
 
-// visitor is shown intact records. What it is given is valid during the call.
+// visitor receives intact records, which are valid only during the call.
 type visitor struct {
 	entry func(group uint32, rec *Record, p Place) error
 	kept  func(group uint32, k *Kept, p Place) error
 }
 
-// show reads an intact record once more, for a visitor who wants it.
+// show passes an intact record to a visitor.
 func (s *scanner) show(f *found, v *visitor) error {
 	if !f.good || !isEntry(f.kind) || f.kind == kindKeep && v.kept == nil || f.kind != kindKeep && v.entry == nil {
 		return nil

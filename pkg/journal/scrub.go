@@ -9,28 +9,22 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// ScrubOptions say how a Scrub goes about it.
+// ScrubOptions configures Scrub. All callbacks are optional.
 type ScrubOptions struct {
-	// BytesPerSecond bounds the rate of reading. 0: as fast as it goes.
+	// BytesPerSecond bounds the rate of reading. 0 is unlimited.
 	BytesPerSecond int64
-	// Report is called for each damaged place. Default: nobody.
+	// Report is called for each damaged place.
 	Report func(*CorruptError)
-	// Visit is called for every intact entry, where it was appended and where it was moved to. The slices of rec are valid
-	// during the call. Default: nobody.
+	// Visit is called for each intact appended or moved record, which is valid only during the call.
 	Visit func(group uint32, rec *Record, p Place) error
-	// VisitKept is called for everything intact that Keep wrote. The slices of k are valid during the call. Default: nobody.
+	// VisitKept is the same for records written by Keep.
 	VisitKept func(group uint32, k *Kept, p Place) error
 }
 
-// Scrub reads every segment but the newest once, oldest first, and compares all checksums. It repairs nothing, and no
-// group learns of what it finds. It goes beside everything else: a segment that is recycled meanwhile is left out or
-// read to its end.
+// Scrub verifies all sealed segments, oldest first, and returns the bytes read. It only reports damage, and may run
+// concurrently with anything. It reads through the page cache, which can hide damage until the page is evicted.
 //
-// The newest segment is being written and will be read by a later Scrub. What the kernel still has in memory is
-// compared as it is there: damage on the disk below shows once the kernel has forgotten.
-//
-// The result counts the bytes that were read. An error is the context's or the visitor's; segments that cannot be read
-// are joined to it, after the others were read.
+// An error of ctx or a visitor stops it. Errors of unreadable segments are returned at the end.
 func (j *Journal) Scrub(ctx context.Context, o ScrubOptions) (int64, error) {
 	s := &scrub{j: j, opts: o, pace: pace{ctx: ctx, rate: o.BytesPerSecond, metrics: j.metrics}}
 	numbers := j.Segments()
@@ -42,7 +36,7 @@ func (j *Journal) Scrub(ctx context.Context, o ScrubOptions) (int64, error) {
 			return s.pace.bytes, ctx.Err()
 		case errors.Is(err, errVisit):
 			return s.pace.bytes, err
-		case errors.Is(err, vfs.ErrUnreadable): // of what, is not known: anything of the segment
+		case errors.Is(err, vfs.ErrUnreadable): // any record of the segment may be affected
 			s.damaged(0, 0, 0, err.Error())
 			errs = append(errs, err)
 		case err != nil:
@@ -104,7 +98,7 @@ func (s *scrub) segment(number uint64) error {
 	return s.batches(expected)
 }
 
-// batches reads batch after batch up to the end mark, and goes on behind what is damaged. Expected 0: any number.
+// batches reads up to the end mark, skipping over damage. expected is the first batch number, or 0 if unknown.
 func (s *scrub) batches(expected uint64) error {
 	off := int64(segmentHeaderLen)
 	for {
@@ -118,10 +112,10 @@ func (s *scrub) batches(expected uint64) error {
 			}
 			from := off
 			if h, off, ok, err = s.next(off, expected); err != nil || !ok {
-				s.hidden(from, s.size)
+				s.checkHeld(from, s.size)
 				return err
 			}
-			s.hidden(from, off)
+			s.checkHeld(from, off)
 		}
 		if err := s.check(&h, off); err != nil {
 			return err
@@ -133,8 +127,8 @@ func (s *scrub) batches(expected uint64) error {
 	}
 }
 
-// hidden reports what groups hold between two offsets, where no batch is found that would tell of it, and cannot be read.
-func (s *scrub) hidden(from, to int64) {
+// checkHeld reports the unreadable live records in a range without a valid batch header.
+func (s *scrub) checkHeld(from, to int64) {
 	for _, g := range s.j.allGroups() {
 		g.Held(func(h Held) bool {
 			if h.Damaged || h.Place.Segment != s.scanner.segment || h.Place.Offset < from || h.Place.Offset >= to {

@@ -44,24 +44,24 @@ type segments struct {
 	dir  string
 	size int64 // of a file worth recycling
 
-	mu     sync.Mutex
-	table  map[uint64]*segment // nil once closed
-	leaves map[uint64]struct{} // out of the table, but a crash may bring their files back
-	spares []string            // paths, ready to be renamed
-	open   int
+	mu       sync.Mutex
+	table    map[uint64]*segment // nil once closed
+	removing map[uint64]struct{} // recycled, but the removal is not durable yet
+	spares   []string            // paths, ready to be renamed
+	open     int
 }
 
 // segment is a file of the table.
 type segment struct {
-	number uint64
-	file   vfs.File // nil while nobody needs it
-	refs   int      // readers and the writer; the file stays open and is not reused while > 0
-	gone   bool     // recycled, or the journal is closed: close with the last reference
-	shut   bool     // it could not be opened by recovery, so nobody knows what is in it
+	number     uint64
+	file       vfs.File // opened on demand
+	refs       int      // readers and the writer; the file stays open and is not reused while > 0
+	gone       bool     // recycled, or the journal is closed: close with the last reference
+	unopenable bool     // recovery could not open it, so its contents are unknown
 }
 
 func newSegments(o *Options) *segments {
-	return &segments{fs: o.FS, dir: o.Dir, size: o.SegmentSize, table: map[uint64]*segment{}, leaves: map[uint64]struct{}{}}
+	return &segments{fs: o.FS, dir: o.Dir, size: o.SegmentSize, table: map[uint64]*segment{}, removing: map[uint64]struct{}{}}
 }
 
 func (s *segments) path(segment uint64) string { return filepath.Join(s.dir, segmentName(segment)) }
@@ -77,8 +77,7 @@ func (s *segments) add(seg *segment) {
 	s.shrinkLocked()
 }
 
-// acquire returns a segment whose file is open until release. The error is ErrNotFound if there is no such segment, and
-// ErrClosed if that is not known any more.
+// acquire opens a segment until release. It returns ErrNotFound for a recycled one, and ErrClosed after Close.
 func (s *segments) acquire(number uint64) (*segment, error) {
 	s.mu.Lock()
 	if s.table == nil {
@@ -97,13 +96,13 @@ func (s *segments) acquire(number uint64) (*segment, error) {
 		return seg, nil
 	}
 	var file vfs.File
-	err := s.sparing(func() (err error) {
+	err := s.retryOnTooManyOpen(func() (err error) {
 		file, err = s.fs.Open(s.path(number))
 		return err
 	})
 	if err != nil {
 		if s.release(seg) {
-			return s.acquire(number) // says why
+			return s.acquire(number) // returns ErrNotFound or ErrClosed
 		}
 		return nil, fmt.Errorf("journal: open segment %d: %w", number, err)
 	}
@@ -134,8 +133,8 @@ func (s *segments) shrinkLocked() {
 	}
 }
 
-// sparing does something that takes descriptors. If there is none left it closes the files that nobody reads, and does it again.
-func (s *segments) sparing(do func() error) error {
+// retryOnTooManyOpen runs do. If too many files are open, it closes the idle ones and retries.
+func (s *segments) retryOnTooManyOpen(do func() error) error {
 	err := do()
 	if !errors.Is(err, vfs.ErrTooManyOpen) {
 		return err
@@ -172,12 +171,12 @@ func (s *segments) release(seg *segment) bool {
 	return seg.gone
 }
 
-// isShut says whether recovery could not open a segment.
-func (s *segments) isShut(number uint64) bool {
+// isUnopenable says whether recovery could not open a segment.
+func (s *segments) isUnopenable(number uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	seg := s.table[number]
-	return seg != nil && seg.shut
+	return seg != nil && seg.unopenable
 }
 
 // numbers returns all segments, oldest first.
@@ -192,8 +191,8 @@ func (s *segments) numbers() []uint64 {
 	return ns
 }
 
-// recycle takes a segment out of the table. A file that has its full length and no reader is renamed to a spare, if the
-// directory has room for the name. Any other is removed: a reader goes on with its open file, which nobody writes again.
+// recycle removes a segment. A full-length file without readers becomes a spare. Any other is deleted, which does not
+// disturb its readers.
 func (s *segments) recycle(number uint64) error {
 	keep, err := s.drop(number)
 	if err != nil {
@@ -209,16 +208,16 @@ func (s *segments) recycle(number uint64) error {
 		return fmt.Errorf("journal: recycle segment %d: %w", number, err)
 	}
 	err = s.removeSummary(number)
-	// The old name must be gone for good before the file is written under another one.
-	if err = errors.Join(err, s.sparing(func() error { return s.fs.SyncDir(s.dir) })); err != nil {
-		if keep { // it cannot be used again, and is not to take room until the next start
+	// The rename must be durable before the file is overwritten.
+	if err = errors.Join(err, s.retryOnTooManyOpen(func() error { return s.fs.SyncDir(s.dir) })); err != nil {
+		if keep { // it cannot be reused, so free its space
 			err = errors.Join(err, s.fs.Remove(spare))
 		}
 		return fmt.Errorf("journal: recycle segment %d: %w", number, err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.leaves, number)
+	delete(s.removing, number)
 	if keep {
 		s.spares = append(s.spares, spare)
 	}
@@ -251,7 +250,7 @@ func (s *segments) oldest() uint64 {
 	for n := range s.table {
 		oldest = min(oldest, n)
 	}
-	for n := range s.leaves {
+	for n := range s.removing {
 		oldest = min(oldest, n)
 	}
 	return oldest
@@ -266,7 +265,7 @@ func (s *segments) drop(number uint64) (bool, error) {
 		return false, ErrNotFound
 	}
 	delete(s.table, number)
-	s.leaves[number] = struct{}{}
+	s.removing[number] = struct{}{}
 	seg.gone = true
 	if seg.refs > 0 {
 		return false, nil
@@ -306,7 +305,7 @@ func (s *segments) restore(number uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.table != nil {
-		delete(s.leaves, number)
+		delete(s.removing, number)
 		s.table[number] = &segment{number: number}
 	}
 }
@@ -331,13 +330,12 @@ func (s *segments) spareBeyond(keep int) (string, bool) {
 	return spare, true
 }
 
-// prepare makes the file of a segment that is yet to come: the name durable, the blocks there, the content whatever a
-// spare held before.
+// prepare creates a segment file with a durable name and allocated blocks, from a spare if there is one.
 func (s *segments) prepare(number uint64) (file vfs.File, err error) {
 	path := s.path(number)
-	err = s.sparing(func() (err error) {
+	err = s.retryOnTooManyOpen(func() (err error) {
 		for spare, ok := s.takeSpare(); ok; spare, ok = s.takeSpare() {
-			if file, err = s.reuse(spare, path); !errors.Is(err, fs.ErrNotExist) { // else somebody removed it, to make room
+			if file, err = s.reuse(spare, path); !errors.Is(err, fs.ErrNotExist) { // an operator may have deleted the spare
 				return err
 			}
 		}
@@ -364,8 +362,7 @@ func (s *segments) create(path string, size int64) (vfs.File, error) {
 	return file, nil
 }
 
-// closeAll closes every file, but those that are being read when that is over. The writer has ended, its segment is nil if there
-// is none.
+// closeAll closes all files; those in use close at their release. written is the stopped writer's segment, or nil.
 func (s *segments) closeAll(written *segment) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

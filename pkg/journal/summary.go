@@ -5,23 +5,21 @@ import (
 	"hash/crc32"
 )
 
-// summary is what recovery would find in a sealed segment: its batches and their records, without the bytes of entries.
-// It lies beside the segment in NNNNNNNNNNNN.sum, so that a restart reads some bytes for each record instead of all
-// bytes of the journal.
+// summary lists a sealed segment's batches and records, without the entries' data. It is stored as NNNNNNNNNNNN.sum, so
+// that a start reads a few bytes per record instead of the whole journal.
 //
 //	┌─────────┬──────────┬──────────────────────────┬───────────────────────────┬──────┐
 //	│ magic 8 │version 4 │ sum of segment's header 4│ records, 0 flags, records…│ sum 4│
 //	└─────────┴──────────┴──────────────────────────┴───────────────────────────┴──────┘
 //
-// A record is a tag, then what the tag does not say, as varints:
+// A record is a tag, then the fields that the tag does not imply, as varints:
 //
 //	kind 4 bits │ same group as before │ next index │ has extra      group, index, length, extra
 //
-// and what a stable value or a state says. A tag of 0 ends a batch. Batches are numbered on from the header's, and
-// everything lies one behind the other, so neither numbers nor offsets are told.
+// Stable values and states add their contents. A tag of 0 ends a batch. Batch numbers and offsets are implied.
 //
-// It is a cache, and never made durable. One that is not whole, or not of just this life of the segment, does not exist:
-// then the segment itself is read, and the summary made again.
+// It is a cache and never synced. If it is damaged or belongs to another segment header, recovery reads the segment and
+// writes it again.
 type summary struct {
 	b     []byte
 	group uint32
@@ -46,7 +44,7 @@ func (s *summary) begin(header []byte) {
 	s.b = append(s.b, headerSum(header)...)
 }
 
-// headerSum is the checksum in the header of a segment, which no other segment has, nor another life of this one.
+// headerSum is the checksum of a segment header, which ties a summary to it.
 func headerSum(header []byte) []byte { return header[48:52] }
 
 // record adds a record of the batch that ends next.
@@ -95,8 +93,7 @@ func (s *summary) whole() []byte {
 	return binary.LittleEndian.AppendUint32(s.b, crc32.Checksum(s.b, castagnoli()))
 }
 
-// summaryReader reads a summary, batch after batch. What it holds has a valid checksum, and is nevertheless not
-// believed to be more than bytes.
+// summaryReader decodes a summary batch by batch. It checks all bounds, even though the checksum matched.
 type summaryReader struct {
 	b      []byte
 	group  uint32
@@ -117,8 +114,7 @@ func newSummaryReader(b []byte, h *segmentHeader) *summaryReader {
 	return &summaryReader{b: b[summaryHeaderLen:n], number: h.first, off: segmentHeaderLen}
 }
 
-// next reads a batch, whose records it appends to list, and returns where it is. False: there is none, or none that
-// makes sense.
+// next returns a batch and its offset, and appends its records to list. It returns false at the end or on bad data.
 func (s *summaryReader) next(list []found) (batchHeader, int64, []found, bool) {
 	h, off := batchHeader{number: s.number, before: s.before}, s.off
 	pos := off + batchHeaderLen
@@ -210,7 +206,7 @@ func (s *summaryReader) bytes(n uint64) ([]byte, bool) {
 	return b, true
 }
 
-// fits reports whether the summary tells of all batches of a segment that is sealed.
+// fits reports whether the summary covers the whole segment.
 func (s *summaryReader) fits(f *file, b bounds) bool {
 	all := *s
 	for list := []found(nil); ; {

@@ -22,8 +22,7 @@ type sealed struct {
 	whole   []byte
 }
 
-// writeSummary writes the summary of a segment. It is not synced, since it is checked when it is read; what fails
-// leaves none.
+// writeSummary writes a summary without syncing it. A failure leaves no file.
 func (s *segments) writeSummary(sum sealed) error {
 	path := s.summaryPath(sum.segment)
 	if err := s.removeSummary(sum.segment); err != nil {
@@ -48,7 +47,7 @@ func (s *segments) removeSummary(segment uint64) error {
 	return err
 }
 
-// readSummary returns the summary of a segment, nil if there is none that holds.
+// readSummary returns a segment's summary, or nil if there is no valid one.
 func (s *segments) readSummary(number uint64, h *segmentHeader) (*summaryReader, error) {
 	f, err := s.fs.Open(s.summaryPath(number))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -64,9 +63,8 @@ func (s *segments) readSummary(number uint64, h *segmentHeader) (*summaryReader,
 	return newSummaryReader(b, h), nil
 }
 
-// sealedUpTo returns the number of the last batch with records of a segment that has a summary, which is written once all of it
-// was synced; 0: there is none. So a newest segment that was ended is told from one that was torn. The error says that this is not known
-// now, as when the process has too many files open.
+// sealedUpTo returns the last batch before the end mark in a segment's summary, or 0 without one. A summary is written
+// after the segment is synced, so it tells damage from a torn write. Errors are transient.
 func (s *segments) sealedUpTo(f *file, p *patience) (uint64, error) {
 	if !f.valid || f.header.flags&segmentSynced == 0 {
 		return 0, nil
@@ -92,8 +90,7 @@ func (s *segments) sealedUpTo(f *file, p *patience) (uint64, error) {
 	}
 }
 
-// hasSummary is for a segment without a valid header, which a summary cannot be compared with. One that the disk does not read is there. The
-// error is as that of sealedUpTo.
+// hasSummary reports whether a summary file exists, readable or not, for a segment without a valid header.
 func (s *segments) hasSummary(number uint64, p *patience) (bool, error) {
 	err := p.read(func() error {
 		f, err := s.fs.Open(s.summaryPath(number))

@@ -5,21 +5,17 @@ import (
 	"slices"
 )
 
-// table is what a group holds: the log, and the records that outlived it. It is pure: callers see to the locking.
+// table holds a group's log and its kept records. Callers lock it.
 //
-//		        kept, with gaps            log, without
-//		  ··▪▪▪··▪▪▪▪▪▪▪··▪▪▪▪▪▪▪▪▪▪▪▪├────────────────┤
-//		                         compact ──▶┊   ┊◀── truncate, for good
-//
-//	 1. Everything kept lies below the beginning of the log, if there is a log.
-//	 2. uses counts, by segment, the places in both, holes aside.
-//	 3. What was written before a cut under an index of the cut is in neither: see cuts.
+//  1. All kept records precede the log. They may have gaps; the log has none.
+//  2. uses counts the places of both by segment, without holes.
+//  3. Neither holds a record that a cut has killed.
 type table struct {
-	log   view
-	kept  kept
-	uses  tally
-	cuts  cuts
-	doubt position // what was written before and is still held may be out of date, because records were lost; 0: nothing
+	log         view
+	kept        kept
+	uses        tally
+	cuts        cuts
+	staleBefore position // records written before it may be stale, because later ones were lost; 0: none
 }
 
 // at returns the place of an index, and whether it is the log's.
@@ -31,8 +27,7 @@ func (t *table) at(index uint64) (p place, inLog, ok bool) {
 	return p, false, ok
 }
 
-// append adds an entry to the log. Recovery may meet one that does not follow the last: what is beyond it goes, what is
-// missing before it becomes holes; it reports whether the entry did follow.
+// append adds an entry and reports whether it followed the last. In recovery it may not: it then truncates or adds holes.
 func (t *table) append(index uint64, p place) bool {
 	follows := true
 	switch next := t.log.last() + 1; {
@@ -86,7 +81,7 @@ func (t *table) truncate(from uint64, at position) {
 	t.untally(t.log.truncate(from))
 }
 
-// compact keeps index <= to instead of having it in the log. Holes are not kept: where they are is not known.
+// compact moves the entries up to index to from the log to kept, dropping holes.
 func (t *table) compact(to uint64) {
 	index := t.log.first
 	for _, p := range t.log.compact(to) {
@@ -105,16 +100,15 @@ func (t *table) reset(keep uint64, at position) {
 	t.cuts.add(at, keep+1)
 }
 
-// forget drops what concerns only segments that are gone: oldest is the oldest there is.
+// forget drops the state that concerns only segments before oldest.
 func (t *table) forget(oldest uint64) {
 	t.cuts.forget(oldest)
-	if t.doubt.segment() < oldest {
-		t.doubt = 0
+	if t.staleBefore.segment() < oldest {
+		t.staleBefore = 0
 	}
 }
 
-// move gives a record another place, whether the log or kept has it. Recovery may meet one that it does not know, since
-// the segment it was moved from is gone: then it is kept.
+// move updates a record's place. An unknown record, whose old segment was recycled before recovery, becomes kept.
 func (t *table) move(index uint64, p place) {
 	if old, ok := t.log.at(index); ok {
 		t.uses.add(old, -1)
@@ -140,10 +134,8 @@ func (t *table) release(index uint64) {
 	}
 }
 
-// adopt makes the log exactly [first, last], as a head says. What is not there becomes holes. It reports false if that
-// would be too many.
-//
-// Recovery may have kept entries of the log that were moved, because it did not know of a log. The dead ones are buried by now.
+// adopt sets the log to [first, last], as a head says, and returns false if that needs too many holes. Moved entries that
+// recovery took for kept go back into the log. Dead records must have been dropped before.
 func (t *table) adopt(first, last uint64) bool {
 	if first == 0 {
 		t.compact(t.log.last())
@@ -170,8 +162,8 @@ func (t *table) adopt(first, last uint64) bool {
 	return true
 }
 
-// bury takes away what the cuts say is dead.
-func (t *table) bury(c cuts) {
+// dropDead drops the records that the cuts have killed.
+func (t *table) dropDead(c cuts) {
 	if len(c) == 0 {
 		return
 	}
@@ -192,26 +184,26 @@ func (t *table) bury(c cuts) {
 	}
 }
 
-// distrust marks what was written before a position as damaged: it may be out of date.
-func (t *table) distrust(before position) {
-	t.doubt = max(t.doubt, before)
+// markStale marks the records written before a position as damaged, because they may be stale.
+func (t *table) markStale(before position) {
+	t.staleBefore = max(t.staleBefore, before)
 	t.older(before, func(p *place) { p.length |= damagedBit })
 }
 
-// believe takes back what distrust has said. What is damaged besides shows when it is read.
-func (t *table) believe() {
-	t.older(t.doubt, func(p *place) { p.length &^= damagedBit })
-	t.doubt = 0
+// clearStale undoes markStale. Real damage shows when a record is read.
+func (t *table) clearStale() {
+	t.older(t.staleBefore, func(p *place) { p.length &^= damagedBit })
+	t.staleBefore = 0
 }
 
-// judge takes over what a head says is in doubt, when its cuts are. If older ones said more, that was accepted since: see Acceptance.
-func (t *table) judge(doubt position) {
-	if doubt < t.doubt {
-		t.bury(t.cuts)
-		t.believe()
+// adoptStale adopts a head's stale position, after its cuts. A lower one means that the loss was accepted.
+func (t *table) adoptStale(staleBefore position) {
+	if staleBefore < t.staleBefore {
+		t.dropDead(t.cuts)
+		t.clearStale()
 	}
-	if doubt > t.doubt {
-		t.distrust(doubt)
+	if staleBefore > t.staleBefore {
+		t.markStale(staleBefore)
 	}
 }
 

@@ -7,12 +7,8 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// tail keeps the newest bytes of the journal in memory, and is at the same time the memory from which they are
-// written. It is a ring: the writer reserves a piece, encodes a batch into it, writes it to the file, and commits it;
-// from then on readers find it until the ring has come round.
-//
-// Readers copy under the read lock, because the memory is overwritten later. The piece between reserve and commit
-// belongs to the writer alone: no span covers it.
+// tail is a ring with the journal's newest bytes, and also its write buffer. The writer reserves a piece, encodes and
+// writes a batch, and commits it; only then can readers see it. They copy under the read lock, as the ring is overwritten.
 type tail struct {
 	mu    sync.RWMutex
 	ring  []byte

@@ -4,7 +4,7 @@ package journal
 type place struct {
 	segment uint32 // 0: unknown, a hole
 	offset  uint32
-	length  uint32 // and two bits
+	length  uint32 // with damagedBit and prunedBit
 }
 
 const (
@@ -67,8 +67,7 @@ func (v *view) extend(last uint64) {
 	}
 }
 
-// prepend makes the log begin at first, with holes, or with one if it is empty. It reports false if that would be too
-// many. The log does not begin before.
+// prepend extends the log back to first with holes, and returns false if that needs too many.
 func (v *view) prepend(first uint64) bool {
 	switch {
 	case v.first == 0:
@@ -84,9 +83,6 @@ func (v *view) prepend(first uint64) bool {
 }
 
 // truncate removes index >= from, and returns the places.
-//
-//	first ├────────────────┤ last
-//	            from ┊▒▒▒▒▒▒       removed
 func (v *view) truncate(from uint64) []place {
 	switch {
 	case from > v.last():
@@ -100,9 +96,6 @@ func (v *view) truncate(from uint64) []place {
 }
 
 // compact removes index <= to, and returns the places.
-//
-//	first ├────────────────┤ last
-//	       ▒▒▒▒▒▒┊ to              removed
 func (v *view) compact(to uint64) []place {
 	switch {
 	case v.first == 0 || to < v.first:

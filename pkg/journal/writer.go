@@ -8,7 +8,7 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// writer is what the writing goroutine alone knows.
+// writer is the private state of the writing goroutine.
 type writer struct {
 	seg    *segment
 	seed   seed
@@ -20,8 +20,8 @@ type writer struct {
 	ended  bool   // the segment has its end mark, and the next one has no head yet
 	sum    summary
 
-	taken []*request // memory of gather
-	kept  []*request // memory of writeBatch
+	taken []*request // scratch of gather
+	kept  []*request // scratch of writeBatch
 }
 
 // run is the writing goroutine: begin a segment, then gather, write, sync, release, until closed or poisoned.
@@ -46,7 +46,7 @@ func (j *Journal) run() {
 	}
 }
 
-// end waits for the preparer, but not for ever.
+// end waits for the preparer, up to WriteDeadline.
 func (j *Journal) end() {
 	j.prep.close()
 	t := time.NewTimer(j.opts.WriteDeadline)
@@ -62,8 +62,7 @@ func (j *Journal) end() {
 	close(j.ended)
 }
 
-// gather waits for requests and takes what there is, up to MaxBatchSize. It returns nil when there is nothing and
-// never will be.
+// gather waits for requests and takes up to MaxBatchSize. It returns nil once the journal is closed or poisoned.
 func (j *Journal) gather() []*request {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -92,7 +91,7 @@ func (j *Journal) gather() []*request {
 	return j.w.taken
 }
 
-// linger waits for company, if that was asked for.
+// linger waits for more requests: see MaxGroupWait.
 func (j *Journal) linger(d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -102,8 +101,8 @@ func (j *Journal) linger(d time.Duration) {
 	}
 }
 
-// writeAll writes requests in order, in as many batches as segments need. It reports false when the journal is
-// poisoned; then nobody waits any more, and the requests must not be touched.
+// writeAll writes requests in order, rolling segments as needed. It returns false if the journal is poisoned; the requests
+// then belong to their callers again.
 func (j *Journal) writeAll(reqs []*request) bool {
 	for len(reqs) > 0 {
 		n := j.fitting(reqs)
@@ -148,8 +147,7 @@ func (j *Journal) fitting(reqs []*request) int {
 	return len(reqs)
 }
 
-// release answers requests and forgets them. It reports false when the journal was poisoned meanwhile, by syncNewest: then
-// they have their answer.
+// release answers requests. It returns false if syncNewest has poisoned the journal, and so answered them.
 func (j *Journal) release(reqs []*request, err error) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -163,8 +161,7 @@ func (j *Journal) release(reqs []*request, err error) bool {
 	return true
 }
 
-// refuse answers one request with an error before its batch. It stays among those in flight, which is why a caller
-// does not reuse a request that got an error.
+// refuse fails one request early. It stays in inflight, so its caller must not reuse it.
 func (j *Journal) refuse(r *request, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -182,7 +179,7 @@ func (j *Journal) writeBatch(reqs []*request) bool {
 			j.refuse(r, err)
 		}
 		if !write {
-			continue // refused, or nothing to do: then it is answered with the others, and not reused before
+			continue // refused, or a no-op, which is answered with the batch
 		}
 		kept = append(kept, r)
 		size += r.size
@@ -203,7 +200,7 @@ func (j *Journal) writeBatch(reqs []*request) bool {
 			w.sum = sum
 			clear(kept)
 			j.metrics.full(len(reqs))
-			return j.release(reqs, err) // also of those that have nothing to do: it may be because of the others
+			return j.release(reqs, err) // no-ops too: they may depend on the others
 		}
 		if err != nil {
 			return false
@@ -241,8 +238,8 @@ func (j *Journal) put(buf []byte, records int, sync bool) error {
 	return nil
 }
 
-// writeSync is the only place that writes, but for markOld. ErrNoSpace is for file systems that have every write go to a new place: what landed is
-// a torn batch, which the next one replaces. A sync that says so has failed like any other.
+// writeSync does all writes except markOld's. A write may return ErrNoSpace on a copy-on-write file system, leaving a torn
+// batch that the next overwrites. A failed sync always poisons the journal.
 func (j *Journal) writeSync(file vfs.File, buf []byte, off int64, sync bool) error {
 	j.arm("write")
 	start := time.Now()
@@ -302,8 +299,8 @@ func (j *Journal) nextFile(number uint64, size int64) (vfs.File, error) {
 	j.arm("allocate a segment")
 	early := j.prep.asked
 	got, ok := j.prep.take(number, j.failed)
-	if ok && early && passes(got.err) {
-		got, ok = j.prep.take(number, j.failed) // that was then
+	if ok && early && isTransient(got.err) {
+		got, ok = j.prep.take(number, j.failed) // the error is old: try again
 	}
 	if !ok {
 		return nil, j.disarm(nil)
@@ -312,7 +309,7 @@ func (j *Journal) nextFile(number uint64, size int64) (vfs.File, error) {
 	if err == nil && size > j.opts.SegmentSize {
 		err = j.lengthen(got, size)
 	}
-	if passes(err) {
+	if isTransient(err) {
 		return nil, j.disarmFull(err)
 	}
 	if err := j.disarm(err); err != nil {
@@ -321,8 +318,8 @@ func (j *Journal) nextFile(number uint64, size int64) (vfs.File, error) {
 	return got.file, nil
 }
 
-// passes says whether an error is that of a disk that is full, or of a process with too many files: no segment can be made now.
-func passes(err error) bool {
+// isTransient reports whether an error is transient: a full disk, or too many open files.
+func isTransient(err error) bool {
 	return errors.Is(err, vfs.ErrNoSpace) || errors.Is(err, vfs.ErrTooManyOpen)
 }
 
@@ -334,15 +331,14 @@ func (j *Journal) lengthen(got prepared, size int64) error {
 	switch {
 	case err == nil:
 	case j.w.seg != nil && errors.Is(err, vfs.ErrNoSpace) && got.file.Truncate(j.opts.SegmentSize) == nil:
-		j.prep.back(got) // it does for others
-	default: // it is asked for again under the same number
+		j.prep.back(got) // it still fits smaller batches
+	default: // it will be prepared again
 		err = errors.Join(err, got.file.Close(), j.opts.FS.Remove(j.segs.path(got.number)))
 	}
 	return err
 }
 
-// endMark is the batch that says that nothing follows in a segment: every segment but the newest ends with one, and so
-// does the newest when the journal was closed. Without it damage to the last batches would look like a torn write.
+// endMark encodes the batch that ends a segment. Without it, damage to the last batch would look like a torn write.
 func (j *Journal) endMark(s seed, sum *summary, off int64) []byte {
 	w := &j.w
 	buf := j.tail.reserve(sectorSize)
@@ -363,6 +359,6 @@ func (j *Journal) seal() error {
 	}
 	w.off += sectorSize
 	j.prep.summarise(sealed{w.seg.number, w.sum.whole()})
-	w.sum = summary{} // the preparer has its memory
+	w.sum = summary{} // the preparer owns the buffer now
 	return nil
 }
