@@ -216,6 +216,10 @@ measure.scrape: ## time, memory and size of /metrics at 10,000 topics, in one pr
 measure.connections: build ## 10,000 idle connections, and 5,000 clients that reconnect at once
 	cd integration && $(GO) run ./cmd/connections -bin ../$(BIN) $(BENCH)
 
+measure.tls: build ## CPU time with and without TLS; memory of TLS connections, and 5,000 that reconnect at once
+	$(RUN_BENCH) -rounds 3 $(BENCH) tls
+	cd integration && $(GO) run ./cmd/connections -bin ../$(BIN) -tls -idle 5000 -dialers 5000
+
 measure.storage: ## bookies beside the bare disk, raft-wal and raft-boltdb
 	cd integration && $(GO) run ./cmd/storagebench $(BENCH)
 

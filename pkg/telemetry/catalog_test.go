@@ -19,6 +19,7 @@ import (
 	"geminga/pkg/bookieclient"
 	"geminga/pkg/bookietest"
 	"geminga/pkg/broker"
+	"geminga/pkg/certs"
 	"geminga/pkg/cluster"
 	"geminga/pkg/series"
 )
@@ -117,6 +118,14 @@ func catalog(t *testing.T) []catalogSection {
 		c, err := cluster.Open(cluster.Options{Name: "b", Role: cluster.Broker, Cluster: "c", Bind: "127.0.0.1:0", MeterProvider: p})
 		succeeds(t, err)
 		t.Cleanup(func() { c.Close() })
+		ca, err := certs.NewCA("c", 0)
+		succeeds(t, err)
+		files, err := ca.IssueFiles(t.TempDir(), certs.Request{Name: "b"})
+		succeeds(t, err)
+		files.MeterProvider = p
+		source, err := certs.Open(files)
+		succeeds(t, err)
+		t.Cleanup(source.Close)
 		tel := open(t, Options{ServiceName: "brokerd"})
 		tel.provider = p
 		succeeds(t, tel.observeProcess(&Options{}))
