@@ -3,11 +3,13 @@ package main
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"geminga/pkg/bookieclient"
 	"geminga/pkg/cluster"
 	"geminga/pkg/lifetime"
+	"geminga/pkg/metadata"
 )
 
 // What a broker gossips about its contact with the bookies. Older builds say nothing.
@@ -32,6 +34,8 @@ type contact struct {
 	others  map[string]*otherBroker
 	worse   int                       // checks in a row in which another broker did better
 	stopped func(cluster.Member) bool // its port refuses connections
+
+	probing, answered atomic.Bool
 }
 
 type otherBroker struct {
@@ -57,7 +61,7 @@ func (c *contact) check(storage bookieclient.Storage, others []cluster.Member) s
 	case reached:
 		c.worse = 0
 		return storageReached
-	case c.anotherReaches(!ledgers):
+	case !c.answered.Swap(false) && c.anotherReaches(!ledgers):
 		c.worse++
 	default:
 		c.worse = 0
@@ -66,6 +70,16 @@ func (c *contact) check(storage bookieclient.Storage, others []cluster.Member) s
 		return storageCutOff
 	}
 	return storageMissing
+}
+
+// probe reads the metadata, which has more time than a status: an overloaded broker must not pass its load on as if cut off.
+func (c *contact) probe(client *bookieclient.Client) {
+	if !c.probing.Swap(true) {
+		client.Get(metadata.ClusterKey, func(_ metadata.Item, err error) {
+			c.answered.Store(err == nil)
+			c.probing.Store(false)
+		})
+	}
 }
 
 func (c *contact) anotherReaches(silentToo bool) bool {
@@ -83,6 +97,9 @@ func (s *server) watchContact(ctx context.Context) {
 	for was := ""; lifetime.Pause(ctx, contactCheck) == nil; {
 		others := slices.DeleteFunc(cluster.WithRole(gossip.Members(), cluster.Broker), func(m cluster.Member) bool { return m.Name == gossip.Self().Name })
 		storage := s.client.Storage()
+		if storage.Metadata.State == bookieclient.Leaderless {
+			c.probe(s.client)
+		}
 		now := c.check(storage, others)
 		switch {
 		case now == was:
