@@ -2,19 +2,22 @@ package netns
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"os"
 	"os/exec"
 	"runtime"
 	"slices"
+	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
 )
 
-const mtu = 9000
+const mtu = 1500
 
 // Command prepares to run this program in new network and mount namespaces, so that its devices and mounts end with it.
 // It needs root. The child has to call Enter.
@@ -30,8 +33,10 @@ func onlyLoopback() bool {
 	return err == nil && !slices.ContainsFunc(all, func(i net.Interface) bool { return i.Flags&(net.FlagUp|net.FlagLoopback) == net.FlagUp })
 }
 
-// inNewNamespace calls f in a new network namespace, and returns a descriptor that keeps the namespace alive.
-func inNewNamespace(f func() error) (int, error) {
+func namespacePath(fd int) string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), fd) }
+
+// inNewNamespace calls f in a new network namespace, with a descriptor of the old one. It returns one of the new one.
+func inNewNamespace(f func(home int) error) (int, error) {
 	current := func() (int, error) { return unix.Open("/proc/thread-self/ns/net", unix.O_RDONLY|unix.O_CLOEXEC, 0) }
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -44,33 +49,81 @@ func inNewNamespace(f func() error) (int, error) {
 		return 0, err
 	}
 	fd, err := current()
-	return fd, errors.Join(err, f(), unix.Setns(home, unix.CLONE_NEWNET))
+	return fd, errors.Join(err, f(home), unix.Setns(home, unix.CLONE_NEWNET))
 }
 
-// openTUN gives the namespace of the calling thread a device with an address in a /24.
-func openTUN(addr netip.Addr) (*os.File, error) {
+// host has the same address on eth0, which leads to the bridge, and on tun0, which leads to this process.
+type host struct {
+	tun      *os.File
+	tunIndex int
+	netlink  int // a socket in its namespace
+}
+
+// ip runs commands of iproute2 in the namespace of the calling thread.
+func ip(commands ...string) error {
+	cmd := exec.Command("ip", "-batch", "-")
+	cmd.Stdin = strings.NewReader(strings.Join(commands, "\n") + "\n")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("ip %q: %w: %s", commands, err, out)
+	}
+	return nil
+}
+
+// newHost configures the namespace of the calling thread, which has an eth0.
+func newHost(addr netip.Addr) (*host, error) {
 	req, err := unix.NewIfreq("tun0")
 	if err != nil {
 		return nil, err
 	}
-	socket, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = unix.Close(socket) }()
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("/dev/net/tun: %w", err)
 	}
 	req.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI)
-	err = errors.Join(unix.IoctlIfreq(fd, unix.TUNSETIFF, req),
-		req.SetInet4Addr(addr.AsSlice()), unix.IoctlIfreq(socket, unix.SIOCSIFADDR, req),
-		req.SetInet4Addr(net.CIDRMask(24, 32)), unix.IoctlIfreq(socket, unix.SIOCSIFNETMASK, req))
-	req.SetUint32(mtu)
-	err = errors.Join(err, unix.IoctlIfreq(socket, unix.SIOCSIFMTU, req))
-	req.SetUint16(unix.IFF_UP | unix.IFF_RUNNING)
-	if err = errors.Join(err, unix.IoctlIfreq(socket, unix.SIOCSIFFLAGS, req)); err != nil {
-		return nil, errors.Join(err, unix.Close(fd))
+	if err := errors.Join(unix.IoctlIfreq(fd, unix.TUNSETIFF, req),
+		os.WriteFile("/proc/sys/net/ipv4/conf/all/rp_filter", []byte("2"), 0), // answers may take the other device
+		ip(fmt.Sprintf("address add %v/24 dev eth0", addr), fmt.Sprintf("address add %v/32 dev tun0", addr),
+			"link set lo up", "link set eth0 up", "link set tun0 up")); err != nil {
+		return nil, err
 	}
-	return os.NewFile(uintptr(fd), "tun0"), nil
+	device, err := net.InterfaceByName("tun0")
+	if err != nil {
+		return nil, err
+	}
+	netlink, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_ROUTE)
+	return &host{os.NewFile(uintptr(fd), "tun0"), device.Index, netlink}, err
+}
+
+// divert adds or deletes a route through tun0. With a process for each route, a partition would begin link by link.
+func (h *host) divert(to netip.Addr, on bool) error {
+	m := struct {
+		header unix.NlMsghdr
+		route  unix.RtMsg
+		toAttr unix.RtAttr
+		to     [4]byte
+		byAttr unix.RtAttr
+		by     uint32
+	}{
+		unix.NlMsghdr{Type: unix.RTM_DELROUTE, Flags: unix.NLM_F_REQUEST | unix.NLM_F_ACK},
+		unix.RtMsg{Family: unix.AF_INET, Dst_len: 32, Table: unix.RT_TABLE_MAIN, Scope: unix.RT_SCOPE_LINK, Type: unix.RTN_UNICAST},
+		unix.RtAttr{Len: 8, Type: unix.RTA_DST}, to.As4(),
+		unix.RtAttr{Len: 8, Type: unix.RTA_OIF}, uint32(h.tunIndex),
+	}
+	if m.header.Len = uint32(binary.Size(m)); on {
+		m.header.Type, m.header.Flags = unix.RTM_NEWROUTE, m.header.Flags|unix.NLM_F_CREATE|unix.NLM_F_REPLACE
+	}
+	b, err := binary.Append(nil, binary.NativeEndian, m)
+	if err == nil {
+		_, err = unix.Write(h.netlink, b)
+	}
+	if err == nil {
+		_, err = unix.Read(h.netlink, b)
+	}
+	if err != nil {
+		return err
+	}
+	if code := -int32(binary.NativeEndian.Uint32(b[unix.SizeofNlMsghdr:])); code != 0 {
+		return fmt.Errorf("route to %v: %w", to, unix.Errno(code))
+	}
+	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log"
 	"os"
 	"runtime"
 	"strings"
@@ -21,7 +22,8 @@ func runChild() error {
 	var v verdict
 	events := json.NewEncoder(os.Stdout)
 	if err := runCluster(&j, events, &v); err != nil {
-		v.Failure = err.Error()
+		log.Print(err)
+		v.Failure, _, _ = strings.Cut(err.Error(), "\n")
 	}
 	return events.Encode(event{Verdict: &v})
 }
@@ -40,8 +42,8 @@ func runCluster(j *job, events *json.Encoder, v *verdict) error {
 	}
 	errs := []error{c.runRounds(events)}
 	// The messages are checked after a failed round too.
-	c.network.Heal()
-	errs = append(errs, c.start(), c.load.check(v))
+	_, err = c.network.Heal()
+	errs = append(errs, err, c.start(), c.load.check(v))
 	for _, m := range c.all {
 		if fault := m.Fault(); fault != "" {
 			errs = append(errs, fmt.Errorf("%s: %s", m.Name, fault))

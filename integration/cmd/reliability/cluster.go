@@ -174,7 +174,9 @@ func kill(machines ...*machine) {
 // restore ends a round.
 func (c *cluster) restore() error {
 	log.Print("FAULT ends")
-	c.network.Heal()
+	if _, err := c.network.Heal(); err != nil {
+		return err
+	}
 	if err := c.start(); err != nil {
 		return err
 	}

@@ -63,12 +63,12 @@ func (c *cluster) duringSplit(n int, fault func(a, b []*machine)) error {
 		return err
 	}
 	c.hurry()
-	impaired := c.network.Heal()
+	impaired, err := c.network.Heal()
 	c.note("%d packets", impaired)
-	if impaired == 0 && s.name != "owner | other brokers" { // which exchange very few
+	if err == nil && impaired == 0 && s.name != "owner | other brokers" { // which exchange very few
 		return errors.New("the fault has hit no packet")
 	}
-	return nil
+	return err
 }
 
 func partition(c *cluster, n int) error { return c.duringSplit(n, c.cut) }

@@ -27,8 +27,8 @@ func (s *scenario) measures() bool { return s.campaign != "faults" }
 
 // The clusters that take longest come first.
 var scenarioTable = []scenario{
-	{campaign: "faults", name: "partition", rounds: 100, perCluster: 10, run: partition},
-	{campaign: "faults", name: "one-way-loss", rounds: 20, perCluster: 10, run: oneWayLoss},
+	{campaign: "faults", name: "partition", rounds: 100, perCluster: 6, run: partition},
+	{campaign: "faults", name: "one-way-loss", rounds: 20, perCluster: 5, run: oneWayLoss},
 	{campaign: "faults", name: "delay", rounds: 10, perCluster: 10, run: delay},
 	{campaign: "faults", name: "frozen-broker", rounds: 10, perCluster: 5, run: freeze},
 	{campaign: "faults", name: "clock-jump", rounds: 20, perCluster: 20, run: jump, clocks: true},
