@@ -14,7 +14,7 @@ import org.opentest4j.TestAbortedException;
 
 /** Runs the checks, several at a time because they mostly wait, and prints a line for each. */
 public final class Main {
-    private static final List<Class<? extends Fixture>> SUBJECTS = List.of(
+    private static final List<Class<? extends Fixture>> SUBJECTS = Security.CREDENTIALS != null ? List.of(Security.class) : List.of(
             Messages.class, Encryption.class, Producers.class, Subscriptions.class, Acknowledgements.class,
             DeadLetters.class, Readers.class, Seeks.class, ManyTopics.class, Interceptors.class,
             SchemaTypes.class, SchemaEvolution.class, SchemaPolicies.class, AutoSchemas.class, SchemaAdmin.class,

@@ -17,9 +17,10 @@ import org.apache.pulsar.client.admin.PulsarAdmin;
 record Server(String url, String httpUrl, String killUrl, PulsarAdmin admin, String namespace) {
     static Server fromEnvironment() throws Exception {
         String httpUrl = required("PULSAR_HTTP_URL");
-        PulsarAdmin admin = PulsarAdmin.builder().serviceHttpUrl(httpUrl).build();
+        boolean secure = Security.CREDENTIALS != null;
+        PulsarAdmin admin = (secure ? Security.adminAs(Security.certificate()) : PulsarAdmin.builder().serviceHttpUrl(httpUrl)).build();
         // Short, because a broker watches and filters only for patterns of at most 50 characters.
-        String namespace = "public/j" + UUID.randomUUID().toString().substring(0, 8);
+        String namespace = (secure ? "private/j" : "public/j") + UUID.randomUUID().toString().substring(0, 8);
         admin.namespaces().createNamespace(namespace);
         return new Server(required("PULSAR_URL"), httpUrl, System.getenv("KILL_URL"), admin, namespace);
     }
