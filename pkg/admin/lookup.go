@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 
+	"geminga/pkg/broker"
 	"geminga/pkg/protocol"
 )
 
@@ -17,6 +18,15 @@ type lookupAnswer struct {
 	BrokerURLSSL string `json:"brokerUrlSsl"` // the older name of brokerUrlTls
 }
 
+// askToOwn repeats a lookup at the broker that should become the owner. This spares the client a redirect, on which
+// libcurl, and so the clients for C++, Python and Node, would drop its credentials.
+func (h *handler) askToOwn(ctx context.Context, r *http.Request, at broker.Location) error {
+	target := at.Web().For(h.opts.PeerTLS) + r.URL.EscapedPath() + "?" + queryAuthoritative + "=true"
+	ctx, cancel := context.WithTimeout(ctx, h.opts.CheckTimeout) // leaves time for the redirect
+	defer cancel()
+	return call{method: http.MethodGet, answer: &lookupAnswer{}}.send(ctx, h.opts.Client, target)
+}
+
 // serveLookup names the owner. A broker that should become the owner is asked itself, by a redirect.
 func (h *handler) serveLookup(w http.ResponseWriter, r *http.Request) {
 	h.withTopic(w, r, func(ctx context.Context, name protocol.TopicName) error {
@@ -24,6 +34,9 @@ func (h *handler) serveLookup(w http.ResponseWriter, r *http.Request) {
 			return errNotYet
 		}
 		at, err := h.locate(ctx, name, authoritative(r))
+		if err == nil && !at.Owned && h.opts.Authenticator != nil && !authoritative(r) && h.askToOwn(ctx, r, at) == nil {
+			at, err = h.locate(ctx, name, false)
+		}
 		switch {
 		case err != nil:
 			return err

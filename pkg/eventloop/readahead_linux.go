@@ -48,7 +48,7 @@ func (r *readAhead) try(p *pool, fd int) bool {
 		return true
 	}
 	r.drop()
-	switch err { //nolint:errorlint // Read returns a bare Errno
+	switch err {
 	case syscall.EAGAIN:
 		return false
 	case syscall.EINTR:

@@ -13,6 +13,8 @@ from pathlib import Path
 from report import report
 
 TIMEOUT = 90
+SECURE_ROUND = "PULSAR_CREDENTIALS" in os.environ
+SECURE_TESTS = Path(__file__).with_name("secure-tests.txt").read_text().splitlines()
 
 
 def left_out():
@@ -62,14 +64,15 @@ def main(directory, prefix=""):
     if not reasons:
         sys.exit("suite.py needs the tests to leave out on its standard input: some dial other hosts")
     os.chdir(os.environ["TMPDIR"])
-    with open("suite.log", "w") as log:
+    with open("suite.log", "a") as log:
         for path in sorted(Path(directory).glob("*_test.py")):
             if path.stem in reasons:
-                report("SKIP", f"suite/{path.stem}", reasons[path.stem])
+                if not SECURE_ROUND:
+                    report("SKIP", f"suite/{path.stem}", reasons[path.stem])
                 continue
             for test in flatten(unittest.defaultTestLoader.loadTestsFromName(path.stem)):
                 name = f"suite/{test.id()}"
-                if name.startswith(prefix):
+                if name.startswith(prefix) and (test.id() in SECURE_TESTS) == SECURE_ROUND:
                     verdict, why = ("SKIP", reasons[test.id()]) if test.id() in reasons else run(test, log)
                     report(verdict, name, why)
                     failed |= verdict == "FAIL"
