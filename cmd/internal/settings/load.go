@@ -131,14 +131,15 @@ func (l *loading) assign(g line, fromFile bool) {
 		return
 	}
 	foreign, def, protects := l.set.foreign.find(g.name)
+	changed := value != "" && value != def
 	switch {
-	case foreign && protects && value != "" && value != def:
+	case foreign && protects && changed:
 		l.fault("%s: %s is not supported, and without it there would be less protection than asked for; remove it to go on", g.source, Redact(g.name+"="+value))
 	case foreign:
 		if l.unsupported == nil {
 			l.unsupported = map[string]bool{}
 		}
-		l.unsupported[g.name] = value != "" && value != def
+		l.unsupported[g.name] = changed
 	case !fromFile || l.strict:
 		hint := ""
 		if meant := l.set.meant(g.name); meant != "" {
