@@ -104,7 +104,7 @@ func (s *subscription) ackIndividual(c *Consumer, r *AckRequest) {
 // the consumer has.
 func (s *subscription) ackPart(c *Consumer, p ledger.Position, set ackSet) (left bool, n int64, err error) {
 	switch {
-	case s.cursor.IsDeleted(p) || s.again.highest.Less(p): // acknowledged as a whole before, or never delivered
+	case s.cursor.IsDeleted(p): // one that was not delivered here counts: the previous owner may have delivered it
 		return true, 0, nil
 	case s.opts.WholeBatchesOnly:
 		return !set.empty(), 0, nil
