@@ -50,6 +50,7 @@ func readList(path string) (list, error) {
 		return l, err
 	}
 	defer f.Close()
+	switches := map[string]*bool{"serial": &l.serial, "authenticated": &l.authenticated}
 	lines := bufio.NewScanner(f)
 	for lines.Scan() {
 		text, _, _ := strings.Cut(lines.Text(), "#")
@@ -58,10 +59,8 @@ func readList(path string) (list, error) {
 		case len(fields) == 0:
 		case fields[0] == "package":
 			l.pkg = fields[len(fields)-1]
-		case fields[0] == "authenticated":
-			l.authenticated = true
-		case fields[0] == "serial":
-			l.serial = true
+		case switches[fields[0]] != nil:
+			*switches[fields[0]] = true
 		case fields[0] == "-" && len(fields) > 2:
 			l.tests = append(l.tests, test{name: fields[1], tries: 1, reason: strings.Join(fields[2:], " ")})
 		case fields[0] == "~" && len(fields) > 2:

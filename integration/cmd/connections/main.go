@@ -11,6 +11,7 @@ import (
 	"os"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -211,11 +212,12 @@ func (r *rig) measureStorm(ctx context.Context) error {
 func (r *rig) open(n int, attach func(int, *torture.Client) error) ([]*torture.Client, error) {
 	conns, errs := make([]*torture.Client, n), make([]error, n)
 	next := make(chan int)
+	var repeated atomic.Int64
 	var wg sync.WaitGroup
 	for range r.dialers {
 		wg.Go(func() {
 			for i := range next {
-				conns[i], errs[i] = torture.JoinTLS(r.port.Addr, fmt.Sprintf("127.0.0.%d", 1+i%r.sources), r.port.Client)
+				conns[i], errs[i] = r.join(i, &repeated)
 				if errs[i] == nil && attach != nil {
 					errs[i] = attach(i, conns[i])
 				}
@@ -227,7 +229,21 @@ func (r *rig) open(n int, attach func(int, *torture.Client) error) ([]*torture.C
 	}
 	close(next)
 	wg.Wait()
+	if k := repeated.Load(); k > 0 {
+		fmt.Printf("%d handshakes failed and were repeated\n", k)
+	}
 	return conns, errors.Join(errs...)
+}
+
+// join tries a TLS connection up to five times, as clients do: on a busy machine the last of thousands miss the broker's time limit.
+func (r *rig) join(i int, repeated *atomic.Int64) (*torture.Client, error) {
+	for try := 1; ; try++ {
+		c, err := torture.JoinTLS(r.port.Addr, fmt.Sprintf("127.0.0.%d", 1+i%r.sources), r.port.Client)
+		if err == nil || !r.tls || try == 5 {
+			return c, err
+		}
+		repeated.Add(1)
+	}
 }
 
 func closeAll(conns []*torture.Client) {
