@@ -133,7 +133,8 @@ func digest(ctx context.Context, t *testing.T, client pulsar.Client, topic strin
 		m, err := reader.Next(ctx)
 		check(t, err)
 		id := m.ID()
-		fmt.Fprintln(sum, id.LedgerID(), id.EntryID(), id.BatchIdx(), m.ProducerName(), m.PublishTime().UnixMilli(), m.Key(), m.Properties(), m.Payload())
+		fmt.Fprintf(sum, "%d %d %d %s %d %s %v %v\n",
+			id.LedgerID(), id.EntryID(), id.BatchIdx(), m.ProducerName(), m.PublishTime().UnixMilli(), m.Key(), m.Properties(), m.Payload())
 	}
 	return fmt.Sprintf("%d messages, %x", n, sum.Sum(nil))
 }
