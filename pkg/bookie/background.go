@@ -47,7 +47,7 @@ func (b *Bookie) enroll() {
 	})
 }
 
-// reenroll registers a bookie again that was taken for lost for good.
+// reenroll restores the address that the metadata leader cleared when it gave this bookie up.
 func (b *Bookie) reenroll() {
 	b.log.Warn("registering again: this bookie was silent for so long that nobody looks for it any more")
 	if err := b.register(b.ctx); err != nil && b.ctx.Err() == nil {
@@ -90,14 +90,14 @@ func (b *Bookie) register(ctx context.Context) error {
 		if err := b.client.Commit(ctx, txn); !errors.Is(err, metadata.ErrBadVersion) && err != nil {
 			return err
 		}
-		// Read it again: what was committed may have been somebody else's.
+		// Read it again: another bookie may have won.
 	}
 }
 
 // spaceInterval is how often free space is checked. In a whole second, writers can use up all of MinFreeSpace.
 const spaceInterval = 100 * time.Millisecond
 
-// watchJournal says when the disk is lost. It does nothing else, because all that does may hang on that disk.
+// watchJournal fails the bookie when the journal fails. It has its own goroutine, because others may hang on the disk.
 func (b *Bookie) watchJournal() {
 	select {
 	case <-b.journal.Failed():
@@ -106,7 +106,7 @@ func (b *Bookie) watchJournal() {
 	}
 }
 
-// watchdog looks every second for what nothing else notices, and oftener for what cannot wait as long.
+// watchdog checks for stalled leaders and low disk space, and samples the append rates.
 func (b *Bookie) watchdog() {
 	tick, space := time.NewTicker(time.Second), time.NewTicker(spaceInterval)
 	defer tick.Stop()
@@ -128,13 +128,9 @@ func (b *Bookie) watchdog() {
 	}
 }
 
-// checkDuplicateCluster looks whether a bookie of this cluster's id, which is not registered here, belongs to another cluster. A later bookie that was
-// prepared as the only one of its --members founds metadata of its own, and then there are two clusters that nothing tells apart:
-//
-//	met, not registered here ──a while──▶ its metadata: is this bookie registered? ──no──▶ another cluster of the same id
-//	                            └─ registered now: it was new                   └─ yes: it will be
-//
-// Registrations are never deleted, so a member of this cluster is always found. Only an operator can tell which side to stop.
+// checkDuplicateCluster logs an error if an unregistered bookie belongs to another cluster with the same id, as after an
+// init with only itself in --members. Registrations are never deleted, so metadata that lacks this bookie is not ours. Only
+// an operator can tell which side to stop.
 func (b *Bookie) checkDuplicateCluster(id, address string) {
 	for wait := b.opts.ProbeInterval; lifetime.Pause(b.ctx, wait) == nil && !b.book.Known(id); wait = min(2*wait, peers.ComplainEvery) {
 		if b.registered.Load() && b.foreign(id, address) {
@@ -146,7 +142,7 @@ func (b *Bookie) checkDuplicateCluster(id, address string) {
 	}
 }
 
-// foreign reports whether the metadata that another bookie goes by do not know this one, which is registered in its own.
+// foreign reports whether another bookie's metadata has no record of this one.
 func (b *Bookie) foreign(id, address string) bool {
 	ctx, cancel := context.WithTimeout(b.ctx, examineTimeout)
 	defer cancel()
@@ -156,10 +152,10 @@ func (b *Bookie) foreign(id, address string) bool {
 	return err == nil && it.Version == 0
 }
 
-// examineTimeout is how long the metadata of another bookie may take: it may be starting, and is asked again.
+// examineTimeout bounds one lookup in another bookie's metadata.
 const examineTimeout = 5 * time.Second
 
-// watchMode follows what operators order of this bookie, until it closes.
+// watchMode follows the read-only and decommission flags that operators set for this bookie.
 func (b *Bookie) watchMode() {
 	key := metadata.BookieModeKey(b.self.BookieID)
 	b.client.Watch(b.ctx, metadata.BookieModesPrefix, func(items map[string]metadata.Item) {
@@ -179,9 +175,9 @@ func (b *Bookie) watchMode() {
 	})
 }
 
-// confirmLeft asks the metadata whether this bookie is no member of a group.
+// confirmLeft returns nil if a group's current record does not name this bookie.
 func (b *Bookie) confirmLeft(id ledger.GroupID) error {
-	ctx, cancel := context.WithTimeout(b.ctx, b.opts.ApplyTimeout) // the replica that waits for it may be one that the metadata need
+	ctx, cancel := context.WithTimeout(b.ctx, b.opts.ApplyTimeout) // the metadata's quorum may need the replica that waits here
 	defer cancel()
 	it, err := b.client.Get(ctx, metadata.GroupKey(id))
 	if err != nil {

@@ -38,12 +38,12 @@ type (
 	RaftOptions    = settings.RaftOptions
 )
 
-// Bookie is a running bookie. Open makes one, Close ends it. When Failed delivers, only Close is left to do.
+// Bookie is a running bookie. After Failed delivers, only Close is useful.
 type Bookie struct {
 	opts    Options
 	cluster *datadir.Cluster
 	self    datadir.Identity
-	address string // what others dial
+	address string // advertised
 	log     *slog.Logger
 	metrics *meters.Metrics
 
@@ -66,7 +66,7 @@ type Bookie struct {
 	failures   chan error
 	health     *fault.Health
 	scrubber   *scrubber     // nil when off
-	placement  chan struct{} // holds one: look whether groups are to be created or moved
+	placement  chan struct{} // capacity 1: wakes supervise
 
 	ctx      context.Context // of the background work
 	cancel   context.CancelFunc
@@ -92,7 +92,7 @@ func Open(ctx context.Context, o Options) (*Bookie, error) {
 	return b, nil
 }
 
-// open acquires things in the order in which close gives them back, reversed.
+// open acquires resources in the reverse order of close.
 func (b *Bookie) open() error {
 	o := &b.opts
 	var err error
@@ -139,7 +139,7 @@ func (b *Bookie) open() error {
 	if b.member, err = openMember(b); err != nil {
 		return err
 	}
-	b.checkSpace() // before anybody can give it replicas
+	b.checkSpace() // before it can be assigned replicas
 	if b.metrics.State, err = observeState(b); err != nil {
 		return err
 	}
@@ -215,7 +215,7 @@ func (b *Bookie) transport(id ledger.GroupID) *raftnode.Transport {
 	return nil
 }
 
-// fail reports a reason why the process must not go on. The first counts.
+// fail reports a fatal error. The first one counts.
 func (b *Bookie) fail(err error) { b.health.Fail(err) }
 
 // failed stops the links, so that a failed bookie does not look alive. It may run during open; halt stops the server.
@@ -238,7 +238,7 @@ func (b *Bookie) halt() {
 // Failed delivers the reason, once, when the process has to end.
 func (b *Bookie) Failed() <-chan error { return b.failures }
 
-// Address is what others dial.
+// Address returns the advertised address.
 func (b *Bookie) Address() string { return b.address }
 
 // Met gives the present address of another bookie, which must prove its identity there. If most bookies restart at new addresses,
@@ -256,8 +256,8 @@ func (b *Bookie) BookieID() string { return b.self.BookieID }
 // ClusterID is the id of the cluster.
 func (b *Bookie) ClusterID() string { return b.self.ClusterID }
 
-// Ready returns nil when the bookie is registered, runs at least one replica, if it is to get any, and every replica knows a leader and has
-// caught up with it, that of the metadata included.
+// Ready waits until the bookie is registered and all its replicas, the metadata's included, know a leader and have caught
+// up. It needs at least one ledger group, unless it is read-only or leaving.
 func (b *Bookie) Ready(ctx context.Context) error {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
@@ -277,8 +277,8 @@ func (b *Bookie) Ready(ctx context.Context) error {
 	}
 }
 
-// Close stops the bookie in order: no new work, the outcome of what is under way, leadership to others, silence, then
-// the disk. ctx bounds the polite part; what hangs after it is left behind, with the locks of the directories.
+// Close drains pending work, transfers leadership, stops serving and closes the files. ctx bounds the graceful part. If a
+// disk hangs, Close returns an error and the directories stay locked.
 func (b *Bookie) Close(ctx context.Context) error {
 	b.closing.Do(func() {
 		done := make(chan error, 1)
@@ -297,7 +297,7 @@ func (b *Bookie) Close(ctx context.Context) error {
 	return b.closeErr
 }
 
-// politeClose bounds what a shutdown waits for others.
+// politeClose bounds the graceful part of a shutdown.
 const politeClose = 3 * time.Second
 
 func (b *Bookie) close(ctx context.Context) error {
@@ -332,7 +332,7 @@ func (b *Bookie) close(ctx context.Context) error {
 	b.handlers.Finish()
 	b.scrubber.wait(ctx)
 	if b.journal != nil {
-		if err := b.journal.Close(); b.journal.Err() == nil { // a poisoned one was reported by Failed
+		if err := b.journal.Close(); b.journal.Err() == nil { // Failed has already reported a failed journal
 			errs = append(errs, err)
 		}
 	}

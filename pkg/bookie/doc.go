@@ -1,5 +1,5 @@
-// Package bookie is the storage daemon: it holds replicas of Raft groups, serves ledgers and metadata over gRPC, and
-// keeps everything in one journal. cmd/bookied opens one; the one-process mode opens it in the broker's process.
+// Package bookie is the storage daemon: it holds replicas of Raft groups, serves ledgers and metadata over gRPC, and keeps
+// all ledgers in one journal. cmd/bookied runs one, and so does a standalone broker.
 //
 //	broker                                     other bookies
 //	  │ Append stream per group, Read, Execute       │ two lanes: calls of Raft, all groups of a pair
@@ -16,22 +16,19 @@
 //	                                                 ▼             │ where?
 //	                                     journal (one per bookie) ◀── Read
 //
-// What it promises:
+// It promises:
 //
-//   - An append that is answered OK is durable on a majority of its group, and stays.
-//   - An outcome is one of done, refused, or unknown. What was given to raft and not answered is unknown, never refused.
-//   - NO_LEDGER and NO_ENTRY are proofs. Damage is UNREADABLE, delay is BEHIND.
-//   - A read of metadata sees every commit that was answered before the read began.
-//   - A process whose stable storage failed or hung says so through Failed and serves no more. A damaged entry stops
-//     one replica of one group.
-//   - A full disk is none of these: entries are refused before it is full, and a reserve is there to live on when others
-//     fill it. Reads go on, and writes when there is room.
+//   - An acknowledged append is durable on a majority of its group.
+//   - A command ends as done, refused or unknown. One that raft took and did not answer is unknown, never refused.
+//   - NO_LEDGER and NO_ENTRY prove absence. Damage is UNREADABLE, and lag is BEHIND.
+//   - A metadata read sees every commit acknowledged before it began.
+//   - After a failed or hung write the bookie stops serving and reports it on Failed. Damage stops only one replica.
+//   - A nearly full disk only makes the bookie read-only, until there is space again.
 //
-// Everything exported may be called from any goroutine. Handlers run on gRPC's goroutines, the machines on raft's. Locks
-// are leaves: none is held while another package or a callback is called, but for ledger.Machine and metadata.Machine
-// under the lock of their fsm.
+// All methods are safe for concurrent use. No lock is held across a callback or a call into another package, except an
+// FSM's lock around its state machine.
 //
-// Its parts are the packages below it. Each imports only those listed before it, the left column first:
+// Each subpackage imports only those listed before it, the left column first:
 //
 //	fault       errors, and what to do about them       runindex    where a ledger's entries lie in the log
 //	settings    options                                 groupstate  a ledger group's state machine and snapshots
@@ -42,7 +39,7 @@
 //	raftnode    one hashicorp/raft and its guards       offline     inspect, verify, dump, salvage
 //	metagroup   the metadata's Raft group
 //
-// This package wires them and runs the loops. The metadata leader writes the groups' records (supervise.go); each group's leader
-// carries its record out, never by a step that would lose the quorum (reconfigure.go), and returns the lead to the preferred
-// replica (lead.go). Members of the metadata group move too (membership.go). Tests that need whole bookies are here.
+// This package wires them and runs the loops. The metadata leader writes the groups' records (supervise.go). Each group's
+// leader changes its Raft configuration to match (reconfigure.go), and hands over to the preferred replica (leadership.go).
+// The metadata group's members move too (membership.go). Tests that need whole bookies are here.
 package bookie

@@ -28,17 +28,17 @@ const firstStartFile = "first-start"
 // ErrNotFirstStart says that a data directory is empty although the cluster has a bookie of its id.
 var ErrNotFirstStart = errors.New("the data directory is empty, but this is not the bookie's first start")
 
-// FirstStartOptions say what an empty directory on the real disk becomes.
+// FirstStartOptions configures FirstStart, which always uses the real disk.
 type FirstStartOptions struct {
 	DataDir, BookieID, ClusterID string
 	Metadata                     []Member
 	ListenAddress                string         // the bookie's own: other members ask there
 	TLS                          *mtls.Endpoint // nil: plain TCP
-	Waiting                      func(error)    // is told after each attempt what is missing
+	Waiting                      func(error)    // called with the error of each failed attempt
 }
 
-// FirstStart does what Init does, once the other bookies have shown that the directory is new and not a lost one. Silence
-// shows nothing: it waits until ctx ends. A directory that is prepared is left alone.
+// FirstStart initializes an empty directory once the other bookies confirm that it does not replace a lost one. It waits
+// for them until ctx ends, and does nothing if the directory is initialized.
 func FirstStart(ctx context.Context, o FirstStartOptions) error {
 	disk := vfs.Disk{}
 	if _, err := datadir.ReadCluster(disk, o.DataDir); !errors.Is(err, fault.ErrNotInitialized) {
@@ -106,7 +106,7 @@ func beginFirstStart(o InitOptions, instance string) (string, error) {
 	return string(earlier), err
 }
 
-// awaitFirstStart asks the cluster until it has an answer, and returns the members whose instances are to be recorded.
+// awaitFirstStart retries until the cluster answers, and returns the members to record in peers.File.
 func awaitFirstStart(ctx context.Context, o FirstStartOptions, c *datadir.Cluster) (map[string]metadata.BookieInfo, error) {
 	listener, err := net.Listen("tcp", o.ListenAddress)
 	if err != nil {

@@ -26,12 +26,12 @@ import (
 // caller's present instance when it was. A directory that replaces a lost one has an instance that nobody has recorded.
 const (
 	emptyKey          = "geminga-empty-bin"       // trailer of a bookie that waits for its first start: its list of members
-	callerInstanceKey = "geminga-caller-instance" // header of one that runs: the instance that it knows for the caller's id
+	callerInstanceKey = "geminga-caller-instance" // header of a running bookie: the instance that it has recorded for the caller
 
-	firstStartTimeout = 3 * time.Second // of one question
+	firstStartTimeout = 3 * time.Second // of one call
 )
 
-// answerAsEmpty refuses every call as a bookie that is down would, and says in the trailer who waits here.
+// answerAsEmpty answers every call with Unavailable, and with this bookie's identity in the trailer.
 func answerAsEmpty(listener net.Listener, c *datadir.Cluster) (stop func()) {
 	trailer := grpcmeta.Join(c.Identity().Pairs(), grpcmeta.Pairs(emptyKey, memberList(c.Metadata)))
 	server := grpc.NewServer(append(bookiepb.ServerOptions(), grpc.ConnectionTimeout(firstStartTimeout),

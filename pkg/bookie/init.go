@@ -16,23 +16,19 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// InitOptions say what a new data directory becomes.
+// InitOptions configures Init.
 type InitOptions struct {
 	DataDir     string
 	MetadataDir string // default DataDir/metadata
 	FS          vfs.FS // default the real disk
 
-	BookieID  string   // unique in the cluster, for ever: a bookie that lost its disk comes back under another id
-	ClusterID string   // the same for all bookies; empty: a new one is drawn, which only a cluster of one can use
+	BookieID  string   // never reused: a bookie that lost its disk needs a new id
+	ClusterID string   // the same for all bookies; generated if empty, for a cluster of one only
 	Metadata  []Member // of the metadata group, the same list for all bookies: 1, 3 or 5
 }
 
-// Init makes a data directory, once in the life of a bookie. Only it and FirstStart create a metadata group, and
-// it refuses a directory that holds anything: a group that was bootstrapped again over lost state would elect a
-// leader that knows nothing.
-//
-// It is not atomic, but cluster.json is written last: after a crash the directory is not initialized and not empty,
-// and a person decides.
+// Init creates a data directory. It refuses one that is not empty: bootstrapping over lost state could elect an empty
+// leader. cluster.json is written last, so after a crash an operator has to clear the directory.
 func Init(o InitOptions) (clusterID string, err error) {
 	if o.FS == nil {
 		o.FS = vfs.Disk{}
@@ -87,7 +83,7 @@ func holdsNoState(name string) bool {
 	return name == "lost+found" || name == datadir.LockFile || name == firstStartFile || name == firstStartFile+".tmp"
 }
 
-// refuseState fails when anything is there already.
+// refuseState returns an error unless the directories are empty.
 func refuseState(o InitOptions) error {
 	names, err := o.FS.List(o.DataDir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

@@ -17,18 +17,14 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// errNeeded: a group may need what this bookie has.
 var errNeeded = errors.New("a group may need what is here")
 
-// dispensableTimeout bounds how long a start waits for others to say that they can do without it. The next one asks again.
+// dispensableTimeout bounds one check of the groups' leaders during a start.
 const dispensableTimeout = 5 * time.Second
 
-// openJournal opens the journal, also when the disk does not give back its end, as a loss of power may leave it. Votes and entries may
-// have been there that others count on, so all replicas begin again from their groups' leaders: see mend.Rebuild. That is no worse than a
-// bookie that is lost for good, as long as the groups can do without it, and until then it does not start:
-//
-//	end unreadable ──▶ every group that names us has a leader, who lacks nothing ──▶ still so when a leader without a majority
-//	                                                                                 would have stepped down ──▶ opened, all rebuilt
+// openJournal opens the journal. If its end is unreadable, as after a power loss, votes and acknowledged entries may be
+// gone, and all replicas must be rebuilt (mend.Rebuild). The bookie then starts only if each of its groups has another
+// leader with all entries. It checks twice, far enough apart for a leader without a quorum to step down.
 func (b *Bookie) openJournal() (*journal.Journal, error) {
 	o := b.opts
 	j, err := datadir.OpenJournal(&o)
@@ -42,7 +38,7 @@ func (b *Bookie) openJournal() (*journal.Journal, error) {
 	if needed == nil {
 		needed = b.dispensable()
 	}
-	if j, again := datadir.OpenJournal(&o); !errors.Is(again, vfs.ErrUnreadable) { // now the disk reads it
+	if j, again := datadir.OpenJournal(&o); !errors.Is(again, vfs.ErrUnreadable) { // the read error was transient
 		return j, again
 	}
 	if needed != nil {
@@ -57,7 +53,7 @@ func (b *Bookie) openJournal() (*journal.Journal, error) {
 func (b *Bookie) dispensable() error {
 	ctx, cancel := context.WithTimeout(b.ctx, dispensableTimeout)
 	defer cancel()
-	for id := ledger.GroupID(1); ; id++ { // they are numbered one after the other
+	for id := ledger.GroupID(1); ; id++ { // group ids have no gaps
 		it, err := b.client.Get(ctx, metadata.GroupKey(id))
 		if err != nil || it.Version == 0 {
 			return err
@@ -83,13 +79,9 @@ func (b *Bookie) ledByOthers(ctx context.Context, info *metadata.GroupInfo) bool
 	})
 }
 
-// countGroups learns which groups this bookie cannot have had anything of when it started. A journal that lost something once does not
-// know whose it was, and holds every group that it has never heard of for damaged, also one that is created years later. Such a
-// replica waits for the leader of its group; where most wait, there is none.
-//
-//	journal opened ──▶ group n+1 is asked for, and is not there ──▶ from n+1 on, whatever is created is new to this journal
-//
-// Groups are numbered one after the other, and never deleted.
+// countGroups finds the first unused group id; ids have no gaps and are never freed. A journal that has lost records of
+// unknown groups treats every new group as damaged, and if a majority of replicas waited for a rebuild, there would be no
+// leader. Groups from this id on cannot have lost anything.
 func (b *Bookie) countGroups() {
 	if !b.journal.Unsure() {
 		return

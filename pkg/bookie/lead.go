@@ -12,20 +12,19 @@ import (
 )
 
 const (
-	// handOverTime bounds for how long a group takes no appends because its lead is given away.
+	// handOverTime bounds how long a handover blocks appends.
 	handOverTime = time.Second
-	// maxLeadTries doubles the wait between attempts that often.
+	// maxLeadTries caps the doublings of the wait between handovers.
 	maxLeadTries = 5
 )
 
-// groupLeader looks after a ledger group that this bookie leads: its Raft configuration is to be what its record says, and its
-// preferred replica is to lead.
+// groupLeader reconfigures a ledger group that this bookie leads, and hands it over to its preferred replica.
 type groupLeader struct {
 	reconfigurer
 	g *replica.Replica
 
-	since time.Time // when the wish to give up the lead began
-	tries int       // attempts that failed since then
+	since time.Time // start of the wait for the next handover
+	tries int       // failed handovers in a row
 }
 
 func newGroupLeader(b *Bookie, g *replica.Replica) *groupLeader {
@@ -34,7 +33,7 @@ func newGroupLeader(b *Bookie, g *replica.Replica) *groupLeader {
 	return s
 }
 
-// tend looks after a group until it is closed.
+// tend runs a replica's groupLeader until the replica closes.
 func (b *Bookie) tend(g *replica.Replica) {
 	ctx, cancel := g.UntilStopped(b.ctx)
 	defer cancel()
@@ -48,7 +47,7 @@ func (b *Bookie) tend(g *replica.Replica) {
 			return
 		}
 		if g.Transport.Abstains.Load() {
-			g.UpdateTimeouts() // it may have got what it lacked
+			g.UpdateTimeouts() // it may have reached its join index
 		}
 		if !g.IsReady() {
 			s.since = time.Time{}
@@ -61,8 +60,8 @@ func (b *Bookie) tend(g *replica.Replica) {
 	}
 }
 
-// giveLead gives the lead to the replica that is preferred, once it has been well for LeadAfter: after a bookie was away its
-// groups have gone to others, and the load with them. A bookie that takes no entries waits for nothing: its writers do.
+// giveLead hands over to the preferred replica after LeadAfter, which rebalances the load after a restart. A read-only
+// bookie hands over at once.
 func (s *groupLeader) giveLead(ctx context.Context) {
 	wait := s.b.opts.LeadAfter
 	first := s.g.Info().Replicas[0] == s.g.Transport.Self
@@ -82,14 +81,13 @@ func (s *groupLeader) giveLead(ctx context.Context) {
 	s.since, s.tries = time.Now(), min(s.tries+1, maxLeadTries)
 }
 
-// handOver gives the lead to the first replica in the record's order that is well and takes entries. It returns whether
-// another one leads now.
+// handOver transfers leadership to the first healthy, writable voter in the record, and reports whether it did.
 func (s *groupLeader) handOver(ctx context.Context) bool {
 	self := s.g.Transport.Self
 	for _, id := range s.g.Info().Replicas {
 		if id == self {
 			if !s.b.readOnly.Refuses() {
-				return false // nobody before this one
+				return false // no better replica is available
 			}
 			continue
 		}
@@ -107,18 +105,8 @@ func (s *groupLeader) handOver(ctx context.Context) bool {
 	return false
 }
 
-// yield makes another replica lead, without the library's transfer of leadership: one that is interrupted leaves a flag
-// behind with which the replica refuses proposals for good. Here the flag is the proposer's, and ends with this function.
-//
-//	this leader                                 the other replica
-//	hold proposals; none is under way
-//	its log is as long as ours?  ─────────────▶ yes
-//	TimeoutNow ───────────────────────────────▶ stands for election at once, in the next term
-//	steps down by its request                   wins: no log is longer
-//	let proposals go: they are refused, and their streams go to the new leader
-//
-// The message says no more than that an election timeout is over, which may be at any time. So whatever gets lost on the
-// way costs an election at worst.
+// yield holds back proposals, waits until the peer has the whole log, and sends it TimeoutNow. At worst that costs an
+// election, whereas raft's own transfer, if interrupted, leaves the replica refusing proposals for good.
 func (s *groupLeader) yield(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
@@ -150,8 +138,8 @@ func (s *groupLeader) yield(ctx context.Context, id string) error {
 	return nil
 }
 
-// replaceLeader lets the replicas whose leader has died stand for election, one after the other in the order of their group's
-// configuration: if all stood at once none might win. One whose log is too short loses, and the next is at its turn.
+// replaceLeader starts elections in the groups that a dead peer led. Followers campaign one Turn apart, in the order of the
+// configuration, to avoid split votes.
 func (b *Bookie) replaceLeader(peer string) {
 	b.log.Warn("a bookie refuses connections: its groups elect other leaders", "peer", peer)
 	left := slices.DeleteFunc(b.raftNodes(), func(n *raftnode.Node) bool { return n.Leader() != peer })

@@ -21,24 +21,22 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// member is this bookie's place in the metadata group, which it may get and lose while it runs. It follows the group's record
-// as groups follows those of the ledger groups:
+// member opens and removes this bookie's replica of the metadata group as the group's record changes.
 //
 //	left ──record names us──▶ joining ──our copy of the record names us──▶ held
 //	  ▲                          │                                          │
 //	  └──────────────────────────┴─────record names us no more, confirmed───┘
 //
-// A joining bookie may be a former member that has forgotten its votes, and could help a removed member with an old configuration
-// to win. So it abstains until its own state machine holds the record that made it join: from then on its log is newer than that
-// of any removed member. The library alone would let it vote with an empty log.
+// A joining bookie may be a former member that has lost its votes, and raft would let it elect a removed member. So it
+// abstains until it has applied the record that added it; its log is then newer than that of any removed member.
 type member struct {
 	b     *Bookie
 	group atomic.Pointer[metagroup.Group] // nil: there is no replica here
 	seen  atomic.Pointer[metadata.Item]   // the group's record, as last seen
-	news  chan struct{}                   // holds one: look at seen
+	news  chan struct{}                   // capacity 1: seen has changed
 	life  lifetime.Group
 
-	now datadir.Membership // belongs to run
+	now datadir.Membership // owned by run
 }
 
 // meta returns the replica of the metadata group, nil when there is none here.
@@ -49,13 +47,14 @@ func (b *Bookie) meta() *metagroup.Group {
 	return b.member.group.Load()
 }
 
-// lacksMetadata reports whether this member has yet to catch up. Without a leader it has not: peers may wait for it.
+// lacksMetadata reports whether this member is catching up. It is false without a leader, as peers may wait for this
+// bookie.
 func (b *Bookie) lacksMetadata() bool {
 	g := b.meta()
 	return g != nil && g.Behind() && b.client.LiveWatches.Load() > 0
 }
 
-// openMember opens the replica, if there is to be one.
+// openMember opens the metadata replica if this bookie is a member.
 func openMember(b *Bookie) (*member, error) {
 	s := &member{b: b, news: make(chan struct{}, 1)}
 	var err error
@@ -100,7 +99,7 @@ func (s *member) open() error {
 	return err
 }
 
-// follow takes a newer record over. It does not wait for what follows from it.
+// follow passes a newer record to run without blocking.
 func (s *member) follow(items map[string]metadata.Item) {
 	it, ok := items[metadata.GroupKey(ledger.MetadataGroup)]
 	if !ok {
@@ -110,7 +109,7 @@ func (s *member) follow(items map[string]metadata.Item) {
 	lifetime.Signal(s.news)
 }
 
-// run does what the record says, and looks after the group when it is led from here, until the bookie closes.
+// run starts the loop that follows the record and, on the leader, reconfigures the group.
 func (s *member) run() {
 	s.life.Go(func() {
 		tick := time.NewTicker(s.b.opts.ProbeInterval)
@@ -133,7 +132,7 @@ func (s *member) run() {
 	})
 }
 
-// restartIfNeeded closes and opens a replica that could not write a change of the members: see raftnode.StoredChange. A full disk ends no process.
+// restartIfNeeded reopens a replica that could not store a configuration: see raftnode.StoredChange.
 func (s *member) restartIfNeeded() {
 	g := s.group.Load()
 	if g == nil || !errors.Is(g.Health.Err(), fault.ErrConfigNotStored) {
@@ -146,7 +145,7 @@ func (s *member) restartIfNeeded() {
 	}
 }
 
-// tend reconfigures the group that this member leads, or gives up the lead if its disk is full: nothing else would.
+// tend reconfigures the group that this member leads, or hands over if its disk is full.
 func (s *member) tend(g *metagroup.Group) {
 	if s.b.reserve.Exhausted() {
 		s.b.wakeMember(s.b.ctx, g)
@@ -199,7 +198,6 @@ func (s *member) finishJoin() error {
 	return nil
 }
 
-// saveState writes down what this bookie is now.
 func (s *member) saveState(state datadir.MemberState, version int64) error {
 	next := datadir.Membership{State: state, Version: version}
 	b, err := json.Marshal(next)
@@ -212,10 +210,10 @@ func (s *member) saveState(state datadir.MemberState, version int64) error {
 	return err
 }
 
-// join opens an empty replica. Should it not come to that, arrive or the next start does it.
+// join opens an empty replica. If that fails, finishJoin or the next start retries.
 func (s *member) join(version int64) error {
 	dir := s.b.opts.MetadataDir
-	err := s.vacate(version - 1) // it may not have been written down that the last replica was given up
+	err := s.vacate(version - 1) // an earlier leave may have been interrupted
 	if err == nil {
 		err = os.MkdirAll(dir, 0o755)
 	}
@@ -260,7 +258,6 @@ func (s *member) vacate(version int64) error {
 	return metagroup.Remove(s.b.opts.MetadataDir)
 }
 
-// close ends the replica.
 func (s *member) close(ctx context.Context) error {
 	s.life.Finish()
 	if g := s.group.Load(); g != nil {
@@ -269,11 +266,11 @@ func (s *member) close(ctx context.Context) error {
 	return nil
 }
 
-// placeMembers keeps the record of the metadata group as it should be.
+// placeMembers writes the metadata group's record when it is missing, or a member must be replaced or added.
 func (b *Bookie) placeMembers(ctx context.Context, g *metagroup.Group, board *placement.Planner, known *metadata.GroupInfo) error {
 	key := metadata.GroupKey(ledger.MetadataGroup)
 	voters := g.Voters()
-	if known == nil { // the first leader of a cluster, or one that did not have the record before
+	if known == nil { // the first leader creates it
 		return g.Put(ctx, key, 0, metadata.GroupInfo{ID: ledger.MetadataGroup, Replicas: voters})
 	}
 	m, ok := board.ReplaceMember(known, voters)

@@ -15,18 +15,17 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// watchPage is the most bytes of items in one message of a watch, give or take one item.
+// watchPage is the approximate size limit of a watch message.
 const watchPage = 1 << 20
 
-// metadataService serves the versioned keys. Only the leader answers, and a read only after a quorum has confirmed,
-// since the read began, that it leads: so a read sees everything that was committed before it began. What was
-// answered as committed is applied here, because the answer to a commit is made from its application.
+// metadataService serves the metadata. Reads are linearizable: only the leader answers, after a quorum has confirmed it,
+// and it acknowledges a commit only once it has applied it.
 type metadataService struct {
 	bookiepb.UnimplementedMetadataServer
 	b *Bookie
 }
 
-// leader returns the group when it may answer.
+// leader returns the group if this member is its confirmed leader, and otherwise a refusal.
 func (s *metadataService) leader(ctx context.Context) (*metagroup.Group, *bookiepb.Result) {
 	g := s.b.meta()
 	if g == nil {
@@ -92,8 +91,7 @@ func (s *metadataService) Commit(ctx context.Context, req *bookiepb.CommitReques
 	return resp, nil
 }
 
-// Watch implements bookiepb.MetadataServer. A watch ends when this member stops leading, when the watcher is too slow,
-// or with the client; the client starts again and gets the items anew.
+// Watch implements bookiepb.MetadataServer. It ends if leadership is lost or the client falls behind.
 func (s *metadataService) Watch(req *bookiepb.WatchRequest, stream grpc.ServerStreamingServer[bookiepb.WatchResponse]) error {
 	ctx := stream.Context()
 	if err := stream.SetHeader(s.b.self.Pairs()); err != nil {
@@ -107,7 +105,7 @@ func (s *metadataService) Watch(req *bookiepb.WatchRequest, stream grpc.ServerSt
 	defer s.b.metrics.Watchers.Add(-1)
 	state, w := g.FSM.Watch(req.GetPrefix())
 	defer g.FSM.Unwatch(w)
-	// Only now is it certain that losing the lead ends the watcher: the loss may have come between the two calls.
+	// Check again: a loss of leadership before the watcher was registered has not ended it.
 	if !g.IsReady() {
 		return stream.Send(&bookiepb.WatchResponse{Result: fault.Failure(ledger.ErrNotLeader, g.Hint())})
 	}
@@ -130,7 +128,6 @@ func (s *metadataService) Watch(req *bookiepb.WatchRequest, stream grpc.ServerSt
 	}
 }
 
-// watchEnd says why a watch is over.
 func (s *metadataService) watchEnd(g *metagroup.Group) *bookiepb.Result {
 	if g.IsReady() {
 		return fault.Failure(fmt.Errorf("%w: the watch fell behind", ledger.ErrOverloaded), "")

@@ -22,7 +22,7 @@ type Disk struct {
 	Free uint64 `json:"freeBytes"`
 }
 
-// Disks lists those whose space can be read. Several may be the same file system.
+// Disks returns the space of each directory, where it can be read. Several may share a file system.
 func (b *Bookie) Disks() (disks []Disk) {
 	add := func(use string, fs vfs.FS, dir string) {
 		size, sizeErr := fs.TotalSpace(dir)
@@ -51,7 +51,7 @@ func (b *Bookie) DiskFull() error {
 		b.self.BookieID, dir, free>>20, b.resumesAt()>>20)
 }
 
-// Warnings names what an operator should know, though the bookie may be ready.
+// Warnings lists problems that do not affect readiness.
 func (b *Bookie) Warnings() (all []string) {
 	if b.readOnly.ByOperator.Load() {
 		all = append(all, fmt.Sprintf("bookie %s is set read-only: \"bookied read-only --off\" ends that", b.self.BookieID))
@@ -70,7 +70,7 @@ func (b *Bookie) Warnings() (all []string) {
 	return slices.Compact(all)
 }
 
-// raftNodes are the replicas that run here, that of the metadata first.
+// raftNodes returns the running replicas, by group id.
 func (b *Bookie) raftNodes() (nodes []*raftnode.Node) {
 	if m := b.meta(); m != nil {
 		nodes = append(nodes, &m.Node)
@@ -82,14 +82,14 @@ func (b *Bookie) raftNodes() (nodes []*raftnode.Node) {
 	return nodes
 }
 
-// leaderless are the replicas that know no leader. One without a log does not count: its group has yet to take it in.
+// leaderless returns the replicas that know no leader, except empty ones that have yet to be added to their group.
 func (b *Bookie) leaderless() []*raftnode.Node {
 	return slices.DeleteFunc(b.raftNodes(), func(n *raftnode.Node) bool {
 		return n.Leader() != "" || n.Raft.LastIndex() == 0
 	})
 }
 
-// leaderlessSeconds is how long a group has no leader before that is logged: an election takes less.
+// leaderlessSeconds delays the warning beyond a normal election.
 const leaderlessSeconds = 5
 
 // logLeaderless logs once that a group has no leader, and once that it has one again.
@@ -112,8 +112,7 @@ func (b *Bookie) logLeaderless() {
 	}
 }
 
-// Unreadable returns nil unless entries of a group are known to be damaged or missing here, and no other replica has them, or
-// there is none. Everything else is served meanwhile.
+// Unreadable reports damaged or missing entries that no peer can supply. All others are still served.
 func (b *Bookie) Unreadable() error { return errors.Join(b.groups.Unreadable()...) }
 
 // followerState is another replica of a group that this bookie leads.

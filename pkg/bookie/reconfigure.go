@@ -17,23 +17,22 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// lagTime is how long a replica that follows may take until it has what the others have.
+// lagTime is how long to wait for a healthy follower to reach an index.
 const lagTime = time.Second
 
-// reconfigurer brings the Raft configuration of a group that this bookie leads to what the group's record says.
+// reconfigurer changes the Raft configuration of a group that this bookie leads to match the group's record.
 type reconfigurer struct {
 	b *Bookie
 	n *raftnode.Node
 
-	record  func() *metadata.GroupInfo // as last seen here; nil: not known
-	follow  func(metadata.GroupInfo)   // takes a newer record over
-	applied func() uint64              // index of what this replica has applied, as its status says
-	leave   func(context.Context) bool // gives the lead away, and says whether another one has it; nil: the leader removes itself
-	removed func(context.Context)      // called when it has; nil: nothing is to be done
+	record  func() *metadata.GroupInfo // cached; may return nil
+	follow  func(metadata.GroupInfo)   // adopts a newer record
+	applied func() uint64              // the applied index, as in the status
+	leave   func(context.Context) bool // tries to hand over leadership; nil: the leader removes itself
+	removed func(context.Context)      // called after the leader has removed itself; may be nil
 }
 
-// reconcile brings the configuration of the group to what its record says, one change at a time. All that it knows is in the
-// record and the configuration, so whoever leads next goes on where it ended:
+// reconcile makes one change at a time. Its only state is the record and the configuration, so the next leader resumes it.
 //
 //	record       Replicas a b c               Replicas d b c, Former a                        Replicas d b c
 //	             ────────────── placement ──▶ ─────────────────────────────────────── leader ▶ ──────────────
@@ -41,16 +40,14 @@ type reconfigurer struct {
 //	bookie d                                  opens an empty replica
 //	bookie a                                                                                 forgets its data
 //
-// A newcomer gets its vote when it holds what the group has, so that a majority never hangs on an empty replica. Those of a
-// group that grows get theirs together: from one replica to three the way is over two, both of which are needed, and it is to
-// take two entries of the log and not the time of a copy.
+// A newcomer becomes a voter once it has caught up, so no quorum depends on an empty replica. When a group grows, all
+// newcomers catch up first, which keeps the fragile stage of two voters short.
 //
 //	record       Replicas a                   Replicas a b c, Growing                         Replicas a b c
 //	raft                a                     a + b c(no vote) ▶ a b + c(no vote) ▶ a b c
 //
-// The record is read from the metadata before each change, not from what was seen of it: another bookie may have been chosen
-// meanwhile. It is settled with its version as condition, so whoever leaves Former is in no configuration that can count:
-// this leader's is committed, and its predecessors' can commit nothing any more.
+// It reads the record afresh before each change and settles it by compare-and-set. A bookie dropped from Former is
+// therefore in no configuration that can still commit.
 func (s *reconfigurer) reconcile(ctx context.Context) error {
 	for {
 		seen := s.record()
@@ -61,7 +58,7 @@ func (s *reconfigurer) reconcile(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		// What is in the configuration may not be committed yet, if an earlier change got no answer.
+		// The configuration may be uncommitted if an earlier change timed out.
 		if _, err := s.n.Await(ctx, func() raft.Future { return s.n.Raft.Barrier(s.n.Wait) }); err != nil {
 			return err
 		}
@@ -93,7 +90,7 @@ func (s *reconfigurer) read(ctx context.Context) (metadata.GroupInfo, int64, err
 	return info, it.Version, err
 }
 
-// write says that the change is over.
+// write marks the record as settled, which lets former replicas delete their data.
 func (s *reconfigurer) write(ctx context.Context, info metadata.GroupInfo, version int64) error {
 	ctx, cancel := context.WithTimeout(ctx, s.n.Wait)
 	defer cancel()
@@ -114,14 +111,14 @@ func (s *reconfigurer) write(ctx context.Context, info metadata.GroupInfo, versi
 	return nil
 }
 
-// allComplete returns nil when all replicas of a ledger group hold all entries: what a former one forgets might be nowhere else.
-// And they know of the configuration without it: one that does not would ask it for its vote, should it be placed here again
-// and be empty. The metadata have no entries beside their log, and their newcomers no vote: see member.
+// allComplete returns nil when all replicas hold all entries, so that no former replica has the last copy. They must also
+// have the new configuration, or they might ask a former replica for its vote after it returns empty. The metadata group
+// needs neither check: see member.
 func (s *reconfigurer) allComplete(ctx context.Context, info *metadata.GroupInfo) error {
 	if info.ID == ledger.MetadataGroup {
 		return nil
 	}
-	at := s.n.Raft.AppliedIndex() // behind a barrier, so the configuration is not after it
+	at := s.n.Raft.AppliedIndex() // after a barrier, so it covers the configuration
 	for _, id := range info.Replicas {
 		if err := s.holdsAll(ctx, id, at); err != nil {
 			return err
@@ -139,7 +136,7 @@ func (s *reconfigurer) holdsAll(ctx context.Context, id string, at uint64) error
 		switch {
 		case err != nil:
 			return err
-		case !isComplete(g) && (g.GetFilling() || g.GetUnreadable() == ""): // what nobody has is not waited for
+		case !isComplete(g) && (g.GetFilling() || g.GetUnreadable() == ""): // do not wait for entries that no replica has
 			return fmt.Errorf("%w: bookie %s lacks entries of %d records", errNotYet, id, g.GetMissing())
 		case g.GetLeaderId() != s.n.Transport.Self:
 			return fmt.Errorf("%w: bookie %s does not follow", errNotYet, id)
@@ -151,12 +148,8 @@ func (s *reconfigurer) holdsAll(ctx context.Context, id string, at uint64) error
 	}
 }
 
-// keepsQuorum returns nil when most of those that have a vote after a change follow this leader now. Otherwise the change could
-// not be committed, nor could anything after it, before somebody comes back.
-//
-//	a is dead      a b c + d(no vote)      b and c follow: 2 of 3
-//	d gets a vote  a b c d                 b, c and d have to: 3 of 4
-//	a is removed   b c d                   any 2 of 3
+// keepsQuorum returns nil if a majority of the voters after a change follow this leader now. Otherwise the change would
+// block all commits.
 func (s *reconfigurer) keepsQuorum(ctx context.Context, servers []raft.Server, st placement.Step) error {
 	votes, follow := 0, 0
 	for _, server := range servers {
@@ -177,12 +170,9 @@ func (s *reconfigurer) keepsQuorum(ctx context.Context, servers []raft.Server, s
 	return nil
 }
 
-// mayRemoveSelf returns nil when the others could elect a leader without this one, which is to remove itself. Otherwise one of them is to lead
-// first, and to remove it:
-//
-//	a, of a b        writes that only b is left, and loses the lead before b has that
-//	a                has no vote any more, and stands for no election
-//	b                needs a's vote, and does not get it: its log is shorter
+// mayRemoveSelf returns nil if the other voters are a majority without this leader. Otherwise it asks one to take over. If
+// a, of voters a and b, removed itself and stepped down before b had that entry, a would not campaign, and would refuse b
+// its vote for having the shorter log.
 func (s *reconfigurer) mayRemoveSelf(ctx context.Context) error {
 	votes, follow, next := 0, 0, ""
 	for _, server := range s.n.Configuration() {
@@ -212,16 +202,15 @@ func (s *reconfigurer) mayRemoveSelf(ctx context.Context) error {
 	return fmt.Errorf("%w: the others could elect nobody without this one, so one of them is to lead first", errNotYet)
 }
 
-// errNotYet: a replica is not as far as it has to be.
+// errNotYet means that a step has to wait, usually for a replica to catch up.
 var errNotYet = errors.New("not yet")
 
-// change carries a step out.
 func (s *reconfigurer) change(ctx context.Context, st placement.Step) error {
 	id, addr := raft.ServerID(st.ID), raft.ServerAddress(st.ID)
 	change := func() raft.Future { return s.n.Raft.RemoveServer(id, 0, s.n.Wait) }
 	switch st.Kind {
 	case placement.StepAdd:
-		// Not before it listens: the library waits ever longer for one that does not.
+		// Wait until the replica runs, or raft would back off from it.
 		if _, err := s.replica(ctx, st.ID); err != nil {
 			return err
 		}
@@ -249,7 +238,7 @@ func (s *reconfigurer) change(ctx context.Context, st placement.Step) error {
 	return nil
 }
 
-// removable returns nil when a replica can be removed now, be it this one.
+// removable returns nil if a replica, possibly this one, can be removed now.
 func (s *reconfigurer) removable(ctx context.Context, st placement.Step) error {
 	err := s.keepsQuorum(ctx, s.n.Configuration(), st)
 	switch {
@@ -261,7 +250,7 @@ func (s *reconfigurer) removable(ctx context.Context, st placement.Step) error {
 	return s.mayRemoveSelf(ctx)
 }
 
-// mayPromote returns nil when all non-voters have caught up. Beside a single voter they must also be fit.
+// mayPromote returns nil when all non-voters have caught up. To join a single voter they must also pass checkWritable.
 func (s *reconfigurer) mayPromote(ctx context.Context) error {
 	alone := s.n.IsAlone()
 	for _, server := range s.n.Configuration() {
@@ -281,7 +270,7 @@ func (s *reconfigurer) mayPromote(ctx context.Context) error {
 	return nil
 }
 
-// fit returns nil when a replica has everything, and room for more.
+// fit returns nil if a replica has all entries and its bookie is writable.
 func (s *reconfigurer) fit(ctx context.Context, id string) error {
 	status, err := s.b.statusOf(ctx, id)
 	if err != nil {
@@ -306,17 +295,17 @@ func (s *reconfigurer) replica(ctx context.Context, id string) (*bookiepb.GroupS
 	return g, nil
 }
 
-// caughtUp returns nil when a replica is as far as this one was when the question was asked.
+// caughtUp returns nil if a replica is within MaxLag of this leader and has finished its backfill.
 func (s *reconfigurer) caughtUp(ctx context.Context, id string) error {
 	applied := s.applied()
 	g, err := s.replica(ctx, id)
 	if err != nil {
 		return err
 	}
-	if g.GetApplied()+placement.MaxLag < applied || g.GetApplied() == 0 && applied > 0 { // a short log is one, too
+	if g.GetApplied()+placement.MaxLag < applied || g.GetApplied() == 0 && applied > 0 { // an empty replica lags even behind a short log
 		return fmt.Errorf("%w: bookie %s has applied %d of %d", errNotYet, id, g.GetApplied(), applied)
 	}
-	// What this one lacks as well may be lost, and is no reason to do without another vote.
+	// Entries that the leader lacks too may be lost, and must not block a promotion.
 	if own := placement.GroupStatus(s.b.Status(), s.n.ID); !isComplete(g) && (g.GetMissing() == 0 || g.GetMissing() > own.GetMissing()) {
 		return fmt.Errorf("%w: bookie %s lacks entries of %d records", errNotYet, id, g.GetMissing())
 	}

@@ -13,16 +13,11 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// scrubPause is between two rounds: a small journal need not be read all the time.
+// scrubPause is the time between two rounds.
 const scrubPause = time.Hour
 
-// scrubber reads the journal round after round at a bounded rate, and says what is damaged, before a reader or a restart
-// meets it. Then it reads the ledgers, at the same rate, and compares their entries with the running checksums: bytes that
-// are whole may yet be others than those that the group has agreed on. Whether it has agreed, compareStates asks. It stops no
-// replica: a damaged one serves what is whole, and answers "unreadable" for the rest, until that is fetched from other
-// replicas.
-//
-// A disk that hangs may hang it for ever. So Close waits for it politeClose long, and nothing else depends on it.
+// scrubber reads the indexes and the journal at a bounded rate, verifies the ledgers' running checksums, and schedules
+// repairs. It stops no replica. It may hang on a bad disk, so Close waits for it only for politeClose.
 type scrubber struct {
 	b    *Bookie
 	done chan struct{}
@@ -41,7 +36,6 @@ func startScrub(b *Bookie) *scrubber {
 	return s
 }
 
-// wait returns when the scrubber has ended, or when it is to be left behind.
 func (s *scrubber) wait(ctx context.Context) {
 	if s == nil {
 		return
@@ -106,7 +100,6 @@ func (s *scrubber) round(ctx context.Context) {
 	}
 }
 
-// report takes over what a check has found.
 func (s *scrubber) report(check *offline.EntryCheck, places *int) {
 	for _, d := range check.Damage {
 		if s.found(d) {
@@ -135,7 +128,7 @@ func (s *scrubber) found(d offline.Damage) bool {
 	return true
 }
 
-// hidden finds the unreadable records behind damage that names none, unless the disk reads no record at all.
+// hidden finds the unreadable records after damage that names no record, unless the whole disk fails to read.
 func (s *scrubber) hidden(ctx context.Context, from *journal.CorruptError) (places int) {
 	var damage []offline.Damage
 	read := 0
@@ -164,7 +157,7 @@ func (s *scrubber) hidden(ctx context.Context, from *journal.CorruptError) (plac
 	return places
 }
 
-// isNeeded reports whether damage is in the record that is held under its index, or may be.
+// isNeeded reports whether damage may be in the current copy of a record.
 func isNeeded(g *replica.Replica, d offline.Damage) bool {
 	p, ok := g.Store.Group.HeldAt(d.Index)
 	if !ok || p.Segment == 0 {
@@ -183,16 +176,8 @@ func (s *scrubber) scrubIndexes(ctx context.Context) {
 	}
 }
 
-// compareStates compares the state of each group that has a replica here with its other replicas, time and again. Replicas
-// that applied the same log are equal, or one of them is wrong: a bit that flipped in memory or in a snapshot while it was
-// written, or a fault of ours.
-//
-// Each replica judges itself, so that nobody has to believe another one that says "you are damaged":
-//
-//	equal to a majority of the voters, itself included    fine; who differs is named, and judges itself
-//	a majority agrees on something else                   this replica stops, begins again with the leader's state, and
-//	                                                      compares its entries with that before it serves them
-//	no majority agrees on anything                        nobody can tell who is right: only told
+// compareStates periodically compares each replica with its peers, to find memory corruption and bugs. A replica that
+// differs from a majority rebuilds itself; without a majority the difference is only logged (decision 021).
 func (b *Bookie) compareStates() {
 	for lifetime.Pause(b.ctx, replica.ComparePause) == nil {
 		for _, g := range b.groups.All() {

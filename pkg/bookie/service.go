@@ -29,7 +29,7 @@ func (s *bookieService) Status(ctx context.Context, _ *bookiepb.StatusRequest) (
 	return s.b.Status(), nil
 }
 
-// Status says what this bookie is and which groups it holds.
+// Status describes this bookie and its replicas.
 func (b *Bookie) Status() *bookiepb.StatusResponse {
 	out := &bookiepb.StatusResponse{
 		ClusterId: b.self.ClusterID, BookieId: b.self.BookieID, Address: b.address,

@@ -14,12 +14,8 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// checkSpace stops taking entries before the disk is full, and goes on by itself when there is room again:
-//
-//	       MinFreeSpace        MinFreeSpaceLwm
-//	refuses ───┼─── as before ───┼─── takes        free space ──▶
-//
-// Without the gap, writers would take each freed byte at once, and fill the disks of followers that reclaim more slowly.
+// checkSpace makes the bookie read-only below MinFreeSpace, and writable again from MinFreeSpaceLwm on. Without the gap,
+// writers would take each freed byte at once, and fill the disks of followers that reclaim more slowly.
 func (b *Bookie) checkSpace() {
 	dir, free, err := b.freeSpace()
 	if err != nil {
@@ -48,7 +44,7 @@ func (b *Bookie) checkSpace() {
 // resumesAt is the free space from which a full bookie takes entries again.
 func (b *Bookie) resumesAt() uint64 { return b.opts.MinFreeSpaceLwm + b.reserve.Missing() }
 
-// shed has the journal keep less for itself: what reclaim gave back has to become free space.
+// shed deletes the journal's spare segments, so that reclaimed space becomes free.
 func (b *Bookie) shed() {
 	n, err := b.journal.Shed()
 	switch {
@@ -59,7 +55,7 @@ func (b *Bookie) shed() {
 	}
 }
 
-// freeSpace is that of the fullest disk, should the journal or the metadata have one of their own, and which directory is on it.
+// freeSpace returns the directory with the least free space, and that space.
 func (b *Bookie) freeSpace() (dir string, free uint64, err error) {
 	dir = b.opts.DataDir
 	free, err = b.opts.FS.FreeSpace(dir)
@@ -76,10 +72,7 @@ func (b *Bookie) freeSpace() (dir string, free uint64, err error) {
 	return dir, free, err
 }
 
-// takeSnapshots takes a snapshot of each group whose log has grown enough, one after the other, until the bookie closes.
-//
-// Raft's own trigger counts entries. An entry here is a proposal of any size, and a snapshot is of any size too: what
-// keeps its cost down is that it is small against the log that it covers.
+// takeSnapshots snapshots the groups that are due. It replaces raft's trigger, which counts entries instead of bytes.
 func (b *Bookie) takeSnapshots() {
 	for lifetime.Pause(b.ctx, replica.SnapshotInterval) == nil {
 		for _, g := range b.groups.All() {
@@ -95,14 +88,13 @@ func (b *Bookie) takeSnapshots() {
 }
 
 const (
-	// hurriedReclaim is how often it is looked for space to give back while writers wait for it.
+	// hurriedReclaim is the reclaim interval while the disk is full.
 	hurriedReclaim = time.Second
-	// idleReclaim is how often it is looked though nothing is known to have changed. Some changes are not counted: entries that were fetched
-	// leave their old places, and a replica may be forgotten after a round, or before a restart.
+	// idleReclaim is the interval without known changes. Set.Changes misses refetched records and some removed replicas.
 	idleReclaim = time.Hour
 )
 
-// reclaim gives space back, round after round, until the bookie closes.
+// reclaim frees the space of deleted ledgers until the bookie closes.
 func (b *Bookie) reclaim() {
 	seen, thorough, last, done := uint64(0), false, time.Now(), time.Time{}
 	for lifetime.Pause(b.ctx, min(b.opts.ReclaimInterval, hurriedReclaim)) == nil {
@@ -113,7 +105,7 @@ func (b *Bookie) reclaim() {
 		last = time.Now()
 		now := b.groups.Changes()
 		if now == seen && (thorough || !full) && last.Sub(done) < idleReclaim {
-			continue // nothing was deleted, nothing left a log
+			continue // nothing was deleted or compacted
 		}
 		if err := b.reclaimOnce(b.ctx, full); err != nil {
 			if b.ctx.Err() == nil {
@@ -125,7 +117,7 @@ func (b *Bookie) reclaim() {
 	}
 }
 
-// reclaimOnce is one round. A hurried one copies more for the same space.
+// reclaimOnce runs one round. A hurried one also compacts fuller segments.
 func (b *Bookie) reclaimOnce(ctx context.Context, hurried bool) error {
 	began := time.Now()
 	s := &reclaim.Sweeper{

@@ -9,8 +9,7 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// maxGaps is how many times a NOT_NEXT that names an earlier entry than we expect is tried again on a fresh stream
-// before it is believed.
+// maxGaps is how often an unexpected NOT_NEXT is retried on a new session before it counts as final.
 const maxGaps = 3
 
 // receive turns answers into calls of the waiters until the session ends.
@@ -28,7 +27,7 @@ func (s *stream) receive(se *session, rpc appendStream) {
 	}
 }
 
-// answered settles the commands that one message answers, then tells the waiters, once per ledger for the good news.
+// answered settles the commands of one response, then calls the waiters, with one acknowledgement per ledger.
 func (s *stream) answered(results []bookiepb.PlainResult) error {
 	now := time.Now()
 	s.notices, s.spent = s.notices[:0], s.spent[:0]
@@ -40,7 +39,7 @@ func (s *stream) answered(results []bookiepb.PlainResult) error {
 		}
 	}
 	s.wakeIfReadyLocked()
-	for i := range s.notices { // gathered acks are filled in now that the message is through
+	for i := range s.notices { // fill in each ledger's highest acknowledged entry
 		if n := &s.notices[i]; n.err == nil {
 			w := s.writers[n.ref.ID]
 			if w == nil || !w.acks {
@@ -80,7 +79,7 @@ func (s *stream) settleLocked(r *bookiepb.PlainResult, now time.Time) error {
 	case cmd.pinned:
 		return fmt.Errorf("%w: an answer before the question, for ledger %d", bookierpc.ErrProtocol, r.Ledger)
 	case r.Code == bookiepb.Code_BAD_REQUEST && !cmd.alone:
-		// Some command of the message is malformed, and the bookie has refused them all. Apart, they show which.
+		// One malformed command fails the whole message. Resend them singly to find it.
 		s.careful = s.flight.len()
 		return &openError{bookierpc.Maybe, "", bookierpc.Describe(*r)}
 	case r.Code == bookiepb.Code_BAD_REQUEST && !cmd.dead: // concerns the message, names no ledger
@@ -94,7 +93,7 @@ func (s *stream) settleLocked(r *bookiepb.PlainResult, now time.Time) error {
 	case o.Err != nil:
 		s.loseLocked(w, cmd, bookierpc.Describe(*r))
 		if n := &s.notices[len(s.notices)-1]; r.Code == bookiepb.Code_NOT_NEXT {
-			n.last = min(n.last, ledger.EntryID(r.Last)) // a caller that skipped entries learns where it stands
+			n.last = min(n.last, ledger.EntryID(r.Last)) // tell a caller that skipped entries where the ledger ends
 		}
 	default:
 		w.took(cmd)
@@ -115,8 +114,7 @@ func (s *stream) settleLocked(r *bookiepb.PlainResult, now time.Time) error {
 	return nil
 }
 
-// isGap reports a NOT_NEXT that may be the echo of something lost on the way. One that names a later entry, or keeps
-// coming, is the truth.
+// isGap reports whether a NOT_NEXT may be due to a lost earlier command, and is worth a retry.
 func isGap(r *bookiepb.PlainResult, cmd *command, w *writer) bool {
 	if r.Code != bookiepb.Code_NOT_NEXT || ledger.EntryID(r.Last) >= cmd.first || w.gaps >= maxGaps {
 		return false
@@ -125,8 +123,7 @@ func isGap(r *bookiepb.PlainResult, cmd *command, w *writer) bool {
 	return true
 }
 
-// loseLocked ends a ledger's appends with an error: everything before cmd has been acknowledged. What this message
-// acknowledged before it is told first.
+// loseLocked fails a ledger's appends from cmd on. The waiter first gets the acknowledgements before it.
 func (s *stream) loseLocked(w *writer, cmd *command, err error) {
 	if w.acks {
 		for i := range s.notices {
@@ -140,7 +137,7 @@ func (s *stream) loseLocked(w *writer, cmd *command, err error) {
 	s.killLocked(w)
 }
 
-// retireLocked takes a writer without commands out of the map, for use by another ledger.
+// retireLocked recycles a writer that has no commands left.
 func (s *stream) retireLocked(w *writer) {
 	if w.first != nil {
 		return

@@ -36,7 +36,7 @@ type Client struct {
 	outages  outages
 	streams  streams
 	ids      ids
-	foreign  sync.Map  // addresses of bookies of other clusters, as logged
+	foreign  sync.Map  // addresses already logged as belonging to another cluster
 	commands sync.Pool // of *command
 
 	queues     sync.Map // *callQueue by queueKey
@@ -86,24 +86,23 @@ func (c *Client) Shutdown() {
 	c.cancel()
 	c.life.Finish()
 	c.conns.close()
-	_ = c.metrics.storage.Unregister() // the SDK's is never an error
+	_ = c.metrics.storage.Unregister() // never fails
 }
 
-// async runs f, which ends with a callback, on a goroutine of the client. After Shutdown it still runs, on one that
-// nobody waits for, because the callback must come and must not come inline.
+// async runs f on a goroutine, even after Shutdown: its callback must be called, and never inline.
 func (c *Client) async(f func()) {
 	if !c.life.Go(f) {
 		go f()
 	}
 }
 
-// streams maps groups to their append streams. Appends look up without a lock; adding copies.
+// streams is a copy-on-write map of append streams, so that Append finds its stream without a lock.
 type streams struct {
 	mu  sync.Mutex
 	all atomic.Pointer[map[ledger.GroupID]*stream]
 }
 
-// stream returns the append stream of a group, started when it is the first use. nil after Shutdown.
+// stream returns a group's append stream, starting it at first use. It returns nil if it cannot start after Shutdown.
 func (c *Client) stream(group ledger.GroupID) *stream {
 	if s := c.streams.get(group); s != nil {
 		return s
@@ -135,8 +134,8 @@ func (s *streams) list() map[ledger.GroupID]*stream {
 	return nil
 }
 
-// pause waits before attempt n (from 0): nothing before the first two, since a hint may just have been learned, then
-// a jittered, doubling time. It reports whether to go on.
+// pause backs off exponentially, with jitter, and returns false if ctx ends. The first retry is immediate, to follow a
+// hint.
 func (c *Client) pause(ctx context.Context, attempt int) bool {
 	return c.pauseUpTo(ctx, attempt, c.opts.RetryMax)
 }

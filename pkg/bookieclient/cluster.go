@@ -13,18 +13,15 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// cluster is which cluster the client belongs to: that of Options.ClusterID, or else of the first bookie that was heard.
-// Every call names it, and a bookie of another cluster refuses the call. Where one of ours has listened, somebody else's may
-// listen by now, and what that one says is true, but of its own ledgers: which exist, and what is in them.
-//
-// So may a bookie of ours that was wiped, and has founded a cluster of its own under the same ids. Every call names the instance that has
-// registered with the address, and another one of the same bookie refuses it.
+// cluster adds the cluster id and the expected instance to every call. A bookie of another cluster, or a wiped one, at a
+// known address then refuses the call instead of answering about other ledgers. The id is Options.ClusterID, or else that
+// of the first bookie to answer.
 type cluster struct {
 	id       atomic.Pointer[string]
 	resident func(address string) string // for InstanceHeader
 }
 
-// to adds who is called.
+// to adds the instance that is registered at the connection's address.
 func (c *cluster) to(ctx context.Context, conn *grpc.ClientConn) context.Context {
 	if who := c.resident(strings.TrimPrefix(conn.Target(), targetScheme)); who != "" {
 		return metadata.AppendToOutgoingContext(ctx, bookiepb.InstanceHeader, who)
@@ -32,7 +29,7 @@ func (c *cluster) to(ctx context.Context, conn *grpc.ClientConn) context.Context
 	return ctx
 }
 
-// join returns the id of the cluster. It is told from now on if none was known.
+// join returns the cluster id, adopting told if none is known yet.
 func (c *cluster) join(told string) string {
 	if told != "" {
 		c.id.CompareAndSwap(nil, &told)
@@ -43,7 +40,7 @@ func (c *cluster) join(told string) string {
 	return ""
 }
 
-// named adds the cluster to a call. A client that has heard nobody yet asks the bookie that it is about to call.
+// named adds the cluster id. If none is known yet, it asks the bookie first.
 func (c *cluster) named(ctx context.Context, conn *grpc.ClientConn) (context.Context, error) {
 	id := c.join("")
 	if id == "" {

@@ -14,7 +14,7 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// lane keeps the bulk of reads from delaying appends and their answers: each has a connection of its own.
+// lane separates appends from other calls, so that large reads do not delay them.
 type lane uint8
 
 const (
@@ -30,7 +30,7 @@ type conns struct {
 
 	mu     sync.Mutex
 	byAddr map[string]*[lanes]*grpc.ClientConn
-	reads  map[string]chan struct{} // by address; holds one for each read under way
+	reads  map[string]chan struct{} // semaphores, by address
 	via    map[string]string        // by address: the bookie that relays its calls, if any
 	closed bool
 }
@@ -39,12 +39,11 @@ func newConns(opts *Options) *conns {
 	return &conns{opts: opts, byAddr: map[string]*[lanes]*grpc.ClientConn{}, reads: map[string]chan struct{}{}, via: map[string]string{}}
 }
 
-// maxReads is how many reads one bookie answers at a time. What they bring, mostly a mebibyte or less in a message, has to come
-// within TryTimeout on a slow line, too: thousands that share it, as when a broker was away and all its consumers catch up,
-// would all be given up half-way, and be tried again, for ever.
+// maxReads bounds the concurrent reads from one bookie. If thousands shared a slow link, as after a broker's restart, all
+// would exceed TryTimeout and be retried for ever.
 const maxReads = 16
 
-// turn waits until one more read may go to a bookie. done ends it.
+// turn waits for a read slot at a bookie; done releases it.
 func (c *conns) turn(ctx context.Context, address string) (done func(), err error) {
 	c.mu.Lock()
 	reads := c.reads[address]
@@ -102,12 +101,10 @@ func (c *conns) dialOptions() []grpc.DialOption {
 	return options
 }
 
-// reviveTimeout is how long a call waits for a connection that had failed before. gRPC keeps calling it failed until it
-// is up, so there is no quicker "refused"; when it takes longer, the next attempt finds it up.
+// reviveTimeout bounds the wait for a failed connection. gRPC reports no new failure while it reconnects.
 const reviveTimeout = 100 * time.Millisecond
 
-// ready returns a connection that is up. What fails here was certainly not sent: errNotSent. A connection that has
-// failed before is tried again at once, because callers have pauses of their own.
+// ready returns an established connection, or ErrNotSent. It skips gRPC's backoff, since callers have their own.
 func (c *conns) ready(ctx context.Context, address string, l lane) (*grpc.ClientConn, error) {
 	conn, err := c.get(address, l)
 	if err != nil || conn.GetState() == connectivity.Ready {

@@ -68,8 +68,7 @@ func (t *topology) applyGroup(it metadata.Item) error {
 	return nil
 }
 
-// pollStatus asks every bookie for its groups, again and again. Until a group with a ready leader has been seen it
-// asks more often.
+// pollStatus polls all bookies, more often while no group has a ready leader.
 func (c *Client) pollStatus() {
 	for {
 		c.pollOnce()
@@ -99,11 +98,10 @@ func (t *topology) anyReady() bool {
 	return false
 }
 
-// Met says where bookies listen now, all that are known to whoever says so. When they have all got new addresses, what the client
-// knows leads nowhere.
+// Met sets the bookies' addresses as gossip knows them, so that the client finds them even if all have moved.
 func (c *Client) Met(addresses []string) { c.topology.setMet(addresses) }
 
-// pollOnce asks all at the same time, each with a deadline, so that a dead bookie delays nobody beyond it.
+// pollOnce asks all bookies concurrently, each with a deadline.
 func (c *Client) pollOnce() {
 	var (
 		wg    sync.WaitGroup
@@ -130,8 +128,8 @@ func (c *Client) pollOnce() {
 	c.topology.setStatuses(time.Now(), round)
 }
 
-// dismiss takes strangers out of a round in which no registered bookie has answered. Registrations stay for ever: whose metadata do not
-// know one that we know is of another cluster with the same id, and not of those that have replaced ours.
+// dismiss drops the answers of a duplicate cluster when no registered bookie has answered. Registrations are never deleted,
+// so bookies that have replaced ours still know them.
 func (c *Client) dismiss(round map[string]*bookiepb.StatusResponse) {
 	id := c.topology.unmet(round)
 	if id == "" {
@@ -146,7 +144,7 @@ func (c *Client) dismiss(round map[string]*bookiepb.StatusResponse) {
 	}
 }
 
-// vouches says whether the metadata that a bookie goes by know another one. If it does not lead them it names who does.
+// vouches reports whether the metadata behind an address has a record of bookie id. It follows one leader hint.
 func (c *Client) vouches(ctx context.Context, address, id string) (known bool) {
 	for tries := 0; tries < 2 && address != ""; tries++ {
 		r, err := c.meta.AskAt(ctx, address, func(ctx context.Context, m bookiepb.MetadataClient, o grpc.CallOption) (*bookiepb.Result, error) {
@@ -179,8 +177,7 @@ func (c *Client) status(ctx context.Context, address string) (*bookiepb.StatusRe
 	return status, nil
 }
 
-// CheckCluster asks every known bookie and returns ErrWrongCluster, with the bookie's address, if one is of another
-// cluster than the client. Bookies that do not answer are passed over.
+// CheckCluster returns ErrWrongCluster if a known bookie belongs to another cluster. It skips silent ones.
 func (c *Client) CheckCluster(ctx context.Context) error {
 	for _, address := range c.topology.targets() {
 		if _, err := c.status(ctx, address); errors.Is(err, ErrWrongCluster) {
@@ -190,7 +187,7 @@ func (c *Client) CheckCluster(ctx context.Context) error {
 	return nil
 }
 
-// Status asks every known bookie, for people and health checks. Bookies that do not answer are in the map with nil.
+// Status asks every known bookie. Those that do not answer map to nil.
 func (c *Client) Status(ctx context.Context) map[string]*bookiepb.StatusResponse {
 	out := map[string]*bookiepb.StatusResponse{}
 	for _, address := range c.topology.targets() {

@@ -1,4 +1,4 @@
-// Package bookieclient is the brokers' way to the bookies: ledgers and metadata over gRPC.
+// Package bookieclient is the brokers' gRPC client for ledgers and metadata.
 //
 //	managedledger ── Append ──► stream of the group ── AppendRequest ──► leader of the group
 //	      ▲                       │  queue   what gathers while messages are under way
@@ -10,27 +10,23 @@
 //
 // A Client promises:
 //
-//  1. Appends to a ledger reach it in the order of the calls, each entry once, whatever happens to connections and
-//     leaders, until the ledger is lost to another owner, abandoned, or the client is closed.
-//  2. A Waiter is told growing entries, and after an error nothing more about the appends made before it.
-//  3. Every callback of a call comes exactly once, from a goroutine of the client, never from inside the call.
-//  4. Every wait ends: each try has a deadline, and each call has one, except Close of a ledger, which is retried until
-//     it is answered or the client is closed. In a burst a call first waits for its turn (callqueue.go).
-//  5. "Does not exist" is said only when bookies have proved it. What could not be read is ledger.ErrUnreadable, what
-//     was not answered ledger.ErrUnknown.
-//  6. A call that runs out of time names the bookies that are silent or full, and is also ledger.ErrOutage once that has
-//     lasted a CallTimeout. Storage and CanCreate say the same to health checks.
+//  1. Appends reach a ledger in call order and exactly once, across reconnects and elections, until the ledger is fenced or
+//     abandoned, or the client shuts down.
+//  2. A Waiter gets increasing entry ids. After an error it hears nothing more about earlier appends.
+//  3. A call's callback runs exactly once, on a goroutine of the client, never inline.
+//  4. Every attempt and every call has a deadline, except Close, which retries until it is answered or Shutdown. In a burst
+//     a call first waits in a queue (callqueue.go).
+//  5. "Does not exist" needs a bookie's proof. Damage is ledger.ErrUnreadable, and no answer is ledger.ErrUnknown.
+//  6. A timeout names the silent or full bookies, and is also ledger.ErrOutage once that has lasted a CallTimeout. Storage
+//     and CanCreate report the same to health checks.
 //
-// Every method may be called from any goroutine. Brokers' executors call, so nothing in a call blocks: the only locks
-// are short and at the leaves. How much may be queued is the callers' admission to decide; the client bounds only
-// what is on the wire.
+// All methods are safe for concurrent use, and those with callbacks never block. The client bounds only what is in flight;
+// callers must bound what they queue.
 //
 // Non-obvious:
-//   - A command keeps its boundaries once it was sent. An append that lies wholly at or before the last entry is a
-//     retry and succeeds; one that overlaps it in part would be refused (TestAckedPrefixIsWhatTheMachineHolds).
-//   - The first answer that leaves a command open ends the whole stream, and everything unanswered goes again in order
-//     on a new one. Answers after it are not looked at: they are the echo of the gap, or will be repeated as retries.
-//   - A command that the sender is encoding must not be recycled by Abandon at the same moment (command.pinned).
-//   - Whether a request left this process decides between "not done" and "unknown", so calls wait for a ready
-//     connection first instead of leaving that to gRPC.
+//   - A sent command keeps its boundaries: a bookie accepts an exact repeat, but refuses a partial overlap
+//     (TestAckedPrefixIsWhatTheMachineHolds).
+//   - The first inconclusive answer ends the session. All unanswered commands are resent in order on a new one.
+//   - Abandon must not release a command that the sender is encoding (command.pinned).
+//   - Calls wait for a ready connection themselves, to tell "not sent" from "unknown".
 package bookieclient

@@ -11,8 +11,7 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// Create makes an empty ledger with a fresh id in a healthy group, not in avoid unless there is no better one (0:
-// avoid none). Ids grow over all brokers.
+// Create makes a ledger in a healthy group, preferably not in avoid (0 for none). Ledger ids increase across all brokers.
 func (c *Client) Create(epoch ledger.Epoch, avoid ledger.GroupID, done func(ledger.Ref, error)) {
 	c.queued(callCreate, ledger.MetadataGroup, func() {
 		began := time.Now()
@@ -58,16 +57,15 @@ func (c *Client) create(epoch ledger.Epoch, avoid ledger.GroupID) (ledger.Ref, e
 		if err == nil {
 			return ref, nil
 		}
-		if ctx.Err() == nil || !errors.Is(last, ledger.ErrReadOnly) { // the end cuts an attempt short: that is not why
+		if ctx.Err() == nil || !errors.Is(last, ledger.ErrReadOnly) { // do not let the deadline hide the real cause
 			last = err
 		}
 		c.log.Debug("cannot create a ledger", "group", ref.Group, "error", err)
 		switch {
 		case errors.Is(err, ledger.ErrExists):
-			id = 0 // somebody else's, who may need it
+			id = 0 // the id belongs to another writer
 		case errors.Is(err, ledger.ErrUnknown):
-			// It may exist there. An id lives in one group only: leave this one behind, and take it away when the group
-			// is back.
+			// The ledger may exist. An id must be in one group only, so delete it there and take a new id.
 			c.Delete(ref, func(error) {})
 			id = 0
 		}
@@ -75,8 +73,7 @@ func (c *Client) create(epoch ledger.Epoch, avoid ledger.GroupID) (ledger.Ref, e
 	return ledger.Ref{}, fmt.Errorf("%w: %w", ledger.ErrNoBookies, last)
 }
 
-// createIn gives one group a short time, because another may be well. A ledger that has entries is not the one that was to be made, though
-// it may have the same epoch.
+// createIn tries one group briefly. A ledger that already has entries is another writer's, even with the same epoch.
 func (c *Client) createIn(ctx context.Context, ref ledger.Ref, epoch ledger.Epoch) error {
 	ctx, cancel := context.WithTimeout(ctx, min(c.opts.TryTimeout, time.Second))
 	defer cancel()
@@ -95,13 +92,11 @@ func (c *Client) Fence(ref ledger.Ref, epoch ledger.Epoch, done func(ledger.Entr
 	})
 }
 
-// closeRetryMax is between two tries of a Close. They go on for as long as a group has no quorum, for each ledger that was
-// given up because of that, and nobody waits for them.
+// closeRetryMax is a long backoff: a group without a quorum may have many closes pending, and none is urgent.
 const closeRetryMax = 30 * time.Second
 
-// Close closes a ledger at last; the client itself is ended by Shutdown. It is retried until it is answered or the
-// client is shut down. It carries no epoch: the caller has decided on last by a compare-and-set of the topic's list of
-// ledgers, so that there is one such decision.
+// Close closes a ledger at last, retrying until it is answered or Shutdown. It needs no epoch, because the caller has fixed
+// last by a compare-and-set of the topic's ledger list.
 func (c *Client) Close(ref ledger.Ref, last ledger.EntryID, done func(error)) {
 	c.async(func() {
 		cmd := &ledger.Command{Op: ledger.OpClose, Ledger: ref.ID, Last: last}
@@ -126,8 +121,7 @@ func (c *Client) executeBounded(ref ledger.Ref, cmd *ledger.Command) (ledger.Ent
 	return c.execute(ctx, ref, cmd)
 }
 
-// execute has the group's leader carry out a command until it is settled or ctx ends. All commands that come here may
-// be repeated: the machine takes the second one as a retry.
+// execute sends an idempotent command to the group's leader until it is settled or ctx ends.
 func (c *Client) execute(ctx context.Context, ref ledger.Ref, cmd *ledger.Command) (ledger.EntryID, error) {
 	last, unknown := ledger.ErrNotLeader, false
 	most := c.opts.RetryMax
@@ -157,7 +151,7 @@ func (c *Client) execute(ctx context.Context, ref ledger.Ref, cmd *ledger.Comman
 		}
 		last = bookierpc.Describe(r)
 	}
-	if cmd.Op != ledger.OpCreate { // which goes on to other groups
+	if cmd.Op != ledger.OpCreate { // Create tries other groups first
 		last = c.explain(c.outages.ofGroup(ref.Group), last)
 	}
 	if unknown {
@@ -166,14 +160,14 @@ func (c *Client) execute(ctx context.Context, ref ledger.Ref, cmd *ledger.Comman
 	return ledger.NoEntry, fmt.Errorf("%s of %v: %w", cmd.Op, ref, last)
 }
 
-// ended takes a ledger off the load of its group.
+// ended stops counting a ledger toward its group's load.
 func (c *Client) ended(ref ledger.Ref) {
 	if s := c.streams.get(ref.Group); s != nil {
 		s.closed(ref.ID)
 	}
 }
 
-// orShutdown names the reason of whatever failed because the client was closed.
+// orShutdown wraps an error in ledger.ErrShutdown if the client is shut down.
 func (c *Client) orShutdown(err error) error {
 	if err != nil && c.ctx.Err() != nil {
 		return fmt.Errorf("%w: %w", ledger.ErrShutdown, err)

@@ -10,11 +10,8 @@ import (
 	"geminga/pkg/metadata"
 )
 
-// ids draws ledger ids from the metadata. Who asks while a draw is under way gets an id of the next one, together with all
-// others that do, so that a thousand topics that leave a group at once cost a few commits and not a thousand.
-//
-// Ids are never drawn in advance. They grow over all brokers, because the messages of a topic are in the order of its
-// ledgers' ids: an id is always drawn after the call for it, so it is above that of the ledger before, whoever made that.
+// ids allocates ledger ids from a counter in the metadata, with one commit for all waiting callers. It never allocates
+// ahead: a topic's next ledger must have a higher id than its last, whichever broker created that.
 type ids struct {
 	mu      sync.Mutex
 	drawing bool
@@ -26,7 +23,7 @@ type drawn struct {
 	err error
 }
 
-// nextID takes a ledger id. Whether a try without answer took one does not matter: ids may be skipped.
+// nextID allocates a ledger id. Retries may skip ids, which is harmless.
 func (c *Client) nextID(ctx context.Context) (ledger.ID, error) {
 	answer := make(chan drawn, 1)
 	c.ids.mu.Lock()
@@ -45,7 +42,7 @@ func (c *Client) nextID(ctx context.Context) (ledger.ID, error) {
 	}
 }
 
-// drawIDs draws for all who wait, until nobody does.
+// drawIDs serves the waiting callers until there are none.
 func (c *Client) drawIDs() {
 	for {
 		c.ids.mu.Lock()

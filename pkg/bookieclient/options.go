@@ -18,9 +18,9 @@ import (
 
 // Options configures a Client.
 type Options struct {
-	// Bookies are addresses (host:port) to start from. The others are found through them.
+	// Bookies are the seed addresses (host:port) through which the others are found.
 	Bookies []string
-	// ClusterID is checked by the bookies: a client of another cluster is refused. Empty: that of the bookie that is heard first.
+	// ClusterID is checked by the bookies. If empty, it is taken from the first one that answers.
 	ClusterID string
 
 	Logger        *slog.Logger
@@ -41,15 +41,14 @@ type Options struct {
 	AnswerTimeout time.Duration
 	// StallTimeout is how old an unanswered append may be before its group counts as unhealthy for new ledgers.
 	StallTimeout time.Duration
-	// RetryMin and RetryMax bound the pause between attempts, which doubles and is jittered.
+	// RetryMin and RetryMax bound the exponential backoff.
 	RetryMin, RetryMax time.Duration
 	// StatusInterval is how often bookies are asked for their groups.
 	StatusInterval time.Duration
 
-	// MaxBatchBytes is the size at which an append message is sent without taking more.
+	// MaxBatchBytes is the target size of an append message.
 	MaxBatchBytes int
-	// MaxMessagesInFlight bounds the append messages of a group that are on their way; what is queued meanwhile goes
-	// out together.
+	// MaxMessagesInFlight bounds a group's unanswered append messages. Further appends are batched meanwhile.
 	MaxMessagesInFlight int
 }
 
@@ -83,7 +82,7 @@ func setDefault[T comparable](field *T, value T) {
 	}
 }
 
-// Validate reports everything that is wrong.
+// Validate reports all invalid options.
 func (o *Options) Validate() error {
 	var faults []error
 	if len(o.Bookies) == 0 {

@@ -10,18 +10,17 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// outages follows since when, and why, ledgers cannot be created and groups have no leader. It never keeps a call from being
-// tried: it explains those that have failed.
+// outages tracks why, and since when, creates fail and groups have no leader. It explains errors, and blocks no call.
 type outages struct {
 	mu         sync.Mutex
 	creating   outage
 	leaderless map[ledger.GroupID]outage
-	wasWell    bool // ledgers could be created at some time
-	logged     bool // of noteOutages alone, without the lock
+	wasWell    bool // creating has been possible at least once
+	logged     bool // owned by noteOutages, not guarded by mu
 
-	// Creating may fail for a reason that no status shows, such as a quota. The failure is the outage then.
+	// unexplained is a failed create whose cause no status shows, such as a quota.
 	unexplained outage
-	accounted   time.Time // when a ledger was last created, or the statuses last said why none can be
+	accounted   time.Time // time of the last successful create, or of a status that explains failures
 }
 
 // outage is a problem and its beginning; the zero value is none.
@@ -39,7 +38,7 @@ func (o outage) continued(reason string) outage {
 
 func (o outage) lasted(d time.Duration) bool { return o.reason != "" && time.Since(o.since) >= d }
 
-// update takes a round of statuses. An unexplained failure that no other follows within forget is over.
+// update records a round of statuses. An unexplained failure expires after forget.
 func (o *outages) update(s Storage, forget time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -85,7 +84,7 @@ func (o *outages) ofGroup(group ledger.GroupID) outage {
 	return o.leaderless[group]
 }
 
-// noteOutages follows each round of statuses, on one goroutine. It logs an outage once, and its end.
+// noteOutages logs the start and the end of an outage. Only pollStatus calls it.
 func (c *Client) noteOutages() {
 	c.outages.update(c.Storage(), 3*c.opts.CallTimeout)
 	switch now, _ := c.outages.ofCreating(); {
@@ -98,7 +97,7 @@ func (c *Client) noteOutages() {
 	}
 }
 
-// CanCreate is nil when a ledger can be created, as far as is known, and else says why not. A change of leaders does not show.
+// CanCreate returns why no ledger can be created, or nil. It ignores outages as short as an election.
 func (c *Client) CanCreate() error {
 	switch now, wasWell := c.outages.ofCreating(); {
 	case !wasWell && now.reason == "":
@@ -112,7 +111,7 @@ func (c *Client) CanCreate() error {
 // explain puts the reason in front of the error of a call that has run out of time.
 func (c *Client) explain(o outage, err error) error {
 	switch {
-	case o.reason == "", strings.Contains(err.Error(), o.reason): // a call within this one has said it
+	case o.reason == "", strings.Contains(err.Error(), o.reason): // a nested call has added it
 		return err
 	case o.lasted(c.opts.CallTimeout):
 		return fmt.Errorf("%w: %s (%w)", ledger.ErrOutage, o.reason, err)
@@ -120,7 +119,7 @@ func (c *Client) explain(o outage, err error) error {
 	return fmt.Errorf("%s (%w)", o.reason, err)
 }
 
-// staysFull says that a Create need not use up its time: unlike an election, a disk that has been full for a while will hardly pass in it.
+// staysFull reports whether Create should fail early: unlike an election, a full disk rarely passes within its deadline.
 func (c *Client) staysFull(began time.Time, last error) bool {
 	now, _ := c.outages.ofCreating()
 	return errors.Is(last, ledger.ErrReadOnly) && time.Since(began) > c.opts.TryTimeout && now.lasted(c.opts.CallTimeout)

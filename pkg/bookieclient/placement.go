@@ -9,27 +9,24 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// health orders groups by how likely a new ledger finds service there.
+// health ranks groups for new ledgers.
 type health uint8
 
 const (
 	healthy  health = iota
-	doubtful        // nothing known against it, nothing for it
+	doubtful        // no recent status
 	broken
 )
 
-// idleRate is how many bytes a second are as good as none.
+// idleRate is the append rate, in bytes a second, below which a group counts as idle.
 const idleRate = 64 << 10
 
-// busy grades how much is appended to a group, by all clients: a grade is twice the one before. What it tells is a few
-// seconds old, so among groups of one grade the client counts its own ledgers, and does not heap all new ones on the group
-// that was the idlest a moment ago.
+// busy maps an append rate to a logarithmic grade. Rates are seconds old, so an exact comparison would put all new ledgers
+// into one group.
 func busy(rate uint64) int { return bits.Len64(rate / idleRate) }
 
-// place orders the groups for a new ledger: healthy before doubtful before broken; among equals the one to avoid last;
-// then one that would survive the loss of a bookie, as those do not with which a cluster of one or two began; then by how busy
-// they are; then the fewest open ledgers of this client; then spread by the ledger's id. A healthy group
-// that is to be avoided comes before doubtful ones: avoiding is a wish, service is the point.
+// place ranks the groups for a new ledger: by health, not being avoid, surviving the loss of a bookie, append rate, this
+// client's open ledgers, and last by ledger id.
 func (c *Client) place(id ledger.ID, avoid ledger.GroupID) []ledger.GroupID {
 	v := c.topology.current()
 	now := time.Now()
@@ -48,7 +45,7 @@ func (c *Client) place(id ledger.ID, avoid ledger.GroupID) []ledger.GroupID {
 		ch := choice{group: group, health: doubtful, thin: g.thin, busy: busy(g.rate), turn: (i + int(uint64(id)%uint64(len(v.ids)))) % len(v.ids)}
 		switch {
 		case g.refuses, g.heard && g.ready.IsZero():
-			ch.health = broken // its leader takes nothing, or its replicas speak and none leads
+			ch.health = broken // read-only or leaderless
 		case !g.ready.IsZero():
 			ch.health = healthy
 		}

@@ -16,8 +16,8 @@ import (
 //	  │  └──── rewind ─────┘  │ kill (abandoned, ledger lost)
 //	  └──── kill ──► dead ◄───┘ ── its turn, answer or rewind ──► gone
 //
-// Entries may be added only while it is queued and has never been sent: its boundaries are what makes it a retry.
-// Guarded by the stream's lock, except that the sender reads the entries of a pinned command without it.
+// It grows only until it is first sent, so that a retry is an exact repeat. The stream's lock guards it, except that the
+// sender reads a pinned command's entries without the lock.
 type command struct {
 	writer  *writer
 	next    *command // of the same writer
@@ -28,8 +28,8 @@ type command struct {
 	large   int // bytes of payloads that go by reference
 
 	sent   bool // at least once
-	dead   bool // its answer, if any, interests nobody
-	pinned bool // the sender is encoding it; whoever kills it leaves the payloads to the sender
+	dead   bool // its answer is ignored
+	pinned bool // being encoded; if it is killed, the sender releases the payloads
 	closes bool // last one of its message
 	alone  bool // the only one of its message
 	at     time.Time
@@ -39,11 +39,10 @@ type command struct {
 // size is its length on the wire.
 func (cmd *command) size() int { return ledger.AppendHeaderLen + cmd.framed }
 
-// last is its last entry.
 func (cmd *command) last() ledger.EntryID { return cmd.first + ledger.EntryID(len(cmd.entries)) - 1 }
 
 func (cmd *command) add(p ledger.Payload) {
-	if cmd.entries == nil { // new: it will be used again and again
+	if cmd.entries == nil { // the pool reuses this slice
 		cmd.entries = make([]ledger.Payload, 0, 64)
 	}
 	cmd.entries = append(cmd.entries, p)
@@ -53,7 +52,6 @@ func (cmd *command) add(p ledger.Payload) {
 	}
 }
 
-// encode writes the command to the body.
 func (cmd *command) encode(b *bookiepb.AppendBody) {
 	b.SetTail(ledger.PutAppendHeader(b.Tail(), cmd.writer.ref.ID, cmd.epoch, cmd.first, len(cmd.entries), cmd.framed))
 	for _, p := range cmd.entries {
@@ -76,14 +74,14 @@ type writer struct {
 	waiter ledger.Waiter
 	first  *command // oldest live command
 	last   *command // newest
-	tail   *command // last, nil when it takes no more entries
-	gaps   int      // NOT_NEXT answers that a fresh stream may cure
+	tail   *command // last, or nil once that has been sent
+	gaps   int      // consecutive NOT_NEXT answers: see isGap
 
-	acked ledger.EntryID // gathered from one message; told when acks is set
+	acked ledger.EntryID // highest entry acknowledged by the current response, if acks is set
 	acks  bool
 }
 
-// took takes the oldest command off: it is stored.
+// took removes the oldest command, which has been acknowledged.
 func (w *writer) took(cmd *command) {
 	if w.first = cmd.next; w.first == nil {
 		w.last = nil
@@ -114,7 +112,7 @@ func (b *batch) add(cmd *command) {
 	}
 }
 
-// fifo is a queue in a slice that is used again.
+// fifo is a queue that reuses its slice.
 type fifo[T any] struct {
 	items []T
 	head  int
@@ -144,10 +142,9 @@ func (q *fifo[T]) pop() T {
 	return v
 }
 
-// all are the items in order, to look at.
 func (q *fifo[T]) all() []T { return q.items[q.head:] }
 
-// replace makes the queue hold items; it keeps no reference to the slice.
+// replace sets the queue to a copy of items.
 func (q *fifo[T]) replace(items []T) {
 	clear(q.items)
 	q.items, q.head = append(q.items[:0], items...), 0

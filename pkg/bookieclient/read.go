@@ -13,10 +13,9 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// Read returns entries from first on: at least one, at most max, none beyond confirmed. Any replica may serve them; on
-// trouble another one is asked for what is still missing. That there is no such entry or ledger is ledger.ErrNoEntry or
-// ErrNoLedger, as soon as a replica has proved it. Else Read gives up after CallTimeout: with what it has, or with
-// ledger.ErrUnreadable when a replica said that it cannot read the entry, or ledger.ErrUnknown.
+// Read returns at least one entry from first on, within max and confirmed, from any replica. ledger.ErrNoEntry and
+// ErrNoLedger are proofs. After CallTimeout it fails with ledger.ErrUnreadable if a replica answered so, and otherwise with
+// ledger.ErrUnknown.
 func (c *Client) Read(ref ledger.Ref, first, confirmed ledger.EntryID, max ledger.Limits, done func([]ledger.Entry, error)) {
 	key := readKey{ref, first, confirmed, max}
 	if !c.reads.join(key, done) {
@@ -37,10 +36,10 @@ type reading struct {
 	max       ledger.Limits
 	entries   []ledger.Entry
 
-	asked      int    // replicas, or one again
-	turn       uint64 // of the replicas
-	leader     string // named by who could not serve
-	led        bool   // the last one was asked because it was named
+	asked      int    // attempts
+	turn       uint64 // round-robin position
+	leader     string // hint from the last answer
+	led        bool   // the last attempt followed a hint
 	unreadable bool
 }
 
@@ -61,13 +60,13 @@ func (c *Client) read(ref ledger.Ref, first, confirmed ledger.EntryID, max ledge
 		switch {
 		case len(r.entries) > 0:
 			c.markRead(r, address, began)
-			return r.entries, nil // a part is an answer; what stopped it will come up again
+			return r.entries, nil // a partial result; the next read meets the error again
 		case errors.Is(err, ledger.ErrNoEntry), errors.Is(err, ledger.ErrNoLedger), errors.Is(err, ledger.ErrBadCommand):
 			return nil, err
 		case errors.Is(err, ledger.ErrUnreadable):
 			r.unreadable = true
 		}
-		if last == nil || !timedOut(err) { // the end cuts a try short: that is not why
+		if last == nil || !timedOut(err) { // do not let the deadline hide the real cause
 			last = err
 		}
 	}
@@ -79,14 +78,13 @@ func (c *Client) read(ref ledger.Ref, first, confirmed ledger.EntryID, max ledge
 
 func clamp(n int) int { return min(max(n, 1), math.MaxInt32) }
 
-// pick says whom to ask next: each replica in its turn, and after one that could not serve the leader that it has named.
-// Only a leader can prove that something does not exist, and no other replica is ahead of it. Who is sick is left out until
-// the others have had their turns: it may be the only one that has the entry.
+// pick returns the next replica in turn, or a hinted leader, which is never behind and can prove absence. It skips
+// penalized bookies in the first pass only, as one may hold the only copy.
 func (r *reading) pick(replicas []string, sick *sick) string {
 	r.asked++
 	choosy := r.asked <= len(replicas)
 	leader := r.leader
-	r.leader, r.led = "", leader != "" && !r.led && (!choosy || !sick.is(leader)) // one that names another may be wrong: no two in a row
+	r.leader, r.led = "", leader != "" && !r.led && (!choosy || !sick.is(leader)) // hints may be wrong: never follow two in a row
 	if r.led {
 		return leader
 	}
@@ -149,7 +147,7 @@ func (c *Client) readFrom(ctx context.Context, address string, r *reading) error
 	}
 }
 
-// take checks and keeps the entries of one message. They alias its buffer, which belongs to them alone.
+// take verifies and keeps the entries of one message. They share its buffer.
 func (r *reading) take(resp *bookiepb.ReadResponse) error {
 	if resp.Count == 0 && len(resp.Entries) == 0 {
 		return nil

@@ -60,7 +60,7 @@ func (s *stream) run() {
 		if progress {
 			attempt = -1
 			if isOverload(err) {
-				attempt = 1 // pause all the same
+				attempt = 1 // back off despite the progress
 			}
 		}
 		s.rewind()
@@ -68,7 +68,7 @@ func (s *stream) run() {
 	s.finish()
 }
 
-// report logs the end of a session: loudly once, when a few in a row have come to nothing.
+// report logs the end of a session, with one warning after several without progress.
 func (s *stream) report(ctx context.Context, address string, err error, attempt int) {
 	level := slog.LevelDebug
 	if attempt == 3 && s.client.ctx.Err() == nil {
@@ -133,7 +133,7 @@ func (s *stream) dial(se *session) (appendStream, error) {
 	return bookiepb.NewBookieClient(conn).Append(se.ctx)
 }
 
-// sessionEnded draws the conclusions about who leads.
+// sessionEnded updates the presumed leader.
 func (s *stream) sessionEnded(se *session, err error) {
 	var left *openError
 	if errors.As(err, &left) {
@@ -170,7 +170,7 @@ func (s *stream) send(se *session, rpc appendStream) {
 	}
 }
 
-// awaitReason: SendMsg says only that the stream is over; the receiver learns why.
+// awaitReason waits for the receiver's error, since SendMsg reports only that the stream has ended.
 func (s *stream) awaitReason(se *session) {
 	timer := time.NewTimer(s.client.opts.ConnectTimeout)
 	defer timer.Stop()
@@ -180,8 +180,7 @@ func (s *stream) awaitReason(se *session) {
 	}
 }
 
-// take fills the batch with what is queued and puts it in flight; it sleeps while there is nothing to send or too much
-// unanswered. False: the session is over.
+// take waits until it may send, and moves the next batch into flight. It returns false when the session ends.
 func (s *stream) take(se *session) bool {
 	for {
 		s.mu.Lock()
@@ -204,7 +203,7 @@ func (s *stream) take(se *session) bool {
 	}
 }
 
-// stopWaiting keeps the wake channel in step with waiting: when somebody has cleared it, a token is in the channel.
+// stopWaiting clears waiting, and drains the wake-up that may have been sent meanwhile.
 func (s *stream) stopWaiting() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -243,7 +242,7 @@ func (s *stream) fillLocked() {
 	s.unacked++
 }
 
-// unpin ends the encoding: commands that were killed meanwhile give their payloads back now.
+// unpin releases the payloads of commands that were killed during encoding.
 func (s *stream) unpin() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -255,7 +254,7 @@ func (s *stream) unpin() {
 	}
 }
 
-// rewind queues what was in flight again, in front. The session is over, so no answer can come.
+// rewind moves the commands in flight to the front of the queue. The session must have ended.
 func (s *stream) rewind() {
 	s.mu.Lock()
 	var again, spent []*command

@@ -5,10 +5,8 @@ import (
 	"time"
 )
 
-// sick are the bookies that did not answer a read lately. The reads of a ledger begin with the same replica, one after the
-// other: without this each would wait for a dead one, for as long as that is in the group.
-//
-// A bookie is left alone for ten times as long as it made a read wait, so that looking again costs a tenth of the time at most.
+// sick makes reads skip a bookie that failed one, or each read of a ledger would wait for the same dead replica. The
+// penalty is ten times the wait, so retrying costs at most a tenth of the time.
 type sick struct {
 	mu    sync.Mutex
 	until map[string]time.Time // by address

@@ -43,7 +43,7 @@ type GroupState struct {
 	Problem  string         `json:"problem,omitempty"` // why it is not writable, and what helps
 }
 
-// Storage asks nobody: it is at most three StatusIntervals and a ConnectTimeout old.
+// Storage returns a cached view, at most three StatusIntervals and a ConnectTimeout old.
 func (c *Client) Storage() Storage { return c.topology.storage() }
 
 func (t *topology) storage() Storage {
@@ -113,7 +113,7 @@ func bookieProblem(state State, ids string) string {
 	return "disk nearly full (make room, or delete topics) or set read-only: " + ids
 }
 
-// problem says why no ledger can be created; "" if one can. That takes the metadata, for its id, and any one ledger group.
+// problem returns why no ledger can be created, or "". Creating needs the metadata group and one ledger group.
 func (s Storage) problem() string {
 	switch {
 	case s.Metadata.State != Writable:

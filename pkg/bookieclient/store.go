@@ -73,11 +73,9 @@ func (c *Client) within(caller context.Context) (context.Context, context.Cancel
 	return ctx, func() { stop(); cancel() }
 }
 
-// guardsItself reports whether a transaction can be sent again after an outcome that is unknown: it writes a key on
-// whose version it is conditional. If the first try was applied, that version is gone for ever (versions never repeat),
-// so the second can only fail, and then the outcome is reported as unknown; if the second succeeds, the first was not
-// applied and never will be. A condition on absence guards too, as long as nobody deletes the key in between; a delayed
-// first try would then be applied late, as it may be without any second one.
+// guardsItself reports whether a transaction can be resent after an unknown outcome: it writes a key whose version it
+// checks. Versions never repeat, so at most one attempt applies. A check for absence works unless the key is deleted in
+// between; a delayed attempt could then apply late, as it could without a retry.
 func guardsItself(txn *metadata.Txn) bool {
 	for _, cond := range txn.Conditions {
 		for _, op := range txn.Ops {

@@ -9,29 +9,12 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// stream carries the appends of all ledgers of one group to whoever leads it.
+// stream carries the appends of one group's ledgers to its leader. run sends, and each session (one gRPC stream) has a
+// receiver. The sender takes all that is queued, so batches grow with the load and need no timer.
 //
-// Two goroutines: run is the sender and manager, receive lives as long as a session (one gRPC stream). The sender
-// takes everything that was queued while the last message was on its way (and not more than MaxMessagesInFlight
-// messages are), so batches grow with the load and nobody waits on a timer when there is none.
-//
-// A session ends with the first answer that leaves a command open, or with the connection. Then everything that is
-// unanswered is queued again in front, in order and with the same boundaries, and a new session begins, at another
-// replica if need be. That is safe because of the machine's first invariant, also while the old stream's proposals
-// still run: per ledger, whichever comes first in the group's log applies, the other is a retry.
-//
-//	old session          new session         log of the group
-//	c1 c2 c3 ┄┄(dies)
-//	                     c1 c2 c3
-//	c1                                       c1 applies
-//	                     c1                  retry
-//	                     c2                  c2 applies
-//	c2                                       retry
-//	c3 lost                                  –
-//	                     c3                  c3 applies
-//
-// Rejected: repairing one ledger inside a living session. It saves re-sending a few commands after rare trouble and
-// needs a second order beside the stream's.
+// A session ends with its connection or the first inconclusive answer. The next one resends all unanswered commands, in
+// order and unchanged. That is safe while the old proposals are still in flight: the copy that reaches the log first
+// applies, and the other counts as a retry. Resending for one ledger only would save little and need a second ordering.
 type stream struct {
 	client *Client
 	group  ledger.GroupID
@@ -42,18 +25,18 @@ type stream struct {
 	flight  fifo[*command] // sent in this session, not answered; dead ones too
 	spare   []*writer
 	unacked int  // messages in flight
-	careful int  // how many more commands go in messages of their own
+	careful int  // commands still to be sent singly, after a BAD_REQUEST
 	waiting bool // the sender sleeps
 	ended   bool // after Shutdown
 	session *session
-	broken  time.Time              // when a session last ended badly with work to do
+	broken  time.Time              // when a session last ended with commands pending
 	heard   time.Time              // when an answer last settled a command
 	own     map[ledger.ID]struct{} // ledgers that this client created here and has not closed
 
 	open atomic.Int64  // len(own)
 	wake chan struct{} // capacity 1
 
-	// Sender's and receiver's own.
+	// Scratch space of the sender and the receiver.
 	batch   batch
 	body    bookiepb.AppendBody
 	notices []notice
@@ -76,8 +59,7 @@ func newStream(c *Client, group ledger.GroupID) *stream {
 	}
 }
 
-// Append queues entries [first, first+len) behind earlier appends to ref, with references of its own to the payloads.
-// Appends to one ledger share one waiter: the one given last is told.
+// Append queues entries from first on, and retains their payloads. A ledger has one waiter: the one passed last.
 func (c *Client) Append(ref ledger.Ref, epoch ledger.Epoch, first ledger.EntryID, entries []ledger.Payload, w ledger.Waiter) {
 	if len(entries) == 0 {
 		return
@@ -159,8 +141,7 @@ func (s *stream) wakeIfReadyLocked() {
 	}
 }
 
-// Abandon drops queued and unanswered appends of ref. A call of the waiter that is under way may still arrive. What
-// was sent may yet be carried out by the bookies.
+// Abandon drops a ledger's pending appends. Those sent may still be applied, and a concurrent callback may still arrive.
 func (c *Client) Abandon(ref ledger.Ref) {
 	s := c.streams.get(ref.Group)
 	if s == nil {
@@ -171,11 +152,11 @@ func (c *Client) Abandon(ref ledger.Ref) {
 	if w := s.writers[ref.ID]; w != nil {
 		s.killLocked(w)
 	}
-	s.disownLocked(ref.ID) // also when nothing is on its way
+	s.disownLocked(ref.ID) // even without pending appends
 }
 
-// killLocked ends a writer, whose commands are dead from now on. It looks at no others: when a group stalls, all its
-// ledgers are given up at once.
+// killLocked marks a writer's commands dead. It does not scan the queue, as all ledgers of a group may be abandoned at
+// once.
 func (s *stream) killLocked(w *writer) {
 	delete(s.writers, w.ref.ID)
 	s.disownLocked(w.ref.ID)
@@ -188,7 +169,7 @@ func (s *stream) killLocked(w *writer) {
 	// w itself is left to the garbage collector: dead commands still point to it.
 }
 
-// queuedLocked says whether something is queued. What is dead leaves the queue here, for the garbage collector.
+// queuedLocked drops dead commands from the head of the queue, and reports whether any command is left.
 func (s *stream) queuedLocked() bool {
 	for s.queue.len() > 0 && s.queue.peek().dead {
 		s.queue.pop()
@@ -196,7 +177,6 @@ func (s *stream) queuedLocked() bool {
 	return s.queue.len() > 0
 }
 
-// releasePayloads gives the references back and leaves an empty command.
 func releasePayloads(cmd *command) {
 	for i := range cmd.entries {
 		cmd.entries[i].Release()
@@ -205,7 +185,7 @@ func releasePayloads(cmd *command) {
 	cmd.entries = cmd.entries[:0]
 }
 
-// recycle gives commands back that nobody refers to any more.
+// recycle returns finished commands to the pool.
 func (c *Client) recycle(spent []*command) {
 	for _, cmd := range spent {
 		releasePayloads(cmd)
@@ -235,8 +215,7 @@ func (s *stream) disownLocked(id ledger.ID) {
 	s.open.Store(int64(len(s.own)))
 }
 
-// troubled reports whether a new ledger should rather live elsewhere: appends stand still, or the last session broke
-// and nobody has since said that the group has a leader.
+// troubled reports whether appends are stalled, or the last session broke and no leader has been seen since.
 func (s *stream) troubled(now, ready time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -246,7 +225,7 @@ func (s *stream) troubled(now, ready time.Time) bool {
 	return !s.broken.IsZero() && s.broken.After(ready) && s.broken.After(s.heard)
 }
 
-// oldestLocked is how long nothing has been settled though something was sent, or could have been.
+// oldestLocked returns how long pending commands have gone without an answer.
 func (s *stream) oldestLocked(now time.Time) time.Duration {
 	var since time.Time
 	switch {
@@ -263,8 +242,7 @@ func (s *stream) oldestLocked(now time.Time) time.Duration {
 	return now.Sub(since)
 }
 
-// watchStreams cancels sessions whose oldest command was not answered in time: a half-open connection looks like that,
-// long before keepalive finds it, and so does a leader that has lost its quorum.
+// watchStreams cancels sessions after AnswerTimeout, which detects half-open connections and leaders without a quorum.
 func (c *Client) watchStreams() {
 	ticker := time.NewTicker(min(c.opts.AnswerTimeout/4, 250*time.Millisecond))
 	defer ticker.Stop()

@@ -13,8 +13,8 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// topology is what the client knows of bookies and groups: from the metadata (watched), from the bookies' own status
-// (polled), and from hints in answers. All of it may be stale; a wrong belief costs a retry, never correctness.
+// topology caches bookies, groups and leaders, from metadata watches, status polls and hints. Stale data only costs a
+// retry.
 type topology struct {
 	seeds []string
 	fresh time.Duration // how long a status counts
@@ -22,7 +22,7 @@ type topology struct {
 	mu        sync.Mutex
 	met       []string                              // addresses, see Client.Met
 	bookies   map[string]string                     // id → address, from metadata
-	residents map[string]string                     // address → who has registered there, as InstanceHeader has it
+	residents map[string]string                     // address → registered instance, in the form of InstanceHeader
 	groups    map[ledger.GroupID]metadata.GroupInfo // from metadata
 	statuses  map[string]statusReport               // by address asked
 	leaders   map[ledger.GroupID]string             // address
@@ -35,21 +35,20 @@ type statusReport struct {
 	status *bookiepb.StatusResponse
 }
 
-// view is an immutable picture of the topology.
+// view is an immutable snapshot of the topology.
 type view struct {
 	addresses []string // of all bookies, sorted
 	groups    map[ledger.GroupID]groupView
 	ids       []ledger.GroupID // of the groups that hold ledgers, sorted
 }
 
-// groupView is a group in the picture.
 type groupView struct {
-	replicas []string  // addresses, those of replicas on their way out included
-	thin     int       // 1: one bookie that is lost stops it or takes entries with it
-	ready    time.Time // when a leader last said that it is ready; zero: never, or gone since
-	heard    bool      // some replica has spoken about the group lately
-	rate     uint64    // bytes a second that are appended to it, by its leader's word
-	refuses  bool      // its leader takes no entries: its disk is nearly full, or those of most replicas are
+	replicas []string  // addresses, including former replicas
+	thin     int       // 1 if it would not survive the loss of a bookie
+	ready    time.Time // time of the latest status of a ready leader, or zero
+	heard    bool      // a replica has reported recently
+	rate     uint64    // bytes appended per second
+	refuses  bool      // the leader is read-only, or its quorum is full
 }
 
 func newTopology(seeds []string, interval time.Duration) *topology {
@@ -62,10 +61,9 @@ func newTopology(seeds []string, interval time.Duration) *topology {
 	return t
 }
 
-// current returns the latest picture.
 func (t *topology) current() *view { return t.view.Load() }
 
-// setBookie takes a bookie's record; an empty address forgets it.
+// setBookie records a bookie's address. An empty one removes it.
 func (t *topology) setBookie(id, address string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -77,7 +75,6 @@ func (t *topology) setBookie(id, address string) {
 	t.rebuildLocked(time.Now())
 }
 
-// setResident takes over which instance of a bookie has registered with an address.
 func (t *topology) setResident(info metadata.BookieInfo) {
 	if info.Address == "" || info.Instance == "" {
 		return
@@ -87,14 +84,13 @@ func (t *topology) setResident(info metadata.BookieInfo) {
 	t.residents[info.Address] = info.ID + "/" + info.Instance
 }
 
-// resident returns who has registered with an address, "" when unknown.
 func (t *topology) resident(address string) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.residents[address]
 }
 
-// setGroup takes a group's record; one without replicas forgets it.
+// setGroup records a group. One without replicas is removed.
 func (t *topology) setGroup(info metadata.GroupInfo) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -133,7 +129,7 @@ func (t *topology) setStatuses(now time.Time, round map[string]*bookiepb.StatusR
 			}
 		}
 	}
-	// Of bookies that have all moved, who answers under a seed's name may be the only one that can be reached, and lead nothing.
+	// Use followers' hints too: after all bookies have moved, only a seed that leads nothing may be reachable.
 	for id, g := range named {
 		if t.leaders[id] == "" {
 			t.leaders[id] = g.Leader
@@ -142,14 +138,13 @@ func (t *topology) setStatuses(now time.Time, round map[string]*bookiepb.StatusR
 	t.rebuildLocked(now)
 }
 
-// registeredLocked says whether the metadata, as far as they are known, name a bookie.
+// registeredLocked reports whether a bookie is in the cached metadata.
 func (t *topology) registeredLocked(s *bookiepb.StatusResponse) bool {
 	return s.BookieId == "" || t.bookies[s.BookieId] != ""
 }
 
-// metLocked says whether a registered bookie has answered. Then others do not count: they may have founded a cluster of their own under
-// the same id, with groups of the same numbers, and what they lead is not what is looked for. Who is new is heard once it is registered. If
-// none has, all may have been replaced since the metadata were last heard; see Client.dismiss.
+// metLocked reports whether a registered bookie has answered. Unregistered ones are then ignored, as they may form a
+// duplicate cluster. Otherwise all bookies may have been replaced: see Client.dropForeign.
 func (t *topology) metLocked(round map[string]*bookiepb.StatusResponse) bool {
 	for _, s := range round {
 		if s != nil && s.BookieId != "" && t.bookies[s.BookieId] != "" {
@@ -159,7 +154,7 @@ func (t *topology) metLocked(round map[string]*bookiepb.StatusResponse) bool {
 	return false
 }
 
-// unmet names a registered bookie if none of them has answered in a round; "" if one has, or none is known.
+// unmet returns a registered bookie's id if none of them has answered, and otherwise "".
 func (t *topology) unmet(round map[string]*bookiepb.StatusResponse) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -177,7 +172,7 @@ func allGroups(s *bookiepb.StatusResponse) []*bookiepb.GroupStatus {
 	return append(slices.Clip(s.Groups), s.Metadata)
 }
 
-// addressesLocked maps bookie ids to addresses; what is registered in the metadata counts more than what bookies say.
+// addressesLocked maps bookie ids to addresses. Registrations override statuses.
 func (t *topology) addressesLocked() map[string]string {
 	addresses := map[string]string{}
 	for _, r := range t.statuses {
@@ -237,8 +232,7 @@ func (t *topology) rebuildLocked(now time.Time) {
 	t.view.Store(next)
 }
 
-// thin is 0 for a group that goes on without any one of its replicas: more than three are as good as three, and one is no
-// better or worse than two. While a group grows the new replicas do not count.
+// thin is 1 for a group that is still growing or has fewer than three replicas, and otherwise 0.
 func thin(info metadata.GroupInfo) int {
 	if len(info.Growing) > 0 || len(info.Replicas) < 3 {
 		return 1
@@ -252,8 +246,8 @@ func (t *topology) setMet(addresses []string) {
 	t.met = slices.Clone(addresses)
 }
 
-// targets lists whom to ask for their status: every known bookie, and the seeds, and who was met, that are none of them as
-// far as known.
+// targets returns the addresses to poll: all known bookies, and the seeds and gossiped addresses that are no aliases of
+// them.
 func (t *topology) targets() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -269,14 +263,13 @@ func (t *topology) targets() []string {
 	return out
 }
 
-// leader returns the believed leader's address, "" when unknown.
+// leader returns the presumed leader's address, or "".
 func (t *topology) leader(group ledger.GroupID) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.leaders[group]
 }
 
-// setLeader takes a hint.
 func (t *topology) setLeader(group ledger.GroupID, address string) {
 	if address == "" {
 		return
@@ -286,7 +279,7 @@ func (t *topology) setLeader(group ledger.GroupID, address string) {
 	t.leaders[group] = address
 }
 
-// notLeader forgets the belief that address leads the group.
+// notLeader clears the presumed leader if it is address.
 func (t *topology) notLeader(group ledger.GroupID, address string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -295,7 +288,7 @@ func (t *topology) notLeader(group ledger.GroupID, address string) {
 	}
 }
 
-// pick says whom to ask for the leader's service in attempt n: the believed leader, else the replicas in turn.
+// pick returns the presumed leader, or else the replicas in turn.
 func (t *topology) pick(group ledger.GroupID, attempt int) string {
 	if address := t.leader(group); address != "" {
 		return address
@@ -304,7 +297,7 @@ func (t *topology) pick(group ledger.GroupID, attempt int) string {
 	return candidates[attempt%len(candidates)]
 }
 
-// replicas lists who may hold the group, never nobody.
+// replicas returns the addresses that may hold a group; at least one.
 func (t *topology) replicas(group ledger.GroupID) []string {
 	v := t.current()
 	if g := v.groups[group]; len(g.replicas) > 0 {

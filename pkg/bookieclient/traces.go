@@ -57,7 +57,7 @@ func (s *stream) failSpans(err error) context.Context {
 	return open.Context(s.client.ctx)
 }
 
-// markRead lets the entries tell where and when they were read.
+// markRead attaches the source and time of a read to its entries, for tracing.
 func (c *Client) markRead(r *reading, address string, began int64) {
 	if c.opts.Tracer == nil {
 		return

@@ -8,12 +8,10 @@ import (
 	"geminga/pkg/metadata"
 )
 
-// Watch calls fn with the items below prefix and then with every change, one call after another, on a goroutine of the
-// client, until ctx or the client ends. Version 0 is a deletion. synced is true from the call on with which all items
-// that were present have been given; the first such call may have no items.
+// Watch calls fn serially with the items below prefix and then with each change, until ctx ends or Shutdown. Version 0 is a
+// deletion. synced turns true once all initial items are delivered, possibly in a call without items.
 //
-// When the connection is lost the watch starts again by itself: items may then be given twice, and changes that
-// happened meanwhile are given at their end, deletions included; states in between are skipped.
+// After a reconnect, items may repeat, and fn sees only the net changes, deletions included.
 func (c *Client) Watch(ctx context.Context, prefix string, fn func(items []metadata.Item, synced bool)) {
 	c.life.Go(func() {
 		life, cancel := context.WithCancel(c.ctx)
@@ -36,15 +34,14 @@ func (c *Client) Watch(ctx context.Context, prefix string, fn func(items []metad
 	})
 }
 
-// watch is what is known on this side, so that deletions during an interruption can be told.
+// watch remembers the keys, to detect deletions across a reconnect.
 type watch struct {
 	fn     func([]metadata.Item, bool)
 	known  map[string]struct{}
 	seen   map[string]struct{} // of the initial items; nil once synced
-	synced bool                // ever
+	synced bool                // has been synced at least once
 }
 
-// take hands one message on.
 func (w *watch) take(items []metadata.Item, synced bool) {
 	for _, it := range items {
 		if it.Version == 0 {

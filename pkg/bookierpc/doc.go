@@ -1,6 +1,6 @@
-// Package bookierpc is what all callers of a bookie share, brokers and other bookies: the meaning of the result codes, and
-// the client of the metadata service. Callers differ only in how they find the leader, which is their Route.
+// Package bookierpc is shared by the callers of a bookie, brokers and other bookies. It holds the meaning of the result
+// codes and the metadata client. Each caller supplies a Route to find the leader.
 //
-// A call follows the leader until it is settled or its context ends. If any attempt may have been carried out, the error
-// is ledger.ErrUnknown, and a transaction is sent again only if the caller says that it may be.
+// A call retries until it is settled or its context ends. If an attempt may have been applied, the error is
+// ledger.ErrUnknown, and a transaction is resent only if the caller allows it.
 package bookierpc

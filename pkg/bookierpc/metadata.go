@@ -17,14 +17,14 @@ import (
 
 // Route is how a caller finds the leader of the metadata group. Its methods are called from any goroutine.
 type Route interface {
-	// Next waits before an attempt, counted from 0, and returns whom to ask; false when ctx has ended.
+	// Next backs off and returns the address for an attempt, counted from 0, or false if ctx has ended.
 	Next(ctx context.Context, attempt int) (address string, ok bool)
 	Connect(ctx context.Context, address string) (*grpc.ClientConn, error)
-	// Trust returns an error for the header of an answer that must not be believed.
+	// Trust checks the identity in the header of an answer.
 	Trust(header grpcmeta.MD) error
 	// Learn is told how an attempt ended, and which leader the answer named. No answer counts as NotHere.
 	Learn(address string, v Verdict, leader string)
-	// Explain makes the error of a call whose ctx has ended out of that of its last attempt.
+	// Explain returns the error for a call whose ctx has ended, given that of its last attempt.
 	Explain(ctx context.Context, last error) error
 }
 
@@ -74,7 +74,7 @@ func (c Metadata) List(ctx context.Context, prefix string) ([]metadata.Item, err
 	return items, nil
 }
 
-// Commit sends a transaction. repeatable says that it may be sent again though an earlier try may have been applied.
+// Commit sends a transaction. repeatable allows a resend after an unknown outcome.
 func (c Metadata) Commit(ctx context.Context, txn metadata.Txn, repeatable bool) (metadata.Outcome, error) {
 	if err := txn.Validate(); err != nil {
 		return metadata.Outcome{Err: err, Failed: -1}, nil //nolint:nilerr // it travels in the outcome: nothing was sent
@@ -103,11 +103,10 @@ func (c Metadata) Commit(ctx context.Context, txn metadata.Txn, repeatable bool)
 	return metadata.Outcome{}, fmt.Errorf("commit: %w", err)
 }
 
-// Call makes one request, with the option that it is given.
+// Call makes one request, and must pass o to gRPC.
 type Call func(ctx context.Context, m bookiepb.MetadataClient, o grpc.CallOption) (*bookiepb.Result, error)
 
-// askLeader makes a call at the leader of the metadata group until it is settled or ctx ends. What is not repeatable
-// is given up with ledger.ErrUnknown as soon as a try may have been carried out.
+// askLeader retries a call until it is settled or ctx ends. Unless it is repeatable, an unknown outcome ends it too.
 func (c Metadata) askLeader(ctx context.Context, repeatable bool, call Call) error {
 	last, unknown := ledger.ErrNotLeader, false
 	for attempt := 0; repeatable || !unknown; attempt++ {

@@ -18,7 +18,7 @@ var (
 	ErrWrongCluster = errors.New("bookie belongs to another cluster")
 
 	ErrNotSent  = errors.New("not sent")           // the request never left this process
-	ErrProtocol = errors.New("protocol violation") // the bookie answered what it was not asked
+	ErrProtocol = errors.New("protocol violation") // the answer does not fit the request
 )
 
 // Verdict is what an outcome means for a caller that may try again.
@@ -26,14 +26,14 @@ type Verdict uint8
 
 // The verdicts.
 const (
-	Settled   Verdict = iota // the answer; trying again cannot change it
+	Settled   Verdict = iota // final; a retry cannot change it
 	NotDone                  // nothing was done; try again, perhaps elsewhere
 	Maybe                    // may have been done; only a repeatable request may be tried again
 	NotHere                  // nothing was done; this bookie is the wrong one
 	Elsewhere                // a read: ask another replica
 )
 
-// Outcome is one row of the table.
+// Outcome is the meaning of a result code.
 type Outcome struct {
 	Err     error
 	Verdict Verdict
@@ -82,8 +82,7 @@ func OutcomeOf(code bookiepb.Code) Outcome {
 	return Outcome{ledger.ErrUnknown, Maybe} // a code of a later version
 }
 
-// TransportError says what a failed call means. Some failures prove that the request was refused before it was looked
-// at.
+// TransportError wraps a gRPC error, with ErrNotSent if the bookie certainly did not process the request.
 func TransportError(address string, err error) error {
 	switch status.Code(err) {
 	case codes.FailedPrecondition:
@@ -94,7 +93,7 @@ func TransportError(address string, err error) error {
 	return fmt.Errorf("%s: %w", address, err)
 }
 
-// Describe makes the error of a result, with what the bookie said about it.
+// Describe converts a result to an error with the bookie's details, or nil.
 func Describe(r bookiepb.PlainResult) error {
 	err := OutcomeOf(r.Code).Err
 	if err == nil {

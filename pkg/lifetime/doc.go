@@ -1,3 +1,3 @@
-// Package lifetime starts goroutines that their owner can wait for, and has the waits that end with a context. No goroutine of a
-// Group starts after its end, so nothing runs on once Finish has returned. All of it may be used from any goroutine.
+// Package lifetime has goroutine groups that their owner can wait for, and waits bounded by a context. A Group starts
+// nothing after End, so none of its goroutines outlives Finish. Everything is safe for concurrent use.
 package lifetime

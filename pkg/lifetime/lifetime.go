@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// Group is a set of goroutines: none starts after the end, and the end can be waited for.
+// Group is a sync.WaitGroup that can be closed to new goroutines.
 type Group struct {
 	mu    sync.Mutex
 	ended bool
 	wg    sync.WaitGroup
 }
 
-// Go runs f on a goroutine of its own, unless the end has come.
+// Go runs f on a new goroutine, or returns false after End.
 func (l *Group) Go(f func()) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -24,7 +24,7 @@ func (l *Group) Go(f func()) bool {
 	return true
 }
 
-// End lets nothing start any more, and reports whether it was the first to say so.
+// End closes the group, and reports whether it was open.
 func (l *Group) End() (first bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -32,10 +32,10 @@ func (l *Group) End() (first bool) {
 	return first
 }
 
-// Finish lets nothing start any more and waits for what runs.
+// Finish closes the group and waits for its goroutines.
 func (l *Group) Finish() { l.FinishBy(context.Background()) }
 
-// FinishBy waits no longer than ctx, and says whether all has ended.
+// FinishBy is Finish bounded by ctx. It reports whether all goroutines have returned.
 func (l *Group) FinishBy(ctx context.Context) bool {
 	l.End()
 	return WaitBy(ctx, l.wg.Wait)
@@ -48,7 +48,7 @@ func WaitBy(ctx context.Context, wait func()) bool {
 		return true
 	}
 	ended := make(chan struct{})
-	go func() { // ends with what it waits for
+	go func() {
 		wait()
 		close(ended)
 	}()

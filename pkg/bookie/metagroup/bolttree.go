@@ -14,27 +14,26 @@ import (
 	"geminga/pkg/bookie/fault"
 )
 
-// boltTree walks through the pages of a file of bbolt as bbolt does, and believes nothing. bbolt itself has checksums for its
-// two meta pages only, and trusts what the others say of one another: a bit that flipped there makes it go round in circles
-// until the memory is used up, or ends the process. So the file is looked at before it is opened.
+// boltTree validates a bbolt file before bbolt opens it. bbolt checksums only its two meta pages, and a flipped bit
+// elsewhere can crash it or make it loop until memory runs out.
 //
 //	page           id u64 | flags u16 | count u16 | overflow u32 | element … | keys and values …
 //	branch element offset u32 | key length u32 | page u64
 //	leaf element   flags u32 | offset u32 | key length u32 | value length u32
 //
-// Offsets are counted from the element, and keys and values lie one behind the other. Numbers are in the byte order of the
-// machine. The value of a bucket begins with the page that its own tree begins with, and a sequence; page 0: it follows.
+// Offsets are relative to the element, keys and values are contiguous, and numbers are in native byte order. A bucket's
+// value starts with its root page and a sequence number; root 0 means that the page follows inline.
 type boltTree struct {
 	file  io.ReaderAt
 	size  int64  // of the file
 	page  int64  // size of a page
-	root  uint64 // page of the tree of the buckets
-	limit uint64 // no page is at or above
+	root  uint64 // root page of the buckets
+	limit uint64 // number of pages in use
 	seen  map[uint64]bool
 	logs  []IndexRange
 }
 
-// IndexRange is some indexes of a log that follow one another.
+// IndexRange is an inclusive range of log indexes.
 type IndexRange struct{ First, Last uint64 }
 
 const (
@@ -46,12 +45,12 @@ const (
 	boltLeaf       = 2
 	boltIsBucket   = 1
 
-	// The buckets of the library: the entries of a log, by index, and its values.
+	// raft-boltdb's buckets for the log and the stable store.
 	boltLogs, boltValues = "logs", "conf"
 )
 
-// ReadBoltTree returns the indexes of the entries in a file. Pages that do not make a tree are fault.ErrDamaged. Of a file without
-// a meta page that is whole, or of none at all, bbolt says what is wrong with it.
+// ReadBoltTree returns the log indexes in a file. A malformed tree is fault.ErrDamaged. A missing file, or one without a
+// valid meta page, is left to bbolt.
 func ReadBoltTree(path string) (_ []IndexRange, err error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -73,7 +72,7 @@ func ReadBoltTree(path string) (_ []IndexRange, err error) {
 	return t.logs, err
 }
 
-// begin takes the meta page that was written last.
+// begin loads the newer meta page.
 func (t *boltTree) begin() bool {
 	newest := uint64(0)
 	if size := t.meta(0, &newest); size > 0 {
@@ -88,7 +87,7 @@ func (t *boltTree) begin() bool {
 	return false
 }
 
-// meta takes over what a meta page says if it is newer, and returns the size of a page; 0: it is not whole.
+// meta loads a meta page if it is newer, and returns the page size, or 0 if the page is invalid.
 func (t *boltTree) meta(at int64, newest *uint64) int64 {
 	b := make([]byte, boltMetaLen)
 	if _, err := t.file.ReadAt(b, at+boltHeaderLen); err != nil {
@@ -107,7 +106,7 @@ func (t *boltTree) meta(at int64, newest *uint64) int64 {
 	return size
 }
 
-// keyRange is what the keys below a page have to be within. Nil: no bound.
+// keyRange bounds the keys of a subtree. nil is unbounded.
 type keyRange struct{ from, before []byte }
 
 func (r keyRange) holds(key []byte) bool {
@@ -118,7 +117,7 @@ func badPage(id uint64, what string) error {
 	return fmt.Errorf("%w: page %d of the metadata log: %s", fault.ErrDamaged, id, what)
 }
 
-// walk visits a page and all below it. Bucket is the one that it belongs to, nil that of the buckets.
+// walk checks a subtree of a bucket, or of the root if bucket is nil.
 func (t *boltTree) walk(id uint64, bucket []byte, keys keyRange) error {
 	b, err := t.read(id)
 	if err != nil {
@@ -127,7 +126,7 @@ func (t *boltTree) walk(id uint64, bucket []byte, keys keyRange) error {
 	return t.visit(id, b, bucket, keys)
 }
 
-// read returns a page with those that it goes on in.
+// read returns a page with its overflow pages.
 func (t *boltTree) read(id uint64) ([]byte, error) {
 	head := make([]byte, boltHeaderLen)
 	if id >= t.limit || id > math.MaxInt64/uint64(t.page) {
@@ -158,7 +157,6 @@ func (t *boltTree) read(id uint64) ([]byte, error) {
 	return b, err
 }
 
-// visit looks at the elements of a page.
 func (t *boltTree) visit(id uint64, b, bucket []byte, keys keyRange) error {
 	if len(b) < boltHeaderLen {
 		return badPage(id, "it is too short")
@@ -185,7 +183,7 @@ func (t *boltTree) visit(id uint64, b, bucket []byte, keys keyRange) error {
 	return nil
 }
 
-// elementsOf returns the elements of a page up to the first that is not as it should be.
+// elementsOf returns a page's elements up to the first invalid one.
 func elementsOf(b []byte, count int, flags uint16, keys keyRange) ([]boltElement, bool) {
 	elements := make([]boltElement, 0, count)
 	next := uint64(boltHeaderLen + count*boltElementLen)
@@ -202,7 +200,7 @@ func elementsOf(b []byte, count int, flags uint16, keys keyRange) ([]boltElement
 
 func isZero(b []byte) bool { return len(bytes.TrimLeft(b, "\x00")) == 0 }
 
-// branch visits the pages below one. From the key of an element on, before that of the next one, are the keys of its page.
+// branch checks the children of a branch page.
 func (t *boltTree) branch(elements []boltElement, bucket []byte, keys keyRange) error {
 	for i, e := range elements {
 		below := keyRange{e.key, keys.before}
@@ -216,8 +214,7 @@ func (t *boltTree) branch(elements []boltElement, bucket []byte, keys keyRange) 
 	return nil
 }
 
-// leaf goes on with a bucket, takes note of an entry of the log, or compares a value with its checksum: under another name
-// it would not be missed.
+// leaf descends into a bucket, records a log index, or verifies a stable value, whose damaged key would look unset.
 func (t *boltTree) leaf(id uint64, e boltElement, bucket []byte) error {
 	switch {
 	case (bucket == nil) != (e.flags&boltIsBucket != 0):
@@ -236,7 +233,6 @@ func (t *boltTree) leaf(id uint64, e boltElement, bucket []byte) error {
 	return nil
 }
 
-// bucket visits what is in a bucket.
 func (t *boltTree) bucket(id uint64, e boltElement) error {
 	if len(e.value) < boltHeaderLen || string(e.key) != boltLogs && string(e.key) != boltValues {
 		return badPage(id, "bucket")
@@ -247,7 +243,7 @@ func (t *boltTree) bucket(id uint64, e boltElement) error {
 	return t.visit(id, e.value[boltHeaderLen:], e.key, keyRange{})
 }
 
-// note adds an index, which is above all before.
+// note records a log index. Indexes come in ascending order.
 func (t *boltTree) note(index uint64) {
 	if n := len(t.logs); n > 0 && t.logs[n-1].Last+1 == index {
 		t.logs[n-1].Last = index
@@ -256,7 +252,6 @@ func (t *boltTree) note(index uint64) {
 	t.logs = append(t.logs, IndexRange{index, index})
 }
 
-// boltElement is an element of a page.
 type boltElement struct {
 	flags uint32
 	page  uint64
@@ -264,8 +259,7 @@ type boltElement struct {
 	value []byte
 }
 
-// elementAt reads the element at a place in a page. False: its key is not at next, where the one before ended, or the page
-// ends before it does.
+// elementAt parses an element. It returns false unless the key starts at next and the data fits the page.
 func elementAt(b []byte, at, next uint64, kind uint16) (e boltElement, ok bool) {
 	ne, d := binary.NativeEndian, b[at:]
 	off, key, value := uint64(ne.Uint32(d)), uint64(ne.Uint32(d[4:])), uint64(0)

@@ -41,7 +41,7 @@ func (f *FSM) Apply(log *raft.Log) any {
 	if !f.health.OK() {
 		return nil
 	}
-	if err != nil { // it was decoded before it was proposed; should it be broken, all replicas agree on that
+	if err != nil { // it was checked before it was proposed; all replicas get the same error
 		return metadata.Outcome{Err: err, Failed: -1, Revision: f.machine.Revision()}
 	}
 	out, events := f.machine.Apply(txn)
@@ -124,11 +124,10 @@ func (f *FSM) Unwatch(w *watcher) {
 	delete(f.watchers, w)
 }
 
-// watcher gathers the events below a prefix for one watch. Offering never blocks: a watcher that is too far behind is
-// cut off, and its client starts again.
+// watcher buffers the events of one watch. It never blocks Apply: a slow watch is ended, and its client starts again.
 type watcher struct {
 	prefix string
-	Wake   chan struct{} // holds one
+	Wake   chan struct{} // capacity 1
 
 	mu       sync.Mutex
 	events   []metadata.Item
@@ -165,7 +164,7 @@ func (w *watcher) end() {
 
 func (w *watcher) signal() { lifetime.Signal(w.Wake) }
 
-// Take returns what has gathered.
+// Take returns and clears the buffered events.
 func (w *watcher) Take() (events []metadata.Item, revision uint64, ended bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -173,10 +172,8 @@ func (w *watcher) Take() (events []metadata.Item, revision uint64, ended bool) {
 	return events, w.revision, w.ended
 }
 
-// metaSnapshot is a state to be written.
 type metaSnapshot struct{ machine *metadata.Machine }
 
-// Persist implements raft.FSMSnapshot.
 func (s *metaSnapshot) Persist(sink raft.SnapshotSink) error {
 	if _, err := sink.Write(s.machine.AppendSnapshot(nil)); err != nil {
 		return errors.Join(err, sink.Cancel())
@@ -184,7 +181,6 @@ func (s *metaSnapshot) Persist(sink raft.SnapshotSink) error {
 	return sink.Close()
 }
 
-// Release implements raft.FSMSnapshot.
 func (s *metaSnapshot) Release() {}
 
 // Freeze blocks the state machine, so that a test can stall it.

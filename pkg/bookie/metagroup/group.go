@@ -23,8 +23,7 @@ import (
 	"geminga/pkg/metadata"
 )
 
-// Group is a replica of the metadata group. Its log and stable store are in bbolt: small, rare, long-lived
-// records. It has a file of its own, on the real disk, because bbolt does its own I/O.
+// Group is a replica of the metadata group. Its log is in bbolt, which does its own I/O and so bypasses vfs.
 type Group struct {
 	raftnode.Node
 	FSM      *FSM
@@ -33,7 +32,7 @@ type Group struct {
 	reserve  *datadir.Reserve
 	Verifier *verifier
 	Joining  atomic.Bool   // it abstains from elections until Joined
-	turns    chan struct{} // one for each commit that raft has
+	turns    chan struct{} // semaphore for commits in flight
 }
 
 // Deps is what a replica of the metadata group is opened with.
@@ -48,14 +47,13 @@ type Deps struct {
 
 // Files and limits of the replica.
 const (
-	BoltFile      = "raft.db"
-	RaftSnapshots = "snapshots" // directory, named by the library
-	keepSnapshots = 2
-	// leastBoltDeadline is how long a write may take in any case, see boltDeadline.
+	BoltFile          = "raft.db"
+	RaftSnapshots     = "snapshots" // directory, named by the library
+	keepSnapshots     = 2
 	leastBoltDeadline = 5 * time.Second
-	// BoltLockWait is how long to wait for the file's lock, which another process may be giving up just now.
+	// BoltLockWait is how long to wait for an exiting process to unlock the file.
 	BoltLockWait = time.Second
-	// MaxCommits is how many commits raft has at a time: some times as many as it stores together.
+	// MaxCommits bounds the commits in flight, to a few of raft's batches.
 	MaxCommits = 64
 )
 
@@ -74,7 +72,7 @@ func OpenBolt(dir string) (Log, error) {
 	return OpenLog(dir, &options)
 }
 
-// Bootstrap makes the first state of a member. It is called by Init only.
+// Bootstrap writes the first log entry of a founding member.
 func Bootstrap(dir string, c *datadir.Cluster) (err error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -127,7 +125,7 @@ func Open(d Deps) (_ *Group, err error) {
 	g.FSM = newMetaFSM(g.Health, o.WatchBuffer)
 	g.Verifier = newVerifier(g.Node.Verify)
 	timeout, conf := g.timeout(), o.Raft
-	conf.PreferredTimeout = min(conf.PreferredTimeout, conf.MetadataTimeout) // which a newcomer gets later: see raftnode.raftConfig
+	conf.PreferredTimeout = min(conf.PreferredTimeout, conf.MetadataTimeout) // bounds the lease of a joining member: see raftnode.raftConfig
 	err = g.Start(links, conf, raftnode.Options{
 		ID: ledger.MetadataGroup, Timeout: timeout, FSM: g.FSM,
 		Store:     &raftnode.GuardedStore{Store: raftnode.WithDeadline(raftnode.WithReserve(bolt, spare), boltDeadline(o)), Health: g.Health, Stop: g.Stop},
@@ -147,7 +145,7 @@ func Open(d Deps) (_ *Group, err error) {
 	return g, nil
 }
 
-// mayOpen refuses a replica that is empty and must not be: it has forgotten what it voted for and acknowledged.
+// mayOpen refuses an empty replica unless it is joining: it has lost its votes and entries.
 func mayOpen(bolt raft.LogStore, snapshots raft.SnapshotStore, joining bool) error {
 	last, err := bolt.LastIndex()
 	if err != nil || last > 0 || joining {
@@ -159,7 +157,6 @@ func mayOpen(bolt raft.LogStore, snapshots raft.SnapshotStore, joining bool) err
 	return fmt.Errorf("%w: the metadata log is gone", fault.ErrDamaged)
 }
 
-// timeout is the one for elections.
 func (g *Group) timeout() time.Duration {
 	if g.Joining.Load() {
 		return raftnode.NeverCampaign
@@ -176,7 +173,7 @@ func (g *Group) Joined() {
 	}
 }
 
-// Behind reports whether a member has yet to apply what the group had committed when it came, as replica.Replica.behind does.
+// Behind reports whether a follower is still catching up after its start. One with a full disk is not waited for.
 func (g *Group) Behind() bool {
 	goal := g.Transport.CatchUpTo.Load()
 	return !g.Leads() && !g.Joining.Load() && (goal == 0 || g.Raft.AppliedIndex() < goal) && !g.reserve.Released()
@@ -207,7 +204,7 @@ func (g *Group) turn(ctx context.Context) error {
 	return fmt.Errorf("%w: too many commits of metadata wait", ledger.ErrOverloaded)
 }
 
-// Commit proposes a transaction. The error is ErrNotLeader when nothing was done, ErrUnknown when it may be.
+// Commit proposes a transaction. ErrNotLeader means that it was not applied, ErrUnknown that it may have been.
 func (g *Group) Commit(ctx context.Context, txn *metadata.Txn) (metadata.Outcome, error) {
 	if err := txn.Validate(); err != nil {
 		return metadata.Outcome{}, err
@@ -285,7 +282,7 @@ func (g *Group) Below(prefix string) map[string]metadata.Item {
 	return out
 }
 
-// Put writes a record that must have this version now.
+// Put writes a JSON record by compare-and-set.
 func (g *Group) Put(ctx context.Context, key string, version int64, record any) error {
 	value, err := json.Marshal(record)
 	if err != nil {
@@ -296,7 +293,7 @@ func (g *Group) Put(ctx context.Context, key string, version int64, record any) 
 	return errors.Join(err, out.Err)
 }
 
-// Remove removes what Open makes. The directory itself may be a volume.
+// Remove deletes the replica's files, but not the directory, which may be a mount point.
 func Remove(dir string) error {
 	err := os.Remove(filepath.Join(dir, BoltFile))
 	if os.IsNotExist(err) {

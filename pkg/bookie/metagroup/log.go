@@ -16,12 +16,11 @@ import (
 	"geminga/pkg/bookie/fault"
 )
 
-// Log is the metadata group's log and stable store. bbolt has checksums for its two meta pages only, so every entry
-// and every value has one of its own here: an entry in its Extensions, which nobody else uses and which are not handed on,
-// a value behind it. What does not agree is fault.ErrDamaged, and so are pages that make no tree, and what makes bbolt panic.
+// Log is the metadata group's log and stable store. It adds the checksums that bbolt lacks: in an entry's Extensions, and
+// after a stable value. A mismatch, a malformed tree or a panic of bbolt is fault.ErrDamaged.
 type Log struct{ bolt *raftboltdb.BoltStore }
 
-// OpenLog opens the file below dir, which no other process has open: its pages are looked at first.
+// OpenLog validates and opens the file in dir. No other process may be writing it.
 func OpenLog(dir string, options *bbolt.Options) (s Log, err error) {
 	path := filepath.Join(dir, BoltFile)
 	if _, err := ReadBoltTree(path); err != nil {
@@ -62,7 +61,7 @@ func (s Log) GetLog(index uint64, log *raft.Log) error {
 	var found raft.Log
 	err := fault.CatchPanic(func() error { return s.bolt.GetLog(index, &found) })
 	if errors.Is(err, raft.ErrLogNotFound) {
-		return raft.ErrLogNotFound // the library compares
+		return raft.ErrLogNotFound // raft compares with ==
 	}
 	if err != nil {
 		return fmt.Errorf("%w: metadata entry %d: %w", fault.ErrDamaged, index, err)
@@ -117,7 +116,7 @@ func (s Log) Set(key, val []byte) error {
 	})
 }
 
-// Get implements raft.StableStore. The error for what is not there is the library's own, which raft compares.
+// Get implements raft.StableStore. It returns "not found" unwrapped, for raft to recognize.
 func (s Log) Get(key []byte) (val []byte, err error) {
 	err = fault.CatchPanic(func() (err error) { val, err = s.bolt.Get(key); return err })
 	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
@@ -129,7 +128,7 @@ func (s Log) Get(key []byte) (val []byte, err error) {
 	return checkValue(key, val)
 }
 
-// checkValue takes the checksum off a value.
+// checkValue verifies and strips a value's checksum.
 func checkValue(key, val []byte) ([]byte, error) {
 	n := len(val) - crc32.Size
 	if n < 0 || binary.BigEndian.Uint32(val[n:]) != valueSum(key, val[:n]) {
@@ -159,8 +158,8 @@ func (s Log) GetUint64(key []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(val), nil
 }
 
-// metaSnapshots are those of the metadata group. The library leaves out of the list what it cannot read, for a moment perhaps, and a replica
-// that began with an older one, or none, would have forgotten what it acknowledged: then there is no list.
+// metaSnapshots makes List fail if a needed snapshot is unreadable. The library would skip it, and the replica would start
+// without entries that it has acknowledged.
 type metaSnapshots struct {
 	raft.SnapshotStore
 	dir string

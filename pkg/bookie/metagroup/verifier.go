@@ -7,13 +7,8 @@ import (
 	"geminga/pkg/bookie/fault"
 )
 
-// verifier answers "do we still lead?" for many readers with few rounds of messages. A round that began after a reader
-// came answers that reader; one under way does not, because its answer may be older than what the reader must see.
-//
-//	reader A ──▶ round 1 ═══════════╗
-//	reader B ─────────▶ waits       ║ answers A
-//	reader C ────────────▶ waits    ╚══▶ round 2 ══════╗
-//	                                                   ╚ answers B, C
+// verifier shares leadership checks between concurrent readers. Each waits for the next round to begin, because a round in
+// progress may predate a commit that the reader must see.
 type verifier struct {
 	ask  func(context.Context) error
 	ctx  context.Context
@@ -22,7 +17,7 @@ type verifier struct {
 
 	mu      sync.Mutex
 	running bool
-	next    *round // not begun; nil: nobody waits
+	next    *round // nil if no reader waits
 }
 
 type round struct {
@@ -57,7 +52,6 @@ func (v *verifier) Verify(ctx context.Context) error {
 	}
 }
 
-// run goes on while somebody waits.
 func (v *verifier) run() {
 	for {
 		v.mu.Lock()

@@ -20,11 +20,10 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// File keeps what was last known of the other bookies, so that after a restart of everything a bookie finds its
-// peers, and recognizes a wiped one, before there is a metadata leader to ask.
+// File caches the registrations, so that a bookie can find and check its peers before there is a metadata leader.
 const File = "peers.json"
 
-// AddressBook says where the bookies listen and which instance each is. It follows the keys below /bookies/.
+// AddressBook holds the address and instance of each bookie, from the records below /bookies/.
 type AddressBook struct {
 	fs   vfs.FS
 	path string
@@ -32,10 +31,10 @@ type AddressBook struct {
 
 	mu    sync.RWMutex
 	peers map[string]metadata.BookieInfo
-	found map[string]string // where some listen since they registered, by the word of others
+	found map[string]string // addresses discovered since the last registration
 }
 
-// OpenAddressBook starts from the members of the metadata group and what was known before.
+// OpenAddressBook starts from the founding members and File.
 func OpenAddressBook(fs vfs.FS, dir string, members []datadir.Member, log *slog.Logger) *AddressBook {
 	a := NewAddressBook(members)
 	a.fs, a.path, a.log = fs, filepath.Join(dir, File), log
@@ -64,7 +63,7 @@ func (a *AddressBook) addressLocked(id string) string {
 	return cmp.Or(a.found[id], a.peers[id].Address)
 }
 
-// Moved notes where a bookie was found, until it says so itself by a registration. It returns whether that is news.
+// Moved overrides a bookie's address until its next registration, and reports whether it changed.
 func (a *AddressBook) Moved(id, address string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -114,8 +113,7 @@ func (a *AddressBook) CheckInstance(head grpcmeta.MD) error {
 	return nil
 }
 
-// Update takes registrations over and writes them down when they are news. A bookie that leaves /bookies/ stays
-// known: nothing else may come under its id.
+// Update adopts and saves registrations. It never removes one, so that an id cannot be reused.
 func (a *AddressBook) Update(infos []metadata.BookieInfo) {
 	a.mu.Lock()
 	news := false

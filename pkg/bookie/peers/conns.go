@@ -20,7 +20,7 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// Conns holds one gRPC connection for each address. gRPC connects when it is first used and again when it broke.
+// Conns holds one gRPC connection for each address. gRPC connects lazily and reconnects by itself.
 type Conns struct {
 	Dial   settings.Dial
 	mu     sync.Mutex
@@ -65,7 +65,7 @@ func (c *Conns) drop(conn *grpc.ClientConn, but string) {
 	for addr, known := range c.byAddr {
 		if known == conn && addr != but {
 			delete(c.byAddr, addr)
-			_ = conn.Close() // it reports only that it was closed before
+			_ = conn.Close() // fails only if already closed
 		}
 	}
 }
@@ -76,17 +76,14 @@ func (c *Conns) Close() {
 	defer c.mu.Unlock()
 	c.closed = true
 	for _, conn := range c.byAddr {
-		_ = conn.Close() // it reports only that it was closed before
+		_ = conn.Close() // fails only if already closed
 	}
 }
 
-// Lanes are the connections on which other bookies make their calls of Raft. They come to the same port as gRPC's. gRPC
-// shows a new connection to its credentials first, and lets go of it when told that it was for somebody else:
-//
-//	listener ─▶ gRPC ─▶ ServerHandshake ── first byte ──▶ anything else: back to gRPC
-//	                                            └───────▶ that of a lane: serve
+// Lanes accepts the peers' Raft connections on gRPC's port. It acts as gRPC's credentials, which see each new connection
+// first, and takes over those that start with bookiepb.LaneMagic.
 type Lanes struct {
-	credentials.TransportCredentials // for the rest
+	credentials.TransportCredentials // for gRPC's connections
 	serve                            func(context.Context, net.Conn) error
 	log                              *slog.Logger
 	ctx                              context.Context
@@ -148,7 +145,7 @@ func (ls *Lanes) start(conn net.Conn) {
 	})
 }
 
-// Stop closes all and waits. It may be called again.
+// Stop closes all lanes and waits for their handlers. It is idempotent.
 func (ls *Lanes) Stop() {
 	ls.mu.Lock()
 	ls.stopped = true
@@ -166,7 +163,6 @@ type begun struct {
 	first []byte
 }
 
-// Read implements net.Conn.
 func (c *begun) Read(p []byte) (int, error) {
 	if len(c.first) == 0 || len(p) == 0 {
 		return c.Conn.Read(p)

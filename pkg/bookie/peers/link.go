@@ -21,7 +21,7 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// Links holds the connections to the other bookies for calls of Raft: two for each, made at the first call.
+// Links holds the outgoing Raft connections: two lanes to each peer, opened at first use.
 type Links struct {
 	Self  datadir.Identity
 	Book  *AddressBook
@@ -31,10 +31,10 @@ type Links struct {
 	Stop  context.CancelFunc
 	wg    sync.WaitGroup
 
-	Refused logLimiter        // peers that were
-	Disks   DiskReports       // what peers say of their disks
-	Full    func() bool       // what they are told of this one
-	Lost    func(peer string) // a connection that was good broke; does not block
+	Refused logLimiter // limits the log lines about refused peers
+	Disks   DiskReports
+	Full    func() bool       // reports whether this bookie's disk is nearly full
+	Lost    func(peer string) // called when an established connection breaks; must not block
 
 	mu     sync.Mutex
 	byLane map[Lane]*link
@@ -84,11 +84,10 @@ func (ls *Links) Get(to Lane) *link {
 	return l
 }
 
-// LinkPatience is for how long a peer that cannot be reached is dialled though nobody has anything to say to it. It was
-// replaced, or it leads: then its next death is noticed later (crashDetector).
+// LinkPatience is how long an unused link keeps redialling. After that, crashDetector no longer watches the peer.
 const LinkPatience = time.Hour
 
-// drop gives up a link that was neither up nor wanted for that long.
+// drop removes a link that has been down and unused for LinkPatience.
 func (ls *Links) drop(l *link, up bool) bool {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -116,23 +115,21 @@ type link struct {
 	owner  *Links
 	peer   string
 	out    chan *linkCall
-	wanted time.Time // when it was got, or up, last; under the lock of its owner
-	up     time.Time // when the connection was made; session's own
+	wanted time.Time // when it was last used or up; guarded by owner.mu
+	up     time.Time // when it connected; owned by session
 
 	mu      sync.Mutex
 	nextID  uint64
 	pending map[uint64]*linkCall // sent, not answered
 }
 
-// linkCall is one call on its way.
 type linkCall struct {
 	req    *bookiepb.RaftRequest
 	made   time.Time
-	answer chan *bookiepb.RaftResponse // holds one; nil: the connection broke
+	answer chan *bookiepb.RaftResponse // capacity 1; nil if the connection broke
 }
 
-// Call sends a request and waits for its answer. While the link is down it waits for it to come back: an election
-// should not be lost because a connection was still being made.
+// Call sends a request and waits for its answer. It waits for a link that is down, so that connecting loses no election.
 func (l *link) Call(req *bookiepb.RaftRequest, timeout time.Duration, closed <-chan struct{}) (*bookiepb.RaftResponse, error) {
 	req.ClusterId = l.owner.Self.ClusterID
 	c := &linkCall{req: req, made: time.Now(), answer: make(chan *bookiepb.RaftResponse, 1)}
@@ -164,7 +161,7 @@ func (l *link) Call(req *bookiepb.RaftRequest, timeout time.Duration, closed <-c
 	}
 }
 
-// run keeps a connection open until the bookie closes, or the peer is gone and nobody calls it any more.
+// run reconnects until the bookie closes or the link is dropped.
 func (l *link) run() {
 	const least, most = 50 * time.Millisecond, 2 * time.Second
 	wait := least
@@ -186,7 +183,7 @@ func (l *link) run() {
 	}
 }
 
-// session makes one connection and sends until it breaks. good says whether the peer had answered as it should.
+// session connects and sends until the connection breaks. good means that the handshake succeeded.
 func (l *link) session() (good bool, err error) {
 	ctx, cancel := context.WithCancel(l.owner.Ctx)
 	defer cancel()
@@ -202,7 +199,7 @@ func (l *link) session() (good bool, err error) {
 	broken := make(chan error, 1)
 	l.owner.wg.Go(func() {
 		broken <- l.receive(lane, silence)
-		_ = conn.Close() // a write that waits for room ends, too
+		_ = conn.Close() // unblocks the sender
 	})
 	defer l.dropPending()
 	ping := time.NewTicker(LanePing)
@@ -225,14 +222,13 @@ func (l *link) session() (good bool, err error) {
 }
 
 const (
-	// LanePing is how often a bookie pings those that it has a lane to.
+	// LanePing is the interval of pings on a lane.
 	LanePing = 5 * time.Second
-	// LaneSilence is after how long without an answer to a ping the caller takes a lane for broken, and without a ping
-	// the other end.
+	// LaneSilence is how long either end waits for traffic before it closes a lane.
 	LaneSilence = 20 * time.Second
 	// LaneGreeting bounds dialling and the two hellos, each.
 	LaneGreeting = bookiepb.Greeting
-	// LaneBurst is how many bytes are gathered from calls that wait before they are sent.
+	// LaneBurst is how many bytes of waiting calls go into one write.
 	LaneBurst = 256 << 10
 )
 
@@ -292,7 +288,7 @@ func (l *link) put(lane *bookiepb.Lane, c *linkCall) {
 	}
 }
 
-// gather adds the calls that wait already.
+// gather adds the calls that are already waiting.
 func (l *link) gather(lane *bookiepb.Lane) {
 	for lane.Buffered() < LaneBurst {
 		select {
@@ -335,7 +331,7 @@ func (l *link) remember(c *linkCall) {
 	l.pending[c.req.Id] = c
 }
 
-// forget drops a call that nobody waits for any more.
+// forget drops a call whose caller has given up.
 func (l *link) forget(c *linkCall) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -356,7 +352,7 @@ func (l *link) answer(id uint64, resp *bookiepb.RaftResponse) {
 	}
 }
 
-// dropPending fails all calls that were sent and not answered. Those that still wait to be sent go on waiting.
+// dropPending fails the calls in flight. Unsent ones wait for the next connection.
 func (l *link) dropPending() {
 	l.mu.Lock()
 	all := l.pending
@@ -367,7 +363,7 @@ func (l *link) dropPending() {
 	}
 }
 
-// SnapshotChunk is what one message of a snapshot carries.
+// SnapshotChunk is the size of one message of a snapshot.
 const SnapshotChunk = 256 << 10
 
 func (l *link) SendSnapshot(ctx context.Context, group ledger.GroupID, head *bookiepb.InstallSnapshotHead, data io.Reader) (*bookiepb.RaftResponse, error) {
@@ -407,9 +403,8 @@ func (l *link) SendSnapshot(ctx context.Context, group ledger.GroupID, head *boo
 	return resp, err
 }
 
-// CheckPeer compares what a peer says of itself with what the cluster knows. A bookie whose disk was wiped comes back
-// under its id with another instance: it has forgotten its votes and its entries, and must not be counted. One that is
-// not registered here yet is refused too, and tries again: raft itself would take entries from anybody.
+// CheckPeer checks a peer's identity against its registration, since raft accepts any caller. A wiped bookie has a new
+// instance, and must not count: it has lost its votes and entries. A peer that is not known yet retries.
 func (ls *Links) CheckPeer(is datadir.Identity, want string) error {
 	switch {
 	case is.ClusterID != ls.Self.ClusterID:
@@ -434,8 +429,7 @@ func (ls *Links) checkEnd(conn *grpc.ClientConn, head grpcmeta.MD, want string) 
 	return ls.CheckPeer(is, want)
 }
 
-// DropMisrouted gives up a connection of gRPC that leads to another bookie than it should, unless that one is to be found there. A name was led
-// to it for a while, and the connection would last for as long as it lives.
+// DropMisrouted closes a gRPC connection that reached bookie is at another's address, as after a stale DNS answer.
 func (ls *Links) DropMisrouted(conn *grpc.ClientConn, is string) {
 	at, _ := ls.Book.Address(is)
 	ls.Conns.drop(conn, at)

@@ -12,25 +12,21 @@ import (
 	"geminga/pkg/lifetime"
 )
 
-// crashDetector notices bookies whose process is gone. Silence proves little, so raft waits for an election timeout. A refused
-// connection proves more: the host answers and nobody listens. Like an election timeout it is a suggestion, so being
-// wrong costs an election and nothing else (decision 019).
-//
-//	stream to a peer breaks ─▶ its port refuses every connection for a while ─▶ died
-//	                       └─▶ it does not ─▶ nothing: raft decides
+// crashDetector reports a peer as dead when its connection breaks and its port then keeps refusing connections. That is
+// quicker than an election timeout, and a wrong guess costs only an election (decision 019).
 type crashDetector struct {
 	ctx   context.Context
 	after time.Duration // for how long connections must be refused; negative: never
 	find  func(peer string) (addr string, ok bool)
 	dial  settings.Dial
 	died  func(peer string)      // called once for each death, on the goroutine that found it
-	start func(func()) (ok bool) // runs something on a goroutine of its own
+	start func(func()) (ok bool) // starts a goroutine
 
 	mu      sync.Mutex
 	suspect map[string]bool
 }
 
-// lost says that a connection to a peer that had been good is gone. It returns at once.
+// lost starts probing a peer whose connection broke. It does not block.
 func (d *crashDetector) lost(peer string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -48,7 +44,7 @@ func (d *crashDetector) lost(peer string) {
 	})
 }
 
-// refuses dials until the peer has refused connections for long enough, or has not.
+// refuses reports whether a peer refuses every connection for d.after.
 func (d *crashDetector) refuses(peer string) bool {
 	start := time.Now()
 	for {
@@ -84,13 +80,12 @@ func (ls *Links) DetectCrashes(ctx context.Context, after time.Duration, start f
 // DiskReports holds which peers are nearly full, as each answer to a call of Raft says. A leader calls its followers several times
 // a second, so an older report is of a bookie that is gone or no follower, and is ignored.
 type DiskReports struct {
-	Full atomic.Int64 // bookies that said so last
+	Full atomic.Int64 // number of peers whose last report was "full"
 
 	mu    sync.Mutex
 	peers map[string]diskReport
 }
 
-// diskReport is what one of them said last.
 type diskReport struct {
 	Full bool
 	at   time.Time
@@ -112,7 +107,7 @@ func (r *DiskReports) heard(peer string, full bool, now time.Time) {
 	r.peers[peer] = diskReport{full, now}
 }
 
-// Of returns what a bookie said since then; nothing when it is silent.
+// Of returns a peer's last report, if it is newer than since.
 func (r *DiskReports) Of(peer string, since time.Time) (said diskReport, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -121,19 +116,19 @@ func (r *DiskReports) Of(peer string, since time.Time) (said diskReport, ok bool
 }
 
 const (
-	// ComplainEvery is how often the same thing is worth a line in the log.
+	// ComplainEvery is the least time between repeats of a log line.
 	ComplainEvery = time.Minute
-	// maxComplaints bounds what is remembered; beyond it all is forgotten, and said again.
+	// maxComplaints is the size at which a logLimiter starts over.
 	maxComplaints = 256
 )
 
-// logLimiter says which of many equal complaints are to be written. The zero value is ready for use.
+// logLimiter suppresses repeated log lines. The zero value is ready for use.
 type logLimiter struct {
 	mu   sync.Mutex
 	last map[string]time.Time
 }
 
-// Due returns whether a text is to be written now.
+// Due reports whether to log a text now.
 func (c *logLimiter) Due(now time.Time, text string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -17,19 +17,18 @@ import (
 	"geminga/pkg/metadata"
 )
 
-// MetaClient is how a bookie itself uses the metadata: through the same service as everybody else, on whichever member
-// leads, itself included. A member that was wiped, and prepared as the only one, leads metadata in which no other bookie holds anything: what
-// it answers does not count, or all would forget what they hold (TestWipedBookieFoundsMetadata).
+// MetaClient is a bookie's client of the metadata service. It ignores the answers of wiped members: one may lead new, empty
+// metadata, by which all bookies would delete their replicas (TestWipedBookieFoundsMetadata).
 type MetaClient struct {
 	self        datadir.Identity
 	book        *AddressBook
 	conns       *Conns
-	LiveWatches atomic.Int32 // watches that a leader feeds now
+	LiveWatches atomic.Int32 // watches that are synced with a leader
 
 	mu      sync.Mutex
 	members []string // ids, as last seen
-	hint    string   // address that was named as the leader's, or answered as the leader
-	turn    int      // next one to ask without a hint
+	hint    string   // address of the presumed leader
+	turn    int      // round-robin position, used without a hint
 }
 
 // NewMetaClient starts from the members that the cluster began with.
@@ -55,7 +54,7 @@ func (c *MetaClient) MemberIDs() []string {
 	return slices.Clone(c.members)
 }
 
-// nonMemberTurn: without a hint, every so many attempts go to any bookie, because all known members may be gone.
+// nonMemberTurn sends every nth attempt to any bookie, because all known members may be gone.
 const nonMemberTurn = 4
 
 // pick returns the address of a bookie that may lead, or know the leader.
@@ -75,7 +74,7 @@ func (c *MetaClient) pick() string {
 	return addr
 }
 
-// LeaderHint is where the leader is believed to be, or at least another member.
+// LeaderHint returns the address of the presumed leader, or of another member.
 func (c *MetaClient) LeaderHint() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -114,7 +113,7 @@ func (c *MetaClient) Learn(_ string, v bookierpc.Verdict, leader string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if leader == c.hint {
-		leader = "" // the hint is no good: ask around
+		leader = "" // the hint was wrong
 	}
 	c.hint = leader
 }

@@ -8,9 +8,8 @@ import (
 )
 
 const (
-	// aheadBytes bounds what a call to a follower that lags is filled up to.
-	aheadBytes = 4 << 20
-	// aheadEntries bounds the same by number.
+	// aheadBytes and aheadEntries bound one call to a lagging follower.
+	aheadBytes   = 4 << 20
 	aheadEntries = 4096
 )
 
@@ -20,36 +19,21 @@ type sizedLog interface {
 	Size(index uint64) (int, bool) // false: there is no such entry
 }
 
-// readAhead lets a follower that lags catch up by as many bytes in a call as are good for the network and the disk.
+// readAhead adds entries to the AppendEntries calls for a lagging follower. Raft limits a call by count, not bytes, so
+// MaxAppendEntries is small, and catching up on small proposals would be slow; its pipeline only serves followers that have
+// caught up. Raft reads the request again after the call, and so continues behind the added entries.
 //
-// Raft counts the entries of a call, not their bytes. Few of the largest proposals make a message, so MaxAppendEntries is
-// small, and a follower that lags by thousands of small proposals would get a handful of them for each round trip and
-// each fsync of its own. Here the transport adds the entries that follow, out of the same log. Raft looks at the entries
-// of a request again after the call, to learn up to where the follower has the log, so it goes on behind the added ones.
-// The library's pipeline is no way out: it is for followers that have caught up, and sends no more in a message.
-//
-// Only a call with all the entries that raft puts into one is filled up, and only when the call before it, to the same
-// follower, succeeded up to where this one begins: a follower whose log differs is not sent megabytes in vain.
-//
-// A leader never removes entries of its log, but raft goes on with calls for a moment after it stepped down:
-//
-//	call in term 5                     main loop
-//	reads entry 10
-//	                                   term 6 begins: not the leader any more
-//	                                   entry 11 is replaced by that of another leader
-//	reads entry 11
-//	still the leader of term 5? no: what was read ahead is dropped
-//
-// Entries may take longer on a narrow line than a call may: raft would send the same ones again, for ever. So the calls after one that
-// got no answer have half as many at most, and those after a success with so many twice as many again.
+//   - Only a full call that continues a successful one is extended, so a diverged follower gets no useless megabytes.
+//   - Leadership is checked after reading, because a newer leader may have replaced the entries meanwhile.
+//   - A timeout halves the limit and a success doubles it, so that calls on a slow link can finish.
 type readAhead struct {
 	log   sizedLog
-	full  int                    // entries of a call that raft has more for, probably
+	full  int                    // MaxAppendEntries
 	leads func(term uint64) bool // whether the replica leads now, in this term
 
 	mu   sync.Mutex
-	upTo map[raft.ServerID]uint64 // the last entry of the last call with entries; none when that failed
-	most map[raft.ServerID]int    // entries per call for a follower that left one unanswered; none: aheadEntries
+	upTo map[raft.ServerID]uint64 // last index of the previous call, if it succeeded
+	most map[raft.ServerID]int    // limit after a timeout; default aheadEntries
 }
 
 func newReadAhead(log sizedLog, full int, r *raft.Raft) *readAhead {
@@ -59,7 +43,7 @@ func newReadAhead(log sizedLog, full int, r *raft.Raft) *readAhead {
 	}
 }
 
-// extend adds entries to a call, or takes some away. It may be called on a nil ahead.
+// extend grows or shrinks a call. Like ended and unanswered, it does nothing on a nil receiver.
 func (a *readAhead) extend(to raft.ServerID, args *raft.AppendEntriesRequest) {
 	if a == nil {
 		return
@@ -80,7 +64,7 @@ func (a *readAhead) extend(to raft.ServerID, args *raft.AppendEntriesRequest) {
 		}
 		e := &raft.Log{}
 		if a.log.GetLog(next, e) != nil {
-			break // raft meets it, too, when it comes so far
+			break // raft handles the error when it gets there
 		}
 		entries = append(entries, e)
 	}
@@ -89,7 +73,6 @@ func (a *readAhead) extend(to raft.ServerID, args *raft.AppendEntriesRequest) {
 	}
 }
 
-// bound is how many entries a call may have.
 func (a *readAhead) bound(to raft.ServerID) int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -106,7 +89,6 @@ func (a *readAhead) follows(to raft.ServerID, prev uint64) bool {
 	return ok && last == prev
 }
 
-// ended notes how a call ended. It may be called on a nil ahead.
 func (a *readAhead) ended(to raft.ServerID, args *raft.AppendEntriesRequest, success bool) {
 	if a == nil || len(args.Entries) == 0 {
 		return // heartbeats say nothing about the log
@@ -126,7 +108,6 @@ func (a *readAhead) ended(to raft.ServerID, args *raft.AppendEntriesRequest, suc
 	}
 }
 
-// unanswered notes that a call got no answer. It may be called on a nil ahead.
 func (a *readAhead) unanswered(to raft.ServerID, args *raft.AppendEntriesRequest) {
 	if a == nil || len(args.Entries) == 0 {
 		return
@@ -136,24 +117,22 @@ func (a *readAhead) unanswered(to raft.ServerID, args *raft.AppendEntriesRequest
 	a.most[to] = max(1, len(args.Entries)/2)
 }
 
-// laggingPatience is how long a replica that was sent a snapshot may take for its next step.
+// laggingPatience is how long the log is kept for a follower that makes no progress after a snapshot.
 const laggingPatience = time.Minute
 
-// Lagging remembers which replicas are being sent a snapshot, or have got one and follow its leader's log from there on. The
-// log is not compacted beyond where they are: under load it would be before a large snapshot is installed, and they would
-// be sent the next one, again and again, for as long as the load lasts. It costs memory for the records' places only: what
-// leaves the log stays in the journal anyway.
+// Lagging holds back log compaction for followers that catch up from a snapshot. Under load they would otherwise need the
+// next snapshot as soon as they had installed one. It costs little: compacted records stay in the journal anyway.
 type Lagging struct {
 	mu sync.Mutex
 	by map[raft.ServerID]lag
 }
 
 type lag struct {
-	at    uint64    // the log is needed from this index on: raft asks for the term of the entry before those that it sends
-	until time.Time // it is given up
+	at    uint64    // first index needed, including the entry whose term raft sends along
+	until time.Time // expiry
 }
 
-// sending says that a replica is being sent a snapshot, which takes some time at most.
+// sending keeps the log from index on, for at most the time given.
 func (l *Lagging) sending(id raft.ServerID, index uint64, most time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -163,7 +142,7 @@ func (l *Lagging) sending(id raft.ServerID, index uint64, most time.Duration) {
 	l.by[id] = lag{index, time.Now().Add(most)}
 }
 
-// sent says how that ended.
+// sent records the result of sending a snapshot.
 func (l *Lagging) sent(id raft.ServerID, index uint64, success bool) {
 	if success {
 		l.sending(id, index, laggingPatience)
@@ -174,7 +153,7 @@ func (l *Lagging) sent(id raft.ServerID, index uint64, success bool) {
 	delete(l.by, id)
 }
 
-// appended says that a replica has taken entries up to an index. more: there are some that it does not have yet.
+// appended records a follower's progress, and releases the log unless there is more to send.
 func (l *Lagging) appended(id raft.ServerID, index uint64, more bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -198,7 +177,7 @@ func (l *Lagging) LetGo(ids []raft.ServerID, now time.Time) {
 	}
 }
 
-// Least lowers an index up to which the log may be compacted to what the slowest replica has.
+// Least lowers a compaction index to what the slowest follower allows.
 func (l *Lagging) Least(index uint64) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,8 +10,7 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// The functions below turn raft's messages into ours and back. They keep the payload slices: a message lives only
-// until it is on the wire, and a decoded message owns its memory.
+// These functions convert between raft's messages and protobuf. They share payloads instead of copying them.
 
 func headerToPB(h raft.RPCHeader) *bookiepb.RaftHeader {
 	return &bookiepb.RaftHeader{ProtocolVersion: int32(h.ProtocolVersion), Id: h.ID, Addr: h.Addr}
@@ -69,9 +68,8 @@ func appendFromPB(m *bookiepb.AppendEntries) (*raft.AppendEntriesRequest, error)
 	return a, nil
 }
 
-// checkEntry refuses what raft would not survive: it panics on a log type that it does not know when it applies the entry, on
-// every replica at once, and on a configuration that it cannot decode when the entry is durable already, so that the bookie
-// would not start again either. The journal would make room for an entry that does not follow.
+// checkEntry refuses an unknown type or an invalid configuration, on which raft would panic at every start, and a gap,
+// which would clear the log.
 func checkEntry(l *bookiepb.RaftLog, index uint64) error {
 	switch t := raft.LogType(l.GetType()); {
 	case l.GetIndex() != index:
@@ -86,7 +84,7 @@ func checkEntry(l *bookiepb.RaftLog, index uint64) error {
 	return nil
 }
 
-// checkConfiguration reports whether raft can decode a configuration, which it does not survive if it cannot.
+// checkConfiguration returns an error for a configuration on which raft would panic.
 func checkConfiguration(b []byte) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -157,7 +155,6 @@ func SnapshotHeadFromPB(m *bookiepb.InstallSnapshotHead) (*raft.InstallSnapshotR
 	}, nil
 }
 
-// requestFromPB gives raft's form of a call.
 func requestFromPB(m *bookiepb.RaftRequest) (any, error) {
 	switch b := m.GetBody().(type) {
 	case *bookiepb.RaftRequest_AppendEntries:
@@ -181,7 +178,6 @@ func outcomeToPB(result any, err error, to *bookiepb.RaftResponse) {
 	responseToPB(result, to)
 }
 
-// responseToPB fills the answer to a call.
 func responseToPB(resp any, m *bookiepb.RaftResponse) {
 	switch r := resp.(type) {
 	case *raft.AppendEntriesResponse:

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// leaderAcks knows to which of a leader's calls the other replicas have answered in its term. Raft confirms a leader by any
-// answer that comes after the question, and by those of replicas without a vote. Neither proves anything:
+// leaderAcks records the latest call that each follower has acknowledged. Raft's VerifyLeader also counts non-voters, and
+// late answers to earlier calls, which prove nothing:
 //
 //	leader of term 5          replica                    leader of term 6
 //	call 1 ─────────────────▶ answers, in term 5 ┄┄┐
@@ -18,14 +18,14 @@ import (
 //	call 2 ─────────────────▶ answers, in term 6
 type leaderAcks struct {
 	mu    sync.Mutex
-	calls uint64 // begun
+	calls uint64 // number started
 	by    map[raft.ServerID]leaderAck
 }
 
-// leaderAck is the last call that a replica has answered in the term of the call.
+// leaderAck is a call that a follower answered in the leader's term.
 type leaderAck struct{ term, call uint64 }
 
-// calling numbers a call that begins.
+// calling returns the number of a new call.
 func (w *leaderAcks) calling() uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -33,14 +33,13 @@ func (w *leaderAcks) calling() uint64 {
 	return w.calls
 }
 
-// Begun is the number of the last call that has begun.
+// Begun returns the number of the latest call.
 func (w *leaderAcks) Begun() uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.calls
 }
 
-// answered notes that a replica was in a leader's term when it got a call.
 func (w *leaderAcks) answered(id raft.ServerID, term, call uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -52,7 +51,7 @@ func (w *leaderAcks) answered(id raft.ServerID, term, call uint64) {
 	}
 }
 
-// confirm reports whether most of those that have a vote, self among them, were in a term after a call had begun.
+// confirm reports whether a majority of voters, self included, has acknowledged a call later than after in term.
 func (w *leaderAcks) confirm(self string, servers []raft.Server, term, after uint64) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -90,7 +89,7 @@ func (f *followers) answered(id raft.ServerID, args *raft.AppendEntriesRequest, 
 	f.by[id] = lastAnswer{time.Now(), index}
 }
 
-// Last returns a follower's last answer. One that has given none is silent, and lags, from the first time that it is asked for.
+// Last returns a follower's last answer. If there is none, silence and lag count from the first call of Last.
 func (f *followers) Last(id raft.ServerID, leaderIndex uint64) lastAnswer {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -10,26 +10,18 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// refusalTime is how long an entry stays refused that is not committed. Others have committed it long before, or the
-// group cannot do without this replica.
+// refusalTime is how long a full follower refuses an uncommitted entry before it concludes that the quorum needs it.
 const refusalTime = time.Second
 
-// FullDiskFilter keeps what is left of a full disk for the next start. While the reserve is given up, a replica takes of the
-// entries that need lasting space only what its group cannot do without:
-//
-//	at or below the leader's commit index   a majority has it without this replica: refused as long as there is no room
-//	above it, and newly sent                probably a majority has it in a moment: refused for now
-//	above it for a second                   taken. If all disks are full, a group could else never commit what its log ends
-//	                                        with, and no leader would ever be ready
-//
-// A log has no holes, so what follows a refused entry is refused with it, deletions too. The replica goes on with a
-// snapshot, which takes no room for entries (replica.fullFollowerWait).
+// FullDiskFilter saves a follower's last disk space for its next start. While the reserve is released, it refuses entries
+// that add data, unless they stay uncommitted for refusalTime: if all disks are full, a new leader must still commit the
+// end of its log. Later entries, deletes too, then arrive by snapshot (replica.fullFollowerWait).
 type FullDiskFilter struct {
-	Released func() bool   // the reserve is given up
-	Last     func() uint64 // where the log ends
+	Released func() bool   // whether the reserve is released
+	Last     func() uint64 // last log index
 
 	mu    sync.Mutex
-	index uint64 // the first entry that was refused though it was not committed
+	index uint64 // first uncommitted entry that was refused
 	since time.Time
 }
 
@@ -49,7 +41,7 @@ func (t *FullDiskFilter) cut(req *raft.AppendEntriesRequest) bool {
 	return true
 }
 
-// needed reports whether an entry is to be taken, by what its leader has committed.
+// needed reports whether an entry has stayed uncommitted for refusalTime.
 func (t *FullDiskFilter) needed(index, committed uint64, now time.Time) bool {
 	if index <= committed {
 		return false
@@ -62,7 +54,7 @@ func (t *FullDiskFilter) needed(index, committed uint64, now time.Time) bool {
 	return now.Sub(t.since) >= refusalTime
 }
 
-// Growing is grows of encoded commands.
+// Growing reports whether encoded commands append to a ledger or create one.
 func Growing(data []byte) bool {
 	for len(data) > 0 {
 		c, rest, err := ledger.NextCommand(data)

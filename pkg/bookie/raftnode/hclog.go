@@ -10,8 +10,7 @@ import (
 	"geminga/pkg/bookie/fault"
 )
 
-// raftLogger passes raft's log lines to slog, two levels lower: what the library calls an error (a heartbeat that got
-// no answer) is ordinary life of a cluster, and what matters to people is logged by this package itself.
+// raftLogger passes raft's log to slog, two levels lower: its errors, such as a missed heartbeat, are routine.
 type raftLogger struct {
 	hclog.Logger // discards: traces, debug lines, and what raft does not use
 	to           *slog.Logger

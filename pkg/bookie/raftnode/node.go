@@ -22,7 +22,7 @@ import (
 	"geminga/pkg/lifetime"
 )
 
-// Node is one running raft.Raft with what it needs: the part that ledger groups and the metadata group have in common.
+// Node is one running raft.Raft, of a ledger group or the metadata group.
 type Node struct {
 	ID        ledger.GroupID
 	Raft      *raft.Raft
@@ -35,12 +35,12 @@ type Node struct {
 	notify  chan bool
 	Stop    chan struct{}
 	wg      sync.WaitGroup
-	Ready   atomic.Uint64 // term in which this replica leads and has applied everything before it; 0: it does not
+	Ready   atomic.Uint64 // term in which this leader has applied a barrier, or 0
 	onReady func(leading bool)
-	tuning  sync.Mutex // from reading raft's reloadable settings to writing them
+	tuning  sync.Mutex // serializes ReloadConfig
 }
 
-// ReloadConfig changes some of raft's settings. The library takes all of them at once, and others may be changing theirs.
+// ReloadConfig changes raft's reloadable settings atomically.
 func (n *Node) ReloadConfig(change func(*raft.ReloadableConfig)) error {
 	n.tuning.Lock()
 	defer n.tuning.Unlock()
@@ -55,9 +55,9 @@ type Options struct {
 	Timeout   time.Duration // heartbeat and election timeout
 	FSM       raft.FSM
 	Store     Store
-	Log       sizedLog        // what is read for followers that lag; nil: they get what raft gives them
+	Log       sizedLog        // enables readAhead; may be nil
 	Lagging   *Lagging        // followers that hold back compaction; may be nil
-	FullDisk  *FullDiskFilter // what is not stored on a full disk; nil: everything is
+	FullDisk  *FullDiskFilter // may be nil
 	Snapshots raft.SnapshotStore
 	Every     uint64 // entries between snapshots, 0: none
 	Trailing  uint64 // entries that stay in the log behind a snapshot
@@ -66,15 +66,13 @@ type Options struct {
 	Admits    func(string) bool // see Transport
 }
 
-// raftConfig makes the library's settings out of ours.
 func raftConfig(self string, timeout time.Duration, o settings.RaftOptions) *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(self)
 	c.HeartbeatTimeout, c.ElectionTimeout = timeout, timeout
-	// The timeout may become that of a preferred replica later, and the lease must not be longer.
+	// The lease cannot be reloaded, and must still fit if this replica becomes the preferred one.
 	c.LeaderLeaseTimeout = max(min(timeout, o.PreferredTimeout)*2/3, 5*time.Millisecond)
-	// How often an idle leader tells its followers what is committed: what an idle group costs, and how long its
-	// followers may be behind its leader in what they serve.
+	// How often an idle leader sends its commit index: this trades idle CPU for the lag of follower reads.
 	c.CommitTimeout = min(100*time.Millisecond, timeout/4)
 	c.MaxAppendEntries = o.MaxAppendEntries
 	// A removed replica stops when the metadata says so, never by itself.
@@ -83,7 +81,7 @@ func raftConfig(self string, timeout time.Duration, o settings.RaftOptions) *raf
 	return c
 }
 
-// Start runs raft over a store that was bootstrapped before. The caller made n.health and n.stop.
+// Start runs raft over a bootstrapped store.
 func (n *Node) Start(links *peers.Links, o settings.RaftOptions, no Options) error {
 	n.ID, n.onReady = no.ID, no.OnReady
 	n.Transport = newTransport(no.ID, links, n.Health, o)
@@ -102,7 +100,7 @@ func (n *Node) Start(links *peers.Links, o settings.RaftOptions, no Options) err
 		c.SnapshotThreshold, c.SnapshotInterval = math.MaxUint64, 24*time.Hour
 	}
 	var r *raft.Raft
-	err := fault.CatchPanic(func() (err error) { // it panics when the log does not join on to the newest snapshot that can be read
+	err := fault.CatchPanic(func() (err error) { // raft panics on a gap between snapshot and log
 		r, err = raft.NewRaft(c, no.FSM, no.Store, no.Store, no.Snapshots, n.Transport)
 		return err
 	})
@@ -121,18 +119,14 @@ func (n *Node) Start(links *peers.Links, o settings.RaftOptions, no Options) err
 	return nil
 }
 
-// follow takes every change of leadership off raft's channel, which blocks raft when it is full.
+// follow drains raft's leadership channel, and marks a leader ready once a barrier of its term is applied.
 //
-//	false ──true──▶ leading, not ready ──barrier applied──▶ ready(term)
-//	  ▲                   │                                    │
-//	  └───────false───────┴───────────────false────────────────┘
-//
-// A replica that is alone in its group has nobody to wait for, and stands for election at once. It has the timeouts of any
-// other nevertheless: the library does not change the lease of a leader that runs, and the group may grow.
+// A single voter campaigns at once. It keeps the normal timeouts, because the group may grow and raft cannot change a
+// running leader's lease.
 func (n *Node) follow() {
 	barrier := make(chan uint64, 1) // term of a barrier that was applied; 0: it failed
 	leading, waiting := false, false
-	idle := time.After(0) // nobody leads
+	idle := time.After(0) // fires while there is no leader
 	for {
 		select {
 		case leading = <-n.notify:
@@ -161,17 +155,17 @@ func (n *Node) follow() {
 	}
 }
 
-// aloneRetry is how long a replica that is alone waits when it could not go on leading.
+// aloneRetry is how long a single voter waits to campaign after stepping down.
 const aloneRetry = 100 * time.Millisecond
 
 // IsAlone reports whether this replica is the only voter.
 func (n *Node) IsAlone() bool { return slices.Equal(n.Voters(), []string{n.Transport.Self}) }
 
-// barrier returns the term in which everything up to now is applied.
+// barrier waits until the whole log is applied and returns the term, or 0 on failure.
 func (n *Node) barrier() uint64 {
 	term := n.Raft.CurrentTerm()
 	if err := n.Raft.Barrier(n.Wait).Error(); err != nil {
-		select { // not at once again
+		select { // back off
 		case <-time.After(20 * time.Millisecond):
 		case <-n.Stop:
 		}
@@ -194,7 +188,7 @@ func (n *Node) setReady(term uint64) {
 	}
 }
 
-// GroupName is what people call a group.
+// GroupName names a group in logs and metrics.
 func GroupName(id ledger.GroupID) string {
 	if id == ledger.MetadataGroup {
 		return "metadata"
@@ -221,9 +215,8 @@ func (n *Node) Hint() string {
 // verifyPause is the wait before Verify asks raft again.
 const verifyPause = 5 * time.Millisecond
 
-// Verify returns nil when a quorum has confirmed, after the call began, that this replica leads and is ready. Raft may be
-// content with older answers: then it is asked again, and has used those up. Or with those of replicas without a vote, as
-// long as it hears from no other.
+// Verify returns nil once a quorum has confirmed, after the call began, that this replica is the ready leader. It repeats
+// raft's check until leaderAcks agrees.
 func (n *Node) Verify(ctx context.Context) error {
 	if !n.IsReady() {
 		return ledger.ErrNotLeader
@@ -298,7 +291,7 @@ func (n *Node) Close(ctx context.Context) {
 	close(n.Stop)
 	done := make(chan struct{})
 	go func() {
-		_ = n.Raft.Shutdown().Error() // is never an error
+		_ = n.Raft.Shutdown().Error() // never fails
 		close(done)
 	}()
 	n.Transport.close()
@@ -332,7 +325,7 @@ func (n *Node) Campaign(peer string, patience time.Duration) {
 	select {
 	case n.Transport.inbox <- raft.RPC{Command: n.Transport.timeoutIsOver(), RespChan: make(chan raft.RPCResponse, 1)}:
 	case <-n.Transport.closed:
-	case <-timer.C: // raft's main loop waits for its disk; it will hear of the timeout in any case
+	case <-timer.C: // raft's main loop is busy; the election timeout still fires
 	}
 }
 
@@ -348,14 +341,12 @@ func ConfigurationOf(ids []string) raft.Configuration {
 // NeverCampaign is the election timeout of a replica that abstains from elections.
 const NeverCampaign = 24 * time.Hour
 
-// StoredChange is the wait for a change of a configuration. Raft goes by the new one though it could not store it, because the disk is full,
-// and makes the next change on top of it when it leads again. Those are two votes at once, and there may be two majorities:
+// StoredChange wraps the future of a configuration change, and restarts the replica if the disk was full. Raft keeps using
+// a configuration that it could not store, so its next change would alter two voters and allow two majorities:
 //
 //	leader b                            its log              the others'
 //	d gets a vote: disk full  a b c d   a b c + d(no vote)   a b c + d(no vote)
 //	leads again, removes a    b c d     b c d                until that comes, a and c can elect a leader without b and d
-//
-// So the replica starts again, with what is in its log.
 type StoredChange struct {
 	raft.Future
 	Health *fault.Health

@@ -22,8 +22,7 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// Service is the receiving end of transport: it takes the calls of a peer off its lane and gives each to its
-// group. A group that is slow, because its disk is, holds up only the calls to it.
+// Service receives the peers' Raft calls and routes them to their groups. A slow group delays only its own calls.
 type Service struct {
 	bookiepb.UnimplementedRaftServer
 	Links *peers.Links
@@ -31,10 +30,10 @@ type Service struct {
 	Opts  settings.RaftOptions
 }
 
-// maxCallsPerPeer bounds the calls of one peer that wait for a group. A leader has at most two out for each group.
+// maxCallsPerPeer bounds a lane's pending calls. A leader has at most two in flight for each group.
 const maxCallsPerPeer = 4096
 
-// Exchange serves one lane until it breaks: the other end of link.
+// Exchange serves one lane until it breaks.
 func (s *Service) Exchange(ctx context.Context, conn net.Conn) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -44,14 +43,14 @@ func (s *Service) Exchange(ctx context.Context, conn net.Conn) error {
 	if err := lane.Answer(s.Links.Self.Hello(), func(h *bookiepb.RaftHello) error { return s.checkPeer(datadir.IdentityOf(h)) }); err != nil {
 		return err
 	}
-	answers := make(chan *bookiepb.RaftResponse, 64) // nil: to a ping
+	answers := make(chan *bookiepb.RaftResponse, 64) // nil answers a ping
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	defer cancel() // before the wait: the calls under way end by it
+	defer cancel() // runs before Wait, to end the pending calls
 	wg.Go(func() {
 		if respond(ctx, lane, answers) != nil {
 			cancel()
-			_ = conn.Close() // and reading fails too
+			_ = conn.Close() // unblocks the reader
 		}
 	})
 	give := func(resp *bookiepb.RaftResponse) {
@@ -83,7 +82,7 @@ func (s *Service) Exchange(ctx context.Context, conn net.Conn) error {
 	}
 }
 
-// respond sends answers, in one write as long as more are waiting. A nil answer is that to a ping.
+// respond writes answers, and flushes when no more are waiting.
 func respond(ctx context.Context, lane *bookiepb.Lane, answers <-chan *bookiepb.RaftResponse) (err error) {
 	for err == nil {
 		select {
@@ -128,7 +127,7 @@ func (s *Service) Serve(ctx context.Context, req *bookiepb.RaftRequest) (any, er
 		return t.Serve(ctx, command, nil, s.Opts.RPCTimeout)
 	}
 	if err := t.accepts(command); err != nil {
-		return nil, err // nor does its commit index count
+		return nil, err // before its commit index is recorded
 	}
 	if err := t.heard(call.LeaderCommitIndex); err != nil {
 		return nil, err
@@ -137,13 +136,12 @@ func (s *Service) Serve(ctx context.Context, req *bookiepb.RaftRequest) (any, er
 	t.stripApplied(call)
 	result, err := t.deliver(ctx, call, nil, s.Opts.RPCTimeout)
 	if answer, ok := result.(*raft.AppendEntriesResponse); ok && refused {
-		answer.Success = false // or the leader would take it that all it sent is here
+		answer.Success = false // or the leader would count the refused entries as stored
 	}
 	return result, err
 }
 
-// InstallSnapshot implements bookiepb.RaftServer. The stream never stays open undrained: raft reads it to its end, or
-// the return resets it.
+// InstallSnapshot implements bookiepb.RaftServer. The stream is always drained or reset.
 func (s *Service) InstallSnapshot(stream grpc.ClientStreamingServer[bookiepb.SnapshotChunk, bookiepb.RaftResponse]) error {
 	if err := s.Handshake(stream.Context(), stream.SetHeader); err != nil {
 		return err
@@ -186,9 +184,8 @@ func (s *Service) InstallSnapshot(stream grpc.ClientStreamingServer[bookiepb.Sna
 	return stream.SendAndClose(out)
 }
 
-// withChunkTimeout gives a snapshot up when its next chunk is waited for as long as any call may take. Raft reads a snapshot in its
-// main loop, where it neither votes nor hears of another leader meanwhile: a leader that lost its power half-way would
-// cost the group its quorum until the connection is found to be dead.
+// withChunkTimeout cancels a snapshot whose next chunk takes longer than RPCTimeout. Raft reads snapshots in its main loop,
+// so a leader that dies half-way would keep this replica from voting.
 func (s *Service) withChunkTimeout(recv func() (*bookiepb.SnapshotChunk, error), give func()) func() (*bookiepb.SnapshotChunk, error) {
 	return func() (*bookiepb.SnapshotChunk, error) {
 		defer time.AfterFunc(s.Opts.RPCTimeout, give).Stop()
@@ -205,7 +202,6 @@ func (s *Service) Handshake(ctx context.Context, send func(grpcmeta.MD) error) e
 	return send(s.Links.Self.Pairs())
 }
 
-// checkPeer says why a peer is refused, if it is.
 func (s *Service) checkPeer(is datadir.Identity) error {
 	err := s.Links.CheckPeer(is, "")
 	if err != nil && s.Links.Refused.Due(time.Now(), err.Error()) {
@@ -220,7 +216,6 @@ type chunkReader struct {
 	chunk []byte
 }
 
-// Read implements io.Reader.
 func (r *chunkReader) Read(p []byte) (int, error) {
 	for len(r.chunk) == 0 {
 		m, err := r.recv()

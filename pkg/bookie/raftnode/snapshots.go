@@ -18,10 +18,10 @@ type LockedSnapshots struct {
 	raft.SnapshotStore
 	Log       raft.LogStore
 	Diverged  func(error)
-	RetryRead func(read func() error) error // tries again what cannot be read for the moment; nil: nothing is
+	RetryRead func(read func() error) error // retries transient read errors; may be nil
 	mu        sync.Mutex
-	opened    bool  // one was
-	closed    error // why the last one that was not opened was not
+	opened    bool  // an Open has succeeded
+	closed    error // error of the last failed Open
 }
 
 // List implements raft.SnapshotStore.
@@ -31,8 +31,7 @@ func (s *LockedSnapshots) List() ([]*raft.SnapshotMeta, error) {
 	return s.SnapshotStore.List()
 }
 
-// Open implements raft.SnapshotStore. Raft opens a snapshot when it has installed it, which is when a log that disagrees
-// with it is noticed. Nothing is installed while that is not known.
+// Open implements raft.SnapshotStore. Raft calls it after installing a snapshot, so it also checks for a diverged log.
 func (s *LockedSnapshots) Open(id string) (meta *raft.SnapshotMeta, r io.ReadCloser, err error) {
 	open := func() (err error) {
 		meta, r, err = s.open(id)
@@ -81,7 +80,7 @@ func (s *LockedSnapshots) outlived(meta *raft.SnapshotMeta) error {
 	return fmt.Errorf("%w: only the snapshot of index %d has what was acknowledged", fault.ErrDamaged, all[0].Index)
 }
 
-// explain adds why raft could start from no snapshot. They were just verified, and will be again, so the error is transient.
+// explain marks a failure to restore at the start as transient: the snapshots were just verified, and will be again.
 func (s *LockedSnapshots) explain(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -91,21 +90,18 @@ func (s *LockedSnapshots) explain(err error) error {
 	return err
 }
 
-// Disagrees reports whether the log has another entry at a snapshot's end than the snapshot. One that is damaged does not say so: raft
-// finds it when it goes on from there. The error is fault.ErrLogUnavailable.
+// Disagrees reports whether the log has a different term at a snapshot's last index. A damaged entry does not count; raft
+// meets it later. The error is fault.ErrLogUnavailable.
 func Disagrees(log raft.LogStore, meta *raft.SnapshotMeta) (bool, error) {
 	var at raft.Log
 	err := log.GetLog(meta.Index, &at)
 	return err == nil && at.Term != meta.Term, fault.AsUnavailable(err)
 }
 
-// HealLog deletes a log that disagrees with the newest snapshot.
+// HealLog deletes a log that contradicts the newest snapshot. It must run before raft starts.
 //
-// A member that was away with entries that nobody else has, and comes back when the leader has compacted its log beyond
-// them, gets a snapshot. The library then keeps its own entry at the snapshot's end, refuses the leader's next append
-// because the term there is not the leader's, and is sent the snapshot again, for ever. What is after an entry that a
-// snapshot contradicts was never committed, and what is before it is in the snapshot; so all of the log may go. It can
-// go only before raft reads where it ends: hence a restart.
+// After installing a snapshot, raft keeps a conflicting entry at its last index, rejects the next append, and is sent the
+// snapshot again, for ever. Deleting is safe: earlier entries are in the snapshot, and later ones were never committed.
 func HealLog(store raft.LogStore, snapshots raft.SnapshotStore, log *slog.Logger) error {
 	metas, err := snapshots.List()
 	if err != nil || len(metas) == 0 {
@@ -142,7 +138,7 @@ func (s *LockedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c r
 	return &lockedSink{sink, s, index}, nil
 }
 
-// lockedSink reaps when it is closed.
+// lockedSink takes the lock for Close, which reaps old snapshots.
 type lockedSink struct {
 	raft.SnapshotSink
 	store *LockedSnapshots
@@ -153,7 +149,6 @@ type lockedSink struct {
 // send snapshots to a lagging follower for ever.
 var errLate = errors.New("a newer snapshot was installed meanwhile")
 
-// Close implements raft.SnapshotSink.
 func (s *lockedSink) Close() error {
 	s.store.mu.Lock()
 	defer s.store.mu.Unlock()

@@ -23,24 +23,20 @@ type Store interface {
 // TermKey is the library's key of the current term.
 const TermKey = "CurrentTerm"
 
-// GuardedStore stands between raft and a store. Raft panics, and takes the process with it, when it cannot persist its
-// term or cannot read what it applies, and it goes on as a candidate after a failed write. Here the first such fault
-// fails the replica (see fault.Health) before raft gets its answer; from then on nothing is written, nothing true is said,
-// and nothing raft says gets out.
+// GuardedStore shields raft from store errors, on which it would panic or keep campaigning. The first error fails the
+// replica before raft sees a result: see fault.Health.
 //
-// A full disk is different: nothing was written, and it may pass. A refused append makes a leader step down; a term
-// that cannot be kept takes the reserve, and waits if that was not enough. So do entries that take the place of others, which
-// are gone already: raft would believe that its log ends where it ended before, and take nothing more from any leader.
+// A full disk is not a failure. A refused append makes a leader step down. A term or a vote releases the reserve and waits
+// for space. So do entries that replace a truncated suffix, or raft would keep a wrong last index and reject every leader.
 type GuardedStore struct {
 	Store
 	Health  *fault.Health
-	Reserve *datadir.Reserve // for what raft cannot go on without; nil: none
+	Reserve *datadir.Reserve // may be nil
 	Stop    <-chan struct{}  // the replica is closing
-	cut     atomic.Uint64    // the first index of the last range that was deleted and not written again
+	cut     atomic.Uint64    // start of the last deleted range, until the next append
 }
 
-// GetLog implements raft.LogStore. A damaged entry reads as one that does nothing; the machine of a failed replica
-// applies nothing, so the gap is never seen.
+// GetLog implements raft.LogStore. A damaged entry fails the replica and reads as a no-op, which is never applied.
 func (s *GuardedStore) GetLog(index uint64, log *raft.Log) error {
 	err := s.RetryRead(func() error { return s.Store.GetLog(index, log) })
 	if err == nil || err == raft.ErrLogNotFound { //nolint:errorlint // the library compares so, too
@@ -51,7 +47,7 @@ func (s *GuardedStore) GetLog(index uint64, log *raft.Log) error {
 	return nil
 }
 
-// RetryRead reads again as long as the process has too many files open: that says nothing about what is read.
+// RetryRead repeats a read while the process has too many files open.
 func (s *GuardedStore) RetryRead(read func() error) error {
 	err := read()
 	for errors.Is(err, vfs.ErrTooManyOpen) && s.Health.OK() {
@@ -82,7 +78,7 @@ func (s *GuardedStore) StoreLogs(logs []*raft.Log) error {
 func (s *GuardedStore) DeleteRange(lo, hi uint64) error {
 	err := s.write(func() error { return s.Store.DeleteRange(lo, hi) })
 	if err == nil {
-		// The end of the log may be cut while the beginning is compacted, and only the former is written again.
+		// Keep the higher index: compaction may run concurrently, and only a truncated suffix is rewritten.
 		for was := s.cut.Load(); lo > was; was = s.cut.Load() {
 			if s.cut.CompareAndSwap(was, lo) {
 				break
@@ -119,7 +115,7 @@ func (s *GuardedStore) write(f func() error) error {
 	return err
 }
 
-// keep persists a value that raft cannot go on without. After a failure it says nil: see fault.Health.
+// keep retries a write until there is space. It returns nil even on failure: see fault.Health.
 func (s *GuardedStore) keep(f func() error) error {
 	for s.Health.OK() {
 		err := s.write(f)
@@ -131,7 +127,7 @@ func (s *GuardedStore) keep(f func() error) error {
 	return nil
 }
 
-// awaitSpace is between two tries of what raft cannot go on without.
+// awaitSpace releases the reserve, or else pauses.
 func (s *GuardedStore) awaitSpace(err error) {
 	if s.Reserve != nil && !errors.Is(err, vfs.ErrTooManyOpen) && s.Reserve.Release() {
 		return
@@ -144,7 +140,7 @@ func (s *GuardedStore) pause(err error) {
 	case <-time.After(100 * time.Millisecond):
 	case <-s.Health.Failed:
 	case <-s.Stop:
-		s.Health.Fail(fmt.Errorf("%w: %w", fault.ErrStopped, err)) // closing: it is not to speak any more
+		s.Health.Fail(fmt.Errorf("%w: %w", fault.ErrStopped, err)) // the operation is abandoned, so silence the replica
 	}
 }
 
@@ -196,8 +192,7 @@ func WithDeadline(s Store, timeout time.Duration) Store {
 	}}
 }
 
-// deadlineSteps is in how many steps a deadline is counted. A step counts as one however long it took, so that a
-// process which was stopped does not take its own absence for a hung disk.
+// deadlineSteps splits a deadline into ticks, so that a paused process does not mistake the pause for a hung disk.
 const deadlineSteps = 10
 
 // WithReserve releases the reserve when a write to bbolt finds the disk full, and tries once more. Then it is journal.ErrNoSpace.

@@ -17,15 +17,10 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// Transport is raft's view of the network for one group. All groups of a pair of bookies share one connection and its
-// two streams (peers.Lane); a transport only adds the group's number and waits for answers.
+// Transport is one group's raft.Transport over the lanes that all groups share. Servers are addressed by bookie id, so a
+// bookie can move without a configuration change.
 //
-// Servers are addressed by bookie id. Where a bookie listens is looked up when its connection is made, so a bookie may
-// move without a change of any Raft configuration.
-//
-// There is no fast path for heartbeats: they go through Consumer like everything else, because the library handles
-// them in its main loop only then. There is no pipeline either. Both have broken groups in other systems. How followers
-// that lag catch up nevertheless: ahead.
+// It has no heartbeat fast path, which races with raft's main loop, and no pipeline, which can deadlock. See readAhead.
 type Transport struct {
 	group     ledger.GroupID
 	Self      string
@@ -35,16 +30,16 @@ type Transport struct {
 	snapshots time.Duration
 	inbox     chan raft.RPC
 	closed    chan struct{}
-	progress  func() (term, applied uint64) // of the replica; nil: not known
-	ahead     atomic.Pointer[readAhead]     // nil: calls go as raft makes them
+	progress  func() (term, applied uint64) // may be nil
+	ahead     atomic.Pointer[readAhead]     // may be nil
 	Lagging   *Lagging
 	Acks      leaderAcks
 	Followers followers
 	fullDisk  *FullDiskFilter
-	CatchUpTo atomic.Uint64                // what the group had committed when its leader first said so; 0: not yet
-	Abstains  atomic.Bool                  // the replica is not asked for its vote, nor to stand for election
-	admits    func(peer string) bool       // whose calls reach the replica, and whose votes count for it; nil: everybody's
-	OnJoin    func(committed uint64) error // called before goal is set, and may refuse the call; nil: nobody has to know
+	CatchUpTo atomic.Uint64                // first commit index heard from a leader, or 0
+	Abstains  atomic.Bool                  // refuse votes and TimeoutNow
+	admits    func(peer string) bool       // filters callers and voters; nil admits all
+	OnJoin    func(committed uint64) error // called before CatchUpTo is set, and may refuse the call; may be nil
 }
 
 var (
@@ -170,12 +165,11 @@ func (t *Transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, args *raf
 	return nil
 }
 
-// SendTimeoutNow tells a replica that its election timeout is over.
+// SendTimeoutNow asks a peer to start an election.
 func (t *Transport) SendTimeoutNow(id string) error {
 	return t.TimeoutNow(raft.ServerID(id), raft.ServerAddress(id), t.timeoutIsOver(), &raft.TimeoutNowResponse{})
 }
 
-// timeoutIsOver is the message with which this replica says so.
 func (t *Transport) timeoutIsOver() *raft.TimeoutNowRequest {
 	self := []byte(t.Self)
 	return &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: self, Addr: self}}
@@ -211,10 +205,8 @@ func (t *Transport) InstallSnapshot(
 	return nil
 }
 
-// covered answers for a snapshot that says nothing new: one that was long on its way. Raft would take it and go back to
-// it, and not find the log that it compacted since. Nil: let raft see it. That is so for a leader of an older term, too,
-// which has to hear of the newer one: it may have nothing else to send than this snapshot, again and again, while this
-// replica refuses its heartbeats.
+// covered acknowledges a stale snapshot, to which raft would roll back although the log after it is compacted. It returns
+// nil if raft should handle the call, as from a leader of an older term, which must learn the new one.
 func (t *Transport) covered(req *raft.InstallSnapshotRequest) (*raft.InstallSnapshotResponse, error) {
 	if t.progress == nil {
 		return nil, nil
@@ -236,7 +228,7 @@ func (t *Transport) checkHealth() error {
 	return nil
 }
 
-// ask is call for votes: those that do not count are not asked for.
+// ask is call for vote requests. It skips peers that are not admitted.
 func (t *Transport) ask(id raft.ServerID, req *bookiepb.RaftRequest) (*bookiepb.RaftResponse, error) {
 	if t.admits != nil && !t.admits(string(id)) {
 		return nil, fmt.Errorf("bookie %s has left the group", id)
@@ -262,7 +254,7 @@ func (t *Transport) call(id raft.ServerID, req *bookiepb.RaftRequest) (*bookiepb
 // ErrAbstains says that the replica takes no part in elections yet.
 var ErrAbstains = errors.New("this replica has no say in elections yet")
 
-// ErrLeft says that the peer goes by a configuration of the group that is over.
+// ErrLeft refuses a call from a peer that was removed from the group.
 var ErrLeft = errors.New("the group has gone on without this bookie")
 
 func wrongAnswer(m *bookiepb.RaftResponse) error {
@@ -289,7 +281,7 @@ func (t *Transport) arrives(committed uint64) error {
 	return t.OnJoin(committed)
 }
 
-// accepts returns an error for a call that the replica is not to answer.
+// accepts returns an error for a call that the replica must not answer.
 func (t *Transport) accepts(command any) error {
 	if err := t.checkHealth(); err != nil {
 		return err
@@ -325,7 +317,7 @@ func (t *Transport) deliver(ctx context.Context, command any, data io.Reader, ti
 	select {
 	case r := <-answer:
 		if err := t.checkHealth(); err != nil {
-			return nil, err // see fault.Health: what a failed replica says does not count
+			return nil, err // see fault.Health
 		}
 		return r.Response, r.Error
 	case <-t.closed:
@@ -337,7 +329,7 @@ func (t *Transport) deliver(ctx context.Context, command any, data io.Reader, ti
 	}
 }
 
-// close ends all waits, those of raft's own goroutines too, which its shutdown waits for: raft is to be shutting down.
+// close ends all waiting calls, so that raft's shutdown, which must have begun, can finish.
 func (t *Transport) close() { close(t.closed) }
 
 // Serve delivers a call if the replica accepts it.
@@ -348,12 +340,11 @@ func (t *Transport) Serve(ctx context.Context, command any, data io.Reader, time
 	return t.deliver(ctx, command, data, timeout)
 }
 
-// stripApplied removes applied entries from a leader's call; they are committed, so nothing needs comparing. Raft refuses a late
-// or repeated call that continues a compacted entry. The leader would then go back, send a snapshot that brings nothing new, and
-// start over without end.
+// stripApplied removes applied entries from a leader's call; they are committed, so they match. Raft would refuse a late
+// call that continues a compacted entry, and the leader would send useless snapshots for ever.
 //
-// It also holds a replica to what the paper says of the commit index, which the library takes to the end of the log,
-// whatever is there: an entry behind those of the call was not compared with the leader's.
+// It also caps the commit index at the call's last entry, as the Raft paper requires. The library caps it at the end of the
+// local log, which may differ from the leader's.
 func (t *Transport) stripApplied(req *raft.AppendEntriesRequest) {
 	last := req.PrevLogEntry + uint64(len(req.Entries))
 	req.LeaderCommitIndex = min(req.LeaderCommitIndex, last)

@@ -1,4 +1,4 @@
-// Package settings holds the options of a bookie with their defaults and limits; package bookie passes them on under its own name.
-// Raft counts the entries of a message, not their bytes, so Validate refuses options with which MaxAppendEntries of the largest
-// proposals would not fit one (TestFaultsThatPass).
+// Package settings holds a bookie's options with their defaults and limits; package bookie re-exports them. Raft limits the
+// entries in a message but not their bytes, so Validate checks that MaxAppendEntries of the largest proposals fit into one
+// (TestFaultsThatPass).
 package settings
