@@ -59,7 +59,7 @@ help: ## this list
 
 HOST_GO  = CGO_ENABLED=0 GOOS= GOARCH= $(GO)
 # Manual pages and completion come from the daemons' help, so a build for another machine needs daemons that run here.
-CROSS    = $(filter-out $(shell $(GO) env GOHOSTOS GOHOSTARCH),$(shell $(GO) env GOOS GOARCH))
+CROSS    = $(filter-out $(shell $(GO) env GOHOSTOS GOHOSTARCH),$(shell GOOS=$(GOOS) GOARCH=$(GOARCH) $(GO) env GOOS GOARCH))
 HOST_BIN = $(abspath $(BIN))$(if $(CROSS),/host)
 
 install: stage ## daemons, units, settings, manual pages and completion under PREFIX (/usr/local); takes DESTDIR
