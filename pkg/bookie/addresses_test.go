@@ -74,7 +74,7 @@ func TestShuffledAddresses(t *testing.T) {
 
 // While a bookie is away its name leads to another one, as an old answer of a name server may. When it is back, the leader of the
 // metadata finds both: who is not found is taken for lost, and its replicas are moved.
-func TestNameThatLedToAnother(t *testing.T) {
+func TestMisroutedConnectionIsDropped(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := newSim(t, rand.New(rand.NewPCG(1, 1)), 3)
 		defer s.stopAll()

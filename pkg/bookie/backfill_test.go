@@ -273,7 +273,7 @@ func TestUncommittedEntriesAreNotSentToOthers(t *testing.T) {
 
 // A process that has no descriptor left does not know what it cannot read. It said that it did not have it: another replica took it
 // for lost, and the last one that had it was let go.
-func TestWhoCannotReadDoesNotSayThatItLacks(t *testing.T) {
+func TestReadErrorIsNotReportedAsMissing(t *testing.T) {
 	c, _ := lonely(t)
 	b := c.forgetful("a")
 	g := b.groups.Get(1)
@@ -354,7 +354,7 @@ func TestLogOutlivesASnapshotThatIsNotInstalled(t *testing.T) {
 
 // A replica lacks entries of a ledger that is deleted, which the others know already, and it does not: they have given them up.
 // It does not say that entries are lost.
-func TestWhatOthersGaveUpIsNotLost(t *testing.T) {
+func TestRecordsReclaimedByPeersAreNotLost(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) {
 		o.TrailingLogBytes, o.RecentBytes, o.ReclaimInterval, o.Journal.WriteTimeout = -1, 1, time.Hour, testkit.Patience
 		patientElections(o)
@@ -395,7 +395,7 @@ func TestWhatOthersGaveUpIsNotLost(t *testing.T) {
 
 // In a busy group a record has the entries of a thousand appends. It is read once for all of them, be they sent to another replica or
 // summed: it was read anew for each, and a leader that helped another replica had no time for its writers.
-func TestRecordIsReadOnceForAllThatIsWanted(t *testing.T) {
+func TestRecordIsReadOnceForAllItsRuns(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.TrailingLogBytes, o.RecentBytes, o.ScrubBytesPerSecond = -1, 1, -1 })
 	c.create(7)
 	var proposal []byte

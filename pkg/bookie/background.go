@@ -38,7 +38,7 @@ func (b *Bookie) enroll() {
 		})
 	})
 	b.work.Go(func() {
-		b.countGroups()
+		b.findFirstUnusedGroup()
 		b.groups.Run(b.ctx)
 	})
 	b.client.Watch(b.ctx, metadata.GroupsPrefix, func(items map[string]metadata.Item) {
@@ -132,7 +132,7 @@ func (b *Bookie) watchdog() {
 // init with only itself in --members. Registrations are never deleted, so metadata that lacks this bookie is not ours. Only
 // an operator can tell which side to stop.
 func (b *Bookie) checkDuplicateCluster(id, address string) {
-	for wait := b.opts.ProbeInterval; lifetime.Pause(b.ctx, wait) == nil && !b.book.Known(id); wait = min(2*wait, peers.ComplainEvery) {
+	for wait := b.opts.ProbeInterval; lifetime.Pause(b.ctx, wait) == nil && !b.book.Known(id); wait = min(2*wait, peers.LogInterval) {
 		if b.registered.Load() && b.foreign(id, address) {
 			b.log.Error("there are two clusters of the same id, and brokers may write to either: the metadata of another bookie do not know "+
 				"this one. One of the two bookies was prepared by init with --members that name none of the other's cluster. Stop that one "+
@@ -144,7 +144,7 @@ func (b *Bookie) checkDuplicateCluster(id, address string) {
 
 // foreign reports whether another bookie's metadata has no record of this one.
 func (b *Bookie) foreign(id, address string) bool {
-	ctx, cancel := context.WithTimeout(b.ctx, examineTimeout)
+	ctx, cancel := context.WithTimeout(b.ctx, foreignLookupTimeout)
 	defer cancel()
 	other := []Member{{ID: id, Address: address}}
 	its := peers.NewMetaClient(b.self, other, peers.NewAddressBook(other), b.conns)
@@ -152,8 +152,8 @@ func (b *Bookie) foreign(id, address string) bool {
 	return err == nil && it.Version == 0
 }
 
-// examineTimeout bounds one lookup in another bookie's metadata.
-const examineTimeout = 5 * time.Second
+// foreignLookupTimeout bounds one lookup in another bookie's metadata.
+const foreignLookupTimeout = 5 * time.Second
 
 // watchMode follows the read-only and decommission flags that operators set for this bookie.
 func (b *Bookie) watchMode() {

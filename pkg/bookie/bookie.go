@@ -133,7 +133,7 @@ func (b *Bookie) open() error {
 	b.groups.Confirm = b.confirmLeft
 	b.groups.Ask, b.groups.Ctx = b.statusOf, b.ctx
 	b.groups.Opened = func(g *replica.Replica) {
-		g.Work.Go(func() { b.tend(g) })
+		g.Work.Go(func() { b.runGroupLeader(g) })
 		g.Work.Go(func() { g.Filler.Run(b.ctx) })
 	}
 	if b.member, err = openMember(b); err != nil {
@@ -228,7 +228,7 @@ func (b *Bookie) failed(err error) {
 // halt stops the server once the bookie has failed.
 func (b *Bookie) halt() {
 	select {
-	case <-b.health.Failed:
+	case <-b.health.Failed():
 		b.server.Stop()
 		b.lanes.Stop()
 	case <-b.ctx.Done(): // close does it
@@ -267,7 +267,7 @@ func (b *Bookie) Ready(ctx context.Context) error {
 		}
 		select {
 		case <-tick.C:
-		case <-b.health.Failed:
+		case <-b.health.Failed():
 			return b.health.Err()
 		case <-b.ctx.Done():
 			return fault.ErrClosed
@@ -290,18 +290,18 @@ func (b *Bookie) Close(ctx context.Context) error {
 		}
 		select {
 		case b.closeErr = <-done:
-		case <-time.After(politeClose + b.opts.Journal.WriteTimeout): // the journal has a last write
+		case <-time.After(gracefulClose + b.opts.Journal.WriteTimeout): // the journal has a last write
 			b.closeErr = errors.New("the bookie did not close in time: a disk hangs")
 		}
 	})
 	return b.closeErr
 }
 
-// politeClose bounds the graceful part of a shutdown.
-const politeClose = 3 * time.Second
+// gracefulClose bounds the graceful part of a shutdown.
+const gracefulClose = 3 * time.Second
 
 func (b *Bookie) close(ctx context.Context) error {
-	polite, cancel := context.WithTimeout(ctx, politeClose)
+	polite, cancel := context.WithTimeout(ctx, gracefulClose)
 	defer cancel()
 	b.cancel()
 	b.metrics.Close()

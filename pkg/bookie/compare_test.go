@@ -117,7 +117,7 @@ func TestDifferentStateIsRepaired(t *testing.T) {
 
 // A state that was wrong had entries given up that the right one has, from the midst of records of which the rest is here. They
 // are fetched like any other.
-func TestWhatAWrongStateGaveUpIsFetched(t *testing.T) {
+func TestWronglyPrunedEntriesAreFetched(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) {
 		o.TrailingLogBytes, o.RecentBytes, o.Journal.SegmentSize, o.ReclaimInterval = -1, 1, 64<<10, time.Hour
 		patientElections(o)
@@ -194,7 +194,7 @@ func TestCompareWhileWriting(t *testing.T) {
 }
 
 // Where no two of three replicas agree nobody can tell who is right: all go on, and say so.
-func TestNoMajorityJudgesNobody(t *testing.T) {
+func TestNoRepairWithoutAMajority(t *testing.T) {
 	var log lockedBuffer
 	c := newCluster(t, 3, func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 	c.create(7)
@@ -220,7 +220,7 @@ func TestNoMajorityJudgesNobody(t *testing.T) {
 
 // Entries that are whole by their own checksums, and not those that the group has agreed on, are found by the scrub of the
 // replica that has them, and replaced.
-func TestOtherEntriesAreReplaced(t *testing.T) {
+func TestWrongEntriesAreReplaced(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) {
 		o.TrailingLogBytes, o.RecentBytes, o.ScrubBytesPerSecond = -1, 1, 1<<40
 	})

@@ -54,7 +54,7 @@ func TestHungDiskOfTheLeader(t *testing.T) {
 }
 
 // Faults that a cluster gets over share one. Each has a ledger of its own.
-func TestFaultsThatPass(t *testing.T) {
+func TestTransientFaults(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) { o.Journal.WriteTimeout = 20 * time.Second })
 	c.run(t, []subtest{
 		{"frozen follower", testFrozenFollower}, {"lagging follower gets large messages", testLaggingFollower},

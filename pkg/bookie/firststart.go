@@ -65,7 +65,7 @@ func FirstStart(ctx context.Context, o FirstStartOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := refuseState(dirs); err != nil { // init may have run meanwhile
+	if err := checkEmpty(dirs); err != nil { // init may have run meanwhile
 		return err
 	}
 	b, _ := json.Marshal(members) // strings always encode
@@ -81,7 +81,7 @@ func beginFirstStart(o InitOptions, instance string) (string, error) {
 	earlier, err := datadir.ReadFile(o.FS, path)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		if err := refuseState(o); err != nil {
+		if err := checkEmpty(o); err != nil {
 			return "", err
 		}
 		return instance, datadir.WriteFile(o.FS, path, []byte(instance))

@@ -65,7 +65,7 @@ func TestGroupTooLargeToGrow(t *testing.T) {
 
 // Few entries are missing on a bookie that joins, and they are so large that it will never have them. It gets no vote: the first
 // bookie could commit nothing without it.
-func TestFirstVoteIsGivenWhenAllIsThere(t *testing.T) {
+func TestFirstPromotionWaitsForAllEntries(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := crampedSim(t, 40)
 		defer s.stopAll()
@@ -135,7 +135,7 @@ func (s *sim) grows(rng *rand.Rand, events func()) {
 
 // A bookie that is alone leads at once, and a leader whose group has grown since is as patient as any other: the network may be
 // silent for a moment.
-func TestLeaderOfAGrownGroupIsPatient(t *testing.T) {
+func TestGrownGroupHasANormalLease(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := prepareSim(t, rand.New(rand.NewPCG(1, 1)), 3, 1)
 		defer s.stopAll()

@@ -50,7 +50,7 @@ func Init(o InitOptions) (clusterID string, err error) {
 	if o.DataDir == "" {
 		return "", errors.New("init: no data directory given")
 	}
-	if err := refuseState(o); err != nil {
+	if err := checkEmpty(o); err != nil {
 		return "", err
 	}
 	if err := o.FS.MkdirAll(o.DataDir); err != nil {
@@ -83,8 +83,8 @@ func holdsNoState(name string) bool {
 	return name == "lost+found" || name == datadir.LockFile || name == firstStartFile || name == firstStartFile+".tmp"
 }
 
-// refuseState returns an error unless the directories are empty.
-func refuseState(o InitOptions) error {
+// checkEmpty returns an error unless the directories are empty.
+func checkEmpty(o InitOptions) error {
 	names, err := o.FS.List(o.DataDir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("init: %w", err)

@@ -19,8 +19,8 @@ import (
 
 var errNeeded = errors.New("a group may need what is here")
 
-// dispensableTimeout bounds one check of the groups' leaders during a start.
-const dispensableTimeout = 5 * time.Second
+// othersLeadTimeout bounds one check of the groups' leaders during a start.
+const othersLeadTimeout = 5 * time.Second
 
 // openJournal opens the journal. If its end is unreadable, as after a power loss, votes and acknowledged entries may be
 // gone, and all replicas must be rebuilt (mend.Rebuild). The bookie then starts only if each of its groups has another
@@ -31,12 +31,12 @@ func (b *Bookie) openJournal() (*journal.Journal, error) {
 	if !errors.Is(err, vfs.ErrUnreadable) {
 		return j, err
 	}
-	needed := b.dispensable()
+	needed := b.checkOthersLead()
 	if needed == nil {
 		needed = lifetime.Pause(b.ctx, 2*max(o.Raft.FollowerTimeout, o.Raft.PreferredTimeout))
 	}
 	if needed == nil {
-		needed = b.dispensable()
+		needed = b.checkOthersLead()
 	}
 	if j, again := datadir.OpenJournal(&o); !errors.Is(again, vfs.ErrUnreadable) { // the read error was transient
 		return j, again
@@ -49,9 +49,9 @@ func (b *Bookie) openJournal() (*journal.Journal, error) {
 	return datadir.OpenJournal(&o)
 }
 
-// dispensable returns nil if another bookie with all entries leads each group that names this one.
-func (b *Bookie) dispensable() error {
-	ctx, cancel := context.WithTimeout(b.ctx, dispensableTimeout)
+// checkOthersLead returns nil if another bookie with all entries leads each group that names this one.
+func (b *Bookie) checkOthersLead() error {
+	ctx, cancel := context.WithTimeout(b.ctx, othersLeadTimeout)
 	defer cancel()
 	for id := ledger.GroupID(1); ; id++ { // group ids have no gaps
 		it, err := b.client.Get(ctx, metadata.GroupKey(id))
@@ -79,10 +79,10 @@ func (b *Bookie) ledByOthers(ctx context.Context, info *metadata.GroupInfo) bool
 	})
 }
 
-// countGroups finds the first unused group id; ids have no gaps and are never freed. A journal that has lost records of
+// findFirstUnusedGroup finds the first unused group id; ids have no gaps and are never freed. A journal that has lost records of
 // unknown groups treats every new group as damaged, and if a majority of replicas waited for a rebuild, there would be no
 // leader. Groups from this id on cannot have lost anything.
-func (b *Bookie) countGroups() {
+func (b *Bookie) findFirstUnusedGroup() {
 	if !b.journal.Unsure() {
 		return
 	}

@@ -80,7 +80,7 @@ func TestSlowInstallUnderLoad(t *testing.T) {
 		}
 		s.eventually("nothing is kept for it any more", func() bool {
 			write()
-			return lead.Store.Lagging.Least(1<<62) == 1<<62
+			return lead.Store.Lagging.Limit(1<<62) == 1<<62
 		})
 	})
 }

@@ -111,7 +111,7 @@ func TestRemovedWhileItIsFilled(t *testing.T) {
 }
 
 // Some read of a replica that moves away hangs. It is forgotten when that ends; those of other groups are forgotten now.
-func TestForgettingHoldsUpNoOther(t *testing.T) {
+func TestRemovalBlocksNoOtherGroup(t *testing.T) {
 	c := newCluster(t, 3, patientElections)
 	victim, _ := c.follower()
 	c.join("d")
@@ -180,7 +180,7 @@ func TestPlacedAgainWhileItLeaves(t *testing.T) {
 }
 
 // The same of the metadata: who has a vote there again has forgotten neither it nor what it acknowledged since.
-func TestSeatedAgainWhileItLeaves(t *testing.T) {
+func TestMemberIsAddedAgainWhileItLeaves(t *testing.T) {
 	c := newCluster(t, 3, patientElections)
 	c.join("d")
 	c.memberIDs("d") // there is a record
@@ -189,7 +189,7 @@ func TestSeatedAgainWhileItLeaves(t *testing.T) {
 	g := c.nodes[victim].meta()
 	c.placedAgain(victim, ledger.MetadataGroup)()
 	for range 2 { // the second is taken once the first was looked at
-		c.nodes[victim].member.news <- struct{}{}
+		c.nodes[victim].member.changed <- struct{}{}
 	}
 	if c.nodes[victim].meta() != g {
 		t.Error("a member with a vote was forgotten")
@@ -198,7 +198,7 @@ func TestSeatedAgainWhileItLeaves(t *testing.T) {
 
 // What could not be forgotten is tried again, though no record changes any more: on a full disk nothing else may give the space
 // back.
-func TestForgettingIsTriedAgain(t *testing.T) {
+func TestRemovalIsRetried(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) { patientElections(o); o.TrailingLogBytes = -1 })
 	victim, _ := c.follower()
 	x := c.nodes[victim]
@@ -223,7 +223,7 @@ func TestForgettingIsTriedAgain(t *testing.T) {
 }
 
 // A replica moves away while it waits for room to write down a term. It ends, and not the whole bookie.
-func TestForgottenWhileItWaitsForRoom(t *testing.T) {
+func TestRemovedWhileItWaitsForSpace(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	victim, _ := c.follower()
 	x := c.nodes[victim]

@@ -146,7 +146,7 @@ func TestGroupWithALostEntryMoves(t *testing.T) {
 
 // More is lost than is looked at once, at the beginning of the journal. The rest of what is lacking is fetched nevertheless: a bookie never
 // was ready, and what it had not fetched yet was nowhere else soon.
-func TestMoreIsLostThanIsLookedAtOnce(t *testing.T) {
+func TestLossLargerThanOneBackfillRound(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) {
 		o.TrailingLogBytes, o.RecentBytes, o.FillRuns, o.ScrubBytesPerSecond = -1, 1, 20, -1
 	})

@@ -30,13 +30,13 @@ import (
 // A joining bookie may be a former member that has lost its votes, and raft would let it elect a removed member. So it
 // abstains until it has applied the record that added it; its log is then newer than that of any removed member.
 type member struct {
-	b     *Bookie
-	group atomic.Pointer[metagroup.Group] // nil: there is no replica here
-	seen  atomic.Pointer[metadata.Item]   // the group's record, as last seen
-	news  chan struct{}                   // capacity 1: seen has changed
-	life  lifetime.Group
+	b       *Bookie
+	group   atomic.Pointer[metagroup.Group] // nil: there is no replica here
+	seen    atomic.Pointer[metadata.Item]   // the group's record, as last seen
+	changed chan struct{}                   // capacity 1: seen has changed
+	life    lifetime.Group
 
-	now datadir.Membership // owned by run
+	state datadir.Membership // owned by run
 }
 
 // meta returns the replica of the metadata group, nil when there is none here.
@@ -51,20 +51,20 @@ func (b *Bookie) meta() *metagroup.Group {
 // bookie.
 func (b *Bookie) lacksMetadata() bool {
 	g := b.meta()
-	return g != nil && g.Behind() && b.client.LiveWatches.Load() > 0
+	return g != nil && g.Behind() && b.client.LiveWatches() > 0
 }
 
 // openMember opens the metadata replica if this bookie is a member.
 func openMember(b *Bookie) (*member, error) {
-	s := &member{b: b, news: make(chan struct{}, 1)}
+	s := &member{b: b, changed: make(chan struct{}, 1)}
 	var err error
-	if s.now, err = datadir.ReadMembership(b.opts.FS, b.opts.DataDir, b.cluster); err != nil {
+	if s.state, err = datadir.ReadMembership(b.opts.FS, b.opts.DataDir, b.cluster); err != nil {
 		return nil, err
 	}
-	if s.now.State == datadir.MemberLeft {
+	if s.state.State == datadir.MemberLeft {
 		return s, nil
 	}
-	if err = s.open(); s.now.State == datadir.MemberJoining && fault.BoltBusy(err) {
+	if err = s.open(); s.state.State == datadir.MemberJoining && fault.BoltBusy(err) {
 		b.log.Warn("the replica of a new member of the metadata group cannot be opened yet; it is tried again", "error", err)
 		return s, nil // see finishJoin
 	}
@@ -75,7 +75,7 @@ func openMember(b *Bookie) (*member, error) {
 // one is kept: it may have a vote before its state is saved as active.
 func (s *member) open() error {
 	d := metagroup.Deps{
-		Opts: &s.b.opts, Links: s.b.links, Reserve: s.b.reserve, Joining: s.now.State == datadir.MemberJoining,
+		Opts: &s.b.opts, Links: s.b.links, Reserve: s.b.reserve, Joining: s.state.State == datadir.MemberJoining,
 		OnReady: func(leading bool) {
 			s.b.metrics.Elections.Add(oneIf(leading))
 			s.b.place()
@@ -106,7 +106,7 @@ func (s *member) follow(items map[string]metadata.Item) {
 		return
 	}
 	s.seen.Store(&it)
-	lifetime.Signal(s.news)
+	lifetime.Signal(s.changed)
 }
 
 // run starts the loop that follows the record and, on the leader, reconfigures the group.
@@ -117,7 +117,7 @@ func (s *member) run() {
 		for {
 			select {
 			case <-tick.C:
-			case <-s.news:
+			case <-s.changed:
 			case <-s.b.ctx.Done():
 				return
 			}
@@ -126,7 +126,7 @@ func (s *member) run() {
 				s.b.log.Warn("the place in the metadata group; it is tried again", "error", err)
 			}
 			if g := s.group.Load(); g != nil && g.IsReady() {
-				s.tend(g)
+				s.lead(g)
 			}
 		}
 	})
@@ -145,8 +145,8 @@ func (s *member) restartIfNeeded() {
 	}
 }
 
-// tend reconfigures the group that this member leads, or hands over if its disk is full.
-func (s *member) tend(g *metagroup.Group) {
+// lead reconfigures the group that this member leads, or hands over if its disk is full.
+func (s *member) lead(g *metagroup.Group) {
 	if s.b.reserve.Exhausted() {
 		s.b.wakeMember(s.b.ctx, g)
 		return
@@ -157,7 +157,7 @@ func (s *member) tend(g *metagroup.Group) {
 }
 
 func (s *member) reconcile() error {
-	if s.now.State == datadir.MemberJoining {
+	if s.state.State == datadir.MemberJoining {
 		if err := s.finishJoin(); err != nil {
 			return err
 		}
@@ -174,9 +174,9 @@ func (s *member) reconcile() error {
 	self := s.b.self.BookieID
 	s.b.client.Follow(info.Members())
 	switch {
-	case g == nil && it.Version > s.now.Version && slices.Contains(info.Replicas, self):
+	case g == nil && it.Version > s.state.Version && slices.Contains(info.Replicas, self):
 		return s.join(it.Version)
-	case g != nil && it.Version > s.now.Version && !slices.Contains(info.Members(), self):
+	case g != nil && it.Version > s.state.Version && !slices.Contains(info.Members(), self):
 		return s.leave(g, it.Version)
 	}
 	return nil
@@ -188,10 +188,10 @@ func (s *member) finishJoin() error {
 	if g == nil {
 		return s.open()
 	}
-	if it, _ := g.FSM.Get(metadata.GroupKey(ledger.MetadataGroup)); it.Version < s.now.Version {
+	if it, _ := g.FSM.Get(metadata.GroupKey(ledger.MetadataGroup)); it.Version < s.state.Version {
 		return nil
 	}
-	if err := s.saveState(datadir.MemberActive, s.now.Version); err != nil {
+	if err := s.saveState(datadir.MemberActive, s.state.Version); err != nil {
 		return err
 	}
 	g.Joined()
@@ -205,7 +205,7 @@ func (s *member) saveState(state datadir.MemberState, version int64) error {
 		err = datadir.WriteFile(s.b.opts.FS, filepath.Join(s.b.opts.DataDir, datadir.MembershipFile), b)
 	}
 	if err == nil {
-		s.now = next
+		s.state = next
 	}
 	return err
 }

@@ -230,7 +230,7 @@ func TestNewcomerKeepsWhatItCannotOpenYet(t *testing.T) {
 
 // A newcomer that was a member before has forgotten its votes and its log. It helps nobody to be elected before it has seen
 // itself become a member again; without that, a member that was dead when it was removed would get its vote.
-func TestNewcomerHasNoSay(t *testing.T) {
+func TestNewcomerAbstains(t *testing.T) {
 	c, d := newcomer(t, nil)
 	ask := func(command any) error {
 		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
@@ -278,7 +278,7 @@ func TestNewcomerStandsForElection(t *testing.T) {
 }
 
 // A change is not begun when what it leads to would hang on members that do not follow.
-func TestChangeBearsTheSilent(t *testing.T) {
+func TestChangeKeepsTheQuorum(t *testing.T) {
 	c := newCluster(t, 3, patientElections)
 	lead := c.leader(0)
 	g := c.nodes[lead].meta()
@@ -359,7 +359,7 @@ func TestFullMetadataLeaderMakesWay(t *testing.T) {
 
 // A replica is forgotten once it is durable that there need not be one, whatever fails on the way: a bookie that still
 // believes to be a member and finds nothing there does not start.
-func TestSeatIsGivenUpBeforeItIsForgotten(t *testing.T) {
+func TestLeavingIsSavedBeforeFilesAreDeleted(t *testing.T) {
 	for n := int64(1); ; n++ {
 		fs, bolt, s := seated(t)
 		injected := fs.FailIf(vfs.Nth(n, func(vfs.Op) bool { return true }), nil)
@@ -385,7 +385,7 @@ func TestSeatIsGivenUpBeforeItIsForgotten(t *testing.T) {
 }
 
 // The same when it could not be written down that a seat was given up, and the bookie is to have it again.
-func TestSeatIsTakenAgainOnAFullDisk(t *testing.T) {
+func TestMemberRejoinsOnAFullDisk(t *testing.T) {
 	fs, bolt, s := seated(t)
 	fs.FailIf(vfs.Kinds(vfs.OpWrite), syscall.ENOSPC)
 	if s.vacate(2) == nil || s.join(3) == nil {

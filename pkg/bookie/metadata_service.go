@@ -35,7 +35,7 @@ func (s *metadataService) leader(ctx context.Context) (*metagroup.Group, *bookie
 		if !errors.Is(err, ledger.ErrUnknown) {
 			err = ledger.ErrNotLeader // nothing was read: another member may answer
 		}
-		return nil, fault.Failure(err, g.Hint())
+		return nil, fault.Failure(err, g.LeaderHint())
 	}
 	return g, nil
 }
@@ -82,7 +82,7 @@ func (s *metadataService) Commit(ctx context.Context, req *bookiepb.CommitReques
 	out, err := g.Commit(ctx, &txn)
 	s.b.audit(ctx, &txn, cmp.Or(err, out.Err))
 	if err != nil {
-		return &bookiepb.CommitResponse{Result: fault.Failure(err, g.Hint()), Failed: -1}, nil
+		return &bookiepb.CommitResponse{Result: fault.Failure(err, g.LeaderHint()), Failed: -1}, nil
 	}
 	resp := &bookiepb.CommitResponse{Result: fault.OKResult(), Versions: out.Versions, Revision: out.Revision, Failed: int32(out.Failed)}
 	if out.Err != nil {
@@ -107,7 +107,7 @@ func (s *metadataService) Watch(req *bookiepb.WatchRequest, stream grpc.ServerSt
 	defer g.FSM.Unwatch(w)
 	// Check again: a loss of leadership before the watcher was registered has not ended it.
 	if !g.IsReady() {
-		return stream.Send(&bookiepb.WatchResponse{Result: fault.Failure(ledger.ErrNotLeader, g.Hint())})
+		return stream.Send(&bookiepb.WatchResponse{Result: fault.Failure(ledger.ErrNotLeader, g.LeaderHint())})
 	}
 	if err := sendState(stream, state, req.GetPrefix()); err != nil {
 		return err
@@ -132,7 +132,7 @@ func (s *metadataService) watchEnd(g *metagroup.Group) *bookiepb.Result {
 	if g.IsReady() {
 		return fault.Failure(fmt.Errorf("%w: the watch fell behind", ledger.ErrOverloaded), "")
 	}
-	return fault.Failure(ledger.ErrNotLeader, g.Hint())
+	return fault.Failure(ledger.ErrNotLeader, g.LeaderHint())
 }
 
 // sendState sends the items below the prefix, then "synced".

@@ -37,7 +37,7 @@ func (c *cluster) verify(id string) *offline.VerifyReport {
 }
 
 // What is read offline is what the bookies knew when they stopped, on every replica, and nothing was written for it.
-func TestOfflineIsWhatRan(t *testing.T) {
+func TestOfflineMatchesTheRunningBookie(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) { o.Journal.SegmentSize = 64 << 10 })
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
 	const n = 40

@@ -33,7 +33,7 @@ func (c *cluster) other(id string, l ledger.ID, entry ledger.EntryID, right stri
 
 // A replica has entries that the group has not agreed on, knows it, and is stopped before it has others. It does not hand them out
 // when it is started again.
-func TestDoubtOutlivesARestart(t *testing.T) {
+func TestQuarantineSurvivesARestart(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) { o.TrailingLogBytes, o.RecentBytes, o.ScrubBytesPerSecond = -1, 1, -1 })
 	c.create(7)
 	want := c.write(7, 0, 20)
@@ -66,7 +66,7 @@ func TestDoubtOutlivesARestart(t *testing.T) {
 }
 
 // Nor does a scrub that comes by before the log is applied again, and does not find the ledger.
-func TestDoubtOutlivesAnEarlyScrub(t *testing.T) {
+func TestQuarantineSurvivesAnEarlyScrub(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.ScrubBytesPerSecond = -1 })
 	c.create(7)
 	c.whole("a")
@@ -83,7 +83,7 @@ func TestDoubtOutlivesAnEarlyScrub(t *testing.T) {
 
 // A replica whose state is not that of the majority is stopped before it has that. When it is started again it does not go on with
 // the wrong one: that has proofs that entries do not exist.
-func TestWrongStateOutlivesNoRestart(t *testing.T) {
+func TestDivergedStateIsNotUsedAfterARestart(t *testing.T) {
 	c := newCluster(t, 3, shortLogs)
 	c.create(7)
 	want := c.write(7, 0, 20)
@@ -133,7 +133,7 @@ func TestWrongReplicaOfAGroupWithALostEntry(t *testing.T) {
 
 // Two replicas have the same entry that the group has not agreed on, and one of them leads. The other is given it again when it asks
 // for the right one, and then asks the third.
-func TestWrongEntryOfTheLeaderIsNotTheLastWord(t *testing.T) {
+func TestWrongEntryOfTheLeaderIsFetchedElsewhere(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) {
 		o.TrailingLogBytes, o.RecentBytes, o.ScrubBytesPerSecond = -1, 1, -1
 		patientElections(o)

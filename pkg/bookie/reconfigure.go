@@ -68,7 +68,7 @@ func (s *reconfigurer) reconcile(ctx context.Context) error {
 			s.follow(info)
 			return nil
 		case placement.StepSettle:
-			err = s.write(ctx, info, version)
+			err = s.settle(ctx, info, version)
 		default:
 			err = s.change(ctx, st)
 		}
@@ -90,8 +90,8 @@ func (s *reconfigurer) read(ctx context.Context) (metadata.GroupInfo, int64, err
 	return info, it.Version, err
 }
 
-// write marks the record as settled, which lets former replicas delete their data.
-func (s *reconfigurer) write(ctx context.Context, info metadata.GroupInfo, version int64) error {
+// settle marks the record as settled, which lets former replicas delete their data.
+func (s *reconfigurer) settle(ctx context.Context, info metadata.GroupInfo, version int64) error {
 	ctx, cancel := context.WithTimeout(ctx, s.n.Wait)
 	defer cancel()
 	if err := s.allComplete(ctx, &info); err != nil {
@@ -174,13 +174,8 @@ func (s *reconfigurer) keepsQuorum(ctx context.Context, servers []raft.Server, s
 // a, of voters a and b, removed itself and stepped down before b had that entry, a would not campaign, and would refuse b
 // its vote for having the shorter log.
 func (s *reconfigurer) mayRemoveSelf(ctx context.Context) error {
-	votes, follow, next := 0, 0, ""
-	for _, server := range s.n.Configuration() {
-		if server.Suffrage != raft.Voter {
-			continue
-		}
-		votes++
-		id := string(server.ID)
+	voters, follow, next := s.n.Voters(), 0, ""
+	for _, id := range voters {
 		if id == s.n.Transport.Self {
 			continue
 		}
@@ -191,7 +186,7 @@ func (s *reconfigurer) mayRemoveSelf(ctx context.Context) error {
 			}
 		}
 	}
-	if 2*follow > votes {
+	if 2*follow > len(voters) {
 		return nil
 	}
 	if next != "" {
@@ -263,15 +258,15 @@ func (s *reconfigurer) mayPromote(ctx context.Context) error {
 		if !alone {
 			continue
 		}
-		if err := s.fit(ctx, string(server.ID)); err != nil {
+		if err := s.checkWritable(ctx, string(server.ID)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// fit returns nil if a replica has all entries and its bookie is writable.
-func (s *reconfigurer) fit(ctx context.Context, id string) error {
+// checkWritable returns nil if a replica has all entries and its bookie is writable.
+func (s *reconfigurer) checkWritable(ctx context.Context, id string) error {
 	status, err := s.b.statusOf(ctx, id)
 	if err != nil {
 		return err

@@ -55,7 +55,7 @@ func lonely(t *testing.T) (c *cluster, want map[ledger.ID][]string) {
 
 // The only replica of a group whose index is damaged, wherever, makes it anew from its journal: also from what reclaim has left
 // of its records.
-func TestIndexIsMadeAnewFromTheJournal(t *testing.T) {
+func TestIndexIsRebuiltFromTheJournal(t *testing.T) {
 	for _, reclaimed := range []bool{false, true} {
 		for name, harm := range map[string]func(*cluster){
 			"block":     func(c *cluster) { c.rot("a", groupstate.LayerSuffix, 2) },
@@ -106,7 +106,7 @@ func TestIndexIsMadeAnewFromTheJournal(t *testing.T) {
 
 // An index that was made anew may name an append that was refused because it came too early, and so an entry that lies before those
 // that it follows. The scrubber does not take its ledger for another than the group has agreed on.
-func TestIndexMadeAnewIsScrubbed(t *testing.T) {
+func TestRebuiltIndexIsScrubbed(t *testing.T) {
 	c, want := lonely(t)
 	c.stop("a")
 	c.removeLayers("a")
@@ -288,7 +288,7 @@ func TestUnreadableSnapshotsAreReplaced(t *testing.T) {
 
 // What the journal does not have is unreadable and never absent, and the bookie says so, also after another start; the rest is
 // served, and writing goes on.
-func TestIndexThatCannotBeMadeAnew(t *testing.T) {
+func TestIndexThatCannotBeRebuilt(t *testing.T) {
 	c, want := lonely(t)
 	c.stop("a")
 	c.removeLayers("a")
@@ -339,7 +339,7 @@ func TestLostPlacesGoWithTheirLedgers(t *testing.T) {
 
 // The only replica of a group has lost an entry, and its place in the index. That is why its bookie is to go: another one takes all else
 // over.
-func TestGroupWithAnEntryThatNothingNamesMoves(t *testing.T) {
+func TestGroupWithAnUnindexedEntryMoves(t *testing.T) {
 	c, want := unplaced(t)
 	c.join("b")
 	c.replaced(1, "a", "b")

@@ -25,7 +25,7 @@ import (
 // one that votes, and then hears of no leader, also when it starts again: it must not lead, or it would acknowledge what nobody else
 // ever gets. That leader had just started again, and did not know at first what is committed; and one
 // that has left the group, and does not know that, has said what was committed in its time.
-func TestWhoWasAloneDoesNotElectItself(t *testing.T) {
+func TestFormerSoleVoterDoesNotElectItself(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := prepareSim(t, rand.New(rand.NewPCG(1, 1)), 5, 1)
 		defer s.stopAll()
@@ -173,7 +173,7 @@ func (m *moved) electNobody(lost, back string) {
 
 // One replica is cut off but from another one, and both are replaced. The second has forgotten the group when it is placed there
 // again, and the first still asks it for its vote: it must not lead, or it would acknowledge what nobody else ever gets.
-func TestWhoHasForgottenElectsNobodyWhoHasLeft(t *testing.T) {
+func TestEmptyReplicaElectsNoRemovedMember(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		m := newMoved(t)
 		defer m.stopAll()
@@ -194,7 +194,7 @@ func TestWhoHasForgottenElectsNobodyWhoHasLeft(t *testing.T) {
 
 // The same when the second one has got the beginning of the log: there the group has the replicas that it is to have, and it had
 // others since. Neither must lead with the vote of the other.
-func TestWhoHasTheBeginningElectsNobodyWhoHasLeft(t *testing.T) {
+func TestPartialReplicaElectsNoRemovedMember(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		m := newMoved(t)
 		defer m.stopAll()

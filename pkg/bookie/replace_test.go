@@ -334,7 +334,7 @@ func TestNewcomerOutOfReachIsReplaced(t *testing.T) {
 
 // Nobody asks for ever for a bookie that is lost and whose replicas are elsewhere. One that was only away is a bookie like any
 // other again, whether it starts anew or never knew that it was missed; one that has lost its disk is refused as before.
-func TestLostBookieIsStruckOff(t *testing.T) {
+func TestAddressOfALostBookieIsCleared(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := prepareSim(t, rand.New(rand.NewPCG(1, 1)), 5, 3)
 		defer s.stopAll()

@@ -152,7 +152,7 @@ func TestLossIsAccepted(t *testing.T) {
 }
 
 // A loss is accepted where only this replica could know better, and not where others do.
-func TestLossIsNotAcceptedForOthers(t *testing.T) {
+func TestSalvageRefusesAGroupWithPeers(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	c.create(7)
 	want := c.write(7, 0, 10)
@@ -171,7 +171,7 @@ func TestLossIsNotAcceptedForOthers(t *testing.T) {
 
 // A bookie has no metadata, and what told it of the other replicas is among the records that are lost. They have gone on without it: it
 // begins again with what they have.
-func TestLossIsNotAcceptedForOthersThatNobodyKnows(t *testing.T) {
+func TestSalvageIsDiscardedWhenPeersTurnUp(t *testing.T) {
 	c := newCluster(t, 3, patientElections)
 	c.join("d")
 	id := ledger.GroupID(0)

@@ -17,7 +17,7 @@ import (
 const scrubPause = time.Hour
 
 // scrubber reads the indexes and the journal at a bounded rate, verifies the ledgers' running checksums, and schedules
-// repairs. It stops no replica. It may hang on a bad disk, so Close waits for it only for politeClose.
+// repairs. It stops no replica. It may hang on a bad disk, so Close waits for it only for gracefulClose.
 type scrubber struct {
 	b    *Bookie
 	done chan struct{}
@@ -40,7 +40,7 @@ func (s *scrubber) wait(ctx context.Context) {
 	if s == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, politeClose)
+	ctx, cancel := context.WithTimeout(ctx, gracefulClose)
 	defer cancel()
 	select {
 	case <-s.done:
@@ -72,7 +72,7 @@ func (s *scrubber) round(ctx context.Context) {
 				places++
 			}
 			if c.Index == 0 {
-				places += s.hidden(ctx, c)
+				places += s.checkRecordsAfter(ctx, c)
 			}
 		},
 		VisitKept: func(group uint32, k *journal.Kept, p journal.Place) error {
@@ -128,8 +128,8 @@ func (s *scrubber) found(d offline.Damage) bool {
 	return true
 }
 
-// hidden finds the unreadable records after damage that names no record, unless the whole disk fails to read.
-func (s *scrubber) hidden(ctx context.Context, from *journal.CorruptError) (places int) {
+// checkRecordsAfter finds the unreadable records after damage that names no record, unless the whole disk fails to read.
+func (s *scrubber) checkRecordsAfter(ctx context.Context, from *journal.CorruptError) (places int) {
 	var damage []offline.Damage
 	read := 0
 	for _, g := range s.b.groups.All() {
@@ -146,7 +146,7 @@ func (s *scrubber) hidden(ctx context.Context, from *journal.CorruptError) (plac
 			if !errors.Is(err, vfs.ErrUnreadable) {
 				read++
 			}
-			return lifetime.Pause(ctx, time.Duration(float64(h.Place.Length)/float64(s.b.opts.ScrubBytesPerSecond)*float64(time.Second))) == nil
+			return lifetime.Pause(ctx, lifetime.AtRate(int64(h.Place.Length), s.b.opts.ScrubBytesPerSecond)) == nil
 		})
 	}
 	for _, d := range damage {

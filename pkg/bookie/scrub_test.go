@@ -41,7 +41,7 @@ func (b *lockedBuffer) String() string {
 }
 
 // Damage under a running replica is logged with its place and counted; the replica goes on.
-func TestScrubTellsOfDamage(t *testing.T) {
+func TestScrubReportsDamage(t *testing.T) {
 	var log lockedBuffer
 	reader := metric.NewManualReader()
 	c := newCluster(t, 1, func(o *Options) {

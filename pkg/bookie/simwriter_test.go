@@ -396,7 +396,7 @@ func (s *sim) replicas(l *simLedger) string {
 			got, code := s.readFrom(s.t.Context(), s.client(nil, testkit.SimAddr(id).String()), l, 0, int(st.Last))
 			fmt.Fprintf(&b, "; reads say %v, %d entries, serves %t, log [%d, %d], raft applied %d of %d, missing %d", code, len(got), g.Filler.Ready(),
 				g.Store.Group.FirstIndex(), g.Store.Group.LastIndex(), g.Raft.AppliedIndex(), g.Raft.LastIndex(), g.Filler.Missing())
-			fmt.Fprintf(&b, "; %s in term %d, silent %t, health %v", g.Raft.State(), g.Raft.CurrentTerm(), g.Transport.Abstains.Load(), g.Health.Err())
+			fmt.Fprintf(&b, "; %s in term %d, silent %t, health %v", g.Raft.State(), g.Raft.CurrentTerm(), g.Transport.Abstains(), g.Health.Err())
 			lacks, _, _, err := g.Filler.FindMissing()
 			at, ferr := g.FSM.Find(l.id, 0)
 			_, berr := g.Store.Body(at.Run)

@@ -28,7 +28,7 @@ func (b *Bookie) checkSpace() {
 	}
 	low := free < least || b.reserve.Released()
 	if low {
-		b.shed()
+		b.removeSpares()
 	}
 	if b.readOnly.DiskFull.Swap(low) == low {
 		return
@@ -44,8 +44,8 @@ func (b *Bookie) checkSpace() {
 // resumesAt is the free space from which a full bookie takes entries again.
 func (b *Bookie) resumesAt() uint64 { return b.opts.MinFreeSpaceLwm + b.reserve.Missing() }
 
-// shed deletes the journal's spare segments, so that reclaimed space becomes free.
-func (b *Bookie) shed() {
+// removeSpares deletes the journal's spare segments, so that reclaimed space becomes free.
+func (b *Bookie) removeSpares() {
 	n, err := b.journal.Shed()
 	switch {
 	case err != nil:
@@ -88,8 +88,8 @@ func (b *Bookie) takeSnapshots() {
 }
 
 const (
-	// hurriedReclaim is the reclaim interval while the disk is full.
-	hurriedReclaim = time.Second
+	// fullDiskReclaim is the reclaim interval while the disk is full.
+	fullDiskReclaim = time.Second
 	// idleReclaim is the interval without known changes. Set.Changes misses refetched records and some removed replicas.
 	idleReclaim = time.Hour
 )
@@ -97,7 +97,7 @@ const (
 // reclaim frees the space of deleted ledgers until the bookie closes.
 func (b *Bookie) reclaim() {
 	seen, thorough, last, done := uint64(0), false, time.Now(), time.Time{}
-	for lifetime.Pause(b.ctx, min(b.opts.ReclaimInterval, hurriedReclaim)) == nil {
+	for lifetime.Pause(b.ctx, min(b.opts.ReclaimInterval, fullDiskReclaim)) == nil {
 		full := b.readOnly.DiskFull.Load()
 		if !full && time.Since(last) < b.opts.ReclaimInterval {
 			continue

@@ -112,7 +112,7 @@ func smallMarks(o *Options) {
 }
 
 // Between the marks a bookie goes on as before, whichever side it came from.
-func TestMarksOfFreeSpace(t *testing.T) {
+func TestFreeSpaceThresholds(t *testing.T) {
 	c := newCluster(t, 1, smallMarks)
 	b := c.nodes["a"]
 	for i, step := range []struct {
@@ -166,7 +166,7 @@ func TestRefusesWhenMostDisksAreFull(t *testing.T) {
 	knows := func(full int64) {
 		t.Helper()
 		c.eventually(fmt.Sprintf("the leader knows of %d full disks", full), func() bool {
-			return c.nodes[lead].links.Disks.Full.Load() == full
+			return c.nodes[lead].links.Disks.Full() == full
 		})
 	}
 	others[0].setFree(7 << 20)
@@ -213,7 +213,7 @@ func TestFullFollowersAreNoStall(t *testing.T) {
 			b.fs.FailIf(vfs.Kinds(vfs.OpWrite), vfs.ErrNoSpace)
 		}
 	}
-	c.eventually("the leader knows of the full disks", func() bool { return lead.links.Disks.Full.Load() == 2 })
+	c.eventually("the leader knows of the full disks", func() bool { return lead.links.Disks.Full() == 2 })
 	closing := ledger.Command{Op: ledger.OpClose, Ledger: 7}
 	answer := make(chan *bookiepb.Result, 1)
 	go func() { answer <- c.executeAt(lead.id, 1, closing) }()

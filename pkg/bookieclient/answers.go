@@ -68,7 +68,7 @@ func (s *stream) answered(results []bookiepb.PlainResult) error {
 func (s *stream) settleLocked(r *bookiepb.PlainResult, now time.Time) error {
 	o := bookierpc.OutcomeOf(r.Code)
 	if o.Verdict == bookierpc.NotHere { // may come without a command
-		return &openError{o.Verdict, r.Leader, bookierpc.Describe(*r)}
+		return &unsettledError{o.Verdict, r.Leader, bookierpc.Describe(*r)}
 	}
 	if s.flight.len() == 0 {
 		return fmt.Errorf("%w: an answer too many, for ledger %d", bookierpc.ErrProtocol, r.Ledger)
@@ -80,18 +80,18 @@ func (s *stream) settleLocked(r *bookiepb.PlainResult, now time.Time) error {
 		return fmt.Errorf("%w: an answer before the question, for ledger %d", bookierpc.ErrProtocol, r.Ledger)
 	case r.Code == bookiepb.Code_BAD_REQUEST && !cmd.alone:
 		// One malformed command fails the whole message. Resend them singly to find it.
-		s.careful = s.flight.len()
-		return &openError{bookierpc.Maybe, "", bookierpc.Describe(*r)}
+		s.sendSingly = s.flight.len()
+		return &unsettledError{bookierpc.Maybe, "", bookierpc.Describe(*r)}
 	case r.Code == bookiepb.Code_BAD_REQUEST && !cmd.dead: // concerns the message, names no ledger
-		s.loseLocked(w, cmd, bookierpc.Describe(*r))
-		return &openError{bookierpc.Maybe, "", bookierpc.Describe(*r)}
+		s.failLocked(w, cmd, bookierpc.Describe(*r))
+		return &unsettledError{bookierpc.Maybe, "", bookierpc.Describe(*r)}
 	case r.Ledger != uint64(w.ref.ID):
 		return fmt.Errorf("%w: answer for ledger %d, expected %d", bookierpc.ErrProtocol, r.Ledger, w.ref.ID)
 	case cmd.dead:
 	case o.Verdict != bookierpc.Settled, isGap(r, cmd, w):
-		return &openError{o.Verdict, r.Leader, bookierpc.Describe(*r)}
+		return &unsettledError{o.Verdict, r.Leader, bookierpc.Describe(*r)}
 	case o.Err != nil:
-		s.loseLocked(w, cmd, bookierpc.Describe(*r))
+		s.failLocked(w, cmd, bookierpc.Describe(*r))
 		if n := &s.notices[len(s.notices)-1]; r.Code == bookiepb.Code_NOT_NEXT {
 			n.last = min(n.last, ledger.EntryID(r.Last)) // tell a caller that skipped entries where the ledger ends
 		}
@@ -104,7 +104,7 @@ func (s *stream) settleLocked(r *bookiepb.PlainResult, now time.Time) error {
 			s.notices = append(s.notices, notice{ref: w.ref})
 		}
 	}
-	s.heard = now
+	s.lastAnswer = now
 	s.flight.pop()
 	s.spent = append(s.spent, cmd)
 	if cmd.closes {
@@ -123,8 +123,8 @@ func isGap(r *bookiepb.PlainResult, cmd *command, w *writer) bool {
 	return true
 }
 
-// loseLocked fails a ledger's appends from cmd on. The waiter first gets the acknowledgements before it.
-func (s *stream) loseLocked(w *writer, cmd *command, err error) {
+// failLocked fails a ledger's appends from cmd on. The waiter first gets the acknowledgements before it.
+func (s *stream) failLocked(w *writer, cmd *command, err error) {
 	if w.acks {
 		for i := range s.notices {
 			if n := &s.notices[i]; n.err == nil && n.waiter == nil && n.ref == w.ref {

@@ -331,9 +331,9 @@ func TestCallsFollowTheLeader(t *testing.T) {
 	}
 }
 
-// TestCloseIsPatient: all topics that leave a group without a quorum close their ledgers there, for as long as it lasts. Each
+// TestCloseKeepsRetrying: all topics that leave a group without a quorum close their ledgers there, for as long as it lasts. Each
 // asks seldom, or together they would keep the bookies and this broker busy.
-func TestCloseIsPatient(t *testing.T) {
+func TestCloseKeepsRetrying(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t, 1, 1)
 		c := f.client(t, func(o *Options) { o.StatusInterval = time.Second })
@@ -591,7 +591,7 @@ func TestCommitUnknown(t *testing.T) {
 	}
 }
 
-func TestGuardsItself(t *testing.T) {
+func TestIsRepeatable(t *testing.T) {
 	for _, test := range []struct {
 		txn  metadata.Txn
 		want bool
@@ -604,7 +604,7 @@ func TestGuardsItself(t *testing.T) {
 		{metadata.Txn{}.If("/a", 0).Then(metadata.Delete("/a")), false},
 		{metadata.Txn{}.If("/a", 1).If("/b", 2).Then(metadata.Put("/c", nil), metadata.Add("/b", 1)), true},
 	} {
-		if got := guardsItself(&test.txn); got != test.want {
+		if got := isRepeatable(&test.txn); got != test.want {
 			t.Errorf("%+v: %v", test.txn, got)
 		}
 	}

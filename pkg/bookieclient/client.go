@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -29,15 +30,15 @@ type Client struct {
 	cancel context.CancelFunc
 	life   lifetime.Group
 
-	conns    *conns
-	topology *topology
-	meta     bookierpc.Metadata
-	sick     sick
-	outages  outages
-	streams  streams
-	ids      ids
-	foreign  sync.Map  // addresses already logged as belonging to another cluster
-	commands sync.Pool // of *command
+	conns     *conns
+	topology  *topology
+	meta      bookierpc.Metadata
+	penalties penalties
+	outages   outages
+	streams   streams
+	ids       ids
+	foreign   sync.Map  // addresses already logged as belonging to another cluster
+	commands  sync.Pool // of *command
 
 	queues     sync.Map // *callQueue by queueKey
 	reads      sharedReads
@@ -65,7 +66,7 @@ func Open(opts Options) (*Client, error) {
 	c.meta = bookierpc.Metadata{Route: route{c}, TryTimeout: opts.TryTimeout}
 	c.conns.cluster.join(opts.ClusterID)
 	c.topology = newTopology(opts.Bookies, opts.StatusInterval)
-	c.conns.cluster.resident = c.topology.resident
+	c.conns.cluster.instanceAt = c.topology.instanceAt
 	if m.storage, err = c.observeStorage(); err != nil {
 		c.cancel()
 		return nil, fmt.Errorf("bookieclient: %w", err)
@@ -117,9 +118,7 @@ func (c *Client) stream(group ledger.GroupID) *stream {
 		return nil
 	}
 	next := map[ledger.GroupID]*stream{group: s}
-	for id, other := range c.streams.list() {
-		next[id] = other
-	}
+	maps.Copy(next, c.streams.list())
 	c.streams.all.Store(&next)
 	return s
 }

@@ -17,13 +17,13 @@ import (
 // known address then refuses the call instead of answering about other ledgers. The id is Options.ClusterID, or else that
 // of the first bookie to answer.
 type cluster struct {
-	id       atomic.Pointer[string]
-	resident func(address string) string // for InstanceHeader
+	id         atomic.Pointer[string]
+	instanceAt func(address string) string // for InstanceHeader
 }
 
-// to adds the instance that is registered at the connection's address.
-func (c *cluster) to(ctx context.Context, conn *grpc.ClientConn) context.Context {
-	if who := c.resident(strings.TrimPrefix(conn.Target(), targetScheme)); who != "" {
+// withInstance adds the instance that is registered at the connection's address.
+func (c *cluster) withInstance(ctx context.Context, conn *grpc.ClientConn) context.Context {
+	if who := c.instanceAt(strings.TrimPrefix(conn.Target(), targetScheme)); who != "" {
 		return metadata.AppendToOutgoingContext(ctx, bookiepb.InstanceHeader, who)
 	}
 	return ctx
@@ -40,8 +40,8 @@ func (c *cluster) join(told string) string {
 	return ""
 }
 
-// named adds the cluster id. If none is known yet, it asks the bookie first.
-func (c *cluster) named(ctx context.Context, conn *grpc.ClientConn) (context.Context, error) {
+// withCluster adds the cluster id. If none is known yet, it asks the bookie first.
+func (c *cluster) withCluster(ctx context.Context, conn *grpc.ClientConn) (context.Context, error) {
 	id := c.join("")
 	if id == "" {
 		status, err := bookiepb.NewBookieClient(conn).Status(ctx, &bookiepb.StatusRequest{})
@@ -60,11 +60,11 @@ func (c *cluster) unary(
 	ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 ) (err error) {
 	if method != bookiepb.Bookie_Status_FullMethodName {
-		if ctx, err = c.named(ctx, conn); err != nil {
+		if ctx, err = c.withCluster(ctx, conn); err != nil {
 			return err
 		}
 	}
-	return invoke(c.to(ctx, conn), method, req, reply, conn, opts...)
+	return invoke(c.withInstance(ctx, conn), method, req, reply, conn, opts...)
 }
 
 // stream is a grpc.StreamClientInterceptor.
@@ -73,9 +73,9 @@ func (c *cluster) unary(
 func (c *cluster) stream(
 	ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
-	ctx, err := c.named(ctx, conn)
+	ctx, err := c.withCluster(ctx, conn)
 	if err != nil {
 		return nil, err
 	}
-	return open(c.to(ctx, conn), desc, conn, method, opts...)
+	return open(c.withInstance(ctx, conn), desc, conn, method, opts...)
 }

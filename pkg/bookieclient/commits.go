@@ -20,7 +20,7 @@ type commit struct {
 // error. An error means that the outcome is unknown, ledger.ErrUnknown, or that nothing was done.
 // Concurrent transactions on different keys may be applied as one, and then share a revision.
 func (c *Client) Commit(txn metadata.Txn, done func(metadata.Outcome, error)) {
-	if guardsItself(&txn) {
+	if isRepeatable(&txn) {
 		c.commits.add(struct{}{}, commit{txn, done})
 		return
 	}
@@ -71,7 +71,7 @@ func (c *Client) commitTogether(all []commit) {
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, c.opts.CallTimeout)
 	defer cancel()
-	out, err := c.meta.Commit(ctx, txn, guardsItself(&all[0].txn))
+	out, err := c.meta.Commit(ctx, txn, isRepeatable(&all[0].txn))
 	if err == nil && out.Err == nil && len(out.Versions) != len(txn.Ops) {
 		err = fmt.Errorf("commit: %w: %d versions for %d operations", bookierpc.ErrProtocol, len(out.Versions), len(txn.Ops))
 	}

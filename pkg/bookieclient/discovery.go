@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"geminga/pkg/ledger"
+	"geminga/pkg/lifetime"
 	"geminga/pkg/metadata"
 	"geminga/rpc/bookiepb"
 )
@@ -30,8 +32,6 @@ func (c *Client) watchTopology() {
 	}
 }
 
-func isBookie(key string) bool { return strings.HasPrefix(key, metadata.BookiesPrefix) }
-
 func (t *topology) applyBookie(it metadata.Item) error {
 	id, ok := metadata.Unescape(strings.TrimPrefix(it.Key, metadata.BookiesPrefix))
 	if !ok {
@@ -46,7 +46,7 @@ func (t *topology) applyBookie(it metadata.Item) error {
 		return err
 	}
 	t.setBookie(id, info.Address)
-	t.setResident(info)
+	t.setInstance(info)
 	return nil
 }
 
@@ -77,12 +77,8 @@ func (c *Client) pollStatus() {
 		if !c.topology.anyReady() {
 			wait /= 5
 		}
-		timer := time.NewTimer(wait)
-		select {
-		case <-c.ctx.Done():
-			timer.Stop()
+		if lifetime.Pause(c.ctx, wait) != nil {
 			return
-		case <-timer.C:
 		}
 	}
 }
@@ -90,16 +86,11 @@ func (c *Client) pollStatus() {
 // anyReady reports whether some group can take ledgers, as far as known.
 func (t *topology) anyReady() bool {
 	v := t.current()
-	for _, id := range v.ids {
-		if !v.groups[id].ready.IsZero() {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(v.ids, func(id ledger.GroupID) bool { return !v.groups[id].ready.IsZero() })
 }
 
 // Met sets the bookies' addresses as gossip knows them, so that the client finds them even if all have moved.
-func (c *Client) Met(addresses []string) { c.topology.setMet(addresses) }
+func (c *Client) Met(addresses []string) { c.topology.setGossiped(addresses) }
 
 // pollOnce asks all bookies concurrently, each with a deadline.
 func (c *Client) pollOnce() {
@@ -124,28 +115,28 @@ func (c *Client) pollOnce() {
 		})
 	}
 	wg.Wait()
-	c.dismiss(round)
+	c.dropForeign(round)
 	c.topology.setStatuses(time.Now(), round)
 }
 
-// dismiss drops the answers of a duplicate cluster when no registered bookie has answered. Registrations are never deleted,
+// dropForeign drops the answers of a duplicate cluster when no registered bookie has answered. Registrations are never deleted,
 // so bookies that have replaced ours still know them.
-func (c *Client) dismiss(round map[string]*bookiepb.StatusResponse) {
-	id := c.topology.unmet(round)
+func (c *Client) dropForeign(round map[string]*bookiepb.StatusResponse) {
+	id := c.topology.absentBookie(round)
 	if id == "" {
 		return
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, c.opts.TryTimeout)
 	defer cancel()
 	for address, status := range round {
-		if status != nil && !c.vouches(ctx, address, id) {
+		if status != nil && !c.knowsBookie(ctx, address, id) {
 			round[address] = nil
 		}
 	}
 }
 
-// vouches reports whether the metadata behind an address has a record of bookie id. It follows one leader hint.
-func (c *Client) vouches(ctx context.Context, address, id string) (known bool) {
+// knowsBookie reports whether the metadata behind an address has a record of bookie id. It follows one leader hint.
+func (c *Client) knowsBookie(ctx context.Context, address, id string) (known bool) {
 	for tries := 0; tries < 2 && address != ""; tries++ {
 		r, err := c.meta.AskAt(ctx, address, func(ctx context.Context, m bookiepb.MetadataClient, o grpc.CallOption) (*bookiepb.Result, error) {
 			resp, err := m.Get(ctx, &bookiepb.GetRequest{Key: metadata.BookieKey(id)}, o)
@@ -191,11 +182,12 @@ func (c *Client) CheckCluster(ctx context.Context) error {
 func (c *Client) Status(ctx context.Context) map[string]*bookiepb.StatusResponse {
 	out := map[string]*bookiepb.StatusResponse{}
 	for _, address := range c.topology.targets() {
-		status, err := c.status(ctx, address)
-		if err != nil {
-			status = nil
-		}
-		out[address] = status
+		out[address], _ = c.status(ctx, address)
 	}
 	return out
+}
+
+// Replicas returns how many bookies hold a group, or 0 if the client has not heard of it.
+func (c *Client) Replicas(group ledger.GroupID) int {
+	return len(c.topology.current().groups[group].replicas)
 }

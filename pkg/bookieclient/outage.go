@@ -12,11 +12,11 @@ import (
 
 // outages tracks why, and since when, creates fail and groups have no leader. It explains errors, and blocks no call.
 type outages struct {
-	mu         sync.Mutex
-	creating   outage
-	leaderless map[ledger.GroupID]outage
-	wasWell    bool // creating has been possible at least once
-	logged     bool // owned by noteOutages, not guarded by mu
+	mu           sync.Mutex
+	creating     outage
+	leaderless   map[ledger.GroupID]outage
+	everWritable bool // creating has been possible at least once
+	logged       bool // owned by noteOutages, not guarded by mu
 
 	// unexplained is a failed create whose cause no status shows, such as a quota.
 	unexplained outage
@@ -48,7 +48,7 @@ func (o *outages) update(s Storage, forget time.Duration) {
 	} else if !o.unexplained.lasted(forget) {
 		reason = o.unexplained.reason
 	}
-	o.creating, o.wasWell = o.creating.continued(reason), o.wasWell || reason == ""
+	o.creating, o.everWritable = o.creating.continued(reason), o.everWritable || reason == ""
 	next := map[ledger.GroupID]outage{}
 	for _, g := range append([]GroupState{s.Metadata}, s.Groups...) {
 		if g.State == Leaderless {
@@ -65,7 +65,7 @@ func (o *outages) created(began time.Time, err error) {
 	switch {
 	case err == nil:
 		o.accounted, o.unexplained = time.Now(), outage{}
-		o.creating, o.wasWell = outage{}, true
+		o.creating, o.everWritable = outage{}, true
 	case !o.accounted.After(began):
 		o.unexplained = outage{err.Error(), time.Now()}
 		o.creating = o.creating.continued(err.Error())
@@ -75,7 +75,7 @@ func (o *outages) created(began time.Time, err error) {
 func (o *outages) ofCreating() (_ outage, wasWell bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.creating, o.wasWell
+	return o.creating, o.everWritable
 }
 
 func (o *outages) ofGroup(group ledger.GroupID) outage {

@@ -13,17 +13,17 @@ import (
 type health uint8
 
 const (
-	healthy  health = iota
-	doubtful        // no recent status
+	healthy       health = iota
+	unknownHealth        // no recent status
 	broken
 )
 
 // idleRate is the append rate, in bytes a second, below which a group counts as idle.
 const idleRate = 64 << 10
 
-// busy maps an append rate to a logarithmic grade. Rates are seconds old, so an exact comparison would put all new ledgers
+// loadGrade maps an append rate to a logarithmic grade. Rates are seconds old, so an exact comparison would put all new ledgers
 // into one group.
-func busy(rate uint64) int { return bits.Len64(rate / idleRate) }
+func loadGrade(rate uint64) int { return bits.Len64(rate / idleRate) }
 
 // place ranks the groups for a new ledger: by health, not being avoid, surviving the loss of a bookie, append rate, this
 // client's open ledgers, and last by ledger id.
@@ -31,18 +31,18 @@ func (c *Client) place(id ledger.ID, avoid ledger.GroupID) []ledger.GroupID {
 	v := c.topology.current()
 	now := time.Now()
 	type choice struct {
-		group  ledger.GroupID
-		health health
-		avoid  int
-		thin   int
-		busy   int
-		open   int64
-		turn   int
+		group   ledger.GroupID
+		health  health
+		avoid   int
+		fragile int
+		busy    int
+		open    int64
+		turn    int
 	}
 	choices := make([]choice, 0, len(v.ids))
 	for i, group := range v.ids {
 		g := v.groups[group]
-		ch := choice{group: group, health: doubtful, thin: g.thin, busy: busy(g.rate), turn: (i + int(uint64(id)%uint64(len(v.ids)))) % len(v.ids)}
+		ch := choice{group: group, health: unknownHealth, fragile: g.fragile, busy: loadGrade(g.rate), turn: (i + int(uint64(id)%uint64(len(v.ids)))) % len(v.ids)}
 		switch {
 		case g.refuses, g.heard && g.ready.IsZero():
 			ch.health = broken // read-only or leaderless
@@ -61,7 +61,7 @@ func (c *Client) place(id ledger.ID, avoid ledger.GroupID) []ledger.GroupID {
 		choices = append(choices, ch)
 	}
 	slices.SortFunc(choices, func(a, b choice) int {
-		return cmp.Or(cmp.Compare(a.health, b.health), a.avoid-b.avoid, a.thin-b.thin, a.busy-b.busy, cmp.Compare(a.open, b.open), a.turn-b.turn)
+		return cmp.Or(cmp.Compare(a.health, b.health), a.avoid-b.avoid, a.fragile-b.fragile, a.busy-b.busy, cmp.Compare(a.open, b.open), a.turn-b.turn)
 	})
 	groups := make([]ledger.GroupID, len(choices))
 	for i, ch := range choices {

@@ -52,7 +52,7 @@ func TestPlaceByLoad(t *testing.T) {
 }
 
 // A group of fewer than three replicas gets new ledgers only when no other serves, whatever those have to do.
-func TestPlaceWhereCopiesAre(t *testing.T) {
+func TestPlacePrefersReplicatedGroups(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		groups []metadata.GroupInfo // 1 is the busiest

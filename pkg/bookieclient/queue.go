@@ -60,11 +60,7 @@ func (cmd *command) encode(b *bookiepb.AppendBody) {
 			continue
 		}
 		b.SetTail(ledger.AppendEntryHeader(b.Tail(), p.Data))
-		if p.Owner == nil {
-			b.Ref(p.Data, nil)
-		} else {
-			b.Ref(p.Data, p.Owner)
-		}
+		b.Ref(p.Data, p.Owner)
 	}
 }
 

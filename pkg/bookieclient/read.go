@@ -39,7 +39,7 @@ type reading struct {
 	asked      int    // attempts
 	turn       uint64 // round-robin position
 	leader     string // hint from the last answer
-	led        bool   // the last attempt followed a hint
+	hinted     bool   // the last attempt followed a hint
 	unreadable bool
 }
 
@@ -55,7 +55,7 @@ func (c *Client) read(ref ledger.Ref, first, confirmed ledger.EntryID, max ledge
 	var last error
 	began := c.opts.Tracer.Now()
 	for attempt := 0; c.pause(ctx, attempt); attempt++ {
-		address := r.pick(c.topology.replicas(ref.Group), &c.sick)
+		address := r.pick(c.topology.replicas(ref.Group), &c.penalties)
 		err := c.readFrom(ctx, address, r)
 		switch {
 		case len(r.entries) > 0:
@@ -80,17 +80,17 @@ func clamp(n int) int { return min(max(n, 1), math.MaxInt32) }
 
 // pick returns the next replica in turn, or a hinted leader, which is never behind and can prove absence. It skips
 // penalized bookies in the first pass only, as one may hold the only copy.
-func (r *reading) pick(replicas []string, sick *sick) string {
+func (r *reading) pick(replicas []string, penalized *penalties) string {
 	r.asked++
 	choosy := r.asked <= len(replicas)
 	leader := r.leader
-	r.leader, r.led = "", leader != "" && !r.led && (!choosy || !sick.is(leader)) // hints may be wrong: never follow two in a row
-	if r.led {
+	r.leader, r.hinted = "", leader != "" && !r.hinted && (!choosy || !penalized.has(leader)) // hints may be wrong: never follow two in a row
+	if r.hinted {
 		return leader
 	}
 	for range replicas {
 		r.turn++
-		if address := replicas[(r.turn-1)%uint64(len(replicas))]; !choosy || !sick.is(address) {
+		if address := replicas[(r.turn-1)%uint64(len(replicas))]; !choosy || !penalized.has(address) {
 			return address
 		}
 	}
@@ -103,7 +103,7 @@ func (c *Client) readFrom(ctx context.Context, address string, r *reading) error
 	began := time.Now()
 	conn, err := c.conns.ready(ctx, address, callLane)
 	if err != nil {
-		c.sick.failed(address, time.Since(began))
+		c.penalties.failed(address, time.Since(began))
 		return err
 	}
 	done, err := c.conns.turn(ctx, address)
@@ -127,7 +127,7 @@ func (c *Client) readFrom(ctx context.Context, address string, r *reading) error
 			return fmt.Errorf("%w: %s ended a read without a result", bookierpc.ErrProtocol, address)
 		}
 		if err != nil {
-			c.sick.failed(address, time.Since(began))
+			c.penalties.failed(address, time.Since(began))
 			return bookierpc.TransportError(address, err)
 		}
 		if err := r.take(resp); err != nil {

@@ -82,9 +82,9 @@ func TestReadsTakeTurns(t *testing.T) {
 	})
 }
 
-// TestReadsLeaveASickReplica: the replica that a ledger's reads begin with is dead, or does not answer. Reads that come one after
+// TestReadsSkipAFailedReplica: the replica that a ledger's reads begin with is dead, or does not answer. Reads that come one after
 // the other do not all wait for it.
-func TestReadsLeaveASickReplica(t *testing.T) {
+func TestReadsSkipAFailedReplica(t *testing.T) {
 	for name, hangs := range map[string]bool{"dead": false, "hangs": true} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
@@ -119,8 +119,8 @@ func TestReadsLeaveASickReplica(t *testing.T) {
 	}
 }
 
-// TestSickReplicaIsAskedInTheEnd: it may be the only one that has an entry.
-func TestSickReplicaIsAskedInTheEnd(t *testing.T) {
+// TestFailedReplicaIsAskedLast: it may be the only one that has an entry.
+func TestFailedReplicaIsAskedLast(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t, 3, 1)
 		c := f.client(t, nil)
@@ -132,7 +132,7 @@ func TestSickReplicaIsAskedInTheEnd(t *testing.T) {
 			}
 			return bookiepb.Code_UNREADABLE
 		}})
-		c.sick.failed(f.bookies[1].address, time.Hour)
+		c.penalties.failed(f.bookies[1].address, time.Hour)
 		if _, err := read(t, c, a.ref, 0, 0, ledger.Limits{}); err != nil {
 			t.Error(err)
 		}

@@ -115,7 +115,7 @@ func (c *conns) dial(address, via string) (*grpc.ClientConn, error) {
 	if via == "" {
 		return grpc.NewClient(targetScheme+address, c.dialOptions()...)
 	}
-	return grpc.NewClient(targetScheme+via, append(c.dialOptions(), bookierpc.RelayTo(address, c.cluster.resident)...)...)
+	return grpc.NewClient(targetScheme+via, append(c.dialOptions(), bookierpc.RelayTo(address, c.cluster.instanceAt)...)...)
 }
 
 // reroute closes the connections to a bookie, so that watches and append streams start again on the new path.

@@ -18,8 +18,8 @@ import (
 )
 
 var (
-	errNoAnswer = errors.New("no answer in time")
-	errOpen     = errors.New("a command was left open")
+	errNoAnswer  = errors.New("no answer in time")
+	errUnsettled = errors.New("a command was left open")
 )
 
 type appendStream = grpc.BidiStreamingClient[bookiepb.AppendRequest, bookiepb.AppendResponse]
@@ -55,7 +55,7 @@ func (s *stream) run() {
 			break
 		}
 		address := s.client.topology.pick(s.group, attempt)
-		progress, err := s.converse(address)
+		progress, err := s.runSession(address)
 		s.report(s.failSpans(err), address, err, attempt)
 		if progress {
 			attempt = -1
@@ -95,8 +95,8 @@ func (s *stream) awaitWork() bool {
 	}
 }
 
-// converse opens a session with one bookie and sends until it ends. It reports whether any command was settled.
-func (s *stream) converse(address string) (progress bool, err error) {
+// runSession opens a session with one bookie and sends until it ends. It reports whether any command was settled.
+func (s *stream) runSession(address string) (progress bool, err error) {
 	se := &session{address: address, done: make(chan struct{})}
 	se.ctx, se.cancel = context.WithCancel(withGroup(s.client.ctx, s.group))
 	defer se.cancel()
@@ -108,18 +108,18 @@ func (s *stream) converse(address string) (progress bool, err error) {
 	s.client.metrics.opened()
 	s.mu.Lock()
 	s.session = se
-	began := s.heard
+	began := s.lastAnswer
 	s.mu.Unlock()
 
 	var receiver sync.WaitGroup
 	receiver.Go(func() { s.receive(se, rpc) })
 	s.send(se, rpc)
-	se.fail(errOpen)
+	se.fail(errUnsettled)
 	receiver.Wait()
 	s.sessionEnded(se, se.err)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.heard != began, se.err
+	return s.lastAnswer != began, se.err
 }
 
 // dial opens the gRPC stream, within ConnectTimeout.
@@ -135,7 +135,7 @@ func (s *stream) dial(se *session) (appendStream, error) {
 
 // sessionEnded updates the presumed leader.
 func (s *stream) sessionEnded(se *session, err error) {
-	var left *openError
+	var left *unsettledError
 	if errors.As(err, &left) {
 		if left.verdict == bookierpc.NotHere {
 			s.client.topology.notLeader(s.group, se.address)
@@ -193,13 +193,12 @@ func (s *stream) take(se *session) bool {
 		s.mu.Unlock()
 		select {
 		case <-s.wake:
+			continue
 		case <-se.done:
-			s.stopWaiting()
-			return false
 		case <-s.client.ctx.Done():
-			s.stopWaiting()
-			return false
 		}
+		s.stopWaiting()
+		return false
 	}
 }
 
@@ -220,8 +219,8 @@ func (s *stream) fillLocked() {
 	s.batch.reset()
 	now := time.Now()
 	limit := s.client.opts.MaxBatchBytes
-	if s.careful > 0 {
-		s.careful--
+	if s.sendSingly > 0 {
+		s.sendSingly--
 		limit = 0
 	}
 	for s.queuedLocked() {
@@ -297,16 +296,16 @@ func (s *stream) finish() {
 }
 
 func isOverload(err error) bool {
-	var left *openError
+	var left *unsettledError
 	return errors.As(err, &left) && left.verdict == bookierpc.NotDone
 }
 
-// openError ends a session: a command has no final answer yet.
-type openError struct {
+// unsettledError ends a session: a command has no final answer yet.
+type unsettledError struct {
 	verdict bookierpc.Verdict
 	leader  string
 	err     error
 }
 
-func (e *openError) Error() string { return fmt.Sprintf("%v: %v", errOpen, e.err) }
-func (e *openError) Unwrap() error { return e.err }
+func (e *unsettledError) Error() string { return fmt.Sprintf("%v: %v", errUnsettled, e.err) }
+func (e *unsettledError) Unwrap() error { return e.err }

@@ -62,7 +62,7 @@ func (c *Client) ListSync(ctx context.Context, prefix string) ([]metadata.Item, 
 func (c *Client) CommitSync(ctx context.Context, txn metadata.Txn) (metadata.Outcome, error) {
 	ctx, cancel := c.within(ctx)
 	defer cancel()
-	out, err := c.meta.Commit(ctx, txn, guardsItself(&txn))
+	out, err := c.meta.Commit(ctx, txn, isRepeatable(&txn))
 	return out, c.orShutdown(err)
 }
 
@@ -73,10 +73,10 @@ func (c *Client) within(caller context.Context) (context.Context, context.Cancel
 	return ctx, func() { stop(); cancel() }
 }
 
-// guardsItself reports whether a transaction can be resent after an unknown outcome: it writes a key whose version it
+// isRepeatable reports whether a transaction can be resent after an unknown outcome: it writes a key whose version it
 // checks. Versions never repeat, so at most one attempt applies. A check for absence works unless the key is deleted in
 // between; a delayed attempt could then apply late, as it could without a retry.
-func guardsItself(txn *metadata.Txn) bool {
+func isRepeatable(txn *metadata.Txn) bool {
 	for _, cond := range txn.Conditions {
 		for _, op := range txn.Ops {
 			if op.Key == cond.Key && (op.Kind != metadata.OpDelete || cond.Version != 0) {

@@ -1,6 +1,7 @@
 package bookieclient
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,19 +20,19 @@ type stream struct {
 	client *Client
 	group  ledger.GroupID
 
-	mu      sync.Mutex
-	writers map[ledger.ID]*writer
-	queue   fifo[*command] // live, not sent in this session
-	flight  fifo[*command] // sent in this session, not answered; dead ones too
-	spare   []*writer
-	unacked int  // messages in flight
-	careful int  // commands still to be sent singly, after a BAD_REQUEST
-	waiting bool // the sender sleeps
-	ended   bool // after Shutdown
-	session *session
-	broken  time.Time              // when a session last ended with commands pending
-	heard   time.Time              // when an answer last settled a command
-	own     map[ledger.ID]struct{} // ledgers that this client created here and has not closed
+	mu         sync.Mutex
+	writers    map[ledger.ID]*writer
+	queue      fifo[*command] // live, not sent in this session
+	flight     fifo[*command] // sent in this session, not answered; dead ones too
+	spare      []*writer
+	unacked    int  // messages in flight
+	sendSingly int  // commands still to be sent singly, after a BAD_REQUEST
+	waiting    bool // the sender sleeps
+	ended      bool // after Shutdown
+	session    *session
+	broken     time.Time              // when a session last ended with commands pending
+	lastAnswer time.Time              // when an answer last settled a command
+	own        map[ledger.ID]struct{} // ledgers that this client created here and has not closed
 
 	open atomic.Int64  // len(own)
 	wake chan struct{} // capacity 1
@@ -65,21 +66,12 @@ func (c *Client) Append(ref ledger.Ref, epoch ledger.Epoch, first ledger.EntryID
 		return
 	}
 	err := ledger.ErrShutdown
-	if tooLarge(entries) {
+	if slices.ContainsFunc(entries, func(p ledger.Payload) bool { return len(p.Data) > maxEntryBytes }) {
 		err = ledger.ErrBadCommand
 	} else if s := c.stream(ref.Group); s != nil && s.enqueue(ref, epoch, first, entries, w) {
 		return
 	}
 	c.async(func() { w.Appended(ref, first-1, err) })
-}
-
-func tooLarge(entries []ledger.Payload) bool {
-	for _, p := range entries {
-		if len(p.Data) > maxEntryBytes {
-			return true
-		}
-	}
-	return false
 }
 
 // enqueue reports false after Shutdown.
@@ -222,7 +214,7 @@ func (s *stream) troubled(now, ready time.Time) bool {
 	if s.oldestLocked(now) > s.client.opts.StallTimeout {
 		return true
 	}
-	return !s.broken.IsZero() && s.broken.After(ready) && s.broken.After(s.heard)
+	return !s.broken.IsZero() && s.broken.After(ready) && s.broken.After(s.lastAnswer)
 }
 
 // oldestLocked returns how long pending commands have gone without an answer.
@@ -236,8 +228,8 @@ func (s *stream) oldestLocked(now time.Time) time.Duration {
 	default:
 		return 0
 	}
-	if s.heard.After(since) {
-		since = s.heard
+	if s.lastAnswer.After(since) {
+		since = s.lastAnswer
 	}
 	return now.Sub(since)
 }

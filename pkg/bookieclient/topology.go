@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,9 +21,9 @@ type topology struct {
 	fresh time.Duration // how long a status counts
 
 	mu        sync.Mutex
-	met       []string                              // addresses, see Client.Met
+	gossiped  []string                              // addresses, see Client.Met
 	bookies   map[string]string                     // id → address, from metadata
-	residents map[string]string                     // address → registered instance, in the form of InstanceHeader
+	instances map[string]string                     // address → registered instance, in the form of InstanceHeader
 	groups    map[ledger.GroupID]metadata.GroupInfo // from metadata
 	statuses  map[string]statusReport               // by address asked
 	leaders   map[ledger.GroupID]string             // address
@@ -44,7 +45,7 @@ type view struct {
 
 type groupView struct {
 	replicas []string  // addresses, including former replicas
-	thin     int       // 1 if it would not survive the loss of a bookie
+	fragile  int       // 1 if it would not survive the loss of a bookie
 	ready    time.Time // time of the latest status of a ready leader, or zero
 	heard    bool      // a replica has reported recently
 	rate     uint64    // bytes appended per second
@@ -54,7 +55,7 @@ type groupView struct {
 func newTopology(seeds []string, interval time.Duration) *topology {
 	t := &topology{
 		seeds: slices.Clone(seeds), fresh: 3 * interval,
-		bookies: map[string]string{}, residents: map[string]string{}, groups: map[ledger.GroupID]metadata.GroupInfo{},
+		bookies: map[string]string{}, instances: map[string]string{}, groups: map[ledger.GroupID]metadata.GroupInfo{},
 		statuses: map[string]statusReport{}, leaders: map[ledger.GroupID]string{},
 	}
 	t.rebuildLocked(time.Now())
@@ -75,19 +76,19 @@ func (t *topology) setBookie(id, address string) {
 	t.rebuildLocked(time.Now())
 }
 
-func (t *topology) setResident(info metadata.BookieInfo) {
+func (t *topology) setInstance(info metadata.BookieInfo) {
 	if info.Address == "" || info.Instance == "" {
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.residents[info.Address] = info.ID + "/" + info.Instance
+	t.instances[info.Address] = info.ID + "/" + info.Instance
 }
 
-func (t *topology) resident(address string) string {
+func (t *topology) instanceAt(address string) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.residents[address]
+	return t.instances[address]
 }
 
 // setGroup records a group. One without replicas is removed.
@@ -106,7 +107,7 @@ func (t *topology) setGroup(info metadata.GroupInfo) {
 func (t *topology) setStatuses(now time.Time, round map[string]*bookiepb.StatusResponse) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	met := t.metLocked(round)
+	met := t.anyRegisteredLocked(round)
 	for address, status := range round {
 		if status != nil && (!met || t.registeredLocked(status)) {
 			t.statuses[address] = statusReport{now, status}
@@ -143,9 +144,9 @@ func (t *topology) registeredLocked(s *bookiepb.StatusResponse) bool {
 	return s.BookieId == "" || t.bookies[s.BookieId] != ""
 }
 
-// metLocked reports whether a registered bookie has answered. Unregistered ones are then ignored, as they may form a
+// anyRegisteredLocked reports whether a registered bookie has answered. Unregistered ones are then ignored, as they may form a
 // duplicate cluster. Otherwise all bookies may have been replaced: see Client.dropForeign.
-func (t *topology) metLocked(round map[string]*bookiepb.StatusResponse) bool {
+func (t *topology) anyRegisteredLocked(round map[string]*bookiepb.StatusResponse) bool {
 	for _, s := range round {
 		if s != nil && s.BookieId != "" && t.bookies[s.BookieId] != "" {
 			return true
@@ -154,11 +155,11 @@ func (t *topology) metLocked(round map[string]*bookiepb.StatusResponse) bool {
 	return false
 }
 
-// unmet returns a registered bookie's id if none of them has answered, and otherwise "".
-func (t *topology) unmet(round map[string]*bookiepb.StatusResponse) string {
+// absentBookie returns a registered bookie's id if none of them has answered, and otherwise "".
+func (t *topology) absentBookie(round map[string]*bookiepb.StatusResponse) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.bookies) == 0 || t.metLocked(round) {
+	if len(t.bookies) == 0 || t.anyRegisteredLocked(round) {
 		return ""
 	}
 	return slices.Min(slices.Collect(maps.Keys(t.bookies)))
@@ -221,7 +222,7 @@ func (t *topology) rebuildLocked(now time.Time) {
 	}
 	for id, set := range members {
 		g := spoken[id]
-		g.replicas, g.thin = slices.Sorted(maps.Keys(set)), thin(t.groups[id])
+		g.replicas, g.fragile = slices.Sorted(maps.Keys(set)), fragile(t.groups[id])
 		next.groups[id] = g
 		if id != ledger.MetadataGroup {
 			next.ids = append(next.ids, id)
@@ -232,18 +233,18 @@ func (t *topology) rebuildLocked(now time.Time) {
 	t.view.Store(next)
 }
 
-// thin is 1 for a group that is still growing or has fewer than three replicas, and otherwise 0.
-func thin(info metadata.GroupInfo) int {
+// fragile is 1 for a group that is still growing or has fewer than three replicas, and otherwise 0.
+func fragile(info metadata.GroupInfo) int {
 	if len(info.Growing) > 0 || len(info.Replicas) < 3 {
 		return 1
 	}
 	return 0
 }
 
-func (t *topology) setMet(addresses []string) {
+func (t *topology) setGossiped(addresses []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.met = slices.Clone(addresses)
+	t.gossiped = slices.Clone(addresses)
 }
 
 // targets returns the addresses to poll: all known bookies, and the seeds and gossiped addresses that are no aliases of
@@ -252,7 +253,7 @@ func (t *topology) targets() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	out := slices.Clone(t.view.Load().addresses)
-	for _, seed := range slices.Concat(t.seeds, t.met) {
+	for _, seed := range slices.Concat(t.seeds, t.gossiped) {
 		report, asked := t.statuses[seed]
 		if slices.Contains(out, seed) || asked && report.status.Address != seed && slices.Contains(out, report.status.Address) &&
 			time.Since(report.at) < t.fresh {
@@ -311,7 +312,7 @@ func (t *topology) replicas(group ledger.GroupID) []string {
 
 // applyItem takes one item below /bookies/ or /groups/; version 0 is a deletion.
 func (t *topology) applyItem(it metadata.Item) error {
-	if isBookie(it.Key) {
+	if strings.HasPrefix(it.Key, metadata.BookiesPrefix) {
 		return t.applyBookie(it)
 	}
 	return t.applyGroup(it)

@@ -63,7 +63,7 @@ func allMove(t *testing.T, told bool) {
 
 // A bookie that gossip tells of has founded metadata of its own under the cluster's id, and leads them in a later term. The client does not
 // take them for those of its cluster: topics would be looked for where there are none.
-func TestStrangerLeadsNothing(t *testing.T) {
+func TestForeignLeaderIsIgnored(t *testing.T) {
 	top := newTopology([]string{"a:1"}, time.Minute)
 	top.setBookie("a", "a:1")
 	round := map[string]*bookiepb.StatusResponse{}
@@ -99,9 +99,9 @@ func TestAllBookiesWereReplaced(t *testing.T) {
 	}
 }
 
-// TestStrangerWhileOursIsAway: the only bookie starts again, and meanwhile one answers that has founded metadata of its own under the
+// TestForeignBookieWhileOursIsDown: the only bookie starts again, and meanwhile one answers that has founded metadata of its own under the
 // cluster's id. The client waits for its own.
-func TestStrangerWhileOursIsAway(t *testing.T) {
+func TestForeignBookieWhileOursIsDown(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ours, other := newFakeCluster(t, 1, ledger.MetadataGroup, 1), newFakeCluster(t, 2, ledger.MetadataGroup, 1)
 		stranger := other.bookies[1]

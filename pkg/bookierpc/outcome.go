@@ -1,6 +1,7 @@
 package bookierpc
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -39,47 +40,30 @@ type Outcome struct {
 	Verdict Verdict
 }
 
-// OutcomeOf is the one table between the protocol's codes and the errors of our packages.
-//
-//nolint:revive // a table has as many branches as lines
+// OutcomeOf returns the meaning of a result code. One from a later version is an unknown outcome.
 func OutcomeOf(code bookiepb.Code) Outcome {
-	switch code {
-	case bookiepb.Code_OK:
+	if code == bookiepb.Code_OK {
 		return Outcome{nil, Settled}
-	case bookiepb.Code_UNKNOWN:
-		return Outcome{ledger.ErrUnknown, Maybe}
-	case bookiepb.Code_NOT_LEADER:
-		return Outcome{ledger.ErrNotLeader, NotHere}
-	case bookiepb.Code_OVERLOADED:
-		return Outcome{ledger.ErrOverloaded, NotDone}
-	case bookiepb.Code_NO_GROUP:
-		return Outcome{ledger.ErrNoGroup, NotHere}
-	case bookiepb.Code_NOT_NEXT:
-		return Outcome{ledger.ErrNotNext, Settled}
-	case bookiepb.Code_FENCED:
-		return Outcome{ledger.ErrFenced, Settled}
-	case bookiepb.Code_CLOSED:
-		return Outcome{ledger.ErrClosed, Settled}
-	case bookiepb.Code_NO_LEDGER:
-		return Outcome{ledger.ErrNoLedger, Settled}
-	case bookiepb.Code_EXISTS:
-		return Outcome{ledger.ErrExists, Settled}
-	case bookiepb.Code_NO_ENTRY:
-		return Outcome{ledger.ErrNoEntry, Settled}
-	case bookiepb.Code_UNREADABLE:
-		return Outcome{ledger.ErrUnreadable, Elsewhere}
-	case bookiepb.Code_BEHIND:
-		return Outcome{ledger.ErrBehind, Elsewhere}
-	case bookiepb.Code_BAD_REQUEST:
-		return Outcome{ledger.ErrBadCommand, Settled}
-	case bookiepb.Code_BAD_VERSION:
-		return Outcome{metadata.ErrBadVersion, Settled}
-	case bookiepb.Code_READ_ONLY:
-		return Outcome{ledger.ErrReadOnly, NotDone}
-	case bookiepb.Code_WRONG_CLUSTER:
-		return Outcome{ErrWrongCluster, NotHere}
 	}
-	return Outcome{ledger.ErrUnknown, Maybe} // a code of a later version
+	return cmp.Or(outcomeTable[code], Outcome{ledger.ErrUnknown, Maybe})
+}
+
+var outcomeTable = map[bookiepb.Code]Outcome{
+	bookiepb.Code_NOT_LEADER:    {ledger.ErrNotLeader, NotHere},
+	bookiepb.Code_OVERLOADED:    {ledger.ErrOverloaded, NotDone},
+	bookiepb.Code_NO_GROUP:      {ledger.ErrNoGroup, NotHere},
+	bookiepb.Code_NOT_NEXT:      {ledger.ErrNotNext, Settled},
+	bookiepb.Code_FENCED:        {ledger.ErrFenced, Settled},
+	bookiepb.Code_CLOSED:        {ledger.ErrClosed, Settled},
+	bookiepb.Code_NO_LEDGER:     {ledger.ErrNoLedger, Settled},
+	bookiepb.Code_EXISTS:        {ledger.ErrExists, Settled},
+	bookiepb.Code_NO_ENTRY:      {ledger.ErrNoEntry, Settled},
+	bookiepb.Code_UNREADABLE:    {ledger.ErrUnreadable, Elsewhere},
+	bookiepb.Code_BEHIND:        {ledger.ErrBehind, Elsewhere},
+	bookiepb.Code_BAD_REQUEST:   {ledger.ErrBadCommand, Settled},
+	bookiepb.Code_BAD_VERSION:   {metadata.ErrBadVersion, Settled},
+	bookiepb.Code_READ_ONLY:     {ledger.ErrReadOnly, NotDone},
+	bookiepb.Code_WRONG_CLUSTER: {ErrWrongCluster, NotHere},
 }
 
 // TransportError wraps a gRPC error, with ErrNotSent if the bookie certainly did not process the request.

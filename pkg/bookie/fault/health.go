@@ -17,13 +17,13 @@ import (
 type Health struct {
 	mu     sync.Mutex
 	cause  error
-	Failed chan struct{}
+	failed chan struct{}
 	onFail func(error) // called once; must not block
 }
 
 // NewHealth returns a Health that calls onFail, if not nil, with the first cause.
 func NewHealth(onFail func(error)) *Health {
-	return &Health{Failed: make(chan struct{}), onFail: onFail}
+	return &Health{failed: make(chan struct{}), onFail: onFail}
 }
 
 // Fail records the first cause. ErrStopped is a normal shutdown and does not call onFail.
@@ -32,7 +32,7 @@ func (h *Health) Fail(cause error) {
 	first := h.cause == nil
 	if first {
 		h.cause = cause
-		close(h.Failed)
+		close(h.failed)
 	}
 	h.mu.Unlock()
 	if first && h.onFail != nil && !errors.Is(cause, ErrStopped) {
@@ -40,10 +40,13 @@ func (h *Health) Fail(cause error) {
 	}
 }
 
+// Failed is closed when the replica fails.
+func (h *Health) Failed() <-chan struct{} { return h.failed }
+
 // OK reports whether the replica has not failed. It takes no lock.
 func (h *Health) OK() bool {
 	select {
-	case <-h.Failed:
+	case <-h.failed:
 		return false
 	default:
 		return true

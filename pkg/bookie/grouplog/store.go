@@ -203,7 +203,7 @@ func (s Store) DeleteRange(lo, hi uint64) error {
 		// Clear it now, or later entries cannot be kept. The call may be late: raft may already append behind a newer snapshot.
 		return s.ClearShort(s.committed(), newest.Index)
 	case lo <= first && hi <= newest.Index:
-		hi = s.Lagging.Least(min(hi, s.snapshots.Floor()))
+		hi = s.Lagging.Limit(min(hi, s.snapshots.Floor()))
 		s.recent.compacted(hi) // first, so that the cache serves no compacted entry
 		return s.Group.CompactPrefix(hi)
 	case hi >= last:

@@ -56,7 +56,7 @@ func TestDivergedReplicaIsReadAsItWas(t *testing.T) {
 }
 
 // A replica that was placed into a group begins with nothing, and never founds the group; founders found it once.
-func TestNewcomerDoesNotFoundAGroup(t *testing.T) {
+func TestNewcomerDoesNotBootstrap(t *testing.T) {
 	j := testkit.OpenJournal(t, vfs.NewMem())
 	s := testStore(t, j.Group(1), 1)
 	if err := Bootstrap(s, nil); err != nil {
@@ -117,7 +117,7 @@ func takeSnapshot(t *testing.T, s Store, index, term uint64) {
 
 // A replica takes a snapshot while it is sent a newer one. Its log is compacted behind the former when raft has emptied it for the
 // latter already, and has gone on: what was acknowledged since is not lost.
-func TestLateCompactionSparesWhatCameSince(t *testing.T) {
+func TestLateCompactionKeepsNewEntries(t *testing.T) {
 	s := testStore(t, testkit.OpenJournal(t, vfs.NewMem()).Group(3), 1)
 	if err := s.StoreLogs(testkit.Logs(1, 10, 1)); err != nil {
 		t.Fatal(err)
@@ -439,7 +439,7 @@ func TestSegmentIsRemoved(t *testing.T) {
 }
 
 // What the log had may have passed for what a snapshot names: who looks for missing entries is told when it is emptied.
-func TestClearedLogIsTold(t *testing.T) {
+func TestClearingTheLogIsReported(t *testing.T) {
 	j := testkit.OpenSmallJournal(t, vfs.NewMem())
 	defer func() { _ = j.Close() }() // the test is over
 	began, told := 0, 0

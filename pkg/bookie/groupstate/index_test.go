@@ -365,7 +365,7 @@ func TestSnapshotSaysWhetherItsReplicaWasWhole(t *testing.T) {
 
 // An index is made anew while its group is busy. Snapshots that come meanwhile do not keep it from being used, for that would go on for
 // ever, nor does one that is still being written bring the damaged layers back.
-func TestIndexIsMadeAnewUnderLoad(t *testing.T) {
+func TestIndexIsRebuiltUnderLoad(t *testing.T) {
 	for _, ends := range []bool{true, false} {
 		r := newIndexRig(t, 3)
 		more := func(n int) {

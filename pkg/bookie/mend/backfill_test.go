@@ -13,7 +13,7 @@ import (
 func TestMain(m *testing.M) { testkit.Main(m) }
 
 // What is lacking is gathered in bounded memory, however much it is: the lowest records, each with all that it needs.
-func TestLackingIsBounded(t *testing.T) {
+func TestMissingRunsAreBounded(t *testing.T) {
 	rng := rand.New(rand.NewPCG(6, 6))
 	for range 200 {
 		l, all := missingRuns{most: 1 + rng.IntN(20)}, []runindex.LedgerRun{}
@@ -33,7 +33,7 @@ func TestLackingIsBounded(t *testing.T) {
 }
 
 // While the state or the log of a replica is replaced, nobody finds out that it is whole: what is compared may be the old one.
-func TestNothingIsWholeWhileItIsReplaced(t *testing.T) {
+func TestNotCompleteWhileTheStateIsReplaced(t *testing.T) {
 	f := NewFiller(Parts{})
 	before := f.Generation()
 	done := f.Replacing()

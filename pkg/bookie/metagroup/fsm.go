@@ -75,18 +75,18 @@ func (f *FSM) Restore(r io.ReadCloser) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.machine = m
-	f.cutLocked()
+	f.endWatchesLocked()
 	return nil
 }
 
-// cut ends all watches.
-func (f *FSM) cut() {
+// endWatches ends all watches.
+func (f *FSM) endWatches() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.cutLocked()
+	f.endWatchesLocked()
 }
 
-func (f *FSM) cutLocked() {
+func (f *FSM) endWatchesLocked() {
 	for w := range f.watchers {
 		w.end()
 	}

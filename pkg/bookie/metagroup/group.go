@@ -31,8 +31,8 @@ type Group struct {
 	opts     *settings.Options
 	reserve  *datadir.Reserve
 	Verifier *verifier
-	Joining  atomic.Bool   // it abstains from elections until Joined
-	turns    chan struct{} // semaphore for commits in flight
+	joining  atomic.Bool
+	slots    chan struct{} // semaphore for commits in flight
 }
 
 // Deps is what a replica of the metadata group is opened with.
@@ -118,8 +118,8 @@ func Open(d Deps) (_ *Group, err error) {
 	if err := raftnode.HealLog(bolt, snapshots, log); err != nil {
 		return nil, fmt.Errorf("metadata group: %w", err)
 	}
-	g := &Group{Bolt: bolt, opts: o, reserve: spare, turns: make(chan struct{}, MaxCommits)}
-	g.Joining.Store(d.Joining)
+	g := &Group{Bolt: bolt, opts: o, reserve: spare, slots: make(chan struct{}, MaxCommits)}
+	g.joining.Store(d.Joining)
 	g.Health = fault.NewHealth(d.Failed)
 	g.Book, g.Log, g.Wait, g.Stop = links.Book, log, o.ApplyTimeout, make(chan struct{})
 	g.FSM = newMetaFSM(g.Health, o.WatchBuffer)
@@ -133,7 +133,7 @@ func Open(d Deps) (_ *Group, err error) {
 		Every:     o.Raft.SnapshotEvery, Trailing: o.Raft.TrailingLogs,
 		OnReady: func(leading bool) {
 			if !leading {
-				g.FSM.cut() // the watches here would miss what the next leader commits
+				g.FSM.endWatches() // the watches here would miss what the next leader commits
 			}
 			d.OnReady(leading)
 		},
@@ -158,25 +158,26 @@ func mayOpen(bolt raft.LogStore, snapshots raft.SnapshotStore, joining bool) err
 }
 
 func (g *Group) timeout() time.Duration {
-	if g.Joining.Load() {
+	if g.joining.Load() {
 		return raftnode.NeverCampaign
 	}
 	return g.opts.Raft.MetadataTimeout
 }
 
+// Joining reports whether the replica still abstains from elections.
+func (g *Group) Joining() bool { return g.joining.Load() }
+
 // Joined lets the replica take part in elections.
 func (g *Group) Joined() {
-	g.Joining.Store(false)
-	g.Transport.Abstains.Store(false)
-	if err := g.ReloadConfig(func(c *raft.ReloadableConfig) { c.HeartbeatTimeout, c.ElectionTimeout = g.timeout(), g.timeout() }); err != nil {
+	g.joining.Store(false)
+	if err := g.SetElectionTimeout(g.timeout); err != nil {
 		g.Log.Error("cannot change the timeouts of the metadata group", "error", err)
 	}
 }
 
 // Behind reports whether a follower is still catching up after its start. One with a full disk is not waited for.
 func (g *Group) Behind() bool {
-	goal := g.Transport.CatchUpTo.Load()
-	return !g.Leads() && !g.Joining.Load() && (goal == 0 || g.Raft.AppliedIndex() < goal) && !g.reserve.Released()
+	return g.CatchingUp() && !g.joining.Load() && !g.reserve.Released()
 }
 
 // Record returns the group's own record as applied here, nil while there is none.
@@ -189,13 +190,13 @@ func (g *Group) Record() *metadata.GroupInfo {
 	return &info
 }
 
-// turn limits the commits that raft holds. When a broker dies thousands come at once, time out and come again; raft cannot cancel
+// acquireSlot limits the commits that raft holds. When a broker dies thousands come at once, time out and come again; raft cannot cancel
 // any, and would work only for callers that are gone.
-func (g *Group) turn(ctx context.Context) error {
+func (g *Group) acquireSlot(ctx context.Context) error {
 	timer := time.NewTimer(g.opts.QueueTimeout)
 	defer timer.Stop()
 	select {
-	case g.turns <- struct{}{}:
+	case g.slots <- struct{}{}:
 		return nil
 	case <-timer.C:
 	case <-g.Stop:
@@ -219,7 +220,7 @@ func (g *Group) Commit(ctx context.Context, txn *metadata.Txn) (metadata.Outcome
 	if g.reserve.Exhausted() {
 		return metadata.Outcome{}, fmt.Errorf("%w: the disk of the metadata is full", ledger.ErrOverloaded)
 	}
-	if err := g.turn(ctx); err != nil {
+	if err := g.acquireSlot(ctx); err != nil {
 		return metadata.Outcome{}, err
 	}
 	type answer struct {
@@ -229,7 +230,7 @@ func (g *Group) Commit(ctx context.Context, txn *metadata.Txn) (metadata.Outcome
 	}
 	done := make(chan answer, 1)
 	go func() { // not waited for: raft may drop a future when it stops
-		defer func() { <-g.turns }()
+		defer func() { <-g.slots }()
 		f := g.Raft.Apply(b, g.Wait)
 		err := f.Error()
 		out, ok := f.Response().(metadata.Outcome)
@@ -259,14 +260,14 @@ func (g *Group) Commit(ctx context.Context, txn *metadata.Txn) (metadata.Outcome
 
 // Close ends the watches, stops raft and closes the log.
 func (g *Group) Close(ctx context.Context) error {
-	g.FSM.cut()
+	g.FSM.endWatches()
 	g.Node.Close(ctx)
 	g.Verifier.close()
 	return g.Bolt.Close()
 }
 
 // Pending counts the commits that raft holds.
-func (g *Group) Pending() int { return len(g.turns) }
+func (g *Group) Pending() int { return len(g.slots) }
 
 // Below lists the items below a prefix, by key.
 func (g *Group) Below(prefix string) map[string]metadata.Item {

@@ -109,7 +109,7 @@ func TestVerifierRespectsContext(t *testing.T) {
 }
 
 // What is written of a place outlives a restart, and an empty log is accepted only while nobody counts on it.
-func TestSeatFile(t *testing.T) {
+func TestMembershipFile(t *testing.T) {
 	fs := vfs.NewMem()
 	if err := fs.MkdirAll("/data"); err != nil {
 		t.Fatal(err)
@@ -157,7 +157,7 @@ func TestMetadataOnAFullDiskIsAskedElsewhere(t *testing.T) {
 	if err := raft.BootstrapCluster(conf, log, log, snapshots, transport, raftnode.ConfigurationOf([]string{"a"})); err != nil {
 		t.Fatal(err)
 	}
-	g := &Group{opts: &settings.Options{MaxCommandBytes: 1 << 20, QueueTimeout: testkit.Patience}, reserve: &datadir.Reserve{}, turns: make(chan struct{}, 1)}
+	g := &Group{opts: &settings.Options{MaxCommandBytes: 1 << 20, QueueTimeout: testkit.Patience}, reserve: &datadir.Reserve{}, slots: make(chan struct{}, 1)}
 	g.Health, g.Wait, g.Stop = fault.NewHealth(nil), testkit.Patience, make(chan struct{})
 	var err error
 	if g.Raft, err = raft.NewRaft(conf, newMetaFSM(g.Health, 1), log, log, snapshots, transport); err != nil {

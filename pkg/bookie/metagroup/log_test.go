@@ -115,7 +115,7 @@ func TestMetaLogNoticesFlips(t *testing.T) {
 }
 
 // Nothing of the checksums is to be seen above, and entries without them are not believed.
-func TestMetaLogHandsNothingOn(t *testing.T) {
+func TestMetaLogStripsItsChecksums(t *testing.T) {
 	s, err := OpenBolt(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

@@ -56,13 +56,11 @@ func (v *verifier) run() {
 	for {
 		v.mu.Lock()
 		r := v.next
-		v.next = nil
+		v.next, v.running = nil, r != nil
+		v.mu.Unlock()
 		if r == nil {
-			v.running = false
-			v.mu.Unlock()
 			return
 		}
-		v.mu.Unlock()
 		r.err = v.ask(v.ctx)
 		close(r.done)
 	}

@@ -74,8 +74,8 @@ func (a *AddressBook) Moved(id, address string) bool {
 	return true
 }
 
-// answers records which bookie listens at an address. Others last found there fall back to their registered addresses.
-func (a *AddressBook) answers(id, address string) {
+// foundAt records which bookie listens at an address. Others last found there fall back to their registered addresses.
+func (a *AddressBook) foundAt(id, address string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	maps.DeleteFunc(a.found, func(other, at string) bool { return at == address && other != id })

@@ -80,21 +80,21 @@ func (ls *Links) Get(to Lane) *link {
 			ls.wg.Go(l.run)
 		}
 	}
-	l.wanted = time.Now()
+	l.lastUsed = time.Now()
 	return l
 }
 
-// LinkPatience is how long an unused link keeps redialling. After that, crashDetector no longer watches the peer.
-const LinkPatience = time.Hour
+// LinkIdleTimeout is how long an unused link keeps redialling. After that, crashDetector no longer watches the peer.
+const LinkIdleTimeout = time.Hour
 
-// drop removes a link that has been down and unused for LinkPatience.
+// drop removes a link that has been down and unused for LinkIdleTimeout.
 func (ls *Links) drop(l *link, up bool) bool {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	if up {
-		l.wanted = time.Now()
+		l.lastUsed = time.Now()
 	}
-	if time.Since(l.wanted) < LinkPatience {
+	if time.Since(l.lastUsed) < LinkIdleTimeout {
 		return false
 	}
 	maps.DeleteFunc(ls.byLane, func(_ Lane, other *link) bool { return other == l })
@@ -112,11 +112,11 @@ func (ls *Links) Close() {
 // link is one lane to a peer, which carries the calls of all groups. One goroutine sends, one receives; calls are matched
 // with their answers by id.
 type link struct {
-	owner  *Links
-	peer   string
-	out    chan *linkCall
-	wanted time.Time // when it was last used or up; guarded by owner.mu
-	up     time.Time // when it connected; owned by session
+	owner    *Links
+	peer     string
+	out      chan *linkCall
+	lastUsed time.Time // when it was last used or up; guarded by owner.mu
+	up       time.Time // when it connected; owned by session
 
 	mu      sync.Mutex
 	nextID  uint64
@@ -194,7 +194,7 @@ func (l *link) session() (good bool, err error) {
 	defer conn.Close()
 	l.up = time.Now()
 	l.owner.Log.Debug("link to bookie is up", "peer", l.peer)
-	silence := time.AfterFunc(LaneSilence, func() { _ = conn.Close() })
+	silence := time.AfterFunc(LaneTimeout, func() { _ = conn.Close() })
 	defer silence.Stop()
 	broken := make(chan error, 1)
 	l.owner.wg.Go(func() {
@@ -202,7 +202,7 @@ func (l *link) session() (good bool, err error) {
 		_ = conn.Close() // unblocks the sender
 	})
 	defer l.dropPending()
-	ping := time.NewTicker(LanePing)
+	ping := time.NewTicker(PingInterval)
 	defer ping.Stop()
 	for {
 		select {
@@ -222,12 +222,12 @@ func (l *link) session() (good bool, err error) {
 }
 
 const (
-	// LanePing is the interval of pings on a lane.
-	LanePing = 5 * time.Second
-	// LaneSilence is how long either end waits for traffic before it closes a lane.
-	LaneSilence = 20 * time.Second
-	// LaneGreeting bounds dialling and the two hellos, each.
-	LaneGreeting = bookiepb.Greeting
+	// PingInterval is the interval of pings on a lane.
+	PingInterval = 5 * time.Second
+	// LaneTimeout is how long either end waits for traffic before it closes a lane.
+	LaneTimeout = 20 * time.Second
+	// HandshakeTimeout bounds dialling and the two hellos, each.
+	HandshakeTimeout = bookiepb.Greeting
 	// LaneBurst is how many bytes of waiting calls go into one write.
 	LaneBurst = 256 << 10
 )
@@ -238,7 +238,7 @@ func (l *link) connect(ctx context.Context) (net.Conn, *bookiepb.Lane, error) {
 	if !ok {
 		return nil, nil, fmt.Errorf("%w: address of bookie %q is not known", fault.ErrUnavailable, l.peer)
 	}
-	dialing, cancel := context.WithTimeout(ctx, LaneGreeting)
+	dialing, cancel := context.WithTimeout(ctx, HandshakeTimeout)
 	conn, err := l.owner.Conns.Dial(dialing, addr)
 	cancel()
 	if err != nil {
@@ -246,7 +246,7 @@ func (l *link) connect(ctx context.Context) (net.Conn, *bookiepb.Lane, error) {
 	}
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
 	// A listener that accepts and never answers must not hold the link: calls would wait for it one by one.
-	timer := time.AfterFunc(LaneGreeting, func() { _ = conn.Close() })
+	timer := time.AfterFunc(HandshakeTimeout, func() { _ = conn.Close() })
 	defer timer.Stop()
 	lane := bookiepb.NewLane(conn)
 	hello, err := lane.Call(l.owner.Self.Hello())
@@ -254,9 +254,9 @@ func (l *link) connect(ctx context.Context) (net.Conn, *bookiepb.Lane, error) {
 		err = fmt.Errorf("%s refuses us: %s", l.peer, hello.GetError())
 	}
 	if err == nil {
-		l.owner.Book.answers(hello.GetBookieId(), addr)
+		l.owner.Book.foundAt(hello.GetBookieId(), addr)
 		if err = l.owner.CheckPeer(datadir.IdentityOf(hello), l.peer); err != nil {
-			l.owner.met(datadir.IdentityOf(hello), addr)
+			l.owner.noteMoved(datadir.IdentityOf(hello), addr)
 		}
 	}
 	if err != nil {
@@ -266,8 +266,8 @@ func (l *link) connect(ctx context.Context) (net.Conn, *bookiepb.Lane, error) {
 	return conn, lane, nil
 }
 
-// met records that a known bookie answers at another's address. After all addresses change there is no metadata leader to ask.
-func (ls *Links) met(is datadir.Identity, addr string) {
+// noteMoved records that a known bookie answers at another's address. After all addresses change there is no metadata leader to ask.
+func (ls *Links) noteMoved(is datadir.Identity, addr string) {
 	if known, ok := ls.Book.Instance(is.BookieID); !ok || known != is.Instance || is.BookieID == ls.Self.BookieID || ls.CheckPeer(is, "") != nil {
 		return
 	}
@@ -314,7 +314,7 @@ func (l *link) receive(lane *bookiepb.Lane, silence *time.Timer) error {
 		if err != nil {
 			return err
 		}
-		silence.Reset(LaneSilence)
+		silence.Reset(LaneTimeout)
 		if resp == nil {
 			continue // the answer to a ping
 		}
@@ -335,11 +335,7 @@ func (l *link) remember(c *linkCall) {
 func (l *link) forget(c *linkCall) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for id, p := range l.pending {
-		if p == c {
-			delete(l.pending, id)
-		}
-	}
+	maps.DeleteFunc(l.pending, func(_ uint64, p *linkCall) bool { return p == c })
 }
 
 func (l *link) answer(id uint64, resp *bookiepb.RaftResponse) {
@@ -398,7 +394,7 @@ func (l *link) SendSnapshot(ctx context.Context, group ledger.GroupID, head *boo
 		return nil, err
 	}
 	if head, herr := stream.Header(); herr == nil {
-		err = l.owner.checkEnd(conn, head, l.peer)
+		err = l.owner.checkConnPeer(conn, head, l.peer)
 	}
 	return resp, err
 }
@@ -420,8 +416,8 @@ func (ls *Links) CheckPeer(is datadir.Identity, want string) error {
 	return nil
 }
 
-// checkEnd is CheckPeer for a connection of gRPC.
-func (ls *Links) checkEnd(conn *grpc.ClientConn, head grpcmeta.MD, want string) error {
+// checkConnPeer is CheckPeer for a connection of gRPC.
+func (ls *Links) checkConnPeer(conn *grpc.ClientConn, head grpcmeta.MD, want string) error {
 	is := datadir.IdentityIn(head)
 	if is.BookieID != "" && is.BookieID != want {
 		ls.DropMisrouted(conn, is.BookieID)
@@ -450,7 +446,7 @@ func OpenStream[Q any, S grpc.ClientStream](
 	if err != nil {
 		return stream, err
 	}
-	return stream, ls.checkEnd(conn, head, peer)
+	return stream, ls.checkConnPeer(conn, head, peer)
 }
 
 // Count is the number of links, up or down.

@@ -80,7 +80,7 @@ func (ls *Links) DetectCrashes(ctx context.Context, after time.Duration, start f
 // DiskReports holds which peers are nearly full, as each answer to a call of Raft says. A leader calls its followers several times
 // a second, so an older report is of a bookie that is gone or no follower, and is ignored.
 type DiskReports struct {
-	Full atomic.Int64 // number of peers whose last report was "full"
+	full atomic.Int64
 
 	mu    sync.Mutex
 	peers map[string]diskReport
@@ -96,9 +96,9 @@ func (r *DiskReports) heard(peer string, full bool, now time.Time) {
 	defer r.mu.Unlock()
 	if was := r.peers[peer].Full; was != full {
 		if full {
-			r.Full.Add(1)
+			r.full.Add(1)
 		} else {
-			r.Full.Add(-1)
+			r.full.Add(-1)
 		}
 	}
 	if r.peers == nil {
@@ -106,6 +106,9 @@ func (r *DiskReports) heard(peer string, full bool, now time.Time) {
 	}
 	r.peers[peer] = diskReport{full, now}
 }
+
+// Full counts the peers whose last report was "full". It takes no lock.
+func (r *DiskReports) Full() int64 { return r.full.Load() }
 
 // Of returns a peer's last report, if it is newer than since.
 func (r *DiskReports) Of(peer string, since time.Time) (said diskReport, ok bool) {
@@ -116,10 +119,10 @@ func (r *DiskReports) Of(peer string, since time.Time) (said diskReport, ok bool
 }
 
 const (
-	// ComplainEvery is the least time between repeats of a log line.
-	ComplainEvery = time.Minute
-	// maxComplaints is the size at which a logLimiter starts over.
-	maxComplaints = 256
+	// LogInterval is the least time between repeats of a log line.
+	LogInterval = time.Minute
+	// maxLogLines is the size at which a logLimiter starts over.
+	maxLogLines = 256
 )
 
 // logLimiter suppresses repeated log lines. The zero value is ready for use.
@@ -132,10 +135,10 @@ type logLimiter struct {
 func (c *logLimiter) Due(now time.Time, text string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if at, said := c.last[text]; said && now.Sub(at) < ComplainEvery {
+	if at, said := c.last[text]; said && now.Sub(at) < LogInterval {
 		return false
 	}
-	if c.last == nil || len(c.last) >= maxComplaints {
+	if c.last == nil || len(c.last) >= maxLogLines {
 		c.last = map[string]time.Time{}
 	}
 	c.last[text] = now

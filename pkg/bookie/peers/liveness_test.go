@@ -12,23 +12,23 @@ import (
 	"geminga/pkg/lifetime"
 )
 
-func TestComplaintsAreNotRepeated(t *testing.T) {
+func TestLogLimiter(t *testing.T) {
 	var c logLimiter
 	now := time.Now()
-	if !c.Due(now, "x") || c.Due(now.Add(ComplainEvery-1), "x") || !c.Due(now, "y") || !c.Due(now.Add(ComplainEvery), "x") {
+	if !c.Due(now, "x") || c.Due(now.Add(LogInterval-1), "x") || !c.Due(now, "y") || !c.Due(now.Add(LogInterval), "x") {
 		t.Error("the same complaint is to be written once in a while, another one at once")
 	}
-	for i := range 3 * maxComplaints {
+	for i := range 3 * maxLogLines {
 		if !c.Due(now, fmt.Sprint(i)) {
 			t.Errorf("complaint %d was swallowed", i)
 		}
 	}
-	if len(c.last) > maxComplaints {
+	if len(c.last) > maxLogLines {
 		t.Errorf("%d complaints are remembered", len(c.last))
 	}
 }
 
-func TestDeaths(t *testing.T) {
+func TestCrashDetector(t *testing.T) {
 	refused := syscall.ECONNREFUSED
 	for _, c := range []struct {
 		name    string
@@ -85,7 +85,7 @@ func TestDeaths(t *testing.T) {
 }
 
 // What a bookie said counts for a while, and how many are full is never counted twice.
-func TestRooms(t *testing.T) {
+func TestDiskReports(t *testing.T) {
 	var r DiskReports
 	now := time.Now()
 	for i, step := range []struct {
@@ -93,8 +93,8 @@ func TestRooms(t *testing.T) {
 		full bool
 		want int64
 	}{{"b", false, 0}, {"b", true, 1}, {"b", true, 1}, {"c", true, 2}, {"b", false, 1}, {"b", false, 1}, {"c", false, 0}} {
-		if r.heard(step.peer, step.full, now); r.Full.Load() != step.want {
-			t.Errorf("step %d: %d are full, want %d", i, r.Full.Load(), step.want)
+		if r.heard(step.peer, step.full, now); r.full.Load() != step.want {
+			t.Errorf("step %d: %d are full, want %d", i, r.full.Load(), step.want)
 		}
 	}
 	r.heard("b", true, now)

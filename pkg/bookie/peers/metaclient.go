@@ -23,7 +23,7 @@ type MetaClient struct {
 	self        datadir.Identity
 	book        *AddressBook
 	conns       *Conns
-	LiveWatches atomic.Int32 // watches that are synced with a leader
+	liveWatches atomic.Int32
 
 	mu      sync.Mutex
 	members []string // ids, as last seen
@@ -46,6 +46,9 @@ func (c *MetaClient) Follow(members []string) {
 	defer c.mu.Unlock()
 	c.members = slices.Clone(members)
 }
+
+// LiveWatches counts the watches that are synced with a leader.
+func (c *MetaClient) LiveWatches() int32 { return c.liveWatches.Load() }
 
 // MemberIDs returns the members as last seen.
 func (c *MetaClient) MemberIDs() []string {
@@ -149,14 +152,14 @@ func (c *MetaClient) Watch(ctx context.Context, prefix string, changed func(map[
 			}
 			if synced && !fed {
 				fed = true
-				c.LiveWatches.Add(1)
+				c.liveWatches.Add(1)
 			}
 			if fed {
 				changed(state)
 			}
 		})
 		if fed {
-			c.LiveWatches.Add(-1)
+			c.liveWatches.Add(-1)
 		}
 		_ = lifetime.Pause(ctx, metaRetry)
 	}

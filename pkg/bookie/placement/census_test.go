@@ -49,7 +49,7 @@ func TestNewcomerWaitsForItsTurn(t *testing.T) {
 
 // A bookie that is decommissioned has been removed from a group, and is to keep what it has until all others have everything. One of them
 // comes no further. It is replaced, or the decommission would never end.
-func TestWhoHasLeftHoldsUpNobody(t *testing.T) {
+func TestRemovedReplicaBlocksNoMove(t *testing.T) {
 	groups, now, seen := parseGroups("1:dbc(a)"), time.Now(), Census{}
 	says := func(lead string, applied uint64, ready bool) *bookiepb.StatusResponse {
 		return &bookiepb.StatusResponse{Groups: []*bookiepb.GroupStatus{{Group: 1, LeaderId: lead, Applied: applied, Ready: ready}}}
@@ -76,7 +76,7 @@ func TestWhoHasLeftHoldsUpNobody(t *testing.T) {
 
 // The group's leader, or the newcomer itself, gives no answer now and then. That is no progress of a newcomer that is stuck: it would never
 // be replaced.
-func TestStandstillOutlastsSilence(t *testing.T) {
+func TestStallSurvivesMissedProbes(t *testing.T) {
 	groups, now, seen := parseGroups("1:dbc(a)"), time.Now(), Census{}
 	lead := &bookiepb.StatusResponse{Groups: []*bookiepb.GroupStatus{{Group: 1, LeaderId: "b", Ready: true, Applied: 1000}}}
 	for round := range 100 {

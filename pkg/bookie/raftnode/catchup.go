@@ -117,8 +117,8 @@ func (a *readAhead) unanswered(to raft.ServerID, args *raft.AppendEntriesRequest
 	a.most[to] = max(1, len(args.Entries)/2)
 }
 
-// laggingPatience is how long the log is kept for a follower that makes no progress after a snapshot.
-const laggingPatience = time.Minute
+// laggingTimeout is how long the log is kept for a follower that makes no progress after a snapshot.
+const laggingTimeout = time.Minute
 
 // Lagging holds back log compaction for followers that catch up from a snapshot. Under load they would otherwise need the
 // next snapshot as soon as they had installed one. It costs little: compacted records stay in the journal anyway.
@@ -145,7 +145,7 @@ func (l *Lagging) sending(id raft.ServerID, index uint64, most time.Duration) {
 // sent records the result of sending a snapshot.
 func (l *Lagging) sent(id raft.ServerID, index uint64, success bool) {
 	if success {
-		l.sending(id, index, laggingPatience)
+		l.sending(id, index, laggingTimeout)
 		return
 	}
 	l.mu.Lock()
@@ -160,25 +160,25 @@ func (l *Lagging) appended(id raft.ServerID, index uint64, more bool) {
 	switch _, known := l.by[id]; {
 	case !known:
 	case more:
-		l.by[id] = lag{index, time.Now().Add(laggingPatience)}
+		l.by[id] = lag{index, time.Now().Add(laggingTimeout)}
 	default:
 		delete(l.by, id)
 	}
 }
 
-// LetGo stops keeping the log for followers that have their snapshot and made no progress for FullFollowerGrace.
-func (l *Lagging) LetGo(ids []raft.ServerID, now time.Time) {
+// Release stops keeping the log for followers that have their snapshot and made no progress for FullFollowerGrace.
+func (l *Lagging) Release(ids []raft.ServerID, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, id := range ids {
-		if at, known := l.by[id]; known && now.After(at.until.Add(FullFollowerGrace-laggingPatience)) {
+		if at, known := l.by[id]; known && now.After(at.until.Add(FullFollowerGrace-laggingTimeout)) {
 			delete(l.by, id)
 		}
 	}
 }
 
-// Least lowers a compaction index to what the slowest follower allows.
-func (l *Lagging) Least(index uint64) uint64 {
+// Limit lowers a compaction index to what the slowest follower allows.
+func (l *Lagging) Limit(index uint64) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for id, at := range l.by {

@@ -59,9 +59,9 @@ func testAhead(l aheadLog, full int) *readAhead {
 	return &readAhead{log: l, full: full, upTo: map[raft.ServerID]uint64{}, most: map[raft.ServerID]int{}, leads: func(term uint64) bool { return term == 3 }}
 }
 
-// TestAheadSendsAllOfTheLog: a follower that takes everything gets each entry once, in order, in calls that are never
+// TestReadAheadSendsTheWholeLog: a follower that takes everything gets each entry once, in order, in calls that are never
 // beyond the bound but for what raft put there.
-func TestAheadSendsAllOfTheLog(t *testing.T) {
+func TestReadAheadSendsTheWholeLog(t *testing.T) {
 	for seed := range int64(100) {
 		rng := rand.New(rand.NewSource(seed))
 		l := aheadLog{bytes: make([]byte, 2<<20)}
@@ -95,9 +95,9 @@ func TestAheadSendsAllOfTheLog(t *testing.T) {
 	}
 }
 
-// TestAheadOnlyBehindSuccess: whose log is not known to be the same gets no more than raft gives him, and each follower
+// TestReadAheadOnlyAfterSuccess: whose log is not known to be the same gets no more than raft gives him, and each follower
 // stands for himself.
-func TestAheadOnlyBehindSuccess(t *testing.T) {
+func TestReadAheadOnlyAfterSuccess(t *testing.T) {
 	l := aheadLog{sizes: make([]int, 100)}
 	a := testAhead(l, 4)
 	try := func(to raft.ServerID, prev uint64, success bool, want int) {
@@ -127,8 +127,8 @@ func TestAheadOnlyBehindSuccess(t *testing.T) {
 	try("c", 97, true, 3) // the end of the log
 }
 
-// TestAheadDropsWhatALeaderMayHaveLost: what was read while the lead was lost may be of another log.
-func TestAheadDropsWhatALeaderMayHaveLost(t *testing.T) {
+// TestReadAheadIsDroppedByADeposedLeader: what was read while the lead was lost may be of another log.
+func TestReadAheadIsDroppedByADeposedLeader(t *testing.T) {
 	l := aheadLog{sizes: make([]int, 100)}
 	leads := true
 	l.read = func(index uint64) bool {
@@ -164,7 +164,7 @@ func (c narrowConn) Write(p []byte) (int, error) {
 
 // A follower that lags is behind a line on which as many large entries as raft puts into a call, or as many small ones as are added, do
 // not arrive in the time that a call may take. It catches up nevertheless.
-func TestLaggingFollowerBehindANarrowLine(t *testing.T) {
+func TestLaggingFollowerOnASlowLink(t *testing.T) {
 	catchesUp(t, 24, 5<<20, 6<<20, 24)
 	catchesUp(t, 4000, 4<<10, 512<<10, 100)
 }
@@ -220,7 +220,7 @@ func TestLaggingIsGivenUp(t *testing.T) {
 		l := &Lagging{}
 		want := func(what string, index uint64) {
 			t.Helper()
-			if got := l.Least(100); got != index {
+			if got := l.Limit(100); got != index {
 				t.Errorf("%s: up to %d may go, not %d", what, got, index)
 			}
 		}
@@ -233,11 +233,11 @@ func TestLaggingIsGivenUp(t *testing.T) {
 		l.sent("b", 50, false)
 		want("b is gone", 59)
 		l.sent("c", 60, true)
-		time.Sleep(laggingPatience / 2)
+		time.Sleep(laggingTimeout / 2)
 		l.appended("c", 80, true)
-		time.Sleep(laggingPatience / 2)
+		time.Sleep(laggingTimeout / 2)
 		want("c goes on", 79)
-		time.Sleep(laggingPatience)
+		time.Sleep(laggingTimeout)
 		want("c does not", 100)
 		l.sending("b", 50, time.Hour)
 		l.sent("b", 50, true)

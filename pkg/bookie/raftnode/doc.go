@@ -7,6 +7,6 @@
 //   - Raft may drop a future when it stops, so every wait for one has another way out, and its goroutine is not awaited.
 //   - An interrupted transfer of leadership leaves raft refusing proposals, so it is used at shutdown only (TestLeadGoesBack).
 //   - A leader is ready after a barrier in its term. Before that it takes appends, but proves nothing absent.
-//   - Raft confirms a leader by old answers and by non-voters. Node.Verify counts neither (TestOldAnswerConfirmsNobody).
-//   - Raft refuses a call that continues a compacted entry, so applied entries are stripped from calls first (TestStrip).
+//   - Raft confirms a leader by old answers and by non-voters. Node.Verify counts neither (TestStaleAnswerDoesNotConfirmALeader).
+//   - Raft refuses a call that continues a compacted entry, so applied entries are stripped from calls first (TestStripApplied).
 package raftnode

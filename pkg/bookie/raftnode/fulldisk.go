@@ -32,7 +32,7 @@ func (t *FullDiskFilter) cut(req *raft.AppendEntriesRequest) bool {
 	}
 	last := t.Last()
 	i := slices.IndexFunc(req.Entries, func(e *raft.Log) bool {
-		return e.Index > last && e.Type == raft.LogCommand && Growing(e.Data)
+		return e.Index > last && e.Type == raft.LogCommand && AddsData(e.Data)
 	})
 	if i < 0 || t.needed(req.Entries[i].Index, req.LeaderCommitIndex, time.Now()) {
 		return false
@@ -54,8 +54,8 @@ func (t *FullDiskFilter) needed(index, committed uint64, now time.Time) bool {
 	return now.Sub(t.since) >= refusalTime
 }
 
-// Growing reports whether encoded commands append to a ledger or create one.
-func Growing(data []byte) bool {
+// AddsData reports whether encoded commands append to a ledger or create one.
+func AddsData(data []byte) bool {
 	for len(data) > 0 {
 		c, rest, err := ledger.NextCommand(data)
 		if err != nil || c.Op == ledger.OpAppend || c.Op == ledger.OpCreate {

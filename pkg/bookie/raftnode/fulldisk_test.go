@@ -29,11 +29,11 @@ func TestLaggingLetsFullFollowersGo(t *testing.T) {
 	l.sent("full", 3, true)
 	l.sent("roomy", 4, true)
 	full := []raft.ServerID{"sending", "full", "unknown"}
-	if l.LetGo(full, now.Add(FullFollowerGrace/2)); l.Least(9) != 2 {
+	if l.Release(full, now.Add(FullFollowerGrace/2)); l.Limit(9) != 2 {
 		t.Error("one was given up too soon")
 	}
-	if l.LetGo(full, now.Add(FullFollowerGrace+time.Second)); l.Least(9) != 3 {
-		t.Errorf("the log is kept to %d, not to where the one with room is", l.Least(9))
+	if l.Release(full, now.Add(FullFollowerGrace+time.Second)); l.Limit(9) != 3 {
+		t.Errorf("the log is kept to %d, not to where the one with room is", l.Limit(9))
 	}
 }
 
@@ -206,7 +206,7 @@ func TestReserveIsNotForOtherDisks(t *testing.T) {
 
 // What a majority has, or will have in a moment, is not stored on a full disk; what the group cannot commit without this
 // replica is. What takes no room always is.
-func TestThrift(t *testing.T) {
+func TestFullDiskFilter(t *testing.T) {
 	big, small := testkit.Append(7, 1, 0, "x"), (&ledger.Command{Op: ledger.OpDelete, Ledger: 7}).AppendTo(nil)
 	const end = 10 // of the log
 	for _, tt := range []struct {

@@ -49,6 +49,15 @@ func (n *Node) ReloadConfig(change func(*raft.ReloadableConfig)) error {
 	return n.Raft.ReloadConfig(conf)
 }
 
+// SetElectionTimeout applies the result of timeout, which runs under a lock. With NeverCampaign the replica abstains.
+func (n *Node) SetElectionTimeout(timeout func() time.Duration) error {
+	return n.ReloadConfig(func(c *raft.ReloadableConfig) {
+		c.ElectionTimeout = timeout()
+		c.HeartbeatTimeout = c.ElectionTimeout
+		n.Transport.abstains.Store(c.ElectionTimeout == NeverCampaign)
+	})
+}
+
 // Options is what differs between groups.
 type Options struct {
 	ID        ledger.GroupID
@@ -81,11 +90,11 @@ func raftConfig(self string, timeout time.Duration, o settings.RaftOptions) *raf
 	return c
 }
 
-// Start runs raft over a bootstrapped store.
+// Start runs raft over a bootstrapped store. The caller sets Health, Book, Log, Wait and Stop first.
 func (n *Node) Start(links *peers.Links, o settings.RaftOptions, no Options) error {
 	n.ID, n.onReady = no.ID, no.OnReady
 	n.Transport = newTransport(no.ID, links, n.Health, o)
-	n.Transport.Abstains.Store(no.Abstains)
+	n.Transport.abstains.Store(no.Abstains)
 	n.Transport.fullDisk, n.Transport.admits = no.FullDisk, no.Admits
 	if no.Lagging != nil {
 		n.Transport.Lagging = no.Lagging
@@ -115,15 +124,15 @@ func (n *Node) Start(links *peers.Links, o settings.RaftOptions, no Options) err
 		n.Transport.ahead.Store(newReadAhead(no.Log, o.MaxAppendEntries, r))
 	}
 	n.Transport.progress = func() (term, applied uint64) { return r.CurrentTerm(), r.AppliedIndex() }
-	n.wg.Go(n.follow)
+	n.wg.Go(n.watchLeadership)
 	return nil
 }
 
-// follow drains raft's leadership channel, and marks a leader ready once a barrier of its term is applied.
+// watchLeadership drains raft's leadership channel, and marks a leader ready once a barrier of its term is applied.
 //
 // A single voter campaigns at once. It keeps the normal timeouts, because the group may grow and raft cannot change a
 // running leader's lease.
-func (n *Node) follow() {
+func (n *Node) watchLeadership() {
 	barrier := make(chan uint64, 1) // term of a barrier that was applied; 0: it failed
 	leading, waiting := false, false
 	idle := time.After(0) // fires while there is no leader
@@ -202,13 +211,19 @@ func (n *Node) Leads() bool { return n.Health.OK() && n.Raft.State() == raft.Lea
 // IsReady reports whether this replica leads and has applied everything that was committed before it led.
 func (n *Node) IsReady() bool { return n.Leads() && n.Ready.Load() == n.Raft.CurrentTerm() }
 
-// Hint is the address of the leader, if another one is known.
-func (n *Node) Hint() string {
-	_, id := n.Raft.LeaderWithID()
-	if id == "" || string(id) == n.Transport.Self {
+// CatchingUp reports whether a follower has yet to apply the first commit index that it heard after its start.
+func (n *Node) CatchingUp() bool {
+	goal := n.Transport.CatchUpTo.Load()
+	return !n.Leads() && (goal == 0 || n.Raft.AppliedIndex() < goal)
+}
+
+// LeaderHint is the address of the leader, if another one is known.
+func (n *Node) LeaderHint() string {
+	id := n.Leader()
+	if id == "" || id == n.Transport.Self {
 		return ""
 	}
-	addr, _ := n.Book.Address(string(id))
+	addr, _ := n.Book.Address(id)
 	return addr
 }
 
@@ -224,7 +239,7 @@ func (n *Node) Verify(ctx context.Context) error {
 	began := n.Transport.Acks.Begun()
 	for again := false; ; again = true {
 		answered, err := n.Await(ctx, func() raft.Future { return n.Raft.VerifyLeader() })
-		term, servers := n.Ready.Load(), n.Raft.GetConfiguration().Configuration().Servers
+		term, servers := n.Ready.Load(), n.Configuration()
 		switch {
 		case answered && (err != nil || !n.IsReady() || n.Rank("") < 0): // a leader that removed itself may have no voters to ask
 			return ledger.ErrNotLeader
@@ -289,15 +304,9 @@ func (n *Node) Voters() (ids []string) {
 // Close stops raft and waits for it, unless a store hangs longer than ctx allows.
 func (n *Node) Close(ctx context.Context) {
 	close(n.Stop)
-	done := make(chan struct{})
-	go func() {
-		_ = n.Raft.Shutdown().Error() // never fails
-		close(done)
-	}()
+	stopping := n.Raft.Shutdown()
 	n.Transport.close()
-	select {
-	case <-done:
-	case <-ctx.Done():
+	if !lifetime.WaitBy(ctx, func() { _ = stopping.Error() }) { // it never fails
 		n.Log.Warn("a group did not stop in time", "group", GroupName(n.ID))
 	}
 	n.wg.Wait()
@@ -317,13 +326,13 @@ func (n *Node) Leader() string {
 
 // Campaign starts an election now, unless the replica abstains or knows a new leader. Peers vote without awaiting their timeout.
 func (n *Node) Campaign(peer string, patience time.Duration) {
-	if leader := n.Leader(); leader != peer && leader != "" || n.Raft.State() != raft.Follower || !n.Health.OK() || n.Transport.Abstains.Load() {
+	if leader := n.Leader(); leader != peer && leader != "" || n.Raft.State() != raft.Follower || !n.Health.OK() || n.Transport.abstains.Load() {
 		return
 	}
 	timer := time.NewTimer(patience)
 	defer timer.Stop()
 	select {
-	case n.Transport.inbox <- raft.RPC{Command: n.Transport.timeoutIsOver(), RespChan: make(chan raft.RPCResponse, 1)}:
+	case n.Transport.inbox <- raft.RPC{Command: n.Transport.timeoutNowRequest(), RespChan: make(chan raft.RPCResponse, 1)}:
 	case <-n.Transport.closed:
 	case <-timer.C: // raft's main loop is busy; the election timeout still fires
 	}

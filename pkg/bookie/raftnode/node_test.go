@@ -38,7 +38,7 @@ func TestRaftLogLevels(t *testing.T) {
 
 // A newcomer has the beginning of the log only, by which it is the only member, or one of those of long ago. It does not stand for
 // election when it starts, nor when the process of its leader is gone.
-func TestNewcomerDoesNotSucceed(t *testing.T) {
+func TestNewcomerDoesNotCampaign(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		for _, voters := range [][]string{{"a"}, {"a", "b", "c"}} {
 			s := raft.NewInmemStore()
@@ -151,7 +151,7 @@ func TestStartWithASnapshotThatIsNotRestored(t *testing.T) {
 }
 
 // Who has no vote confirms nobody, nor does an answer in another term, or to an earlier call.
-func TestWitnesses(t *testing.T) {
+func TestLeaderAcks(t *testing.T) {
 	servers := []raft.Server{{ID: "a"}, {ID: "b"}, {ID: "c"}, {ID: "d", Suffrage: raft.Nonvoter}}
 	for _, c := range []struct {
 		id         raft.ServerID

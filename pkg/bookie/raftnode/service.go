@@ -37,7 +37,7 @@ const maxCallsPerPeer = 4096
 func (s *Service) Exchange(ctx context.Context, conn net.Conn) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	silence := time.AfterFunc(peers.LaneGreeting, func() { _ = conn.Close() })
+	silence := time.AfterFunc(peers.HandshakeTimeout, func() { _ = conn.Close() })
 	defer silence.Stop()
 	lane := bookiepb.NewLane(conn)
 	if err := lane.Answer(s.Links.Self.Hello(), func(h *bookiepb.RaftHello) error { return s.checkPeer(datadir.IdentityOf(h)) }); err != nil {
@@ -61,7 +61,7 @@ func (s *Service) Exchange(ctx context.Context, conn net.Conn) error {
 	}
 	room := make(chan struct{}, maxCallsPerPeer)
 	for {
-		silence.Reset(peers.LaneSilence)
+		silence.Reset(peers.LaneTimeout)
 		req, err := lane.ReadRequest()
 		if err != nil {
 			return err
@@ -129,7 +129,7 @@ func (s *Service) Serve(ctx context.Context, req *bookiepb.RaftRequest) (any, er
 	if err := t.accepts(command); err != nil {
 		return nil, err // before its commit index is recorded
 	}
-	if err := t.heard(call.LeaderCommitIndex); err != nil {
+	if err := t.noteCommit(call.LeaderCommitIndex); err != nil {
 		return nil, err
 	}
 	refused := t.fullDisk.cut(call)
@@ -164,10 +164,10 @@ func (s *Service) InstallSnapshot(stream grpc.ClientStreamingServer[bookiepb.Sna
 		err = t.accepts(head)
 	}
 	if err == nil {
-		err = t.arrives(head.LastLogIndex)
+		err = t.noteJoin(head.LastLogIndex)
 	}
 	if err == nil {
-		known, err = t.covered(head)
+		known, err = t.answerStaleSnapshot(head)
 	}
 	if err != nil {
 		return status.Error(codes.FailedPrecondition, err.Error())

@@ -49,7 +49,7 @@ func TestSilentLaneEnds(t *testing.T) {
 		},
 		"after a minute of pings": func(t *testing.T, lane *bookiepb.Lane) {
 			for range 12 {
-				time.Sleep(peers.LanePing)
+				time.Sleep(peers.PingInterval)
 				lane.PutPing()
 				if err := lane.Flush(); err != nil {
 					t.Fatal(err)
@@ -87,7 +87,7 @@ func TestSilentLaneEnds(t *testing.T) {
 				if m, err := lane.ReadResponse(); !errors.Is(err, io.EOF) {
 					t.Errorf("%v, %v", m, err)
 				}
-				if since := time.Since(start); since > peers.LaneSilence {
+				if since := time.Since(start); since > peers.LaneTimeout {
 					t.Errorf("it took %v", since)
 				}
 			})
@@ -117,7 +117,7 @@ func TestSilentPeerIsDialledAgain(t *testing.T) {
 		if err := call(); err == nil {
 			t.Error("a call that nobody answered succeeded")
 		}
-		time.Sleep(peers.LaneSilence + time.Second)
+		time.Sleep(peers.LaneTimeout + time.Second)
 		if lost.Load() != 1 || lanes.Load() != 2 {
 			t.Errorf("lost %d times, %d lanes", lost.Load(), lanes.Load())
 		}
@@ -203,7 +203,7 @@ func TestLinkToNobodyIsDropped(t *testing.T) {
 		if call() == nil {
 			t.Error("nobody has answered")
 		}
-		time.Sleep(2 * peers.LinkPatience)
+		time.Sleep(2 * peers.LinkIdleTimeout)
 		before := dials.Load()
 		time.Sleep(24 * time.Hour)
 		links := ls.Count()

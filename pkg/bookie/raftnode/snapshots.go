@@ -21,7 +21,7 @@ type LockedSnapshots struct {
 	RetryRead func(read func() error) error // retries transient read errors; may be nil
 	mu        sync.Mutex
 	opened    bool  // an Open has succeeded
-	closed    error // error of the last failed Open
+	openErr   error // error of the last failed Open
 }
 
 // List implements raft.SnapshotStore.
@@ -33,15 +33,13 @@ func (s *LockedSnapshots) List() ([]*raft.SnapshotMeta, error) {
 
 // Open implements raft.SnapshotStore. Raft calls it after installing a snapshot, so it also checks for a diverged log.
 func (s *LockedSnapshots) Open(id string) (meta *raft.SnapshotMeta, r io.ReadCloser, err error) {
-	open := func() (err error) {
+	if s.RetryRead == nil {
+		return s.open(id)
+	}
+	err = s.RetryRead(func() (err error) {
 		meta, r, err = s.open(id)
 		return err
-	}
-	if s.RetryRead == nil {
-		err = open()
-	} else {
-		err = s.RetryRead(open)
-	}
+	})
 	return meta, r, err
 }
 
@@ -50,11 +48,11 @@ func (s *LockedSnapshots) open(id string) (*raft.SnapshotMeta, io.ReadCloser, er
 	defer s.mu.Unlock()
 	meta, r, err := s.SnapshotStore.Open(id)
 	if err != nil {
-		s.closed = err
+		s.openErr = err
 		return nil, nil, err
 	}
-	if err := s.outlived(meta); err != nil {
-		s.closed = cmp.Or(s.closed, err)
+	if err := s.checkFallback(meta); err != nil {
+		s.openErr = cmp.Or(s.openErr, err)
 		return nil, nil, errors.Join(err, r.Close())
 	}
 	other, err := Disagrees(s.Log, meta)
@@ -68,8 +66,8 @@ func (s *LockedSnapshots) open(id string) (*raft.SnapshotMeta, io.ReadCloser, er
 	return meta, r, nil
 }
 
-// outlived refuses to fall back on an older snapshot if the log does not reach the newest: entries would be lost.
-func (s *LockedSnapshots) outlived(meta *raft.SnapshotMeta) error {
+// checkFallback refuses to fall back on an older snapshot if the log does not reach the newest: entries would be lost.
+func (s *LockedSnapshots) checkFallback(meta *raft.SnapshotMeta) error {
 	all, err := s.SnapshotStore.List()
 	if err != nil || len(all) == 0 || all[0].Index <= meta.Index {
 		return err
@@ -84,8 +82,8 @@ func (s *LockedSnapshots) outlived(meta *raft.SnapshotMeta) error {
 func (s *LockedSnapshots) explain(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed != nil || s.opened && !errors.Is(err, fault.ErrDamaged) {
-		return fmt.Errorf("%w: %w", fault.ErrLogUnavailable, errors.Join(err, s.closed))
+	if s.openErr != nil || s.opened && !errors.Is(err, fault.ErrDamaged) {
+		return fmt.Errorf("%w: %w", fault.ErrLogUnavailable, errors.Join(err, s.openErr))
 	}
 	return err
 }
@@ -145,15 +143,15 @@ type lockedSink struct {
 	index uint64
 }
 
-// errLate: a newer snapshot was installed while this one was written. Raft would take the late one for the newest, and as a leader
+// errSuperseded: a newer snapshot was installed while this one was written. Raft would take the late one for the newest, and as a leader
 // send snapshots to a lagging follower for ever.
-var errLate = errors.New("a newer snapshot was installed meanwhile")
+var errSuperseded = errors.New("a newer snapshot was installed meanwhile")
 
 func (s *lockedSink) Close() error {
 	s.store.mu.Lock()
 	defer s.store.mu.Unlock()
 	if all, err := s.store.SnapshotStore.List(); err != nil || len(all) > 0 && all[0].Index > s.index {
-		return errors.Join(cmp.Or(err, errLate), s.SnapshotSink.Cancel())
+		return errors.Join(cmp.Or(err, errSuperseded), s.SnapshotSink.Cancel())
 	}
 	return s.SnapshotSink.Close()
 }

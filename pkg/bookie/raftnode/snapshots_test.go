@@ -162,7 +162,7 @@ func openSnapshots(t *testing.T, fs vfs.FS) *groupstate.SnapshotStore {
 	return s
 }
 
-// A replica takes a snapshot and is sent a newer one meanwhile. The late one is not kept, neither of ledgers nor of the metadata: see errLate.
+// A replica takes a snapshot and is sent a newer one meanwhile. The late one is not kept, neither of ledgers nor of the metadata: see errSuperseded.
 func TestLateSnapshotIsNotKept(t *testing.T) {
 	files, err := raft.NewFileSnapshotStore(t.TempDir(), 2, io.Discard)
 	if err != nil {
@@ -182,7 +182,7 @@ func TestLateSnapshotIsNotKept(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := f.View().Persist(late); !errors.Is(err, errLate) {
+		if err := f.View().Persist(late); !errors.Is(err, errSuperseded) {
 			t.Errorf("%T: raft is told that it was taken: %v", store, err)
 		}
 		if all, err := s.List(); err != nil || len(all) != 1 || all[0].Index != 80 {

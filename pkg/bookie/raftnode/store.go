@@ -90,7 +90,7 @@ func (s *GuardedStore) DeleteRange(lo, hi uint64) error {
 
 // Set implements raft.StableStore.
 func (s *GuardedStore) Set(key, val []byte) error {
-	return s.keep(func() error { return s.Store.Set(key, val) })
+	return s.persist(func() error { return s.Store.Set(key, val) })
 }
 
 // SetUint64 implements raft.StableStore. It clears the candidate before it stores the term of a vote: after a crash between raft's
@@ -101,7 +101,7 @@ func (s *GuardedStore) SetUint64(key []byte, val uint64) error {
 			return err
 		}
 	}
-	return s.keep(func() error { return s.Store.SetUint64(key, val) })
+	return s.persist(func() error { return s.Store.SetUint64(key, val) })
 }
 
 func (s *GuardedStore) write(f func() error) error {
@@ -115,8 +115,8 @@ func (s *GuardedStore) write(f func() error) error {
 	return err
 }
 
-// keep retries a write until there is space. It returns nil even on failure: see fault.Health.
-func (s *GuardedStore) keep(f func() error) error {
+// persist retries a write until there is space. It returns nil even on failure: see fault.Health.
+func (s *GuardedStore) persist(f func() error) error {
 	for s.Health.OK() {
 		err := s.write(f)
 		if !errors.Is(err, journal.ErrNoSpace) {
@@ -138,7 +138,7 @@ func (s *GuardedStore) awaitSpace(err error) {
 func (s *GuardedStore) pause(err error) {
 	select {
 	case <-time.After(100 * time.Millisecond):
-	case <-s.Health.Failed:
+	case <-s.Health.Failed():
 	case <-s.Stop:
 		s.Health.Fail(fmt.Errorf("%w: %w", fault.ErrStopped, err)) // the operation is abandoned, so silence the replica
 	}

@@ -75,7 +75,7 @@ func (s torn) Set(key, val []byte) error {
 
 // A replica ends in the middle of a vote. The candidate of the vote before does not get this one when it starts again, as it lacks
 // entries that this replica has: it would lead without them.
-func TestHalfAVoteIsForNobody(t *testing.T) {
+func TestInterruptedVoteIsVoid(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		disk := raft.NewInmemStore()
 		first := &raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(ConfigurationOf([]string{"a", "b", "c"}))}

@@ -14,6 +14,7 @@ import (
 	"geminga/pkg/bookie/peers"
 	"geminga/pkg/bookie/settings"
 	"geminga/pkg/ledger"
+	"geminga/pkg/lifetime"
 	"geminga/rpc/bookiepb"
 )
 
@@ -36,8 +37,8 @@ type Transport struct {
 	Acks      leaderAcks
 	Followers followers
 	fullDisk  *FullDiskFilter
-	CatchUpTo atomic.Uint64                // first commit index heard from a leader, or 0
-	Abstains  atomic.Bool                  // refuse votes and TimeoutNow
+	CatchUpTo atomic.Uint64 // first commit index heard from a leader, or 0
+	abstains  atomic.Bool
 	admits    func(peer string) bool       // filters callers and voters; nil admits all
 	OnJoin    func(committed uint64) error // called before CatchUpTo is set, and may refuse the call; may be nil
 }
@@ -55,6 +56,9 @@ func newTransport(group ledger.GroupID, links *peers.Links, h *fault.Health, o s
 		Followers: followers{by: map[raft.ServerID]lastAnswer{}},
 	}
 }
+
+// Abstains reports whether the replica refuses to vote and to campaign.
+func (t *Transport) Abstains() bool { return t.abstains.Load() }
 
 // Consumer implements raft.Transport.
 func (t *Transport) Consumer() <-chan raft.RPC { return t.inbox }
@@ -124,7 +128,7 @@ func (t *Transport) appendEntries(id raft.ServerID, args *raft.AppendEntriesRequ
 
 // RequestVote implements raft.Transport.
 func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	m, err := t.ask(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_RequestVote{RequestVote: voteToPB(args)}})
+	m, err := t.callVoter(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_RequestVote{RequestVote: voteToPB(args)}})
 	if err != nil {
 		return err
 	}
@@ -138,7 +142,7 @@ func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, args *ra
 
 // RequestPreVote implements raft.WithPreVote. Without it the library silently turns pre-votes off.
 func (t *Transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	m, err := t.ask(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_RequestPreVote{RequestPreVote: preVoteToPB(args)}})
+	m, err := t.callVoter(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_RequestPreVote{RequestPreVote: preVoteToPB(args)}})
 	if err != nil {
 		return err
 	}
@@ -167,10 +171,10 @@ func (t *Transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, args *raf
 
 // SendTimeoutNow asks a peer to start an election.
 func (t *Transport) SendTimeoutNow(id string) error {
-	return t.TimeoutNow(raft.ServerID(id), raft.ServerAddress(id), t.timeoutIsOver(), &raft.TimeoutNowResponse{})
+	return t.TimeoutNow(raft.ServerID(id), raft.ServerAddress(id), t.timeoutNowRequest(), &raft.TimeoutNowResponse{})
 }
 
-func (t *Transport) timeoutIsOver() *raft.TimeoutNowRequest {
+func (t *Transport) timeoutNowRequest() *raft.TimeoutNowRequest {
 	self := []byte(t.Self)
 	return &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: self, Addr: self}}
 }
@@ -186,13 +190,8 @@ func (t *Transport) InstallSnapshot(
 	}
 	ctx, cancel := context.WithTimeout(t.Links.Ctx, t.snapshots)
 	defer cancel()
-	go func() { // ends with the call: raft's shutdown waits for it, and the peer may read nothing
-		select {
-		case <-t.closed:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
+	ctx, stop := lifetime.Until(ctx, t.closed) // raft's shutdown waits for this call, and the peer may not read
+	defer stop()
 	m, err := t.Links.Get(peers.Lane{Peer: string(id)}).SendSnapshot(ctx, t.group, SnapshotHeadToPB(args), data)
 	if err != nil {
 		return err
@@ -205,9 +204,9 @@ func (t *Transport) InstallSnapshot(
 	return nil
 }
 
-// covered acknowledges a stale snapshot, to which raft would roll back although the log after it is compacted. It returns
+// answerStaleSnapshot acknowledges a stale snapshot, to which raft would roll back although the log after it is compacted. It returns
 // nil if raft should handle the call, as from a leader of an older term, which must learn the new one.
-func (t *Transport) covered(req *raft.InstallSnapshotRequest) (*raft.InstallSnapshotResponse, error) {
+func (t *Transport) answerStaleSnapshot(req *raft.InstallSnapshotRequest) (*raft.InstallSnapshotResponse, error) {
 	if t.progress == nil {
 		return nil, nil
 	}
@@ -228,8 +227,8 @@ func (t *Transport) checkHealth() error {
 	return nil
 }
 
-// ask is call for vote requests. It skips peers that are not admitted.
-func (t *Transport) ask(id raft.ServerID, req *bookiepb.RaftRequest) (*bookiepb.RaftResponse, error) {
+// callVoter is call for vote requests. It skips peers that are not admitted.
+func (t *Transport) callVoter(id raft.ServerID, req *bookiepb.RaftRequest) (*bookiepb.RaftResponse, error) {
 	if t.admits != nil && !t.admits(string(id)) {
 		return nil, fmt.Errorf("bookie %s has left the group", id)
 	}
@@ -264,17 +263,17 @@ func wrongAnswer(m *bookiepb.RaftResponse) error {
 	return fmt.Errorf("peer answered with %T", m.GetBody())
 }
 
-// heard records the leader's commit index, 0 if it knows none yet. An error means that the call has to wait for one.
-func (t *Transport) heard(committed uint64) error {
-	if err := t.arrives(committed); err != nil {
+// noteCommit records the leader's commit index, 0 if it knows none yet. An error means that the call has to wait for one.
+func (t *Transport) noteCommit(committed uint64) error {
+	if err := t.noteJoin(committed); err != nil {
 		return err
 	}
 	t.CatchUpTo.CompareAndSwap(0, committed)
 	return nil
 }
 
-// arrives records a lower bound of the commit index, which is all that a snapshot tells.
-func (t *Transport) arrives(committed uint64) error {
+// noteJoin records a lower bound of the commit index, which is all that a snapshot tells.
+func (t *Transport) noteJoin(committed uint64) error {
 	if t.CatchUpTo.Load() != 0 || t.OnJoin == nil {
 		return nil
 	}
@@ -288,7 +287,7 @@ func (t *Transport) accepts(command any) error {
 	}
 	switch command.(type) {
 	case *raft.RequestVoteRequest, *raft.RequestPreVoteRequest, *raft.TimeoutNowRequest:
-		if t.Abstains.Load() {
+		if t.abstains.Load() {
 			return ErrAbstains
 		}
 	}
@@ -307,7 +306,7 @@ func (t *Transport) deliver(ctx context.Context, command any, data io.Reader, ti
 	case t.inbox <- raft.RPC{Command: command, Reader: data, RespChan: answer}:
 	case <-t.closed:
 		return nil, fault.ErrStopped
-	case <-t.health.Failed:
+	case <-t.health.Failed():
 		return nil, t.checkHealth()
 	case <-ctx.Done():
 		return nil, ctx.Err()

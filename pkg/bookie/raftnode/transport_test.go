@@ -70,13 +70,13 @@ func TestCallsThatRaftWouldNotSurvive(t *testing.T) {
 //	#697                   a snapshot is sent to a diverged replica for ever  TestSnapshotLivelock, TestDivergedReplicaStartsAgain, TestHealLog
 //	#695                   a heartbeat changes the term beside the main loop  TestHeartbeatWaitsForTheLog
 //	#503, #614             nobody succeeds a leader whose disk hangs          TestHungDiskOfTheLeader, TestDeadlineStore
-//	#612                   a follower gets no entries any more                TestFrozenFollower, TestNoPipeline, TestFaultsThatPass/frozen_follower
-//	#696                   an interrupted transfer leaves proposals refused   TestFailedYieldLeavesNothing
+//	#612                   a follower gets no entries any more                TestFrozenFollower, TestNoPipeline, TestTransientFaults/frozen_follower
+//	#696                   an interrupted transfer leaves proposals refused   TestFailedHandoverResumesProposals
 //	no issue               a full disk behind a cut tail: nothing is taken    TestFullDiskBehindACutTail
 //	no issue               who has no room is sent snapshots again and again  TestFullFollowerIsAskedAgain
-//	no issue               an old answer confirms a leader that was succeeded TestOldAnswerConfirmsNobody
+//	no issue               an old answer confirms a leader that was succeeded TestStaleAnswerDoesNotConfirmALeader
 //	no issue               one of two removes itself: nobody is elected again TestOneOfTwoRemovesItself
-//	no issue               half a vote is taken for one that was given before TestHalfAVoteIsForNobody
+//	no issue               half a vote is taken for one that was given before TestInterruptedVoteIsVoid
 //	no issue               a leader goes by members that it could not write   TestChangeThatIsNotWritten
 
 // slowLog holds up the writing of entries.
@@ -144,7 +144,7 @@ func TestNoPipeline(t *testing.T) {
 
 // What a call says beyond what is applied stays as it is, is compared when it continues something else, and commits nothing
 // behind it.
-func TestStrip(t *testing.T) {
+func TestStripApplied(t *testing.T) {
 	const term, applied = 5, 100
 	for _, c := range []struct {
 		name               string
@@ -190,7 +190,7 @@ func TestStrip(t *testing.T) {
 }
 
 // A snapshot that says nothing new is not taken, and a leader of an older term learns of the newer one from raft.
-func TestCovered(t *testing.T) {
+func TestStaleSnapshot(t *testing.T) {
 	const term, applied = 5, 100
 	for _, c := range []struct {
 		name        string
@@ -205,7 +205,7 @@ func TestCovered(t *testing.T) {
 		{"known, of a newer term", 6, 100, false, true},
 	} {
 		tr := &Transport{progress: func() (uint64, uint64) { return term, applied }, health: fault.NewHealth(nil)}
-		resp, err := tr.covered(&raft.InstallSnapshotRequest{Term: c.term, LastLogIndex: c.index})
+		resp, err := tr.answerStaleSnapshot(&raft.InstallSnapshotRequest{Term: c.term, LastLogIndex: c.index})
 		if (err != nil) != c.fails || (resp == nil && err == nil) != c.raft {
 			t.Errorf("%s: %+v, %v", c.name, resp, err)
 		}

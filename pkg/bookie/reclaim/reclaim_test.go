@@ -125,7 +125,7 @@ func TestReclaimInterleaved(t *testing.T) {
 }
 
 // What is a fifth of each segment stays until it is waited for, and is then given back, which takes a while and no second round.
-func TestReclaimHurried(t *testing.T) {
+func TestReclaimOnAFullDisk(t *testing.T) {
 	mem := vfs.NewMem()
 	const segment = 1 << 20
 	j, err := journal.Open(journal.Options{Dir: "/j", FS: mem, SegmentSize: segment, TailSize: testkit.TailSize})

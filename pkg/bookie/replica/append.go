@@ -271,7 +271,7 @@ func refusals(data []byte, err error) (out []ledger.Result) {
 // appendTo adds a piece's results and reports whether the stream ends. A terminal error is a single result.
 func (p *piece) appendTo(out []*bookiepb.Result, g *Replica) ([]*bookiepb.Result, bool) {
 	if p.err != nil {
-		return append(out, fault.Failure(p.err, g.Hint())), true
+		return append(out, fault.Failure(p.err, g.LeaderHint())), true
 	}
 	values := make([]bookiepb.Result, len(p.results))
 	for i := range p.results {
@@ -311,12 +311,12 @@ func (s *LedgerService) execute(ctx context.Context, req *bookiepb.ExecuteReques
 	sub.urgent = len(sub.data) <= ledger.CloseLen // not an append
 	sub.done = func(results []ledger.Result, err error) { got <- applied{results, err} }
 	if err := g.submit(ctx, sub); err != nil {
-		return fault.Failure(err, g.Hint())
+		return fault.Failure(err, g.LeaderHint())
 	}
 	select {
 	case a := <-got:
 		if a.err != nil {
-			return fault.Failure(a.err, g.Hint())
+			return fault.Failure(a.err, g.LeaderHint())
 		}
 		r := &bookiepb.Result{}
 		fill(r, &a.results[0])

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"geminga/pkg/bookie/grouplog"
 	"geminga/pkg/bookie/raftnode"
 )
@@ -51,15 +49,11 @@ func (g *Replica) timeout(self string) time.Duration {
 
 // UpdateTimeouts brings the election timeout, and whether the replica abstains, up to date.
 func (g *Replica) UpdateTimeouts() {
-	if g.Raft.ReloadableConfig().ElectionTimeout == g.timeout(g.Transport.Self) {
+	timeout := func() time.Duration { return g.timeout(g.Transport.Self) }
+	if g.Raft.ReloadableConfig().ElectionTimeout == timeout() {
 		return
 	}
-	err := g.ReloadConfig(func(c *raft.ReloadableConfig) { // decide under the lock: calls may be concurrent
-		c.ElectionTimeout = g.timeout(g.Transport.Self)
-		c.HeartbeatTimeout = c.ElectionTimeout
-		g.Transport.Abstains.Store(c.ElectionTimeout == raftnode.NeverCampaign)
-	})
-	if err != nil {
+	if err := g.SetElectionTimeout(timeout); err != nil {
 		g.Log.Error("cannot change the timeouts of a group", "group", g.ID, "error", err)
 	}
 }

@@ -35,7 +35,7 @@ func TestStallCountsWatchedTime(t *testing.T) {
 
 // A log makes way when there has been a full follower for a while, but for what has come in that time, and no more than once
 // in it.
-func TestEasing(t *testing.T) {
+func TestFullFollowerWait(t *testing.T) {
 	var e fullFollowerWait
 	now := time.Now()
 	for i, step := range []struct {

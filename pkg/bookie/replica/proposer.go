@@ -223,7 +223,7 @@ func (p *proposer) decline(pr *proposal) {
 
 // grows reports whether any command adds data. Deletes and closes are accepted on a full disk.
 func grows(parts []*submission) bool {
-	return slices.ContainsFunc(parts, func(s *submission) bool { return raftnode.Growing(s.data) })
+	return slices.ContainsFunc(parts, func(s *submission) bool { return raftnode.AddsData(s.data) })
 }
 
 // propose hands a proposal to raft. Its goroutine is not awaited, because raft may drop a future when it stops.

@@ -233,7 +233,7 @@ func (r *reading) absent(ctx context.Context, at groupstate.Located) error {
 func (r *reading) result(err error) *bookiepb.Result {
 	out := fault.OKResult()
 	if err != nil {
-		out = fault.Failure(err, r.group.Hint())
+		out = fault.Failure(err, r.group.LeaderHint())
 	}
 	out.Ledger = uint64(r.id)
 	if st, ok := r.group.FSM.State(r.id); ok {

@@ -138,7 +138,7 @@ func (g *Replica) submit(ctx context.Context, s *submission) error {
 	if !g.Health.OK() {
 		return fmt.Errorf("%w: %w", ledger.ErrNoGroup, fault.ErrDamaged)
 	}
-	if g.Leads() && g.Refuses() && raftnode.Growing(s.data) { // a follower answers NOT_LEADER instead
+	if g.Leads() && g.Refuses() && raftnode.AddsData(s.data) { // a follower answers NOT_LEADER instead
 		return ledger.ErrReadOnly
 	}
 	return g.Proposer.submit(ctx, s)
@@ -146,8 +146,7 @@ func (g *Replica) submit(ctx context.Context, s *submission) error {
 
 // behind reports whether a follower is still catching up after its start. One with a full disk is not waited for.
 func (g *Replica) behind() bool {
-	goal := g.Transport.CatchUpTo.Load()
-	return !g.Leads() && g.Raft.LastIndex() > 0 && (goal == 0 || g.Raft.AppliedIndex() < goal) && !g.reserve.Released()
+	return g.CatchingUp() && g.Raft.LastIndex() > 0 && !g.reserve.Released()
 }
 
 // drain rejects new commands and drains the pending ones.
@@ -190,7 +189,7 @@ func (g *Replica) Info() *metadata.GroupInfo { return g.record.Load() }
 
 // Describe adds to a status what only ledger groups have.
 func (g *Replica) Describe(st *bookiepb.GroupStatus) {
-	st.Filling, st.Missing = !g.Filler.Complete() || g.Transport.Abstains.Load() || g.Filler.AwaitsLost(), uint64(g.Filler.Missing())
+	st.Filling, st.Missing = !g.Filler.Complete() || g.Transport.Abstains() || g.Filler.AwaitsLost(), uint64(g.Filler.Missing())
 	st.Unreadable = g.Filler.Unreadable()
 	record := g.Info()
 	st.Applied, st.Ledgers, st.Replicas, st.Former = g.FSM.Applied(), uint64(g.FSM.Ledgers()), record.Replicas, record.Former
@@ -203,7 +202,7 @@ func (g *Replica) Refuses() bool { return g.readOnly.Refuses() || g.QuorumFull()
 
 // fullFollowers returns the peers that have recently reported a nearly full disk.
 func (g *Replica) fullFollowers() (ids []raft.ServerID) {
-	if g.peerDisks.Full.Load() == 0 {
+	if g.peerDisks.Full() == 0 {
 		return nil
 	}
 	since := time.Now().Add(-g.opts.Raft.FollowerTimeout)
@@ -223,7 +222,7 @@ func (g *Replica) fullFollowers() (ids []raft.ServerID) {
 //	a +     b full  c silent   refused: whatever is committed goes to b
 //	a +     b       c silent   raft's matter
 func (g *Replica) QuorumFull() bool {
-	if g.peerDisks.Full.Load() == 0 && !g.readOnly.DiskFull.Load() {
+	if g.peerDisks.Full() == 0 && !g.readOnly.DiskFull.Load() {
 		return false
 	}
 	voters, roomy, full := 0, 0, 0

@@ -35,7 +35,7 @@ func (g *Replica) SnapshotDue(now time.Time) (trailing uint64, due bool) {
 	}
 	trailing = g.Store.Trailing(g.opts.TrailingLogBytes)
 	if held {
-		g.Transport.Lagging.LetGo(full, now)
+		g.Transport.Lagging.Release(full, now)
 		trailing = min(trailing, newer)
 	}
 	return trailing, true

@@ -20,7 +20,7 @@ import (
 
 // A replica that is being mended, or starts again without what was never committed, is not open, and its group can do without no other.
 // Nobody waits for one that nobody can mend, or that waits for room; but for one that is opened as soon as its log can be read.
-func TestReadyIsMended(t *testing.T) {
+func TestNotReadyDuringRecovery(t *testing.T) {
 	for err, ready := range map[error]bool{
 		fault.ErrDamaged: false, fault.ErrLogDiverged: false, errors.Join(fault.ErrNoOtherReplica, fault.ErrDamaged): true, journal.ErrNoSpace: true,
 		fault.ErrLogUnavailable: false, vfs.ErrTooManyOpen: false, errors.Join(journal.ErrNoSpace, vfs.ErrTooManyOpen): false,

@@ -1,4 +1,4 @@
 // Package settings holds a bookie's options with their defaults and limits; package bookie re-exports them. Raft limits the
 // entries in a message but not their bytes, so Validate checks that MaxAppendEntries of the largest proposals fit into one
-// (TestFaultsThatPass).
+// (TestTransientFaults).
 package settings

@@ -29,7 +29,7 @@ func TestDeadLeaderIsSucceededAtOnce(t *testing.T) {
 	var groups []ledger.GroupID
 	for id, b := range c.nodes {
 		for _, n := range b.raftNodes() {
-			c.eventually("the group has a leader", func() bool { return n.Hint() != "" || n.Leads() })
+			c.eventually("the group has a leader", func() bool { return n.LeaderHint() != "" || n.Leads() })
 			if id == dead {
 				if n.Leads() {
 					groups = append(groups, n.ID)
@@ -52,7 +52,7 @@ func TestDeadLeaderIsSucceededAtOnce(t *testing.T) {
 // The lead is offered twice to a replica that hangs, and the leader loses it meanwhile. When it leads again it takes
 // proposals. The library's own transfer would leave it refusing them for good: its second attempt waits on a channel that
 // nobody reads after the lead is lost.
-func TestFailedYieldLeavesNothing(t *testing.T) {
+func TestFailedHandoverResumesProposals(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) {
 		o.Journal.WriteTimeout, o.Raft.RPCTimeout = testkit.Patience, testkit.Patience
 	})
@@ -67,7 +67,7 @@ func TestFailedYieldLeavesNothing(t *testing.T) {
 	g := c.nodes[lead].groups.Get(1)
 	s := newGroupLeader(c.nodes[lead].Bookie, g)
 	for i := range 2 {
-		if err := s.yield(t.Context(), hung); err == nil {
+		if err := s.transferTo(t.Context(), hung); err == nil {
 			t.Fatal("a replica that hangs was elected")
 		}
 		if i == 0 { // the first attempt is over
@@ -97,7 +97,7 @@ func TestFailedYieldLeavesNothing(t *testing.T) {
 
 // An answer that was long on its way confirms nobody: it was given before the one who gave it elected another leader, which
 // has created a ledger since. Who was succeeded must not say that there is no such ledger.
-func TestOldAnswerConfirmsNobody(t *testing.T) {
+func TestStaleAnswerDoesNotConfirmALeader(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := newSim(t, rand.New(rand.NewPCG(1, 1)), 3)
 		defer s.stopAll()
@@ -135,7 +135,7 @@ func TestOldAnswerConfirmsNobody(t *testing.T) {
 
 // A leader hears only from a replica without a vote. Raft takes that for a confirmation as often as it is asked, and who asks it
 // at once again does nothing else until the leader steps down: in virtual time that would never be.
-func TestWhoHasNoVoteIsNotAskedAllTheTime(t *testing.T) {
+func TestVerifyDoesNotSpinOnNonVoters(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := newSim(t, rand.New(rand.NewPCG(1, 1)), 3)
 		defer s.stopAll()

@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// sick makes reads skip a bookie that failed one, or each read of a ledger would wait for the same dead replica. The
+// penalties makes reads skip a bookie that failed one, or each read of a ledger would wait for the same dead replica. The
 // penalty is ten times the wait, so retrying costs at most a tenth of the time.
-type sick struct {
+type penalties struct {
 	mu    sync.Mutex
 	until map[string]time.Time // by address
 }
 
-func (s *sick) failed(address string, after time.Duration) {
+func (s *penalties) failed(address string, after time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.until == nil {
@@ -21,7 +21,7 @@ func (s *sick) failed(address string, after time.Duration) {
 	s.until[address] = time.Now().Add(10 * after)
 }
 
-func (s *sick) is(address string) bool {
+func (s *penalties) has(address string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	until, noted := s.until[address]

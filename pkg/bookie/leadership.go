@@ -33,8 +33,8 @@ func newGroupLeader(b *Bookie, g *replica.Replica) *groupLeader {
 	return s
 }
 
-// tend runs a replica's groupLeader until the replica closes.
-func (b *Bookie) tend(g *replica.Replica) {
+// runGroupLeader runs a replica's groupLeader until the replica closes.
+func (b *Bookie) runGroupLeader(g *replica.Replica) {
 	ctx, cancel := g.UntilStopped(b.ctx)
 	defer cancel()
 	s := newGroupLeader(b, g)
@@ -46,7 +46,7 @@ func (b *Bookie) tend(g *replica.Replica) {
 		case <-ctx.Done():
 			return
 		}
-		if g.Transport.Abstains.Load() {
+		if g.Transport.Abstains() {
 			g.UpdateTimeouts() // it may have reached its join index
 		}
 		if !g.IsReady() {
@@ -56,13 +56,13 @@ func (b *Bookie) tend(g *replica.Replica) {
 		if err := s.reconcile(ctx); err != nil {
 			b.log.Debug("a change of replicas; it is tried again", "group", g.ID, "error", err)
 		}
-		s.giveLead(ctx)
+		s.rebalance(ctx)
 	}
 }
 
-// giveLead hands over to the preferred replica after LeadAfter, which rebalances the load after a restart. A read-only
+// rebalance hands over to the preferred replica after LeadAfter, which rebalances the load after a restart. A read-only
 // bookie hands over at once.
-func (s *groupLeader) giveLead(ctx context.Context) {
+func (s *groupLeader) rebalance(ctx context.Context) {
 	wait := s.b.opts.LeadAfter
 	first := s.g.Info().Replicas[0] == s.g.Transport.Self
 	switch {
@@ -95,7 +95,7 @@ func (s *groupLeader) handOver(ctx context.Context) bool {
 		if err != nil || status.GetReadOnly() || status.GetLeaving() || s.caughtUp(ctx, id) != nil || !slices.Contains(s.n.Voters(), id) {
 			continue
 		}
-		if err := s.yield(ctx, id); err != nil {
+		if err := s.transferTo(ctx, id); err != nil {
 			s.b.log.Info("could not give the lead of a group away", "group", s.g.ID, "to", id, "error", err)
 			return false
 		}
@@ -105,9 +105,9 @@ func (s *groupLeader) handOver(ctx context.Context) bool {
 	return false
 }
 
-// yield holds back proposals, waits until the peer has the whole log, and sends it TimeoutNow. At worst that costs an
+// transferTo holds back proposals, waits until the peer has the whole log, and sends it TimeoutNow. At worst that costs an
 // election, whereas raft's own transfer, if interrupted, leaves the replica refusing proposals for good.
-func (s *groupLeader) yield(ctx context.Context, id string) error {
+func (s *groupLeader) transferTo(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
 	resume, err := s.g.Proposer.Hold(ctx)
