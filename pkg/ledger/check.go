@@ -2,8 +2,7 @@ package ledger
 
 import "geminga/pkg/invariant"
 
-// check proves the Machine's invariants for one step, from the state of the ledger before it. It runs in invariants
-// builds only.
+// check asserts the Machine's invariants after one command, in invariants builds.
 func (m *Machine) check(c *Command, before State, existed bool, res Result, change Change) {
 	after, exists := m.State(c.Ledger)
 	if fault := stepFault(c, step{before, after, existed, exists, res, change}); fault != "" {

@@ -22,6 +22,6 @@ var (
 	ErrReadOnly   = errors.New("bookie takes no writes")
 	ErrBadCommand = errors.New("malformed command")
 	ErrNoBookies  = errors.New("no healthy ledger group")
-	ErrOutage     = errors.New("storage is unavailable") // beside another error: its cause has lasted longer than an election
+	ErrOutage     = errors.New("storage is unavailable") // wraps an error whose cause has lasted longer than an election
 	ErrShutdown   = errors.New("shutting down")
 )

@@ -49,7 +49,7 @@ func NextEntry(body []byte) (payload, rest []byte, err error) {
 	return payload, rest, nil
 }
 
-// CutEntry splits the first frame off body without comparing the checksum: for tools that go on behind damage.
+// CutEntry splits the first frame off body without verifying it, for tools that read past damage.
 func CutEntry(body []byte) (payload []byte, crc uint32, rest []byte, ok bool) { return cutEntry(body) }
 
 // cutEntry splits the first frame off body without looking at the payload.
@@ -114,8 +114,8 @@ func sumBody(sum uint64, first EntryID, count int, body []byte) (newSum uint64, 
 	return sum, bytes, len(body) == 0
 }
 
-// foldEntry is one step of the running checksum: order matters, and each bit of the input reaches all of the sum
-// (the finalizer of splitmix64). It is no defence against malice, only against replicas that drift apart.
+// foldEntry is one step of the running checksum, with the finalizer of splitmix64. It depends on order, and detects
+// diverged replicas but not tampering.
 func foldEntry(sum uint64, id EntryID, crc uint32) uint64 {
 	x := sum + 0x9e3779b97f4a7c15
 	x ^= uint64(id)<<32 ^ uint64(id)>>32 ^ uint64(crc)

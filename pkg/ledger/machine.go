@@ -37,8 +37,7 @@ type Result struct {
 	Err    error   // nil, or one of this package's errors itself, never wrapped. Not nil: nothing changed
 }
 
-// Change is what a command did to the ledger: what the machine's shell has to do to its index of entries. It is the
-// zero value for retries and refusals.
+// Change is a command's effect, for the caller's index. It is zero for retries and refusals.
 type Change struct {
 	Created   bool
 	Appended  bool    // entries First … First+Count-1 are new
@@ -50,23 +49,19 @@ type Change struct {
 	Deleted   bool    // drop all of it
 }
 
-// Machine is the state of all ledgers of one group. It is pure: no clock, no I/O, no randomness; two machines that
-// apply the same commands are equal. One goroutine uses it at a time. The payloads are not in it.
+// Machine is the state of one group's ledgers, without their payloads. It is deterministic, and not safe for concurrent
+// use.
 //
-// Invariants, for each ledger, checked by check after every command in invariants builds:
+// Invariants of each ledger, asserted after every command in invariants builds:
 //
-//  1. An append applies only at Last+1. One that lies wholly at or before Last, with the epoch of the ledger's owner,
-//     is a retry: it changes nothing and succeeds, even when the ledger is fenced or closed by now. Anything else is
-//     refused, with the Last that the caller should go on from.
-//  2. After Fence(e) no append of an epoch older than e applies, ever; nor does any other, because only the owner may
-//     append and the owner is fenced. Recovery reads and closes, it never appends. Epoch never falls.
+//  1. An append applies only at Last+1. One from the owner that ends at or before Last is a retry: it succeeds without
+//     effect, even after Fence or Close. Any other is refused, with the current Last.
+//  2. After Fence no append applies: only the owner may append, and recovery just reads and closes. Epoch never falls.
 //  3. A closed ledger never changes. Close beyond Last is refused; entries after the closing entry are discarded.
-//  4. Absence is proved: ErrNoLedger means that, at this point of the log, the ledger was not created or was deleted.
-//  5. An entry id is written once. Checksum depends on every (id, crc) ever applied, in order, so replicas whose
-//     contents differ have different checksums.
+//  4. ErrNoLedger proves that, at this point of the log, the ledger was not created or was deleted.
+//  5. An entry id is written once. Checksum covers every (id, crc) in order, so it reveals diverged replicas.
 //
-// Close carries the epoch of who asks. An older one than the ledger's is refused, or a delayed close of the old owner
-// could discard entries that the new owner has counted already:
+// A Close from an older epoch is refused, or it could discard entries that the new owner has served:
 //
 //	old owner (epoch 1)            new owner (epoch 2)
 //	append 0…9, no answer
@@ -75,9 +70,8 @@ type Change struct {
 //	                               … serves 0…9 to readers
 //	close(at 4) arrives            must not discard 5…9
 //
-// Epoch 0 skips that comparison. It is for callers that have the closing entry from the topic's list of ledgers: the
-// list's version already made sure that there is one such decision. Rejected: to leave the epoch out of Close, which
-// makes safety depend on every caller writing the list first.
+// Epoch 0 skips that check, for callers that have fixed the closing entry by a compare-and-set of the topic's ledger list.
+// Without epochs in Close, safety would depend on every caller doing so.
 type Machine struct {
 	ledgers map[ID]*State
 }
@@ -156,8 +150,8 @@ func (st *State) result(id ID, err error) Result {
 	return Result{Ledger: id, Last: st.Last, Epoch: st.Epoch, Err: err}
 }
 
-// create is idempotent for the epoch that created the ledger, whatever became of the ledger since: that it is fenced
-// or closed by now, the creator's first append tells.
+// create is idempotent for the creating epoch, even if the ledger is fenced or closed by now; the first append reports
+// that.
 func (m *Machine) create(c *Command, st *State) (Result, Change) {
 	if st == nil {
 		st = &State{Owner: c.Epoch, Epoch: c.Epoch, Last: NoEntry, Summed: NoEntry}
@@ -170,8 +164,7 @@ func (m *Machine) create(c *Command, st *State) (Result, Change) {
 	return st.result(c.Ledger, nil), Change{}
 }
 
-// delete is idempotent and takes any epoch: the list of the topic decides what is deleted. Nothing is remembered,
-// because ids are never given out twice.
+// delete is idempotent and takes any epoch. It leaves no tombstone, because ids are never reused.
 func (m *Machine) delete(c *Command, st *State) (Result, Change) {
 	res := Result{Ledger: c.Ledger, Last: NoEntry}
 	if st == nil {
@@ -188,7 +181,7 @@ func (st *State) append(c *Command) (Change, error) {
 	end := c.First + EntryID(c.Count) - 1
 	switch {
 	case c.Epoch == st.Owner && end <= st.Last:
-		return Change{}, nil // a retry: all of it is kept
+		return Change{}, nil // a retry
 	case c.Epoch < st.Epoch:
 		return Change{}, ErrFenced // before ErrClosed: the caller must learn that it lost the ledger
 	case st.Closed:

@@ -37,9 +37,7 @@ type Entry struct {
 
 // Waiter learns how far the appends to a ledger have got. One Waiter may serve many appends.
 type Waiter interface {
-	// Appended says that every entry of the ledger up to and including last is stored on a quorum (err nil), or that
-	// the appends beyond last can no longer succeed (err not nil, one of this package's errors: ErrFenced, ErrClosed,
-	// ErrNoLedger, ErrUnknown …). Calls for one ledger come one after another with growing last; they come on the
-	// goroutine of a stream, so they must be quick and must not block.
+	// Appended reports that the entries up to last are on a quorum. With an error of this package, later appends have
+	// failed. Calls for one ledger are serial, with increasing last. They run on a stream's goroutine and must not block.
 	Appended(ref Ref, last EntryID, err error)
 }

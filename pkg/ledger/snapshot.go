@@ -36,7 +36,7 @@ func (m *Machine) AppendSnapshot(b []byte) []byte {
 	return binary.BigEndian.AppendUint32(b, Checksum(b[start:]))
 }
 
-// AppendTo appends all that is known of a ledger to b. Equal states are equal bytes, and of one length.
+// AppendTo appends the canonical, fixed-length encoding of a ledger's state to b.
 func (st *State) AppendTo(b []byte, id ID) []byte {
 	for _, v := range [...]uint64{
 		uint64(id), uint64(st.Owner), uint64(st.Epoch), uint64(st.Last), uint64(st.Bytes), st.Checksum, uint64(st.Summed),
@@ -72,7 +72,7 @@ func (m *Machine) Restore(b []byte) error {
 	}
 	ledgers := make(map[ID]*State, count)
 	for ; len(body) > 0; body = body[snapshotRecord:] {
-		st := new(State) // each for itself: a deleted ledger must not pin the others
+		st := new(State) // allocated singly, so that a deleted ledger is freed
 		id, ok := decodeState(body, st)
 		if _, twice := ledgers[id]; !ok || twice {
 			return fmt.Errorf("%w: ledger snapshot: impossible state of ledger %d", ErrUnreadable, id)

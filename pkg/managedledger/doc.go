@@ -1,4 +1,4 @@
-// Package managedledger makes one endless log out of many ledgers, and keeps the places of its readers.
+// Package managedledger chains ledgers into a topic's log, and keeps its cursors.
 //
 //	topic's executor                                                       subscription's executor
 //
@@ -16,48 +16,44 @@
 //
 // It promises:
 //
-//   - Ops complete in the order of Add, each once, at consecutive positions; what has completed is on a quorum and stays
-//     readable at its position, with its content, whoever owns the topic afterwards, until its ledger is trimmed: when all
-//     durable cursors are behind it and retention is over (trim.go).
-//   - LastConfirmed never goes back.
-//   - A group of bookies that stops acknowledging costs LedgerStallTimeout, not an election (trouble.go).
-//   - An owner that another one has replaced completes nothing that the new one does not see, and is told: Lost.
-//   - A receipt for an acknowledgement means that it survives a crash, unless the cursor has more than MaxUnackedRanges
-//     holes before it (a warning says so). Other acknowledgements survive a crash when they are older than
-//     CursorFlushInterval. That holds of parts of batches as well.
+//   - Ops complete once, in the order of Add, at consecutive positions. A completed entry is on a quorum and stays readable
+//     under any later owner, until all durable cursors have passed its ledger and retention ends (trim.go).
+//   - LastConfirmed never decreases.
+//   - A stalled ledger group delays adds by LedgerStallTimeout, not by an election (trouble.go).
+//   - A deposed owner completes nothing that its successor does not see, and gets Lost.
+//   - An acknowledgement with a receipt survives a crash, unless more than MaxUnackedRanges holes precede it, which is
+//     logged. Others do after CursorFlushInterval. The same holds within batches.
 //
-// Callers are topic, and admin through it. A ManagedLedger lives on the topic's executor and a Cursor on its
-// subscription's; neither has a lock, both assert their executor in invariants builds. Between the two go the view of
-// the log (an atomic pointer to an immutable list, and the confirmed entry), one flag per cursor, and the Cache, whose
-// shards are the only locks here. No goroutine is started.
+// A ManagedLedger runs on its topic's executor and a Cursor on its subscription's, without locks; invariants builds assert
+// that. They share an immutable view of the log, the confirmed position, one flag per cursor, and the Cache, whose shards
+// have locks. The package starts no goroutines.
 //
-// What is where: managedledger.go the type and its invariants · open.go recovery · add.go adds and completions · roll.go
-// full ledgers · trouble.go troubled ones · trim.go those that nobody needs · close.go · view.go arithmetic of positions ·
-// cursor*.go · ackset.go and parts.go · cache.go · list.go and record.go versioned puts with unknown outcomes ·
-// size.go bytes of backlogs · scan.go reads without a place · retention.go and details.go for administrators ·
-// timeindex.go and findtime.go the search by time.
+// Files: managedledger.go invariants · open.go recovery · add.go appends · roll.go rollover · trouble.go failover · trim.go
+// deletion · view.go position arithmetic · cursor*.go, ackset.go, parts.go cursors · list.go, record.go metadata updates ·
+// size.go backlog bytes · scan.go reads without a cursor · retention.go, details.go administration · timeindex.go,
+// findtime.go search by time.
 //
 // Non-obvious:
 //
-//   - Nothing is in flight to two ledgers at a time (roll.go:drained; TestSimulation).
-//   - The list decides, groups follow: a ledger closed in the list at S has S+1 entries whatever its group holds
+//   - Adds are in flight to only one ledger at a time (roll.go:drained; TestSimulation).
+//   - The ledger list is authoritative: a ledger closed there at S has S+1 entries, whatever its bookies hold
 //     (TestScripts/trouble).
-//   - An acknowledgement that comes after the decision to leave a ledger is ignored: the op will complete elsewhere
+//   - A bookie's acknowledgement after a failover is ignored; the op completes in the next ledger
 //     (TestLateAcknowledgementIsIgnored).
-//   - A ledger that is put behind others must have a larger id than they, or positions do not ascend: one that was made
-//     before an older owner's last put is thrown away (open.go:create; TestSimulation).
-//   - Two ledgers may be open in the list, of which the second is empty as long as the first may get entries; recovery
-//     fences them in order (TestCrashAtEveryStep).
-//   - Listener.Completed may Add; the ledger is not rolled meanwhile, because the ops it is told of are still in the ring
+//   - Ledger ids must ascend in the list, so a ledger created before the old owner's last update is discarded
+//     (open.go:create; TestSimulation).
+//   - The list may have two open ledgers. The second stays empty while the first may grow, and recovery fences them in
+//     order (TestCrashAtEveryStep).
+//   - Listener.Completed may call Add. Rollover waits, because the completed ops are still in the ring
 //     (TestAddInsideCompleted).
-//   - Whoever turns Cursor.waiting from true to false goes on with the Read (cursor_read.go:park).
-//   - A put of unknown outcome may arrive after we have read that it had not: it names the version we name again, so one
-//     of the two fails (record.go).
-//   - The list shrinks before bookies delete, and names what they may still have (trim.go; TestTrimCrashAtEveryRequest). What a
-//     deleted topic leaves is named by a record of its own (leftovers.go; TestDeletionCutShort).
-//   - A cursor may stand in a ledger that is gone: Cursor.log moves it on (TestTrim).
-//   - A delta is written only behind a record that is known to be stored; after any doubt the state goes to a new ledger
+//   - The goroutine that clears Cursor.waiting resumes the Read (cursor_read.go:park).
+//   - An update of unknown outcome may still apply late. Its retry expects the same version, so only one succeeds
+//     (record.go).
+//   - The list is updated before bookies delete, and names the pending deletes (trim.go; TestTrimCrashAtEveryRequest). A
+//     deleted topic's ledgers get their own record (leftovers.go; TestDeletionCutShort).
+//   - A cursor may point into a trimmed ledger; Cursor.log advances it (TestTrim).
+//   - A cursor's delta only follows a confirmed record. After a failure the state goes to a new ledger
 //     (cursor_store.go:handle; TestAcknowledgementsSurviveACrashAtEveryRequest).
-//   - Backlog is computed from positions each time; nothing is counted up and down (TestBacklogIsWhatCountingFinds).
-//   - Cached entries hold their root buffer, which may be much larger, unless CopyEntries is set.
+//   - The backlog is computed from positions, not kept in a counter (TestBacklogIsWhatCountingFinds).
+//   - A cached entry pins its whole receive buffer, unless CopyEntries is set.
 package managedledger

@@ -88,7 +88,7 @@ func appendString(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// decoder reads from b; once something does not fit, bad is set and everything reads as zero.
+// decoder reads from b. After an error, bad is set and every value is zero.
 type decoder struct {
 	b   []byte
 	bad bool
@@ -128,7 +128,7 @@ func (d *decoder) varint() int64 {
 	return v
 }
 
-// count reads the number of things that take at least size bytes each: more than fit in what is here is an error.
+// count reads a number of elements of at least size bytes each, and fails if they cannot fit.
 func (d *decoder) count(size int) int {
 	n := d.uvarint()
 	if n > uint64(len(d.b)/size) || n > MaxTxnParts {

@@ -7,7 +7,7 @@ import "errors"
 var (
 	// ErrBadVersion: a condition did not hold.
 	ErrBadVersion = errors.New("key has another version")
-	// ErrBadTxn: the transaction makes no sense and never will.
+	// ErrBadTxn: the transaction is invalid, whatever the state.
 	ErrBadTxn = errors.New("malformed transaction")
 	// ErrTooLarge: a key, a value or the transaction exceeds its limit.
 	ErrTooLarge = errors.New("transaction too large")

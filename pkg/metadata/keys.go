@@ -65,7 +65,7 @@ const (
 	BundleLoadsPrefix = "/load/bundles/"
 	LoadPlanKey       = "/load/plan"
 
-	// rawPart marks keys derived from a topic key that is none of TopicKey. Escape never makes it.
+	// rawPart marks keys derived from a key that TopicKey did not make. Escape never produces it.
 	rawPart = "%raw/"
 )
 
@@ -83,7 +83,7 @@ func OwnerKey(tenant, namespace, bundle string) string {
 	return join(OwnersPrefix, tenant, namespace, bundle)
 }
 
-// OwnerPrefix is before the OwnerKeys of all bundles of a namespace.
+// OwnerPrefix is the prefix of a namespace's OwnerKeys.
 func OwnerPrefix(tenant, namespace string) string { return join(OwnersPrefix, tenant, namespace) + "/" }
 
 // ClusterDataKey is the key of the addresses of a cluster.
@@ -95,7 +95,7 @@ func TenantKey(tenant string) string { return TenantsPrefix + Escape(tenant) }
 // NamespaceKey is the key of a namespace.
 func NamespaceKey(tenant, namespace string) string { return join(NamespacesPrefix, tenant, namespace) }
 
-// NamespacePrefix is before the NamespaceKeys of all namespaces of a tenant.
+// NamespacePrefix is the prefix of a tenant's NamespaceKeys.
 func NamespacePrefix(tenant string) string { return join(NamespacesPrefix, tenant) + "/" }
 
 // PartitionedKey is the key that says how many partitions a topic has.
@@ -103,7 +103,7 @@ func PartitionedKey(tenant, namespace, domain, topic string) string {
 	return join(PartitionedPrefix, tenant, namespace, domain, topic)
 }
 
-// PartitionedTopicPrefix is before the PartitionedKeys of all topics of a namespace and domain.
+// PartitionedTopicPrefix is the prefix of the PartitionedKeys of a namespace and domain.
 func PartitionedTopicPrefix(tenant, namespace, domain string) string {
 	return join(PartitionedPrefix, tenant, namespace, domain) + "/"
 }
@@ -113,7 +113,7 @@ func TopicKey(tenant, namespace, domain, topic string) string {
 	return join(TopicsPrefix, tenant, namespace, domain, topic)
 }
 
-// TopicPrefix is before the TopicKeys of all topics of a namespace and domain.
+// TopicPrefix is the prefix of the TopicKeys of a namespace and domain.
 func TopicPrefix(tenant, namespace, domain string) string {
 	return join(TopicsPrefix, tenant, namespace, domain) + "/"
 }
@@ -138,10 +138,10 @@ func CursorKey(topicKey, subscription string) string {
 	return CursorPrefix(topicKey) + Escape(subscription)
 }
 
-// CursorPrefix is before the CursorKeys of all subscriptions of a topic.
+// CursorPrefix is the prefix of a topic's CursorKeys.
 func CursorPrefix(topicKey string) string { return CursorsPrefix + below(topicKey) + "/" }
 
-// NamespaceCursorPrefix is before the CursorKeys of all topics of a namespace and domain.
+// NamespaceCursorPrefix is the prefix of the CursorKeys of a namespace and domain.
 func NamespaceCursorPrefix(tenant, namespace, domain string) string {
 	return join(CursorsPrefix, tenant, namespace, domain) + "/"
 }
@@ -167,7 +167,7 @@ func SchemaKey(tenant, namespace, topic string) string {
 	return join(SchemasPrefix, tenant, namespace, topic)
 }
 
-// SchemaPrefix is before the SchemaKeys of all topics of a namespace.
+// SchemaPrefix is the prefix of a namespace's SchemaKeys.
 func SchemaPrefix(tenant, namespace string) string {
 	return join(SchemasPrefix, tenant, namespace) + "/"
 }
@@ -182,7 +182,7 @@ func SchemaFingerprintKey(series, fingerprint string) string {
 	return join(SchemaIndexPrefix, series, fingerprint)
 }
 
-// SchemaFingerprintPrefix is before the SchemaFingerprintKeys of a series.
+// SchemaFingerprintPrefix is the prefix of the SchemaFingerprintKeys of a series.
 func SchemaFingerprintPrefix(series string) string { return join(SchemaIndexPrefix, series) + "/" }
 
 // LeftoversKey is the key of the ledgers that a deleted topic has left, by the first of them.
@@ -190,7 +190,7 @@ func LeftoversKey(first ledger.ID) string {
 	return LeftoversPrefix + strconv.FormatUint(uint64(first), 10)
 }
 
-// ListenersKey is the key of the other addresses of the broker that has this one.
+// ListenersKey is the key of a broker's advertised listeners.
 func ListenersKey(serviceURL string) string { return "/listeners/" + Escape(serviceURL) }
 
 // SettingKey is the key of a setting that the cluster has stored for all brokers.

@@ -82,8 +82,7 @@ func (m *Machine) List(prefix, after string, limit int) (items []Item, more bool
 	return items, more
 }
 
-// Apply carries out a transaction. The events are what watchers are to be told, version 0 meaning deleted. It keeps
-// nothing of txn.
+// Apply applies a transaction and returns the events for watchers; version 0 is a deletion. It keeps no reference to txn.
 func (m *Machine) Apply(txn Txn) (Outcome, []Item) {
 	if err := txn.Validate(); err != nil {
 		return m.refuse(err, -1), nil
@@ -124,7 +123,7 @@ func (m *Machine) Apply(txn Txn) (Outcome, []Item) {
 	return out, events
 }
 
-// replay makes the changes that events tell, as one transaction.
+// replay applies events as one revision.
 func (m *Machine) replay(events []Item) {
 	if len(events) == 0 {
 		return
@@ -158,7 +157,7 @@ func addCounter(old Item, delta int64) (int64, error) {
 	return n + delta, nil
 }
 
-// check proves what can be seen of the invariants after a transaction with these events.
+// check asserts the invariants after a transaction.
 func (m *Machine) check(events []Item) {
 	for _, ev := range events {
 		it, ok := m.Get(ev.Key)

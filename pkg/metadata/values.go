@@ -14,12 +14,12 @@ type ClusterInfo struct {
 // BookieInfo is the value of a BookieKey. A bookie writes its own at every start.
 type BookieInfo struct {
 	ID       string `json:"id"`
-	Address  string `json:"address"`            // host:port of its gRPC services; empty: it is lost, and nobody looks for it
-	Instance string `json:"instance,omitempty"` // drawn when its data directory was made
+	Address  string `json:"address"`            // host:port of its gRPC services; cleared when the bookie is given up
+	Instance string `json:"instance,omitempty"` // random id of its data directory
 	Rack     string `json:"rack,omitempty"`
 }
 
-// BookieMode is the value of a BookieModeKey: what an operator has ordered of a bookie. An absent record orders nothing.
+// BookieMode is the value of a BookieModeKey: the flags that an operator has set for a bookie.
 type BookieMode struct {
 	// Decommission: its replicas move to other bookies, and it gets no new ones.
 	Decommission bool `json:"decommission,omitempty"`
@@ -27,30 +27,28 @@ type BookieMode struct {
 	ReadOnly bool `json:"readOnly,omitempty"`
 }
 
-// GroupInfo is the value of a GroupKey: who holds a ledger group, and who is to hold it. The placement of the metadata
-// leader writes Replicas, adds to Former and sets Growing; only the group's leader takes that back, when the group's committed
-// Raft configuration is Replicas exactly. So whoever is in neither list is surely in no configuration that counts, and may
-// forget the group's data.
+// GroupInfo is the value of a GroupKey. The metadata leader changes Replicas, and adds to Former and Growing. The group's
+// leader clears those two once its committed configuration equals Replicas. A bookie in neither Replicas nor Former is
+// therefore in no configuration that can commit, and may delete its replica.
 type GroupInfo struct {
 	ID       ledger.GroupID `json:"id"`
 	Replicas []string       `json:"replicas"`         // bookie ids; the first is the preferred leader
 	Former   []string       `json:"former,omitempty"` // on their way out: may still vote, and hold data that others lack
-	// Growing are those of the Replicas that were added to fewer: they may have nothing yet, and no vote.
+	// Growing lists the Replicas being added to a smaller group. They may still be empty non-voters.
 	Growing []string `json:"growing,omitempty"`
-	// Founders are the members that the group's log began with, once Replicas are others. They are never changed.
+	// Founders is the first configuration. It is set when Replicas first changes.
 	Founders []string `json:"founders,omitempty"`
-	// Left are those of the Founders that have been replicas no more at some time: they never found the group again.
+	// Left lists the Founders that have ever been removed. They must not bootstrap the group again.
 	Left []string `json:"left,omitempty"`
 }
 
-// Changing says whether the group's configuration may be another than Replicas.
+// Changing reports whether the Raft configuration may differ from Replicas.
 func (g *GroupInfo) Changing() bool { return len(g.Former) > 0 || len(g.Growing) > 0 }
 
 // Members are all bookies that may hold a replica.
 func (g *GroupInfo) Members() []string { return append(slices.Clone(g.Replicas), g.Former...) }
 
-// Founding returns the members of the group's first configuration if the bookie is to write it, should it have nothing of
-// the group yet; nil when it gets everything from the group's leader.
+// Founding returns the first configuration if a bookie without data should bootstrap it, and otherwise nil.
 func (g *GroupInfo) Founding(bookie string) []string {
 	founders := g.Founders
 	if len(founders) == 0 {
@@ -62,8 +60,7 @@ func (g *GroupInfo) Founding(bookie string) []string {
 	return founders
 }
 
-// Replaced returns the record in which another bookie takes the place of one replica. It may be one of the Former, which stays
-// then.
+// Replaced returns the record with in, which may be a former replica, in place of out.
 func (g *GroupInfo) Replaced(out, in string) GroupInfo {
 	next := g.changed()
 	if at := slices.Index(next.Replicas, out); at >= 0 {
@@ -83,7 +80,7 @@ func (g *GroupInfo) Grown(more ...string) GroupInfo {
 	return next
 }
 
-// Withdrawn returns the record of a group that was to grow and is not to any more.
+// Withdrawn returns the record with its growth cancelled.
 func (g *GroupInfo) Withdrawn() GroupInfo {
 	next := g.changed()
 	next.Replicas = slices.DeleteFunc(next.Replicas, func(id string) bool { return slices.Contains(g.Growing, id) })
@@ -91,7 +88,7 @@ func (g *GroupInfo) Withdrawn() GroupInfo {
 	return next
 }
 
-// changed returns a copy that may be given other Replicas: the Founders stay who they are.
+// changed returns a copy with Founders set, whose Replicas may be changed.
 func (g *GroupInfo) changed() GroupInfo {
 	next := *g
 	next.Replicas, next.Former, next.Growing = slices.Clone(g.Replicas), slices.Clone(g.Former), slices.Clone(g.Growing)
