@@ -11,6 +11,7 @@ import (
 
 // Every setting changes what it is for: the options of the broker, or, for those listed, what the commands read themselves.
 func TestSettingsArrive(t *testing.T) {
+	t.Setenv("GEMINGA_clusterSecretsDirectory", "secrets") // one file alone is refused
 	ofCommands := []string{
 		"advertisedAddress", "bookieClusterId", "bookiePort", "brokerShutdownTimeoutMs", "gossipJoin", "gossipPort", "gossipSecretKey",
 		"journalDirectIO", "journalDirectory", "journalMaxSizeMB", "journalSyncData", "journalWriteTimeoutSeconds", "logFormat", "logLevel", "metadataStoreUrl",
@@ -21,8 +22,8 @@ func TestSettingsArrive(t *testing.T) {
 		"brokerEntryMetadataInterceptors": "AppendIndexMetadataInterceptor", "subscriptionKeySharedUseConsistentHashing": "false",
 		"maxUnackedMessagesPerSubscriptionOnBrokerBlocked": "0.5", "inProgressRequestFrameMemoryLimitEnabled": "TRACKING",
 		"maxMessagePublishBufferSizeInMB": "7", "maxOutboundBufferSizeInMB": "7", "brokerDeleteInactiveTopicsMaxInactiveDurationSeconds": "7",
-		"backlogQuotaDefaultRetentionPolicy": "producer_exception",
-		"logFormat":                          "json", "subscriptionTypesEnabled": "Shared", "advertisedAddress": "127.0.0.9", "schemaCompatibilityStrategy": "BACKWARD",
+		"backlogQuotaDefaultRetentionPolicy": "producer_exception", "clusterSecurityPhase": "send",
+		"logFormat": "json", "subscriptionTypesEnabled": "Shared", "advertisedAddress": "127.0.0.9", "schemaCompatibilityStrategy": "BACKWARD",
 		"brokerServicePortTls": "7", "webServicePortTls": "7", "tokenSettingPrefix": "my_",
 		"advertisedListeners": "outside:pulsar://127.0.0.9:1", "bindAddresses": "outside:pulsar://127.0.0.9:1",
 	}
@@ -51,7 +52,7 @@ func TestSettingsArrive(t *testing.T) {
 		was, is := before.brokerOptions(), c.brokerOptions()
 		was.Settings, is.Settings = nil, nil
 		// The settings of security reach the options when their files are read.
-		arrived := !reflect.DeepEqual([]any{was, before.tls, before.authn, before.authz}, []any{is, c.tls, c.authn, c.authz})
+		arrived := !reflect.DeepEqual([]any{was, before.tls, before.authn, before.authz, before.links}, []any{is, c.tls, c.authn, c.authz, c.links})
 		if slices.Contains(ofCommands, name) {
 			was, is := *before, *c
 			was.loaded, is.loaded = nil, nil

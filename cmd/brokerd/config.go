@@ -29,6 +29,7 @@ type config struct {
 	binds                           []listenerEntry
 	join                            []string
 	gossipKey                       string
+	links                           daemon.Links
 	pprof                           bool
 	maxEntries, maxSizeMB           int
 	retentionMinutes, retentionMB   int
@@ -64,6 +65,7 @@ func (c *config) register() *settings.Set {
 	c.tls.register(s)
 	c.authn.register(s)
 	c.registerAuthorization(s)
+	c.registerLinks(s)
 	c.registerBroker(s)
 	c.registerAdmission(s)
 	c.registerLimits(s)
@@ -158,7 +160,7 @@ func (c *config) check() error {
 	if err := settings.CheckAdvertised(c.advertised); err != nil {
 		return err
 	}
-	if err := errors.Join(c.checkTLS(), c.checkBinds()); err != nil {
+	if err := errors.Join(c.checkTLS(), c.checkBinds(), c.links.Check()); err != nil {
 		return err
 	}
 	if err := c.checkAuthorization(); err != nil {

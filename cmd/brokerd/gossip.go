@@ -86,7 +86,8 @@ func (s *server) openGossip(ctx context.Context, bookies []string) error {
 		},
 		Bind:      s.conf.address(s.conf.gossip),
 		Advertise: s.conf.gossipAdvertise(),
-		Join:      s.conf.join, SecretKey: []byte(s.conf.gossipKey), Logger: s.log, MeterProvider: s.tele.MeterProvider(),
+		Join:      s.conf.join, SecretKey: []byte(s.conf.gossipKey), Keyring: s.conf.links.Keyring(),
+		Logger: s.log, MeterProvider: s.tele.MeterProvider(),
 	})
 	if err != nil {
 		return fmt.Errorf("gossipPort: %w", err)
@@ -114,7 +115,7 @@ func (s *server) clusterID(ctx context.Context, bookies []string) (string, error
 		if id != "" {
 			return id, nil
 		}
-		s.log.Warn("brokerd is not ready, trying again", "reason", errNoGossip, "bookies", bookies)
+		s.log.Warn("brokerd is not ready, trying again", "reason", s.explain(ctx, errNoGossip, bookies), "bookies", bookies)
 		select {
 		case <-ctx.Done():
 			return "", ctx.Err()
@@ -134,7 +135,7 @@ func (s *server) announce(ctx context.Context, bookies []string) {
 			s.log.Info("brokerd is ready", s.portsForLog()...)
 			return
 		}
-		s.log.Warn("brokerd is not ready, trying again", "reason", err, "bookies", bookies)
+		s.log.Warn("brokerd is not ready, trying again", "reason", s.explain(ctx, err, bookies), "bookies", bookies)
 		select {
 		case <-ctx.Done():
 		case <-time.After(time.Second):

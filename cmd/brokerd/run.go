@@ -18,6 +18,7 @@ import (
 	"geminga/pkg/bookieclient"
 	"geminga/pkg/broker"
 	"geminga/pkg/certs"
+	"geminga/pkg/mtls"
 	"geminga/pkg/telemetry"
 )
 
@@ -37,6 +38,9 @@ type server struct {
 	peers                  *http.Client        // calls other brokers
 	credentials            auth.Client         // that it shows them
 	authenticator          *auth.Authenticator // nil: off
+
+	links      *mtls.Endpoint // nil without TLS, and in a standalone
+	dialBookie dialFunc       // nil: TCP
 
 	hush   context.CancelFunc // ends join and announce
 	joined sync.WaitGroup
@@ -63,6 +67,9 @@ func runCommand(ctx context.Context, args []string) error {
 	s, err := newServer(conf, report)
 	if err != nil {
 		return err
+	}
+	if err := s.openLinks(); err != nil {
+		return daemon.Finish(s.tele, "brokerd", err, s.close)
 	}
 	if err := s.openBroker(ctx, bookies); err != nil {
 		return daemon.Finish(s.tele, "brokerd", err, s.close)
@@ -91,7 +98,7 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	s.addCredentials(s.members.Brokers)
 	s.client, err = bookieclient.Open(bookieclient.Options{
 		Bookies: bookies, ClusterID: s.conf.bookieCluster, Logger: s.log, MeterProvider: s.tele.MeterProvider(),
-		Tracer: s.tele.Tracer(),
+		Tracer: s.tele.Tracer(), Dial: s.dialBookie,
 	})
 	if err != nil {
 		return err
@@ -215,5 +222,6 @@ func (s *server) close() error {
 	for _, b := range s.bookies {
 		errs = append(errs, b.Close(ctx))
 	}
+	s.links.Close()
 	return errors.Join(errs...)
 }

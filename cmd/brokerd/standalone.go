@@ -36,9 +36,10 @@ func (s *server) openStandalone(ctx context.Context, data string) error {
 	if err != nil {
 		return err
 	}
+	listeners := s.privateListeners(members)
 	for _, m := range members {
 		b, err := bookie.Open(ctx, bookie.Options{
-			DataDir: filepath.Join(data, m.ID), ListenAddress: m.Address,
+			DataDir: filepath.Join(data, m.ID), ListenAddress: m.Address, Listener: listeners[m.Address], Dial: s.dialBookie,
 			ReplicationFactor: len(members), Journal: s.conf.journalOf(m.ID), Logger: s.log, MeterProvider: s.tele.MeterProvider(),
 			Tracer: s.tele.Tracer(),
 		})

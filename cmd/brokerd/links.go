@@ -1,0 +1,100 @@
+package main
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+
+	"google.golang.org/grpc/test/bufconn"
+
+	"geminga/cmd/internal/daemon"
+	"geminga/cmd/internal/settings"
+	"geminga/pkg/bookie"
+	"geminga/pkg/certs"
+)
+
+type dialFunc = func(ctx context.Context, address string) (net.Conn, error)
+
+func (c *config) registerLinks(s *settings.Set) {
+	c.links.Register(s, daemon.LinkNames{
+		Cert: "bookkeeperTLSCertificateFilePath", Key: "bookkeeperTLSKeyFilePath", Trust: "bookkeeperTLSTrustCertsFilePath",
+		Refresh: "bookkeeperTlsCertFilesRefreshDurationSeconds", Required: "bookkeeperTLSClientAuthentication",
+	})
+}
+
+// checksClients reports whether the broker turns some clients away. They must not reach the data through a bookie instead.
+func (c *config) checksClients() bool { return c.authn.enabled || c.tls.requireCert }
+
+// openLinks prepares the connections of a broker in a cluster.
+func (s *server) openLinks() (err error) {
+	if err := s.conf.links.CheckGossip(s.log, s.conf.gossipKey); err != nil {
+		return err
+	}
+	if s.links, err = s.conf.links.Open(s.log, s.tele.MeterProvider()); err != nil {
+		return err
+	}
+	s.dialBookie = s.links.Dialer()
+	if s.links == nil && s.conf.checksClients() {
+		s.log.Warn("clients must authenticate, but anybody who reaches a bookie can read and change all data: set clusterSecretsDirectory")
+	}
+	if shareCA(s.conf.links.TrustFile(), s.conf.tls.server.options().TrustFile) {
+		s.log.Warn("tlsTrustCertsFilePath holds a CA of the cluster: a client with a certificate of that CA can read and change all data on the bookies")
+	}
+	return nil
+}
+
+// explain adds what is wrong with TLS to an error that comes of bookies that do not answer.
+func (s *server) explain(ctx context.Context, err error, bookies []string) error {
+	if s.alone() {
+		return err
+	}
+	return errors.Join(err, s.links.Diagnose(ctx, bookies))
+}
+
+// shareCA reports whether two files have a certificate in common. A file that cannot be read is reported where it is used.
+func shareCA(a, b string) bool {
+	read := func(path string) []*x509.Certificate {
+		text, _ := os.ReadFile(path)
+		cas, _ := certs.ParseCertificates(text)
+		return cas
+	}
+	others := read(b)
+	return slices.ContainsFunc(read(a), func(ca *x509.Certificate) bool { return slices.ContainsFunc(others, ca.Equal) })
+}
+
+// privateListeners connects a secured standalone to its bookies in memory, because any user of the machine can reach a port on
+// loopback. It returns their listeners by address, and none for an open standalone.
+func (s *server) privateListeners(members []bookie.Member) map[string]net.Listener {
+	if !s.conf.checksClients() && !s.conf.links.TLS() {
+		return nil
+	}
+	listeners := map[string]net.Listener{}
+	for _, m := range members {
+		listeners[m.Address] = privateListener{bufconn.Listen(256 << 10), memoryAddr(m.Address)}
+	}
+	s.dialBookie = func(ctx context.Context, address string) (net.Conn, error) {
+		if l, ok := listeners[address].(privateListener); ok {
+			return l.DialContext(ctx)
+		}
+		return nil, fmt.Errorf("no embedded bookie has the address %s", address)
+	}
+	s.log.Info("the embedded bookies open no port, and need no certificates")
+	return listeners
+}
+
+// privateListener keeps the address under which its bookie is registered.
+type privateListener struct {
+	*bufconn.Listener
+	addr memoryAddr
+}
+
+func (l privateListener) Addr() net.Addr { return l.addr }
+
+type memoryAddr string
+
+func (memoryAddr) Network() string  { return "memory" }
+func (a memoryAddr) String() string { return string(a) }
