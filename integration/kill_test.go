@@ -93,9 +93,8 @@ func (s *stream) progress(ctx context.Context, t *testing.T, n int64, what strin
 func TestKills(t *testing.T) {
 	t.Parallel()
 	ctx := deadline(t, 6*time.Minute)
-	c := startCluster(t, harness.Options{Bookies: 3, Brokers: 2, BrokerSets: []string{"brokerDeduplicationEnabled=true"}})
+	c, client := startWithClient(t, *secure)
 	topic := topicName(t)
-	client := newClient(t, c.URLs[0]+","+c.URLs[1][len("pulsar://"):])
 	s := startStream(ctx, t, client, topic, true)
 	s.progress(ctx, t, 1000, "before any kill")
 
@@ -154,8 +153,7 @@ func TestChaos(t *testing.T) {
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	ctx := deadline(t, time.Duration(*chaosRounds)*90*time.Second+2*time.Minute)
-	c := startCluster(t, harness.Options{Bookies: 3, Brokers: 2, BrokerSets: []string{"brokerDeduplicationEnabled=true"}})
-	client := newClient(t, c.URLs[0]+","+c.URLs[1][len("pulsar://"):])
+	c, client := startWithClient(t, *secure)
 	s := startStream(ctx, t, client, topicName(t), false)
 	gaps := map[string][]time.Duration{}
 	note := func(round int, what string) {

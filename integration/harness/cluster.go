@@ -27,6 +27,10 @@ type Options struct {
 	BrokerSets []string
 	// Env are NAME=value variables for every process.
 	Env []string
+	// Secure gives a cluster the secrets and settings of make cluster SECURE=1.
+	Secure bool
+
+	anonymous bool // the brokers of a secure cluster keep their plain ports, for clients without credentials
 }
 
 // Cluster is a set of bookies and brokers, each a process.
@@ -44,6 +48,9 @@ type Cluster struct {
 func NewCluster(o Options) (*Cluster, error) {
 	c := &Cluster{opts: o}
 	bookied, err := binary(o.Bin, "bookied")
+	if err == nil && o.Secure {
+		err = c.MakeSecrets()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -102,6 +109,9 @@ func (c *Cluster) Order(ctx context.Context, command, id string, args ...string)
 		return "", err
 	}
 	args = append([]string{command, "--bookies", strings.Join(c.service, ","), "--id", id}, args...)
+	if c.opts.Secure {
+		args = append(args, "--set", "clusterSecretsDirectory="+c.Secret("cluster/operator"))
+	}
 	out, err := exec.CommandContext(ctx, bookied, args...).CombinedOutput()
 	return string(out), err
 }
@@ -144,7 +154,7 @@ func (c *Cluster) bookie(bin string, a bookieAddrs, gossip []string) *Proc {
 		"gossipJoin=" + strings.Join(gossip, ","),
 		"httpServerPort=" + port(a.http),
 	})
-	return &Proc{Name: a.id, Env: c.opts.Env, Args: withSets(args, c.opts.BookieSets), HTTP: a.http, Log: filepath.Join(c.opts.Dir, a.id+".log"), GRPC: a.service}
+	return c.secureBookie(&Proc{Name: a.id, Env: c.opts.Env, Args: withSets(args, c.opts.BookieSets), HTTP: a.http, Log: filepath.Join(c.opts.Dir, a.id+".log"), GRPC: a.service})
 }
 
 // Tests read topics from the beginning whatever subscriptions they have, so brokers keep everything unless told otherwise.
@@ -177,7 +187,7 @@ func (c *Cluster) NewBroker(sets ...string) (*Proc, error) {
 		"gossipJoin=" + strings.Join(c.gossip, ","),
 	})
 	c.URLs = append(c.URLs, "pulsar://"+addrs[0])
-	return &Proc{Name: name, Env: c.opts.Env, Args: withSets(args, sets), HTTP: addrs[1], Log: filepath.Join(c.opts.Dir, name+".log")}, nil
+	return c.secureBroker(&Proc{Name: name, Env: c.opts.Env, Args: withSets(args, sets), HTTP: addrs[1], Log: filepath.Join(c.opts.Dir, name+".log")})
 }
 
 // fixPorts puts the ports that are asked for in place of the free ones.

@@ -11,20 +11,20 @@ import (
 )
 
 // getJSON reads one document from a daemon's HTTP port.
-func getJSON(ctx context.Context, addr, path string, into any) error {
+func getJSON(ctx context.Context, p *Proc, path string, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+path, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+p.HTTP+path, nil)
 	if err != nil {
 		return err
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := p.Client.Do(req)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("GET %s%s: %s", addr, path, resp.Status)
+		return fmt.Errorf("GET %s%s: %s", p.HTTP, path, resp.Status)
 	}
 	return json.NewDecoder(resp.Body).Decode(into)
 }
@@ -33,13 +33,13 @@ func getJSON(ctx context.Context, addr, path string, into any) error {
 func (c *Cluster) OwnerOf(ctx context.Context, topic string) (*Proc, error) {
 	var errs []error
 	for _, p := range c.Brokers {
-		var answer struct{ BrokerURL string }
-		if err := getJSON(ctx, p.HTTP, "/lookup/v2/topic/"+strings.Replace(topic, "://", "/", 1), &answer); err != nil {
+		var answer struct{ BrokerURL, BrokerURLTLS string }
+		if err := getJSON(ctx, p, "/lookup/v2/topic/"+strings.Replace(topic, "://", "/", 1), &answer); err != nil {
 			errs = append(errs, err)
 			continue
 		}
 		for i, url := range c.URLs {
-			if url == answer.BrokerURL {
+			if url == answer.BrokerURL || url == answer.BrokerURLTLS {
 				return c.Brokers[i], nil
 			}
 		}
@@ -62,7 +62,7 @@ type Group struct {
 // Groups lists the replicas that a bookie runs.
 func Groups(ctx context.Context, bookie *Proc) ([]Group, error) {
 	var status struct{ Groups []Group }
-	err := getJSON(ctx, bookie.HTTP, "/status", &status)
+	err := getJSON(ctx, bookie, "/status", &status)
 	return status.Groups, err
 }
 
@@ -71,7 +71,7 @@ func ReadOnly(ctx context.Context, bookie *Proc) (bool, error) {
 	var status struct {
 		ReadOnly bool `json:"readOnly"`
 	}
-	err := getJSON(ctx, bookie.HTTP, "/status", &status)
+	err := getJSON(ctx, bookie, "/status", &status)
 	return status.ReadOnly, err
 }
 
@@ -85,7 +85,7 @@ func (c *Cluster) GroupOf(ctx context.Context, topic string) (uint32, error) {
 		Ledgers []struct{ Group uint32 }
 	}
 	path := "/admin/v2/" + strings.Replace(topic, "://", "/", 1) + "/internalStats"
-	if err := getJSON(ctx, owner.HTTP, path, &stats); err != nil {
+	if err := getJSON(ctx, owner, path, &stats); err != nil {
 		return 0, err
 	}
 	if len(stats.Ledgers) == 0 {
@@ -117,7 +117,7 @@ func (c *Cluster) LeaderOf(ctx context.Context, topic string) (*Proc, error) {
 // Metadata is what a bookie says of the metadata group, nil when it is no member. Replicas are those of its configuration.
 func Metadata(ctx context.Context, bookie *Proc) (*Group, error) {
 	var status struct{ Metadata *Group }
-	err := getJSON(ctx, bookie.HTTP, "/status", &status)
+	err := getJSON(ctx, bookie, "/status", &status)
 	return status.Metadata, err
 }
 

@@ -16,6 +16,7 @@ const (
 
 // StartOnLocalhost starts a "standalone", or a "cluster" of three bookies and two brokers, with the first broker on
 // localhost:6650 and :8080. A standalone is returned as a Cluster of one broker and no bookies.
+// "secure" is a secure cluster on whose plain ports clients without credentials are admins of the tenant public.
 func StartOnLocalhost(ctx context.Context, kind string, o Options) (*Cluster, error) {
 	return StartWithCredentials(ctx, kind, o, nil)
 }
@@ -41,6 +42,8 @@ func StartWithCredentials(ctx context.Context, kind string, o Options, creds *Cr
 	defer cancel()
 	if err = c.Start(ctx); err == nil && creds != nil {
 		err = creds.grant(ctx)
+	} else if err == nil && c.opts.anonymous {
+		err = c.admitAnonymous(ctx)
 	}
 	if err != nil {
 		c.Kill()
@@ -49,9 +52,9 @@ func StartWithCredentials(ctx context.Context, kind string, o Options, creds *Cr
 	return c, nil
 }
 
-// ServiceURL names all brokers in one pulsar:// URL.
+// ServiceURL names all brokers in one URL.
 func (c *Cluster) ServiceURL() string {
-	return strings.ReplaceAll(strings.Join(c.URLs, ","), ",pulsar://", ",")
+	return strings.NewReplacer(",pulsar://", ",", ",pulsar+ssl://", ",").Replace(strings.Join(c.URLs, ","))
 }
 
 func newOfKind(kind string, o Options) (*Cluster, error) {
@@ -62,10 +65,13 @@ func newOfKind(kind string, o Options) (*Cluster, error) {
 			return nil, err
 		}
 		return &Cluster{Brokers: []*Proc{p}, URLs: []string{url}, opts: o}, nil
+	case "secure":
+		o.Secure, o.anonymous = true, true
+		return NewCluster(o)
 	case "cluster":
 		return NewCluster(o)
 	}
-	return nil, fmt.Errorf("no kind of server is called %q: there are standalone and cluster", kind)
+	return nil, fmt.Errorf("no kind of server is called %q: there are standalone, cluster and secure", kind)
 }
 
 func usualPortsFree() error {

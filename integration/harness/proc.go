@@ -27,6 +27,8 @@ type Proc struct {
 	GRPC string   // of a bookie: address of its own port
 	Env  []string // NAME=value, beside the variables that it inherits
 
+	Client http.Client // for its HTTP port; in a secure cluster it uses https and credentials
+
 	cmd  *exec.Cmd
 	done chan error
 }
@@ -109,7 +111,7 @@ func (p *Proc) waitFor(ctx context.Context, path string) error {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		if ready(ctx, "http://"+p.HTTP+path) {
+		if p.ready(ctx, "http://"+p.HTTP+path) {
 			return nil
 		}
 		select {
@@ -123,14 +125,14 @@ func (p *Proc) waitFor(ctx context.Context, path string) error {
 	}
 }
 
-func ready(ctx context.Context, url string) bool {
+func (p *Proc) ready(ctx context.Context, url string) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return false
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := p.Client.Do(req)
 	if err != nil {
 		return false
 	}

@@ -24,7 +24,7 @@ func main() {
 	o := &options{}
 	flag.StringVar(&o.bin, "bin", "../bin", "directory of the built daemons")
 	flag.StringVar(&o.lists, "lists", "clientsuite/*.txt", "lists of tests, comma-separated files or patterns")
-	flag.StringVar(&o.on, "on", "standalone,cluster", "servers to run them against, comma-separated: standalone, cluster")
+	flag.StringVar(&o.on, "on", "standalone,cluster", "servers to run them against, comma-separated: standalone, cluster, secure")
 	flag.StringVar(&o.work, "work", "", "directory for the client's source, data and logs, kept afterwards; empty: a temporary one")
 	flag.StringVar(&o.doc, "doc", "", "file whose table of results is rewritten")
 	flag.IntVar(&o.parallel, "parallel", 2, "tests at a time")
