@@ -32,7 +32,7 @@ build: ## static binaries in bin/; PGO=off builds faster
 run: build ## broker and bookie in one process on 127.0.0.1: 6650 (Pulsar), 8080 (HTTP)
 	./$(BIN)/brokerd standalone --data $(RUN_DATA) --set bindAddress=127.0.0.1 --set advertisedAddress=localhost
 
-cluster: build ## three bookies and two brokers on 127.0.0.1 to .5, until Ctrl-C
+cluster: build ## three bookies and two brokers on 127.0.0.1 to .5, until Ctrl-C; SECURE=1 adds TLS, tokens and authorization
 	./deploy/cluster.sh
 
 # For OTLP endpoints with https.
@@ -162,6 +162,10 @@ campaign.reliability: build ## kills, power cuts, partitions and clocks, as root
 
 campaign.upgrade: build ## a rolling restart under load from the released build, as root; ARGS='-from COMMIT_OR_DIR'
 	$(RELIABILITY) $(ARGS) upgrade
+
+campaign.secure: build ## with TLS, tokens and authorization: kills, a change of the CA under load, the client's first tier
+	$(INTEGRATION) -timeout 30m -v -run '^Test(Kills$$|Chaos$$|Secure)' . -bin ../$(BIN) -secure -chaos.rounds 5 $(ARGS)
+	cd integration && $(GO) run ./cmd/clientsuite -bin ../$(BIN) -on secure -lists clientsuite/t1.txt
 
 campaign.bookies: build ## bookies alone: kills, pauses, lost and full disks; compares every copy of every entry
 	$(INTEGRATION) -timeout 90m -v -run TestBookies . \
