@@ -176,6 +176,12 @@ campaign.bookies-race: ## a fifth of that, with the race detector and invariants
 	$(INTEGRATION) -timeout 90m -v -run TestBookies . -bin ../$(BIN)/race \
 		-bookies.kills 20 -bookies.all 4 -bookies.pauses 1 -bookies.moves 2 -bookies.full 1 $(ARGS)
 
+campaign.balance: build ## 200 topics, five of them hot, while brokers come and go: the load must even out
+	$(INTEGRATION) -timeout 30m -v -run '^TestBalance$$' . -bin ../$(BIN) -balance.phase 50s $(ARGS)
+
+campaign.moves: build ## move a topic every 2 s for ten minutes; prints the publish gap
+	$(INTEGRATION) -timeout 60m -v -run '^TestMoves$$' . -bin ../$(BIN) -moves.for 10m -moves.every 2s $(ARGS)
+
 campaign.full-size: build ## the integration tests that make test runs at a smaller size
 	$(INTEGRATION) -parallel 1 -timeout 60m -v -run 'TestDeduplication|TestManyNamed|TestNamespaces|TestDelayed|TestBacklogs' . -full $(ARGS)
 

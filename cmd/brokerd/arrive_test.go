@@ -72,6 +72,9 @@ func another(def string) string {
 		}
 		return fmt.Sprint(n + 1)
 	}
+	if f, err := strconv.ParseFloat(def, 64); err == nil {
+		return fmt.Sprint(f/2 + 0.1)
+	}
 	switch def {
 	case "true":
 		return "false"

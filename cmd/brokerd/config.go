@@ -72,6 +72,7 @@ func (c *config) register() *settings.Set {
 	c.registerDispatch(s)
 	c.registerTopics(s)
 	c.registerNamespaces(s)
+	c.registerLoad(s)
 	c.policies.register(s)
 	c.registerCompaction(s)
 	c.backlog.register(s, &c.options.Topic)

@@ -22,6 +22,8 @@ type Bundles interface {
 	LocateBundle(ctx context.Context, ns protocol.NamespaceName, r broker.Range, authoritative bool) (broker.Location, error)
 	UnloadBundle(ctx context.Context, ns protocol.NamespaceName, r broker.Range, destination string) error
 	SplitBundle(ctx context.Context, ns protocol.NamespaceName, r broker.Range, at []uint32, release bool) error
+	BundleTraffic(ctx context.Context, ns protocol.NamespaceName) (map[broker.Range]float64, error)
+	TrafficSplit(ns protocol.NamespaceName, r broker.Range) []uint32
 }
 
 const pathBundle = pathNamespace + "/{bundle}"
@@ -50,13 +52,20 @@ func serveBundleOfTopic(b Bundles, name protocol.TopicName, w http.ResponseWrite
 	return err
 }
 
-// bundleNamed takes a range, or LARGEST for the bundle with most topics.
+// bundleNamed takes a range, LARGEST for the bundle with most topics, or HOT for that with most traffic, if any has some.
 func bundleNamed(ctx context.Context, b Bundles, ns protocol.NamespaceName, name string) (broker.Range, error) {
 	all, err := b.Bundles(ctx, ns)
 	if err != nil {
 		return broker.Range{}, err
 	}
-	if name != "LARGEST" {
+	switch name {
+	case "HOT":
+		traffic, err := b.BundleTraffic(ctx, ns)
+		if hot := hottest(all, traffic); err != nil || traffic[hot] > 0 {
+			return hot, err
+		}
+	case "LARGEST":
+	default:
 		return all.Named(name)
 	}
 	names, err := b.NamespaceTopics(ctx, ns)
@@ -68,6 +77,15 @@ func bundleNamed(ctx context.Context, b Bundles, ns protocol.NamespaceName, name
 		}
 	}
 	return largest, err
+}
+
+func hottest(all broker.Boundaries, traffic map[broker.Range]float64) (hot broker.Range) {
+	for i := range len(all) - 1 {
+		if r := (broker.Range{Low: all[i], High: all[i+1]}); traffic[r] > traffic[hot] {
+			hot = r
+		}
+	}
+	return hot
 }
 
 // inBundle keeps the topics of the bundle that a request names in its path or query; all, if it names none.
@@ -152,6 +170,7 @@ const (
 	splitByRange     = "range_equally_divide"
 	splitByTopics    = "topic_count_equally_divide"
 	splitByPositions = "specified_positions_divide"
+	splitByTraffic   = "flow_or_qps_equally_divide"
 )
 
 func splitBundle(b Bundles, ns protocol.NamespaceName, bundle broker.Range, r *http.Request) (err error) {
@@ -165,12 +184,16 @@ func splitBundle(b Bundles, ns protocol.NamespaceName, bundle broker.Range, r *h
 		if at = medianHash(bundle, names); err != nil || at == nil {
 			return err // as in Pulsar, a bundle with fewer than two topics stays as it is
 		}
+	case splitByTraffic:
+		if at = b.TrafficSplit(ns, bundle); at == nil {
+			return nil // no traffic to divide
+		}
 	case splitByPositions:
 		if at, err = splitPositions(r); err != nil {
 			return err
 		}
 	default:
-		return fmt.Errorf("%w: splitAlgorithmName %.50q is none of %s, %s, %s", broker.ErrBadBundle, algorithm, splitByRange, splitByTopics, splitByPositions)
+		return fmt.Errorf("%w: splitAlgorithmName %.50q is none of %s, %s, %s, %s", broker.ErrBadBundle, algorithm, splitByRange, splitByTopics, splitByPositions, splitByTraffic)
 	}
 	return b.SplitBundle(r.Context(), ns, bundle, at, query.Get("unload") == "true")
 }

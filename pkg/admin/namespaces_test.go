@@ -86,6 +86,8 @@ func TestBundleRoutes(t *testing.T) {
 		PUT $T/b => 204
 		GET $T?bundle=0x00000000_0x00000001 => 200 []
 		GET $T?bundle=LARGEST => 200 ["a","b"]
+		PUT $N/HOT/split?splitAlgorithmName=flow_or_qps_equally_divide => 204
+		GET $T?bundle=HOT => 200 ["a","b"]
 		GET $N/LARGEST/topicHashPositions?topics=b => 200 {"bundle":"LARGEST","namespace":"public/default","topicHashPositions":{"b":
 		PUT $N/LARGEST/split?splitAlgorithmName=x => 412
 		PUT $N/LARGEST/split?splitAlgorithmName=specified_positions_divide => 412

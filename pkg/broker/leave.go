@@ -27,9 +27,9 @@ func (s *Server) leave(ctx context.Context) (rest []parting) {
 	if !s.clustered() || !s.load.opts.Load().Enabled {
 		return nil
 	}
-	spare := silence
+	spare, closed := silence, time.Now().Add(planTime)
 	if end, ok := ctx.Deadline(); ok {
-		spare = time.Until(end) / 4
+		spare, closed = time.Until(end)/4, end.Add(-min(silence, time.Until(end)/2))
 	}
 	gently, cancel := context.WithTimeout(ctx, spare)
 	defer cancel()
@@ -39,17 +39,23 @@ func (s *Server) leave(ctx context.Context) (rest []parting) {
 		for topics := 0; len(rest) > 0 && topics < waveTopics; rest = rest[1:] {
 			p := rest[0]
 			topics += max(1, len(p.open))
-			wave.Go(func() {
-				if err := s.move(ctx, p.bundle, p.dep); err != nil && !errors.Is(err, errConflict) {
-					s.log.Warn("Bundle is not handed over", "bundle", p.key, "error", err)
-				}
-			})
+			wave.Go(func() { s.moveBefore(ctx, closed, p) })
 		}
 		over := make(chan struct{})
 		s.waves.Go(func() { wave.Wait(); close(over) })
 		receive(gently, over)
 	}
 	return slices.DeleteFunc(rest, func(p parting) bool { return !s.depart(p.bundle, p.dep, p.open) })
+}
+
+// moveBefore stops waiting for topics in time to write the owner record.
+func (s *Server) moveBefore(ctx context.Context, closed time.Time, p parting) {
+	closing, cancel := context.WithDeadline(ctx, closed)
+	defer cancel()
+	err := s.giveUp(closing, p.bundle, p.dep, func(context.Context) error { return s.recordMove(ctx, p.bundle, p.dep) })
+	if err != nil && !errors.Is(err, errConflict) {
+		s.log.Warn("Bundle is not handed over", "bundle", p.key, "error", err)
+	}
 }
 
 // nameSuccessors tells the other brokers to give this one nothing more, and deals its bundles out to them.
