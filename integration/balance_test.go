@@ -53,6 +53,11 @@ func TestBalance(t *testing.T) {
 	owned := int(metricSum(t, c.Brokers[leaver], "geminga_broker_bundle_count"))
 	allSucceed(t, c.Brokers[leaver].Term(time.Minute))
 	awaitEven(ctx, t, slices.Delete(slices.Clone(c.Brokers), leaver, leaver+1), logs)
+	// A reader of the Go client may skip a message when it reconnects, so nothing moves while the topics are read.
+	for _, name := range []string{"loadBalancerSheddingEnabled", "loadBalancerAutoBundleSplitEnabled"} {
+		mustAdmin(t, c.Brokers[0], "POST", "brokers/configuration/"+name+"/false", "")
+	}
+	wait(ctx, 5*time.Second)
 	stop()
 
 	if events := checkCoolDowns(t, c, coolDown); events["Bundle moved: shutdown"] < owned {
