@@ -13,6 +13,7 @@ type placementConfig struct {
 	autoRecovery bool
 	recovery     time.Duration
 	leadAfter    time.Duration
+	spreadAfter  time.Duration
 	minFreeMB    int
 	minFreeLwmMB int
 	reserveMB    int
@@ -25,6 +26,8 @@ func (c *placementConfig) register(s *settings.Set) {
 		"seconds of silence after which a bookie is lost and its replicas are replaced; less than 10 count as 10, because a restart takes as long")
 	s.DurationOrNone(&c.leadAfter, "ledgerGroupPreferredLeaderDelaySeconds", 10, time.Second,
 		"seconds that the preferred replica of a group must have been well before it gets the lead back; 0: it is not given back")
+	s.DurationOrNone(&c.spreadAfter, "ledgerGroupSpreadDelaySeconds", 300, time.Second,
+		"seconds that all bookies must have answered before replicas move from those with many to those with few; 0: they do not move")
 	s.Int(&c.minFreeMB, "minFreeSpaceMB", 256, settings.Range{Min: 1, Max: 1 << 30}, "free space in MiB below which no entries are taken; reads and deletes go on").In("MiB")
 	s.Int(&c.minFreeLwmMB, "minFreeSpaceLwmMB", 0, settings.Range{Min: 0, Max: 1 << 30},
 		"free space in MiB from which on entries are taken again, as BookKeeper's diskUsageLwmThreshold; 0: half more than minFreeSpaceMB, and never less than that").In("MiB")
@@ -36,6 +39,7 @@ const leastRecoveryDelay = 10 * time.Second
 
 func (c *placementConfig) apply(o *bookie.Options) {
 	o.Rack, o.ReplaceAfter, o.LeadAfter, o.MinFreeSpace = c.rack, max(c.recovery, leastRecoveryDelay), c.leadAfter, uint64(c.minFreeMB)<<20
+	o.SpreadAfter = c.spreadAfter
 	if c.minFreeLwmMB > 0 {
 		o.MinFreeSpaceLwm = max(uint64(c.minFreeLwmMB)<<20, o.MinFreeSpace)
 	}
@@ -44,7 +48,7 @@ func (c *placementConfig) apply(o *bookie.Options) {
 		o.Reserve = -1
 	}
 	if !c.autoRecovery {
-		o.ReplaceAfter = -1
+		o.ReplaceAfter, o.SpreadAfter = -1, 0
 	}
 	if c.leadAfter == 0 {
 		o.LeadAfter = -1

@@ -61,7 +61,8 @@ type Bookie struct {
 
 	reserve    *datadir.Reserve
 	readOnly   datadir.ReadOnly
-	leaving    atomic.Bool // it is being decommissioned
+	leaving    atomic.Bool   // it is being decommissioned
+	room       atomic.Uint64 // free bytes above MinFreeSpaceLwm
 	registered atomic.Bool
 	failures   chan error
 	health     *fault.Health

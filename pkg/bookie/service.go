@@ -33,7 +33,7 @@ func (s *bookieService) Status(ctx context.Context, _ *bookiepb.StatusRequest) (
 func (b *Bookie) Status() *bookiepb.StatusResponse {
 	out := &bookiepb.StatusResponse{
 		ClusterId: b.self.ClusterID, BookieId: b.self.BookieID, Address: b.address,
-		ReadOnly: b.readOnly.Refuses(), Leaving: b.leaving.Load(),
+		ReadOnly: b.readOnly.Refuses(), Leaving: b.leaving.Load(), Room: b.room.Load(),
 	}
 	for _, g := range b.groups.All() {
 		st := b.nodeStatus(&g.Node)

@@ -22,6 +22,7 @@ func (b *Bookie) checkSpace() {
 		b.log.Debug("free space is not known; what held before holds on", "error", err)
 		return
 	}
+	b.room.Store(free - min(free, b.resumesAt()))
 	least := b.opts.MinFreeSpace
 	if b.readOnly.DiskFull.Load() {
 		least = b.resumesAt()

@@ -95,7 +95,11 @@ func (b *Bookie) superviseOnce(ctx context.Context, meta *metagroup.Group, seen 
 		}
 		b.log.Info("created group", "group", g.ID, "replicas", g.Replicas)
 	}
-	for _, m := range board.Moves() {
+	moves := board.Moves()
+	if m, ok := seen.Spread(board, b.opts.SpreadAfter); ok {
+		moves = append(moves, m)
+	}
+	for _, m := range moves {
 		key := metadata.GroupKey(m.Info.ID)
 		if err := meta.Put(ctx, key, items[key].Version, m.Info); err != nil {
 			return err
@@ -107,6 +111,8 @@ func (b *Bookie) superviseOnce(ctx context.Context, meta *metagroup.Group, seen 
 
 func (b *Bookie) tellMove(m *placement.Move) {
 	switch {
+	case m.Out == "" && m.In == "":
+		b.log.Info("a group prefers another leader", "group", m.Info.ID, "replicas", m.Info.Replicas)
 	case m.Out == "":
 		b.log.Info("a group is to have more replicas", "group", m.Info.ID, "new", m.In, "replicas", m.Info.Replicas)
 	case m.In == "":

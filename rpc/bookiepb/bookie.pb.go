@@ -604,6 +604,7 @@ type GroupStatus struct {
 	Behind        bool                   `protobuf:"varint,20,opt,name=behind,proto3" json:"behind,omitempty"`                           // a follower that has yet to apply what the group had committed when it came
 	Growing       bool                   `protobuf:"varint,19,opt,name=growing,proto3" json:"growing,omitempty"`                         // some of the replicas were added to fewer, and may have no vote yet
 	Unreadable    string                 `protobuf:"bytes,17,opt,name=unreadable,proto3" json:"unreadable,omitempty"`                    // entries that cannot be read here and that no other replica has, in words; empty: none are known
+	Bytes         uint64                 `protobuf:"varint,21,opt,name=bytes,proto3" json:"bytes,omitempty"`                             // of the entries of its ledgers, up to a minute ago
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -757,6 +758,13 @@ func (x *GroupStatus) GetUnreadable() string {
 	return ""
 }
 
+func (x *GroupStatus) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 type StatusResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId     string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
@@ -766,6 +774,7 @@ type StatusResponse struct {
 	Metadata      *GroupStatus           `protobuf:"bytes,5,opt,name=metadata,proto3" json:"metadata,omitempty"`                  // absent when this bookie is no member of the metadata group
 	ReadOnly      bool                   `protobuf:"varint,6,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"` // the groups that it leads take no entries
 	Leaving       bool                   `protobuf:"varint,7,opt,name=leaving,proto3" json:"leaving,omitempty"`                   // it is being decommissioned
+	Room          uint64                 `protobuf:"varint,8,opt,name=room,proto3" json:"room,omitempty"`                         // bytes that it can store before it is nearly full; 0 also if that is not known
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -847,6 +856,13 @@ func (x *StatusResponse) GetLeaving() bool {
 		return x.Leaving
 	}
 	return false
+}
+
+func (x *StatusResponse) GetRoom() uint64 {
+	if x != nil {
+		return x.Room
+	}
+	return 0
 }
 
 type Item struct {
@@ -3043,7 +3059,7 @@ const file_bookie_proto_rawDesc = "" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x18\n" +
 	"\aentries\x18\x03 \x01(\fR\aentries\x121\n" +
 	"\x06result\x18\x04 \x01(\v2\x19.geminga.bookie.v1.ResultR\x06result\"\x0f\n" +
-	"\rStatusRequest\"\xcd\x03\n" +
+	"\rStatusRequest\"\xe3\x03\n" +
 	"\vGroupStatus\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x1b\n" +
 	"\tleader_id\x18\x02 \x01(\tR\bleaderId\x12\x16\n" +
@@ -3065,7 +3081,8 @@ const file_bookie_proto_rawDesc = "" +
 	"\agrowing\x18\x13 \x01(\bR\agrowing\x12\x1e\n" +
 	"\n" +
 	"unreadable\x18\x11 \x01(\tR\n" +
-	"unreadable\"\x91\x02\n" +
+	"unreadable\x12\x14\n" +
+	"\x05bytes\x18\x15 \x01(\x04R\x05bytes\"\xa5\x02\n" +
 	"\x0eStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -3074,7 +3091,8 @@ const file_bookie_proto_rawDesc = "" +
 	"\x06groups\x18\x04 \x03(\v2\x1e.geminga.bookie.v1.GroupStatusR\x06groups\x12:\n" +
 	"\bmetadata\x18\x05 \x01(\v2\x1e.geminga.bookie.v1.GroupStatusR\bmetadata\x12\x1b\n" +
 	"\tread_only\x18\x06 \x01(\bR\breadOnly\x12\x18\n" +
-	"\aleaving\x18\a \x01(\bR\aleaving\"H\n" +
+	"\aleaving\x18\a \x01(\bR\aleaving\x12\x12\n" +
+	"\x04room\x18\b \x01(\x04R\x04room\"H\n" +
 	"\x04Item\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x18\n" +

@@ -30,6 +30,8 @@ type FSM struct {
 	index      *runindex.Index
 	generation int           // counts restores and rebuilds of the index
 	waiters    []stateWaiter // see At
+
+	size sizeCache
 }
 
 var _ raft.BatchingFSM = (*FSM)(nil)

@@ -18,6 +18,8 @@ type Census struct {
 	Silent    map[string]time.Duration
 	TooSmall  map[ledger.GroupID][]string // bookies that filled up while the group grew onto them
 	behind    map[replicaKey]stall        // lagging replicas of changing groups
+
+	spreading spreading
 }
 
 type replicaKey struct {

@@ -154,7 +154,7 @@ func (b *Planner) countInRack(rack string, ids []string) int {
 // Move is a change of a group's replicas.
 type Move struct {
 	Info    metadata.GroupInfo // the new record
-	Out, In string             // Out is empty when the group grows, In when its growth is cancelled
+	Out, In string             // Out is empty when the group grows, In when its growth is cancelled; both for another preferred leader
 }
 
 // Moves plans moves: first off dead and decommissioned bookies, then to grow under-replicated groups.

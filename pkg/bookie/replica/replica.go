@@ -190,7 +190,7 @@ func (g *Replica) Info() *metadata.GroupInfo { return g.record.Load() }
 // Describe adds to a status what only ledger groups have.
 func (g *Replica) Describe(st *bookiepb.GroupStatus) {
 	st.Filling, st.Missing = !g.Filler.Complete() || g.Transport.Abstains() || g.Filler.AwaitsLost(), uint64(g.Filler.Missing())
-	st.Unreadable = g.Filler.Unreadable()
+	st.Unreadable, st.Bytes = g.Filler.Unreadable(), g.FSM.EntryBytes()
 	record := g.Info()
 	st.Applied, st.Ledgers, st.Replicas, st.Former = g.FSM.Applied(), uint64(g.FSM.Ledgers()), record.Replicas, record.Former
 	st.LastIndex, st.AppendRate, st.Growing = g.Raft.LastIndex(), g.rate.perSecond(), len(record.Growing) > 0

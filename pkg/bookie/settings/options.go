@@ -43,6 +43,8 @@ type Options struct {
 	ProbeInterval time.Duration
 	// LeadAfter is how long a leader waits before it hands a group to the replica that is preferred; default 10 s, negative: for ever.
 	LeadAfter time.Duration
+	// SpreadAfter is how long all bookies must have answered before replicas and leaders are evened out; 0: never.
+	SpreadAfter time.Duration
 
 	MaxProposalBytes int           // how much one proposal gathers; default 1 MiB
 	MaxCommandBytes  int           // largest single command; default 7 MiB
