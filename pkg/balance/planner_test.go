@@ -112,7 +112,7 @@ func TestHysteresis(t *testing.T) {
 		m.bundles[0].topics[0].Messages = 5000
 		burst := m.run(2)
 		m.bundles[0].topics[0].Messages = 109
-		if orders := append(burst, m.run(4)...); len(orders) > 0 {
+		if orders := slices.Concat(burst, m.run(4)); len(orders) > 0 {
 			t.Fatalf("within bounds but for short bursts: %+v", orders)
 		}
 	}
