@@ -56,7 +56,7 @@ func (b *Bookie) supervise() {
 	}
 }
 
-// badRecordRetry is how often a record that cannot be read is looked at again, and complained about.
+// badRecordRetry is how long placement pauses after an invalid group record.
 const badRecordRetry = 30 * time.Second
 
 func (b *Bookie) superviseOnce(ctx context.Context, meta *metagroup.Group, seen *placement.Census) error {
@@ -73,7 +73,7 @@ func (b *Bookie) superviseOnce(ctx context.Context, meta *metagroup.Group, seen 
 	before := seen.SilentFor(silentProbes * b.opts.ProbeInterval)
 	seen.Record(time.Now(), b.probe(ctx, ids), b.opts.ProbeInterval+b.opts.Raft.RPCTimeout)
 	b.tellSilent(before, seen)
-	items := meta.Below(metadata.GroupsPrefix) // after the probe: it took its time
+	items := meta.Below(metadata.GroupsPrefix) // read after the probe, which may be slow
 	all, err := placement.GroupRecords(items)
 	if err != nil {
 		return err
@@ -138,7 +138,7 @@ func (b *Bookie) tellSilent(before map[string]bool, seen *placement.Census) {
 	}
 }
 
-// hasNoAddress reports whether a bookie is looked for no more.
+// hasNoAddress reports whether clearAddresses has given a bookie up.
 func hasNoAddress(info metadata.BookieInfo) bool { return info.Address == "" }
 
 // clearAddresses stops the cluster from dialling bookies that are gone. Their records stay, so that the ids are not used again. A
@@ -160,7 +160,7 @@ func (b *Bookie) clearAddresses(ctx context.Context, meta *metagroup.Group, gone
 	return nil
 }
 
-// hosts joins what is registered, what is ordered, and what was seen.
+// hosts combines the bookies' registrations, modes and probe results.
 func (b *Bookie) hosts(meta *metagroup.Group, bookies []metadata.BookieInfo, seen *placement.Census) []placement.Host {
 	modes := meta.Below(metadata.BookieModesPrefix)
 	out := make([]placement.Host, 0, len(bookies))
@@ -174,10 +174,10 @@ func (b *Bookie) hosts(meta *metagroup.Group, bookies []metadata.BookieInfo, see
 		}
 		h.Leaving = mode.Decommission
 		h.SetReadOnly, h.Full = mode.ReadOnly, mode.ReadOnly || seen.Answers[info.ID].GetReadOnly()
-		if !mode.ReadOnly { // a bookie that is read-only by order still has room to catch up
+		if !mode.ReadOnly { // a bookie that an operator set read-only can still catch up
 			h.Lacks = seen.Lacks(info.ID)
 		}
-		if b.opts.ReplaceAfter > 0 { // a snapshot on its way looks like a standstill
+		if b.opts.ReplaceAfter > 0 { // installing a snapshot looks like no progress
 			h.Lacks = append(h.Lacks, seen.Stuck(info.ID, max(b.opts.ReplaceAfter, b.opts.Raft.SnapshotTimeout))...)
 		}
 		h.Silent = seen.Silent[info.ID] >= silentProbes*b.opts.ProbeInterval
@@ -188,7 +188,7 @@ func (b *Bookie) hosts(meta *metagroup.Group, bookies []metadata.BookieInfo, see
 	return out
 }
 
-// silentProbes is after how many probes without an answer a bookie gets no new replicas.
+// silentProbes is the number of missed probes after which a bookie counts as silent.
 const silentProbes = 3
 
 // probe asks all bookies for their status, at the same time.
@@ -213,7 +213,7 @@ func (b *Bookie) probe(ctx context.Context, ids []string) map[string]*bookiepb.S
 	return round
 }
 
-// statusOf asks one bookie. Another or a wiped bookie's answer counts as none, or the lost one would never be replaced.
+// statusOf asks one bookie. An answer from another or a wiped bookie is an error, so that the lost one gets replaced.
 func (b *Bookie) statusOf(ctx context.Context, id string) (*bookiepb.StatusResponse, error) {
 	if id == b.self.BookieID {
 		return b.Status(), nil

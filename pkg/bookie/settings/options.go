@@ -18,7 +18,7 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// Options says how a bookie runs. Its id and its cluster are in its data directory.
+// Options configures a bookie. Its identity comes from its data directory.
 type Options struct {
 	DataDir     string // made by Init
 	MetadataDir string // of the metadata group's log and snapshots; default DataDir/metadata, always on the real disk
@@ -29,7 +29,7 @@ type Options struct {
 	Listener          net.Listener // used instead of ListenAddress when set; the bookie closes it
 	AdvertisedAddress string       // what others dial; default the address listened on
 	Dial              Dial         // how other bookies are reached; default TCP
-	Rack              string       // what fails together with it: replicas are spread over racks. Empty: a rack of its own
+	Rack              string       // failure domain; replicas are spread over racks. Empty: a rack of its own
 
 	Journal JournalOptions
 	Raft    RaftOptions
@@ -41,34 +41,34 @@ type Options struct {
 	ReplaceAfter time.Duration
 	// ProbeInterval is how often the metadata leader probes the bookies, and a leader checks its configuration; default 1 s.
 	ProbeInterval time.Duration
-	// LeadAfter is how long a leader waits before it hands a group to the replica that is preferred; default 10 s, negative: for ever.
+	// LeadAfter is how long a leader waits before it hands over to the preferred replica; default 10 s, negative: for ever.
 	LeadAfter time.Duration
 	// SpreadAfter is how long all bookies must have answered before replicas and leaders are evened out; 0: never.
 	SpreadAfter time.Duration
 
-	MaxProposalBytes int           // how much one proposal gathers; default 1 MiB
+	MaxProposalBytes int           // default 1 MiB
 	MaxCommandBytes  int           // largest single command; default 7 MiB
 	MaxInFlight      int           // proposals of a group that wait for their commit; default 4
 	MaxQueueBytes    int           // appends of a group that wait to be proposed; default 32 MiB
 	RecentBytes      int           // newest entries of a group's log kept in memory; default 4 MiB
 	QueueTimeout     time.Duration // how long a stream waits for room in the queue before it is told OVERLOADED; default 1 s
 	ApplyTimeout     time.Duration // after which a proposal's outcome is unknown; default 10 s
-	StallTimeout     time.Duration // a leader with appends and no apply for so long has failed; default 30 s, or twice Journal.WriteTimeout
+	StallTimeout     time.Duration // a busy leader that applies nothing for this long fails; default 30 s, or twice Journal.WriteTimeout
 	WatchBuffer      int           // events a watcher may be behind; default 8192
-	MinFreeSpace     uint64        // below it no entries are taken; default 256 MiB
-	MinFreeSpaceLwm  uint64        // from it on they are taken again; default half more than MinFreeSpace
-	Reserve          int64         // space kept to live on when others fill the disk; default 16 MiB and a journal segment, negative: none
+	MinFreeSpace     uint64        // the bookie turns read-only below this; default 256 MiB
+	MinFreeSpaceLwm  uint64        // and writable again from this on; default 1.5 × MinFreeSpace
+	Reserve          int64         // size of datadir.Reserve; default 16 MiB plus a journal segment, negative: none
 
-	SnapshotLogBytes int64 // a group's log grows by this between two snapshots, at least; default 64 MiB
-	TrailingLogBytes int64 // of a group's log that stay behind a snapshot for replicas that lag; default 64 MiB, negative: none
+	SnapshotLogBytes int64 // least growth of a group's log between snapshots; default 64 MiB
+	TrailingLogBytes int64 // log kept after a snapshot, for lagging followers; default 64 MiB, negative: none
 
-	ReclaimInterval       time.Duration // between two looks whether deleted ledgers have left space to be given back; default 1 min
-	ReclaimBytesPerSecond int64         // how fast what is left in sparse segments is copied; default 32 MiB/s
+	ReclaimInterval       time.Duration // default 1 min
+	ReclaimBytesPerSecond int64         // default 32 MiB/s
 
-	BackfillBytesPerSecond int64         // how fast a replica fetches entries that it lacks from others; default 64 MiB/s
-	FillRuns               int           // of so many appends at once it is looked what it lacks, which takes some 70 bytes for each
-	SumRuns                int           // ledgers with so many entries are summed together, which takes up to 40 bytes for each
-	LostAfter              time.Duration // what no replica has for so long is waited for no more; default 5 min
+	BackfillBytesPerSecond int64         // default 64 MiB/s
+	FillRuns               int           // missing appends per backfill round, about 70 bytes of memory each
+	SumRuns                int           // entries per batch of checksum verification, up to 40 bytes each
+	LostAfter              time.Duration // how long a move waits for entries that no replica has; default 5 min
 
 	ScrubBytesPerSecond int64 // how fast the journal is read to find damage; default 4 MiB/s, negative: never
 
@@ -77,7 +77,7 @@ type Options struct {
 	Tracer        *tracing.Tracer // nil: no traces
 }
 
-// Dial connects to an address. An error that is ECONNREFUSED says that nobody listens there.
+// Dial connects to an address. It must return ECONNREFUSED for a closed port.
 type Dial = func(ctx context.Context, addr string) (net.Conn, error)
 
 // JournalOptions are passed on to the journal.
@@ -85,22 +85,21 @@ type JournalOptions struct {
 	Dir          string        // default DataDir/journal
 	SegmentSize  int64         // default 128 MiB
 	NoSync       bool          // answer after the write, not after the sync: power loss may lose acknowledged entries
-	Buffered     bool          // write through the page cache; without NoSync the default is past it, where that can be done
+	Buffered     bool          // use the page cache instead of direct I/O; NoSync implies it
 	WriteTimeout time.Duration // a write or sync that takes longer has failed, and the process ends; default 4 s
-	MaxGroupWait time.Duration // a write waits so long for others to share its sync; default 0
+	MaxGroupWait time.Duration // how long a write waits for others to share its sync; default 0
 
-	LoseEnd  bool // open a journal whose end cannot be read; the bookie sets it when its groups can do without
+	LoseEnd  bool // open a journal whose end is unreadable; the bookie sets it when that is safe
 	TailSize int  // for tests
 }
 
-// RaftOptions are the timeouts of the groups. All heartbeats pass through the main loop of a group, behind its
-// fsyncs, hence they are longer than the library's.
+// RaftOptions tunes Raft. Timeouts are longer than the library's, because heartbeats wait behind a group's fsyncs.
 type RaftOptions struct {
 	PreferredTimeout time.Duration // heartbeat and election timeout of a group's preferred replica; default 1.5 s
 	FollowerTimeout  time.Duration // of its other replicas; default 3 s
 	MetadataTimeout  time.Duration // of the metadata group; default 2 s
-	RefusedAfter     time.Duration // a leader whose port has refused connections for so long is taken for dead; default 200 ms, negative: never
-	Turn             time.Duration // when a leader died, a replica waits so long for each that is to stand for election before it; default 400 ms
+	RefusedAfter     time.Duration // a leader whose port refuses connections for this long counts as dead; default 200 ms, negative: never
+	Turn             time.Duration // delay between the candidacies of its followers; default 400 ms
 	RPCTimeout       time.Duration // of one call between replicas; default 5 s
 	SnapshotTimeout  time.Duration // of sending one snapshot; default 10 min
 	SnapshotEvery    uint64        // metadata entries between snapshots; default 8192
@@ -177,7 +176,7 @@ func SetDefault[T comparable](v *T, d T) {
 	}
 }
 
-// Validate reports all that is wrong.
+// Validate reports all invalid options.
 func (o *Options) Validate() error {
 	var errs []error
 	bad := func(cond bool, format string, args ...any) {
@@ -206,7 +205,7 @@ func (o *Options) Validate() error {
 	return errors.Join(errs...)
 }
 
-// JournalOptions returns what the journal is opened with.
+// JournalOptions converts the options for journal.Open.
 func (o *Options) JournalOptions() journal.Options {
 	return journal.Options{
 		Dir: o.Journal.Dir, FS: o.FS, SegmentSize: o.Journal.SegmentSize, SyncData: !o.Journal.NoSync, Buffered: o.Journal.Buffered,
