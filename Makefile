@@ -15,6 +15,8 @@ DAMAGES     ?= 500
 # Only the command line sets WHAT: a variable of the environment must not narrow make test.
 WHAT        :=
 
+UNIT        = $(GO) test -trimpath -vet=off -timeout 20m
+RACE        = GORACE=atexit_sleep_ms=0 $(UNIT) -race -tags invariants
 INTEGRATION = cd integration && $(GO) test -count=1
 RUN_BENCH   = cd integration && $(GO) run ./cmd/bench -bin ../$(BIN)
 RELIABILITY = cd integration && $(GO) run ./cmd/reliability -bin ../$(BIN)
@@ -83,16 +85,24 @@ $(BIN)/nfpm-$(NFPM)/nfpm:
 ## Test
 .PHONY: test lint client-suite clients clients-fast containers alerts
 
-test: $(addprefix test.,$(or $(WHAT),gen unit fuzz integration client-suite)) ## what must pass before a commit, or one part of it
+test: $(addprefix test.,$(or $(WHAT),gen unit race fuzz integration client-suite)) ## what must pass before a commit, or one part of it
 
 test.gen: ## rpc/ matches the .proto files
 	$(call tool,gen) -check
 
-# The detector and the invariants both allocate, so the tests of allocations run once more without them.
-test.unit: ## unit tests with the race detector and invariants
-	$(GO) vet ./...
-	$(GO) test -race -tags invariants -timeout 20m ./...
-	$(GO) test -run 'Alloc|^TestAssert|^TestGoroutine$$' ./pkg/...
+# The invariants allocate, so the tests of allocations run once more without them.
+ALLOCATIONS := ^Test(\w*Alloc|Assert|Goroutine\b)
+test.unit: ## all unit tests, with invariants
+	$(GO) vet -trimpath -tags invariants ./...
+	$(UNIT) -tags invariants ./...
+	$(UNIT) -run '$(ALLOCATIONS)' $(sort $(dir $(shell grep -rlE '$(subst ^,^func ,$(ALLOCATIONS))' ./pkg)))
+
+# The detector makes sweeps, properties and clusters several times slower. campaign.race runs them all with it.
+SLOW_IN_RACE     := Random|Sweep|BitFlips|IsPrecise|ConfigureRates|JoinsAndLeaves|AtEveryRequest|LargestStateFits|NeedsRoom|ManyBlocks|NarrowLine|FrozenFollower
+CLUSTERS_IN_RACE := Services|Backfill|Restarts|LeadGoesBack|MoveIsSettledUnderLoad|DamagedRecordIsFetched|CompareWhileWriting|DeletesMakeRoom
+test.race: ## most of them again, with the race detector
+	$(RACE) -skip '$(SLOW_IN_RACE)' $$($(GO) list ./... | grep -vxE 'geminga/pkg(/bookie)?')
+	$(RACE) -run '^Test($(CLUSTERS_IN_RACE))$$' ./pkg/bookie
 
 # A number of runs: before Go 1.27 a time that is over fails now and then with "context deadline exceeded" (go.dev/issue/75804).
 test.fuzz: ## the decoders of frames and commands, FUZZTIME each
@@ -140,6 +150,9 @@ damage: ## flip and cut the files of one of three bookies, DAMAGES times for eac
 	$(GO) test ./pkg/bookie/metagroup -count=1 -run '^TestMetaLog' -v
 
 campaign: campaign.$(or $(WHAT),none) ## one of these; ARGS overrides its flags, as in ARGS='-chaos.rounds 5'
+
+campaign.race: ## all unit tests with the race detector
+	$(RACE) ./... $(ARGS)
 
 campaign.properties: ## topics under random operations
 	$(GO) test ./pkg/topic -run '^TestRandom' -timeout 60m -properties.seeds 2000 $(ARGS)

@@ -26,6 +26,11 @@
 // Beside the path:
 //
 //	admin       HTTP: health checks, admin REST, lookups
+//	auth        who a client is: tokens, OpenID, certificates, passwords
+//	authz       what its role may do; pure
+//	certs       TLS configurations that follow their files, and a small CA
+//	mtls        mutual TLS below gRPC and the Raft lanes
+//	balance     which broker should own which bundle; pure
 //	policy      the policies of namespaces and topics, and which one wins; broker and topic enforce them
 //	schema      the registry: asked when producers and consumers connect, never for a message
 //	compaction  which messages a compacted topic keeps

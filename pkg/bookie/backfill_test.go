@@ -91,6 +91,7 @@ func TestBackfill(t *testing.T) {
 // A disk that does not give back what was written, and says so, is damage like any other: what lay there is fetched from the
 // others, be it a reader or reclaim that asked for it, and then nothing is needed of that place any more.
 func TestUnreadableSectorsAreReplaced(t *testing.T) {
+	t.Parallel()
 	for _, reads := range []bool{true, false} {
 		t.Run(map[bool]string{true: "read", false: "reclaim"}[reads], func(t *testing.T) {
 			c := newCluster(t, 3, func(o *Options) {

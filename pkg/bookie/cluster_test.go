@@ -25,7 +25,7 @@ import (
 
 // A cluster mostly waits for its elections, so more of them run at once than the usual two cores suggest. -parallel overrides it.
 func TestMain(m *testing.M) {
-	if err := flag.Set("test.parallel", "4"); err != nil {
+	if err := flag.Set("test.parallel", "8"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}

@@ -48,6 +48,7 @@ func (c *cluster) compareAll() (errs map[string]error) {
 // A replica whose state is silently another than that of the two others, be it the leader, notices, begins again with the
 // right one, and serves what it should. Until then it had proofs that entries do not exist.
 func TestDifferentStateIsRepaired(t *testing.T) {
+	t.Parallel()
 	for _, leads := range []bool{false, true} {
 		t.Run(map[bool]string{false: "follower", true: "leader"}[leads], func(t *testing.T) {
 			var readers []metric.Reader

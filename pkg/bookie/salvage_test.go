@@ -58,6 +58,7 @@ func (c *cluster) acceptLoss(id string, group ledger.GroupID) (*offline.Salvage,
 // bookie does. When the operator accepts the loss it starts, with all that the lost records do not concern, and takes entries. It had to be
 // deleted, with all other groups.
 func TestLossIsAccepted(t *testing.T) {
+	t.Parallel()
 	for _, starts := range []int{0, 2} { // of the damaged bookie, before anybody acts
 		t.Run(fmt.Sprint(starts), func(t *testing.T) {
 			c := newCluster(t, 1, func(o *Options) {

@@ -108,6 +108,7 @@ func counted(t *testing.T, reader metric.Reader, name string) (sum int64) {
 // Damage that hides whose record it hit is repaired all the same, also where no running checksum tells: the ledger was closed
 // before its end.
 func TestScrubFindsWhatDamageHides(t *testing.T) {
+	t.Parallel()
 	for name, harm := range map[string]func(*testBookie, journal.Place){
 		"header": func(b *testBookie, p journal.Place) {
 			f, err := b.disk.Open(filepath.Join(b.data, offline.SegmentFile(p.Segment)))
