@@ -26,6 +26,8 @@ func TestStorable(t *testing.T) {
 		"allowAutoTopicCreationType": "partitioned", "allowAutoSubscriptionCreation": "false", "brokerDeleteInactiveTopicsEnabled": "false",
 		"brokerDeleteInactiveTopicsMode": "delete_when_subscriptions_caught_up", "dispatchThrottlingOnNonBacklogConsumerEnabled": "false",
 		"backlogQuotaCheckEnabled": "false", "backlogQuotaDefaultRetentionPolicy": "producer_exception",
+		"loadBalancerSheddingEnabled": "false", "loadBalancerAutoBundleSplitEnabled": "false",
+		"loadBalancerSheddingConditionHitCountThreshold": "4", "loadBalancerNamespaceBundleSplitConditionHitCountThreshold": "4",
 		"forceDeleteNamespaceAllowed": "true", "forceDeleteTenantAllowed": "true",
 		"maxUnackedMessagesPerSubscriptionOnBrokerBlocked": "0.5", "allowAutoNamespaceCreation": "false", "encryptionRequireOnProducer": "true",
 	}
@@ -50,5 +52,5 @@ func TestStorable(t *testing.T) {
 // sameDynamic compares what dynamic settings may change.
 func sameDynamic(a, b *broker.Options) bool {
 	return a.Admission == b.Admission && a.Limits == b.Limits && a.Cache.CopyEntries == b.Cache.CopyEntries && a.Rules == b.Rules && a.Topic == b.Topic &&
-		reflect.DeepEqual(a.Policies, b.Policies) && reflect.DeepEqual(a.Authorization, b.Authorization)
+		reflect.DeepEqual(a.Policies, b.Policies) && reflect.DeepEqual(a.Authorization, b.Authorization) && reflect.DeepEqual(a.Load, b.Load)
 }

@@ -56,7 +56,11 @@ func TestFullMinorityStartsAgain(t *testing.T) {
 			st, ok := g.FSM.State(last)
 			return ok && st.Last >= entries/2
 		})
-		_, err := g.Filler.Backfill(t.Context())
+		var err error
+		c.eventually("back-fill is refused", func() bool { // it does nothing while a snapshot is installed
+			_, err = g.Filler.Backfill(t.Context())
+			return err != nil || !x.reserve.Released()
+		})
 		if !x.reserve.Released() {
 			continue // space was given back meanwhile, and the reserve has it again
 		}
