@@ -161,7 +161,7 @@ func (h *handler) unloadAtOwner(ctx context.Context, b Bundles, ns protocol.Name
 	case at.Web().For(h.opts.PeerTLS) == "":
 		return fmt.Errorf("%w: %s", errNoWebURL, at.Service().Any())
 	}
-	target := fmt.Sprintf("%s%s/namespaces/%s/%s/%s/unload", at.Web().For(h.opts.PeerTLS), pathAdmin, ns.Tenant, escape(ns.Local()), bundle)
+	target := fmt.Sprintf("%s%s/namespaces/%s/%s/%s/unload", at.Web().For(h.opts.PeerTLS), pathAdmin, escape(ns.Tenant), escape(ns.Local()), bundle)
 	return call{method: http.MethodPut}.send(ctx, h.opts.Client, target)
 }
 

@@ -70,7 +70,7 @@ func NonPersistentTopicsBy(client *http.Client) func(context.Context, string, pr
 		if webURL == "" {
 			return nil, errNoWebURL
 		}
-		target := webURL + "/admin/v2/non-persistent/" + ns.Tenant + "/" + escape(ns.Local()) + "?local=true"
+		target := webURL + "/admin/v2/non-persistent/" + escape(ns.Tenant) + "/" + escape(ns.Local()) + "?local=true"
 		err = call{method: http.MethodGet, answer: &names}.send(ctx, client, target)
 		return names, err
 	}

@@ -61,11 +61,16 @@ func subscriptionOf(r *http.Request) string {
 }
 
 // escape writes a name so that it is the same whether it is decoded as a path or as a form's value.
-func escape(name string) string { return strings.ReplaceAll(url.QueryEscape(name), "+", "%20") }
+func escape(name string) string {
+	if name == "." || name == ".." { // else the router redirects to the cleaned path, which names something else
+		return strings.Repeat("%2E", len(name))
+	}
+	return strings.ReplaceAll(url.QueryEscape(name), "+", "%20")
+}
 
 // topicPath is the inverse of topicOf.
 func topicPath(name protocol.TopicName) string {
-	return fmt.Sprintf("/admin/v2/%s/%s/%s/%s", name.Domain, name.Tenant, escape(name.NamespaceName().Local()), escape(name.Local))
+	return fmt.Sprintf("/admin/v2/%s/%s/%s/%s", name.Domain, escape(name.Tenant), escape(name.NamespaceName().Local()), escape(name.Local))
 }
 
 // subscriptionPath is the inverse of subscriptionOf, below a topicPath.
