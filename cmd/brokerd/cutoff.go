@@ -73,12 +73,13 @@ func (c *contact) check(storage bookieclient.Storage, others []cluster.Member) s
 }
 
 // probe reads the metadata, which has more time than a status: an overloaded broker must not pass its load on as if cut off.
-func (c *contact) probe(client *bookieclient.Client) {
+func (c *contact) probe(ctx context.Context, client *bookieclient.Client) {
 	if !c.probing.Swap(true) {
-		client.Get(metadata.ClusterKey, func(_ metadata.Item, err error) {
+		go func() {
+			_, err := client.GetSync(ctx, metadata.ClusterKey) // Get would wait behind all other reads
 			c.answered.Store(err == nil)
 			c.probing.Store(false)
-		})
+		}()
 	}
 }
 
@@ -98,7 +99,7 @@ func (s *server) watchContact(ctx context.Context) {
 		others := slices.DeleteFunc(cluster.WithRole(gossip.Members(), cluster.Broker), func(m cluster.Member) bool { return m.Name == gossip.Self().Name })
 		storage := s.client.Storage()
 		if storage.Metadata.State == bookieclient.Leaderless {
-			c.probe(s.client)
+			c.probe(ctx, s.client)
 		}
 		now := c.check(storage, others)
 		switch {
