@@ -56,6 +56,10 @@ func (m *loadMeter) sample(s *Server, o *LoadOptions) *loadSample {
 		m.cpu.add((used-m.used).Seconds()/seconds, o.History)
 	}
 	m.at, m.used = now, used
+	unopened := map[*bundle]int{} // counted first, or a topic that opens meanwhile would be in neither count
+	for _, b := range s.owners.all() {
+		unopened[b] = len(b.unopened())
+	}
 	topics := m.sampleTopics(s.topics.all(nil), seconds, o.History)
 	out := &loadSample{cpu: m.cpu.value, bundles: map[string]sampledBundle{}}
 	out.total = balance.Report{Broker: s.opts.ID, Cores: runtime.GOMAXPROCS(0)}
@@ -63,7 +67,7 @@ func (m *loadMeter) sample(s *Server, o *LoadOptions) *loadSample {
 		ns, _ := bundleOfKey(b.key)
 		load := balance.Summarize(topics[b], o.Limits)
 		load.Key, load.Epoch, load.Pinned = b.key, uint64(b.epoch), o.pins(ns, b)
-		load.Topics = max(load.Topics, len(b.unopened()))
+		load.Topics = max(load.Topics, unopened[b], len(b.unopened()))
 		if o.MaxBundles > 0 && s.owners.knownBundles(ns) >= o.MaxBundles {
 			load.Divisible, load.Exceeds = false, ""
 		}
