@@ -9,8 +9,11 @@ func (c *conn) knowsActiveChange() bool { return c.version >= 12 }
 // knowsEndOfTopic leaves out the clients for Go and C++, on which those for Python and Node are built. They close their
 // connection on REACHED_END_OF_TOPIC, with every producer and consumer on it.
 func (c *conn) knowsEndOfTopic() bool {
-	is := func(client string) bool { return strings.HasPrefix(c.clientVersion, client) }
-	return c.version >= 9 && !is("Pulsar-Go") && !is("Pulsar Go") && !is("Pulsar-CPP")
+	return c.version >= 9 && !c.isGoClient() && !strings.HasPrefix(c.clientVersion, "Pulsar-CPP")
+}
+
+func (c *conn) isGoClient() bool {
+	return strings.HasPrefix(c.clientVersion, "Pulsar-Go") || strings.HasPrefix(c.clientVersion, "Pulsar Go")
 }
 
 func (c *conn) givesUpOnMetadataError() bool { return strings.Contains(c.clientVersion, "DotPulsar") }

@@ -178,6 +178,7 @@ func (p *producer) opened(t *topic.Producer, err error) {
 	}
 	p.request = nil
 	p.name, p.state = t.Name, ready
+	c.lastOpened = c.ec.Loop().Now()
 	p.hosted.joinProducer(p)
 	p.announce(request)
 }

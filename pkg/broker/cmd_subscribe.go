@@ -226,6 +226,7 @@ func (k *consumer) opened(t *topic.Consumer, err error) {
 		return
 	}
 	k.request, k.state = nil, ready
+	c.lastOpened = c.ec.Loop().Now()
 	k.hosted.joinConsumer(k)
 	c.succeed(request)
 }

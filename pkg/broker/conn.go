@@ -48,6 +48,9 @@ type conn struct {
 	// dropped holds ids of producers that we closed while the client may still have sends under way for them.
 	dropped map[uint64]struct{}
 
+	lastOpened time.Time          // of any producer or consumer
+	repeats    map[handle]*hosted // notices of closing that will be sent again
+
 	refusal   error // why it will not be served, when it asks
 	requests  int   // that are answered later
 	cool      cooldown

@@ -281,3 +281,30 @@ type lateCommits struct {
 func (s *lateCommits) Commit(txn metadata.Txn, done func(metadata.Outcome, error)) {
 	time.AfterFunc(time.Duration(s.delay.Load()), func() { s.Store.Commit(txn, done) })
 }
+
+func TestGoClientIsToldAgainOfAClosingThatItMayHaveMissed(t *testing.T) {
+	for _, c := range []struct {
+		client  string
+		age     time.Duration
+		notices int
+	}{{"Pulsar Go v0.19.0", 0, 2}, {"Pulsar Go v0.19.0", 3 * time.Second, 1}, {"Pulsar-Java-v4.0.8", 0, 1}} {
+		withFleet(t, func(t *testing.T, f *fleet) {
+			a := f.join("a", oneBundle)
+			p := pipe(t, a)
+			p.send(&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_CONNECT.Enum(), Connect: &pulsarpb.CommandConnect{ClientVersion: &c.client}})
+			p.expect(pulsarpb.BaseCommand_CONNECTED)
+			p.producer(name(1), 1, "")
+			p.subscribe(subscribing{topic: name(1), name: "s", id: 1})
+			elapse(c.age)
+			f.join("b")
+			f.move(a, "b")
+			got := map[pulsarpb.BaseCommand_Type]int{}
+			for cmd, _, err := p.frame(); err == nil; cmd, _, err = p.frame() {
+				got[cmd.GetType()]++
+			}
+			if got[pulsarpb.BaseCommand_CLOSE_PRODUCER] != c.notices || got[pulsarpb.BaseCommand_CLOSE_CONSUMER] != c.notices {
+				t.Errorf("%+v: %v", c, got)
+			}
+		})
+	}
+}
