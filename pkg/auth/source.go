@@ -29,7 +29,7 @@ func readSource(value string) ([]byte, error) {
 		return nil, fmt.Errorf("the file cannot be read: %w", fs.ErrPermission)
 	}
 	// The path of a missing file may be valid base64, and would make a key that is easy to guess.
-	if b, ok := decodeBase64(value); ok && (!strings.HasPrefix(value, "/") || strings.ContainsAny(value, "+=")) {
+	if b, ok := decodeBase64(value); ok && (!strings.Contains(value, "/") || strings.ContainsAny(value, "+=")) {
 		return b, nil
 	}
 	return nil, errors.New("no such file; write file:///PATH for a file, or data:;base64,BASE64 for the content")
