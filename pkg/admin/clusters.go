@@ -36,7 +36,7 @@ func (h *handler) clusterRoutes() []route {
 			writeJSON(w, http.StatusOK, c[fieldPeers])
 		})},
 		{"POST", path + "/peers", superuser, noReplication, with(h, storePeers)},
-		{"GET", path + "/failureDomains", superuser, "always empty: bundles are placed by their hashes", h.ofCluster(func(w http.ResponseWriter, _ broker.Cluster) {
+		{"GET", path + "/failureDomains", superuser, "always empty: bundles are placed by load alone", h.ofCluster(func(w http.ResponseWriter, _ broker.Cluster) {
 			writeJSON(w, http.StatusOK, struct{}{})
 		})},
 		{"GET", path + "/namespaceIsolationPolicies", superuser, "always 404, as in a Pulsar that has none", h.ofCluster(func(w http.ResponseWriter, _ broker.Cluster) {

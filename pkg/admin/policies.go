@@ -149,7 +149,7 @@ func keptPolicies() []policyRow {
 			field(func(p *policies) **policy.Persistence { return &p.Persistence })},
 		{byPost("persistence/bookieAffinity"), policyPath{}, noQuorums,
 			field(func(p *policies) *map[string]*string { return &p.BookieAffinity })},
-		{byPost("antiAffinity"), policyPath{}, noEffect + "bundles are placed by their hashes",
+		{byPost("antiAffinity"), policyPath{}, noEffect + "bundles are placed by load alone",
 			antiAffinity()},
 		{byPost("offloadPolicies"), byPost("offloadPolicies"), noOffload,
 			field(func(p *policies) *map[string]json.RawMessage { return &p.Offload })},
