@@ -37,6 +37,7 @@ type exports struct {
 	readers  []sdk.Reader
 	closers  []func(context.Context) error
 	closing  sync.WaitGroup
+	shutdown sync.Once
 }
 
 func openExports(local *slog.Logger, res *resource.Resource, source *source) *exports {
@@ -128,8 +129,13 @@ func (t *Telemetry) Stopping() {
 }
 
 // Shutdown exports what is queued, for at most two seconds, and ends the providers. A collector that does not take it is
-// no error of the daemon; the only error is that of ctx.
+// no error of the daemon; the only error is that of ctx. Further calls do nothing.
 func (t *Telemetry) Shutdown(ctx context.Context) error {
+	t.exports.shutdown.Do(func() { t.endProviders(ctx) })
+	return ctx.Err()
+}
+
+func (t *Telemetry) endProviders(ctx context.Context) {
 	x := t.exports
 	last, done := context.WithTimeout(ctx, lastExport)
 	for _, shutdown := range append(x.closers, t.provider.Shutdown) {
@@ -140,5 +146,4 @@ func (t *Telemetry) Shutdown(ctx context.Context) error {
 		done()
 	}()
 	<-last.Done()
-	return ctx.Err()
 }
