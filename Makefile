@@ -211,7 +211,11 @@ otelcol:
 	CGO_ENABLED=0 $(GO) build -C tools/otelcol -trimpath -o $(abspath $(BIN))/otelcol .
 
 ## Measure (docs/performance.md); BENCH overrides the flags, as in BENCH='-count 100000'
-.PHONY: bench measure
+.PHONY: perf bench measure
+
+perf: build ## real clients under the loads of an IoT platform, as bin/report/report.html; ARGS='--against ADDRESS', ARGS=--help
+	CGO_ENABLED=0 $(GO) build -C integration -trimpath -buildvcs=false -o "$(abspath $(BIN))/" ./cmd/perf
+	$(BIN)/perf --bin $(BIN) --profile $(ARGS)
 
 bench: build ## throughput and CPU time of the whole path
 	$(RUN_BENCH) $(BENCH)

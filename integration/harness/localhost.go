@@ -28,7 +28,7 @@ func StartWithCredentials(ctx context.Context, kind string, o Options, creds *Cr
 	}
 	o.Bookies, o.Brokers, o.PulsarPort, o.WebPort = 3, 2, usualPulsarPort, usualWebPort
 	o.BrokerSets = append([]string{"advertisedAddress=localhost"}, o.BrokerSets...)
-	c, err := newOfKind(kind, o)
+	c, err := NewOfKind(kind, o)
 	if err == nil && creds != nil {
 		err = creds.configure(c.Brokers)
 	}
@@ -57,7 +57,8 @@ func (c *Cluster) ServiceURL() string {
 	return strings.NewReplacer(",pulsar://", ",", ",pulsar+ssl://", ",").Replace(strings.Join(c.URLs, ","))
 }
 
-func newOfKind(kind string, o Options) (*Cluster, error) {
+// NewOfKind prepares a "standalone", a "cluster" or a "secure" one. Nothing runs yet.
+func NewOfKind(kind string, o Options) (*Cluster, error) {
 	switch kind {
 	case "standalone":
 		p, url, err := NewStandalone(o)

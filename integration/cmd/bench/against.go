@@ -3,7 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
-	"slices"
+
+	"geminga/integration/perf/stats"
 )
 
 // against measures two builds in turn, each time on a new cluster. They take turns to go first, so that a machine
@@ -53,6 +54,6 @@ func reportAgainst(o options, other, this []result) {
 
 // spread gives the median, the least and the most.
 func spread(values []float64) string {
-	v, n := slices.Sorted(slices.Values(values)), len(values)
-	return fmt.Sprintf("%.2f (%.2f to %.2f)", (v[(n-1)/2]+v[n/2])/2, v[0], v[n-1])
+	s := stats.SpreadOf(values)
+	return fmt.Sprintf("%.2f (%.2f to %.2f)", s.Median, s.Least, s.Most)
 }

@@ -54,7 +54,7 @@ func (cl *clients) measure(ctx context.Context, o options, d daemons) (result, e
 	}
 	already := cl.published
 	r.used, err = d.during(ctx, func() error {
-		defer profile(o.profile, d)()
+		defer profile(ctx, o.profile, d)()
 		own, start := ownCPU(), cl.clock.now()
 		cl.from.Store(int64(start))
 		if err := cl.publish(o.count); err != nil {

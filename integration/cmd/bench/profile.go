@@ -1,8 +1,8 @@
 package main
 
 import (
+	"context"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"sync"
@@ -12,13 +12,13 @@ import (
 
 // profile fetches profiles of the daemons into dir, unless it is empty: of CPU time while the measurement runs, and what
 // they have allocated meanwhile. The returned func waits for them.
-func profile(dir string, d daemons) func() {
+func profile(ctx context.Context, dir string, d daemons) func() {
 	var wg sync.WaitGroup
 	if dir != "" {
 		for _, p := range append([]*harness.Proc{d.broker}, d.bookies...) {
 			for what, suffix := range map[string]string{"profile": ".prof", "allocs": ".allocs.prof"} {
 				wg.Go(func() {
-					if err := fetchProfile(p, what, filepath.Join(dir, p.Name+suffix)); err != nil {
+					if err := fetchProfile(ctx, p, what, filepath.Join(dir, p.Name+suffix)); err != nil {
 						fmt.Fprintln(os.Stderr, "profile:", err)
 					}
 				})
@@ -28,17 +28,10 @@ func profile(dir string, d daemons) func() {
 	return wg.Wait
 }
 
-func fetchProfile(p *harness.Proc, what, path string) error {
-	resp, err := http.Get("http://" + p.HTTP + "/debug/pprof/" + what + "?seconds=5")
+func fetchProfile(ctx context.Context, p *harness.Proc, what, path string) error {
+	data, err := p.Profile(ctx, what, 5)
 	if err != nil {
 		return err
 	}
-	defer resp.Body.Close()
-	f, err := os.Create(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	_, err = f.ReadFrom(resp.Body)
-	return err
+	return os.WriteFile(path, data, 0o644)
 }

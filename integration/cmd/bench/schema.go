@@ -2,10 +2,10 @@ package main
 
 import (
 	"errors"
-	"fmt"
 
 	"google.golang.org/protobuf/proto"
 
+	"geminga/integration/perf/check"
 	"geminga/pkg/protocol"
 	"geminga/rpc/pulsarpb"
 )
@@ -15,8 +15,7 @@ func (o *options) avroSchema() *pulsarpb.Schema {
 	if !o.schema {
 		return nil
 	}
-	const record = `{"type":"record","name":"Bench","fields":[{"name":"data","type":{"type":"fixed","name":"Data","size":%d}}]}`
-	return &pulsarpb.Schema{Name: proto.String("bench"), Type: pulsarpb.Schema_Avro.Enum(), SchemaData: fmt.Appendf(nil, record, o.size)}
+	return &pulsarpb.Schema{Name: proto.String("bench"), Type: pulsarpb.Schema_Avro.Enum(), SchemaData: []byte(check.AvroSchema(o.size))}
 }
 
 // schemaVersionOf reads the version in a PRODUCER_SUCCESS; nil if there is none.

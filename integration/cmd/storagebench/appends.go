@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"geminga/integration/perf/disk"
 )
 
 // contender is an engine that takes part.
@@ -40,7 +42,7 @@ func (o options) contenders() []contender {
 }
 
 // measureAppends prints a row for each size and number of groups.
-func measureAppends(ctx context.Context, o options, d *disk) error {
+func measureAppends(ctx context.Context, o options, d *disk.File) error {
 	fmt.Print("\n| entry | groups | bookies, MB/s | batch, KiB | disk ÷ 3, MB/s | of the disk | fresh files ÷ 3, MB/s | of these | raft-wal, MB/s | raft-boltdb, MB/s | ÷ raft-wal | ÷ raft-boltdb " +
 		"| the journal alone, MB/s | CPU of bookies, s per million entries | of raft-wal |\n|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, n := range o.groups {
@@ -52,7 +54,7 @@ func measureAppends(ctx context.Context, o options, d *disk) error {
 }
 
 // appendsTo measures all engines beside one another, size by size, so that they meet the disk in the same mood.
-func appendsTo(ctx context.Context, o options, d *disk, n int) (err error) {
+func appendsTo(ctx context.Context, o options, d *disk.File, n int) (err error) {
 	dir := filepath.Join(o.dir, strconv.Itoa(n))
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	engines := map[string]*rig{}
@@ -81,7 +83,7 @@ func appendsTo(ctx context.Context, o options, d *disk, n int) (err error) {
 				got[c.name] = result{}
 			}
 		}
-		limit, fresh, err := d.limits(got["bookies"].batch(), o.each/3)
+		limit, fresh, err := d.Limits(got["bookies"].batch(), o.each/3)
 		if err != nil {
 			return err
 		}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 
+	"geminga/integration/perf/disk"
 	"geminga/pkg/bookie"
 	"geminga/pkg/vfs"
 	"geminga/rpc/bookiepb"
@@ -93,7 +94,7 @@ func writeSpares(dir string) error {
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(fill(f.WriteDirect, zeros, size), f.Sync(), f.Close()); err != nil {
+		if err := errors.Join(disk.Fill(f.WriteDirect, zeros, size), f.Sync(), f.Close()); err != nil {
 			return err
 		}
 	}

@@ -6,11 +6,13 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"geminga/integration/perf/disk"
 )
 
 // measureLatency appends one entry after the other, each alone, and after each of them writes and syncs as many bytes in
 // the bare file: what is beside one another in a row met the disk at the same time.
-func measureLatency(ctx context.Context, o options, d *disk) error {
+func measureLatency(ctx context.Context, o options, d *disk.File) error {
 	fmt.Print("\n| one append at a time | append, ms, p50 | p99 | bare fdatasync, ms, p50 | p99 | append ÷ 2 × fdatasync, p50 | p99 |\n" +
 		"|---|---|---|---|---|---|---|\n")
 	return withBookies(ctx, filepath.Join(o.dir, "latency"), 1, func(b *bookies) error {
@@ -24,7 +26,7 @@ func measureLatency(ctx context.Context, o options, d *disk) error {
 	})
 }
 
-func (r *rig) latency(ctx context.Context, d *disk, s shape, during time.Duration) error {
+func (r *rig) latency(ctx context.Context, d *disk.File, s shape, during time.Duration) error {
 	f, err := r.newFeeder(ctx, 0, s)
 	if err != nil {
 		return err
@@ -43,7 +45,7 @@ func (r *rig) latency(ctx context.Context, d *disk, s shape, during time.Duratio
 		}
 		appends = append(appends, time.Since(began))
 		began = time.Now()
-		if err := d.put((s.size + 1023) / 512 * 512); err != nil {
+		if err := d.Put((s.size + 1023) / 512 * 512); err != nil {
 			return err
 		}
 		syncs = append(syncs, time.Since(began))

@@ -30,6 +30,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"geminga/integration/perf/disk"
 )
 
 type options struct {
@@ -100,18 +102,18 @@ func run(o options) (err error) {
 		}
 		defer pprof.StopCPUProfile()
 	}
-	d, err := openDisk(o.dir)
+	d, err := disk.Open(o.dir)
 	if err != nil {
 		return err
 	}
-	defer d.close()
+	defer d.Close()
 	runtime.GOMAXPROCS(runtime.NumCPU() + replicas)
 	start := time.Now()
 	fmt.Printf("%d CPUs, %s; commands of %d KiB, %d KiB unanswered in each group, %s for a figure\n",
 		runtime.NumCPU(), runtime.Version(), o.command>>10, o.window>>10, o.each)
 	for _, p := range []struct {
 		name string
-		run  func(context.Context, options, *disk) error
+		run  func(context.Context, options, *disk.File) error
 	}{{"append", measureAppends}, {"latency", measureLatency}, {"read", measureReads}, {"memory", measureMemory}} {
 		if !strings.Contains(o.parts, p.name) {
 			continue

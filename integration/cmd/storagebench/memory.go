@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"geminga/integration/perf/disk"
 	"geminga/pkg/ledger"
 )
 
@@ -46,7 +47,7 @@ func settled() footprint {
 }
 
 // measureMemory compares bookies with few and with many groups, and one group before and after ledgers and entries came.
-func measureMemory(ctx context.Context, o options, _ *disk) error {
+func measureMemory(ctx context.Context, o options, _ *disk.File) error {
 	fmt.Print("\n| live memory of a replica | bytes |\n|---|---|\n")
 	var few, many footprint
 	var fewReplicas, manyReplicas int

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"geminga/integration/perf/disk"
 	"geminga/pkg/ledger"
 	"geminga/rpc/bookiepb"
 )
@@ -22,7 +23,7 @@ const (
 
 // measureReads reads ledgers from the leader and from a follower, with the page cache empty of the journals and again; then
 // it has a follower catch up by the log.
-func measureReads(ctx context.Context, o options, _ *disk) error {
+func measureReads(ctx context.Context, o options, _ *disk.File) error {
 	fmt.Print("\n| read of a ledger of 256 MiB | MB/s | CPU, s per GB |\n|---|---|---|\n")
 	dir := filepath.Join(o.dir, "reads")
 	return withBookies(ctx, dir, 1, func(b *bookies) error {

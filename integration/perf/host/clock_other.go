@@ -1,0 +1,14 @@
+//go:build !linux
+
+package host
+
+import (
+	"errors"
+	"io"
+	"time"
+)
+
+func cpuClock(int) (time.Duration, error) { return 0, errors.ErrUnsupported }
+
+// NewTicker needs Linux.
+func NewTicker(time.Duration) (io.ReadCloser, error) { return nil, errors.ErrUnsupported }

@@ -1,0 +1,3 @@
+extends: restart-brokers
+about: Bookies restart in turn under load.
+restart: {what: bookies}

@@ -1,0 +1,4 @@
+about: The cost of a message that arrives alone, one every 4 ms.
+rate: 250
+rounds: 3
+goals: {cpuRatio: 10}

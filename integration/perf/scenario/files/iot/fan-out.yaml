@@ -1,0 +1,4 @@
+about: Twenty applications read one topic.
+rate: 1000
+subscriptions: 20
+consumers: 2

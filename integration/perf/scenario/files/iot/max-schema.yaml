@@ -1,0 +1,4 @@
+extends: max-128b
+about: The highest rate of small messages with an Avro schema.
+schema: true
+rounds: 2

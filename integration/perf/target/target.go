@@ -1,0 +1,157 @@
+// Package target is what gets measured: a build, whose daemons start anew for each run, or an address.
+package target
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"geminga/integration/perf/driver"
+	"geminga/integration/perf/host"
+	"geminga/integration/perf/scenario"
+)
+
+// Target has either Bin or Address.
+type Target struct {
+	Name     string
+	Protocol string   // pulsar, kafka or nats
+	Sets     []string // its changes to every scenario
+	Bin      string
+
+	Address driver.Address
+	Warm    time.Duration // of load before its first run
+	hosts   []string
+	pids    []int
+	cluster scenario.Cluster
+}
+
+// Parse reads an address or a directory, and KEY=VALUE after commas. With neither of the first two, it is the build in bin.
+func Parse(text, bin string) (*Target, error) {
+	where, options := Split(text)
+	t := &Target{Protocol: "pulsar"}
+	var err error
+	switch {
+	case text == "":
+		err = errors.New("it needs an address, a directory or KEY=VALUE")
+	case strings.Contains(where, "://"):
+		err = t.setAddress(where)
+	default:
+		t.Bin = cmp.Or(where, bin)
+		if _, err = exec.LookPath(t.Bin + "/brokerd"); err != nil {
+			err = fmt.Errorf("not the directory of a build: %w", err)
+		}
+		if where != "" {
+			where = filepath.Base(where)
+		}
+	}
+	for _, option := range options {
+		err = cmp.Or(err, t.set(option))
+	}
+	if err != nil {
+		return nil, err
+	}
+	t.Name = cmp.Or(t.Name, strings.TrimSpace(where+" "+Label(t.Sets)))
+	return t, nil
+}
+
+// Split cuts text before each KEY=VALUE. Other commas belong to what is before them.
+func Split(text string) (head string, options []string) {
+	parts := []string{""}
+	for part := range strings.SplitSeq(text, ",") {
+		if key, _, ok := strings.Cut(part, "="); ok && !strings.Contains(key, "/") {
+			parts = append(parts, part)
+		} else {
+			parts[len(parts)-1] += "," + part
+		}
+	}
+	return strings.TrimPrefix(parts[0], ","), parts[1:]
+}
+
+// Label names a target after its changes.
+func Label(sets []string) string { return strings.ReplaceAll(strings.Join(sets, " "), "broker.", "") }
+
+func (t *Target) setAddress(address string) error {
+	protocol, hosts, _ := strings.Cut(address, "://")
+	if !slices.Contains([]string{"pulsar", "kafka", "nats"}, protocol) {
+		return errors.New("an address begins with pulsar://, kafka:// or nats://")
+	}
+	t.Protocol, t.Address.URL, t.hosts = protocol, address, strings.Split(hosts, ",")
+	if protocol != "nats" {
+		t.Warm = time.Minute // for a JVM's compiler
+	}
+	for _, h := range t.hosts {
+		name, port, _ := net.SplitHostPort(h)
+		if _, err := strconv.ParseUint(port, 10, 16); err != nil || name == "" || strings.Contains(name, "@") {
+			return errors.New("an address is HOST:PORT, without credentials or a path")
+		}
+	}
+	return nil
+}
+
+func (t *Target) set(option string) (err error) {
+	key, value, _ := strings.Cut(option, "=")
+	section, _, _ := strings.Cut(key, ".")
+	switch {
+	case key == "name":
+		t.Name = value
+	case slices.Contains([]string{"rounds", "variants", "goals"}, section):
+		err = errors.New("this is the same for all targets: use --set")
+	case t.Bin != "":
+		t.Sets = append(t.Sets, option)
+	default:
+		err = t.describe(key, value)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", key, err)
+	}
+	return nil
+}
+
+// describe takes an option of an address.
+func (t *Target) describe(key, value string) (err error) {
+	switch key {
+	case "admin":
+		if u, err := url.Parse(value); err != nil || !strings.HasPrefix(u.Scheme, "http") || u.User != nil || t.Protocol != "pulsar" {
+			return errors.New("it must be the http://HOST:PORT of a pulsar:// address")
+		}
+		t.Address.Admin = value
+	case "warm":
+		t.Warm, err = time.ParseDuration(value)
+	case "cluster":
+		if _, err := fmt.Sscanf(value+"\n", "%d+%d\n", &t.cluster.Brokers, &t.cluster.Bookies); err != nil || min(t.cluster.Brokers, t.cluster.Bookies) < 1 {
+			return errors.New("it must be BROKERS+BOOKIES, such as 3+3")
+		}
+	case "pid":
+		for text := range strings.SplitSeq(value, ",") {
+			pid, _ := strconv.Atoi(text)
+			if _, err := host.UsageOf(pid); err != nil {
+				return fmt.Errorf("there is no process %q", text)
+			}
+			t.pids = append(t.pids, pid)
+		}
+	default:
+		return errors.New("an address takes name, admin, pid, cluster and warm")
+	}
+	return err
+}
+
+// Refuses says why the target cannot stand for the servers of s; nil if it can.
+func (t *Target) Refuses(s *scenario.Scenario) error {
+	switch {
+	case t.Bin != "":
+		return nil
+	case s.Restart.Daemons():
+		return errors.New("perf restarts only daemons that it has started")
+	case s.Cluster != t.cluster:
+		return fmt.Errorf("the scenario is for %v, and this address is %v", s.Cluster, t.cluster)
+	}
+	return nil
+}
