@@ -36,14 +36,13 @@
 //	compaction  which messages a compacted topic keeps
 //	metadata    versioned keys, replicated by a Raft group of the bookies
 //	cluster     gossip: who is alive
-//	certs       TLS certificates that are read again when their files change; a small CA
 //	series      metrics of topics, read from their counters when collected
 //	tracing     which messages are traced, and how their context travels
 //	telemetry   /metrics and the export by OTLP; set up by cmd only
 //	invariant   assertions that compile away
 //
 // Shared by brokers and bookies: bookierpc (result codes, the metadata client), lifetime (goroutines that can be waited for).
-// For tests: bookietest (bookies in memory), otlptest (collectors), bubble (virtual time).
+// For tests: bookietest (bookies in memory), otlptest (collectors), auth/authtest (roles without keys), bubble (virtual time).
 //
 // Three rules give the shape. Down the path only: an upper package may import a lower one, never the reverse; the way
 // back is a callback or a small interface that the upper package owns. Meaning in the middle, I/O at both ends: ledger

@@ -38,9 +38,9 @@ func (s *server) firstStart(ctx context.Context, data string) error {
 	if err != nil {
 		return err
 	}
-	switch _, clusterID, err := datadir.ReadIDs(vfs.Disk{}, data); {
-	case err == nil && clusterID != f.clusterID:
-		return fmt.Errorf("%w: %s belongs to cluster %q, --cluster-id is %q", fault.ErrWrongCluster, data, clusterID, f.clusterID)
+	switch self, err := datadir.ReadCluster(vfs.Disk{}, data); {
+	case err == nil && self.ClusterID != f.clusterID:
+		return fmt.Errorf("%w: %s belongs to cluster %q, --cluster-id is %q", fault.ErrWrongCluster, data, self.ClusterID, f.clusterID)
 	case !errors.Is(err, fault.ErrNotInitialized):
 		return err
 	}

@@ -41,13 +41,13 @@ func runCommand(ctx context.Context, args []string) error {
 	if data == "" {
 		return errors.New("run needs --data, a directory prepared by bookied init")
 	}
-	id, clusterID, err := datadir.ReadIDs(vfs.Disk{}, data)
+	self, err := datadir.ReadCluster(vfs.Disk{}, data)
 	if errors.Is(err, fault.ErrNotInitialized) && conf.first != (firstStartFlags{}) {
-		id, clusterID = conf.first.id, conf.first.clusterID
+		self = &datadir.Cluster{BookieID: conf.first.id, ClusterID: conf.first.clusterID}
 	} else if err != nil {
 		return err
 	}
-	tele, err := daemon.OpenTelemetry(conf.log, telemetry.Options{ServiceName: "bookied", Instance: id, Cluster: clusterID})
+	tele, err := daemon.OpenTelemetry(conf.log, telemetry.Options{ServiceName: "bookied", Instance: self.BookieID, Cluster: self.ClusterID})
 	if err != nil {
 		return err
 	}

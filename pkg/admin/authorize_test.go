@@ -14,18 +14,10 @@ import (
 	"testing"
 
 	"geminga/pkg/auth"
+	"geminga/pkg/auth/authtest"
 	"geminga/pkg/authz"
 	"geminga/pkg/broker"
 )
-
-// roleAsToken believes every caller.
-type roleAsToken struct{}
-
-func (roleAsToken) Name() string   { return "test" }
-func (roleAsToken) Method() string { return auth.MethodToken }
-func (roleAsToken) Authenticate(_ context.Context, c auth.Credentials) (auth.Principal, error) {
-	return auth.Principal{Role: c.Data}, nil
-}
 
 type guardedPort struct {
 	t   *testing.T
@@ -36,7 +28,7 @@ type guardedPort struct {
 // newGuardedPort serves a real broker with the topic acme/n/t. The stranger is the admin of another tenant.
 func newGuardedPort(t *testing.T) *guardedPort {
 	client := memoryBookies(t).Client()
-	a, bad := auth.New(auth.Options{Providers: []auth.Provider{roleAsToken{}}})
+	a, bad := auth.New(auth.Options{Providers: []auth.Provider{authtest.RoleAsToken{}}})
 	s, err := broker.Open(t.Context(), broker.Options{
 		ListenAddress: "127.0.0.1:0", Bookies: client, Store: client, Watch: client.Watch, Loops: 1,
 		Authenticator: a, Authorization: authz.Rules{Enabled: true, Superusers: []string{"root"}},

@@ -15,7 +15,6 @@ import (
 	"geminga/pkg/bookie/groupstate"
 	"geminga/pkg/bookie/mend"
 	"geminga/pkg/bookie/offline"
-	"geminga/pkg/bookie/raftnode"
 	"geminga/pkg/bookie/runindex"
 	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/journal"
@@ -176,7 +175,7 @@ func TestDamagedRecordIsFetched(t *testing.T) {
 	_, err := b.journal.Scrub(t.Context(), journal.ScrubOptions{BytesPerSecond: 1 << 40, Report: func(why *journal.CorruptError) {
 		dead++
 		d := offline.Damage{Group: ledger.GroupID(why.Group), Index: why.Index, Segment: why.Segment, Offset: why.Offset}
-		if isNeeded(b.groups.Get(1), d) || (&scrubber{b: b.Bookie}).found(d) {
+		if isNeeded(b.groups.Get(1), d) || b.reportDamage(d) {
 			t.Errorf("what was replaced is to be repaired again: %v", why)
 		}
 	}})
@@ -344,7 +343,7 @@ func TestLogOutlivesASnapshotThatIsNotInstalled(t *testing.T) {
 	want := c.write(7, 0, 5)
 	g := c.nodes["a"].groups.Get(1)
 	last := g.Store.Group.LastIndex()
-	if err := writeSnapshot(g.Snapshots, groupstate.NewFSM(fault.NewHealth(nil)), last+10, g.Raft.CurrentTerm()); err != nil {
+	if err := testkit.WriteSnapshot(g.Snapshots, groupstate.NewFSM(fault.NewHealth(nil)).View(), last+10, g.Raft.CurrentTerm()); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := g.Filler.Backfill(t.Context()); err != nil || g.Store.Group.LastIndex() != last {
@@ -439,12 +438,4 @@ func TestRecordIsReadOnceForAllItsRuns(t *testing.T) {
 	if wrong := g.Filler.VerifySums(t.Context(), 0); wrong != 0 || reads.Load() != 1 {
 		t.Errorf("%d ledgers are wrong; it was read %d times for two ledgers", wrong, reads.Load())
 	}
-}
-
-func writeSnapshot(s *groupstate.SnapshotStore, f *groupstate.FSM, index, term uint64) error {
-	sink, err := s.Create(1, index, term, raftnode.ConfigurationOf([]string{"a", "b"}), 1, nil)
-	if err != nil {
-		return err
-	}
-	return f.View().Persist(sink)
 }

@@ -49,7 +49,7 @@ func (b *Bookie) enroll() {
 
 // reenroll restores the address that the metadata leader cleared when it gave this bookie up.
 func (b *Bookie) reenroll() {
-	b.log.Warn("registering again: this bookie was silent for so long that nobody looks for it any more")
+	b.log.Warn("registering again: the cluster cleared this bookie's address while it was unreachable")
 	if err := b.register(b.ctx); err != nil && b.ctx.Err() == nil {
 		b.fail(err)
 	}
@@ -97,30 +97,31 @@ func (b *Bookie) register(ctx context.Context) error {
 // spaceInterval is how often free space is checked. In a whole second, writers can use up all of MinFreeSpace.
 const spaceInterval = 100 * time.Millisecond
 
-// watchJournal fails the bookie when the journal fails. It has its own goroutine, because others may hang on the disk.
-func (b *Bookie) watchJournal() {
+// halt stops the server once the bookie or its journal has failed. It has its own goroutine, because others may hang on the disk.
+func (b *Bookie) halt() {
 	select {
 	case <-b.journal.Failed():
 		b.fail(fmt.Errorf("%w: %w", fault.ErrStore, b.journal.Err()))
+	case <-b.health.Failed():
 	case <-b.ctx.Done():
+		return // close does it
 	}
+	b.server.Stop()
+	b.lanes.Stop()
 }
 
 // watchdog checks for stalled leaders and low disk space, and samples the append rates.
 func (b *Bookie) watchdog() {
-	tick, space := time.NewTicker(time.Second), time.NewTicker(spaceInterval)
-	defer tick.Stop()
-	defer space.Stop()
+	tick, space := time.Tick(time.Second), time.Tick(spaceInterval)
 	for {
 		select {
-		case now := <-tick.C:
-			if id, yes := b.groups.Stalled(now, b.opts.StallTimeout); yes {
-				b.fail(fmt.Errorf("%w: group %d for %s", fault.ErrStalled, id, b.opts.StallTimeout))
+		case now := <-tick:
+			if err := b.groups.Sample(now); err != nil {
+				b.fail(err)
 				return
 			}
-			b.groups.Measure(now)
 			b.reserve.Take()
-		case <-space.C:
+		case <-space:
 			b.checkSpace()
 		case <-b.ctx.Done():
 			return
@@ -157,38 +158,38 @@ const foreignLookupTimeout = 5 * time.Second
 
 // watchMode follows the read-only and decommission flags that operators set for this bookie.
 func (b *Bookie) watchMode() {
-	key := metadata.BookieModeKey(b.self.BookieID)
 	b.client.Watch(b.ctx, metadata.BookieModesPrefix, func(items map[string]metadata.Item) {
-		var mode metadata.BookieMode
-		if it, ok := items[key]; ok {
-			if err := json.Unmarshal(it.Value, &mode); err != nil {
-				b.log.Error("cannot read what is ordered of this bookie; what held before holds on", "key", key, "error", err)
-				return
-			}
+		mode, err := placement.ModeOf(items, b.self.BookieID)
+		if err != nil {
+			b.log.Error("cannot read the mode of this bookie; keeping the previous one", "error", err)
+			return
 		}
 		if b.readOnly.ByOperator.Swap(mode.ReadOnly) != mode.ReadOnly {
-			b.log.Info("ordered to take no entries, or to take them again", "readOnly", mode.ReadOnly)
+			b.log.Info("an operator changed the read-only mode", "readOnly", mode.ReadOnly)
 		}
 		if b.leaving.Swap(mode.Decommission) != mode.Decommission {
-			b.log.Info("ordered to move all replicas away, or to stay", "decommission", mode.Decommission)
+			b.log.Info("an operator started or cancelled the decommission", "decommission", mode.Decommission)
 		}
 	})
 }
 
 // confirmLeft returns nil if a group's current record does not name this bookie.
 func (b *Bookie) confirmLeft(id ledger.GroupID) error {
-	ctx, cancel := context.WithTimeout(b.ctx, b.opts.ApplyTimeout) // the metadata's quorum may need the replica that waits here
+	info, _, err := b.groupRecord(b.ctx, id)
+	if err == nil && (info.ID != id || slices.Contains(info.Members(), b.self.BookieID)) {
+		return fmt.Errorf("the record of group %d does not confirm the removal: %+v", id, info)
+	}
+	return err
+}
+
+// groupRecord reads a group's record and its version. It has a deadline: the metadata's quorum may need the replica that waits here.
+func (b *Bookie) groupRecord(ctx context.Context, id ledger.GroupID) (metadata.GroupInfo, int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, b.opts.ApplyTimeout)
 	defer cancel()
 	it, err := b.client.Get(ctx, metadata.GroupKey(id))
 	if err != nil {
-		return err
+		return metadata.GroupInfo{}, 0, err
 	}
-	var info metadata.GroupInfo
-	if err := json.Unmarshal(it.Value, &info); err != nil {
-		return err
-	}
-	if info.ID != id || len(info.Replicas) == 0 || slices.Contains(info.Members(), b.self.BookieID) {
-		return fmt.Errorf("the record of group %d says otherwise: %s", id, it.Value)
-	}
-	return nil
+	info, err := placement.GroupRecord(it)
+	return info, it.Version, err
 }

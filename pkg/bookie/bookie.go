@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
 	"geminga/pkg/bookie/datadir"
@@ -23,6 +24,7 @@ import (
 	"geminga/pkg/bookie/raftnode"
 	"geminga/pkg/bookie/replica"
 	"geminga/pkg/bookie/settings"
+	"geminga/pkg/bookierpc"
 	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
 	"geminga/pkg/lifetime"
@@ -46,6 +48,7 @@ type Bookie struct {
 	address string // advertised
 	log     *slog.Logger
 	metrics *meters.Metrics
+	gauges  metric.Registration
 
 	listener net.Listener
 	server   *grpc.Server
@@ -66,13 +69,13 @@ type Bookie struct {
 	registered atomic.Bool
 	failures   chan error
 	health     *fault.Health
-	scrubber   *scrubber     // nil when off
 	placement  chan struct{} // capacity 1: wakes supervise
 
 	ctx      context.Context // of the background work
 	cancel   context.CancelFunc
 	work     lifetime.Group // background work
 	handlers lifetime.Group // receivers of append streams
+	scrubber lifetime.Group // may hang on a bad disk, so Close waits for it only for gracefulClose
 	closing  sync.Once
 	closeErr error
 }
@@ -141,22 +144,21 @@ func (b *Bookie) open() error {
 		return err
 	}
 	b.checkSpace() // before it can be assigned replicas
-	if b.metrics.State, err = observeState(b); err != nil {
+	if b.gauges, err = observeState(b); err != nil {
 		return err
 	}
 	b.serve()
 	b.work.Go(b.enroll)
-	b.work.Go(b.watchJournal)
 	b.work.Go(b.watchdog)
 	b.work.Go(b.logLeaderless)
 	b.work.Go(b.takeSnapshots)
 	b.work.Go(b.reclaim)
 	b.work.Go(b.halt)
-	b.scrubber = startScrub(b)
-	if b.scrubber != nil { // turning scrubbing off turns comparing off too
+	if o.ScrubBytesPerSecond >= 0 { // turning scrubbing off turns comparing off too
+		b.scrubber.Go(b.scrub)
 		b.work.Go(b.compareStates)
 	}
-	b.member.run()
+	b.member.life.Go(b.member.run)
 	b.work.Go(b.supervise)
 	return nil
 }
@@ -194,7 +196,7 @@ func (b *Bookie) serve() {
 		grpc.ChainUnaryInterceptor(b.checkUnary), grpc.ChainStreamInterceptor(b.checkStream))...)
 	bookiepb.RegisterBookieServer(b.server, &bookieService{&replica.LedgerService{Groups: b.groups, Handlers: &b.handlers}, b})
 	bookiepb.RegisterMetadataServer(b.server, &metadataService{b: b})
-	b.serveRelay()
+	bookierpc.RegisterRelay(b.server, b.relayConn)
 	bookiepb.RegisterRaftServer(b.server, &replica.PeerService{Service: service, Group: b.groups.Get})
 	b.work.Go(func() {
 		if err := b.server.Serve(b.listener); err != nil && b.ctx.Err() == nil {
@@ -226,16 +228,6 @@ func (b *Bookie) failed(err error) {
 	b.links.Stop()
 }
 
-// halt stops the server once the bookie has failed.
-func (b *Bookie) halt() {
-	select {
-	case <-b.health.Failed():
-		b.server.Stop()
-		b.lanes.Stop()
-	case <-b.ctx.Done(): // close does it
-	}
-}
-
 // Failed delivers the reason, once, when the process has to end.
 func (b *Bookie) Failed() <-chan error { return b.failures }
 
@@ -245,7 +237,7 @@ func (b *Bookie) Address() string { return b.address }
 // Met gives the present address of another bookie, which must prove its identity there. If most bookies restart at new addresses,
 // they need this to elect a metadata leader. An unregistered bookie is checked for a duplicate cluster.
 func (b *Bookie) Met(id, address string) {
-	b.book.Met(id, address)
+	b.book.Moved(id, address)
 	if address != "" && !b.book.Known(id) {
 		b.work.Go(func() { b.checkDuplicateCluster(id, address) })
 	}
@@ -260,14 +252,13 @@ func (b *Bookie) ClusterID() string { return b.self.ClusterID }
 // Ready waits until the bookie is registered and all its replicas, the metadata's included, know a leader and have caught
 // up. It needs at least one ledger group, unless it is read-only or leaving.
 func (b *Bookie) Ready(ctx context.Context) error {
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
+	tick := time.Tick(10 * time.Millisecond)
 	for {
 		if b.registered.Load() && b.groups.Ready(b.leaving.Load() || b.readOnly.Refuses()) && !b.lacksMetadata() {
 			return nil
 		}
 		select {
-		case <-tick.C:
+		case <-tick:
 		case <-b.health.Failed():
 			return b.health.Err()
 		case <-b.ctx.Done():
@@ -305,14 +296,12 @@ func (b *Bookie) close(ctx context.Context) error {
 	polite, cancel := context.WithTimeout(ctx, gracefulClose)
 	defer cancel()
 	b.cancel()
-	b.metrics.Close()
-	if b.groups != nil && b.server != nil {
+	if b.server != nil { // open has succeeded
+		_ = b.gauges.Unregister() // never fails
 		b.groups.Drain(polite)
-	}
-	if m := b.meta(); m != nil && b.server != nil {
-		m.Transfer(polite)
-	}
-	if b.server != nil {
+		if m := b.meta(); m != nil {
+			m.Transfer(polite)
+		}
 		b.server.Stop() // closes the listener
 		b.lanes.Stop()
 	} else if b.listener != nil {
@@ -331,7 +320,9 @@ func (b *Bookie) close(ctx context.Context) error {
 	}
 	b.work.Finish()
 	b.handlers.Finish()
-	b.scrubber.wait(ctx)
+	brief, cancel := context.WithTimeout(ctx, gracefulClose)
+	defer cancel()
+	b.scrubber.FinishBy(brief)
 	if b.journal != nil {
 		if err := b.journal.Close(); b.journal.Err() == nil { // Failed has already reported a failed journal
 			errs = append(errs, err)

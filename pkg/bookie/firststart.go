@@ -2,7 +2,6 @@ package bookie
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -68,8 +67,7 @@ func FirstStart(ctx context.Context, o FirstStartOptions) error {
 	if err := checkEmpty(dirs); err != nil { // init may have run meanwhile
 		return err
 	}
-	b, _ := json.Marshal(members) // strings always encode
-	if err := datadir.WriteFile(disk, filepath.Join(o.DataDir, peers.File), b); err != nil {
+	if err := datadir.WriteJSON(disk, filepath.Join(o.DataDir, peers.File), members); err != nil {
 		return err
 	}
 	return writeDirectory(dirs, c)
@@ -122,7 +120,9 @@ func awaitFirstStart(ctx context.Context, o FirstStartOptions, c *datadir.Cluste
 		ask = askMembers
 	}
 	for {
-		members, err := ask(ctx, dial, c)
+		conns := peers.NewConns(dial) // new ones, which do not wait for gRPC's backoff
+		members, err := ask(ctx, conns, c)
+		conns.Close()
 		if err == nil || errors.Is(err, ErrNotFirstStart) {
 			return members, err
 		}

@@ -17,7 +17,6 @@ import (
 
 	"geminga/pkg/bookie/datadir"
 	"geminga/pkg/bookie/peers"
-	"geminga/pkg/bookie/settings"
 	"geminga/pkg/metadata"
 	"geminga/rpc/bookiepb"
 )
@@ -64,14 +63,14 @@ func memberList(members []Member) string {
 }
 
 // askMembers returns the other members with their instances if all agree that this is the first start.
-func askMembers(ctx context.Context, dial settings.Dial, c *datadir.Cluster) (map[string]metadata.BookieInfo, error) {
+func askMembers(ctx context.Context, conns *peers.Conns, c *datadir.Cluster) (map[string]metadata.BookieInfo, error) {
 	found := map[string]metadata.BookieInfo{}
 	var missing []string
 	for _, m := range c.Metadata {
 		if m.ID == c.BookieID {
 			continue
 		}
-		switch is, err := askMember(ctx, dial, c, m); {
+		switch is, err := askMember(ctx, conns, c, m); {
 		case errors.Is(err, ErrNotFirstStart):
 			return nil, err
 		case err != nil:
@@ -88,9 +87,7 @@ func askMembers(ctx context.Context, dial settings.Dial, c *datadir.Cluster) (ma
 	return found, nil
 }
 
-func askMember(ctx context.Context, dial settings.Dial, c *datadir.Cluster, m Member) (datadir.Identity, error) {
-	conns := peers.NewConns(dial)
-	defer conns.Close()
+func askMember(ctx context.Context, conns *peers.Conns, c *datadir.Cluster, m Member) (datadir.Identity, error) {
 	conn, err := conns.Get(m.Address)
 	if err != nil {
 		return datadir.Identity{}, err
@@ -107,15 +104,13 @@ func askMember(ctx context.Context, dial settings.Dial, c *datadir.Cluster, m Me
 	case err != nil:
 		return datadir.Identity{}, errors.New(status.Convert(err).Message())
 	case !slices.Contains(header.Get(callerInstanceKey), c.Instance):
-		return datadir.Identity{}, fmt.Errorf("%w: the bookie at %s is of a cluster that began without this directory", ErrNotFirstStart, m.Address)
+		return datadir.Identity{}, fmt.Errorf("%w: the cluster of the bookie at %s began without this directory", ErrNotFirstStart, m.Address)
 	}
 	return datadir.IdentityIn(header), nil
 }
 
 // askRegistry is for a bookie that joins later. Registrations are never deleted, so an id without one is new.
-func askRegistry(ctx context.Context, dial settings.Dial, c *datadir.Cluster) (map[string]metadata.BookieInfo, error) {
-	conns := peers.NewConns(dial)
-	defer conns.Close()
+func askRegistry(ctx context.Context, conns *peers.Conns, c *datadir.Cluster) (map[string]metadata.BookieInfo, error) {
 	book := peers.NewAddressBook(c.Metadata)
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(len(c.Metadata))*peers.MetaTimeout)
 	defer cancel()

@@ -3,7 +3,6 @@ package bookie
 import (
 	"crypto/rand"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -30,9 +29,7 @@ type InitOptions struct {
 // Init creates a data directory. It refuses one that is not empty: bootstrapping over lost state could elect an empty
 // leader. cluster.json is written last, so after a crash an operator has to clear the directory.
 func Init(o InitOptions) (clusterID string, err error) {
-	if o.FS == nil {
-		o.FS = vfs.Disk{}
-	}
+	settings.SetDefault[vfs.FS](&o.FS, vfs.Disk{})
 	settings.SetDefault(&o.MetadataDir, filepath.Join(o.DataDir, "metadata"))
 	if o.ClusterID == "" {
 		o.ClusterID = newID()
@@ -40,9 +37,8 @@ func Init(o InitOptions) (clusterID string, err error) {
 			return "", errors.New("init: a cluster of several bookies needs a cluster id that all of them are given")
 		}
 	}
-	instance := newID()
 	c := &datadir.Cluster{
-		Format: datadir.ClusterFormat, ClusterID: o.ClusterID, BookieID: o.BookieID, Instance: instance, Metadata: o.Metadata,
+		Format: datadir.ClusterFormat, ClusterID: o.ClusterID, BookieID: o.BookieID, Instance: newID(), Metadata: o.Metadata,
 	}
 	if err := c.Validate(); err != nil {
 		return "", fmt.Errorf("init: %w", err)
@@ -65,11 +61,7 @@ func writeDirectory(o InitOptions, c *datadir.Cluster) error {
 			return fmt.Errorf("init: metadata group: %w", err)
 		}
 	}
-	b, err := json.MarshalIndent(c, "", "  ")
-	if err != nil {
-		return err
-	}
-	if err := datadir.WriteFile(o.FS, filepath.Join(o.DataDir, datadir.ClusterFile), append(b, '\n')); err != nil {
+	if err := datadir.WriteJSON(o.FS, filepath.Join(o.DataDir, datadir.ClusterFile), c); err != nil {
 		return err
 	}
 	if err := o.FS.Remove(filepath.Join(o.DataDir, firstStartFile)); !errors.Is(err, os.ErrNotExist) {

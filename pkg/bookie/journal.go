@@ -17,7 +17,7 @@ import (
 	"geminga/pkg/vfs"
 )
 
-var errNeeded = errors.New("a group may need what is here")
+var errNeeded = errors.New("this bookie may hold the only copy of some entries")
 
 // othersLeadTimeout bounds one check of the groups' leaders during a start.
 const othersLeadTimeout = 5 * time.Second
@@ -44,7 +44,7 @@ func (b *Bookie) openJournal() (*journal.Journal, error) {
 	if needed != nil {
 		return nil, errors.Join(err, needed)
 	}
-	b.log.Error("the journal's end cannot be read; the replicas here begin again from the leaders of their groups", "error", err)
+	b.log.Error("the journal's end cannot be read; rebuilding all replicas from their leaders", "error", err)
 	o.Journal.LoseEnd = true
 	return datadir.OpenJournal(&o)
 }
@@ -89,7 +89,7 @@ func (b *Bookie) findFirstUnusedGroup() {
 	for id := ledger.GroupID(1); ; id++ {
 		it, err := b.client.Get(b.ctx, metadata.GroupKey(id))
 		if err != nil {
-			b.log.Warn("it is not known which groups are older than the journal's damage", "error", err)
+			b.log.Warn("cannot tell which groups predate the journal's damage", "error", err)
 			return
 		}
 		if it.Version == 0 {

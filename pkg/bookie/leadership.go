@@ -38,14 +38,7 @@ func (b *Bookie) runGroupLeader(g *replica.Replica) {
 	ctx, cancel := g.UntilStopped(b.ctx)
 	defer cancel()
 	s := newGroupLeader(b, g)
-	tick := time.NewTicker(b.opts.ProbeInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
+	for range lifetime.Ticks(ctx, b.opts.ProbeInterval, nil) {
 		if g.Transport.Abstains() {
 			g.UpdateTimeouts() // it may have reached its join index
 		}
@@ -54,7 +47,7 @@ func (b *Bookie) runGroupLeader(g *replica.Replica) {
 			continue
 		}
 		if err := s.reconcile(ctx); err != nil {
-			b.log.Debug("a change of replicas; it is tried again", "group", g.ID, "error", err)
+			b.log.Debug("cannot change a group's Raft configuration; retrying", "group", g.ID, "error", err)
 		}
 		s.rebalance(ctx)
 	}
@@ -96,10 +89,10 @@ func (s *groupLeader) handOver(ctx context.Context) bool {
 			continue
 		}
 		if err := s.transferTo(ctx, id); err != nil {
-			s.b.log.Info("could not give the lead of a group away", "group", s.g.ID, "to", id, "error", err)
+			s.b.log.Info("cannot transfer leadership", "group", s.g.ID, "to", id, "error", err)
 			return false
 		}
-		s.b.log.Info("gave the lead of a group away", "group", s.g.ID, "to", id)
+		s.b.log.Info("transferred leadership", "group", s.g.ID, "to", id)
 		return true
 	}
 	return false
@@ -130,10 +123,8 @@ func (s *groupLeader) transferTo(ctx context.Context, id string) error {
 	if err := s.g.Transport.SendTimeoutNow(id); err != nil {
 		return err
 	}
-	for s.g.Leads() {
-		if lifetime.Pause(ctx, 5*time.Millisecond) != nil {
-			return fmt.Errorf("%w: it was not elected", errNotYet)
-		}
+	if lifetime.While(ctx, 5*time.Millisecond, s.g.Leads) != nil {
+		return fmt.Errorf("%w: it was not elected", errNotYet)
 	}
 	return nil
 }

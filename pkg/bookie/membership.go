@@ -2,7 +2,6 @@ package bookie
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -65,7 +64,7 @@ func openMember(b *Bookie) (*member, error) {
 		return s, nil
 	}
 	if err = s.open(); s.state.State == datadir.MemberJoining && fault.BoltBusy(err) {
-		b.log.Warn("the replica of a new member of the metadata group cannot be opened yet; it is tried again", "error", err)
+		b.log.Warn("the replica of a new member of the metadata group cannot be opened yet; retrying", "error", err)
 		return s, nil // see finishJoin
 	}
 	return s, err
@@ -88,7 +87,7 @@ func (s *member) open() error {
 	}
 	g, err := metagroup.Open(d)
 	if err != nil && d.Joining && !fault.BoltBusy(err) {
-		s.b.log.Warn("the replica of a new member of the metadata group begins anew", "error", err)
+		s.b.log.Warn("discarding the damaged metadata replica of a joining member", "error", err)
 		if err = metagroup.Remove(s.b.opts.MetadataDir); err == nil {
 			g, err = metagroup.Open(d)
 		}
@@ -109,36 +108,26 @@ func (s *member) follow(items map[string]metadata.Item) {
 	lifetime.Signal(s.changed)
 }
 
-// run starts the loop that follows the record and, on the leader, reconfigures the group.
+// run follows the record and, on the leader, reconfigures the group.
 func (s *member) run() {
-	s.life.Go(func() {
-		tick := time.NewTicker(s.b.opts.ProbeInterval)
-		defer tick.Stop()
-		for {
-			select {
-			case <-tick.C:
-			case <-s.changed:
-			case <-s.b.ctx.Done():
-				return
-			}
-			s.restartIfNeeded()
-			if err := s.reconcile(); err != nil && s.b.ctx.Err() == nil {
-				s.b.log.Warn("the place in the metadata group; it is tried again", "error", err)
-			}
-			if g := s.group.Load(); g != nil && g.IsReady() {
-				s.lead(g)
-			}
+	for range lifetime.Ticks(s.b.ctx, s.b.opts.ProbeInterval, s.changed) {
+		s.restartIfNeeded()
+		if err := s.reconcile(); err != nil && s.b.ctx.Err() == nil {
+			s.b.log.Warn("cannot join or leave the metadata group; retrying", "error", err)
 		}
-	})
+		if g := s.group.Load(); g != nil && g.IsReady() {
+			s.lead(g)
+		}
+	}
 }
 
-// restartIfNeeded reopens a replica that could not store a configuration: see raftnode.StoredChange.
+// restartIfNeeded reopens a replica that could not store a configuration: see raftnode.Node.Reconfigure.
 func (s *member) restartIfNeeded() {
 	g := s.group.Load()
 	if g == nil || !errors.Is(g.Health.Err(), fault.ErrConfigNotStored) {
 		return
 	}
-	s.b.log.Warn("the replica of the metadata starts again", "reason", g.Health.Err())
+	s.b.log.Warn("restarting the metadata replica", "reason", g.Health.Err())
 	s.group.Store(nil)
 	if err := errors.Join(g.Close(context.Background()), s.open()); err != nil {
 		s.b.fail(err)
@@ -152,7 +141,7 @@ func (s *member) lead(g *metagroup.Group) {
 		return
 	}
 	if err := s.b.metaReconfigurer(g).reconcile(s.b.ctx); err != nil {
-		s.b.log.Debug("a change of the metadata group; it is tried again", "error", err)
+		s.b.log.Debug("cannot change the metadata group's Raft configuration; retrying", "error", err)
 	}
 }
 
@@ -200,10 +189,7 @@ func (s *member) finishJoin() error {
 
 func (s *member) saveState(state datadir.MemberState, version int64) error {
 	next := datadir.Membership{State: state, Version: version}
-	b, err := json.Marshal(next)
-	if err == nil {
-		err = datadir.WriteFile(s.b.opts.FS, filepath.Join(s.b.opts.DataDir, datadir.MembershipFile), b)
-	}
+	err := datadir.WriteJSON(s.b.opts.FS, filepath.Join(s.b.opts.DataDir, datadir.MembershipFile), next)
 	if err == nil {
 		s.state = next
 	}
@@ -246,7 +232,7 @@ func (s *member) leave(g *metagroup.Group, version int64) error {
 	if err := errors.Join(g.Close(context.Background()), s.vacate(version)); err != nil {
 		return err
 	}
-	s.b.log.Info("the metadata group has moved away and is forgotten here")
+	s.b.log.Info("left the metadata group and deleted the local replica")
 	return nil
 }
 
@@ -288,10 +274,10 @@ func (b *Bookie) placeMembers(ctx context.Context, g *metagroup.Group, board *pl
 		return err
 	}
 	if m.Out == "" {
-		b.log.Info("the metadata group is to have more members", "new", m.In, "members", m.Info.Replicas)
+		b.log.Info("adding members to the metadata group", "new", m.In, "members", m.Info.Replicas)
 		return nil
 	}
-	b.log.Info("a member of the metadata group is to move", "from", m.Out, "to", m.In, "members", m.Info.Replicas)
+	b.log.Info("replacing a member of the metadata group", "from", m.Out, "to", m.In, "members", m.Info.Replicas)
 	return nil
 }
 
@@ -306,12 +292,9 @@ func (b *Bookie) metaReconfigurer(g *metagroup.Group) *reconfigurer {
 func (b *Bookie) wakeSuccessor(ctx context.Context, g *metagroup.Group) {
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
-	for g.Leads() {
-		if lifetime.Pause(ctx, 5*time.Millisecond) != nil {
-			return
-		}
+	if lifetime.While(ctx, 5*time.Millisecond, g.Leads) == nil {
+		b.wakeMember(ctx, g)
 	}
-	b.wakeMember(ctx, g)
 }
 
 // wakeMember asks a member that has caught up and has room on its disk to campaign.
@@ -329,7 +312,7 @@ func (b *Bookie) wakeMember(ctx context.Context, g *metagroup.Group) {
 			continue
 		}
 		if err := g.Transport.SendTimeoutNow(id); err != nil {
-			b.log.Debug("could not wake the next metadata leader", "peer", id, "error", err)
+			b.log.Debug("cannot ask a metadata member to start an election", "peer", id, "error", err)
 			continue
 		}
 		return

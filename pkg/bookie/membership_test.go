@@ -411,7 +411,7 @@ func TestChangeOfMembersThatIsNotWritten(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	lead := c.nodes[c.leader(ledger.MetadataGroup)]
 	was := lead.meta()
-	if err := (raftnode.StoredChange{Future: unwritten{}, Health: was.Health}).Error(); !errors.Is(err, journal.ErrNoSpace) {
+	if err := was.Reconfigure(t.Context(), func() raft.Future { return unwritten{} }); !errors.Is(err, journal.ErrNoSpace) {
 		t.Fatal(err)
 	}
 	c.eventually("its replica runs again", func() bool {

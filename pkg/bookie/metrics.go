@@ -8,16 +8,8 @@ import (
 	"go.opentelemetry.io/otel/metric"
 )
 
-// stateMetrics are read from the bookie when they are collected. They carry its id, because the bookies of a standalone share
-// their instruments.
-type stateMetrics struct {
-	b *Bookie
-
-	size, free, minFree, reserve, readOnly metric.Int64Observable
-	leaderless, lag, silent, missing       metric.Int64Observable
-	elections, unreadable                  metric.Int64Observable
-}
-
+// observeState registers the metrics that are read from the bookie when they are collected. They carry its id, because the
+// bookies of a standalone share their instruments.
 func observeState(b *Bookie) (metric.Registration, error) {
 	meter := b.opts.MeterProvider.Meter("geminga/bookie")
 	var all []metric.Observable
@@ -29,57 +21,51 @@ func observeState(b *Bookie) (metric.Registration, error) {
 	gauge := func(name, unit, about string) metric.Int64Observable {
 		return keep(meter.Int64ObservableGauge(name, metric.WithUnit(unit), metric.WithDescription(about)))
 	}
-	m := &stateMetrics{
-		b:          b,
-		size:       gauge("geminga.bookie.disk.size", "By", "size of the file system that holds a directory"),
-		free:       gauge("geminga.bookie.disk.free", "By", "free space of the file system that holds a directory"),
-		minFree:    gauge("geminga.bookie.disk.min.free", "By", "free space below which the bookie takes no entries"),
-		reserve:    gauge("geminga.bookie.disk.reserve", "By", "space held back for a full disk; 0 while it is given up"),
-		readOnly:   gauge("geminga.bookie.read.only", "", "1 while the bookie takes no entries, because of its disk or an operator's order"),
-		leaderless: gauge("geminga.bookie.leaderless.groups", "{group}", "groups whose replica here knows no leader, the metadata group included"),
-		lag:        gauge("geminga.bookie.follower.lag", "{record}", "log records that a follower lacks, in the groups that this bookie leads"),
-		silent:     gauge("geminga.bookie.silent.followers", "{replica}", "followers that do not answer, in the groups that this bookie leads"),
-		missing:    gauge("geminga.bookie.backfill.missing", "{record}", "log records whose entries are still to be fetched from other replicas"),
-		elections: keep(meter.Int64ObservableCounter("geminga.bookie.elections", metric.WithUnit("{election}"),
-			metric.WithDescription("elections that this bookie has won, in ledger groups and the metadata group"))),
-		// A sum, not a gauge: it has no attribute, and the bookies of a standalone add up.
-		unreadable: keep(meter.Int64ObservableUpDownCounter("geminga.bookie.unreadable.groups",
-			metric.WithDescription("ledger groups with entries that cannot be read here, and that no other replica has"))),
-	}
+	size := gauge("geminga.bookie.disk.size", "By", "size of the file system that holds a directory")
+	free := gauge("geminga.bookie.disk.free", "By", "free space of the file system that holds a directory")
+	minFree := gauge("geminga.bookie.disk.min.free", "By", "free space below which the bookie takes no entries")
+	reserve := gauge("geminga.bookie.disk.reserve", "By", "space held back for a full disk; 0 while it is given up")
+	readOnly := gauge("geminga.bookie.read.only", "", "1 while the bookie takes no entries, because of its disk or an operator's order")
+	leaderless := gauge("geminga.bookie.leaderless.groups", "{group}", "groups whose replica here knows no leader, the metadata group included")
+	lag := gauge("geminga.bookie.follower.lag", "{record}", "log records that a follower lacks, in the groups that this bookie leads")
+	silent := gauge("geminga.bookie.silent.followers", "{replica}", "followers that do not answer, in the groups that this bookie leads")
+	missing := gauge("geminga.bookie.backfill.missing", "{record}", "log records whose entries are still to be fetched from other replicas")
+	elections := keep(meter.Int64ObservableCounter("geminga.bookie.elections", metric.WithUnit("{election}"),
+		metric.WithDescription("elections that this bookie has won, in ledger groups and the metadata group")))
+	// A sum, not a gauge: it has no attribute, and the bookies of a standalone add up.
+	unreadable := keep(meter.Int64ObservableUpDownCounter("geminga.bookie.unreadable.groups",
+		metric.WithDescription("ledger groups with entries that cannot be read here, and that no other replica has")))
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	return meter.RegisterCallback(m.observe, all...)
-}
+	return meter.RegisterCallback(func(_ context.Context, o metric.Observer) error {
+		put := func(i metric.Int64Observable, v int64, attrs ...attribute.KeyValue) {
+			o.ObserveInt64(i, v, metric.WithAttributes(append(attrs, attribute.String("bookie", b.self.BookieID))...))
+		}
+		for _, d := range b.Disks() {
+			put(size, int64(d.Size), attribute.String("dir", d.Use))
+			put(free, int64(d.Free), attribute.String("dir", d.Use))
+		}
+		put(minFree, int64(b.opts.MinFreeSpace))
+		put(reserve, b.reserve.Size-int64(b.reserve.Missing()))
+		put(readOnly, oneIf(b.readOnly.DiskFull.Load()), attribute.String("reason", "disk"))
+		put(readOnly, oneIf(b.readOnly.ByOperator.Load()), attribute.String("reason", "operator"))
 
-func (m *stateMetrics) observe(_ context.Context, o metric.Observer) error {
-	b := m.b
-	put := func(i metric.Int64Observable, v int64, attrs ...attribute.KeyValue) {
-		o.ObserveInt64(i, v, metric.WithAttributes(append(attrs, attribute.String("bookie", b.self.BookieID))...))
-	}
-	for _, d := range b.Disks() {
-		put(m.size, int64(d.Size), attribute.String("dir", d.Use))
-		put(m.free, int64(d.Free), attribute.String("dir", d.Use))
-	}
-	put(m.minFree, int64(b.opts.MinFreeSpace))
-	put(m.reserve, b.reserve.Size-int64(b.reserve.Missing()))
-	put(m.readOnly, oneIf(b.readOnly.DiskFull.Load()), attribute.String("reason", "disk"))
-	put(m.readOnly, oneIf(b.readOnly.ByOperator.Load()), attribute.String("reason", "operator"))
-
-	var silent, missing int64
-	for _, f := range b.followerStates() {
-		put(m.lag, int64(f.lag), attribute.String("group", f.group), attribute.String("follower", f.bookie))
-		silent += oneIf(f.silent)
-	}
-	for _, g := range b.groups.All() {
-		missing += g.Filler.Missing()
-	}
-	put(m.silent, silent)
-	put(m.missing, missing)
-	put(m.leaderless, int64(len(b.leaderless())))
-	put(m.elections, b.metrics.Elections.Load())
-	o.ObserveInt64(m.unreadable, int64(len(b.groups.Unreadable())))
-	return nil
+		var followers, records int64
+		for _, f := range b.followerStates() {
+			put(lag, int64(f.lag), attribute.String("group", f.group), attribute.String("follower", f.bookie))
+			followers += oneIf(f.silent)
+		}
+		for _, g := range b.groups.All() {
+			records += g.Filler.Missing()
+		}
+		put(silent, followers)
+		put(missing, records)
+		put(leaderless, int64(len(b.leaderless())))
+		put(elections, b.metrics.Elections.Load())
+		o.ObserveInt64(unreadable, int64(len(b.groups.Unreadable())))
+		return nil
+	}, all...)
 }
 
 func oneIf(yes bool) int64 {

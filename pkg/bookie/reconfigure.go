@@ -54,12 +54,12 @@ func (s *reconfigurer) reconcile(ctx context.Context) error {
 		if seen == nil || placement.NextStep(seen, s.n.Configuration(), s.n.Transport.Self).Kind == placement.StepNone {
 			return nil
 		}
-		info, version, err := s.read(ctx)
+		info, version, err := s.b.groupRecord(ctx, s.n.ID)
 		if err != nil {
 			return err
 		}
 		// The configuration may be uncommitted if an earlier change timed out.
-		if _, err := s.n.Await(ctx, func() raft.Future { return s.n.Raft.Barrier(s.n.Wait) }); err != nil {
+		if _, err := s.n.Await(ctx, func() error { return s.n.Raft.Barrier(s.n.Wait).Error() }); err != nil {
 			return err
 		}
 		st := placement.NextStep(&info, s.n.Configuration(), s.n.Transport.Self)
@@ -76,18 +76,6 @@ func (s *reconfigurer) reconcile(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", st, err)
 		}
 	}
-}
-
-// read returns the group's record and its version.
-func (s *reconfigurer) read(ctx context.Context) (metadata.GroupInfo, int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, s.n.Wait)
-	defer cancel()
-	it, err := s.b.client.Get(ctx, metadata.GroupKey(s.n.ID))
-	if err != nil {
-		return metadata.GroupInfo{}, 0, err
-	}
-	info, err := placement.GroupRecord(it)
-	return info, it.Version, err
 }
 
 // settle marks the record as settled, which lets former replicas delete their data.
@@ -107,7 +95,7 @@ func (s *reconfigurer) settle(ctx context.Context, info metadata.GroupInfo, vers
 		return err
 	}
 	s.follow(next)
-	s.b.log.Info("a group has its replicas", "group", raftnode.GroupName(s.n.ID), "replicas", next.Replicas, "were", info.Former)
+	s.b.log.Info("finished changing a group's replicas", "group", raftnode.GroupName(s.n.ID), "replicas", next.Replicas, "were", info.Former)
 	return nil
 }
 
@@ -165,7 +153,7 @@ func (s *reconfigurer) keepsQuorum(ctx context.Context, servers []raft.Server, s
 		}
 	}
 	if 2*follow <= votes {
-		return fmt.Errorf("%w: only %d of %d votes would be here", errNotYet, follow, votes)
+		return fmt.Errorf("%w: only %d of %d voters would be reachable", errNotYet, follow, votes)
 	}
 	return nil
 }
@@ -194,7 +182,7 @@ func (s *reconfigurer) mayRemoveSelf(ctx context.Context) error {
 			return err
 		}
 	}
-	return fmt.Errorf("%w: the others could elect nobody without this one, so one of them is to lead first", errNotYet)
+	return fmt.Errorf("%w: the other voters are no quorum, so leadership must move first", errNotYet)
 }
 
 // errNotYet means that a step has to wait, usually for a replica to catch up.
@@ -223,7 +211,7 @@ func (s *reconfigurer) change(ctx context.Context, st placement.Step) error {
 			return err
 		}
 	}
-	if _, err := s.n.Await(ctx, func() raft.Future { return raftnode.StoredChange{Future: change(), Health: s.n.Health} }); err != nil {
+	if err := s.n.Reconfigure(ctx, change); err != nil {
 		return err
 	}
 	s.b.log.Info("changed the replicas of a group", "group", raftnode.GroupName(s.n.ID), "change", st.String())

@@ -4,11 +4,7 @@ import (
 	"fmt"
 
 	"google.golang.org/grpc"
-
-	"geminga/pkg/bookierpc"
 )
-
-func (b *Bookie) serveRelay() { bookierpc.RegisterRelay(b.server, b.relayConn) }
 
 // relayConn returns the connection on which a broker's call is passed on: only to a bookie with which this one shares a group.
 func (b *Bookie) relayConn(address string) (*grpc.ClientConn, error) {

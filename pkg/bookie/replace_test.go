@@ -10,8 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"geminga/pkg/bookie/fault"
 	"geminga/pkg/bookie/grouplog"
 	"geminga/pkg/bookie/groupstate"
@@ -228,7 +226,7 @@ func TestChangeThatIsNotWritten(t *testing.T) {
 	if !errors.Is(err, journal.ErrNoSpace) {
 		t.Fatalf("on a full disk: %v", err)
 	}
-	_, _ = g.Await(t.Context(), func() raft.Future { return g.Raft.VerifyLeader() }) // its main loop has gone on
+	_, _ = g.Await(t.Context(), func() error { return g.Raft.VerifyLeader().Error() }) // its main loop has gone on
 	if votes := g.Voters(); g.Health.OK() && len(votes) != 3 {
 		t.Errorf("it goes by the votes of %v", votes)
 	}

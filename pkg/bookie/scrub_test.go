@@ -57,7 +57,7 @@ func TestScrubReportsDamage(t *testing.T) {
 		c.want(c.execute(1, command(testkit.Append(7, 1, ledger.EntryID(i), p))), bookiepb.Code_OK, int64(i))
 	}
 	b := c.nodes["a"]
-	b.scrubber.round(t.Context())
+	b.scrubOnce(t.Context())
 	if strings.Contains(log.String(), "damage in the journal") || !strings.Contains(log.String(), "damaged=0") {
 		t.Fatalf("a whole journal: %s", log.String())
 	}
@@ -66,7 +66,7 @@ func TestScrubReportsDamage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.scrubber.round(t.Context())
+	b.scrubOnce(t.Context())
 	for _, want := range []string{"damage in the journal", fmt.Sprintf("group=1 index=%d", at.Run.Index), "damaged=1"} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("the log does not say %q: %s", want, log.String())
@@ -147,7 +147,7 @@ func TestScrubFindsWhatDamageHides(t *testing.T) {
 			place, _ := g.Store.Group.HeldAt(at.Run.Index)
 			harm(b, place)
 			b.opts.ScrubBytesPerSecond = 1 << 40
-			(&scrubber{b: b.Bookie}).round(t.Context())
+			b.scrubOnce(t.Context())
 			c.eventually("it was fetched", func() bool {
 				now, ok := g.Store.Group.HeldAt(at.Run.Index)
 				return ok && now.Segment != place.Segment
@@ -239,9 +239,6 @@ func TestSumOfALedgerThatWasCutMeanwhile(t *testing.T) {
 func TestScrubHangsAlone(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.Journal.SegmentSize, o.ScrubBytesPerSecond = 64<<10, -1 })
 	b := c.nodes["a"]
-	if b.scrubber != nil {
-		t.Fatal("scrubbing is off")
-	}
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
 	for i := range 20 {
 		c.want(c.execute(1, command(testkit.Append(7, 1, ledger.EntryID(i), strings.Repeat("x", 10000)))), bookiepb.Code_OK, int64(i))
@@ -249,8 +246,11 @@ func TestScrubHangsAlone(t *testing.T) {
 	hang := b.fs.HangIf(vfs.Kinds(vfs.OpRead))
 	defer hang.Release()
 	b.opts.ScrubBytesPerSecond = 1 << 40
-	b.Bookie.scrubber = startScrub(b.Bookie)
-	done := b.Bookie.scrubber.done
+	done, scrub := make(chan struct{}), b.scrub
+	b.scrubber.Go(func() {
+		defer close(done)
+		scrub()
+	})
 	<-hang.Reached()
 	c.stop("a")
 	select {

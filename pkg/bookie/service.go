@@ -53,13 +53,10 @@ func (b *Bookie) Status() *bookiepb.StatusResponse {
 }
 
 func (b *Bookie) nodeStatus(n *raftnode.Node) *bookiepb.GroupStatus {
-	_, id := n.Raft.LeaderWithID()
-	st := &bookiepb.GroupStatus{Group: uint32(n.ID), LeaderId: string(id), Term: n.Raft.CurrentTerm(), Ready: n.IsReady()}
-	switch {
-	case string(id) == b.self.BookieID && n.Raft.State() == raft.Leader:
+	st := &bookiepb.GroupStatus{Group: uint32(n.ID), LeaderId: n.Leader(), Term: n.Raft.CurrentTerm(), Ready: n.IsReady()}
+	st.Leader, _ = b.book.Address(st.LeaderId)
+	if st.LeaderId == b.self.BookieID && n.Raft.State() == raft.Leader {
 		st.Leader = b.address
-	case id != "":
-		st.Leader, _ = b.book.Address(string(id))
 	}
 	return st
 }

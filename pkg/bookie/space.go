@@ -19,7 +19,7 @@ import (
 func (b *Bookie) checkSpace() {
 	dir, free, err := b.freeSpace()
 	if err != nil {
-		b.log.Debug("free space is not known; what held before holds on", "error", err)
+		b.log.Debug("cannot read the free disk space; keeping the previous state", "error", err)
 		return
 	}
 	b.room.Store(free - min(free, b.resumesAt()))
@@ -110,7 +110,7 @@ func (b *Bookie) reclaim() {
 		}
 		if err := b.reclaimOnce(b.ctx, full); err != nil {
 			if b.ctx.Err() == nil {
-				b.log.Warn("not all space that is free could be given back; it is tried again", "error", err)
+				b.log.Warn("cannot reclaim all space of deleted ledgers; retrying", "error", err)
 			}
 			continue
 		}
@@ -141,9 +141,10 @@ func (b *Bookie) reclaimOnce(ctx context.Context, hurried bool) error {
 		holders = append(holders, h)
 	}
 	done, err := s.Sweep(ctx, holders)
-	b.metrics.Reclaimed(done.Segments, done.Copied)
+	b.metrics.ReclaimedSegments.Add(done.Segments)
+	b.metrics.CopiedBytes.Add(int(done.Copied))
 	if done.Segments > 0 {
-		b.log.Info("gave space back", "segments", done.Segments, "copied", done.Copied, "records", done.Released, "took", time.Since(began))
+		b.log.Info("reclaimed disk space", "segments", done.Segments, "copied", done.Copied, "records", done.Released, "took", time.Since(began))
 	}
 	return errors.Join(append(errs, err)...)
 }

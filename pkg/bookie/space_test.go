@@ -13,8 +13,6 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"geminga/pkg/bookie/fault"
-	"geminga/pkg/bookie/grouplog"
-	"geminga/pkg/bookie/groupstate"
 	"geminga/pkg/bookie/meters"
 	"geminga/pkg/bookie/placement"
 	"geminga/pkg/bookie/raftnode"
@@ -27,23 +25,6 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// stored writes a log to a journal, applies it and compacts all of it.
-func stored(t *testing.T, g *journal.Group, logs []*raft.Log) *groupstate.FSM {
-	t.Helper()
-	f := groupstate.NewFSM(fault.NewHealth(nil))
-	s := testStore(t, g, 1)
-	for _, l := range logs {
-		if err := s.StoreLog(l); err != nil {
-			t.Fatal(err)
-		}
-		f.Apply(l)
-	}
-	if err := g.CompactPrefix(logs[len(logs)-1].Index); err != nil {
-		t.Fatal(err)
-	}
-	return f
-}
-
 // A bookie has forgotten its only replica and started again before the space was given back, or forgets it while it runs and nothing
 // else happens there. Either kept the space until it was given other replicas, or the disk was nearly full.
 func TestSpaceOfAReplicaThatLeft(t *testing.T) {
@@ -52,7 +33,7 @@ func TestSpaceOfAReplicaThatLeft(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				fs := vfs.NewMem()
 				j := testkit.OpenSmallJournal(t, fs)
-				stored(t, j.Group(1), testkit.Interleaved(4, 100, 1000))
+				testkit.Keep(t, j.Group(1), testkit.Interleaved(4, 100, 1000))
 				forget := func() {
 					if err := j.Group(1).Reset(0); err != nil {
 						t.Fatal(err)
@@ -287,16 +268,6 @@ func TestFullBookieWithoutReplicasIsReady(t *testing.T) {
 	if err := b.Ready(t.Context()); err != nil {
 		t.Error(err)
 	}
-}
-
-// testStore has its snapshots on a disk of their own. Nothing of its log is known to be committed.
-func testStore(t *testing.T, g *journal.Group, recentBytes int) grouplog.Store {
-	t.Helper()
-	snaps, err := groupstate.OpenSnapshotStore(vfs.NewMem(), "/snapshots", slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return grouplog.NewStore(g, recentBytes, snaps, func() uint64 { return 0 })
 }
 
 // All disks are full when all bookies are killed, and who leads next has entries that nobody else has. Nothing is deleted

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -26,17 +27,9 @@ func (b *Bookie) place() { lifetime.Signal(b.placement) }
 // supervise runs on the metadata leader. It writes the records that create missing groups, replace the replicas of dead or leaving
 // bookies, and grow small groups. The groups' leaders carry them out.
 func (b *Bookie) supervise() {
-	tick := time.NewTicker(b.opts.ProbeInterval)
-	defer tick.Stop()
 	var seen placement.Census
 	var quiet time.Time // no attempts before it
-	for {
-		select {
-		case <-b.placement:
-		case <-tick.C:
-		case <-b.ctx.Done():
-			return
-		}
+	for range lifetime.Ticks(b.ctx, b.opts.ProbeInterval, b.placement) {
 		g := b.meta()
 		if g == nil || !g.IsReady() {
 			seen = placement.Census{}
@@ -51,7 +44,7 @@ func (b *Bookie) supervise() {
 			b.log.Error("no ledger groups are created or moved until the record is repaired", "error", err)
 			quiet = time.Now().Add(badRecordRetry)
 		case err != nil:
-			b.log.Debug("placing groups; it is tried again", "error", err)
+			b.log.Debug("cannot place groups; retrying", "error", err)
 		}
 	}
 }
@@ -66,12 +59,8 @@ func (b *Bookie) superviseOnce(ctx context.Context, meta *metagroup.Group, seen 
 		}
 	}
 	bookies := slices.DeleteFunc(placement.DecodeAll[metadata.BookieInfo](meta.Below(metadata.BookiesPrefix), b.log), hasNoAddress)
-	ids := make([]string, len(bookies))
-	for i := range bookies {
-		ids[i] = bookies[i].ID
-	}
-	before := seen.SilentFor(silentProbes * b.opts.ProbeInterval)
-	seen.Record(time.Now(), b.probe(ctx, ids), b.opts.ProbeInterval+b.opts.Raft.RPCTimeout)
+	before := maps.Clone(seen.Silent)
+	seen.Record(time.Now(), b.probe(ctx, bookies), b.opts.ProbeInterval+b.opts.Raft.RPCTimeout)
 	b.tellSilent(before, seen)
 	items := meta.Below(metadata.GroupsPrefix) // read after the probe, which may be slow
 	all, err := placement.GroupRecords(items)
@@ -114,25 +103,23 @@ func (b *Bookie) tellMove(m *placement.Move) {
 	case m.Out == "" && m.In == "":
 		b.log.Info("a group prefers another leader", "group", m.Info.ID, "replicas", m.Info.Replicas)
 	case m.Out == "":
-		b.log.Info("a group is to have more replicas", "group", m.Info.ID, "new", m.In, "replicas", m.Info.Replicas)
+		b.log.Info("adding replicas to a group", "group", m.Info.ID, "new", m.In, "replicas", m.Info.Replicas)
 	case m.In == "":
 		b.log.Warn("a group has too few replicas and gets no more: it does not fit on the disks of other bookies",
 			"group", m.Info.ID, "tried", m.Out, "replicas", m.Info.Replicas)
 	default:
-		b.log.Info("a replica of a group is to move", "group", m.Info.ID, "from", m.Out, "to", m.In, "replicas", m.Info.Replicas)
+		b.log.Info("moving a replica", "group", m.Info.ID, "from", m.Out, "to", m.In, "replicas", m.Info.Replicas)
 	}
 }
 
 // tellSilent logs the bookies that have stopped or resumed answering.
-func (b *Bookie) tellSilent(before map[string]bool, seen *placement.Census) {
-	now := seen.SilentFor(silentProbes * b.opts.ProbeInterval)
-	for id := range now {
-		if !before[id] {
+func (b *Bookie) tellSilent(before map[string]time.Duration, seen *placement.Census) {
+	least := silentProbes * b.opts.ProbeInterval
+	for id, answer := range seen.Answers {
+		switch {
+		case before[id] < least && seen.Silent[id] >= least:
 			b.log.Warn("a bookie does not answer: start it again, or decommission it", "peer", id, "replacedAfter", b.opts.ReplaceAfter)
-		}
-	}
-	for id := range before {
-		if seen.Answers[id] != nil {
+		case before[id] >= least && answer != nil:
 			b.log.Info("a bookie answers again", "peer", id)
 		}
 	}
@@ -155,7 +142,7 @@ func (b *Bookie) clearAddresses(ctx context.Context, meta *metagroup.Group, gone
 		if err := meta.Put(ctx, key, it.Version, info); err != nil {
 			return err
 		}
-		b.log.Info("a bookie that is lost and holds nothing is looked for no more", "peer", id)
+		b.log.Info("cleared the address of a lost bookie that holds no replicas", "peer", id)
 	}
 	return nil
 }
@@ -165,14 +152,11 @@ func (b *Bookie) hosts(meta *metagroup.Group, bookies []metadata.BookieInfo, see
 	modes := meta.Below(metadata.BookieModesPrefix)
 	out := make([]placement.Host, 0, len(bookies))
 	for _, info := range bookies {
-		h := placement.Host{ID: info.ID, Rack: info.Rack}
-		var mode metadata.BookieMode
-		if it, ok := modes[metadata.BookieModeKey(info.ID)]; ok {
-			if err := json.Unmarshal(it.Value, &mode); err != nil {
-				b.log.Error("cannot read what is ordered of a bookie", "key", it.Key, "error", err)
-			}
+		mode, err := placement.ModeOf(modes, info.ID)
+		if err != nil {
+			b.log.Error("cannot read the mode of a bookie", "peer", info.ID, "error", err)
 		}
-		h.Leaving = mode.Decommission
+		h := placement.Host{ID: info.ID, Rack: info.Rack, Leaving: mode.Decommission}
 		h.SetReadOnly, h.Full = mode.ReadOnly, mode.ReadOnly || seen.Answers[info.ID].GetReadOnly()
 		if !mode.ReadOnly { // a bookie that an operator set read-only can still catch up
 			h.Lacks = seen.Lacks(info.ID)
@@ -192,21 +176,21 @@ func (b *Bookie) hosts(meta *metagroup.Group, bookies []metadata.BookieInfo, see
 const silentProbes = 3
 
 // probe asks all bookies for their status, at the same time.
-func (b *Bookie) probe(ctx context.Context, ids []string) map[string]*bookiepb.StatusResponse {
+func (b *Bookie) probe(ctx context.Context, bookies []metadata.BookieInfo) map[string]*bookiepb.StatusResponse {
 	var (
 		wg    sync.WaitGroup
 		mu    sync.Mutex
 		round = map[string]*bookiepb.StatusResponse{}
 	)
-	for _, id := range ids {
+	for _, info := range bookies {
 		wg.Go(func() {
-			status, err := b.statusOf(ctx, id)
+			status, err := b.statusOf(ctx, info.ID)
 			if err != nil {
-				b.log.Debug("a bookie does not tell its status", "peer", id, "error", err)
+				b.log.Debug("cannot get the status of a bookie", "peer", info.ID, "error", err)
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			round[id] = status
+			round[info.ID] = status
 		})
 	}
 	wg.Wait()
@@ -220,11 +204,7 @@ func (b *Bookie) statusOf(ctx context.Context, id string) (*bookiepb.StatusRespo
 	}
 	ctx, cancel := context.WithTimeout(b.self.Outgoing(ctx), b.opts.Raft.RPCTimeout)
 	defer cancel()
-	addr, ok := b.book.Address(id)
-	if !ok {
-		return nil, fault.ErrUnavailable
-	}
-	conn, err := b.conns.Get(addr)
+	conn, err := b.links.Conn(id)
 	if err != nil {
 		return nil, err
 	}

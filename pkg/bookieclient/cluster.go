@@ -46,7 +46,7 @@ func (c *cluster) withCluster(ctx context.Context, conn *grpc.ClientConn) (conte
 	if id == "" {
 		status, err := bookiepb.NewBookieClient(conn).Status(ctx, &bookiepb.StatusRequest{})
 		if err != nil {
-			return nil, fmt.Errorf("%w: the bookie does not say of which cluster it is: %w", bookierpc.ErrNotSent, err)
+			return nil, fmt.Errorf("%w: cannot get the bookie's cluster id: %w", bookierpc.ErrNotSent, err)
 		}
 		id = c.join(status.GetClusterId())
 	}

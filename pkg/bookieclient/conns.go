@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/credentials/insecure"
 
 	"geminga/pkg/bookierpc"
 	"geminga/rpc/bookiepb"
@@ -89,7 +90,7 @@ func (c *conns) get(address string, l lane) (*grpc.ClientConn, error) {
 
 func (c *conns) dialOptions() []grpc.DialOption {
 	options := append(bookiepb.ClientOptions(),
-		grpc.WithTransportCredentials(c.opts.Credentials),
+		grpc.WithTransportCredentials(insecure.NewCredentials()), // Dial does the TLS
 		grpc.WithUnaryInterceptor(c.cluster.unary), grpc.WithStreamInterceptor(c.cluster.stream),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},

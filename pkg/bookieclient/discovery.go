@@ -21,28 +21,29 @@ import (
 
 // watchTopology follows /bookies/ and /groups/ until the client is closed.
 func (c *Client) watchTopology() {
-	for _, prefix := range []string{metadata.BookiesPrefix, metadata.GroupsPrefix} {
+	follow := func(prefix string, apply func(name string, record []byte) error) {
 		c.Watch(c.ctx, prefix, func(items []metadata.Item, _ bool) {
 			for _, it := range items {
-				if err := c.topology.applyItem(it); err != nil {
+				if it.Version == 0 {
+					it.Value = []byte("{}") // deleted: a record without address or replicas removes it
+				}
+				if err := apply(strings.TrimPrefix(it.Key, prefix), it.Value); err != nil {
 					c.log.Warn("metadata record ignored", "key", it.Key, "error", err)
 				}
 			}
 		})
 	}
+	follow(metadata.BookiesPrefix, c.topology.applyBookie)
+	follow(metadata.GroupsPrefix, c.topology.applyGroup)
 }
 
-func (t *topology) applyBookie(it metadata.Item) error {
-	id, ok := metadata.Unescape(strings.TrimPrefix(it.Key, metadata.BookiesPrefix))
+func (t *topology) applyBookie(name string, record []byte) error {
+	id, ok := metadata.Unescape(name)
 	if !ok {
-		return fmt.Errorf("bad key %q", it.Key)
-	}
-	if it.Version == 0 {
-		t.setBookie(id, "")
-		return nil
+		return fmt.Errorf("bad key %q", name)
 	}
 	var info metadata.BookieInfo
-	if err := json.Unmarshal(it.Value, &info); err != nil {
+	if err := json.Unmarshal(record, &info); err != nil {
 		return err
 	}
 	t.setBookie(id, info.Address)
@@ -50,17 +51,13 @@ func (t *topology) applyBookie(it metadata.Item) error {
 	return nil
 }
 
-func (t *topology) applyGroup(it metadata.Item) error {
-	n, err := strconv.ParseUint(strings.TrimPrefix(it.Key, metadata.GroupsPrefix), 10, 32)
+func (t *topology) applyGroup(name string, record []byte) error {
+	n, err := strconv.ParseUint(name, 10, 32)
 	if err != nil {
-		return fmt.Errorf("bad key %q: %w", it.Key, err)
-	}
-	if it.Version == 0 {
-		t.setGroup(metadata.GroupInfo{ID: ledger.GroupID(n)})
-		return nil
+		return fmt.Errorf("bad key %q: %w", name, err)
 	}
 	var info metadata.GroupInfo
-	if err := json.Unmarshal(it.Value, &info); err != nil {
+	if err := json.Unmarshal(record, &info); err != nil {
 		return err
 	}
 	info.ID = ledger.GroupID(n)
@@ -104,10 +101,10 @@ func (c *Client) pollOnce() {
 			status, err := c.status(c.ctx, address)
 			if _, told := c.foreign.Load(address); errors.Is(err, ErrWrongCluster) && !told {
 				c.foreign.Store(address, true)
-				c.log.Warn("a bookie of another cluster is left alone", "error", err)
+				c.log.Warn("ignoring a bookie of another cluster", "error", err)
 			}
 			if err != nil {
-				c.log.Debug("bookie does not tell its status", "bookie", address, "error", err)
+				c.log.Debug("cannot get the status of a bookie", "bookie", address, "error", err)
 			}
 			mu.Lock()
 			defer mu.Unlock()

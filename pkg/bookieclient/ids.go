@@ -1,6 +1,7 @@
 package bookieclient
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -65,10 +66,7 @@ func (c *Client) addIDs(n int) (ledger.ID, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, c.opts.CallTimeout)
 	defer cancel()
 	out, err := c.meta.Commit(ctx, metadata.Txn{}.Then(metadata.Add(metadata.LedgerCounterKey, int64(n))), true)
-	if err == nil {
-		err = out.Err
-	}
-	if err != nil {
+	if err = cmp.Or(err, out.Err); err != nil {
 		return 0, fmt.Errorf("next ledger id: %w", err)
 	}
 	if len(out.Versions) != 1 || out.Versions[0] < int64(n) {

@@ -1,6 +1,7 @@
 package bookieclient
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,8 +11,6 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
-	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/credentials/insecure"
 
 	"geminga/pkg/tracing"
 )
@@ -26,8 +25,6 @@ type Options struct {
 	Logger        *slog.Logger
 	MeterProvider metric.MeterProvider
 	Tracer        *tracing.Tracer // nil: no traces
-	// Credentials of the connections; plain text by default.
-	Credentials credentials.TransportCredentials
 	// Dial replaces the TCP dialer, as with one that does TLS.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 
@@ -54,32 +51,18 @@ type Options struct {
 
 // EnsureDefaults fills what is not set.
 func (o *Options) EnsureDefaults() {
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
-	if o.MeterProvider == nil {
-		o.MeterProvider = noop.NewMeterProvider()
-	}
-	if o.Credentials == nil {
-		o.Credentials = insecure.NewCredentials()
-	}
-	setDefault(&o.ConnectTimeout, time.Second)
-	setDefault(&o.TryTimeout, 2*time.Second)
-	setDefault(&o.CallTimeout, 10*time.Second)
-	setDefault(&o.AnswerTimeout, 3*time.Second)
-	setDefault(&o.StallTimeout, 250*time.Millisecond)
-	setDefault(&o.RetryMin, 10*time.Millisecond)
-	setDefault(&o.RetryMax, 300*time.Millisecond)
-	setDefault(&o.StatusInterval, time.Second)
-	setDefault(&o.MaxBatchBytes, 1<<20)
-	setDefault(&o.MaxMessagesInFlight, 8)
-}
-
-func setDefault[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	o.MeterProvider = cmp.Or[metric.MeterProvider](o.MeterProvider, noop.NewMeterProvider())
+	o.ConnectTimeout = cmp.Or(o.ConnectTimeout, time.Second)
+	o.TryTimeout = cmp.Or(o.TryTimeout, 2*time.Second)
+	o.CallTimeout = cmp.Or(o.CallTimeout, 10*time.Second)
+	o.AnswerTimeout = cmp.Or(o.AnswerTimeout, 3*time.Second)
+	o.StallTimeout = cmp.Or(o.StallTimeout, 250*time.Millisecond)
+	o.RetryMin = cmp.Or(o.RetryMin, 10*time.Millisecond)
+	o.RetryMax = cmp.Or(o.RetryMax, 300*time.Millisecond)
+	o.StatusInterval = cmp.Or(o.StatusInterval, time.Second)
+	o.MaxBatchBytes = cmp.Or(o.MaxBatchBytes, 1<<20)
+	o.MaxMessagesInFlight = cmp.Or(o.MaxMessagesInFlight, 8)
 }
 
 // Validate reports all invalid options.

@@ -90,7 +90,7 @@ func (c *Client) noteOutages() {
 	switch now, _ := c.outages.ofCreating(); {
 	case !c.outages.logged && now.lasted(5*c.opts.StatusInterval):
 		c.outages.logged = true
-		c.log.Warn("no ledger can be created: sends wait and topics do not open; both go on by themselves once this is mended", "reason", now.reason)
+		c.log.Warn("no ledger can be created: sends wait and topics do not open; both resume once the cause is fixed", "reason", now.reason)
 	case c.outages.logged && now.reason == "":
 		c.outages.logged = false
 		c.log.Info("ledgers can be created again")

@@ -24,10 +24,5 @@ func (s *penalties) failed(address string, after time.Duration) {
 func (s *penalties) has(address string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	until, noted := s.until[address]
-	if noted && !time.Now().Before(until) {
-		delete(s.until, address)
-		noted = false
-	}
-	return noted
+	return time.Now().Before(s.until[address])
 }

@@ -17,12 +17,10 @@ func (c *Client) Get(key string, done func(metadata.Item, error)) { c.gets.add(k
 
 func (c *Client) sendGet(key string, callers []func(metadata.Item, error), ended func()) {
 	c.queued(callRead, ledger.MetadataGroup, func() {
-		ctx, cancel := context.WithTimeout(c.ctx, c.opts.CallTimeout)
-		defer cancel()
-		it, err := c.meta.Get(ctx, key)
+		it, err := c.GetSync(c.ctx, key)
 		ended()
 		for _, done := range callers {
-			done(it, c.orShutdown(err))
+			done(it, err)
 		}
 	})
 }
@@ -32,12 +30,10 @@ func (c *Client) List(prefix string, done func([]metadata.Item, error)) { c.list
 
 func (c *Client) sendList(prefix string, callers []func([]metadata.Item, error), ended func()) {
 	c.queued(callRead, ledger.MetadataGroup, func() {
-		ctx, cancel := context.WithTimeout(c.ctx, c.opts.CallTimeout)
-		defer cancel()
-		items, err := c.meta.List(ctx, prefix)
+		items, err := c.ListSync(c.ctx, prefix)
 		ended()
 		for _, done := range callers {
-			done(slices.Clone(items), c.orShutdown(err))
+			done(slices.Clone(items), err)
 		}
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -308,12 +307,4 @@ func (t *topology) replicas(group ledger.GroupID) []string {
 		return v.addresses
 	}
 	return t.seeds
-}
-
-// applyItem takes one item below /bookies/ or /groups/; version 0 is a deletion.
-func (t *topology) applyItem(it metadata.Item) error {
-	if strings.HasPrefix(it.Key, metadata.BookiesPrefix) {
-		return t.applyBookie(it)
-	}
-	return t.applyGroup(it)
 }

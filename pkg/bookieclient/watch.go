@@ -2,6 +2,7 @@ package bookieclient
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"geminga/pkg/ledger"
@@ -21,7 +22,7 @@ func (c *Client) Watch(ctx context.Context, prefix string, fn func(items []metad
 		for attempt := 0; c.pause(life, attempt); attempt++ {
 			address := c.topology.pick(ledger.MetadataGroup, attempt)
 			began := time.Now()
-			w.seen = map[string]struct{}{}
+			w.stale = maps.Clone(w.known)
 			err := c.meta.Watch(life, address, prefix, w.take)
 			if life.Err() != nil {
 				return
@@ -38,30 +39,25 @@ func (c *Client) Watch(ctx context.Context, prefix string, fn func(items []metad
 type watch struct {
 	fn     func([]metadata.Item, bool)
 	known  map[string]struct{}
-	seen   map[string]struct{} // of the initial items; nil once synced
+	stale  map[string]struct{} // known before the reconnect and not seen since; nil once synced
 	synced bool                // has been synced at least once
 }
 
 func (w *watch) take(items []metadata.Item, synced bool) {
 	for _, it := range items {
+		delete(w.stale, it.Key)
 		if it.Version == 0 {
 			delete(w.known, it.Key)
-			delete(w.seen, it.Key)
 		} else {
 			w.known[it.Key] = struct{}{}
-			if w.seen != nil {
-				w.seen[it.Key] = struct{}{}
-			}
 		}
 	}
-	if synced && w.seen != nil {
-		for key := range w.known {
-			if _, present := w.seen[key]; !present {
-				delete(w.known, key)
-				items = append(items, metadata.Item{Key: key})
-			}
+	if synced && w.stale != nil {
+		for key := range w.stale {
+			delete(w.known, key)
+			items = append(items, metadata.Item{Key: key})
 		}
-		w.seen, w.synced = nil, true
+		w.stale, w.synced = nil, true
 		w.fn(items, true)
 		return
 	}

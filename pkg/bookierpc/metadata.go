@@ -66,7 +66,7 @@ func (c Metadata) List(ctx context.Context, prefix string) ([]metadata.Item, err
 		}
 		if more = page.More; more {
 			if len(page.Items) == 0 || page.Items[len(page.Items)-1].Key <= after {
-				return nil, fmt.Errorf("list %s: %w: a page that leads nowhere", prefix, ErrProtocol)
+				return nil, fmt.Errorf("list %s: %w: a page does not advance", prefix, ErrProtocol)
 			}
 			after = page.Items[len(page.Items)-1].Key
 		}

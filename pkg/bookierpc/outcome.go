@@ -1,7 +1,6 @@
 package bookierpc
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 
@@ -42,28 +41,50 @@ type Outcome struct {
 
 // OutcomeOf returns the meaning of a result code. One from a later version is an unknown outcome.
 func OutcomeOf(code bookiepb.Code) Outcome {
-	if code == bookiepb.Code_OK {
-		return Outcome{nil, Settled}
+	for _, row := range codeTable {
+		if row.code == code {
+			return Outcome{row.err, row.verdict}
+		}
 	}
-	return cmp.Or(outcomeTable[code], Outcome{ledger.ErrUnknown, Maybe})
+	return Outcome{ledger.ErrUnknown, Maybe}
 }
 
-var outcomeTable = map[bookiepb.Code]Outcome{
-	bookiepb.Code_NOT_LEADER:    {ledger.ErrNotLeader, NotHere},
-	bookiepb.Code_OVERLOADED:    {ledger.ErrOverloaded, NotDone},
-	bookiepb.Code_NO_GROUP:      {ledger.ErrNoGroup, NotHere},
-	bookiepb.Code_NOT_NEXT:      {ledger.ErrNotNext, Settled},
-	bookiepb.Code_FENCED:        {ledger.ErrFenced, Settled},
-	bookiepb.Code_CLOSED:        {ledger.ErrClosed, Settled},
-	bookiepb.Code_NO_LEDGER:     {ledger.ErrNoLedger, Settled},
-	bookiepb.Code_EXISTS:        {ledger.ErrExists, Settled},
-	bookiepb.Code_NO_ENTRY:      {ledger.ErrNoEntry, Settled},
-	bookiepb.Code_UNREADABLE:    {ledger.ErrUnreadable, Elsewhere},
-	bookiepb.Code_BEHIND:        {ledger.ErrBehind, Elsewhere},
-	bookiepb.Code_BAD_REQUEST:   {ledger.ErrBadCommand, Settled},
-	bookiepb.Code_BAD_VERSION:   {metadata.ErrBadVersion, Settled},
-	bookiepb.Code_READ_ONLY:     {ledger.ErrReadOnly, NotDone},
-	bookiepb.Code_WRONG_CLUSTER: {ErrWrongCluster, NotHere},
+// CodeOf maps a bookie's error to its code on the wire.
+func CodeOf(err error) bookiepb.Code {
+	for _, row := range codeTable {
+		if errors.Is(err, row.err) {
+			return row.code
+		}
+	}
+	return bookiepb.Code_UNKNOWN
+}
+
+// In either direction the first matching row counts. A command with a wrong checksum is both malformed and unreadable, and
+// its sender must see the permanent refusal.
+var codeTable = []struct {
+	code    bookiepb.Code
+	err     error
+	verdict Verdict
+}{
+	{bookiepb.Code_OK, nil, Settled},
+	{bookiepb.Code_NOT_NEXT, ledger.ErrNotNext, Settled},
+	{bookiepb.Code_FENCED, ledger.ErrFenced, Settled},
+	{bookiepb.Code_CLOSED, ledger.ErrClosed, Settled},
+	{bookiepb.Code_NO_LEDGER, ledger.ErrNoLedger, Settled},
+	{bookiepb.Code_EXISTS, ledger.ErrExists, Settled},
+	{bookiepb.Code_BAD_REQUEST, ledger.ErrBadCommand, Settled},
+	{bookiepb.Code_BAD_REQUEST, metadata.ErrBadTxn, Settled},
+	{bookiepb.Code_BAD_REQUEST, metadata.ErrTooLarge, Settled},
+	{bookiepb.Code_NO_ENTRY, ledger.ErrNoEntry, Settled},
+	{bookiepb.Code_UNREADABLE, ledger.ErrUnreadable, Elsewhere},
+	{bookiepb.Code_BEHIND, ledger.ErrBehind, Elsewhere},
+	{bookiepb.Code_NOT_LEADER, ledger.ErrNotLeader, NotHere},
+	{bookiepb.Code_NO_GROUP, ledger.ErrNoGroup, NotHere},
+	{bookiepb.Code_OVERLOADED, ledger.ErrOverloaded, NotDone},
+	{bookiepb.Code_READ_ONLY, ledger.ErrReadOnly, NotDone},
+	{bookiepb.Code_READ_ONLY, ledger.ErrShutdown, NotDone},
+	{bookiepb.Code_BAD_VERSION, metadata.ErrBadVersion, Settled},
+	{bookiepb.Code_WRONG_CLUSTER, ErrWrongCluster, NotHere},
 }
 
 // TransportError wraps a gRPC error, with ErrNotSent if the bookie certainly did not process the request.

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"geminga/pkg/auth"
+	"geminga/pkg/auth/authtest"
 	"geminga/pkg/authz"
 	"geminga/pkg/metadata"
 	"geminga/pkg/policy"
@@ -18,18 +19,9 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// roleAsToken believes every caller.
-type roleAsToken struct{}
-
-func (roleAsToken) Name() string   { return "test" }
-func (roleAsToken) Method() string { return auth.MethodToken }
-func (roleAsToken) Authenticate(_ context.Context, c auth.Credentials) (auth.Principal, error) {
-	return auth.Principal{Role: c.Data}, nil
-}
-
 // startGuarded opens a broker on which the roles root, admin, producer and consumer may do that in public/default.
 func startGuarded(t *testing.T, change ...func(*Options)) *Server {
-	a, err := auth.New(auth.Options{Providers: []auth.Provider{roleAsToken{}}, AnonymousRole: "nobody"})
+	a, err := auth.New(auth.Options{Providers: []auth.Provider{authtest.RoleAsToken{}}, AnonymousRole: "nobody"})
 	s, _ := start(t, append(change, func(o *Options) {
 		o.Authenticator, o.Authorization = a, authz.Rules{Enabled: true, Superusers: []string{"root"}}
 	})...)

@@ -70,10 +70,8 @@ func Signal(wake chan<- struct{}) {
 
 // Pause waits unless ctx ends first.
 func Pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(d):
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -96,4 +94,29 @@ func Until(ctx context.Context, stop <-chan struct{}) (context.Context, context.
 		}
 	}()
 	return ctx, cancel
+}
+
+// While polls until cond is false or ctx ends.
+func While(ctx context.Context, interval time.Duration, cond func() bool) (err error) {
+	for err == nil && cond() {
+		err = Pause(ctx, interval)
+	}
+	return err
+}
+
+// Ticks yields at an interval, and whenever wake is signalled, until ctx ends. wake may be nil.
+func Ticks(ctx context.Context, interval time.Duration, wake <-chan struct{}) func(yield func() bool) {
+	return func(yield func() bool) {
+		tick := time.Tick(interval)
+		for {
+			select {
+			case <-tick:
+			case <-wake:
+			case <-ctx.Done():
+			}
+			if ctx.Err() != nil || !yield() {
+				return
+			}
+		}
+	}
 }

@@ -101,7 +101,8 @@ func validateMembers(members []Member) error {
 func ReadCluster(fs vfs.FS, dir string) (*Cluster, error) {
 	b, err := ReadFile(fs, filepath.Join(dir, ClusterFile))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, notInitialized(dir)
+		return nil, fmt.Errorf("%w: %s has no %s; run \"bookied init\" once. If a bookie lost that file, it comes back under a new id, "+
+			"with an empty directory", fault.ErrNotInitialized, dir, ClusterFile)
 	}
 	if err != nil {
 		return nil, err
@@ -114,20 +115,6 @@ func ReadCluster(fs vfs.FS, dir string) (*Cluster, error) {
 		return nil, fmt.Errorf("%s in %s: %w", ClusterFile, dir, err)
 	}
 	return c, nil
-}
-
-// ReadIDs returns the bookie and the cluster that a data directory belongs to.
-func ReadIDs(fs vfs.FS, dir string) (bookieID, clusterID string, err error) {
-	c, err := ReadCluster(fs, dir)
-	if err != nil {
-		return "", "", err
-	}
-	return c.BookieID, c.ClusterID, nil
-}
-
-func notInitialized(dir string) error {
-	return fmt.Errorf("%w: %s has no %s; run \"bookied init\" once. If a bookie lost that file, it comes back under a new id, "+
-		"with an empty directory", fault.ErrNotInitialized, dir, ClusterFile)
 }
 
 // Outgoing adds the identity to the headers of a call.
@@ -204,10 +191,4 @@ func ReadMembership(fs vfs.FS, dir string, c *Cluster) (s Membership, err error)
 		return s, fmt.Errorf("%s in %s: unknown state %q", MembershipFile, dir, s.State)
 	}
 	return s, nil
-}
-
-// HoldsMetadata reports whether there is a replica of the metadata group in a directory.
-func HoldsMetadata(fs vfs.FS, dir string, c *Cluster) (bool, error) {
-	s, err := ReadMembership(fs, dir, c)
-	return s.State == MemberActive || s.State == MemberJoining, err
 }

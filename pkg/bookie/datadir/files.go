@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -27,7 +28,7 @@ func ReadFile(fsys vfs.FS, path string) (b []byte, err error) {
 		return nil, fmt.Errorf("%s has %d bytes, at most %d were expected", path, size, maxSmallFile)
 	}
 	b = make([]byte, size)
-	if n, err := f.ReadAt(b, 0); err != nil && (!errors.Is(err, io.EOF) || n != len(b)) {
+	if _, err := io.ReadFull(io.NewSectionReader(f, 0, size), b); err != nil {
 		return nil, err
 	}
 	return b, nil
@@ -54,4 +55,13 @@ func WriteFile(fsys vfs.FS, path string, b []byte) error {
 		return err
 	}
 	return fsys.SyncDir(filepath.Dir(path))
+}
+
+// WriteJSON replaces a small file with v, as WriteFile does.
+func WriteJSON(fsys vfs.FS, path string, v any) error {
+	b, err := json.MarshalIndent(v, "", "  ")
+	if err != nil {
+		return err
+	}
+	return WriteFile(fsys, path, append(b, '\n'))
 }

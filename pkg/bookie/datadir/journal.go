@@ -29,7 +29,7 @@ func OpenJournal(o *settings.Options) (*journal.Journal, error) {
 	if err != nil {
 		return nil, err
 	}
-	id, there, err := journal.Exists(o.FS, o.Journal.Dir)
+	there, err := mark.Find(o.FS, o.Journal.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -37,16 +37,14 @@ func OpenJournal(o *settings.Options) (*journal.Journal, error) {
 		return nil, fmt.Errorf("%w: it is gone; mount or name the directory that holds it. "+
 			"A bookie that lost its journal comes back under a new id", fault.ErrDamaged)
 	}
-	if err := mark.Check(id); err != nil {
-		return nil, err
-	}
 	jo := o.JournalOptions()
 	jo.ID = uint64(mark)
 	j, err := journal.Open(jo)
 	if err != nil || mark != 0 {
 		return j, err
 	}
-	if id, _, err = journal.Exists(o.FS, o.Journal.Dir); err == nil {
+	id, _, err := journal.Exists(o.FS, o.Journal.Dir)
+	if err == nil {
 		err = WriteFile(o.FS, filepath.Join(o.DataDir, journalFile), journalID(id).encode())
 	}
 	if begun { // the file exists, and only its id could not be restored
@@ -81,12 +79,13 @@ func (m journalID) encode() []byte {
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// Check returns an error for the journal of another data directory. Unknown ids pass.
-func (m journalID) Check(id uint64) error {
-	if m == 0 || id == 0 || m == journalID(id) {
-		return nil
+// Find reports whether dir holds a journal, and returns an error for that of another data directory. Unknown ids pass.
+func (m journalID) Find(fs vfs.FS, dir string) (bool, error) {
+	id, there, err := journal.Exists(fs, dir)
+	if err != nil || m == 0 || id == 0 || m == journalID(id) {
+		return there, err
 	}
-	return fmt.Errorf("%w: it is that of another data directory; mount or name the one that belongs to this", fault.ErrDamaged)
+	return there, fmt.Errorf("%w: it is that of another data directory; mount or name the one that belongs to this", fault.ErrDamaged)
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

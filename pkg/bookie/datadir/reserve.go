@@ -56,7 +56,7 @@ func (r *Reserve) exists() bool {
 		return true
 	}
 	if err := r.fs.Remove(r.path()); err != nil {
-		r.log.Warn("cannot remove what there is of the reserved space", "file", r.path(), "error", err)
+		r.log.Warn("cannot remove the old reserve file", "file", r.path(), "error", err)
 	}
 	return false
 }
@@ -75,7 +75,7 @@ func (r *Reserve) Release() bool {
 		return false
 	}
 	if err := r.fs.Remove(r.path()); err != nil {
-		r.log.Error("cannot give up the reserved space", "file", r.path(), "error", err)
+		r.log.Error("cannot release the reserved space", "file", r.path(), "error", err)
 		return false
 	}
 	r.held = false
@@ -137,9 +137,7 @@ const leastSpace = 4 << 20
 
 // Exhausted reports whether the reserve is released and its space nearly used up.
 func (r *Reserve) Exhausted() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.held || r.Size == 0 {
+	if r.Missing() == 0 {
 		return false
 	}
 	free, err := r.fs.FreeSpace(r.dir)

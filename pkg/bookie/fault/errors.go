@@ -33,10 +33,10 @@ var ErrStopped = errors.New("group stopped")
 var ErrLogUnavailable = errors.New("the log cannot be read now")
 
 // ErrLogDiverged restarts a replica: see raftnode.HealLog.
-var ErrLogDiverged = errors.New("the log disagrees with a snapshot that the leader sent; starting again mends it")
+var ErrLogDiverged = errors.New("the log disagrees with a snapshot that the leader sent; restarting the replica repairs it")
 
 // ErrConfigNotStored means that raft uses a configuration that is not in its log.
-var ErrConfigNotStored = errors.New("a change of the group's replicas could not be written; starting again takes it back")
+var ErrConfigNotStored = errors.New("a change of the group's replicas could not be written; restarting the replica rolls it back")
 
 // ErrStateDiffers means that a replica has diverged from the majority. Its entries cannot be trusted either.
 var ErrStateDiffers = fmt.Errorf("%w: its state is not that of the majority", ErrDamaged)

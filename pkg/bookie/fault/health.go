@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"context"
 	"errors"
 	"sync"
 )
@@ -15,47 +16,35 @@ import (
 //	Respond(vote granted)
 //	                                      Health.Err() != nil: the answer is dropped
 type Health struct {
-	mu     sync.Mutex
-	cause  error
-	failed chan struct{}
+	ctx    context.Context // ends with the cause
+	cancel context.CancelCauseFunc
+	once   sync.Once
 	onFail func(error) // called once; must not block
 }
 
 // NewHealth returns a Health that calls onFail, if not nil, with the first cause.
 func NewHealth(onFail func(error)) *Health {
-	return &Health{failed: make(chan struct{}), onFail: onFail}
+	ctx, cancel := context.WithCancelCause(context.Background())
+	return &Health{ctx: ctx, cancel: cancel, onFail: onFail}
 }
 
 // Fail records the first cause. ErrStopped is a normal shutdown and does not call onFail.
 func (h *Health) Fail(cause error) {
-	h.mu.Lock()
-	first := h.cause == nil
-	if first {
-		h.cause = cause
-		close(h.failed)
-	}
-	h.mu.Unlock()
+	first := false
+	h.once.Do(func() {
+		first = true
+		h.cancel(cause)
+	})
 	if first && h.onFail != nil && !errors.Is(cause, ErrStopped) {
 		h.onFail(cause)
 	}
 }
 
 // Failed is closed when the replica fails.
-func (h *Health) Failed() <-chan struct{} { return h.failed }
+func (h *Health) Failed() <-chan struct{} { return h.ctx.Done() }
 
 // OK reports whether the replica has not failed. It takes no lock.
-func (h *Health) OK() bool {
-	select {
-	case <-h.failed:
-		return false
-	default:
-		return true
-	}
-}
+func (h *Health) OK() bool { return h.ctx.Err() == nil }
 
 // Err returns the cause, or nil.
-func (h *Health) Err() error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.cause
-}
+func (h *Health) Err() error { return context.Cause(h.ctx) }

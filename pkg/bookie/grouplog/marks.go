@@ -32,10 +32,7 @@ func (d Quarantined) Equal(o Quarantined) bool {
 func (d Quarantined) Write(jg *journal.Group) error {
 	var b []byte
 	if !d.Equal(Quarantined{}) {
-		var err error
-		if b, err = json.Marshal(d); err != nil {
-			return err
-		}
+		b, _ = json.Marshal(d) // numbers always encode
 	}
 	return jg.SetStable([]byte(quarantineKey), b)
 }

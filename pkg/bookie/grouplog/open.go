@@ -59,7 +59,7 @@ func markJoined(s Store, last uint64) error {
 		return nil
 	}
 	if term, err := s.GetUint64([]byte(raftnode.TermKey)); err != nil || term == 0 {
-		return errors.Join(err, fmt.Errorf("%w: it has forgotten its term, and so for whom it has voted", fault.ErrDamaged))
+		return errors.Join(err, fmt.Errorf("%w: its term and vote are lost", fault.ErrDamaged))
 	}
 	if err := s.Set([]byte(BootstrapKey), []byte{1}); err != nil {
 		return err

@@ -37,7 +37,7 @@ func TestDivergedReplicaIsReadAsItWas(t *testing.T) {
 	}
 	f.ApplyBatch(own[:1])
 	leader.ApplyBatch(logOf(2, "what all agreed"))
-	if err := writeSnapshot(s.snapshots, leader, 2, 2); err != nil {
+	if err := testkit.WriteSnapshot(s.snapshots, leader.View(), 2, 2); err != nil {
 		t.Fatal(err)
 	}
 	newest, _ := s.snapshots.Newest()
@@ -83,14 +83,6 @@ func TestNewcomerDoesNotBootstrap(t *testing.T) {
 	if err := Bootstrap(s, nil); err == nil {
 		t.Error("a replica that had entries and lost them began again")
 	}
-}
-
-func writeSnapshot(s *groupstate.SnapshotStore, f *groupstate.FSM, index, term uint64) error {
-	sink, err := s.Create(1, index, term, raftnode.ConfigurationOf([]string{"a", "b"}), 1, nil)
-	if err != nil {
-		return err
-	}
-	return f.View().Persist(sink)
 }
 
 // testStore has its snapshots on a disk of their own. Nothing of its log is known to be committed.
@@ -195,7 +187,7 @@ func TestDamageDoesNotGiveTheLogUp(t *testing.T) {
 			f.Files = before.snapshots
 		}
 		f.ApplyBatch(logs[:5])
-		if err := errors.Join(before.StoreLogs(logs), writeSnapshot(before.snapshots, f, 5, 1), j.Close()); err != nil {
+		if err := errors.Join(before.StoreLogs(logs), testkit.WriteSnapshot(before.snapshots, f.View(), 5, 1), j.Close()); err != nil {
 			t.Fatal(err)
 		}
 		fs := vfs.NewInject(mem)

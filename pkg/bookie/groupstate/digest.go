@@ -9,7 +9,7 @@ import (
 	"geminga/pkg/ledger"
 )
 
-var errPassed = errors.New("the index is passed")
+var errPassed = errors.New("the replica is already past that log index")
 
 type stateWaiter struct {
 	index uint64

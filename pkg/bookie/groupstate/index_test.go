@@ -99,7 +99,9 @@ func (r *indexRig) propose() {
 	r.fsm.Apply(log)
 }
 
-func (r *indexRig) snapshot() error { return writeSnapshot(r.store, r.fsm, r.fsm.applied.Load(), 1) }
+func (r *indexRig) snapshot() error {
+	return testkit.WriteSnapshot(r.store, r.fsm.View(), r.fsm.applied.Load(), 1)
+}
 
 // replay applies what came behind the newest snapshot.
 func (r *indexRig) replay() { r.fsm.ApplyBatch(r.log[r.fsm.applied.Load():]) }
@@ -209,7 +211,7 @@ func (r *indexRig) files() {
 	named := map[string]bool{}
 	for _, info := range r.store.info {
 		for _, l := range info.layers {
-			named[l] = true
+			named[l.name] = true
 		}
 	}
 	var there []string
@@ -265,7 +267,7 @@ func TestDamagedLayer(t *testing.T) {
 		t.Fatal(err)
 	}
 	m, _ := r.store.Newest()
-	name := filepath.Join("/s", r.store.info[m.ID].layers[0])
+	name := filepath.Join("/s", r.store.info[m.ID].layers[0].name)
 	file, err := r.mem.Open(name)
 	if err != nil {
 		t.Fatal(err)
@@ -297,8 +299,10 @@ func TestDamagedLayer(t *testing.T) {
 // unread checks a store with a damaged block.
 func (r *indexRig) unread(s *SnapshotStore) {
 	r.t.Helper()
-	if err := s.verifyLayer(s.info[s.metas[0].ID].layers[0]); !errors.Is(err, fault.ErrDamaged) {
-		r.t.Fatalf("offline: %v", err)
+	var files []string
+	_, err := s.Verify(func(file string, _ uint64, _ string) { files = append(files, file) })
+	if err != nil || !slices.Contains(files, s.info[s.metas[0].ID].layers[0].name) {
+		r.t.Fatalf("offline: %v, %v", files, err)
 	}
 	_, state, err := s.Open(s.metas[0].ID)
 	if err != nil {

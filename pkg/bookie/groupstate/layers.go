@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"hash"
 	"hash/crc32"
 	"io"
 	"os"
@@ -17,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/peers"
 	"geminga/pkg/bookie/runindex"
 	"geminga/pkg/ledger"
 	"geminga/pkg/vfs"
@@ -37,8 +37,8 @@ func layerNumber(name string) uint64 {
 
 // stateInfo supplements raft.SnapshotMeta.
 type stateInfo struct {
-	layers []string
-	bytes  int64 // of the state, without layers
+	layers []layerHead // those in files
+	bytes  int64       // of the state, without layers
 }
 
 // fileAt is a file that the garbage collector closes, because readers of a replaced index are not counted.
@@ -56,6 +56,14 @@ func (f *fileAt) ReadAt(b []byte, off int64) (int, error) {
 	return n, err
 }
 
+func (f *fileAt) layer(name string) (*runindex.Layer, error) {
+	size, err := f.file.Size()
+	if err != nil {
+		return nil, err
+	}
+	return runindex.OpenLayer(name, f, size)
+}
+
 // openLayer opens a layer that a snapshot names. A missing or wrong one is fault.ErrDamaged.
 func (s *SnapshotStore) openLayer(h layerHead) (*runindex.Layer, error) {
 	f, err := s.fs.Open(filepath.Join(s.dir, h.name))
@@ -65,21 +73,11 @@ func (s *SnapshotStore) openLayer(h layerHead) (*runindex.Layer, error) {
 	if err != nil {
 		return nil, err
 	}
-	l, err := layerIn(f, h.name)
+	l, err := newFileAt(f).layer(h.name)
 	if err == nil && (l.Sum != h.sum || l.Size != h.size) {
-		return nil, fmt.Errorf("%w: index %s is another one", fault.ErrDamaged, h.name)
+		return nil, fmt.Errorf("%w: index %s does not match its snapshot", fault.ErrDamaged, h.name)
 	}
 	return l, err
-}
-
-// layerIn opens a layer and takes ownership of its file.
-func layerIn(f vfs.File, name string) (*runindex.Layer, error) {
-	at := newFileAt(f)
-	size, err := f.Size()
-	if err != nil {
-		return nil, err
-	}
-	return runindex.OpenLayer(name, at, size)
 }
 
 // Verify reports the damaged snapshots and layers of a store opened by ReadSnapshotStore, and counts the snapshots.
@@ -89,31 +87,23 @@ func (s *SnapshotStore) Verify(report func(file string, index uint64, reason str
 	}
 	seen := map[string]bool{}
 	for _, m := range s.metas {
-		for _, name := range s.info[m.ID].layers {
-			if seen[name] {
+		for _, h := range s.info[m.ID].layers {
+			if seen[h.name] {
 				continue
 			}
-			seen[name] = true
-			if err := s.verifyLayer(name); errors.Is(err, fault.ErrDamaged) {
-				report(name, m.Index, err.Error())
+			seen[h.name] = true
+			l, err := s.openLayer(h)
+			if err == nil {
+				err = l.Verify()
+			}
+			if errors.Is(err, fault.ErrDamaged) {
+				report(h.name, m.Index, err.Error())
 			} else if err != nil {
 				return 0, err
 			}
 		}
 	}
 	return len(s.metas) + len(s.damaged), nil
-}
-
-func (s *SnapshotStore) verifyLayer(name string) error {
-	f, err := s.fs.Open(filepath.Join(s.dir, name))
-	if err != nil {
-		return err
-	}
-	l, err := layerIn(f, name)
-	if err != nil {
-		return err
-	}
-	return l.Verify()
 }
 
 // writeLayer writes, verifies and syncs a layer; an empty one is nil. The layer is safe from sweep until unpin.
@@ -144,11 +134,7 @@ func (s *SnapshotStore) makeLayer(name string, fill func(*runindex.LayerWriter) 
 	if err := w.Finish(); err != nil {
 		return nil, err
 	}
-	size, err := f.Size()
-	if err != nil {
-		return nil, err
-	}
-	l, err := runindex.OpenLayer(name, at, size)
+	l, err := at.layer(name)
 	if err == nil {
 		err = l.Verify()
 	}
@@ -192,19 +178,16 @@ func (s *SnapshotStore) sweepLocked() error {
 			continue
 		}
 		if err := s.fs.Remove(filepath.Join(s.dir, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
-			s.log.Warn("an old index stays", "file", name, "error", err)
+			s.log.Warn("cannot remove an old index file", "file", name, "error", err)
 		}
 	}
 	return nil
 }
 
 func (s *SnapshotStore) referencedLocked(layer string) bool {
-	for _, m := range s.metas {
-		if slices.Contains(s.info[m.ID].layers, layer) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.metas, func(m raft.SnapshotMeta) bool {
+		return slices.ContainsFunc(s.info[m.ID].layers, func(h layerHead) bool { return h.name == layer })
+	})
 }
 
 // checkLayers verifies a snapshot's inline layers, and the directories of those in files.
@@ -232,17 +215,15 @@ func (s *SnapshotStore) checkLayers(h *stateHead, state io.ReaderAt) error {
 // localSnapshot is an open snapshot whose layers are in files. As an io.Reader, for a peer, it has them inline.
 type localSnapshot struct {
 	io.Reader
-	file   vfs.File
+	io.Closer
 	head   *stateHead
 	at     io.ReaderAt // of the state in the file
 	layers []*runindex.Layer
 }
 
-func (n *localSnapshot) Close() error { return n.file.Close() }
-
 // openLocal opens the layers of a snapshot.
 func (s *SnapshotStore) openLocal(f vfs.File, h *stateHead, state io.ReaderAt) (*localSnapshot, error) {
-	n := &localSnapshot{file: f, head: h, at: state}
+	n := &localSnapshot{Closer: f, head: h, at: state}
 	sum := crc32.New(castagnoli)
 	parts := []io.Reader{bytes.NewReader(h.inline().encode()), io.NewSectionReader(state, h.length, h.machine)}
 	for _, lh := range h.layers {
@@ -251,9 +232,10 @@ func (s *SnapshotStore) openLocal(f vfs.File, h *stateHead, state io.ReaderAt) (
 			return nil, err
 		}
 		n.layers = append(n.layers, l)
-		parts = append(parts, l.Reader(s.reportDamage))
+		parts = append(parts, &peers.ChunkReader{Next: l.Chunks(s.reportDamage)})
 	}
-	n.Reader = io.MultiReader(io.TeeReader(io.MultiReader(parts...), sum), &sumReader{sum: sum})
+	trailer := &peers.ChunkReader{Next: func() ([]byte, error) { return sum.Sum(nil), nil }} // asked when all parts are read
+	n.Reader = io.MultiReader(io.TeeReader(io.MultiReader(parts...), sum), io.LimitReader(trailer, stateTrailer))
 	return n, nil
 }
 
@@ -271,19 +253,6 @@ func (n *localSnapshot) restore() (*State, error) {
 		return nil, brokenState(err)
 	}
 	return s, nil
-}
-
-// sumReader yields a hash's value as of its first Read.
-type sumReader struct {
-	sum   hash.Hash32
-	value *bytes.Reader
-}
-
-func (r *sumReader) Read(b []byte) (int, error) {
-	if r.value == nil {
-		r.value = bytes.NewReader(r.sum.Sum(nil))
-	}
-	return r.value.Read(b)
 }
 
 // unwrapReader strips raft's wrappers from a reader.
@@ -313,7 +282,7 @@ func (s *SnapshotStore) Salvage(m *raft.SnapshotMeta) (_ *State, from int, err e
 	}
 	h, err := readStateHead(at, at.Size())
 	if err == nil && (len(h.layers) == 0 || h.isInline()) {
-		err = badState("its layers are in it")
+		err = badState("its index is inline and cannot be salvaged")
 	}
 	if err != nil {
 		return nil, 0, err
@@ -334,7 +303,7 @@ func (s *SnapshotStore) Salvage(m *raft.SnapshotMeta) (_ *State, from int, err e
 		}
 	}
 	if from == len(h.layers) {
-		return nil, 0, badState("its layers are whole")
+		return nil, 0, badState("its index files are intact")
 	}
 	return state, from, nil
 }
@@ -353,7 +322,7 @@ func (s *SnapshotStore) salvageLayer(h layerHead) (l *runindex.Layer, whole bool
 	}
 	f, err := s.fs.Open(filepath.Join(s.dir, h.name))
 	if errors.Is(err, os.ErrNotExist) {
-		l, err = runindex.LayerOf(func(func(ledger.ID, runindex.Run) error) error { return nil })
+		l, err = runindex.LayerOfBlocks(nil)
 		return l, false, err
 	}
 	if err != nil {

@@ -178,7 +178,7 @@ func (s *SnapshotStore) checkFile(f vfs.File, m *raft.SnapshotMeta) (stateInfo, 
 	info := stateInfo{bytes: state.Size()}
 	for _, l := range h.layers {
 		if l.name != "" {
-			info.layers = append(info.layers, l.name)
+			info.layers = append(info.layers, l)
 		} else {
 			info.bytes -= l.size
 		}
@@ -371,7 +371,7 @@ func (s *SnapshotStore) Create(v raft.SnapshotVersion, index, term uint64, c raf
 	if err != nil {
 		return nil, err
 	}
-	k := &snapshotSink{store: s, file: f, meta: raft.SnapshotMeta{ID: name, Index: index, Term: term}}
+	k := &snapshotSink{Writer: io.NewOffsetWriter(f, 0), store: s, file: f, meta: raft.SnapshotMeta{ID: name, Index: index, Term: term}}
 	head := append([]byte(fileMagic), fileVersion)
 	head = binary.BigEndian.AppendUint32(head, uint32(len(meta)))
 	head = append(head, meta...)
@@ -383,20 +383,14 @@ func (s *SnapshotStore) Create(v raft.SnapshotVersion, index, term uint64, c raf
 
 // snapshotSink writes one file.
 type snapshotSink struct {
+	io.Writer
 	store *SnapshotStore
 	file  vfs.File // nil when closed or cancelled
 	meta  raft.SnapshotMeta
 	info  stateInfo
-	size  int64
 }
 
 func (k *snapshotSink) ID() string { return k.meta.ID }
-
-func (k *snapshotSink) Write(b []byte) (int, error) {
-	n, err := k.file.WriteAt(b, k.size)
-	k.size += int64(n)
-	return n, err
-}
 
 func (k *snapshotSink) temporary() string { return filepath.Join(k.store.dir, k.meta.ID+TempSuffix) }
 
@@ -452,7 +446,7 @@ func (s *SnapshotStore) add(k *snapshotSink) error {
 	s.damaged = nil
 	for _, m := range stale {
 		if err := s.fs.Remove(filepath.Join(s.dir, m.ID)); err != nil && !errors.Is(err, os.ErrNotExist) {
-			s.log.Warn("an old snapshot stays", "file", m.ID, "error", err)
+			s.log.Warn("cannot remove an old snapshot", "file", m.ID, "error", err)
 		}
 		delete(s.info, m.ID)
 	}

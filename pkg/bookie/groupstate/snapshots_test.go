@@ -18,7 +18,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"geminga/pkg/bookie/fault"
-	"geminga/pkg/bookie/raftnode"
 	"geminga/pkg/bookie/runindex"
 	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/bubble"
@@ -158,14 +157,6 @@ func openSnapshots(t *testing.T, fs vfs.FS) *SnapshotStore {
 	return s
 }
 
-func writeSnapshot(s *SnapshotStore, f *FSM, index, term uint64) error {
-	sink, err := s.Create(1, index, term, raftnode.ConfigurationOf([]string{"a", "b"}), 1, nil)
-	if err != nil {
-		return err
-	}
-	return f.View().Persist(sink)
-}
-
 func restoreNewest(t *testing.T, s *SnapshotStore) (*FSM, raft.SnapshotMeta) {
 	t.Helper()
 	m, ok := s.Newest()
@@ -194,7 +185,7 @@ func TestSnapshotIsDueAfterAnInstalledOne(t *testing.T) {
 		if f.Files = nil; own {
 			f.Files = s
 		}
-		if err := writeSnapshot(s, f, f.applied.Load(), 1); err != nil {
+		if err := testkit.WriteSnapshot(s, f.View(), f.applied.Load(), 1); err != nil {
 			t.Fatal(err)
 		}
 		cost[own] = s.Cost()
@@ -215,7 +206,7 @@ func TestSnapshotStoreCrash(t *testing.T) {
 		done, finished := uint64(0), true
 		for i := 0; i < 60; i += 20 {
 			f.ApplyBatch(logs[i : i+20])
-			if err := writeSnapshot(s, f, uint64(i+20), 1); err != nil {
+			if err := testkit.WriteSnapshot(s, f.View(), uint64(i+20), 1); err != nil {
 				finished = false
 				break
 			}
@@ -246,7 +237,7 @@ func TestDamagedSnapshotIsLeftOut(t *testing.T) {
 	logs := testkit.RandomLog(rand.New(rand.NewPCG(9, 9)), 40)
 	for i := 0; i < 40; i += 20 {
 		f.ApplyBatch(logs[i : i+20])
-		if err := writeSnapshot(s, f, uint64(i+20), 1); err != nil {
+		if err := testkit.WriteSnapshot(s, f.View(), uint64(i+20), 1); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -276,7 +267,7 @@ func TestDamagedSnapshotIsLeftOut(t *testing.T) {
 		}
 		flip()
 	}
-	if err := writeSnapshot(openSnapshots(t, mem), f, 40, 1); err != nil {
+	if err := testkit.WriteSnapshot(openSnapshots(t, mem), f.View(), 40, 1); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -288,7 +279,7 @@ func TestSnapshotOfAnotherVersion(t *testing.T) {
 	f := NewFSM(fault.NewHealth(nil))
 	f.ApplyBatch(testkit.RandomLog(rand.New(rand.NewPCG(9, 9)), 20))
 	s := openSnapshots(t, mem)
-	if err := writeSnapshot(s, f, 20, 1); err != nil {
+	if err := testkit.WriteSnapshot(s, f.View(), 20, 1); err != nil {
 		t.Fatal(err)
 	}
 	m, _ := s.Newest()

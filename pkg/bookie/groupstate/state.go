@@ -290,7 +290,7 @@ func decodeState(b []byte) (*State, error) {
 	b = b[h.machine:]
 	for _, lh := range h.layers {
 		if lh.name != "" {
-			return nil, badState("a layer is elsewhere")
+			return nil, badState("an index layer is not inline")
 		}
 		l, err := runindex.OpenLayer("", bytes.NewReader(b[:lh.size:lh.size]), lh.size)
 		if err != nil {

@@ -128,13 +128,19 @@ func (f *Filler) setComplete(generation int, whole, trusted bool) {
 }
 
 // conclude records the result of asking all peers; err names those that could not be asked.
-func (f *Filler) conclude(generation int, lost *string, asked bool, err error) {
+func (f *Filler) conclude(generation int, lost string, asked bool, err error) {
+	switch was := f.lost.Load(); { // first: see AwaitsLost
+	case err == nil && lost == "":
+		f.lost.Store(nil)
+	case err == nil && (was == nil || was.what != lost):
+		f.lost.Store(&loss{lost, time.Now()})
+	case err != nil && was != nil: // a peer could not confirm the loss, so its clock restarts
+		f.lost.Store(&loss{was.what, time.Now()})
+	}
 	if err == nil {
-		f.lost.Store(f.lost.Load().updated(lost)) // first: see AwaitsLost
-		f.setComplete(generation, true, lost == nil)
+		f.setComplete(generation, true, lost == "")
 		return
 	}
-	f.lost.Store(f.lost.Load().restarted())
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.generation == generation && f.changing == 0 {
@@ -152,7 +158,7 @@ func (f *Filler) Repair(index uint64) {
 	f.damaged[index] = struct{}{}
 	f.mu.Unlock()
 	if !known {
-		f.Log.Warn("a damaged record is to be fetched from other replicas", "group", f.ID, "index", index)
+		f.Log.Warn("fetching a damaged record from other replicas", "group", f.ID, "index", index)
 		f.Signal()
 	}
 }
@@ -181,17 +187,16 @@ func (f *Filler) replace(changing int, trusted bool) {
 func (f *Filler) Run(ctx context.Context) {
 	ctx, cancel := f.Replica.UntilStopped(ctx)
 	defer cancel()
-	behind := f.Store.Group.LastIndex() // what may have been applied before a restart
+	behind := f.Store.Group.LastIndex()                                                                   // what may have been applied before a restart
+	replaying := func() bool { return f.Node.Raft.AppliedIndex() < min(behind, f.Node.Raft.LastIndex()) } // an uncommitted tail may be truncated
 	for {
 		select {
 		case <-f.wake:
 		case <-ctx.Done():
 			return
 		}
-		for f.Node.Raft.AppliedIndex() < min(behind, f.Node.Raft.LastIndex()) { // an uncommitted tail may be truncated
-			if lifetime.Pause(ctx, fillPoll) != nil {
-				return
-			}
+		if lifetime.While(ctx, fillPoll, replaying) != nil {
+			return
 		}
 		f.Applied.Store(true)
 		left, err := f.Backfill(ctx)
@@ -199,7 +204,7 @@ func (f *Filler) Run(ctx context.Context) {
 			return
 		}
 		if err != nil || left > 0 || f.lost.Load() != nil { // lost entries are retried until their ledger is deleted
-			f.Log.Warn("entries are missing here and could not be fetched; it is tried again", "group", f.ID, "records", left, "error", err)
+			f.Log.Warn("entries are missing here and could not be fetched; retrying", "group", f.ID, "records", left, "error", err)
 			if lifetime.Pause(ctx, fillRetry) != nil {
 				return
 			}
@@ -222,7 +227,7 @@ func (f *Filler) Backfill(ctx context.Context) (int, error) {
 	if err := errors.Join(f.reindexIfDamaged(ctx), f.compactDamaged(ctx)); err != nil {
 		return 0, err
 	}
-	lacks, more, unnamed, err := f.FindMissing()
+	lacks, more, coverage, err := f.FindMissing()
 	if err != nil {
 		return 0, err
 	}
@@ -238,24 +243,25 @@ func (f *Filler) Backfill(ctx context.Context) (int, error) {
 		return len(lacks), ctx.Err()
 	}
 	f.missing.Store(int64(len(lacks)))
-	if f.outdated(lacks, unnamed) {
+	runs := runsIn(lacks)
+	if f.outdated(runs, coverage) {
 		f.Signal()
 		return 0, err
 	}
 	if err == nil {
-		f.unavailable = runsIn(lacks)
+		f.unavailable = len(runs)
 	}
 	if more {
 		f.Signal()
 		return len(lacks), err
 	}
-	if !f.checkQuarantine(ctx, generation, lacks) {
+	if !f.checkQuarantine(ctx, generation, runs) {
 		f.setComplete(generation, false, false)
 		return len(lacks), ctx.Err()
 	}
-	lost := lostEntries(lacks, unnamed)
+	lost := lostEntries(runs, coverage)
 	f.conclude(generation, lost, asked, err)
-	if first > 0 && lost == nil {
+	if first > 0 && lost == "" {
 		f.Log.Info("all entries are here again", "group", f.ID, "records", first, "bytes", total, "took", time.Since(began))
 	}
 	return len(lacks), err
@@ -296,28 +302,21 @@ func (f *Filler) awaitPeerIndex(ctx context.Context) error {
 	f.mu.Lock()
 	index := f.peerApplied
 	f.mu.Unlock()
-	for f.FSM.Applied() < index {
-		if lifetime.Pause(ctx, fillPoll) != nil {
-			return fmt.Errorf("others may have given up what is not needed any more: they had applied %d, and this one %d", index, f.FSM.Applied())
-		}
+	if lifetime.While(ctx, fillPoll, func() bool { return f.FSM.Applied() < index }) != nil {
+		return fmt.Errorf("the ledgers may have been deleted: peers had applied index %d, this replica only %d", index, f.FSM.Applied())
 	}
 	return nil
 }
 
 // outdated reports whether a ledger with missing entries was deleted or truncated during the round. Peers may then have
 // answered "missing" for a record whose live parts they hold, so the round must be repeated.
-func (f *Filler) outdated(lacks []runindex.Record, unnamed *groupstate.Coverage) bool {
-	for i := range lacks {
-		if slices.ContainsFunc(lacks[i].Runs, func(n runindex.LedgerRun) bool { return f.gone(n.Ledger, n.Run.First) }) {
-			return true
-		}
-	}
-	for id, gaps := range unnamed.Gaps {
+func (f *Filler) outdated(lacks []runindex.LedgerRun, coverage *groupstate.Coverage) bool {
+	for id, gaps := range coverage.Gaps {
 		if slices.ContainsFunc(gaps, func(s groupstate.EntryRange) bool { return f.gone(id, s.First) }) {
 			return true
 		}
 	}
-	return false
+	return slices.ContainsFunc(lacks, func(n runindex.LedgerRun) bool { return f.gone(n.Ledger, n.Run.First) })
 }
 
 // gone reports whether an entry has been deleted or truncated away.

@@ -39,17 +39,17 @@ func TestNotCompleteWhileTheStateIsReplaced(t *testing.T) {
 	done := f.Replacing()
 	during := f.Generation()
 	for _, generation := range []int{before, during} {
-		if f.conclude(generation, nil, true, nil); f.Ready() {
+		if f.conclude(generation, "", true, nil); f.Ready() {
 			t.Fatal("it serves while it is replaced")
 		}
 	}
 	done(false)
 	for _, generation := range []int{before, during} {
-		if f.conclude(generation, nil, true, nil); f.Ready() {
+		if f.conclude(generation, "", true, nil); f.Ready() {
 			t.Fatal("it serves by what was found out before")
 		}
 	}
-	if f.conclude(f.Generation(), nil, true, nil); !f.Ready() {
+	if f.conclude(f.Generation(), "", true, nil); !f.Ready() {
 		t.Error("it does not serve")
 	}
 }

@@ -114,7 +114,7 @@ func (f *Filler) handleChecksum(state *groupstate.State, id ledger.ID, s *checks
 		f.Quarantine.clear(id)
 		return true
 	}
-	f.Log.Error("entries are not those that the group has agreed on", "group", f.ID, "ledger", id,
+	f.Log.Error("a ledger's checksum differs from the committed one", "group", f.ID, "ledger", id,
 		"checksum", fmt.Sprintf("%016x", s.sum), "agreed", fmt.Sprintf("%016x", st.Checksum), "error", s.err)
 	return f.refetch(state, id, st.Last)
 }

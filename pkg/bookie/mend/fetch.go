@@ -1,7 +1,6 @@
 package mend
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -92,11 +91,11 @@ func (f *Filler) missingResponse() *bookiepb.FetchResponse {
 // fetchAll asks one peer for records, several requests at once and at a bounded rate. It returns those that it did not get.
 func (f *Filler) fetchAll(ctx context.Context, peer string, lacks []runindex.Record) ([]runindex.Record, error) {
 	var (
-		wg   sync.WaitGroup
-		mu   sync.Mutex // of left and errs
-		left []runindex.Record
-		errs []error
-		next time.Time
+		wg     sync.WaitGroup
+		mu     sync.Mutex // of stored and errs
+		stored = runindex.IndexSet{}
+		errs   []error
+		next   time.Time
 	)
 	room := make(chan struct{}, fetchParallel)
 	failed := func() bool {
@@ -104,23 +103,21 @@ func (f *Filler) fetchAll(ctx context.Context, peer string, lacks []runindex.Rec
 		defer mu.Unlock()
 		return len(errs) > 0
 	}
-	for len(lacks) > 0 && !failed() && lifetime.Pause(ctx, time.Until(next)) == nil {
+	for rest := lacks; len(rest) > 0 && !failed() && lifetime.Pause(ctx, time.Until(next)) == nil; {
 		select {
 		case room <- struct{}{}:
 		case <-ctx.Done():
 			continue
 		}
-		some, size := f.nextRequest(lacks)
-		lacks = lacks[len(some):]
+		some, size := f.nextRequest(rest)
+		rest = rest[len(some):]
 		next = time.Now().Add(lifetime.AtRate(size, f.Opts.BackfillBytesPerSecond))
 		wg.Go(func() {
 			kept, err := f.fetchSome(ctx, peer, some)
 			mu.Lock()
 			defer mu.Unlock()
-			for i := range some {
-				if _, ok := kept[some[i].Index]; !ok {
-					left = append(left, some[i])
-				}
+			for i := range kept {
+				stored.Add(kept[i].Index)
 			}
 			if err != nil {
 				errs = append(errs, err)
@@ -129,8 +126,7 @@ func (f *Filler) fetchAll(ctx context.Context, peer string, lacks []runindex.Rec
 		})
 	}
 	wg.Wait()
-	left = append(left, lacks...)
-	slices.SortFunc(left, func(a, b runindex.Record) int { return cmp.Compare(a.Index, b.Index) })
+	left := slices.DeleteFunc(lacks, func(r runindex.Record) bool { return stored.Has(r.Index) })
 	return left, errors.Join(append(errs, ctx.Err())...)
 }
 
@@ -145,25 +141,25 @@ func (f *Filler) nextRequest(lacks []runindex.Record) ([]runindex.Record, int64)
 	return lacks[:n], size
 }
 
-// fetchSome makes one request and stores the answer. It returns the indexes stored.
-func (f *Filler) fetchSome(ctx context.Context, peer string, want []runindex.Record) (map[uint64]struct{}, error) {
+// fetchSome makes one request and stores the answer. It returns the records stored.
+func (f *Filler) fetchSome(ctx context.Context, peer string, want []runindex.Record) ([]journal.Kept, error) {
 	if f.Reserve.Released() {
-		return nil, fmt.Errorf("%w: what is left is for the next start", journal.ErrNoSpace)
+		return nil, fmt.Errorf("%w: the remaining space is reserved for the next start", journal.ErrNoSpace)
 	}
 	list, applied, err := f.fetch(ctx, peer, want)
 	if kerr := f.Store.Group.Keep(list); kerr != nil {
 		return nil, errors.Join(err, kerr)
 	}
-	here, bytes := map[uint64]struct{}{}, 0
+	bytes := 0
 	f.mu.Lock()
 	f.peerApplied = max(f.peerApplied, applied)
 	for i := range list {
-		here[list[i].Index] = struct{}{}
 		delete(f.damaged, list[i].Index)
 		bytes += len(list[i].Data)
 	}
 	f.mu.Unlock()
 	f.missing.Add(-int64(len(list)))
-	f.Metrics.Fetched(len(list), bytes)
-	return here, err
+	f.Metrics.FetchedRecords.Add(len(list))
+	f.Metrics.FetchedBytes.Add(bytes)
+	return list, err
 }

@@ -38,7 +38,7 @@ func (f *Filler) IndexDamaged(err error) {
 		return
 	}
 	if !f.badIndex.Swap(true) {
-		f.Log.Error("the index of a group is damaged; it is made anew from the journal", "group", f.ID, "error", err)
+		f.Log.Error("the index of a group is damaged; rebuilding it from the journal", "group", f.ID, "error", err)
 		f.Signal()
 	}
 }
@@ -97,9 +97,9 @@ func (f *Filler) RebuildIndex(ctx context.Context) error {
 		f.Signal()
 		return nil
 	}
-	f.Log.Info("made the index of a group anew from the journal", "group", f.ID, "lost", lost)
+	f.Log.Info("rebuilt a group's index from the journal", "group", f.ID, "lost", lost)
 	if err := f.Replica.Snapshot(ctx); err != nil {
-		f.Log.Warn("no snapshot of a mended index could be taken", "group", f.ID, "error", err)
+		f.Log.Warn("cannot take a snapshot of the rebuilt index", "group", f.ID, "error", err)
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ import (
 func (f *Filler) FindMissing() (_ []runindex.Record, more bool, _ *groupstate.Coverage, _ error) {
 	state := f.FSM.View()
 	damaged := f.DamagedRecords()
-	here, alone, named := runindex.IndexSet{}, len(f.peerIDs()) == 0, groupstate.NewCoverage()
+	here, alone, coverage := runindex.IndexSet{}, len(f.peerIDs()) == 0, groupstate.NewCoverage()
 	f.Store.Group.Held(func(h journal.Held) bool {
 		if _, known := damaged[h.Index]; !known && !h.Damaged || h.InLog && (!known || !alone) {
 			here.Add(h.Index)
@@ -27,7 +27,7 @@ func (f *Filler) FindMissing() (_ []runindex.Record, more bool, _ *groupstate.Co
 	})
 	missing := missingRuns{most: f.Opts.FillRuns + f.unavailable} // or lost runs could fill every round
 	err := state.Each(0, func(id ledger.ID, r runindex.Run) error {
-		named.Visit(id, r)
+		coverage.Visit(id, r)
 		delete(damaged, r.Index)
 		if !here.Has(r.Index) {
 			missing.add(runindex.LedgerRun{Ledger: id, Run: r})
@@ -37,7 +37,7 @@ func (f *Filler) FindMissing() (_ []runindex.Record, more bool, _ *groupstate.Co
 	if err != nil {
 		return nil, false, nil, err
 	}
-	named.End(state.Machine)
+	coverage.End(state.Machine)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for index := range damaged {
@@ -45,7 +45,7 @@ func (f *Filler) FindMissing() (_ []runindex.Record, more bool, _ *groupstate.Co
 			delete(f.damaged, index) // no ledger needs it any more
 		}
 	}
-	return runindex.ByRecord(missing.needs), missing.below != 0, named, nil
+	return runindex.ByRecord(missing.needs), missing.below != 0, coverage, nil
 }
 
 // missingRuns collects the missing runs of the lowest records: between most and twice as many.
@@ -73,18 +73,18 @@ func (l *missingRuns) add(n runindex.LedgerRun) {
 	}
 }
 
-func runsIn(lacks []runindex.Record) (n int) {
-	for i := range lacks {
-		n += len(lacks[i].Runs)
+func runsIn(records []runindex.Record) (runs []runindex.LedgerRun) {
+	for _, r := range records {
+		runs = append(runs, r.Runs...)
 	}
-	return n
+	return runs
 }
 
 // maxLostListed is how many ranges of lost entries a message lists.
 const maxLostListed = 8
 
-// lostEntries describes the entries that neither this replica nor a peer can read; nil if there are none.
-func lostEntries(lacks []runindex.Record, unnamed *groupstate.Coverage) *string {
+// lostEntries describes the entries that neither this replica nor a peer can read; "" if there are none.
+func lostEntries(lacks []runindex.LedgerRun, coverage *groupstate.Coverage) string {
 	type part struct {
 		id ledger.ID
 		groupstate.EntryRange
@@ -97,16 +97,14 @@ func lostEntries(lacks []runindex.Record, unnamed *groupstate.Coverage) *string 
 			entries += int64(s.Last - s.First + 1)
 		}
 	}
-	for id, gaps := range unnamed.Gaps {
+	for id, gaps := range coverage.Gaps {
 		add(id, gaps...)
 	}
-	for i := range lacks {
-		for _, n := range lacks[i].Runs {
-			add(n.Ledger, groupstate.EntryRange{First: n.Run.First, Last: n.Run.End()})
-		}
+	for _, n := range lacks {
+		add(n.Ledger, groupstate.EntryRange{First: n.Run.First, Last: n.Run.End()})
 	}
 	if len(all) == 0 {
-		return nil
+		return ""
 	}
 	slices.SortFunc(all, func(a, b part) int { return cmp.Or(cmp.Compare(a.id, b.id), cmp.Compare(a.First, b.First)) })
 	var names []string
@@ -116,33 +114,13 @@ func lostEntries(lacks []runindex.Record, unnamed *groupstate.Coverage) *string 
 	if len(all) > maxLostListed {
 		names = append(names, "…")
 	}
-	out := fmt.Sprintf("%d entries cannot be read, and no other replica has them: %s", entries, strings.Join(names, ", "))
-	return &out
+	return fmt.Sprintf("%d entries cannot be read, and no other replica has them: %s", entries, strings.Join(names, ", "))
 }
 
 // loss describes the entries that no replica has.
 type loss struct {
 	what  string
 	since time.Time // all peers have confirmed it since then
-}
-
-// updated returns the current loss, or nil. An unchanged loss keeps its start time.
-func (l *loss) updated(what *string) *loss {
-	switch {
-	case what == nil:
-		return nil
-	case l != nil && l.what == *what:
-		return l
-	}
-	return &loss{*what, time.Now()}
-}
-
-// restarted restarts the clock of a loss, because a peer could not be asked.
-func (l *loss) restarted() *loss {
-	if l == nil {
-		return nil
-	}
-	return &loss{l.what, time.Now()}
 }
 
 // AwaitsLost reports whether lost entries may still turn up, on a leaving replica whose disk fails only for a while.

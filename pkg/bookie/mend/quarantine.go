@@ -18,10 +18,9 @@ import (
 // did not match, or all after a diverged replica was rebuilt. Reads refuse them until the checksum matches. Each mismatch
 // fetches the ledger from the next peer; after the last peer it waits for the next scrub.
 type quarantine struct {
-	all   atomic.Bool  // all ledgers are quarantined
-	count atomic.Int64 // len(ledgers), for readers without the lock
+	all atomic.Bool // all ledgers are quarantined
 
-	mu      sync.Mutex
+	mu      sync.RWMutex
 	ledgers map[ledger.ID]int // number of fetches so far
 }
 
@@ -30,11 +29,8 @@ func (d *quarantine) Contains(id ledger.ID) bool {
 	if d.all.Load() {
 		return true
 	}
-	if d.count.Load() == 0 {
-		return false
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
+	d.mu.RLock()
+	defer d.mu.RUnlock()
 	_, in := d.ledgers[id]
 	return in
 }
@@ -45,7 +41,6 @@ func (d *quarantine) mismatch(id ledger.ID, most int) bool {
 	defer d.mu.Unlock()
 	n := d.ledgers[id]
 	d.ledgers[id] = min(n+1, most)
-	d.count.Store(int64(len(d.ledgers)))
 	return n < most
 }
 
@@ -75,14 +70,12 @@ func (d *quarantine) Add(id ledger.ID) {
 	if _, in := d.ledgers[id]; !in {
 		d.ledgers[id] = 0
 	}
-	d.count.Store(int64(len(d.ledgers)))
 }
 
 func (d *quarantine) clear(id ledger.ID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.ledgers, id)
-	d.count.Store(int64(len(d.ledgers)))
 }
 
 // prune drops the ledgers that are deleted.
@@ -93,12 +86,11 @@ func (d *quarantine) prune(m *ledger.Machine) {
 		_, there := m.State(id)
 		return !there
 	})
-	d.count.Store(int64(len(d.ledgers)))
 }
 
 // checkQuarantine verifies the ledgers that got entries, or all if all are quarantined, but not those that still lack some. It
 // returns false if entries must be fetched again or the state was replaced.
-func (f *Filler) checkQuarantine(ctx context.Context, generation int, lacks []runindex.Record) bool {
+func (f *Filler) checkQuarantine(ctx context.Context, generation int, lacks []runindex.LedgerRun) bool {
 	d, state, touched := &f.Quarantine, f.FSM.View(), f.unverified
 	all := d.all.Load()
 	if all {
@@ -107,12 +99,10 @@ func (f *Filler) checkQuarantine(ctx context.Context, generation int, lacks []ru
 		}
 	}
 	lacking := map[ledger.ID]bool{}
-	for i := range lacks {
-		for _, n := range lacks[i].Runs {
-			lacking[n.Ledger] = true
-		}
+	for _, n := range lacks {
+		lacking[n.Ledger] = true
 	}
-	wrong, summed := 0, 0
+	wrong := 0
 	var here []ledger.ID
 	for id := range touched {
 		if !lacking[id] {
@@ -126,7 +116,6 @@ func (f *Filler) checkQuarantine(ctx context.Context, generation int, lacks []ru
 		if ctx.Err() != nil || f.Generation() != generation {
 			return false // the next round verifies them
 		}
-		summed += len(ids)
 		for _, id := range ids {
 			delete(touched, id)
 		}
@@ -137,7 +126,7 @@ func (f *Filler) checkQuarantine(ctx context.Context, generation int, lacks []ru
 	}
 	if all {
 		d.all.Store(false)
-		f.Log.Info("the entries of a replica that began again are those that the group has agreed on", "group", f.ID, "ledgers", summed)
+		f.Log.Info("verified all ledgers of a rebuilt replica", "group", f.ID, "ledgers", len(here))
 	}
 	return true
 }
@@ -146,7 +135,7 @@ func (f *Filler) checkQuarantine(ctx context.Context, generation int, lacks []ru
 func (f *Filler) refetch(state *groupstate.State, id ledger.ID, last ledger.EntryID) bool {
 	f.Metrics.WrongChecksums.Add(1)
 	if !f.Quarantine.mismatch(id, max(len(f.peerIDs()), 1)) {
-		f.Log.Error("they were fetched from all other replicas already; they are not handed out", "group", f.ID, "ledger", id)
+		f.Log.Error("no peer's copy of a ledger matches its checksum; it stays quarantined", "group", f.ID, "ledger", id)
 		return true
 	}
 	return f.repairLedger(state, id, last)
@@ -172,7 +161,6 @@ func (f *Filler) LoadQuarantine(jg *journal.Group) {
 		f.Quarantine.ledgers[id] = 0
 		f.unverified[id] = struct{}{}
 	}
-	f.Quarantine.count.Store(int64(len(f.written.Ledgers)))
 }
 
 // saveQuarantine stores the quarantine if it has changed. Only Run calls it.
@@ -182,7 +170,7 @@ func (f *Filler) saveQuarantine() {
 		return
 	}
 	if err := now.Write(f.Store.Group); err != nil {
-		f.Log.Warn("it cannot be written down which entries are in doubt: a restart would hand them out", "group", f.ID, "error", err)
+		f.Log.Warn("cannot store the quarantine: a restart would serve unverified entries", "group", f.ID, "error", err)
 		return
 	}
 	f.written = now

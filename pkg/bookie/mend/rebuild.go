@@ -70,7 +70,7 @@ func (r *Rebuild) Run(ctx context.Context) error {
 			return nil
 		}
 		if err != nil {
-			r.Log.Error("an index could not be made anew from the journal", "group", r.Info.ID, "error", err)
+			r.Log.Error("cannot rebuild an index from the journal", "group", r.Info.ID, "error", err)
 		}
 	}
 	if len(peers) == 0 {
@@ -85,7 +85,7 @@ func (r *Rebuild) Run(ctx context.Context) error {
 			}
 			errs = append(errs, fmt.Errorf("%s: %w", id, err))
 		}
-		r.Log.Warn("a damaged replica is not repaired yet; it is tried again", "group", r.Info.ID, "error", errors.Join(errs...))
+		r.Log.Warn("a damaged replica is not repaired yet; retrying", "group", r.Info.ID, "error", errors.Join(errs...))
 		if err := lifetime.Pause(ctx, RepairRetry); err != nil {
 			return err
 		}
@@ -143,7 +143,7 @@ func (r *Rebuild) fromLeader(ctx context.Context, peer string) error {
 		return err
 	}
 	r.Metrics.Repairs.Add(1)
-	r.Log.Info("replica of group begins again with a snapshot of the leader", "group", r.Info.ID, "leader", peer, "index", got.Index)
+	r.Log.Info("rebuilt a replica from its leader's snapshot", "group", r.Info.ID, "leader", peer, "index", got.Index)
 	return nil
 }
 
@@ -278,7 +278,7 @@ func (r *Rebuild) fromJournal(ctx context.Context, alone bool) (bool, error) {
 		}
 		if err == nil {
 			r.Metrics.Repairs.Add(1)
-			r.Log.Info("replica of group begins again with an index made from the journal", "group", r.Info.ID, "index", m.Index, "lost", lost)
+			r.Log.Info("rebuilt a stopped replica's index from the journal", "group", r.Info.ID, "index", m.Index, "lost", lost)
 		}
 		return err == nil, err
 	}
@@ -295,7 +295,7 @@ func (r *Rebuild) resetIfNew(ctx context.Context, jg *journal.Group) bool {
 		if err == nil {
 			return true
 		}
-		r.Log.Warn("a replica of a new group cannot begin yet; it is tried again", "group", r.Info.ID, "error", err)
+		r.Log.Warn("cannot reset the replica of a new group; retrying", "group", r.Info.ID, "error", err)
 		if lifetime.Pause(ctx, RepairRetry) != nil {
 			return false
 		}

@@ -30,11 +30,8 @@ type boltTree struct {
 	root  uint64 // root page of the buckets
 	limit uint64 // number of pages in use
 	seen  map[uint64]bool
-	logs  []IndexRange
+	logs  []uint64
 }
-
-// IndexRange is an inclusive range of log indexes.
-type IndexRange struct{ First, Last uint64 }
 
 const (
 	boltMagic      = 0xED0CDAED
@@ -51,7 +48,7 @@ const (
 
 // ReadBoltTree returns the log indexes in a file. A malformed tree is fault.ErrDamaged. A missing file, or one without a
 // valid meta page, is left to bbolt.
-func ReadBoltTree(path string) (_ []IndexRange, err error) {
+func ReadBoltTree(path string) (_ []uint64, err error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -142,13 +139,13 @@ func (t *boltTree) read(id uint64) ([]byte, error) {
 	more := uint64(binary.NativeEndian.Uint32(head[12:]))
 	switch {
 	case binary.NativeEndian.Uint64(head) != id:
-		return nil, badPage(id, "it has the number of another")
+		return nil, badPage(id, "wrong page id")
 	case more >= t.limit-id || int64(more) >= (t.size-at)/t.page:
 		return nil, badPage(id, "it goes on beyond the end")
 	}
 	for i := id; i <= id+more; i++ {
 		if t.seen[i] {
-			return nil, badPage(id, "it is met twice")
+			return nil, badPage(id, "it is referenced twice")
 		}
 		t.seen[i] = true
 	}
@@ -225,7 +222,7 @@ func (t *boltTree) leaf(id uint64, e boltElement, bucket []byte) error {
 		if len(e.key) != 8 {
 			return badPage(id, "index of an entry")
 		}
-		t.note(binary.BigEndian.Uint64(e.key))
+		t.logs = append(t.logs, binary.BigEndian.Uint64(e.key))
 	default:
 		_, err := checkValue(e.key, e.value)
 		return err
@@ -241,15 +238,6 @@ func (t *boltTree) bucket(id uint64, e boltElement) error {
 		return t.walk(root, e.key, keyRange{})
 	}
 	return t.visit(id, e.value[boltHeaderLen:], e.key, keyRange{})
-}
-
-// note records a log index. Indexes come in ascending order.
-func (t *boltTree) note(index uint64) {
-	if n := len(t.logs); n > 0 && t.logs[n-1].Last+1 == index {
-		t.logs[n-1].Last = index
-		return
-	}
-	t.logs = append(t.logs, IndexRange{index, index})
 }
 
 type boltElement struct {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"strings"
 	"sync"
 
@@ -46,11 +47,7 @@ func (f *FSM) Apply(log *raft.Log) any {
 	}
 	out, events := f.machine.Apply(txn)
 	if len(events) > 0 {
-		for w := range f.watchers {
-			if !w.offer(events, out.Revision, f.buffer) {
-				delete(f.watchers, w)
-			}
-		}
+		maps.DeleteFunc(f.watchers, func(w *watcher, _ struct{}) bool { return !w.offer(events, out.Revision, f.buffer) })
 	}
 	return out
 }
@@ -150,7 +147,7 @@ func (w *watcher) offer(events []metadata.Item, revision uint64, buffer int) boo
 	news := full || len(w.events) > 0
 	w.mu.Unlock()
 	if news {
-		w.signal()
+		lifetime.Signal(w.Wake)
 	}
 	return !full
 }
@@ -159,10 +156,8 @@ func (w *watcher) end() {
 	w.mu.Lock()
 	w.ended = true
 	w.mu.Unlock()
-	w.signal()
+	lifetime.Signal(w.Wake)
 }
-
-func (w *watcher) signal() { lifetime.Signal(w.Wake) }
 
 // Take returns and clears the buffered events.
 func (w *watcher) Take() (events []metadata.Item, revision uint64, ended bool) {

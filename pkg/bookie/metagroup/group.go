@@ -193,12 +193,10 @@ func (g *Group) Record() *metadata.GroupInfo {
 // acquireSlot limits the commits that raft holds. When a broker dies thousands come at once, time out and come again; raft cannot cancel
 // any, and would work only for callers that are gone.
 func (g *Group) acquireSlot(ctx context.Context) error {
-	timer := time.NewTimer(g.opts.QueueTimeout)
-	defer timer.Stop()
 	select {
 	case g.slots <- struct{}{}:
 		return nil
-	case <-timer.C:
+	case <-time.After(g.opts.QueueTimeout):
 	case <-g.Stop:
 	case <-ctx.Done():
 	}
@@ -223,37 +221,22 @@ func (g *Group) Commit(ctx context.Context, txn *metadata.Txn) (metadata.Outcome
 	if err := g.acquireSlot(ctx); err != nil {
 		return metadata.Outcome{}, err
 	}
-	type answer struct {
-		out metadata.Outcome
-		ok  bool
-		err error
-	}
-	done := make(chan answer, 1)
-	go func() { // not waited for: raft may drop a future when it stops
+	var f raft.ApplyFuture // read only once it has answered
+	answered, err := g.Await(ctx, func() error {
 		defer func() { <-g.slots }()
-		f := g.Raft.Apply(b, g.Wait)
-		err := f.Error()
-		out, ok := f.Response().(metadata.Outcome)
-		done <- answer{out, ok, err}
-	}()
-	timer := time.NewTimer(g.Wait)
-	defer timer.Stop()
-	select {
-	case a := <-done:
-		err := fault.Outcome(a.err)
-		if errors.Is(err, ledger.ErrReadOnly) {
-			err = ledger.ErrNotLeader // the disk is full: raft has done nothing, and steps down
-		}
-		if err != nil {
-			return metadata.Outcome{}, err
-		}
-		if !a.ok {
-			return metadata.Outcome{}, ledger.ErrUnknown
-		}
-		return a.out, nil
-	case <-timer.C:
-	case <-g.Stop:
-	case <-ctx.Done():
+		f = g.Raft.Apply(b, g.Wait)
+		return f.Error()
+	})
+	switch err = fault.Outcome(err); {
+	case !answered:
+		return metadata.Outcome{}, ledger.ErrUnknown
+	case errors.Is(err, ledger.ErrReadOnly):
+		return metadata.Outcome{}, ledger.ErrNotLeader // the disk is full: raft has done nothing, and steps down
+	case err != nil:
+		return metadata.Outcome{}, err
+	}
+	if out, ok := f.Response().(metadata.Outcome); ok {
+		return out, nil
 	}
 	return metadata.Outcome{}, ledger.ErrUnknown
 }
@@ -296,11 +279,7 @@ func (g *Group) Put(ctx context.Context, key string, version int64, record any) 
 
 // Remove deletes the replica's files, but not the directory, which may be a mount point.
 func Remove(dir string) error {
-	err := os.Remove(filepath.Join(dir, BoltFile))
-	if os.IsNotExist(err) {
-		err = nil
-	}
-	return errors.Join(err, os.RemoveAll(filepath.Join(dir, RaftSnapshots)))
+	return errors.Join(os.RemoveAll(filepath.Join(dir, BoltFile)), os.RemoveAll(filepath.Join(dir, RaftSnapshots)))
 }
 
 // ListPage is the most items of one List answer.

@@ -23,10 +23,10 @@ type Log struct{ bolt *raftboltdb.BoltStore }
 // OpenLog validates and opens the file in dir. No other process may be writing it.
 func OpenLog(dir string, options *bbolt.Options) (s Log, err error) {
 	path := filepath.Join(dir, BoltFile)
-	if _, err := ReadBoltTree(path); err != nil {
-		return Log{}, fmt.Errorf("metadata log %s: %w", path, err)
-	}
 	err = fault.CatchPanic(func() (err error) {
+		if _, err := ReadBoltTree(path); err != nil {
+			return err
+		}
 		s.bolt, err = raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: options})
 		return err
 	})

@@ -206,30 +206,13 @@ func TestMetadataSnapshotThatIsNotRead(t *testing.T) {
 	}
 }
 
-// writeBolt makes a metadata log of several pages, and returns the bytes of the file.
-func writeBolt(t *testing.T, dir string) []byte {
-	t.Helper()
-	s, err := OpenBolt(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(s.StoreLogs(testkit.GrowingLogs()), s.SetUint64([]byte(raftnode.TermKey), testTerm), s.Close()); err != nil {
-		t.Fatal(err)
-	}
-	b, err := os.ReadFile(filepath.Join(dir, BoltFile))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b
-}
-
 // Whatever a bit of what pages say of one another becomes, the file is either refused or can be read to its end, and so it is
 // when the file was cut off. A page that leads back to itself is refused before bbolt follows it.
 func TestMetaLogOfDamagedPages(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, BoltFile)
-	whole := writeBolt(t, dir)
-	if got, err := ReadBoltTree(path); err != nil || !reflect.DeepEqual(got, []IndexRange{{1, 40}}) {
+	whole := testkit.WriteGrowing(t, OpenBolt, filepath.Join(dir, BoltFile), testTerm)
+	if got, err := ReadBoltTree(path); err != nil || len(got) != 40 || got[0] != 1 || got[39] != 40 {
 		t.Fatalf("as it was written: %v, %v", got, err)
 	}
 	size := os.Getpagesize()

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"geminga/pkg/bookie/fault"
+	"geminga/pkg/lifetime"
 )
 
 // verifier shares leadership checks between concurrent readers. Each waits for the next round to begin, because a round in
@@ -13,7 +14,7 @@ type verifier struct {
 	ask  func(context.Context) error
 	ctx  context.Context
 	stop context.CancelFunc
-	wg   sync.WaitGroup
+	life lifetime.Group
 
 	mu      sync.Mutex
 	running bool
@@ -37,9 +38,8 @@ func (v *verifier) Verify(ctx context.Context) error {
 		v.next = &round{done: make(chan struct{})}
 	}
 	mine := v.next
-	if !v.running && v.ctx.Err() == nil {
-		v.running = true
-		v.wg.Go(v.run)
+	if !v.running {
+		v.running = v.life.Go(v.run)
 	}
 	v.mu.Unlock()
 	select {
@@ -67,8 +67,6 @@ func (v *verifier) run() {
 }
 
 func (v *verifier) close() {
-	v.mu.Lock()
 	v.stop()
-	v.mu.Unlock()
-	v.wg.Wait()
+	v.life.Finish()
 }

@@ -14,31 +14,30 @@ import (
 
 // Metrics holds the instruments of a bookie.
 type Metrics struct {
-	proposals      Counter
-	bytes          Counter
-	commands       Counter
-	latency        metric.Float64Histogram
-	QueueBytes     Counter
-	ReadBytes      Counter
-	Groups         Counter
-	leaders        Counter
-	Streams        Counter
-	Watchers       Counter
-	Damage         Counter
-	ScrubRounds    Counter
-	snapshots      Counter
-	snapBytes      Counter
-	fetches        Counter
-	fetchSize      Counter
-	WrongChecksums Counter
-	freed          Counter
-	moved          Counter
-	Repairs        Counter
-	Comparisons    Counter
-	Differences    Counter
+	proposals         Counter
+	bytes             Counter
+	commands          Counter
+	latency           metric.Float64Histogram
+	QueueBytes        Counter
+	ReadBytes         Counter
+	Groups            Counter
+	leaders           Counter
+	Streams           Counter
+	Watchers          Counter
+	Damage            Counter
+	ScrubRounds       Counter
+	Snapshots         Counter
+	SnapshotBytes     Counter
+	FetchedRecords    Counter
+	FetchedBytes      Counter
+	WrongChecksums    Counter
+	ReclaimedSegments Counter
+	CopiedBytes       Counter
+	Repairs           Counter
+	Comparisons       Counter
+	Differences       Counter
 
 	Elections atomic.Int64
-	State     metric.Registration // of stateMetrics
 
 	ok, refused, unknown metric.MeasurementOption
 }
@@ -85,13 +84,13 @@ func NewMetrics(provider metric.MeterProvider) (*Metrics, error) {
 	m.Watchers = gauge("geminga.bookie.watchers", "", "open watches of metadata")
 	m.Damage = counter("geminga.bookie.scrub.damage", "", "damaged places that scrubbing met, in each round again")
 	m.ScrubRounds = counter("geminga.bookie.scrub.rounds", "", "times that scrubbing has read the journal")
-	m.snapshots = counter("geminga.bookie.snapshots", "", "snapshots of ledger groups taken here")
-	m.snapBytes = counter("geminga.bookie.snapshot.bytes", "By", "size of the snapshots of ledger groups taken here")
-	m.fetches = counter("geminga.bookie.backfill.records", "", "log records of which entries were fetched from other replicas")
-	m.fetchSize = counter("geminga.bookie.backfill.bytes", "By", "entries fetched from other replicas")
+	m.Snapshots = counter("geminga.bookie.snapshots", "", "snapshots of ledger groups taken here")
+	m.SnapshotBytes = counter("geminga.bookie.snapshot.bytes", "By", "size of the snapshots of ledger groups taken here")
+	m.FetchedRecords = counter("geminga.bookie.backfill.records", "", "log records of which entries were fetched from other replicas")
+	m.FetchedBytes = counter("geminga.bookie.backfill.bytes", "By", "entries fetched from other replicas")
 	m.WrongChecksums = counter("geminga.bookie.diverged", "", "ledgers whose entries here are not those that the group has agreed on")
-	m.freed = counter("geminga.bookie.reclaim.segments", "", "segments of the journal given back")
-	m.moved = counter("geminga.bookie.reclaim.bytes", "By", "records copied out of sparse segments")
+	m.ReclaimedSegments = counter("geminga.bookie.reclaim.segments", "", "segments of the journal given back")
+	m.CopiedBytes = counter("geminga.bookie.reclaim.bytes", "By", "records copied out of sparse segments")
 	m.Repairs = counter("geminga.bookie.repairs", "", "damaged replicas that began again with a snapshot of their leader")
 	m.Comparisons = counter("geminga.bookie.compare.rounds", "", "times that the state of a replica was compared with the group's others")
 	m.Differences = counter("geminga.bookie.compare.differences", "", "ledgers of which two replicas know something else at the same index of the log")
@@ -100,36 +99,12 @@ func NewMetrics(provider metric.MeterProvider) (*Metrics, error) {
 	}
 	// Export these from the start, or an alert on their increase would miss the first fault.
 	for _, rare := range []Counter{
-		m.Damage, m.WrongChecksums, m.Repairs, m.Differences, m.fetches, m.fetchSize, m.snapshots, m.snapBytes, m.freed, m.moved, m.Comparisons, m.ScrubRounds,
+		m.Damage, m.WrongChecksums, m.Repairs, m.Differences, m.FetchedRecords, m.FetchedBytes,
+		m.Snapshots, m.SnapshotBytes, m.ReclaimedSegments, m.CopiedBytes, m.Comparisons, m.ScrubRounds,
 	} {
 		rare.Add(0)
 	}
 	return m, nil
-}
-
-// Close is safe after a partial open.
-func (m *Metrics) Close() {
-	if m != nil && m.State != nil {
-		_ = m.State.Unregister() // never fails
-	}
-}
-
-// Reclaimed counts recycled segments and copied bytes.
-func (m *Metrics) Reclaimed(segments int, copied int64) {
-	m.freed.Add(segments)
-	m.moved.Add(int(copied))
-}
-
-// Fetched counts what backfill got.
-func (m *Metrics) Fetched(records, bytes int) {
-	m.fetches.Add(records)
-	m.fetchSize.Add(bytes)
-}
-
-// Snapshot counts a snapshot.
-func (m *Metrics) Snapshot(size int64) {
-	m.snapshots.Add(1)
-	m.snapBytes.Add(int(size))
 }
 
 // Proposed moves bytes from the queue into a proposal.

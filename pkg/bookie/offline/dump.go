@@ -93,7 +93,9 @@ func (d *Dir) dumpRun(l *Ledger, r runindex.Run, want DumpRange, visit func(*Dum
 	if err != nil {
 		return err
 	}
-	place, whole := d.place(uint32(group), r.Index)
+	place, held := d.Journal.Place(uint32(group), r.Index)
+	_, err = d.Journal.ReadPiece(uint32(group), r.Index, journal.Piece{Length: 1}, nil)
+	whole := held && err == nil // not pruned
 	for id := r.First; id <= min(r.End(), want.Last); id++ {
 		e := DumpedEntry{Ledger: l.ID, Entry: id, Group: group, Index: r.Index, Segment: place.Segment}
 		var ok bool
@@ -127,11 +129,4 @@ func (d *Dir) dumpLost(l *Ledger, r runindex.Run, want DumpRange, visit func(*Du
 		}
 	}
 	return nil
-}
-
-// place locates a record and reports whether it is unpruned.
-func (d *Dir) place(group uint32, index uint64) (journal.Place, bool) {
-	p, ok := d.Journal.Place(group, index)
-	_, err := d.Journal.ReadPiece(group, index, journal.Piece{Length: 1}, nil)
-	return p, ok && err == nil
 }

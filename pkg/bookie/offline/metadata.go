@@ -25,8 +25,8 @@ import (
 type offlineMeta struct {
 	dir     string
 	log     metagroup.Log
-	entries []metagroup.IndexRange // the indexes in the log, ascending
-	err     error                  // why the file cannot be opened
+	entries []uint64 // the indexes in the log, ascending; damage may have left gaps
+	err     error    // why the file cannot be opened
 }
 
 // openOfflineMeta opens the log. It cannot be opened through vfs: bbolt does its own I/O.
@@ -56,26 +56,18 @@ func openOfflineMeta(dir string) (*offlineMeta, error) {
 	return m, nil
 }
 
-func (m *offlineMeta) close() error { return m.log.Close() }
-
 func (m *offlineMeta) group() Group {
 	g := Group{Group: ledger.MetadataGroup, Kind: "metadata"}
 	err := m.err
 	if err == nil {
-		err = m.bounds(&g)
+		g.Term, err = m.log.GetUint64([]byte(raftnode.TermKey))
 	}
-	g.Damage = text(err)
-	return g
-}
-
-func (m *offlineMeta) bounds(g *Group) (err error) {
-	if g.Term, err = m.log.GetUint64([]byte(raftnode.TermKey)); err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
-		return err
+	if err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
+		g.Damage = err.Error()
+		return g
 	}
-	if n := len(m.entries); n > 0 {
-		g.First, g.Last = m.entries[0].First, m.entries[n-1].Last
-	}
-	for i := range m.each {
+	for _, i := range m.entries {
+		g.First, g.Last = m.entries[0], i
 		var log raft.Log
 		if m.log.GetLog(i, &log) != nil {
 			g.Unreadable++
@@ -84,21 +76,7 @@ func (m *offlineMeta) bounds(g *Group) (err error) {
 		g.Bytes += int64(len(log.Data))
 		g.LastTerm = log.Term
 	}
-	return nil
-}
-
-// each visits the indexes in the log. Damage may have left gaps between them.
-func (m *offlineMeta) each(visit func(index uint64) bool) {
-	for _, r := range m.entries {
-		for i := r.First; ; i++ {
-			if !visit(i) {
-				return
-			}
-			if i == r.Last {
-				break
-			}
-		}
-	}
+	return g
 }
 
 // verify decodes all of the log and of the snapshots.
@@ -117,10 +95,10 @@ func (m *offlineMeta) verify(r *VerifyReport) error {
 	}
 	next := covered + 1
 	for _, there := range m.entries {
-		if there.First > next {
-			bad(metagroup.BoltFile, next, "entries %d to %d are missing, and in no snapshot", next, there.First-1)
+		if there > next {
+			bad(metagroup.BoltFile, next, "entries %d to %d are missing, and in no snapshot", next, there-1)
 		}
-		next = max(next, there.Last+1)
+		next = max(next, there+1)
 	}
 	return nil
 }
@@ -170,7 +148,7 @@ func (m *offlineMeta) machine() (*metadata.Machine, error) {
 			return nil, err
 		}
 	}
-	for i := range m.each {
+	for _, i := range m.entries {
 		var log raft.Log
 		if i <= covered {
 			continue
@@ -191,7 +169,7 @@ func (m *offlineMeta) machine() (*metadata.Machine, error) {
 }
 
 func (m *offlineMeta) verifyLog(r *VerifyReport, bad func(string, uint64, string, ...any)) {
-	for i := range m.each {
+	for _, i := range m.entries {
 		var log raft.Log
 		r.Metadata++
 		err := m.log.GetLog(i, &log)

@@ -34,6 +34,7 @@ type Dir struct {
 	Journal *journal.Reader
 	meta    *offlineMeta // nil when not a member of the metadata group
 	entries EntryCheck
+	damage  []Damage // found by entries
 	applied map[ledger.GroupID]*Applied
 }
 
@@ -48,9 +49,7 @@ type Options struct {
 }
 
 func (o *Options) ensureDefaults() {
-	if o.FS == nil {
-		o.FS = vfs.Disk{}
-	}
+	settings.SetDefault[vfs.FS](&o.FS, vfs.Disk{})
 	settings.SetDefault(&o.JournalDir, filepath.Join(o.DataDir, "journal"))
 	settings.SetDefault(&o.MetadataDir, filepath.Join(o.DataDir, "metadata"))
 }
@@ -76,6 +75,7 @@ func Open(ctx context.Context, o Options) (*Dir, error) {
 	o.ensureDefaults()
 	o.FS = vfs.NewReadOnly(o.FS)
 	d := &Dir{opts: o, applied: map[ledger.GroupID]*Applied{}}
+	d.entries.Report = func(x Damage) { d.damage = append(d.damage, x) }
 	if err := d.open(ctx); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
@@ -111,8 +111,8 @@ func (d *Dir) open(ctx context.Context) (err error) {
 	if err != nil {
 		return inUse(o.JournalDir, err)
 	}
-	held, err := datadir.HoldsMetadata(o.FS, o.DataDir, d.cluster)
-	if err == nil && held {
+	member, err := datadir.ReadMembership(o.FS, o.DataDir, d.cluster)
+	if err == nil && member.State != datadir.MemberLeft {
 		d.meta, err = openOfflineMeta(o.MetadataDir)
 	}
 	return err
@@ -124,11 +124,7 @@ func (d *Dir) checkJournalID() error {
 	if err != nil {
 		return err
 	}
-	id, _, err := journal.Exists(d.opts.FS, d.opts.JournalDir)
-	if err == nil {
-		err = mark.Check(id)
-	}
-	if err != nil {
+	if _, err := mark.Find(d.opts.FS, d.opts.JournalDir); err != nil {
 		return fmt.Errorf("journal in %s: %w", d.opts.JournalDir, err)
 	}
 	return nil
@@ -145,7 +141,7 @@ func inUse(dir string, err error) error {
 func (d *Dir) Close() error {
 	var errs []error
 	if d.meta != nil {
-		errs = append(errs, d.meta.close())
+		errs = append(errs, d.meta.log.Close())
 	}
 	if d.Journal != nil {
 		errs = append(errs, d.Journal.Close())

@@ -30,6 +30,11 @@ type Damage struct {
 	Superseded bool `json:"superseded,omitempty"`
 }
 
+// DamageOf converts what the journal has found.
+func DamageOf(c *journal.CorruptError) Damage {
+	return Damage{File: SegmentFile(c.Segment), Group: ledger.GroupID(c.Group), Index: c.Index, Segment: c.Segment, Offset: c.Offset, Reason: c.Reason}
+}
+
 // Torn is a write that a crash interrupted. It was never acknowledged, and the next start discards it.
 type Torn struct {
 	Segment uint64 `json:"segment"`
@@ -68,11 +73,9 @@ func (d *Dir) Verify(ctx context.Context) (*VerifyReport, error) {
 		}
 	}
 	for _, c := range d.Journal.Damage() {
-		r.Damage = append(r.Damage, Damage{
-			File: SegmentFile(c.Segment), Group: ledger.GroupID(c.Group), Index: c.Index, Segment: c.Segment, Offset: c.Offset, Reason: c.Reason,
-		})
+		r.Damage = append(r.Damage, DamageOf(&c))
 	}
-	r.Damage = append(r.Damage, d.entries.Damage...)
+	r.Damage = append(r.Damage, d.damage...)
 	inBytes, all := len(r.Damage), liveRecords{}
 	for _, g := range d.Journal.Groups() {
 		r.lostRecords(&g)
@@ -244,7 +247,7 @@ func SegmentFile(n uint64) string { return filepath.Join("journal", journal.Segm
 type EntryCheck struct {
 	Entries int
 	bytes   int64
-	Damage  []Damage
+	Report  func(Damage)
 }
 
 // Visit checks a record that is intact in the journal. Damage in it came about earlier, on the network or in memory.
@@ -258,7 +261,7 @@ func (c *EntryCheck) Visit(group uint32, rec *journal.Record, p journal.Place) e
 		cmd, tail, err := ledger.NextCommand(rest)
 		if err != nil {
 			d.Reason = err.Error()
-			c.Damage = append(c.Damage, d)
+			c.Report(d)
 			return nil //nolint:nilerr // damage is what is looked for
 		}
 		if cmd.Op == ledger.OpAppend {
@@ -278,48 +281,28 @@ func (c *EntryCheck) VisitKept(group uint32, k *journal.Kept, p journal.Place) e
 		pieces = []journal.Piece{{Length: uint32(len(k.Data))}}
 	}
 	off := p.DataOffset()
-	for data := k.Data; len(pieces) > 0; pieces = pieces[1:] {
-		body := data[:pieces[0].Length]
+	data := k.Data
+	for _, piece := range pieces {
+		body := data[:piece.Length]
+		data, off = data[piece.Length:], off+int64(piece.Length)
 		if cmd, ok := groupstate.CommandIn(body); ok {
 			body = cmd.Body
 		}
-		c.entriesOf(body, d, off+int64(pieces[0].Length)-int64(len(body)))
-		data, off = data[pieces[0].Length:], off+int64(pieces[0].Length)
-	}
-	return nil
-}
-
-// entriesOf checks the entries of a piece; off is where they begin in the segment.
-func (c *EntryCheck) entriesOf(body []byte, d Damage, off int64) {
-	for rest, ok := body, true; ok && len(rest) > 0; {
-		d.Offset = off + int64(len(body)-len(rest))
-		if rest, d.Reason, ok = c.next(rest); d.Reason != "" {
-			c.Damage = append(c.Damage, d)
+		for len(body) > 0 {
+			d.Offset = off - int64(len(body))
+			if body, d.Reason, _ = c.next(body); d.Reason != "" {
+				c.Report(d)
+			}
 		}
 	}
-}
-
-// next checks and counts one entry. It returns false if the following ones cannot be found.
-func (c *EntryCheck) next(body []byte) (rest []byte, damage string, ok bool) {
-	payload, crc, rest, ok := ledger.CutEntry(body)
-	if !ok {
-		return nil, "broken frame of an entry", false
-	}
-	if got := ledger.Checksum(payload); got != crc {
-		damage = fmt.Sprintf("checksum of the entry is %08x, expected %08x", got, crc)
-	}
-	c.Entries++
-	c.bytes += int64(len(payload))
-	return rest, damage, true
+	return nil
 }
 
 // body walks the entries of an append command; off is where its body begins in the segment.
 func (c *EntryCheck) body(cmd *ledger.Command, d Damage, off int64) {
 	report := func(entry ledger.EntryID, off int64, format string, args ...any) {
-		d := d
-		id := cmd.Ledger
-		d.Ledger, d.Entry, d.Offset, d.Reason = &id, &entry, off, fmt.Sprintf(format, args...)
-		c.Damage = append(c.Damage, d)
+		d.Ledger, d.Entry, d.Offset, d.Reason = new(cmd.Ledger), &entry, off, fmt.Sprintf(format, args...)
+		c.Report(d)
 	}
 	body := cmd.Body
 	for i := range cmd.Count {
@@ -336,4 +319,18 @@ func (c *EntryCheck) body(cmd *ledger.Command, d Damage, off int64) {
 	if len(body) > 0 {
 		report(cmd.First+ledger.EntryID(cmd.Count)-1, off+int64(len(cmd.Body)-len(body)), "%d bytes after the last entry of a command", len(body))
 	}
+}
+
+// next checks and counts the first entry of body. It returns false if the following ones cannot be found.
+func (c *EntryCheck) next(body []byte) (rest []byte, damage string, ok bool) {
+	payload, crc, rest, ok := ledger.CutEntry(body)
+	if !ok {
+		return nil, "broken frame of an entry", false
+	}
+	if got := ledger.Checksum(payload); got != crc {
+		damage = fmt.Sprintf("checksum of the entry is %08x, expected %08x", got, crc)
+	}
+	c.Entries++
+	c.bytes += int64(len(payload))
+	return rest, damage, true
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"geminga/pkg/bookie/metagroup"
-	"geminga/pkg/bookie/raftnode"
 	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
@@ -24,23 +23,6 @@ func TestMain(m *testing.M) { testkit.Main(m) }
 
 const testTerm = 0x1122334455667788
 
-// writeBolt makes a metadata log of several pages, and returns the bytes of the file.
-func writeBolt(t *testing.T, dir string) []byte {
-	t.Helper()
-	s, err := metagroup.OpenBolt(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(s.StoreLogs(testkit.GrowingLogs()), s.SetUint64([]byte(raftnode.TermKey), testTerm), s.Close()); err != nil {
-		t.Fatal(err)
-	}
-	b, err := os.ReadFile(filepath.Join(dir, metagroup.BoltFile))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b
-}
-
 // verifyMeta verifies a metadata directory.
 func verifyMeta(t *testing.T, dir string) ([]Damage, Group) {
 	t.Helper()
@@ -49,7 +31,7 @@ func verifyMeta(t *testing.T, dir string) ([]Damage, Group) {
 		t.Fatal(err)
 	}
 	r, g := &VerifyReport{}, m.group()
-	if err := errors.Join(m.verify(r), m.close()); err != nil {
+	if err := errors.Join(m.verify(r), m.log.Close()); err != nil {
 		t.Fatal(err)
 	}
 	return r.Damage, g
@@ -60,7 +42,7 @@ func verifyMeta(t *testing.T, dir string) ([]Damage, Group) {
 func TestOfflineIndexFarAway(t *testing.T) {
 	for _, far := range []uint64{1 << 20, 1 << 63} {
 		dir := t.TempDir()
-		whole := writeBolt(t, dir)
+		whole := testkit.WriteGrowing(t, metagroup.OpenBolt, filepath.Join(dir, metagroup.BoltFile), testTerm)
 		key, other := binary.BigEndian.AppendUint64(nil, 40), binary.BigEndian.AppendUint64(nil, 40|far)
 		testkit.WriteFile(t, filepath.Join(dir, metagroup.BoltFile), bytes.ReplaceAll(whole, key, other))
 		m, err := openOfflineMeta(dir)
@@ -69,7 +51,7 @@ func TestOfflineIndexFarAway(t *testing.T) {
 		}
 		r := &VerifyReport{}
 		g := m.group()
-		if err := errors.Join(m.verify(r), m.close()); err != nil || r.Metadata != 40 || g.First != 1 || g.Last != 40|far || g.Unreadable != 1 {
+		if err := errors.Join(m.verify(r), m.log.Close()); err != nil || r.Metadata != 40 || g.First != 1 || g.Last != 40|far || g.Unreadable != 1 {
 			t.Fatalf("%v; %d entries, %+v", err, r.Metadata, g)
 		}
 		here := 0
@@ -162,15 +144,16 @@ func TestEntryCheckLocates(t *testing.T) {
 		{"no command", append(good[:len(good):len(good)], "junk"...), raft.LogCommand, 3, int64(len(good)), ledger.NoEntry},
 		{"not of ours", []byte("junk"), raft.LogConfiguration, 0, -1, 0},
 	} {
-		var c EntryCheck
+		var damage []Damage
+		c := EntryCheck{Report: func(d Damage) { damage = append(damage, d) }}
 		if err := c.Visit(5, &journal.Record{Index: 9, Type: uint8(tc.typ), Data: tc.data}, place); err != nil {
 			t.Fatal(err)
 		}
-		if c.Entries != tc.entries || len(c.Damage) > 0 != (tc.offset >= 0) {
-			t.Errorf("%s: %d entries, damage %+v", tc.name, c.Entries, c.Damage)
+		if c.Entries != tc.entries || len(damage) > 0 != (tc.offset >= 0) {
+			t.Errorf("%s: %d entries, damage %+v", tc.name, c.Entries, damage)
 			continue
 		}
-		for _, d := range c.Damage {
+		for _, d := range damage {
 			entry := ledger.NoEntry
 			if d.Entry != nil {
 				entry = *d.Entry

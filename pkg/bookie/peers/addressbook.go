@@ -44,7 +44,7 @@ func OpenAddressBook(fs vfs.FS, dir string, members []datadir.Member, log *slog.
 		err = json.Unmarshal(b, &known)
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		log.Warn("cannot read the list of peers; it is made again", "file", a.path, "error", err)
+		log.Warn("cannot read the list of peers; rebuilding it", "file", a.path, "error", err)
 		return a
 	}
 	maps.Copy(a.peers, known)
@@ -67,7 +67,7 @@ func (a *AddressBook) addressLocked(id string) string {
 func (a *AddressBook) Moved(id, address string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if _, ok := a.peers[id]; !ok || a.addressLocked(id) == address {
+	if _, ok := a.peers[id]; !ok || address == "" || a.addressLocked(id) == address {
 		return false
 	}
 	a.found[id] = address
@@ -124,25 +124,13 @@ func (a *AddressBook) Update(infos []metadata.BookieInfo) {
 			news = true
 		}
 	}
-	b, err := json.MarshalIndent(a.peers, "", "  ")
+	all := maps.Clone(a.peers)
 	a.mu.Unlock()
 	if !news {
 		return
 	}
-	if err == nil {
-		err = datadir.WriteFile(a.fs, a.path, b)
-	}
-	if err != nil {
+	if err := datadir.WriteJSON(a.fs, a.path, all); err != nil {
 		a.log.Warn("cannot write the list of peers", "file", a.path, "error", err)
-	}
-}
-
-// Met records an address learned by gossip. A later registration overrides it.
-func (a *AddressBook) Met(id, address string) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if _, ok := a.peers[id]; ok && address != "" {
-		a.found[id] = address
 	}
 }
 

@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -16,6 +17,7 @@ import (
 
 	"geminga/pkg/bookie/fault"
 	"geminga/pkg/bookie/settings"
+	"geminga/pkg/lifetime"
 	"geminga/pkg/mtls"
 	"geminga/rpc/bookiepb"
 )
@@ -90,18 +92,13 @@ type Lanes struct {
 	cancel                           context.CancelFunc
 	warnings                         logLimiter
 
-	mu      sync.Mutex
-	stopped bool
-	open    map[net.Conn]struct{}
-	wg      sync.WaitGroup
+	serving lifetime.Group
 }
 
 // NewLanes returns server credentials that pass each lane to serve.
 func NewLanes(serve func(context.Context, net.Conn) error, log *slog.Logger) *Lanes {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &Lanes{
-		TransportCredentials: insecure.NewCredentials(), serve: serve, log: log, ctx: ctx, cancel: cancel, open: map[net.Conn]struct{}{},
-	}
+	return &Lanes{TransportCredentials: insecure.NewCredentials(), serve: serve, log: log, ctx: ctx, cancel: cancel}
 }
 
 // Clone implements credentials.TransportCredentials.
@@ -117,57 +114,34 @@ func (ls *Lanes) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo,
 	if first[0] == mtls.FirstByte && ls.warnings.Due(time.Now(), "TLS") {
 		ls.log.Warn("a peer uses TLS, and this bookie does not: see clusterSecretsDirectory", "peer", conn.RemoteAddr().String())
 	}
-	whole := &begun{Conn: conn, first: first}
+	whole := &begun{Conn: conn, whole: io.MultiReader(bytes.NewReader(first), conn)}
 	if first[0] != bookiepb.LaneMagic[0] {
 		return ls.TransportCredentials.ServerHandshake(whole)
 	}
-	ls.start(whole)
+	if !ls.serving.Go(func() { ls.run(whole) }) {
+		_ = conn.Close()
+	}
 	return nil, nil, credentials.ErrConnDispatched
 }
 
-func (ls *Lanes) start(conn net.Conn) {
-	ls.mu.Lock()
-	defer ls.mu.Unlock()
-	if ls.stopped {
-		_ = conn.Close()
-		return
+func (ls *Lanes) run(conn net.Conn) {
+	defer conn.Close()
+	defer context.AfterFunc(ls.ctx, func() { _ = conn.Close() })()
+	if err := ls.serve(ls.ctx, conn); !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
+		ls.log.Debug("a Raft connection ended", "peer", conn.RemoteAddr(), "error", err)
 	}
-	ls.open[conn] = struct{}{}
-	ls.wg.Go(func() {
-		err := ls.serve(ls.ctx, conn)
-		if !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
-			ls.log.Debug("a lane ended", "peer", conn.RemoteAddr(), "error", err)
-		}
-		_ = conn.Close()
-		ls.mu.Lock()
-		delete(ls.open, conn)
-		ls.mu.Unlock()
-	})
 }
 
 // Stop closes all lanes and waits for their handlers. It is idempotent.
 func (ls *Lanes) Stop() {
-	ls.mu.Lock()
-	ls.stopped = true
 	ls.cancel()
-	for conn := range ls.open {
-		_ = conn.Close()
-	}
-	ls.mu.Unlock()
-	ls.wg.Wait()
+	ls.serving.Finish()
 }
 
 // begun is a connection whose first byte was read already.
 type begun struct {
 	net.Conn
-	first []byte
+	whole io.Reader
 }
 
-func (c *begun) Read(p []byte) (int, error) {
-	if len(c.first) == 0 || len(p) == 0 {
-		return c.Conn.Read(p)
-	}
-	n := copy(p, c.first)
-	c.first = c.first[n:]
-	return n, nil
-}
+func (c *begun) Read(p []byte) (int, error) { return c.whole.Read(p) }

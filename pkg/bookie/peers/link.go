@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	grpcmeta "google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 
 	"geminga/pkg/bookie/datadir"
 	"geminga/pkg/bookie/fault"
@@ -202,13 +204,12 @@ func (l *link) session() (good bool, err error) {
 		_ = conn.Close() // unblocks the sender
 	})
 	defer l.dropPending()
-	ping := time.NewTicker(PingInterval)
-	defer ping.Stop()
+	ping := time.Tick(PingInterval)
 	for {
 		select {
 		case c := <-l.out:
 			l.put(lane, c)
-		case <-ping.C:
+		case <-ping:
 			lane.PutPing()
 		case err := <-broken:
 			return true, err
@@ -300,12 +301,13 @@ func (l *link) gather(lane *bookiepb.Lane) {
 	}
 }
 
-func (l *link) conn() (*grpc.ClientConn, error) {
-	addr, ok := l.owner.Book.Address(l.peer)
+// Conn returns the gRPC connection to a peer.
+func (ls *Links) Conn(peer string) (*grpc.ClientConn, error) {
+	addr, ok := ls.Book.Address(peer)
 	if !ok {
-		return nil, fmt.Errorf("%w: address of bookie %q is not known", fault.ErrUnavailable, l.peer)
+		return nil, fmt.Errorf("%w: address of bookie %q is not known", fault.ErrUnavailable, peer)
 	}
-	return l.owner.Conns.Get(addr)
+	return ls.Conns.Get(addr)
 }
 
 func (l *link) receive(lane *bookiepb.Lane, silence *time.Timer) error {
@@ -362,8 +364,45 @@ func (l *link) dropPending() {
 // SnapshotChunk is the size of one message of a snapshot.
 const SnapshotChunk = 256 << 10
 
+// SendChunks sends the chunk that describes a snapshot, and then its data.
+func SendChunks(chunk *bookiepb.SnapshotChunk, data io.Reader, send func(*bookiepb.SnapshotChunk) error) error {
+	buf := make([]byte, SnapshotChunk)
+	for {
+		if err := send(chunk); err != nil {
+			return err
+		}
+		n, err := io.ReadFull(data, buf)
+		switch {
+		case n == 0 && errors.Is(err, io.EOF):
+			return nil
+		case err != nil && !errors.Is(err, io.ErrUnexpectedEOF):
+			return status.Error(codes.DataLoss, err.Error())
+		}
+		chunk = &bookiepb.SnapshotChunk{Data: buf[:n]}
+	}
+}
+
+// ChunkReader reads Chunk, and then what Next returns, up to its first error.
+type ChunkReader struct {
+	Chunk []byte
+	Next  func() ([]byte, error)
+}
+
+func (r *ChunkReader) Read(p []byte) (int, error) {
+	for len(r.Chunk) == 0 {
+		next, err := r.Next()
+		if err != nil {
+			return 0, err
+		}
+		r.Chunk = next
+	}
+	n := copy(p, r.Chunk)
+	r.Chunk = r.Chunk[n:]
+	return n, nil
+}
+
 func (l *link) SendSnapshot(ctx context.Context, group ledger.GroupID, head *bookiepb.InstallSnapshotHead, data io.Reader) (*bookiepb.RaftResponse, error) {
-	conn, err := l.conn()
+	conn, err := l.owner.Conn(l.peer)
 	if err != nil {
 		return nil, err
 	}
@@ -372,22 +411,9 @@ func (l *link) SendSnapshot(ctx context.Context, group ledger.GroupID, head *boo
 		return nil, err
 	}
 	chunk := &bookiepb.SnapshotChunk{Group: uint32(group), ClusterId: l.owner.Self.ClusterID, Head: head}
-	buf := make([]byte, SnapshotChunk)
-	for {
-		if err := stream.Send(chunk); err != nil {
-			if errors.Is(err, io.EOF) { // the peer has answered already, or the stream is broken: CloseAndRecv says which
-				break
-			}
-			return nil, err
-		}
-		n, err := io.ReadFull(data, buf)
-		if n == 0 && errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
-			return nil, err
-		}
-		chunk = &bookiepb.SnapshotChunk{Data: buf[:n]}
+	// EOF: the peer has answered already, or the stream is broken. CloseAndRecv says which.
+	if err := SendChunks(chunk, data, stream.Send); err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
 	}
 	resp, err := stream.CloseAndRecv()
 	if err != nil {
@@ -435,7 +461,8 @@ func (ls *Links) DropMisrouted(conn *grpc.ClientConn, is string) {
 func OpenStream[Q any, S grpc.ClientStream](
 	ctx context.Context, ls *Links, peer string, method func(bookiepb.RaftClient, context.Context, Q, ...grpc.CallOption) (S, error), req Q,
 ) (stream S, err error) {
-	conn, err := ls.Get(Lane{Peer: peer, bulk: true}).conn()
+	ls.Get(Lane{Peer: peer, bulk: true}) // its handshake finds a peer that has moved
+	conn, err := ls.Conn(peer)
 	if err != nil {
 		return stream, err
 	}

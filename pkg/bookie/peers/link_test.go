@@ -13,21 +13,12 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"geminga/pkg/bookie/datadir"
-	"geminga/pkg/bookie/settings"
 	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/bubble"
-	"geminga/pkg/vfs"
 	"geminga/rpc/bookiepb"
 )
 
 func TestMain(m *testing.M) { testkit.Main(m) }
-
-// lanesOn serves lanes, and gRPC, on a host of a network in memory.
-func lanesOn(n *testkit.Net, host string, serve func(context.Context, net.Conn) error) (stop func()) {
-	ls := NewLanes(serve, slog.New(slog.DiscardHandler))
-	server := grpc.NewServer(append(bookiepb.ServerOptions(), grpc.Creds(ls))...)
-	return testkit.ServeOn(n, host, server, ls.Stop)
-}
 
 // A lane that comes when the bookie stops is closed, and so are those that are there.
 func TestLanesStop(t *testing.T) {
@@ -60,16 +51,18 @@ func TestCallsAreForgotten(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				n := testkit.NewNet()
-				defer lanesOn(n, "b", func(_ context.Context, conn net.Conn) error {
+				lanes := NewLanes(func(_ context.Context, conn net.Conn) error {
 					lane := bookiepb.NewLane(conn)
 					err := lane.Answer(&bookiepb.RaftHello{ClusterId: "test", BookieId: "b"}, func(*bookiepb.RaftHello) error { return nil })
 					for err == nil {
 						_, err = lane.ReadRequest()
 					}
 					return err
-				})()
-				ls := testLinks(t, datadir.Member{ID: "b", Address: "b:1"})
-				ls.Conns.Dial = n.Dialer("a")
+				}, slog.New(slog.DiscardHandler))
+				defer testkit.ServeOn(n, "b", grpc.NewServer(grpc.Creds(lanes)), lanes.Stop)()
+				book := NewAddressBook([]datadir.Member{{ID: "b", Address: "b:1"}})
+				ls := NewLinks(datadir.Identity{ClusterID: "test", BookieID: "a"}, book, NewConns(n.Dialer("a")), lanes.log)
+				defer ls.Close()
 				closed := make(chan struct{})
 				if closes {
 					time.AfterFunc(time.Second, func() { close(closed) })
@@ -86,20 +79,6 @@ func TestCallsAreForgotten(t *testing.T) {
 			})
 		})
 	}
-}
-
-// testLinks are those of bookie a.
-func testLinks(t *testing.T, b datadir.Member) *Links {
-	t.Helper()
-	log := slog.New(slog.DiscardHandler)
-	book := OpenAddressBook(vfs.NewMem(), "/data", []datadir.Member{{ID: "a", Address: "nowhere"}, b}, log)
-	conns := NewConns(settings.DialTCP)
-	ls := NewLinks(datadir.Identity{ClusterID: "test", BookieID: "a"}, book, conns, log)
-	t.Cleanup(func() {
-		ls.Close()
-		conns.Close()
-	})
-	return ls
 }
 
 func TestLaneForSmallAndLarge(t *testing.T) {

@@ -94,12 +94,10 @@ type diskReport struct {
 func (r *DiskReports) heard(peer string, full bool, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if was := r.peers[peer].Full; was != full {
-		if full {
-			r.full.Add(1)
-		} else {
-			r.full.Add(-1)
-		}
+	if was := r.peers[peer].Full; full && !was {
+		r.full.Add(1)
+	} else if was && !full {
+		r.full.Add(-1)
 	}
 	if r.peers == nil {
 		r.peers = map[string]diskReport{}

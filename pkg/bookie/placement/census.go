@@ -125,17 +125,6 @@ func (c *Census) Stuck(id string, least time.Duration) (out []ledger.GroupID) {
 	return out
 }
 
-// SilentFor returns the bookies that have been silent for least or longer.
-func (c *Census) SilentFor(least time.Duration) map[string]bool {
-	out := map[string]bool{}
-	for id, d := range c.Silent {
-		if d >= least {
-			out[id] = true
-		}
-	}
-	return out
-}
-
 // Lacks lists the groups whose entries a read-only bookie is still missing.
 func (c *Census) Lacks(id string) (out []ledger.GroupID) {
 	for _, g := range c.Answers[id].GetGroups() {

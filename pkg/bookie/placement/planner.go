@@ -25,8 +25,6 @@ type Host struct {
 // eligible reports whether the host may get replicas.
 func (h *Host) eligible() bool { return !h.Dead && !h.Leaving && !h.Full && !h.Silent && !h.Suspect }
 
-func (h *Host) cannotCatchUp(group ledger.GroupID) bool { return slices.Contains(h.Lacks, group) }
-
 // Planner places replicas, given a snapshot of the bookies and groups.
 type Planner struct {
 	hosts     []Host // sorted by id
@@ -205,15 +203,22 @@ func (b *Planner) Moves() []Move {
 
 // blocked reports whether a group's change waits for a dead, full or stuck bookie.
 func (b *Planner) blocked(g *metadata.GroupInfo) bool {
-	return slices.ContainsFunc(g.Replicas, func(id string) bool {
-		h := b.host(id)
-		return h != nil && (h.Dead || b.unfit(g, h))
-	})
+	return b.find(g.Replicas, func(h *Host) bool { return h.Dead || b.unfit(g, h) }) != ""
+}
+
+// find returns the first of ids whose host is known and matches, or "".
+func (b *Planner) find(ids []string, match func(*Host) bool) string {
+	for _, id := range ids {
+		if h := b.host(id); h != nil && match(h) {
+			return id
+		}
+	}
+	return ""
 }
 
 // unfit reports whether a host cannot catch up with a group, or is full and would be its only replica.
 func (b *Planner) unfit(g *metadata.GroupInfo, h *Host) bool {
-	return h.cannotCatchUp(g.ID) || h.Full && len(g.Replicas) == 1
+	return slices.Contains(h.Lacks, g.ID) || h.Full && len(g.Replicas) == 1
 }
 
 func (b *Planner) live() int {
@@ -324,32 +329,18 @@ func (b *Planner) grow(g *metadata.GroupInfo, many int) (Move, bool) {
 
 // nextToReplace returns the replica to replace next, a dead one first.
 func (b *Planner) nextToReplace(g *metadata.GroupInfo) string {
-	for _, id := range g.Replicas {
-		if h := b.host(id); h != nil && h.Dead {
-			return id
-		}
-	}
+	dead := b.find(g.Replicas, func(h *Host) bool { return h.Dead })
 	if g.Changing() {
-		return b.blocker(g)
+		return cmp.Or(dead, b.blocker(g))
 	}
-	for _, id := range g.Replicas {
-		if h := b.host(id); h != nil && h.Leaving {
-			return id
-		}
-	}
-	return ""
+	return cmp.Or(dead, b.find(g.Replicas, func(h *Host) bool { return h.Leaving }))
 }
 
 // blocker returns the full or stuck replica that holds up a change. Only one is replaced per change, decommissioned ones aside: it
 // keeps its data until the change ends, so a group too large for all would fill disk after disk.
 func (b *Planner) blocker(g *metadata.GroupInfo) string {
-	again := slices.ContainsFunc(g.Former, func(id string) bool { h := b.host(id); return h != nil && b.unfit(g, h) && !h.Leaving })
-	for _, id := range g.Replicas {
-		if h := b.host(id); h != nil && b.unfit(g, h) && (!again || h.Leaving) {
-			return id
-		}
-	}
-	return ""
+	again := b.find(g.Former, func(h *Host) bool { return b.unfit(g, h) && !h.Leaving }) != ""
+	return b.find(g.Replicas, func(h *Host) bool { return b.unfit(g, h) && (!again || h.Leaving) })
 }
 
 // pickPreferred picks a new preferred leader if the old one, was, is replaced: the replica that the fewest groups prefer.

@@ -42,12 +42,8 @@ func (c *Census) Spread(b *Planner, after time.Duration) (Move, bool) {
 // the released build, which reports no sizes either.
 func (c *Census) hasRoom(id string, g *metadata.GroupInfo) bool {
 	holder := c.Answers[g.Replicas[0]]
-	for _, status := range holder.GetGroups() {
-		if status.GetGroup() == uint32(g.ID) && holder.GetRoom() > 0 {
-			return c.Answers[id].GetRoom() > 2*status.GetBytes() && !slices.Contains(c.spreading.wereFull, id)
-		}
-	}
-	return false
+	status := GroupStatus(holder, g.ID)
+	return status != nil && holder.GetRoom() > 0 && c.Answers[id].GetRoom() > 2*status.GetBytes() && !slices.Contains(c.spreading.wereFull, id)
 }
 
 // spreadReplica moves a follower to a bookie with at least two replicas fewer, if no more replicas share a rack afterwards.

@@ -13,14 +13,14 @@ import (
 // Survey is a read-only view of the cluster for operators' commands.
 type Survey struct {
 	Bookies []metadata.BookieInfo
-	Modes   map[string]metadata.Item // by bookie
+	modes   map[string]metadata.Item // by key
 	Groups  []metadata.GroupInfo
 	Status  map[string]*bookiepb.StatusResponse // by bookie; nil for those that do not answer
 }
 
 // NewSurvey takes the items below metadata.BookiesPrefix, BookieModesPrefix and GroupsPrefix, and the bookies' statuses.
 func NewSurvey(bookies, modes, groups []metadata.Item, answers []*bookiepb.StatusResponse) (*Survey, error) {
-	s := &Survey{Modes: map[string]metadata.Item{}, Status: map[string]*bookiepb.StatusResponse{}}
+	s := &Survey{modes: map[string]metadata.Item{}, Status: map[string]*bookiepb.StatusResponse{}}
 	for _, it := range bookies {
 		var info metadata.BookieInfo
 		if err := json.Unmarshal(it.Value, &info); err != nil {
@@ -36,11 +36,7 @@ func NewSurvey(bookies, modes, groups []metadata.Item, answers []*bookiepb.Statu
 		s.Groups = append(s.Groups, g)
 	}
 	for _, it := range modes {
-		for _, info := range s.Bookies {
-			if metadata.BookieModeKey(info.ID) == it.Key {
-				s.Modes[info.ID] = it
-			}
-		}
+		s.modes[it.Key] = it
 	}
 	for _, status := range answers {
 		if status != nil {
@@ -56,8 +52,11 @@ func (s *Survey) Known(id string) bool {
 }
 
 // Mode returns the mode that an operator has set for a bookie.
-func (s *Survey) Mode(id string) (mode metadata.BookieMode, err error) {
-	if it, ok := s.Modes[id]; ok {
+func (s *Survey) Mode(id string) (metadata.BookieMode, error) { return ModeOf(s.modes, id) }
+
+// ModeOf finds a bookie's mode among the items below metadata.BookieModesPrefix.
+func ModeOf(items map[string]metadata.Item, id string) (mode metadata.BookieMode, err error) {
+	if it, ok := items[metadata.BookieModeKey(id)]; ok {
 		err = json.Unmarshal(it.Value, &mode)
 	}
 	return mode, err

@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -48,9 +49,12 @@ func (a *readAhead) extend(to raft.ServerID, args *raft.AppendEntriesRequest) {
 	if a == nil {
 		return
 	}
-	most := a.bound(to)
+	a.mu.Lock()
+	most := cmp.Or(a.most[to], aheadEntries)
+	last, succeeded := a.upTo[to]
+	a.mu.Unlock()
 	args.Entries = args.Entries[:min(len(args.Entries), most)]
-	if len(args.Entries) < a.full || !a.follows(to, args.PrevLogEntry) {
+	if len(args.Entries) < a.full || !succeeded || last != args.PrevLogEntry {
 		return
 	}
 	entries, bytes := args.Entries, 0
@@ -71,22 +75,6 @@ func (a *readAhead) extend(to raft.ServerID, args *raft.AppendEntriesRequest) {
 	if a.leads(args.Term) {
 		args.Entries = entries
 	}
-}
-
-func (a *readAhead) bound(to raft.ServerID) int {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if most, ok := a.most[to]; ok {
-		return most
-	}
-	return aheadEntries
-}
-
-func (a *readAhead) follows(to raft.ServerID, prev uint64) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	last, ok := a.upTo[to]
-	return ok && last == prev
 }
 
 func (a *readAhead) ended(to raft.ServerID, args *raft.AppendEntriesRequest, success bool) {

@@ -52,12 +52,10 @@ func appendFromPB(m *bookiepb.AppendEntries) (*raft.AppendEntriesRequest, error)
 	}
 	logs := make([]raft.Log, len(m.Entries))
 	a.Entries = make([]*raft.Log, len(m.Entries))
-	next := m.GetPrevLogEntry() + 1
 	for i, l := range m.Entries {
-		if err := checkEntry(l, next); err != nil {
+		if err := checkEntry(l, m.GetPrevLogEntry()+1+uint64(i)); err != nil {
 			return nil, err
 		}
-		next++
 		e := &logs[i]
 		e.Index, e.Term, e.Type, e.Data, e.Extensions = l.GetIndex(), l.GetTerm(), raft.LogType(l.GetType()), l.GetData(), l.GetExtensions()
 		if n := l.GetAppendedAtNanos(); n != 0 {
@@ -170,15 +168,11 @@ func requestFromPB(m *bookiepb.RaftRequest) (any, error) {
 }
 
 // outcomeToPB encodes raft's answer or the error. Invalid UTF-8 in an error would fail to encode and break the lane.
-func outcomeToPB(result any, err error, to *bookiepb.RaftResponse) {
+func outcomeToPB(resp any, err error, m *bookiepb.RaftResponse) {
 	if err != nil {
-		to.Error = strings.ToValidUTF8(err.Error(), "?")
+		m.Error = strings.ToValidUTF8(err.Error(), "?")
 		return
 	}
-	responseToPB(result, to)
-}
-
-func responseToPB(resp any, m *bookiepb.RaftResponse) {
 	switch r := resp.(type) {
 	case *raft.AppendEntriesResponse:
 		m.Body = &bookiepb.RaftResponse_AppendEntries{AppendEntries: appendResultToPB(r)}

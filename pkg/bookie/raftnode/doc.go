@@ -3,7 +3,7 @@
 //   - Heartbeats go through raft's main loop, behind its fsyncs, because the fast path breaks Raft. The timeouts allow for it.
 //   - Raft panics when it cannot persist its term or read an entry. GuardedStore fails the replica and then lies to raft, which
 //     is safe because a failed replica sends nothing (TestFailedReplicaIsSilent).
-//   - Raft uses a configuration that it could not store. The replica then restarts (StoredChange, TestChangeThatIsNotWritten).
+//   - Raft uses a configuration that it could not store. The replica then restarts (Node.Reconfigure, TestChangeThatIsNotWritten).
 //   - Raft may drop a future when it stops, so every wait for one has another way out, and its goroutine is not awaited.
 //   - An interrupted transfer of leadership leaves raft refusing proposals, so it is used at shutdown only (TestLeadGoesBack).
 //   - A leader is ready after a barrier in its term. Before that it takes appends, but proves nothing absent.

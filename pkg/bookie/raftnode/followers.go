@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -17,28 +18,16 @@ import (
 //	answer to call 1 ◀┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┘
 //	call 2 ─────────────────▶ answers, in term 6
 type leaderAcks struct {
+	calls atomic.Uint64 // number started
 	mu    sync.Mutex
-	calls uint64 // number started
 	by    map[raft.ServerID]leaderAck
 }
 
 // leaderAck is a call that a follower answered in the leader's term.
 type leaderAck struct{ term, call uint64 }
 
-// calling returns the number of a new call.
-func (w *leaderAcks) calling() uint64 {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.calls++
-	return w.calls
-}
-
 // Begun returns the number of the latest call.
-func (w *leaderAcks) Begun() uint64 {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.calls
-}
+func (w *leaderAcks) Begun() uint64 { return w.calls.Load() }
 
 func (w *leaderAcks) answered(id raft.ServerID, term, call uint64) {
 	w.mu.Lock()

@@ -1,7 +1,6 @@
 package raftnode
 
 import (
-	"context"
 	"errors"
 	"log/slog"
 
@@ -19,18 +18,11 @@ type raftLogger struct {
 // NewRaftLogger adapts slog for the library.
 func NewRaftLogger(to *slog.Logger) hclog.Logger { return &raftLogger{hclog.NewNullLogger(), to} }
 
-func (l *raftLogger) Log(level hclog.Level, msg string, args ...any) {
-	to := slog.LevelDebug
-	switch level {
-	case hclog.Error:
-		if !isRoutine(msg, args) {
-			to = slog.LevelInfo
-		}
-	case hclog.Trace, hclog.Debug, hclog.Off:
-		return
-	}
-	if l.to.Enabled(context.Background(), to) {
-		l.to.Log(context.Background(), to, "raft: "+msg, args...)
+func (l *raftLogger) Error(msg string, args ...any) {
+	if isRoutine(msg, args) {
+		l.to.Debug("raft: "+msg, args...)
+	} else {
+		l.to.Info("raft: "+msg, args...)
 	}
 }
 
@@ -48,8 +40,7 @@ func isRoutine(msg string, args []any) bool {
 	return false
 }
 
-func (l *raftLogger) Info(msg string, args ...any)  { l.Log(hclog.Info, msg, args...) }
-func (l *raftLogger) Warn(msg string, args ...any)  { l.Log(hclog.Warn, msg, args...) }
-func (l *raftLogger) Error(msg string, args ...any) { l.Log(hclog.Error, msg, args...) }
+func (l *raftLogger) Info(msg string, args ...any) { l.to.Debug("raft: "+msg, args...) }
+func (l *raftLogger) Warn(msg string, args ...any) { l.to.Debug("raft: "+msg, args...) }
 
 func (l *raftLogger) With(args ...any) hclog.Logger { return NewRaftLogger(l.to.With(args...)) }

@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,9 +97,7 @@ func (n *Node) Start(links *peers.Links, o settings.RaftOptions, no Options) err
 	n.Transport = newTransport(no.ID, links, n.Health, o)
 	n.Transport.abstains.Store(no.Abstains)
 	n.Transport.fullDisk, n.Transport.admits = no.FullDisk, no.Admits
-	if no.Lagging != nil {
-		n.Transport.Lagging = no.Lagging
-	}
+	n.Transport.Lagging = cmp.Or(no.Lagging, n.Transport.Lagging)
 	n.notify = make(chan bool, 8)
 	c := raftConfig(links.Self.BookieID, no.Timeout, o)
 	c.Logger = NewRaftLogger(n.Log)
@@ -238,7 +237,7 @@ func (n *Node) Verify(ctx context.Context) error {
 	}
 	began := n.Transport.Acks.Begun()
 	for again := false; ; again = true {
-		answered, err := n.Await(ctx, func() raft.Future { return n.Raft.VerifyLeader() })
+		answered, err := n.Await(ctx, func() error { return n.Raft.VerifyLeader().Error() })
 		term, servers := n.Ready.Load(), n.Configuration()
 		switch {
 		case answered && (err != nil || !n.IsReady() || n.Rank("") < 0): // a leader that removed itself may have no voters to ask
@@ -253,16 +252,14 @@ func (n *Node) Verify(ctx context.Context) error {
 	}
 }
 
-// Await waits for a future, which raft may drop when it stops. answered says whether the error is raft's.
-func (n *Node) Await(ctx context.Context, ask func() raft.Future) (answered bool, err error) {
+// Await bounds a wait for a future, which raft may drop when it stops. answered says whether the error is raft's.
+func (n *Node) Await(ctx context.Context, ask func() error) (answered bool, err error) {
 	done := make(chan error, 1)
-	go func() { done <- ask().Error() }() // not waited for, see above
-	timer := time.NewTimer(n.Wait)
-	defer timer.Stop()
+	go func() { done <- ask() }() // not waited for, see above
 	select {
 	case err := <-done:
 		return true, err
-	case <-timer.C:
+	case <-time.After(n.Wait):
 		return false, ledger.ErrUnknown
 	case <-n.Stop:
 		return false, ledger.ErrShutdown
@@ -329,12 +326,10 @@ func (n *Node) Campaign(peer string, patience time.Duration) {
 	if leader := n.Leader(); leader != peer && leader != "" || n.Raft.State() != raft.Follower || !n.Health.OK() || n.Transport.abstains.Load() {
 		return
 	}
-	timer := time.NewTimer(patience)
-	defer timer.Stop()
 	select {
 	case n.Transport.inbox <- raft.RPC{Command: n.Transport.timeoutNowRequest(), RespChan: make(chan raft.RPCResponse, 1)}:
 	case <-n.Transport.closed:
-	case <-timer.C: // raft's main loop is busy; the election timeout still fires
+	case <-time.After(patience): // raft's main loop is busy; the election timeout still fires
 	}
 }
 
@@ -350,22 +345,19 @@ func ConfigurationOf(ids []string) raft.Configuration {
 // NeverCampaign is the election timeout of a replica that abstains from elections.
 const NeverCampaign = 24 * time.Hour
 
-// StoredChange wraps the future of a configuration change, and restarts the replica if the disk was full. Raft keeps using
+// Reconfigure waits for a configuration change, and restarts the replica if the disk was full. Raft keeps using
 // a configuration that it could not store, so its next change would alter two voters and allow two majorities:
 //
 //	leader b                            its log              the others'
 //	d gets a vote: disk full  a b c d   a b c + d(no vote)   a b c + d(no vote)
 //	leads again, removes a    b c d     b c d                until that comes, a and c can elect a leader without b and d
-type StoredChange struct {
-	raft.Future
-	Health *fault.Health
-}
-
-// Error implements raft.Future.
-func (w StoredChange) Error() error {
-	err := w.Future.Error()
-	if errors.Is(err, journal.ErrNoSpace) {
-		w.Health.Fail(fmt.Errorf("%w: %w", fault.ErrConfigNotStored, err))
-	}
+func (n *Node) Reconfigure(ctx context.Context, change func() raft.Future) error {
+	_, err := n.Await(ctx, func() error {
+		err := change().Error()
+		if errors.Is(err, journal.ErrNoSpace) {
+			n.Health.Fail(fmt.Errorf("%w: %w", fault.ErrConfigNotStored, err))
+		}
+		return err
+	})
 	return err
 }

@@ -173,7 +173,7 @@ func (s *Service) InstallSnapshot(stream grpc.ClientStreamingServer[bookiepb.Sna
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
 	if known != nil {
-		responseToPB(known, out)
+		outcomeToPB(known, nil, out)
 		return stream.SendAndClose(out)
 	}
 	ctx, cancel := context.WithCancel(stream.Context())
@@ -205,31 +205,15 @@ func (s *Service) Handshake(ctx context.Context, send func(grpcmeta.MD) error) e
 func (s *Service) checkPeer(is datadir.Identity) error {
 	err := s.Links.CheckPeer(is, "")
 	if err != nil && s.Links.Refused.Due(time.Now(), err.Error()) {
-		s.Links.Log.Warn("refused a peer; it tries again and again", "error", err)
+		s.Links.Log.Warn("refused a peer, which keeps retrying", "error", err)
 	}
 	return err
 }
 
-// chunkReader reads the data of a snapshot stream.
-type chunkReader struct {
-	recv  func() (*bookiepb.SnapshotChunk, error)
-	chunk []byte
-}
-
-func (r *chunkReader) Read(p []byte) (int, error) {
-	for len(r.chunk) == 0 {
-		m, err := r.recv()
-		if err != nil {
-			return 0, err
-		}
-		r.chunk = m.GetData()
-	}
-	n := copy(p, r.chunk)
-	r.chunk = r.chunk[n:]
-	return n, nil
-}
-
 // ReadChunks reads the data of a snapshot stream whose first chunk has been received.
 func ReadChunks(first *bookiepb.SnapshotChunk, recv func() (*bookiepb.SnapshotChunk, error)) io.Reader {
-	return &chunkReader{recv: recv, chunk: first.GetData()}
+	return &peers.ChunkReader{Chunk: first.GetData(), Next: func() ([]byte, error) {
+		m, err := recv()
+		return m.GetData(), err
+	}}
 }

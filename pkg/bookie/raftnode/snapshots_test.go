@@ -31,7 +31,7 @@ func (zeros) Read(p []byte) (int, error) {
 }
 
 func anInstall() *raft.InstallSnapshotRequest {
-	return &raft.InstallSnapshotRequest{Term: 1, Configuration: raft.EncodeConfiguration(ConfigurationOf([]string{"a", "b"}))}
+	return &raft.InstallSnapshotRequest{LastLogIndex: 1, Term: 1, Configuration: raft.EncodeConfiguration(ConfigurationOf([]string{"a", "b"}))}
 }
 
 // raftOn serves the calls of Raft on a host of a network in memory.
@@ -153,15 +153,6 @@ func TestHealLog(t *testing.T) {
 	}
 }
 
-func openSnapshots(t *testing.T, fs vfs.FS) *groupstate.SnapshotStore {
-	t.Helper()
-	s, err := groupstate.OpenSnapshotStore(fs, "/s", slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
-}
-
 // A replica takes a snapshot and is sent a newer one meanwhile. The late one is not kept, neither of ledgers nor of the metadata: see errSuperseded.
 func TestLateSnapshotIsNotKept(t *testing.T) {
 	files, err := raft.NewFileSnapshotStore(t.TempDir(), 2, io.Discard)
@@ -169,7 +160,11 @@ func TestLateSnapshotIsNotKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, trans := raft.NewInmemTransport("a")
-	for _, store := range []raft.SnapshotStore{openSnapshots(t, vfs.NewMem()), files} {
+	ours, err := groupstate.OpenSnapshotStore(vfs.NewMem(), "/s", slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, store := range []raft.SnapshotStore{ours, files} {
 		s, f := &LockedSnapshots{SnapshotStore: store}, groupstate.NewFSM(fault.NewHealth(nil))
 		late, err := s.Create(1, 5, 1, ConfigurationOf([]string{"a"}), 1, trans)
 		if err != nil {

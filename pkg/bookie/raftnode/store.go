@@ -179,13 +179,12 @@ func WithDeadline(s Store, timeout time.Duration) Store {
 	return wrappedStore{s, func(f func() error) error {
 		done := make(chan error, 1)
 		go func() { done <- f() }()
-		step := time.NewTicker(timeout / deadlineSteps)
-		defer step.Stop()
+		step := time.Tick(timeout / deadlineSteps)
 		for range deadlineSteps {
 			select {
 			case err := <-done:
 				return err
-			case <-step.C:
+			case <-step:
 			}
 		}
 		return fmt.Errorf("a write did not return within %s", timeout)

@@ -31,8 +31,8 @@ type Transport struct {
 	snapshots time.Duration
 	inbox     chan raft.RPC
 	closed    chan struct{}
-	progress  func() (term, applied uint64) // may be nil
-	ahead     atomic.Pointer[readAhead]     // may be nil
+	progress  func() (term, applied uint64)
+	ahead     atomic.Pointer[readAhead] // may be nil
 	Lagging   *Lagging
 	Acks      leaderAcks
 	Followers followers
@@ -53,7 +53,7 @@ func newTransport(group ledger.GroupID, links *peers.Links, h *fault.Health, o s
 		group: group, Self: links.Self.BookieID, Links: links, health: h,
 		timeout: o.RPCTimeout, snapshots: o.SnapshotTimeout,
 		inbox: make(chan raft.RPC), closed: make(chan struct{}), Lagging: &Lagging{},
-		Followers: followers{by: map[raft.ServerID]lastAnswer{}},
+		Followers: followers{by: map[raft.ServerID]lastAnswer{}}, progress: func() (uint64, uint64) { return 0, 0 },
 	}
 }
 
@@ -109,14 +109,11 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 }
 
 func (t *Transport) appendEntries(id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	call := t.Acks.calling()
+	call := t.Acks.calls.Add(1)
 	m, err := t.call(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_AppendEntries{AppendEntries: AppendToPB(args)}})
-	if err != nil {
-		return err
-	}
 	r := m.GetAppendEntries()
-	if r == nil {
-		return wrongAnswer(m)
+	if err != nil || r == nil {
+		return wrongAnswer(m, err)
 	}
 	appendResultFromPB(r, resp)
 	if resp.Term == args.Term {
@@ -129,12 +126,9 @@ func (t *Transport) appendEntries(id raft.ServerID, args *raft.AppendEntriesRequ
 // RequestVote implements raft.Transport.
 func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	m, err := t.callVoter(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_RequestVote{RequestVote: voteToPB(args)}})
-	if err != nil {
-		return err
-	}
 	r := m.GetRequestVote()
-	if r == nil {
-		return wrongAnswer(m)
+	if err != nil || r == nil {
+		return wrongAnswer(m, err)
 	}
 	*resp = raft.RequestVoteResponse{RPCHeader: headerFromPB(r.GetHeader()), Term: r.GetTerm(), Peers: r.GetPeers(), Granted: r.GetGranted()}
 	return nil
@@ -143,12 +137,9 @@ func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, args *ra
 // RequestPreVote implements raft.WithPreVote. Without it the library silently turns pre-votes off.
 func (t *Transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	m, err := t.callVoter(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_RequestPreVote{RequestPreVote: preVoteToPB(args)}})
-	if err != nil {
-		return err
-	}
 	r := m.GetRequestPreVote()
-	if r == nil {
-		return wrongAnswer(m)
+	if err != nil || r == nil {
+		return wrongAnswer(m, err)
 	}
 	*resp = raft.RequestPreVoteResponse{RPCHeader: headerFromPB(r.GetHeader()), Term: r.GetTerm(), Granted: r.GetGranted()}
 	return nil
@@ -159,11 +150,8 @@ func (t *Transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, args *raf
 	m, err := t.call(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_TimeoutNow{
 		TimeoutNow: &bookiepb.TimeoutNow{Header: headerToPB(args.RPCHeader)},
 	}})
-	if err != nil {
-		return err
-	}
-	if m.GetTimeoutNow() == nil {
-		return wrongAnswer(m)
+	if err != nil || m.GetTimeoutNow() == nil {
+		return wrongAnswer(m, err)
 	}
 	resp.RPCHeader = headerFromPB(m.GetTimeoutNow().GetHeader())
 	return nil
@@ -193,12 +181,9 @@ func (t *Transport) InstallSnapshot(
 	ctx, stop := lifetime.Until(ctx, t.closed) // raft's shutdown waits for this call, and the peer may not read
 	defer stop()
 	m, err := t.Links.Get(peers.Lane{Peer: string(id)}).SendSnapshot(ctx, t.group, SnapshotHeadToPB(args), data)
-	if err != nil {
-		return err
-	}
 	r := m.GetInstallSnapshot()
-	if m.GetError() != "" || r == nil {
-		return wrongAnswer(m)
+	if err != nil || m.GetError() != "" || r == nil {
+		return wrongAnswer(m, err)
 	}
 	*resp = raft.InstallSnapshotResponse{RPCHeader: headerFromPB(r.GetHeader()), Term: r.GetTerm(), Success: r.GetSuccess()}
 	return nil
@@ -207,9 +192,6 @@ func (t *Transport) InstallSnapshot(
 // answerStaleSnapshot acknowledges a stale snapshot, to which raft would roll back although the log after it is compacted. It returns
 // nil if raft should handle the call, as from a leader of an older term, which must learn the new one.
 func (t *Transport) answerStaleSnapshot(req *raft.InstallSnapshotRequest) (*raft.InstallSnapshotResponse, error) {
-	if t.progress == nil {
-		return nil, nil
-	}
 	term, applied := t.progress()
 	switch {
 	case req.LastLogIndex > applied, req.Term < term:
@@ -251,13 +233,17 @@ func (t *Transport) call(id raft.ServerID, req *bookiepb.RaftRequest) (*bookiepb
 }
 
 // ErrAbstains says that the replica takes no part in elections yet.
-var ErrAbstains = errors.New("this replica has no say in elections yet")
+var ErrAbstains = errors.New("this replica does not vote yet")
 
 // ErrLeft refuses a call from a peer that was removed from the group.
-var ErrLeft = errors.New("the group has gone on without this bookie")
+var ErrLeft = errors.New("the caller was removed from the group")
 
-func wrongAnswer(m *bookiepb.RaftResponse) error {
-	if m.GetError() != "" {
+// wrongAnswer says why a call did not bring the expected answer.
+func wrongAnswer(m *bookiepb.RaftResponse, err error) error {
+	switch {
+	case err != nil:
+		return err
+	case m.GetError() != "":
 		return fmt.Errorf("peer: %s", m.GetError())
 	}
 	return fmt.Errorf("peer answered with %T", m.GetBody())
@@ -347,9 +333,6 @@ func (t *Transport) Serve(ctx context.Context, command any, data io.Reader, time
 func (t *Transport) stripApplied(req *raft.AppendEntriesRequest) {
 	last := req.PrevLogEntry + uint64(len(req.Entries))
 	req.LeaderCommitIndex = min(req.LeaderCommitIndex, last)
-	if t.progress == nil {
-		return
-	}
 	term, applied := t.progress()
 	if req.Term < term || req.PrevLogEntry > applied {
 		return // raft refuses it, or compares

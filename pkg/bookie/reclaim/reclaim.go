@@ -98,10 +98,14 @@ func (s *Sweeper) Sweep(ctx context.Context, holders []Holder) (out sweepResult,
 	return out, nil
 }
 
-// free evacuates a segment and recycles it.
+// free copies what is live in a segment to the end of the journal, and recycles the segment.
 func (s *Sweeper) free(ctx context.Context, segment uint64, live bool, holders []Holder, out *sweepResult) error {
-	if live {
-		copied, err := s.evacuate(ctx, segment, holders)
+	for i := 0; live && i < len(holders); i++ {
+		moves, prunes, err := holders[i].live(segment)
+		if err != nil {
+			return err
+		}
+		copied, err := s.copy(ctx, &holders[i], moves, prunes)
 		if out.Copied += copied; err != nil {
 			return err
 		}
@@ -162,31 +166,6 @@ func (h *Holder) LiveBytes(low uint64) (applied uint64, needed runindex.Weights,
 	return state.Applied, needed, err
 }
 
-// neededBytes is the size of a record pruned to these runs.
-func neededBytes(needs []runindex.LedgerRun) int64 {
-	n := int64(RecordOverhead)
-	for i := range needs {
-		n += int64(needs[i].Run.Length) + pieceOverhead
-	}
-	return n
-}
-
-// evacuate copies what is live in a segment to the end of the journal.
-func (s *Sweeper) evacuate(ctx context.Context, segment uint64, holders []Holder) (int64, error) {
-	total := int64(0)
-	for i := range holders {
-		moves, prunes, err := holders[i].live(segment)
-		if err != nil {
-			return total, err
-		}
-		n, err := s.copy(ctx, &holders[i], moves, prunes)
-		if total += n; err != nil {
-			return total, err
-		}
-	}
-	return total, nil
-}
-
 // live returns a segment's records to move whole, and the runs of those to prune.
 func (h *Holder) live(segment uint64) (moves []journal.Held, prunes [][]runindex.LedgerRun, err error) {
 	var state *groupstate.State
@@ -215,7 +194,7 @@ func (h *Holder) live(segment uint64) (moves []journal.Held, prunes [][]runindex
 		return nil
 	})
 	for _, l := range runindex.ByRecord(needs) {
-		if r := parts[l.Index]; neededBytes(l.Runs) >= int64(r.Place.Length) {
+		if r := parts[l.Index]; RecordOverhead+l.Bytes()+int64(len(l.Runs))*pieceOverhead >= int64(r.Place.Length) {
 			moves = append(moves, r)
 		} else {
 			prunes = append(prunes, l.Runs)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"geminga/pkg/bookie/fault"
-	"geminga/pkg/bookie/grouplog"
 	"geminga/pkg/bookie/groupstate"
 	"geminga/pkg/bookie/runindex"
 	"geminga/pkg/bookie/testkit"
@@ -31,17 +29,9 @@ func testSpace(j *journal.Journal, fs vfs.FS) *Sweeper {
 // stored writes a log to a journal, applies it and compacts all of it.
 func stored(t *testing.T, g *journal.Group, logs []*raft.Log) *groupstate.FSM {
 	t.Helper()
+	testkit.Keep(t, g, logs)
 	f := groupstate.NewFSM(fault.NewHealth(nil))
-	s := testStore(t, g, 1)
-	for _, l := range logs {
-		if err := s.StoreLog(l); err != nil {
-			t.Fatal(err)
-		}
-		f.Apply(l)
-	}
-	if err := g.CompactPrefix(logs[len(logs)-1].Index); err != nil {
-		t.Fatal(err)
-	}
+	f.ApplyBatch(logs)
 	return f
 }
 
@@ -252,13 +242,13 @@ func TestReclaimRandom(t *testing.T) {
 		mem := vfs.NewMem()
 		j := testkit.OpenSmallJournal(t, mem)
 		g, other := j.Group(1), j.Group(2)
-		f, s := groupstate.NewFSM(fault.NewHealth(nil)), testStore(t, g, 1)
+		f := groupstate.NewFSM(fault.NewHealth(nil))
 		if err := other.Append([]journal.Record{{Index: 1, Term: 1, Data: make([]byte, 2000)}}); err != nil {
 			t.Fatal(err)
 		}
 		holders := []Holder{{Group: g, View: f.View}, {Group: other}}
 		for _, l := range testkit.RandomLog(rng, 1500) {
-			if err := s.StoreLog(l); err != nil {
+			if err := g.Append([]journal.Record{{Index: l.Index, Term: l.Term, Type: uint8(l.Type), Data: l.Data}}); err != nil {
 				t.Fatal(err)
 			}
 			f.Apply(l)
@@ -295,14 +285,4 @@ func TestDamageAmongOtherErrors(t *testing.T) {
 	if err := h.reportDamage(errors.Join(&journal.CorruptError{Index: 7})); err != nil {
 		t.Errorf("damage alone: %v", err)
 	}
-}
-
-// testStore has its snapshots on a disk of their own. Nothing of its log is known to be committed.
-func testStore(t *testing.T, g *journal.Group, recentBytes int) grouplog.Store {
-	t.Helper()
-	snaps, err := groupstate.OpenSnapshotStore(vfs.NewMem(), "/snapshots", slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return grouplog.NewStore(g, recentBytes, snaps, func() uint64 { return 0 })
 }

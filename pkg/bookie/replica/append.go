@@ -165,7 +165,7 @@ func (a *appendStream) add(p *piece) bool {
 	p.sub.gone = ctx.Done()
 	if err := a.group.submit(ctx, &p.sub); err != nil {
 		a.finish(p, nil, err)
-		return !fault.Terminal(fault.CodeOf(err))
+		return !fault.Terminal(bookierpc.CodeOf(err))
 	}
 	return true
 }
@@ -185,7 +185,7 @@ func (a *appendStream) push(p *piece) bool {
 
 func (a *appendStream) finish(p *piece, results []ledger.Result, err error) {
 	p.sub.spans.End(err)
-	if err != nil && !fault.Terminal(fault.CodeOf(err)) {
+	if err != nil && !fault.Terminal(bookierpc.CodeOf(err)) {
 		results, err = refusals(p.sub.data, err), nil
 	}
 	a.mu.Lock()
@@ -282,7 +282,7 @@ func (p *piece) appendTo(out []*bookiepb.Result, g *Replica) ([]*bookiepb.Result
 }
 
 func fill(r *bookiepb.Result, from *ledger.Result) {
-	r.Code, r.Ledger, r.Last, r.Epoch = fault.CodeOf(from.Err), uint64(from.Ledger), int64(from.Last), uint64(from.Epoch)
+	r.Code, r.Ledger, r.Last, r.Epoch = bookierpc.CodeOf(from.Err), uint64(from.Ledger), int64(from.Last), uint64(from.Epoch)
 	if from.Err != nil {
 		r.Message = from.Err.Error()
 	}

@@ -118,12 +118,10 @@ func (g *Replica) judge(own stateDigest, others []stateDigest, voters int) error
 		}
 	}
 	g.metrics.Comparisons.Add(1)
-	differ := false
 	for _, o := range others {
 		if o.err != nil || o.digest == own.digest {
 			continue
 		}
-		differ = true
 		ids := groupstate.Differing(own.sums, o.sums)
 		g.metrics.Differences.Add(len(ids))
 		g.Log.Error("two replicas of a group have come to different states from the same log", "group", g.ID, "index", own.index, "other", o.bookie,
@@ -139,7 +137,7 @@ func (g *Replica) judge(own stateDigest, others []stateDigest, voters int) error
 		}
 		return nil
 	}
-	if differ {
+	if len(support) > 1 {
 		g.Log.Error("no majority of the replicas agrees on a state of the group, so none of them is repaired", "group", g.ID, "index", own.index)
 		return nil
 	}
@@ -175,7 +173,7 @@ func (g *Replica) askDigest(ctx context.Context, peer string, index uint64, want
 			return o
 		}
 		if err == nil && len(m.GetLedgers()) != len(m.GetSums()) {
-			err = errors.New("digests and ledgers are not as many")
+			err = errors.New("the numbers of digests and ledgers differ")
 		}
 		if err != nil {
 			o.err = err

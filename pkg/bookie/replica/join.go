@@ -28,7 +28,7 @@ func (g *Replica) recordJoin(committed uint64, s *raftnode.GuardedStore) error {
 	return nil
 }
 
-var errCommitUnknown = errors.New("the leader does not say yet what is committed")
+var errCommitUnknown = errors.New("the leader has no commit index yet")
 
 // joining reports whether the replica has yet to reach its join index.
 func (g *Replica) joining() bool {

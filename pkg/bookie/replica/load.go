@@ -51,10 +51,5 @@ func (s *stall) sample(now time.Time, busy bool, progress uint64) time.Duration 
 // maxSampleGap caps the time between two samples, so that a paused process does not count as stalled.
 const maxSampleGap = 2 * time.Second
 
-// stalled returns how long this leader has had pending work and applied nothing.
-func (g *Replica) stalled(now time.Time) time.Duration {
-	return g.stall.sample(now, g.Busy(), g.FSM.Applies())
-}
-
 // Busy reports whether this leader has pending work. Work that waits for full followers does not count: any leader would wait.
 func (g *Replica) Busy() bool { return g.Leads() && g.Proposer.Pending() > 0 && !g.QuorumFull() }

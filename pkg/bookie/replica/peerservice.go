@@ -2,8 +2,6 @@ package replica
 
 import (
 	"context"
-	"errors"
-	"io"
 	"slices"
 
 	"github.com/hashicorp/raft"
@@ -99,18 +97,5 @@ func (s *PeerService) Snapshot(req *bookiepb.SnapshotRequest, stream grpc.Server
 		SnapshotVersion: meta.Version, LastLogIndex: meta.Index, LastLogTerm: meta.Term, Size: meta.Size,
 		Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex,
 	})}
-	buf := make([]byte, peers.SnapshotChunk)
-	for {
-		if err := stream.Send(chunk); err != nil {
-			return err
-		}
-		n, err := io.ReadFull(state, buf)
-		switch {
-		case n == 0 && errors.Is(err, io.EOF):
-			return nil
-		case err != nil && !errors.Is(err, io.ErrUnexpectedEOF):
-			return status.Error(codes.DataLoss, err.Error())
-		}
-		chunk = &bookiepb.SnapshotChunk{Data: buf[:n]}
-	}
+	return peers.SendChunks(chunk, state, stream.Send)
 }

@@ -107,7 +107,7 @@ func (r *reading) find(ctx context.Context) (body []byte, limit ledger.EntryID, 
 	}
 	run := at.Run
 	if r.group.Filler.Quarantine.Contains(r.id) {
-		return nil, 0, fmt.Errorf("%w: the entries of ledger %d here are not yet known to be the right ones", ledger.ErrUnreadable, r.id)
+		return nil, 0, fmt.Errorf("%w: the entries of ledger %d are quarantined until their checksum is verified", ledger.ErrUnreadable, r.id)
 	}
 	if body, err = r.body(run); err != nil {
 		if errors.Is(err, journal.ErrCorrupt) || errors.Is(err, journal.ErrNotFound) && r.group.wronglyPruned(r.id, run) {

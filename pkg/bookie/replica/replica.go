@@ -152,11 +152,7 @@ func (g *Replica) behind() bool {
 // drain rejects new commands and drains the pending ones.
 func (g *Replica) drain(ctx context.Context) {
 	g.Proposer.refuse()
-	for g.Leads() && g.Proposer.Pending() > 0 {
-		if lifetime.Pause(ctx, 5*time.Millisecond) != nil {
-			return
-		}
-	}
+	_ = lifetime.While(ctx, 5*time.Millisecond, func() bool { return g.Leads() && g.Proposer.Pending() > 0 }) // close answers the rest
 }
 
 // Ended reports whether the replica has stopped serving.
@@ -180,7 +176,7 @@ func (g *Replica) close(ctx context.Context) {
 	g.Node.Close(ctx)
 	g.Proposer.close()
 	if !g.Work.FinishBy(ctx) {
-		g.Log.Warn("what works with a group did not end in time", "group", g.ID)
+		g.Log.Warn("a replica's background work did not stop in time", "group", g.ID)
 	}
 }
 

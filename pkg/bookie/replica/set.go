@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"geminga/pkg/bookie/fault"
 	"geminga/pkg/bookie/grouplog"
 	"geminga/pkg/bookie/groupstate"
 	"geminga/pkg/bookie/mend"
@@ -182,28 +183,22 @@ func (set *Set) Close(ctx context.Context) {
 // Wait returns when no recovery or removal is under way, or ctx ends.
 func (set *Set) Wait(ctx context.Context) { lifetime.WaitBy(ctx, set.wg.Wait) }
 
-// Stalled returns a group that leads with work and has applied nothing for longer than limit.
-func (set *Set) Stalled(now time.Time, limit time.Duration) (ledger.GroupID, bool) {
+// Sample samples the append rates. It returns fault.ErrStalled if a leader with work has applied nothing for StallTimeout.
+func (set *Set) Sample(now time.Time) error {
 	for _, g := range set.All() {
-		if g.stalled(now) > limit {
-			return g.ID, true
+		if g.stall.sample(now, g.Busy(), g.FSM.Applies()) > g.opts.StallTimeout {
+			return fmt.Errorf("%w: group %d for %s", fault.ErrStalled, g.ID, g.opts.StallTimeout)
 		}
-	}
-	return 0, false
-}
-
-// Measure samples the append rates of the groups.
-func (set *Set) Measure(now time.Time) {
-	for _, g := range set.All() {
 		g.rate.sample(now, g.Proposer.proposed.Load())
 	}
+	return nil
 }
 
 // Leave removes the replica of a group whose record no longer names this bookie, and reports whether it is gone. That
 // cannot be undone, so it reads the record again first.
 func (set *Set) Leave(id ledger.GroupID) bool {
 	if err := set.Confirm(id); err != nil {
-		set.deps.Log.Warn("it is not certain that a replica may be forgotten; it is tried again", "group", id, "error", err)
+		set.deps.Log.Warn("cannot confirm the removal of a replica; retrying", "group", id, "error", err)
 		return false
 	}
 	return set.Remove(id)
@@ -259,7 +254,7 @@ func (set *Set) Remove(id ledger.GroupID) bool {
 	}
 	if !begun {
 		if err := set.Confirm(id); err != nil { // Run reopens it or retries
-			set.deps.Log.Warn("a replica that was to be forgotten is kept", "group", id, "error", err)
+			set.deps.Log.Warn("keeping a replica: its removal was not confirmed", "group", id, "error", err)
 			set.markAbsent(id)
 			return false
 		}
@@ -269,11 +264,11 @@ func (set *Set) Remove(id ledger.GroupID) bool {
 		err = set.deps.Journal.Group(uint32(id)).Reset(0)
 	}
 	if err != nil {
-		set.deps.Log.Error("cannot forget a replica; it is tried again", "group", id, "error", err)
+		set.deps.Log.Error("cannot delete a replica; retrying", "group", id, "error", err)
 		return false
 	}
 	set.markAbsent(id)
-	set.deps.Log.Info("replica of group has moved away and is forgotten here", "group", id)
+	set.deps.Log.Info("deleted a replica that has moved to another bookie", "group", id)
 	return true
 }
 

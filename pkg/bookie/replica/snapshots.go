@@ -94,7 +94,8 @@ func (g *Replica) SnapshotKeeping(ctx context.Context, trailing uint64) error {
 		return fmt.Errorf("snapshot: %w", err)
 	}
 	newest, _ := g.Snapshots.Newest()
-	g.metrics.Snapshot(g.Snapshots.Cost())
+	g.metrics.Snapshots.Add(1)
+	g.metrics.SnapshotBytes.Add(int(g.Snapshots.Cost()))
 	g.Log.Info("took a snapshot", "group", g.ID, "index", newest.Index, "bytes", g.Snapshots.Cost(), "all", newest.Size,
 		"log", g.Store.Group.FirstIndex(), "took", time.Since(began))
 	return nil
@@ -131,7 +132,7 @@ func (g *Replica) freshSnapshot(ctx context.Context, least uint64) (*raft.Snapsh
 	if err := g.Verify(ctx); err != nil {
 		return nil, nil, err
 	}
-	if _, err := g.Await(ctx, func() raft.Future { return g.Raft.Barrier(g.Wait) }); err != nil {
+	if _, err := g.Await(ctx, func() error { return g.Raft.Barrier(g.Wait).Error() }); err != nil {
 		return nil, nil, err
 	}
 	if err := g.Snapshot(ctx); err != nil {

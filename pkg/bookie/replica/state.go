@@ -151,9 +151,9 @@ func (set *Set) handle(id ledger.GroupID, act fault.Action, err error) replicaSt
 		set.fail(err)
 		return absent
 	case fault.Retry, fault.AwaitSpace:
-		set.deps.Log.Warn("a replica cannot be opened yet; it is tried again", "group", id, "error", err)
+		set.deps.Log.Warn("a replica cannot be opened yet; retrying", "group", id, "error", err)
 	case fault.Restart:
-		set.deps.Log.Warn("replica of group starts again", "group", id, "reason", err)
+		set.deps.Log.Warn("restarting a replica", "group", id, "reason", err)
 	case fault.Rebuild:
 		set.deps.Log.Error("replica of group stopped; other replicas, if it has any, serve on", "group", id, "error", err)
 		next = rebuilding
@@ -185,7 +185,7 @@ func (set *Set) handle(id ledger.GroupID, act fault.Action, err error) replicaSt
 func (set *Set) shutDown(ctx context.Context, g *Replica, cause error) bool {
 	if errors.Is(cause, fault.ErrStateDiffers) { // first, or a restart of the bookie would use the wrong state
 		if err := grouplog.MarkWrongState(g.Store.Group, true); err != nil {
-			set.deps.Log.Warn("it cannot be written down that a replica is wrong", "group", g.ID, "error", err)
+			set.deps.Log.Warn("cannot mark a replica as diverged", "group", g.ID, "error", err)
 		}
 	}
 	g.close(context.Background())

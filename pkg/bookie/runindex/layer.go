@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"slices"
 	"sort"
 	"sync/atomic"
 
@@ -176,10 +177,7 @@ func (l *Layer) offset(number int) int64 {
 func (l *Layer) ReadBlock(number int, buf []byte) ([]byte, error) {
 	from := l.offset(number)
 	n := int(l.dir[number].end - from)
-	if cap(buf) < n {
-		buf = make([]byte, n)
-	}
-	buf = buf[:n]
+	buf = slices.Grow(buf[:0], n)[:n]
 	if _, err := l.src.ReadAt(buf, from); err != nil {
 		return nil, fmt.Errorf("%w: index %s: %w", fault.ErrDamaged, l.Name, err)
 	}
@@ -240,50 +238,25 @@ func (l *Layer) Verify() error {
 	return c.Err
 }
 
-// Reader reads the layer's file, and calls damaged for a block that cannot be read.
-func (l *Layer) Reader(damaged func(error)) io.Reader {
-	return &layerReader{layer: l, damaged: damaged}
-}
-
-// layerReader verifies each block that it reads, so that damage is not sent to a peer.
-type layerReader struct {
-	layer   *Layer
-	damaged func(error)
-	block   int
-	buf     []byte
-	rest    []byte
-	ended   bool
-}
-
-func (r *layerReader) Read(b []byte) (int, error) {
-	for len(r.rest) == 0 {
-		if r.ended {
-			return 0, io.EOF
+// Chunks returns a function that yields the layer's file piece by piece, and then io.EOF. It verifies each block, so that
+// damage is not sent to a peer, and calls damaged for one that cannot be read.
+func (l *Layer) Chunks(damaged func(error)) func() ([]byte, error) {
+	var buf []byte
+	number := -1
+	return func() (_ []byte, err error) {
+		switch number++; {
+		case number > len(l.dir):
+			return nil, io.EOF
+		case number == len(l.dir): // directory and footer
+			buf = make([]byte, l.Size-l.offset(number))
+			_, err = l.src.ReadAt(buf, l.offset(number))
+			return buf, err
 		}
-		if err := r.more(); err != nil {
-			return 0, err
+		if buf, err = l.ReadBlock(number, buf); err != nil {
+			damaged(err)
+			number-- // a further call must not skip it
+			return nil, err
 		}
+		return buf[:len(buf)+blockTrailer], nil
 	}
-	n := copy(b, r.rest)
-	r.rest = r.rest[n:]
-	return n, nil
-}
-
-func (r *layerReader) more() error {
-	l := r.layer
-	if r.block < len(l.dir) {
-		body, err := l.ReadBlock(r.block, r.buf)
-		if err != nil {
-			r.damaged(err)
-			return err
-		}
-		r.buf, r.rest = body[:0], body[:len(body)+blockTrailer]
-		r.block++
-		return nil
-	}
-	r.ended = true
-	from := l.offset(len(l.dir))
-	r.rest = make([]byte, l.Size-from)
-	_, err := l.src.ReadAt(r.rest, from)
-	return err
 }

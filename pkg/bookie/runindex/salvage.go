@@ -23,34 +23,29 @@ func LayerOf(each func(add func(ledger.ID, Run) error) error) (*Layer, error) {
 
 // Salvaged copies the intact blocks into a layer in memory.
 func (l *Layer) Salvaged() (*Layer, error) {
+	var blocks [][]byte
+	for number := range l.dir {
+		if b, err := l.ReadBlock(number, nil); err == nil {
+			blocks = append(blocks, b)
+		}
+	}
+	return LayerOfBlocks(blocks)
+}
+
+// LayerOfBlocks builds a layer in memory from the runs of blocks, skipping those out of order.
+func LayerOfBlocks(blocks [][]byte) (*Layer, error) {
 	return LayerOf(func(add func(ledger.ID, Run) error) error {
-		to := inOrder{add: add}
-		for number := range l.dir {
-			if b, err := l.ReadBlock(number, nil); err == nil {
-				to.block(b)
+		before := key{first: ledger.NoEntry}
+		for _, b := range blocks {
+			for d := decodeBlock(b); d.next(); {
+				if at := (key{d.ledger, d.run.First}); before.less(at) {
+					before = at
+					_ = add(d.ledger, d.run) // writing to memory never fails
+				}
 			}
 		}
 		return nil
 	})
-}
-
-// inOrder adds the runs of blocks to a layer, skipping those out of order.
-type inOrder struct {
-	add    func(ledger.ID, Run) error
-	some   bool
-	before key
-}
-
-func (o *inOrder) block(b []byte) {
-	for d := decodeBlock(b); d.next(); {
-		at := key{d.ledger, d.run.First}
-		if o.some && !o.before.less(at) {
-			continue
-		}
-		if o.add(d.ledger, d.run) == nil { // writing to memory never fails
-			o.some, o.before = true, at
-		}
-	}
 }
 
 // SalvageFile is Salvaged for a file whose directory is damaged. It finds the end of each block by its checksum, so it must
@@ -60,17 +55,11 @@ func SalvageFile(src io.ReaderAt, size int64) (*Layer, error) {
 	if err != nil && !errors.Is(err, vfs.ErrUnreadable) {
 		return nil, err
 	}
-	return LayerOf(func(add func(ledger.ID, Run) error) error {
-		to := inOrder{add: add}
-		for {
-			b, ok := cutBlock(rest)
-			if !ok {
-				return nil
-			}
-			to.block(b)
-			rest = rest[len(b)+blockTrailer:]
-		}
-	})
+	var blocks [][]byte
+	for b, ok := cutBlock(rest); ok; b, ok = cutBlock(rest) {
+		blocks, rest = append(blocks, b), rest[len(b)+blockTrailer:]
+	}
+	return LayerOfBlocks(blocks)
 }
 
 // cutBlock returns the runs up to the first one that is followed by a matching checksum.

@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -109,9 +110,7 @@ type RaftOptions struct {
 
 // EnsureDefaults fills in what is not set.
 func (o *Options) EnsureDefaults() {
-	if o.FS == nil {
-		o.FS = vfs.Disk{}
-	}
+	SetDefault[vfs.FS](&o.FS, vfs.Disk{})
 	SetDefault(&o.MetadataDir, filepath.Join(o.DataDir, "metadata"))
 	SetDefault(&o.Journal.Dir, filepath.Join(o.DataDir, "journal"))
 	if o.Dial == nil {
@@ -146,12 +145,8 @@ func (o *Options) EnsureDefaults() {
 	SetDefault(&o.Journal.WriteTimeout, 4*time.Second) // with an election after it, a hung disk costs less than 10 s
 	SetDefault(&o.StallTimeout, max(30*time.Second, 2*o.Journal.WriteTimeout))
 	o.Raft.EnsureDefaults()
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
-	if o.MeterProvider == nil {
-		o.MeterProvider = noop.NewMeterProvider()
-	}
+	SetDefault(&o.Logger, slog.New(slog.DiscardHandler))
+	SetDefault[metric.MeterProvider](&o.MeterProvider, noop.NewMeterProvider())
 }
 
 // EnsureDefaults fills in what is not set.
@@ -169,12 +164,7 @@ func (o *RaftOptions) EnsureDefaults() {
 }
 
 // SetDefault replaces a zero value.
-func SetDefault[T comparable](v *T, d T) {
-	var zero T
-	if *v == zero {
-		*v = d
-	}
-}
+func SetDefault[T comparable](v *T, d T) { *v = cmp.Or(*v, d) }
 
 // Validate reports all invalid options.
 func (o *Options) Validate() error {

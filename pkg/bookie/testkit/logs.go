@@ -2,9 +2,13 @@ package testkit
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -152,4 +156,47 @@ func Servers(text string) (servers []raft.Server) {
 		servers = append(servers, s)
 	}
 	return servers
+}
+
+// WriteSnapshot stores a state as a snapshot of the voters a and b.
+func WriteSnapshot(s raft.SnapshotStore, state raft.FSMSnapshot, index, term uint64) error {
+	sink, err := s.Create(1, index, term, raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b"}}}, 1, nil)
+	if err != nil {
+		return err
+	}
+	return state.Persist(sink)
+}
+
+// Keep appends logs to a group of a journal and compacts them, so that they remain as kept records.
+func Keep(t *testing.T, g *journal.Group, logs []*raft.Log) {
+	t.Helper()
+	for _, l := range logs {
+		if err := g.Append([]journal.Record{{Index: l.Index, Term: l.Term, Type: uint8(l.Type), Data: l.Data}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := g.CompactPrefix(logs[len(logs)-1].Index); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// WriteGrowing stores GrowingLogs and a term in the log that open finds beside path, and returns the content of that file.
+func WriteGrowing[S interface {
+	raft.LogStore
+	raft.StableStore
+	io.Closer
+}](t *testing.T, open func(dir string) (S, error), path string, term uint64) []byte {
+	t.Helper()
+	s, err := open(filepath.Dir(path))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(s.StoreLogs(GrowingLogs()), s.SetUint64([]byte("CurrentTerm"), term), s.Close()); err != nil {
+		t.Fatal(err)
+	}
+	b, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
 }

@@ -1,0 +1,3 @@
+// Package authtest has an authentication provider for tests of what a role may do. It takes the token itself for the role, so
+// a test needs no keys and signs nothing. It checks no credentials at all, and the daemons must never import it.
+package authtest
