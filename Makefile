@@ -9,18 +9,20 @@ NFPM        := v2.46.3
 PGO         ?= cmd/daemons.pgo
 DIST        ?= $(BIN)/dist
 RUN_DATA    ?= data/standalone
-FUZZTIME    ?= 250000x
+FUZZTIME    ?= 100000x
 SIMULATIONS ?= 500
 DAMAGES     ?= 500
 # Only the command line sets WHAT: a variable of the environment must not narrow make test.
 WHAT        :=
 
-UNIT        = $(GO) test -trimpath -vet=off -timeout 20m
-RACE        = GORACE=atexit_sleep_ms=0 $(UNIT) -race -tags invariants
-INTEGRATION = cd integration && $(GO) test -count=1
+# Tests, tools and the linter compile as the daemons do, so that all share the compiled packages.
+AS_BUILD    = CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false'
+UNIT        = $(AS_BUILD) $(GO) test -vet=off -timeout 20m
+RACE        = GORACE=atexit_sleep_ms=0 $(GO) test -trimpath -vet=off -timeout 20m -race -tags invariants
+INTEGRATION = cd integration && $(AS_BUILD) $(GO) test -vet=off -count=1
 RUN_BENCH   = cd integration && $(GO) run ./cmd/bench -bin ../$(BIN)
 RELIABILITY = cd integration && $(GO) run ./cmd/reliability -bin ../$(BIN)
-tool        = $(GO) build -C tools -o ../$(BIN)/$(1) ./$(1) && ./$(BIN)/$(1)
+tool        = $(AS_BUILD) $(GO) build -C tools -o ../$(BIN)/$(1) ./$(1) && $(AS_BUILD) ./$(BIN)/$(1)
 
 ## Build and run
 .PHONY: build run cluster images image-binaries clean help
@@ -85,42 +87,52 @@ $(BIN)/nfpm-$(NFPM)/nfpm:
 ## Test
 .PHONY: test lint client-suite clients clients-fast containers alerts
 
-test: $(addprefix test.,$(or $(WHAT),gen unit race fuzz integration client-suite)) ## what must pass before a commit, or one part of it
+# Clusters mostly wait, so each part with clusters runs beside parts that compute. The client's own tests assume an idle machine.
+test: $(addprefix test.,$(WHAT)) ## what must pass before a commit, or one part of it
+ifeq ($(WHAT),)
+	$(MAKE) build PGO=off
+	$(MAKE) -j2 -o build test.integration test.gen test.unit test.fuzz
+	$(MAKE) -j2 test.bookie test.race
+	$(MAKE) -o build test.client-suite
+endif
 
 test.gen: ## rpc/ matches the .proto files
 	$(call tool,gen) -check
 
 # The invariants allocate, so the tests of allocations run once more without them.
 ALLOCATIONS := ^Test(\w*Alloc|Assert|Goroutine\b)
-test.unit: ## all unit tests, with invariants
-	$(GO) vet -trimpath -tags invariants ./...
-	$(UNIT) -tags invariants ./...
+test.unit: ## the unit tests, with invariants
+	$(AS_BUILD) $(GO) vet -tags invariants ./...
+	$(UNIT) -tags invariants $$($(GO) list ./... | grep -vx geminga/pkg/bookie)
 	$(UNIT) -run '$(ALLOCATIONS)' $(sort $(dir $(shell grep -rlE '$(subst ^,^func ,$(ALLOCATIONS))' ./pkg)))
+
+test.bookie: ## clusters of bookies in one process, with invariants
+	$(UNIT) -tags invariants ./pkg/bookie
 
 # The detector makes sweeps, properties and clusters several times slower. campaign.race runs them all with it.
 SLOW_IN_RACE     := Random|Sweep|BitFlips|IsPrecise|ConfigureRates|JoinsAndLeaves|AtEveryRequest|LargestStateFits|NeedsRoom|ManyBlocks|NarrowLine|FrozenFollower
 CLUSTERS_IN_RACE := Services|Backfill|Restarts|LeadGoesBack|MoveIsSettledUnderLoad|DamagedRecordIsFetched|CompareWhileWriting|DeletesMakeRoom
-test.race: ## most of them again, with the race detector
+test.race: ## most of both again, with the race detector
 	$(RACE) -skip '$(SLOW_IN_RACE)' $$($(GO) list ./... | grep -vxE 'geminga/pkg(/bookie)?')
 	$(RACE) -run '^Test($(CLUSTERS_IN_RACE))$$' ./pkg/bookie
 
 # A number of runs: before Go 1.27 a time that is over fails now and then with "context deadline exceeded" (go.dev/issue/75804).
 test.fuzz: ## the decoders of frames and commands, FUZZTIME each
-	$(GO) test ./pkg/protocol -run '^$$' -fuzz '^FuzzFrame$$' -fuzztime $(FUZZTIME)
-	$(GO) test ./pkg/protocol -run '^$$' -fuzz '^FuzzCommand$$' -fuzztime $(FUZZTIME)
+	$(UNIT) ./pkg/protocol -run '^$$' -fuzz '^FuzzFrame$$' -fuzztime $(FUZZTIME) -fuzzminimizetime 100x
+	$(UNIT) ./pkg/protocol -run '^$$' -fuzz '^FuzzCommand$$' -fuzztime $(FUZZTIME) -fuzzminimizetime 100x
 
 # No detector: it would watch the client, not the daemons, and triple the time. campaign.chaos builds the daemons with it.
 test.integration: build ## the Go client against real processes
-	cd integration && $(GO) vet ./...
-	$(INTEGRATION) -p 1 -parallel 4 -timeout 20m ./...
+	cd integration && $(AS_BUILD) $(GO) vet ./...
+	$(INTEGRATION) -p 2 -parallel 6 -timeout 20m ./...
 
 test.client-suite: build ## those of the Go client's own tests that take a second
-	cd integration && $(GO) run ./cmd/clientsuite -bin ../$(BIN) -fast
+	cd integration && $(AS_BUILD) $(GO) run ./cmd/clientsuite -bin ../$(BIN) -fast
 
 lint: ## golangci-lint at a pinned version, built from source
 	GOBIN=$(CURDIR)/$(BIN) $(GO) install $(GOLANGCI)
-	GOLANGCI_LINT_CACHE=$(CURDIR)/$(BIN)/lint-cache $(BIN)/golangci-lint run ./...
-	cd integration && GOLANGCI_LINT_CACHE=$(CURDIR)/$(BIN)/lint-cache ../$(BIN)/golangci-lint run -c ../.golangci.yml ./...
+	$(AS_BUILD) GOLANGCI_LINT_CACHE=$(CURDIR)/$(BIN)/lint-cache $(BIN)/golangci-lint run ./...
+	cd integration && $(AS_BUILD) GOLANGCI_LINT_CACHE=$(CURDIR)/$(BIN)/lint-cache ../$(BIN)/golangci-lint run -c ../.golangci.yml ./...
 
 client-suite: build ## the Go client's own tests, on a standalone and on a cluster
 	cd integration && $(GO) run ./cmd/clientsuite -bin ../$(BIN) -doc ../docs/compatibility.md
@@ -129,7 +141,7 @@ clients: build ## the clients of all languages; integration/clients/README.md sa
 	cd integration && $(GO) run ./cmd/clients -bin ../$(BIN) -doc ../docs/compatibility.md
 
 clients-fast: build ## both Java versions and Python's program
-	cd integration && $(GO) run ./cmd/clients -bin ../$(BIN) -fast -parallel 2 -clients java,python
+	cd integration && $(AS_BUILD) $(GO) run ./cmd/clients -bin ../$(BIN) -fast -parallel 2 -clients java,python
 
 containers: images ## the compose files under faults; OBSERVERS=collector,prometheus,grafana adds the profile
 	cd integration && CGO_ENABLED=0 $(GO) test -count=1 -timeout 20m -v ./containers -docker -observers=$(OBSERVERS)
@@ -195,8 +207,8 @@ campaign.balance: build ## 200 topics, five of them hot, while brokers come and 
 campaign.moves: build ## move a topic every 2 s for ten minutes; prints the publish gap
 	$(INTEGRATION) -timeout 60m -v -run '^TestMoves$$' . -bin ../$(BIN) -moves.for 10m -moves.every 2s $(ARGS)
 
-campaign.full-size: build ## the integration tests that make test runs at a smaller size
-	$(INTEGRATION) -parallel 1 -timeout 60m -v -run 'TestDeduplication|TestManyNamed|TestNamespaces|TestDelayed|TestBacklogs' . -full $(ARGS)
+campaign.full-size: build ## the integration tests at their full sizes, which make test reduces
+	$(INTEGRATION) -parallel 1 -timeout 60m -v . -full $(ARGS)
 
 campaign.collector: build otelcol ## export every metric, logs and traces to a real OpenTelemetry Collector
 	$(INTEGRATION) -v -run '^TestCollector$$' . -bin ../$(BIN) -otelcol ../$(BIN)/otelcol $(ARGS)

@@ -36,11 +36,11 @@ func newAcking(t *testing.T) *acking {
 	return &acking{T: t, cluster: c, client: newClient(t, c.URLs[0]), topic: topicName(t)}
 }
 
-// TestAcksSurviveKills acknowledges every odd one of 200,000 messages: 100,000 holes, in receipts for 20 of them each.
+// TestAcksSurviveKills acknowledges every odd one of 60,000 messages, 200,000 with -full, in receipts for 20 of them each.
 func TestAcksSurviveKills(t *testing.T) {
 	t.Parallel()
 	a := newAcking(t)
-	a.messages, a.batch = 200_000, 1
+	a.messages, a.batch = sizes(60_000, 200_000), 1 // more than one ledger holds
 	a.keep = func(n uint64) bool { return n%2 == 0 }
 	a.run(20)
 }

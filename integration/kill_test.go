@@ -26,8 +26,8 @@ type stream struct {
 }
 
 // startStream returns after the producers were created. When the stream is stopped each producer that has published
-// less than the volume test does goes on until it has published as much, if full is set.
-func startStream(ctx context.Context, t *testing.T, client pulsar.Client, topic string, full bool) *stream {
+// less than the volume test does goes on until it has published as much, if volume is set.
+func startStream(ctx context.Context, t *testing.T, client pulsar.Client, topic string, volume bool) *stream {
 	t.Helper()
 	s := &stream{log: workload.NewLog(topic, 4, 1024)}
 	s.log.Add(4, 128)
@@ -39,18 +39,21 @@ func startStream(ctx context.Context, t *testing.T, client pulsar.Client, topic 
 		}))
 		s.wg.Go(func() {
 			defer producer.Close()
-			s.publish(ctx, p, producer, full)
+			s.publish(ctx, p, producer, volume)
 		})
 	}
 	return s
 }
 
-func (s *stream) publish(ctx context.Context, p *workload.Producer, producer pulsar.Producer, full bool) {
-	const turn = 50
-	pace := time.NewTicker(50 * time.Millisecond)
+func (s *stream) publish(ctx context.Context, p *workload.Producer, producer pulsar.Producer, volume bool) {
+	turn, every := uint64(50), 50*time.Millisecond
+	if !volume && !*full && !*secure && *chaosRounds == 0 {
+		turn, every = 20, 200*time.Millisecond // in make test several clusters share the cores
+	}
+	pace := time.NewTicker(every)
 	defer pace.Stop()
 	seq, quota := uint64(0), uint64(0)
-	if full {
+	if volume {
 		quota = countOf(p)
 	}
 	for ctx.Err() == nil {

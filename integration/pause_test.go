@@ -40,7 +40,7 @@ func TestPauses(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for range 2 {
+	for range sizes(1, 2) {
 		pause("leader", must[*harness.Proc](t)(c.LeaderOf(ctx, topic)))
 		pause("all bookies", c.Bookies...)
 		pause("owner", must[*harness.Proc](t)(c.OwnerOf(ctx, topic)))

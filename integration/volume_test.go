@@ -12,11 +12,6 @@ import (
 	"geminga/integration/workload"
 )
 
-const (
-	batchedCount   = 50_000 // per producer, four producers: 200,000 of 1 KiB
-	unbatchedCount = 12_500 // per producer, four producers: 50,000 of 128 B
-)
-
 func TestVolumeStandalone(t *testing.T) {
 	t.Parallel()
 	_, url := startStandalone(t)
@@ -30,7 +25,7 @@ func TestVolumeCluster(t *testing.T) {
 }
 
 // volume publishes 200,000 messages of 1 KiB in batches and 50,000 of 128 bytes one by one from four producers each to
-// one topic, and has two subscriptions receive all of them.
+// one topic, and has two subscriptions receive all of them. Without -full it is a fifth of that.
 func volume(t *testing.T, url string) {
 	ctx := deadline(t, 8*time.Minute)
 	topic := topicName(t)
@@ -46,7 +41,10 @@ func volume(t *testing.T, url string) {
 	}
 	log := workload.NewLog(topic, 4, 1024)
 	log.Add(4, 128)
-	want := 4*batchedCount + 4*unbatchedCount
+	want := 0
+	for _, p := range log.Producers {
+		want += int(countOf(p))
+	}
 
 	seenExclusive, seenShared := workload.NewSeen(), workload.NewSeen()
 	drained := make(chan error, 1+len(shared))
@@ -93,9 +91,9 @@ func publishAll(ctx context.Context, t *testing.T, client pulsar.Client, log *wo
 // countOf is how many messages a producer has to publish.
 func countOf(p *workload.Producer) uint64 {
 	if p.Size >= 1024 {
-		return batchedCount
+		return uint64(sizes(10_000, 50_000))
 	}
-	return unbatchedCount
+	return uint64(sizes(2_500, 12_500))
 }
 
 // compressionOf gives each producer another codec, so that all of them pass the broker.

@@ -7,13 +7,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 )
@@ -166,39 +164,6 @@ func (p *Proc) Fault() string {
 		}
 	}
 	return ""
-}
-
-// ports hands out free loopback ports. A port is not given twice by one process.
-type ports struct {
-	mu    sync.Mutex
-	given map[int]bool
-}
-
-//nolint:gochecknoglobals // the ports of the machine are one for the whole process
-var freePorts = ports{given: map[int]bool{}}
-
-// FreeAddr returns a 127.0.0.1 address whose TCP and UDP ports were free a moment ago.
-func FreeAddr() (string, error) {
-	freePorts.mu.Lock()
-	defer freePorts.mu.Unlock()
-	for range 100 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return "", err
-		}
-		port := l.Addr().(*net.TCPAddr).Port
-		u, err := net.ListenPacket("udp", fmt.Sprintf("127.0.0.1:%d", port))
-		_ = l.Close()
-		if err != nil {
-			continue
-		}
-		_ = u.Close()
-		if !freePorts.given[port] {
-			freePorts.given[port] = true
-			return fmt.Sprintf("127.0.0.1:%d", port), nil
-		}
-	}
-	return "", errors.New("no free port in 100 tries")
 }
 
 // binary returns the path of a built daemon.
