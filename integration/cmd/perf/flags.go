@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -40,7 +41,7 @@ func parse(args []string, help io.Writer) (*options, error) {
 	f.StringVar(&o.draw, "draw", "", "draw the page of this `report.json` again, beside it")
 	f.SetOutput(io.Discard)
 	for {
-		if err := f.Parse(args); err == flag.ErrHelp {
+		if err := f.Parse(args); errors.Is(err, flag.ErrHelp) {
 			fmt.Fprint(help, usage)
 			f.SetOutput(help)
 			f.PrintDefaults()

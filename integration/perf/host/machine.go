@@ -18,7 +18,7 @@ import (
 func Describe(dir string) string {
 	kib, _ := strconv.ParseFloat(find("/proc/meminfo", `MemTotal:\s*(\d+)`), 64)
 	return fmt.Sprintf("%s; processors: %d, cores: %d; %.0f GiB; Linux %s; %s", cmp.Or(find("/proc/cpuinfo", `model name\s*: (.*)`), runtime.GOARCH),
-		runtime.NumCPU(), len(Cores()), kib/(1<<20), find("/proc/sys/kernel/osrelease", `([\d.]+)`), FileSystem(dir))
+		runtime.NumCPU(), len(Cores()), kib/(1<<20), find("/proc/sys/kernel/osrelease", `([\d.]+)`), fileSystem(dir))
 }
 
 func find(file, pattern string) string {
@@ -29,8 +29,7 @@ func find(file, pattern string) string {
 	return ""
 }
 
-// FileSystem returns the type of the file system of dir.
-func FileSystem(dir string) (kind string) {
+func fileSystem(dir string) (kind string) {
 	dir, _ = filepath.Abs(dir)
 	dir, _ = filepath.EvalSymlinks(dir)
 	mounts, _ := procfs.GetMounts()

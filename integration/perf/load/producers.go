@@ -94,10 +94,13 @@ func (r *run) publish(ctx context.Context, d time.Duration, limit int64) (unsent
 		r.flood(ctx, d, limit)
 		return 0
 	}
-	ctx, cancel := context.WithTimeout(ctx, d+max(d/20, 250*time.Millisecond))
+	ctx, cancel := context.WithTimeout(ctx, withGrace(d))
 	defer cancel()
 	return r.pace(ctx, min(limit, int64(math.Ceil(d.Seconds()*float64(r.s.Rate)))))
 }
+
+// withGrace is how long the messages of d may take at a fixed rate.
+func withGrace(d time.Duration) time.Duration { return d + max(d/20, 250*time.Millisecond) }
 
 func (r *run) flood(ctx context.Context, d time.Duration, limit int64) {
 	ctx, cancel := context.WithTimeout(ctx, d)

@@ -17,6 +17,7 @@ type Result struct {
 	Seconds        float64 `json:"seconds"`
 	PublishSeconds float64 `json:"publishSeconds"`   // until the last receipt
 	Unsent         int64   `json:"unsent,omitempty"` // messages of a fixed rate for which the time ran out
+	Behind         bool    `json:"behind,omitempty"` // the receipts did not keep a fixed rate
 	Restarts       int     `json:"restarts,omitempty"`
 
 	// At a fixed rate these count from the moment at which a message was due.

@@ -169,8 +169,11 @@ func (r *run) measure(ctx context.Context, res *Result) {
 
 	r.summarize(res, samples)
 	r.takeLatencies(res)
-	if res.Unsent > 0 {
-		res.Notes = append(res.Notes, "It did not keep the rate, so its latencies are lower bounds.")
+	if ctx.Err() != nil {
+		return
+	}
+	if res.Behind = r.s.Rate > 0 && res.PublishSeconds > withGrace(r.s.Duration).Seconds(); res.Behind {
+		res.Notes = append(res.Notes, "It did not keep the rate, so its latencies would grow in a longer run.")
 	}
 	for i, at := range r.s.Join {
 		if at.Seconds()+res.CatchUp[i] > res.PublishSeconds {

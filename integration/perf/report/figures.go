@@ -41,7 +41,7 @@ func (t *Target) spread(f figure) stats.Spread { return stats.SpreadOf(t.values(
 func (t *Target) megabytes(r *load.Result) float64 { return rate(r) * float64(t.Size) / 1e6 }
 
 func (t *Target) behind() bool {
-	return t.spread(func(r *load.Result) float64 { return float64(r.Unsent) }).Most > 0
+	return slices.ContainsFunc(t.Runs, func(r load.Result) bool { return r.Behind })
 }
 
 // Cell is a median and its range, as text.

@@ -57,8 +57,12 @@ func (r *Report) Checked() string {
 	return number(float64(n))
 }
 
-// Headline is the first target's rate, CPU time, p50 and p99.
-func (s *Section) Headline() []Cell {
-	t := &s.Targets[0]
+// Ours is the first target, or its variants.
+func (s *Section) Ours() []Target {
+	return s.Targets[:min(max(len(s.Scenario.Variants), 1), len(s.Targets))]
+}
+
+// Headline is the rate, CPU time, p50 and p99.
+func (t *Target) Headline() []Cell {
 	return []Cell{t.cell(rate), t.cell(cpu), t.cell(p50), t.cell(p99)}
 }

@@ -10,6 +10,7 @@ import (
 // Comparison is the first target beside one other, in every scenario that has both.
 type Comparison struct {
 	Ours, Theirs string
+	Notes        []string // on how theirs ran the first scenario
 	Rows         []Lead
 	cpuRatios    []float64
 }
@@ -20,9 +21,12 @@ type Lead struct {
 	Cells            []Cell
 }
 
-// Comparisons say how far ahead the first target is.
+// Comparisons say how far ahead the first target is. Among variants none is first.
 func (r *Report) Comparisons() (all []Comparison) {
 	for _, s := range r.Sections {
+		if len(s.Scenario.Variants) > 0 {
+			continue
+		}
 		ours := &s.Targets[0]
 		for _, theirs := range s.Targets[1:] {
 			i := slices.IndexFunc(all, func(c Comparison) bool { return c.Ours == ours.Name && c.Theirs == theirs.Name })
@@ -36,6 +40,9 @@ func (r *Report) Comparisons() (all []Comparison) {
 }
 
 func (c *Comparison) add(s *Section, ours, theirs *Target) {
+	if c.Notes == nil {
+		c.Notes = theirs.Notes
+	}
 	lead := Lead{Scenario: s.Scenario.Name}
 	switch {
 	case theirs.NotRun != "":

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"geminga/integration/perf/driver"
@@ -33,7 +34,7 @@ func (Driver) Fit(s *scenario.Scenario) (string, error) {
 	case s.Type != "Key_Shared" && s.Consumers > 1:
 		return "", fmt.Errorf("partitions stand in for Key_Shared only, not for %s", s.Type)
 	}
-	note := "A fixed partition for each consumer, acks=all, flush.messages=1."
+	note := "A fixed partition for each consumer, acks=all, flush.messages=1 (not Kafka's default)."
 	if !s.Batching {
 		note += " The client does not linger, but always batches what is waiting."
 	}
@@ -69,7 +70,7 @@ func (s *session) Open(ctx context.Context) (string, error) {
 	copies := s.load.Cluster.Copies()
 	made, err := s.admin.CreateTopics(ctx, int32(s.load.Consumers), int16(copies), map[string]*string{
 		"flush.messages": new("1"), "max.message.bytes": new(fmt.Sprint(maxBatchBytes)),
-		"min.insync.replicas": new(fmt.Sprint(copies/2 + 1)), "file.delete.delay.ms": new("0"),
+		"min.insync.replicas": new(fmt.Sprint(copies/2 + 1)),
 	}, driver.TopicNames(s.load.Topics)...)
 	for _, t := range made.Sorted() {
 		if t.Err == nil {
@@ -118,6 +119,10 @@ func (s *session) Producer(i int) (driver.Producer, error) {
 func (s *session) Consumer(ctx context.Context, subscription, i int, receive driver.Receiver) (func(), error) {
 	group, partition := s.groups[subscription], int32(i)
 	committed, err := s.admin.FetchOffsets(ctx, group)
+	for kerr.IsRetriable(err) && ctx.Err() == nil { // a new cluster first makes its topic of offsets
+		time.Sleep(100 * time.Millisecond)
+		committed, err = s.admin.FetchOffsets(ctx, group)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -4,4 +4,5 @@ rate: 250
 window: 1000
 consumers: 4
 backlog: 10000
+duration: 5s
 join: [500ms]
