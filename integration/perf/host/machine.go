@@ -48,3 +48,9 @@ func FreeMiB(dir string) (int, error) {
 	err := unix.Statfs(dir, &fs)
 	return int(fs.Bavail * uint64(fs.Bsize) >> 20), err
 }
+
+// Stolen is the seconds, summed over the processors, for which the hypervisor has kept this machine waiting.
+func Stolen() float64 {
+	ticks, _ := strconv.ParseFloat(find("/proc/stat", `^cpu +(?:\d+ ){7}(\d+)`), 64)
+	return ticks / 100
+}

@@ -30,6 +30,7 @@ type Result struct {
 	Switches     uint64  `json:"contextSwitches"`
 	GeneratorCPU float64 `json:"generatorCpuSeconds"`
 	GeneratorGCs int64   `json:"generatorCollections"`
+	Stolen       float64 `json:"stolenSeconds"` // from the machine, by its hypervisor
 
 	CatchUp []float64          `json:"catchUpSeconds,omitempty"` // for each subscription that joins late
 	Peaks   map[string]float64 `json:"peaks,omitempty"`

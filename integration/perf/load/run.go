@@ -145,7 +145,7 @@ func (r *run) measure(ctx context.Context, res *Result) {
 	if r.Measuring != nil {
 		r.Measuring()
 	}
-	entries, switches, gcs := r.Session.Entries(), r.Servers.Switches(), collections()
+	entries, switches, gcs, stolen := r.Session.Entries(), r.Servers.Switches(), collections(), host.Stolen()
 	start, stopSampling := r.now(), r.startSampling()
 
 	var events sync.WaitGroup
@@ -165,6 +165,7 @@ func (r *run) measure(ctx context.Context, res *Result) {
 	r.drain(ctx, r.subscriptions)
 	samples := stopSampling()
 	res.Entries, res.Switches, res.GeneratorGCs = r.Session.Entries()-entries, r.Servers.Switches()-switches, collections()-gcs
+	res.Stolen = host.Stolen() - stolen
 	events.Wait()
 
 	r.summarize(res, samples)
