@@ -30,8 +30,8 @@ type Series struct {
 	Text     io.Writer
 	Progress func(text string) // what is going on; each replaces the one before
 
-	done, total int // runs
-	warmed      map[*target.Target]bool
+	done, total int                         // runs
+	warmed      map[*target.Target][]string // with notes on how that went
 }
 
 // pairing is a target, and a scenario as that target runs it.

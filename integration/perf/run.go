@@ -39,7 +39,7 @@ func (s *Series) run(ctx context.Context, p *pairing, purpose string, profiled b
 	running, over := context.WithCancel(ctx)
 	result = load.Run(ctx, load.Options{
 		Scenario: p.scenario, Session: s.Drivers[p.target.Protocol].Session(server.Address, p.scenario),
-		Servers: server.Meter, Restart: server.Restart,
+		Servers: server.Meter, Disk: host.DiskOf(s.Data), Restart: server.Restart,
 		Progress: func(text string) { s.Progress(title + ": " + text) },
 		Measuring: func() {
 			observers.Go(func() { peaks = server.Peaks(running) })
@@ -79,6 +79,7 @@ func (s *Series) start(ctx context.Context, p *pairing, profiled bool) (*target.
 		return nil, err
 	}
 	syscall.Sync() // or this run would pay for writing back the one before
+	host.DiskOf(s.Data).Settle(ctx)
 	return p.target.Start(ctx, of, s.Data, s.CPUs)
 }
 

@@ -17,7 +17,7 @@ import (
 // Run measures, and saves the report after each scenario. It fails if any run was invalid.
 func (s *Series) Run(ctx context.Context) error {
 	began := time.Now()
-	s.Report.Format, s.Report.Started, s.warmed = report.Format, began.UTC().Format("2006-01-02 15:04 UTC"), map[*target.Target]bool{}
+	s.Report.Format, s.Report.Started, s.warmed = report.Format, began.UTC().Format("2006-01-02 15:04 UTC"), map[*target.Target][]string{}
 	plans, err := s.prepare(ctx)
 	if err != nil {
 		return err
@@ -100,6 +100,7 @@ func (s *Series) measure(ctx context.Context, of *scenario.Scenario, pairings []
 		}
 	}
 	for _, p := range pairings {
+		p.Notes = append(p.Notes, s.warmed[p.target]...)
 		section.Targets = append(section.Targets, p.Target)
 	}
 	return section
@@ -107,10 +108,10 @@ func (s *Series) measure(ctx context.Context, of *scenario.Scenario, pairings []
 
 // warm gives a server that compiles at run time each kind of load before it is first measured.
 func (s *Series) warm(ctx context.Context, t *target.Target) {
-	if t.Warm <= 0 || s.warmed[t] {
+	if _, done := s.warmed[t]; done || t.Warm <= 0 {
 		return
 	}
-	s.warmed[t] = true
+	s.warmed[t] = nil
 	loads, _ := scenario.Select([]string{"max-128b", "max-batched", "steady-5000"}, "warmup=0s", "duration=5s")
 	for i, end := 0, time.Now().Add(t.Warm); time.Now().Before(end); i++ {
 		p := &pairing{t, loads[i%len(loads)], report.Target{Name: t.Name}}
@@ -119,6 +120,7 @@ func (s *Series) warm(ctx context.Context, t *target.Target) {
 			continue
 		}
 		if result, _ := s.run(ctx, p, "warming up", false); result.Invalid != "" {
+			s.warmed[t] = []string{fmt.Sprintf("Its warm-up failed, so it may have been measured cold: %.300s.", result.Invalid)}
 			return
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -60,6 +61,20 @@ func TestBuildBesideAnAddress(t *testing.T) {
 	defer resp.Body.Close()
 	if topics, _ := io.ReadAll(resp.Body); strings.TrimSpace(string(topics)) != "[]" {
 		t.Errorf("topics left: %s", topics)
+	}
+}
+
+func TestABrokenPeerDoesNotEndTheSeries(t *testing.T) {
+	peer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
+	defer peer.Close()
+	out := t.TempDir()
+	failure := perfWith(t, out, "wait-receipt --rounds 1 --set warmup=0s --set duration=100ms --against pulsar://"+peer.Listener.Addr().String()+",admin="+peer.URL)
+	r, err := report.Read(out + "/report.json")
+	if err != nil || failure == nil {
+		t.Fatal(failure, err)
+	}
+	if notes := strings.Join(r.Sections[0].Targets[1].Notes, ""); !r.Complete || len(r.Invalid()) != 1 || !strings.Contains(notes, "warm-up failed") {
+		t.Errorf("%+v", r)
 	}
 }
 

@@ -17,7 +17,7 @@ type Result struct {
 	Seconds        float64 `json:"seconds"`
 	PublishSeconds float64 `json:"publishSeconds"`   // until the last receipt
 	Unsent         int64   `json:"unsent,omitempty"` // messages of a fixed rate for which the time ran out
-	Behind         bool    `json:"behind,omitempty"` // the receipts did not keep a fixed rate
+	Behind         bool    `json:"behind,omitempty"` // receipts or deliveries did not keep a fixed rate
 	Restarts       int     `json:"restarts,omitempty"`
 
 	// At a fixed rate these count from the moment at which a message was due.
@@ -31,6 +31,7 @@ type Result struct {
 	GeneratorCPU float64 `json:"generatorCpuSeconds"`
 	GeneratorGCs int64   `json:"generatorCollections"`
 	Stolen       float64 `json:"stolenSeconds"` // from the machine, by its hypervisor
+	Discarded    float64 `json:"discardedMiB"`  // by the disk, for any process
 
 	CatchUp []float64          `json:"catchUpSeconds,omitempty"` // for each subscription that joins late
 	Peaks   map[string]float64 `json:"peaks,omitempty"`

@@ -27,11 +27,14 @@ const (
 	poll   = 5 * time.Millisecond
 )
 
+var errStalled = errors.New("no progress")
+
 // Options say what to run. The last three may be nil.
 type Options struct {
 	Scenario *scenario.Scenario
 	Session  driver.Session
 	Servers  *host.Meter
+	Disk     host.Disk
 
 	Restart   func(ctx context.Context, turn int) error // restarts one daemon
 	Measuring func()                                    // called when the warm-up is over
@@ -72,6 +75,9 @@ func Run(ctx context.Context, o Options) Result {
 	for _, sub := range r.subscriptions {
 		sub.check.AddTo(&res.Check, r.published.Load())
 	}
+	if failure != nil && !errors.Is(failure, errStalled) {
+		res.Check.Missing = 0 // nobody waited for them
+	}
 	if err := errors.Join(failure, res.Check.Err()); err != nil {
 		res.Invalid = err.Error()
 	}
@@ -105,7 +111,7 @@ func (r *run) watch(ctx context.Context, measured <-chan Result) Result {
 		if n := published + delivered + r.connected.Load(); n != last {
 			last, moved = n, time.Now()
 		} else if time.Since(moved) > r.s.Timeout {
-			r.fail(fmt.Errorf("no progress for %v; %d of %d messages have a receipt", r.s.Timeout, published, r.sent.Load()))
+			r.fail(fmt.Errorf("%w for %v; %d of %d messages have a receipt", errStalled, r.s.Timeout, published, r.sent.Load()))
 		}
 		if r.Progress != nil {
 			r.Progress(fmt.Sprintf("%.0f s, %d published, %d delivered", r.now().Seconds(), published, delivered))
@@ -146,6 +152,7 @@ func (r *run) measure(ctx context.Context, res *Result) {
 		r.Measuring()
 	}
 	entries, switches, gcs, stolen := r.Session.Entries(), r.Servers.Switches(), collections(), host.Stolen()
+	discarded := r.Disk.DiscardedMiB()
 	start, stopSampling := r.now(), r.startSampling()
 
 	var events sync.WaitGroup
@@ -162,10 +169,12 @@ func (r *run) measure(ctx context.Context, res *Result) {
 	published()
 	r.drain(ctx, nil)
 	res.PublishSeconds = (r.now() - start).Seconds()
+	r.drain(ctx, r.subscriptions[:r.s.Subscriptions])
+	delivered := r.now() - start
 	r.drain(ctx, r.subscriptions)
 	samples := stopSampling()
 	res.Entries, res.Switches, res.GeneratorGCs = r.Session.Entries()-entries, r.Servers.Switches()-switches, collections()-gcs
-	res.Stolen = host.Stolen() - stolen
+	res.Stolen, res.Discarded = host.Stolen()-stolen, r.Disk.DiscardedMiB()-discarded
 	events.Wait()
 
 	r.summarize(res, samples)
@@ -173,8 +182,8 @@ func (r *run) measure(ctx context.Context, res *Result) {
 	if ctx.Err() != nil {
 		return
 	}
-	if res.Behind = r.s.Rate > 0 && res.PublishSeconds > withGrace(r.s.Duration).Seconds(); res.Behind {
-		res.Notes = append(res.Notes, "It did not keep the rate, so its latencies would grow in a longer run.")
+	if res.Behind = r.s.Rate > 0 && delivered > withGrace(r.s.Duration); res.Behind {
+		res.Notes = append(res.Notes, "It was behind the rate at the end of a round, so its latencies may grow in a longer run.")
 	}
 	for i, at := range r.s.Join {
 		if at.Seconds()+res.CatchUp[i] > res.PublishSeconds {

@@ -77,6 +77,26 @@ func TestFaultsMakeARunInvalid(t *testing.T) {
 	}
 }
 
+func TestAFailedSendIsNoLoss(t *testing.T) {
+	t.Parallel()
+	r := runWith(t, func(_ *server, m *driver.Message) { m.Done(nil); m.Done(errors.New("disk full")) })
+	if r.Invalid != "a send failed: disk full" {
+		t.Errorf("invalid: %q", r.Invalid)
+	}
+}
+
+func TestLateDeliveriesAreBehindTheRate(t *testing.T) {
+	t.Parallel()
+	r := runWith(t, func(s *server, m *driver.Message) {
+		payload := slices.Clone(m.Payload)
+		time.AfterFunc(500*time.Millisecond, func() { s.receive(payload, 0) })
+		m.Done(nil)
+	}, "rate=100", "duration=100ms")
+	if r.Invalid != "" || !r.Behind {
+		t.Errorf("%+v", r)
+	}
+}
+
 func TestBytesEndARun(t *testing.T) {
 	t.Parallel()
 	if r := runWith(t, (*server).deliver, "size=1024", "maxMiB=1", "duration=1h"); r.Invalid != "" || r.Messages != 1024 || r.Check.Delivered != 1024 {

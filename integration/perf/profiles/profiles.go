@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/google/pprof/profile"
 
@@ -68,6 +69,8 @@ func Take(ctx context.Context, daemons []*harness.Proc, seconds int, file string
 
 // fetch returns a profile without the paths of this machine.
 func fetch(ctx context.Context, d *harness.Proc, seconds int) (*profile.Profile, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(seconds)*time.Second+time.Minute) // the daemon may hang
+	defer cancel()
 	data, err := d.Profile(ctx, "profile", seconds)
 	if err != nil {
 		return nil, err

@@ -122,6 +122,7 @@ func (s *Section) Rows() (rows []Row) {
 	add("generator CPU, s per million", func(r *load.Result) float64 { return 1e6 * r.GeneratorCPU / float64(r.Messages) })
 	add("generator garbage collections", func(r *load.Result) float64 { return float64(r.GeneratorGCs) })
 	add("stolen by the hypervisor, % of a core", func(r *load.Result) float64 { return 100 * r.Stolen / r.Seconds })
+	add("discarded by the disk meanwhile, MiB", func(r *load.Result) float64 { return math.Round(r.Discarded) })
 	s.eventFigures(add)
 	add("deliveries checked", func(r *load.Result) float64 { return float64(r.Check.Delivered) })
 	return rows

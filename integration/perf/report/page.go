@@ -44,6 +44,11 @@ func (r *Report) Servers() (out []Target) {
 	return out
 }
 
+// HasAddress says whether a server ran that perf did not start.
+func (r *Report) HasAddress() bool {
+	return slices.ContainsFunc(r.Servers(), func(t Target) bool { return t.Kind != "build" })
+}
+
 // Checked is the number of deliveries in all runs.
 func (r *Report) Checked() string {
 	var n int64

@@ -108,7 +108,7 @@ func decode(data []byte) (*Report, error) {
 }
 
 // directories matches an absolute path in JSON, up to its last name.
-var directories = regexp.MustCompile(`([ ="'(,]|\\[nt])/(?:[^ "\\/,]+/)+`)
+var directories = regexp.MustCompile(`([ ="'(,:;\[{]|file://|\\[nt])/(?:[^ "\\/,]+/)+`)
 
 // Save replaces report.json and report.html in dir. Reports get published, so paths are cut to their last name.
 func (r *Report) Save(dir string) error {

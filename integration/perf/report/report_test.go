@@ -38,6 +38,7 @@ func TestGoalsFollowTheData(t *testing.T) {
 		"15× (5–40) met; 4 ms not met; 90 % met; 45 % not met; ":         func(*Report) {},
 		"10× (5–20) invalid; 4 ms invalid; 90 % invalid; 45 % invalid; ": func(r *Report) { r.Sections[0].Targets[0].Runs[0].Invalid = "lost" },
 		"15× (5–40) not met; 4 ms not met; 90 % not met; 45 % not met; ": func(r *Report) { r.Sections[0].Targets[0].Runs[0].Behind = true },
+		"– not measured; 4 ms not met; 90 % met; 45 % not met; ":         func(r *Report) { r.Sections[0].Targets[1].Runs[0].Invalid = "lost" },
 		"– not measured; 4 ms not met; – not measured; – not measured; ": func(r *Report) { r.Disk, r.Sections[0].Targets[1].Kind = nil, "kafka" },
 	} {
 		r, got := example(), ""
@@ -51,6 +52,23 @@ func TestGoalsFollowTheData(t *testing.T) {
 	}
 }
 
+func TestOnlyAClearLeadIsColoured(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(theirs *Target)
+		want   string
+	}{
+		"apart":     {func(*Target) {}, "good"},
+		"one round": {func(t *Target) { t.Runs = t.Runs[:1] }, ""},
+		"overlap":   {func(t *Target) { t.Runs[0].CPU = 3 }, ""},
+	} {
+		r := example()
+		c.change(&r.Sections[0].Targets[1])
+		if got := r.Comparisons()[0]; got.CPU().Class != c.want || got.Rows[0].Cells[2].Class != c.want {
+			t.Errorf("%s: headline %q, row %q", name, got.CPU().Class, got.Rows[0].Cells[2].Class)
+		}
+	}
+}
+
 func TestTargetsShareTheAxes(t *testing.T) {
 	lines := example().Sections[0].Charts()[1].Lines
 	if lines[0].D != "M194 160 342 85 h0M194 160 342 10 h0" || !strings.Contains(lines[1].D, "342 145") {
@@ -60,7 +78,7 @@ func TestTargetsShareTheAxes(t *testing.T) {
 
 func TestSaveAndDrawAgain(t *testing.T) {
 	r, dir := example(), t.TempDir()
-	r.Sections[0].Targets[1].Runs[0].Invalid = "open /home/somebody/x.log at http://localhost:1/a/b"
+	r.Sections[0].Targets[1].Runs[0].Invalid = "open /home/somebody/x.log at http://localhost:1/a/b [/home/somebody/y] dir:/home/somebody/z file:///home/somebody/w"
 	if err := r.Save(dir); err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +91,7 @@ func TestSaveAndDrawAgain(t *testing.T) {
 	if err != nil || page != read("again.html") {
 		t.Errorf("the page from the JSON differs: %v", err)
 	}
-	for _, want := range []string{"Incomplete", "Invalid: s, &lt;script&gt;", "open x.log at http://localhost:1/a/b", "not compared", "not run: no schemas", "<svg"} {
+	for _, want := range []string{"Incomplete", "Invalid: s, &lt;script&gt;", "open x.log at http://localhost:1/a/b", "not compared", "not run: no schemas", "<svg", "keep running"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q", want)
 		}

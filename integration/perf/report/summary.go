@@ -13,6 +13,7 @@ type Comparison struct {
 	Notes        []string // on how theirs ran the first scenario
 	Rows         []Lead
 	cpuRatios    []float64
+	unclear      bool // in some scenario, the rounds do not show who needs less CPU
 }
 
 // Lead has ours, theirs and the factor for each of rate, CPU and p99; or a remark in their place.
@@ -50,9 +51,10 @@ func (c *Comparison) add(s *Section, ours, theirs *Target) {
 	case len(ours.Invalid())+len(theirs.Invalid()) > 0:
 		lead.Remark = "not compared: a run was invalid"
 	default:
-		less := theirs.spread(cpu).Over(ours.spread(cpu))
+		less, repeated := theirs.spread(cpu).Over(ours.spread(cpu)), min(len(ours.Runs), len(theirs.Runs)) > 1
 		if less.Median > 0 {
 			c.cpuRatios = append(c.cpuRatios, less.Median)
+			c.unclear = c.unclear || factor(less, repeated).Class == ""
 		}
 		// A fixed rate that both keep says nothing, and at the highest rate latency is only the wait in the window.
 		var faster, sooner stats.Spread
@@ -62,29 +64,29 @@ func (c *Comparison) add(s *Section, ours, theirs *Target) {
 			sooner = theirs.spread(p99).Over(ours.spread(p99))
 		}
 		lead.Cells = []Cell{
-			ours.cell(cpu), theirs.cell(cpu), factor(less),
-			ours.cell(rate), theirs.cell(rate), factor(faster),
-			ours.cell(p99), theirs.cell(p99), factor(sooner),
+			ours.cell(cpu), theirs.cell(cpu), factor(less, repeated),
+			ours.cell(rate), theirs.cell(rate), factor(faster, repeated),
+			ours.cell(p99), theirs.cell(p99), factor(sooner, repeated),
 		}
 	}
 	c.Rows = append(c.Rows, lead)
 }
 
 // CPU is the median and the range, over the scenarios, of their CPU time divided by ours.
-func (c *Comparison) CPU() Cell { return factor(stats.SpreadOf(c.cpuRatios)) }
+func (c *Comparison) CPU() Cell { return factor(stats.SpreadOf(c.cpuRatios), !c.unclear) }
 
 // Compared counts the scenarios behind CPU.
 func (c *Comparison) Compared() int { return len(c.cpuRatios) }
 
-// factor is coloured only if the whole range is on one side.
-func factor(s stats.Spread) Cell {
+// factor is coloured only if the whole range is on one side, and is telling: that of a single round is not.
+func factor(s stats.Spread, telling bool) Cell {
 	c := cellOf(s, "×")
 	switch {
 	case s.Median == 0:
 		return Cell{Value: none}
-	case s.Least > 1:
+	case telling && s.Least > 1:
 		c.Class = "good"
-	case s.Most < 1:
+	case telling && s.Most < 1:
 		c.Class = "bad"
 	}
 	return c
@@ -109,7 +111,10 @@ func (r *Report) Goals() (goals []Goal) {
 		}
 		if want.CPURatio > 0 {
 			for _, t := range s.pulsars() {
-				got := t.spread(cpu).Over(ours.spread(cpu))
+				var got stats.Spread
+				if len(t.Invalid()) == 0 {
+					got = t.spread(cpu).Over(ours.spread(cpu))
+				}
 				add(fmt.Sprintf("%v× less CPU per message than %s", want.CPURatio, t.Name), got, "×", got.Median >= want.CPURatio)
 			}
 		}

@@ -40,8 +40,9 @@ func (Driver) Fit(s *scenario.Scenario) (string, error) {
 	case s.Type != "Key_Shared" && s.Consumers > 1:
 		return "", fmt.Errorf("subjects stand in for Key_Shared only, not for %s", s.Type)
 	}
-	s.Window = min(s.Window, max(maxWindow, s.Producers))
-	return fmt.Sprintf("File store, a subject for each consumer, cumulative acknowledgements, %d in flight.", s.Window), nil
+	most := max(maxWindow, s.Producers)
+	s.Window = min(s.Window, most)
+	return fmt.Sprintf("File store, a subject for each consumer, cumulative acknowledgements, at most %d in flight.", most), nil
 }
 
 // Session implements driver.Driver.

@@ -34,7 +34,7 @@ func (Driver) Fit(s *scenario.Scenario) (string, error) {
 	case s.Type != "Key_Shared" && s.Consumers > 1:
 		return "", fmt.Errorf("partitions stand in for Key_Shared only, not for %s", s.Type)
 	}
-	note := "A fixed partition for each consumer, acks=all, flush.messages=1 (not Kafka's default)."
+	note := "A fixed partition for each consumer, acks=all, flush.messages=1: it syncs every write, which costs far more than Kafka's default."
 	if !s.Batching {
 		note += " The client does not linger, but always batches what is waiting."
 	}
