@@ -98,7 +98,7 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	s.addCredentials(s.members.Brokers)
 	s.client, err = bookieclient.Open(bookieclient.Options{
 		Bookies: bookies, ClusterID: s.conf.bookieCluster, Logger: s.log, MeterProvider: s.tele.MeterProvider(),
-		Tracer: s.tele.Tracer(), Dial: s.dialBookie,
+		Tracer: s.tele.Tracer(), Dial: s.dialBookie, Embedded: s.embedded(),
 	})
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 
 	"geminga/cmd/internal/daemon"
 	"geminga/pkg/bookie"
+	"geminga/pkg/bookieclient"
 )
 
 // standaloneCommand runs bookies and a broker in one process. The data directories are prepared at the first start;
@@ -49,6 +50,14 @@ func (s *server) openStandalone(ctx context.Context, data string) error {
 		s.bookies = append(s.bookies, b)
 	}
 	return s.openBroker(ctx, addresses(members))
+}
+
+func (s *server) embedded() map[string]bookieclient.Embedded {
+	byAddress := map[string]bookieclient.Embedded{}
+	for _, b := range s.bookies {
+		byAddress[b.Address()] = b
+	}
+	return byAddress
 }
 
 // prepare makes the data directories of the embedded bookies unless they are there.

@@ -13,7 +13,7 @@ import (
 const maxGaps = 3
 
 // receive turns answers into calls of the waiters until the session ends.
-func (s *stream) receive(se *session, rpc appendStream) {
+func (s *stream) receive(se *session, rpc bookiepb.AppendClient) {
 	var results bookiepb.AppendResults
 	for {
 		if err := rpc.RecvMsg(&results); err != nil {

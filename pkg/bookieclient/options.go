@@ -12,7 +12,9 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
 
+	"geminga/pkg/ledger"
 	"geminga/pkg/tracing"
+	"geminga/rpc/bookiepb"
 )
 
 // Options configures a Client.
@@ -27,6 +29,8 @@ type Options struct {
 	Tracer        *tracing.Tracer // nil: no traces
 	// Dial replaces the TCP dialer, as with one that does TLS.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// Embedded are the bookies in this process, by address. Appends to them bypass gRPC.
+	Embedded map[string]Embedded
 
 	// ConnectTimeout bounds one attempt to connect.
 	ConnectTimeout time.Duration
@@ -47,6 +51,11 @@ type Options struct {
 	MaxBatchBytes int
 	// MaxMessagesInFlight bounds a group's unanswered append messages. Further appends are batched meanwhile.
 	MaxMessagesInFlight int
+}
+
+// Embedded is a bookie in this process.
+type Embedded interface {
+	AppendStream(context.Context, ledger.GroupID) bookiepb.AppendClient
 }
 
 // EnsureDefaults fills what is not set.

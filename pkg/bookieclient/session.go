@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
 	"geminga/pkg/bookierpc"
@@ -21,8 +20,6 @@ var (
 	errNoAnswer  = errors.New("no answer in time")
 	errUnsettled = errors.New("a command was left open")
 )
-
-type appendStream = grpc.BidiStreamingClient[bookiepb.AppendRequest, bookiepb.AppendResponse]
 
 // session is one gRPC stream of a group.
 type session struct {
@@ -123,7 +120,10 @@ func (s *stream) runSession(address string) (progress bool, err error) {
 }
 
 // dial opens the gRPC stream, within ConnectTimeout.
-func (s *stream) dial(se *session) (appendStream, error) {
+func (s *stream) dial(se *session) (bookiepb.AppendClient, error) {
+	if b := s.client.opts.Embedded[se.address]; b != nil {
+		return b.AppendStream(se.ctx, s.group), nil
+	}
 	conn, err := s.client.conns.ready(se.ctx, se.address, appendLane)
 	if err != nil {
 		return nil, err
@@ -153,7 +153,7 @@ func (s *stream) sessionEnded(se *session, err error) {
 }
 
 // send takes batches and sends them until the session ends.
-func (s *stream) send(se *session, rpc appendStream) {
+func (s *stream) send(se *session, rpc bookiepb.AppendClient) {
 	for s.take(se) {
 		s.body.Begin(s.batch.inline)
 		for _, cmd := range s.batch.commands {

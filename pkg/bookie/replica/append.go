@@ -40,7 +40,7 @@ type LedgerService struct {
 //	Send ◀── everything finished at the head of the fifo, in one response
 type appendStream struct {
 	group  *Replica
-	stream grpc.BidiStreamingServer[bookiepb.AppendRequest, bookiepb.AppendResponse]
+	stream bookiepb.AppendServer
 	room   chan struct{} // semaphore for fifo
 	urgent bool          // see bookierpc.UrgentHeader
 
@@ -64,6 +64,11 @@ func (s *LedgerService) Append(stream grpc.BidiStreamingServer[bookiepb.AppendRe
 	if err != nil {
 		return err
 	}
+	return s.ServeAppends(id, stream)
+}
+
+// ServeAppends answers a stream of commands for a group. The caller must end the stream afterwards, which ends its receiver.
+func (s *LedgerService) ServeAppends(id ledger.GroupID, stream bookiepb.AppendServer) error {
 	g := s.Groups.Get(id)
 	if g == nil {
 		return stream.Send(&bookiepb.AppendResponse{Results: []*bookiepb.Result{noGroup(id)}})
@@ -72,7 +77,6 @@ func (s *LedgerService) Append(stream grpc.BidiStreamingServer[bookiepb.AppendRe
 	a.urgent = len(grpcmeta.ValueFromIncomingContext(stream.Context(), bookierpc.UrgentHeader)) > 0
 	s.Groups.deps.Metrics.Streams.Add(1)
 	defer s.Groups.deps.Metrics.Streams.Add(-1)
-	// The receiver ends when this handler returns, because gRPC then ends the stream.
 	if !s.Handlers.Go(a.receive) {
 		return status.Error(codes.Unavailable, fault.ErrClosed.Error())
 	}
