@@ -1,0 +1,34 @@
+package bookie
+
+import (
+	"errors"
+	"testing"
+
+	"geminga/pkg/bookie/testkit"
+	"geminga/pkg/ledger"
+	"geminga/rpc/bookiepb"
+)
+
+func TestLocalAppendsEndWithTheBookie(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, nil)
+	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
+	b := c.nodes["a"].Bookie
+	stored := func(stream bookiepb.AppendClient, entry ledger.EntryID) bool {
+		var body bookiepb.AppendBody
+		var answer bookiepb.AppendResults
+		body.Begin(0)
+		body.Ref(testkit.Append(7, 1, entry, "entry"), nil)
+		return errors.Join(stream.SendMsg(&body), stream.RecvMsg(&answer)) == nil && answer.Results[0].Code == bookiepb.Code_OK
+	}
+	stream := b.AppendStream(t.Context(), 1)
+	if !stored(stream, 0) || stored(stream, 5) || !stored(stream, 1) {
+		t.Fatal("it must take the next entry, and no other")
+	}
+	got, _ := c.read("a", &bookiepb.ReadRequest{Group: 1, Ledger: 7, Confirmed: 1, MaxEntries: 9, MaxBytes: 99})
+	testkit.WantSlice(t, "entries", got, "entry", "entry")
+	c.stop("a")
+	if stored(stream, 2) || stored(b.AppendStream(t.Context(), 1), 2) {
+		t.Error("a closed bookie has acknowledged an entry")
+	}
+}
