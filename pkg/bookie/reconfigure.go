@@ -59,7 +59,7 @@ func (s *reconfigurer) reconcile(ctx context.Context) error {
 			return err
 		}
 		// The configuration may be uncommitted if an earlier change timed out.
-		if _, err := s.n.Await(ctx, func() error { return s.n.Raft.Barrier(s.n.Wait).Error() }); err != nil {
+		if _, err := s.n.Await(ctx, s.n.Barrier); err != nil {
 			return err
 		}
 		st := placement.NextStep(&info, s.n.Configuration(), s.n.Transport.Self)

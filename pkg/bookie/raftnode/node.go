@@ -102,6 +102,8 @@ func (n *Node) Start(links *peers.Links, o settings.RaftOptions, no Options) err
 	c := raftConfig(links.Self.BookieID, no.Timeout, o)
 	c.Logger = NewRaftLogger(n.Log)
 	c.NotifyCh = n.notify
+	// A ledger group proposes from one goroutine. Without a queue, each of its proposals would get a sync of its own.
+	c.BatchApplyCh = no.ID != ledger.MetadataGroup
 	c.SnapshotThreshold, c.SnapshotInterval = no.Every, 30*time.Second
 	c.TrailingLogs = no.Trailing
 	if no.Every == 0 {
@@ -158,7 +160,7 @@ func (n *Node) watchLeadership() {
 		}
 		if leading && !waiting && n.Ready.Load() == 0 {
 			waiting = true
-			go func() { barrier <- n.barrier() }() // not waited for: raft may drop a future when it stops
+			go func() { barrier <- n.barrier() }() // ends with Stop
 		}
 	}
 }
@@ -172,7 +174,7 @@ func (n *Node) IsAlone() bool { return slices.Equal(n.Voters(), []string{n.Trans
 // barrier waits until the whole log is applied and returns the term, or 0 on failure.
 func (n *Node) barrier() uint64 {
 	term := n.Raft.CurrentTerm()
-	if err := n.Raft.Barrier(n.Wait).Error(); err != nil {
+	if err := n.Barrier(); err != nil {
 		select { // back off
 		case <-time.After(20 * time.Millisecond):
 		case <-n.Stop:

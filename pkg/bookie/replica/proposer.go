@@ -226,7 +226,7 @@ func grows(parts []*submission) bool {
 	return slices.ContainsFunc(parts, func(s *submission) bool { return raftnode.AddsData(s.data) })
 }
 
-// propose hands a proposal to raft. Its goroutine is not awaited, because raft may drop a future when it stops.
+// propose hands a proposal to raft. Its goroutine is not awaited: it may last until the node stops.
 func (p *proposer) propose(pr *proposal) {
 	p.proposed.Add(uint64(pr.size))
 	p.metrics.Proposed(pr.size, len(pr.parts))
@@ -241,7 +241,10 @@ func (p *proposer) propose(pr *proposal) {
 	p.inflight <- pr // blocks briefly at most: the completer's waits are bounded
 	go func() {
 		err := future.Error()
-		results, _ := future.Response().([]ledger.Result)
+		var results []ledger.Result
+		if err == nil {
+			results, _ = future.Response().([]ledger.Result)
+		}
 		p.traceCommit(pr, future, err)
 		pr.answer <- applied{results, err}
 		<-p.slots

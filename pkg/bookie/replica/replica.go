@@ -123,7 +123,7 @@ func openReplica(d Deps, info metadata.GroupInfo) (*Replica, error) {
 		return nil, fmt.Errorf("group %d: %w", info.ID, err)
 	}
 	g.Transport.OnJoin = func(committed uint64) error { return g.recordJoin(committed, guarded) }
-	g.Proposer.start(g.Raft.Apply, g.Leads)
+	g.Proposer.start(g.Apply, g.Leads)
 	return g, nil
 }
 

@@ -132,7 +132,7 @@ func (g *Replica) freshSnapshot(ctx context.Context, least uint64) (*raft.Snapsh
 	if err := g.Verify(ctx); err != nil {
 		return nil, nil, err
 	}
-	if _, err := g.Await(ctx, func() error { return g.Raft.Barrier(g.Wait).Error() }); err != nil {
+	if _, err := g.Await(ctx, g.Barrier); err != nil {
 		return nil, nil, err
 	}
 	if err := g.Snapshot(ctx); err != nil {
