@@ -34,6 +34,9 @@ const (
 
 	streamWindow = 4 << 20
 	connWindow   = 16 << 20
+	// socketBuffer is what one system call carries. With the default of 32 KiB, a full append takes 32 at each end.
+	// A TLS connection keeps its read buffer while it is idle.
+	socketBuffer = 256 << 10
 )
 
 // ClientOptions returns what every client of this protocol dials with; credentials are the caller's.
@@ -51,6 +54,7 @@ func ClientOptions() []grpc.DialOption {
 		}),
 		grpc.WithInitialWindowSize(streamWindow),
 		grpc.WithInitialConnWindowSize(connWindow),
+		grpc.WithWriteBufferSize(socketBuffer), grpc.WithReadBufferSize(socketBuffer),
 		grpc.WithDisableRetry(), // retries are decided by the callers, who know what is safe to repeat
 	}
 }
@@ -70,5 +74,6 @@ func ServerOptions() []grpc.ServerOption {
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: serverPing, Timeout: serverPingTimeout}),
 		grpc.InitialWindowSize(streamWindow),
 		grpc.InitialConnWindowSize(connWindow),
+		grpc.WriteBufferSize(socketBuffer), grpc.ReadBufferSize(socketBuffer),
 	}
 }
