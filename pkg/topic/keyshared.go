@@ -28,6 +28,7 @@ type keyed struct {
 	policy KeyPolicy
 	assign assignment
 	spans  keySpace
+	index  keyIndex // of spans
 	hasher keyHasher
 
 	states keyStates
@@ -108,6 +109,7 @@ func (k *keyed) moved() {
 		}
 	}
 	k.spans = k.assign.spans(k.spans[:0])
+	k.index.build(k.spans)
 	k.stop()
 	var waiting []keyEntry
 	k.states.each(func(h keyHash, s keyState) {
@@ -158,7 +160,7 @@ func (k *keyed) choose(p ledger.Position, h keyHash) *Consumer {
 	if q != nil {
 		c = q.owner
 	} else {
-		c = k.spans.owner(h)
+		c = k.index.owner(k.spans, h)
 	}
 	if c == nil || !c.ready() {
 		return nil

@@ -40,6 +40,27 @@ func (k keySpace) owner(h keyHash) *Consumer {
 	return k[low].owner
 }
 
+// keyIndex finds an owner in a step or two. Consistent hashing makes a hundred spans for each consumer, and a search through all
+// of them was the largest cost of dispatch. Element i is the first span that reaches the i-th part of the hashes.
+type keyIndex [keyHashes/keysInPart + 1]int32
+
+const keysInPart = 64
+
+func (x *keyIndex) build(k keySpace) {
+	at := 0
+	for i := range x {
+		for at < len(k) && int(k[at].end) < i*keysInPart {
+			at++
+		}
+		x[i] = int32(at)
+	}
+}
+
+func (x *keyIndex) owner(k keySpace, h keyHash) *Consumer {
+	i := h / keysInPart
+	return k[x[i]:min(len(k), int(x[i+1])+1)].owner(h)
+}
+
 // add appends a span; one that is empty is left out, one of the same owner as the last is joined to it.
 func (k keySpace) add(end int32, owner *Consumer) keySpace {
 	switch n := len(k); {

@@ -27,11 +27,11 @@ const keysInPage = 256
 // keyStates has the states of all hashes, in pages that are made when something is known of a hash in them, and kept.
 type keyStates struct {
 	pages [keyHashes / keysInPage]*keyPage
+	known [keyHashes / keysInPage]int16 // states that are not zero, by page
 }
 
 type keyPage struct {
 	states [keysInPage]keyState
-	known  int // states that are not zero
 }
 
 func (t *keyStates) get(h keyHash) keyState {
@@ -46,12 +46,12 @@ func (t *keyStates) set(h keyHash, s keyState) {
 	if *at == nil {
 		*at = new(keyPage)
 	}
-	page, old := *at, &(*at).states[h%keysInPage]
+	old := &(*at).states[h%keysInPage]
 	if *old == (keyState{}) {
-		page.known++
+		t.known[h/keysInPage]++
 	}
 	if s == (keyState{}) {
-		page.known--
+		t.known[h/keysInPage]--
 	}
 	*old = s
 }
@@ -59,7 +59,7 @@ func (t *keyStates) set(h keyHash, s keyState) {
 // each calls f for all hashes of which something is known. f may set the state of the hash that it is called for.
 func (t *keyStates) each(f func(h keyHash, s keyState)) {
 	for i, page := range t.pages {
-		if page == nil || page.known == 0 {
+		if t.known[i] == 0 {
 			continue
 		}
 		for j, s := range page.states {

@@ -2,6 +2,7 @@ package topic
 
 import (
 	"iter"
+	"maps"
 	"slices"
 
 	"geminga/pkg/ledger"
@@ -9,16 +10,19 @@ import (
 
 // pendingSet is what a consumer has not acknowledged. The zero value is empty.
 //
-// Each message of a shared subscription goes in, is looked up and goes out once, so this is a map of numbers for each
-// ledger, of which there are one or two: a map of positions took half as much time again, and half as much memory.
+// Most entries are delivered in order and acknowledged in about that order. They stand in a sorted list, where both touch memory
+// that the last ones touched; in a map each is a miss of the CPU's caches.
 type pendingSet struct {
-	n       int
-	ledgers map[ledger.ID]pendingEntries
-	id      ledger.ID      // of last
-	last    pendingEntries // that was used last; nil: none
+	list   []pendingItem                    // ascending
+	head   int                              // list[:head] is deleted
+	listed int                              // items of list that are not deleted
+	late   map[ledger.Position]pendingEntry // delivered after a later entry
 }
 
-type pendingEntries map[ledger.EntryID]pendingEntry
+type pendingItem struct {
+	at ledger.Position
+	pendingEntry
+}
 
 // pendingEntry is an entry that was delivered and is not acknowledged.
 type pendingEntry struct {
@@ -26,42 +30,68 @@ type pendingEntry struct {
 	hash     keyHash
 }
 
-func (s *pendingSet) len() int { return s.n }
+func (i pendingItem) deleted() bool { return i.messages < 0 }
 
-func (s *pendingSet) of(id ledger.ID) pendingEntries {
-	if s.last == nil || s.id != id {
-		s.id, s.last = id, s.ledgers[id]
+func (s *pendingSet) len() int { return s.listed + len(s.late) }
+
+// find returns the item of p in the list, or nil.
+func (s *pendingSet) find(p ledger.Position) *pendingItem {
+	list := s.list[s.head:]
+	if len(list) == 0 || p.Less(list[0].at) || list[len(list)-1].at.Less(p) {
+		return nil
 	}
-	return s.last
+	low := 0
+	for high := len(list) - 1; low < high && list[low].at != p; {
+		if mid := (low + high) / 2; list[mid].at.Less(p) {
+			low = mid + 1
+		} else {
+			high = mid
+		}
+	}
+	if item := &list[low]; item.at == p && !item.deleted() {
+		return item
+	}
+	return nil
 }
 
 func (s *pendingSet) get(p ledger.Position) (pendingEntry, bool) {
-	e, ok := s.of(p.Ledger)[p.Entry]
+	if item := s.find(p); item != nil {
+		return item.pendingEntry, true
+	}
+	e, ok := s.late[p]
 	return e, ok
 }
 
 func (s *pendingSet) set(p ledger.Position, e pendingEntry) {
-	m := s.of(p.Ledger)
-	if m == nil {
-		m = make(pendingEntries)
-		if s.ledgers == nil {
-			s.ledgers = make(map[ledger.ID]pendingEntries)
+	if n := len(s.list); n == 0 || s.list[n-1].at.Less(p) {
+		if len(s.late) > 0 {
+			delete(s.late, p)
 		}
-		s.ledgers[p.Ledger], s.last = m, m
+		s.list = append(s.list, pendingItem{p, e})
+		s.listed++
+	} else if item := s.find(p); item != nil {
+		item.pendingEntry = e
+	} else {
+		if s.late == nil {
+			s.late = make(map[ledger.Position]pendingEntry)
+		}
+		s.late[p] = e
 	}
-	was := len(m)
-	m[p.Entry] = e
-	s.n += len(m) - was
 }
 
 func (s *pendingSet) delete(p ledger.Position) {
-	m := s.of(p.Ledger)
-	was := len(m)
-	delete(m, p.Entry)
-	s.n += len(m) - was
-	if len(m) == 0 && len(s.ledgers) > 1 {
-		delete(s.ledgers, p.Ledger)
-		s.last = nil
+	item := s.find(p)
+	if item == nil {
+		delete(s.late, p)
+		return
+	}
+	item.messages = -1
+	s.listed--
+	for s.head < len(s.list) && s.list[s.head].deleted() {
+		s.head++
+	}
+	if s.listed <= len(s.list)/3 {
+		s.list, s.head = slices.DeleteFunc(s.list, pendingItem.deleted), 0
 	}
 }
 
@@ -70,19 +100,18 @@ func (s *pendingSet) clear() { *s = pendingSet{} }
 // all are the entries in any order. The set must not change meanwhile.
 func (s *pendingSet) all() iter.Seq2[ledger.Position, pendingEntry] {
 	return func(yield func(ledger.Position, pendingEntry) bool) {
-		for id, m := range s.ledgers {
-			for entry, e := range m {
-				if !yield(ledger.Position{Ledger: id, Entry: entry}, e) {
-					return
-				}
+		for _, item := range s.list[s.head:] {
+			if !item.deleted() && !yield(item.at, item.pendingEntry) {
+				return
 			}
 		}
+		maps.All(s.late)(yield)
 	}
 }
 
 // positions are those of all entries, in order.
 func (s *pendingSet) positions() []ledger.Position {
-	ps := make([]ledger.Position, 0, s.n)
+	ps := make([]ledger.Position, 0, s.len())
 	for p := range s.all() {
 		ps = append(ps, p)
 	}

@@ -15,8 +15,11 @@ func TestPendingSetIsAMap(t *testing.T) {
 		rnd := rand.New(rand.NewPCG(seed, 11))
 		var s pendingSet
 		m := map[ledger.Position]pendingEntry{}
-		for range 3000 {
+		for step := range 3000 {
 			p := ledger.Position{Ledger: ledger.ID(rnd.IntN(3)), Entry: ledger.EntryID(rnd.IntN(40))}
+			if seed%2 == 0 { // mostly in order, as deliveries are
+				p = ledger.Position{Ledger: 1, Entry: ledger.EntryID(step/4 + rnd.IntN(2+int(seed)))}
+			}
 			e := pendingEntry{rnd.Int32(), keyHash(rnd.Uint32())}
 			switch rnd.IntN(5) {
 			case 0, 1:
@@ -42,8 +45,8 @@ func TestPendingSetIsAMap(t *testing.T) {
 		for p := range m {
 			s.delete(p)
 		}
-		if s.len() != 0 || len(s.ledgers) > 1 {
-			t.Errorf("%d entries, %d ledgers are left", s.len(), len(s.ledgers))
+		if s.len() != 0 || len(s.list) > 0 {
+			t.Errorf("%d entries, %d items are left", s.len(), len(s.list))
 		}
 	}
 }
