@@ -218,7 +218,11 @@ func (g *Group) readPiece(index uint64, p place, piece Piece, buf []byte) ([]byt
 	if from+uint64(piece.Length) > uint64(len(data)) {
 		return nil, ErrNotFound
 	}
-	n := copy(b, data[from:from+uint64(piece.Length)])
+	data = data[from : from+uint64(piece.Length)]
+	if buf == nil {
+		return data, nil
+	}
+	n := copy(b, data)
 	return b[:n], nil
 }
 

@@ -34,7 +34,10 @@ func (o *CacheOptions) EnsureDefaults() {
 //
 // A reader that is slower than the producers for a while must not fall out of the cache for that: it would have to read
 // everything back from the bookies from then on, which is slower still. So entries that a cursor which reads has not come
-// to yet get their time maxExtensions times over, as in Pulsar, as long as half of the budget is free.
+// to yet get their time maxExtensions times over, as in Pulsar, as long as an eighth of the budget is free.
+//
+// Beyond spareBytes, a shard's oldest blocks go after spareTime if no reader is expected for them. Their buffers then take the next
+// messages, and a broker whose consumers keep up stays small.
 //
 // References. Every entry is in at most these hands, each with its own reference to the payload:
 //
@@ -67,6 +70,8 @@ type cacheCounts struct{ hits, misses, hitBytes, missBytes, inserted, evicted at
 const (
 	cacheShards = 32
 	blockSize   = 64
+	spareBytes  = 16 << 20
+	spareTime   = 50 * time.Millisecond // enough for a dispatcher to say what it has put off
 
 	maxExtensions = 5 // managedLedgerCacheEvictionExtendTTLOfEntriesWithRemainingExpectedReadsMaxTimes of Pulsar
 )
@@ -91,8 +96,9 @@ type block struct {
 	touched  time.Duration // got its latest entry
 	present  uint64
 	bytes    int64
-	expected int // reads of entries that are still to come
-	extended int // how often it went to the tail for them
+	expected int           // reads of entries that are still to come
+	used     time.Duration // was last written or read
+	extended int           // how often it went to the tail for them
 	payloads [blockSize]ledger.Payload
 }
 
@@ -136,7 +142,7 @@ func (c *Cache) Sweep() {
 			case b.touched > oldest:
 				b.made = now
 				return requeue
-			case b.expected > 0 && b.extended < maxExtensions && c.bytes.Load() <= c.options.Bytes/2:
+			case b.expected > 0 && b.extended < maxExtensions && c.bytes.Load() <= c.options.Bytes-c.options.Bytes/8:
 				b.made = now
 				b.extended++
 				return requeue
@@ -201,7 +207,7 @@ func (c *Cache) insert(on *executor.Executor, id ledger.ID, first ledger.EntryID
 			continue
 		}
 		p.Retain()
-		b.touched = now
+		b.touched, b.used = now, now
 		b.payloads[e%blockSize] = p
 		b.present |= bit
 		b.bytes += int64(len(p.Data))
@@ -212,7 +218,10 @@ func (c *Cache) insert(on *executor.Executor, id ledger.ID, first ledger.EntryID
 	s.mu.Unlock()
 	c.counts.inserted.Add(entries)
 	c.entries.Add(entries)
-	if c.bytes.Add(bytes) > c.options.Bytes {
+	if excess := c.bytes.Add(bytes) - spareBytes; excess > 0 {
+		c.evictRead(s, excess, now)
+	}
+	if c.bytes.Load() > c.options.Bytes {
 		c.shrink(s)
 	}
 	c.arm(on)
@@ -254,6 +263,17 @@ func (s *shard) append(b *block) {
 		s.tail.next = b
 	}
 	s.tail = b
+}
+
+// evictRead evicts up to excess bytes of a shard's oldest blocks, as far as all expected readers have read them.
+func (c *Cache) evictRead(s *shard, excess int64, now time.Duration) {
+	c.release(s.take(func(b *block) verdict {
+		if excess <= 0 || b.expected > 0 || now-b.used < spareTime {
+			return stop
+		}
+		excess -= b.bytes
+		return evict
+	}))
 }
 
 // shrink evicts down to the watermark: from the shard that has just grown, then from the others, since a budget that is
@@ -372,7 +392,7 @@ func (c *Cache) visit(ps []ledger.Position, f func(*block, ledger.Position) bool
 
 // lookupAt appends the entries at positions up to the first one that is not there, each with a reference for the reader.
 func (c *Cache) lookupAt(out []ledger.Entry, ps []ledger.Position) []ledger.Entry {
-	was, size := len(out), 0
+	was, size, now := len(out), 0, c.now()
 	c.visit(ps, func(b *block, p ledger.Position) bool {
 		at := p.Entry % blockSize
 		if b == nil || b.present&(1<<at) == 0 {
@@ -380,7 +400,7 @@ func (c *Cache) lookupAt(out []ledger.Entry, ps []ledger.Position) []ledger.Entr
 		}
 		payload := b.payloads[at]
 		size += len(payload.Data)
-		b.expected = max(0, b.expected-1)
+		b.expected, b.used = max(0, b.expected-1), now
 		payload.Retain()
 		out = append(out, ledger.Entry{Position: p, Payload: payload})
 		return true
@@ -401,7 +421,7 @@ type span struct {
 // lookup appends the entries that are there side by side from first on, each with a reference for the reader. Unless
 // whole is set, the first is given however large it is.
 func (c *Cache) lookup(out []ledger.Entry, want span) []ledger.Entry {
-	s, was := c.shard(want.ledger), len(out)
+	s, was, now := c.shard(want.ledger), len(out), c.now()
 	size := 0
 	s.mu.Lock()
 	var b *block
@@ -420,7 +440,7 @@ func (c *Cache) lookup(out []ledger.Entry, want span) []ledger.Entry {
 			break
 		}
 		size += len(p.Data)
-		b.expected = max(0, b.expected-1)
+		b.expected, b.used = max(0, b.expected-1), now
 		p.Retain()
 		out = append(out, ledger.Entry{Position: ledger.Position{Ledger: want.ledger, Entry: ledger.EntryID(e)}, Payload: p})
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // TestCacheWaitsForReaders: entries that a reader has not come to, or will come to again, get their time several times
-// over; those that all have read do not, nor any beyond half of the budget.
+// over; those that all have read do not, nor any in the last eighth of the budget.
 func TestCacheWaitsForReaders(t *testing.T) {
 	all := ledger.Limits{Entries: blockSize, Bytes: 1 << 20}
 	read := func(c *Cache) { release(look(c, 1, 0, all)) }
@@ -53,6 +53,31 @@ func TestCacheWaitsForReaders(t *testing.T) {
 					t.Errorf("%d entries after %v", c.Entries(), tc.stays)
 				}
 			})
+		})
+	}
+}
+
+func TestCacheEvictsWhatAllHaveRead(t *testing.T) {
+	const size, all = 1 << 20 / blockSize, 3 * spareBytes
+	for _, tc := range []struct {
+		readers, reads int
+		pause          time.Duration
+		want           int
+	}{{1, 1, spareTime / 8, spareBytes}, {2, 2, spareTime / 8, spareBytes}, {0, 0, spareTime / 8, spareBytes}, {2, 1, spareTime / 8, all}, {1, 1, 0, all}} {
+		inCache(t, CacheOptions{}, func(c *Cache, e *executor.Executor) {
+			owner := &counter{}
+			owner.refs.Store(1)
+			block := payloads(owner, blockSize, size)
+			for first := ledger.EntryID(0); first < all/size; first += blockSize {
+				pass(tc.pause)
+				c.insert(e, 1, first, block, tc.readers)
+				for range tc.reads {
+					release(look(c, 1, first, ledger.Limits{Entries: blockSize, Bytes: all}))
+				}
+			}
+			if c.Bytes() != int64(tc.want) || int(owner.refs.Load()) != 1+tc.want/size {
+				t.Errorf("%+v: %d bytes, %d references", tc, c.Bytes(), owner.refs.Load())
+			}
 		})
 	}
 }

@@ -39,6 +39,7 @@ func (c *changes) reset() { *c = changes{acks: c.acks[:0], parts: c.parts[:0]} }
 
 // content is what has changed in d.
 func (c *changes) content(d *deletions) content {
+	c.acks = slices.DeleteFunc(c.acks, func(p ledger.Position) bool { return !d.mark.Less(p) }) // mostly nearly all, which spares sorting them
 	return content{mark: d.trueMark(), ranges: ranges(c.acks, d.mark), parts: changed(c.parts, d)}
 }
 

@@ -15,7 +15,8 @@ type reader struct {
 	done  func([]ledger.Entry, error)
 	turn  int            // Rewind and Seek make another
 	out   []ledger.Entry // reused
-	busy  bool           // inside pump
+	ahead readAhead
+	busy  bool // inside pump
 }
 
 type readPhase int
@@ -216,9 +217,9 @@ func (c *Cursor) woken() {
 func (c *Cursor) fetch(s snapshot, want span) {
 	r := &c.reader
 	r.phase = readFetching
-	turn := r.turn
-	c.m.readBookies(s, want, func(entries []ledger.Entry, err error) {
-		c.executor.PostFunc(func() { c.fetched(turn, want, entries, err) })
+	turn, wide := r.turn, r.ahead.widen(want, int64(s.size(s.find(want.ledger))), c.m.env.Cache)
+	c.m.readBookies(s, wide, func(entries []ledger.Entry, err error) {
+		c.executor.PostFunc(func() { c.fetched(turn, wide, wide != want, entries, err) })
 	})
 }
 
@@ -231,7 +232,7 @@ func (m *ManagedLedger) readBookies(s snapshot, want span, done func([]ledger.En
 	})
 }
 
-func (c *Cursor) fetched(turn int, want span, entries []ledger.Entry, err error) {
+func (c *Cursor) fetched(turn int, want span, widened bool, entries []ledger.Entry, err error) {
 	r := &c.reader
 	if err == nil {
 		err = want.verify(entries)
@@ -248,7 +249,7 @@ func (c *Cursor) fetched(turn int, want span, entries []ledger.Entry, err error)
 	case err != nil:
 		c.deliver(nil, err)
 	default:
-		c.m.keep(entries)
+		entries = c.keep(entries, widened)
 		out := r.out[:0]
 		for _, e := range entries {
 			if c.IsDeleted(e.Position) { // meanwhile
@@ -268,15 +269,8 @@ func (c *Cursor) fetched(turn int, want span, entries []ledger.Entry, err error)
 	c.pump()
 }
 
-// keep puts entries from the bookies into the cache when other cursors may want them.
-func (m *ManagedLedger) keep(entries []ledger.Entry) {
-	if m.cursors.n.Load() > 1 {
-		m.cache(entries)
-	}
-}
-
-// cache puts entries from the bookies, which lie side by side, into the cache.
-func (m *ManagedLedger) cache(entries []ledger.Entry) {
+// cache puts entries from the bookies, which lie side by side, into the cache, for so many readers.
+func (m *ManagedLedger) cache(entries []ledger.Entry, readers int) {
 	if m.env.Cache == nil {
 		return
 	}
@@ -285,7 +279,7 @@ func (m *ManagedLedger) cache(entries []ledger.Entry) {
 		payloads[i] = tracing.ForCache(entries[i].Payload)
 	}
 	first := entries[0].Position
-	m.env.Cache.insert(m.env.Executor, first.Ledger, first.Entry, payloads, 0)
+	m.env.Cache.insert(m.env.Executor, first.Ledger, first.Entry, payloads, readers)
 }
 
 // verify reports entries that were not asked for.

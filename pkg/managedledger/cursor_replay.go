@@ -127,7 +127,7 @@ func (r *replay) fetched(want span, entries []ledger.Entry, err error) {
 		return
 	}
 	if r.gaps(entries) {
-		r.c.m.cache(entries)
+		r.c.m.cache(entries, 0)
 	}
 	for _, e := range entries {
 		r.take(e)

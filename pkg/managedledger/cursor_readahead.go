@@ -1,0 +1,59 @@
+package managedledger
+
+import "geminga/pkg/ledger"
+
+const (
+	readAheadBytes   = 2 << 20
+	readAheadEntries = 8192
+	// readAheadCache is the smallest cache that is worth reading ahead into.
+	readAheadCache = 16 * readAheadBytes
+)
+
+// readAhead widens the fetches of a cursor that catches up. Permits often allow only a few entries, while a bookie reads a whole
+// journal record for any part of it. The rest waits in the cache.
+//
+// The size doubles with each fetch that begins where the last one ended. A seek starts anew, and so does a reader that is too
+// slow for the cache. So little more is read in vain than was used.
+type readAhead struct {
+	next    ledger.Position
+	entries int // of the last fetch
+}
+
+// widen returns what to fetch in place of want, from a ledger of size entries.
+func (a *readAhead) widen(want span, size int64, cache *Cache) span {
+	if cache == nil || cache.options.Bytes < readAheadCache || a.next != (ledger.Position{Ledger: want.ledger, Entry: want.first}) {
+		return want
+	}
+	if n := int(min(2*int64(a.entries), readAheadEntries, size-int64(want.first))); n > want.max.Entries {
+		want.max = ledger.Limits{Entries: n, Bytes: readAheadBytes}
+	}
+	return want
+}
+
+// keep returns the fetched entries that the Read takes. They go into the cache if other cursors may want them, or if this one
+// catches up and its dispatcher may put some off. The others go there in any case.
+func (c *Cursor) keep(entries []ledger.Entry, widened bool) []ledger.Entry {
+	c.reader.ahead = readAhead{after(entries[len(entries)-1].Position), len(entries)}
+	n := len(entries)
+	if widened {
+		n = fitting(entries, c.reader.max)
+	}
+	if widened || c.m.cursors.n.Load() > 1 {
+		c.m.cache(entries[:n], 0)
+	}
+	if rest := entries[n:]; len(rest) > 0 {
+		c.m.cache(rest, 1)
+		release(rest)
+	}
+	return entries[:n]
+}
+
+// fitting counts the leading entries that are within the limits. The first always is.
+func fitting(entries []ledger.Entry, left ledger.Limits) int {
+	for n, e := range entries {
+		if left.Bytes -= len(e.Payload.Data); n > 0 && (n == left.Entries || left.Bytes < 0) {
+			return n
+		}
+	}
+	return len(entries)
+}
