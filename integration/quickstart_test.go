@@ -9,24 +9,24 @@ import (
 	"testing"
 )
 
-// TestQuickStart runs the README as it is written: the command that starts the server is `make run`, the program is
+// TestQuickStart runs docs/first-program.md as it is written: the command that starts the server is `make run`, the program is
 // the first Go block. Only the ports differ, so that the test does not collide with a server that runs already.
 func TestQuickStart(t *testing.T) {
 	t.Parallel()
-	readme, err := os.ReadFile("../README.md")
+	page, err := os.ReadFile("../docs/first-program.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	block := regexp.MustCompile("(?s)```go\n(.*?)```").FindSubmatch(readme)
+	block := regexp.MustCompile("(?s)```go\n(.*?)```").FindSubmatch(page)
 	if block == nil {
-		t.Fatal("the README has no Go program")
+		t.Fatal("the page has no Go program")
 	}
 	const port = "localhost:6650"
 	if !strings.Contains(string(block[1]), port) {
 		t.Fatalf("the program does not connect to %s", port)
 	}
-	if !strings.Contains(string(readme), "make run") {
-		t.Fatal("the README does not say make run")
+	if !strings.Contains(string(page), "make run") {
+		t.Fatal("the page does not say make run")
 	}
 	p, url := startStandalone(t)
 	program := strings.ReplaceAll(string(block[1]), port, strings.TrimPrefix(url, "pulsar://"))
