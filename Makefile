@@ -289,7 +289,8 @@ pgo: build ## cmd/daemons.pgo, the profile that builds are optimised with
 	$(RUN_BENCH) -producers 500 -count 1500000 -subscription Key_Shared -consumers 20 -profile ../$(PROFILES)/key-shared
 	$(RUN_BENCH) -count 1500000 -consumers 4 -profile ../$(PROFILES)/shared
 	$(RUN_BENCH) -count 2000000 -profile ../$(PROFILES)/publish
-	$(call tool,pgo) cmd/daemons.pgo $(PROFILES)/*/*[0-9].prof
+	$(MAKE) -o build perf ARGS='goals --rounds 0 --disk=false --out $(PROFILES)/standalone'
+	$(call tool,pgo) cmd/daemons.pgo $(PROFILES)/*/*[0-9].prof $(PROFILES)/standalone/*.pprof
 
 test.% campaign.% measure.%:
 	@echo 'make $(basename $@): WHAT must be one of:' $$(sed -n 's/^$(basename $@)\.\([a-z-]*\):.*/\1/p' Makefile) >&2; exit 2

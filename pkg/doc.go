@@ -60,7 +60,7 @@
 //	 2 broker/cmd_send.go:handleSend            checks the frame, adds the message to the batch of (turn, topic)
 //	 3 broker/conn.go:handler.TurnEnd           ══▶ the topic's executor, one task per batch: topic/publish.go:Topic.Publish
 //	 4 managedledger/add.go:ManagedLedger.Add   gives it an entry id and a place in the ring
-//	 5 bookieclient/stream.go:Client.Append     queues it; session.go:stream.send ══▶ leader of the ledger group, by gRPC
+//	 5 bookieclient/stream.go:Client.Append     queues it; session.go:stream.send ══▶ leader of the ledger group, by gRPC or in memory
 //	 6 bookie/replica/append.go:appendStream.receive  checks every checksum ══▶ proposer.go:proposer.run: one Raft proposal of many
 //	 7 bookie/grouplog/store.go:Store.StoreLogs on leader and followers; journal/writer.go:Journal.writeBatch: one write, one sync
 //	 8 bookie/groupstate/fsm.go:FSM.ApplyBatch  the ledger machine decides ══▶ bookie/replica/append.go:appendStream.send ══▶ broker

@@ -13,7 +13,7 @@ func TestSettingsArrive(t *testing.T) {
 	ofCommand := []string{
 		"gossipJoin", "gossipPort", "gossipSecretKey", "httpServerPort", "logFormat", "logLevel", "pprofEnabled", "shutdownTimeoutSeconds",
 		"clusterSecretsDirectory", "clusterSecurityPhase", "gossipKeyringFile", "authenticateMetricsEndpoint", "tlsCertificatePath", "tlsKeyStore",
-		"tlsTrustStore", "tlsCertFilesRefreshDurationSeconds", "tlsClientAuthentication", "tlsProviderFactoryClass",
+		"tlsTrustStore", "tlsCertFilesRefreshDurationSeconds", "tlsClientAuthentication", "tlsProviderFactoryClass", "adaptiveProcessorsEnabled",
 	}
 	t.Setenv("GEMINGA_clusterSecretsDirectory", "secrets") // one file alone is refused
 	before, set, _, _, err := parseConfig("test", nil)

@@ -19,6 +19,7 @@ import (
 
 // config is everything that the settings set. Names that Pulsar or BookKeeper have keep their meaning.
 type config struct {
+	processors             daemon.Processors
 	bind, advertised       string
 	port, httpPort, gossip int
 	join                   []string
@@ -64,6 +65,7 @@ func (c *config) register() *settings.Set {
 	s.Func("journalDirectIO", "true", "write the journal past the page cache (O_DIRECT) where the file system can; false: through it, which costs more CPU and keeps what was written lately in memory for readers. Without journalSyncData always false", settings.Inverted(&c.buffered))
 	s.String(&c.journalDir, "journalDirectory", "", "directory of the journal; empty: <data>/journal")
 	s.Int(&c.segmentMB, "journalMaxSizeMB", 128, settings.Range{Min: 1, Max: 2048}, "size of a journal segment in MiB").In("MiB")
+	c.processors.Register(s)
 	s.DurationOrNone(&c.groupWait, "journalMaxGroupWaitMSec", 0, time.Millisecond, "milliseconds that a write waits for others to share its sync; 0: for those only that came during the one before")
 	s.Duration(&c.writeTimeout, "journalWriteTimeoutSeconds", 4, time.Second, "seconds after which a hung write or sync fails the bookie; with an election after it, a hung disk costs less than 10 s")
 	s.Int(&c.scrub, "scrubBytesPerSecond", 4<<20, settings.Range{Min: 0, Max: 1 << 40}, "how fast journal and indexes are read in the background to find damage, in bytes a second; 0: not at all, and replicas do not compare their states").In("bytes per second")

@@ -134,6 +134,7 @@ func (s *server) adminOptions() admin.Options {
 
 // wait returns nil after a signal, and the reason when the bookie has failed.
 func (s *server) wait(ctx context.Context) error {
+	defer s.conf.processors.Adapt()()
 	select {
 	case <-ctx.Done():
 		s.log.Info("signal received, shutting down")

@@ -15,7 +15,7 @@ func TestSettingsArrive(t *testing.T) {
 	ofCommands := []string{
 		"advertisedAddress", "bookieClusterId", "bookiePort", "brokerShutdownTimeoutMs", "gossipJoin", "gossipPort", "gossipSecretKey",
 		"journalDirectIO", "journalDirectory", "journalMaxSizeMB", "journalSyncData", "journalWriteTimeoutSeconds", "logFormat", "logLevel", "metadataStoreUrl",
-		"pprofEnabled", "standaloneBookies", "webServicePort",
+		"pprofEnabled", "standaloneBookies", "webServicePort", "adaptiveProcessorsEnabled",
 	}
 	others := map[string]string{ // than the default, where it is neither a number nor a truth
 		"allowAutoTopicCreationType": "partitioned", "brokerDeleteInactiveTopicsMode": "delete_when_subscriptions_caught_up",

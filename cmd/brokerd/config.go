@@ -29,6 +29,7 @@ type config struct {
 	binds                           []listenerEntry
 	join                            []string
 	gossipKey                       string
+	processors                      daemon.Processors
 	links                           daemon.Links
 	pprof                           bool
 	maxEntries, maxSizeMB           int
@@ -66,6 +67,7 @@ func (c *config) register() *settings.Set {
 	c.authn.register(s)
 	c.registerAuthorization(s)
 	c.registerLinks(s)
+	c.processors.Register(s)
 	c.registerBroker(s)
 	c.registerAdmission(s)
 	c.registerLimits(s)
@@ -110,6 +112,8 @@ func (c *config) registerNetwork(s *settings.Set) {
 func (c *config) registerBroker(s *settings.Set) {
 	o := &c.options
 	s.Int(&o.Loops, "numIOThreads", 0, settings.Range{Min: 0, Max: 1024}, "I/O loops; 0: min(2n, max(8, n/2)) for n processors").In("loops")
+	s.DurationOrNone(&o.MaxPublishGroupWait, "publishMaxGroupWaitMSec", 4, time.Millisecond,
+		"milliseconds that a busy broker may leave the sends of producers unread that do not wait for their receipts, so that more share a sync; 0: never")
 	s.Int(&o.ExecutorThreads, "numOrderedExecutorThreads", 0, settings.Range{Min: 0, Max: 1024}, "executors of topics and subscriptions; 0: one per processor, at least 2").In("threads")
 	s.Int(&o.MaxMessageSize, "maxMessageSize", 5<<20, settings.Range{Min: 1024, Max: 5 << 20}, "largest payload of a message in bytes").In("bytes")
 	s.Int(&o.MaxPendingPublishRequestsPerConnection, "maxPendingPublishRequestsPerConnection", 1000, settings.Range{Min: 1, Max: unlimited},
@@ -126,7 +130,7 @@ func (c *config) registerBroker(s *settings.Set) {
 	s.Int(&t.BrokerDeduplicationMaxNumberOfProducers, "brokerDeduplicationMaxNumberOfProducers", 10_000, settings.Range{Min: 1, Max: unlimited}, "producers in a snapshot").In("producers")
 	s.Duration(&t.BrokerDeduplicationProducerInactivityTimeout, "brokerDeduplicationProducerInactivityTimeoutMinutes", 360, time.Minute, "minutes after which a producer that is gone is forgotten")
 	s.Int(&t.DispatcherMaxReadBatchSize, "dispatcherMaxReadBatchSize", 500, settings.Range{Min: 1, Max: 100_000}, "entries that one read asks for").In("entries").Dynamic()
-	s.Int(&t.DispatcherMaxReadSizeBytes, "dispatcherMaxReadSizeBytes", 5<<20, settings.Range{Min: 1, Max: unlimited}, "bytes that one read asks for").In("bytes").Dynamic()
+	s.Int(&t.DispatcherMaxReadSizeBytes, "dispatcherMaxReadSizeBytes", 5<<20, settings.Range{Min: 1, Max: unlimited}, "bytes that one read asks for; a subscription that catches up reads up to 2 MiB ahead into the cache").In("bytes").Dynamic()
 	s.Int(&t.DispatcherMaxRoundRobinBatchSize, "dispatcherMaxRoundRobinBatchSize", 20, settings.Range{Min: 1, Max: 100_000}, "entries to one shared consumer before the next one's turn").In("entries").Dynamic()
 	s.Limit(&t.MaxUnackedMessagesPerConsumer, "maxUnackedMessagesPerConsumer", 50_000, "unacknowledged messages that block a shared consumer; 0: no limit").In("messages").Dynamic()
 	s.Limit(&t.MaxUnackedMessagesPerSubscription, "maxUnackedMessagesPerSubscription", 200_000, "unacknowledged messages that block a shared subscription; 0: no limit").In("messages").Dynamic()

@@ -170,6 +170,7 @@ func (s *server) adminOptions() admin.Options {
 
 // wait returns nil after a signal, and else why the daemon cannot go on.
 func (s *server) wait(ctx context.Context) error {
+	defer s.conf.processors.Adapt()()
 	for _, b := range s.bookies {
 		go func() {
 			select {

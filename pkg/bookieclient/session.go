@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"strconv"
 	"sync"
 	"time"
@@ -21,7 +22,7 @@ var (
 	errUnsettled = errors.New("a command was left open")
 )
 
-// session is one gRPC stream of a group.
+// session is one append stream of a group.
 type session struct {
 	address string
 	ctx     context.Context
@@ -119,7 +120,7 @@ func (s *stream) runSession(address string) (progress bool, err error) {
 	return s.lastAnswer != began, se.err
 }
 
-// dial opens the gRPC stream, within ConnectTimeout.
+// dial opens the stream, within ConnectTimeout.
 func (s *stream) dial(se *session) (bookiepb.AppendClient, error) {
 	if b := s.client.opts.Embedded[se.address]; b != nil {
 		return b.AppendStream(se.ctx, s.group), nil
@@ -193,6 +194,7 @@ func (s *stream) take(se *session) bool {
 		s.mu.Unlock()
 		select {
 		case <-s.wake:
+			runtime.Gosched() // loops that woke at the same moment add their entries
 			continue
 		case <-se.done:
 		case <-s.client.ctx.Done():

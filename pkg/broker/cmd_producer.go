@@ -84,6 +84,7 @@ const (
 
 // producer is a producer of a connection. Loop-owned, except while opening, when whoever works on it owns it.
 type producer struct {
+	step    lockStep
 	c       *conn
 	id      uint64
 	name    string

@@ -65,6 +65,7 @@ func handleSend(c *conn, root *eventloop.Root) error {
 	}
 	st.add(p.hosted, c.ec.Loop().Index(), &m)
 	c.sent(len(f.Payload))
+	c.countSend(p, int(messages), len(f.Payload))
 	return nil
 }
 

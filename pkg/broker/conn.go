@@ -54,6 +54,7 @@ type conn struct {
 	refusal   error // why it will not be served, when it asks
 	requests  int   // that are answered later
 	cool      cooldown
+	trip      roundTrip
 	pending   int           // sends without outcome
 	throttles throttle      // reasons not to go on
 	line      *publishLimit // in whose line the connection waits
@@ -67,7 +68,7 @@ type handler struct{ s *Server }
 func (h *handler) Opened(ec *eventloop.Conn) {
 	st := h.s.stateOf(ec.Loop())
 	c := &conn{server: h.s, state: st, ec: ec, remote: ec.RemoteAddr().String(), opened: ec.Loop().Now()}
-	c.sink.c = c
+	c.sink.c, c.trip.since = c, c.opened
 	ec.SetContext(c)
 	c.refusal = h.s.conns.enter(ec.RemoteAddr())
 	h.s.metrics.connOpened(c.refusal)
@@ -95,6 +96,7 @@ func (h *handler) Data(ec *eventloop.Conn, root *eventloop.Root, data []byte) (c
 	maxFrame := c.maxFrame()
 	defer func() {
 		c.called = nil
+		c.choosePace()
 		h.s.memory.holdAtOnce(ec.Loop())
 	}()
 	for c.admitted() {
@@ -113,6 +115,7 @@ func (h *handler) Data(ec *eventloop.Conn, root *eventloop.Root, data []byte) (c
 			return consumed, 0, err
 		}
 		consumed += size
+		c.trip.frames++
 	}
 	// Stopped. Whether a frame waits or only a part of one makes a difference to the loop.
 	size, err := protocol.FrameSize(data[consumed:], maxFrame)
@@ -132,7 +135,14 @@ func needed(size, have int) int {
 }
 
 // TurnEnd implements eventloop.Handler.
-func (h *handler) TurnEnd(l *eventloop.Loop) { h.s.states[l.Index()].flush() }
+func (h *handler) TurnEnd(l *eventloop.Loop) {
+	st := h.s.states[l.Index()]
+	st.flush()
+	if load, over := h.s.patient.add(st.patient, l.Now()); over > 0 {
+		l.Group().SetPace(load.pace(over, h.s.opts.MaxPublishGroupWait))
+	}
+	st.patient = sendLoad{}
+}
 
 // Writable implements eventloop.WritableHandler.
 func (h *handler) Writable(ec *eventloop.Conn) {

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"math"
-	"runtime"
 	runtimemetrics "runtime/metrics"
 	"slices"
 	"time"
@@ -62,7 +61,7 @@ func (m *loadMeter) sample(s *Server, o *LoadOptions) *loadSample {
 	}
 	topics := m.sampleTopics(s.topics.all(nil), seconds, o.History)
 	out := &loadSample{cpu: m.cpu.value, bundles: map[string]sampledBundle{}}
-	out.total = balance.Report{Broker: s.opts.ID, Cores: runtime.GOMAXPROCS(0)}
+	out.total = balance.Report{Broker: s.opts.ID, Cores: s.opts.Cores}
 	for _, b := range s.owners.all() {
 		ns, _ := bundleOfKey(b.key)
 		load := balance.Summarize(topics[b], o.Limits)

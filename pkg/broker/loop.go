@@ -22,6 +22,8 @@ type loopState struct {
 	out    outbox
 	buf    []byte // frames under construction
 
+	patient sendLoad // of this turn, by clients that can wait for the pace
+
 	inFlight inFlight
 	holder   holder // any goroutine
 
@@ -183,9 +185,16 @@ func writeReceipts(rs []receipt) {
 		st := c.state
 		st.buf = st.buf[:0]
 		first, bytes := i, int64(0)
+		var p *producer
 		for ; i < len(rs) && rs[i].c == c; i++ {
 			r := &rs[i]
 			bytes += int64(r.Size)
+			if i == first || r.ProducerID != rs[i-1].ProducerID {
+				p = c.producers[r.ProducerID]
+			}
+			if p != nil {
+				p.step.answered(st.out.loop.Now())
+			}
 			if r.Spans != nil {
 				c.traceReceipt(&r.Receipt)
 			}

@@ -90,9 +90,11 @@ type Options struct {
 	// TopicsAt asks another broker for its NonPersistentTopicsHere; nil: others are not asked.
 	TopicsAt func(ctx context.Context, webURL string, ns protocol.NamespaceName) ([]string, error)
 
+	Cores                                  int               // that the process may use; default GOMAXPROCS at Open
 	Loops                                  int               // numIOThreads
 	Backend                                eventloop.Backend // of the plain port
 	ExecutorThreads                        int               // numOrderedExecutorThreads
+	MaxPublishGroupWait                    time.Duration     // publishMaxGroupWaitMSec; 0: every send is read at once
 	MaxMessageSize                         int               // maxMessageSize
 	MaxPendingPublishRequestsPerConnection int
 	DefaultNumberOfNamespaceBundles        int
@@ -135,8 +137,9 @@ func (o *Options) EnsureDefaults() {
 	def(&o.Incarnation, draw())
 	def(&o.Version, "dev")
 	def(&o.ClusterName, "standalone")
-	def(&o.Loops, eventloop.DefaultLoops(runtime.GOMAXPROCS(0)))
-	def(&o.ExecutorThreads, max(2, runtime.GOMAXPROCS(0)))
+	def(&o.Cores, runtime.GOMAXPROCS(0))
+	def(&o.Loops, eventloop.DefaultLoops(o.Cores))
+	def(&o.ExecutorThreads, max(2, o.Cores))
 	def(&o.MaxMessageSize, protocol.DefaultMaxMessageSize)
 	def(&o.MaxPendingPublishRequestsPerConnection, 1000)
 	def(&o.DefaultNumberOfNamespaceBundles, 32)

@@ -35,6 +35,7 @@ type Server struct {
 	receipts, deliveries sync.Pool // of pieces of outboxes
 
 	group     *eventloop.Group
+	patient   sendMeter    // of clients that can wait for the pace
 	states    []*loopState // by loop
 	topicPool *executor.Pool
 	subPool   *executor.Pool
@@ -180,6 +181,7 @@ func (s *Server) openLoops(ctx context.Context) error {
 		s.setUpOutbox(&st.out)
 		s.states = append(s.states, st)
 	}
+	s.patient.epoch = time.Now()
 	var err error
 	s.group, err = eventloop.New(&handler{s}, eventloop.Options{
 		Loops: o.Loops, Backend: o.Backend, MaxConns: maxConns(o.Limits.Connections), Logger: o.Logger, MeterProvider: o.MeterProvider,

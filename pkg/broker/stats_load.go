@@ -3,7 +3,6 @@ package broker
 import (
 	"maps"
 	"math"
-	"runtime"
 	runtimemetrics "runtime/metrics"
 	"slices"
 	"time"
@@ -100,7 +99,7 @@ func (d Directory) LoadReport() *LoadReport {
 		Type: "LocalBrokerData", Version: s.opts.Version, PersistentTopics: true, NonPersistentTopics: true,
 		WebServiceURL: s.opts.AdvertisedWebURL, WebServiceURLTLS: s.opts.AdvertisedWebURLTLS, ServiceURL: s.ServiceURL(), ServiceURLTLS: s.ServiceURLTLS(),
 		StartTimestamp: s.opened.UnixMilli(), LastUpdate: time.Now().UnixMilli(),
-		CPU: ResourceUsage{cpu, 100 * float64(runtime.GOMAXPROCS(0))}, Memory: heapUsage(),
+		CPU: ResourceUsage{cpu, 100 * float64(s.opts.Cores)}, Memory: heapUsage(),
 		DirectMemory: ResourceUsage{float64(s.group.RootBytes()) / mebibyte, float64(s.opts.Admission.MaxDirectMemory) / mebibyte},
 		BandwidthIn:  ResourceUsage{all.MsgThroughputIn * 8 / 1000, -1}, BandwidthOut: ResourceUsage{all.MsgThroughputOut * 8 / 1000, -1},
 		MessageRates: all.MessageRates, Topics: all.Topics, Consumers: all.Consumers, Producers: all.Producers,

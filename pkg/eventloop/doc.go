@@ -10,6 +10,7 @@
 //   - Sockets are read into pooled, reference-counted buffers called roots. Only incomplete frames are copied. Memory grows
 //     with the bytes received, not with announced sizes.
 //   - Reading can be paused for one connection. It can also be held for a whole loop, which still processes buffered data.
+//   - The input of a paced connection waits for the next multiple of the group's pace, and no longer.
 //   - An optional Account is charged once for each root that frames pin.
 //   - Output is written at the end of each turn, with one system call per connection.
 //   - Once warm, the epoll backend allocates nothing per message or turn.

@@ -102,6 +102,7 @@ type kind struct {
 	backend eventloop.Backend
 	pipe    bool
 	tls     bool
+	pace    time.Duration // of all connections
 	prepare func(*eventloop.Options)
 }
 
@@ -111,6 +112,21 @@ func kinds() []kind {
 		{name: "portable", backend: eventloop.Portable},
 		{name: "pipe", backend: eventloop.DefaultBackend, pipe: true},
 		{name: "tls", backend: eventloop.DefaultBackend, tls: true},
+		{name: "paced", backend: eventloop.DefaultBackend, pace: 200 * time.Microsecond},
+	}
+}
+
+// pacing paces every connection of a handler.
+type pacing struct{ eventloop.Handler }
+
+func (p pacing) Opened(c *eventloop.Conn) {
+	c.Loop().Post(eventloop.TaskFunc(func() { c.SetPaced(true) }))
+	p.Handler.Opened(c)
+}
+
+func (p pacing) Writable(c *eventloop.Conn) {
+	if h, ok := p.Handler.(eventloop.WritableHandler); ok {
+		h.Writable(c)
 	}
 }
 
@@ -129,10 +145,14 @@ func start(t testing.TB, k kind, h eventloop.Handler, o eventloop.Options) *rig 
 	if k.prepare != nil {
 		k.prepare(&o)
 	}
+	if k.pace > 0 {
+		h = pacing{h}
+	}
 	g, err := eventloop.New(h, o)
 	if err != nil {
 		t.Fatal(err)
 	}
+	g.SetPace(k.pace)
 	r := &rig{t: t, kind: k, group: g}
 	t.Cleanup(r.stop)
 	var addr net.Addr

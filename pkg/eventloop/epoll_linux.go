@@ -47,6 +47,8 @@ type epoll struct {
 	file   *os.File // of fd, known to the runtime's poller
 	raw    syscall.RawConn
 	fd     int
+	pacer  *pacer // made for the first paced socket
+	unread bool   // a socket has used up its share of the turn, or is in the middle of a frame; reset by the pacer
 	ready  int
 	wait   func(uintptr) bool
 	events [256]unix.EpollEvent
@@ -78,7 +80,13 @@ func newEpoll() (*epoll, error) {
 	return p, nil
 }
 
-func (p *epoll) close()          { _ = p.file.Close() }
+func (p *epoll) close() {
+	if p.pacer != nil {
+		p.pacer.close()
+	}
+	_ = p.file.Close()
+}
+
 func (p *epoll) sockets() *epoll { return p }
 
 // wake makes the wait of the loop end by letting its deadline pass.
@@ -101,9 +109,10 @@ func (p *epoll) poll(l *Loop, block bool) {
 }
 
 // take returns the number of ready sockets without waiting.
-func (p *epoll) take() int {
-	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(p.fd),
-		uintptr(unsafe.Pointer(&p.events[0])), uintptr(len(p.events)), 0, 0, 0)
+func (p *epoll) take() int { return takeEvents(p.fd, p.events[:]) }
+
+func takeEvents(fd int, events []unix.EpollEvent) int {
+	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(fd), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), 0, 0, 0)
 	if errno != 0 {
 		return 0
 	}
@@ -112,6 +121,10 @@ func (p *epoll) take() int {
 
 // dispatch finds the connection of an event by slot and generation: an earlier event of the same turn may have closed it.
 func (p *epoll) dispatch(l *Loop, e *unix.EpollEvent) {
+	if e.Fd == pacerSlot {
+		p.pacer.beat(l, p)
+		return
+	}
 	if int(e.Fd) >= len(l.conns) {
 		return
 	}

@@ -18,6 +18,7 @@ type Group struct {
 	account  atomic.Pointer[Account]
 	loops    []*Loop
 	open     atomic.Int64 // connections
+	pace     atomic.Int64 // see SetPace
 	nextLoop atomic.Uint32
 	nextID   atomic.Uint64
 	complain complaint

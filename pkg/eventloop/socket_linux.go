@@ -20,6 +20,7 @@ type socket struct {
 	poller   *epoll
 	interest uint32
 	blocked  bool // the kernel's buffer is full and EPOLLOUT has not come yet
+	paced    bool // registered with the pacer
 }
 
 // reading is what is asked for while a connection is read; also while it is not, EPOLLRDHUP tells of a peer that has gone.
@@ -31,10 +32,9 @@ func (s *socket) want(events uint32, op int) error {
 	if op == unix.EPOLL_CTL_MOD && events == s.interest {
 		return nil
 	}
-	p := s.poller
 	s.interest = events
 	e := unix.EpollEvent{Events: events, Fd: s.c.slot, Pad: int32(s.c.id)}
-	_, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_CTL, uintptr(p.fd), uintptr(op), uintptr(s.fd),
+	_, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_CTL, uintptr(s.epollFD()), uintptr(op), uintptr(s.fd),
 		uintptr(unsafe.Pointer(&e)), 0, 0)
 	if errno != 0 {
 		return fmt.Errorf("epoll_ctl: %w", errno)
@@ -116,11 +116,13 @@ func (s *socket) read() {
 		if budget == 0 {
 			missing := c.in.missing()
 			if extended || missing == 0 || missing > 2*share {
+				s.poller.unread = true
 				break
 			}
 			budget, extended = missing, true
 		}
 	}
+	s.poller.unread = s.poller.unread || c.in.begun() > 0
 	c.settle()
 }
 
@@ -144,7 +146,7 @@ func (s *socket) discardInput() {
 
 func (s *socket) readSome(buf []byte) (int, error) {
 	for {
-		n, _, errno := unix.RawSyscall(unix.SYS_READ, uintptr(s.fd), uintptr(unsafe.Pointer(&buf[0])), uintptr(len(buf)))
+		n, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(s.fd), uintptr(unsafe.Pointer(&buf[0])), uintptr(len(buf)), 0, 0, 0)
 		switch errno {
 		case 0:
 			return int(n), nil
@@ -205,6 +207,12 @@ const longWrite = 256 << 10
 // writeSome is one system call for as many segments as fit.
 func (s *socket) writeSome(p *epoll) (n, offered int, errno syscall.Errno) {
 	segments := s.c.out.segments[s.c.out.head:]
+	if data := segments[0].data; len(segments) == 1 && len(data) <= longWrite { // sendto skips the checks of the file layer
+		r, _, e := unix.RawSyscall6(unix.SYS_SENDTO, uintptr(s.fd), uintptr(unsafe.Pointer(&data[0])), uintptr(len(data)), unix.MSG_NOSIGNAL, 0, 0)
+		if e != unix.EINTR {
+			return int(r), len(data), e
+		}
+	}
 	segments = segments[:min(len(segments), len(p.iovecs))]
 	for i := range segments {
 		data := segments[i].data

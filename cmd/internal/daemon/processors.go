@@ -1,0 +1,119 @@
+package daemon
+
+import (
+	"context"
+	"os"
+	"runtime"
+	"runtime/metrics"
+	"sync"
+	"time"
+
+	"geminga/cmd/internal/settings"
+)
+
+// With idle processors, Go wakes a thread at nearly every hand-over between goroutines. So a daemon runs on one processor for as long
+// as that is enough (docs/decisions/031-one-processor-while-it-is-enough.md).
+const (
+	loadWindow = 50 * time.Millisecond
+	// In cores. The same work costs more on all processors, so what is calm there is far from busy on one.
+	busyLoad, calmLoad = 0.85, 0.75
+	mostCrowded        = 3
+	// How long the load must be calm. It doubles each time that one processor was too few, so regular bursts keep all.
+	leastCalm, mostCalm = 200 * time.Millisecond, 2 * time.Minute
+)
+
+// Processors sets GOMAXPROCS by the load of the process.
+type Processors struct {
+	Adaptive bool
+}
+
+// Register adds its setting.
+func (p *Processors) Register(s *settings.Set) {
+	s.Bool(&p.Adaptive, "adaptiveProcessorsEnabled", true,
+		"run on one processor while that is enough, which saves CPU time, and on all under more load; GOMAXPROCS in the environment also turns it off")
+}
+
+// Adapt works until stop, which gives all processors back. Whatever is sized by GOMAXPROCS must have been made before.
+func (p Processors) Adapt() (stop func()) {
+	if !p.Adaptive || os.Getenv("GOMAXPROCS") != "" || runtime.GOMAXPROCS(0) == 1 || busyTime() == 0 {
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var wg sync.WaitGroup
+	wg.Go(func() { followLoad(ctx, busyTime, neverIdle, useOne) })
+	return func() {
+		cancel()
+		wg.Wait()
+		useOne(false)
+	}
+}
+
+func useOne(one bool) {
+	if one {
+		runtime.GOMAXPROCS(1)
+	} else {
+		runtime.SetDefaultGOMAXPROCS()
+	}
+}
+
+// neverIdle reports whether other goroutines are ready to run for half a window on end. On a crowded machine that shows an overload
+// which the CPU time hides.
+func neverIdle() bool {
+	ready := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
+	for began := time.Now(); time.Since(began) < loadWindow/2; runtime.Gosched() {
+		if metrics.Read(ready); ready[0].Value.Uint64() == 0 {
+			return false
+		}
+	}
+	return true
+}
+
+func followLoad(ctx context.Context, used func() time.Duration, crowded func() bool, use func(one bool)) {
+	timer := time.NewTimer(loadWindow)
+	defer timer.Stop()
+	choice := processorChoice{calm: leastCalm}
+	for since, before := time.Now(), used(); ; timer.Reset(loadWindow) {
+		select {
+		case <-ctx.Done():
+			return
+		case <-timer.C:
+		}
+		if choice.crowded++; !choice.one || !crowded() {
+			choice.crowded = 0
+		}
+		now, after := time.Now(), used()
+		if choice.changes(now.Sub(since), after-before) {
+			use(choice.one)
+		}
+		since, before = now, after
+	}
+}
+
+// processorChoice decides between one processor and all.
+type processorChoice struct {
+	one     bool
+	lasted  time.Duration // on one processor: since it began; on all: since the load was last above calmLoad
+	calm    time.Duration
+	crowded int // windows in a row in which the one processor was never idle
+}
+
+// changes takes the busy time of a window, and reports whether the choice is now the other one.
+func (c *processorChoice) changes(window, used time.Duration) bool {
+	load := float64(used) / float64(window)
+	c.lasted += window
+	switch {
+	case c.one && load < busyLoad && c.crowded < mostCrowded:
+		return false
+	case c.one && c.lasted > mostCalm:
+		c.calm = leastCalm
+	case c.one:
+		c.calm = min(2*c.calm, mostCalm)
+	case load > calmLoad:
+		c.lasted = 0
+		return false
+	case c.lasted < c.calm:
+		return false
+	}
+	c.one, c.lasted = !c.one, 0
+	return true
+}

@@ -1,0 +1,99 @@
+package eventloop
+
+import (
+	"errors"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// pacerSlot stands in an event for the loop's pacer, where others have the slot of a connection.
+	pacerSlot = -1
+	// emptyBeats is how many beats in a row may find nothing before the timer is left off.
+	emptyBeats = 8
+)
+
+// pacer keeps a loop's paced sockets in an epoll of their own, where a packet wakes nobody. The timer is the kernel's, because Go's
+// are up to a millisecond late.
+//
+// INVARIANT: the timer is set, or the loop's epoll watches the pacer's for one event. So no input waits longer than the pace.
+type pacer struct {
+	loop, sockets, timer int // descriptors: the loop's epoll, the pacer's, and its timer
+	empty                int
+	events               [256]unix.EpollEvent
+}
+
+func newPacer(loop int) (_ *pacer, err error) {
+	p := &pacer{loop: loop}
+	if p.sockets, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
+		return nil, err
+	}
+	if p.timer, err = unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_CLOEXEC|unix.TFD_NONBLOCK); err != nil {
+		return nil, errors.Join(err, unix.Close(p.sockets))
+	}
+	beat := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLET, Fd: pacerSlot}
+	if err := errors.Join(unix.EpollCtl(loop, unix.EPOLL_CTL_ADD, p.timer, &beat), p.watch(unix.EPOLL_CTL_ADD)); err != nil {
+		p.close()
+		return nil, err
+	}
+	return p, nil
+}
+
+func (p *pacer) close() {
+	_ = unix.Close(p.timer)
+	_ = unix.Close(p.sockets)
+}
+
+func (p *pacer) watch(op int) error {
+	return unix.EpollCtl(p.loop, op, p.sockets, &unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLONESHOT, Fd: pacerSlot})
+}
+
+// beat reads the sockets that are ready. What a turn cannot take is read in the next one, so the pace never limits the rate.
+func (p *pacer) beat(l *Loop, on *epoll) {
+	n := takeEvents(p.sockets, p.events[:])
+	on.unread = n == len(p.events)
+	for i := range n {
+		on.dispatch(l, &p.events[i])
+	}
+	if p.empty++; n > 0 {
+		p.empty = 0
+	}
+	if pace := l.group.Pace(); pace == 0 || on.unread || p.empty >= emptyBeats || !p.setTimer(pace) {
+		_ = p.watch(unix.EPOLL_CTL_MOD) // fails only for descriptors that are not registered
+	}
+}
+
+// setTimer asks for the next multiple of pace, which is the same moment on all loops.
+func (p *pacer) setTimer(pace time.Duration) bool {
+	var now unix.Timespec
+	_, _, _ = unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_MONOTONIC, uintptr(unsafe.Pointer(&now)), 0)
+	next := time.Duration(now.Nano()).Truncate(pace) + pace
+	return unix.TimerfdSettime(p.timer, unix.TFD_TIMER_ABSTIME, &unix.ItimerSpec{Value: unix.NsecToTimespec(int64(next))}, nil) == nil
+}
+
+// setPaced moves the socket to the other epoll. Both are level-triggered, so no event is lost. If the kernel refuses, it stays.
+func (s *socket) setPaced(paced bool) {
+	if s.paced == paced {
+		return
+	}
+	if p := s.poller; p.pacer == nil {
+		if p.pacer, _ = newPacer(p.fd); p.pacer == nil {
+			return
+		}
+	}
+	from := s.epollFD()
+	if s.paced = paced; s.want(s.interest, unix.EPOLL_CTL_ADD) != nil {
+		s.paced = !paced
+		return
+	}
+	_ = unix.EpollCtl(from, unix.EPOLL_CTL_DEL, s.fd, nil) // fails only for descriptors that are not registered
+}
+
+func (s *socket) epollFD() int {
+	if s.paced {
+		return s.poller.pacer.sockets
+	}
+	return s.poller.fd
+}
