@@ -10,7 +10,6 @@ import (
 )
 
 func TestLocalAppendsEndWithTheBookie(t *testing.T) {
-	t.Parallel()
 	c := newCluster(t, 1, nil)
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
 	b := c.nodes["a"].Bookie
