@@ -217,7 +217,7 @@ func (c *Cursor) woken() {
 func (c *Cursor) fetch(s snapshot, want span) {
 	r := &c.reader
 	r.phase = readFetching
-	turn, wide := r.turn, r.ahead.widen(want, int64(s.size(s.find(want.ledger))), c.m.env.Cache)
+	turn, wide := r.turn, r.ahead.widen(want, s.size(s.find(want.ledger)), c.m.env.Cache)
 	c.m.readBookies(s, wide, func(entries []ledger.Entry, err error) {
 		c.executor.PostFunc(func() { c.fetched(turn, wide, wide != want, entries, err) })
 	})
