@@ -265,6 +265,10 @@ func TestManyNamedProducers(t *testing.T) {
 	t.Logf("all have sent again after %v, half before the kill", time.Since(start))
 	restart(ctx, t, owner)
 	inParallel(t, count, func(i int) error {
+		// A Go producer that is closed while it reconnects may register afterwards, and keeps its name. So wait for a receipt.
+		if err := send(1)(i); err != nil {
+			return err
+		}
 		producers[i].Close()
 		if err := create(i); err != nil {
 			return err

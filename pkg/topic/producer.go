@@ -82,7 +82,8 @@ func (t *Topic) addProducer(r *ProducerRequest) (*Producer, error) {
 		r.Name = t.env.Names.Next()
 	}
 	old := t.producers[r.Name]
-	if old != nil && old.Epoch >= r.Epoch {
+	// Another id on the same connection is another producer, however often it has reconnected.
+	if old != nil && (old.Epoch >= r.Epoch || old.out.sink == r.Sink && old.ID != r.ID) {
 		return nil, fmt.Errorf("%q on %s: %w", r.Name, t.text, ErrProducerBusy)
 	}
 	if err := t.admit(r, old); err != nil {
