@@ -87,13 +87,12 @@ $(BIN)/nfpm-$(NFPM)/nfpm:
 ## Test
 .PHONY: test lint client-suite clients clients-fast containers alerts
 
-# Clusters mostly wait, so each part with clusters runs beside parts that compute. The client's own tests assume an idle machine.
-test: $(addprefix test.,$(WHAT)) ## what must pass before a commit, or one part of it
+# Clusters mostly wait, so each part with clusters runs beside parts that compute.
+test: $(addprefix test.,$(WHAT)) ## what must pass before a commit, or one part; fuzz and client-suite run only by name, and in .ci/run
 ifeq ($(WHAT),)
 	$(MAKE) build PGO=off
-	$(MAKE) -j2 -o build test.integration test.gen test.unit test.fuzz
+	$(MAKE) -j2 -o build test.integration test.gen test.unit
 	$(MAKE) -j2 test.bookie test.race
-	$(MAKE) -o build test.client-suite
 endif
 
 test.gen: ## rpc/ matches the .proto files
