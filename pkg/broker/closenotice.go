@@ -54,7 +54,10 @@ func (c *conn) sendClose(what pulsarpb.BaseCommand_Type, id uint64, h *hosted) {
 		tell(Endpoints{})
 		return
 	}
-	dep.whenOver(func(addresses map[string]Endpoints) { c.post(func() { tell(c.addressAmong(addresses)) }) })
+	later := func(addresses map[string]Endpoints) { c.post(func() { tell(c.addressAmong(addresses)) }) }
+	if addresses, over := dep.outcome(later); over {
+		tell(c.addressAmong(addresses)) // not posted: at a shutdown this turn may be the connection's last
+	}
 }
 
 // addressAmong chooses by the client's listener. It chooses none if that is not known: a lookup costs less than an address

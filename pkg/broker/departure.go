@@ -136,15 +136,12 @@ func (s *Server) departed(b *bundle, dep *departure, err error) {
 	}
 }
 
-// whenOver calls tell with the next owner's addresses, on any goroutine, perhaps inline.
-func (dep *departure) whenOver(tell func(map[string]Endpoints)) {
+// outcome returns the next owner's addresses if the departure is over. If not, later gets them, on any goroutine.
+func (dep *departure) outcome(later func(map[string]Endpoints)) (addresses map[string]Endpoints, over bool) {
 	dep.mu.Lock()
-	over, addresses := dep.mu.over, dep.mu.addresses
-	if !over {
-		dep.mu.waiting = append(dep.mu.waiting, tell)
+	defer dep.mu.Unlock()
+	if !dep.mu.over {
+		dep.mu.waiting = append(dep.mu.waiting, later)
 	}
-	dep.mu.Unlock()
-	if over {
-		tell(addresses)
-	}
+	return dep.mu.addresses, dep.mu.over
 }

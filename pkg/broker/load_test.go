@@ -12,6 +12,7 @@ import (
 	"geminga/pkg/balance"
 	"geminga/pkg/bookietest"
 	"geminga/pkg/bubble"
+	"geminga/pkg/eventloop"
 	"geminga/pkg/managedledger"
 	"geminga/pkg/metadata"
 	"geminga/rpc/pulsarpb"
@@ -255,7 +256,7 @@ func TestLeavingBrokerNamesSuccessors(t *testing.T) {
 			for i := range 160 {
 				p.producer(name(i), uint64(i), "")
 			}
-			b, c, closed := f.join("b"), f.join("c"), make(chan error)
+			b, c, closed := f.join("b"), f.join("c"), make(chan error, 1)
 			slow.delay.Store(int64(delay))
 			go func() { closed <- a.Close(t.Context()) }()
 			told := map[string]int{}
@@ -271,6 +272,27 @@ func TestLeavingBrokerNamesSuccessors(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A busy loop learns of the closings, the end of the move and the shutdown in one turn, which is its last.
+func TestBusyLoopTellsSuccessorBeforeItCloses(t *testing.T) {
+	withFleet(t, func(t *testing.T, f *fleet) {
+		a := f.join("a", oneBundle)
+		p, k := f.client(a), f.client(a)
+		p.producer(name(1), 1, "")
+		k.subscribe(subscribing{topic: name(1), name: "s", id: 1})
+		b, closed := f.join("b"), make(chan error, 1)
+		for _, l := range a.group.Loops() {
+			l.Post(eventloop.TaskFunc(func() { time.Sleep(time.Second) }))
+		}
+		elapse(time.Millisecond)
+		go func() { closed <- a.Close(t.Context()) }()
+		p.sentTo(b.ServiceURL())
+		if got := k.expect(pulsarpb.BaseCommand_CLOSE_CONSUMER).CloseConsumer.GetAssignedBrokerServiceUrl(); got != b.ServiceURL() {
+			t.Errorf("the consumer is sent to %q, want %q", got, b.ServiceURL())
+		}
+		steps(t, <-closed, nil)
+	})
 }
 
 type lateCommits struct {
