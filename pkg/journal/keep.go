@@ -23,14 +23,20 @@ type Kept struct {
 
 // Piece returns a part of the record's Data as it was appended; false: it is not there.
 func (k *Kept) Piece(p Piece) ([]byte, bool) {
-	from := uint64(p.Offset)
-	if len(k.Pieces) > 0 {
-		from = pieceIn(k.Pieces, p)
-	}
-	if from == noIndex || from+uint64(p.Length) > uint64(len(k.Data)) {
+	from, ok := p.within(k.Pieces, len(k.Data))
+	if !ok {
 		return nil, false
 	}
-	return k.Data[from : from+uint64(p.Length)], true
+	return k.Data[from : from+int(p.Length)], true
+}
+
+// within returns where p begins in length bytes that are those pieces of a record, or all of it if there are none.
+func (p Piece) within(pieces []Piece, length int) (int, bool) {
+	from := uint64(p.Offset)
+	if len(pieces) > 0 {
+		from = pieceIn(pieces, p)
+	}
+	return int(from), from != noIndex && from+uint64(p.Length) <= uint64(length)
 }
 
 // Held is a record that a group holds: one of its log, or one that was compacted away and not released.
@@ -129,7 +135,7 @@ func (h held) public(first uint64) Held {
 // ReadPiece returns a verified part of a record's original Data. It reads into buf if the whole record fits.
 //
 // The error is ErrNotFound if this journal lacks that part, and a *CorruptError if it is unreadable. Damage to the group's
-// other records does not matter.
+// other records does not matter, and damage to other parts of this one may go unnoticed.
 func (g *Group) ReadPiece(index uint64, piece Piece, buf []byte) ([]byte, error) {
 	for {
 		p, err := g.holds(index)
@@ -157,12 +163,7 @@ func (g *Group) ReadHeld(index uint64) (Kept, error) {
 		}
 		h, b, err := g.read(index, p.public(), nil)
 		if err == nil {
-			rec := h.record(b)
-			k := Kept{Index: rec.Index, Term: rec.Term, Data: rec.Data}
-			if h.kind == kindKeep {
-				k.Pieces = decodePieces(rec.Extra)
-			}
-			return k, nil
+			return h.kept(b), nil
 		}
 		if !errors.Is(err, errGone) {
 			return Kept{}, err
@@ -204,21 +205,18 @@ func (g *Group) readPiece(index uint64, p place, piece Piece, buf []byte) ([]byt
 	if b, ok := g.recent(index, p.public(), piece, buf); ok {
 		return b, nil
 	}
+	if g.j.blocks != nil && piece.smallIn(p.public()) {
+		return g.readSmall(index, p.public(), piece, buf)
+	}
 	h, b, err := g.read(index, p.public(), buf)
 	if err != nil {
 		return nil, err
 	}
-	data := b[recordHeaderLen : recordHeaderLen+int(h.length)]
-	from := uint64(piece.Offset)
-	if extra := b[recordHeaderLen+int(h.length):]; h.kind == kindKeep && len(extra) > 0 {
-		if from = pieceIn(decodePieces(extra), piece); from == noIndex {
-			return nil, ErrNotFound
-		}
-	}
-	if from+uint64(piece.Length) > uint64(len(data)) {
+	k := h.kept(b)
+	data, ok := k.Piece(piece)
+	if !ok {
 		return nil, ErrNotFound
 	}
-	data = data[from : from+uint64(piece.Length)]
 	if buf == nil {
 		return data, nil
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 
 	"geminga/pkg/vfs"
 )
@@ -38,15 +39,19 @@ func (g *Group) load(index uint64, p Place, rec *Record) error {
 // read is fetch that also checks the record's group and index, and names them in a *CorruptError.
 func (g *Group) read(index uint64, p Place, buf []byte) (recordHeader, []byte, error) {
 	h, b, err := g.j.fetch(p, buf)
-	var why *CorruptError
-	switch {
-	case errors.As(err, &why):
-		why.Group, why.Index = g.id, index
-	case err == nil && (h.group != g.id || h.index != index):
+	if err == nil && (h.group != g.id || h.index != index) {
 		reason := fmt.Sprintf("holds index %d of group %d", h.index, h.group)
 		err = &CorruptError{g.id, index, p.Segment, p.Offset, reason, nil}
 	}
-	return h, b, err
+	return h, b, g.name(index, err)
+}
+
+// name puts the group and the index into a *CorruptError.
+func (g *Group) name(index uint64, err error) error {
+	if why, ok := errors.AsType[*CorruptError](err); ok {
+		why.Group, why.Index = g.id, index
+	}
+	return err
 }
 
 // recent copies a piece from the tail in memory, which avoids checksumming the whole record. It returns false on a miss.
@@ -54,10 +59,8 @@ func (g *Group) recent(index uint64, p Place, piece Piece, buf []byte) ([]byte, 
 	if piece.end() > uint64(p.Length) {
 		return nil, false
 	}
-	if need := max(recordHeaderLen, int(piece.Length)); cap(buf) < need {
-		buf = make([]byte, need)
-	}
 	var h recordHeader
+	buf = slices.Grow(buf[:0], recordHeaderLen)
 	head := buf[:recordHeaderLen]
 	if !g.j.tail.read(p.Segment, p.Offset, head) || !h.parse(head, seedOf(p.Segment), p.Offset) {
 		return nil, false
@@ -66,7 +69,7 @@ func (g *Group) recent(index uint64, p Place, piece Piece, buf []byte) ([]byte, 
 	if h.group != g.id || h.index != index || !isEntry(h.kind) || pruned || piece.end() > uint64(h.length) {
 		return nil, false
 	}
-	buf = buf[:piece.Length]
+	buf = slices.Grow(buf, int(piece.Length))[:piece.Length]
 	if !g.j.tail.read(p.Segment, p.DataOffset()+int64(piece.Offset), buf) {
 		return nil, false
 	}
@@ -82,6 +85,16 @@ func (h *recordHeader) record(b []byte) Record {
 		rec.Extra = b[end:]
 	}
 	return rec
+}
+
+// kept is record for one that may be pruned.
+func (h *recordHeader) kept(b []byte) Kept {
+	rec := h.record(b)
+	k := Kept{Index: rec.Index, Term: rec.Term, Data: rec.Data}
+	if h.kind == kindKeep {
+		k.Pieces = decodePieces(rec.Extra)
+	}
+	return k
 }
 
 func (g *Group) locate(index uint64) (Place, error) {
@@ -123,7 +136,7 @@ func (j *Journal) fetch(p Place, buf []byte) (recordHeader, []byte, error) {
 	buf = buf[:p.Length]
 	memory := j.tail.read(p.Segment, p.Offset, buf)
 	if !memory {
-		if err := j.readFile(p, buf); err != nil {
+		if err := j.readFile(p, 0, buf); err != nil {
 			return h, nil, err
 		}
 	}
@@ -144,14 +157,15 @@ func (j *Journal) fetch(p Place, buf []byte) (recordHeader, []byte, error) {
 	return h, buf, nil
 }
 
-func (j *Journal) readFile(p Place, buf []byte) error {
+// readFile fills buf from the record at p, without its first skip bytes.
+func (j *Journal) readFile(p Place, skip int64, buf []byte) error {
 	seg, err := j.segs.acquire(p.Segment)
 	if errors.Is(err, ErrNotFound) {
 		return fmt.Errorf("segment %d: %w", p.Segment, errGone)
 	}
 	if err == nil {
 		defer j.segs.release(seg)
-		_, err = seg.file.ReadAt(buf, p.Offset)
+		_, err = seg.file.ReadAt(buf, p.Offset+skip)
 	}
 	if errors.Is(err, io.EOF) {
 		j.metrics.damaged(1)

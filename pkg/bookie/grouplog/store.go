@@ -79,8 +79,7 @@ func (s Store) Body(r runindex.Run) ([]byte, error) {
 	return s.Group.ReadPiece(r.Index, r.Piece(), nil)
 }
 
-// RecordReader reads runs and caches the last record. The journal reads and checks a whole record for any piece of it, and
-// a record may hold a thousand runs.
+// RecordReader reads runs from whole, checked records. It caches the last one, which may hold a thousand runs.
 type RecordReader struct {
 	Store     Store
 	held      journal.Kept

@@ -327,8 +327,9 @@ func (f *Filler) gone(id ledger.ID, entry ledger.EntryID) bool {
 
 // readsAgain reports whether a record is readable locally after all, as after a transient disk error.
 func (f *Filler) readsAgain(l runindex.Record) bool {
+	whole := grouplog.RecordReader{Store: f.Store} // the damage may lie outside the runs
 	for _, n := range l.Runs {
-		b, err := f.Store.Body(n.Run)
+		b, err := whole.Body(n.Run)
 		if err != nil || n.Run.Check(b) != nil || f.Quarantine.Contains(n.Ledger) {
 			return false
 		}

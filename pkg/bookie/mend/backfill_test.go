@@ -1,13 +1,17 @@
 package mend
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
+	"geminga/pkg/bookie/grouplog"
 	"geminga/pkg/bookie/runindex"
 	"geminga/pkg/bookie/testkit"
+	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
+	"geminga/pkg/vfs"
 )
 
 func TestMain(m *testing.M) { testkit.Main(m) }
@@ -51,5 +55,32 @@ func TestNotCompleteWhileTheStateIsReplaced(t *testing.T) {
 	}
 	if f.conclude(f.Generation(), "", true, nil); !f.Ready() {
 		t.Error("it does not serve")
+	}
+}
+
+// Readers still get a run of such a record, but would not after a restart.
+func TestDamageOutsideTheRunsIsNotForgotten(t *testing.T) {
+	disk := vfs.NewMem()
+	g := testkit.OpenJournal(t, disk).Group(1)
+	entry := ledger.AppendEntry(nil, []byte("entry"))
+	if err := g.Append([]journal.Record{{Index: 1, Data: slices.Concat(entry, make([]byte, testkit.TailSize+100<<10))}}); err != nil {
+		t.Fatal(err)
+	}
+	f := NewFiller(Parts{Store: grouplog.NewStore(g, 0, nil, func() uint64 { return 1 })})
+	run := runindex.Run{Index: 1, Count: 1, Length: uint32(len(entry))}
+	record := runindex.Record{Index: 1, Runs: []runindex.LedgerRun{{Ledger: 7, Run: run}}}
+	at, _ := g.HeldAt(1)
+	file, err := disk.Open(fmt.Sprintf("/j/%012d.seg", at.Segment))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, hit := range []int64{at.Offset, at.Offset + int64(at.Length) - 1} {
+		if _, err := f.Store.Body(run); err != nil || !f.readsAgain(record) {
+			t.Fatalf("a whole record counts as damaged: %v", err)
+		}
+		if testkit.FlipByte(t, file, hit, 1); f.readsAgain(record) {
+			t.Errorf("damage at byte %d is not repaired", hit-at.Offset)
+		}
+		testkit.FlipByte(t, file, hit, 1)
 	}
 }
