@@ -24,26 +24,21 @@ import (
 //
 // Numbers are big endian. The checksum covers directory and footer; blocks have their own.
 type Layer struct {
-	Name string // of its file; empty when it is in memory only
-	src  io.ReaderAt
-	Size int64
-	Sum  uint32 // the footer's checksum, which identifies the layer
-	Runs uint64
-	low  uint64 // lowest log index of its runs
-	High uint64
-	dir  []blockRef
-	last atomic.Pointer[block] // cached, as reads are mostly sequential
+	Name   string // of its file; empty when it is in memory only
+	src    io.ReaderAt
+	Size   int64
+	Sum    uint32 // the footer's checksum, which identifies the layer
+	Runs   uint64
+	low    uint64 // lowest log index of its runs
+	High   uint64
+	dir    []blockRef
+	recent [recentBlocks]atomic.Pointer[block]
 }
 
 // blockRef says where a block is, and the key of its first run.
 type blockRef struct {
 	key
 	end int64 // file offset; blocks are contiguous
-}
-
-type block struct {
-	number int
-	b      []byte
 }
 
 const (
@@ -195,17 +190,12 @@ func (l *Layer) find(id ledger.ID, entry ledger.EntryID) (Run, bool, error) {
 	if number < 0 {
 		return Run{}, false, nil
 	}
-	at := l.last.Load()
-	if at == nil || at.number != number {
-		b, err := l.ReadBlock(number, nil)
-		if err != nil {
-			return Run{}, false, err
-		}
-		at = &block{number, b}
-		l.last.Store(at)
+	at, err := l.block(number)
+	if err != nil {
+		return Run{}, false, err
 	}
 	found, ok := Run{}, false
-	d := decodeBlock(at.b)
+	d := at.before(want)
 	for d.next() && !want.less(key{d.ledger, d.run.First}) {
 		if found, ok = d.run, d.ledger == id && d.run.End() >= entry; ok {
 			break
