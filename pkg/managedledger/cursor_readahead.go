@@ -9,8 +9,8 @@ const (
 	readAheadCache = 16 * readAheadBytes
 )
 
-// readAhead widens the fetches of a cursor that catches up. Permits often allow only a few entries, while a bookie reads a whole
-// journal record for any part of it. The rest waits in the cache.
+// readAhead widens the fetches of a cursor that catches up. Permits often allow only a few entries, and a call to a bookie
+// costs more than they do. The rest waits in the cache.
 //
 // The size doubles with each fetch that begins where the last one ended. A seek starts anew, and so does a reader that is too
 // slow for the cache. So little more is read in vain than was used.

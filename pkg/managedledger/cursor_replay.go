@@ -38,16 +38,17 @@ type replay struct {
 	positions []ledger.Position // of these, left to read
 	out       []ledger.Entry    // reused
 	done      func([]ledger.Entry, error)
+	entrySize int // the mean of the last fetch; kept for the next ReadAt
 }
 
 const (
 	replayBytes   = 5 << 20
 	maxReplayKept = 4096 // entries for which memory is kept
 
-	// A read of the bookies goes on over so many entries that were not asked for, as long as it brings no more than so
-	// many bytes: small entries cost little beside a request of its own, large ones do not.
-	replayGap      = 128
-	replayGapBytes = 256 << 10
+	// A read of the bookies goes on over a gap of entries that were not asked for, if that is cheaper than a further read.
+	replayGap          = 128
+	replayGapBytes     = 32 << 10
+	replayStretchBytes = 256 << 10 // of a read with gaps
 )
 
 func (r *replay) next() {
@@ -102,8 +103,9 @@ func (r *replay) fetch(s snapshot, run span) {
 // stretch makes a run go on to later positions, as far as the gaps between them are small.
 func (r *replay) stretch(s snapshot, run span) span {
 	end := run.first + ledger.EntryID(run.max.Entries)
+	gap := ledger.EntryID(min(replayGap, replayGapBytes/max(1, r.entrySize)))
 	for _, p := range r.positions[run.max.Entries:] {
-		if p.Ledger != run.ledger || p.Entry < end || p.Entry-end > replayGap || !s.exists(p) {
+		if p.Ledger != run.ledger || p.Entry < end || p.Entry-end > gap || !s.exists(p) {
 			break
 		}
 		if !r.c.IsDeleted(p) {
@@ -111,7 +113,7 @@ func (r *replay) stretch(s snapshot, run span) span {
 		}
 	}
 	if n := int(end - run.first); n > run.max.Entries {
-		run.max = ledger.Limits{Entries: n, Bytes: replayGapBytes}
+		run.max = ledger.Limits{Entries: n, Bytes: replayStretchBytes}
 	}
 	return run
 }
@@ -129,9 +131,12 @@ func (r *replay) fetched(want span, entries []ledger.Entry, err error) {
 	if r.gaps(entries) {
 		r.c.m.cache(entries, 0)
 	}
+	size := 0
 	for _, e := range entries {
+		size += len(e.Payload.Data)
 		r.take(e)
 	}
+	r.entrySize = size / len(entries)
 	r.next()
 }
 

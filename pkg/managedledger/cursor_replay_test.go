@@ -99,7 +99,7 @@ func TestReplayReadsFewBytesInVain(t *testing.T) {
 		synctest.Wait()
 		r := n.replays()
 		r.cost(r.every(0, 20))
-		if got, most := r.cache.Bytes(), int64(3*3*size); got > most {
+		if got, most := r.cache.Bytes(), int64(2*size); got > most { // only the first read does not know the size
 			t.Errorf("%d bytes were read for three entries of %d", got, size)
 		}
 	})
