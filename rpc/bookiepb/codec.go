@@ -1,6 +1,7 @@
 package bookiepb
 
 import (
+	"bytes"
 	"fmt"
 
 	"google.golang.org/grpc/encoding"
@@ -78,7 +79,7 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 // unmarshalAppendRequest lets Commands alias one fresh buffer, which then belongs to the receiver.
 func unmarshalAppendRequest(data mem.BufferSlice, m *AppendRequest) error {
 	m.Reset()
-	return eachField(data.Materialize(), func(f field) error {
+	return eachField(joined(data), func(f field) error {
 		switch {
 		case f.number == 1 && f.kind == protowire.BytesType:
 			m.Commands = f.bytes
@@ -92,7 +93,7 @@ func unmarshalAppendRequest(data mem.BufferSlice, m *AppendRequest) error {
 // unmarshalReadResponse lets Entries alias one fresh buffer, which then belongs to the receiver.
 func unmarshalReadResponse(data mem.BufferSlice, m *ReadResponse) error {
 	m.Reset()
-	return eachField(data.Materialize(), func(f field) error {
+	return eachField(joined(data), func(f field) error {
 		switch {
 		case f.number == 1 && f.kind == protowire.VarintType:
 			m.First = int64(f.varint)
@@ -106,6 +107,15 @@ func unmarshalReadResponse(data mem.BufferSlice, m *ReadResponse) error {
 		}
 		return nil
 	})
+}
+
+// joined is data.Materialize without clearing the memory first.
+func joined(data mem.BufferSlice) []byte {
+	parts := make([][]byte, 0, 80) // on the stack: the frames of a full append
+	for _, b := range data {
+		parts = append(parts, b.ReadOnlyData())
+	}
+	return bytes.Join(parts, nil)
 }
 
 // field is one field on the wire. bytes aliases the message.

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"sort"
@@ -232,10 +233,11 @@ func (p *proposer) propose(pr *proposal) {
 	p.metrics.Proposed(pr.size, len(pr.parts))
 	data := pr.parts[0].data
 	if len(pr.parts) > 1 {
-		data = make([]byte, 0, pr.size)
-		for _, s := range pr.parts {
-			data = append(data, s.data...)
+		parts := make([][]byte, len(pr.parts))
+		for i, s := range pr.parts {
+			parts[i] = s.data
 		}
+		data = bytes.Join(parts, nil) // unlike make, it does not clear the memory first
 	}
 	future := p.apply(data, p.opts.ApplyTimeout)
 	p.inflight <- pr // blocks briefly at most: the completer's waits are bounded
