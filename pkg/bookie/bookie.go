@@ -74,7 +74,7 @@ type Bookie struct {
 	ctx      context.Context // of the background work
 	cancel   context.CancelFunc
 	work     lifetime.Group // background work
-	handlers lifetime.Group // receivers of append streams
+	handlers lifetime.Group // receivers of append streams, and calls from within this process
 	scrubber lifetime.Group // may hang on a bad disk, so Close waits for it only for gracefulClose
 	closing  sync.Once
 	closeErr error

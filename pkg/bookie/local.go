@@ -3,6 +3,7 @@ package bookie
 import (
 	"context"
 
+	"geminga/pkg/bookie/fault"
 	"geminga/pkg/bookie/replica"
 	"geminga/pkg/ledger"
 	"geminga/rpc/bookiepb"
@@ -28,4 +29,15 @@ func (b *Bookie) AppendStream(ctx context.Context, group ledger.GroupID) bookiep
 		pipe.Close()
 	}
 	return pipe
+}
+
+// ReadStream starts a read for a broker in this process. Close waits for it, so ctx must end when the broker stops receiving.
+func (b *Bookie) ReadStream(ctx context.Context, req *bookiepb.ReadRequest) (bookiepb.ReadClient, error) {
+	pipe := bookiepb.NewReadPipe(ctx)
+	service := &replica.LedgerService{Groups: b.groups}
+	serve := func() { _ = service.ServeRead(ctx, req, pipe.Send) } // fails only with ctx, which Recv reports
+	if !b.health.OK() || !b.handlers.Go(serve) {
+		return nil, fault.ErrClosed
+	}
+	return pipe, nil
 }

@@ -1,6 +1,7 @@
 package bookie
 
 import (
+	"bytes"
 	"errors"
 	"testing"
 
@@ -9,7 +10,7 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-func TestLocalAppendsEndWithTheBookie(t *testing.T) {
+func TestLocalStreamsEndWithTheBookie(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
 	b := c.nodes["a"].Bookie
@@ -26,7 +27,20 @@ func TestLocalAppendsEndWithTheBookie(t *testing.T) {
 	}
 	got, _ := c.read("a", &bookiepb.ReadRequest{Group: 1, Ledger: 7, Confirmed: 1, MaxEntries: 9, MaxBytes: 99})
 	testkit.WantSlice(t, "entries", got, "entry", "entry")
+	second := &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 1, Confirmed: 1, MaxEntries: 9, MaxBytes: 99}
+	read, err := b.ReadStream(t.Context(), second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r, err := read.Recv(); err != nil || r.First != 1 || r.Count != 1 || !bytes.Equal(r.Entries, ledger.AppendEntry(nil, []byte("entry"))) {
+		t.Errorf("read %v, %v", r, err)
+	}
+	end, _ := read.Recv()
+	c.want(end.GetResult(), bookiepb.Code_OK, 1)
 	c.stop("a")
+	if _, err := b.ReadStream(t.Context(), second); err == nil {
+		t.Error("a closed bookie has started a read")
+	}
 	if stored(stream, 2) || stored(b.AppendStream(t.Context(), 1), 2) {
 		t.Error("a closed bookie has acknowledged an entry")
 	}

@@ -159,6 +159,21 @@ func (a *author) awaitReleased(t *testing.T) {
 	}
 }
 
+func TestOnlySingleEntriesMakeLargeCommands(t *testing.T) {
+	t.Parallel()
+	f := newFakeCluster(t, 1, 1)
+	f.setHooks(hooks{append: func(_ *fakeBookie, _ *fakeGroup, c *ledger.Command) act {
+		if c.Count > 1 && len(c.Body) > ledger.FramedLen(commandBytes) {
+			t.Errorf("%d entries in a command of %d bytes", c.Count, len(c.Body))
+		}
+		return doIt
+	}})
+	a, w := f.author(ledger.Ref{ID: 1, Group: 1}), newWaitLog(t, f)
+	a.append(patientClient(t, f), w, 10, 2*commandBytes, 10, commandBytes/2, commandBytes/2, commandBytes/2, 10)
+	w.awaitLast(a.ref, 6)
+	f.check(t, a)
+}
+
 // TestAckedPrefixIsWhatTheMachineHolds: whatever happens to streams, leaders and answers, every entry is stored once, in
 // order, with its content, and nothing is told that is not stored.
 func TestAckedPrefixIsWhatTheMachineHolds(t *testing.T) {

@@ -29,7 +29,7 @@ type Options struct {
 	Tracer        *tracing.Tracer // nil: no traces
 	// Dial replaces the TCP dialer, as with one that does TLS.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Embedded are the bookies in this process, by address. Appends to them bypass gRPC.
+	// Embedded are the bookies in this process, by address. Their appends and reads bypass gRPC.
 	Embedded map[string]Embedded
 
 	// ConnectTimeout bounds one attempt to connect.
@@ -56,6 +56,7 @@ type Options struct {
 // Embedded is a bookie in this process.
 type Embedded interface {
 	AppendStream(context.Context, ledger.GroupID) bookiepb.AppendClient
+	ReadStream(context.Context, *bookiepb.ReadRequest) (bookiepb.ReadClient, error)
 }
 
 // EnsureDefaults fills what is not set.

@@ -8,6 +8,10 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
+// commandBytes bounds a command of several entries. A bookie's index knows only where a command begins, so a read of one entry
+// reads all of its command.
+const commandBytes = 64 << 10
+
 // command is one append command: a run of entries of one ledger.
 //
 //	            take                 answer OK

@@ -98,10 +98,23 @@ func (r *reading) pick(replicas []string, penalized *penalties) string {
 	return replicas[(r.turn-1)%uint64(len(replicas))]
 }
 
+type startRead func(context.Context, *bookiepb.ReadRequest) (bookiepb.ReadClient, error)
+
+// reader connects to a bookie, unless that is in this process.
+func (c *Client) reader(ctx context.Context, address string) (startRead, error) {
+	if b := c.opts.Embedded[address]; b != nil {
+		return b.ReadStream, nil
+	}
+	conn, err := c.conns.ready(ctx, address, callLane)
+	return func(ctx context.Context, req *bookiepb.ReadRequest) (bookiepb.ReadClient, error) {
+		return bookiepb.NewBookieClient(conn).Read(ctx, req)
+	}, err
+}
+
 // readFrom asks one replica and appends what it gives.
 func (c *Client) readFrom(ctx context.Context, address string, r *reading) error {
 	began := time.Now()
-	conn, err := c.conns.ready(ctx, address, callLane)
+	start, err := c.reader(ctx, address)
 	if err != nil {
 		c.penalties.failed(address, time.Since(began))
 		return err
@@ -114,7 +127,7 @@ func (c *Client) readFrom(ctx context.Context, address string, r *reading) error
 	began = time.Now()
 	ctx, cancel := context.WithTimeout(ctx, c.opts.TryTimeout)
 	defer cancel()
-	rpc, err := bookiepb.NewBookieClient(conn).Read(ctx, &bookiepb.ReadRequest{
+	rpc, err := start(ctx, &bookiepb.ReadRequest{
 		Group: uint32(r.ref.Group), Ledger: uint64(r.ref.ID), First: int64(r.next), Confirmed: int64(r.confirmed),
 		MaxEntries: uint32(r.max.Entries), MaxBytes: uint32(r.max.Bytes),
 	})

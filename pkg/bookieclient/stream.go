@@ -88,7 +88,7 @@ func (s *stream) enqueue(ref ledger.Ref, epoch ledger.Epoch, first ledger.EntryI
 		next := first + ledger.EntryID(i)
 		cmd := w.tail
 		if cmd == nil || cmd.epoch != epoch || cmd.last()+1 != next ||
-			cmd.framed+len(p.Data) > s.client.opts.MaxBatchBytes {
+			cmd.framed+len(p.Data) > min(commandBytes, s.client.opts.MaxBatchBytes) {
 			cmd = s.newCommandLocked(w, epoch, next)
 		}
 		cmd.add(p)

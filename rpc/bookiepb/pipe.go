@@ -73,6 +73,28 @@ func (p *AppendPipe) Recv() (*AppendRequest, error) { return receive(p.ctx, p.re
 // Send implements AppendServer.
 func (p *AppendPipe) Send(r *AppendResponse) error { return send(p.ctx, p.responses, r) }
 
+// ReadClient is a broker's end of a read.
+type ReadClient interface {
+	Recv() (*ReadResponse, error)
+}
+
+// ReadPipe is both ends of a read within one process.
+type ReadPipe struct {
+	ctx       context.Context
+	responses chan *ReadResponse
+}
+
+// NewReadPipe returns a stream that ends with ctx.
+func NewReadPipe(ctx context.Context) *ReadPipe { return &ReadPipe{ctx, make(chan *ReadResponse, 4)} }
+
+// Send hands the entries over for good, so they must have no Owner.
+func (p *ReadPipe) Send(b *ReadBody) error {
+	return send(p.ctx, p.responses, &ReadResponse{First: b.First, Count: b.Count, Entries: b.Entries, Result: b.Result})
+}
+
+// Recv implements ReadClient.
+func (p *ReadPipe) Recv() (*ReadResponse, error) { return receive(p.ctx, p.responses) }
+
 func send[T any](ctx context.Context, to chan<- *T, m *T) error {
 	select {
 	case to <- m:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -15,8 +16,12 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// readChunk is how many bytes of entries one message of a read carries, unless a single entry is larger.
-const readChunk = 1 << 20
+const (
+	// readChunk is how many bytes of entries one message of a read carries, unless a single entry is larger.
+	readChunk = 1 << 20
+	// readGap is how many bytes of other ledgers are read rather than skipped.
+	readGap = 32 << 10
+)
 
 // reading is the state of one Read.
 type reading struct {
@@ -36,10 +41,15 @@ type reading struct {
 //	BEHIND                this replica cannot tell yet
 //	UNREADABLE            the entry exists, but the local copy is missing or damaged
 func (s *LedgerService) Read(req *bookiepb.ReadRequest, stream grpc.ServerStreamingServer[bookiepb.ReadResponse]) error {
+	return s.ServeRead(stream.Context(), req, func(b *bookiepb.ReadBody) error { return stream.SendMsg(b) })
+}
+
+// ServeRead is Read on any stream.
+func (s *LedgerService) ServeRead(ctx context.Context, req *bookiepb.ReadRequest, send func(*bookiepb.ReadBody) error) error {
 	id := ledger.GroupID(req.GetGroup())
 	g := s.Groups.Get(id)
 	if g == nil {
-		return stream.SendMsg(&bookiepb.ReadBody{Result: noGroup(id)})
+		return send(&bookiepb.ReadBody{Result: noGroup(id)})
 	}
 	r := &reading{
 		group: g, id: ledger.ID(req.GetLedger()), next: ledger.EntryID(req.GetFirst()),
@@ -47,27 +57,21 @@ func (s *LedgerService) Read(req *bookiepb.ReadRequest, stream grpc.ServerStream
 	}
 	if r.next < 0 || r.entries < 1 || r.next > r.confirmed {
 		err := fmt.Errorf("%w: read of %d entries from %d, confirmed %d", ledger.ErrBadCommand, r.entries, r.next, r.confirmed)
-		return stream.SendMsg(&bookiepb.ReadBody{Result: fault.Failure(err, "")})
+		return send(&bookiepb.ReadBody{Result: fault.Failure(err, "")})
 	}
-	sent := 0
-	err := r.run(stream.Context(), func(b *bookiepb.ReadBody) error {
-		sent += len(b.Entries)
-		return stream.SendMsg(b)
-	})
-	s.Groups.deps.Metrics.ReadBytes.Add(sent)
-	var broken sendError
-	if errors.As(err, &broken) {
-		return broken.error
+	answer := readAnswer{send: send, next: r.next, since: time.Now()}
+	err := r.run(ctx, &answer)
+	answer.flush()
+	s.Groups.deps.Metrics.ReadBytes.Add(answer.sent)
+	if answer.err != nil {
+		return answer.err
 	}
-	return stream.SendMsg(&bookiepb.ReadBody{Result: r.result(err)})
+	return send(&bookiepb.ReadBody{Result: r.result(err)})
 }
 
-// sendError is a broken stream.
-type sendError struct{ error }
-
 // run sends chunks up to the limits. It drops an error after the first entry; the client's next read meets it again.
-func (r *reading) run(ctx context.Context, send func(*bookiepb.ReadBody) error) error {
-	for r.next <= r.confirmed && r.more() {
+func (r *reading) run(ctx context.Context, answer *readAnswer) error {
+	for r.next <= r.confirmed && r.more() && answer.err == nil {
 		body, limit, err := r.find(ctx)
 		for err == nil && r.next <= limit && r.more() {
 			var chunk []byte
@@ -76,9 +80,7 @@ func (r *reading) run(ctx context.Context, send func(*bookiepb.ReadBody) error) 
 			if n == 0 {
 				break // damage, or the next entry is over the limit
 			}
-			if serr := send(&bookiepb.ReadBody{First: int64(r.next), Count: uint32(n), Entries: chunk}); serr != nil {
-				return sendError{serr}
-			}
+			answer.add(chunk, n, r.shares(chunk))
 			r.next += ledger.EntryID(n)
 			r.served = true
 		}
@@ -94,6 +96,16 @@ func (r *reading) run(ctx context.Context, send func(*bookiepb.ReadBody) error) 
 
 // more reports whether the limits of the request leave room. The first entry is always served.
 func (r *reading) more() bool { return !r.served || r.entries > 0 && r.bytes > 0 }
+
+// shares reports whether a chunk is sent without a copy. A broker in this process keeps the memory in its cache, so the read
+// must use a good part of the record.
+func (r *reading) shares(chunk []byte) bool {
+	if len(chunk) < gatherBytes/4 {
+		return false
+	}
+	record, held := r.group.Store.Group.HeldAt(r.cached.index)
+	return held && 2*(len(chunk)+r.cached.ahead) >= int(record.Length)
+}
 
 // find returns the framed entries of a run from the next entry on, and the last of them that may be sent.
 func (r *reading) find(ctx context.Context) (body []byte, limit ledger.EntryID, err error) {
@@ -135,6 +147,7 @@ type span struct {
 	index  uint64
 	offset uint32
 	data   []byte
+	ahead  int // bytes of the runs that were read ahead
 }
 
 func (s *span) body(at runindex.Run) ([]byte, bool) {
@@ -145,15 +158,14 @@ func (s *span) body(at runindex.Run) ([]byte, bool) {
 	return s.data[from : from+at.Length], true
 }
 
-// body returns the framed entries of a run. It reads ahead within the record, because the journal reads and checks a whole
-// record for any piece of it.
+// body returns the framed entries of a run. It reads ahead within the record, which may hold a thousand runs.
 func (r *reading) body(at runindex.Run) ([]byte, error) {
 	if b, ok := r.cached.body(at); ok {
 		return b, nil
 	}
-	wide := at
+	wide, ahead := at, 0
 	if r.cached.index != at.Index || len(r.cached.data) > 0 {
-		wide.Length = r.readAhead(at)
+		wide.Length, ahead = r.readAhead(at)
 	}
 	b, err := r.group.Store.Body(wide)
 	if err != nil && wide != at { // the record may have been pruned
@@ -163,24 +175,26 @@ func (r *reading) body(at runindex.Run) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.cached = span{at.Index, at.Offset, b}
+	r.cached = span{at.Index, at.Offset, b, ahead}
 	return b[:at.Length], nil
 }
 
 // readAhead returns how many bytes of the record to read from a run on: what the request needs, up to about readChunk.
-func (r *reading) readAhead(at runindex.Run) uint32 {
+// ahead is how many of them belong to later runs of the ledger.
+func (r *reading) readAhead(at runindex.Run) (length uint32, ahead int) {
 	end := at.Offset + at.Length
 	want := uint32(min(r.bytes, readChunk))
-	for last, entries := at.End(), int(at.Count); last < r.confirmed && entries < r.entries && end-at.Offset < want; {
+	for last, entries := at.End(), int(at.End()-r.next)+1; last < r.confirmed && entries < r.entries && end-at.Offset < want; {
 		next, err := r.group.FSM.Find(r.id, last+1)
-		if err != nil || !next.Found || next.Run.Index != at.Index || next.Run.Offset < end {
+		if err != nil || !next.Found || next.Run.Index != at.Index || next.Run.Offset < end || next.Run.Offset-end > readGap {
 			break
 		}
 		end = next.Run.Offset + next.Run.Length
+		ahead += int(next.Run.Length)
 		last = next.Run.End()
 		entries += int(next.Run.Count)
 	}
-	return end - at.Offset
+	return end - at.Offset, ahead
 }
 
 // cut takes one message's worth of verified entries off body. n is 0 if the next entry is damaged or over a limit.
