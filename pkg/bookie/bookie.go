@@ -74,8 +74,9 @@ type Bookie struct {
 	ctx      context.Context // of the background work
 	cancel   context.CancelFunc
 	work     lifetime.Group // background work
-	handlers lifetime.Group // receivers of append streams, and calls from within this process
+	handlers lifetime.Group // receivers of append streams
 	scrubber lifetime.Group // may hang on a bad disk, so Close waits for it only for gracefulClose
+	reads    lifetime.Group // of a broker in this process; the same
 	closing  sync.Once
 	closeErr error
 }
@@ -323,6 +324,7 @@ func (b *Bookie) close(ctx context.Context) error {
 	brief, cancel := context.WithTimeout(ctx, gracefulClose)
 	defer cancel()
 	b.scrubber.FinishBy(brief)
+	b.reads.FinishBy(brief)
 	if b.journal != nil {
 		if err := b.journal.Close(); b.journal.Err() == nil { // Failed has already reported a failed journal
 			errs = append(errs, err)

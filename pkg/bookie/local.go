@@ -31,12 +31,12 @@ func (b *Bookie) AppendStream(ctx context.Context, group ledger.GroupID) bookiep
 	return pipe
 }
 
-// ReadStream starts a read for a broker in this process. Close waits for it, so ctx must end when the broker stops receiving.
+// ReadStream starts a read for a broker in this process. ctx must end when the broker stops receiving.
 func (b *Bookie) ReadStream(ctx context.Context, req *bookiepb.ReadRequest) (bookiepb.ReadClient, error) {
 	pipe := bookiepb.NewReadPipe(ctx)
 	service := &replica.LedgerService{Groups: b.groups}
 	serve := func() { _ = service.ServeRead(ctx, req, pipe.Send) } // fails only with ctx, which Recv reports
-	if !b.health.OK() || !b.handlers.Go(serve) {
+	if !b.health.OK() || !b.reads.Go(serve) {
 		return nil, fault.ErrClosed
 	}
 	return pipe, nil

@@ -2,11 +2,14 @@ package bookie
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/ledger"
+	"geminga/pkg/vfs"
 	"geminga/rpc/bookiepb"
 )
 
@@ -43,5 +46,28 @@ func TestLocalStreamsEndWithTheBookie(t *testing.T) {
 	}
 	if stored(stream, 2) || stored(b.AppendStream(t.Context(), 1), 2) {
 		t.Error("a closed bookie has acknowledged an entry")
+	}
+}
+
+func TestHungLocalReadDoesNotHoldUpClose(t *testing.T) {
+	c := newCluster(t, 1, func(o *Options) { o.ScrubBytesPerSecond, o.ReclaimInterval = -1, 1<<40 })
+	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
+	one, _, _ := ledger.NextCommand(testkit.Append(7, 1, 0, "entry"))
+	c.want(c.execute(1, one), bookiepb.Code_OK, 0)
+	c.stop("a") // what is in memory is gone
+	c.start("a", testkit.Listen(t, c.nodes["a"].addr))
+	c.ready("a")
+	c.leader(1)
+	a := c.nodes["a"]
+	hang := a.fs.HangIf(vfs.Nth(1, vfs.Kinds(vfs.OpRead)))
+	defer hang.Release()
+	if _, err := a.ReadStream(t.Context(), &bookiepb.ReadRequest{Group: 1, Ledger: 7, MaxEntries: 1}); err != nil {
+		t.Fatal(err)
+	}
+	<-hang.Reached()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if err := a.Close(ctx); err != nil || ctx.Err() != nil {
+		t.Errorf("Close: %v, %v", err, ctx.Err())
 	}
 }

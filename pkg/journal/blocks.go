@@ -66,7 +66,7 @@ func (p Piece) smallIn(record Place) bool {
 
 // readSmall reads only the blocks of a piece if their sums are known. Otherwise, or if they are wrong, it reads the whole record.
 func (g *Group) readSmall(index uint64, p Place, piece Piece, buf []byte) ([]byte, error) {
-	known := g.j.blocks
+	known := &g.j.blocks
 	if b := known.get(p); b != nil {
 		if data, err := g.j.readBlocks(p, b, piece, buf); data != nil || err != nil {
 			return data, g.name(index, err)

@@ -60,7 +60,7 @@ type Journal struct {
 	metrics *metrics
 	segs    *segments
 	tail    *tail
-	blocks  *blockSums // nil in a Reader, which checks whole records
+	blocks  blockSums
 	prep    *preparer
 	lock    io.Closer
 	reqs    requests
@@ -117,7 +117,7 @@ func Open(o Options) (*Journal, error) {
 		return nil, fmt.Errorf("journal: instruments: %w", err)
 	}
 	j := &Journal{
-		opts: o, metrics: m, segs: newSegments(&o), tail: newTail(o.TailSize), blocks: &blockSums{},
+		opts: o, metrics: m, segs: newSegments(&o), tail: newTail(o.TailSize),
 		failed: make(chan struct{}), begun: make(chan error, 1), ended: make(chan struct{}), patience: patience(o.ReadPatience),
 	}
 	j.groups = map[uint32]*Group{}

@@ -132,7 +132,7 @@ func (h held) public(first uint64) Held {
 	}
 }
 
-// ReadPiece returns a verified part of a record's original Data. It reads into buf if the whole record fits.
+// ReadPiece returns a verified part of a record's original Data. It may read into buf.
 //
 // The error is ErrNotFound if this journal lacks that part, and a *CorruptError if it is unreadable. Damage to the group's
 // other records does not matter, and damage to other parts of this one may go unnoticed.
@@ -205,7 +205,7 @@ func (g *Group) readPiece(index uint64, p place, piece Piece, buf []byte) ([]byt
 	if b, ok := g.recent(index, p.public(), piece, buf); ok {
 		return b, nil
 	}
-	if g.j.blocks != nil && piece.smallIn(p.public()) {
+	if piece.smallIn(p.public()) || p.length&prunedBit != 0 { // which pieces it has is worth knowing too
 		return g.readSmall(index, p.public(), piece, buf)
 	}
 	h, b, err := g.read(index, p.public(), buf)

@@ -318,9 +318,9 @@ func (r *Reader) Place(group uint32, index uint64) (Place, bool) {
 	return p.public(), ok && p.segment != 0
 }
 
-// ReadPiece is Group.ReadPiece.
-func (r *Reader) ReadPiece(group uint32, index uint64, p Piece, buf []byte) ([]byte, error) {
-	return r.j.Group(group).ReadPiece(index, p, buf)
+// ReadHeld is Group.ReadHeld.
+func (r *Reader) ReadHeld(group uint32, index uint64) (Kept, error) {
+	return r.j.Group(group).ReadHeld(index)
 }
 
 // Check verifies a record.

@@ -86,7 +86,7 @@ type RecordReader struct {
 	BytesRead int64 // bytes of records
 }
 
-// Body is like Store.Body. The caller must not change the result.
+// Body is like Store.Body, but damage anywhere in the record is an error. The caller must not change the result.
 func (r *RecordReader) Body(at runindex.Run) ([]byte, error) {
 	if r.held.Index != at.Index {
 		var rec raft.Log

@@ -41,6 +41,7 @@ func (d *Dir) Dump(ctx context.Context, r DumpRange, visit func(*DumpedEntry) er
 	if r.First < 0 || r.First > r.Last {
 		return l, fmt.Errorf("%w: ledger %d ends at %d", ledger.ErrNoEntry, r.Ledger, l.Last)
 	}
+	var record journal.Kept
 	for next := r.First; next <= r.Last; {
 		if err := ctx.Err(); err != nil {
 			return l, err
@@ -53,7 +54,7 @@ func (d *Dir) Dump(ctx context.Context, r DumpRange, visit func(*DumpedEntry) er
 			at.Run = runindex.Run{First: next, Count: 1}
 			err = d.dumpLost(l, at.Run, r, visit, err)
 		} else {
-			err = d.dumpRun(l, at.Run, r, visit)
+			err = d.dumpRun(l, &record, at.Run, r, visit)
 		}
 		if err != nil {
 			return l, err
@@ -83,10 +84,17 @@ func (d *Dir) find(ctx context.Context, id ledger.ID) (*Ledger, error) {
 	return nil, err
 }
 
-// dumpRun visits the entries of a run that are in the range.
-func (d *Dir) dumpRun(l *Ledger, r runindex.Run, want DumpRange, visit func(*DumpedEntry) error) error {
+// dumpRun visits the entries of a run that are in the range. record is the last one read, which may hold this run too.
+func (d *Dir) dumpRun(l *Ledger, record *journal.Kept, r runindex.Run, want DumpRange, visit func(*DumpedEntry) error) error {
 	group := l.Applied.Group
-	body, err := d.Journal.ReadPiece(uint32(group), r.Index, r.Piece(), nil)
+	var err error
+	if record.Index != r.Index {
+		*record, err = d.Journal.ReadHeld(uint32(group), r.Index)
+	}
+	body, found := record.Piece(r.Piece())
+	if err == nil && !found {
+		err = journal.ErrNotFound
+	}
 	if fault.IsLost(err) {
 		return d.dumpLost(l, r, want, visit, err)
 	}
@@ -94,8 +102,7 @@ func (d *Dir) dumpRun(l *Ledger, r runindex.Run, want DumpRange, visit func(*Dum
 		return err
 	}
 	place, held := d.Journal.Place(uint32(group), r.Index)
-	_, err = d.Journal.ReadPiece(uint32(group), r.Index, journal.Piece{Length: 1}, nil)
-	whole := held && err == nil // not pruned
+	whole := held && len(record.Pieces) == 0
 	for id := r.First; id <= min(r.End(), want.Last); id++ {
 		e := DumpedEntry{Ledger: l.ID, Entry: id, Group: group, Index: r.Index, Segment: place.Segment}
 		var ok bool

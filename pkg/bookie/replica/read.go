@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"google.golang.org/grpc"
 
@@ -59,7 +58,7 @@ func (s *LedgerService) ServeRead(ctx context.Context, req *bookiepb.ReadRequest
 		err := fmt.Errorf("%w: read of %d entries from %d, confirmed %d", ledger.ErrBadCommand, r.entries, r.next, r.confirmed)
 		return send(&bookiepb.ReadBody{Result: fault.Failure(err, "")})
 	}
-	answer := readAnswer{send: send, next: r.next, since: time.Now()}
+	answer := readAnswer{send: send, next: r.next}
 	err := r.run(ctx, &answer)
 	answer.flush()
 	s.Groups.deps.Metrics.ReadBytes.Add(answer.sent)
@@ -169,6 +168,9 @@ func (r *reading) body(at runindex.Run) ([]byte, error) {
 	}
 	b, err := r.group.Store.Body(wide)
 	if err != nil && wide != at { // the record may have been pruned
+		if errors.Is(err, journal.ErrCorrupt) { // the run alone may be readable
+			r.group.Filler.Repair(at.Index)
+		}
 		r.cached = span{index: at.Index}
 		return r.group.Store.Body(at)
 	}
@@ -190,14 +192,14 @@ func (r *reading) readAhead(at runindex.Run) (length uint32, ahead int) {
 			break
 		}
 		end = next.Run.Offset + next.Run.Length
-		ahead += int(next.Run.Length)
+		ahead += min(int(next.Run.Length), gatherBytes) // little of a long run may be wanted
 		last = next.Run.End()
 		entries += int(next.Run.Count)
 	}
 	return end - at.Offset, ahead
 }
 
-// cut takes one message's worth of verified entries off body. n is 0 if the next entry is damaged or over a limit.
+// cut takes up to readChunk of verified entries off body. n is 0 if the next entry is damaged or over a limit.
 func (r *reading) cut(body []byte, limit ledger.EntryID) (chunk []byte, n int, rest []byte, err error) {
 	rest = body
 	for r.next+ledger.EntryID(n) <= limit && r.entries > 0 {

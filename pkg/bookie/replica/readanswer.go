@@ -10,7 +10,8 @@ import (
 const (
 	// gatherBytes bounds a message of several runs.
 	gatherBytes = 64 << 10
-	// gatherTime lets a broker have some entries from a slow disk before it gives up.
+	// A run that comes gatherTime after the last message is sent at once, and so is the first. So a broker that gives up on a
+	// slow or hung disk has made progress.
 	gatherTime = 50 * time.Millisecond
 )
 

@@ -16,16 +16,16 @@ func TestReadAnswerGathersRunsInOrder(t *testing.T) {
 	for name, c := range map[string]struct {
 		shareEvery int
 		disk       time.Duration
-		messages   int
+		messages   int // the first run goes alone
 	}{
-		"small runs":  {runs + 1, 0, 2},
-		"some shared": {100, 0, 20},
-		"slow disk":   {runs + 1, gatherTime / 2, runs / 2},
+		"small runs":  {runs + 1, 0, 1 + 2},
+		"some shared": {100, 0, 1 + 20},
+		"slow disk":   {runs + 1, gatherTime / 2, 1 + runs/2},
 	} {
 		bubble.Test(t, func(t *testing.T) {
 			var sent []*bookiepb.ReadBody
 			var want [][]byte
-			a := readAnswer{next: first, since: time.Now(), send: func(b *bookiepb.ReadBody) error { sent = append(sent, b); return nil }}
+			a := readAnswer{next: first, send: func(b *bookiepb.ReadBody) error { sent = append(sent, b); return nil }}
 			random := rand.New(rand.NewPCG(1, 2))
 			for i := 1; i <= runs; i++ {
 				<-time.After(c.disk)
