@@ -101,7 +101,7 @@ func TestTooManyOpenFilesAtAStart(t *testing.T) {
 		last++
 		must(t, j.Group(1).Append([]Record{record(1, last, 700)}))
 	}
-	waitFor(t, func() bool { return len(j.prep.answer) > 0 })
+	waitFor(t, func() bool { return len(j.w.prep.answer) > 0 })
 	killed, next := mem.Crash(0), newestOf(j)+1
 	mustClose(t, j)
 	for _, fault := range []error{vfs.ErrTooManyOpen, vfs.ErrUnreadable} {

@@ -151,7 +151,7 @@ func TestLargeCallLeavesThePreparedSegment(t *testing.T) {
 	j := mustOpen(t, testOptions(mem))
 	g := j.Group(1)
 	must(t, g.Append([]Record{record(1, 1, minSegmentSize*2/3)}))
-	waitFor(t, func() bool { return len(j.prep.answer) > 0 })
+	waitFor(t, func() bool { return len(j.w.prep.answer) > 0 })
 	mem.SetCapacity(usedOf(t, mem) + 2<<10)
 	if err := g.Append([]Record{record(1, 2, 3*minSegmentSize)}); !errors.Is(err, ErrNoSpace) {
 		t.Fatal(err)

@@ -1,11 +1,6 @@
 package journal
 
-import (
-	"errors"
-	"time"
-
-	"geminga/pkg/vfs"
-)
+import "time"
 
 // headSize bounds the bytes that the header and the head of a segment take.
 func headSize(groups []*Group) int64 {
@@ -16,44 +11,22 @@ func headSize(groups []*Group) int64 {
 	return segmentHeaderLen + padded(size)
 }
 
-// enter switches the writer to a new segment. It lists the segment only once its head is durable, so that the previous one,
-// which has the groups' state, cannot be recycled before. On ErrNoSpace the writer stays, and file stays open.
-func (j *Journal) enter(number uint64, file vfs.File, size int64, groups []*Group, head int64) error {
-	w := &j.w
-	before := *w
-	w.seg, w.seed, w.size, w.off, w.ended = &segment{number: number, file: file, refs: 1}, seedOf(number), size, 0, false
-	err := j.writeHead(groups, head)
-	if errors.Is(err, ErrNoSpace) {
-		*w = before
-		return err
-	}
-	if before.seg != nil {
-		j.segs.release(before.seg)
-	}
-	if err != nil {
-		return errors.Join(err, file.Close())
-	}
-	j.segs.add(w.seg)
-	return nil
-}
-
 // writeHead writes the header of the current segment and its first batch, which holds the state of every group: the
 // bounds of its log and its stable values. With it no older segment is needed for anything but the entries in it.
-func (j *Journal) writeHead(groups []*Group, size int64) error {
-	w := &j.w
+func (w *writer) writeHead(groups []*Group, size int64) error {
 	buf := make([]byte, size) // an upper bound
-	h := segmentHeader{id: j.id, segment: w.seg.number, first: w.batch, stamp: time.Now().UnixNano()}
-	if j.opts.SyncData {
+	h := segmentHeader{id: w.id, segment: w.seg.number, first: w.batch, stamp: time.Now().UnixNano()}
+	if w.opts.SyncData {
 		h.flags = segmentSynced
 	}
 	h.put(buf)
 	w.sum.begin(buf)
 	e := encoder{buf: buf[segmentHeaderLen:], n: batchHeaderLen, base: segmentHeaderLen, seed: w.seed, sum: &w.sum}
-	b := batchHeader{number: w.batch, before: w.groups, flags: flagHead}
-	if j.unsure {
+	b := batchHeader{number: w.batch, before: w.before, flags: flagHead}
+	if w.groups.unsure {
 		b.flags |= flagUnsure
 	}
-	oldest := j.segs.oldest()
+	oldest := w.segs.oldest()
 	for _, g := range groups {
 		n := g.encodeState(&e, oldest)
 		b.count += uint32(n)
@@ -63,13 +36,13 @@ func (j *Journal) writeHead(groups []*Group, size int64) error {
 	}
 	e.buf = e.buf[:padded(int64(e.n))] // the next batch begins where this one ends
 	e.finish(&b)
-	w.groups = b.groups
-	head := j.tail.reserve(segmentHeaderLen + len(e.buf))
+	w.before = b.groups
+	head := w.tail.reserve(segmentHeaderLen + len(e.buf))
 	copy(head, buf)
-	if err := j.put(head, int(b.count), true); err != nil {
+	if err := w.put(head, int(b.count), true); err != nil {
 		return err
 	}
-	j.metrics.began()
+	w.metrics.began()
 	return nil
 }
 

@@ -1,11 +1,10 @@
 package journal
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
+	"path/filepath"
 	"sync"
 	"time"
 )
@@ -53,57 +52,30 @@ import (
 //   - Zeroing new segments: every byte is written twice.
 //   - Reusing the last segment after a restart: the remains of a torn batch could reappear.
 //
-// The queue, each Group, the segment table and the tail have one lock each, and the locks do not nest.
+// The queue, the set of groups, each Group, the segment table and the tail have one lock each, and the locks do not nest.
 type Journal struct {
 	opts    Options
-	id      uint64
 	metrics *metrics
+	lock    io.Closer
+	groups  *groupSet
 	segs    *segments
 	tail    *tail
 	blocks  blockSums
-	prep    *preparer
-	lock    io.Closer
 	reqs    requests
-	failed  chan struct{} // closed when poisoned
-	done    sync.WaitGroup
-	clock   *time.Timer
-	begun   chan error    // the writer's answer to Open
-	ended   chan struct{} // closed when writer and preparer are done
-	w       writer
-	old     oldSegment
-	unsure  bool // see flagUnsure; set by recovery
-
-	patience patience // used by recovery
-
-	sharedState
+	queue   *queue
+	w       *writer // nil in a Reader
+	running sync.WaitGroup
 }
 
-// oldSegment is where recovery ended.
-type oldSegment struct {
-	number  uint64
-	last    int64 // where its last batch begins, end mark aside
-	end     int64
-	ended   bool     // it has an end mark
-	sum     *summary // nil if it is damaged
-	damaged bool     // recovery found damage anywhere
-	lost    bool     // its end is lost: see Options.LoseEnd
-}
-
-// sharedState is the state that callers and the writer share.
-type sharedState struct {
-	mu       sync.Mutex
-	wake     *sync.Cond // wakes the writer
-	groups   map[uint32]*Group
-	queue    []*request
-	queued   int64 // bytes in queue
-	inflight []*request
-	closing  bool
-	closed   bool
-	err      error     // INVARIANT: once set, never changed; set exactly when failed is closed
-	armed    string    // the operation under the deadline
-	steps    int       // left until it counts as hung
-	due      time.Time // when the present step is over
-	hung     bool
+func newJournal(o Options) (*Journal, error) {
+	m, err := newMetrics(o.MeterProvider)
+	if err != nil {
+		return nil, fmt.Errorf("journal: instruments: %w", err)
+	}
+	j := &Journal{opts: o, metrics: m, tail: newTail(o.TailSize)}
+	j.groups = &groupSet{journal: j, byID: map[uint32]*Group{}}
+	j.segs, j.queue = newSegments(&j.opts), newQueue(&j.opts)
+	return j, nil
 }
 
 // Open takes the directory, recovers the journal in it, or makes a new one, and begins a new segment.
@@ -112,22 +84,17 @@ func Open(o Options) (*Journal, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	m, err := newMetrics(o.MeterProvider)
+	j, err := newJournal(o)
 	if err != nil {
-		return nil, fmt.Errorf("journal: instruments: %w", err)
+		return nil, err
 	}
-	j := &Journal{
-		opts: o, metrics: m, segs: newSegments(&o), tail: newTail(o.TailSize),
-		failed: make(chan struct{}), begun: make(chan error, 1), ended: make(chan struct{}), patience: patience(o.ReadPatience),
+	j.w = &writer{
+		opts: &j.opts, metrics: j.metrics, queue: j.queue, groups: j.groups, segs: j.segs, tail: j.tail,
+		prep: newPreparer(j.segs, o.Logger), recycle: j.Recycle, begun: make(chan error, 1), done: make(chan struct{}),
 	}
-	j.groups = map[uint32]*Group{}
-	j.wake = sync.NewCond(&j.mu)
-	j.prep = newPreparer(j.segs, o.Logger)
-	j.clock = time.AfterFunc(time.Hour, j.expired)
-	j.clock.Stop()
 	start := time.Now()
 	if err := j.start(); err != nil {
-		if !j.isHung() {
+		if !j.queue.isHung() {
 			err = errors.Join(err, j.segs.closeAll(j.w.seg), j.unlock())
 		}
 		return nil, err
@@ -139,39 +106,57 @@ func Open(o Options) (*Journal, error) {
 
 // start recovers and begins to write.
 func (j *Journal) start() error {
-	if err := j.restore(); err != nil {
+	if err := j.opts.FS.MkdirAll(j.opts.Dir); err != nil {
+		return fmt.Errorf("journal: make %s: %w", j.opts.Dir, err)
+	}
+	rc, err := j.lockForRecovery()
+	if err != nil {
 		return err
 	}
+	w := j.w
+	if err := rc.restore(w.prep.keep); err != nil {
+		return err
+	}
+	w.id, w.old, w.writePosition = rc.id, rc.old, rc.next
 	if a := j.opts.Accept; a != nil { // the next head makes it durable
 		j.Group(a.Group).accept(a.Stable)
 	}
-	j.prep.start(&j.done)
-	j.done.Go(j.run)
+	w.prep.start(&j.running)
+	j.running.Go(w.run)
 	select {
-	case err := <-j.begun:
+	case err := <-w.begun:
 		if err == nil {
 			return nil
 		}
-		return errors.Join(err, j.settle())
-	case <-j.failed:
-		return errors.Join(j.Err(), j.settle())
+		return errors.Join(err, j.awaitWriter())
+	case <-j.Failed():
+		return errors.Join(j.Err(), j.awaitWriter())
 	}
 }
 
-// settle waits for the goroutines, unless a write hangs: then it returns at once.
-func (j *Journal) settle() error {
+func (j *Journal) lockForRecovery() (*recovery, error) {
+	lock, err := j.opts.FS.Lock(filepath.Join(j.opts.Dir, lockName))
+	if err != nil {
+		return nil, fmt.Errorf("journal: %w", err)
+	}
+	j.lock = lock
+	return &recovery{opts: &j.opts, metrics: j.metrics, segs: j.segs, groups: j.groups, patience: patience(j.opts.ReadPatience)}, nil
+}
+
+// awaitWriter waits for the goroutines, unless a write hangs: then it returns at once.
+func (j *Journal) awaitWriter() error {
 	select {
-	case <-j.ended:
-	case <-j.failed:
-		if !j.isHung() {
-			<-j.ended
+	case <-j.w.done:
+	case <-j.queue.failed:
+		if !j.queue.isHung() {
+			<-j.w.done
 		}
 	}
-	if j.isHung() {
+	if j.queue.isHung() {
 		return nil
 	}
-	j.done.Wait()
-	return j.prep.leftover()
+	j.running.Wait()
+	return j.w.prep.leftover()
 }
 
 func (j *Journal) unlock() error {
@@ -184,72 +169,32 @@ func (j *Journal) unlock() error {
 // Close writes what is queued, marks the end and unlocks the directory. After a hung write, which may still land, it
 // returns at once and keeps the lock.
 func (j *Journal) Close() error {
-	j.mu.Lock()
-	if j.closed {
-		j.mu.Unlock()
+	if !j.queue.close() {
 		return ErrClosed
 	}
-	j.closing, j.closed = true, true
-	j.wake.Signal()
-	j.mu.Unlock()
-
-	err := j.settle()
-	if j.isHung() {
+	err := j.awaitWriter()
+	if j.queue.isHung() {
 		return j.Err()
 	}
 	return errors.Join(j.Err(), err, j.segs.closeAll(j.w.seg), j.unlock())
 }
 
-func (j *Journal) isHung() bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.hung
-}
-
 // Err is not nil once the journal is poisoned.
-func (j *Journal) Err() error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.err
-}
+func (j *Journal) Err() error { return j.queue.failure() }
 
 // Failed is closed when the journal is poisoned. The owner gives up leadership, reports Err, and ends the process.
-func (j *Journal) Failed() <-chan struct{} { return j.failed }
+func (j *Journal) Failed() <-chan struct{} { return j.queue.failed }
 
 // Group returns the view of a group, which is empty if nothing was ever written for it.
-func (j *Journal) Group(id uint32) *Group {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.groupLocked(id)
-}
-
-func (j *Journal) groupLocked(id uint32) *Group {
-	g := j.groups[id]
-	if g == nil {
-		g = j.newGroup(id)
-		if j.unsure {
-			g.lost = &CorruptError{Group: id, Reason: "records of unknown groups were lost before"}
-		}
-		j.groups[id] = g
-	}
-	return g
-}
+func (j *Journal) Group(id uint32) *Group { return j.groups.get(id) }
 
 // Unsure reports whether records of unknown groups were ever lost. Every new group then counts as damaged until Reset.
-func (j *Journal) Unsure() bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.unsure
-}
-
-func (j *Journal) newGroup(id uint32) *Group {
-	return &Group{j: j, id: id, stable: map[string][]byte{}}
-}
+func (j *Journal) Unsure() bool { return j.groups.unsure }
 
 // Groups returns the ids of all groups that have records, stable values or damage, ascending.
 func (j *Journal) Groups() []uint32 {
 	var ids []uint32
-	for _, g := range j.allGroups() {
+	for _, g := range j.groups.all() {
 		g.mu.RLock()
 		if !g.blankLocked() {
 			ids = append(ids, g.id)
@@ -259,35 +204,12 @@ func (j *Journal) Groups() []uint32 {
 	return ids
 }
 
-// allGroups returns every group that was asked for, by id.
-func (j *Journal) allGroups() []*Group {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	all := make([]*Group, 0, len(j.groups))
-	for _, g := range j.groups {
-		all = append(all, g)
-	}
-	slices.SortFunc(all, func(a, b *Group) int { return cmp.Compare(a.id, b.id) })
-	return all
-}
-
 // submit queues a request and waits until it is durable.
 func (j *Journal) submit(r *request) error {
 	r.measure()
-	j.mu.Lock()
-	switch {
-	case j.err != nil:
-		err := j.err
-		j.mu.Unlock()
+	if err := j.queue.add(r); err != nil {
 		return err
-	case j.closing:
-		j.mu.Unlock()
-		return ErrClosed
 	}
-	j.queue = append(j.queue, r)
-	j.queued += r.size
-	j.wake.Signal()
-	j.mu.Unlock()
 	err := <-r.done
 	if err == nil {
 		j.reqs.put(r)
@@ -310,7 +232,7 @@ func (j *Journal) Recycle(segment uint64) error {
 	if j.segs.isUnopenable(segment) { // it may hold the only copy, and open at the next start
 		return fmt.Errorf("%w: %d could not be opened by the start", ErrInUse, segment)
 	}
-	for _, g := range j.allGroups() {
+	for _, g := range j.groups.all() {
 		g.mu.RLock()
 		n := g.uses.of(segment)
 		g.mu.RUnlock()
@@ -341,10 +263,7 @@ func (j *Journal) syncNewest() error {
 	}
 	defer j.segs.release(seg)
 	if err = seg.file.SyncData(); err != nil {
-		j.mu.Lock()
-		defer j.mu.Unlock()
-		j.poisonLocked(fmt.Errorf("sync before recycling: %w", err))
-		return j.err
+		return j.queue.poison(fmt.Errorf("sync before recycling: %w", err))
 	}
 	return nil
 }

@@ -127,7 +127,7 @@ func TestAppendAndReopen(t *testing.T) {
 		if got := fmt.Sprint(j.Groups()); got != "[1 2 3 4]" {
 			t.Fatal(got)
 		}
-		for _, g := range j.allGroups() {
+		for _, g := range j.groups.all() {
 			must(t, g.Damaged())
 		}
 	}

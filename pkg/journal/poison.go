@@ -7,72 +7,104 @@ import (
 
 // arm starts the deadline of an operation of the writer. Until disarm, the writer must not touch callers' memory, which
 // they get back on a timeout. The deadline counts in steps, so that a paused process does not look like a hung disk.
-func (j *Journal) arm(what string) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.armed, j.steps = what, deadlineSteps
-	j.stepLocked()
+func (q *queue) arm(what string) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.armed, q.steps = what, deadlineSteps
+	q.stepLocked()
 }
 
 // deadlineSteps are the steps of one WriteDeadline.
 const deadlineSteps = 10
 
-func (j *Journal) stepLocked() {
-	step := j.opts.WriteDeadline / deadlineSteps
-	j.due = time.Now().Add(step)
-	j.clock.Reset(step)
+func (q *queue) stepLocked() {
+	step := q.opts.WriteDeadline / deadlineSteps
+	q.due = time.Now().Add(step)
+	q.clock.Reset(step)
 }
 
 // disarm stops the clock. It returns the error that poisoned the journal meanwhile, or poisons it with err.
-func (j *Journal) disarm(err error) error {
-	j.clock.Stop()
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	what := j.armed
-	j.armed = ""
+func (q *queue) disarm(err error) error {
+	q.clock.Stop()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	what := q.armed
+	q.armed = ""
 	if err != nil {
-		j.poisonLocked(fmt.Errorf("%s: %w", what, err))
+		q.poisonLocked(fmt.Errorf("%s: %w", what, err))
 	}
-	return j.err
+	return q.err
 }
 
 // disarmFull is disarm for a full disk, which does not poison the journal.
-func (j *Journal) disarmFull(err error) error {
-	if poisoned := j.disarm(nil); poisoned != nil {
+func (q *queue) disarmFull(err error) error {
+	if poisoned := q.disarm(nil); poisoned != nil {
 		return poisoned
 	}
 	return fmt.Errorf("%w: %w", ErrNoSpace, err)
 }
 
 // expired counts one step of the deadline. It ignores a late timer of an earlier operation.
-func (j *Journal) expired() {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if j.armed == "" || time.Now().Before(j.due) {
+func (q *queue) expired() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.armed == "" || time.Now().Before(q.due) {
 		return
 	}
-	if j.steps--; j.steps > 0 {
-		j.stepLocked()
+	if q.steps--; q.steps > 0 {
+		q.stepLocked()
 		return
 	}
-	j.hung = true
-	j.poisonLocked(fmt.Errorf("%s: %w (%v)", j.armed, ErrDeadline, j.opts.WriteDeadline))
+	q.hangLocked(q.armed)
+}
+
+// hang poisons the journal because an operation has missed its deadline and may still be running.
+func (q *queue) hang(what string) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.hangLocked(what)
+}
+
+func (q *queue) hangLocked(what string) {
+	q.hung = true
+	q.poisonLocked(fmt.Errorf("%s: %w (%v)", what, ErrDeadline, q.opts.WriteDeadline))
+}
+
+func (q *queue) isHung() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.hung
+}
+
+// failure is not nil once the journal is poisoned.
+func (q *queue) failure() error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.err
+}
+
+// poison returns the journal's error, which is an earlier one if it was poisoned already.
+func (q *queue) poison(cause error) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.poisonLocked(cause)
+	return q.err
 }
 
 // poisonLocked fails all waiting and future writes.
-func (j *Journal) poisonLocked(cause error) {
-	if j.err != nil {
+func (q *queue) poisonLocked(cause error) {
+	if q.err != nil {
 		return
 	}
-	j.err = fmt.Errorf("%w: %w", ErrPoisoned, cause)
-	close(j.failed) // first, so that a caller with the error finds it closed
-	for _, r := range j.inflight {
-		r.finishLocked(j.err)
+	q.err = fmt.Errorf("%w: %w", ErrPoisoned, cause)
+	close(q.failed) // first, so that a caller with the error finds it closed
+	for _, r := range q.inflight {
+		r.finishLocked(q.err)
 	}
-	for _, r := range j.queue {
-		r.finishLocked(j.err)
+	for _, r := range q.waiting {
+		r.finishLocked(q.err)
 	}
-	j.inflight, j.queue, j.queued = nil, nil, 0
-	j.wake.Signal()
-	j.opts.Logger.Error("journal takes no writes any more", "dir", j.opts.Dir, "err", j.err)
+	q.inflight, q.waiting, q.bytes = nil, nil, 0
+	q.wake.Signal()
+	q.opts.Logger.Error("journal takes no writes any more", "dir", q.opts.Dir, "err", q.err)
 }

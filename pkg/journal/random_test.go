@@ -595,17 +595,17 @@ func (w *random) burst() bool {
 
 // queue does what submit does, for all calls at once.
 func (w *random) queue(calls []call) bool {
-	w.j.mu.Lock()
-	defer w.j.mu.Unlock()
-	if w.j.err != nil {
+	w.j.queue.mu.Lock()
+	defer w.j.queue.mu.Unlock()
+	if w.j.queue.err != nil {
 		return false
 	}
 	for _, c := range calls {
 		c.r.measure()
-		w.j.queue = append(w.j.queue, c.r)
-		w.j.queued += c.r.size
+		w.j.queue.waiting = append(w.j.queue.waiting, c.r)
+		w.j.queue.bytes += c.r.size
 	}
-	w.j.wake.Signal()
+	w.j.queue.wake.Signal()
 	return true
 }
 

@@ -86,17 +86,14 @@ type GroupInfo struct {
 
 // OpenReader locks the directory against writers and reads the whole journal. Damage is no error: see Damage.
 func OpenReader(ctx context.Context, o ReadOptions) (*Reader, error) {
-	jo := Options{Dir: o.Dir, FS: o.FS, SyncData: true}
+	jo := Options{Dir: o.Dir, FS: o.FS, SyncData: true, ReadPatience: o.ReadPatience}
 	jo.EnsureDefaults()
-	jo.FS = vfs.NewReadOnly(jo.FS)
-	m, err := newMetrics(jo.MeterProvider)
+	jo.FS, jo.TailSize = vfs.NewReadOnly(jo.FS), 0
+	j, err := newJournal(jo)
 	if err != nil {
-		return nil, fmt.Errorf("journal: instruments: %w", err)
+		return nil, err
 	}
-	r := &Reader{visit: visitor{o.Visit, o.VisitKept}, ctx: ctx, j: &Journal{
-		opts: jo, metrics: m, segs: newSegments(&jo), tail: newTail(0), patience: patience(o.ReadPatience),
-		sharedState: sharedState{groups: map[uint32]*Group{}},
-	}}
+	r := &Reader{j: j, visit: visitor{o.Visit, o.VisitKept}, ctx: ctx}
 	if err := r.read(); err != nil {
 		return nil, errors.Join(err, r.Close())
 	}
@@ -107,16 +104,16 @@ func OpenReader(ctx context.Context, o ReadOptions) (*Reader, error) {
 // Close unlocks the directory.
 func (r *Reader) Close() error { return errors.Join(r.j.segs.closeAll(nil), r.j.unlock()) }
 
-func (r *Reader) read() (err error) {
-	j := r.j
-	if j.lock, err = j.opts.FS.Lock(filepath.Join(j.opts.Dir, lockName)); err != nil {
-		return fmt.Errorf("journal: %w", err)
-	}
-	files, spares, err := j.survey()
+func (r *Reader) read() error {
+	rc, err := r.j.lockForRecovery()
 	if err != nil {
 		return err
 	}
-	used, err := j.used(files)
+	files, spares, err := rc.survey()
+	if err != nil {
+		return err
+	}
+	used, err := rc.used(files)
 	var why *CorruptError
 	if errors.As(err, &why) { // Open would fail, but a Reader goes on
 		r.damage, used, err = append(r.damage, *why), len(files), nil
@@ -124,7 +121,7 @@ func (r *Reader) read() (err error) {
 	if err != nil {
 		return err
 	}
-	if err := j.identify(files[:used]); err != nil {
+	if err := rc.identify(files[:used]); err != nil {
 		return err
 	}
 	for i, f := range files {
@@ -134,7 +131,7 @@ func (r *Reader) read() (err error) {
 		}
 		r.segments = append(r.segments, s)
 	}
-	err = j.replay(files[:used], watch{
+	err = rc.replay(files[:used], watch{
 		batch: func(p *replay, h *batchHeader, off int64) error { return r.batch(&p.scanner, p.list, h, off) },
 		torn:  r.torn, damage: r.damaged, scan: r.scan,
 	})
@@ -162,7 +159,7 @@ func (r *Reader) damaged(why *CorruptError) { r.damage = append(r.damage, *why) 
 func (r *Reader) mark() {
 	for i := range r.damage {
 		why := &r.damage[i]
-		g := r.j.groups[why.Group]
+		g := r.j.groups.byID[why.Group]
 		if g == nil {
 			continue
 		}
@@ -226,7 +223,7 @@ func (r *Reader) assess(used int) {
 	for i := range r.segments[:used] {
 		bySegment[uint32(r.segments[i].Number)] = &r.segments[i]
 	}
-	for _, g := range r.j.groups {
+	for _, g := range r.j.groups.byID {
 		g.Held(func(h Held) bool {
 			if s := bySegment[uint32(h.Place.Segment)]; s != nil {
 				s.State = SegmentLive

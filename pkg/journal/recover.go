@@ -6,80 +6,65 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"path/filepath"
 	"slices"
 
 	"geminga/pkg/vfs"
 )
 
-// restore locks the directory and rebuilds the groups from what is in it.
-func (j *Journal) restore() error {
-	o := &j.opts
-	if err := o.FS.MkdirAll(o.Dir); err != nil {
-		return fmt.Errorf("journal: make %s: %w", o.Dir, err)
-	}
-	lock, err := o.FS.Lock(filepath.Join(o.Dir, lockName))
-	if err != nil {
-		return fmt.Errorf("journal: %w", err)
-	}
-	j.lock = lock
-	files, spares, err := j.survey()
+// recovery reads a locked directory into segs and groups, and finds out where the writer goes on.
+type recovery struct {
+	opts     *Options
+	metrics  *metrics
+	segs     *segments
+	groups   *groupSet
+	patience patience
+
+	id   uint64 // of the journal
+	old  oldSegment
+	next writePosition // only batch and before
+}
+
+// restore tidies the directory and rebuilds the groups. It passes the summaries that were missing to keep.
+func (rc *recovery) restore(keep func(sealed)) error {
+	files, spares, err := rc.survey()
 	if err != nil {
 		return err
 	}
-	if err := j.dropSummaries(files); err != nil {
+	if err := rc.segs.dropSummaries(files); err != nil {
 		return err
 	}
 	for _, name := range spares {
-		if err := j.keepSpare(filepath.Join(o.Dir, name)); err != nil {
+		if err := rc.keepSpare(filepath.Join(rc.opts.Dir, name)); err != nil {
 			return err
 		}
 	}
-	if files, err = j.dropUnused(files); err != nil {
+	if files, err = rc.dropUnused(files); err != nil {
 		return err
 	}
-	if err := j.replaceLost(files); err != nil {
+	if err := rc.replaceLost(files); err != nil {
 		return err
 	}
 	if len(files) == 0 { // spares of an earlier journal could be valid under the same segment numbers
-		if _, err := j.segs.shed(0); err != nil {
+		if _, err := rc.segs.shed(0); err != nil {
 			return err
 		}
 	}
-	if err := j.identify(files); err != nil {
+	if err := rc.identify(files); err != nil {
 		return err
 	}
-	return j.replay(files, watch{sealed: j.prep.keep})
-}
-
-// dropSummaries removes the summaries of all segments not in files.
-func (j *Journal) dropSummaries(files []*file) error {
-	names, err := j.opts.FS.List(j.opts.Dir)
-	if err != nil {
-		return fmt.Errorf("journal: list %s: %w", j.opts.Dir, err)
-	}
-	for _, name := range names {
-		number, ok := parseName(name, summarySuffix)
-		if !ok || slices.ContainsFunc(files, func(f *file) bool { return f.number == number }) {
-			continue
-		}
-		if err := j.discard(filepath.Join(j.opts.Dir, name)); err != nil {
-			return err
-		}
-	}
-	return nil
+	return rc.replay(files, watch{sealed: keep})
 }
 
 // survey finds the segments and their headers, oldest first, and the names of the spares. It changes nothing.
-func (j *Journal) survey() (files []*file, spares []string, err error) {
-	names, err := j.opts.FS.List(j.opts.Dir)
+func (rc *recovery) survey() (files []*file, spares []string, err error) {
+	names, err := rc.opts.FS.List(rc.opts.Dir)
 	if err != nil {
-		return nil, nil, fmt.Errorf("journal: list %s: %w", j.opts.Dir, err)
+		return nil, nil, fmt.Errorf("journal: list %s: %w", rc.opts.Dir, err)
 	}
 	for _, name := range names {
 		if number, ok := parseName(name, segmentSuffix); ok {
-			f, err := j.inspect(number)
+			f, err := rc.inspect(number)
 			if err != nil {
 				return nil, nil, err
 			}
@@ -87,10 +72,10 @@ func (j *Journal) survey() (files []*file, spares []string, err error) {
 		} else if _, ok := parseName(name, spareSuffix); ok {
 			spares = append(spares, name)
 		} else if _, ok := parseName(name, summarySuffix); !ok && name != lockName {
-			j.opts.Logger.Warn("journal directory holds something else", "dir", j.opts.Dir, "name", name)
+			rc.opts.Logger.Warn("journal directory holds something else", "dir", rc.opts.Dir, "name", name)
 		}
 	}
-	if number := lostNewest(files, names); number > 0 && j.opts.SyncData {
+	if number := lostNewest(files, names); number > 0 && rc.opts.SyncData {
 		files = append(files, &file{number: number, gone: true})
 	}
 	slices.SortFunc(files, func(a, b *file) int { return int(int64(a.number) - int64(b.number)) })
@@ -118,12 +103,12 @@ func lostNewest(files []*file, names []string) uint64 {
 }
 
 // replaceLost creates an empty file for a lost segment, so that later starts see the loss until a head records it.
-func (j *Journal) replaceLost(files []*file) error {
+func (rc *recovery) replaceLost(files []*file) error {
 	for _, f := range files {
 		if !f.gone {
 			continue
 		}
-		handle, err := j.segs.create(j.segs.path(f.number), 0)
+		handle, err := rc.segs.create(rc.segs.path(f.number), 0)
 		if err == nil {
 			err = handle.Close()
 		}
@@ -135,18 +120,18 @@ func (j *Journal) replaceLost(files []*file) error {
 }
 
 // open opens a segment to read it.
-func (j *Journal) open(number uint64) (f vfs.File, err error) {
-	err = j.patience.read(func() (err error) {
-		f, err = j.opts.FS.Open(j.segs.path(number))
+func (rc *recovery) open(number uint64) (f vfs.File, err error) {
+	err = rc.patience.read(func() (err error) {
+		f, err = rc.opts.FS.Open(rc.segs.path(number))
 		return err
 	})
 	return f, err
 }
 
 // inspect reads the header of a segment.
-func (j *Journal) inspect(number uint64) (*file, error) {
+func (rc *recovery) inspect(number uint64) (*file, error) {
 	f := &file{number: number}
-	handle, err := j.open(number)
+	handle, err := rc.open(number)
 	if errors.Is(err, vfs.ErrUnreadable) {
 		f.unopenable = true
 		return f, nil
@@ -162,7 +147,7 @@ func (j *Journal) inspect(number uint64) (*file, error) {
 		return nil, fmt.Errorf("%w: segment %d has %d bytes", ErrForeign, number, f.size)
 	}
 	b := make([]byte, segmentHeaderLen)
-	err = j.patience.read(func() error {
+	err = rc.patience.read(func() error {
 		_, err := handle.ReadAt(b, 0)
 		return err
 	})
@@ -174,29 +159,22 @@ func (j *Journal) inspect(number uint64) (*file, error) {
 }
 
 // keepSpare takes a recycled file over, or removes it if it does not fit.
-func (j *Journal) keepSpare(path string) error {
-	if len(j.segs.spares) < maxSpares && j.segs.fullLength(path) {
-		j.segs.spares = append(j.segs.spares, path)
+func (rc *recovery) keepSpare(path string) error {
+	if len(rc.segs.spares) < maxSpares && rc.segs.fullLength(path) {
+		rc.segs.spares = append(rc.segs.spares, path)
 		return nil
 	}
-	return j.discard(path)
-}
-
-func (j *Journal) discard(path string) error {
-	if err := j.opts.FS.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("journal: remove %s: %w", path, err)
-	}
-	return nil
+	return rc.segs.discard(path)
 }
 
 // dropUnused removes the unused segments at the end. Creating the next segment syncs the directory.
-func (j *Journal) dropUnused(files []*file) ([]*file, error) {
-	used, err := j.used(files)
+func (rc *recovery) dropUnused(files []*file) ([]*file, error) {
+	used, err := rc.used(files)
 	if err != nil || used == len(files) {
 		return files, err
 	}
 	for i := len(files) - 1; i >= used; i-- {
-		if err := j.putAside(files[i]); err != nil {
+		if err := rc.putAside(files[i]); err != nil {
 			return nil, err
 		}
 	}
@@ -207,11 +185,11 @@ func (j *Journal) dropUnused(files []*file) ([]*file, error) {
 //
 // A used segment with a damaged header is recognized by a batch after its head, by a summary, or by a missing predecessor,
 // which is recycled only once this head is durable.
-func (j *Journal) used(files []*file) (int, error) {
+func (rc *recovery) used(files []*file) (int, error) {
 	n := len(files)
 	for ; n > 0 && !files[n-1].valid; n-- {
 		f := files[n-1]
-		if used, err := j.inUse(f); err != nil || used {
+		if used, err := rc.inUse(f); err != nil || used {
 			return n, err
 		}
 		follows := f.number == 1 || n > 1 && files[n-2].number == f.number-1
@@ -223,22 +201,22 @@ func (j *Journal) used(files []*file) (int, error) {
 }
 
 // inUse reports whether a segment without a valid header has a batch behind its head, or was ended.
-func (j *Journal) inUse(f *file) (bool, error) {
+func (rc *recovery) inUse(f *file) (bool, error) {
 	if f.unopenable { // its size is unknown, even if it opens now
-		return j.unreadableNewest(f, vfs.ErrUnreadable)
+		return rc.unreadableNewest(f, vfs.ErrUnreadable)
 	}
-	if j.opts.SyncData {
-		if ended, err := j.segs.hasSummary(f.number, &j.patience); err != nil || ended {
+	if rc.opts.SyncData {
+		if ended, err := rc.segs.hasSummary(f.number, &rc.patience); err != nil || ended {
 			return ended, err
 		}
 	}
-	handle, err := j.open(f.number)
+	handle, err := rc.open(f.number)
 	if err != nil {
 		return false, fmt.Errorf("journal: open segment %d: %w", f.number, err)
 	}
 	defer handle.Close()
 	var s scanner
-	device := &holedFile{File: handle, patience: &j.patience} // a recycled file may have lain unread for years
+	device := &holedFile{File: handle, patience: &rc.patience} // a recycled file may have lain unread for years
 	s.reset(device, f.number, f.size)
 	for off := int64(segmentHeaderLen); ; off += sectorSize {
 		h, at, ok, err := s.next(off, 0)
@@ -246,7 +224,7 @@ func (j *Journal) inUse(f *file) (bool, error) {
 			return false, err
 		}
 		if hidden := device.whole(0, holeSize); !ok && hidden != nil {
-			return j.unreadableNewest(f, hidden)
+			return rc.unreadableNewest(f, hidden)
 		}
 		if !ok || h.flags&flagHead == 0 {
 			return ok, nil
@@ -256,52 +234,52 @@ func (j *Journal) inUse(f *file) (bool, error) {
 }
 
 // unreadableNewest handles an unreadable newest segment, which may hold the latest writes.
-func (j *Journal) unreadableNewest(f *file, why error) (bool, error) {
-	if j.opts.LoseEnd {
+func (rc *recovery) unreadableNewest(f *file, why error) (bool, error) {
+	if rc.opts.LoseEnd {
 		return true, nil
 	}
 	return false, &CorruptError{0, 0, f.number, 0, "header of the newest segment, and what may be behind it", why}
 }
 
 // putAside makes a spare of a file that was never begun.
-func (j *Journal) putAside(f *file) error {
-	path := j.segs.path(f.number)
-	if f.size != j.opts.SegmentSize || len(j.segs.spares) >= maxSpares {
-		return j.discard(path)
+func (rc *recovery) putAside(f *file) error {
+	path := rc.segs.path(f.number)
+	if f.size != rc.opts.SegmentSize || len(rc.segs.spares) >= maxSpares {
+		return rc.segs.discard(path)
 	}
-	spare := filepath.Join(j.opts.Dir, spareName(f.number))
-	if err := j.opts.FS.Rename(path, spare); err != nil {
+	spare := filepath.Join(rc.opts.Dir, spareName(f.number))
+	if err := rc.opts.FS.Rename(path, spare); err != nil {
 		return fmt.Errorf("journal: put %s aside: %w", path, err)
 	}
-	j.segs.spares = append(j.segs.spares, spare)
+	rc.segs.spares = append(rc.segs.spares, spare)
 	return nil
 }
 
 // identify checks that all segments have the same journal id, Options.ID if set.
-func (j *Journal) identify(files []*file) error {
-	j.id = j.opts.ID
+func (rc *recovery) identify(files []*file) error {
+	rc.id = rc.opts.ID
 	for _, f := range files {
 		switch {
 		case !f.valid:
-		case j.id == 0:
-			j.id = f.header.id
-		case j.id != f.header.id:
-			return fmt.Errorf("%w: segment %d belongs to journal %016x, not %016x", ErrForeign, f.number, f.header.id, j.id)
+		case rc.id == 0:
+			rc.id = f.header.id
+		case rc.id != f.header.id:
+			return fmt.Errorf("%w: segment %d belongs to journal %016x, not %016x", ErrForeign, f.number, f.header.id, rc.id)
 		}
 	}
-	for j.id == 0 {
+	for rc.id == 0 {
 		var b [8]byte
 		if _, err := rand.Read(b[:]); err != nil {
 			return fmt.Errorf("journal: draw an id: %w", err)
 		}
-		j.id = binary.LittleEndian.Uint64(b[:])
+		rc.id = binary.LittleEndian.Uint64(b[:])
 	}
 	return nil
 }
 
-// replay reads all segments, each once from front to back, and leaves the writer where they end.
-func (j *Journal) replay(files []*file, w watch) error {
-	r := &replay{groups: j.groups, new: j.newGroup, suspects: map[uint32]*suspicion{}, watch: w, loseEnd: j.opts.LoseEnd}
+// replay reads all segments, each once from front to back, and notes where they end.
+func (rc *recovery) replay(files []*file, w watch) error {
+	r := &replay{groups: rc.groups.byID, new: rc.groups.newGroup, suspects: map[uint32]*suspicion{}, watch: w, loseEnd: rc.opts.LoseEnd}
 	for i, f := range files {
 		var b bounds
 		if i+1 < len(files) {
@@ -312,47 +290,47 @@ func (j *Journal) replay(files []*file, w watch) error {
 			}
 		} else {
 			var err error
-			if b.least, err = j.leastBatch(f); err != nil {
+			if b.least, err = rc.leastBatch(f); err != nil {
 				return err
 			}
 		}
-		j.segs.add(&segment{number: f.number, unopenable: f.unopenable})
-		if err := j.replayFile(r, f, b); err != nil {
+		rc.segs.add(&segment{number: f.number, unopenable: f.unopenable})
+		if err := rc.replayFile(r, f, b); err != nil {
 			return err
 		}
 	}
 	r.finish()
-	j.w.batch, j.w.groups, j.unsure = r.batch+1, r.before, r.unseen != 0
-	j.old = oldSegment{number: r.prev, last: r.last, end: r.end, ended: r.ended, damaged: r.damage > 0, lost: r.endLost}
+	rc.next.batch, rc.next.before, rc.groups.unsure = r.batch+1, r.before, r.unseen != 0
+	rc.old = oldSegment{number: r.prev, last: r.last, end: r.end, ended: r.ended, damaged: r.damage > 0, lost: r.endLost}
 	if r.endLost { // skip more batch numbers than fit, so that the loss shows even if the next head is damaged
-		j.w.batch += uint64(r.size / sectorSize)
+		rc.next.batch += uint64(r.size / sectorSize)
 	}
 	if r.clean {
-		j.old.sum = &r.sum
+		rc.old.sum = &r.sum
 	}
 	if r.damage > 0 {
-		j.metrics.damaged(int64(r.damage))
-		j.opts.Logger.Error("journal is damaged", "dir", j.opts.Dir, "places", r.damage, "first", r.first)
+		rc.metrics.damaged(int64(r.damage))
+		rc.opts.Logger.Error("journal is damaged", "dir", rc.opts.Dir, "places", r.damage, "first", r.first)
 	}
 	return nil
 }
 
 // leastBatch returns a batch number that the newest segment reached, according to its summary.
-func (j *Journal) leastBatch(f *file) (uint64, error) {
-	if f.valid || !j.opts.SyncData {
-		return j.segs.sealedUpTo(f, &j.patience)
+func (rc *recovery) leastBatch(f *file) (uint64, error) {
+	if f.valid || !rc.opts.SyncData {
+		return rc.segs.sealedUpTo(f, &rc.patience)
 	}
-	if ended, err := j.segs.hasSummary(f.number, &j.patience); err != nil || !ended {
+	if ended, err := rc.segs.hasSummary(f.number, &rc.patience); err != nil || !ended {
 		return 0, err
 	}
 	return 1, nil // enough: without the header all groups are suspect
 }
 
-func (j *Journal) replayFile(r *replay, f *file, b bounds) error {
+func (rc *recovery) replayFile(r *replay, f *file, b bounds) error {
 	if f.valid && b.sealed {
-		sum, err := j.segs.readSummary(f.number, &f.header)
+		sum, err := rc.segs.readSummary(f.number, &f.header)
 		if err != nil {
-			j.opts.Logger.Warn("journal reads a segment whose summary it cannot read", "err", err)
+			rc.opts.Logger.Warn("journal reads a segment whose summary it cannot read", "err", err)
 		}
 		if sum != nil && sum.fits(f, b) {
 			return r.summarised(f, sum)
@@ -361,11 +339,11 @@ func (j *Journal) replayFile(r *replay, f *file, b bounds) error {
 	if f.gone || f.unopenable {
 		return r.withoutFile(f, b)
 	}
-	handle, err := j.open(f.number)
+	handle, err := rc.open(f.number)
 	if err != nil {
 		return fmt.Errorf("journal: open segment %d: %w", f.number, err)
 	}
-	r.device = &holedFile{File: handle, patience: &j.patience}
+	r.device = &holedFile{File: handle, patience: &rc.patience}
 	r.reset(r.device, f.number, f.size)
 	err = r.segment(f, b)
 	if cerr := handle.Close(); err == nil {
@@ -386,175 +364,4 @@ func (r *replay) withoutFile(f *file, b bounds) error {
 		r.endLost, r.size = true, maxSegmentSize
 	}
 	return err
-}
-
-// begin syncs the recovered data, which may be only in the page cache, and starts a new segment. It leaves a lost end
-// untouched until then, or the next recovery would take it for a clean one.
-func (j *Journal) begin() error {
-	if j.old.number > 0 && !j.old.lost {
-		if err := j.withOld(j.sealOld); err != nil {
-			return err
-		}
-		if err := j.trimOld(); err != nil {
-			return err
-		}
-	}
-	groups := j.allGroups()
-	head, number := headSize(groups), j.old.number+1
-	size := max(j.opts.SegmentSize, head+2*sectorSize)
-	handle, err := j.nextFile(number, size)
-	full := errors.Is(err, ErrNoSpace) && j.old.number > 0 // a new journal fails instead
-	if full {
-		handle, size, err = j.smallFile(number, head+2*sectorSize)
-	}
-	if err != nil {
-		return err
-	}
-	if j.old.sum != nil { // only now, because it takes space
-		j.prep.summarise(sealed{j.old.number, j.old.sum.whole()})
-		j.old.sum = nil
-	}
-	err = j.enter(number, handle, size, groups, head)
-	if errors.Is(err, ErrNoSpace) {
-		return errors.Join(err, handle.Close())
-	}
-	if err == nil && j.old.lost {
-		return j.trimOld()
-	}
-	if err != nil || !full || j.old.damaged {
-		return err
-	}
-	return j.recycleEmpty()
-}
-
-// recycleEmpty frees empty segments, or repeated starts would use up a full disk. A failure only wastes space.
-func (j *Journal) recycleEmpty() error {
-	j.arm("recycle")
-	for _, n := range j.Segments() {
-		if err := j.Recycle(n); err != nil && !errors.Is(err, ErrInUse) {
-			j.opts.Logger.Warn("journal cannot give back a segment", "segment", n, "err", err)
-		}
-	}
-	return j.disarm(nil)
-}
-
-// smallFile creates a segment on a full disk, with half of the free space so that the next start has some too. It tries
-// smaller sizes, since a quota may allow less, and last deletes summaries.
-func (j *Journal) smallFile(number uint64, least int64) (vfs.File, int64, error) {
-	free, err := j.opts.FS.FreeSpace(j.opts.Dir)
-	if err != nil {
-		return nil, 0, fmt.Errorf("journal: %w", err)
-	}
-	size := max(least, min(int64(free/2), j.opts.SegmentSize)&^(sectorSize-1))
-	j.arm("allocate a segment")
-	file, err := j.segs.create(j.segs.path(number), size)
-	for size > least && errors.Is(err, vfs.ErrNoSpace) {
-		size = max(least, size/2&^(sectorSize-1))
-		file, err = j.segs.create(j.segs.path(number), size)
-	}
-	if errors.Is(err, vfs.ErrNoSpace) && j.dropSummaries(j.neededSummaries()) == nil {
-		file, err = j.segs.create(j.segs.path(number), size)
-	}
-	if errors.Is(err, vfs.ErrNoSpace) {
-		return nil, 0, errors.Join(j.disarm(nil), fmt.Errorf("%w: %d bytes for a start: %w", ErrNoSpace, size, err))
-	}
-	return file, size, j.disarm(err)
-}
-
-// neededSummaries returns the old segment if its summary must stay, as the only evidence of a lost end.
-func (j *Journal) neededSummaries() []*file {
-	if !j.old.lost {
-		return nil
-	}
-	return []*file{{number: j.old.number}}
-}
-
-// trimOld durably frees the unused end of the old segment, which a full disk needs for the next one. A failure only wastes
-// space. It skips a segment that recovery could not open.
-func (j *Journal) trimOld() error {
-	if j.segs.isUnopenable(j.old.number) {
-		return nil
-	}
-	j.arm("trim a segment")
-	trim := func(f vfs.File) error {
-		if err := f.Truncate(j.old.end); err != nil {
-			return err
-		}
-		return f.SyncData()
-	}
-	if err := j.withOld(trim); err != nil {
-		j.opts.Logger.Warn("journal cannot trim a segment", "segment", j.old.number, "err", err)
-	}
-	return j.disarm(nil)
-}
-
-// sealOld ends and syncs the old segment. It rewrites the last batch, which after a failed sync may be only in the page
-// cache. The end mark is a separate write, because it asserts that everything before it is durable.
-func (j *Journal) sealOld(f vfs.File) error {
-	old := &j.old
-	from := old.last
-	if from == segmentHeaderLen {
-		from = 0 // the segment header is part of the first write
-	}
-	buf := vfs.Aligned(int(old.end - from))
-	_, err := f.ReadAt(buf, from)
-	switch {
-	case errors.Is(err, vfs.ErrUnreadable) && old.ended: // so it is damaged, and in no cache
-		return nil
-	case errors.Is(err, vfs.ErrUnreadable):
-		return j.markOld(f)
-	case err != nil && !errors.Is(err, io.EOF): // its padding may be cut off
-		return err
-	}
-	var mark []byte
-	if old.ended {
-		n := len(buf) - sectorSize
-		buf, mark = buf[:n], buf[n:]
-		old.end -= sectorSize
-	}
-	if err := j.writeSync(f, buf, from, true); err != nil {
-		return err
-	}
-	if !old.ended {
-		return j.markOld(f)
-	}
-	if err := j.writeSync(f, mark, old.end, true); err != nil {
-		return err
-	}
-	old.end += sectorSize
-	return nil
-}
-
-// markOld writes the old segment's end mark. It tolerates a failure, as on the bad sector that ended the last process: the
-// next segment's header also tells where this one ends.
-func (j *Journal) markOld(f vfs.File) error {
-	old, groups, sum := &j.old, j.w.groups, j.old.sum
-	if sum == nil {
-		sum = new(summary)
-	}
-	mark := j.endMark(seedOf(old.number), sum, old.end)
-	j.arm("write")
-	err := j.write(f, mark, old.end)
-	if err == nil {
-		err = f.SyncData()
-	}
-	if err == nil {
-		old.end += sectorSize
-	} else {
-		j.opts.Logger.Warn("journal cannot mark the end of a segment", "segment", old.number, "offset", old.end, "err", err)
-		j.w.batch, j.w.groups, old.sum = j.w.batch-1, groups, nil
-	}
-	return j.disarm(nil)
-}
-
-func (j *Journal) withOld(do func(vfs.File) error) error {
-	seg, err := j.segs.acquire(j.old.number)
-	if err != nil {
-		return err
-	}
-	defer j.segs.release(seg)
-	if err := do(seg.file); err != nil {
-		return fmt.Errorf("journal: segment %d: %w", j.old.number, err)
-	}
-	return nil
 }

@@ -144,9 +144,9 @@ func (s *script) call(line string) string {
 
 // queue starts a line of "do" without waiting for its answer, but until it is queued.
 func (s *script) queue(line string) string {
-	s.j.mu.Lock()
-	before := len(s.j.queue) + len(s.j.inflight)
-	s.j.mu.Unlock()
+	s.j.queue.mu.Lock()
+	before := len(s.j.queue.waiting) + len(s.j.queue.inflight)
+	s.j.queue.mu.Unlock()
 	answer := make(chan error, 1)
 	go func() {
 		if got := s.call(line); got != "ok" {
@@ -157,9 +157,9 @@ func (s *script) queue(line string) string {
 	}()
 	s.async = append(s.async, answer)
 	waitFor(s.t, func() bool {
-		s.j.mu.Lock()
-		defer s.j.mu.Unlock()
-		return len(s.j.queue)+len(s.j.inflight) > before
+		s.j.queue.mu.Lock()
+		defer s.j.queue.mu.Unlock()
+		return len(s.j.queue.waiting)+len(s.j.queue.inflight) > before
 	})
 	if len(s.async) == 1 {
 		<-s.hang.Reached()

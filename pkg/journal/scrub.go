@@ -129,7 +129,7 @@ func (s *scrub) batches(expected uint64) error {
 
 // checkHeld reports the unreadable live records in a range without a valid batch header.
 func (s *scrub) checkHeld(from, to int64) {
-	for _, g := range s.j.allGroups() {
+	for _, g := range s.j.groups.all() {
 		g.Held(func(h Held) bool {
 			if h.Damaged || h.Place.Segment != s.scanner.segment || h.Place.Offset < from || h.Place.Offset >= to {
 				return true

@@ -380,3 +380,11 @@ func (s *segments) closeAll(written *segment) error {
 	s.table = nil
 	return errors.Join(errs...)
 }
+
+// discard removes a file if it exists.
+func (s *segments) discard(path string) error {
+	if err := s.fs.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("journal: remove %s: %w", path, err)
+	}
+	return nil
+}

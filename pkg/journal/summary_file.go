@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"geminga/pkg/vfs"
 )
@@ -119,4 +120,22 @@ func readAll(f vfs.File) ([]byte, error) {
 		err = nil
 	}
 	return b[:n], err
+}
+
+// dropSummaries removes the summaries of all segments not in files.
+func (s *segments) dropSummaries(files []*file) error {
+	names, err := s.fs.List(s.dir)
+	if err != nil {
+		return fmt.Errorf("journal: list %s: %w", s.dir, err)
+	}
+	for _, name := range names {
+		number, ok := parseName(name, summarySuffix)
+		if !ok || slices.ContainsFunc(files, func(f *file) bool { return f.number == number }) {
+			continue
+		}
+		if err := s.discard(filepath.Join(s.dir, name)); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -194,7 +194,7 @@ func TestStartBesideABadSectorOfASpare(t *testing.T) {
 			break
 		}
 	}
-	waitFor(t, func() bool { return len(j.prep.answer) > 0 })
+	waitFor(t, func() bool { return len(j.w.prep.answer) > 0 })
 	next := newestOf(j) + 1
 	killed := mem.Crash(0)
 	mustClose(t, j)
