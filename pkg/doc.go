@@ -62,7 +62,7 @@
 //	 4 managedledger/add.go:ManagedLedger.Add   gives it an entry id and a place in the ring
 //	 5 bookieclient/stream.go:Client.Append     queues it; session.go:stream.send ══▶ leader of the ledger group, by gRPC or in memory
 //	 6 bookie/replica/append.go:appendStream.receive  checks every checksum ══▶ proposer.go:proposer.run: one Raft proposal of many
-//	 7 bookie/grouplog/store.go:Store.StoreLogs on leader and followers; journal/writer.go:Journal.writeBatch: one write, one sync
+//	 7 bookie/grouplog/store.go:Store.StoreLogs on leader and followers; journal/writer.go:writer.writeBatch: one write, one sync
 //	 8 bookie/groupstate/fsm.go:FSM.ApplyBatch  the ledger machine decides ══▶ bookie/replica/append.go:appendStream.send ══▶ broker
 //	 9 bookieclient/answers.go:stream.answered  ══▶ the topic's executor: managedledger/add.go:ManagedLedger.progressed, complete
 //	10 topic/publish.go:Topic.completed         receipts to broker/sink.go:sink.Receipts ══▶ the loop: loop.go:writeReceipts
