@@ -30,6 +30,7 @@
 //	authz       what its role may do; pure
 //	certs       TLS configurations that follow their files, and a small CA
 //	mtls        mutual TLS below gRPC and the Raft lanes
+//	rawconn     TCP between the daemons, by system calls that do not wake Go's monitor thread
 //	balance     which broker should own which bundle; pure
 //	policy      the policies of namespaces and topics, and which one wins; broker and topic enforce them
 //	schema      the registry: asked when producers and consumers connect, never for a message

@@ -29,7 +29,7 @@ var layout = withBookie(map[string]rules{
 	"eventloop":     {[]string{"pkg/invariant"}, true, true},
 	"ledger":        {[]string{"pkg/invariant"}, false, false},
 	"metadata":      {[]string{"pkg/invariant", "pkg/ledger"}, false, false},
-	"vfs":           {nil, false, true},
+	"vfs":           {nil, true, true},
 	"journal":       {[]string{"pkg/invariant", "pkg/vfs"}, true, true},
 	"protocol":      {[]string{"pkg/invariant", "rpc/pulsarpb"}, false, false},
 	"managedledger": {[]string{"pkg/tracing", "pkg/invariant", "pkg/executor", "pkg/ledger", "pkg/metadata", "pkg/series"}, false, true},
@@ -44,10 +44,11 @@ var layout = withBookie(map[string]rules{
 		"pkg/metadata", "pkg/auth", "pkg/authz", "pkg/balance", "pkg/compaction", "pkg/policy", "pkg/schema", "pkg/series", "rpc/pulsarpb",
 	}, true, true},
 	"bookierpc":     {[]string{"rpc/bookiepb", "pkg/ledger", "pkg/metadata"}, true, false},
-	"mtls":          {[]string{"pkg/certs", "pkg/lifetime"}, true, true},
+	"mtls":          {[]string{"pkg/certs", "pkg/lifetime", "pkg/rawconn"}, true, true},
+	"rawconn":       {nil, false, true},
 	"lifetime":      {nil, true, true},
 	"certs":         {nil, true, false},
-	"bookieclient":  {[]string{"pkg/bookierpc", "pkg/lifetime", "pkg/tracing", "pkg/invariant", "rpc/bookiepb", "pkg/ledger", "pkg/metadata"}, true, true},
+	"bookieclient":  {[]string{"pkg/bookierpc", "pkg/rawconn", "pkg/lifetime", "pkg/tracing", "pkg/invariant", "rpc/bookiepb", "pkg/ledger", "pkg/metadata"}, true, true},
 	"cluster":       {[]string{"pkg/invariant"}, true, true},
 	"admin":         {[]string{"pkg/invariant", "pkg/auth", "pkg/authz", "pkg/broker", "pkg/topic", "pkg/protocol", "pkg/policy", "pkg/schema"}, true, false},
 	"authz":         {[]string{"pkg/auth", "pkg/policy", "pkg/protocol"}, false, false},
@@ -63,7 +64,7 @@ var layout = withBookie(map[string]rules{
 
 // withBookie adds the bookie and its parts, each of which may import those before it.
 func withBookie(all map[string]rules) map[string]rules {
-	below := []string{"pkg/mtls", "pkg/tracing", "pkg/invariant", "pkg/lifetime", "pkg/bookierpc", "rpc/bookiepb", "pkg/ledger", "pkg/metadata", "pkg/journal", "pkg/vfs"}
+	below := []string{"pkg/mtls", "pkg/rawconn", "pkg/tracing", "pkg/invariant", "pkg/lifetime", "pkg/bookierpc", "rpc/bookiepb", "pkg/ledger", "pkg/metadata", "pkg/journal", "pkg/vfs"}
 	all["bookie/testkit"] = rules{below, true, true}
 	for _, part := range []struct {
 		name              string

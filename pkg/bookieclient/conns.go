@@ -3,15 +3,18 @@ package bookieclient
 import (
 	"context"
 	"fmt"
+	"net"
 	"sync"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
 	"geminga/pkg/bookierpc"
+	"geminga/pkg/rawconn"
 	"geminga/rpc/bookiepb"
 )
 
@@ -90,7 +93,7 @@ func (c *conns) get(address string, l lane) (*grpc.ClientConn, error) {
 
 func (c *conns) dialOptions() []grpc.DialOption {
 	options := append(bookiepb.ClientOptions(),
-		grpc.WithTransportCredentials(insecure.NewCredentials()), // Dial does the TLS
+		grpc.WithTransportCredentials(rawCredentials{insecure.NewCredentials()}), // Dial does the TLS
 		grpc.WithUnaryInterceptor(c.cluster.unary), grpc.WithStreamInterceptor(c.cluster.stream),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
@@ -100,6 +103,17 @@ func (c *conns) dialOptions() []grpc.DialOption {
 		options = append(options, grpc.WithContextDialer(c.opts.Dial))
 	}
 	return options
+}
+
+// rawCredentials wraps a connection after gRPC has dialled it and set its socket options.
+type rawCredentials struct {
+	credentials.TransportCredentials
+}
+
+func (c rawCredentials) Clone() credentials.TransportCredentials { return c }
+
+func (c rawCredentials) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	return c.TransportCredentials.ClientHandshake(ctx, authority, rawconn.Wrap(conn))
 }
 
 // reviveTimeout bounds the wait for a failed connection. gRPC reports no new failure while it reconnects.

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -165,11 +166,7 @@ func (w *writer) markOld(f vfs.File) error {
 	}
 	mark := w.endMark(seedOf(old.number), sum, old.end)
 	w.queue.arm("write")
-	err := w.write(f, mark, old.end)
-	if err == nil {
-		err = f.SyncData()
-	}
-	if err == nil {
+	if err := cmp.Or(w.write(f, mark, old.end, true)); err == nil {
 		old.end += sectorSize
 	} else {
 		w.opts.Logger.Warn("journal cannot mark the end of a segment", "segment", old.number, "offset", old.end, "err", err)

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -18,6 +19,7 @@ type writer struct {
 	tail    *tail
 	prep    *preparer
 	recycle func(segment uint64) error
+	syncer  vfs.Syncer
 
 	id    uint64 // of the journal
 	old   oldSegment
@@ -65,6 +67,7 @@ func (w *writer) run() {
 
 // end waits for the preparer, up to WriteDeadline.
 func (w *writer) end() {
+	w.syncer.Close()
 	w.prep.close()
 	t := time.NewTimer(w.opts.WriteDeadline)
 	defer t.Stop()
@@ -195,14 +198,11 @@ func (w *writer) put(buf []byte, records int, sync bool) error {
 func (w *writer) writeSync(file vfs.File, buf []byte, off int64, sync bool) error {
 	w.queue.arm("write")
 	start := time.Now()
-	err := w.write(file, buf, off)
-	if errors.Is(err, vfs.ErrNoSpace) {
-		return w.queue.disarmFull(err)
+	writeErr, syncErr := w.write(file, buf, off, sync)
+	if errors.Is(writeErr, vfs.ErrNoSpace) {
+		return w.queue.disarmFull(writeErr)
 	}
-	if err == nil && sync {
-		err = file.SyncData()
-	}
-	if err := w.queue.disarm(err); err != nil {
+	if err := w.queue.disarm(cmp.Or(writeErr, syncErr)); err != nil {
 		return err
 	}
 	if sync {
@@ -211,11 +211,13 @@ func (w *writer) writeSync(file vfs.File, buf []byte, off int64, sync bool) erro
 	return nil
 }
 
-func (w *writer) write(file vfs.File, buf []byte, off int64) error {
-	write := file.WriteDirect
-	if w.opts.Buffered || !w.opts.SyncData {
-		write = file.WriteAt
+// write syncs only after a write that succeeded. Without Options.SyncData, only the ends of segments ask for it.
+func (w *writer) write(file vfs.File, buf []byte, off int64, sync bool) (writeErr, syncErr error) {
+	if w.opts.SyncData && !w.opts.Buffered {
+		return w.syncer.WriteDirect(file, buf, off)
 	}
-	_, err := write(buf, off)
-	return err
+	if _, err := file.WriteAt(buf, off); err != nil || !sync {
+		return err, nil
+	}
+	return nil, file.SyncData()
 }

@@ -9,6 +9,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"geminga/pkg/rawconn"
 )
 
 var (
@@ -29,7 +31,7 @@ func (e *Endpoint) dial(ctx context.Context, address string) (net.Conn, error) {
 	if err != nil || e.Dialer() == nil {
 		return raw, err
 	}
-	secured := tls.Client(raw, e.source.Client(baseConfig(), address))
+	secured := tls.Client(rawconn.Wrap(raw), e.source.Client(baseConfig(), address))
 	if err = secured.HandshakeContext(ctx); err == nil {
 		return e.track(secured, hostOf(address)), nil
 	}

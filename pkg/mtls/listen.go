@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
+
+	"geminga/pkg/rawconn"
 )
 
 // FirstByte begins every TLS connection, and neither HTTP nor a Raft lane.
@@ -58,7 +60,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &accepted{Conn: raw}
+	c := &accepted{Conn: rawconn.Wrap(raw)}
 	c.stream = sync.OnceValues(func() (net.Conn, error) {
 		stream, err := l.handshake(c)
 		if err != nil && !isNetworkError(err) {

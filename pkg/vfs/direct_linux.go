@@ -22,11 +22,7 @@ type directFile struct {
 
 // write reports done false if nothing was written because it cannot be done this way.
 func (d *directFile) write(of *os.File, p []byte, off int64) (n int, err error, done bool) { //nolint:revive // done says whether err counts
-	if len(p) == 0 || len(p)%DirectAlign != 0 || off%DirectAlign != 0 ||
-		uintptr(unsafe.Pointer(unsafe.SliceData(p)))%DirectAlign != 0 {
-		return 0, nil, false
-	}
-	f := d.file(of)
+	f := d.fileFor(of, p, off)
 	if f == nil {
 		return 0, nil, false
 	}
@@ -40,7 +36,12 @@ func (d *directFile) write(of *os.File, p []byte, off int64) (n int, err error, 
 	return n, err, true
 }
 
-func (d *directFile) file(of *os.File) *os.File {
+// fileFor returns the direct descriptor, or nil if this write cannot use it.
+func (d *directFile) fileFor(of *os.File, p []byte, off int64) *os.File {
+	if len(p) == 0 || len(p)%DirectAlign != 0 || off%DirectAlign != 0 ||
+		uintptr(unsafe.Pointer(unsafe.SliceData(p)))%DirectAlign != 0 {
+		return nil
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.f == nil && !d.refused {

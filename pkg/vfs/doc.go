@@ -9,7 +9,7 @@
 //	fallocate,   synced; Crash     of another FS
 //	flock        is a power cut
 //
-// ReadOnly wraps any of them for offline tools.
+// ReadOnly wraps any of them for offline tools. Syncer is the cheapest way to write and sync a file of any of them.
 //
 // The contract is that of POSIX: data is durable only after SyncData, and a name only after SyncDir. A crash of Mem may
 // lose anything else, so that tested code does not depend on one kernel's behaviour. Methods are safe for concurrent use,

@@ -35,7 +35,7 @@ const (
 	streamWindow = 4 << 20
 	connWindow   = 16 << 20
 	// socketBuffer is what one system call carries. With the default of 32 KiB, a full append takes 32 at each end.
-	// A TLS connection keeps its read buffer while it is idle.
+	// A connection keeps its read buffer while it is idle.
 	socketBuffer = 256 << 10
 )
 

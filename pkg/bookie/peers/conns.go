@@ -19,6 +19,7 @@ import (
 	"geminga/pkg/bookie/settings"
 	"geminga/pkg/lifetime"
 	"geminga/pkg/mtls"
+	"geminga/pkg/rawconn"
 	"geminga/rpc/bookiepb"
 )
 
@@ -107,6 +108,7 @@ func (ls *Lanes) Clone() credentials.TransportCredentials { return ls }
 // ServerHandshake implements credentials.TransportCredentials. gRPC calls it on a goroutine for each connection, and bounds
 // its time.
 func (ls *Lanes) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	conn = rawconn.Wrap(conn)
 	first := make([]byte, 1)
 	if _, err := io.ReadFull(conn, first); err != nil {
 		return nil, nil, err

@@ -20,6 +20,7 @@ import (
 	"geminga/pkg/bookie/fault"
 	"geminga/pkg/ledger"
 	"geminga/pkg/lifetime"
+	"geminga/pkg/rawconn"
 	"geminga/rpc/bookiepb"
 )
 
@@ -249,7 +250,7 @@ func (l *link) connect(ctx context.Context) (net.Conn, *bookiepb.Lane, error) {
 	// A listener that accepts and never answers must not hold the link: calls would wait for it one by one.
 	timer := time.AfterFunc(HandshakeTimeout, func() { _ = conn.Close() })
 	defer timer.Stop()
-	lane := bookiepb.NewLane(conn)
+	lane := bookiepb.NewLane(rawconn.Wrap(conn))
 	hello, err := lane.Call(l.owner.Self.Hello())
 	if err == nil && hello.GetError() != "" {
 		err = fmt.Errorf("%s refuses us: %s", l.peer, hello.GetError())
