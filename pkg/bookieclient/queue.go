@@ -63,7 +63,7 @@ func (cmd *command) encode(b *bookiepb.AppendBody) {
 			b.SetTail(ledger.AppendEntry(b.Tail(), p.Data))
 			continue
 		}
-		b.SetTail(ledger.AppendEntryHeader(b.Tail(), p.Data))
+		b.SetTail(ledger.AppendEntryHeader(b.Tail(), p))
 		b.Ref(p.Data, p.Owner)
 	}
 }

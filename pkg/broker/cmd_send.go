@@ -57,8 +57,8 @@ func handleSend(c *conn, root *eventloop.Root) error {
 	root.Retain()
 	m := topic.Message{
 		Producer: p.topic, SequenceID: s.SequenceID, HighestSequenceID: s.HighestSequenceID, PublishTime: st.meta.PublishTime,
-		Messages: messages, Payload: ledger.Payload{Data: f.Payload, Owner: root}, Chunk: s.IsChunk,
-		Refused: refusalOf(p.hosted.policies.Load(), &st.meta, len(f.Payload)),
+		Messages: messages, Chunk: s.IsChunk, Refused: refusalOf(p.hosted.policies.Load(), &st.meta, len(f.Payload)),
+		Payload: ledger.Payload{Data: f.Payload, Owner: root, Checksum: st.section.WholeChecksum(f.Payload)},
 	}
 	if c.server.opts.Tracer != nil {
 		c.tracePublish(p, &m)

@@ -234,7 +234,7 @@ func TestHotPathDoesNotAllocate(t *testing.T) {
 	if n := testing.AllocsPerRun(100, func() {
 		wire = PutAppendHeader(wire[:0], 1, 1, first, 2, 2*FramedLen(len(payload)))
 		wire = AppendEntry(wire, payload)
-		wire = append(AppendEntryHeader(wire, payload), payload...)
+		wire = append(AppendEntryHeader(wire, Payload{Data: payload}), payload...)
 		c, _, err := NextCommand(wire)
 		if err != nil || c.CheckBody() != nil {
 			t.Fatal(err)

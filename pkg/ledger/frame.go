@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+
+	"geminga/pkg/invariant"
 )
 
 // EntryHeaderLen is the size of an entry's frame without the payload.
@@ -24,13 +26,18 @@ func Checksum(payload []byte) uint32 { return crc32.Checksum(payload, castagnoli
 
 // AppendEntry appends the framed payload to b.
 func AppendEntry(b []byte, payload []byte) []byte {
-	return append(AppendEntryHeader(b, payload), payload...)
+	return append(AppendEntryHeader(b, Payload{Data: payload}), payload...)
 }
 
 // AppendEntryHeader appends only the frame of the payload to b, for callers that send the payload from where it lies.
-func AppendEntryHeader(b []byte, payload []byte) []byte {
-	b = binary.BigEndian.AppendUint32(b, uint32(len(payload)))
-	return binary.BigEndian.AppendUint32(b, Checksum(payload))
+func AppendEntryHeader(b []byte, p Payload) []byte {
+	if p.Checksum == 0 {
+		p.Checksum = Checksum(p.Data)
+	} else if invariant.Enabled {
+		invariant.Assert(p.Checksum == Checksum(p.Data), "payload has changed since its checksum was made")
+	}
+	b = binary.BigEndian.AppendUint32(b, uint32(len(p.Data)))
+	return binary.BigEndian.AppendUint32(b, p.Checksum)
 }
 
 // FramedLen is the length of a framed payload of n bytes.
@@ -39,7 +46,7 @@ func FramedLen(n int) int { return EntryHeaderLen + n }
 // NextEntry takes the first framed entry off body and checks its checksum. The payload aliases body. Errors are
 // ErrUnreadable: they say that these bytes are damaged, never that the entry does not exist.
 func NextEntry(body []byte) (payload, rest []byte, err error) {
-	payload, crc, rest, ok := cutEntry(body)
+	payload, crc, rest, ok := CutEntry(body)
 	if !ok {
 		return nil, nil, fmt.Errorf("%w: broken frame (%d bytes)", ErrUnreadable, len(body))
 	}
@@ -49,11 +56,8 @@ func NextEntry(body []byte) (payload, rest []byte, err error) {
 	return payload, rest, nil
 }
 
-// CutEntry splits the first frame off body without verifying it, for tools that read past damage.
-func CutEntry(body []byte) (payload []byte, crc uint32, rest []byte, ok bool) { return cutEntry(body) }
-
-// cutEntry splits the first frame off body without looking at the payload.
-func cutEntry(body []byte) (payload []byte, crc uint32, rest []byte, ok bool) {
+// CutEntry splits the first frame off body without verifying it.
+func CutEntry(body []byte) (payload []byte, crc uint32, rest []byte, ok bool) {
 	if len(body) < EntryHeaderLen {
 		return nil, 0, nil, false
 	}
@@ -90,7 +94,7 @@ func (c *Command) CheckBody() error {
 // for the entries up to State.Summed. It trusts the checksums of the entries. The error is ErrUnreadable.
 func Sum(sum uint64, first EntryID, body []byte) (uint64, error) {
 	for id := first; len(body) > 0; id++ {
-		_, crc, rest, ok := cutEntry(body)
+		_, crc, rest, ok := CutEntry(body)
 		if !ok {
 			return 0, fmt.Errorf("%w: broken frame (%d bytes)", ErrUnreadable, len(body))
 		}
@@ -103,7 +107,7 @@ func Sum(sum uint64, first EntryID, body []byte) (uint64, error) {
 // were checked when the command entered the group, but not the frames.
 func sumBody(sum uint64, first EntryID, count int, body []byte) (newSum uint64, bytes int64, ok bool) {
 	for i := range count {
-		payload, crc, rest, ok := cutEntry(body)
+		payload, crc, rest, ok := CutEntry(body)
 		if !ok {
 			return 0, 0, false
 		}

@@ -13,6 +13,8 @@ type Owner interface {
 type Payload struct {
 	Data  []byte
 	Owner Owner
+	// Checksum is that of Data if its maker knows it, else 0. Whoever changes Data clears it.
+	Checksum uint32
 }
 
 // Retain adds a reference.
