@@ -13,7 +13,8 @@ const (
 //
 //  1. A connection with nothing unconsumed holds no root between turns (a portable one holds the one its goroutine reads
 //     into, of 1 KiB unless more arrives at a time).
-//  2. One with n unconsumed bytes holds a root of at most max(2n, smallest root), rounded up to a class.
+//  2. One with n unconsumed bytes holds a root of at most max(2n, smallest root), rounded up to a class. Once it has
+//     delivered a large frame, n counts as that frame's size, so that a stream of such frames is not copied as it arrives.
 //
 // On epoll, reads go into the root that all connections of the loop share, behind one another; so a root is full of
 // frames whatever their size and however many connections they come from, and what one small frame keeps in memory is
@@ -24,6 +25,7 @@ type inbound struct {
 	root       *Root
 	start, end int
 	need       int  // total bytes from start on that the handler wants, 0 if unknown
+	proven     int  // size of the last frame that took several reads
 	shared     bool // root is the loop's; the connection holds no reference
 	lent       bool // a helper goroutine reads into root
 	queued     bool // root is kept, because frames in it wait for reading to be resumed
@@ -42,10 +44,16 @@ func (in *inbound) begun() int {
 	return in.missing()
 }
 
+// limit is the most memory that an unfinished frame may take.
+func (in *inbound) limit() int { return 2 * max(in.len(), in.proven) }
+
 // advance takes note of what the handler consumed and needs.
 func (in *inbound) advance(consumed, need int) {
 	if consumed < 0 || consumed > in.len() {
 		invariant.Broken("handler consumed %d of %d bytes", consumed, in.len())
+	}
+	if in.need > smallPartial && consumed >= in.need {
+		in.proven = in.need
 	}
 	in.start += consumed
 	in.need = need
@@ -60,7 +68,7 @@ func (in *inbound) drop() {
 	if in.root != nil && !in.shared {
 		in.root.unhold()
 	}
-	*in = inbound{}
+	*in = inbound{proven: in.proven}
 }
 
 // queue keeps the root for the frames in it that are not delivered yet.
@@ -100,11 +108,11 @@ func (c *Conn) settle() {
 		in.drop()
 		return
 	}
-	if in.shared || have < in.root.Cap()/4 && in.root.Cap() > c.loop.group.options.RootMin {
-		size := have
-		if have > smallPartial {
-			size = min(max(in.need, have), 2*have)
-		}
+	size := have
+	if have > smallPartial {
+		size = min(max(in.need, have), in.limit())
+	}
+	if in.shared || max(have, size/2) < in.root.Cap()/4 && in.root.Cap() > c.loop.group.options.RootMin {
 		in.move(c.loop.group.pool.get(max(size, c.loop.group.options.RootMin)), 0, false)
 	}
 	if c.paused && have >= in.need {
@@ -114,12 +122,12 @@ func (c *Conn) settle() {
 	}
 }
 
-// grow gives an unfinished frame a root with more room, at most twice what was received.
+// grow gives an unfinished frame a root with more room.
 func (c *Conn) grow() {
 	in := &c.in
 	have := in.len()
 	size := max(in.need, have+minRead)
-	size = min(size, max(2*have, c.loop.group.options.RootMin, have+minRead))
+	size = min(size, max(in.limit(), c.loop.group.options.RootMin, have+minRead))
 	in.move(c.loop.group.pool.get(size), 0, false)
 }
 

@@ -111,3 +111,21 @@ func connections(t *testing.T) int {
 	_ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &l)
 	return min(most, int(l.Cur-500)/2)
 }
+
+// TestRoomAfterALargeFrame: a connection that has sent a large frame gets room for the next one in one step, so that it is not
+// copied at each doubling. Announcing a much larger one still gets no more than twice the size that was really sent.
+func TestRoomAfterALargeFrame(t *testing.T) {
+	const sent, begun = 1 << 20, 8 << 10
+	for announced, want := range map[int]int64{sent: sent, 5 * sent: 2 * sent} {
+		h := &echo{onFrame: func(*eventloop.Conn, *eventloop.Root, []byte) (bool, error) { return false, nil }}
+		r := start(t, kinds()[0], h, eventloop.Options{Loops: 1})
+		c := r.dial()
+		_, _ = c.Write(frame(sent, 1))
+		within(t, "the first frame is given back", func() bool { return h.frames.Load() == 1 && r.group.LiveRootBytes() < sent/2 })
+		_, _ = c.Write(frame(announced, 2)[:begun])
+		within(t, "room for the second", func() bool { return r.group.LiveRootBytes() >= want })
+		if got := r.group.LiveRootBytes(); got > want+want/4+sent/2 {
+			t.Errorf("a frame of %d bytes after one of %d holds %d", announced, sent, got)
+		}
+	}
+}
