@@ -46,6 +46,7 @@ type Loop struct {
 	spare      struct{ dirty, resumed, closing []*Conn }
 	taken      inbox // the part of the inbox that this turn works on
 	stopping   bool
+	slept      bool // before this turn
 	held       bool // HoldReads
 	shared     sharedRoot
 	load       load
@@ -193,11 +194,15 @@ func (l *Loop) turn(ticker *time.Timer) {
 }
 
 // wait polls once without blocking, then yields, then sleeps. The yield lets goroutines that were made ready by this
-// turn run and post their answers, which is far cheaper than sleeping and being woken.
+// turn run and post their answers, which is far cheaper than sleeping and being woken. A loop that slept before its last turn
+// has just polled, and skips the first step.
 func (l *Loop) wait() {
 	l.now = time.Now()
 	before := l.load.events
-	l.poller.poll(l, false)
+	if !l.slept {
+		l.poller.poll(l, false)
+	}
+	l.slept = false
 	if l.load.events != before || l.leftOver() || !l.idle(false) {
 		return
 	}
@@ -205,6 +210,7 @@ func (l *Loop) wait() {
 	if !l.idle(true) {
 		return
 	}
+	l.slept = true
 	l.load.sleeps++
 	l.poller.poll(l, true)
 	l.mu.Lock()
