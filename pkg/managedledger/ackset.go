@@ -45,7 +45,7 @@ func (a *ackSet) get(id ledger.ID) *ledgerAcks {
 	return nil
 }
 
-func (a *ackSet) make(id ledger.ID, e ledger.EntryID) *ledgerAcks {
+func (a *ackSet) getOrAdd(id ledger.ID, e ledger.EntryID) *ledgerAcks {
 	i := a.find(id)
 	if i == len(a.ledgers) || a.ledgers[i].id != id {
 		a.ledgers = slices.Insert(a.ledgers, i, ledgerAcks{id: id, base: int64(e) &^ 63})
@@ -61,8 +61,8 @@ func (a *ackSet) has(p ledger.Position) bool {
 
 // add reports whether p is new.
 func (a *ackSet) add(p ledger.Position) bool {
-	l := a.make(p.Ledger, p.Entry)
-	w := l.reach(int64(p.Entry))
+	l := a.getOrAdd(p.Ledger, p.Entry)
+	w := l.word(int64(p.Entry))
 	bit := uint64(1) << (p.Entry & 63)
 	if *w&bit != 0 {
 		return false
@@ -78,9 +78,9 @@ func (a *ackSet) addRange(id ledger.ID, first, last ledger.EntryID) {
 	if last < first {
 		return
 	}
-	l := a.make(id, first)
-	l.reach(int64(first))
-	l.reach(int64(last))
+	l := a.getOrAdd(id, first)
+	l.word(int64(first))
+	l.word(int64(last))
 	for e := int64(first); e <= int64(last); {
 		end := min(e|63, int64(last))
 		w := &l.words[(e-l.base)>>6]
@@ -172,8 +172,8 @@ func (l *ledgerAcks) has(e int64) bool {
 	return e >= l.base && e < l.end() && l.words[(e-l.base)>>6]&(1<<(e&63)) != 0
 }
 
-// reach returns the word of entry e, made if need be. Growth doubles in both directions, so it costs nothing in the mean.
-func (l *ledgerAcks) reach(e int64) *uint64 {
+// word returns the word of entry e, made if need be. Growth doubles in both directions, so it costs nothing in the mean.
+func (l *ledgerAcks) word(e int64) *uint64 {
 	if e < l.base {
 		more := max((l.base-e&^63)>>6, min(int64(len(l.words)), l.base>>6))
 		l.words = append(make([]uint64, more, more+int64(len(l.words))), l.words...)

@@ -117,7 +117,7 @@ func randomView(rnd *rand.Rand) (snapshot, []ledger.Position) {
 	}
 	var confirmed atomic.Int64
 	confirmed.Store(int64(n) - 1)
-	return newView(closed, ledger.Ref{ID: id, Group: 1}, &confirmed).snapshot(), all
+	return newLogView(closed, ledger.Ref{ID: id, Group: 1}, &confirmed).snapshot(), all
 }
 
 // TestPositionsAgainstAList compares the arithmetic of positions with a list of all entries.

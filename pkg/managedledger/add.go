@@ -63,7 +63,7 @@ func (m *ManagedLedger) sendBatch(most int) {
 		return
 	}
 	if w.outstanding() == 0 {
-		w.progress = time.Now()
+		w.lastProgress = time.Now()
 	}
 	first := w.next
 	w.next += ledger.EntryID(len(m.batch))
@@ -80,18 +80,18 @@ func (m *ManagedLedger) kickBarrier() {
 }
 
 // progressed handles what a writer's stream has said.
-func (m *ManagedLedger) progressed(w *writer) {
+func (m *ManagedLedger) progressed(w *ledgerWriter) {
 	if w != m.writer || m.roll.decided() || !m.live() {
 		return // late: see ManagedLedger
 	}
 	failure := w.failure.Load() // before acked, so that whatever was stored before the failure counts
 	if last := min(ledger.EntryID(w.acked.Load()), w.next-1); int64(last) > w.confirmed.Load() {
-		w.progress = time.Now()
+		w.lastProgress = time.Now()
 		m.complete(last)
 	}
-	if failure != nil && m.live() && w.broken == nil {
-		w.broken = *failure
-		m.failed(w, w.broken)
+	if failure != nil && m.live() && w.handledFailure == nil {
+		w.handledFailure = *failure
+		m.failed(w, w.handledFailure)
 	}
 	if m.live() {
 		m.stay()
@@ -100,7 +100,7 @@ func (m *ManagedLedger) progressed(w *writer) {
 }
 
 // failed handles the end of a writer's stream.
-func (m *ManagedLedger) failed(w *writer, err error) {
+func (m *ManagedLedger) failed(w *ledgerWriter, err error) {
 	switch {
 	case errors.Is(err, ledger.ErrFenced):
 		m.lose(fmt.Errorf("%w: %w: %s", ErrLost, err, w.ref))
@@ -162,7 +162,7 @@ func (m *ManagedLedger) tell(first ledger.EntryID, end uint64) {
 	m.telling = true
 	defer func() { m.telling = false }()
 	for m.ring.head != end && m.live() {
-		ops := m.ring.span(m.ring.head, end)
+		ops := m.ring.contiguous(m.ring.head, end)
 		m.env.Listener.Completed(ops, ledger.Position{Ledger: m.writer.ref.ID, Entry: first})
 		for i := range ops {
 			if !ops[i].Barrier {

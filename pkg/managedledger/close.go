@@ -89,7 +89,7 @@ func (m *ManagedLedger) Delete(done func(error)) {
 		for _, c := range m.cursors.open {
 			c.executor.PostFunc(c.drop)
 		}
-		(&deletion{env: m.env, key: m.key, log: m.log, done: func(err error) {
+		(&topicDeletion{env: m.env, key: m.key, log: m.log, done: func(err error) {
 			if err == nil {
 				m.cursors.names = nil
 			}
@@ -102,13 +102,13 @@ func (m *ManagedLedger) Delete(done func(error)) {
 // answer, can delete it.
 func Remove(env Env, key string, done func(error)) {
 	env.ensureDefaults()
-	d := &deletion{env: env, key: key, log: env.Logger.With("topic", key, "epoch", env.Epoch), done: done}
-	d.call(d.load)
+	d := &topicDeletion{env: env, key: key, log: env.Logger.With("topic", key, "epoch", env.Epoch), done: done}
+	d.post(d.load)
 }
 
-// deletion removes a topic in one transaction: its records go, and one comes that names their ledgers as leftovers. A group that does
+// topicDeletion removes a topic in one transaction: its records go, and one comes that names their ledgers as leftovers. A group that does
 // not answer keeps no topic there, and no ledger is forgotten, whatever ends it.
-type deletion struct {
+type topicDeletion struct {
 	env     Env
 	key     string
 	log     *slog.Logger
@@ -120,9 +120,9 @@ type deletion struct {
 
 const deleteTries = 12
 
-func (d *deletion) call(f func()) { d.env.Executor.PostFunc(f) }
+func (d *topicDeletion) post(f func()) { d.env.Executor.PostFunc(f) }
 
-func (d *deletion) again(err error) {
+func (d *topicDeletion) retry(err error) {
 	if d.tries++; d.tries == deleteTries || errors.Is(err, ledger.ErrShutdown) {
 		d.done(fmt.Errorf("managedledger: delete %s: %w", d.key, err))
 		return
@@ -130,11 +130,11 @@ func (d *deletion) again(err error) {
 	d.env.Executor.After(backoff(d.tries), executor.Func(d.load))
 }
 
-func (d *deletion) load() {
+func (d *topicDeletion) load() {
 	d.env.Store.Get(d.key, func(item metadata.Item, err error) {
-		d.call(func() {
+		d.post(func() {
 			if err != nil {
-				d.again(err)
+				d.retry(err)
 				return
 			}
 			d.loaded(item)
@@ -142,7 +142,7 @@ func (d *deletion) load() {
 	})
 }
 
-func (d *deletion) loaded(item metadata.Item) {
+func (d *topicDeletion) loaded(item metadata.Item) {
 	d.info, d.version = Info{}, item.Version
 	if item.Version != 0 {
 		info, err := DecodeInfo(item.Value)
@@ -158,10 +158,10 @@ func (d *deletion) loaded(item metadata.Item) {
 	d.info.remove(func(LedgerInfo) bool { return true })
 	d.info.dropCompacted()
 	d.env.Store.List(metadata.CursorPrefix(d.key), func(items []metadata.Item, err error) {
-		d.call(func() {
+		d.post(func() {
 			switch {
 			case err != nil:
-				d.again(err)
+				d.retry(err)
 			case d.version == 0 && len(items) == 0:
 				d.done(nil)
 			default:
@@ -171,13 +171,13 @@ func (d *deletion) loaded(item metadata.Item) {
 	})
 }
 
-// cursorsAtOnce fit into a transaction with the topic. Those beyond go before it, in transactions of their own.
-const cursorsAtOnce = metadata.MaxTxnParts - 10
+// maxCursorsPerTxn fit into a transaction with the topic. Those beyond go before it, in transactions of their own.
+const maxCursorsPerTxn = metadata.MaxTxnParts - 10
 
-func (d *deletion) remove(cursors []metadata.Item) {
+func (d *topicDeletion) remove(cursors []metadata.Item) {
 	txn, then := metadata.Txn{}.If(d.key, d.version), func() { d.done(nil) }
-	if len(cursors) > cursorsAtOnce {
-		cursors, d.info.Deleting, then = cursors[:cursorsAtOnce], nil, d.load
+	if len(cursors) > maxCursorsPerTxn {
+		cursors, d.info.Deleting, then = cursors[:maxCursorsPerTxn], nil, d.load
 	} else {
 		txn = txn.Then(metadata.Delete(d.key), metadata.Delete(metadata.DedupKey(d.key)))
 	}
@@ -186,7 +186,7 @@ func (d *deletion) remove(cursors []metadata.Item) {
 		if err != nil {
 			d.log.Error("cursor record unreadable, its ledger stays", "key", item.Key, "err", err)
 		}
-		for _, ref := range info.all() {
+		for _, ref := range info.ledgers() {
 			d.info.Deleting = append(d.info.Deleting, DeletingLedger{ID: ref.ID, Group: ref.Group})
 		}
 		txn = txn.If(item.Key, item.Version).Then(metadata.Delete(item.Key))
@@ -203,7 +203,7 @@ func (d *deletion) remove(cursors []metadata.Item) {
 	}
 	d.commit(txn.Then(put), func(versions []int64) {
 		left.version = versions[len(versions)-1]
-		clearLeftovers(d.env, []leftovers{left}, func(err error) {
+		cleanUpLeftovers(d.env, []leftovers{left}, func(err error) {
 			if err != nil {
 				d.log.Warn("ledgers of a deleted topic are left for later", "err", err)
 			}
@@ -213,11 +213,11 @@ func (d *deletion) remove(cursors []metadata.Item) {
 }
 
 // commit begins again if it is not known that the transaction has happened: what the records say then tells how to go on.
-func (d *deletion) commit(txn metadata.Txn, done func(versions []int64)) {
+func (d *topicDeletion) commit(txn metadata.Txn, done func(versions []int64)) {
 	d.env.Store.Commit(txn, func(out metadata.Outcome, err error) {
-		d.call(func() {
+		d.post(func() {
 			if err = errors.Join(err, out.Err); err != nil {
-				d.again(err)
+				d.retry(err)
 				return
 			}
 			done(out.Versions)

@@ -14,10 +14,10 @@ import (
 //
 // Its methods are for one goroutine at a time, any. Each done comes on another, and not at all if the managed ledger ends first.
 type Compaction struct {
-	m      *ManagedLedger
-	log    snapshot
-	before *Compacted
-	result Compacted
+	m        *ManagedLedger
+	log      snapshot
+	previous *Compacted
+	result   Compacted
 }
 
 var errCompactionDropped = errors.New("the compacted ledger was dropped meanwhile")
@@ -32,7 +32,7 @@ func (m *ManagedLedger) BeginCompaction(done func(error)) *Compaction {
 				done(err)
 				return
 			}
-			m.env.Executor.PostFunc(func() { c.list(ref, done) })
+			m.env.Executor.PostFunc(func() { c.addToList(ref, done) })
 		})
 	})
 	return c
@@ -46,7 +46,7 @@ func (c *Compaction) post(f func()) {
 	})
 }
 
-func (c *Compaction) list(ref ledger.Ref, done func(error)) {
+func (c *Compaction) addToList(ref ledger.Ref, done func(error)) {
 	m := c.m
 	if m.state != stateOpen {
 		m.env.Bookies.Delete(ref, ignore)
@@ -58,7 +58,7 @@ func (c *Compaction) list(ref ledger.Ref, done func(error)) {
 		info.dropCompacting()
 		info.Compacting = DeletingLedger{ID: ref.ID, Group: ref.Group}
 	}, func() {
-		c.log, c.before = m.snapshot(), m.Compacted()
+		c.log, c.previous = m.snapshot(), m.Compacted()
 		c.result.Horizon = c.log.last()
 		done(nil)
 	})
@@ -68,7 +68,7 @@ func (c *Compaction) list(ref ledger.Ref, done func(error)) {
 // done releases the payloads, and may come inline.
 func (c *Compaction) Read(skip int64, done func([]ledger.Entry, error)) {
 	max := ledger.Limits{Entries: 1000, Bytes: 4 << 20}
-	if old := c.before; old != nil {
+	if old := c.previous; old != nil {
 		if skip < old.Entries {
 			old.read(c.m.env.Bookies, skip, max, func(kept []Kept, err error) {
 				entries := make([]ledger.Entry, len(kept))

@@ -12,8 +12,8 @@ import (
 // conditions of its own. For each of the records of another topic's cursors it gets a cursor of the same name and
 // properties, in front of its first entry. The last operation is the one that makes it exist.
 func Creation(key string, cursors []metadata.Item) ([]metadata.Operation, error) {
-	start := deletions{mark: ledger.Earliest}
-	state, _, _ := appendRecord(nil, link{}, start.content(), bounds{})
+	start := ackState{mark: ledger.Earliest}
+	state, _, _ := appendRecord(nil, recordLink{}, start.content(), recordLimits{})
 	var ops []metadata.Operation
 	for _, item := range cursors {
 		name, ok := metadata.CursorName(item.Key)

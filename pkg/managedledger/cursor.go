@@ -36,16 +36,16 @@ type Cursor struct {
 	store      *cursorStore // nil: not durable
 	properties map[string]string
 
-	deletions
+	ackState
 	read   ledger.Position // the next to read; may lie behind the end of its ledger
 	closed bool
 
 	stored    atomic.Pointer[ledger.Position] // mark of the stored state, which trimming respects; nil: not known
 	reader    reader
-	compacted *compactedReading // nil: it reads the log only
-	replay    *replay           // kept to be used again; nil: none
-	waiting   atomic.Bool       // a Read waits for entries; see park
-	asked     atomic.Int64      // time of the last Read, by the cache's clock
+	compacted *compactedPosition // nil: it reads the log only
+	replay    *replay            // kept to be used again; nil: none
+	waiting   atomic.Bool        // a Read waits for entries; see park
+	asked     atomic.Int64       // time of the last Read, by the cache's clock
 	wake      wake
 
 	activity CursorActivity
@@ -78,7 +78,7 @@ func (c *Cursor) SetProperties(properties map[string]string, done func(error)) {
 		return
 	}
 	if c.properties = properties; c.store != nil {
-		c.store.edited = true
+		c.store.propertiesChanged = true
 	}
 	c.changed(done)
 }
@@ -97,7 +97,7 @@ func (c *Cursor) ReadPosition() ledger.Position { return c.log().ceil(c.read) }
 
 // IsDeleted reports whether the entry is deleted.
 func (c *Cursor) IsDeleted(p ledger.Position) bool {
-	if c.past != nil && p.Ledger < c.m.First().Ledger {
+	if c.trimmedMark != nil && p.Ledger < c.m.First().Ledger {
 		return c.deletedInPast(p)
 	}
 	return p.Compare(c.mark) <= 0 || c.acks.has(p)
@@ -120,7 +120,7 @@ func (c *Cursor) log() snapshot {
 	s := c.m.snapshot()
 	if first := s.first(); c.mark.Ledger < first.Ledger {
 		if c.store == nil {
-			c.keepPast(s, c.trueMark())
+			c.keepPast(s, c.effectiveMark())
 		}
 		c.moveTo(s, before(first))
 	}
@@ -192,7 +192,7 @@ func (c *Cursor) Delete(ps []ledger.Position, done func(error)) {
 			c.moveTo(s, p)
 			changed = true
 		case c.acks.add(p):
-			c.parts.remove(p)
+			c.batches.remove(p)
 			if c.store != nil {
 				c.store.changes.ack(p)
 			}
@@ -239,7 +239,7 @@ func (c *Cursor) moveTo(s snapshot, p ledger.Position) {
 		c.mark = ledger.Position{Ledger: next.Ledger, Entry: e - 1}
 		c.acks.removeTo(c.mark)
 	}
-	c.parts.removeBetween(was, c.mark)
+	c.batches.removeBetween(was, c.mark)
 	if c.read.Compare(c.mark) <= 0 {
 		c.read = after(c.mark)
 	}
@@ -277,9 +277,9 @@ func (c *Cursor) place(s snapshot, p ledger.Position, inclusive bool) {
 	c.keepPast(s, p)
 	c.rewindCompacted()
 	c.acks.clear()
-	c.parts.clear()
+	c.batches.clear()
 	if c.store != nil {
-		c.store.changes.everything()
+		c.store.changes.requireFull()
 		if stored := c.stored.Load(); stored != nil && c.mark.Less(*stored) {
 			c.keepFrom(c.mark) // from now on, not only when it is stored
 		}
@@ -301,7 +301,7 @@ func (c *Cursor) unchanged(done func(error)) {
 		answer(done, nil)
 		return
 	}
-	c.store.settled(done)
+	c.store.whenDurable(done)
 }
 
 // Close stores the state of a durable cursor and ends it. A Read that is outstanding never gets its done. done comes on
@@ -351,7 +351,7 @@ func (c *Cursor) checkInvariants() {
 	s := c.log()
 	invariant.Assert(s.floor(c.mark) == c.mark || c.mark.Entry == ledger.NoEntry, "mark-delete position %s is no entry", c.mark)
 	invariant.Assert(!c.acks.has(s.next(c.mark)), "entry behind mark-delete position %s is deleted", c.mark)
-	for p := range c.parts.sets {
+	for p := range c.batches.sets {
 		invariant.Assert(!c.IsDeleted(p), "part of %s, which is deleted", p)
 	}
 	invariant.Assert(c.Backlog() >= 0, "backlog %d", c.Backlog())

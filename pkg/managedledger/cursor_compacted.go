@@ -6,22 +6,22 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// compactedReading is the state of a cursor that reads the compacted ledger up to its horizon, and the log behind that.
+// compactedPosition is the state of a cursor that reads the compacted ledger up to its horizon, and the log behind that.
 // Once in the log it stays there as long as its place is not trimmed, so it misses no tombstone that it could have had.
 //
 // What compaction has removed is never delivered, so nobody acknowledges it. The cursor therefore deletes everything before
 // the first entry that it has read from the compacted ledger and that is not acknowledged.
-type compactedReading struct {
+type compactedPosition struct {
 	next    ledger.Position // to read
 	inLog   bool
 	ledger  ledger.ID // the compacted ledger in which next is at index
 	index   int64
 	scanned ledger.Position // all that is kept up to here is deleted or in out
-	out     []keptOut
+	out     []deliveredEntry
 }
 
-// keptOut is an entry that was read from the compacted ledger.
-type keptOut struct {
+// deliveredEntry is an entry that was read from the compacted ledger.
+type deliveredEntry struct {
 	at      ledger.Position
 	index   int64
 	left    []int64 // see Kept.Messages; less those that are deleted
@@ -31,27 +31,27 @@ type keptOut struct {
 // ReadCompacted chooses whether Read goes through the compacted ledger. Rewind must follow.
 func (c *Cursor) ReadCompacted(on bool) {
 	if c.compacted = nil; on {
-		c.compacted = &compactedReading{}
+		c.compacted = &compactedPosition{}
 	}
 }
 
 func (c *Cursor) rewindCompacted() {
 	if r := c.compacted; r != nil {
-		*r = compactedReading{next: after(c.trueMark()), scanned: ledger.Earliest}
+		*r = compactedPosition{next: after(c.effectiveMark()), scanned: ledger.Earliest}
 	}
 }
 
 // keepPast remembers a mark-delete position that is trimmed from the log while the compacted ledger has entries behind it.
 func (c *Cursor) keepPast(s snapshot, mark ledger.Position) {
-	c.past = nil
+	c.trimmedMark = nil
 	if compacted := c.m.Compacted(); compacted != nil && mark.Ledger < s.first().Ledger && mark.Less(compacted.Last) {
-		c.past = new(mark)
+		c.trimmedMark = new(mark)
 	}
 }
 
 // leavePast moves that position on to p, and reports a change.
 func (c *Cursor) leavePast(s snapshot, p ledger.Position) bool {
-	moves := c.past != nil && c.past.Less(p)
+	moves := c.trimmedMark != nil && c.trimmedMark.Less(p)
 	if moves {
 		c.keepPast(s, p)
 	}
@@ -61,7 +61,7 @@ func (c *Cursor) leavePast(s snapshot, p ledger.Position) bool {
 // tryCompacted sends the Read to the compacted ledger, unless it is for the log.
 func (c *Cursor) tryCompacted(s snapshot) bool {
 	r, compacted := c.compacted, c.m.Compacted()
-	r.next = maxPosition(r.next, after(c.trueMark()))
+	r.next = maxPosition(r.next, after(c.effectiveMark()))
 	if compacted == nil || compacted.Horizon.Less(r.next) || r.inLog && r.next.Ledger >= s.first().Ledger {
 		return false
 	}
@@ -107,7 +107,7 @@ func (c *Cursor) fetchedCompacted(turn int, from *Compacted, index int64, kept [
 			k.Payload.Release()
 			continue
 		}
-		out, r.out = append(out, k.Entry), append(r.out, keptOut{at: k.Position, index: index + int64(i), left: k.Messages})
+		out, r.out = append(out, k.Entry), append(r.out, deliveredEntry{at: k.Position, index: index + int64(i), left: k.Messages})
 	}
 	if c.closed {
 		return
@@ -120,17 +120,17 @@ func (c *Cursor) fetchedCompacted(turn int, from *Compacted, index int64, kept [
 }
 
 // delivered notes how far a Read has got in the log.
-func (r *compactedReading) delivered(last ledger.Position) {
+func (r *compactedPosition) delivered(last ledger.Position) {
 	if r != nil && r.scanned.Less(last) {
 		r.next, r.inLog, r.ledger = after(last), true, 0
 	}
 }
 
-func (r *compactedReading) find(p ledger.Position) (int, bool) {
+func (r *compactedPosition) find(p ledger.Position) (int, bool) {
 	if r == nil {
 		return 0, false
 	}
-	return slices.BinarySearchFunc(r.out, p, func(o keptOut, p ledger.Position) int { return o.at.Compare(p) })
+	return slices.BinarySearchFunc(r.out, p, func(o deliveredEntry, p ledger.Position) int { return o.at.Compare(p) })
 }
 
 // Unread takes back an entry of the last Read and those behind it, inside its done. It is for cursors that read compacted,
@@ -154,7 +154,7 @@ func (c *Cursor) Unread(p ledger.Position) bool {
 func (c *Cursor) deleteCompacted(s snapshot, ps []ledger.Position) bool {
 	r := c.compacted
 	if r == nil { // what is trimmed can only be acknowledged by an earlier consumer, which read compacted
-		return c.past != nil && slices.ContainsFunc(ps, s.exists) && c.leavePast(s, c.mark)
+		return c.trimmedMark != nil && slices.ContainsFunc(ps, s.exists) && c.leavePast(s, c.mark)
 	}
 	for _, p := range ps {
 		if i, ok := r.find(p); ok {
@@ -171,7 +171,7 @@ func (c *Cursor) deleteCompactedPart(s snapshot, p ledger.Position, unacked []in
 		kept.left = intersect(kept.left, unacked)
 		return kept.left, len(kept.left) == 0 || !s.exists(p)
 	}
-	if c.past != nil && p.Less(s.first()) && !c.IsDeleted(p) { // it will be delivered again
+	if c.trimmedMark != nil && p.Less(s.first()) && !c.IsDeleted(p) { // it will be delivered again
 		return intersect(nil, unacked), true
 	}
 	return nil, false
@@ -200,5 +200,5 @@ func (c *Cursor) deleteScanned(s snapshot) (changed bool) {
 // deletedInPast is IsDeleted for an entry that is trimmed from the log.
 func (c *Cursor) deletedInPast(p ledger.Position) bool {
 	i, ok := c.compacted.find(p)
-	return !c.past.Less(p) || ok && c.compacted.out[i].deleted
+	return !c.trimmedMark.Less(p) || ok && c.compacted.out[i].deleted
 }

@@ -72,21 +72,21 @@ func (m *ManagedLedger) removeCursor(c *Cursor) {
 //
 // The put makes every later put of an earlier owner fail, the fence its appends.
 type cursorOpening struct {
-	c     *Cursor
-	done  func(*Cursor, error)
-	limit *executor.Timer
-	tries int
-	why   error // of the last delay
-	store *cursorStore
-	state recovery
+	c       *Cursor
+	done    func(*Cursor, error)
+	timeout *executor.Timer
+	tries   int
+	lastErr error // of the last delay
+	store   *cursorStore
+	state   recovery
 }
 
 // begin starts from the listed record, if there is one. Should that be stale, the put fails and the record is read again.
 func (o *cursorOpening) begin(listed metadata.Item) {
 	m := o.c.m
 	o.store = &cursorStore{c: o.c}
-	o.store.record = record{store: m.env.Store, executor: o.c.executor, key: metadata.CursorKey(m.key, o.c.name)}
-	o.limit = o.store.after(m.opts.OpenTimeout, func() { o.finish(late(m.opts.OpenTimeout, o.why)) })
+	o.store.key = versionedKey{store: m.env.Store, executor: o.c.executor, key: metadata.CursorKey(m.key, o.c.name)}
+	o.timeout = o.store.after(m.opts.OpenTimeout, func() { o.finish(timeoutError(m.opts.OpenTimeout, o.lastErr)) })
 	if listed.Version != 0 {
 		o.loaded(listed)
 		return
@@ -94,7 +94,7 @@ func (o *cursorOpening) begin(listed metadata.Item) {
 	o.load()
 }
 
-func (o *cursorOpening) call(f func()) {
+func (o *cursorOpening) post(f func()) {
 	o.c.executor.PostFunc(func() {
 		if o.done != nil {
 			f()
@@ -112,7 +112,7 @@ func (o *cursorOpening) retry(err error) bool {
 	case errors.Is(err, ledger.ErrFenced):
 		o.finish(fmt.Errorf("%w: %w", ErrLost, err))
 	default:
-		o.why = err
+		o.lastErr = err
 		o.store.after(backoff(o.tries), func() {
 			if o.done != nil {
 				o.load()
@@ -125,8 +125,8 @@ func (o *cursorOpening) retry(err error) bool {
 
 func (o *cursorOpening) load() {
 	s := o.store
-	s.record.store.Get(s.record.key, func(item metadata.Item, err error) {
-		o.call(func() {
+	s.key.store.Get(s.key.key, func(item metadata.Item, err error) {
+		o.post(func() {
 			if !o.retry(err) {
 				o.loaded(item)
 			}
@@ -136,15 +136,15 @@ func (o *cursorOpening) load() {
 
 func (o *cursorOpening) loaded(item metadata.Item) {
 	s, m := o.store, o.c.m
-	if item.Version == 0 && s.record.version != 0 {
+	if item.Version == 0 && s.key.version != 0 {
 		o.finish(fmt.Errorf("%w: the cursor has been deleted", ErrLost)) // by another owner, so this one must not create it again
 		return
 	}
-	s.record.version = item.Version
+	s.key.version = item.Version
 	if item.Version == 0 {
-		state, _, _ := appendRecord(nil, link{}, o.c.content(), m.opts.metadataBounds())
+		state, _, _ := appendRecord(nil, recordLink{}, o.c.content(), m.opts.metadataLimits())
 		s.info = cursorInfo{State: state, Properties: o.c.properties, CreatedAt: time.Now().UnixMilli()}
-		o.claim()
+		o.putEpoch()
 		return
 	}
 	info, err := decodeCursorInfo(item.Value)
@@ -164,7 +164,7 @@ func (o *cursorOpening) loaded(item metadata.Item) {
 	default:
 		s.info = info
 		m.env.Bookies.Fence(info.ref(), m.env.Epoch, func(last ledger.EntryID, err error) {
-			o.call(func() {
+			o.post(func() {
 				if !o.retry(err) {
 					o.readLast(last)
 				}
@@ -173,8 +173,8 @@ func (o *cursorOpening) loaded(item metadata.Item) {
 	}
 }
 
-// claim puts our epoch into the record.
-func (o *cursorOpening) claim() {
+// putEpoch puts our epoch into the record.
+func (o *cursorOpening) putEpoch() {
 	s := o.store
 	s.info.Epoch = o.c.m.env.Epoch
 	value, err := s.info.encode()
@@ -182,7 +182,7 @@ func (o *cursorOpening) claim() {
 		o.finish(err)
 		return
 	}
-	s.record.put(value, func(err error) {
+	s.key.put(value, func(err error) {
 		switch {
 		case o.done == nil:
 		case errors.Is(err, errConflict):
@@ -199,12 +199,12 @@ func (o *cursorOpening) finish(err error) {
 	}
 	done, c := o.done, o.c
 	o.done = nil
-	o.limit.Stop()
+	o.timeout.Stop()
 	if err == nil && c.closed {
 		err = ErrClosed // dropped meanwhile
 	}
 	if err != nil {
-		o.store.record.stop()
+		o.store.key.stop()
 		c.m.env.Executor.PostFunc(func() { c.m.removeCursor(c) })
 		c.closed = true
 		done(nil, fmt.Errorf("open cursor %s of %s: %w", c.name, c.m.key, err))
@@ -224,7 +224,7 @@ func (m *ManagedLedger) DeleteCursor(name string, done func(error)) {
 	m.assertCurrent()
 	delete(m.cursors.listed, name)
 	d := &cursorDeletion{m: m, name: name, done: done}
-	d.record = record{store: m.env.Store, executor: m.env.Executor, key: metadata.CursorKey(m.key, name)}
+	d.key = versionedKey{store: m.env.Store, executor: m.env.Executor, key: metadata.CursorKey(m.key, name)}
 	for _, c := range m.cursors.open {
 		if c.name == name { // first nobody may write the record any more
 			c.executor.PostFunc(func() {
@@ -239,14 +239,14 @@ func (m *ManagedLedger) DeleteCursor(name string, done func(error)) {
 
 // cursorDeletion removes a cursor's record, then its ledger.
 type cursorDeletion struct {
-	m      *ManagedLedger
-	name   string
-	record record
-	done   func(error)
-	tries  int
+	m     *ManagedLedger
+	name  string
+	key   versionedKey
+	done  func(error)
+	tries int
 }
 
-func (d *cursorDeletion) again(err error) {
+func (d *cursorDeletion) retry(err error) {
 	if d.tries++; d.tries == deleteTries || errors.Is(err, ledger.ErrShutdown) {
 		d.done(fmt.Errorf("managedledger: delete cursor %s of %s: %w", d.name, d.m.key, err))
 		return
@@ -255,10 +255,10 @@ func (d *cursorDeletion) again(err error) {
 }
 
 func (d *cursorDeletion) load() {
-	d.record.store.Get(d.record.key, func(item metadata.Item, err error) {
+	d.key.store.Get(d.key.key, func(item metadata.Item, err error) {
 		d.m.env.Executor.PostFunc(func() {
 			if err != nil {
-				d.again(err)
+				d.retry(err)
 				return
 			}
 			d.loaded(item)
@@ -278,15 +278,15 @@ func (d *cursorDeletion) loaded(item metadata.Item) {
 			return
 		}
 	}
-	d.record.version = item.Version
-	d.record.remove(func(err error) {
+	d.key.version = item.Version
+	d.key.remove(func(err error) {
 		if err != nil {
-			d.again(err)
+			d.retry(err)
 			return
 		}
 		m := d.m
 		m.cursors.names = slices.DeleteFunc(m.cursors.names, func(n string) bool { return n == d.name })
-		for _, ref := range info.all() {
+		for _, ref := range info.ledgers() {
 			m.discard(ref)
 		}
 		m.trim()

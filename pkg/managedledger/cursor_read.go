@@ -217,7 +217,7 @@ func (c *Cursor) woken() {
 func (c *Cursor) fetch(s snapshot, want span) {
 	r := &c.reader
 	r.phase = readFetching
-	turn, wide := r.turn, r.ahead.widen(want, s.size(s.find(want.ledger)), c.m.env.Cache)
+	turn, wide := r.turn, r.ahead.extend(want, s.size(s.find(want.ledger)), c.m.env.Cache)
 	c.m.readBookies(s, wide, func(entries []ledger.Entry, err error) {
 		c.executor.PostFunc(func() { c.fetched(turn, wide, wide != want, entries, err) })
 	})
@@ -285,11 +285,11 @@ func (m *ManagedLedger) cache(entries []ledger.Entry, readers int) {
 // verify reports entries that were not asked for.
 func (s *span) verify(entries []ledger.Entry) error {
 	if len(entries) == 0 || len(entries) > s.max.Entries {
-		return errors.Join(ledger.ErrUnreadable, errBadAnswer)
+		return errors.Join(ledger.ErrUnreadable, errBadResponse)
 	}
 	for i, e := range entries {
 		if (e.Position != ledger.Position{Ledger: s.ledger, Entry: s.first + ledger.EntryID(i)}) {
-			return errors.Join(ledger.ErrUnreadable, errBadAnswer)
+			return errors.Join(ledger.ErrUnreadable, errBadResponse)
 		}
 	}
 	return nil

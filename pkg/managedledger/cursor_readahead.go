@@ -19,8 +19,8 @@ type readAhead struct {
 	entries int // of the last fetch
 }
 
-// widen returns what to fetch in place of want, from a ledger of size entries.
-func (a *readAhead) widen(want span, size int64, cache *Cache) span {
+// extend returns what to fetch in place of want, from a ledger of size entries.
+func (a *readAhead) extend(want span, size int64, cache *Cache) span {
 	if cache == nil || cache.options.Bytes < readAheadCache || a.next != (ledger.Position{Ledger: want.ledger, Entry: want.first}) {
 		return want
 	}
@@ -36,7 +36,7 @@ func (c *Cursor) keep(entries []ledger.Entry, widened bool) []ledger.Entry {
 	c.reader.ahead = readAhead{after(entries[len(entries)-1].Position), len(entries)}
 	n := len(entries)
 	if widened {
-		n = fitting(entries, c.reader.max)
+		n = countWithin(entries, c.reader.max)
 	}
 	if widened || c.m.cursors.n.Load() > 1 {
 		c.m.cache(entries[:n], 0)
@@ -48,8 +48,8 @@ func (c *Cursor) keep(entries []ledger.Entry, widened bool) []ledger.Entry {
 	return entries[:n]
 }
 
-// fitting counts the leading entries that are within the limits. The first always is.
-func fitting(entries []ledger.Entry, left ledger.Limits) int {
+// countWithin counts the leading entries that are within the limits. The first always is.
+func countWithin(entries []ledger.Entry, left ledger.Limits) int {
 	for n, e := range entries {
 		if left.Bytes -= len(e.Payload.Data); n > 0 && (n == left.Entries || left.Bytes < 0) {
 			return n

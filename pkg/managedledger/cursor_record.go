@@ -26,7 +26,7 @@ import (
 // The checksum covers the ledger and the entry too: a record that is lost, doubled, out of its place or of another
 // ledger is noticed.
 const (
-	recordWhole byte = 2
+	recordFull  byte = 2
 	recordDelta byte = 3
 
 	checksumSize = 4
@@ -34,15 +34,15 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// link is the place of a record in its chain.
-type link struct {
+// recordLink is the place of a record in its chain.
+type recordLink struct {
 	ledger   ledger.ID // 0: in the metadata
 	entry    ledger.EntryID
 	distance uint64
 	parent   uint32 // checksum of the record before; 0 for a whole record
 }
 
-func (l link) checksum(body []byte) uint32 {
+func (l recordLink) checksum(body []byte) uint32 {
 	b := make([]byte, 0, 20)
 	b = binary.LittleEndian.AppendUint64(b, uint64(l.ledger))
 	b = binary.LittleEndian.AppendUint64(b, uint64(l.entry))
@@ -50,23 +50,23 @@ func (l link) checksum(body []byte) uint32 {
 	return crc32.Update(crc32.Checksum(b, castagnoli), castagnoli, body)
 }
 
-// bounds limit what a record holds. What is beyond, the ranges and parts farthest ahead, is cut.
-type bounds struct{ ranges, parts, bytes int }
+// recordLimits limit what a record holds. What is beyond, the ranges and parts farthest ahead, is cut.
+type recordLimits struct{ ranges, batches, bytes int }
 
-// cut counts what did not fit.
-type cut struct{ ranges, parts int }
+// overflow counts what did not fit.
+type overflow struct{ ranges, batches int }
 
-// content is what a record says.
-type content struct {
-	mark   ledger.Position
-	ranges iter.Seq[ackRange]                  // ascending
-	parts  iter.Seq2[ledger.Position, ackBits] // ascending
+// recordContent is what a record says.
+type recordContent struct {
+	mark    ledger.Position
+	ranges  iter.Seq[ackRange]                  // ascending
+	batches iter.Seq2[ledger.Position, ackBits] // ascending
 }
 
 // appendRecord encodes a record and returns its checksum.
-func appendRecord(b []byte, l link, c content, most bounds) (_ []byte, sum uint32, over cut) {
+func appendRecord(b []byte, l recordLink, c recordContent, most recordLimits) (_ []byte, sum uint32, over overflow) {
 	start := len(b)
-	kind := recordWhole
+	kind := recordFull
 	if l.distance > 0 {
 		kind = recordDelta
 	}
@@ -94,9 +94,9 @@ func appendRecord(b []byte, l link, c content, most bounds) (_ []byte, sum uint3
 	b = append(b, 0)
 	var at ledger.Position
 	n = 0
-	for p, bits := range c.parts {
-		if n++; n > most.parts || full() {
-			over.parts++
+	for p, bits := range c.batches {
+		if n++; n > most.batches || full() {
+			over.batches++
 			continue
 		}
 		if p.Ledger != at.Ledger {
@@ -129,7 +129,7 @@ func recordDistance(b []byte) (uint64, error) {
 
 // recovery puts a state together from a whole record and the deltas behind it.
 type recovery struct {
-	deletions
+	ackState
 	ledger   ledger.ID // 0: the metadata
 	distance uint64    // of the next record
 	sum      uint32    // of the last one
@@ -141,16 +141,16 @@ func (r *recovery) apply(b []byte, entry ledger.EntryID, s snapshot) error {
 	sum := d.uint32()
 	body := d.b
 	kind := d.byte()
-	l := link{ledger: r.ledger, entry: entry, distance: d.uvarint(), parent: r.sum}
+	l := recordLink{ledger: r.ledger, entry: entry, distance: d.uvarint(), parent: r.sum}
 	wanted := recordDelta
 	if r.distance == 0 {
-		wanted, l.parent = recordWhole, 0
+		wanted, l.parent = recordFull, 0
 	}
 	if d.bad || kind != wanted || l.distance != r.distance || l.checksum(body) != sum {
 		return fmt.Errorf("%w: cursor record %d of ledger %d, of %d bytes, kind %d at distance %d, does not follow the one before",
 			ErrCorrupt, entry, r.ledger, len(b), kind, l.distance)
 	}
-	d.content(&r.deletions, s)
+	d.content(&r.ackState, s)
 	if d.bad || len(d.b) > 0 {
 		return fmt.Errorf("%w: cursor record of %d bytes", ErrCorrupt, len(b))
 	}
@@ -166,7 +166,7 @@ type recordReader struct {
 }
 
 // content adds what a record says to what is deleted.
-func (d *recordReader) content(to *deletions, s snapshot) {
+func (d *recordReader) content(to *ackState, s snapshot) {
 	to.mark.Ledger = ledger.ID(d.uvarint())
 	to.mark.Entry = ledger.EntryID(d.uvarint()) - 1
 	at := ledger.Position{Entry: ledger.NoEntry}
@@ -192,7 +192,7 @@ func (d *recordReader) content(to *deletions, s snapshot) {
 		at.Entry += ledger.EntryID(d.uvarint())
 		bits := d.words(d.uvarint())
 		if !d.bad && s.exists(at) {
-			to.parts.set(at, bits)
+			to.batches.set(at, bits)
 		}
 	}
 }

@@ -11,14 +11,14 @@ import (
 	"geminga/pkg/ledger"
 )
 
-var testBounds = bounds{ranges: 1000, parts: 1000, bytes: mostRecordBytes}
+var testBounds = recordLimits{ranges: 1000, batches: 1000, bytes: maxRecordBytes}
 
-func (d *deletions) text() string {
+func (d *ackState) text() string {
 	text := d.mark.String()
 	for r := range d.acks.ranges() {
 		text += fmt.Sprint(" ", r)
 	}
-	for p, b := range d.parts.all() {
+	for p, b := range d.batches.all() {
 		text += fmt.Sprint(" ", p, b)
 	}
 	return text
@@ -29,7 +29,7 @@ type chained struct {
 	rnd     *rand.Rand
 	s       snapshot
 	all     []ledger.Position
-	d       deletions
+	d       ackState
 	changes changes
 	chain   chain
 	records [][]byte
@@ -48,7 +48,7 @@ func newChained(seed uint64, records int) *chained {
 			h.all = append(h.all, ledger.Position{Ledger: id, Entry: ledger.EntryID(e)})
 		}
 	}
-	h.s = newView(closed, ledger.Ref{ID: 4, Group: 1}, empty()).snapshot()
+	h.s = newLogView(closed, ledger.Ref{ID: 4, Group: 1}, empty()).snapshot()
 	h.d.mark = before(h.all[0])
 	for i := range records {
 		for range h.rnd.IntN(12) {
@@ -69,20 +69,20 @@ func (h *chained) step() {
 	switch h.rnd.IntN(20) {
 	case 0:
 		if h.rnd.IntN(8) == 0 {
-			h.d = deletions{mark: p}
-			h.changes.everything()
+			h.d = ackState{mark: p}
+			h.changes.requireFull()
 		}
 	case 1, 2, 3, 4:
-		h.d.parts.set(p, ackBits{1 + h.rnd.Int64N(1000)})
-		h.changes.part(p)
+		h.d.batches.set(p, ackBits{1 + h.rnd.Int64N(1000)})
+		h.changes.batch(p)
 	case 5:
 		if q := h.s.next(h.d.mark); !h.d.acks.has(q) {
-			h.d.parts.removeBetween(h.d.mark, q)
+			h.d.batches.removeBetween(h.d.mark, q)
 			h.d.mark = q
 		}
 	default:
 		h.d.acks.add(p)
-		h.d.parts.remove(p)
+		h.d.batches.remove(p)
 		h.changes.ack(p)
 	}
 }
@@ -103,7 +103,7 @@ func recoverFrom(records [][]byte, s snapshot) (string, error) {
 			return "", err
 		}
 	}
-	r.tidy()
+	r.normalize()
 	return r.text(), nil
 }
 
@@ -122,8 +122,8 @@ func TestChainOfRecords(t *testing.T) {
 				deltas++
 			}
 		}
-		if h.chain.deltas > h.chain.whole {
-			t.Fatalf("seed %d: %d bytes of deltas after %d", seed, h.chain.deltas, h.chain.whole)
+		if h.chain.deltaBytes > h.chain.fullBytes {
+			t.Fatalf("seed %d: %d bytes of deltas after %d", seed, h.chain.deltaBytes, h.chain.fullBytes)
 		}
 	}
 	if deltas < 1000 {
@@ -182,15 +182,15 @@ func TestRecordOfAnotherLedgerIsNoticed(t *testing.T) {
 
 // TestWhatIsBeyondIsCutAndCounted: the ranges and batches farthest ahead are left out.
 func TestWhatIsBeyondIsCutAndCounted(t *testing.T) {
-	var d deletions
+	var d ackState
 	for e := ledger.EntryID(1); e < 40; e += 2 {
 		d.acks.add(ledger.Position{Ledger: 1, Entry: e})
-		d.parts.set(ledger.Position{Ledger: 1, Entry: e + 1}, ackBits{5})
+		d.batches.set(ledger.Position{Ledger: 1, Entry: e + 1}, ackBits{5})
 	}
-	view := newView(nil, ledger.Ref{ID: 1, Group: 1}, empty())
+	view := newLogView(nil, ledger.Ref{ID: 1, Group: 1}, empty())
 	view.confirmed.Store(100)
-	b, _, over := appendRecord(nil, link{}, d.content(), bounds{ranges: 3, parts: 2, bytes: 1000})
-	if over != (cut{17, 18}) {
+	b, _, over := appendRecord(nil, recordLink{}, d.content(), recordLimits{ranges: 3, batches: 2, bytes: 1000})
+	if over != (overflow{17, 18}) {
 		t.Errorf("cut %v", over)
 	}
 	var r recovery
@@ -201,8 +201,8 @@ func TestWhatIsBeyondIsCutAndCounted(t *testing.T) {
 		ledger.Position{Ledger: 1, Entry: 4}, " [5]"); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	b, _, over = appendRecord(nil, link{}, d.content(), bounds{ranges: 100, parts: 100, bytes: 80})
-	if len(b) > 100 || over.parts == 0 || over.ranges != 0 {
+	b, _, over = appendRecord(nil, recordLink{}, d.content(), recordLimits{ranges: 100, batches: 100, bytes: 80})
+	if len(b) > 100 || over.batches == 0 || over.ranges != 0 {
 		t.Errorf("%d bytes, cut %v", len(b), over)
 	}
 }
@@ -214,7 +214,7 @@ func FuzzRecovery(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, _ := randomView(rand.New(rand.NewPCG(uint64(len(b)), 4)))
 		if len(b) > checksumSize { // or nothing would get past the checksum
-			binary.LittleEndian.PutUint32(b, link{ledger: testRef.ID}.checksum(b[checksumSize:]))
+			binary.LittleEndian.PutUint32(b, recordLink{ledger: testRef.ID}.checksum(b[checksumSize:]))
 		}
 		r := recovery{ledger: testRef.ID}
 		if err := r.apply(b, 0, s); err == nil && r.acks.count() > s.total() {

@@ -80,11 +80,11 @@ func (o *cursorOpening) read(first, last ledger.EntryID, done func([]ledger.Entr
 func (o *cursorOpening) recovered() {
 	c := o.c
 	s := c.m.snapshot()
-	c.deletions = o.state.deletions
+	c.ackState = o.state.ackState
 	o.state = recovery{}
 	c.read = ledger.Earliest
 	c.keepPast(s, c.mark)
 	c.moveTo(s, s.floor(c.mark))
-	c.tidy()
-	o.claim()
+	c.normalize()
+	o.putEpoch()
 }

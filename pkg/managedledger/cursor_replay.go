@@ -46,9 +46,9 @@ const (
 	maxReplayKept = 4096 // entries for which memory is kept
 
 	// A read of the bookies goes on over a gap of entries that were not asked for, if that is cheaper than a further read.
-	replayGap          = 128
-	replayGapBytes     = 32 << 10
-	replayStretchBytes = 256 << 10 // of a read with gaps
+	replayGap           = 128
+	replayGapBytes      = 32 << 10
+	replayWithGapsBytes = 256 << 10 // of a read with gaps
 )
 
 func (r *replay) next() {
@@ -94,14 +94,14 @@ func (r *replay) run(s snapshot) span {
 
 // fetch reads from the bookies, from a run on over small gaps.
 func (r *replay) fetch(s snapshot, run span) {
-	want := r.stretch(s, run)
+	want := r.extendOverGaps(s, run)
 	r.c.m.readBookies(s, want, func(entries []ledger.Entry, err error) {
 		r.c.executor.PostFunc(func() { r.fetched(want, entries, err) })
 	})
 }
 
-// stretch makes a run go on to later positions, as far as the gaps between them are small.
-func (r *replay) stretch(s snapshot, run span) span {
+// extendOverGaps makes a run go on to later positions, as far as the gaps between them are small.
+func (r *replay) extendOverGaps(s snapshot, run span) span {
 	end := run.first + ledger.EntryID(run.max.Entries)
 	gap := ledger.EntryID(min(replayGap, replayGapBytes/max(1, r.entrySize)))
 	for _, p := range r.positions[run.max.Entries:] {
@@ -113,7 +113,7 @@ func (r *replay) stretch(s snapshot, run span) span {
 		}
 	}
 	if n := int(end - run.first); n > run.max.Entries {
-		run.max = ledger.Limits{Entries: n, Bytes: replayStretchBytes}
+		run.max = ledger.Limits{Entries: n, Bytes: replayWithGapsBytes}
 	}
 	return run
 }
@@ -128,7 +128,7 @@ func (r *replay) fetched(want span, entries []ledger.Entry, err error) {
 		r.finish(err)
 		return
 	}
-	if r.gaps(entries) {
+	if r.hasGaps(entries) {
 		r.c.m.cache(entries, 0)
 	}
 	size := 0
@@ -140,8 +140,8 @@ func (r *replay) fetched(want span, entries []ledger.Entry, err error) {
 	r.next()
 }
 
-// gaps reports that there are entries that were not asked for.
-func (r *replay) gaps(entries []ledger.Entry) bool {
+// hasGaps reports that there are entries that were not asked for.
+func (r *replay) hasGaps(entries []ledger.Entry) bool {
 	return len(entries) > len(r.positions) || r.positions[len(entries)-1] != entries[len(entries)-1].Position
 }
 

@@ -21,8 +21,8 @@ type cursorInfo struct {
 	Properties map[string]string `json:"properties,omitempty"`
 }
 
-// all lists what the bookies may have of the cursor.
-func (i *cursorInfo) all() (refs []ledger.Ref) {
+// ledgers lists what the bookies may have of the cursor.
+func (i *cursorInfo) ledgers() (refs []ledger.Ref) {
 	if i.Ledger != 0 {
 		refs = append(refs, i.ref())
 	}
@@ -44,36 +44,36 @@ func decodeCursorInfo(b []byte) (cursorInfo, error) {
 	return info, nil
 }
 
-// deletions are what a cursor has deleted: everything up to mark, the entries of acks, and of the batches in parts some
+// ackState are what a cursor has deleted: everything up to mark, the entries of acks, and of the batches in parts some
 // messages.
 //
 // INVARIANT: nothing at mark or before it is in acks or parts, and no entry is in both.
-type deletions struct {
-	mark  ledger.Position
-	acks  ackSet
-	parts parts
-	past  *ledger.Position // see Cursor.keepPast; nil: none
+type ackState struct {
+	mark        ledger.Position
+	acks        ackSet
+	batches     partialBatches
+	trimmedMark *ledger.Position // see Cursor.keepPast; nil: none
 }
 
-// trueMark is the mark-delete position that is stored.
-func (d *deletions) trueMark() ledger.Position {
-	if d.past != nil {
-		return *d.past
+// effectiveMark is the mark-delete position that is stored.
+func (d *ackState) effectiveMark() ledger.Position {
+	if d.trimmedMark != nil {
+		return *d.trimmedMark
 	}
 	return d.mark
 }
 
 // content is all of it.
-func (d *deletions) content() content {
-	return content{mark: d.trueMark(), ranges: d.acks.ranges(), parts: d.parts.all()}
+func (d *ackState) content() recordContent {
+	return recordContent{mark: d.effectiveMark(), ranges: d.acks.ranges(), batches: d.batches.all()}
 }
 
-// tidy restores the invariant after records were applied.
-func (d *deletions) tidy() {
+// normalize restores the invariant after records were applied.
+func (d *ackState) normalize() {
 	d.acks.removeTo(d.mark)
-	for p := range d.parts.sets {
+	for p := range d.batches.sets {
 		if p.Compare(d.mark) <= 0 || d.acks.has(p) {
-			d.parts.remove(p)
+			d.batches.remove(p)
 		}
 	}
 }

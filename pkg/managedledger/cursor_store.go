@@ -25,33 +25,33 @@ import (
 // A crash before the put leaves the old ledger named, whose last record is as new as the receipts answered so far. The
 // new ledger is then left over, unnamed.
 type cursorStore struct {
-	c      *Cursor
-	record record
-	info   cursorInfo // as put last
-	edited bool       // the properties have changed since: the next record is followed by a put
+	c                 *Cursor
+	key               versionedKey
+	info              cursorInfo // as put last
+	propertiesChanged bool       // the properties have changed since: the next record is followed by a put
 
-	phase    storePhase
-	failure  error      // FAILED
-	ledger   ledger.Ref // takes records; zero: none yet
-	next     ledger.EntryID
-	over     int64 // entries that it takes beyond CursorMaxEntriesPerLedger
-	avoid    ledger.GroupID
-	turn     int // of the write under way; late answers have an older one
-	attempts int // to create a ledger
-	failures int // in a row, of records
-	stalls   int // in a row, of records
+	phase        storePhase
+	failure      error      // FAILED
+	ledger       ledger.Ref // takes records; zero: none yet
+	next         ledger.EntryID
+	extraEntries int64 // entries that it takes beyond CursorMaxEntriesPerLedger
+	avoid        ledger.GroupID
+	generation   int // of the write under way; late answers have an older one
+	attempts     int // to create a ledger
+	failures     int // in a row, of records
+	stalls       int // in a row, of records
 
-	dirty   bool
-	mark    ledger.Position // of the record under way
-	changes changes         // since the last record
-	chain   chain           // in ledger
-	cut     bool            // the last whole record was not all
-	waiting []func(error)   // their state is in the next record
-	flying  []func(error)   // their state is in the record under way
-	flush   *executor.Timer
-	stall   *executor.Timer
-	closing func(error)
-	limit   *executor.Timer
+	dirty      bool
+	mark       ledger.Position // of the record under way
+	changes    changes         // since the last record
+	chain      chain           // in ledger
+	truncated  bool            // the last whole record was not all
+	waiting    []func(error)   // their state is in the next record
+	inFlight   []func(error)   // their state is in the record under way
+	flushTimer *executor.Timer
+	stallTimer *executor.Timer
+	closing    func(error)
+	closeTimer *executor.Timer
 }
 
 type storePhase int
@@ -73,34 +73,34 @@ func (s *cursorStore) changed(done func(error)) {
 	if done != nil {
 		s.waiting = append(s.waiting, done)
 	}
-	s.kick()
+	s.schedule()
 }
 
-// settled answers when the state as it is now is durable.
-func (s *cursorStore) settled(done func(error)) {
+// whenDurable answers when the state as it is now is durable.
+func (s *cursorStore) whenDurable(done func(error)) {
 	switch {
 	case done == nil:
 	case s.phase >= storeFailed:
 		done(s.failure)
 	case s.dirty:
 		s.waiting = append(s.waiting, done)
-		s.kick()
+		s.schedule()
 	case s.phase == storeWriting:
-		s.flying = append(s.flying, done)
+		s.inFlight = append(s.inFlight, done)
 	default:
 		done(nil)
 	}
 }
 
-// kick starts a write if one is due.
-func (s *cursorStore) kick() {
+// schedule starts a write if one is due.
+func (s *cursorStore) schedule() {
 	switch {
 	case s.phase != storeIdle || !s.dirty:
 	case len(s.waiting) > 0:
 		s.write()
-	case s.flush == nil:
-		s.flush = s.after(s.c.m.opts.CursorFlushInterval, func() {
-			s.flush = nil
+	case s.flushTimer == nil:
+		s.flushTimer = s.after(s.c.m.opts.CursorFlushInterval, func() {
+			s.flushTimer = nil
 			if s.phase == storeIdle && s.dirty {
 				s.write()
 			}
@@ -114,9 +114,9 @@ func (s *cursorStore) after(d time.Duration, f func()) *executor.Timer {
 
 // write stores the state as it is now.
 func (s *cursorStore) write() {
-	stopTimer(&s.flush)
+	stopTimer(&s.flushTimer)
 	s.phase = storeWriting
-	if full := int64(s.next) >= s.c.m.opts.CursorMaxEntriesPerLedger+s.over; full || s.ledger.ID == 0 {
+	if full := int64(s.next) >= s.c.m.opts.CursorMaxEntriesPerLedger+s.extraEntries; full || s.ledger.ID == 0 {
 		s.attempts = 0
 		s.create()
 		return
@@ -124,43 +124,43 @@ func (s *cursorStore) write() {
 	s.append()
 }
 
-// take makes a record at the entry of a ledger; whoever waits for the state as it is now waits for the record under way.
-func (s *cursorStore) take(ref ledger.Ref, entry ledger.EntryID) []byte {
+// nextRecord makes a record at the entry of a ledger; whoever waits for the state as it is now waits for the record under way.
+func (s *cursorStore) nextRecord(ref ledger.Ref, entry ledger.EntryID) []byte {
 	s.dirty = false
-	s.flying = append(s.flying, s.waiting...)
+	s.inFlight = append(s.inFlight, s.waiting...)
 	s.waiting, s.mark = nil, s.c.mark
-	record, over := s.chain.next(ref, entry, &s.c.deletions, &s.changes, s.c.m.opts.recordBounds())
+	record, over := s.chain.next(ref, entry, &s.c.ackState, &s.changes, s.c.m.opts.fullRecordLimits())
 	s.c.countRecord(len(record), s.c.m.replicas(ref))
 	if s.chain.length > 1 {
 		return record
 	}
-	if over != (cut{}) {
+	if over != (overflow{}) {
 		s.c.m.env.Metrics.truncated(over)
-		if !s.cut {
+		if !s.truncated {
 			s.c.m.log.Warn("cursor has more acknowledged ranges than are kept: those beyond will be delivered again after a crash",
-				"cursor", s.c.name, "ranges", over.ranges, "batches", over.parts)
+				"cursor", s.c.name, "ranges", over.ranges, "batches", over.batches)
 		}
 	}
-	s.cut = over != cut{}
+	s.truncated = over != overflow{}
 	return record
 }
 
 // create makes a ledger and appends to it.
 func (s *cursorStore) create() {
-	s.turn++
-	turn, env := s.turn, &s.c.m.env
+	s.generation++
+	turn, env := s.generation, &s.c.m.env
 	env.Bookies.Create(env.Epoch, s.avoid, func(ref ledger.Ref, err error) {
 		s.c.executor.PostFunc(func() {
-			switch wanted := turn == s.turn && s.phase == storeWriting; {
+			switch wanted := turn == s.generation && s.phase == storeWriting; {
 			case err == nil && wanted:
-				s.retire()
+				s.abandonLedger()
 				s.ledger, s.next, s.avoid = ref, 0, 0
 				s.append()
 			case err == nil:
 				env.Bookies.Delete(ref, ignore)
 			case wanted && s.ledger.ID != 0: // full, but well; without metadata there is no other one
 				most := s.c.m.opts.CursorMaxEntriesPerLedger
-				s.over = int64(s.next) - most + (most+7)/8
+				s.extraEntries = int64(s.next) - most + (most+7)/8
 				s.append()
 			case wanted:
 				s.createLater(backoff(s.attempts))
@@ -171,50 +171,50 @@ func (s *cursorStore) create() {
 }
 
 func (s *cursorStore) createLater(wait time.Duration) {
-	turn := s.turn
+	turn := s.generation
 	s.after(wait, func() {
-		if turn == s.turn && s.phase == storeWriting {
+		if turn == s.generation && s.phase == storeWriting {
 			s.create()
 		}
 	})
 }
 
-// retire gives up the ledger in use; if the metadata names it, it stays until they name another.
-func (s *cursorStore) retire() {
+// abandonLedger gives up the ledger in use; if the metadata names it, it stays until they name another.
+func (s *cursorStore) abandonLedger() {
 	if s.ledger.ID != 0 {
 		s.c.m.env.Bookies.Abandon(s.ledger)
 		if s.ledger.ID != s.info.Ledger {
 			s.c.m.discard(s.ledger)
 		}
 	}
-	s.ledger, s.next, s.over, s.chain = ledger.Ref{}, 0, 0, chain{}
+	s.ledger, s.next, s.extraEntries, s.chain = ledger.Ref{}, 0, 0, chain{}
 }
 
 // append writes a record to the ledger in use.
 func (s *cursorStore) append() {
-	s.turn++
+	s.generation++
 	entry := s.next
 	s.next++
 	env := &s.c.m.env
-	a := &stateAppend{s: s, turn: s.turn, entry: entry}
-	s.stall = s.after(s.stallTimeout(), func() {
-		s.stall = nil
+	a := &stateAppend{s: s, generation: s.generation, entry: entry}
+	s.stallTimer = s.after(s.stallTimeout(), func() {
+		s.stallTimer = nil
 		s.stalls++
 		a.handle(ledger.ErrUnknown)
 	})
-	env.Bookies.Append(s.ledger, env.Epoch, entry, []ledger.Payload{{Data: s.take(s.ledger, entry)}}, a)
+	env.Bookies.Append(s.ledger, env.Epoch, entry, []ledger.Payload{{Data: s.nextRecord(s.ledger, entry)}}, a)
 }
 
 // stallTimeout is longer than that of the data, because nobody is blocked; it backs off in the same way.
 func (s *cursorStore) stallTimeout() time.Duration {
-	return 4 * s.c.m.opts.LedgerStallTimeout << min(s.stalls, stallDoublings)
+	return 4 * s.c.m.opts.LedgerStallTimeout << min(s.stalls, maxStallDoublings)
 }
 
 // stateAppend is the waiter of one record.
 type stateAppend struct {
-	s     *cursorStore
-	turn  int
-	entry ledger.EntryID
+	s          *cursorStore
+	generation int
+	entry      ledger.EntryID
 }
 
 // Appended implements ledger.Waiter.
@@ -229,13 +229,13 @@ func (a *stateAppend) Appended(_ ledger.Ref, last ledger.EntryID, err error) {
 
 func (a *stateAppend) handle(err error) {
 	s := a.s
-	if a.turn != s.turn || s.phase != storeWriting {
+	if a.generation != s.generation || s.phase != storeWriting {
 		return
 	}
-	s.turn++
-	stopTimer(&s.stall)
+	s.generation++
+	stopTimer(&s.stallTimer)
 	switch {
-	case err == nil && s.ledger.ID == s.info.Ledger && !s.edited:
+	case err == nil && s.ledger.ID == s.info.Ledger && !s.propertiesChanged:
 		s.stalls, s.failures = 0, 0
 		s.written()
 	case err == nil:
@@ -247,7 +247,7 @@ func (a *stateAppend) handle(err error) {
 	default:
 		s.c.m.log.Warn("cursor ledger in trouble", "cursor", s.c.name, "ledger", s.ledger, "err", err)
 		s.avoid = s.ledger.Group
-		s.retire()
+		s.abandonLedger()
 		s.attempts = 0
 		if s.failures++; s.failures < 2 {
 			s.create()
@@ -259,13 +259,13 @@ func (a *stateAppend) handle(err error) {
 
 // put names another ledger, or the state itself, in the metadata, then deletes the ledger named before.
 func (s *cursorStore) put(info cursorInfo, done func()) {
-	info.Properties, info.CreatedAt, s.edited = s.c.properties, s.info.CreatedAt, false
+	info.Properties, info.CreatedAt, s.propertiesChanged = s.c.properties, s.info.CreatedAt, false
 	value, err := info.encode()
 	if err != nil {
 		s.fail(err)
 		return
 	}
-	s.record.put(value, func(err error) {
+	s.key.put(value, func(err error) {
 		s.c.countPut(err)
 		switch {
 		case s.phase >= storeFailed:
@@ -293,17 +293,17 @@ func (s *cursorStore) written() {
 		mark = s.c.mark
 	}
 	s.c.keepFrom(mark)
-	flying := s.flying
-	s.flying = nil
+	flying := s.inFlight
+	s.inFlight = nil
 	for _, done := range flying {
 		done(nil)
 	}
-	s.flying = reuse(s.flying, flying)
+	s.inFlight = reuse(s.inFlight, flying)
 	if s.closing != nil && s.phase == storeIdle {
-		s.finish()
+		s.writeLast()
 		return
 	}
-	s.kick()
+	s.schedule()
 }
 
 // reuse keeps the memory of a slice that was handed out, unless there is a new one already.
@@ -332,17 +332,17 @@ func (s *cursorStore) fail(err error) {
 }
 
 func (s *cursorStore) end(phase storePhase, err error) {
-	waiting := slices.Concat(s.flying, s.waiting)
+	waiting := slices.Concat(s.inFlight, s.waiting)
 	if s.closing != nil {
 		waiting = append(waiting, s.closing)
 	}
 	s.phase, s.failure = phase, err
-	s.flying, s.waiting, s.closing = nil, nil, nil
-	s.turn++
-	stopTimer(&s.flush)
-	stopTimer(&s.stall)
-	stopTimer(&s.limit)
-	s.record.stop()
+	s.inFlight, s.waiting, s.closing = nil, nil, nil
+	s.generation++
+	stopTimer(&s.flushTimer)
+	stopTimer(&s.stallTimer)
+	stopTimer(&s.closeTimer)
+	s.key.stop()
 	if s.ledger.ID != 0 {
 		s.c.m.env.Bookies.Abandon(s.ledger)
 	}
@@ -360,12 +360,12 @@ func (s *cursorStore) close(done func(error)) {
 		return
 	}
 	s.closing = orIgnore(done)
-	stopTimer(&s.flush)
-	s.limit = s.after(s.c.m.opts.CloseTimeout, func() {
+	stopTimer(&s.flushTimer)
+	s.closeTimer = s.after(s.c.m.opts.CloseTimeout, func() {
 		s.end(storeFailed, fmt.Errorf("managedledger: close cursor %s: %w", s.c.name, ledger.ErrUnknown))
 	})
 	if s.phase == storeIdle {
-		s.finish()
+		s.writeLast()
 	}
 }
 
@@ -376,33 +376,33 @@ func orIgnore(done func(error)) func(error) {
 	return done
 }
 
-// finish does the last write of a cursor that is being closed.
-func (s *cursorStore) finish() {
+// writeLast does the last write of a cursor that is being closed.
+func (s *cursorStore) writeLast() {
 	if s.info.Ledger == 0 && !s.dirty {
-		s.finished()
+		s.closed()
 		return
 	}
-	state, _, over := appendRecord(nil, link{}, s.c.content(), s.c.m.opts.metadataBounds())
+	state, _, over := appendRecord(nil, recordLink{}, s.c.content(), s.c.m.opts.metadataLimits())
 	switch {
-	case over == cut{}:
+	case over == overflow{}:
 		s.dirty = false
-		s.flying = append(s.flying, s.waiting...)
+		s.inFlight = append(s.inFlight, s.waiting...)
 		s.waiting = nil
 		s.phase = storeWriting
 		info := cursorInfo{Epoch: s.c.m.env.Epoch, State: state, Left: s.info.Left} // which may be there still
 		if s.info.Ledger != 0 {
 			info.Left = &DeletingLedger{ID: s.info.Ledger, Group: s.info.Group}
 		}
-		s.put(info, s.finished)
+		s.put(info, s.closed)
 	case s.dirty:
 		s.write()
 	default:
 		if s.ledger.ID != 0 {
 			s.c.m.env.Bookies.Close(s.ledger, s.next-1, ignore)
 		}
-		s.finished()
+		s.closed()
 	}
 }
 
-// finished answers after the last write.
-func (s *cursorStore) finished() { s.end(storeClosed, nil) }
+// closed answers after the last write.
+func (s *cursorStore) closed() { s.end(storeClosed, nil) }

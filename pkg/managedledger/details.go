@@ -20,7 +20,7 @@ type Details struct {
 // Details lists the ledgers.
 func (m *ManagedLedger) Details() Details {
 	m.assertCurrent()
-	s, r := m.snapshot(), &m.list.record
+	s, r := m.snapshot(), &m.list.key
 	d := Details{Record: RecordDetails{r.version, m.list.info.CreatedAt, r.putAt}, CurrentSince: m.writer.created, Added: m.entriesAdded}
 	closedAt := map[ledger.ID]int64{}
 	for _, l := range m.list.info.Ledgers {
@@ -45,7 +45,7 @@ type CursorDetails struct {
 	Waiting, Fetching  bool
 }
 
-const mostRangesShown = 10_000
+const maxRangesShown = 10_000
 
 // Details describes the cursor.
 func (c *Cursor) Details() CursorDetails {
@@ -56,12 +56,12 @@ func (c *Cursor) Details() CursorDetails {
 		Ledger: -1, LastEntry: -1, Waiting: c.reader.phase == readWaiting, Fetching: c.reader.phase == readFetching,
 	}
 	for r := range c.acks.ranges() {
-		if d.Ranges++; d.Ranges <= mostRangesShown {
+		if d.Ranges++; d.Ranges <= maxRangesShown {
 			d.Deleted = append(d.Deleted, [2]ledger.Position{{Ledger: r.ledger, Entry: r.first - 1}, {Ledger: r.ledger, Entry: r.last}})
 		}
 	}
 	if st := c.store; st != nil {
-		d.Record = RecordDetails{st.record.version, st.info.CreatedAt, st.record.putAt}
+		d.Record = RecordDetails{st.key.version, st.info.CreatedAt, st.key.putAt}
 		if st.ledger.ID != 0 {
 			d.Ledger, d.LastEntry = int64(st.ledger.ID), int64(st.next)-1
 		}

@@ -19,6 +19,6 @@ var (
 	ErrTooManyParts = errors.New("too many partly acknowledged batches")
 
 	// errConflict says that a versioned put met another version: somebody else has written the record.
-	errConflict  = errors.New("record changed by another owner")
-	errBadAnswer = errors.New("answer holds entries that were not asked for")
+	errConflict    = errors.New("record changed by another owner")
+	errBadResponse = errors.New("answer holds entries that were not asked for")
 )

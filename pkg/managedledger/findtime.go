@@ -16,7 +16,7 @@ func (m *ManagedLedger) FindTime(q TimeQuery, done func(ledger.Position, error))
 	m.assertCurrent()
 	m.sealTimes(0)
 	f := &timeSearch{TimeQuery: q, m: m, last: m.LastConfirmed(), done: done}
-	f.bisect(m.First(), f.last, q.Time-q.Disorder, q.Exact, f.walk)
+	f.bisect(m.First(), f.last, q.Time-q.Disorder, q.Exact, f.searchFrom)
 }
 
 type timeSearch struct {
@@ -47,8 +47,8 @@ func (f *timeSearch) bisect(first, last ledger.Position, early, least int64, the
 	}, func() { f.bisect(first, last, early, least, then) })
 }
 
-// walk skips the spans from p on that are too early, and searches the next span or gap.
-func (f *timeSearch) walk(p ledger.Position) {
+// searchFrom skips the spans from p on that are too early, and searches the next span or gap.
+func (f *timeSearch) searchFrom(p ledger.Position) {
 	const fewEntries = 64
 	x, log := &f.m.times, f.m.snapshot()
 	p = log.ceil(p)
@@ -89,7 +89,7 @@ func (f *timeSearch) read(first, last ledger.Position) {
 			f.done(seen.last, nil)
 			return
 		}
-		f.walk(after(last))
+		f.searchFrom(after(last))
 	})
 }
 

@@ -116,16 +116,16 @@ func (i *Info) remove(is func(LedgerInfo) bool) {
 	})
 }
 
-// newest returns the last ledger's id, 0 for an empty list.
-func (i *Info) newest() ledger.ID {
+// lastID returns the last ledger's id, 0 for an empty list.
+func (i *Info) lastID() ledger.ID {
 	if len(i.Ledgers) == 0 {
 		return 0
 	}
 	return i.Ledgers[len(i.Ledgers)-1].ID
 }
 
-// ensure appends an open ledger unless it is there.
-func (i *Info) ensure(ref ledger.Ref) {
+// addOpen appends an open ledger unless it is there.
+func (i *Info) addOpen(ref ledger.Ref) {
 	for _, l := range i.Ledgers {
 		if l.ID == ref.ID {
 			return

@@ -40,55 +40,55 @@ func DeleteLeftovers(env Env, done func(error)) {
 			}
 			records = append(records, r)
 		}
-		clearLeftovers(env, records, done)
+		cleanUpLeftovers(env, records, done)
 	})
 }
 
-// clearing deletes what records of leftovers name, one ledger after another, and then changes the records. Each step follows from the
+// leftoverCleanup deletes what records of leftovers name, one ledger after another, and then changes the records. Each step follows from the
 // answer to the one before, on whatever goroutine that comes.
-type clearing struct {
-	env     Env
-	records []leftovers
-	ledgers []DeletingLedger         // to be deleted
-	silent  map[ledger.GroupID]error // groups that did not do it: they are not asked again
-	failed  error
-	done    func(error)
+type leftoverCleanup struct {
+	env          Env
+	records      []leftovers
+	ledgers      []DeletingLedger         // to be deleted
+	failedGroups map[ledger.GroupID]error // groups that did not do it: they are not asked again
+	err          error
+	done         func(error)
 }
 
-func clearLeftovers(env Env, records []leftovers, done func(error)) {
-	c := &clearing{env: env, records: records, silent: map[ledger.GroupID]error{}, done: done}
+func cleanUpLeftovers(env Env, records []leftovers, done func(error)) {
+	c := &leftoverCleanup{env: env, records: records, failedGroups: map[ledger.GroupID]error{}, done: done}
 	for _, r := range records {
 		c.ledgers = append(c.ledgers, r.ledgers...)
 	}
-	c.next()
+	c.deleteNext()
 }
 
-func (c *clearing) next() {
+func (c *leftoverCleanup) deleteNext() {
 	for len(c.ledgers) > 0 {
 		l := c.ledgers[0]
 		c.ledgers = c.ledgers[1:]
-		if c.silent[l.Group] != nil {
+		if c.failedGroups[l.Group] != nil {
 			continue
 		}
 		c.env.Bookies.Delete(l.ref(), func(err error) {
 			if err != nil {
-				c.silent[l.Group] = err
-				c.failed = errors.Join(c.failed, fmt.Errorf("%s: %w", l.ref(), err))
+				c.failedGroups[l.Group] = err
+				c.err = errors.Join(c.err, fmt.Errorf("%s: %w", l.ref(), err))
 			}
-			c.next()
+			c.deleteNext()
 		})
 		return
 	}
-	c.settle()
+	c.updateRecords()
 }
 
-// settle takes out of the records what is deleted. Who comes second finds another version, and has nothing to do.
-func (c *clearing) settle() {
+// updateRecords takes out of the records what is deleted. Who comes second finds another version, and has nothing to do.
+func (c *leftoverCleanup) updateRecords() {
 	for len(c.records) > 0 {
 		r := c.records[0]
 		c.records = c.records[1:]
 		all := len(r.ledgers)
-		r.ledgers = slices.DeleteFunc(r.ledgers, func(l DeletingLedger) bool { return c.silent[l.Group] == nil })
+		r.ledgers = slices.DeleteFunc(r.ledgers, func(l DeletingLedger) bool { return c.failedGroups[l.Group] == nil })
 		if len(r.ledgers) == all {
 			continue
 		}
@@ -97,14 +97,14 @@ func (c *clearing) settle() {
 			op, err = r.put()
 		}
 		if err != nil {
-			c.failed = errors.Join(c.failed, err)
+			c.err = errors.Join(c.err, err)
 			continue
 		}
 		c.env.Store.Commit(metadata.Txn{}.If(r.key, r.version).Then(op), func(_ metadata.Outcome, err error) {
-			c.failed = errors.Join(c.failed, err)
-			c.settle()
+			c.err = errors.Join(c.err, err)
+			c.updateRecords()
 		})
 		return
 	}
-	c.done(c.failed)
+	c.done(c.err)
 }

@@ -64,10 +64,10 @@ type ManagedLedger struct {
 	key  string
 	log  *slog.Logger
 
-	list   list // the record in the metadata
-	view   atomic.Pointer[view]
+	list   ledgerList // the record in the metadata
+	view   atomic.Pointer[logView]
 	ring   ring
-	writer *writer
+	writer *ledgerWriter
 	roll   roll
 	state  state
 	closer *closer // while closing
@@ -211,7 +211,7 @@ func (m *ManagedLedger) lose(err error) {
 // end stops everything; nothing completes afterwards.
 func (m *ManagedLedger) end(s state) {
 	m.state = s
-	m.list.record.stop()
+	m.list.key.stop()
 	stopTimer(&m.stallTimer)
 	stopTimer(&m.ageTimer)
 	stopTimer(&m.trimming.timer)

@@ -21,7 +21,7 @@ type Metrics struct {
 	RangesTruncated, BatchesTruncated     atomic.Int64
 
 	rollovers     metric.Int64Counter
-	crowds        metric.Int64Counter
+	nearlyFull    metric.Int64Counter
 	trims         metric.Int64Counter
 	switchLatency metric.Float64Histogram
 	causes        [len(causeNames)]metric.AddOption
@@ -51,9 +51,9 @@ func NewMetrics(provider metric.MeterProvider) (*Metrics, error) {
 		return c
 	}
 	m := &Metrics{
-		rollovers: counter("ledger.rollover.count", "{rollover}", "Ledgers replaced by another: full, stall or error."),
-		crowds:    counter("ledger.list.crowded.count", "{rollover}", "Rollovers of topics whose list of ledgers is nearly full."),
-		trims:     counter("ledger.trimmed.count", "{ledger}", "Ledgers deleted because nobody needs them."),
+		rollovers:  counter("ledger.rollover.count", "{rollover}", "Ledgers replaced by another: full, stall or error."),
+		nearlyFull: counter("ledger.list.crowded.count", "{rollover}", "Rollovers of topics whose list of ledgers is nearly full."),
+		trims:      counter("ledger.trimmed.count", "{ledger}", "Ledgers deleted because nobody needs them."),
 	}
 	for c, name := range causeNames {
 		m.causes[c] = metric.WithAttributes(attribute.String("geminga.rollover.cause", name))
@@ -64,12 +64,12 @@ func NewMetrics(provider metric.MeterProvider) (*Metrics, error) {
 	if err := errors.Join(append(errs, err)...); err != nil {
 		return nil, err
 	}
-	m.crowds.Add(context.Background(), 0) // or an alert on its increase would miss the first
+	m.nearlyFull.Add(context.Background(), 0) // or an alert on its increase would miss the first
 	m.trimmed(0)
 	return m, nil
 }
 
-func (m *Metrics) crowded() { m.crowds.Add(context.Background(), 1) }
+func (m *Metrics) listNearlyFull() { m.nearlyFull.Add(context.Background(), 1) }
 
 func (m *Metrics) trimmed(ledgers int) { m.trims.Add(context.Background(), int64(ledgers)) }
 

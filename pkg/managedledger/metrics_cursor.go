@@ -35,7 +35,7 @@ func (c *Cursor) RangesSize() int {
 	if c.acks.count() == 0 {
 		return 0
 	}
-	record, _, _ := appendRecord(nil, link{}, c.content(), c.m.opts.recordBounds())
+	record, _, _ := appendRecord(nil, recordLink{}, c.content(), c.m.opts.fullRecordLimits())
 	return len(record)
 }
 
@@ -71,11 +71,11 @@ func (c *Cursor) countRecord(size int, replicas int64) {
 	c.activity.ReplicatedBytes += int64(size) * replicas
 }
 
-func (m *Metrics) truncated(over cut) {
+func (m *Metrics) truncated(over overflow) {
 	if over.ranges > 0 {
 		m.RangesTruncated.Add(1)
 	}
-	if over.parts > 0 {
+	if over.batches > 0 {
 		m.BatchesTruncated.Add(1)
 	}
 }

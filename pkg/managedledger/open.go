@@ -24,26 +24,26 @@ import (
 //
 // Closing the ledgers in their groups comes after the put and is not waited for: the list decides, the group follows.
 type opening struct {
-	env    Env
-	opts   Options
-	key    string
-	log    *slog.Logger
-	record record
-	done   func(*ManagedLedger, error)
-	limit  *executor.Timer
-	tries  int
-	why    error // of the last delay
+	env     Env
+	opts    Options
+	key     string
+	log     *slog.Logger
+	stored  versionedKey
+	done    func(*ManagedLedger, error)
+	timeout *executor.Timer
+	tries   int
+	lastErr error // of the last delay
 
-	info   Info
-	at     int // next ledger of info to look at
-	closed []closing
-	fresh  ledger.Ref // survives starting again
-	put    bool       // fresh may be in the list
-	names  []string
-	listed map[string]metadata.Item
+	info        Info
+	at          int // next ledger of info to look at
+	toClose     []fencedLedger
+	created     ledger.Ref // survives starting again
+	maybeListed bool       // fresh may be in the list
+	names       []string
+	listed      map[string]metadata.Item
 }
 
-type closing struct {
+type fencedLedger struct {
 	ref  ledger.Ref
 	last ledger.EntryID
 }
@@ -54,29 +54,29 @@ func Open(env Env, key string, opts Options, done func(*ManagedLedger, error)) {
 	env.ensureDefaults()
 	opts.EnsureDefaults()
 	o := &opening{env: env, opts: opts, key: key, done: done, log: env.Logger.With("topic", key, "epoch", env.Epoch)}
-	o.record = record{store: env.Store, executor: env.Executor, key: key}
+	o.stored = versionedKey{store: env.Store, executor: env.Executor, key: key}
 	env.Executor.PostFunc(func() {
 		if err := opts.Validate(); err != nil {
 			o.finish(nil, err)
 			return
 		}
-		o.limit = env.Executor.After(opts.OpenTimeout, executor.Func(func() {
-			o.finish(nil, late(opts.OpenTimeout, o.why))
+		o.timeout = env.Executor.After(opts.OpenTimeout, executor.Func(func() {
+			o.finish(nil, timeoutError(opts.OpenTimeout, o.lastErr))
 		}))
 		o.load()
 	})
 }
 
-// late is the error of an opening that has timed out. why is the error of its last attempt, or nil if that got no answer.
-func late(limit time.Duration, why error) error {
+// timeoutError is the error of an opening that has timed out. why is the error of its last attempt, or nil if that got no answer.
+func timeoutError(limit time.Duration, why error) error {
 	if why == nil {
 		return fmt.Errorf("no answer within %s: %w", limit, ledger.ErrUnknown)
 	}
 	return fmt.Errorf("tried for %s: %w: %w", limit, ledger.ErrUnknown, why)
 }
 
-// call makes f the continuation of a callback on another goroutine: it runs on the executor unless opening has ended.
-func (o *opening) call(f func()) {
+// post makes f the continuation of a callback on another goroutine: it runs on the executor unless opening has ended.
+func (o *opening) post(f func()) {
 	o.env.Executor.PostFunc(func() {
 		if o.done != nil {
 			f()
@@ -84,13 +84,13 @@ func (o *opening) call(f func()) {
 	})
 }
 
-// again runs step after a while. In an outage it gives up instead, so that clients hear the reason before they stop waiting.
-func (o *opening) again(what string, err error, step func()) {
+// retry runs step after a while. In an outage it gives up instead, so that clients hear the reason before they stop waiting.
+func (o *opening) retry(what string, err error, step func()) {
 	if errors.Is(err, ledger.ErrShutdown) || errors.Is(err, ledger.ErrOutage) {
 		o.finish(nil, err)
 		return
 	}
-	o.why = fmt.Errorf("%s: %w", what, err)
+	o.lastErr = fmt.Errorf("%s: %w", what, err)
 	o.log.Debug("opening is delayed", "at", what, "err", err)
 	o.env.Executor.After(backoff(o.tries), executor.Func(func() {
 		if o.done != nil {
@@ -102,9 +102,9 @@ func (o *opening) again(what string, err error, step func()) {
 
 func (o *opening) load() {
 	o.env.Store.Get(o.key, func(item metadata.Item, err error) {
-		o.call(func() {
+		o.post(func() {
 			if err != nil {
-				o.again("list", err, o.load)
+				o.retry("list", err, o.load)
 				return
 			}
 			o.loaded(item)
@@ -113,13 +113,13 @@ func (o *opening) load() {
 }
 
 func (o *opening) loaded(item metadata.Item) {
-	o.info, o.at, o.closed = Info{}, 0, nil
-	if item.Version == 0 && o.record.version != 0 && o.fresh.ID != 0 {
+	o.info, o.at, o.toClose = Info{}, 0, nil
+	if item.Version == 0 && o.stored.version != 0 && o.created.ID != 0 {
 		// The topic has been deleted meanwhile, and this ledger with it if the list named it already.
-		o.env.Bookies.Delete(o.fresh, ignore)
-		o.fresh, o.put = ledger.Ref{}, false
+		o.env.Bookies.Delete(o.created, ignore)
+		o.created, o.maybeListed = ledger.Ref{}, false
 	}
-	o.record.version = item.Version
+	o.stored.version = item.Version
 	if item.Version != 0 {
 		info, err := DecodeInfo(item.Value)
 		if err != nil {
@@ -146,7 +146,7 @@ func (o *opening) fence() {
 	}
 	ref := o.info.Ledgers[o.at].ref()
 	o.env.Bookies.Fence(ref, o.env.Epoch, func(last ledger.EntryID, err error) {
-		o.call(func() { o.fenced(ref, last, err) })
+		o.post(func() { o.fenced(ref, last, err) })
 	})
 }
 
@@ -157,13 +157,13 @@ func (o *opening) fenced(ref ledger.Ref, last ledger.EntryID, err error) {
 	case err != nil:
 		// Also ErrNoLedger: either a newer owner has dropped it, which the list will say, or this topic's data is gone,
 		// and then there is nothing to do but to say so when time is up.
-		o.again("fence "+ref.String(), err, o.load)
+		o.retry("fence "+ref.String(), err, o.load)
 	default:
-		if ref == o.fresh { // put by us after all, and fenced now
-			o.fresh = ledger.Ref{}
+		if ref == o.created { // put by us after all, and fenced now
+			o.created = ledger.Ref{}
 		}
 		if !o.info.closeAt(ref.ID, last, o.info.Ledgers[o.at].Bytes) {
-			o.closed = append(o.closed, closing{ref, last})
+			o.toClose = append(o.toClose, fencedLedger{ref, last})
 			o.at++
 		}
 		o.fence()
@@ -171,13 +171,13 @@ func (o *opening) fenced(ref ledger.Ref, last ledger.EntryID, err error) {
 }
 
 func (o *opening) create() {
-	if o.fresh.ID > o.info.newest() {
+	if o.created.ID > o.info.lastID() {
 		o.save()
 		return
 	}
-	if o.fresh.ID != 0 { // made before the ledgers that an earlier owner has put meanwhile: positions must ascend
-		o.env.Bookies.Delete(o.fresh, ignore)
-		o.fresh = ledger.Ref{}
+	if o.created.ID != 0 { // made before the ledgers that an earlier owner has put meanwhile: positions must ascend
+		o.env.Bookies.Delete(o.created, ignore)
+		o.created = ledger.Ref{}
 	}
 	o.env.Bookies.Create(o.env.Epoch, 0, func(ref ledger.Ref, err error) {
 		o.env.Executor.PostFunc(func() {
@@ -185,10 +185,10 @@ func (o *opening) create() {
 			case err == nil && o.done == nil:
 				o.env.Bookies.Delete(ref, ignore)
 			case err == nil:
-				o.fresh = ref
+				o.created = ref
 				o.create()
 			case o.done != nil:
-				o.again("create", err, o.create)
+				o.retry("create", err, o.create)
 			}
 		})
 	})
@@ -196,40 +196,40 @@ func (o *opening) create() {
 
 func (o *opening) save() {
 	o.info.Epoch = o.env.Epoch
-	o.info.ensure(o.fresh)
+	o.info.addOpen(o.created)
 	o.info.dropCompacting()
 	value, err := o.info.Encode()
 	if err != nil {
 		o.finish(nil, err)
 		return
 	}
-	o.put = true
-	o.record.put(value, func(err error) {
+	o.maybeListed = true
+	o.stored.put(value, func(err error) {
 		switch {
 		case o.done == nil:
 		case errors.Is(err, errConflict):
-			o.again("list", err, o.load)
+			o.retry("list", err, o.load)
 		case err != nil:
 			o.finish(nil, err)
 		default:
-			o.follow()
+			o.closeFenced()
 			o.listCursors()
 		}
 	})
 }
 
-// follow closes the fenced ledgers in their groups.
-func (o *opening) follow() {
-	for _, c := range o.closed {
+// closeFenced closes the fenced ledgers in their groups.
+func (o *opening) closeFenced() {
+	for _, c := range o.toClose {
 		o.env.Bookies.Close(c.ref, c.last, ignore)
 	}
 }
 
 func (o *opening) listCursors() {
 	o.env.Store.List(metadata.CursorPrefix(o.key), func(items []metadata.Item, err error) {
-		o.call(func() {
+		o.post(func() {
 			if err != nil {
-				o.again("cursors", err, o.listCursors)
+				o.retry("cursors", err, o.listCursors)
 				return
 			}
 			o.listed = make(map[string]metadata.Item, len(items))
@@ -247,7 +247,7 @@ func (o *opening) build() *ManagedLedger {
 	m := &ManagedLedger{env: o.env, opts: o.opts, key: o.key, log: o.log}
 	m.kick.m = m
 	m.activity.epoch = time.Now()
-	m.list = list{m: m, record: o.record, info: o.info}
+	m.list = ledgerList{m: m, key: o.stored, info: o.info}
 	m.compacted.Store(o.info.Compacted)
 	m.cursors.names, m.cursors.listed = o.names, o.listed
 	m.times.spans = decodeTimes(o.info.Times)
@@ -257,7 +257,7 @@ func (o *opening) build() *ManagedLedger {
 			segments = append(segments, segment{ref: l.ref(), entries: l.Entries, bytes: l.Bytes})
 		}
 	}
-	m.writer = newWriter(m, o.fresh)
+	m.writer = newWriter(m, o.created)
 	m.view.Store(m.writer.view(segments))
 	m.watchAge(m.opts.MaxRolloverTime)
 	m.sweep()
@@ -271,17 +271,17 @@ func (o *opening) finish(m *ManagedLedger, err error) {
 	}
 	done := o.done
 	o.done = nil
-	if o.limit != nil {
-		o.limit.Stop()
+	if o.timeout != nil {
+		o.timeout.Stop()
 	}
 	if err != nil {
-		o.record.stop()
-		if o.fresh != (ledger.Ref{}) && !o.put {
-			o.env.Bookies.Delete(o.fresh, ignore)
+		o.stored.stop()
+		if o.created != (ledger.Ref{}) && !o.maybeListed {
+			o.env.Bookies.Delete(o.created, ignore)
 		}
 		done(nil, fmt.Errorf("open %s: %w", o.key, err))
 		return
 	}
-	o.log.Info("managed ledger open", "ledger", o.fresh, "last", m.LastConfirmed(), "fenced", len(o.closed))
+	o.log.Info("managed ledger open", "ledger", o.created, "last", m.LastConfirmed(), "fenced", len(o.toClose))
 	done(m, nil)
 }

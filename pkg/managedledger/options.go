@@ -78,23 +78,23 @@ type Options struct {
 // A state is one entry, or one metadata value, and has to fit: what is too large is refused for good, and nothing would
 // be stored any more. A range takes 3 to 7 bytes as long as its ledger has less than two million entries.
 const (
-	mostUnackedRanges           = 1_000_000
-	mostUnackedRangesInMetadata = 300_000
-	mostMetadataBytes           = 2800 << 10 // in base64 it is a third more; values have at most 4 MiB
+	unackedRangesLimit           = 1_000_000
+	unackedRangesInMetadataLimit = 300_000
+	maxMetadataBytes             = 2800 << 10 // in base64 it is a third more; values have at most 4 MiB
 )
 
-// recordBounds are those of a whole record.
-func (o *Options) recordBounds() bounds {
-	return bounds{ranges: o.MaxUnackedRanges, parts: o.MaxBatchDeletedIndexes, bytes: mostRecordBytes}
+// fullRecordLimits are those of a whole record.
+func (o *Options) fullRecordLimits() recordLimits {
+	return recordLimits{ranges: o.MaxUnackedRanges, batches: o.MaxBatchDeletedIndexes, bytes: maxRecordBytes}
 }
 
-// metadataBounds are those of a state in the metadata.
-func (o *Options) metadataBounds() bounds {
-	return bounds{ranges: o.MaxUnackedRangesInMetadata, parts: o.MaxUnackedRangesInMetadata, bytes: mostMetadataBytes}
+// metadataLimits are those of a state in the metadata.
+func (o *Options) metadataLimits() recordLimits {
+	return recordLimits{ranges: o.MaxUnackedRangesInMetadata, batches: o.MaxUnackedRangesInMetadata, bytes: maxMetadataBytes}
 }
 
-// mostLedgers leaves a fourth of a metadata value of 4 MiB, at some 100 bytes a ledger, to rollovers that must be.
-const mostLedgers = 30_000
+// ledgersLimit leaves a fourth of a metadata value of 4 MiB, at some 100 bytes a ledger, to rollovers that must be.
+const ledgersLimit = 30_000
 
 // EnsureDefaults fills what is zero.
 func (o *Options) EnsureDefaults() {
@@ -102,7 +102,7 @@ func (o *Options) EnsureDefaults() {
 	def(&o.MaxBytesPerLedger, 2048<<20)
 	def(&o.MinRolloverTime, 10*time.Minute)
 	def(&o.MaxRolloverTime, 240*time.Minute)
-	def(&o.MaxLedgers, mostLedgers)
+	def(&o.MaxLedgers, ledgersLimit)
 	def(&o.RetentionCheckInterval, 2*time.Minute)
 	def(&o.LedgerStallTimeout, 250*time.Millisecond)
 	def(&o.OpenTimeout, 30*time.Second)
@@ -126,19 +126,19 @@ func (o *Options) Validate() error {
 	check(o.MaxBytesPerLedger > 0, "MaxBytesPerLedger", o.MaxBytesPerLedger)
 	check(o.MinRolloverTime >= 0, "MinRolloverTime", o.MinRolloverTime)
 	check(o.MaxRolloverTime >= o.MinRolloverTime, "MaxRolloverTime below MinRolloverTime:", o.MaxRolloverTime)
-	check(o.MaxLedgers > 1 && o.MaxLedgers <= mostLedgers, "MaxLedgers", o.MaxLedgers)
+	check(o.MaxLedgers > 1 && o.MaxLedgers <= ledgersLimit, "MaxLedgers", o.MaxLedgers)
 	check(o.RetentionCheckInterval > 0, "RetentionCheckInterval", o.RetentionCheckInterval)
 	check(o.LedgerStallTimeout > 0, "LedgerStallTimeout", o.LedgerStallTimeout)
 	check(o.OpenTimeout > 0, "OpenTimeout", o.OpenTimeout)
 	check(o.CloseTimeout > 0, "CloseTimeout", o.CloseTimeout)
 	check(o.CursorMaxEntriesPerLedger > 0, "CursorMaxEntriesPerLedger", o.CursorMaxEntriesPerLedger)
 	check(o.CursorFlushInterval > 0, "CursorFlushInterval", o.CursorFlushInterval)
-	check(o.MaxUnackedRanges > 0 && o.MaxUnackedRanges <= mostUnackedRanges,
-		fmt.Sprintf("MaxUnackedRanges, of 1 to %d,", mostUnackedRanges), o.MaxUnackedRanges)
-	check(o.MaxBatchDeletedIndexes > 0 && o.MaxBatchDeletedIndexes <= mostUnackedRanges,
-		fmt.Sprintf("MaxBatchDeletedIndexes, of 1 to %d,", mostUnackedRanges), o.MaxBatchDeletedIndexes)
-	check(o.MaxUnackedRangesInMetadata > 0 && o.MaxUnackedRangesInMetadata <= mostUnackedRangesInMetadata,
-		fmt.Sprintf("MaxUnackedRangesInMetadata, of 1 to %d,", mostUnackedRangesInMetadata), o.MaxUnackedRangesInMetadata)
+	check(o.MaxUnackedRanges > 0 && o.MaxUnackedRanges <= unackedRangesLimit,
+		fmt.Sprintf("MaxUnackedRanges, of 1 to %d,", unackedRangesLimit), o.MaxUnackedRanges)
+	check(o.MaxBatchDeletedIndexes > 0 && o.MaxBatchDeletedIndexes <= unackedRangesLimit,
+		fmt.Sprintf("MaxBatchDeletedIndexes, of 1 to %d,", unackedRangesLimit), o.MaxBatchDeletedIndexes)
+	check(o.MaxUnackedRangesInMetadata > 0 && o.MaxUnackedRangesInMetadata <= unackedRangesInMetadataLimit,
+		fmt.Sprintf("MaxUnackedRangesInMetadata, of 1 to %d,", unackedRangesInMetadataLimit), o.MaxUnackedRangesInMetadata)
 	return errors.Join(errs...)
 }
 

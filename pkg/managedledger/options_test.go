@@ -11,37 +11,37 @@ import (
 // entry of ledgers of the default size, and large batches.
 func TestLargestStateFits(t *testing.T) {
 	const perLedger, command, value = 50_000, 7 << 20, 4 << 20
-	d := deletions{mark: ledger.Position{Ledger: 1000}}
+	d := ackState{mark: ledger.Position{Ledger: 1000}}
 	at := func(i, step ledger.EntryID) ledger.Position {
 		return ledger.Position{Ledger: ledger.ID(1000 + i/perLedger), Entry: i%perLedger*2 + step}
 	}
-	for i := range ledger.EntryID(mostUnackedRanges) {
+	for i := range ledger.EntryID(unackedRangesLimit) {
 		d.acks.add(at(i, 0))
 	}
-	o := Options{MaxUnackedRanges: mostUnackedRanges, MaxUnackedRangesInMetadata: mostUnackedRangesInMetadata}
+	o := Options{MaxUnackedRanges: unackedRangesLimit, MaxUnackedRangesInMetadata: unackedRangesInMetadataLimit}
 	o.EnsureDefaults()
-	b, _, over := appendRecord(nil, link{}, d.content(), o.recordBounds())
-	if over != (cut{}) || len(b) > command-1024 {
-		t.Errorf("%d ranges take %d bytes, over: %v", mostUnackedRanges, len(b), over)
+	b, _, over := appendRecord(nil, recordLink{}, d.content(), o.fullRecordLimits())
+	if over != (overflow{}) || len(b) > command-1024 {
+		t.Errorf("%d ranges take %d bytes, over: %v", unackedRangesLimit, len(b), over)
 	}
-	for i := range ledger.EntryID(mostUnackedRangesInMetadata) {
-		d.parts.set(at(i, 1), make(ackBits, meanPartWords))
+	for i := range ledger.EntryID(unackedRangesInMetadataLimit) {
+		d.batches.set(at(i, 1), make(ackBits, meanBatchWords))
 	}
-	b, _, over = appendRecord(nil, link{}, d.content(), o.recordBounds())
-	if over.parts == 0 || len(b) > command-1024 {
+	b, _, over = appendRecord(nil, recordLink{}, d.content(), o.fullRecordLimits())
+	if over.batches == 0 || len(b) > command-1024 {
 		t.Errorf("a full record takes %d bytes, over: %v", len(b), over)
 	}
-	b, _, _ = appendRecord(nil, link{}, d.content(), o.metadataBounds())
+	b, _, _ = appendRecord(nil, recordLink{}, d.content(), o.metadataLimits())
 	info := cursorInfo{Epoch: 1, State: b}
 	if b, err := info.encode(); err != nil || len(b) > value {
-		t.Errorf("%d ranges take %d bytes in the metadata: %v", mostUnackedRangesInMetadata, len(b), err)
+		t.Errorf("%d ranges take %d bytes in the metadata: %v", unackedRangesInMetadataLimit, len(b), err)
 	}
 }
 
 func TestOptionsBoundTheState(t *testing.T) {
 	o := Options{
-		MaxUnackedRanges: mostUnackedRanges + 1, MaxUnackedRangesInMetadata: mostUnackedRangesInMetadata + 1,
-		MaxBatchDeletedIndexes: mostUnackedRanges + 1,
+		MaxUnackedRanges: unackedRangesLimit + 1, MaxUnackedRangesInMetadata: unackedRangesInMetadataLimit + 1,
+		MaxBatchDeletedIndexes: unackedRangesLimit + 1,
 	}
 	o.EnsureDefaults()
 	err := o.Validate()
@@ -50,8 +50,8 @@ func TestOptionsBoundTheState(t *testing.T) {
 			t.Errorf("too many ranges: %v", err)
 		}
 	}
-	o.MaxUnackedRanges, o.MaxUnackedRangesInMetadata = mostUnackedRanges, mostUnackedRangesInMetadata
-	o.MaxBatchDeletedIndexes = mostUnackedRanges
+	o.MaxUnackedRanges, o.MaxUnackedRangesInMetadata = unackedRangesLimit, unackedRangesInMetadataLimit
+	o.MaxBatchDeletedIndexes = unackedRangesLimit
 	if err := o.Validate(); err != nil {
 		t.Error(err)
 	}

@@ -11,7 +11,7 @@ type ring struct {
 	head, sent, tail uint64
 }
 
-const ringSize = 16 // to begin with
+const initialRingSize = 16 // to begin with
 
 func (r *ring) len() int { return int(r.tail - r.head) }
 
@@ -26,15 +26,15 @@ func (r *ring) push(op *Op) {
 }
 
 func (r *ring) grow() {
-	ops := make([]Op, max(ringSize, 2*len(r.ops)))
+	ops := make([]Op, max(initialRingSize, 2*len(r.ops)))
 	for i := r.head; i != r.tail; i++ {
 		ops[i&uint64(len(ops)-1)] = *r.at(i)
 	}
 	r.ops = ops
 }
 
-// span returns ops from i on, at most up to end, as far as they lie side by side.
-func (r *ring) span(i, end uint64) []Op {
+// contiguous returns ops from i on, at most up to end, as far as they lie side by side.
+func (r *ring) contiguous(i, end uint64) []Op {
 	at := i & uint64(len(r.ops)-1)
 	return r.ops[at:min(at+end-i, uint64(len(r.ops)))]
 }

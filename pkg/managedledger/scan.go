@@ -47,7 +47,7 @@ func (r *scan) read(from ledger.Position, n int) {
 			switch {
 			case err != nil && !r.m.Exists(from): // trimmed meanwhile
 				r.read(from, n)
-			case err == nil && r.show(entries):
+			case err == nil && r.visitAll(entries):
 				r.read(after(entries[len(entries)-1].Position), min(8*n, 4096))
 			default:
 				r.done(err)
@@ -56,7 +56,7 @@ func (r *scan) read(from ledger.Position, n int) {
 	})
 }
 
-func (r *scan) show(entries []ledger.Entry) (more bool) {
+func (r *scan) visitAll(entries []ledger.Entry) (more bool) {
 	for _, e := range entries {
 		if r.last.Less(e.Position) || !r.visit(e) {
 			return false

@@ -12,7 +12,7 @@ import (
 
 const (
 	spanEntries = 8192 // a shorter timeSpan grows on
-	mostSpans   = 128  // some 4 KiB in the topic's record
+	maxSpans    = 128  // some 4 KiB in the topic's record
 	// saveTimesAfter is how many newly indexed entries are worth a put of the list. Other puts store the index as well.
 	saveTimesAfter = 1 << 16
 )
@@ -46,7 +46,7 @@ func (s *timeSpan) entries(log snapshot) int64 { return log.rank(s.last) - log.r
 // timeIndex lets FindTime skip entries. It has gaps where an owner crashed or kept no index; a search fills those that it reads.
 type timeIndex struct {
 	spans   []timeSpan // ascending, without overlaps
-	adding  timeSpan   // the newest entries
+	tail    timeSpan   // the newest entries
 	unsaved int64      // entries
 	timer   *executor.Timer
 }
@@ -54,16 +54,16 @@ type timeIndex struct {
 // indexTime notes an entry that is about to be confirmed.
 func (m *ManagedLedger) indexTime(p ledger.Position, at int64) {
 	if at <= 0 {
-		m.times.adding = timeSpan{} // a span must not reach over an entry whose time is unknown
+		m.times.tail = timeSpan{} // a span must not reach over an entry whose time is unknown
 		return
 	}
-	m.times.adding.add(p, at)
+	m.times.tail.add(p, at)
 }
 
 // sealTimes moves the newest entries into the spans, if there are so many.
 func (m *ManagedLedger) sealTimes(least int64) {
-	if s := m.times.adding; !s.empty() && (s.first.Ledger != s.last.Ledger || int64(s.last.Entry-s.first.Entry)+1 >= least) {
-		m.times.adding = timeSpan{}
+	if s := m.times.tail; !s.empty() && (s.first.Ledger != s.last.Ledger || int64(s.last.Entry-s.first.Entry)+1 >= least) {
+		m.times.tail = timeSpan{}
 		m.addSpan(s)
 	}
 }
@@ -96,7 +96,7 @@ func (x *timeIndex) insert(s timeSpan, log snapshot) {
 	x.unsaved += s.entries(log)
 	if i > 0 && log.next(x.spans[i-1].last) == s.first && x.spans[i-1].entries(log) < spanEntries {
 		x.spans[i-1].join(&s)
-	} else if x.spans = slices.Insert(x.spans, i, s); len(x.spans) > mostSpans {
+	} else if x.spans = slices.Insert(x.spans, i, s); len(x.spans) > maxSpans {
 		x.shorten(log)
 	}
 }

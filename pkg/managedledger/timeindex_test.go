@@ -13,7 +13,7 @@ func TestTimeIndexStaysShortAndTrue(t *testing.T) {
 	const parts = 1000
 	var confirmed atomic.Int64
 	confirmed.Store(parts*spanEntries - 1)
-	log, r := newView(nil, ledger.Ref{ID: 1}, &confirmed).snapshot(), rand.New(rand.NewPCG(1, 2))
+	log, r := newLogView(nil, ledger.Ref{ID: 1}, &confirmed).snapshot(), rand.New(rand.NewPCG(1, 2))
 	times := r.Perm(2 * parts)
 	sum := func(first, last ledger.EntryID) (s timeSpan) {
 		for i := first; i <= last; i++ {
@@ -37,7 +37,7 @@ func TestTimeIndexStaysShortAndTrue(t *testing.T) {
 			t.Errorf("%+v, want %+v", s, want)
 		}
 	}
-	if len(x.spans) != mostSpans || covered != parts-10 {
+	if len(x.spans) != maxSpans || covered != parts-10 {
 		t.Errorf("%d spans cover %d parts", len(x.spans), covered)
 	}
 }

@@ -36,8 +36,8 @@ const (
 	sweepDone
 )
 
-// mostDeleting bounds the ledgers in the list that wait for their bookies; no more are trimmed meanwhile.
-const mostDeleting = 1000
+// maxDeleting bounds the ledgers in the list that wait for their bookies; no more are trimmed meanwhile.
+const maxDeleting = 1000
 
 // Hold keeps the entries behind p, whatever the cursors say, until another call moves it on. It is for readers that have no
 // cursor between two openings of the topic.
@@ -90,7 +90,7 @@ func (m *ManagedLedger) unneeded() (ids []ledger.ID) {
 	for _, seg := range s.segments {
 		left += seg.bytes
 	}
-	room := mostDeleting - len(m.list.info.Deleting)
+	room := maxDeleting - len(m.list.info.Deleting)
 	for _, seg := range s.segments[:len(s.segments)-1] {
 		left -= seg.bytes
 		if seg.ref.ID >= from || len(ids) >= room || m.retained(seg.ref.ID, left) {

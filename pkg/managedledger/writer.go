@@ -8,7 +8,7 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// writer is the one ledger that takes adds at a time. It is the ledger.Waiter of its appends and the task that handles
+// ledgerWriter is the one ledger that takes adds at a time. It is the ledger.Waiter of its appends and the task that handles
 // their progress: any number of acknowledgements between two turns of the executor cost one task.
 //
 //	stream                                     executor
@@ -17,17 +17,17 @@ import (
 //
 // Since the task clears the flag before it reads, a progress that finds the flag set is either read by the coming turn
 // or posts one of its own.
-type writer struct {
+type ledgerWriter struct {
 	m       *ManagedLedger
 	ref     ledger.Ref
 	created time.Time
 
 	// The executor's.
-	next     ledger.EntryID // the next to send
-	bytes    int64          // sent
-	progress time.Time      // of the latest acknowledgement, or the first append after a pause
-	broken   error          // the stream's verdict: nothing beyond acked will come
-	onRolled []func()       // those who have called Roll
+	next           ledger.EntryID // the next to send
+	bytes          int64          // sent
+	lastProgress   time.Time      // of the latest acknowledgement, or the first append after a pause
+	handledFailure error          // the stream's verdict: nothing beyond acked will come
+	onRolled       []func()       // those who have called Roll
 
 	confirmed     atomic.Int64 // completed and readable; readers look at it through the view
 	confirmedSize atomic.Int64 // bytes of that
@@ -38,22 +38,22 @@ type writer struct {
 	posted  atomic.Bool
 }
 
-func newWriter(m *ManagedLedger, ref ledger.Ref) *writer {
-	w := &writer{m: m, ref: ref, created: time.Now()}
+func newWriter(m *ManagedLedger, ref ledger.Ref) *ledgerWriter {
+	w := &ledgerWriter{m: m, ref: ref, created: time.Now()}
 	w.confirmed.Store(int64(ledger.NoEntry))
 	w.acked.Store(int64(ledger.NoEntry))
 	return w
 }
 
 // view returns the log in which w follows the closed segments.
-func (w *writer) view(closed []segment) *view {
-	v := newView(closed, w.ref, &w.confirmed)
+func (w *ledgerWriter) view(closed []segment) *logView {
+	v := newLogView(closed, w.ref, &w.confirmed)
 	v.openBytes = &w.confirmedSize
 	return v
 }
 
 // Appended implements ledger.Waiter.
-func (w *writer) Appended(_ ledger.Ref, last ledger.EntryID, err error) {
+func (w *ledgerWriter) Appended(_ ledger.Ref, last ledger.EntryID, err error) {
 	if int64(last) > w.acked.Load() {
 		w.acked.Store(int64(last))
 	}
@@ -64,25 +64,25 @@ func (w *writer) Appended(_ ledger.Ref, last ledger.EntryID, err error) {
 	w.post()
 }
 
-func (w *writer) post() {
+func (w *ledgerWriter) post() {
 	if w.posted.CompareAndSwap(false, true) {
 		w.m.env.Executor.Post(w)
 	}
 }
 
 // Run implements executor.Task.
-func (w *writer) Run() {
+func (w *ledgerWriter) Run() {
 	w.posted.Store(false)
 	w.m.progressed(w)
 }
 
 // outstanding returns the entries sent and not completed.
-func (w *writer) outstanding() int64 { return int64(w.next) - 1 - w.confirmed.Load() }
+func (w *ledgerWriter) outstanding() int64 { return int64(w.next) - 1 - w.confirmed.Load() }
 
 // entries returns the entries sent.
-func (w *writer) entries() int64 { return int64(w.next) }
+func (w *ledgerWriter) entries() int64 { return int64(w.next) }
 
 // room returns how many more entries fit, if the ledger is not to exceed most.
-func (w *writer) room(most int64) int {
+func (w *ledgerWriter) room(most int64) int {
 	return int(min(max(most-w.entries(), 0), math.MaxInt32))
 }

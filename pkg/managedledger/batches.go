@@ -29,27 +29,27 @@ func intersect(a, b ackBits) ackBits {
 	return out
 }
 
-// ones counts the unacknowledged messages.
-func ones(b ackBits) (n int) {
+// countUnacked counts the unacknowledged messages.
+func countUnacked(b ackBits) (n int) {
 	for _, w := range b {
 		n += bits.OnesCount64(uint64(w))
 	}
 	return n
 }
 
-// parts are the batches behind the mark-delete position of which some messages are deleted and some are not. The zero
+// partialBatches are the batches behind the mark-delete position of which some messages are deleted and some are not. The zero
 // value is empty.
-type parts struct {
+type partialBatches struct {
 	sets  map[ledger.Position]ackBits // none empty
 	words int
 }
 
-func (s *parts) len() int { return len(s.sets) }
+func (s *partialBatches) len() int { return len(s.sets) }
 
 // get returns nil for an entry that is not in there.
-func (s *parts) get(p ledger.Position) ackBits { return s.sets[p] }
+func (s *partialBatches) get(p ledger.Position) ackBits { return s.sets[p] }
 
-func (s *parts) set(p ledger.Position, b ackBits) {
+func (s *partialBatches) set(p ledger.Position, b ackBits) {
 	if s.sets == nil {
 		s.sets = make(map[ledger.Position]ackBits)
 	}
@@ -57,7 +57,7 @@ func (s *parts) set(p ledger.Position, b ackBits) {
 	s.sets[p] = b
 }
 
-func (s *parts) remove(p ledger.Position) {
+func (s *partialBatches) remove(p ledger.Position) {
 	if len(s.sets) == 0 {
 		return
 	}
@@ -66,7 +66,7 @@ func (s *parts) remove(p ledger.Position) {
 }
 
 // removeBetween removes what lies behind after, up to and including to.
-func (s *parts) removeBetween(after, to ledger.Position) {
+func (s *partialBatches) removeBetween(after, to ledger.Position) {
 	if len(s.sets) == 0 {
 		return
 	}
@@ -83,10 +83,10 @@ func (s *parts) removeBetween(after, to ledger.Position) {
 	}
 }
 
-func (s *parts) clear() { *s = parts{} }
+func (s *partialBatches) clear() { *s = partialBatches{} }
 
 // all goes over the batches, ascending.
-func (s *parts) all() iter.Seq2[ledger.Position, ackBits] {
+func (s *partialBatches) all() iter.Seq2[ledger.Position, ackBits] {
 	return func(yield func(ledger.Position, ackBits) bool) {
 		for _, p := range slices.SortedFunc(maps.Keys(s.sets), ledger.Position.Compare) {
 			if !yield(p, s.sets[p]) {

@@ -11,7 +11,7 @@ import (
 	"geminga/pkg/metadata"
 )
 
-// record is a metadata key that one owner at a time writes: each put names the version that the owner wrote or read
+// versionedKey is a metadata key that one owner at a time writes: each put names the version that the owner wrote or read
 // last. It lives on one executor.
 //
 // An outcome may stay unknown: the put may have happened, may happen later, or never. The record settles it by reading:
@@ -22,7 +22,7 @@ import (
 //	anything else            → somebody else writes this key: errConflict
 //
 // Values of one owner differ from one another, or it does not matter which of two equal ones was written.
-type record struct {
+type versionedKey struct {
 	store    Store
 	executor *executor.Executor
 	key      string
@@ -37,29 +37,29 @@ type record struct {
 
 const (
 	retryFirst = 5 * time.Millisecond
-	retryMost  = time.Second
+	retryMax   = time.Second
 )
 
 // backoff doubles from retryFirst to retryMost.
-func backoff(n int) time.Duration { return min(retryFirst<<min(n, 20), retryMost) }
+func backoff(n int) time.Duration { return min(retryFirst<<min(n, 20), retryMax) }
 
 // put writes the value. One at a time. done: nil, errConflict, or an error that no retry can heal.
-func (r *record) put(value []byte, done func(error)) {
+func (r *versionedKey) put(value []byte, done func(error)) {
 	r.value, r.done, r.retries = value, done, 0
 	r.putAt = time.Now().UnixMilli()
 	r.commit()
 }
 
 // remove deletes the key. done as in put.
-func (r *record) remove(done func(error)) { r.put(nil, done) }
+func (r *versionedKey) remove(done func(error)) { r.put(nil, done) }
 
 // stop answers a put under way with ErrClosed; its outcome stays unknown.
-func (r *record) stop() {
+func (r *versionedKey) stop() {
 	r.stopped = true
 	r.finish(ErrClosed)
 }
 
-func (r *record) commit() {
+func (r *versionedKey) commit() {
 	op := metadata.Put(r.key, r.value)
 	if r.value == nil {
 		op = metadata.Delete(r.key)
@@ -70,39 +70,39 @@ func (r *record) commit() {
 	})
 }
 
-func (r *record) committed(out metadata.Outcome, err error) {
+func (r *versionedKey) committed(out metadata.Outcome, err error) {
 	switch {
 	case r.stopped:
 	case errors.Is(err, ledger.ErrShutdown):
 		r.finish(err)
 	case err != nil:
-		r.later(r.inspect)
+		r.retry(r.readBack)
 	case out.Err == nil:
 		r.version = out.Versions[0]
 		r.finish(nil)
 	case errors.Is(out.Err, metadata.ErrBadVersion):
 		// Either somebody else has put, or an earlier attempt of ours has.
-		r.inspect()
+		r.readBack()
 	default:
 		r.finish(fmt.Errorf("managedledger: put %s: %w", r.key, out.Err))
 	}
 }
 
-func (r *record) inspect() {
+func (r *versionedKey) readBack() {
 	r.store.Get(r.key, func(item metadata.Item, err error) {
-		r.executor.PostFunc(func() { r.inspected(item, err) })
+		r.executor.PostFunc(func() { r.compare(item, err) })
 	})
 }
 
-func (r *record) inspected(item metadata.Item, err error) {
+func (r *versionedKey) compare(item metadata.Item, err error) {
 	switch {
 	case r.stopped:
 	case errors.Is(err, ledger.ErrShutdown):
 		r.finish(err)
 	case err != nil:
-		r.later(r.inspect)
+		r.retry(r.readBack)
 	case item.Version == r.version:
-		r.later(r.commit)
+		r.retry(r.commit)
 	case r.value == nil && item.Version == 0,
 		r.value != nil && item.Version != 0 && bytes.Equal(item.Value, r.value):
 		r.version = item.Version
@@ -112,7 +112,7 @@ func (r *record) inspected(item metadata.Item, err error) {
 	}
 }
 
-func (r *record) later(step func()) {
+func (r *versionedKey) retry(step func()) {
 	r.executor.After(backoff(r.retries), executor.Func(func() {
 		if !r.stopped {
 			step()
@@ -121,7 +121,7 @@ func (r *record) later(step func()) {
 	r.retries++
 }
 
-func (r *record) finish(err error) {
+func (r *versionedKey) finish(err error) {
 	if done := r.done; done != nil {
 		r.done, r.value = nil, nil
 		done(err)

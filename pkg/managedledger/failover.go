@@ -9,14 +9,14 @@ import (
 // stallTimeout is what counts as a stall now: LedgerStallTimeout, doubled by each stall that followed another within ten
 // seconds.
 func (m *ManagedLedger) stallTimeout() time.Duration {
-	return m.opts.LedgerStallTimeout << min(m.roll.stalls, stallDoublings)
+	return m.opts.LedgerStallTimeout << min(m.roll.stalls, maxStallDoublings)
 }
 
 // watchStall keeps a timer while entries are outstanding. It is armed once and looks at the time when due, so an
 // acknowledgement costs nothing but a time stamp.
 func (m *ManagedLedger) watchStall() {
 	if m.stallTimer == nil && m.writer.outstanding() > 0 && m.roll.phase < phaseReplacing && m.live() {
-		left := m.stallTimeout() - time.Since(m.writer.progress)
+		left := m.stallTimeout() - time.Since(m.writer.lastProgress)
 		m.stallTimer = m.after(max(left, time.Millisecond), m.checkStall)
 	}
 }
@@ -27,7 +27,7 @@ func (m *ManagedLedger) checkStall() {
 		return
 	}
 	w := m.writer
-	if w.outstanding() > 0 && time.Since(w.progress) >= m.stallTimeout() {
+	if w.outstanding() > 0 && time.Since(w.lastProgress) >= m.stallTimeout() {
 		m.trouble(causeStall, ledger.ErrUnknown)
 		return
 	}
@@ -42,7 +42,7 @@ func (m *ManagedLedger) trouble(why cause, err error) {
 	}
 	w := m.writer
 	m.log.Warn("ledger in trouble", "ledger", w.ref, "acked", w.confirmed.Load(), "outstanding", w.outstanding(),
-		"silent", time.Since(w.progress), "err", err)
+		"silent", time.Since(w.lastProgress), "err", err)
 	r := &m.roll
 	r.back, r.phase, r.cause = r.phase, phaseReplacing, why
 	r.since, r.stuck, r.attempts = time.Now(), w.confirmed.Load(), 0
@@ -89,7 +89,7 @@ func (m *ManagedLedger) stay() {
 // backOff counts a stall.
 func (m *ManagedLedger) backOff() {
 	r := &m.roll
-	if time.Since(r.lastStall) > stallForgiven {
+	if time.Since(r.lastStall) > stallResetAfter {
 		r.stalls = 0
 	}
 	r.stalls++
@@ -114,7 +114,7 @@ func (m *ManagedLedger) decide(ref ledger.Ref) {
 	m.list.change(func(info *Info) {
 		empty = info.closeAt(w.ref.ID, last, size)
 		info.dropOpen(ref.ID)
-		info.ensure(ref)
+		info.addOpen(ref)
 	}, func() {
 		m.replaced(w, ref, last)
 		if !empty {
@@ -124,7 +124,7 @@ func (m *ManagedLedger) decide(ref ledger.Ref) {
 }
 
 // replaced goes on in ref, now that the list says so.
-func (m *ManagedLedger) replaced(w *writer, ref ledger.Ref, last ledger.EntryID) {
+func (m *ManagedLedger) replaced(w *ledgerWriter, ref ledger.Ref, last ledger.EntryID) {
 	r := &m.roll
 	if r.cause == causeStall {
 		m.backOff()

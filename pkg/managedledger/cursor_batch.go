@@ -8,8 +8,8 @@ import (
 
 // Batches of more messages than fit are refused: 64 × mostPartWords. In the mean a batch may have 64 × meanPartWords.
 const (
-	mostPartWords = 1 << 11
-	meanPartWords = 16
+	maxBatchWords  = 1 << 11
+	meanBatchWords = 16
 )
 
 // Part returns the messages of a batch that are not deleted, as DeletePart takes them; nil when nothing of the entry is
@@ -18,7 +18,7 @@ func (c *Cursor) Part(p ledger.Position) []int64 {
 	if i, ok := c.compacted.find(p); ok && c.store == nil {
 		return c.compacted.out[i].left
 	}
-	return c.parts.get(p)
+	return c.batches.get(p)
 }
 
 // DeletePart deletes the messages of a batch whose bits in unacked are 0, and returns those that are left, without zero
@@ -38,19 +38,19 @@ func (c *Cursor) DeletePart(p ledger.Position, unacked []int64) (left []int64, e
 	if c.IsDeleted(p) || !s.exists(p) {
 		return nil, nil
 	}
-	was := c.parts.get(p)
+	was := c.batches.get(p)
 	left = intersect(was, unacked)
-	if len(left) == 0 || was != nil && ones(left) == ones(was) {
+	if len(left) == 0 || was != nil && countUnacked(left) == countUnacked(was) {
 		return left, nil
 	}
 	most := c.m.opts.MaxBatchDeletedIndexes
-	if was == nil && c.parts.len() >= most || len(left) > mostPartWords || c.parts.words+len(left) > meanPartWords*most {
+	if was == nil && c.batches.len() >= most || len(left) > maxBatchWords || c.batches.words+len(left) > meanBatchWords*most {
 		c.m.env.Metrics.BatchesTruncated.Add(1)
-		return nil, fmt.Errorf("%w: %d batches", ErrTooManyParts, c.parts.len())
+		return nil, fmt.Errorf("%w: %d batches", ErrTooManyParts, c.batches.len())
 	}
-	c.parts.set(p, left)
+	c.batches.set(p, left)
 	if c.store != nil {
-		c.store.changes.part(p)
+		c.store.changes.batch(p)
 	}
 	c.changed(nil)
 	return left, nil

@@ -1,29 +1,29 @@
 package managedledger
 
-// list is the ledger list in the metadata: changes are applied one after another to what was put last, as many as have
+// ledgerList is the ledger list in the metadata: changes are applied one after another to what was put last, as many as have
 // gathered per put.
-type list struct {
-	m      *ManagedLedger
-	record record
-	info   Info // as put last
-	queue  []change
-	flying bool
+type ledgerList struct {
+	m       *ManagedLedger
+	key     versionedKey
+	info    Info // as put last
+	queue   []listChange
+	putting bool
 }
 
-type change struct {
+type listChange struct {
 	apply func(*Info)
 	done  func()
 }
 
 // change applies a change to the list; done comes when it is put. If it cannot be, the managed ledger is lost.
-func (l *list) change(apply func(*Info), done func()) {
-	l.queue = append(l.queue, change{apply, done})
-	if !l.flying {
+func (l *ledgerList) change(apply func(*Info), done func()) {
+	l.queue = append(l.queue, listChange{apply, done})
+	if !l.putting {
 		l.put()
 	}
 }
 
-func (l *list) put() {
+func (l *ledgerList) put() {
 	changes, info := l.queue, l.info.clone()
 	l.queue = nil
 	for _, c := range changes {
@@ -36,9 +36,9 @@ func (l *list) put() {
 		l.m.lose(err)
 		return
 	}
-	l.flying = true
-	l.record.put(value, func(err error) {
-		l.flying = false
+	l.putting = true
+	l.key.put(value, func(err error) {
+		l.putting = false
 		if !l.m.live() {
 			return
 		}
@@ -54,7 +54,7 @@ func (l *list) put() {
 				c.done()
 			}
 		}
-		if len(l.queue) > 0 && !l.flying && l.m.live() {
+		if len(l.queue) > 0 && !l.putting && l.m.live() {
 			l.put()
 		}
 	})

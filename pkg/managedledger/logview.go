@@ -8,7 +8,7 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// view is what readers know of the log: an immutable list of ledgers, of which only the last grows. The topic's
+// logView is what readers know of the log: an immutable list of ledgers, of which only the last grows. The topic's
 // executor replaces it as a whole when it moves on to another ledger; any goroutine may load it.
 //
 // LastConfirmed is a pair, yet needs no lock: the ledger is a constant of the view, and only the entry moves.
@@ -18,11 +18,11 @@ import (
 //	2 stores the new view (before = S)    2 loads the new view: S or later, never less
 //
 // INVARIANT: ids ascend; every segment but the last has entries.
-type view struct {
-	segments  []segment
-	confirmed *atomic.Int64   // last readable entry of the last segment
-	openBytes *atomic.Int64   // of the last segment, up to about that entry
-	before    ledger.Position // last entry before the last segment; {its id, NoEntry} when there is none
+type logView struct {
+	segments   []segment
+	confirmed  *atomic.Int64   // last readable entry of the last segment
+	openBytes  *atomic.Int64   // of the last segment, up to about that entry
+	lastClosed ledger.Position // last entry before the last segment; {its id, NoEntry} when there is none
 }
 
 type segment struct {
@@ -34,8 +34,8 @@ type segment struct {
 	offset   int64 // bytes and estimates of the segments before it
 }
 
-func newView(closed []segment, open ledger.Ref, confirmed *atomic.Int64) *view {
-	v := &view{confirmed: confirmed, before: ledger.Position{Ledger: open.ID, Entry: ledger.NoEntry}}
+func newLogView(closed []segment, open ledger.Ref, confirmed *atomic.Int64) *logView {
+	v := &logView{confirmed: confirmed, lastClosed: ledger.Position{Ledger: open.ID, Entry: ledger.NoEntry}}
 	v.segments = make([]segment, 0, len(closed)+1)
 	var start, offset int64
 	for _, s := range closed {
@@ -46,14 +46,14 @@ func newView(closed []segment, open ledger.Ref, confirmed *atomic.Int64) *view {
 		offset += s.bytes + s.estimate
 		start += s.entries
 		v.segments = append(v.segments, s)
-		v.before = ledger.Position{Ledger: s.ref.ID, Entry: ledger.EntryID(s.entries - 1)}
+		v.lastClosed = ledger.Position{Ledger: s.ref.ID, Entry: ledger.EntryID(s.entries - 1)}
 	}
 	v.segments = append(v.segments, segment{ref: open, start: start, offset: offset})
 	return v
 }
 
-// closed returns the segments with the last one closed as well.
-func (v *view) closed(bytes int64) []segment {
+// allClosed returns the segments with the last one closed as well.
+func (v *logView) allClosed(bytes int64) []segment {
 	s := append([]segment(nil), v.segments...)
 	last := &s[len(s)-1]
 	last.entries, last.bytes = v.confirmed.Load()+1, bytes
@@ -61,29 +61,29 @@ func (v *view) closed(bytes int64) []segment {
 }
 
 // without returns a view without some of the closed segments.
-func (v *view) without(ids []ledger.ID) *view {
+func (v *logView) without(ids []ledger.ID) *logView {
 	closed := slices.Clone(v.segments)
 	last := closed[len(closed)-1]
 	closed = slices.DeleteFunc(closed, func(s segment) bool { return s.ref == last.ref || slices.Contains(ids, s.ref.ID) })
-	next := newView(closed, last.ref, v.confirmed)
+	next := newLogView(closed, last.ref, v.confirmed)
 	next.openBytes = v.openBytes
 	return next
 }
 
-func (v *view) lastConfirmed() ledger.Position {
+func (v *logView) lastConfirmed() ledger.Position {
 	if e := v.confirmed.Load(); e >= 0 {
 		return ledger.Position{Ledger: v.segments[len(v.segments)-1].ref.ID, Entry: ledger.EntryID(e)}
 	}
-	return v.before
+	return v.lastClosed
 }
 
 // snapshot is a view with one value of confirmed: the log as it was at one moment. All its methods are pure.
 type snapshot struct {
-	*view
+	*logView
 	end ledger.EntryID // confirmed
 }
 
-func (v *view) snapshot() snapshot { return snapshot{v, ledger.EntryID(v.confirmed.Load())} }
+func (v *logView) snapshot() snapshot { return snapshot{v, ledger.EntryID(v.confirmed.Load())} }
 
 func (s snapshot) open() *segment { return &s.segments[len(s.segments)-1] }
 
@@ -114,7 +114,7 @@ func (s snapshot) last() ledger.Position {
 	if s.end >= 0 {
 		return ledger.Position{Ledger: s.open().ref.ID, Entry: s.end}
 	}
-	return s.before
+	return s.lastClosed
 }
 
 // first returns the first entry, or where it will be.

@@ -41,8 +41,8 @@ type roll struct {
 func (r *roll) decided() bool { return r.phase == phaseDecided }
 
 const (
-	stallDoublings = 5
-	stallForgiven  = 10 * time.Second
+	maxStallDoublings = 5
+	stallResetAfter   = 10 * time.Second
 )
 
 // sendable returns how many entries the current ledger may be sent now.
@@ -122,12 +122,12 @@ func (m *ManagedLedger) prepare() {
 	m.roll.phase = phasePreparing
 	m.roll.attempts = 0
 	if n := len(m.list.info.Ledgers); n >= m.opts.MaxLedgers*3/4 {
-		m.env.Metrics.crowded()
+		m.env.Metrics.listNearlyFull()
 		m.log.Warn("the topic has many ledgers: from the limit on its current one grows without end", "ledgers", n, "limit", m.opts.MaxLedgers)
 	}
 	m.create(0, func(ref ledger.Ref) {
 		turn := m.roll.turn
-		m.list.change(func(info *Info) { info.ensure(ref) }, func() {
+		m.list.change(func(info *Info) { info.addOpen(ref) }, func() {
 			if turn == m.roll.turn {
 				m.roll.phase, m.roll.next = phasePrepared, ref
 				m.advance()
@@ -142,7 +142,7 @@ func (m *ManagedLedger) create(avoid ledger.GroupID, done func(ledger.Ref)) {
 	m.env.Bookies.Create(m.env.Epoch, avoid, func(ref ledger.Ref, err error) {
 		m.env.Executor.PostFunc(func() {
 			switch wanted := m.live() && turn == m.roll.turn; {
-			case err == nil && wanted && ref.ID > m.list.info.newest():
+			case err == nil && wanted && ref.ID > m.list.info.lastID():
 				done(ref)
 			case err == nil:
 				m.env.Bookies.Delete(ref, ignore)
@@ -192,7 +192,7 @@ func (m *ManagedLedger) use(ref ledger.Ref) {
 		m.env.Executor.PostFunc(done)
 	}
 	m.writer = newWriter(m, ref)
-	m.view.Store(m.writer.view(old.closed(bytes)))
+	m.view.Store(m.writer.view(old.allClosed(bytes)))
 	m.roll.phase, m.roll.next = phaseSteady, ledger.Ref{}
 	m.roll.turn++
 	m.ring.sent = m.ring.head
