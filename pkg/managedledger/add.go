@@ -3,183 +3,224 @@ package managedledger
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"geminga/pkg/ledger"
 )
 
+// Limits of one Bookies.Append.
 const (
 	sendEntries = 1024
 	sendBytes   = 4 << 20
 )
 
-// Add appends ops in order. It retains the payloads itself; the slice stays the caller's. After Lost or Close it does
-// nothing.
+// appender sends pending ops to the current ledger and completes them in order. It also replaces that ledger when it is full
+// (rollover.go) or its group fails (failover.go). It runs on the topic's executor.
+//
+// Any number of entries may be in flight, but never to two ledgers. Otherwise a crash could keep a later message and lose an
+// earlier one, and the producer's retry of the earlier one would look like a duplicate.
+type appender struct {
+	env     *Env
+	opts    *Options
+	log     *slog.Logger
+	state   *state
+	shared  *sharedLog
+	list    *ledgerList
+	times   *timeIndex
+	cursors *cursorSet
+	events  appenderEvents
+
+	pending    ring
+	current    *ledgerWriter
+	roll       rollover
+	completing bool             // inside Listener.Completed
+	batch      []ledger.Payload // scratch
+	barrier    barrierTask
+	stats      addStats
+}
+
+// appenderEvents is how the appender reports to its managed ledger.
+type appenderEvents struct {
+	lost     func(error) // the log cannot go on
+	switched func()      // there is a new current ledger
+	closed   func()      // in stateClosing: all ops have completed, and the list has no open ledger
+}
+
+// Add appends ops in order. It retains the payloads; the caller keeps the slice. After Lost or Close it does nothing.
 func (m *ManagedLedger) Add(ops []Op) {
 	m.assertCurrent()
-	if m.state != stateOpen {
-		return
+	if m.state == stateOpen {
+		m.appender.add(ops)
 	}
-	now := time.Since(m.activity.epoch)
+}
+
+func (a *appender) add(ops []Op) {
+	now := time.Since(a.stats.start)
 	for i := range ops {
 		ops[i].Payload.Retain()
-		m.ring.push(&ops[i])
-		m.ring.at(m.ring.tail - 1).times.added = now
+		a.pending.push(&ops[i])
+		a.pending.at(a.pending.tail - 1).times.added = now
 	}
-	m.send()
-	m.kickBarrier()
+	a.send()
 }
 
-// send hands what has not been sent to the current ledger, as far as it takes adds.
-func (m *ManagedLedger) send() {
-	for m.ring.sent != m.ring.tail {
-		most := m.sendable()
-		if most == 0 {
+// send appends unsent ops to the current ledger, as many as the rollover phase allows.
+func (a *appender) send() {
+	for a.pending.sent != a.pending.tail {
+		n := a.sendable()
+		if n == 0 {
 			break
 		}
-		m.sendBatch(min(most, sendEntries))
+		a.sendBatch(min(n, sendEntries))
 	}
-	clear(m.batch)
-	m.batch = m.batch[:0]
-	m.watchStall()
-	m.advance()
+	clear(a.batch)
+	a.batch = a.batch[:0]
+	a.watchStall()
+	a.advance()
+	a.postBarrier()
 }
 
-// sendBatch sends the next entries, at most most and about sendBytes.
-func (m *ManagedLedger) sendBatch(most int) {
-	w := m.writer
-	m.batch = m.batch[:0]
-	size, now := 0, time.Since(m.activity.epoch)
-	for m.ring.sent != m.ring.tail && len(m.batch) < most && size < sendBytes {
-		op := m.ring.at(m.ring.sent)
+// sendBatch sends at most maxEntries, of about sendBytes.
+func (a *appender) sendBatch(maxEntries int) {
+	w := a.current
+	a.batch = a.batch[:0]
+	size, now := 0, time.Since(a.stats.start)
+	for a.pending.sent != a.pending.tail && len(a.batch) < maxEntries && size < sendBytes {
+		op := a.pending.at(a.pending.sent)
 		op.times.sent = now
 		if !op.Barrier {
-			m.batch = append(m.batch, op.Payload)
+			a.batch = append(a.batch, op.Payload)
 			size += len(op.Payload.Data)
 		}
-		m.ring.sent++
+		a.pending.sent++
 	}
-	if len(m.batch) == 0 {
+	if len(a.batch) == 0 {
 		return
 	}
 	if w.outstanding() == 0 {
 		w.lastProgress = time.Now()
 	}
 	first := w.next
-	w.next += ledger.EntryID(len(m.batch))
+	w.next += ledger.EntryID(len(a.batch))
 	w.bytes += int64(size)
-	m.env.Bookies.Append(w.ref, m.env.Epoch, first, m.batch, w)
+	a.env.Bookies.Append(w.ref, a.env.Epoch, first, a.batch, w)
 }
 
-// kickBarrier sees to a barrier at the head that no acknowledgement will complete.
-func (m *ManagedLedger) kickBarrier() {
-	if m.ring.head != m.ring.sent && m.ring.at(m.ring.head).Barrier && !m.kick.posted {
-		m.kick.posted = true
-		m.env.Executor.Post(&m.kick)
+// barrierTask completes a barrier at the head of the ring. No entry precedes it, so no acknowledgement would.
+type barrierTask struct {
+	a      *appender
+	posted bool
+}
+
+func (a *appender) postBarrier() {
+	if a.pending.head != a.pending.sent && a.pending.at(a.pending.head).Barrier && !a.barrier.posted {
+		a.barrier.posted = true
+		a.env.Executor.Post(&a.barrier)
 	}
 }
 
-// progressed handles what a writer's stream has said.
-func (m *ManagedLedger) progressed(w *ledgerWriter) {
-	if w != m.writer || m.roll.decided() || !m.live() {
-		return // late: see ManagedLedger
+// Run implements executor.Task.
+func (t *barrierTask) Run() {
+	t.posted = false
+	if a := t.a; a.state.live() {
+		a.complete(a.current.lastConfirmed())
+		a.advance()
 	}
-	failure := w.failure.Load() // before acked, so that whatever was stored before the failure counts
-	if last := min(ledger.EntryID(w.acked.Load()), w.next-1); int64(last) > w.confirmed.Load() {
+}
+
+// handleAcks handles the acknowledgements, and the failure, that a writer has received.
+func (a *appender) handleAcks(w *ledgerWriter) {
+	if w != a.current || a.roll.phase == phaseDecided || !a.state.live() {
+		return // a late acknowledgement: see failover.go
+	}
+	failure := w.failure.Load() // before acked, so that entries stored before the failure count
+	if last := w.lastAcked(); last > w.lastConfirmed() {
 		w.lastProgress = time.Now()
-		m.complete(last)
+		a.complete(last)
 	}
-	if failure != nil && m.live() && w.handledFailure == nil {
-		w.handledFailure = *failure
-		m.failed(w, w.handledFailure)
+	if failure != nil && a.state.live() && !w.failureHandled {
+		w.failureHandled = true
+		a.handleFailure(*failure)
 	}
-	if m.live() {
-		m.stay()
-		m.advance()
+	if a.state.live() {
+		a.cancelFailover()
+		a.advance()
 	}
 }
 
-// failed handles the end of a writer's stream.
-func (m *ManagedLedger) failed(w *ledgerWriter, err error) {
+// handleFailure handles a failed append to the current ledger.
+func (a *appender) handleFailure(err error) {
 	switch {
 	case errors.Is(err, ledger.ErrFenced):
-		m.lose(fmt.Errorf("%w: %w: %s", ErrLost, err, w.ref))
-	case errors.Is(err, ledger.ErrShutdown), errors.Is(err, ledger.ErrBadCommand): // no other ledger will take it either
-		m.lose(err)
+		a.events.lost(fmt.Errorf("%w: %w: %s", ErrLost, err, a.current.ref))
+	case errors.Is(err, ledger.ErrShutdown), errors.Is(err, ledger.ErrBadCommand): // another ledger would fail too
+		a.events.lost(err)
 	default:
-		m.trouble(causeError, err)
+		a.startFailover(causeError, err)
 	}
 }
 
-// complete completes the ops up to entry last of the current ledger, and the barriers behind them.
-func (m *ManagedLedger) complete(last ledger.EntryID) {
-	w := m.writer
-	first := ledger.EntryID(w.confirmed.Load() + 1)
-	end, size := m.ring.head, int64(0)
-	m.batch = m.batch[:0]
-	for e := first; end != m.ring.sent; end++ {
-		op := m.ring.at(end)
+// complete completes the ops up to entry last of the current ledger, and the barriers that follow them.
+func (a *appender) complete(last ledger.EntryID) {
+	w := a.current
+	first := w.lastConfirmed() + 1
+	end, size := a.pending.head, int64(0)
+	a.batch = a.batch[:0]
+	for e := first; end != a.pending.sent; end++ {
+		op := a.pending.at(end)
 		if op.Barrier {
 			continue
 		}
 		if e > last {
 			break
 		}
-		m.indexTime(ledger.Position{Ledger: w.ref.ID, Entry: e}, op.Time)
+		a.times.add(ledger.Position{Ledger: w.ref.ID, Entry: e}, op.Time)
 		e++
-		m.batch = append(m.batch, op.Payload)
+		a.batch = append(a.batch, op.Payload)
 		size += int64(len(op.Payload.Data))
 	}
-	if entries := len(m.batch); entries > 0 {
-		if m.env.Cache != nil && len(m.cursors.open) > 0 {
-			m.env.Cache.insert(m.env.Executor, w.ref.ID, first, m.batch, m.readers())
+	if entries := len(a.batch); entries > 0 {
+		if cache := a.env.Cache; cache != nil && len(a.cursors.open) > 0 {
+			cache.insert(a.env.Executor, w.ref.ID, first, a.batch, a.cursors.activeSince(cache.recently()))
 		}
-		clear(m.batch)
-		m.batch = m.batch[:0]
-		m.entriesAdded += int64(entries)
+		clear(a.batch)
+		a.batch = a.batch[:0]
 		w.confirmedSize.Add(size)
-		w.confirmed.Store(int64(last)) // from here on readers find them
-		m.sealTimes(spanEntries)
-		m.countAdded(end, entries, size)
+		w.confirmed.Store(int64(last)) // from here on cursors can read them
+		a.times.sealTail(spanEntries)
+		a.countAdded(end, entries, size)
 	}
-	m.tell(first, end)
-	m.notify()
+	a.notifyListener(first, end)
+	a.cursors.wakeAll()
 }
 
-// readers counts the cursors that are expected to come to the entries that are added now.
-func (m *ManagedLedger) readers() (n int) {
-	since := m.env.Cache.recently()
-	for _, c := range m.cursors.open {
-		if c.waiting.Load() || c.asked.Load() >= int64(since) {
-			n++
-		}
-	}
-	return n
-}
-
-// tell calls Listener.Completed for the ops before end. The listener may call Add meanwhile, so the ring may move.
-func (m *ManagedLedger) tell(first ledger.EntryID, end uint64) {
-	m.telling = true
-	defer func() { m.telling = false }()
-	for m.ring.head != end && m.live() {
-		ops := m.ring.contiguous(m.ring.head, end)
-		m.env.Listener.Completed(ops, ledger.Position{Ledger: m.writer.ref.ID, Entry: first})
+// notifyListener calls Listener.Completed for the ops before end. The listener may call Add, which may reallocate the ring.
+func (a *appender) notifyListener(first ledger.EntryID, end uint64) {
+	a.completing = true
+	defer func() { a.completing = false }()
+	for a.pending.head != end && a.state.live() {
+		ops := a.pending.contiguous(a.pending.head, end)
+		a.env.Listener.Completed(ops, ledger.Position{Ledger: a.current.ref.ID, Entry: first})
 		for i := range ops {
 			if !ops[i].Barrier {
 				first++
 			}
 		}
-		if m.live() {
-			m.ring.pop(len(ops))
+		if a.state.live() {
+			a.pending.pop(len(ops))
 		}
 	}
 }
 
-// notify wakes the cursors that wait for entries; see Cursor.park.
-func (m *ManagedLedger) notify() {
-	for _, c := range m.cursors.open {
-		if c.waiting.Load() && c.waiting.CompareAndSwap(true, false) {
-			c.executor.Post(&c.wake)
-		}
+// stop drops the pending ops, whose outcome stays unknown.
+func (a *appender) stop() {
+	stopTimer(&a.roll.stallTimer)
+	stopTimer(&a.roll.ageTimer)
+	a.env.Bookies.Abandon(a.current.ref)
+	if n := a.pending.len(); n > 0 {
+		a.stats.failed += int64(n)
+		a.env.Metrics.AddsFailed.Add(int64(n))
+		a.pending.pop(n)
 	}
 }

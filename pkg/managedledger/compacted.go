@@ -55,9 +55,7 @@ func decodeKept(e ledger.Entry) (k Kept, _ error) {
 func (c *Compacted) read(bookies Bookies, index int64, max ledger.Limits, done func([]Kept, error)) {
 	want := span{ledger: c.ID, first: ledger.EntryID(index), max: max}
 	bookies.Read(c.ref(), want.first, ledger.EntryID(c.Entries-1), max, func(entries []ledger.Entry, err error) {
-		if err == nil {
-			err = want.verify(entries)
-		}
+		err = want.verify(entries, err)
 		kept := make([]Kept, len(entries))
 		for i := 0; i < len(entries) && err == nil; i++ {
 			kept[i], err = decodeKept(entries[i])
@@ -92,15 +90,15 @@ func (c *Compacted) search(bookies Bookies, p ledger.Position, low, high int64, 
 }
 
 // Compacted returns the result of the last compaction, or nil. Any goroutine.
-func (m *ManagedLedger) Compacted() *Compacted { return m.compacted.Load() }
+func (m *ManagedLedger) Compacted() *Compacted { return m.shared.compacted.Load() }
 
 // DropCompacted deletes it. A compaction that is under way fails. done comes when that is stored, and not at all if the
 // managed ledger ends first.
 func (m *ManagedLedger) DropCompacted(done func()) {
 	m.assertCurrent()
 	m.list.change((*Info).dropCompacted, func() {
-		m.compacted.Store(m.list.info.Compacted)
-		m.trim()
+		m.shared.compacted.Store(m.list.info.Compacted)
+		m.trimmer.trim()
 		done()
 	})
 }
@@ -120,11 +118,3 @@ func (i *Info) dropCompacting() {
 
 // AwaitCompaction says whether trimming keeps the log for a first compaction.
 func (m *ManagedLedger) AwaitCompaction(await bool) { m.opts.AwaitCompaction = await }
-
-// uncompacted returns the first entry that the next compaction needs of the log; false if none is to come.
-func (m *ManagedLedger) uncompacted(s snapshot) (ledger.Position, bool) {
-	if c := m.Compacted(); c != nil {
-		return s.next(c.Horizon), true
-	}
-	return s.first(), m.opts.AwaitCompaction || m.compactions > 0
-}

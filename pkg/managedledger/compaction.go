@@ -26,7 +26,7 @@ var errCompactionDropped = errors.New("the compacted ledger was dropped meanwhil
 func (m *ManagedLedger) BeginCompaction(done func(error)) *Compaction {
 	c := &Compaction{m: m}
 	c.post(func() {
-		m.compactions++
+		m.trimmer.compactions++
 		m.env.Bookies.Create(m.env.Epoch, 0, func(ref ledger.Ref, err error) {
 			if err != nil {
 				done(err)
@@ -58,7 +58,7 @@ func (c *Compaction) addToList(ref ledger.Ref, done func(error)) {
 		info.dropCompacting()
 		info.Compacting = DeletingLedger{ID: ref.ID, Group: ref.Group}
 	}, func() {
-		c.log, c.previous = m.snapshot(), m.Compacted()
+		c.log, c.previous = m.shared.snapshot(), m.Compacted()
 		c.result.Horizon = c.log.last()
 		done(nil)
 	})
@@ -86,13 +86,7 @@ func (c *Compaction) Read(skip int64, done func([]ledger.Entry, error)) {
 		return
 	}
 	p := c.log.nth(skip + 1)
-	want := span{ledger: p.Ledger, first: p.Entry, max: max}
-	c.m.readBookies(c.log, want, func(entries []ledger.Entry, err error) {
-		if err == nil {
-			err = want.verify(entries)
-		}
-		done(entries, err)
-	})
+	c.m.shared.fetch(c.log, span{ledger: p.Ledger, first: p.Entry, max: max}, done)
 }
 
 // Append stores copies of at least one entry, in the order of their positions.
@@ -132,7 +126,7 @@ func (c *Compaction) Commit(lastIndex int32, done func(error)) {
 				info.Compacted, err = &r, nil
 			}
 		}, func() {
-			m.compacted.Store(m.list.info.Compacted)
+			m.shared.compacted.Store(m.list.info.Compacted)
 			m.env.Bookies.Close(r.ref(), ledger.EntryID(r.Entries-1), ignore)
 			done(err)
 		})
@@ -154,9 +148,8 @@ func (c *Compaction) End() {
 				info.dropCompacting()
 			}
 		}, func() {
-			m.compactions--
-			m.trim()
-			m.watchTrim()
+			m.trimmer.compactions--
+			m.trimmer.trimAndSchedule()
 		})
 	})
 }

@@ -117,7 +117,7 @@ func (c *Cursor) HasMore() bool {
 
 // log returns the log as it is now. A cursor whose place has been trimmed goes on with the first entry there is.
 func (c *Cursor) log() snapshot {
-	s := c.m.snapshot()
+	s := c.m.shared.snapshot()
 	if first := s.first(); c.mark.Ledger < first.Ledger {
 		if c.store == nil {
 			c.keepPast(s, c.effectiveMark())
@@ -135,7 +135,7 @@ func (c *Cursor) keepFrom(mark ledger.Position) {
 	}
 	c.stored.Store(&mark)
 	if s := c.log(); was == nil || s.next(*was).Ledger != s.next(mark).Ledger {
-		c.m.env.Executor.PostFunc(c.m.trim)
+		c.m.env.Executor.PostFunc(c.m.trimmer.trim)
 	}
 }
 
@@ -324,7 +324,7 @@ func (c *Cursor) Close(done func(error)) {
 func (c *Cursor) end() {
 	c.closed = true
 	c.waiting.Store(false)
-	c.m.env.Executor.PostFunc(func() { c.m.removeCursor(c) })
+	c.m.env.Executor.PostFunc(func() { c.m.cursors.remove(c) })
 }
 
 // drop ends the cursor without storing anything: it has been deleted.

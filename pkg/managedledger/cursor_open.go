@@ -28,8 +28,11 @@ type CursorOptions struct {
 func (m *ManagedLedger) OpenCursor(o CursorOptions, done func(*Cursor, error)) {
 	m.assertCurrent()
 	c := newCursor(m, o)
-	err := m.addCursor(c, o.Durable)
-	c.place(m.snapshot(), o.Initial, o.Inclusive)
+	err := ErrClosed
+	if m.state == stateOpen {
+		err = m.cursors.add(c, o.Durable)
+	}
+	c.place(m.shared.snapshot(), o.Initial, o.Inclusive)
 	listed := m.cursors.listed[o.Name]
 	delete(m.cursors.listed, o.Name)
 	o.Executor.PostFunc(func() {
@@ -42,26 +45,6 @@ func (m *ManagedLedger) OpenCursor(o CursorOptions, done func(*Cursor, error)) {
 			(&cursorOpening{c: c, done: done}).begin(listed)
 		}
 	})
-}
-
-func (m *ManagedLedger) addCursor(c *Cursor, durable bool) error {
-	if m.state != stateOpen {
-		return ErrClosed
-	}
-	if slices.ContainsFunc(m.cursors.open, func(o *Cursor) bool { return o.name == c.name }) {
-		return fmt.Errorf("%w: %s", ErrCursorExists, c.name)
-	}
-	m.cursors.open = append(m.cursors.open, c)
-	m.cursors.n.Store(int32(len(m.cursors.open)))
-	if durable && !slices.Contains(m.cursors.names, c.name) {
-		m.cursors.names = append(m.cursors.names, c.name)
-	}
-	return nil
-}
-
-func (m *ManagedLedger) removeCursor(c *Cursor) {
-	m.cursors.open = slices.DeleteFunc(m.cursors.open, func(o *Cursor) bool { return o == c })
-	m.cursors.n.Store(int32(len(m.cursors.open)))
 }
 
 // cursorOpening recovers or creates a durable cursor, on the cursor's executor.
@@ -156,7 +139,7 @@ func (o *cursorOpening) loaded(item metadata.Item) {
 	case info.Ledger == 0:
 		s.info = info
 		o.state = recovery{}
-		if err := o.state.apply(info.State, 0, m.snapshot()); err != nil {
+		if err := o.state.apply(info.State, 0, m.shared.snapshot()); err != nil {
 			o.finish(err)
 			return
 		}
@@ -205,14 +188,14 @@ func (o *cursorOpening) finish(err error) {
 	}
 	if err != nil {
 		o.store.key.stop()
-		c.m.env.Executor.PostFunc(func() { c.m.removeCursor(c) })
+		c.m.env.Executor.PostFunc(func() { c.m.cursors.remove(c) })
 		c.closed = true
 		done(nil, fmt.Errorf("open cursor %s of %s: %w", c.name, c.m.key, err))
 		return
 	}
 	c.store, c.properties = o.store, o.store.info.Properties
 	if left := c.store.info.Left; left != nil {
-		c.m.discard(left.ref())
+		c.m.trimmer.discard(left.ref())
 	}
 	c.keepFrom(c.mark)
 	c.m.log.Debug("cursor open", "cursor", c.name, "mark", c.mark, "backlog", c.Backlog())
@@ -225,14 +208,12 @@ func (m *ManagedLedger) DeleteCursor(name string, done func(error)) {
 	delete(m.cursors.listed, name)
 	d := &cursorDeletion{m: m, name: name, done: done}
 	d.key = versionedKey{store: m.env.Store, executor: m.env.Executor, key: metadata.CursorKey(m.key, name)}
-	for _, c := range m.cursors.open {
-		if c.name == name { // first nobody may write the record any more
-			c.executor.PostFunc(func() {
-				c.drop()
-				m.env.Executor.PostFunc(d.load)
-			})
-			return
-		}
+	if c := m.cursors.find(name); c != nil {
+		c.executor.PostFunc(func() {
+			c.drop() // first, so that it no longer writes the key
+			m.env.Executor.PostFunc(d.load)
+		})
+		return
 	}
 	m.env.Executor.PostFunc(d.load)
 }
@@ -251,7 +232,7 @@ func (d *cursorDeletion) retry(err error) {
 		d.done(fmt.Errorf("managedledger: delete cursor %s of %s: %w", d.name, d.m.key, err))
 		return
 	}
-	d.m.after(backoff(d.tries), d.load)
+	d.m.env.after(backoff(d.tries), d.load)
 }
 
 func (d *cursorDeletion) load() {
@@ -285,11 +266,11 @@ func (d *cursorDeletion) loaded(item metadata.Item) {
 			return
 		}
 		m := d.m
-		m.cursors.names = slices.DeleteFunc(m.cursors.names, func(n string) bool { return n == d.name })
+		m.cursors.durable = slices.DeleteFunc(m.cursors.durable, func(n string) bool { return n == d.name })
 		for _, ref := range info.ledgers() {
-			m.discard(ref)
+			m.trimmer.discard(ref)
 		}
-		m.trim()
+		m.trimmer.trim()
 		d.done(nil)
 	})
 }

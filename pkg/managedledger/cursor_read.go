@@ -1,11 +1,9 @@
 package managedledger
 
 import (
-	"errors"
 	"math"
 
 	"geminga/pkg/ledger"
-	"geminga/pkg/tracing"
 )
 
 // reader is the one Read that a cursor may have outstanding.
@@ -119,7 +117,7 @@ func (c *Cursor) try() {
 		want := c.want(s, pos, left)
 		want.whole = len(out) > 0
 		was := len(out)
-		if out = c.m.lookup(out, want); len(out) == was {
+		if out = c.m.shared.lookup(out, want); len(out) == was {
 			if len(out) == 0 {
 				c.fetch(s, c.stretch(s, want, left))
 				return
@@ -171,20 +169,6 @@ func (c *Cursor) stretch(s snapshot, want span, left ledger.Limits) span {
 	return want
 }
 
-func (m *ManagedLedger) lookup(out []ledger.Entry, want span) []ledger.Entry {
-	if m.env.Cache == nil {
-		return out
-	}
-	return m.env.Cache.lookup(out, want)
-}
-
-func (m *ManagedLedger) lookupAt(out []ledger.Entry, ps []ledger.Position) []ledger.Entry {
-	if m.env.Cache == nil {
-		return out
-	}
-	return m.env.Cache.lookupAt(out, ps)
-}
-
 // park waits for entries. The topic's executor may confirm one at the very moment at which nothing was found:
 //
 //	cursor                                  topic
@@ -218,25 +202,13 @@ func (c *Cursor) fetch(s snapshot, want span) {
 	r := &c.reader
 	r.phase = readFetching
 	turn, wide := r.turn, r.ahead.extend(want, s.size(s.find(want.ledger)), c.m.env.Cache)
-	c.m.readBookies(s, wide, func(entries []ledger.Entry, err error) {
+	c.m.shared.fetch(s, wide, func(entries []ledger.Entry, err error) {
 		c.executor.PostFunc(func() { c.fetched(turn, wide, wide != want, entries, err) })
-	})
-}
-
-// readBookies reads a span, in any case not more than is confirmed.
-func (m *ManagedLedger) readBookies(s snapshot, want span, done func([]ledger.Entry, error)) {
-	i := s.find(want.ledger)
-	m.env.Bookies.Read(s.segments[i].ref, want.first, ledger.EntryID(s.size(i)-1), want.max, func(entries []ledger.Entry, err error) {
-		m.countFetched(entries)
-		done(entries, err)
 	})
 }
 
 func (c *Cursor) fetched(turn int, want span, widened bool, entries []ledger.Entry, err error) {
 	r := &c.reader
-	if err == nil {
-		err = want.verify(entries)
-	}
 	if err != nil || c.closed || turn != r.turn {
 		release(entries)
 		entries = nil
@@ -269,42 +241,10 @@ func (c *Cursor) fetched(turn int, want span, widened bool, entries []ledger.Ent
 	c.pump()
 }
 
-// cache puts entries from the bookies, which lie side by side, into the cache, for so many readers.
-func (m *ManagedLedger) cache(entries []ledger.Entry, readers int) {
-	if m.env.Cache == nil {
-		return
-	}
-	payloads := make([]ledger.Payload, len(entries))
-	for i := range entries {
-		payloads[i] = tracing.ForCache(entries[i].Payload)
-	}
-	first := entries[0].Position
-	m.env.Cache.insert(m.env.Executor, first.Ledger, first.Entry, payloads, readers)
-}
-
-// verify reports entries that were not asked for.
-func (s *span) verify(entries []ledger.Entry) error {
-	if len(entries) == 0 || len(entries) > s.max.Entries {
-		return errors.Join(ledger.ErrUnreadable, errBadResponse)
-	}
-	for i, e := range entries {
-		if (e.Position != ledger.Position{Ledger: s.ledger, Entry: s.first + ledger.EntryID(i)}) {
-			return errors.Join(ledger.ErrUnreadable, errBadResponse)
-		}
-	}
-	return nil
-}
-
-func release(entries []ledger.Entry) {
-	for _, e := range entries {
-		e.Payload.Release()
-	}
-}
-
 // deliver ends the Read.
 func (c *Cursor) deliver(out []ledger.Entry, err error) {
 	r := &c.reader
-	c.m.countRead(out, err)
+	c.m.shared.countRead(out, err)
 	if len(out) > 0 {
 		c.read = maxPosition(c.read, after(out[len(out)-1].Position))
 		c.compacted.delivered(out[len(out)-1].Position)
@@ -316,11 +256,4 @@ func (c *Cursor) deliver(out []ledger.Entry, err error) {
 	done(out, err)
 	r.busy = busy
 	clear(out)
-}
-
-func maxPosition(a, b ledger.Position) ledger.Position {
-	if a.Less(b) {
-		return b
-	}
-	return a
 }

@@ -38,11 +38,11 @@ func (c *Cursor) keep(entries []ledger.Entry, widened bool) []ledger.Entry {
 	if widened {
 		n = countWithin(entries, c.reader.max)
 	}
-	if widened || c.m.cursors.n.Load() > 1 {
-		c.m.cache(entries[:n], 0)
+	if widened || c.m.shared.openCursors.Load() > 1 {
+		c.m.shared.cache(entries[:n], 0)
 	}
 	if rest := entries[n:]; len(rest) > 0 {
-		c.m.cache(rest, 1)
+		c.m.shared.cache(rest, 1)
 		release(rest)
 	}
 	return entries[:n]

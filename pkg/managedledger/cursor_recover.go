@@ -41,7 +41,7 @@ func (o *cursorOpening) readChain(next, last ledger.EntryID) {
 }
 
 func (o *cursorOpening) applyChain(entries []ledger.Entry, last ledger.EntryID) {
-	s := o.c.m.snapshot()
+	s := o.c.m.shared.snapshot()
 	for _, e := range entries {
 		if err := o.state.apply(e.Payload.Data, e.Position.Entry, s); err != nil {
 			o.finish(err)
@@ -64,9 +64,7 @@ func (o *cursorOpening) read(first, last ledger.EntryID, done func([]ledger.Entr
 	}
 	o.c.m.env.Bookies.Read(ref, first, last, want.max, func(entries []ledger.Entry, err error) {
 		o.c.executor.PostFunc(func() {
-			if err == nil {
-				err = want.verify(entries)
-			}
+			err = want.verify(entries, err)
 			if o.done != nil && !o.retry(err) {
 				done(entries)
 			}
@@ -79,7 +77,7 @@ func (o *cursorOpening) read(first, last ledger.EntryID, done func([]ledger.Entr
 // recovered takes the state over.
 func (o *cursorOpening) recovered() {
 	c := o.c
-	s := c.m.snapshot()
+	s := c.m.shared.snapshot()
 	c.ackState = o.state.ackState
 	o.state = recovery{}
 	c.read = ledger.Earliest

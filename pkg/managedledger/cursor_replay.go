@@ -61,7 +61,7 @@ func (r *replay) next() {
 			continue
 		}
 		was := len(r.out)
-		r.out = c.m.lookupAt(r.out, r.positions[:n])
+		r.out = c.m.shared.lookupAt(r.out, r.positions[:n])
 		got := len(r.out) - was
 		r.positions = r.positions[got:]
 		if got < n {
@@ -95,8 +95,8 @@ func (r *replay) run(s snapshot) span {
 // fetch reads from the bookies, from a run on over small gaps.
 func (r *replay) fetch(s snapshot, run span) {
 	want := r.extendOverGaps(s, run)
-	r.c.m.readBookies(s, want, func(entries []ledger.Entry, err error) {
-		r.c.executor.PostFunc(func() { r.fetched(want, entries, err) })
+	r.c.m.shared.fetch(s, want, func(entries []ledger.Entry, err error) {
+		r.c.executor.PostFunc(func() { r.fetched(entries, err) })
 	})
 }
 
@@ -119,17 +119,14 @@ func (r *replay) extendOverGaps(s snapshot, run span) span {
 }
 
 // fetched takes the entries that were asked for, of which the first one is there, out of what was read.
-func (r *replay) fetched(want span, entries []ledger.Entry, err error) {
-	if err == nil {
-		err = want.verify(entries)
-	}
+func (r *replay) fetched(entries []ledger.Entry, err error) {
 	if err != nil {
 		release(entries)
 		r.finish(err)
 		return
 	}
 	if r.hasGaps(entries) {
-		r.c.m.cache(entries, 0)
+		r.c.m.shared.cache(entries, 0)
 	}
 	size := 0
 	for _, e := range entries {
@@ -166,7 +163,7 @@ func (r *replay) finish(err error) {
 	if len(r.out) > 0 {
 		err = nil
 	}
-	r.c.m.countRead(r.out, err)
+	r.c.m.shared.countRead(r.out, err)
 	r.done(r.out, err)
 	if cap(r.out) <= maxReplayKept {
 		clear(r.out)

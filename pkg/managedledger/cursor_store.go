@@ -130,7 +130,7 @@ func (s *cursorStore) nextRecord(ref ledger.Ref, entry ledger.EntryID) []byte {
 	s.inFlight = append(s.inFlight, s.waiting...)
 	s.waiting, s.mark = nil, s.c.mark
 	record, over := s.chain.next(ref, entry, &s.c.ackState, &s.changes, s.c.m.opts.fullRecordLimits())
-	s.c.countRecord(len(record), s.c.m.replicas(ref))
+	s.c.countRecord(len(record), s.c.m.env.replicas(ref))
 	if s.chain.length > 1 {
 		return record
 	}
@@ -184,7 +184,7 @@ func (s *cursorStore) abandonLedger() {
 	if s.ledger.ID != 0 {
 		s.c.m.env.Bookies.Abandon(s.ledger)
 		if s.ledger.ID != s.info.Ledger {
-			s.c.m.discard(s.ledger)
+			s.c.m.trimmer.discard(s.ledger)
 		}
 	}
 	s.ledger, s.next, s.extraEntries, s.chain = ledger.Ref{}, 0, 0, chain{}
@@ -277,7 +277,7 @@ func (s *cursorStore) put(info cursorInfo, done func()) {
 			old := s.info.ref()
 			s.info = info
 			if old.ID != 0 && old.ID != info.Ledger {
-				s.c.m.discard(old)
+				s.c.m.trimmer.discard(old)
 			}
 			done()
 		}

@@ -20,15 +20,15 @@ type Details struct {
 // Details lists the ledgers.
 func (m *ManagedLedger) Details() Details {
 	m.assertCurrent()
-	s, r := m.snapshot(), &m.list.key
-	d := Details{Record: RecordDetails{r.version, m.list.info.CreatedAt, r.putAt}, CurrentSince: m.writer.created, Added: m.entriesAdded}
+	s, key, current := m.shared.snapshot(), &m.list.key, m.appender.current
+	d := Details{Record: RecordDetails{key.version, m.list.info.CreatedAt, key.putAt}, CurrentSince: current.created, Added: m.appender.stats.entries}
 	closedAt := map[ledger.ID]int64{}
 	for _, l := range m.list.info.Ledgers {
 		closedAt[l.ID] = l.ClosedAt
 	}
 	for i, seg := range s.segments {
 		d.Ledgers = append(d.Ledgers, LedgerInfo{
-			ID: seg.ref.ID, Group: seg.ref.Group, Entries: s.size(i), Bytes: s.bytes(i), Closed: seg.ref != m.writer.ref, ClosedAt: closedAt[seg.ref.ID],
+			ID: seg.ref.ID, Group: seg.ref.Group, Entries: s.size(i), Bytes: s.bytes(i), Closed: seg.ref != current.ref, ClosedAt: closedAt[seg.ref.ID],
 		})
 	}
 	return d

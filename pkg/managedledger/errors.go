@@ -1,6 +1,9 @@
 package managedledger
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+)
 
 var (
 	// ErrLost says that a newer owner has taken the topic: nothing more will complete here.
@@ -22,3 +25,10 @@ var (
 	errConflict    = errors.New("record changed by another owner")
 	errBadResponse = errors.New("answer holds entries that were not asked for")
 )
+
+func lostIfConflict(err error) error {
+	if errors.Is(err, errConflict) {
+		return fmt.Errorf("%w: %w", ErrLost, err)
+	}
+	return err
+}

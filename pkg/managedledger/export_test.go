@@ -2,7 +2,7 @@ package managedledger
 
 // Drop gives back what a managed ledger holds, as the end of its process would.
 func Drop(m *ManagedLedger) {
-	if m.live() {
+	if m.state.live() {
 		m.end(stateClosed)
 	}
 }

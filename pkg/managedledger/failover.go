@@ -6,89 +6,30 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// stallTimeout is what counts as a stall now: LedgerStallTimeout, doubled by each stall that followed another within ten
-// seconds.
-func (m *ManagedLedger) stallTimeout() time.Duration {
-	return m.opts.LedgerStallTimeout << min(m.roll.stalls, maxStallDoublings)
-}
+// A failover replaces a ledger whose group is silent or fails an append:
+//
+//	any ──no ack for a while, stream broken──▶ REPLACING ──ledger created elsewhere──▶ DECIDED ──listed──▶ STEADY
+//	                                                    └──acks have come meanwhile──▶ back to where it was
+//
+// The decision fixes S, the last acknowledged entry. The appender puts the list with the old ledger closed at S and the new
+// one after it, and then resends everything after S. The old group closes the ledger at S when it is reachable again.
+//
+//	the old group, late                   this owner
+//	1 stores S+1, S+2                     1 decides on S, abandons the ledger
+//	2 acknowledges S+2                    2 ignores that (handleAcks)
+//	                                      3 puts the list: closed at S
+//	                                      4 resends S+1, S+2 as entries 0, 1 of the new ledger
+//
+// Ignoring the late acknowledgement keeps an op from completing at two positions. If the put finds another version of the
+// list, a newer owner has taken the topic, and the listener gets Lost.
 
-// watchStall keeps a timer while entries are outstanding. It is armed once and looks at the time when due, so an
-// acknowledgement costs nothing but a time stamp.
-func (m *ManagedLedger) watchStall() {
-	if m.stallTimer == nil && m.writer.outstanding() > 0 && m.roll.phase < phaseReplacing && m.live() {
-		left := m.stallTimeout() - time.Since(m.writer.lastProgress)
-		m.stallTimer = m.after(max(left, time.Millisecond), m.checkStall)
-	}
-}
+// Each consecutive stall doubles the stall timeout, so that a machine that is slow as a whole does not keep replacing ledgers.
+const (
+	maxStallDoublings = 5
+	stallResetAfter   = 10 * time.Second // a stall after such a pause counts as the first
+)
 
-func (m *ManagedLedger) checkStall() {
-	m.stallTimer = nil
-	if !m.live() || m.roll.phase >= phaseReplacing {
-		return
-	}
-	w := m.writer
-	if w.outstanding() > 0 && time.Since(w.lastProgress) >= m.stallTimeout() {
-		m.trouble(causeStall, ledger.ErrUnknown)
-		return
-	}
-	m.watchStall()
-}
-
-// trouble begins to replace the current ledger.
-func (m *ManagedLedger) trouble(why cause, err error) {
-	if m.roll.phase >= phaseReplacing {
-		m.roll.cause = max(m.roll.cause, why)
-		return
-	}
-	w := m.writer
-	m.log.Warn("ledger in trouble", "ledger", w.ref, "acked", w.confirmed.Load(), "outstanding", w.outstanding(),
-		"silent", time.Since(w.lastProgress), "err", err)
-	r := &m.roll
-	r.back, r.phase, r.cause = r.phase, phaseReplacing, why
-	r.since, r.stuck, r.attempts = time.Now(), w.confirmed.Load(), 0
-	stopTimer(&m.stallTimer)
-	if ready := r.back == phasePrepared || r.back == phaseDraining; ready && r.next.Group != w.ref.Group {
-		m.decide(r.next)
-		return
-	}
-	r.turn++ // a ledger being prepared is not wanted: it may be in the same group, or never come
-	if r.back == phasePreparing {
-		r.back = phaseSteady
-	}
-	if r.fruitless++; w.confirmed.Load() != int64(ledger.NoEntry) {
-		r.fruitless = 0
-	}
-	if r.fruitless < 2 {
-		m.create(w.ref.Group, m.decide)
-		return
-	}
-	// One ledger after the other refuses everything: the next one will hardly do better at once.
-	turn := r.turn
-	m.after(backoff(r.fruitless), func() {
-		if m.live() && turn == m.roll.turn {
-			m.create(w.ref.Group, m.decide)
-		}
-	})
-}
-
-// stay goes on in the old ledger if that acknowledges again before there is another one, which may take as long as the metadata
-// have no leader. The other one, should it come, is deleted.
-func (m *ManagedLedger) stay() {
-	r, w := &m.roll, m.writer
-	if r.phase != phaseReplacing || r.cause != causeStall || w.confirmed.Load() == r.stuck {
-		return
-	}
-	m.log.Info("ledger out of trouble", "ledger", w.ref, "after", time.Since(r.since))
-	r.phase = r.back
-	r.turn++
-	m.backOff()
-	m.send()
-	m.kickBarrier()
-}
-
-// backOff counts a stall.
-func (m *ManagedLedger) backOff() {
-	r := &m.roll
+func (r *rollover) countStall() {
 	if time.Since(r.lastStall) > stallResetAfter {
 		r.stalls = 0
 	}
@@ -96,52 +37,113 @@ func (m *ManagedLedger) backOff() {
 	r.lastStall = time.Now()
 }
 
-// decide closes the current ledger at its last acknowledged entry and goes on in ref.
-func (m *ManagedLedger) decide(ref ledger.Ref) {
-	w := m.writer
-	if acked := min(ledger.EntryID(w.acked.Load()), w.next-1); int64(acked) > w.confirmed.Load() {
-		m.complete(acked)
-		if !m.live() {
-			m.env.Bookies.Delete(ref, ignore)
+func (a *appender) stallTimeout() time.Duration {
+	return a.opts.LedgerStallTimeout << min(a.roll.stalls, maxStallDoublings)
+}
+
+// watchStall keeps a timer running while appends are outstanding. Acknowledgements do not reset it; they only store their
+// time, which checkStall compares.
+func (a *appender) watchStall() {
+	if a.roll.stallTimer == nil && a.current.outstanding() > 0 && a.roll.phase < phaseReplacing && a.state.live() {
+		left := a.stallTimeout() - time.Since(a.current.lastProgress)
+		a.roll.stallTimer = a.env.after(max(left, time.Millisecond), a.checkStall)
+	}
+}
+
+func (a *appender) checkStall() {
+	a.roll.stallTimer = nil
+	if !a.state.live() || a.roll.phase >= phaseReplacing {
+		return
+	}
+	w := a.current
+	if w.outstanding() > 0 && time.Since(w.lastProgress) >= a.stallTimeout() {
+		a.startFailover(causeStall, ledger.ErrUnknown)
+		return
+	}
+	a.watchStall()
+}
+
+// startFailover looks for a ledger in another group: the prepared one, or a new one.
+func (a *appender) startFailover(why cause, err error) {
+	r, w := &a.roll, a.current
+	if r.phase >= phaseReplacing {
+		r.cause = max(r.cause, why)
+		return
+	}
+	a.log.Warn("ledger in trouble", "ledger", w.ref, "acked", w.confirmed.Load(), "outstanding", w.outstanding(),
+		"silent", time.Since(w.lastProgress), "err", err)
+	r.resume, r.phase, r.cause = r.phase, phaseReplacing, why
+	r.since, r.stalledAt, r.attempts = time.Now(), w.lastConfirmed(), 0
+	stopTimer(&r.stallTimer)
+	if ready := r.resume == phasePrepared || r.resume == phaseDraining; ready && r.next.Group != w.ref.Group {
+		a.decideFailover(r.next)
+		return
+	}
+	r.generation++ // abandons a ledger being prepared: it may be in the same group, or never come
+	if r.resume == phasePreparing {
+		r.resume = phaseSteady
+	}
+	if r.emptyFailures++; w.lastConfirmed() != ledger.NoEntry {
+		r.emptyFailures = 0
+	}
+	if r.emptyFailures < 2 {
+		a.createLedger(w.ref.Group, a.decideFailover)
+		return
+	}
+	a.createLedgerAfter(backoff(r.emptyFailures), w.ref.Group, a.decideFailover)
+}
+
+// cancelFailover keeps a stalled ledger that acknowledges again before its replacement exists. Creating one can take as long
+// as an election in the metadata group.
+func (a *appender) cancelFailover() {
+	r, w := &a.roll, a.current
+	if r.phase != phaseReplacing || r.cause != causeStall || w.lastConfirmed() == r.stalledAt {
+		return
+	}
+	a.log.Info("ledger out of trouble", "ledger", w.ref, "after", time.Since(r.since))
+	r.phase = r.resume
+	r.generation++
+	r.countStall()
+	a.send()
+}
+
+// decideFailover closes the current ledger in the list at its last acknowledged entry, and adds next.
+func (a *appender) decideFailover(next ledger.Ref) {
+	w := a.current
+	if acked := w.lastAcked(); acked > w.lastConfirmed() {
+		a.complete(acked)
+		if !a.state.live() {
+			a.env.Bookies.Delete(next, ignore)
 			return
 		}
 	}
-	m.roll.phase = phaseDecided
-	m.roll.turn++
-	m.env.Bookies.Abandon(w.ref)
-	last, size := ledger.EntryID(w.confirmed.Load()), m.confirmedBytes()
+	a.roll.phase = phaseDecided
+	a.roll.generation++
+	a.env.Bookies.Abandon(w.ref)
+	last, size := w.lastConfirmed(), w.confirmedSize.Load()
 	var empty bool
-	m.list.change(func(info *Info) {
+	a.list.change(func(info *Info) {
 		empty = info.closeAt(w.ref.ID, last, size)
-		info.dropOpen(ref.ID)
-		info.addOpen(ref)
+		info.dropOpen(next.ID)
+		info.addOpen(next)
 	}, func() {
-		m.replaced(w, ref, last)
+		a.finishFailover(next)
 		if !empty {
-			m.env.Bookies.Close(w.ref, last, ignore)
+			a.env.Bookies.Close(w.ref, last, ignore)
 		}
 	})
 }
 
-// replaced goes on in ref, now that the list says so.
-func (m *ManagedLedger) replaced(w *ledgerWriter, ref ledger.Ref, last ledger.EntryID) {
-	r := &m.roll
+// finishFailover switches to next, which the list now names.
+func (a *appender) finishFailover(next ledger.Ref) {
+	r, w := &a.roll, a.current
 	if r.cause == causeStall {
-		m.backOff()
+		r.countStall()
 	}
-	r.replaced++
-	m.env.Metrics.rolled(r.cause, time.Since(r.since))
-	m.log.Info("ledger replaced", "ledger", w.ref, "last", last, "next", ref, "after", time.Since(r.since),
-		"resent", m.ring.len())
-	w.bytes = m.confirmedBytes()
-	m.use(ref)
-}
-
-// confirmedBytes returns the bytes of the current ledger up to the last completed entry.
-func (m *ManagedLedger) confirmedBytes() int64 {
-	size := m.writer.bytes
-	for i := m.ring.head; i != m.ring.sent; i++ {
-		size -= int64(len(m.ring.at(i).Payload.Data))
-	}
-	return size
+	r.failovers++
+	a.env.Metrics.rolled(r.cause, time.Since(r.since))
+	a.log.Info("ledger replaced", "ledger", w.ref, "last", w.lastConfirmed(), "next", next, "after", time.Since(r.since),
+		"resent", a.pending.len())
+	w.bytes = w.confirmedSize.Load()
+	a.switchTo(next)
 }

@@ -14,7 +14,7 @@ type TimeQuery struct {
 // result. done comes on the executor, perhaps inline.
 func (m *ManagedLedger) FindTime(q TimeQuery, done func(ledger.Position, error)) {
 	m.assertCurrent()
-	m.sealTimes(0)
+	m.times.sealTail(0)
 	f := &timeSearch{TimeQuery: q, m: m, last: m.LastConfirmed(), done: done}
 	f.bisect(m.First(), f.last, q.Time-q.Disorder, q.Exact, f.searchFrom)
 }
@@ -28,7 +28,7 @@ type timeSearch struct {
 
 // bisect narrows the entries from first to last down to least, going on after each probe that is before the time early.
 func (f *timeSearch) bisect(first, last ledger.Position, early, least int64, then func(first ledger.Position)) {
-	log := f.m.snapshot()
+	log := f.m.shared.snapshot()
 	low, high := log.rank(before(first)), log.rank(last)
 	if high-low <= least {
 		then(first)
@@ -50,7 +50,7 @@ func (f *timeSearch) bisect(first, last ledger.Position, early, least int64, the
 // searchFrom skips the spans from p on that are too early, and searches the next span or gap.
 func (f *timeSearch) searchFrom(p ledger.Position) {
 	const fewEntries = 64
-	x, log := &f.m.times, f.m.snapshot()
+	x, log := &f.m.times, f.m.shared.snapshot()
 	p = log.ceil(p)
 	spans := x.spans[x.from(p):]
 	for len(spans) > 0 && !p.Less(spans[0].first) && spans[0].latest < f.Time {
@@ -78,14 +78,14 @@ func (f *timeSearch) read(first, last ledger.Position) {
 			return false
 		}
 		if n++; n > spanEntries {
-			f.m.addSpan(seen)
+			f.m.times.addSpan(seen)
 			seen, n = timeSpan{}, 1
 		}
 		seen.add(e.Position, f.TimeOf(e.Payload.Data))
 		found = seen.latest >= f.Time
 		return !found && e.Position != last
 	}, func() {
-		if f.m.addSpan(seen); found {
+		if f.m.times.addSpan(seen); found {
 			f.done(seen.last, nil)
 			return
 		}

@@ -60,14 +60,17 @@ func (v *logView) allClosed(bytes int64) []segment {
 	return s
 }
 
-// without returns a view without some of the closed segments.
-func (v *logView) without(ids []ledger.ID) *logView {
-	closed := slices.Clone(v.segments)
-	last := closed[len(closed)-1]
-	closed = slices.DeleteFunc(closed, func(s segment) bool { return s.ref == last.ref || slices.Contains(ids, s.ref.ID) })
-	next := newLogView(closed, last.ref, v.confirmed)
+// withClosed returns a view with the same open ledger after other closed ones.
+func (v *logView) withClosed(closed []segment) *logView {
+	next := newLogView(closed, v.segments[len(v.segments)-1].ref, v.confirmed)
 	next.openBytes = v.openBytes
 	return next
+}
+
+// without returns a view without some of the closed segments.
+func (v *logView) without(ids []ledger.ID) *logView {
+	closed := slices.Clone(v.segments[:len(v.segments)-1])
+	return v.withClosed(slices.DeleteFunc(closed, func(s segment) bool { return slices.Contains(ids, s.ref.ID) }))
 }
 
 func (v *logView) lastConfirmed() ledger.Position {
@@ -183,4 +186,11 @@ func after(p ledger.Position) ledger.Position {
 
 func before(p ledger.Position) ledger.Position {
 	return ledger.Position{Ledger: p.Ledger, Entry: max(p.Entry-1, ledger.NoEntry)}
+}
+
+func maxPosition(a, b ledger.Position) ledger.Position {
+	if a.Less(b) {
+		return b
+	}
+	return a
 }

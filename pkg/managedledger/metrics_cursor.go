@@ -41,11 +41,7 @@ func (c *Cursor) RangesSize() int {
 
 func (c *Cursor) countMarkDelete() {
 	c.activity.MarkDeleted = time.Now()
-	c.m.env.Metrics.MarkDeletes.Add(1)
-	a := &c.m.activity
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.mu.markDeletes.Add(c.activity.MarkDeleted, 1, 0)
+	c.m.shared.countMarkDelete(c.activity.MarkDeleted)
 }
 
 func (c *Cursor) countPersist(err error) {

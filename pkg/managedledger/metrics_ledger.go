@@ -23,96 +23,100 @@ type Activity struct {
 	EntrySize     series.Distribution
 }
 
-// activity counts on the topic's executor, and under mu on those of the cursors.
-type activity struct {
-	epoch                                time.Time // of the times in ops
+// addStats belong to the topic's executor.
+type addStats struct {
+	start                                time.Time // the times in ops count from here
 	added                                series.Meter
-	addsFailed, replicatedBytes          int64
+	entries, failed, replicatedBytes     int64
 	addLatency, ledgerLatency, entrySize series.Histogram
+}
 
-	mu struct {
-		sync.Mutex
-		read, fetched, reads, misses, markDeletes series.Meter
-		readsFailed                               int64
-	}
+// readStats are updated by all cursors.
+type readStats struct {
+	mu                                        sync.Mutex // guards all below
+	read, fetched, reads, misses, markDeletes series.Meter
+	failed                                    int64
 }
 
 // Activity returns the counts.
 func (m *ManagedLedger) Activity(now time.Time) *Activity {
-	a, replicas := &m.activity, m.replicas(m.writer.ref)
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	a, r, replicas := &m.appender.stats, &m.shared.stats, m.env.replicas(m.appender.current.ref)
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	return &Activity{
-		Added: a.added.Read(now), Read: a.mu.read.Read(now), Fetched: a.mu.fetched.Read(now),
-		Reads: a.mu.reads.Read(now), Misses: a.mu.misses.Read(now), MarkDeletes: a.mu.markDeletes.Read(now),
-		AddsFailed: a.addsFailed, ReadsFailed: a.mu.readsFailed, ReplicatedBytes: a.replicatedBytes, Replicas: replicas,
+		Added: a.added.Read(now), Read: r.read.Read(now), Fetched: r.fetched.Read(now),
+		Reads: r.reads.Read(now), Misses: r.misses.Read(now), MarkDeletes: r.markDeletes.Read(now),
+		AddsFailed: a.failed, ReadsFailed: r.failed, ReplicatedBytes: a.replicatedBytes, Replicas: replicas,
 		AddLatency: a.addLatency.Read(now), LedgerLatency: a.ledgerLatency.Read(now), EntrySize: a.entrySize.Read(now),
 	}
 }
 
-// replicas is 1 where the Bookies do not tell.
-func (m *ManagedLedger) replicas(ref ledger.Ref) int64 {
-	if b, ok := m.env.Bookies.(interface{ Replicas(ledger.GroupID) int }); ok {
+// replicas returns the size of a ledger's group, or 1 if the Bookies do not report it.
+func (e *Env) replicas(ref ledger.Ref) int64 {
+	if b, ok := e.Bookies.(interface{ Replicas(ledger.GroupID) int }); ok {
 		return int64(max(1, b.Replicas(ref.Group)))
 	}
 	return 1
 }
 
-// countAdded counts the ops from the head of the ring to end, which are stored.
-func (m *ManagedLedger) countAdded(end uint64, entries int, bytes int64) {
-	a, now := &m.activity, time.Now()
-	clock := now.Sub(a.epoch)
-	whole, stored, sizes := a.addLatency.At(now), a.ledgerLatency.At(now), a.entrySize.At(now)
-	for i := m.ring.head; i != end; {
-		first, n := m.ring.at(i), int64(0)
-		for ; i != end && m.ring.at(i).times == first.times; i++ {
-			if op := m.ring.at(i); !op.Barrier {
+// countAdded counts the completed ops from the head of the ring to end.
+func (a *appender) countAdded(end uint64, entries int, bytes int64) {
+	s, now := &a.stats, time.Now()
+	clock := now.Sub(s.start)
+	sinceAdd, sinceSend, sizes := s.addLatency.At(now), s.ledgerLatency.At(now), s.entrySize.At(now)
+	for i := a.pending.head; i != end; {
+		first, n := a.pending.at(i), int64(0)
+		for ; i != end && a.pending.at(i).times == first.times; i++ {
+			if op := a.pending.at(i); !op.Barrier {
 				sizes.AddSize(len(op.Payload.Data))
 				n++
 			}
 		}
-		whole.AddLatency(clock-first.times.added, n)
-		stored.AddLatency(clock-first.times.sent, n)
+		sinceAdd.AddLatency(clock-first.times.added, n)
+		sinceSend.AddLatency(clock-first.times.sent, n)
 	}
-	a.added.Add(now, int64(entries), bytes)
-	a.replicatedBytes += bytes * m.replicas(m.writer.ref)
-	m.env.Metrics.Added.Add(int64(entries))
-	m.env.Metrics.AddedBytes.Add(bytes)
+	s.entries += int64(entries)
+	s.added.Add(now, int64(entries), bytes)
+	s.replicatedBytes += bytes * a.env.replicas(a.current.ref)
+	a.env.Metrics.Added.Add(int64(entries))
+	a.env.Metrics.AddedBytes.Add(bytes)
 }
 
-func (m *ManagedLedger) countAddsFailed(n int) {
-	m.activity.addsFailed += int64(n)
-	m.env.Metrics.AddsFailed.Add(int64(n))
-}
-
-// countRead counts what a cursor hands out. Any goroutine.
-func (m *ManagedLedger) countRead(entries []ledger.Entry, err error) {
-	a, now, bytes := &m.activity, time.Now(), payloadBytes(entries)
-	a.mu.Lock()
-	defer a.mu.Unlock()
+// countRead counts what a cursor delivers.
+func (l *sharedLog) countRead(entries []ledger.Entry, err error) {
+	s, now, bytes := &l.stats, time.Now(), payloadBytes(entries)
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if err != nil {
-		a.mu.readsFailed++
-		m.env.Metrics.ReadsFailed.Add(1)
+		s.failed++
+		l.env.Metrics.ReadsFailed.Add(1)
 		return
 	}
-	a.mu.reads.Add(now, 1, 0)
-	a.mu.read.Add(now, int64(len(entries)), bytes)
-	m.env.Metrics.Reads.Add(1)
-	m.env.Metrics.ReadBytes.Add(bytes)
+	s.reads.Add(now, 1, 0)
+	s.read.Add(now, int64(len(entries)), bytes)
+	l.env.Metrics.Reads.Add(1)
+	l.env.Metrics.ReadBytes.Add(bytes)
 }
 
-// countFetched counts an answer of the bookies. Any goroutine.
-func (m *ManagedLedger) countFetched(entries []ledger.Entry) {
-	a, now, bytes := &m.activity, time.Now(), payloadBytes(entries)
-	m.env.Metrics.Misses.Add(1)
-	if c := m.env.Cache; c != nil {
+// countFetched counts a response from the bookies.
+func (l *sharedLog) countFetched(entries []ledger.Entry) {
+	s, now, bytes := &l.stats, time.Now(), payloadBytes(entries)
+	l.env.Metrics.Misses.Add(1)
+	if c := l.env.Cache; c != nil {
 		c.counts.misses.Add(int64(len(entries)))
 		c.counts.missBytes.Add(bytes)
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.mu.misses.Add(now, 1, 0)
-	a.mu.fetched.Add(now, int64(len(entries)), bytes)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.misses.Add(now, 1, 0)
+	s.fetched.Add(now, int64(len(entries)), bytes)
+}
+
+func (l *sharedLog) countMarkDelete(now time.Time) {
+	l.env.Metrics.MarkDeletes.Add(1)
+	l.stats.mu.Lock()
+	defer l.stats.mu.Unlock()
+	l.stats.markDeletes.Add(now, 1, 0)
 }
 
 func payloadBytes(entries []ledger.Entry) (n int64) {

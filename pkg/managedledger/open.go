@@ -60,9 +60,7 @@ func Open(env Env, key string, opts Options, done func(*ManagedLedger, error)) {
 			o.finish(nil, err)
 			return
 		}
-		o.timeout = env.Executor.After(opts.OpenTimeout, executor.Func(func() {
-			o.finish(nil, timeoutError(opts.OpenTimeout, o.lastErr))
-		}))
+		o.timeout = env.after(opts.OpenTimeout, func() { o.finish(nil, timeoutError(opts.OpenTimeout, o.lastErr)) })
 		o.load()
 	})
 }
@@ -92,11 +90,11 @@ func (o *opening) retry(what string, err error, step func()) {
 	}
 	o.lastErr = fmt.Errorf("%s: %w", what, err)
 	o.log.Debug("opening is delayed", "at", what, "err", err)
-	o.env.Executor.After(backoff(o.tries), executor.Func(func() {
+	o.env.after(backoff(o.tries), func() {
 		if o.done != nil {
 			step()
 		}
-	}))
+	})
 	o.tries++
 }
 
@@ -244,24 +242,17 @@ func (o *opening) listCursors() {
 }
 
 func (o *opening) build() *ManagedLedger {
-	m := &ManagedLedger{env: o.env, opts: o.opts, key: o.key, log: o.log}
-	m.kick.m = m
-	m.activity.epoch = time.Now()
-	m.list = ledgerList{m: m, key: o.stored, info: o.info}
-	m.compacted.Store(o.info.Compacted)
-	m.cursors.names, m.cursors.listed = o.names, o.listed
-	m.times.spans = decodeTimes(o.info.Times)
-	var segments []segment
+	m := newManagedLedger(o.env, o.opts, o.log, o.stored, o.info)
+	m.cursors.durable, m.cursors.listed = o.names, o.listed
+	var closed []segment
 	for _, l := range o.info.Ledgers {
 		if l.Closed {
-			segments = append(segments, segment{ref: l.ref(), entries: l.Entries, bytes: l.Bytes})
+			closed = append(closed, segment{ref: l.ref(), entries: l.Entries, bytes: l.Bytes})
 		}
 	}
-	m.writer = newWriter(m, o.created)
-	m.view.Store(m.writer.view(segments))
-	m.watchAge(m.opts.MaxRolloverTime)
-	m.sweep()
-	m.watchTrim()
+	m.appender.startLedger(o.created, closed)
+	m.list.deleteLedgers()
+	m.trimmer.scheduleCheck()
 	return m
 }
 

@@ -31,6 +31,11 @@ func (e *Env) ensureDefaults() {
 	}
 }
 
+// after runs f on the topic's executor when d has passed.
+func (e *Env) after(d time.Duration, f func()) *executor.Timer {
+	return e.Executor.After(d, executor.Func(f))
+}
+
 // Options are the settings of managed ledgers, in the meaning of Pulsar's broker.conf.
 type Options struct {
 	// MaxEntriesPerLedger (managedLedgerMaxEntriesPerLedger) and MaxBytesPerLedger (managedLedgerMaxSizePerLedgerMbytes)

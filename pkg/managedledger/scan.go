@@ -31,7 +31,7 @@ type scan struct {
 
 // read asks for n entries, and for more each time: most scans end at their first entry.
 func (r *scan) read(from ledger.Position, n int) {
-	s := r.m.snapshot()
+	s := r.m.shared.snapshot()
 	if from = r.ceil(s, from); r.last.Less(from) {
 		r.done(nil)
 		return
@@ -39,9 +39,7 @@ func (r *scan) read(from ledger.Position, n int) {
 	i := s.find(from.Ledger)
 	want := span{ledger: from.Ledger, first: from.Entry, max: ledger.Limits{Entries: n, Bytes: 1 << 20}}
 	r.m.env.Bookies.Read(s.segments[i].ref, from.Entry, ledger.EntryID(s.size(i)-1), want.max, func(entries []ledger.Entry, err error) {
-		if err == nil {
-			err = want.verify(entries)
-		}
+		err = want.verify(entries, err)
 		r.exec.PostFunc(func() {
 			defer release(entries)
 			switch {
@@ -67,7 +65,7 @@ func (r *scan) visitAll(entries []ledger.Entry) (more bool) {
 
 // Nth returns entry n of the log, counted from 1, or the nearest one. Any goroutine.
 func (m *ManagedLedger) Nth(n int64) ledger.Position {
-	s := m.snapshot()
+	s := m.shared.snapshot()
 	return s.nth(min(max(n, 1), s.total()))
 }
 

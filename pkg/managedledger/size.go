@@ -28,53 +28,62 @@ func (s snapshot) bytesAfter(p ledger.Position) int64 {
 }
 
 // BytesAfter returns the size of the entries behind p. Any goroutine.
-func (m *ManagedLedger) BytesAfter(p ledger.Position) int64 { return m.snapshot().bytesAfter(p) }
+func (m *ManagedLedger) BytesAfter(p ledger.Position) int64 { return m.shared.snapshot().bytesAfter(p) }
 
 // Leaving returns the first position that has at most so many bytes behind it. Any goroutine.
 func (m *ManagedLedger) Leaving(bytes int64) ledger.Position {
-	s := m.snapshot()
+	s := m.shared.snapshot()
 	return s.nth(int64(sort.Search(int(s.total()), func(n int) bool { return s.bytesAfter(s.nth(int64(n))) <= bytes })))
 }
 
-// EstimateSizes samples the ledgers whose size nobody noted, because their owner crashed. The estimates count
-// for backlogs and stats. Retention does not go by them: it would delete too early when one is too high.
+// EstimateSizes samples the ledgers whose size is unknown because their owner crashed. Backlogs and stats use the estimates.
+// Retention does not: one that is too high would delete entries too early.
 func (m *ManagedLedger) EstimateSizes() {
 	m.assertCurrent()
-	s := m.snapshot()
+	m.sizes.estimateNext()
+}
+
+// sizeEstimator samples one ledger at a time, and publishes the estimate in a new view. It runs on the topic's executor.
+type sizeEstimator struct {
+	env      *Env
+	state    *state
+	shared   *sharedLog
+	sampling bool
+}
+
+func (e *sizeEstimator) estimateNext() {
+	s := e.shared.snapshot()
 	closed := s.segments[:len(s.segments)-1]
 	i := slices.IndexFunc(closed, func(seg segment) bool { return seg.bytes+seg.estimate == 0 })
-	if i >= 0 && !m.sampling && m.live() {
-		m.sampling = true
-		m.sample(closed[i], 0, 0)
+	if i >= 0 && !e.sampling && e.state.live() {
+		e.sampling = true
+		e.sample(closed[i], 0, 0)
 	}
 }
 
 // sample reads the first entries of each quarter of a ledger, from an entry on; bytes is the estimate up to there.
-func (m *ManagedLedger) sample(seg segment, from, bytes int64) {
+func (e *sizeEstimator) sample(seg segment, from, bytes int64) {
 	if from == seg.entries {
-		v := m.view.Load()
+		v := e.shared.view.Load()
 		closed := slices.Clone(v.segments[:len(v.segments)-1])
 		if i := slices.IndexFunc(closed, func(s segment) bool { return s.ref == seg.ref }); i >= 0 {
 			closed[i].estimate = max(1, bytes)
-			m.view.Store(m.writer.view(closed))
+			e.shared.view.Store(v.withClosed(closed))
 		}
-		m.sampling = false
-		m.EstimateSizes()
+		e.sampling = false
+		e.estimateNext()
 		return
 	}
 	const sampled = 16
 	quarter := min((seg.entries+3)/4, seg.entries-from)
 	n := min(max(quarter, sampled), seg.entries-from) // one read may cover several quarters of a short ledger
-	m.env.Bookies.Read(seg.ref, ledger.EntryID(from), ledger.EntryID(from+n-1), ledger.Limits{Entries: sampled, Bytes: 16 << 10}, func(entries []ledger.Entry, err error) {
-		var size int64
-		for _, e := range entries {
-			size += int64(len(e.Payload.Data))
-		}
+	e.env.Bookies.Read(seg.ref, ledger.EntryID(from), ledger.EntryID(from+n-1), ledger.Limits{Entries: sampled, Bytes: 16 << 10}, func(entries []ledger.Entry, err error) {
+		size := payloadBytes(entries)
 		release(entries)
-		m.env.Executor.PostFunc(func() {
-			if m.sampling = err == nil && len(entries) > 0 && m.live(); m.sampling {
+		e.env.Executor.PostFunc(func() {
+			if e.sampling = err == nil && len(entries) > 0 && e.state.live(); e.sampling {
 				n := max(quarter, int64(len(entries)))
-				m.sample(seg, from+n, bytes+size*n/int64(len(entries)))
+				e.sample(seg, from+n, bytes+size*n/int64(len(entries)))
 			}
 		})
 	})

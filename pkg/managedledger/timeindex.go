@@ -44,39 +44,45 @@ func (s *timeSpan) join(next *timeSpan) {
 func (s *timeSpan) entries(log snapshot) int64 { return log.rank(s.last) - log.rank(before(s.first)) }
 
 // timeIndex lets FindTime skip entries. It has gaps where an owner crashed or kept no index; a search fills those that it reads.
+// It runs on the topic's executor.
 type timeIndex struct {
+	env    *Env
+	state  *state
+	shared *sharedLog
+	save   func() // has encode called and its result stored
+
 	spans   []timeSpan // ascending, without overlaps
-	tail    timeSpan   // the newest entries
+	tail    timeSpan   // the newest entries, not yet in spans
 	unsaved int64      // entries
 	timer   *executor.Timer
 }
 
-// indexTime notes an entry that is about to be confirmed.
-func (m *ManagedLedger) indexTime(p ledger.Position, at int64) {
+// add notes an entry that is about to be confirmed.
+func (x *timeIndex) add(p ledger.Position, at int64) {
 	if at <= 0 {
-		m.times.tail = timeSpan{} // a span must not reach over an entry whose time is unknown
+		x.tail = timeSpan{} // a span must not reach over an entry whose time is unknown
 		return
 	}
-	m.times.tail.add(p, at)
+	x.tail.add(p, at)
 }
 
-// sealTimes moves the newest entries into the spans, if there are so many.
-func (m *ManagedLedger) sealTimes(least int64) {
-	if s := m.times.tail; !s.empty() && (s.first.Ledger != s.last.Ledger || int64(s.last.Entry-s.first.Entry)+1 >= least) {
-		m.times.tail = timeSpan{}
-		m.addSpan(s)
+// sealTail moves the newest entries into the spans, if there are so many.
+func (x *timeIndex) sealTail(minEntries int64) {
+	if s := x.tail; !s.empty() && (s.first.Ledger != s.last.Ledger || int64(s.last.Entry-s.first.Entry)+1 >= minEntries) {
+		x.tail = timeSpan{}
+		x.addSpan(s)
 	}
 }
 
-func (m *ManagedLedger) addSpan(s timeSpan) {
-	x, log := &m.times, m.snapshot()
+func (x *timeIndex) addSpan(s timeSpan) {
+	log := x.shared.snapshot()
 	x.insert(s, log)
-	if x.unsaved < saveTimesAfter || x.timer != nil || m.state != stateOpen {
+	if x.unsaved < saveTimesAfter || x.timer != nil || *x.state != stateOpen {
 		return
 	}
-	x.timer = m.after(time.Duration(1+len(log.segments)/100)*time.Second, func() { // a long list is put less often
-		if x.timer = nil; m.state == stateOpen {
-			m.list.change(func(*Info) {}, func() {})
+	x.timer = x.env.after(time.Duration(1+len(log.segments)/100)*time.Second, func() { // a long list is put less often
+		if x.timer = nil; *x.state == stateOpen {
+			x.save()
 		}
 	})
 }
@@ -121,15 +127,15 @@ func (x *timeIndex) shorten(log snapshot) {
 	x.spans = slices.Delete(x.spans, best, best+1)
 }
 
-// encodeTimes returns Info.Times: seven varints for each span. A short log is quick to read and stores none.
-func (m *ManagedLedger) encodeTimes() (b []byte) {
-	if m.snapshot().total() < spanEntries {
+// encode returns Info.Times: seven varints for each span. A short log is quick to read and stores none.
+func (x *timeIndex) encode() (b []byte) {
+	if x.shared.snapshot().total() < spanEntries {
 		return nil
 	}
-	m.sealTimes(0)
-	m.times.unsaved = 0
-	stopTimer(&m.times.timer)
-	for _, s := range m.times.spans {
+	x.sealTail(0)
+	x.unsaved = 0
+	stopTimer(&x.timer)
+	for _, s := range x.spans {
 		for _, v := range [...]int64{int64(s.first.Ledger), int64(s.first.Entry), int64(s.last.Ledger), int64(s.last.Entry), s.earliest, s.latest, s.disorder} {
 			b = binary.AppendVarint(b, v)
 		}

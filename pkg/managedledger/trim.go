@@ -2,6 +2,7 @@ package managedledger
 
 import (
 	"errors"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -9,91 +10,86 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// trimming deletes closed ledgers that nobody needs: every durable cursor has stored a mark-delete position behind their
-// last entry, no Hold is in them, no compaction waits for them, and retention does not keep them. Without durable cursors that is all closed ledgers.
-// Cursors that are not durable keep nothing; one that is in a trimmed ledger goes on with the first entry there is
-// (Cursor.log). The ledger of the last entry stays, except in Truncate: it tells the last message id, and the last index.
+// trimmer removes the closed ledgers that nobody needs. It runs on the topic's executor. A ledger is needed until every durable
+// cursor has stored a mark-delete position at or after its last entry, and while Hold, a compaction or retention keeps it.
 //
-//	put the list: ledgers ─▶ deleting ──▶ new view ──▶ Bookies.Delete ──▶ some later put: no longer deleting
+// Non-durable cursors keep nothing: they skip what is trimmed. The ledger with the last entry stays, except in Truncate,
+// because it gives the last message id and the last index.
 //
-// The list never names a ledger that may be gone, and always names one that may be left: whoever opens the topic after a
-// crash deletes what is still in deleting, once more if need be.
-type trimming struct {
-	hold      ledger.Position // see Hold
-	holding   bool
-	truncated ledger.ID // see Truncate
-	putting   bool
-	again     bool // something has changed meanwhile
-	sweeps    map[ledger.ID]sweep
-	timer     *executor.Timer
+//	put the list: Ledgers ─▶ Deleting ──▶ new view ──▶ Bookies.Delete ──▶ a later put drops it from Deleting
+//
+// So Info.Ledgers never names a ledger that may be gone, and Info.Deleting names each one that may be left. After a crash the
+// next owner deletes those.
+type trimmer struct {
+	env          *Env
+	opts         *Options
+	log          *slog.Logger
+	state        *state
+	shared       *sharedLog
+	list         *ledgerList
+	cursors      *cursorSet
+	currentBytes func() int64 // sent to the current ledger
+
+	hold           ledger.Position // see Hold
+	holding        bool
+	truncateBefore ledger.ID // see Truncate
+	compactions    int       // under way
+	putting        bool
+	again          bool // trim was called during the put
+	timer          *executor.Timer
 }
 
-// sweep is what is known of the deletion of a ledger.
-type sweep int
-
-const (
-	sweepFlying sweep = iota + 1
-	sweepDone
-)
-
-// maxDeleting bounds the ledgers in the list that wait for their bookies; no more are trimmed meanwhile.
+// maxDeleting bounds Info.Deleting. At the bound, trimming waits for the bookies.
 const maxDeleting = 1000
 
-// Hold keeps the entries behind p, whatever the cursors say, until another call moves it on. It is for readers that have no
-// cursor between two openings of the topic.
-func (m *ManagedLedger) Hold(p ledger.Position) {
-	m.assertCurrent()
-	s := m.snapshot()
-	moved := !m.trimming.holding || s.next(p).Ledger != s.next(m.trimming.hold).Ledger
-	m.trimming.hold, m.trimming.holding = p, true
-	if moved {
-		m.trim()
-	}
-}
-
-// trim takes the ledgers out of the list that nobody needs.
-func (m *ManagedLedger) trim() {
-	t := &m.trimming
-	if m.state != stateOpen {
+// trim takes the ledgers that nobody needs out of the list.
+func (t *trimmer) trim() {
+	if *t.state != stateOpen {
 		return
 	}
 	if t.putting {
 		t.again = true
 		return
 	}
-	unneeded := m.unneeded()
+	unneeded := t.unneeded()
 	if len(unneeded) == 0 {
 		return
 	}
 	t.putting = true
-	m.list.change(func(info *Info) { info.trim(unneeded) }, func() {
+	t.list.change(func(info *Info) { info.trim(unneeded) }, func() {
 		t.putting = false
-		m.view.Store(m.view.Load().without(unneeded))
-		m.env.Metrics.trimmed(len(unneeded))
-		m.log.Info("ledgers trimmed", "ledgers", len(unneeded), "first", m.First())
-		m.sweep()
+		t.shared.view.Store(t.shared.view.Load().without(unneeded))
+		t.env.Metrics.trimmed(len(unneeded))
+		t.log.Info("ledgers trimmed", "ledgers", len(unneeded), "first", t.shared.snapshot().first())
+		t.list.deleteLedgers()
 		if t.again {
 			t.again = false
-			m.trim()
+			t.trim()
 		}
 	})
 }
 
-// unneeded returns the ledgers that nobody needs, the first ones of the view.
-func (m *ManagedLedger) unneeded() (ids []ledger.ID) {
-	s := m.snapshot()
-	from, ok := m.needed(s)
+// trimAndSchedule is for callers that have closed or dropped a ledger, which may need a later check.
+func (t *trimmer) trimAndSchedule() {
+	t.trim()
+	t.scheduleCheck()
+}
+
+// unneeded returns the ledgers to trim, which are the oldest ones.
+func (t *trimmer) unneeded() (ids []ledger.ID) {
+	s := t.shared.snapshot()
+	from, ok := t.firstNeeded(s)
 	if !ok {
 		return nil
 	}
-	left := m.writer.bytes
+	newerBytes := t.currentBytes()
 	for _, seg := range s.segments {
-		left += seg.bytes
+		newerBytes += seg.bytes
 	}
-	room := maxDeleting - len(m.list.info.Deleting)
+	room := maxDeleting - len(t.list.info.Deleting)
 	for _, seg := range s.segments[:len(s.segments)-1] {
-		left -= seg.bytes
-		if seg.ref.ID >= from || len(ids) >= room || m.retained(seg.ref.ID, left) {
+		newerBytes -= seg.bytes
+		if seg.ref.ID >= from || len(ids) >= room || t.retained(seg.ref.ID, newerBytes) {
 			break
 		}
 		ids = append(ids, seg.ref.ID)
@@ -101,116 +97,76 @@ func (m *ManagedLedger) unneeded() (ids []ledger.ID) {
 	return ids
 }
 
-// needed returns the first ledger that somebody needs; not ok while that is not known of a cursor.
-func (m *ManagedLedger) needed(s snapshot) (from ledger.ID, ok bool) {
-	from = max(s.last().Ledger, m.trimming.truncated)
-	if p, ok := m.uncompacted(s); ok {
-		from = min(from, max(p.Ledger, m.trimming.truncated))
+// firstNeeded returns the first ledger that somebody needs, or false while a durable cursor's position is unknown.
+func (t *trimmer) firstNeeded(s snapshot) (ledger.ID, bool) {
+	from := s.last().Ledger
+	if c := t.shared.compacted.Load(); c != nil {
+		from = min(from, s.next(c.Horizon).Ledger) // for the next compaction
+	} else if t.opts.AwaitCompaction || t.compactions > 0 {
+		from = min(from, s.first().Ledger)
 	}
-	if m.trimming.holding {
-		from = min(from, s.next(m.trimming.hold).Ledger)
+	from = max(from, t.truncateBefore)
+	if t.holding {
+		from = min(from, s.next(t.hold).Ledger)
 	}
-	for _, name := range m.cursors.names {
-		i := slices.IndexFunc(m.cursors.open, func(c *Cursor) bool { return c.name == name })
-		if i < 0 {
+	for _, name := range t.cursors.durable {
+		mark := t.cursors.storedMark(name)
+		if mark == nil {
 			return 0, false
 		}
-		stored := m.cursors.open[i].stored.Load()
-		if stored == nil {
-			return 0, false
-		}
-		from = min(from, s.next(*stored).Ledger)
+		from = min(from, s.next(*mark).Ledger)
 	}
 	return from, true
 }
 
-// retained reports that retention keeps a closed ledger, left being the bytes behind it.
-func (m *ManagedLedger) retained(id ledger.ID, left int64) bool {
-	if limit := m.opts.RetentionBytes; limit >= 0 && left >= limit || id < m.trimming.truncated {
+// retained reports that retention keeps a closed ledger. newerBytes is the size of the ledgers after it.
+func (t *trimmer) retained(id ledger.ID, newerBytes int64) bool {
+	if limit := t.opts.RetentionBytes; limit >= 0 && newerBytes >= limit || id < t.truncateBefore {
 		return false
 	}
-	if m.opts.RetentionTime < 0 {
+	if t.opts.RetentionTime < 0 {
 		return true
 	}
-	i := slices.IndexFunc(m.list.info.Ledgers, func(l LedgerInfo) bool { return l.ID == id })
-	closed := time.Now() // not in the list as closed yet
-	if i >= 0 && m.list.info.Ledgers[i].Closed {
-		closed = time.UnixMilli(m.list.info.Ledgers[i].ClosedAt)
+	ledgers := t.list.info.Ledgers
+	i := slices.IndexFunc(ledgers, func(l LedgerInfo) bool { return l.ID == id })
+	closed := time.Now() // if the list does not have it as closed yet
+	if i >= 0 && ledgers[i].Closed {
+		closed = time.UnixMilli(ledgers[i].ClosedAt)
 	}
-	return time.Since(closed) < m.opts.RetentionTime
+	return time.Since(closed) < t.opts.RetentionTime
 }
 
-// sweep has the bookies delete what the list says.
-func (m *ManagedLedger) sweep() {
-	t := &m.trimming
-	if t.sweeps == nil {
-		t.sweeps = make(map[ledger.ID]sweep)
-	}
-	for _, d := range m.list.info.Deleting {
-		if t.sweeps[d.ID] != 0 {
-			continue
-		}
-		t.sweeps[d.ID] = sweepFlying
-		m.env.Bookies.Delete(d.ref(), func(err error) {
-			m.env.Executor.PostFunc(func() { m.swept(d.ID, err) })
-		})
-	}
-}
-
-func (m *ManagedLedger) swept(id ledger.ID, err error) {
-	if m.trimming.sweeps[id] = sweepDone; err != nil {
-		delete(m.trimming.sweeps, id) // it is in the list: the next check tries again
-		m.log.Warn("cannot delete a ledger", "ledger", id, "err", err)
-	}
-}
-
-// discard has the bookies delete a ledger that no record names any more. If they cannot do it now, the list names it until they
-// can. Any goroutine.
-func (m *ManagedLedger) discard(ref ledger.Ref) {
-	m.env.Bookies.Delete(ref, func(err error) {
+// discard deletes a ledger that the metadata no longer names. If that fails, it goes into Info.Deleting. Any goroutine.
+func (t *trimmer) discard(ref ledger.Ref) {
+	t.env.Bookies.Delete(ref, func(err error) {
 		if err == nil || errors.Is(err, ledger.ErrShutdown) {
 			return
 		}
-		m.env.Executor.PostFunc(func() {
-			if m.live() {
-				m.list.change(func(info *Info) {
+		t.env.Executor.PostFunc(func() {
+			if t.state.live() {
+				t.list.change(func(info *Info) {
 					info.Deleting = append(info.Deleting, DeletingLedger{ID: ref.ID, Group: ref.Group})
-				}, m.watchTrim)
+				}, t.scheduleCheck)
 			}
 		})
 	})
 }
 
-// forgetSwept drops from a list to be put what the bookies have deleted.
-func (m *ManagedLedger) forgetSwept(info *Info) {
-	info.Deleting = slices.DeleteFunc(info.Deleting, func(d DeletingLedger) bool { return m.trimming.sweeps[d.ID] == sweepDone })
-}
-
-// listed forgets what a list that was put does not name any more.
-func (m *ManagedLedger) listed(info *Info) {
-	for id, s := range m.trimming.sweeps {
-		if s == sweepDone && !slices.ContainsFunc(info.Deleting, func(d DeletingLedger) bool { return d.ID == id }) {
-			delete(m.trimming.sweeps, id)
-		}
-	}
-}
-
-// watchTrim checks again and again for what no event announces: that retention ends, that a failed deletion is due again.
-func (m *ManagedLedger) watchTrim() {
-	t := &m.trimming
-	if t.timer != nil || len(m.view.Load().segments) == 1 && len(m.list.info.Deleting) == 0 {
+// scheduleCheck polls for what no event announces: the end of retention, and failed deletes to retry.
+func (t *trimmer) scheduleCheck() {
+	if t.timer != nil || len(t.shared.view.Load().segments) == 1 && len(t.list.info.Deleting) == 0 {
 		return
 	}
-	t.timer = m.after(m.opts.RetentionCheckInterval, func() {
+	t.timer = t.env.after(t.opts.RetentionCheckInterval, func() {
 		t.timer = nil
-		if m.state != stateOpen {
+		if *t.state != stateOpen {
 			return
 		}
-		m.trim()
-		m.sweep()
-		if len(m.list.info.Deleting) > 0 && !t.putting {
-			m.list.change(func(*Info) {}, func() {}) // without what has been deleted
+		t.trim()
+		t.list.deleteLedgers()
+		if len(t.list.info.Deleting) > 0 && !t.putting {
+			t.list.refresh()
 		}
-		m.watchTrim()
+		t.scheduleCheck()
 	})
 }
