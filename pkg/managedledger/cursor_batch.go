@@ -15,10 +15,10 @@ const (
 // Part returns the messages of a batch that are not deleted, as DeletePart takes them; nil when nothing of the entry is
 // deleted, or all. The slice is immutable. To a cursor that is not durable, what compaction has removed counts as deleted.
 func (c *Cursor) Part(p ledger.Position) []int64 {
-	if i, ok := c.compacted.find(p); ok && c.store == nil {
-		return c.compacted.out[i].left
+	if i, ok := c.state.compacted.find(p); ok && c.store == nil {
+		return c.state.compacted.unacked[i].left
 	}
-	return c.batches.get(p)
+	return c.state.batches.get(p)
 }
 
 // DeletePart deletes the messages of a batch whose bits in unacked are 0, and returns those that are left, without zero
@@ -28,30 +28,30 @@ func (c *Cursor) Part(p ledger.Position) []int64 {
 // messages in this batch or in all.
 func (c *Cursor) DeletePart(p ledger.Position, unacked []int64) (left []int64, err error) {
 	c.assertCurrent()
-	s := c.log()
+	s := c.state.snapshot()
 	if err := c.check(s, p); err != nil {
 		return nil, err
 	}
-	if left, ok := c.deleteCompactedPart(s, p, unacked); ok {
+	if left, ok := c.state.deleteCompactedPart(s, p, unacked); ok {
 		return left, nil
 	}
 	if c.IsDeleted(p) || !s.exists(p) {
 		return nil, nil
 	}
-	was := c.batches.get(p)
+	was := c.state.batches.get(p)
 	left = intersect(was, unacked)
 	if len(left) == 0 || was != nil && countUnacked(left) == countUnacked(was) {
 		return left, nil
 	}
-	most := c.m.opts.MaxBatchDeletedIndexes
-	if was == nil && c.batches.len() >= most || len(left) > maxBatchWords || c.batches.words+len(left) > meanBatchWords*most {
+	limit := c.m.opts.MaxBatchDeletedIndexes
+	if was == nil && c.state.batches.len() >= limit || len(left) > maxBatchWords || c.state.batches.words+len(left) > meanBatchWords*limit {
 		c.m.env.Metrics.BatchesTruncated.Add(1)
-		return nil, fmt.Errorf("%w: %d batches", ErrTooManyParts, c.batches.len())
+		return nil, fmt.Errorf("%w: %d batches", ErrTooManyParts, c.state.batches.len())
 	}
-	c.batches.set(p, left)
+	c.state.batches.set(p, left)
 	if c.store != nil {
-		c.store.changes.batch(p)
+		c.state.changes.batch(p)
 	}
-	c.changed(nil)
+	c.persist(true, nil)
 	return left, nil
 }

@@ -13,7 +13,7 @@ func (c *Cursor) Bisect(least int64, precedes func(payload []byte) bool, done fu
 		done(ledger.Position{}, ErrClosed)
 		return
 	}
-	s := c.log()
+	s := c.state.snapshot()
 	b := &bisection{c: c, s: s, high: s.total(), least: max(0, least), precedes: precedes, done: done}
 	b.next()
 }
@@ -35,7 +35,7 @@ func (b *bisection) next() {
 	}
 	middle := b.low + (b.high-b.low)/2
 	b.c.ReadAt([]ledger.Position{b.s.nth(middle + 1)}, func(entries []ledger.Entry, err error) {
-		if s := b.c.log(); err == nil && len(entries) == 0 && s.first() != b.s.first() { // trimmed meanwhile
+		if s := b.c.state.snapshot(); err == nil && len(entries) == 0 && s.first() != b.s.first() { // trimmed meanwhile
 			b.s, b.low, b.high = s, 0, s.total()
 			b.next()
 			return

@@ -32,7 +32,6 @@ func (m *ManagedLedger) OpenCursor(o CursorOptions, done func(*Cursor, error)) {
 	if m.state == stateOpen {
 		err = m.cursors.add(c, o.Durable)
 	}
-	c.place(m.shared.snapshot(), o.Initial, o.Inclusive)
 	listed := m.cursors.listed[o.Name]
 	delete(m.cursors.listed, o.Name)
 	o.Executor.PostFunc(func() {
@@ -125,7 +124,7 @@ func (o *cursorOpening) loaded(item metadata.Item) {
 	}
 	s.key.version = item.Version
 	if item.Version == 0 {
-		state, _, _ := appendRecord(nil, recordLink{}, o.c.content(), m.opts.metadataLimits())
+		state, _, _ := appendRecord(nil, recordLink{}, o.c.state.content(), m.opts.metadataLimits())
 		s.info = cursorInfo{State: state, Properties: o.c.properties, CreatedAt: time.Now().UnixMilli()}
 		o.putEpoch()
 		return
@@ -188,17 +187,16 @@ func (o *cursorOpening) finish(err error) {
 	}
 	if err != nil {
 		o.store.key.stop()
-		c.m.env.Executor.PostFunc(func() { c.m.cursors.remove(c) })
-		c.closed = true
+		c.end()
 		done(nil, fmt.Errorf("open cursor %s of %s: %w", c.name, c.m.key, err))
 		return
 	}
-	c.store, c.properties = o.store, o.store.info.Properties
+	c.store, c.state.changes, c.properties = o.store, &o.store.changes, o.store.info.Properties
 	if left := c.store.info.Left; left != nil {
 		c.m.trimmer.discard(left.ref())
 	}
-	c.keepFrom(c.mark)
-	c.m.log.Debug("cursor open", "cursor", c.name, "mark", c.mark, "backlog", c.Backlog())
+	c.setStoredMark(c.state.mark)
+	c.m.log.Debug("cursor open", "cursor", c.name, "mark", c.state.mark, "backlog", c.Backlog())
 	done(c, nil)
 }
 

@@ -2,19 +2,33 @@ package managedledger
 
 import (
 	"math"
+	"sync/atomic"
 
+	"geminga/pkg/executor"
 	"geminga/pkg/ledger"
 )
 
-// reader is the one Read that a cursor may have outstanding.
-type reader struct {
-	phase readPhase
-	max   ledger.Limits
-	done  func([]ledger.Entry, error)
-	turn  int            // Rewind and Seek make another
-	out   []ledger.Entry // reused
-	ahead readAhead
-	busy  bool // inside pump
+// cursorReader serves the one Read that a cursor may have outstanding: from the cache, from the bookies, or by waiting for new
+// entries. It runs on the cursor's executor, and advances the read position in state.
+type cursorReader struct {
+	env       *Env
+	executor  *executor.Executor
+	shared    *sharedLog
+	state     *cursorState
+	markMoved func() // the reader has deleted entries that compaction removed
+
+	phase      readPhase
+	max        ledger.Limits
+	done       func([]ledger.Entry, error)
+	generation int            // rises with Rewind and Seek, so that a fetch under way is discarded
+	out        []ledger.Entry // reused
+	ahead      readAhead
+	busy       bool // inside pump or done
+	closed     bool
+
+	// The topic's executor uses these too.
+	waiting  atomic.Bool  // a Read waits for entries; see park
+	lastRead atomic.Int64 // time of the last Read, by the cache's clock
 }
 
 type readPhase int
@@ -26,21 +40,34 @@ const (
 	readFetching           // waits for the bookies
 )
 
-// Read reads on from the read position, passing over deleted entries: at least one entry, at most max, none beyond
-// LastConfirmed. A read that gets to the last confirmed entry is done with what it has, at once and on this executor;
-// only one that has nothing yet goes on, into the next ledger or until there are entries. It comes from the cache as far
-// as that has entries side by side, otherwise from the bookies.
+// Read reads from the read position on, skipping deleted entries: at least one entry, at most max, none beyond LastConfirmed.
+// It delivers what it finds without waiting for more. Only a Read that has nothing yet goes on to the next ledger, or waits.
+// Entries come from the cache as far as it has consecutive ones, otherwise from the bookies.
 //
-// There is one Read at a time. done may come before Read returns. A Read made inside done begins when done has
-// returned: there is no recursion, however many entries are cached. The slice is valid during done; each entry carries a
-// reference to its payload, which the receiver releases. After an error nothing has moved: the caller tries again later.
+// There is one Read at a time. done runs on the cursor's executor, possibly inline. A Read made inside done starts when done
+// has returned, so cached entries cause no recursion. The slice is valid during done; the receiver releases each payload.
+// After an error the read position is unchanged, and the caller may try again.
 func (c *Cursor) Read(max ledger.Limits, done func([]ledger.Entry, error)) {
 	c.assertCurrent()
+	c.reader.read(max, done)
+}
+
+// CancelRead cancels a Read that waits for new entries; true means that its done will not be called. A Read that is fetching
+// is not cancelled.
+func (c *Cursor) CancelRead() bool {
+	c.assertCurrent()
+	return c.reader.cancel()
+}
+
+// Reading reports that a Read is outstanding.
+func (c *Cursor) Reading() bool { return c.reader.phase != readIdle }
+
+func (r *cursorReader) read(max ledger.Limits, done func([]ledger.Entry, error)) {
 	switch {
-	case c.closed:
+	case r.closed:
 		done(nil, ErrClosed)
 		return
-	case c.reader.phase != readIdle:
+	case r.phase != readIdle:
 		done(nil, ErrBusy)
 		return
 	}
@@ -51,75 +78,71 @@ func (c *Cursor) Read(max ledger.Limits, done func([]ledger.Entry, error)) {
 	if max.Bytes <= 0 {
 		max.Bytes = math.MaxInt32 // no limit
 	}
-	if cache := c.m.env.Cache; cache != nil {
-		c.asked.Store(int64(cache.now()))
+	if cache := r.env.Cache; cache != nil {
+		r.lastRead.Store(int64(cache.now()))
 	}
-	c.reader.max, c.reader.done = max, done
-	c.reader.phase = readTrying
-	c.pump()
+	r.phase, r.max, r.done = readTrying, max, done
+	r.pump()
 }
 
-// CancelRead withdraws a Read that waits for entries: true means that its done will not come. A Read that is under way
-// is not withdrawn.
-func (c *Cursor) CancelRead() bool {
-	c.assertCurrent()
-	if c.reader.phase != readWaiting {
+func (r *cursorReader) cancel() bool {
+	if r.phase != readWaiting {
 		return false
 	}
-	c.waiting.Store(false)
-	c.reader.phase, c.reader.done = readIdle, nil
+	r.waiting.Store(false)
+	r.phase, r.done = readIdle, nil
 	return true
 }
 
-// Reading reports that done of a Read is outstanding.
-func (c *Cursor) Reading() bool { return c.reader.phase != readIdle }
+func (r *cursorReader) close() {
+	r.closed = true
+	r.waiting.Store(false)
+}
 
-// restart makes a Read look again from the read position.
-func (r *reader) restart(c *Cursor) {
+// restart makes an outstanding Read start again from the read position.
+func (r *cursorReader) restart() {
 	switch r.phase {
 	case readWaiting:
-		c.waiting.Store(false)
+		r.waiting.Store(false)
 		r.phase = readTrying
-		c.executor.PostFunc(c.pump)
+		r.executor.PostFunc(r.pump)
 	case readFetching:
-		r.turn++ // what comes is thrown away, then it tries again
+		r.generation++
 	}
 }
 
-// pump goes on with the Read, and with those that are made inside done.
-func (c *Cursor) pump() {
-	r := &c.reader
+// pump serves the Read, and in a loop those that are made inside done.
+func (r *cursorReader) pump() {
 	if r.busy {
 		return
 	}
 	r.busy = true
-	for r.phase == readTrying && !c.closed {
-		c.try()
+	for r.phase == readTrying && !r.closed {
+		r.try()
 	}
 	r.busy = false
 }
 
-// try looks for entries once: it finishes the Read, parks it or sends it to the bookies.
-func (c *Cursor) try() {
-	r := &c.reader
-	s := c.log()
-	if c.compacted != nil && c.tryCompacted(s) {
+// try looks for entries once: it delivers cached ones, parks the Read, or starts a fetch.
+func (r *cursorReader) try() {
+	s := r.state.snapshot()
+	if r.state.compacted != nil && r.tryCompacted(s) {
 		return
 	}
 	last := s.last()
 	out := r.out[:0]
 	left := r.max
-	for pos := c.read; left.Entries > 0; {
-		pos = c.undeleted(s, pos)
+	for pos := r.state.read; left.Entries > 0; {
+		pos = r.state.firstUndeleted(s, pos)
 		if len(out) > 0 && (pos.Ledger != out[0].Position.Ledger || left.Bytes <= 0) || pos.Compare(last) > 0 {
 			break
 		}
-		want := c.want(s, pos, left)
+		want := r.undeletedSpan(s, pos, left)
 		want.whole = len(out) > 0
 		was := len(out)
-		if out = c.m.shared.lookup(out, want); len(out) == was {
+		if out = r.shared.lookup(out, want); len(out) == was {
 			if len(out) == 0 {
-				c.fetch(s, c.stretch(s, want, left))
+				r.fetch(s, r.extendOverDeleted(s, want, left))
 				return
 			}
 			break
@@ -132,36 +155,36 @@ func (c *Cursor) try() {
 	}
 	r.out = out
 	if len(out) == 0 {
-		c.park()
+		r.park()
 		return
 	}
-	c.deliver(out, nil)
+	r.deliver(out, nil)
 }
 
-// want returns the entries from pos on that a Read may take in one piece: in one ledger, confirmed, none deleted.
-func (c *Cursor) want(s snapshot, pos ledger.Position, left ledger.Limits) span {
+// undeletedSpan returns the confirmed entries from pos up to the next deleted one or the end of the ledger.
+func (r *cursorReader) undeletedSpan(s snapshot, pos ledger.Position, left ledger.Limits) span {
 	end := ledger.EntryID(s.size(s.find(pos.Ledger)))
-	if e, ok := c.acks.nextSet(pos.Ledger, pos.Entry); ok && e < end {
+	if e, ok := r.state.acks.nextSet(pos.Ledger, pos.Entry); ok && e < end {
 		end = e
 	}
 	left.Entries = int(min(int64(left.Entries), int64(end-pos.Entry)))
 	return span{ledger: pos.Ledger, first: pos.Entry, max: left}
 }
 
-// stretch makes what is asked of the bookies go on behind deleted entries, as far as they are few side by side: behind
-// many small holes a read for each piece would cost much more than what is read in vain.
-func (c *Cursor) stretch(s snapshot, want span, left ledger.Limits) span {
-	const few = 32
+// extendOverDeleted extends a fetch over short runs of deleted entries. Reading those costs much less than a request for each
+// piece between them.
+func (r *cursorReader) extendOverDeleted(s snapshot, want span, left ledger.Limits) span {
+	const maxRun = 32
 	size := ledger.EntryID(s.size(s.find(want.ledger)))
 	limit := min(size, want.first+ledger.EntryID(left.Entries))
 	end := want.first + ledger.EntryID(want.max.Entries)
 	for end < limit {
-		next := c.acks.nextClear(want.ledger, end)
-		if next >= limit || next-end > few {
+		next := r.state.acks.nextClear(want.ledger, end)
+		if next >= limit || next-end > maxRun {
 			break
 		}
 		end = limit
-		if e, ok := c.acks.nextSet(want.ledger, next); ok && e < limit {
+		if e, ok := r.state.acks.nextSet(want.ledger, next); ok && e < limit {
 			end = e
 		}
 	}
@@ -169,90 +192,92 @@ func (c *Cursor) stretch(s snapshot, want span, left ledger.Limits) span {
 	return want
 }
 
-// park waits for entries. The topic's executor may confirm one at the very moment at which nothing was found:
+// park waits for new entries. The topic's executor may confirm one just after the reader has found nothing:
 //
 //	cursor                                  topic
-//	1 finds nothing behind the read position
+//	1 finds nothing at the read position
 //	                                        2 confirms an entry
 //	                                        3 sees waiting false: wakes nobody
 //	4 waiting = true
-//	5 looks again: finds the entry, takes waiting back and reads
+//	5 looks again: finds the entry, clears waiting and reads
 //
-// Had the topic done 3 after 4 it would have taken the flag itself, and posted the wake-up; then 5 leaves it to that.
-// Whoever turns the flag from true to false goes on with the Read: exactly one.
-func (c *Cursor) park() {
-	c.reader.phase = readWaiting
-	c.waiting.Store(true)
-	if c.HasMore() && c.waiting.CompareAndSwap(true, false) {
-		c.reader.phase = readTrying
+// If 3 comes after 4, the topic may clear the flag first and post the reader. Only the side that clears it resumes the Read.
+func (r *cursorReader) park() {
+	r.phase = readWaiting
+	r.waiting.Store(true)
+	if r.state.hasMore() && r.waiting.CompareAndSwap(true, false) {
+		r.phase = readTrying
 	}
 }
 
-// woken goes on with a Read that waited. A wake-up may be stale, for a Read that was cancelled: looking again is harmless.
-func (c *Cursor) woken() {
-	if c.reader.phase == readWaiting {
-		c.waiting.Store(false)
-		c.reader.phase = readTrying
-		c.pump()
+// wake resumes a parked Read. Any goroutine.
+func (r *cursorReader) wake() {
+	if r.waiting.Load() && r.waiting.CompareAndSwap(true, false) {
+		r.executor.Post(r)
+	}
+}
+
+// Run implements executor.Task for wake. A wake-up meant for a cancelled Read is harmless: the next one parks again.
+func (r *cursorReader) Run() {
+	if r.phase == readWaiting {
+		r.waiting.Store(false)
+		r.phase = readTrying
+		r.pump()
 	}
 }
 
 // fetch reads from the bookies.
-func (c *Cursor) fetch(s snapshot, want span) {
-	r := &c.reader
+func (r *cursorReader) fetch(s snapshot, want span) {
 	r.phase = readFetching
-	turn, wide := r.turn, r.ahead.extend(want, s.size(s.find(want.ledger)), c.m.env.Cache)
-	c.m.shared.fetch(s, wide, func(entries []ledger.Entry, err error) {
-		c.executor.PostFunc(func() { c.fetched(turn, wide, wide != want, entries, err) })
+	generation, asked := r.generation, r.ahead.extend(want, s.size(s.find(want.ledger)), r.env.Cache)
+	r.shared.fetch(s, asked, func(entries []ledger.Entry, err error) {
+		r.executor.PostFunc(func() { r.fetched(generation, asked != want, entries, err) })
 	})
 }
 
-func (c *Cursor) fetched(turn int, want span, widened bool, entries []ledger.Entry, err error) {
-	r := &c.reader
-	if err != nil || c.closed || turn != r.turn {
+func (r *cursorReader) fetched(generation int, extended bool, entries []ledger.Entry, err error) {
+	if err != nil || r.closed || generation != r.generation {
 		release(entries)
-		entries = nil
 	}
 	switch {
-	case c.closed:
+	case r.closed:
 		return
-	case turn != r.turn:
+	case generation != r.generation:
 		r.phase = readTrying
 	case err != nil:
-		c.deliver(nil, err)
+		r.deliver(nil, err)
 	default:
-		entries = c.keep(entries, widened)
+		entries = r.cacheFetched(entries, extended)
 		out := r.out[:0]
 		for _, e := range entries {
-			if c.IsDeleted(e.Position) { // meanwhile
+			if r.state.isDeleted(e.Position) {
 				e.Payload.Release()
 				continue
 			}
 			out = append(out, e)
 		}
 		r.out = out
-		c.read = maxPosition(c.read, ledger.Position{Ledger: want.ledger, Entry: want.first + ledger.EntryID(len(entries))})
+		r.state.read = maxPosition(r.state.read, after(entries[len(entries)-1].Position))
 		if len(out) == 0 {
 			r.phase = readTrying
 			break
 		}
-		c.deliver(out, nil)
+		r.deliver(out, nil)
 	}
-	c.pump()
+	r.pump()
 }
 
 // deliver ends the Read.
-func (c *Cursor) deliver(out []ledger.Entry, err error) {
-	r := &c.reader
-	c.m.shared.countRead(out, err)
+func (r *cursorReader) deliver(out []ledger.Entry, err error) {
+	r.shared.countRead(out, err)
 	if len(out) > 0 {
-		c.read = maxPosition(c.read, after(out[len(out)-1].Position))
-		c.compacted.delivered(out[len(out)-1].Position)
+		r.state.read = maxPosition(r.state.read, after(out[len(out)-1].Position))
+		r.state.compacted.delivered(out[len(out)-1].Position)
 	}
 	done := r.done
 	r.phase, r.done = readIdle, nil
 	busy := r.busy
-	r.busy = true // a Read made inside done waits until here
+	r.busy = true // a Read made inside done waits until done returns
 	done(out, err)
 	r.busy = busy
 	clear(out)

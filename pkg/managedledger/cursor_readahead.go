@@ -30,19 +30,19 @@ func (a *readAhead) extend(want span, size int64, cache *Cache) span {
 	return want
 }
 
-// keep returns the fetched entries that the Read takes. They go into the cache if other cursors may want them, or if this one
-// catches up and its dispatcher may put some off. The others go there in any case.
-func (c *Cursor) keep(entries []ledger.Entry, widened bool) []ledger.Entry {
-	c.reader.ahead = readAhead{after(entries[len(entries)-1].Position), len(entries)}
+// cacheFetched returns the entries that the Read takes, and leaves those read ahead in the cache. It caches the returned ones too
+// if other cursors may want them, or if this one is catching up and its dispatcher may replay some.
+func (r *cursorReader) cacheFetched(entries []ledger.Entry, extended bool) []ledger.Entry {
+	r.ahead = readAhead{after(entries[len(entries)-1].Position), len(entries)}
 	n := len(entries)
-	if widened {
-		n = countWithin(entries, c.reader.max)
+	if extended {
+		n = countWithin(entries, r.max)
 	}
-	if widened || c.m.shared.openCursors.Load() > 1 {
-		c.m.shared.cache(entries[:n], 0)
+	if extended || r.shared.openCursors.Load() > 1 {
+		r.shared.cache(entries[:n], 0)
 	}
 	if rest := entries[n:]; len(rest) > 0 {
-		c.m.shared.cache(rest, 1)
+		r.shared.cache(rest, 1)
 		release(rest)
 	}
 	return entries[:n]

@@ -68,21 +68,14 @@ func (o *cursorOpening) read(first, last ledger.EntryID, done func([]ledger.Entr
 			if o.done != nil && !o.retry(err) {
 				done(entries)
 			}
-			o.c.activity.ReadBytes += payloadBytes(entries)
+			o.store.activity.ReadBytes += payloadBytes(entries)
 			release(entries)
 		})
 	})
 }
 
-// recovered takes the state over.
 func (o *cursorOpening) recovered() {
-	c := o.c
-	s := c.m.shared.snapshot()
-	c.ackState = o.state.ackState
+	o.c.state.restore(o.state.ackState)
 	o.state = recovery{}
-	c.read = ledger.Earliest
-	c.keepPast(s, c.mark)
-	c.moveTo(s, s.floor(c.mark))
-	c.normalize()
 	o.putEpoch()
 }

@@ -54,7 +54,7 @@ const (
 func (r *replay) next() {
 	c := r.c
 	for len(r.positions) > 0 {
-		s := c.log()
+		s := c.state.snapshot()
 		n := r.wanted(s)
 		if n == 0 {
 			r.positions = r.positions[1:]

@@ -52,6 +52,8 @@ type cursorStore struct {
 	stallTimer *executor.Timer
 	closing    func(error)
 	closeTimer *executor.Timer
+
+	activity CursorActivity // its counters
 }
 
 type storePhase int
@@ -128,9 +130,9 @@ func (s *cursorStore) write() {
 func (s *cursorStore) nextRecord(ref ledger.Ref, entry ledger.EntryID) []byte {
 	s.dirty = false
 	s.inFlight = append(s.inFlight, s.waiting...)
-	s.waiting, s.mark = nil, s.c.mark
-	record, over := s.chain.next(ref, entry, &s.c.ackState, &s.changes, s.c.m.opts.fullRecordLimits())
-	s.c.countRecord(len(record), s.c.m.env.replicas(ref))
+	s.waiting, s.mark = nil, s.c.state.mark
+	record, over := s.chain.next(ref, entry, &s.c.state.ackState, &s.changes, s.c.m.opts.fullRecordLimits())
+	s.countRecord(len(record), ref)
 	if s.chain.length > 1 {
 		return record
 	}
@@ -266,7 +268,7 @@ func (s *cursorStore) put(info cursorInfo, done func()) {
 		return
 	}
 	s.key.put(value, func(err error) {
-		s.c.countPut(err)
+		s.countPut(err)
 		switch {
 		case s.phase >= storeFailed:
 		case errors.Is(err, errConflict):
@@ -287,12 +289,12 @@ func (s *cursorStore) put(info cursorInfo, done func()) {
 // written answers the receipts of a record that is durable.
 func (s *cursorStore) written() {
 	s.phase = storeIdle
-	s.c.countPersist(nil)
+	s.countPersist(nil)
 	mark := s.mark
-	if s.c.mark.Less(mark) { // a Seek went back meanwhile, and needs what lies in between
-		mark = s.c.mark
+	if s.c.state.mark.Less(mark) { // a Seek went back meanwhile, and needs what lies in between
+		mark = s.c.state.mark
 	}
-	s.c.keepFrom(mark)
+	s.c.setStoredMark(mark)
 	flying := s.inFlight
 	s.inFlight = nil
 	for _, done := range flying {
@@ -327,7 +329,7 @@ func (s *cursorStore) fail(err error) {
 	if s.phase >= storeFailed {
 		return
 	}
-	s.c.countPersist(err)
+	s.countPersist(err)
 	s.end(storeFailed, err)
 }
 
@@ -382,7 +384,7 @@ func (s *cursorStore) writeLast() {
 		s.closed()
 		return
 	}
-	state, _, over := appendRecord(nil, recordLink{}, s.c.content(), s.c.m.opts.metadataLimits())
+	state, _, over := appendRecord(nil, recordLink{}, s.c.state.content(), s.c.m.opts.metadataLimits())
 	switch {
 	case over == overflow{}:
 		s.dirty = false

@@ -57,7 +57,7 @@ func (s *cursorSet) storedMark(name string) *ledger.Position {
 // the entries that are added now.
 func (s *cursorSet) activeSince(t time.Duration) (n int) {
 	for _, c := range s.open {
-		if c.waiting.Load() || c.asked.Load() >= int64(t) {
+		if c.reader.waiting.Load() || c.reader.lastRead.Load() >= int64(t) {
 			n++
 		}
 	}
@@ -67,8 +67,6 @@ func (s *cursorSet) activeSince(t time.Duration) (n int) {
 // wakeAll wakes the cursors that wait for entries; see cursorReader.park.
 func (s *cursorSet) wakeAll() {
 	for _, c := range s.open {
-		if c.waiting.Load() && c.waiting.CompareAndSwap(true, false) {
-			c.executor.Post(&c.wake)
-		}
+		c.reader.wake()
 	}
 }

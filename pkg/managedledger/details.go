@@ -50,12 +50,12 @@ const maxRangesShown = 10_000
 // Details describes the cursor.
 func (c *Cursor) Details() CursorDetails {
 	c.assertCurrent()
-	s := c.log()
+	s := c.state.snapshot()
 	d := CursorDetails{
-		Mark: c.mark, Read: s.ceil(c.read), Backlog: c.Backlog(), SinceMark: s.rank(before(c.read)) - s.rank(c.mark) + 1,
+		Mark: c.state.mark, Read: s.ceil(c.state.read), Backlog: c.Backlog(), SinceMark: s.rank(before(c.state.read)) - s.rank(c.state.mark) + 1,
 		Ledger: -1, LastEntry: -1, Waiting: c.reader.phase == readWaiting, Fetching: c.reader.phase == readFetching,
 	}
-	for r := range c.acks.ranges() {
+	for r := range c.state.acks.ranges() {
 		if d.Ranges++; d.Ranges <= maxRangesShown {
 			d.Deleted = append(d.Deleted, [2]ledger.Position{{Ledger: r.ledger, Entry: r.first - 1}, {Ledger: r.ledger, Entry: r.last}})
 		}

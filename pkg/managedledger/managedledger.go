@@ -101,6 +101,12 @@ func (m *ManagedLedger) Floor(p ledger.Position) ledger.Position { return m.shar
 // Exists reports that p is a readable entry. Any goroutine.
 func (m *ManagedLedger) Exists(p ledger.Position) bool { return m.shared.snapshot().exists(p) }
 
+// Nth returns entry n of the log, counted from 1, or the nearest one. Any goroutine.
+func (m *ManagedLedger) Nth(n int64) ledger.Position {
+	s := m.shared.snapshot()
+	return s.nth(min(max(n, 1), s.total()))
+}
+
 // Cursors returns the names of the durable cursors.
 func (m *ManagedLedger) Cursors() []string { return slices.Clone(m.cursors.durable) }
 

@@ -3,6 +3,8 @@ package managedledger
 import (
 	"math/bits"
 	"time"
+
+	"geminga/pkg/ledger"
 )
 
 // CursorActivity is what a cursor has done since it was opened.
@@ -18,11 +20,16 @@ type CursorActivity struct {
 
 // Activity returns the counts.
 func (c *Cursor) Activity() CursorActivity {
-	a, s := c.activity, c.log()
-	a.SinceMark = s.rank(s.floor(before(c.read))) - s.rank(c.mark) + 1
-	for i := range c.acks.ledgers {
+	var a CursorActivity
+	if c.store != nil {
+		a = c.store.activity
+	}
+	s := c.state.snapshot()
+	a.MarkDeleted = c.markDeleted
+	a.SinceMark = s.rank(s.floor(before(c.state.read))) - s.rank(c.state.mark) + 1
+	for i := range c.state.acks.ledgers {
 		var carry uint64
-		for _, w := range c.acks.ledgers[i].words {
+		for _, w := range c.state.acks.ledgers[i].words {
 			a.Ranges += bits.OnesCount64(w &^ (w<<1 | carry))
 			carry = w >> 63
 		}
@@ -32,39 +39,39 @@ func (c *Cursor) Activity() CursorActivity {
 
 // RangesSize returns the size of a whole record of the cursor, or 0 if it has no ranges.
 func (c *Cursor) RangesSize() int {
-	if c.acks.count() == 0 {
+	if c.state.acks.count() == 0 {
 		return 0
 	}
-	record, _, _ := appendRecord(nil, recordLink{}, c.content(), c.m.opts.fullRecordLimits())
+	record, _, _ := appendRecord(nil, recordLink{}, c.state.content(), c.m.opts.fullRecordLimits())
 	return len(record)
 }
 
 func (c *Cursor) countMarkDelete() {
-	c.activity.MarkDeleted = time.Now()
-	c.m.shared.countMarkDelete(c.activity.MarkDeleted)
+	c.markDeleted = time.Now()
+	c.m.shared.countMarkDelete(c.markDeleted)
 }
 
-func (c *Cursor) countPersist(err error) {
+func (s *cursorStore) countPersist(err error) {
 	if err != nil {
-		c.activity.PersistsFailed++
-		c.m.env.Metrics.PersistsFailed.Add(1)
+		s.activity.PersistsFailed++
+		s.c.m.env.Metrics.PersistsFailed.Add(1)
 		return
 	}
-	c.activity.Persists++
-	c.m.env.Metrics.Persists.Add(1)
+	s.activity.Persists++
+	s.c.m.env.Metrics.Persists.Add(1)
 }
 
-func (c *Cursor) countPut(err error) {
+func (s *cursorStore) countPut(err error) {
 	if err != nil {
-		c.activity.PutsFailed++
+		s.activity.PutsFailed++
 		return
 	}
-	c.activity.Puts++
+	s.activity.Puts++
 }
 
-func (c *Cursor) countRecord(size int, replicas int64) {
-	c.activity.WrittenBytes += int64(size)
-	c.activity.ReplicatedBytes += int64(size) * replicas
+func (s *cursorStore) countRecord(size int, ref ledger.Ref) {
+	s.activity.WrittenBytes += int64(size)
+	s.activity.ReplicatedBytes += int64(size) * s.c.m.env.replicas(ref)
 }
 
 func (m *Metrics) truncated(over overflow) {

@@ -15,9 +15,9 @@ func (m *ManagedLedger) Scan(exec *executor.Executor, from ledger.Position, visi
 func (c *Cursor) Scan(from ledger.Position, visit func(ledger.Entry) bool, done func(error)) {
 	c.assertCurrent()
 	(&scan{
-		m: c.m, exec: c.executor, last: c.m.LastConfirmed(), ceil: c.undeleted, done: done,
+		m: c.m, exec: c.executor, last: c.m.LastConfirmed(), ceil: c.state.firstUndeleted, done: done,
 		visit: func(e ledger.Entry) bool { return c.IsDeleted(e.Position) || visit(e) },
-	}).read(maxPosition(from, after(c.mark)), 1)
+	}).read(maxPosition(from, after(c.state.mark)), 1)
 }
 
 type scan struct {
@@ -61,42 +61,4 @@ func (r *scan) visitAll(entries []ledger.Entry) (more bool) {
 		}
 	}
 	return true
-}
-
-// Nth returns entry n of the log, counted from 1, or the nearest one. Any goroutine.
-func (m *ManagedLedger) Nth(n int64) ledger.Position {
-	s := m.shared.snapshot()
-	return s.nth(min(max(n, 1), s.total()))
-}
-
-// Nth returns entry n of the backlog, counted from 1; the last entry of the log and false when the backlog is shorter.
-func (c *Cursor) Nth(n int64) (ledger.Position, bool) {
-	s := c.log()
-	rank := s.rank(c.mark)
-	if n > s.total()-rank-c.acks.count() {
-		return s.last(), false
-	}
-	rank += n
-	for r := range c.acks.ranges() {
-		if s.rank(ledger.Position{Ledger: r.ledger, Entry: r.first}) > rank {
-			break
-		}
-		rank += int64(r.last-r.first) + 1
-	}
-	return s.nth(rank), true
-}
-
-// BacklogTo returns the number of entries up to and including p that are not deleted.
-func (c *Cursor) BacklogTo(p ledger.Position) int64 {
-	s := c.log()
-	end := s.rank(p)
-	n := max(0, end-s.rank(c.mark))
-	for r := range c.acks.ranges() {
-		first := s.rank(ledger.Position{Ledger: r.ledger, Entry: r.first})
-		if first > end {
-			break
-		}
-		n -= min(int64(r.last-r.first), end-first) + 1
-	}
-	return n
 }
