@@ -9,12 +9,11 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// ackSet is the set of entries behind a cursor's mark-delete position that are deleted one by one: a bitmap per ledger,
-// from its first to its last deleted entry. A deletion costs a few instructions however many holes there are, where a
-// sorted list of ranges moves memory; the price is one bit per entry of the span between the oldest entry that is not
-// deleted and the newest that is, so a set is bounded by the entries of the log / 8 bytes.
+// ackSet holds the individually deleted entries after a cursor's mark-delete position: a bitmap per ledger, from its first to
+// its last deleted entry. A deletion takes a few instructions however many holes there are, whereas a sorted list of ranges
+// would move memory. The price is one bit per entry between the oldest undeleted entry and the newest deleted one.
 //
-// It knows nothing of the sizes of ledgers. The zero value is empty.
+// It does not know the sizes of ledgers. The zero value is empty.
 type ackSet struct {
 	ledgers []ledgerAcks // ascending, none empty
 	n       int64
@@ -30,8 +29,6 @@ type ledgerAcks struct {
 
 // count returns the number of entries in the set.
 func (a *ackSet) count() int64 { return a.n }
-
-func (a *ackSet) clear() { *a = ackSet{} }
 
 // find returns the index of the first ledger that is id or later.
 func (a *ackSet) find(id ledger.ID) int {
@@ -147,7 +144,7 @@ type ackRange struct {
 	first, last ledger.EntryID
 }
 
-// ranges goes over the set, ascending, in the longest ranges there are.
+// ranges yields the set as maximal ranges, in ascending order.
 func (a *ackSet) ranges() iter.Seq[ackRange] {
 	return func(yield func(ackRange) bool) {
 		for i := range a.ledgers {
@@ -172,7 +169,7 @@ func (l *ledgerAcks) has(e int64) bool {
 	return e >= l.base && e < l.end() && l.words[(e-l.base)>>6]&(1<<(e&63)) != 0
 }
 
-// word returns the word of entry e, made if need be. Growth doubles in both directions, so it costs nothing in the mean.
+// word returns the word of entry e, growing the bitmap if needed. It doubles in either direction, so growth is amortized.
 func (l *ledgerAcks) word(e int64) *uint64 {
 	if e < l.base {
 		more := max((l.base-e&^63)>>6, min(int64(len(l.words)), l.base>>6))

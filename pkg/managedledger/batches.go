@@ -13,8 +13,8 @@ import (
 // is message i, 1 means still unacknowledged, missing words are zeros. Values are immutable.
 type ackBits = []int64
 
-// intersect returns what is unacknowledged in both. nil as the first stands for a whole batch. The result has no zero
-// words at its end: it is empty when everything is acknowledged.
+// intersect returns what is unacknowledged in both; a nil a stands for a whole batch. The result has no trailing zero words, so
+// it is empty when everything is acknowledged.
 func intersect(a, b ackBits) ackBits {
 	out := slices.Clone(b)
 	if a != nil {
@@ -37,8 +37,8 @@ func countUnacked(b ackBits) (n int) {
 	return n
 }
 
-// partialBatches are the batches behind the mark-delete position of which some messages are deleted and some are not. The zero
-// value is empty.
+// partialBatches holds the batches after the mark-delete position in which only some messages are deleted: Pulsar's
+// batchDeletedIndexes. The zero value is empty.
 type partialBatches struct {
 	sets  map[ledger.Position]ackBits // none empty
 	words int
@@ -46,7 +46,7 @@ type partialBatches struct {
 
 func (s *partialBatches) len() int { return len(s.sets) }
 
-// get returns nil for an entry that is not in there.
+// get returns nil unless the entry is partly deleted.
 func (s *partialBatches) get(p ledger.Position) ackBits { return s.sets[p] }
 
 func (s *partialBatches) set(p ledger.Position, b ackBits) {
@@ -65,7 +65,7 @@ func (s *partialBatches) remove(p ledger.Position) {
 	delete(s.sets, p)
 }
 
-// removeBetween removes what lies behind after, up to and including to.
+// removeBetween removes the batches in (after, to].
 func (s *partialBatches) removeBetween(after, to ledger.Position) {
 	if len(s.sets) == 0 {
 		return
@@ -83,9 +83,7 @@ func (s *partialBatches) removeBetween(after, to ledger.Position) {
 	}
 }
 
-func (s *partialBatches) clear() { *s = partialBatches{} }
-
-// all goes over the batches, ascending.
+// all yields the batches in ascending order.
 func (s *partialBatches) all() iter.Seq2[ledger.Position, ackBits] {
 	return func(yield func(ledger.Position, ackBits) bool) {
 		for _, p := range slices.SortedFunc(maps.Keys(s.sets), ledger.Position.Compare) {

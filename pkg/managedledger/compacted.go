@@ -8,7 +8,7 @@ import (
 )
 
 // Compacted is the ledger that holds what compaction has kept of the log up to Horizon. Trimming does not touch it, and
-// keeps the log behind Horizon for the next compaction. Never changed, only replaced.
+// keeps the log after Horizon for the next compaction. It is immutable.
 type Compacted struct {
 	ID        ledger.ID       `json:"id"`
 	Group     ledger.GroupID  `json:"group"`
@@ -51,7 +51,7 @@ func decodeKept(e ledger.Entry) (k Kept, _ error) {
 	return k, nil
 }
 
-// read reads at least one entry from an index on. done comes on another goroutine, and releases the payloads.
+// read reads at least one entry from an index on. done runs on another goroutine, and releases the payloads.
 func (c *Compacted) read(bookies Bookies, index int64, max ledger.Limits, done func([]Kept, error)) {
 	want := span{ledger: c.ID, first: ledger.EntryID(index), max: max}
 	bookies.Read(c.ref(), want.first, ledger.EntryID(c.Entries-1), max, func(entries []ledger.Entry, err error) {
@@ -68,7 +68,7 @@ func (c *Compacted) read(bookies Bookies, index int64, max ledger.Limits, done f
 	})
 }
 
-// search finds the first index from low to high whose entry is at p or behind it. done may come inline.
+// search finds the first index from low to high whose entry is at or after p. done may run inline.
 func (c *Compacted) search(bookies Bookies, p ledger.Position, low, high int64, done func(int64, error)) {
 	if low == high || p.Ledger == 0 {
 		done(low, nil)
@@ -92,8 +92,8 @@ func (c *Compacted) search(bookies Bookies, p ledger.Position, low, high int64, 
 // Compacted returns the result of the last compaction, or nil. Any goroutine.
 func (m *ManagedLedger) Compacted() *Compacted { return m.shared.compacted.Load() }
 
-// DropCompacted deletes it. A compaction that is under way fails. done comes when that is stored, and not at all if the
-// managed ledger ends first.
+// DropCompacted deletes the compacted ledger, and makes a compaction under way fail. done runs when that is stored, and never
+// if the managed ledger ends first.
 func (m *ManagedLedger) DropCompacted(done func()) {
 	m.assertCurrent()
 	m.list.change((*Info).dropCompacted, func() {
@@ -116,5 +116,5 @@ func (i *Info) dropCompacting() {
 	}
 }
 
-// AwaitCompaction says whether trimming keeps the log for a first compaction.
+// AwaitCompaction sets whether trimming keeps the log for a first compaction.
 func (m *ManagedLedger) AwaitCompaction(await bool) { m.opts.AwaitCompaction = await }

@@ -12,7 +12,7 @@ import (
 //
 //	BeginCompaction ──▶ put the list: compacting ──▶ Read, Append … ──▶ Commit: put the list, the old one is deleting ──▶ End
 //
-// Its methods are for one goroutine at a time, any. Each done comes on another, and not at all if the managed ledger ends first.
+// Any goroutine may call its methods, one at a time. Each done runs on another goroutine, and never if the managed ledger ends first.
 type Compaction struct {
 	m        *ManagedLedger
 	log      snapshot
@@ -22,7 +22,7 @@ type Compaction struct {
 
 var errCompactionDropped = errors.New("the compacted ledger was dropped meanwhile")
 
-// BeginCompaction prepares a compaction of everything that is confirmed. End must follow, whatever done is told.
+// BeginCompaction prepares a compaction of everything that is confirmed. End must follow, even if done gets an error.
 func (m *ManagedLedger) BeginCompaction(done func(error)) *Compaction {
 	c := &Compaction{m: m}
 	c.post(func() {
@@ -64,8 +64,8 @@ func (c *Compaction) addToList(ref ledger.Ref, done func(error)) {
 	})
 }
 
-// Read reads the input, which is the compacted ledger and the log behind it, after so many entries. None: that was all.
-// done releases the payloads, and may come inline.
+// Read reads the input, which is the old compacted ledger followed by the log, skipping so many entries. At the end done gets
+// no entries. done releases the payloads, and may run inline.
 func (c *Compaction) Read(skip int64, done func([]ledger.Entry, error)) {
 	max := ledger.Limits{Entries: 1000, Bytes: 4 << 20}
 	if old := c.previous; old != nil {

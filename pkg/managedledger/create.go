@@ -8,9 +8,9 @@ import (
 	"geminga/pkg/metadata"
 )
 
-// Creation returns the operations that create a managed ledger without ledgers, for a caller that commits them under
-// conditions of its own. For each of the records of another topic's cursors it gets a cursor of the same name and
-// properties, in front of its first entry. The last operation is the one that makes it exist.
+// Creation returns the operations that create an empty managed ledger, for a caller that commits them under its own conditions.
+// cursors are the items of another topic's cursors: the new topic gets one of the same name and properties for each, before its
+// first entry. The last operation creates the topic's key.
 func Creation(key string, cursors []metadata.Item) ([]metadata.Operation, error) {
 	start := ackState{mark: ledger.Earliest}
 	state, _, _ := appendRecord(nil, recordLink{}, start.content(), recordLimits{})

@@ -6,14 +6,14 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// Batches of more messages than fit are refused: 64 × mostPartWords. In the mean a batch may have 64 × meanPartWords.
+// DeletePart refuses a batch of more than 64 × maxBatchWords messages. On average a batch may have 64 × meanBatchWords.
 const (
 	maxBatchWords  = 1 << 11
 	meanBatchWords = 16
 )
 
-// Part returns the messages of a batch that are not deleted, as DeletePart takes them; nil when nothing of the entry is
-// deleted, or all. The slice is immutable. To a cursor that is not durable, what compaction has removed counts as deleted.
+// Part returns the undeleted messages of a partly deleted batch, in the form that DeletePart takes; nil for any other entry. The
+// slice is immutable. A non-durable cursor counts the messages that compaction has removed as deleted.
 func (c *Cursor) Part(p ledger.Position) []int64 {
 	if i, ok := c.state.compacted.find(p); ok && c.store == nil {
 		return c.state.compacted.unacked[i].left
@@ -21,11 +21,11 @@ func (c *Cursor) Part(p ledger.Position) []int64 {
 	return c.state.batches.get(p)
 }
 
-// DeletePart deletes the messages of a batch whose bits in unacked are 0, and returns those that are left, without zero
-// words at the end. When nothing is left the entry is as it was: the caller deletes it as a whole. It is durable when
-// the receipt of a later Delete, be it of nothing, or MarkDelete has come. An entry that is deleted, or does not exist, has
-// nothing left and stays as it is. ErrTooManyParts says that there are MaxBatchDeletedIndexes already, or too many
-// messages in this batch or in all.
+// DeletePart deletes the messages of a batch whose bits in unacked are 0, and returns the rest, without trailing zero words. If
+// none are left it changes nothing, and the caller deletes the whole entry. An entry that is deleted or does not exist has none left.
+//
+// The change is durable with the receipt of a later MarkDelete or Delete, even an empty one. ErrTooManyParts means that
+// MaxBatchDeletedIndexes is reached, or that this batch or all together have too many messages.
 func (c *Cursor) DeletePart(p ledger.Position, unacked []int64) (left []int64, err error) {
 	c.assertCurrent()
 	s := c.state.snapshot()

@@ -50,7 +50,7 @@ func (c *Cursor) ReadCompacted(on bool) {
 	}
 }
 
-// Unread, called inside the done of a Read, makes the next Read start again at its entry p. It is for cursors that read
+// Unread makes the next Read start again at p, an entry of the Read whose done is running. It is for cursors that read
 // compacted, because ReadAt reads only the log; for others it returns false.
 func (c *Cursor) Unread(p ledger.Position) bool {
 	cp := c.state.compacted

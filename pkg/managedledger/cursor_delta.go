@@ -7,15 +7,14 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// changes are what has been deleted one by one since the last record was made; the mark-delete position is in every
-// record. They are listed in the order in which they came, and sorted when a record is made of them.
+// changes lists the individual deletions since the last record, in order of arrival. The mark-delete position is in every record.
 type changes struct {
-	full    bool // more than is listed: only a whole record will do
+	full    bool // the lists are incomplete: the next record must be a full one
 	acks    []ledger.Position
 	batches []ledger.Position
 }
 
-// maxChanges bounds the lists while a record is slow; a whole record will do as well then.
+// maxChanges bounds the lists while a write is slow. Beyond it the next record is a full one.
 const maxChanges = 1 << 16
 
 func (c *changes) ack(p ledger.Position)   { c.note(&c.acks, p) }
@@ -31,19 +30,19 @@ func (c *changes) note(list *[]ledger.Position, p ledger.Position) {
 	}
 }
 
-// requireFull makes the next record a whole one.
+// requireFull makes the next record a full one.
 func (c *changes) requireFull() { *c = changes{full: true} }
 
 // reset forgets what has become a record; the lists keep their memory.
 func (c *changes) reset() { *c = changes{acks: c.acks[:0], batches: c.batches[:0]} }
 
-// content is what has changed in d.
+// content returns the content of a delta.
 func (c *changes) content(d *ackState) recordContent {
-	c.acks = slices.DeleteFunc(c.acks, func(p ledger.Position) bool { return !d.mark.Less(p) }) // mostly nearly all, which spares sorting them
+	c.acks = slices.DeleteFunc(c.acks, func(p ledger.Position) bool { return !d.mark.Less(p) }) // usually nearly all, which saves sorting them
 	return recordContent{mark: d.effectiveMark(), ranges: ackedRanges(c.acks, d.mark), batches: changedBatches(c.batches, d)}
 }
 
-// ackedRanges joins the entries behind mark to the longest ranges there are. It sorts the list.
+// ackedRanges yields the entries after mark as maximal ranges. It sorts the list.
 func ackedRanges(list []ledger.Position, mark ledger.Position) iter.Seq[ackRange] {
 	return func(yield func(ackRange) bool) {
 		slices.SortFunc(list, ledger.Position.Compare)
@@ -59,7 +58,7 @@ func ackedRanges(list []ledger.Position, mark ledger.Position) iter.Seq[ackRange
 	}
 }
 
-// changedBatches goes over the batches of a list that are still parts. It sorts the list.
+// changedBatches yields the listed batches that are still partly deleted. It sorts the list.
 func changedBatches(list []ledger.Position, d *ackState) iter.Seq2[ledger.Position, ackBits] {
 	return func(yield func(ledger.Position, ackBits) bool) {
 		slices.SortFunc(list, ledger.Position.Compare)
@@ -74,33 +73,32 @@ func changedBatches(list []ledger.Position, d *ackState) iter.Seq2[ledger.Positi
 	}
 }
 
-// chain is the end of a cursor's ledger, which the next record is to follow.
+// chain is the last full record of a cursor's ledger and the deltas after it.
 //
-// A delta is written as long as the deltas since the whole record take no more bytes than it does. So all records
-// together take at most twice the deltas plus the growth of the state, whatever the number of holes, and recovery reads
-// at most twice a state.
+// Deltas are written until together they would be larger than the full record. So, whatever the number of holes, all records
+// take at most twice the deltas plus the growth of the state, and recovery reads at most twice the state.
 type chain struct {
-	length     uint64 // records from the whole one on; 0: there is none, and the next one must be whole
+	length     uint64 // records; 0: the next one must be full
 	sum        uint32 // of the last record
-	fullBytes  int    // bytes of the whole record
-	deltaBytes int    // bytes of the others
+	fullBytes  int
+	deltaBytes int
 }
 
-// maxRecordBytes is what a record may take: bookies take commands of 7 MiB.
+// maxRecordBytes leaves room within the 7 MiB that bookies accept for a command.
 const maxRecordBytes = 6 << 20
 
-// next encodes the record at the entry of a ledger that covers the changes: a delta if it may be one.
-func (c *chain) next(ref ledger.Ref, entry ledger.EntryID, d *ackState, new *changes, most recordLimits) (record []byte, over overflow) {
-	defer new.reset()
-	if c.length > 0 && !new.full {
+// next encodes the changes as the record for an entry of a ledger: a delta if possible, else a full record.
+func (c *chain) next(ref ledger.Ref, entry ledger.EntryID, d *ackState, since *changes, limits recordLimits) (record []byte, over overflow) {
+	defer since.reset()
+	if c.length > 0 && !since.full {
 		l := recordLink{ledger: ref.ID, entry: entry, distance: c.length, parent: c.sum}
-		record, sum, over := appendRecord(nil, l, new.content(d), recordLimits{maxChanges, maxChanges, c.fullBytes})
+		record, sum, over := appendRecord(nil, l, since.content(d), recordLimits{maxChanges, maxChanges, c.fullBytes})
 		if over == (overflow{}) && c.deltaBytes+len(record) <= c.fullBytes {
 			c.length, c.sum, c.deltaBytes = c.length+1, sum, c.deltaBytes+len(record)
 			return record, overflow{}
 		}
 	}
-	record, sum, over := appendRecord(nil, recordLink{ledger: ref.ID, entry: entry}, d.content(), most)
+	record, sum, over := appendRecord(nil, recordLink{ledger: ref.ID, entry: entry}, d.content(), limits)
 	*c = chain{length: 1, sum: sum, fullBytes: len(record)}
 	return record, over
 }

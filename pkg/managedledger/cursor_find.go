@@ -2,11 +2,10 @@ package managedledger
 
 import "geminga/pkg/ledger"
 
-// Bisect halves the log, as it is now, until at most least entries are left, and gives the first of them to done: where
-// precedes holds of an entry it goes on behind that one, else in front of it. So precedes holds of the entry in front of
-// the result, unless the result is the first one; entries may be in any order. The cursor must have nothing deleted. A
-// handful of entries is read, one after the other. done comes on the cursor's executor, perhaps inline, and not after
-// Close.
+// Bisect does a binary search of the log until at most least entries are left, and gives done the first of them. It continues
+// after an entry for which precedes is true, and otherwise before it. So precedes is true for the entry before the result, if there
+// is one, even if the entries are not sorted. The cursor must have nothing deleted. done runs on the cursor's executor, possibly
+// inline, and never after Close.
 func (c *Cursor) Bisect(least int64, precedes func(payload []byte) bool, done func(ledger.Position, error)) {
 	c.assertCurrent()
 	if c.closed {

@@ -7,21 +7,21 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// cursorInfo is the value of a durable cursor's metadata key. The state is in the last records of the ledger, if one is
-// named, else the one in here, a whole record.
+// cursorInfo is the value of a durable cursor's metadata key. If it names a ledger, the state is in that ledger's last
+// records; otherwise State holds it, as a full record.
 type cursorInfo struct {
 	Epoch  ledger.Epoch   `json:"epoch"`
 	Ledger ledger.ID      `json:"ledger,omitempty"`
 	Group  ledger.GroupID `json:"group,omitempty"`
 	State  []byte         `json:"state,omitempty"`
-	// Left is the ledger that was named before the state came in here. Whoever opens the cursor has it deleted, should it still be there.
+	// Left is the ledger that held the state before it moved into State. Opening the cursor deletes it, in case it still exists.
 	Left *DeletingLedger `json:"left,omitempty"`
 	// CreatedAt is in Unix milliseconds; 0 in the records of older builds.
 	CreatedAt  int64             `json:"createdAt,omitempty"`
 	Properties map[string]string `json:"properties,omitempty"`
 }
 
-// ledgers lists what the bookies may have of the cursor.
+// ledgers lists the cursor's ledgers that may exist.
 func (i *cursorInfo) ledgers() (refs []ledger.Ref) {
 	if i.Ledger != 0 {
 		refs = append(refs, i.ref())

@@ -15,15 +15,15 @@ import (
 type CursorOptions struct {
 	Name    string
 	Durable bool
-	// Initial is where a new cursor begins: ledger.Earliest, ledger.Latest (behind the last entry) or an entry, which is
-	// the first to read if Inclusive, else the last not to read. A durable cursor that exists keeps its own place.
+	// Initial is where a new cursor begins: ledger.Earliest, ledger.Latest (after the last entry) or an entry, which is
+	// the first to read if Inclusive, else the last to skip. An existing durable cursor keeps its position.
 	Initial    ledger.Position
 	Inclusive  bool
 	Executor   *executor.Executor // the subscription's
 	Properties map[string]string  // of a new cursor
 }
 
-// OpenCursor opens, recovers or creates a cursor. done comes on the cursor's executor, never inline. An error that is
+// OpenCursor opens, recovers or creates a cursor. done runs on the cursor's executor, never inline. An error that is
 // ErrLost says that a newer owner exists.
 func (m *ManagedLedger) OpenCursor(o CursorOptions, done func(*Cursor, error)) {
 	m.assertCurrent()
@@ -52,18 +52,18 @@ func (m *ManagedLedger) OpenCursor(o CursorOptions, done func(*Cursor, error)) {
 //	   ▲    └──names a ledger──▶ fence it ──▶ read its last records ──▶ put our epoch ──▶ ready
 //	   └──────────────────────── another version ────────────────────────┘
 //
-// The put makes every later put of an earlier owner fail, the fence its appends.
+// The fence makes an earlier owner's appends fail, and the put makes its puts fail.
 type cursorOpening struct {
 	c       *Cursor
 	done    func(*Cursor, error)
 	timeout *executor.Timer
 	tries   int
-	lastErr error // of the last delay
+	lastErr error // why the last attempt failed
 	store   *cursorStore
 	state   recovery
 }
 
-// begin starts from the listed record, if there is one. Should that be stale, the put fails and the record is read again.
+// begin starts from the item that Open listed, if any. If that is stale, the put fails and the key is read again.
 func (o *cursorOpening) begin(listed metadata.Item) {
 	m := o.c.m
 	o.store = &cursorStore{c: o.c}
@@ -84,7 +84,7 @@ func (o *cursorOpening) post(f func()) {
 	})
 }
 
-// retry reports whether there was an error, and has the opening begin again then.
+// retry reports whether err is not nil. It then restarts the opening, or ends it if no retry can help.
 func (o *cursorOpening) retry(err error) bool {
 	switch {
 	case err == nil:
@@ -155,7 +155,6 @@ func (o *cursorOpening) loaded(item metadata.Item) {
 	}
 }
 
-// putEpoch puts our epoch into the record.
 func (o *cursorOpening) putEpoch() {
 	s := o.store
 	s.info.Epoch = o.c.m.env.Epoch
@@ -200,7 +199,7 @@ func (o *cursorOpening) finish(err error) {
 	done(c, nil)
 }
 
-// DeleteCursor removes a durable cursor for good, whether it is open or not. done comes on the executor, never inline.
+// DeleteCursor permanently removes a durable cursor, whether it is open or not. done runs on the executor, never inline.
 func (m *ManagedLedger) DeleteCursor(name string, done func(error)) {
 	m.assertCurrent()
 	delete(m.cursors.listed, name)
@@ -216,7 +215,7 @@ func (m *ManagedLedger) DeleteCursor(name string, done func(error)) {
 	m.env.Executor.PostFunc(d.load)
 }
 
-// cursorDeletion removes a cursor's record, then its ledger.
+// cursorDeletion removes a cursor's key, then its ledger.
 type cursorDeletion struct {
 	m     *ManagedLedger
 	name  string

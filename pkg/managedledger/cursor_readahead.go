@@ -9,11 +9,11 @@ const (
 	readAheadCache = 16 * readAheadBytes
 )
 
-// readAhead widens the fetches of a cursor that catches up. Permits often allow only a few entries, and a call to a bookie
-// costs more than they do. The rest waits in the cache.
+// readAhead enlarges the fetches of a cursor that is catching up, because permits often allow only a few entries and a request to
+// a bookie costs more than those do. The extra entries wait in the cache.
 //
-// The size doubles with each fetch that begins where the last one ended. A seek starts anew, and so does a reader that is too
-// slow for the cache. So little more is read in vain than was used.
+// The size doubles with each fetch that starts where the last one ended. It resets after a seek, or when the reader is so slow
+// that the cache has evicted its entries. So what is read and wasted is not much more than what is used.
 type readAhead struct {
 	next    ledger.Position
 	entries int // of the last fetch

@@ -11,20 +11,20 @@ import (
 
 // A record, in a cursor's ledger or in its metadata; all numbers uvarint unless they have a size:
 //
-//	checksum u32 │ kind u8 │ distance │ ledger │ entry+1 │ ranges, 0 │ parts, 0
+//	checksum u32 │ kind u8 │ distance │ ledger │ entry+1 │ ranges, 0 │ batches, 0
 //	                                    mark-delete position
 //	range:  1 + ledgers on from the last range │ first, from the end of the last range in its ledger │ length-1
-//	part:   1 + ledgers on from the last part  │ entry, from the last part in its ledger │ words n │ n × u64
+//	batch:  1 + ledgers on from the last batch │ entry, from the last batch in its ledger │ words n │ n × u64
 //
-// A whole record is the state. A delta says what has been deleted since the record before, of which its checksum covers
-// the checksum; distance counts the records back to the whole one:
+// A full record holds the whole state. A delta holds what was deleted since the previous record, and its checksum covers that
+// record's checksum. distance counts the records back to the full one:
 //
 //	entry      0      1      2      3      4      5
-//	         whole ◀ delta ◀ delta   whole ◀ delta ◀ delta   recovery reads entry 5, and from its distance 3 to 5
+//	          full ◀ delta ◀ delta    full ◀ delta ◀ delta   recovery reads entry 5, and from its distance 3 to 5
 //	distance   0      1      2      0      1      2
 //
-// The checksum covers the ledger and the entry too: a record that is lost, doubled, out of its place or of another
-// ledger is noticed.
+// The checksum covers the ledger and the entry too, so recovery detects a record that is missing, duplicated, out of order
+// or from another ledger.
 const (
 	recordFull  byte = 2
 	recordDelta byte = 3
@@ -39,7 +39,7 @@ type recordLink struct {
 	ledger   ledger.ID // 0: in the metadata
 	entry    ledger.EntryID
 	distance uint64
-	parent   uint32 // checksum of the record before; 0 for a whole record
+	parent   uint32 // checksum of the record before; 0 for a full record
 }
 
 func (l recordLink) checksum(body []byte) uint32 {
@@ -50,13 +50,12 @@ func (l recordLink) checksum(body []byte) uint32 {
 	return crc32.Update(crc32.Checksum(b, castagnoli), castagnoli, body)
 }
 
-// recordLimits limit what a record holds. What is beyond, the ranges and parts farthest ahead, is cut.
+// recordLimits bound a record. The ranges and batches with the highest positions are left out first.
 type recordLimits struct{ ranges, batches, bytes int }
 
 // overflow counts what did not fit.
 type overflow struct{ ranges, batches int }
 
-// recordContent is what a record says.
 type recordContent struct {
 	mark    ledger.Position
 	ranges  iter.Seq[ackRange]                  // ascending
@@ -64,7 +63,7 @@ type recordContent struct {
 }
 
 // appendRecord encodes a record and returns its checksum.
-func appendRecord(b []byte, l recordLink, c recordContent, most recordLimits) (_ []byte, sum uint32, over overflow) {
+func appendRecord(b []byte, l recordLink, c recordContent, limits recordLimits) (_ []byte, sum uint32, over overflow) {
 	start := len(b)
 	kind := recordFull
 	if l.distance > 0 {
@@ -74,12 +73,12 @@ func appendRecord(b []byte, l recordLink, c recordContent, most recordLimits) (_
 	b = binary.AppendUvarint(b, l.distance)
 	b = binary.AppendUvarint(b, uint64(c.mark.Ledger))
 	b = binary.AppendUvarint(b, uint64(c.mark.Entry+1))
-	full := func() bool { return len(b)-start > most.bytes }
+	full := func() bool { return len(b)-start > limits.bytes }
 	var last ackRange
 	last.last = ledger.NoEntry
 	n := 0
 	for r := range c.ranges {
-		if n++; n > most.ranges || full() {
+		if n++; n > limits.ranges || full() {
 			over.ranges++
 			continue
 		}
@@ -95,7 +94,7 @@ func appendRecord(b []byte, l recordLink, c recordContent, most recordLimits) (_
 	var at ledger.Position
 	n = 0
 	for p, bits := range c.batches {
-		if n++; n > most.batches || full() {
+		if n++; n > limits.batches || full() {
 			over.batches++
 			continue
 		}
@@ -116,7 +115,7 @@ func appendRecord(b []byte, l recordLink, c recordContent, most recordLimits) (_
 	return b, sum, over
 }
 
-// distance returns how far before a record its whole one lies.
+// recordDistance returns the number of records back to the full one.
 func recordDistance(b []byte) (uint64, error) {
 	d := recordReader{b: b}
 	d.skip(checksumSize + 1)
@@ -127,7 +126,7 @@ func recordDistance(b []byte) (uint64, error) {
 	return n, nil
 }
 
-// recovery puts a state together from a whole record and the deltas behind it.
+// recovery rebuilds a state from a full record and the deltas after it.
 type recovery struct {
 	ackState
 	ledger   ledger.ID // 0: the metadata
@@ -135,7 +134,7 @@ type recovery struct {
 	sum      uint32    // of the last one
 }
 
-// apply takes the next record. The sizes of the ledgers of s bound what it takes: what lies beyond them is cut.
+// apply adds the next record, ignoring entries that do not exist in s.
 func (r *recovery) apply(b []byte, entry ledger.EntryID, s snapshot) error {
 	d := recordReader{b: b}
 	sum := d.uint32()
@@ -159,13 +158,13 @@ func (r *recovery) apply(b []byte, entry ledger.EntryID, s snapshot) error {
 	return nil
 }
 
-// recordReader takes numbers off a record.
+// recordReader decodes a record; bad is set if it is malformed.
 type recordReader struct {
 	b   []byte
 	bad bool
 }
 
-// content adds what a record says to what is deleted.
+// content adds the record's acknowledgements to a state.
 func (d *recordReader) content(to *ackState, s snapshot) {
 	to.mark.Ledger = ledger.ID(d.uvarint())
 	to.mark.Entry = ledger.EntryID(d.uvarint()) - 1

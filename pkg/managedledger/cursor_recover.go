@@ -35,7 +35,7 @@ func (o *cursorOpening) readLast(last ledger.EntryID) {
 // chainPage is how much of a chain is read at a time.
 const chainPage = 8 << 20
 
-// readChain reads the records from next to last and puts the state together.
+// readChain reads the records from next to last and rebuilds the state.
 func (o *cursorOpening) readChain(next, last ledger.EntryID) {
 	o.read(next, last, func(entries []ledger.Entry) { o.applyChain(entries, last) })
 }
@@ -55,7 +55,7 @@ func (o *cursorOpening) applyChain(entries []ledger.Entry, last ledger.EntryID) 
 	o.recovered()
 }
 
-// read reads some records from first on; done has them during the call only.
+// read reads some records from first on; they are valid only during done.
 func (o *cursorOpening) read(first, last ledger.EntryID, done func([]ledger.Entry)) {
 	ref := o.store.info.ref()
 	want := span{ledger: ref.ID, first: first, max: ledger.Limits{Entries: int(last-first) + 1, Bytes: chainPage}}

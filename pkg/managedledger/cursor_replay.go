@@ -2,18 +2,18 @@ package managedledger
 
 import "geminga/pkg/ledger"
 
-// ReadAt reads the entries at positions, without those that are deleted or do not exist; for redelivery. Positions that
-// lie side by side or near each other, in ascending order, are read together; what lies between is read in vain, and kept
-// in the cache for those that ask for it next. It may give fewer after a failure: the caller asks again for
-// what is missing; an error comes only when there is nothing at all. Several may be under way, beside a Read. done may
-// come before ReadAt returns; slice and references are as in Read. After Close done does not come.
+// ReadAt reads the entries at positions for redelivery, skipping those that are deleted or do not exist. Nearby ascending positions
+// share a request, and the entries between them go into the cache. After a failure done gets the entries read so far, and the caller
+// asks again for the rest; it gets the error only if there are none.
+//
+// Several may be under way, also beside a Read. done may run inline, and never runs after Close; the slice and payloads are as in Read.
 func (c *Cursor) ReadAt(positions []ledger.Position, done func([]ledger.Entry, error)) {
 	c.assertCurrent()
 	if c.closed {
 		done(nil, ErrClosed)
 		return
 	}
-	r := c.replay // there is no more than one mostly
+	r := c.replay // usually only one is under way
 	if c.replay = nil; r == nil {
 		r = &replay{c: c}
 	}
@@ -22,8 +22,7 @@ func (c *Cursor) ReadAt(positions []ledger.Position, done func([]ledger.Entry, e
 	r.next()
 }
 
-// WillReadAt says that entries which were read will be asked for once more, so that the cache keeps them for that if it
-// can. It is no promise.
+// WillReadAt hints that delivered entries will be read again, so that the cache keeps them if it can.
 func (c *Cursor) WillReadAt(positions []ledger.Position) {
 	c.assertCurrent()
 	if c.m.env.Cache != nil {
@@ -43,12 +42,12 @@ type replay struct {
 
 const (
 	replayBytes   = 5 << 20
-	maxReplayKept = 4096 // entries for which memory is kept
+	maxReplayKept = 4096 // a replay with room for more entries is not reused
 
-	// A read of the bookies goes on over a gap of entries that were not asked for, if that is cheaper than a further read.
+	// A fetch includes a gap of unrequested entries if that is cheaper than another request.
 	replayGap           = 128
 	replayGapBytes      = 32 << 10
-	replayWithGapsBytes = 256 << 10 // of a read with gaps
+	replayWithGapsBytes = 256 << 10
 )
 
 func (r *replay) next() {
@@ -72,7 +71,7 @@ func (r *replay) next() {
 	r.finish(nil)
 }
 
-// wanted counts the positions up to the first one that is not to be read.
+// wanted counts the leading positions that exist and are not deleted.
 func (r *replay) wanted(s snapshot) int {
 	n := 0
 	for n < len(r.positions) && s.exists(r.positions[n]) && !r.c.IsDeleted(r.positions[n]) {
@@ -81,7 +80,7 @@ func (r *replay) wanted(s snapshot) int {
 	return n
 }
 
-// run returns the entries at the head of positions that lie side by side and are to be read, of which there is one.
+// run returns the leading positions that are consecutive and wanted. The first must be wanted.
 func (r *replay) run(s snapshot) span {
 	first := r.positions[0]
 	n := 1
@@ -92,7 +91,6 @@ func (r *replay) run(s snapshot) span {
 	return span{ledger: first.Ledger, first: first.Entry, max: ledger.Limits{Entries: n, Bytes: replayBytes}}
 }
 
-// fetch reads from the bookies, from a run on over small gaps.
 func (r *replay) fetch(s snapshot, run span) {
 	want := r.extendOverGaps(s, run)
 	r.c.m.shared.fetch(s, want, func(entries []ledger.Entry, err error) {
@@ -100,7 +98,7 @@ func (r *replay) fetch(s snapshot, run span) {
 	})
 }
 
-// extendOverGaps makes a run go on to later positions, as far as the gaps between them are small.
+// extendOverGaps extends a run to later positions while the gaps between them are small.
 func (r *replay) extendOverGaps(s snapshot, run span) span {
 	end := run.first + ledger.EntryID(run.max.Entries)
 	gap := ledger.EntryID(min(replayGap, replayGapBytes/max(1, r.entrySize)))
@@ -118,7 +116,7 @@ func (r *replay) extendOverGaps(s snapshot, run span) span {
 	return run
 }
 
-// fetched takes the entries that were asked for, of which the first one is there, out of what was read.
+// fetched picks the requested entries out of a response, which starts with one of them.
 func (r *replay) fetched(entries []ledger.Entry, err error) {
 	if err != nil {
 		release(entries)
@@ -142,7 +140,7 @@ func (r *replay) hasGaps(entries []ledger.Entry) bool {
 	return len(entries) > len(r.positions) || r.positions[len(entries)-1] != entries[len(entries)-1].Position
 }
 
-// take hands out an entry if it was asked for, and gives it back otherwise, or if it is deleted.
+// take adds an entry to the result if it was requested and is not deleted, and otherwise releases it.
 func (r *replay) take(e ledger.Entry) {
 	asked := len(r.positions) > 0 && r.positions[0] == e.Position
 	if asked {

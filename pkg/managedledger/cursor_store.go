@@ -10,42 +10,40 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// cursorStore keeps a durable cursor's state, in records of which each is the whole state or what has changed since the
-// one before (cursor_record.go). Any number of acknowledgements that gather while a record is on its way make one record.
+// cursorStore writes a durable cursor's state as records, each the full state or a delta (cursor_record.go). All acknowledgements
+// that arrive while one record is in flight share the next.
 //
-//	acks ──▶ dirty ──▶ [ record on its way ] ──stored──▶ receipts answered; dirty again? next record
+//	acks ──▶ dirty ──▶ [ record in flight ] ──stored──▶ receipts sent; dirty again? next record
 //	            └ with a receipt wanted: at once, else within CursorFlushInterval
 //
-// Records go to a ledger of the cursor's own, which is made at the first write, and replaced when it is full, broken or
-// stalled. A new ledger first takes a whole record, then the metadata names it, and then the receipts of that record are
-// answered: so the ledger that the metadata names always has a state, and it is at least as new as any receipt.
+// Records go to the cursor's own ledger, which is created at the first write and replaced when it is full, fails or stalls:
 //
-//	create ──▶ append whole record ──▶ put {ledger} ──▶ delete the old ledger
+//	create ──▶ append a full record ──▶ put {ledger} ──▶ delete the old ledger, send the receipts
 //
-// A crash before the put leaves the old ledger named, whose last record is as new as the receipts answered so far. The
-// new ledger is then left over, unnamed.
+// So the ledger that the metadata names always holds a state at least as new as any receipt. A crash before the put leaves the old
+// ledger named, and the new one orphaned.
 type cursorStore struct {
 	c                 *Cursor
 	key               versionedKey
-	info              cursorInfo // as put last
-	propertiesChanged bool       // the properties have changed since: the next record is followed by a put
+	info              cursorInfo // as last stored
+	propertiesChanged bool       // since then: a put must follow the next record
 
 	phase        storePhase
-	failure      error      // FAILED
+	failure      error      // in storeFailed
 	ledger       ledger.Ref // takes records; zero: none yet
 	next         ledger.EntryID
-	extraEntries int64 // entries that it takes beyond CursorMaxEntriesPerLedger
+	extraEntries int64 // allowed beyond CursorMaxEntriesPerLedger
 	avoid        ledger.GroupID
-	generation   int // of the write under way; late answers have an older one
+	generation   int // of the write under way; late callbacks have an older one
 	attempts     int // to create a ledger
-	failures     int // in a row, of records
-	stalls       int // in a row, of records
+	failures     int // consecutive failed appends
+	stalls       int // consecutive stalled appends
 
 	dirty      bool
 	mark       ledger.Position // of the record under way
 	changes    changes         // since the last record
 	chain      chain           // in ledger
-	truncated  bool            // the last whole record was not all
+	truncated  bool            // the last full record exceeded its limits
 	waiting    []func(error)   // their state is in the next record
 	inFlight   []func(error)   // their state is in the record under way
 	flushTimer *executor.Timer
@@ -53,7 +51,7 @@ type cursorStore struct {
 	closing    func(error)
 	closeTimer *executor.Timer
 
-	activity CursorActivity // its counters
+	activity CursorActivity // only the counters
 }
 
 type storePhase int
@@ -65,7 +63,7 @@ const (
 	storeClosed
 )
 
-// changed has the state written: soon, or at once if somebody waits for it.
+// changed schedules a write: at once if done is not nil, otherwise within CursorFlushInterval.
 func (s *cursorStore) changed(done func(error)) {
 	if s.phase >= storeFailed {
 		answer(done, s.failure)
@@ -78,7 +76,7 @@ func (s *cursorStore) changed(done func(error)) {
 	s.schedule()
 }
 
-// whenDurable answers when the state as it is now is durable.
+// whenDurable calls done when the current state is durable.
 func (s *cursorStore) whenDurable(done func(error)) {
 	switch {
 	case done == nil:
@@ -114,7 +112,7 @@ func (s *cursorStore) after(d time.Duration, f func()) *executor.Timer {
 	return s.c.executor.After(d, executor.Func(f))
 }
 
-// write stores the state as it is now.
+// write stores the current state.
 func (s *cursorStore) write() {
 	stopTimer(&s.flushTimer)
 	s.phase = storeWriting
@@ -126,7 +124,7 @@ func (s *cursorStore) write() {
 	s.append()
 }
 
-// nextRecord makes a record at the entry of a ledger; whoever waits for the state as it is now waits for the record under way.
+// nextRecord encodes the current state for an entry of a ledger. The callers that wait for that state now wait for this record.
 func (s *cursorStore) nextRecord(ref ledger.Ref, entry ledger.EntryID) []byte {
 	s.dirty = false
 	s.inFlight = append(s.inFlight, s.waiting...)
@@ -150,19 +148,19 @@ func (s *cursorStore) nextRecord(ref ledger.Ref, entry ledger.EntryID) []byte {
 // create makes a ledger and appends to it.
 func (s *cursorStore) create() {
 	s.generation++
-	turn, env := s.generation, &s.c.m.env
+	generation, env := s.generation, &s.c.m.env
 	env.Bookies.Create(env.Epoch, s.avoid, func(ref ledger.Ref, err error) {
 		s.c.executor.PostFunc(func() {
-			switch wanted := turn == s.generation && s.phase == storeWriting; {
+			switch wanted := generation == s.generation && s.phase == storeWriting; {
 			case err == nil && wanted:
 				s.abandonLedger()
 				s.ledger, s.next, s.avoid = ref, 0, 0
 				s.append()
 			case err == nil:
 				env.Bookies.Delete(ref, ignore)
-			case wanted && s.ledger.ID != 0: // full, but well; without metadata there is no other one
-				most := s.c.m.opts.CursorMaxEntriesPerLedger
-				s.extraEntries = int64(s.next) - most + (most+7)/8
+			case wanted && s.ledger.ID != 0: // the old ledger is full but works: use it until a new one can be created
+				limit := s.c.m.opts.CursorMaxEntriesPerLedger
+				s.extraEntries = int64(s.next) - limit + (limit+7)/8
 				s.append()
 			case wanted:
 				s.createLater(backoff(s.attempts))
@@ -173,15 +171,15 @@ func (s *cursorStore) create() {
 }
 
 func (s *cursorStore) createLater(wait time.Duration) {
-	turn := s.generation
+	generation := s.generation
 	s.after(wait, func() {
-		if turn == s.generation && s.phase == storeWriting {
+		if generation == s.generation && s.phase == storeWriting {
 			s.create()
 		}
 	})
 }
 
-// abandonLedger gives up the ledger in use; if the metadata names it, it stays until they name another.
+// abandonLedger stops using the current ledger, and deletes it unless the metadata names it.
 func (s *cursorStore) abandonLedger() {
 	if s.ledger.ID != 0 {
 		s.c.m.env.Bookies.Abandon(s.ledger)
@@ -207,7 +205,7 @@ func (s *cursorStore) append() {
 	env.Bookies.Append(s.ledger, env.Epoch, entry, []ledger.Payload{{Data: s.nextRecord(s.ledger, entry)}}, a)
 }
 
-// stallTimeout is longer than that of the data, because nobody is blocked; it backs off in the same way.
+// stallTimeout is longer than the appender's, because no producer waits. It backs off in the same way.
 func (s *cursorStore) stallTimeout() time.Duration {
 	return 4 * s.c.m.opts.LedgerStallTimeout << min(s.stalls, maxStallDoublings)
 }
@@ -244,7 +242,7 @@ func (a *stateAppend) handle(err error) {
 		s.put(cursorInfo{Epoch: s.c.m.env.Epoch, Ledger: s.ledger.ID, Group: s.ledger.Group}, s.written)
 	case errors.Is(err, ledger.ErrFenced):
 		s.lose(fmt.Errorf("%w: %w", ErrLost, err))
-	case errors.Is(err, ledger.ErrShutdown), errors.Is(err, ledger.ErrBadCommand): // no other ledger will take it either
+	case errors.Is(err, ledger.ErrShutdown), errors.Is(err, ledger.ErrBadCommand): // another ledger would fail too
 		s.fail(err)
 	default:
 		s.c.m.log.Warn("cursor ledger in trouble", "cursor", s.c.name, "ledger", s.ledger, "err", err)
@@ -259,7 +257,7 @@ func (a *stateAppend) handle(err error) {
 	}
 }
 
-// put names another ledger, or the state itself, in the metadata, then deletes the ledger named before.
+// put stores another ledger, or the state itself, in the cursor's key, and then deletes the previous ledger.
 func (s *cursorStore) put(info cursorInfo, done func()) {
 	info.Properties, info.CreatedAt, s.propertiesChanged = s.c.properties, s.info.CreatedAt, false
 	value, err := info.encode()
@@ -286,21 +284,21 @@ func (s *cursorStore) put(info cursorInfo, done func()) {
 	})
 }
 
-// written answers the receipts of a record that is durable.
+// written sends the receipts for a record that is durable.
 func (s *cursorStore) written() {
 	s.phase = storeIdle
 	s.countPersist(nil)
 	mark := s.mark
-	if s.c.state.mark.Less(mark) { // a Seek went back meanwhile, and needs what lies in between
+	if s.c.state.mark.Less(mark) { // a Seek went back meanwhile, and those entries must not be trimmed
 		mark = s.c.state.mark
 	}
 	s.c.setStoredMark(mark)
-	flying := s.inFlight
+	receipts := s.inFlight
 	s.inFlight = nil
-	for _, done := range flying {
+	for _, done := range receipts {
 		done(nil)
 	}
-	s.inFlight = reuse(s.inFlight, flying)
+	s.inFlight = reuse(s.inFlight, receipts)
 	if s.closing != nil && s.phase == storeIdle {
 		s.writeLast()
 		return
@@ -317,14 +315,14 @@ func reuse(now, was []func(error)) []func(error) {
 	return was[:0]
 }
 
-// lose fails, and the managed ledger with it: somebody else writes the cursor, so somebody else owns the topic.
+// lose fails the store and the managed ledger: whoever else writes the cursor owns the topic.
 func (s *cursorStore) lose(err error) {
 	s.fail(err)
 	m := s.c.m
 	m.env.Executor.PostFunc(func() { m.lose(err) })
 }
 
-// fail ends the storing; whoever waits gets the error.
+// fail stops the store, and passes err to all who wait.
 func (s *cursorStore) fail(err error) {
 	if s.phase >= storeFailed {
 		return
@@ -357,11 +355,10 @@ func (s *cursorStore) end(phase storePhase, err error) {
 // too many ranges stays in the ledger.
 func (s *cursorStore) close(done func(error)) {
 	if s.phase >= storeFailed {
-		done = orIgnore(done)
-		done(s.failure)
+		answer(done, s.failure)
 		return
 	}
-	s.closing = orIgnore(done)
+	s.closing = func(err error) { answer(done, err) }
 	stopTimer(&s.flushTimer)
 	s.closeTimer = s.after(s.c.m.opts.CloseTimeout, func() {
 		s.end(storeFailed, fmt.Errorf("managedledger: close cursor %s: %w", s.c.name, ledger.ErrUnknown))
@@ -369,13 +366,6 @@ func (s *cursorStore) close(done func(error)) {
 	if s.phase == storeIdle {
 		s.writeLast()
 	}
-}
-
-func orIgnore(done func(error)) func(error) {
-	if done == nil {
-		return ignore
-	}
-	return done
 }
 
 // writeLast does the last write of a cursor that is being closed.
@@ -391,7 +381,7 @@ func (s *cursorStore) writeLast() {
 		s.inFlight = append(s.inFlight, s.waiting...)
 		s.waiting = nil
 		s.phase = storeWriting
-		info := cursorInfo{Epoch: s.c.m.env.Epoch, State: state, Left: s.info.Left} // which may be there still
+		info := cursorInfo{Epoch: s.c.m.env.Epoch, State: state, Left: s.info.Left} // Left may still exist
 		if s.info.Ledger != 0 {
 			info.Left = &DeletingLedger{ID: s.info.Ledger, Group: s.info.Group}
 		}
@@ -406,5 +396,4 @@ func (s *cursorStore) writeLast() {
 	}
 }
 
-// closed answers after the last write.
 func (s *cursorStore) closed() { s.end(storeClosed, nil) }

@@ -9,9 +9,9 @@ import (
 	"geminga/pkg/metadata"
 )
 
-// Delete removes the topic: its record, that of its deduplication, and its cursors. The bookies delete the ledgers, those of groups
-// that do not answer later (DeleteLeftovers). Pending ops do not complete. done comes on the executor, never inline; after an
-// error Delete may be called again.
+// Delete removes the topic's key, its deduplication snapshot and its cursors, and has the bookies delete its ledgers. Those in
+// groups that do not answer are left to DeleteLeftovers. Pending ops do not complete. done runs on the executor, never inline;
+// after an error Delete may be called again.
 func (m *ManagedLedger) Delete(done func(error)) {
 	m.assertCurrent()
 	m.env.Executor.PostFunc(func() {
@@ -35,16 +35,16 @@ func (m *ManagedLedger) Delete(done func(error)) {
 	})
 }
 
-// Remove is Delete for a topic that is not open here. It asks nothing of the bookies: who cannot open a topic, because a group does not
-// answer, can delete it.
+// Remove is Delete for a topic that is not open here. It does not wait for the bookies, so it can delete a topic that cannot be
+// opened because a group is down.
 func Remove(env Env, key string, done func(error)) {
 	env.ensureDefaults()
 	d := &topicDeletion{env: env, key: key, log: env.Logger.With("topic", key, "epoch", env.Epoch), done: done}
 	d.post(d.load)
 }
 
-// topicDeletion removes a topic in one transaction: its records go, and one comes that names their ledgers as leftovers. A group that does
-// not answer keeps no topic there, and no ledger is forgotten, whatever ends it.
+// topicDeletion removes a topic's keys in one transaction, which also creates a leftovers key that names their ledgers. So a group
+// that is down does not block the deletion, and no crash loses track of a ledger.
 type topicDeletion struct {
 	env     Env
 	key     string
@@ -108,7 +108,7 @@ func (d *topicDeletion) loaded(item metadata.Item) {
 	})
 }
 
-// maxCursorsPerTxn fit into a transaction with the topic. Those beyond go before it, in transactions of their own.
+// maxCursorsPerTxn fit into the transaction that deletes the topic. Further cursors are deleted first, in their own transactions.
 const maxCursorsPerTxn = metadata.MaxTxnParts - 10
 
 func (d *topicDeletion) remove(cursors []metadata.Item) {
@@ -149,7 +149,7 @@ func (d *topicDeletion) remove(cursors []metadata.Item) {
 	})
 }
 
-// commit begins again if it is not known that the transaction has happened: what the records say then tells how to go on.
+// commit starts the deletion again unless the transaction is known to be applied; the keys then show what is left to do.
 func (d *topicDeletion) commit(txn metadata.Txn, done func(versions []int64)) {
 	d.env.Store.Commit(txn, func(out metadata.Outcome, err error) {
 		d.post(func() {

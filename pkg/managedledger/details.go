@@ -39,9 +39,9 @@ type CursorDetails struct {
 	Record             RecordDetails
 	Mark, Read         ledger.Position
 	Backlog, SinceMark int64                // entries; SinceMark up to and including Read
-	Deleted            [][2]ledger.Position // behind the first, up to and including the second; at most mostRangesShown
+	Deleted            [][2]ledger.Position // ranges (first, second]; at most maxRangesShown
 	Ranges             int                  // all of them
-	Ledger, LastEntry  int64                // that this owner stores the state in; -1: none
+	Ledger, LastEntry  int64                // where this owner stores the state; -1: none
 	Waiting, Fetching  bool
 }
 

@@ -12,16 +12,16 @@ var (
 	ErrClosed = errors.New("managed ledger closed")
 	// ErrBadPosition says that a position lies beyond the last confirmed entry.
 	ErrBadPosition = errors.New("position beyond the last confirmed entry")
-	// ErrBusy says that a cursor has a read under way already.
+	// ErrBusy says that a cursor already has a Read outstanding.
 	ErrBusy = errors.New("cursor is reading already")
 	// ErrCorrupt says that a metadata record or a cursor's state does not decode.
 	ErrCorrupt = errors.New("managed ledger record corrupt")
 	// ErrCursorExists says that a cursor of that name is open already.
 	ErrCursorExists = errors.New("cursor is open already")
-	// ErrTooManyParts says that a cursor keeps track of as many partly acknowledged batches as it may.
+	// ErrTooManyParts says that a cursor has reached its limit of partly acknowledged batches.
 	ErrTooManyParts = errors.New("too many partly acknowledged batches")
 
-	// errConflict says that a versioned put met another version: somebody else has written the record.
+	// errConflict says that a compare-and-set failed because somebody else has written the key.
 	errConflict    = errors.New("record changed by another owner")
 	errBadResponse = errors.New("answer holds entries that were not asked for")
 )

@@ -5,13 +5,13 @@ import "geminga/pkg/ledger"
 // TimeQuery asks for the first entry whose time is Time or later. Times are not negative, and need not ascend.
 type TimeQuery struct {
 	Time int64
-	// In a log of more than Exact entries, the search may pass over an entry if a later one is before Time-Disorder.
+	// In a log of more than Exact entries, the search may skip an entry if a later one is before Time-Disorder.
 	Exact, Disorder int64
 	TimeOf          func(payload []byte) int64 // must agree with Op.Time
 }
 
 // FindTime gives done the entry, or the position after the log's last one. The time index saves reads and never changes the
-// result. done comes on the executor, perhaps inline.
+// result. done runs on the executor, perhaps inline.
 func (m *ManagedLedger) FindTime(q TimeQuery, done func(ledger.Position, error)) {
 	m.assertCurrent()
 	m.times.sealTail(0)
@@ -26,7 +26,8 @@ type timeSearch struct {
 	done func(ledger.Position, error)
 }
 
-// bisect narrows the entries from first to last down to least, going on after each probe that is before the time early.
+// bisect narrows the range from first to last to at most least entries. It continues after a probe whose time is before
+// early, and otherwise before it.
 func (f *timeSearch) bisect(first, last ledger.Position, early, least int64, then func(first ledger.Position)) {
 	log := f.m.shared.snapshot()
 	low, high := log.rank(before(first)), log.rank(last)

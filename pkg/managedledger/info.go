@@ -16,7 +16,7 @@ import (
 //	[ closed 50000 ] [ open ] [ open ]                   the successor is ready: it is empty until the one before is full
 //
 // A ledger that is open in the list may be closed or fenced in its group; the group then knows the last entry. A ledger
-// that is closed in the list has exactly Entries entries, whatever its group still holds beyond: the list decides.
+// that is closed in the list has exactly Entries entries, even if its group holds more.
 type Info struct {
 	Epoch      ledger.Epoch      `json:"epoch"`
 	Ledgers    []LedgerInfo      `json:"ledgers"`
@@ -42,8 +42,8 @@ type DeletingLedger struct {
 
 func (d DeletingLedger) ref() ledger.Ref { return ledger.Ref{ID: d.ID, Group: d.Group} }
 
-// LedgerInfo is one ledger of the list. Entries, Bytes and ClosedAt, in Unix milliseconds, count once it is closed; Bytes
-// is 0 where nobody knew.
+// LedgerInfo is one ledger of the list. Entries, Bytes and ClosedAt, in Unix milliseconds, are valid once it is closed;
+// Bytes is 0 if unknown.
 type LedgerInfo struct {
 	ID      ledger.ID      `json:"id"`
 	Group   ledger.GroupID `json:"group"`
@@ -80,7 +80,7 @@ func (i *Info) clone() Info {
 	return c
 }
 
-// closeAt closes a ledger after its last entry; an empty one is to be deleted, which the result says.
+// closeAt closes a ledger after its last entry; an empty one is moved to Deleting instead.
 func (i *Info) closeAt(id ledger.ID, last ledger.EntryID, bytes int64) (empty bool) {
 	at := slices.IndexFunc(i.Ledgers, func(l LedgerInfo) bool { return l.ID == id })
 	if at < 0 {
@@ -105,7 +105,7 @@ func (i *Info) trim(ids []ledger.ID) {
 	i.remove(func(l LedgerInfo) bool { return l.Closed && slices.Contains(ids, l.ID) })
 }
 
-// remove takes ledgers out of the list; the bookies are to delete them.
+// remove moves ledgers to Deleting.
 func (i *Info) remove(is func(LedgerInfo) bool) {
 	i.Ledgers = slices.DeleteFunc(i.Ledgers, func(l LedgerInfo) bool {
 		if !is(l) {

@@ -10,7 +10,7 @@ import (
 	"geminga/pkg/metadata"
 )
 
-// leftovers is a record of ledgers whose topic is deleted, and that the bookies may still have. It goes when they are gone.
+// leftovers is a metadata key that lists ledgers of a deleted topic until the bookies have deleted them.
 type leftovers struct {
 	key     string
 	version int64
@@ -22,8 +22,8 @@ func (l *leftovers) put() (metadata.Operation, error) {
 	return metadata.Put(l.key, value), err
 }
 
-// DeleteLeftovers has the bookies delete the ledgers of deleted topics. Those of a group that does not answer wait for another call,
-// which an error says. Any number of brokers may do it at a time. done comes on another goroutine, never inline.
+// DeleteLeftovers has the bookies delete the ledgers of deleted topics. If a group does not answer, done gets an error and its
+// ledgers stay for the next call. Several brokers may call it at once. done runs on another goroutine, never inline.
 func DeleteLeftovers(env Env, done func(error)) {
 	env.ensureDefaults()
 	env.Store.List(metadata.LeftoversPrefix, func(items []metadata.Item, err error) {
@@ -44,13 +44,13 @@ func DeleteLeftovers(env Env, done func(error)) {
 	})
 }
 
-// leftoverCleanup deletes what records of leftovers name, one ledger after another, and then changes the records. Each step follows from the
-// answer to the one before, on whatever goroutine that comes.
+// leftoverCleanup deletes the listed ledgers one at a time, and then updates the keys. Each step runs in the callback of the one
+// before, on any goroutine.
 type leftoverCleanup struct {
 	env          Env
 	records      []leftovers
 	ledgers      []DeletingLedger         // to be deleted
-	failedGroups map[ledger.GroupID]error // groups that did not do it: they are not asked again
+	failedGroups map[ledger.GroupID]error // not asked again
 	err          error
 	done         func(error)
 }
@@ -82,7 +82,7 @@ func (c *leftoverCleanup) deleteNext() {
 	c.updateRecords()
 }
 
-// updateRecords takes out of the records what is deleted. Who comes second finds another version, and has nothing to do.
+// updateRecords removes the deleted ledgers from the keys. A version conflict is ignored: another broker was faster.
 func (c *leftoverCleanup) updateRecords() {
 	for len(c.records) > 0 {
 		r := c.records[0]

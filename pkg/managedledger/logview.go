@@ -8,23 +8,24 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// logView is what readers know of the log: an immutable list of ledgers, of which only the last grows. The topic's
-// executor replaces it as a whole when it moves on to another ledger; any goroutine may load it.
+// logView is the log as readers see it: an immutable list of ledgers, of which only the last grows. The topic's executor
+// publishes a new one when the list changes; any goroutine may load it.
 //
 // LastConfirmed is a pair, yet needs no lock: the ledger is a constant of the view, and only the entry moves.
 //
 //	topic's executor                      reader, with the old view
 //	1 old.confirmed = S (its last)        1 loads S' <= S: a valid, older answer
-//	2 stores the new view (before = S)    2 loads the new view: S or later, never less
+//	2 stores the new view, closed at S    2 loads the new view: S or later, never less
 //
 // INVARIANT: ids ascend; every segment but the last has entries.
 type logView struct {
 	segments   []segment
 	confirmed  *atomic.Int64   // last readable entry of the last segment
-	openBytes  *atomic.Int64   // of the last segment, up to about that entry
+	openBytes  *atomic.Int64   // size of the last segment; may be ahead of confirmed
 	lastClosed ledger.Position // last entry before the last segment; {its id, NoEntry} when there is none
 }
 
+// segment is a ledger in a logView.
 type segment struct {
 	ref      ledger.Ref
 	start    int64 // entries in the segments before it
@@ -123,8 +124,7 @@ func (s snapshot) last() ledger.Position {
 // first returns the first entry, or where it will be.
 func (s snapshot) first() ledger.Position { return ledger.Position{Ledger: s.segments[0].ref.ID} }
 
-// ceil returns the first entry at p or after it; behind the last entry it returns where the next one will be, unless
-// the ledger changes before.
+// ceil returns the first entry at or after p. Past the last entry it returns where the next one will be, barring a rollover.
 func (s snapshot) ceil(p ledger.Position) ledger.Position {
 	i := s.find(p.Ledger)
 	if i == len(s.segments) {
@@ -143,10 +143,10 @@ func (s snapshot) ceil(p ledger.Position) ledger.Position {
 	return ledger.Position{Ledger: s.segments[i].ref.ID, Entry: e}
 }
 
-// next returns ceil of the place behind p.
+// next returns the first entry after p, as ceil does.
 func (s snapshot) next(p ledger.Position) ledger.Position { return s.ceil(after(p)) }
 
-// rank returns how many entries lie at p or before it.
+// rank counts the entries at or before p.
 func (s snapshot) rank(p ledger.Position) int64 {
 	i := s.find(p.Ledger)
 	if i == len(s.segments) {
@@ -162,7 +162,7 @@ func (s snapshot) rank(p ledger.Position) int64 {
 // floor returns the last entry at p or before it; {first ledger, NoEntry} when there is none.
 func (s snapshot) floor(p ledger.Position) ledger.Position { return s.nth(s.rank(p)) }
 
-// nth returns the entry of which n−1 lie before; {first ledger, NoEntry} for 0.
+// nth returns entry n, counted from 1; {first ledger, NoEntry} for 0.
 func (s snapshot) nth(n int64) ledger.Position {
 	if n == 0 {
 		return before(s.first())

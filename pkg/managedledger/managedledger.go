@@ -89,10 +89,10 @@ func (m *ManagedLedger) Pending() int { return m.appender.pending.len() }
 // LastConfirmed returns the last readable entry; its Entry is ledger.NoEntry while the topic has none. Any goroutine.
 func (m *ManagedLedger) LastConfirmed() ledger.Position { return m.shared.view.Load().lastConfirmed() }
 
-// First returns the first entry that exists, or will. Any goroutine.
+// First returns the first entry, or where it will be. Any goroutine.
 func (m *ManagedLedger) First() ledger.Position { return m.shared.snapshot().first() }
 
-// Next returns the first entry after p that exists, or will. Any goroutine.
+// Next returns the first entry after p, or where it will be. Any goroutine.
 func (m *ManagedLedger) Next(p ledger.Position) ledger.Position { return m.shared.snapshot().next(p) }
 
 // Floor returns the last entry at p or before it; its Entry is ledger.NoEntry when there is none. Any goroutine.
@@ -113,8 +113,8 @@ func (m *ManagedLedger) Cursors() []string { return slices.Clone(m.cursors.durab
 // Terminated reports whether this owner or an earlier one has called Terminate.
 func (m *ManagedLedger) Terminated() bool { return m.list.info.Terminated }
 
-// Terminate notes in the list that the topic takes no more messages; the topic refuses them. done comes when that is
-// stored, and not at all if the managed ledger ends first.
+// Terminate records in the list that the topic takes no more messages; it is the topic that refuses them. done runs when
+// that is stored, and never if the managed ledger ends first.
 func (m *ManagedLedger) Terminate(done func()) {
 	m.assertCurrent()
 	m.list.change(func(info *Info) { info.Terminated = true }, done)
@@ -130,11 +130,11 @@ type Stats struct {
 	Compacted     *Compacted // nil: none
 	Pending       int        // ops not completed
 	Cursors       int        // open
-	Replaced      int        // ledgers given up because of trouble
+	Replaced      int        // ledgers replaced by a failover
 	CreatedAt     int64      // see Info
 }
 
-// Stats returns figures.
+// Stats returns the current figures.
 func (m *ManagedLedger) Stats() Stats {
 	s := m.shared.snapshot()
 	st := Stats{

@@ -64,7 +64,7 @@ func NewMetrics(provider metric.MeterProvider) (*Metrics, error) {
 	if err := errors.Join(append(errs, err)...); err != nil {
 		return nil, err
 	}
-	m.nearlyFull.Add(context.Background(), 0) // or an alert on its increase would miss the first
+	m.nearlyFull.Add(context.Background(), 0) // start at zero, or an alert on the increase would miss the first event
 	m.trimmed(0)
 	return m, nil
 }

@@ -14,8 +14,8 @@ type CursorActivity struct {
 	WrittenBytes, ReplicatedBytes, ReadBytes int64 // of its ledger
 	MarkDeleted                              time.Time
 
-	Ranges    int   // of entries that are deleted behind the mark-delete position
-	SinceMark int64 // entries behind that position, up to and including the next to read
+	Ranges    int   // of entries that are deleted after the mark-delete position
+	SinceMark int64 // entries after that position, up to and including the next to read
 }
 
 // Activity returns the counts.
@@ -37,7 +37,7 @@ func (c *Cursor) Activity() CursorActivity {
 	return a
 }
 
-// RangesSize returns the size of a whole record of the cursor, or 0 if it has no ranges.
+// RangesSize returns the size of a full record of the cursor, or 0 if it has no ranges.
 func (c *Cursor) RangesSize() int {
 	if c.state.acks.count() == 0 {
 		return 0

@@ -18,16 +18,16 @@ type Op struct {
 	// Barrier marks an op without an entry, which completes when everything added before it has.
 	Barrier bool
 
-	times struct{ added, sent time.Duration } // since activity.epoch
+	times struct{ added, sent time.Duration } // since addStats.start
 }
 
 // Listener is implemented by the topic. Its methods are called on the topic's executor, never from inside Add.
 type Listener interface {
-	// Completed says that ops are on a quorum and readable. They come in the order of Add, each once. Those that are no
-	// barriers have consecutive entry ids from first on (first is the next entry's position when all are barriers). The
-	// slice and the payloads are valid during the call only.
+	// Completed says that ops are on a quorum and readable. They come in the order of Add, each once. Apart from barriers,
+	// they have consecutive entry ids from first on; if all are barriers, first is the next entry's position. The slice
+	// and the payloads are valid only during the call.
 	Completed(ops []Op, first ledger.Position)
 	// Lost says that another owner has taken over, or that the log cannot go on: nothing completes any more. The outcome
-	// of ops that have not completed is unknown. It is called once at most.
+	// of ops that have not completed is unknown. It is called at most once.
 	Lost(err error)
 }

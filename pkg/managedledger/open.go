@@ -11,18 +11,17 @@ import (
 	"geminga/pkg/metadata"
 )
 
-// opening makes a managed ledger out of what an earlier owner has left. It lives on the topic's executor.
+// opening recovers a managed ledger from an earlier owner, or creates it. It runs on the topic's executor.
 //
 //	read the list ──▶ fence the open ledgers, in order ──▶ create a ledger ──▶ put the list ──▶ list the cursors
 //	     ▲                                                                        │
 //	     └────────────────────────── another version ─────────────────────────────┘
 //
-// One put closes what was open, drops what was empty, adds the new ledger and raises the epoch: from then on every put
-// of an earlier owner fails. Its appends fail since the fence. In between it may still put, which is the "another
-// version" above, or not, in which case all it has ever had acknowledged is in the ledgers that were fenced: an op
-// completes only in a ledger that the list names.
+// One put closes the open ledgers, drops the empty ones, adds the new ledger and raises the epoch. An earlier owner's appends
+// fail after the fence, and its puts after this put. If it puts in between, the opening starts again. If it does not, the fenced
+// ledgers hold everything that it has completed, because ops complete only in ledgers that the list names.
 //
-// Closing the ledgers in their groups comes after the put and is not waited for: the list decides, the group follows.
+// The list is authoritative, so the opening does not wait for the bookies to close the fenced ledgers.
 type opening struct {
 	env     Env
 	opts    Options
@@ -32,13 +31,13 @@ type opening struct {
 	done    func(*ManagedLedger, error)
 	timeout *executor.Timer
 	tries   int
-	lastErr error // of the last delay
+	lastErr error // why the last attempt failed
 
 	info        Info
 	at          int // next ledger of info to look at
 	toClose     []fencedLedger
-	created     ledger.Ref // survives starting again
-	maybeListed bool       // fresh may be in the list
+	created     ledger.Ref // the new ledger; kept when the opening starts again
+	maybeListed bool       // created may be in the list
 	names       []string
 	listed      map[string]metadata.Item
 }
@@ -48,7 +47,7 @@ type fencedLedger struct {
 	last ledger.EntryID
 }
 
-// Open recovers or creates the managed ledger kept under a metadata key. done comes on env.Executor, never inline. An
+// Open recovers or creates the managed ledger kept under a metadata key. done runs on env.Executor, never inline. An
 // error that is ErrLost says that a newer owner exists; after any other, Open may be tried again.
 func Open(env Env, key string, opts Options, done func(*ManagedLedger, error)) {
 	env.ensureDefaults()
@@ -65,15 +64,15 @@ func Open(env Env, key string, opts Options, done func(*ManagedLedger, error)) {
 	})
 }
 
-// timeoutError is the error of an opening that has timed out. why is the error of its last attempt, or nil if that got no answer.
-func timeoutError(limit time.Duration, why error) error {
-	if why == nil {
+// timeoutError is the error of an opening that has timed out. lastErr is nil if its last attempt got no answer.
+func timeoutError(limit time.Duration, lastErr error) error {
+	if lastErr == nil {
 		return fmt.Errorf("no answer within %s: %w", limit, ledger.ErrUnknown)
 	}
-	return fmt.Errorf("tried for %s: %w: %w", limit, ledger.ErrUnknown, why)
+	return fmt.Errorf("tried for %s: %w: %w", limit, ledger.ErrUnknown, lastErr)
 }
 
-// post makes f the continuation of a callback on another goroutine: it runs on the executor unless opening has ended.
+// post runs f on the executor, unless the opening has ended.
 func (o *opening) post(f func()) {
 	o.env.Executor.PostFunc(func() {
 		if o.done != nil {
@@ -82,7 +81,7 @@ func (o *opening) post(f func()) {
 	})
 }
 
-// retry runs step after a while. In an outage it gives up instead, so that clients hear the reason before they stop waiting.
+// retry runs step after a backoff. In an outage it gives up instead, so that clients learn the reason before they time out.
 func (o *opening) retry(what string, err error, step func()) {
 	if errors.Is(err, ledger.ErrShutdown) || errors.Is(err, ledger.ErrOutage) {
 		o.finish(nil, err)
@@ -153,11 +152,11 @@ func (o *opening) fenced(ref ledger.Ref, last ledger.EntryID, err error) {
 	case errors.Is(err, ledger.ErrFenced):
 		o.finish(nil, fmt.Errorf("%w: %w: %s", ErrLost, err, ref))
 	case err != nil:
-		// Also ErrNoLedger: either a newer owner has dropped it, which the list will say, or this topic's data is gone,
-		// and then there is nothing to do but to say so when time is up.
+		// This includes ErrNoLedger. Either a newer owner has dropped the ledger, which the list will show, or the topic's
+		// data is lost, which the timeout will report.
 		o.retry("fence "+ref.String(), err, o.load)
 	default:
-		if ref == o.created { // put by us after all, and fenced now
+		if ref == o.created { // an earlier put of ours was applied after all
 			o.created = ledger.Ref{}
 		}
 		if !o.info.closeAt(ref.ID, last, o.info.Ledgers[o.at].Bytes) {
@@ -173,7 +172,7 @@ func (o *opening) create() {
 		o.save()
 		return
 	}
-	if o.created.ID != 0 { // made before the ledgers that an earlier owner has put meanwhile: positions must ascend
+	if o.created.ID != 0 { // an earlier owner has listed a higher id meanwhile, and positions must ascend
 		o.env.Bookies.Delete(o.created, ignore)
 		o.created = ledger.Ref{}
 	}

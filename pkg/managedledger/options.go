@@ -10,7 +10,7 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// Env is what a managed ledger is given to live with.
+// Env holds the dependencies of a managed ledger.
 type Env struct {
 	Bookies  Bookies
 	Store    Store
@@ -42,17 +42,16 @@ type Options struct {
 	// make a ledger full. Both are soft: a ledger takes more until its successor is ready.
 	MaxEntriesPerLedger int64
 	MaxBytesPerLedger   int64
-	// MinRolloverTime (managedLedgerMinLedgerRolloverTimeMinutes) is the least age at which a full ledger is rolled;
+	// MinRolloverTime (managedLedgerMinLedgerRolloverTimeMinutes) is the minimum age at which a full ledger is rolled;
 	// MaxRolloverTime the age at which one that has entries is rolled in any case.
 	MinRolloverTime time.Duration
 	MaxRolloverTime time.Duration
-	// MaxLedgers is the length of the list from which on no ledger is rolled for its size or age: the list is one metadata
-	// value, and what does not fit would end the topic. The room beyond is for ledgers in trouble and for new owners.
+	// MaxLedgers is the list length at which rollovers for size or age stop. The list is one metadata value, and the topic
+	// fails if it does not fit. The remaining room is for failovers and new owners.
 	MaxLedgers int
-	// RetentionTime (defaultRetentionTimeInMinutes) since a ledger was closed, and RetentionBytes (defaultRetentionSizeInMB)
-	// of a topic, are kept although all cursors are behind them; what is beyond either goes. Negative: no limit; zero, of
-	// either: nothing is kept. RetentionCheckInterval (retentionCheckIntervalInSeconds) is how often what no event
-	// announces is looked for.
+	// Ledgers that all cursors have passed are kept until RetentionTime (defaultRetentionTimeInMinutes) after they were closed,
+	// or until the topic exceeds RetentionBytes (defaultRetentionSizeInMB). Negative means no limit; if either is zero, nothing
+	// is kept. RetentionCheckInterval (retentionCheckIntervalInSeconds) is how often that is checked, and failed deletes retried.
 	RetentionTime          time.Duration
 	RetentionBytes         int64
 	RetentionCheckInterval time.Duration
@@ -69,36 +68,34 @@ type Options struct {
 	// CursorFlushInterval is how long acknowledgements that want no receipt may gather before they are written
 	// (1 / managedLedgerDefaultMarkDeleteRateLimit).
 	CursorFlushInterval time.Duration
-	// MaxUnackedRanges (managedLedgerMaxUnackedRangesToPersist) bounds the ranges in a whole record of a cursor's state,
+	// MaxUnackedRanges (managedLedgerMaxUnackedRangesToPersist) bounds the ranges in a full record of a cursor's state,
 	// MaxBatchDeletedIndexes (managedLedgerMaxBatchDeletedIndexToPersist) the partly acknowledged batches in it, and
 	// MaxUnackedRangesInMetadata (managedLedgerMaxUnackedRangesToPersistInMetadataStore) either of them in the metadata,
 	// where a clean close puts the state; with more it stays in the cursor's ledger. Acknowledgements beyond
-	// MaxUnackedRanges, or beyond the 6 MiB of a record, are answered and are lost in a crash. Batches beyond
+	// MaxUnackedRanges, or beyond the 6 MiB of a record, get their receipts but are lost in a crash. Batches beyond
 	// MaxBatchDeletedIndexes are not kept at all: Cursor.DeletePart refuses them.
 	MaxUnackedRanges           int
 	MaxBatchDeletedIndexes     int
 	MaxUnackedRangesInMetadata int
 }
 
-// A state is one entry, or one metadata value, and has to fit: what is too large is refused for good, and nothing would
-// be stored any more. A range takes 3 to 7 bytes as long as its ledger has less than two million entries.
+// A cursor's state must fit into one entry or one metadata value. A larger one would be refused, and the cursor could store
+// nothing more. A range takes 3 to 7 bytes as long as its ledger has less than two million entries.
 const (
 	unackedRangesLimit           = 1_000_000
 	unackedRangesInMetadataLimit = 300_000
 	maxMetadataBytes             = 2800 << 10 // in base64 it is a third more; values have at most 4 MiB
 )
 
-// fullRecordLimits are those of a whole record.
 func (o *Options) fullRecordLimits() recordLimits {
 	return recordLimits{ranges: o.MaxUnackedRanges, batches: o.MaxBatchDeletedIndexes, bytes: maxRecordBytes}
 }
 
-// metadataLimits are those of a state in the metadata.
 func (o *Options) metadataLimits() recordLimits {
 	return recordLimits{ranges: o.MaxUnackedRangesInMetadata, batches: o.MaxUnackedRangesInMetadata, bytes: maxMetadataBytes}
 }
 
-// ledgersLimit leaves a fourth of a metadata value of 4 MiB, at some 100 bytes a ledger, to rollovers that must be.
+// ledgersLimit leaves a quarter of a 4 MiB metadata value, at about 100 bytes a ledger, for failovers and new owners.
 const ledgersLimit = 30_000
 
 // EnsureDefaults fills what is zero.

@@ -6,7 +6,7 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// The done of Trim, Roll and Truncate may come inline, and does not come if the managed ledger ends first.
+// The done of Trim, Roll and Truncate may run inline, and never runs if the managed ledger ends first.
 
 // SetRetention changes Options.RetentionTime and Options.RetentionBytes.
 func (m *ManagedLedger) SetRetention(age time.Duration, bytes int64) {
@@ -29,7 +29,7 @@ func (m *ManagedLedger) Hold(p ledger.Position) {
 	}
 }
 
-// Trim takes the ledgers that nobody needs out of the list now, and not at the next check.
+// Trim removes the ledgers that nobody needs now, without waiting for the next check.
 func (m *ManagedLedger) Trim(done func()) {
 	m.assertCurrent()
 	if m.trimmer.trim(); !m.trimmer.putting {
@@ -39,7 +39,7 @@ func (m *ManagedLedger) Trim(done func()) {
 	m.list.change(func(*Info) {}, func() { m.Trim(done) })
 }
 
-// Roll goes on in a new ledger, unless the current one is empty or the list is full.
+// Roll switches to a new ledger, unless the current one is empty or the list is full.
 func (m *ManagedLedger) Roll(done func()) {
 	m.assertCurrent()
 	if m.appender.current.entries() == 0 || len(m.list.info.Ledgers) >= m.opts.MaxLedgers {
@@ -50,7 +50,8 @@ func (m *ManagedLedger) Roll(done func()) {
 	m.appender.advance()
 }
 
-// Truncate is Trim that keeps the ledgers before one only for cursors and Hold: not for retention, nor for the last entry.
+// Truncate is a Trim in which only cursors and Hold keep the ledgers before the given one. Retention, compaction and the last
+// entry do not.
 func (m *ManagedLedger) Truncate(before ledger.ID, done func()) {
 	m.trimmer.truncateBefore = max(m.trimmer.truncateBefore, before)
 	m.Trim(done)

@@ -3,7 +3,7 @@ package managedledger
 // ring holds the ops that have not completed, in order. It grows by doubling and is reused, so that an op costs no
 // allocation once the ring has its usual size.
 //
-//	   completed         stored or on the way            not sent yet
+//	   completed         stored or in flight             not sent yet
 //	─────────────────┬────────────────────────────┬───────────────────────┬──────
 //	               head                         sent                    tail
 type ring struct {
@@ -11,7 +11,7 @@ type ring struct {
 	head, sent, tail uint64
 }
 
-const initialRingSize = 16 // to begin with
+const initialRingSize = 16
 
 func (r *ring) len() int { return int(r.tail - r.head) }
 
@@ -33,13 +33,13 @@ func (r *ring) grow() {
 	r.ops = ops
 }
 
-// contiguous returns ops from i on, at most up to end, as far as they lie side by side.
+// contiguous returns the ops from i to end, or to where the ring wraps around.
 func (r *ring) contiguous(i, end uint64) []Op {
 	at := i & uint64(len(r.ops)-1)
 	return r.ops[at:min(at+end-i, uint64(len(r.ops)))]
 }
 
-// pop forgets the first n ops and gives their payloads back.
+// pop removes the first n ops and releases their payloads.
 func (r *ring) pop(n int) {
 	for range n {
 		op := r.at(r.head)

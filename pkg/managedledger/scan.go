@@ -5,13 +5,13 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// Scan shows visit the entries that are confirmed now, from a position on, until it returns false. visit keeps no payload.
-// The cache is left to the consumers. Any goroutine; visit and done come on exec, done perhaps inline.
+// Scan calls visit for the entries that are confirmed now, from a position on, until it returns false. visit must not keep the
+// payload. Scan bypasses the cache. Any goroutine; visit and done run on exec, done possibly inline.
 func (m *ManagedLedger) Scan(exec *executor.Executor, from ledger.Position, visit func(ledger.Entry) bool, done func(error)) {
 	(&scan{m: m, exec: exec, last: m.LastConfirmed(), ceil: snapshot.ceil, visit: visit, done: done}).read(from, 1)
 }
 
-// Scan is ManagedLedger.Scan of the entries that are not deleted.
+// Scan is ManagedLedger.Scan without the deleted entries.
 func (c *Cursor) Scan(from ledger.Position, visit func(ledger.Entry) bool, done func(error)) {
 	c.assertCurrent()
 	(&scan{
@@ -29,7 +29,7 @@ type scan struct {
 	done  func(error)
 }
 
-// read asks for n entries, and for more each time: most scans end at their first entry.
+// read asks for n entries. n starts at 1 and grows, because most scans end at their first entry.
 func (r *scan) read(from ledger.Position, n int) {
 	s := r.m.shared.snapshot()
 	if from = r.ceil(s, from); r.last.Less(from) {

@@ -7,7 +7,7 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// Only the size of a whole ledger is known. A part of one is reckoned by its mean entry, as in Pulsar.
+// Only the size of a whole ledger is known. That of a part is estimated from the mean entry size, as in Pulsar.
 
 // bytes returns the size of segment i.
 func (s snapshot) bytes(i int) int64 {
@@ -27,10 +27,10 @@ func (s snapshot) bytesAfter(p ledger.Position) int64 {
 	return s.open().offset + s.openBytes.Load() - s.segments[i].offset - passed
 }
 
-// BytesAfter returns the size of the entries behind p. Any goroutine.
+// BytesAfter returns the size of the entries after p. Any goroutine.
 func (m *ManagedLedger) BytesAfter(p ledger.Position) int64 { return m.shared.snapshot().bytesAfter(p) }
 
-// Leaving returns the first position that has at most so many bytes behind it. Any goroutine.
+// Leaving returns the first position that leaves at most so many bytes after it. Any goroutine.
 func (m *ManagedLedger) Leaving(bytes int64) ledger.Position {
 	s := m.shared.snapshot()
 	return s.nth(int64(sort.Search(int(s.total()), func(n int) bool { return s.bytesAfter(s.nth(int64(n))) <= bytes })))
@@ -61,7 +61,7 @@ func (e *sizeEstimator) estimateNext() {
 	}
 }
 
-// sample reads the first entries of each quarter of a ledger, from an entry on; bytes is the estimate up to there.
+// sample reads the first entries of each quarter of a ledger, starting at from; bytes is the estimate for those before it.
 func (e *sizeEstimator) sample(seg segment, from, bytes int64) {
 	if from == seg.entries {
 		v := e.shared.view.Load()

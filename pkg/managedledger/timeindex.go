@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	spanEntries = 8192 // a shorter timeSpan grows on
-	maxSpans    = 128  // some 4 KiB in the topic's record
+	spanEntries = 8192 // a shorter timeSpan is extended
+	maxSpans    = 128  // about 4 KiB in the topic's key
 	// saveTimesAfter is how many newly indexed entries are worth a put of the list. Other puts store the index as well.
 	saveTimesAfter = 1 << 16
 )
 
-// timeSpan sums up the times of the entries from first to last. Entries never change, so it stays true under any owner.
+// timeSpan summarizes the times of the entries from first to last. Entries never change, so it stays true under any owner.
 type timeSpan struct {
 	first, last      ledger.Position
 	earliest, latest int64
@@ -57,16 +57,16 @@ type timeIndex struct {
 	timer   *executor.Timer
 }
 
-// add notes an entry that is about to be confirmed.
+// add indexes an entry that is about to be confirmed.
 func (x *timeIndex) add(p ledger.Position, at int64) {
 	if at <= 0 {
-		x.tail = timeSpan{} // a span must not reach over an entry whose time is unknown
+		x.tail = timeSpan{} // a span must not cover an entry whose time is unknown
 		return
 	}
 	x.tail.add(p, at)
 }
 
-// sealTail moves the newest entries into the spans, if there are so many.
+// sealTail moves the tail into the spans if it has minEntries, or crosses ledgers.
 func (x *timeIndex) sealTail(minEntries int64) {
 	if s := x.tail; !s.empty() && (s.first.Ledger != s.last.Ledger || int64(s.last.Entry-s.first.Entry)+1 >= minEntries) {
 		x.tail = timeSpan{}
@@ -143,7 +143,7 @@ func (x *timeIndex) encode() (b []byte) {
 	return b
 }
 
-// decodeTimes returns no spans for bytes that make no sense: searches work without them.
+// decodeTimes returns no spans for malformed bytes: searches work without them.
 func decodeTimes(b []byte) (spans []timeSpan) {
 	bad := false
 	number := func() int64 {

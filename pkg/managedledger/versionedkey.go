@@ -11,17 +11,16 @@ import (
 	"geminga/pkg/metadata"
 )
 
-// versionedKey is a metadata key that one owner at a time writes: each put names the version that the owner wrote or read
-// last. It lives on one executor.
+// versionedKey writes a metadata key by compare-and-set, on the version that its owner last wrote or read. It runs on one executor.
 //
-// An outcome may stay unknown: the put may have happened, may happen later, or never. The record settles it by reading:
+// After an unknown outcome the put may have been applied, may still be, or never. The key is then read back:
 //
-//	our value is there       → it has happened
-//	the version we put upon  → it has not; the same put is tried again. Should the first one arrive still, exactly one of
-//	                           the two wins, because both name the same version
+//	our value is there       → the put was applied
+//	the version is unchanged → the put is sent again. If the first still arrives, only one of the two succeeds, because both
+//	                           expect the same version
 //	anything else            → somebody else writes this key: errConflict
 //
-// Values of one owner differ from one another, or it does not matter which of two equal ones was written.
+// So an owner's values must differ from each other, unless it does not matter which of two equal ones was written.
 type versionedKey struct {
 	store    Store
 	executor *executor.Executor
@@ -43,87 +42,87 @@ const (
 // backoff doubles from retryFirst to retryMost.
 func backoff(n int) time.Duration { return min(retryFirst<<min(n, 20), retryMax) }
 
-// put writes the value. One at a time. done: nil, errConflict, or an error that no retry can heal.
-func (r *versionedKey) put(value []byte, done func(error)) {
-	r.value, r.done, r.retries = value, done, 0
-	r.putAt = time.Now().UnixMilli()
-	r.commit()
+// put writes the value; only one put may be under way. done gets nil, errConflict, or an error that no retry can fix.
+func (k *versionedKey) put(value []byte, done func(error)) {
+	k.value, k.done, k.retries = value, done, 0
+	k.putAt = time.Now().UnixMilli()
+	k.commit()
 }
 
 // remove deletes the key. done as in put.
-func (r *versionedKey) remove(done func(error)) { r.put(nil, done) }
+func (k *versionedKey) remove(done func(error)) { k.put(nil, done) }
 
-// stop answers a put under way with ErrClosed; its outcome stays unknown.
-func (r *versionedKey) stop() {
-	r.stopped = true
-	r.finish(ErrClosed)
+// stop fails a put under way with ErrClosed; its outcome stays unknown.
+func (k *versionedKey) stop() {
+	k.stopped = true
+	k.finish(ErrClosed)
 }
 
-func (r *versionedKey) commit() {
-	op := metadata.Put(r.key, r.value)
-	if r.value == nil {
-		op = metadata.Delete(r.key)
+func (k *versionedKey) commit() {
+	op := metadata.Put(k.key, k.value)
+	if k.value == nil {
+		op = metadata.Delete(k.key)
 	}
-	txn := metadata.Txn{}.If(r.key, r.version).Then(op)
-	r.store.Commit(txn, func(out metadata.Outcome, err error) {
-		r.executor.PostFunc(func() { r.committed(out, err) })
+	txn := metadata.Txn{}.If(k.key, k.version).Then(op)
+	k.store.Commit(txn, func(out metadata.Outcome, err error) {
+		k.executor.PostFunc(func() { k.committed(out, err) })
 	})
 }
 
-func (r *versionedKey) committed(out metadata.Outcome, err error) {
+func (k *versionedKey) committed(out metadata.Outcome, err error) {
 	switch {
-	case r.stopped:
+	case k.stopped:
 	case errors.Is(err, ledger.ErrShutdown):
-		r.finish(err)
+		k.finish(err)
 	case err != nil:
-		r.retry(r.readBack)
+		k.retry(k.readBack)
 	case out.Err == nil:
-		r.version = out.Versions[0]
-		r.finish(nil)
+		k.version = out.Versions[0]
+		k.finish(nil)
 	case errors.Is(out.Err, metadata.ErrBadVersion):
 		// Either somebody else has put, or an earlier attempt of ours has.
-		r.readBack()
+		k.readBack()
 	default:
-		r.finish(fmt.Errorf("managedledger: put %s: %w", r.key, out.Err))
+		k.finish(fmt.Errorf("managedledger: put %s: %w", k.key, out.Err))
 	}
 }
 
-func (r *versionedKey) readBack() {
-	r.store.Get(r.key, func(item metadata.Item, err error) {
-		r.executor.PostFunc(func() { r.compare(item, err) })
+func (k *versionedKey) readBack() {
+	k.store.Get(k.key, func(item metadata.Item, err error) {
+		k.executor.PostFunc(func() { k.compare(item, err) })
 	})
 }
 
-func (r *versionedKey) compare(item metadata.Item, err error) {
+func (k *versionedKey) compare(item metadata.Item, err error) {
 	switch {
-	case r.stopped:
+	case k.stopped:
 	case errors.Is(err, ledger.ErrShutdown):
-		r.finish(err)
+		k.finish(err)
 	case err != nil:
-		r.retry(r.readBack)
-	case item.Version == r.version:
-		r.retry(r.commit)
-	case r.value == nil && item.Version == 0,
-		r.value != nil && item.Version != 0 && bytes.Equal(item.Value, r.value):
-		r.version = item.Version
-		r.finish(nil)
+		k.retry(k.readBack)
+	case item.Version == k.version:
+		k.retry(k.commit)
+	case k.value == nil && item.Version == 0,
+		k.value != nil && item.Version != 0 && bytes.Equal(item.Value, k.value):
+		k.version = item.Version
+		k.finish(nil)
 	default:
-		r.finish(fmt.Errorf("%w: %s at version %d, not %d", errConflict, r.key, item.Version, r.version))
+		k.finish(fmt.Errorf("%w: %s at version %d, not %d", errConflict, k.key, item.Version, k.version))
 	}
 }
 
-func (r *versionedKey) retry(step func()) {
-	r.executor.After(backoff(r.retries), executor.Func(func() {
-		if !r.stopped {
+func (k *versionedKey) retry(step func()) {
+	k.executor.After(backoff(k.retries), executor.Func(func() {
+		if !k.stopped {
 			step()
 		}
 	}))
-	r.retries++
+	k.retries++
 }
 
-func (r *versionedKey) finish(err error) {
-	if done := r.done; done != nil {
-		r.done, r.value = nil, nil
+func (k *versionedKey) finish(err error) {
+	if done := k.done; done != nil {
+		k.done, k.value = nil, nil
 		done(err)
 	}
 }
