@@ -22,7 +22,7 @@ type Route interface {
 	Connect(ctx context.Context, address string) (*grpc.ClientConn, error)
 	// Trust checks the identity in the header of an answer.
 	Trust(header grpcmeta.MD) error
-	// Learn is told how an attempt ended, and which leader the answer named. No answer counts as NotHere.
+	// Learn receives how an attempt ended, and which leader the answer named. No answer counts as NotHere.
 	Learn(address string, v Verdict, leader string)
 	// Explain returns the error for a call whose ctx has ended, given that of its last attempt.
 	Explain(ctx context.Context, last error) error

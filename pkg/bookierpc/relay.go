@@ -51,7 +51,8 @@ func RegisterRelay(s *grpc.Server, connect func(address string) (*grpc.ClientCon
 	}}}, nil)
 }
 
-// relayed leaves out Raft, which a broker must not call in a bookie's name, and the relay itself.
+// relayed reports whether a method may be relayed. It excludes Raft, which a broker must not call in a bookie's name,
+// and the relay itself.
 func relayed(method string) bool {
 	return strings.HasPrefix(method, "/"+bookiepb.Bookie_ServiceDesc.ServiceName+"/") ||
 		strings.HasPrefix(method, "/"+bookiepb.Metadata_ServiceDesc.ServiceName+"/")

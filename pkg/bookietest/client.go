@@ -22,15 +22,15 @@ type Client struct {
 type stream struct {
 	broken  error
 	acked   ledger.EntryID
-	pending []*appending
+	pending []*pendingAppend
 }
 
-// appending is an append whose waiter has not been told yet.
-type appending struct {
-	stream  *stream
-	waiter  ledger.Waiter
-	entries []ledger.Payload
-	gone    bool // released; nobody is to be told
+// pendingAppend is an append whose waiter has not been called yet.
+type pendingAppend struct {
+	stream   *stream
+	waiter   ledger.Waiter
+	entries  []ledger.Payload
+	released bool // its waiter must not be called
 }
 
 // Client returns a new client: one per broker.
@@ -64,7 +64,7 @@ func (cl *Client) Create(epoch ledger.Epoch, avoid ledger.GroupID, done func(led
 		out, events := c.meta.Apply(metadata.Txn{}.Then(metadata.Add(metadata.LedgerCounterKey, 1)))
 		c.notify(events)
 		ok := false
-		if ref.Group, ok = c.healthy(avoid); !ok {
+		if ref.Group, ok = c.pickGroup(avoid); !ok {
 			err = ledger.ErrNoBookies
 		}
 		return func() {
@@ -79,11 +79,11 @@ func (cl *Client) Create(epoch ledger.Epoch, avoid ledger.GroupID, done func(led
 	}})
 }
 
-// Append queues entries behind earlier appends to ref.
+// Append queues entries after earlier appends to ref.
 func (cl *Client) Append(ref ledger.Ref, epoch ledger.Epoch, first ledger.EntryID, entries []ledger.Payload, w ledger.Waiter) {
 	c := cl.cluster
 	cmd := ledger.Command{Op: ledger.OpAppend, Ledger: ref.ID, Epoch: epoch, First: first, Count: len(entries)}
-	a := &appending{waiter: w, entries: append([]ledger.Payload(nil), entries...)}
+	a := &pendingAppend{waiter: w, entries: append([]ledger.Payload(nil), entries...)}
 	for _, e := range entries {
 		cmd.Body = ledger.AppendEntry(cmd.Body, e.Data)
 		e.Retain()
@@ -102,12 +102,12 @@ func (cl *Client) Append(ref ledger.Ref, epoch ledger.Epoch, first ledger.EntryI
 	c.submitLocked(ref.Group, &request{
 		client: cl, kind: Append, ref: ref,
 		apply: func() func() { return cl.append(a, ref, &cmd) },
-		fail:  func(err error) { cl.settle(a, ref, last, err) },
+		fail:  func(err error) { cl.finishAppend(a, ref, last, err) },
 	})
 }
 
 // append applies an append command, unless an earlier one failed.
-func (cl *Client) append(a *appending, ref ledger.Ref, cmd *ledger.Command) func() {
+func (cl *Client) append(a *pendingAppend, ref ledger.Ref, cmd *ledger.Command) func() {
 	last := cmd.First + ledger.EntryID(cmd.Count) - 1
 	err := a.stream.broken
 	if err == nil {
@@ -116,19 +116,19 @@ func (cl *Client) append(a *appending, ref ledger.Ref, cmd *ledger.Command) func
 	if err != nil {
 		a.stream.broken = err
 	}
-	return func() { cl.settle(a, ref, last, err) }
+	return func() { cl.finishAppend(a, ref, last, err) }
 }
 
-// settle releases the payloads of an append and tells its waiter, and on an error drops the appends behind it.
-func (cl *Client) settle(a *appending, ref ledger.Ref, last ledger.EntryID, err error) {
+// finishAppend releases the payloads of an append and calls its waiter. An error also drops the appends after it.
+func (cl *Client) finishAppend(a *pendingAppend, ref ledger.Ref, last ledger.EntryID, err error) {
 	c := cl.cluster
 	c.mu.Lock()
-	if a.gone {
+	if a.released {
 		c.mu.Unlock()
 		return
 	}
 	st := a.stream
-	drop := []*appending{a}
+	drop := []*pendingAppend{a}
 	if err == nil {
 		st.acked = max(st.acked, last)
 		st.pending = st.pending[1:]
@@ -138,14 +138,14 @@ func (cl *Client) settle(a *appending, ref ledger.Ref, last ledger.EntryID, err 
 		last = st.acked
 	}
 	for _, d := range drop {
-		d.gone = true
+		d.released = true
 	}
 	c.mu.Unlock()
 	c.release(drop)
 	a.waiter.Appended(ref, last, err)
 }
 
-func (c *Cluster) release(as []*appending) {
+func (c *Cluster) release(as []*pendingAppend) {
 	for _, a := range as {
 		c.retained.Add(-int64(len(a.entries)))
 		for _, e := range a.entries {
@@ -159,11 +159,11 @@ func (c *Cluster) release(as []*appending) {
 func (cl *Client) Abandon(ref ledger.Ref) {
 	c := cl.cluster
 	c.mu.Lock()
-	var drop []*appending
+	var drop []*pendingAppend
 	if st := cl.streams[ref]; st != nil {
 		drop, st.pending = st.pending, nil
 		for _, a := range drop {
-			a.gone = true
+			a.released = true
 		}
 		delete(cl.streams, ref)
 	}

@@ -21,16 +21,16 @@ type Cluster struct {
 	outstanding atomic.Int64 // payloads read and not released yet
 	retained    atomic.Int64 // payloads of appends still referenced
 
-	mu     sync.Mutex // guards all below; nothing is called under it
-	wake   *sync.Cond
-	closed bool
-	groups []*group
-	meta   *metadata.Machine
-	faults []*fault
-	watch  []*watcher
-	extra  []func() // calls to make before all others
-	place  int      // the group that got the last ledger
-	counts map[Kind]int
+	mu         sync.Mutex // guards all below; nothing is called under it
+	wake       *sync.Cond
+	closed     bool
+	groups     []*group
+	meta       *metadata.Machine
+	faults     []*fault
+	watch      []*watcher
+	extra      []func() // calls to make before all others
+	lastPicked int      // the group that got the last ledger
+	counts     map[Kind]int
 }
 
 // group is one Raft group, without replicas.
@@ -56,7 +56,7 @@ type answer struct {
 	request *request // nil for watchers
 }
 
-// request is a call of a client on its way. Exactly one of what apply returns and fail is called, outside the mutex,
+// request is a client's call in flight. Exactly one of what apply returns and fail is called, outside the mutex,
 // by the cluster's goroutine.
 type request struct {
 	client *Client
@@ -146,7 +146,7 @@ func (g *group) take() *request {
 	return nil
 }
 
-// process decides what a request meets: a group that is down, a scripted fault, or the machine.
+// process applies a request, unless its group is down or a scripted fault matches it.
 func (c *Cluster) process(g *group, r *request) {
 	c.counts[r.kind]++
 	var call func()
@@ -161,12 +161,12 @@ func (c *Cluster) process(g *group, r *request) {
 		call = r.apply()
 	}
 	if r.client.killed {
-		return // it was on its way; nobody is there to be told
+		return // it was in flight; nobody is left to answer
 	}
 	a := answer{call: r.client.guard(call), request: r}
 	if g.delay > 0 {
 		a.due = time.Now().Add(g.delay)
-		time.AfterFunc(g.delay, c.poke)
+		time.AfterFunc(g.delay, c.wakeWorker)
 	}
 	g.answers = append(g.answers, a)
 }
@@ -226,18 +226,18 @@ func (c *Cluster) submitLocked(id ledger.GroupID, r *request) {
 	c.wake.Broadcast()
 }
 
-func (c *Cluster) poke() {
+func (c *Cluster) wakeWorker() {
 	c.mu.Lock()
 	c.wake.Broadcast()
 	c.mu.Unlock()
 }
 
-// healthy picks a group for a new ledger: neither down nor held nor avoided, else avoided, else none.
-func (c *Cluster) healthy(avoid ledger.GroupID) (ledger.GroupID, bool) {
+// pickGroup picks a group for a new ledger: a healthy one, and avoid only if there is no other.
+func (c *Cluster) pickGroup(avoid ledger.GroupID) (ledger.GroupID, bool) {
 	n := len(c.groups) - 1
 	for range n {
-		c.place = c.place%n + 1
-		if g := c.groups[c.place]; !g.down && !g.held && !g.lossy && g.id != avoid {
+		c.lastPicked = c.lastPicked%n + 1
+		if g := c.groups[c.lastPicked]; !g.down && !g.held && !g.lossy && g.id != avoid {
 			return g.id, true
 		}
 	}

@@ -26,7 +26,7 @@ const (
 	allocate Kind = "allocate" // the ledger id for a create
 )
 
-// fault is met by the next requests of its kind.
+// fault fails the next requests of its kind.
 type fault struct {
 	kind    Kind
 	client  *Client // nil: of any client
@@ -37,31 +37,31 @@ type fault struct {
 
 // FailNext makes the next n requests of this kind fail with err; nothing is applied.
 func (c *Cluster) FailNext(kind Kind, n int, err error) {
-	c.script(&fault{kind: kind, err: err, left: n})
+	c.addFault(&fault{kind: kind, err: err, left: n})
 }
 
 // UnknownNext makes the next n requests of this kind end with ledger.ErrUnknown, though they are applied.
 func (c *Cluster) UnknownNext(kind Kind, n int) {
-	c.script(&fault{kind: kind, err: ledger.ErrUnknown, applied: true, left: n})
+	c.addFault(&fault{kind: kind, err: ledger.ErrUnknown, applied: true, left: n})
 }
 
 // FailNext is Cluster.FailNext for the requests of one client.
 func (cl *Client) FailNext(kind Kind, n int, err error) {
-	cl.cluster.script(&fault{kind: kind, client: cl, err: err, left: n})
+	cl.cluster.addFault(&fault{kind: kind, client: cl, err: err, left: n})
 }
 
 // UnknownNext is Cluster.UnknownNext for the requests of one client.
 func (cl *Client) UnknownNext(kind Kind, n int) {
-	cl.cluster.script(&fault{kind: kind, client: cl, err: ledger.ErrUnknown, applied: true, left: n})
+	cl.cluster.addFault(&fault{kind: kind, client: cl, err: ledger.ErrUnknown, applied: true, left: n})
 }
 
-func (c *Cluster) script(f *fault) {
+func (c *Cluster) addFault(f *fault) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.faults = append(c.faults, f)
 }
 
-// fault takes the fault that a request meets, if any; the mutex is held.
+// fault consumes the fault that matches a request, if any; the mutex is held.
 func (c *Cluster) fault(r *request) *fault {
 	for _, f := range c.faults {
 		if f.left > 0 && f.kind == r.kind && (f.client == nil || f.client == r.client) {
@@ -72,7 +72,7 @@ func (c *Cluster) fault(r *request) *fault {
 	return nil
 }
 
-// change changes a group and lets the cluster look at it.
+// change changes a group and wakes the cluster's goroutine.
 func (c *Cluster) change(id ledger.GroupID, fn func(*group)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -127,7 +127,7 @@ func (cl *Client) Shutdown() {
 // Kill ends the client like a crash of its process: nothing is called back any more, and it holds no payloads. What it
 // has sent is applied, unless it is cut.
 func (cl *Client) Kill() {
-	var drop []*appending
+	var drop []*pendingAppend
 	cl.set(func() {
 		cl.killed = true
 		if cl.cut {
@@ -135,7 +135,7 @@ func (cl *Client) Kill() {
 		}
 		for _, st := range cl.streams {
 			for _, a := range st.pending {
-				a.gone = true
+				a.released = true
 				drop = append(drop, a)
 			}
 			st.pending = nil
@@ -144,7 +144,7 @@ func (cl *Client) Kill() {
 	cl.cluster.release(drop)
 }
 
-// withdraw takes the client's requests out of all queues, and on demand the answers that are still to be given.
+// withdraw takes the client's requests out of all queues, and optionally its undelivered answers.
 func (cl *Client) withdraw(answers bool) (rs []*request) {
 	for _, g := range cl.cluster.groups {
 		if answers {

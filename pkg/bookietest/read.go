@@ -43,33 +43,33 @@ func (c *Cluster) read(ref ledger.Ref, first, confirmed ledger.EntryID, limits l
 			break
 		}
 		size += len(data)
-		entries = append(entries, ledger.Entry{Position: pos, Payload: c.lend(data)})
+		entries = append(entries, ledger.Entry{Position: pos, Payload: c.countedCopy(data)})
 	}
 	return entries, nil
 }
 
-// lend makes a counted copy of data.
-func (c *Cluster) lend(data []byte) ledger.Payload {
-	l := &loan{cluster: c, data: append([]byte(nil), data...)}
+// countedCopy makes a counted copy of data.
+func (c *Cluster) countedCopy(data []byte) ledger.Payload {
+	l := &readOwner{cluster: c, data: append([]byte(nil), data...)}
 	l.refs.Store(1)
 	c.outstanding.Add(1)
 	return ledger.Payload{Data: l.data, Owner: l}
 }
 
-// loan is the owner of a payload that was read.
-type loan struct {
+// readOwner is the owner of a payload that was read.
+type readOwner struct {
 	cluster *Cluster
 	data    []byte
 	refs    atomic.Int32
 }
 
-func (l *loan) Retain() {
+func (l *readOwner) Retain() {
 	if l.refs.Add(1) <= 1 {
 		invariant.Broken("bookietest: payload retained after its last release")
 	}
 }
 
-func (l *loan) Release() {
+func (l *readOwner) Release() {
 	switch n := l.refs.Add(-1); {
 	case n < 0:
 		invariant.Broken("bookietest: payload released too often")

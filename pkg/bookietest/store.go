@@ -85,12 +85,12 @@ func (cl *Client) Watch(ctx context.Context, prefix string, fn func(items []meta
 		apply: func() func() {
 			items := c.list(prefix)
 			c.watch = append(c.watch, w)
-			return func() { w.tell(items) }
+			return func() { w.deliver(items) }
 		},
 	})
 }
 
-func (w *watcher) tell(items []metadata.Item) {
+func (w *watcher) deliver(items []metadata.Item) {
 	c := w.client.cluster
 	c.mu.Lock()
 	ended := w.ended || w.client.shut || w.client.killed
@@ -115,7 +115,7 @@ func (c *Cluster) notify(events []metadata.Item) {
 			}
 		}
 		if len(seen) > 0 {
-			c.groups[0].answers = append(c.groups[0].answers, answer{call: func() { w.tell(seen) }})
+			c.groups[0].answers = append(c.groups[0].answers, answer{call: func() { w.deliver(seen) }})
 		}
 	}
 	c.watch = live

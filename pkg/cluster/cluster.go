@@ -39,7 +39,7 @@ type Cluster struct {
 	metrics     metric.Registration
 }
 
-// Open starts gossiping. It joins the others in the background, again and again, and so succeeds when it is alone.
+// Open starts gossiping. It keeps trying to join the others in the background, so it succeeds even when it is alone.
 func Open(opts Options) (*Cluster, error) {
 	opts.EnsureDefaults()
 	if err := opts.Validate(); err != nil {
@@ -59,7 +59,7 @@ func Open(opts Options) (*Cluster, error) {
 		c.cancel()
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
-	c.wg.Go(c.follow)
+	c.wg.Go(c.trackMembers)
 
 	c.opened = time.Now()
 	config, err := c.config()
@@ -101,7 +101,7 @@ func (c *Cluster) config() (*memberlist.Config, error) {
 	config.DeadNodeReclaimTime = c.opts.RejoinInterval
 	config.Logger = newMemberlistLogger(c.log)
 	config.Delegate = delegate{&c.description}
-	config.Alive = doorman{}
+	config.Alive = memberFilter{}
 	config.Events = eventSink{c.events, c.ctx.Done()}
 	config.Transport = c.opts.transport
 	return config, c.encrypt(config)
@@ -129,16 +129,15 @@ func (c *Cluster) Self() Member { return c.self }
 // Members are the processes that look alive, this one included, sorted by name. The slice is immutable.
 func (c *Cluster) Members() []Member { return *c.snapshot.Load() }
 
-// Settled reports whether those who are alive have had the time to be heard of: SettleTime has passed since Open. Before, who
-// is not among Members may well be alive. That everybody of Join has answered would not do: who starts at the same time is
-// heard of later. Once true it stays so.
+// Settled reports that SettleTime has passed since Open. Until then a live process may be missing from Members, even if all of
+// Join have answered: one that starts at the same time is discovered later. Once true, it stays true.
 func (c *Cluster) Settled() bool { return time.Since(c.opened) >= c.opts.SettleTime }
 
-// Subscribe returns a channel that gets a token after every change of Members; changes in quick
-// succession share one. stop ends it.
+// Subscribe returns a channel that is signalled after Members changes; changes in quick succession share one signal. stop
+// unsubscribes.
 func (c *Cluster) Subscribe() (changed <-chan struct{}, stop func()) { return c.subscribers.add() }
 
-// Close takes leave, so that the others do not have to find out, and ends all goroutines.
+// Close announces the departure, so that the others need not detect it, and ends all goroutines.
 func (c *Cluster) Close() error {
 	var err error
 	c.once.Do(func() {
@@ -155,7 +154,7 @@ func (c *Cluster) Close() error {
 	return nil
 }
 
-// subscribers hands out tokens.
+// subscribers are the channels of Subscribe.
 type subscribers struct {
 	mu  sync.Mutex
 	all map[chan struct{}]struct{}
@@ -182,7 +181,7 @@ func (s *subscribers) notify() {
 	for ch := range s.all {
 		select {
 		case ch <- struct{}{}:
-		default: // a token is waiting already
+		default: // a signal is already pending
 		}
 	}
 }

@@ -304,11 +304,11 @@ func TestStrangersAreIgnored(t *testing.T) {
 		if m, ok := parseNode(&n); ok {
 			t.Errorf("%q became %+v", n.Name, m)
 		}
-		if err := (doorman{}).NotifyAlive(&n); err == nil {
+		if err := (memberFilter{}).NotifyAlive(&n); err == nil {
 			t.Errorf("%q is let in", n.Name)
 		}
 	}
-	if err := (doorman{}).NotifyAlive(&memberlist.Node{Name: "a#1", Meta: meta, Addr: addr, Port: 1}); err != nil {
+	if err := (memberFilter{}).NotifyAlive(&memberlist.Node{Name: "a#1", Meta: meta, Addr: addr, Port: 1}); err != nil {
 		t.Error(err)
 	}
 }
@@ -344,7 +344,7 @@ func TestNoise(t *testing.T) {
 	b := open(t, testOptions("b", a))
 	sees(t, a, a, b)
 	sees(t, b, a, b)
-	if n := lines.n.Load(); n == 0 || n > 3*complaintsMost {
+	if n := lines.n.Load(); n == 0 || n > 3*maxLinesPerInterval {
 		t.Errorf("%d lines in the log", n)
 	}
 }
@@ -359,12 +359,12 @@ func (c *lineCounter) Write(b []byte) (int, error) {
 func TestLimiter(t *testing.T) {
 	var l limiter
 	now := time.Unix(1000, 0)
-	for i := range complaintsMost + 7 {
-		if ok, _ := l.allow(now); ok != (i < complaintsMost) {
+	for i := range maxLinesPerInterval + 7 {
+		if ok, _ := l.allow(now); ok != (i < maxLinesPerInterval) {
 			t.Fatalf("line %d: %v", i, ok)
 		}
 	}
-	if ok, held := l.allow(now.Add(complaintsEvery)); !ok || held != 7 {
+	if ok, held := l.allow(now.Add(logInterval)); !ok || held != 7 {
 		t.Errorf("next interval: %v, %d held", ok, held)
 	}
 }

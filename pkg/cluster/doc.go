@@ -2,7 +2,7 @@
 //
 //	peers ◄── gossip ──► memberlist ── events ──► channel ──► snapshot ──► Members, Subscribe
 //	                         ▲                                   │
-//	                         └──── join again ◄── whoever of the list is missing
+//	                         └──── join again ◄── members that are missing
 //
 // The list is only a hint: members may disagree during a partition or under overload. Ownership is decided by
 // compare-and-set in the metadata and enforced by epochs on the bookies.

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// event is a copy of what memberlist said.
+// event is a copy of a notification from memberlist.
 type event struct {
 	node memberlist.Node
 	gone bool
@@ -38,20 +38,20 @@ func (s eventSink) NotifyJoin(n *memberlist.Node)   { s.send(event{node: *n}) }
 func (s eventSink) NotifyUpdate(n *memberlist.Node) { s.send(event{node: *n}) }
 func (s eventSink) NotifyLeave(n *memberlist.Node)  { s.send(event{node: *n, gone: true}) }
 
-// doorman keeps what is no member of ours out of memberlist, which would probe it and tell everybody of it. It is called
-// under memberlist's lock.
-type doorman struct{}
+// memberFilter rejects nodes that are not brokers or bookies, which memberlist would otherwise probe and gossip about. It is
+// called under memberlist's lock.
+type memberFilter struct{}
 
-func (doorman) NotifyAlive(n *memberlist.Node) error {
+func (memberFilter) NotifyAlive(n *memberlist.Node) error {
 	if _, ok := parseNode(n); !ok {
-		return errStranger
+		return errNotMember
 	}
 	return nil
 }
 
-var errStranger = errors.New("not a member of this kind")
+var errNotMember = errors.New("not a member of this kind")
 
-// delegate gives memberlist our description. We gossip nothing else: tables belong into the metadata.
+// delegate gives memberlist our description. We gossip nothing else: tables belong in the metadata.
 type delegate struct{ description *atomic.Pointer[[]byte] }
 
 func (d delegate) NodeMeta(limit int) []byte {
@@ -66,17 +66,17 @@ func (delegate) GetBroadcasts(int, int) [][]byte { return nil }
 func (delegate) LocalState(bool) []byte          { return nil }
 func (delegate) MergeRemoteState([]byte, bool)   {}
 
-// lostFor is how long the address of a member that is gone is tried again beside the configured ones. memberlist does
-// not tell us whether it died or left; a try that nobody answers costs little.
+// lostFor is how long the join loop retries the address of a member that is gone. memberlist does not report whether it died or
+// left, and an unanswered attempt costs little.
 const lostFor = time.Hour
 
-// follow owns the set of live processes and publishes it after every change.
-func (c *Cluster) follow() {
+// trackMembers owns the set of live processes and publishes it after every change.
+func (c *Cluster) trackMembers() {
 	alive := map[string]Member{} // by gossip name
 	for {
 		select {
 		case ev := <-c.events:
-			c.take(alive, &ev)
+			c.applyEvent(alive, &ev)
 		case <-c.ctx.Done():
 			return
 		}
@@ -84,14 +84,14 @@ func (c *Cluster) follow() {
 	}
 }
 
-func (c *Cluster) take(alive map[string]Member, ev *event) {
+func (c *Cluster) applyEvent(alive map[string]Member, ev *event) {
 	m, ok := parseNode(&ev.node)
 	switch {
-	case !ok: // cannot be: doorman
+	case !ok: // memberFilter has rejected those
 	case ev.gone:
 		delete(alive, ev.node.Name)
 		c.log.Info("member gone", "member", m.Name, "incarnation", m.Incarnation)
-		c.remember(m.Address, true)
+		c.trackLost(m.Address, true)
 		c.departures.add(m)
 	default:
 		level := slog.LevelInfo
@@ -100,12 +100,12 @@ func (c *Cluster) take(alive map[string]Member, ev *event) {
 		}
 		alive[ev.node.Name] = m
 		c.log.Log(context.Background(), level, "member alive", "member", m.Name, "incarnation", m.Incarnation, "role", m.Role)
-		c.remember(m.Address, false)
+		c.trackLost(m.Address, false)
 	}
 }
 
-// remember keeps the addresses of members that are gone for the join loop.
-func (c *Cluster) remember(address string, gone bool) {
+// trackLost keeps the addresses of members that are gone for the join loop.
+func (c *Cluster) trackLost(address string, gone bool) {
 	next := maps.Clone(*c.lost.Load())
 	delete(next, address)
 	if gone {
@@ -121,12 +121,12 @@ func (c *Cluster) publish(alive []Member) {
 	c.subscribers.notify()
 }
 
-// newMemberlistLogger brings memberlist's lines to slog. Its level is a word in brackets.
+// newMemberlistLogger forwards memberlist's log lines to slog. Each line starts with its level in brackets.
 func newMemberlistLogger(to *slog.Logger) *log.Logger { return log.New(&lineWriter{to: to}, "", 0) }
 
 type lineWriter struct {
-	to         *slog.Logger
-	complaints limiter
+	to      *slog.Logger
+	limiter limiter
 }
 
 func (w *lineWriter) Write(line []byte) (int, error) {
@@ -145,12 +145,12 @@ func (w *lineWriter) Write(line []byte) (int, error) {
 	}
 	var args []any
 	if level >= slog.LevelInfo {
-		ok, held := w.complaints.allow(time.Now())
+		ok, suppressed := w.limiter.allow(time.Now())
 		if !ok {
 			return len(line), nil
 		}
-		if held > 0 {
-			args = []any{"suppressed", held}
+		if suppressed > 0 {
+			args = []any{"suppressed", suppressed}
 		}
 	}
 	w.to.Log(ctx, level, string(bytes.TrimPrefix(text, []byte("memberlist: "))), args...)

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// keepJoining joins whoever should be there and is not: quickly until somebody is found and the members have settled, then
-// every RejoinInterval, jittered. Without it two halves of a cluster that have declared each other dead never meet again.
+// keepJoining joins missing members: quickly until it has found one and Settled is true, then every RejoinInterval, with jitter.
+// Without it, two halves of a cluster that have declared each other dead would never meet again.
 func (c *Cluster) keepJoining() {
 	wait := min(200*time.Millisecond, c.opts.RejoinInterval)
 	for {
@@ -30,7 +30,6 @@ func (c *Cluster) keepJoining() {
 	}
 }
 
-// joinMissing tries everybody who is missing.
 func (c *Cluster) joinMissing() {
 	for _, address := range c.missing() {
 		if c.ctx.Err() != nil {
@@ -42,8 +41,8 @@ func (c *Cluster) joinMissing() {
 	}
 }
 
-// missing lists the addresses, configured or of members that are gone, behind which no live member is known. Names are
-// resolved each time, because what they stand for changes.
+// missing lists the addresses, configured or of departed members, at which no live member is known. It resolves names each
+// time, because their addresses change.
 func (c *Cluster) missing() []string {
 	alive := []string{c.self.Address}
 	for _, m := range c.Members() {

@@ -19,7 +19,7 @@ const maxKeyringSize = 4096
 type Keyring struct {
 	// File holds one key a line, in base64. The first encrypts, and all decrypt.
 	File string
-	// AcceptFormer and SendFormer are for the time in which a running cluster changes to a keyring. The former way is
+	// AcceptFormer and SendFormer apply while a running cluster migrates to a keyring. "Former" means
 	// Options.SecretKey, or else no encryption.
 	AcceptFormer, SendFormer bool
 }
@@ -79,11 +79,11 @@ func (c *Cluster) encrypt(config *memberlist.Config) error {
 	if len(c.opts.SecretKey) == 0 {
 		config.GossipVerifyIncoming, config.GossipVerifyOutgoing = !c.opts.Keyring.AcceptFormer, !c.opts.Keyring.SendFormer
 	}
-	c.wg.Go(func() { c.followKeyring(config.Keyring, keys) })
+	c.wg.Go(func() { c.reloadKeyring(config.Keyring, keys) })
 	return nil
 }
 
-func (c *Cluster) followKeyring(ring *memberlist.Keyring, installed [][]byte) {
+func (c *Cluster) reloadKeyring(ring *memberlist.Keyring, installed [][]byte) {
 	tick := time.NewTicker(c.opts.ProbeInterval)
 	defer tick.Stop()
 	for failing := false; ; {

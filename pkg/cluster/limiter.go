@@ -5,32 +5,32 @@ import (
 	"time"
 )
 
-// Whoever can send a packet can make memberlist complain of it, so complaints are rationed.
+// Anybody who can send a packet can make memberlist log an error, so those lines are rate-limited.
 const (
-	complaintsEvery = 10 * time.Second
-	complaintsMost  = 20
+	logInterval         = 10 * time.Second
+	maxLinesPerInterval = 20
 )
 
-// limiter lets so many lines through in each interval.
+// limiter allows maxLinesPerInterval in each logInterval.
 type limiter struct {
-	mu    sync.Mutex
-	since time.Time
-	lines int
-	held  int
+	mu         sync.Mutex
+	since      time.Time
+	lines      int
+	suppressed int
 }
 
-// allow reports whether a line may be written now, and how many were held back in the interval before.
-func (l *limiter) allow(now time.Time) (ok bool, held int) {
+// allow reports whether a line may be written now, and how many were suppressed in the previous interval.
+func (l *limiter) allow(now time.Time) (ok bool, suppressed int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now.Sub(l.since) >= complaintsEvery {
-		held = l.held
-		l.since, l.lines, l.held = now, 0, 0
+	if now.Sub(l.since) >= logInterval {
+		suppressed = l.suppressed
+		l.since, l.lines, l.suppressed = now, 0, 0
 	}
-	if l.lines >= complaintsMost {
-		l.held++
+	if l.lines >= maxLinesPerInterval {
+		l.suppressed++
 		return false, 0
 	}
 	l.lines++
-	return true, held
+	return true, suppressed
 }

@@ -21,9 +21,9 @@ var ErrMetaTooLarge = errors.New("member description too large for gossip")
 
 // Member is a process that is alive, as far as known here.
 type Member struct {
-	Name        string            // stable id
-	Incarnation string            // drawn at the start of the process; later ones are greater
-	Role        Role              //
+	Name        string // stable id
+	Incarnation string // chosen at the start of the process; later ones are greater
+	Role        Role
 	Address     string            // host:port of its gossip
 	Services    map[string]string // read-only
 }
@@ -31,8 +31,8 @@ type Member struct {
 // nameSeparator is between name and incarnation in gossip.
 const nameSeparator = "#"
 
-// nodeName is how gossip names the process: never the same after a restart, so that what is said about a dead process
-// cannot be held against the new one.
+// nodeName is the process's name in gossip. It changes with each restart, so that reports of the old process's death do not
+// affect the new one.
 func nodeName(name, incarnation string) string { return name + nameSeparator + incarnation }
 
 // newIncarnation grows with the clock and differs even when the clock does not move.
@@ -42,7 +42,7 @@ func newIncarnation(now time.Time) string {
 	return fmt.Sprintf("%012x%s", now.UnixMilli()&0xffffffffffff, hex.EncodeToString(salt[:]))
 }
 
-// meta is what travels with a member.
+// meta is the description of a member in gossip.
 type meta struct {
 	Role     Role              `json:"r"`
 	Services map[string]string `json:"s,omitempty"`
@@ -59,7 +59,7 @@ func encodeMeta(role Role, services map[string]string) ([]byte, error) {
 	return b, nil
 }
 
-// parseNode makes a Member of what gossip says; ok is false for strangers.
+// parseNode converts a gossip node, or returns false if it is not one of ours.
 func parseNode(n *memberlist.Node) (Member, bool) {
 	name, incarnation, ok := strings.Cut(n.Name, nameSeparator)
 	if !ok || name == "" || incarnation == "" || len(n.Meta) > memberlist.MetaMaxSize || len(n.Addr) == 0 || n.Port == 0 {

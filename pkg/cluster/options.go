@@ -27,7 +27,7 @@ type Options struct {
 	// Name is the member's stable id, the same after a restart. Required, at most 128 bytes.
 	Name string
 	Role Role
-	// Cluster keeps clusters apart that can reach each other: gossip of another is not listened to. Required, the same for
+	// Cluster separates clusters that can reach each other: gossip with another name is ignored. Required, the same for
 	// all members, at most 255 bytes.
 	Cluster string
 	// Services are addresses that others need, by name, for example "pulsar", "http", "grpc". They travel with every
@@ -49,16 +49,16 @@ type Options struct {
 	MeterProvider metric.MeterProvider
 
 	// ProbeInterval and ProbeTimeout decide how soon a dead member is noticed. On starved machines raise them (5 s, 2 s):
-	// wrong accusations cost more than late ones.
+	// a false suspicion costs more than a late one.
 	ProbeInterval time.Duration
 	ProbeTimeout  time.Duration
-	// SuspicionMult times the probe interval is about how long a suspect may defend itself.
+	// SuspicionMult times the probe interval is about how long a suspected member has to refute that.
 	SuspicionMult int
 	// RejoinInterval is how often members that are missing are tried again.
 	RejoinInterval time.Duration
-	// SettleTime after Open, Settled is true.
+	// SettleTime is the time from Open until Settled is true.
 	SettleTime time.Duration
-	// LeaveTimeout bounds taking leave at Close.
+	// LeaveTimeout bounds the announcement of the departure in Close.
 	LeaveTimeout time.Duration
 
 	transport memberlist.Transport // tests

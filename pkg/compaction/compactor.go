@@ -19,16 +19,16 @@ var ErrTooManyKeys = errors.New("too many keys to compact")
 type Compactor struct {
 	keepKeyless bool
 	seeds       [2]maphash.Seed
-	latest      map[digest]place           // by key
-	lastChunks  map[digest]ledger.Position // by chunked
+	latest      map[digest]messageID       // by key
+	lastChunks  map[digest]ledger.Position // by chunkDigest
 
 	Removed int64 // messages, by Keep so far
 }
 
-// digest stands for a key. With 128 bits and secret seeds no two keys share one.
+// digest is the hash of a key. With 128 bits and secret seeds no two keys share one.
 type digest [2]uint64
 
-type place struct {
+type messageID struct {
 	entry ledger.Position
 	index int
 }
@@ -37,7 +37,7 @@ type place struct {
 func New(keepKeyless bool) *Compactor {
 	return &Compactor{
 		keepKeyless: keepKeyless, seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()},
-		latest: map[digest]place{}, lastChunks: map[digest]ledger.Position{},
+		latest: map[digest]messageID{}, lastChunks: map[digest]ledger.Position{},
 	}
 }
 
@@ -45,28 +45,28 @@ func (c *Compactor) digest(text string) digest {
 	return digest{maphash.String(c.seeds[0], text), maphash.String(c.seeds[1], text)}
 }
 
-// chunked stands for the message of a chunk. Its uuid is not enough: that is the producer's name and a sequence id, which
-// begins at 0 again when the producer does.
-func (c *Compactor) chunked(m *protocol.Metadata) digest {
+// chunkDigest identifies the message that a chunk belongs to. Its uuid is not enough: that is the producer's name and a sequence id,
+// which restarts at 0 when the producer restarts.
+func (c *Compactor) chunkDigest(m *protocol.Metadata) digest {
 	return c.digest(fmt.Sprintf("%q%q%d", m.UUID, m.PartitionKey, m.PublishTime))
 }
 
-// Note takes the entries of the first pass, in order. A chunked message counts where its last chunk is.
+// Note takes the entries of the first pass, in order. A chunked message has the position of its last chunk.
 func (c *Compactor) Note(at ledger.Position, payload []byte) error {
 	e := parse(payload)
 	if e.meta.Chunks > 1 {
 		if e.meta.ChunkID < e.meta.Chunks-1 {
 			return nil
 		}
-		c.lastChunks[c.chunked(&e.meta)] = at
+		c.lastChunks[c.chunkDigest(&e.meta)] = at
 	}
 	for i, m := range e.messages {
 		switch {
-		case m.gone || m.key == nil:
+		case m.removed || m.key == nil:
 		case m.empty:
 			delete(c.latest, c.digest(*m.key))
 		default:
-			c.latest[c.digest(*m.key)] = place{at, i}
+			c.latest[c.digest(*m.key)] = messageID{at, i}
 		}
 	}
 	if len(c.latest)+len(c.lastChunks) > MaxKeys {
@@ -90,19 +90,19 @@ func (c *Compactor) Keep(at ledger.Position, payload []byte) (Rest, error) {
 	}
 	if e.meta.Chunks > 1 {
 		var complete bool
-		if at, complete = c.lastChunks[c.chunked(&e.meta)]; !complete {
+		if at, complete = c.lastChunks[c.chunkDigest(&e.meta)]; !complete {
 			return whole, nil // its last chunk may still come
 		}
 	}
 	rest, left, removed := Rest{Payload: payload, Messages: make([]int64, (len(e.messages)+63)/64)}, 0, c.Removed
 	for i := range e.messages {
 		switch m := &e.messages[i]; {
-		case m.gone:
-		case c.stays(m, place{at, i}):
+		case m.removed:
+		case c.keeps(m, messageID{at, i}):
 			rest.Messages[i/64] |= 1 << (i % 64)
 			left, rest.LastIndex = left+1, int32(i)
 		default:
-			m.gone = true
+			m.removed = true
 			c.Removed++
 		}
 	}
@@ -118,7 +118,7 @@ func (c *Compactor) Keep(at ledger.Position, payload []byte) (Rest, error) {
 	return rest, err
 }
 
-func (c *Compactor) stays(m *message, at place) bool {
+func (c *Compactor) keeps(m *message, at messageID) bool {
 	if m.key == nil {
 		return c.keepKeyless
 	}

@@ -11,7 +11,7 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// entry is a stored entry taken apart. It has no messages if that cannot be done.
+// entry is a parsed entry. It has no messages if parsing failed.
 type entry struct {
 	section  protocol.Section
 	meta     protocol.Metadata
@@ -19,10 +19,10 @@ type entry struct {
 }
 
 type message struct {
-	key   *string
-	empty bool
-	gone  bool
-	bytes []byte // in a batch: size of the metadata, metadata, payload
+	key     *string
+	empty   bool
+	removed bool
+	bytes   []byte // in a batch: size of the metadata, metadata, payload
 }
 
 const sizeBytes = 4
@@ -33,7 +33,7 @@ func parse(payload []byte) (e entry) {
 	}
 	switch meta := &e.meta; {
 	case !meta.Batch:
-		m := message{empty: len(e.section.Body) == 0 || e.saysEmpty()}
+		m := message{empty: len(e.section.Body) == 0 || e.declaresEmpty()}
 		if meta.PartitionKey != nil {
 			m.key = new(string(meta.PartitionKey))
 		}
@@ -46,8 +46,8 @@ func parse(payload []byte) (e entry) {
 	return e
 }
 
-// saysEmpty reports a compressed or encrypted message whose size before that is given, and 0.
-func (e *entry) saysEmpty() bool {
+// declaresEmpty reports a compressed or encrypted message whose metadata gives its original size as 0.
+func (e *entry) declaresEmpty() bool {
 	if e.meta.UncompressedSize != 0 || !e.meta.Encrypted && e.meta.Compression == pulsarpb.CompressionType_NONE {
 		return false
 	}
@@ -70,13 +70,13 @@ func split(body []byte, n int) (messages []message) {
 		if end < head || end > int64(len(body)) {
 			return nil
 		}
-		messages = append(messages, message{key: meta.PartitionKey, empty: end == head, gone: meta.GetCompactedOut(), bytes: body[:end]})
+		messages = append(messages, message{key: meta.PartitionKey, empty: end == head, removed: meta.GetCompactedOut(), bytes: body[:end]})
 		body = body[end:]
 	}
 	return messages
 }
 
-// rewrite returns the payload of a batch without the messages that are gone, compressed as it was.
+// rewrite returns the payload of a batch without the removed messages, compressed as it was.
 func (e *entry) rewrite(payload []byte) ([]byte, error) {
 	var meta pulsarpb.MessageMetadata
 	gap, err := proto.Marshal(&pulsarpb.SingleMessageMetadata{PayloadSize: new(int32(0)), CompactedOut: new(true)})
@@ -85,7 +85,7 @@ func (e *entry) rewrite(payload []byte) ([]byte, error) {
 	}
 	var body []byte
 	for _, m := range e.messages {
-		if m.gone {
+		if m.removed {
 			body = append(binary.BigEndian.AppendUint32(body, uint32(len(gap))), gap...)
 		} else {
 			body = append(body, m.bytes...)

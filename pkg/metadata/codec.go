@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// An encoded transaction; numbers are varints unless said:
+// An encoded transaction; numbers are varints unless noted:
 //
 //	┌────────────┬──────────┬─────────────────────────┬──────────┬──────────────────────────────────────────┐
 //	│ version u8 │ count    │ conditions:             │ count    │ operations:                              │

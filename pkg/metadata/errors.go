@@ -11,6 +11,6 @@ var (
 	ErrBadTxn = errors.New("malformed transaction")
 	// ErrTooLarge: a key, a value or the transaction exceeds its limit.
 	ErrTooLarge = errors.New("transaction too large")
-	// ErrBadSnapshot: the bytes are no snapshot that this build can read.
+	// ErrBadSnapshot: the bytes are not a snapshot that this build can read.
 	ErrBadSnapshot = errors.New("unreadable metadata snapshot")
 )

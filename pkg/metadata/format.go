@@ -14,7 +14,7 @@ const Format = 1
 // ErrNewerFormat says that this build must not touch the cluster.
 var ErrNewerFormat = errors.New("the cluster's data was written by a newer build")
 
-// CheckFormat takes the item of ClusterKey, which a new cluster does not have yet.
+// CheckFormat checks the item of ClusterKey. That of a new cluster is absent, and passes.
 func CheckFormat(cluster Item) error {
 	var stored struct{ Format int }
 	if err := json.Unmarshal(cluster.Value, &stored); err != nil && cluster.Version != 0 {

@@ -7,7 +7,7 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// The layout of the keys. Values are JSON unless said.
+// The layout of the keys. Values are JSON unless noted.
 //
 //	/cluster                                          ClusterInfo
 //	/clusters/<name>                                  what administrators have stored about a cluster
@@ -27,15 +27,15 @@ import (
 //	/schemas/<tenant>/<namespace>/<topic>             which versions of the topic's schema are live, and their series
 //	/schemaversions/<series>/<version>                binary: one version of a schema
 //	/schemaindex/<series>/<fingerprint>               decimal text: the version that has this fingerprint
-//	/leftovers/<ledger>                               ledgers of a deleted topic, of which this is one: to be deleted
+//	/leftovers/<ledger>                               ledgers of a deleted topic that are still to be deleted
 //	/listeners/<service URL>                          a broker's advertisedListeners: their service URLs by name
 //	/load/brokers/<broker>                            its load as a whole; all brokers watch these
 //	/load/bundles/<broker>                            the same with its notable bundles; the leader reads these
 //	/load/plan                                        the moves and splits that the leader has ordered last
-//	/settings/<name>                                  SettingInfo: above what brokers have in their files
+//	/settings/<name>                                  SettingInfo: overrides the brokers' files
 //
 // Each <part> is escaped (Escape), so it holds no slash and is not empty: the parts of a key can be told apart, no two
-// lists of names give one key, and no name reaches out of its prefix. A prefix ends with a slash, so that the topic
+// lists of names give one key, and no name escapes its prefix. A prefix ends with a slash, so that the topic
 // "ab" is not below the prefix of the topic "a".
 const (
 	ClusterKey        = "/cluster"
@@ -139,7 +139,7 @@ func CursorKey(topicKey, subscription string) string {
 }
 
 // CursorPrefix is the prefix of a topic's CursorKeys.
-func CursorPrefix(topicKey string) string { return CursorsPrefix + below(topicKey) + "/" }
+func CursorPrefix(topicKey string) string { return CursorsPrefix + topicPart(topicKey) + "/" }
 
 // NamespaceCursorPrefix is the prefix of the CursorKeys of a namespace and domain.
 func NamespaceCursorPrefix(tenant, namespace, domain string) string {
@@ -155,7 +155,7 @@ func CursorName(key string) (string, bool) {
 }
 
 // DedupKey is the key of a topic's deduplication snapshot.
-func DedupKey(topicKey string) string { return DedupPrefix + below(topicKey) }
+func DedupKey(topicKey string) string { return DedupPrefix + topicPart(topicKey) }
 
 // TopicPoliciesKey is the key of the policies that are set on a topic.
 func TopicPoliciesKey(tenant, namespace, domain, topic string) string {
@@ -185,7 +185,7 @@ func SchemaFingerprintKey(series, fingerprint string) string {
 // SchemaFingerprintPrefix is the prefix of the SchemaFingerprintKeys of a series.
 func SchemaFingerprintPrefix(series string) string { return join(SchemaIndexPrefix, series) + "/" }
 
-// LeftoversKey is the key of the ledgers that a deleted topic has left, by the first of them.
+// LeftoversKey is the key of the ledgers that a deleted topic has left; it is named after the first.
 func LeftoversKey(first ledger.ID) string {
 	return LeftoversPrefix + strconv.FormatUint(uint64(first), 10)
 }
@@ -205,8 +205,8 @@ func SettingName(key string) (string, bool) {
 	return Unescape(rest)
 }
 
-// below is the part of a topic's key after its prefix. A key that is not made by TopicKey is taken as one name.
-func below(topicKey string) string {
+// topicPart is the part of a topic's key after its prefix. A key that is not made by TopicKey is taken as one name.
+func topicPart(topicKey string) string {
 	if rest, ok := strings.CutPrefix(topicKey, TopicsPrefix); ok && strings.Count(rest, "/") == 3 {
 		return rest
 	}

@@ -24,7 +24,7 @@ const MaxPageSize = 8 << 20
 //  3. The version of a key is the revision at which it was last written. So a version belongs to one content of one
 //     key for ever: it never repeats, not even when the key is deleted and created again, and it grows with each write.
 //     (What is not promised: that it grows by 1.)
-//  4. Events tell every change, in the order of the operations: replaying them over an older copy gives this one.
+//  4. Events report every change, in the order of the operations: replaying them over an older copy gives this one.
 //
 // Rejected: versions that count the puts of a key from 1. A key that is deleted and created again then repeats them,
 // and a compare-and-set of an old owner succeeds against a record that it never saw.
@@ -62,7 +62,7 @@ func (m *Machine) Get(key string) (Item, bool) {
 }
 
 // List returns the items whose keys start with prefix and are greater than after, in order of their keys: at most
-// limit (0 = no limit) and not many more than MaxPageSize bytes. more says that there are others: go on after the last.
+// limit (0 = no limit) and about MaxPageSize bytes. If more is true, call again after the last key.
 func (m *Machine) List(prefix, after string, limit int) (items []Item, more bool) {
 	size := 0
 	m.items.AscendGreaterOrEqual(Item{Key: max(prefix, after)}, func(it Item) bool {

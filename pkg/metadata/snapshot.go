@@ -6,7 +6,7 @@ import (
 	"hash/crc32"
 )
 
-// A snapshot; numbers are varints unless said:
+// A snapshot; numbers are varints unless noted:
 //
 //	┌─────────────┬─────────────┬──────────┬───────┬──────────────────────────────────────┬────────────┐
 //	│ magic "GMS" │ version u8  │ revision │ count │ count × (key, value, version), sorted │ crc32c u32 │

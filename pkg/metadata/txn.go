@@ -38,7 +38,7 @@ type OpKind uint8
 // The operations.
 const (
 	OpPut    OpKind = 1 // sets the value, creates the key if need be
-	OpDelete OpKind = 2 // removes the key; of an absent key it does nothing
+	OpDelete OpKind = 2 // removes the key; does nothing if it is absent
 	OpAdd    OpKind = 3 // adds Delta to a counter, whose value is decimal text; an absent one counts as 0
 )
 
@@ -63,7 +63,7 @@ type Operation struct {
 	Delta int64  // add
 }
 
-// Outcome is what became of a transaction.
+// Outcome is the result of a transaction.
 type Outcome struct {
 	Err      error   // nil, or ErrBadVersion, ErrBadTxn, ErrTooLarge with the key: nothing changed
 	Failed   int     // with ErrBadVersion: index of the first condition that did not hold, else -1

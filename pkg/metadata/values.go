@@ -33,7 +33,7 @@ type BookieMode struct {
 type GroupInfo struct {
 	ID       ledger.GroupID `json:"id"`
 	Replicas []string       `json:"replicas"`         // bookie ids; the first is the preferred leader
-	Former   []string       `json:"former,omitempty"` // on their way out: may still vote, and hold data that others lack
+	Former   []string       `json:"former,omitempty"` // being removed: may still vote, and hold data that others lack
 	// Growing lists the Replicas being added to a smaller group. They may still be empty non-voters.
 	Growing []string `json:"growing,omitempty"`
 	// Founders is the first configuration. It is set when Replicas first changes.
@@ -112,7 +112,7 @@ func (g *GroupInfo) Settled() GroupInfo {
 // OwnerInfo is the value of an OwnerKey. Whoever takes the bundle over raises Epoch by compare-and-set.
 type OwnerInfo struct {
 	Broker      string       `json:"broker"`      // id of the broker, empty when released
-	Incarnation string       `json:"incarnation"` // drawn at each start of the broker
+	Incarnation string       `json:"incarnation"` // chosen at each start of the broker
 	Epoch       ledger.Epoch `json:"epoch"`
 	ServiceURL  string       `json:"serviceUrl,omitempty"`
 	TLSURL      string       `json:"tlsUrl,omitempty"`

@@ -8,17 +8,17 @@ type Merge uint8
 // The ways to merge.
 const (
 	Sum    Merge = iota
-	Growth       // the sum of what the rows have gained, which does not fall when one goes
+	Growth       // the sum of the rows' increases, which does not fall when a row disappears
 	Max
 	Alone // only a row with series of its own has a value
 )
 
-// Column is one value of each row. Neighbours of the same name are one metric, told apart by Extra.
+// Column is one value of each row. Adjacent columns of the same name are one metric, distinguished by Extra.
 type Column[T any] struct {
 	Desc
 	Extra *attribute.KeyValue
 	Merge Merge
-	// Read fills in Point.Values. A first value of NaN says that the row has none; not with Growth.
+	// Read fills in Point.Values. A first value of NaN means that the row has none; Growth does not allow that.
 	Read func(row *T, values []float64)
 }
 
@@ -66,7 +66,7 @@ func (c Column[T]) With(key, value string) Column[T] {
 	return c
 }
 
-// Also is the column before it once more, with another value of the attribute that With has given that one.
+// Also repeats the previous column with another value of the attribute that With gave it.
 func Also[T any, N Number](value string, read func(*T) N) Column[T] {
 	return number(Desc{}, Sum, read).With("", value)
 }

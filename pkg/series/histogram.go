@@ -2,7 +2,7 @@ package series
 
 import "time"
 
-// Period is the time of which Distribution.Recent tells. Pulsar's dashboards divide such counts by 60.
+// Period is the time that Distribution.Recent covers. Pulsar's dashboards divide such counts by 60.
 const Period = time.Minute
 
 const maxBuckets = 10

@@ -8,7 +8,7 @@ const RateWindow = 10 * time.Second
 // window cuts time into equal periods, from the first event on.
 type window struct {
 	start  time.Time // of the period of the latest event
-	rolled bool      // that is not the first period
+	rolled bool      // at least one period has ended
 }
 
 // advance moves on to the period of now, and returns how many have ended.

@@ -36,7 +36,7 @@ func (s *Summary) Add(now time.Time, d time.Duration, n int64) {
 	s.millis += float64(d) * float64(n) / 1e6
 }
 
-// Fill writes the summary as Point.Values, in milliseconds. The quantiles of nothing are NaN.
+// Fill writes the summary as Point.Values, in milliseconds. Without samples the quantiles are NaN.
 func (s *Summary) Fill(now time.Time, quantiles, values []float64) {
 	s.mu.Lock()
 	w, upTo, last := s.window, s.running, s.last

@@ -13,7 +13,7 @@ import (
 // MaxLabel is the length in bytes at which the value of an attribute is cut.
 const MaxLabel = 2048
 
-// ID tells a row from all others, and is the same in each collection. Its attributes never change.
+// ID identifies a row, and is the same in each collection. Its attributes never change.
 type ID struct {
 	Serial uint64
 	Detail string
@@ -27,13 +27,13 @@ type Level[T any] struct {
 
 // Table makes a bounded number of series out of any number of rows. A row counts in the first level that has room for it,
 // and in no other, so the sum over a metric is that of all rows. It keeps its place, but moves up when there is room; the
-// counters of its new series then start from zero, because the old series has the rest.
+// counters of its new series then start from zero, because the old series keeps the earlier counts.
 type Table[T any] struct {
 	Columns []Column[T]
 	Levels  []Level[T] // the first gives a row series of its own
 	Keys    []string   // see Family
 	ID      func(*T) ID
-	Since   time.Time // of the collection before; at first, since when there may be rows
+	Since   time.Time // time of the previous collection; initially, when the first row can have appeared
 
 	offsets []int // of each column in group.values, and the end
 	growing int   // values of Growth columns
@@ -47,7 +47,7 @@ type Table[T any] struct {
 type member struct {
 	group   *group
 	round   uint64
-	counted []float64 // values of Growth columns at the collection before
+	counted []float64 // values of Growth columns at the previous collection
 }
 
 // group is the rows that share series.
@@ -64,7 +64,7 @@ func (t *Table[T]) Collect(now time.Time, rows []T) []Family {
 	if t.members == nil {
 		t.setUp()
 	}
-	members := t.enrol(rows)
+	members := t.syncMembers(rows)
 	t.dropEmpty(0)
 	for i, m := range members { // new rows first: a topic that is loaded again gets its place back
 		if m.group == nil {
@@ -76,7 +76,7 @@ func (t *Table[T]) Collect(now time.Time, rows []T) []Family {
 	}
 	t.dropEmpty(len(t.Levels))
 	for _, g := range t.order {
-		t.renew(g)
+		t.resetValues(g)
 	}
 	scratch := make([]float64, t.offsets[len(t.Columns)])
 	for i, m := range members {
@@ -104,8 +104,8 @@ func (t *Table[T]) setUp() {
 	}
 }
 
-// enrol returns the member of each row, and forgets those whose rows are gone.
-func (t *Table[T]) enrol(rows []T) []*member {
+// syncMembers returns the member of each row, and forgets those whose rows are gone.
+func (t *Table[T]) syncMembers(rows []T) []*member {
 	t.round++
 	members := make([]*member, len(rows))
 	for i := range rows {
@@ -164,7 +164,7 @@ func (t *Table[T]) place(m *member, row *T) {
 	}
 }
 
-// newSet mends what clients have named: one value that is not UTF-8 would make a backend refuse everything.
+// newSet truncates and repairs names that clients chose: one value that is not UTF-8 would make a backend refuse everything.
 func newSet(kvs []attribute.KeyValue) attribute.Set {
 	for i, kv := range kvs {
 		if kv.Value.Type() == attribute.STRING {
@@ -175,7 +175,7 @@ func newSet(kvs []attribute.KeyValue) attribute.Set {
 	return attribute.NewSet(kvs...)
 }
 
-func (t *Table[T]) renew(g *group) {
+func (t *Table[T]) resetValues(g *group) {
 	values := make([]float64, t.offsets[len(t.Columns)])
 	copy(values, g.values)
 	for i := range t.Columns {

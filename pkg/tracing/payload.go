@@ -9,13 +9,13 @@ import (
 )
 
 // marked is the Owner of a sampled entry. So the context reaches the bookies' client through every queue and resend, and
-// entries that are not sampled are no larger for it.
+// unsampled entries need no extra field.
 type marked struct {
 	ledger.Payload // passes Retain and Release on
 	span           trace.SpanContext
 }
 
-// Mark returns the payload, with the same reference, as one whose storing is traced below span.
+// Mark returns the payload, with the same reference, marked so that its append is traced as a child of span.
 func Mark(p ledger.Payload, span trace.SpanContext) ledger.Payload {
 	return ledger.Payload{Data: p.Data, Owner: &marked{ledger.Payload{Owner: p.Owner}, span}}
 }

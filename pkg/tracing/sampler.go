@@ -15,8 +15,8 @@ type Sampler struct {
 	IgnoreParents bool    // no traceparent is looked at
 }
 
-// takes decides by the low half of a trace id.
-func (s Sampler) takes(low uint64) bool { return low>>1 < uint64(s.Ratio*(1<<63)) }
+// samples decides by the low half of a trace id.
+func (s Sampler) samples(low uint64) bool { return low>>1 < uint64(s.Ratio*(1<<63)) }
 
 // Parent is a W3C traceparent.
 type Parent struct {
@@ -54,10 +54,10 @@ func (s Sampler) Joins(p *Parent) bool {
 	if s.ParentBased {
 		return trace.TraceFlags(p.flags[0]).IsSampled()
 	}
-	return s.takes(binary.BigEndian.Uint64(p.trace[8:]))
+	return s.samples(binary.BigEndian.Uint64(p.trace[8:]))
 }
 
-// Entry is what tells one entry from all others.
+// Entry holds the fields that identify an entry.
 type Entry struct {
 	Topic       string
 	Producer    []byte
@@ -67,7 +67,7 @@ type Entry struct {
 }
 
 // Begins reports whether an entry without a traceparent is traced, and returns the ids of its first span. They are a hash
-// of the entry, so any broker that delivers it at any later time finds the same.
+// of the entry, so any broker that delivers it at any later time computes the same ids.
 func (s Sampler) Begins(e *Entry) (trace.SpanContext, bool) {
 	var b [37]byte
 	binary.LittleEndian.PutUint64(b[0:], xxhash.Sum64String(e.Topic))
@@ -80,7 +80,7 @@ func (s Sampler) Begins(e *Entry) (trace.SpanContext, bool) {
 		return xxhash.Sum64(b[:])
 	}
 	low := hash(0)
-	if !s.takes(low) {
+	if !s.samples(low) {
 		return trace.SpanContext{}, false
 	}
 	return sampledContext(traceID(hash(1), low), spanID(hash(2))), true

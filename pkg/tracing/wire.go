@@ -13,7 +13,7 @@ const wireSize = 4 + 16 + 8
 // MaxPerRequest bounds the contexts of one request, and so what tracing adds to its size.
 const MaxPerRequest = 1024
 
-// AppendContext encodes that a command of a request has an entry that is traced below span.
+// AppendContext encodes that a command of a request has an entry that is traced as a child of span.
 func AppendContext(b []byte, command int, span trace.SpanContext) []byte {
 	if len(b) >= MaxPerRequest*wireSize {
 		return b
