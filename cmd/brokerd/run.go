@@ -157,7 +157,7 @@ func (s *server) adminOptions() admin.Options {
 		Status:   s.status,
 		Health:   s.healthy,
 		Metrics:  s.tele.Handler(),
-		Broker:   s.broker.Directory(),
+		Broker:   admin.BrokerOf(s.broker),
 		Client:   s.peers,
 		PeerTLS:  s.conf.callsByTLS(),
 		Pprof:    s.conf.pprof,

@@ -18,29 +18,59 @@ import (
 	"geminga/pkg/topic"
 )
 
-// What broker.Directory has.
-var (
-	_ Broker  = broker.Directory{}
-	_ Lister  = broker.Directory{}
-	_ Counter = broker.Directory{}
-	_ Locator = broker.Directory{}
-)
-
 // plainBroker has stats and nothing else.
-type plainBroker struct{}
+// Like the other fakes it embeds the interfaces that it implements in part.
+type plainBroker struct {
+	Topics
+	Lookups
+}
 
-func (plainBroker) TopicStats(context.Context, protocol.TopicName) (topic.Stats, error) {
-	return topic.Stats{}, nil
+func (plainBroker) StatsOf(context.Context, protocol.TopicName, topic.StatsOptions) (*topic.Stats, error) {
+	return &topic.Stats{}, nil
+}
+
+func (plainBroker) Locate(context.Context, protocol.TopicName, bool) (broker.Location, error) {
+	return broker.Location{Here: true, Owned: true}, nil
+}
+
+// noListeners leaves addresses as they are.
+type noListeners struct{}
+
+func (noListeners) ListenerURLs(_ context.Context, service broker.Endpoints, _ string) (broker.Endpoints, error) {
+	return service, nil
+}
+
+func (noListeners) ListenerWebURLs(_ context.Context, web broker.Endpoints, _ string) (broker.Endpoints, error) {
+	return web, nil
 }
 
 // fakeBroker serves orders, and parts with its partitions.
-type fakeBroker struct{ partitions int }
+type fakeBroker struct {
+	plainBroker
+	Catalog
+	Policies
+	partitions int
+}
 
-func (f *fakeBroker) TopicStats(_ context.Context, name protocol.TopicName) (topic.Stats, error) {
+func (f *fakeBroker) PoliciesOfTopic(context.Context, protocol.TopicName) (own, applied policies, err error) {
+	return own, applied, nil
+}
+
+func (f *fakeBroker) PartitionsForClient(context.Context, protocol.TopicName, bool) (int, error) {
+	return f.partitions, nil
+}
+
+func (f *fakeBroker) StoredPartitions(context.Context, protocol.TopicName) ([]int, error) {
+	return nil, nil
+}
+
+func (f *fakeBroker) CreateTopic(context.Context, protocol.TopicName) error { return errNotYet }
+
+func (f *fakeBroker) StatsOf(_ context.Context, name protocol.TopicName, _ topic.StatsOptions) (*topic.Stats, error) {
 	if name.Local != "orders" && name.Local != "a/b c" {
-		return topic.Stats{}, fmt.Errorf("%s: %w", name, broker.ErrNoSuchTopic)
+		return nil, fmt.Errorf("%s: %w", name, broker.ErrNoSuchTopic)
 	}
-	return topic.Stats{MsgInCounter: 7, Subscriptions: map[string]*topic.SubscriptionStats{"s": {MsgBacklog: 3}}}, nil
+	return &topic.Stats{MsgInCounter: 7, Subscriptions: map[string]*topic.SubscriptionStats{"s": {MsgBacklog: 3}}}, nil
 }
 
 func (f *fakeBroker) NonPersistentTopics(context.Context, protocol.NamespaceName) []string {
@@ -107,7 +137,24 @@ func do(h http.Handler, method, path, body string) (int, string) {
 	return rec.Code, strings.TrimSpace(rec.Body.String())
 }
 
-func brokerOptions(b Broker) Options {
+// brokerOptions serves those services that a fake has.
+func brokerOptions(fake any) Options {
+	b := &Broker{Listeners: noListeners{}}
+	b.DynamicConfig, _ = fake.(DynamicConfig)
+	b.Tenants, _ = fake.(Tenants)
+	b.Namespaces, _ = fake.(Namespaces)
+	b.Policies, _ = fake.(Policies)
+	b.Schemas, _ = fake.(Schemas)
+	b.Catalog, _ = fake.(Catalog)
+	b.TopicLists, _ = fake.(TopicLists)
+	b.Lookups, _ = fake.(Lookups)
+	b.Topics, _ = fake.(Topics)
+	b.Subscriptions, _ = fake.(Subscriptions)
+	b.Messages, _ = fake.(Messages)
+	return optionsFor(b)
+}
+
+func optionsFor(b *Broker) Options {
 	return Options{
 		Broker:  b,
 		Health:  func(context.Context) error { return nil },

@@ -29,3 +29,14 @@ func (h *handler) authenticate(w http.ResponseWriter, r *http.Request) (*http.Re
 	h.opts.Logger.Debug("Request not authenticated", "remote", r.RemoteAddr, "error", err)
 	return r, false
 }
+
+// public reports whether a path is served without credentials: probes cannot show any.
+func (h *handler) public(r *http.Request) bool {
+	switch r.URL.EscapedPath() {
+	case "/healthz", "/readyz", "/status.html":
+		return true
+	case "/metrics", "/metrics/":
+		return !h.opts.AuthenticateMetrics
+	}
+	return false
+}

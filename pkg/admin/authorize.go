@@ -1,55 +1,48 @@
 package admin
 
 import (
-	"context"
+	"log/slog"
 	"net/http"
 	"strings"
 
 	"geminga/pkg/auth"
 	"geminga/pkg/authz"
+	"geminga/pkg/broker"
 )
 
-// Authorizer decides what a caller may do. Unlike the other parts of a Broker, one that lacks it allows everything.
-type Authorizer interface {
-	Authorizes() bool
-	Authorize(ctx context.Context, id auth.Identity, r authz.Request) error
+// guard checks the permissions of callers.
+type guard struct {
+	authorizer *broker.Authorizer // nil: everything is allowed
+	log        *slog.Logger
 }
 
-func (h *handler) authorizer() (Authorizer, bool) {
-	a, ok := h.opts.Broker.(Authorizer)
-	return a, ok && a.Authorizes()
-}
-
-func (h *handler) authorize(r *http.Request, request authz.Request) error {
-	if a, on := h.authorizer(); on {
-		return a.Authorize(r.Context(), auth.FromContext(r.Context()), request)
+func newGuard(o *Options) *guard {
+	g := &guard{log: o.Logger}
+	if b := o.Broker; b != nil && b.Authorizer != nil && b.Authorizer.Authorizes() {
+		g.authorizer = b.Authorizer
 	}
-	return nil
+	return g
 }
 
-// public reports whether a path is served without credentials: probes cannot show any.
-func (h *handler) public(r *http.Request) bool {
-	switch r.URL.EscapedPath() {
-	case "/healthz", "/readyz", "/status.html":
-		return true
-	case "/metrics", "/metrics/":
-		return !h.opts.AuthenticateMetrics
+func (g *guard) authorize(r *http.Request, request authz.Request) error {
+	if g.authorizer == nil {
+		return nil
 	}
-	return false
+	return g.authorizer.Authorize(r.Context(), auth.FromContext(r.Context()), request)
 }
 
-// guarded serves only callers who meet a need for what the path names.
-func (h *handler) guarded(need authz.Need, serve http.HandlerFunc) http.HandlerFunc {
-	if _, on := h.authorizer(); !on {
+// require serves only callers who have a permission on what the path names.
+func (g *guard) require(need authz.Need, serve http.HandlerFunc) http.HandlerFunc {
+	if g.authorizer == nil {
 		return serve
 	}
 	return func(w http.ResponseWriter, r *http.Request) {
 		request, err := requestOf(need, r)
 		if err == nil {
-			err = h.authorize(r, request)
+			err = g.authorize(r, request)
 		}
 		if err != nil {
-			h.fail(w, r, err)
+			fail(g.log, w, r, err)
 			return
 		}
 		serve(w, r)

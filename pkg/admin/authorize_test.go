@@ -37,7 +37,7 @@ func newGuardedPort(t *testing.T) *guardedPort {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.Close(context.Background()) })
-	g, o := &guardedPort{t: t}, brokerOptions(s.Directory())
+	g, o := &guardedPort{t: t}, optionsFor(BrokerOf(s))
 	o.Authenticator, o.AuthenticateMetrics, o.Pprof, o.Logger = a, true, true, slog.New(slog.NewTextHandler(&g.log, nil))
 	o.Status = func(context.Context) (any, error) { return "fine", nil }
 	g.h = newHandler(t, o)

@@ -11,40 +11,24 @@ import (
 	"geminga/pkg/broker"
 	"geminga/pkg/policy"
 	"geminga/pkg/protocol"
-	"geminga/pkg/topic"
 )
-
-// Backlogs moves the subscriptions of a topic that this broker serves.
-type Backlogs interface {
-	Skip(ctx context.Context, name protocol.TopicName, subscription string, entries int64) error
-	ClearBacklog(ctx context.Context, name protocol.TopicName, subscription string) error
-	Expire(ctx context.Context, name protocol.TopicName, subscription string, age time.Duration) error
-	ExpireTo(ctx context.Context, name protocol.TopicName, subscription string, to broker.Place) error
-	Reset(ctx context.Context, name protocol.TopicName, subscription string, to broker.Place) error
-	ResetToTime(ctx context.Context, name protocol.TopicName, subscription string, millis int64) error
-	AnalyzeBacklog(ctx context.Context, name protocol.TopicName, subscription string, from broker.Place, within time.Duration) (topic.Analysis, error)
-	BytesAfter(ctx context.Context, name protocol.TopicName, at broker.Place) (int64, error)
-	Trim(ctx context.Context, name protocol.TopicName) error
-	Truncate(ctx context.Context, name protocol.TopicName) error
-	CheckBacklogQuotas(ctx context.Context) error
-}
 
 const pathSubscription = pathTopic + "/subscription/{subscription}"
 
-func (h *handler) backlogRoutes() []route {
+func (a *subscriptionsAPI) backlogRoutes() []route {
 	return []route{
-		{"POST", pathSubscription + "/skip/{entries}", mayConsume, "acknowledge the first entries of the backlog", onPartition(h, skip)},
-		{"POST", pathSubscription + "/skip_all", mayConsume, "clear the backlog", onPersistent(h, h.skipAll)},
-		{"POST", pathSubscription + "/expireMessages/{seconds}", mayConsume, "acknowledge the messages that are older", onPersistent(h, h.expire)},
-		{"POST", pathTopic + "/all_subscription/expireMessages/{seconds}", mayConsumeAll, "the same for all subscriptions", onPersistent(h, h.expire)},
-		{"POST", pathSubscription + "/expireMessages", mayConsume, "acknowledge up to a message", toPlace(h, Backlogs.ExpireTo)},
-		{"POST", pathSubscription + "/resetcursor/{millis}", mayConsume, "go on at a time", onPersistent(h, h.resetToTime)},
-		{"POST", pathSubscription + "/resetcursor", mayConsume, "go on at a message", toPlace(h, Backlogs.Reset)},
-		{"POST", pathSubscription + "/analyzeBacklog", mayConsume, "count the messages of the backlog", onPartition(h, h.analyzeBacklog)},
-		{"PUT", pathTopic + "/backlogSize", mayConsume, "the bytes behind a message", onPartition(h, serveBacklogSize)},
-		{"POST", pathTopic + "/trim", tenantAdmin, "delete the ledgers that nothing keeps", onPersistent(h, h.trim)},
-		{"DELETE", pathTopic + "/truncate", tenantAdmin, "clear all backlogs and delete the messages", onPersistent(h, h.truncate)},
-		{"GET", pathAdmin + "/brokers/backlog-quota-check", superuser, "enforce the backlog quotas on this broker now", with(h, checkQuotas)},
+		{"POST", pathSubscription + "/skip/{entries}", mayConsume, "acknowledge the first entries of the backlog", a.on.partition(a.skip)},
+		{"POST", pathSubscription + "/skip_all", mayConsume, "clear the backlog", a.on.persistent(a.skipAll)},
+		{"POST", pathSubscription + "/expireMessages/{seconds}", mayConsume, "acknowledge the messages that are older", a.on.persistent(a.expire)},
+		{"POST", pathTopic + "/all_subscription/expireMessages/{seconds}", mayConsumeAll, "the same for all subscriptions", a.on.persistent(a.expire)},
+		{"POST", pathSubscription + "/expireMessages", mayConsume, "acknowledge up to a message", a.moveTo(Subscriptions.ExpireTo)},
+		{"POST", pathSubscription + "/resetcursor/{millis}", mayConsume, "go on at a time", a.on.persistent(a.resetToTime)},
+		{"POST", pathSubscription + "/resetcursor", mayConsume, "go on at a message", a.moveTo(Subscriptions.Reset)},
+		{"POST", pathSubscription + "/analyzeBacklog", mayConsume, "count the messages of the backlog", a.on.partition(a.analyzeBacklog)},
+		{"PUT", pathTopic + "/backlogSize", mayConsume, "the bytes behind a message", a.on.partition(a.serveBacklogSize)},
+		{"POST", pathTopic + "/trim", tenantAdmin, "delete the ledgers that nothing keeps", a.on.persistent(a.trim)},
+		{"DELETE", pathTopic + "/truncate", tenantAdmin, "clear all backlogs and delete the messages", a.on.persistent(a.truncate)},
+		{"GET", pathAdmin + "/brokers/backlog-quota-check", superuser, "enforce the backlog quotas on this broker now", a.on.broker(a.checkQuotas)},
 	}
 }
 
@@ -71,82 +55,86 @@ func readPlace(r *http.Request) (broker.Place, error) {
 	return at, err
 }
 
-func toPlace(h *handler, move func(Backlogs, context.Context, protocol.TopicName, string, broker.Place) error) http.HandlerFunc {
-	return onPartition(h, func(b Backlogs, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+func (a *subscriptionsAPI) moveTo(move func(Subscriptions, context.Context, protocol.TopicName, string, broker.Place) error) http.HandlerFunc {
+	return a.on.partition(func(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
 		to, err := readPlace(r)
 		if err != nil {
 			return err
 		}
-		return answerDone(w, move(b, r.Context(), name, subscriptionOf(r), to))
+		return answerDone(w, move(a.subscriptions, r.Context(), name, subscriptionOf(r), to))
 	})
 }
 
-func skip(b Backlogs, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+func (a *subscriptionsAPI) skip(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
 	n, err := number("entries", r.PathValue("entries"), math.MinInt64)
 	if err != nil {
 		return err
 	}
-	return answerDone(w, b.Skip(r.Context(), name, subscriptionOf(r), n))
+	return answerDone(w, a.subscriptions.Skip(r.Context(), name, subscriptionOf(r), n))
 }
 
-func (h *handler) skipAll(b Backlogs, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-	return h.changeWhole(w, r, name, nil, func(p protocol.TopicName) error { return b.ClearBacklog(r.Context(), p, subscriptionOf(r)) })
+func (a *subscriptionsAPI) skipAll(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	return a.owners.changeWhole(w, r, name, nil, func(p protocol.TopicName) error {
+		return a.subscriptions.ClearBacklog(r.Context(), p, subscriptionOf(r))
+	})
 }
 
-func (h *handler) expire(b Backlogs, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+func (a *subscriptionsAPI) expire(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
 	seconds, err := number("seconds", r.PathValue("seconds"), 0)
 	if err != nil {
 		return err
 	}
-	return h.changeWhole(w, r, name, nil, func(p protocol.TopicName) error {
-		return b.Expire(r.Context(), p, subscriptionOf(r), policy.Duration(seconds, time.Second))
+	return a.owners.changeWhole(w, r, name, nil, func(p protocol.TopicName) error {
+		return a.subscriptions.Expire(r.Context(), p, subscriptionOf(r), policy.Duration(seconds, time.Second))
 	})
 }
 
-func (h *handler) resetToTime(b Backlogs, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+func (a *subscriptionsAPI) resetToTime(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
 	millis, err := number("the time", r.PathValue("millis"), math.MinInt64)
 	if err != nil {
 		return err
 	}
-	return h.changeWhole(w, r, name, nil, func(p protocol.TopicName) error { return b.ResetToTime(r.Context(), p, subscriptionOf(r), millis) })
+	return a.owners.changeWhole(w, r, name, nil, func(p protocol.TopicName) error {
+		return a.subscriptions.ResetToTime(r.Context(), p, subscriptionOf(r), millis)
+	})
 }
 
-func (h *handler) truncate(b Backlogs, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-	return h.changeWhole(w, r, name, nil, func(p protocol.TopicName) error { return b.Truncate(r.Context(), p) })
+func (a *subscriptionsAPI) truncate(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	return a.owners.changeWhole(w, r, name, nil, func(p protocol.TopicName) error { return a.topics.Truncate(r.Context(), p) })
 }
 
 // trim answers 200 without a body, as Pulsar does.
-func (h *handler) trim(b Backlogs, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-	trim := func(p protocol.TopicName) error { return b.Trim(r.Context(), p) }
-	return h.plainOrPartitioned(w, r, name, func() error { return trim(name) }, func(n int) error { return h.changeEach(r, name, n, nil, trim) })
+func (a *subscriptionsAPI) trim(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	trim := func(p protocol.TopicName) error { return a.topics.Trim(r.Context(), p) }
+	return a.owners.plainOrPartitioned(w, r, name, func() error { return trim(name) }, func(n int) error { return a.owners.changeEach(r, name, n, nil, trim) })
 }
 
-func (h *handler) analyzeBacklog(b Backlogs, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+func (a *subscriptionsAPI) analyzeBacklog(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
 	var from broker.Place
 	if err := readJSON(r, &from); err != nil {
 		return err
 	}
-	a, err := b.AnalyzeBacklog(r.Context(), name, subscriptionOf(r), from, h.opts.RequestTimeout/2)
+	counted, err := a.subscriptions.AnalyzeBacklog(r.Context(), name, subscriptionOf(r), from, a.on.timeout/2)
 	result := object{ // there are neither markers nor entry filters
-		"entries": a.Entries, "messages": a.Messages, "aborted": a.Aborted, "markerMessages": 0,
-		"filterAcceptedEntries": a.Entries, "filterRejectedEntries": 0, "filterRescheduledEntries": 0,
-		"filterAcceptedMessages": a.Messages, "filterRejectedMessages": 0, "filterRescheduledMessages": 0,
+		"entries": counted.Entries, "messages": counted.Messages, "aborted": counted.Aborted, "markerMessages": 0,
+		"filterAcceptedEntries": counted.Entries, "filterRejectedEntries": 0, "filterRescheduledEntries": 0,
+		"filterAcceptedMessages": counted.Messages, "filterRejectedMessages": 0, "filterRescheduledMessages": 0,
 	}
-	if a.Entries > 0 {
-		result["firstMessageId"], result["lastMessageId"] = a.First.String(), a.Last.String()
+	if counted.Entries > 0 {
+		result["firstMessageId"], result["lastMessageId"] = counted.First.String(), counted.Last.String()
 	}
 	return reply(w, result, err)
 }
 
-func serveBacklogSize(b Backlogs, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+func (a *subscriptionsAPI) serveBacklogSize(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
 	at, err := readPlace(r)
 	if err != nil {
 		return err
 	}
-	n, err := b.BytesAfter(r.Context(), name, at)
+	n, err := a.messages.BytesAfter(r.Context(), name, at)
 	return reply(w, n, err)
 }
 
-func checkQuotas(b Backlogs, w http.ResponseWriter, r *http.Request) error {
-	return answerDone(w, b.CheckBacklogQuotas(r.Context()))
+func (a *subscriptionsAPI) checkQuotas(w http.ResponseWriter, r *http.Request) error {
+	return answerDone(w, a.topics.CheckBacklogQuotas(r.Context()))
 }

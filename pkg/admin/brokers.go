@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"net/http"
@@ -9,60 +8,59 @@ import (
 	"geminga/pkg/broker"
 )
 
-// Brokers knows the brokers and bookies of this cluster.
-type Brokers interface {
-	ClusterName() string
-	Version() string
-	Brokers() []string
-	Leader() broker.Member
-	BundlesOfBroker(ctx context.Context, name string) ([]string, error)
-	Bookies(ctx context.Context) ([]broker.Bookie, error)
+// brokersAPI serves the routes of brokers and bookies.
+type brokersAPI struct {
+	on      *adapter
+	owners  *forwarder
+	probes  *probes
+	brokers *broker.Brokers
+	config  DynamicConfig
 }
 
-func (h *handler) brokerRoutes() []route {
+func (a *brokersAPI) brokerRoutes() []route {
 	const path = pathAdmin + "/brokers"
 	routes := []route{
-		{"GET", path, superuser, "list the live brokers", with(h, listBrokers)},
-		{"GET", path + "/{cluster}", superuser, "list the live brokers", with(h, listBrokers)},
-		{"GET", path + "/{cluster}/{broker}/ownedNamespaces", superuser, "the bundles that a broker owns", with(h, serveOwnedBundles)},
-		{"GET", path + "/leaderBroker", superuser, "the broker that cleans up after deleted topics", with(h, h.serveLeader)},
-		{"GET", path + "/version", anybody, "Geminga's version", with(h, func(b Brokers, w http.ResponseWriter, _ *http.Request) error {
-			writeText(w, http.StatusOK, b.Version())
+		{"GET", path, superuser, "list the live brokers", a.on.broker(a.listBrokers)},
+		{"GET", path + "/{cluster}", superuser, "list the live brokers", a.on.broker(a.listBrokers)},
+		{"GET", path + "/{cluster}/{broker}/ownedNamespaces", superuser, "the bundles that a broker owns", a.on.broker(a.serveOwnedBundles)},
+		{"GET", path + "/leaderBroker", superuser, "the broker that cleans up after deleted topics", a.on.broker(a.serveLeader)},
+		{"GET", path + "/version", anybody, "Geminga's version", a.on.broker(func(w http.ResponseWriter, _ *http.Request) error {
+			writeText(w, http.StatusOK, a.brokers.Version())
 			return nil
 		})},
-		{"GET", path + "/internal-configuration", superuser, "where the metadata is", with(h, serveInternalConfiguration)},
-		{"GET", path + "/ready", anybody, "whether this broker is ready", h.serveStatusPage},
+		{"GET", path + "/internal-configuration", superuser, "where the metadata is", a.on.broker(a.serveInternalConfiguration)},
+		{"GET", path + "/ready", anybody, "whether this broker is ready", a.probes.serveStatusPage},
 	}
-	if h.alive != nil {
-		routes = append(routes, route{"GET", path + "/health", superuser, "whether this broker works", h.serveHealth})
+	if a.probes.alive != nil {
+		routes = append(routes, route{"GET", path + "/health", superuser, "whether this broker works", a.probes.serveHealth})
 	}
 	return append(routes,
-		route{"GET", pathAdmin + "/bookies/all", superuser, "the registered bookies, running or not", with(h, listBookies)},
-		route{"GET", pathAdmin + "/bookies/racks-info", superuser, "the racks that bookies were started with", with(h, serveRacks)})
+		route{"GET", pathAdmin + "/bookies/all", superuser, "the registered bookies, running or not", a.on.broker(a.listBookies)},
+		route{"GET", pathAdmin + "/bookies/racks-info", superuser, "the racks that bookies were started with", a.on.broker(a.serveRacks)})
 }
 
-func checkOwnCluster(b Brokers, r *http.Request) error {
-	if name := r.PathValue("cluster"); name != "" && name != b.ClusterName() {
-		return fmt.Errorf("%w here: these are the brokers of %q", broker.ErrNoCluster, b.ClusterName())
+func (a *brokersAPI) checkOwnCluster(r *http.Request) error {
+	if name := r.PathValue("cluster"); name != "" && name != a.brokers.ClusterName() {
+		return fmt.Errorf("%w here: these are the brokers of %q", broker.ErrNoCluster, a.brokers.ClusterName())
 	}
 	return nil
 }
 
-func listBrokers(b Brokers, w http.ResponseWriter, r *http.Request) error {
-	return answer(w)(b.Brokers(), checkOwnCluster(b, r))
+func (a *brokersAPI) listBrokers(w http.ResponseWriter, r *http.Request) error {
+	return answer(w)(a.brokers.ListBrokers(), a.checkOwnCluster(r))
 }
 
-func (h *handler) serveLeader(b Brokers, w http.ResponseWriter, r *http.Request) error {
-	leader := b.Leader()
-	web, err := h.clientWebURLs(r, leader.Web())
+func (a *brokersAPI) serveLeader(w http.ResponseWriter, r *http.Request) error {
+	leader := a.brokers.Leader()
+	web, err := a.owners.clientWebURLs(r, leader.Web())
 	return reply(w, map[string]string{"serviceUrl": web.For(r.TLS != nil), "brokerId": leader.Name()}, err)
 }
 
-func serveOwnedBundles(b Brokers, w http.ResponseWriter, r *http.Request) error {
-	if err := checkOwnCluster(b, r); err != nil {
+func (a *brokersAPI) serveOwnedBundles(w http.ResponseWriter, r *http.Request) error {
+	if err := a.checkOwnCluster(r); err != nil {
 		return err
 	}
-	bundles, err := b.BundlesOfBroker(r.Context(), r.PathValue("broker"))
+	bundles, err := a.brokers.BundlesOfBroker(r.Context(), r.PathValue("broker"))
 	owned := map[string]any{}
 	notIsolated := map[string]any{"broker_assignment": "shared", "is_controlled": false, "is_active": true}
 	for _, name := range bundles {
@@ -72,16 +70,16 @@ func serveOwnedBundles(b Brokers, w http.ResponseWriter, r *http.Request) error 
 }
 
 // serveInternalConfiguration gives the one store under Pulsar's four names. A standalone needs no setting for it.
-func serveInternalConfiguration(c Configuration, w http.ResponseWriter, _ *http.Request) error {
-	settings, err := c.RuntimeSettings()
+func (a *brokersAPI) serveInternalConfiguration(w http.ResponseWriter, _ *http.Request) error {
+	settings, err := a.config.RuntimeSettings()
 	store := settings["metadataStoreUrl"]
 	return reply(w, map[string]string{
 		"metadataStoreUrl": store, "configurationMetadataStoreUrl": store, "zookeeperServers": store, "configurationStoreServers": store,
 	}, err)
 }
 
-func listBookies(b Brokers, w http.ResponseWriter, r *http.Request) error {
-	bookies, err := b.Bookies(r.Context())
+func (a *brokersAPI) listBookies(w http.ResponseWriter, r *http.Request) error {
+	bookies, err := a.brokers.Bookies(r.Context())
 	shown := make([]map[string]string, len(bookies))
 	for i, bookie := range bookies {
 		shown[i] = map[string]string{"bookieId": bookie.ID, "address": bookie.Address}
@@ -89,8 +87,8 @@ func listBookies(b Brokers, w http.ResponseWriter, r *http.Request) error {
 	return reply(w, map[string]any{"bookies": shown}, err)
 }
 
-func serveRacks(b Brokers, w http.ResponseWriter, r *http.Request) error {
-	bookies, err := b.Bookies(r.Context())
+func (a *brokersAPI) serveRacks(w http.ResponseWriter, r *http.Request) error {
+	bookies, err := a.brokers.Bookies(r.Context())
 	var groups struct {
 		Default map[string]map[string]string `json:"default,omitempty"`
 	}

@@ -14,38 +14,36 @@ import (
 	"geminga/pkg/protocol"
 )
 
-// Bundles knows the bundles of namespaces. UnloadBundle and SplitBundle are for the owner.
-type Bundles interface {
-	Lister
-	Bundles(ctx context.Context, ns protocol.NamespaceName) (broker.Boundaries, error)
-	BundlesInUse(ctx context.Context, ns protocol.NamespaceName) ([]broker.Range, error)
-	LocateBundle(ctx context.Context, ns protocol.NamespaceName, r broker.Range, authoritative bool) (broker.Location, error)
-	UnloadBundle(ctx context.Context, ns protocol.NamespaceName, r broker.Range, destination string) error
-	SplitBundle(ctx context.Context, ns protocol.NamespaceName, r broker.Range, at []uint32, release bool) error
-	BundleTraffic(ctx context.Context, ns protocol.NamespaceName) (map[broker.Range]float64, error)
-	TrafficSplit(ns protocol.NamespaceName, r broker.Range) []uint32
-}
-
 const pathBundle = pathNamespace + "/{bundle}"
 
-func (h *handler) bundleRoutes() []route {
+// bundlesAPI serves bundles, and the lists of topics, which can be limited to a bundle (lists.go).
+type bundlesAPI struct {
+	on         *adapter
+	owners     *forwarder
+	namespaces Namespaces
+	lists      TopicLists
+	lookups    Lookups
+	bundles    *broker.Bundles
+}
+
+func (a *bundlesAPI) bundleRoutes() []route {
 	return []route{
-		{"GET", pathNamespace + "/bundles", mayLookUp, "the boundaries of the bundles", inNamespace(h, serveBundles)},
-		{"GET", "/lookup/v2/topic/{domain}/{tenant}/{namespace}/{topic}/bundle", mayLookUp, "the bundle of a topic", onTopic(h, serveBundleOfTopic)},
-		{"GET", pathBundle + "/topicHashPositions", tenantAdmin, "the hashes of a bundle's topics, or of the named `topics`", inNamespace(h, serveHashes)},
-		{"PUT", pathNamespace + "/unload", superuser, "unload all bundles", inNamespace(h, h.unloadNamespace)},
-		{"PUT", pathBundle + "/unload", superuser, "close a bundle's topics and release it, or give it to `destinationBroker`", h.onBundleOwner(unloadBundle)},
-		{"PUT", pathBundle + "/split", superuser, "split a bundle by `splitAlgorithmName`; with `unload`, release the parts", h.onBundleOwner(splitBundle)},
+		{"GET", pathNamespace + "/bundles", mayLookUp, "the boundaries of the bundles", a.on.namespace(a.serveBundles)},
+		{"GET", "/lookup/v2/topic/{domain}/{tenant}/{namespace}/{topic}/bundle", mayLookUp, "the bundle of a topic", a.on.topic(a.serveBundleOfTopic)},
+		{"GET", pathBundle + "/topicHashPositions", tenantAdmin, "the hashes of a bundle's topics, or of the named `topics`", a.on.namespace(a.serveHashes)},
+		{"PUT", pathNamespace + "/unload", superuser, "unload all bundles", a.on.namespace(a.unloadNamespace)},
+		{"PUT", pathBundle + "/unload", superuser, "close a bundle's topics and release it, or give it to `destinationBroker`", a.onBundleOwner(a.unloadBundle)},
+		{"PUT", pathBundle + "/split", superuser, "split a bundle by `splitAlgorithmName`; with `unload`, release the parts", a.onBundleOwner(a.splitBundle)},
 	}
 }
 
-func serveBundles(b Bundles, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
-	bundles, err := b.Bundles(r.Context(), ns)
+func (a *bundlesAPI) serveBundles(ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+	bundles, err := a.namespaces.Bundles(r.Context(), ns)
 	return reply(w, bundles, err)
 }
 
-func serveBundleOfTopic(b Bundles, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-	all, err := b.Bundles(r.Context(), name.NamespaceName())
+func (a *bundlesAPI) serveBundleOfTopic(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	all, err := a.namespaces.Bundles(r.Context(), name.NamespaceName())
 	if err == nil {
 		writeText(w, http.StatusOK, all.Of(name.String()).String())
 	}
@@ -53,14 +51,14 @@ func serveBundleOfTopic(b Bundles, name protocol.TopicName, w http.ResponseWrite
 }
 
 // bundleNamed takes a range, LARGEST for the bundle with most topics, or HOT for that with most traffic, if any has some.
-func bundleNamed(ctx context.Context, b Bundles, ns protocol.NamespaceName, name string) (broker.Range, error) {
-	all, err := b.Bundles(ctx, ns)
+func (a *bundlesAPI) bundleNamed(ctx context.Context, ns protocol.NamespaceName, name string) (broker.Range, error) {
+	all, err := a.namespaces.Bundles(ctx, ns)
 	if err != nil {
 		return broker.Range{}, err
 	}
 	switch name {
 	case "HOT":
-		traffic, err := b.BundleTraffic(ctx, ns)
+		traffic, err := a.bundles.BundleTraffic(ctx, ns)
 		if hot := hottest(all, traffic); err != nil || traffic[hot] > 0 {
 			return hot, err
 		}
@@ -68,7 +66,7 @@ func bundleNamed(ctx context.Context, b Bundles, ns protocol.NamespaceName, name
 	default:
 		return all.Named(name)
 	}
-	names, err := b.NamespaceTopics(ctx, ns)
+	names, err := a.lists.NamespaceTopics(ctx, ns)
 	largest, topics := broker.Range{High: all[1]}, map[broker.Range]int{}
 	for _, name := range names {
 		r := all.Of(name)
@@ -89,19 +87,19 @@ func hottest(all broker.Boundaries, traffic map[broker.Range]float64) (hot broke
 }
 
 // inBundle keeps the topics of the bundle that a request names in its path or query; all, if it names none.
-func inBundle(b Bundles, ns protocol.NamespaceName, r *http.Request, topics []string) ([]string, error) {
+func (a *bundlesAPI) inBundle(ns protocol.NamespaceName, r *http.Request, topics []string) ([]string, error) {
 	name := cmp.Or(r.PathValue("bundle"), r.URL.Query().Get("bundle"))
 	if name == "" {
 		return topics, nil
 	}
-	bundle, err := bundleNamed(r.Context(), b, ns, name)
+	bundle, err := a.bundleNamed(r.Context(), ns, name)
 	return slices.DeleteFunc(topics, func(topic string) bool { return !bundle.Has(topic) }), err
 }
 
-func serveHashes(b Bundles, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
-	names, err := b.NamespaceTopics(r.Context(), ns)
+func (a *bundlesAPI) serveHashes(ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+	names, err := a.lists.NamespaceTopics(r.Context(), ns)
 	if err == nil {
-		names, err = inBundle(b, ns, r, names)
+		names, err = a.inBundle(ns, r, names)
 	}
 	wanted, hashes := map[string]bool{}, map[string]uint32{}
 	for _, text := range r.URL.Query()["topics"] {
@@ -120,49 +118,51 @@ func serveHashes(b Bundles, ns protocol.NamespaceName, w http.ResponseWriter, r 
 }
 
 // onBundleOwner makes a change to a bundle of this broker, and redirects to the owner of any other.
-func (h *handler) onBundleOwner(change func(Bundles, protocol.NamespaceName, broker.Range, *http.Request) error) http.HandlerFunc {
-	return inNamespace(h, func(b Bundles, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
-		bundle, err := bundleNamed(r.Context(), b, ns, r.PathValue("bundle"))
+func (a *bundlesAPI) onBundleOwner(change func(protocol.NamespaceName, broker.Range, *http.Request) error) http.HandlerFunc {
+	return a.on.namespace(func(ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+		bundle, err := a.bundleNamed(r.Context(), ns, r.PathValue("bundle"))
 		if err != nil {
 			return err
 		}
-		switch at, err := b.LocateBundle(r.Context(), ns, bundle, authoritative(r)); {
+		switch at, err := a.lookups.LocateBundle(r.Context(), ns, bundle, authoritative(r)); {
 		case err != nil:
 			return err
 		case !at.Here:
-			return h.redirect(w, r, at)
+			return a.owners.redirect(w, r, at)
 		}
-		return answerDone(w, change(b, ns, bundle, r))
+		return answerDone(w, change(ns, bundle, r))
 	})
 }
 
-func unloadBundle(b Bundles, ns protocol.NamespaceName, bundle broker.Range, r *http.Request) error {
-	return b.UnloadBundle(r.Context(), ns, bundle, r.URL.Query().Get("destinationBroker"))
+func (a *bundlesAPI) unloadBundle(ns protocol.NamespaceName, bundle broker.Range, r *http.Request) error {
+	return a.bundles.UnloadBundle(r.Context(), ns, bundle, r.URL.Query().Get("destinationBroker"))
 }
 
 // unloadNamespace takes one bundle after the other: thousands of topics that close at once overload the metadata.
-func (h *handler) unloadNamespace(b Bundles, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
-	bundles, err := b.BundlesInUse(r.Context(), ns)
+func (a *bundlesAPI) unloadNamespace(ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+	bundles, err := a.bundles.BundlesInUse(r.Context(), ns)
 	for i, bundle := range bundles {
-		if err := h.unloadAtOwner(r.Context(), b, ns, bundle); err != nil {
+		if err := a.unloadAtOwner(r.Context(), ns, bundle); err != nil {
 			return fmt.Errorf("%d of %d bundles are unloaded, %s is not: %w", i, len(bundles), bundle, err)
 		}
 	}
 	return answerDone(w, err)
 }
 
-func (h *handler) unloadAtOwner(ctx context.Context, b Bundles, ns protocol.NamespaceName, bundle broker.Range) error {
-	at, err := b.LocateBundle(ctx, ns, bundle, false)
+func (a *bundlesAPI) unloadAtOwner(ctx context.Context, ns protocol.NamespaceName, bundle broker.Range) error {
+	at, err := a.lookups.LocateBundle(ctx, ns, bundle, false)
 	switch {
 	case err != nil || !at.Owned:
 		return err
 	case at.Here:
-		return b.UnloadBundle(ctx, ns, bundle, "")
-	case at.Web().For(h.opts.PeerTLS) == "":
-		return fmt.Errorf("%w: %s", errNoWebURL, at.Service().Any())
+		return a.bundles.UnloadBundle(ctx, ns, bundle, "")
 	}
-	target := fmt.Sprintf("%s%s/namespaces/%s/%s/%s/unload", at.Web().For(h.opts.PeerTLS), pathAdmin, escape(ns.Tenant), escape(ns.Local()), bundle)
-	return call{method: http.MethodPut}.send(ctx, h.opts.Client, target)
+	webURL, err := a.owners.peerURL(at)
+	if err != nil {
+		return err
+	}
+	target := fmt.Sprintf("%s%s/namespaces/%s/%s/%s/unload", webURL, pathAdmin, escape(ns.Tenant), escape(ns.Local()), bundle)
+	return call{method: http.MethodPut}.send(ctx, a.owners.opts.Client, target)
 }
 
 // Values of splitAlgorithmName.
@@ -173,19 +173,19 @@ const (
 	splitByTraffic   = "flow_or_qps_equally_divide"
 )
 
-func splitBundle(b Bundles, ns protocol.NamespaceName, bundle broker.Range, r *http.Request) (err error) {
+func (a *bundlesAPI) splitBundle(ns protocol.NamespaceName, bundle broker.Range, r *http.Request) (err error) {
 	var at []uint32
 	query := r.URL.Query()
 	switch algorithm := cmp.Or(query.Get("splitAlgorithmName"), splitByRange); algorithm {
 	case splitByRange:
 		at = []uint32{bundle.Low + (bundle.High-bundle.Low)/2}
 	case splitByTopics:
-		names, err := b.NamespaceTopics(r.Context(), ns)
+		names, err := a.lists.NamespaceTopics(r.Context(), ns)
 		if at = medianHash(bundle, names); err != nil || at == nil {
 			return err // as in Pulsar, a bundle with fewer than two topics stays as it is
 		}
 	case splitByTraffic:
-		if at = b.TrafficSplit(ns, bundle); at == nil {
+		if at = a.bundles.TrafficSplit(ns, bundle); at == nil {
 			return nil // no traffic to divide
 		}
 	case splitByPositions:
@@ -195,7 +195,7 @@ func splitBundle(b Bundles, ns protocol.NamespaceName, bundle broker.Range, r *h
 	default:
 		return fmt.Errorf("%w: splitAlgorithmName %.50q is none of %s, %s, %s, %s", broker.ErrBadBundle, algorithm, splitByRange, splitByTopics, splitByPositions, splitByTraffic)
 	}
-	return b.SplitBundle(r.Context(), ns, bundle, at, query.Get("unload") == "true")
+	return a.bundles.SplitBundle(r.Context(), ns, bundle, at, query.Get("unload") == "true")
 }
 
 // medianHash returns the position that has half of a bundle's topics on each side, or nothing.

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"net/http"
@@ -10,36 +9,32 @@ import (
 	"geminga/pkg/broker"
 )
 
-// Clusters keeps the names and addresses of clusters.
-type Clusters interface {
-	Clusters(ctx context.Context) ([]string, error)
-	CheckClusters(ctx context.Context, names []string) error
-	Cluster(ctx context.Context, name string) (broker.Cluster, error)
-	CreateCluster(ctx context.Context, name string, c broker.Cluster) error
-	EditCluster(ctx context.Context, name string, edit func(*broker.Cluster)) error
-	DeleteCluster(ctx context.Context, name string) error
+// clustersAPI serves the routes of clusters.
+type clustersAPI struct {
+	on       *adapter
+	clusters *broker.Clusters
 }
 
-func (h *handler) clusterRoutes() []route {
+func (a *clustersAPI) clusterRoutes() []route {
 	const path = pathAdmin + "/clusters/{cluster}"
 	return []route{
-		{"GET", pathAdmin + "/clusters", anybody, "list the clusters", with(h, func(c Clusters, w http.ResponseWriter, r *http.Request) error {
-			return answer(w)(c.Clusters(r.Context()))
+		{"GET", pathAdmin + "/clusters", anybody, "list the clusters", a.on.broker(func(w http.ResponseWriter, r *http.Request) error {
+			return answer(w)(a.clusters.ListClusters(r.Context()))
 		})},
-		{"GET", path, superuser, "a cluster's addresses", h.ofCluster(serveCluster)},
-		{"PUT", path, superuser, noReplication, with(h, storeCluster)},
-		{"POST", path, superuser, noReplication, with(h, storeCluster)},
-		{"DELETE", path, superuser, "forget another cluster", with(h, func(c Clusters, w http.ResponseWriter, r *http.Request) error {
-			return answerDone(w, c.DeleteCluster(r.Context(), r.PathValue("cluster")))
+		{"GET", path, superuser, "a cluster's addresses", a.ofCluster(serveCluster)},
+		{"PUT", path, superuser, noReplication, a.on.broker(a.storeCluster)},
+		{"POST", path, superuser, noReplication, a.on.broker(a.storeCluster)},
+		{"DELETE", path, superuser, "forget another cluster", a.on.broker(func(w http.ResponseWriter, r *http.Request) error {
+			return answerDone(w, a.clusters.DeleteCluster(r.Context(), r.PathValue("cluster")))
 		})},
-		{"GET", path + "/peers", superuser, noReplication, h.ofCluster(func(w http.ResponseWriter, c broker.Cluster) {
+		{"GET", path + "/peers", superuser, noReplication, a.ofCluster(func(w http.ResponseWriter, c broker.Cluster) {
 			writeJSON(w, http.StatusOK, c[fieldPeers])
 		})},
-		{"POST", path + "/peers", superuser, noReplication, with(h, storePeers)},
-		{"GET", path + "/failureDomains", superuser, "always empty: bundles are placed by load alone", h.ofCluster(func(w http.ResponseWriter, _ broker.Cluster) {
+		{"POST", path + "/peers", superuser, noReplication, a.on.broker(a.storePeers)},
+		{"GET", path + "/failureDomains", superuser, "always empty: bundles are placed by load alone", a.ofCluster(func(w http.ResponseWriter, _ broker.Cluster) {
 			writeJSON(w, http.StatusOK, struct{}{})
 		})},
-		{"GET", path + "/namespaceIsolationPolicies", superuser, "always 404, as in a Pulsar that has none", h.ofCluster(func(w http.ResponseWriter, _ broker.Cluster) {
+		{"GET", path + "/namespaceIsolationPolicies", superuser, "always 404, as in a Pulsar that has none", a.ofCluster(func(w http.ResponseWriter, _ broker.Cluster) {
 			writeReason(w, http.StatusNotFound, "there are no namespace isolation policies: any broker may own any bundle")
 		})},
 		{"GET", pathAdmin + "/resourcegroups", superuser, "always empty: there are no resource groups", func(w http.ResponseWriter, _ *http.Request) {
@@ -50,9 +45,9 @@ func (h *handler) clusterRoutes() []route {
 
 const fieldPeers = "peerClusterNames"
 
-func (h *handler) ofCluster(serve func(http.ResponseWriter, broker.Cluster)) http.HandlerFunc {
-	return with(h, func(c Clusters, w http.ResponseWriter, r *http.Request) error {
-		cluster, err := c.Cluster(r.Context(), r.PathValue("cluster"))
+func (a *clustersAPI) ofCluster(serve func(http.ResponseWriter, broker.Cluster)) http.HandlerFunc {
+	return a.on.broker(func(w http.ResponseWriter, r *http.Request) error {
+		cluster, err := a.clusters.Cluster(r.Context(), r.PathValue("cluster"))
 		if err == nil {
 			serve(w, cluster)
 		}
@@ -67,7 +62,7 @@ func serveCluster(w http.ResponseWriter, c broker.Cluster) {
 }
 
 // storeCluster answers 200 without a body, as Pulsar does.
-func storeCluster(c Clusters, _ http.ResponseWriter, r *http.Request) error {
+func (a *clustersAPI) storeCluster(_ http.ResponseWriter, r *http.Request) error {
 	var data broker.Cluster
 	if err := readJSON(r, &data); err != nil {
 		return err
@@ -84,18 +79,18 @@ func storeCluster(c Clusters, _ http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	if r.Method == http.MethodPut {
-		return c.CreateCluster(r.Context(), r.PathValue("cluster"), data)
+		return a.clusters.CreateCluster(r.Context(), r.PathValue("cluster"), data)
 	}
-	return c.EditCluster(r.Context(), r.PathValue("cluster"), func(stored *broker.Cluster) { *stored = data })
+	return a.clusters.EditCluster(r.Context(), r.PathValue("cluster"), func(stored *broker.Cluster) { *stored = data })
 }
 
-func storePeers(c Clusters, w http.ResponseWriter, r *http.Request) error {
+func (a *clustersAPI) storePeers(w http.ResponseWriter, r *http.Request) error {
 	var peers []string
 	if err := readJSON(r, &peers); err != nil {
 		return err
 	}
-	if err := c.CheckClusters(r.Context(), peers); err != nil {
+	if err := a.clusters.CheckClusters(r.Context(), peers); err != nil {
 		return err
 	}
-	return answerDone(w, c.EditCluster(r.Context(), r.PathValue("cluster"), func(stored *broker.Cluster) { (*stored)[fieldPeers] = peers }))
+	return answerDone(w, a.clusters.EditCluster(r.Context(), r.PathValue("cluster"), func(stored *broker.Cluster) { (*stored)[fieldPeers] = peers }))
 }

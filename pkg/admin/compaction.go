@@ -4,26 +4,20 @@ import (
 	"context"
 	"net/http"
 
+	"geminga/pkg/broker"
 	"geminga/pkg/protocol"
-	"geminga/pkg/topic"
 )
 
-// Compactor compacts the topics that this broker serves.
-type Compactor interface {
-	Compact(ctx context.Context, name protocol.TopicName) error
-	Compactions(ctx context.Context, name protocol.TopicName) (topic.CompactionStats, error)
-}
-
-func (h *handler) compactionRoutes() []route {
+func (a *topicsAPI) compactionRoutes() []route {
 	return []route{
-		{"PUT", pathTopic + "/compaction", tenantAdmin, "start a compaction", onPersistent(h, h.compact)},
-		{"GET", pathTopic + "/compaction", tenantAdmin, "how the last one since the topic was opened went", onPersistent(h, h.serveCompaction)},
-		{"GET", pathPersistent + "/offload", tenantAdmin, "always NOT_RUN: there is no tiered storage", h.serveOffload},
+		{"PUT", pathTopic + "/compaction", tenantAdmin, "start a compaction", a.on.persistent(a.compact)},
+		{"GET", pathTopic + "/compaction", tenantAdmin, "how the last one since the topic was opened went", a.on.persistent(a.serveCompaction)},
+		{"GET", pathPersistent + "/offload", tenantAdmin, "always NOT_RUN: there is no tiered storage", a.on.owner(a.serveOffload)},
 	}
 }
 
-func (h *handler) compact(c Compactor, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-	return h.changeWhole(w, r, name, nil, func(p protocol.TopicName) error { return c.Compact(r.Context(), p) })
+func (a *topicsAPI) compact(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	return a.owners.changeWhole(w, r, name, nil, func(p protocol.TopicName) error { return a.topics.Compact(r.Context(), p) })
 }
 
 // processStatus is Pulsar's LongRunningProcessStatus.
@@ -32,8 +26,8 @@ type processStatus struct {
 	LastError string `json:"lastError"`
 }
 
-func compactionStatus(ctx context.Context, c Compactor, name protocol.TopicName) (processStatus, error) {
-	switch st, err := c.Compactions(ctx, name); {
+func (a *topicsAPI) compactionStatus(ctx context.Context, name protocol.TopicName) (processStatus, error) {
+	switch st, err := a.topics.Compactions(ctx, name); {
 	case st.Running:
 		return processStatus{Status: "RUNNING"}, err
 	case st.LastError != nil:
@@ -46,13 +40,13 @@ func compactionStatus(ctx context.Context, c Compactor, name protocol.TopicName)
 }
 
 // serveCompaction says of a partitioned topic that it has succeeded only when all partitions have.
-func (h *handler) serveCompaction(c Compactor, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-	here := func(p protocol.TopicName) (processStatus, error) { return compactionStatus(r.Context(), c, p) }
-	return h.plainOrPartitioned(w, r, name, func() error {
+func (a *topicsAPI) serveCompaction(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	here := func(p protocol.TopicName) (processStatus, error) { return a.compactionStatus(r.Context(), p) }
+	return a.owners.plainOrPartitioned(w, r, name, func() error {
 		status, err := here(name)
 		return reply(w, status, err)
 	}, func(n int) error {
-		each, err := askEach(h, r, name, n, question[processStatus]{below: "/compaction", here: here})
+		each, err := askEach(a.owners, r, name, n, question[processStatus]{below: "/compaction", here: here})
 		whole, weight := processStatus{}, map[string]int{"SUCCESS": 1, "NOT_RUN": 2, "ERROR": 3, "RUNNING": 4}
 		for _, st := range each {
 			if weight[st.Status] > weight[whole.Status] {
@@ -61,4 +55,13 @@ func (h *handler) serveCompaction(c Compactor, name protocol.TopicName, w http.R
 		}
 		return reply(w, whole, err)
 	})
+}
+
+// serveOffload says of a topic that exists that it was never offloaded.
+func (a *topicsAPI) serveOffload(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	_, err := a.topics.TopicStats(r.Context(), name)
+	return reply(w, struct {
+		processStatus
+		First entryID `json:"firstUnoffloadedMessage"`
+	}{processStatus{Status: "NOT_RUN"}, wholeEntry(broker.MessageID{Ledger: -1, Entry: -1})}, err)
 }

@@ -8,8 +8,6 @@ import (
 	"geminga/pkg/broker"
 )
 
-var _ Configuration = broker.Directory{}
-
 // settable is a broker with one setting.
 type settable struct {
 	plainBroker

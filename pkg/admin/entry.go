@@ -18,8 +18,8 @@ import (
 )
 
 // writeEntry answers a stored entry: what its metadata says in headers, the message or the batch as the body.
-func writeEntry(ctx context.Context, w http.ResponseWriter, s Stored, name protocol.TopicName, id broker.MessageID) error {
-	e, err := s.ReadEntry(ctx, name, id.Ledger, id.Entry)
+func (a *messagesAPI) writeEntry(ctx context.Context, w http.ResponseWriter, name protocol.TopicName, id broker.MessageID) error {
+	e, err := a.messages.ReadEntry(ctx, name, id.Ledger, id.Entry)
 	if err != nil {
 		return err
 	}

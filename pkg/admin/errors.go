@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 
 	"geminga/pkg/authz"
@@ -27,78 +28,73 @@ var (
 	errBadCount = errors.New("the number of partitions must be a whole number from 1 to 10000")
 )
 
-// codes is the table from errors to HTTP status, as Pulsar answers them; the first match counts.
-func codes() []struct {
+// statusTable maps errors to the HTTP status that Pulsar answers; the first match counts.
+var statusTable = []struct {
 	err  error
 	code int
-} {
-	return []struct {
-		err  error
-		code int
-	}{
-		{authz.ErrDenied, http.StatusForbidden},
-		{broker.ErrNoSuchTopic, http.StatusNotFound},
-		{broker.ErrTopicExists, http.StatusConflict},
-		{broker.ErrFewerPartitions, http.StatusUnprocessableEntity},
-		{broker.ErrPartitioned, http.StatusConflict},
-		{broker.ErrNotPartitioned, http.StatusConflict},
-		{broker.ErrStrayPartition, http.StatusConflict},
-		{broker.ErrSubscriptionExists, http.StatusConflict},
-		{broker.ErrNoListener, http.StatusPreconditionFailed},
-		{broker.ErrTooManyTopics, http.StatusPreconditionFailed},
-		{broker.ErrBadName, http.StatusPreconditionFailed},
-		{errBadValue, http.StatusBadRequest},
-		{broker.ErrNoTenant, http.StatusNotFound},
-		{broker.ErrTenantExists, http.StatusConflict},
-		{broker.ErrTenantNotEmpty, http.StatusConflict},
-		{broker.ErrBadTenant, http.StatusBadRequest},
-		{broker.ErrInvalidName, http.StatusPreconditionFailed},
-		{broker.ErrNoForce, http.StatusMethodNotAllowed},
-		{broker.ErrNoCluster, http.StatusNotFound},
-		{broker.ErrClusterExists, http.StatusConflict},
-		{broker.ErrUnknownClusters, http.StatusPreconditionFailed},
-		{broker.ErrOwnCluster, http.StatusPreconditionFailed},
-		{broker.ErrBadDestination, http.StatusConflict},
-		{broker.ErrNoBroker, http.StatusNotFound},
-		{broker.ErrBadBundle, http.StatusPreconditionFailed},
-		{broker.ErrNoNamespace, http.StatusNotFound},
-		{broker.ErrNamespaceExists, http.StatusConflict},
-		{broker.ErrNamespaceNotEmpty, http.StatusConflict},
-		{broker.ErrBadPolicies, http.StatusBadRequest},
-		{policy.ErrOutOfRange, http.StatusPreconditionFailed},
-		{policy.ErrNotSupported, http.StatusPreconditionFailed},
-		{broker.ErrNotDynamic, http.StatusPreconditionFailed},
-		{broker.ErrBadSetting, http.StatusPreconditionFailed},
-		{policy.ErrMalformed, http.StatusBadRequest},
-		{schema.ErrIncompatible, http.StatusConflict},
-		{schema.ErrInvalid, http.StatusUnprocessableEntity},
-		{topic.ErrCompacting, http.StatusConflict},
-		{topic.ErrNoEntry, http.StatusNotFound},
-		{topic.ErrNoSubscription, http.StatusNotFound},
-		{topic.ErrNothingToExpire, http.StatusConflict},
-		{topic.ErrEmpty, http.StatusPreconditionFailed},
-		{topic.ErrNoIndex, http.StatusPreconditionFailed},
-		{protocol.ErrBadPayload, http.StatusUnprocessableEntity},
-		{errNoPartitions, http.StatusNotAcceptable},
-		{topic.ErrInUse, http.StatusPreconditionFailed},
-		{topic.ErrConsumerBusy, http.StatusPreconditionFailed},
-		{errBadBody, http.StatusBadRequest},
-		{errBadEntry, http.StatusPreconditionFailed},
-		{protocol.ErrBadTopicName, http.StatusPreconditionFailed},
-		{protocol.ErrBadNamespace, http.StatusPreconditionFailed},
-		{errBadCount, http.StatusPreconditionFailed},
-		{errNotYet, http.StatusNotImplemented},
-		{topic.ErrNotSupported, http.StatusNotImplemented},
-		{topic.ErrNotAllowed, http.StatusMethodNotAllowed},
-		{topic.ErrNotReady, http.StatusServiceUnavailable},
-		{errNoWebURL, http.StatusServiceUnavailable},
-		{context.DeadlineExceeded, http.StatusServiceUnavailable},
-		{context.Canceled, http.StatusServiceUnavailable},
-	}
+}{
+	{authz.ErrDenied, http.StatusForbidden},
+	{broker.ErrNoSuchTopic, http.StatusNotFound},
+	{broker.ErrTopicExists, http.StatusConflict},
+	{broker.ErrFewerPartitions, http.StatusUnprocessableEntity},
+	{broker.ErrPartitioned, http.StatusConflict},
+	{broker.ErrNotPartitioned, http.StatusConflict},
+	{broker.ErrStrayPartition, http.StatusConflict},
+	{broker.ErrSubscriptionExists, http.StatusConflict},
+	{broker.ErrNoListener, http.StatusPreconditionFailed},
+	{broker.ErrTooManyTopics, http.StatusPreconditionFailed},
+	{broker.ErrBadName, http.StatusPreconditionFailed},
+	{errBadValue, http.StatusBadRequest},
+	{broker.ErrNoTenant, http.StatusNotFound},
+	{broker.ErrTenantExists, http.StatusConflict},
+	{broker.ErrTenantNotEmpty, http.StatusConflict},
+	{broker.ErrBadTenant, http.StatusBadRequest},
+	{broker.ErrInvalidName, http.StatusPreconditionFailed},
+	{broker.ErrNoForce, http.StatusMethodNotAllowed},
+	{broker.ErrNoCluster, http.StatusNotFound},
+	{broker.ErrClusterExists, http.StatusConflict},
+	{broker.ErrUnknownClusters, http.StatusPreconditionFailed},
+	{broker.ErrOwnCluster, http.StatusPreconditionFailed},
+	{broker.ErrBadDestination, http.StatusConflict},
+	{broker.ErrNoBroker, http.StatusNotFound},
+	{broker.ErrBadBundle, http.StatusPreconditionFailed},
+	{broker.ErrNoNamespace, http.StatusNotFound},
+	{broker.ErrNamespaceExists, http.StatusConflict},
+	{broker.ErrNamespaceNotEmpty, http.StatusConflict},
+	{broker.ErrBadPolicies, http.StatusBadRequest},
+	{policy.ErrOutOfRange, http.StatusPreconditionFailed},
+	{policy.ErrNotSupported, http.StatusPreconditionFailed},
+	{broker.ErrNotDynamic, http.StatusPreconditionFailed},
+	{broker.ErrBadSetting, http.StatusPreconditionFailed},
+	{policy.ErrMalformed, http.StatusBadRequest},
+	{schema.ErrIncompatible, http.StatusConflict},
+	{schema.ErrInvalid, http.StatusUnprocessableEntity},
+	{topic.ErrCompacting, http.StatusConflict},
+	{topic.ErrNoEntry, http.StatusNotFound},
+	{topic.ErrNoSubscription, http.StatusNotFound},
+	{topic.ErrNothingToExpire, http.StatusConflict},
+	{topic.ErrEmpty, http.StatusPreconditionFailed},
+	{topic.ErrNoIndex, http.StatusPreconditionFailed},
+	{protocol.ErrBadPayload, http.StatusUnprocessableEntity},
+	{errNoPartitions, http.StatusNotAcceptable},
+	{topic.ErrInUse, http.StatusPreconditionFailed},
+	{topic.ErrConsumerBusy, http.StatusPreconditionFailed},
+	{errBadBody, http.StatusBadRequest},
+	{errBadEntry, http.StatusPreconditionFailed},
+	{protocol.ErrBadTopicName, http.StatusPreconditionFailed},
+	{protocol.ErrBadNamespace, http.StatusPreconditionFailed},
+	{errBadCount, http.StatusPreconditionFailed},
+	{errNotYet, http.StatusNotImplemented},
+	{topic.ErrNotSupported, http.StatusNotImplemented},
+	{topic.ErrNotAllowed, http.StatusMethodNotAllowed},
+	{topic.ErrNotReady, http.StatusServiceUnavailable},
+	{errNoWebURL, http.StatusServiceUnavailable},
+	{context.DeadlineExceeded, http.StatusServiceUnavailable},
+	{context.Canceled, http.StatusServiceUnavailable},
 }
 
-// code is the HTTP status of an error: another broker's, what the table says, or 500.
-func (h *handler) code(err error) int {
+// statusOf is the HTTP status of an error: another broker's, what the table says, or 500.
+func statusOf(err error) int {
 	var elsewhere *elsewhereError
 	if errors.As(err, &elsewhere) {
 		return elsewhere.code
@@ -106,7 +102,7 @@ func (h *handler) code(err error) int {
 	if broker.Transient(err) {
 		return http.StatusServiceUnavailable
 	}
-	for _, c := range h.codes {
+	for _, c := range statusTable {
 		if errors.Is(err, c.err) {
 			return c.code
 		}
@@ -115,10 +111,10 @@ func (h *handler) code(err error) int {
 }
 
 // fail answers an error in Pulsar's shape.
-func (h *handler) fail(w http.ResponseWriter, r *http.Request, err error) {
-	code := h.code(err)
+func fail(log *slog.Logger, w http.ResponseWriter, r *http.Request, err error) {
+	code := statusOf(err)
 	if code == http.StatusInternalServerError {
-		h.opts.Logger.Warn("admin request failed", "method", r.Method, "path", loggedPath(r), "error", err)
+		log.Warn("admin request failed", "method", r.Method, "path", loggedPath(r), "error", err)
 	}
 	writeReason(w, code, err.Error())
 }

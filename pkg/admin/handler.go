@@ -9,17 +9,13 @@ import (
 
 const maxBody = 64 << 10
 
-// handler serves one daemon.
+// handler authenticates the requests of one daemon and routes them.
 type handler struct {
-	opts  Options
-	mux   *http.ServeMux // the paths that every daemon has
-	rest  router         // Pulsar's paths
-	ready []*probe
-	alive *probe // Options.Health
-	codes []struct {
-		err  error
-		code int
-	}
+	opts   *Options
+	mux    *http.ServeMux // the paths that every daemon has
+	rest   router         // Pulsar's paths
+	guard  *guard
+	probes *probes
 }
 
 // New makes the handler, for servers of the caller's own; Open serves it.
@@ -28,16 +24,10 @@ func New(o Options) (http.Handler, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	h := &handler{opts: o, mux: http.NewServeMux(), codes: codes()}
-	for _, c := range o.Ready {
-		h.ready = append(h.ready, newProbe(c))
-	}
+	h := &handler{opts: &o, mux: http.NewServeMux(), guard: newGuard(&o), probes: newProbes(&o)}
 	h.routeOperations()
-	if o.Health != nil {
-		h.alive = newProbe(Check{Name: "health", Func: o.Health})
-	}
 	if o.Broker != nil {
-		h.rest = newRouter(h.routes())
+		h.rest = newRouter(routes(&o, h.guard, h.probes))
 		for i := range h.rest {
 			h.wrap(&h.rest[i].route)
 		}
@@ -48,31 +38,31 @@ func New(o Options) (http.Handler, error) {
 // wrap puts what all routes share around the handler of one.
 func (h *handler) wrap(r *route) {
 	does := r.does
-	if _, on := h.authorizer(); !on && strings.HasPrefix(does, withAuthorization) {
+	if h.guard.authorizer == nil && strings.HasPrefix(does, withAuthorization) {
 		does = noEffect + "authorizationEnabled is false"
 	}
-	r.serve = h.guarded(r.needs, warnOfNoEffect(does, r.serve))
+	r.serve = h.guard.require(r.needs, warnOfNoEffect(does, r.serve))
 	r.serve = h.audited(*r)
 }
 
 // routeOperations are the paths that every daemon has.
 func (h *handler) routeOperations() {
 	h.mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { writeText(w, http.StatusOK, "ok") })
-	h.mux.HandleFunc("GET /readyz", h.serveReady)
-	h.mux.HandleFunc("GET /status.html", h.serveStatusPage)
+	h.mux.HandleFunc("GET /readyz", h.probes.serveReady)
+	h.mux.HandleFunc("GET /status.html", h.probes.serveStatusPage)
 	if h.opts.Metrics != nil {
 		h.mux.Handle("GET /metrics", h.opts.Metrics)
 		h.mux.Handle("GET /metrics/", h.opts.Metrics) // where Pulsar's redirect leads
 	}
 	if h.opts.Status != nil {
-		h.mux.HandleFunc("GET /status", h.guarded(superuser, h.serveStatus))
+		h.mux.HandleFunc("GET /status", h.guard.require(superuser, h.serveStatus))
 	}
 	if h.opts.Pprof {
-		h.mux.HandleFunc("/debug/pprof/", h.guarded(superuser, pprof.Index))
-		h.mux.HandleFunc("/debug/pprof/cmdline", h.guarded(superuser, pprof.Cmdline))
-		h.mux.HandleFunc("/debug/pprof/profile", h.guarded(superuser, pprof.Profile))
-		h.mux.HandleFunc("/debug/pprof/symbol", h.guarded(superuser, pprof.Symbol))
-		h.mux.HandleFunc("/debug/pprof/trace", h.guarded(superuser, pprof.Trace))
+		h.mux.HandleFunc("/debug/pprof/", h.guard.require(superuser, pprof.Index))
+		h.mux.HandleFunc("/debug/pprof/cmdline", h.guard.require(superuser, pprof.Cmdline))
+		h.mux.HandleFunc("/debug/pprof/profile", h.guard.require(superuser, pprof.Profile))
+		h.mux.HandleFunc("/debug/pprof/symbol", h.guard.require(superuser, pprof.Symbol))
+		h.mux.HandleFunc("/debug/pprof/trace", h.guard.require(superuser, pprof.Trace))
 	}
 }
 
@@ -124,7 +114,7 @@ func (h *handler) serveStatus(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	status, err := h.opts.Status(ctx)
 	if err != nil {
-		h.fail(w, r, err)
+		fail(h.opts.Logger, w, r, err)
 		return
 	}
 	writeJSON(w, http.StatusOK, status)

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -14,54 +13,48 @@ import (
 	"geminga/pkg/topic"
 )
 
-// Inspector shows the ledgers and cursors of a topic that this broker serves.
-type Inspector interface {
-	Counter
-	Internals(ctx context.Context, name protocol.TopicName) (topic.Internals, error)
-}
-
-func (h *handler) internalRoutes() []route {
+func (a *topicsAPI) internalRoutes() []route {
 	return []route{
-		{"GET", pathTopic + "/internalStats", mayLookUp, "ledgers and cursors", onTopic(h, h.serveInternalStats)},
-		{"GET", pathTopic + "/partitioned-internalStats", mayLookUp, "the same of each partition", onTopic(h, h.servePartitionedInternals)},
-		{"GET", pathTopic + "/internal-info", mayLookUp, "the records of a topic and its cursors", onPersistent(h, h.serveInternalInfo)},
-		{"GET", pathTopic + "/backlog", mayConsume, "the sizes of ledgers and backlogs", onPartition(h, h.serveBacklog)},
+		{"GET", pathTopic + "/internalStats", mayLookUp, "ledgers and cursors", a.on.topic(a.serveInternalStats)},
+		{"GET", pathTopic + "/partitioned-internalStats", mayLookUp, "the same of each partition", a.on.topic(a.servePartitionedInternals)},
+		{"GET", pathTopic + "/internal-info", mayLookUp, "the records of a topic and its cursors", a.on.persistent(a.serveInternalInfo)},
+		{"GET", pathTopic + "/backlog", mayConsume, "the sizes of ledgers and backlogs", a.on.partition(a.serveBacklog)},
 	}
 }
 
 // object is an answer in one of Pulsar's shapes that nothing here reads.
 type object = map[string]any
 
-func (h *handler) serveInternalStats(i Inspector, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-	return h.plainOrPartitioned(w, r, name, func() error {
-		stats, err := h.internalStats(r, i, name)
+func (a *topicsAPI) serveInternalStats(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	return a.owners.plainOrPartitioned(w, r, name, func() error {
+		stats, err := a.internalStats(r, name)
 		return reply(w, stats, err)
 	}, refuseWhole(name, broker.ErrNoSuchTopic))
 }
 
-func (h *handler) servePartitionedInternals(i Inspector, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-	n, err := i.Partitions(r.Context(), name)
+func (a *topicsAPI) servePartitionedInternals(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	n, err := a.catalog.Partitions(r.Context(), name)
 	switch {
 	case err != nil:
 		return err
 	case n == 0:
 		return fmt.Errorf("partitioned %w: %s", broker.ErrNoSuchTopic, name)
 	}
-	properties, err := h.topicProperties(r.Context(), name)
+	properties, err := topicProperties(r.Context(), a.policies, name)
 	if err != nil {
 		return err
 	}
-	all, err := askEach(h, r, name, n, question[object]{"/internalStats", func(p protocol.TopicName) (object, error) { return h.internalStats(r, i, p) }})
+	all, err := askEach(a.owners, r, name, n, question[object]{"/internalStats", func(p protocol.TopicName) (object, error) { return a.internalStats(r, p) }})
 	return reply(w, object{"metadata": partitionsAnswer{Partitions: n, Properties: properties}, "partitions": all}, err)
 }
 
 // internalStats is Pulsar's PersistentTopicInternalStats. ledgerCount, ledgersReplaced and a ledger's group are ours.
-func (h *handler) internalStats(r *http.Request, i Inspector, name protocol.TopicName) (object, error) {
-	in, err := i.Internals(r.Context(), name)
+func (a *topicsAPI) internalStats(r *http.Request, name protocol.TopicName) (object, error) {
+	in, err := a.topics.Internals(r.Context(), name)
 	if err != nil {
 		return nil, err
 	}
-	properties, err := h.topicProperties(r.Context(), name)
+	properties, err := topicProperties(r.Context(), a.policies, name)
 	stats := object{
 		"entriesAddedCounter": in.Added, "numberOfEntries": in.Stats.Entries, "totalSize": in.Stats.Bytes,
 		"currentLedgerEntries": 0, "currentLedgerSize": 0, "pendingAddEntriesCount": in.Stats.Pending,
@@ -122,16 +115,16 @@ func cursorStats(c *topic.CursorInternals, added int64) object {
 	return stats
 }
 
-func (h *handler) serveInternalInfo(i Inspector, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+func (a *topicsAPI) serveInternalInfo(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
 	here := func(p protocol.TopicName) (object, error) {
-		in, err := i.Internals(r.Context(), p)
+		in, err := a.topics.Internals(r.Context(), p)
 		return internalInfo(&in), err
 	}
-	return h.plainOrPartitioned(w, r, name, func() error {
+	return a.owners.plainOrPartitioned(w, r, name, func() error {
 		info, err := here(name)
 		return reply(w, info, err)
 	}, func(n int) error {
-		all, err := askEach(h, r, name, n, question[object]{belowTopic(r), here})
+		all, err := askEach(a.owners, r, name, n, question[object]{belowTopic(r), here})
 		return reply(w, object{"version": 0, "partitions": all}, err)
 	})
 }
@@ -177,8 +170,8 @@ func recordInfo(version, created, modified int64) object {
 }
 
 // serveBacklog answers Pulsar's PersistentOfflineTopicStats.
-func (h *handler) serveBacklog(i Inspector, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-	in, err := i.Internals(r.Context(), name)
+func (a *topicsAPI) serveBacklog(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	in, err := a.topics.Internals(r.Context(), name)
 	ledgers, cursors, backlog := []object{}, object{}, int64(0)
 	for _, l := range in.Ledgers {
 		ledgers = append(ledgers, object{"ledgerId": l.ID, "entries": l.Entries, "size": l.Bytes, "timestamp": l.ClosedAt})

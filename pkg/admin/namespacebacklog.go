@@ -10,22 +10,14 @@ import (
 	"geminga/pkg/protocol"
 )
 
-// NamespaceBacklogs finds the subscriptions of a namespace on any broker, and changes them on the owners of their topics.
-type NamespaceBacklogs interface {
-	Bundles
-	Stored
-	NamespaceSubscriptions(ctx context.Context, ns protocol.NamespaceName) (map[string][]string, error)
-	ClearBacklog(ctx context.Context, name protocol.TopicName, subscription string) error
-}
-
-func (h *handler) namespaceBacklogRoutes() (routes []route) {
-	skip := h.eachSubscriptionIn(func(ctx context.Context, b NamespaceBacklogs, name protocol.TopicName, subscription string) error {
+func (a *namespacesAPI) namespaceBacklogRoutes() (routes []route) {
+	skip := a.eachSubscriptionIn(func(ctx context.Context, name protocol.TopicName, subscription string) error {
 		c := call{method: http.MethodPost, below: subscriptionPath(subscription) + "/skip_all"}
-		return h.atOwner(ctx, name, c, func() error { return b.ClearBacklog(ctx, name, subscription) })
+		return a.owners.atOwner(ctx, name, c, func() error { return a.subscriptions.ClearBacklog(ctx, name, subscription) })
 	})
-	remove := h.eachSubscriptionIn(func(ctx context.Context, b NamespaceBacklogs, name protocol.TopicName, subscription string) error {
+	remove := a.eachSubscriptionIn(func(ctx context.Context, name protocol.TopicName, subscription string) error {
 		c := call{method: http.MethodDelete, below: subscriptionPath(subscription)}
-		return h.atOwner(ctx, name, c, func() error { return b.DeleteSubscription(ctx, name, subscription, false) })
+		return a.owners.atOwner(ctx, name, c, func() error { return a.subscriptions.DeleteSubscription(ctx, name, subscription, false) })
 	})
 	for _, path := range []string{pathNamespace, pathBundle} {
 		routes = append(routes,
@@ -37,13 +29,13 @@ func (h *handler) namespaceBacklogRoutes() (routes []route) {
 }
 
 // eachSubscriptionIn changes the subscriptions that a path names. It opens only the topics that have one of them.
-func (h *handler) eachSubscriptionIn(change func(context.Context, NamespaceBacklogs, protocol.TopicName, string) error) http.HandlerFunc {
-	return inNamespace(h, func(b NamespaceBacklogs, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
-		byTopic, err := b.NamespaceSubscriptions(r.Context(), ns)
+func (a *namespacesAPI) eachSubscriptionIn(change func(context.Context, protocol.TopicName, string) error) http.HandlerFunc {
+	return a.on.namespace(func(ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+		byTopic, err := a.namespaces.NamespaceSubscriptions(r.Context(), ns)
 		if err != nil {
 			return err
 		}
-		topics, err := inBundle(b, ns, r, slices.Collect(maps.Keys(byTopic)))
+		topics, err := a.bundles.inBundle(ns, r, slices.Collect(maps.Keys(byTopic)))
 		if err != nil {
 			return err
 		}
@@ -53,7 +45,7 @@ func (h *handler) eachSubscriptionIn(change func(context.Context, NamespaceBackl
 				if only != "" && only != subscription {
 					continue
 				}
-				if err := change(r.Context(), b, name, subscription); err != nil && h.code(err) != http.StatusNotFound {
+				if err := change(r.Context(), name, subscription); err != nil && statusOf(err) != http.StatusNotFound {
 					return err
 				}
 			}

@@ -1,17 +1,13 @@
 package admin
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"strings"
-
-	"geminga/pkg/broker"
-	"geminga/pkg/protocol"
 )
 
 // notServedRoutes are Pulsar's paths of features that Geminga lacks. Each answers 501 and names its feature.
-func (h *handler) notServedRoutes() (routes []route) {
+func notServedRoutes() (routes []route) {
 	const cluster = pathAdmin + "/clusters/{cluster}"
 	for _, f := range []struct {
 		feature string
@@ -39,38 +35,27 @@ func (h *handler) notServedRoutes() (routes []route) {
 		{"shutdown by REST (send SIGTERM)", []string{pathAdmin + "/brokers/shutdown"}},
 	} {
 		for _, path := range f.paths {
-			routes = append(routes, route{"*", path, anybody, f.feature, h.lacks(f.feature)})
+			routes = append(routes, route{"*", path, anybody, f.feature, lacks(f.feature)})
 		}
 	}
 	// Whatever else follows a namespace has the shape of these two, and is more likely a policy's name with a slip in it.
 	return append(routes,
-		h.lacksIf("DELETE", "/{bundle}", "deleting one bundle", func(r *http.Request) bool { return strings.HasPrefix(r.PathValue("bundle"), "0x") }),
-		h.lacksIf("GET", "/{group}", "listing an anti-affinity group", func(r *http.Request) bool { return r.PathValue("namespace") == "antiAffinity" }))
+		lacksIf("DELETE", "/{bundle}", "deleting one bundle", func(r *http.Request) bool { return strings.HasPrefix(r.PathValue("bundle"), "0x") }),
+		lacksIf("GET", "/{group}", "listing an anti-affinity group", func(r *http.Request) bool { return r.PathValue("namespace") == "antiAffinity" }))
 }
 
-func (h *handler) lacksIf(method, below, feature string, meant func(*http.Request) bool) route {
+func lacksIf(method, below, feature string, meant func(*http.Request) bool) route {
 	return route{method, pathNamespace + below, anybody, feature, func(w http.ResponseWriter, r *http.Request) {
 		if meant(r) {
-			h.lacks(feature)(w, r)
+			lacks(feature)(w, r)
 		} else { // Pulsar's status
 			writeReason(w, http.StatusMethodNotAllowed, errNoPath.Error()+": "+r.URL.Path)
 		}
 	}}
 }
 
-func (h *handler) lacks(feature string) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		h.fail(w, r, fmt.Errorf("%s: %w, so this path of Pulsar's is not served", feature, errNotYet))
+func lacks(feature string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		writeReason(w, http.StatusNotImplemented, fmt.Sprintf("%s: %v, so this path of Pulsar's is not served", feature, errNotYet))
 	}
-}
-
-// serveOffload says of a topic that exists that it was never offloaded.
-func (h *handler) serveOffload(w http.ResponseWriter, r *http.Request) {
-	h.withOwned(w, r, func(ctx context.Context, name protocol.TopicName) error {
-		_, err := h.opts.Broker.TopicStats(ctx, name)
-		return reply(w, struct {
-			processStatus
-			First entryID `json:"firstUnoffloadedMessage"`
-		}{processStatus{Status: "NOT_RUN"}, wholeEntry(broker.MessageID{Ledger: -1, Entry: -1})}, err)
-	})
 }

@@ -11,42 +11,7 @@ import (
 	"time"
 
 	"geminga/pkg/auth"
-	"geminga/pkg/broker"
-	"geminga/pkg/protocol"
-	"geminga/pkg/topic"
 )
-
-// Broker is what the REST of a broker stands on. Methods of it and of the interfaces below may block until ctx ends, and
-// come from any goroutine. Their errors are answered as the table in errors.go says.
-//
-// The interfaces below are looked for in the same value: what a Broker does not have is answered with 501.
-type Broker interface {
-	// TopicStats returns the figures of a topic that exists and that this broker serves.
-	TopicStats(ctx context.Context, name protocol.TopicName) (topic.Stats, error)
-}
-
-// Counter tells the number of partitions of a topic, 0 for a topic without.
-type Counter interface {
-	Partitions(ctx context.Context, name protocol.TopicName) (int, error)
-}
-
-// Locator tells where a topic is served. Requests about topics of other brokers are redirected there. A topic that nobody
-// owns is taken by this broker if it should take it, or if another one thought so (authoritative). Without a Locator all
-// topics are here.
-type Locator interface {
-	Locate(ctx context.Context, name protocol.TopicName, authoritative bool) (broker.Location, error)
-}
-
-// Partitioner makes partitioned topics.
-type Partitioner interface {
-	CreatePartitions(ctx context.Context, name protocol.TopicName, partitions int) error
-	UpdatePartitions(ctx context.Context, name protocol.TopicName, partitions int) error
-}
-
-// Creator makes topics without partitions.
-type Creator interface {
-	CreateTopic(ctx context.Context, name protocol.TopicName) error
-}
 
 // Check is one condition of readiness.
 type Check struct {
@@ -67,7 +32,7 @@ type Options struct {
 	Health  func(ctx context.Context) error        // a message's round trip, or as much of it as can be: /admin/v2/brokers/health
 	Status  func(ctx context.Context) (any, error) // for people, as JSON: /status
 	Metrics http.Handler                           // /metrics
-	Broker  Broker                                 // /admin/v2/persistent/…, /lookup/v2/…
+	Broker  *Broker                                // /admin/v2/persistent/…, /lookup/v2/…
 	Pprof   bool                                   // /debug/pprof: costs CPU and shows internals
 
 	// Writable is the check "writes" of /readyz alone: load balancers go on sending consumers and operators, who can make room.

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,9 +15,16 @@ import (
 	"geminga/pkg/protocol"
 )
 
-// A request about one topic is served by the broker that serves the topic. Any other answers as Pulsar does, with 307 and
-// the place: clients repeat the request there, method and body included. To a broker that does not own the topic yet the
-// redirect says that it should (authoritative=true), so there are at most two.
+// forwarder gets a request to the owner of its topic, by a redirect or by a call of its own.
+//
+// A broker that does not own the topic answers 307, as Pulsar does, and clients repeat the request with method and body.
+// A redirect to a broker that should take the topic has authoritative=true, so there are at most two.
+type forwarder struct {
+	opts      *Options
+	lookups   Lookups
+	listeners Listeners
+	catalog   Catalog
+}
 
 var errNoWebURL = errors.New("the broker that serves the topic has no HTTP address, or no webServicePortTls for a request by https")
 
@@ -24,47 +32,31 @@ const queryAuthoritative = "authoritative"
 
 func authoritative(r *http.Request) bool { return r.URL.Query().Get(queryAuthoritative) == "true" }
 
-// withOwned is withTopic on the broker that serves the topic.
-func (h *handler) withOwned(w http.ResponseWriter, r *http.Request, serve func(context.Context, protocol.TopicName) error) {
-	h.withTopic(w, r, func(ctx context.Context, name protocol.TopicName) error {
-		return h.hereOrRedirect(w, r.WithContext(ctx), name, func() error { return serve(ctx, name) })
-	})
-}
-
-func (h *handler) hereOrRedirect(w http.ResponseWriter, r *http.Request, name protocol.TopicName, here func() error) error {
-	at, err := h.locate(r.Context(), name, authoritative(r))
+func (f *forwarder) hereOrRedirect(w http.ResponseWriter, r *http.Request, name protocol.TopicName, here func() error) error {
+	at, err := f.lookups.Locate(r.Context(), name, authoritative(r))
 	switch {
 	case err != nil:
 		return err
 	case at.Here:
 		return here()
 	}
-	return h.redirect(w, r, at)
+	return f.redirect(w, r, at)
 }
 
 // plainOrPartitioned serves a topic without partitions on its owner, and a partitioned one on any broker.
-func (h *handler) plainOrPartitioned(w http.ResponseWriter, r *http.Request, name protocol.TopicName, plain func() error, partitioned func(n int) error) error {
-	if c, ok := h.opts.Broker.(Counter); ok {
-		switch n, err := c.Partitions(r.Context(), name); {
-		case err != nil:
-			return err
-		case n > 0:
-			return partitioned(n)
-		}
+func (f *forwarder) plainOrPartitioned(w http.ResponseWriter, r *http.Request, name protocol.TopicName, plain func() error, partitioned func(n int) error) error {
+	switch n, err := f.catalog.Partitions(r.Context(), name); {
+	case err != nil:
+		return err
+	case n > 0:
+		return partitioned(n)
 	}
-	return h.hereOrRedirect(w, r, name, plain)
-}
-
-func (h *handler) locate(ctx context.Context, name protocol.TopicName, authoritative bool) (broker.Location, error) {
-	if l, ok := h.opts.Broker.(Locator); ok {
-		return l.Locate(ctx, name, authoritative)
-	}
-	return broker.Location{Here: true, Owned: true}, nil
+	return f.hereOrRedirect(w, r, name, plain)
 }
 
 // redirect sends a request to where its topic is.
-func (h *handler) redirect(w http.ResponseWriter, r *http.Request, at broker.Location) error {
-	web, err := h.clientWebURLs(r, at.Web())
+func (f *forwarder) redirect(w http.ResponseWriter, r *http.Request, at broker.Location) error {
+	web, err := f.clientWebURLs(r, at.Web())
 	if err != nil {
 		return err
 	}
@@ -107,25 +99,34 @@ type call struct {
 }
 
 // atOwner calls here if this broker serves the topic, and else makes the call to the broker that does.
-func (h *handler) atOwner(ctx context.Context, name protocol.TopicName, c call, here func() error) error {
-	at, err := h.locate(ctx, name, false)
-	webURL := at.Web().For(h.opts.PeerTLS)
+func (f *forwarder) atOwner(ctx context.Context, name protocol.TopicName, c call, here func() error) error {
+	at, err := f.lookups.Locate(ctx, name, false)
 	switch {
 	case err != nil:
 		return err
 	case at.Here:
 		return here()
-	case webURL == "":
-		return fmt.Errorf("%w: %s", errNoWebURL, at.Service().Any())
+	}
+	webURL, err := f.peerURL(at)
+	if err != nil {
+		return err
 	}
 	target := fmt.Sprintf("%s%s%s?force=%t&%s=%t", webURL, topicPath(name), c.below, c.force, queryAuthoritative, !at.Owned)
 	if len(c.query) > 0 {
 		target += "&" + c.query.Encode()
 	}
-	if err := c.send(ctx, h.opts.Client, target); err != nil {
+	if err := c.send(ctx, f.opts.Client, target); err != nil {
 		return fmt.Errorf("%s at %s: %w", name, webURL, err)
 	}
 	return nil
+}
+
+// peerURL is where this broker calls another.
+func (f *forwarder) peerURL(at broker.Location) (string, error) {
+	if webURL := at.Web().For(f.opts.PeerTLS); webURL != "" {
+		return webURL, nil
+	}
+	return "", fmt.Errorf("%w: %s", errNoWebURL, at.Service().Any())
 }
 
 func (c call) send(ctx context.Context, client *http.Client, target string) (err error) {
@@ -152,4 +153,14 @@ func (c call) send(ctx context.Context, client *http.Client, target string) (err
 		return json.NewDecoder(resp.Body).Decode(c.answer)
 	}
 	return nil
+}
+
+// listener is the one that a request names, or else that of the port.
+func (f *forwarder) listener(r *http.Request) string {
+	return cmp.Or(r.URL.Query().Get("listenerName"), r.Header.Get("X-Pulsar-ListenerName"), f.opts.Listener)
+}
+
+// clientWebURLs returns the addresses at which the sender of r reaches a broker's HTTP ports.
+func (f *forwarder) clientWebURLs(r *http.Request, web broker.Endpoints) (broker.Endpoints, error) {
+	return f.listeners.ListenerWebURLs(r.Context(), web, f.listener(r))
 }

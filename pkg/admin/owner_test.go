@@ -33,8 +33,8 @@ func (p *placed) CreateTopic(_ context.Context, n protocol.TopicName) error {
 	return p.note("create %s", n.Local)
 }
 
-func (p *placed) TopicStats(_ context.Context, n protocol.TopicName) (topic.Stats, error) {
-	return topic.Stats{}, p.note("stats %s", n.Local)
+func (p *placed) StatsOf(_ context.Context, n protocol.TopicName, _ topic.StatsOptions) (*topic.Stats, error) {
+	return &topic.Stats{}, p.note("stats %s", n.Local)
 }
 
 func (p *placed) Internals(_ context.Context, n protocol.TopicName) (topic.Internals, error) {

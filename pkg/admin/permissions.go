@@ -12,24 +12,24 @@ import (
 // withAuthorization begins the description of what has no effect without it.
 const withAuthorization = "for [authorization](authorization.md): "
 
-func (h *handler) permissionRoutes() (routes []route) {
+func (a *policiesAPI) permissionRoutes() (routes []route) {
 	const (
 		ofRoles         = withAuthorization + "the actions of roles"
 		ofSubscriptions = withAuthorization + "the only roles that may use a subscription"
 		ofTopics        = withAuthorization + "the actions of roles on a list of topics; the caller must be an admin of all their tenants"
 	)
 	for _, path := range []string{pathNamespace + "/permissions", pathTopic + "/permissions"} {
-		routes = append(routes, route{"GET", path, tenantAdmin, ofRoles, h.atLevel(getPermissions)},
-			route{"POST", path + "/{role}", tenantAdmin, ofRoles, h.atLevel(grant)},
-			route{"DELETE", path + "/{role}", tenantAdmin, ofRoles, h.atLevel(revoke)})
+		routes = append(routes, route{"GET", path, tenantAdmin, ofRoles, a.atLevel(getPermissions)},
+			route{"POST", path + "/{role}", tenantAdmin, ofRoles, a.atLevel(grant)},
+			route{"DELETE", path + "/{role}", tenantAdmin, ofRoles, a.atLevel(revoke)})
 	}
 	return append(routes, []route{
-		{"GET", pathNamespace + "/permissions/subscription", tenantAdmin, ofSubscriptions, h.atLevel(getSubscriptionRoles)},
-		{"POST", pathNamespace + "/permissions/subscription/{subscription}", tenantAdmin, ofSubscriptions, h.atLevel(grantSubscription)},
-		{"DELETE", pathNamespace + "/permissions/{subscription}/{role}", tenantAdmin, ofSubscriptions, h.atLevel(revokeSubscription)},
-		{"POST", pathAdmin + "/namespaces/grantPermissionsOnTopics", anybody, ofTopics, h.onTopics(level.grant)},
+		{"GET", pathNamespace + "/permissions/subscription", tenantAdmin, ofSubscriptions, a.atLevel(getSubscriptionRoles)},
+		{"POST", pathNamespace + "/permissions/subscription/{subscription}", tenantAdmin, ofSubscriptions, a.atLevel(grantSubscription)},
+		{"DELETE", pathNamespace + "/permissions/{subscription}/{role}", tenantAdmin, ofSubscriptions, a.atLevel(revokeSubscription)},
+		{"POST", pathAdmin + "/namespaces/grantPermissionsOnTopics", anybody, ofTopics, a.onTopics(level.grant)},
 		{"POST", pathAdmin + "/namespaces/revokePermissionsOnTopics", anybody, ofTopics,
-			h.onTopics(func(l level, role string, _ []string) error { return l.revoke(role) })},
+			a.onTopics(func(l level, role string, _ []string) error { return l.revoke(role) })},
 	}...)
 }
 
@@ -71,8 +71,8 @@ func (l level) revoke(role string) error {
 }
 
 // onTopics makes the changes of a list one after the other, up to the first that fails; none unless all are allowed.
-func (h *handler) onTopics(change func(l level, role string, actions []string) error) http.HandlerFunc {
-	return with(h, func(b Policies, w http.ResponseWriter, r *http.Request) error {
+func (a *policiesAPI) onTopics(change func(l level, role string, actions []string) error) http.HandlerFunc {
+	return a.on.broker(func(w http.ResponseWriter, r *http.Request) error {
 		var changes []struct {
 			Topic, Role string
 			Actions     []string
@@ -81,11 +81,11 @@ func (h *handler) onTopics(change func(l level, role string, actions []string) e
 		names := make([]protocol.TopicName, len(changes))
 		for i := 0; err == nil && i < len(changes); i++ {
 			if names[i], err = protocol.ParseTopicName(changes[i].Topic); err == nil {
-				err = h.authorize(r, authz.OnTopic(tenantAdmin, names[i], ""))
+				err = a.guard.authorize(r, authz.OnTopic(tenantAdmin, names[i], ""))
 			}
 		}
 		for i := 0; err == nil && i < len(changes); i++ {
-			err = change(level{w, r, b, names[i].NamespaceName(), &names[i]}, changes[i].Role, changes[i].Actions)
+			err = change(level{w, r, a.policies, names[i].NamespaceName(), &names[i]}, changes[i].Role, changes[i].Actions)
 		}
 		return answerDone(w, err)
 	})

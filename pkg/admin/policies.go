@@ -18,27 +18,34 @@ type policyRow struct {
 	field                policyField
 }
 
-func (h *handler) policyRoutes() (routes []route) {
+// policiesAPI serves the policies of namespaces and topics, with their properties and permissions.
+type policiesAPI struct {
+	on       *adapter
+	guard    *guard
+	policies Policies
+}
+
+func (a *policiesAPI) policyRoutes() (routes []route) {
 	for _, row := range slices.Concat(storagePolicies(), limitPolicies(), clientPolicies(), keptPolicies()) {
 		add := func(root string, p policyPath) {
 			if p.name != "" {
-				path, set := root+"/"+p.name, h.atLevel(p.set(row.field))
+				path, set := root+"/"+p.name, a.atLevel(p.set(row.field))
 				read, write := policyNeeds(path)
-				routes = append(routes, route{"GET", path, read, row.does, h.atLevel(p.get(row.field))},
+				routes = append(routes, route{"GET", path, read, row.does, a.atLevel(p.get(row.field))},
 					route{p.method, path, write, row.does, set}, route{"DELETE", path, write, row.does, set})
 			}
 		}
 		add(pathNamespace, row.ofNamespace)
 		add(pathTopic, row.ofTopic)
 	}
-	quotas := h.atLevel(policyPath{unset: struct{}{}}.get(field(func(p *policies) *map[string]*policy.BacklogQuota { return &p.BacklogQuotas })))
+	quotas := a.atLevel(policyPath{unset: struct{}{}}.get(field(func(p *policies) *map[string]*policy.BacklogQuota { return &p.BacklogQuotas })))
 	return append(routes,
-		route{"DELETE", pathNamespace + "/removeOffloadPolicies", tenantAdmin, noOffload, h.atLevel(func(l level) error {
+		route{"DELETE", pathNamespace + "/removeOffloadPolicies", tenantAdmin, noOffload, a.atLevel(func(l level) error {
 			return l.change(func(p *policies) { p.Offload = nil })
 		})},
 		route{"GET", pathNamespace + "/backlogQuotaMap", tenantAdmin, "both backlog quotas", quotas},
 		route{"GET", pathTopic + "/backlogQuotaMap", tenantAdmin, "both backlog quotas", quotas},
-		route{"DELETE", pathTopic + "/policies", tenantAdmin, "remove all policies of a topic", h.atLevel(func(l level) error {
+		route{"DELETE", pathTopic + "/policies", tenantAdmin, "remove all policies of a topic", a.atLevel(func(l level) error {
 			return l.change(func(p *policies) { *p = policies{Properties: p.Properties, Permissions: p.Permissions} })
 		})})
 }

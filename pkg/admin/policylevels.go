@@ -1,21 +1,11 @@
 package admin
 
 import (
-	"context"
 	"net/http"
 
 	"geminga/pkg/policy"
 	"geminga/pkg/protocol"
 )
-
-// Policies reads and changes the policies of namespaces and topics, on any broker.
-type Policies interface {
-	ClusterName() string
-	PoliciesOfNamespace(ctx context.Context, ns protocol.NamespaceName) (own, applied policy.Policies, err error)
-	PoliciesOfTopic(ctx context.Context, name protocol.TopicName) (own, applied policy.Policies, err error)
-	EditNamespacePolicies(ctx context.Context, ns protocol.NamespaceName, edit func(*policy.Policies)) error
-	EditTopicPolicies(ctx context.Context, name protocol.TopicName, edit func(*policy.Policies)) error
-}
 
 type policies = policy.Policies
 
@@ -28,9 +18,9 @@ type level struct {
 	topic     *protocol.TopicName
 }
 
-func (h *handler) atLevel(serve func(level) error) http.HandlerFunc {
-	return inNamespace(h, func(b Policies, ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
-		l := level{w: w, r: r, broker: b, namespace: ns}
+func (a *policiesAPI) atLevel(serve func(level) error) http.HandlerFunc {
+	return a.on.namespace(func(ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+		l := level{w: w, r: r, broker: a.policies, namespace: ns}
 		if r.PathValue("topic") != "" {
 			name, err := topicOf(r)
 			if err != nil {

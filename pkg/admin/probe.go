@@ -75,33 +75,51 @@ func (r *Readiness) Add(check string, err error) {
 	}
 }
 
+// probes serves the checks of readiness and health.
+type probes struct {
+	opts  *Options
+	ready []*probe
+	alive *probe // Options.Health; nil: there is none
+}
+
+func newProbes(o *Options) *probes {
+	ps := &probes{opts: o}
+	for _, c := range o.Ready {
+		ps.ready = append(ps.ready, newProbe(c))
+	}
+	if o.Health != nil {
+		ps.alive = newProbe(Check{Name: "health", Func: o.Health})
+	}
+	return ps
+}
+
 // readiness runs all checks at the same time.
-func (h *handler) readiness(ctx context.Context) Readiness {
-	ctx, cancel := context.WithTimeout(ctx, h.opts.CheckTimeout)
+func (ps *probes) readiness(ctx context.Context) Readiness {
+	ctx, cancel := context.WithTimeout(ctx, ps.opts.CheckTimeout)
 	defer cancel()
-	answers := make([]<-chan error, len(h.ready))
-	for i, p := range h.ready {
+	answers := make([]<-chan error, len(ps.ready))
+	for i, p := range ps.ready {
 		answers[i] = p.start(ctx)
 	}
 	res := NewReadiness()
 	for i, answer := range answers {
-		res.Add(h.ready[i].check.Name, wait(ctx, answer))
+		res.Add(ps.ready[i].check.Name, wait(ctx, answer))
 	}
 	return res
 }
 
-func (h *handler) serveReady(w http.ResponseWriter, r *http.Request) {
+func (ps *probes) serveReady(w http.ResponseWriter, r *http.Request) {
 	exclude := r.URL.Query().Get("exclude")
 	if exclude != "" && exclude != WritesCheck {
 		writeReason(w, http.StatusBadRequest, "only the check "+WritesCheck+" can be excluded, not "+strconv.Quote(exclude))
 		return
 	}
-	res := h.readiness(r.Context())
-	if h.opts.Writable != nil && exclude == "" {
-		res.Add(WritesCheck, h.opts.Writable())
+	res := ps.readiness(r.Context())
+	if ps.opts.Writable != nil && exclude == "" {
+		res.Add(WritesCheck, ps.opts.Writable())
 	}
-	if h.opts.Warnings != nil {
-		res.Warnings = h.opts.Warnings()
+	if ps.opts.Warnings != nil {
+		res.Warnings = ps.opts.Warnings()
 	}
 	code := http.StatusOK
 	if !res.Ready {
@@ -111,8 +129,8 @@ func (h *handler) serveReady(w http.ResponseWriter, r *http.Request) {
 }
 
 // serveStatusPage is readiness for load balancers, in one word.
-func (h *handler) serveStatusPage(w http.ResponseWriter, r *http.Request) {
-	res := h.readiness(r.Context())
+func (ps *probes) serveStatusPage(w http.ResponseWriter, r *http.Request) {
+	res := ps.readiness(r.Context())
 	if !res.Ready {
 		writeReason(w, http.StatusServiceUnavailable, res.Reasons[0].Check+": "+res.Reasons[0].Reason)
 		return
@@ -121,12 +139,12 @@ func (h *handler) serveStatusPage(w http.ResponseWriter, r *http.Request) {
 }
 
 // serveHealth answers after the check's round trip. What it cost is in the log when it was slow.
-func (h *handler) serveHealth(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), h.opts.CheckTimeout)
+func (ps *probes) serveHealth(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), ps.opts.CheckTimeout)
 	defer cancel()
 	begin := time.Now()
-	if err := wait(ctx, h.alive.start(ctx)); err != nil {
-		h.opts.Logger.Warn("health check failed", "after", time.Since(begin), "error", err)
+	if err := wait(ctx, ps.alive.start(ctx)); err != nil {
+		ps.opts.Logger.Warn("health check failed", "after", time.Since(begin), "error", err)
 		writeReason(w, http.StatusServiceUnavailable, err.Error())
 		return
 	}

@@ -7,17 +7,17 @@ import (
 	"geminga/pkg/policy"
 )
 
-func (h *handler) propertyRoutes() []route {
+func (a *policiesAPI) propertyRoutes() []route {
 	return []route{
-		{"GET", pathNamespace + "/properties", tenantAdmin, "all properties", h.atLevel(getProperties)},
-		{"PUT", pathNamespace + "/properties", tenantAdmin, "add or change properties", h.atLevel(putProperties)},
-		{"DELETE", pathNamespace + "/properties", tenantAdmin, "remove all properties", h.atLevel(clearProperties)},
-		{"GET", pathNamespace + "/property/{key}", tenantAdmin, "one property", h.atLevel(getProperty)},
-		{"DELETE", pathNamespace + "/property/{key}", tenantAdmin, "remove a property", h.atLevel(takeProperty)},
-		{"PUT", pathNamespace + "/property/{key}/{value}", tenantAdmin, "set a property", h.atLevel(putProperty)},
-		{"GET", pathTopic + "/properties", mayLookUp, "all properties", h.atLevel(getProperties)},
-		{"PUT", pathTopic + "/properties", tenantAdmin, "add or change properties", h.atLevel(putProperties)},
-		{"DELETE", pathTopic + "/properties", tenantAdmin, "remove the property `key`", h.atLevel(deleteProperty)},
+		{"GET", pathNamespace + "/properties", tenantAdmin, "all properties", a.atLevel(getProperties)},
+		{"PUT", pathNamespace + "/properties", tenantAdmin, "add or change properties", a.atLevel(putProperties)},
+		{"DELETE", pathNamespace + "/properties", tenantAdmin, "remove all properties", a.atLevel(clearProperties)},
+		{"GET", pathNamespace + "/property/{key}", tenantAdmin, "one property", a.atLevel(getProperty)},
+		{"DELETE", pathNamespace + "/property/{key}", tenantAdmin, "remove a property", a.atLevel(takeProperty)},
+		{"PUT", pathNamespace + "/property/{key}/{value}", tenantAdmin, "set a property", a.atLevel(putProperty)},
+		{"GET", pathTopic + "/properties", mayLookUp, "all properties", a.atLevel(getProperties)},
+		{"PUT", pathTopic + "/properties", tenantAdmin, "add or change properties", a.atLevel(putProperties)},
+		{"DELETE", pathTopic + "/properties", tenantAdmin, "remove the property `key`", a.atLevel(deleteProperty)},
 	}
 }
 

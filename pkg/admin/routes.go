@@ -40,26 +40,42 @@ type section struct {
 }
 
 // routes is the table. The rows of each section stand beside their handlers.
-func (h *handler) routes() []section {
+func routes(o *Options, g *guard, ps *probes) []section {
+	b := o.Broker
+	owners := &forwarder{o, b.Lookups, b.Listeners, b.Catalog}
+	on := func(service bool) *adapter { return &adapter{service, o.RequestTimeout, o.Logger, owners} }
+
+	clusters := &clustersAPI{on(b.Clusters != nil), b.Clusters}
+	brokers := &brokersAPI{on(b.Brokers != nil), owners, ps, b.Brokers, b.DynamicConfig}
+	configuration := &configurationAPI{on(b.DynamicConfig != nil), b.DynamicConfig}
+	bundles := &bundlesAPI{on(b.TopicLists != nil), owners, b.Namespaces, b.TopicLists, b.Lookups, b.Bundles}
+	namespaces := &namespacesAPI{on(b.Namespaces != nil), owners, bundles, b.Tenants, b.Namespaces, b.Policies, b.Topics, b.Subscriptions, b.ForceDeleter}
+	subscriptions := &subscriptionsAPI{on(b.Subscriptions != nil), owners, b.Catalog, b.Topics, b.Subscriptions, b.Messages}
+	topics := &topicsAPI{on(b.Catalog != nil), owners, subscriptions, b.Catalog, b.Topics, b.Policies}
+	messages := &messagesAPI{on(b.Messages != nil), owners, b.Messages}
+	policies := &policiesAPI{on(b.Policies != nil), g, b.Policies}
+	stats := &statsAPI{on(b.Topics != nil), owners, b.Catalog, b.Topics, b.Policies, b.Stats}
+	schemas := &schemasAPI{on(b.Schemas != nil), b.Schemas}
+
 	return []section{
-		{"Clusters", h.clusterRoutes()},
-		{"Brokers", h.brokerRoutes()},
-		{"Settings", h.configurationRoutes()},
-		{"Tenants and namespaces", h.namespaceRoutes()},
-		{"Bundles", h.bundleRoutes()},
-		{"Subscriptions of a namespace", h.namespaceBacklogRoutes()},
-		{"Lists of topics", h.listRoutes()},
-		{"Topics", h.topicRoutes()},
-		{"Subscriptions", h.subscriptionRoutes()},
-		{"Backlogs", h.backlogRoutes()},
-		{"Messages", h.messageRoutes()},
-		{"Ledgers and cursors", h.internalRoutes()},
-		{"Compaction and offload", h.compactionRoutes()},
-		{"Policies", h.policyRoutes()},
-		{"Properties", h.propertyRoutes()},
-		{"Permissions", h.permissionRoutes()},
-		{"Statistics", h.statsRoutes()},
-		{"Schemas", h.schemaRoutes()},
-		{"Not served", h.notServedRoutes()},
+		{"Clusters", clusters.clusterRoutes()},
+		{"Brokers", brokers.brokerRoutes()},
+		{"Settings", configuration.configurationRoutes()},
+		{"Tenants and namespaces", namespaces.namespaceRoutes()},
+		{"Bundles", bundles.bundleRoutes()},
+		{"Subscriptions of a namespace", namespaces.namespaceBacklogRoutes()},
+		{"Lists of topics", bundles.listRoutes()},
+		{"Topics", topics.topicRoutes()},
+		{"Subscriptions", subscriptions.subscriptionRoutes()},
+		{"Backlogs", subscriptions.backlogRoutes()},
+		{"Messages", messages.messageRoutes()},
+		{"Ledgers and cursors", topics.internalRoutes()},
+		{"Compaction and offload", topics.compactionRoutes()},
+		{"Policies", policies.policyRoutes()},
+		{"Properties", policies.propertyRoutes()},
+		{"Permissions", policies.permissionRoutes()},
+		{"Statistics", stats.statsRoutes()},
+		{"Schemas", schemas.schemaRoutes()},
+		{"Not served", notServedRoutes()},
 	}
 }

@@ -14,7 +14,9 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the tables of docs/admin.md")
 
-func allRoutes() []section { return (&handler{alive: &probe{}}).routes() }
+func allRoutes() []section {
+	return routes(&Options{Broker: &Broker{}}, &guard{}, &probes{alive: &probe{}})
+}
 
 // tableOf has a row for neighbours that do the same.
 func tableOf(s section) string {

@@ -11,13 +11,6 @@ import (
 	"geminga/pkg/schema"
 )
 
-// Schemas is a Broker with a schema registry.
-type Schemas interface {
-	SchemaRegistry() *schema.Registry
-	// SchemaStrategy returns the strategy in force for a topic, which need not exist, or broker.ErrNoNamespace.
-	SchemaStrategy(ctx context.Context, name protocol.TopicName) (schema.Strategy, error)
-}
-
 // schemaCall is one request about a topic's schema.
 type schemaCall struct {
 	w        http.ResponseWriter
@@ -28,40 +21,40 @@ type schemaCall struct {
 	id       schema.ID
 }
 
+// schemasAPI serves the schema registry.
+type schemasAPI struct {
+	on      *adapter
+	schemas Schemas
+}
+
 // schemaRoutes need no redirects: every broker serves the schemas of all topics.
-func (h *handler) schemaRoutes() []route {
+func (a *schemasAPI) schemaRoutes() []route {
 	const base = pathAdmin + "/schemas/{tenant}/{namespace}/{topic}/"
 	return []route{
-		{"GET", base + "schema", mayLookUp, "the newest version", h.withSchema(schemaCall.get)},
-		{"GET", base + "schema/{version}", mayLookUp, "one version", h.withSchema(schemaCall.get)},
-		{"GET", base + "schemas", mayLookUp, "all versions", h.withSchema(schemaCall.list)},
-		{"GET", base + "metadata", mayLookUp, "the index of versions", h.withSchema(schemaCall.index)},
-		{"POST", base + "schema", mayProduce, "add a version", h.withSchema(schemaCall.upload)},
-		{"POST", base + "compatibility", tenantAdmin, "whether a schema would be accepted", h.withSchema(schemaCall.check)},
-		{"POST", base + "version", mayLookUp, "the version that a schema has", h.withSchema(schemaCall.find)},
-		{"DELETE", base + "schema", tenantAdmin, "delete the schema", h.withSchema(schemaCall.delete)},
+		{"GET", base + "schema", mayLookUp, "the newest version", a.withSchema(schemaCall.get)},
+		{"GET", base + "schema/{version}", mayLookUp, "one version", a.withSchema(schemaCall.get)},
+		{"GET", base + "schemas", mayLookUp, "all versions", a.withSchema(schemaCall.list)},
+		{"GET", base + "metadata", mayLookUp, "the index of versions", a.withSchema(schemaCall.index)},
+		{"POST", base + "schema", mayProduce, "add a version", a.withSchema(schemaCall.upload)},
+		{"POST", base + "compatibility", tenantAdmin, "whether a schema would be accepted", a.withSchema(schemaCall.check)},
+		{"POST", base + "version", mayLookUp, "the version that a schema has", a.withSchema(schemaCall.find)},
+		{"DELETE", base + "schema", tenantAdmin, "delete the schema", a.withSchema(schemaCall.delete)},
 	}
 }
 
-func (h *handler) withSchema(serve func(schemaCall, context.Context) error) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		h.withTopic(w, r, func(ctx context.Context, name protocol.TopicName) error {
-			b, ok := h.opts.Broker.(Schemas)
-			if !ok {
-				return fmt.Errorf("schemas: %w", errNotYet)
-			}
-			err := serve(schemaCall{w, r, b, b.SchemaRegistry(), name, schema.IDOf(name)}, ctx)
-			switch {
-			case errors.Is(err, errBadSchemaRequest):
-				writeReason(w, http.StatusBadRequest, err.Error())
-			case errors.Is(err, schema.ErrNotFound):
-				writeReason(w, http.StatusNotFound, "Schema not found") // Pulsar's words, which tools look for
-			default:
-				return err
-			}
-			return nil
-		})
-	}
+func (a *schemasAPI) withSchema(serve func(schemaCall, context.Context) error) http.HandlerFunc {
+	return a.on.topic(func(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+		err := serve(schemaCall{w, r, a.schemas, a.schemas.SchemaRegistry(), name, schema.IDOf(name)}, r.Context())
+		switch {
+		case errors.Is(err, errBadSchemaRequest):
+			writeReason(w, http.StatusBadRequest, err.Error())
+		case errors.Is(err, schema.ErrNotFound):
+			writeReason(w, http.StatusNotFound, "Schema not found") // Pulsar's words, which tools look for
+		default:
+			return err
+		}
+		return nil
+	})
 }
 
 // answer writes the body unless there is an error.

@@ -13,8 +13,6 @@ import (
 	"geminga/pkg/schema"
 )
 
-var _ Schemas = broker.Directory{}
-
 type registryBroker struct {
 	plainBroker
 	registry *schema.Registry

@@ -22,7 +22,7 @@ func session(t *testing.T, cluster *bookietest.Cluster, script string) {
 		t.Fatal(err)
 	}
 	defer s.Close(context.Background())
-	h := newHandler(t, Options{Broker: s.Directory()})
+	h := newHandler(t, Options{Broker: BrokerOf(s)})
 	paths := strings.NewReplacer("$T", "/admin/v2/persistent/public/default", "$N", "/admin/v2/namespaces/public/default")
 	for line := range strings.Lines(strings.TrimSpace(script)) {
 		request, want, _ := strings.Cut(strings.TrimSpace(line), " => ")

@@ -14,53 +14,43 @@ import (
 	"geminga/pkg/topic"
 )
 
-// Reporter tells figures of topics and of the broker.
-type Reporter interface {
-	StatsOf(ctx context.Context, name protocol.TopicName, o topic.StatsOptions) (*topic.Stats, error)
-	TopicSummaries(ctx context.Context) (broker.TopicSummaries, error)
-	MetricSets() []broker.MetricSet
-	LoadReport() *broker.LoadReport
-}
-
-var _ Reporter = broker.Directory{}
-
 // statsAtOnce is how many partitions are asked at a time.
 const statsAtOnce = 16
 
-func (h *handler) statsRoutes() []route {
+// statsAPI serves the figures of topics and of the broker.
+type statsAPI struct {
+	on       *adapter
+	owners   *forwarder
+	catalog  Catalog
+	topics   Topics
+	policies Policies
+	stats    *broker.Stats
+}
+
+func (a *statsAPI) statsRoutes() []route {
 	const brokerStats = pathAdmin + "/broker-stats"
 	return []route{
-		{"GET", pathTopic + "/stats", mayLookUp, "rates, backlogs, producers and consumers", h.serveStats},
-		{"GET", pathTopic + "/partitioned-stats", mayLookUp, "the same of all partitions, and their sum", onTopic(h, h.servePartitionedStats)},
-		{"GET", brokerStats + "/topics", superuser, "figures of all topics that are open on this broker", with(h, serveTopicSummaries)},
-		{"GET", brokerStats + "/metrics", superuser, "metrics of namespaces, cache and connections as JSON", with(h, serveMetricSets)},
-		{"GET", brokerStats + "/load-report", superuser, "CPU, memory and traffic by bundle; 204 from a standalone", with(h, serveLoadReport)},
+		{"GET", pathTopic + "/stats", mayLookUp, "rates, backlogs, producers and consumers", a.on.owner(a.serveStats)},
+		{"GET", pathTopic + "/partitioned-stats", mayLookUp, "the same of all partitions, and their sum", a.on.topic(a.servePartitionedStats)},
+		{"GET", brokerStats + "/topics", superuser, "figures of all topics that are open on this broker", a.on.broker(a.serveTopicSummaries)},
+		{"GET", brokerStats + "/metrics", superuser, "metrics of namespaces, cache and connections as JSON", a.on.broker(a.serveMetricSets)},
+		{"GET", brokerStats + "/load-report", superuser, "CPU, memory and traffic by bundle; 204 from a standalone", a.on.broker(a.serveLoadReport)},
 	}
 }
 
-func (h *handler) serveStats(w http.ResponseWriter, r *http.Request) {
-	h.withOwned(w, r, func(ctx context.Context, name protocol.TopicName) error {
-		stats, err := h.statsHere(ctx, name, r.URL.Query())
-		if err == nil {
-			writeJSON(w, http.StatusOK, stats)
+func (a *statsAPI) serveStats(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	stats, err := a.statsHere(r.Context(), name, r.URL.Query())
+	if errors.Is(err, broker.ErrNoSuchTopic) {
+		if n, _ := a.catalog.Partitions(r.Context(), name); n > 0 {
+			return fmt.Errorf("%w by itself: it has %d partitions, ask for partitioned-stats", err, n)
 		}
-		if c, ok := h.opts.Broker.(Counter); ok && errors.Is(err, broker.ErrNoSuchTopic) {
-			if n, _ := c.Partitions(ctx, name); n > 0 {
-				return fmt.Errorf("%w by itself: it has %d partitions, ask for partitioned-stats", err, n)
-			}
-		}
-		return err
-	})
+	}
+	return reply(w, stats, err)
 }
 
 // statsHere follows the query. getPreciseBacklog changes nothing, because backlogs are always counted exactly.
-func (h *handler) statsHere(ctx context.Context, name protocol.TopicName, query url.Values) (*topic.Stats, error) {
-	reporter, ok := h.opts.Broker.(Reporter)
-	if !ok {
-		stats, err := h.opts.Broker.TopicStats(ctx, name)
-		return &stats, err
-	}
-	return reporter.StatsOf(ctx, name, topic.StatsOptions{
+func (a *statsAPI) statsHere(ctx context.Context, name protocol.TopicName, query url.Values) (*topic.Stats, error) {
+	return a.topics.StatsOf(ctx, name, topic.StatsOptions{
 		NoPublishers:  strings.EqualFold(query.Get("excludePublishers"), "true"),
 		NoConsumers:   strings.EqualFold(query.Get("excludeConsumers"), "true"),
 		NoBacklogSize: strings.EqualFold(query.Get("subscriptionBacklogSize"), "false"),
@@ -74,8 +64,8 @@ type partitionedStats struct {
 	Partitions map[string]*topic.Stats `json:"partitions"`
 }
 
-func (h *handler) servePartitionedStats(c Counter, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-	n, err := c.Partitions(r.Context(), name)
+func (a *statsAPI) servePartitionedStats(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	n, err := a.catalog.Partitions(r.Context(), name)
 	if err != nil {
 		return err
 	}
@@ -85,7 +75,7 @@ func (h *handler) servePartitionedStats(c Counter, name protocol.TopicName, w ht
 	query := r.URL.Query()
 	query.Del(queryAuthoritative)
 	all := partitionedStats{Metadata: partitionsAnswer{Partitions: n}, Partitions: map[string]*topic.Stats{}}
-	if all.Metadata.Properties, err = h.topicProperties(r.Context(), name); err != nil {
+	if all.Metadata.Properties, err = topicProperties(r.Context(), a.policies, name); err != nil {
 		return err
 	}
 	all.Merge(&topic.Stats{}) // so that lists are empty, not null, when no partition has been used
@@ -93,7 +83,7 @@ func (h *handler) servePartitionedStats(c Counter, name protocol.TopicName, w ht
 		stats, errs := make([]*topic.Stats, min(statsAtOnce, n-first)), [statsAtOnce]error{}
 		var wg sync.WaitGroup
 		for i := range stats {
-			wg.Go(func() { stats[i], errs[i] = h.statsAtOwner(r.Context(), name.WithPartition(first+i), query) })
+			wg.Go(func() { stats[i], errs[i] = a.statsAtOwner(r.Context(), name.WithPartition(first+i), query) })
 		}
 		wg.Wait()
 		for i, st := range stats {
@@ -112,30 +102,27 @@ func (h *handler) servePartitionedStats(c Counter, name protocol.TopicName, w ht
 	return nil
 }
 
-func (h *handler) statsAtOwner(ctx context.Context, name protocol.TopicName, query url.Values) (*topic.Stats, error) {
+func (a *statsAPI) statsAtOwner(ctx context.Context, name protocol.TopicName, query url.Values) (*topic.Stats, error) {
 	stats := &topic.Stats{}
-	err := h.atOwner(ctx, name, call{method: http.MethodGet, below: "/stats", query: query, answer: stats}, func() (err error) {
-		stats, err = h.statsHere(ctx, name, query)
+	err := a.owners.atOwner(ctx, name, call{method: http.MethodGet, below: "/stats", query: query, answer: stats}, func() (err error) {
+		stats, err = a.statsHere(ctx, name, query)
 		return err
 	})
 	return stats, err
 }
 
-func serveTopicSummaries(b Reporter, w http.ResponseWriter, r *http.Request) error {
-	summaries, err := b.TopicSummaries(r.Context())
-	if err == nil {
-		writeJSON(w, http.StatusOK, summaries)
-	}
-	return err
+func (a *statsAPI) serveTopicSummaries(w http.ResponseWriter, r *http.Request) error {
+	summaries, err := a.stats.TopicSummaries(r.Context())
+	return reply(w, summaries, err)
 }
 
-func serveMetricSets(b Reporter, w http.ResponseWriter, _ *http.Request) error {
-	writeJSON(w, http.StatusOK, b.MetricSets())
+func (a *statsAPI) serveMetricSets(w http.ResponseWriter, _ *http.Request) error {
+	writeJSON(w, http.StatusOK, a.stats.MetricSets())
 	return nil
 }
 
-func serveLoadReport(b Reporter, w http.ResponseWriter, _ *http.Request) error {
-	if report := b.LoadReport(); report != nil {
+func (a *statsAPI) serveLoadReport(w http.ResponseWriter, _ *http.Request) error {
+	if report := a.stats.LoadReport(); report != nil {
 		writeJSON(w, http.StatusOK, report)
 	} else {
 		w.WriteHeader(http.StatusNoContent)

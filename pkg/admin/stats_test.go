@@ -14,8 +14,7 @@ import (
 
 // halves has a topic "p" of 40 partitions, of which the last has never been used and the odd ones are elsewhere.
 type halves struct {
-	plainBroker
-	Reporter
+	*fakeBroker
 	other string
 }
 
@@ -43,9 +42,9 @@ func (halves) StatsOf(_ context.Context, n protocol.TopicName, o topic.StatsOpti
 }
 
 func TestPartitionedStats(t *testing.T) {
-	other := httptest.NewServer(newHandler(t, brokerOptions(halves{})))
+	other := httptest.NewServer(newHandler(t, brokerOptions(halves{&fakeBroker{}, ""})))
 	defer other.Close()
-	h := newHandler(t, brokerOptions(halves{other: other.URL}))
+	h := newHandler(t, brokerOptions(halves{&fakeBroker{}, other.URL}))
 	get := func(path string, want int) (st partitionedStats) {
 		code, body := do(h, "GET", "/admin/v2/"+path, "")
 		if err := json.Unmarshal([]byte(body), &st); code != want || err != nil {

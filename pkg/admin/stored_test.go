@@ -14,15 +14,13 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// What broker.Directory has.
-var (
-	_ Stored     = broker.Directory{}
-	_ Namespaces = broker.Directory{}
-)
-
 // keeper notes what it is asked to do.
 type keeper struct {
 	fakeBroker
+	Tenants
+	Namespaces
+	Subscriptions
+	Messages
 	asked []string
 	fail  error
 }
@@ -40,8 +38,12 @@ func (k *keeper) DeletePartitions(_ context.Context, n protocol.TopicName, remov
 	return errors.Join(k.note("delete partitions of %s", n.Local), remove(n.WithPartition(0)))
 }
 
-func (k *keeper) Subscriptions(_ context.Context, n protocol.TopicName) ([]string, error) {
+func (k *keeper) ListSubscriptions(_ context.Context, n protocol.TopicName) ([]string, error) {
 	return nil, k.note("subscriptions of %s", n.Local)
+}
+
+func (k *keeper) Connected(context.Context, protocol.TopicName) (broker.Connected, error) {
+	return broker.Connected{}, nil
 }
 
 func (k *keeper) DeleteSubscription(_ context.Context, n protocol.TopicName, sub string, force bool) error {
@@ -55,7 +57,7 @@ func (k *keeper) ReadEntry(_ context.Context, _ protocol.TopicName, _, _ int64) 
 	}}, k.fail
 }
 
-func (k *keeper) Tenants(context.Context) ([]string, error) {
+func (k *keeper) ListTenants(context.Context) ([]string, error) {
 	return []string{"public"}, k.note("tenants")
 }
 
@@ -63,7 +65,7 @@ func (k *keeper) CreateTenant(_ context.Context, tenant string, info []byte) err
 	return k.note("tenant %s %s", tenant, info)
 }
 
-func (k *keeper) Namespaces(_ context.Context, tenant string) ([]string, error) {
+func (k *keeper) ListNamespaces(_ context.Context, tenant string) ([]string, error) {
 	return []string{tenant + "/default"}, k.note("namespaces of %s", tenant)
 }
 

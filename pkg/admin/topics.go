@@ -9,51 +9,39 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 
 	"geminga/pkg/broker"
 	"geminga/pkg/policy"
 	"geminga/pkg/protocol"
+	"geminga/pkg/topic"
 )
 
-func (h *handler) topicRoutes() []route {
+// topicsAPI creates, deletes, unloads and terminates topics. See also compaction.go and internals.go.
+type topicsAPI struct {
+	on            *adapter
+	owners        *forwarder
+	subscriptions *subscriptionsAPI
+	catalog       Catalog
+	topics        Topics
+	policies      Policies
+}
+
+func (a *topicsAPI) topicRoutes() []route {
 	return []route{
-		{"GET", "/lookup/v2/topic/{domain}/{tenant}/{namespace}/{topic}", mayLookUp, "the broker that serves a topic", h.serveLookup},
-		{"PUT", pathTopic, tenantAdmin, "create a topic without partitions", h.createTopic},
-		{"DELETE", pathTopic, tenantAdmin, "delete a topic without partitions", h.withStored(deleteTopic)},
-		{"GET", pathTopic + "/partitions", mayLookUp, "the number of partitions", onTopic(h, h.servePartitions)},
-		{"PUT", pathTopic + "/partitions", tenantAdmin, "create a partitioned topic", onTopic(h, h.createPartitions)},
-		{"POST", pathTopic + "/partitions", tenantAdmin, "add partitions", onTopic(h, h.updatePartitions)},
-		{"DELETE", pathTopic + "/partitions", tenantAdmin, "delete a partitioned topic", h.deletePartitions},
-		{"POST", pathTopic + "/createMissedPartitions", tenantAdmin, "create the partitions that nobody has used yet", onTopic(h, h.createMissedPartitions)},
-		{"GET", pathTopic + "/connected", mayLookUp, "whether clients use a topic, and its readers (not in Pulsar)", onTopic(h, h.serveConnected)},
-		{"PUT", pathTopic + "/unload", tenantAdmin, "close a topic; its clients open it again", onTopic(h, h.unload)},
-		{"POST", pathTopic + "/terminate", tenantAdmin, "take no more messages", onPersistent(h, h.terminate)},
-		{"POST", pathTopic + "/terminate/partitions", tenantAdmin, "terminate all partitions", onPersistent(h, h.terminatePartitions)},
+		{"GET", "/lookup/v2/topic/{domain}/{tenant}/{namespace}/{topic}", mayLookUp, "the broker that serves a topic", a.on.topic(a.owners.serveLookup)},
+		{"PUT", pathTopic, tenantAdmin, "create a topic without partitions", a.on.owner(a.createTopic)},
+		{"DELETE", pathTopic, tenantAdmin, "delete a topic without partitions", a.on.owner(a.deleteTopic)},
+		{"GET", pathTopic + "/partitions", mayLookUp, "the number of partitions", a.on.topic(a.servePartitions)},
+		{"PUT", pathTopic + "/partitions", tenantAdmin, "create a partitioned topic", a.on.topic(a.createPartitions)},
+		{"POST", pathTopic + "/partitions", tenantAdmin, "add partitions", a.on.topic(a.updatePartitions)},
+		{"DELETE", pathTopic + "/partitions", tenantAdmin, "delete a partitioned topic", a.on.topic(a.deletePartitions)},
+		{"POST", pathTopic + "/createMissedPartitions", tenantAdmin, "create the partitions that nobody has used yet", a.on.topic(a.createMissedPartitions)},
+		{"GET", pathTopic + "/connected", mayLookUp, "whether clients use a topic, and its readers (not in Pulsar)", a.on.topic(a.serveConnected)},
+		{"PUT", pathTopic + "/unload", tenantAdmin, "close a topic; its clients open it again", a.on.topic(a.unload)},
+		{"POST", pathTopic + "/terminate", tenantAdmin, "take no more messages", a.on.persistent(a.terminate)},
+		{"POST", pathTopic + "/terminate/partitions", tenantAdmin, "terminate all partitions", a.on.persistent(a.terminatePartitions)},
 	}
-}
-
-// withTopic serves one request about a topic, within RequestTimeout.
-func (h *handler) withTopic(w http.ResponseWriter, r *http.Request, serve func(context.Context, protocol.TopicName) error) {
-	name, err := topicOf(r)
-	if err == nil {
-		ctx, cancel := context.WithTimeout(r.Context(), h.opts.RequestTimeout)
-		defer cancel()
-		err = serve(ctx, name)
-	}
-	if err != nil {
-		h.fail(w, r, err)
-	}
-}
-
-// onTopic is with for a request about one topic, on any broker.
-func onTopic[T any](h *handler, serve func(T, protocol.TopicName, http.ResponseWriter, *http.Request) error) http.HandlerFunc {
-	return with(h, func(part T, w http.ResponseWriter, r *http.Request) error {
-		name, err := topicOf(r)
-		if err != nil {
-			return err
-		}
-		return serve(part, name, w, r)
-	})
 }
 
 // partitionsAnswer is Pulsar's PartitionedTopicMetadata.
@@ -63,45 +51,45 @@ type partitionsAnswer struct {
 	Properties map[string]string `json:"properties,omitempty"`
 }
 
-func (h *handler) servePartitions(c Counter, name protocol.TopicName, w http.ResponseWriter, r *http.Request) (err error) {
-	var a partitionsAnswer
-	a.Partitions, err = c.Partitions(r.Context(), name)
-	if m, ok := c.(Manager); ok && err == nil && a.Partitions == 0 {
+func (a *topicsAPI) servePartitions(name protocol.TopicName, w http.ResponseWriter, r *http.Request) (err error) {
+	var shown partitionsAnswer
+	shown.Partitions, err = a.catalog.Partitions(r.Context(), name)
+	if err == nil && shown.Partitions == 0 {
 		// Clients that look topics up by HTTP say whether a missing one may be created.
-		a.Partitions, err = m.PartitionsForClient(r.Context(), name, r.URL.Query().Get("checkAllowAutoCreation") == "true")
+		shown.Partitions, err = a.catalog.PartitionsForClient(r.Context(), name, r.URL.Query().Get("checkAllowAutoCreation") == "true")
 	}
-	if err == nil && a.Partitions > 0 {
-		a.Properties, err = h.topicProperties(r.Context(), name)
+	if err == nil && shown.Partitions > 0 {
+		shown.Properties, err = topicProperties(r.Context(), a.policies, name)
 	}
-	return reply(w, a, err)
+	return reply(w, shown, err)
 }
 
-func (h *handler) createPartitions(p Partitioner, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+func (a *topicsAPI) createPartitions(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
 	wanted, err := readPartitions(r.Body)
 	if err != nil {
 		return err
 	}
 	create := func() error {
-		if err := p.CreatePartitions(r.Context(), name, wanted.Partitions); err != nil {
+		if err := a.catalog.CreatePartitions(r.Context(), name, wanted.Partitions); err != nil {
 			return err
 		}
-		return answerDone(w, h.setTopicProperties(r.Context(), name, wanted.Properties))
+		return answerDone(w, a.setTopicProperties(r.Context(), name, wanted.Properties))
 	}
 	if name.IsPersistent() {
 		return create()
 	}
-	return h.hereOrRedirect(w, r, name, create) // only the owner knows whether a topic of the name is open
+	return a.owners.hereOrRedirect(w, r, name, create) // only the owner knows whether a topic of the name is open
 }
 
-func (h *handler) updatePartitions(p Partitioner, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+func (a *topicsAPI) updatePartitions(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
 	wanted, err := readPartitions(r.Body)
-	if m, ok := p.(Manager); ok && err == nil {
-		err = h.adoptPartitions(r.Context(), m, name, wanted.Partitions)
+	if err == nil {
+		err = a.subscriptions.adoptPartitions(r.Context(), name, wanted.Partitions)
 	}
 	if err != nil {
 		return err
 	}
-	return answerDone(w, p.UpdatePartitions(r.Context(), name, wanted.Partitions))
+	return answerDone(w, a.catalog.UpdatePartitions(r.Context(), name, wanted.Partitions))
 }
 
 var errNoPartitions = errors.New("the number of partitions must be more than 0")
@@ -131,14 +119,14 @@ func readPartitions(body io.Reader) (none partitionsAnswer, _ error) {
 	}
 }
 
-func (h *handler) createMissedPartitions(m Manager, name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-	n, err := m.Partitions(r.Context(), name)
+func (a *topicsAPI) createMissedPartitions(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	n, err := a.catalog.Partitions(r.Context(), name)
 	if err != nil || n == 0 {
 		return cmp.Or(err, fmt.Errorf("partitioned %w: %s", broker.ErrNoSuchTopic, name))
 	}
 	return answerDone(w, broker.EachPartition(name, n, func(p protocol.TopicName) error {
-		err := h.atOwner(r.Context(), p, call{method: http.MethodPut}, func() error { return m.CreateTopic(r.Context(), p) })
-		if h.code(err) == http.StatusConflict {
+		err := a.owners.atOwner(r.Context(), p, call{method: http.MethodPut}, func() error { return a.topics.CreateTopic(r.Context(), p) })
+		if statusOf(err) == http.StatusConflict {
 			return nil
 		}
 		return err
@@ -146,44 +134,119 @@ func (h *handler) createMissedPartitions(m Manager, name protocol.TopicName, w h
 }
 
 // createTopic makes a topic without partitions. The body holds its properties, if it is an object: some clients send 0.
-func (h *handler) createTopic(w http.ResponseWriter, r *http.Request) {
-	h.withOwned(w, r, func(ctx context.Context, name protocol.TopicName) error {
-		c, ok := h.opts.Broker.(Creator)
-		if !ok {
-			return errNotYet
-		}
-		var properties map[string]string
-		body, err := io.ReadAll(r.Body)
-		if err == nil && bytes.HasPrefix(bytes.TrimSpace(body), []byte("{")) {
-			err = json.Unmarshal(body, &properties)
-		}
-		if err != nil {
-			return fmt.Errorf("%w: properties: %w", errBadValue, err)
-		}
-		if err := c.CreateTopic(ctx, name); err != nil {
-			return err
-		}
-		return answerDone(w, h.setTopicProperties(ctx, name, properties))
-	})
+func (a *topicsAPI) createTopic(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	var properties map[string]string
+	body, err := io.ReadAll(r.Body)
+	if err == nil && bytes.HasPrefix(bytes.TrimSpace(body), []byte("{")) {
+		err = json.Unmarshal(body, &properties)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: properties: %w", errBadValue, err)
+	}
+	if err := a.topics.CreateTopic(r.Context(), name); err != nil {
+		return err
+	}
+	return answerDone(w, a.setTopicProperties(r.Context(), name, properties))
 }
 
-func (h *handler) topicProperties(ctx context.Context, name protocol.TopicName) (map[string]string, error) {
-	p, ok := h.opts.Broker.(Policies)
-	if !ok {
-		return nil, nil
-	}
-	own, _, err := p.PoliciesOfTopic(ctx, name)
+func topicProperties(ctx context.Context, policies Policies, name protocol.TopicName) (map[string]string, error) {
+	own, _, err := policies.PoliciesOfTopic(ctx, name)
 	return own.Properties, err
 }
 
 // setTopicProperties stores those of a new topic. A partition has the properties of its topic.
-func (h *handler) setTopicProperties(ctx context.Context, name protocol.TopicName, properties map[string]string) error {
-	p, ok := h.opts.Broker.(Policies)
-	if !ok || len(properties) == 0 || name.Partition >= 0 {
+func (a *topicsAPI) setTopicProperties(ctx context.Context, name protocol.TopicName, properties map[string]string) error {
+	if len(properties) == 0 || name.Partition >= 0 {
 		return nil
 	}
-	if err := p.EditTopicPolicies(ctx, name, func(p *policy.Policies) { p.Properties = properties }); err != nil {
+	if err := a.policies.EditTopicPolicies(ctx, name, func(p *policy.Policies) { p.Properties = properties }); err != nil {
 		return fmt.Errorf("the topic is created, but without its properties: %w", err)
 	}
+	return nil
+}
+
+func (a *topicsAPI) serveConnected(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	return a.owners.plainOrPartitioned(w, r, name, func() error {
+		c, err := a.topics.Connected(r.Context(), name)
+		return reply(w, c, err)
+	}, refuseWhole(name, topic.ErrNotAllowed))
+}
+
+// checkUnused comes before the first partition is deleted.
+func (a *topicsAPI) checkUnused(r *http.Request, name protocol.TopicName) error {
+	if forced(r) {
+		return nil
+	}
+	n, err := a.catalog.Partitions(r.Context(), name)
+	if err != nil {
+		return err
+	}
+	all, err := a.subscriptions.connected(r, name, n)
+	if i := slices.IndexFunc(all, func(c broker.Connected) bool { return c.InUse }); i >= 0 {
+		return fmt.Errorf("nothing is deleted: %s: %w", name.WithPartition(i), topic.ErrInUse)
+	}
+	return err
+}
+
+func (a *topicsAPI) deleteTopic(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	return answerDone(w, a.topics.DeleteTopic(r.Context(), name, forced(r)))
+}
+
+// deletePartitions is served by any broker.
+func (a *topicsAPI) deletePartitions(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	if err := a.checkUnused(r, name); err != nil {
+		return err
+	}
+	ctx := r.Context()
+	return answerDone(w, a.catalog.DeletePartitions(ctx, name, func(partition protocol.TopicName) error {
+		return a.owners.atOwner(ctx, partition, call{method: http.MethodDelete, force: forced(r)}, func() error {
+			return a.topics.DeleteTopic(ctx, partition, forced(r))
+		})
+	}))
+}
+
+func forced(r *http.Request) bool { return r.URL.Query().Get("force") == "true" }
+
+func (a *topicsAPI) unload(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	ctx := r.Context()
+	return a.owners.plainOrPartitioned(w, r, name, func() error { return answerDone(w, a.topics.Unload(ctx, name)) }, func(n int) error {
+		return answerDone(w, broker.EachPartition(name, n, func(p protocol.TopicName) error {
+			return a.owners.atOwner(ctx, p, call{method: http.MethodPut, below: "/unload"}, func() error { return a.topics.Unload(ctx, p) })
+		}))
+	})
+}
+
+func (a *topicsAPI) terminate(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	if n, err := a.catalog.Partitions(r.Context(), name); err != nil || n > 0 {
+		return cmp.Or(err, fmt.Errorf("%w: %s has partitions, use terminate/partitions", topic.ErrNotAllowed, name))
+	}
+	return a.owners.hereOrRedirect(w, r, name, func() error {
+		last, err := a.topics.Terminate(r.Context(), name)
+		return reply(w, wholeEntry(last), err)
+	})
+}
+
+func (a *topicsAPI) terminatePartitions(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
+	ctx := r.Context()
+	n, err := a.catalog.Partitions(ctx, name)
+	if err != nil || n == 0 {
+		return cmp.Or(err, fmt.Errorf("%w: %s has no partitions, use terminate", topic.ErrNotAllowed, name))
+	}
+	last := make([]broker.MessageID, n)
+	err = broker.EachPartition(name, n, func(p protocol.TopicName) error {
+		id := &last[p.Partition]
+		return a.owners.atOwner(ctx, p, call{method: http.MethodPost, below: "/terminate", answer: id}, func() (err error) {
+			*id, err = a.topics.Terminate(ctx, p)
+			return err
+		})
+	})
+	if err != nil {
+		return err
+	}
+	byPartition := make(map[int]entryID, n)
+	for i, id := range last {
+		byPartition[i] = wholeEntry(id)
+	}
+	writeJSON(w, http.StatusOK, byPartition)
 	return nil
 }

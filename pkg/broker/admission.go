@@ -65,7 +65,7 @@ func (s *Server) openAdmission() {
 	s.maxOutbound = max(minOutbound, a.HighWater)
 	s.publishLimit.why = throttleBrokerRate
 	s.publishLimit.set(a.BrokerRate, s.opened)
-	s.topicRate.Store(&a.TopicRate)
+	s.config.topicRate.Store(&a.TopicRate)
 	s.memory.init(a, s.group.RootBytes, s.notifyLoops)
 	for i, st := range s.states {
 		st.holder.memory, st.holder.loop = &s.memory, s.group.Loops()[i]
@@ -96,15 +96,15 @@ func (s *Server) SetBrokerPublishRate(r Rate) { s.publishLimit.set(r, time.Now()
 
 // SetTopicPublishRate changes the rate of each topic that no policy gives one.
 func (s *Server) SetTopicPublishRate(r Rate) {
-	s.topicRate.Store(&r)
-	s.enforceAll()
+	s.config.topicRate.Store(&r)
+	s.topics.enforceAll()
 }
 
 // SetTopicOptions changes what topic.Configure can change, in topics that are open and in those to come.
 func (s *Server) SetTopicOptions(o topic.Options) {
-	s.topicOptions.Store(&o)
+	s.config.topicOptions.Store(&o)
 	s.topicEnv.Unacked.Set(o)
-	s.enforceAll()
+	s.topics.enforceAll()
 }
 
 // SetCopyEntries changes managedLedgerCacheCopyEntries for what enters the cache from now on.

@@ -51,7 +51,7 @@ func (o *ownership) accept(item metadata.Item, done func(place, error)) {
 // awaitArrival serves a client that comes without a lookup. It calls arrived if the topic's bundle is ours by its record,
 // else refused; on any goroutine.
 func (o *ownership) awaitArrival(name protocol.TopicName, arrived, refused func()) {
-	if !o.server.clustered() {
+	if !o.server.opts.clustered() {
 		refused()
 		return
 	}
@@ -70,13 +70,13 @@ func (o *ownership) awaitArrival(name protocol.TopicName, arrived, refused func(
 }
 
 func (o *ownership) checkArrival(ctx context.Context, name protocol.TopicName) {
-	d, ns := o.server.Directory(), name.NamespaceName()
-	all, err := d.Bundles(ctx, ns)
+	s, ns := o.server, name.NamespaceName()
+	all, err := s.namespaces.Bundles(ctx, ns)
 	if err != nil || o.owned(name) != nil {
 		return
 	}
 	key := all.Of(name.String()).key(ns)
-	if item, err := d.get(ctx, key); err == nil {
+	if item, err := s.meta.get(ctx, key); err == nil {
 		item.Key = key
 		_, _ = await(ctx, key, func(done func(place, error)) { o.accept(item, done) }) // the caller looks at the outcome
 	}
@@ -100,7 +100,7 @@ func (o *ownership) reopen(b *bundle, locals []string) {
 				return
 			}
 			if s.topics.serving(name.String()) == nil { // a failure is logged where it happens
-				_, _ = await(s.life, name.String(), func(done func(*hosted, error)) { s.topics.openIf(s.Directory().exists, name, b, done) })
+				_, _ = await(s.life, name.String(), func(done func(*hosted, error)) { s.topics.openIf(s.catalog.exists, name, b, done) })
 			}
 		}
 		b.carried.Store(nil)

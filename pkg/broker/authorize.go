@@ -17,13 +17,13 @@ func (c *conn) authorize(cmd *command, base *pulsarpb.BaseCommand) error {
 	case err != nil:
 		c.refuseCommand(base, err)
 		return nil
-	case s.authorizeByWatch(id, r) == nil:
+	case s.authorizer.authorizeByWatch(id, r) == nil:
 		return cmd.handle(c, base)
 	}
 	c.authorizing = true
 	c.throttle(throttleRequests)
-	s.lookups.run(func() {
-		err := s.Directory().Authorize(s.life, id, r)
+	s.lookupLimit.run(func() {
+		err := s.authorizer.Authorize(s.life, id, r)
 		c.post(func() { c.authorized(cmd, base, err) })
 	})
 	return nil
@@ -72,7 +72,7 @@ func (c *conn) refuseCommand(cmd *pulsarpb.BaseCommand, err error) {
 		c.say(kindDenied, "Command denied", "command", cmd.GetType().String(), "reason", err)
 	}
 	request, _ := requestID(cmd)
-	code, text := c.server.describe(err)
+	code, text := c.server.errors.describe(err)
 	switch cmd.GetType() {
 	case pulsarpb.BaseCommand_LOOKUP:
 		c.located(request, place{}, err)
@@ -97,13 +97,13 @@ func (c *conn) refuseCommand(cmd *pulsarpb.BaseCommand, err error) {
 // looks only after grants have changed.
 func (c *conn) closeRevoked() {
 	s := c.server
-	changes := s.grantChanges.Load()
+	changes := s.config.grantChanges.Load()
 	if changes == c.grantsChecked || !s.opts.Authorization.Enabled || !s.policies.complete() {
 		return
 	}
 	c.grantsChecked = changes
 	revoked := func(r authz.Request) bool {
-		err := s.authorizeByWatch(c.identity, r)
+		err := s.authorizer.authorizeByWatch(c.identity, r)
 		if err != nil {
 			c.say(kindDenied, "Permission revoked while in use", "reason", err)
 		}

@@ -25,7 +25,7 @@ func startGuarded(t *testing.T, change ...func(*Options)) *Server {
 	s, _ := start(t, append(change, func(o *Options) {
 		o.Authenticator, o.Authorization = a, authz.Rules{Enabled: true, Superusers: []string{"root"}}
 	})...)
-	if err := cmp.Or(err, s.Directory().UpdateTenant(t.Context(), "public", []byte(`{"adminRoles":["admin"]}`))); err != nil {
+	if err := cmp.Or(err, s.Services().Tenants.UpdateTenant(t.Context(), "public", []byte(`{"adminRoles":["admin"]}`))); err != nil {
 		t.Fatal(err)
 	}
 	editGrants(t, s, func(p *policy.Policies) {
@@ -35,7 +35,7 @@ func startGuarded(t *testing.T, change ...func(*Options)) *Server {
 }
 
 func editGrants(t *testing.T, s *Server, edit func(*policy.Policies)) {
-	if err := s.Directory().EditNamespacePolicies(t.Context(), protocol.NamespaceName{Tenant: "public", Namespace: "default"}, edit); err != nil {
+	if err := s.Services().Policies.EditNamespacePolicies(t.Context(), protocol.NamespaceName{Tenant: "public", Namespace: "default"}, edit); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -144,7 +144,7 @@ func TestRevokingClosesWhatIsOpen(t *testing.T) {
 		"consumer": func(t *testing.T, s *Server) {
 			editGrants(t, s, func(p *policy.Policies) { p.SubscriptionAuthMode = "Prefix" })
 		},
-		"admin": func(t *testing.T, s *Server) { _ = s.Directory().UpdateTenant(t.Context(), "public", nil) },
+		"admin": func(t *testing.T, s *Server) { _ = s.Services().Tenants.UpdateTenant(t.Context(), "public", nil) },
 	} {
 		t.Run(role, func(t *testing.T) {
 			t.Parallel()

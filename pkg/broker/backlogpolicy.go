@@ -1,8 +1,6 @@
 package broker
 
 import (
-	"context"
-	"errors"
 	"time"
 
 	"geminga/pkg/policy"
@@ -20,7 +18,7 @@ func (h *hosted) retention() (time.Duration, int64) {
 // mayDelete is false at the start, until the watches have told of all stored settings and policies. Before that a topic goes
 // by the broker's own settings, and the stored ones may keep more.
 func (s *Server) mayDelete() bool {
-	return s.opts.Watch == nil || s.stored.known() && s.policies.complete()
+	return s.opts.Watch == nil || s.settings.known() && s.policies.complete()
 }
 
 func (h *hosted) setBacklogRules(r *topic.BacklogRules, p *policy.Policies) {
@@ -45,12 +43,6 @@ var quotaActionNames = map[string]topic.QuotaAction{
 	policy.HoldProducers: topic.HoldProducers, policy.RefuseProducers: topic.RefuseProducers, policy.EvictBacklog: topic.EvictBacklog,
 }
 
-func (st *storedSettings) known() bool {
-	st.mu.Lock()
-	defer st.mu.Unlock()
-	return st.mu.synced || st.server.opts.Settings == nil
-}
-
 // admitWithinQuotas is admit, unless a backlog keeps producers out.
 func (p *producer) admitWithinQuotas() {
 	p.hosted.t.WithinQuotas(func(err error) {
@@ -60,31 +52,4 @@ func (p *producer) admitWithinQuotas() {
 		}
 		p.admit()
 	})
-}
-
-// CheckBacklogQuotas enforces the quotas of the topics that are open here now, and not at their next check.
-func (d Directory) CheckBacklogQuotas(ctx context.Context) error {
-	all := d.server.topics.all(nil)
-	results := make(chan error, len(all))
-	for _, h := range all {
-		h.exec.PostFunc(func() {
-			if d.server.topics.serving(h.text) != h {
-				results <- nil
-				return
-			}
-			h.t.CheckQuotas(func(err error) { results <- err })
-		})
-	}
-	var errs []error
-	for range all {
-		select {
-		case err := <-results:
-			if !errors.Is(err, topic.ErrNotReady) {
-				errs = append(errs, err)
-			}
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return someOf(errs)
 }

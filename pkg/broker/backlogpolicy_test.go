@@ -20,8 +20,8 @@ func TestNothingIsDeletedBeforeStoredSettingsCount(t *testing.T) {
 				watches[prefix] = func() { watch(ctx, prefix, items) }
 			}
 		}, func(g *stage) {
-			d, ctx, n := g.s.Directory(), g.t.Context(), parse(t, name(1))
-			steps(t, d.CreateSubscription(ctx, n, "s", MessageID{-1, -1}, nil), nil, d.CreateTopic(ctx, parse(t, name(2))), nil)
+			d, ctx, n := g.s.Services(), g.t.Context(), parse(t, name(1))
+			steps(t, d.Subscriptions.CreateSubscription(ctx, n, "s", MessageID{-1, -1}, nil), nil, d.Topics.CreateTopic(ctx, parse(t, name(2))), nil)
 			g.publish(1, 0, "a")
 			for prefix, begin := range watches {
 				if prefix != late {
@@ -31,8 +31,8 @@ func TestNothingIsDeletedBeforeStoredSettingsCount(t *testing.T) {
 			elapse(10 * time.Minute)
 			watches[late]()
 			elapse(10 * time.Minute)
-			kept, _ := d.exists(ctx, parse(t, name(2)))
-			if st, err := d.TopicStats(ctx, n); err != nil || st.MsgBacklog != 1 || !kept {
+			kept, _ := d.Catalog.exists(ctx, parse(t, name(2)))
+			if st, err := d.Topics.TopicStats(ctx, n); err != nil || st.MsgBacklog != 1 || !kept {
 				t.Errorf("%s is late: backlog %d, %v; the unused topic is there: %t", late, st.MsgBacklog, err, kept)
 			}
 		})

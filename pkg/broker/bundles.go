@@ -64,10 +64,6 @@ func (o *ownership) knownBundles(ns protocol.NamespaceName) int {
 	return len(o.mu.boundaries[ns]) - 1
 }
 
-func (s *Server) defaultBoundaries() Boundaries {
-	return evenBoundaries(s.opts.DefaultNumberOfNamespaceBundles)
-}
-
 // boundaries tells the bundles of a namespace as they were last read, or reads them again. They are stored with the namespace
 // when it is first used, because epochs belong to bundles: were they to follow a setting, a topic could find itself in a
 // bundle with smaller epochs than it has seen.
@@ -105,7 +101,7 @@ func (o *ownership) readNamespace(ns protocol.NamespaceName, attempt int) {
 
 // writeNamespace stores the default bundles, keeping what else the record holds.
 func (o *ownership) writeNamespace(ns protocol.NamespaceName, r namespaceRecord, attempt int) {
-	r.fields[fieldBundles] = o.server.defaultBoundaries().stored()
+	r.fields[fieldBundles] = o.server.config.defaultBoundaries().stored()
 	if !r.existsAs(ns) && r.version == 0 {
 		r.fields[fieldUnused] = json.RawMessage("true")
 	}

@@ -21,7 +21,7 @@ func (s *Server) Close(ctx context.Context) error {
 	var rest []parting
 	err := s.reachable(ctx)
 	if err == nil {
-		rest = s.leave(ctx)
+		rest = s.mover.leave(ctx)
 	}
 	s.closing.Store(true)
 	s.publishLimit.close()
@@ -31,7 +31,7 @@ func (s *Server) Close(ctx context.Context) error {
 		return s.closeAll(ctx)
 	}
 	s.handOver(ctx)
-	released := s.release(ctx, rest)
+	released := s.mover.release(ctx, rest)
 	return errors.Join(released, s.closeAll(ctx))
 }
 
@@ -41,7 +41,7 @@ const silence = 2 * time.Second
 func (s *Server) reachable(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, silence)
 	defer cancel()
-	return s.reach(ctx)
+	return s.meta.reach(ctx)
 }
 
 // stalled is how long no topic may have closed before those that are left are given up. It is longer than a topic waits

@@ -66,22 +66,10 @@ func (c *conn) addressAmong(byListener map[string]Endpoints) Endpoints {
 	if c.lookedUp {
 		return byListener[c.lookupListener]
 	}
-	for name := range c.server.outerListeners() {
-		if !slices.ContainsFunc(c.server.urls.Load().bound, func(p boundPort) bool { return p.listener == name }) {
+	for name := range c.server.listeners.outerListeners() {
+		if !slices.ContainsFunc(c.server.listeners.urls.Load().bound, func(p boundPort) bool { return p.listener == name }) {
 			return Endpoints{} // the clients of that listener may come by any port
 		}
 	}
 	return byListener[c.listener()]
-}
-
-// outerListeners returns this broker's advertisedListeners without the internal one.
-func (s *Server) outerListeners() map[string]Endpoints {
-	all := map[string]Endpoints{}
-	for _, urls := range []map[string]string{s.opts.Listeners, s.opts.ListenersTLS} {
-		for name := range urls {
-			all[name], _ = s.ownListener(name)
-		}
-	}
-	delete(all, s.opts.InternalListener)
-	return all
 }

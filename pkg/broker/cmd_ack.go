@@ -53,8 +53,8 @@ func (c *conn) ackFailed(a *protocol.Ack, code protocol.ServerError, text string
 func (c *conn) ackDone(consumer, request uint64, err error) {
 	r := protocol.AckResponse{ConsumerID: consumer, RequestID: request, Failed: err != nil}
 	if err != nil {
-		r.Error = c.server.codeOf(err)
-		r.Text = c.server.text(r.Error, err)
+		r.Error = c.server.errors.codeOf(err)
+		r.Text = c.server.errors.text(r.Error, err)
 	}
 	c.state.buf = protocol.AppendAckResponse(c.state.buf[:0], &r)
 	c.write(c.state.buf)

@@ -15,7 +15,7 @@ import (
 func handleGetTopics(c *conn, cmd *pulsarpb.BaseCommand) error {
 	req := cmd.GetTopicsOfNamespace
 	askMetadata(c, func(ctx context.Context) (*pulsarpb.CommandGetTopicsOfNamespaceResponse, error) {
-		return topicList(ctx, c.server.Directory(), req)
+		return c.server.lists.response(ctx, req)
 	}, func(r *pulsarpb.CommandGetTopicsOfNamespaceResponse, err error) {
 		if err != nil {
 			c.fail(req.GetRequestId(), err)
@@ -26,17 +26,17 @@ func handleGetTopics(c *conn, cmd *pulsarpb.BaseCommand) error {
 	return nil
 }
 
-func topicList(ctx context.Context, d Directory, req *pulsarpb.CommandGetTopicsOfNamespace) (*pulsarpb.CommandGetTopicsOfNamespaceResponse, error) {
+func (tl *TopicLists) response(ctx context.Context, req *pulsarpb.CommandGetTopicsOfNamespace) (*pulsarpb.CommandGetTopicsOfNamespaceResponse, error) {
 	ns, err := protocol.ParseNamespaceName(req.GetNamespace())
 	var names []string
 	if err == nil && req.GetMode() != pulsarpb.CommandGetTopicsOfNamespace_NON_PERSISTENT {
-		names, err = d.persistentTopics(ctx, ns)
+		names, err = tl.namespaces.persistentTopics(ctx, ns)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if req.GetMode() != pulsarpb.CommandGetTopicsOfNamespace_PERSISTENT {
-		names = append(d.NonPersistentTopics(ctx, ns), names...) // they sort first
+		names = append(tl.NonPersistentTopics(ctx, ns), names...) // they sort first
 	}
 	pattern, err := compilePattern(req.GetTopicsPattern())
 	filtered := req.TopicsPattern != nil && err == nil

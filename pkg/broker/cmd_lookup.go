@@ -27,24 +27,24 @@ func handleLookup(c *conn, cmd *pulsarpb.BaseCommand) error {
 		c.server.metrics.lookup(p, err, time.Since(began))
 		c.located(request, p, err)
 	}
-	d, listener := c.server.Directory(), cmp.Or(req.GetAdvertisedListenerName(), c.listener())
+	listener := cmp.Or(req.GetAdvertisedListenerName(), c.listener())
 	c.lookedUp, c.lookupListener = true, strings.Clone(clip(listener, maxClientName))
 	if b := c.server.owners.owned(name); b != nil && !c.server.closing.Load() {
-		if own, known := c.server.ownListener(listener); known {
+		if own, known := c.server.listeners.ownListener(listener); known {
 			answer(place{bundle: b, url: own.Plain, urlTLS: own.TLS}, nil)
 			return nil
 		}
 	}
 	secure := c.ec.TLS()
 	askMetadata(c, func(ctx context.Context) (place, error) {
-		p, err := d.find(ctx, name, req.GetAuthoritative())
+		p, err := c.server.lookups.find(ctx, name, req.GetAuthoritative())
 		if err == nil && p.bundle == nil && listener == "" {
 			err = p.service().checkTransport(secure)
 		}
 		if err != nil {
 			return place{}, err
 		}
-		at, err := d.ListenerURLs(ctx, cmp.Or(p.service(), c.server.service()), listener)
+		at, err := c.server.listeners.ListenerURLs(ctx, cmp.Or(p.service(), c.server.listeners.service()), listener)
 		p.url, p.urlTLS = at.Plain, at.TLS
 		return p, err
 	}, answer)
@@ -67,7 +67,7 @@ func (c *conn) located(request uint64, p place, err error) {
 	case err != nil:
 		code := c.quietCode(err)
 		r.Response = pulsarpb.CommandLookupTopicResponse_Failed.Enum()
-		r.Error, r.Message = code.Enum(), proto.String(c.server.text(code, err))
+		r.Error, r.Message = code.Enum(), proto.String(c.server.errors.text(code, err))
 	case p.bundle != nil:
 		r.Response = pulsarpb.CommandLookupTopicResponse_Connect.Enum()
 		r.Authoritative, r.ProxyThroughServiceUrl = proto.Bool(true), proto.Bool(c.server.opts.Standalone)

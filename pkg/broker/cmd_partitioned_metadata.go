@@ -26,7 +26,7 @@ func handlePartitionedMetadata(c *conn, cmd *pulsarpb.BaseCommand) error {
 		return nil
 	}
 	askMetadata(c, func(ctx context.Context) (int, error) {
-		return c.server.Directory().PartitionsForClient(ctx, name, req.GetMetadataAutoCreationEnabled())
+		return c.server.catalog.PartitionsForClient(ctx, name, req.GetMetadataAutoCreationEnabled())
 	}, func(n int, err error) { c.partitions(request, uint32(n), err) })
 	return nil
 }
@@ -38,7 +38,7 @@ func (c *conn) partitions(request uint64, n uint32, err error) {
 	if err != nil {
 		code := c.quietCode(err)
 		r.Response = pulsarpb.CommandPartitionedTopicMetadataResponse_Failed.Enum()
-		r.Error, r.Message = code.Enum(), proto.String(c.server.text(code, err))
+		r.Error, r.Message = code.Enum(), proto.String(c.server.errors.text(code, err))
 	} else {
 		r.Response = pulsarpb.CommandPartitionedTopicMetadataResponse_Success.Enum()
 		r.Partitions = proto.Uint32(n)
@@ -51,7 +51,7 @@ func (c *conn) partitions(request uint64, n uint32, err error) {
 // quietCode is codeOf for the answers to lookups, where ServiceNotReady costs the client its connection. That is right
 // only when this broker goes away, or when the client would give up otherwise; and for an unknown listener, as in Pulsar.
 func (c *conn) quietCode(err error) protocol.ServerError {
-	code := c.server.codeOf(err)
+	code := c.server.errors.codeOf(err)
 	if code == pulsarpb.ServerError_ServiceNotReady && !c.server.closing.Load() && !c.givesUpOnMetadataError() && !errors.Is(err, ErrNoListener) {
 		return pulsarpb.ServerError_MetadataError
 	}

@@ -102,19 +102,19 @@ type producer struct {
 
 // admit registers the producer if the metadata has nothing against it. On the topic's executor.
 func (p *producer) admit() {
-	h, d := p.hosted, p.c.server.Directory()
+	h, s := p.hosted, p.c.server
 	if !h.stranded && p.request.Schema == nil && !*h.policies.Load().SchemaValidation {
 		p.register(false)
 		return
 	}
 	h.checkSchema(schemaUseOf(p.request.Schema, false), func(ctx context.Context) (int64, error) {
 		if h.stranded {
-			r, err := d.topicRecords(ctx, h.name)
+			r, err := s.catalog.topicRecords(ctx, h.name)
 			if err := cmp.Or(err, r.stranded()); err != nil {
 				return noVersion, err
 			}
 		}
-		return d.producerSchema(ctx, h.name, p.request.Schema)
+		return s.schemas.producerSchema(ctx, h.name, p.request.Schema)
 	}, func(err error) { p.finish(nil, err) }, func(version int64) {
 		p.schemaVersion = version
 		p.register(false)

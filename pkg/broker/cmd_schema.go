@@ -26,14 +26,14 @@ func handleGetSchema(c *conn, cmd *pulsarpb.BaseCommand) error {
 		if err := cmp.Or(badName, err); err != nil {
 			return schema.Stored{}, err
 		}
-		return c.server.schemas.Get(ctx, schema.IDOf(name), version)
+		return c.server.schemas.registry.Get(ctx, schema.IDOf(name), version)
 	}, func(s schema.Stored, err error) {
 		r := &pulsarpb.CommandGetSchemaResponse{RequestId: proto.Uint64(req.GetRequestId())}
 		switch {
 		case errors.Is(err, schema.ErrNotFound): // in Pulsar's words, which users search for
 			r.ErrorCode, r.ErrorMessage = pulsarpb.ServerError_TopicNotFound.Enum(), new("Topic not found or no-schema "+name.String())
 		case err != nil:
-			r.ErrorCode, r.ErrorMessage = c.server.describe(err)
+			r.ErrorCode, r.ErrorMessage = c.server.errors.describe(err)
 		default:
 			r.Schema, r.SchemaVersion = encodeSchema(schema.IDOf(name), s.Schema), encodeVersion(s.Version)
 		}
@@ -45,7 +45,7 @@ func handleGetSchema(c *conn, cmd *pulsarpb.BaseCommand) error {
 // GET_OR_CREATE_SCHEMA does for a message with another schema than its producer's what PRODUCER does for that one. The type
 // None stands for no schema here. The topic must exist.
 func handleGetOrCreateSchema(c *conn, cmd *pulsarpb.BaseCommand) error {
-	req, d := cmd.GetOrCreateSchema, c.server.Directory()
+	req, s := cmd.GetOrCreateSchema, c.server
 	declared := req.GetSchema()
 	if declared.GetType() == pulsarpb.Schema_None {
 		declared = nil
@@ -53,16 +53,16 @@ func handleGetOrCreateSchema(c *conn, cmd *pulsarpb.BaseCommand) error {
 	askMetadata(c, func(ctx context.Context) (int64, error) {
 		name, err := protocol.ParseTopicName(req.GetTopic())
 		if err == nil {
-			err = d.checkTopic(ctx, name)
+			err = s.catalog.checkTopic(ctx, name)
 		}
 		if err != nil {
 			return noVersion, err
 		}
-		return d.producerSchema(ctx, name, declared)
+		return s.schemas.producerSchema(ctx, name, declared)
 	}, func(version int64, err error) {
 		r := &pulsarpb.CommandGetOrCreateSchemaResponse{RequestId: proto.Uint64(req.GetRequestId())}
 		if err != nil {
-			r.ErrorCode, r.ErrorMessage = c.server.describe(err)
+			r.ErrorCode, r.ErrorMessage = c.server.errors.describe(err)
 		} else {
 			r.SchemaVersion = encodeVersion(version)
 		}

@@ -122,7 +122,7 @@ func (k *consumer) admit() {
 	}
 	use := h.use()
 	h.checkSchema(schemaUseOf(k.request.Schema, true), func(ctx context.Context) (int64, error) {
-		return noVersion, h.server.Directory().consumerSchema(ctx, h.name, k.request.Schema, use)
+		return noVersion, h.server.schemas.consumerSchema(ctx, h.name, k.request.Schema, use)
 	}, func(err error) { k.finish(nil, err) }, func(int64) { k.register(false) })
 }
 

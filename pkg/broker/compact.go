@@ -8,7 +8,6 @@ import (
 	"geminga/pkg/compaction"
 	"geminga/pkg/ledger"
 	"geminga/pkg/managedledger"
-	"geminga/pkg/protocol"
 	"geminga/pkg/topic"
 )
 
@@ -22,16 +21,6 @@ const (
 	compactionsAtOnce = 1 // of a broker, as each keeps the keys of its topic in memory
 	compactionStep    = 30 * time.Second
 )
-
-// Compact starts a compaction of a topic that this broker serves.
-func (d Directory) Compact(ctx context.Context, name protocol.TopicName) error {
-	return d.change(ctx, name, func(h *hosted, done func(error)) { done(h.compact()) })
-}
-
-// Compactions tells how they went.
-func (d Directory) Compactions(ctx context.Context, name protocol.TopicName) (topic.CompactionStats, error) {
-	return onTopic(ctx, d, name, func(h *hosted, done func(topic.CompactionStats, error)) { done(h.t.Compactions(), nil) })
-}
 
 // compactWhenDue enforces compaction thresholds until ctx ends.
 func (s *Server) compactWhenDue(ctx context.Context) {
@@ -102,8 +91,7 @@ func (c *compacting) step(call func(done func(error))) error {
 	}
 	ctx, cancel := context.WithTimeout(h.server.life, compactionStep)
 	defer cancel()
-	_, err := await(ctx, "compaction", func(done func(struct{}, error)) { call(func(err error) { done(struct{}{}, err) }) })
-	return err
+	return awaitErr(ctx, "compaction", call)
 }
 
 // pass shows all entries to visit, many at a time. They are copies, so a read that answers too late leaves nothing to release.

@@ -98,16 +98,16 @@ func TestAckOfLastMessageKeepsCompactedOnes(t *testing.T) {
 
 func TestAdminTakesNoOtherCompactedMessage(t *testing.T) {
 	afterDelivery(t, func(c *compactedTopic, _ []*pulsarpb.MessageIdData) {
-		steps(c.t, c.s.Directory().Skip(c.t.Context(), c.name, "durable-true", 0), nil)
+		steps(c.t, c.s.Services().Subscriptions.Skip(c.t.Context(), c.name, "durable-true", 0), nil)
 		c.getsAtLeast(0)
 	})
 	for _, move := range []string{"expire", "reset"} {
 		afterDelivery(t, func(c *compactedTopic, ids []*pulsarpb.MessageIdData) {
-			d, first := c.s.Directory(), c.numbers[idText(ids[2])]
+			d, first := c.s.Services(), c.numbers[idText(ids[2])]
 			at := Place{MessageID: MessageID{int64(ids[2].GetLedgerId()), int64(ids[2].GetEntryId())}, BatchIndex: -1}
-			do := d.Reset
+			do := d.Subscriptions.Reset
 			if move == "expire" {
-				do, first = d.ExpireTo, first+1
+				do, first = d.Subscriptions.ExpireTo, first+1
 			}
 			steps(c.t, do(c.t.Context(), c.name, "durable-true", at), nil)
 			c.reopen()
@@ -128,7 +128,7 @@ func TestAdminKeepsRestOfCompactedBatch(t *testing.T) {
 		batch := c.want[i].number
 		id := ids[slices.IndexFunc(ids, func(id *pulsarpb.MessageIdData) bool { return c.numbers[idText(id)] == batch })]
 		at := Place{MessageID: MessageID{int64(id.GetLedgerId()), int64(id.GetEntryId())}, Excluded: true}
-		steps(c.t, c.s.Directory().Reset(c.t.Context(), c.name, "durable-true", at), nil)
+		steps(c.t, c.s.Services().Subscriptions.Reset(c.t.Context(), c.name, "durable-true", at), nil)
 		c.getsAtLeast(batch)
 	})
 }
@@ -167,7 +167,7 @@ func TestCompactedLedgerDeletedUnderConsumer(t *testing.T) {
 			c.publishSome()
 			p.flow(1, 1+permits)
 			synctest.Wait()
-			steps(c.t, c.s.Directory().DeleteSubscription(c.t.Context(), c.name, "__compaction", false), nil)
+			steps(c.t, c.s.Services().Subscriptions.DeleteSubscription(c.t.Context(), c.name, "__compaction", false), nil)
 			p.flow(1, 1000)
 			for got := -1; got < 12; {
 				got = c.numbers[idText(p.expect(pulsarpb.BaseCommand_MESSAGE).Message.MessageId)]

@@ -11,7 +11,7 @@ import (
 func TestCompactionCutShort(t *testing.T) {
 	for n := range 36 {
 		onCompactedTopic(t, 0, 1<<40, func(c *compactedTopic) {
-			d, ctx := c.s.Directory(), c.t.Context()
+			d, ctx := c.s.Services(), c.t.Context()
 			delay := func(each time.Duration) {
 				c.cluster.Delay(ledger.MetadataGroup, each)
 				c.cluster.Delay(1, each)
@@ -22,18 +22,18 @@ func TestCompactionCutShort(t *testing.T) {
 				}
 			}
 			delay(10 * time.Millisecond)
-			steps(c.t, d.Compact(ctx, c.name), nil)
+			steps(c.t, d.Topics.Compact(ctx, c.name), nil)
 			if elapse(time.Duration(n/2) * 7 * time.Millisecond); n%2 == 0 {
 				c.reopen()
 			} else {
-				steps(c.t, d.Truncate(ctx, c.name), nil)
+				steps(c.t, d.Topics.Truncate(ctx, c.name), nil)
 				c.want = nil
 			}
 			elapse(2 * compactionStep)
 			delay(0)
 			c.compact()
 			c.read()
-			steps(c.t, d.DeleteTopic(ctx, c.name, true), nil)
+			steps(c.t, d.Topics.DeleteTopic(ctx, c.name, true), nil)
 			elapse(time.Second)
 			nothingLeft(c.t, c.cluster)
 		})

@@ -65,13 +65,13 @@ func (c *compactedTopic) compacted() {
 }
 
 func (c *compactedTopic) compact() {
-	steps(c.t, c.s.Directory().Compact(c.t.Context(), c.name), nil)
+	steps(c.t, c.s.Services().Topics.Compact(c.t.Context(), c.name), nil)
 	elapse(3 * time.Second)
 	c.compacted()
 }
 
 func (c *compactedTopic) reopen() {
-	steps(c.t, c.s.Directory().Unload(c.t.Context(), c.name), nil)
+	steps(c.t, c.s.Services().Topics.Unload(c.t.Context(), c.name), nil)
 	c.expect(pulsarpb.BaseCommand_CLOSE_PRODUCER)
 	c.producer(name(1), 1, "")
 }
@@ -190,11 +190,11 @@ func TestRandomCompaction(t *testing.T) {
 			c.compact()
 			c.consume(1000)
 			elapse(5 * time.Second)
-			st, err := c.s.Directory().TopicStats(c.t.Context(), c.name)
+			st, err := c.s.Services().Topics.TopicStats(c.t.Context(), c.name)
 			if err != nil || st.MsgBacklog != 0 || st.Ledger.Ledgers > 2 || st.Compaction.Failed > 0 {
 				t.Errorf("seed %d: backlog %d, %+v, %+v, %v", seed, st.MsgBacklog, st.Ledger, st.Compaction, err)
 			}
-			steps(c.t, c.s.Directory().DeleteTopic(c.t.Context(), c.name, true), nil)
+			steps(c.t, c.s.Services().Topics.DeleteTopic(c.t.Context(), c.name, true), nil)
 			synctest.Wait()
 			nothingLeft(c.t, c.cluster)
 		})
@@ -214,7 +214,7 @@ func TestCompactionThreshold(t *testing.T) {
 		elapse(time.Hour)
 		c.compacted()
 		c.read()
-		steps(c.t, c.s.Directory().Truncate(c.t.Context(), c.name), nil)
+		steps(c.t, c.s.Services().Topics.Truncate(c.t.Context(), c.name), nil)
 		c.want = nil
 		c.read()
 	})

@@ -36,8 +36,8 @@ type conn struct {
 	identity auth.Identity // set before connected; its roles never change
 	auth     authState
 
-	authorizing   bool  // a command waits for Directory.Authorize
-	grantsChecked int64 // Server.grantChanges at the last closeRevoked
+	authorizing   bool  // a command waits for Authorizer.Authorize
+	grantsChecked int64 // liveConfig.grantChanges at the last closeRevoked
 
 	lookedUp       bool
 	lookupListener string // of its last LOOKUP
@@ -303,9 +303,9 @@ func (c *conn) reply(cmd *pulsarpb.BaseCommand) {
 
 // fail answers a request with ERROR.
 func (c *conn) fail(request uint64, err error) {
-	code := c.server.codeOf(err)
+	code := c.server.errors.codeOf(err)
 	c.server.log.Debug("Request failed", "remote", c.remote, "code", code, "error", err)
-	c.state.buf = protocol.AppendError(c.state.buf[:0], request, code, c.server.text(code, err))
+	c.state.buf = protocol.AppendError(c.state.buf[:0], request, code, c.server.errors.text(code, err))
 	c.write(c.state.buf)
 }
 

@@ -32,10 +32,10 @@ type topicRecords struct {
 	whole  partitioned // of the name without a partition's suffix
 }
 
-func (d Directory) topicRecords(ctx context.Context, name protocol.TopicName) (r topicRecords, err error) {
+func (c *Catalog) topicRecords(ctx context.Context, name protocol.TopicName) (r topicRecords, err error) {
 	r.name = name
-	if r.stored, err = d.has(ctx, topic.Key(name)); err == nil {
-		r.whole, err = d.partitioned(ctx, name.Partitioned())
+	if r.stored, err = c.meta.has(ctx, topic.Key(name)); err == nil {
+		r.whole, err = c.partitioned(ctx, name.Partitioned())
 	}
 	return r, err
 }
@@ -54,44 +54,16 @@ func (r *topicRecords) stranded() error {
 	return fmt.Errorf("%s: %w: there are %d partitions", r.name, errNoSuchTopic, r.whole.Partitions)
 }
 
-// isThere reports whether there is a topic: the metadata has it or, if it is not persistent, it is open here.
-func (d Directory) isThere(ctx context.Context, name protocol.TopicName) (bool, error) {
-	if !name.IsPersistent() {
-		return d.server.topics.serving(name.String()) != nil, nil
-	}
-	return d.has(ctx, topic.Key(name))
-}
-
-// exists is isThere, or a partition that has not been used yet.
-func (d Directory) exists(ctx context.Context, name protocol.TopicName) (bool, error) {
-	if ok, err := d.isThere(ctx, name); ok || err != nil || name.Partition < 0 {
-		return ok, err
-	}
-	p, err := d.partitioned(ctx, name.Partitioned())
-	return p.has(name.Partition), err
-}
-
-// checkTopic is errNoSuchTopic unless the topic exists or has partitions.
-func (d Directory) checkTopic(ctx context.Context, name protocol.TopicName) error {
-	if ok, err := d.exists(ctx, name); ok || err != nil {
-		return err
-	}
-	if n, err := d.Partitions(ctx, name); n > 0 || err != nil {
-		return err
-	}
-	return fmt.Errorf("%s: %w", name, errNoSuchTopic)
-}
-
 // opsAtOnce cursors with the largest properties fit into a transaction.
 const opsAtOnce = 16
 
 // create stores a topic that is not stored. named says that a user has asked for this very name.
-func (d Directory) create(ctx context.Context, r topicRecords, named bool) error {
+func (c *Catalog) create(ctx context.Context, r topicRecords, named bool) error {
 	key, whole := topic.Key(r.name), r.name.Partitioned()
-	if err := d.mayCreate(ctx, r, named); err != nil {
+	if err := c.mayCreate(ctx, r, named); err != nil {
 		return err
 	}
-	cursors, err := d.inheritedCursors(ctx, r)
+	cursors, err := c.inheritedCursors(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -106,9 +78,9 @@ func (d Directory) create(ctx context.Context, r topicRecords, named bool) error
 	if r.whole.version != 0 {
 		more = 0 // a partition counts from the creation of its topic
 	}
-	return d.withRoomFor(ctx, r.name, more, func() error {
+	return c.withRoomFor(ctx, r.name, more, func() error {
 		for some := range slices.Chunk(ops, opsAtOnce) {
-			if _, err := d.commit(ctx, metadata.Txn{Ops: some}.If(key, 0).If(partitionedKey(whole), r.whole.version)); err != nil {
+			if _, err := c.meta.commit(ctx, metadata.Txn{Ops: some}.If(key, 0).If(partitionedKey(whole), r.whole.version)); err != nil {
 				return err
 			}
 		}
@@ -116,17 +88,17 @@ func (d Directory) create(ctx context.Context, r topicRecords, named bool) error
 	})
 }
 
-func (d Directory) mayCreate(ctx context.Context, r topicRecords, named bool) error {
+func (c *Catalog) mayCreate(ctx context.Context, r topicRecords, named bool) error {
 	whole := r.name.Partitioned()
-	switch err := cmp.Or(r.stranded(), d.useNamespace(ctx, r.name.NamespaceName())); {
+	switch err := cmp.Or(r.stranded(), c.namespaces.useNamespace(ctx, r.name.NamespaceName())); {
 	case err != nil:
 		return err
 	case r.whole.deleting():
 		return fmt.Errorf("%s: %w", r.name, errDeleting)
 	case r.whole.DeletingUntil != 0: // run out. Should that deletion still go on, it fails at the changed record
-		return cmp.Or(r.whole.unmarkDeleting(), d.putPartitioned(ctx, metadata.Txn{}, whole, &r.whole), errConflict)
+		return cmp.Or(r.whole.unmarkDeleting(), c.putPartitioned(ctx, metadata.Txn{}, whole, &r.whole), errConflict)
 	case r.lone():
-		if plain, err := d.has(ctx, topic.Key(whole)); err != nil || plain || !named {
+		if plain, err := c.meta.has(ctx, topic.Key(whole)); err != nil || plain || !named {
 			return cmp.Or(err, fmt.Errorf("%s: %w: %s has no partitions", r.name, errNoSuchTopic, whole.Local))
 		}
 	}
@@ -134,64 +106,45 @@ func (d Directory) mayCreate(ctx context.Context, r topicRecords, named bool) er
 }
 
 // prepare creates a topic that is about to be opened, unless it is stored.
-func (d Directory) prepare(ctx context.Context, name protocol.TopicName) (stranded bool, err error) {
+func (c *Catalog) prepare(ctx context.Context, name protocol.TopicName) (stranded bool, err error) {
 	if !name.IsPersistent() {
-		return false, cmp.Or(d.useNamespace(ctx, name.NamespaceName()), d.mayOpenNonPersistent(ctx, name))
+		return false, cmp.Or(c.namespaces.useNamespace(ctx, name.NamespaceName()), c.mayOpenNonPersistent(ctx, name))
 	}
-	r, err := d.topicRecords(ctx, name)
+	r, err := c.topicRecords(ctx, name)
 	if err != nil || r.stored {
 		return r.stranded() != nil, err
 	}
-	return false, d.create(ctx, r, false)
-}
-
-// CreateTopic makes a topic without partitions, on the broker that serves it.
-func (d Directory) CreateTopic(ctx context.Context, name protocol.TopicName) error {
-	if !name.IsPersistent() {
-		return d.createNonPersistent(ctx, name)
-	}
-	err := errConflict
-	for errors.Is(err, errConflict) {
-		var r topicRecords
-		if r, err = d.topicRecords(ctx, name); err != nil || r.stored || name.Partition < 0 && r.whole.version != 0 {
-			return cmp.Or(err, ErrTopicExists)
-		}
-		err = d.create(ctx, r, true)
-	}
-	if err != nil {
-		return err
-	}
-	return d.change(ctx, name, func(_ *hosted, done func(error)) { done(nil) })
+	return false, c.create(ctx, r, false)
 }
 
 // PartitionsForClient returns the number of partitions of a topic that a client wants to use. A topic that does not exist
 // is made with partitions, if the rules say so; ErrNoSuchTopic, if the rules or the client do not allow to make it.
-func (d Directory) PartitionsForClient(ctx context.Context, name protocol.TopicName, create bool) (int, error) {
-	if err := d.checkNamespace(ctx, name.NamespaceName()); err != nil {
+func (c *Catalog) PartitionsForClient(ctx context.Context, name protocol.TopicName, create bool) (int, error) {
+	if err := c.namespaces.checkNamespace(ctx, name.NamespaceName()); err != nil {
 		return 0, err
 	}
 	if !name.IsPersistent() {
-		return d.Partitions(ctx, name)
+		return c.Partitions(ctx, name)
 	}
-	auto, err := d.server.autoCreation(ctx, name, create)
+	auto, err := c.autoCreation(ctx, name, create)
 	if err != nil {
 		return 0, err
 	}
 	for {
-		n, err := d.partitionsOrCreate(ctx, name, auto)
+		n, err := c.partitionsOrCreate(ctx, name, auto)
 		if !errors.Is(err, errConflict) && !errors.Is(err, ErrTopicExists) { // else another client was faster
 			return n, err
 		}
 	}
 }
 
-func (d Directory) partitionsOrCreate(ctx context.Context, name protocol.TopicName, auto policy.AutoTopicCreation) (int, error) {
+func (c *Catalog) partitionsOrCreate(ctx context.Context, name protocol.TopicName, auto policy.AutoTopicCreation) (int, error) {
 	// As in Pulsar, dead letter and retry letter topics get no partitions.
 	partitions := auto.Type == policy.Partitioned && !strings.HasSuffix(name.Local, "-DLQ") && !strings.HasSuffix(name.Local, "-RETRY")
 	if auto.Allow && !partitions && name.Partition < 0 {
-		return d.Partitions(ctx, name)
+		return c.Partitions(ctx, name)
 	}
-	r, err := d.topicRecords(ctx, name)
+	r, err := c.topicRecords(ctx, name)
 	switch {
 	case err != nil:
 		return 0, err
@@ -202,7 +155,25 @@ func (d Directory) partitionsOrCreate(ctx context.Context, name protocol.TopicNa
 	case !auto.Allow:
 		return 0, fmt.Errorf("%s: %w", name, errNoSuchTopic)
 	case name.Partition >= 0:
-		return 0, d.create(ctx, r, true)
+		return 0, c.create(ctx, r, true)
 	}
-	return int(*auto.Partitions), d.CreatePartitions(ctx, name, int(*auto.Partitions))
+	return int(*auto.Partitions), c.CreatePartitions(ctx, name, int(*auto.Partitions))
+}
+
+// mayOpenNonPersistent refuses a name that the consumers of a partitioned topic do not listen to.
+func (c *Catalog) mayOpenNonPersistent(ctx context.Context, name protocol.TopicName) error {
+	r, err := c.topicRecords(ctx, name)
+	if err == nil && r.whole.deleting() {
+		err = errDeleting
+	}
+	return cmp.Or(err, r.stranded())
+}
+
+// autoCreation tells whether and how a topic is created for a client, who may not want it.
+func (c *Catalog) autoCreation(ctx context.Context, name protocol.TopicName, wanted bool) (policy.AutoTopicCreation, error) {
+	if !wanted {
+		return policy.AutoTopicCreation{}, nil
+	}
+	p, err := c.policies.get(ctx, name)
+	return *p.AutoTopicCreation, err
 }

@@ -23,8 +23,8 @@ func (g *stage) storeOld(name string) {
 // The table in create.go, whether a build without its checks has stored the topic or not.
 func TestNamesThatNobodyReads(t *testing.T) {
 	onStage(t, nil, func(g *stage) {
-		d, ctx := g.s.Directory(), g.t.Context()
-		steps(t, d.CreatePartitions(ctx, parse(t, "t"), 3), nil)
+		d, ctx := g.s.Services(), g.t.Context()
+		steps(t, d.Catalog.CreatePartitions(ctx, parse(t, "t"), 3), nil)
 		for i, c := range []struct {
 			topic    string
 			code     pulsarpb.ServerError
@@ -46,13 +46,13 @@ func TestNamesThatNobodyReads(t *testing.T) {
 				t.Errorf("%s, stored: %v", c.topic, code)
 			}
 		}
-		steps(t, d.UpdatePartitions(ctx, parse(t, "t"), 4), nil)
+		steps(t, d.Catalog.UpdatePartitions(ctx, parse(t, "t"), 4), nil)
 		g.producer("t-partition-3", 20, "")
 
 		g.partitions("own-partition-5", true)
 		g.producer("own-partition-5", 21, "")
-		steps(t, d.CreatePartitions(ctx, parse(t, "own"), 5), ErrStrayPartition, d.CreatePartitions(ctx, parse(t, "own"), 6), nil)
-		steps(t, d.DeleteTopic(ctx, parse(t, "t"), true), nil, d.DeleteTopic(ctx, parse(t, "t"), true), ErrPartitioned)
+		steps(t, d.Catalog.CreatePartitions(ctx, parse(t, "own"), 5), ErrStrayPartition, d.Catalog.CreatePartitions(ctx, parse(t, "own"), 6), nil)
+		steps(t, d.Topics.DeleteTopic(ctx, parse(t, "t"), true), nil, d.Topics.DeleteTopic(ctx, parse(t, "t"), true), ErrPartitioned)
 	})
 }
 
@@ -61,10 +61,10 @@ func TestNamesThatNobodyReads(t *testing.T) {
 func TestPartitionsInheritSubscriptions(t *testing.T) {
 	onStage(t, nil, func(g *stage) {
 		const many = 2*opsAtOnce + 1
-		d, ctx, whole := g.s.Directory(), g.t.Context(), parse(t, "t")
+		d, ctx, whole := g.s.Services(), g.t.Context(), parse(t, "t")
 		subscribe := func(partition int) {
 			for i := range many {
-				steps(t, d.CreateSubscription(ctx, whole.WithPartition(partition), fmt.Sprint(i), MessageID{-1, -1}, nil), nil)
+				steps(t, d.Subscriptions.CreateSubscription(ctx, whole.WithPartition(partition), fmt.Sprint(i), MessageID{-1, -1}, nil), nil)
 			}
 		}
 		inherits := func(partition int) {
@@ -73,17 +73,17 @@ func TestPartitionsInheritSubscriptions(t *testing.T) {
 			g.cluster.UnknownNext(bookietest.Commit, 1)
 			g.producer(n.String(), id, "")
 			g.publish(id, 0, "early")
-			if st, err := d.TopicStats(ctx, n); err != nil || len(st.Subscriptions) != many || st.Subscriptions["7"].MsgBacklog != 1 {
+			if st, err := d.Topics.TopicStats(ctx, n); err != nil || len(st.Subscriptions) != many || st.Subscriptions["7"].MsgBacklog != 1 {
 				t.Errorf("partition %d: %d subscriptions, %v", partition, len(st.Subscriptions), err)
 			}
 		}
-		steps(t, d.CreatePartitions(ctx, whole, 2), nil)
+		steps(t, d.Catalog.CreatePartitions(ctx, whole, 2), nil)
 		subscribe(0)
-		steps(t, d.CreateSubscription(ctx, whole.WithPartition(1), "its own", MessageID{}, nil), nil, d.DeleteTopic(ctx, whole.WithPartition(1), false), nil)
+		steps(t, d.Subscriptions.CreateSubscription(ctx, whole.WithPartition(1), "its own", MessageID{}, nil), nil, d.Topics.DeleteTopic(ctx, whole.WithPartition(1), false), nil)
 		subscribe(1)
-		steps(t, d.DeleteTopic(ctx, whole.WithPartition(0), false), nil)
+		steps(t, d.Topics.DeleteTopic(ctx, whole.WithPartition(0), false), nil)
 		inherits(0)
-		steps(t, d.UpdatePartitions(ctx, whole, 3), nil, d.CreateSubscription(ctx, whole.WithPartition(0), "later, its own", MessageID{}, nil), nil)
+		steps(t, d.Catalog.UpdatePartitions(ctx, whole, 3), nil, d.Subscriptions.CreateSubscription(ctx, whole.WithPartition(0), "later, its own", MessageID{}, nil), nil)
 		inherits(2)
 	})
 }
@@ -91,8 +91,8 @@ func TestPartitionsInheritSubscriptions(t *testing.T) {
 // A producer that reconnects during a deletion is told to come again, and gets its partition if the deletion fails.
 func TestNoPartitionsDuringADeletion(t *testing.T) {
 	onStage(t, nil, func(g *stage) {
-		d, ctx, failed := g.s.Directory(), g.t.Context(), errors.New("failed")
-		steps(t, d.CreatePartitions(ctx, parse(t, "t"), 1), nil, d.DeletePartitions(ctx, parse(t, "t"), func(p protocol.TopicName) error {
+		d, ctx, failed := g.s.Services(), g.t.Context(), errors.New("failed")
+		steps(t, d.Catalog.CreatePartitions(ctx, parse(t, "t"), 1), nil, d.Catalog.DeletePartitions(ctx, parse(t, "t"), func(p protocol.TopicName) error {
 			if code := g.refusal(p.String()); code != pulsarpb.ServerError_ServiceNotReady {
 				t.Errorf("told %v", code)
 			}
@@ -100,8 +100,8 @@ func TestNoPartitionsDuringADeletion(t *testing.T) {
 		}), failed)
 		g.producer("t-partition-0", 2, "")
 
-		steps(t, d.CreatePartitions(ctx, parse(t, "u"), 1), nil)
-		_, err := d.markDeleting(ctx, parse(t, "u")) // by a broker that then dies
+		steps(t, d.Catalog.CreatePartitions(ctx, parse(t, "u"), 1), nil)
+		_, err := d.Catalog.markDeleting(ctx, parse(t, "u")) // by a broker that then dies
 		steps(t, err, nil)
 		elapse(2 * time.Minute)
 		g.producer("u-partition-0", 3, "")
@@ -110,13 +110,13 @@ func TestNoPartitionsDuringADeletion(t *testing.T) {
 
 func TestNoAutoNamespaces(t *testing.T) {
 	onStage(t, func(o *Options) { o.Rules.DisableAutoNamespaceCreation = true }, func(g *stage) {
-		d, ctx, n := g.s.Directory(), g.t.Context(), parse(t, "public/new/t")
+		d, ctx, n := g.s.Services(), g.t.Context(), parse(t, "public/new/t")
 		if r := g.lookup(n.String()); r.GetError() != pulsarpb.ServerError_TopicNotFound || g.partitions(n.String(), true) != -1 {
 			t.Errorf("%v", r)
 		}
-		steps(t, d.CreateTopic(ctx, n), ErrNoNamespace, d.CreatePartitions(ctx, n, 2), ErrNoNamespace,
-			d.CreateNamespace(ctx, n.NamespaceName(), nil), nil, d.CreateTopic(ctx, n), nil,
-			d.DeleteTopic(ctx, n, false), nil, d.DeleteNamespace(ctx, n.NamespaceName()), nil)
+		steps(t, d.Topics.CreateTopic(ctx, n), ErrNoNamespace, d.Catalog.CreatePartitions(ctx, n, 2), ErrNoNamespace,
+			d.Namespaces.CreateNamespace(ctx, n.NamespaceName(), nil), nil, d.Topics.CreateTopic(ctx, n), nil,
+			d.Topics.DeleteTopic(ctx, n, false), nil, d.Namespaces.DeleteNamespace(ctx, n.NamespaceName()), nil)
 		if code := g.refusal(n.String()); code != pulsarpb.ServerError_TopicNotFound {
 			t.Errorf("in a deleted namespace: %v", code)
 		}

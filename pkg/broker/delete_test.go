@@ -64,13 +64,13 @@ func nothingLeft(t *testing.T, c *bookietest.Cluster) {
 // an empty one.
 func TestDeleteTopic(t *testing.T) {
 	s, cluster := start(t)
-	d, ctx := s.Directory(), context.Background()
+	d, ctx := s.Services(), context.Background()
 	p := connect(t, s)
 	p.producer(name(1), 1, "")
 	p.publish(1, 0, "gone")
 	p.subscribe(subscribing{topic: name(1), name: "s", id: 7})
 	n := parse(t, name(1))
-	steps(t, d.DeleteTopic(ctx, n, false), topic.ErrInUse, d.DeleteTopic(ctx, n, true), nil)
+	steps(t, d.Topics.DeleteTopic(ctx, n, false), topic.ErrInUse, d.Topics.DeleteTopic(ctx, n, true), nil)
 	told := []pulsarpb.BaseCommand_Type{}
 	for range 2 {
 		cmd, _, err := p.frame()
@@ -84,7 +84,7 @@ func TestDeleteTopic(t *testing.T) {
 		t.Errorf("told %v", told)
 	}
 	nothingLeft(t, cluster)
-	steps(t, d.DeleteTopic(ctx, n, true), ErrNoSuchTopic)
+	steps(t, d.Topics.DeleteTopic(ctx, n, true), ErrNoSuchTopic)
 	p.producer(name(1), 2, "")
 	p.subscribe(subscribing{topic: name(1), name: "s", id: 8})
 	p.publish(2, 0, "new")
@@ -110,7 +110,7 @@ func TestDeleteTopicThatCannotBeOpened(t *testing.T) {
 				g.send(producerCommand(name(1), 2, *g.id(), ""))
 				synctest.Wait()
 			}
-			steps(t, g.s.Directory().DeleteTopic(context.Background(), parse(t, name(1)), true), nil)
+			steps(t, g.s.Services().Topics.DeleteTopic(context.Background(), parse(t, name(1)), true), nil)
 			if wanted {
 				g.expect(pulsarpb.BaseCommand_ERROR)
 			}
@@ -146,7 +146,7 @@ func TestDeleteTopicThatIsAskedForAllTheTime(t *testing.T) {
 		}
 		ask(nil, nil)
 		began := time.Now()
-		steps(t, g.s.Directory().DeleteTopic(context.Background(), parse(t, name(1)), true), nil)
+		steps(t, g.s.Services().Topics.DeleteTopic(context.Background(), parse(t, name(1)), true), nil)
 		if took := time.Since(began); took > 40*time.Second {
 			t.Errorf("it took %v", took)
 		}
@@ -203,7 +203,7 @@ func TestDeleteTopicThatWaitsForItsTurn(t *testing.T) {
 			g.s.topics.get(parse(t, name(i)), true, func(*hosted, error) {})
 		}
 		began := time.Now()
-		steps(t, g.s.Directory().DeleteTopic(context.Background(), parse(t, name(2)), true), nil)
+		steps(t, g.s.Services().Topics.DeleteTopic(context.Background(), parse(t, name(2)), true), nil)
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("it took %v", took)
 		}
@@ -232,7 +232,7 @@ func TestDeleteTopicWithoutItsGroup(t *testing.T) {
 		})
 		synctest.Wait()
 		start := time.Now()
-		steps(t, g.s.Directory().DeleteTopic(context.Background(), parse(t, name(1)), true), nil)
+		steps(t, g.s.Services().Topics.DeleteTopic(context.Background(), parse(t, name(1)), true), nil)
 		if took := time.Since(start); took > 10*time.Second {
 			t.Errorf("it took %s", took)
 		}
@@ -242,16 +242,16 @@ func TestDeleteTopicWithoutItsGroup(t *testing.T) {
 
 func TestDeletePartitions(t *testing.T) {
 	s, cluster := start(t)
-	d, ctx := s.Directory(), context.Background()
+	d, ctx := s.Services(), context.Background()
 	n := parse(t, name(1))
 	remove := func(force bool) error {
-		return d.DeletePartitions(ctx, n, func(p protocol.TopicName) error { return d.DeleteTopic(ctx, p, force) })
+		return d.Catalog.DeletePartitions(ctx, n, func(p protocol.TopicName) error { return d.Topics.DeleteTopic(ctx, p, force) })
 	}
-	steps(t, remove(false), ErrNoSuchTopic, d.CreatePartitions(ctx, n, 3), nil)
+	steps(t, remove(false), ErrNoSuchTopic, d.Catalog.CreatePartitions(ctx, n, 3), nil)
 	p := connect(t, s)
 	p.producer(n.WithPartition(1).String(), 1, "")
 	steps(t,
-		d.DeleteTopic(ctx, n, true), ErrPartitioned,
+		d.Topics.DeleteTopic(ctx, n, true), ErrPartitioned,
 		remove(false), topic.ErrInUse,
 		remove(true), nil,
 		remove(true), ErrNoSuchTopic,
@@ -262,19 +262,19 @@ func TestDeletePartitions(t *testing.T) {
 // TestDeletePartitionsBehindOneThatFails: one partition cannot be deleted. The others are, and the topic remains until all are.
 func TestDeletePartitionsBehindOneThatFails(t *testing.T) {
 	s, cluster := start(t)
-	d, ctx := s.Directory(), context.Background()
+	d, ctx := s.Services(), context.Background()
 	n := parse(t, name(1))
-	steps(t, d.CreatePartitions(ctx, n, 3), nil)
+	steps(t, d.Catalog.CreatePartitions(ctx, n, 3), nil)
 	p := connect(t, s)
 	for i := range 3 {
 		p.producer(n.WithPartition(i).String(), uint64(i), "")
 	}
 	remove := func(fail error) error {
-		return d.DeletePartitions(ctx, n, func(p protocol.TopicName) error {
+		return d.Catalog.DeletePartitions(ctx, n, func(p protocol.TopicName) error {
 			if p.Partition == 0 && fail != nil {
 				return fail
 			}
-			return d.DeleteTopic(ctx, p, true)
+			return d.Topics.DeleteTopic(ctx, p, true)
 		})
 	}
 	steps(t, remove(errNoOwner), errNoOwner)
@@ -288,10 +288,10 @@ func TestDeletePartitionsBehindOneThatFails(t *testing.T) {
 // TestDeletePartitionsOfWhichAllFail: there may be ten thousand, and an administrator reads the answer.
 func TestDeletePartitionsOfWhichAllFail(t *testing.T) {
 	s, _ := start(t)
-	d, ctx := s.Directory(), context.Background()
+	d, ctx := s.Services(), context.Background()
 	n := parse(t, name(1))
-	steps(t, d.CreatePartitions(ctx, n, 1000), nil)
-	err := d.DeletePartitions(ctx, n, func(p protocol.TopicName) error { return fmt.Errorf("%s: %w", p, errNoOwner) })
+	steps(t, d.Catalog.CreatePartitions(ctx, n, 1000), nil)
+	err := d.Catalog.DeletePartitions(ctx, n, func(p protocol.TopicName) error { return fmt.Errorf("%s: %w", p, errNoOwner) })
 	steps(t, err, errNoOwner)
 	if lines := strings.Split(err.Error(), "\n"); len(lines) != 6 || lines[5] != "and 995 others" {
 		t.Errorf("%d lines, the last is %q", len(lines), lines[len(lines)-1])
@@ -300,20 +300,20 @@ func TestDeletePartitionsOfWhichAllFail(t *testing.T) {
 
 func TestSubscriptionsOfAdministrators(t *testing.T) {
 	s, _ := start(t)
-	d, ctx := s.Directory(), context.Background()
+	d, ctx := s.Services(), context.Background()
 	n := parse(t, name(1))
 	p := connect(t, s)
 	p.subscribe(subscribing{topic: name(1), name: "b", id: 1})
 	p.subscribe(subscribing{topic: name(1), name: "a", id: 2})
 	p.subscribe(subscribing{topic: name(1), name: "reader", id: 3, transient: true})
-	if got, err := d.Subscriptions(ctx, n); err != nil || !slices.Equal(got, []string{"a", "b"}) {
+	if got, err := d.Subscriptions.ListSubscriptions(ctx, n); err != nil || !slices.Equal(got, []string{"a", "b"}) {
 		t.Errorf("%q, %v", got, err)
 	}
 	steps(t,
-		d.DeleteSubscription(ctx, n, "a", false), topic.ErrConsumerBusy,
-		d.DeleteSubscription(ctx, n, "a", true), nil,
-		d.DeleteSubscription(ctx, n, "a", true), topic.ErrNoSubscription,
-		d.DeleteSubscription(ctx, parse(t, name(2)), "a", true), ErrNoSuchTopic,
+		d.Subscriptions.DeleteSubscription(ctx, n, "a", false), topic.ErrConsumerBusy,
+		d.Subscriptions.DeleteSubscription(ctx, n, "a", true), nil,
+		d.Subscriptions.DeleteSubscription(ctx, n, "a", true), topic.ErrNoSubscription,
+		d.Subscriptions.DeleteSubscription(ctx, parse(t, name(2)), "a", true), ErrNoSuchTopic,
 	)
 	p.expect(pulsarpb.BaseCommand_CLOSE_CONSUMER)
 }
@@ -322,13 +322,13 @@ func TestSubscriptionsOfAdministrators(t *testing.T) {
 // has its receipt after the last deletion is there.
 func TestDeleteWhileTopicsAreMade(t *testing.T) {
 	s, _ := start(t)
-	d, ctx := s.Directory(), context.Background()
+	d, ctx := s.Services(), context.Background()
 	n := parse(t, name(1))
 	connect(t, s).lookup(name(1))
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for range 100 {
-			_ = d.DeleteTopic(ctx, n, true)
+			_ = d.Topics.DeleteTopic(ctx, n, true)
 		}
 	})
 	for i := range 2 {
@@ -348,23 +348,23 @@ func TestDeleteWhileTopicsAreMade(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	_ = d.DeleteTopic(ctx, n, true)
+	_ = d.Topics.DeleteTopic(ctx, n, true)
 	p := connect(t, s)
 	p.producer(name(1), 1, "")
 	id := p.publish(1, 0, "here")
-	e, err := d.ReadEntry(ctx, n, int64(id.GetLedgerId()), int64(id.GetEntryId()))
+	e, err := d.Messages.ReadEntry(ctx, n, int64(id.GetLedgerId()), int64(id.GetEntryId()))
 	if err != nil || string(e.Body) != "here" || e.Metadata.GetProducerName() != "p" || e.Metadata.GetPublishTime() != 1 || e.Metadata.NumMessagesInBatch != nil {
 		t.Errorf("%+v, %v", e, err)
 	}
-	_, err = d.ReadEntry(ctx, n, int64(id.GetLedgerId()), 1)
+	_, err = d.Messages.ReadEntry(ctx, n, int64(id.GetLedgerId()), 1)
 	steps(t, err, topic.ErrNoEntry)
-	_, err = d.ReadEntry(ctx, parse(t, name(2)), 0, 0)
+	_, err = d.Messages.ReadEntry(ctx, parse(t, name(2)), 0, 0)
 	steps(t, err, ErrNoSuchTopic)
 }
 
 func TestNamespaces(t *testing.T) {
 	s, _ := start(t)
-	d, ctx := s.Directory(), context.Background()
+	d, ctx := s.Services(), context.Background()
 	ns := func(text string) protocol.NamespaceName {
 		n, err := protocol.ParseNamespaceName(text)
 		if err != nil {
@@ -373,17 +373,17 @@ func TestNamespaces(t *testing.T) {
 		return n
 	}
 	steps(t,
-		d.CreateNamespace(ctx, ns("acme/one"), nil), ErrNoTenant,
-		d.CreateTenant(ctx, "acme", []byte("null")), nil,
-		d.CreateTenant(ctx, "acme", nil), ErrTenantExists,
-		d.CreateTenant(ctx, "public", nil), ErrTenantExists,
-		d.CreateTenant(ctx, "a b/c", nil), ErrInvalidName,
-		d.CreateNamespace(ctx, ns("acme/one"), []byte(`{"bundles":{"numBundles":3},"x":1}`)), policy.ErrNotSupported,
-		d.CreateNamespace(ctx, ns("acme/one"), []byte(`{"bundles":{"numBundles":3},"deleted":false}`)), nil,
-		d.CreateNamespace(ctx, ns("acme/one"), nil), ErrNamespaceExists,
-		d.CreateNamespace(ctx, ns("acme/two"), []byte(`[]`)), ErrBadPolicies,
-		d.CreateNamespace(ctx, ns("acme/two"), []byte("null")), nil,
-		d.DeleteNamespace(ctx, ns("acme/three")), ErrNoNamespace,
+		d.Namespaces.CreateNamespace(ctx, ns("acme/one"), nil), ErrNoTenant,
+		d.Tenants.CreateTenant(ctx, "acme", []byte("null")), nil,
+		d.Tenants.CreateTenant(ctx, "acme", nil), ErrTenantExists,
+		d.Tenants.CreateTenant(ctx, "public", nil), ErrTenantExists,
+		d.Tenants.CreateTenant(ctx, "a b/c", nil), ErrInvalidName,
+		d.Namespaces.CreateNamespace(ctx, ns("acme/one"), []byte(`{"bundles":{"numBundles":3},"x":1}`)), policy.ErrNotSupported,
+		d.Namespaces.CreateNamespace(ctx, ns("acme/one"), []byte(`{"bundles":{"numBundles":3},"deleted":false}`)), nil,
+		d.Namespaces.CreateNamespace(ctx, ns("acme/one"), nil), ErrNamespaceExists,
+		d.Namespaces.CreateNamespace(ctx, ns("acme/two"), []byte(`[]`)), ErrBadPolicies,
+		d.Namespaces.CreateNamespace(ctx, ns("acme/two"), []byte("null")), nil,
+		d.Namespaces.DeleteNamespace(ctx, ns("acme/three")), ErrNoNamespace,
 	)
 	topicName := "persistent://acme/one/t"
 	p := connect(t, s)
@@ -393,25 +393,25 @@ func TestNamespaces(t *testing.T) {
 		t.Errorf("%d bundles", n)
 	}
 	s.owners.mu.Unlock()
-	if got, err := d.Namespaces(ctx, "acme"); err != nil || !slices.Equal(got, []string{"acme/one", "acme/two"}) {
+	if got, err := d.Tenants.ListNamespaces(ctx, "acme"); err != nil || !slices.Equal(got, []string{"acme/one", "acme/two"}) {
 		t.Errorf("%q, %v", got, err)
 	}
-	if got, err := d.NamespacePolicies(ctx, ns("acme/one")); err != nil || !strings.Contains(string(got), `"numBundles":3}`) {
+	if got, err := d.Policies.NamespacePolicies(ctx, ns("acme/one")); err != nil || !strings.Contains(string(got), `"numBundles":3}`) {
 		t.Errorf("%s, %v", got, err)
 	}
-	_, noTopics := d.NamespaceTopics(ctx, ns("acme/three"))
+	_, noTopics := d.TopicLists.NamespaceTopics(ctx, ns("acme/three"))
 	steps(t,
 		noTopics, ErrNoNamespace,
-		d.DeleteNamespace(ctx, ns("acme/one")), ErrNamespaceNotEmpty,
-		d.DeleteTopic(ctx, parse(t, topicName), true), nil,
-		d.DeleteNamespace(ctx, ns("acme/one")), nil,
-		d.DeleteNamespace(ctx, ns("acme/one")), ErrNoNamespace,
+		d.Namespaces.DeleteNamespace(ctx, ns("acme/one")), ErrNamespaceNotEmpty,
+		d.Topics.DeleteTopic(ctx, parse(t, topicName), true), nil,
+		d.Namespaces.DeleteNamespace(ctx, ns("acme/one")), nil,
+		d.Namespaces.DeleteNamespace(ctx, ns("acme/one")), ErrNoNamespace,
 	)
-	if got, err := d.Namespaces(ctx, "acme"); err != nil || !slices.Equal(got, []string{"acme/two"}) {
+	if got, err := d.Tenants.ListNamespaces(ctx, "acme"); err != nil || !slices.Equal(got, []string{"acme/two"}) {
 		t.Errorf("%q, %v", got, err)
 	}
-	steps(t, d.CreateNamespace(ctx, ns("acme/one"), nil), nil)
-	if got, err := d.Tenants(ctx); err != nil || !slices.Equal(got, []string{"acme", "public", "pulsar"}) {
+	steps(t, d.Namespaces.CreateNamespace(ctx, ns("acme/one"), nil), nil)
+	if got, err := d.Tenants.ListTenants(ctx); err != nil || !slices.Equal(got, []string{"acme", "public", "pulsar"}) {
 		t.Errorf("%q, %v", got, err)
 	}
 }
@@ -427,7 +427,7 @@ func TestOneBrokerClears(t *testing.T) {
 		g.publish(1, 0, "gone")
 		group := g.cluster.Ledgers()[0].Group
 		g.cluster.Down(group)
-		steps(t, g.s.Directory().DeleteTopic(context.Background(), parse(t, name(1)), true), nil)
+		steps(t, g.s.Services().Topics.DeleteTopic(context.Background(), parse(t, name(1)), true), nil)
 		elapse(time.Second)
 		before := g.cluster.Count(bookietest.Delete)
 		elapse(10 * time.Minute)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"maps"
 	"sync"
 	"time"
@@ -41,30 +42,42 @@ type departure struct {
 	}
 }
 
+// bundleMover gives up bundles of this broker: by unloading, moving or splitting one, and all of them at shutdown.
+type bundleMover struct {
+	opts       *Options
+	log        *slog.Logger
+	meta       *metaStore
+	namespaces *Namespaces
+	owners     *ownership
+	topics     *topics
+	load       *loadManager
+	waves      sync.WaitGroup // moves under way at shutdown
+}
+
 // move gives a bundle to another broker, or to nobody.
-func (s *Server) move(ctx context.Context, b *bundle, dep *departure) error {
-	return s.giveUp(ctx, b, dep, func(ctx context.Context) error { return s.recordMove(ctx, b, dep) })
+func (bm *bundleMover) move(ctx context.Context, b *bundle, dep *departure) error {
+	return bm.giveUp(ctx, b, dep, func(ctx context.Context) error { return bm.recordMove(ctx, b, dep) })
 }
 
 // giveUp closes the topics of a bundle, then lets record say what becomes of it. Lookups wait meanwhile, and then read the
 // owner record: if that is unchanged, this broker takes the bundle again.
-func (s *Server) giveUp(ctx context.Context, b *bundle, dep *departure, record func(context.Context) error) error {
-	if !s.depart(b, dep, s.topics.all(b)) {
+func (bm *bundleMover) giveUp(ctx context.Context, b *bundle, dep *departure, record func(context.Context) error) error {
+	if !bm.depart(b, dep, bm.topics.all(b)) {
 		return fmt.Errorf("bundle %s: %w", b.fullName(), errConflict)
 	}
-	dep.left = s.topics.closeAll(ctx, b)
+	dep.left = bm.topics.closeAll(ctx, b)
 	err := record(ctx)
-	s.departed(b, dep, err)
+	bm.departed(b, dep, err)
 	return err
 }
 
 // depart begins a departure; departed must follow. False: the ownership has ended already.
-func (s *Server) depart(b *bundle, dep *departure, open []*hosted) bool {
-	if !s.owners.suspend(b) {
+func (bm *bundleMover) depart(b *bundle, dep *departure, open []*hosted) bool {
+	if !bm.owners.suspend(b) {
 		return false
 	}
 	dep.began = time.Now()
-	if dep.to.ID != "" && s.clustered() {
+	if dep.to.ID != "" && bm.opts.clustered() {
 		b.departure.Store(dep)
 	}
 	if dep.reopen {
@@ -76,20 +89,20 @@ func (s *Server) depart(b *bundle, dep *departure, open []*hosted) bool {
 	return true
 }
 
-func (s *Server) recordMove(ctx context.Context, b *bundle, dep *departure) error {
-	if r, _ := s.load.reportOf(dep.to); r.Leaving {
+func (bm *bundleMover) recordMove(ctx context.Context, b *bundle, dep *departure) error {
+	if r, _ := bm.load.reportOf(dep.to); r.Leaving {
 		dep.to = Member{}
 	}
 	_, r := bundleOfKey(b.key)
-	if err := s.Directory().put(ctx, b.key, b.version, dep.ownerRecord(r, b.epoch+1), errMoved); err != nil {
+	if err := bm.meta.put(ctx, b.key, b.version, dep.ownerRecord(r, b.epoch+1), errMoved); err != nil {
 		return err
 	}
 	if dep.to.ID == "" {
-		s.log.Info("Bundle unloaded", dep.facts(b)...)
+		bm.log.Info("Bundle unloaded", dep.facts(b)...)
 		return nil
 	}
-	s.load.counts.moves.add(dep.why)
-	s.log.Info("Bundle moved", dep.facts(b, "to", dep.to.Name())...)
+	bm.load.counts.moves.add(dep.why)
+	bm.log.Info("Bundle moved", dep.facts(b, "to", dep.to.Name())...)
 	return nil
 }
 
@@ -119,11 +132,11 @@ func (dep *departure) ownerRecord(r Range, epoch ledger.Epoch) json.RawMessage {
 
 // departed lets lookups go on, and tells the clients. A broker that reports no load may be of the released build, which
 // takes a bundle only when it is looked up: its address is not told.
-func (s *Server) departed(b *bundle, dep *departure, err error) {
-	s.owners.resume(b)
+func (bm *bundleMover) departed(b *bundle, dep *departure, err error) {
+	bm.owners.resume(b)
 	var addresses map[string]Endpoints
-	if r, ok := s.load.reportOf(dep.to); ok && err == nil {
-		addresses = map[string]Endpoints{"": dep.to.Service(), s.opts.InternalListener: dep.to.Service()}
+	if r, ok := bm.load.reportOf(dep.to); ok && err == nil {
+		addresses = map[string]Endpoints{"": dep.to.Service(), bm.opts.InternalListener: dep.to.Service()}
 		maps.Copy(addresses, r.Listeners)
 	}
 	dep.mu.Lock()

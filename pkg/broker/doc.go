@@ -31,7 +31,7 @@
 //   - A task for a topic must not overtake the sends batched in this turn: use loopState.post (TestCloseProducerDrains).
 //   - A SEND for a producer that the broker has closed was in flight, and is no protocol error: conn.dropped (TestUnload).
 //   - SEND_ERROR makes clients drop the connection, so storage failures never cause one (TestLostTopic).
-//   - Clients match words in error texts: Server.text (TestTransientTexts).
+//   - Clients match words in error texts: errorTable.text (TestTransientTexts).
 //   - ServiceNotReady in a lookup response makes clients disconnect: quietCode (TestLookupsWaitForTheMetadata).
 //   - The order of operations in sink prevents a lost wake-up between sink.Room and the loop (TestSlowConsumer).
 //   - When a loop's output budget is used up, a consumer gets a little more only after it has read everything. Slow

@@ -39,12 +39,6 @@ func (l Location) Web() Endpoints { return Endpoints{l.WebURL, l.WebURLTLS} }
 
 func (p place) service() Endpoints { return Endpoints{p.url, p.urlTLS} }
 
-func (s *Server) service() Endpoints { return Endpoints{s.ServiceURL(), s.ServiceURLTLS()} }
-
-func (s *Server) web() Endpoints {
-	return Endpoints{s.opts.AdvertisedWebURL, s.opts.AdvertisedWebURLTLS}
-}
-
 // checkTransport reports that a client would find no URL of its kind in the answer to a lookup.
 func (e Endpoints) checkTransport(tls bool) error {
 	switch {

@@ -10,8 +10,8 @@ import (
 )
 
 // enforceAll brings changed settings in force in the open topics.
-func (s *Server) enforceAll() {
-	for _, h := range s.topics.all(nil) {
+func (ts *topics) enforceAll() {
+	for _, h := range ts.all(nil) {
 		h.exec.PostFunc(h.enforce)
 	}
 }
@@ -27,7 +27,7 @@ func (h *hosted) enforce() {
 		h.policies.Store(&p)
 	}
 	p := h.policies.Load()
-	rate := *s.topicRate.Load()
+	rate := *s.config.topicRate.Load()
 	if r := p.PublishRate[s.opts.ClusterName]; r != nil {
 		rate = Rate{Messages: max(0, r.Messages), Bytes: max(0, r.Bytes)}
 	}
@@ -41,7 +41,7 @@ func (h *hosted) enforce() {
 
 // options are the broker's options for topics, with policies above them.
 func (h *hosted) options(p *policy.Policies) topic.Options {
-	o := *h.server.topicOptions.Load()
+	o := *h.server.config.topicOptions.Load()
 	limit := func(option *int, n *int32, none int) {
 		if n != nil {
 			if *option = int(*n); *n == 0 {

@@ -17,9 +17,9 @@ func (s *Server) rateOf(topic string) Rate {
 	return h.limit.mu.rate.Rate()
 }
 
-func setPublishRate(ctx context.Context, d Directory, ns protocol.NamespaceName, r Rate) error {
-	return d.EditNamespacePolicies(ctx, ns, func(p *policy.Policies) {
-		p.PublishRate = map[string]*policy.PublishRate{d.ClusterName(): {Messages: r.Messages, Bytes: r.Bytes}}
+func setPublishRate(ctx context.Context, d *Services, ns protocol.NamespaceName, r Rate) error {
+	return d.Policies.EditNamespacePolicies(ctx, ns, func(p *policy.Policies) {
+		p.PublishRate = map[string]*policy.PublishRate{d.Policies.ClusterName(): {Messages: r.Messages, Bytes: r.Bytes}}
 	})
 }
 
@@ -27,7 +27,7 @@ func setPublishRate(ctx context.Context, d Directory, ns protocol.NamespaceName,
 func TestNamespaceRates(t *testing.T) {
 	cluster := bookietest.New(bookietest.Options{})
 	s := startOn(t, cluster, func(o *Options) { o.Admission.TopicRate.Messages = 7 })
-	ctx, d := context.Background(), s.Directory()
+	ctx, d := context.Background(), s.Services()
 	ns, err := protocol.ParseNamespaceName("public/default")
 	if err != nil {
 		t.Fatal(err)
@@ -55,9 +55,9 @@ func TestNamespaceRates(t *testing.T) {
 	two := startOn(t, cluster, func(o *Options) { o.ID = "broker-2" })
 	eventually(t, "another broker to know it", func() bool {
 		p, ok := two.policies.known(parse(t, name(1)))
-		return ok && p.PublishRate[d.ClusterName()].Messages == want.Messages
+		return ok && p.PublishRate[d.Policies.ClusterName()].Messages == want.Messages
 	})
-	if err := d.EditNamespacePolicies(ctx, ns, func(p *policy.Policies) { p.PublishRate = nil }); err != nil {
+	if err := d.Policies.EditNamespacePolicies(ctx, ns, func(p *policy.Policies) { p.PublishRate = nil }); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the broker's rate", func() bool { return s.rateOf(name(1)) == Rate{Messages: 8} })
@@ -67,16 +67,16 @@ func TestNamespaceRates(t *testing.T) {
 // Policies that leave the rate open, as clients write them, can be given one.
 func TestNamespaceRateOfNull(t *testing.T) {
 	s, _ := start(t)
-	d, want := s.Directory(), Rate{Messages: 3}
+	d, want := s.Services(), Rate{Messages: 3}
 	for i, policies := range []string{``, `null`, `{}`, `{"publishMaxMessageRate":null}`, `{"publishMaxMessageRate":{}}`} {
 		ns := parse(t, fmt.Sprintf("persistent://public/n%d/x", i)).NamespaceName()
-		if err := d.CreateNamespace(t.Context(), ns, []byte(policies)); err != nil {
+		if err := d.Namespaces.CreateNamespace(t.Context(), ns, []byte(policies)); err != nil {
 			t.Fatal(err)
 		}
 		if err := setPublishRate(t.Context(), d, ns, want); err != nil {
 			t.Errorf("%s: %v", policies, err)
 		}
-		if p, _, err := d.PoliciesOfNamespace(t.Context(), ns); err != nil || p.PublishRate[d.ClusterName()].Messages != want.Messages {
+		if p, _, err := d.Policies.PoliciesOfNamespace(t.Context(), ns); err != nil || p.PublishRate[d.Policies.ClusterName()].Messages != want.Messages {
 			t.Errorf("%s: %v %v", policies, p, err)
 		}
 	}

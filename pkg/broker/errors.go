@@ -108,20 +108,26 @@ func faults() []fault {
 	}
 }
 
+// errorTable turns errors into the codes and texts that clients get.
+type errorTable struct {
+	faults []fault
+	fatal  []string
+}
+
 // codeOf returns the code for an error. What is not in the table is some trouble of ours that may pass.
-func (s *Server) codeOf(err error) protocol.ServerError {
-	for i := range s.faults {
-		if errors.Is(err, s.faults[i].sentinel) {
-			return s.faults[i].code
+func (et *errorTable) codeOf(err error) protocol.ServerError {
+	for i := range et.faults {
+		if errors.Is(err, et.faults[i].sentinel) {
+			return et.faults[i].code
 		}
 	}
 	return pulsarpb.ServerError_ServiceNotReady
 }
 
 // describe returns code and text for the fields of a response.
-func (s *Server) describe(err error) (*protocol.ServerError, *string) {
-	code := s.codeOf(err)
-	return &code, new(s.text(code, err))
+func (et *errorTable) describe(err error) (*protocol.ServerError, *string) {
+	code := et.codeOf(err)
+	return &code, new(et.text(code, err))
 }
 
 // fatalWords make clients give up, wherever in a text they find them.
@@ -134,7 +140,7 @@ func fatalWords() []string {
 }
 
 // text returns what a client is told. Names that users choose may hold any word: then a transient error loses its text.
-func (s *Server) text(code protocol.ServerError, err error) string {
+func (et *errorTable) text(code protocol.ServerError, err error) string {
 	const most = 1000
 	t := err.Error()
 	if len(t) > most {
@@ -144,7 +150,7 @@ func (s *Server) text(code protocol.ServerError, err error) string {
 	if code != pulsarpb.ServerError_ServiceNotReady && code != pulsarpb.ServerError_MetadataError && !quota {
 		return t
 	}
-	for _, w := range s.fatal {
+	for _, w := range et.fatal {
 		if strings.Contains(t, w) {
 			return "not ready, try again"
 		}

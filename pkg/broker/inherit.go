@@ -14,17 +14,17 @@ import (
 // all of that one's: a subscription may be meant for a single partition, and would pile up a backlog on the others.
 
 // cursorsOfSibling returns the records of the subscriptions of the first other partition that is stored.
-func (d Directory) cursorsOfSibling(ctx context.Context, partition protocol.TopicName) ([]metadata.Item, error) {
+func (c *Catalog) cursorsOfSibling(ctx context.Context, partition protocol.TopicName) ([]metadata.Item, error) {
 	whole, stored := partition.Partitioned(), []int{0}
-	ok, err := d.has(ctx, topic.Key(whole.WithPartition(0)))
+	ok, err := c.meta.has(ctx, topic.Key(whole.WithPartition(0)))
 	if err == nil && (!ok || partition.Partition == 0) {
-		stored, err = d.StoredPartitions(ctx, whole)
+		stored, err = c.StoredPartitions(ctx, whole)
 		stored = slices.DeleteFunc(stored, func(i int) bool { return i == partition.Partition })
 	}
 	if err != nil || len(stored) == 0 {
 		return nil, err
 	}
-	return d.items(ctx, metadata.CursorPrefix(topic.Key(whole.WithPartition(stored[0]))))
+	return c.meta.items(ctx, metadata.CursorPrefix(topic.Key(whole.WithPartition(stored[0]))))
 }
 
 func cursorNames(cursors []metadata.Item) []string {
@@ -38,40 +38,40 @@ func cursorNames(cursors []metadata.Item) []string {
 func sortedSet(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
 
 // noteSubscriptions notes the subscriptions that a partitioned topic has now.
-func (d Directory) noteSubscriptions(ctx context.Context, whole protocol.TopicName, p *partitioned) error {
-	cursors, err := d.cursorsOfSibling(ctx, whole)
+func (c *Catalog) noteSubscriptions(ctx context.Context, whole protocol.TopicName, p *partitioned) error {
+	cursors, err := c.cursorsOfSibling(ctx, whole)
 	p.Inherit = cursorNames(cursors)
 	return err
 }
 
 // beforeDeletion notes the subscriptions that a partition shares with its first sibling.
-func (d Directory) beforeDeletion(ctx context.Context, name protocol.TopicName) error {
+func (c *Catalog) beforeDeletion(ctx context.Context, name protocol.TopicName) error {
 	if name.Partition < 0 {
 		return nil
 	}
-	if p, err := d.partitioned(ctx, name.Partitioned()); err != nil || !p.has(name.Partition) || p.deleting() {
+	if p, err := c.partitioned(ctx, name.Partitioned()); err != nil || !p.has(name.Partition) || p.deleting() {
 		return err
 	}
-	own, err := d.items(ctx, metadata.CursorPrefix(topic.Key(name)))
+	own, err := c.meta.items(ctx, metadata.CursorPrefix(topic.Key(name)))
 	if err != nil || len(own) == 0 {
 		return err
 	}
-	theirs, err := d.cursorsOfSibling(ctx, name)
+	theirs, err := c.cursorsOfSibling(ctx, name)
 	if err != nil {
 		return err
 	}
-	_, err = d.editPartitioned(ctx, name.Partitioned(), func(p *partitioned) error {
+	_, err = c.editPartitioned(ctx, name.Partitioned(), func(p *partitioned) error {
 		p.Inherit = sortedSet(slices.Concat(p.Inherit, cursorNames(cursorsNamed(theirs, cursorNames(own)))))
 		return nil
 	})
 	return err
 }
 
-func (d Directory) inheritedCursors(ctx context.Context, r topicRecords) ([]metadata.Item, error) {
+func (c *Catalog) inheritedCursors(ctx context.Context, r topicRecords) ([]metadata.Item, error) {
 	if len(r.whole.Inherit) == 0 {
 		return nil, nil
 	}
-	cursors, err := d.cursorsOfSibling(ctx, r.name)
+	cursors, err := c.cursorsOfSibling(ctx, r.name)
 	return cursorsNamed(cursors, r.whole.Inherit), err
 }
 

@@ -23,8 +23,8 @@ type parting struct {
 
 // leave gives the bundles to other brokers, the busiest first, and serves the rest meanwhile. That may take a quarter of
 // the time. The departure of those that are left then has begun; release ends it, once their topics are closed.
-func (s *Server) leave(ctx context.Context) (rest []parting) {
-	if !s.clustered() || !s.load.opts.Load().Enabled {
+func (bm *bundleMover) leave(ctx context.Context) (rest []parting) {
+	if !bm.opts.clustered() || !bm.load.opts.Load().Enabled {
 		return nil
 	}
 	spare, closed := silence, time.Now().Add(planTime)
@@ -33,47 +33,47 @@ func (s *Server) leave(ctx context.Context) (rest []parting) {
 	}
 	gently, cancel := context.WithTimeout(ctx, spare)
 	defer cancel()
-	rest = s.nameSuccessors(gently)
+	rest = bm.nameSuccessors(gently)
 	for len(rest) > 0 && gently.Err() == nil {
 		var wave sync.WaitGroup
 		for topics := 0; len(rest) > 0 && topics < waveTopics; rest = rest[1:] {
 			p := rest[0]
 			topics += max(1, len(p.open))
-			wave.Go(func() { s.moveBefore(ctx, closed, p) })
+			wave.Go(func() { bm.moveBefore(ctx, closed, p) })
 		}
 		over := make(chan struct{})
-		s.waves.Go(func() { wave.Wait(); close(over) })
+		bm.waves.Go(func() { wave.Wait(); close(over) })
 		receive(gently, over)
 	}
-	return slices.DeleteFunc(rest, func(p parting) bool { return !s.depart(p.bundle, p.dep, p.open) })
+	return slices.DeleteFunc(rest, func(p parting) bool { return !bm.depart(p.bundle, p.dep, p.open) })
 }
 
 // moveBefore stops waiting for topics in time to write the owner record.
-func (s *Server) moveBefore(ctx context.Context, closed time.Time, p parting) {
+func (bm *bundleMover) moveBefore(ctx context.Context, closed time.Time, p parting) {
 	closing, cancel := context.WithDeadline(ctx, closed)
 	defer cancel()
-	err := s.giveUp(closing, p.bundle, p.dep, func(context.Context) error { return s.recordMove(ctx, p.bundle, p.dep) })
+	err := bm.giveUp(closing, p.bundle, p.dep, func(context.Context) error { return bm.recordMove(ctx, p.bundle, p.dep) })
 	if err != nil && !errors.Is(err, errConflict) {
-		s.log.Warn("Bundle is not handed over", "bundle", p.key, "error", err)
+		bm.log.Warn("Bundle is not handed over", "bundle", p.key, "error", err)
 	}
 }
 
 // nameSuccessors tells the other brokers to give this one nothing more, and deals its bundles out to them.
-func (s *Server) nameSuccessors(ctx context.Context) (all []parting) {
-	l, sample := &s.load, s.load.last.Load()
+func (bm *bundleMover) nameSuccessors(ctx context.Context) (all []parting) {
+	l, sample := bm.load, bm.load.last.Load()
 	if err := l.store(ctx, l.newReport(sample, l.done.Load())); err != nil {
 		return nil
 	}
-	members, loads := l.staying(s.answering(ctx, s.owners.live()[1:]))
+	members, loads := l.staying(bm.answering(ctx, bm.owners.live()[1:]))
 	if len(members) == 0 {
 		return nil
 	}
 	open := map[*bundle][]*hosted{}
-	for _, h := range s.topics.all(nil) {
+	for _, h := range bm.topics.all(nil) {
 		open[h.bundle] = append(open[h.bundle], h)
 	}
 	var bundles []balance.Bundle
-	mine := s.owners.all()
+	mine := bm.owners.all()
 	for _, b := range mine {
 		bundles = append(bundles, balance.Bundle{Key: b.key, Rates: sample.bundles[b.key].Rates, Topics: max(len(open[b]), len(b.unopened()))})
 	}
@@ -90,11 +90,11 @@ func (s *Server) nameSuccessors(ctx context.Context) (all []parting) {
 }
 
 // answering keeps the brokers that take connections.
-func (s *Server) answering(ctx context.Context, members []Member) []Member {
+func (bm *bundleMover) answering(ctx context.Context, members []Member) []Member {
 	var asked sync.WaitGroup
 	for i, m := range members {
 		asked.Go(func() {
-			if !s.answers(ctx, m) {
+			if !bm.answers(ctx, m) {
 				members[i].ID = ""
 			}
 		})
@@ -104,17 +104,25 @@ func (s *Server) answering(ctx context.Context, members []Member) []Member {
 }
 
 // release writes the owner records of what leave has left, and of all that has no successor.
-func (s *Server) release(ctx context.Context, rest []parting) error {
+func (bm *bundleMover) release(ctx context.Context, rest []parting) error {
 	errs := make([]error, len(rest))
 	for i, p := range rest {
-		s.waves.Go(func() {
-			err := s.recordMove(ctx, p.bundle, p.dep)
-			if s.departed(p.bundle, p.dep, err); !errors.Is(err, errMoved) {
+		bm.waves.Go(func() {
+			err := bm.recordMove(ctx, p.bundle, p.dep)
+			if bm.departed(p.bundle, p.dep, err); !errors.Is(err, errMoved) {
 				errs[i] = err
 			}
 		})
 	}
-	err := s.owners.releaseAll(ctx)
-	s.waves.Wait()
+	err := bm.owners.releaseAll(ctx)
+	bm.waves.Wait()
 	return errors.Join(err, cmp.Or(errs...))
+}
+
+// answers reports whether a broker takes connections.
+func (bm *bundleMover) answers(ctx context.Context, m Member) bool {
+	ok, _ := await(ctx, m.ID, func(done func(bool, error)) {
+		bm.opts.Members.Answers(m.Service().Any(), func(ok bool) { done(ok, nil) })
+	})
+	return ok
 }

@@ -127,7 +127,7 @@ func TestLookupLimits(t *testing.T) {
 			store.hold()
 			p.write(bytes.Repeat(lookupFrame(t), 10))
 			synctest.Wait()
-			if running, waiting := s.lookups.load(); running != 3 || waiting != queued {
+			if running, waiting := s.lookupLimit.load(); running != 3 || waiting != queued {
 				t.Errorf("%+v: %d run, %d wait", limits, running, waiting)
 			}
 			store.release()
@@ -139,7 +139,7 @@ func TestLookupLimits(t *testing.T) {
 			p.producer(name(1), 1, "")
 			p.subscribe(subscribing{topic: name(1), name: "s"})
 			synctest.Wait()
-			if n, _ := s.lookups.load(); n != 0 {
+			if n, _ := s.lookupLimit.load(); n != 0 {
 				t.Errorf("%d lookups are counted for ever", n)
 			}
 		})
@@ -170,7 +170,7 @@ func TestLookupsOfTheGone(t *testing.T) {
 			store.release()
 			synctest.Wait()
 			loading, queued := s.topics.openings.load()
-			if n, _ := s.lookups.load(); n != 0 || loading != 0 || queued != 0 {
+			if n, _ := s.lookupLimit.load(); n != 0 || loading != 0 || queued != 0 {
 				t.Errorf("round %d: %d lookups are under way, %d topics load, %d wait", round, n, loading, queued)
 			}
 		}

@@ -38,7 +38,7 @@ func TestListenerOfThePort(t *testing.T) {
 		o.Listeners, o.InternalListener = map[string]string{"out": "pulsar://out:1"}, "in"
 		o.BindAddresses = []BindAddress{{"out", "localhost:0"}}
 	})
-	c, err := net.Dial("tcp", s.urls.Load().bound[0].addr.String())
+	c, err := net.Dial("tcp", s.listeners.urls.Load().bound[0].addr.String())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -66,13 +66,10 @@ func (l *loadManager) configure(o LoadOptions) {
 	l.opts.Store(&o)
 }
 
-// clustered reports whether there may be other brokers.
-func (s *Server) clustered() bool { return s.opts.Members != nil && s.opts.Watch != nil }
-
 func (l *loadManager) start() {
 	s := l.server
 	s.sweeping.Go(func() { l.report(s.life) })
-	if s.clustered() {
+	if s.opts.clustered() {
 		s.opts.Watch(s.life, metadata.BrokerLoadsPrefix, l.heard)
 		s.opts.Watch(s.life, metadata.LoadPlanKey, l.planChanged)
 		s.sweeping.Go(func() { l.lead(s.life) })

@@ -89,7 +89,7 @@ func (l *loadManager) planRound(ctx context.Context, state *leadership, members 
 	if len(orders) == 0 {
 		return nil
 	}
-	return l.server.Directory().put(ctx, metadata.LoadPlanKey, state.plan, storedPlan{l.server.opts.ID, orders}, errConflict)
+	return l.server.meta.put(ctx, metadata.LoadPlanKey, state.plan, storedPlan{l.server.opts.ID, orders}, errConflict)
 }
 
 // deleteReportsOfGone keeps the reports of brokers with ever new names from piling up. One that lives stores its own again.
@@ -102,7 +102,7 @@ func (l *loadManager) deleteReportsOfGone(ctx context.Context) {
 	}
 	for key, r := range reports {
 		txn := metadata.Txn{}.If(key, r.version).Then(metadata.Delete(key), metadata.Delete(metadata.BundleLoadsPrefix+metadata.Escape(r.Broker)))
-		if _, err := l.server.Directory().commit(ctx, txn); err != nil {
+		if _, err := l.server.meta.commit(ctx, txn); err != nil {
 			return // until the next round
 		}
 	}

@@ -118,8 +118,3 @@ func (p *peers) sessions() int {
 func (o *LoadOptions) pins(ns protocol.NamespaceName, b *bundle) bool {
 	return b.movedAt != 0 && time.Since(time.UnixMilli(b.movedAt)).Abs() < o.CoolDown || slices.Contains(o.Excluded, ns.String())
 }
-
-// TrafficSplit returns the hashes that divide a bundle of this broker by the traffic of its topics; none if it has no traffic.
-func (d Directory) TrafficSplit(ns protocol.NamespaceName, r Range) []uint32 {
-	return balance.SplitByTraffic(d.server.load.last.Load().bundles[r.key(ns)].topics)
-}

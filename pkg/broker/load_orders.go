@@ -64,11 +64,11 @@ func (l *loadManager) carryOut(ctx context.Context, b *bundle, order balance.Ord
 	}
 	members, _ := l.staying(s.owners.live())
 	i := slices.IndexFunc(members, func(m Member) bool { return m.ID == order.To })
-	if i < 0 || !s.answers(ctx, members[i]) {
+	if i < 0 || !s.mover.answers(ctx, members[i]) {
 		return errNoDestination
 	}
 	dep.to, dep.movedAt = members[i], time.Now().UnixMilli()
-	return s.move(ctx, b, dep)
+	return s.mover.move(ctx, b, dep)
 }
 
 // split leaves the parts here: the next rounds move those that should move.
@@ -91,13 +91,5 @@ func (l *loadManager) split(ctx context.Context, b *bundle, dep *departure) erro
 		return nil // the next report says that it cannot be split
 	}
 	dep.to = s.owners.live()[0]
-	return s.split(ctx, b, dep, at, most)
-}
-
-// answers reports whether a broker takes connections.
-func (s *Server) answers(ctx context.Context, m Member) bool {
-	ok, _ := await(ctx, m.ID, func(done func(bool, error)) {
-		s.opts.Members.Answers(m.Service().Any(), func(ok bool) { done(ok, nil) })
-	})
-	return ok
+	return s.mover.split(ctx, b, dep, at, most)
 }

@@ -54,7 +54,7 @@ func (l *loadManager) report(ctx context.Context) {
 		if before := l.last.Swap(sample); !maps.EqualFunc(before.bundles, sample.bundles, func(a, b sampledBundle) bool { return a.Epoch == b.Epoch }) {
 			unsettled = settleSamples
 		}
-		if !l.server.clustered() {
+		if !l.server.opts.clustered() {
 			continue
 		}
 		r := l.newReport(sample, done)
@@ -80,7 +80,7 @@ func (l *loadManager) newReport(sample *loadSample, plan int64) storedReport {
 	s, o := l.server, l.opts.Load()
 	r := storedReport{
 		Report: sample.total, Incarnation: s.opts.Incarnation, CPU: sample.cpu, Memory: sample.memory, Balances: o.Enabled,
-		Leaving: l.leaving.Load(), Plan: plan, Listeners: s.outerListeners(), Hottest: sample.hottest(),
+		Leaving: l.leaving.Load(), Plan: plan, Listeners: s.listeners.outerListeners(), Hottest: sample.hottest(),
 	}
 	for _, b := range sample.bundles {
 		r.Bundles = append(r.Bundles, b.Bundle)
@@ -110,7 +110,7 @@ func (l *loadManager) store(ctx context.Context, r storedReport) error {
 	brief, _ := json.Marshal(r) // a part of what has been encoded
 	id := metadata.Escape(r.Broker)
 	txn := metadata.Txn{}.Then(metadata.Put(metadata.BrokerLoadsPrefix+id, brief), metadata.Put(metadata.BundleLoadsPrefix+id, whole))
-	_, err = l.server.Directory().commit(ctx, txn)
+	_, err = l.server.meta.commit(ctx, txn)
 	return err
 }
 
@@ -175,7 +175,7 @@ func (l *loadManager) candidate(key string, live []Member) Member {
 
 // wholeReports reads the reports of these brokers with their bundles.
 func (l *loadManager) wholeReports(ctx context.Context, of []Member) (reports []storedReport, _ error) {
-	items, err := l.server.Directory().items(ctx, metadata.BundleLoadsPrefix)
+	items, err := l.server.meta.items(ctx, metadata.BundleLoadsPrefix)
 	for _, item := range items {
 		var r storedReport
 		if json.Unmarshal(item.Value, &r) == nil && slices.ContainsFunc(of, func(m Member) bool { return m.ID == r.Broker && m.Incarnation == r.Incarnation }) {
@@ -183,22 +183,4 @@ func (l *loadManager) wholeReports(ctx context.Context, of []Member) (reports []
 		}
 	}
 	return reports, err
-}
-
-// BundleTraffic returns the traffic of each broker's busiest bundle of a namespace. Some may have been split since.
-func (d Directory) BundleTraffic(ctx context.Context, ns protocol.NamespaceName) (traffic map[Range]float64, err error) {
-	l := &d.server.load
-	reports := []storedReport{{Hottest: l.last.Load().hottest()}}
-	if d.server.clustered() {
-		reports, err = l.wholeReports(ctx, d.server.owners.live())
-	}
-	traffic = map[Range]float64{}
-	for _, report := range reports {
-		for key, t := range report.Hottest {
-			if of, r := bundleOfKey(key); of == ns {
-				traffic[r] = t
-			}
-		}
-	}
-	return traffic, err
 }

@@ -67,7 +67,7 @@ func (f *fleet) client(s *Server) *peer {
 
 func (f *fleet) create(s *Server, topics int) {
 	for i := range topics {
-		steps(f.t, s.Directory().CreateTopic(f.t.Context(), parse(f.t, name(i))), nil)
+		steps(f.t, s.Services().Topics.CreateTopic(f.t.Context(), parse(f.t, name(i))), nil)
 	}
 }
 
@@ -86,7 +86,7 @@ func (f *fleet) traffic(seconds int, rates ...int64) {
 }
 
 func (f *fleet) move(from *Server, to string) {
-	steps(f.t, from.Directory().UnloadBundle(f.t.Context(), parse(f.t, name(0)).NamespaceName(), wholeRange, to), nil)
+	steps(f.t, from.Services().Bundles.UnloadBundle(f.t.Context(), parse(f.t, name(0)).NamespaceName(), wholeRange, to), nil)
 }
 
 // arrives opens a producer without a lookup.
@@ -147,7 +147,7 @@ func TestMoveTellsOnlyAddressesThatWork(t *testing.T) {
 		p := f.client(b)
 		p.producer(name(1), 1, "")
 		failing := func(context.Context) error { return errMetadata }
-		steps(t, b.giveUp(t.Context(), b.owners.all()[0], &departure{to: a.owners.live()[0]}, failing), errMetadata)
+		steps(t, b.mover.giveUp(t.Context(), b.owners.all()[0], &departure{to: a.owners.live()[0]}, failing), errMetadata)
 		p.sentTo("")
 
 		p.producer(name(1), 1, "")
@@ -183,7 +183,7 @@ func TestNewBundlesGoToTheIdleBroker(t *testing.T) {
 		b, got := f.join("b"), map[string]int{}
 		for i := range 50 {
 			n := parse(t, fmt.Sprintf("public/n%d/t", i))
-			at, err := a.Directory().Locate(t.Context(), n, false)
+			at, err := a.Services().Lookups.Locate(t.Context(), n, false)
 			steps(t, err, nil)
 			got[at.ServiceURL]++
 		}
@@ -200,7 +200,7 @@ func TestHotBundleSplitsOnceAllBrokersReport(t *testing.T) {
 		f.joinOld()
 		b, ns := f.join("b"), parse(t, name(0)).NamespaceName()
 		f.traffic(20, 1000, 1000)
-		if hot, err := b.Directory().BundleTraffic(t.Context(), ns); len(hot) != 1 || hot[wholeRange] != 2000 {
+		if hot, err := b.Services().Bundles.BundleTraffic(t.Context(), ns); len(hot) != 1 || hot[wholeRange] != 2000 {
 			t.Fatalf("beside an old broker: %v, %v", hot, err)
 		}
 		f.forget("old")

@@ -29,15 +29,15 @@ func (p *peer) refusal(topic string) pulsarpb.ServerError {
 func TestTerminate(t *testing.T) {
 	for client, told := range map[string]bool{"Pulsar-Java-v4.2.4": true, "Pulsar-Go-version-v0.19.0": false, "Pulsar-CPP-v4.1.0": false} {
 		onStage(t, nil, func(g *stage) {
-			d, ctx, n := g.s.Directory(), g.t.Context(), parse(t, name(1))
+			d, ctx, n := g.s.Services(), g.t.Context(), parse(t, name(1))
 			g.onLoop(func() { g.c.clientVersion = client })
-			steps(t, d.CreateSubscription(ctx, n, "s", MessageID{-1, -1}, nil), nil)
+			steps(t, d.Subscriptions.CreateSubscription(ctx, n, "s", MessageID{-1, -1}, nil), nil)
 			g.cluster.Hold(1)
 			g.write(sendFrame(t, 1, 0, "in flight"))
 			synctest.Wait()
 			ended := make(chan MessageID, 1)
 			go func() {
-				last, err := d.Terminate(ctx, n)
+				last, err := d.Topics.Terminate(ctx, n)
 				steps(t, err, nil)
 				ended <- last
 			}()
@@ -50,7 +50,7 @@ func TestTerminate(t *testing.T) {
 			if last := <-ended; last != (MessageID{int64(id.GetLedgerId()), 0}) {
 				t.Errorf("ends at %v, the receipt was for %v", last, id)
 			}
-			steps(t, d.Unload(ctx, n), nil)
+			steps(t, d.Topics.Unload(ctx, n), nil)
 			if code := g.refusal(name(1)); code != pulsarpb.ServerError_TopicTerminatedError {
 				t.Errorf("a new producer: %v", code)
 			}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"geminga/pkg/protocol"
@@ -12,9 +11,6 @@ import (
 
 // ErrTooManyTopics says that a namespace has reached maxTopicsPerNamespace.
 var ErrTooManyTopics = errors.New("Exceed maximum number of topics in namespace") //nolint:staticcheck // Pulsar's words
-
-// topicCounts has a *topicCount for each namespace with a limit, by its name.
-type topicCounts struct{ sync.Map }
 
 // topicCount lets the creations in a namespace pass one at a time. So one broker keeps the limit exactly; brokers that
 // create at the same moment may each take the last place.
@@ -28,8 +24,8 @@ type topicCount struct {
 const recountWithin = 100
 
 // withRoomFor calls create unless so many more topics or partitions would exceed the limit of a topic's namespace.
-func (d Directory) withRoomFor(ctx context.Context, name protocol.TopicName, more int, create func() error) error {
-	p, err := d.server.policies.get(ctx, name)
+func (c *Catalog) withRoomFor(ctx context.Context, name protocol.TopicName, more int, create func() error) error {
+	p, err := c.policies.get(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -37,24 +33,24 @@ func (d Directory) withRoomFor(ctx context.Context, name protocol.TopicName, mor
 		return create()
 	}
 	ns, most := name.NamespaceName(), int(*p.MaxTopics)
-	found, _ := d.server.topicCounts.LoadOrStore(ns, &topicCount{turn: make(chan struct{}, 1)})
-	c := found.(*topicCount)
+	found, _ := c.counts.LoadOrStore(ns, &topicCount{turn: make(chan struct{}, 1)})
+	count := found.(*topicCount)
 	select {
-	case c.turn <- struct{}{}:
-		defer func() { <-c.turn }()
+	case count.turn <- struct{}{}:
+		defer func() { <-count.turn }()
 	case <-ctx.Done():
 		return unreachable(ctx.Err())
 	}
-	if c.topics+more > most-recountWithin || time.Since(c.counted) > time.Second {
-		topics, err := d.persistentTopics(ctx, ns)
+	if count.topics+more > most-recountWithin || time.Since(count.counted) > time.Second {
+		topics, err := c.namespaces.persistentTopics(ctx, ns)
 		if err != nil {
 			return err
 		}
-		c.topics, c.counted = len(topics), time.Now()
+		count.topics, count.counted = len(topics), time.Now()
 	}
-	if c.topics+more > most {
-		return fmt.Errorf("%w: %s has %d, and maxTopicsPerNamespace is %d", ErrTooManyTopics, ns, c.topics, most)
+	if count.topics+more > most {
+		return fmt.Errorf("%w: %s has %d, and maxTopicsPerNamespace is %d", ErrTooManyTopics, ns, count.topics, most)
 	}
-	c.topics += more
+	count.topics += more
 	return create()
 }

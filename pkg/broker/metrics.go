@@ -48,8 +48,7 @@ type metrics struct {
 	metadataBytes                            atomic.Int64
 	metadataCalls, schemaCalls, schemaChecks timings
 
-	collector collector
-	cpu       cpuMeter
+	cpu cpuMeter
 }
 
 type lookupOutcome struct {
@@ -64,7 +63,6 @@ func newMetrics(s *Server) (m *metrics, err error) {
 		o.attribute = metric.WithAttributes(attribute.String("pulsar.lookup.response", response))
 	}
 	m.schemaCalls.limit, m.schemaChecks.limit = s.opts.Metrics.MaxSeries, s.opts.Metrics.MaxSeries
-	m.collector.turn = make(chan struct{}, 1)
 	m.cpu.percent(s.opened)
 	m.lookups, err = s.opts.MeterProvider.Meter("geminga/pkg/broker").Float64Histogram("pulsar.broker.request.topic.lookup.duration",
 		metric.WithUnit("s"), metric.WithDescription("Time to answer a lookup: broker, redirect or failure."))

@@ -52,29 +52,29 @@ func outcomeRows(result string) func(*reading) []outcomeRow {
 
 const expiredTokensHelp = "Tokens refused because they have expired."
 
-func (s *Server) authenticationTables() []table {
+func (tb *tableBuilder) authenticationTables() []table {
 	tables := []table{
-		newTable(s, outcomeRows(""), naming[outcomeRow]{always: []label[outcomeRow]{
+		newTable(tb, outcomeRows(""), naming[outcomeRow]{always: []label[outcomeRow]{
 			textLabel("pulsar.authentication.provider", (*outcomeRow).provider), textLabel("pulsar.authentication.method", (*outcomeRow).method),
 			textLabel("pulsar.authentication.result", (*outcomeRow).result), textLabel("pulsar.authentication.error", (*outcomeRow).reason),
 		}}, series.Counter("pulsar.authentication.operation.count", "{operation}", "Credentials accepted or refused.", (*outcomeRow).count)),
-		newTable(s, (*reading).tokensRows, naming[tokensRow]{},
+		newTable(tb, (*reading).tokensRows, naming[tokensRow]{},
 			series.Counter("pulsar.authentication.token.expired.count", "{token}", expiredTokensHelp, (*tokensRow).expired),
 			timeLeft("pulsar.authentication.token.expiry.duration", "s", 60)),
 	}
-	if s.opts.Metrics.NoClassic {
+	if tb.opts.Metrics.NoClassic {
 		return tables
 	}
 	labels := []label[outcomeRow]{
-		fixedLabel[outcomeRow]("cluster", s.opts.ClusterName),
+		fixedLabel[outcomeRow]("cluster", tb.opts.ClusterName),
 		textLabel("provider_name", (*outcomeRow).provider), textLabel("auth_method", (*outcomeRow).method),
 	}
 	return append(tables,
-		newTable(s, outcomeRows("success"), naming[outcomeRow]{always: labels},
+		newTable(tb, outcomeRows("success"), naming[outcomeRow]{always: labels},
 			classicCounter("pulsar_authentication_success_total", "Credentials accepted.", (*outcomeRow).count)),
-		newTable(s, outcomeRows("failure"), naming[outcomeRow]{always: append(labels, textLabel("reason", (*outcomeRow).reason))},
+		newTable(tb, outcomeRows("failure"), naming[outcomeRow]{always: append(labels, textLabel("reason", (*outcomeRow).reason))},
 			classicCounter("pulsar_authentication_failures_total", "Credentials refused.", (*outcomeRow).count)),
-		newTable(s, (*reading).tokensRows, naming[tokensRow]{always: []label[tokensRow]{fixedLabel[tokensRow]("cluster", s.opts.ClusterName)}},
+		newTable(tb, (*reading).tokensRows, naming[tokensRow]{always: []label[tokensRow]{fixedLabel[tokensRow]("cluster", tb.opts.ClusterName)}},
 			classicCounter("pulsar_expired_token_total", expiredTokensHelp, (*tokensRow).expired),
 			timeLeft("pulsar_expiring_token_minutes", "min", 1).To(series.OnlyPrometheus)))
 }

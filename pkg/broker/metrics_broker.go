@@ -8,9 +8,9 @@ import (
 )
 
 // brokerTables are the metrics of the broker as a whole.
-func (s *Server) brokerTables() []table {
-	columns := slices.Concat(connectionColumns(), throttleColumns(), loadColumns(), balancerColumns(), messageColumns(), cacheColumns(), totalColumns(&s.opts.Metrics))
-	return []table{newTable(s, (*reading).brokerRows, naming[reading]{}, columns...)}
+func (tb *tableBuilder) brokerTables() []table {
+	columns := slices.Concat(connectionColumns(), throttleColumns(), loadColumns(), balancerColumns(), messageColumns(), cacheColumns(), totalColumns(&tb.opts.Metrics))
+	return []table{newTable(tb, (*reading).brokerRows, naming[reading]{}, columns...)}
 }
 
 func connectionColumns() []series.Column[reading] {
@@ -59,9 +59,9 @@ func loadColumns() []series.Column[reading] {
 		series.Also("cache", func(r *reading) int64 { return r.cache.MaxBytes }),
 		series.Also("outbound", func(r *reading) int64 { return max(0, r.opts.Admission.MaxOutbound) }),
 		series.UpDown("pulsar.broker.request.topic.lookup.concurrent.usage", "{operation}", "Lookups under way.",
-			func(r *reading) int { return r.lookups.occupancy().running }),
+			func(r *reading) int { return r.lookupLimit.occupancy().running }),
 		series.UpDown("pulsar.broker.request.topic.lookup.concurrent.limit", "{operation}", "Most lookups at a time; 0: no limit.",
-			func(r *reading) int { return r.lookups.occupancy().limit }),
+			func(r *reading) int { return r.lookupLimit.occupancy().limit }),
 		series.UpDown("pulsar.broker.topic.load.concurrent.usage", "{operation}", "Topics that are being opened.",
 			func(r *reading) int { return r.topics.occupancy().running }),
 		series.UpDown("pulsar.broker.topic.load.concurrent.limit", "{operation}", "Most topics opened at a time; 0: no limit.",

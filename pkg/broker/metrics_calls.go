@@ -112,29 +112,29 @@ func (m *metrics) schemaCall(id schema.ID, request schema.Request, began time.Ti
 	}
 }
 
-func (s *Server) schemaTables() []table {
+func (tb *tableBuilder) schemaTables() []table {
 	namespace := textLabel("pulsar.namespace", func(t *timing) string { return t.namespace })
 	outcome := func(t *timing) string { return t.outcome }
 	return []table{
-		newTable(s, s.metrics.schemaCalls.rows, naming[timing]{always: []label[timing]{
+		newTable(tb, tb.metrics.schemaCalls.rows, naming[timing]{always: []label[timing]{
 			namespace, textLabel("pulsar.schema_registry.request", func(t *timing) string { return t.request }),
 			textLabel("pulsar.schema_registry.response", outcome),
 		}}, series.Latencies("pulsar.broker.request.schema_registry.duration",
 			"Time of a get, list, put or delete in the schema registry.", func(t *timing) *series.Buckets { return &t.took })),
-		newTable(s, s.metrics.schemaChecks.rows, naming[timing]{always: []label[timing]{
+		newTable(tb, tb.metrics.schemaChecks.rows, naming[timing]{always: []label[timing]{
 			namespace, textLabel("pulsar.schema_registry.compatibility_check.response", outcome),
 		}}, series.Counter("pulsar.broker.operation.schema_registry.compatibility_check.count", "{operation}",
 			"Schemas of clients and administrators found compatible or incompatible.", func(t *timing) int64 { return t.took.Count() })),
 	}
 }
 
-func (s *Server) classicMetadataTable() table {
+func (tb *tableBuilder) classicMetadataTable() table {
 	c := series.Latencies("pulsar_metadata_store_ops_latency_ms", "Time of a get, put or del in the metadata.", func(t *timing) *series.Buckets {
 		return &series.Buckets{Counts: t.took.Counts, Sum: 1000 * t.took.Sum}
 	}).To(series.OnlyPrometheus)
 	c.Unit, c.Bounds = "ms", latencyMillis()
-	return newTable(s, s.metrics.metadataCalls.rows, naming[timing]{always: []label[timing]{
-		fixedLabel[timing]("cluster", s.opts.ClusterName), fixedLabel[timing]("name", metadataStoreName),
+	return newTable(tb, tb.metrics.metadataCalls.rows, naming[timing]{always: []label[timing]{
+		fixedLabel[timing]("cluster", tb.opts.ClusterName), fixedLabel[timing]("name", metadataStoreName),
 		textLabel("type", func(t *timing) string { return t.request }), textLabel("status", func(t *timing) string { return t.outcome }),
 	}}, c)
 }

@@ -7,34 +7,34 @@ import (
 )
 
 // classicTables are the metrics that Pulsar has served on /metrics since before OpenTelemetry, which its dashboards query.
-func (s *Server) classicTables() []table {
-	o := &s.opts.Metrics
+func (tb *tableBuilder) classicTables() []table {
+	o := &tb.opts.Metrics
 	if o.NoClassic {
 		return nil
 	}
 	subscription := textLabel("subscription", func(r *subscriptionRow) string { return r.name })
-	tables := slices.Concat(s.classicBrokerTables(), s.classicLedgerTables(), []table{
-		newTable(s, (*reading).topicRows, classicSums[topicRow](s, "namespace", (*hosted).namespaceText),
+	tables := slices.Concat(tb.classicBrokerTables(), tb.classicLedgerTables(), []table{
+		newTable(tb, (*reading).topicRows, classicSums[topicRow](tb, "namespace", (*hosted).namespaceText),
 			classicGauge("pulsar_topics_count", "Topics that are open.", one[topicRow])),
-		newTable(s, (*reading).topicRows, classicNaming[topicRow](s), classicTopicColumns()...),
-		newTable(s, (*reading).ledgerRows, classicNaming[topicRow](s), append(classicStorageColumns(), classicBucketColumns()...)...),
-		newTable(s, (*reading).compactionRows, classicNaming[topicRow](s), classicCompactionColumns()...),
-		newTable(s, (*reading).subscriptionRows, classicNaming[subscriptionRow](s).with(subscription), classicSubscriptionColumns()...),
+		newTable(tb, (*reading).topicRows, classicNaming[topicRow](tb), classicTopicColumns()...),
+		newTable(tb, (*reading).ledgerRows, classicNaming[topicRow](tb), append(classicStorageColumns(), classicBucketColumns()...)...),
+		newTable(tb, (*reading).compactionRows, classicNaming[topicRow](tb), classicCompactionColumns()...),
+		newTable(tb, (*reading).subscriptionRows, classicNaming[subscriptionRow](tb).with(subscription), classicSubscriptionColumns()...),
 	})
 	if o.Consumers {
-		tables = append(tables, newTable(s, (*reading).consumerRows, classicNaming[consumerRow](s).with(
+		tables = append(tables, newTable(tb, (*reading).consumerRows, classicNaming[consumerRow](tb).with(
 			textLabel("subscription", func(r *consumerRow) string { return r.of.name }),
 			textLabel("consumer_name", func(r *consumerRow) string { return r.ConsumerName }), consumerIDLabel("consumer_id"),
 		), classicConsumerColumns()...))
 	}
 	if o.Producers {
-		tables = append(tables, newTable(s, (*reading).producerRows, classicNaming[producerRow](s).with(
+		tables = append(tables, newTable(tb, (*reading).producerRows, classicNaming[producerRow](tb).with(
 			textLabel("producer_name", func(r *producerRow) string { return r.ProducerName }), producerIDLabel("producer_id"),
 		), classicProducerColumns()...))
 	}
 	if o.Bundles {
-		bundles := classicSums[topicRow](s, "bundle", func(h *hosted) string { return h.bundle.fullName() })
-		tables = append(tables, newTable(s, (*reading).topicRows, bundles, classicBundleColumns()...))
+		bundles := classicSums[topicRow](tb, "bundle", func(h *hosted) string { return h.bundle.fullName() })
+		tables = append(tables, newTable(tb, (*reading).topicRows, bundles, classicBundleColumns()...))
 	}
 	return tables
 }

@@ -9,18 +9,18 @@ import (
 	"geminga/pkg/series"
 )
 
-func (s *Server) classicBrokerTables() []table {
-	version, commit, _ := strings.Cut(s.opts.Version, "+")
+func (tb *tableBuilder) classicBrokerTables() []table {
+	version, commit, _ := strings.Cut(tb.opts.Version, "+")
 	return []table{
-		s.classicBrokerTable([]series.Column[reading]{classicGauge("pulsar_version_info", "1; the labels name Geminga's build.", one[reading])},
+		tb.classicBrokerTable([]series.Column[reading]{classicGauge("pulsar_version_info", "1; the labels name Geminga's build.", one[reading])},
 			fixedLabel[reading]("version", version), fixedLabel[reading]("commit", commit)),
-		s.classicBrokerTable(append(classicSumColumns(), classicRequestColumns()...)),
-		s.classicCacheTable(), s.classicConnectionTable(), s.classicMetadataTable(),
+		tb.classicBrokerTable(append(classicSumColumns(), classicRequestColumns()...)),
+		tb.classicCacheTable(), tb.classicConnectionTable(), tb.classicMetadataTable(),
 	}
 }
 
-func (s *Server) classicBrokerTable(columns []series.Column[reading], labels ...label[reading]) table {
-	return newTable(s, (*reading).brokerRows, naming[reading]{always: append(labels, fixedLabel[reading]("cluster", s.opts.ClusterName))}, columns...)
+func (tb *tableBuilder) classicBrokerTable(columns []series.Column[reading], labels ...label[reading]) table {
+	return newTable(tb, (*reading).brokerRows, naming[reading]{always: append(labels, fixedLabel[reading]("cluster", tb.opts.ClusterName))}, columns...)
 }
 
 // overTopics sums a figure of all topics.
@@ -84,7 +84,7 @@ func classicRequestColumns() []series.Column[reading] {
 		classicCounter("pulsar_broker_lookup_failures_total", "Lookups that failed.",
 			func(r *reading) int64 { return r.metrics.unserved.count.Load() }),
 		classicGauge("pulsar_broker_lookup_pending_requests", "Lookups under way or waiting.",
-			func(r *reading) int { return r.lookups.occupancy().pending() }),
+			func(r *reading) int { return r.lookupLimit.occupancy().pending() }),
 		classicGauge("pulsar_broker_topic_load_pending_requests", "Topics being opened or waiting for it.",
 			func(r *reading) int { return r.topics.occupancy().pending() }),
 		classicCounter("topic_load_failed_total", "Topics that could not be opened.",
@@ -105,8 +105,8 @@ func classicSummary(name, help string, read func(*reading) *series.Summary, quan
 	}
 }
 
-func (s *Server) classicCacheTable() table {
-	return s.classicBrokerTable([]series.Column[reading]{
+func (tb *tableBuilder) classicCacheTable() table {
+	return tb.classicBrokerTable([]series.Column[reading]{
 		classicGauge("pulsar_ml_count", "Persistent topics that are open.", func(r *reading) int { return len(r.ledgerRows()) }),
 		classicGauge("pulsar_ml_cache_used_size", "Bytes in the entry cache.", func(r *reading) int64 { return r.cache.Bytes }),
 		classicGauge("pulsar_ml_cache_entries", "Entries in the cache.", func(r *reading) int64 { return r.cache.Entries }),
@@ -125,12 +125,12 @@ func (s *Server) classicCacheTable() table {
 	})
 }
 
-func (s *Server) classicConnectionTable() table {
-	host, _, err := net.SplitHostPort(s.opts.ID)
+func (tb *tableBuilder) classicConnectionTable() table {
+	host, _, err := net.SplitHostPort(tb.opts.ID)
 	if err != nil {
-		host = s.opts.ID
+		host = tb.opts.ID
 	}
-	return s.classicBrokerTable([]series.Column[reading]{
+	return tb.classicBrokerTable([]series.Column[reading]{
 		classicGauge("pulsar_active_connections", "Connections that are open.", func(r *reading) int64 { return r.metrics.active() }),
 		classicGauge("pulsar_connection_created_total_count", "Connections opened.",
 			func(r *reading) int64 { return r.metrics.opened.Load() }),

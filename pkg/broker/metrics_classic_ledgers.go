@@ -9,15 +9,15 @@ import (
 	"geminga/pkg/series"
 )
 
-func (s *Server) classicLedgerTables() (tables []table) {
-	if !s.opts.Metrics.NoLedgers {
-		tables = append(tables, s.classicLedgerTable())
+func (tb *tableBuilder) classicLedgerTables() (tables []table) {
+	if !tb.opts.Metrics.NoLedgers {
+		tables = append(tables, tb.classicLedgerTable())
 	}
-	if s.opts.Metrics.Cursors {
-		n := classicSums[subscriptionRow](s, "namespace", (*hosted).ledgerNamespace).with(
+	if tb.opts.Metrics.Cursors {
+		n := classicSums[subscriptionRow](tb, "namespace", (*hosted).ledgerNamespace).with(
 			hostLabel[subscriptionRow]("ledger_name", (*hosted).ledgerName), textLabel("cursor_name", func(r *subscriptionRow) string { return r.name }))
-		n.limit = s.opts.Metrics.topicLimit()
-		tables = append(tables, newTable(s, (*reading).cursorRows, n, classicCursorColumns()...))
+		n.limit = tb.opts.Metrics.topicLimit()
+		tables = append(tables, newTable(tb, (*reading).cursorRows, n, classicCursorColumns()...))
 	}
 	return tables
 }
@@ -25,7 +25,7 @@ func (s *Server) classicLedgerTables() (tables []table) {
 // ledgerNamespace is the namespace as Pulsar writes it in its pulsar_ml metrics.
 func (h *hosted) ledgerNamespace() string { return h.namespaceText() + "/persistent" }
 
-func (s *Server) classicLedgerTable() table {
+func (tb *tableBuilder) classicLedgerTable() table {
 	columns := []series.Column[topicRow]{
 		classicGauge("pulsar_ml_AddEntryMessagesRate", "Entries written per second.",
 			func(r *topicRow) float64 { return r.Activity.Added.Rate }),
@@ -48,7 +48,7 @@ func (s *Server) classicLedgerTable() table {
 	for _, h := range classicHistograms() {
 		columns = append(columns, h.rates()...)
 	}
-	return newTable(s, (*reading).ledgerRows, classicSums[topicRow](s, "namespace", (*hosted).ledgerNamespace), columns...)
+	return newTable(tb, (*reading).ledgerRows, classicSums[topicRow](tb, "namespace", (*hosted).ledgerNamespace), columns...)
 }
 
 func classicCursorColumns() []series.Column[subscriptionRow] {

@@ -20,9 +20,11 @@ const (
 	topicsPerTask = 32
 )
 
-// collector makes the series. One collection runs at a time.
-type collector struct {
-	turn    chan struct{} // full while one runs; guards all below, and lastStats.serial
+// Stats collects the figures of the broker and of all its topics, for metrics and for broker-stats. One collection runs at a time.
+type Stats struct {
+	server  *Server // only read
+	builder *tableBuilder
+	turn    chan struct{} // full while a collection runs; guards all below, and lastStats.serial
 	tables  []table
 	serials uint64
 }
@@ -80,13 +82,14 @@ func (r consumerRow) host() *hosted     { return r.of.h }
 func (r producerRow) host() *hosted     { return r.h }
 
 // Metrics is the broker's series.Source.
-func (s *Server) Metrics() (families []series.Family) {
-	c := &s.metrics.collector
-	s.withReading(func(r *reading) {
-		if c.tables == nil {
-			c.tables = slices.Concat(s.brokerTables(), s.topicTables(), s.ledgerTables(), s.schemaTables(), s.authenticationTables(), s.classicTables())
+func (s *Server) Metrics() []series.Family { return s.stats.families() }
+
+func (st *Stats) families() (families []series.Family) {
+	st.withReading(func(r *reading) {
+		if tb := st.builder; st.tables == nil {
+			st.tables = slices.Concat(tb.brokerTables(), tb.topicTables(), tb.ledgerTables(), tb.schemaTables(), tb.authenticationTables(), tb.classicTables())
 		}
-		for _, t := range c.tables {
+		for _, t := range st.tables {
 			families = append(families, t(r)...)
 		}
 	})
@@ -94,42 +97,42 @@ func (s *Server) Metrics() (families []series.Family) {
 }
 
 // withReading asks all topics, and calls use before the next reading is taken.
-func (s *Server) withReading(use func(*reading)) {
-	c := &s.metrics.collector
-	c.turn <- struct{}{}
-	defer func() { <-c.turn }()
+func (st *Stats) withReading(use func(*reading)) {
+	s := st.server
+	st.turn <- struct{}{}
+	defer func() { <-st.turn }()
 	hosts := s.topics.allServing()
-	s.refreshStats(hosts)
+	st.refreshStats(hosts)
 	r := &reading{Server: s, hosts: make([]topicRow, len(hosts)), cache: s.topicEnv.Ledger.Cache.Stats()}
 	for i, h := range hosts {
 		if h.last.serial == 0 {
-			c.serials++
-			h.last.serial = c.serials
+			st.serials++
+			h.last.serial = st.serials
 			h.last.stats.CompareAndSwap(nil, &topic.Stats{})
 		}
 		if h.last.asked.Load() {
 			r.stale++
 		}
-		st := h.last.stats.Load()
-		r.hosts[i] = topicRow{st, h}
-		for _, name := range slices.Sorted(maps.Keys(st.Subscriptions)) {
-			r.subs = append(r.subs, subscriptionRow{st.Subscriptions[name], h, name})
+		last := h.last.stats.Load()
+		r.hosts[i] = topicRow{last, h}
+		for _, name := range slices.Sorted(maps.Keys(last.Subscriptions)) {
+			r.subs = append(r.subs, subscriptionRow{last.Subscriptions[name], h, name})
 		}
 	}
 	use(r)
 }
 
-func (s *Server) refreshStats(hosts []*hosted) {
+func (st *Stats) refreshStats(hosts []*hosted) {
 	var ask []*hosted
 	for _, h := range hosts {
 		if h.last.asked.CompareAndSwap(false, true) {
 			ask = append(ask, h)
 		}
 	}
-	o := topic.StatsOptions{Brief: true, NoPublishers: !s.opts.Metrics.Producers, NoConsumers: !s.opts.Metrics.Consumers}
+	o := topic.StatsOptions{Brief: true, NoPublishers: !st.server.opts.Metrics.Producers, NoConsumers: !st.server.opts.Metrics.Consumers}
 	select {
-	case <-askTopics(ask, o, func(i int, st *topic.Stats) {
-		ask[i].last.stats.Store(st)
+	case <-askTopics(ask, o, func(i int, stats *topic.Stats) {
+		ask[i].last.stats.Store(stats)
 		ask[i].last.asked.Store(false)
 	}):
 	case <-time.After(collectTimeout):

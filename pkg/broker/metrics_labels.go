@@ -13,6 +13,13 @@ import (
 // table makes metrics of a reading.
 type table func(*reading) []series.Family
 
+// tableBuilder defines the tables of metrics.
+type tableBuilder struct {
+	opts    *Options
+	opened  time.Time
+	metrics *metrics
+}
+
 // label is an attribute of a row. The zero Value leaves it out.
 type label[T any] struct {
 	key   string
@@ -44,10 +51,10 @@ func (n naming[T]) with(own ...label[T]) naming[T] {
 	return n
 }
 
-func newTable[T interface{ id() series.ID }](s *Server, rows func(*reading) []T, n naming[T], columns ...series.Column[T]) table {
+func newTable[T interface{ id() series.ID }](tb *tableBuilder, rows func(*reading) []T, n naming[T], columns ...series.Column[T]) table {
 	all := slices.Concat(n.always, n.shared, n.own)
-	t := &series.Table[T]{Columns: columns, Since: s.opened, ID: func(row *T) series.ID { return (*row).id() }, Levels: []series.Level[T]{
-		level(n.limit, all), level(s.opts.Metrics.MaxSeries, slices.Concat(n.always, n.shared)), level(0, n.always),
+	t := &series.Table[T]{Columns: columns, Since: tb.opened, ID: func(row *T) series.ID { return (*row).id() }, Levels: []series.Level[T]{
+		level(n.limit, all), level(tb.opts.Metrics.MaxSeries, slices.Concat(n.always, n.shared)), level(0, n.always),
 	}}
 	for _, l := range all {
 		t.Keys = append(t.Keys, l.key)
@@ -86,9 +93,9 @@ func (o *MetricsOptions) topicLimit() int {
 	return o.MaxSeries
 }
 
-func topicNaming[T ofTopic](s *Server) naming[T] {
+func topicNaming[T ofTopic](tb *tableBuilder) naming[T] {
 	return naming[T]{
-		limit: s.opts.Metrics.topicLimit(),
+		limit: tb.opts.Metrics.topicLimit(),
 		shared: []label[T]{
 			hostLabel[T]("pulsar.domain", func(h *hosted) string { return h.name.Domain }),
 			hostLabel[T]("pulsar.tenant", func(h *hosted) string { return h.name.Tenant }),
@@ -110,21 +117,21 @@ func namespaceNaming[T ofTopic]() naming[T] {
 	return naming[T]{shared: []label[T]{hostLabel[T]("pulsar.namespace", (*hosted).namespaceText)}}
 }
 
-func ledgerNaming[T ofTopic](s *Server) naming[T] {
+func ledgerNaming[T ofTopic](tb *tableBuilder) naming[T] {
 	n := namespaceNaming[T]().with(hostLabel[T]("pulsar.managed_ledger.name", (*hosted).ledgerName))
-	n.limit = s.opts.Metrics.topicLimit()
+	n.limit = tb.opts.Metrics.topicLimit()
 	return n
 }
 
 // classicSums names sums over the topics that have the same value of one label.
-func classicSums[T ofTopic](s *Server, key string, value func(*hosted) string) naming[T] {
-	return naming[T]{always: []label[T]{fixedLabel[T]("cluster", s.opts.ClusterName)}, shared: []label[T]{hostLabel[T](key, value)}}
+func classicSums[T ofTopic](tb *tableBuilder, key string, value func(*hosted) string) naming[T] {
+	return naming[T]{always: []label[T]{fixedLabel[T]("cluster", tb.opts.ClusterName)}, shared: []label[T]{hostLabel[T](key, value)}}
 }
 
-func classicNaming[T ofTopic](s *Server) naming[T] {
-	n := classicSums[T](s, "namespace", (*hosted).namespaceText)
-	n.limit = s.opts.Metrics.topicLimit()
-	if s.opts.Metrics.SplitPartition {
+func classicNaming[T ofTopic](tb *tableBuilder) naming[T] {
+	n := classicSums[T](tb, "namespace", (*hosted).namespaceText)
+	n.limit = tb.opts.Metrics.topicLimit()
+	if tb.opts.Metrics.SplitPartition {
 		return n.with(hostLabel[T]("topic", (*hosted).partitionedText),
 			hostLabel[T]("partition", func(h *hosted) string { return strconv.Itoa(h.name.Partition) }))
 	}

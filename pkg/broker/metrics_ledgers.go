@@ -6,15 +6,15 @@ const ledgerStatus = "pulsar.managed_ledger.operation.status"
 
 // ledgerTables are the metrics of managed ledgers and cursors, by Pulsar's names for OpenTelemetry. See totalColumns for those
 // that go by OTLP only.
-func (s *Server) ledgerTables() (tables []table) {
-	if !s.opts.Metrics.NoLedgers {
+func (tb *tableBuilder) ledgerTables() (tables []table) {
+	if !tb.opts.Metrics.NoLedgers {
 		tables = append(tables,
-			newTable(s, (*reading).ledgerRows, ledgerNaming[topicRow](s), ledgerColumns()...),
-			newTable(s, (*reading).ledgerRows, namespaceNaming[topicRow](), ledgerHistograms()...))
+			newTable(tb, (*reading).ledgerRows, ledgerNaming[topicRow](tb), ledgerColumns()...),
+			newTable(tb, (*reading).ledgerRows, namespaceNaming[topicRow](), ledgerHistograms()...))
 	}
-	if s.opts.Metrics.Cursors {
+	if tb.opts.Metrics.Cursors {
 		name := textLabel("pulsar.managed_ledger.cursor.name", func(r *subscriptionRow) string { return r.name })
-		tables = append(tables, newTable(s, (*reading).cursorRows, ledgerNaming[subscriptionRow](s).with(name), cursorColumns()...))
+		tables = append(tables, newTable(tb, (*reading).cursorRows, ledgerNaming[subscriptionRow](tb).with(name), cursorColumns()...))
 	}
 	return tables
 }

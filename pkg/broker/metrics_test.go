@@ -69,7 +69,7 @@ func TestMetrics(t *testing.T) {
 	s, _ := start(t, func(o *Options) { o.MeterProvider = tel.MeterProvider() })
 	tel.SetSource(s.Metrics)
 	p := connect(t, s)
-	steps(t, s.Directory().CreatePartitions(t.Context(), parse(t, name(1)), 4), nil)
+	steps(t, s.Services().Catalog.CreatePartitions(t.Context(), parse(t, name(1)), 4), nil)
 	p.producer(name(1)+"-partition-3", 1, "")
 	p.publish(1, 0, "x")
 	p.publish(1, 1, "y")

@@ -15,22 +15,22 @@ var accessModeNames = map[string]string{
 }
 
 // topicTables are the metrics of topics and their clients, by Pulsar's names for OpenTelemetry.
-func (s *Server) topicTables() []table {
-	o, traffic := &s.opts.Metrics, topicNaming[topicRow](s)
+func (tb *tableBuilder) topicTables() []table {
+	o, traffic := &tb.opts.Metrics, topicNaming[topicRow](tb)
 	if !o.NoTopics && o.MaxSeries >= DefaultMaxSeries {
 		traffic.limit = max(trafficLimit, o.MaxSeries)
 	}
-	blocked := topicNaming[blockedRow](s).with(textLabel("pulsar.subscription.name", func(r *blockedRow) string { return r.name }))
+	blocked := topicNaming[blockedRow](tb).with(textLabel("pulsar.subscription.name", func(r *blockedRow) string { return r.name }))
 	blocked.always = []label[blockedRow]{textLabel("reason", func(r *blockedRow) string { return string(r.BlockedOn) })}
 	tables := []table{
-		newTable(s, (*reading).topicRows, traffic, trafficColumns()...),
-		newTable(s, (*reading).topicRows, topicNaming[topicRow](s), topicColumns()...),
-		newTable(s, (*reading).ledgerRows, topicNaming[topicRow](s), storageColumns()...),
-		newTable(s, (*reading).compactionRows, topicNaming[topicRow](s), compactionColumns()...),
-		newTable(s, (*reading).blockedRows, blocked, blockedColumns()...),
+		newTable(tb, (*reading).topicRows, traffic, trafficColumns()...),
+		newTable(tb, (*reading).topicRows, topicNaming[topicRow](tb), topicColumns()...),
+		newTable(tb, (*reading).ledgerRows, topicNaming[topicRow](tb), storageColumns()...),
+		newTable(tb, (*reading).compactionRows, topicNaming[topicRow](tb), compactionColumns()...),
+		newTable(tb, (*reading).blockedRows, blocked, blockedColumns()...),
 	}
 	if o.Consumers {
-		tables = append(tables, newTable(s, (*reading).consumerRows, topicNaming[consumerRow](s).with(
+		tables = append(tables, newTable(tb, (*reading).consumerRows, topicNaming[consumerRow](tb).with(
 			textLabel("pulsar.subscription.name", func(r *consumerRow) string { return r.of.name }),
 			textLabel("pulsar.subscription.type", func(r *consumerRow) string { return r.of.Type }),
 			textLabel("pulsar.consumer.name", func(r *consumerRow) string { return r.ConsumerName }),
@@ -38,7 +38,7 @@ func (s *Server) topicTables() []table {
 		), consumerColumns()...))
 	}
 	if o.Producers {
-		tables = append(tables, newTable(s, (*reading).producerRows, topicNaming[producerRow](s).with(
+		tables = append(tables, newTable(tb, (*reading).producerRows, topicNaming[producerRow](tb).with(
 			textLabel("pulsar.producer.name", func(r *producerRow) string { return r.ProducerName }),
 			producerIDLabel("pulsar.producer.id"),
 			textLabel("pulsar.producer.access_mode", func(r *producerRow) string { return accessModeNames[r.AccessMode] }),

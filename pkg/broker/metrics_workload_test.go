@@ -47,7 +47,7 @@ func (g *stage) consumer(topic, subscription string, permits uint32) *peer {
 }
 
 func (g *stage) statsOf(text string, o topic.StatsOptions) *topic.Stats {
-	st, err := g.s.Directory().StatsOf(g.t.Context(), parse(g.t, text), o)
+	st, err := g.s.Services().Topics.StatsOf(g.t.Context(), parse(g.t, text), o)
 	if err != nil {
 		g.t.Fatal(err)
 	}
@@ -278,7 +278,7 @@ func BenchmarkScrape(b *testing.B) {
 	defer s.Close(context.Background())
 	for i := range 10_000 {
 		n, _ := protocol.ParseTopicName(name(i))
-		if err := s.Directory().CreateSubscription(b.Context(), n, "s", MessageID{}, nil); err != nil {
+		if err := s.Services().Subscriptions.CreateSubscription(b.Context(), n, "s", MessageID{}, nil); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -6,11 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
+	"strconv"
+	"time"
 
 	"geminga/pkg/metadata"
 	"geminga/pkg/protocol"
+	"geminga/pkg/schema"
 )
 
 // Outcomes of changes to namespaces, for the admin API, in Pulsar's words, which its clients print and test.
@@ -68,8 +69,17 @@ func (r *namespaceRecord) unmark() {
 	delete(r.fields, fieldDeleting)
 }
 
-func (d Directory) namespace(ctx context.Context, ns protocol.NamespaceName) (namespaceRecord, error) {
-	item, err := d.get(ctx, namespaceKey(ns))
+// Namespaces keeps the records of namespaces, with the boundaries of their bundles.
+type Namespaces struct {
+	meta     *metaStore
+	config   *liveConfig
+	tenants  *Tenants
+	policies *policyWatch
+	registry *schema.Registry
+}
+
+func (n *Namespaces) namespace(ctx context.Context, ns protocol.NamespaceName) (namespaceRecord, error) {
+	item, err := n.meta.get(ctx, namespaceKey(ns))
 	if err != nil {
 		return namespaceRecord{}, err
 	}
@@ -84,42 +94,42 @@ func (noTenantError) Unwrap() error { return ErrNoNamespace }
 
 // existingNamespace reads the record of a namespace that exists. One that has topics does, whatever its record says: a topic
 // may have been created while it was deleted, or by an earlier build. The record is mended then.
-func (d Directory) existingNamespace(ctx context.Context, ns protocol.NamespaceName) (namespaceRecord, error) {
-	r, err := d.namespace(ctx, ns)
+func (n *Namespaces) existingNamespace(ctx context.Context, ns protocol.NamespaceName) (namespaceRecord, error) {
+	r, err := n.namespace(ctx, ns)
 	if err != nil || r.existsAs(ns) {
 		return r, err
 	}
-	switch topics, err := d.persistentTopics(ctx, ns); {
+	switch topics, err := n.persistentTopics(ctx, ns); {
 	case err != nil:
 		return r, err
 	case len(topics) > 0:
-		return d.ensureNamespace(ctx, ns)
+		return n.ensureNamespace(ctx, ns)
 	}
-	if _, err = d.tenant(ctx, ns.Tenant); errors.Is(err, ErrNoTenant) {
+	if _, err = n.tenants.tenant(ctx, ns.Tenant); errors.Is(err, ErrNoTenant) {
 		return r, noTenantError{}
 	}
 	return r, cmp.Or(err, ErrNoNamespace)
 }
 
 // ensureNamespace makes a namespace unless it exists.
-func (d Directory) ensureNamespace(ctx context.Context, ns protocol.NamespaceName) (namespaceRecord, error) {
+func (n *Namespaces) ensureNamespace(ctx context.Context, ns protocol.NamespaceName) (namespaceRecord, error) {
 	for {
-		r, err := d.namespace(ctx, ns)
+		r, err := n.namespace(ctx, ns)
 		if err != nil || r.existsAs(ns) {
 			return r, err
 		}
 		r.unmark()
-		if err := d.put(ctx, namespaceKey(ns), r.version, r.fields, nil); err != nil {
+		if err := n.meta.put(ctx, namespaceKey(ns), r.version, r.fields, nil); err != nil {
 			return r, err
 		}
 	}
 }
 
 // useNamespace comes before a topic is created. It makes the namespace, if that is needed and allowed.
-func (d Directory) useNamespace(ctx context.Context, ns protocol.NamespaceName) error {
-	read := d.ensureNamespace
-	if d.server.rules.Load().DisableAutoNamespaceCreation {
-		read = d.existingNamespace
+func (n *Namespaces) useNamespace(ctx context.Context, ns protocol.NamespaceName) error {
+	read := n.ensureNamespace
+	if n.config.rules.Load().DisableAutoNamespaceCreation {
+		read = n.existingNamespace
 	}
 	if r, err := read(ctx, ns); err != nil || r.deleting() {
 		return fmt.Errorf("namespace %s: %w", ns, cmp.Or(err, errDeleting))
@@ -128,11 +138,11 @@ func (d Directory) useNamespace(ctx context.Context, ns protocol.NamespaceName) 
 }
 
 // checkNamespace refuses a namespace that does not exist and may not come with its first topic.
-func (d Directory) checkNamespace(ctx context.Context, ns protocol.NamespaceName) error {
-	if !d.server.rules.Load().DisableAutoNamespaceCreation {
+func (n *Namespaces) checkNamespace(ctx context.Context, ns protocol.NamespaceName) error {
+	if !n.config.rules.Load().DisableAutoNamespaceCreation {
 		return nil
 	}
-	if _, err := d.existingNamespace(ctx, ns); err != nil {
+	if _, err := n.existingNamespace(ctx, ns); err != nil {
 		return fmt.Errorf("%w: %s", err, ns)
 	}
 	return nil
@@ -140,23 +150,23 @@ func (d Directory) checkNamespace(ctx context.Context, ns protocol.NamespaceName
 
 // CreateNamespace makes a namespace with policies, a JSON object or nothing. policy.ErrNotSupported, if one of them would not
 // be known here.
-func (d Directory) CreateNamespace(ctx context.Context, ns protocol.NamespaceName, policies []byte) error {
-	p, err := parsePolicies(policies, d.server.opts.ClusterName)
+func (n *Namespaces) CreateNamespace(ctx context.Context, ns protocol.NamespaceName, policies []byte) error {
+	p, err := parsePolicies(policies, n.config.opts.ClusterName)
 	if err != nil {
 		return err
 	}
-	if _, err := d.tenant(ctx, ns.Tenant); err != nil {
+	if _, err := n.tenants.tenant(ctx, ns.Tenant); err != nil {
 		return err
 	}
 	for {
-		if err := d.createNamespace(ctx, ns, p); !errors.Is(err, errConflict) {
+		if err := n.createNamespace(ctx, ns, p); !errors.Is(err, errConflict) {
 			return err
 		}
 	}
 }
 
-func (d Directory) createNamespace(ctx context.Context, ns protocol.NamespaceName, p namespacePolicies) error {
-	r, err := d.namespace(ctx, ns)
+func (n *Namespaces) createNamespace(ctx context.Context, ns protocol.NamespaceName, p namespacePolicies) error {
+	r, err := n.namespace(ctx, ns)
 	old, bad := r.boundaries()
 	if err != nil || bad != nil || r.exists() {
 		return cmp.Or(err, bad, ErrNamespaceExists)
@@ -166,78 +176,44 @@ func (d Directory) createNamespace(ctx context.Context, ns protocol.NamespaceNam
 		return err
 	}
 	if p.bundles == nil {
-		p.bundles = d.server.defaultBoundaries()
+		p.bundles = n.config.defaultBoundaries()
 	}
 	if old != nil && len(old)+len(p.bundles) > metadata.MaxTxnParts {
 		p.bundles = old // too many to replace in one transaction
 	}
-	if err = d.putBoundaries(ctx, ns, r, p.bundles, &departure{}); err == nil && len(p.all) > 0 {
-		d.server.policies.awaitChange(ctx, namespaceKey(ns), r.version)
+	if err = n.putBoundaries(ctx, ns, r, p.bundles, &departure{}); err == nil && len(p.all) > 0 {
+		n.policies.awaitChange(ctx, namespaceKey(ns), r.version)
 	}
 	return err
 }
 
 // DeleteNamespace removes a namespace that has no persistent topics.
-func (d Directory) DeleteNamespace(ctx context.Context, ns protocol.NamespaceName) error {
-	r, err := d.existingNamespace(ctx, ns)
+func (n *Namespaces) DeleteNamespace(ctx context.Context, ns protocol.NamespaceName) error {
+	r, err := n.existingNamespace(ctx, ns)
 	if err != nil {
 		return err
 	}
-	if topics, err := d.nonPersistentPartitioned(ctx, ns); err != nil || len(topics) > 0 {
+	if topics, err := n.nonPersistentPartitioned(ctx, ns); err != nil || len(topics) > 0 {
 		return cmp.Or(err, ErrNamespaceNotEmpty)
 	}
-	if topics, err := d.persistentTopics(ctx, ns); err != nil || len(topics) > 0 {
+	if topics, err := n.persistentTopics(ctx, ns); err != nil || len(topics) > 0 {
 		return cmp.Or(err, ErrNamespaceNotEmpty)
 	}
-	if err := d.server.schemas.DeleteNamespace(ctx, ns.Tenant, ns.Local()); err != nil {
+	if err := n.registry.DeleteNamespace(ctx, ns.Tenant, ns.Local()); err != nil {
 		return err
 	}
 	delete(r.fields, fieldPolicies)
 	r.fields[fieldDeleted] = json.RawMessage("true")
-	return d.put(ctx, namespaceKey(ns), r.version, r.fields, errConflict)
-}
-
-// NamespacePolicies returns the policies and the bundles of a namespace, as the JSON object that Pulsar shows.
-func (d Directory) NamespacePolicies(ctx context.Context, ns protocol.NamespaceName) ([]byte, error) {
-	own, applied, err := d.PoliciesOfNamespace(ctx, ns)
-	if err != nil {
-		return nil, err
-	}
-	own.Replication, own.AutoUpdateSchema = []string{d.ClusterName()}, applied.AutoUpdateSchema
-	fields, bad := own.Shown()
-	bundles, err := d.Bundles(ctx, ns)
-	if err := cmp.Or(err, bad); err != nil {
-		return nil, err
-	}
-	if fields[fieldBundles], err = json.Marshal(bundles); err != nil {
-		return nil, err
-	}
-	return json.Marshal(fields)
-}
-
-// Namespaces returns the namespaces of a tenant, sorted.
-func (d Directory) Namespaces(ctx context.Context, tenant string) ([]string, error) {
-	if _, err := d.tenant(ctx, tenant); err != nil {
-		return nil, err
-	}
-	prefix := metadata.NamespacePrefix(tenant)
-	items, err := d.items(ctx, prefix)
-	names := map[string]bool{}
-	setOrDelete(names, defaultNamespace, tenant == defaultTenant)
-	for _, item := range items {
-		r, bad := decodeNamespace(item)
-		setOrDelete(names, tenant+"/"+nameBelow(prefix, item), bad == nil && r.exists())
-	}
-	return slices.Sorted(maps.Keys(names)), err
+	return n.meta.put(ctx, namespaceKey(ns), r.version, r.fields, errConflict)
 }
 
 // NamespaceSubscriptions returns the durable subscriptions of a namespace by the full names of their topics. It opens none.
-func (d Directory) NamespaceSubscriptions(ctx context.Context, ns protocol.NamespaceName) (map[string][]string, error) {
-	if _, err := d.existingNamespace(ctx, ns); err != nil {
+func (n *Namespaces) NamespaceSubscriptions(ctx context.Context, ns protocol.NamespaceName) (map[string][]string, error) {
+	if _, err := n.existingNamespace(ctx, ns); err != nil {
 		return nil, err
 	}
 	prefix, model := metadata.NamespaceCursorPrefix(ns.Tenant, ns.Local(), protocol.Persistent), newTopicSet(ns).model
-	cursors, err := d.items(ctx, prefix)
+	cursors, err := n.meta.items(ctx, prefix)
 	byTopic := map[string][]string{}
 	for _, cursor := range cursors {
 		name := model.WithLocal(nameBelow(prefix, cursor)).String()
@@ -245,4 +221,54 @@ func (d Directory) NamespaceSubscriptions(ctx context.Context, ns protocol.Names
 		byTopic[name] = append(byTopic[name], subscription)
 	}
 	return byTopic, err
+}
+
+// Bundles returns the bundles that a namespace has, or will have when it is first used.
+func (n *Namespaces) Bundles(ctx context.Context, ns protocol.NamespaceName) (Boundaries, error) {
+	r, err := n.existingNamespace(ctx, ns)
+	if err != nil || r.fields[fieldBundles] == nil {
+		return n.config.defaultBoundaries(), err
+	}
+	return r.boundaries()
+}
+
+func (n *Namespaces) persistentTopics(ctx context.Context, ns protocol.NamespaceName) ([]string, error) {
+	set := newTopicSet(ns)
+	for _, prefix := range set.prefixes() {
+		items, err := n.meta.items(ctx, prefix)
+		if err != nil {
+			return nil, err
+		}
+		set.take(items)
+	}
+	return set.names(), nil
+}
+
+// nonPersistentPartitioned returns the full names of those of a namespace.
+func (n *Namespaces) nonPersistentPartitioned(ctx context.Context, ns protocol.NamespaceName) (names []string, err error) {
+	prefix := metadata.PartitionedTopicPrefix(ns.Tenant, ns.Local(), protocol.NonPersistent)
+	items, err := n.meta.items(ctx, prefix)
+	for _, item := range items {
+		if local, ok := metadata.Unescape(item.Key[len(prefix):]); ok {
+			names = append(names, protocol.NonPersistent+"://"+ns.String()+"/"+local)
+		}
+	}
+	return names, err
+}
+
+// refuseTopicsUntil keeps connected clients from creating their topics again. The mark runs out, should this broker die.
+func (n *Namespaces) refuseTopicsUntil(ctx context.Context, ns protocol.NamespaceName, unix int64) error {
+	return n.meta.retry(ctx, func(ctx context.Context) error {
+		r, err := n.existingNamespace(ctx, ns)
+		if err != nil {
+			return err
+		}
+		r.fields[fieldDeleting] = json.RawMessage(strconv.FormatInt(unix, 10))
+		return n.meta.put(ctx, namespaceKey(ns), r.version, r.fields, errConflict)
+	})
+}
+
+func (r *namespaceRecord) deleting() bool {
+	until, _ := strconv.ParseInt(string(r.fields[fieldDeleting]), 10, 64) // 0 without a mark
+	return time.Now().Unix() < until
 }

@@ -194,6 +194,9 @@ func (o *Options) CheckSettings() error {
 	return errors.Join(append(errs, o.Policies.Check(o.ClusterName))...)
 }
 
+// clustered reports whether there may be other brokers.
+func (o *Options) clustered() bool { return o.Members != nil && o.Watch != nil }
+
 func def[T comparable](p *T, v T) {
 	var zero T
 	if *p == zero {

@@ -291,7 +291,7 @@ func TestMembersSettle(t *testing.T) {
 	asked := func(then func()) *pulsarpb.CommandLookupTopicResponse {
 		t.Helper()
 		b.send(lookupCommand(name(1), b.id()))
-		eventually(t, "the lookup waits", func() bool { n, _ := server.lookups.load(); return n == 1 })
+		eventually(t, "the lookup waits", func() bool { n, _ := server.lookupLimit.load(); return n == 1 })
 		then()
 		return b.expect(pulsarpb.BaseCommand_LOOKUP_RESPONSE).LookupTopicResponse
 	}
@@ -503,12 +503,12 @@ func TestTransientTexts(t *testing.T) {
 		ledger.ErrUnknown, ledger.ErrNoBookies, metadata.ErrBadVersion, context.DeadlineExceeded,
 		fmt.Errorf("persistent://a/b/ConsumerBusy-TopicNotFound: %w", topic.ErrNotReady),
 	} {
-		code := s.codeOf(err)
+		code := s.errors.codeOf(err)
 		if code != pulsarpb.ServerError_ServiceNotReady {
 			t.Errorf("%v is %v", err, code)
 		}
 		for _, w := range fatalWords() {
-			if text := s.text(code, err); strings.Contains(text, w) {
+			if text := s.errors.text(code, err); strings.Contains(text, w) {
 				t.Errorf("%q holds %q", text, w)
 			}
 		}
@@ -518,7 +518,7 @@ func TestTransientTexts(t *testing.T) {
 		topic.ErrNoSubscription: pulsarpb.ServerError_SubscriptionNotFound, errNoSuchTopic: pulsarpb.ServerError_TopicNotFound,
 		protocol.ErrBadTopicName: pulsarpb.ServerError_InvalidTopicName,
 	} {
-		if got := s.codeOf(fmt.Errorf("wrapped: %w", err)); got != want {
+		if got := s.errors.codeOf(fmt.Errorf("wrapped: %w", err)); got != want {
 			t.Errorf("%v is %v, want %v", err, got, want)
 		}
 	}

@@ -125,7 +125,7 @@ func (o *ownership) lookup(n protocol.TopicName, authoritative bool, done func(p
 
 // lookupHash reads the boundaries again when they have led to a retired bundle.
 func (o *ownership) lookupHash(ns protocol.NamespaceName, hash uint32, s seeker, attempt int) {
-	if o.server.urls.Load() == nil || o.server.closing.Load() {
+	if o.server.listeners.urls.Load() == nil || o.server.closing.Load() {
 		s.done(place{}, errShuttingDown)
 		return
 	}
@@ -342,7 +342,7 @@ func (o *ownership) changed(items []metadata.Item, _ bool) {
 		if newer {
 			o.lost(b)
 		}
-		if o.server.clustered() {
+		if o.server.opts.clustered() {
 			o.accept(items[i], func(place, error) {})
 		}
 	}
@@ -389,7 +389,7 @@ func (o *ownership) releaseAll(ctx context.Context) error {
 // live returns the brokers that are alive, this one first.
 func (o *ownership) live() []Member {
 	s := o.server
-	u := cmp.Or(s.urls.Load(), &urls{}) // a client may be served before listen has returned
+	u := cmp.Or(s.listeners.urls.Load(), &urls{}) // a client may be served before listen has returned
 	me := Member{ID: s.opts.ID, Incarnation: s.opts.Incarnation, ServiceURL: u.plain, TLSURL: u.tls, WebURL: s.opts.AdvertisedWebURL}
 	me.WebURLTLS = s.opts.AdvertisedWebURLTLS
 	out := []Member{me}
@@ -401,4 +401,32 @@ func (o *ownership) live() []Member {
 		}
 	}
 	return out
+}
+
+// suspend ends the ownership of a bundle, and makes lookups wait for resume. False: it has ended already.
+func (o *ownership) suspend(b *bundle) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if !b.owned {
+		return false
+	}
+	b.owned, b.busy = false, true
+	return true
+}
+
+func (o *ownership) resume(b *bundle) {
+	o.mu.Lock()
+	search := len(b.waiting) > 0
+	b.busy = search
+	o.mu.Unlock()
+	if search {
+		o.read(b, false, 0)
+	}
+}
+
+// holds reports whether a bundle that was ours still is.
+func (o *ownership) holds(b *bundle) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return b.owned
 }

@@ -54,8 +54,8 @@ func partitionedKey(n protocol.TopicName) string {
 	return metadata.PartitionedKey(n.Tenant, n.NamespaceName().Local(), n.Domain, n.Local)
 }
 
-func (d Directory) partitioned(ctx context.Context, name protocol.TopicName) (partitioned, error) {
-	item, err := d.get(ctx, partitionedKey(name))
+func (c *Catalog) partitioned(ctx context.Context, name protocol.TopicName) (partitioned, error) {
+	item, err := c.meta.get(ctx, partitionedKey(name))
 	p := partitioned{version: item.Version}
 	if err == nil && item.Version != 0 {
 		if bad := json.Unmarshal(item.Value, &p); bad != nil {
@@ -66,13 +66,13 @@ func (d Directory) partitioned(ctx context.Context, name protocol.TopicName) (pa
 }
 
 // putPartitioned writes the record if it has not changed, and the conditions of txn hold.
-func (d Directory) putPartitioned(ctx context.Context, txn metadata.Txn, name protocol.TopicName, p *partitioned) error {
+func (c *Catalog) putPartitioned(ctx context.Context, txn metadata.Txn, name protocol.TopicName, p *partitioned) error {
 	value, err := json.Marshal(p)
 	if err != nil {
 		return err
 	}
 	key := partitionedKey(name)
-	out, err := d.commit(ctx, txn.If(key, p.version).Then(metadata.Put(key, value)))
+	out, err := c.meta.commit(ctx, txn.If(key, p.version).Then(metadata.Put(key, value)))
 	if err == nil {
 		p.version = out.Versions[0]
 	}
@@ -80,31 +80,31 @@ func (d Directory) putPartitioned(ctx context.Context, txn metadata.Txn, name pr
 }
 
 // editPartitioned changes the record of a partitioned topic and returns it; ErrNoSuchTopic when there is none.
-func (d Directory) editPartitioned(ctx context.Context, name protocol.TopicName, edit func(*partitioned) error) (p partitioned, err error) {
-	err = d.server.retry(ctx, func(ctx context.Context) (err error) {
-		if p, err = d.partitioned(ctx, name); err != nil || p.version == 0 {
+func (c *Catalog) editPartitioned(ctx context.Context, name protocol.TopicName, edit func(*partitioned) error) (p partitioned, err error) {
+	err = c.meta.retry(ctx, func(ctx context.Context) (err error) {
+		if p, err = c.partitioned(ctx, name); err != nil || p.version == 0 {
 			return cmp.Or(err, fmt.Errorf("%s: %w", name, ErrNoSuchTopic))
 		}
 		before := p
 		if err := edit(&p); err != nil || reflect.DeepEqual(p, before) {
 			return err
 		}
-		return d.withRoomFor(ctx, name, int(p.Partitions-before.Partitions), func() error {
-			return d.putPartitioned(ctx, metadata.Txn{}, name, &p)
+		return c.withRoomFor(ctx, name, int(p.Partitions-before.Partitions), func() error {
+			return c.putPartitioned(ctx, metadata.Txn{}, name, &p)
 		})
 	})
 	return p, err
 }
 
 // Partitions returns the number of partitions of a topic, 0 for a topic without.
-func (d Directory) Partitions(ctx context.Context, name protocol.TopicName) (int, error) {
-	p, err := d.partitioned(ctx, name)
+func (c *Catalog) Partitions(ctx context.Context, name protocol.TopicName) (int, error) {
+	p, err := c.partitioned(ctx, name)
 	return int(p.Partitions), err
 }
 
 // StoredPartitions returns the indexes of the stored topics that are named like partitions of a topic, in order.
-func (d Directory) StoredPartitions(ctx context.Context, name protocol.TopicName) ([]int, error) {
-	items, err := d.items(ctx, topic.Key(name)+"-partition-")
+func (c *Catalog) StoredPartitions(ctx context.Context, name protocol.TopicName) ([]int, error) {
+	items, err := c.meta.items(ctx, topic.Key(name)+"-partition-")
 	var indexes []int
 	for _, item := range items {
 		_, _, _, local, _ := metadata.ParseTopicKey(item.Key)
@@ -117,32 +117,32 @@ func (d Directory) StoredPartitions(ctx context.Context, name protocol.TopicName
 }
 
 // CreatePartitions makes a partitioned topic. ErrTopicExists says that there is a topic of this name, partitioned or not.
-func (d Directory) CreatePartitions(ctx context.Context, name protocol.TopicName, partitions int) error {
+func (c *Catalog) CreatePartitions(ctx context.Context, name protocol.TopicName, partitions int) error {
 	switch {
-	case !name.IsPersistent() && d.server.topics.serving(name.String()) != nil:
+	case !name.IsPersistent() && c.isLoaded(name):
 		return ErrTopicExists
 	case name.Partition >= 0:
 		return fmt.Errorf("%w: %s is a partition", protocol.ErrBadTopicName, name)
 	}
-	if err := d.useNamespace(ctx, name.NamespaceName()); err != nil {
+	if err := c.namespaces.useNamespace(ctx, name.NamespaceName()); err != nil {
 		return err
 	}
 	for {
-		if err := d.createPartitions(ctx, name, partitions); !errors.Is(err, errConflict) {
+		if err := c.createPartitions(ctx, name, partitions); !errors.Is(err, errConflict) {
 			return err
 		}
 	}
 }
 
-func (d Directory) createPartitions(ctx context.Context, name protocol.TopicName, partitions int) error {
-	if r, err := d.topicRecords(ctx, name); err != nil || r.stored || r.whole.version != 0 {
+func (c *Catalog) createPartitions(ctx context.Context, name protocol.TopicName, partitions int) error {
+	if r, err := c.topicRecords(ctx, name); err != nil || r.stored || r.whole.version != 0 {
 		return cmp.Or(err, ErrTopicExists)
 	}
-	lone, err := d.get(ctx, metadata.LonePartitionsKey)
+	lone, err := c.meta.get(ctx, metadata.LonePartitionsKey)
 	if err != nil {
 		return err
 	}
-	stored, err := d.StoredPartitions(ctx, name)
+	stored, err := c.StoredPartitions(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -151,18 +151,18 @@ func (d Directory) createPartitions(ctx context.Context, name protocol.TopicName
 	}
 	p := partitioned{Partitions: uint32(partitions)}
 	if len(stored) > 0 {
-		if err := d.noteSubscriptions(ctx, name, &p); err != nil {
+		if err := c.noteSubscriptions(ctx, name, &p); err != nil {
 			return err
 		}
 	}
-	return d.withRoomFor(ctx, name, partitions-len(stored), func() error {
-		return d.putPartitioned(ctx, metadata.Txn{}.If(topic.Key(name), 0).If(metadata.LonePartitionsKey, lone.Version), name, &p)
+	return c.withRoomFor(ctx, name, partitions-len(stored), func() error {
+		return c.putPartitioned(ctx, metadata.Txn{}.If(topic.Key(name), 0).If(metadata.LonePartitionsKey, lone.Version), name, &p)
 	})
 }
 
 // UpdatePartitions gives a partitioned topic more partitions.
-func (d Directory) UpdatePartitions(ctx context.Context, name protocol.TopicName, partitions int) error {
-	_, err := d.editPartitioned(ctx, name, func(p *partitioned) error {
+func (c *Catalog) UpdatePartitions(ctx context.Context, name protocol.TopicName, partitions int) error {
+	_, err := c.editPartitioned(ctx, name, func(p *partitioned) error {
 		switch {
 		case p.deleting():
 			return fmt.Errorf("%s: %w", name, errDeleting)
@@ -170,19 +170,19 @@ func (d Directory) UpdatePartitions(ctx context.Context, name protocol.TopicName
 			return fmt.Errorf("%s has %d: %w", name, p.Partitions, ErrFewerPartitions)
 		case partitions > int(p.Partitions):
 			p.Partitions = uint32(partitions)
-			return d.noteSubscriptions(ctx, name, p)
+			return c.noteSubscriptions(ctx, name, p)
 		}
 		return nil
 	})
-	return d.orNotPartitioned(ctx, name, err)
+	return c.orNotPartitioned(ctx, name, err)
 }
 
 // orNotPartitioned keeps a topic without partitions from being reported as missing, which a script takes for deleted.
-func (d Directory) orNotPartitioned(ctx context.Context, name protocol.TopicName, err error) error {
+func (c *Catalog) orNotPartitioned(ctx context.Context, name protocol.TopicName, err error) error {
 	if !errors.Is(err, ErrNoSuchTopic) || !name.IsPersistent() {
 		return err
 	}
-	if ok, err := d.exists(ctx, name); ok || err != nil {
+	if ok, err := c.exists(ctx, name); ok || err != nil {
 		return cmp.Or(err, fmt.Errorf("%s: %w", name, ErrNotPartitioned))
 	}
 	return err
@@ -191,16 +191,16 @@ func (d Directory) orNotPartitioned(ctx context.Context, name protocol.TopicName
 // DeletePartitions removes a partitioned topic: first its partitions, by remove, since other brokers may serve some of
 // them; then its record, unless a partition is left. Those behind one that fails are deleted all the same. remove is called on many
 // goroutines at a time. A partition that is not there (ErrNoSuchTopic) has never been used.
-func (d Directory) DeletePartitions(ctx context.Context, name protocol.TopicName, remove func(protocol.TopicName) error) error {
-	p, err := d.markDeleting(ctx, name)
+func (c *Catalog) DeletePartitions(ctx context.Context, name protocol.TopicName, remove func(protocol.TopicName) error) error {
+	p, err := c.markDeleting(ctx, name)
 	if errors.Is(err, ErrNoSuchTopic) {
-		return d.orNotPartitioned(ctx, name, err)
+		return c.orNotPartitioned(ctx, name, err)
 	}
 	if err == nil {
-		err = d.deleteMarked(ctx, name, p, remove)
+		err = c.deleteMarked(ctx, name, p, remove)
 	}
 	if err != nil && !errors.Is(err, ErrNoSuchTopic) {
-		_, undo := d.editPartitioned(d.server.life, name, (*partitioned).unmarkDeleting) // ctx may be what has ended
+		_, undo := c.editPartitioned(c.life, name, (*partitioned).unmarkDeleting) // ctx may be what has ended
 		if errors.Is(undo, ErrNoSuchTopic) {
 			return nil // deleted after all, or by another request
 		}
@@ -210,18 +210,18 @@ func (d Directory) DeletePartitions(ctx context.Context, name protocol.TopicName
 }
 
 // markDeleting leaves a mark as it is that will outlast this request, so that two deletions do not fail each other.
-func (d Directory) markDeleting(ctx context.Context, name protocol.TopicName) (partitioned, error) {
-	return d.editPartitioned(ctx, name, func(p *partitioned) error {
+func (c *Catalog) markDeleting(ctx context.Context, name protocol.TopicName) (partitioned, error) {
+	return c.editPartitioned(ctx, name, func(p *partitioned) error {
 		now := time.Now().Unix()
 		if p.DeletingUntil >= now+60 {
 			return nil
 		}
 		p.DeletingUntil = now + 120
-		return d.noteSubscriptions(ctx, name, p) // should only some partitions go
+		return c.noteSubscriptions(ctx, name, p) // should only some partitions go
 	})
 }
 
-func (d Directory) deleteMarked(ctx context.Context, name protocol.TopicName, p partitioned, remove func(protocol.TopicName) error) error {
+func (c *Catalog) deleteMarked(ctx context.Context, name protocol.TopicName, p partitioned, remove func(protocol.TopicName) error) error {
 	err := EachPartition(name, int(p.Partitions), func(partition protocol.TopicName) error {
 		if err := remove(partition); !errors.Is(err, ErrNoSuchTopic) {
 			return err
@@ -231,15 +231,15 @@ func (d Directory) deleteMarked(ctx context.Context, name protocol.TopicName, p 
 	switch {
 	case err != nil:
 	case name.IsPersistent():
-		err = d.deleteSchemaAndPolicies(ctx, name)
+		err = c.deleteSchemaAndPolicies(ctx, name)
 	default:
-		err = cmp.Or(d.deletePolicies(ctx, name), d.afterDeletion(ctx, name))
+		err = cmp.Or(c.deletePolicies(ctx, name), c.afterDeletion(ctx, name))
 	}
 	if err != nil {
 		return err
 	}
 	key := partitionedKey(name)
-	_, err = d.commit(ctx, metadata.Txn{}.If(key, p.version).Then(metadata.Delete(key)))
+	_, err = c.meta.commit(ctx, metadata.Txn{}.If(key, p.version).Then(metadata.Delete(key)))
 	return err
 }
 

@@ -34,7 +34,7 @@ func (h *hosted) subscribeRate() *SubscribeRate {
 	if r := h.policies.Load().SubscribeRate[h.server.opts.ClusterName]; r != nil {
 		return &SubscribeRate{Times: max(0, int(r.Times)), Period: time.Duration(r.Seconds) * time.Second}
 	}
-	return h.server.subscribes.Load()
+	return h.server.config.subscribes.Load()
 }
 
 // refusalOf is called for every message, on its loop. Chunks are as large as the broker's limit, so a topic's is not for them.

@@ -18,7 +18,7 @@ import (
 func (g *stage) setPolicies(p policy.Policies) {
 	g.t.Helper()
 	_ = g.conn.SetDeadline(time.Time{})
-	steps(g.t, g.s.Directory().EditNamespacePolicies(g.t.Context(), parse(g.t, "t").NamespaceName(), func(q *policy.Policies) { *q = p }), nil)
+	steps(g.t, g.s.Services().Policies.EditNamespacePolicies(g.t.Context(), parse(g.t, "t").NamespaceName(), func(q *policy.Policies) { *q = p }), nil)
 }
 
 func frameWith(t *testing.T, producer, sequence uint64, m *pulsarpb.MessageMetadata, body string) []byte {
@@ -140,13 +140,13 @@ func TestInactivityAndRetentionPolicies(t *testing.T) {
 
 func TestMaxTopicsHoldsForCreationsAtOnce(t *testing.T) {
 	onStage(t, nil, func(g *stage) {
-		d, ctx, whole := g.s.Directory(), g.t.Context(), parse(t, "whole")
+		d, ctx, whole := g.s.Services(), g.t.Context(), parse(t, "whole")
 		g.setPolicies(policy.Policies{MaxTopics: new(int32(150))})
-		steps(t, d.CreatePartitions(ctx, whole, 150), ErrTooManyTopics, d.CreatePartitions(ctx, whole, 9), nil)
+		steps(t, d.Catalog.CreatePartitions(ctx, whole, 150), ErrTooManyTopics, d.Catalog.CreatePartitions(ctx, whole, 9), nil)
 		var created atomic.Int32
 		for i := range 200 {
 			go func() {
-				if d.CreateTopic(ctx, parse(t, fmt.Sprint("t", i))) == nil {
+				if d.Topics.CreateTopic(ctx, parse(t, fmt.Sprint("t", i))) == nil {
 					created.Add(1)
 				}
 			}()
@@ -154,7 +154,7 @@ func TestMaxTopicsHoldsForCreationsAtOnce(t *testing.T) {
 		if elapse(time.Second); created.Load() != 140 {
 			t.Errorf("%d topics were created beside the first 10", created.Load())
 		}
-		steps(t, d.UpdatePartitions(ctx, whole, 10), ErrTooManyTopics)
+		steps(t, d.Catalog.UpdatePartitions(ctx, whole, 10), ErrTooManyTopics)
 		g.producer("whole-partition-8", 2, "")
 	})
 }

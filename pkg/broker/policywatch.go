@@ -2,6 +2,9 @@ package broker
 
 import (
 	"context"
+	"encoding/json"
+	"reflect"
+	"strings"
 	"sync"
 	"time"
 
@@ -13,7 +16,8 @@ import (
 // policyWatch follows the policies of all namespaces and topics and the admins of all tenants, so that clients need no
 // read of the metadata for them, and open topics learn of a change.
 type policyWatch struct {
-	server *Server
+	meta   *metaStore
+	config *liveConfig
 	mu     struct {
 		sync.Mutex
 		byKey   map[string]watchedPolicies
@@ -28,25 +32,26 @@ type watchedPolicies struct {
 	posted     int64    // the version of the record that the open topics have been told of
 }
 
-func (w *policyWatch) init(s *Server) {
-	w.server = s
+func newPolicyWatch(meta *metaStore, config *liveConfig) *policyWatch {
+	w := &policyWatch{meta: meta, config: config}
 	w.mu.byKey = map[string]watchedPolicies{}
 	w.mu.waiting = map[string]bool{metadata.TenantsPrefix: true, metadata.NamespacesPrefix: true, metadata.TopicPoliciesPrefix: true}
 	w.mu.news = make(chan struct{})
+	return w
 }
 
-func (w *policyWatch) follow(prefix string) {
-	s := w.server
-	s.opts.Watch(s.life, prefix, func(items []metadata.Item, synced bool) {
+// follow watches the records below a prefix until ctx ends, and has the loaded topics apply each change.
+func (w *policyWatch) follow(ctx context.Context, prefix string, loaded *topics) {
+	w.config.opts.Watch(ctx, prefix, func(items []metadata.Item, synced bool) {
 		versions, all := w.take(prefix, items, synced)
 		if len(versions) == 0 && !all {
 			return
 		}
 		if all {
-			s.enforceAll()
+			loaded.enforceAll()
 		} else {
 			for key := range versions {
-				for _, h := range s.topics.governedBy(key) {
+				for _, h := range loaded.governedBy(key) {
 					h.exec.PostFunc(h.enforce)
 				}
 			}
@@ -63,12 +68,12 @@ func (w *policyWatch) take(prefix string, items []metadata.Item, synced bool) (v
 	for _, item := range items {
 		p, err := watchedIn(item)
 		if err != nil {
-			w.server.log.Warn("Policies are not applied", "record", item.Key, "reason", err)
+			w.config.opts.Logger.Warn("Policies are not applied", "record", item.Key, "reason", err)
 			continue
 		}
 		versions[item.Key] = item.Version
 		if !p.grantsSame(w.mu.byKey[item.Key]) {
-			w.server.grantChanges.Add(1)
+			w.config.grantChanges.Add(1)
 		}
 		if w.mu.byKey[item.Key] = p; item.Version == 0 {
 			delete(w.mu.byKey, item.Key)
@@ -117,7 +122,7 @@ func (w *policyWatch) known(name protocol.TopicName) (policy.Policies, bool) {
 	w.mu.Lock()
 	topic, namespace, ok := w.mu.byKey[ofTopic], w.mu.byKey[ofNamespace], len(w.mu.waiting) == 0
 	w.mu.Unlock()
-	return w.server.inForce(topic.Policies, namespace.Policies), ok
+	return w.config.inForce(topic.Policies, namespace.Policies), ok
 }
 
 // get is known, or else a read of the metadata.
@@ -125,6 +130,44 @@ func (w *policyWatch) get(ctx context.Context, name protocol.TopicName) (policy.
 	if p, ok := w.known(name); ok {
 		return p, nil
 	}
-	_, p, err := w.server.Directory().policiesOf(ctx, name)
+	_, p, err := w.policiesOf(ctx, name)
 	return p, err
+}
+
+func (w *policyWatch) record(key string) watchedPolicies {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.mu.byKey[key]
+}
+
+func (w *policyWatch) policiesAt(ctx context.Context, key string) (policy.Policies, error) {
+	item, err := w.meta.get(ctx, key)
+	if err != nil {
+		return policy.Policies{}, err
+	}
+	return policiesIn(item)
+}
+
+// policiesOf reads what a topic sets and what is in force for it. The topic need not exist.
+func (w *policyWatch) policiesOf(ctx context.Context, name protocol.TopicName) (own, applied policy.Policies, err error) {
+	namespace, err := w.policiesAt(ctx, namespaceKey(name.NamespaceName()))
+	if err == nil {
+		own, err = w.policiesAt(ctx, policiesKey(name))
+	}
+	return own, w.config.inForce(own, namespace), err
+}
+
+// watchedIn decodes the record of a tenant, a namespace or a topic's policies.
+func watchedIn(item metadata.Item) (w watchedPolicies, err error) {
+	if strings.HasPrefix(item.Key, metadata.TenantsPrefix) {
+		var info TenantInfo
+		_ = json.Unmarshal(item.Value, &info) // a deleted tenant's is no object, and has no admins
+		return watchedPolicies{adminRoles: info.AdminRoles}, nil
+	}
+	w.Policies, err = policiesIn(item)
+	return w, err
+}
+
+func (w *watchedPolicies) grantsSame(v watchedPolicies) bool {
+	return w.SubscriptionAuthMode == v.SubscriptionAuthMode && reflect.DeepEqual(w.adminRoles, v.adminRoles) && reflect.DeepEqual(w.Permissions, v.Permissions)
 }

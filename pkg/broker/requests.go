@@ -2,11 +2,7 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"sync"
-	"time"
-
-	"geminga/pkg/schema"
 )
 
 // Requests wait instead of being refused for something that passes: the clients for C++, Python, Node and Rust take
@@ -34,9 +30,9 @@ func (c *conn) resumeRequests() {
 // when maxConcurrentLookupRequest allows, and again after errors that pass. answer runs on the loop.
 func askMetadata[T any](c *conn, ask func(context.Context) (T, error), answer func(T, error)) {
 	c.began()
-	c.server.lookups.run(func() {
+	c.server.lookupLimit.run(func() {
 		var result T
-		err := c.server.retry(c.server.life, func(ctx context.Context) (err error) {
+		err := c.server.meta.retry(c.server.life, func(ctx context.Context) (err error) {
 			if c.sink.gone.Load() {
 				return context.Canceled
 			}
@@ -48,25 +44,6 @@ func askMetadata[T any](c *conn, ask func(context.Context) (T, error), answer fu
 			c.ended()
 		})
 	})
-}
-
-// holdBack is how long a request is tried again. Clients wait for 30 s, and should learn the reason before.
-const holdBack = 18 * time.Second
-
-// retry calls try until it succeeds, fails for good, or holdBack is over. It blocks.
-func (s *Server) retry(ctx context.Context, try func(context.Context) error) error {
-	began := time.Now()
-	for pause := 10 * time.Millisecond; ; pause = min(2*pause, time.Second) {
-		err := try(ctx)
-		if !passes(err) || s.closing.Load() || time.Since(began) > holdBack || !receive(ctx, time.After(pause)) {
-			return err
-		}
-	}
-}
-
-// passes reports whether the same request may succeed on this broker a moment later.
-func passes(err error) bool {
-	return errors.Is(err, errMetadata) || errors.Is(err, errNoOwner) || errors.Is(err, errConflict) || errors.Is(err, schema.ErrUnavailable)
 }
 
 // gate runs so many jobs at a time, and the others in their order. Any goroutine.

@@ -60,12 +60,10 @@ func (s *Server) sweep(ctx context.Context) {
 // One of the live brokers does it for all; should two think that they are the one, no harm is done.
 func (s *Server) clear(ctx context.Context) {
 	for s.nextCheck(ctx) {
-		if s.Directory().Leader().ID != s.opts.ID {
+		if s.brokers.Leader().ID != s.opts.ID {
 			continue
 		}
-		_, err := await(ctx, "delete leftovers", func(done func(struct{}, error)) {
-			managedledger.DeleteLeftovers(s.topicEnv.Ledger, func(err error) { done(struct{}{}, err) })
-		})
+		err := awaitErr(ctx, "delete leftovers", func(done func(error)) { managedledger.DeleteLeftovers(s.topicEnv.Ledger, done) })
 		if err != nil && ctx.Err() == nil {
 			s.log.Warn("Ledgers of deleted topics cannot be deleted yet", "reason", err)
 		}
@@ -74,13 +72,13 @@ func (s *Server) clear(ctx context.Context) {
 
 // nextCheck waits until it is time for one. False: ctx has ended.
 func (s *Server) nextCheck(ctx context.Context) bool {
-	return receive(ctx, time.After(s.rules.Load().InactiveCheck))
+	return receive(ctx, time.After(s.config.rules.Load().InactiveCheck))
 }
 
 // inactivity returns the rules for deleting the topic when it is unused. As in Pulsar, it stays as long as retention keeps
 // its messages.
 func (h *hosted) inactivity() TopicRules {
-	r, p, retention := *h.server.rules.Load(), h.policies.Load(), h.server.opts.Ledger.RetentionTime
+	r, p, retention := *h.server.config.rules.Load(), h.policies.Load(), h.server.opts.Ledger.RetentionTime
 	if i := p.InactiveTopics; i != nil {
 		r.DeleteInactive, r.CaughtUp, r.InactiveAfter = i.Delete, i.Mode == policy.CaughtUp, max(1, time.Duration(i.Seconds)*time.Second)
 	}
@@ -136,7 +134,7 @@ func (ts *topics) cleanUp(h *hosted, finished func(error)) {
 		})
 	}
 	prepare := func(time.Duration) {
-		h.aside(func(ctx context.Context) error { return ts.server.Directory().beforeDeletion(ctx, h.name) }, failed, func() { ts.ifUnused(h, remove, kept) })
+		h.aside(func(ctx context.Context) error { return ts.server.catalog.beforeDeletion(ctx, h.name) }, failed, func() { ts.ifUnused(h, remove, kept) })
 	}
 	h.exec.PostFunc(func() { ts.ifUnused(h, prepare, kept) })
 }
@@ -161,13 +159,4 @@ func (ts *topics) resume() {
 			}
 		})
 	}
-}
-
-// autoCreation tells whether and how a topic is created for a client, who may not want it.
-func (s *Server) autoCreation(ctx context.Context, name protocol.TopicName, wanted bool) (policy.AutoTopicCreation, error) {
-	if !wanted {
-		return policy.AutoTopicCreation{}, nil
-	}
-	p, err := s.policies.get(ctx, name)
-	return *p.AutoTopicCreation, err
 }

@@ -135,7 +135,7 @@ func TestAutoPartitions(t *testing.T) {
 	s, _ := start(t)
 	p := connect(t, s)
 	p.producer(name(1), 1, "")
-	s.rules.Store(&TopicRules{AutoPartitioned: true, DefaultPartitions: 3, InactiveCheck: time.Hour})
+	s.config.rules.Store(&TopicRules{AutoPartitioned: true, DefaultPartitions: 3, InactiveCheck: time.Hour})
 	for _, step := range []struct {
 		topic  string
 		create bool
@@ -157,7 +157,7 @@ func TestAutoPartitions(t *testing.T) {
 			t.Errorf("%+v: %d", step, got)
 		}
 	}
-	n, err := s.Directory().Partitions(context.Background(), parse(t, name(2)))
+	n, err := s.Services().Catalog.Partitions(context.Background(), parse(t, name(2)))
 	if err != nil || n != 3 {
 		t.Errorf("%d partitions, %v", n, err)
 	}
@@ -168,7 +168,7 @@ func TestAutoPartitions(t *testing.T) {
 func TestNoAutoTopics(t *testing.T) {
 	s, _ := start(t, func(o *Options) { o.Rules = TopicRules{DisableAutoTopicCreation: true, AutoPartitioned: true} })
 	p := connect(t, s)
-	if err := s.Directory().CreatePartitions(t.Context(), parse(t, name(1)), 2); err != nil {
+	if err := s.Services().Catalog.CreatePartitions(t.Context(), parse(t, name(1)), 2); err != nil {
 		t.Fatal(err)
 	}
 	for topic, want := range map[string]int{name(1): 2, name(1) + "-partition-1": 0, name(1) + "-partition-2": -1, name(2): -1} {

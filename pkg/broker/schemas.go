@@ -23,13 +23,20 @@ type SchemaOptions struct {
 // noVersion is the version of a producer without a schema.
 const noVersion = -1
 
+// Schemas applies the policies of a topic to the schema registry.
+type Schemas struct {
+	registry   *schema.Registry
+	policies   *policyWatch
+	namespaces *Namespaces
+}
+
 // SchemaRegistry returns the schemas of all topics.
-func (d Directory) SchemaRegistry() *schema.Registry { return d.server.schemas }
+func (s *Schemas) SchemaRegistry() *schema.Registry { return s.registry }
 
 // SchemaStrategy returns the strategy in force for a topic, which need not exist.
-func (d Directory) SchemaStrategy(ctx context.Context, name protocol.TopicName) (schema.Strategy, error) {
-	_, p, err := d.policiesOf(ctx, name)
-	return p.SchemaStrategy, cmp.Or(err, d.checkNamespace(ctx, name.NamespaceName()))
+func (s *Schemas) SchemaStrategy(ctx context.Context, name protocol.TopicName) (schema.Strategy, error) {
+	_, p, err := s.policies.policiesOf(ctx, name)
+	return p.SchemaStrategy, cmp.Or(err, s.namespaces.checkNamespace(ctx, name.NamespaceName()))
 }
 
 func schemaOf(s *pulsarpb.Schema) schema.Schema {
@@ -37,9 +44,9 @@ func schemaOf(s *pulsarpb.Schema) schema.Schema {
 }
 
 // producerSchema returns the version under which messages of a schema are published; declared is nil for none.
-func (d Directory) producerSchema(ctx context.Context, name protocol.TopicName, declared *pulsarpb.Schema) (int64, error) {
-	registry, id := d.server.schemas, schema.IDOf(name)
-	_, p, err := d.policiesOf(ctx, name)
+func (s *Schemas) producerSchema(ctx context.Context, name protocol.TopicName, declared *pulsarpb.Schema) (int64, error) {
+	registry, id := s.registry, schema.IDOf(name)
+	_, p, err := s.policies.policiesOf(ctx, name)
 	switch {
 	case err != nil || declared == nil && !*p.SchemaValidation:
 		return noVersion, err
@@ -85,16 +92,16 @@ func (h *hosted) use() topicUse {
 
 // consumerSchema says whether a consumer with a schema may subscribe. use must be older than this call: a producer that
 // came in between has registered its schema by now.
-func (d Directory) consumerSchema(ctx context.Context, name protocol.TopicName, declared *pulsarpb.Schema, use topicUse) error {
-	_, p, err := d.policiesOf(ctx, name)
+func (s *Schemas) consumerSchema(ctx context.Context, name protocol.TopicName, declared *pulsarpb.Schema, use topicUse) error {
+	_, p, err := s.policies.policiesOf(ctx, name)
 	if err != nil {
 		return err
 	}
-	switch err := d.server.schemas.CheckConsumer(ctx, schema.IDOf(name), schemaOf(declared), p.SchemaStrategy); {
+	switch err := s.registry.CheckConsumer(ctx, schema.IDOf(name), schemaOf(declared), p.SchemaStrategy); {
 	case !errors.Is(err, schema.ErrNotFound):
 		return err
 	case use == topicIdle:
-		_, err := d.producerSchema(ctx, name, declared)
+		_, err := s.producerSchema(ctx, name, declared)
 		return err
 	case use == topicUsedBeforeSchemas || p.SchemaStrategy == schema.AlwaysCompatible || declared.GetType() == pulsarpb.Schema_None:
 		return nil

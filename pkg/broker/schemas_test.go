@@ -46,9 +46,9 @@ func (g *stage) admitsConsumer(want bool, topic string, s *pulsarpb.Schema) {
 // The broker's settings hold until a namespace says otherwise, and that until a topic does.
 func TestSchemaPolicies(t *testing.T) {
 	onStage(t, func(o *Options) { o.Schemas = SchemaOptions{schema.AlwaysCompatible, true, true} }, func(g *stage) {
-		d, ctx, n := g.s.Directory(), g.t.Context(), parse(t, "t")
+		d, ctx, n := g.s.Services(), g.t.Context(), parse(t, "t")
 		namespace := func(edit func(*policy.Policies)) {
-			steps(t, d.EditNamespacePolicies(ctx, n.NamespaceName(), edit), nil)
+			steps(t, d.Policies.EditNamespacePolicies(ctx, n.NamespaceName(), edit), nil)
 		}
 		g.admitsProducer(true, "t", nil)
 		g.admitsProducer(false, "t", aString)
@@ -59,7 +59,7 @@ func TestSchemaPolicies(t *testing.T) {
 		namespace(func(p *policy.Policies) { p.AutoUpdateStrategy = "Full" })
 		g.admitsConsumer(false, "t", aNumber)
 		g.admitsProducer(false, "t", aNumber)
-		steps(t, d.EditTopicPolicies(ctx, n, func(p *policy.Policies) { p.SchemaStrategy = schema.AlwaysCompatible }), nil)
+		steps(t, d.Policies.EditTopicPolicies(ctx, n, func(p *policy.Policies) { p.SchemaStrategy = schema.AlwaysCompatible }), nil)
 		g.admitsProducer(true, "t", aNumber)
 		namespace(func(p *policy.Policies) { p.AutoUpdateSchema = nil })
 		g.admitsProducer(true, "t", aString)
@@ -88,19 +88,19 @@ func TestConsumerOnATopicWithoutSchema(t *testing.T) {
 // A schema and the policies go with their topic: not with a partition, nor with the non-persistent topic of that name.
 func TestSchemaGoesWithItsTopic(t *testing.T) {
 	onStage(t, nil, func(g *stage) {
-		d, ctx := g.s.Directory(), g.t.Context()
-		remove := func(n protocol.TopicName) error { return d.DeleteTopic(ctx, n, true) }
+		d, ctx := g.s.Services(), g.t.Context()
+		remove := func(n protocol.TopicName) error { return d.Topics.DeleteTopic(ctx, n, true) }
 		plain, whole := parse(t, "plain"), parse(t, "whole")
-		steps(t, d.CreateTopic(ctx, plain), nil, d.CreatePartitions(ctx, whole, 2), nil)
+		steps(t, d.Topics.CreateTopic(ctx, plain), nil, d.Catalog.CreatePartitions(ctx, whole, 2), nil)
 		for n, other := range map[protocol.TopicName]string{plain: "non-persistent://public/default/plain", whole: "whole-partition-1"} {
-			steps(t, d.EditTopicPolicies(ctx, n, func(p *policy.Policies) { p.SchemaValidation = new(true) }), nil)
+			steps(t, d.Policies.EditTopicPolicies(ctx, n, func(p *policy.Policies) { p.SchemaValidation = new(true) }), nil)
 			g.admitsProducer(true, other, aString)
 			steps(t, remove(parse(t, other)), nil)
 			g.expect(pulsarpb.BaseCommand_CLOSE_PRODUCER)
 		}
 		g.admitsProducer(false, "plain", nil)
 		g.admitsProducer(false, "whole-partition-0", nil)
-		steps(t, remove(plain), nil, d.DeletePartitions(ctx, whole, remove), nil)
+		steps(t, remove(plain), nil, d.Catalog.DeletePartitions(ctx, whole, remove), nil)
 		if left := append(g.cluster.Items("/schema"), g.cluster.Items(metadata.TopicPoliciesPrefix)...); len(left) > 0 {
 			t.Errorf("left: %v", left)
 		}
@@ -110,7 +110,7 @@ func TestSchemaGoesWithItsTopic(t *testing.T) {
 // An open topic is unloaded when its deduplication changes, and for no other policy.
 func TestDeduplicationPolicy(t *testing.T) {
 	onStage(t, nil, func(g *stage) {
-		d, ctx, n := g.s.Directory(), g.t.Context(), parse(t, name(1))
+		d, ctx, n := g.s.Services(), g.t.Context(), parse(t, name(1))
 		deduplicates := func(want bool) {
 			g.expect(pulsarpb.BaseCommand_CLOSE_PRODUCER)
 			synctest.Wait()
@@ -120,11 +120,11 @@ func TestDeduplicationPolicy(t *testing.T) {
 				t.Errorf("with deduplication %t the second receipt is %v", want, again)
 			}
 		}
-		steps(t, d.EditNamespacePolicies(ctx, n.NamespaceName(), func(p *policy.Policies) { p.Deduplication = new(true) }), nil)
+		steps(t, d.Policies.EditNamespacePolicies(ctx, n.NamespaceName(), func(p *policy.Policies) { p.Deduplication = new(true) }), nil)
 		deduplicates(true)
-		steps(t, d.EditNamespacePolicies(ctx, n.NamespaceName(), func(p *policy.Policies) { p.SchemaStrategy = schema.Forward }), nil)
+		steps(t, d.Policies.EditNamespacePolicies(ctx, n.NamespaceName(), func(p *policy.Policies) { p.SchemaStrategy = schema.Forward }), nil)
 		g.hearsNothing()
-		steps(t, d.EditTopicPolicies(ctx, n, func(p *policy.Policies) { p.Deduplication = new(false) }), nil)
+		steps(t, d.Policies.EditTopicPolicies(ctx, n, func(p *policy.Policies) { p.Deduplication = new(false) }), nil)
 		deduplicates(false)
 	})
 }

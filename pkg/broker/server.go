@@ -10,75 +10,70 @@ import (
 	"sync/atomic"
 	"time"
 
-	"geminga/pkg/authz"
 	"geminga/pkg/eventloop"
 	"geminga/pkg/executor"
 	"geminga/pkg/managedledger"
 	"geminga/pkg/metadata"
-	"geminga/pkg/policy"
-	"geminga/pkg/schema"
 	"geminga/pkg/topic"
 )
 
 // Server is a broker: its listeners, connections, topics and bundles. Its methods may be called from any goroutine.
 type Server struct {
 	opts     Options
+	config   *liveConfig
+	dynamic  dynamicOptions // in force; guarded by settings.mu
 	opened   time.Time
 	log      *slog.Logger
 	metrics  *metrics
 	complain complaints
-	commands []command
-	faults   []fault
-	fatal    []string
-	batches  sync.Pool // of *batch
 
-	receipts, deliveries sync.Pool // of pieces of outboxes
+	life     context.Context // ends when the broker has closed its topics
+	stop     context.CancelFunc
+	sweeping sync.WaitGroup
+	closing  atomic.Bool
+	cutOff   atomic.Bool
 
-	group     *eventloop.Group
-	patient   sendMeter    // of clients that can wait for the pace
-	states    []*loopState // by loop
-	topicPool *executor.Pool
-	subPool   *executor.Pool
-	topicEnv  topic.Env // without its Options
-	topics    topics
-	owners    ownership
-	load      loadManager
-	waves     sync.WaitGroup // of bundles that depart at shutdown
-	watches   topicWatches
-	policies  policyWatch
-	schemas   *schema.Registry
-
-	authorization atomic.Pointer[authz.Rules] // in force
-	grantChanges  atomic.Int64                // counts changes of those rules and of stored grants
-
-	urls    atomic.Pointer[urls] // nil until the listeners are open
-	closing atomic.Bool
-	cutOff  atomic.Bool
-	life    context.Context // ends when the broker has closed its topics
-	stop    context.CancelFunc
-
+	// Connections and their limits.
+	group        *eventloop.Group
+	states       []*loopState // by loop
+	commands     []command
+	errors       errorTable
+	conns        connections
+	lookupLimit  gate
 	maxSend      int // maxPendingPublishRequestsPerConnection
 	maxOutbound  int // bytes that a client may leave unread before its requests wait
 	publishLimit publishLimit
-	topicRate    atomic.Pointer[Rate]          // of topics to be opened
-	topicOptions atomic.Pointer[topic.Options] // in force
 	memory       frameMemory
-	rules        atomic.Pointer[TopicRules] // in force
-	sweeping     sync.WaitGroup
-	conns        connections
-	lookups      gate
-	subscribes   atomic.Pointer[SubscribeRate]
-	defaults     atomic.Pointer[policy.Policies] // Options.Policies in force
-	compactions  gate
-	topicCounts  topicCounts
-	stored       storedSettings
-	dynamic      dynamicOptions // in force; guarded by stored.mu
-}
+	patient      sendMeter // of clients that can wait for the pace
 
-// urls are the addresses of this broker, as clients are told them.
-type urls struct {
-	plain, tls string
-	bound      []boundPort
+	batches              sync.Pool // of *batch
+	receipts, deliveries sync.Pool // of pieces of outboxes
+
+	// Topics and bundles.
+	topicPool   *executor.Pool
+	subPool     *executor.Pool
+	topicEnv    topic.Env // without its Options
+	topics      topics
+	compactions gate
+	watches     topicWatches
+	owners      ownership
+	load        loadManager
+	mover       *bundleMover
+
+	// The metadata, and those of the Services that the broker itself uses.
+	meta       *metaStore
+	policies   *policyWatch
+	authorizer *Authorizer
+	brokers    *Brokers
+	catalog    *Catalog
+	listeners  *Listeners
+	lists      *TopicLists
+	lookups    *Lookups
+	namespaces *Namespaces
+	schemas    *Schemas
+	settings   *DynamicConfig
+	stats      *Stats
+	services   *Services
 }
 
 // Open starts a broker. It listens when Open returns; ctx bounds the opening only.
@@ -88,7 +83,7 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 		return nil, fmt.Errorf("broker: %w", err)
 	}
 	s := &Server{
-		opts: o, opened: time.Now(), log: o.Logger, commands: commandTable(), faults: faults(), fatal: fatalWords(),
+		opts: o, opened: time.Now(), log: o.Logger, commands: commandTable(), errors: errorTable{faults(), fatalWords()},
 		maxSend: o.MaxPendingPublishRequestsPerConnection,
 	}
 	s.complain.log = o.Logger
@@ -97,29 +92,23 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 	s.owners.init(s)
 	s.load.init(s)
 	s.watches.init(s)
-	s.policies.init(s)
 	var err error
 	if s.metrics, err = newMetrics(s); err != nil {
 		return nil, fmt.Errorf("broker: %w", err)
 	}
-	s.defaults.Store(&s.opts.Policies)
 	s.opts.Store = measuredStore{o.Store, s.metrics}
-	s.schemas = schema.NewRegistry(s.opts.Store)
-	s.schemas.Observe(s.metrics.schemaCall)
-	s.authorization.Store(&s.opts.Authorization)
-	s.rules.Store(&s.opts.Rules)
-	s.topicOptions.Store(&s.opts.Topic)
+	s.life, s.stop = context.WithCancel(context.Background())
+	s.makeServices()
 	s.conns.most, s.conns.mostPerIP = o.Limits.Connections, o.Limits.ConnectionsPerIP
 	s.compactions.setLimit(compactionsAtOnce)
 	s.setLimits(&o.Limits)
 	s.dynamic = dynamicOf(&s.opts)
-	if err := s.stored.open(s); err != nil {
+	if err := s.settings.open(); err != nil {
 		return nil, err
 	}
 	if err := s.openTopicEnv(); err != nil {
 		return nil, err
 	}
-	s.life, s.stop = context.WithCancel(context.Background())
 	if err := s.openLoops(ctx); err != nil {
 		return nil, errors.Join(err, s.closeAll(ctx))
 	}
@@ -127,16 +116,16 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 	s.sweeping.Go(func() { s.compactWhenDue(s.life) })
 	s.sweeping.Go(func() { s.clear(s.life) })
 	if len(o.Listeners)+len(o.WebListeners)+len(o.ListenersTLS)+len(o.WebListenersTLS) > 0 {
-		s.sweeping.Go(func() { s.storeListeners(s.life) })
+		s.sweeping.Go(func() { s.listeners.storeListeners(s.life) })
 	}
 	s.load.start()
 	if o.Watch != nil {
 		o.Watch(s.life, metadata.OwnersPrefix, s.owners.changed)
-		s.policies.follow(metadata.TenantsPrefix)
-		s.policies.follow(metadata.NamespacesPrefix)
-		s.policies.follow(metadata.TopicPoliciesPrefix)
+		s.policies.follow(s.life, metadata.TenantsPrefix, &s.topics)
+		s.policies.follow(s.life, metadata.NamespacesPrefix, &s.topics)
+		s.policies.follow(s.life, metadata.TopicPoliciesPrefix, &s.topics)
 		if o.Settings != nil {
-			o.Watch(s.life, metadata.SettingsPrefix, s.stored.changed)
+			o.Watch(s.life, metadata.SettingsPrefix, s.settings.changed)
 		}
 	}
 	return s, nil
@@ -192,39 +181,14 @@ func (s *Server) openLoops(ctx context.Context) error {
 		return fmt.Errorf("broker: %w", err)
 	}
 	s.openAdmission()
-	return s.listen(ctx)
-}
-
-// listen opens the ports.
-func (s *Server) listen(ctx context.Context) error {
-	o := &s.opts
-	if o.quiet {
-		s.urls.Store(&urls{plain: "pulsar://" + o.ListenAddress})
-		return nil
-	}
-	u := urls{plain: o.AdvertisedURL, tls: o.AdvertisedURLTLS}
-	listenTLS := func(ctx context.Context, network, address string) (net.Addr, error) {
-		return s.group.ListenTLS(ctx, network, address, o.TLSConfig)
-	}
-	for _, p := range []portSet{
-		{"pulsar://", "brokerServicePort", o.ListenAddress, o.BindAddresses, s.group.Listen, &u.plain},
-		{"pulsar+ssl://", "brokerServicePortTls", o.ListenAddressTLS, o.BindAddressesTLS, listenTLS, &u.tls},
-	} {
-		bound, err := p.open(ctx)
-		if err != nil {
-			return err
-		}
-		u.bound = append(u.bound, bound...)
-	}
-	s.urls.Store(&u)
-	return nil
+	return s.listeners.listen(ctx, s.group)
 }
 
 // ServiceURL returns the plain address that lookups answer; "" if there is none.
-func (s *Server) ServiceURL() string { return s.urls.Load().plain }
+func (s *Server) ServiceURL() string { return s.listeners.urls.Load().plain }
 
 // ServiceURLTLS returns the TLS address that lookups answer; "" if there is none.
-func (s *Server) ServiceURLTLS() string { return s.urls.Load().tls }
+func (s *Server) ServiceURLTLS() string { return s.listeners.urls.Load().tls }
 
 // ID returns the broker's id.
 func (s *Server) ID() string { return s.opts.ID }
@@ -240,20 +204,5 @@ func (s *Server) Ready(ctx context.Context) error {
 	if s.load.leaving.Load() {
 		return errShuttingDown
 	}
-	return s.reach(ctx)
-}
-
-// reach reports why the metadata cannot be read.
-func (s *Server) reach(ctx context.Context) error {
-	answer := make(chan error, 1)
-	s.opts.Store.Get(metadata.ClusterKey, func(_ metadata.Item, err error) { answer <- err })
-	select {
-	case err := <-answer:
-		if err != nil {
-			return fmt.Errorf("%w: %w", errMetadata, err)
-		}
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("%w: %w", errMetadata, ctx.Err())
-	}
+	return s.meta.reach(ctx)
 }

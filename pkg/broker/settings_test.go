@@ -46,40 +46,40 @@ func withSettings(base map[string]string) func(*Options) {
 	}
 }
 
-func (s *Server) rateOfTopics() int64 { return s.topicRate.Load().Messages }
+func (s *Server) rateOfTopics() int64 { return s.config.topicRate.Load().Messages }
 
 // Both brokers apply what is stored, and what is stored before a broker starts; removed, each goes back to its own.
 func TestStoredSettings(t *testing.T) {
 	cluster := bookietest.New(bookietest.Options{})
 	one := startOn(t, cluster, withSettings(map[string]string{"rate": "7"}))
-	ctx, d := context.Background(), one.Directory()
-	if err := d.StoreSetting(ctx, "rate", "500"); err != nil {
+	ctx, d := context.Background(), one.Services()
+	if err := d.DynamicConfig.StoreSetting(ctx, "rate", "500"); err != nil {
 		t.Fatal(err)
 	}
 	two := startOn(t, cluster, withSettings(nil), func(o *Options) { o.ID = "broker-2" })
 	for _, s := range []*Server{one, two} {
 		eventually(t, "the rate to be 500", func() bool { return s.rateOfTopics() == 500 })
-		values, err := s.Directory().RuntimeSettings()
+		values, err := s.Services().DynamicConfig.RuntimeSettings()
 		if err != nil || values["rate"] != "500" || values["fixed"] != "1" {
 			t.Errorf("%v, %v", values, err)
 		}
-		stored, err := s.Directory().StoredSettings(ctx)
+		stored, err := s.Services().DynamicConfig.StoredSettings(ctx)
 		if err != nil || !maps.Equal(stored, map[string]string{"rate": "500"}) {
 			t.Errorf("%v, %v", stored, err)
 		}
 	}
-	if err := two.Directory().RemoveSetting(ctx, "rate"); err != nil {
+	if err := two.Services().DynamicConfig.RemoveSetting(ctx, "rate"); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the brokers to have their own rates", func() bool { return one.rateOfTopics() == 7 && two.rateOfTopics() == 0 })
-	if err := two.Directory().RemoveSetting(ctx, "rate"); err != nil {
+	if err := two.Services().DynamicConfig.RemoveSetting(ctx, "rate"); err != nil {
 		t.Errorf("nothing is stored: %v", err)
 	}
 }
 
 func TestStoredSettingsAreRefused(t *testing.T) {
 	s, _ := start(t, withSettings(nil))
-	ctx, d := context.Background(), s.Directory()
+	ctx, d := context.Background(), s.Services()
 	for _, c := range []struct {
 		name, value string
 		want        error
@@ -90,18 +90,18 @@ func TestStoredSettingsAreRefused(t *testing.T) {
 		{"rate", "-1", ErrBadSetting},  // says Admission
 		{"high", "400", ErrBadSetting}, // does not go with the low water mark
 	} {
-		if err := d.StoreSetting(ctx, c.name, c.value); !errors.Is(err, c.want) {
+		if err := d.DynamicConfig.StoreSetting(ctx, c.name, c.value); !errors.Is(err, c.want) {
 			t.Errorf("%s=%s: %v, want %v", c.name, c.value, err, c.want)
 		}
 	}
-	if err := d.RemoveSetting(ctx, "fixed"); !errors.Is(err, ErrNotDynamic) {
+	if err := d.DynamicConfig.RemoveSetting(ctx, "fixed"); !errors.Is(err, ErrNotDynamic) {
 		t.Errorf("remove: %v", err)
 	}
-	if stored, err := d.StoredSettings(ctx); err != nil || len(stored) != 0 {
+	if stored, err := d.DynamicConfig.StoredSettings(ctx); err != nil || len(stored) != 0 {
 		t.Errorf("%v, %v", stored, err)
 	}
 	plain, _ := start(t)
-	if _, err := plain.Directory().DynamicSettings(); err == nil {
+	if _, err := plain.Services().DynamicConfig.DynamicSettings(); err == nil {
 		t.Error("a broker without settings has some")
 	}
 }
@@ -125,12 +125,12 @@ func TestForeignStoredSettings(t *testing.T) {
 	put("rate", `{"value":"500"}`)
 	s := startOn(t, cluster, withSettings(nil))
 	eventually(t, "the rate to be 500", func() bool { return s.rateOfTopics() == 500 })
-	d, ctx := s.Directory(), context.Background()
-	if err := d.StoreSetting(ctx, "rate", "501"); err != nil {
+	d, ctx := s.Services(), context.Background()
+	if err := d.DynamicConfig.StoreSetting(ctx, "rate", "501"); err != nil {
 		t.Errorf("a good value is refused because of others: %v", err)
 	}
 	eventually(t, "the rate to be 501", func() bool { return s.rateOfTopics() == 501 })
-	if err := d.StoreSetting(ctx, "high", "2000"); err != nil {
+	if err := d.DynamicConfig.StoreSetting(ctx, "high", "2000"); err != nil {
 		t.Errorf("the bad value is not replaced: %v", err)
 	}
 }
@@ -138,12 +138,12 @@ func TestForeignStoredSettings(t *testing.T) {
 // The values in force are a snapshot for whoever asks.
 func TestRuntimeSettingsWhileTheyChange(t *testing.T) {
 	s, _ := start(t, withSettings(nil))
-	ctx, d := context.Background(), s.Directory()
+	ctx, d := context.Background(), s.Services()
 	for i := range 20 {
-		if err := d.StoreSetting(ctx, "rate", strconv.Itoa(i+1)); err != nil {
+		if err := d.DynamicConfig.StoreSetting(ctx, "rate", strconv.Itoa(i+1)); err != nil {
 			t.Fatal(err)
 		}
-		values, err := d.RuntimeSettings()
+		values, err := d.DynamicConfig.RuntimeSettings()
 		if err != nil || len(values) != 3 {
 			t.Fatalf("%v, %v", values, err)
 		}

@@ -28,32 +28,11 @@ func decodeOwner(item metadata.Item) (info metadata.OwnerInfo, _ error) {
 	return info, nil
 }
 
-// maxSplitPositions keeps a split within one transaction.
-const maxSplitPositions = 1000
-
-// SplitBundle divides a bundle at the given hashes, on its owner. The new bundles stay with this broker unless release is
-// set. The topics are closed in both cases, because an open topic keeps its epoch.
-func (d Directory) SplitBundle(ctx context.Context, ns protocol.NamespaceName, r Range, at []uint32, release bool) error {
-	if len(at) == 0 || len(at) > maxSplitPositions || slices.Min(at) <= r.Low || slices.Max(at) >= r.High {
-		return fmt.Errorf("%w: a split of %s takes 1 to %d positions between %d and %d", ErrBadBundle, r, maxSplitPositions, r.Low, r.High)
-	}
-	b, err := d.takeBundle(ctx, ns, r)
-	if err != nil {
-		return err
-	}
-	dep := &departure{why: reasonAdmin, movedAt: b.movedAt}
-	if !release {
-		dep.to = d.server.owners.live()[0]
-	}
-	return d.server.split(ctx, b, dep, at, maxBundles)
-}
-
 // split divides a bundle, unless its namespace would have more than most.
-func (s *Server) split(ctx context.Context, b *bundle, dep *departure, at []uint32, most int) error {
-	d := s.Directory()
+func (bm *bundleMover) split(ctx context.Context, b *bundle, dep *departure, at []uint32, most int) error {
 	ns, _ := bundleOfKey(b.key)
 	split := func(ctx context.Context) error {
-		record, err := d.namespace(ctx, ns)
+		record, err := bm.namespaces.namespace(ctx, ns)
 		old, bad := record.boundaries()
 		if err := cmp.Or(err, bad); err != nil {
 			return err
@@ -62,19 +41,19 @@ func (s *Server) split(ctx context.Context, b *bundle, dep *departure, at []uint
 		if !now.valid() || len(now)-1 > most {
 			return fmt.Errorf("%w: a namespace has at most %d bundles", ErrBadBundle, most)
 		}
-		return d.putBoundaries(ctx, ns, record, now, dep)
+		return bm.namespaces.putBoundaries(ctx, ns, record, now, dep)
 	}
-	err := s.giveUp(ctx, b, dep, func(ctx context.Context) error { return s.retry(ctx, split) })
+	err := bm.giveUp(ctx, b, dep, func(ctx context.Context) error { return bm.meta.retry(ctx, split) })
 	if err == nil {
-		s.load.counts.splits.add(dep.why)
-		s.log.Info("Bundle split", dep.facts(b, "parts", len(at)+1)...)
+		bm.load.counts.splits.add(dep.why)
+		bm.log.Info("Bundle split", dep.facts(b, "parts", len(at)+1)...)
 	}
 	return err
 }
 
 // putBoundaries stores the record of a namespace with new boundaries. The same transaction retires the bundles that go,
 // provided that nobody has taken one meanwhile, and gives those that come to dep.to, with an epoch above all of theirs.
-func (d Directory) putBoundaries(ctx context.Context, ns protocol.NamespaceName, record namespaceRecord, now Boundaries, dep *departure) error {
+func (n *Namespaces) putBoundaries(ctx context.Context, ns protocol.NamespaceName, record namespaceRecord, now Boundaries, dep *departure) error {
 	old, bad := record.boundaries()
 	record.fields[fieldBundles] = now.stored()
 	value, err := json.Marshal(record.fields)
@@ -87,7 +66,7 @@ func (d Directory) putBoundaries(ctx context.Context, ns protocol.NamespaceName,
 	txn := metadata.Txn{}.If(namespaceKey(ns), record.version).Then(metadata.Put(namespaceKey(ns), value))
 	var epoch ledger.Epoch
 	for _, r := range old.without(now) {
-		item, err := d.get(ctx, r.key(ns))
+		item, err := n.meta.get(ctx, r.key(ns))
 		info, bad := decodeOwner(item)
 		if err := cmp.Or(err, bad); err != nil {
 			return err
@@ -98,6 +77,14 @@ func (d Directory) putBoundaries(ctx context.Context, ns protocol.NamespaceName,
 	for _, r := range now.without(old) {
 		txn = txn.Then(metadata.Put(r.key(ns), dep.ownerRecord(r, epoch+1)))
 	}
-	_, err = d.commit(ctx, txn)
+	_, err = n.meta.commit(ctx, txn)
 	return err
+}
+
+// ownerRecord gives a bundle to a broker, or to nobody.
+func ownerRecord(m Member, info metadata.OwnerInfo) json.RawMessage {
+	info.Broker, info.Incarnation = m.ID, m.Incarnation
+	info.ServiceURL, info.TLSURL, info.WebURL, info.WebURLTLS = m.ServiceURL, m.TLSURL, m.WebURL, m.WebURLTLS
+	text, _ := json.Marshal(info) // strings and numbers always encode
+	return text
 }

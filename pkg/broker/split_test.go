@@ -23,11 +23,11 @@ func TestSplitFencesAStaleOwner(t *testing.T) {
 	other, n := startOn(t, cluster), parse(t, name(1))
 	ns, p, q := n.NamespaceName(), connect(t, stale), connect(t, other)
 	for range 3 { // its epoch is not the first
-		steps(t, stale.Directory().UnloadBundle(t.Context(), ns, wholeRange, ""), nil)
+		steps(t, stale.Services().Bundles.UnloadBundle(t.Context(), ns, wholeRange, ""), nil)
 	}
 	p.producer(name(1), 1, "")
 	p.publish(1, 0, "before")
-	steps(t, other.Directory().SplitBundle(t.Context(), ns, wholeRange, []uint32{TopicHash(name(1))}, false), nil)
+	steps(t, other.Services().Bundles.SplitBundle(t.Context(), ns, wholeRange, []uint32{TopicHash(name(1))}, false), nil)
 	q.producer(name(1), 1, "")
 	q.publish(1, 0, "after")
 	p.write(sendFrame(t, 1, 1, "fenced"))
@@ -53,11 +53,11 @@ func TestSplitFencesAStaleOwner(t *testing.T) {
 
 func TestSplitWhoseAnswerIsLost(t *testing.T) {
 	s, cluster := start(t, oneBundle)
-	d, ns, p := s.Directory(), parse(t, name(1)).NamespaceName(), connect(t, s)
+	d, ns, p := s.Services(), parse(t, name(1)).NamespaceName(), connect(t, s)
 	p.lookup(name(1))
 	cluster.UnknownNext(bookietest.Commit, 1)
-	steps(t, d.SplitBundle(t.Context(), ns, wholeRange, []uint32{7}, true), nil)
-	if b, err := d.Bundles(t.Context(), ns); len(b) != 3 {
+	steps(t, d.Bundles.SplitBundle(t.Context(), ns, wholeRange, []uint32{7}, true), nil)
+	if b, err := d.Namespaces.Bundles(t.Context(), ns); len(b) != 3 {
 		t.Errorf("%v, %v", b, err)
 	}
 	p.publishOne(name(1))
@@ -66,20 +66,20 @@ func TestSplitWhoseAnswerIsLost(t *testing.T) {
 // Consumers of a topic that opened after its bundle had gone would wait on a broker that gets no messages.
 func TestNoTopicOpensInAnUnloadedBundle(t *testing.T) {
 	s, _ := start(t, oneBundle)
-	d, n := s.Directory(), parse(t, name(1))
-	b, err := d.take(t.Context(), n)
-	steps(t, err, nil, d.UnloadBundle(t.Context(), n.NamespaceName(), wholeRange, ""), nil)
+	d, n := s.Services(), parse(t, name(1))
+	b, err := d.Lookups.take(t.Context(), n)
+	steps(t, err, nil, d.Bundles.UnloadBundle(t.Context(), n.NamespaceName(), wholeRange, ""), nil)
 	_, err = await(t.Context(), "open", func(done func(*hosted, error)) { s.topics.open(n, b, done) })
 	steps(t, err, errMoved)
 }
 
 func TestForcedDeletionRefusesNewTopics(t *testing.T) {
 	s, _ := start(t, func(o *Options) { o.Rules.ForceDeleteNamespaces = true })
-	d, ctx, n := s.Directory(), t.Context(), parse(t, name(1))
+	d, ctx, n := s.Services(), t.Context(), parse(t, name(1))
 	var meanwhile error
-	steps(t, d.CreateTopic(ctx, n), nil, d.ForceDeleteNamespace(ctx, n.NamespaceName(), func(protocol.TopicName) error {
-		meanwhile = d.CreateTopic(ctx, n.WithLocal("new"))
+	steps(t, d.Topics.CreateTopic(ctx, n), nil, d.ForceDeleter.ForceDeleteNamespace(ctx, n.NamespaceName(), func(protocol.TopicName) error {
+		meanwhile = d.Topics.CreateTopic(ctx, n.WithLocal("new"))
 		return context.DeadlineExceeded
 	}), context.DeadlineExceeded)
-	steps(t, meanwhile, errDeleting, d.CreateTopic(ctx, n.WithLocal("new")), nil)
+	steps(t, meanwhile, errDeleting, d.Topics.CreateTopic(ctx, n.WithLocal("new")), nil)
 }

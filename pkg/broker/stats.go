@@ -50,8 +50,5 @@ func (s *Server) Unload(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	_, err = await(ctx, "unload "+h.text, func(done func(struct{}, error)) {
-		s.topics.unload(h, func(err error) { done(struct{}{}, err) })
-	})
-	return err
+	return awaitErr(ctx, "unload "+h.text, func(done func(error)) { s.topics.unload(h, done) })
 }

@@ -73,8 +73,8 @@ func (b *BundleLoad) add(t topicRow) {
 const mebibyte = 1 << 20
 
 // LoadReport returns the load of this broker. A standalone has no report, as in Pulsar.
-func (d Directory) LoadReport() *LoadReport {
-	s := d.server
+func (st *Stats) LoadReport() *LoadReport {
+	s := st.server
 	if s.opts.Standalone {
 		return nil
 	}
@@ -84,7 +84,7 @@ func (d Directory) LoadReport() *LoadReport {
 	for _, b := range s.owners.all() {
 		bundles[b.fullName()] = &BundleLoad{}
 	}
-	s.withReading(func(r *reading) {
+	st.withReading(func(r *reading) {
 		cpu = s.metrics.cpu.percent(time.Now())
 		for _, t := range r.hosts {
 			name := t.h.bundle.fullName()
@@ -118,7 +118,7 @@ func heapUsage() ResourceUsage {
 }
 
 // cpuMeter tells the mean use of CPU since the start, or since a report that is at least series.RateWindow old. Guarded by
-// collector.turn.
+// Stats.turn.
 type cpuMeter struct{ older, newer cpuSample }
 
 type cpuSample struct {

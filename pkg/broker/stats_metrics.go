@@ -16,11 +16,10 @@ type MetricSet struct {
 
 // MetricSets returns the classic metrics of namespaces, managed ledgers, the cache and connections, by the names that Pulsar
 // gives them in JSON.
-func (d Directory) MetricSets() (sets []MetricSet) {
-	s := d.server
+func (st *Stats) MetricSets() (sets []MetricSet) {
 	var families []series.Family
-	s.withReading(func(r *reading) {
-		for _, t := range []table{s.classicCacheTable(), s.classicConnectionTable(), s.namespaceTable(), s.classicLedgerTable()} {
+	st.withReading(func(r *reading) {
+		for _, t := range []table{st.builder.classicCacheTable(), st.builder.classicConnectionTable(), st.builder.namespaceTable(), st.builder.classicLedgerTable()} {
 			families = append(families, t(r)...)
 		}
 	})
@@ -45,8 +44,8 @@ func (d Directory) MetricSets() (sets []MetricSet) {
 	return sets
 }
 
-func (s *Server) namespaceTable() table {
-	return newTable(s, (*reading).topicRows, classicSums[topicRow](s, "namespace", (*hosted).namespaceText),
+func (tb *tableBuilder) namespaceTable() table {
+	return newTable(tb, (*reading).topicRows, classicSums[topicRow](tb, "namespace", (*hosted).namespaceText),
 		classicGauge("brk_in_rate", "", func(r *topicRow) float64 { return r.MsgRateIn }),
 		classicGauge("brk_in_tp_rate", "", func(r *topicRow) float64 { return r.MsgThroughputIn }),
 		classicGauge("brk_out_rate", "", func(r *topicRow) float64 { return r.MsgRateOut }),

@@ -43,11 +43,11 @@ func TestStatsOfAKnownWorkload(t *testing.T) {
 			"backlog": {st.BacklogSize, 8 * size}, "its backlog": {s.BacklogSize, -1}, "earliest": {st.EarliestMsgPublishTimeInBacklogs, 1},
 		})
 
-		d := g.s.Directory()
-		load := d.LoadReport()
-		all, _ := d.TopicSummaries(g.t.Context())
+		d := g.s.Services()
+		load := d.Stats.LoadReport()
+		all, _ := d.Stats.TopicSummaries(g.t.Context())
 		summary := all["public/default"][path.Base(load.Bundles[0])]["persistent"][name(1)]
-		namespace := d.MetricSets()[2]
+		namespace := d.Stats.MetricSets()[2]
 		g.figures(map[string][2]any{
 			"load": {load.MsgRateOut, 0.8}, "of the bundle": {load.LastStats[load.Bundles[0]].Producers, 1},
 			"summary": {summary.MsgInCount, 10}, "since the first unacknowledged": {summary.Subscriptions["s"].SinceFirstUnacked, 7},
@@ -110,7 +110,7 @@ func TestCompactionShows(t *testing.T) {
 			g.expect(pulsarpb.BaseCommand_SEND_RECEIPT)
 		}
 		size := g.statsOf(name(1), topic.StatsOptions{}).AverageMsgSize
-		steps(g.t, g.s.Directory().Compact(g.t.Context(), parse(g.t, name(1))), nil)
+		steps(g.t, g.s.Services().Topics.Compact(g.t.Context(), parse(g.t, name(1))), nil)
 		elapse(3 * time.Second)
 		scrape().has(map[string]float64{
 			prefix + `operation_count_total "success"`: 1, prefix + "removed_message_count_total": 3, "pulsar_compaction_compacted_entries_count": 2,

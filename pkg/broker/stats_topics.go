@@ -5,34 +5,15 @@ import (
 	"fmt"
 	"path"
 	"strings"
-	"sync"
-	"time"
 
-	"geminga/pkg/executor"
 	"geminga/pkg/metadata"
-	"geminga/pkg/protocol"
 	"geminga/pkg/topic"
 )
-
-// recallTimeout bounds the wait for the time of the last message: stats are needed most when the bookies do not answer.
-const recallTimeout = time.Second
-
-// StatsOf is TopicStats with options.
-func (d Directory) StatsOf(ctx context.Context, name protocol.TopicName, o topic.StatsOptions) (*topic.Stats, error) {
-	return onTopic(ctx, d, name, func(h *hosted, done func(*topic.Stats, error)) {
-		gather := executor.Func(sync.OnceFunc(func() { h.stats(o, func(st *topic.Stats) { done(st, nil) }) }))
-		timer := h.exec.After(recallTimeout, gather)
-		h.t.RecallLastPublish(func() {
-			timer.Stop()
-			gather()
-		})
-	})
-}
 
 // stats adds what the broker knows of the topic. On its executor.
 func (h *hosted) stats(o topic.StatsOptions, done func(*topic.Stats)) {
 	h.t.StatsWith(o, func(st *topic.Stats) {
-		_, st.OwnerBroker, _ = strings.Cut(h.server.web().Any(), "://")
+		_, st.OwnerBroker, _ = strings.Cut(h.server.listeners.web().Any(), "://")
 		st.PublishRateLimitedTimes = h.rateLimited.Load()
 		done(st)
 	})
@@ -82,12 +63,12 @@ type SubscriptionSummary struct {
 type TopicSummaries map[string]map[string]map[string]map[string]*TopicSummary
 
 // TopicSummaries returns the figures of all topics that are open here.
-func (d Directory) TopicSummaries(ctx context.Context) (TopicSummaries, error) {
-	hosts := d.server.topics.allServing()
+func (st *Stats) TopicSummaries(ctx context.Context) (TopicSummaries, error) {
+	hosts := st.server.topics.allServing()
 	summaries := make([]*TopicSummary, len(hosts))
-	o := topic.StatsOptions{Brief: true, NoPublishers: d.server.opts.Metrics.NoPublisherStats}
+	o := topic.StatsOptions{Brief: true, NoPublishers: st.server.opts.Metrics.NoPublisherStats}
 	select {
-	case <-askTopics(hosts, o, func(i int, st *topic.Stats) { summaries[i] = summarize(st) }):
+	case <-askTopics(hosts, o, func(i int, stats *topic.Stats) { summaries[i] = summarize(stats) }):
 	case <-ctx.Done():
 		return nil, fmt.Errorf("stats of %d topics: %w", len(hosts), ctx.Err())
 	}

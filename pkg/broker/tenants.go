@@ -73,24 +73,32 @@ func tenantsIn(tenants, namespaces []metadata.Item) map[string]bool {
 	return exists
 }
 
-// Tenants returns all tenants, sorted.
-func (d Directory) Tenants(ctx context.Context) ([]string, error) {
-	tenants, err := d.items(ctx, metadata.TenantsPrefix)
+// Tenants keeps the records of tenants.
+type Tenants struct {
+	meta     *metaStore
+	config   *liveConfig
+	clusters *Clusters
+	policies *policyWatch
+}
+
+// ListTenants returns all tenants, sorted.
+func (tn *Tenants) ListTenants(ctx context.Context) ([]string, error) {
+	tenants, err := tn.meta.items(ctx, metadata.TenantsPrefix)
 	if err != nil {
 		return nil, err
 	}
-	namespaces, err := d.items(ctx, metadata.NamespacesPrefix)
+	namespaces, err := tn.meta.items(ctx, metadata.NamespacesPrefix)
 	return slices.Sorted(maps.Keys(tenantsIn(tenants, namespaces))), err
 }
 
 // tenant returns a tenant's record, also with ErrNoTenant.
-func (d Directory) tenant(ctx context.Context, name string) (metadata.Item, error) {
-	item, err := d.get(ctx, metadata.TenantKey(name))
+func (tn *Tenants) tenant(ctx context.Context, name string) (metadata.Item, error) {
+	item, err := tn.meta.get(ctx, metadata.TenantKey(name))
 	record := []metadata.Item{item}
 	if err != nil || tenantsIn(record, nil)[name] {
 		return item, err
 	}
-	namespaces, err := d.items(ctx, metadata.NamespacePrefix(name))
+	namespaces, err := tn.meta.items(ctx, metadata.NamespacePrefix(name))
 	if err == nil && !tenantsIn(record, namespaces)[name] {
 		err = ErrNoTenant
 	}
@@ -98,60 +106,76 @@ func (d Directory) tenant(ctx context.Context, name string) (metadata.Item, erro
 }
 
 // Tenant returns what is stored of a tenant. One that names no cluster has this one.
-func (d Directory) Tenant(ctx context.Context, name string) (info TenantInfo, _ error) {
-	item, err := d.tenant(ctx, name)
+func (tn *Tenants) Tenant(ctx context.Context, name string) (info TenantInfo, _ error) {
+	item, err := tn.tenant(ctx, name)
 	_ = json.Unmarshal(item.Value, &info) // there may be no record, and earlier builds stored any object
 	info.AdminRoles = append([]string{}, info.AdminRoles...)
 	if len(info.AllowedClusters) == 0 {
-		info.AllowedClusters = []string{d.ClusterName()}
+		info.AllowedClusters = []string{tn.config.opts.ClusterName}
 	}
 	return info, err
 }
 
 // CreateTenant makes a tenant from the JSON of a TenantInfo, or from nothing.
-func (d Directory) CreateTenant(ctx context.Context, name string, info []byte) error {
+func (tn *Tenants) CreateTenant(ctx context.Context, name string, info []byte) error {
 	if err := checkName("Tenant", name); err != nil {
 		return err
 	}
-	item, err := d.tenant(ctx, name)
+	item, err := tn.tenant(ctx, name)
 	if !errors.Is(err, ErrNoTenant) {
 		return cmp.Or(err, ErrTenantExists)
 	}
-	return d.putTenant(ctx, name, item.Version, info, ErrTenantExists)
+	return tn.putTenant(ctx, name, item.Version, info, ErrTenantExists)
 }
 
 // UpdateTenant replaces what is stored of a tenant.
-func (d Directory) UpdateTenant(ctx context.Context, name string, info []byte) error {
-	return d.server.retry(ctx, func(ctx context.Context) error {
-		item, err := d.tenant(ctx, name)
+func (tn *Tenants) UpdateTenant(ctx context.Context, name string, info []byte) error {
+	return tn.meta.retry(ctx, func(ctx context.Context) error {
+		item, err := tn.tenant(ctx, name)
 		if err != nil {
 			return err
 		}
-		return d.putTenant(ctx, name, item.Version, info, errConflict)
+		return tn.putTenant(ctx, name, item.Version, info, errConflict)
 	})
 }
 
-func (d Directory) putTenant(ctx context.Context, name string, version int64, text []byte, conflict error) error {
+func (tn *Tenants) putTenant(ctx context.Context, name string, version int64, text []byte, conflict error) error {
 	var info TenantInfo
 	if err := json.Unmarshal(text, &info); err != nil && len(text) > 0 {
 		return fmt.Errorf("%w: %w", ErrBadTenant, err)
 	}
 	// Where names need not be created before they are used, scripts name clusters freely too.
-	if err := d.CheckClusters(ctx, info.AllowedClusters); err != nil && d.server.rules.Load().DisableAutoNamespaceCreation {
+	if err := tn.clusters.CheckClusters(ctx, info.AllowedClusters); err != nil && tn.config.rules.Load().DisableAutoNamespaceCreation {
 		return err
 	}
-	err := d.put(ctx, metadata.TenantKey(name), version, info, conflict)
-	if err == nil && d.Authorizes() {
-		d.server.policies.awaitChange(ctx, metadata.TenantKey(name), version)
+	err := tn.meta.put(ctx, metadata.TenantKey(name), version, info, conflict)
+	if err == nil && tn.config.opts.Authorization.Enabled {
+		tn.policies.awaitChange(ctx, metadata.TenantKey(name), version)
 	}
 	return err
 }
 
 // DeleteTenant removes a tenant that has no namespaces. Its name need not be valid: earlier builds took some that are not.
-func (d Directory) DeleteTenant(ctx context.Context, name string) error {
-	if namespaces, err := d.Namespaces(ctx, name); err != nil || len(namespaces) > 0 {
+func (tn *Tenants) DeleteTenant(ctx context.Context, name string) error {
+	if namespaces, err := tn.ListNamespaces(ctx, name); err != nil || len(namespaces) > 0 {
 		return cmp.Or(err, ErrTenantNotEmpty)
 	}
-	_, err := d.commit(ctx, metadata.Txn{}.Then(metadata.Put(metadata.TenantKey(name), []byte(deletedTenant))))
+	_, err := tn.meta.commit(ctx, metadata.Txn{}.Then(metadata.Put(metadata.TenantKey(name), []byte(deletedTenant))))
 	return err
+}
+
+// ListNamespaces returns the namespaces of a tenant, sorted.
+func (tn *Tenants) ListNamespaces(ctx context.Context, tenant string) ([]string, error) {
+	if _, err := tn.tenant(ctx, tenant); err != nil {
+		return nil, err
+	}
+	prefix := metadata.NamespacePrefix(tenant)
+	items, err := tn.meta.items(ctx, prefix)
+	names := map[string]bool{}
+	setOrDelete(names, defaultNamespace, tenant == defaultTenant)
+	for _, item := range items {
+		r, bad := decodeNamespace(item)
+		setOrDelete(names, tenant+"/"+nameBelow(prefix, item), bad == nil && r.exists())
+	}
+	return slices.Sorted(maps.Keys(names)), err
 }

@@ -199,7 +199,7 @@ func (g *stage) limitNamespace(r Rate) {
 	g.t.Helper()
 	ns, err := protocol.ParseNamespaceName("public/default")
 	if err == nil {
-		err = setPublishRate(g.t.Context(), g.s.Directory(), ns, r)
+		err = setPublishRate(g.t.Context(), g.s.Services(), ns, r)
 	}
 	if err != nil {
 		g.t.Fatal(err)

@@ -79,34 +79,31 @@ func (s *topicSet) names() []string {
 	return slices.Compact(names)
 }
 
-func (d Directory) persistentTopics(ctx context.Context, ns protocol.NamespaceName) ([]string, error) {
-	set := newTopicSet(ns)
-	for _, prefix := range set.prefixes() {
-		items, err := d.items(ctx, prefix)
-		if err != nil {
-			return nil, err
-		}
-		set.take(items)
-	}
-	return set.names(), nil
+// TopicLists lists the topics of a namespace.
+type TopicLists struct {
+	meta       *metaStore
+	opts       *Options
+	namespaces *Namespaces
+	live       func() []Member // the live brokers
+	loaded     func() []string // the topics of this broker, sorted
 }
 
 // NamespaceTopics returns the full names of the persistent topics of a namespace, served here or not; partitions one by
 // one. ErrNoNamespace says that nobody has made or used the namespace.
-func (d Directory) NamespaceTopics(ctx context.Context, ns protocol.NamespaceName) ([]string, error) {
-	names, err := d.persistentTopics(ctx, ns)
+func (tl *TopicLists) NamespaceTopics(ctx context.Context, ns protocol.NamespaceName) ([]string, error) {
+	names, err := tl.namespaces.persistentTopics(ctx, ns)
 	if err == nil && len(names) == 0 {
-		_, err = d.existingNamespace(ctx, ns)
+		_, err = tl.namespaces.existingNamespace(ctx, ns)
 	}
 	return names, err
 }
 
 // PartitionedTopics returns the full names of the partitioned topics of a namespace: the persistent ones, sorted, then the others.
-func (d Directory) PartitionedTopics(ctx context.Context, ns protocol.NamespaceName) (names []string, err error) {
+func (tl *TopicLists) PartitionedTopics(ctx context.Context, ns protocol.NamespaceName) (names []string, err error) {
 	set := newTopicSet(ns)
-	items, err := d.items(ctx, set.partitionedPrefix)
+	items, err := tl.meta.items(ctx, set.partitionedPrefix)
 	if err == nil && len(items) == 0 {
-		_, err = d.existingNamespace(ctx, ns)
+		_, err = tl.namespaces.existingNamespace(ctx, ns)
 	}
 	set.take(items)
 	for _, local := range slices.Sorted(maps.Keys(set.partitions)) {
@@ -115,28 +112,27 @@ func (d Directory) PartitionedTopics(ctx context.Context, ns protocol.NamespaceN
 	if err != nil {
 		return nil, err
 	}
-	others, err := d.nonPersistentPartitioned(ctx, ns)
+	others, err := tl.namespaces.nonPersistentPartitioned(ctx, ns)
 	return append(names, others...), err
 }
 
 // NonPersistentTopics returns those of a namespace that are open on any broker, sorted. The metadata knows nothing of
 // them, so the brokers are asked; one that does not answer is taken for dead, and its topics with it.
-func (d Directory) NonPersistentTopics(ctx context.Context, ns protocol.NamespaceName) []string {
-	s := d.server
-	ctx, cancel := context.WithTimeout(ctx, s.opts.ConnectionLivenessCheckTimeout)
+func (tl *TopicLists) NonPersistentTopics(ctx context.Context, ns protocol.NamespaceName) []string {
+	ctx, cancel := context.WithTimeout(ctx, tl.opts.ConnectionLivenessCheckTimeout)
 	defer cancel()
-	brokers := s.owners.live()
+	brokers := tl.live()
 	lists := make([][]string, len(brokers))
 	var all sync.WaitGroup
 	for i, m := range brokers {
 		switch {
-		case m.ID == s.opts.ID:
-			lists[i] = d.NonPersistentTopicsHere(ns)
-		case s.opts.TopicsAt != nil:
+		case m.ID == tl.opts.ID:
+			lists[i] = tl.NonPersistentTopicsHere(ns)
+		case tl.opts.TopicsAt != nil:
 			all.Go(func() {
 				var err error
-				if lists[i], err = s.opts.TopicsAt(ctx, m.Web().For(s.opts.PeerTLS), ns); err != nil {
-					s.log.Warn("Non-persistent topics of a broker are not listed", "broker", m.ID, "reason", err)
+				if lists[i], err = tl.opts.TopicsAt(ctx, m.Web().For(tl.opts.PeerTLS), ns); err != nil {
+					tl.opts.Logger.Warn("Non-persistent topics of a broker are not listed", "broker", m.ID, "reason", err)
 				}
 			})
 		}
@@ -146,9 +142,9 @@ func (d Directory) NonPersistentTopics(ctx context.Context, ns protocol.Namespac
 }
 
 // NonPersistentTopicsHere returns those of a namespace that are open on this broker, sorted.
-func (d Directory) NonPersistentTopicsHere(ns protocol.NamespaceName) []string {
+func (tl *TopicLists) NonPersistentTopicsHere(ns protocol.NamespaceName) []string {
 	prefix := protocol.NonPersistent + "://" + ns.String() + "/"
-	return slices.DeleteFunc(d.server.Topics(), func(name string) bool { return !strings.HasPrefix(name, prefix) })
+	return slices.DeleteFunc(tl.loaded(), func(name string) bool { return !strings.HasPrefix(name, prefix) })
 }
 
 // topicsHash is what clients compute of the sorted names to tell whether a list has changed.

@@ -70,12 +70,12 @@ func TestTopicSettingsArrive(t *testing.T) {
 		}
 		open(1)
 		takes(1, 2)
-		ctx, d := context.Background(), s.Directory()
+		ctx, d := context.Background(), s.Services()
 		p.lookup(name(2))
 		store.hold()
 		p.send(producerCommand(name(2), 2, *p.id(), ""))
 		synctest.Wait()
-		if err := d.StoreSetting(ctx, "unacked", "5"); err != nil {
+		if err := d.DynamicConfig.StoreSetting(ctx, "unacked", "5"); err != nil {
 			t.Fatal(err)
 		}
 		for range 3 { // those that the first topic waited with
@@ -88,10 +88,10 @@ func TestTopicSettingsArrive(t *testing.T) {
 		takes(2, 5)
 		open(3)
 		takes(3, 5)
-		if err := d.StoreSetting(ctx, "unacked", "-2"); !errors.Is(err, ErrBadSetting) {
+		if err := d.DynamicConfig.StoreSetting(ctx, "unacked", "-2"); !errors.Is(err, ErrBadSetting) {
 			t.Errorf("-2: %v", err)
 		}
-		if err := d.RemoveSetting(ctx, "unacked"); err != nil {
+		if err := d.DynamicConfig.RemoveSetting(ctx, "unacked"); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()

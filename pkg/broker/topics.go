@@ -83,7 +83,7 @@ type hosted struct {
 // follows on the topic's executor.
 func (h *hosted) aside(work func(context.Context) error, failed func(error), next func()) {
 	go func() {
-		if err := h.server.retry(h.server.life, work); err != nil {
+		if err := h.server.meta.retry(h.server.life, work); err != nil {
 			next = func() { failed(err) }
 		}
 		h.exec.PostFunc(next)
@@ -126,10 +126,10 @@ func (ts *topics) get(name protocol.TopicName, create bool, done func(*hosted, e
 		return
 	}
 	ts.openIf(func(ctx context.Context, name protocol.TopicName) (bool, error) {
-		if auto, err := s.autoCreation(ctx, name, create); auto.Allow || err != nil {
+		if auto, err := s.catalog.autoCreation(ctx, name, create); auto.Allow || err != nil {
 			return true, err
 		}
-		return s.Directory().exists(ctx, name)
+		return s.catalog.exists(ctx, name)
 	}, name, b, done)
 }
 
@@ -167,7 +167,7 @@ func (ts *topics) afterClosing(name protocol.TopicName, again func()) bool {
 	return true
 }
 
-// existence is Directory.exists.
+// existence is Catalog.exists.
 type existence func(context.Context, protocol.TopicName) (bool, error)
 
 // openIf opens a topic only if it exists. It asks again if the topic may have been deleted meanwhile.
@@ -279,7 +279,7 @@ func (ts *topics) load(h *hosted, finished func(error)) {
 		}
 		h.policies.Store(&policies)
 		h.deduplicates = *policies.Deduplication
-		h.stranded, err = ts.server.Directory().prepare(ctx, h.name)
+		h.stranded, err = ts.server.catalog.prepare(ctx, h.name)
 		return err
 	}, func(err error) { opened(nil, err) }, func() {
 		env.Options = h.options(h.policies.Load())
@@ -431,7 +431,7 @@ func (ts *topics) removed(h *hosted, err error) {
 		return
 	}
 	h.aside(func(ctx context.Context) error {
-		return ts.server.Directory().afterDeletion(ctx, h.name)
+		return ts.server.catalog.afterDeletion(ctx, h.name)
 	}, func(err error) { ts.ended(h, err) }, func() { ts.ended(h, nil) })
 }
 

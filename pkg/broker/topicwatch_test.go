@@ -55,24 +55,24 @@ func TestWatcherWithoutTheMetadata(t *testing.T) {
 // nothing is watched once the client has gone.
 func TestWatcherFollowsTheList(t *testing.T) {
 	onStage(t, nil, func(g *stage) {
-		d, ctx, rnd := g.s.Directory(), g.t.Context(), rand.New(rand.NewPCG(1, 2))
+		d, ctx, rnd := g.s.Services(), g.t.Context(), rand.New(rand.NewPCG(1, 2))
 		g.watch()
 		known := g.expect(pulsarpb.BaseCommand_WATCH_TOPIC_LIST_SUCCESS).WatchTopicListSuccess.Topic
 		for range 150 {
 			n, began := parse(t, name(2+rnd.IntN(4))), time.Now()
 			switch rnd.IntN(5) { // many of these are refused
 			case 0:
-				d.CreateTopic(ctx, n)
+				d.Topics.CreateTopic(ctx, n)
 			case 1:
-				d.CreatePartitions(ctx, n, 2)
+				d.Catalog.CreatePartitions(ctx, n, 2)
 			case 2:
-				d.UpdatePartitions(ctx, n, 4)
+				d.Catalog.UpdatePartitions(ctx, n, 4)
 			case 3:
-				d.DeleteTopic(ctx, n, true)
+				d.Topics.DeleteTopic(ctx, n, true)
 			case 4:
-				d.DeletePartitions(ctx, n, func(p protocol.TopicName) error { return d.DeleteTopic(ctx, p, true) })
+				d.Catalog.DeletePartitions(ctx, n, func(p protocol.TopicName) error { return d.Topics.DeleteTopic(ctx, p, true) })
 			}
-			want, _ := d.NamespaceTopics(ctx, n.NamespaceName())
+			want, _ := d.TopicLists.NamespaceTopics(ctx, n.NamespaceName())
 			want = slices.DeleteFunc(want, func(s string) bool { return strings.HasPrefix(s, name(5)) })
 			if !slices.Equal(known, want) {
 				u := g.expect(pulsarpb.BaseCommand_WATCH_TOPIC_UPDATE).WatchTopicUpdate

@@ -25,38 +25,48 @@ func (m Member) Name() string {
 	return cmp.Or(address, m.ID)
 }
 
-// Version is that of this broker.
-func (d Directory) Version() string { return d.server.opts.Version }
+// Brokers describes the brokers and bookies of this cluster.
+type Brokers struct {
+	meta *metaStore
+	opts *Options
+	live func() []Member
+}
 
-// Brokers returns the names of the live brokers, sorted.
-func (d Directory) Brokers() (names []string) {
-	for _, m := range d.server.owners.live() {
+// ClusterName is that of this cluster.
+func (br *Brokers) ClusterName() string { return br.opts.ClusterName }
+
+// Version is that of this broker.
+func (br *Brokers) Version() string { return br.opts.Version }
+
+// ListBrokers returns the names of the live brokers, sorted.
+func (br *Brokers) ListBrokers() (names []string) {
+	for _, m := range br.live() {
 		names = append(names, m.Name())
 	}
 	return sortedSet(names)
 }
 
 // Leader returns the broker that does the work of which the cluster needs only one: it deletes what topics have left.
-func (d Directory) Leader() Member {
-	return candidate(metadata.LeftoversPrefix, d.server.owners.live())
+func (br *Brokers) Leader() Member {
+	return candidate(metadata.LeftoversPrefix, br.live())
 }
 
-func (d Directory) brokerNamed(name string) (Member, error) {
-	for _, m := range d.server.owners.live() {
+func (br *Brokers) brokerNamed(name string) (Member, error) {
+	for _, m := range br.live() {
 		if name == m.Name() || name != "" && (name == m.WebURL || name == m.WebURLTLS) {
 			return m, nil
 		}
 	}
-	return Member{}, fmt.Errorf("%w: %.100q is not among %q", ErrNoBroker, name, d.Brokers())
+	return Member{}, fmt.Errorf("%w: %.100q is not among %q", ErrNoBroker, name, br.ListBrokers())
 }
 
 // BundlesOfBroker returns tenant/namespace/range of the bundles that a live broker owns.
-func (d Directory) BundlesOfBroker(ctx context.Context, name string) (bundles []string, _ error) {
-	m, err := d.brokerNamed(name)
+func (br *Brokers) BundlesOfBroker(ctx context.Context, name string) (bundles []string, _ error) {
+	m, err := br.brokerNamed(name)
 	if err != nil {
 		return nil, err
 	}
-	items, err := d.items(ctx, metadata.OwnersPrefix)
+	items, err := br.meta.items(ctx, metadata.OwnersPrefix)
 	for _, item := range items {
 		if info, _ := decodeOwner(item); info.Broker == m.ID && (m.Incarnation == "" || m.Incarnation == info.Incarnation) {
 			bundle, _ := url.PathUnescape(item.Key[len(metadata.OwnersPrefix):]) // metadata.Escape has made it
@@ -70,8 +80,8 @@ func (d Directory) BundlesOfBroker(ctx context.Context, name string) (bundles []
 type Bookie = metadata.BookieInfo
 
 // Bookies returns the registered bookies, running or not, but for those that were given up as lost.
-func (d Directory) Bookies(ctx context.Context) ([]Bookie, error) {
-	items, err := d.items(ctx, metadata.BookiesPrefix)
+func (br *Brokers) Bookies(ctx context.Context) ([]Bookie, error) {
+	items, err := br.meta.items(ctx, metadata.BookiesPrefix)
 	bookies := make([]Bookie, len(items))
 	for i, item := range items {
 		err = cmp.Or(err, json.Unmarshal(item.Value, &bookies[i]))

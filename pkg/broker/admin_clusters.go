@@ -23,10 +23,17 @@ var (
 // Cluster is the fields of Pulsar's ClusterData. They are kept for administrators; no broker connects to another cluster.
 type Cluster map[string]any
 
-// Clusters returns the names of this cluster and of those that were registered, sorted.
-func (d Directory) Clusters(ctx context.Context) ([]string, error) {
-	items, err := d.items(ctx, metadata.ClustersPrefix)
-	names := []string{d.ClusterName()}
+// Clusters keeps the records of clusters.
+type Clusters struct {
+	meta      *metaStore
+	name      string // of this cluster
+	listeners *Listeners
+}
+
+// ListClusters returns the names of this cluster and of those that were registered, sorted.
+func (cl *Clusters) ListClusters(ctx context.Context) ([]string, error) {
+	items, err := cl.meta.items(ctx, metadata.ClustersPrefix)
+	names := []string{cl.name}
 	for _, item := range items {
 		names = append(names, nameBelow(metadata.ClustersPrefix, item))
 	}
@@ -34,8 +41,8 @@ func (d Directory) Clusters(ctx context.Context) ([]string, error) {
 }
 
 // CheckClusters is ErrUnknownClusters unless all names are those of clusters.
-func (d Directory) CheckClusters(ctx context.Context, names []string) error {
-	known, err := d.Clusters(ctx)
+func (cl *Clusters) CheckClusters(ctx context.Context, names []string) error {
+	known, err := cl.ListClusters(ctx)
 	for _, name := range names {
 		if err == nil && !slices.Contains(known, name) {
 			return fmt.Errorf("%w: %.100q is not among %q", ErrUnknownClusters, name, known)
@@ -45,19 +52,19 @@ func (d Directory) CheckClusters(ctx context.Context, names []string) error {
 }
 
 // Cluster returns what is stored of a cluster. Until something is, this one has the addresses of this broker.
-func (d Directory) Cluster(ctx context.Context, name string) (Cluster, error) {
-	c, _, err := d.cluster(ctx, name)
+func (cl *Clusters) Cluster(ctx context.Context, name string) (Cluster, error) {
+	c, _, err := cl.cluster(ctx, name)
 	return c, err
 }
 
-func (d Directory) cluster(ctx context.Context, name string) (c Cluster, version int64, _ error) {
-	item, err := d.get(ctx, metadata.ClusterDataKey(name))
+func (cl *Clusters) cluster(ctx context.Context, name string) (c Cluster, version int64, _ error) {
+	item, err := cl.meta.get(ctx, metadata.ClusterDataKey(name))
 	switch {
 	case err != nil:
 	case item.Version != 0:
 		err = json.Unmarshal(item.Value, &c)
-	case name == d.ClusterName():
-		web, service := d.server.web(), d.server.service()
+	case name == cl.name:
+		web, service := cl.listeners.web(), cl.listeners.service()
 		c = Cluster{"serviceUrl": web.Plain, "serviceUrlTls": web.TLS, "brokerServiceUrl": service.Plain, "brokerServiceUrlTls": service.TLS}
 		maps.DeleteFunc(c, func(_ string, url any) bool { return url == "" })
 	default:
@@ -67,30 +74,30 @@ func (d Directory) cluster(ctx context.Context, name string) (c Cluster, version
 }
 
 // CreateCluster registers another cluster.
-func (d Directory) CreateCluster(ctx context.Context, name string, c Cluster) error {
-	if err := checkName("Cluster", name); err != nil || name == d.ClusterName() {
+func (cl *Clusters) CreateCluster(ctx context.Context, name string, c Cluster) error {
+	if err := checkName("Cluster", name); err != nil || name == cl.name {
 		return cmp.Or(err, ErrClusterExists)
 	}
-	return d.put(ctx, metadata.ClusterDataKey(name), 0, c, ErrClusterExists)
+	return cl.meta.put(ctx, metadata.ClusterDataKey(name), 0, c, ErrClusterExists)
 }
 
 // EditCluster changes what is stored of a cluster. edit may be called more than once.
-func (d Directory) EditCluster(ctx context.Context, name string, edit func(*Cluster)) error {
-	return d.server.retry(ctx, func(ctx context.Context) error {
-		c, version, err := d.cluster(ctx, name)
+func (cl *Clusters) EditCluster(ctx context.Context, name string, edit func(*Cluster)) error {
+	return cl.meta.retry(ctx, func(ctx context.Context) error {
+		c, version, err := cl.cluster(ctx, name)
 		if err != nil {
 			return err
 		}
 		edit(&c)
-		return d.put(ctx, metadata.ClusterDataKey(name), version, c, errConflict)
+		return cl.meta.put(ctx, metadata.ClusterDataKey(name), version, c, errConflict)
 	})
 }
 
 // DeleteCluster forgets another cluster.
-func (d Directory) DeleteCluster(ctx context.Context, name string) error {
-	if _, err := d.Cluster(ctx, name); err != nil || name == d.ClusterName() {
+func (cl *Clusters) DeleteCluster(ctx context.Context, name string) error {
+	if _, err := cl.Cluster(ctx, name); err != nil || name == cl.name {
 		return cmp.Or(err, ErrOwnCluster)
 	}
-	_, err := d.commit(ctx, metadata.Txn{}.Then(metadata.Delete(metadata.ClusterDataKey(name))))
+	_, err := cl.meta.commit(ctx, metadata.Txn{}.Then(metadata.Delete(metadata.ClusterDataKey(name))))
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -29,88 +30,90 @@ var (
 	ErrBadSetting = errors.New("Invalid dynamic-config value") //nolint:staticcheck // Pulsar's words
 )
 
-// storedSettings are the settings that an administrator has stored in the metadata, for all brokers. Each broker watches
-// them and puts them above its own; what is removed there becomes again what it was at the start. A value that this
-// broker does not take, as one of another version may write it, is left out with a warning, and the others count.
-type storedSettings struct {
-	server *Server
-	mu     struct {
+// DynamicConfig is the settings that an administrator has stored in the metadata, for all brokers. Each broker watches them
+// and lets them override its own; a removed setting goes back to its value at startup. A value that this broker rejects, as
+// one of another version may write it, is skipped with a warning, and the others apply.
+type DynamicConfig struct {
+	meta        *metaStore
+	own         Settings // nil: nothing is dynamic
+	log         *slog.Logger
+	reconfigure func(*Options) // puts changed options in force; called under mu
+	mu          struct {
 		sync.Mutex
-		stored map[string]string // by name, as the watch has told so far
-		synced bool              // that was all of it
+		stored map[string]string // by name, as far as the watch has delivered them
+		synced bool              // it has delivered all
 		values map[string]string // in force, of all settings
 	}
 }
 
 // open takes the broker's own settings.
-func (st *storedSettings) open(s *Server) error {
-	st.server = s
-	st.mu.stored = map[string]string{}
-	if s.opts.Settings == nil {
+func (dc *DynamicConfig) open() error {
+	dc.mu.stored = map[string]string{}
+	if dc.own == nil {
 		return nil
 	}
-	_, values, err := s.opts.Settings.With(nil)
+	_, values, err := dc.own.With(nil)
 	if err != nil {
 		return fmt.Errorf("broker: settings: %w", err)
 	}
-	st.mu.values = values
+	dc.mu.values = values
 	return nil
 }
 
 // changed is told by the watch of settings.
-func (st *storedSettings) changed(items []metadata.Item, synced bool) {
-	st.mu.Lock()
-	defer st.mu.Unlock()
+func (dc *DynamicConfig) changed(items []metadata.Item, synced bool) {
+	dc.mu.Lock()
+	defer dc.mu.Unlock()
 	for i := range items {
 		name, ok := metadata.SettingName(items[i].Key)
 		if !ok {
 			continue
 		}
-		delete(st.mu.stored, name)
+		delete(dc.mu.stored, name)
 		if items[i].Version == 0 {
 			continue
 		}
 		var info metadata.SettingInfo
 		if err := json.Unmarshal(items[i].Value, &info); err != nil {
-			st.server.log.Warn("Stored setting does not decode", "setting", name, "error", err)
+			dc.log.Warn("Stored setting does not decode", "setting", name, "error", err)
 			continue
 		}
-		st.mu.stored[name] = info.Value
+		dc.mu.stored[name] = info.Value
 	}
-	if st.mu.synced = st.mu.synced || synced; st.mu.synced {
-		st.apply()
+	if dc.mu.synced = dc.mu.synced || synced; dc.mu.synced {
+		dc.apply()
 	}
 }
 
 // apply puts what is stored in force. The lock is held, so that changes are applied in their order.
-func (st *storedSettings) apply() {
-	good := st.server.accepted(st.mu.stored, func(name string, err error) {
-		st.server.log.Warn("Stored setting is not applied", "setting", name, "reason", err)
+func (dc *DynamicConfig) apply() {
+	good := dc.accepted(dc.mu.stored, func(name string, err error) {
+		dc.log.Warn("Stored setting is not applied", "setting", name, "reason", err)
 	})
-	o, values, err := st.server.with(good)
+	o, values, err := dc.with(good)
 	if err != nil {
-		st.server.log.Error("Settings are not applied", "reason", err)
+		dc.log.Error("Settings are not applied", "reason", err)
 		return
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if values[name] != st.mu.values[name] {
-			st.server.log.Info("Setting changed", "setting", name, "value", values[name], "before", st.mu.values[name])
+		if values[name] != dc.mu.values[name] {
+			dc.log.Info("Setting changed", "setting", name, "value", values[name], "before", dc.mu.values[name])
 		}
 	}
-	st.mu.values = values
-	st.server.reconfigure(&o)
+	dc.mu.values = values
+	dc.reconfigure(&o)
 }
 
 // accepted returns the stored settings that this broker takes. One that it does not take alone or beside those before it
 // is left out, and given to refused.
-func (s *Server) accepted(stored map[string]string, refused func(name string, err error)) map[string]string {
-	if _, _, err := s.with(stored); err == nil {
+func (dc *DynamicConfig) accepted(stored map[string]string, refused func(name string, err error)) map[string]string {
+	if _, _, err := dc.with(stored); err == nil {
 		return maps.Clone(stored)
 	}
 	good := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(stored)) {
 		good[name] = stored[name]
-		if _, _, err := s.with(good); err != nil {
+		if _, _, err := dc.with(good); err != nil {
 			delete(good, name)
 			if refused != nil {
 				refused(name, err)
@@ -121,8 +124,8 @@ func (s *Server) accepted(stored map[string]string, refused func(name string, er
 }
 
 // with returns the options and values that come of stored settings, if all of them are good.
-func (s *Server) with(stored map[string]string) (Options, map[string]string, error) {
-	o, values, err := s.opts.Settings.With(stored)
+func (dc *DynamicConfig) with(stored map[string]string) (Options, map[string]string, error) {
+	o, values, err := dc.own.With(stored)
 	if err != nil {
 		return o, nil, err
 	}
@@ -150,23 +153,23 @@ func (s *Server) reconfigure(o *Options) {
 	change(&now.TopicRate, a.TopicRate, s.SetTopicPublishRate)
 	change(&now.CopyEntries, o.Cache.CopyEntries, s.SetCopyEntries)
 	change(&now.Topic, o.Topic, s.SetTopicOptions)
-	s.rules.Store(&o.Rules)
+	s.config.rules.Store(&o.Rules)
 	rules := s.opts.Authorization
 	rules.Superusers = o.Authorization.Superusers
-	s.authorization.Store(&rules)
-	s.grantChanges.Add(1)
+	s.config.authorization.Store(&rules)
+	s.config.grantChanges.Add(1)
 	s.setLimits(&o.Limits)
 	s.load.configure(o.Load)
-	s.defaults.Store(&o.Policies)
-	s.enforceAll()
+	s.config.defaults.Store(&o.Policies)
+	s.topics.enforceAll()
 }
 
 // setLimits brings the dynamic ones of the limits in force.
 func (s *Server) setLimits(l *Limits) {
-	s.lookups.setLimit(l.Lookups)
+	s.lookupLimit.setLimit(l.Lookups)
 	s.topics.setLoads(l.TopicLoads)
 	rate := l.SubscribeRate
-	s.subscribes.Store(&rate)
+	s.config.subscribes.Store(&rate)
 }
 
 // dynamicOptions are the dynamic options that are in force, as far as their setters do more than to store them.
@@ -191,27 +194,26 @@ func change[T comparable](now *T, to T, set func(T)) {
 }
 
 // DynamicSettings returns the names of the settings that can be changed at run time.
-func (d Directory) DynamicSettings() ([]string, error) {
-	if d.server.opts.Settings == nil {
+func (dc *DynamicConfig) DynamicSettings() ([]string, error) {
+	if dc.own == nil {
 		return nil, topic.ErrNotSupported
 	}
-	return d.server.opts.Settings.Dynamic(), nil
+	return dc.own.Dynamic(), nil
 }
 
 // RuntimeSettings returns every setting's value in force on this broker; secrets are masked.
-func (d Directory) RuntimeSettings() (map[string]string, error) {
-	if d.server.opts.Settings == nil {
+func (dc *DynamicConfig) RuntimeSettings() (map[string]string, error) {
+	if dc.own == nil {
 		return nil, topic.ErrNotSupported
 	}
-	st := &d.server.stored
-	st.mu.Lock()
-	defer st.mu.Unlock()
-	return st.mu.values, nil // never changed, only replaced
+	dc.mu.Lock()
+	defer dc.mu.Unlock()
+	return dc.mu.values, nil // never changed, only replaced
 }
 
 // StoredSettings returns the settings that are stored for all brokers.
-func (d Directory) StoredSettings(ctx context.Context) (map[string]string, error) {
-	items, err := d.items(ctx, metadata.SettingsPrefix)
+func (dc *DynamicConfig) StoredSettings(ctx context.Context) (map[string]string, error) {
+	items, err := dc.meta.items(ctx, metadata.SettingsPrefix)
 	if err != nil {
 		return nil, err
 	}
@@ -227,40 +229,46 @@ func (d Directory) StoredSettings(ctx context.Context) (map[string]string, error
 
 // StoreSetting stores a setting for all brokers, which apply it as soon as they learn of it. ErrNotDynamic and ErrBadSetting
 // say that it is refused, and why; a value must go with what else is stored.
-func (d Directory) StoreSetting(ctx context.Context, name, value string) error {
-	if err := d.checkDynamic(name); err != nil {
+func (dc *DynamicConfig) StoreSetting(ctx context.Context, name, value string) error {
+	if err := dc.checkDynamic(name); err != nil {
 		return err
 	}
-	stored, err := d.StoredSettings(ctx)
+	stored, err := dc.StoredSettings(ctx)
 	if err != nil {
 		return err
 	}
-	stored = d.server.accepted(stored, nil)
+	stored = dc.accepted(stored, nil)
 	stored[name] = value
-	if _, _, err := d.server.with(stored); err != nil {
+	if _, _, err := dc.with(stored); err != nil {
 		return fmt.Errorf("%w: %w", ErrBadSetting, err)
 	}
 	b, err := json.Marshal(metadata.SettingInfo{Value: value})
 	if err != nil {
 		return err
 	}
-	_, err = d.commit(ctx, metadata.Txn{}.Then(metadata.Put(metadata.SettingKey(name), b)))
+	_, err = dc.meta.commit(ctx, metadata.Txn{}.Then(metadata.Put(metadata.SettingKey(name), b)))
 	return err
 }
 
 // RemoveSetting removes a stored setting: each broker goes back to its own value. It is no error if none is stored.
-func (d Directory) RemoveSetting(ctx context.Context, name string) error {
-	if err := d.checkDynamic(name); err != nil {
+func (dc *DynamicConfig) RemoveSetting(ctx context.Context, name string) error {
+	if err := dc.checkDynamic(name); err != nil {
 		return err
 	}
-	_, err := d.commit(ctx, metadata.Txn{}.Then(metadata.Delete(metadata.SettingKey(name))))
+	_, err := dc.meta.commit(ctx, metadata.Txn{}.Then(metadata.Delete(metadata.SettingKey(name))))
 	return err
 }
 
-func (d Directory) checkDynamic(name string) error {
-	names, err := d.DynamicSettings()
+func (dc *DynamicConfig) checkDynamic(name string) error {
+	names, err := dc.DynamicSettings()
 	if err == nil && !slices.Contains(names, name) {
 		err = fmt.Errorf("%w: %s", ErrNotDynamic, name)
 	}
 	return err
+}
+
+func (dc *DynamicConfig) known() bool {
+	dc.mu.Lock()
+	defer dc.mu.Unlock()
+	return dc.mu.synced || dc.own == nil
 }

@@ -11,10 +11,18 @@ import (
 	"geminga/pkg/protocol"
 )
 
-// Policies are stored in the record of their namespace, or in a record of the same shape for their topic.
+// Policies reads and edits policies for administrators. They are stored in the record of their namespace, or in a record of the
+// same shape for their topic.
+type Policies struct {
+	meta       *metaStore
+	config     *liveConfig
+	watch      *policyWatch
+	namespaces *Namespaces
+	catalog    *Catalog
+}
 
 // ClusterName is the key of this cluster's rates in policies.
-func (d Directory) ClusterName() string { return d.server.opts.ClusterName }
+func (ps *Policies) ClusterName() string { return ps.config.opts.ClusterName }
 
 func policiesIn(item metadata.Item) (policy.Policies, error) {
 	r, err := decodeNamespace(item)
@@ -33,67 +41,50 @@ func policiesKey(n protocol.TopicName) string {
 	return metadata.TopicPoliciesKey(n.Tenant, n.NamespaceName().Local(), n.Domain, n.Partitioned().Local)
 }
 
-func (d Directory) policiesAt(ctx context.Context, key string) (policy.Policies, error) {
-	item, err := d.get(ctx, key)
-	if err != nil {
-		return policy.Policies{}, err
-	}
-	return policiesIn(item)
-}
-
-// policiesOf reads what a topic sets and what is in force for it. The topic need not exist.
-func (d Directory) policiesOf(ctx context.Context, name protocol.TopicName) (own, applied policy.Policies, err error) {
-	namespace, err := d.policiesAt(ctx, namespaceKey(name.NamespaceName()))
-	if err == nil {
-		own, err = d.policiesAt(ctx, policiesKey(name))
-	}
-	return own, d.server.inForce(own, namespace), err
-}
-
 // PoliciesOfTopic returns what a topic sets, and what is in force for it.
-func (d Directory) PoliciesOfTopic(ctx context.Context, name protocol.TopicName) (own, applied policy.Policies, err error) {
-	if err := d.checkTopic(ctx, name); err != nil {
+func (ps *Policies) PoliciesOfTopic(ctx context.Context, name protocol.TopicName) (own, applied policy.Policies, err error) {
+	if err := ps.catalog.checkTopic(ctx, name); err != nil {
 		return own, applied, err
 	}
-	own, applied, err = d.policiesOf(ctx, name)
-	return own, applied.Over(d.server.optionsAsPolicies()), err
+	own, applied, err = ps.watch.policiesOf(ctx, name)
+	return own, applied.Over(ps.config.optionsAsPolicies()), err
 }
 
 // PoliciesOfNamespace returns what a namespace sets, and what is in force for its topics that set nothing.
-func (d Directory) PoliciesOfNamespace(ctx context.Context, ns protocol.NamespaceName) (own, applied policy.Policies, err error) {
-	r, err := d.existingNamespace(ctx, ns)
+func (ps *Policies) PoliciesOfNamespace(ctx context.Context, ns protocol.NamespaceName) (own, applied policy.Policies, err error) {
+	r, err := ps.namespaces.existingNamespace(ctx, ns)
 	if err == nil {
 		own, err = policy.Decode(r.fields[fieldPolicies])
 	}
-	return own, d.server.inForce(policy.Policies{}, own).Over(d.server.optionsAsPolicies()), err
+	return own, ps.config.inForce(policy.Policies{}, own).Over(ps.config.optionsAsPolicies()), err
 }
 
 // EditTopicPolicies changes the policies of a topic, for all its partitions. edit may be called more than once.
-func (d Directory) EditTopicPolicies(ctx context.Context, name protocol.TopicName, edit func(*policy.Policies)) error {
+func (ps *Policies) EditTopicPolicies(ctx context.Context, name protocol.TopicName, edit func(*policy.Policies)) error {
 	if name.Partition >= 0 {
 		return fmt.Errorf("%w: %s is a partition, which has the policies of its topic", protocol.ErrBadTopicName, name)
 	}
-	if err := d.checkTopic(ctx, name); err != nil {
+	if err := ps.catalog.checkTopic(ctx, name); err != nil {
 		return err
 	}
-	namespace, err := d.policiesAt(ctx, namespaceKey(name.NamespaceName()))
+	namespace, err := ps.watch.policiesAt(ctx, namespaceKey(name.NamespaceName()))
 	if err != nil {
 		return err
 	}
-	return d.editPolicies(ctx, policiesKey(name), namespace, edit)
+	return ps.editPolicies(ctx, policiesKey(name), namespace, edit)
 }
 
 // EditNamespacePolicies is EditTopicPolicies for a namespace.
-func (d Directory) EditNamespacePolicies(ctx context.Context, ns protocol.NamespaceName, edit func(*policy.Policies)) error {
-	if _, err := d.existingNamespace(ctx, ns); err != nil {
+func (ps *Policies) EditNamespacePolicies(ctx context.Context, ns protocol.NamespaceName, edit func(*policy.Policies)) error {
+	if _, err := ps.namespaces.existingNamespace(ctx, ns); err != nil {
 		return err
 	}
-	return d.editPolicies(ctx, namespaceKey(ns), policy.Policies{}, edit)
+	return ps.editPolicies(ctx, namespaceKey(ns), policy.Policies{}, edit)
 }
 
-func (d Directory) editPolicies(ctx context.Context, key string, below policy.Policies, edit func(*policy.Policies)) error {
-	return d.server.retry(ctx, func(ctx context.Context) error {
-		item, err := d.get(ctx, key)
+func (ps *Policies) editPolicies(ctx context.Context, key string, below policy.Policies, edit func(*policy.Policies)) error {
+	return ps.meta.retry(ctx, func(ctx context.Context) error {
+		item, err := ps.meta.get(ctx, key)
 		if err != nil {
 			return err
 		}
@@ -101,11 +92,11 @@ func (d Directory) editPolicies(ctx context.Context, key string, below policy.Po
 		if err != nil {
 			return err
 		}
-		if r.fields[fieldPolicies], err = d.edited(r.fields[fieldPolicies], below, edit); err != nil {
+		if r.fields[fieldPolicies], err = ps.edited(r.fields[fieldPolicies], below, edit); err != nil {
 			return err
 		}
-		if err = d.put(ctx, key, r.version, r.fields, errConflict); err == nil {
-			d.server.policies.awaitChange(ctx, key, r.version)
+		if err = ps.meta.put(ctx, key, r.version, r.fields, errConflict); err == nil {
+			ps.watch.awaitChange(ctx, key, r.version)
 		}
 		return err
 	})
@@ -115,12 +106,12 @@ func (d Directory) editPolicies(ctx context.Context, key string, below policy.Po
 const maxPolicyBytes = 512 << 10
 
 // edited changes the policies in a JSON object and keeps its other fields.
-func (d Directory) edited(object json.RawMessage, below policy.Policies, edit func(*policy.Policies)) (json.RawMessage, error) {
+func (ps *Policies) edited(object json.RawMessage, below policy.Policies, edit func(*policy.Policies)) (json.RawMessage, error) {
 	fields, err := objectIn(object)
 	before, bad := policy.Decode(object)
 	p, _ := policy.Decode(object)
 	edit(&p)
-	if err := cmp.Or(err, bad, d.checkChange(before.Globals(), p.Globals(), below), d.checkChange(before, p, p.Globals().Over(below))); err != nil {
+	if err := cmp.Or(err, bad, ps.checkChange(before.Globals(), p.Globals(), below), ps.checkChange(before, p, p.Globals().Over(below))); err != nil {
 		return nil, err
 	}
 	for _, name := range policy.Names() {
@@ -137,9 +128,9 @@ func (d Directory) edited(object json.RawMessage, below policy.Policies, edit fu
 }
 
 // checkChange compares with other levels only what has been set anew: they may have changed since the rest was.
-func (d Directory) checkChange(before, p, below policy.Policies) error {
-	err := p.Check(d.ClusterName())
-	if most := d.server.opts.MaxMessageSize; setAnew(before.MaxMessageSize, p.MaxMessageSize) && int(*p.MaxMessageSize) > most {
+func (ps *Policies) checkChange(before, p, below policy.Policies) error {
+	err := p.Check(ps.ClusterName())
+	if most := ps.config.opts.MaxMessageSize; setAnew(before.MaxMessageSize, p.MaxMessageSize) && int(*p.MaxMessageSize) > most {
 		return fmt.Errorf("%w: maxMessageSize is above the broker's, %d", policy.ErrOutOfRange, most)
 	}
 	compare := setAnew(before.Retention, p.Retention)
@@ -166,4 +157,22 @@ func objectIn(text json.RawMessage) (map[string]json.RawMessage, error) {
 		fields = map[string]json.RawMessage{}
 	}
 	return fields, nil
+}
+
+// NamespacePolicies returns the policies and the bundles of a namespace, as the JSON object that Pulsar shows.
+func (ps *Policies) NamespacePolicies(ctx context.Context, ns protocol.NamespaceName) ([]byte, error) {
+	own, applied, err := ps.PoliciesOfNamespace(ctx, ns)
+	if err != nil {
+		return nil, err
+	}
+	own.Replication, own.AutoUpdateSchema = []string{ps.ClusterName()}, applied.AutoUpdateSchema
+	fields, bad := own.Shown()
+	bundles, err := ps.namespaces.Bundles(ctx, ns)
+	if err := cmp.Or(err, bad); err != nil {
+		return nil, err
+	}
+	if fields[fieldBundles], err = json.Marshal(bundles); err != nil {
+		return nil, err
+	}
+	return json.Marshal(fields)
 }

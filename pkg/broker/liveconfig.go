@@ -1,18 +1,47 @@
 package broker
 
 import (
+	"sync/atomic"
 	"time"
 
+	"geminga/pkg/authz"
 	"geminga/pkg/policy"
 	"geminga/pkg/topic"
 )
 
+// liveConfig is the options in force. Those in the pointers change at run time, and override their start values in opts.
+// Any goroutine.
+type liveConfig struct {
+	opts *Options
+
+	rules         atomic.Pointer[TopicRules]
+	topicOptions  atomic.Pointer[topic.Options]
+	topicRate     atomic.Pointer[Rate] // of topics without a policy for it
+	subscribes    atomic.Pointer[SubscribeRate]
+	defaults      atomic.Pointer[policy.Policies] // Options.Policies
+	authorization atomic.Pointer[authz.Rules]
+	grantChanges  atomic.Int64 // counts changes of authorization and of stored permissions
+}
+
+func newLiveConfig(o *Options) *liveConfig {
+	c := &liveConfig{opts: o}
+	c.rules.Store(&o.Rules)
+	c.topicOptions.Store(&o.Topic)
+	c.defaults.Store(&o.Policies)
+	c.authorization.Store(&o.Authorization)
+	return c
+}
+
+func (c *liveConfig) defaultBoundaries() Boundaries {
+	return evenBoundaries(c.opts.DefaultNumberOfNamespaceBundles)
+}
+
 // inForce returns the policies that count for a topic. Those of schemas, deduplication and automatic creation are always
 // set; where another is not, the broker's option of that meaning counts.
-func (s *Server) inForce(topic, namespace policy.Policies) policy.Policies {
-	o, rules, broker := &s.opts.Schemas, s.rules.Load(), *s.defaults.Load()
+func (c *liveConfig) inForce(topic, namespace policy.Policies) policy.Policies {
+	o, rules, broker := &c.opts.Schemas, c.rules.Load(), *c.defaults.Load()
 	broker.SchemaStrategy, broker.AutoUpdateSchema, broker.SchemaValidation = o.Strategy, new(!o.DisableAutoUpdate), new(false)
-	broker.Deduplication = new(s.opts.Topic.BrokerDeduplicationEnabled)
+	broker.Deduplication = new(c.opts.Topic.BrokerDeduplicationEnabled)
 	broker.AutoSubscriptionCreation = &policy.AutoSubscriptionCreation{Allow: !rules.DisableAutoSubscriptionCreation}
 	broker.AutoTopicCreation = &policy.AutoTopicCreation{Allow: !rules.DisableAutoTopicCreation, Type: policy.NonPartitioned}
 	if rules.AutoPartitioned {
@@ -26,9 +55,9 @@ func (s *Server) inForce(topic, namespace policy.Policies) policy.Policies {
 }
 
 // optionsAsPolicies shows administrators what counts where inForce sets nothing.
-func (s *Server) optionsAsPolicies() policy.Policies {
-	o, rules, cluster := s.topicOptions.Load(), s.rules.Load(), s.opts.ClusterName
-	publish, subscribe := s.topicRate.Load(), s.subscribes.Load()
+func (c *liveConfig) optionsAsPolicies() policy.Policies {
+	o, rules, cluster := c.topicOptions.Load(), c.rules.Load(), c.opts.ClusterName
+	publish, subscribe := c.topicRate.Load(), c.subscribes.Load()
 	limit := func(n int) *int32 { return new(int32(max(0, n))) }
 	dispatch := func(r topic.MaxRate) map[string]*policy.DispatchRate {
 		return map[string]*policy.DispatchRate{cluster: {Messages: r.Messages, Bytes: r.Bytes, Seconds: 1}}
@@ -38,7 +67,7 @@ func (s *Server) optionsAsPolicies() policy.Policies {
 		inactive.Mode = policy.CaughtUp
 	}
 	return policy.Policies{
-		Retention:      &policy.Retention{Minutes: int32(s.opts.Ledger.RetentionTime / time.Minute), MB: s.opts.Ledger.RetentionBytes >> 20},
+		Retention:      &policy.Retention{Minutes: int32(c.opts.Ledger.RetentionTime / time.Minute), MB: c.opts.Ledger.RetentionBytes >> 20},
 		InactiveTopics: inactive, CompactionThreshold: new(int64(0)), Replication: []string{cluster},
 
 		PublishRate:   map[string]*policy.PublishRate{cluster: {Messages: publish.Messages, Bytes: publish.Bytes}},

@@ -1,0 +1,104 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"geminga/pkg/balance"
+	"geminga/pkg/metadata"
+	"geminga/pkg/protocol"
+)
+
+// Bundles unloads and splits bundles for administrators, and reports their traffic.
+type Bundles struct {
+	meta       *metaStore
+	namespaces *Namespaces
+	lookups    *Lookups
+	brokers    *Brokers
+	load       *loadManager
+	mover      *bundleMover
+}
+
+// BundlesInUse returns the bundles of a namespace that a broker has taken, alive or not.
+func (bs *Bundles) BundlesInUse(ctx context.Context, ns protocol.NamespaceName) (ranges []Range, _ error) {
+	all, err := bs.namespaces.Bundles(ctx, ns)
+	if err != nil {
+		return nil, err
+	}
+	prefix := metadata.OwnerPrefix(ns.Tenant, ns.Local())
+	items, err := bs.meta.items(ctx, prefix)
+	for _, item := range items {
+		info, _ := decodeOwner(item) // a retired bundle has no owner
+		if r, bad := all.Named(item.Key[len(prefix):]); bad == nil && info.Broker != "" {
+			ranges = append(ranges, r)
+		}
+	}
+	return ranges, err
+}
+
+// UnloadBundle closes the topics of a bundle on its owner, and gives the bundle to the named broker. Without a name, the
+// next lookup decides.
+func (bs *Bundles) UnloadBundle(ctx context.Context, ns protocol.NamespaceName, r Range, destination string) (err error) {
+	dep := &departure{why: reasonAdmin, movedAt: time.Now().UnixMilli()}
+	if destination != "" {
+		if dep.to, err = bs.brokers.brokerNamed(destination); err != nil {
+			return fmt.Errorf("%w: %w", ErrBadDestination, err)
+		}
+		if report, _ := bs.load.reportOf(dep.to); report.Leaving {
+			return fmt.Errorf("%w: %s is shutting down", ErrBadDestination, dep.to.Name())
+		}
+	}
+	b, err := bs.lookups.takeBundle(ctx, ns, r)
+	if err != nil {
+		return err
+	}
+	if destination == "" {
+		dep.movedAt = b.movedAt
+	}
+	return bs.mover.move(ctx, b, dep)
+}
+
+// maxSplitPositions keeps a split within one transaction.
+const maxSplitPositions = 1000
+
+// SplitBundle divides a bundle at the given hashes, on its owner. The new bundles stay with this broker unless release is
+// set. The topics are closed in both cases, because an open topic keeps its epoch.
+func (bs *Bundles) SplitBundle(ctx context.Context, ns protocol.NamespaceName, r Range, at []uint32, release bool) error {
+	if len(at) == 0 || len(at) > maxSplitPositions || slices.Min(at) <= r.Low || slices.Max(at) >= r.High {
+		return fmt.Errorf("%w: a split of %s takes 1 to %d positions between %d and %d", ErrBadBundle, r, maxSplitPositions, r.Low, r.High)
+	}
+	b, err := bs.lookups.takeBundle(ctx, ns, r)
+	if err != nil {
+		return err
+	}
+	dep := &departure{why: reasonAdmin, movedAt: b.movedAt}
+	if !release {
+		dep.to = bs.brokers.live()[0]
+	}
+	return bs.mover.split(ctx, b, dep, at, maxBundles)
+}
+
+// BundleTraffic returns the traffic of each broker's busiest bundle of a namespace. Some may have been split since.
+func (bs *Bundles) BundleTraffic(ctx context.Context, ns protocol.NamespaceName) (traffic map[Range]float64, err error) {
+	l := bs.load
+	reports := []storedReport{{Hottest: l.last.Load().hottest()}}
+	if bs.brokers.opts.clustered() {
+		reports, err = l.wholeReports(ctx, bs.brokers.live())
+	}
+	traffic = map[Range]float64{}
+	for _, report := range reports {
+		for key, t := range report.Hottest {
+			if of, r := bundleOfKey(key); of == ns {
+				traffic[r] = t
+			}
+		}
+	}
+	return traffic, err
+}
+
+// TrafficSplit returns the hashes that divide a bundle of this broker by the traffic of its topics; none if it has no traffic.
+func (bs *Bundles) TrafficSplit(ns protocol.NamespaceName, r Range) []uint32 {
+	return balance.SplitByTraffic(bs.load.last.Load().bundles[r.key(ns)].topics)
+}

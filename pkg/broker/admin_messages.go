@@ -1,0 +1,143 @@
+package broker
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	"google.golang.org/protobuf/proto"
+
+	"geminga/pkg/ledger"
+	"geminga/pkg/protocol"
+	"geminga/pkg/topic"
+	"geminga/rpc/pulsarpb"
+)
+
+// Messages finds and reads entries of a topic without partitions, or of one partition, on its owner.
+type Messages struct{ caller *topicCaller }
+
+// MessageID is the place of an entry as clients write it: -1 twice is the earliest, the largest number twice the latest.
+type MessageID struct {
+	Ledger int64 `json:"ledgerId"`
+	Entry  int64 `json:"entryId"`
+}
+
+func (id MessageID) position() ledger.Position {
+	return positionOf(uint64(id.Ledger), uint64(id.Entry))
+}
+
+// IDAt is a position as clients write it.
+func IDAt(p ledger.Position) MessageID {
+	if p == ledger.Earliest {
+		return MessageID{-1, -1}
+	}
+	return MessageID{int64(p.Ledger), int64(p.Entry)}
+}
+
+// Place is Pulsar's ResetCursorData: a message, and whether a request leaves it out.
+type Place struct {
+	MessageID
+	BatchIndex int32 `json:"batchIndex"` // negative: the whole entry
+	Excluded   bool  `json:"excluded"`
+}
+
+func (p Place) inTopic() topic.Place {
+	at := p.position()
+	if at != ledger.Latest {
+		at.Entry = min(at.Entry, math.MaxInt64/2) // so that the entries behind it can be counted
+	}
+	return topic.Place{Position: at, BatchIndex: p.BatchIndex, Excluded: p.Excluded}
+}
+
+// StoredEntry is a message, or a batch of them.
+type StoredEntry struct {
+	Metadata *pulsarpb.MessageMetadata
+	Broker   protocol.BrokerEntry
+	Size     int    // of the body as it is stored
+	Body     []byte // decompressed, unless it is encrypted or a chunk
+}
+
+// ReadEntry reads one entry of a topic, acknowledged or not.
+func (m *Messages) ReadEntry(ctx context.Context, name protocol.TopicName, ledgerID, entry int64) (StoredEntry, error) {
+	at := ledger.Position{Ledger: ledger.ID(ledgerID), Entry: ledger.EntryID(entry)}
+	payload, err := onTopic(ctx, m.caller, name, func(h *hosted, done func([]byte, error)) {
+		h.t.ReadEntry(at, func(payload []byte, err error) { done(bytes.Clone(payload), err) })
+	})
+	if err != nil {
+		return StoredEntry{}, err
+	}
+	return parseEntry(payload)
+}
+
+func parseEntry(payload []byte) (e StoredEntry, err error) {
+	var section protocol.Section
+	if err := section.Parse(payload); err != nil {
+		return e, err
+	}
+	md := &pulsarpb.MessageMetadata{}
+	if err := cmp.Or(proto.Unmarshal(section.Metadata, md), e.Broker.Parse(section.BrokerEntry)); err != nil {
+		return e, fmt.Errorf("%w: %w", protocol.ErrBadPayload, err)
+	}
+	e.Metadata, e.Size, e.Body = md, len(section.Body), section.Body
+	if len(md.EncryptionKeys) == 0 && md.GetNumChunksFromMsg() <= 1 {
+		e.Body, err = protocol.Decompress(md.GetCompression(), section.Body, md.GetUncompressedSize())
+	}
+	return e, err
+}
+
+func (m *Messages) findEntry(ctx context.Context, name protocol.TopicName, find func(*hosted, func(ledger.Position, error))) (MessageID, error) {
+	p, err := onTopic(ctx, m.caller, name, find)
+	return IDAt(p), err
+}
+
+// FindInBacklog returns entry n of a backlog, counted from 1. As in Pulsar, a subscription that is not there is created at
+// the earliest message, if a consumer could create it.
+func (m *Messages) FindInBacklog(ctx context.Context, name protocol.TopicName, subscription string, n int64) (MessageID, error) {
+	if err := checkSubscription(subscription, nil); err != nil {
+		return MessageID{}, err
+	}
+	return m.findEntry(ctx, name, func(h *hosted, done func(ledger.Position, error)) {
+		h.t.FindInBacklog(subscription, n, func(p ledger.Position, err error) {
+			if !errors.Is(err, topic.ErrNoSubscription) || !h.policies.Load().AutoSubscriptionCreation.Allow {
+				done(p, err)
+				return
+			}
+			h.t.CreateSubscription(subscription, ledger.Earliest, nil, func(err error) {
+				if err != nil {
+					done(p, err)
+					return
+				}
+				h.t.FindInBacklog(subscription, n, done)
+			})
+		})
+	})
+}
+
+// FindNth returns entry n, counted from 1 at either end of the topic, or the nearest one.
+func (m *Messages) FindNth(ctx context.Context, name protocol.TopicName, n int64, fromEnd bool) (MessageID, error) {
+	return m.findEntry(ctx, name, func(h *hosted, done func(ledger.Position, error)) { done(h.t.FindNth(n, fromEnd)) })
+}
+
+// FindTime returns the first entry that was published at a time or later.
+func (m *Messages) FindTime(ctx context.Context, name protocol.TopicName, millis int64) (MessageID, error) {
+	return m.findEntry(ctx, name, func(h *hosted, done func(ledger.Position, error)) { h.t.FindTime(millis, done) })
+}
+
+// FindIndex returns the entry with the message of an index.
+func (m *Messages) FindIndex(ctx context.Context, name protocol.TopicName, index int64) (MessageID, error) {
+	return m.findEntry(ctx, name, func(h *hosted, done func(ledger.Position, error)) { h.t.FindIndex(index, done) })
+}
+
+// LastMessage returns where a topic ends.
+func (m *Messages) LastMessage(ctx context.Context, name protocol.TopicName) (Place, error) {
+	last, err := onTopic(ctx, m.caller, name, func(h *hosted, done func(topic.LastMessage, error)) { h.t.LastMessage(done) })
+	return Place{MessageID: IDAt(last.Position), BatchIndex: last.BatchIndex}, err
+}
+
+// BytesAfter estimates the size of the entries behind one.
+func (m *Messages) BytesAfter(ctx context.Context, name protocol.TopicName, at Place) (int64, error) {
+	return onTopic(ctx, m.caller, name, func(h *hosted, done func(int64, error)) { done(h.t.BytesAfter(at.inTopic().Position)) })
+}

@@ -1,0 +1,126 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"geminga/pkg/metadata"
+	"geminga/pkg/protocol"
+	"geminga/pkg/topic"
+)
+
+// Subscriptions administers the subscriptions of a topic without partitions, or of one partition, on its owner.
+type Subscriptions struct {
+	meta    *metaStore
+	caller  *topicCaller
+	catalog *Catalog
+	topics  *Topics
+}
+
+// ErrSubscriptionExists says that a subscription of the name is there already.
+var ErrSubscriptionExists = errors.New("the topic has this subscription already")
+
+// ListSubscriptions returns the names of the durable subscriptions of a topic. Of a partitioned one any broker tells them, and
+// opens no partition for it.
+func (s *Subscriptions) ListSubscriptions(ctx context.Context, name protocol.TopicName) ([]string, error) {
+	n, err := s.catalog.Partitions(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if n == 0 {
+		return onTopic(ctx, s.caller, name, func(h *hosted, done func([]string, error)) { done(h.t.Subscriptions(), nil) })
+	}
+	prefix := strings.TrimSuffix(metadata.CursorPrefix(topic.Key(name.WithPartition(0))), "0/")
+	cursors, err := s.meta.items(ctx, prefix)
+	return cursorNames(slices.DeleteFunc(cursors, func(cursor metadata.Item) bool {
+		index, _, _ := strings.Cut(cursor.Key[len(prefix):], "/")
+		i, _ := strconv.Atoi(index)
+		return index != strconv.Itoa(i) || i < 0 || i >= n // another topic whose name begins alike
+	})), err
+}
+
+// CreateSubscription makes a durable subscription whose first message is start, and the topic if clients could make it.
+func (s *Subscriptions) CreateSubscription(ctx context.Context, name protocol.TopicName, subscription string, start MessageID, properties map[string]string) error {
+	if err := checkSubscription(subscription, properties); err != nil {
+		return err
+	}
+	auto, err := s.catalog.autoCreation(ctx, name, true)
+	if err != nil {
+		return err
+	}
+	if auto.Allow {
+		if err := s.topics.CreateTopic(ctx, name); err != nil && !errors.Is(err, ErrTopicExists) {
+			return err
+		}
+	}
+	return s.caller.change(ctx, name, func(h *hosted, done func(error)) {
+		if slices.Contains(h.t.Subscriptions(), subscription) {
+			done(fmt.Errorf("%q: %w", subscription, ErrSubscriptionExists))
+			return
+		}
+		h.t.CreateSubscription(subscription, start.position(), properties, done)
+	})
+}
+
+// DeleteSubscription removes a subscription; connected consumers are topic.ErrConsumerBusy, unless forced.
+func (s *Subscriptions) DeleteSubscription(ctx context.Context, name protocol.TopicName, subscription string, force bool) error {
+	return s.caller.change(ctx, name, func(h *hosted, done func(error)) {
+		h.t.Unsubscribe(topic.UnsubscribeRequest{Subscription: subscription, Force: force}, done)
+	})
+}
+
+// SubscriptionProperties returns those of a subscription, which are not to be changed.
+func (s *Subscriptions) SubscriptionProperties(ctx context.Context, name protocol.TopicName, subscription string) (map[string]string, error) {
+	return onTopic(ctx, s.caller, name, func(h *hosted, done func(map[string]string, error)) { h.t.SubscriptionProperties(subscription, done) })
+}
+
+// SetSubscriptionProperties replaces all of them.
+func (s *Subscriptions) SetSubscriptionProperties(ctx context.Context, name protocol.TopicName, subscription string, properties map[string]string) error {
+	if err := checkSubscription(subscription, properties); err != nil {
+		return err
+	}
+	return s.caller.change(ctx, name, func(h *hosted, done func(error)) { h.t.SetSubscriptionProperties(subscription, properties, done) })
+}
+
+// ClearBacklog acknowledges all messages of a subscription; of all durable ones for "".
+func (s *Subscriptions) ClearBacklog(ctx context.Context, name protocol.TopicName, subscription string) error {
+	return s.Skip(ctx, name, subscription, math.MaxInt64)
+}
+
+// Skip acknowledges the first entries of a backlog.
+func (s *Subscriptions) Skip(ctx context.Context, name protocol.TopicName, subscription string, entries int64) error {
+	return s.caller.change(ctx, name, func(h *hosted, done func(error)) { h.t.Skip(subscription, entries, done) })
+}
+
+// Expire acknowledges the messages of a subscription that are older than age; of all durable ones for "".
+func (s *Subscriptions) Expire(ctx context.Context, name protocol.TopicName, subscription string, age time.Duration) error {
+	return s.caller.change(ctx, name, func(h *hosted, done func(error)) { h.t.Expire(subscription, age, done) })
+}
+
+// ExpireTo acknowledges the messages up to one.
+func (s *Subscriptions) ExpireTo(ctx context.Context, name protocol.TopicName, subscription string, to Place) error {
+	return s.caller.change(ctx, name, func(h *hosted, done func(error)) { h.t.ExpireTo(subscription, to.inTopic(), done) })
+}
+
+// Reset moves a subscription to a message. Its consumers connect again.
+func (s *Subscriptions) Reset(ctx context.Context, name protocol.TopicName, subscription string, to Place) error {
+	return s.caller.change(ctx, name, func(h *hosted, done func(error)) { h.t.Reset(subscription, to.inTopic(), done) })
+}
+
+// ResetToTime is Reset to the first message that was published at a time or later.
+func (s *Subscriptions) ResetToTime(ctx context.Context, name protocol.TopicName, subscription string, millis int64) error {
+	return s.caller.change(ctx, name, func(h *hosted, done func(error)) { h.t.ResetToTime(subscription, millis, done) })
+}
+
+// AnalyzeBacklog counts the messages of a backlog from one on, for at most so long.
+func (s *Subscriptions) AnalyzeBacklog(ctx context.Context, name protocol.TopicName, subscription string, from Place, within time.Duration) (topic.Analysis, error) {
+	return onTopic(ctx, s.caller, name, func(h *hosted, done func(topic.Analysis, error)) {
+		h.t.Analyze(subscription, from.inTopic().Position, within, done)
+	})
+}
