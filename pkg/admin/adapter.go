@@ -26,7 +26,7 @@ type topicHandler func(protocol.TopicName, http.ResponseWriter, *http.Request) e
 func (a *adapter) broker(serve func(http.ResponseWriter, *http.Request) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !a.served {
-			fail(a.log, w, r, errNotYet)
+			fail(a.log, w, r, errNotImplemented)
 			return
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), a.timeout)
@@ -80,6 +80,6 @@ func (a *adapter) persistent(serve topicHandler) http.HandlerFunc {
 // partitioned topic as a whole.
 func (a *adapter) partition(serve topicHandler) http.HandlerFunc {
 	return a.persistent(func(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-		return a.owners.plainOrPartitioned(w, r, name, func() error { return serve(name, w, r) }, refuseWhole(name, topic.ErrNotAllowed))
+		return a.owners.plainOrPartitioned(w, r, name, func() error { return serve(name, w, r) }, refusePartitioned(name, topic.ErrNotAllowed))
 	})
 }

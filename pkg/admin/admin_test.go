@@ -64,7 +64,7 @@ func (f *fakeBroker) StoredPartitions(context.Context, protocol.TopicName) ([]in
 	return nil, nil
 }
 
-func (f *fakeBroker) CreateTopic(context.Context, protocol.TopicName) error { return errNotYet }
+func (f *fakeBroker) CreateTopic(context.Context, protocol.TopicName) error { return errNotImplemented }
 
 func (f *fakeBroker) StatsOf(_ context.Context, name protocol.TopicName, _ topic.StatsOptions) (*topic.Stats, error) {
 	if name.Local != "orders" && name.Local != "a/b c" {

@@ -44,10 +44,10 @@ func number(what, text string, least int64) (int64, error) {
 	return n, nil
 }
 
-// readPlace has no default: a request that names no message must not move a subscription.
-func readPlace(r *http.Request) (broker.Place, error) {
+// readPosition has no default: a request that names no message must not move a subscription.
+func readPosition(r *http.Request) (broker.MessagePosition, error) {
 	const missing = math.MinInt64
-	at := broker.Place{MessageID: broker.MessageID{Ledger: missing, Entry: missing}, BatchIndex: -1}
+	at := broker.MessagePosition{MessageID: broker.MessageID{Ledger: missing, Entry: missing}, BatchIndex: -1}
 	err := readJSON(r, &at)
 	if err == nil && min(at.Ledger, at.Entry) == missing {
 		err = fmt.Errorf("%w: the body must have ledgerId and entryId", errBadValue)
@@ -55,13 +55,13 @@ func readPlace(r *http.Request) (broker.Place, error) {
 	return at, err
 }
 
-func (a *subscriptionsAPI) moveTo(move func(Subscriptions, context.Context, protocol.TopicName, string, broker.Place) error) http.HandlerFunc {
+func (a *subscriptionsAPI) moveTo(move func(Subscriptions, context.Context, protocol.TopicName, string, broker.MessagePosition) error) http.HandlerFunc {
 	return a.on.partition(func(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-		to, err := readPlace(r)
+		to, err := readPosition(r)
 		if err != nil {
 			return err
 		}
-		return answerDone(w, move(a.subscriptions, r.Context(), name, subscriptionOf(r), to))
+		return replyNoContent(w, move(a.subscriptions, r.Context(), name, subscriptionOf(r), to))
 	})
 }
 
@@ -70,11 +70,11 @@ func (a *subscriptionsAPI) skip(name protocol.TopicName, w http.ResponseWriter, 
 	if err != nil {
 		return err
 	}
-	return answerDone(w, a.subscriptions.Skip(r.Context(), name, subscriptionOf(r), n))
+	return replyNoContent(w, a.subscriptions.Skip(r.Context(), name, subscriptionOf(r), n))
 }
 
 func (a *subscriptionsAPI) skipAll(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-	return a.owners.changeWhole(w, r, name, nil, func(p protocol.TopicName) error {
+	return a.owners.changeTopic(w, r, name, nil, func(p protocol.TopicName) error {
 		return a.subscriptions.ClearBacklog(r.Context(), p, subscriptionOf(r))
 	})
 }
@@ -84,7 +84,7 @@ func (a *subscriptionsAPI) expire(name protocol.TopicName, w http.ResponseWriter
 	if err != nil {
 		return err
 	}
-	return a.owners.changeWhole(w, r, name, nil, func(p protocol.TopicName) error {
+	return a.owners.changeTopic(w, r, name, nil, func(p protocol.TopicName) error {
 		return a.subscriptions.Expire(r.Context(), p, subscriptionOf(r), policy.Duration(seconds, time.Second))
 	})
 }
@@ -94,23 +94,23 @@ func (a *subscriptionsAPI) resetToTime(name protocol.TopicName, w http.ResponseW
 	if err != nil {
 		return err
 	}
-	return a.owners.changeWhole(w, r, name, nil, func(p protocol.TopicName) error {
+	return a.owners.changeTopic(w, r, name, nil, func(p protocol.TopicName) error {
 		return a.subscriptions.ResetToTime(r.Context(), p, subscriptionOf(r), millis)
 	})
 }
 
 func (a *subscriptionsAPI) truncate(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-	return a.owners.changeWhole(w, r, name, nil, func(p protocol.TopicName) error { return a.topics.Truncate(r.Context(), p) })
+	return a.owners.changeTopic(w, r, name, nil, func(p protocol.TopicName) error { return a.topics.Truncate(r.Context(), p) })
 }
 
 // trim answers 200 without a body, as Pulsar does.
 func (a *subscriptionsAPI) trim(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
 	trim := func(p protocol.TopicName) error { return a.topics.Trim(r.Context(), p) }
-	return a.owners.plainOrPartitioned(w, r, name, func() error { return trim(name) }, func(n int) error { return a.owners.changeEach(r, name, n, nil, trim) })
+	return a.owners.plainOrPartitioned(w, r, name, func() error { return trim(name) }, func(n int) error { return a.owners.changePartitions(r, name, n, nil, trim) })
 }
 
 func (a *subscriptionsAPI) analyzeBacklog(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-	var from broker.Place
+	var from broker.MessagePosition
 	if err := readJSON(r, &from); err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (a *subscriptionsAPI) analyzeBacklog(name protocol.TopicName, w http.Respon
 }
 
 func (a *subscriptionsAPI) serveBacklogSize(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-	at, err := readPlace(r)
+	at, err := readPosition(r)
 	if err != nil {
 		return err
 	}
@@ -136,5 +136,5 @@ func (a *subscriptionsAPI) serveBacklogSize(name protocol.TopicName, w http.Resp
 }
 
 func (a *subscriptionsAPI) checkQuotas(w http.ResponseWriter, r *http.Request) error {
-	return answerDone(w, a.topics.CheckBacklogQuotas(r.Context()))
+	return replyNoContent(w, a.topics.CheckBacklogQuotas(r.Context()))
 }

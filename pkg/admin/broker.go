@@ -145,10 +145,10 @@ type Subscriptions interface {
 	ClearBacklog(ctx context.Context, name protocol.TopicName, subscription string) error
 	Skip(ctx context.Context, name protocol.TopicName, subscription string, entries int64) error
 	Expire(ctx context.Context, name protocol.TopicName, subscription string, age time.Duration) error
-	ExpireTo(ctx context.Context, name protocol.TopicName, subscription string, to broker.Place) error
-	Reset(ctx context.Context, name protocol.TopicName, subscription string, to broker.Place) error
+	ExpireTo(ctx context.Context, name protocol.TopicName, subscription string, to broker.MessagePosition) error
+	Reset(ctx context.Context, name protocol.TopicName, subscription string, to broker.MessagePosition) error
 	ResetToTime(ctx context.Context, name protocol.TopicName, subscription string, millis int64) error
-	AnalyzeBacklog(ctx context.Context, name protocol.TopicName, subscription string, from broker.Place, within time.Duration) (topic.Analysis, error)
+	AnalyzeBacklog(ctx context.Context, name protocol.TopicName, subscription string, from broker.MessagePosition, within time.Duration) (topic.Analysis, error)
 }
 
 // Messages is broker.Messages.
@@ -158,6 +158,6 @@ type Messages interface {
 	FindNth(ctx context.Context, name protocol.TopicName, n int64, fromEnd bool) (broker.MessageID, error)
 	FindTime(ctx context.Context, name protocol.TopicName, millis int64) (broker.MessageID, error)
 	FindIndex(ctx context.Context, name protocol.TopicName, index int64) (broker.MessageID, error)
-	LastMessage(ctx context.Context, name protocol.TopicName) (broker.Place, error)
-	BytesAfter(ctx context.Context, name protocol.TopicName, at broker.Place) (int64, error)
+	LastMessage(ctx context.Context, name protocol.TopicName) (broker.MessagePosition, error)
+	BytesAfter(ctx context.Context, name protocol.TopicName, at broker.MessagePosition) (int64, error)
 }

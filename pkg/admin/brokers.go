@@ -31,7 +31,7 @@ func (a *brokersAPI) brokerRoutes() []route {
 		{"GET", path + "/internal-configuration", superuser, "where the metadata is", a.on.broker(a.serveInternalConfiguration)},
 		{"GET", path + "/ready", anybody, "whether this broker is ready", a.probes.serveStatusPage},
 	}
-	if a.probes.alive != nil {
+	if a.probes.health != nil {
 		routes = append(routes, route{"GET", path + "/health", superuser, "whether this broker works", a.probes.serveHealth})
 	}
 	return append(routes,
@@ -47,7 +47,7 @@ func (a *brokersAPI) checkOwnCluster(r *http.Request) error {
 }
 
 func (a *brokersAPI) listBrokers(w http.ResponseWriter, r *http.Request) error {
-	return answer(w)(a.brokers.ListBrokers(), a.checkOwnCluster(r))
+	return replyList(w)(a.brokers.ListBrokers(), a.checkOwnCluster(r))
 }
 
 func (a *brokersAPI) serveLeader(w http.ResponseWriter, r *http.Request) error {

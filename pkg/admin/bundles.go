@@ -130,7 +130,7 @@ func (a *bundlesAPI) onBundleOwner(change func(protocol.NamespaceName, broker.Ra
 		case !at.Here:
 			return a.owners.redirect(w, r, at)
 		}
-		return answerDone(w, change(ns, bundle, r))
+		return replyNoContent(w, change(ns, bundle, r))
 	})
 }
 
@@ -146,7 +146,7 @@ func (a *bundlesAPI) unloadNamespace(ns protocol.NamespaceName, w http.ResponseW
 			return fmt.Errorf("%d of %d bundles are unloaded, %s is not: %w", i, len(bundles), bundle, err)
 		}
 	}
-	return answerDone(w, err)
+	return replyNoContent(w, err)
 }
 
 func (a *bundlesAPI) unloadAtOwner(ctx context.Context, ns protocol.NamespaceName, bundle broker.Range) error {
@@ -162,7 +162,7 @@ func (a *bundlesAPI) unloadAtOwner(ctx context.Context, ns protocol.NamespaceNam
 		return err
 	}
 	target := fmt.Sprintf("%s%s/namespaces/%s/%s/%s/unload", webURL, pathAdmin, escape(ns.Tenant), escape(ns.Local()), bundle)
-	return call{method: http.MethodPut}.send(ctx, a.owners.opts.Client, target)
+	return peerCall{method: http.MethodPut}.send(ctx, a.owners.opts.Client, target)
 }
 
 // Values of splitAlgorithmName.

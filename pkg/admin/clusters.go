@@ -19,13 +19,13 @@ func (a *clustersAPI) clusterRoutes() []route {
 	const path = pathAdmin + "/clusters/{cluster}"
 	return []route{
 		{"GET", pathAdmin + "/clusters", anybody, "list the clusters", a.on.broker(func(w http.ResponseWriter, r *http.Request) error {
-			return answer(w)(a.clusters.ListClusters(r.Context()))
+			return replyList(w)(a.clusters.ListClusters(r.Context()))
 		})},
 		{"GET", path, superuser, "a cluster's addresses", a.ofCluster(serveCluster)},
 		{"PUT", path, superuser, noReplication, a.on.broker(a.storeCluster)},
 		{"POST", path, superuser, noReplication, a.on.broker(a.storeCluster)},
 		{"DELETE", path, superuser, "forget another cluster", a.on.broker(func(w http.ResponseWriter, r *http.Request) error {
-			return answerDone(w, a.clusters.DeleteCluster(r.Context(), r.PathValue("cluster")))
+			return replyNoContent(w, a.clusters.DeleteCluster(r.Context(), r.PathValue("cluster")))
 		})},
 		{"GET", path + "/peers", superuser, noReplication, a.ofCluster(func(w http.ResponseWriter, c broker.Cluster) {
 			writeJSON(w, http.StatusOK, c[fieldPeers])
@@ -92,5 +92,5 @@ func (a *clustersAPI) storePeers(w http.ResponseWriter, r *http.Request) error {
 	if err := a.clusters.CheckClusters(r.Context(), peers); err != nil {
 		return err
 	}
-	return answerDone(w, a.clusters.EditCluster(r.Context(), r.PathValue("cluster"), func(stored *broker.Cluster) { (*stored)[fieldPeers] = peers }))
+	return replyNoContent(w, a.clusters.EditCluster(r.Context(), r.PathValue("cluster"), func(stored *broker.Cluster) { (*stored)[fieldPeers] = peers }))
 }

@@ -17,7 +17,7 @@ func (a *topicsAPI) compactionRoutes() []route {
 }
 
 func (a *topicsAPI) compact(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-	return a.owners.changeWhole(w, r, name, nil, func(p protocol.TopicName) error { return a.topics.Compact(r.Context(), p) })
+	return a.owners.changeTopic(w, r, name, nil, func(p protocol.TopicName) error { return a.topics.Compact(r.Context(), p) })
 }
 
 // processStatus is Pulsar's LongRunningProcessStatus.
@@ -46,7 +46,7 @@ func (a *topicsAPI) serveCompaction(name protocol.TopicName, w http.ResponseWrit
 		status, err := here(name)
 		return reply(w, status, err)
 	}, func(n int) error {
-		each, err := askEach(a.owners, r, name, n, question[processStatus]{below: "/compaction", here: here})
+		each, err := queryPartitions(a.owners, r, name, n, partitionQuery[processStatus]{subpath: "/compaction", here: here})
 		whole, weight := processStatus{}, map[string]int{"SUCCESS": 1, "NOT_RUN": 2, "ERROR": 3, "RUNNING": 4}
 		for _, st := range each {
 			if weight[st.Status] > weight[whole.Status] {

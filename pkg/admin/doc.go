@@ -2,14 +2,15 @@
 //
 //	operators, probes ─▶ /healthz /readyz /status /status.html /metrics /debug/pprof
 //	pulsar-admin      ─▶ /admin/v2/…   ─┐
-//	HTTP lookups      ─▶ /lookup/v2/…  ─┴─▶ Broker (pkg/broker), on its executors; checks of cmd
+//	HTTP lookups      ─▶ /lookup/v2/…  ─┴─▶ a type for each resource (topicsAPI, …) ─▶ Broker: the services of pkg/broker
 //
 // A broker gives a Broker through Options and has all of it; a bookie gives none and has the first line only. Unknown
 // paths, methods and failures answer in Pulsar's shape, {"reason": "…"}, which its clients print.
 //
 // All of Pulsar's routes are rows of one table (routes.go), from which docs/admin.md is made; those of features that
-// Geminga lacks answer 501 (notserved.go). A request about one topic is served by the topic's broker, and any other
-// redirects there (owner.go). For a partitioned topic the broker calls the owner of each partition (partitioned.go).
+// Geminga lacks answer 501 (notserved.go). adapter.go parses the names in a path and answers errors. A request about one topic
+// is served by the topic's owner, and other brokers redirect there (owner.go). For a partitioned topic the broker calls the
+// owner of each partition (partitioned.go).
 //
 // Handlers run on net/http's goroutines and hold no state; everything in Options must be safe for concurrent use. Every
 // request has a deadline, and everything that a client sends is bounded.

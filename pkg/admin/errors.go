@@ -18,14 +18,14 @@ import (
 )
 
 var (
-	errBusy     = errors.New("the check before is still running")
-	errTooSlow  = errors.New("no answer in time")
-	errNotYet   = errors.New("not supported yet")
-	errNoPath   = errors.New("no such path")
-	errBadBody  = errors.New("the body is too long or did not come")
-	errBadValue = errors.New("the request has a value that this path does not take")
-	errBadEntry = errors.New("ledger and entry must be numbers")
-	errBadCount = errors.New("the number of partitions must be a whole number from 1 to 10000")
+	errBusy           = errors.New("the check before is still running")
+	errTooSlow        = errors.New("no answer in time")
+	errNotImplemented = errors.New("not supported yet")
+	errNoPath         = errors.New("no such path")
+	errBadBody        = errors.New("the body is too long or did not come")
+	errBadValue       = errors.New("the request has a value that this path does not take")
+	errBadEntry       = errors.New("ledger and entry must be numbers")
+	errBadCount       = errors.New("the number of partitions must be a whole number from 1 to 10000")
 )
 
 // statusTable maps errors to the HTTP status that Pulsar answers; the first match counts.
@@ -84,7 +84,7 @@ var statusTable = []struct {
 	{protocol.ErrBadTopicName, http.StatusPreconditionFailed},
 	{protocol.ErrBadNamespace, http.StatusPreconditionFailed},
 	{errBadCount, http.StatusPreconditionFailed},
-	{errNotYet, http.StatusNotImplemented},
+	{errNotImplemented, http.StatusNotImplemented},
 	{topic.ErrNotSupported, http.StatusNotImplemented},
 	{topic.ErrNotAllowed, http.StatusMethodNotAllowed},
 	{topic.ErrNotReady, http.StatusServiceUnavailable},
@@ -95,9 +95,9 @@ var statusTable = []struct {
 
 // statusOf is the HTTP status of an error: another broker's, what the table says, or 500.
 func statusOf(err error) int {
-	var elsewhere *elsewhereError
-	if errors.As(err, &elsewhere) {
-		return elsewhere.code
+	var peer *peerError
+	if errors.As(err, &peer) {
+		return peer.code
 	}
 	if broker.Transient(err) {
 		return http.StatusServiceUnavailable

@@ -35,13 +35,13 @@ func New(o Options) (http.Handler, error) {
 	return h, nil
 }
 
-// wrap puts what all routes share around the handler of one.
+// wrap adds authorization, the warning of no effect and the audit log to a route.
 func (h *handler) wrap(r *route) {
-	does := r.does
-	if h.guard.authorizer == nil && strings.HasPrefix(does, withAuthorization) {
-		does = noEffect + "authorizationEnabled is false"
+	description := r.description
+	if h.guard.authorizer == nil && strings.HasPrefix(description, withAuthorization) {
+		description = noEffect + "authorizationEnabled is false"
 	}
-	r.serve = h.guard.require(r.needs, warnOfNoEffect(does, r.serve))
+	r.serve = h.guard.require(r.needs, warnOfNoEffect(description, r.serve))
 	r.serve = h.audited(*r)
 }
 
@@ -89,25 +89,25 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	// The mux knows whether the path or only the method is wrong.
-	verdict := &capture{header: http.Header{}}
-	route.ServeHTTP(verdict, r)
-	if verdict.code == http.StatusMethodNotAllowed {
-		w.Header().Set("Allow", verdict.header.Get("Allow"))
-		writeReason(w, verdict.code, "method "+r.Method+" is not supported here")
+	recorded := &headerRecorder{header: http.Header{}}
+	route.ServeHTTP(recorded, r)
+	if recorded.code == http.StatusMethodNotAllowed {
+		w.Header().Set("Allow", recorded.header.Get("Allow"))
+		writeReason(w, recorded.code, "method "+r.Method+" is not supported here")
 		return
 	}
 	writeReason(w, http.StatusNotFound, errNoPath.Error()+": "+r.URL.Path)
 }
 
-// capture takes an answer's head and drops the rest.
-type capture struct {
+// headerRecorder keeps the status and headers of an answer, and drops its body.
+type headerRecorder struct {
 	header http.Header
 	code   int
 }
 
-func (c *capture) Header() http.Header         { return c.header }
-func (c *capture) Write(b []byte) (int, error) { return len(b), nil }
-func (c *capture) WriteHeader(code int)        { c.code = code }
+func (c *headerRecorder) Header() http.Header         { return c.header }
+func (c *headerRecorder) Write(b []byte) (int, error) { return len(b), nil }
+func (c *headerRecorder) WriteHeader(code int)        { c.code = code }
 
 func (h *handler) serveStatus(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), h.opts.RequestTimeout)

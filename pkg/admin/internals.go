@@ -22,14 +22,14 @@ func (a *topicsAPI) internalRoutes() []route {
 	}
 }
 
-// object is an answer in one of Pulsar's shapes that nothing here reads.
+// object is a JSON answer in one of Pulsar's shapes that this package only writes.
 type object = map[string]any
 
 func (a *topicsAPI) serveInternalStats(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
 	return a.owners.plainOrPartitioned(w, r, name, func() error {
 		stats, err := a.internalStats(r, name)
 		return reply(w, stats, err)
-	}, refuseWhole(name, broker.ErrNoSuchTopic))
+	}, refusePartitioned(name, broker.ErrNoSuchTopic))
 }
 
 func (a *topicsAPI) servePartitionedInternals(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
@@ -44,7 +44,7 @@ func (a *topicsAPI) servePartitionedInternals(name protocol.TopicName, w http.Re
 	if err != nil {
 		return err
 	}
-	all, err := askEach(a.owners, r, name, n, question[object]{"/internalStats", func(p protocol.TopicName) (object, error) { return a.internalStats(r, p) }})
+	all, err := queryPartitions(a.owners, r, name, n, partitionQuery[object]{"/internalStats", func(p protocol.TopicName) (object, error) { return a.internalStats(r, p) }})
 	return reply(w, object{"metadata": partitionsAnswer{Partitions: n, Properties: properties}, "partitions": all}, err)
 }
 
@@ -124,7 +124,7 @@ func (a *topicsAPI) serveInternalInfo(name protocol.TopicName, w http.ResponseWr
 		info, err := here(name)
 		return reply(w, info, err)
 	}, func(n int) error {
-		all, err := askEach(a.owners, r, name, n, question[object]{belowTopic(r), here})
+		all, err := queryPartitions(a.owners, r, name, n, partitionQuery[object]{topicSubpath(r), here})
 		return reply(w, object{"version": 0, "partitions": all}, err)
 	})
 }

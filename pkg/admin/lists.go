@@ -11,13 +11,13 @@ import (
 
 // listRoutes serve both domains, because the admin clients ask both for every list.
 func (a *bundlesAPI) listRoutes() []route {
-	get := func(path, does string, list func(protocol.NamespaceName, *http.Request) ([]string, error)) route {
-		return route{"GET", path, mayLookUp, does, a.on.namespace(func(ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
+	get := func(path, description string, list func(protocol.NamespaceName, *http.Request) ([]string, error)) route {
+		return route{"GET", path, mayLookUp, description, a.on.namespace(func(ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
 			names, err := list(ns, r)
 			if err == nil {
 				names, err = a.inBundle(ns, r, names)
 			}
-			return answer(w)(names, err)
+			return replyList(w)(names, err)
 		})}
 	}
 	const path = pathAdmin + "/{domain}/{tenant}/{namespace}"
@@ -55,14 +55,14 @@ func (a *bundlesAPI) topicsByMode(ns protocol.NamespaceName, r *http.Request) ([
 	return names, err
 }
 
-// NonPersistentTopicsBy returns a function that asks another broker which of a namespace are open there.
+// NonPersistentTopicsBy returns a function that asks another broker for the non-persistent topics of a namespace that it has open.
 func NonPersistentTopicsBy(client *http.Client) func(context.Context, string, protocol.NamespaceName) ([]string, error) {
 	return func(ctx context.Context, webURL string, ns protocol.NamespaceName) (names []string, err error) {
 		if webURL == "" {
 			return nil, errNoWebURL
 		}
 		target := webURL + "/admin/v2/non-persistent/" + escape(ns.Tenant) + "/" + escape(ns.Local()) + "?local=true"
-		err = call{method: http.MethodGet, answer: &names}.send(ctx, client, target)
+		err = peerCall{method: http.MethodGet, answer: &names}.send(ctx, client, target)
 		return names, err
 	}
 }

@@ -65,7 +65,7 @@ func (a *messagesAPI) serveLastID(name protocol.TopicName, w http.ResponseWriter
 	return a.owners.plainOrPartitioned(w, r, name, func() error {
 		last, err := a.messages.LastMessage(r.Context(), name)
 		return reply(w, entryID{last.MessageID, name.Partition, int(last.BatchIndex), 0}, err)
-	}, refuseWhole(name, broker.ErrNoSuchTopic))
+	}, refusePartitioned(name, broker.ErrNoSuchTopic))
 }
 
 func (a *messagesAPI) serveIDByTime(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {

@@ -12,11 +12,11 @@ import (
 
 func (a *namespacesAPI) namespaceBacklogRoutes() (routes []route) {
 	skip := a.eachSubscriptionIn(func(ctx context.Context, name protocol.TopicName, subscription string) error {
-		c := call{method: http.MethodPost, below: subscriptionPath(subscription) + "/skip_all"}
+		c := peerCall{method: http.MethodPost, subpath: subscriptionPath(subscription) + "/skip_all"}
 		return a.owners.atOwner(ctx, name, c, func() error { return a.subscriptions.ClearBacklog(ctx, name, subscription) })
 	})
 	remove := a.eachSubscriptionIn(func(ctx context.Context, name protocol.TopicName, subscription string) error {
-		c := call{method: http.MethodDelete, below: subscriptionPath(subscription)}
+		c := peerCall{method: http.MethodDelete, subpath: subscriptionPath(subscription)}
 		return a.owners.atOwner(ctx, name, c, func() error { return a.subscriptions.DeleteSubscription(ctx, name, subscription, false) })
 	})
 	for _, path := range []string{pathNamespace, pathBundle} {
@@ -40,7 +40,7 @@ func (a *namespacesAPI) eachSubscriptionIn(change func(context.Context, protocol
 			return err
 		}
 		only := r.PathValue("subscription") // decoded once, unlike below a topic
-		return answerDone(w, broker.EachTopic(topics, func(name protocol.TopicName) error {
+		return replyNoContent(w, broker.EachTopic(topics, func(name protocol.TopicName) error {
 			for _, subscription := range byTopic[name.String()] {
 				if only != "" && only != subscription {
 					continue

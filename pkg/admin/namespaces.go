@@ -39,7 +39,7 @@ func (a *namespacesAPI) namespaceRoutes() []route {
 }
 
 func (a *namespacesAPI) listTenants(w http.ResponseWriter, r *http.Request) error {
-	return answer(w)(a.tenants.ListTenants(r.Context()))
+	return replyList(w)(a.tenants.ListTenants(r.Context()))
 }
 
 func (a *namespacesAPI) serveTenant(w http.ResponseWriter, r *http.Request) error {
@@ -53,20 +53,20 @@ func (a *namespacesAPI) storeTenant(store func(Tenants, context.Context, string,
 		if err != nil {
 			return errBadBody
 		}
-		return answerDone(w, store(a.tenants, r.Context(), r.PathValue("tenant"), info))
+		return replyNoContent(w, store(a.tenants, r.Context(), r.PathValue("tenant"), info))
 	})
 }
 
 func (a *namespacesAPI) deleteTenant(w http.ResponseWriter, r *http.Request) error {
 	ctx, tenant := r.Context(), r.PathValue("tenant")
 	if forced(r) {
-		return answerDone(w, a.force.ForceDeleteTenant(ctx, tenant, a.removeByForce(ctx)))
+		return replyNoContent(w, a.force.ForceDeleteTenant(ctx, tenant, a.removeByForce(ctx)))
 	}
-	return answerDone(w, a.tenants.DeleteTenant(ctx, tenant))
+	return replyNoContent(w, a.tenants.DeleteTenant(ctx, tenant))
 }
 
 func (a *namespacesAPI) listNamespaces(w http.ResponseWriter, r *http.Request) error {
-	return answer(w)(a.tenants.ListNamespaces(r.Context(), r.PathValue("tenant")))
+	return replyList(w)(a.tenants.ListNamespaces(r.Context(), r.PathValue("tenant")))
 }
 
 func (a *namespacesAPI) serveNamespace(ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
@@ -79,19 +79,19 @@ func (a *namespacesAPI) createNamespace(ns protocol.NamespaceName, w http.Respon
 	if err != nil {
 		return errBadBody
 	}
-	return answerDone(w, a.namespaces.CreateNamespace(r.Context(), ns, object))
+	return replyNoContent(w, a.namespaces.CreateNamespace(r.Context(), ns, object))
 }
 
 func (a *namespacesAPI) deleteNamespace(ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
 	ctx := r.Context()
 	if forced(r) {
-		return answerDone(w, a.force.ForceDeleteNamespace(ctx, ns, a.removeByForce(ctx)))
+		return replyNoContent(w, a.force.ForceDeleteNamespace(ctx, ns, a.removeByForce(ctx)))
 	}
-	return answerDone(w, a.namespaces.DeleteNamespace(ctx, ns))
+	return replyNoContent(w, a.namespaces.DeleteNamespace(ctx, ns))
 }
 
 func (a *namespacesAPI) removeByForce(ctx context.Context) func(protocol.TopicName) error {
 	return func(name protocol.TopicName) error {
-		return a.owners.atOwner(ctx, name, call{method: http.MethodDelete, force: true}, func() error { return a.topics.DeleteTopic(ctx, name, true) })
+		return a.owners.atOwner(ctx, name, peerCall{method: http.MethodDelete, force: true}, func() error { return a.topics.DeleteTopic(ctx, name, true) })
 	}
 }

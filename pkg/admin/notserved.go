@@ -35,27 +35,27 @@ func notServedRoutes() (routes []route) {
 		{"shutdown by REST (send SIGTERM)", []string{pathAdmin + "/brokers/shutdown"}},
 	} {
 		for _, path := range f.paths {
-			routes = append(routes, route{"*", path, anybody, f.feature, lacks(f.feature)})
+			routes = append(routes, route{"*", path, anybody, f.feature, notImplemented(f.feature)})
 		}
 	}
-	// Whatever else follows a namespace has the shape of these two, and is more likely a policy's name with a slip in it.
+	// These two match any word after a namespace, which is more likely a mistyped policy.
 	return append(routes,
-		lacksIf("DELETE", "/{bundle}", "deleting one bundle", func(r *http.Request) bool { return strings.HasPrefix(r.PathValue("bundle"), "0x") }),
-		lacksIf("GET", "/{group}", "listing an anti-affinity group", func(r *http.Request) bool { return r.PathValue("namespace") == "antiAffinity" }))
+		notImplementedIf("DELETE", "/{bundle}", "deleting one bundle", func(r *http.Request) bool { return strings.HasPrefix(r.PathValue("bundle"), "0x") }),
+		notImplementedIf("GET", "/{group}", "listing an anti-affinity group", func(r *http.Request) bool { return r.PathValue("namespace") == "antiAffinity" }))
 }
 
-func lacksIf(method, below, feature string, meant func(*http.Request) bool) route {
+func notImplementedIf(method, below, feature string, meant func(*http.Request) bool) route {
 	return route{method, pathNamespace + below, anybody, feature, func(w http.ResponseWriter, r *http.Request) {
 		if meant(r) {
-			lacks(feature)(w, r)
+			notImplemented(feature)(w, r)
 		} else { // Pulsar's status
 			writeReason(w, http.StatusMethodNotAllowed, errNoPath.Error()+": "+r.URL.Path)
 		}
 	}}
 }
 
-func lacks(feature string) http.HandlerFunc {
+func notImplemented(feature string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
-		writeReason(w, http.StatusNotImplemented, fmt.Sprintf("%s: %v, so this path of Pulsar's is not served", feature, errNotYet))
+		writeReason(w, http.StatusNotImplemented, fmt.Sprintf("%s: %v, so this path of Pulsar's is not served", feature, errNotImplemented))
 	}
 }

@@ -43,7 +43,7 @@ func (f *forwarder) hereOrRedirect(w http.ResponseWriter, r *http.Request, name 
 	return f.redirect(w, r, at)
 }
 
-// plainOrPartitioned serves a topic without partitions on its owner, and a partitioned one on any broker.
+// plainOrPartitioned calls plain on the owner of a topic without partitions, and partitioned on any broker.
 func (f *forwarder) plainOrPartitioned(w http.ResponseWriter, r *http.Request, name protocol.TopicName, plain func() error, partitioned func(n int) error) error {
 	switch n, err := f.catalog.Partitions(r.Context(), name); {
 	case err != nil:
@@ -77,29 +77,29 @@ func (f *forwarder) redirect(w http.ResponseWriter, r *http.Request, at broker.L
 	return nil
 }
 
-// elsewhereError is how another broker answered.
-type elsewhereError struct {
+// peerError is the error that another broker answered.
+type peerError struct {
 	code   int
 	reason string
 }
 
-func (e *elsewhereError) Error() string { return e.reason }
+func (e *peerError) Error() string { return e.reason }
 
-// Is takes whatever the other broker has not found for a missing topic.
-func (e *elsewhereError) Is(target error) bool {
+// Is takes a 404 of the other broker for a missing topic, unless that broker does not know the path.
+func (e *peerError) Is(target error) bool {
 	return target == broker.ErrNoSuchTopic && e.code == http.StatusNotFound && !unknownPath(e)
 }
 
-// call is a request for another broker.
-type call struct {
-	method, below string
-	force         bool
-	query         url.Values
-	body, answer  any // JSON; nil: none
+// peerCall is a request to another broker.
+type peerCall struct {
+	method, subpath string
+	force           bool
+	query           url.Values
+	body, answer    any // JSON; nil: none
 }
 
-// atOwner calls here if this broker serves the topic, and else makes the call to the broker that does.
-func (f *forwarder) atOwner(ctx context.Context, name protocol.TopicName, c call, here func() error) error {
+// atOwner calls here if this broker owns the topic, and else sends c to the owner.
+func (f *forwarder) atOwner(ctx context.Context, name protocol.TopicName, c peerCall, here func() error) error {
 	at, err := f.lookups.Locate(ctx, name, false)
 	switch {
 	case err != nil:
@@ -111,7 +111,7 @@ func (f *forwarder) atOwner(ctx context.Context, name protocol.TopicName, c call
 	if err != nil {
 		return err
 	}
-	target := fmt.Sprintf("%s%s%s?force=%t&%s=%t", webURL, topicPath(name), c.below, c.force, queryAuthoritative, !at.Owned)
+	target := fmt.Sprintf("%s%s%s?force=%t&%s=%t", webURL, topicPath(name), c.subpath, c.force, queryAuthoritative, !at.Owned)
 	if len(c.query) > 0 {
 		target += "&" + c.query.Encode()
 	}
@@ -129,7 +129,7 @@ func (f *forwarder) peerURL(at broker.Location) (string, error) {
 	return "", fmt.Errorf("%w: %s", errNoWebURL, at.Service().Any())
 }
 
-func (c call) send(ctx context.Context, client *http.Client, target string) (err error) {
+func (c peerCall) send(ctx context.Context, client *http.Client, target string) (err error) {
 	var body []byte
 	if c.body != nil {
 		if body, err = json.Marshal(c.body); err != nil {
@@ -142,20 +142,20 @@ func (c call) send(ctx context.Context, client *http.Client, target string) (err
 	}
 	resp, err := client.Do(req)
 	if err != nil {
-		return &elsewhereError{http.StatusServiceUnavailable, err.Error()}
+		return &peerError{http.StatusServiceUnavailable, err.Error()}
 	}
 	defer resp.Body.Close()
 	switch {
 	case resp.StatusCode/100 != 2:
 		reason, _ := io.ReadAll(io.LimitReader(resp.Body, maxBody))
-		return &elsewhereError{resp.StatusCode, reasonIn(reason)}
+		return &peerError{resp.StatusCode, reasonIn(reason)}
 	case c.answer != nil:
 		return json.NewDecoder(resp.Body).Decode(c.answer)
 	}
 	return nil
 }
 
-// listener is the one that a request names, or else that of the port.
+// listener returns the listener that a request names, or else that of the port.
 func (f *forwarder) listener(r *http.Request) string {
 	return cmp.Or(r.URL.Query().Get("listenerName"), r.Header.Get("X-Pulsar-ListenerName"), f.opts.Listener)
 }

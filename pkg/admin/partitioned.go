@@ -13,35 +13,35 @@ import (
 
 // Any broker serves a request about a partitioned topic, by making the same request to the owner of each partition.
 
-func refuseWhole(name protocol.TopicName, cause error) func(int) error {
+func refusePartitioned(name protocol.TopicName, cause error) func(int) error {
 	return func(n int) error {
 		return fmt.Errorf("%w: %s has %d partitions, name one such as %s", cause, name, n, name.WithPartition(0).Local)
 	}
 }
 
-// belowTopic is the part of a request's path that follows the topic.
-func belowTopic(r *http.Request) string {
+// topicSubpath is the part of a request's path that follows the topic.
+func topicSubpath(r *http.Request) string {
 	at := slices.Index(strings.Split(r.Pattern, "/"), "{topic}")
 	return "/" + strings.Join(strings.Split(r.URL.EscapedPath(), "/")[at+1:], "/")
 }
 
-// changeWhole makes a change to a topic, or to each of its partitions.
-func (f *forwarder) changeWhole(w http.ResponseWriter, r *http.Request, name protocol.TopicName, body any, change func(protocol.TopicName) error) error {
-	return f.plainOrPartitioned(w, r, name, func() error { return answerDone(w, change(name)) }, func(n int) error {
-		return answerDone(w, f.changeEach(r, name, n, body, change))
+// changeTopic makes a change to a topic, or to each of its partitions, and answers 204.
+func (f *forwarder) changeTopic(w http.ResponseWriter, r *http.Request, name protocol.TopicName, body any, change func(protocol.TopicName) error) error {
+	return f.plainOrPartitioned(w, r, name, func() error { return replyNoContent(w, change(name)) }, func(n int) error {
+		return replyNoContent(w, f.changePartitions(r, name, n, body, change))
 	})
 }
 
-func (f *forwarder) changeEach(r *http.Request, name protocol.TopicName, n int, body any, change func(protocol.TopicName) error) error {
-	c := call{method: r.Method, below: belowTopic(r), body: body}
-	return whereItApplies(name, n, func(p protocol.TopicName) error {
+func (f *forwarder) changePartitions(r *http.Request, name protocol.TopicName, n int, body any, change func(protocol.TopicName) error) error {
+	c := peerCall{method: r.Method, subpath: topicSubpath(r), body: body}
+	return onEachPartition(name, n, func(p protocol.TopicName) error {
 		return f.atOwner(r.Context(), p, c, func() error { return change(p) })
 	})
 }
 
-// whereItApplies calls do for all partitions. That one lacks the subscription (404), or has nothing to do (409), is an error
-// only if it is so with all.
-func whereItApplies(name protocol.TopicName, n int, do func(protocol.TopicName) error) error {
+// onEachPartition calls do for all partitions. A missing subscription (404) or nothing to do (409) is an error only if all
+// partitions answer so.
+func onEachPartition(name protocol.TopicName, n int, do func(protocol.TopicName) error) error {
 	needless := make([]error, n)
 	err := broker.EachPartition(name, n, func(p protocol.TopicName) error {
 		err := do(p)
@@ -59,12 +59,12 @@ func whereItApplies(name protocol.TopicName, n int, do func(protocol.TopicName) 
 // unknownPath reports the answer of a broker that runs an older version.
 func unknownPath(err error) bool { return strings.Contains(err.Error(), errNoPath.Error()+": /") }
 
-// askEach gets a path below each partition; here answers it on this broker. The answers are by the partitions' full names.
-func askEach[T any](f *forwarder, r *http.Request, name protocol.TopicName, n int, q question[T]) (map[string]T, error) {
+// queryPartitions asks the owner of each partition, and returns the answers by the partitions' full names.
+func queryPartitions[T any](f *forwarder, r *http.Request, name protocol.TopicName, n int, q partitionQuery[T]) (map[string]T, error) {
 	answers := make([]*T, n)
-	err := whereItApplies(name, n, func(p protocol.TopicName) error {
+	err := onEachPartition(name, n, func(p protocol.TopicName) error {
 		var v T
-		err := f.atOwner(r.Context(), p, call{method: http.MethodGet, below: q.below, answer: &v}, func() (err error) {
+		err := f.atOwner(r.Context(), p, peerCall{method: http.MethodGet, subpath: q.subpath, answer: &v}, func() (err error) {
 			v, err = q.here(p)
 			return err
 		})
@@ -82,7 +82,8 @@ func askEach[T any](f *forwarder, r *http.Request, name protocol.TopicName, n in
 	return byName, err
 }
 
-type question[T any] struct {
-	below string
-	here  func(protocol.TopicName) (T, error)
+// partitionQuery is a GET of subpath for other brokers, and the function that answers it on this one.
+type partitionQuery[T any] struct {
+	subpath string
+	here    func(protocol.TopicName) (T, error)
 }

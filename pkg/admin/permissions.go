@@ -19,59 +19,59 @@ func (a *policiesAPI) permissionRoutes() (routes []route) {
 		ofTopics        = withAuthorization + "the actions of roles on a list of topics; the caller must be an admin of all their tenants"
 	)
 	for _, path := range []string{pathNamespace + "/permissions", pathTopic + "/permissions"} {
-		routes = append(routes, route{"GET", path, tenantAdmin, ofRoles, a.atLevel(getPermissions)},
-			route{"POST", path + "/{role}", tenantAdmin, ofRoles, a.atLevel(grant)},
-			route{"DELETE", path + "/{role}", tenantAdmin, ofRoles, a.atLevel(revoke)})
+		routes = append(routes, route{"GET", path, tenantAdmin, ofRoles, a.inScope(getPermissions)},
+			route{"POST", path + "/{role}", tenantAdmin, ofRoles, a.inScope(grant)},
+			route{"DELETE", path + "/{role}", tenantAdmin, ofRoles, a.inScope(revoke)})
 	}
 	return append(routes, []route{
-		{"GET", pathNamespace + "/permissions/subscription", tenantAdmin, ofSubscriptions, a.atLevel(getSubscriptionRoles)},
-		{"POST", pathNamespace + "/permissions/subscription/{subscription}", tenantAdmin, ofSubscriptions, a.atLevel(grantSubscription)},
-		{"DELETE", pathNamespace + "/permissions/{subscription}/{role}", tenantAdmin, ofSubscriptions, a.atLevel(revokeSubscription)},
-		{"POST", pathAdmin + "/namespaces/grantPermissionsOnTopics", anybody, ofTopics, a.onTopics(level.grant)},
+		{"GET", pathNamespace + "/permissions/subscription", tenantAdmin, ofSubscriptions, a.inScope(getSubscriptionRoles)},
+		{"POST", pathNamespace + "/permissions/subscription/{subscription}", tenantAdmin, ofSubscriptions, a.inScope(grantSubscription)},
+		{"DELETE", pathNamespace + "/permissions/{subscription}/{role}", tenantAdmin, ofSubscriptions, a.inScope(revokeSubscription)},
+		{"POST", pathAdmin + "/namespaces/grantPermissionsOnTopics", anybody, ofTopics, a.onTopics(policyScope.grant)},
 		{"POST", pathAdmin + "/namespaces/revokePermissionsOnTopics", anybody, ofTopics,
-			a.onTopics(func(l level, role string, _ []string) error { return l.revoke(role) })},
+			a.onTopics(func(sc policyScope, role string, _ []string) error { return sc.revoke(role) })},
 	}...)
 }
 
 // getPermissions of a topic has those of its namespace too.
-func getPermissions(l level) error {
-	own, _, err := l.read()
+func getPermissions(sc policyScope) error {
+	own, _, err := sc.read()
 	roles := own.Permissions.Roles
-	if err != nil || l.topic == nil {
-		return l.answer(roles, err)
+	if err != nil || sc.topic == nil {
+		return sc.answer(roles, err)
 	}
-	namespace, _, err := l.broker.PoliciesOfNamespace(l.r.Context(), l.namespace)
-	for _, more := range []policy.Map[[]string]{namespace.Permissions.Roles, namespace.Permissions.Topics[l.topic.String()]} {
+	namespace, _, err := sc.broker.PoliciesOfNamespace(sc.r.Context(), sc.namespace)
+	for _, more := range []policy.Map[[]string]{namespace.Permissions.Roles, namespace.Permissions.Topics[sc.topic.String()]} {
 		for role, actions := range more {
 			put(&roles, role, slices.Compact(slices.Sorted(slices.Values(slices.Concat(roles[role], actions)))))
 		}
 	}
-	return l.answer(roles, err)
+	return sc.answer(roles, err)
 }
 
-func grant(l level) error {
+func grant(sc policyScope) error {
 	var actions []string
-	if err := readJSON(l.r, &actions); err != nil {
+	if err := readJSON(sc.r, &actions); err != nil {
 		return err
 	}
-	return answerDone(l.w, l.grant(l.r.PathValue("role"), actions))
+	return replyNoContent(sc.w, sc.grant(sc.r.PathValue("role"), actions))
 }
 
-func revoke(l level) error { return answerDone(l.w, l.revoke(l.r.PathValue("role"))) }
+func revoke(sc policyScope) error { return replyNoContent(sc.w, sc.revoke(sc.r.PathValue("role"))) }
 
-func (l level) grant(role string, actions []string) error {
-	return l.edit(func(p *policies) { put(&p.Permissions.Roles, role, append([]string{}, actions...)) })
+func (sc policyScope) grant(role string, actions []string) error {
+	return sc.edit(func(p *policies) { put(&p.Permissions.Roles, role, append([]string{}, actions...)) })
 }
 
-func (l level) revoke(role string) error {
-	if err := l.edit(func(p *policies) { delete(p.Permissions.Roles, role) }); err != nil || l.topic == nil {
+func (sc policyScope) revoke(role string) error {
+	if err := sc.edit(func(p *policies) { delete(p.Permissions.Roles, role) }); err != nil || sc.topic == nil {
 		return err
 	}
-	return l.broker.EditNamespacePolicies(l.r.Context(), l.namespace, func(p *policies) { delete(p.Permissions.Topics[l.topic.String()], role) })
+	return sc.broker.EditNamespacePolicies(sc.r.Context(), sc.namespace, func(p *policies) { delete(p.Permissions.Topics[sc.topic.String()], role) })
 }
 
 // onTopics makes the changes of a list one after the other, up to the first that fails; none unless all are allowed.
-func (a *policiesAPI) onTopics(change func(l level, role string, actions []string) error) http.HandlerFunc {
+func (a *policiesAPI) onTopics(change func(sc policyScope, role string, actions []string) error) http.HandlerFunc {
 	return a.on.broker(func(w http.ResponseWriter, r *http.Request) error {
 		var changes []struct {
 			Topic, Role string
@@ -85,28 +85,28 @@ func (a *policiesAPI) onTopics(change func(l level, role string, actions []strin
 			}
 		}
 		for i := 0; err == nil && i < len(changes); i++ {
-			err = change(level{w, r, a.policies, names[i].NamespaceName(), &names[i]}, changes[i].Role, changes[i].Actions)
+			err = change(policyScope{w, r, a.policies, names[i].NamespaceName(), &names[i]}, changes[i].Role, changes[i].Actions)
 		}
-		return answerDone(w, err)
+		return replyNoContent(w, err)
 	})
 }
 
-func getSubscriptionRoles(l level) error {
-	own, _, err := l.read()
-	return l.answer(own.Permissions.Subscriptions, err)
+func getSubscriptionRoles(sc policyScope) error {
+	own, _, err := sc.read()
+	return sc.answer(own.Permissions.Subscriptions, err)
 }
 
-func grantSubscription(l level) error {
+func grantSubscription(sc policyScope) error {
 	roles := []string{}
-	if err := readJSON(l.r, &roles); err != nil {
+	if err := readJSON(sc.r, &roles); err != nil {
 		return err
 	}
-	return l.change(func(p *policies) { put(&p.Permissions.Subscriptions, l.r.PathValue("subscription"), roles) })
+	return sc.change(func(p *policies) { put(&p.Permissions.Subscriptions, sc.r.PathValue("subscription"), roles) })
 }
 
-func revokeSubscription(l level) error {
-	subscription, role := l.r.PathValue("subscription"), l.r.PathValue("role")
-	return l.change(func(p *policies) {
+func revokeSubscription(sc policyScope) error {
+	subscription, role := sc.r.PathValue("subscription"), sc.r.PathValue("role")
+	return sc.change(func(p *policies) {
 		all := &p.Permissions.Subscriptions
 		left := slices.DeleteFunc((*all)[subscription], func(r string) bool { return r == role })
 		if put(all, subscription, left); len(left) == 0 {

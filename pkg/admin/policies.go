@@ -14,7 +14,7 @@ import (
 // policyRow is a policy with its paths below a namespace and below a topic.
 type policyRow struct {
 	ofNamespace, ofTopic policyPath
-	does                 string
+	description          string
 	field                policyField
 }
 
@@ -26,27 +26,27 @@ type policiesAPI struct {
 }
 
 func (a *policiesAPI) policyRoutes() (routes []route) {
-	for _, row := range slices.Concat(storagePolicies(), limitPolicies(), clientPolicies(), keptPolicies()) {
+	for _, row := range slices.Concat(storagePolicies(), limitPolicies(), clientPolicies(), storedOnlyPolicies()) {
 		add := func(root string, p policyPath) {
 			if p.name != "" {
-				path, set := root+"/"+p.name, a.atLevel(p.set(row.field))
+				path, set := root+"/"+p.name, a.inScope(p.set(row.field))
 				read, write := policyNeeds(path)
-				routes = append(routes, route{"GET", path, read, row.does, a.atLevel(p.get(row.field))},
-					route{p.method, path, write, row.does, set}, route{"DELETE", path, write, row.does, set})
+				routes = append(routes, route{"GET", path, read, row.description, a.inScope(p.get(row.field))},
+					route{p.method, path, write, row.description, set}, route{"DELETE", path, write, row.description, set})
 			}
 		}
 		add(pathNamespace, row.ofNamespace)
 		add(pathTopic, row.ofTopic)
 	}
-	quotas := a.atLevel(policyPath{unset: struct{}{}}.get(field(func(p *policies) *map[string]*policy.BacklogQuota { return &p.BacklogQuotas })))
+	quotas := a.inScope(policyPath{unset: struct{}{}}.get(field(func(p *policies) *map[string]*policy.BacklogQuota { return &p.BacklogQuotas })))
 	return append(routes,
-		route{"DELETE", pathNamespace + "/removeOffloadPolicies", tenantAdmin, noOffload, a.atLevel(func(l level) error {
-			return l.change(func(p *policies) { p.Offload = nil })
+		route{"DELETE", pathNamespace + "/removeOffloadPolicies", tenantAdmin, noOffload, a.inScope(func(sc policyScope) error {
+			return sc.change(func(p *policies) { p.Offload = nil })
 		})},
 		route{"GET", pathNamespace + "/backlogQuotaMap", tenantAdmin, "both backlog quotas", quotas},
 		route{"GET", pathTopic + "/backlogQuotaMap", tenantAdmin, "both backlog quotas", quotas},
-		route{"DELETE", pathTopic + "/policies", tenantAdmin, "remove all policies of a topic", a.atLevel(func(l level) error {
-			return l.change(func(p *policies) { *p = policies{Properties: p.Properties, Permissions: p.Permissions} })
+		route{"DELETE", pathTopic + "/policies", tenantAdmin, "remove all policies of a topic", a.inScope(func(sc policyScope) error {
+			return sc.change(func(p *policies) { *p = policies{Properties: p.Properties, Permissions: p.Permissions} })
 		})})
 }
 
@@ -144,7 +144,7 @@ const (
 	noOffload     = noEffect + "there is no tiered storage"
 )
 
-func keptPolicies() []policyRow {
+func storedOnlyPolicies() []policyRow {
 	return []policyRow{
 		{byPost("replication").orApplied().with200(), byPost("replication"), noReplication,
 			field(func(p *policies) *[]string { return &p.Replication })},
@@ -177,28 +177,28 @@ func keptPolicies() []policyRow {
 	}
 }
 
-func thisCluster(l level) string { return l.broker.ClusterName() }
+func thisCluster(sc policyScope) string { return sc.broker.ClusterName() }
 
-func quotaKind(l level) string {
-	return cmp.Or(l.r.URL.Query().Get("backlogQuotaType"), policy.QuotaOfSize)
+func quotaKind(sc policyScope) string {
+	return cmp.Or(sc.r.URL.Query().Get("backlogQuotaType"), policy.QuotaOfSize)
 }
 
 // namedDispatchRate falls back on the rate of all subscriptions when it is asked what applies.
 func namedDispatchRate() policyField {
-	f := entry(func(l level) string { return subscriptionOf(l.r) }, func(p *policies) *map[string]*policy.DispatchRate { return &p.NamedDispatchRate })
-	return policyField{parse: f.parse, get: func(l level, p *policies) any {
-		if l.r.URL.Query().Get("applied") == "true" {
-			return cmp.Or(f.get(l, p), ifSet(p.SubscriptionDispatchRate[thisCluster(l)]))
+	f := entry(func(sc policyScope) string { return subscriptionOf(sc.r) }, func(p *policies) *map[string]*policy.DispatchRate { return &p.NamedDispatchRate })
+	return policyField{parse: f.parse, get: func(sc policyScope, p *policies) any {
+		if sc.r.URL.Query().Get("applied") == "true" {
+			return cmp.Or(f.get(sc, p), ifSet(p.SubscriptionDispatchRate[thisCluster(sc)]))
 		}
-		return f.get(l, p)
+		return f.get(sc, p)
 	}}
 }
 
 // antiAffinity is the body as it comes, with or without quotes.
 func antiAffinity() policyField {
 	return policyField{
-		get: func(_ level, p *policies) any { return bare(p.AntiAffinity) },
-		parse: func(_ level, text []byte) (func(*policies), error) {
+		get: func(_ policyScope, p *policies) any { return rawText(p.AntiAffinity) },
+		parse: func(_ policyScope, text []byte) (func(*policies), error) {
 			return func(p *policies) { p.AntiAffinity = string(text) }, nil
 		},
 	}
@@ -207,8 +207,8 @@ func antiAffinity() policyField {
 // neverSet is a policy that would change what consumers get, so it is refused rather than kept without effect.
 func neverSet(feature string) policyField {
 	return policyField{
-		get: func(level, *policies) any { return nil },
-		parse: func(_ level, text []byte) (func(*policies), error) {
+		get: func(policyScope, *policies) any { return nil },
+		parse: func(_ policyScope, text []byte) (func(*policies), error) {
 			if len(text) > 0 {
 				return nil, fmt.Errorf("%w: %s are not supported", errBadValue, feature)
 			}

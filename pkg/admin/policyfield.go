@@ -13,16 +13,16 @@ import (
 
 // policyField reads and writes one policy.
 type policyField struct {
-	get func(level, *policies) any // nil: not set
+	get func(policyScope, *policies) any // nil: not set
 	// parse returns the edit that sets a value. As in Pulsar, no text or null takes the policy away.
-	parse func(l level, text []byte) (func(*policies), error)
+	parse func(sc policyScope, text []byte) (func(*policies), error)
 }
 
 // field is a policy with a field of its own.
 func field[T any](at func(*policies) *T) policyField {
 	return policyField{
-		get: func(_ level, p *policies) any { return ifSet(*at(p)) },
-		parse: func(_ level, text []byte) (func(*policies), error) {
+		get: func(_ policyScope, p *policies) any { return ifSet(*at(p)) },
+		parse: func(_ policyScope, text []byte) (func(*policies), error) {
 			value, err := decodePolicy[T](text)
 			return func(p *policies) { *at(p) = value }, err
 		},
@@ -30,14 +30,14 @@ func field[T any](at func(*policies) *T) policyField {
 }
 
 // entry is a policy in a map.
-func entry[T any](key func(level) string, at func(*policies) *map[string]*T) policyField {
+func entry[T any](key func(policyScope) string, at func(*policies) *map[string]*T) policyField {
 	return policyField{
-		get: func(l level, p *policies) any { return ifSet((*at(p))[key(l)]) },
-		parse: func(l level, text []byte) (func(*policies), error) {
+		get: func(sc policyScope, p *policies) any { return ifSet((*at(p))[key(sc)]) },
+		parse: func(sc policyScope, text []byte) (func(*policies), error) {
 			value, err := decodePolicy[*T](text)
 			return func(p *policies) {
-				if put(at(p), key(l), value); value == nil {
-					delete(*at(p), key(l))
+				if put(at(p), key(sc), value); value == nil {
+					delete(*at(p), key(sc))
 				}
 			}, err
 		},
@@ -63,7 +63,7 @@ func decodePolicy[T any](text []byte) (value T, _ error) {
 	return value, nil
 }
 
-// policyPath is where one level has a policy: GET, a method that sets it, and DELETE. The zero value is nowhere.
+// policyPath is the path of a policy below a namespace or a topic, with GET, DELETE and a method that sets it. The zero value: there is none.
 type policyPath struct {
 	method, name string
 	unset        any                                 // what GET answers if the policy is not set
@@ -120,8 +120,8 @@ func (p policyPath) neverGlobal() policyPath {
 	return p
 }
 
-func (p policyPath) global(l level) bool {
-	return l.topic != nil && !p.local && l.r.URL.Query().Get("isGlobal") == "true"
+func (p policyPath) global(sc policyScope) bool {
+	return sc.topic != nil && !p.local && sc.r.URL.Query().Get("isGlobal") == "true"
 }
 
 // with200 is for the few changes that Pulsar does not answer with 204.
@@ -133,50 +133,50 @@ func (p policyPath) with200() policyPath {
 // noEffect begins the description of what is only kept and shown.
 const noEffect = "no effect: "
 
-// warnOfNoEffect tells the caller of a route with such a description, in a header that no script trips over.
-func warnOfNoEffect(does string, serve http.HandlerFunc) http.HandlerFunc {
-	if !strings.HasPrefix(does, noEffect) {
+// warnOfNoEffect adds a Warning header, which breaks no script, to routes whose description begins with noEffect.
+func warnOfNoEffect(description string, serve http.HandlerFunc) http.HandlerFunc {
+	if !strings.HasPrefix(description, noEffect) {
 		return serve
 	}
 	return func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Warning", `299 - "`+does+`"`)
+		w.Header().Set("Warning", `299 - "`+description+`"`)
 		serve(w, r)
 	}
 }
 
-func (p policyPath) get(f policyField) func(level) error {
-	return func(l level) error {
-		shown, applied, err := l.read()
-		if p.global(l) {
+func (p policyPath) get(f policyField) func(policyScope) error {
+	return func(sc policyScope) error {
+		shown, applied, err := sc.read()
+		if p.global(sc) {
 			shown = shown.Globals()
 			applied = shown.Over(applied)
 		}
-		if p.applied || l.r.URL.Query().Get("applied") == "true" {
+		if p.applied || sc.r.URL.Query().Get("applied") == "true" {
 			shown = applied
 		}
-		if value := f.get(l, &shown); value != nil {
-			return l.answer(value, err)
+		if value := f.get(sc, &shown); value != nil {
+			return sc.answer(value, err)
 		}
-		return l.answer(p.unset, err)
+		return sc.answer(p.unset, err)
 	}
 }
 
-func (p policyPath) set(f policyField) func(level) error {
-	return func(l level) (err error) {
+func (p policyPath) set(f policyField) func(policyScope) error {
+	return func(sc policyScope) (err error) {
 		var text []byte
-		if l.r.Method != http.MethodDelete {
-			if text, err = p.value(l.r); err != nil {
+		if sc.r.Method != http.MethodDelete {
+			if text, err = p.value(sc.r); err != nil {
 				return err
 			}
 		}
-		edit, err := f.parse(l, text)
+		edit, err := f.parse(sc, text)
 		if err != nil {
 			return fmt.Errorf("%s: %w", p.name, err)
 		}
-		if p.global(l) {
+		if p.global(sc) {
 			edit = inGlobals(edit)
 		}
-		return l.answer(p.done, l.edit(edit))
+		return sc.answer(p.done, sc.edit(edit))
 	}
 }
 

@@ -9,8 +9,8 @@ import (
 
 type policies = policy.Policies
 
-// level is a request about the policies of the namespace, or of the topic, that its path names.
-type level struct {
+// policyScope is a request about the policies of the namespace, or of the topic, that its path names.
+type policyScope struct {
 	w         http.ResponseWriter
 	r         *http.Request
 	broker    Policies
@@ -18,58 +18,58 @@ type level struct {
 	topic     *protocol.TopicName
 }
 
-func (a *policiesAPI) atLevel(serve func(level) error) http.HandlerFunc {
+func (a *policiesAPI) inScope(serve func(policyScope) error) http.HandlerFunc {
 	return a.on.namespace(func(ns protocol.NamespaceName, w http.ResponseWriter, r *http.Request) error {
-		l := level{w: w, r: r, broker: a.policies, namespace: ns}
+		sc := policyScope{w: w, r: r, broker: a.policies, namespace: ns}
 		if r.PathValue("topic") != "" {
 			name, err := topicOf(r)
 			if err != nil {
 				return err
 			}
-			l.topic = &name
+			sc.topic = &name
 		}
-		return serve(l)
+		return serve(sc)
 	})
 }
 
-func (l level) read() (own, applied policies, err error) {
-	if l.topic != nil {
-		return l.broker.PoliciesOfTopic(l.r.Context(), *l.topic)
+func (sc policyScope) read() (own, applied policies, err error) {
+	if sc.topic != nil {
+		return sc.broker.PoliciesOfTopic(sc.r.Context(), *sc.topic)
 	}
-	return l.broker.PoliciesOfNamespace(l.r.Context(), l.namespace)
+	return sc.broker.PoliciesOfNamespace(sc.r.Context(), sc.namespace)
 }
 
-func (l level) edit(edit func(*policies)) error {
-	if l.topic != nil {
-		return l.broker.EditTopicPolicies(l.r.Context(), *l.topic, edit)
+func (sc policyScope) edit(edit func(*policies)) error {
+	if sc.topic != nil {
+		return sc.broker.EditTopicPolicies(sc.r.Context(), *sc.topic, edit)
 	}
-	return l.broker.EditNamespacePolicies(l.r.Context(), l.namespace, edit)
+	return sc.broker.EditNamespacePolicies(sc.r.Context(), sc.namespace, edit)
 }
 
 // change is edit with an answer.
-func (l level) change(edit func(*policies)) error { return answerDone(l.w, l.edit(edit)) }
+func (sc policyScope) change(edit func(*policies)) error { return replyNoContent(sc.w, sc.edit(edit)) }
 
 // Answers that are not JSON, although Pulsar says so.
 type (
-	bare      string // text without quotes
+	rawText   string // text without quotes
 	noContent struct{}
 )
 
 // answer writes a value unless there is an error. nil is an empty body.
-func (l level) answer(value any, err error) error {
+func (sc policyScope) answer(value any, err error) error {
 	if err != nil {
 		return err
 	}
 	switch value.(type) {
 	case noContent:
-		l.w.WriteHeader(http.StatusNoContent)
-	case nil, bare:
-		text, _ := value.(bare)
-		l.w.Header().Set("Content-Type", "application/json")
-		l.w.Header().Set("X-Content-Type-Options", "nosniff")
-		_, _ = l.w.Write([]byte(text))
+		sc.w.WriteHeader(http.StatusNoContent)
+	case nil, rawText:
+		text, _ := value.(rawText)
+		sc.w.Header().Set("Content-Type", "application/json")
+		sc.w.Header().Set("X-Content-Type-Options", "nosniff")
+		_, _ = sc.w.Write([]byte(text))
 	default:
-		writeJSON(l.w, http.StatusOK, value)
+		writeJSON(sc.w, http.StatusOK, value)
 	}
 	return nil
 }

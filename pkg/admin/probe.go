@@ -77,9 +77,9 @@ func (r *Readiness) Add(check string, err error) {
 
 // probes serves the checks of readiness and health.
 type probes struct {
-	opts  *Options
-	ready []*probe
-	alive *probe // Options.Health; nil: there is none
+	opts   *Options
+	ready  []*probe
+	health *probe // Options.Health; nil: there is none
 }
 
 func newProbes(o *Options) *probes {
@@ -88,7 +88,7 @@ func newProbes(o *Options) *probes {
 		ps.ready = append(ps.ready, newProbe(c))
 	}
 	if o.Health != nil {
-		ps.alive = newProbe(Check{Name: "health", Func: o.Health})
+		ps.health = newProbe(Check{Name: "health", Func: o.Health})
 	}
 	return ps
 }
@@ -138,12 +138,12 @@ func (ps *probes) serveStatusPage(w http.ResponseWriter, r *http.Request) {
 	writeText(w, http.StatusOK, "ok")
 }
 
-// serveHealth answers after the check's round trip. What it cost is in the log when it was slow.
+// serveHealth runs Options.Health, and logs a failure with its duration.
 func (ps *probes) serveHealth(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), ps.opts.CheckTimeout)
 	defer cancel()
 	begin := time.Now()
-	if err := wait(ctx, ps.alive.start(ctx)); err != nil {
+	if err := wait(ctx, ps.health.start(ctx)); err != nil {
 		ps.opts.Logger.Warn("health check failed", "after", time.Since(begin), "error", err)
 		writeReason(w, http.StatusServiceUnavailable, err.Error())
 		return

@@ -11,7 +11,7 @@ import (
 )
 
 // router finds the route of a request. Pulsar's paths overlap ({bundle}/clearBacklog, clearBacklog/{subscription}), which
-// http.ServeMux refuses. Here the route wins that first has a word where the other has a {value}.
+// http.ServeMux refuses. Here, at the first part in which two routes differ, a literal wins over a {value}.
 type router []compiled
 
 type compiled struct {
@@ -59,7 +59,7 @@ func (c *compiled) matches(parts []string) bool {
 	return len(parts) == len(c.parts)
 }
 
-// serve answers a request whose path some route has, be it that the method is wrong.
+// serve answers a request and returns true if some route has its path, even if the method is wrong.
 func (rt router) serve(w http.ResponseWriter, r *http.Request) bool {
 	escaped := r.URL.EscapedPath()
 	clean := path.Clean(escaped)

@@ -8,14 +8,14 @@ import (
 
 // route is a row of the table of Pulsar's REST. docs/admin.md is made from the table.
 type route struct {
-	method string // *: any
-	path   string // {domain} is persistent or non-persistent, another {value} any one part, * any rest
-	needs  authz.Need
-	does   string
-	serve  http.HandlerFunc
+	method      string // *: any
+	path        string // {domain} is persistent or non-persistent, another {value} any one part, * any rest
+	needs       authz.Need
+	description string
+	serve       http.HandlerFunc
 }
 
-// What a route needs where there is authorization.
+// The permission that a route needs if authorization is on.
 const (
 	anybody       = authz.AnyRole
 	mayLookUp     = authz.Lookup

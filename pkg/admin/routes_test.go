@@ -15,7 +15,7 @@ import (
 var update = flag.Bool("update", false, "rewrite the tables of docs/admin.md")
 
 func allRoutes() []section {
-	return routes(&Options{Broker: &Broker{}}, &guard{}, &probes{alive: &probe{}})
+	return routes(&Options{Broker: &Broker{}}, &guard{}, &probes{health: &probe{}})
 }
 
 // tableOf has a row for neighbours that do the same.
@@ -28,12 +28,12 @@ func tableOf(s section) string {
 		if i+1 < len(s.routes) {
 			next = s.routes[i+1]
 		}
-		same := next.does == r.does && next.needs == r.needs
+		same := next.description == r.description && next.needs == r.needs
 		if methods = append(methods, strings.Trim(r.method, "*")); !same || next.path != r.path {
 			requests, methods = append(requests, strings.TrimSpace(strings.Join(methods, ", ")+" `"+short.Replace(r.path)+"`")), nil
 		}
 		if !same {
-			text += fmt.Sprintf("| %s | %s | %s |\n", strings.Join(requests, "<br>"), r.does, r.needs)
+			text += fmt.Sprintf("| %s | %s | %s |\n", strings.Join(requests, "<br>"), r.description, r.needs)
 			requests = nil
 		}
 	}
@@ -83,7 +83,7 @@ func TestNoRouteHidesAnother(t *testing.T) {
 	find := finder()
 	for _, s := range allRoutes() {
 		for _, r := range s.routes {
-			if got := find(r.method, r.path); got.path != r.path || got.does != r.does {
+			if got := find(r.method, r.path); got.path != r.path || got.description != r.description {
 				t.Errorf("%s %s is served by %s %s", r.method, r.path, got.method, got.path)
 			}
 		}

@@ -104,7 +104,7 @@ func (a *statsAPI) servePartitionedStats(name protocol.TopicName, w http.Respons
 
 func (a *statsAPI) statsAtOwner(ctx context.Context, name protocol.TopicName, query url.Values) (*topic.Stats, error) {
 	stats := &topic.Stats{}
-	err := a.owners.atOwner(ctx, name, call{method: http.MethodGet, below: "/stats", query: query, answer: stats}, func() (err error) {
+	err := a.owners.atOwner(ctx, name, peerCall{method: http.MethodGet, subpath: "/stats", query: query, answer: stats}, func() (err error) {
 		stats, err = a.statsHere(ctx, name, query)
 		return err
 	})

@@ -44,7 +44,7 @@ func (a *subscriptionsAPI) listSubscriptions(name protocol.TopicName, w http.Res
 			names = append(names, c.Readers...)
 		}
 		slices.Sort(names)
-		return answer(w)(slices.Compact(names), err)
+		return replyList(w)(slices.Compact(names), err)
 	}
 	return a.owners.plainOrPartitioned(w, r, name, func() error {
 		c, err := a.topics.Connected(r.Context(), name)
@@ -60,7 +60,7 @@ func (a *subscriptionsAPI) listSubscriptions(name protocol.TopicName, w http.Res
 	})
 }
 
-// withProperties answers what show makes of a subscription's properties, by the topics or partitions that have it.
+// withProperties collects a subscription's properties from the topic or from each partition, and answers what show makes of them.
 func (a *subscriptionsAPI) withProperties(show func(byTopic map[string]map[string]string) object) http.HandlerFunc {
 	return a.on.topic(func(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
 		here := func(p protocol.TopicName) (map[string]string, error) {
@@ -70,7 +70,7 @@ func (a *subscriptionsAPI) withProperties(show func(byTopic map[string]map[strin
 			properties, err := here(name)
 			return reply(w, show(map[string]map[string]string{name.String(): properties}), err)
 		}, func(n int) error {
-			all, err := askEach(a.owners, r, name, n, question[map[string]string]{subscriptionPath(subscriptionOf(r)) + "/properties", here})
+			all, err := queryPartitions(a.owners, r, name, n, partitionQuery[map[string]string]{subscriptionPath(subscriptionOf(r)) + "/properties", here})
 			return reply(w, show(all), err)
 		})
 	})
@@ -99,7 +99,7 @@ func (a *subscriptionsAPI) setSubscriptionProperties(name protocol.TopicName, w 
 	if err := readJSON(r, &properties); err != nil {
 		return err
 	}
-	return a.owners.changeWhole(w, r, name, properties, func(p protocol.TopicName) error {
+	return a.owners.changeTopic(w, r, name, properties, func(p protocol.TopicName) error {
 		return a.subscriptions.SetSubscriptionProperties(r.Context(), p, subscriptionOf(r), properties)
 	})
 }
@@ -109,17 +109,17 @@ func (a *subscriptionsAPI) deleteSubscription(name protocol.TopicName, w http.Re
 	remove := func(name protocol.TopicName) error {
 		return a.subscriptions.DeleteSubscription(ctx, name, subscription, forced(r))
 	}
-	return a.owners.plainOrPartitioned(w, r, name, func() error { return answerDone(w, remove(name)) }, func(n int) error {
-		c := call{method: http.MethodDelete, below: subscriptionPath(subscription), force: forced(r)}
-		return answerDone(w, somePartition(name, n, fmt.Errorf("%q: %w", subscription, topic.ErrNoSubscription), func(p protocol.TopicName) error {
+	return a.owners.plainOrPartitioned(w, r, name, func() error { return replyNoContent(w, remove(name)) }, func(n int) error {
+		c := peerCall{method: http.MethodDelete, subpath: subscriptionPath(subscription), force: forced(r)}
+		return replyNoContent(w, changeWhereNeeded(name, n, fmt.Errorf("%q: %w", subscription, topic.ErrNoSubscription), func(p protocol.TopicName) error {
 			return a.owners.atOwner(ctx, p, c, func() error { return remove(p) })
 		}))
 	})
 }
 
-// somePartition makes a change to all partitions. Those that answer with the status of needless have it already, which is
-// an error only if all do.
-func somePartition(name protocol.TopicName, n int, needless error, change func(protocol.TopicName) error) error {
+// changeWhereNeeded makes a change to all partitions. One that answers with the status of needless has it already, which is an
+// error only if all do.
+func changeWhereNeeded(name protocol.TopicName, n int, needless error, change func(protocol.TopicName) error) error {
 	var changed atomic.Bool
 	err := broker.EachPartition(name, n, func(p protocol.TopicName) error {
 		err := change(p)
@@ -156,30 +156,30 @@ func (a *subscriptionsAPI) createSubscription(name protocol.TopicName, w http.Re
 		return err
 	}
 	subscribe := func(name protocol.TopicName) error { return a.subscribe(ctx, name, s) }
-	return a.owners.plainOrPartitioned(w, r, name, func() error { return answerDone(w, subscribe(name)) }, func(n int) error {
-		return answerDone(w, somePartition(name, n, fmt.Errorf("%q: %w", s.name, broker.ErrSubscriptionExists), subscribe))
+	return a.owners.plainOrPartitioned(w, r, name, func() error { return replyNoContent(w, subscribe(name)) }, func(n int) error {
+		return replyNoContent(w, changeWhereNeeded(name, n, fmt.Errorf("%q: %w", s.name, broker.ErrSubscriptionExists), subscribe))
 	})
 }
 
 func (a *subscriptionsAPI) subscribe(ctx context.Context, name protocol.TopicName, s newSubscription) error {
-	return a.owners.atOwner(ctx, name, call{method: http.MethodPut, below: subscriptionPath(s.name), body: s}, func() error {
+	return a.owners.atOwner(ctx, name, peerCall{method: http.MethodPut, subpath: subscriptionPath(s.name), body: s}, func() error {
 		return a.subscriptions.CreateSubscription(ctx, name, s.name, s.MessageID, s.Properties)
 	})
 }
 
-// adoptPartitions gives the subscriptions of a topic to the stranded topics that become its partitions when it grows to n.
+// adoptPartitions gives the subscriptions of a topic to the orphaned topics that become its partitions when it grows to n.
 // Other new partitions get them when they are created.
 func (a *subscriptionsAPI) adoptPartitions(ctx context.Context, name protocol.TopicName, n int) error {
 	now, err := a.catalog.Partitions(ctx, name)
 	if err != nil || now == 0 {
 		return err
 	}
-	stranded, err := a.catalog.StoredPartitions(ctx, name)
-	if stranded = slices.DeleteFunc(stranded, func(i int) bool { return i < now || i >= n }); err != nil || len(stranded) == 0 {
+	orphaned, err := a.catalog.StoredPartitions(ctx, name)
+	if orphaned = slices.DeleteFunc(orphaned, func(i int) bool { return i < now || i >= n }); err != nil || len(orphaned) == 0 {
 		return err
 	}
 	subscriptions, err := a.subscriptions.ListSubscriptions(ctx, name)
-	for _, i := range stranded {
+	for _, i := range orphaned {
 		for _, subscription := range subscriptions {
 			earliest := newSubscription{MessageID: broker.MessageID{Ledger: -1, Entry: -1}, name: subscription}
 			if err := a.subscribe(ctx, name.WithPartition(i), earliest); err != nil && statusOf(err) != http.StatusConflict {
@@ -195,7 +195,7 @@ func (a *subscriptionsAPI) connected(r *http.Request, name protocol.TopicName, n
 	all := make([]broker.Connected, n)
 	return all, broker.EachPartition(name, n, func(p protocol.TopicName) error {
 		c := &all[p.Partition]
-		err := a.owners.atOwner(r.Context(), p, call{method: http.MethodGet, below: "/connected", answer: c}, func() (err error) {
+		err := a.owners.atOwner(r.Context(), p, peerCall{method: http.MethodGet, subpath: "/connected", answer: c}, func() (err error) {
 			*c, err = a.topics.Connected(r.Context(), p)
 			return err
 		})

@@ -73,7 +73,7 @@ func (a *topicsAPI) createPartitions(name protocol.TopicName, w http.ResponseWri
 		if err := a.catalog.CreatePartitions(r.Context(), name, wanted.Partitions); err != nil {
 			return err
 		}
-		return answerDone(w, a.setTopicProperties(r.Context(), name, wanted.Properties))
+		return replyNoContent(w, a.setTopicProperties(r.Context(), name, wanted.Properties))
 	}
 	if name.IsPersistent() {
 		return create()
@@ -89,7 +89,7 @@ func (a *topicsAPI) updatePartitions(name protocol.TopicName, w http.ResponseWri
 	if err != nil {
 		return err
 	}
-	return answerDone(w, a.catalog.UpdatePartitions(r.Context(), name, wanted.Partitions))
+	return replyNoContent(w, a.catalog.UpdatePartitions(r.Context(), name, wanted.Partitions))
 }
 
 var errNoPartitions = errors.New("the number of partitions must be more than 0")
@@ -124,8 +124,8 @@ func (a *topicsAPI) createMissedPartitions(name protocol.TopicName, w http.Respo
 	if err != nil || n == 0 {
 		return cmp.Or(err, fmt.Errorf("partitioned %w: %s", broker.ErrNoSuchTopic, name))
 	}
-	return answerDone(w, broker.EachPartition(name, n, func(p protocol.TopicName) error {
-		err := a.owners.atOwner(r.Context(), p, call{method: http.MethodPut}, func() error { return a.topics.CreateTopic(r.Context(), p) })
+	return replyNoContent(w, broker.EachPartition(name, n, func(p protocol.TopicName) error {
+		err := a.owners.atOwner(r.Context(), p, peerCall{method: http.MethodPut}, func() error { return a.topics.CreateTopic(r.Context(), p) })
 		if statusOf(err) == http.StatusConflict {
 			return nil
 		}
@@ -146,7 +146,7 @@ func (a *topicsAPI) createTopic(name protocol.TopicName, w http.ResponseWriter, 
 	if err := a.topics.CreateTopic(r.Context(), name); err != nil {
 		return err
 	}
-	return answerDone(w, a.setTopicProperties(r.Context(), name, properties))
+	return replyNoContent(w, a.setTopicProperties(r.Context(), name, properties))
 }
 
 func topicProperties(ctx context.Context, policies Policies, name protocol.TopicName) (map[string]string, error) {
@@ -169,10 +169,10 @@ func (a *topicsAPI) serveConnected(name protocol.TopicName, w http.ResponseWrite
 	return a.owners.plainOrPartitioned(w, r, name, func() error {
 		c, err := a.topics.Connected(r.Context(), name)
 		return reply(w, c, err)
-	}, refuseWhole(name, topic.ErrNotAllowed))
+	}, refusePartitioned(name, topic.ErrNotAllowed))
 }
 
-// checkUnused comes before the first partition is deleted.
+// checkUnused runs before the first partition is deleted, so that a topic in use is not deleted in part.
 func (a *topicsAPI) checkUnused(r *http.Request, name protocol.TopicName) error {
 	if forced(r) {
 		return nil
@@ -189,7 +189,7 @@ func (a *topicsAPI) checkUnused(r *http.Request, name protocol.TopicName) error 
 }
 
 func (a *topicsAPI) deleteTopic(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
-	return answerDone(w, a.topics.DeleteTopic(r.Context(), name, forced(r)))
+	return replyNoContent(w, a.topics.DeleteTopic(r.Context(), name, forced(r)))
 }
 
 // deletePartitions is served by any broker.
@@ -198,8 +198,8 @@ func (a *topicsAPI) deletePartitions(name protocol.TopicName, w http.ResponseWri
 		return err
 	}
 	ctx := r.Context()
-	return answerDone(w, a.catalog.DeletePartitions(ctx, name, func(partition protocol.TopicName) error {
-		return a.owners.atOwner(ctx, partition, call{method: http.MethodDelete, force: forced(r)}, func() error {
+	return replyNoContent(w, a.catalog.DeletePartitions(ctx, name, func(partition protocol.TopicName) error {
+		return a.owners.atOwner(ctx, partition, peerCall{method: http.MethodDelete, force: forced(r)}, func() error {
 			return a.topics.DeleteTopic(ctx, partition, forced(r))
 		})
 	}))
@@ -209,9 +209,9 @@ func forced(r *http.Request) bool { return r.URL.Query().Get("force") == "true" 
 
 func (a *topicsAPI) unload(name protocol.TopicName, w http.ResponseWriter, r *http.Request) error {
 	ctx := r.Context()
-	return a.owners.plainOrPartitioned(w, r, name, func() error { return answerDone(w, a.topics.Unload(ctx, name)) }, func(n int) error {
-		return answerDone(w, broker.EachPartition(name, n, func(p protocol.TopicName) error {
-			return a.owners.atOwner(ctx, p, call{method: http.MethodPut, below: "/unload"}, func() error { return a.topics.Unload(ctx, p) })
+	return a.owners.plainOrPartitioned(w, r, name, func() error { return replyNoContent(w, a.topics.Unload(ctx, name)) }, func(n int) error {
+		return replyNoContent(w, broker.EachPartition(name, n, func(p protocol.TopicName) error {
+			return a.owners.atOwner(ctx, p, peerCall{method: http.MethodPut, subpath: "/unload"}, func() error { return a.topics.Unload(ctx, p) })
 		}))
 	})
 }
@@ -235,7 +235,7 @@ func (a *topicsAPI) terminatePartitions(name protocol.TopicName, w http.Response
 	last := make([]broker.MessageID, n)
 	err = broker.EachPartition(name, n, func(p protocol.TopicName) error {
 		id := &last[p.Partition]
-		return a.owners.atOwner(ctx, p, call{method: http.MethodPost, below: "/terminate", answer: id}, func() (err error) {
+		return a.owners.atOwner(ctx, p, peerCall{method: http.MethodPost, subpath: "/terminate", answer: id}, func() (err error) {
 			*id, err = a.topics.Terminate(ctx, p)
 			return err
 		})

@@ -46,7 +46,7 @@ func (br *Brokers) ListBrokers() (names []string) {
 	return sortedSet(names)
 }
 
-// Leader returns the broker that does the work of which the cluster needs only one: it deletes what topics have left.
+// Leader returns the broker that deletes the leftover ledgers of deleted topics.
 func (br *Brokers) Leader() Member {
 	return candidate(metadata.LeftoversPrefix, br.live())
 }
@@ -66,7 +66,7 @@ func (br *Brokers) BundlesOfBroker(ctx context.Context, name string) (bundles []
 	if err != nil {
 		return nil, err
 	}
-	items, err := br.meta.items(ctx, metadata.OwnersPrefix)
+	items, err := br.meta.list(ctx, metadata.OwnersPrefix)
 	for _, item := range items {
 		if info, _ := decodeOwner(item); info.Broker == m.ID && (m.Incarnation == "" || m.Incarnation == info.Incarnation) {
 			bundle, _ := url.PathUnescape(item.Key[len(metadata.OwnersPrefix):]) // metadata.Escape has made it
@@ -81,7 +81,7 @@ type Bookie = metadata.BookieInfo
 
 // Bookies returns the registered bookies, running or not, but for those that were given up as lost.
 func (br *Brokers) Bookies(ctx context.Context) ([]Bookie, error) {
-	items, err := br.meta.items(ctx, metadata.BookiesPrefix)
+	items, err := br.meta.list(ctx, metadata.BookiesPrefix)
 	bookies := make([]Bookie, len(items))
 	for i, item := range items {
 		err = cmp.Or(err, json.Unmarshal(item.Value, &bookies[i]))

@@ -28,7 +28,7 @@ func (bs *Bundles) BundlesInUse(ctx context.Context, ns protocol.NamespaceName) 
 		return nil, err
 	}
 	prefix := metadata.OwnerPrefix(ns.Tenant, ns.Local())
-	items, err := bs.meta.items(ctx, prefix)
+	items, err := bs.meta.list(ctx, prefix)
 	for _, item := range items {
 		info, _ := decodeOwner(item) // a retired bundle has no owner
 		if r, bad := all.Named(item.Key[len(prefix):]); bad == nil && info.Broker != "" {
@@ -41,23 +41,23 @@ func (bs *Bundles) BundlesInUse(ctx context.Context, ns protocol.NamespaceName) 
 // UnloadBundle closes the topics of a bundle on its owner, and gives the bundle to the named broker. Without a name, the
 // next lookup decides.
 func (bs *Bundles) UnloadBundle(ctx context.Context, ns protocol.NamespaceName, r Range, destination string) (err error) {
-	dep := &departure{why: reasonAdmin, movedAt: time.Now().UnixMilli()}
+	tr := &transfer{reason: reasonAdmin, movedAt: time.Now().UnixMilli()}
 	if destination != "" {
-		if dep.to, err = bs.brokers.brokerNamed(destination); err != nil {
+		if tr.to, err = bs.brokers.brokerNamed(destination); err != nil {
 			return fmt.Errorf("%w: %w", ErrBadDestination, err)
 		}
-		if report, _ := bs.load.reportOf(dep.to); report.Leaving {
-			return fmt.Errorf("%w: %s is shutting down", ErrBadDestination, dep.to.Name())
+		if report, _ := bs.load.reportOf(tr.to); report.Leaving {
+			return fmt.Errorf("%w: %s is shutting down", ErrBadDestination, tr.to.Name())
 		}
 	}
-	b, err := bs.lookups.takeBundle(ctx, ns, r)
+	b, err := bs.lookups.acquireBundle(ctx, ns, r)
 	if err != nil {
 		return err
 	}
 	if destination == "" {
-		dep.movedAt = b.movedAt
+		tr.movedAt = b.movedAt
 	}
-	return bs.mover.move(ctx, b, dep)
+	return bs.mover.move(ctx, b, tr)
 }
 
 // maxSplitPositions keeps a split within one transaction.
@@ -69,15 +69,15 @@ func (bs *Bundles) SplitBundle(ctx context.Context, ns protocol.NamespaceName, r
 	if len(at) == 0 || len(at) > maxSplitPositions || slices.Min(at) <= r.Low || slices.Max(at) >= r.High {
 		return fmt.Errorf("%w: a split of %s takes 1 to %d positions between %d and %d", ErrBadBundle, r, maxSplitPositions, r.Low, r.High)
 	}
-	b, err := bs.lookups.takeBundle(ctx, ns, r)
+	b, err := bs.lookups.acquireBundle(ctx, ns, r)
 	if err != nil {
 		return err
 	}
-	dep := &departure{why: reasonAdmin, movedAt: b.movedAt}
+	tr := &transfer{reason: reasonAdmin, movedAt: b.movedAt}
 	if !release {
-		dep.to = bs.brokers.live()[0]
+		tr.to = bs.brokers.live()[0]
 	}
-	return bs.mover.split(ctx, b, dep, at, maxBundles)
+	return bs.mover.split(ctx, b, tr, at, maxBundles)
 }
 
 // BundleTraffic returns the traffic of each broker's busiest bundle of a namespace. Some may have been split since.
@@ -85,7 +85,7 @@ func (bs *Bundles) BundleTraffic(ctx context.Context, ns protocol.NamespaceName)
 	l := bs.load
 	reports := []storedReport{{Hottest: l.last.Load().hottest()}}
 	if bs.brokers.opts.clustered() {
-		reports, err = l.wholeReports(ctx, bs.brokers.live())
+		reports, err = l.fullReports(ctx, bs.brokers.live())
 	}
 	traffic = map[Range]float64{}
 	for _, report := range reports {

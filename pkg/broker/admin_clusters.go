@@ -32,7 +32,7 @@ type Clusters struct {
 
 // ListClusters returns the names of this cluster and of those that were registered, sorted.
 func (cl *Clusters) ListClusters(ctx context.Context) ([]string, error) {
-	items, err := cl.meta.items(ctx, metadata.ClustersPrefix)
+	items, err := cl.meta.list(ctx, metadata.ClustersPrefix)
 	names := []string{cl.name}
 	for _, item := range items {
 		names = append(names, nameBelow(metadata.ClustersPrefix, item))

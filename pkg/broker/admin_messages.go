@@ -19,7 +19,7 @@ import (
 // Messages finds and reads entries of a topic without partitions, or of one partition, on its owner.
 type Messages struct{ caller *topicCaller }
 
-// MessageID is the place of an entry as clients write it: -1 twice is the earliest, the largest number twice the latest.
+// MessageID is an entry's id as clients write it: -1:-1 is the earliest, MaxInt64 in both fields the latest.
 type MessageID struct {
 	Ledger int64 `json:"ledgerId"`
 	Entry  int64 `json:"entryId"`
@@ -37,14 +37,14 @@ func IDAt(p ledger.Position) MessageID {
 	return MessageID{int64(p.Ledger), int64(p.Entry)}
 }
 
-// Place is Pulsar's ResetCursorData: a message, and whether a request leaves it out.
-type Place struct {
+// MessagePosition is Pulsar's ResetCursorData: a message, and whether a request excludes it.
+type MessagePosition struct {
 	MessageID
 	BatchIndex int32 `json:"batchIndex"` // negative: the whole entry
 	Excluded   bool  `json:"excluded"`
 }
 
-func (p Place) inTopic() topic.Place {
+func (p MessagePosition) inTopic() topic.Place {
 	at := p.position()
 	if at != ledger.Latest {
 		at.Entry = min(at.Entry, math.MaxInt64/2) // so that the entries behind it can be counted
@@ -63,8 +63,8 @@ type StoredEntry struct {
 // ReadEntry reads one entry of a topic, acknowledged or not.
 func (m *Messages) ReadEntry(ctx context.Context, name protocol.TopicName, ledgerID, entry int64) (StoredEntry, error) {
 	at := ledger.Position{Ledger: ledger.ID(ledgerID), Entry: ledger.EntryID(entry)}
-	payload, err := onTopic(ctx, m.caller, name, func(h *hosted, done func([]byte, error)) {
-		h.t.ReadEntry(at, func(payload []byte, err error) { done(bytes.Clone(payload), err) })
+	payload, err := onTopic(ctx, m.caller, name, func(lt *loadedTopic, done func([]byte, error)) {
+		lt.topic.ReadEntry(at, func(payload []byte, err error) { done(bytes.Clone(payload), err) })
 	})
 	if err != nil {
 		return StoredEntry{}, err
@@ -88,7 +88,7 @@ func parseEntry(payload []byte) (e StoredEntry, err error) {
 	return e, err
 }
 
-func (m *Messages) findEntry(ctx context.Context, name protocol.TopicName, find func(*hosted, func(ledger.Position, error))) (MessageID, error) {
+func (m *Messages) findEntry(ctx context.Context, name protocol.TopicName, find func(*loadedTopic, func(ledger.Position, error))) (MessageID, error) {
 	p, err := onTopic(ctx, m.caller, name, find)
 	return IDAt(p), err
 }
@@ -99,18 +99,18 @@ func (m *Messages) FindInBacklog(ctx context.Context, name protocol.TopicName, s
 	if err := checkSubscription(subscription, nil); err != nil {
 		return MessageID{}, err
 	}
-	return m.findEntry(ctx, name, func(h *hosted, done func(ledger.Position, error)) {
-		h.t.FindInBacklog(subscription, n, func(p ledger.Position, err error) {
-			if !errors.Is(err, topic.ErrNoSubscription) || !h.policies.Load().AutoSubscriptionCreation.Allow {
+	return m.findEntry(ctx, name, func(lt *loadedTopic, done func(ledger.Position, error)) {
+		lt.topic.FindInBacklog(subscription, n, func(p ledger.Position, err error) {
+			if !errors.Is(err, topic.ErrNoSubscription) || !lt.policies.Load().AutoSubscriptionCreation.Allow {
 				done(p, err)
 				return
 			}
-			h.t.CreateSubscription(subscription, ledger.Earliest, nil, func(err error) {
+			lt.topic.CreateSubscription(subscription, ledger.Earliest, nil, func(err error) {
 				if err != nil {
 					done(p, err)
 					return
 				}
-				h.t.FindInBacklog(subscription, n, done)
+				lt.topic.FindInBacklog(subscription, n, done)
 			})
 		})
 	})
@@ -118,26 +118,26 @@ func (m *Messages) FindInBacklog(ctx context.Context, name protocol.TopicName, s
 
 // FindNth returns entry n, counted from 1 at either end of the topic, or the nearest one.
 func (m *Messages) FindNth(ctx context.Context, name protocol.TopicName, n int64, fromEnd bool) (MessageID, error) {
-	return m.findEntry(ctx, name, func(h *hosted, done func(ledger.Position, error)) { done(h.t.FindNth(n, fromEnd)) })
+	return m.findEntry(ctx, name, func(lt *loadedTopic, done func(ledger.Position, error)) { done(lt.topic.FindNth(n, fromEnd)) })
 }
 
 // FindTime returns the first entry that was published at a time or later.
 func (m *Messages) FindTime(ctx context.Context, name protocol.TopicName, millis int64) (MessageID, error) {
-	return m.findEntry(ctx, name, func(h *hosted, done func(ledger.Position, error)) { h.t.FindTime(millis, done) })
+	return m.findEntry(ctx, name, func(lt *loadedTopic, done func(ledger.Position, error)) { lt.topic.FindTime(millis, done) })
 }
 
 // FindIndex returns the entry with the message of an index.
 func (m *Messages) FindIndex(ctx context.Context, name protocol.TopicName, index int64) (MessageID, error) {
-	return m.findEntry(ctx, name, func(h *hosted, done func(ledger.Position, error)) { h.t.FindIndex(index, done) })
+	return m.findEntry(ctx, name, func(lt *loadedTopic, done func(ledger.Position, error)) { lt.topic.FindIndex(index, done) })
 }
 
 // LastMessage returns where a topic ends.
-func (m *Messages) LastMessage(ctx context.Context, name protocol.TopicName) (Place, error) {
-	last, err := onTopic(ctx, m.caller, name, func(h *hosted, done func(topic.LastMessage, error)) { h.t.LastMessage(done) })
-	return Place{MessageID: IDAt(last.Position), BatchIndex: last.BatchIndex}, err
+func (m *Messages) LastMessage(ctx context.Context, name protocol.TopicName) (MessagePosition, error) {
+	last, err := onTopic(ctx, m.caller, name, func(lt *loadedTopic, done func(topic.LastMessage, error)) { lt.topic.LastMessage(done) })
+	return MessagePosition{MessageID: IDAt(last.Position), BatchIndex: last.BatchIndex}, err
 }
 
-// BytesAfter estimates the size of the entries behind one.
-func (m *Messages) BytesAfter(ctx context.Context, name protocol.TopicName, at Place) (int64, error) {
-	return onTopic(ctx, m.caller, name, func(h *hosted, done func(int64, error)) { done(h.t.BytesAfter(at.inTopic().Position)) })
+// BytesAfter estimates the size of the entries after a position.
+func (m *Messages) BytesAfter(ctx context.Context, name protocol.TopicName, at MessagePosition) (int64, error) {
+	return onTopic(ctx, m.caller, name, func(lt *loadedTopic, done func(int64, error)) { done(lt.topic.BytesAfter(at.inTopic().Position)) })
 }

@@ -56,7 +56,7 @@ func (ps *Policies) PoliciesOfNamespace(ctx context.Context, ns protocol.Namespa
 	if err == nil {
 		own, err = policy.Decode(r.fields[fieldPolicies])
 	}
-	return own, ps.config.inForce(policy.Policies{}, own).Over(ps.config.optionsAsPolicies()), err
+	return own, ps.config.effectivePolicies(policy.Policies{}, own).Over(ps.config.optionsAsPolicies()), err
 }
 
 // EditTopicPolicies changes the policies of a topic, for all its partitions. edit may be called more than once.
@@ -127,7 +127,7 @@ func (ps *Policies) edited(object json.RawMessage, below policy.Policies, edit f
 	return json.Marshal(fields)
 }
 
-// checkChange compares with other levels only what has been set anew: they may have changed since the rest was.
+// checkChange validates p. It compares with other levels only what has just been set: they may have changed since the rest was.
 func (ps *Policies) checkChange(before, p, below policy.Policies) error {
 	err := p.Check(ps.ClusterName())
 	if most := ps.config.opts.MaxMessageSize; setAnew(before.MaxMessageSize, p.MaxMessageSize) && int(*p.MaxMessageSize) > most {

@@ -26,18 +26,18 @@ type Subscriptions struct {
 // ErrSubscriptionExists says that a subscription of the name is there already.
 var ErrSubscriptionExists = errors.New("the topic has this subscription already")
 
-// ListSubscriptions returns the names of the durable subscriptions of a topic. Of a partitioned one any broker tells them, and
-// opens no partition for it.
+// ListSubscriptions returns the names of a topic's durable subscriptions. For a partitioned topic any broker can answer, and opens
+// no partition.
 func (s *Subscriptions) ListSubscriptions(ctx context.Context, name protocol.TopicName) ([]string, error) {
 	n, err := s.catalog.Partitions(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	if n == 0 {
-		return onTopic(ctx, s.caller, name, func(h *hosted, done func([]string, error)) { done(h.t.Subscriptions(), nil) })
+		return onTopic(ctx, s.caller, name, func(lt *loadedTopic, done func([]string, error)) { done(lt.topic.Subscriptions(), nil) })
 	}
 	prefix := strings.TrimSuffix(metadata.CursorPrefix(topic.Key(name.WithPartition(0))), "0/")
-	cursors, err := s.meta.items(ctx, prefix)
+	cursors, err := s.meta.list(ctx, prefix)
 	return cursorNames(slices.DeleteFunc(cursors, func(cursor metadata.Item) bool {
 		index, _, _ := strings.Cut(cursor.Key[len(prefix):], "/")
 		i, _ := strconv.Atoi(index)
@@ -59,33 +59,37 @@ func (s *Subscriptions) CreateSubscription(ctx context.Context, name protocol.To
 			return err
 		}
 	}
-	return s.caller.change(ctx, name, func(h *hosted, done func(error)) {
-		if slices.Contains(h.t.Subscriptions(), subscription) {
+	return s.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) {
+		if slices.Contains(lt.topic.Subscriptions(), subscription) {
 			done(fmt.Errorf("%q: %w", subscription, ErrSubscriptionExists))
 			return
 		}
-		h.t.CreateSubscription(subscription, start.position(), properties, done)
+		lt.topic.CreateSubscription(subscription, start.position(), properties, done)
 	})
 }
 
 // DeleteSubscription removes a subscription; connected consumers are topic.ErrConsumerBusy, unless forced.
 func (s *Subscriptions) DeleteSubscription(ctx context.Context, name protocol.TopicName, subscription string, force bool) error {
-	return s.caller.change(ctx, name, func(h *hosted, done func(error)) {
-		h.t.Unsubscribe(topic.UnsubscribeRequest{Subscription: subscription, Force: force}, done)
+	return s.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) {
+		lt.topic.Unsubscribe(topic.UnsubscribeRequest{Subscription: subscription, Force: force}, done)
 	})
 }
 
-// SubscriptionProperties returns those of a subscription, which are not to be changed.
+// SubscriptionProperties returns a map that the caller must not change.
 func (s *Subscriptions) SubscriptionProperties(ctx context.Context, name protocol.TopicName, subscription string) (map[string]string, error) {
-	return onTopic(ctx, s.caller, name, func(h *hosted, done func(map[string]string, error)) { h.t.SubscriptionProperties(subscription, done) })
+	return onTopic(ctx, s.caller, name, func(lt *loadedTopic, done func(map[string]string, error)) {
+		lt.topic.SubscriptionProperties(subscription, done)
+	})
 }
 
-// SetSubscriptionProperties replaces all of them.
+// SetSubscriptionProperties replaces all properties of a subscription.
 func (s *Subscriptions) SetSubscriptionProperties(ctx context.Context, name protocol.TopicName, subscription string, properties map[string]string) error {
 	if err := checkSubscription(subscription, properties); err != nil {
 		return err
 	}
-	return s.caller.change(ctx, name, func(h *hosted, done func(error)) { h.t.SetSubscriptionProperties(subscription, properties, done) })
+	return s.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) {
+		lt.topic.SetSubscriptionProperties(subscription, properties, done)
+	})
 }
 
 // ClearBacklog acknowledges all messages of a subscription; of all durable ones for "".
@@ -95,32 +99,32 @@ func (s *Subscriptions) ClearBacklog(ctx context.Context, name protocol.TopicNam
 
 // Skip acknowledges the first entries of a backlog.
 func (s *Subscriptions) Skip(ctx context.Context, name protocol.TopicName, subscription string, entries int64) error {
-	return s.caller.change(ctx, name, func(h *hosted, done func(error)) { h.t.Skip(subscription, entries, done) })
+	return s.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) { lt.topic.Skip(subscription, entries, done) })
 }
 
 // Expire acknowledges the messages of a subscription that are older than age; of all durable ones for "".
 func (s *Subscriptions) Expire(ctx context.Context, name protocol.TopicName, subscription string, age time.Duration) error {
-	return s.caller.change(ctx, name, func(h *hosted, done func(error)) { h.t.Expire(subscription, age, done) })
+	return s.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) { lt.topic.Expire(subscription, age, done) })
 }
 
-// ExpireTo acknowledges the messages up to one.
-func (s *Subscriptions) ExpireTo(ctx context.Context, name protocol.TopicName, subscription string, to Place) error {
-	return s.caller.change(ctx, name, func(h *hosted, done func(error)) { h.t.ExpireTo(subscription, to.inTopic(), done) })
+// ExpireTo acknowledges the messages up to a position.
+func (s *Subscriptions) ExpireTo(ctx context.Context, name protocol.TopicName, subscription string, to MessagePosition) error {
+	return s.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) { lt.topic.ExpireTo(subscription, to.inTopic(), done) })
 }
 
 // Reset moves a subscription to a message. Its consumers connect again.
-func (s *Subscriptions) Reset(ctx context.Context, name protocol.TopicName, subscription string, to Place) error {
-	return s.caller.change(ctx, name, func(h *hosted, done func(error)) { h.t.Reset(subscription, to.inTopic(), done) })
+func (s *Subscriptions) Reset(ctx context.Context, name protocol.TopicName, subscription string, to MessagePosition) error {
+	return s.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) { lt.topic.Reset(subscription, to.inTopic(), done) })
 }
 
 // ResetToTime is Reset to the first message that was published at a time or later.
 func (s *Subscriptions) ResetToTime(ctx context.Context, name protocol.TopicName, subscription string, millis int64) error {
-	return s.caller.change(ctx, name, func(h *hosted, done func(error)) { h.t.ResetToTime(subscription, millis, done) })
+	return s.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) { lt.topic.ResetToTime(subscription, millis, done) })
 }
 
-// AnalyzeBacklog counts the messages of a backlog from one on, for at most so long.
-func (s *Subscriptions) AnalyzeBacklog(ctx context.Context, name protocol.TopicName, subscription string, from Place, within time.Duration) (topic.Analysis, error) {
-	return onTopic(ctx, s.caller, name, func(h *hosted, done func(topic.Analysis, error)) {
-		h.t.Analyze(subscription, from.inTopic().Position, within, done)
+// AnalyzeBacklog counts the messages of a backlog from a position, within a time limit.
+func (s *Subscriptions) AnalyzeBacklog(ctx context.Context, name protocol.TopicName, subscription string, from MessagePosition, within time.Duration) (topic.Analysis, error) {
+	return onTopic(ctx, s.caller, name, func(lt *loadedTopic, done func(topic.Analysis, error)) {
+		lt.topic.Analyze(subscription, from.inTopic().Position, within, done)
 	})
 }

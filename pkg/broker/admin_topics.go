@@ -19,7 +19,7 @@ type Topics struct {
 	caller  *topicCaller
 	catalog *Catalog
 	lookups *Lookups
-	loaded  *topics
+	loaded  *loadedTopics
 }
 
 // ErrPartitioned says that a request is for topics without partitions.
@@ -33,7 +33,7 @@ func (t *Topics) CreateTopic(ctx context.Context, name protocol.TopicName) error
 	err := errConflict
 	for errors.Is(err, errConflict) {
 		var r topicRecords
-		if r, err = t.catalog.topicRecords(ctx, name); err != nil || r.stored || name.Partition < 0 && r.whole.version != 0 {
+		if r, err = t.catalog.topicRecords(ctx, name); err != nil || r.stored || name.Partition < 0 && r.parent.version != 0 {
 			return cmp.Or(err, ErrTopicExists)
 		}
 		err = t.catalog.create(ctx, r, true)
@@ -41,25 +41,25 @@ func (t *Topics) CreateTopic(ctx context.Context, name protocol.TopicName) error
 	if err != nil {
 		return err
 	}
-	return t.caller.change(ctx, name, func(_ *hosted, done func(error)) { done(nil) })
+	return t.caller.call(ctx, name, func(_ *loadedTopic, done func(error)) { done(nil) })
 }
 
 func (t *Topics) createNonPersistent(ctx context.Context, name protocol.TopicName) error {
 	if err := t.catalog.checkTopic(ctx, name); !errors.Is(err, errNoSuchTopic) {
 		return cmp.Or(err, ErrTopicExists)
 	}
-	b, err := t.lookups.take(ctx, name)
+	b, err := t.lookups.acquire(ctx, name)
 	if err == nil {
-		_, err = await(ctx, "create "+name.String(), func(done func(*hosted, error)) { t.loaded.open(name, b, done) })
+		_, err = await(ctx, "create "+name.String(), func(done func(*loadedTopic, error)) { t.loaded.open(name, b, done) })
 	}
 	return err
 }
 
-// DeleteTopic removes a topic without partitions, or one partition, with messages and subscriptions. Connected producers
-// and consumers are topic.ErrInUse, unless forced: then they are closed, and a topic that cannot be opened goes, too. A client that
-// is still there may make a new one.
+// DeleteTopic deletes a topic without partitions, or one partition, with its messages and subscriptions. Connected clients make it
+// fail with topic.ErrInUse. With force they are closed instead, and even a topic that cannot be opened is deleted. A client
+// that reconnects may create the topic again.
 func (t *Topics) DeleteTopic(ctx context.Context, name protocol.TopicName, force bool) error {
-	if ok, err := t.catalog.isThere(ctx, name); !ok {
+	if ok, err := t.catalog.isCreated(ctx, name); !ok {
 		n, unknown := t.catalog.Partitions(ctx, name)
 		if n > 0 {
 			return fmt.Errorf("%s: %w", name, ErrPartitioned)
@@ -70,66 +70,66 @@ func (t *Topics) DeleteTopic(ctx context.Context, name protocol.TopicName, force
 		return err
 	}
 	if !force || !name.IsPersistent() {
-		err := t.caller.change(ctx, name, func(h *hosted, done func(error)) { t.loaded.remove(h, force, done) })
+		err := t.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) { t.loaded.deleteTopic(lt, force, done) })
 		if err == nil && !name.IsPersistent() && name.Partition < 0 {
 			err = t.catalog.deletePolicies(ctx, name)
 		}
 		return err
 	}
-	b, err := t.lookups.take(ctx, name)
+	b, err := t.lookups.acquire(ctx, name)
 	if err != nil {
 		return err
 	}
-	return awaitErr(ctx, "delete "+name.String(), func(done func(error)) { t.loaded.erase(name, b, done) })
+	return awaitErr(ctx, "delete "+name.String(), func(done func(error)) { t.loaded.forceDelete(name, b, done) })
 }
 
 // Terminate makes a topic refuse messages for good, and returns its last one.
 func (t *Topics) Terminate(ctx context.Context, name protocol.TopicName) (MessageID, error) {
-	return onTopic(ctx, t.caller, name, func(h *hosted, done func(MessageID, error)) {
-		h.t.Terminate(func(last ledger.Position, err error) { done(MessageID{int64(last.Ledger), int64(last.Entry)}, err) })
+	return onTopic(ctx, t.caller, name, func(lt *loadedTopic, done func(MessageID, error)) {
+		lt.topic.Terminate(func(last ledger.Position, err error) { done(MessageID{int64(last.Ledger), int64(last.Entry)}, err) })
 	})
 }
 
 // Unload closes a topic if it is loaded: its clients look it up again.
 func (t *Topics) Unload(ctx context.Context, name protocol.TopicName) error {
-	h := t.loaded.serving(name.String())
-	if h == nil {
+	lt := t.loaded.serving(name.String())
+	if lt == nil {
 		return t.catalog.checkTopic(ctx, name)
 	}
-	return awaitErr(ctx, "unload "+h.text, func(done func(error)) { t.loaded.unload(h, done) })
+	return awaitErr(ctx, "unload "+lt.fullName, func(done func(error)) { t.loaded.unload(lt, done) })
 }
 
 // Trim deletes the ledgers that neither a subscription nor retention keeps.
 func (t *Topics) Trim(ctx context.Context, name protocol.TopicName) error {
-	return t.caller.change(ctx, name, func(h *hosted, done func(error)) { h.t.Trim(done) })
+	return t.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) { lt.topic.Trim(done) })
 }
 
 // Truncate clears all backlogs and deletes the messages.
 func (t *Topics) Truncate(ctx context.Context, name protocol.TopicName) error {
-	return t.caller.change(ctx, name, func(h *hosted, done func(error)) { h.t.Truncate(done) })
+	return t.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) { lt.topic.Truncate(done) })
 }
 
 // Compact starts a compaction of a topic that this broker serves.
 func (t *Topics) Compact(ctx context.Context, name protocol.TopicName) error {
-	return t.caller.change(ctx, name, func(h *hosted, done func(error)) { done(h.compact()) })
+	return t.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) { done(lt.compact()) })
 }
 
-// Compactions tells how they went.
+// Compactions returns the state and results of a topic's compactions.
 func (t *Topics) Compactions(ctx context.Context, name protocol.TopicName) (topic.CompactionStats, error) {
-	return onTopic(ctx, t.caller, name, func(h *hosted, done func(topic.CompactionStats, error)) { done(h.t.Compactions(), nil) })
+	return onTopic(ctx, t.caller, name, func(lt *loadedTopic, done func(topic.CompactionStats, error)) { done(lt.topic.Compactions(), nil) })
 }
 
 // CheckBacklogQuotas enforces the quotas of the topics that are open here now, and not at their next check.
 func (t *Topics) CheckBacklogQuotas(ctx context.Context) error {
 	all := t.loaded.all(nil)
 	results := make(chan error, len(all))
-	for _, h := range all {
-		h.exec.PostFunc(func() {
-			if t.loaded.serving(h.text) != h {
+	for _, lt := range all {
+		lt.exec.PostFunc(func() {
+			if t.loaded.serving(lt.fullName) != lt {
 				results <- nil
 				return
 			}
-			h.t.CheckQuotas(func(err error) { results <- err })
+			lt.topic.CheckQuotas(func(err error) { results <- err })
 		})
 	}
 	var errs []error
@@ -143,13 +143,13 @@ func (t *Topics) CheckBacklogQuotas(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
-	return someOf(errs)
+	return joinFirstErrors(errs)
 }
 
 // TopicStats returns the figures of a topic that exists and that this broker serves; it is opened if need be.
 func (t *Topics) TopicStats(ctx context.Context, name protocol.TopicName) (topic.Stats, error) {
-	return onTopic(ctx, t.caller, name, func(h *hosted, done func(topic.Stats, error)) {
-		h.t.Stats(func(st topic.Stats) { done(st, nil) })
+	return onTopic(ctx, t.caller, name, func(lt *loadedTopic, done func(topic.Stats, error)) {
+		lt.topic.Stats(func(st topic.Stats) { done(st, nil) })
 	})
 }
 
@@ -158,10 +158,10 @@ const recallTimeout = time.Second
 
 // StatsOf is TopicStats with options.
 func (t *Topics) StatsOf(ctx context.Context, name protocol.TopicName, o topic.StatsOptions) (*topic.Stats, error) {
-	return onTopic(ctx, t.caller, name, func(h *hosted, done func(*topic.Stats, error)) {
-		gather := executor.Func(sync.OnceFunc(func() { h.stats(o, func(st *topic.Stats) { done(st, nil) }) }))
-		timer := h.exec.After(recallTimeout, gather)
-		h.t.RecallLastPublish(func() {
+	return onTopic(ctx, t.caller, name, func(lt *loadedTopic, done func(*topic.Stats, error)) {
+		gather := executor.Func(sync.OnceFunc(func() { lt.stats(o, func(st *topic.Stats) { done(st, nil) }) }))
+		timer := lt.exec.After(recallTimeout, gather)
+		lt.topic.RecallLastPublish(func() {
 			timer.Stop()
 			gather()
 		})
@@ -170,7 +170,7 @@ func (t *Topics) StatsOf(ctx context.Context, name protocol.TopicName, o topic.S
 
 // Internals returns the ledgers and cursors of a topic.
 func (t *Topics) Internals(ctx context.Context, name protocol.TopicName) (topic.Internals, error) {
-	return onTopic(ctx, t.caller, name, func(h *hosted, done func(topic.Internals, error)) { h.t.Internals(done) })
+	return onTopic(ctx, t.caller, name, func(lt *loadedTopic, done func(topic.Internals, error)) { lt.topic.Internals(done) })
 }
 
 // Connected is what only the owner knows of a topic.
@@ -179,13 +179,13 @@ type Connected struct {
 	Readers []string `json:"readers,omitempty"` // the subscriptions that are not durable
 }
 
-// Connected tells who uses a topic, and does not open it for that.
+// Connected tells who uses a topic, without opening it.
 func (t *Topics) Connected(ctx context.Context, name protocol.TopicName) (Connected, error) {
-	h := t.loaded.serving(name.String())
-	if h == nil {
+	lt := t.loaded.serving(name.String())
+	if lt == nil {
 		return Connected{}, nil
 	}
-	return await(ctx, h.text, func(done func(Connected, error)) {
-		h.exec.PostFunc(func() { done(Connected{h.t.InUse(), h.t.Readers()}, nil) })
+	return await(ctx, lt.fullName, func(done func(Connected, error)) {
+		lt.exec.PostFunc(func() { done(Connected{lt.topic.InUse(), lt.topic.Readers()}, nil) })
 	})
 }

@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"errors"
-	"math"
 	"time"
 
 	"geminga/pkg/auth"
@@ -11,10 +10,10 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// maxAuthFrame bounds what a stranger can make the broker hold. It has room for a proxy's token and its client's.
+// maxAuthFrame bounds what an unauthenticated client can make the broker buffer. It has room for a proxy's token and its client's.
 const maxAuthFrame = 64 << 10
 
-// authState is how far a connection is with showing its credentials. Loop-owned.
+// authState is the progress of a connection's authentication. Loop-owned.
 type authState struct {
 	cancel     context.CancelFunc // set while providers check credentials
 	checked    time.Time          // when the expiry was last looked at
@@ -57,7 +56,6 @@ func checkCredentials[T any](c *conn, check func(context.Context) (T, error), ac
 }
 
 func (c *conn) refuseCredentials(err error) {
-	const noRequest = math.MaxUint64
 	code := pulsarpb.ServerError_AuthenticationError
 	switch {
 	case errors.Is(err, auth.ErrInvalidRoles):
@@ -67,7 +65,7 @@ func (c *conn) refuseCredentials(err error) {
 	}
 	c.state.buf = protocol.AppendError(c.state.buf[:0], noRequest, code, "Failed to authenticate: "+err.Error())
 	c.write(c.state.buf)
-	c.say(kindAuthentication, "Connection closed: authentication failed", "error", err)
+	c.warn(kindAuthentication, "Connection closed: authentication failed", "error", err)
 	c.ec.CloseAfterFlush(err)
 }
 
@@ -98,6 +96,6 @@ func (c *conn) checkExpiry(now time.Time) {
 
 // closeExpired sends no error, so that the client connects again with the credentials that it has by then.
 func (c *conn) closeExpired(why string) {
-	c.say(kindExpired, "Connection closed: the credentials have expired and the client "+why, "role", c.identity.Role)
+	c.warn(kindExpired, "Connection closed: the credentials have expired and the client "+why, "role", c.identity.Role)
 	c.ec.Close(auth.ErrExpired)
 }

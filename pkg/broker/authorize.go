@@ -8,7 +8,7 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// authorize handles a command if the connection's role meets its need. While the metadata is asked the connection's next
+// authorize handles a command if the connection's role has the permission. While the metadata is read, the connection's next
 // frames wait, so commands keep their order.
 func (c *conn) authorize(cmd *command, base *pulsarpb.BaseCommand) error {
 	s, id := c.server, c.identity
@@ -69,15 +69,15 @@ func topicRequest(need authz.Need, topic, subscription string) (authz.Request, e
 // refuseCommand answers with the kind of frame that the client waits for.
 func (c *conn) refuseCommand(cmd *pulsarpb.BaseCommand, err error) {
 	if errors.Is(err, authz.ErrDenied) {
-		c.say(kindDenied, "Command denied", "command", cmd.GetType().String(), "reason", err)
+		c.warn(kindDenied, "Command denied", "command", cmd.GetType().String(), "reason", err)
 	}
 	request, _ := requestID(cmd)
 	code, text := c.server.errors.describe(err)
 	switch cmd.GetType() {
 	case pulsarpb.BaseCommand_LOOKUP:
-		c.located(request, place{}, err)
+		c.replyLookup(request, lookupResult{}, err)
 	case pulsarpb.BaseCommand_PARTITIONED_METADATA:
-		c.partitions(request, 0, err)
+		c.replyPartitions(request, 0, err)
 	case pulsarpb.BaseCommand_GET_SCHEMA:
 		c.reply(&pulsarpb.BaseCommand{
 			Type:              pulsarpb.BaseCommand_GET_SCHEMA_RESPONSE.Enum(),
@@ -105,7 +105,7 @@ func (c *conn) closeRevoked() {
 	revoked := func(r authz.Request) bool {
 		err := s.authorizer.authorizeByWatch(c.identity, r)
 		if err != nil {
-			c.say(kindDenied, "Permission revoked while in use", "reason", err)
+			c.warn(kindDenied, "Permission revoked while in use", "reason", err)
 		}
 		return err != nil
 	}

@@ -20,8 +20,8 @@ type Authorizer struct {
 // confirmDenialWithin bounds the read that precedes a denial. The caller's connection waits meanwhile.
 const confirmDenialWithin = 3 * time.Second
 
-// Authorize returns nil, an authz.ErrDenied, or why the metadata cannot tell. Clients take a denial as final, and the watch may
-// not have brought a grant that another broker has just stored: so a denial rests on a read of the metadata.
+// Authorize returns nil, an authz.ErrDenied, or an error of the metadata. Clients take a denial as final, and the watch may lag
+// behind a grant that another broker has just stored, so a denial is confirmed by reading the metadata.
 func (a *Authorizer) Authorize(ctx context.Context, id auth.Identity, r authz.Request) error {
 	err := a.authorizeByWatch(id, r)
 	if err == nil || r.Need == authz.Superuser || r.Namespace.Tenant == "" {

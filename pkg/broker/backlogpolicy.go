@@ -7,22 +7,22 @@ import (
 	"geminga/pkg/topic"
 )
 
-// retention is how long, and how much of, what no subscription needs is kept.
-func (h *hosted) retention() (time.Duration, int64) {
-	if r := h.policies.Load().Retention; r != nil {
+// retention is how long, and up to what size, acknowledged messages are kept.
+func (lt *loadedTopic) retention() (time.Duration, int64) {
+	if r := lt.policies.Load().Retention; r != nil {
 		return r.Time(), r.Bytes()
 	}
-	return h.server.opts.Ledger.RetentionTime, h.server.opts.Ledger.RetentionBytes
+	return lt.server.opts.Ledger.RetentionTime, lt.server.opts.Ledger.RetentionBytes
 }
 
-// mayDelete is false at the start, until the watches have told of all stored settings and policies. Before that a topic goes
-// by the broker's own settings, and the stored ones may keep more.
+// mayDelete is false at startup, until the watches have delivered all stored settings and policies. Until then a topic follows
+// the broker's own settings, which may keep less than the stored ones.
 func (s *Server) mayDelete() bool {
-	return s.opts.Watch == nil || s.settings.known() && s.policies.complete()
+	return s.opts.Watch == nil || s.settings.synced() && s.policies.complete()
 }
 
-func (h *hosted) setBacklogRules(r *topic.BacklogRules, p *policy.Policies) {
-	if !h.server.mayDelete() {
+func (lt *loadedTopic) setBacklogRules(r *topic.BacklogRules, p *policy.Policies) {
+	if !lt.server.mayDelete() {
 		return
 	}
 	if p.MessageTTL != nil {
@@ -41,15 +41,4 @@ func (h *hosted) setBacklogRules(r *topic.BacklogRules, p *policy.Policies) {
 
 var quotaActionNames = map[string]topic.QuotaAction{
 	policy.HoldProducers: topic.HoldProducers, policy.RefuseProducers: topic.RefuseProducers, policy.EvictBacklog: topic.EvictBacklog,
-}
-
-// admitWithinQuotas is admit, unless a backlog keeps producers out.
-func (p *producer) admitWithinQuotas() {
-	p.hosted.t.WithinQuotas(func(err error) {
-		if err != nil {
-			p.finish(nil, err)
-			return
-		}
-		p.admit()
-	})
 }

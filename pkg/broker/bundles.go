@@ -14,8 +14,8 @@ import (
 	"geminga/pkg/protocol"
 )
 
-// candidate chooses among the live brokers by rendezvous hashing: all who see the same members choose the same, and a
-// member that comes or goes moves only its own share.
+// candidate chooses among the live brokers by rendezvous hashing: brokers that see the same members agree, and a member
+// that joins or leaves moves only its own share.
 func candidate(key string, live []Member) Member {
 	return weightedCandidate(key, live, slices.Repeat([]float64{1}, len(live)))
 }
@@ -64,9 +64,8 @@ func (o *ownership) knownBundles(ns protocol.NamespaceName) int {
 	return len(o.mu.boundaries[ns]) - 1
 }
 
-// boundaries tells the bundles of a namespace as they were last read, or reads them again. They are stored with the namespace
-// when it is first used, because epochs belong to bundles: were they to follow a setting, a topic could find itself in a
-// bundle with smaller epochs than it has seen.
+// boundaries returns the cached bundles of a namespace; with again, it reads them anew. They are stored with the namespace at its
+// first use, because epochs belong to bundles: if they followed a setting, a topic could move to a bundle with a lower epoch.
 func (o *ownership) boundaries(ns protocol.NamespaceName, again bool, done func(Boundaries, error)) {
 	o.mu.Lock()
 	if b := o.mu.boundaries[ns]; b != nil && !again {
@@ -88,11 +87,11 @@ func (o *ownership) readNamespace(ns protocol.NamespaceName, attempt int) {
 		b, badBundles := r.boundaries()
 		switch err := cmp.Or(err, badRecord, badBundles); {
 		case err != nil:
-			o.knowNamespace(ns, nil, fmt.Errorf("%w: namespace: %w", errMetadata, err))
+			o.finishBoundaries(ns, nil, fmt.Errorf("%w: namespace: %w", errMetadata, err))
 		case b != nil:
-			o.knowNamespace(ns, b, nil)
+			o.finishBoundaries(ns, b, nil)
 		case attempt == maxAttempts:
-			o.knowNamespace(ns, nil, errMetadata)
+			o.finishBoundaries(ns, nil, errMetadata)
 		default:
 			o.writeNamespace(ns, r, attempt)
 		}
@@ -107,16 +106,16 @@ func (o *ownership) writeNamespace(ns protocol.NamespaceName, r namespaceRecord,
 	}
 	value, err := json.Marshal(r.fields)
 	if err != nil {
-		o.knowNamespace(ns, nil, err)
+		o.finishBoundaries(ns, nil, err)
 		return
 	}
 	key := namespaceKey(ns)
 	o.server.opts.Store.Commit(metadata.Txn{}.If(key, r.version).Then(metadata.Put(key, value)), func(metadata.Outcome, error) {
-		o.readNamespace(ns, attempt+1) // whoever won, and whatever became of it, the record tells
+		o.readNamespace(ns, attempt+1) // whatever the outcome, the record will show it
 	})
 }
 
-func (o *ownership) knowNamespace(ns protocol.NamespaceName, b Boundaries, err error) {
+func (o *ownership) finishBoundaries(ns protocol.NamespaceName, b Boundaries, err error) {
 	o.mu.Lock()
 	if err == nil {
 		o.mu.boundaries[ns] = b
@@ -127,4 +126,13 @@ func (o *ownership) knowNamespace(ns protocol.NamespaceName, b Boundaries, err e
 	for _, done := range waiting {
 		done(b, err)
 	}
+}
+
+// fullName is tenant/namespace/range.
+func (b *bundle) fullName() string {
+	parts := strings.Split(strings.TrimPrefix(b.key, metadata.OwnersPrefix), "/")
+	for i := range parts {
+		parts[i], _ = metadata.Unescape(parts[i])
+	}
+	return strings.Join(parts, "/")
 }

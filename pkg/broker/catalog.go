@@ -26,24 +26,24 @@ type Catalog struct {
 	counts     sync.Map                      // *topicCount by namespace, for those with a limit
 }
 
-// isThere reports whether there is a topic: the metadata has it or, if it is not persistent, it is open here.
-func (c *Catalog) isThere(ctx context.Context, name protocol.TopicName) (bool, error) {
+// isCreated reports whether the metadata has the topic or, if it is not persistent, whether it is open here.
+func (c *Catalog) isCreated(ctx context.Context, name protocol.TopicName) (bool, error) {
 	if !name.IsPersistent() {
 		return c.isLoaded(name), nil
 	}
 	return c.meta.has(ctx, topic.Key(name))
 }
 
-// exists is isThere, or a partition that has not been used yet.
+// exists is like isCreated, but also true of a partition that has not been used yet.
 func (c *Catalog) exists(ctx context.Context, name protocol.TopicName) (bool, error) {
-	if ok, err := c.isThere(ctx, name); ok || err != nil || name.Partition < 0 {
+	if ok, err := c.isCreated(ctx, name); ok || err != nil || name.Partition < 0 {
 		return ok, err
 	}
 	p, err := c.partitioned(ctx, name.Partitioned())
 	return p.has(name.Partition), err
 }
 
-// checkTopic is errNoSuchTopic unless the topic exists or has partitions.
+// checkTopic returns errNoSuchTopic unless the topic exists or has partitions.
 func (c *Catalog) checkTopic(ctx context.Context, name protocol.TopicName) error {
 	if ok, err := c.exists(ctx, name); ok || err != nil {
 		return err
@@ -62,12 +62,12 @@ func (c *Catalog) afterDeletion(ctx context.Context, name protocol.TopicName) er
 		}
 	}
 	// The persistent and the non-persistent topic of a name share a schema, and so do topics that are named like partitions.
-	namesake := name.Partitioned()
-	namesake.Domain = protocol.Persistent
-	if err := c.checkTopic(ctx, namesake); !errors.Is(err, errNoSuchTopic) {
+	sameName := name.Partitioned()
+	sameName.Domain = protocol.Persistent
+	if err := c.checkTopic(ctx, sameName); !errors.Is(err, errNoSuchTopic) {
 		return err
 	}
-	return c.deleteSchemaAndPolicies(ctx, namesake)
+	return c.deleteSchemaAndPolicies(ctx, sameName)
 }
 
 // deleteSchemaAndPolicies keeps them as long as a topic that is named like a partition is stored: its messages may need them.

@@ -9,19 +9,19 @@ import (
 	"geminga/pkg/eventloop"
 )
 
-// Close shuts the broker down: no new topics and producers, sends in flight are answered, producers and consumers are
-// closed, bundles given away, connections closed. It gives up what is not done when ctx ends; nothing that was
-// acknowledged is lost either way. Bookies that are silent are not waited for, and that is no error: without the metadata
-// no topic can be handed over, without a topic's ledgers that topic cannot, and whoever takes it next recovers it, as after
-// a crash.
+// Close shuts the broker down: it refuses new topics and producers, answers the sends in flight, closes producers and
+// consumers, gives up its bundles and closes the connections. It skips what is left when ctx ends; nothing acknowledged is lost.
+//
+// It does not wait for bookies that do not answer, and reports no error for them. Topics that it therefore cannot close are
+// recovered by their next owners, as after a crash.
 func (s *Server) Close(ctx context.Context) error {
 	if s.load.leaving.Swap(true) {
 		return nil
 	}
-	var rest []parting
-	err := s.reachable(ctx)
+	var rest []leavingBundle
+	err := s.pingMetadata(ctx)
 	if err == nil {
-		rest = s.mover.leave(ctx)
+		rest = s.mover.transferAll(ctx)
 	}
 	s.closing.Store(true)
 	s.publishLimit.close()
@@ -30,30 +30,26 @@ func (s *Server) Close(ctx context.Context) error {
 		s.log.Warn("Bookies do not answer: topics are not handed over, their next owners recover them", "reason", err)
 		return s.closeAll(ctx)
 	}
-	s.handOver(ctx)
-	released := s.mover.release(ctx, rest)
+	s.closeTopics(ctx)
+	released := s.mover.releaseRest(ctx, rest)
 	return errors.Join(released, s.closeAll(ctx))
 }
 
-// silence is how long the metadata may take to answer a broker that shuts down. An election takes less.
-const silence = 2 * time.Second
+// metadataTimeout bounds a read of the metadata where the broker can go on without it. An election takes less.
+const metadataTimeout = 2 * time.Second
 
-func (s *Server) reachable(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, silence)
+func (s *Server) pingMetadata(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()
-	return s.meta.reach(ctx)
+	return s.meta.ping(ctx)
 }
 
-// stalled is how long no topic may have closed before those that are left are given up. It is longer than a topic waits
-// for its messages in flight, and those that close by then are handed over.
-const stalled = 3 * time.Second
-
-// handOver closes the topics, which leaves their next owners nothing to recover, as far as their ledgers answer. Of the
-// time that ctx gives, it leaves some for releasing the bundles.
-func (s *Server) handOver(ctx context.Context) {
+// closeTopics closes all topics whose ledgers answer, so that their next owners have nothing to recover. It keeps some of
+// the time of ctx for releasing the bundles.
+func (s *Server) closeTopics(ctx context.Context) {
 	if end, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, end.Add(-silence))
+		ctx, cancel = context.WithDeadline(ctx, end.Add(-metadataTimeout))
 		defer cancel()
 	}
 	if left := s.topics.closeAll(ctx, nil); left > 0 {
@@ -61,44 +57,12 @@ func (s *Server) handOver(ctx context.Context) {
 	}
 }
 
-// closeAll closes the topics of a bundle, or of all (nil), and returns how many have not closed, or not in order, when ctx
-// ends or none has closed for a while.
-func (ts *topics) closeAll(ctx context.Context, b *bundle) (left int) {
-	all := ts.all(b)
-	done := make(chan error, len(all))
-	for _, h := range all {
-		ts.unload(h, func(err error) { done <- err })
-	}
-	patience := time.NewTimer(stalled)
-	defer patience.Stop()
-	left = len(all)
-	for pending := len(all); pending > 0; {
-		select {
-		case err := <-done:
-			pending--
-			patience.Reset(stalled)
-			if err == nil {
-				left--
-			}
-		case <-patience.C:
-			quiet := time.Since(ts.closings.lastSuccess()) // topics of other bundles may be ahead in the queue
-			if quiet >= stalled {
-				return left
-			}
-			patience.Reset(stalled - quiet)
-		case <-ctx.Done():
-			return left
-		}
-	}
-	return left
-}
-
-// closeAll ends the goroutines. It also serves an Open that failed half way.
+// closeAll stops the goroutines. It also cleans up after an Open that failed half way.
 func (s *Server) closeAll(ctx context.Context) error {
 	if s.stop != nil {
 		s.stop()
 	}
-	s.sweeping.Wait()
+	s.background.Wait()
 	var err error
 	if s.group != nil {
 		err = s.group.Close(ctx)

@@ -38,7 +38,7 @@ func TestCloseWhileNobodyAnswers(t *testing.T) {
 		if err := s.Close(ctx); err != nil {
 			t.Error(err)
 		}
-		if d := time.Since(start); d > silence+time.Second {
+		if d := time.Since(start); d > metadataTimeout+time.Second {
 			t.Errorf("it took %v", d)
 		}
 		store.release()
@@ -52,7 +52,7 @@ func TestCloseWhileLedgersAreSilent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, limit := range []time.Duration{8 * time.Second, silence + time.Second} {
+	for _, limit := range []time.Duration{8 * time.Second, metadataTimeout + time.Second} {
 		bubble.Test(t, func(t *testing.T) {
 			cluster := bookietest.New(bookietest.Options{Groups: 1})
 			t.Cleanup(cluster.Close)
@@ -73,7 +73,7 @@ func TestCloseWhileLedgersAreSilent(t *testing.T) {
 			if err := s.Close(ctx); err != nil {
 				t.Errorf("in %v: %v", limit, err)
 			}
-			if d := time.Since(start); d > stalled+time.Second {
+			if d := time.Since(start); d > closeStallTimeout+time.Second {
 				t.Errorf("in %v: it took %v", limit, d)
 			}
 			if owner := ownerIn(t, cluster, key); owner.Broker != "" {

@@ -8,19 +8,19 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// repeatCloseAfter is the time that the Go client is given to register what it has opened. Until then it drops a notice of
-// closing, and that producer or consumer would wait for ever. It also drops a second notice, so one too many does no harm.
+// repeatCloseAfter is the time that the Go client gets to register a new producer or consumer. It ignores a CLOSE_* that comes
+// earlier, and would then wait for ever. It also ignores a duplicate, so repeating is safe.
 const repeatCloseAfter = 2 * time.Second
 
-// handle names a producer or a consumer of a connection.
-type handle struct {
+// closeKey identifies a producer or a consumer of a connection.
+type closeKey struct {
 	closedBy pulsarpb.BaseCommand_Type
 	id       uint64
 }
 
-// sendClose tells a client that a producer or consumer of its is closed and may be opened again: at the next owner if the
-// bundle is departing, else where a lookup says.
-func (c *conn) sendClose(what pulsarpb.BaseCommand_Type, id uint64, h *hosted) {
+// sendClose tells a client that the broker has closed its producer or consumer. If the bundle is being transferred, the
+// command waits for that and names the next owner; else the client looks the topic up.
+func (c *conn) sendClose(what pulsarpb.BaseCommand_Type, id uint64, lt *loadedTopic) {
 	send := func(next Endpoints) {
 		reused := c.consumers[id] != nil
 		if what == pulsarpb.BaseCommand_CLOSE_PRODUCER {
@@ -31,37 +31,37 @@ func (c *conn) sendClose(what pulsarpb.BaseCommand_Type, id uint64, h *hosted) {
 			c.write(c.state.buf)
 		}
 	}
-	key := handle{what, id}
-	delete(c.repeats, key) // the client has come back since that notice
+	key := closeKey{what, id}
+	delete(c.repeatCloses, key) // the client has come back since that notice
 	repeat := func() {
-		if c.repeats[key] == h {
-			delete(c.repeats, key)
+		if c.repeatCloses[key] == lt {
+			delete(c.repeatCloses, key)
 			send(Endpoints{})
 		}
 	}
 	tell := func(next Endpoints) {
 		send(next)
 		if c.isGoClient() && time.Since(c.lastOpened) < repeatCloseAfter {
-			if c.repeats == nil {
-				c.repeats = map[handle]*hosted{}
+			if c.repeatCloses == nil {
+				c.repeatCloses = map[closeKey]*loadedTopic{}
 			}
-			c.repeats[key] = h
+			c.repeatCloses[key] = lt
 			time.AfterFunc(repeatCloseAfter, func() { c.post(repeat) })
 		}
 	}
-	dep := h.bundle.departure.Load()
-	if dep == nil {
+	tr := lt.bundle.transfer.Load()
+	if tr == nil {
 		tell(Endpoints{})
 		return
 	}
 	later := func(addresses map[string]Endpoints) { c.post(func() { tell(c.addressAmong(addresses)) }) }
-	if addresses, over := dep.outcome(later); over {
+	if addresses, over := tr.outcome(later); over {
 		tell(c.addressAmong(addresses)) // not posted: at a shutdown this turn may be the connection's last
 	}
 }
 
-// addressAmong chooses by the client's listener. It chooses none if that is not known: a lookup costs less than an address
-// that cannot be reached.
+// addressAmong chooses the address of the client's listener, and none if that listener is unknown: a lookup costs less than an
+// unreachable address.
 func (c *conn) addressAmong(byListener map[string]Endpoints) Endpoints {
 	if c.lookedUp {
 		return byListener[c.lookupListener]
@@ -72,4 +72,52 @@ func (c *conn) addressAmong(byListener map[string]Endpoints) Endpoints {
 		}
 	}
 	return byListener[c.listener()]
+}
+
+// topicClosed is called on the loop when a topic has closed one of the connection's producers or consumers.
+func (c *conn) topicClosed(what pulsarpb.BaseCommand_Type, id uint64) {
+	if c.closed {
+		return
+	}
+	if what == pulsarpb.BaseCommand_CLOSE_PRODUCER {
+		c.producerClosed(id)
+	} else {
+		c.consumerClosed(id)
+	}
+}
+
+func (c *conn) producerClosed(id uint64) {
+	p := c.producers[id]
+	if p == nil {
+		return
+	}
+	switch p.state {
+	case opening:
+		p.closeReason = errMoved
+	case closing: // SUCCESS is on its way
+	case ready:
+		delete(c.producers, id)
+		if c.closedProducers == nil {
+			c.closedProducers = make(map[uint64]struct{})
+		}
+		c.closedProducers[id] = struct{}{}
+		p.detach(nil)
+		c.sendClose(pulsarpb.BaseCommand_CLOSE_PRODUCER, id, p.loaded)
+	}
+}
+
+func (c *conn) consumerClosed(id uint64) {
+	k := c.consumers[id]
+	if k == nil {
+		return
+	}
+	switch k.state {
+	case opening:
+		k.closeReason = errMoved
+	case closing:
+	case ready:
+		delete(c.consumers, id)
+		k.detach(nil)
+		c.sendClose(pulsarpb.BaseCommand_CLOSE_CONSUMER, id, k.loaded)
+	}
 }

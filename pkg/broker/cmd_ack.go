@@ -16,7 +16,7 @@ import (
 func handleAck(c *conn, _ *eventloop.Root) error {
 	a := &c.state.ack
 	if err := a.Decode(c.state.frame.Body); err != nil {
-		return c.broken(err, nil)
+		return c.malformed(err, nil)
 	}
 	k := c.consumers[a.ConsumerID]
 	switch {

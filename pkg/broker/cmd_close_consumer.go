@@ -2,9 +2,8 @@ package broker
 
 import "geminga/rpc/pulsarpb"
 
-// CLOSE_CONSUMER takes a consumer away; what it has not acknowledged is delivered again, to it or to others. SUCCESS
-// comes when it is off the subscription, so that a client may subscribe again at once. One that is still being opened is
-// given up. An id that is not there is SUCCESS, as in Pulsar.
+// CLOSE_CONSUMER removes a consumer; its unacknowledged messages are redelivered. SUCCESS comes when it has left the subscription,
+// so the client may subscribe again at once. A consumer that is still opening is cancelled. An unknown id is SUCCESS, as in Pulsar.
 func handleCloseConsumer(c *conn, cmd *pulsarpb.BaseCommand) error {
 	id, request := cmd.CloseConsumer.GetConsumerId(), cmd.CloseConsumer.GetRequestId()
 	k := c.consumers[id]
@@ -12,13 +11,13 @@ func handleCloseConsumer(c *conn, cmd *pulsarpb.BaseCommand) error {
 	case k == nil:
 		c.succeed(request)
 	case k.state == opening:
-		k.undone, k.state = errMoved, leaving
+		k.closeReason, k.state = errMoved, closing
 		c.succeed(request)
-	case k.state == leaving:
-		c.fail(request, errPresent)
+	case k.state == closing:
+		c.fail(request, errRequestPending)
 	default:
-		k.state = leaving
-		k.leave(func(error) {
+		k.state = closing
+		k.detach(func(error) {
 			c.post(func() {
 				if c.consumers[id] == k {
 					delete(c.consumers, id)

@@ -10,10 +10,9 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// CONNECT opens the conversation; nothing may come before it, and it comes once. Exactly one frame answers it:
-// CONNECTED, with the older of the two protocol versions and the largest message we take; or ERROR with request id -1,
-// when there are too many connections or the credentials are refused, and then the connection is closed. A client that
-// announces that it reads broker entry metadata gets it with its messages, if the setting allows it.
+// CONNECT must be the first command, and comes once. The answer is CONNECTED, with the older of the two protocol versions and
+// the largest message size. If there are too many connections or the credentials are refused, it is ERROR with request id -1,
+// and the connection is closed. A client that supports broker entry metadata gets it with its messages, if the setting allows it.
 func handleConnect(c *conn, cmd *pulsarpb.BaseCommand) error {
 	req := cmd.Connect
 	if c.connected || c.auth.cancel != nil {
@@ -34,7 +33,7 @@ func handleConnect(c *conn, cmd *pulsarpb.BaseCommand) error {
 	return nil
 }
 
-// authenticate leaves what the client has sent after CONNECT alone until its credentials are accepted.
+// authenticate pauses reading until the credentials are accepted, so later commands wait for that.
 func (c *conn) authenticate(req *pulsarpb.CommandConnect) {
 	peer := auth.Credentials{Method: req.GetAuthMethodName(), Data: string(req.GetAuthData())}
 	if chain := c.ec.PeerChain(); len(chain) > 0 {

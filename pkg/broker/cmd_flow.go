@@ -10,7 +10,7 @@ import (
 func handleFlow(c *conn, _ *eventloop.Root) error {
 	flow := &c.state.flow
 	if err := flow.Decode(c.state.frame.Body); err != nil {
-		return c.broken(err, nil)
+		return c.malformed(err, nil)
 	}
 	if k := c.consumers[flow.ConsumerID]; k != nil && k.state == ready {
 		t, n := k.topic, flow.Permits

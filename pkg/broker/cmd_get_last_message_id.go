@@ -17,7 +17,7 @@ func handleGetLastMessageID(c *conn, cmd *pulsarpb.BaseCommand) error {
 		c.fail(req.GetRequestId(), errNoConsumer)
 		return nil
 	}
-	t, request, partition := k.topic, req.GetRequestId(), int32(k.hosted.name.Partition)
+	t, request, partition := k.topic, req.GetRequestId(), int32(k.loaded.name.Partition)
 	t.Executor().PostFunc(func() {
 		t.LastMessage(func(m topic.LastMessage, err error) {
 			c.post(func() {

@@ -12,37 +12,37 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// LOOKUP tells which broker serves a topic. Connect: this one, which owns the topic's bundle now. Redirect: another,
-// which is asked again and with authoritative set takes the bundle itself if nobody has it, so there are few hops.
-// Failed comes for trouble that may pass only after holdBack, with the code of quietCode.
+// LOOKUP tells which broker serves a topic. Connect: this one, which now owns the topic's bundle. Redirect: the client asks another
+// broker with authoritative set, and that one takes the bundle if it is free, so there are few hops. A transient error is
+// retried for retryFor, and only then answered as Failed, with lookupErrorCode.
 func handleLookup(c *conn, cmd *pulsarpb.BaseCommand) error {
 	req := cmd.LookupTopic
 	request, began := req.GetRequestId(), time.Now()
 	name, err := protocol.ParseTopicName(req.GetTopic())
 	if err != nil {
-		c.located(request, place{}, err)
+		c.replyLookup(request, lookupResult{}, err)
 		return nil
 	}
-	answer := func(p place, err error) {
+	answer := func(p lookupResult, err error) {
 		c.server.metrics.lookup(p, err, time.Since(began))
-		c.located(request, p, err)
+		c.replyLookup(request, p, err)
 	}
 	listener := cmp.Or(req.GetAdvertisedListenerName(), c.listener())
 	c.lookedUp, c.lookupListener = true, strings.Clone(clip(listener, maxClientName))
 	if b := c.server.owners.owned(name); b != nil && !c.server.closing.Load() {
 		if own, known := c.server.listeners.ownListener(listener); known {
-			answer(place{bundle: b, url: own.Plain, urlTLS: own.TLS}, nil)
+			answer(lookupResult{bundle: b, url: own.Plain, urlTLS: own.TLS}, nil)
 			return nil
 		}
 	}
 	secure := c.ec.TLS()
-	askMetadata(c, func(ctx context.Context) (place, error) {
+	askMetadata(c, func(ctx context.Context) (lookupResult, error) {
 		p, err := c.server.lookups.find(ctx, name, req.GetAuthoritative())
 		if err == nil && p.bundle == nil && listener == "" {
 			err = p.service().checkTransport(secure)
 		}
 		if err != nil {
-			return place{}, err
+			return lookupResult{}, err
 		}
 		at, err := c.server.listeners.ListenerURLs(ctx, cmp.Or(p.service(), c.server.listeners.service()), listener)
 		p.url, p.urlTLS = at.Plain, at.TLS
@@ -51,21 +51,11 @@ func handleLookup(c *conn, cmd *pulsarpb.BaseCommand) error {
 	return nil
 }
 
-// place is the answer to a lookup.
-type place struct {
-	bundle *bundle // set: it is here
-	owned  bool    // by the broker below, as its record says; else that one is only the candidate
-	url    string  // ask there
-	urlTLS string
-	web    string
-	webTLS string
-}
-
-func (c *conn) located(request uint64, p place, err error) {
+func (c *conn) replyLookup(request uint64, p lookupResult, err error) {
 	r := &pulsarpb.CommandLookupTopicResponse{RequestId: proto.Uint64(request)}
 	switch {
 	case err != nil:
-		code := c.quietCode(err)
+		code := c.lookupErrorCode(err)
 		r.Response = pulsarpb.CommandLookupTopicResponse_Failed.Enum()
 		r.Error, r.Message = code.Enum(), proto.String(c.server.errors.text(code, err))
 	case p.bundle != nil:

@@ -14,22 +14,21 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// PRODUCER registers a producer of a topic, which is opened and, if need be, created. PRODUCER_SUCCESS tells its name,
-// ours if it has none, and the last sequence id stored of that name (-1: none). schema_version is that of its
-// schema, which is registered if it is new; empty without one. A schema that is refused is ERROR IncompatibleSchema.
-// A producer that has the topic for itself is told its epoch, which it shows when it
-// comes back; one that waits for that is told at once with producer_ready=false, and with true when it has got it; one
-// that cannot have it is ERROR ProducerFenced. A name that is connected already is ERROR ProducerBusy, unless the old
-// registration is the same client's (smaller epoch) or its connection turns out to be dead. A request for an id that is
-// registered is answered again; for one that is being registered it is ServiceNotReady.
+// PRODUCER registers a producer on a topic, which is opened and, if need be, created. PRODUCER_SUCCESS has the producer's name,
+// generated if it has none, and the last sequence id stored under that name (-1: none).
+//   - A new schema is registered. schema_version is its version, empty without one. A refused schema is IncompatibleSchema.
+//   - An exclusive producer gets the topic's epoch, and presents it when it reconnects. One that waits for exclusive access
+//     gets producer_ready=false at once, and true later. One that cannot get access is ProducerFenced.
+//   - A name in use is ProducerBusy, unless the old producer is the same client's (lower epoch) or its connection is dead.
+//   - A repeated request for a registered id gets the same answer; while the first is under way, ServiceNotReady.
 func handleProducer(c *conn, cmd *pulsarpb.BaseCommand) error {
 	req := cmd.Producer
 	id := req.GetProducerId()
 	if old := c.producers[id]; old != nil {
 		if old.state == ready {
-			old.announce(req.GetRequestId())
+			old.replyReady(req.GetRequestId())
 		} else {
-			c.fail(req.GetRequestId(), errPresent)
+			c.fail(req.GetRequestId(), errRequestPending)
 		}
 		return nil
 	}
@@ -41,28 +40,28 @@ func handleProducer(c *conn, cmd *pulsarpb.BaseCommand) error {
 	case len(req.GetProducerName()) > maxClientName:
 		err = fmt.Errorf("producer of %d bytes: %w", len(req.GetProducerName()), ErrBadName)
 	default:
-		err = room(len(c.producers), c.server.opts.Limits.Producers)
+		err = checkCount(len(c.producers), c.server.opts.Limits.Producers)
 	}
 	if err != nil {
 		c.fail(req.GetRequestId(), err)
 		return nil
 	}
-	c.began()
+	c.beginRequest()
 	p := &producer{c: c, id: id, topicName: name, name: req.GetProducerName(), request: req, schemaVersion: noVersion}
 	if c.producers == nil {
 		c.producers = make(map[uint64]*producer)
 	}
 	c.producers[id] = p
-	delete(c.dropped, id)
-	c.server.topics.get(name, true, func(h *hosted, err error) {
+	delete(c.closedProducers, id)
+	c.server.topics.get(name, true, func(lt *loadedTopic, err error) {
 		if err == nil {
-			err = h.mayProduce(req)
+			err = lt.mayProduce(req)
 		}
 		if err != nil {
 			p.finish(nil, err)
 			return
 		}
-		p.hosted = h
+		p.loaded = lt
 		p.admitWithinQuotas()
 	})
 	return nil
@@ -73,48 +72,48 @@ const (
 	maxSubscriptionName = 300  // with the topic's name it makes a metadata key
 )
 
-// phase of a producer or consumer of a connection.
+// phase is the state of a producer or consumer of a connection.
 type phase uint8
 
 const (
 	opening phase = iota
 	ready
-	leaving // the client has asked to close it
+	closing // the client has asked to close it
 )
 
-// producer is a producer of a connection. Loop-owned, except while opening, when whoever works on it owns it.
+// producer is a producer of a connection. Loop-owned, except while opening: then it belongs to the step that is working on it.
 type producer struct {
-	step    lockStep
-	c       *conn
-	id      uint64
-	name    string
-	request *pulsarpb.CommandProducer
-	state   phase
-	undone  error // set while opening: close it as soon as it is open
-	waiting bool  // still opening: the topic has it in its queue
-	hosted  *hosted
-	topic   *topic.Producer
-	last    int64
+	step           lockStep
+	c              *conn
+	id             uint64
+	name           string
+	request        *pulsarpb.CommandProducer
+	state          phase
+	closeReason    error // set while opening: close it as soon as it is open
+	waiting        bool  // still opening: the topic has it in its queue
+	loaded         *loadedTopic
+	topic          *topic.Producer
+	lastSequenceID int64
 
 	schemaVersion int64
 	topicName     protocol.TopicName
 }
 
-// admit registers the producer if the metadata has nothing against it. On the topic's executor.
+// admit checks the producer's schema, and that the topic is not orphaned, then registers it. On the topic's executor.
 func (p *producer) admit() {
-	h, s := p.hosted, p.c.server
-	if !h.stranded && p.request.Schema == nil && !*h.policies.Load().SchemaValidation {
+	lt, s := p.loaded, p.c.server
+	if !lt.orphaned && p.request.Schema == nil && !*lt.policies.Load().SchemaValidation {
 		p.register(false)
 		return
 	}
-	h.checkSchema(schemaUseOf(p.request.Schema, false), func(ctx context.Context) (int64, error) {
-		if h.stranded {
-			r, err := s.catalog.topicRecords(ctx, h.name)
-			if err := cmp.Or(err, r.stranded()); err != nil {
+	lt.checkSchema(schemaUseOf(p.request.Schema, false), func(ctx context.Context) (int64, error) {
+		if lt.orphaned {
+			r, err := s.catalog.topicRecords(ctx, lt.name)
+			if err := cmp.Or(err, r.checkOrphaned()); err != nil {
 				return noVersion, err
 			}
 		}
-		return s.schemas.producerSchema(ctx, h.name, p.request.Schema)
+		return s.schemas.producerSchema(ctx, lt.name, p.request.Schema)
 	}, func(err error) { p.finish(nil, err) }, func(version int64) {
 		p.schemaVersion = version
 		p.register(false)
@@ -123,27 +122,27 @@ func (p *producer) admit() {
 
 // register adds the producer to its topic, on the topic's executor.
 func (p *producer) register(probed bool) {
-	h, req := p.hosted, p.request
+	lt, req := p.loaded, p.request
 	r := topic.ProducerRequest{
 		ID: p.id, Name: p.name, Epoch: req.GetEpoch(), UserProvidedName: req.GetUserProvidedProducerName(),
 		AccessMode: topic.AccessMode(req.GetProducerAccessMode()), TopicEpoch: req.GetTopicEpoch(),
 		Metadata: properties(req.Metadata), Address: p.c.remote, ClientVersion: p.c.clientVersion, Sink: &p.c.sink,
-		Waits: func(name string) { p.c.post(func() { p.waits(name) }) },
+		Waits: func(name string) { p.c.post(func() { p.replyWaiting(name) }) },
 	}
-	h.t.AddProducer(r, func(t *topic.Producer, last int64, err error) {
+	lt.topic.AddProducer(r, func(t *topic.Producer, last int64, err error) {
 		if (errors.Is(err, topic.ErrProducerBusy) || errors.Is(err, topic.ErrProducerFenced)) && !probed {
-			p.c.server.probe(h.publishers(p.name, h.t.ExclusiveProducer()), p.c, func(gone bool) {
+			probeAll(lt.clients.producerConns(p.name, lt.topic.ExclusiveProducer()), p.c, func(gone bool) {
 				if gone {
-					h.exec.PostFunc(func() { p.register(true) })
+					lt.exec.PostFunc(func() { p.register(true) })
 				} else {
 					p.finish(nil, err)
 				}
 			})
 			return
 		}
-		p.last = last
+		p.lastSequenceID = last
 		if sub := req.GetInitialSubscriptionName(); err == nil && sub != "" {
-			h.t.CreateSubscription(sub, ledger.Earliest, nil, func(err error) { p.finish(t, err) })
+			lt.topic.CreateSubscription(sub, ledger.Earliest, nil, func(err error) { p.finish(t, err) })
 			return
 		}
 		p.finish(t, err)
@@ -160,19 +159,19 @@ func (p *producer) opened(t *topic.Producer, err error) {
 	c, request := p.c, p.request.GetRequestId()
 	p.topic = t
 	if !p.waiting {
-		c.ended()
+		c.endRequest()
 	}
 	if err == nil {
-		err = p.undone
+		err = p.closeReason
 	}
 	if err != nil || c.closed {
 		if c.producers[p.id] == p {
 			delete(c.producers, p.id)
 		}
 		if t != nil {
-			p.leave(nil)
+			p.detach(nil)
 		}
-		if !c.closed && p.state != leaving {
+		if !c.closed && p.state != closing {
 			c.fail(request, err)
 		}
 		return
@@ -180,11 +179,11 @@ func (p *producer) opened(t *topic.Producer, err error) {
 	p.request = nil
 	p.name, p.state = t.Name, ready
 	c.lastOpened = c.ec.Loop().Now()
-	p.hosted.joinProducer(p)
-	p.announce(request)
+	p.loaded.clients.addProducer(p)
+	p.replyReady(request)
 }
 
-// success is a PRODUCER_SUCCESS with all fields that clients read without asking whether they are there.
+// success builds a PRODUCER_SUCCESS with all the fields that clients read without checking their presence.
 func (p *producer) success(request uint64, name string, last int64, ready bool) *pulsarpb.BaseCommand {
 	return &pulsarpb.BaseCommand{
 		Type: pulsarpb.BaseCommand_PRODUCER_SUCCESS.Enum(),
@@ -195,41 +194,41 @@ func (p *producer) success(request uint64, name string, last int64, ready bool) 
 	}
 }
 
-// announce tells the client that its producer is ready.
-func (p *producer) announce(request uint64) {
-	cmd := p.success(request, p.name, p.last, true)
+// replyReady tells the client that its producer is ready.
+func (p *producer) replyReady(request uint64) {
+	cmd := p.success(request, p.name, p.lastSequenceID, true)
 	if e := p.topic.TopicEpoch; e != 0 {
 		cmd.ProducerSuccess.TopicEpoch = proto.Uint64(e)
 	}
 	p.c.reply(cmd)
 }
 
-// waits tells the client that it has to wait for the topic, so that its request does not run out of time.
-func (p *producer) waits(name string) {
+// replyWaiting tells the client that its producer waits for exclusive access, so that its request does not time out.
+func (p *producer) replyWaiting(name string) {
 	p.waiting = true
-	p.c.ended() // its client has an answer
-	if p.c.closed || p.undone != nil {
-		p.leave(nil)
+	p.c.endRequest() // its client has an answer
+	if p.c.closed || p.closeReason != nil {
+		p.detach(nil)
 		return
 	}
 	p.c.reply(p.success(p.request.GetRequestId(), name, -1, false))
 }
 
-// leave takes the producer off its topic, behind the sends that came before. drained is called on the topic's executor;
-// nil: nobody waits. On the loop.
-func (p *producer) leave(drained func()) {
+// detach removes the producer from its topic, after its earlier sends. On the loop. drained, if not nil, is called on the
+// topic's executor.
+func (p *producer) detach(drained func()) {
 	t := p.topic
-	if t == nil { // opened will see that the connection is closed; hosted is ours to read only when it waits
+	if t == nil { // still opening, so opened will clean up; the loop may read p.loaded only if p.waiting
 		if p.waiting {
-			h := p.hosted
-			h.exec.PostFunc(func() { h.t.Withdraw(&p.c.sink, p.id) })
+			lt := p.loaded
+			lt.exec.PostFunc(func() { lt.topic.Withdraw(&p.c.sink, p.id) })
 		}
 		return
 	}
-	h := p.hosted
-	p.c.state.post(h)
-	h.exec.PostFunc(func() { h.t.RemoveProducer(t, drained) })
-	h.leaveProducer(p) // after the post: whoever finds the name free in peers may try again
+	lt := p.loaded
+	p.c.state.post(lt)
+	lt.exec.PostFunc(func() { lt.topic.RemoveProducer(t, drained) })
+	lt.clients.removeProducer(p) // after the post: a producer that finds the name free in topicClients retries at once
 }
 
 func properties(kvs []*pulsarpb.KeyValue) map[string]string {
@@ -238,4 +237,15 @@ func properties(kvs []*pulsarpb.KeyValue) map[string]string {
 		m[kv.GetKey()] = kv.GetValue()
 	}
 	return m
+}
+
+// admitWithinQuotas calls admit unless a backlog quota blocks producers.
+func (p *producer) admitWithinQuotas() {
+	p.loaded.topic.WithinQuotas(func(err error) {
+		if err != nil {
+			p.finish(nil, err)
+			return
+		}
+		p.admit()
+	})
 }

@@ -5,7 +5,7 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// REDELIVER_UNACKNOWLEDGED_MESSAGES gives entries back that the consumer has not acknowledged, the named ones or all.
+// REDELIVER_UNACKNOWLEDGED_MESSAGES has the named unacknowledged entries of a consumer delivered again, or all of them.
 // There is no answer; messages that are dispatched from now on carry its consumer_epoch.
 func handleRedeliver(c *conn, cmd *pulsarpb.BaseCommand) error {
 	req := cmd.RedeliverUnacknowledgedMessages

@@ -7,10 +7,9 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// SEEK moves a subscription to a message: that one comes next, or the first or behind the last one. All consumers of the
-// subscription are closed before (CLOSE_CONSUMER) and subscribe again; then SUCCESS answers. An index in a batch is not
-// looked at: the batch comes as a whole, and clients pass over what lies before. With a time it is the first message that
-// was published then or later.
+// SEEK moves a subscription to a message, or to the nearer end if the id is outside the topic. With a time, it moves to the first
+// message published then or later. All consumers of the subscription get CLOSE_CONSUMER and subscribe again; then SUCCESS
+// answers. A batch index is ignored: the whole batch is delivered, and clients skip its start.
 func handleSeek(c *conn, cmd *pulsarpb.BaseCommand) error {
 	req := cmd.Seek
 	request := req.GetRequestId()
@@ -26,16 +25,16 @@ func handleSeek(c *conn, cmd *pulsarpb.BaseCommand) error {
 	t := k.topic
 	t.Executor().PostFunc(func() {
 		if id := req.MessageId; id != nil {
-			t.Seek(positionOf(id.GetLedgerId(), id.GetEntryId()), c.sought(request))
+			t.Seek(positionOf(id.GetLedgerId(), id.GetEntryId()), c.seekDone(request))
 		} else {
-			t.SeekTime(req.GetMessagePublishTime(), c.sought(request))
+			t.SeekTime(req.GetMessagePublishTime(), c.seekDone(request))
 		}
 	})
 	return nil
 }
 
-// sought answers a SEEK, behind the closing of the consumers.
-func (c *conn) sought(request uint64) func(error) {
+// seekDone answers a SEEK, after the consumers have been told that they are closed.
+func (c *conn) seekDone(request uint64) func(error) {
 	return func(err error) {
 		c.post(func() {
 			if err != nil {

@@ -23,25 +23,25 @@ func handleSend(c *conn, root *eventloop.Root) error {
 	st := c.state
 	f, s := &st.frame, &st.send
 	if err := s.Decode(f.Body); err != nil {
-		return c.broken(err, nil)
+		return c.malformed(err, nil)
 	}
 	p := c.producers[s.ProducerID]
 	if p == nil || p.state != ready {
-		return c.strayed(s.ProducerID)
+		return c.sendWithoutProducer(s.ProducerID)
 	}
 	if err := st.section.Parse(f.Payload); err != nil {
-		return c.broken(err, nil)
+		return c.malformed(err, nil)
 	}
 	if st.section.BrokerEntry != nil {
 		return c.violation("SEND with broker entry metadata", "producer", p.name)
 	}
 	if err := st.section.Verify(); err != nil {
-		c.say(kindChecksum, "Message refused: "+err.Error(), "producer", p.name)
+		c.warn(kindChecksum, "Message refused: "+err.Error(), "producer", p.name)
 		c.sendError(s, pulsarpb.ServerError_ChecksumError, "checksum failed on the broker")
 		return nil //nolint:nilerr // the client was told, and the connection goes on
 	}
 	if err := st.meta.Parse(st.section.Metadata); err != nil {
-		return c.broken(err, nil)
+		return c.malformed(err, nil)
 	}
 	if s.InTxn && (s.TxnLeast != 0 || s.TxnMost != 0) {
 		c.sendError(s, pulsarpb.ServerError_NotAllowedError, errNoTransactions.Error())
@@ -51,19 +51,19 @@ func handleSend(c *conn, root *eventloop.Root) error {
 	if messages < 1 || messages > mostMessages(&st.meta, len(st.section.Body)) {
 		return c.violation("SEND with an impossible number of messages", "producer", p.name)
 	}
-	if !c.mayPublish(p.hosted, int(messages), len(f.Payload)) {
-		return errHeld
+	if !c.mayPublish(p.loaded, int(messages), len(f.Payload)) {
+		return errThrottled
 	}
 	root.Retain()
 	m := topic.Message{
 		Producer: p.topic, SequenceID: s.SequenceID, HighestSequenceID: s.HighestSequenceID, PublishTime: st.meta.PublishTime,
-		Messages: messages, Chunk: s.IsChunk, Refused: refusalOf(p.hosted.policies.Load(), &st.meta, len(f.Payload)),
+		Messages: messages, Chunk: s.IsChunk, Refused: refusalOf(p.loaded.policies.Load(), &st.meta, len(f.Payload)),
 		Payload: ledger.Payload{Data: f.Payload, Owner: root, Checksum: st.section.WholeChecksum(f.Payload)},
 	}
 	if c.server.opts.Tracer != nil {
 		c.tracePublish(p, &m)
 	}
-	st.add(p.hosted, c.ec.Loop().Index(), &m)
+	st.add(p.loaded, c.ec.Loop().Index(), &m)
 	c.sent(len(f.Payload))
 	c.countSend(p, int(messages), len(f.Payload))
 	return nil
@@ -82,12 +82,12 @@ func mostMessages(m *protocol.Metadata, body int) int32 {
 	return int32(min(max(1, size/leastBatched), math.MaxInt32))
 }
 
-// strayed handles a send for a producer that is not ready.
-func (c *conn) strayed(id uint64) error {
-	if _, closed := c.dropped[id]; closed {
+// sendWithoutProducer drops a SEND that crossed the closing of its producer. Any other breaks the protocol.
+func (c *conn) sendWithoutProducer(id uint64) error {
+	if _, closed := c.closedProducers[id]; closed {
 		return nil
 	}
-	if p := c.producers[id]; p != nil && p.state == leaving {
+	if p := c.producers[id]; p != nil && p.state == closing {
 		return nil
 	}
 	return c.violation("SEND for an unknown producer", "producer", id)

@@ -16,13 +16,12 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// SUBSCRIBE connects a consumer to a subscription, which is created if need be: a durable one at initialPosition, one
-// that is not durable at start_message_id. SUCCESS answers; no message goes out before it, since clients drop those.
-// An exclusive subscription that has a consumer is ERROR ConsumerBusy, which ends some clients' consumers for good: so it
-// is said only after the connection of the other one has been found alive; so is ConsumerAssignError, when the ranges of
-// hashes that a sticky Key_Shared consumer names are taken. force_topic_creation=false asks for a topic
-// that exists, else ERROR TopicNotFound. A consumer that comes back too often waits for the next period: Pulsar says
-// NotAllowedError, on which clients give the consumer up.
+// SUBSCRIBE connects a consumer to a subscription, which is created if need be: a durable one at initialPosition, a
+// non-durable one at start_message_id. No message goes out before SUCCESS, since clients would drop it.
+//   - An exclusive subscription with a consumer is ConsumerBusy; taken hash ranges of a sticky Key_Shared consumer are
+//     ConsumerAssignError. Some clients take these as final, so the other consumer's connection is probed first.
+//   - With force_topic_creation=false a missing topic is TopicNotFound.
+//   - A consumer above the subscribe rate waits for the next period. Pulsar answers NotAllowedError, on which clients give up.
 func handleSubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 	req := cmd.Subscribe
 	id := req.GetConsumerId()
@@ -30,35 +29,35 @@ func handleSubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 		if old.state == ready {
 			c.succeed(req.GetRequestId())
 		} else {
-			c.fail(req.GetRequestId(), errPresent)
+			c.fail(req.GetRequestId(), errRequestPending)
 		}
 		return nil
 	}
 	name, err := protocol.ParseTopicName(req.GetTopic())
 	if err == nil {
-		err = cmp.Or(checkSubscribe(req), room(len(c.consumers), c.server.opts.Limits.Consumers))
+		err = cmp.Or(checkSubscribe(req), checkCount(len(c.consumers), c.server.opts.Limits.Consumers))
 	}
 	if err != nil {
 		c.fail(req.GetRequestId(), err)
 		return nil
 	}
-	c.began()
+	c.beginRequest()
 	k := &consumer{c: c, id: id, topicName: name, subscription: req.GetSubscription(), request: req}
 	k.autoConsume = req.GetSchema().GetType() == pulsarpb.Schema_AutoConsume
 	if c.consumers == nil {
 		c.consumers = make(map[uint64]*consumer)
 	}
 	c.consumers[id] = k
-	c.server.topics.get(name, req.GetForceTopicCreation(), func(h *hosted, err error) {
+	c.server.topics.get(name, req.GetForceTopicCreation(), func(lt *loadedTopic, err error) {
 		if err == nil {
-			err = h.maySubscribe(topic.SubType(req.GetSubType()))
+			err = lt.maySubscribe(topic.SubType(req.GetSubType()))
 		}
 		if err != nil {
 			k.finish(nil, err)
 			return
 		}
-		k.hosted = h
-		k.awaitTurn()
+		k.loaded = lt
+		k.awaitSubscribeRate()
 	})
 	return nil
 }
@@ -95,19 +94,19 @@ type consumer struct {
 	autoConsume  bool // it reads whatever schema the messages have
 	request      *pulsarpb.CommandSubscribe
 	state        phase
-	undone       error
-	hosted       *hosted
+	closeReason  error
+	loaded       *loadedTopic
 	topic        *topic.Consumer
 }
 
-// awaitTurn goes on when the subscribe rate allows it. On the topic's executor.
-func (k *consumer) awaitTurn() {
-	c, h := k.c, k.hosted
+// awaitSubscribeRate calls admit as soon as the subscribe rate allows it. On the topic's executor.
+func (k *consumer) awaitSubscribeRate() {
+	c, lt := k.c, k.loaded
 	who := subscriber{hostOf(c.ec.RemoteAddr()), k.request.GetConsumerName(), k.id}
 	if c.sink.gone.Load() {
 		k.finish(nil, topic.ErrConsumerClosed)
-	} else if wait := h.subscribes.pass(who, h.subscribeRate(), time.Now()); wait > 0 {
-		h.exec.After(wait, executor.Func(k.awaitTurn))
+	} else if wait := lt.subscribes.pass(who, lt.subscribeRate(), time.Now()); wait > 0 {
+		lt.exec.After(wait, executor.Func(k.awaitSubscribeRate))
 	} else {
 		k.admit()
 	}
@@ -115,37 +114,37 @@ func (k *consumer) awaitTurn() {
 
 // admit registers the consumer if its schema allows it. On the topic's executor.
 func (k *consumer) admit() {
-	h := k.hosted
+	lt := k.loaded
 	if k.request.Schema == nil || k.autoConsume {
 		k.register(false)
 		return
 	}
-	use := h.use()
-	h.checkSchema(schemaUseOf(k.request.Schema, true), func(ctx context.Context) (int64, error) {
-		return noVersion, h.server.schemas.consumerSchema(ctx, h.name, k.request.Schema, use)
+	use := lt.usage()
+	lt.checkSchema(schemaUseOf(k.request.Schema, true), func(ctx context.Context) (int64, error) {
+		return noVersion, lt.server.schemas.consumerSchema(ctx, lt.name, k.request.Schema, use)
 	}, func(err error) { k.finish(nil, err) }, func(int64) { k.register(false) })
 }
 
 // register connects the consumer, on the topic's executor.
 func (k *consumer) register(probed bool) {
-	h, req := k.hosted, k.request
+	lt, req := k.loaded, k.request
 	policy, ranges := keysOf(req)
 	r := topic.SubscribeRequest{
 		Subscription: k.subscription, Type: topic.SubType(req.GetSubType()), Durable: req.GetDurable(),
-		Existing: !h.policies.Load().AutoSubscriptionCreation.Allow,
+		Existing: !lt.policies.Load().AutoSubscriptionCreation.Allow,
 		Start:    startOf(req), ConsumerID: k.id, ConsumerName: req.GetConsumerName(),
 		StartTime: startTimeOf(req), Properties: properties(req.SubscriptionProperties), Epoch: epochOf(req.ConsumerEpoch),
 		Keys: policy, KeyRanges: ranges, ReadCompacted: req.GetReadCompacted(),
 		PriorityLevel: req.GetPriorityLevel(), Metadata: properties(req.Metadata),
 		Address: k.c.remote, ClientVersion: k.c.clientVersion, Sink: &k.c.sink,
 	}
-	h.t.Subscribe(r, func(t *topic.Consumer, err error) {
+	lt.topic.Subscribe(r, func(t *topic.Consumer, err error) {
 		full := errors.Is(err, topic.ErrTooManyConsumers)
 		taken := full || errors.Is(err, topic.ErrConsumerBusy) || errors.Is(err, topic.ErrConsumerAssign) || errors.Is(err, topic.ErrTypeMismatch)
 		if taken && !probed {
-			k.c.server.probe(h.subscribers(k.subscription, full), k.c, func(gone bool) {
+			probeAll(lt.clients.consumerConns(k.subscription, full), k.c, func(gone bool) {
 				if gone {
-					h.exec.PostFunc(func() { k.register(true) })
+					lt.exec.PostFunc(func() { k.register(true) })
 				} else {
 					k.finish(nil, err)
 				}
@@ -209,34 +208,34 @@ func (k *consumer) finish(t *topic.Consumer, err error) {
 func (k *consumer) opened(t *topic.Consumer, err error) {
 	c, request := k.c, k.request.GetRequestId()
 	k.topic = t
-	c.ended()
+	c.endRequest()
 	if err == nil {
-		err = k.undone
+		err = k.closeReason
 	}
 	if err != nil || c.closed {
 		if c.consumers[k.id] == k {
 			delete(c.consumers, k.id)
 		}
 		if t != nil {
-			k.leave(nil)
+			k.detach(nil)
 		}
-		if !c.closed && k.state != leaving {
+		if !c.closed && k.state != closing {
 			c.fail(request, err)
 		}
 		return
 	}
 	k.request, k.state = nil, ready
 	c.lastOpened = c.ec.Loop().Now()
-	k.hosted.joinConsumer(k)
+	k.loaded.clients.addConsumer(k)
 	c.succeed(request)
 }
 
-// leave takes the consumer off its subscription. On the loop; done is called on the subscription's executor.
-func (k *consumer) leave(done func(error)) {
+// detach removes the consumer from its subscription. On the loop; done is called on the subscription's executor.
+func (k *consumer) detach(done func(error)) {
 	t := k.topic
 	if t == nil {
 		return
 	}
 	t.Executor().PostFunc(func() { t.Close(done) })
-	k.hosted.leaveConsumer(k) // after the post, as for producers
+	k.loaded.clients.removeConsumer(k) // after the post, as for producers
 }

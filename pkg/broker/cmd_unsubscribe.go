@@ -29,7 +29,7 @@ func handleUnsubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 			}
 			if c.consumers[id] == k {
 				delete(c.consumers, id)
-				k.hosted.leaveConsumer(k)
+				k.loaded.clients.removeConsumer(k)
 			}
 			c.succeed(request)
 		})

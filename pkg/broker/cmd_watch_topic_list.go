@@ -21,7 +21,7 @@ func handleWatchTopicList(c *conn, cmd *pulsarpb.BaseCommand) error {
 	if c.server.opts.Watch == nil {
 		err = fmt.Errorf("topic watchers: %w", topic.ErrNotSupported)
 	}
-	if err = cmp.Or(err, bad, room(len(c.watchers), c.server.opts.Limits.Consumers)); err != nil {
+	if err = cmp.Or(err, bad, checkCount(len(c.watchers), c.server.opts.Limits.Consumers)); err != nil {
 		c.fail(request, err)
 		return nil
 	}
@@ -33,7 +33,7 @@ func handleWatchTopicList(c *conn, cmd *pulsarpb.BaseCommand) error {
 		c.watchers = map[uint64]*watcher{}
 	}
 	c.watchers[id] = w
-	w.unanswered = time.AfterFunc(holdBack, func() { c.post(w.giveUp) })
+	w.unanswered = time.AfterFunc(retryFor, func() { c.post(w.giveUp) })
 	return nil
 }
 

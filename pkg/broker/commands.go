@@ -9,15 +9,15 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// command is what a command of the protocol needs, and its one handler. A command without a need must not be sent.
-// A returned error closes the connection: it means that the client breaks the protocol, not that a request failed.
+// command is the permission that a command of the protocol needs, and its handler. Clients must not send one without an entry.
+// A handler returns an error only if the client breaks the protocol; that closes the connection.
 type command struct {
 	needs  authz.Need // nothingMore for the hot ones
 	handle func(*conn, *pulsarpb.BaseCommand) error
 	hot    func(*conn, *eventloop.Root) error // decodes conn.state.frame itself
 }
 
-// nothingMore is the need of commands that touch only their connection and the producers and consumers it was allowed to open.
+// nothingMore is the permission for commands that touch only their connection, and producers and consumers that it already has.
 const nothingMore authz.Need = "nothing more"
 
 // commandTable maps the number of a command to its handler. Each has a file of its own, cmd_*.go.
@@ -59,8 +59,8 @@ func commandTable() []command {
 	return table[:]
 }
 
-// kindOf sorts errors of the codec for the log.
-func kindOf(err error) kind {
+// kindOf classifies errors of the codec for the log.
+func kindOf(err error) warningKind {
 	switch {
 	case errors.Is(err, protocol.ErrFrameTooLarge):
 		return kindTooLarge

@@ -25,10 +25,10 @@ const (
 // compactWhenDue enforces compaction thresholds until ctx ends.
 func (s *Server) compactWhenDue(ctx context.Context) {
 	for check := s.opts.Compaction.Check; check > 0 && receive(ctx, time.After(check)); {
-		for _, h := range s.topics.all(nil) {
-			h.exec.PostFunc(func() {
-				if s.topics.serving(h.text) == h && h.t.CompactionDue() {
-					_ = h.compact() // refused only while one runs
+		for _, lt := range s.topics.all(nil) {
+			lt.exec.PostFunc(func() {
+				if s.topics.serving(lt.fullName) == lt && lt.topic.CompactionDue() {
+					_ = lt.compact() // refused only while one runs
 				}
 			})
 		}
@@ -36,37 +36,37 @@ func (s *Server) compactWhenDue(ctx context.Context) {
 }
 
 // compact is called on the topic's executor.
-func (h *hosted) compact() error {
-	log, err := h.t.BeginCompaction()
+func (lt *loadedTopic) compact() error {
+	log, err := lt.topic.BeginCompaction()
 	if err != nil {
 		return err
 	}
-	s := h.server
+	s := lt.server
 	s.compactions.run(func() {
-		began, c := time.Now(), compacting{hosted: h, keys: compaction.New(s.opts.Compaction.KeepKeyless), lastIndex: -1}
+		began, c := time.Now(), compactionRun{loaded: lt, keys: compaction.New(s.opts.Compaction.KeepKeyless), lastIndex: -1}
 		err := c.run(log)
 		work := c.work
 		work.Removed, work.Took = c.keys.Removed, time.Since(began)
 		if err != nil {
-			s.log.Warn("Topic is not compacted", "topic", h.text, "reason", err)
+			s.log.Warn("Topic is not compacted", "topic", lt.fullName, "reason", err)
 		} else {
-			s.log.Info("Topic compacted", "topic", h.text, "removed", work.Removed, "bytes", work.BytesWritten, "took", work.Took)
+			s.log.Info("Topic compacted", "topic", lt.fullName, "removed", work.Removed, "bytes", work.BytesWritten, "took", work.Took)
 		}
-		h.exec.PostFunc(func() { h.t.EndCompaction(work, err) })
+		lt.exec.PostFunc(func() { lt.topic.EndCompaction(work, err) })
 	})
 	return nil
 }
 
-// compacting is one compaction, on a goroutine of its own.
-type compacting struct {
-	hosted    *hosted
+// compactionRun is one compaction, on a goroutine of its own.
+type compactionRun struct {
+	loaded    *loadedTopic
 	keys      *compaction.Compactor
 	store     *managedledger.Compaction
 	lastIndex int32
 	work      topic.CompactionWork
 }
 
-func (c *compacting) run(log *managedledger.ManagedLedger) error {
+func (c *compactionRun) run(log *managedledger.ManagedLedger) error {
 	err := c.step(func(done func(error)) { c.store = log.BeginCompaction(done) })
 	if c.store != nil {
 		defer c.store.End()
@@ -84,18 +84,18 @@ func (c *compacting) run(log *managedledger.ManagedLedger) error {
 }
 
 // step waits for a call to the storage, unless the topic is closed.
-func (c *compacting) step(call func(done func(error))) error {
-	h := c.hosted
-	if h.server.topics.serving(h.text) != h {
+func (c *compactionRun) step(call func(done func(error))) error {
+	lt := c.loaded
+	if lt.server.topics.serving(lt.fullName) != lt {
 		return errMoved
 	}
-	ctx, cancel := context.WithTimeout(h.server.life, compactionStep)
+	ctx, cancel := context.WithTimeout(lt.server.life, compactionStep)
 	defer cancel()
 	return awaitErr(ctx, "compaction", call)
 }
 
 // pass shows all entries to visit, many at a time. They are copies, so a read that answers too late leaves nothing to release.
-func (c *compacting) pass(visit func([]ledger.Entry) error) error {
+func (c *compactionRun) pass(visit func([]ledger.Entry) error) error {
 	for read := int64(0); ; {
 		var copies []ledger.Entry
 		err := c.step(func(done func(error)) {
@@ -117,7 +117,7 @@ func (c *compacting) pass(visit func([]ledger.Entry) error) error {
 	}
 }
 
-func (c *compacting) note(entries []ledger.Entry) error {
+func (c *compactionRun) note(entries []ledger.Entry) error {
 	for _, e := range entries {
 		c.work.BytesRead += int64(len(e.Payload.Data))
 		if err := c.keys.Note(e.Position, e.Payload.Data); err != nil {
@@ -127,7 +127,7 @@ func (c *compacting) note(entries []ledger.Entry) error {
 	return nil
 }
 
-func (c *compacting) keep(entries []ledger.Entry) error {
+func (c *compactionRun) keep(entries []ledger.Entry) error {
 	var kept []managedledger.Kept
 	for _, e := range entries {
 		rest, err := c.keys.Keep(e.Position, e.Payload.Data)

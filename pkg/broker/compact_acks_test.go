@@ -104,7 +104,7 @@ func TestAdminTakesNoOtherCompactedMessage(t *testing.T) {
 	for _, move := range []string{"expire", "reset"} {
 		afterDelivery(t, func(c *compactedTopic, ids []*pulsarpb.MessageIdData) {
 			d, first := c.s.Services(), c.numbers[idText(ids[2])]
-			at := Place{MessageID: MessageID{int64(ids[2].GetLedgerId()), int64(ids[2].GetEntryId())}, BatchIndex: -1}
+			at := MessagePosition{MessageID: MessageID{int64(ids[2].GetLedgerId()), int64(ids[2].GetEntryId())}, BatchIndex: -1}
 			do := d.Subscriptions.Reset
 			if move == "expire" {
 				do, first = d.Subscriptions.ExpireTo, first+1
@@ -127,7 +127,7 @@ func TestAdminKeepsRestOfCompactedBatch(t *testing.T) {
 		}
 		batch := c.want[i].number
 		id := ids[slices.IndexFunc(ids, func(id *pulsarpb.MessageIdData) bool { return c.numbers[idText(id)] == batch })]
-		at := Place{MessageID: MessageID{int64(id.GetLedgerId()), int64(id.GetEntryId())}, Excluded: true}
+		at := MessagePosition{MessageID: MessageID{int64(id.GetLedgerId()), int64(id.GetEntryId())}, Excluded: true}
 		steps(c.t, c.s.Services().Subscriptions.Reset(c.t.Context(), c.name, "durable-true", at), nil)
 		c.getsAtLeast(batch)
 	})

@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"geminga/pkg/auth"
@@ -31,7 +32,7 @@ type conn struct {
 	opened        time.Time
 	pinged        time.Time // zero: no PING is unanswered
 	probes        []probe
-	stuck         stuck
+	unread        unreadTimer
 
 	identity auth.Identity // set before connected; its roles never change
 	auth     authState
@@ -45,20 +46,20 @@ type conn struct {
 	producers map[uint64]*producer
 	consumers map[uint64]*consumer
 	watchers  map[uint64]*watcher
-	// dropped holds ids of producers that we closed while the client may still have sends under way for them.
-	dropped map[uint64]struct{}
+	// closedProducers holds ids of producers that we closed while the client may still have sends in flight for them.
+	closedProducers map[uint64]struct{}
 
-	lastOpened time.Time          // of any producer or consumer
-	repeats    map[handle]*hosted // notices of closing that will be sent again
+	lastOpened   time.Time                 // of any producer or consumer
+	repeatCloses map[closeKey]*loadedTopic // CLOSE_* commands that will be sent again
 
-	refusal   error // why it will not be served, when it asks
-	requests  int   // that are answered later
-	cool      cooldown
-	trip      roundTrip
-	pending   int           // sends without outcome
-	throttles throttle      // reasons not to go on
-	line      *publishLimit // in whose line the connection waits
-	called    *publishLimit // that has called it from there
+	refusal    error // why its CONNECT will be refused
+	requests   int   // not answered yet
+	cooldown   cooldown
+	trip       roundTrip
+	pending    int           // sends without a receipt or error
+	throttles  throttle      // why it is paused
+	waitingFor *publishLimit // in whose queue it waits
+	wokenBy    *publishLimit // that has just woken it from its queue
 }
 
 // handler is what the event loops call.
@@ -88,28 +89,28 @@ func (s *Server) stateOf(l *eventloop.Loop) *loopState {
 	return st
 }
 
-// Data implements eventloop.Handler: it works through the frames that are complete.
+// Data implements eventloop.Handler: it handles the complete frames.
 func (h *handler) Data(ec *eventloop.Conn, root *eventloop.Root, data []byte) (consumed, need int, err error) {
 	c := ec.Context().(*conn)
 	c.pinged = time.Time{}
 	c.alive()
 	maxFrame := c.maxFrame()
 	defer func() {
-		c.called = nil
+		c.wokenBy = nil
 		c.choosePace()
 		h.s.memory.holdAtOnce(ec.Loop())
 	}()
-	for c.admitted() {
+	for c.mayHandleFrame() {
 		rest := data[consumed:]
 		size, err := protocol.FrameSize(rest, maxFrame)
 		if err != nil {
-			return consumed, 0, c.broken(err, rest)
+			return consumed, 0, c.malformed(err, rest)
 		}
 		if size == 0 || size > len(rest) {
 			return consumed, needed(size, len(rest)), nil
 		}
 		if err := c.frame(root, rest[:size:size]); err != nil {
-			if errors.Is(err, errHeld) {
+			if errors.Is(err, errThrottled) {
 				return consumed, 0, nil
 			}
 			return consumed, 0, err
@@ -117,7 +118,7 @@ func (h *handler) Data(ec *eventloop.Conn, root *eventloop.Root, data []byte) (c
 		consumed += size
 		c.trip.frames++
 	}
-	// Stopped. Whether a frame waits or only a part of one makes a difference to the loop.
+	// Throttled. The loop must know whether a whole frame is waiting, or only a part.
 	size, err := protocol.FrameSize(data[consumed:], maxFrame)
 	if rest := len(data) - consumed; err == nil && (size == 0 || size > rest) {
 		return consumed, needed(size, rest), nil
@@ -125,8 +126,8 @@ func (h *handler) Data(ec *eventloop.Conn, root *eventloop.Root, data []byte) (c
 	return consumed, 0, nil
 }
 
-// needed returns how much of a frame must be there before it makes sense to look at it again. size 0: not even its
-// length is known; but that something is missing must be, or a loop that holds its reads would not end the frame.
+// needed returns how many bytes of a frame must be buffered before it is worth parsing again. If not even its size is known
+// (0), it asks for one byte more: a loop that holds its reads finishes a frame only if it knows that something is missing.
 func needed(size, have int) int {
 	if size == 0 && have > 0 {
 		return have + 1
@@ -138,18 +139,18 @@ func needed(size, have int) int {
 func (h *handler) TurnEnd(l *eventloop.Loop) {
 	st := h.s.states[l.Index()]
 	st.flush()
-	if load, over := h.s.patient.add(st.patient, l.Now()); over > 0 {
+	if load, over := h.s.paceable.add(st.paceable, l.Now()); over > 0 {
 		l.Group().SetPace(load.pace(over, h.s.opts.MaxPublishGroupWait))
 	}
-	st.patient = sendLoad{}
+	st.paceable = sendLoad{}
 }
 
 // Writable implements eventloop.WritableHandler.
 func (h *handler) Writable(ec *eventloop.Conn) {
 	c := ec.Context().(*conn)
-	c.coolDown()
+	c.startCooldown()
 	c.unthrottle(throttleOutbound)
-	c.sink.settle()
+	c.sink.resumeIfWritable()
 }
 
 // Closed implements eventloop.Handler.
@@ -160,10 +161,10 @@ func (h *handler) Closed(ec *eventloop.Conn, err error) {
 	c.sink.gone.Store(true)
 	c.state.flush()
 	for _, p := range c.producers {
-		p.leave(nil)
+		p.detach(nil)
 	}
 	for _, k := range c.consumers {
-		k.leave(nil)
+		k.detach(nil)
 	}
 	for id := range c.watchers {
 		c.closeWatcher(id)
@@ -171,11 +172,11 @@ func (h *handler) Closed(ec *eventloop.Conn, err error) {
 	for _, p := range c.probes {
 		p.done(false)
 	}
-	if c.line != nil {
-		c.line.forget(c)
-		c.line = nil
+	if c.waitingFor != nil {
+		c.waitingFor.forget(c)
+		c.waitingFor = nil
 	}
-	c.cool.stop()
+	c.cooldown.stop()
 	c.auth.stop()
 	if c.refusal == nil {
 		h.s.conns.leave(ec.RemoteAddr())
@@ -204,21 +205,21 @@ func (c *conn) tick(now time.Time) {
 	switch {
 	case c.server.cutOff.Load():
 		c.ec.Close(errCutOff)
-	case !c.connected && c.unheard():
+	case !c.connected && c.readsPaused():
 		c.opened = now
 	case !c.connected:
 		if now.Sub(c.opened) > o.HandshakeTimeout {
-			c.say(kindHandshake, "Connection closed: no CONNECT in time")
+			c.warn(kindHandshake, "Connection closed: no CONNECT in time")
 			c.ec.Close(errHandshake)
 		}
-	case c.stuck.check(now, c.ec.Outbound(), c.maxOutbound()) > 2*o.KeepAliveInterval:
-		c.say(kindSlowReader, "Connection closed: client does not read", "unread", c.ec.Outbound())
+	case c.unread.check(now, c.ec.Outbound(), c.maxOutbound()) > 2*o.KeepAliveInterval:
+		c.warn(kindSlowReader, "Connection closed: client does not read", "unread", c.ec.Outbound())
 		c.ec.Close(errSlowReader)
-	case c.unheard():
+	case c.readsPaused():
 		c.pinged = time.Time{}
 	case !c.pinged.IsZero():
 		if now.Sub(c.pinged) > o.KeepAliveInterval {
-			c.say(kindKeepAlive, "Connection closed: no answer to PING", "quiet", quiet)
+			c.warn(kindKeepAlive, "Connection closed: no answer to PING", "quiet", quiet)
 			c.ec.Close(errKeepAlive)
 		}
 	case quiet > o.KeepAliveInterval:
@@ -226,16 +227,16 @@ func (c *conn) tick(now time.Time) {
 	}
 }
 
-// unheard reports whether what the client sends is not read, so that its silence says nothing.
-func (c *conn) unheard() bool { return c.ec.Paused() || c.ec.Loop().Held() }
+// readsPaused reports that the broker is not reading the connection, so that the client's silence means nothing.
+func (c *conn) readsPaused() bool { return c.ec.Paused() || c.ec.Loop().Held() }
 
-// stuck measures how long a client has not read anything of much output.
-type stuck struct {
+// unreadTimer measures for how long a client has read nothing of a large output.
+type unreadTimer struct {
 	since time.Time
 	bytes int
 }
 
-func (s *stuck) check(now time.Time, outbound, most int) time.Duration {
+func (s *unreadTimer) check(now time.Time, outbound, most int) time.Duration {
 	if outbound < most || outbound < s.bytes || s.since.IsZero() {
 		s.since = now
 	}
@@ -253,7 +254,7 @@ func (c *conn) ping(now time.Time) {
 func (c *conn) frame(root *eventloop.Root, b []byte) error {
 	f := &c.state.frame
 	if err := f.Parse(b); err != nil {
-		return c.broken(err, b)
+		return c.malformed(err, b)
 	}
 	var cmd *command
 	if f.Type >= 0 && int(f.Type) < len(c.server.commands) {
@@ -265,16 +266,16 @@ func (c *conn) frame(root *eventloop.Root, b []byte) error {
 	if !c.connected && f.Type != pulsarpb.BaseCommand_CONNECT {
 		return c.violation("command before CONNECT", "command", f.Type.String())
 	}
-	c.cool.spend(f.Type)
+	c.cooldown.spend(f.Type)
 	if cmd.hot != nil {
 		return cmd.hot(c, root)
 	}
 	var base pulsarpb.BaseCommand
 	if err := f.Unmarshal(&base); err != nil {
-		return c.broken(err, b)
+		return c.malformed(err, b)
 	}
 	if cmd.needs != nothingMore && c.server.opts.Authorization.Enabled {
-		base.Type = f.Type.Enum() // a frame may name two types: what is judged must be what is handled
+		base.Type = f.Type.Enum() // a frame may name two types: authorize the one that is handled
 		return c.authorize(cmd, &base)
 	}
 	return cmd.handle(c, &base)
@@ -293,13 +294,16 @@ func (c *conn) write(b []byte) {
 // reply sends a command that the generated code encodes.
 func (c *conn) reply(cmd *pulsarpb.BaseCommand) {
 	b, err := protocol.AppendCommand(c.state.buf[:0], cmd)
-	if err != nil { // a required field was left out: a fault of ours
+	if err != nil { // our bug: a required field is missing
 		c.server.log.Error("Answer does not encode", "error", err)
 		return
 	}
 	c.state.buf = b
 	c.write(b)
 }
+
+// noRequest is the request id of an ERROR about the connection as a whole.
+const noRequest = math.MaxUint64
 
 // fail answers a request with ERROR.
 func (c *conn) fail(request uint64, err error) {
@@ -315,32 +319,32 @@ func (c *conn) succeed(request uint64) {
 	c.write(c.state.buf)
 }
 
-// post runs f on the connection's loop, unless the connection is closed by then. Any goroutine.
+// post runs f on the connection's loop, also if the connection is closed by then. Any goroutine.
 func (c *conn) post(f func()) {
 	c.state.out.loop.Post(eventloop.TaskFunc(f))
 }
 
-// say logs a complaint about this connection.
-func (c *conn) say(k kind, text string, args ...any) {
-	c.server.complain.say(k, time.Now(), text, append([]any{"remote", c.remote, "client", c.clientVersion}, args...)...)
+// warn logs a problem with this connection, at a limited rate.
+func (c *conn) warn(k warningKind, text string, args ...any) {
+	c.server.clientLog.warn(k, time.Now(), text, append([]any{"remote", c.remote, "client", c.clientVersion}, args...)...)
 }
 
-// broken logs what is wrong with bytes from the wire and returns the error that closes the connection.
-func (c *conn) broken(err error, data []byte) error {
+// malformed logs why bytes from the wire do not parse, and returns the error that closes the connection.
+func (c *conn) malformed(err error, data []byte) error {
 	if f := protocol.Sniff(data); f != protocol.NotForeign && !c.connected {
 		hint := "use the TLS port, pulsar+ssl://"
 		if f == protocol.HTTP {
 			hint = "use the web service port"
 		}
-		c.say(kindForeign, fmt.Sprintf("Connection closed: %s on the plain Pulsar port, %s", f, hint))
+		c.warn(kindForeign, fmt.Sprintf("Connection closed: %s on the plain Pulsar port, %s", f, hint))
 		return fmt.Errorf("%w: %s", errProtocol, f)
 	}
-	c.say(kindOf(err), "Connection closed: "+err.Error())
+	c.warn(kindOf(err), "Connection closed: "+err.Error())
 	return err
 }
 
-// violation logs a command that must not come now.
+// violation logs a command that is not allowed now, and returns the error that closes the connection.
 func (c *conn) violation(text string, args ...any) error {
-	c.say(kindOutOfOrder, "Connection closed: "+text, args...)
+	c.warn(kindOutOfOrder, "Connection closed: "+text, args...)
 	return fmt.Errorf("%w: %s", errProtocol, text)
 }

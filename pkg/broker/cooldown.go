@@ -6,9 +6,8 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// cooldown follows when a client reads again whose requests were left alone because it did not (PIP-434): for a while it
-// may send only so many requests a second, so that it does not fill its output again at once. PING and PONG do not count.
-// Loop-owned.
+// cooldown limits the request rate of a client after it was throttled for unread output (PIP-434), so that it does not fill
+// its output again at once. PING and PONG do not count. Loop-owned.
 type cooldown struct {
 	until  time.Time // zero: there is none
 	second time.Time // begin of the present second
@@ -16,20 +15,20 @@ type cooldown struct {
 	timer  *time.Timer
 }
 
-// coolDown begins a cooldown when a pause for output ends.
-func (c *conn) coolDown() {
+// startCooldown is called when the connection has become writable.
+func (c *conn) startCooldown() {
 	a := &c.server.opts.Admission
 	if c.throttles&throttleOutbound == 0 || !a.PauseIfUnwritable || a.Cooldown <= 0 || a.CooldownRate <= 0 {
 		return
 	}
 	now := c.ec.Loop().Now()
-	c.cool.until = now.Add(a.Cooldown)
-	c.cool.second, c.cool.spent = now, 0
+	c.cooldown.until = now.Add(a.Cooldown)
+	c.cooldown.second, c.cooldown.spent = now, 0
 }
 
-// cooling reports whether the requests of this second are used up; the connection goes on in the next.
-func (c *conn) cooling() bool {
-	w := &c.cool
+// overCooldownRate reports whether the requests of this second are used up; if so, a timer resumes the connection in the next.
+func (c *conn) overCooldownRate() bool {
+	w := &c.cooldown
 	if w.until.IsZero() {
 		return false
 	}
@@ -46,14 +45,14 @@ func (c *conn) cooling() bool {
 	}
 	wait := max(time.Second-now.Sub(w.second), time.Millisecond)
 	if w.timer == nil {
-		w.timer = time.AfterFunc(wait, func() { c.post(func() { c.cooled() }) })
+		w.timer = time.AfterFunc(wait, func() { c.post(func() { c.resumeCooldown() }) })
 	} else {
 		w.timer.Reset(wait)
 	}
 	return true
 }
 
-func (c *conn) cooled() {
+func (c *conn) resumeCooldown() {
 	if !c.closed {
 		c.unthrottle(throttleCooldown)
 	}

@@ -21,43 +21,43 @@ import (
 //
 //	name            t is not there                t is plain   t has n partitions
 //	t               created                       exists       refused
-//	t-partition-i   only for who names it itself  refused      created if i < n, else refused
+//	t-partition-i   only if a user asks for it    refused      created if i < n, else refused
 //
-// A stored topic whose name the last column refuses is stranded: it takes no producers.
+// A stored topic whose name the last column refuses is orphaned: it accepts no producers.
 
 // topicRecords is what the metadata says about the name of a persistent topic.
 type topicRecords struct {
 	name   protocol.TopicName
 	stored bool
-	whole  partitioned // of the name without a partition's suffix
+	parent partitioned // of the name without a partition's suffix
 }
 
 func (c *Catalog) topicRecords(ctx context.Context, name protocol.TopicName) (r topicRecords, err error) {
 	r.name = name
 	if r.stored, err = c.meta.has(ctx, topic.Key(name)); err == nil {
-		r.whole, err = c.partitioned(ctx, name.Partitioned())
+		r.parent, err = c.partitioned(ctx, name.Partitioned())
 	}
 	return r, err
 }
 
-// lone reports the name of a partition of a topic that has none.
-func (r *topicRecords) lone() bool { return r.name.Partition >= 0 && r.whole.version == 0 }
+// lone reports that the name is that of a partition, but its parent is not a partitioned topic.
+func (r *topicRecords) lone() bool { return r.name.Partition >= 0 && r.parent.version == 0 }
 
-// stranded returns why the consumers of the partitioned topic do not read the topic.
-func (r *topicRecords) stranded() error {
+// checkOrphaned returns an error if the consumers of the partitioned topic would not read a topic of this name.
+func (r *topicRecords) checkOrphaned() error {
 	switch {
-	case r.whole.version == 0 || r.whole.has(r.name.Partition):
+	case r.parent.version == 0 || r.parent.has(r.name.Partition):
 		return nil
 	case r.name.Partition < 0:
 		return fmt.Errorf("%s: %w: ask for its partitions again", r.name, ErrPartitioned)
 	}
-	return fmt.Errorf("%s: %w: there are %d partitions", r.name, errNoSuchTopic, r.whole.Partitions)
+	return fmt.Errorf("%s: %w: there are %d partitions", r.name, errNoSuchTopic, r.parent.Partitions)
 }
 
 // opsAtOnce cursors with the largest properties fit into a transaction.
 const opsAtOnce = 16
 
-// create stores a topic that is not stored. named says that a user has asked for this very name.
+// create stores a new topic. named says that a user has asked for exactly this name.
 func (c *Catalog) create(ctx context.Context, r topicRecords, named bool) error {
 	key, whole := topic.Key(r.name), r.name.Partitioned()
 	if err := c.mayCreate(ctx, r, named); err != nil {
@@ -75,12 +75,12 @@ func (c *Catalog) create(ctx context.Context, r topicRecords, named bool) error 
 		ops = append(ops, metadata.Add(metadata.LonePartitionsKey, 1))
 	}
 	more := 1
-	if r.whole.version != 0 {
+	if r.parent.version != 0 {
 		more = 0 // a partition counts from the creation of its topic
 	}
-	return c.withRoomFor(ctx, r.name, more, func() error {
+	return c.withinTopicLimit(ctx, r.name, more, func() error {
 		for some := range slices.Chunk(ops, opsAtOnce) {
-			if _, err := c.meta.commit(ctx, metadata.Txn{Ops: some}.If(key, 0).If(partitionedKey(whole), r.whole.version)); err != nil {
+			if _, err := c.meta.commit(ctx, metadata.Txn{Ops: some}.If(key, 0).If(partitionedKey(whole), r.parent.version)); err != nil {
 				return err
 			}
 		}
@@ -90,13 +90,13 @@ func (c *Catalog) create(ctx context.Context, r topicRecords, named bool) error 
 
 func (c *Catalog) mayCreate(ctx context.Context, r topicRecords, named bool) error {
 	whole := r.name.Partitioned()
-	switch err := cmp.Or(r.stranded(), c.namespaces.useNamespace(ctx, r.name.NamespaceName())); {
+	switch err := cmp.Or(r.checkOrphaned(), c.namespaces.useNamespace(ctx, r.name.NamespaceName())); {
 	case err != nil:
 		return err
-	case r.whole.deleting():
+	case r.parent.deleting():
 		return fmt.Errorf("%s: %w", r.name, errDeleting)
-	case r.whole.DeletingUntil != 0: // run out. Should that deletion still go on, it fails at the changed record
-		return cmp.Or(r.whole.unmarkDeleting(), c.putPartitioned(ctx, metadata.Txn{}, whole, &r.whole), errConflict)
+	case r.parent.DeletingUntil != 0: // expired. If that deletion is still running, the changed record makes it fail
+		return cmp.Or(r.parent.unmarkDeleting(), c.putPartitioned(ctx, metadata.Txn{}, whole, &r.parent), errConflict)
 	case r.lone():
 		if plain, err := c.meta.has(ctx, topic.Key(whole)); err != nil || plain || !named {
 			return cmp.Or(err, fmt.Errorf("%s: %w: %s has no partitions", r.name, errNoSuchTopic, whole.Local))
@@ -105,14 +105,14 @@ func (c *Catalog) mayCreate(ctx context.Context, r topicRecords, named bool) err
 	return nil
 }
 
-// prepare creates a topic that is about to be opened, unless it is stored.
-func (c *Catalog) prepare(ctx context.Context, name protocol.TopicName) (stranded bool, err error) {
+// createIfMissing is called before a topic is opened.
+func (c *Catalog) createIfMissing(ctx context.Context, name protocol.TopicName) (orphaned bool, err error) {
 	if !name.IsPersistent() {
 		return false, cmp.Or(c.namespaces.useNamespace(ctx, name.NamespaceName()), c.mayOpenNonPersistent(ctx, name))
 	}
 	r, err := c.topicRecords(ctx, name)
 	if err != nil || r.stored {
-		return r.stranded() != nil, err
+		return r.checkOrphaned() != nil, err
 	}
 	return false, c.create(ctx, r, false)
 }
@@ -148,9 +148,9 @@ func (c *Catalog) partitionsOrCreate(ctx context.Context, name protocol.TopicNam
 	switch {
 	case err != nil:
 		return 0, err
-	case name.Partition < 0 && r.whole.version != 0:
-		return int(r.whole.Partitions), nil
-	case r.stored || r.whole.has(name.Partition):
+	case name.Partition < 0 && r.parent.version != 0:
+		return int(r.parent.Partitions), nil
+	case r.stored || r.parent.has(name.Partition):
 		return 0, nil
 	case !auto.Allow:
 		return 0, fmt.Errorf("%s: %w", name, errNoSuchTopic)
@@ -163,13 +163,13 @@ func (c *Catalog) partitionsOrCreate(ctx context.Context, name protocol.TopicNam
 // mayOpenNonPersistent refuses a name that the consumers of a partitioned topic do not listen to.
 func (c *Catalog) mayOpenNonPersistent(ctx context.Context, name protocol.TopicName) error {
 	r, err := c.topicRecords(ctx, name)
-	if err == nil && r.whole.deleting() {
+	if err == nil && r.parent.deleting() {
 		err = errDeleting
 	}
-	return cmp.Or(err, r.stranded())
+	return cmp.Or(err, r.checkOrphaned())
 }
 
-// autoCreation tells whether and how a topic is created for a client, who may not want it.
+// autoCreation returns the policy for creating a missing topic. It forbids that if the client does not want it.
 func (c *Catalog) autoCreation(ctx context.Context, name protocol.TopicName, wanted bool) (policy.AutoTopicCreation, error) {
 	if !wanted {
 		return policy.AutoTopicCreation{}, nil

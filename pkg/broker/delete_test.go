@@ -138,8 +138,8 @@ func TestDeleteTopicThatIsAskedForAllTheTime(t *testing.T) {
 		group := g.cluster.Ledgers()[0].Group
 		g.cluster.Down(group)
 		left := 5
-		var ask func(*hosted, error)
-		ask = func(*hosted, error) {
+		var ask func(*loadedTopic, error)
+		ask = func(*loadedTopic, error) {
 			if left--; left > 0 {
 				g.s.topics.get(parse(t, name(1)), true, ask)
 			}
@@ -166,7 +166,7 @@ func TestOpenWhileOthersAreDeleted(t *testing.T) {
 		}
 		return true, nil
 	}
-	_, err := await(t.Context(), "open", func(done func(*hosted, error)) { s.topics.openIf(there, n, s.owners.owned(n), done) })
+	_, err := await(t.Context(), "open", func(done func(*loadedTopic, error)) { s.topics.openIf(there, n, s.owners.owned(n), done) })
 	steps(t, err, nil)
 	if asked > 2 {
 		t.Errorf("looked %d times whether it exists", asked)
@@ -177,9 +177,9 @@ func TestOpenWhileOthersAreDeleted(t *testing.T) {
 func TestDeleteTopicThatCloses(t *testing.T) {
 	onStage(t, nil, func(g *stage) {
 		g.publish(1, 0, "gone")
-		h, deleted := g.s.topics.serving(name(1)), make(chan error, 1)
-		g.s.topics.unload(h, func(error) {})
-		g.s.topics.erase(h.name, h.bundle, func(err error) { deleted <- err })
+		lt, deleted := g.s.topics.serving(name(1)), make(chan error, 1)
+		g.s.topics.unload(lt, func(error) {})
+		g.s.topics.forceDelete(lt.name, lt.bundle, func(err error) { deleted <- err })
 		steps(t, <-deleted, nil)
 		nothingLeft(t, g.cluster)
 	})
@@ -200,7 +200,7 @@ func TestDeleteTopicThatWaitsForItsTurn(t *testing.T) {
 		group := g.cluster.Ledgers()[0].Group
 		g.cluster.Down(group)
 		for i := 1; i <= 2; i++ {
-			g.s.topics.get(parse(t, name(i)), true, func(*hosted, error) {})
+			g.s.topics.get(parse(t, name(i)), true, func(*loadedTopic, error) {})
 		}
 		began := time.Now()
 		steps(t, g.s.Services().Topics.DeleteTopic(context.Background(), parse(t, name(2)), true), nil)

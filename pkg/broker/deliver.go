@@ -18,7 +18,7 @@ func (c *conn) resumeConsumers() {
 	}
 }
 
-// serves reports whether the client knows the consumer as open.
+// serves reports whether the consumer is still open on this connection.
 func (c *conn) serves(t *topic.Consumer) bool {
 	k := c.consumers[t.ID]
 	return !c.closed && k != nil && k.topic == t && k.state == ready
@@ -60,7 +60,7 @@ func (c *conn) deliver(d *delivery) {
 	}
 	m := protocol.Message{
 		ConsumerID: k.id, Ledger: uint64(d.Entry.Position.Ledger), Entry: uint64(d.Entry.Position.Entry),
-		Partition: int32(k.hosted.name.Partition), RedeliveryCount: d.Redelivery, AckSet: d.AckSet, ConsumerEpoch: d.epoch,
+		Partition: int32(k.loaded.name.Partition), RedeliveryCount: d.Redelivery, AckSet: d.AckSet, ConsumerEpoch: d.epoch,
 	}
 	c.state.buf = protocol.AppendMessageHeader(c.state.buf[:0], &m, len(data))
 	c.ec.Write(c.state.buf)
@@ -68,5 +68,5 @@ func (c *conn) deliver(d *delivery) {
 	if d.dispatched != 0 {
 		c.traceDelivery(k, d)
 	}
-	k.hosted.out.add(int64(d.Messages), int64(len(data)))
+	k.loaded.out.add(int64(d.Messages), int64(len(data)))
 }

@@ -10,30 +10,30 @@ import (
 )
 
 // setDispatchRates puts the dispatch rates of policies into a topic's options. On the topic's executor.
-func (h *hosted) setDispatchRates(o *topic.Options, p *policy.Policies) {
-	cluster := h.server.opts.ClusterName
+func (lt *loadedTopic) setDispatchRates(o *topic.Options, p *policy.Policies) {
+	cluster := lt.server.opts.ClusterName
 	if r := p.DispatchRate[cluster]; r != nil {
-		o.DispatchRatePerTopic = h.dispatchRate(r)
+		o.DispatchRatePerTopic = lt.dispatchRate(r)
 	}
 	if r := p.SubscriptionDispatchRate[cluster]; r != nil {
-		o.DispatchRatePerSubscription = h.dispatchRate(r)
+		o.DispatchRatePerSubscription = lt.dispatchRate(r)
 	}
 	if len(p.NamedDispatchRate) > 0 {
 		rates := topic.RatesByName{}
 		for name, r := range p.NamedDispatchRate {
 			if r != nil {
-				rates[name] = h.dispatchRate(r)
+				rates[name] = lt.dispatchRate(r)
 			}
 		}
 		o.DispatchRateOf = &rates
 	}
 }
 
-func (h *hosted) dispatchRate(r *policy.DispatchRate) topic.MaxRate {
+func (lt *loadedTopic) dispatchRate(r *policy.DispatchRate) topic.MaxRate {
 	seconds := int64(max(1, r.Seconds))
 	var published Rate
 	if r.Relative {
-		published = h.inflow.follow(h)
+		published = lt.published.follow(lt)
 	}
 	limit := func(n, published int64) int64 {
 		if n <= 0 {
@@ -44,20 +44,20 @@ func (h *hosted) dispatchRate(r *policy.DispatchRate) topic.MaxRate {
 	return topic.MaxRate{Messages: limit(r.Messages, published.Messages), Bytes: limit(r.Bytes, published.Bytes), Period: time.Duration(seconds) * time.Second}
 }
 
-// inflow is what was published to a topic in the last second. It is measured only while a dispatch rate is relative to it.
-type inflow struct {
+// publishMeter measures what was published to a topic in the last second, only while a dispatch rate is relative to that.
+type publishMeter struct {
 	last      Rate
 	measuring bool
 }
 
-// follow returns it, and has the topic's policies enforced again when another second is measured.
-func (f *inflow) follow(h *hosted) Rate {
+// follow returns the last measurement, and has the topic apply its policies again after the next.
+func (f *publishMeter) follow(lt *loadedTopic) Rate {
 	if !f.measuring {
 		f.measuring = true
-		messages, bytes := h.in.messages.Load(), h.in.bytes.Load()
-		h.exec.After(time.Second, executor.Func(func() {
-			*f = inflow{last: Rate{Messages: h.in.messages.Load() - messages, Bytes: h.in.bytes.Load() - bytes}}
-			h.enforce()
+		messages, bytes := lt.in.messages.Load(), lt.in.bytes.Load()
+		lt.exec.After(time.Second, executor.Func(func() {
+			*f = publishMeter{last: Rate{Messages: lt.in.messages.Load() - messages, Bytes: lt.in.bytes.Load() - bytes}}
+			lt.applyPolicies()
 		}))
 	}
 	return f.last

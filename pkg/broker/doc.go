@@ -1,5 +1,5 @@
 // Package broker is the front end of brokerd: it speaks Pulsar's binary protocol, looks topics up, takes ownership of them,
-// and passes commands on to them. cmd/brokerd opens a Server; admin reads its statistics.
+// and passes commands on to them. cmd/brokerd opens a Server; admin calls its Services.
 //
 //	 client
 //	   │ frame                                                                    ▲ frames, one write per turn
@@ -11,12 +11,20 @@
 //	 topic's executor:   Publish, AddProducer, Subscribe      ─────────────────┤
 //	 subscription's:     Flow, Ack, Redeliver, Close          ─────────────────┘
 //
-//	 beside the path: topics (map of open topics) · ownership (bundles, compare-and-set) · probe (is that client alive?)
-//	                  create (which names may become topics) · schemas · policyWatch · topicWatches (lists for clients)
+// Beside the path:
+//
+//	loadedTopics   opens, closes and deletes this broker's topics      topics.go, loadedtopic.go, inactive.go
+//	ownership      finds and claims the owners of bundles              ownership.go, bundles.go, transfer_in.go
+//	bundleMover    unloads, moves and splits bundles                   transfer_out.go, transfer_shutdown.go, split.go
+//	loadManager    reports the load, and plans moves                   load*.go
+//	Catalog        which topics and partitions exist                   catalog.go, create.go, partitions.go
+//	policyWatch    caches policies; liveConfig has the options         policywatch.go, liveconfig.go, applypolicies.go
+//	Services       one type for each resource of the admin API         services.go, admin_*.go, tenants.go, namespaces.go
+//	Stats          metrics and broker-stats                            metrics*.go, stats_*.go
 //
 // A conn, with its producers and consumers, belongs to its loop, and a topic to its executor. The maps of topics and
 // bundles each have a leaf lock. Handlers run on a loop and never block: they pass slow work to an executor or a goroutine
-// (askMetadata, hosted.aside), which posts the result back.
+// (askMetadata, loadedTopic.runBlocking), which posts the result back.
 //
 // Input is bounded. Before each frame, throttle checks the connection's pending sends, its loop's bytes in flight, publish
 // rates and unread output. A throttled connection is not read, and its buffered frames wait. Separately, frameMemory stops
@@ -29,10 +37,10 @@
 // # Non-obvious
 //
 //   - A task for a topic must not overtake the sends batched in this turn: use loopState.post (TestCloseProducerDrains).
-//   - A SEND for a producer that the broker has closed was in flight, and is no protocol error: conn.dropped (TestUnload).
+//   - A SEND for a producer that the broker has closed was in flight, and is no protocol error: conn.closedProducers (TestUnload).
 //   - SEND_ERROR makes clients drop the connection, so storage failures never cause one (TestLostTopic).
 //   - Clients match words in error texts: errorTable.text (TestTransientTexts).
-//   - ServiceNotReady in a lookup response makes clients disconnect: quietCode (TestLookupsWaitForTheMetadata).
+//   - ServiceNotReady in a lookup response makes clients disconnect: lookupErrorCode (TestLookupsWaitForTheMetadata).
 //   - The order of operations in sink prevents a lost wake-up between sink.Room and the loop (TestSlowConsumer).
 //   - When a loop's output budget is used up, a consumer gets a little more only after it has read everything. Slow
 //     consumers thus share a bound and starve no other (TestSlowConsumersShareABudget).

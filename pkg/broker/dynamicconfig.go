@@ -14,7 +14,7 @@ import (
 	"geminga/pkg/topic"
 )
 
-// Settings is where the options of a broker come from, by the names of broker.conf. Any goroutine.
+// Settings is the source of a broker's options, by their names in broker.conf. Any goroutine.
 type Settings interface {
 	// Dynamic returns the names that can be changed at run time.
 	Dynamic() []string
@@ -46,7 +46,7 @@ type DynamicConfig struct {
 	}
 }
 
-// open takes the broker's own settings.
+// open loads the broker's own settings.
 func (dc *DynamicConfig) open() error {
 	dc.mu.stored = map[string]string{}
 	if dc.own == nil {
@@ -60,7 +60,7 @@ func (dc *DynamicConfig) open() error {
 	return nil
 }
 
-// changed is told by the watch of settings.
+// changed is the callback of the watch on stored settings.
 func (dc *DynamicConfig) changed(items []metadata.Item, synced bool) {
 	dc.mu.Lock()
 	defer dc.mu.Unlock()
@@ -90,7 +90,7 @@ func (dc *DynamicConfig) apply() {
 	good := dc.accepted(dc.mu.stored, func(name string, err error) {
 		dc.log.Warn("Stored setting is not applied", "setting", name, "reason", err)
 	})
-	o, values, err := dc.with(good)
+	o, values, err := dc.optionsWith(good)
 	if err != nil {
 		dc.log.Error("Settings are not applied", "reason", err)
 		return
@@ -104,16 +104,16 @@ func (dc *DynamicConfig) apply() {
 	dc.reconfigure(&o)
 }
 
-// accepted returns the stored settings that this broker takes. One that it does not take alone or beside those before it
-// is left out, and given to refused.
+// accepted returns the stored settings that are valid on this broker. One that is invalid, alone or together with those before
+// it, is left out and passed to refused.
 func (dc *DynamicConfig) accepted(stored map[string]string, refused func(name string, err error)) map[string]string {
-	if _, _, err := dc.with(stored); err == nil {
+	if _, _, err := dc.optionsWith(stored); err == nil {
 		return maps.Clone(stored)
 	}
 	good := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(stored)) {
 		good[name] = stored[name]
-		if _, _, err := dc.with(good); err != nil {
+		if _, _, err := dc.optionsWith(good); err != nil {
 			delete(good, name)
 			if refused != nil {
 				refused(name, err)
@@ -123,8 +123,8 @@ func (dc *DynamicConfig) accepted(stored map[string]string, refused func(name st
 	return good
 }
 
-// with returns the options and values that come of stored settings, if all of them are good.
-func (dc *DynamicConfig) with(stored map[string]string) (Options, map[string]string, error) {
+// optionsWith returns the options and values that result from stored settings, if all are valid.
+func (dc *DynamicConfig) optionsWith(stored map[string]string) (Options, map[string]string, error) {
 	o, values, err := dc.own.With(stored)
 	if err != nil {
 		return o, nil, err
@@ -142,55 +142,6 @@ func (dc *DynamicConfig) with(stored map[string]string) (Options, map[string]str
 	o.Rules.validate(check)
 	o.Limits.validate(check)
 	return o, values, errors.Join(append(errs, o.Topic.Validate(), o.Policies.Check(o.ClusterName))...)
-}
-
-// reconfigure brings the dynamic part of the options in force.
-func (s *Server) reconfigure(o *Options) {
-	a, now := &o.Admission, &s.dynamic
-	change(&now.FrameMemory, a.FrameMemory, s.SetFrameMemoryMode)
-	change(&now.MaxPublishBuffer, a.MaxPublishBuffer, s.SetFrameMemoryLimit)
-	change(&now.BrokerRate, a.BrokerRate, s.SetBrokerPublishRate)
-	change(&now.TopicRate, a.TopicRate, s.SetTopicPublishRate)
-	change(&now.CopyEntries, o.Cache.CopyEntries, s.SetCopyEntries)
-	change(&now.Topic, o.Topic, s.SetTopicOptions)
-	s.config.rules.Store(&o.Rules)
-	rules := s.opts.Authorization
-	rules.Superusers = o.Authorization.Superusers
-	s.config.authorization.Store(&rules)
-	s.config.grantChanges.Add(1)
-	s.setLimits(&o.Limits)
-	s.load.configure(o.Load)
-	s.config.defaults.Store(&o.Policies)
-	s.topics.enforceAll()
-}
-
-// setLimits brings the dynamic ones of the limits in force.
-func (s *Server) setLimits(l *Limits) {
-	s.lookupLimit.setLimit(l.Lookups)
-	s.topics.setLoads(l.TopicLoads)
-	rate := l.SubscribeRate
-	s.config.subscribes.Store(&rate)
-}
-
-// dynamicOptions are the dynamic options that are in force, as far as their setters do more than to store them.
-type dynamicOptions struct {
-	FrameMemory           FrameMemoryMode
-	MaxPublishBuffer      int64
-	BrokerRate, TopicRate Rate
-	CopyEntries           bool
-	Topic                 topic.Options
-}
-
-func dynamicOf(o *Options) dynamicOptions {
-	a := &o.Admission
-	return dynamicOptions{a.FrameMemory, a.MaxPublishBuffer, a.BrokerRate, a.TopicRate, o.Cache.CopyEntries, o.Topic}
-}
-
-func change[T comparable](now *T, to T, set func(T)) {
-	if *now != to {
-		*now = to
-		set(to)
-	}
 }
 
 // DynamicSettings returns the names of the settings that can be changed at run time.
@@ -213,7 +164,7 @@ func (dc *DynamicConfig) RuntimeSettings() (map[string]string, error) {
 
 // StoredSettings returns the settings that are stored for all brokers.
 func (dc *DynamicConfig) StoredSettings(ctx context.Context) (map[string]string, error) {
-	items, err := dc.meta.items(ctx, metadata.SettingsPrefix)
+	items, err := dc.meta.list(ctx, metadata.SettingsPrefix)
 	if err != nil {
 		return nil, err
 	}
@@ -239,7 +190,7 @@ func (dc *DynamicConfig) StoreSetting(ctx context.Context, name, value string) e
 	}
 	stored = dc.accepted(stored, nil)
 	stored[name] = value
-	if _, _, err := dc.with(stored); err != nil {
+	if _, _, err := dc.optionsWith(stored); err != nil {
 		return fmt.Errorf("%w: %w", ErrBadSetting, err)
 	}
 	b, err := json.Marshal(metadata.SettingInfo{Value: value})
@@ -267,7 +218,7 @@ func (dc *DynamicConfig) checkDynamic(name string) error {
 	return err
 }
 
-func (dc *DynamicConfig) known() bool {
+func (dc *DynamicConfig) synced() bool {
 	dc.mu.Lock()
 	defer dc.mu.Unlock()
 	return dc.mu.synced || dc.own == nil

@@ -37,7 +37,7 @@ func (l Location) Service() Endpoints { return Endpoints{l.ServiceURL, l.TLSURL}
 // Web returns the http:// and https:// URLs.
 func (l Location) Web() Endpoints { return Endpoints{l.WebURL, l.WebURLTLS} }
 
-func (p place) service() Endpoints { return Endpoints{p.url, p.urlTLS} }
+func (p lookupResult) service() Endpoints { return Endpoints{p.url, p.urlTLS} }
 
 // checkTransport reports that a client would find no URL of its kind in the answer to a lookup.
 func (e Endpoints) checkTransport(tls bool) error {

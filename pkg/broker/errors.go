@@ -14,9 +14,6 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// ErrTopicNotHere says that a topic is not open on this broker.
-var ErrTopicNotHere = errors.New("topic is not open on this broker")
-
 // ErrBadName is about the name of a subscription, producer or consumer.
 var ErrBadName = errors.New("name is empty or too long")
 
@@ -26,7 +23,7 @@ var (
 	errMetadata       = errors.New("metadata is not reachable at the moment")
 	errShuttingDown   = errors.New("broker is shutting down")
 	errNoSuchTopic    = errors.New("topic does not exist")
-	errPresent        = errors.New("request for the same id is under way on this connection")
+	errRequestPending = errors.New("request for the same id is under way on this connection")
 	errMoved          = errors.New("topic moved meanwhile, look it up again")
 	errNoConsumer     = errors.New("consumer not found")
 	errOtherConsumers = errors.New("cannot unsubscribe while other consumers are connected")
@@ -41,8 +38,8 @@ var (
 	errSlowReader = errors.New("client does not read")
 )
 
-// Transient reports that nothing is wrong with a request: the topic is on its way to another broker, this one ends, or the
-// metadata or the bookies do not answer. The same request may succeed a moment later.
+// Transient reports that nothing is wrong with a request: the topic is moving, this broker is shutting down, or the metadata or
+// the bookies do not answer. The same request may succeed a moment later.
 func Transient(err error) bool {
 	for _, e := range []error{errNotOwner, errNoOwner, errMetadata, errShuttingDown, errMoved, errConflict, errDeleting, schema.ErrUnavailable, ledger.ErrOutage} {
 		if errors.Is(err, e) {
@@ -52,19 +49,18 @@ func Transient(err error) bool {
 	return false
 }
 
-// fault says what a client is told about an error.
-type fault struct {
+// errorCode is the protocol's code for an error.
+type errorCode struct {
 	sentinel error
 	code     protocol.ServerError
 }
 
-// faults is the one table from errors to codes of the protocol; the first match counts.
+// errorCodes is the one table from errors to codes of the protocol; the first match counts.
 //
-// Clients decide by code, and by words in the text: a code's name in the text of another code is taken for that code.
-// ServiceNotReady makes every client try again. Whatever may pass by itself is ServiceNotReady, and its text never holds
-// a word that ends a producer or consumer for good (text below sees to it).
-func faults() []fault {
-	return []fault{
+// Clients look at the code, and also at the text: they take a code's name in any text for that code. Every client retries on
+// ServiceNotReady, so all transient errors have that code, and errorTable.text keeps fatal words out of their texts.
+func errorCodes() []errorCode {
+	return []errorCode{
 		{authz.ErrDenied, pulsarpb.ServerError_AuthorizationError},
 		{topic.ErrProducerBusy, pulsarpb.ServerError_ProducerBusy},
 		{topic.ErrTooManyProducers, pulsarpb.ServerError_ProducerBusy},
@@ -110,15 +106,15 @@ func faults() []fault {
 
 // errorTable turns errors into the codes and texts that clients get.
 type errorTable struct {
-	faults []fault
-	fatal  []string
+	codes []errorCode
+	fatal []string
 }
 
-// codeOf returns the code for an error. What is not in the table is some trouble of ours that may pass.
+// codeOf returns the code for an error. One that is not in the table counts as transient.
 func (et *errorTable) codeOf(err error) protocol.ServerError {
-	for i := range et.faults {
-		if errors.Is(err, et.faults[i].sentinel) {
-			return et.faults[i].code
+	for i := range et.codes {
+		if errors.Is(err, et.codes[i].sentinel) {
+			return et.codes[i].code
 		}
 	}
 	return pulsarpb.ServerError_ServiceNotReady
@@ -139,7 +135,7 @@ func fatalWords() []string {
 	}
 }
 
-// text returns what a client is told. Names that users choose may hold any word: then a transient error loses its text.
+// text returns the message for a client. Names that users choose may contain a fatal word: a transient error then gets a generic text.
 func (et *errorTable) text(code protocol.ServerError, err error) string {
 	const most = 1000
 	t := err.Error()

@@ -45,8 +45,8 @@ func (m FrameMemoryMode) String() string {
 	return [...]string{"AUTO", "DISABLED", "TRACKING", "ENABLED"}[m]
 }
 
-// frameMemory limits the memory that request frames keep. A small frame that waits for storage keeps the whole root that
-// it was received in; so whole roots are counted, each once, from the first frame kept in it to the last release, on
+// frameMemory limits the memory that request frames keep. A small frame that waits for storage keeps its whole receive
+// buffer (eventloop.Root); so whole roots are counted, each once, from the first frame kept in it to the last release, on
 // whatever goroutine.
 //
 //	           ┌──────────── inactive ◀───────────┐
@@ -57,7 +57,7 @@ func (m FrameMemoryMode) String() string {
 //	               active, reads held ────────────┘
 //
 // ENABLED is always active; TRACKING, and L ≤ 0, never. DISABLED has no account at all, so that a root's first and last
-// reference cost what they cost anyway; what is counted at the time of the change is counted down by and by.
+// reference cost what they cost anyway; what is counted at the time of the change is still counted down.
 //
 // Held reads stop sockets only. What was read goes on, so the memory is released and the releases free the reads; nobody
 // polls. (The alternative, one more reason in conn.throttles, stops the frames that keep the memory, for ever.)
@@ -145,7 +145,7 @@ func (m *frameMemory) update(change func()) {
 	}
 }
 
-// step moves along the edges of the picture and reports whether it did. The lock is held.
+// step makes one transition of the diagram above, and reports whether there was one. The lock is held.
 func (m *frameMemory) step(n int64) bool {
 	active, throttled := m.mu.active, m.throttled.Load()
 	limit, budget := m.mu.limit, m.mu.budget
@@ -203,16 +203,15 @@ func (m *frameMemory) publish() {
 // percent rounds up.
 func percent(of, n int64) int64 { return (of/100)*n + (of%100*n+99)/100 }
 
-// holder makes a loop hold or free its reads. It is posted once for any number of changes and does what is right when it
-// runs.
-type holder struct {
+// holdTask makes a loop hold or free its reads. It is posted once for any number of changes, and looks at the state when it runs.
+type holdTask struct {
 	memory *frameMemory
 	loop   *eventloop.Loop
 	posted atomic.Bool
 }
 
 // Run is called on the loop.
-func (h *holder) Run() {
+func (h *holdTask) Run() {
 	h.posted.Store(false)
 	if h.memory.throttled.Load() {
 		h.loop.HoldReads()
@@ -221,15 +220,15 @@ func (h *holder) Run() {
 	}
 }
 
-// holdAtOnce spares a loop that is reading what it would read until its holder runs: every other socket that is ready, a
-// share of each. A change back that is under way runs behind it.
+// holdAtOnce holds the reads of the calling loop without waiting for its holdTask; until then the loop would read every other
+// socket that is ready. If the throttling ends meanwhile, the holdTask of that change runs afterwards.
 func (m *frameMemory) holdAtOnce(l *eventloop.Loop) {
 	if m.throttled.Load() {
 		l.HoldReads()
 	}
 }
 
-func (h *holder) post() {
+func (h *holdTask) post() {
 	if h.posted.CompareAndSwap(false, true) {
 		h.loop.Post(h)
 	}
@@ -238,6 +237,6 @@ func (h *holder) post() {
 // notifyLoops tells every loop that reads are to be held or freed.
 func (s *Server) notifyLoops() {
 	for _, st := range s.states {
-		st.holder.post()
+		st.holdTask.post()
 	}
 }

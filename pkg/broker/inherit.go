@@ -9,9 +9,9 @@ import (
 	"geminga/pkg/topic"
 )
 
-// Producers may find a new partition before consumers do, so it is created with their subscriptions. Whoever adds or deletes
-// partitions notes the names in partitioned.Inherit; a partition gets those that its first sibling still has. It does not get
-// all of that one's: a subscription may be meant for a single partition, and would pile up a backlog on the others.
+// Producers may find a new partition before consumers do, so it is created with the topic's subscriptions. Adding or deleting
+// partitions records their names in partitioned.Inherit, and a new partition gets those that its first sibling still has. It does
+// not copy all of the sibling's: a subscription may be meant for one partition, and would build up a backlog on the others.
 
 // cursorsOfSibling returns the records of the subscriptions of the first other partition that is stored.
 func (c *Catalog) cursorsOfSibling(ctx context.Context, partition protocol.TopicName) ([]metadata.Item, error) {
@@ -24,7 +24,7 @@ func (c *Catalog) cursorsOfSibling(ctx context.Context, partition protocol.Topic
 	if err != nil || len(stored) == 0 {
 		return nil, err
 	}
-	return c.meta.items(ctx, metadata.CursorPrefix(topic.Key(whole.WithPartition(stored[0]))))
+	return c.meta.list(ctx, metadata.CursorPrefix(topic.Key(whole.WithPartition(stored[0]))))
 }
 
 func cursorNames(cursors []metadata.Item) []string {
@@ -37,14 +37,14 @@ func cursorNames(cursors []metadata.Item) []string {
 
 func sortedSet(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
 
-// noteSubscriptions notes the subscriptions that a partitioned topic has now.
-func (c *Catalog) noteSubscriptions(ctx context.Context, whole protocol.TopicName, p *partitioned) error {
+// recordSubscriptions notes the subscriptions that a partitioned topic has now.
+func (c *Catalog) recordSubscriptions(ctx context.Context, whole protocol.TopicName, p *partitioned) error {
 	cursors, err := c.cursorsOfSibling(ctx, whole)
 	p.Inherit = cursorNames(cursors)
 	return err
 }
 
-// beforeDeletion notes the subscriptions that a partition shares with its first sibling.
+// beforeDeletion records the subscriptions that a partition shares with its first sibling, so that it gets them back if it is created again.
 func (c *Catalog) beforeDeletion(ctx context.Context, name protocol.TopicName) error {
 	if name.Partition < 0 {
 		return nil
@@ -52,7 +52,7 @@ func (c *Catalog) beforeDeletion(ctx context.Context, name protocol.TopicName) e
 	if p, err := c.partitioned(ctx, name.Partitioned()); err != nil || !p.has(name.Partition) || p.deleting() {
 		return err
 	}
-	own, err := c.meta.items(ctx, metadata.CursorPrefix(topic.Key(name)))
+	own, err := c.meta.list(ctx, metadata.CursorPrefix(topic.Key(name)))
 	if err != nil || len(own) == 0 {
 		return err
 	}
@@ -68,11 +68,11 @@ func (c *Catalog) beforeDeletion(ctx context.Context, name protocol.TopicName) e
 }
 
 func (c *Catalog) inheritedCursors(ctx context.Context, r topicRecords) ([]metadata.Item, error) {
-	if len(r.whole.Inherit) == 0 {
+	if len(r.parent.Inherit) == 0 {
 		return nil, nil
 	}
 	cursors, err := c.cursorsOfSibling(ctx, r.name)
-	return cursorsNamed(cursors, r.whole.Inherit), err
+	return cursorsNamed(cursors, r.parent.Inherit), err
 }
 
 // cursorsNamed returns the cursors that have one of the sorted names.

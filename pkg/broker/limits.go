@@ -3,7 +3,6 @@ package broker
 import (
 	"errors"
 	"fmt"
-	"math"
 	"net"
 	"sync"
 	"time"
@@ -38,43 +37,43 @@ var (
 	errTooManyHandles = errors.New("this connection has as many producers or consumers as it may have")
 )
 
-// refusing is how many connections beyond the limit are let in to be told so. Still more are closed without a word.
-const refusing = 100
+// extraConnsToRefuse is how many connections beyond the limit are accepted in order to get an ERROR. Further ones are just closed.
+const extraConnsToRefuse = 100
 
-// maxConns is where the event loops close connections without a word.
+// maxConns is the number of connections at which the event loops close new ones.
 func maxConns(most int) int {
 	if most == 0 {
 		return 0
 	}
-	return most + refusing
+	return most + extraConnsToRefuse
 }
 
 // connections counts the connections that are served, also by the address of the client. Any goroutine.
 type connections struct {
-	most, mostPerIP int
-	mu              struct {
+	limit, limitPerIP int
+	mu                struct {
 		sync.Mutex
 		all  int
-		byIP map[string]int // only with mostPerIP
+		byIP map[string]int // only with limitPerIP
 	}
 }
 
 // enter returns why a connection is not to be served; nil means that leave must follow.
 func (l *connections) enter(remote net.Addr) error {
-	if l.most == 0 && l.mostPerIP == 0 {
+	if l.limit == 0 && l.limitPerIP == 0 {
 		return nil
 	}
 	ip := hostOf(remote)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case l.most > 0 && l.mu.all >= l.most:
+	case l.limit > 0 && l.mu.all >= l.limit:
 		return errTooManyConns
-	case l.mostPerIP > 0 && l.mu.byIP[ip] >= l.mostPerIP:
+	case l.limitPerIP > 0 && l.mu.byIP[ip] >= l.limitPerIP:
 		return fmt.Errorf("%w on address %s", errTooManyConns, ip)
 	}
 	l.mu.all++
-	if l.mostPerIP > 0 {
+	if l.limitPerIP > 0 {
 		if l.mu.byIP == nil {
 			l.mu.byIP = map[string]int{}
 		}
@@ -84,13 +83,13 @@ func (l *connections) enter(remote net.Addr) error {
 }
 
 func (l *connections) leave(remote net.Addr) {
-	if l.most == 0 && l.mostPerIP == 0 {
+	if l.limit == 0 && l.limitPerIP == 0 {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.all--
-	if l.mostPerIP > 0 {
+	if l.limitPerIP > 0 {
 		ip := hostOf(remote)
 		if l.mu.byIP[ip]--; l.mu.byIP[ip] == 0 {
 			delete(l.mu.byIP, ip)
@@ -105,8 +104,8 @@ func hostOf(a net.Addr) string {
 	return a.String()
 }
 
-// room reports whether a connection with n producers or consumers may have one more.
-func room(n, most int) error {
+// checkCount refuses one more producer or consumer on a connection that has n.
+func checkCount(n, most int) error {
 	if most > 0 && n >= most {
 		return errTooManyHandles
 	}
@@ -147,12 +146,10 @@ func (l *subscribeLimit) pass(who subscriber, r *SubscribeRate, now time.Time) (
 	return 0
 }
 
-// refuse answers CONNECT when the connection is not to be served: with an error that no request has asked for, as Pulsar
-// does.
+// refuse answers CONNECT with an ERROR that has no request id, as Pulsar does, and closes the connection.
 func (c *conn) refuse(err error) {
-	const noRequest = math.MaxUint64
 	c.state.buf = protocol.AppendError(c.state.buf[:0], noRequest, pulsarpb.ServerError_NotAllowedError, err.Error())
 	c.write(c.state.buf)
-	c.say(kindRefused, "Connection refused: "+err.Error())
+	c.warn(kindRefused, "Connection refused: "+err.Error())
 	c.ec.CloseAfterFlush(err)
 }

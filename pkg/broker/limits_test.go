@@ -79,7 +79,7 @@ func TestRefusedAndSilent(t *testing.T) {
 }
 
 func TestConnectionsByAddress(t *testing.T) {
-	l := connections{most: 3, mostPerIP: 2}
+	l := connections{limit: 3, limitPerIP: 2}
 	at := func(ip string, port int) net.Addr { return &net.TCPAddr{IP: net.ParseIP(ip), Port: port} }
 	a1, a2, b1, b2 := at("10.0.0.1", 1), at("10.0.0.1", 2), at("::1", 1), at("::1", 2)
 	for _, a := range []net.Addr{a1, a2, b1} {
@@ -110,7 +110,7 @@ func tooMany(t *testing.T, what string, code *pulsarpb.ServerError) {
 }
 
 // load returns how many jobs run and wait.
-func (g *gate) load() (running, waiting int) {
+func (g *concurrencyLimit) load() (running, waiting int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.mu.running, len(g.mu.waiting)
@@ -274,7 +274,7 @@ func TestTopicLoadsWait(t *testing.T) {
 		if n, queued := loading(); n != 2 || queued != 3 {
 			t.Errorf("%d load, %d wait", n, queued)
 		}
-		s.topics.setLoads(3)
+		s.topics.setMaxLoads(3)
 		synctest.Wait()
 		if n, queued := loading(); n != 3 || queued != 2 {
 			t.Errorf("with room for another: %d load, %d wait", n, queued)
@@ -297,7 +297,7 @@ func TestTopicLoadsWait(t *testing.T) {
 		if kinds[pulsarpb.BaseCommand_PRODUCER_SUCCESS] != 4 || kinds[pulsarpb.BaseCommand_ERROR] != 1 {
 			t.Errorf("answers %v", kinds)
 		}
-		if err := <-unloaded; err != nil || last.t != nil {
+		if err := <-unloaded; err != nil || last.topic != nil {
 			t.Errorf("what nobody wanted any more was opened: %v", err)
 		}
 		if n, queued := loading(); n != 0 || queued != 0 {

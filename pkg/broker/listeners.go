@@ -16,7 +16,7 @@ import (
 )
 
 // A client that names a listener, or connects to a port of one (bindAddresses), is told the brokers' addresses of that name
-// (advertisedListeners). Each broker stores its own in the metadata, for those that redirect to it.
+// (advertisedListeners). Each broker stores its own addresses in the metadata, for the brokers that redirect to it.
 
 // ErrNoListener says that a lookup names a listener that is not among this broker's.
 var ErrNoListener = errors.New("advertisedListeners has no listener of this name")
@@ -58,7 +58,7 @@ func (p portSet) open(ctx context.Context) (ports []boundPort, err error) {
 		if main, err = p.listen(ctx, "tcp", p.main); err != nil {
 			return nil, fmt.Errorf("broker: listen on %s (%s): %w", p.main, p.setting, err)
 		}
-		def(p.url, p.scheme+main.String())
+		setDefault(p.url, p.scheme+main.String())
 	}
 	for _, b := range p.binds {
 		addr := main

@@ -17,7 +17,7 @@ type liveConfig struct {
 	rules         atomic.Pointer[TopicRules]
 	topicOptions  atomic.Pointer[topic.Options]
 	topicRate     atomic.Pointer[Rate] // of topics without a policy for it
-	subscribes    atomic.Pointer[SubscribeRate]
+	subscribeRate atomic.Pointer[SubscribeRate]
 	defaults      atomic.Pointer[policy.Policies] // Options.Policies
 	authorization atomic.Pointer[authz.Rules]
 	grantChanges  atomic.Int64 // counts changes of authorization and of stored permissions
@@ -36,9 +36,9 @@ func (c *liveConfig) defaultBoundaries() Boundaries {
 	return evenBoundaries(c.opts.DefaultNumberOfNamespaceBundles)
 }
 
-// inForce returns the policies that count for a topic. Those of schemas, deduplication and automatic creation are always
-// set; where another is not, the broker's option of that meaning counts.
-func (c *liveConfig) inForce(topic, namespace policy.Policies) policy.Policies {
+// effectivePolicies merges the policies of a topic, its namespace and the broker. Those of schemas, deduplication and automatic
+// creation are always set; for any other that is not, the broker's option applies.
+func (c *liveConfig) effectivePolicies(topic, namespace policy.Policies) policy.Policies {
 	o, rules, broker := &c.opts.Schemas, c.rules.Load(), *c.defaults.Load()
 	broker.SchemaStrategy, broker.AutoUpdateSchema, broker.SchemaValidation = o.Strategy, new(!o.DisableAutoUpdate), new(false)
 	broker.Deduplication = new(c.opts.Topic.BrokerDeduplicationEnabled)
@@ -54,10 +54,10 @@ func (c *liveConfig) inForce(topic, namespace policy.Policies) policy.Policies {
 	return p
 }
 
-// optionsAsPolicies shows administrators what counts where inForce sets nothing.
+// optionsAsPolicies shows administrators the options that apply where effectivePolicies sets nothing.
 func (c *liveConfig) optionsAsPolicies() policy.Policies {
 	o, rules, cluster := c.topicOptions.Load(), c.rules.Load(), c.opts.ClusterName
-	publish, subscribe := c.topicRate.Load(), c.subscribes.Load()
+	publish, subscribe := c.topicRate.Load(), c.subscribeRate.Load()
 	limit := func(n int) *int32 { return new(int32(max(0, n))) }
 	dispatch := func(r topic.MaxRate) map[string]*policy.DispatchRate {
 		return map[string]*policy.DispatchRate{cluster: {Messages: r.Messages, Bytes: r.Bytes, Seconds: 1}}

@@ -31,26 +31,26 @@ type LoadOptions struct {
 //
 //	every broker   load_meter.go ─▶ load_reports.go ─▶ /load/brokers/, /load/bundles/
 //	the leader     load_leader.go: reports ─▶ balance.Planner ─▶ /load/plan
-//	each owner     load_orders.go ─▶ departure.go ─▶ the owner record ─▶ arrival.go of the next owner
+//	each owner     load_orders.go ─▶ transfer_out.go ─▶ the owner record ─▶ transfer_in.go of the next owner
 //
 // Two leaders do no harm: the plan is written by compare-and-set, an order names an epoch, and the owner checks the cool-down.
 type loadManager struct {
 	server  *Server
 	opts    atomic.Pointer[LoadOptions]
 	last    atomic.Pointer[loadSample]
-	plan    atomic.Pointer[metadata.Item] // as the watch has told it
-	ordered chan struct{}                 // plan has changed
+	plan    atomic.Pointer[metadata.Item] // from the watch
+	newPlan chan struct{}                 // plan has changed
 	done    atomic.Int64                  // the version of the plan that is carried out here
 	leaving atomic.Bool
 	counts  loadCounts
 	mu      struct {
 		sync.Mutex
-		reports map[string]heardReport // by key
+		reports map[string]watchedReport // by key
 	}
 }
 
 func (l *loadManager) init(s *Server) {
-	l.server, l.ordered, l.mu.reports = s, make(chan struct{}, 1), map[string]heardReport{}
+	l.server, l.newPlan, l.mu.reports = s, make(chan struct{}, 1), map[string]watchedReport{}
 	l.last.Store(&loadSample{})
 	l.plan.Store(&metadata.Item{})
 	l.configure(s.opts.Load)
@@ -58,21 +58,21 @@ func (l *loadManager) init(s *Server) {
 
 func (l *loadManager) configure(o LoadOptions) {
 	o.Shed = o.Shed && o.Interval > 0
-	def(&o.Interval, time.Minute)
-	def(&o.ReportEvery, 5*time.Second)
-	def(&o.ReportAtLeast, 15*time.Minute)
-	def(&o.ReportBundles, maxReportBundles)
+	setDefault(&o.Interval, time.Minute)
+	setDefault(&o.ReportEvery, 5*time.Second)
+	setDefault(&o.ReportAtLeast, 15*time.Minute)
+	setDefault(&o.ReportBundles, maxReportBundles)
 	o.ReportEvery, o.ReportBundles = max(o.ReportEvery, 100*time.Millisecond), min(o.ReportBundles, maxReportBundles)
 	l.opts.Store(&o)
 }
 
 func (l *loadManager) start() {
 	s := l.server
-	s.sweeping.Go(func() { l.report(s.life) })
+	s.background.Go(func() { l.report(s.life) })
 	if s.opts.clustered() {
-		s.opts.Watch(s.life, metadata.BrokerLoadsPrefix, l.heard)
+		s.opts.Watch(s.life, metadata.BrokerLoadsPrefix, l.reportsChanged)
 		s.opts.Watch(s.life, metadata.LoadPlanKey, l.planChanged)
-		s.sweeping.Go(func() { l.lead(s.life) })
-		s.sweeping.Go(func() { l.obey(s.life) })
+		s.background.Go(func() { l.lead(s.life) })
+		s.background.Go(func() { l.executePlans(s.life) })
 	}
 }

@@ -21,12 +21,12 @@ const planTime = time.Minute
 
 // leadership is what the leader keeps between its rounds. None of it must outlive the leader.
 type leadership struct {
-	planner balance.Planner
-	plan    int64     // the version
-	since   time.Time // of that version
-	brokers []string  // incarnations
-	calm    time.Time // since when no order was under way, and no broker came or went
-	round   time.Time
+	planner     balance.Planner
+	plan        int64     // the version
+	since       time.Time // of that version
+	brokers     []string  // incarnations
+	stableSince time.Time // since when no order was under way, and no broker came or went
+	round       time.Time
 }
 
 func (l *loadManager) lead(ctx context.Context) {
@@ -40,7 +40,7 @@ func (l *loadManager) lead(ctx context.Context) {
 			continue
 		}
 		members = l.upToDate(&state, members)
-		if time.Since(state.calm) < settleSamples*o.ReportEvery || time.Since(state.round) < o.Interval {
+		if time.Since(state.stableSince) < settleSamples*o.ReportEvery || time.Since(state.round) < o.Interval {
 			continue
 		}
 		state.round = time.Now()
@@ -51,11 +51,11 @@ func (l *loadManager) lead(ctx context.Context) {
 	}
 }
 
-// upToDate returns the brokers that have carried out the last plan, and notes whatever makes their reports unreliable.
+// upToDate returns the brokers that have executed the last plan. It resets stableSince while their reports are unreliable.
 func (l *loadManager) upToDate(state *leadership, members []Member) (done []Member) {
 	now := time.Now()
 	if version := l.plan.Load().Version; version != state.plan {
-		state.plan, state.since, state.calm = version, now, now
+		state.plan, state.since, state.stableSince = version, now, now
 	}
 	var brokers []string
 	for _, m := range members {
@@ -65,13 +65,13 @@ func (l *loadManager) upToDate(state *leadership, members []Member) (done []Memb
 	}
 	slices.Sort(brokers)
 	if !slices.Equal(brokers, state.brokers) || len(done) < len(members) && now.Sub(state.since) < 2*planTime {
-		state.brokers, state.calm = brokers, now
+		state.brokers, state.stableSince = brokers, now
 	}
 	return done
 }
 
 func (l *loadManager) planRound(ctx context.Context, state *leadership, members []Member) error {
-	stored, err := l.wholeReports(ctx, members)
+	stored, err := l.fullReports(ctx, members)
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (l *loadManager) planRound(ctx context.Context, state *leadership, members 
 		reports[i] = stored[i].Report
 	}
 	o := l.opts.Load().Options
-	o.Split = o.Split && l.allReport()
+	o.Split = o.Split && l.allBrokersReport()
 	const fitInRecord = 1000
 	if o.MaxMoves == 0 || o.MaxMoves > fitInRecord {
 		o.MaxMoves = fitInRecord
@@ -92,7 +92,7 @@ func (l *loadManager) planRound(ctx context.Context, state *leadership, members 
 	return l.server.meta.put(ctx, metadata.LoadPlanKey, state.plan, storedPlan{l.server.opts.ID, orders}, errConflict)
 }
 
-// deleteReportsOfGone keeps the reports of brokers with ever new names from piling up. One that lives stores its own again.
+// deleteReportsOfGone keeps reports from piling up when brokers get new names at each start. A live broker stores its own again.
 func (l *loadManager) deleteReportsOfGone(ctx context.Context) {
 	l.mu.Lock()
 	reports := maps.Clone(l.mu.reports)

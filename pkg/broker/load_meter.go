@@ -23,7 +23,7 @@ type sampledBundle struct {
 	topics    []balance.Topic
 }
 
-// loadMeter makes rates of the topics' counters. It asks no executor, so a sample costs the messages nothing.
+// loadMeter computes rates from the topics' counters. It posts to no executor, so sampling does not delay messages.
 type loadMeter struct {
 	at     time.Time
 	used   time.Duration // CPU time
@@ -32,12 +32,12 @@ type loadMeter struct {
 }
 
 type topicMeter struct {
-	of              *hosted
+	of              *loadedTopic
 	counted         balance.Rates
 	messages, bytes average
 }
 
-// average is a moving one that begins as the plain mean, so that a topic which has just arrived is not taken for idle.
+// average is a moving average that starts as the plain mean, so that a topic which has just arrived does not look idle.
 type average struct{ value, samples float64 }
 
 func (a *average) add(v, history float64) {
@@ -84,34 +84,24 @@ func (m *loadMeter) sample(s *Server, o *LoadOptions) *loadSample {
 	return out
 }
 
-func (m *loadMeter) sampleTopics(hosts []*hosted, seconds, history float64) map[*bundle][]balance.Topic {
-	byBundle, meters := map[*bundle][]balance.Topic{}, make(map[string]*topicMeter, len(hosts))
-	for _, h := range hosts {
-		counted := balance.Rates{Messages: float64(h.in.messages.Load() + h.out.messages.Load()), Bytes: float64(h.in.bytes.Load() + h.out.bytes.Load())}
-		t := m.topics[h.text]
+func (m *loadMeter) sampleTopics(loaded []*loadedTopic, seconds, history float64) map[*bundle][]balance.Topic {
+	byBundle, meters := map[*bundle][]balance.Topic{}, make(map[string]*topicMeter, len(loaded))
+	for _, lt := range loaded {
+		counted := balance.Rates{Messages: float64(lt.in.messages.Load() + lt.out.messages.Load()), Bytes: float64(lt.in.bytes.Load() + lt.out.bytes.Load())}
+		t := m.topics[lt.fullName]
 		switch {
 		case t == nil:
 			t = &topicMeter{}
-		case t.of == h:
+		case t.of == lt:
 			t.messages.add((counted.Messages-t.counted.Messages)/seconds, history)
 			t.bytes.add((counted.Bytes-t.counted.Bytes)/seconds, history)
 		}
-		t.of, t.counted, meters[h.text] = h, counted, t
+		t.of, t.counted, meters[lt.fullName] = lt, counted, t
 		rates := balance.Rates{Messages: t.messages.rounded(), Bytes: t.bytes.rounded()}
-		byBundle[h.bundle] = append(byBundle[h.bundle], balance.Topic{Rates: rates, Hash: TopicHash(h.text), Sessions: h.peers.sessions()})
+		byBundle[lt.bundle] = append(byBundle[lt.bundle], balance.Topic{Rates: rates, Hash: TopicHash(lt.fullName), Sessions: lt.clients.sessions()})
 	}
 	m.topics = meters
 	return byBundle
-}
-
-func (p *peers) sessions() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	n := len(p.producers)
-	for _, consumers := range p.consumers {
-		n += len(consumers)
-	}
-	return n
 }
 
 // pins reports whether the balancer must leave a bundle where it is. A time in the future is that of a clock that is ahead.

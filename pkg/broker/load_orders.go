@@ -17,20 +17,20 @@ var (
 	errOldBrokers    = errors.New("a broker reports no load, and so may not understand splits")
 )
 
-// planChanged is told by the watch of the plan.
+// planChanged is the callback of the watch on the plan.
 func (l *loadManager) planChanged(items []metadata.Item, _ bool) {
 	for _, item := range items {
 		l.plan.Store(&item)
 		select {
-		case l.ordered <- struct{}{}:
+		case l.newPlan <- struct{}{}:
 		default:
 		}
 	}
 }
 
-// obey carries out the orders for this broker's bundles, one at a time, so that each keeps its clients waiting only briefly.
-func (l *loadManager) obey(ctx context.Context) {
-	for receive(ctx, l.ordered) {
+// executePlans carries out the orders for this broker's bundles, one at a time, so that each keeps its clients waiting only briefly.
+func (l *loadManager) executePlans(ctx context.Context) {
+	for receive(ctx, l.newPlan) {
 		item, began := l.plan.Load(), time.Now()
 		if item.Version == l.done.Load() {
 			continue
@@ -44,7 +44,7 @@ func (l *loadManager) obey(ctx context.Context) {
 			if b == nil || uint64(b.epoch) != order.Epoch || l.leaving.Load() || time.Since(began) > planTime {
 				continue
 			}
-			if err := l.carryOut(ctx, b, order); err != nil {
+			if err := l.execute(ctx, b, order); err != nil {
 				l.counts.failed.Add(1)
 				l.server.log.Warn("Order of the load balancer is not carried out", "bundle", b.key, "to", order.To, "reason", order.Reason, "error", err)
 			}
@@ -53,27 +53,27 @@ func (l *loadManager) obey(ctx context.Context) {
 	}
 }
 
-func (l *loadManager) carryOut(ctx context.Context, b *bundle, order balance.Order) error {
+func (l *loadManager) execute(ctx context.Context, b *bundle, order balance.Order) error {
 	s := l.server
-	dep := &departure{why: order.Reason, detail: order.Detail, movedAt: b.movedAt, reopen: true}
+	tr := &transfer{reason: order.Reason, detail: order.Detail, movedAt: b.movedAt, reopen: true}
 	if order.To == "" {
-		return l.split(ctx, b, dep)
+		return l.split(ctx, b, tr)
 	}
 	if ns, _ := bundleOfKey(b.key); l.opts.Load().pins(ns, b) {
 		return errPinned
 	}
-	members, _ := l.staying(s.owners.live())
+	members, _ := l.notLeaving(s.owners.live())
 	i := slices.IndexFunc(members, func(m Member) bool { return m.ID == order.To })
-	if i < 0 || !s.mover.answers(ctx, members[i]) {
+	if i < 0 || !s.mover.reachable(ctx, members[i]) {
 		return errNoDestination
 	}
-	dep.to, dep.movedAt = members[i], time.Now().UnixMilli()
-	return s.mover.move(ctx, b, dep)
+	tr.to, tr.movedAt = members[i], time.Now().UnixMilli()
+	return s.mover.move(ctx, b, tr)
 }
 
 // split leaves the parts here: the next rounds move those that should move.
-func (l *loadManager) split(ctx context.Context, b *bundle, dep *departure) error {
-	if !l.allReport() {
+func (l *loadManager) split(ctx context.Context, b *bundle, tr *transfer) error {
+	if !l.allBrokersReport() {
 		return errOldBrokers
 	}
 	s := l.server
@@ -86,10 +86,10 @@ func (l *loadManager) split(ctx context.Context, b *bundle, dep *departure) erro
 	if limit := l.opts.Load().MaxBundles; limit > 0 {
 		most = min(most, limit)
 	}
-	at := slices.DeleteFunc(balance.SplitFor(dep.why, l.last.Load().bundles[b.key].topics), func(hash uint32) bool { return hash >= r.High })
+	at := slices.DeleteFunc(balance.SplitFor(tr.reason, l.last.Load().bundles[b.key].topics), func(hash uint32) bool { return hash >= r.High })
 	if at = at[:max(0, min(len(at), most-(len(all)-1)))]; len(at) == 0 {
 		return nil // the next report says that it cannot be split
 	}
-	dep.to = s.owners.live()[0]
-	return s.mover.split(ctx, b, dep, at, most)
+	tr.to = s.owners.live()[0]
+	return s.mover.split(ctx, b, tr, at, most)
 }

@@ -27,8 +27,8 @@ type storedReport struct {
 	Hottest   map[string]float64   `json:"hottest,omitempty"` // traffic of the busiest bundle of each namespace, by key
 }
 
-// heardReport is a report as the watch has told it.
-type heardReport struct {
+// watchedReport is a report with the version of its record.
+type watchedReport struct {
 	storedReport
 	version int64
 }
@@ -114,13 +114,13 @@ func (l *loadManager) store(ctx context.Context, r storedReport) error {
 	return err
 }
 
-// heard is told by the watch of reports. One that does not decode counts as none.
-func (l *loadManager) heard(items []metadata.Item, _ bool) {
+// reportsChanged is the callback of the watch on reports. One that does not decode counts as missing.
+func (l *loadManager) reportsChanged(items []metadata.Item, _ bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, item := range items {
 		delete(l.mu.reports, item.Key)
-		if r := (heardReport{version: item.Version}); json.Unmarshal(item.Value, &r.storedReport) == nil {
+		if r := (watchedReport{version: item.Version}); json.Unmarshal(item.Value, &r.storedReport) == nil {
 			l.mu.reports[item.Key] = r
 		}
 	}
@@ -136,14 +136,14 @@ func (l *loadManager) reportOf(m Member) (storedReport, bool) {
 	return storedReport{}, false
 }
 
-// allReport reports whether every broker is known to understand splits.
-func (l *loadManager) allReport() bool {
+// allBrokersReport is true if every live broker reports its load, which shows that it understands splits.
+func (l *loadManager) allBrokersReport() bool {
 	silent := func(m Member) bool { _, ok := l.reportOf(m); return !ok }
 	return l.server.opts.Members.Settled() && !slices.ContainsFunc(l.server.owners.live(), silent)
 }
 
-// staying returns the brokers that are not leaving, and their loads. One that reports nothing counts as average.
-func (l *loadManager) staying(live []Member) (members []Member, loads []balance.Report) {
+// notLeaving returns the brokers that are not leaving, and their loads. One that reports nothing counts as average.
+func (l *loadManager) notLeaving(live []Member) (members []Member, loads []balance.Report) {
 	var silent []Member
 	var sum balance.Report
 	for _, m := range live {
@@ -166,16 +166,16 @@ func (l *loadManager) staying(live []Member) (members []Member, loads []balance.
 // candidate returns the broker that should take a bundle which nobody owns.
 func (l *loadManager) candidate(key string, live []Member) Member {
 	o := l.opts.Load()
-	members, loads := l.staying(live)
+	members, loads := l.notLeaving(live)
 	if !o.Enabled || len(members) == 0 {
 		return candidate(key, live)
 	}
 	return weightedCandidate(key, members, balance.Weights(loads, o.Options))
 }
 
-// wholeReports reads the reports of these brokers with their bundles.
-func (l *loadManager) wholeReports(ctx context.Context, of []Member) (reports []storedReport, _ error) {
-	items, err := l.server.meta.items(ctx, metadata.BundleLoadsPrefix)
+// fullReports reads the reports of these brokers with their bundles.
+func (l *loadManager) fullReports(ctx context.Context, of []Member) (reports []storedReport, _ error) {
+	items, err := l.server.meta.list(ctx, metadata.BundleLoadsPrefix)
 	for _, item := range items {
 		var r storedReport
 		if json.Unmarshal(item.Value, &r) == nil && slices.ContainsFunc(of, func(m Member) bool { return m.ID == r.Broker && m.Incarnation == r.Incarnation }) {

@@ -76,8 +76,8 @@ func (f *fleet) traffic(seconds int, rates ...int64) {
 	for range seconds {
 		for i, rate := range rates {
 			for _, s := range f.brokers {
-				if h := s.topics.serving(name(i)); h != nil {
-					h.in.add(rate, 0)
+				if lt := s.topics.serving(name(i)); lt != nil {
+					lt.in.add(rate, 0)
 				}
 			}
 		}
@@ -147,7 +147,7 @@ func TestMoveTellsOnlyAddressesThatWork(t *testing.T) {
 		p := f.client(b)
 		p.producer(name(1), 1, "")
 		failing := func(context.Context) error { return errMetadata }
-		steps(t, b.mover.giveUp(t.Context(), b.owners.all()[0], &departure{to: a.owners.live()[0]}, failing), errMetadata)
+		steps(t, b.mover.unload(t.Context(), b.owners.all()[0], &transfer{to: a.owners.live()[0]}, failing), errMetadata)
 		p.sentTo("")
 
 		p.producer(name(1), 1, "")

@@ -22,8 +22,8 @@ type Location struct {
 	ServiceURL, TLSURL, WebURL, WebURLTLS string
 }
 
-// Locate returns where a topic is served. A topic that nobody owns is taken by this broker if it is the candidate, or if
-// authoritative: another broker thought that it is.
+// Locate returns where a topic is served. This broker takes a free bundle if it is the candidate, or if the request is
+// authoritative: another broker has chosen it.
 func (l *Lookups) Locate(ctx context.Context, name protocol.TopicName, authoritative bool) (Location, error) {
 	p, err := l.find(ctx, name, authoritative)
 	switch {
@@ -36,15 +36,15 @@ func (l *Lookups) Locate(ctx context.Context, name protocol.TopicName, authorita
 	return Location{false, p.owned, p.url, p.urlTLS, p.web, p.webTLS}, nil
 }
 
-func (l *Lookups) find(ctx context.Context, name protocol.TopicName, authoritative bool) (place, error) {
+func (l *Lookups) find(ctx context.Context, name protocol.TopicName, authoritative bool) (lookupResult, error) {
 	if err := l.namespaces.checkNamespace(ctx, name.NamespaceName()); err != nil {
-		return place{}, err
+		return lookupResult{}, err
 	}
-	return await(ctx, "lookup of "+name.String(), func(done func(place, error)) { l.owners.lookup(name, authoritative, done) })
+	return await(ctx, "lookup of "+name.String(), func(done func(lookupResult, error)) { l.owners.lookup(name, authoritative, done) })
 }
 
-// take returns the bundle of a topic that this broker is to serve.
-func (l *Lookups) take(ctx context.Context, name protocol.TopicName) (*bundle, error) {
+// acquire returns the bundle of a topic, and takes it if it is free. It fails if another broker owns it.
+func (l *Lookups) acquire(ctx context.Context, name protocol.TopicName) (*bundle, error) {
 	p, err := l.find(ctx, name, true)
 	if err == nil && p.bundle == nil {
 		err = fmt.Errorf("%w: %s", errNotOwner, p.service().Any())
@@ -58,17 +58,26 @@ func (l *Lookups) LocateBundle(ctx context.Context, ns protocol.NamespaceName, r
 	return Location{Here: p.bundle != nil, Owned: p.owned || p.bundle != nil, ServiceURL: p.url, TLSURL: p.urlTLS, WebURL: p.web, WebURLTLS: p.webTLS}, err
 }
 
-func (l *Lookups) findBundle(ctx context.Context, ns protocol.NamespaceName, r Range, authoritative bool) (place, error) {
-	return await(ctx, "lookup of "+r.String(), func(done func(place, error)) {
-		l.owners.lookupHash(ns, r.Low, seeker{authoritative, done}, 0)
+func (l *Lookups) findBundle(ctx context.Context, ns protocol.NamespaceName, r Range, authoritative bool) (lookupResult, error) {
+	return await(ctx, "lookup of "+r.String(), func(done func(lookupResult, error)) {
+		l.owners.lookupHash(ns, r.Low, lookupRequest{authoritative, done}, 0)
 	})
 }
 
-// takeBundle returns a bundle that this broker is to own.
-func (l *Lookups) takeBundle(ctx context.Context, ns protocol.NamespaceName, r Range) (*bundle, error) {
+// acquireBundle is acquire for a hash range.
+func (l *Lookups) acquireBundle(ctx context.Context, ns protocol.NamespaceName, r Range) (*bundle, error) {
 	p, err := l.findBundle(ctx, ns, r, true)
 	if err == nil && (p.bundle == nil || p.bundle.key != r.key(ns)) {
 		err = fmt.Errorf("bundle %s: %w", r, errConflict)
 	}
 	return p.bundle, err
+}
+
+type lookupResult struct {
+	bundle *bundle // set: it is here
+	owned  bool    // by the broker below, as its record says; else that one is only the candidate
+	url    string  // ask there
+	urlTLS string
+	web    string
+	webTLS string
 }

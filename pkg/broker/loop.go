@@ -18,14 +18,14 @@ import (
 //	socket ◀─ one write ◀─ outbox.Run ◀─ posted once ◀─ Receipts, Deliver (executors)
 type loopState struct {
 	server *Server
-	turn   []*hosted // topics that have a batch for this loop
+	turn   []*loadedTopic // topics that have a batch for this loop
 	out    outbox
 	buf    []byte // frames under construction
 
-	patient sendLoad // of this turn, by clients that can wait for the pace
+	paceable sendLoad // of this turn, by clients that can wait for the pace
 
 	inFlight inFlight
-	holder   holder // any goroutine
+	holdTask holdTask // any goroutine
 
 	// Decoded commands, reused.
 	frame   protocol.Frame
@@ -39,7 +39,7 @@ type loopState struct {
 
 // batch is sends of one turn to one topic. As a Task it publishes them.
 type batch struct {
-	topic    *hosted
+	loaded   *loadedTopic
 	messages []topic.Message
 	bytes    int
 	count    int64
@@ -48,66 +48,64 @@ type batch struct {
 
 // Run publishes on the topic's executor, then gives the references and itself back.
 func (b *batch) Run() {
-	h := b.topic
-	h.t.PublishAt(b.messages, b.read)
+	lt := b.loaded
+	lt.topic.PublishAt(b.messages, b.read)
 	for i := range b.messages {
 		b.messages[i].Payload.Release()
 	}
 	clear(b.messages)
 	*b = batch{messages: b.messages[:0]}
-	h.server.batches.Put(b)
+	lt.server.batches.Put(b)
 }
 
 // maxKept bounds the capacity of slices that are kept for reuse.
 const maxKept = 4096
 
-// add puts a send into the batch of its topic. The batch takes over the payload's reference. A batch that is full goes at
-// once: the topic's executor can begin with it while the turn goes on, and none has to grow with the turn.
-func (st *loopState) add(h *hosted, loop int, m *topic.Message) {
-	b := h.batches[loop]
+// add puts a send into the batch of its topic, which takes over the payload's reference. A full batch is posted at once:
+// the topic's executor can start on it during the turn, and no batch grows with the turn.
+func (st *loopState) add(lt *loadedTopic, loop int, m *topic.Message) {
+	b := lt.batches[loop]
 	if b == nil {
 		b = st.server.batches.Get().(*batch)
-		b.topic = h
-		h.batches[loop] = b
-		st.turn = append(st.turn, h)
+		b.loaded = lt
+		lt.batches[loop] = b
+		st.turn = append(st.turn, lt)
 	}
 	b.messages = append(b.messages, *m)
 	b.bytes += len(m.Payload.Data)
 	b.count += int64(m.Messages)
-	if len(b.messages) == pieceSize {
-		st.post(h)
+	if len(b.messages) == blockSize {
+		st.post(lt)
 	}
 }
 
 // flush posts every batch.
 func (st *loopState) flush() {
-	for i, h := range st.turn {
+	for i, lt := range st.turn {
 		st.turn[i] = nil
-		st.post(h)
+		st.post(lt)
 	}
 	st.turn = st.turn[:0]
 }
 
-// post posts the batch of one topic. Whatever is posted to the topic's executor on behalf of a connection comes after
-// the sends that arrived before it: so callers post the batch first.
-func (st *loopState) post(h *hosted) {
+// post posts the batch of one topic. Callers do so before they post another task of a connection to that topic's executor,
+// so that the task cannot overtake earlier sends.
+func (st *loopState) post(lt *loadedTopic) {
 	if st.out.loop == nil {
 		return
 	}
 	i := st.out.loop.Index()
-	if b := h.batches[i]; b != nil {
-		h.batches[i] = nil
+	if b := lt.batches[i]; b != nil {
+		lt.batches[i] = nil
 		b.read = st.out.loop.Now()
-		h.in.add(b.count, int64(b.bytes))
-		h.exec.Post(b)
+		lt.in.add(b.count, int64(b.bytes))
+		lt.exec.Post(b)
 	}
 }
 
-// outbox is what executors leave for the connections of one loop. It is posted to the loop once for any number of
-// additions.
+// outbox holds what executors have for the connections of one loop. It is posted to the loop once for any number of additions.
 //
-// Receipts go out before closings, so that a client gets the receipts of a producer before it is told that the producer
-// is closed.
+// Receipts are written before close notices, so a client gets a producer's receipts before it learns that the producer is closed.
 type outbox struct {
 	loop  *eventloop.Loop // set by the loop before any connection exists
 	bytes atomic.Int64    // of payloads in deliveries, until they are in buffers of connections
@@ -120,9 +118,9 @@ type outbox struct {
 }
 
 type outboxItems struct {
-	receipts   pile[receipt]
-	deliveries pile[delivery]
-	closings   []closing
+	receipts   blockList[receipt]
+	deliveries blockList[delivery]
+	closings   []closeNotice
 }
 
 func (s *Server) setUpOutbox(o *outbox) {
@@ -144,13 +142,13 @@ type delivery struct {
 	topic.Delivery
 }
 
-type closing struct {
+type closeNotice struct {
 	c    *conn
 	what pulsarpb.BaseCommand_Type
 	id   uint64
 }
 
-// lock and unlock are around every addition.
+// unlock ends an addition, and posts the outbox unless it is posted already.
 func (o *outbox) unlock() {
 	post := !o.mu.posted
 	o.mu.posted = true
@@ -223,7 +221,7 @@ func writeDeliveries(ds []delivery) (bytes int64) {
 	}
 	for i := range ds {
 		if c := ds[i].c; i == 0 || ds[i-1].c != c {
-			c.sink.settle()
+			c.sink.resumeIfWritable()
 		}
 	}
 	return bytes

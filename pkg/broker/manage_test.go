@@ -111,10 +111,10 @@ func TestProducerWaitsForAClosingTopic(t *testing.T) {
 			g.cluster.Hold(1)
 			g.write(sendFrame(t, 1, 0, "keeps the topic closing"))
 			synctest.Wait()
-			if h := g.s.topics.serving(name(1)); deleted {
-				g.s.topics.erase(h.name, h.bundle, func(error) {})
+			if lt := g.s.topics.serving(name(1)); deleted {
+				g.s.topics.forceDelete(lt.name, lt.bundle, func(error) {})
 			} else {
-				g.s.topics.unload(h, func(error) {})
+				g.s.topics.unload(lt, func(error) {})
 			}
 			synctest.Wait()
 			p := pipe(g.t, g.s)

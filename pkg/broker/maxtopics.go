@@ -12,19 +12,19 @@ import (
 // ErrTooManyTopics says that a namespace has reached maxTopicsPerNamespace.
 var ErrTooManyTopics = errors.New("Exceed maximum number of topics in namespace") //nolint:staticcheck // Pulsar's words
 
-// topicCount lets the creations in a namespace pass one at a time. So one broker keeps the limit exactly; brokers that
-// create at the same moment may each take the last place.
+// topicCount serializes the creations in a namespace. So one broker keeps the limit exactly; brokers that create at the same
+// moment may each take the last place.
 type topicCount struct {
 	turn    chan struct{}
 	topics  int
 	counted time.Time
 }
 
-// recountWithin is how near to its limit a namespace is listed for every creation. Further from it, once a second is enough.
+// recountWithin is how near to its limit a namespace must be for its topics to be listed at every creation. Otherwise once a second is enough.
 const recountWithin = 100
 
-// withRoomFor calls create unless so many more topics or partitions would exceed the limit of a topic's namespace.
-func (c *Catalog) withRoomFor(ctx context.Context, name protocol.TopicName, more int, create func() error) error {
+// withinTopicLimit calls create unless that many more topics or partitions would exceed maxTopicsPerNamespace.
+func (c *Catalog) withinTopicLimit(ctx context.Context, name protocol.TopicName, more int, create func() error) error {
 	p, err := c.policies.get(ctx, name)
 	if err != nil {
 		return err

@@ -39,7 +39,7 @@ func (m *metaStore) has(ctx context.Context, key string) (bool, error) {
 	return item.Version != 0, err
 }
 
-func (m *metaStore) items(ctx context.Context, prefix string) ([]metadata.Item, error) {
+func (m *metaStore) list(ctx context.Context, prefix string) ([]metadata.Item, error) {
 	items, err := await(ctx, "list "+prefix, func(done func([]metadata.Item, error)) { m.store.List(prefix, done) })
 	return items, unreachable(err)
 }
@@ -56,7 +56,7 @@ func (m *metaStore) commit(ctx context.Context, txn metadata.Txn) (metadata.Outc
 	return out, out.Err
 }
 
-// put writes a key that has the version; conflict is the error when it has another one.
+// put stores value as JSON if the key has the given version, and returns conflict if not.
 func (m *metaStore) put(ctx context.Context, key string, version int64, value any, conflict error) error {
 	b, err := json.Marshal(value)
 	if err != nil {
@@ -68,37 +68,34 @@ func (m *metaStore) put(ctx context.Context, key string, version int64, value an
 	return err
 }
 
-// reach reports why the metadata cannot be read.
-func (m *metaStore) reach(ctx context.Context) error {
+// ping checks that the metadata can be read.
+func (m *metaStore) ping(ctx context.Context) error {
 	answer := make(chan error, 1)
 	m.store.Get(metadata.ClusterKey, func(_ metadata.Item, err error) { answer <- err })
 	select {
 	case err := <-answer:
-		if err != nil {
-			return fmt.Errorf("%w: %w", errMetadata, err)
-		}
-		return nil
+		return unreachable(err)
 	case <-ctx.Done():
-		return fmt.Errorf("%w: %w", errMetadata, ctx.Err())
+		return unreachable(ctx.Err())
 	}
 }
 
-// holdBack is how long a request is tried again. Clients wait for 30 s, and should learn the reason before.
-const holdBack = 18 * time.Second
+// retryFor is how long a request is retried. Clients time out after 30 s, and should get the error before that.
+const retryFor = 18 * time.Second
 
-// retry calls try until it succeeds, fails for good, or holdBack is over. It blocks.
+// retry calls try until it succeeds, fails for good, or retryFor is over. It blocks.
 func (m *metaStore) retry(ctx context.Context, try func(context.Context) error) error {
 	began := time.Now()
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, time.Second) {
 		err := try(ctx)
-		if !passes(err) || m.closing.Load() || time.Since(began) > holdBack || !receive(ctx, time.After(pause)) {
+		if !retryable(err) || m.closing.Load() || time.Since(began) > retryFor || !receive(ctx, time.After(pause)) {
 			return err
 		}
 	}
 }
 
-// passes reports whether the same request may succeed on this broker a moment later.
-func passes(err error) bool {
+// retryable reports whether the same request may succeed on this broker a moment later.
+func retryable(err error) bool {
 	return errors.Is(err, errMetadata) || errors.Is(err, errNoOwner) || errors.Is(err, errConflict) || errors.Is(err, schema.ErrUnavailable)
 }
 
@@ -123,4 +120,14 @@ func await[T any](ctx context.Context, what string, call func(done func(T, error
 func awaitErr(ctx context.Context, what string, call func(done func(error))) error {
 	_, err := await(ctx, what, func(done func(struct{}, error)) { call(func(err error) { done(struct{}{}, err) }) })
 	return err
+}
+
+// receive waits for a value. False: ctx has ended.
+func receive[T any](ctx context.Context, c <-chan T) bool {
+	select {
+	case <-c:
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }

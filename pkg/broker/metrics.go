@@ -57,7 +57,7 @@ type lookupOutcome struct {
 }
 
 func newMetrics(s *Server) (m *metrics, err error) {
-	def(&s.opts.Metrics.MaxSeries, DefaultMaxSeries)
+	setDefault(&s.opts.Metrics.MaxSeries, DefaultMaxSeries)
 	m = &metrics{}
 	for response, o := range map[string]*lookupOutcome{"broker": &m.answered, "redirect": &m.redirected, "failure": &m.unserved} {
 		o.attribute = metric.WithAttributes(attribute.String("pulsar.lookup.response", response))
@@ -114,7 +114,7 @@ func (m *metrics) rateThrottles() (begun, ended int64) {
 	return begun, ended
 }
 
-func (m *metrics) lookup(p place, err error, took time.Duration) {
+func (m *metrics) lookup(p lookupResult, err error, took time.Duration) {
 	o := &m.redirected
 	switch {
 	case err != nil:

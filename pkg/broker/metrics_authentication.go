@@ -16,7 +16,7 @@ func (r outcomeRow) id() series.ID { return series.ID{Serial: r.serial} }
 func (r tokensRow) id() series.ID  { return series.ID{} }
 
 // tokensRows is empty while authentication is off.
-func (r *reading) tokensRows() []tokensRow {
+func (r *snapshot) tokensRows() []tokensRow {
 	if r.opts.Authenticator == nil {
 		return nil
 	}
@@ -37,8 +37,8 @@ func (r *outcomeRow) result() string {
 }
 
 // outcomeRows are those with one result; "": all.
-func outcomeRows(result string) func(*reading) []outcomeRow {
-	return func(r *reading) (rows []outcomeRow) {
+func outcomeRows(result string) func(*snapshot) []outcomeRow {
+	return func(r *snapshot) (rows []outcomeRow) {
 		for _, stats := range r.tokensRows() {
 			for i, o := range stats.Outcomes {
 				if row := (outcomeRow{o, uint64(i)}); result == "" || result == row.result() {
@@ -58,7 +58,7 @@ func (tb *tableBuilder) authenticationTables() []table {
 			textLabel("pulsar.authentication.provider", (*outcomeRow).provider), textLabel("pulsar.authentication.method", (*outcomeRow).method),
 			textLabel("pulsar.authentication.result", (*outcomeRow).result), textLabel("pulsar.authentication.error", (*outcomeRow).reason),
 		}}, series.Counter("pulsar.authentication.operation.count", "{operation}", "Credentials accepted or refused.", (*outcomeRow).count)),
-		newTable(tb, (*reading).tokensRows, naming[tokensRow]{},
+		newTable(tb, (*snapshot).tokensRows, naming[tokensRow]{},
 			series.Counter("pulsar.authentication.token.expired.count", "{token}", expiredTokensHelp, (*tokensRow).expired),
 			timeLeft("pulsar.authentication.token.expiry.duration", "s", 60)),
 	}
@@ -74,7 +74,7 @@ func (tb *tableBuilder) authenticationTables() []table {
 			classicCounter("pulsar_authentication_success_total", "Credentials accepted.", (*outcomeRow).count)),
 		newTable(tb, outcomeRows("failure"), naming[outcomeRow]{always: append(labels, textLabel("reason", (*outcomeRow).reason))},
 			classicCounter("pulsar_authentication_failures_total", "Credentials refused.", (*outcomeRow).count)),
-		newTable(tb, (*reading).tokensRows, naming[tokensRow]{always: []label[tokensRow]{fixedLabel[tokensRow]("cluster", tb.opts.ClusterName)}},
+		newTable(tb, (*snapshot).tokensRows, naming[tokensRow]{always: []label[tokensRow]{fixedLabel[tokensRow]("cluster", tb.opts.ClusterName)}},
 			classicCounter("pulsar_expired_token_total", expiredTokensHelp, (*tokensRow).expired),
 			timeLeft("pulsar_expiring_token_minutes", "min", 1).To(series.OnlyPrometheus)))
 }

@@ -49,7 +49,7 @@ func (t *timings) add(k callKind, began time.Time) {
 	t.mu.rows[i].took.AddLatency(time.Since(began), 1)
 }
 
-func (t *timings) rows(*reading) []timing {
+func (t *timings) rows(*snapshot) []timing {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Clone(t.mu.rows)

@@ -14,27 +14,27 @@ func (tb *tableBuilder) classicTables() []table {
 	}
 	subscription := textLabel("subscription", func(r *subscriptionRow) string { return r.name })
 	tables := slices.Concat(tb.classicBrokerTables(), tb.classicLedgerTables(), []table{
-		newTable(tb, (*reading).topicRows, classicSums[topicRow](tb, "namespace", (*hosted).namespaceText),
+		newTable(tb, (*snapshot).topicRows, classicSums[topicRow](tb, "namespace", (*loadedTopic).namespaceText),
 			classicGauge("pulsar_topics_count", "Topics that are open.", one[topicRow])),
-		newTable(tb, (*reading).topicRows, classicNaming[topicRow](tb), classicTopicColumns()...),
-		newTable(tb, (*reading).ledgerRows, classicNaming[topicRow](tb), append(classicStorageColumns(), classicBucketColumns()...)...),
-		newTable(tb, (*reading).compactionRows, classicNaming[topicRow](tb), classicCompactionColumns()...),
-		newTable(tb, (*reading).subscriptionRows, classicNaming[subscriptionRow](tb).with(subscription), classicSubscriptionColumns()...),
+		newTable(tb, (*snapshot).topicRows, classicNaming[topicRow](tb), classicTopicColumns()...),
+		newTable(tb, (*snapshot).ledgerRows, classicNaming[topicRow](tb), append(classicStorageColumns(), classicBucketColumns()...)...),
+		newTable(tb, (*snapshot).compactionRows, classicNaming[topicRow](tb), classicCompactionColumns()...),
+		newTable(tb, (*snapshot).subscriptionRows, classicNaming[subscriptionRow](tb).with(subscription), classicSubscriptionColumns()...),
 	})
 	if o.Consumers {
-		tables = append(tables, newTable(tb, (*reading).consumerRows, classicNaming[consumerRow](tb).with(
+		tables = append(tables, newTable(tb, (*snapshot).consumerRows, classicNaming[consumerRow](tb).with(
 			textLabel("subscription", func(r *consumerRow) string { return r.of.name }),
 			textLabel("consumer_name", func(r *consumerRow) string { return r.ConsumerName }), consumerIDLabel("consumer_id"),
 		), classicConsumerColumns()...))
 	}
 	if o.Producers {
-		tables = append(tables, newTable(tb, (*reading).producerRows, classicNaming[producerRow](tb).with(
+		tables = append(tables, newTable(tb, (*snapshot).producerRows, classicNaming[producerRow](tb).with(
 			textLabel("producer_name", func(r *producerRow) string { return r.ProducerName }), producerIDLabel("producer_id"),
 		), classicProducerColumns()...))
 	}
 	if o.Bundles {
-		bundles := classicSums[topicRow](tb, "bundle", func(h *hosted) string { return h.bundle.fullName() })
-		tables = append(tables, newTable(tb, (*reading).topicRows, bundles, classicBundleColumns()...))
+		bundles := classicSums[topicRow](tb, "bundle", func(lt *loadedTopic) string { return lt.bundle.fullName() })
+		tables = append(tables, newTable(tb, (*snapshot).topicRows, bundles, classicBundleColumns()...))
 	}
 	return tables
 }

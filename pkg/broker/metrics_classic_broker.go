@@ -12,28 +12,28 @@ import (
 func (tb *tableBuilder) classicBrokerTables() []table {
 	version, commit, _ := strings.Cut(tb.opts.Version, "+")
 	return []table{
-		tb.classicBrokerTable([]series.Column[reading]{classicGauge("pulsar_version_info", "1; the labels name Geminga's build.", one[reading])},
-			fixedLabel[reading]("version", version), fixedLabel[reading]("commit", commit)),
+		tb.classicBrokerTable([]series.Column[snapshot]{classicGauge("pulsar_version_info", "1; the labels name Geminga's build.", one[snapshot])},
+			fixedLabel[snapshot]("version", version), fixedLabel[snapshot]("commit", commit)),
 		tb.classicBrokerTable(append(classicSumColumns(), classicRequestColumns()...)),
 		tb.classicCacheTable(), tb.classicConnectionTable(), tb.classicMetadataTable(),
 	}
 }
 
-func (tb *tableBuilder) classicBrokerTable(columns []series.Column[reading], labels ...label[reading]) table {
-	return newTable(tb, (*reading).brokerRows, naming[reading]{always: append(labels, fixedLabel[reading]("cluster", tb.opts.ClusterName))}, columns...)
+func (tb *tableBuilder) classicBrokerTable(columns []series.Column[snapshot], labels ...label[snapshot]) table {
+	return newTable(tb, (*snapshot).brokerRows, naming[snapshot]{always: append(labels, fixedLabel[snapshot]("cluster", tb.opts.ClusterName))}, columns...)
 }
 
 // overTopics sums a figure of all topics.
-func overTopics[N series.Number](read func(*topicRow) N) func(*reading) N {
-	return func(r *reading) (sum N) {
-		for i := range r.hosts {
-			sum += read(&r.hosts[i])
+func overTopics[N series.Number](read func(*topicRow) N) func(*snapshot) N {
+	return func(r *snapshot) (sum N) {
+		for i := range r.topicStats {
+			sum += read(&r.topicStats[i])
 		}
 		return sum
 	}
 }
 
-func overLedgers(read func(*managedledger.Activity) float64) func(*reading) float64 {
+func overLedgers(read func(*managedledger.Activity) float64) func(*snapshot) float64 {
 	return overTopics(func(r *topicRow) float64 {
 		if r.Activity == nil {
 			return 0
@@ -42,10 +42,10 @@ func overLedgers(read func(*managedledger.Activity) float64) func(*reading) floa
 	})
 }
 
-func classicSumColumns() []series.Column[reading] {
-	return []series.Column[reading]{
-		classicGauge("pulsar_broker_topics_count", "Topics that are open.", func(r *reading) int { return len(r.hosts) }),
-		classicGauge("pulsar_broker_subscriptions_count", "Subscriptions.", func(r *reading) int { return len(r.subs) }),
+func classicSumColumns() []series.Column[snapshot] {
+	return []series.Column[snapshot]{
+		classicGauge("pulsar_broker_topics_count", "Topics that are open.", func(r *snapshot) int { return len(r.topicStats) }),
+		classicGauge("pulsar_broker_subscriptions_count", "Subscriptions.", func(r *snapshot) int { return len(r.subs) }),
 		classicGauge("pulsar_broker_producers_count", "Connected producers.", overTopics(func(r *topicRow) int { return r.ProducerCount })),
 		classicGauge("pulsar_broker_consumers_count", "Connected consumers.", overTopics(func(r *topicRow) int { return r.ConsumerCount })),
 		classicGauge("pulsar_broker_rate_in", "Messages stored per second.", overTopics(func(r *topicRow) float64 { return r.MsgRateIn })),
@@ -63,57 +63,57 @@ func classicSumColumns() []series.Column[reading] {
 		classicGauge("pulsar_broker_storage_read_cache_misses_rate", "Reads per second that went to the bookies.",
 			overLedgers(func(r *managedledger.Activity) float64 { return r.Misses.Rate })),
 		classicCounter("pulsar_broker_in_bytes_total", "Bytes stored.",
-			func(r *reading) int64 { return r.topicEnv.Metrics.In.Bytes.Load() }).With("system_topic", "false"),
+			func(r *snapshot) int64 { return r.topicEnv.Metrics.In.Bytes.Load() }).With("system_topic", "false"),
 		classicCounter("pulsar_broker_out_bytes_total", "Bytes delivered.",
-			func(r *reading) int64 { return r.topicEnv.Metrics.Out.Bytes.Load() }).With("system_subscription", "false"),
+			func(r *snapshot) int64 { return r.topicEnv.Metrics.Out.Bytes.Load() }).With("system_subscription", "false"),
 	}
 }
 
-func classicRequestColumns() []series.Column[reading] {
-	return []series.Column[reading]{
+func classicRequestColumns() []series.Column[snapshot] {
+	return []series.Column[snapshot]{
 		classicSummary("pulsar_broker_publish_latency", "Time from reading a send to its receipt being ready.",
-			func(r *reading) *series.Summary { return &r.topicEnv.Metrics.PublishLatency }, 0, 0.5, 0.95, 0.99, 0.999, 0.9999, 1),
+			func(r *snapshot) *series.Summary { return &r.topicEnv.Metrics.PublishLatency }, 0, 0.5, 0.95, 0.99, 0.999, 0.9999, 1),
 		classicSummary("pulsar_broker_lookup", "Time to answer a lookup.",
-			func(r *reading) *series.Summary { return &r.metrics.lookupTimes }, 0.5, 0.99, 0.999, 1),
+			func(r *snapshot) *series.Summary { return &r.metrics.lookupTimes }, 0.5, 0.99, 0.999, 1),
 		classicSummary("pulsar_topic_load_times", "Time to open a topic.",
-			func(r *reading) *series.Summary { return &r.metrics.loadTimes }, 0.5, 0.75, 0.95, 0.99, 0.999, 0.9999),
+			func(r *snapshot) *series.Summary { return &r.metrics.loadTimes }, 0.5, 0.75, 0.95, 0.99, 0.999, 0.9999),
 		classicCounter("pulsar_broker_lookup_answers_total", "Lookups answered with this broker.",
-			func(r *reading) int64 { return r.metrics.answered.count.Load() }),
+			func(r *snapshot) int64 { return r.metrics.answered.count.Load() }),
 		classicCounter("pulsar_broker_lookup_redirects_total", "Lookups answered with another broker.",
-			func(r *reading) int64 { return r.metrics.redirected.count.Load() }),
+			func(r *snapshot) int64 { return r.metrics.redirected.count.Load() }),
 		classicCounter("pulsar_broker_lookup_failures_total", "Lookups that failed.",
-			func(r *reading) int64 { return r.metrics.unserved.count.Load() }),
+			func(r *snapshot) int64 { return r.metrics.unserved.count.Load() }),
 		classicGauge("pulsar_broker_lookup_pending_requests", "Lookups under way or waiting.",
-			func(r *reading) int { return r.lookupLimit.occupancy().pending() }),
+			func(r *snapshot) int { return r.lookupLimit.occupancy().pending() }),
 		classicGauge("pulsar_broker_topic_load_pending_requests", "Topics being opened or waiting for it.",
-			func(r *reading) int { return r.topics.occupancy().pending() }),
+			func(r *snapshot) int { return r.topics.occupancy().pending() }),
 		classicCounter("topic_load_failed_total", "Topics that could not be opened.",
-			func(r *reading) int64 { return r.metrics.loadsFailed.Load() }),
+			func(r *snapshot) int64 { return r.metrics.loadsFailed.Load() }),
 		classicGauge("pulsar_broker_throttled_connections", "Connections that are not read now.",
-			func(r *reading) int64 { return r.metrics.stopped.Load() }),
+			func(r *snapshot) int64 { return r.metrics.stopped.Load() }),
 		classicGauge("pulsar_broker_pending_bytes_to_dispatch", "Bytes that wait to be written to clients.",
-			func(r *reading) int64 { return r.group.Unsent() }),
+			func(r *snapshot) int64 { return r.group.Unsent() }),
 		classicCounter("pulsar_metadata_store_put_bytes_total", "Bytes of values sent to the metadata.",
-			func(r *reading) int64 { return r.metrics.metadataBytes.Load() }).With("name", metadataStoreName),
+			func(r *snapshot) int64 { return r.metrics.metadataBytes.Load() }).With("name", metadataStoreName),
 	}
 }
 
-func classicSummary(name, help string, read func(*reading) *series.Summary, quantiles ...float64) series.Column[reading] {
-	return series.Column[reading]{
+func classicSummary(name, help string, read func(*snapshot) *series.Summary, quantiles ...float64) series.Column[snapshot] {
+	return series.Column[snapshot]{
 		Desc: series.Desc{Name: name, Unit: "ms", Help: help + " In ms.", Kind: series.KindSummary, Outlet: series.OnlyPrometheus, Bounds: quantiles},
-		Read: func(r *reading, values []float64) { read(r).Fill(time.Now(), quantiles, values) },
+		Read: func(r *snapshot, values []float64) { read(r).Fill(time.Now(), quantiles, values) },
 	}
 }
 
 func (tb *tableBuilder) classicCacheTable() table {
-	return tb.classicBrokerTable([]series.Column[reading]{
-		classicGauge("pulsar_ml_count", "Persistent topics that are open.", func(r *reading) int { return len(r.ledgerRows()) }),
-		classicGauge("pulsar_ml_cache_used_size", "Bytes in the entry cache.", func(r *reading) int64 { return r.cache.Bytes }),
-		classicGauge("pulsar_ml_cache_entries", "Entries in the cache.", func(r *reading) int64 { return r.cache.Entries }),
+	return tb.classicBrokerTable([]series.Column[snapshot]{
+		classicGauge("pulsar_ml_count", "Persistent topics that are open.", func(r *snapshot) int { return len(r.ledgerRows()) }),
+		classicGauge("pulsar_ml_cache_used_size", "Bytes in the entry cache.", func(r *snapshot) int64 { return r.cache.Bytes }),
+		classicGauge("pulsar_ml_cache_entries", "Entries in the cache.", func(r *snapshot) int64 { return r.cache.Entries }),
 		classicCounter("pulsar_ml_cache_inserted_entries_total", "Entries put into the cache.",
-			func(r *reading) int64 { return r.cache.Inserted }),
+			func(r *snapshot) int64 { return r.cache.Inserted }),
 		classicCounter("pulsar_ml_cache_evicted_entries_total", "Entries evicted from the cache.",
-			func(r *reading) int64 { return r.cache.Evicted }),
+			func(r *snapshot) int64 { return r.cache.Evicted }),
 		classicGauge("pulsar_ml_cache_hits_rate", "Entries per second read from the cache.",
 			overLedgers(func(r *managedledger.Activity) float64 { return max(0, r.Read.Rate-r.Fetched.Rate) })),
 		classicGauge("pulsar_ml_cache_hits_throughput", "Bytes per second read from the cache.",
@@ -130,14 +130,14 @@ func (tb *tableBuilder) classicConnectionTable() table {
 	if err != nil {
 		host = tb.opts.ID
 	}
-	return tb.classicBrokerTable([]series.Column[reading]{
-		classicGauge("pulsar_active_connections", "Connections that are open.", func(r *reading) int64 { return r.metrics.active() }),
+	return tb.classicBrokerTable([]series.Column[snapshot]{
+		classicGauge("pulsar_active_connections", "Connections that are open.", func(r *snapshot) int64 { return r.metrics.active() }),
 		classicGauge("pulsar_connection_created_total_count", "Connections opened.",
-			func(r *reading) int64 { return r.metrics.opened.Load() }),
-		classicGauge("pulsar_connection_closed_total_count", "Connections closed.", func(r *reading) int64 { return r.metrics.closed.Load() }),
+			func(r *snapshot) int64 { return r.metrics.opened.Load() }),
+		classicGauge("pulsar_connection_closed_total_count", "Connections closed.", func(r *snapshot) int64 { return r.metrics.closed.Load() }),
 		classicGauge("pulsar_connection_create_success_count", "Connections accepted.",
-			func(r *reading) int64 { return r.metrics.accepted.Load() }),
+			func(r *snapshot) int64 { return r.metrics.accepted.Load() }),
 		classicGauge("pulsar_connection_create_fail_count", "Connections refused at a limit.",
-			func(r *reading) int64 { return r.metrics.refused.Load() }),
-	}, fixedLabel[reading]("broker", host), fixedLabel[reading]("metric", "broker_connection"))
+			func(r *snapshot) int64 { return r.metrics.refused.Load() }),
+	}, fixedLabel[snapshot]("broker", host), fixedLabel[snapshot]("metric", "broker_connection"))
 }

@@ -29,31 +29,31 @@ type Stats struct {
 	serials uint64
 }
 
-// lastStats is what a topic has answered to the collector.
+// lastStats is the last answer of a topic to Stats.
 type lastStats struct {
 	serial uint64
 	asked  atomic.Bool // and has not answered: it is not asked again, so nothing piles up behind a stuck executor
 	stats  atomic.Pointer[topic.Stats]
 }
 
-// reading is the figures of a broker at one time.
-type reading struct {
+// snapshot is the figures of a broker at one time.
+type snapshot struct {
 	*Server
-	hosts []topicRow
-	subs  []subscriptionRow
-	stale int
-	cache managedledger.CacheStats
+	topicStats []topicRow
+	subs       []subscriptionRow
+	stale      int
+	cache      managedledger.CacheStats
 }
 
 type topicRow struct {
 	*topic.Stats
-	h *hosted
+	loaded *loadedTopic
 }
 
 type subscriptionRow struct {
 	*topic.SubscriptionStats
-	h    *hosted
-	name string
+	loaded *loadedTopic
+	name   string
 }
 
 type consumerRow struct {
@@ -63,29 +63,29 @@ type consumerRow struct {
 
 type producerRow struct {
 	*topic.PublisherStats
-	h *hosted
+	loaded *loadedTopic
 }
 
 // blockedRow is a subscription with a backlog, for as long as the reason is the same.
 type blockedRow struct{ *subscriptionRow }
 
-func (r reading) id() series.ID         { return series.ID{} }
-func (r topicRow) id() series.ID        { return series.ID{Serial: r.h.last.serial} }
+func (r snapshot) id() series.ID        { return series.ID{} }
+func (r topicRow) id() series.ID        { return series.ID{Serial: r.loaded.last.serial} }
 func (r subscriptionRow) id() series.ID { return series.ID{Serial: r.Serial} }
 func (r consumerRow) id() series.ID     { return series.ID{Serial: r.Serial} }
 func (r producerRow) id() series.ID     { return series.ID{Serial: r.Serial} }
 func (r blockedRow) id() series.ID      { return series.ID{Serial: r.Serial, Detail: string(r.BlockedOn)} }
 
-func (r topicRow) host() *hosted        { return r.h }
-func (r subscriptionRow) host() *hosted { return r.h }
-func (r consumerRow) host() *hosted     { return r.of.h }
-func (r producerRow) host() *hosted     { return r.h }
+func (r topicRow) loadedTopic() *loadedTopic        { return r.loaded }
+func (r subscriptionRow) loadedTopic() *loadedTopic { return r.loaded }
+func (r consumerRow) loadedTopic() *loadedTopic     { return r.of.loaded }
+func (r producerRow) loadedTopic() *loadedTopic     { return r.loaded }
 
 // Metrics is the broker's series.Source.
 func (s *Server) Metrics() []series.Family { return s.stats.families() }
 
 func (st *Stats) families() (families []series.Family) {
-	st.withReading(func(r *reading) {
+	st.withSnapshot(func(r *snapshot) {
 		if tb := st.builder; st.tables == nil {
 			st.tables = slices.Concat(tb.brokerTables(), tb.topicTables(), tb.ledgerTables(), tb.schemaTables(), tb.authenticationTables(), tb.classicTables())
 		}
@@ -96,37 +96,37 @@ func (st *Stats) families() (families []series.Family) {
 	return families
 }
 
-// withReading asks all topics, and calls use before the next reading is taken.
-func (st *Stats) withReading(use func(*reading)) {
+// withSnapshot collects the figures of all topics, and calls use before the next collection may start.
+func (st *Stats) withSnapshot(use func(*snapshot)) {
 	s := st.server
 	st.turn <- struct{}{}
 	defer func() { <-st.turn }()
-	hosts := s.topics.allServing()
-	st.refreshStats(hosts)
-	r := &reading{Server: s, hosts: make([]topicRow, len(hosts)), cache: s.topicEnv.Ledger.Cache.Stats()}
-	for i, h := range hosts {
-		if h.last.serial == 0 {
+	loaded := s.topics.allServing()
+	st.refreshStats(loaded)
+	r := &snapshot{Server: s, topicStats: make([]topicRow, len(loaded)), cache: s.topicEnv.Ledger.Cache.Stats()}
+	for i, lt := range loaded {
+		if lt.last.serial == 0 {
 			st.serials++
-			h.last.serial = st.serials
-			h.last.stats.CompareAndSwap(nil, &topic.Stats{})
+			lt.last.serial = st.serials
+			lt.last.stats.CompareAndSwap(nil, &topic.Stats{})
 		}
-		if h.last.asked.Load() {
+		if lt.last.asked.Load() {
 			r.stale++
 		}
-		last := h.last.stats.Load()
-		r.hosts[i] = topicRow{last, h}
+		last := lt.last.stats.Load()
+		r.topicStats[i] = topicRow{last, lt}
 		for _, name := range slices.Sorted(maps.Keys(last.Subscriptions)) {
-			r.subs = append(r.subs, subscriptionRow{last.Subscriptions[name], h, name})
+			r.subs = append(r.subs, subscriptionRow{last.Subscriptions[name], lt, name})
 		}
 	}
 	use(r)
 }
 
-func (st *Stats) refreshStats(hosts []*hosted) {
-	var ask []*hosted
-	for _, h := range hosts {
-		if h.last.asked.CompareAndSwap(false, true) {
-			ask = append(ask, h)
+func (st *Stats) refreshStats(loaded []*loadedTopic) {
+	var ask []*loadedTopic
+	for _, lt := range loaded {
+		if lt.last.asked.CompareAndSwap(false, true) {
+			ask = append(ask, lt)
 		}
 	}
 	o := topic.StatsOptions{Brief: true, NoPublishers: !st.server.opts.Metrics.Producers, NoConsumers: !st.server.opts.Metrics.Consumers}
@@ -140,9 +140,9 @@ func (st *Stats) refreshStats(hosts []*hosted) {
 }
 
 // askTopics calls answer for each topic, on its executor. The channel is closed when all have answered.
-func askTopics(hosts []*hosted, o topic.StatsOptions, answer func(i int, st *topic.Stats)) <-chan struct{} {
+func askTopics(loaded []*loadedTopic, o topic.StatsOptions, answer func(i int, st *topic.Stats)) <-chan struct{} {
 	all := make(chan struct{})
-	if len(hosts) == 0 {
+	if len(loaded) == 0 {
 		close(all)
 	}
 	var answered atomic.Int64
@@ -150,19 +150,19 @@ func askTopics(hosts []*hosted, o topic.StatsOptions, answer func(i int, st *top
 	ask = func(indexes []int) {
 		n := min(len(indexes), topicsPerTask)
 		for _, i := range indexes[:n] {
-			hosts[i].stats(o, func(st *topic.Stats) {
-				if answer(i, st); answered.Add(1) == int64(len(hosts)) {
+			loaded[i].stats(o, func(st *topic.Stats) {
+				if answer(i, st); answered.Add(1) == int64(len(loaded)) {
 					close(all)
 				}
 			})
 		}
 		if n < len(indexes) {
-			hosts[indexes[0]].exec.PostFunc(func() { ask(indexes[n:]) })
+			loaded[indexes[0]].exec.PostFunc(func() { ask(indexes[n:]) })
 		}
 	}
 	byExecutor := map[*executor.Executor][]int{}
-	for i, h := range hosts {
-		byExecutor[h.exec] = append(byExecutor[h.exec], i)
+	for i, lt := range loaded {
+		byExecutor[lt.exec] = append(byExecutor[lt.exec], i)
 	}
 	for exec, indexes := range byExecutor {
 		exec.PostFunc(func() { ask(indexes) })
@@ -170,29 +170,19 @@ func askTopics(hosts []*hosted, o topic.StatsOptions, answer func(i int, st *top
 	return all
 }
 
-// allServing returns the open topics by name.
-func (ts *topics) allServing() []*hosted {
-	hosts := ts.all(nil)
-	ts.mu.Lock()
-	hosts = slices.DeleteFunc(hosts, func(h *hosted) bool { return h.state != hostedServing })
-	ts.mu.Unlock()
-	slices.SortFunc(hosts, func(a, b *hosted) int { return cmp.Compare(a.text, b.text) })
-	return hosts
+func (r *snapshot) brokerRows() []snapshot              { return []snapshot{*r} }
+func (r *snapshot) topicRows() []topicRow               { return r.topicStats }
+func (r *snapshot) subscriptionRows() []subscriptionRow { return r.subs }
+
+func (r *snapshot) ledgerRows() []topicRow {
+	return slices.DeleteFunc(slices.Clone(r.topicStats), func(t topicRow) bool { return t.Activity == nil })
 }
 
-func (r *reading) brokerRows() []reading               { return []reading{*r} }
-func (r *reading) topicRows() []topicRow               { return r.hosts }
-func (r *reading) subscriptionRows() []subscriptionRow { return r.subs }
-
-func (r *reading) ledgerRows() []topicRow {
-	return slices.DeleteFunc(slices.Clone(r.hosts), func(t topicRow) bool { return t.Activity == nil })
-}
-
-func (r *reading) cursorRows() []subscriptionRow {
+func (r *snapshot) cursorRows() []subscriptionRow {
 	return slices.DeleteFunc(slices.Clone(r.subs), func(s subscriptionRow) bool { return !s.IsDurable })
 }
 
-func (r *reading) blockedRows() (rows []blockedRow) {
+func (r *snapshot) blockedRows() (rows []blockedRow) {
 	for i, s := range r.subs {
 		if s.BlockedOn != "" {
 			rows = append(rows, blockedRow{&r.subs[i]})
@@ -202,7 +192,7 @@ func (r *reading) blockedRows() (rows []blockedRow) {
 	return rows
 }
 
-func (r *reading) consumerRows() (rows []consumerRow) {
+func (r *snapshot) consumerRows() (rows []consumerRow) {
 	for i, s := range r.subs {
 		for j := range s.Consumers {
 			rows = append(rows, consumerRow{&s.Consumers[j], &r.subs[i]})
@@ -211,10 +201,10 @@ func (r *reading) consumerRows() (rows []consumerRow) {
 	return rows
 }
 
-func (r *reading) producerRows() (rows []producerRow) {
-	for _, t := range r.hosts {
+func (r *snapshot) producerRows() (rows []producerRow) {
+	for _, t := range r.topicStats {
 		for i := range t.Publishers {
-			rows = append(rows, producerRow{&t.Publishers[i], t.h})
+			rows = append(rows, producerRow{&t.Publishers[i], t.loaded})
 		}
 	}
 	return rows

@@ -7,8 +7,8 @@ import (
 )
 
 // compactionRows leaves out the topics that nobody compacts.
-func (r *reading) compactionRows() []topicRow {
-	return slices.DeleteFunc(slices.Clone(r.hosts), func(t topicRow) bool {
+func (r *snapshot) compactionRows() []topicRow {
+	return slices.DeleteFunc(slices.Clone(r.topicStats), func(t topicRow) bool {
 		return t.Ledger.Compacted == nil && t.Compaction.Succeeded+t.Compaction.Failed == 0
 	})
 }

@@ -10,8 +10,8 @@ import (
 	"geminga/pkg/series"
 )
 
-// table makes metrics of a reading.
-type table func(*reading) []series.Family
+// table makes metrics of a snapshot.
+type table func(*snapshot) []series.Family
 
 // tableBuilder defines the tables of metrics.
 type tableBuilder struct {
@@ -39,8 +39,8 @@ func fixedLabel[T any](key, value string) label[T] {
 	return textLabel(key, func(*T) string { return value })
 }
 
-// naming has the labels of a table. So many rows as limit says have all of them. Further rows lack own, and so are summed by
-// namespace; beyond metricsMaxSeriesPerMetric namespaces they lack shared, too.
+// naming has the labels of a table. The first limit rows have all labels. Further rows lack the own labels, and so are summed by
+// namespace; beyond metricsMaxSeriesPerMetric namespaces they lack the shared ones too.
 type naming[T any] struct {
 	always, shared, own []label[T]
 	limit               int
@@ -51,7 +51,7 @@ func (n naming[T]) with(own ...label[T]) naming[T] {
 	return n
 }
 
-func newTable[T interface{ id() series.ID }](tb *tableBuilder, rows func(*reading) []T, n naming[T], columns ...series.Column[T]) table {
+func newTable[T interface{ id() series.ID }](tb *tableBuilder, rows func(*snapshot) []T, n naming[T], columns ...series.Column[T]) table {
 	all := slices.Concat(n.always, n.shared, n.own)
 	t := &series.Table[T]{Columns: columns, Since: tb.opened, ID: func(row *T) series.ID { return (*row).id() }, Levels: []series.Level[T]{
 		level(n.limit, all), level(tb.opts.Metrics.MaxSeries, slices.Concat(n.always, n.shared)), level(0, n.always),
@@ -59,7 +59,7 @@ func newTable[T interface{ id() series.ID }](tb *tableBuilder, rows func(*readin
 	for _, l := range all {
 		t.Keys = append(t.Keys, l.key)
 	}
-	return func(r *reading) []series.Family { return t.Collect(time.Now(), rows(r)) }
+	return func(r *snapshot) []series.Family { return t.Collect(time.Now(), rows(r)) }
 }
 
 func level[T any](limit int, labels []label[T]) series.Level[T] {
@@ -74,17 +74,19 @@ func level[T any](limit int, labels []label[T]) series.Level[T] {
 }
 
 // ofTopic is a row that belongs to a topic.
-type ofTopic interface{ host() *hosted }
+type ofTopic interface{ loadedTopic() *loadedTopic }
 
-func hostLabel[T ofTopic](key string, value func(*hosted) string) label[T] {
-	return textLabel(key, func(row *T) string { return value((*row).host()) })
+func topicLabel[T ofTopic](key string, value func(*loadedTopic) string) label[T] {
+	return textLabel(key, func(row *T) string { return value((*row).loadedTopic()) })
 }
 
-func (h *hosted) namespaceText() string   { return h.name.NamespaceName().String() }
-func (h *hosted) partitionedText() string { return h.name.Partitioned().String() }
+func (lt *loadedTopic) namespaceText() string   { return lt.name.NamespaceName().String() }
+func (lt *loadedTopic) partitionedText() string { return lt.name.Partitioned().String() }
 
 // ledgerName is what Pulsar calls the topic's managed ledger.
-func (h *hosted) ledgerName() string { return h.namespaceText() + "/persistent/" + h.name.Local }
+func (lt *loadedTopic) ledgerName() string {
+	return lt.namespaceText() + "/persistent/" + lt.name.Local
+}
 
 func (o *MetricsOptions) topicLimit() int {
 	if o.NoTopics {
@@ -97,14 +99,14 @@ func topicNaming[T ofTopic](tb *tableBuilder) naming[T] {
 	return naming[T]{
 		limit: tb.opts.Metrics.topicLimit(),
 		shared: []label[T]{
-			hostLabel[T]("pulsar.domain", func(h *hosted) string { return h.name.Domain }),
-			hostLabel[T]("pulsar.tenant", func(h *hosted) string { return h.name.Tenant }),
-			hostLabel[T]("pulsar.namespace", (*hosted).namespaceText),
+			topicLabel[T]("pulsar.domain", func(lt *loadedTopic) string { return lt.name.Domain }),
+			topicLabel[T]("pulsar.tenant", func(lt *loadedTopic) string { return lt.name.Tenant }),
+			topicLabel[T]("pulsar.namespace", (*loadedTopic).namespaceText),
 		},
 		own: []label[T]{
-			hostLabel[T]("pulsar.topic", (*hosted).partitionedText),
+			topicLabel[T]("pulsar.topic", (*loadedTopic).partitionedText),
 			{"pulsar.partition.index", func(row *T) (none attribute.Value) {
-				if i := (*row).host().name.Partition; i >= 0 {
+				if i := (*row).loadedTopic().name.Partition; i >= 0 {
 					return attribute.IntValue(i)
 				}
 				return none
@@ -114,26 +116,26 @@ func topicNaming[T ofTopic](tb *tableBuilder) naming[T] {
 }
 
 func namespaceNaming[T ofTopic]() naming[T] {
-	return naming[T]{shared: []label[T]{hostLabel[T]("pulsar.namespace", (*hosted).namespaceText)}}
+	return naming[T]{shared: []label[T]{topicLabel[T]("pulsar.namespace", (*loadedTopic).namespaceText)}}
 }
 
 func ledgerNaming[T ofTopic](tb *tableBuilder) naming[T] {
-	n := namespaceNaming[T]().with(hostLabel[T]("pulsar.managed_ledger.name", (*hosted).ledgerName))
+	n := namespaceNaming[T]().with(topicLabel[T]("pulsar.managed_ledger.name", (*loadedTopic).ledgerName))
 	n.limit = tb.opts.Metrics.topicLimit()
 	return n
 }
 
 // classicSums names sums over the topics that have the same value of one label.
-func classicSums[T ofTopic](tb *tableBuilder, key string, value func(*hosted) string) naming[T] {
-	return naming[T]{always: []label[T]{fixedLabel[T]("cluster", tb.opts.ClusterName)}, shared: []label[T]{hostLabel[T](key, value)}}
+func classicSums[T ofTopic](tb *tableBuilder, key string, value func(*loadedTopic) string) naming[T] {
+	return naming[T]{always: []label[T]{fixedLabel[T]("cluster", tb.opts.ClusterName)}, shared: []label[T]{topicLabel[T](key, value)}}
 }
 
 func classicNaming[T ofTopic](tb *tableBuilder) naming[T] {
-	n := classicSums[T](tb, "namespace", (*hosted).namespaceText)
+	n := classicSums[T](tb, "namespace", (*loadedTopic).namespaceText)
 	n.limit = tb.opts.Metrics.topicLimit()
 	if tb.opts.Metrics.SplitPartition {
-		return n.with(hostLabel[T]("topic", (*hosted).partitionedText),
-			hostLabel[T]("partition", func(h *hosted) string { return strconv.Itoa(h.name.Partition) }))
+		return n.with(topicLabel[T]("topic", (*loadedTopic).partitionedText),
+			topicLabel[T]("partition", func(lt *loadedTopic) string { return strconv.Itoa(lt.name.Partition) }))
 	}
-	return n.with(hostLabel[T]("topic", func(h *hosted) string { return h.text }))
+	return n.with(topicLabel[T]("topic", func(lt *loadedTopic) string { return lt.fullName }))
 }

@@ -23,14 +23,14 @@ func (tb *tableBuilder) topicTables() []table {
 	blocked := topicNaming[blockedRow](tb).with(textLabel("pulsar.subscription.name", func(r *blockedRow) string { return r.name }))
 	blocked.always = []label[blockedRow]{textLabel("reason", func(r *blockedRow) string { return string(r.BlockedOn) })}
 	tables := []table{
-		newTable(tb, (*reading).topicRows, traffic, trafficColumns()...),
-		newTable(tb, (*reading).topicRows, topicNaming[topicRow](tb), topicColumns()...),
-		newTable(tb, (*reading).ledgerRows, topicNaming[topicRow](tb), storageColumns()...),
-		newTable(tb, (*reading).compactionRows, topicNaming[topicRow](tb), compactionColumns()...),
-		newTable(tb, (*reading).blockedRows, blocked, blockedColumns()...),
+		newTable(tb, (*snapshot).topicRows, traffic, trafficColumns()...),
+		newTable(tb, (*snapshot).topicRows, topicNaming[topicRow](tb), topicColumns()...),
+		newTable(tb, (*snapshot).ledgerRows, topicNaming[topicRow](tb), storageColumns()...),
+		newTable(tb, (*snapshot).compactionRows, topicNaming[topicRow](tb), compactionColumns()...),
+		newTable(tb, (*snapshot).blockedRows, blocked, blockedColumns()...),
 	}
 	if o.Consumers {
-		tables = append(tables, newTable(tb, (*reading).consumerRows, topicNaming[consumerRow](tb).with(
+		tables = append(tables, newTable(tb, (*snapshot).consumerRows, topicNaming[consumerRow](tb).with(
 			textLabel("pulsar.subscription.name", func(r *consumerRow) string { return r.of.name }),
 			textLabel("pulsar.subscription.type", func(r *consumerRow) string { return r.of.Type }),
 			textLabel("pulsar.consumer.name", func(r *consumerRow) string { return r.ConsumerName }),
@@ -38,7 +38,7 @@ func (tb *tableBuilder) topicTables() []table {
 		), consumerColumns()...))
 	}
 	if o.Producers {
-		tables = append(tables, newTable(tb, (*reading).producerRows, topicNaming[producerRow](tb).with(
+		tables = append(tables, newTable(tb, (*snapshot).producerRows, topicNaming[producerRow](tb).with(
 			textLabel("pulsar.producer.name", func(r *producerRow) string { return r.ProducerName }),
 			producerIDLabel("pulsar.producer.id"),
 			textLabel("pulsar.producer.access_mode", func(r *producerRow) string { return accessModeNames[r.AccessMode] }),
@@ -58,13 +58,13 @@ func producerIDLabel(key string) label[producerRow] {
 func trafficColumns() []series.Column[topicRow] {
 	return []series.Column[topicRow]{
 		series.Counter("pulsar.broker.topic.message.incoming.count", "{message}", "Messages received, duplicates included.",
-			func(r *topicRow) int64 { return r.h.in.messages.Load() }),
+			func(r *topicRow) int64 { return r.loaded.in.messages.Load() }),
 		series.Counter("pulsar.broker.topic.message.incoming.size", "By", "Bytes received, duplicates included.",
-			func(r *topicRow) int64 { return r.h.in.bytes.Load() }),
+			func(r *topicRow) int64 { return r.loaded.in.bytes.Load() }),
 		series.Counter("pulsar.broker.topic.message.outgoing.count", "{message}", "Messages sent to consumers.",
-			func(r *topicRow) int64 { return r.h.out.messages.Load() }),
+			func(r *topicRow) int64 { return r.loaded.out.messages.Load() }),
 		series.Counter("pulsar.broker.topic.message.outgoing.size", "By", "Bytes sent to consumers.",
-			func(r *topicRow) int64 { return r.h.out.bytes.Load() }),
+			func(r *topicRow) int64 { return r.loaded.out.bytes.Load() }),
 	}
 }
 

@@ -92,8 +92,8 @@ type noTenantError struct{}
 func (noTenantError) Error() string { return ErrNoTenant.Error() }
 func (noTenantError) Unwrap() error { return ErrNoNamespace }
 
-// existingNamespace reads the record of a namespace that exists. One that has topics does, whatever its record says: a topic
-// may have been created while it was deleted, or by an earlier build. The record is mended then.
+// existingNamespace reads the record of a namespace that exists. A namespace with topics exists whatever its record says, since a
+// topic may have been created during its deletion, or by an earlier build; the record is then repaired.
 func (n *Namespaces) existingNamespace(ctx context.Context, ns protocol.NamespaceName) (namespaceRecord, error) {
 	r, err := n.namespace(ctx, ns)
 	if err != nil || r.existsAs(ns) {
@@ -125,7 +125,7 @@ func (n *Namespaces) ensureNamespace(ctx context.Context, ns protocol.NamespaceN
 	}
 }
 
-// useNamespace comes before a topic is created. It makes the namespace, if that is needed and allowed.
+// useNamespace is called before a topic is created. It creates the namespace, if that is needed and allowed.
 func (n *Namespaces) useNamespace(ctx context.Context, ns protocol.NamespaceName) error {
 	read := n.ensureNamespace
 	if n.config.rules.Load().DisableAutoNamespaceCreation {
@@ -137,7 +137,7 @@ func (n *Namespaces) useNamespace(ctx context.Context, ns protocol.NamespaceName
 	return nil
 }
 
-// checkNamespace refuses a namespace that does not exist and may not come with its first topic.
+// checkNamespace refuses a namespace that does not exist and may not be created automatically.
 func (n *Namespaces) checkNamespace(ctx context.Context, ns protocol.NamespaceName) error {
 	if !n.config.rules.Load().DisableAutoNamespaceCreation {
 		return nil
@@ -148,8 +148,7 @@ func (n *Namespaces) checkNamespace(ctx context.Context, ns protocol.NamespaceNa
 	return nil
 }
 
-// CreateNamespace makes a namespace with policies, a JSON object or nothing. policy.ErrNotSupported, if one of them would not
-// be known here.
+// CreateNamespace creates a namespace with the policies that parsePolicies accepts.
 func (n *Namespaces) CreateNamespace(ctx context.Context, ns protocol.NamespaceName, policies []byte) error {
 	p, err := parsePolicies(policies, n.config.opts.ClusterName)
 	if err != nil {
@@ -181,7 +180,7 @@ func (n *Namespaces) createNamespace(ctx context.Context, ns protocol.NamespaceN
 	if old != nil && len(old)+len(p.bundles) > metadata.MaxTxnParts {
 		p.bundles = old // too many to replace in one transaction
 	}
-	if err = n.putBoundaries(ctx, ns, r, p.bundles, &departure{}); err == nil && len(p.all) > 0 {
+	if err = n.putBoundaries(ctx, ns, r, p.bundles, &transfer{}); err == nil && len(p.all) > 0 {
 		n.policies.awaitChange(ctx, namespaceKey(ns), r.version)
 	}
 	return err
@@ -212,8 +211,8 @@ func (n *Namespaces) NamespaceSubscriptions(ctx context.Context, ns protocol.Nam
 	if _, err := n.existingNamespace(ctx, ns); err != nil {
 		return nil, err
 	}
-	prefix, model := metadata.NamespaceCursorPrefix(ns.Tenant, ns.Local(), protocol.Persistent), newTopicSet(ns).model
-	cursors, err := n.meta.items(ctx, prefix)
+	prefix, model := metadata.NamespaceCursorPrefix(ns.Tenant, ns.Local(), protocol.Persistent), newTopicSet(ns).template
+	cursors, err := n.meta.list(ctx, prefix)
 	byTopic := map[string][]string{}
 	for _, cursor := range cursors {
 		name := model.WithLocal(nameBelow(prefix, cursor)).String()
@@ -235,19 +234,19 @@ func (n *Namespaces) Bundles(ctx context.Context, ns protocol.NamespaceName) (Bo
 func (n *Namespaces) persistentTopics(ctx context.Context, ns protocol.NamespaceName) ([]string, error) {
 	set := newTopicSet(ns)
 	for _, prefix := range set.prefixes() {
-		items, err := n.meta.items(ctx, prefix)
+		items, err := n.meta.list(ctx, prefix)
 		if err != nil {
 			return nil, err
 		}
-		set.take(items)
+		set.apply(items)
 	}
 	return set.names(), nil
 }
 
-// nonPersistentPartitioned returns the full names of those of a namespace.
+// nonPersistentPartitioned returns the full names of a namespace's non-persistent partitioned topics.
 func (n *Namespaces) nonPersistentPartitioned(ctx context.Context, ns protocol.NamespaceName) (names []string, err error) {
 	prefix := metadata.PartitionedTopicPrefix(ns.Tenant, ns.Local(), protocol.NonPersistent)
-	items, err := n.meta.items(ctx, prefix)
+	items, err := n.meta.list(ctx, prefix)
 	for _, item := range items {
 		if local, ok := metadata.Unescape(item.Key[len(prefix):]); ok {
 			names = append(names, protocol.NonPersistent+"://"+ns.String()+"/"+local)
@@ -256,7 +255,7 @@ func (n *Namespaces) nonPersistentPartitioned(ctx context.Context, ns protocol.N
 	return names, err
 }
 
-// refuseTopicsUntil keeps connected clients from creating their topics again. The mark runs out, should this broker die.
+// refuseTopicsUntil keeps connected clients from creating their topics again during a deletion. The mark expires in case this broker dies.
 func (n *Namespaces) refuseTopicsUntil(ctx context.Context, ns protocol.NamespaceName, unix int64) error {
 	return n.meta.retry(ctx, func(ctx context.Context) error {
 		r, err := n.existingNamespace(ctx, ns)

@@ -11,9 +11,9 @@ import (
 	"geminga/pkg/policy"
 )
 
-// neutral returns the value that clients send for a policy that is not set and cannot be left out. Of all others null, or
-// a list or an object without anything in it, says so.
-func neutral(name string) any {
+// unsetValue returns what clients send for a policy that is not set and cannot be omitted. For the other policies they send
+// null, or an empty list or object.
+func unsetValue(name string) any {
 	switch name {
 	case "deleted", "migrated", "encryption_required", "schema_validation_enforced":
 		return false
@@ -33,8 +33,8 @@ type namespacePolicies struct {
 	all     map[string]json.RawMessage
 }
 
-// parsePolicies reads what a namespace is to be made with: a JSON object, null or nothing. A policy that is not known
-// here is policy.ErrNotSupported: an administrator who sets it relies on it.
+// parsePolicies reads the policies of a new namespace: a JSON object, null or nothing. An unknown policy is
+// policy.ErrNotSupported, because an administrator who sets it relies on it.
 func parsePolicies(text []byte, cluster string) (p namespacePolicies, err error) {
 	fields := map[string]json.RawMessage{}
 	if len(text) > 0 && json.Unmarshal(text, &fields) != nil {
@@ -46,10 +46,10 @@ func parsePolicies(text []byte, cluster string) (p namespacePolicies, err error)
 		if json.Unmarshal(fields[name], &v) != nil {
 			return p, ErrBadPolicies
 		}
-		if asksNothing(v) || v == "" || v == neutral(name) {
+		if isEmptyValue(v) || v == "" || v == unsetValue(name) {
 			continue
 		}
-		if err := p.take(name, fields[name]); err != nil {
+		if err := p.add(name, fields[name]); err != nil {
 			return p, err
 		}
 	}
@@ -60,8 +60,8 @@ func parsePolicies(text []byte, cluster string) (p namespacePolicies, err error)
 	return p, cmp.Or(err, set.Check(cluster), set.CheckQuotasFit())
 }
 
-// take keeps a policy that is set.
-func (p *namespacePolicies) take(name string, text json.RawMessage) (err error) {
+// add keeps a policy that is set.
+func (p *namespacePolicies) add(name string, text json.RawMessage) (err error) {
 	switch name {
 	case fieldBundles:
 		p.bundles, err = bundlesIn(text)
@@ -99,16 +99,16 @@ func bundlesIn(text json.RawMessage) (b Boundaries, _ error) {
 	return b, nil
 }
 
-// asksNothing reports that a value is null, or has nothing but such values in it.
-func asksNothing(v any) bool {
+// isEmptyValue reports that a value is null, or has nothing but such values in it.
+func isEmptyValue(v any) bool {
 	switch v := v.(type) {
 	case nil:
 		return true
 	case []any:
-		return !slices.ContainsFunc(v, func(e any) bool { return !asksNothing(e) })
+		return !slices.ContainsFunc(v, func(e any) bool { return !isEmptyValue(e) })
 	case map[string]any:
 		for _, e := range v {
-			if !asksNothing(e) {
+			if !isEmptyValue(e) {
 				return false
 			}
 		}

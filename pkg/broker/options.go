@@ -37,13 +37,13 @@ type Member struct {
 	WebURLTLS   string
 }
 
-// Members tells which brokers are alive. It suggests and never decides: two brokers that disagree are kept apart by the
-// owner records. Any goroutine; it must not block.
+// Members tells which brokers are alive. It is only a hint: the owner records decide between brokers that disagree.
+// Any goroutine; it must not block.
 type Members interface {
 	// Brokers returns the brokers that are alive, with or without this one.
 	Brokers() []Member
-	// Settled says that whoever is not among Brokers is gone, as far as can be told. Before, it may not have been heard of
-	// yet, and its bundles are not taken over.
+	// Settled reports that gossip has had time to find all brokers. Until then a broker that is missing from Brokers may be
+	// alive, and its bundles are not taken over.
 	Settled() bool
 	// Answers tells whether the broker with this ServiceURL takes connections now; true, too, when that cannot be told. done
 	// comes soon, on any goroutine, perhaps inline. After a few seconds of false the broker is no longer among Brokers, or
@@ -58,7 +58,7 @@ type Watch func(ctx context.Context, prefix string, items func(items []metadata.
 // Options of a Server. The names follow the settings of broker.conf where there is one.
 type Options struct {
 	ID          string // of the broker; stable over restarts, unique in the cluster
-	Incarnation string // drawn at each start if empty
+	Incarnation string // random at each start if empty
 	Version     string // what CONNECTED says
 	ClusterName string // prefix of generated producer names
 
@@ -130,23 +130,23 @@ type Options struct {
 // EnsureDefaults fills in what is not set.
 func (o *Options) EnsureDefaults() {
 	if o.ListenAddressTLS == "" {
-		def(&o.ListenAddress, "127.0.0.1:6650")
+		setDefault(&o.ListenAddress, "127.0.0.1:6650")
 	}
-	def(&o.ID, o.ListenAddress)
-	def(&o.ID, o.ListenAddressTLS)
-	def(&o.Incarnation, draw())
-	def(&o.Version, "dev")
-	def(&o.ClusterName, "standalone")
-	def(&o.Cores, runtime.GOMAXPROCS(0))
-	def(&o.Loops, eventloop.DefaultLoops(o.Cores))
-	def(&o.ExecutorThreads, max(2, o.Cores))
-	def(&o.MaxMessageSize, protocol.DefaultMaxMessageSize)
-	def(&o.MaxPendingPublishRequestsPerConnection, 1000)
-	def(&o.DefaultNumberOfNamespaceBundles, 32)
-	def(&o.KeepAliveInterval, 30*time.Second)
-	def(&o.HandshakeTimeout, 10*time.Second)
-	def(&o.ConnectionLivenessCheckTimeout, 5*time.Second)
-	def(&o.Schemas.Strategy, schema.Full)
+	setDefault(&o.ID, o.ListenAddress)
+	setDefault(&o.ID, o.ListenAddressTLS)
+	setDefault(&o.Incarnation, randomID())
+	setDefault(&o.Version, "dev")
+	setDefault(&o.ClusterName, "standalone")
+	setDefault(&o.Cores, runtime.GOMAXPROCS(0))
+	setDefault(&o.Loops, eventloop.DefaultLoops(o.Cores))
+	setDefault(&o.ExecutorThreads, max(2, o.Cores))
+	setDefault(&o.MaxMessageSize, protocol.DefaultMaxMessageSize)
+	setDefault(&o.MaxPendingPublishRequestsPerConnection, 1000)
+	setDefault(&o.DefaultNumberOfNamespaceBundles, 32)
+	setDefault(&o.KeepAliveInterval, 30*time.Second)
+	setDefault(&o.HandshakeTimeout, 10*time.Second)
+	setDefault(&o.ConnectionLivenessCheckTimeout, 5*time.Second)
+	setDefault(&o.Schemas.Strategy, schema.Full)
 	o.Admission.EnsureDefaults()
 	o.Rules.EnsureDefaults()
 	o.Topic.EnsureDefaults()
@@ -197,15 +197,14 @@ func (o *Options) CheckSettings() error {
 // clustered reports whether there may be other brokers.
 func (o *Options) clustered() bool { return o.Members != nil && o.Watch != nil }
 
-func def[T comparable](p *T, v T) {
+func setDefault[T comparable](p *T, v T) {
 	var zero T
 	if *p == zero {
 		*p = v
 	}
 }
 
-// draw returns a random name.
-func draw() string {
+func randomID() string {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // never fails
 	return hex.EncodeToString(b[:])

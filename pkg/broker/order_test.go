@@ -152,8 +152,8 @@ func TestPendingLimit(t *testing.T) {
 	}
 	p.write(b)
 	eventually(t, "the connection is paused", func() bool {
-		h := s.topics.serving(name(1))
-		return h != nil && h.in.messages.Load() == 10
+		lt := s.topics.serving(name(1))
+		return lt != nil && lt.in.messages.Load() == 10
 	})
 	for g := range 3 {
 		cluster.Release(ledger.GroupID(g + 1))
@@ -178,8 +178,8 @@ func TestSlowConsumer(t *testing.T) {
 	}
 	out.subscribe(subscribing{topic: name(1), name: "s", id: 1})
 	out.flow(1, n)
-	h := s.topics.serving(name(1))
-	eventually(t, "some of it is sent", func() bool { return h.out.messages.Load() > 0 })
+	lt := s.topics.serving(name(1))
+	eventually(t, "some of it is sent", func() bool { return lt.out.messages.Load() > 0 })
 	for i := range n {
 		if m, _ := out.receive(); m.MessageId.GetEntryId() != uint64(i) {
 			t.Fatalf("entry %d instead of %d", m.MessageId.GetEntryId(), i)
@@ -428,8 +428,8 @@ func TestShutdown(t *testing.T) {
 	for i := range 20 {
 		p.write(sendFrame(t, 1, uint64(i), "x"))
 	}
-	h := s.topics.serving(name(1))
-	eventually(t, "all is taken", func() bool { return h.in.messages.Load() == 20 })
+	lt := s.topics.serving(name(1))
+	eventually(t, "all is taken", func() bool { return lt.in.messages.Load() == 20 })
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	if err := s.Close(ctx); err != nil {
@@ -474,7 +474,7 @@ func TestLookupsWaitForTheMetadata(t *testing.T) {
 			}
 			g.cluster.FailNext(bookietest.Get, 1000, ledger.ErrUnknown)
 			g.send(lookupCommand("d/e/f", g.id()))
-			elapse(holdBack)
+			elapse(retryFor)
 			r := g.expect(pulsarpb.BaseCommand_LOOKUP_RESPONSE).LookupTopicResponse
 			if r.GetError() != want || !strings.Contains(r.GetMessage(), "metadata") {
 				t.Errorf("%s after a long outage: %v", client, r)
@@ -499,7 +499,7 @@ func TestLookupErrors(t *testing.T) {
 func TestTransientTexts(t *testing.T) {
 	s, _ := start(t)
 	for _, err := range []error{
-		errNotOwner, errNoOwner, errMetadata, errShuttingDown, errPresent, errMoved, topic.ErrNotReady, topic.ErrConsumerClosed,
+		errNotOwner, errNoOwner, errMetadata, errShuttingDown, errRequestPending, errMoved, topic.ErrNotReady, topic.ErrConsumerClosed,
 		ledger.ErrUnknown, ledger.ErrNoBookies, metadata.ErrBadVersion, context.DeadlineExceeded,
 		fmt.Errorf("persistent://a/b/ConsumerBusy-TopicNotFound: %w", topic.ErrNotReady),
 	} {

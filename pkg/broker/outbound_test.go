@@ -53,7 +53,7 @@ func TestSlowConsumersShareABudget(t *testing.T) {
 	eventually(t, "the budget is used up", func() bool { return unread(s) > limit })
 	everything(subscribe("fast"))
 	// What two loops may have, one read of what is left by then, and the least for each.
-	if got, most := unread(s), 2*limit+deaf*(scantRoom+size); got > most {
+	if got, most := unread(s), 2*limit+deaf*(minRoom+size); got > most {
 		t.Errorf("%d bytes for clients that do not read, at most %d are allowed", got, most)
 	}
 	for _, p := range slow {

@@ -16,29 +16,28 @@ import (
 	"geminga/pkg/protocol"
 )
 
-// ownership knows which bundles this broker owns and finds the owners of others.
+// ownership knows which bundles this broker owns, and finds the owners of others.
 //
-// A bundle is a range of the hashes of the topics of a namespace; its owner is the record OwnerKey. Taking a bundle is a
-// compare-and-set of that record which raises its epoch, and the epoch goes with everything the owner does to ledgers.
-// So it does not matter if gossip is wrong about who lives: an owner that was deposed while it slept finds out by its
-// next write, and nothing that it was told is stored gets lost.
+// A bundle is a hash range of a namespace's topics; the record OwnerKey names its owner. A broker takes a bundle by a
+// compare-and-set that raises the record's epoch, and sends that epoch with every operation on ledgers. So gossip may be wrong
+// about who is alive: a replaced owner is fenced at its next write, and no confirmed entry is lost.
 //
 //	       read record
 //	          │ ours, this incarnation ────────────────────────────────▶ owned
-//	          │ of a live other ───────────────────────────────────────▶ redirect there, if it answers
+//	          │ another live broker's ─────────────────────────────────▶ redirect there, if it answers
 //	          │ free, or its owner is dead ─▶ candidate by rendezvous: other ▶ redirect there (authoritative), if it answers
 //	          │                                                         ours, or asked authoritatively
 //	          ▼
 //	compare-and-set {us, incarnation, epoch+1} ── ok ──────────────────▶ owned
-//	          │ somebody was faster, or the outcome is not known
+//	          │ another broker was faster, or the outcome is unknown
 //	          └──▶ read again (a few times)
 //
-// An owner that does not answer, or that gossip has yet to tell of after our start, is not given up at once: the decision is
-// made again until more is known, and clients wait meanwhile.
+// An owner that does not answer, or that gossip has not reported yet after our start, keeps its bundle for now: the decision
+// is repeated until more is known, and clients wait meanwhile.
 type ownership struct {
-	server            *Server
-	arrivals, reopens gate
-	mu                struct {
+	server                  *Server
+	transferChecks, reopens concurrencyLimit
+	mu                      struct {
 		sync.Mutex
 		boundaries map[protocol.NamespaceName]Boundaries // may be from before a split
 		waiting    map[protocol.NamespaceName][]func(Boundaries, error)
@@ -48,24 +47,24 @@ type ownership struct {
 
 // bundle is a bundle that this broker owns or is about to take.
 type bundle struct {
-	key       string
-	movedAt   int64                     // as in its record
-	departure atomic.Pointer[departure] // set if the clients are to be told the next owner
-	carried   atomic.Pointer[[]protocol.TopicName]
+	key      string
+	movedAt  int64                    // as in its record
+	transfer atomic.Pointer[transfer] // set if the clients are to be told the next owner
+	toReopen atomic.Pointer[[]protocol.TopicName]
 
-	// Guarded by ownership.mu; epoch is read freely by those who got the bundle as owned: it never changes then.
+	// Guarded by ownership.mu; the epoch of an owned bundle never changes, so it is read without the lock.
 	owned   bool
 	epoch   ledger.Epoch
 	version int64 // of the record
 	busy    bool  // a search or an unloading is under way
 	stale   bool  // the record has changed since the search has read it
-	newest  int64 // the version that the watch has told last
-	waiting []seeker
+	newest  int64 // the last version that the watch has delivered
+	waiting []lookupRequest
 }
 
-type seeker struct {
+type lookupRequest struct {
 	authoritative bool
-	done          func(place, error)
+	done          func(lookupResult, error)
 }
 
 // maxAttempts bounds the rounds of one search.
@@ -73,7 +72,7 @@ const maxAttempts = 5
 
 func (o *ownership) init(s *Server) {
 	o.server = s
-	o.arrivals.setLimit(arrivalChecks)
+	o.transferChecks.setLimit(transferChecksAtOnce)
 	o.reopens.setLimit(reopensAtOnce)
 	o.mu.boundaries = make(map[protocol.NamespaceName]Boundaries)
 	o.mu.waiting = make(map[protocol.NamespaceName][]func(Boundaries, error))
@@ -117,24 +116,24 @@ func (o *ownership) all() (mine []*bundle) {
 	return mine
 }
 
-// lookup finds who serves a topic, and takes its bundle if it is ours to take. done comes on any goroutine, perhaps
-// inline.
-func (o *ownership) lookup(n protocol.TopicName, authoritative bool, done func(place, error)) {
-	o.lookupHash(n.NamespaceName(), TopicHash(n.String()), seeker{authoritative, done}, 0)
+// lookup finds the owner of a topic, and takes its bundle if this broker should have it. done comes on any goroutine,
+// perhaps inline.
+func (o *ownership) lookup(n protocol.TopicName, authoritative bool, done func(lookupResult, error)) {
+	o.lookupHash(n.NamespaceName(), TopicHash(n.String()), lookupRequest{authoritative, done}, 0)
 }
 
 // lookupHash reads the boundaries again when they have led to a retired bundle.
-func (o *ownership) lookupHash(ns protocol.NamespaceName, hash uint32, s seeker, attempt int) {
+func (o *ownership) lookupHash(ns protocol.NamespaceName, hash uint32, s lookupRequest, attempt int) {
 	if o.server.listeners.urls.Load() == nil || o.server.closing.Load() {
-		s.done(place{}, errShuttingDown)
+		s.done(lookupResult{}, errShuttingDown)
 		return
 	}
 	o.boundaries(ns, attempt > 0, func(all Boundaries, err error) {
 		if err != nil {
-			s.done(place{}, err)
+			s.done(lookupResult{}, err)
 			return
 		}
-		o.seek(all.at(hash).key(ns), seeker{s.authoritative, func(p place, err error) {
+		o.findOwner(all.at(hash).key(ns), lookupRequest{s.authoritative, func(p lookupResult, err error) {
 			if errors.Is(err, errRetired) && attempt < maxAttempts {
 				o.lookupHash(ns, hash, s, attempt+1)
 				return
@@ -144,8 +143,8 @@ func (o *ownership) lookupHash(ns protocol.NamespaceName, hash uint32, s seeker,
 	})
 }
 
-// seek starts a search for the owner of a bundle, or joins the one under way.
-func (o *ownership) seek(key string, s seeker) {
+// findOwner starts a search for the owner of a bundle, or joins the one under way.
+func (o *ownership) findOwner(key string, s lookupRequest) {
 	o.mu.Lock()
 	b := o.mu.bundles[key]
 	if b == nil {
@@ -154,7 +153,7 @@ func (o *ownership) seek(key string, s seeker) {
 	}
 	if b.owned {
 		o.mu.Unlock()
-		s.done(place{bundle: b}, nil)
+		s.done(lookupResult{bundle: b}, nil)
 		return
 	}
 	b.waiting = append(b.waiting, s)
@@ -162,14 +161,14 @@ func (o *ownership) seek(key string, s seeker) {
 	b.busy = true
 	o.mu.Unlock()
 	if search {
-		o.read(b, s.authoritative, 0)
+		o.readOwner(b, s.authoritative, 0)
 	}
 }
 
-// read is one round of a search.
-func (o *ownership) read(b *bundle, authoritative bool, attempt int) {
+// readOwner is one round of a search.
+func (o *ownership) readOwner(b *bundle, authoritative bool, attempt int) {
 	if attempt == maxAttempts {
-		o.finish(b, place{}, errNoOwner)
+		o.finish(b, lookupResult{}, errNoOwner)
 		return
 	}
 	o.mu.Lock()
@@ -177,38 +176,38 @@ func (o *ownership) read(b *bundle, authoritative bool, attempt int) {
 	o.mu.Unlock()
 	o.server.opts.Store.Get(b.key, func(item metadata.Item, err error) {
 		if err != nil {
-			o.finish(b, place{}, fmt.Errorf("%w: %w", errMetadata, err))
+			o.finish(b, lookupResult{}, fmt.Errorf("%w: %w", errMetadata, err))
 			return
 		}
 		info, err := decodeOwner(item)
 		if err != nil {
-			o.finish(b, place{}, err)
+			o.finish(b, lookupResult{}, err)
 			return
 		}
 		o.decide(b, info, item.Version, authoritative, attempt)
 	})
 }
 
-// decide looks at the record: ours, another's, or to be taken.
+// decide acts on the owner record: it keeps the bundle, redirects, waits, or claims it.
 func (o *ownership) decide(b *bundle, info metadata.OwnerInfo, version int64, authoritative bool, attempt int) {
 	me := &o.server.opts
 	if info.Broker == me.ID && info.Incarnation == me.Incarnation {
-		// Ours by a compare-and-set whose answer was lost, or by an unload or a split. Or given up by us a moment ago: its
-		// epoch is used up by then, so it is taken anew.
-		if !o.take(b, info, version) {
+		// The record names us after a compare-and-set whose answer was lost, a transfer or a split. Or we have just given the
+		// bundle up: then its epoch is used, and it is claimed again.
+		if !o.markOwned(b, info, version) {
 			o.claim(b, info, version, authoritative, attempt)
 		}
 		return
 	}
 	later := func() {
-		o.again(b, authoritative, attempt, func() { o.decide(b, info, version, authoritative, attempt) })
+		o.decideLater(b, authoritative, attempt, func() { o.decide(b, info, version, authoritative, attempt) })
 	}
 	live := o.live()
 	if info.Broker != "" && info.Broker != me.ID {
 		i := slices.IndexFunc(live, func(m Member) bool { return m.ID == info.Broker })
 		switch {
 		case i >= 0 && (live[i].Incarnation == "" || live[i].Incarnation == info.Incarnation):
-			o.redirect(b, place{url: info.ServiceURL, urlTLS: info.TLSURL, web: info.WebURL, webTLS: info.WebURLTLS, owned: true}, later)
+			o.redirect(b, lookupResult{url: info.ServiceURL, urlTLS: info.TLSURL, web: info.WebURL, webTLS: info.WebURLTLS, owned: true}, later)
 			return
 		case i < 0 && me.Members != nil && !me.Members.Settled():
 			later()
@@ -216,15 +215,15 @@ func (o *ownership) decide(b *bundle, info metadata.OwnerInfo, version int64, au
 		}
 	}
 	if c := o.server.load.candidate(b.key, live); !authoritative && c.ID != me.ID && c.Service().Any() != "" {
-		o.redirect(b, place{url: c.ServiceURL, urlTLS: c.TLSURL, web: c.WebURL, webTLS: c.WebURLTLS}, later)
+		o.redirect(b, lookupResult{url: c.ServiceURL, urlTLS: c.TLSURL, web: c.WebURL, webTLS: c.WebURLTLS}, later)
 		return
 	}
 	o.claim(b, info, version, authoritative, attempt)
 }
 
-// redirect ends a search at another broker if that one answers. Clients that are sent to a dead one try to reach it for as
-// long as they let a request take, half a minute; so they wait here for the few seconds until somebody else takes over.
-func (o *ownership) redirect(b *bundle, p place, later func()) {
+// redirect ends a search at another broker if that one accepts connections. A client that is sent to a dead broker keeps
+// trying it for half a minute, so it is better to hold the lookup for the few seconds until another takes over.
+func (o *ownership) redirect(b *bundle, p lookupResult, later func()) {
 	if o.server.opts.Members == nil {
 		o.finish(b, p, nil)
 		return
@@ -238,13 +237,13 @@ func (o *ownership) redirect(b *bundle, p place, later func()) {
 	})
 }
 
-// again goes on with a search a little later, when more may be known of who lives. To answer that there is no owner yet
-// would not do: the client for Go gives that to its user. The record is read again only if it has changed: a broker may have
-// died with thousands of bundles, and whoever takes them over needs the metadata.
-func (o *ownership) again(b *bundle, authoritative bool, attempt int, decide func()) {
+// decideLater repeats a decision shortly, when more may be known about who is alive. It does not answer "no owner yet", which
+// the Go client passes to its user. It reads the record again only if that has changed: a dead broker may have left
+// thousands of bundles, and their next owners need the metadata.
+func (o *ownership) decideLater(b *bundle, authoritative bool, attempt int, decide func()) {
 	const pause = 50 * time.Millisecond
 	if o.server.closing.Load() {
-		o.finish(b, place{}, errShuttingDown)
+		o.finish(b, lookupResult{}, errShuttingDown)
 		return
 	}
 	time.AfterFunc(pause, func() {
@@ -252,7 +251,7 @@ func (o *ownership) again(b *bundle, authoritative bool, attempt int, decide fun
 		stale := b.stale || o.server.opts.Watch == nil
 		o.mu.Unlock()
 		if stale {
-			o.read(b, authoritative, attempt)
+			o.readOwner(b, authoritative, attempt)
 		} else {
 			decide()
 		}
@@ -263,25 +262,25 @@ func (o *ownership) again(b *bundle, authoritative bool, attempt int, decide fun
 func (o *ownership) claim(b *bundle, old metadata.OwnerInfo, version int64, authoritative bool, attempt int) {
 	s := o.server
 	if s.closing.Load() {
-		o.finish(b, place{}, errShuttingDown)
+		o.finish(b, lookupResult{}, errShuttingDown)
 		return
 	}
 	info := metadata.OwnerInfo{Epoch: old.Epoch + 1, MovedAt: old.MovedAt}
 	txn := metadata.Txn{}.If(b.key, version).Then(metadata.Put(b.key, ownerRecord(o.live()[0], info)))
 	s.opts.Store.Commit(txn, func(out metadata.Outcome, err error) {
 		if err != nil || out.Err != nil || len(out.Versions) != 1 {
-			o.read(b, authoritative, attempt+1) // lost the race, or do not know: the record tells
+			o.readOwner(b, authoritative, attempt+1) // lost the race, or the outcome is unknown: the record will show
 			return
 		}
-		if !o.take(b, info, out.Versions[0]) {
-			o.read(b, authoritative, attempt+1)
+		if !o.markOwned(b, info, out.Versions[0]) {
+			o.readOwner(b, authoritative, attempt+1)
 		}
 	})
 }
 
-// take notes that the bundle is ours. An epoch that was ours before and has been given up is refused, and so is a
-// record that has been replaced already.
-func (o *ownership) take(b *bundle, info metadata.OwnerInfo, version int64) bool {
+// markOwned records that the bundle is ours. It refuses an epoch that this broker has already given up, and a record that has
+// been replaced since.
+func (o *ownership) markOwned(b *bundle, info metadata.OwnerInfo, version int64) bool {
 	o.mu.Lock()
 	if info.Epoch <= b.epoch || version < b.newest {
 		o.mu.Unlock()
@@ -298,13 +297,13 @@ func (o *ownership) take(b *bundle, info metadata.OwnerInfo, version int64) bool
 		o.reopen(n, info.Topics)
 	}
 	for _, w := range waiting {
-		w.done(place{bundle: n}, nil)
+		w.done(lookupResult{bundle: n}, nil)
 	}
 	return true
 }
 
 // finish ends a search without ownership.
-func (o *ownership) finish(b *bundle, p place, err error) {
+func (o *ownership) finish(b *bundle, p lookupResult, err error) {
 	o.mu.Lock()
 	waiting := b.waiting
 	b.waiting, b.busy = nil, false
@@ -314,7 +313,7 @@ func (o *ownership) finish(b *bundle, p place, err error) {
 	}
 }
 
-// lost gives up a bundle that another broker has, or may have: its topics are closed. The next lookup reads the record.
+// lost closes the topics of a bundle that another broker has, or may have. The next lookup reads the record.
 func (o *ownership) lost(b *bundle) {
 	o.mu.Lock()
 	had := b.owned
@@ -324,12 +323,12 @@ func (o *ownership) lost(b *bundle) {
 		return
 	}
 	o.server.log.Warn("Bundle lost", "bundle", b.key, "epoch", b.epoch)
-	for _, h := range o.server.topics.all(b) {
-		o.server.topics.unload(h, func(error) {})
+	for _, lt := range o.server.topics.all(b) {
+		o.server.topics.unload(lt, func(error) {})
 	}
 }
 
-// changed is told by the watch of owner records.
+// changed is the callback of the watch on owner records.
 func (o *ownership) changed(items []metadata.Item, _ bool) {
 	for i := range items {
 		o.mu.Lock()
@@ -343,7 +342,7 @@ func (o *ownership) changed(items []metadata.Item, _ bool) {
 			o.lost(b)
 		}
 		if o.server.opts.clustered() {
-			o.accept(items[i], func(place, error) {})
+			o.accept(items[i], func(lookupResult, error) {})
 		}
 	}
 }
@@ -420,12 +419,11 @@ func (o *ownership) resume(b *bundle) {
 	b.busy = search
 	o.mu.Unlock()
 	if search {
-		o.read(b, false, 0)
+		o.readOwner(b, false, 0)
 	}
 }
 
-// holds reports whether a bundle that was ours still is.
-func (o *ownership) holds(b *bundle) bool {
+func (o *ownership) stillOwns(b *bundle) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return b.owned

@@ -13,22 +13,22 @@ const (
 	mostHold  = 30 * time.Second
 )
 
-// pace suits a pacer to its jobs. A wider window makes larger batches of calls to the bookies, which cost less.
-type pace struct {
+// pacerLimits suits a pacer to its jobs. A wider window makes larger batches of calls to the bookies, which cost less.
+type pacerLimits struct {
 	mostWindow int
 	slow       time.Duration // well within the timeout of a job
 }
 
-func openingPace() pace { return pace{1024, 5 * time.Second} }
-func closingPace() pace { return pace{256, 2 * time.Second} }
+func openingPace() pacerLimits { return pacerLimits{1024, 5 * time.Second} }
+func closingPace() pacerLimits { return pacerLimits{256, 2 * time.Second} }
 
-// pacer starts jobs in their order, as fast as earlier ones finish. So thousands of topics that are to be opened or closed
-// do not share the bookies until all time out. Any goroutine.
+// pacer starts jobs in order, as fast as earlier ones finish. Otherwise thousands of topics that open or close at once would
+// compete for the bookies until all time out. Any goroutine.
 //
 // The window of jobs grows by one with each quick success and shrinks by one with each slow one. A job that takes several
-// times as long as usual gives up its place in the window, so that topics of a silent group do not block the others.
+// times as long as usual gives up its place in the window, so that topics of an unreachable group do not block the others.
 type pacer struct {
-	pace
+	pacerLimits
 	mu struct {
 		sync.Mutex
 		waiting list.List // of *job

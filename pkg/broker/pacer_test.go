@@ -29,7 +29,7 @@ func (b *bottleneck) serve(done func()) {
 func TestPacerFollowsWhatFinishes(t *testing.T) {
 	for each, want := range map[time.Duration][2]int{time.Millisecond: {256, 256}, 100 * time.Millisecond: {leastWindow, firstWindow - 1}} {
 		bubble.Test(t, func(t *testing.T) {
-			p := pacer{pace: closingPace()}
+			p := pacer{pacerLimits: closingPace()}
 			b := bottleneck{each: each}
 			for range 2000 {
 				p.add(&job{start: func(finished func(error)) { b.serve(func() { finished(nil) }) }})
@@ -45,7 +45,7 @@ func TestPacerFollowsWhatFinishes(t *testing.T) {
 
 func TestPacerPassesJobsThatHang(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		p := pacer{pace: closingPace()}
+		p := pacer{pacerLimits: closingPace()}
 		for i := range 3000 {
 			p.add(&job{start: func(finished func(error)) {
 				if i%3 > 0 {
@@ -93,26 +93,26 @@ func TestManyTopicsOpenAndCloseInTurn(t *testing.T) {
 		opened := make(chan error, topics)
 		for i := range topics {
 			n, _ := protocol.ParseTopicName(name(i))
-			s.topics.get(n, true, func(_ *hosted, err error) { opened <- err })
+			s.topics.get(n, true, func(_ *loadedTopic, err error) { opened <- err })
 		}
 		for range topics {
 			if err := <-opened; err != nil {
 				t.Fatal(err)
 			}
 		}
-		h := s.topics.serving(name(7))
-		if one, all := len(s.topics.governedBy(h.policiesKey)), len(s.topics.governedBy(h.namespaceKey)); one != 1 || all != topics {
+		lt := s.topics.serving(name(7))
+		if one, all := len(s.topics.withPolicyKey(lt.policiesKey)), len(s.topics.withPolicyKey(lt.namespaceKey)); one != 1 || all != topics {
 			t.Errorf("a topic's policies concern %d topics, its namespace's %d", one, all)
 		}
 		others := make(chan int, 1)
 		for _, other := range s.topics.all(nil) {
-			if other.bundle != h.bundle {
+			if other.bundle != lt.bundle {
 				go func() { others <- s.topics.closeAll(t.Context(), other.bundle) }()
 				break
 			}
 		}
 		time.Sleep(time.Millisecond) // the second bundle waits for the whole first one
-		if left := s.topics.closeAll(t.Context(), h.bundle) + <-others; left > 0 || len(s.topics.governedBy(h.namespaceKey)) > 0 {
+		if left := s.topics.closeAll(t.Context(), lt.bundle) + <-others; left > 0 || len(s.topics.withPolicyKey(lt.namespaceKey)) > 0 {
 			t.Errorf("%d topics are not handed over, or are still listed", left)
 		}
 	})

@@ -89,7 +89,7 @@ func (c *Catalog) editPartitioned(ctx context.Context, name protocol.TopicName, 
 		if err := edit(&p); err != nil || reflect.DeepEqual(p, before) {
 			return err
 		}
-		return c.withRoomFor(ctx, name, int(p.Partitions-before.Partitions), func() error {
+		return c.withinTopicLimit(ctx, name, int(p.Partitions-before.Partitions), func() error {
 			return c.putPartitioned(ctx, metadata.Txn{}, name, &p)
 		})
 	})
@@ -104,7 +104,7 @@ func (c *Catalog) Partitions(ctx context.Context, name protocol.TopicName) (int,
 
 // StoredPartitions returns the indexes of the stored topics that are named like partitions of a topic, in order.
 func (c *Catalog) StoredPartitions(ctx context.Context, name protocol.TopicName) ([]int, error) {
-	items, err := c.meta.items(ctx, topic.Key(name)+"-partition-")
+	items, err := c.meta.list(ctx, topic.Key(name)+"-partition-")
 	var indexes []int
 	for _, item := range items {
 		_, _, _, local, _ := metadata.ParseTopicKey(item.Key)
@@ -135,7 +135,7 @@ func (c *Catalog) CreatePartitions(ctx context.Context, name protocol.TopicName,
 }
 
 func (c *Catalog) createPartitions(ctx context.Context, name protocol.TopicName, partitions int) error {
-	if r, err := c.topicRecords(ctx, name); err != nil || r.stored || r.whole.version != 0 {
+	if r, err := c.topicRecords(ctx, name); err != nil || r.stored || r.parent.version != 0 {
 		return cmp.Or(err, ErrTopicExists)
 	}
 	lone, err := c.meta.get(ctx, metadata.LonePartitionsKey)
@@ -151,11 +151,11 @@ func (c *Catalog) createPartitions(ctx context.Context, name protocol.TopicName,
 	}
 	p := partitioned{Partitions: uint32(partitions)}
 	if len(stored) > 0 {
-		if err := c.noteSubscriptions(ctx, name, &p); err != nil {
+		if err := c.recordSubscriptions(ctx, name, &p); err != nil {
 			return err
 		}
 	}
-	return c.withRoomFor(ctx, name, partitions-len(stored), func() error {
+	return c.withinTopicLimit(ctx, name, partitions-len(stored), func() error {
 		return c.putPartitioned(ctx, metadata.Txn{}.If(topic.Key(name), 0).If(metadata.LonePartitionsKey, lone.Version), name, &p)
 	})
 }
@@ -170,7 +170,7 @@ func (c *Catalog) UpdatePartitions(ctx context.Context, name protocol.TopicName,
 			return fmt.Errorf("%s has %d: %w", name, p.Partitions, ErrFewerPartitions)
 		case partitions > int(p.Partitions):
 			p.Partitions = uint32(partitions)
-			return c.noteSubscriptions(ctx, name, p)
+			return c.recordSubscriptions(ctx, name, p)
 		}
 		return nil
 	})
@@ -188,9 +188,9 @@ func (c *Catalog) orNotPartitioned(ctx context.Context, name protocol.TopicName,
 	return err
 }
 
-// DeletePartitions removes a partitioned topic: first its partitions, by remove, since other brokers may serve some of
-// them; then its record, unless a partition is left. Those behind one that fails are deleted all the same. remove is called on many
-// goroutines at a time. A partition that is not there (ErrNoSuchTopic) has never been used.
+// DeletePartitions deletes a partitioned topic: first its partitions, then its record if none is left. It calls remove for each
+// partition, on many goroutines, since other brokers may own some; one failure does not stop the others. ErrNoSuchTopic from
+// remove means that the partition was never used.
 func (c *Catalog) DeletePartitions(ctx context.Context, name protocol.TopicName, remove func(protocol.TopicName) error) error {
 	p, err := c.markDeleting(ctx, name)
 	if errors.Is(err, ErrNoSuchTopic) {
@@ -209,7 +209,7 @@ func (c *Catalog) DeletePartitions(ctx context.Context, name protocol.TopicName,
 	return err
 }
 
-// markDeleting leaves a mark as it is that will outlast this request, so that two deletions do not fail each other.
+// markDeleting sets DeletingUntil. It keeps a mark that will outlast this request, so that two deletions do not fail each other.
 func (c *Catalog) markDeleting(ctx context.Context, name protocol.TopicName) (partitioned, error) {
 	return c.editPartitioned(ctx, name, func(p *partitioned) error {
 		now := time.Now().Unix()
@@ -217,7 +217,7 @@ func (c *Catalog) markDeleting(ctx context.Context, name protocol.TopicName) (pa
 			return nil
 		}
 		p.DeletingUntil = now + 120
-		return c.noteSubscriptions(ctx, name, p) // should only some partitions go
+		return c.recordSubscriptions(ctx, name, p) // should only some partitions go
 	})
 }
 
@@ -251,7 +251,7 @@ func EachPartition(name protocol.TopicName, partitions int, do func(protocol.Top
 	return Each(partitions, func(i int) error { return do(name.WithPartition(i)) })
 }
 
-// Each calls do for 0 to n-1 in the same way.
+// Each calls do for 0 to n-1, many at a time, whether some fail or not.
 func Each(n int, do func(int) error) error {
 	failed, places := make([]error, n), make(chan struct{}, partitionsAtOnce)
 	var all sync.WaitGroup
@@ -263,11 +263,11 @@ func Each(n int, do func(int) error) error {
 		})
 	}
 	all.Wait()
-	return someOf(failed)
+	return joinFirstErrors(failed)
 }
 
-// someOf joins the first few errors and says how many there are: mostly all have one cause, and somebody has to read it.
-func someOf(errs []error) error {
+// joinFirstErrors joins the first few errors and counts the rest: they mostly have one cause, and a person has to read them.
+func joinFirstErrors(errs []error) error {
 	const few = 5
 	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 	if n := len(errs); n > few {

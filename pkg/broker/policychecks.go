@@ -12,32 +12,33 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// What policies have against a producer, a consumer or a message.
+// Checks of producers, consumers and messages against the policies.
 
 var errNotEncrypted = errors.New("Encryption is required") //nolint:staticcheck // Pulsar's words
 
-func (h *hosted) mayProduce(req *pulsarpb.CommandProducer) error {
-	if h.policies.Load().EncryptionRequired && !req.GetEncrypted() {
-		return fmt.Errorf("%w in %s", errNotEncrypted, h.text)
+func (lt *loadedTopic) mayProduce(req *pulsarpb.CommandProducer) error {
+	if lt.policies.Load().EncryptionRequired && !req.GetEncrypted() {
+		return fmt.Errorf("%w in %s", errNotEncrypted, lt.fullName)
 	}
 	return nil
 }
 
-func (h *hosted) maySubscribe(kind topic.SubType) error {
-	if types := h.policies.Load().SubscriptionTypes; len(types) > 0 && !slices.Contains(types, kind.String()) {
-		return fmt.Errorf("%s subscription on %s, whose subscriptionTypesEnabled are %s: %w", kind, h.text, types, topic.ErrNotAllowed)
+func (lt *loadedTopic) maySubscribe(kind topic.SubType) error {
+	if types := lt.policies.Load().SubscriptionTypes; len(types) > 0 && !slices.Contains(types, kind.String()) {
+		return fmt.Errorf("%s subscription on %s, whose subscriptionTypesEnabled are %s: %w", kind, lt.fullName, types, topic.ErrNotAllowed)
 	}
 	return nil
 }
 
-func (h *hosted) subscribeRate() *SubscribeRate {
-	if r := h.policies.Load().SubscribeRate[h.server.opts.ClusterName]; r != nil {
+func (lt *loadedTopic) subscribeRate() *SubscribeRate {
+	if r := lt.policies.Load().SubscribeRate[lt.server.opts.ClusterName]; r != nil {
 		return &SubscribeRate{Times: max(0, int(r.Times)), Period: time.Duration(r.Seconds) * time.Second}
 	}
-	return h.server.config.subscribes.Load()
+	return lt.server.config.subscribeRate.Load()
 }
 
-// refusalOf is called for every message, on its loop. Chunks are as large as the broker's limit, so a topic's is not for them.
+// refusalOf checks a message against the policies, on its loop. Chunks are as large as the broker's limit allows, so the
+// topic's maxMessageSize does not apply to them.
 func refusalOf(p *policy.Policies, m *protocol.Metadata, size int) topic.Refusal {
 	switch delay, most := p.DelayedDelivery, p.MaxMessageSize; {
 	case p.EncryptionRequired && !m.Encrypted:

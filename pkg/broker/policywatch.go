@@ -13,46 +13,46 @@ import (
 	"geminga/pkg/protocol"
 )
 
-// policyWatch follows the policies of all namespaces and topics and the admins of all tenants, so that clients need no
-// read of the metadata for them, and open topics learn of a change.
+// policyWatch caches the policies of all namespaces and topics and the admins of all tenants, by watching the metadata. So clients
+// need no read for them, and open topics learn of changes.
 type policyWatch struct {
 	meta   *metaStore
 	config *liveConfig
 	mu     struct {
 		sync.Mutex
 		byKey   map[string]watchedPolicies
-		waiting map[string]bool // prefixes that the watches have not told all of
-		news    chan struct{}   // closed and replaced when changes have been posted to their topics
+		waiting map[string]bool // prefixes whose initial listing is not complete
+		changed chan struct{}   // closed and replaced when changes have been posted to their topics
 	}
 }
 
 type watchedPolicies struct {
 	policy.Policies
 	adminRoles []string // of a tenant
-	posted     int64    // the version of the record that the open topics have been told of
+	posted     int64    // the version of the record that has been posted to the open topics
 }
 
 func newPolicyWatch(meta *metaStore, config *liveConfig) *policyWatch {
 	w := &policyWatch{meta: meta, config: config}
 	w.mu.byKey = map[string]watchedPolicies{}
 	w.mu.waiting = map[string]bool{metadata.TenantsPrefix: true, metadata.NamespacesPrefix: true, metadata.TopicPoliciesPrefix: true}
-	w.mu.news = make(chan struct{})
+	w.mu.changed = make(chan struct{})
 	return w
 }
 
 // follow watches the records below a prefix until ctx ends, and has the loaded topics apply each change.
-func (w *policyWatch) follow(ctx context.Context, prefix string, loaded *topics) {
+func (w *policyWatch) follow(ctx context.Context, prefix string, loaded *loadedTopics) {
 	w.config.opts.Watch(ctx, prefix, func(items []metadata.Item, synced bool) {
-		versions, all := w.take(prefix, items, synced)
+		versions, all := w.apply(prefix, items, synced)
 		if len(versions) == 0 && !all {
 			return
 		}
 		if all {
-			loaded.enforceAll()
+			loaded.applyPolicies()
 		} else {
 			for key := range versions {
-				for _, h := range loaded.governedBy(key) {
-					h.exec.PostFunc(h.enforce)
+				for _, lt := range loaded.withPolicyKey(key) {
+					lt.exec.PostFunc(lt.applyPolicies)
 				}
 			}
 		}
@@ -60,8 +60,8 @@ func (w *policyWatch) follow(ctx context.Context, prefix string, loaded *topics)
 	})
 }
 
-// take returns the versions of the records that have changed, and whether the watch has just told of all.
-func (w *policyWatch) take(prefix string, items []metadata.Item, synced bool) (versions map[string]int64, all bool) {
+// apply stores changed records and returns their versions, and whether this completes the watch's initial listing.
+func (w *policyWatch) apply(prefix string, items []metadata.Item, synced bool) (versions map[string]int64, all bool) {
 	versions = map[string]int64{}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -91,20 +91,20 @@ func (w *policyWatch) posted(versions map[string]int64) {
 			w.mu.byKey[key] = p
 		}
 	}
-	close(w.mu.news)
-	w.mu.news = make(chan struct{})
+	close(w.mu.changed)
+	w.mu.changed = make(chan struct{})
 }
 
-// awaitChange waits a second at most until a record is in force here in a version after the given one. So a script that
-// sets a policy and goes on at once finds it enforced.
+// awaitChange waits up to a second until this broker applies a version of the record newer than after. So a script that sets a
+// policy finds it in force at its next step.
 func (w *policyWatch) awaitChange(ctx context.Context, key string, after int64) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	for {
 		w.mu.Lock()
-		posted, news := w.mu.byKey[key].posted, w.mu.news
+		posted, changed := w.mu.byKey[key].posted, w.mu.changed
 		w.mu.Unlock()
-		if posted > after || !receive(ctx, news) {
+		if posted > after || !receive(ctx, changed) {
 			return
 		}
 	}
@@ -116,18 +116,18 @@ func (w *policyWatch) complete() bool {
 	return len(w.mu.waiting) == 0
 }
 
-// known returns the policies in force for a topic as the watches have told them; false until they have told of all.
-func (w *policyWatch) known(name protocol.TopicName) (policy.Policies, bool) {
+// cached returns the effective policies of a topic; false until the watches have delivered all records.
+func (w *policyWatch) cached(name protocol.TopicName) (policy.Policies, bool) {
 	ofTopic, ofNamespace := policiesKey(name), namespaceKey(name.NamespaceName())
 	w.mu.Lock()
 	topic, namespace, ok := w.mu.byKey[ofTopic], w.mu.byKey[ofNamespace], len(w.mu.waiting) == 0
 	w.mu.Unlock()
-	return w.config.inForce(topic.Policies, namespace.Policies), ok
+	return w.config.effectivePolicies(topic.Policies, namespace.Policies), ok
 }
 
-// get is known, or else a read of the metadata.
+// get returns the effective policies of a topic: from the cache once that is complete, else from the metadata.
 func (w *policyWatch) get(ctx context.Context, name protocol.TopicName) (policy.Policies, error) {
-	if p, ok := w.known(name); ok {
+	if p, ok := w.cached(name); ok {
 		return p, nil
 	}
 	_, p, err := w.policiesOf(ctx, name)
@@ -154,7 +154,7 @@ func (w *policyWatch) policiesOf(ctx context.Context, name protocol.TopicName) (
 	if err == nil {
 		own, err = w.policiesAt(ctx, policiesKey(name))
 	}
-	return own, w.config.inForce(own, namespace), err
+	return own, w.config.effectivePolicies(own, namespace), err
 }
 
 // watchedIn decodes the record of a tenant, a namespace or a topic's policies.

@@ -81,8 +81,8 @@ func (c *conn) countSend(p *producer, messages, bytes int) {
 	}
 	c.trip.inFlight = max(c.trip.inFlight, c.pending)
 	if c.trip.allows(leastPace) {
-		c.state.patient.sends++
-		c.state.patient.work += int64(messages + bytes/bytesPerWork)
+		c.state.paceable.sends++
+		c.state.paceable.work += int64(messages + bytes/bytesPerWork)
 	}
 }
 

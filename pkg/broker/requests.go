@@ -1,21 +1,18 @@
 package broker
 
-import (
-	"context"
-	"sync"
-)
+import "context"
 
-// Requests wait instead of being refused for something that passes: the clients for C++, Python, Node and Rust take
+// On a transient problem a request waits rather than fails: the clients for C++, Python, Node and Rust take
 // TooManyRequests as final, DotPulsar MetadataError.
 
-// began counts a request that is answered later; ended must follow. At the limit the connection's next frames wait. On the loop.
-func (c *conn) began() {
+// beginRequest counts a request that is answered later; endRequest must follow. At the limit the connection is throttled. On the loop.
+func (c *conn) beginRequest() {
 	if c.requests++; c.requests == c.server.opts.Limits.Requests {
 		c.throttle(throttleRequests)
 	}
 }
 
-func (c *conn) ended() {
+func (c *conn) endRequest() {
 	c.requests--
 	c.resumeRequests()
 }
@@ -26,10 +23,10 @@ func (c *conn) resumeRequests() {
 	}
 }
 
-// askMetadata serves a request that needs the metadata and no open topic. ask may block: it runs on a goroutine of its own
-// when maxConcurrentLookupRequest allows, and again after errors that pass. answer runs on the loop.
+// askMetadata serves a request that needs the metadata but no open topic. ask may block: it runs on a goroutine of its own,
+// within maxConcurrentLookupRequest, and is retried after retryable errors. answer runs on the loop.
 func askMetadata[T any](c *conn, ask func(context.Context) (T, error), answer func(T, error)) {
-	c.began()
+	c.beginRequest()
 	c.server.lookupLimit.run(func() {
 		var result T
 		err := c.server.meta.retry(c.server.life, func(ctx context.Context) (err error) {
@@ -41,36 +38,7 @@ func askMetadata[T any](c *conn, ask func(context.Context) (T, error), answer fu
 		})
 		c.post(func() {
 			answer(result, err)
-			c.ended()
+			c.endRequest()
 		})
 	})
-}
-
-// gate runs so many jobs at a time, and the others in their order. Any goroutine.
-type gate struct {
-	mu struct {
-		sync.Mutex
-		most, running int // most 0: no limit
-		waiting       []func()
-	}
-}
-
-func (g *gate) run(job func()) { g.change(func() { g.mu.waiting = append(g.mu.waiting, job) }) }
-
-func (g *gate) setLimit(most int) { g.change(func() { g.mu.most = most }) }
-
-// change calls f under the lock, then starts the jobs for which there is room.
-func (g *gate) change(f func()) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	f()
-	for len(g.mu.waiting) > 0 && (g.mu.most == 0 || g.mu.running < g.mu.most) {
-		job := g.mu.waiting[0]
-		g.mu.waiting[0], g.mu.waiting = nil, g.mu.waiting[1:]
-		g.mu.running++
-		go func() {
-			job()
-			g.change(func() { g.mu.running-- })
-		}()
-	}
 }

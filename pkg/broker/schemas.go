@@ -66,33 +66,33 @@ func (s *Schemas) producerSchema(ctx context.Context, name protocol.TopicName, d
 	return version, err
 }
 
-// topicUse is what decides about a consumer's schema on a topic that has none.
-type topicUse uint8
+// topicUsage decides whether a consumer's schema is accepted on a topic that has none.
+type topicUsage uint8
 
 const (
 	// topicIdle takes the consumer's schema for its own.
-	topicIdle topicUse = iota
+	topicIdle topicUsage = iota
 	// topicUsed has messages or clients, and those are without a schema.
 	topicUsed
 	// topicUsedBeforeSchemas was created by a build that ignored schemas, so its messages may well have the consumer's.
 	topicUsedBeforeSchemas
 )
 
-// use is called on the topic's executor.
-func (h *hosted) use() topicUse {
-	log := h.t.LedgerStats()
+// usage is called on the topic's executor.
+func (lt *loadedTopic) usage() topicUsage {
+	log := lt.topic.LedgerStats()
 	switch {
-	case log.LastConfirmed.Entry < 0 && !h.peers.commitToSchema():
+	case log.LastConfirmed.Entry < 0 && !lt.clients.needFixedSchema():
 		return topicIdle
-	case h.name.IsPersistent() && log.CreatedAt == 0:
+	case lt.name.IsPersistent() && log.CreatedAt == 0:
 		return topicUsedBeforeSchemas
 	}
 	return topicUsed
 }
 
-// consumerSchema says whether a consumer with a schema may subscribe. use must be older than this call: a producer that
+// consumerSchema checks whether a consumer with a schema may subscribe. use must be taken before this call: a producer that
 // came in between has registered its schema by now.
-func (s *Schemas) consumerSchema(ctx context.Context, name protocol.TopicName, declared *pulsarpb.Schema, use topicUse) error {
+func (s *Schemas) consumerSchema(ctx context.Context, name protocol.TopicName, declared *pulsarpb.Schema, use topicUsage) error {
 	_, p, err := s.policies.policiesOf(ctx, name)
 	if err != nil {
 		return err
@@ -123,32 +123,32 @@ func schemaUseOf(declared *pulsarpb.Schema, consumer bool) schemaUse {
 	return schemaUse{consumer, declared.GetType(), sha256.Sum256(declared.GetSchemaData())}
 }
 
-// checkSchema is aside for the check of a client's schema. If the metadata is silent, a schema that the open topic has
-// admitted before passes again: topics go on without the metadata, and so must clients that reconnect or seek.
-func (h *hosted) checkSchema(use schemaUse, check func(context.Context) (int64, error), failed func(error), next func(version int64)) {
+// checkSchema runs the check of a client's schema through runBlocking. If the metadata does not answer, a schema that this topic
+// has accepted before is accepted again: topics work without the metadata, and so must clients that reconnect or seek.
+func (lt *loadedTopic) checkSchema(use schemaUse, check func(context.Context) (int64, error), failed func(error), next func(version int64)) {
 	const mostAdmitted = 1000
-	version, known := h.admitted[use]
-	h.aside(func(ctx context.Context) error {
+	version, known := lt.acceptedSchemas[use]
+	lt.runBlocking(func(ctx context.Context) error {
 		if known {
 			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, 2*silence)
+			ctx, cancel = context.WithTimeout(ctx, 2*metadataTimeout)
 			defer cancel()
 		}
 		checked, err := check(ctx)
-		if known && passes(err) {
+		if known && retryable(err) {
 			return nil
 		}
 		version = checked
 		return err
 	}, func(err error) {
-		delete(h.admitted, use)
-		h.server.complain.say(kindNotAdmitted, time.Now(), "Producer or consumer refused", "topic", h.text, "reason", err)
+		delete(lt.acceptedSchemas, use)
+		lt.server.clientLog.warn(kindNotAdmitted, time.Now(), "Producer or consumer refused", "topic", lt.fullName, "reason", err)
 		failed(err)
 	}, func() {
-		if h.admitted == nil || len(h.admitted) == mostAdmitted {
-			h.admitted = map[schemaUse]int64{}
+		if lt.acceptedSchemas == nil || len(lt.acceptedSchemas) == mostAdmitted {
+			lt.acceptedSchemas = map[schemaUse]int64{}
 		}
-		h.admitted[use] = version
+		lt.acceptedSchemas[use] = version
 		next(version)
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,19 +20,19 @@ import (
 
 // Server is a broker: its listeners, connections, topics and bundles. Its methods may be called from any goroutine.
 type Server struct {
-	opts     Options
-	config   *liveConfig
-	dynamic  dynamicOptions // in force; guarded by settings.mu
-	opened   time.Time
-	log      *slog.Logger
-	metrics  *metrics
-	complain complaints
+	opts      Options
+	config    *liveConfig
+	dynamic   dynamicOptions // in force; guarded by settings.mu
+	opened    time.Time
+	log       *slog.Logger
+	metrics   *metrics
+	clientLog rateLimitedLog
 
-	life     context.Context // ends when the broker has closed its topics
-	stop     context.CancelFunc
-	sweeping sync.WaitGroup
-	closing  atomic.Bool
-	cutOff   atomic.Bool
+	life       context.Context // ends when the broker has closed its topics
+	stop       context.CancelFunc
+	background sync.WaitGroup
+	closing    atomic.Bool
+	cutOff     atomic.Bool
 
 	// Connections and their limits.
 	group        *eventloop.Group
@@ -39,22 +40,22 @@ type Server struct {
 	commands     []command
 	errors       errorTable
 	conns        connections
-	lookupLimit  gate
+	lookupLimit  concurrencyLimit
 	maxSend      int // maxPendingPublishRequestsPerConnection
 	maxOutbound  int // bytes that a client may leave unread before its requests wait
 	publishLimit publishLimit
 	memory       frameMemory
-	patient      sendMeter // of clients that can wait for the pace
+	paceable     sendMeter // of clients that can wait for the pace
 
 	batches              sync.Pool // of *batch
-	receipts, deliveries sync.Pool // of pieces of outboxes
+	receipts, deliveries sync.Pool // of blocks of outboxes
 
 	// Topics and bundles.
 	topicPool   *executor.Pool
 	subPool     *executor.Pool
 	topicEnv    topic.Env // without its Options
-	topics      topics
-	compactions gate
+	topics      loadedTopics
+	compactions concurrencyLimit
 	watches     topicWatches
 	owners      ownership
 	load        loadManager
@@ -83,10 +84,10 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 		return nil, fmt.Errorf("broker: %w", err)
 	}
 	s := &Server{
-		opts: o, opened: time.Now(), log: o.Logger, commands: commandTable(), errors: errorTable{faults(), fatalWords()},
+		opts: o, opened: time.Now(), log: o.Logger, commands: commandTable(), errors: errorTable{errorCodes(), fatalWords()},
 		maxSend: o.MaxPendingPublishRequestsPerConnection,
 	}
-	s.complain.log = o.Logger
+	s.clientLog.log = o.Logger
 	s.batches.New = func() any { return new(batch) }
 	s.topics.init(s)
 	s.owners.init(s)
@@ -99,7 +100,7 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 	s.opts.Store = measuredStore{o.Store, s.metrics}
 	s.life, s.stop = context.WithCancel(context.Background())
 	s.makeServices()
-	s.conns.most, s.conns.mostPerIP = o.Limits.Connections, o.Limits.ConnectionsPerIP
+	s.conns.limit, s.conns.limitPerIP = o.Limits.Connections, o.Limits.ConnectionsPerIP
 	s.compactions.setLimit(compactionsAtOnce)
 	s.setLimits(&o.Limits)
 	s.dynamic = dynamicOf(&s.opts)
@@ -112,11 +113,11 @@ func Open(ctx context.Context, o Options) (*Server, error) {
 	if err := s.openLoops(ctx); err != nil {
 		return nil, errors.Join(err, s.closeAll(ctx))
 	}
-	s.sweeping.Go(func() { s.sweep(s.life) })
-	s.sweeping.Go(func() { s.compactWhenDue(s.life) })
-	s.sweeping.Go(func() { s.clear(s.life) })
+	s.background.Go(func() { s.deleteInactiveTopics(s.life) })
+	s.background.Go(func() { s.compactWhenDue(s.life) })
+	s.background.Go(func() { s.deleteLeftovers(s.life) })
 	if len(o.Listeners)+len(o.WebListeners)+len(o.ListenersTLS)+len(o.WebListenersTLS) > 0 {
-		s.sweeping.Go(func() { s.listeners.storeListeners(s.life) })
+		s.background.Go(func() { s.listeners.storeListeners(s.life) })
 	}
 	s.load.start()
 	if o.Watch != nil {
@@ -170,7 +171,7 @@ func (s *Server) openLoops(ctx context.Context) error {
 		s.setUpOutbox(&st.out)
 		s.states = append(s.states, st)
 	}
-	s.patient.epoch = time.Now()
+	s.paceable.epoch = time.Now()
 	var err error
 	s.group, err = eventloop.New(&handler{s}, eventloop.Options{
 		Loops: o.Loops, Backend: o.Backend, MaxConns: maxConns(o.Limits.Connections), Logger: o.Logger, MeterProvider: o.MeterProvider,
@@ -193,7 +194,7 @@ func (s *Server) ServiceURLTLS() string { return s.listeners.urls.Load().tls }
 // ID returns the broker's id.
 func (s *Server) ID() string { return s.opts.ID }
 
-// Incarnation returns what tells this run of the broker from others.
+// Incarnation identifies this run of the broker.
 func (s *Server) Incarnation() string { return s.opts.Incarnation }
 
 // Serve serves a connection that exists already, for tests in one process.
@@ -204,5 +205,21 @@ func (s *Server) Ready(ctx context.Context) error {
 	if s.load.leaving.Load() {
 		return errShuttingDown
 	}
-	return s.meta.reach(ctx)
+	return s.meta.ping(ctx)
+}
+
+var errCutOff = errors.New("the broker is cut off from the bookies")
+
+// SetCutOff marks the broker as cut off from the bookies, or no longer. While it is, it closes all client connections, new ones
+// too: clients would stay for as long as it answers their pings, even after another broker has taken their topics.
+func (s *Server) SetCutOff(cutOff bool) { s.cutOff.Store(cutOff) }
+
+// Topics returns the names of the topics that are open here, sorted.
+func (s *Server) Topics() []string {
+	var out []string
+	for _, lt := range s.topics.all(nil) {
+		out = append(out, lt.fullName)
+	}
+	slices.Sort(out)
+	return out
 }

@@ -11,7 +11,7 @@ import (
 //
 // Room and the loop must not miss each other, or a subscription would wait for ever:
 //
-//	executor: Room                         loop: settle
+//	executor: Room                         loop: resumeIfWritable
 //	1 stalled = true                       a queued, full change
 //	2 look at queued and full              b if writable and stalled: stalled = false, Resume the consumers
 //
@@ -66,7 +66,7 @@ func (s *sink) CloseConsumer(id uint64) { s.close(pulsarpb.BaseCommand_CLOSE_CON
 func (s *sink) close(what pulsarpb.BaseCommand_Type, id uint64) {
 	o := &s.c.state.out
 	o.mu.Lock()
-	o.mu.closings = append(o.mu.closings, closing{s.c, what, id})
+	o.mu.closings = append(o.mu.closings, closeNotice{s.c, what, id})
 	o.unlock()
 }
 
@@ -78,8 +78,8 @@ func (s *sink) ActiveChanged(consumer *topic.Consumer, active bool) {
 // ReachedEnd implements topic.Sink.
 func (s *sink) ReachedEnd(consumer *topic.Consumer) { s.c.post(func() { s.c.reachedEnd(consumer) }) }
 
-// scantRoom is what a connection gets at a time, once it has read all it got, on a loop that is short of room for output.
-const scantRoom = 32 << 10
+// minRoom is what a connection gets at a time, once it has read everything, while its loop's output budget is used up.
+const minRoom = 32 << 10
 
 // Room implements topic.Sink.
 func (s *sink) Room() int {
@@ -97,18 +97,18 @@ func (s *sink) room() int {
 		return 0
 	}
 	st := s.c.state
-	room := st.holder.loop.OutboundRoom() - st.out.bytes.Load()
+	room := st.holdTask.loop.OutboundRoom() - st.out.bytes.Load()
 	switch {
-	case room > scantRoom:
+	case room > minRoom:
 		return int(room)
 	case queued > 0:
 		return 0
 	}
-	return scantRoom
+	return minRoom
 }
 
-// settle wakes the consumers that were told to wait, when the connection is writable again. On the loop.
-func (s *sink) settle() {
+// resumeIfWritable wakes the consumers that were told to wait, when the connection is writable again. On the loop.
+func (s *sink) resumeIfWritable() {
 	s.full.Store(!s.c.ec.Writable())
 	if s.room() > 0 && s.stalled.Swap(false) {
 		s.c.resumeConsumers()

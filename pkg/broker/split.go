@@ -12,8 +12,8 @@ import (
 	"geminga/pkg/protocol"
 )
 
-// retired is the owner record of a range that is no bundle any more. It is never deleted: a broker that still has the old
-// boundaries learns of the new ones from it. It is no OwnerInfo, so a build that knows no splits cannot take it either.
+// retired is the owner record of a bundle that has been split. It is never deleted: a broker with the old boundaries learns from
+// it that there are new ones. It does not decode as OwnerInfo, so a build without splits cannot take the bundle either.
 const retired = `"retired"`
 
 var errRetired = fmt.Errorf("the bundle has been split: %w", errNoOwner)
@@ -29,7 +29,7 @@ func decodeOwner(item metadata.Item) (info metadata.OwnerInfo, _ error) {
 }
 
 // split divides a bundle, unless its namespace would have more than most.
-func (bm *bundleMover) split(ctx context.Context, b *bundle, dep *departure, at []uint32, most int) error {
+func (bm *bundleMover) split(ctx context.Context, b *bundle, tr *transfer, at []uint32, most int) error {
 	ns, _ := bundleOfKey(b.key)
 	split := func(ctx context.Context) error {
 		record, err := bm.namespaces.namespace(ctx, ns)
@@ -41,19 +41,19 @@ func (bm *bundleMover) split(ctx context.Context, b *bundle, dep *departure, at 
 		if !now.valid() || len(now)-1 > most {
 			return fmt.Errorf("%w: a namespace has at most %d bundles", ErrBadBundle, most)
 		}
-		return bm.namespaces.putBoundaries(ctx, ns, record, now, dep)
+		return bm.namespaces.putBoundaries(ctx, ns, record, now, tr)
 	}
-	err := bm.giveUp(ctx, b, dep, func(ctx context.Context) error { return bm.meta.retry(ctx, split) })
+	err := bm.unload(ctx, b, tr, func(ctx context.Context) error { return bm.meta.retry(ctx, split) })
 	if err == nil {
-		bm.load.counts.splits.add(dep.why)
-		bm.log.Info("Bundle split", dep.facts(b, "parts", len(at)+1)...)
+		bm.load.counts.splits.add(tr.reason)
+		bm.log.Info("Bundle split", tr.logAttrs(b, "parts", len(at)+1)...)
 	}
 	return err
 }
 
-// putBoundaries stores the record of a namespace with new boundaries. The same transaction retires the bundles that go,
-// provided that nobody has taken one meanwhile, and gives those that come to dep.to, with an epoch above all of theirs.
-func (n *Namespaces) putBoundaries(ctx context.Context, ns protocol.NamespaceName, record namespaceRecord, now Boundaries, dep *departure) error {
+// putBoundaries stores the record of a namespace with new boundaries. The same transaction retires the old bundles, unless
+// their owners have changed meanwhile, and gives the new ones to tr.to with an epoch above all of theirs.
+func (n *Namespaces) putBoundaries(ctx context.Context, ns protocol.NamespaceName, record namespaceRecord, now Boundaries, tr *transfer) error {
 	old, bad := record.boundaries()
 	record.fields[fieldBundles] = now.stored()
 	value, err := json.Marshal(record.fields)
@@ -75,7 +75,7 @@ func (n *Namespaces) putBoundaries(ctx context.Context, ns protocol.NamespaceNam
 		txn = txn.If(r.key(ns), item.Version).Then(metadata.Put(r.key(ns), []byte(retired)))
 	}
 	for _, r := range now.without(old) {
-		txn = txn.Then(metadata.Put(r.key(ns), dep.ownerRecord(r, epoch+1)))
+		txn = txn.Then(metadata.Put(r.key(ns), tr.ownerRecord(r, epoch+1)))
 	}
 	_, err = n.meta.commit(ctx, txn)
 	return err

@@ -67,9 +67,9 @@ func TestSplitWhoseAnswerIsLost(t *testing.T) {
 func TestNoTopicOpensInAnUnloadedBundle(t *testing.T) {
 	s, _ := start(t, oneBundle)
 	d, n := s.Services(), parse(t, name(1))
-	b, err := d.Lookups.take(t.Context(), n)
+	b, err := d.Lookups.acquire(t.Context(), n)
 	steps(t, err, nil, d.Bundles.UnloadBundle(t.Context(), n.NamespaceName(), wholeRange, ""), nil)
-	_, err = await(t.Context(), "open", func(done func(*hosted, error)) { s.topics.open(n, b, done) })
+	_, err = await(t.Context(), "open", func(done func(*loadedTopic, error)) { s.topics.open(n, b, done) })
 	steps(t, err, errMoved)
 }
 

@@ -84,10 +84,10 @@ func (st *Stats) LoadReport() *LoadReport {
 	for _, b := range s.owners.all() {
 		bundles[b.fullName()] = &BundleLoad{}
 	}
-	st.withReading(func(r *reading) {
+	st.withSnapshot(func(r *snapshot) {
 		cpu = s.metrics.cpu.percent(time.Now())
-		for _, t := range r.hosts {
-			name := t.h.bundle.fullName()
+		for _, t := range r.topicStats {
+			name := t.loaded.bundle.fullName()
 			if bundles[name] == nil {
 				bundles[name] = &BundleLoad{}
 			}

@@ -18,7 +18,7 @@ type MetricSet struct {
 // gives them in JSON.
 func (st *Stats) MetricSets() (sets []MetricSet) {
 	var families []series.Family
-	st.withReading(func(r *reading) {
+	st.withSnapshot(func(r *snapshot) {
 		for _, t := range []table{st.builder.classicCacheTable(), st.builder.classicConnectionTable(), st.builder.namespaceTable(), st.builder.classicLedgerTable()} {
 			families = append(families, t(r)...)
 		}
@@ -45,7 +45,7 @@ func (st *Stats) MetricSets() (sets []MetricSet) {
 }
 
 func (tb *tableBuilder) namespaceTable() table {
-	return newTable(tb, (*reading).topicRows, classicSums[topicRow](tb, "namespace", (*hosted).namespaceText),
+	return newTable(tb, (*snapshot).topicRows, classicSums[topicRow](tb, "namespace", (*loadedTopic).namespaceText),
 		classicGauge("brk_in_rate", "", func(r *topicRow) float64 { return r.MsgRateIn }),
 		classicGauge("brk_in_tp_rate", "", func(r *topicRow) float64 { return r.MsgThroughputIn }),
 		classicGauge("brk_out_rate", "", func(r *topicRow) float64 { return r.MsgRateOut }),

@@ -6,15 +6,14 @@ import (
 	"path"
 	"strings"
 
-	"geminga/pkg/metadata"
 	"geminga/pkg/topic"
 )
 
 // stats adds what the broker knows of the topic. On its executor.
-func (h *hosted) stats(o topic.StatsOptions, done func(*topic.Stats)) {
-	h.t.StatsWith(o, func(st *topic.Stats) {
-		_, st.OwnerBroker, _ = strings.Cut(h.server.listeners.web().Any(), "://")
-		st.PublishRateLimitedTimes = h.rateLimited.Load()
+func (lt *loadedTopic) stats(o topic.StatsOptions, done func(*topic.Stats)) {
+	lt.topic.StatsWith(o, func(st *topic.Stats) {
+		_, st.OwnerBroker, _ = strings.Cut(lt.server.listeners.web().Any(), "://")
+		st.PublishRateLimitedTimes = lt.rateLimited.Load()
 		done(st)
 	})
 }
@@ -64,17 +63,17 @@ type TopicSummaries map[string]map[string]map[string]map[string]*TopicSummary
 
 // TopicSummaries returns the figures of all topics that are open here.
 func (st *Stats) TopicSummaries(ctx context.Context) (TopicSummaries, error) {
-	hosts := st.server.topics.allServing()
-	summaries := make([]*TopicSummary, len(hosts))
+	loaded := st.server.topics.allServing()
+	summaries := make([]*TopicSummary, len(loaded))
 	o := topic.StatsOptions{Brief: true, NoPublishers: st.server.opts.Metrics.NoPublisherStats}
 	select {
-	case <-askTopics(hosts, o, func(i int, stats *topic.Stats) { summaries[i] = summarize(stats) }):
+	case <-askTopics(loaded, o, func(i int, stats *topic.Stats) { summaries[i] = summarize(stats) }):
 	case <-ctx.Done():
-		return nil, fmt.Errorf("stats of %d topics: %w", len(hosts), ctx.Err())
+		return nil, fmt.Errorf("stats of %d topics: %w", len(loaded), ctx.Err())
 	}
 	all := TopicSummaries{}
-	for i, h := range hosts {
-		submap(submap(submap(all, h.namespaceText()), path.Base(h.bundle.fullName())), h.name.Domain)[h.text] = summaries[i]
+	for i, lt := range loaded {
+		submap(submap(submap(all, lt.namespaceText()), path.Base(lt.bundle.fullName())), lt.name.Domain)[lt.fullName] = summaries[i]
 	}
 	return all, nil
 }
@@ -84,15 +83,6 @@ func submap[V any](m map[string]map[string]V, key string) map[string]V {
 		m[key] = map[string]V{}
 	}
 	return m[key]
-}
-
-// fullName is tenant/namespace/range.
-func (b *bundle) fullName() string {
-	parts := strings.Split(strings.TrimPrefix(b.key, metadata.OwnersPrefix), "/")
-	for i := range parts {
-		parts[i], _ = metadata.Unescape(parts[i])
-	}
-	return strings.Join(parts, "/")
 }
 
 func summarize(st *topic.Stats) *TopicSummary {

@@ -25,7 +25,7 @@ var (
 	ErrInvalidName    = errors.New("name is not valid")
 )
 
-// These two tenants, and those that came with a topic, need no record. So a deleted tenant leaves deletedTenant.
+// These two tenants, and those created automatically with a topic, exist without a record. So a deletion stores deletedTenant.
 const (
 	defaultTenant = "public"
 	systemTenant  = "pulsar"
@@ -83,11 +83,11 @@ type Tenants struct {
 
 // ListTenants returns all tenants, sorted.
 func (tn *Tenants) ListTenants(ctx context.Context) ([]string, error) {
-	tenants, err := tn.meta.items(ctx, metadata.TenantsPrefix)
+	tenants, err := tn.meta.list(ctx, metadata.TenantsPrefix)
 	if err != nil {
 		return nil, err
 	}
-	namespaces, err := tn.meta.items(ctx, metadata.NamespacesPrefix)
+	namespaces, err := tn.meta.list(ctx, metadata.NamespacesPrefix)
 	return slices.Sorted(maps.Keys(tenantsIn(tenants, namespaces))), err
 }
 
@@ -98,7 +98,7 @@ func (tn *Tenants) tenant(ctx context.Context, name string) (metadata.Item, erro
 	if err != nil || tenantsIn(record, nil)[name] {
 		return item, err
 	}
-	namespaces, err := tn.meta.items(ctx, metadata.NamespacePrefix(name))
+	namespaces, err := tn.meta.list(ctx, metadata.NamespacePrefix(name))
 	if err == nil && !tenantsIn(record, namespaces)[name] {
 		err = ErrNoTenant
 	}
@@ -170,7 +170,7 @@ func (tn *Tenants) ListNamespaces(ctx context.Context, tenant string) ([]string,
 		return nil, err
 	}
 	prefix := metadata.NamespacePrefix(tenant)
-	items, err := tn.meta.items(ctx, prefix)
+	items, err := tn.meta.list(ctx, prefix)
 	names := map[string]bool{}
 	setOrDelete(names, defaultNamespace, tenant == defaultTenant)
 	for _, item := range items {

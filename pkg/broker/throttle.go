@@ -6,11 +6,11 @@ import (
 	"geminga/pkg/eventloop"
 )
 
-// throttle is a set of reasons to stop a connection: to read its socket no more, and to leave the frames alone that were
-// read already. They are looked at before each frame, and the connection goes on when the last is gone.
+// throttle is a set of reasons to pause a connection: its socket is not read, and its buffered frames wait. The reasons are
+// checked before each frame, and the connection resumes when the last one is gone.
 //
-// Request-frame memory is no such reason. It holds the reads of whole loops (see frameMemory) and never a frame that is
-// there, since that keeps the memory whose release is waited for.
+// Frame memory is not among them. It holds the reads of whole loops (see frameMemory) but never a buffered frame, since that
+// frame pins the memory that must be released.
 type throttle uint8
 
 const (
@@ -20,14 +20,14 @@ const (
 	throttleBrokerRate                      // the broker's is
 	throttleOutbound                        // the client does not read
 	throttleCooldown                        // after throttleOutbound, its requests of this second are used up
-	throttleRequests                        // too many of its lookups and openings are not answered
+	throttleRequests                        // too many of its requests are pending
 	throttleShutdown
 )
 
-// errHeld says that a frame was not worked on, because the connection has been stopped before it.
-var errHeld = errors.New("frame held back")
+// errThrottled says that a frame was not handled, because the connection was throttled first. It is handled again later.
+var errThrottled = errors.New("frame held back")
 
-// throttle stops a connection for a reason.
+// throttle pauses a connection for a reason.
 func (c *conn) throttle(why throttle) {
 	if c.throttles == 0 {
 		c.ec.PauseRead()
@@ -35,7 +35,7 @@ func (c *conn) throttle(why throttle) {
 	c.setThrottles(c.throttles | why)
 }
 
-// unthrottle takes a reason away. With the last one the frames that wait are worked on, and then reading goes on.
+// unthrottle removes a reason. After the last one the buffered frames are handled, and then reading resumes.
 func (c *conn) unthrottle(why throttle) {
 	if c.throttles&why == 0 {
 		return
@@ -47,14 +47,14 @@ func (c *conn) unthrottle(why throttle) {
 }
 
 func (c *conn) setThrottles(to throttle) {
-	if !c.closed { // else they have been counted out
+	if !c.closed { // handler.Closed has already taken them out of the metrics
 		c.server.metrics.throttled(c.throttles, to)
 	}
 	c.throttles = to
 }
 
-// admitted reports whether the connection's next frame may be worked on, whatever it is.
-func (c *conn) admitted() bool {
+// mayHandleFrame checks the limits that apply to every kind of frame, and throttles the connection if one is exceeded.
+func (c *conn) mayHandleFrame() bool {
 	if c.ec.Paused() || c.ec.Closed() {
 		return false
 	}
@@ -64,7 +64,7 @@ func (c *conn) admitted() bool {
 		c.throttle(throttleOutbound)
 	case c.state.inFlight.full && len(c.producers) > 0:
 		c.state.stop(c)
-	case c.cooling():
+	case c.overCooldownRate():
 		c.throttle(throttleCooldown)
 	default:
 		return true
@@ -72,8 +72,8 @@ func (c *conn) admitted() bool {
 	return false
 }
 
-// maxOutbound is how many bytes the client may leave unread before its requests are left alone. Above the low-water mark a
-// connection of a loop that is short of room is not writable, and so will be told when it is again.
+// maxOutbound is how many bytes the client may leave unread before it is throttled. While the loop's output budget is short, it is the
+// low-water mark: above that the connection is not writable, so handler.Writable is sure to follow.
 func (c *conn) maxOutbound() int {
 	if c.ec.Loop().OutboundTight() {
 		return c.server.opts.Admission.LowWater
@@ -81,10 +81,9 @@ func (c *conn) maxOutbound() int {
 	return c.server.maxOutbound
 }
 
-// mayPublish reports whether the rates allow a send. If not, the connection waits in a line and the frame is to be
-// worked on again.
-func (c *conn) mayPublish(h *hosted, messages, bytes int) bool {
-	broker, topic := &c.server.publishLimit, &h.limit
+// mayPublish reports whether the publish rates allow a send. If not, the connection is throttled and joins the limit's queue.
+func (c *conn) mayPublish(lt *loadedTopic, messages, bytes int) bool {
+	broker, topic := &c.server.publishLimit, &lt.limit
 	b, t := broker.on.Load(), topic.on.Load()
 	if !b && !t {
 		return true
@@ -92,9 +91,9 @@ func (c *conn) mayPublish(h *hosted, messages, bytes int) bool {
 	now := c.ec.Loop().Now()
 	for _, l := range [...]*publishLimit{broker, topic} {
 		if l.on.Load() && !l.pass(c, now) {
-			c.line, c.called = l, nil
-			c.throttle(l.why)
-			h.rateLimited.Add(1)
+			c.waitingFor, c.wokenBy = l, nil
+			c.throttle(l.reason)
+			lt.rateLimited.Add(1)
 			return false
 		}
 	}
@@ -123,9 +122,8 @@ func (c *conn) answered(n int) {
 	}
 }
 
-// inFlight is the payload bytes that connections of a loop have published and that are not answered yet. Above share, the
-// loop's part of maxMessagePublishBufferSizeInMB, every connection of the loop that has a producer is stopped, until they
-// are down to half of it. Loop-owned.
+// inFlight is the payload bytes that the connections of a loop have published and that have no receipt yet. Above share, the
+// loop's part of maxMessagePublishBufferSizeInMB, all its connections with a producer are throttled until half is left. Loop-owned.
 type inFlight struct {
 	bytes, share int64 // share 0: no limit
 	full         bool
@@ -148,7 +146,7 @@ func (st *loopState) sent(bytes int) {
 
 // eachConn calls f for the open connections of the loop.
 func (st *loopState) eachConn(f func(*conn)) {
-	st.holder.loop.Conns(func(ec *eventloop.Conn) bool {
+	st.holdTask.loop.Conns(func(ec *eventloop.Conn) bool {
 		if c, ok := ec.Context().(*conn); ok {
 			f(c)
 		}

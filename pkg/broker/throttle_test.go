@@ -187,7 +187,7 @@ func reasons() []reason {
 			first: func(g *stage) []byte { g.limitNamespace(Rate{Bytes: 10}); return send(1)(g) }},
 		{name: "cooldown", why: throttleCooldown, ids: []uint64{0}, clear: second,
 			first: func(g *stage) []byte {
-				g.onLoop(func() { g.c.cool.until = time.Now().Add(time.Hour) })
+				g.onLoop(func() { g.c.cooldown.until = time.Now().Add(time.Hour) })
 				return send(1)(g)
 			},
 			set: func(o *Options) { o.Admission.Cooldown, o.Admission.CooldownRate = time.Hour, 1 }},
@@ -351,11 +351,11 @@ func (g *stage) idle() {
 // nobodyWaits checks that the lines of all rates are empty.
 func (g *stage) nobodyWaits() {
 	g.t.Helper()
-	for _, h := range g.s.topics.all(nil) {
-		for _, l := range []*publishLimit{&h.limit, &g.s.publishLimit} {
+	for _, lt := range g.s.topics.all(nil) {
+		for _, l := range []*publishLimit{&lt.limit, &g.s.publishLimit} {
 			l.mu.Lock()
-			if len(l.mu.line) != 0 {
-				g.t.Errorf("%d wait", len(l.mu.line))
+			if len(l.mu.queue) != 0 {
+				g.t.Errorf("%d wait", len(l.mu.queue))
 			}
 			l.mu.Unlock()
 		}

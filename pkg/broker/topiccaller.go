@@ -10,31 +10,31 @@ import (
 type topicCaller struct {
 	lookups *Lookups
 	catalog *Catalog
-	loaded  *topics
+	loaded  *loadedTopics
 }
 
-// onTopic calls do on the executor of a topic that exists and that this broker is to serve, and waits for its answer.
-func onTopic[T any](ctx context.Context, tc *topicCaller, name protocol.TopicName, do func(*hosted, func(T, error))) (zero T, _ error) {
-	b, err := tc.lookups.take(ctx, name)
+// onTopic calls do on the executor of an existing topic, and waits for its result. The topic must belong on this broker.
+func onTopic[T any](ctx context.Context, tc *topicCaller, name protocol.TopicName, do func(*loadedTopic, func(T, error))) (zero T, _ error) {
+	b, err := tc.lookups.acquire(ctx, name)
 	if err != nil {
 		return zero, err
 	}
 	return await(ctx, name.String(), func(done func(T, error)) {
-		tc.loaded.openIf(tc.catalog.exists, name, b, func(h *hosted, err error) {
+		tc.loaded.openIf(tc.catalog.exists, name, b, func(lt *loadedTopic, err error) {
 			if err != nil {
 				var none T
 				done(none, err)
 				return
 			}
-			do(h, done)
+			do(lt, done)
 		})
 	})
 }
 
-// change is onTopic without a result.
-func (tc *topicCaller) change(ctx context.Context, name protocol.TopicName, do func(*hosted, func(error))) error {
-	_, err := onTopic(ctx, tc, name, func(h *hosted, done func(struct{}, error)) {
-		do(h, func(err error) { done(struct{}{}, err) })
+// call is onTopic without a result.
+func (tc *topicCaller) call(ctx context.Context, name protocol.TopicName, do func(*loadedTopic, func(error))) error {
+	_, err := onTopic(ctx, tc, name, func(lt *loadedTopic, done func(struct{}, error)) {
+		do(lt, func(err error) { done(struct{}{}, err) })
 	})
 	return err
 }

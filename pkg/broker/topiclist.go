@@ -19,7 +19,7 @@ import (
 
 // topicSet is the persistent topics of a namespace, put together from the records below its two prefixes.
 type topicSet struct {
-	model                           protocol.TopicName // any topic of the namespace
+	template                        protocol.TopicName // any topic of the namespace
 	storedPrefix, partitionedPrefix string
 
 	stored     map[string]bool // by local name
@@ -28,7 +28,7 @@ type topicSet struct {
 
 func newTopicSet(ns protocol.NamespaceName) *topicSet {
 	return &topicSet{
-		model:             protocol.TopicName{Domain: protocol.Persistent, Tenant: ns.Tenant, Cluster: ns.Cluster, Namespace: ns.Namespace},
+		template:          protocol.TopicName{Domain: protocol.Persistent, Tenant: ns.Tenant, Cluster: ns.Cluster, Namespace: ns.Namespace},
 		storedPrefix:      metadata.TopicPrefix(ns.Tenant, ns.Local(), protocol.Persistent),
 		partitionedPrefix: metadata.PartitionedTopicPrefix(ns.Tenant, ns.Local(), protocol.Persistent),
 		stored:            map[string]bool{}, partitions: map[string]int{},
@@ -37,8 +37,8 @@ func newTopicSet(ns protocol.NamespaceName) *topicSet {
 
 func (s *topicSet) prefixes() []string { return []string{s.storedPrefix, s.partitionedPrefix} }
 
-// take notes records and their deletions, and reports whether the names may have changed.
-func (s *topicSet) take(items []metadata.Item) (changed bool) {
+// apply takes changed and deleted records, and reports whether the names may have changed.
+func (s *topicSet) apply(items []metadata.Item) (changed bool) {
 	for _, item := range items {
 		local, ok := metadata.Unescape(item.Key[strings.LastIndexByte(item.Key, '/')+1:])
 		switch {
@@ -68,11 +68,11 @@ func setOrDelete[V comparable](m map[string]V, key string, value V) bool {
 func (s *topicSet) names() []string {
 	names := make([]string, 0, len(s.stored))
 	for local := range s.stored {
-		names = append(names, s.model.WithLocal(local).String())
+		names = append(names, s.template.WithLocal(local).String())
 	}
 	for local, n := range s.partitions {
 		for i := range n {
-			names = append(names, s.model.WithLocal(local).WithPartition(i).String())
+			names = append(names, s.template.WithLocal(local).WithPartition(i).String())
 		}
 	}
 	slices.Sort(names)
@@ -101,13 +101,13 @@ func (tl *TopicLists) NamespaceTopics(ctx context.Context, ns protocol.Namespace
 // PartitionedTopics returns the full names of the partitioned topics of a namespace: the persistent ones, sorted, then the others.
 func (tl *TopicLists) PartitionedTopics(ctx context.Context, ns protocol.NamespaceName) (names []string, err error) {
 	set := newTopicSet(ns)
-	items, err := tl.meta.items(ctx, set.partitionedPrefix)
+	items, err := tl.meta.list(ctx, set.partitionedPrefix)
 	if err == nil && len(items) == 0 {
 		_, err = tl.namespaces.existingNamespace(ctx, ns)
 	}
-	set.take(items)
+	set.apply(items)
 	for _, local := range slices.Sorted(maps.Keys(set.partitions)) {
-		names = append(names, set.model.WithLocal(local).String())
+		names = append(names, set.template.WithLocal(local).String())
 	}
 	if err != nil {
 		return nil, err

@@ -103,8 +103,8 @@ func TestTopicSettingsArrive(t *testing.T) {
 // unackedOf is how many messages the consumers of a topic have not acknowledged.
 func (s *Server) unackedOf(i int) int {
 	got := make(chan topic.Stats, 1)
-	h := s.topics.serving(name(i))
-	h.exec.PostFunc(func() { h.t.Stats(func(st topic.Stats) { got <- st }) })
+	lt := s.topics.serving(name(i))
+	lt.exec.PostFunc(func() { lt.topic.Stats(func(st topic.Stats) { got <- st }) })
 	st := <-got
 	n := int64(0)
 	for _, sub := range st.Subscriptions {

@@ -1,32 +1,30 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"geminga/pkg/executor"
 	"geminga/pkg/ledger"
 	"geminga/pkg/managedledger"
-	"geminga/pkg/policy"
 	"geminga/pkg/protocol"
 	"geminga/pkg/topic"
 )
 
-// topics is the map of the topics that are open here, opening or closing.
+// loadedTopics is the map of this broker's topics: those that are opening, serving or closing.
 //
 //	(absent) ──get──▶ opening ──ok──▶ serving ──unload, bundle lost, shutdown──▶ closing ──▶ (absent)
 //	   ▲                 │ failed         │ topic.Lost
 //	   └─────────────────┴────────────────┘
 //
-// A topic has one opening at a time, and all requests wait for it. After a failure the next request starts another.
-type topics struct {
+// All requests for a topic that is opening wait for that one attempt. If it fails, the next request starts another.
+type loadedTopics struct {
 	server   *Server
 	deleted  [1024]atomic.Int64 // topics deleted here, see deletions
 	openings pacer
@@ -34,80 +32,22 @@ type topics struct {
 	cleanups pacer // deletions of unused topics
 	mu       struct {
 		sync.Mutex
-		byName     map[string]*hosted
-		byPolicies map[string]map[*hosted]struct{} // by policiesKey and by namespaceKey
-		remains    []protocol.TopicName            // unused topics of which something is left, see resume
+		byName        map[string]*loadedTopic
+		byPolicies    map[string]map[*loadedTopic]struct{} // by policiesKey and by namespaceKey
+		failedDeletes []protocol.TopicName                 // see reloadFailedDeletes
 	}
 }
 
-type hostedState uint8
-
-const (
-	hostedOpening hostedState = iota
-	hostedServing
-	hostedClosing
-)
-
-// hosted is a topic that is in the map.
-type hosted struct {
-	server                    *Server
-	name                      protocol.TopicName
-	text                      string
-	policiesKey, namespaceKey string
-	bundle                    *bundle
-	exec                      *executor.Executor
-	t                         *topic.Topic // set before hostedServing
-	batches                   []*batch     // by loop; each owned by its loop
-	in, out                   traffic
-	rateLimited               atomic.Int64
-	last                      lastStats
-	peers                     peers
-	opening                   job
-	limit                     publishLimit
-	policies                  atomic.Pointer[policy.Policies] // in force; set before hostedServing
-
-	stranded     bool                // when it was opened; see create.go
-	admitted     map[schemaUse]int64 // versions; on exec
-	deduplicates bool
-	subscribes   subscribeLimit // on exec
-	inflow       inflow         // on exec
-
-	// Guarded by topics.mu.
-	state   hostedState
-	waiting []func(*hosted, error)
-	closed  []func(error)
-	doomed  bool // to be closed as soon as it is open
-}
-
-// aside runs work that waits for the metadata on a goroutine of its own, again after errors that pass. failed or next
-// follows on the topic's executor.
-func (h *hosted) aside(work func(context.Context) error, failed func(error), next func()) {
-	go func() {
-		if err := h.server.meta.retry(h.server.life, work); err != nil {
-			next = func() { failed(err) }
-		}
-		h.exec.PostFunc(next)
-	}()
-}
-
-// traffic counts messages and bytes.
-type traffic struct{ messages, bytes atomic.Int64 }
-
-func (t *traffic) add(messages, bytes int64) {
-	t.messages.Add(messages)
-	t.bytes.Add(bytes)
-}
-
-func (ts *topics) init(s *Server) {
+func (ts *loadedTopics) init(s *Server) {
 	ts.server = s
-	ts.openings.pace, ts.closings.pace, ts.cleanups.pace = openingPace(), closingPace(), closingPace()
-	ts.mu.byName = make(map[string]*hosted)
-	ts.mu.byPolicies = make(map[string]map[*hosted]struct{})
+	ts.openings.pacerLimits, ts.closings.pacerLimits, ts.cleanups.pacerLimits = openingPace(), closingPace(), closingPace()
+	ts.mu.byName = make(map[string]*loadedTopic)
+	ts.mu.byPolicies = make(map[string]map[*loadedTopic]struct{})
 }
 
-// get gives the topic to done on the topic's executor, opening it if need be. Errors come on any goroutine, perhaps
-// inline. create allows a topic that does not exist to be made, if the policies do.
-func (ts *topics) get(name protocol.TopicName, create bool, done func(*hosted, error)) {
+// get calls done with the topic, on the topic's executor, and opens it first if need be. Errors come on any goroutine,
+// perhaps inline. With create, a missing topic is created if the policies allow it.
+func (ts *loadedTopics) get(name protocol.TopicName, create bool, done func(*loadedTopic, error)) {
 	s := ts.server
 	if s.closing.Load() {
 		done(nil, errShuttingDown)
@@ -115,13 +55,13 @@ func (ts *topics) get(name protocol.TopicName, create bool, done func(*hosted, e
 	}
 	b := s.owners.owned(name)
 	if b == nil {
-		s.owners.awaitArrival(name, func() { ts.get(name, create, done) }, func() { done(nil, errNotOwner) })
+		s.owners.awaitTransfer(name, func() { ts.get(name, create, done) }, func() { done(nil, errNotOwner) })
 		return
 	}
-	if ts.join(name, create, done) || ts.afterClosing(name, func() { ts.get(name, create, done) }) {
+	if ts.useIfLoaded(name, create, done) || ts.afterClosing(name, func() { ts.get(name, create, done) }) {
 		return
 	}
-	if p, ok := s.policies.known(name); create && ok && p.AutoTopicCreation.Allow {
+	if p, ok := s.policies.cached(name); create && ok && p.AutoTopicCreation.Allow {
 		ts.open(name, b, done)
 		return
 	}
@@ -133,45 +73,39 @@ func (ts *topics) get(name protocol.TopicName, create bool, done func(*hosted, e
 	}, name, b, done)
 }
 
-// join serves a request from a topic that is open or opening, which saves asking whether it exists or may be created.
-func (ts *topics) join(name protocol.TopicName, create bool, done func(*hosted, error)) bool {
+// useIfLoaded serves a request from a topic that is open or opening. That saves checking whether it exists or may be created.
+func (ts *loadedTopics) useIfLoaded(name protocol.TopicName, create bool, done func(*loadedTopic, error)) bool {
 	ts.mu.Lock()
-	h := ts.mu.byName[name.String()]
-	serving, opening := h != nil && h.state == hostedServing, h != nil && h.state == hostedOpening && create
+	lt := ts.mu.byName[name.String()]
+	serving, opening := lt != nil && lt.state == topicServing, lt != nil && lt.state == topicOpening && create
 	if opening {
-		h.waiting = append(h.waiting, done)
+		lt.waiting = append(lt.waiting, done)
 	}
 	ts.mu.Unlock()
 	if serving {
-		h.exec.PostFunc(func() { done(h, nil) })
+		lt.exec.PostFunc(func() { done(lt, nil) })
 	}
 	return serving || opening
 }
 
-// deletions counts how often a topic, or one of the few that share its counter, has been deleted here. With one counter for all no topic
-// could be opened while thousands are deleted.
-func (ts *topics) deletions(text string) *atomic.Int64 {
-	return &ts.deleted[crc32.ChecksumIEEE([]byte(text))%uint32(len(ts.deleted))]
-}
-
-// afterClosing reports whether a topic is closing or being deleted; then again is called when that has ended. A client that
-// is told to come again might give up instead: the one for Go does when it creates a producer.
-func (ts *topics) afterClosing(name protocol.TopicName, again func()) bool {
+// afterClosing reports whether a topic is closing or being deleted, and if so calls again once that is over. An error
+// would not do: the Go client gives up on one when it creates a producer.
+func (ts *loadedTopics) afterClosing(name protocol.TopicName, again func()) bool {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	h := ts.mu.byName[name.String()]
-	if h == nil || h.state != hostedClosing {
+	lt := ts.mu.byName[name.String()]
+	if lt == nil || lt.state != topicClosing {
 		return false
 	}
-	h.closed = append(h.closed, func(error) { h.exec.PostFunc(again) }) // posted: a deletion that waits as well comes first
+	lt.onClosed = append(lt.onClosed, func(error) { lt.exec.PostFunc(again) }) // posted, so that a waiting deletion runs first
 	return true
 }
 
-// existence is Catalog.exists.
-type existence func(context.Context, protocol.TopicName) (bool, error)
+// existsFunc is Catalog.exists.
+type existsFunc func(context.Context, protocol.TopicName) (bool, error)
 
-// openIf opens a topic only if it exists. It asks again if the topic may have been deleted meanwhile.
-func (ts *topics) openIf(exists existence, name protocol.TopicName, b *bundle, done func(*hosted, error)) {
+// openIf opens a topic only if it exists. It checks again if the topic may have been deleted meanwhile.
+func (ts *loadedTopics) openIf(exists existsFunc, name protocol.TopicName, b *bundle, done func(*loadedTopic, error)) {
 	deletions := ts.deletions(name.String())
 	before := deletions.Load()
 	go func() {
@@ -188,18 +122,18 @@ func (ts *topics) openIf(exists existence, name protocol.TopicName, b *bundle, d
 	}()
 }
 
-func (ts *topics) open(name protocol.TopicName, b *bundle, done func(*hosted, error)) {
+func (ts *loadedTopics) open(name protocol.TopicName, b *bundle, done func(*loadedTopic, error)) {
 	text := name.String()
 	ts.mu.Lock()
-	h := ts.mu.byName[text]
-	if h != nil {
-		switch h.state {
-		case hostedServing:
+	lt := ts.mu.byName[text]
+	if lt != nil {
+		switch lt.state {
+		case topicServing:
 			ts.mu.Unlock()
-			h.exec.PostFunc(func() { done(h, nil) })
+			lt.exec.PostFunc(func() { done(lt, nil) })
 			return
-		case hostedOpening:
-			h.waiting = append(h.waiting, done)
+		case topicOpening:
+			lt.waiting = append(lt.waiting, done)
 			ts.mu.Unlock()
 			return
 		}
@@ -207,114 +141,114 @@ func (ts *topics) open(name protocol.TopicName, b *bundle, done func(*hosted, er
 		done(nil, errMoved)
 		return
 	}
-	h = ts.addLocked(name, b)
-	h.waiting = []func(*hosted, error){done}
+	lt = ts.addLocked(name, b)
+	lt.waiting = []func(*loadedTopic, error){done}
 	ts.mu.Unlock()
-	if !ts.server.owners.holds(b) { // whoever closed the topics of the bundle may have missed this one
-		ts.unload(h, func(error) {})
+	if !ts.server.owners.stillOwns(b) { // whoever closed the topics of the bundle may have missed this one
+		ts.unload(lt, func(error) {})
 	}
-	ts.openings.add(&h.opening)
+	ts.openings.add(&lt.openJob)
 }
 
-func (ts *topics) addLocked(name protocol.TopicName, b *bundle) *hosted {
+func (ts *loadedTopics) addLocked(name protocol.TopicName, b *bundle) *loadedTopic {
 	text := name.String()
-	h := &hosted{
-		server: ts.server, name: name, text: text, bundle: b, exec: ts.server.topicPool.For(text),
+	lt := &loadedTopic{
+		server: ts.server, name: name, fullName: text, bundle: b, exec: ts.server.topicPool.For(text),
 		batches: make([]*batch, len(ts.server.states)), policiesKey: policiesKey(name), namespaceKey: namespaceKey(name.NamespaceName()),
 	}
-	h.limit.why = throttleTopicRate
-	h.opening.start = func(finished func(error)) { ts.load(h, finished) }
-	ts.mu.byName[text] = h
-	for _, key := range []string{h.policiesKey, h.namespaceKey} {
+	lt.limit.reason = throttleTopicRate
+	lt.openJob.start = func(finished func(error)) { ts.load(lt, finished) }
+	ts.mu.byName[text] = lt
+	for _, key := range []string{lt.policiesKey, lt.namespaceKey} {
 		if ts.mu.byPolicies[key] == nil {
-			ts.mu.byPolicies[key] = map[*hosted]struct{}{}
+			ts.mu.byPolicies[key] = map[*loadedTopic]struct{}{}
 		}
-		ts.mu.byPolicies[key][h] = struct{}{}
+		ts.mu.byPolicies[key][lt] = struct{}{}
 	}
-	return h
+	return lt
 }
 
-func (ts *topics) forgetLocked(h *hosted) {
-	delete(ts.mu.byName, h.text)
-	for _, key := range []string{h.policiesKey, h.namespaceKey} {
-		if delete(ts.mu.byPolicies[key], h); len(ts.mu.byPolicies[key]) == 0 {
+func (ts *loadedTopics) forgetLocked(lt *loadedTopic) {
+	delete(ts.mu.byName, lt.fullName)
+	for _, key := range []string{lt.policiesKey, lt.namespaceKey} {
+		if delete(ts.mu.byPolicies[key], lt); len(ts.mu.byPolicies[key]) == 0 {
 			delete(ts.mu.byPolicies, key)
 		}
 	}
 }
 
-// governedBy returns the topics to which a record of policies applies.
-func (ts *topics) governedBy(key string) []*hosted {
+// withPolicyKey returns the topics to which a record of policies applies.
+func (ts *loadedTopics) withPolicyKey(key string) []*loadedTopic {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	return slices.Collect(maps.Keys(ts.mu.byPolicies[key]))
 }
 
-// load opens a topic whose turn has come, and creates it first if need be. Its timeouts start here.
-func (ts *topics) load(h *hosted, finished func(error)) {
+// load creates the topic if need be and opens it, when the pacer starts its job. Its timeouts start here.
+func (ts *loadedTopics) load(lt *loadedTopic, finished func(error)) {
 	ts.mu.Lock()
-	doomed := h.doomed
+	mustClose := lt.mustClose
 	ts.mu.Unlock()
-	if doomed {
-		h.exec.PostFunc(func() {
-			ts.opened(h, nil, errMoved)
+	if mustClose {
+		lt.exec.PostFunc(func() {
+			ts.finishOpen(lt, nil, errMoved)
 			finished(errMoved)
 		})
 		return
 	}
 	env := ts.server.topicEnv
-	env.Ledger.Executor = h.exec
-	env.Ledger.Epoch = h.bundle.epoch
-	env.Lost = func(_ *topic.Topic, err error) { ts.lost(h, err) }
+	env.Ledger.Executor = lt.exec
+	env.Ledger.Epoch = lt.bundle.epoch
+	env.Lost = func(_ *topic.Topic, err error) { ts.lost(lt, err) }
 	began := time.Now()
 	opened := func(t *topic.Topic, err error) { // on the topic's executor
 		ts.server.metrics.loaded(began, err)
 		finished(err)
-		ts.opened(h, t, err)
+		ts.finishOpen(lt, t, err)
 	}
-	h.aside(func(ctx context.Context) error {
-		policies, err := ts.server.policies.get(ctx, h.name)
+	lt.runBlocking(func(ctx context.Context) error {
+		policies, err := ts.server.policies.get(ctx, lt.name)
 		if err != nil {
 			return err
 		}
-		h.policies.Store(&policies)
-		h.deduplicates = *policies.Deduplication
-		h.stranded, err = ts.server.catalog.prepare(ctx, h.name)
+		lt.policies.Store(&policies)
+		lt.deduplicates = *policies.Deduplication
+		lt.orphaned, err = ts.server.catalog.createIfMissing(ctx, lt.name)
 		return err
 	}, func(err error) { opened(nil, err) }, func() {
-		env.Options = h.options(h.policies.Load())
-		env.LedgerOptions.RetentionTime, env.LedgerOptions.RetentionBytes = h.retention()
-		topic.Open(env, h.name, opened)
+		env.Options = lt.options(lt.policies.Load())
+		env.LedgerOptions.RetentionTime, env.LedgerOptions.RetentionBytes = lt.retention()
+		topic.Open(env, lt.name, opened)
 	})
 }
 
-// setLoads changes maxConcurrentTopicLoadRequest.
-func (ts *topics) setLoads(most int) { ts.openings.setLimit(most) }
+// setMaxLoads changes maxConcurrentTopicLoadRequest.
+func (ts *loadedTopics) setMaxLoads(most int) { ts.openings.setLimit(most) }
 
-func (ts *topics) opened(h *hosted, t *topic.Topic, err error) {
-	h.t = t
+func (ts *loadedTopics) finishOpen(lt *loadedTopic, t *topic.Topic, err error) {
+	lt.topic = t
 	ts.mu.Lock()
-	waiting := h.waiting
-	h.waiting = nil
-	doomed := h.doomed
+	waiting := lt.waiting
+	lt.waiting = nil
+	mustClose := lt.mustClose
 	switch {
 	case err != nil:
-		ts.forgetLocked(h)
-	case doomed:
-		h.state = hostedClosing
+		ts.forgetLocked(lt)
+	case mustClose:
+		lt.state = topicClosing
 		err = errMoved
 	default:
-		h.state = hostedServing
+		lt.state = topicServing
 	}
-	closed := h.closed
+	closed := lt.onClosed
 	if t == nil {
-		h.closed = nil
+		lt.onClosed = nil
 	}
 	ts.mu.Unlock()
 	if err == nil {
-		h.enforce()
-	} else if !doomed {
-		ts.notOpened(h, err)
+		lt.applyPolicies()
+	} else if !mustClose {
+		ts.openFailed(lt, err)
 	}
 	if t == nil {
 		for _, f := range closed { // first, so that a waiting deletion comes before a client opens the topic again
@@ -325,165 +259,148 @@ func (ts *topics) opened(h *hosted, t *topic.Topic, err error) {
 		if err != nil {
 			done(nil, err)
 		} else {
-			done(h, nil)
+			done(lt, nil)
 		}
 	}
-	if t != nil && doomed {
-		ts.shut(h)
+	if t != nil && mustClose {
+		ts.queueClose(lt)
 	}
 }
 
-func (ts *topics) notOpened(h *hosted, err error) {
+func (ts *loadedTopics) openFailed(lt *loadedTopic, err error) {
 	if !errors.Is(err, ledger.ErrOutage) { // an outage is logged once, not for each client that tries
-		ts.server.log.Warn("Topic cannot be opened", "topic", h.text, "error", err)
+		ts.server.log.Warn("Topic cannot be opened", "topic", lt.fullName, "error", err)
 	}
 	if errors.Is(err, managedledger.ErrLost) {
-		ts.server.owners.lost(h.bundle)
+		ts.server.owners.lost(lt.bundle)
 	}
 }
 
-// lost forgets a topic that another owner has taken, or whose log failed. On its executor. The topic has closed its
-// producers and consumers and ends by itself.
-func (ts *topics) lost(h *hosted, err error) {
-	ts.server.log.Warn("Topic lost", "topic", h.text, "error", err)
+// lost unloads a topic that another owner has fenced, or whose log has failed; on its executor. The topic has already
+// closed its producers and consumers, and shuts itself down.
+func (ts *loadedTopics) lost(lt *loadedTopic, err error) {
+	ts.server.log.Warn("Topic lost", "topic", lt.fullName, "error", err)
 	if errors.Is(err, managedledger.ErrLost) {
-		ts.server.owners.lost(h.bundle)
+		ts.server.owners.lost(lt.bundle)
 	}
-	ts.unload(h, func(error) {})
+	ts.unload(lt, func(error) {})
 }
 
-// unload closes a topic; done comes on some goroutine when it is closed.
-func (ts *topics) unload(h *hosted, done func(error)) {
+// unload closes a topic, then calls done on any goroutine.
+func (ts *loadedTopics) unload(lt *loadedTopic, done func(error)) {
 	ts.mu.Lock()
-	if ts.mu.byName[h.text] != h {
+	if ts.mu.byName[lt.fullName] != lt {
 		ts.mu.Unlock()
 		done(nil)
 		return
 	}
-	h.closed = append(h.closed, done)
-	before := h.state
-	if before == hostedServing {
-		h.state = hostedClosing
+	lt.onClosed = append(lt.onClosed, done)
+	before := lt.state
+	if before == topicServing {
+		lt.state = topicClosing
 	}
-	h.doomed = true
+	lt.mustClose = true
 	ts.mu.Unlock()
 	switch {
-	case before == hostedServing:
-		ts.shut(h)
-	case ts.openings.cancel(&h.opening):
-		h.exec.PostFunc(func() { ts.opened(h, nil, errMoved) })
+	case before == topicServing:
+		ts.queueClose(lt)
+	case ts.openings.cancel(&lt.openJob):
+		lt.exec.PostFunc(func() { ts.finishOpen(lt, nil, errMoved) })
 	}
 }
 
-// shut closes a topic in state closing when its turn comes. Until then the topic serves the clients that it has.
-func (ts *topics) shut(h *hosted) {
+// queueClose has the pacer close a topic in state topicClosing. Until then the topic serves the clients that it has.
+func (ts *loadedTopics) queueClose(lt *loadedTopic) {
 	ts.closings.add(&job{start: func(finished func(error)) {
-		h.limit.close()
-		h.exec.PostFunc(func() {
-			h.t.Close(func(err error) {
+		lt.limit.close()
+		lt.exec.PostFunc(func() {
+			lt.topic.Close(func(err error) {
 				finished(err)
-				ts.ended(h, err)
+				ts.finishClose(lt, err)
 			})
 		})
 	}})
 }
 
-// ended forgets a topic that has closed.
-func (ts *topics) ended(h *hosted, err error) {
+// finishClose takes a closed topic out of the map, and tells those who wait for that.
+func (ts *loadedTopics) finishClose(lt *loadedTopic, err error) {
 	ts.mu.Lock()
-	ts.forgetLocked(h)
-	closed := h.closed
-	h.closed = nil
+	ts.forgetLocked(lt)
+	closed := lt.onClosed
+	lt.onClosed = nil
 	ts.mu.Unlock()
 	if err != nil {
-		ts.server.log.Warn("Topic closed with errors", "topic", h.text, "error", err)
+		ts.server.log.Warn("Topic closed with errors", "topic", lt.fullName, "error", err)
 	}
 	for _, f := range closed {
 		f(err)
 	}
 }
 
-// remove deletes a topic. It is closing until all of it is gone: whoever asks for it meanwhile waits, and
-// makes a new one then, or none. On its executor; done comes there too.
-func (ts *topics) remove(h *hosted, force bool, done func(error)) {
-	if !force && h.t.InUse() {
-		done(fmt.Errorf("%s: %w", h.text, topic.ErrInUse))
-		return
-	}
-	ts.mu.Lock()
-	if ts.mu.byName[h.text] != h || h.state != hostedServing {
-		ts.mu.Unlock()
-		done(errMoved)
-		return
-	}
-	h.state, h.doomed = hostedClosing, true
-	h.closed = append(h.closed, done)
-	ts.mu.Unlock()
-	h.limit.close()
-	h.t.Delete(true, func(err error) { ts.removed(h, err) })
-}
-
-// removed ends a deletion, on the topic's executor.
-func (ts *topics) removed(h *hosted, err error) {
-	ts.deletions(h.text).Add(1)
-	if err != nil || !h.name.IsPersistent() && len(h.admitted) == 0 {
-		ts.ended(h, err)
-		return
-	}
-	h.aside(func(ctx context.Context) error {
-		return ts.server.catalog.afterDeletion(ctx, h.name)
-	}, func(err error) { ts.ended(h, err) }, func() { ts.ended(h, nil) })
-}
-
-// erase deletes a topic by force, without opening it: that would fail while its ledgers do not answer. done comes on some goroutine.
-func (ts *topics) erase(name protocol.TopicName, b *bundle, done func(error)) {
-	if ts.server.closing.Load() {
-		done(errShuttingDown)
-		return
-	}
-	ts.mu.Lock()
-	h := ts.mu.byName[name.String()]
-	switch {
-	case h == nil:
-		h = ts.addLocked(name, b)
-		h.state, h.doomed, h.closed = hostedClosing, true, []func(error){done}
-		ts.mu.Unlock()
-		env := ts.server.topicEnv.Ledger
-		env.Executor, env.Epoch = h.exec, b.epoch
-		managedledger.Remove(env, topic.Key(name), func(err error) {
-			if errors.Is(err, managedledger.ErrLost) {
-				ts.server.owners.lost(b)
-			}
-			ts.removed(h, err)
-		})
-	case h.state == hostedServing:
-		ts.mu.Unlock()
-		h.exec.PostFunc(func() { ts.remove(h, true, done) })
-	default: // opening or closing: when that has ended
-		ts.mu.Unlock()
-		ts.unload(h, func(error) { ts.erase(name, b, done) })
-	}
-}
-
-// all returns the topics of a bundle, or of all (nil).
-func (ts *topics) all(b *bundle) []*hosted {
+// all returns the topics of a bundle; with nil, of all bundles.
+func (ts *loadedTopics) all(b *bundle) []*loadedTopic {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	var out []*hosted
-	for _, h := range ts.mu.byName {
-		if b == nil || h.bundle.key == b.key {
-			out = append(out, h)
+	var out []*loadedTopic
+	for _, lt := range ts.mu.byName {
+		if b == nil || lt.bundle.key == b.key {
+			out = append(out, lt)
 		}
 	}
 	return out
 }
 
 // serving returns an open topic, or nil.
-func (ts *topics) serving(text string) *hosted {
+func (ts *loadedTopics) serving(text string) *loadedTopic {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	if h := ts.mu.byName[text]; h != nil && h.state == hostedServing {
-		return h
+	if lt := ts.mu.byName[text]; lt != nil && lt.state == topicServing {
+		return lt
 	}
 	return nil
+}
+
+// closeStallTimeout is longer than a closing topic waits for its messages in flight.
+const closeStallTimeout = 3 * time.Second
+
+// closeAll closes the topics of a bundle; with nil, of all bundles. It stops waiting when ctx ends or no topic has closed
+// for closeStallTimeout, and returns how many have not closed cleanly.
+func (ts *loadedTopics) closeAll(ctx context.Context, b *bundle) (left int) {
+	all := ts.all(b)
+	done := make(chan error, len(all))
+	for _, lt := range all {
+		ts.unload(lt, func(err error) { done <- err })
+	}
+	stall := time.NewTimer(closeStallTimeout)
+	defer stall.Stop()
+	left = len(all)
+	for pending := len(all); pending > 0; {
+		select {
+		case err := <-done:
+			pending--
+			stall.Reset(closeStallTimeout)
+			if err == nil {
+				left--
+			}
+		case <-stall.C:
+			quiet := time.Since(ts.closings.lastSuccess()) // topics of other bundles may be ahead in the queue
+			if quiet >= closeStallTimeout {
+				return left
+			}
+			stall.Reset(closeStallTimeout - quiet)
+		case <-ctx.Done():
+			return left
+		}
+	}
+	return left
+}
+
+// allServing returns the open topics by name.
+func (ts *loadedTopics) allServing() []*loadedTopic {
+	loaded := ts.all(nil)
+	ts.mu.Lock()
+	loaded = slices.DeleteFunc(loaded, func(lt *loadedTopic) bool { return lt.state != topicServing })
+	ts.mu.Unlock()
+	slices.SortFunc(loaded, func(a, b *loadedTopic) int { return cmp.Compare(a.fullName, b.fullName) })
+	return loaded
 }

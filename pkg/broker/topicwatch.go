@@ -94,12 +94,12 @@ func (n *namespaceWatch) wake() {
 func (n *namespaceWatch) changed(prefix string, items []metadata.Item, synced bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if changed := n.mu.set.take(items); setOrDelete(n.mu.synced, prefix, synced) || changed {
+	if changed := n.mu.set.apply(items); setOrDelete(n.mu.synced, prefix, synced) || changed {
 		n.wake()
 	}
 }
 
-// names returns the topics, once the watches have told of all.
+// names returns the topics, once the watches have delivered all.
 func (n *namespaceWatch) names() (_ []string, complete bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -121,15 +121,15 @@ func (n *namespaceWatch) run(ctx context.Context, ws *topicWatches) {
 		}
 		added, removed := without(names, before), without(before, names)
 		for _, w := range ws.watchersOf(n) {
-			w.tell(names, added, removed)
+			w.deliver(names, added, removed)
 		}
 		before = names
 		receive(ctx, time.After(updatePause))
 	}
 }
 
-// tell passes on what matches.
-func (w *topicWatcher) tell(names, added, removed []string) {
+// deliver passes on what matches.
+func (w *topicWatcher) deliver(names, added, removed []string) {
 	if !w.begun {
 		w.begun, w.names = true, w.pattern.filter(names)
 		w.begin(w.names)
@@ -150,14 +150,4 @@ func without(names, others []string) (rest []string) {
 		}
 	}
 	return rest
-}
-
-// receive waits for a value. False: ctx has ended.
-func receive[T any](ctx context.Context, c <-chan T) bool {
-	select {
-	case <-c:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -44,7 +44,7 @@ func TestWatcherWithoutTheMetadata(t *testing.T) {
 	onStage(t, func(o *Options) { o.Watch = func(context.Context, string, func([]metadata.Item, bool)) {} }, func(g *stage) {
 		g.watch()
 		g.hearsNothing()
-		elapse(holdBack)
+		elapse(retryFor)
 		if e := g.expect(pulsarpb.BaseCommand_ERROR).Error; e.GetError() != pulsarpb.ServerError_ServiceNotReady {
 			t.Error(e)
 		}

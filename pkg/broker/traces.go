@@ -53,11 +53,11 @@ func sample(by tracing.Sampler, topic string, s *protocol.Section, m *protocol.M
 }
 
 // attributes describe the message, whose entry is the one that c's loop has parsed last.
-func (s *sampled) attributes(c *conn, h *hosted, operation string, more ...attribute.KeyValue) trace.SpanStartOption {
+func (s *sampled) attributes(c *conn, lt *loadedTopic, operation string, more ...attribute.KeyValue) trace.SpanStartOption {
 	all := append(make([]attribute.KeyValue, 0, 7+len(more)),
 		attribute.String("messaging.system", "pulsar"),
 		attribute.String("messaging.operation.name", operation),
-		attribute.String("messaging.destination.name", tracing.Text(h.text)),
+		attribute.String("messaging.destination.name", tracing.Text(lt.fullName)),
 		attribute.String("client.address", c.remote),
 		attribute.Int("geminga.entry.size", len(c.state.section.Body)),
 	)
@@ -78,11 +78,11 @@ func messageIDAttribute(p ledger.Position) attribute.KeyValue {
 // that is traced below the first of them, and the others link to it.
 func (c *conn) tracePublish(p *producer, m *topic.Message) {
 	t := c.server.opts.Tracer
-	messages := sample(t.Sampler, p.hosted.text, &c.state.section, &c.state.meta)
+	messages := sample(t.Sampler, p.loaded.fullName, &c.state.section, &c.state.meta)
 	if len(messages) == 0 {
 		return
 	}
-	name := "publish " + tracing.Text(p.hosted.text)
+	name := "publish " + tracing.Text(p.loaded.fullName)
 	spans := make(tracing.Spans, len(messages))
 	var links []trace.Link
 	for i, s := range messages {
@@ -91,7 +91,7 @@ func (c *conn) tracePublish(p *producer, m *topic.Message) {
 			start = t.Root
 		}
 		spans[i] = start(s.context, name, trace.WithSpanKind(trace.SpanKindServer), trace.WithLinks(links...),
-			s.attributes(c, p.hosted, "publish", attribute.String("pulsar.producer.name", tracing.Text(p.name))))
+			s.attributes(c, p.loaded, "publish", attribute.String("pulsar.producer.name", tracing.Text(p.name))))
 		if i == 0 && len(messages) > 1 {
 			links = []trace.Link{{SpanContext: spans[0].SpanContext()}}
 		}
@@ -129,7 +129,7 @@ func (c *conn) traceDelivery(k *consumer, d *delivery) {
 		return
 	}
 	if st.section.Parse(data) == nil && st.meta.Parse(st.section.Metadata) == nil {
-		if messages := sample(t.Sampler, k.hosted.text, &st.section, &st.meta); len(messages) > 0 {
+		if messages := sample(t.Sampler, k.loaded.fullName, &st.section, &st.meta); len(messages) > 0 {
 			c.recordDelivery(k, d, slices.DeleteFunc(messages, d.acknowledged))
 		}
 	}
@@ -149,7 +149,7 @@ func (c *conn) recordDelivery(k *consumer, d *delivery, messages []sampled) {
 	if read != nil {
 		began, source = read.Began, "bookie"
 	}
-	name := "deliver " + tracing.Text(k.hosted.text)
+	name := "deliver " + tracing.Text(k.loaded.fullName)
 	attributes := []attribute.KeyValue{
 		messageIDAttribute(d.Entry.Position),
 		attribute.String("messaging.destination.subscription.name", tracing.Text(k.subscription)),
@@ -159,7 +159,7 @@ func (c *conn) recordDelivery(k *consumer, d *delivery, messages []sampled) {
 	}
 	for _, s := range messages {
 		span := t.Child(s.context, name, trace.WithSpanKind(trace.SpanKindProducer), trace.WithTimestamp(began),
-			s.attributes(c, k.hosted, "deliver", attributes...))
+			s.attributes(c, k.loaded, "deliver", attributes...))
 		if read != nil {
 			method, rpc := tracing.RPC(read.Method)
 			t.Child(span.SpanContext(), method, rpc, trace.WithSpanKind(trace.SpanKindClient), trace.WithTimestamp(began), trace.WithAttributes(

@@ -103,11 +103,11 @@ func unsampled(flags ...string) func() {
 	entry, st := tracedEntry(0, flags...)
 	section, meta := st.section, st.meta
 	c := &conn{state: st, server: &Server{opts: Options{Tracer: &tracing.Tracer{Sampler: tracing.Sampler{ParentBased: true, Ratio: 1e-9}}}}}
-	h := &hosted{text: name(1)}
+	lt := &loadedTopic{fullName: name(1)}
 	return func() {
 		st.section, st.meta = section, meta
-		c.tracePublish(&producer{hosted: h}, &topic.Message{})
-		c.traceDelivery(&consumer{hosted: h}, &delivery{Delivery: topic.Delivery{Entry: ledger.Entry{Payload: ledger.Payload{Data: entry}}}})
+		c.tracePublish(&producer{loaded: lt}, &topic.Message{})
+		c.traceDelivery(&consumer{loaded: lt}, &delivery{Delivery: topic.Delivery{Entry: ledger.Entry{Payload: ledger.Payload{Data: entry}}}})
 	}
 }
 

@@ -9,39 +9,39 @@ import (
 	"geminga/pkg/topic"
 )
 
-// enforceAll brings changed settings in force in the open topics.
-func (ts *topics) enforceAll() {
-	for _, h := range ts.all(nil) {
-		h.exec.PostFunc(h.enforce)
+// applyPolicies has every open topic apply changed settings or policies.
+func (ts *loadedTopics) applyPolicies() {
+	for _, lt := range ts.all(nil) {
+		lt.exec.PostFunc(lt.applyPolicies)
 	}
 }
 
-// enforce brings the newest policies and settings in force in an open topic, on its executor. One that is opening calls it
-// when it is open.
-func (h *hosted) enforce() {
-	s := h.server
-	if s.topics.serving(h.text) != h {
+// applyPolicies puts the newest policies and settings in force, on the topic's executor. A topic that is still opening
+// skips it, and calls it when it is open.
+func (lt *loadedTopic) applyPolicies() {
+	s := lt.server
+	if s.topics.serving(lt.fullName) != lt {
 		return
 	}
-	if p, ok := s.policies.known(h.name); ok {
-		h.policies.Store(&p)
+	if p, ok := s.policies.cached(lt.name); ok {
+		lt.policies.Store(&p)
 	}
-	p := h.policies.Load()
+	p := lt.policies.Load()
 	rate := *s.config.topicRate.Load()
 	if r := p.PublishRate[s.opts.ClusterName]; r != nil {
 		rate = Rate{Messages: max(0, r.Messages), Bytes: max(0, r.Bytes)}
 	}
-	h.limit.set(rate, time.Now())
-	h.t.Configure(h.options(p))
-	h.t.SetRetention(h.retention())
-	if h.name.IsPersistent() && *p.Deduplication != h.deduplicates {
-		s.topics.unload(h, func(error) {}) // a topic recovers its producers' sequence ids when it opens
+	lt.limit.set(rate, time.Now())
+	lt.topic.Configure(lt.options(p))
+	lt.topic.SetRetention(lt.retention())
+	if lt.name.IsPersistent() && *p.Deduplication != lt.deduplicates {
+		s.topics.unload(lt, func(error) {}) // a topic recovers its producers' sequence ids when it opens
 	}
 }
 
-// options are the broker's options for topics, with policies above them.
-func (h *hosted) options(p *policy.Policies) topic.Options {
-	o := *h.server.config.topicOptions.Load()
+// options returns the broker's options for topics, overridden by policies.
+func (lt *loadedTopic) options(p *policy.Policies) topic.Options {
+	o := *lt.server.config.topicOptions.Load()
 	limit := func(option *int, n *int32, none int) {
 		if n != nil {
 			if *option = int(*n); *n == 0 {
@@ -58,7 +58,7 @@ func (h *hosted) options(p *policy.Policies) topic.Options {
 	if bytes := p.CompactionThreshold; bytes != nil {
 		o.CompactionThreshold = *bytes
 	}
-	h.setDispatchRates(&o, p)
+	lt.setDispatchRates(&o, p)
 	if d := p.DelayedDelivery; d != nil {
 		o.DelayedDeliveryDisabled = !d.Active
 		o.DelayedDeliveryTickTime = cmp.Or(policy.Duration(d.TickMillis, time.Millisecond), o.DelayedDeliveryTickTime)
@@ -66,7 +66,7 @@ func (h *hosted) options(p *policy.Policies) topic.Options {
 	if seconds := p.DeduplicationInterval; seconds != nil { // 0: only by the number of entries
 		o.BrokerDeduplicationSnapshotInterval = cmp.Or(time.Duration(*seconds)*time.Second, math.MaxInt64)
 	}
-	o.BrokerDeduplicationEnabled = h.deduplicates
-	h.setBacklogRules(&o.Backlog, p)
+	o.BrokerDeduplicationEnabled = lt.deduplicates
+	lt.setBacklogRules(&o.Backlog, p)
 	return o
 }

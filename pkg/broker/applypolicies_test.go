@@ -11,10 +11,10 @@ import (
 )
 
 func (s *Server) rateOf(topic string) Rate {
-	h := s.topics.serving(topic)
-	h.limit.mu.Lock()
-	defer h.limit.mu.Unlock()
-	return h.limit.mu.rate.Rate()
+	lt := s.topics.serving(topic)
+	lt.limit.mu.Lock()
+	defer lt.limit.mu.Unlock()
+	return lt.limit.mu.rate.Rate()
 }
 
 func setPublishRate(ctx context.Context, d *Services, ns protocol.NamespaceName, r Rate) error {
@@ -54,7 +54,7 @@ func TestNamespaceRates(t *testing.T) {
 	}
 	two := startOn(t, cluster, func(o *Options) { o.ID = "broker-2" })
 	eventually(t, "another broker to know it", func() bool {
-		p, ok := two.policies.known(parse(t, name(1)))
+		p, ok := two.policies.cached(parse(t, name(1)))
 		return ok && p.PublishRate[d.Policies.ClusterName()].Messages == want.Messages
 	})
 	if err := d.Policies.EditNamespacePolicies(ctx, ns, func(p *policy.Policies) { p.PublishRate = nil }); err != nil {

@@ -9,17 +9,18 @@ import (
 	"geminga/pkg/protocol"
 )
 
-// A bundle arrives when its last owner writes this broker into the owner record. The watch tells of it, or a client that is faster.
+// A bundle is transferred here when its previous owner writes this broker into the owner record. The broker learns of that from
+// the watch, or from a client that is faster.
 
 const (
-	// arrivalChecks run at a time. The first one takes the bundle, and spares those behind it their reads.
-	arrivalChecks = 8
-	// reopenDelay lets topics with clients go first, and a broker that shuts down finish.
+	// transferChecksAtOnce run at a time. The first takes the bundle, so the later ones need no read.
+	transferChecksAtOnce = 8
+	// reopenDelay lets topics with clients open first, and gives a previous owner that shuts down time to finish.
 	reopenDelay   = 5 * time.Second
 	reopensAtOnce = 16 // bundles
 )
 
-// givenToUs reports whether a record names this broker, in an epoch that it has not had.
+// givenToUs reports whether a record names this broker, in an epoch that it has not owned yet.
 func (o *ownership) givenToUs(item metadata.Item) bool {
 	me := &o.server.opts
 	if !bytes.Contains(item.Value, []byte(me.Incarnation)) {
@@ -33,33 +34,33 @@ func (o *ownership) givenToUs(item metadata.Item) bool {
 }
 
 // accept takes a bundle if its record gives it to this broker. done comes on any goroutine, perhaps inline.
-func (o *ownership) accept(item metadata.Item, done func(place, error)) {
+func (o *ownership) accept(item metadata.Item, done func(lookupResult, error)) {
 	if !o.givenToUs(item) {
-		done(place{}, nil)
+		done(lookupResult{}, nil)
 		return
 	}
 	ns, r := bundleOfKey(item.Key)
-	o.lookupHash(ns, r.Low, seeker{false, func(p place, err error) {
+	o.lookupHash(ns, r.Low, lookupRequest{false, func(p lookupResult, err error) {
 		if err != nil || p.bundle != nil {
 			done(p, err)
 			return
 		}
-		o.lookupHash(ns, r.Low, seeker{false, done}, 0) // it has joined a search that read the record before
+		o.lookupHash(ns, r.Low, lookupRequest{false, done}, 0) // the first lookup joined a search that had read the older record
 	}}, 0)
 }
 
-// awaitArrival serves a client that comes without a lookup. It calls arrived if the topic's bundle is ours by its record,
-// else refused; on any goroutine.
-func (o *ownership) awaitArrival(name protocol.TopicName, arrived, refused func()) {
+// awaitTransfer serves a client that comes without a lookup, sent by the previous owner. It calls arrived if the record gives the
+// topic's bundle to this broker, else refused; on any goroutine.
+func (o *ownership) awaitTransfer(name protocol.TopicName, arrived, refused func()) {
 	if !o.server.opts.clustered() {
 		refused()
 		return
 	}
-	ctx, cancel := context.WithTimeout(o.server.life, silence)
-	o.arrivals.run(func() {
+	ctx, cancel := context.WithTimeout(o.server.life, metadataTimeout)
+	o.transferChecks.run(func() {
 		defer cancel()
 		if o.owned(name) == nil && ctx.Err() == nil {
-			o.checkArrival(ctx, name)
+			o.checkTransfer(ctx, name)
 		}
 		if o.owned(name) == nil {
 			refused()
@@ -69,7 +70,7 @@ func (o *ownership) awaitArrival(name protocol.TopicName, arrived, refused func(
 	})
 }
 
-func (o *ownership) checkArrival(ctx context.Context, name protocol.TopicName) {
+func (o *ownership) checkTransfer(ctx context.Context, name protocol.TopicName) {
 	s, ns := o.server, name.NamespaceName()
 	all, err := s.namespaces.Bundles(ctx, ns)
 	if err != nil || o.owned(name) != nil {
@@ -78,12 +79,12 @@ func (o *ownership) checkArrival(ctx context.Context, name protocol.TopicName) {
 	key := all.Of(name.String()).key(ns)
 	if item, err := s.meta.get(ctx, key); err == nil {
 		item.Key = key
-		_, _ = await(ctx, key, func(done func(place, error)) { o.accept(item, done) }) // the caller looks at the outcome
+		_, _ = await(ctx, key, func(done func(lookupResult, error)) { o.accept(item, done) }) // the caller looks at the outcome
 	}
 }
 
-// reopen opens the topics that the last owner had open. Those without clients would otherwise drop out of expiry,
-// retention and the metrics because of a move that nobody has asked for.
+// reopen opens the topics that the previous owner had open. Otherwise an automatic move would take topics without clients out of
+// expiry, retention and the metrics.
 func (o *ownership) reopen(b *bundle, locals []string) {
 	s := o.server
 	ns, r := bundleOfKey(b.key)
@@ -93,24 +94,24 @@ func (o *ownership) reopen(b *bundle, locals []string) {
 			names = append(names, name)
 		}
 	}
-	b.carried.Store(&names)
+	b.toReopen.Store(&names)
 	open := func() {
 		for _, name := range names {
-			if !o.holds(b) || s.load.leaving.Load() {
+			if !o.stillOwns(b) || s.load.leaving.Load() {
 				return
 			}
 			if s.topics.serving(name.String()) == nil { // a failure is logged where it happens
-				_, _ = await(s.life, name.String(), func(done func(*hosted, error)) { s.topics.openIf(s.catalog.exists, name, b, done) })
+				_, _ = await(s.life, name.String(), func(done func(*loadedTopic, error)) { s.topics.openIf(s.catalog.exists, name, b, done) })
 			}
 		}
-		b.carried.Store(nil)
+		b.toReopen.Store(nil)
 	}
 	time.AfterFunc(reopenDelay, func() { o.reopens.run(open) })
 }
 
 // unopened returns the topics that came with the bundle, until all of them have been opened.
 func (b *bundle) unopened() []protocol.TopicName {
-	if names := b.carried.Load(); names != nil {
+	if names := b.toReopen.Load(); names != nil {
 		return *names
 	}
 	return nil

@@ -2,7 +2,7 @@ package broker
 
 import "strings"
 
-// Where clients differ in what they can be sent, by what they say of themselves in CONNECT.
+// Differences between clients, recognized by the versions in their CONNECT.
 
 func (c *conn) knowsActiveChange() bool { return c.version >= 12 }
 

@@ -129,11 +129,11 @@ func TestPublishRateLine(t *testing.T) {
 	if l.pass(c, later) {
 		t.Error("overtook")
 	}
-	called := l.call(later) // two tokens
-	if len(called) != 2 || called[0] != a || called[1] != b {
-		t.Fatalf("%d were called", len(called))
+	woken := l.dequeue(later) // two tokens
+	if len(woken) != 2 || woken[0] != a || woken[1] != b {
+		t.Fatalf("%d were called", len(woken))
 	}
-	a.called = &l
+	a.wokenBy = &l
 	if !l.pass(a, later) {
 		t.Error("was called and does not pass")
 	}

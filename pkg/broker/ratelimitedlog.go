@@ -1,0 +1,51 @@
+package broker
+
+import (
+	"log/slog"
+	"sync/atomic"
+	"time"
+)
+
+// warningKind classifies problems with clients. One line per kind is logged in warnEvery.
+type warningKind uint8
+
+const (
+	kindForeign warningKind = iota
+	kindTooLarge
+	kindBadFrame
+	kindBadCommand
+	kindBadPayload
+	kindChecksum
+	kindOutOfOrder
+	kindHandshake
+	kindKeepAlive
+	kindSlowReader
+	kindRefused
+	kindNotAdmitted
+	kindAuthentication
+	kindExpired
+	kindDenied
+	kinds
+)
+
+const warnEvery = 10 * time.Second
+
+// rateLimitedLog keeps misbehaving clients from filling the log.
+type rateLimitedLog struct {
+	log        *slog.Logger
+	last       [kinds]atomic.Int64 // unix nanoseconds of the last line
+	suppressed [kinds]atomic.Int64 // lines suppressed since
+}
+
+// warn logs a line unless one of the kind was logged shortly before. Any goroutine.
+func (l *rateLimitedLog) warn(k warningKind, now time.Time, text string, args ...any) {
+	last := l.last[k].Load()
+	if last != 0 && now.UnixNano()-last < int64(warnEvery) || !l.last[k].CompareAndSwap(last, now.UnixNano()) {
+		l.suppressed[k].Add(1)
+		return
+	}
+	if n := l.suppressed[k].Swap(0); n > 0 {
+		args = append(args, "suppressed", n)
+	}
+	l.log.Warn(text, args...)
+}
