@@ -50,7 +50,7 @@ func (s *server) newAuthenticator() (*auth.Authenticator, error) {
 
 // readCredentials does not depend on authenticationEnabled, so that it can be turned on broker by broker.
 func (s *server) readCredentials() (auth.Client, error) {
-	if s.alone() {
+	if s.standalone() {
 		return auth.Client{}, nil
 	}
 	c, err := auth.NewClient(s.conf.authn.clientPlugin, s.conf.authn.clientParameters)
@@ -65,7 +65,7 @@ func (s *server) authenticationWarnings() (all []string) {
 		all = append(all, "tokenPublicKey is not used, because tokenSecretKey is set")
 	}
 	switch {
-	case s.alone():
+	case s.standalone():
 	case s.credentials.Method() == "" && s.peerFiles().CertFile == "":
 		all = append(all, "without brokerClientAuthenticationPlugin, requests that need several brokers fail, such as the stats of a partitioned topic")
 	case s.credentials.Method() != "" && !s.conf.callsByTLS():

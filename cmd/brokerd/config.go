@@ -240,7 +240,7 @@ func (c *config) brokerOptions() broker.Options {
 	o.Cache = managedledger.CacheOptions{Bytes: int64(c.cacheMB) << 20, CopyEntries: c.cacheCopy}
 	c.policies.fill(&o.Policies, &o.Topic)
 	c.backlog.fill(&o.Policies, &o.Topic)
-	o.Settings = storable{c.loaded}
+	o.Settings = startupSettings{c.loaded}
 	return o
 }
 

@@ -21,16 +21,16 @@ const (
 	storageCutOff  = "cut"  // it turns its clients away, and the others take its bundles
 )
 
-// Times are counted in checks, so that a process that was frozen concludes nothing from that.
+// Times are counted in checks, so that a process that was frozen does not count the pause.
 const (
-	contactCheck = 500 * time.Millisecond
-	cutOffAfter  = 10 // brokers notice the start and the end of a general outage a few seconds apart
-	forgetAfter  = 20 // gossip may notice a partition before the bookie client does
+	cutOffCheck = 500 * time.Millisecond
+	cutOffAfter = 10 // brokers notice the start and the end of a general outage a few seconds apart
+	forgetAfter = 20 // gossip may notice a partition before the bookie client does
 )
 
-// contact tells a broker that is cut off from an outage of the bookies. In an outage it must keep its clients: they would
-// find nothing better, and would send their pending messages twice.
-type contact struct {
+// cutOffDetector distinguishes a broker that is cut off from the bookies from an outage of the bookies. In an outage the broker must
+// keep its clients: they would find no better broker, and would send their pending messages twice.
+type cutOffDetector struct {
 	others  map[string]*otherBroker
 	worse   int                       // checks in a row in which another broker did better
 	stopped func(cluster.Member) bool // its port refuses connections
@@ -43,9 +43,9 @@ type otherBroker struct {
 	absent int // from gossip, in checks
 }
 
-// check returns what to gossip. A broker that fell silent while it reached the bookies is presumed to be on their side of a
-// partition; that guess is acted on only if there is no ledger group left to serve from.
-func (c *contact) check(storage bookieclient.Storage, others []cluster.Member) string {
+// check returns the state to gossip. A broker that left the gossip while it reached the bookies is presumed to be on their side of a
+// network partition; that guess counts only if this broker reaches no ledger group.
+func (c *cutOffDetector) check(storage bookieclient.Storage, others []cluster.Member) string {
 	hasLeader := func(g bookieclient.GroupState) bool { return g.State != bookieclient.Leaderless }
 	ledgers := slices.ContainsFunc(storage.Groups, hasLeader)
 	reached := ledgers && hasLeader(storage.Metadata)
@@ -72,8 +72,8 @@ func (c *contact) check(storage bookieclient.Storage, others []cluster.Member) s
 	return storageMissing
 }
 
-// probe reads the metadata, which has more time than a status: an overloaded broker must not pass its load on as if cut off.
-func (c *contact) probe(ctx context.Context, client *bookieclient.Client) {
+// probe reads the metadata, with a longer timeout than a status has: an overloaded broker must not shed its load as if it were cut off.
+func (c *cutOffDetector) probe(ctx context.Context, client *bookieclient.Client) {
 	if !c.probing.Swap(true) {
 		go func() {
 			_, err := client.GetSync(ctx, metadata.ClusterKey) // Get would wait behind all other reads
@@ -83,7 +83,7 @@ func (c *contact) probe(ctx context.Context, client *bookieclient.Client) {
 	}
 }
 
-func (c *contact) anotherReaches(silentToo bool) bool {
+func (c *cutOffDetector) anotherReaches(silentToo bool) bool {
 	for _, o := range c.others {
 		if o.Services[serviceStorage] == storageReached && (o.absent == 0 || silentToo) && !c.stopped(o.Member) {
 			return true
@@ -92,10 +92,10 @@ func (c *contact) anotherReaches(silentToo bool) bool {
 	return false
 }
 
-func (s *server) watchContact(ctx context.Context) {
+func (s *server) watchCutOff(ctx context.Context) {
 	gossip := s.members.cluster.Load()
-	c := contact{others: map[string]*otherBroker{}, stopped: s.members.refuses}
-	for was := ""; lifetime.Pause(ctx, contactCheck) == nil; {
+	c := cutOffDetector{others: map[string]*otherBroker{}, stopped: s.members.refuses}
+	for was := ""; lifetime.Pause(ctx, cutOffCheck) == nil; {
 		others := slices.DeleteFunc(cluster.WithRole(gossip.Members(), cluster.Broker), func(m cluster.Member) bool { return m.Name == gossip.Self().Name })
 		storage := s.client.Storage()
 		if storage.Metadata.State == bookieclient.Leaderless {

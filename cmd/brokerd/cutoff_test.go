@@ -30,7 +30,7 @@ func TestCutOffOrOutage(t *testing.T) {
 		"ledgers still work":       {{storage(down, up), "silent", long, storageMissing}},
 		"full disks":               {{storage(up, bookieclient.ReadOnly), storageReached, long, storageReached}},
 	} {
-		c := contact{others: map[string]*otherBroker{}}
+		c := cutOffDetector{others: map[string]*otherBroker{}}
 		for i, s := range append([]step{{well, storageReached, 1, storageReached}}, steps...) {
 			c.stopped = func(cluster.Member) bool { return s.other == "stopped" }
 			others := []cluster.Member{{Name: "other", Services: map[string]string{serviceStorage: s.other}}}

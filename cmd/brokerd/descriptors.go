@@ -1,11 +1,10 @@
 package main
 
-// forClients is how many connections clients may have so that descriptors are left for everything else: the bookies, the
-// admin API and its health checks, gossip, files. Without it the clients of a broker that has no brokerMaxConnections take
-// all that there are, and a broker that serves them well counts as dead.
+// connectionLimit is how many connections clients may have so that file descriptors are left for the bookies, the admin API,
+// gossip and files. Otherwise clients could take them all, and a broker that serves them well would fail its health checks.
 //
-// files is how many the process may have open, 0 if that is not known; most is brokerMaxConnections, 0 for no limit.
-func forClients(files uint64, most int) int {
+// files is the limit of the process, 0 if unknown; most is brokerMaxConnections, 0 for no limit.
+func connectionLimit(files uint64, most int) int {
 	if files == 0 || files > unlimited {
 		return most
 	}
@@ -16,6 +15,5 @@ func forClients(files uint64, most int) int {
 	return most
 }
 
-// descriptorsForOthers is kept besides a fiftieth. 100 of it are for clients that are let in to be told that there are too
-// many.
+// descriptorsForOthers are reserved in addition to 2 % of the limit. 100 of them are for connections that are accepted only to be refused.
 const descriptorsForOthers = 200

@@ -13,7 +13,7 @@ func TestDescriptorsForClients(t *testing.T) {
 		{20_000, 0, 19_400}, {20_000, 19_400, 19_400}, {20_000, 19_401, 19_400}, {20_000, 5, 5},
 		{1024, 0, 804}, {600, 0, 388}, {256, 0, 128}, {64, 0, 32}, {1 << 20, 0, 1<<20 - 200 - 1<<20/50},
 	} {
-		if got := forClients(c.files, c.most); got != c.want {
+		if got := connectionLimit(c.files, c.most); got != c.want {
 			t.Errorf("%d files, brokerMaxConnections %d: %d, want %d", c.files, c.most, got, c.want)
 		}
 	}

@@ -28,10 +28,10 @@ func withoutPort(id string) string { return id[:strings.LastIndex(id, ":")+1] }
 
 var errNoGossip = errors.New("gossip has not begun: no bookie has told the id of the cluster yet")
 
-// join makes the broker known and says when it is ready. What gossip cannot do without ends the daemon.
+// join starts gossip, and logs when the broker is ready. If gossip cannot start, the daemon exits.
 func (s *server) join(ctx context.Context, bookies []string) {
 	s.watchFormat(ctx)
-	if !s.alone() {
+	if !s.standalone() {
 		if err := s.openGossip(ctx, bookies); err != nil {
 			select {
 			case s.failed <- err:
@@ -39,14 +39,14 @@ func (s *server) join(ctx context.Context, bookies []string) {
 			}
 			return
 		}
-		s.joined.Go(func() { s.meet(ctx) })
-		s.joined.Go(func() { s.watchContact(ctx) })
+		s.background.Go(func() { s.followBookies(ctx) })
+		s.background.Go(func() { s.watchCutOff(ctx) })
 	}
-	s.announce(ctx, bookies)
+	s.logWhenReady(ctx, bookies)
 }
 
-// meet tells the client where the bookies are, by gossip: they may all have come back with new addresses.
-func (s *server) meet(ctx context.Context) {
+// followBookies passes the bookies' addresses from gossip to the client: they may all have restarted with new ones.
+func (s *server) followBookies(ctx context.Context) {
 	c := s.members.cluster.Load()
 	changed, stop := c.Subscribe()
 	defer stop()
@@ -66,8 +66,8 @@ func (s *server) meet(ctx context.Context) {
 	}
 }
 
-// alone reports whether this is a standalone: no other broker can come, and there is no gossip.
-func (s *server) alone() bool { return len(s.bookies) > 0 }
+// standalone reports whether the bookies are embedded: then there is no other broker, and no gossip.
+func (s *server) standalone() bool { return len(s.bookies) > 0 }
 
 // openGossip opens gossip under the id of the bookies' cluster, as soon as that is known. So brokers of another cluster
 // are not taken for members, whatever gossipJoin names.
@@ -115,7 +115,7 @@ func (s *server) clusterID(ctx context.Context, bookies []string) (string, error
 		if id != "" {
 			return id, nil
 		}
-		s.log.Warn("brokerd is not ready, trying again", "reason", s.explain(ctx, errNoGossip, bookies), "bookies", bookies)
+		s.log.Warn("brokerd is not ready, trying again", "reason", s.withTLSDiagnosis(ctx, errNoGossip, bookies), "bookies", bookies)
 		select {
 		case <-ctx.Done():
 			return "", ctx.Err()
@@ -124,8 +124,8 @@ func (s *server) clusterID(ctx context.Context, bookies []string) (string, error
 	}
 }
 
-// announce writes the ready line once the metadata answers. Bookies that are slower only delay what a topic does first.
-func (s *server) announce(ctx context.Context, bookies []string) {
+// logWhenReady logs "brokerd is ready" once the metadata answers. Slower bookies only delay a topic's first operation.
+func (s *server) logWhenReady(ctx context.Context, bookies []string) {
 	for ctx.Err() == nil {
 		try, cancel := context.WithTimeout(ctx, 2*time.Second)
 		err := s.broker.Ready(try)
@@ -135,7 +135,7 @@ func (s *server) announce(ctx context.Context, bookies []string) {
 			s.log.Info("brokerd is ready", s.portsForLog()...)
 			return
 		}
-		s.log.Warn("brokerd is not ready, trying again", "reason", s.explain(ctx, err, bookies), "bookies", bookies)
+		s.log.Warn("brokerd is not ready, trying again", "reason", s.withTLSDiagnosis(ctx, err, bookies), "bookies", bookies)
 		select {
 		case <-ctx.Done():
 		case <-time.After(time.Second):
@@ -145,7 +145,7 @@ func (s *server) announce(ctx context.Context, bookies []string) {
 
 // ready is nil when the broker serves and the others can know of it.
 func (s *server) ready(ctx context.Context) error {
-	if !s.alone() && s.members.cluster.Load() == nil {
+	if !s.standalone() && s.members.cluster.Load() == nil {
 		return errNoGossip
 	}
 	return s.broker.Ready(ctx)

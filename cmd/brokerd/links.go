@@ -47,9 +47,9 @@ func (s *server) openLinks() (err error) {
 	return nil
 }
 
-// explain adds what is wrong with TLS to an error that comes of bookies that do not answer.
-func (s *server) explain(ctx context.Context, err error, bookies []string) error {
-	if s.alone() {
+// withTLSDiagnosis adds any problem with TLS to an error about bookies that do not answer.
+func (s *server) withTLSDiagnosis(ctx context.Context, err error, bookies []string) error {
+	if s.standalone() {
 		return err
 	}
 	return errors.Join(err, s.links.Diagnose(ctx, bookies))

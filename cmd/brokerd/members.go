@@ -14,15 +14,15 @@ import (
 	"geminga/pkg/cluster"
 )
 
-// members is who is alive, as the broker sees it: gossip, less the brokers whose port has refused connections for a
-// while. Before gossip runs nobody else is known.
+// members is the live brokers: those in the gossip, less those whose port has refused connections for a while. Before gossip
+// runs, no other broker is known.
 //
-// Gossip takes several seconds to declare a killed process dead, since silence proves little. A refused connection
-// proves more: the host answers and nobody listens. Either way it is a suggestion; the owner record and its epoch decide,
-// so being wrong costs a change of owner and nothing else.
+// Gossip takes several seconds to declare a killed process dead, since silence proves little. A refused connection proves
+// more: the host is up and nothing listens. Both are only hints. The owner record and its epoch decide, so a mistake costs
+// only a change of owner.
 type members struct {
 	cluster atomic.Pointer[cluster.Cluster]
-	reach   reach
+	ports   portProber
 }
 
 // Brokers returns the brokers that are alive and not cut off from the bookies. It never blocks.
@@ -45,24 +45,24 @@ func (m *members) Brokers() []broker.Member {
 }
 
 func (m *members) refuses(b cluster.Member) bool {
-	return m.reach.refuses(dialAddress(cmp.Or(b.Services[servicePulsar], expandURL(b.Services[servicePulsarTLS], b.Name))))
+	return m.ports.refuses(dialAddress(cmp.Or(b.Services[servicePulsar], expandURL(b.Services[servicePulsarTLS], b.Name))))
 }
 
-// Settled reports whether gossip runs and had the time to tell of everybody.
+// Settled reports whether gossip runs and has had time to find all members.
 func (m *members) Settled() bool {
 	c := m.cluster.Load()
 	return c != nil && c.Settled()
 }
 
-// Answers tells whether a broker takes connections. Silence counts only of one that has answered before, since brokers need
-// not reach each other at the addresses that they name to clients, and only until gossip must have found out.
+// Answers reports whether a broker accepts connections. A timeout counts only for a broker that has answered before, since brokers
+// need not reach each other at the addresses that clients use, and only for silentFor: after that gossip knows better.
 func (m *members) Answers(serviceURL string, done func(bool)) {
 	addr := dialAddress(serviceURL)
 	if addr == "" {
 		done(true)
 		return
 	}
-	m.reach.ask(addr, done)
+	m.ports.ask(addr, done)
 }
 
 func dialAddress(serviceURL string) string {
@@ -82,8 +82,8 @@ const (
 	silentFor = 8 * time.Second
 )
 
-// reach remembers which addresses refuse connections. It dials in the background when asked about an address.
-type reach struct {
+// portProber remembers which addresses refuse connections. It dials in the background when asked about an address.
+type portProber struct {
 	mu     sync.Mutex
 	byAddr map[string]*probe
 	dial   func(addr string) error // nil: TCP
@@ -100,37 +100,36 @@ type probe struct {
 
 // refuses reports that the address has refused every connection for refusedFor or longer. It does not wait, so the first
 // answers after a death are out of date.
-func (r *reach) refuses(addr string) bool {
+func (r *portProber) refuses(addr string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	p := r.of(addr)
+	p := r.probeOfLocked(addr)
 	now := time.Now()
 	if now.Sub(p.at) > probeFresh {
 		p.refusedSince = time.Time{}
 	}
 	if now.Sub(p.at) >= probeEvery {
-		r.start(addr, p)
+		r.startLocked(addr, p)
 	}
 	return !p.refusedSince.IsZero() && now.Sub(p.refusedSince) >= refusedFor
 }
 
 // ask tells whether the address takes connections, as of probeRecent ago at most.
-func (r *reach) ask(addr string, done func(bool)) {
+func (r *portProber) ask(addr string, done func(bool)) {
 	r.mu.Lock()
-	p := r.of(addr)
+	p := r.probeOfLocked(addr)
 	if now := time.Now(); !p.busy && now.Sub(p.at) < probeRecent {
-		ok := p.takes(now)
+		ok := p.accepts(now)
 		r.mu.Unlock()
 		done(ok)
 		return
 	}
 	p.waiting = append(p.waiting, done)
-	r.start(addr, p)
+	r.startLocked(addr, p)
 	r.mu.Unlock()
 }
 
-// of and start: r.mu is held.
-func (r *reach) of(addr string) *probe {
+func (r *portProber) probeOfLocked(addr string) *probe {
 	p := r.byAddr[addr]
 	if p == nil {
 		p = &probe{}
@@ -142,14 +141,14 @@ func (r *reach) of(addr string) *probe {
 	return p
 }
 
-func (r *reach) start(addr string, p *probe) {
+func (r *portProber) startLocked(addr string, p *probe) {
 	if !p.busy {
 		p.busy = true
 		go r.probe(addr, p)
 	}
 }
 
-func (r *reach) probe(addr string, p *probe) {
+func (r *portProber) probe(addr string, p *probe) {
 	dial := r.dial
 	if dial == nil {
 		dial = dialTCP
@@ -158,11 +157,11 @@ func (r *reach) probe(addr string, p *probe) {
 	r.mu.Lock()
 	now := time.Now()
 	if now.Sub(p.at) > probeFresh && p.at.Sub(p.silentSince) < silentFor {
-		p.silentSince = time.Time{} // it was for a moment, as far as anybody has seen
+		p.silentSince = time.Time{} // only a short silence was observed
 	}
 	p.busy, p.at = false, now
-	p.learn(err, now)
-	ok, waiting := p.takes(now), p.waiting
+	p.record(err, now)
+	ok, waiting := p.accepts(now), p.waiting
 	p.waiting = nil
 	r.mu.Unlock()
 	for _, done := range waiting {
@@ -170,14 +169,14 @@ func (r *reach) probe(addr string, p *probe) {
 	}
 }
 
-func (p *probe) learn(err error, now time.Time) {
+func (p *probe) record(err error, now time.Time) {
 	refused := errors.Is(err, syscall.ECONNREFUSED)
 	p.answered = p.answered || err == nil
 	p.refusedSince = since(p.refusedSince, refused, now)
 	p.silentSince = since(p.silentSince, p.answered && err != nil && !refused, now)
 }
 
-// since is when something began that is so now.
+// since returns when a condition that holds now began; zero if it does not hold.
 func since(before time.Time, is bool, now time.Time) time.Time {
 	switch {
 	case !is:
@@ -188,7 +187,7 @@ func since(before time.Time, is bool, now time.Time) time.Time {
 	return before
 }
 
-func (p *probe) takes(now time.Time) bool {
+func (p *probe) accepts(now time.Time) bool {
 	return p.refusedSince.IsZero() && (p.silentSince.IsZero() || now.Sub(p.silentSince) >= silentFor)
 }
 

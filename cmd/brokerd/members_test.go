@@ -14,7 +14,7 @@ import (
 func TestRefusedConnections(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var answer error
-		r := reach{dial: func(string) error { return answer }}
+		r := portProber{dial: func(string) error { return answer }}
 		ask := func(d time.Duration) (refuses bool) {
 			for end := time.Now().Add(d); !time.Now().After(end); time.Sleep(100 * time.Millisecond) {
 				refuses = r.refuses("a")
@@ -46,7 +46,7 @@ func TestRefusedConnections(t *testing.T) {
 // TestOldRefusalsAreForgotten: nobody asked for a while, and the broker may have come back meanwhile.
 func TestOldRefusalsAreForgotten(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := reach{dial: func(string) error { return syscall.ECONNREFUSED }}
+		r := portProber{dial: func(string) error { return syscall.ECONNREFUSED }}
 		for range 30 {
 			r.refuses("a")
 			time.Sleep(100 * time.Millisecond)
@@ -68,7 +68,7 @@ func TestOldRefusalsAreForgotten(t *testing.T) {
 func TestAnswers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var answer error
-		r := reach{dial: func(string) error { return answer }}
+		r := portProber{dial: func(string) error { return answer }}
 		expect := func(addr string, err error, want bool) {
 			t.Helper()
 			answer = err

@@ -10,16 +10,16 @@ import (
 	"geminga/pkg/bookieclient"
 )
 
-// leaderlessPatience is how long a check waits for metadata that are known to have no leader: probes give up after a second.
-const leaderlessPatience = 500 * time.Millisecond
+// leaderlessTimeout bounds a check while the metadata group is known to have no leader: probes give up after a second.
+const leaderlessTimeout = 500 * time.Millisecond
 
-// serves is ready, with a prompt answer that names the bookies when the metadata have no leader.
-func (s *server) serves(ctx context.Context) error {
+// checkReady is like ready, but if the metadata group has no leader it answers quickly and names the bookies.
+func (s *server) checkReady(ctx context.Context) error {
 	problem := s.client.Storage().Metadata.Problem
 	if problem == "" || s.client.CanCreate() == nil {
 		return s.ready(ctx)
 	}
-	ctx, cancel := context.WithTimeout(ctx, leaderlessPatience)
+	ctx, cancel := context.WithTimeout(ctx, leaderlessTimeout)
 	defer cancel()
 	err := s.ready(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -40,13 +40,13 @@ func (s *server) writable() error {
 
 // healthy answers Pulsar's health check, which fails when no message can be published.
 func (s *server) healthy(ctx context.Context) error {
-	if err := s.serves(ctx); err != nil {
+	if err := s.checkReady(ctx); err != nil {
 		return err
 	}
 	return s.awaitWritable(ctx)
 }
 
-// awaitWritable gives the client of the bookies the time to hear of them once more: at a start the metadata answer first.
+// awaitWritable gives the bookie client time to learn the state of the ledger groups: at startup the metadata group answers first.
 func (s *server) awaitWritable(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -82,7 +82,7 @@ func (s *server) status(ctx context.Context) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	st := brokerStatus{BrokerID: s.broker.ID(), Cluster: s.conf.cluster, Readiness: admin.NewReadiness()}
-	st.Add("broker", s.serves(ctx))
+	st.Add("broker", s.checkReady(ctx))
 	st.Add(admin.WritesCheck, s.writable())
 	st.Readiness.Warnings, st.Storage = s.warnings(), s.client.Storage()
 	for _, b := range s.bookies {

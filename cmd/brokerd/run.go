@@ -36,15 +36,15 @@ type server struct {
 	webPorts               []*admin.Server // these and those of bindAddresses
 	serverCerts, peerCerts *certs.Source
 	peers                  *http.Client        // calls other brokers
-	credentials            auth.Client         // that it shows them
+	credentials            auth.Client         // for those calls
 	authenticator          *auth.Authenticator // nil: off
 
 	links      *mtls.Endpoint // nil without TLS, and in a standalone
 	dialBookie dialFunc       // nil: TCP
 
-	hush   context.CancelFunc // ends join and announce
-	joined sync.WaitGroup
-	failed chan error // why the daemon cannot go on
+	stopBackground context.CancelFunc // ends join and what it has started
+	background     sync.WaitGroup
+	failed         chan error // why the daemon cannot go on
 }
 
 // runCommand serves until a signal comes.
@@ -113,13 +113,13 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	s.addTLS(&o)
 	o.Authenticator = s.authenticator
 	o.Bookies, o.Store, o.Watch = s.client, &checkedStore{Client: s.client}, s.client.Watch
-	if o.Standalone = s.alone(); !o.Standalone {
+	if o.Standalone = s.standalone(); !o.Standalone {
 		o.Members, o.TopicsAt = &s.members, admin.NonPersistentTopicsBy(s.peers)
 	}
 	o.Logger, o.MeterProvider = s.log, s.tele.MeterProvider()
 	o.Tracer, o.Version = s.tele.Tracer(), daemon.ThisBuild().Version
-	if files, asked := openFiles(), o.Limits.Connections; forClients(files, asked) != asked {
-		o.Limits.Connections = forClients(files, asked)
+	if files, asked := openFiles(), o.Limits.Connections; connectionLimit(files, asked) != asked {
+		o.Limits.Connections = connectionLimit(files, asked)
 		s.log.Info("clients may have as many connections as leave descriptors for others",
 			"connections", o.Limits.Connections, "brokerMaxConnections", asked, "openFiles", files)
 	}
@@ -131,8 +131,8 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 		return err
 	}
 	s.log.With("cluster", s.conf.cluster).Info("brokerd listens", s.portsForLog()...)
-	ctx, s.hush = context.WithCancel(ctx)
-	s.joined.Go(func() { s.join(ctx, bookies) })
+	ctx, s.stopBackground = context.WithCancel(ctx)
+	s.background.Go(func() { s.join(ctx, bookies) })
 	return nil
 }
 
@@ -151,7 +151,7 @@ func (s *server) checkCluster(ctx context.Context) error {
 
 func (s *server) adminOptions() admin.Options {
 	return admin.Options{
-		Ready:    []admin.Check{{Name: "broker", Func: s.serves}},
+		Ready:    []admin.Check{{Name: "broker", Func: s.checkReady}},
 		Writable: s.writable,
 		Warnings: s.warnings,
 		Status:   s.status,
@@ -199,9 +199,9 @@ const webShutdown = 8 * time.Second
 func (s *server) close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), s.conf.shutdown)
 	defer cancel()
-	if s.hush != nil {
-		s.hush()
-		s.joined.Wait()
+	if s.stopBackground != nil {
+		s.stopBackground()
+		s.background.Wait()
 	}
 	var errs []error
 	if s.broker != nil {

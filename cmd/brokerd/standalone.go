@@ -33,7 +33,7 @@ func standaloneCommand(ctx context.Context, args []string) error {
 }
 
 func (s *server) openStandalone(ctx context.Context, data string) error {
-	members, err := prepare(data, s.conf)
+	members, err := initBookies(data, s.conf)
 	if err != nil {
 		return err
 	}
@@ -60,8 +60,8 @@ func (s *server) embedded() map[string]bookieclient.Embedded {
 	return byAddress
 }
 
-// prepare makes the data directories of the embedded bookies unless they are there.
-func prepare(data string, conf *config) ([]bookie.Member, error) {
+// initBookies makes the data directories of the embedded bookies unless they are there.
+func initBookies(data string, conf *config) ([]bookie.Member, error) {
 	var members []bookie.Member
 	for i := range conf.standaloneCount {
 		members = append(members, bookie.Member{
@@ -99,7 +99,7 @@ func addresses(members []bookie.Member) []string {
 	return out
 }
 
-// journalOf are the journal's options of an embedded bookie: with a directory of their own, each gets its part of it.
+// journalOf returns the journal options of an embedded bookie. With journalDirectory, each gets a subdirectory.
 func (c *config) journalOf(id string) bookie.JournalOptions {
 	j := bookie.JournalOptions{SegmentSize: int64(c.journalMB) << 20, NoSync: c.journalNoSync, Buffered: c.journalBuffered, WriteTimeout: c.journalTimeout}
 	if c.journalDir != "" {

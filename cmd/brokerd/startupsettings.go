@@ -5,15 +5,15 @@ import (
 	"geminga/pkg/broker"
 )
 
-// storable is what brokerd was started with, as the base of what the cluster has stored (broker.Settings). The file is
+// startupSettings implements broker.Settings: the stored settings override those that brokerd was started with. The file is
 // not read again.
-type storable struct{ loaded *settings.Set }
+type startupSettings struct{ loaded *settings.Set }
 
 // Dynamic implements broker.Settings.
-func (s storable) Dynamic() []string { return s.loaded.Dynamic() }
+func (s startupSettings) Dynamic() []string { return s.loaded.Dynamic() }
 
 // With implements broker.Settings.
-func (s storable) With(stored map[string]string) (broker.Options, map[string]string, error) {
+func (s startupSettings) With(stored map[string]string) (broker.Options, map[string]string, error) {
 	c := &config{loaded: s.loaded}
 	set := c.register()
 	if err := set.Overlay(s.loaded, stored); err != nil {

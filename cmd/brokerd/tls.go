@@ -23,7 +23,7 @@ func (s *server) openTLS() (err error) {
 		s.log.Warn(warning)
 	}
 	s.peers = &http.Client{Transport: http.DefaultTransport}
-	if s.alone() {
+	if s.standalone() {
 		return nil
 	}
 	if s.peerCerts, err = s.openCerts("broker-client", s.peerFiles()); err != nil {
