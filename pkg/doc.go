@@ -65,7 +65,7 @@
 //	 6 bookie/replica/append.go:appendStream.receive  checks every checksum ══▶ proposer.go:proposer.run: one Raft proposal of many
 //	 7 bookie/grouplog/store.go:Store.StoreLogs on leader and followers; journal/writer.go:writer.writeBatch: one write, one sync
 //	 8 bookie/groupstate/fsm.go:FSM.ApplyBatch  the ledger machine decides ══▶ bookie/replica/append.go:appendStream.send ══▶ broker
-//	 9 bookieclient/answers.go:stream.answered  ══▶ the topic's executor: managedledger/add.go:ManagedLedger.progressed, complete
+//	 9 bookieclient/answers.go:stream.answered  ══▶ the topic's executor: managedledger/add.go:appender.handleAcks, complete
 //	10 topic/publish.go:Topic.completed         receipts to broker/sink.go:sink.Receipts ══▶ the loop: loop.go:writeReceipts
 //
 // Deliver: from permits to MESSAGE.
@@ -73,12 +73,12 @@
 //	1 broker/cmd_flow.go:handleFlow            ══▶ the subscription's executor: topic/consumer.go:Consumer.Flow
 //	2 topic/read.go:subscription.pump          reads while somebody has permits and a writable connection
 //	3 managedledger/cursor_read.go:Cursor.Read from the cache, never beyond LastConfirmed; or else
-//	4 bookieclient/read.go:Client.Read         ══▶ bookie/replica/read.go:LedgerService.Read of any replica ══▶ managedledger/cursor_read.go:Cursor.fetched
-//	5 managedledger/cursor_read.go:Cursor.park nothing there: sleeps until managedledger/add.go:ManagedLedger.notify
+//	4 bookieclient/read.go:Client.Read         ══▶ bookie/replica/read.go:LedgerService.Read of any replica ══▶ managedledger/cursor_read.go:cursorReader.fetched
+//	5 managedledger/cursor_read.go:cursorReader.park nothing there: sleeps until managedledger/cursorset.go:cursorSet.wakeAll
 //	6 topic/dispatch.go:subscription.dispatch  chooses a consumer for each entry; what nobody can take is read again later
 //	7 topic/dispatch.go:subscription.handOver  one call of broker/sink.go:sink.Deliver for each consumer ══▶ the loop
 //	8 broker/loop.go:writeDeliveries           deliver.go:conn.deliver writes the header and refers to the payload
-//	9 broker/sink.go:sink.settle               wakes consumers whose connection had been full
+//	9 broker/sink.go:sink.resumeIfWritable     wakes consumers whose connection had been full
 //
 // Acknowledge: from ACK to ACK_RESPONSE.
 //
@@ -96,13 +96,13 @@
 //	 1 broker/cmd_lookup.go:handleLookup        broker/ownership.go:ownership.lookup reads the bundle's record
 //	 2 broker/ownership.go:ownership.decide     A is alive, by gossip: redirect. Else B if it is the candidate
 //	 3 broker/ownership.go:ownership.claim      compare-and-set {B, epoch+1}. This, and not gossip, decides
-//	 4 broker/cmd_producer.go:handleProducer    the client is back: broker/topics.go:topics.get opens the topic
+//	 4 broker/cmd_producer.go:handleProducer    the client is back: broker/topics.go:loadedTopics.get opens the topic
 //	 5 managedledger/open.go:opening.loaded     the topic's list of ledgers; a newer epoch in it: B gives up
 //	 6 managedledger/open.go:opening.fence      raises the epoch of the open ledger and learns its last entry. From here on
 //	                                            A's appends are refused, and so never acknowledged
 //	 7 managedledger/open.go:opening.save       puts the list by compare-and-set: old ledger closed there, new one, epoch
 //	 8 topic/topic.go:Topic.recover             replays for deduplication; then cursors, managedledger/cursor_open.go:cursorOpening.load
-//	 9 managedledger/add.go:ManagedLedger.failed  in A, should it live: ErrFenced; broker/topics.go:topics.lost and
+//	 9 managedledger/add.go:appender.handleFailure  in A, should it live: ErrFenced; broker/topics.go:loadedTopics.lost and
 //	10 broker/ownership.go:ownership.lost       A closes the topics of the bundle, its clients look them up again
 //
 // # Locks
