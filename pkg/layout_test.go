@@ -30,7 +30,7 @@ var layout = withBookie(map[string]rules{
 	"ledger":        {[]string{"pkg/invariant"}, false, false},
 	"metadata":      {[]string{"pkg/invariant", "pkg/ledger"}, false, false},
 	"vfs":           {nil, true, true},
-	"journal":       {[]string{"pkg/invariant", "pkg/vfs"}, true, true},
+	"journal":       {[]string{"pkg/invariant", "pkg/series", "pkg/vfs"}, true, true},
 	"protocol":      {[]string{"pkg/invariant", "rpc/pulsarpb"}, false, false},
 	"managedledger": {[]string{"pkg/tracing", "pkg/invariant", "pkg/executor", "pkg/ledger", "pkg/metadata", "pkg/series"}, false, true},
 	"schema":        {[]string{"pkg/metadata", "pkg/protocol", "rpc/pulsarpb"}, false, true},
@@ -48,7 +48,7 @@ var layout = withBookie(map[string]rules{
 	"rawconn":       {nil, false, true},
 	"lifetime":      {nil, true, true},
 	"certs":         {nil, true, false},
-	"bookieclient":  {[]string{"pkg/bookierpc", "pkg/rawconn", "pkg/lifetime", "pkg/tracing", "pkg/invariant", "rpc/bookiepb", "pkg/ledger", "pkg/metadata"}, true, true},
+	"bookieclient":  {[]string{"pkg/bookierpc", "pkg/rawconn", "pkg/series", "pkg/lifetime", "pkg/tracing", "pkg/invariant", "rpc/bookiepb", "pkg/ledger", "pkg/metadata"}, true, true},
 	"cluster":       {[]string{"pkg/invariant"}, true, true},
 	"admin":         {[]string{"pkg/invariant", "pkg/auth", "pkg/authz", "pkg/broker", "pkg/topic", "pkg/protocol", "pkg/policy", "pkg/schema"}, true, false},
 	"authz":         {[]string{"pkg/auth", "pkg/policy", "pkg/protocol"}, false, false},
@@ -64,7 +64,7 @@ var layout = withBookie(map[string]rules{
 
 // withBookie adds the bookie and its parts, each of which may import those before it.
 func withBookie(all map[string]rules) map[string]rules {
-	below := []string{"pkg/mtls", "pkg/rawconn", "pkg/tracing", "pkg/invariant", "pkg/lifetime", "pkg/bookierpc", "rpc/bookiepb", "pkg/ledger", "pkg/metadata", "pkg/journal", "pkg/vfs"}
+	below := []string{"pkg/mtls", "pkg/rawconn", "pkg/series", "pkg/tracing", "pkg/invariant", "pkg/lifetime", "pkg/bookierpc", "rpc/bookiepb", "pkg/ledger", "pkg/metadata", "pkg/journal", "pkg/vfs"}
 	all["bookie/testkit"] = rules{below, true, true}
 	for _, part := range []struct {
 		name              string

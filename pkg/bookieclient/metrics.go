@@ -3,18 +3,21 @@ package bookieclient
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
+
+	"geminga/pkg/series"
 )
 
 // metrics holds the instruments. None of them carries a ledger or a topic.
 type metrics struct {
-	messages metric.Int64Counter
-	commands metric.Int64Counter
-	entries  metric.Int64Counter
-	bytes    metric.Int64Counter
+	messages *atomic.Int64
+	commands *atomic.Int64
+	entries  *atomic.Int64
+	bytes    *atomic.Int64
 	resent   metric.Int64Counter
 	sessions metric.Int64Counter
 	answers  metric.Float64Histogram
@@ -33,11 +36,16 @@ func newMetrics(provider metric.MeterProvider) (*metrics, error) {
 		faults = append(faults, err)
 		return c
 	}
+	total := func(name, unit, text string) *atomic.Int64 {
+		t, err := series.NewTotal(meter, name, unit, text)
+		faults = append(faults, err)
+		return t
+	}
 	m := &metrics{
-		messages: counter("geminga.bookieclient.append.messages", "{message}", "Append messages sent."),
-		commands: counter("geminga.bookieclient.append.commands", "{command}", "Append commands sent."),
-		entries:  counter("geminga.bookieclient.append.entries", "{entry}", "Entries sent."),
-		bytes:    counter("geminga.bookieclient.append.bytes", "By", "Bytes of append commands sent."),
+		messages: total("geminga.bookieclient.append.messages", "{message}", "Append messages sent."),
+		commands: total("geminga.bookieclient.append.commands", "{command}", "Append commands sent."),
+		entries:  total("geminga.bookieclient.append.entries", "{entry}", "Entries sent."),
+		bytes:    total("geminga.bookieclient.append.bytes", "By", "Bytes of append commands sent."),
 		resent:   counter("geminga.bookieclient.append.resent", "{command}", "Append commands sent again."),
 		sessions: counter("geminga.bookieclient.append.sessions", "{stream}", "Append streams opened."),
 		creates:  counter("geminga.bookieclient.creates", "{ledger}", "Ledgers created."),
@@ -59,13 +67,12 @@ func newMetrics(provider metric.MeterProvider) (*metrics, error) {
 }
 
 func (m *metrics) sent(b *batch) {
-	ctx := context.Background()
-	m.messages.Add(ctx, 1)
-	m.commands.Add(ctx, int64(len(b.commands)))
-	m.entries.Add(ctx, int64(b.entries))
-	m.bytes.Add(ctx, int64(b.bytes))
+	m.messages.Add(1)
+	m.commands.Add(int64(len(b.commands)))
+	m.entries.Add(int64(b.entries))
+	m.bytes.Add(int64(b.bytes))
 	if b.resent > 0 {
-		m.resent.Add(ctx, int64(b.resent))
+		m.resent.Add(context.Background(), int64(b.resent))
 	}
 }
 

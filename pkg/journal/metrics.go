@@ -1,19 +1,23 @@
 package journal
 
 import (
+	"cmp"
 	"context"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
+
+	"geminga/pkg/series"
 )
 
 // metrics holds the journal's instruments. It is safe for concurrent use.
 type metrics struct {
-	bytes    metric.Int64Counter
-	records  metric.Int64Counter
-	batches  metric.Int64Counter
-	syncs    metric.Int64Counter
+	bytes    *atomic.Int64
+	records  *atomic.Int64
+	batches  *atomic.Int64
+	syncs    *atomic.Int64
 	syncTime metric.Float64Histogram
 	segments metric.Int64Counter
 	noSpace  metric.Int64Counter
@@ -29,22 +33,23 @@ func newMetrics(p metric.MeterProvider) (*metrics, error) {
 	var failed error
 	counter := func(name, unit, about string) metric.Int64Counter {
 		c, err := m.Int64Counter(name, metric.WithUnit(unit), metric.WithDescription(about))
-		if err != nil {
-			failed = err
-		}
+		failed = cmp.Or(failed, err)
 		return c
+	}
+	total := func(name, unit, about string) *atomic.Int64 {
+		t, err := series.NewTotal(m, name, unit, about)
+		failed = cmp.Or(failed, err)
+		return t
 	}
 	syncTime, err := m.Float64Histogram("geminga.journal.sync.duration", metric.WithUnit("s"),
 		metric.WithDescription("Time of one write and its sync"),
 		metric.WithExplicitBucketBoundaries(.00005, .0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, 1, 5, 10))
-	if err != nil {
-		failed = err
-	}
+	failed = cmp.Or(failed, err)
 	all := &metrics{
-		bytes:    counter("geminga.journal.written", "By", "Bytes written, headers and padding included"),
-		records:  counter("geminga.journal.records", "{record}", "Records written"),
-		batches:  counter("geminga.journal.batches", "{batch}", "Writes, each of all that had gathered"),
-		syncs:    counter("geminga.journal.syncs", "{sync}", "Syncs of segments"),
+		bytes:    total("geminga.journal.written", "By", "Bytes written, headers and padding included"),
+		records:  total("geminga.journal.records", "{record}", "Records written"),
+		batches:  total("geminga.journal.batches", "{batch}", "Writes, each of all that had gathered"),
+		syncs:    total("geminga.journal.syncs", "{sync}", "Syncs of segments"),
 		syncTime: syncTime,
 		segments: counter("geminga.journal.segments.opened", "{segment}", "Segments begun"),
 		noSpace:  counter("geminga.journal.refused.no.space", "{call}", "Calls refused because the disk is full"),
@@ -69,16 +74,14 @@ func readFrom(source string) []metric.AddOption {
 }
 
 func (m *metrics) wrote(bytes, records int64) {
-	ctx := context.Background()
-	m.bytes.Add(ctx, bytes)
-	m.records.Add(ctx, records)
-	m.batches.Add(ctx, 1)
+	m.bytes.Add(bytes)
+	m.records.Add(records)
+	m.batches.Add(1)
 }
 
 func (m *metrics) synced(d time.Duration) {
-	ctx := context.Background()
-	m.syncs.Add(ctx, 1)
-	m.syncTime.Record(ctx, d.Seconds())
+	m.syncs.Add(1)
+	m.syncTime.Record(context.Background(), d.Seconds())
 }
 
 func (m *metrics) began()          { m.segments.Add(context.Background(), 1) }

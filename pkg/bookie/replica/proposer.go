@@ -75,7 +75,7 @@ type proposer struct {
 	unanswered int // submissions proposed and not answered
 	stopped    bool
 	wake       chan struct{} // capacity 1: the queue is not empty
-	room       chan struct{} // closed and replaced when the queue shrinks
+	room       chan struct{} // made by a stream that waits; closed when the queue shrinks
 	stop       chan struct{}
 	wg         sync.WaitGroup
 }
@@ -84,7 +84,7 @@ func newProposer(o *settings.Options, m *meters.Metrics) *proposer {
 	return &proposer{
 		opts: o, metrics: m, refuses: func() bool { return false },
 		slots: make(chan struct{}, o.MaxInFlight), inflight: make(chan *proposal, o.MaxInFlight),
-		wake: make(chan struct{}, 1), room: make(chan struct{}), stop: make(chan struct{}),
+		wake: make(chan struct{}, 1), stop: make(chan struct{}),
 	}
 }
 
@@ -118,6 +118,9 @@ func (p *proposer) submit(ctx context.Context, s *submission) error {
 			p.metrics.QueueBytes.Add(size)
 			lifetime.Signal(p.wake)
 			return nil
+		}
+		if p.room == nil {
+			p.room = make(chan struct{})
 		}
 		room := p.room
 		p.mu.Unlock()
@@ -189,8 +192,10 @@ func (p *proposer) drop() {
 // roomLocked wakes the streams that wait for room.
 func (p *proposer) roomLocked(size int) {
 	p.bytes -= size
-	close(p.room)
-	p.room = make(chan struct{})
+	if p.room != nil {
+		close(p.room)
+		p.room = nil
+	}
 }
 
 // take gathers one proposal out of the queue.
