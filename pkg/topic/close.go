@@ -144,9 +144,11 @@ func (t *Topic) closeDedup() {
 		return
 	}
 	t.dedup.snapshot.idle = func() {
-		if t.dedup.snapshot.entries > 0 && !t.closing.remove {
+		if !t.closing.remove {
+			t.writeSnapshot(time.Now()) // writes nothing without new entries, or soon after a failure
+		}
+		if t.dedup.snapshot.writing {
 			t.dedup.snapshot.idle = t.advanceClose
-			t.writeSnapshot(time.Now())
 			return
 		}
 		t.advanceClose()

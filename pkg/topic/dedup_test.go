@@ -231,6 +231,37 @@ func TestSnapshotFailure(t *testing.T) {
 	})
 }
 
+// slowStore leaves the commit of a deduplication snapshot unanswered, for the test to answer.
+type slowStore struct {
+	managedledger.Store
+	answer func(metadata.Outcome, error)
+}
+
+func (s *slowStore) Commit(txn metadata.Txn, done func(metadata.Outcome, error)) {
+	if strings.HasPrefix(txn.Ops[0].Key, metadata.DedupPrefix) {
+		s.answer = done
+		return
+	}
+	s.Store.Commit(txn, done)
+}
+
+// Close waits for a snapshot in flight, and ends also if that snapshot fails.
+func TestCloseAfterSnapshotFailure(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.options = Options{BrokerDeduplicationEnabled: true, BrokerDeduplicationEntriesInterval: 2}
+		w.mustOpen()
+		slow := &slowStore{Store: w.client}
+		w.on(func() { w.topic.env.Ledger.Store = slow })
+		w.send(w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()}), 0, 1)
+		closed := false
+		w.on(func() { w.topic.Close(func(error) { closed = true }) })
+		w.on(func() { same(t, "closed while the snapshot is in flight", closed, false) })
+		slow.answer(metadata.Outcome{}, ledger.ErrUnknown)
+		<-time.After(time.Minute)
+		w.on(func() { same(t, "closed", closed, true) })
+	})
+}
+
 // TestSequencesOutliveTrimmedLedgers: full ledgers that all subscriptions are behind go, but not before a snapshot covers
 // them: a producer that sends again what was stored gets the answer that it is a duplicate.
 func TestSequencesOutliveTrimmedLedgers(t *testing.T) {
