@@ -158,19 +158,14 @@ func BenchmarkDispatch(b *testing.B) {
 			if kind == Exclusive && n > 1 {
 				continue
 			}
-			b.Run(fmt.Sprintf("type=%s/consumers=%d/batch=100", kind, n), func(b *testing.B) {
-				exec := executor.New("bench")
-				defer exec.Close()
-				done := make(chan struct{})
-				exec.PostFunc(func() {
-					defer close(done)
-					benchmarkDispatch(b, exec, kind, n)
-				})
-				<-done
-			})
+			b.Run(fmt.Sprintf("type=%s/consumers=%d/batch=100", kind, n), func(b *testing.B) { benchmarkDispatch(b, kind, n, fewKeys) })
 		}
 	}
+	b.Run("type=Key_Shared/consumers=20/batch=100/keys=10000", func(b *testing.B) { benchmarkDispatch(b, KeyShared, 20, 10_000) })
 }
+
+// fewKeys is a number of keys whose state fits in the CPU's caches.
+const fewKeys = 1009
 
 // ackingSink acknowledges what it is given, later.
 type ackingSink struct {
@@ -186,26 +181,33 @@ func (s *ackingSink) Deliver(c *Consumer, ds []Delivery) {
 	}
 }
 
-func benchmarkDispatch(b *testing.B, exec *executor.Executor, kind SubType, consumers int) {
-	run := dispatchRound(b, exec, kind, consumers)
-	for range 100 {
-		run()
-	}
-	b.ReportAllocs()
-	for b.Loop() {
-		run()
-	}
-	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/roundSize, "ns/msg")
+func benchmarkDispatch(b *testing.B, kind SubType, consumers, keys int) {
+	exec := executor.New("bench")
+	defer exec.Close()
+	done := make(chan struct{})
+	exec.PostFunc(func() {
+		defer close(done)
+		run := dispatchRound(b, exec, kind, consumers, keys)
+		for range 100 {
+			run()
+		}
+		b.ReportAllocs()
+		for b.Loop() {
+			run()
+		}
+		b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/roundSize, "ns/msg")
+	})
+	<-done
 }
 
 // roundSize is the number of entries in a round.
 const roundSize = 100
 
 // dispatchRound returns a function that lets a subscription deliver a round of entries and acknowledges them.
-func dispatchRound(b testing.TB, exec *executor.Executor, kind SubType, consumers int) func() {
+func dispatchRound(b testing.TB, exec *executor.Executor, kind SubType, consumers, keys int) func() {
 	const size = roundSize
 	f := &endlessCursor{entries: make([]ledger.Entry, size)}
-	for i := range 1009 {
+	for i := range keys {
 		f.payloads = append(f.payloads, keyedPayload(b, fmt.Sprint("key", i), 1, 0))
 	}
 	s := newTestSubscription(exec, Options{ActiveConsumerFailoverDelay: -1}, newFakeCursor())
@@ -246,7 +248,7 @@ func TestDispatchAllocatesNothing(t *testing.T) {
 			if kind == Exclusive {
 				consumers = 1
 			}
-			run := dispatchRound(t, exec, kind, consumers)
+			run := dispatchRound(t, exec, kind, consumers, fewKeys)
 			for range 100 {
 				run()
 			}
