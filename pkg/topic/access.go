@@ -67,13 +67,13 @@ func (t *Topic) admit(r *ProducerRequest, old *Producer) error {
 		return fmt.Errorf("producer access mode %d: %w", r.AccessMode, ErrBadRequest)
 	case r.AccessMode == ProducerShared:
 		if a.holder != nil && a.holder != old {
-			return fmt.Errorf("%s has an exclusive producer: %w", t.text, ErrProducerBusy)
+			return fmt.Errorf("%s has an exclusive producer: %w", t.fullName, ErrProducerBusy)
 		}
 		return nil
 	case r.TopicEpoch>>ownerShift > uint64(t.env.Ledger.Epoch):
 		return fmt.Errorf("topic epoch %d was never given: %w", r.TopicEpoch, ErrBadRequest)
 	case r.TopicEpoch != 0 && r.TopicEpoch < a.epoch:
-		return fmt.Errorf("%q on %s has epoch %d, another got %d: %w", r.Name, t.text, r.TopicEpoch, a.epoch, ErrProducerFenced)
+		return fmt.Errorf("%q on %s has epoch %d, another got %d: %w", r.Name, t.fullName, r.TopicEpoch, a.epoch, ErrProducerFenced)
 	case others == 0:
 		return nil
 	case r.AccessMode == ProducerExclusiveWithFencing, a.holder != nil && r.TopicEpoch > a.epoch:
@@ -87,7 +87,7 @@ func (t *Topic) admit(r *ProducerRequest, old *Producer) error {
 	case r.AccessMode == ProducerWaitForExclusive:
 		return errWait
 	}
-	return fmt.Errorf("%s has other producers: %w", t.text, ErrProducerFenced)
+	return fmt.Errorf("%s has other producers: %w", t.fullName, ErrProducerFenced)
 }
 
 // grant makes a producer the only one, with an epoch of its own unless it has shown the latest.

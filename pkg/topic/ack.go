@@ -62,14 +62,14 @@ func (c *Consumer) Ack(r AckRequest) {
 	default:
 		s.ackCumulative(c, r.Positions[0], &r)
 	}
-	s.pump()
+	s.readMoreEntries()
 }
 
 func (s *subscription) ackIndividual(c *Consumer, r *AckRequest) {
 	s.deletes = s.deletes[:0]
 	var messages int64
 	var failed error
-	last, beyond := s.last(), 0
+	last, beyond := s.lastConfirmed(), 0
 	for i, p := range r.Positions {
 		if last.Less(p) || p.Entry < 0 {
 			beyond++
@@ -178,7 +178,7 @@ func (s *subscription) acked(c *Consumer, messages int64) {
 // ackCumulative acknowledges everything up to p, or up to the entry before p and a part of p. The Java client
 // names entry -1 for what lies before the first batch of a ledger.
 func (s *subscription) ackCumulative(c *Consumer, p ledger.Position, r *AckRequest) {
-	if last := s.last(); last.Less(p) || p.Entry < ledger.NoEntry {
+	if last := s.lastConfirmed(); last.Less(p) || p.Entry < ledger.NoEntry {
 		r.answer(fmt.Errorf("acknowledgement of %s, the last message is %s: %w", p, last, ErrBadRequest))
 		return
 	}
@@ -220,7 +220,7 @@ func (c *Consumer) Redeliver(positions []ledger.Position) {
 		return
 	case s.single():
 		if c == s.taker() {
-			s.startOver()
+			s.rewind()
 		}
 	case positions == nil:
 		for _, p := range c.pending.positions() {
@@ -233,14 +233,14 @@ func (c *Consumer) Redeliver(positions []ledger.Position) {
 			}
 		}
 	}
-	s.pump()
+	s.readMoreEntries()
 }
 
 func (s *subscription) giveBack(c *Consumer, p ledger.Position) {
 	e, _ := c.pending.get(p)
 	c.pending.delete(p)
 	s.unack(c, int64(e.messages))
-	s.putBack(p, waitingItem{hash: e.hash})
+	s.addToReplay(p, replayInfo{hash: e.hash})
 	s.letGo(e.hash)
 	s.again.counts[p]++
 }

@@ -5,18 +5,18 @@ const (
 	averageHistory = 0.9
 )
 
-// average is the mean number of messages per entry that a consumer was sent lately. It converts permits, which count
+// messagesPerEntry is the mean number of messages per entry that a consumer was sent lately. It converts permits, which count
 // messages, into entries, which reads count. Without it 1000 permits would read 1000 entries, and with batches of 1000
 // push a million messages at a client that asked for a thousand.
-type average struct {
+type messagesPerEntry struct {
 	value  float64
 	primed bool
 }
 
-func newAverage() average { return average{value: averageStart} }
+func newMessagesPerEntry() messagesPerEntry { return messagesPerEntry{value: averageStart} }
 
 // sample takes one send into account. The first replaces the start value.
-func (a *average) sample(messages, entries int) {
+func (a *messagesPerEntry) sample(messages, entries int) {
 	if entries == 0 {
 		return
 	}
@@ -29,7 +29,7 @@ func (a *average) sample(messages, entries int) {
 }
 
 // entries returns how many entries permits for so many messages are worth: at least one if there is any permit.
-func (a *average) entries(permits int64) int64 {
+func (a *messagesPerEntry) entries(permits int64) int64 {
 	if permits <= 0 {
 		return 0
 	}

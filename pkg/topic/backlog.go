@@ -56,10 +56,10 @@ func (s *subscription) readOldest(done func(millis int64)) {
 	}, func(error) { done(millis) })
 }
 
-// stored returns the log of a running topic that has one.
-func (t *Topic) stored() (*managedledger.ManagedLedger, error) {
+// managedLedger returns the log of a running topic that has one.
+func (t *Topic) managedLedger() (*managedledger.ManagedLedger, error) {
 	if t.managed == nil {
-		return nil, fmt.Errorf("%s: %w", t.text, errTransient)
+		return nil, fmt.Errorf("%s: %w", t.fullName, errNonPersistent)
 	}
 	return t.managed, t.ready()
 }
@@ -82,7 +82,7 @@ func (t *Topic) named(name string) ([]*subscription, error) {
 	case name == "":
 		return t.eachSubscription(false), nil
 	case s == nil || s.state != slotOpen:
-		return nil, fmt.Errorf("%q of %s: %w", name, t.text, ErrNoSubscription)
+		return nil, fmt.Errorf("%q of %s: %w", name, t.fullName, ErrNoSubscription)
 	default:
 		return []*subscription{s.sub}, nil
 	}
@@ -121,7 +121,7 @@ func ask[T any](t *Topic, subs []*subscription, do func(*subscription, func(T, e
 // askOne is ask of the subscription of a name.
 func askOne[T any](t *Topic, name string, do func(*subscription, func(T, error)), done func(T, error)) {
 	var none T
-	missing := fmt.Errorf("%q of %s: %w", name, t.text, ErrNoSubscription)
+	missing := fmt.Errorf("%q of %s: %w", name, t.fullName, ErrNoSubscription)
 	subs, err := t.named(name)
 	if err != nil || name == "" {
 		done(none, cmp.Or(err, missing))
@@ -144,7 +144,7 @@ func (t *Topic) tell(subs []*subscription, do func(*subscription, func(error)), 
 
 // move is tell of the subscriptions that named returns, in a topic that stores messages.
 func (t *Topic) move(name string, do func(*subscription, func(error)), done func(error)) {
-	_, transient := t.stored()
+	_, transient := t.managedLedger()
 	subs, err := t.named(name)
 	if err = cmp.Or(transient, err); err != nil {
 		done(err)

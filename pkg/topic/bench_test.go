@@ -212,7 +212,7 @@ func dispatchRound(b testing.TB, exec *executor.Executor, kind SubType, consumer
 	}
 	s := newTestSubscription(exec, Options{ActiveConsumerFailoverDelay: -1}, newFakeCursor())
 	s.cursor = f
-	s.last = func() ledger.Position { return ledger.Position{Ledger: 1, Entry: ledger.EntryID(f.end)} }
+	s.lastConfirmed = func() ledger.Position { return ledger.Position{Ledger: 1, Entry: ledger.EntryID(f.end)} }
 	sinks := make([]*ackingSink, consumers)
 	cs := make([]*Consumer, consumers)
 	for i := range sinks {

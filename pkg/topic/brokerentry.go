@@ -57,7 +57,7 @@ func (t *Topic) recoverNumbering(done func(error)) {
 		done(nil)
 		return
 	}
-	t.readEntry(last, func(payload []byte) {
+	t.inspectEntry(last, func(payload []byte) {
 		var section protocol.Section
 		var entry protocol.BrokerEntry
 		if section.Parse(payload) == nil && entry.Parse(section.BrokerEntry) == nil && entry.HasIndex {
@@ -66,8 +66,8 @@ func (t *Topic) recoverNumbering(done func(error)) {
 	}, done)
 }
 
-// readEntry reads one entry, of which look may keep nothing. done on the topic's executor.
-func (t *Topic) readEntry(at ledger.Position, look func(payload []byte), done func(error)) {
+// inspectEntry reads one entry, of which look may keep nothing. done on the topic's executor.
+func (t *Topic) inspectEntry(at ledger.Position, look func(payload []byte), done func(error)) {
 	t.log.OpenCursor(managedledger.CursorOptions{
 		Name: t.env.Names.Next(), Initial: at, Inclusive: true, Executor: t.exec,
 	}, func(c *managedledger.Cursor, err error) {

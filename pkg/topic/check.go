@@ -29,13 +29,13 @@ func (s *subscription) check() {
 // counted as one that has: its Resume is on its way.
 func (s *subscription) stalls() bool {
 	deaf := s.deaf()
-	return !s.moving() && s.why() == "" && s.deaf() >= deaf
+	return !s.moving() && s.blockedReason() == "" && s.deaf() >= deaf
 }
 
 // deaf is how many consumers had no room when they were last asked.
 func (s *subscription) deaf() (n int) {
 	for _, c := range s.consumers {
-		if c.deaf {
+		if c.sinkFull {
 			n++
 		}
 	}
@@ -48,7 +48,7 @@ func (s *subscription) moving() bool {
 }
 
 // check compares the holders and queues with what the consumers have.
-func (k *keyed) check(cs []*Consumer) {
+func (k *keyDispatcher) check(cs []*Consumer) {
 	held := map[keyHash]holding{}
 	for _, c := range cs {
 		for p, e := range c.pending.all() {
@@ -57,27 +57,27 @@ func (k *keyed) check(cs []*Consumer) {
 				continue
 			}
 			has, ok := held[e.hash]
-			invariant.Assert(!ok || has.by == c, "hash %d is unacknowledged at two consumers", e.hash)
-			held[e.hash] = holding{c, has.n + 1}
+			invariant.Assert(!ok || has.holder == c, "hash %d is unacknowledged at two consumers", e.hash)
+			held[e.hash] = holding{c, has.pending + 1}
 		}
 	}
 	holders, sum := 0, 0
 	k.states.each(func(h keyHash, has keyState) {
-		if has.n > 0 {
+		if has.pending > 0 {
 			holders++
-			invariant.Assert(has.holding == held[h], "hash %d has %d entries unacknowledged, %d are known", h, held[h].n, has.n)
+			invariant.Assert(has.holding == held[h], "hash %d has %d entries unacknowledged, %d are known", h, held[h].pending, has.pending)
 		}
 		q := has.queue
 		if q == nil {
 			return
 		}
-		sum += q.n
+		sum += q.waiting
 		owner := k.spans.owner(h)
 		invariant.Assert(q.owner == owner, "hash %d has another owner than its queue", h)
-		free := q.n > 0 && owner != nil && (has.n == 0 || has.by == owner)
-		invariant.Assert(!free || q.lined || k.timer != nil, "hash %d could be delivered and is not lined up", h)
-		invariant.Assert(!q.lined || owner != nil, "hash %d is lined up at nobody", h)
+		free := q.waiting > 0 && owner != nil && (has.pending == 0 || has.holder == owner)
+		invariant.Assert(!free || q.scheduled || k.timer != nil, "hash %d could be delivered and is not lined up", h)
+		invariant.Assert(!q.scheduled || owner != nil, "hash %d is lined up at nobody", h)
 	})
 	invariant.Assert(len(held) == holders, "%d hashes have holders, %d are known", len(held), holders)
-	invariant.Assert(sum == k.wait.len() && k.wait.check(), "%d entries wait, queues have %d", k.wait.len(), sum)
+	invariant.Assert(sum == k.waiting.len() && k.waiting.check(), "%d entries wait, queues have %d", k.waiting.len(), sum)
 }

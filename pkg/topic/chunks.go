@@ -23,8 +23,8 @@ func newChunk(md *protocol.Metadata) chunk {
 	return chunk{message: max(1, h.Sum64()), first: md.ChunkID == 0, last: md.ChunkID == md.Chunks-1}
 }
 
-// chunking is the chunked messages of which a part is delivered.
-type chunking struct {
+// chunkTracker is the chunked messages of which a part is delivered.
+type chunkTracker struct {
 	open    map[uint64]openMessage
 	parked  map[*Consumer]*replaySet // none is empty
 	pruneAt int
@@ -35,15 +35,15 @@ type openMessage struct {
 	latest   ledger.Position // delivered
 }
 
-// dropped reports that the consumer has given its chunks back, or has acknowledged them without the last one.
-func (m openMessage) dropped() bool {
+// abandoned reports that the consumer has given its chunks back, or has acknowledged them without the last one.
+func (m openMessage) abandoned() bool {
 	_, pending := m.consumer.pending.get(m.latest)
 	return !pending
 }
 
 // dispatchChunk gives a chunk to the consumer of its message, or lets it wait.
-func (s *subscription) dispatchChunk(e *ledger.Entry, it item) {
-	if m, ok := s.chunks.open[it.chunk.message]; ok && it.chunk.first && m.dropped() { // any consumer may begin it anew
+func (s *subscription) dispatchChunk(e *ledger.Entry, it entryInfo) {
+	if m, ok := s.chunks.open[it.chunk.message]; ok && it.chunk.first && m.abandoned() { // any consumer may begin it anew
 		delete(s.chunks.open, it.chunk.message)
 		s.chunks.unparkAll(m.consumer, &s.again.replay)
 	}
@@ -64,11 +64,11 @@ func (s *subscription) dispatchChunk(e *ledger.Entry, it item) {
 		e.Payload.Release()
 		return
 	}
-	s.give(c, e, it)
-	s.chunks.given(c, p, it.chunk)
+	s.addDelivery(c, e, it)
+	s.chunks.delivered(c, p, it.chunk)
 }
 
-func (k *chunking) park(c *Consumer, p ledger.Position) {
+func (k *chunkTracker) park(c *Consumer, p ledger.Position) {
 	if k.parked == nil {
 		k.parked = map[*Consumer]*replaySet{}
 	}
@@ -78,9 +78,9 @@ func (k *chunking) park(c *Consumer, p ledger.Position) {
 	k.parked[c].add(p)
 }
 
-// given notes who has a chunk. A producer that dies leaves a message open; it is forgotten once the client has dropped
+// delivered notes who has a chunk. A producer that dies leaves a message open; it is forgotten once the client has dropped
 // its chunks by acknowledging them.
-func (k *chunking) given(c *Consumer, p ledger.Position, part chunk) {
+func (k *chunkTracker) delivered(c *Consumer, p ledger.Position, part chunk) {
 	const least = 1024
 	if part.last {
 		delete(k.open, part.message)
@@ -90,14 +90,14 @@ func (k *chunking) given(c *Consumer, p ledger.Position, part chunk) {
 		k.open = map[uint64]openMessage{}
 	}
 	if len(k.open) >= least+k.pruneAt {
-		maps.DeleteFunc(k.open, func(_ uint64, m openMessage) bool { return m.dropped() })
+		maps.DeleteFunc(k.open, func(_ uint64, m openMessage) bool { return m.abandoned() })
 		k.pruneAt = 2 * len(k.open)
 	}
 	k.open[part.message] = openMessage{c, p}
 }
 
 // unpark moves a consumer's first n parked chunks to the replay set.
-func (k *chunking) unpark(c *Consumer, n int, replay *replaySet) {
+func (k *chunkTracker) unpark(c *Consumer, n int, replay *replaySet) {
 	for _, p := range k.parked[c].take(nil, n) {
 		replay.add(p)
 	}
@@ -119,12 +119,12 @@ func (s *subscription) serveChunks() {
 }
 
 // leave frees the messages of a consumer that has gone, and reports whether chunks waited for it.
-func (k *chunking) leave(c *Consumer, replay *replaySet) bool {
+func (k *chunkTracker) leave(c *Consumer, replay *replaySet) bool {
 	maps.DeleteFunc(k.open, func(_ uint64, m openMessage) bool { return m.consumer == c })
 	return k.unparkAll(c, replay)
 }
 
-func (k *chunking) unparkAll(c *Consumer, replay *replaySet) bool {
+func (k *chunkTracker) unparkAll(c *Consumer, replay *replaySet) bool {
 	parked := k.parked[c]
 	if parked != nil {
 		k.unpark(c, parked.len(), replay)

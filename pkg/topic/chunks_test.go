@@ -142,11 +142,11 @@ func (r *chunkRun) receive() {
 
 // Messages whose producers died are forgotten; one of which the consumer still has chunks is not.
 func TestAbandonedChunks(t *testing.T) {
-	var k chunking
+	var k chunkTracker
 	c, kept := &Consumer{}, ledger.Position{Ledger: 1}
 	c.pending.set(kept, pendingEntry{messages: 1})
 	for i := range 10_000 {
-		k.given(c, ledger.Position{Ledger: 1, Entry: ledger.EntryID(i)}, chunk{message: uint64(1 + i), first: true})
+		k.delivered(c, ledger.Position{Ledger: 1, Entry: ledger.EntryID(i)}, chunk{message: uint64(1 + i), first: true})
 	}
 	if len(k.open) > 2000 || k.open[1].consumer != c {
 		t.Errorf("%d messages are open; the first: %+v", len(k.open), k.open[1])

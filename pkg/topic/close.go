@@ -13,14 +13,14 @@ import (
 const drainTimeout = 2 * time.Second
 
 type closing struct {
-	done     []func(error)
-	timer    *executor.Timer
-	deadline bool
-	cursors  int // being closed
-	errs     []error
-	logging  bool // the managed ledger is being closed
-	lost     error
-	remove   bool // the topic is to be deleted
+	done       []func(error)
+	timer      *executor.Timer
+	timedOut   bool
+	cursors    int // being closed
+	errs       []error
+	closingLog bool // the managed ledger is being closed
+	lost       error
+	remove     bool // the topic is to be deleted
 
 	requests map[*func(error)]bool // see untilClosed
 }
@@ -41,7 +41,7 @@ func (t *Topic) Close(done func(error)) {
 			(*done)(ErrNotReady)
 		}
 		t.closing.timer = t.exec.After(drainTimeout, executor.Func(func() {
-			t.closing.deadline = true
+			t.closing.timedOut = true
 			t.advanceClose()
 		}))
 	}
@@ -72,7 +72,7 @@ func (t *Topic) lost(err error) {
 func (t *Topic) advanceClose() {
 	switch t.state {
 	case draining:
-		if t.pub.pending.len() > 0 && !t.closing.deadline && t.closing.lost == nil {
+		if t.pub.pending.len() > 0 && !t.closing.timedOut && t.closing.lost == nil {
 			return
 		}
 		for _, s := range t.slots {
@@ -89,10 +89,10 @@ func (t *Topic) advanceClose() {
 		t.closeDedup()
 		t.advanceClose()
 	case ending:
-		if t.closing.cursors > 0 || t.closing.logging || t.dedup != nil && t.dedup.snapshot.writing {
+		if t.closing.cursors > 0 || t.closing.closingLog || t.dedup != nil && t.dedup.snapshot.writing {
 			return
 		}
-		t.closing.logging = true
+		t.closing.closingLog = true
 		end := t.log.Close
 		if t.closing.remove {
 			end = t.log.Delete

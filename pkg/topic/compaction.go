@@ -38,7 +38,7 @@ func (t *Topic) BeginCompaction() (*managedledger.ManagedLedger, error) {
 	if t.compactions.Running {
 		return nil, ErrCompacting
 	}
-	m, err := t.stored()
+	m, err := t.managedLedger()
 	t.compactions.Running = err == nil
 	return m, err
 }
@@ -60,7 +60,7 @@ func (t *Topic) EndCompaction(work CompactionWork, err error) {
 
 // CompactionDue reports that more than CompactionThreshold bytes have come since the last compaction.
 func (t *Topic) CompactionDue() bool {
-	m, err := t.stored()
+	m, err := t.managedLedger()
 	if err != nil || t.opts.CompactionThreshold <= 0 {
 		return false
 	}
@@ -72,8 +72,8 @@ func (t *Topic) CompactionDue() bool {
 	return m.BytesAfter(horizon) > t.opts.CompactionThreshold
 }
 
-// keepsKeys reports that compaction has, or will have, messages that are to stay whether or not anybody uses the topic.
-func (t *Topic) keepsKeys() bool {
+// retainsCompacted reports that compaction has, or will have, messages that are to stay whether or not anybody uses the topic.
+func (t *Topic) retainsCompacted() bool {
 	return t.managed != nil && (t.managed.Compacted() != nil || t.compactions.Running ||
 		t.opts.CompactionThreshold > 0 && t.LastConfirmed().Entry != ledger.NoEntry)
 }

@@ -20,7 +20,7 @@ func (t *Topic) Configure(o Options) {
 		t.managed.AwaitCompaction(next.CompactionThreshold > 0)
 	}
 	t.scheduleChecks()
-	t.rate = changed(t.rate, next.DispatchRatePerTopic)
+	t.rate = withRate(t.rate, next.DispatchRatePerTopic)
 	shared := t.rate
 	for _, s := range t.slots {
 		s.sub.exec.PostFunc(func() { s.sub.configure(&next, shared) })
@@ -74,23 +74,23 @@ func (s *subscription) configure(o *Options, shared *RateLimit) {
 	if s.keys != nil {
 		s.keys.opts = o
 	}
-	if !s.transient && !before.sameRates(o, s.name) {
+	if !s.nonPersistent && !before.sameRates(o, s.name) {
 		s.changeRates(shared)
 	}
 	for _, c := range s.consumers {
-		c.blocked = reaches(c.unacked, o.MaxUnackedMessagesPerConsumer)
+		c.blocked = atLimit(c.unacked, o.MaxUnackedMessagesPerConsumer)
 	}
-	s.share.blocked = reaches(s.share.unacked, o.MaxUnackedMessagesPerSubscription)
+	s.share.blocked = atLimit(s.share.unacked, o.MaxUnackedMessagesPerSubscription)
 	if len(s.consumers) > 0 { // else there may be no cursor yet
-		s.pump()
+		s.readMoreEntries()
 	}
 }
 
-// reaches reports that n messages are as many as a limit, -1 for none, allows.
-func reaches(n int64, limit int) bool { return limit > 0 && n >= int64(limit) }
+// atLimit reports that n messages are as many as a limit, -1 for none, allows.
+func atLimit(n int64, limit int) bool { return limit > 0 && n >= int64(limit) }
 
-// changed gives a limit another rate; there is none, nil, as long as there was no rate.
-func changed(l *RateLimit, r MaxRate) *RateLimit {
+// withRate gives a limit another rate; there is none, nil, as long as there was no rate.
+func withRate(l *RateLimit, r MaxRate) *RateLimit {
 	if l == nil {
 		return newDispatchLimit(r)
 	}
@@ -109,7 +109,7 @@ func (s *subscription) changeRates(shared *RateLimit) {
 		return
 	}
 	r := s.rates
-	r.own = changed(r.own, s.opts.rateOf(s.name))
+	r.own = withRate(r.own, s.opts.rateOf(s.name))
 	r.shared = shared
 	r.reserved.messages, r.reserved.bytes = 0, 0
 	r.backlogOnly = s.opts.DispatchThrottlingOnlyOfBacklog

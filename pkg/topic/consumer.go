@@ -19,25 +19,25 @@ type Consumer struct {
 	ConnectedSince time.Time
 	Sink           Sink
 
-	sub      *subscription
-	closed   bool
-	answered bool // its client's request
-	told     notice
-	filter   *keyFilter // nil: it takes every entry
-	toldEnd  bool
-	epoch    *uint64 // replaced, never changed
+	sub         *subscription
+	closed      bool
+	confirmed   bool // its client's request
+	notified    activeNotice
+	filter      *keyFilter // nil: it takes every entry
+	notifiedEnd bool
+	epoch       *uint64 // replaced, never changed
 
 	// INVARIANT: permits = granted − delivered; both only grow.
 	granted, delivered int64
-	average            average
+	perEntry           messagesPerEntry
 
-	pending  pendingSet      // delivered and unacknowledged; shared only
-	unacked  int64           // messages in pending
-	blocked  bool            // too many of them
-	deaf     bool            // its Sink took nothing when it was last asked
-	served   int64           // turn in which it was last served
-	distance int32           // failover: from the topic's place on the ring, see ringDistance
-	lined    ring[*keyQueue] // key_shared: entries that wait and could be delivered
+	pending      pendingSet      // delivered and unacknowledged; shared only
+	unacked      int64           // messages in pending
+	blocked      bool            // too many of them
+	sinkFull     bool            // its Sink took nothing when it was last asked
+	lastTurn     int64           // turn in which it was last served
+	ringDistance int32           // failover: from the topic's place on the ring, see ringDistance
+	keyQueues    ring[*keyQueue] // key_shared: entries that wait and could be delivered
 
 	out       []Delivery // being gathered
 	outMsgs   int
@@ -52,7 +52,7 @@ func newConsumer(s *subscription, r *SubscribeRequest) *Consumer {
 	return &Consumer{
 		ID: r.ConsumerID, Name: r.ConsumerName, Type: r.Type, PriorityLevel: r.PriorityLevel, Metadata: r.Metadata,
 		Address: r.Address, ClientVersion: r.ClientVersion, ConnectedSince: time.Now(), Sink: r.Sink,
-		sub: s, average: newAverage(), epoch: r.Epoch, filter: newKeyFilter(r), readCompacted: r.ReadCompacted,
+		sub: s, perEntry: newMessagesPerEntry(), epoch: r.Epoch, filter: newKeyFilter(r), readCompacted: r.ReadCompacted,
 	}
 }
 
@@ -89,17 +89,17 @@ func (c *Consumer) Flow(n uint32) {
 	}
 	c.granted += int64(n)
 	now := time.Now()
-	c.counts.flows.note(now)
-	c.sub.counts.flows.note(now)
-	c.sub.pump()
+	c.counts.flows.record(now)
+	c.sub.counts.flows.record(now)
+	c.sub.readMoreEntries()
 }
 
 // Resume says that the consumer's Sink has become writable again.
 func (c *Consumer) Resume() {
 	c.sub.exec.AssertCurrent()
-	c.deaf = false
+	c.sinkFull = false
 	if !c.closed {
-		c.sub.pump()
+		c.sub.readMoreEntries()
 	}
 }
 
@@ -143,6 +143,6 @@ func (c *Consumer) ready() bool { return c.budget() > 0 && c.room() > 0 }
 // room asks the Sink how much it takes, and remembers when that is nothing: then Resume follows.
 func (c *Consumer) room() int {
 	n := c.Sink.Room()
-	c.deaf = n == 0
+	c.sinkFull = n == 0
 	return n
 }

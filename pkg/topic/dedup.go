@@ -7,23 +7,23 @@ import (
 	"geminga/pkg/protocol"
 )
 
-// mark is a place in a producer's sequence: sequence ids grow from message to message; the chunks of one large message
+// sequenceMark is a place in a producer's sequence: sequence ids grow from message to message; the chunks of one large message
 // share one id and grow by chunk. A message that is not chunked, or is the last chunk, has the chunk whole.
-type mark struct {
+type sequenceMark struct {
 	sequence int64
 	chunk    int32
 }
 
-const whole = math.MaxInt32
+const lastChunk = math.MaxInt32
 
 // noMark is before all marks.
-var noMark = mark{-1, whole}
+var noMark = sequenceMark{-1, lastChunk}
 
-func (m mark) less(o mark) bool {
+func (m sequenceMark) less(o sequenceMark) bool {
 	return m.sequence < o.sequence || m.sequence == o.sequence && m.chunk < o.chunk
 }
 
-func max2(a, b mark) mark {
+func laterMark(a, b sequenceMark) sequenceMark {
 	if a.less(b) {
 		return b
 	}
@@ -36,9 +36,9 @@ func max2(a, b mark) mark {
 // resend of it is neither stored again nor answered at once, but answered when everything before it is stored.
 type dedupProducer struct {
 	name      string
-	pushed    mark // highest that was added to the log
-	persisted mark // highest that is stored
-	connected int  // registrations
+	pushed    sequenceMark // highest that was added to the log
+	persisted sequenceMark // highest that is stored
+	connected int          // registrations
 	active    time.Time
 }
 
@@ -73,11 +73,11 @@ func (d *dedup) disconnect(p *dedupProducer) {
 // seen reports that the message was pushed before; else it is pushed now. f.mark becomes the message's mark.
 func (d *dedup) seen(m *Message, f *inFlight) bool {
 	p := m.Producer.dedup
-	first := mark{int64(m.SequenceID), whole}
+	first := sequenceMark{int64(m.SequenceID), lastChunk}
 	if m.Chunk {
 		first.chunk = chunkOf(m.Payload.Data)
 	}
-	f.mark = mark{max(first.sequence, int64(m.HighestSequenceID)), first.chunk}
+	f.mark = sequenceMark{max(first.sequence, int64(m.HighestSequenceID)), first.chunk}
 	if !p.pushed.less(first) {
 		return true
 	}
@@ -96,8 +96,8 @@ func (d *dedup) recovered(payload []byte, now time.Time) {
 	if p == nil {
 		p = d.get(string(md.ProducerName))
 	}
-	m := mark{max(int64(md.SequenceID), int64(md.HighestSequenceID)), chunkMark(&md)}
-	p.pushed, p.persisted = max2(p.pushed, m), max2(p.persisted, m)
+	m := sequenceMark{max(int64(md.SequenceID), int64(md.HighestSequenceID)), chunkMark(&md)}
+	p.pushed, p.persisted = laterMark(p.pushed, m), laterMark(p.persisted, m)
 	p.active = now
 }
 
@@ -105,20 +105,20 @@ func chunkOf(payload []byte) int32 {
 	var s protocol.Section
 	var md protocol.Metadata
 	if s.Parse(payload) != nil || md.Parse(s.Metadata) != nil {
-		return whole
+		return lastChunk
 	}
 	return chunkMark(&md)
 }
 
 func chunkMark(md *protocol.Metadata) int32 {
 	if md.Chunks == 0 || md.ChunkID >= md.Chunks-1 {
-		return whole
+		return lastChunk
 	}
 	return md.ChunkID
 }
 
-// forget drops names that have been gone for long.
-func (d *dedup) forget(before time.Time) {
+// removeInactive drops names that have been gone for long.
+func (d *dedup) removeInactive(before time.Time) {
 	for name, p := range d.producers {
 		if p.connected == 0 && p.active.Before(before) && p.pushed == p.persisted {
 			delete(d.producers, name)

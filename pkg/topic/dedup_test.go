@@ -162,10 +162,10 @@ func TestSnapshotCodec(t *testing.T) {
 	d.snapshot.position = ledger.Position{Ledger: 12, Entry: 34}
 	for i := range 50 {
 		p := d.get(fmt.Sprintf("producer-%d", i))
-		p.persisted = mark{int64(i * 1000), whole}
+		p.persisted = sequenceMark{int64(i * 1000), lastChunk}
 		p.active = now.Add(-time.Duration(i) * time.Second)
 	}
-	d.get("chunked").persisted = mark{7, 3}
+	d.get("chunked").persisted = sequenceMark{7, 3}
 	d.get("chunked").active = now
 	d.get("fresh") // nothing stored: not in the snapshot
 	b := d.encode(now, 1000)
@@ -208,9 +208,9 @@ func TestForgetProducers(t *testing.T) {
 	d := newDedup()
 	d.get("old").active = now.Add(-time.Hour)
 	d.get("connected").connected = 1
-	d.get("in flight").pushed = mark{1, whole}
+	d.get("in flight").pushed = sequenceMark{1, lastChunk}
 	d.get("recent").active = now
-	d.forget(now.Add(-time.Minute))
+	d.removeInactive(now.Add(-time.Minute))
 	equal(t, "left", slices.Sorted(maps.Keys(d.producers)), []string{"connected", "in flight", "recent"})
 }
 

@@ -7,7 +7,7 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// delays are the entries of a Shared or Key_Shared subscription that have been read before their time (deliver_at_time).
+// delayTracker are the entries of a Shared or Key_Shared subscription that have been read before their time (deliver_at_time).
 // They wait here, each one 24 bytes, ordered by their times, while reads go on behind them; so none that is due waits for
 // one that is not. When it is due and somebody can take it, an entry goes to those that are to be read again.
 //
@@ -19,7 +19,7 @@ import (
 // millisecond; else it fires on whole ticks of the clock, so that many entries share one.
 //
 // An entry that is acknowledged while it is here is found out when its time has come.
-type delays struct {
+type delayTracker struct {
 	heap    delayHeap
 	run     int // entries of the last read ahead that were early
 	timer   *executor.Timer
@@ -27,17 +27,17 @@ type delays struct {
 	onTimer executor.Task
 }
 
-// delayed is an entry that waits for its time.
-type delayed struct {
+// delayedEntry is an entry that waits for its time.
+type delayedEntry struct {
 	due uint64 // ms since 1970, shifted by 16 bits; below them the hash of its key
 	at  ledger.Position
 }
 
 const latestDue = 1<<48 - 1 // ms
 
-func (d *delayed) millis() int64 { return int64(d.due >> 16) }
+func (d *delayedEntry) millis() int64 { return int64(d.due >> 16) }
 
-func (d *delayed) before(o *delayed) bool {
+func (d *delayedEntry) before(o *delayedEntry) bool {
 	if a, b := d.due>>16, o.due>>16; a != b {
 		return a < b
 	}
@@ -47,31 +47,31 @@ func (d *delayed) before(o *delayed) bool {
 func (s *subscription) setUpDelays() {
 	s.delays.onTimer = executor.Func(func() {
 		s.delays.timer = nil
-		s.pump()
+		s.readMoreEntries()
 	})
 }
 
 // early reports that an entry with a time of delivery, which has been read ahead, is not due at now.
-func (s *subscription) early(it item, now time.Time) bool {
+func (s *subscription) early(it entryInfo, now time.Time) bool {
 	return !s.opts.DelayedDeliveryDisabled && !s.single() && it.deliverAt > now.UnixMilli()
 }
 
 // delay lets an entry wait for its time.
-func (s *subscription) delay(p ledger.Position, it item) {
-	s.delays.heap.push(delayed{uint64(min(it.deliverAt, latestDue))<<16 | uint64(it.hash), p})
+func (s *subscription) delay(p ledger.Position, it entryInfo) {
+	s.delays.heap.push(delayedEntry{uint64(min(it.deliverAt, latestDue))<<16 | uint64(it.hash), p})
 }
 
 // serveDelays lets go what is due, as much as may wait for consumers, and sees to it that the rest is not forgotten.
 func (s *subscription) serveDelays() {
 	d := &s.delays
 	if len(d.heap) == 0 || s.full() || s.demand().Entries == 0 {
-		return // whatever makes demand or unblocks calls pump
+		return // whatever makes demand or unblocks calls readMoreEntries
 	}
 	now := time.Now()
 	for len(d.heap) > 0 && d.heap[0].millis() <= now.UnixMilli() && !s.manyWait() {
 		e := d.heap.pop()
 		if !s.cursor.IsDeleted(e.at) {
-			s.putBack(e.at, waitingItem{hash: keyHash(e.due)})
+			s.addToReplay(e.at, replayInfo{hash: keyHash(e.due)})
 		}
 	}
 	d.arm(s, now)
@@ -80,13 +80,13 @@ func (s *subscription) serveDelays() {
 // manyWait reports that enough entries can be read again.
 func (s *subscription) manyWait() bool {
 	if s.keys != nil {
-		return s.keys.full(len(s.consumers))
+		return s.keys.lookAheadFull(len(s.consumers))
 	}
 	return s.again.replay.len() >= s.opts.DispatcherMaxReadBatchSize
 }
 
 // arm sets the timer for the first entry that is not due.
-func (d *delays) arm(s *subscription, now time.Time) {
+func (d *delayTracker) arm(s *subscription, now time.Time) {
 	if len(d.heap) == 0 {
 		return
 	}
@@ -109,7 +109,7 @@ func (d *delays) arm(s *subscription, now time.Time) {
 }
 
 // clear forgets everything: it will be read again, or nobody wants it.
-func (d *delays) clear() {
+func (d *delayTracker) clear() {
 	d.heap, d.run = nil, 0
 	if d.timer != nil {
 		d.timer.Stop()
@@ -118,12 +118,12 @@ func (d *delays) clear() {
 }
 
 // more is how many entries to read ahead when n are wanted: where entries are early, most of them will not be delivered.
-func (d *delays) more(n, most int) int { return min(max(n, 2*d.run), most) }
+func (d *delayTracker) more(n, most int) int { return min(max(n, 2*d.run), most) }
 
 // delayHeap has the entry that is due first at its root, entries of one time in their order.
-type delayHeap []delayed
+type delayHeap []delayedEntry
 
-func (h *delayHeap) push(e delayed) {
+func (h *delayHeap) push(e delayedEntry) {
 	s := append(*h, e)
 	*h = s
 	i := len(s) - 1
@@ -139,7 +139,7 @@ func (h *delayHeap) push(e delayed) {
 }
 
 // pop returns the first entry; the heap must not be empty. Memory of a heap that was much larger is let go.
-func (h *delayHeap) pop() delayed {
+func (h *delayHeap) pop() delayedEntry {
 	s := *h
 	first, e := s[0], s[len(s)-1]
 	s = s[:len(s)-1]

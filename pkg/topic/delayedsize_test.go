@@ -30,7 +30,7 @@ func TestDelayedTickLooksAtOne(t *testing.T) {
 			f.next = 1 // all are this one
 			due := time.Now().Add(time.Hour).UnixMilli()
 			for range waiting {
-				s.delay(f.at(0), item{deliverAt: due})
+				s.delay(f.at(0), entryInfo{deliverAt: due})
 			}
 			for i := range s.delays.heap[1:] {
 				s.delays.heap[1+i].due = 0
@@ -67,7 +67,7 @@ func BenchmarkDelayedMemory(b *testing.B) {
 				before := heapInUse()
 				due := time.Now().Add(time.Hour).UnixMilli()
 				for i := range n {
-					s.delay(f.at(i), item{deliverAt: due + int64(i*7919%n)})
+					s.delay(f.at(i), entryInfo{deliverAt: due + int64(i*7919%n)})
 				}
 				b.ReportMetric(float64(heapInUse()-before)/float64(n), "B/message")
 				runtime.KeepAlive(s)

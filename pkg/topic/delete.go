@@ -18,7 +18,7 @@ func (t *Topic) Delete(force bool, done func(error)) {
 		return
 	}
 	if !force && t.InUse() {
-		done(fmt.Errorf("%s: %w", t.text, ErrInUse))
+		done(fmt.Errorf("%s: %w", t.fullName, ErrInUse))
 		return
 	}
 	t.closing.remove = true
@@ -49,7 +49,7 @@ func (t *Topic) ReadEntry(p ledger.Position, done func(payload []byte, err error
 		return
 	}
 	if !t.log.Exists(p) {
-		done(nil, fmt.Errorf("%s of %s: %w", p, t.text, ErrNoEntry))
+		done(nil, fmt.Errorf("%s of %s: %w", p, t.fullName, ErrNoEntry))
 		return
 	}
 	t.log.OpenCursor(managedledger.CursorOptions{
@@ -61,7 +61,7 @@ func (t *Topic) ReadEntry(p ledger.Position, done func(payload []byte, err error
 		}
 		c.ReadAt([]ledger.Position{p}, func(entries []ledger.Entry, err error) {
 			if err == nil && len(entries) == 0 {
-				err = fmt.Errorf("%s of %s: %w", p, t.text, ErrNoEntry)
+				err = fmt.Errorf("%s of %s: %w", p, t.fullName, ErrNoEntry)
 			}
 			if err != nil {
 				done(nil, err)

@@ -12,7 +12,7 @@ import (
 // somebody can: entries are not held, because they pin memory that is counted elsewhere.
 //
 // Entries of a replay read have been looked into before; known says what was seen, in the order of positions.
-func (s *subscription) dispatch(entries []ledger.Entry, replayed bool, known []keyEntry) {
+func (s *subscription) dispatch(entries []ledger.Entry, replayed bool, known []replayEntry) {
 	s.share.left = 0 // a new round starts with the next consumer
 	var bytes, early int
 	var now time.Time
@@ -24,8 +24,8 @@ func (s *subscription) dispatch(entries []ledger.Entry, replayed bool, known []k
 			e.Payload.Release()
 			continue
 		}
-		var it item
-		if it, known = recall(known, e.Position); it.messages == 0 {
+		var it entryInfo
+		if it, known = knownInfo(known, e.Position); it.messages == 0 {
 			it = s.inspect(e.Payload.Data)
 		}
 		if it.deliverAt > 0 && !replayed {
@@ -50,12 +50,12 @@ func (s *subscription) dispatch(entries []ledger.Entry, replayed bool, known []k
 	}
 	if len(entries) > 0 {
 		s.read.bytes.sample(float64(bytes) / float64(len(entries)))
-		s.handOver()
+		s.flushDeliveries()
 	}
 }
 
 // route gives an entry to a consumer, lets it wait, or passes over it.
-func (s *subscription) route(e *ledger.Entry, it item) {
+func (s *subscription) route(e *ledger.Entry, it entryInfo) {
 	if it.chunk.message != 0 {
 		s.dispatchChunk(e, it)
 		return
@@ -64,13 +64,13 @@ func (s *subscription) route(e *ledger.Entry, it item) {
 	case c == nil && s.managed != nil && s.managed.Unread(e.Position):
 		e.Payload.Release()
 	case c == nil:
-		s.putBack(e.Position, waitingItem{it.hash, it.messages})
+		s.addToReplay(e.Position, replayInfo{it.hash, it.messages})
 		e.Payload.Release()
 		s.aside = append(s.aside, e.Position)
 	case c.filter != nil && !c.filter.takes(e.Payload.Data):
 		e.Payload.Release()
 	default:
-		s.give(c, e, it)
+		s.addDelivery(c, e, it)
 	}
 }
 
@@ -97,21 +97,21 @@ func (s *subscription) choose(p ledger.Position, h keyHash) *Consumer {
 		if best != nil && c.PriorityLevel > best.PriorityLevel {
 			break
 		}
-		if (best == nil || c.served < best.served) && c.ready() {
+		if (best == nil || c.lastTurn < best.lastTurn) && c.ready() {
 			best = c
 		}
 	}
 	s.share.turn = best
 	if best != nil {
 		s.share.clock++
-		best.served = s.share.clock
+		best.lastTurn = s.share.clock
 		s.share.left = s.opts.DispatcherMaxRoundRobinBatchSize - 1
 	}
 	return best
 }
 
-// give adds an entry to what the consumer will be handed.
-func (s *subscription) give(c *Consumer, e *ledger.Entry, it item) {
+// addDelivery adds an entry to what the consumer will be handed.
+func (s *subscription) addDelivery(c *Consumer, e *ledger.Entry, it entryInfo) {
 	messages := it.messages
 	acked := ackSet(s.cursor.Part(e.Position))
 	if acked != nil {
@@ -130,7 +130,7 @@ func (s *subscription) give(c *Consumer, e *ledger.Entry, it item) {
 	if s.again.highest.Less(e.Position) {
 		s.again.highest = e.Position
 	}
-	if !s.single() && !s.transient {
+	if !s.single() && !s.nonPersistent {
 		if it.chunk.message != 0 && !it.chunk.last {
 			messages = 0 // a consumer that is blocked in the middle of a message has nothing to acknowledge
 		}
@@ -138,8 +138,8 @@ func (s *subscription) give(c *Consumer, e *ledger.Entry, it item) {
 	}
 }
 
-// putBack lets an entry wait until somebody can take it.
-func (s *subscription) putBack(p ledger.Position, it waitingItem) {
+// addToReplay lets an entry wait until somebody can take it.
+func (s *subscription) addToReplay(p ledger.Position, it replayInfo) {
 	if s.keys != nil {
 		s.keys.add(p, it)
 		return
@@ -150,7 +150,7 @@ func (s *subscription) putBack(p ledger.Position, it waitingItem) {
 // letGo notes that a consumer has an entry of a hash no more.
 func (s *subscription) letGo(h keyHash) {
 	if s.keys != nil {
-		s.keys.letGo(h)
+		s.keys.release(h)
 	}
 }
 
@@ -167,16 +167,16 @@ func (s *subscription) trackPending(c *Consumer, p ledger.Position, e pendingEnt
 	if s.keys != nil {
 		s.keys.hold(c, e.hash)
 	}
-	if reaches(c.unacked, s.opts.MaxUnackedMessagesPerConsumer) {
+	if atLimit(c.unacked, s.opts.MaxUnackedMessagesPerConsumer) {
 		c.blocked = true
 	}
-	if reaches(s.share.unacked, s.opts.MaxUnackedMessagesPerSubscription) {
+	if atLimit(s.share.unacked, s.opts.MaxUnackedMessagesPerSubscription) {
 		s.share.blocked = true
 	}
 }
 
-// handOver gives each consumer what was gathered for it, in one call.
-func (s *subscription) handOver() {
+// flushDeliveries gives each consumer what was gathered for it, in one call.
+func (s *subscription) flushDeliveries() {
 	now := time.Now()
 	var entries int
 	var allMessages, allBytes int64
@@ -193,7 +193,7 @@ func (s *subscription) handOver() {
 			}
 		}
 		messages := int64(c.outMsgs)
-		c.average.sample(c.outMsgs, len(c.out))
+		c.perEntry.sample(c.outMsgs, len(c.out))
 		c.counts.delivered(now, messages, bytes, again, c.outChunks)
 		s.counts.delivered(now, messages, bytes, again, c.outChunks)
 		s.topic.counts.out.add(messages, bytes)
@@ -215,8 +215,8 @@ func (s *subscription) settle(p ledger.Position) {
 	}
 }
 
-// item is what a dispatcher wants to know of an entry.
-type item struct {
+// entryInfo is what a dispatcher wants to know of an entry.
+type entryInfo struct {
 	messages  int32
 	hash      keyHash // Key_Shared only
 	chunked   bool
@@ -224,30 +224,30 @@ type item struct {
 	chunk     chunk
 }
 
-// recall finds what was seen of an entry when it was looked into before, no messages: nothing. rest is what is known of
+// knownInfo finds what was seen of an entry when it was looked into before, no messages: nothing. rest is what is known of
 // those behind it.
-func recall(known []keyEntry, p ledger.Position) (it item, rest []keyEntry) {
+func knownInfo(known []replayEntry, p ledger.Position) (it entryInfo, rest []replayEntry) {
 	for len(known) > 0 && known[0].at.Less(p) {
 		known = known[1:]
 	}
 	if len(known) > 0 && known[0].at == p {
-		it = item{messages: known[0].messages, hash: known[0].hash}
+		it = entryInfo{messages: known[0].messages, hash: known[0].hash}
 	}
 	return it, known
 }
 
 // inspect looks into an entry. One that does not parse counts as one message: it is delivered as it is, and the client
 // reports it.
-func (s *subscription) inspect(payload []byte) item {
+func (s *subscription) inspect(payload []byte) entryInfo {
 	var section protocol.Section
 	var md protocol.Metadata
-	it := item{messages: 1}
+	it := entryInfo{messages: 1}
 	parsed := section.Parse(payload) == nil && md.Parse(section.Metadata) == nil
 	if parsed {
 		it.messages, it.deliverAt, it.chunked = max(1, md.NumMessages), md.DeliverAt, md.Chunks > 1
 	}
 	switch {
-	case parsed && md.Chunks > 1 && s.kind == Shared && !s.transient:
+	case parsed && md.Chunks > 1 && s.kind == Shared && !s.nonPersistent:
 		it.chunk = newChunk(&md)
 	case s.keys == nil:
 	case parsed:

@@ -7,22 +7,22 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// dispatchRates bound what a subscription delivers per second: by a limit of its own, and by one that all subscriptions
+// dispatchRateLimiter bound what a subscription delivers per second: by a limit of its own, and by one that all subscriptions
 // of the topic share (dispatchThrottlingRatePerSubscription…, …PerTopic…). A read is as large as the tokens allow, at least
 // one entry; what is delivered of it takes tokens, so a batch that is larger than the rest leaves a debt. When there are
 // none, nothing is read until a slice of them has gathered. Of the shared limit a subscription reserves a slice at a time,
 // so that those who wait are served in turn.
 //
-//	pump ─any token?─▶ read, bounded ──▶ dispatch, spend ──▶ pump
+//	pump ─any token?─▶ read, bounded ──▶ dispatch, spend ──▶ readMoreEntries
 //	        └─no─▶ timer, due when a slice has gathered ───────▲
 //
 // Limits begin with a slice, not with a second's tokens: there is a backlog to begin with more often than not.
-type dispatchRates struct {
+type dispatchRateLimiter struct {
 	own, shared *RateLimit // nil: no limit
 	reserved    struct{ messages, bytes float64 }
-	backlogOnly bool    // while everything has been read, nothing is limited
-	exempt      bool    // that is so for what is being read
-	average     average // messages per entry
+	backlogOnly bool             // while everything has been read, nothing is limited
+	exempt      bool             // that is so for what is being read
+	perEntry    messagesPerEntry // messages per entry
 	timer       *executor.Timer
 	onTimer     executor.Task
 }
@@ -52,15 +52,15 @@ func (s *subscription) setUpRates(shared *RateLimit) {
 	if own == nil && shared == nil {
 		return
 	}
-	r := &dispatchRates{own: own, shared: shared, backlogOnly: s.opts.DispatchThrottlingOnlyOfBacklog, average: newAverage()}
+	r := &dispatchRateLimiter{own: own, shared: shared, backlogOnly: s.opts.DispatchThrottlingOnlyOfBacklog, perEntry: newMessagesPerEntry()}
 	r.onTimer = executor.Func(func() {
 		r.timer = nil
-		s.pump()
+		s.readMoreEntries()
 	})
 	s.rates = r
 }
 
-// throttled reports that nothing may be read because there are no tokens. Then pump is called when there are.
+// throttled reports that nothing may be read because there are no tokens. Then readMoreEntries is called when there are.
 func (s *subscription) throttled() bool {
 	r := s.rates
 	switch {
@@ -73,10 +73,10 @@ func (s *subscription) throttled() bool {
 		return false
 	}
 	now := time.Now()
-	wait := r.reserve(now, &s.counts.ofTopic)
+	wait := r.reserve(now, &s.counts.throttledByTopic)
 	if r.own != nil && !r.own.Affordable(now) {
 		messages, bytes := r.own.Left(now)
-		s.counts.ownRate.count(messages <= 0, bytes <= 0)
+		s.counts.throttledByOwn.count(messages <= 0, bytes <= 0)
 		wait = max(wait, r.own.Wait(now))
 	}
 	if wait > 0 {
@@ -86,7 +86,7 @@ func (s *subscription) throttled() bool {
 }
 
 // reserve sees to it that there is something of the shared limit, and returns the time until it may be used.
-func (r *dispatchRates) reserve(now time.Time, events *throttleEvents) (wait time.Duration) {
+func (r *dispatchRateLimiter) reserve(now time.Time, events *throttleEvents) (wait time.Duration) {
 	if r.shared == nil {
 		return 0
 	}
@@ -119,9 +119,9 @@ func (s *subscription) within(want ledger.Limits) ledger.Limits {
 	return want
 }
 
-func (r *dispatchRates) bound(want ledger.Limits, messages, bytes float64) ledger.Limits {
-	if messages < float64(want.Entries)*r.average.value {
-		want.Entries = min(want.Entries, max(1, int(r.average.entries(int64(messages)))))
+func (r *dispatchRateLimiter) bound(want ledger.Limits, messages, bytes float64) ledger.Limits {
+	if messages < float64(want.Entries)*r.perEntry.value {
+		want.Entries = min(want.Entries, max(1, int(r.perEntry.entries(int64(messages)))))
 	}
 	if bytes < float64(want.Bytes) {
 		want.Bytes = max(1, int(bytes))
@@ -130,8 +130,8 @@ func (r *dispatchRates) bound(want ledger.Limits, messages, bytes float64) ledge
 }
 
 // spend takes the tokens of what was delivered. What was reserved goes first.
-func (r *dispatchRates) spend(entries int, messages, bytes int64, now time.Time) {
-	r.average.sample(int(messages), entries)
+func (r *dispatchRateLimiter) spend(entries int, messages, bytes int64, now time.Time) {
+	r.perEntry.sample(int(messages), entries)
 	if r.exempt {
 		return
 	}
@@ -152,9 +152,9 @@ func (r *dispatchRates) spend(entries int, messages, bytes int64, now time.Time)
 }
 
 // waiting reports that reads will start again when there are tokens.
-func (r *dispatchRates) waiting() bool { return r != nil && r.timer != nil }
+func (r *dispatchRateLimiter) waiting() bool { return r != nil && r.timer != nil }
 
-func (r *dispatchRates) stop() {
+func (r *dispatchRateLimiter) stop() {
 	if r.waiting() {
 		r.timer.Stop()
 		r.timer = nil
@@ -162,4 +162,4 @@ func (r *dispatchRates) stop() {
 }
 
 // unread reports that there is something that has not been read yet.
-func (s *subscription) unread() bool { return !s.last().Less(s.cursor.ReadPosition()) }
+func (s *subscription) unread() bool { return !s.lastConfirmed().Less(s.cursor.ReadPosition()) }

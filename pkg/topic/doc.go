@@ -4,7 +4,7 @@
 //	broker: one batch per (loop turn, topic)                      Sink.Deliver ──▶ broker ▲
 //	   │ Publish                                                                          │
 //	═══▼══ the topic's executor ═══════════════════   ═══ each subscription's executor ═══╪══
-//	order → deduplication → ManagedLedger.Add            Flow, Ack, Redeliver ─▶ pump ─▶ dispatch
+//	order → deduplication → ManagedLedger.Add            Flow, Ack, Redeliver ─▶ readMoreEntries ─▶ dispatch
 //	completed ──▶ receipts, gathered per Sink                                │      ▲
 //	   │                                                              Cursor.Read ──┘ entries
 //	   ▼ Sink.Receipts
@@ -34,7 +34,7 @@
 //   - A duplicate of a message in flight becomes a Barrier, so its receipt waits for the original's and stays in order
 //     (testdata/dedup).
 //   - A read at the end of the log may wait for ever, so replay reads run beside it.
-//   - Cursor.Read may complete inline; pump loops to avoid recursion.
+//   - Cursor.Read may complete inline; readMoreEntries loops to avoid recursion.
 //   - Permits are granted minus delivered. Redelivery and blocking do not change them.
 //   - Key_Shared works on 16-bit hashes. Each has a queue for order and a count that tells when it may move to another
 //     consumer (keyed). Both are kept at all times, not only after a join or leave.

@@ -33,13 +33,13 @@ func (s *subscription) expireTo(p ledger.Position, done func(error)) {
 // Expire skips the messages of a subscription that are older than age; of all durable ones for "". done on the topic's
 // executor.
 func (t *Topic) Expire(name string, age time.Duration, done func(error)) {
-	(&expiring{t: t, wanted: func() bool { return true }, done: done}).begin(name, age)
+	(&expiryRun{t: t, wanted: func() bool { return true }, done: done}).begin(name, age)
 }
 
-// expiring skips old messages. Publish times need not ascend, so halving could pass over a young message. Instead, ledgers
+// expiryRun skips old messages. Publish times need not ascend, so halving could pass over a young message. Instead, ledgers
 // that were closed long enough ago go unread, and the rest is read up to the first young entry: once for all subscriptions
 // that stand before that one.
-type expiring struct {
+type expiryRun struct {
 	t      *Topic
 	wanted func() bool // the policy is still the same
 	done   func(error)
@@ -50,8 +50,8 @@ type expiring struct {
 	moved    bool
 }
 
-func (x *expiring) begin(name string, age time.Duration) {
-	_, transient := x.t.stored()
+func (x *expiryRun) begin(name string, age time.Duration) {
+	_, transient := x.t.managedLedger()
 	subs, err := x.t.named(name)
 	if err = cmp.Or(transient, err); err != nil {
 		x.done(err)
@@ -70,7 +70,7 @@ func (x *expiring) begin(name string, age time.Duration) {
 }
 
 // next reads on from the slowest subscription that is left.
-func (x *expiring) next(err error) {
+func (x *expiryRun) next(err error) {
 	if err != nil || len(x.left) == 0 {
 		x.done(err)
 		return
@@ -90,7 +90,7 @@ func (x *expiring) next(err error) {
 }
 
 // skip moves the subscriptions that stand among the entries from and to, which are old.
-func (x *expiring) skip(from, to ledger.Position, unread error) {
+func (x *expiryRun) skip(from, to ledger.Position, unread error) {
 	if err := x.t.ready(); err != nil || !x.wanted() {
 		x.done(err)
 		return
@@ -116,7 +116,7 @@ func preceding(p ledger.Position) ledger.Position {
 
 func (t *Topic) checkTTL(done func(error)) {
 	ttl := t.opts.Backlog.TTL
-	(&expiring{t: t, wanted: func() bool { return t.opts.Backlog.TTL == ttl }, done: done}).begin("", ttl)
+	(&expiryRun{t: t, wanted: func() bool { return t.opts.Backlog.TTL == ttl }, done: done}).begin("", ttl)
 }
 
 // checkSubscriptions deletes the durable subscriptions that have had no consumer for SubscriptionExpiration.
@@ -125,7 +125,7 @@ func (t *Topic) checkSubscriptions(done func(error)) {
 		limit, idle := s.opts.Backlog.SubscriptionExpiration, time.Since(s.lastActive)
 		if limit > 0 && idle >= limit && len(s.consumers) == 0 && !s.seeking {
 			s.log.Info("subscription expired", "idle", idle, "backlog", s.cursor.Backlog())
-			s.endEmpty()
+			s.endAndRemove()
 		}
 		done(nil)
 	}, done)

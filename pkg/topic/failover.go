@@ -20,13 +20,13 @@ type takeover struct {
 	onTimer executor.Task
 }
 
-// notice is what a consumer was told about itself.
-type notice uint8
+// activeNotice is what a consumer was told about itself.
+type activeNotice uint8
 
 const (
-	toldNothing notice = iota
-	toldActive
-	toldInactive
+	noticeNone activeNotice = iota
+	noticeActive
+	noticeInactive
 )
 
 func (s *subscription) setUpTakeover() {
@@ -37,7 +37,7 @@ func (s *subscription) setUpTakeover() {
 			return
 		}
 		s.takeOver()
-		s.pump()
+		s.readMoreEntries()
 	})
 }
 
@@ -69,7 +69,7 @@ func (s *subscription) elect() {
 		return
 	}
 	if s.takeover.serving == nil && s.active.readCompacted {
-		s.startOver() // it may acknowledge before it is served, and the cursor must know how it reads
+		s.rewind() // it may acknowledge before it is served, and the cursor must know how it reads
 	}
 	if settled {
 		s.takeover.due = time.Now().Add(s.opts.ActiveConsumerFailoverDelay)
@@ -85,7 +85,7 @@ func (s *subscription) noDelay() bool {
 func (s *subscription) scheduleTakeover(d time.Duration) {
 	due := s.active != s.takeover.serving
 	for _, c := range s.consumers {
-		due = due || c.told != s.noticeFor(c)
+		due = due || c.notified != s.noticeFor(c)
 	}
 	if due && s.takeover.timer == nil {
 		s.takeover.timer = s.exec.After(d, s.takeover.onTimer)
@@ -96,7 +96,7 @@ func (s *subscription) scheduleTakeover(d time.Duration) {
 func (s *subscription) takeOver() {
 	if s.active != s.takeover.serving {
 		s.takeover.serving = s.active
-		s.startOver()
+		s.rewind()
 	}
 	s.announce()
 }
@@ -109,9 +109,9 @@ func (s *subscription) announce() {
 	}
 	grace := s.opts.ActiveConsumerFailoverDelay / 10
 	for _, c := range s.consumers {
-		if n := s.noticeFor(c); c.told != n && c.answered && time.Since(c.ConnectedSince) >= grace {
-			c.told = n
-			c.Sink.ActiveChanged(c, n == toldActive)
+		if n := s.noticeFor(c); c.notified != n && c.confirmed && time.Since(c.ConnectedSince) >= grace {
+			c.notified = n
+			c.Sink.ActiveChanged(c, n == noticeActive)
 		}
 	}
 	if !s.noDelay() {
@@ -119,11 +119,11 @@ func (s *subscription) announce() {
 	}
 }
 
-func (s *subscription) noticeFor(c *Consumer) notice {
+func (s *subscription) noticeFor(c *Consumer) activeNotice {
 	if c == s.active {
-		return toldActive
+		return noticeActive
 	}
-	return toldInactive
+	return noticeInactive
 }
 
 // stop is for the end of all consumers.

@@ -34,7 +34,7 @@ func (s *subscription) nextActive(cs []*Consumer) *Consumer {
 	}
 	next := cs[0]
 	for _, c := range cs[1:] {
-		if c.distance <= next.distance { // of two at one point the last one has it
+		if c.ringDistance <= next.ringDistance { // of two at one point the last one has it
 			next = c
 		}
 	}

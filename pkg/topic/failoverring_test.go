@@ -29,10 +29,10 @@ func ringOracle(topic string, names []string) string {
 }
 
 func active(o Options, topic string, partition int, names ...string) string {
-	s := &subscription{topic: &Topic{text: topic}, kind: Failover, partition: partition, opts: &o}
+	s := &subscription{topic: &Topic{fullName: topic}, kind: Failover, partition: partition, opts: &o}
 	var cs []*Consumer
 	for _, n := range names {
-		cs = append(cs, &Consumer{Name: n, distance: ringDistance(topic, n)})
+		cs = append(cs, &Consumer{Name: n, ringDistance: ringDistance(topic, n)})
 	}
 	return s.nextActive(cs).Name
 }

@@ -402,7 +402,7 @@ func newTestSubscription(exec *executor.Executor, o Options, f *fakeCursor) *sub
 	o.EnsureDefaults()
 	t := &Topic{exec: exec, slots: map[string]*slot{}, opts: &o, env: Env{Options: o, Names: NewNameSource("test")}}
 	s := &subscription{topic: t, name: "sub", durable: true, exec: exec, partition: -1, cursor: f}
-	s.last = func() ledger.Position { return f.at(len(f.log) - 1) }
+	s.lastConfirmed = func() ledger.Position { return f.at(len(f.log) - 1) }
 	s.setUp(t.opts, noMetrics(), discard)
 	t.slots["sub"] = &slot{name: "sub", durable: true, state: slotOpen, sub: s}
 	return s

@@ -21,7 +21,7 @@ var (
 
 // FindInBacklog finds entry n of a subscription's backlog, counted from 1.
 func (t *Topic) FindInBacklog(name string, n int64, done func(ledger.Position, error)) {
-	if _, err := t.stored(); err != nil {
+	if _, err := t.managedLedger(); err != nil {
 		done(ledger.Position{}, err)
 		return
 	}
@@ -37,7 +37,7 @@ func (t *Topic) FindInBacklog(name string, n int64, done func(ledger.Position, e
 
 // FindNth finds entry n, counted from 1 at either end of the topic, or the nearest one.
 func (t *Topic) FindNth(n int64, fromEnd bool) (ledger.Position, error) {
-	m, err := t.stored()
+	m, err := t.managedLedger()
 	if err != nil || m.LastConfirmed().Entry == ledger.NoEntry {
 		return ledger.Position{}, cmp.Or(err, ErrEmpty)
 	}
@@ -50,7 +50,7 @@ func (t *Topic) FindNth(n int64, fromEnd bool) (ledger.Position, error) {
 // FindTime finds the first entry that was published at a time or later, or where it will be; ledger.Earliest for the time 0,
 // as in Pulsar.
 func (t *Topic) FindTime(millis int64, done func(ledger.Position, error)) {
-	m, err := t.stored()
+	m, err := t.managedLedger()
 	if err != nil {
 		done(ledger.Position{}, err)
 		return
@@ -65,7 +65,7 @@ func (t *Topic) FindTime(millis int64, done func(ledger.Position, error)) {
 
 // FindIndex finds the entry with the message of an index, or the first one if that has been trimmed.
 func (t *Topic) FindIndex(index int64, done func(ledger.Position, error)) {
-	m, err := t.stored()
+	m, err := t.managedLedger()
 	if err != nil || !t.opts.AppendIndex {
 		done(ledger.Position{}, cmp.Or(err, ErrNoIndex))
 		return
@@ -92,7 +92,7 @@ func (t *Topic) FindIndex(index int64, done func(ledger.Position, error)) {
 
 // BytesAfter estimates the size of the entries behind a position.
 func (t *Topic) BytesAfter(p ledger.Position) (int64, error) {
-	m, err := t.stored()
+	m, err := t.managedLedger()
 	if err != nil {
 		return 0, err
 	}
@@ -109,7 +109,7 @@ type Analysis struct {
 // Analyze counts the unacknowledged messages of a subscription from a position on, within BacklogScanMaxEntries and a time.
 func (t *Topic) Analyze(name string, from ledger.Position, within time.Duration, done func(Analysis, error)) {
 	var a Analysis
-	if _, err := t.stored(); err != nil {
+	if _, err := t.managedLedger(); err != nil {
 		done(a, err)
 		return
 	}

@@ -9,84 +9,84 @@ import (
 // This file is about what a Key_Shared dispatcher reads next: entries that waited, and how far it looks ahead.
 
 // deliverable reports that entries wait which a consumer can take.
-func (k *keyed) deliverable(cs []*Consumer) bool {
+func (k *keyDispatcher) deliverable(cs []*Consumer) bool {
 	for _, c := range cs {
-		if k.next(c) != nil && c.ready() {
+		if k.nextQueue(c) != nil && c.ready() {
 			return true
 		}
 	}
 	return false
 }
 
-// take moves up to limit entries that consumers can take from waiting to being read again, and appends their positions
+// takeForReplay moves up to limit entries that consumers can take from waiting to being read again, and appends their positions
 // to dst in order.
-func (k *keyed) take(dst []ledger.Position, cs []*Consumer, limit int) []ledger.Position {
-	k.taken = k.taken[:0]
+func (k *keyDispatcher) takeForReplay(dst []ledger.Position, cs []*Consumer, limit int) []ledger.Position {
+	k.replaying = k.replaying[:0]
 	for i := range cs {
-		c := cs[(k.first+i)%len(cs)]
-		if k.next(c) == nil || !c.ready() {
+		c := cs[(k.nextConsumer+i)%len(cs)]
+		if k.nextQueue(c) == nil || !c.ready() {
 			continue
 		}
-		most := min(limit, len(k.taken)+int(c.average.entries(c.budget())))
-		for len(k.taken) < most {
-			q := k.next(c)
+		most := min(limit, len(k.replaying)+int(c.perEntry.entries(c.budget())))
+		for len(k.replaying) < most {
+			q := k.nextQueue(c)
 			if q == nil {
 				break
 			}
-			c.lined.pop()
-			k.takeFrom(q, min(most-len(k.taken), keyTurn))
-			if q.n > 0 {
-				c.lined.push(q)
+			c.keyQueues.pop()
+			k.takeFrom(q, min(most-len(k.replaying), entriesPerKeyTurn))
+			if q.waiting > 0 {
+				c.keyQueues.push(q)
 			} else {
-				q.lined = false
+				q.scheduled = false
 			}
 		}
 	}
-	k.first++
-	slices.SortFunc(k.taken, func(a, b keyEntry) int { return a.at.Compare(b.at) })
-	for _, e := range k.taken {
+	k.nextConsumer++
+	slices.SortFunc(k.replaying, func(a, b replayEntry) int { return a.at.Compare(b.at) })
+	for _, e := range k.replaying {
 		dst = append(dst, e.at)
 	}
 	return dst
 }
 
-func (k *keyed) takeFrom(q *keyQueue, n int) {
-	for ; n > 0 && q.n > 0; n-- {
-		p := k.least(q)
+func (k *keyDispatcher) takeFrom(q *keyQueue, n int) {
+	for ; n > 0 && q.waiting > 0; n-- {
+		p := k.oldest(q)
 		q.heap.pop()
-		it, _ := k.wait.remove(p)
-		q.n--
-		q.taken++
-		k.taken = append(k.taken, keyEntry{p, it})
+		it, _ := k.waiting.remove(p)
+		q.waiting--
+		q.replaying++
+		k.replaying = append(k.replaying, replayEntry{p, it})
 	}
 }
 
-// returned says that the replay read has ended: its entries are neither waiting nor being read.
-func (k *keyed) returned() {
-	for _, e := range k.taken {
+// replayEnded says that the replay read has ended: its entries are neither waiting nor being read.
+func (k *keyDispatcher) replayEnded() {
+	for _, e := range k.replaying {
 		q := k.states.get(e.hash).queue
-		q.taken--
-		k.tidy(q)
+		q.replaying--
+		k.freeIfEmpty(q)
 	}
 }
 
-// full reports that so many entries wait that nothing new is to be read.
-func (k *keyed) full(consumers int) bool {
-	limit := lookAhead(k.opts, consumers)
-	return limit > 0 && k.wait.len() >= limit
+// lookAheadFull reports that so many entries wait that nothing new is to be read.
+func (k *keyDispatcher) lookAheadFull(consumers int) bool {
+	limit := lookAheadLimit(k.opts, consumers)
+	return limit > 0 && k.waiting.len() >= limit
 }
 
-// lookAhead is how many entries may wait; 0: any number.
-func lookAhead(o *Options, consumers int) int {
-	limit := smaller(o.KeySharedLookAheadMsgInReplayThresholdPerConsumer*consumers, o.KeySharedLookAheadMsgInReplayThresholdPerSubscription)
+// lookAheadLimit is how many entries may wait; 0: any number.
+func lookAheadLimit(o *Options, consumers int) int {
+	limit := minLimit(o.KeySharedLookAheadMsgInReplayThresholdPerConsumer*consumers, o.KeySharedLookAheadMsgInReplayThresholdPerSubscription)
 	if limit == 0 {
-		limit = smaller(o.MaxUnackedMessagesPerConsumer*consumers, o.MaxUnackedMessagesPerSubscription)
+		limit = minLimit(o.MaxUnackedMessagesPerConsumer*consumers, o.MaxUnackedMessagesPerSubscription)
 	}
 	return limit
 }
 
-// smaller returns the smaller one of two limits, of which those below 1 are none.
-func smaller(a, b int) int {
+// minLimit returns the smaller one of two limits, of which those below 1 are none.
+func minLimit(a, b int) int {
 	switch {
 	case a <= 0:
 		return max(0, b)

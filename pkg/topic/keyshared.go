@@ -7,7 +7,7 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// keyed is the state of a Key_Shared dispatcher. The assignment gives each hash of keys an owner, who alone is given new
+// keyDispatcher is the state of a Key_Shared dispatcher. The assignment gives each hash of keys an owner, who alone is given new
 // messages of it. What it promises, besides what subscription does:
 //
 //  1. Entries of one hash are unacknowledged at one consumer at a time: its holder. When the owner changes while there is
@@ -23,19 +23,19 @@ import (
 // Entries that wait are bounded by the look-ahead limit: from there on nothing new is read until some can be delivered.
 //
 // With KeyPolicy.OutOfOrder 1 and 2 do not hold, and nobody counts holders.
-type keyed struct {
-	opts   *Options
-	policy KeyPolicy
-	assign assignment
-	spans  keySpace
-	index  keyIndex // of spans
-	hasher keyHasher
+type keyDispatcher struct {
+	opts     *Options
+	policy   KeyPolicy
+	selector consumerSelector
+	spans    keySpace
+	index    keyIndex // of spans
+	hasher   keyHasher
 
-	states keyStates
-	wait   waitingSet // entries that wait, not those that are being read again
-	spare  []*keyQueue
-	taken  []keyEntry // the replay read that is under way
-	first  int        // consumer that the next replay begins with
+	states       keyStates
+	waiting      waitingSet // entries that wait, not those that are being read again
+	spare        []*keyQueue
+	replaying    []replayEntry // the replay read that is under way
+	nextConsumer int           // consumer that the next replay begins with
 
 	drained   []keyHash // have queues that may be lined up, and wait for the timer
 	timer     *executor.Timer
@@ -44,107 +44,107 @@ type keyed struct {
 	exec      *executor.Executor
 }
 
-type keyEntry struct {
+type replayEntry struct {
 	at ledger.Position
-	waitingItem
+	replayInfo
 }
 
 // keyQueue is the entries of one hash that wait. As in replaySet the heap may hold positions that wait no more.
 type keyQueue struct {
-	hash  keyHash
-	owner *Consumer // as spans say; nil: nobody
-	heap  positionHeap
-	n     int // entries that wait
-	taken int // entries that are being read again
-	lined bool
+	hash      keyHash
+	owner     *Consumer // as spans say; nil: nobody
+	heap      positionHeap
+	waiting   int // entries that wait
+	replaying int // entries that are being read again
+	scheduled bool
 }
 
-// keyTurn is how many entries of a hash are taken before the next hash has its turn.
-const keyTurn = 20
+// entriesPerKeyTurn is how many entries of a hash are taken before the next hash has its turn.
+const entriesPerKeyTurn = 20
 
-func newKeyed(s *subscription) *keyed {
-	k := &keyed{
+func newKeyDispatcher(s *subscription) *keyDispatcher {
+	k := &keyDispatcher{
 		opts: s.opts, exec: s.exec,
 	}
 	k.onDrained = executor.Func(func() {
 		k.timer = nil
-		k.lineUpDrained()
-		s.pump()
+		k.scheduleDrained()
+		s.readMoreEntries()
 	})
 	return k
 }
 
-// use begins with a policy. Nobody is connected.
-func (k *keyed) use(p KeyPolicy) {
-	k.policy, k.assign = p, newAssignment(k.opts, p)
+// setPolicy begins with a policy. Nobody is connected.
+func (k *keyDispatcher) setPolicy(p KeyPolicy) {
+	k.policy, k.selector = p, newConsumerSelector(k.opts, p)
 }
 
 // join gives a new consumer its share; others are those that are there.
-func (k *keyed) join(c *Consumer, ranges []KeyRange) error {
-	if err := k.assign.join(c, ranges); err != nil {
+func (k *keyDispatcher) join(c *Consumer, ranges []KeyRange) error {
+	if err := k.selector.join(c, ranges); err != nil {
 		return err
 	}
-	k.moved()
+	k.reassign()
 	return nil
 }
 
-func (k *keyed) leave(c *Consumer) {
-	k.assign.leave(c)
-	c.lined.clear()
-	k.moved()
+func (k *keyDispatcher) leave(c *Consumer) {
+	k.selector.leave(c)
+	c.keyQueues.clear()
+	k.reassign()
 }
 
 // leaveAll is a leave of all consumers, who take what they hold with them.
-func (k *keyed) leaveAll() {
-	k.use(k.policy)
+func (k *keyDispatcher) leaveAll() {
+	k.setPolicy(k.policy)
 	k.states.each(func(h keyHash, s keyState) { k.states.set(h, keyState{queue: s.queue}) })
-	k.moved()
+	k.reassign()
 }
 
-// moved brings everything in line with owners that have changed: the oldest entries first.
-func (k *keyed) moved() {
+// reassign brings everything in line with owners that have changed: the oldest entries first.
+func (k *keyDispatcher) reassign() {
 	for _, s := range k.spans {
 		if s.owner != nil {
-			s.owner.lined.clear()
+			s.owner.keyQueues.clear()
 		}
 	}
-	k.spans = k.assign.spans(k.spans[:0])
+	k.spans = k.selector.spans(k.spans[:0])
 	k.index.build(k.spans)
-	k.stop()
-	var waiting []keyEntry
+	k.stopDrainTimer()
+	var waiting []replayEntry
 	k.states.each(func(h keyHash, s keyState) {
 		q := s.queue
 		if q == nil {
 			return
 		}
-		q.lined, q.owner = false, k.spans.owner(h)
-		if q.n > 0 {
-			waiting = append(waiting, keyEntry{k.least(q), waitingItem{hash: h}})
+		q.scheduled, q.owner = false, k.spans.owner(h)
+		if q.waiting > 0 {
+			waiting = append(waiting, replayEntry{k.oldest(q), replayInfo{hash: h}})
 		} else {
-			k.tidy(q)
+			k.freeIfEmpty(q)
 		}
 	})
-	slices.SortFunc(waiting, func(a, b keyEntry) int { return a.at.Compare(b.at) })
+	slices.SortFunc(waiting, func(a, b replayEntry) int { return a.at.Compare(b.at) })
 	for _, w := range waiting {
-		k.line(k.states.get(w.hash).queue)
+		k.schedule(k.states.get(w.hash).queue)
 	}
 }
 
 // clear forgets the entries that wait.
-func (k *keyed) clear() {
+func (k *keyDispatcher) clear() {
 	for _, s := range k.spans {
 		if s.owner != nil {
-			s.owner.lined.clear()
+			s.owner.keyQueues.clear()
 		}
 	}
-	k.wait.clear()
+	k.waiting.clear()
 	k.states.each(func(h keyHash, s keyState) { k.states.set(h, keyState{holding: s.holding}) })
-	k.taken = k.taken[:0]
-	k.stop()
+	k.replaying = k.replaying[:0]
+	k.stopDrainTimer()
 }
 
-// stop stops waiting with hashes that have drained; the caller sees to them.
-func (k *keyed) stop() {
+// stopDrainTimer stops waiting with hashes that have drained; the caller sees to them.
+func (k *keyDispatcher) stopDrainTimer() {
 	k.drained = k.drained[:0]
 	if k.timer != nil {
 		k.timer.Stop()
@@ -153,7 +153,7 @@ func (k *keyed) stop() {
 }
 
 // choose returns who is to be given an entry now; nil: it has to wait.
-func (k *keyed) choose(p ledger.Position, h keyHash) *Consumer {
+func (k *keyDispatcher) choose(p ledger.Position, h keyHash) *Consumer {
 	has := k.states.get(h)
 	q := has.queue
 	var c *Consumer
@@ -168,64 +168,64 @@ func (k *keyed) choose(p ledger.Position, h keyHash) *Consumer {
 	if k.policy.OutOfOrder {
 		return c
 	}
-	if has.n > 0 && has.by != c {
+	if has.pending > 0 && has.holder != c {
 		return nil
 	}
-	if q != nil && (q.taken > 0 || q.n > 0 && k.least(q).Less(p)) {
+	if q != nil && (q.replaying > 0 || q.waiting > 0 && k.oldest(q).Less(p)) {
 		return nil
 	}
 	return c
 }
 
 // hold notes that an entry has been given to a consumer.
-func (k *keyed) hold(c *Consumer, h keyHash) {
+func (k *keyDispatcher) hold(c *Consumer, h keyHash) {
 	if !k.policy.OutOfOrder {
 		has := k.states.get(h)
-		has.by, has.n = c, has.n+1
+		has.holder, has.pending = c, has.pending+1
 		k.states.set(h, has)
 	}
 }
 
-// letGo notes that a consumer has an entry no more. Queues of hashes that are free thereby are lined up a little later,
+// release notes that a consumer has an entry no more. Queues of hashes that are free thereby are lined up a little later,
 // so that one read serves many.
-func (k *keyed) letGo(h keyHash) {
+func (k *keyDispatcher) release(h keyHash) {
 	if k.policy.OutOfOrder {
 		return
 	}
 	has := k.states.get(h)
-	if has.n > 1 {
-		has.n--
+	if has.pending > 1 {
+		has.pending--
 		k.states.set(h, has)
 		return
 	}
 	k.states.set(h, keyState{queue: has.queue})
-	if q := has.queue; q == nil || q.n == 0 || q.lined {
+	if q := has.queue; q == nil || q.waiting == 0 || q.scheduled {
 		return
 	}
 	k.cleared++
-	if has.by != nil {
-		has.by.counts.drained++
+	if has.holder != nil {
+		has.holder.counts.drained++
 	}
 	k.drained = append(k.drained, h)
 	if k.opts.KeySharedUnblockingInterval <= 0 {
-		k.lineUpDrained()
+		k.scheduleDrained()
 	} else if k.timer == nil {
 		k.timer = k.exec.After(k.opts.KeySharedUnblockingInterval, k.onDrained)
 	}
 }
 
-func (k *keyed) lineUpDrained() {
+func (k *keyDispatcher) scheduleDrained() {
 	for _, h := range k.drained {
 		if q := k.states.get(h).queue; q != nil {
-			k.line(q)
+			k.schedule(q)
 		}
 	}
 	k.drained = k.drained[:0]
 }
 
 // add lets an entry wait.
-func (k *keyed) add(p ledger.Position, it waitingItem) {
-	if !k.wait.add(p, it) {
+func (k *keyDispatcher) add(p ledger.Position, it replayInfo) {
+	if !k.waiting.add(p, it) {
 		return
 	}
 	q := k.states.get(it.hash).queue
@@ -233,32 +233,32 @@ func (k *keyed) add(p ledger.Position, it waitingItem) {
 		q = k.newQueue(it.hash)
 	}
 	q.heap.push(p)
-	q.n++
-	k.line(q)
+	q.waiting++
+	k.schedule(q)
 }
 
 // remove takes an entry away that need not be delivered any more.
-func (k *keyed) remove(p ledger.Position) {
-	it, ok := k.wait.remove(p)
+func (k *keyDispatcher) remove(p ledger.Position) {
+	it, ok := k.waiting.remove(p)
 	if !ok {
 		return
 	}
 	q := k.states.get(it.hash).queue
-	q.n--
-	if len(q.heap) > 64 && len(q.heap) > 4*q.n {
+	q.waiting--
+	if len(q.heap) > 64 && len(q.heap) > 4*q.waiting {
 		q.heap = slices.DeleteFunc(q.heap, func(p ledger.Position) bool { return !k.waits(p) })
 		slices.SortFunc(q.heap, ledger.Position.Compare) // sorted is a heap
 		q.heap = slices.Compact(q.heap)
 	}
-	k.tidy(q)
+	k.freeIfEmpty(q)
 }
 
-func (k *keyed) waits(p ledger.Position) bool {
-	_, ok := k.wait.get(p)
+func (k *keyDispatcher) waits(p ledger.Position) bool {
+	_, ok := k.waiting.get(p)
 	return ok
 }
 
-func (k *keyed) newQueue(h keyHash) *keyQueue {
+func (k *keyDispatcher) newQueue(h keyHash) *keyQueue {
 	var q *keyQueue
 	if n := len(k.spare); n > 0 {
 		q, k.spare = k.spare[n-1], k.spare[:n-1]
@@ -270,9 +270,9 @@ func (k *keyed) newQueue(h keyHash) *keyQueue {
 	return q
 }
 
-// tidy lets an empty queue go. One that is lined up is let go when its turn comes.
-func (k *keyed) tidy(q *keyQueue) {
-	if q.n > 0 || q.taken > 0 || q.lined {
+// freeIfEmpty lets an empty queue go. One that is lined up is let go when its turn comes.
+func (k *keyDispatcher) freeIfEmpty(q *keyQueue) {
+	if q.waiting > 0 || q.replaying > 0 || q.scheduled {
 		return
 	}
 	k.states.set(q.hash, keyState{holding: k.states.get(q.hash).holding})
@@ -282,37 +282,37 @@ func (k *keyed) tidy(q *keyQueue) {
 	}
 }
 
-// least returns the first entry of a queue that has one.
-func (k *keyed) least(q *keyQueue) ledger.Position {
-	for len(q.heap) > q.n && !k.waits(q.heap[0]) { // as many as wait: it is those that do
+// oldest returns the first entry of a queue that has one.
+func (k *keyDispatcher) oldest(q *keyQueue) ledger.Position {
+	for len(q.heap) > q.waiting && !k.waits(q.heap[0]) { // as many as wait: it is those that do
 		q.heap.pop()
 	}
 	return q.heap[0]
 }
 
-// line puts a queue at the end of its owner's line, if it has entries that the owner may have.
-func (k *keyed) line(q *keyQueue) {
-	if q.lined || q.n == 0 {
+// schedule puts a queue at the end of its owner's line, if it has entries that the owner may have.
+func (k *keyDispatcher) schedule(q *keyQueue) {
+	if q.scheduled || q.waiting == 0 {
 		return
 	}
 	c := q.owner
-	if has := k.states.get(q.hash); c == nil || has.n > 0 && has.by != c {
+	if has := k.states.get(q.hash); c == nil || has.pending > 0 && has.holder != c {
 		return
 	}
-	q.lined = true
-	c.lined.push(q)
+	q.scheduled = true
+	c.keyQueues.push(q)
 }
 
-// next returns the queue whose turn it is at a consumer; nil: there is nothing for it.
-func (k *keyed) next(c *Consumer) *keyQueue {
-	for c.lined.len() > 0 {
-		q := c.lined.peek()
-		if q.n > 0 {
+// nextQueue returns the queue whose turn it is at a consumer; nil: there is nothing for it.
+func (k *keyDispatcher) nextQueue(c *Consumer) *keyQueue {
+	for c.keyQueues.len() > 0 {
+		q := c.keyQueues.peek()
+		if q.waiting > 0 {
 			return q
 		}
-		c.lined.pop()
-		q.lined = false
-		k.tidy(q)
+		c.keyQueues.pop()
+		q.scheduled = false
+		k.freeIfEmpty(q)
 	}
 	return nil
 }

@@ -103,13 +103,13 @@ func TestKeySharedStuckKey(t *testing.T) {
 			case key == "key1":
 				stuck++
 			case !got:
-				t.Fatalf("entry %d of %s was not delivered: %s", i, key, s.why())
+				t.Fatalf("entry %d of %s was not delivered: %s", i, key, s.blockedReason())
 			default:
 				c.Ack(AckRequest{Positions: []ledger.Position{p}})
 				others++
 			}
 		}
-		if limit := lookAhead(s.opts, 2); stuck > limit || others < 2000 {
+		if limit := lookAheadLimit(s.opts, 2); stuck > limit || others < 2000 {
 			t.Errorf("%d of the stuck key, limit %d, and %d others", stuck, limit, others)
 		}
 		before, reads := len(toB.order), f.reads
@@ -122,7 +122,7 @@ func TestKeySharedStuckKey(t *testing.T) {
 		a.Ack(AckRequest{Positions: []ledger.Position{first}})
 		got := toB.order[before:]
 		if len(got) != stuck {
-			t.Errorf("%d delivered after the acknowledgement, expected %d: %s", len(got), stuck, s.why())
+			t.Errorf("%d delivered after the acknowledgement, expected %d: %s", len(got), stuck, s.blockedReason())
 		}
 		for i := 1; i < len(got); i++ {
 			if !got[i-1].Entry.Position.Less(got[i].Entry.Position) {

@@ -84,14 +84,14 @@ func (k keySpace) each(owner *Consumer, f func(KeyRange)) {
 	}
 }
 
-// assignment deals the hashes out. A consumer that leaves has joined before.
-type assignment interface {
+// consumerSelector deals the hashes out. A consumer that leaves has joined before.
+type consumerSelector interface {
 	join(c *Consumer, ranges []KeyRange) error
 	leave(c *Consumer)
 	spans(dst keySpace) keySpace
 }
 
-func newAssignment(o *Options, p KeyPolicy) assignment {
+func newConsumerSelector(o *Options, p KeyPolicy) consumerSelector {
 	switch {
 	case p.Sticky:
 		return &stickyRanges{}

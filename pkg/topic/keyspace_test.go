@@ -17,7 +17,7 @@ func TestAssignments(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			o.EnsureDefaults()
 			rnd := rand.New(rand.NewPCG(1, 2))
-			a := newAssignment(&o, KeyPolicy{})
+			a := newConsumerSelector(&o, KeyPolicy{})
 			var cs []*Consumer
 			var before, space keySpace
 			for step := range 60 {
@@ -61,7 +61,7 @@ func TestAssignments(t *testing.T) {
 func TestRingIsFair(t *testing.T) {
 	var o Options
 	o.EnsureDefaults()
-	a := newAssignment(&o, KeyPolicy{})
+	a := newConsumerSelector(&o, KeyPolicy{})
 	for i := range 10 {
 		if err := a.join(&Consumer{Name: fmt.Sprint("consumer-", i)}, nil); err != nil {
 			t.Fatal(err)

@@ -18,8 +18,8 @@ type keyState struct {
 
 // holding is who has unacknowledged entries of a hash, and how many; 0: nobody.
 type holding struct {
-	by *Consumer
-	n  int32
+	holder  *Consumer
+	pending int32
 }
 
 const keysInPage = 256
@@ -91,11 +91,11 @@ type waitingPage struct {
 	key     waitKey
 	n       int
 	present [waitPage / 64]uint64
-	items   [waitPage]waitingItem
+	items   [waitPage]replayInfo
 }
 
-// waitingItem is what is known of an entry that waits.
-type waitingItem struct {
+// replayInfo is what is known of an entry that waits.
+type replayInfo struct {
 	hash     keyHash
 	messages int32 // 0: to be found out
 }
@@ -116,15 +116,15 @@ func (w *waitingSet) find(p ledger.Position) (page *waitingPage, at int64) {
 }
 
 // get returns what is known of a position that is in the set.
-func (w *waitingSet) get(p ledger.Position) (it waitingItem, ok bool) {
+func (w *waitingSet) get(p ledger.Position) (it replayInfo, ok bool) {
 	if page, i := w.find(p); page != nil && page.present[i/64]&(1<<(i%64)) != 0 {
 		return page.items[i], true
 	}
-	return waitingItem{}, false
+	return replayInfo{}, false
 }
 
 // add reports whether the position is new. If not, it keeps what is known of it.
-func (w *waitingSet) add(p ledger.Position, it waitingItem) bool {
+func (w *waitingSet) add(p ledger.Position, it replayInfo) bool {
 	page, i := w.find(p)
 	if page == nil {
 		page, i = w.open(p)
@@ -156,10 +156,10 @@ func (w *waitingSet) open(p ledger.Position) (*waitingPage, int64) {
 }
 
 // remove returns what was known of a position that was in the set.
-func (w *waitingSet) remove(p ledger.Position) (it waitingItem, ok bool) {
+func (w *waitingSet) remove(p ledger.Position) (it replayInfo, ok bool) {
 	page, i := w.find(p)
 	if page == nil || page.present[i/64]&(1<<(i%64)) == 0 {
-		return waitingItem{}, false
+		return replayInfo{}, false
 	}
 	page.present[i/64] &^= 1 << (i % 64)
 	page.n--

@@ -10,7 +10,7 @@ import (
 // count returns the number of hashes with a holder, and of those with a queue.
 func (t *keyStates) count() (held, queues int) {
 	t.each(func(_ keyHash, s keyState) {
-		if s.n > 0 {
+		if s.pending > 0 {
 			held++
 		}
 		if s.queue != nil {
@@ -25,10 +25,10 @@ func TestWaitingSetIsAMap(t *testing.T) {
 	for seed := range uint64(20) {
 		rnd := rand.New(rand.NewPCG(seed, 7))
 		var w waitingSet
-		m := map[ledger.Position]waitingItem{}
+		m := map[ledger.Position]replayInfo{}
 		for range 5000 {
 			p := ledger.Position{Ledger: ledger.ID(rnd.IntN(2)), Entry: ledger.EntryID(rnd.IntN(3 * waitPage))}
-			h := waitingItem{keyHash(rnd.Uint32()), rnd.Int32()}
+			h := replayInfo{keyHash(rnd.Uint32()), rnd.Int32()}
 			had, has := m[p]
 			switch got, ok := w.get(p); {
 			case ok != has || ok && got != had:

@@ -54,7 +54,7 @@ func (t *Topic) LastMessage(done func(LastMessage, error)) {
 // readLast reads the last entry of what an earlier owner has stored.
 func (t *Topic) readLast(last ledger.Position, done func(LastMessage, error)) {
 	m := LastMessage{Position: last, BatchIndex: -1}
-	t.readEntry(last, func(payload []byte) { m.BatchIndex = lastBatchIndex(payload) }, func(err error) { done(m, err) })
+	t.inspectEntry(last, func(payload []byte) { m.BatchIndex = lastBatchIndex(payload) }, func(err error) { done(m, err) })
 }
 
 // lastBatchIndex is the index of the last message of a batch, -1 for an entry that is none.

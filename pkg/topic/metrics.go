@@ -75,13 +75,13 @@ type producerCounters struct {
 type deliveryCounters struct {
 	serial                          uint64
 	out, redelivered, acked, chunks series.Meter
-	flows, deliveries, acks         moments
+	flows, deliveries, acks         firstAndLast
 }
 
-// moments are the first and the latest time of something, in ms.
-type moments struct{ first, last int64 }
+// firstAndLast are the first and the latest time of something, in ms.
+type firstAndLast struct{ first, last int64 }
 
-func (m *moments) note(now time.Time) {
+func (m *firstAndLast) record(now time.Time) {
 	if m.last = now.UnixMilli(); m.first == 0 {
 		m.first = m.last
 	}
@@ -94,11 +94,11 @@ type consumerCounters struct {
 
 type subCounters struct {
 	deliveryCounters
-	dropped          series.Meter
-	ownRate, ofTopic throttleEvents
-	hadConsumer      bool
-	stalledAt        int64 // messages acknowledged
-	stalledSince     time.Time
+	dropped                          series.Meter
+	throttledByOwn, throttledByTopic throttleEvents
+	hadConsumer                      bool
+	stalledAt                        int64 // messages acknowledged
+	stalledSince                     time.Time
 }
 
 // throttleEvents count how often reading had to wait for tokens of each kind.
@@ -128,7 +128,7 @@ func (c *subCounters) stalledFor(now time.Time, backlog, acked int64) time.Durat
 
 func (c *deliveryCounters) delivered(now time.Time, messages, bytes, again, chunks int64) {
 	c.out.Add(now, messages, bytes)
-	c.deliveries.note(now)
+	c.deliveries.record(now)
 	if again > 0 {
 		c.redelivered.Add(now, again, 0)
 	}
@@ -139,7 +139,7 @@ func (c *deliveryCounters) delivered(now time.Time, messages, bytes, again, chun
 
 func (c *deliveryCounters) acknowledged(now time.Time, messages int64) {
 	c.acked.Add(now, messages, 0)
-	c.acks.note(now)
+	c.acks.record(now)
 }
 
 // countDropped brings the meter up to the count, to which the topic's executor adds as well.
@@ -150,8 +150,8 @@ func (s *subscription) countDropped() {
 	}
 }
 
-// storedRun gathers stored entries that came in one batch, so that they are counted at once.
-type storedRun struct {
+// storedTally gathers stored entries that came in one batch, so that they are counted at once.
+type storedTally struct {
 	received                 time.Duration
 	entries, messages, bytes int64
 
@@ -159,13 +159,13 @@ type storedRun struct {
 	credited struct{ messages, bytes int64 } // to producers
 }
 
-func (r *storedRun) add(t *Topic, now time.Time, f *inFlight) {
+func (r *storedTally) add(t *Topic, now time.Time, f *inFlight) {
 	if f.received != r.received {
-		r.count(t, now)
-		*r = storedRun{received: f.received}
+		r.flush(t, now)
+		*r = storedTally{received: f.received}
 	}
 	if f.producer != r.producer {
-		r.credit(now)
+		r.creditProducer(now)
 		r.producer = f.producer
 	}
 	r.entries++
@@ -177,18 +177,18 @@ func (r *storedRun) add(t *Topic, now time.Time, f *inFlight) {
 	}
 }
 
-func (r *storedRun) credit(now time.Time) {
+func (r *storedTally) creditProducer(now time.Time) {
 	if r.producer != nil {
 		r.producer.counts.in.Add(now, r.messages-r.credited.messages, r.bytes-r.credited.bytes)
 		r.credited.messages, r.credited.bytes = r.messages, r.bytes
 	}
 }
 
-func (r *storedRun) count(t *Topic, now time.Time) {
+func (r *storedTally) flush(t *Topic, now time.Time) {
 	if r.entries == 0 {
 		return
 	}
-	r.credit(now)
+	r.creditProducer(now)
 	took := now.Sub(t.counts.opened) - r.received
 	t.counts.in.Add(now, r.messages, r.bytes)
 	t.counts.latency.AddLatency(took, r.entries)

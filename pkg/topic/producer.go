@@ -41,7 +41,7 @@ type Producer struct {
 
 	topic   *Topic
 	out     *outbox
-	gone    bool
+	removed bool
 	pending int    // messages in flight
 	drained func() // called when a removed producer has nothing in flight any more; nil: nobody asked
 	dedup   *dedupProducer
@@ -54,7 +54,7 @@ func (p *Producer) Topic() *Topic { return p.topic }
 // AddProducer registers a producer. done is called before AddProducer returns, with the last sequence id that is stored
 // of a producer of this name (-1: none or not known); for one that waits for the topic it is called when it has got it.
 func (t *Topic) AddProducer(r ProducerRequest, done func(p *Producer, lastSequenceID int64, err error)) {
-	t.use.count++
+	t.usage.count++
 	p, err := t.addProducer(&r)
 	if errors.Is(err, errWait) {
 		t.wait(r, done)
@@ -76,7 +76,7 @@ func (t *Topic) addProducer(r *ProducerRequest) (*Producer, error) {
 		return nil, err
 	}
 	if t.log.Terminated() {
-		return nil, fmt.Errorf("%s: %w", t.text, ErrTerminated)
+		return nil, fmt.Errorf("%s: %w", t.fullName, ErrTerminated)
 	}
 	if r.Name == "" {
 		r.Name = t.env.Names.Next()
@@ -84,7 +84,7 @@ func (t *Topic) addProducer(r *ProducerRequest) (*Producer, error) {
 	old := t.producers[r.Name]
 	// Another id on the same connection is another producer, however often it has reconnected.
 	if old != nil && (old.Epoch >= r.Epoch || old.out.sink == r.Sink && old.ID != r.ID) {
-		return nil, fmt.Errorf("%q on %s: %w", r.Name, t.text, ErrProducerBusy)
+		return nil, fmt.Errorf("%q on %s: %w", r.Name, t.fullName, ErrProducerBusy)
 	}
 	if err := t.admit(r, old); err != nil {
 		return nil, err
@@ -92,7 +92,7 @@ func (t *Topic) addProducer(r *ProducerRequest) (*Producer, error) {
 	if old != nil {
 		t.supersede(old, r.Sink)
 	} else if n := t.opts.MaxProducersPerTopic; n > 0 && len(t.producers) >= n {
-		return nil, fmt.Errorf("%s has %d producers: %w", t.text, n, ErrTooManyProducers)
+		return nil, fmt.Errorf("%s has %d producers: %w", t.fullName, n, ErrTooManyProducers)
 	}
 	p := &Producer{
 		ID: r.ID, Name: r.Name, Epoch: r.Epoch, UserProvidedName: r.UserProvidedName, AccessMode: r.AccessMode,
@@ -136,10 +136,10 @@ func (t *Topic) RemoveProducer(p *Producer, drained func()) {
 }
 
 func (t *Topic) dropProducer(p *Producer) {
-	if p.gone {
+	if p.removed {
 		return
 	}
-	p.gone = true
+	p.removed = true
 	if t.producers[p.Name] == p {
 		delete(t.producers, p.Name)
 	}

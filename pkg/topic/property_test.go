@@ -121,7 +121,7 @@ func (r *randomRun) configure() {
 	o.DispatchRatePerTopic = someRate(r.rnd)
 	r.note("configure %+v", o)
 	r.limit.Set(o)
-	r.shared = changed(r.shared, o.DispatchRatePerTopic)
+	r.shared = withRate(r.shared, o.DispatchRatePerTopic)
 	r.s.configure(&o, r.shared)
 }
 
@@ -311,7 +311,7 @@ func (r *randomRun) skip() {
 	r.s.skipTo(r.f.at(to), nil)
 	for i := 0; moves && i <= to; i++ {
 		p := r.f.at(i)
-		waits := slices.ContainsFunc(r.s.delays.heap, func(d delayed) bool { return d.at == p })
+		waits := slices.ContainsFunc(r.s.delays.heap, func(d delayedEntry) bool { return d.at == p })
 		if waits || r.s.again.replay.has(p) || r.s.keys != nil && r.s.keys.waits(p) {
 			r.t.Errorf("entry %d still waits", i)
 		}
@@ -518,7 +518,7 @@ func (r *randomRun) observe() {
 		}
 	}
 	r.observeLimit()
-	if !r.s.moving() && r.s.why() == "" && len(r.f.log) > r.f.next {
+	if !r.s.moving() && r.s.blockedReason() == "" && len(r.f.log) > r.f.next {
 		r.t.Errorf("stalled")
 	}
 	if p := r.keys.stalled(r); p >= 0 {
@@ -591,7 +591,7 @@ func (r *randomRun) finish() {
 	m := r.consumers[0]
 	for round := 0; r.f.Backlog() > 0 && !r.t.Failed(); round++ {
 		if round > 10_000 {
-			r.t.Errorf("%d entries are left: %s", r.f.Backlog(), r.s.why())
+			r.t.Errorf("%d entries are left: %s", r.f.Backlog(), r.s.blockedReason())
 			return
 		}
 		r.flow(m, 50)
@@ -614,8 +614,8 @@ func (r *randomRun) finish() {
 		r.t.Errorf("%d entries are remembered after all were acknowledged", n)
 	}
 	if k := r.s.keys; k != nil {
-		if held, queues := k.states.count(); held+k.wait.len()+queues > 0 {
-			r.t.Errorf("%d holders, %d entries that wait, %d queues after all were acknowledged", held, k.wait.len(), queues)
+		if held, queues := k.states.count(); held+k.waiting.len()+queues > 0 {
+			r.t.Errorf("%d holders, %d entries that wait, %d queues after all were acknowledged", held, k.waiting.len(), queues)
 		}
 	}
 }

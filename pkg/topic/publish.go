@@ -29,7 +29,7 @@ type inFlight struct {
 	producer *Producer
 	sequence uint64
 	highest  uint64
-	mark     mark // for deduplication
+	mark     sequenceMark // for deduplication
 	size     int
 	received time.Duration // since topicCounters.opened
 	messages int32
@@ -72,7 +72,7 @@ func (t *Topic) PublishAt(batch []Message, read time.Time) {
 			producer: p, sequence: m.SequenceID, highest: m.HighestSequenceID,
 			size: len(m.Payload.Data), messages: m.Messages, spans: m.Spans, chunk: m.Chunk, received: received,
 		}
-		if p.gone || refuses {
+		if p.removed || refuses {
 			t.answer(&f, ledger.Position{}, ErrDropped)
 			continue
 		}
@@ -109,7 +109,7 @@ func (t *Topic) completed(ops []managedledger.Op, first ledger.Position) {
 		return
 	}
 	var entries int64
-	var run storedRun
+	var run storedTally
 	now := time.Now()
 	last := -1
 	for i := range ops {
@@ -124,7 +124,7 @@ func (t *Topic) completed(ops []managedledger.Op, first ledger.Position) {
 			t.pub.last = position
 			last = i
 			if p.dedup != nil {
-				p.dedup.persisted = max2(p.dedup.persisted, f.mark)
+				p.dedup.persisted = laterMark(p.dedup.persisted, f.mark)
 			}
 		}
 		t.answer(&f, position, f.refused.orNil())
@@ -133,7 +133,7 @@ func (t *Topic) completed(ops []managedledger.Op, first ledger.Position) {
 	if last >= 0 {
 		t.pub.lastIndex = lastBatchIndex(ops[last].Payload.Data)
 	}
-	run.count(t, now)
+	run.flush(t, now)
 	t.flush()
 	if t.dedup != nil && entries > 0 {
 		t.snapshotDedup(entries, now)

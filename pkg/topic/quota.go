@@ -129,7 +129,7 @@ func (t *Topic) evictByAge(done func(error)) {
 		done(nil)
 		return
 	}
-	x := &expiring{t: t, wanted: func() bool { return t.opts.Backlog.AgeQuota == q }}
+	x := &expiryRun{t: t, wanted: func() bool { return t.opts.Backlog.AgeQuota == q }}
 	x.done = func(err error) {
 		if x.moved {
 			t.quotas.evictedByAge++

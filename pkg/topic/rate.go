@@ -19,9 +19,9 @@ const (
 	// rateSlice is how much of a second's tokens whoever has to wait waits for. Less would be more wake-ups, not more
 	// precision: what gathers meanwhile is not lost.
 	rateSlice = 10 * time.Millisecond
-	// rateDebt is how long it takes at most to earn what was spent in advance, if no period is longer. Counts are what clients say; a wrong one
+	// maxRateDebt is how long it takes at most to earn what was spent in advance, if no period is longer. Counts are what clients say; a wrong one
 	// must not stop a topic for days.
-	rateDebt = time.Minute
+	maxRateDebt = time.Minute
 )
 
 // RateLimit is a token bucket for messages and one for bytes, each holding the tokens of one period at most. Something
@@ -85,11 +85,11 @@ func (b *bucket) span() time.Duration { return max(time.Second, time.Duration(b.
 
 func (b *bucket) perSecond() float64 { return float64(b.rate.Load()) / b.span().Seconds() }
 
-// slice is the tokens of rateSlice, at least one.
-func slice(rate float64) float64 { return max(1, rate*rateSlice.Seconds()) }
+// sliceTokens is the tokens of rateSlice, at least one.
+func sliceTokens(rate float64) float64 { return max(1, rate*rateSlice.Seconds()) }
 
-// earns returns the time in which tokens come in, rounded up.
-func earns(tokens, rate float64) time.Duration {
+// timeToEarn returns the time in which tokens come in, rounded up.
+func timeToEarn(tokens, rate float64) time.Duration {
 	const longest = math.MaxInt64 / 4
 	return time.Duration(max(-longest, min(math.Ceil(tokens/rate*float64(time.Second)), longest)))
 }
@@ -100,8 +100,8 @@ func (b *bucket) set(rate int64, period time.Duration, tokens float64, now time.
 		if b.base.IsZero() {
 			b.base = now
 		}
-		filled := earns(min(tokens, float64(rate)), float64(rate)/b.span().Seconds())
-		b.empty.Store(int64(now.Sub(b.base) - max(filled, -max(rateDebt, period))))
+		filled := timeToEarn(min(tokens, float64(rate)), float64(rate)/b.span().Seconds())
+		b.empty.Store(int64(now.Sub(b.base) - max(filled, -max(maxRateDebt, period))))
 	}
 	b.rate.Store(rate)
 }
@@ -109,7 +109,7 @@ func (b *bucket) set(rate int64, period time.Duration, tokens float64, now time.
 func (b *bucket) change(rate int64, period time.Duration, now time.Time) {
 	tokens := b.tokens(now)
 	if math.IsInf(tokens, 1) {
-		tokens = slice(float64(rate) / max(1, period.Seconds()))
+		tokens = sliceTokens(float64(rate) / max(1, period.Seconds()))
 	}
 	b.set(rate, period, tokens, now)
 }
@@ -129,8 +129,8 @@ func (b *bucket) spend(n float64, now time.Time) {
 		return
 	}
 	at, span := now.Sub(b.base), b.span()
-	debt := max(rateDebt, span)
-	cost := min(earns(n, rate), debt)
+	debt := max(maxRateDebt, span)
+	cost := min(timeToEarn(n, rate), debt)
 	for {
 		empty := b.empty.Load()
 		next := min(max(time.Duration(empty), at-span)+cost, at+debt)
@@ -148,7 +148,7 @@ func (b *bucket) reserve(now time.Time) (tokens float64, wait time.Duration) {
 		return math.Inf(1), 0
 	}
 	left := b.tokens(now)
-	tokens, wait = max(left, slice(rate)), b.wait(now)
+	tokens, wait = max(left, sliceTokens(rate)), b.wait(now)
 	b.spend(tokens, now)
 	return tokens, wait
 }
@@ -158,5 +158,5 @@ func (b *bucket) wait(now time.Time) time.Duration {
 	if rate == 0 {
 		return 0
 	}
-	return max(0, earns(slice(rate)-b.tokens(now), rate))
+	return max(0, timeToEarn(sliceTokens(rate)-b.tokens(now), rate))
 }

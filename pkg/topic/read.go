@@ -8,8 +8,8 @@ import (
 	"geminga/pkg/managedledger"
 )
 
-// pumpRounds is how many reads are started in one go before other subscriptions on the executor get their turn.
-const pumpRounds = 16
+// maxReadRounds is how many reads are started in one go before other subscriptions on the executor get their turn.
+const maxReadRounds = 16
 
 // reading is the state of a subscription's reads: at most one ahead and one of positions to replay. The read ahead may
 // wait at the end of the log for ever, so a replay must not wait for it.
@@ -26,8 +26,8 @@ type reading struct {
 	retry      *executor.Timer // not nil: no reads before it fires
 	pumping    bool
 	pumpAgain  bool
-	yielded    bool // a pump is posted
-	bytes      average64
+	yielded    bool // a readMoreEntries is posted
+	bytes      movingAverage
 
 	onAhead  func([]ledger.Entry, error)
 	onReplay func([]ledger.Entry, error)
@@ -35,10 +35,10 @@ type reading struct {
 	onYield  executor.Task
 }
 
-// average64 is a decaying mean of entry sizes, to bound replay reads in bytes.
-type average64 struct{ value float64 }
+// movingAverage is a decaying mean of entry sizes, to bound replay reads in bytes.
+type movingAverage struct{ value float64 }
 
-func (a *average64) sample(v float64) {
+func (a *movingAverage) sample(v float64) {
 	if a.value == 0 {
 		a.value = v
 		return
@@ -50,11 +50,11 @@ func (r *reading) setUp(s *subscription) {
 	r.onAhead, r.onReplay = s.readAhead, s.readReplay
 	r.onRetry = executor.Func(func() {
 		r.retry = nil
-		s.pump()
+		s.readMoreEntries()
 	})
 	r.onYield = executor.Func(func() {
 		r.yielded = false
-		s.pump()
+		s.readMoreEntries()
 	})
 }
 
@@ -75,11 +75,11 @@ func (r *reading) cancelWaiting(s *subscription) {
 	}
 }
 
-// pump starts the reads for which there is demand. Everything that may create demand (permits, room at a Sink, an
+// readMoreEntries starts the reads for which there is demand. Everything that may create demand (permits, room at a Sink, an
 // acknowledgement that unblocks, a consumer, a finished read, a position to replay) ends with a call of it.
 //
-// A read may complete at once and call pump again, so this is a loop and not a recursion.
-func (s *subscription) pump() {
+// A read may complete at once and call readMoreEntries again, so this is a loop and not a recursion.
+func (s *subscription) readMoreEntries() {
 	if s.read.pumping {
 		s.read.pumpAgain = true
 		return
@@ -87,7 +87,7 @@ func (s *subscription) pump() {
 	s.read.pumping = true
 	for round := 0; ; round++ {
 		s.read.pumpAgain = false
-		if round == pumpRounds {
+		if round == maxReadRounds {
 			s.settleBrokerShare()
 			s.yield()
 			break
@@ -126,11 +126,11 @@ func (s *subscription) startReads() {
 		}
 		return
 	}
-	if s.keys != nil && len(s.read.replaying) == 0 && s.keys.wait.len() > 0 {
+	if s.keys != nil && len(s.read.replaying) == 0 && s.keys.waiting.len() > 0 {
 		if s.startKeyReplay(); len(s.read.replaying) > 0 {
 			return
 		}
-		if s.keys.full(len(s.consumers)) {
+		if s.keys.lookAheadFull(len(s.consumers)) {
 			return
 		}
 	}
@@ -158,7 +158,7 @@ func (s *subscription) startReplay(want ledger.Limits) {
 // startKeyReplay reads entries of hashes whose owners can take them.
 func (s *subscription) startKeyReplay() {
 	want := s.within(ledger.Limits{Entries: s.opts.DispatcherMaxReadBatchSize, Bytes: s.opts.DispatcherMaxReadSizeBytes})
-	s.read.replaying = s.keys.take(s.read.replaying[:0], s.consumers, min(want.Entries, s.replayLimit(want.Bytes)))
+	s.read.replaying = s.keys.takeForReplay(s.read.replaying[:0], s.consumers, min(want.Entries, s.replayLimit(want.Bytes)))
 	if len(s.read.replaying) > 0 {
 		s.read.replayOf = s.read.generation
 		s.cursor.ReadAt(s.read.replaying, s.read.onReplay)
@@ -179,7 +179,7 @@ func (s *subscription) demand() ledger.Limits {
 	add := func(c *Consumer) {
 		if budget := c.budget(); budget > 0 {
 			if room := c.room(); room > 0 {
-				entries += c.average.entries(budget)
+				entries += c.perEntry.entries(budget)
 				bytes += int64(room)
 			}
 		}
@@ -208,7 +208,7 @@ func (s *subscription) readAhead(entries []ledger.Entry, err error) {
 		if !s.ended {
 			s.cursor.Rewind() // what was released is to be read again
 		}
-		s.pump()
+		s.readMoreEntries()
 		return
 	}
 	s.dispatch(entries, false, nil)
@@ -224,11 +224,11 @@ func (s *subscription) readReplay(entries []ledger.Entry, err error) {
 	s.read.replaying = s.read.replaying[:0]
 	if s.read.replayOf != s.read.generation || s.ended {
 		release(entries)
-		s.pump()
+		s.readMoreEntries()
 		return
 	}
 	if s.keys != nil {
-		s.keys.returned()
+		s.keys.replayEnded()
 	}
 	got := 0
 	for i, p := range asked {
@@ -237,7 +237,7 @@ func (s *subscription) readReplay(entries []ledger.Entry, err error) {
 			continue
 		}
 		if failed := err != nil || got > 0 && got == len(entries); failed && !s.cursor.IsDeleted(p) {
-			s.putBack(p, s.asked(i))
+			s.addToReplay(p, s.asked(i))
 		} else {
 			s.settle(p)
 		}
@@ -245,24 +245,24 @@ func (s *subscription) readReplay(entries []ledger.Entry, err error) {
 	if s.keys == nil {
 		s.dispatch(entries, true, nil)
 	} else {
-		s.dispatch(entries, true, s.keys.taken)
-		s.keys.taken = s.keys.taken[:0]
+		s.dispatch(entries, true, s.keys.replaying)
+		s.keys.replaying = s.keys.replaying[:0]
 	}
 	s.readEnded(err)
 }
 
 // asked is what is known of the i-th entry of the replay read that has ended.
-func (s *subscription) asked(i int) waitingItem {
+func (s *subscription) asked(i int) replayInfo {
 	if s.keys != nil {
-		return s.keys.taken[i].waitingItem
+		return s.keys.replaying[i].replayInfo
 	}
-	return waitingItem{}
+	return replayInfo{}
 }
 
 func (s *subscription) readEnded(err error) {
 	if err == nil {
 		s.read.failures = 0
-		s.pump()
+		s.readMoreEntries()
 		return
 	}
 	if errors.Is(err, managedledger.ErrClosed) || errors.Is(err, ledger.ErrShutdown) {

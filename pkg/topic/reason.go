@@ -45,8 +45,8 @@ func (r Reason) Text() string {
 	}[r]
 }
 
-// why is the reason for which no read is to be started; none when one is under way or wanted.
-func (s *subscription) why() Reason {
+// blockedReason is the reason for which no read is to be started; none when one is under way or wanted.
+func (s *subscription) blockedReason() Reason {
 	switch {
 	case s.ended:
 		return ReasonClosed
@@ -64,7 +64,7 @@ func (s *subscription) why() Reason {
 		return ReasonUnackedSubscription
 	case s.broker.held && s.again.replay.len() == 0:
 		return ReasonUnackedBroker
-	case s.keys != nil && s.keys.full(len(s.consumers)):
+	case s.keys != nil && s.keys.lookAheadFull(len(s.consumers)):
 		return ReasonLookAhead
 	}
 	return ""
@@ -90,7 +90,7 @@ func (s *subscription) whyNoDemand() Reason {
 // whyIdle is why the backlog does not move, for people: a read that waits for new messages is no progress for those that
 // wait here.
 func (s *subscription) whyIdle() Reason {
-	switch why := s.why(); {
+	switch why := s.blockedReason(); {
 	case s.ended || s.cursor.Backlog() == 0:
 		return ""
 	case why != "":
@@ -99,26 +99,26 @@ func (s *subscription) whyIdle() Reason {
 		return ReasonRate
 	case len(s.read.replaying) > 0 || s.unread():
 		return ReasonReading
-	case s.keys != nil && s.keys.wait.len() > 0:
+	case s.keys != nil && s.keys.waiting.len() > 0:
 		if s.keys.deliverable(s.consumers) {
 			return ReasonReading
 		}
-		return s.keys.whyWait()
+		return s.keys.waitReason()
 	case len(s.delays.heap) > 0:
 		return ReasonDelayed
 	}
 	return ReasonUnacked
 }
 
-// whyWait says of entries that wait for their keys what most of them wait for.
-func (k *keyed) whyWait() Reason {
+// waitReason says of entries that wait for their keys what most of them wait for.
+func (k *keyDispatcher) waitReason() Reason {
 	draining := 0
 	k.states.each(func(h keyHash, has keyState) {
-		if has.queue != nil && has.n > 0 && has.by != k.spans.owner(h) {
-			draining += has.queue.n
+		if has.queue != nil && has.pending > 0 && has.holder != k.spans.owner(h) {
+			draining += has.queue.waiting
 		}
 	})
-	if 2*draining >= k.wait.len() {
+	if 2*draining >= k.waiting.len() {
 		return ReasonDraining
 	}
 	return ReasonKeys

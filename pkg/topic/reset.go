@@ -16,9 +16,9 @@ type Place struct {
 	Excluded   bool
 }
 
-// split finds the border in front of a place, or behind it: the entry that follows, and how many of its messages lie
+// findBoundary finds the border in front of a place, or behind it: the entry that follows, and how many of its messages lie
 // before the border.
-func (t *Topic) split(at Place, behind bool, done func(p ledger.Position, passed, of int32), failed func(error)) {
+func (t *Topic) findBoundary(at Place, behind bool, done func(p ledger.Position, passed, of int32), failed func(error)) {
 	p, next := at.Position, at.Position
 	if p != ledger.Latest {
 		next.Entry++
@@ -48,14 +48,14 @@ func (t *Topic) split(at Place, behind bool, done func(p ledger.Position, passed
 	})
 }
 
-// mostInPart is the largest batch that a reset may point into; a larger one comes as a whole.
-const mostInPart = 1 << 17
+// maxResetBatch is the largest batch that a reset may point into; a larger one comes as a whole.
+const maxResetBatch = 1 << 17
 
 // Reset is Consumer.Seek for an administrator: the message at the place comes next or, if it is excluded, the one behind.
 func (t *Topic) Reset(name string, at Place, done func(error)) {
-	t.split(at, at.Excluded, func(p ledger.Position, passed, of int32) {
+	t.findBoundary(at, at.Excluded, func(p ledger.Position, passed, of int32) {
 		var unacked ackSet
-		if passed > 0 && of <= mostInPart && !t.opts.WholeBatchesOnly {
+		if passed > 0 && of <= maxResetBatch && !t.opts.WholeBatchesOnly {
 			unacked = make(ackSet, (of+63)/64)
 			for i := passed; i < of; i++ {
 				unacked[i/64] |= 1 << (i % 64)
@@ -78,9 +78,9 @@ func (t *Topic) ResetToTime(name string, millis int64, done func(error)) {
 
 // ExpireTo skips the messages up to a place, and that one unless it is excluded. A batch goes only as a whole.
 func (t *Topic) ExpireTo(name string, at Place, done func(error)) {
-	t.split(at, !at.Excluded, func(p ledger.Position, _, _ int32) {
+	t.findBoundary(at, !at.Excluded, func(p ledger.Position, _, _ int32) {
 		t.move(name, func(s *subscription, done func(error)) {
-			if last := s.last(); last.Less(at.Position) && at.Position != ledger.Latest {
+			if last := s.lastConfirmed(); last.Less(at.Position) && at.Position != ledger.Latest {
 				done(fmt.Errorf("%w: %s is behind the last message, %s", ErrNothingToExpire, at.Position, last))
 				return
 			}

@@ -299,7 +299,7 @@ func (r *rig) state() string {
 	var b strings.Builder
 	s := r.sub
 	for _, c := range s.consumers {
-		fmt.Fprintf(&b, "%s: permits=%d avg=%.1f", c.Name, c.permits(), c.average.value)
+		fmt.Fprintf(&b, "%s: permits=%d avg=%.1f", c.Name, c.permits(), c.perEntry.value)
 		if !s.single() {
 			fmt.Fprintf(&b, " unacked=%d", c.unacked)
 		}
@@ -319,8 +319,8 @@ func (r *rig) state() string {
 	if n := s.again.replay.len(); n > 0 {
 		fmt.Fprintf(&b, " replay=%d", n)
 	}
-	if k := s.keys; k != nil && k.wait.len() > 0 {
-		fmt.Fprintf(&b, " wait=%d", k.wait.len())
+	if k := s.keys; k != nil && k.waiting.len() > 0 {
+		fmt.Fprintf(&b, " wait=%d", k.waiting.len())
 	}
 	if n := len(r.cursor.parts); n > 0 {
 		var keys []string

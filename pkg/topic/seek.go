@@ -23,8 +23,8 @@ func (c *Consumer) Seek(p ledger.Position, done func(error)) {
 		done(fmt.Errorf("seek on %q: %w", s.name, ErrConsumerClosed))
 		return
 	}
-	if s.transient {
-		done(fmt.Errorf("seek on %q: %w", s.name, errTransient))
+	if s.nonPersistent {
+		done(fmt.Errorf("seek on %q: %w", s.name, errNonPersistent))
 		return
 	}
 	s.seek(p, nil, done)
@@ -37,12 +37,12 @@ func (s *subscription) seek(p ledger.Position, unacked ackSet, done func(error))
 		done(ErrNotReady)
 		return
 	case s.seeking:
-		s.held = append(s.held, func() { s.seek(p, unacked, done) })
+		s.afterSeek = append(s.afterSeek, func() { s.seek(p, unacked, done) })
 		return
 	}
 	s.lastActive = time.Now()
 	s.closeConsumers(nil)
-	s.startOver()
+	s.rewind()
 	s.again.highest = ledger.Earliest
 	clear(s.again.counts)
 	s.seeking = true
@@ -50,8 +50,8 @@ func (s *subscription) seek(p ledger.Position, unacked ackSet, done func(error))
 	stored := func(err error) {
 		s.seeking = false
 		done(cmp.Or(err, failed))
-		held := s.held
-		s.held = nil
+		held := s.afterSeek
+		s.afterSeek = nil
 		for _, connect := range held {
 			connect()
 		}
@@ -64,18 +64,18 @@ func (s *subscription) seek(p ledger.Position, unacked ackSet, done func(error))
 		s.cursor.Delete(nil, stored)
 	}
 	if !s.durable {
-		s.awaitConsumers()
+		s.endUnlessReconnected()
 	}
 	s.check()
 }
 
-// awaitConsumers ends a subscription that would not outlive its last consumer, if none has come when seekGrace is over.
-func (s *subscription) awaitConsumers() {
+// endUnlessReconnected ends a subscription that would not outlive its last consumer, if none has come when seekGrace is over.
+func (s *subscription) endUnlessReconnected() {
 	s.seeks++
 	seek := s.seeks
 	s.exec.After(seekGrace, executor.Func(func() {
 		if seek == s.seeks && len(s.consumers) == 0 && !s.ended {
-			s.endEmpty()
+			s.endAndRemove()
 		}
 	}))
 }

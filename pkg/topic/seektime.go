@@ -57,7 +57,7 @@ func (t *Topic) subscribeAtTime(r SubscribeRequest, done func(*Consumer, error))
 // searchTime finds the first entry at a time or after it. It and done run on the topic's executor.
 func (t *Topic) searchTime(millis, exact int64, done func(ledger.Position, error)) {
 	if t.managed == nil {
-		done(ledger.Position{}, errTransient)
+		done(ledger.Position{}, errNonPersistent)
 		return
 	}
 	metrics, began := t.env.Metrics, time.Now()

@@ -25,7 +25,7 @@ func (s *subscription) skipTo(p ledger.Position, done func(error)) {
 		s.forgetTo(p)
 	}
 	s.cursor.MarkDelete(p, done)
-	s.pump()
+	s.readMoreEntries()
 }
 
 func (s *subscription) forgetTo(p ledger.Position) {
@@ -62,17 +62,17 @@ func (h *delayHeap) removeTo(p ledger.Position) {
 	*h = left
 }
 
-func (k *keyed) removeTo(p ledger.Position) {
+func (k *keyDispatcher) removeTo(p ledger.Position) {
 	k.states.each(func(_ keyHash, has keyState) {
-		for q := has.queue; q != nil && q.n > 0 && !p.Less(k.least(q)); {
-			k.remove(k.least(q))
+		for q := has.queue; q != nil && q.waiting > 0 && !p.Less(k.oldest(q)); {
+			k.remove(k.oldest(q))
 		}
 	})
 }
 
 // SetRetention says how long, and how much of, what no subscription needs is kept. Negative: no limit.
 func (t *Topic) SetRetention(age time.Duration, bytes int64) {
-	if m, err := t.stored(); err == nil {
+	if m, err := t.managedLedger(); err == nil {
 		m.SetRetention(age, bytes)
 	}
 }
@@ -92,7 +92,7 @@ func (t *Topic) Trim(done func(error)) {
 // Truncate clears all backlogs and deletes the messages, whatever retention says. With AppendIndex the last ledger stays:
 // the next owner counts on from its last entry. done on the topic's executor.
 func (t *Topic) Truncate(done func(error)) {
-	m, err := t.stored()
+	m, err := t.managedLedger()
 	if err != nil {
 		done(err)
 		return

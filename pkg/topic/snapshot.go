@@ -94,7 +94,7 @@ func (d *dedup) decode(b []byte) error {
 	d.snapshot.position = ledger.Position{Ledger: ledger.ID(r.unsigned()), Entry: ledger.EntryID(r.signed())}
 	for count := r.unsigned(); count > 0 && !r.bad; count-- {
 		name := r.text()
-		m := mark{r.signed(), int32(r.unsigned())}
+		m := sequenceMark{r.signed(), int32(r.unsigned())}
 		active := time.Unix(r.signed(), 0)
 		if r.bad {
 			break
@@ -229,7 +229,7 @@ func (t *Topic) writeSnapshot(now time.Time) {
 	if s.writing || s.entries == 0 || now.Before(s.retry) {
 		return
 	}
-	t.dedup.forget(now.Add(-t.opts.BrokerDeduplicationProducerInactivityTimeout))
+	t.dedup.removeInactive(now.Add(-t.opts.BrokerDeduplicationProducerInactivityTimeout))
 	covered := s.entries
 	s.flying = s.position
 	s.writing, s.entries, s.at = true, 0, now

@@ -56,7 +56,7 @@ func (t *Topic) StatsWith(o StatsOptions, done func(*Stats)) {
 		waiting++
 		s := slot.sub
 		s.exec.PostFunc(func() {
-			s.gather(o, func(sub *SubscriptionStats) { t.exec.PostFunc(func() { add(name, sub) }) })
+			s.collectStats(o, func(sub *SubscriptionStats) { t.exec.PostFunc(func() { add(name, sub) }) })
 		})
 	}
 	finish()
@@ -94,7 +94,7 @@ func (t *Topic) RecallLastPublish(done func()) {
 		return
 	}
 	c.readingLast = true
-	t.readEntry(last, func(payload []byte) {
+	t.inspectEntry(last, func(payload []byte) {
 		if at := publishTime(payload); at != math.MaxInt64 {
 			c.lastPublish = cmp.Or(c.lastPublish, at)
 		}
@@ -150,11 +150,11 @@ func (s *subscription) stats(now time.Time, o StatsOptions) *SubscriptionStats {
 		BlockedOn: s.whyIdle(), BlockedSubscriptionOnUnackedMsgs: s.share.blocked,
 		MsgInReplay: s.again.replay.len(), MsgDelayed: len(s.delays.heap),
 		MsgDropCounter: s.dropped.Load(), MsgDropRate: n.dropped.Read(now).Rate,
-		DispatchThrottledMsgEventsBySubscriptionLimit: n.ownRate.messages, DispatchThrottledBytesEventsBySubscriptionLimit: n.ownRate.bytes,
-		DispatchThrottledMsgEventsByTopicLimit: n.ofTopic.messages, DispatchThrottledBytesEventsByTopicLimit: n.ofTopic.bytes,
+		DispatchThrottledMsgEventsBySubscriptionLimit: n.throttledByOwn.messages, DispatchThrottledBytesEventsBySubscriptionLimit: n.throttledByOwn.bytes,
+		DispatchThrottledMsgEventsByTopicLimit: n.throttledByTopic.messages, DispatchThrottledBytesEventsByTopicLimit: n.throttledByTopic.bytes,
 		Consumers: []ConsumerStats{}, ConsumerCount: len(s.consumers), BacklogAge: -1,
 	}
-	st.DelayedMessageIndexSizeInBytes = cap(s.delays.heap) * int(unsafe.Sizeof(delayed{}))
+	st.DelayedMessageIndexSizeInBytes = cap(s.delays.heap) * int(unsafe.Sizeof(delayedEntry{}))
 	if n.hadConsumer {
 		st.Type = s.kind.String()
 	}
@@ -172,7 +172,7 @@ func (s *subscription) stats(now time.Time, o StatsOptions) *SubscriptionStats {
 		st.Consumers = append(st.Consumers, c.stats(now))
 	}
 	if k := s.keys; k != nil {
-		st.MsgInReplay += k.wait.len() + len(k.taken)
+		st.MsgInReplay += k.waiting.len() + len(k.replaying)
 	}
 	if o.Brief {
 		return st
@@ -201,7 +201,7 @@ func (s *subscription) cursorStats(st *SubscriptionStats, now time.Time, o Stats
 }
 
 // stats adds how the keys are shared. Consumers in st are in the order of cs.
-func (k *keyed) stats(st *SubscriptionStats, cs []*Consumer) {
+func (k *keyDispatcher) stats(st *SubscriptionStats, cs []*Consumer) {
 	st.KeySharedMode = "AUTO_SPLIT"
 	if k.policy.Sticky {
 		st.KeySharedMode = "STICKY"
@@ -209,14 +209,14 @@ func (k *keyed) stats(st *SubscriptionStats, cs []*Consumer) {
 	st.AllowOutOfOrderDelivery, st.DrainingHashesClearedTotal = k.policy.OutOfOrder, k.cleared
 	draining := map[*Consumer][]DrainingHash{}
 	k.states.each(func(h keyHash, has keyState) {
-		if has.n == 0 || k.spans.owner(h) == has.by {
+		if has.pending == 0 || k.spans.owner(h) == has.holder {
 			return
 		}
-		d := DrainingHash{Hash: int(h), UnackMsgs: int(has.n)}
+		d := DrainingHash{Hash: int(h), UnackMsgs: int(has.pending)}
 		if has.queue != nil {
-			d.BlockedAttempts = has.queue.n
+			d.BlockedAttempts = has.queue.waiting
 		}
-		draining[has.by] = append(draining[has.by], d)
+		draining[has.holder] = append(draining[has.holder], d)
 		st.DrainingHashesCount++
 		st.DrainingHashesUnackedMessages += d.UnackMsgs
 	})
@@ -244,8 +244,8 @@ func (c *Consumer) Stats() (ConsumerStats, *SubscriptionStats) {
 func (c *Consumer) stats(now time.Time) ConsumerStats {
 	n := &c.counts
 	perEntry := 0
-	if c.average.primed { // before, it is only the dispatcher's guess
-		perEntry = int(c.average.value + 0.5)
+	if c.perEntry.primed { // before, it is only the dispatcher's guess
+		perEntry = int(c.perEntry.value + 0.5)
 	}
 	return ConsumerStats{
 		ConsumerName: c.Name, ConsumerID: c.ID, DeliveryStats: n.stats(now, c.sub.metrics, c.unacked),

@@ -30,9 +30,9 @@ func (s *subscription) backlogStats(st *SubscriptionStats, now time.Time) {
 	st.LastExpireTimestamp = millis(s.expiry.last)
 }
 
-// gather is stats with what has to be read first.
-func (s *subscription) gather(o StatsOptions, done func(*SubscriptionStats)) {
-	if !o.EarliestTime || s.transient {
+// collectStats is stats with what has to be read first.
+func (s *subscription) collectStats(o StatsOptions, done func(*SubscriptionStats)) {
+	if !o.EarliestTime || s.nonPersistent {
 		s.refreshOldest(func() { done(s.stats(time.Now(), o)) })
 		return
 	}

@@ -97,7 +97,7 @@ func (t *Topic) Subscribe(r SubscribeRequest, done func(*Consumer, error)) {
 		done(nil, err)
 		return
 	}
-	t.use.count++
+	t.usage.count++
 	r.Durable = r.Durable && t.name.IsPersistent()
 	s := t.slots[r.Subscription]
 	if s == nil && r.Durable && r.Existing {
@@ -153,7 +153,7 @@ func (t *Topic) CreateSubscription(name string, start ledger.Position, propertie
 		done(nil) // there is nothing that it could keep
 		return
 	}
-	t.use.count++
+	t.usage.count++
 	s := t.slots[name]
 	if s == nil {
 		if err := t.mayOpenSlot(); err != nil {
@@ -181,7 +181,7 @@ func (t *Topic) CreateSubscription(name string, start ledger.Position, propertie
 // mayOpenSlot returns why there may not be one more subscription.
 func (t *Topic) mayOpenSlot() error {
 	if most := t.opts.MaxSubscriptionsPerTopic; most > 0 && len(t.slots) >= most {
-		return fmt.Errorf("%s has %d subscriptions: %w", t.text, most, ErrNotAllowed)
+		return fmt.Errorf("%s has %d subscriptions: %w", t.fullName, most, ErrNotAllowed)
 	}
 	return nil
 }
@@ -194,7 +194,7 @@ func (t *Topic) openSlot(o managedledger.CursorOptions, done func(error)) *slot 
 	}
 	t.slots[o.Name] = s
 	if !t.name.IsPersistent() {
-		s.sub.cursor, s.sub.transient, s.sub.properties = &nothing{last: s.sub.last}, true, o.Properties
+		s.sub.cursor, s.sub.nonPersistent, s.sub.properties = &emptyCursor{last: s.sub.lastConfirmed}, true, o.Properties
 		t.exec.PostFunc(func() { t.slotOpened(s, nil) })
 		return s
 	}
@@ -252,7 +252,7 @@ func (t *Topic) Unsubscribe(r UnsubscribeRequest, done func(error)) {
 		return
 	}
 	s.sub.exec.PostFunc(func() {
-		err := s.sub.endFor(r.Consumer, r.Force)
+		err := s.sub.unsubscribe(r.Consumer, r.Force)
 		t.exec.PostFunc(func() {
 			if err == nil && s.state != slotOpen {
 				err = ErrNotReady // the topic is closing: the subscription stays

@@ -47,35 +47,35 @@ type cursor interface {
 //  5. While the replay set is not empty no read ahead starts, so that what is given back comes first. Key_Shared: while
 //     entries wait that could be delivered (keyed).
 type subscription struct {
-	topic     *Topic
-	name      string
-	durable   bool
-	exec      *executor.Executor
-	opts      *Options
-	metrics   *Metrics
-	log       *slog.Logger
-	partition int
-	connected atomic.Int32           // len(consumers), for the topic
-	last      func() ledger.Position // last readable entry
+	topic         *Topic
+	name          string
+	durable       bool
+	exec          *executor.Executor
+	opts          *Options
+	metrics       *Metrics
+	log           *slog.Logger
+	partition     int
+	connected     atomic.Int32           // len(consumers), for the topic
+	lastConfirmed func() ledger.Position // last readable entry
 
-	cursor     cursor
-	kind       SubType
-	consumers  []*Consumer // by priority level, then order of connection (failover: name)
-	active     *Consumer   // of Exclusive and Failover
-	takeover   takeover
-	keys       *keyed         // of Key_Shared, else nil
-	delays     delays         // of Shared and Key_Shared
-	chunks     chunking       // of Shared
-	rates      *dispatchRates // nil: no limits
-	ended      bool
-	seeks      int
-	seeking    bool     // the new place is being stored
-	held       []func() // consumers that connect when it is
-	terminated bool     // the topic is
-	properties map[string]string
-	transient  bool         // of a topic that is not persistent
-	offered    atomic.Int32 // entries of a transient topic on their way here
-	dropped    atomic.Int64 // messages of a transient topic that nobody could take
+	cursor        cursor
+	kind          SubType
+	consumers     []*Consumer // by priority level, then order of connection (failover: name)
+	active        *Consumer   // of Exclusive and Failover
+	takeover      takeover
+	keys          *keyDispatcher       // of Key_Shared, else nil
+	delays        delayTracker         // of Shared and Key_Shared
+	chunks        chunkTracker         // of Shared
+	rates         *dispatchRateLimiter // nil: no limits
+	ended         bool
+	seeks         int
+	seeking       bool     // the new place is being stored
+	afterSeek     []func() // consumers that connect when it is
+	terminated    bool     // the topic is
+	properties    map[string]string
+	nonPersistent bool         // of a topic that is not persistent
+	offered       atomic.Int32 // entries of a transient topic on their way here
+	dropped       atomic.Int64 // messages of a transient topic that nobody could take
 
 	managed    *managedledger.Cursor // cursor; nil: not persistent
 	lastActive time.Time             // when it was opened, or a consumer left
@@ -109,13 +109,13 @@ type sharing struct {
 
 func newSubscription(t *Topic, name string, durable bool) *subscription {
 	s := &subscription{
-		topic:      t,
-		name:       name,
-		durable:    durable,
-		exec:       t.env.Subscriptions.For(t.text + "/" + name),
-		partition:  t.name.Partition,
-		last:       t.log.LastConfirmed,
-		terminated: t.log.Terminated(),
+		topic:         t,
+		name:          name,
+		durable:       durable,
+		exec:          t.env.Subscriptions.For(t.fullName + "/" + name),
+		partition:     t.name.Partition,
+		lastConfirmed: t.log.LastConfirmed,
+		terminated:    t.log.Terminated(),
 	}
 	s.setUp(t.opts, t.env.Metrics, t.env.Logger.With("subscription", name))
 	s.setUpBrokerShare(t.env.Unacked)
@@ -147,17 +147,17 @@ func (s *subscription) connect(r SubscribeRequest, done func(*Consumer, error)) 
 		return
 	}
 	if s.seeking {
-		s.held = append(s.held, func() { s.connect(r, done) })
+		s.afterSeek = append(s.afterSeek, func() { s.connect(r, done) })
 		return
 	}
 	c, err := s.admit(&r)
 	done(c, err)
 	if err == nil {
-		c.answered = true
+		c.confirmed = true
 		s.announce()
 	}
 	if s.single() || s.keys != nil { // else one more without permits changes nothing for the others
-		s.pump()
+		s.readMoreEntries()
 	}
 }
 
@@ -169,7 +169,7 @@ func (s *subscription) admit(r *SubscribeRequest) (*Consumer, error) {
 	most, n := s.opts.MaxConsumersPerTopic, s.topic.consumers.Add(1)
 	if most > 0 && int(n) > most {
 		s.topic.consumers.Add(-1)
-		return nil, fmt.Errorf("%s has %d consumers: %w", s.topic.text, most, ErrTooManyConsumers)
+		return nil, fmt.Errorf("%s has %d consumers: %w", s.topic.fullName, most, ErrTooManyConsumers)
 	}
 	c, err := s.add(r)
 	if err != nil {
@@ -196,7 +196,7 @@ func (s *subscription) add(r *SubscribeRequest) (*Consumer, error) {
 		c.Name = s.topic.env.Names.Next()
 	}
 	if s.kind == Failover {
-		c.distance = ringDistance(s.topic.text, c.Name)
+		c.ringDistance = ringDistance(s.topic.fullName, c.Name)
 	}
 	if s.keys != nil {
 		if err := s.keys.join(c, r.KeyRanges); err != nil {
@@ -223,24 +223,24 @@ func (s *subscription) order(a, b *Consumer) int {
 func (s *subscription) begin(r *SubscribeRequest) {
 	s.counts.hadConsumer = true
 	if s.kind != r.Type {
-		s.startOver()
+		s.rewind()
 		s.kind, s.keys = r.Type, nil
 	}
 	if s.kind != KeyShared {
 		return
 	}
 	if s.keys == nil {
-		s.keys = newKeyed(s)
+		s.keys = newKeyDispatcher(s)
 	}
-	s.keys.use(r.Keys)
+	s.keys.setPolicy(r.Keys)
 }
 
-// startOver forgets what was read and delivered but not acknowledged: it will be read again from the cursor.
-func (s *subscription) startOver() {
+// rewind forgets what was read and delivered but not acknowledged: it will be read again from the cursor.
+func (s *subscription) rewind() {
 	s.read.forget(s)
 	s.delays.clear()
 	s.again.replay.clear()
-	s.chunks = chunking{}
+	s.chunks = chunkTracker{}
 	if s.keys != nil {
 		s.keys.clear()
 	}
@@ -268,7 +268,7 @@ func (s *subscription) remove(c *Consumer) {
 	parked := s.chunks.leave(c, &s.again.replay)
 	demand := parked || c.pending.len() > 0 || s.single() || s.keys != nil // else its going changes nothing for the others
 	for p, e := range c.pending.all() {
-		s.putBack(p, waitingItem{hash: e.hash})
+		s.addToReplay(p, replayInfo{hash: e.hash})
 		s.letGo(e.hash)
 	}
 	s.unack(c, c.unacked)
@@ -280,17 +280,17 @@ func (s *subscription) remove(c *Consumer) {
 	if len(s.consumers) == 0 {
 		s.read.cancelWaiting(s)
 		if !s.durable {
-			s.endEmpty()
+			s.endAndRemove()
 			return
 		}
 	}
 	if demand {
-		s.pump()
+		s.readMoreEntries()
 	}
 }
 
-// endEmpty ends and removes a subscription that has no consumer.
-func (s *subscription) endEmpty() {
+// endAndRemove ends and removes a subscription that has no consumer.
+func (s *subscription) endAndRemove() {
 	s.end()
 	t := s.topic
 	t.exec.PostFunc(func() {
@@ -300,8 +300,8 @@ func (s *subscription) endEmpty() {
 	})
 }
 
-// endFor ends the subscription for a consumer that unsubscribes, or for an administrator (nil).
-func (s *subscription) endFor(by *Consumer, force bool) error {
+// unsubscribe ends the subscription for a consumer that unsubscribes, or for an administrator (nil).
+func (s *subscription) unsubscribe(by *Consumer, force bool) error {
 	s.exec.AssertCurrent()
 	if s.ended {
 		return fmt.Errorf("%q: %w", s.name, ErrNoSubscription)

@@ -29,7 +29,7 @@ func (t *Topic) Terminate(done func(last ledger.Position, err error)) {
 	case err != nil:
 		done(ledger.Position{}, err)
 	case !t.name.IsPersistent():
-		done(ledger.Position{}, fmt.Errorf("terminate %s: %w", t.text, errTransient))
+		done(ledger.Position{}, fmt.Errorf("terminate %s: %w", t.fullName, errNonPersistent))
 	default:
 		t.termination.waiting = append(t.termination.waiting, done)
 		t.advanceTermination()
@@ -61,8 +61,8 @@ func (s *subscription) announceEnd() {
 		return
 	}
 	for _, c := range s.consumers {
-		if !c.toldEnd && c.granted > 0 {
-			c.toldEnd = true
+		if !c.notifiedEnd && c.granted > 0 {
+			c.notifiedEnd = true
 			c.Sink.ReachedEnd(c)
 		}
 	}

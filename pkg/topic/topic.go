@@ -61,13 +61,13 @@ const (
 //	opening ──▶ running ──Close──▶ draining ──all sends answered──▶ ending ──cursors, log closed──▶ ended
 //	                └─────────Lost: nothing completes any more────────▲
 type Topic struct {
-	name protocol.TopicName
-	text string
-	key  string
-	env  Env
-	opts *Options // in force, see Configure; never changed, only replaced
-	exec *executor.Executor
-	log  messageLog
+	name     protocol.TopicName
+	fullName string
+	key      string
+	env      Env
+	opts     *Options // in force, see Configure; never changed, only replaced
+	exec     *executor.Executor
+	log      messageLog
 
 	state     topicState
 	producers map[string]*Producer
@@ -81,7 +81,7 @@ type Topic struct {
 	counts    topicCounters
 	numbering numbering
 	closing   closing
-	use       use
+	usage     usage
 
 	termination termination
 	compactions CompactionStats
@@ -105,7 +105,7 @@ func Open(env Env, name protocol.TopicName, done func(*Topic, error)) {
 	}
 	t := &Topic{
 		name:      name,
-		text:      name.String(),
+		fullName:  name.String(),
 		key:       Key(name),
 		env:       env,
 		opts:      &env.Options,
@@ -116,7 +116,7 @@ func Open(env Env, name protocol.TopicName, done func(*Topic, error)) {
 		rate:      newDispatchLimit(env.Options.DispatchRatePerTopic),
 	}
 	t.counts.opened = time.Now()
-	t.env.Logger = env.Logger.With("topic", t.text)
+	t.env.Logger = env.Logger.With("topic", t.fullName)
 	t.env.Ledger.Listener = listener{t}
 	if !name.IsPersistent() {
 		t.log = newTransient(t)
@@ -125,7 +125,7 @@ func Open(env Env, name protocol.TopicName, done func(*Topic, error)) {
 	}
 	managedledger.Open(t.env.Ledger, t.key, env.LedgerOptions, func(m *managedledger.ManagedLedger, err error) {
 		if err != nil {
-			done(nil, fmt.Errorf("open %s: %w", t.text, err))
+			done(nil, fmt.Errorf("open %s: %w", t.fullName, err))
 			return
 		}
 		t.log, t.managed = m, m
@@ -196,7 +196,7 @@ func (t *Topic) opened(done func(*Topic, error)) {
 
 // abortOpen closes what is open, then reports why.
 func (t *Topic) abortOpen(cause error, done func(*Topic, error)) {
-	t.Close(func(error) { done(nil, fmt.Errorf("open %s: %w", t.text, cause)) })
+	t.Close(func(error) { done(nil, fmt.Errorf("open %s: %w", t.fullName, cause)) })
 }
 
 // Name returns the topic's name. Any goroutine.
@@ -217,7 +217,7 @@ func (t *Topic) Idle() bool {
 func (t *Topic) ready() error {
 	t.exec.AssertCurrent()
 	if t.state != running {
-		return fmt.Errorf("%s: %w", t.text, ErrNotReady)
+		return fmt.Errorf("%s: %w", t.fullName, ErrNotReady)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ type messageLog interface {
 	Delete(done func(error))
 }
 
-// transient is the log of a non-persistent topic: it keeps nothing. A message gets its receipt at once, and goes to
+// nonPersistentLog is the log of a non-persistent topic: it keeps nothing. A message gets its receipt at once, and goes to
 // the consumers that are connected, have permits and read from their connections at that moment; else it is dropped, for
 // each subscription by itself, and counted. Nothing is delivered again, and acknowledgements change nothing. Its
 // subscriptions last as long as they have consumers.
@@ -36,7 +36,7 @@ type messageLog interface {
 //	             └─▶ one offer per subscription ─▶ its executor: dispatch ─▶ consumer, or dropped
 //
 // Positions count up from entry 0 of ledger 0; a topic that is opened again begins anew.
-type transient struct {
+type nonPersistentLog struct {
 	topic  *Topic
 	next   atomic.Int64 // entry
 	offers sync.Pool
@@ -45,10 +45,10 @@ type transient struct {
 // maxOffered bounds the entries on their way to a subscription that does not keep up.
 const maxOffered = 10_000
 
-func newTransient(t *Topic) *transient { return &transient{topic: t} }
+func newTransient(t *Topic) *nonPersistentLog { return &nonPersistentLog{topic: t} }
 
 // Add completes at once.
-func (l *transient) Add(ops []managedledger.Op) {
+func (l *nonPersistentLog) Add(ops []managedledger.Op) {
 	t := l.topic
 	entries := ops
 	if isBarrier := func(op managedledger.Op) bool { return op.Barrier }; slices.ContainsFunc(ops, isBarrier) {
@@ -65,7 +65,7 @@ func (l *transient) Add(ops []managedledger.Op) {
 }
 
 // offer sends entries to a subscription.
-func (l *transient) offer(s *subscription, ops []managedledger.Op, at ledger.Position) {
+func (l *nonPersistentLog) offer(s *subscription, ops []managedledger.Op, at ledger.Position) {
 	if s.connected.Load() == 0 {
 		return
 	}
@@ -93,7 +93,7 @@ func (l *transient) offer(s *subscription, ops []managedledger.Op, at ledger.Pos
 
 // offer is entries on their way to a subscription. It is reused.
 type offer struct {
-	from    *transient
+	from    *nonPersistentLog
 	to      *subscription
 	entries []ledger.Entry
 }
@@ -104,14 +104,14 @@ var _ executor.Task = (*offer)(nil)
 func (o *offer) Run() {
 	s := o.to
 	s.offered.Add(-int32(len(o.entries)))
-	s.passOn(o.entries)
+	s.dispatchOrDrop(o.entries)
 	clear(o.entries)
 	o.to, o.entries = nil, o.entries[:0]
 	o.from.offers.Put(o)
 }
 
-// passOn gives entries to consumers that can take them now. The references are used up.
-func (s *subscription) passOn(entries []ledger.Entry) {
+// dispatchOrDrop gives entries to consumers that can take them now. The references are used up.
+func (s *subscription) dispatchOrDrop(entries []ledger.Entry) {
 	s.exec.AssertCurrent()
 	s.share.left = 0
 	for i := range entries {
@@ -127,84 +127,84 @@ func (s *subscription) passOn(entries []ledger.Entry) {
 			e.Payload.Release()
 			continue
 		}
-		s.give(c, e, it)
+		s.addDelivery(c, e, it)
 	}
 	s.countDropped()
-	s.handOver()
+	s.flushDeliveries()
 	s.check()
 }
 
 // LastConfirmed implements messageLog.
-func (l *transient) LastConfirmed() ledger.Position {
+func (l *nonPersistentLog) LastConfirmed() ledger.Position {
 	return ledger.Position{Entry: ledger.EntryID(l.next.Load()) - 1}
 }
 
 // Exists implements messageLog: there is nothing to be read.
-func (l *transient) Exists(ledger.Position) bool { return false }
+func (l *nonPersistentLog) Exists(ledger.Position) bool { return false }
 
 // Hold implements messageLog: nothing is kept.
-func (l *transient) Hold(ledger.Position) {}
+func (l *nonPersistentLog) Hold(ledger.Position) {}
 
 // Cursors implements messageLog.
-func (l *transient) Cursors() []string { return nil }
+func (l *nonPersistentLog) Cursors() []string { return nil }
 
 // OpenCursor implements messageLog.
-func (l *transient) OpenCursor(o managedledger.CursorOptions, done func(*managedledger.Cursor, error)) {
-	o.Executor.PostFunc(func() { done(nil, errTransient) })
+func (l *nonPersistentLog) OpenCursor(o managedledger.CursorOptions, done func(*managedledger.Cursor, error)) {
+	o.Executor.PostFunc(func() { done(nil, errNonPersistent) })
 }
 
-// errTransient is the outcome of what needs stored messages.
-var errTransient = fmt.Errorf("the topic is not persistent: %w", ErrNotAllowed)
+// errNonPersistent is the outcome of what needs stored messages.
+var errNonPersistent = fmt.Errorf("the topic is not persistent: %w", ErrNotAllowed)
 
 // DeleteCursor implements messageLog.
-func (l *transient) DeleteCursor(_ string, done func(error)) { l.later(done) }
+func (l *nonPersistentLog) DeleteCursor(_ string, done func(error)) { l.later(done) }
 
 // Stats implements messageLog.
-func (l *transient) Stats() managedledger.Stats {
+func (l *nonPersistentLog) Stats() managedledger.Stats {
 	return managedledger.Stats{LastConfirmed: l.LastConfirmed()}
 }
 
 // Terminated implements messageLog.
-func (l *transient) Terminated() bool { return false }
+func (l *nonPersistentLog) Terminated() bool { return false }
 
 // Terminate implements messageLog. Topic.Terminate refuses a topic that is not persistent.
-func (l *transient) Terminate(func()) {}
+func (l *nonPersistentLog) Terminate(func()) {}
 
 // Close implements messageLog.
-func (l *transient) Close(done func(error)) { l.later(done) }
+func (l *nonPersistentLog) Close(done func(error)) { l.later(done) }
 
 // Delete implements messageLog.
-func (l *transient) Delete(done func(error)) { l.later(done) }
+func (l *nonPersistentLog) Delete(done func(error)) { l.later(done) }
 
-func (l *transient) later(done func(error)) { l.topic.exec.PostFunc(func() { done(nil) }) }
+func (l *nonPersistentLog) later(done func(error)) { l.topic.exec.PostFunc(func() { done(nil) }) }
 
-// nothing is the cursor of a subscription of a transient topic: all is deleted, and nothing comes.
-type nothing struct {
+// emptyCursor is the cursor of a subscription of a transient topic: all is deleted, and nothing comes.
+type emptyCursor struct {
 	last   func() ledger.Position
 	parked bool
 }
 
-func (n *nothing) Read(ledger.Limits, func([]ledger.Entry, error)) { n.parked = true }
+func (n *emptyCursor) Read(ledger.Limits, func([]ledger.Entry, error)) { n.parked = true }
 
-func (n *nothing) CancelRead() bool {
+func (n *emptyCursor) CancelRead() bool {
 	was := n.parked
 	n.parked = false
 	return was
 }
 
-func (n *nothing) WillReadAt([]ledger.Position)                                 {}
-func (n *nothing) ReadAt(_ []ledger.Position, done func([]ledger.Entry, error)) { done(nil, nil) }
-func (n *nothing) MarkDelete(_ ledger.Position, done func(error))               { call(done) }
-func (n *nothing) Delete(_ []ledger.Position, done func(error))                 { call(done) }
-func (n *nothing) Part(ledger.Position) []int64                                 { return nil }
-func (n *nothing) DeletePart(ledger.Position, []int64) ([]int64, error)         { return nil, nil }
-func (n *nothing) MarkDeleted() ledger.Position                                 { return n.last() }
-func (n *nothing) ReadPosition() ledger.Position                                { return n.last() }
-func (n *nothing) IsDeleted(ledger.Position) bool                               { return true }
-func (n *nothing) Rewind()                                                      {}
-func (n *nothing) Seek(_ ledger.Position, done func(error))                     { call(done) }
-func (n *nothing) Backlog() int64                                               { return 0 }
-func (n *nothing) Close(done func(error))                                       { call(done) }
+func (n *emptyCursor) WillReadAt([]ledger.Position)                                 {}
+func (n *emptyCursor) ReadAt(_ []ledger.Position, done func([]ledger.Entry, error)) { done(nil, nil) }
+func (n *emptyCursor) MarkDelete(_ ledger.Position, done func(error))               { call(done) }
+func (n *emptyCursor) Delete(_ []ledger.Position, done func(error))                 { call(done) }
+func (n *emptyCursor) Part(ledger.Position) []int64                                 { return nil }
+func (n *emptyCursor) DeletePart(ledger.Position, []int64) ([]int64, error)         { return nil, nil }
+func (n *emptyCursor) MarkDeleted() ledger.Position                                 { return n.last() }
+func (n *emptyCursor) ReadPosition() ledger.Position                                { return n.last() }
+func (n *emptyCursor) IsDeleted(ledger.Position) bool                               { return true }
+func (n *emptyCursor) Rewind()                                                      {}
+func (n *emptyCursor) Seek(_ ledger.Position, done func(error))                     { call(done) }
+func (n *emptyCursor) Backlog() int64                                               { return 0 }
+func (n *emptyCursor) Close(done func(error))                                       { call(done) }
 
 func call(done func(error)) {
 	if done != nil {

@@ -99,7 +99,7 @@ func (s *subscription) setUpBrokerShare(l *UnackedLimit) {
 
 func (s *subscription) brokerFreed() {
 	s.broker.listed = false
-	s.pump()
+	s.readMoreEntries()
 }
 
 // settleBrokerShare tells the limit what has changed, and learns whether the subscription has to wait.

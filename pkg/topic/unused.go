@@ -2,8 +2,8 @@ package topic
 
 import "time"
 
-// use is what a topic knows about being used, for UnusedFor.
-type use struct {
+// usage is what a topic knows about being used, for UnusedFor.
+type usage struct {
 	count uint64    // of those who came
 	since time.Time // of the first look that found nobody; zero: the last one found somebody
 	seen  uint64    // count at that look
@@ -15,8 +15,8 @@ type use struct {
 // the topic's executor: what it does at once is done before anybody can come.
 func (t *Topic) UnusedFor(caughtUp bool, done func(time.Duration)) {
 	t.exec.AssertCurrent()
-	u := &t.use
-	if !t.Idle() || t.keepsKeys() || len(t.slots) > 0 && !caughtUp {
+	u := &t.usage
+	if !t.Idle() || t.retainsCompacted() || len(t.slots) > 0 && !caughtUp {
 		u.since = time.Time{}
 		done(0)
 		return
