@@ -86,10 +86,12 @@ func (t *Topic) advanceClose() {
 		t.dropPending()
 		t.closeProducers()
 		t.closeSubscriptions()
-		t.closeDedup()
+		if t.dedup != nil && t.closing.lost == nil {
+			t.dedup.close(!t.closing.remove, t.advanceClose)
+		}
 		t.advanceClose()
 	case ending:
-		if t.closing.cursors > 0 || t.closing.closingLog || t.dedup != nil && t.dedup.snapshot.writing {
+		if t.closing.cursors > 0 || t.closing.closingLog || t.dedup != nil && t.dedup.writing {
 			return
 		}
 		t.closing.closingLog = true
@@ -135,25 +137,5 @@ func (t *Topic) closeSubscriptions() {
 				})
 			})
 		})
-	}
-}
-
-// closeDedup stores the deduplication state once more, so that the next owner has little to replay.
-func (t *Topic) closeDedup() {
-	if t.dedup == nil || t.closing.lost != nil {
-		return
-	}
-	t.dedup.snapshot.idle = func() {
-		if !t.closing.remove {
-			t.writeSnapshot(time.Now()) // writes nothing without new entries, or soon after a failure
-		}
-		if t.dedup.snapshot.writing {
-			t.dedup.snapshot.idle = t.advanceClose
-			return
-		}
-		t.advanceClose()
-	}
-	if !t.dedup.snapshot.writing {
-		t.snapshotIdle()
 	}
 }

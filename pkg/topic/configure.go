@@ -19,6 +19,9 @@ func (t *Topic) Configure(o Options) {
 	if t.managed != nil {
 		t.managed.AwaitCompaction(next.CompactionThreshold > 0)
 	}
+	if t.dedup != nil {
+		t.dedup.opts = t.opts
+	}
 	t.scheduleChecks()
 	t.rate = withRate(t.rate, next.DispatchRatePerTopic)
 	shared := t.rate

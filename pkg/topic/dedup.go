@@ -4,11 +4,12 @@ import (
 	"math"
 	"time"
 
+	"geminga/pkg/ledger"
 	"geminga/pkg/protocol"
 )
 
-// sequenceMark is a place in a producer's sequence: sequence ids grow from message to message; the chunks of one large message
-// share one id and grow by chunk. A message that is not chunked, or is the last chunk, has the chunk whole.
+// sequenceMark orders the messages of a producer: by sequence id, then by chunk id, because the chunks of a message share
+// one sequence id. The chunk is lastChunk for a message that is not chunked, and for the last chunk of one that is.
 type sequenceMark struct {
 	sequence int64
 	chunk    int32
@@ -30,27 +31,49 @@ func laterMark(a, b sequenceMark) sequenceMark {
 	return a
 }
 
-// dedupProducer is what is known of a producer's name.
+// dedupProducer is the deduplication state of one producer name.
 //
-// INVARIANT: persisted ≤ pushed. What lies between them is in flight: whether it will be stored is not known, so a
-// resend of it is neither stored again nor answered at once, but answered when everything before it is stored.
+// INVARIANT: persisted ≤ pushed. Messages between the two are in flight and may still fail. A resend of one is not stored
+// again, and gets its receipt only when everything before it is stored.
 type dedupProducer struct {
 	name      string
 	pushed    sequenceMark // highest that was added to the log
 	persisted sequenceMark // highest that is stored
-	connected int          // registrations
+	connected int          // Producers of this name
 	active    time.Time
 }
 
-// dedup recognizes messages that a producer sends again after it has reconnected.
-type dedup struct {
-	producers map[string]*dedupProducer
-	snapshot  snapshotting
+// isDuplicate returns the mark of a message, and whether the message was pushed before. If not, it now counts as pushed.
+func (p *dedupProducer) isDuplicate(m *Message) (sequenceMark, bool) {
+	first := sequenceMark{int64(m.SequenceID), lastChunk}
+	if m.Chunk {
+		first.chunk = chunkOf(m.Payload.Data)
+	}
+	mark := sequenceMark{max(first.sequence, int64(m.HighestSequenceID)), first.chunk}
+	if !p.pushed.less(first) {
+		return mark, true
+	}
+	p.pushed = mark
+	return mark, false
 }
 
-func newDedup() *dedup { return &dedup{producers: make(map[string]*dedupProducer)} }
+func (p *dedupProducer) disconnect() {
+	p.connected--
+	p.active = time.Now()
+}
 
-func (d *dedup) get(name string) *dedupProducer {
+// dedupState is the highest sequence id of each producer name. It identifies messages that a producer resends after
+// reconnecting.
+type dedupState struct {
+	producers map[string]*dedupProducer
+	position  ledger.Position // of the last entry that the persisted marks cover
+}
+
+func newDedupState() *dedupState {
+	return &dedupState{producers: make(map[string]*dedupProducer), position: ledger.Earliest}
+}
+
+func (d *dedupState) get(name string) *dedupProducer {
 	p := d.producers[name]
 	if p == nil {
 		p = &dedupProducer{name: name, pushed: noMark, persisted: noMark}
@@ -59,34 +82,14 @@ func (d *dedup) get(name string) *dedupProducer {
 	return p
 }
 
-func (d *dedup) connect(name string) *dedupProducer {
+func (d *dedupState) connect(name string) *dedupProducer {
 	p := d.get(name)
 	p.connected++
 	return p
 }
 
-func (d *dedup) disconnect(p *dedupProducer) {
-	p.connected--
-	p.active = time.Now()
-}
-
-// seen reports that the message was pushed before; else it is pushed now. f.mark becomes the message's mark.
-func (d *dedup) seen(m *Message, f *inFlight) bool {
-	p := m.Producer.dedup
-	first := sequenceMark{int64(m.SequenceID), lastChunk}
-	if m.Chunk {
-		first.chunk = chunkOf(m.Payload.Data)
-	}
-	f.mark = sequenceMark{max(first.sequence, int64(m.HighestSequenceID)), first.chunk}
-	if !p.pushed.less(first) {
-		return true
-	}
-	p.pushed = f.mark
-	return false
-}
-
-// recovered takes an entry into account that is in the log.
-func (d *dedup) recovered(payload []byte, now time.Time) {
+// recovered advances the marks to an entry that is replayed from the log.
+func (d *dedupState) recovered(payload []byte, now time.Time) {
 	var s protocol.Section
 	var md protocol.Metadata
 	if s.Parse(payload) != nil || md.Parse(s.Metadata) != nil {
@@ -117,8 +120,8 @@ func chunkMark(md *protocol.Metadata) int32 {
 	return md.ChunkID
 }
 
-// removeInactive drops names that have been gone for long.
-func (d *dedup) removeInactive(before time.Time) {
+// removeInactive drops the producers that disconnected before the given time and have nothing in flight.
+func (d *dedupState) removeInactive(before time.Time) {
 	for name, p := range d.producers {
 		if p.connected == 0 && p.active.Before(before) && p.pushed == p.persisted {
 			delete(d.producers, name)

@@ -145,11 +145,11 @@ func (r *dedupRig) snapshot() string {
 	if it.Version == 0 {
 		return "none\n"
 	}
-	d := newDedup()
+	d := newDedupState()
 	if err := d.decode(it.Value); err != nil {
 		return err.Error() + "\n"
 	}
-	out := fmt.Sprintf("up to entry %d\n", d.snapshot.position.Entry)
+	out := fmt.Sprintf("up to entry %d\n", d.position.Entry)
 	for _, name := range slices.Sorted(maps.Keys(d.producers)) {
 		out += fmt.Sprintf("%s: %d\n", name, d.producers[name].persisted.sequence)
 	}
@@ -158,8 +158,8 @@ func (r *dedupRig) snapshot() string {
 
 func TestSnapshotCodec(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	d := newDedup()
-	d.snapshot.position = ledger.Position{Ledger: 12, Entry: 34}
+	d := newDedupState()
+	d.position = ledger.Position{Ledger: 12, Entry: 34}
 	for i := range 50 {
 		p := d.get(fmt.Sprintf("producer-%d", i))
 		p.persisted = sequenceMark{int64(i * 1000), lastChunk}
@@ -169,11 +169,11 @@ func TestSnapshotCodec(t *testing.T) {
 	d.get("chunked").active = now
 	d.get("fresh") // nothing stored: not in the snapshot
 	b := d.encode(now, 1000)
-	got := newDedup()
+	got := newDedupState()
 	if err := got.decode(b); err != nil {
 		t.Fatal(err)
 	}
-	same(t, "position", got.snapshot.position, d.snapshot.position)
+	same(t, "position", got.position, d.position)
 	same(t, "producers", len(got.producers), 51)
 	for name, p := range got.producers {
 		same(t, name, p.persisted, d.producers[name].persisted)
@@ -183,21 +183,21 @@ func TestSnapshotCodec(t *testing.T) {
 
 	// With too many, those connected and those active lately are kept.
 	d.producers["producer-40"].connected = 1
-	got = newDedup()
+	got = newDedupState()
 	if err := got.decode(d.encode(now, 3)); err != nil {
 		t.Fatal(err)
 	}
 	equal(t, "kept", slices.Sorted(maps.Keys(got.producers)), []string{"chunked", "producer-0", "producer-40"})
 
 	for cut := range len(b) {
-		if newDedup().decode(b[:cut]) == nil {
+		if newDedupState().decode(b[:cut]) == nil {
 			t.Fatalf("the first %d bytes are accepted", cut)
 		}
 	}
 	for i := range b {
 		c := slices.Clone(b)
 		c[i] ^= 0x10
-		if newDedup().decode(c) == nil {
+		if newDedupState().decode(c) == nil {
 			t.Fatalf("a change of byte %d is accepted", i)
 		}
 	}
@@ -205,7 +205,7 @@ func TestSnapshotCodec(t *testing.T) {
 
 func TestForgetProducers(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	d := newDedup()
+	d := newDedupState()
 	d.get("old").active = now.Add(-time.Hour)
 	d.get("connected").connected = 1
 	d.get("in flight").pushed = sequenceMark{1, lastChunk}

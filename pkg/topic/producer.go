@@ -101,7 +101,7 @@ func (t *Topic) addProducer(r *ProducerRequest) (*Producer, error) {
 	}
 	p.out.producers++
 	if t.dedup != nil {
-		p.dedup = t.dedup.connect(p.Name)
+		p.dedup = t.dedup.state.connect(p.Name)
 	}
 	t.producers[p.Name] = p
 	if r.AccessMode != ProducerShared {
@@ -147,7 +147,7 @@ func (t *Topic) dropProducer(p *Producer) {
 		t.access.holder = nil
 	}
 	if p.dedup != nil {
-		t.dedup.disconnect(p.dedup)
+		p.dedup.disconnect()
 	}
 	if p.out.producers--; p.out.producers == 0 {
 		delete(t.outboxes, p.out.sink)

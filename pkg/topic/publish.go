@@ -77,9 +77,13 @@ func (t *Topic) PublishAt(batch []Message, read time.Time) {
 			continue
 		}
 		op := managedledger.Op{Payload: m.Payload, Messages: m.Messages, Time: int64(min(m.PublishTime, math.MaxInt64))}
+		duplicate := false
+		if p.dedup != nil && m.Refused == 0 {
+			f.mark, duplicate = p.dedup.isDuplicate(m)
+		}
 		if m.Refused != 0 {
 			f.refused, f.barrier, op = m.Refused, true, managedledger.Op{Barrier: true}
-		} else if t.dedup != nil && t.dedup.seen(m, &f) {
+		} else if duplicate {
 			pub.duplicates++
 			if p.pending == 0 && !p.dedup.persisted.less(f.mark) {
 				t.answer(&f, NoPosition, nil)
@@ -136,7 +140,7 @@ func (t *Topic) completed(ops []managedledger.Op, first ledger.Position) {
 	run.flush(t, now)
 	t.flush()
 	if t.dedup != nil && entries > 0 {
-		t.snapshotDedup(entries, now)
+		t.dedup.entriesStored(entries, t.pub.last, now)
 	}
 	t.advanceTermination()
 	t.advanceClose()

@@ -85,7 +85,7 @@ func (t *Topic) Trim(done func(error)) {
 			done(err)
 			return
 		}
-		t.snapshotNow(func() { t.managed.Trim(func() { done(nil) }) })
+		t.dedup.snapshotNow(func() { t.managed.Trim(func() { done(nil) }) })
 	})
 }
 
@@ -108,38 +108,9 @@ func (t *Topic) Truncate(done func(error)) {
 				done(err)
 				return
 			}
-			m.DropCompacted(func() { t.snapshotNow(func() { m.Truncate(keep, func() { done(nil) }) }) })
+			m.DropCompacted(func() { t.dedup.snapshotNow(func() { m.Truncate(keep, func() { done(nil) }) }) })
 		})
 	})
-}
-
-// snapshotNow tries to store the deduplication state, which holds the ledgers behind its last snapshot.
-func (t *Topic) snapshotNow(then func()) {
-	if t.dedup == nil {
-		then()
-		return
-	}
-	t.afterSnapshot(func() {
-		t.writeSnapshot(time.Now())
-		t.afterSnapshot(then)
-	})
-}
-
-// afterSnapshot waits for a snapshot that is being written. then does not come if the topic closes.
-func (t *Topic) afterSnapshot(then func()) {
-	switch s := &t.dedup.snapshot; {
-	case t.state != running:
-	case s.writing:
-		before := s.idle
-		s.idle = func() {
-			if before != nil {
-				before()
-			}
-			t.afterSnapshot(then)
-		}
-	default:
-		then()
-	}
 }
 
 // untilClosed returns a done that is called once at most, and with ErrNotReady if the topic closes first.

@@ -63,7 +63,6 @@ const (
 type Topic struct {
 	name     protocol.TopicName
 	fullName string
-	key      string
 	env      Env
 	opts     *Options // in force, see Configure; never changed, only replaced
 	exec     *executor.Executor
@@ -74,9 +73,9 @@ type Topic struct {
 	access    access
 	outboxes  map[Sink]*outbox
 	slots     map[string]*slot
-	consumers atomic.Int32 // of all subscriptions
-	rate      *RateLimit   // of dispatch, shared by the subscriptions; nil: no limit
-	dedup     *dedup       // nil: off
+	consumers atomic.Int32  // of all subscriptions
+	rate      *RateLimit    // of dispatch, shared by the subscriptions; nil: no limit
+	dedup     *deduplicator // nil: off
 	pub       publishing
 	counts    topicCounters
 	numbering numbering
@@ -106,7 +105,6 @@ func Open(env Env, name protocol.TopicName, done func(*Topic, error)) {
 	t := &Topic{
 		name:      name,
 		fullName:  name.String(),
-		key:       Key(name),
 		env:       env,
 		opts:      &env.Options,
 		exec:      env.Ledger.Executor,
@@ -123,7 +121,7 @@ func Open(env Env, name protocol.TopicName, done func(*Topic, error)) {
 		t.exec.PostFunc(func() { t.opened(done) })
 		return
 	}
-	managedledger.Open(t.env.Ledger, t.key, env.LedgerOptions, func(m *managedledger.ManagedLedger, err error) {
+	managedledger.Open(t.env.Ledger, Key(name), env.LedgerOptions, func(m *managedledger.ManagedLedger, err error) {
 		if err != nil {
 			done(nil, fmt.Errorf("open %s: %w", t.fullName, err))
 			return
@@ -147,7 +145,15 @@ func (t *Topic) recover(done func(*Topic, error)) {
 		}
 		t.recoverSubscriptions(done)
 	}
-	t.recoverDedup(func(err error) {
+	if !t.opts.BrokerDeduplicationEnabled {
+		t.recoverNumbering(then)
+		return
+	}
+	t.dedup = &deduplicator{
+		env: &t.env.Ledger, topicKey: Key(t.name), log: t.log, logger: t.env.Logger, opts: t.opts,
+		running: func() bool { return t.state == running },
+	}
+	t.dedup.recover(func(err error) {
 		if err != nil {
 			then(err)
 			return
