@@ -88,7 +88,7 @@ func TestWaitForExclusive(t *testing.T) {
 		said("b not")
 		w.remove(s)
 		said("a")
-		a := w.topic.producers["a"]
+		a := w.topic.producers.byName["a"]
 		w.remove(a)
 		w.remove(a)
 		said("c")

@@ -84,7 +84,7 @@ func (t *Topic) advanceClose() {
 		t.state = ending
 		t.termination.finish(ledger.Position{}, ErrNotReady)
 		t.dropPending()
-		t.closeProducers()
+		t.producers.closeAll()
 		t.closeSubscriptions()
 		if t.dedup != nil && t.closing.lost == nil {
 			t.dedup.close(!t.closing.remove, t.advanceClose)

@@ -26,7 +26,7 @@ func (t *Topic) Delete(force bool, done func(error)) {
 }
 
 // InUse reports that producers or consumers are connected.
-func (t *Topic) InUse() bool { return len(t.producers) > 0 || t.hasConsumers() }
+func (t *Topic) InUse() bool { return t.producers.len() > 0 || t.hasConsumers() }
 
 // Subscriptions returns the names of the durable subscriptions, sorted.
 func (t *Topic) Subscriptions() []string {

@@ -9,31 +9,29 @@ import (
 // ProducerRequest asks for a producer.
 type ProducerRequest struct {
 	ID               uint64
-	Name             string // "": a unique one is made
-	Epoch            uint64 // grows with each attempt of the client to connect
+	Name             string // "": the broker generates one
+	Epoch            uint64 // rises with each of the client's attempts to connect
 	UserProvidedName bool
 	AccessMode       AccessMode
-	TopicEpoch       uint64            // that it was given when it was alone on the topic; 0: none
-	Waits            func(name string) // called before AddProducer returns if the request waits for the topic; may be nil
+	TopicEpoch       uint64            // from its last exclusive access; 0: none
+	Waits            func(name string) // called before AddProducer returns if it has to wait for exclusive access; may be nil
 	Metadata         map[string]string
 	Address          string // of the client, for stats
 	ClientVersion    string
 	Sink             Sink
 }
 
-// Producer is a registration. It is bound to one connection for its life: a client that reconnects gets a new one. The
-// exported fields never change.
+// Producer is a producer on one connection; a client that reconnects gets a new one. The exported fields never change.
 //
-// A Producer that has been removed (gone is true) takes no more messages, but those in flight still complete and come
-// back to its Sink as receipts. Everything that a completion needs hangs on the Producer itself, so it does not matter
-// what has become of the name, or of the connection, by then.
+// A removed Producer accepts no more messages, but those in flight still complete and their receipts go to its Sink.
+// Completions use only the Producer itself, so its name and its connection may be reused or gone by then.
 type Producer struct {
 	ID               uint64
 	Name             string
 	Epoch            uint64
 	UserProvidedName bool
 	AccessMode       AccessMode
-	TopicEpoch       uint64 // 0: shares the topic
+	TopicEpoch       uint64 // 0: shared access
 	Metadata         map[string]string
 	Address          string
 	ClientVersion    string
@@ -43,7 +41,7 @@ type Producer struct {
 	out     *outbox
 	removed bool
 	pending int    // messages in flight
-	drained func() // called when a removed producer has nothing in flight any more; nil: nobody asked
+	drained func() // if not nil, called when the last message in flight has its receipt
 	dedup   *dedupProducer
 	counts  producerCounters
 }
@@ -51,13 +49,13 @@ type Producer struct {
 // Topic returns the topic. Any goroutine.
 func (p *Producer) Topic() *Topic { return p.topic }
 
-// AddProducer registers a producer. done is called before AddProducer returns, with the last sequence id that is stored
-// of a producer of this name (-1: none or not known); for one that waits for the topic it is called when it has got it.
+// AddProducer registers a producer. done gets the last stored sequence id of that producer name (-1: none or unknown). It is
+// called before AddProducer returns, unless the producer has to wait for exclusive access.
 func (t *Topic) AddProducer(r ProducerRequest, done func(p *Producer, lastSequenceID int64, err error)) {
 	t.usage.count++
 	p, err := t.addProducer(&r)
 	if errors.Is(err, errWait) {
-		t.wait(r, done)
+		t.producers.wait(r, done)
 		return
 	}
 	if err != nil {
@@ -81,100 +79,52 @@ func (t *Topic) addProducer(r *ProducerRequest) (*Producer, error) {
 	if r.Name == "" {
 		r.Name = t.env.Names.Next()
 	}
-	old := t.producers[r.Name]
-	// Another id on the same connection is another producer, however often it has reconnected.
-	if old != nil && (old.Epoch >= r.Epoch || old.out.sink == r.Sink && old.ID != r.ID) {
-		return nil, fmt.Errorf("%q on %s: %w", r.Name, t.fullName, ErrProducerBusy)
-	}
-	if err := t.admit(r, old); err != nil {
+	if err := t.producers.admit(r, t.opts.MaxProducersPerTopic); err != nil {
 		return nil, err
-	}
-	if old != nil {
-		t.supersede(old, r.Sink)
-	} else if n := t.opts.MaxProducersPerTopic; n > 0 && len(t.producers) >= n {
-		return nil, fmt.Errorf("%s has %d producers: %w", t.fullName, n, ErrTooManyProducers)
 	}
 	p := &Producer{
 		ID: r.ID, Name: r.Name, Epoch: r.Epoch, UserProvidedName: r.UserProvidedName, AccessMode: r.AccessMode,
-		Metadata: r.Metadata, Address: r.Address, ClientVersion: r.ClientVersion, ConnectedSince: time.Now(),
-		topic: t, out: t.outboxOf(r.Sink),
+		Metadata: r.Metadata, Address: r.Address, ClientVersion: r.ClientVersion, ConnectedSince: time.Now(), topic: t,
 	}
-	p.out.producers++
 	if t.dedup != nil {
 		p.dedup = t.dedup.state.connect(p.Name)
 	}
-	t.producers[p.Name] = p
-	if r.AccessMode != ProducerShared {
-		t.grant(p, r.TopicEpoch)
-	}
+	t.producers.add(p, r)
 	return p, nil
 }
 
-// supersede removes a registration whose client has come back on another connection, or on the same one with the same
-// id. In the latter case the id belongs to the successor already and must not be closed.
-func (t *Topic) supersede(old *Producer, by Sink) {
-	t.dropProducer(old)
-	if old.out.sink != by {
-		old.out.sink.CloseProducer(old.ID)
-	}
-}
-
-// RemoveProducer takes a registration away: the client has closed it (drained is called when its last message in flight
-// has been answered, perhaps at once) or its connection is gone (drained is nil). Calling it again, or after another
-// registration has taken the name over, changes nothing but still calls drained.
+// RemoveProducer removes a producer whose client has closed it or whose connection is gone. drained, if not nil, is called
+// when its last message in flight has a receipt, perhaps at once. A producer that is already removed only gets that call.
 func (t *Topic) RemoveProducer(p *Producer, drained func()) {
 	t.exec.AssertCurrent()
-	t.dropProducer(p)
-	defer t.freed()
-	switch {
-	case drained == nil:
-	case p.pending == 0:
-		drained()
-	default:
-		p.drained = drained
+	t.producers.remove(p)
+	if drained != nil {
+		p.whenDrained(drained)
+	}
+	for t.state == running && t.producers.len() == 0 && len(t.producers.waiting) > 0 {
+		w := t.producers.nextWaiting()
+		t.AddProducer(w.request, w.done)
 	}
 }
 
-func (t *Topic) dropProducer(p *Producer) {
-	if p.removed {
+func (p *Producer) whenDrained(f func()) {
+	if p.pending == 0 {
+		f()
 		return
 	}
-	p.removed = true
-	if t.producers[p.Name] == p {
-		delete(t.producers, p.Name)
-	}
-	if t.access.holder == p {
-		t.access.holder = nil
-	}
-	if p.dedup != nil {
-		p.dedup.disconnect()
-	}
-	if p.out.producers--; p.out.producers == 0 {
-		delete(t.outboxes, p.out.sink)
-	}
+	p.drained = f
 }
 
-// closeProducers removes all producers and tells their clients.
-func (t *Topic) closeProducers() {
-	t.refuse(func(*ProducerRequest) bool { return true })
-	for _, p := range t.producers {
-		t.dropProducer(p)
-		p.out.sink.CloseProducer(p.ID)
-	}
+// Withdraw cancels a request that waits for exclusive access; its done gets ErrNotReady. Other requests are not affected.
+func (t *Topic) Withdraw(s Sink, id uint64) {
+	t.exec.AssertCurrent()
+	t.producers.failWaiting(func(r *ProducerRequest) bool { return r.Sink == s && r.ID == id })
 }
 
-// outbox gathers the receipts for one connection.
-type outbox struct {
-	sink      Sink
-	receipts  []Receipt
-	producers int // registered ones
-}
-
-func (t *Topic) outboxOf(s Sink) *outbox {
-	o := t.outboxes[s]
-	if o == nil {
-		o = &outbox{sink: s}
-		t.outboxes[s] = o
+// ExclusiveProducer returns the name of the producer with exclusive access, or "".
+func (t *Topic) ExclusiveProducer() string {
+	if t.producers.exclusive == nil {
+		return ""
 	}
-	return o
+	return t.producers.exclusive.Name
 }

@@ -86,9 +86,9 @@ func (t *Topic) CheckQuotas(done func(error)) {
 	t.evictBySize(func(bySize error) {
 		t.evictByAge(func(byAge error) {
 			t.WithinQuotas(func(exceeded error) {
-				if exceeded != nil && t.state == running && len(t.producers) > 0 {
+				if exceeded != nil && t.state == running && t.producers.len() > 0 {
 					t.env.Logger.Warn("producers closed", "reason", exceeded)
-					t.drainProducers()
+					t.producers.closeAllAfterReceipts()
 				}
 				done(errors.Join(bySize, byAge))
 			})
@@ -137,13 +137,4 @@ func (t *Topic) evictByAge(done func(error)) {
 		done(err)
 	}
 	x.begin("", time.Duration(q.Limit)*time.Second)
-}
-
-// drainProducers closes each producer behind the receipts of its messages in flight. Else its client would send them
-// again, or report them as failed, although they are stored.
-func (t *Topic) drainProducers() {
-	t.refuse(func(*ProducerRequest) bool { return true })
-	for _, p := range t.producers {
-		t.RemoveProducer(p, func() { p.out.sink.CloseProducer(p.ID) })
-	}
 }

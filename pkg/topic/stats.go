@@ -32,8 +32,8 @@ func (t *Topic) StatsWith(o StatsOptions, done func(*Stats)) {
 	st := t.ownStats(now)
 	st.Compaction = t.compactions
 	if !o.NoPublishers {
-		for _, name := range slices.Sorted(maps.Keys(t.producers)) {
-			st.Publishers = append(st.Publishers, t.producers[name].stats(now))
+		for _, name := range slices.Sorted(maps.Keys(t.producers.byName)) {
+			st.Publishers = append(st.Publishers, t.producers.byName[name].stats(now))
 		}
 	}
 	waiting := 1
@@ -68,9 +68,9 @@ func (t *Topic) ownStats(now time.Time) *Stats {
 		MsgRateIn: in.Rate, MsgThroughputIn: in.Throughput, BytesInCounter: in.Bytes, MsgInCounter: in.Count,
 		AverageMsgSize: mean(in.Bytes, in.Count), MsgChunkPublished: t.counts.chunked,
 		StorageSize: log.Bytes, TopicCreationTimeStamp: log.CreatedAt, LastPublishTimeStamp: t.counts.lastPublish,
-		WaitingPublishers: len(t.access.waiting), TopicEpoch: t.access.epoch, DeduplicationStatus: "Disabled",
+		WaitingPublishers: len(t.producers.waiting), TopicEpoch: t.producers.topicEpoch, DeduplicationStatus: "Disabled",
 		Publishers: []PublisherStats{}, Subscriptions: make(map[string]*SubscriptionStats),
-		Ledger: log, PublishLatency: t.counts.latency, ProducerCount: len(t.producers),
+		Ledger: log, PublishLatency: t.counts.latency, ProducerCount: t.producers.len(),
 	}
 	if t.dedup != nil {
 		st.DeduplicationStatus = "Enabled"

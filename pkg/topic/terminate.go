@@ -43,7 +43,7 @@ func (t *Topic) advanceTermination() {
 	}
 	e.storing = true
 	t.log.Terminate(func() {
-		t.closeProducers()
+		t.producers.closeAll()
 		for _, s := range t.slots {
 			s.sub.exec.PostFunc(func() {
 				s.sub.terminated = true

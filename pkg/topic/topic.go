@@ -69,9 +69,7 @@ type Topic struct {
 	log      messageLog
 
 	state     topicState
-	producers map[string]*Producer
-	access    access
-	outboxes  map[Sink]*outbox
+	producers producerSet
 	slots     map[string]*slot
 	consumers atomic.Int32  // of all subscriptions
 	rate      *RateLimit    // of dispatch, shared by the subscriptions; nil: no limit
@@ -102,14 +100,14 @@ func Open(env Env, name protocol.TopicName, done func(*Topic, error)) {
 	if env.Metrics == nil {
 		env.Metrics = noMetrics()
 	}
+	fullName := name.String()
 	t := &Topic{
 		name:      name,
-		fullName:  name.String(),
+		fullName:  fullName,
 		env:       env,
 		opts:      &env.Options,
 		exec:      env.Ledger.Executor,
-		producers: make(map[string]*Producer),
-		outboxes:  make(map[Sink]*outbox),
+		producers: newProducerSet(fullName, env.Ledger.Epoch),
 		slots:     make(map[string]*slot),
 		rate:      newDispatchLimit(env.Options.DispatchRatePerTopic),
 	}
@@ -216,7 +214,7 @@ func (t *Topic) LastConfirmed() ledger.Position { return t.log.LastConfirmed() }
 
 // Idle reports that nothing is connected and nothing is in flight.
 func (t *Topic) Idle() bool {
-	return len(t.producers) == 0 && t.pub.pending.len() == 0 && !t.hasConsumers()
+	return t.producers.len() == 0 && t.pub.pending.len() == 0 && !t.hasConsumers()
 }
 
 // ready returns why the topic takes no requests.
