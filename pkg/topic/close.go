@@ -57,7 +57,7 @@ func (t *Topic) lost(err error) {
 	}
 	t.env.Logger.Info("topic lost", "error", err)
 	t.closing.lost = err
-	t.dropPending()
+	t.publisher.abort()
 	if t.state != running {
 		t.advanceClose()
 		return
@@ -72,7 +72,7 @@ func (t *Topic) lost(err error) {
 func (t *Topic) advanceClose() {
 	switch t.state {
 	case draining:
-		if t.pub.pending.len() > 0 && !t.closing.timedOut && t.closing.lost == nil {
+		if !t.publisher.idle() && !t.closing.timedOut && t.closing.lost == nil {
 			return
 		}
 		for _, s := range t.slots {
@@ -83,7 +83,7 @@ func (t *Topic) advanceClose() {
 		t.closing.timer.Stop()
 		t.state = ending
 		t.termination.finish(ledger.Position{}, ErrNotReady)
-		t.dropPending()
+		t.publisher.abort()
 		t.producers.closeAll()
 		t.closeSubscriptions()
 		if t.dedup != nil && t.closing.lost == nil {

@@ -90,9 +90,8 @@ func (d *dedupState) connect(name string) *dedupProducer {
 
 // recovered advances the marks to an entry that is replayed from the log.
 func (d *dedupState) recovered(payload []byte, now time.Time) {
-	var s protocol.Section
 	var md protocol.Metadata
-	if s.Parse(payload) != nil || md.Parse(s.Metadata) != nil {
+	if !parseMetadata(payload, &md) {
 		return
 	}
 	p := d.producers[string(md.ProducerName)]
@@ -105,9 +104,8 @@ func (d *dedupState) recovered(payload []byte, now time.Time) {
 }
 
 func chunkOf(payload []byte) int32 {
-	var s protocol.Section
 	var md protocol.Metadata
-	if s.Parse(payload) != nil || md.Parse(s.Metadata) != nil {
+	if !parseMetadata(payload, &md) {
 		return lastChunk
 	}
 	return chunkMark(&md)

@@ -3,9 +3,6 @@ package topic
 import (
 	"fmt"
 	"slices"
-
-	"geminga/pkg/ledger"
-	"geminga/pkg/managedledger"
 )
 
 // Delete ends the topic as Close does, and removes it with its messages, subscriptions and deduplication state. Connected
@@ -39,37 +36,4 @@ func (t *Topic) Subscriptions() []string {
 	}
 	slices.Sort(names)
 	return names
-}
-
-// ReadEntry reads one stored entry, acknowledged or not; ErrNoEntry when there is none at the position. done on the topic's
-// executor; the payload is released after it.
-func (t *Topic) ReadEntry(p ledger.Position, done func(payload []byte, err error)) {
-	if err := t.ready(); err != nil {
-		done(nil, err)
-		return
-	}
-	if !t.log.Exists(p) {
-		done(nil, fmt.Errorf("%s of %s: %w", p, t.fullName, ErrNoEntry))
-		return
-	}
-	t.log.OpenCursor(managedledger.CursorOptions{
-		Name: t.env.Names.Next(), Initial: p, Inclusive: true, Executor: t.exec,
-	}, func(c *managedledger.Cursor, err error) {
-		if err != nil {
-			done(nil, err)
-			return
-		}
-		c.ReadAt([]ledger.Position{p}, func(entries []ledger.Entry, err error) {
-			if err == nil && len(entries) == 0 {
-				err = fmt.Errorf("%s of %s: %w", p, t.fullName, ErrNoEntry)
-			}
-			if err != nil {
-				done(nil, err)
-			} else {
-				done(entries[0].Payload.Data, nil)
-			}
-			release(entries)
-			c.Close(func(error) {})
-		})
-	})
 }

@@ -196,7 +196,7 @@ func (s *subscription) flushDeliveries() {
 		c.perEntry.sample(c.outMsgs, len(c.out))
 		c.counts.delivered(now, messages, bytes, again, c.outChunks)
 		s.counts.delivered(now, messages, bytes, again, c.outChunks)
-		s.topic.counts.out.add(messages, bytes)
+		s.topic.out.add(messages, bytes)
 		s.metrics.Out.add(messages, bytes)
 		entries, allMessages, allBytes = entries+len(c.out), allMessages+messages, allBytes+bytes
 		c.Sink.Deliver(c, c.out)

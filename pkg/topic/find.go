@@ -8,7 +8,6 @@ import (
 
 	"geminga/pkg/ledger"
 	"geminga/pkg/managedledger"
-	"geminga/pkg/protocol"
 )
 
 // How administrators find stored messages. Every done comes on the topic's executor.
@@ -71,9 +70,8 @@ func (t *Topic) FindIndex(index int64, done func(ledger.Position, error)) {
 		return
 	}
 	precedes := func(payload []byte) bool {
-		var section protocol.Section
-		var entry protocol.BrokerEntry
-		return section.Parse(payload) != nil || entry.Parse(section.BrokerEntry) != nil || !entry.HasIndex || entry.Index < uint64(index)
+		last, ok := brokerIndex(payload)
+		return !ok || last < uint64(index)
 	}
 	m.OpenCursor(managedledger.CursorOptions{Name: t.env.Names.Next(), Initial: ledger.Earliest, Executor: t.exec}, func(c *managedledger.Cursor, err error) {
 		if err != nil {
@@ -129,4 +127,55 @@ func (t *Topic) Analyze(name string, from ledger.Position, within time.Duration,
 			return true
 		}, func(err error) { done(a, err) })
 	}, done)
+}
+
+// ReadEntry reads one stored entry, acknowledged or not, or fails with ErrNoEntry. The payload is released when done returns.
+func (t *Topic) ReadEntry(p ledger.Position, done func(payload []byte, err error)) {
+	if err := t.ready(); err != nil {
+		done(nil, err)
+		return
+	}
+	if !t.log.Exists(p) {
+		done(nil, fmt.Errorf("%s of %s: %w", p, t.fullName, ErrNoEntry))
+		return
+	}
+	t.log.OpenCursor(managedledger.CursorOptions{
+		Name: t.env.Names.Next(), Initial: p, Inclusive: true, Executor: t.exec,
+	}, func(c *managedledger.Cursor, err error) {
+		if err != nil {
+			done(nil, err)
+			return
+		}
+		c.ReadAt([]ledger.Position{p}, func(entries []ledger.Entry, err error) {
+			if err == nil && len(entries) == 0 {
+				err = fmt.Errorf("%s of %s: %w", p, t.fullName, ErrNoEntry)
+			}
+			if err != nil {
+				done(nil, err)
+			} else {
+				done(entries[0].Payload.Data, nil)
+			}
+			release(entries)
+			c.Close(func(error) {})
+		})
+	})
+}
+
+// inspectEntry calls look with an entry's payload, if the entry exists. It also works while the topic opens.
+func (t *Topic) inspectEntry(at ledger.Position, look func(payload []byte), done func(error)) {
+	t.log.OpenCursor(managedledger.CursorOptions{
+		Name: t.env.Names.Next(), Initial: at, Inclusive: true, Executor: t.exec,
+	}, func(c *managedledger.Cursor, err error) {
+		if err != nil {
+			done(err)
+			return
+		}
+		c.ReadAt([]ledger.Position{at}, func(entries []ledger.Entry, err error) {
+			for i := range entries {
+				look(entries[i].Payload.Data)
+				entries[i].Payload.Release()
+			}
+			c.Close(func(error) { done(err) })
+		})
+	})
 }

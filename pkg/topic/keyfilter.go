@@ -21,10 +21,9 @@ func newKeyFilter(r *SubscribeRequest) *keyFilter {
 }
 
 func (f *keyFilter) takes(payload []byte) bool {
-	var section protocol.Section
 	var md protocol.Metadata
 	hash := f.hasher.none()
-	if section.Parse(payload) == nil && md.Parse(section.Metadata) == nil {
+	if parseMetadata(payload, &md) {
 		hash = f.hasher.hash(&md)
 	}
 	return slices.ContainsFunc(f.ranges, func(r KeyRange) bool { return r.Start <= int32(hash) && int32(hash) <= r.End })

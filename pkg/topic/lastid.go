@@ -1,9 +1,6 @@
 package topic
 
-import (
-	"geminga/pkg/ledger"
-	"geminga/pkg/protocol"
-)
+import "geminga/pkg/ledger"
 
 // LastMessage is where a topic ends, and how far a subscription has acknowledged.
 type LastMessage struct {
@@ -44,8 +41,8 @@ func (t *Topic) LastMessage(done func(LastMessage, error)) {
 	switch {
 	case last.Entry == ledger.NoEntry:
 		done(LastMessage{Position: last, BatchIndex: -1}, nil)
-	case last == t.pub.last:
-		done(LastMessage{Position: last, BatchIndex: t.pub.lastIndex}, nil)
+	case last == t.publisher.last:
+		done(LastMessage{Position: last, BatchIndex: t.publisher.lastIndex}, nil)
 	default:
 		t.readLast(last, done)
 	}
@@ -55,14 +52,4 @@ func (t *Topic) LastMessage(done func(LastMessage, error)) {
 func (t *Topic) readLast(last ledger.Position, done func(LastMessage, error)) {
 	m := LastMessage{Position: last, BatchIndex: -1}
 	t.inspectEntry(last, func(payload []byte) { m.BatchIndex = lastBatchIndex(payload) }, func(err error) { done(m, err) })
-}
-
-// lastBatchIndex is the index of the last message of a batch, -1 for an entry that is none.
-func lastBatchIndex(payload []byte) int32 {
-	var section protocol.Section
-	var md protocol.Metadata
-	if section.Parse(payload) != nil || md.Parse(section.Metadata) != nil || !md.Batch {
-		return -1
-	}
-	return max(1, md.NumMessages) - 1
 }

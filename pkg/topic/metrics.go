@@ -56,14 +56,14 @@ func (m *Metrics) serial(kept *uint64) uint64 {
 	return *kept
 }
 
-type topicCounters struct {
+type publishCounters struct {
+	broker      *Metrics
 	opened      time.Time // inFlight.received counts from here
 	in          series.Meter
-	out         Traffic // also of subscriptions that are gone
 	latency     series.Buckets
 	chunked     bool
-	lastPublish int64 // ms; 0: not known
-	readingLast bool
+	lastPublish int64 // ms; 0: unknown
+	readingLast bool  // RecallLastPublish is reading
 }
 
 type producerCounters struct {
@@ -159,9 +159,9 @@ type storedTally struct {
 	credited struct{ messages, bytes int64 } // to producers
 }
 
-func (r *storedTally) add(t *Topic, now time.Time, f *inFlight) {
+func (r *storedTally) add(c *publishCounters, now time.Time, f *inFlight) {
 	if f.received != r.received {
-		r.flush(t, now)
+		r.flush(c, now)
 		*r = storedTally{received: f.received}
 	}
 	if f.producer != r.producer {
@@ -173,7 +173,7 @@ func (r *storedTally) add(t *Topic, now time.Time, f *inFlight) {
 	r.bytes += int64(f.size)
 	if f.chunk {
 		f.producer.counts.chunks.Add(now, 1, 0)
-		t.counts.chunked = true
+		c.chunked = true
 	}
 }
 
@@ -184,15 +184,15 @@ func (r *storedTally) creditProducer(now time.Time) {
 	}
 }
 
-func (r *storedTally) flush(t *Topic, now time.Time) {
+func (r *storedTally) flush(c *publishCounters, now time.Time) {
 	if r.entries == 0 {
 		return
 	}
 	r.creditProducer(now)
-	took := now.Sub(t.counts.opened) - r.received
-	t.counts.in.Add(now, r.messages, r.bytes)
-	t.counts.latency.AddLatency(took, r.entries)
-	t.counts.lastPublish = now.UnixMilli()
-	t.env.Metrics.In.add(r.messages, r.bytes)
-	t.env.Metrics.PublishLatency.Add(now, took, r.entries)
+	took := now.Sub(c.opened) - r.received
+	c.in.Add(now, r.messages, r.bytes)
+	c.latency.AddLatency(took, r.entries)
+	c.lastPublish = now.UnixMilli()
+	c.broker.In.add(r.messages, r.bytes)
+	c.broker.PublishLatency.Add(now, took, r.entries)
 }

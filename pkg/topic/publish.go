@@ -14,13 +14,59 @@ import (
 type Message struct {
 	Producer          *Producer
 	SequenceID        uint64 // of the first message
-	HighestSequenceID uint64 // of the last one; 0: not said
+	HighestSequenceID uint64 // of the last one; 0: not set
 	PublishTime       uint64 // of the payload's metadata; 0: the entry is left out of the time index
 	Payload           ledger.Payload
 	Messages          int32
 	Chunk             bool // part of a larger message
 	Refused           Refusal
 	Spans             *tracing.Spans // nil unless sampled; comes back in the Receipt
+}
+
+// Publish stores messages in order. Each gets one Receipt: stored, duplicate, refused, or dropped because its producer was
+// removed. Publish retains the payloads that it needs; the slice and the caller's references remain the caller's.
+func (t *Topic) Publish(batch []Message) { t.PublishAt(batch, time.Now()) }
+
+// PublishAt is Publish for messages that the broker read at the given time.
+func (t *Topic) PublishAt(batch []Message, read time.Time) {
+	t.exec.AssertCurrent()
+	if invariant.Enabled {
+		for i := range batch {
+			invariant.Assert(batch[i].Producer.topic == t, "message of another topic's producer")
+		}
+	}
+	t.publisher.publish(batch, read, t.state == running && !t.termination.inProgress())
+}
+
+// completed is called by the log for ops that are stored. Terminate and Close may be waiting for them.
+func (t *Topic) completed(ops []managedledger.Op, first ledger.Position) {
+	t.exec.AssertCurrent()
+	if t.publisher.aborted {
+		return
+	}
+	t.publisher.completed(ops, first)
+	t.advanceTermination()
+	t.advanceClose()
+}
+
+// publisher appends a topic's messages to its log and sends their receipts. It runs on the topic's executor.
+type publisher struct {
+	log         messageLog
+	dedup       *deduplicator // nil: off
+	brokerEntry brokerEntryAppender
+	counts      publishCounters
+
+	// pending mirrors the log's queue: ops complete in the order of Add, so its front belongs to the next completion. The
+	// log does not return its ops after Lost, and they need receipts too.
+	pending ring[inFlight]
+	aborted bool // pending was answered with ErrDropped; later completions are ignored
+
+	last      ledger.Position // of the last entry that this owner stored
+	lastIndex int32           // of the last message in that entry; -1: not a batch
+
+	ops     []managedledger.Op // scratch
+	dirty   []*outbox          // have receipts to flush
+	drained []func()           // Producer.drained callbacks, called after that flush
 }
 
 // inFlight is a message between Publish and its receipt.
@@ -31,147 +77,115 @@ type inFlight struct {
 	highest  uint64
 	mark     sequenceMark // for deduplication
 	size     int
-	received time.Duration // since topicCounters.opened
+	received time.Duration // since publishCounters.opened
 	messages int32
 	chunk    bool
 	refused  Refusal
-	barrier  bool // no entry: a barrier that completes after what was added before
+	barrier  bool // stores no entry, and completes after everything added before it
 }
 
-// publishing is the part of a Topic that sends pass through.
-//
-// pending mirrors the managed ledger's queue: ops complete in the order of Add, so the front of pending belongs to the
-// next completion. It exists beside the ops because after Lost nobody else knows what was in flight.
-type publishing struct {
-	pending    ring[inFlight]
-	ops        []managedledger.Op // scratch
-	dirty      []*outbox          // have receipts to hand over
-	drained    []func()           // to call after that
-	dropped    bool               // what was in flight has been answered as dropped; completions come too late
-	last       ledger.Position    // of the last entry that completed here
-	lastIndex  int32              // index of the last message in it; -1: no batch
-	duplicates int64
-}
+func (w *publisher) idle() bool { return w.pending.len() == 0 }
 
-// Publish stores messages in order. Each comes back as one Receipt: stored, a duplicate, refused, or dropped because its producer
-// is gone. It takes the references to payloads that it needs; the slice and the references given are the caller's again.
-func (t *Topic) Publish(batch []Message) { t.PublishAt(batch, time.Now()) }
-
-// PublishAt is Publish of messages that the broker has read at the given time.
-func (t *Topic) PublishAt(batch []Message, read time.Time) {
-	t.exec.AssertCurrent()
-	received := read.Sub(t.counts.opened)
-	pub := &t.pub
-	ops := pub.ops[:0]
-	refuses := t.state != running || t.termination.underWay()
+// publish adds a batch to the log. Unless the topic is accepting, every message is dropped.
+func (w *publisher) publish(batch []Message, read time.Time, accepting bool) {
+	received := read.Sub(w.counts.opened)
+	ops := w.ops[:0]
 	for i := range batch {
 		m := &batch[i]
 		p := m.Producer
-		invariant.Assert(p.topic == t, "message of another topic's producer")
 		f := inFlight{
 			producer: p, sequence: m.SequenceID, highest: m.HighestSequenceID,
 			size: len(m.Payload.Data), messages: m.Messages, spans: m.Spans, chunk: m.Chunk, received: received,
 		}
-		if p.removed || refuses {
-			t.answer(&f, ledger.Position{}, ErrDropped)
+		if p.removed || !accepting {
+			w.addReceipt(&f, ledger.Position{}, ErrDropped)
 			continue
 		}
-		op := managedledger.Op{Payload: m.Payload, Messages: m.Messages, Time: int64(min(m.PublishTime, math.MaxInt64))}
-		duplicate := false
-		if p.dedup != nil && m.Refused == 0 {
-			f.mark, duplicate = p.dedup.isDuplicate(m)
-		}
 		if m.Refused != 0 {
-			f.refused, f.barrier, op = m.Refused, true, managedledger.Op{Barrier: true}
-		} else if duplicate {
-			pub.duplicates++
-			if p.pending == 0 && !p.dedup.persisted.less(f.mark) {
-				t.answer(&f, NoPosition, nil)
+			f.refused, f.barrier = m.Refused, true
+		} else if p.dedup != nil {
+			f.mark, f.barrier = p.dedup.isDuplicate(m)
+			if f.barrier && p.pending == 0 && !p.dedup.persisted.less(f.mark) {
+				w.addReceipt(&f, NoPosition, nil)
 				continue
 			}
-			f.barrier = true
+		}
+		op := managedledger.Op{Payload: m.Payload, Messages: m.Messages, Time: int64(min(m.PublishTime, math.MaxInt64))}
+		if f.barrier {
 			op = managedledger.Op{Barrier: true}
 		}
 		p.pending++
-		pub.pending.push(f)
+		w.pending.push(f)
 		ops = append(ops, op)
 	}
 	if len(ops) > 0 {
-		if t.numbers() {
-			t.number(ops)
-		}
-		t.log.Add(ops)
+		w.brokerEntry.apply(ops)
+		w.log.Add(ops)
 	}
 	clear(ops)
-	pub.ops = ops[:0]
-	t.flush()
+	w.ops = ops[:0]
+	w.flush()
 }
 
-func (t *Topic) completed(ops []managedledger.Op, first ledger.Position) {
-	t.exec.AssertCurrent()
-	if t.pub.dropped {
-		return
-	}
+// completed sends the receipts of the oldest messages in flight. Their entries have consecutive positions from first on.
+func (w *publisher) completed(ops []managedledger.Op, first ledger.Position) {
 	var entries int64
-	var run storedTally
+	var tally storedTally
 	now := time.Now()
 	last := -1
 	for i := range ops {
-		f := t.pub.pending.pop()
+		f := w.pending.pop()
 		p := f.producer
 		position := NoPosition
 		if !f.barrier {
 			position = first
 			first.Entry++
 			entries++
-			run.add(t, now, &f)
-			t.pub.last = position
+			tally.add(&w.counts, now, &f)
+			w.last = position
 			last = i
 			if p.dedup != nil {
 				p.dedup.persisted = laterMark(p.dedup.persisted, f.mark)
 			}
 		}
-		t.answer(&f, position, f.refused.orNil())
-		t.finished(p)
+		w.addReceipt(&f, position, f.refused.orNil())
+		w.countAnswered(p)
 	}
 	if last >= 0 {
-		t.pub.lastIndex = lastBatchIndex(ops[last].Payload.Data)
+		w.lastIndex = lastBatchIndex(ops[last].Payload.Data)
 	}
-	run.flush(t, now)
-	t.flush()
-	if t.dedup != nil && entries > 0 {
-		t.dedup.entriesStored(entries, t.pub.last, now)
+	tally.flush(&w.counts, now)
+	w.flush()
+	if w.dedup != nil && entries > 0 {
+		w.dedup.entriesStored(entries, w.last, now)
 	}
-	t.advanceTermination()
-	t.advanceClose()
 }
 
-// finished counts a message of p out.
-func (t *Topic) finished(p *Producer) {
+// abort answers everything in flight with ErrDropped, when nothing will complete any more.
+func (w *publisher) abort() {
+	w.aborted = true
+	for w.pending.len() > 0 {
+		f := w.pending.pop()
+		w.addReceipt(&f, ledger.Position{}, ErrDropped)
+		w.countAnswered(f.producer)
+	}
+	w.flush()
+}
+
+func (w *publisher) countAnswered(p *Producer) {
 	p.pending--
 	invariant.Assert(p.pending >= 0, "producer %q has %d messages in flight", p.Name, p.pending)
 	if p.pending == 0 && p.drained != nil {
-		t.pub.drained = append(t.pub.drained, p.drained)
+		w.drained = append(w.drained, p.drained)
 		p.drained = nil
 	}
 }
 
-// dropPending answers everything in flight as dropped, when nothing will complete any more.
-func (t *Topic) dropPending() {
-	t.pub.dropped = true
-	for t.pub.pending.len() > 0 {
-		f := t.pub.pending.pop()
-		t.answer(&f, ledger.Position{}, ErrDropped)
-		t.finished(f.producer)
-	}
-	t.flush()
-}
-
-// answer puts a receipt in the outbox of the producer's connection; flush hands it over.
-func (t *Topic) answer(f *inFlight, position ledger.Position, err error) {
+// addReceipt puts a receipt in the outbox of the producer's connection; flush sends it.
+func (w *publisher) addReceipt(f *inFlight, position ledger.Position, err error) {
 	o := f.producer.out
 	if len(o.receipts) == 0 {
-		t.pub.dirty = append(t.pub.dirty, o)
+		w.dirty = append(w.dirty, o)
 	}
 	o.receipts = append(o.receipts, Receipt{
 		ProducerID: f.producer.ID, SequenceID: f.sequence, HighestSequenceID: f.highest,
@@ -179,16 +193,16 @@ func (t *Topic) answer(f *inFlight, position ledger.Position, err error) {
 	})
 }
 
-func (t *Topic) flush() {
-	for i, o := range t.pub.dirty {
+func (w *publisher) flush() {
+	for i, o := range w.dirty {
 		o.sink.Receipts(o.receipts)
 		o.receipts = o.receipts[:0]
-		t.pub.dirty[i] = nil
+		w.dirty[i] = nil
 	}
-	t.pub.dirty = t.pub.dirty[:0]
-	for i, done := range t.pub.drained {
-		t.pub.drained[i] = nil
+	w.dirty = w.dirty[:0]
+	for i, done := range w.drained {
+		w.drained[i] = nil
 		done()
 	}
-	t.pub.drained = t.pub.drained[:0]
+	w.drained = w.drained[:0]
 }

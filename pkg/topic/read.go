@@ -276,9 +276,3 @@ func (s *subscription) readEnded(err error) {
 	}
 	s.read.failures++
 }
-
-func release(entries []ledger.Entry) {
-	for i := range entries {
-		entries[i].Payload.Release()
-	}
-}

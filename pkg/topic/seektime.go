@@ -8,7 +8,6 @@ import (
 
 	"geminga/pkg/ledger"
 	"geminga/pkg/managedledger"
-	"geminga/pkg/protocol"
 )
 
 // Producers' clocks differ, so publish times need not ascend. A seek finds the first message at or after its time as long as no
@@ -71,19 +70,4 @@ func (t *Topic) searchTime(millis, exact int64, done func(ledger.Position, error
 		metrics.searchEnded(began)
 		done(p, cmp.Or(t.ready(), err))
 	})
-}
-
-// publishTime is the broker's time of an entry, if it has one, else the producer's. One that does not parse is at the end
-// of all time: it is not passed over.
-func publishTime(payload []byte) int64 {
-	var section protocol.Section
-	var md protocol.Metadata
-	if section.Parse(payload) != nil || md.Parse(section.Metadata) != nil {
-		return math.MaxInt64
-	}
-	var entry protocol.BrokerEntry
-	if entry.Parse(section.BrokerEntry) == nil && entry.HasTimestamp {
-		return int64(min(entry.Timestamp, math.MaxInt64))
-	}
-	return int64(min(md.PublishTime, math.MaxInt64))
 }

@@ -39,7 +39,7 @@ func (t *Topic) StatsWith(o StatsOptions, done func(*Stats)) {
 	waiting := 1
 	finish := func() {
 		if waiting--; waiting == 0 {
-			st.MsgOutCounter, st.BytesOutCounter = t.counts.out.Messages.Load(), t.counts.out.Bytes.Load()
+			st.MsgOutCounter, st.BytesOutCounter = t.out.Messages.Load(), t.out.Bytes.Load()
 			done(st)
 		}
 	}
@@ -63,14 +63,14 @@ func (t *Topic) StatsWith(o StatsOptions, done func(*Stats)) {
 }
 
 func (t *Topic) ownStats(now time.Time) *Stats {
-	in, log := t.counts.in.Read(now), t.log.Stats()
+	in, log := t.publisher.counts.in.Read(now), t.log.Stats()
 	st := &Stats{
 		MsgRateIn: in.Rate, MsgThroughputIn: in.Throughput, BytesInCounter: in.Bytes, MsgInCounter: in.Count,
-		AverageMsgSize: mean(in.Bytes, in.Count), MsgChunkPublished: t.counts.chunked,
-		StorageSize: log.Bytes, TopicCreationTimeStamp: log.CreatedAt, LastPublishTimeStamp: t.counts.lastPublish,
+		AverageMsgSize: mean(in.Bytes, in.Count), MsgChunkPublished: t.publisher.counts.chunked,
+		StorageSize: log.Bytes, TopicCreationTimeStamp: log.CreatedAt, LastPublishTimeStamp: t.publisher.counts.lastPublish,
 		WaitingPublishers: len(t.producers.waiting), TopicEpoch: t.producers.topicEpoch, DeduplicationStatus: "Disabled",
 		Publishers: []PublisherStats{}, Subscriptions: make(map[string]*SubscriptionStats),
-		Ledger: log, PublishLatency: t.counts.latency, ProducerCount: t.producers.len(),
+		Ledger: log, PublishLatency: t.publisher.counts.latency, ProducerCount: t.producers.len(),
 	}
 	if t.dedup != nil {
 		st.DeduplicationStatus = "Enabled"
@@ -88,7 +88,7 @@ func (t *Topic) LedgerStats() managedledger.Stats { return t.log.Stats() }
 // RecallLastPublish reads the last entry for Stats.LastPublishTimeStamp, unless that is known or being read. done on the
 // topic's executor.
 func (t *Topic) RecallLastPublish(done func()) {
-	c, last := &t.counts, t.log.LastConfirmed()
+	c, last := &t.publisher.counts, t.log.LastConfirmed()
 	if c.lastPublish != 0 || c.readingLast || last.Entry == ledger.NoEntry || t.ready() != nil {
 		done()
 		return

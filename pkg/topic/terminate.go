@@ -12,7 +12,7 @@ type termination struct {
 	storing bool
 }
 
-func (e *termination) underWay() bool { return len(e.waiting) > 0 }
+func (e *termination) inProgress() bool { return len(e.waiting) > 0 }
 
 func (e *termination) finish(last ledger.Position, err error) {
 	waiting := e.waiting
@@ -38,7 +38,7 @@ func (t *Topic) Terminate(done func(last ledger.Position, err error)) {
 
 func (t *Topic) advanceTermination() {
 	e := &t.termination
-	if !e.underWay() || e.storing || t.pub.pending.len() > 0 {
+	if !e.inProgress() || e.storing || !t.publisher.idle() {
 		return
 	}
 	e.storing = true

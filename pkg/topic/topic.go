@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"strconv"
@@ -74,9 +75,8 @@ type Topic struct {
 	consumers atomic.Int32  // of all subscriptions
 	rate      *RateLimit    // of dispatch, shared by the subscriptions; nil: no limit
 	dedup     *deduplicator // nil: off
-	pub       publishing
-	counts    topicCounters
-	numbering numbering
+	publisher publisher
+	out       Traffic
 	closing   closing
 	usage     usage
 
@@ -111,12 +111,13 @@ func Open(env Env, name protocol.TopicName, done func(*Topic, error)) {
 		slots:     make(map[string]*slot),
 		rate:      newDispatchLimit(env.Options.DispatchRatePerTopic),
 	}
-	t.counts.opened = time.Now()
+	t.publisher.counts = publishCounters{opened: time.Now(), broker: env.Metrics}
 	t.env.Logger = env.Logger.With("topic", t.fullName)
 	t.env.Ledger.Listener = listener{t}
 	if !name.IsPersistent() {
 		t.log = newTransient(t)
-		t.exec.PostFunc(func() { t.opened(done) })
+		t.publisher.log = t.log
+		t.exec.PostFunc(func() { t.opened(nil, done) })
 		return
 	}
 	managedledger.Open(t.env.Ledger, Key(name), env.LedgerOptions, func(m *managedledger.ManagedLedger, err error) {
@@ -124,8 +125,8 @@ func Open(env Env, name protocol.TopicName, done func(*Topic, error)) {
 			done(nil, fmt.Errorf("open %s: %w", t.fullName, err))
 			return
 		}
-		t.log, t.managed = m, m
-		t.recover(done)
+		t.log, t.managed, t.publisher.log = m, m, m
+		t.recover(func(err error) { t.opened(err, done) })
 	})
 }
 
@@ -134,60 +135,68 @@ func Key(n protocol.TopicName) string {
 	return metadata.TopicKey(n.Tenant, n.NamespaceName().Local(), n.Domain, n.Local)
 }
 
-// recover loads what publishing needs and opens the durable cursors; then the topic is running.
-func (t *Topic) recover(done func(*Topic, error)) {
-	then := func(err error) {
+// recover restores the deduplication state, the message index and the durable subscriptions, in that order.
+func (t *Topic) recover(done func(error)) {
+	t.recoverDedup(func(err error) {
 		if err != nil {
-			t.abortOpen(err, done)
+			done(err)
 			return
 		}
-		t.recoverSubscriptions(done)
-	}
+		t.recoverIndex(func(err error) {
+			if err != nil {
+				done(err)
+				return
+			}
+			t.recoverSubscriptions(done)
+		})
+	})
+}
+
+func (t *Topic) recoverDedup(done func(error)) {
 	if !t.opts.BrokerDeduplicationEnabled {
-		t.recoverNumbering(then)
+		done(nil)
 		return
 	}
 	t.dedup = &deduplicator{
 		env: &t.env.Ledger, topicKey: Key(t.name), log: t.log, logger: t.env.Logger, opts: t.opts,
 		running: func() bool { return t.state == running },
 	}
-	t.dedup.recover(func(err error) {
-		if err != nil {
-			then(err)
-			return
-		}
-		t.recoverNumbering(then)
-	})
+	t.publisher.dedup = t.dedup
+	t.dedup.recover(done)
 }
 
-func (t *Topic) recoverSubscriptions(done func(*Topic, error)) {
+func (t *Topic) recoverIndex(done func(error)) {
+	t.publisher.brokerEntry = brokerEntryAppender{timestamp: t.opts.AppendBrokerTimestamp, index: t.opts.AppendIndex}
+	last := t.log.LastConfirmed()
+	if !t.opts.AppendIndex || last.Entry == ledger.NoEntry {
+		done(nil)
+		return
+	}
+	t.inspectEntry(last, t.publisher.brokerEntry.continueAfter, done)
+}
+
+func (t *Topic) recoverSubscriptions(done func(error)) {
 	names := t.log.Cursors()
 	missing := len(names)
 	if missing == 0 {
-		t.opened(done)
+		done(nil)
 		return
 	}
 	var failed error
 	for _, name := range names {
 		t.openSlot(managedledger.CursorOptions{Name: name, Durable: true, Initial: ledger.Latest}, func(err error) {
-			if err != nil && failed == nil {
-				failed = err
+			failed = cmp.Or(failed, err)
+			if missing--; missing == 0 {
+				done(failed)
 			}
-			if missing--; missing > 0 {
-				return
-			}
-			if failed != nil {
-				t.abortOpen(failed, done)
-				return
-			}
-			t.opened(done)
 		})
 	}
 }
 
-func (t *Topic) opened(done func(*Topic, error)) {
-	if err := t.closing.lost; err != nil {
-		t.abortOpen(err, done)
+// opened starts the topic after recovery. If that failed, or the log was lost meanwhile, it closes what is open.
+func (t *Topic) opened(err error, done func(*Topic, error)) {
+	if err = cmp.Or(err, t.closing.lost); err != nil {
+		t.Close(func(error) { done(nil, fmt.Errorf("open %s: %w", t.fullName, err)) })
 		return
 	}
 	t.state = running
@@ -196,11 +205,6 @@ func (t *Topic) opened(done func(*Topic, error)) {
 	}
 	t.scheduleChecks()
 	done(t, nil)
-}
-
-// abortOpen closes what is open, then reports why.
-func (t *Topic) abortOpen(cause error, done func(*Topic, error)) {
-	t.Close(func(error) { done(nil, fmt.Errorf("open %s: %w", t.fullName, cause)) })
 }
 
 // Name returns the topic's name. Any goroutine.
@@ -214,7 +218,7 @@ func (t *Topic) LastConfirmed() ledger.Position { return t.log.LastConfirmed() }
 
 // Idle reports that nothing is connected and nothing is in flight.
 func (t *Topic) Idle() bool {
-	return t.producers.len() == 0 && t.pub.pending.len() == 0 && !t.hasConsumers()
+	return t.producers.len() == 0 && t.publisher.idle() && !t.hasConsumers()
 }
 
 // ready returns why the topic takes no requests.
