@@ -16,7 +16,6 @@ type closing struct {
 	done       []func(error)
 	timer      *executor.Timer
 	timedOut   bool
-	cursors    int // being closed
 	errs       []error
 	closingLog bool // the managed ledger is being closed
 	lost       error
@@ -75,23 +74,25 @@ func (t *Topic) advanceClose() {
 		if !t.publisher.idle() && !t.closing.timedOut && t.closing.lost == nil {
 			return
 		}
-		for _, s := range t.slots {
-			if s.state != slotOpen {
-				return // its opening or removal ends soon and calls this again
-			}
+		if !t.subs.allOpen() {
+			return
 		}
 		t.closing.timer.Stop()
 		t.state = ending
 		t.termination.finish(ledger.Position{}, ErrNotReady)
 		t.publisher.abort()
 		t.producers.closeAll()
-		t.closeSubscriptions()
+		t.subs.closeAll(func(err error) {
+			if err != nil && t.closing.lost == nil {
+				t.closing.errs = append(t.closing.errs, err)
+			}
+		})
 		if t.dedup != nil && t.closing.lost == nil {
 			t.dedup.close(!t.closing.remove, t.advanceClose)
 		}
 		t.advanceClose()
 	case ending:
-		if t.closing.cursors > 0 || t.closing.closingLog || t.dedup != nil && t.dedup.writing {
+		if len(t.subs.slots) > 0 || t.closing.closingLog || t.dedup != nil && t.dedup.writing {
 			return
 		}
 		t.closing.closingLog = true
@@ -117,25 +118,5 @@ func (t *Topic) finishClose(err error) {
 	t.closing.done = nil
 	for _, f := range done {
 		f(err)
-	}
-}
-
-func (t *Topic) closeSubscriptions() {
-	t.closing.cursors = len(t.slots)
-	for name, s := range t.slots {
-		s.state = slotDeleting
-		s.sub.exec.PostFunc(func() {
-			s.sub.shutDown(func(err error) {
-				t.exec.PostFunc(func() {
-					if err != nil && t.closing.lost == nil {
-						t.closing.errs = append(t.closing.errs, err)
-					}
-					delete(t.slots, name)
-					s.wake(ErrNotReady)
-					t.closing.cursors--
-					t.advanceClose()
-				})
-			})
-		})
 	}
 }

@@ -25,7 +25,7 @@ func (t *Topic) Configure(o Options) {
 	t.scheduleChecks()
 	t.rate = withRate(t.rate, next.DispatchRatePerTopic)
 	shared := t.rate
-	for _, s := range t.slots {
+	for _, s := range t.subs.slots {
 		s.sub.exec.PostFunc(func() { s.sub.configure(&next, shared) })
 	}
 }

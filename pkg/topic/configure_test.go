@@ -59,11 +59,11 @@ func TestConfigureArrives(t *testing.T) {
 				f.SetInt(f.Int() + 3)
 			}
 			w.on(func() {
-				w.topic.openSlot(managedledger.CursorOptions{Name: "opening", Durable: false, Initial: ledger.Latest}, nil)
+				w.topic.subs.open(managedledger.CursorOptions{Name: "opening", Durable: false, Initial: ledger.Latest})
 				w.topic.Configure(next)
-				w.topic.openSlot(managedledger.CursorOptions{Name: "later", Durable: false, Initial: ledger.Latest}, nil)
+				w.topic.subs.open(managedledger.CursorOptions{Name: "later", Durable: false, Initial: ledger.Latest})
 			})
-			for sub, slot := range w.topic.slots {
+			for sub, slot := range w.topic.subs.slots {
 				got := reflect.ValueOf(slot.sub.opts).Elem().Field(i).Interface()
 				want := reflect.ValueOf(next).Field(i).Interface()
 				if (got == want) == stay[name] {
@@ -73,7 +73,7 @@ func TestConfigureArrives(t *testing.T) {
 					t.Errorf("%s: keys go by other options", name)
 				}
 			}
-			same(t, "subscriptions", len(w.topic.slots), 3)
+			same(t, "subscriptions", len(w.topic.subs.slots), 3)
 		})
 	}
 }

@@ -1,9 +1,6 @@
 package topic
 
-import (
-	"fmt"
-	"slices"
-)
+import "fmt"
 
 // Delete ends the topic as Close does, and removes it with its messages, subscriptions and deduplication state. Connected
 // producers and consumers are ErrInUse, unless forced: then they are closed; clients that come back find no topic, or
@@ -23,17 +20,4 @@ func (t *Topic) Delete(force bool, done func(error)) {
 }
 
 // InUse reports that producers or consumers are connected.
-func (t *Topic) InUse() bool { return t.producers.len() > 0 || t.hasConsumers() }
-
-// Subscriptions returns the names of the durable subscriptions, sorted.
-func (t *Topic) Subscriptions() []string {
-	t.exec.AssertCurrent()
-	var names []string
-	for name, s := range t.slots {
-		if s.durable && s.state == slotOpen {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names
-}
+func (t *Topic) InUse() bool { return t.producers.len() > 0 || t.subs.hasConsumers() }

@@ -51,14 +51,13 @@ type expiryRun struct {
 }
 
 func (x *expiryRun) begin(name string, age time.Duration) {
-	_, transient := x.t.managedLedger()
-	subs, err := x.t.named(name)
-	if err = cmp.Or(transient, err); err != nil {
+	subs, err := x.t.subs.namedPersistent(name)
+	if err != nil {
 		x.done(err)
 		return
 	}
 	x.before = time.Now().Add(-age)
-	ask(x.t, subs, func(s *subscription, done func(backlog, error)) { done(s.backlog(), nil) }, func(all map[*subscription]backlog, err error) {
+	collect(&x.t.subs, subs, func(s *subscription, done func(backlog, error)) { done(s.backlog(), nil) }, func(all map[*subscription]backlog, err error) {
 		maps.DeleteFunc(all, func(_ *subscription, b backlog) bool { return b.entries == 0 })
 		if err == nil && name != "" && len(all) == 0 {
 			err = fmt.Errorf("%w: %q has no backlog", ErrNothingToExpire, name)
@@ -101,7 +100,7 @@ func (x *expiryRun) skip(from, to ledger.Position, unread error) {
 	}
 	subs := x.left[:n]
 	x.left, x.moved = x.left[n:], x.moved || !to.Less(from)
-	x.t.tell(subs, func(s *subscription, done func(error)) {
+	x.t.subs.forEach(subs, func(s *subscription, done func(error)) {
 		if first := s.backlog().first; first.Less(from) || to.Less(first) { // a seek may have gone back to unseen entries
 			done(nil)
 			return
@@ -121,7 +120,7 @@ func (t *Topic) checkTTL(done func(error)) {
 
 // checkSubscriptions deletes the durable subscriptions that have had no consumer for SubscriptionExpiration.
 func (t *Topic) checkSubscriptions(done func(error)) {
-	t.tell(t.eachSubscription(false), func(s *subscription, done func(error)) {
+	t.subs.forEach(t.subs.list(false), func(s *subscription, done func(error)) {
 		limit, idle := s.opts.Backlog.SubscriptionExpiration, time.Since(s.lastActive)
 		if limit > 0 && idle >= limit && len(s.consumers) == 0 && !s.seeking {
 			s.log.Info("subscription expired", "idle", idle, "backlog", s.cursor.Backlog())

@@ -24,7 +24,7 @@ func (t *Topic) FindInBacklog(name string, n int64, done func(ledger.Position, e
 		done(ledger.Position{}, err)
 		return
 	}
-	askOne(t, name, func(s *subscription, done func(ledger.Position, error)) {
+	collectOne(&t.subs, name, func(s *subscription, done func(ledger.Position, error)) {
 		p, ok := s.managed.Nth(max(1, n))
 		if !ok {
 			done(p, fmt.Errorf("%w: the backlog of %q has %d entries", ErrNoEntry, name, s.managed.Backlog()))
@@ -112,7 +112,7 @@ func (t *Topic) Analyze(name string, from ledger.Position, within time.Duration,
 		return
 	}
 	began := time.Now()
-	askOne(t, name, func(s *subscription, done func(Analysis, error)) {
+	collectOne(&t.subs, name, func(s *subscription, done func(Analysis, error)) {
 		s.managed.Scan(from, func(e ledger.Entry) bool {
 			if a.Aborted = s.ended || a.Entries >= int64(s.opts.BacklogScanMaxEntries) || time.Since(began) > within; a.Aborted {
 				return false

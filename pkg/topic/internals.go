@@ -18,7 +18,7 @@ type CursorInternals struct {
 
 // Internals gathers them. done on the topic's executor.
 func (t *Topic) Internals(done func(Internals, error)) {
-	ask(t, t.eachSubscription(true), func(s *subscription, done func(CursorInternals, error)) {
+	collect(&t.subs, t.subs.list(true), func(s *subscription, done func(CursorInternals, error)) {
 		c := CursorInternals{Durable: s.durable, Connected: len(s.consumers) > 0}
 		if s.managed != nil {
 			c.CursorDetails, c.Reading, c.Replaying = s.managed.Details(), s.read.ahead, len(s.read.replaying) > 0
@@ -36,14 +36,4 @@ func (t *Topic) Internals(done func(Internals, error)) {
 		}
 		done(in, err)
 	})
-}
-
-// Readers returns the names of the subscriptions that are not durable.
-func (t *Topic) Readers() (names []string) {
-	for _, s := range t.eachSubscription(true) {
-		if !s.durable {
-			names = append(names, s.name)
-		}
-	}
-	return names
 }

@@ -61,7 +61,7 @@ func (t *Topic) WithinQuotas(done func(error)) {
 		done(nil)
 		return
 	}
-	t.tell(t.eachSubscription(false), func(s *subscription, done func(error)) {
+	t.subs.forEach(t.subs.list(false), func(s *subscription, done func(error)) {
 		if err := size.check(s, s.backlog().bytes, "bytes"); err != nil || !age.blocks() {
 			done(err)
 			return
@@ -103,7 +103,7 @@ func (t *Topic) evictBySize(done func(error)) {
 		done(nil)
 		return
 	}
-	ask(t, t.eachSubscription(false), func(s *subscription, done func(int64, error)) {
+	collect(&t.subs, t.subs.list(false), func(s *subscription, done func(int64, error)) {
 		if s.backlog().bytes <= q.Limit {
 			done(0, nil)
 			return

@@ -61,7 +61,7 @@ func (t *Topic) Reset(name string, at Place, done func(error)) {
 				unacked[i/64] |= 1 << (i % 64)
 			}
 		}
-		t.move(name, func(s *subscription, done func(error)) { s.seek(p, unacked, done) }, done)
+		t.subs.forNamed(name, func(s *subscription, done func(error)) { s.seek(p, unacked, done) }, done)
 	}, done)
 }
 
@@ -79,7 +79,7 @@ func (t *Topic) ResetToTime(name string, millis int64, done func(error)) {
 // ExpireTo skips the messages up to a place, and that one unless it is excluded. A batch goes only as a whole.
 func (t *Topic) ExpireTo(name string, at Place, done func(error)) {
 	t.findBoundary(at, !at.Excluded, func(p ledger.Position, _, _ int32) {
-		t.move(name, func(s *subscription, done func(error)) {
+		t.subs.forNamed(name, func(s *subscription, done func(error)) {
 			if last := s.lastConfirmed(); last.Less(at.Position) && at.Position != ledger.Latest {
 				done(fmt.Errorf("%w: %s is behind the last message, %s", ErrNothingToExpire, at.Position, last))
 				return
@@ -95,12 +95,12 @@ func (t *Topic) ExpireTo(name string, at Place, done func(error)) {
 
 // SubscriptionProperties tells those of a subscription, which are not to be changed.
 func (t *Topic) SubscriptionProperties(name string, done func(map[string]string, error)) {
-	askOne(t, name, func(s *subscription, done func(map[string]string, error)) { done(s.properties, nil) }, done)
+	collectOne(&t.subs, name, func(s *subscription, done func(map[string]string, error)) { done(s.properties, nil) }, done)
 }
 
 // SetSubscriptionProperties replaces all properties of a subscription.
 func (t *Topic) SetSubscriptionProperties(name string, properties map[string]string, done func(error)) {
-	askOne(t, name, func(s *subscription, done func(struct{}, error)) {
+	collectOne(&t.subs, name, func(s *subscription, done func(struct{}, error)) {
 		if s.properties = properties; s.managed == nil {
 			done(struct{}{}, nil)
 			return

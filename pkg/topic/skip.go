@@ -9,7 +9,7 @@ import (
 // Skip acknowledges the first n entries of a subscription's backlog; of all durable ones for "". Consumers stay connected,
 // and keep what they have received. done comes on the topic's executor, when that is stored.
 func (t *Topic) Skip(name string, n int64, done func(error)) {
-	t.move(name, func(s *subscription, done func(error)) {
+	t.subs.forNamed(name, func(s *subscription, done func(error)) {
 		if n <= 0 {
 			done(nil)
 			return
@@ -80,7 +80,7 @@ func (t *Topic) SetRetention(age time.Duration, bytes int64) {
 // Trim deletes the ledgers that neither a subscription nor retention keeps. done on the topic's executor.
 func (t *Topic) Trim(done func(error)) {
 	done = t.untilClosed(done)
-	t.move("", func(s *subscription, stored func(error)) { s.cursor.Delete(nil, stored) }, func(err error) {
+	t.subs.forNamed("", func(s *subscription, stored func(error)) { s.cursor.Delete(nil, stored) }, func(err error) {
 		if err != nil {
 			done(err)
 			return
@@ -103,7 +103,7 @@ func (t *Topic) Truncate(done func(error)) {
 		if t.opts.AppendIndex {
 			keep = last.Ledger
 		}
-		t.tell(t.eachSubscription(true), func(s *subscription, done func(error)) { s.skipTo(last, done) }, func(err error) {
+		t.subs.forEach(t.subs.list(true), func(s *subscription, done func(error)) { s.skipTo(last, done) }, func(err error) {
 			if err != nil {
 				done(err)
 				return

@@ -49,7 +49,7 @@ func (t *Topic) StatsWith(o StatsOptions, done func(*Stats)) {
 		}
 		finish()
 	}
-	for name, slot := range t.slots {
+	for name, slot := range t.subs.slots {
 		if slot.state != slotOpen {
 			continue
 		}

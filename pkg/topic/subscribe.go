@@ -2,7 +2,7 @@ package topic
 
 import (
 	"fmt"
-	"time"
+	"slices"
 
 	"geminga/pkg/ledger"
 	"geminga/pkg/managedledger"
@@ -40,13 +40,13 @@ type SubscribeRequest struct {
 	Type          SubType
 	Durable       bool
 	ReadCompacted bool              // Exclusive and Failover only
-	Existing      bool              // a durable subscription that does not exist is ErrNoSubscription, and is not made
+	Existing      bool              // do not create a durable subscription: fail with ErrNoSubscription
 	Start         ledger.Position   // of a new subscription: ledger.Earliest, ledger.Latest, or the first entry to deliver
-	StartTime     int64             // if not 0 it replaces Start: the first entry that was published then (ms since 1970) or later
+	StartTime     int64             // if not 0, replaces Start by the first entry published at or after it (ms since 1970)
 	Properties    map[string]string // of a new subscription
 	Epoch         *uint64           // see Consumer.Epoch
 	ConsumerID    uint64
-	ConsumerName  string // "": a unique one is made
+	ConsumerName  string // "": the broker generates one
 	PriorityLevel int32  // 0 is served first; not for Key_Shared
 	Keys          KeyPolicy
 	KeyRanges     []KeyRange // with Keys.Sticky: the consumer's own. An Exclusive consumer gets these keys only
@@ -54,40 +54,6 @@ type SubscribeRequest struct {
 	Address       string // of the client, for stats
 	ClientVersion string
 	Sink          Sink
-}
-
-type slotState uint8
-
-const (
-	slotOpening slotState = iota
-	slotOpen
-	slotDeleting // the subscription has ended; its cursor is being removed
-)
-
-// slot is the topic's side of a subscription; it belongs to the topic's executor, as the subscription in it belongs to
-// its own. A subscription ends on its own executor first and the topic learns of it by a message, so a request may still
-// be sent to a subscription that has ended; it is sent back and finds the slot deleting or gone:
-//
-//	subscription's executor            topic's executor
-//	ends, posts "ended"
-//	                                   Subscribe: slot open, posts "add consumer"
-//	add consumer: ended, posts it back
-//	                                   "ended": slot deleting
-//	                                   Subscribe again: waits, then opens a new one
-type slot struct {
-	name    string
-	durable bool
-	state   slotState
-	sub     *subscription
-	waiting []func(error) // wait for the state to change; an error is the end of the wait
-}
-
-func (s *slot) wake(err error) {
-	waiting := s.waiting
-	s.waiting = nil
-	for _, f := range waiting {
-		f(err)
-	}
 }
 
 // Subscribe connects a consumer, creating the subscription if there is none. done is called once, on the executor of the
@@ -99,7 +65,7 @@ func (t *Topic) Subscribe(r SubscribeRequest, done func(*Consumer, error)) {
 	}
 	t.usage.count++
 	r.Durable = r.Durable && t.name.IsPersistent()
-	s := t.slots[r.Subscription]
+	s := t.subs.slots[r.Subscription]
 	if s == nil && r.Durable && r.Existing {
 		done(nil, fmt.Errorf("%q: %w", r.Subscription, ErrNoSubscription))
 		return
@@ -109,24 +75,18 @@ func (t *Topic) Subscribe(r SubscribeRequest, done func(*Consumer, error)) {
 		return
 	}
 	if s == nil {
-		if err := t.mayOpenSlot(); err != nil {
+		if err := t.subs.checkLimit(t.opts.MaxSubscriptionsPerTopic); err != nil {
 			done(nil, err)
 			return
 		}
-		s = t.openSlot(managedledger.CursorOptions{Name: r.Subscription, Durable: r.Durable, Initial: r.Start, Properties: r.Properties}, nil)
+		s = t.subs.open(managedledger.CursorOptions{Name: r.Subscription, Durable: r.Durable, Initial: r.Start, Properties: r.Properties})
 	}
 	if s.durable != r.Durable {
 		done(nil, fmt.Errorf("%q is a subscription with durable=%t: %w", s.name, s.durable, ErrNotAllowed))
 		return
 	}
 	if s.state != slotOpen {
-		s.waiting = append(s.waiting, func(err error) {
-			if err != nil {
-				done(nil, err)
-				return
-			}
-			t.Subscribe(r, done)
-		})
+		s.await(func() { t.Subscribe(r, done) }, func(err error) { done(nil, err) })
 		return
 	}
 	s.sub.exec.PostFunc(func() { s.sub.connect(r, done) })
@@ -142,25 +102,24 @@ func (t *Topic) checkSubscribe(r *SubscribeRequest) error {
 	return t.ready()
 }
 
-// CreateSubscription makes a durable subscription without a consumer. One that exists is left as it is. done on the
-// topic's executor.
+// CreateSubscription creates a durable subscription without a consumer, unless it exists. done runs on the topic's executor.
 func (t *Topic) CreateSubscription(name string, start ledger.Position, properties map[string]string, done func(error)) {
 	if err := t.ready(); err != nil {
 		done(err)
 		return
 	}
 	if !t.name.IsPersistent() {
-		done(nil) // there is nothing that it could keep
+		done(nil) // a subscription without consumers has no state
 		return
 	}
 	t.usage.count++
-	s := t.slots[name]
+	s := t.subs.slots[name]
 	if s == nil {
-		if err := t.mayOpenSlot(); err != nil {
+		if err := t.subs.checkLimit(t.opts.MaxSubscriptionsPerTopic); err != nil {
 			done(err)
 			return
 		}
-		s = t.openSlot(managedledger.CursorOptions{Name: name, Durable: true, Initial: start, Properties: properties}, nil)
+		s = t.subs.open(managedledger.CursorOptions{Name: name, Durable: true, Initial: start, Properties: properties})
 	}
 	switch {
 	case !s.durable:
@@ -168,73 +127,25 @@ func (t *Topic) CreateSubscription(name string, start ledger.Position, propertie
 	case s.state == slotOpen:
 		done(nil)
 	default:
-		s.waiting = append(s.waiting, func(err error) {
-			if err != nil {
-				done(err)
-				return
-			}
-			t.CreateSubscription(name, start, properties, done)
-		})
+		s.await(func() { t.CreateSubscription(name, start, properties, done) }, done)
 	}
-}
-
-// mayOpenSlot returns why there may not be one more subscription.
-func (t *Topic) mayOpenSlot() error {
-	if most := t.opts.MaxSubscriptionsPerTopic; most > 0 && len(t.slots) >= most {
-		return fmt.Errorf("%s has %d subscriptions: %w", t.fullName, most, ErrNotAllowed)
-	}
-	return nil
-}
-
-// openSlot opens the cursor of a subscription, on an executor of the subscription's own. done may be nil.
-func (t *Topic) openSlot(o managedledger.CursorOptions, done func(error)) *slot {
-	s := &slot{name: o.Name, durable: o.Durable, sub: newSubscription(t, o.Name, o.Durable)}
-	if done != nil {
-		s.waiting = append(s.waiting, done)
-	}
-	t.slots[o.Name] = s
-	if !t.name.IsPersistent() {
-		s.sub.cursor, s.sub.nonPersistent, s.sub.properties = &emptyCursor{last: s.sub.lastConfirmed}, true, o.Properties
-		t.exec.PostFunc(func() { t.slotOpened(s, nil) })
-		return s
-	}
-	o.Inclusive, o.Executor = true, s.sub.exec
-	t.log.OpenCursor(o, func(c *managedledger.Cursor, err error) {
-		if err == nil {
-			s.sub.cursor, s.sub.properties = c, c.Properties()
-			s.sub.managed, s.sub.lastActive = c, time.Now()
-		}
-		t.exec.PostFunc(func() { t.slotOpened(s, err) })
-	})
-	return s
-}
-
-func (t *Topic) slotOpened(s *slot, err error) {
-	if err != nil {
-		delete(t.slots, s.name)
-		s.wake(fmt.Errorf("subscription %q: %w", s.name, err))
-	} else {
-		s.state = slotOpen
-		s.wake(nil)
-	}
-	t.advanceClose()
 }
 
 // UnsubscribeRequest asks for the removal of a subscription.
 type UnsubscribeRequest struct {
 	Subscription string
-	Consumer     *Consumer // who asks; nil: an administrator
+	Consumer     *Consumer // the requester; nil: an administrator
 	Force        bool      // even if others are connected
 }
 
-// Unsubscribe removes a subscription with its position. Connected consumers other than the one that asks are an error,
-// unless forced: then they are closed. done on the topic's executor.
+// Unsubscribe deletes a subscription and its cursor. It fails if consumers other than the requester are connected; with
+// Force they are closed. done runs on the topic's executor.
 func (t *Topic) Unsubscribe(r UnsubscribeRequest, done func(error)) {
 	if err := t.ready(); err != nil {
 		done(err)
 		return
 	}
-	s := t.slots[r.Subscription]
+	s := t.subs.slots[r.Subscription]
 	switch {
 	case s == nil:
 		if !t.dropCompacted(r.Subscription, done) {
@@ -242,13 +153,7 @@ func (t *Topic) Unsubscribe(r UnsubscribeRequest, done func(error)) {
 		}
 		return
 	case s.state != slotOpen:
-		s.waiting = append(s.waiting, func(err error) {
-			if err != nil {
-				done(err)
-				return
-			}
-			t.Unsubscribe(r, done)
-		})
+		s.await(func() { t.Unsubscribe(r, done) }, done)
 		return
 	}
 	s.sub.exec.PostFunc(func() {
@@ -261,34 +166,30 @@ func (t *Topic) Unsubscribe(r UnsubscribeRequest, done func(error)) {
 				done(err)
 				return
 			}
-			t.slotEnded(s, done)
+			t.subs.remove(s, done)
 		})
 	})
 }
 
-// slotEnded removes a subscription that has ended on its executor, with its cursor.
-func (t *Topic) slotEnded(s *slot, done func(error)) {
+// Subscriptions returns the names of the durable subscriptions, sorted.
+func (t *Topic) Subscriptions() []string {
 	t.exec.AssertCurrent()
-	s.state = slotDeleting
-	finish := func(err error) {
-		delete(t.slots, s.name)
-		s.wake(nil)
-		done(err)
-		t.advanceClose()
-	}
-	if s.durable {
-		t.log.DeleteCursor(s.name, finish)
-		return
-	}
-	s.sub.closeCursor(func(error) { t.exec.PostFunc(func() { finish(nil) }) })
-}
-
-// hasConsumers is a guess from the outside: the true number is known on the subscriptions' executors.
-func (t *Topic) hasConsumers() bool {
-	for _, s := range t.slots {
-		if s.state != slotOpen || s.sub.connected.Load() > 0 {
-			return true
+	var names []string
+	for name, s := range t.subs.slots {
+		if s.durable && s.state == slotOpen {
+			names = append(names, name)
 		}
 	}
-	return false
+	slices.Sort(names)
+	return names
+}
+
+// Readers returns the names of the subscriptions that are not durable.
+func (t *Topic) Readers() (names []string) {
+	for _, s := range t.subs.list(true) {
+		if !s.durable {
+			names = append(names, s.name)
+		}
+	}
+	return names
 }

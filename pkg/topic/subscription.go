@@ -289,15 +289,10 @@ func (s *subscription) remove(c *Consumer) {
 	}
 }
 
-// endAndRemove ends and removes a subscription that has no consumer.
+// endAndRemove ends a subscription that has no consumers, and asks the topic to remove it.
 func (s *subscription) endAndRemove() {
 	s.end()
-	t := s.topic
-	t.exec.PostFunc(func() {
-		if slot := t.slots[s.name]; slot != nil && slot.sub == s && slot.state == slotOpen {
-			t.slotEnded(slot, func(error) {})
-		}
-	})
+	s.topic.exec.PostFunc(func() { s.topic.subs.removeEnded(s) })
 }
 
 // unsubscribe ends the subscription for a consumer that unsubscribes, or for an administrator (nil).
@@ -334,11 +329,6 @@ func (s *subscription) end() {
 	if s.keys != nil {
 		s.keys.clear()
 	}
-}
-
-// closeCursor may be called from any executor. done comes on the subscription's.
-func (s *subscription) closeCursor(done func(error)) {
-	s.exec.PostFunc(func() { s.cursor.Close(done) })
 }
 
 // retryAfter doubles from the least to the longest wait.

@@ -44,7 +44,7 @@ func (t *Topic) advanceTermination() {
 	e.storing = true
 	t.log.Terminate(func() {
 		t.producers.closeAll()
-		for _, s := range t.slots {
+		for _, s := range t.subs.slots {
 			s.sub.exec.PostFunc(func() {
 				s.sub.terminated = true
 				s.sub.announceEnd()

@@ -71,7 +71,7 @@ type Topic struct {
 
 	state     topicState
 	producers producerSet
-	slots     map[string]*slot
+	subs      subscriptionSet
 	consumers atomic.Int32  // of all subscriptions
 	rate      *RateLimit    // of dispatch, shared by the subscriptions; nil: no limit
 	dedup     *deduplicator // nil: off
@@ -108,15 +108,13 @@ func Open(env Env, name protocol.TopicName, done func(*Topic, error)) {
 		opts:      &env.Options,
 		exec:      env.Ledger.Executor,
 		producers: newProducerSet(fullName, env.Ledger.Epoch),
-		slots:     make(map[string]*slot),
 		rate:      newDispatchLimit(env.Options.DispatchRatePerTopic),
 	}
 	t.publisher.counts = publishCounters{opened: time.Now(), broker: env.Metrics}
 	t.env.Logger = env.Logger.With("topic", t.fullName)
 	t.env.Ledger.Listener = listener{t}
 	if !name.IsPersistent() {
-		t.log = newTransient(t)
-		t.publisher.log = t.log
+		t.setLog(&nonPersistentLog{exec: t.exec, listener: listener{t}, subs: &t.subs})
 		t.exec.PostFunc(func() { t.opened(nil, done) })
 		return
 	}
@@ -125,9 +123,20 @@ func Open(env Env, name protocol.TopicName, done func(*Topic, error)) {
 			done(nil, fmt.Errorf("open %s: %w", t.fullName, err))
 			return
 		}
-		t.log, t.managed, t.publisher.log = m, m, m
+		t.managed = m
+		t.setLog(m)
 		t.recover(func(err error) { t.opened(err, done) })
 	})
+}
+
+// setLog sets up the parts that need the log.
+func (t *Topic) setLog(log messageLog) {
+	t.log, t.publisher.log = log, log
+	t.subs = subscriptionSet{
+		topicName: t.fullName, persistent: t.name.IsPersistent(), exec: t.exec, log: log, slots: map[string]*slot{},
+		create: func(name string, durable bool) *subscription { return newSubscription(t, name, durable) },
+		ready:  t.ready, changed: t.advanceClose,
+	}
 }
 
 // Key is the metadata key of a topic.
@@ -147,7 +156,7 @@ func (t *Topic) recover(done func(error)) {
 				done(err)
 				return
 			}
-			t.recoverSubscriptions(done)
+			t.subs.recover(done)
 		})
 	})
 }
@@ -175,24 +184,6 @@ func (t *Topic) recoverIndex(done func(error)) {
 	t.inspectEntry(last, t.publisher.brokerEntry.continueAfter, done)
 }
 
-func (t *Topic) recoverSubscriptions(done func(error)) {
-	names := t.log.Cursors()
-	missing := len(names)
-	if missing == 0 {
-		done(nil)
-		return
-	}
-	var failed error
-	for _, name := range names {
-		t.openSlot(managedledger.CursorOptions{Name: name, Durable: true, Initial: ledger.Latest}, func(err error) {
-			failed = cmp.Or(failed, err)
-			if missing--; missing == 0 {
-				done(failed)
-			}
-		})
-	}
-}
-
 // opened starts the topic after recovery. If that failed, or the log was lost meanwhile, it closes what is open.
 func (t *Topic) opened(err error, done func(*Topic, error)) {
 	if err = cmp.Or(err, t.closing.lost); err != nil {
@@ -218,7 +209,7 @@ func (t *Topic) LastConfirmed() ledger.Position { return t.log.LastConfirmed() }
 
 // Idle reports that nothing is connected and nothing is in flight.
 func (t *Topic) Idle() bool {
-	return t.producers.len() == 0 && t.publisher.idle() && !t.hasConsumers()
+	return t.producers.len() == 0 && t.publisher.idle() && !t.subs.hasConsumers()
 }
 
 // ready returns why the topic takes no requests.
@@ -235,3 +226,11 @@ type listener struct{ t *Topic }
 
 func (l listener) Completed(ops []managedledger.Op, first ledger.Position) { l.t.completed(ops, first) }
 func (l listener) Lost(err error)                                          { l.t.lost(err) }
+
+// managedLedger returns the log of a running topic that has one.
+func (t *Topic) managedLedger() (*managedledger.ManagedLedger, error) {
+	if t.managed == nil {
+		return nil, fmt.Errorf("%s: %w", t.fullName, errNonPersistent)
+	}
+	return t.managed, t.ready()
+}

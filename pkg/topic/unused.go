@@ -16,7 +16,7 @@ type usage struct {
 func (t *Topic) UnusedFor(caughtUp bool, done func(time.Duration)) {
 	t.exec.AssertCurrent()
 	u := &t.usage
-	if !t.Idle() || t.retainsCompacted() || len(t.slots) > 0 && !caughtUp {
+	if !t.Idle() || t.retainsCompacted() || len(t.subs.slots) > 0 && !caughtUp {
 		u.since = time.Time{}
 		done(0)
 		return
@@ -37,7 +37,7 @@ func (t *Topic) UnusedFor(caughtUp bool, done func(time.Duration)) {
 		}
 		done(now.Sub(u.since))
 	}
-	for _, s := range t.slots {
+	for _, s := range t.subs.slots {
 		waiting++
 		s.sub.exec.PostFunc(func() {
 			n := s.sub.cursor.Backlog()

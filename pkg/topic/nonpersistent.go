@@ -37,7 +37,10 @@ type messageLog interface {
 //
 // Positions count up from entry 0 of ledger 0; a topic that is opened again begins anew.
 type nonPersistentLog struct {
-	topic  *Topic
+	exec     *executor.Executor // the topic's
+	listener managedledger.Listener
+	subs     *subscriptionSet
+
 	next   atomic.Int64 // entry
 	offers sync.Pool
 }
@@ -45,23 +48,20 @@ type nonPersistentLog struct {
 // maxOffered bounds the entries on their way to a subscription that does not keep up.
 const maxOffered = 10_000
 
-func newTransient(t *Topic) *nonPersistentLog { return &nonPersistentLog{topic: t} }
-
 // Add completes at once.
 func (l *nonPersistentLog) Add(ops []managedledger.Op) {
-	t := l.topic
 	entries := ops
 	if isBarrier := func(op managedledger.Op) bool { return op.Barrier }; slices.ContainsFunc(ops, isBarrier) {
 		entries = slices.DeleteFunc(slices.Clone(ops), isBarrier)
 	}
 	n := int64(len(entries))
 	first := ledger.Position{Entry: ledger.EntryID(l.next.Add(n) - n)}
-	for _, s := range t.slots {
+	for _, s := range l.subs.slots {
 		if s.state == slotOpen {
 			l.offer(s.sub, entries, first)
 		}
 	}
-	t.completed(ops, first)
+	l.listener.Completed(ops, first)
 }
 
 // offer sends entries to a subscription.
@@ -176,7 +176,7 @@ func (l *nonPersistentLog) Close(done func(error)) { l.later(done) }
 // Delete implements messageLog.
 func (l *nonPersistentLog) Delete(done func(error)) { l.later(done) }
 
-func (l *nonPersistentLog) later(done func(error)) { l.topic.exec.PostFunc(func() { done(nil) }) }
+func (l *nonPersistentLog) later(done func(error)) { l.exec.PostFunc(func() { done(nil) }) }
 
 // emptyCursor is the cursor of a subscription of a transient topic: all is deleted, and nothing comes.
 type emptyCursor struct {
