@@ -97,7 +97,7 @@ func TestTTL(t *testing.T) {
 		b.publish(1, 0)
 		b.do(func(done func(error)) { b.topic.CreateSubscription("ahead", ledger.Latest, nil, done) })
 		b.publish(100, 2*time.Hour)
-		same(t, "checks without rules", b.topic.checks, nil)
+		same(t, "checks without rules", b.topic.backlog.checks, nil)
 		b.rule(BacklogRules{TTL: time.Hour})
 		b.has("a young message among old ones", 101)
 		same(t, "behind the young one", b.stats().Subscriptions["ahead"].MsgBacklog, 0)
@@ -187,7 +187,7 @@ func TestEviction(t *testing.T) {
 		b.rule(BacklogRules{AgeQuota: Quota{600, EvictBacklog}})
 		b.pass(5 * time.Minute)
 		b.has("by age", 4)
-		b.on(func() { same(t, "evictions", b.topic.quotas, quotas{1, 1}) })
+		b.on(func() { same(t, "evictions", b.topic.backlog.evictions, evictionCounts{1, 1}) })
 		equal(t, "closed", slices.Concat(b.out.told(), b.in.told()), nil)
 	})
 }

@@ -35,7 +35,7 @@ func (t *Topic) Close(done func(error)) {
 		return
 	case opening, running:
 		t.state = draining
-		t.scheduleChecks()
+		t.backlog.schedule()
 		for done := range t.closing.requests {
 			(*done)(ErrNotReady)
 		}

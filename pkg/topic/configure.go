@@ -22,9 +22,10 @@ func (t *Topic) Configure(o Options) {
 	if t.dedup != nil {
 		t.dedup.opts = t.opts
 	}
-	t.scheduleChecks()
-	t.rate = withRate(t.rate, next.DispatchRatePerTopic)
-	shared := t.rate
+	t.backlog.rules = &next.Backlog
+	t.backlog.schedule()
+	t.dispatchRate = withRate(t.dispatchRate, next.DispatchRatePerTopic)
+	shared := t.dispatchRate
 	for _, s := range t.subs.slots {
 		s.sub.exec.PostFunc(func() { s.sub.configure(&next, shared) })
 	}

@@ -28,7 +28,7 @@ type Quota struct {
 	Action QuotaAction
 }
 
-// Shown is the limit as stats have it: -1 for none.
+// Shown is the limit as stats show it: -1 for none.
 func (q Quota) Shown() int64 {
 	if q.Limit <= 0 {
 		return -1
@@ -39,8 +39,8 @@ func (q Quota) Shown() int64 {
 func (q Quota) evicts() bool { return q.Limit > 0 && q.Action == EvictBacklog }
 func (q Quota) blocks() bool { return q.Limit > 0 && q.Action != EvictBacklog }
 
-// check returns why a backlog of so many units keeps producers out.
-func (q Quota) check(s *subscription, n int64, unit string) error {
+// check returns an error if a backlog of n units keeps producers out.
+func (q Quota) check(subscription string, n int64, unit string) error {
 	if !q.blocks() || n < q.Limit {
 		return nil
 	}
@@ -48,21 +48,27 @@ func (q Quota) check(s *subscription, n int64, unit string) error {
 	if q.Action == RefuseProducers {
 		cause = ErrQuotaRefuses
 	}
-	return fmt.Errorf("%w: subscription %q is %d %s behind, the quota is %d", cause, s.name, n, unit, q.Limit)
+	return fmt.Errorf("%w: subscription %q is %d %s behind, the quota is %d", cause, subscription, n, unit, q.Limit)
 }
 
-// quotas counts the checks that have evicted something.
-type quotas struct{ evictedBySize, evictedByAge int64 }
+// evictionCounts count the quota checks that evicted something.
+type evictionCounts struct{ bySize, byAge int64 }
 
-// WithinQuotas tells why the backlog admits no producer now. done on the topic's executor; inline without such a quota.
-func (t *Topic) WithinQuotas(done func(error)) {
-	size, age := t.opts.Backlog.SizeQuota, t.opts.Backlog.AgeQuota
+// WithinQuotas gives done an error if a backlog quota keeps producers out now. done runs on the topic's executor, and
+// inline if no quota can do that.
+func (t *Topic) WithinQuotas(done func(error)) { t.backlog.withinQuotas(done) }
+
+// CheckQuotas evicts backlogs or closes the producers, as the quotas say. done runs on the topic's executor.
+func (t *Topic) CheckQuotas(done func(error)) { t.backlog.checkQuotas(done) }
+
+func (b *backlogMonitor) withinQuotas(done func(error)) {
+	size, age := b.rules.SizeQuota, b.rules.AgeQuota
 	if !size.blocks() && !age.blocks() {
 		done(nil)
 		return
 	}
-	t.subs.forEach(t.subs.list(false), func(s *subscription, done func(error)) {
-		if err := size.check(s, s.backlog().bytes, "bytes"); err != nil || !age.blocks() {
+	b.subs.forEach(b.subs.list(false), func(s *subscription, done func(error)) {
+		if err := size.check(s.name, s.backlog().bytes, "bytes"); err != nil || !age.blocks() {
 			done(err)
 			return
 		}
@@ -71,24 +77,23 @@ func (t *Topic) WithinQuotas(done func(error)) {
 				done(nil)
 				return
 			}
-			done(age.check(s, (time.Now().UnixMilli()-millis)/1000, "seconds"))
+			done(age.check(s.name, (time.Now().UnixMilli()-millis)/1000, "seconds"))
 		})
 	}, done)
 }
 
-// CheckQuotas evicts backlogs, or closes the producers, as the quotas say. done on the topic's executor.
-func (t *Topic) CheckQuotas(done func(error)) {
-	if t.managed == nil || t.state != running || !t.opts.Backlog.hasQuota() {
+func (b *backlogMonitor) checkQuotas(done func(error)) {
+	if b.managed == nil || !b.running() || !b.rules.hasQuota() {
 		done(nil)
 		return
 	}
-	t.managed.EstimateSizes()
-	t.evictBySize(func(bySize error) {
-		t.evictByAge(func(byAge error) {
-			t.WithinQuotas(func(exceeded error) {
-				if exceeded != nil && t.state == running && t.producers.len() > 0 {
-					t.env.Logger.Warn("producers closed", "reason", exceeded)
-					t.producers.closeAllAfterReceipts()
+	b.managed.EstimateSizes()
+	b.evictBySize(func(bySize error) {
+		b.evictByAge(func(byAge error) {
+			b.withinQuotas(func(exceeded error) {
+				if exceeded != nil && b.running() && b.producers.len() > 0 {
+					b.logger.Warn("producers closed", "reason", exceeded)
+					b.producers.closeAllAfterReceipts()
 				}
 				done(errors.Join(bySize, byAge))
 			})
@@ -96,26 +101,26 @@ func (t *Topic) CheckQuotas(done func(error)) {
 	})
 }
 
-// evictBySize leaves nine tenths of the quota, as Pulsar does.
-func (t *Topic) evictBySize(done func(error)) {
-	q := t.opts.Backlog.SizeQuota
+// evictBySize shrinks each backlog that is over the quota to nine tenths of it, as Pulsar does.
+func (b *backlogMonitor) evictBySize(done func(error)) {
+	q := b.rules.SizeQuota
 	if !q.evicts() {
 		done(nil)
 		return
 	}
-	collect(&t.subs, t.subs.list(false), func(s *subscription, done func(int64, error)) {
+	collect(b.subs, b.subs.list(false), func(s *subscription, done func(int64, error)) {
 		if s.backlog().bytes <= q.Limit {
 			done(0, nil)
 			return
 		}
-		to := t.managed.Leaving(q.Limit - q.Limit/10)
+		to := b.managed.Leaving(q.Limit - q.Limit/10)
 		n := s.managed.BacklogTo(to)
 		s.log.Info("backlog evicted", "entries", n, "quota", q.Limit)
 		s.skipTo(to, func(err error) { done(n, err) })
 	}, func(evicted map[*subscription]int64, err error) {
 		for _, n := range evicted {
 			if n > 0 {
-				t.quotas.evictedBySize++
+				b.evictions.bySize++
 				break
 			}
 		}
@@ -123,16 +128,16 @@ func (t *Topic) evictBySize(done func(error)) {
 	})
 }
 
-func (t *Topic) evictByAge(done func(error)) {
-	q := t.opts.Backlog.AgeQuota
+func (b *backlogMonitor) evictByAge(done func(error)) {
+	q := b.rules.AgeQuota
 	if !q.evicts() {
 		done(nil)
 		return
 	}
-	x := &expiryRun{t: t, wanted: func() bool { return t.opts.Backlog.AgeQuota == q }}
+	x := &expiryRun{monitor: b, wanted: func() bool { return b.rules.AgeQuota == q }}
 	x.done = func(err error) {
 		if x.moved {
-			t.quotas.evictedByAge++
+			b.evictions.byAge++
 		}
 		done(err)
 	}

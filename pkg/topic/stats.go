@@ -75,9 +75,9 @@ func (t *Topic) ownStats(now time.Time) *Stats {
 	if t.dedup != nil {
 		st.DeduplicationStatus = "Enabled"
 	}
-	if m, ok := t.log.(*managedledger.ManagedLedger); ok {
-		st.Activity = m.Activity(now)
-		t.backlogStats(st)
+	if t.managed != nil {
+		st.Activity = t.managed.Activity(now)
+		t.backlog.stats(st)
 	}
 	return st
 }

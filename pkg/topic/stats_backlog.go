@@ -14,9 +14,9 @@ const (
 	oldestReadsAtOnce = 8
 )
 
-func (t *Topic) backlogStats(st *Stats) {
-	st.BacklogQuotaLimitSize, st.BacklogQuotaLimitTime = t.opts.Backlog.SizeQuota.Shown(), t.opts.Backlog.AgeQuota.Shown()
-	st.EvictionsBySize, st.EvictionsByTime = t.quotas.evictedBySize, t.quotas.evictedByAge
+func (b *backlogMonitor) stats(st *Stats) {
+	st.BacklogQuotaLimitSize, st.BacklogQuotaLimitTime = b.rules.SizeQuota.Shown(), b.rules.AgeQuota.Shown()
+	st.EvictionsBySize, st.EvictionsByTime = b.evictions.bySize, b.evictions.byAge
 	st.OldestBacklogMessageAgeSeconds = -1
 }
 

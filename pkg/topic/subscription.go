@@ -120,7 +120,7 @@ func newSubscription(t *Topic, name string, durable bool) *subscription {
 	s.setUp(t.opts, t.env.Metrics, t.env.Logger.With("subscription", name))
 	s.setUpBrokerShare(t.env.Unacked)
 	if t.name.IsPersistent() {
-		s.setUpRates(t.rate)
+		s.setUpRates(t.dispatchRate)
 	}
 	return s
 }

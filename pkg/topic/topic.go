@@ -15,23 +15,23 @@ import (
 	"geminga/pkg/protocol"
 )
 
-// Env is what a topic is given to live with.
+// Env is what a topic needs from its broker.
 type Env struct {
 	// Ledger is the environment of the managed ledger. Its Executor is the topic's; its Listener is set by Open.
 	Ledger        managedledger.Env
 	LedgerOptions managedledger.Options
 	Options       Options
-	Subscriptions *executor.Pool // where subscriptions live
-	Names         *NameSource    // of producers without a name; shared by the topics of a broker
+	Subscriptions *executor.Pool // runs the subscriptions
+	Names         *NameSource    // names clients that give none; shared by the topics of a broker
 	Unacked       *UnackedLimit  // shared by the topics of a broker; nil: no limit
-	// Lost is called on the topic's executor, once at most, when the topic can go on no longer: another owner has taken
-	// it or its log failed. Its producers and consumers have been closed; the broker forgets the topic.
+	// Lost is called on the topic's executor, once at most, when another owner has taken the topic or its log has failed.
+	// Its producers and consumers have been closed; the broker forgets the topic.
 	Lost    func(*Topic, error)
 	Logger  *slog.Logger // nil: discarded
 	Metrics *Metrics     // nil: not measured
 }
 
-// NameSource makes names of producers that are unique in the cluster. Any goroutine.
+// NameSource generates names that are unique in the cluster, for producers, consumers and temporary cursors. Any goroutine.
 type NameSource struct {
 	prefix string
 	next   atomic.Uint64
@@ -56,8 +56,8 @@ const (
 	ended
 )
 
-// Topic is an owned topic: its producers, its log and its subscriptions. All methods on its executor, unless they say
-// otherwise.
+// Topic is a topic that this broker owns. It holds the life cycle and passes requests on to its parts. All methods run on
+// its executor, unless they say otherwise.
 //
 //	opening ──▶ running ──Close──▶ draining ──all sends answered──▶ ending ──cursors, log closed──▶ ended
 //	                └─────────Lost: nothing completes any more────────▲
@@ -65,31 +65,31 @@ type Topic struct {
 	name     protocol.TopicName
 	fullName string
 	env      Env
-	opts     *Options // in force, see Configure; never changed, only replaced
+	opts     *Options // current, see Configure; never changed, only replaced
 	exec     *executor.Executor
 	log      messageLog
+	managed  *managedledger.ManagedLedger // the same as log; nil: not persistent
 
-	state     topicState
 	producers producerSet
-	subs      subscriptionSet
-	consumers atomic.Int32  // of all subscriptions
-	rate      *RateLimit    // of dispatch, shared by the subscriptions; nil: no limit
-	dedup     *deduplicator // nil: off
 	publisher publisher
-	out       Traffic
-	closing   closing
-	usage     usage
+	dedup     *deduplicator // nil: off
+	subs      subscriptionSet
+	backlog   backlogMonitor
 
+	// Subscriptions share these across their executors.
+	consumers    atomic.Int32
+	dispatchRate *RateLimit // nil: no limit
+	out          Traffic    // includes subscriptions that are gone
+
+	state       topicState
+	closing     closing
 	termination termination
+	usage       usage
 	compactions CompactionStats
-
-	managed *managedledger.ManagedLedger // log; nil: not persistent
-	checks  *checks                      // nil: no BacklogRules
-	quotas  quotas
 }
 
-// Open recovers or creates the topic with its durable subscriptions; one that is not persistent begins with nothing. done comes on the topic's executor, never inline.
-// managedledger.ErrLost in the error says that a newer owner exists.
+// Open recovers or creates a topic and its durable subscriptions; a non-persistent one starts empty. done runs on the topic's
+// executor, never inline. managedledger.ErrLost in the error says that a newer owner exists.
 func Open(env Env, name protocol.TopicName, done func(*Topic, error)) {
 	env.Options.EnsureDefaults()
 	env.LedgerOptions.EnsureDefaults()
@@ -102,13 +102,13 @@ func Open(env Env, name protocol.TopicName, done func(*Topic, error)) {
 	}
 	fullName := name.String()
 	t := &Topic{
-		name:      name,
-		fullName:  fullName,
-		env:       env,
-		opts:      &env.Options,
-		exec:      env.Ledger.Executor,
-		producers: newProducerSet(fullName, env.Ledger.Epoch),
-		rate:      newDispatchLimit(env.Options.DispatchRatePerTopic),
+		name:         name,
+		fullName:     fullName,
+		env:          env,
+		opts:         &env.Options,
+		exec:         env.Ledger.Executor,
+		producers:    newProducerSet(fullName, env.Ledger.Epoch),
+		dispatchRate: newDispatchLimit(env.Options.DispatchRatePerTopic),
 	}
 	t.publisher.counts = publishCounters{opened: time.Now(), broker: env.Metrics}
 	t.env.Logger = env.Logger.With("topic", t.fullName)
@@ -136,6 +136,10 @@ func (t *Topic) setLog(log messageLog) {
 		topicName: t.fullName, persistent: t.name.IsPersistent(), exec: t.exec, log: log, slots: map[string]*slot{},
 		create: func(name string, durable bool) *subscription { return newSubscription(t, name, durable) },
 		ready:  t.ready, changed: t.advanceClose,
+	}
+	t.backlog = backlogMonitor{
+		exec: t.exec, logger: t.env.Logger, managed: t.managed, subs: &t.subs, producers: &t.producers,
+		running: t.isRunning, rules: &t.opts.Backlog,
 	}
 }
 
@@ -168,7 +172,7 @@ func (t *Topic) recoverDedup(done func(error)) {
 	}
 	t.dedup = &deduplicator{
 		env: &t.env.Ledger, topicKey: Key(t.name), log: t.log, logger: t.env.Logger, opts: t.opts,
-		running: func() bool { return t.state == running },
+		running: t.isRunning,
 	}
 	t.publisher.dedup = t.dedup
 	t.dedup.recover(done)
@@ -194,7 +198,7 @@ func (t *Topic) opened(err error, done func(*Topic, error)) {
 	if t.managed != nil {
 		t.managed.EstimateSizes()
 	}
-	t.scheduleChecks()
+	t.backlog.schedule()
 	done(t, nil)
 }
 
@@ -212,7 +216,9 @@ func (t *Topic) Idle() bool {
 	return t.producers.len() == 0 && t.publisher.idle() && !t.subs.hasConsumers()
 }
 
-// ready returns why the topic takes no requests.
+func (t *Topic) isRunning() bool { return t.state == running }
+
+// ready returns an error unless the topic accepts requests.
 func (t *Topic) ready() error {
 	t.exec.AssertCurrent()
 	if t.state != running {
@@ -221,13 +227,13 @@ func (t *Topic) ready() error {
 	return nil
 }
 
-// listener keeps the methods that the managed ledger calls out of Topic's own.
+// listener implements managedledger.Listener, so that Topic need not export its methods.
 type listener struct{ t *Topic }
 
 func (l listener) Completed(ops []managedledger.Op, first ledger.Position) { l.t.completed(ops, first) }
 func (l listener) Lost(err error)                                          { l.t.lost(err) }
 
-// managedLedger returns the log of a running topic that has one.
+// managedLedger returns the managed ledger, with an error unless the topic is persistent and running.
 func (t *Topic) managedLedger() (*managedledger.ManagedLedger, error) {
 	if t.managed == nil {
 		return nil, fmt.Errorf("%s: %w", t.fullName, errNonPersistent)
