@@ -40,3 +40,14 @@ func (a *messagesPerEntry) entries(permits int64) int64 {
 	}
 	return n
 }
+
+// movingAverage is an exponentially weighted mean; 0 before the first sample.
+type movingAverage struct{ value float64 }
+
+func (a *movingAverage) sample(v float64) {
+	if a.value == 0 {
+		a.value = v
+		return
+	}
+	a.value = a.value*averageHistory + v*(1-averageHistory)
+}

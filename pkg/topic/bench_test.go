@@ -211,7 +211,7 @@ func dispatchRound(b testing.TB, exec *executor.Executor, kind SubType, consumer
 		f.payloads = append(f.payloads, keyedPayload(b, fmt.Sprint("key", i), 1, 0))
 	}
 	s := newTestSubscription(exec, Options{ActiveConsumerFailoverDelay: -1}, newFakeCursor())
-	s.cursor = f
+	s.setCursor(f)
 	s.lastConfirmed = func() ledger.Position { return ledger.Position{Ledger: 1, Entry: ledger.EntryID(f.end)} }
 	sinks := make([]*ackingSink, consumers)
 	cs := make([]*Consumer, consumers)

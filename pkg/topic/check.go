@@ -2,39 +2,38 @@ package topic
 
 import "geminga/pkg/invariant"
 
-// check compares a subscription with its invariants, in invariants builds.
-func (s *subscription) check() {
+// check asserts the dispatcher's invariants, in invariants builds.
+func (d *dispatcher) check() {
 	if !invariant.Enabled {
 		return
 	}
 	var unacked int64
-	for _, c := range s.consumers {
+	for _, c := range d.consumers {
 		var sum int64
 		for p, e := range c.pending.all() {
 			sum += int64(e.messages)
-			invariant.Assert(!s.again.replay.has(p), "%v is pending and in the replay set", p)
+			invariant.Assert(!d.replay.has(p), "%v is pending and in the replay set", p)
 		}
 		invariant.Assert(sum == c.unacked, "consumer %q: %d unacknowledged, its entries have %d", c.Name, c.unacked, sum)
 		invariant.Assert(len(c.out) == 0, "consumer %q: %d deliveries not handed over", c.Name, len(c.out))
 		unacked += sum
 	}
-	invariant.Assert(unacked == s.share.unacked, "%d unacknowledged, consumers have %d", s.share.unacked, unacked)
-	if s.keys != nil {
-		s.keys.check(s.consumers)
+	invariant.Assert(unacked == d.unacked.total, "%d unacknowledged, consumers have %d", d.unacked.total, unacked)
+	if d.keys != nil {
+		d.keys.check(d.consumers)
 	}
-	invariant.Assert(!s.stalls(), "subscription %q stalls", s.name)
+	invariant.Assert(!d.stalled(), "subscription %q stalls", d.name)
 }
 
-// stalls reports that nothing moves, and nothing is to be waited for. A Sink that has got room since it was asked is not
-// counted as one that has: its Resume is on its way.
-func (s *subscription) stalls() bool {
-	deaf := s.deaf()
-	return !s.moving() && s.blockedReason() == "" && s.deaf() >= deaf
+// stalled reports that a read is wanted, but none is in flight or scheduled. A Sink that has become writable since it was
+// last asked does not count, because its Resume is on its way.
+func (d *dispatcher) stalled() bool {
+	full := countFullSinks(d.consumers)
+	return !d.readPending() && d.blockedReason() == "" && countFullSinks(d.consumers) >= full
 }
 
-// deaf is how many consumers had no room when they were last asked.
-func (s *subscription) deaf() (n int) {
-	for _, c := range s.consumers {
+func countFullSinks(consumers []*Consumer) (n int) {
+	for _, c := range consumers {
 		if c.sinkFull {
 			n++
 		}
@@ -42,9 +41,9 @@ func (s *subscription) deaf() (n int) {
 	return n
 }
 
-// moving reports that something will happen by itself: a read is under way or scheduled.
-func (s *subscription) moving() bool {
-	return s.read.ahead || len(s.read.replaying) > 0 || s.read.retry != nil || s.read.yielded || s.rates.waiting()
+// readPending reports that a read is in flight or scheduled.
+func (d *dispatcher) readPending() bool {
+	return d.reader.ahead || d.reader.replayInFlight() || d.reader.retry.running() || d.loop.yielded || d.rates.waiting()
 }
 
 // check compares the holders and queues with what the consumers have.
@@ -75,7 +74,7 @@ func (k *keyDispatcher) check(cs []*Consumer) {
 		owner := k.spans.owner(h)
 		invariant.Assert(q.owner == owner, "hash %d has another owner than its queue", h)
 		free := q.waiting > 0 && owner != nil && (has.pending == 0 || has.holder == owner)
-		invariant.Assert(!free || q.scheduled || k.timer != nil, "hash %d could be delivered and is not lined up", h)
+		invariant.Assert(!free || q.scheduled || k.drainTimer.running(), "hash %d could be delivered and is not lined up", h)
 		invariant.Assert(!q.scheduled || owner != nil, "hash %d is lined up at nobody", h)
 	})
 	invariant.Assert(len(held) == holders, "%d hashes have holders, %d are known", len(held), holders)

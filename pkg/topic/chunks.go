@@ -41,33 +41,6 @@ func (m openMessage) abandoned() bool {
 	return !pending
 }
 
-// dispatchChunk gives a chunk to the consumer of its message, or lets it wait.
-func (s *subscription) dispatchChunk(e *ledger.Entry, it entryInfo) {
-	if m, ok := s.chunks.open[it.chunk.message]; ok && it.chunk.first && m.abandoned() { // any consumer may begin it anew
-		delete(s.chunks.open, it.chunk.message)
-		s.chunks.unparkAll(m.consumer, &s.again.replay)
-	}
-	p, c := e.Position, s.chunks.open[it.chunk.message].consumer
-	overtakes := s.again.replay.hasBefore(p) || len(s.read.replaying) > 0
-	switch {
-	case overtakes && !it.chunk.first:
-		c = nil
-	case c == nil:
-		c = s.choose(p, 0)
-	case !c.ready() || s.chunks.parked[c].hasBefore(p):
-		s.chunks.park(c, p)
-		e.Payload.Release()
-		return
-	}
-	if c == nil {
-		s.again.replay.add(p)
-		e.Payload.Release()
-		return
-	}
-	s.addDelivery(c, e, it)
-	s.chunks.delivered(c, p, it.chunk)
-}
-
 func (k *chunkTracker) park(c *Consumer, p ledger.Position) {
 	if k.parked == nil {
 		k.parked = map[*Consumer]*replaySet{}
@@ -106,18 +79,6 @@ func (k *chunkTracker) unpark(c *Consumer, n int, replay *replaySet) {
 	}
 }
 
-// serveChunks has the parked chunks read again that their consumers can take now.
-func (s *subscription) serveChunks() {
-	if len(s.chunks.parked) == 0 || s.again.replay.len() > 0 || len(s.read.replaying) > 0 {
-		return
-	}
-	for c := range s.chunks.parked {
-		if c.ready() {
-			s.chunks.unpark(c, min(int(c.budget()), s.replayLimit(min(c.room(), s.opts.DispatcherMaxReadSizeBytes))), &s.again.replay)
-		}
-	}
-}
-
 // leave frees the messages of a consumer that has gone, and reports whether chunks waited for it.
 func (k *chunkTracker) leave(c *Consumer, replay *replaySet) bool {
 	maps.DeleteFunc(k.open, func(_ uint64, m openMessage) bool { return m.consumer == c })
@@ -130,4 +91,52 @@ func (k *chunkTracker) unparkAll(c *Consumer, replay *replaySet) bool {
 		k.unpark(c, parked.len(), replay)
 	}
 	return parked != nil
+}
+
+func (k *chunkTracker) removeTo(p ledger.Position) {
+	for c, parked := range k.parked {
+		if parked.removeTo(p); parked.len() == 0 {
+			delete(k.parked, c)
+		}
+	}
+}
+
+// routeChunk assigns a chunk to the consumer of its message, or leaves it to be read again.
+func (d *dispatcher) routeChunk(e *ledger.Entry, info entryInfo) {
+	if m, ok := d.chunks.open[info.chunk.message]; ok && info.chunk.first && m.abandoned() { // any consumer may start the message again
+		delete(d.chunks.open, info.chunk.message)
+		d.chunks.unparkAll(m.consumer, &d.replay)
+	}
+	p, c := e.Position, d.chunks.open[info.chunk.message].consumer
+	overtakes := d.replay.hasBefore(p) || d.reader.replayInFlight()
+	switch {
+	case overtakes && !info.chunk.first:
+		c = nil
+	case c == nil:
+		c = d.choose(p, 0)
+	case !c.ready() || d.chunks.parked[c].hasBefore(p):
+		d.chunks.park(c, p)
+		e.Payload.Release()
+		return
+	}
+	if c == nil {
+		d.replay.add(p)
+		e.Payload.Release()
+		return
+	}
+	d.addDelivery(c, e, info)
+	d.chunks.delivered(c, p, info.chunk)
+}
+
+// replayParkedChunks queues the parked chunks for replay that their consumers can take now.
+func (d *dispatcher) replayParkedChunks() {
+	if len(d.chunks.parked) == 0 || d.replay.len() > 0 || d.reader.replayInFlight() {
+		return
+	}
+	for c := range d.chunks.parked {
+		if c.ready() {
+			want := ledger.Limits{Entries: int(c.budget()), Bytes: min(c.room(), d.opts.DispatcherMaxReadSizeBytes)}
+			d.chunks.unpark(c, d.reader.replayLimit(want, d.opts), &d.replay)
+		}
+	}
 }

@@ -89,13 +89,13 @@ func (r *chunkRun) run() {
 		}
 		a.c.Flow(10_000)
 	}
-	for r.receive(); r.f.complete() || r.s.read.yielded; r.receive() {
-		if r.s.read.yielded {
-			r.s.read.onYield.Run()
+	for r.receive(); r.f.complete() || r.s.dispatcher.loop.yielded; r.receive() {
+		if r.s.dispatcher.loop.yielded {
+			r.s.dispatcher.loop.resume()
 		}
 	}
-	if r.assembled != r.begun || r.f.owner.refs.Load() != 0 || len(r.s.chunks.open)+len(r.s.chunks.parked) != 0 {
-		r.t.Errorf("%d of %d messages, %d payloads retained, left: %+v", r.assembled, r.begun, r.f.owner.refs.Load(), r.s.chunks)
+	if r.assembled != r.begun || r.f.owner.refs.Load() != 0 || len(r.s.dispatcher.chunks.open)+len(r.s.dispatcher.chunks.parked) != 0 {
+		r.t.Errorf("%d of %d messages, %d payloads retained, left: %+v", r.assembled, r.begun, r.f.owner.refs.Load(), r.s.dispatcher.chunks)
 	}
 }
 

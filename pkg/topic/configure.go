@@ -1,7 +1,5 @@
 package topic
 
-import "time"
-
 // Configure brings new options in force in an open topic, on its executor, and on its subscriptions soon after: what is
 // read, delivered and allowed at the same time, and the rates of dispatch. Other options keep the values with which the
 // topic was opened. The options are valid (Options.Validate).
@@ -67,54 +65,11 @@ func (o *Options) sameRates(n *Options, subscription string) bool {
 		o.DispatchThrottlingOnlyOfBacklog == n.DispatchThrottlingOnlyOfBacklog
 }
 
-// configure brings options in force on the subscription's executor; shared is the rate of the topic.
-func (s *subscription) configure(o *Options, shared *RateLimit) {
-	s.exec.AssertCurrent()
-	if s.ended {
-		return
+func (o *Options) rateOf(subscription string) MaxRate {
+	if o.DispatchRateOf != nil {
+		if r, ok := (*o.DispatchRateOf)[subscription]; ok {
+			return r
+		}
 	}
-	before := s.opts
-	s.opts = o
-	if s.keys != nil {
-		s.keys.opts = o
-	}
-	if !s.nonPersistent && !before.sameRates(o, s.name) {
-		s.changeRates(shared)
-	}
-	for _, c := range s.consumers {
-		c.blocked = atLimit(c.unacked, o.MaxUnackedMessagesPerConsumer)
-	}
-	s.share.blocked = atLimit(s.share.unacked, o.MaxUnackedMessagesPerSubscription)
-	if len(s.consumers) > 0 { // else there may be no cursor yet
-		s.readMoreEntries()
-	}
-}
-
-// atLimit reports that n messages are as many as a limit, -1 for none, allows.
-func atLimit(n int64, limit int) bool { return limit > 0 && n >= int64(limit) }
-
-// withRate gives a limit another rate; there is none, nil, as long as there was no rate.
-func withRate(l *RateLimit, r MaxRate) *RateLimit {
-	if l == nil {
-		return newDispatchLimit(r)
-	}
-	l.change(r, time.Now())
-	return l
-}
-
-// changeRates puts the rates of the options in force. What was reserved of the shared one is given up, as it may be a
-// second's worth of a rate that was much higher; who waits for a slice of the rate before waits no longer; and a read that
-// waits for new entries begins anew, as it may have been allowed more of them.
-func (s *subscription) changeRates(shared *RateLimit) {
-	s.rates.stop()
-	s.read.cancelWaiting(s)
-	if s.rates == nil {
-		s.setUpRates(shared)
-		return
-	}
-	r := s.rates
-	r.own = withRate(r.own, s.opts.rateOf(s.name))
-	r.shared = shared
-	r.reserved.messages, r.reserved.bytes = 0, 0
-	r.backlogOnly = s.opts.DispatchThrottlingOnlyOfBacklog
+	return o.DispatchRatePerSubscription
 }

@@ -69,7 +69,7 @@ func TestConfigureArrives(t *testing.T) {
 				if (got == want) == stay[name] {
 					t.Errorf("%s of %q: %v, options %v", name, sub, got, want)
 				}
-				if keys := slot.sub.keys; keys != nil && keys.opts != slot.sub.opts {
+				if keys := slot.sub.dispatcher.keys; keys != nil && keys.opts != slot.sub.opts {
 					t.Errorf("%s: keys go by other options", name)
 				}
 			}
@@ -244,7 +244,7 @@ func TestConfigureReads(t *testing.T) {
 		in := w.timedSink()
 		c := w.mustSubscribe(shared(Shared, 1, in))
 		asked := &askedCursor{cursor: c.sub.cursor}
-		w.exec(c.Executor(), func() { c.sub.cursor = asked })
+		w.exec(c.Executor(), func() { c.sub.setCursor(asked) })
 		w.publishMany(w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()}), 5000, 0)
 		for _, size := range []int{7, 300, 1} {
 			w.configure(func(o *Options) { o.DispatcherMaxReadBatchSize, o.DispatcherMaxReadSizeBytes = size, 1000*size })

@@ -19,41 +19,50 @@ type Consumer struct {
 	ConnectedSince time.Time
 	Sink           Sink
 
-	sub         *subscription
-	closed      bool
-	confirmed   bool // its client's request
-	notified    activeNotice
-	filter      *keyFilter // nil: it takes every entry
-	notifiedEnd bool
-	epoch       *uint64 // replaced, never changed
+	sub           *subscription
+	dispatcher    *dispatcher // sub's
+	closed        bool
+	confirmed     bool // its SUBSCRIBE was answered
+	notifiedEnd   bool // it was sent REACHED_END_OF_TOPIC
+	readCompacted bool
+	epoch         *uint64    // never changed, only replaced
+	filter        *keyFilter // nil: it takes every entry
 
 	// INVARIANT: permits = granted − delivered; both only grow.
 	granted, delivered int64
 	perEntry           messagesPerEntry
+	sinkFull           bool // its Sink had no room when last asked
 
-	pending      pendingSet      // delivered and unacknowledged; shared only
-	unacked      int64           // messages in pending
-	blocked      bool            // too many of them
-	sinkFull     bool            // its Sink took nothing when it was last asked
-	lastTurn     int64           // turn in which it was last served
-	ringDistance int32           // failover: from the topic's place on the ring, see ringDistance
-	keyQueues    ring[*keyQueue] // key_shared: entries that wait and could be delivered
+	pending   pendingSet      // Shared and Key_Shared: delivered and unacknowledged
+	unacked   int64           // messages in pending
+	blocked   bool            // by maxUnackedMessagesPerConsumer
+	lastTurn  int64           // Shared: see roundRobin
+	keyQueues ring[*keyQueue] // Key_Shared: queues whose entries it could be given
 
-	out       []Delivery // being gathered
+	notified     activeNotice // Failover
+	ringDistance int32        // Failover
+
+	out       []Delivery // the next batch
 	outMsgs   int
 	outChunks int64
 
 	counts consumerCounters
-
-	readCompacted bool
 }
 
 func newConsumer(s *subscription, r *SubscribeRequest) *Consumer {
-	return &Consumer{
+	c := &Consumer{
 		ID: r.ConsumerID, Name: r.ConsumerName, Type: r.Type, PriorityLevel: r.PriorityLevel, Metadata: r.Metadata,
 		Address: r.Address, ClientVersion: r.ClientVersion, ConnectedSince: time.Now(), Sink: r.Sink,
-		sub: s, perEntry: newMessagesPerEntry(), epoch: r.Epoch, filter: newKeyFilter(r), readCompacted: r.ReadCompacted,
+		sub: s, dispatcher: &s.dispatcher, perEntry: newMessagesPerEntry(), epoch: r.Epoch, filter: newKeyFilter(r),
+		readCompacted: r.ReadCompacted,
 	}
+	if c.Name == "" {
+		c.Name = s.topic.env.Names.Next()
+	}
+	if c.Type == Failover {
+		c.ringDistance = ringDistance(s.topic.fullName, c.Name)
+	}
+	return c
 }
 
 // Executor is where the consumer's methods run. Any goroutine.
@@ -68,7 +77,7 @@ func (c *Consumer) Subscription() string { return c.sub.name }
 // Epoch is what deliveries are marked with now; nil: nothing. The client of an Exclusive or Failover consumer raises it when
 // it asks for everything again, and drops the messages that were on their way, so that they do not come out of order.
 func (c *Consumer) Epoch() *uint64 {
-	if !c.sub.single() {
+	if !c.dispatcher.singleActive() {
 		return nil
 	}
 	return c.epoch
@@ -91,7 +100,7 @@ func (c *Consumer) Flow(n uint32) {
 	now := time.Now()
 	c.counts.flows.record(now)
 	c.sub.counts.flows.record(now)
-	c.sub.readMoreEntries()
+	c.dispatcher.readMoreEntries()
 }
 
 // Resume says that the consumer's Sink has become writable again.
@@ -99,7 +108,7 @@ func (c *Consumer) Resume() {
 	c.sub.exec.AssertCurrent()
 	c.sinkFull = false
 	if !c.closed {
-		c.sub.readMoreEntries()
+		c.dispatcher.readMoreEntries()
 	}
 }
 
@@ -107,9 +116,7 @@ func (c *Consumer) Resume() {
 // is delivered again. done may be nil; it is called before Close returns.
 func (c *Consumer) Close(done func(error)) {
 	c.sub.exec.AssertCurrent()
-	if !c.closed {
-		c.sub.remove(c)
-	}
+	c.sub.remove(c)
 	if done != nil {
 		done(nil)
 	}
@@ -128,7 +135,7 @@ func (c *Consumer) permits() int64 { return c.granted - c.delivered }
 // budget is how many more messages may be delivered.
 func (c *Consumer) budget() int64 {
 	n := c.permits()
-	if limit := int64(c.sub.opts.MaxUnackedMessagesPerConsumer); limit > 0 && !c.sub.single() {
+	if limit := int64(c.dispatcher.unacked.perConsumer); limit > 0 && !c.dispatcher.singleActive() {
 		if c.blocked {
 			return 0
 		}

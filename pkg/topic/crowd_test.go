@@ -50,13 +50,13 @@ func crowd(t *testing.T, s *subscription, kind SubType) {
 		}
 		return cmp.Compare(a.PriorityLevel, b.PriorityLevel)
 	})
-	if !slices.Equal(s.consumers, want) {
+	if !slices.Equal(s.dispatcher.consumers, want) {
 		t.Error("consumers are out of order")
 	}
 	for _, c := range came {
 		s.remove(c)
 	}
-	if len(s.consumers) != 0 {
-		t.Errorf("%d consumers are left", len(s.consumers))
+	if len(s.dispatcher.consumers) != 0 {
+		t.Errorf("%d consumers are left", len(s.dispatcher.consumers))
 	}
 }

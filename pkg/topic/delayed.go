@@ -3,33 +3,28 @@ package topic
 import (
 	"time"
 
-	"geminga/pkg/executor"
 	"geminga/pkg/ledger"
 )
 
-// delayTracker are the entries of a Shared or Key_Shared subscription that have been read before their time (deliver_at_time).
-// They wait here, each one 24 bytes, ordered by their times, while reads go on behind them; so none that is due waits for
-// one that is not. When it is due and somebody can take it, an entry goes to those that are to be read again.
+// delayTracker holds the entries of a Shared or Key_Shared subscription that were read before their deliver_at_time, in 24
+// bytes each, ordered by that time. Reads continue past them, so a delayed entry never holds back one that is due.
 //
-//	read ahead ──early──▶ delays ──due──▶ replay set, or queue of its key ──read again──▶ consumer
-//	     └─────────────────in time──────────────────────────────────────────────────────────▲
+//	read ahead ──early──▶ delayTracker ──due──▶ replay set, or queue of its key ──replay──▶ consumer
+//	     └─────────────────due─────────────────────────────────────────────────────────────────▲
 //
-// Nothing of it is stored: what is not acknowledged lies behind the mark-delete position, and is read again after a
-// restart. Entries are delivered at their time or after it, never before. With DelayedDeliveryStrict a timer runs to the
-// millisecond; else it fires on whole ticks of the clock, so that many entries share one.
-//
-// An entry that is acknowledged while it is here is found out when its time has come.
+// Nothing is stored: unacknowledged entries lie after the mark-delete position and are read again after a restart. With
+// DelayedDeliveryStrict the timer is exact to the millisecond; otherwise it fires on the next whole tick, so that many
+// entries share it. An entry that is acknowledged meanwhile is discarded when it is due.
 type delayTracker struct {
-	heap    delayHeap
-	run     int // entries of the last read ahead that were early
-	timer   *executor.Timer
-	wakes   int64 // ms, when the timer fires
-	onTimer executor.Task
+	heap      delayHeap
+	lastEarly int // entries of the last read ahead that were early
+	timer     oneShot
+	firesAt   int64 // ms
 }
 
-// delayedEntry is an entry that waits for its time.
+// delayedEntry is an entry that waits for its delivery time.
 type delayedEntry struct {
-	due uint64 // ms since 1970, shifted by 16 bits; below them the hash of its key
+	due uint64 // ms since 1970, shifted left by 16 bits; the low bits are the hash of its key
 	at  ledger.Position
 }
 
@@ -44,83 +39,64 @@ func (d *delayedEntry) before(o *delayedEntry) bool {
 	return d.at.Less(o.at)
 }
 
-func (s *subscription) setUpDelays() {
-	s.delays.onTimer = executor.Func(func() {
-		s.delays.timer = nil
-		s.readMoreEntries()
-	})
+func (t *delayTracker) add(p ledger.Position, info entryInfo) {
+	t.heap.push(delayedEntry{uint64(min(info.deliverAt, latestDue))<<16 | uint64(info.hash), p})
 }
 
-// early reports that an entry with a time of delivery, which has been read ahead, is not due at now.
-func (s *subscription) early(it entryInfo, now time.Time) bool {
-	return !s.opts.DelayedDeliveryDisabled && !s.single() && it.deliverAt > now.UnixMilli()
+func (t *delayTracker) len() int { return len(t.heap) }
+
+func (t *delayTracker) hasDue(now time.Time) bool {
+	return len(t.heap) > 0 && t.heap[0].millis() <= now.UnixMilli()
 }
 
-// delay lets an entry wait for its time.
-func (s *subscription) delay(p ledger.Position, it entryInfo) {
-	s.delays.heap.push(delayedEntry{uint64(min(it.deliverAt, latestDue))<<16 | uint64(it.hash), p})
-}
-
-// serveDelays lets go what is due, as much as may wait for consumers, and sees to it that the rest is not forgotten.
-func (s *subscription) serveDelays() {
-	d := &s.delays
-	if len(d.heap) == 0 || s.full() || s.demand().Entries == 0 {
-		return // whatever makes demand or unblocks calls readMoreEntries
-	}
-	now := time.Now()
-	for len(d.heap) > 0 && d.heap[0].millis() <= now.UnixMilli() && !s.manyWait() {
-		e := d.heap.pop()
-		if !s.cursor.IsDeleted(e.at) {
-			s.addToReplay(e.at, replayInfo{hash: keyHash(e.due)})
-		}
-	}
-	d.arm(s, now)
-}
-
-// manyWait reports that enough entries can be read again.
-func (s *subscription) manyWait() bool {
-	if s.keys != nil {
-		return s.keys.lookAheadFull(len(s.consumers))
-	}
-	return s.again.replay.len() >= s.opts.DispatcherMaxReadBatchSize
-}
-
-// arm sets the timer for the first entry that is not due.
-func (d *delayTracker) arm(s *subscription, now time.Time) {
-	if len(d.heap) == 0 {
+// startTimer sets the timer for the first entry, unless that is already due and only waits for a consumer.
+func (t *delayTracker) startTimer(o *Options, now time.Time) {
+	if len(t.heap) == 0 || t.hasDue(now) {
 		return
 	}
-	due := d.heap[0].millis()
-	if due <= now.UnixMilli() {
-		return // it waits for consumers, and they will ask
-	}
-	if tick := s.opts.DelayedDeliveryTickTime.Milliseconds(); !s.opts.DelayedDeliveryStrict && tick > 0 {
+	due := t.heap[0].millis()
+	if tick := o.DelayedDeliveryTickTime.Milliseconds(); !o.DelayedDeliveryStrict && tick > 0 {
 		due += tick - 1
 		due -= due % tick
 	}
-	if d.timer != nil {
-		if d.wakes <= due {
-			return
+	if t.timer.running() && t.firesAt <= due {
+		return
+	}
+	t.timer.stop()
+	t.firesAt = due
+	t.timer.start(time.UnixMilli(due).Sub(now))
+}
+
+func (t *delayTracker) clear() {
+	t.heap, t.lastEarly = nil, 0
+	t.timer.stop()
+}
+
+// readSize is how many entries to read ahead when n are wanted. After early entries it is more, since more will be early.
+func (t *delayTracker) readSize(n, most int) int { return min(max(n, 2*t.lastEarly), most) }
+
+// replayDelayed queues the entries that are due for replay, as many as may wait there, and sets the timer for the others.
+func (d *dispatcher) replayDelayed() {
+	if d.delays.len() == 0 || d.unacked.full() || d.demand().Entries == 0 {
+		return // whatever creates demand or unblocks calls readMoreEntries
+	}
+	replayFull := func() bool {
+		if d.keys != nil {
+			return d.keys.lookAheadFull(len(d.consumers))
 		}
-		d.timer.Stop()
+		return d.replay.len() >= d.opts.DispatcherMaxReadBatchSize
 	}
-	d.wakes = due
-	d.timer = s.exec.After(time.UnixMilli(due).Sub(now), d.onTimer)
+	now := time.Now()
+	for d.delays.hasDue(now) && !replayFull() {
+		e := d.delays.heap.pop()
+		if !d.cursor.IsDeleted(e.at) {
+			d.addToReplay(e.at, replayInfo{hash: keyHash(e.due)})
+		}
+	}
+	d.delays.startTimer(d.opts, now)
 }
 
-// clear forgets everything: it will be read again, or nobody wants it.
-func (d *delayTracker) clear() {
-	d.heap, d.run = nil, 0
-	if d.timer != nil {
-		d.timer.Stop()
-		d.timer = nil
-	}
-}
-
-// more is how many entries to read ahead when n are wanted: where entries are early, most of them will not be delivered.
-func (d *delayTracker) more(n, most int) int { return min(max(n, 2*d.run), most) }
-
-// delayHeap has the entry that is due first at its root, entries of one time in their order.
+// delayHeap is a min-heap by delivery time, then position.
 type delayHeap []delayedEntry
 
 func (h *delayHeap) push(e delayedEntry) {
@@ -138,7 +114,7 @@ func (h *delayHeap) push(e delayedEntry) {
 	s[i] = e
 }
 
-// pop returns the first entry; the heap must not be empty. Memory of a heap that was much larger is let go.
+// pop returns the first entry; the heap must not be empty. A heap that has shrunk a lot frees its memory.
 func (h *delayHeap) pop() delayedEntry {
 	s := *h
 	first, e := s[0], s[len(s)-1]
@@ -160,4 +136,14 @@ func (h *delayHeap) pop() delayedEntry {
 	}
 	*h = s
 	return first
+}
+
+func (h *delayHeap) removeTo(p ledger.Position) {
+	var left delayHeap
+	for _, e := range *h {
+		if p.Less(e.at) {
+			left.push(e)
+		}
+	}
+	*h = left
 }

@@ -263,7 +263,7 @@ func TestDelayedMessagesAreReadManyAtATime(t *testing.T) {
 		in := w.timedSink()
 		c := w.mustSubscribe(shared(Shared, 1, in))
 		counted := &countingCursor{cursor: c.sub.cursor}
-		w.exec(c.Executor(), func() { c.sub.cursor = counted })
+		w.exec(c.Executor(), func() { c.sub.setCursor(counted) })
 		w.flow(c, 1)
 		equal(t, "due", in.sequences(), []uint64{1000})
 		if counted.reads > 20 {

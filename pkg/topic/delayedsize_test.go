@@ -30,23 +30,24 @@ func TestDelayedTickLooksAtOne(t *testing.T) {
 			f.next = 1 // all are this one
 			due := time.Now().Add(time.Hour).UnixMilli()
 			for range waiting {
-				s.delay(f.at(0), entryInfo{deliverAt: due})
+				s.dispatcher.delays.add(f.at(0), entryInfo{deliverAt: due})
 			}
-			for i := range s.delays.heap[1:] {
-				s.delays.heap[1+i].due = 0
+			for i := range s.dispatcher.delays.heap[1:] {
+				s.dispatcher.delays.heap[1+i].due = 0
 			}
-			tick := s.delays.onTimer
-			s.delays.onTimer = executor.Func(func() {
+			timer := &s.dispatcher.delays.timer
+			tick := timer.fire
+			timer.fire = func() {
 				ticks++
-				tick.Run()
-			})
-			s.delays.timer = s.exec.After(time.Minute, s.delays.onTimer)
+				tick()
+			}
+			timer.start(time.Minute)
 		})
 		<-time.After(59 * time.Minute)
 		synctest.Wait()
 		s.exec.PostFunc(func() {
-			if len(s.delays.heap) != waiting || len(sink.order) != 0 || ticks != 1 {
-				t.Errorf("%d wait after %d ticks, %d came", len(s.delays.heap), ticks, len(sink.order))
+			if len(s.dispatcher.delays.heap) != waiting || len(sink.order) != 0 || ticks != 1 {
+				t.Errorf("%d wait after %d ticks, %d came", len(s.dispatcher.delays.heap), ticks, len(sink.order))
 			}
 			s.shutDown(func(error) {})
 			f.complete()
@@ -67,7 +68,7 @@ func BenchmarkDelayedMemory(b *testing.B) {
 				before := heapInUse()
 				due := time.Now().Add(time.Hour).UnixMilli()
 				for i := range n {
-					s.delay(f.at(i), entryInfo{deliverAt: due + int64(i*7919%n)})
+					s.dispatcher.delays.add(f.at(i), entryInfo{deliverAt: due + int64(i*7919%n)})
 				}
 				b.ReportMetric(float64(heapInUse()-before)/float64(n), "B/message")
 				runtime.KeepAlive(s)

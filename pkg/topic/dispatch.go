@@ -8,214 +8,162 @@ import (
 	"geminga/pkg/protocol"
 )
 
-// dispatch hands entries to consumers. What nobody can take any more goes to the replay set, to be read again when
-// somebody can: entries are not held, because they pin memory that is counted elsewhere.
+// dispatch delivers entries that were read. An entry that no consumer can take is released and read again later, because
+// holding it would pin memory that is accounted for elsewhere.
 //
-// Entries of a replay read have been looked into before; known says what was seen, in the order of positions.
-func (s *subscription) dispatch(entries []ledger.Entry, replayed bool, known []replayEntry) {
-	s.share.left = 0 // a new round starts with the next consumer
+// known is what Key_Shared remembers of replayed entries, by position; it saves parsing them again.
+func (d *dispatcher) dispatch(entries []ledger.Entry, replayed bool, known []replayEntry) {
+	d.turns.endTurn()
 	var bytes, early int
 	var now time.Time
 	for i := range entries {
 		e := &entries[i]
 		bytes += len(e.Payload.Data)
-		if (replayed || !s.again.highest.Less(e.Position)) && s.cursor.IsDeleted(e.Position) {
-			s.settle(e.Position)
+		if (replayed || d.redeliveries.mayBeAcked(e.Position)) && d.cursor.IsDeleted(e.Position) {
+			d.redeliveries.remove(e.Position)
 			e.Payload.Release()
 			continue
 		}
-		var it entryInfo
-		if it, known = knownInfo(known, e.Position); it.messages == 0 {
-			it = s.inspect(e.Payload.Data)
+		var info entryInfo
+		if info, known = knownInfo(known, e.Position); info.messages == 0 {
+			info = d.inspect(e.Payload.Data)
 		}
-		if it.deliverAt > 0 && !replayed {
+		if info.deliverAt > 0 && !replayed && !d.singleActive() && !d.opts.DelayedDeliveryDisabled {
 			if now.IsZero() {
 				now = time.Now()
 			}
-			if s.early(it, now) {
-				s.delay(e.Position, it)
+			if info.deliverAt > now.UnixMilli() {
+				d.delays.add(e.Position, info)
 				e.Payload.Release()
 				early++
 				continue
 			}
 		}
-		s.route(e, it)
+		d.route(e, info)
 	}
-	if len(s.aside) > 0 {
-		s.cursor.WillReadAt(s.aside)
-		s.aside = s.aside[:0]
+	if len(d.replayHints) > 0 {
+		d.cursor.WillReadAt(d.replayHints)
+		d.replayHints = d.replayHints[:0]
 	}
 	if !replayed {
-		s.delays.run = early
+		d.delays.lastEarly = early
 	}
 	if len(entries) > 0 {
-		s.read.bytes.sample(float64(bytes) / float64(len(entries)))
-		s.flushDeliveries()
+		d.reader.entrySize.sample(float64(bytes) / float64(len(entries)))
+		d.flushDeliveries()
 	}
 }
 
-// route gives an entry to a consumer, lets it wait, or passes over it.
-func (s *subscription) route(e *ledger.Entry, it entryInfo) {
-	if it.chunk.message != 0 {
-		s.dispatchChunk(e, it)
+// route assigns an entry to a consumer, leaves it to be read again, or skips it if the consumer filters its key out.
+func (d *dispatcher) route(e *ledger.Entry, info entryInfo) {
+	if info.chunk.message != 0 {
+		d.routeChunk(e, info)
 		return
 	}
-	switch c := s.choose(e.Position, it.hash); {
-	case c == nil && s.managed != nil && s.managed.Unread(e.Position):
+	switch c := d.choose(e.Position, info.hash); {
+	case c == nil && d.managed != nil && d.managed.Unread(e.Position):
 		e.Payload.Release()
 	case c == nil:
-		s.addToReplay(e.Position, replayInfo{it.hash, it.messages})
+		d.addToReplay(e.Position, replayInfo{info.hash, info.messages})
 		e.Payload.Release()
-		s.aside = append(s.aside, e.Position)
-	case c.filter != nil && !c.filter.takes(e.Payload.Data):
+		d.replayHints = append(d.replayHints, e.Position)
+	case c.filter != nil && !c.filter.accepts(e.Payload.Data):
 		e.Payload.Release()
 	default:
-		s.addDelivery(c, e, it)
+		d.addDelivery(c, e, info)
 	}
 }
 
-// choose returns the consumer for the next entry, nil if there is none.
-//
-// Shared: consumers of the first priority level that has one ready take turns of dispatcherMaxRoundRobinBatchSize
-// entries, the one that has waited longest first.
-func (s *subscription) choose(p ledger.Position, h keyHash) *Consumer {
-	if s.keys != nil {
-		return s.keys.choose(p, h)
+// choose returns the consumer for an entry, or nil if none can take it now.
+func (d *dispatcher) choose(p ledger.Position, h keyHash) *Consumer {
+	if d.keys != nil {
+		return d.keys.choose(p, h)
 	}
-	if s.single() {
-		if c := s.taker(); c != nil && c.budget() > 0 {
+	if d.singleActive() {
+		if c := d.active.receiver(); c != nil && c.budget() > 0 {
 			return c
 		}
 		return nil
 	}
-	if c := s.share.turn; c != nil && s.share.left > 0 && c.budget() > 0 {
-		s.share.left--
-		return c
-	}
-	var best *Consumer
-	for _, c := range s.consumers {
-		if best != nil && c.PriorityLevel > best.PriorityLevel {
-			break
-		}
-		if (best == nil || c.lastTurn < best.lastTurn) && c.ready() {
-			best = c
-		}
-	}
-	s.share.turn = best
-	if best != nil {
-		s.share.clock++
-		best.lastTurn = s.share.clock
-		s.share.left = s.opts.DispatcherMaxRoundRobinBatchSize - 1
-	}
-	return best
+	return d.turns.next(d.consumers, d.opts.DispatcherMaxRoundRobinBatchSize)
 }
 
-// addDelivery adds an entry to what the consumer will be handed.
-func (s *subscription) addDelivery(c *Consumer, e *ledger.Entry, it entryInfo) {
-	messages := it.messages
-	acked := ackSet(s.cursor.Part(e.Position))
-	if acked != nil {
-		messages = acked.left(messages)
-	}
-	var count uint32
-	if len(s.again.counts) > 0 {
-		count = s.again.counts[e.Position]
+// addDelivery adds an entry to the consumer's next batch, and charges its permits.
+func (d *dispatcher) addDelivery(c *Consumer, e *ledger.Entry, info entryInfo) {
+	messages := info.messages
+	unacked := ackSet(d.cursor.Part(e.Position))
+	if unacked != nil {
+		messages = unacked.left(messages)
 	}
 	c.delivered += int64(messages)
 	c.outMsgs += int(messages)
-	if it.chunked {
+	if info.chunked {
 		c.outChunks++
 	}
-	c.out = append(c.out, Delivery{Entry: *e, AckSet: acked, Redelivery: count, Messages: messages})
-	if s.again.highest.Less(e.Position) {
-		s.again.highest = e.Position
-	}
-	if !s.single() && !s.nonPersistent {
-		if it.chunk.message != 0 && !it.chunk.last {
-			messages = 0 // a consumer that is blocked in the middle of a message has nothing to acknowledge
-		}
-		s.trackPending(c, e.Position, pendingEntry{messages, it.hash})
-	}
-}
-
-// addToReplay lets an entry wait until somebody can take it.
-func (s *subscription) addToReplay(p ledger.Position, it replayInfo) {
-	if s.keys != nil {
-		s.keys.add(p, it)
+	c.out = append(c.out, Delivery{Entry: *e, AckSet: unacked, Redelivery: d.redeliveries.count(e.Position), Messages: messages})
+	d.redeliveries.advance(e.Position)
+	if d.singleActive() || !d.persistent {
 		return
 	}
-	s.again.replay.add(p)
-}
-
-// letGo notes that a consumer has an entry of a hash no more.
-func (s *subscription) letGo(h keyHash) {
-	if s.keys != nil {
-		s.keys.release(h)
-	}
-}
-
-func (s *subscription) trackPending(c *Consumer, p ledger.Position, e pendingEntry) {
 	if invariant.Enabled {
-		for _, o := range s.consumers {
-			_, twice := o.pending.get(p)
-			invariant.Assert(!twice, "%v is pending at consumer %q already", p, o.Name)
+		for _, o := range d.consumers {
+			_, twice := o.pending.get(e.Position)
+			invariant.Assert(!twice, "%v is pending at consumer %q already", e.Position, o.Name)
 		}
 	}
-	c.pending.set(p, e)
-	c.unacked += int64(e.messages)
-	s.share.unacked += int64(e.messages)
-	if s.keys != nil {
-		s.keys.hold(c, e.hash)
+	if info.chunk.message != 0 && !info.chunk.last {
+		messages = 0 // else a consumer could be blocked in the middle of a message, with nothing to acknowledge
 	}
-	if atLimit(c.unacked, s.opts.MaxUnackedMessagesPerConsumer) {
-		c.blocked = true
-	}
-	if atLimit(s.share.unacked, s.opts.MaxUnackedMessagesPerSubscription) {
-		s.share.blocked = true
+	c.pending.set(e.Position, pendingEntry{messages, info.hash})
+	d.unacked.add(c, int64(messages))
+	if d.keys != nil {
+		d.keys.hold(c, info.hash)
 	}
 }
 
-// flushDeliveries gives each consumer what was gathered for it, in one call.
-func (s *subscription) flushDeliveries() {
+// addToReplay queues an entry to be read again when a consumer can take it.
+func (d *dispatcher) addToReplay(p ledger.Position, info replayInfo) {
+	if d.keys != nil {
+		d.keys.add(p, info)
+		return
+	}
+	d.replay.add(p)
+}
+
+// flushDeliveries sends each consumer its batch, in one call of its Sink.
+func (d *dispatcher) flushDeliveries() {
 	now := time.Now()
 	var entries int
 	var allMessages, allBytes int64
-	for _, c := range s.consumers {
+	for _, c := range d.consumers {
 		if len(c.out) == 0 {
 			continue
 		}
-		var bytes, again int64
+		var bytes, redelivered int64
 		for i := range c.out {
-			d := &c.out[i]
-			bytes += int64(len(d.Entry.Payload.Data))
-			if d.Redelivery > 0 {
-				again += int64(d.Messages)
+			out := &c.out[i]
+			bytes += int64(len(out.Entry.Payload.Data))
+			if out.Redelivery > 0 {
+				redelivered += int64(out.Messages)
 			}
 		}
 		messages := int64(c.outMsgs)
 		c.perEntry.sample(c.outMsgs, len(c.out))
-		c.counts.delivered(now, messages, bytes, again, c.outChunks)
-		s.counts.delivered(now, messages, bytes, again, c.outChunks)
-		s.topic.out.add(messages, bytes)
-		s.metrics.Out.add(messages, bytes)
+		c.counts.delivered(now, messages, bytes, redelivered, c.outChunks)
+		d.counts.delivered(now, messages, bytes, redelivered, c.outChunks)
+		d.topicOut.add(messages, bytes)
+		d.brokerOut.add(messages, bytes)
 		entries, allMessages, allBytes = entries+len(c.out), allMessages+messages, allBytes+bytes
 		c.Sink.Deliver(c, c.out)
 		clear(c.out)
 		c.out, c.outMsgs, c.outChunks = c.out[:0], 0, 0
 	}
-	if s.rates != nil && entries > 0 {
-		s.rates.spend(entries, allMessages, allBytes, now)
+	if d.rates != nil && entries > 0 {
+		d.rates.spend(entries, allMessages, allBytes, now)
 	}
 }
 
-// settle forgets what is known of an entry that is acknowledged or gone.
-func (s *subscription) settle(p ledger.Position) {
-	if len(s.again.counts) > 0 {
-		delete(s.again.counts, p)
-	}
-}
-
-// entryInfo is what a dispatcher wants to know of an entry.
+// entryInfo is what dispatch needs from an entry's metadata.
 type entryInfo struct {
 	messages  int32
 	hash      keyHash // Key_Shared only
@@ -224,36 +172,34 @@ type entryInfo struct {
 	chunk     chunk
 }
 
-// knownInfo finds what was seen of an entry when it was looked into before, no messages: nothing. rest is what is known of
-// those behind it.
-func knownInfo(known []replayEntry, p ledger.Position) (it entryInfo, rest []replayEntry) {
+// knownInfo looks p up in known, which is sorted, and drops the positions before p. info has no messages if p is unknown.
+func knownInfo(known []replayEntry, p ledger.Position) (info entryInfo, rest []replayEntry) {
 	for len(known) > 0 && known[0].at.Less(p) {
 		known = known[1:]
 	}
 	if len(known) > 0 && known[0].at == p {
-		it = entryInfo{messages: known[0].messages, hash: known[0].hash}
+		info = entryInfo{messages: known[0].messages, hash: known[0].hash}
 	}
-	return it, known
+	return info, known
 }
 
-// inspect looks into an entry. One that does not parse counts as one message: it is delivered as it is, and the client
+// inspect parses an entry's metadata. A malformed entry counts as one message: it is delivered as it is, and the client
 // reports it.
-func (s *subscription) inspect(payload []byte) entryInfo {
-	var section protocol.Section
+func (d *dispatcher) inspect(payload []byte) entryInfo {
 	var md protocol.Metadata
-	it := entryInfo{messages: 1}
-	parsed := section.Parse(payload) == nil && md.Parse(section.Metadata) == nil
+	info := entryInfo{messages: 1}
+	parsed := parseMetadata(payload, &md)
 	if parsed {
-		it.messages, it.deliverAt, it.chunked = max(1, md.NumMessages), md.DeliverAt, md.Chunks > 1
+		info.messages, info.deliverAt, info.chunked = max(1, md.NumMessages), md.DeliverAt, md.Chunks > 1
 	}
 	switch {
-	case parsed && md.Chunks > 1 && s.kind == Shared && !s.nonPersistent:
-		it.chunk = newChunk(&md)
-	case s.keys == nil:
+	case info.chunked && d.kind == Shared && d.persistent:
+		info.chunk = newChunk(&md)
+	case d.keys == nil:
 	case parsed:
-		it.hash = s.keys.hasher.hash(&md)
+		info.hash = d.keys.hasher.hash(&md)
 	default:
-		it.hash = s.keys.hasher.none()
+		info.hash = d.keys.hasher.none()
 	}
-	return it
+	return info
 }

@@ -3,109 +3,110 @@ package topic
 import (
 	"time"
 
-	"geminga/pkg/executor"
 	"geminga/pkg/ledger"
 )
 
-// dispatchRateLimiter bound what a subscription delivers per second: by a limit of its own, and by one that all subscriptions
-// of the topic share (dispatchThrottlingRatePerSubscription…, …PerTopic…). A read is as large as the tokens allow, at least
-// one entry; what is delivered of it takes tokens, so a batch that is larger than the rest leaves a debt. When there are
-// none, nothing is read until a slice of them has gathered. Of the shared limit a subscription reserves a slice at a time,
-// so that those who wait are served in turn.
+// dispatchRateLimiter limits what a subscription delivers: by its own rate, and by one that all subscriptions of the topic
+// share (dispatchThrottlingRatePerSubscription…, …PerTopic…).
 //
-//	pump ─any token?─▶ read, bounded ──▶ dispatch, spend ──▶ readMoreEntries
-//	        └─no─▶ timer, due when a slice has gathered ───────▲
+// A read is as large as the tokens allow, and at least one entry. Delivery takes the tokens, so a large batch leaves a debt.
+// Without tokens nothing is read until a rateSlice of them has accumulated. A subscription reserves the topic's tokens a
+// slice at a time, so that waiting subscriptions take turns.
 //
-// Limits begin with a slice, not with a second's tokens: there is a backlog to begin with more often than not.
+//	readMoreEntries ─any token?─▶ limited read ──▶ dispatch, spend ──▶ readMoreEntries
+//	                   └─no─▶ timer, until a slice has accumulated ───────▲
+//
+// Limits start with one slice, not a full second's tokens, because a subscription usually starts with a backlog.
 type dispatchRateLimiter struct {
-	own, shared *RateLimit // nil: no limit
-	reserved    struct{ messages, bytes float64 }
-	backlogOnly bool             // while everything has been read, nothing is limited
-	exempt      bool             // that is so for what is being read
-	perEntry    messagesPerEntry // messages per entry
-	timer       *executor.Timer
-	onTimer     executor.Task
+	own, shared *RateLimit                        // nil: no limit
+	reserved    struct{ messages, bytes float64 } // of shared
+	backlogOnly bool                              // no limits while everything has been read
+	exempt      bool                              // that applies to the current read
+	hasUnread   func() bool
+	perEntry    messagesPerEntry
+	timer       oneShot
+
+	throttledByOwn, throttledByTopic throttleEvents
 }
 
-// newDispatchLimit returns nil if there is no limit.
-func newDispatchLimit(r MaxRate) *RateLimit {
-	if r.Messages <= 0 && r.Bytes <= 0 {
-		return nil
+// throttleEvents count how often reads had to wait for each kind of token.
+type throttleEvents struct{ messages, bytes int64 }
+
+func (e *throttleEvents) count(messages, bytes bool) {
+	if messages {
+		e.messages++
 	}
-	l := &RateLimit{}
+	if bytes {
+		e.bytes++
+	}
+}
+
+func newDispatchRateLimiter(timer oneShot, hasUnread func() bool) *dispatchRateLimiter {
+	return &dispatchRateLimiter{timer: timer, hasUnread: hasUnread, perEntry: newMessagesPerEntry()}
+}
+
+// configure sets the rates. It gives up the reserved tokens, which may be a second's worth of a much higher rate.
+func (r *dispatchRateLimiter) configure(own MaxRate, shared *RateLimit, backlogOnly bool) {
+	r.own, r.shared, r.backlogOnly = withRate(r.own, own), shared, backlogOnly
+	r.reserved.messages, r.reserved.bytes = 0, 0
+}
+
+// withRate gives a dispatch limit a new rate. A limit is nil until it first has a rate.
+func withRate(l *RateLimit, r MaxRate) *RateLimit {
+	if l == nil {
+		if !r.limits() {
+			return nil
+		}
+		l = &RateLimit{}
+	}
 	l.change(r, time.Now())
 	return l
 }
 
-func (o *Options) rateOf(subscription string) MaxRate {
-	if o.DispatchRateOf != nil {
-		if r, ok := (*o.DispatchRateOf)[subscription]; ok {
-			return r
-		}
-	}
-	return o.DispatchRatePerSubscription
-}
-
-// setUpRates gives the subscription its rates: its own, and those of its topic.
-func (s *subscription) setUpRates(shared *RateLimit) {
-	own := newDispatchLimit(s.opts.rateOf(s.name))
-	if own == nil && shared == nil {
-		return
-	}
-	r := &dispatchRateLimiter{own: own, shared: shared, backlogOnly: s.opts.DispatchThrottlingOnlyOfBacklog, perEntry: newMessagesPerEntry()}
-	r.onTimer = executor.Func(func() {
-		r.timer = nil
-		s.readMoreEntries()
-	})
-	s.rates = r
-}
-
-// throttled reports that nothing may be read because there are no tokens. Then readMoreEntries is called when there are.
-func (s *subscription) throttled() bool {
-	r := s.rates
+// throttled reports that there are no tokens for a read. The timer then fires when there are. r may be nil.
+func (r *dispatchRateLimiter) throttled() bool {
 	switch {
 	case r == nil:
 		return false
-	case r.timer != nil:
+	case r.timer.running():
 		return true
 	}
-	if r.exempt = r.backlogOnly && !s.unread(); r.exempt {
+	if r.exempt = r.backlogOnly && !r.hasUnread(); r.exempt {
 		return false
 	}
 	now := time.Now()
-	wait := r.reserve(now, &s.counts.throttledByTopic)
+	wait := r.reserve(now)
 	if r.own != nil && !r.own.Affordable(now) {
 		messages, bytes := r.own.Left(now)
-		s.counts.throttledByOwn.count(messages <= 0, bytes <= 0)
+		r.throttledByOwn.count(messages <= 0, bytes <= 0)
 		wait = max(wait, r.own.Wait(now))
 	}
 	if wait > 0 {
-		r.timer = s.exec.After(wait, r.onTimer)
+		r.timer.start(wait)
 	}
 	return wait > 0
 }
 
-// reserve sees to it that there is something of the shared limit, and returns the time until it may be used.
-func (r *dispatchRateLimiter) reserve(now time.Time, events *throttleEvents) (wait time.Duration) {
+// reserve takes tokens of the topic's limit if none are left, and returns the time until they may be used.
+func (r *dispatchRateLimiter) reserve(now time.Time) (wait time.Duration) {
 	if r.shared == nil {
 		return 0
 	}
 	if r.reserved.messages <= 0 {
 		r.reserved.messages, wait = r.shared.messages.reserve(now)
-		events.count(wait > 0, false)
+		r.throttledByTopic.count(wait > 0, false)
 	}
 	if r.reserved.bytes <= 0 {
 		var d time.Duration
 		r.reserved.bytes, d = r.shared.bytes.reserve(now)
-		events.count(false, d > 0)
+		r.throttledByTopic.count(false, d > 0)
 		wait = max(wait, d)
 	}
 	return wait
 }
 
-// within bounds a read by the tokens.
-func (s *subscription) within(want ledger.Limits) ledger.Limits {
-	r := s.rates
+// limit shrinks a read to what the tokens allow. r may be nil.
+func (r *dispatchRateLimiter) limit(want ledger.Limits) ledger.Limits {
 	if r == nil || r.exempt || want.Entries == 0 {
 		return want
 	}
@@ -129,7 +130,7 @@ func (r *dispatchRateLimiter) bound(want ledger.Limits, messages, bytes float64)
 	return want
 }
 
-// spend takes the tokens of what was delivered. What was reserved goes first.
+// spend takes the tokens for a delivery, the reserved ones first.
 func (r *dispatchRateLimiter) spend(entries int, messages, bytes int64, now time.Time) {
 	r.perEntry.sample(int(messages), entries)
 	if r.exempt {
@@ -151,15 +152,11 @@ func (r *dispatchRateLimiter) spend(entries int, messages, bytes int64, now time
 	}
 }
 
-// waiting reports that reads will start again when there are tokens.
-func (r *dispatchRateLimiter) waiting() bool { return r != nil && r.timer != nil }
+// waiting reports that the timer will restart reads. r may be nil.
+func (r *dispatchRateLimiter) waiting() bool { return r != nil && r.timer.running() }
 
 func (r *dispatchRateLimiter) stop() {
-	if r.waiting() {
-		r.timer.Stop()
-		r.timer = nil
+	if r != nil {
+		r.timer.stop()
 	}
 }
-
-// unread reports that there is something that has not been read yet.
-func (s *subscription) unread() bool { return !s.lastConfirmed().Less(s.cursor.ReadPosition()) }

@@ -161,7 +161,7 @@ func TestDispatchRateDoesNotPoll(t *testing.T) {
 		in := w.timedSink()
 		c := w.mustSubscribe(shared(Exclusive, 1, in))
 		counted := &countingCursor{cursor: c.sub.cursor}
-		w.exec(c.Executor(), func() { c.sub.cursor = counted })
+		w.exec(c.Executor(), func() { c.sub.setCursor(counted) })
 		w.publishMany(p, 4, 10) // each a debt of nine seconds
 		w.flow(c, 1000)
 		var came []int

@@ -9,24 +9,13 @@ import (
 	"time"
 
 	"geminga/pkg/ledger"
-	"geminga/pkg/series"
 )
 
 // ErrNothingToExpire says that a subscription has no backlog, or a topic no such position.
 var ErrNothingToExpire = errors.New("nothing to expire")
 
-// expiry counts the entries that a subscription has lost for their age.
-type expiry struct {
-	expired series.Meter
-	last    time.Time
-}
-
 func (s *subscription) expireTo(p ledger.Position, done func(error)) {
-	if n := s.managed.BacklogTo(p); n > 0 {
-		m, now := s.topic.managed, time.Now()
-		s.expiry.expired.Add(now, n, max(0, s.backlog().bytes-m.BytesAfter(p)))
-		s.expiry.last = now
-	}
+	s.backlog.countExpired(p)
 	s.skipTo(p, done)
 }
 
@@ -45,7 +34,7 @@ func (b *backlogMonitor) checkTTL(done func(error)) {
 func (b *backlogMonitor) checkSubscriptions(done func(error)) {
 	b.subs.forEach(b.subs.list(false), func(s *subscription, done func(error)) {
 		limit, idle := s.opts.Backlog.SubscriptionExpiration, time.Since(s.lastActive)
-		if limit > 0 && idle >= limit && len(s.consumers) == 0 && !s.seeking {
+		if limit > 0 && idle >= limit && len(s.dispatcher.consumers) == 0 && !s.seeking {
 			s.log.Info("subscription expired", "idle", idle, "backlog", s.cursor.Backlog())
 			s.endAndRemove()
 		}
@@ -74,7 +63,7 @@ func (x *expiryRun) begin(name string, age time.Duration) {
 		return
 	}
 	x.before = time.Now().Add(-age)
-	backlogOf := func(s *subscription, done func(backlog, error)) { done(s.backlog(), nil) }
+	backlogOf := func(s *subscription, done func(backlog, error)) { done(s.backlog.measure(), nil) }
 	collect(x.monitor.subs, subs, backlogOf, func(all map[*subscription]backlog, err error) {
 		maps.DeleteFunc(all, func(_ *subscription, b backlog) bool { return b.entries == 0 })
 		if err == nil && name != "" && len(all) == 0 {
@@ -119,7 +108,7 @@ func (x *expiryRun) skip(from, to ledger.Position, scanErr error) {
 	subs := x.left[:n]
 	x.left, x.moved = x.left[n:], x.moved || !to.Less(from)
 	x.monitor.subs.forEach(subs, func(s *subscription, done func(error)) {
-		if first := s.backlog().first; first.Less(from) || to.Less(first) { // a seek may have gone back to unscanned entries
+		if first := s.backlog.measure().first; first.Less(from) || to.Less(first) { // a seek may have gone back to unscanned entries
 			done(nil)
 			return
 		}

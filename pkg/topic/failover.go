@@ -1,26 +1,33 @@
 package topic
 
 import (
+	"cmp"
 	"time"
-
-	"geminga/pkg/executor"
 )
 
-// takeover is the change of the active consumer of a failover subscription. Whoever connects may become active at once,
-// but nothing is delivered to the new one, and nobody is told, before activeConsumerFailoverDelayTimeMillis have passed:
-// when many consumers come one after the other only the last change counts, and the one that was active has time to
-// acknowledge what it has got.
+// activeConsumer chooses the one consumer of an Exclusive or Failover subscription that gets messages.
 //
-//	active A, serving A ──B comes──▶ active B, serving A: nothing is delivered ──delay──▶ active B, serving B: starts
-//	         ▲───────────B leaves────────────┘                                            over, all are told
-type takeover struct {
-	serving *Consumer // is given messages while it is active
-	due     time.Time // when the active one will be served, if it is not
-	timer   *executor.Timer
-	onTimer executor.Task
+// On Failover a new consumer may be elected at once, but it gets nothing, and no client is notified, until
+// activeConsumerFailoverDelayTimeMillis have passed. So of many quick changes only the last counts, and the previous
+// consumer has time to acknowledge what it has.
+//
+//	elected A, serving A ──B joins──▶ elected B, serving A: no deliveries ──delay──▶ elected B, serving B: the cursor
+//	         ▲───────────B leaves────────────┘                                       is rewound, clients are notified
+type activeConsumer struct {
+	partition         int // -1: the topic is not a partition
+	consistentHashing bool
+	delay             time.Duration
+	rewind, readMore  func() // the dispatcher's
+
+	failover  bool
+	consumers []*Consumer // as of the last election
+	elected   *Consumer
+	serving   *Consumer // got the messages since the last rewind
+	due       time.Time // when elected will be served, if it is not
+	timer     oneShot
 }
 
-// activeNotice is what a consumer was told about itself.
+// activeNotice is the last ACTIVE_CONSUMER_CHANGE that a consumer was sent.
 type activeNotice uint8
 
 const (
@@ -29,108 +36,101 @@ const (
 	noticeInactive
 )
 
-func (s *subscription) setUpTakeover() {
-	s.takeover.onTimer = executor.Func(func() {
-		s.takeover.timer = nil
-		if wait := time.Until(s.takeover.due); wait > 0 && s.taker() == nil {
-			s.scheduleTakeover(wait) // it was for a notice only
-			return
-		}
-		s.takeOver()
-		s.readMoreEntries()
-	})
-}
-
-// taker is the consumer that is given messages of an exclusive or failover subscription; nil: none.
-func (s *subscription) taker() *Consumer {
-	if s.active == s.takeover.serving {
-		return s.active
+// receiver returns the consumer that gets messages now; nil if there is none, or during the delay.
+func (a *activeConsumer) receiver() *Consumer {
+	if a.elected == a.serving {
+		return a.elected
 	}
 	return nil
 }
 
-// elect chooses the active consumer of a failover subscription among those of the first priority level: topics and
-// partitions spread over them (nextActive). A new one starts with what the last one has not acknowledged.
-func (s *subscription) elect() {
-	if !s.single() {
-		return
-	}
-	settled := s.taker() != nil || s.active == nil
-	s.active = nil
-	if len(s.consumers) > 0 {
-		first := 1
-		for first < len(s.consumers) && s.consumers[first].PriorityLevel == s.consumers[0].PriorityLevel {
-			first++
+func (a *activeConsumer) readsCompacted() bool {
+	c := cmp.Or(a.serving, a.elected)
+	return c != nil && c.readCompacted
+}
+
+func (a *activeConsumer) delays() bool { return a.failover && a.delay > 0 }
+
+// elect chooses among the consumers of the best priority level. It must follow every change of the consumers.
+func (a *activeConsumer) elect(consumers []*Consumer) {
+	switching := a.elected != nil && a.receiver() == nil
+	a.consumers, a.elected = consumers, nil
+	if len(consumers) > 0 {
+		n := 1
+		for n < len(consumers) && consumers[n].PriorityLevel == consumers[0].PriorityLevel {
+			n++
 		}
-		s.active = s.nextActive(s.consumers[:first])
+		a.elected = a.pick(consumers[:n])
 	}
-	if s.active == nil || s.noDelay() {
-		s.takeOver()
+	if a.elected == nil || !a.delays() {
+		a.serveElected()
 		return
 	}
-	if s.takeover.serving == nil && s.active.readCompacted {
-		s.rewind() // it may acknowledge before it is served, and the cursor must know how it reads
+	if a.serving == nil && a.elected.readCompacted {
+		a.rewind() // it may acknowledge before it is served, and the cursor must know that it reads compacted
 	}
-	if settled {
-		s.takeover.due = time.Now().Add(s.opts.ActiveConsumerFailoverDelay)
+	if !switching {
+		a.due = time.Now().Add(a.delay)
 	}
-	s.scheduleTakeover(s.opts.ActiveConsumerFailoverDelay)
+	a.schedule(a.delay)
 }
 
-func (s *subscription) noDelay() bool {
-	return s.kind != Failover || s.opts.ActiveConsumerFailoverDelay <= 0
-}
-
-// scheduleTakeover starts a delay, if something is to happen after it. One that is running is not prolonged.
-func (s *subscription) scheduleTakeover(d time.Duration) {
-	due := s.active != s.takeover.serving
-	for _, c := range s.consumers {
-		due = due || c.notified != s.noticeFor(c)
+// schedule starts the timer if a switch or a notice is outstanding. A running timer is not extended.
+func (a *activeConsumer) schedule(d time.Duration) {
+	outstanding := a.elected != a.serving
+	for _, c := range a.consumers {
+		outstanding = outstanding || c.notified != a.noticeFor(c)
 	}
-	if due && s.takeover.timer == nil {
-		s.takeover.timer = s.exec.After(d, s.takeover.onTimer)
+	if outstanding && !a.timer.running() {
+		a.timer.start(d)
 	}
 }
 
-// takeOver lets the active consumer have what is not acknowledged.
-func (s *subscription) takeOver() {
-	if s.active != s.takeover.serving {
-		s.takeover.serving = s.active
-		s.rewind()
-	}
-	s.announce()
-}
-
-// announce tells consumers of a failover subscription whether they are active. A consumer that has just come is told a
-// little later: it must not be before it knows that it is connected, and its client may not be ready for it at once.
-func (s *subscription) announce() {
-	if s.kind != Failover || s.active != s.takeover.serving {
+func (a *activeConsumer) timerFired() {
+	if wait := time.Until(a.due); wait > 0 && a.receiver() == nil {
+		a.schedule(wait) // the timer was started for a notice, before the switch began
 		return
 	}
-	grace := s.opts.ActiveConsumerFailoverDelay / 10
-	for _, c := range s.consumers {
-		if n := s.noticeFor(c); c.notified != n && c.confirmed && time.Since(c.ConnectedSince) >= grace {
+	a.serveElected()
+	a.readMore()
+}
+
+// serveElected lets the elected consumer start from the first unacknowledged entry.
+func (a *activeConsumer) serveElected() {
+	if a.elected != a.serving {
+		a.serving = a.elected
+		a.rewind()
+	}
+	a.notify()
+}
+
+// notify tells Failover consumers whether they are active. A new consumer is told a little later: the notice must follow
+// the answer to its SUBSCRIBE, and its client may not be ready for it at once.
+func (a *activeConsumer) notify() {
+	if !a.failover || a.elected != a.serving {
+		return
+	}
+	grace := a.delay / 10
+	for _, c := range a.consumers {
+		if n := a.noticeFor(c); c.notified != n && c.confirmed && time.Since(c.ConnectedSince) >= grace {
 			c.notified = n
 			c.Sink.ActiveChanged(c, n == noticeActive)
 		}
 	}
-	if !s.noDelay() {
-		s.scheduleTakeover(grace)
+	if a.delays() {
+		a.schedule(grace)
 	}
 }
 
-func (s *subscription) noticeFor(c *Consumer) activeNotice {
-	if c == s.active {
+func (a *activeConsumer) noticeFor(c *Consumer) activeNotice {
+	if c == a.elected {
 		return noticeActive
 	}
 	return noticeInactive
 }
 
-// stop is for the end of all consumers.
-func (t *takeover) stop() {
-	t.serving = nil
-	if t.timer != nil {
-		t.timer.Stop()
-		t.timer = nil
-	}
+// reset forgets all consumers.
+func (a *activeConsumer) reset() {
+	a.consumers, a.elected, a.serving = nil, nil, nil
+	a.timer.stop()
 }

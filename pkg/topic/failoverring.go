@@ -27,14 +27,14 @@ func ringDistance(topic, consumer string) int32 {
 	return nearest
 }
 
-// nextActive chooses among consumers of one priority level, which are in the order of their names; there is at least one.
-func (s *subscription) nextActive(cs []*Consumer) *Consumer {
-	if s.kind != Failover || s.partition >= 0 && !s.opts.ActiveConsumerFailoverConsistentHashing {
-		return cs[max(0, s.partition)%len(cs)]
+// pick chooses among at least one consumer of one priority level, sorted by name.
+func (a *activeConsumer) pick(cs []*Consumer) *Consumer {
+	if !a.failover || a.partition >= 0 && !a.consistentHashing {
+		return cs[max(0, a.partition)%len(cs)]
 	}
 	next := cs[0]
 	for _, c := range cs[1:] {
-		if c.ringDistance <= next.ringDistance { // of two at one point the last one has it
+		if c.ringDistance <= next.ringDistance { // on a tie the last one wins
 			next = c
 		}
 	}

@@ -29,12 +29,12 @@ func ringOracle(topic string, names []string) string {
 }
 
 func active(o Options, topic string, partition int, names ...string) string {
-	s := &subscription{topic: &Topic{fullName: topic}, kind: Failover, partition: partition, opts: &o}
+	a := &activeConsumer{failover: true, partition: partition, consistentHashing: o.ActiveConsumerFailoverConsistentHashing}
 	var cs []*Consumer
 	for _, n := range names {
 		cs = append(cs, &Consumer{Name: n, ringDistance: ringDistance(topic, n)})
 	}
-	return s.nextActive(cs).Name
+	return a.pick(cs).Name
 }
 
 // Topics without partitions, and partitions if the setting says so, go to the next consumer on the ring; other

@@ -400,11 +400,17 @@ func setOf(text string) []int64 {
 // newTestSubscription is a subscription on a fake cursor, with a topic that has nothing but executors.
 func newTestSubscription(exec *executor.Executor, o Options, f *fakeCursor) *subscription {
 	o.EnsureDefaults()
-	t := &Topic{exec: exec, opts: &o, env: Env{Options: o, Names: NewNameSource("test")}}
-	t.subs = subscriptionSet{exec: exec, slots: map[string]*slot{}, ready: t.ready, changed: t.advanceClose}
-	s := &subscription{topic: t, name: "sub", durable: true, exec: exec, partition: -1, cursor: f}
+	t := &Topic{name: protocol.TopicName{Partition: -1}, exec: exec, opts: &o, env: Env{Options: o, Names: NewNameSource("test")}}
+	s := &subscription{topic: t, name: "sub", durable: true, persistent: true, exec: exec, opts: &o, metrics: noMetrics(), log: discard}
 	s.lastConfirmed = func() ledger.Position { return f.at(len(f.log) - 1) }
-	s.setUp(t.opts, noMetrics(), discard)
-	t.subs.slots["sub"] = &slot{name: "sub", durable: true, state: slotOpen, sub: s}
+	s.setUpDispatcher()
+	s.setCursor(f)
+	t.subs = subscriptionSet{exec: exec, ready: t.ready, changed: t.advanceClose}
+	t.subs.slots = map[string]*slot{"sub": {name: "sub", durable: true, state: slotOpen, sub: s}}
 	return s
+}
+
+// setBrokerLimit puts a test's subscription under a broker's limit.
+func (s *subscription) setBrokerLimit(l *UnackedLimit) {
+	s.dispatcher.unacked.broker.setUp(l, s.exec, s.dispatcher.readMoreEntries)
 }

@@ -19,9 +19,9 @@ type CursorInternals struct {
 // Internals gathers them. done on the topic's executor.
 func (t *Topic) Internals(done func(Internals, error)) {
 	collect(&t.subs, t.subs.list(true), func(s *subscription, done func(CursorInternals, error)) {
-		c := CursorInternals{Durable: s.durable, Connected: len(s.consumers) > 0}
+		c := CursorInternals{Durable: s.durable, Connected: len(s.dispatcher.consumers) > 0}
 		if s.managed != nil {
-			c.CursorDetails, c.Reading, c.Replaying = s.managed.Details(), s.read.ahead, len(s.read.replaying) > 0
+			c.CursorDetails, c.Reading, c.Replaying = s.managed.Details(), s.dispatcher.reader.ahead, s.dispatcher.reader.replayInFlight()
 		}
 		done(c, nil)
 	}, func(cursors map[*subscription]CursorInternals, err error) {

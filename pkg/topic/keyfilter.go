@@ -20,7 +20,7 @@ func newKeyFilter(r *SubscribeRequest) *keyFilter {
 	return &keyFilter{ranges: r.KeyRanges}
 }
 
-func (f *keyFilter) takes(payload []byte) bool {
+func (f *keyFilter) accepts(payload []byte) bool {
 	var md protocol.Metadata
 	hash := f.hasher.none()
 	if parseMetadata(payload, &md) {

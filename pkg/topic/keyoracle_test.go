@@ -76,8 +76,8 @@ func (o *keyOracle) delivered(r *randomRun, m *model, entry int) {
 // stalled returns an entry that could be delivered while nothing is being done about it, or -1. It is the first of its
 // key that is nowhere, the key is held by nobody but its owner, and the owner can take something.
 func (o *keyOracle) stalled(r *randomRun) int {
-	k := r.s.keys
-	if k == nil || len(r.s.read.replaying) > 0 || r.s.read.retry != nil || r.s.read.yielded || k.timer != nil || r.s.rates.waiting() || r.s.ended {
+	k := r.d.keys
+	if k == nil || len(r.d.reader.replaying) > 0 || r.d.reader.retry.running() || r.d.loop.yielded || k.drainTimer.running() || r.d.rates.waiting() || r.s.ended {
 		return -1
 	}
 	for h := range o.all {
@@ -99,7 +99,7 @@ func (o *keyOracle) stalled(r *randomRun) int {
 				first = e
 			}
 		}
-		read := first >= 0 && first < r.f.next && (!r.s.read.ahead || r.f.parked != nil) // and not on its way here
+		read := first >= 0 && first < r.f.next && (!r.d.reader.ahead || r.f.parked != nil) // and not on its way here
 		if read && (!held || r.policy.OutOfOrder) {
 			return first
 		}

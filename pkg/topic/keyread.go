@@ -61,13 +61,17 @@ func (k *keyDispatcher) takeFrom(q *keyQueue, n int) {
 	}
 }
 
-// replayEnded says that the replay read has ended: its entries are neither waiting nor being read.
-func (k *keyDispatcher) replayEnded() {
-	for _, e := range k.replaying {
+// endReplay returns the entries of the replay that has ended, which now count as neither waiting nor being read. The
+// slice is valid until the next replay starts.
+func (k *keyDispatcher) endReplay() []replayEntry {
+	ended := k.replaying
+	k.replaying = k.replaying[:0]
+	for _, e := range ended {
 		q := k.states.get(e.hash).queue
 		q.replaying--
 		k.freeIfEmpty(q)
 	}
+	return ended
 }
 
 // lookAheadFull reports that so many entries wait that nothing new is to be read.

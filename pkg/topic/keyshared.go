@@ -37,11 +37,9 @@ type keyDispatcher struct {
 	replaying    []replayEntry // the replay read that is under way
 	nextConsumer int           // consumer that the next replay begins with
 
-	drained   []keyHash // have queues that may be lined up, and wait for the timer
-	timer     *executor.Timer
-	cleared   int64 // hashes with entries that waited until they had drained
-	onDrained executor.Task
-	exec      *executor.Executor
+	drained    []keyHash // have queues that may be lined up, and wait for the timer
+	drainTimer oneShot
+	cleared    int64 // hashes with entries that waited until they had drained
 }
 
 type replayEntry struct {
@@ -62,15 +60,13 @@ type keyQueue struct {
 // entriesPerKeyTurn is how many entries of a hash are taken before the next hash has its turn.
 const entriesPerKeyTurn = 20
 
-func newKeyDispatcher(s *subscription) *keyDispatcher {
-	k := &keyDispatcher{
-		opts: s.opts, exec: s.exec,
-	}
-	k.onDrained = executor.Func(func() {
-		k.timer = nil
+// newKeyDispatcher takes the function to call when hashes have drained and their entries can be replayed.
+func newKeyDispatcher(o *Options, exec *executor.Executor, readMore func()) *keyDispatcher {
+	k := &keyDispatcher{opts: o}
+	k.drainTimer = oneShot{exec: exec, fire: func() {
 		k.scheduleDrained()
-		s.readMoreEntries()
-	})
+		readMore()
+	}}
 	return k
 }
 
@@ -146,10 +142,7 @@ func (k *keyDispatcher) clear() {
 // stopDrainTimer stops waiting with hashes that have drained; the caller sees to them.
 func (k *keyDispatcher) stopDrainTimer() {
 	k.drained = k.drained[:0]
-	if k.timer != nil {
-		k.timer.Stop()
-		k.timer = nil
-	}
+	k.drainTimer.stop()
 }
 
 // choose returns who is to be given an entry now; nil: it has to wait.
@@ -209,8 +202,8 @@ func (k *keyDispatcher) release(h keyHash) {
 	k.drained = append(k.drained, h)
 	if k.opts.KeySharedUnblockingInterval <= 0 {
 		k.scheduleDrained()
-	} else if k.timer == nil {
-		k.timer = k.exec.After(k.opts.KeySharedUnblockingInterval, k.onDrained)
+	} else if !k.drainTimer.running() {
+		k.drainTimer.start(k.opts.KeySharedUnblockingInterval)
 	}
 }
 
@@ -315,4 +308,12 @@ func (k *keyDispatcher) nextQueue(c *Consumer) *keyQueue {
 		k.freeIfEmpty(q)
 	}
 	return nil
+}
+
+func (k *keyDispatcher) removeTo(p ledger.Position) {
+	k.states.each(func(_ keyHash, has keyState) {
+		for q := has.queue; q != nil && q.waiting > 0 && !p.Less(k.oldest(q)); {
+			k.remove(k.oldest(q))
+		}
+	})
 }

@@ -35,6 +35,7 @@ func TestKeySharedJoinsAndLeaves(t *testing.T) {
 					SubscriptionKeySharedHashRanges: ranges, ReadRetryMin: 1, ReadRetryMax: 1, KeySharedUnblockingInterval: time.Hour,
 					SubscriptionKeySharedConsistentHashingReplicaPoints: 20,
 				}, r.f)
+				r.d = &r.s.dispatcher
 				r.share(NewUnackedLimit(Options{MaxUnackedMessagesPerBroker: 1 << 30}))
 				r.kind, r.policy, r.keys = KeyShared, KeyPolicy{}, newKeyOracle(40)
 				joins, leaves := 0, 0
@@ -96,14 +97,14 @@ func TestKeySharedStuckKey(t *testing.T) {
 				key = fmt.Sprint("other", i%500)
 			}
 			p := publish(key)
-			c := s.keys.spans.owner(hashKey([]byte(key)))
+			c := s.dispatcher.keys.spans.owner(hashKey([]byte(key)))
 			switch _, got := c.pending.get(p); {
 			case key == "key1" && got:
 				t.Fatalf("entry %d of the stuck key was delivered", i)
 			case key == "key1":
 				stuck++
 			case !got:
-				t.Fatalf("entry %d of %s was not delivered: %s", i, key, s.blockedReason())
+				t.Fatalf("entry %d of %s was not delivered: %s", i, key, s.dispatcher.blockedReason())
 			default:
 				c.Ack(AckRequest{Positions: []ledger.Position{p}})
 				others++
@@ -122,7 +123,7 @@ func TestKeySharedStuckKey(t *testing.T) {
 		a.Ack(AckRequest{Positions: []ledger.Position{first}})
 		got := toB.order[before:]
 		if len(got) != stuck {
-			t.Errorf("%d delivered after the acknowledgement, expected %d: %s", len(got), stuck, s.blockedReason())
+			t.Errorf("%d delivered after the acknowledgement, expected %d: %s", len(got), stuck, s.dispatcher.blockedReason())
 		}
 		for i := 1; i < len(got); i++ {
 			if !got[i-1].Entry.Position.Less(got[i].Entry.Position) {

@@ -94,23 +94,10 @@ type consumerCounters struct {
 
 type subCounters struct {
 	deliveryCounters
-	dropped                          series.Meter
-	throttledByOwn, throttledByTopic throttleEvents
-	hadConsumer                      bool
-	stalledAt                        int64 // messages acknowledged
-	stalledSince                     time.Time
-}
-
-// throttleEvents count how often reading had to wait for tokens of each kind.
-type throttleEvents struct{ messages, bytes int64 }
-
-func (e *throttleEvents) count(messages, bytes bool) {
-	if messages {
-		e.messages++
-	}
-	if bytes {
-		e.bytes++
-	}
+	dropped      series.Meter
+	hadConsumer  bool
+	stalledAt    int64 // messages acknowledged
+	stalledSince time.Time
 }
 
 // stalledFor returns how long the subscription has been seen with a backlog and without an acknowledgement. Expiry is
@@ -142,11 +129,11 @@ func (c *deliveryCounters) acknowledged(now time.Time, messages int64) {
 	c.acks.record(now)
 }
 
-// countDropped brings the meter up to the count, to which the topic's executor adds as well.
-func (s *subscription) countDropped() {
-	if n := s.dropped.Load(); n > 0 {
+// countDropped counts n more dropped messages, and brings the meter up to that count, to which the topic's executor adds too.
+func (s *subscription) countDropped(n int64) {
+	if total := s.dropped.Add(n); total > 0 {
 		now := time.Now()
-		s.counts.dropped.Add(now, n-s.counts.dropped.Read(now).Count, 0)
+		s.counts.dropped.Add(now, total-s.counts.dropped.Read(now).Count, 0)
 	}
 }
 

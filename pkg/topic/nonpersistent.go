@@ -104,34 +104,35 @@ var _ executor.Task = (*offer)(nil)
 func (o *offer) Run() {
 	s := o.to
 	s.offered.Add(-int32(len(o.entries)))
-	s.dispatchOrDrop(o.entries)
+	s.countDropped(s.dispatcher.dispatchOrDrop(o.entries))
 	clear(o.entries)
 	o.to, o.entries = nil, o.entries[:0]
 	o.from.offers.Put(o)
 }
 
-// dispatchOrDrop gives entries to consumers that can take them now. The references are used up.
-func (s *subscription) dispatchOrDrop(entries []ledger.Entry) {
-	s.exec.AssertCurrent()
-	s.share.left = 0
+// dispatchOrDrop delivers entries to the consumers that can take them now, releases the others, and returns how many
+// messages those had.
+func (d *dispatcher) dispatchOrDrop(entries []ledger.Entry) (dropped int64) {
+	d.exec.AssertCurrent()
+	d.turns.endTurn()
 	for i := range entries {
 		e := &entries[i]
-		it := s.inspect(e.Payload.Data)
-		c := s.choose(e.Position, it.hash)
-		if c != nil && !c.ready() { // it has permits, but does not read
-			s.share.left = 0
-			c = s.choose(e.Position, it.hash)
+		info := d.inspect(e.Payload.Data)
+		c := d.choose(e.Position, info.hash)
+		if c != nil && !c.ready() { // it has permits, but its connection is full
+			d.turns.endTurn()
+			c = d.choose(e.Position, info.hash)
 		}
 		if c == nil || !c.ready() {
-			s.dropped.Add(int64(it.messages))
+			dropped += int64(info.messages)
 			e.Payload.Release()
 			continue
 		}
-		s.addDelivery(c, e, it)
+		d.addDelivery(c, e, info)
 	}
-	s.countDropped()
-	s.flushDeliveries()
-	s.check()
+	d.flushDeliveries()
+	d.check()
+	return dropped
 }
 
 // LastConfirmed implements messageLog.

@@ -68,7 +68,7 @@ func TestPartsOfBatchesSurviveACrash(t *testing.T) {
 			w.exec(c.Executor(), func() {
 				c.Ack(AckRequest{Positions: []ledger.Position{ds[3].Entry.Position}, AckSets: [][]int64{{0b1100}}})
 			})
-			if c.sub.single() {
+			if c.sub.dispatcher.singleActive() {
 				fails(t, "cumulative", w.ack(c, AckRequest{
 					Type: AckCumulative, Positions: []ledger.Position{ds[0].Entry.Position}, AckSets: [][]int64{{0b1000}},
 				}), nil)
@@ -83,7 +83,7 @@ func TestPartsOfBatchesSurviveACrash(t *testing.T) {
 			w.flow(c, 100)
 			<-time.After(2 * time.Second) // a failover consumer waits for its turn
 			first := ""
-			if c.sub.single() {
+			if c.sub.dispatcher.singleActive() {
 				first = "0001"
 			}
 			equal(t, kind.String()+" again", in.sets(), []string{first, "1", "0011"})

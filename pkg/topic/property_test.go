@@ -39,6 +39,7 @@ type randomRun struct {
 	t         *testing.T
 	rnd       *rand.Rand
 	s         *subscription
+	d         *dispatcher // of s
 	f         *fakeCursor
 	kind      SubType
 	consumers []*model
@@ -82,8 +83,9 @@ func newRandomRun(t *testing.T, exec *executor.Executor, seed uint64) *randomRun
 		t: t, rnd: rnd, f: f, s: newTestSubscription(exec, o, f),
 		acked: map[int]bool{}, once: map[int]bool{}, batch: map[int]int32{}, early: map[int]bool{}, delaying: rnd.IntN(2) == 0, keys: newKeyOracle(2 + rnd.IntN(30)),
 	}
-	r.shared = newDispatchLimit(someRate(rnd))
-	r.s.setUpRates(r.shared)
+	r.d = &r.s.dispatcher
+	r.shared = withRate(nil, someRate(rnd))
+	r.d.setRates(r.shared)
 	r.chooseKind()
 	r.share(NewUnackedLimit(Options{
 		MaxUnackedMessagesPerBroker: 20 + rnd.IntN(200), MaxUnackedMessagesPerSubscriptionOnBrokerBlocked: 0.3,
@@ -145,8 +147,8 @@ func someRate(rnd *rand.Rand) (r MaxRate) {
 // share makes the subscription one of several under a limit.
 func (r *randomRun) share(l *UnackedLimit) {
 	r.limit = l
-	r.s.setUpBrokerShare(l)
-	r.s.broker.onFree = func() { r.freed = true }
+	r.s.setBrokerLimit(l)
+	r.d.unacked.broker.wake = func() { r.freed = true }
 }
 
 func (r *randomRun) chooseKind() {
@@ -222,43 +224,43 @@ func (r *randomRun) step() {
 
 // fire lets timers run that are due: they cannot do it themselves, since this run is one task.
 func (r *randomRun) fire(due func() bool) {
-	if t := r.s.read.retry; t != nil && due() && t.Stop() {
-		r.s.read.onRetry.Run()
+	if t := &r.d.reader.retry; t.running() && due() && t.pending.Stop() {
+		t.Run()
 	}
-	if t := r.s.takeover.timer; t != nil && due() && t.Stop() {
+	if t := &r.d.active.timer; t.running() && due() && t.pending.Stop() {
 		r.note("takeover")
-		r.s.takeover.due = time.Time{}
-		r.s.takeover.onTimer.Run()
+		r.d.active.due = time.Time{}
+		t.Run()
 	}
-	if k := r.s.keys; k != nil && k.timer != nil && due() && k.timer.Stop() {
+	if k := r.d.keys; k != nil && k.drainTimer.running() && due() && k.drainTimer.pending.Stop() {
 		r.note("drained")
-		k.onDrained.Run()
+		k.drainTimer.Run()
 	}
-	if r.s.rates.waiting() && due() {
+	if r.d.rates.waiting() && due() {
 		r.note("tokens")
-		r.s.rates.stop()
-		for _, l := range []*RateLimit{r.s.rates.own, r.s.rates.shared} {
+		r.d.rates.stop()
+		for _, l := range []*RateLimit{r.d.rates.own, r.d.rates.shared} {
 			if l != nil {
 				l.earn(l.Wait(time.Now()))
 			}
 		}
-		r.s.rates.onTimer.Run()
+		r.d.rates.timer.Run()
 	}
-	if len(r.s.delays.heap) > 0 && due() {
+	if len(r.d.delays.heap) > 0 && due() {
 		r.come()
 	}
-	if r.s.read.yielded {
-		r.s.read.onYield.Run()
+	if r.d.loop.yielded {
+		r.d.loop.resume()
 	}
 	if r.freed && due() {
 		r.freed = false
-		r.s.brokerFreed()
+		r.d.unacked.broker.woken()
 	}
 }
 
 // come makes the time of the first delayed entries come.
 func (r *randomRun) come() {
-	d := &r.s.delays
+	d := &r.d.delays
 	first := d.heap[0].millis()
 	for i := range d.heap {
 		if e := &d.heap[i]; e.millis() == first { // they stay the first, in their order
@@ -267,8 +269,8 @@ func (r *randomRun) come() {
 		}
 	}
 	r.note("time is %d", first)
-	if d.timer != nil && d.timer.Stop() {
-		d.onTimer.Run()
+	if d.timer.running() && d.timer.pending.Stop() {
+		d.timer.Run()
 	}
 }
 
@@ -311,8 +313,8 @@ func (r *randomRun) skip() {
 	r.s.skipTo(r.f.at(to), nil)
 	for i := 0; moves && i <= to; i++ {
 		p := r.f.at(i)
-		waits := slices.ContainsFunc(r.s.delays.heap, func(d delayedEntry) bool { return d.at == p })
-		if waits || r.s.again.replay.has(p) || r.s.keys != nil && r.s.keys.waits(p) {
+		waits := slices.ContainsFunc(r.d.delays.heap, func(d delayedEntry) bool { return d.at == p })
+		if waits || r.d.replay.has(p) || r.d.keys != nil && r.d.keys.waits(p) {
 			r.t.Errorf("entry %d still waits", i)
 		}
 	}
@@ -468,7 +470,7 @@ func (r *randomRun) redeliver(m *model) {
 	}
 	r.note("redeliver %d %v", m.c.ID, ps)
 	if r.single() {
-		if m.c == r.s.taker() {
+		if m.c == r.d.active.receiver() {
 			m.last = -1
 			clear(m.pending)
 		}
@@ -490,8 +492,8 @@ func pendingOf(m *model) []int { return slices.Sorted(maps.Keys(m.pending)) }
 
 // observe looks at what was delivered since the last time and checks the promises.
 func (r *randomRun) observe() {
-	if r.s.takeover.serving != r.serving { // whoever is served now starts with what is not acknowledged
-		r.serving = r.s.takeover.serving
+	if r.d.active.serving != r.serving { // whoever is served now starts with what is not acknowledged
+		r.serving = r.d.active.serving
 		for _, m := range r.consumers {
 			m.last = -1
 		}
@@ -518,7 +520,7 @@ func (r *randomRun) observe() {
 		}
 	}
 	r.observeLimit()
-	if !r.s.moving() && r.s.blockedReason() == "" && len(r.f.log) > r.f.next {
+	if !r.d.readPending() && r.d.blockedReason() == "" && len(r.f.log) > r.f.next {
 		r.t.Errorf("stalled")
 	}
 	if p := r.keys.stalled(r); p >= 0 {
@@ -528,14 +530,14 @@ func (r *randomRun) observe() {
 
 // observeLimit checks that the limit knows what is unacknowledged here, and that nobody waits for it without need.
 func (r *randomRun) observeLimit() {
-	mine := r.s.share.unacked
+	mine := r.d.unacked.total
 	if r.limit.limit.Load() == 0 { // nobody is counted
 		mine = 0
 	}
 	if sum := r.limit.sum.Load(); sum != r.others+mine {
 		r.t.Errorf("the limit counts %d, others have %d and this subscription %d", sum, r.others, mine)
 	}
-	if r.s.broker.held && !r.limit.blocked.Load() && !r.freed {
+	if r.d.unacked.broker.blocked && !r.limit.blocked.Load() && !r.freed {
 		r.t.Errorf("waits for a limit that is not reached, and will not be woken")
 	}
 }
@@ -560,7 +562,7 @@ func (r *randomRun) delivered(m *model, d *Delivery, permits int64) {
 		if p <= m.last && m.c == r.serving {
 			r.t.Errorf("entry %d after %d", p, m.last)
 		}
-		if m.c != r.s.active || m.c != r.serving {
+		if m.c != r.d.active.elected || m.c != r.serving {
 			r.t.Errorf("entry %d to consumer %d, which is not the active one, or not yet", p, m.c.ID)
 		}
 		for e := m.last + 1; e < p; e++ {
@@ -591,7 +593,7 @@ func (r *randomRun) finish() {
 	m := r.consumers[0]
 	for round := 0; r.f.Backlog() > 0 && !r.t.Failed(); round++ {
 		if round > 10_000 {
-			r.t.Errorf("%d entries are left: %s", r.f.Backlog(), r.s.blockedReason())
+			r.t.Errorf("%d entries are left: %s", r.f.Backlog(), r.d.blockedReason())
 			return
 		}
 		r.flow(m, 50)
@@ -610,10 +612,10 @@ func (r *randomRun) finish() {
 	if n := r.f.owner.refs.Load(); n != 0 {
 		r.t.Errorf("%d payload references left", n)
 	}
-	if n := len(r.s.again.counts) + len(r.f.parts) + r.s.again.replay.len() + len(r.s.delays.heap); n != 0 {
+	if n := len(r.d.redeliveries.counts) + len(r.f.parts) + r.d.replay.len() + len(r.d.delays.heap); n != 0 {
 		r.t.Errorf("%d entries are remembered after all were acknowledged", n)
 	}
-	if k := r.s.keys; k != nil {
+	if k := r.d.keys; k != nil {
 		if held, queues := k.states.count(); held+k.waiting.len()+queues > 0 {
 			r.t.Errorf("%d holders, %d entries that wait, %d queues after all were acknowledged", held, k.waiting.len(), queues)
 		}

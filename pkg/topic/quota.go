@@ -68,11 +68,11 @@ func (b *backlogMonitor) withinQuotas(done func(error)) {
 		return
 	}
 	b.subs.forEach(b.subs.list(false), func(s *subscription, done func(error)) {
-		if err := size.check(s.name, s.backlog().bytes, "bytes"); err != nil || !age.blocks() {
+		if err := size.check(s.name, s.backlog.measure().bytes, "bytes"); err != nil || !age.blocks() {
 			done(err)
 			return
 		}
-		s.readOldest(func(millis int64) {
+		s.backlog.readOldest(func(millis int64) {
 			if millis == 0 {
 				done(nil)
 				return
@@ -109,7 +109,7 @@ func (b *backlogMonitor) evictBySize(done func(error)) {
 		return
 	}
 	collect(b.subs, b.subs.list(false), func(s *subscription, done func(int64, error)) {
-		if s.backlog().bytes <= q.Limit {
+		if s.backlog.measure().bytes <= q.Limit {
 			done(0, nil)
 			return
 		}

@@ -12,6 +12,8 @@ type MaxRate struct {
 	Period          time.Duration // 0: a second
 }
 
+func (r MaxRate) limits() bool { return r.Messages > 0 || r.Bytes > 0 }
+
 // RatesByName are the rates of single subscriptions.
 type RatesByName map[string]MaxRate
 

@@ -46,34 +46,35 @@ func (r Reason) Text() string {
 }
 
 // blockedReason is the reason for which no read is to be started; none when one is under way or wanted.
-func (s *subscription) blockedReason() Reason {
+func (d *dispatcher) blockedReason() Reason {
 	switch {
-	case s.ended:
+	case d.closed:
 		return ReasonClosed
-	case len(s.consumers) == 0:
+	case len(d.consumers) == 0:
 		return ReasonNoConsumers
-	case s.read.retry != nil:
+	case d.reader.retry.running():
 		return ReasonStorage
-	case s.single() && s.taker() == nil:
+	case d.singleActive() && d.active.receiver() == nil:
 		return ReasonFailoverDelay
-	case s.demand().Entries == 0:
-		return s.whyNoDemand()
-	case s.keys != nil && s.keys.deliverable(s.consumers):
+	case d.demand().Entries == 0:
+		return noDemandReason(d.consumers, d.active.elected)
+	case d.keys != nil && d.keys.deliverable(d.consumers):
 		return ""
-	case s.share.blocked && s.again.replay.len() == 0:
+	case d.unacked.blocked && d.replay.len() == 0:
 		return ReasonUnackedSubscription
-	case s.broker.held && s.again.replay.len() == 0:
+	case d.unacked.broker.blocked && d.replay.len() == 0:
 		return ReasonUnackedBroker
-	case s.keys != nil && s.keys.lookAheadFull(len(s.consumers)):
+	case d.keys != nil && d.keys.lookAheadFull(len(d.consumers)):
 		return ReasonLookAhead
 	}
 	return ""
 }
 
-func (s *subscription) whyNoDemand() Reason {
+// noDemandReason says why no consumer can take anything. If active is not nil, only that one counts.
+func noDemandReason(consumers []*Consumer, active *Consumer) Reason {
 	reason := ReasonNoPermits
-	for _, c := range s.consumers {
-		if s.single() && c != s.active {
+	for _, c := range consumers {
+		if active != nil && c != active {
 			continue
 		}
 		switch {
@@ -89,22 +90,22 @@ func (s *subscription) whyNoDemand() Reason {
 
 // whyIdle is why the backlog does not move, for people: a read that waits for new messages is no progress for those that
 // wait here.
-func (s *subscription) whyIdle() Reason {
-	switch why := s.blockedReason(); {
-	case s.ended || s.cursor.Backlog() == 0:
+func (d *dispatcher) whyIdle() Reason {
+	switch why := d.blockedReason(); {
+	case d.closed || d.cursor.Backlog() == 0:
 		return ""
 	case why != "":
 		return why
-	case s.rates.waiting() && (s.unread() || s.again.replay.len() > 0 || s.keys != nil && s.keys.deliverable(s.consumers)):
+	case d.rates.waiting() && (d.hasUnread() || d.replay.len() > 0 || d.keys != nil && d.keys.deliverable(d.consumers)):
 		return ReasonRate
-	case len(s.read.replaying) > 0 || s.unread():
+	case d.reader.replayInFlight() || d.hasUnread():
 		return ReasonReading
-	case s.keys != nil && s.keys.waiting.len() > 0:
-		if s.keys.deliverable(s.consumers) {
+	case d.keys != nil && d.keys.waiting.len() > 0:
+		if d.keys.deliverable(d.consumers) {
 			return ReasonReading
 		}
-		return s.keys.waitReason()
-	case len(s.delays.heap) > 0:
+		return d.keys.waitReason()
+	case d.delays.len() > 0:
 		return ReasonDelayed
 	}
 	return ReasonUnacked

@@ -33,7 +33,7 @@ func (r *reasonRig) join(kind SubType, permits uint32) *Consumer {
 }
 
 func (r *reasonRig) joinBy(kind SubType, permits uint32, sink *fakeSink) (c *Consumer) {
-	n := len(r.s.consumers)
+	n := len(r.s.dispatcher.consumers)
 	r.s.connect(SubscribeRequest{Type: kind, Durable: true, ConsumerID: uint64(n), ConsumerName: fmt.Sprint("c", n), Sink: sink},
 		func(got *Consumer, err error) {
 			if c = got; err != nil {
@@ -48,10 +48,10 @@ func (r *reasonRig) joinBy(kind SubType, permits uint32, sink *fakeSink) (c *Con
 func (r *reasonRig) keysOf() (first, second string) {
 	for i := 0; first == "" || second == ""; i++ {
 		key := fmt.Sprint("key", i)
-		switch r.s.keys.spans.owner(hashKey([]byte(key))) {
-		case r.s.consumers[0]:
+		switch r.s.dispatcher.keys.spans.owner(hashKey([]byte(key))) {
+		case r.s.dispatcher.consumers[0]:
 			first = key
-		case r.s.consumers[1]:
+		case r.s.dispatcher.consumers[1]:
 			second = key
 		}
 	}
@@ -78,7 +78,7 @@ func TestReasons(t *testing.T) {
 			r.publish("a", "b", "c")
 		}},
 		ReasonUnackedBroker: {Options{DispatcherMaxReadBatchSize: 1}, func(r *reasonRig) {
-			r.s.setUpBrokerShare(NewUnackedLimit(Options{MaxUnackedMessagesPerBroker: 2}))
+			r.s.setBrokerLimit(NewUnackedLimit(Options{MaxUnackedMessagesPerBroker: 2}))
 			r.join(Shared, 10)
 			r.publish("a", "b", "c")
 		}},
@@ -123,7 +123,6 @@ func TestReasons(t *testing.T) {
 			r.publish(second, second, second)
 		}},
 		ReasonRate: {Options{DispatchRatePerSubscription: MaxRate{Messages: 2}}, func(r *reasonRig) {
-			r.s.setUpRates(nil)
 			r.join(Shared, 10)
 			r.publish("a", "b", "c")
 		}},

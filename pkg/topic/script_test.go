@@ -90,7 +90,7 @@ func (r *rig) start(d *datadriven.TestData) {
 	r.pool = executor.NewPool(executor.Options{Threads: 1})
 	r.cursor = newFakeCursor()
 	r.sub = newTestSubscription(r.pool.Next(), o, r.cursor)
-	maybe(d, "partition", &r.sub.partition)
+	maybe(d, "partition", &r.sub.dispatcher.active.partition)
 	r.sinks, r.consumers, r.held = map[string]*fakeSink{}, map[string]*Consumer{}, false
 }
 
@@ -298,28 +298,28 @@ func (r *rig) events() string {
 func (r *rig) state() string {
 	var b strings.Builder
 	s := r.sub
-	for _, c := range s.consumers {
+	for _, c := range s.dispatcher.consumers {
 		fmt.Fprintf(&b, "%s: permits=%d avg=%.1f", c.Name, c.permits(), c.perEntry.value)
-		if !s.single() {
+		if !s.dispatcher.singleActive() {
 			fmt.Fprintf(&b, " unacked=%d", c.unacked)
 		}
 		if c.blocked {
 			b.WriteString(" blocked")
 		}
-		if c == s.active {
+		if c == s.dispatcher.active.elected {
 			b.WriteString(" active")
 		}
-		if s.keys != nil {
+		if s.dispatcher.keys != nil {
 			b.WriteString(" hashes")
-			s.keys.spans.each(c, func(x KeyRange) { fmt.Fprintf(&b, " %d-%d", x.Start, x.End) })
+			s.dispatcher.keys.spans.each(c, func(x KeyRange) { fmt.Fprintf(&b, " %d-%d", x.Start, x.End) })
 		}
 		b.WriteString("\n")
 	}
 	fmt.Fprintf(&b, "mark=%d read=%d backlog=%d", r.cursor.mark, r.cursor.next, r.cursor.Backlog())
-	if n := s.again.replay.len(); n > 0 {
+	if n := s.dispatcher.replay.len(); n > 0 {
 		fmt.Fprintf(&b, " replay=%d", n)
 	}
-	if k := s.keys; k != nil && k.waiting.len() > 0 {
+	if k := s.dispatcher.keys; k != nil && k.waiting.len() > 0 {
 		fmt.Fprintf(&b, " wait=%d", k.waiting.len())
 	}
 	if n := len(r.cursor.parts); n > 0 {
@@ -333,7 +333,7 @@ func (r *rig) state() string {
 	if r.cursor.parked != nil {
 		b.WriteString(" waiting")
 	}
-	if why := s.whyIdle(); why != "" {
+	if why := s.dispatcher.whyIdle(); why != "" {
 		fmt.Fprintf(&b, "\n%s", why.Text())
 	}
 	b.WriteString("\n")

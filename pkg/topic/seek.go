@@ -23,7 +23,7 @@ func (c *Consumer) Seek(p ledger.Position, done func(error)) {
 		done(fmt.Errorf("seek on %q: %w", s.name, ErrConsumerClosed))
 		return
 	}
-	if s.nonPersistent {
+	if !s.persistent {
 		done(fmt.Errorf("seek on %q: %w", s.name, errNonPersistent))
 		return
 	}
@@ -42,18 +42,17 @@ func (s *subscription) seek(p ledger.Position, unacked ackSet, done func(error))
 	}
 	s.lastActive = time.Now()
 	s.closeConsumers(nil)
-	s.rewind()
-	s.again.highest = ledger.Earliest
-	clear(s.again.counts)
+	s.dispatcher.rewind()
+	s.dispatcher.redeliveries = newRedeliveryTracker()
 	s.seeking = true
 	var failed error
 	stored := func(err error) {
 		s.seeking = false
 		done(cmp.Or(err, failed))
-		held := s.afterSeek
+		waiting := s.afterSeek
 		s.afterSeek = nil
-		for _, connect := range held {
-			connect()
+		for _, f := range waiting {
+			f()
 		}
 	}
 	if unacked == nil {
@@ -66,7 +65,7 @@ func (s *subscription) seek(p ledger.Position, unacked ackSet, done func(error))
 	if !s.durable {
 		s.endUnlessReconnected()
 	}
-	s.check()
+	s.dispatcher.check()
 }
 
 // endUnlessReconnected ends a subscription that would not outlive its last consumer, if none has come when seekGrace is over.
@@ -74,26 +73,8 @@ func (s *subscription) endUnlessReconnected() {
 	s.seeks++
 	seek := s.seeks
 	s.exec.After(seekGrace, executor.Func(func() {
-		if seek == s.seeks && len(s.consumers) == 0 && !s.ended {
+		if seek == s.seeks && len(s.dispatcher.consumers) == 0 && !s.ended {
 			s.endAndRemove()
 		}
 	}))
-}
-
-// closeConsumers takes all consumers away and tells their clients, except the one that knows.
-func (s *subscription) closeConsumers(knows *Consumer) {
-	for _, c := range s.consumers {
-		c.closed = true
-		if c != knows {
-			c.Sink.CloseConsumer(c.ID)
-		}
-	}
-	s.topic.consumers.Add(-int32(len(s.consumers)))
-	s.consumers, s.active, s.share = nil, nil, sharing{clock: s.share.clock}
-	s.settleBrokerShare()
-	s.takeover.stop()
-	if s.keys != nil {
-		s.keys.leaveAll()
-	}
-	s.connected.Store(0)
 }

@@ -19,55 +19,32 @@ func (t *Topic) Skip(name string, n int64, done func(error)) {
 	}, done)
 }
 
-// skipTo acknowledges everything up to and including p, wherever it is: at a consumer, waiting, or being read.
+// skipTo acknowledges everything up to and including p.
 func (s *subscription) skipTo(p ledger.Position, done func(error)) {
 	if s.cursor.MarkDeleted().Less(p) {
-		s.forgetTo(p)
+		s.dispatcher.removeSkipped(p)
 	}
 	s.cursor.MarkDelete(p, done)
-	s.readMoreEntries()
+	s.dispatcher.readMoreEntries()
 }
 
-func (s *subscription) forgetTo(p ledger.Position) {
-	s.settleTo(p)
-	s.delays.heap.removeTo(p)
-	for c, parked := range s.chunks.parked {
-		if parked.removeTo(p); parked.len() == 0 {
-			delete(s.chunks.parked, c)
-		}
+// removeSkipped forgets the entries up to p, wherever they are: pending at a consumer, waiting, or being read.
+func (d *dispatcher) removeSkipped(p ledger.Position) {
+	d.removeAckedTo(p)
+	d.delays.heap.removeTo(p)
+	d.chunks.removeTo(p)
+	if d.keys != nil {
+		d.keys.removeTo(p)
 	}
-	if s.keys != nil {
-		s.keys.removeTo(p)
-	}
-	for _, c := range s.consumers {
+	for _, c := range d.consumers {
 		for _, q := range c.pending.positions() {
 			if p.Less(q) {
 				break
 			}
-			s.ackEntry(c, q)
+			d.removeAcked(c, q)
 		}
 	}
-	if s.again.highest.Less(p) {
-		s.again.highest = p // so that dispatch asks the cursor about the entries of a read under way
-	}
-}
-
-func (h *delayHeap) removeTo(p ledger.Position) {
-	var left delayHeap
-	for _, e := range *h {
-		if p.Less(e.at) {
-			left.push(e)
-		}
-	}
-	*h = left
-}
-
-func (k *keyDispatcher) removeTo(p ledger.Position) {
-	k.states.each(func(_ keyHash, has keyState) {
-		for q := has.queue; q != nil && q.waiting > 0 && !p.Less(k.oldest(q)); {
-			k.remove(k.oldest(q))
-		}
-	})
+	d.redeliveries.advance(p) // so that dispatch asks the cursor about the entries of a read in flight
 }
 
 // SetRetention says how long, and how much of, what no subscription needs is kept. Negative: no limit.

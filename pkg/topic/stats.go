@@ -82,6 +82,12 @@ func (t *Topic) ownStats(now time.Time) *Stats {
 	return st
 }
 
+func (b *backlogMonitor) stats(st *Stats) {
+	st.BacklogQuotaLimitSize, st.BacklogQuotaLimitTime = b.rules.SizeQuota.Shown(), b.rules.AgeQuota.Shown()
+	st.EvictionsBySize, st.EvictionsByTime = b.evictions.bySize, b.evictions.byAge
+	st.OldestBacklogMessageAgeSeconds = -1
+}
+
 // LedgerStats is Stats.Ledger alone, at once.
 func (t *Topic) LedgerStats() managedledger.Stats { return t.log.Stats() }
 
@@ -143,43 +149,61 @@ func (c *deliveryCounters) stats(now time.Time, m *Metrics, unacked int64) Deliv
 	}
 }
 
-func (s *subscription) stats(now time.Time, o StatsOptions) *SubscriptionStats {
-	n := &s.counts
-	st := &SubscriptionStats{
-		Type: "None", IsDurable: s.durable, Durable: s.durable, DeliveryStats: n.stats(now, s.metrics, s.share.unacked),
-		BlockedOn: s.whyIdle(), BlockedSubscriptionOnUnackedMsgs: s.share.blocked,
-		MsgInReplay: s.again.replay.len(), MsgDelayed: len(s.delays.heap),
-		MsgDropCounter: s.dropped.Load(), MsgDropRate: n.dropped.Read(now).Rate,
-		DispatchThrottledMsgEventsBySubscriptionLimit: n.throttledByOwn.messages, DispatchThrottledBytesEventsBySubscriptionLimit: n.throttledByOwn.bytes,
-		DispatchThrottledMsgEventsByTopicLimit: n.throttledByTopic.messages, DispatchThrottledBytesEventsByTopicLimit: n.throttledByTopic.bytes,
-		Consumers: []ConsumerStats{}, ConsumerCount: len(s.consumers), BacklogAge: -1,
+// collectStats reads the age of the backlog, then calls stats.
+func (s *subscription) collectStats(o StatsOptions, done func(*SubscriptionStats)) {
+	if !o.EarliestTime || !s.persistent {
+		s.backlog.refreshOldest(func() { done(s.stats(time.Now(), o)) })
+		return
 	}
-	st.DelayedMessageIndexSizeInBytes = cap(s.delays.heap) * int(unsafe.Sizeof(delayedEntry{}))
+	s.backlog.readOldest(func(oldest int64) {
+		st := s.stats(time.Now(), o)
+		if st.EarliestMsgPublishTimeInBacklog = oldest; oldest == 0 {
+			st.EarliestMsgPublishTimeInBacklog = -1
+		}
+		done(st)
+	})
+}
+
+func (s *subscription) stats(now time.Time, o StatsOptions) *SubscriptionStats {
+	n, d := &s.counts, &s.dispatcher
+	st := &SubscriptionStats{
+		Type: "None", IsDurable: s.durable, Durable: s.durable, DeliveryStats: n.stats(now, s.metrics, d.unacked.total),
+		BlockedOn: d.whyIdle(), BlockedSubscriptionOnUnackedMsgs: d.unacked.blocked,
+		MsgInReplay: d.replay.len(), MsgDelayed: d.delays.len(),
+		MsgDropCounter: s.dropped.Load(), MsgDropRate: n.dropped.Read(now).Rate,
+		Consumers: []ConsumerStats{}, ConsumerCount: len(d.consumers), BacklogAge: -1,
+	}
+	st.DelayedMessageIndexSizeInBytes = cap(d.delays.heap) * int(unsafe.Sizeof(delayedEntry{}))
+	if r := d.rates; r != nil {
+		own, topic := r.throttledByOwn, r.throttledByTopic
+		st.DispatchThrottledMsgEventsBySubscriptionLimit, st.DispatchThrottledBytesEventsBySubscriptionLimit = own.messages, own.bytes
+		st.DispatchThrottledMsgEventsByTopicLimit, st.DispatchThrottledBytesEventsByTopicLimit = topic.messages, topic.bytes
+	}
 	if n.hadConsumer {
-		st.Type = s.kind.String()
+		st.Type = d.kind.String()
 	}
 	if !s.ended {
 		s.cursorStats(st, now, o)
 	}
-	if s.active != nil {
-		st.ActiveConsumerName = s.active.Name
+	if d.active.elected != nil {
+		st.ActiveConsumerName = d.active.elected.Name
 	}
-	listed := s.consumers
+	listed := d.consumers
 	if o.NoConsumers {
 		listed = nil
 	}
 	for _, c := range listed {
 		st.Consumers = append(st.Consumers, c.stats(now))
 	}
-	if k := s.keys; k != nil {
+	if k := d.keys; k != nil {
 		st.MsgInReplay += k.waiting.len() + len(k.replaying)
 	}
 	if o.Brief {
 		return st
 	}
 	st.WhyIdle, st.SubscriptionProperties = st.BlockedOn.Text(), copyOf(s.properties)
-	if s.keys != nil {
-		s.keys.stats(st, listed)
+	if d.keys != nil {
+		d.keys.stats(st, listed)
 	}
 	return st
 }
@@ -188,16 +212,25 @@ func (s *subscription) cursorStats(st *SubscriptionStats, now time.Time, o Stats
 	st.MsgBacklog = s.cursor.Backlog()
 	st.MsgBacklogNoDelayed = max(0, st.MsgBacklog-int64(st.MsgDelayed))
 	st.Stalled = s.counts.stalledFor(now, st.MsgBacklog, st.Acked)
-	c, ok := s.cursor.(*managedledger.Cursor)
-	if !ok {
+	if s.managed == nil {
 		return
 	}
-	st.Cursor = c.Activity()
+	st.Cursor = s.managed.Activity()
 	st.NonContiguousDeletedMessagesRanges, st.LastMarkDeleteAdvancedTimestamp = st.Cursor.Ranges, millis(st.Cursor.MarkDeleted)
 	if !o.Brief {
-		st.NonContiguousDeletedMessagesRangesSerializedSize = c.RangesSize()
+		st.NonContiguousDeletedMessagesRangesSerializedSize = s.managed.RangesSize()
 	}
-	s.backlogStats(st, now)
+	s.backlog.stats(st, now)
+}
+
+func (t *backlogTracker) stats(st *SubscriptionStats, now time.Time) {
+	st.BacklogSize = t.measure().bytes
+	if t.oldestMillis > 0 && st.MsgBacklog > 0 {
+		st.BacklogAge = max(0, now.UnixMilli()-t.oldestMillis) / 1000
+	}
+	expired := t.expired.Read(now)
+	st.MsgRateExpired, st.MsgExpired, st.TotalMsgExpired = expired.Rate, expired.Count, expired.Count
+	st.LastExpireTimestamp = millis(t.lastExpired)
 }
 
 // stats adds how the keys are shared. Consumers in st are in the order of cs.

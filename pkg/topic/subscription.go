@@ -1,10 +1,8 @@
 package topic
 
 import (
-	"cmp"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -13,7 +11,7 @@ import (
 	"geminga/pkg/managedledger"
 )
 
-// cursor is what a subscription needs of a managedledger.Cursor.
+// cursor is what a subscription needs from a managedledger.Cursor.
 type cursor interface {
 	Read(limits ledger.Limits, done func([]ledger.Entry, error))
 	CancelRead() bool
@@ -32,112 +30,87 @@ type cursor interface {
 	Close(done func(error))
 }
 
-// subscription is a cursor with consumers on it. It belongs to its own executor: dispatch never runs on the topic's.
-//
-// What is true at the end of every call, and checked by check:
-//
-//  1. For each consumer permits = granted − delivered, in messages. Permits are checked before an entry is given, not
-//     after, so they go below zero by less than one entry.
-//  2. Shared: every entry that was delivered and not acknowledged is in the pending map of exactly one consumer, or in
-//     the replay set, or in a replay read that is under way. unacked counts the messages of the first kind. One that was
-//     read before its time is in delays; a chunk that waits for the consumer of its message is in chunks.
-//  3. An entry that was acknowledged is in none of these, and is not delivered again.
-//  4. If there is something to deliver and a consumer that can take it, then a read is under way, or scheduled after a
-//     failure or for when the rates allow it (the reverse of a stalled subscription).
-//  5. While the replay set is not empty no read ahead starts, so that what is given back comes first. Key_Shared: while
-//     entries wait that could be delivered (keyed).
+// subscription is a cursor with a dispatcher. It connects consumers, applies acknowledgements (ack.go) and moves the cursor
+// (seek.go, skip.go). It runs on its own executor, so dispatch never delays publishing.
 type subscription struct {
 	topic         *Topic
 	name          string
 	durable       bool
+	persistent    bool // the topic is
 	exec          *executor.Executor
 	opts          *Options
 	metrics       *Metrics
 	log           *slog.Logger
-	partition     int
-	connected     atomic.Int32           // len(consumers), for the topic
-	lastConfirmed func() ledger.Position // last readable entry
+	lastConfirmed func() ledger.Position
 
-	cursor        cursor
-	kind          SubType
-	consumers     []*Consumer // by priority level, then order of connection (failover: name)
-	active        *Consumer   // of Exclusive and Failover
-	takeover      takeover
-	keys          *keyDispatcher       // of Key_Shared, else nil
-	delays        delayTracker         // of Shared and Key_Shared
-	chunks        chunkTracker         // of Shared
-	rates         *dispatchRateLimiter // nil: no limits
-	ended         bool
-	seeks         int
-	seeking       bool     // the new place is being stored
-	afterSeek     []func() // consumers that connect when it is
-	terminated    bool     // the topic is
-	properties    map[string]string
-	nonPersistent bool         // of a topic that is not persistent
-	offered       atomic.Int32 // entries of a transient topic on their way here
-	dropped       atomic.Int64 // messages of a transient topic that nobody could take
+	cursor     cursor
+	managed    *managedledger.Cursor // the same as cursor; nil: not persistent
+	properties map[string]string
+	dispatcher dispatcher
+	backlog    backlogTracker
+	counts     subCounters
+	deletes    []ledger.Position // scratch
 
-	managed    *managedledger.Cursor // cursor; nil: not persistent
-	lastActive time.Time             // when it was opened, or a consumer left
-	expiry     expiry
-	oldest     oldest
+	ended      bool
+	lastActive time.Time // of its opening, the last seek, or the last consumer's leaving
+	seeks      int
+	seeking    bool     // the new position is being stored
+	afterSeek  []func() // connects and seeks that wait for that
 
-	read    reading
-	again   redelivery
-	share   sharing
-	broker  brokerShare
-	counts  subCounters
-	deletes []ledger.Position // scratch
-	aside   []ledger.Position // scratch
+	// The topic's executor uses these too.
+	connected atomic.Int32 // consumers
+	offered   atomic.Int32 // non-persistent: entries posted and not yet dispatched
+	dropped   atomic.Int64 // non-persistent: messages that no consumer could take
 }
 
-// redelivery is what has to be, or was, delivered more than once.
-type redelivery struct {
-	replay  replaySet
-	counts  map[ledger.Position]uint32 // how often an entry was given back
-	highest ledger.Position            // highest position delivered so far
-}
-
-// sharing is the state of a shared dispatcher.
-type sharing struct {
-	clock   int64 // counts turns
-	turn    *Consumer
-	left    int // entries left in the turn
-	unacked int64
-	blocked bool // too many unacknowledged messages in the subscription
-}
-
+// newSubscription runs on the topic's executor. The subscription has no cursor until setCursor.
 func newSubscription(t *Topic, name string, durable bool) *subscription {
 	s := &subscription{
 		topic:         t,
 		name:          name,
 		durable:       durable,
+		persistent:    t.name.IsPersistent(),
 		exec:          t.env.Subscriptions.For(t.fullName + "/" + name),
-		partition:     t.name.Partition,
+		opts:          t.opts,
+		metrics:       t.env.Metrics,
+		log:           t.env.Logger.With("subscription", name),
 		lastConfirmed: t.log.LastConfirmed,
-		terminated:    t.log.Terminated(),
 	}
-	s.setUp(t.opts, t.env.Metrics, t.env.Logger.With("subscription", name))
-	s.setUpBrokerShare(t.env.Unacked)
-	if t.name.IsPersistent() {
-		s.setUpRates(t.dispatchRate)
-	}
+	s.setUpDispatcher()
+	s.dispatcher.terminated = t.log.Terminated()
 	return s
 }
 
-func (s *subscription) setUp(o *Options, m *Metrics, log *slog.Logger) {
-	s.opts, s.metrics, s.log = o, m, log
-	s.again = redelivery{
-		counts:  make(map[ledger.Position]uint32),
-		highest: ledger.Earliest,
+func (s *subscription) setUpDispatcher() {
+	t := s.topic
+	s.dispatcher = dispatcher{
+		name: s.name, persistent: s.persistent, exec: s.exec, opts: s.opts, lastConfirmed: s.lastConfirmed,
+		counts: &s.counts.deliveryCounters, topicOut: &t.out, brokerOut: &s.metrics.Out,
 	}
-	s.read.setUp(s)
-	s.setUpTakeover()
-	s.setUpDelays()
+	s.dispatcher.setUp(s.log, t.name.Partition, t.env.Unacked)
+	if s.persistent {
+		s.dispatcher.setRates(t.dispatchRate)
+	}
 }
 
-// single reports that one consumer at a time gets everything.
-func (s *subscription) single() bool { return s.kind == Exclusive || s.kind == Failover }
+func (s *subscription) setCursor(c cursor) { s.cursor, s.dispatcher.cursor = c, c }
+
+// setManagedCursor is setCursor for a persistent topic.
+func (s *subscription) setManagedCursor(c *managedledger.Cursor) {
+	s.setCursor(c)
+	s.managed, s.dispatcher.managed = c, c
+	s.backlog = backlogTracker{exec: s.exec, log: s.topic.managed, cursor: c, readQueues: &s.metrics.oldestReads}
+	s.properties, s.lastActive = c.Properties(), time.Now()
+}
+
+// configure applies new options. topicRate is the dispatch rate that all subscriptions of the topic share.
+func (s *subscription) configure(o *Options, topicRate *RateLimit) {
+	s.exec.AssertCurrent()
+	if !s.ended {
+		s.opts = o
+		s.dispatcher.configure(o, topicRate)
+	}
+}
 
 // connect adds a consumer.
 func (s *subscription) connect(r SubscribeRequest, done func(*Consumer, error)) {
@@ -150,26 +123,28 @@ func (s *subscription) connect(r SubscribeRequest, done func(*Consumer, error)) 
 		s.afterSeek = append(s.afterSeek, func() { s.connect(r, done) })
 		return
 	}
+	d := &s.dispatcher
 	c, err := s.admit(&r)
 	done(c, err)
 	if err == nil {
 		c.confirmed = true
-		s.announce()
+		d.active.notify()
 	}
-	if s.single() || s.keys != nil { // else one more without permits changes nothing for the others
-		s.readMoreEntries()
+	if d.kind != Shared { // a Shared consumer without permits changes nothing for the others
+		d.readMoreEntries()
 	}
 }
 
-// admit adds a consumer unless there are too many. Subscriptions of a topic do so at the same time, hence the reservation.
+// admit adds a consumer within the limits. The subscriptions of a topic do this concurrently, so it reserves a place in the
+// topic's count first.
 func (s *subscription) admit(r *SubscribeRequest) (*Consumer, error) {
-	if most := s.opts.MaxConsumersPerSubscription; most > 0 && len(s.consumers) >= most {
-		return nil, fmt.Errorf("%q has %d consumers: %w", s.name, most, ErrTooManyConsumers)
+	if limit := s.opts.MaxConsumersPerSubscription; limit > 0 && len(s.dispatcher.consumers) >= limit {
+		return nil, fmt.Errorf("%q has %d consumers: %w", s.name, limit, ErrTooManyConsumers)
 	}
-	most, n := s.opts.MaxConsumersPerTopic, s.topic.consumers.Add(1)
-	if most > 0 && int(n) > most {
+	limit, n := s.opts.MaxConsumersPerTopic, s.topic.consumers.Add(1)
+	if limit > 0 && int(n) > limit {
 		s.topic.consumers.Add(-1)
-		return nil, fmt.Errorf("%s has %d consumers: %w", s.topic.fullName, most, ErrTooManyConsumers)
+		return nil, fmt.Errorf("%s has %d consumers: %w", s.topic.fullName, limit, ErrTooManyConsumers)
 	}
 	c, err := s.add(r)
 	if err != nil {
@@ -179,114 +154,56 @@ func (s *subscription) admit(r *SubscribeRequest) (*Consumer, error) {
 }
 
 func (s *subscription) add(r *SubscribeRequest) (*Consumer, error) {
-	if len(s.consumers) > 0 {
-		switch {
-		case s.kind != r.Type:
-			return nil, fmt.Errorf("%q has %s consumers: %w", s.name, s.kind, ErrTypeMismatch)
-		case s.kind == Exclusive:
-			return nil, fmt.Errorf("%q: %w", s.name, ErrConsumerBusy)
-		case s.keys != nil && s.keys.policy != r.Keys:
-			return nil, fmt.Errorf("%q shares keys in another way: %w", s.name, ErrTypeMismatch)
-		}
-	} else {
-		s.begin(r)
+	if err := s.dispatcher.acceptType(r.Type, r.Keys); err != nil {
+		return nil, err
 	}
+	s.counts.hadConsumer = true
 	c := newConsumer(s, r)
-	if c.Name == "" {
-		c.Name = s.topic.env.Names.Next()
+	if err := s.dispatcher.addConsumer(c, r.KeyRanges); err != nil {
+		return nil, err
 	}
-	if s.kind == Failover {
-		c.ringDistance = ringDistance(s.topic.fullName, c.Name)
-	}
-	if s.keys != nil {
-		if err := s.keys.join(c, r.KeyRanges); err != nil {
-			return nil, fmt.Errorf("%q: %w", s.name, err)
-		}
-	}
-	at, _ := slices.BinarySearchFunc(s.consumers, c, func(in, c *Consumer) int { return cmp.Or(s.order(in, c), -1) })
-	s.consumers = slices.Insert(s.consumers, at, c)
-	s.connected.Store(int32(len(s.consumers)))
-	s.elect()
+	s.connected.Add(1)
 	return c, nil
 }
 
-// order is that of the consumers. Equal ones stay in the order of their connection.
-func (s *subscription) order(a, b *Consumer) int {
-	byLevel := cmp.Compare(a.PriorityLevel, b.PriorityLevel)
-	if s.kind == Failover {
-		return cmp.Or(byLevel, cmp.Compare(a.Name, b.Name))
-	}
-	return byLevel
-}
-
-// begin makes the subscription what its first consumer wants it to be.
-func (s *subscription) begin(r *SubscribeRequest) {
-	s.counts.hadConsumer = true
-	if s.kind != r.Type {
-		s.rewind()
-		s.kind, s.keys = r.Type, nil
-	}
-	if s.kind != KeyShared {
-		return
-	}
-	if s.keys == nil {
-		s.keys = newKeyDispatcher(s)
-	}
-	s.keys.setPolicy(r.Keys)
-}
-
-// rewind forgets what was read and delivered but not acknowledged: it will be read again from the cursor.
-func (s *subscription) rewind() {
-	s.read.forget(s)
-	s.delays.clear()
-	s.again.replay.clear()
-	s.chunks = chunkTracker{}
-	if s.keys != nil {
-		s.keys.clear()
-	}
-	if c := cmp.Or(s.takeover.serving, s.active); s.managed != nil {
-		s.managed.ReadCompacted(c != nil && c.readCompacted)
-	}
-	if s.cursor != nil {
-		s.cursor.Rewind()
-	}
-}
-
-// remove takes a consumer away. What it has not acknowledged is delivered again, to others or to the next one.
+// remove disconnects a consumer. A non-durable subscription ends with its last one.
 func (s *subscription) remove(c *Consumer) {
-	i := slices.Index(s.consumers, c)
-	if i < 0 {
+	if c.closed {
 		return
 	}
-	s.consumers = slices.Delete(s.consumers, i, i+1)
 	s.topic.consumers.Add(-1)
-	s.connected.Store(int32(len(s.consumers)))
-	c.closed, s.lastActive = true, time.Now()
-	if s.share.turn == c {
-		s.share.turn = nil
+	s.connected.Add(-1)
+	s.lastActive = time.Now()
+	readMore := s.dispatcher.removeConsumer(c)
+	if !s.durable && len(s.dispatcher.consumers) == 0 {
+		s.endAndRemove()
+	} else if readMore {
+		s.dispatcher.readMoreEntries()
 	}
-	parked := s.chunks.leave(c, &s.again.replay)
-	demand := parked || c.pending.len() > 0 || s.single() || s.keys != nil // else its going changes nothing for the others
-	for p, e := range c.pending.all() {
-		s.addToReplay(p, replayInfo{hash: e.hash})
-		s.letGo(e.hash)
+}
+
+// closeConsumers disconnects all consumers. It tells their clients, except that of requester, which may be nil.
+func (s *subscription) closeConsumers(requester *Consumer) {
+	n := len(s.dispatcher.consumers)
+	s.dispatcher.closeConsumers(requester)
+	s.topic.consumers.Add(-int32(n))
+	s.connected.Store(0)
+}
+
+// unsubscribe ends the subscription at the request of a consumer, or of an administrator (nil).
+func (s *subscription) unsubscribe(requester *Consumer, force bool) error {
+	s.exec.AssertCurrent()
+	if s.ended {
+		return fmt.Errorf("%q: %w", s.name, ErrNoSubscription)
 	}
-	s.unack(c, c.unacked)
-	c.pending.clear()
-	if s.keys != nil {
-		s.keys.leave(c)
-	}
-	s.elect()
-	if len(s.consumers) == 0 {
-		s.read.cancelWaiting(s)
-		if !s.durable {
-			s.endAndRemove()
-			return
+	for _, c := range s.dispatcher.consumers {
+		if c != requester && !force {
+			return fmt.Errorf("%q has other consumers: %w", s.name, ErrConsumerBusy)
 		}
 	}
-	if demand {
-		s.readMoreEntries()
-	}
+	s.closeConsumers(requester)
+	s.end()
+	return nil
 }
 
 // endAndRemove ends a subscription that has no consumers, and asks the topic to remove it.
@@ -295,44 +212,15 @@ func (s *subscription) endAndRemove() {
 	s.topic.exec.PostFunc(func() { s.topic.subs.removeEnded(s) })
 }
 
-// unsubscribe ends the subscription for a consumer that unsubscribes, or for an administrator (nil).
-func (s *subscription) unsubscribe(by *Consumer, force bool) error {
-	s.exec.AssertCurrent()
-	if s.ended {
-		return fmt.Errorf("%q: %w", s.name, ErrNoSubscription)
-	}
-	for _, c := range s.consumers {
-		if c != by && !force {
-			return fmt.Errorf("%q has other consumers: %w", s.name, ErrConsumerBusy)
-		}
-	}
-	s.closeConsumers(by)
-	s.end()
-	return nil
-}
-
-// shutDown closes the consumers and the cursor because the topic closes. done on the subscription's executor.
+// shutDown closes the consumers and the cursor because the topic closes. done runs on the subscription's executor.
 func (s *subscription) shutDown(done func(error)) {
 	s.closeConsumers(nil)
 	s.end()
 	s.cursor.Close(done)
 }
 
-// end stops dispatch for good.
+// end stops dispatch for good. No consumer is connected.
 func (s *subscription) end() {
-	s.ended = true
-	s.settleBrokerShare()
-	s.read.forget(s)
-	s.delays.clear()
-	s.rates.stop()
-	s.takeover.stop()
-	if s.keys != nil {
-		s.keys.clear()
-	}
-}
-
-// retryAfter doubles from the least to the longest wait.
-func (s *subscription) retryAfter() time.Duration {
-	d := s.opts.ReadRetryMin << min(s.read.failures, 20)
-	return min(d, s.opts.ReadRetryMax)
+	s.ended, s.backlog.ended = true, true
+	s.dispatcher.close()
 }

@@ -3,7 +3,6 @@ package topic
 import (
 	"cmp"
 	"fmt"
-	"time"
 
 	"geminga/pkg/executor"
 	"geminga/pkg/ledger"
@@ -102,15 +101,15 @@ func (ss *subscriptionSet) open(o managedledger.CursorOptions) *slot {
 	s := &slot{name: o.Name, durable: o.Durable, sub: ss.create(o.Name, o.Durable)}
 	ss.slots[o.Name] = s
 	if !ss.persistent {
-		s.sub.cursor, s.sub.nonPersistent, s.sub.properties = &emptyCursor{last: s.sub.lastConfirmed}, true, o.Properties
+		s.sub.setCursor(&emptyCursor{last: s.sub.lastConfirmed})
+		s.sub.properties = o.Properties
 		ss.exec.PostFunc(func() { ss.opened(s, nil) })
 		return s
 	}
 	o.Inclusive, o.Executor = true, s.sub.exec
 	ss.log.OpenCursor(o, func(c *managedledger.Cursor, err error) {
 		if err == nil {
-			s.sub.cursor, s.sub.properties = c, c.Properties()
-			s.sub.managed, s.sub.lastActive = c, time.Now()
+			s.sub.setManagedCursor(c)
 		}
 		ss.exec.PostFunc(func() { ss.opened(s, err) })
 	})

@@ -46,21 +46,21 @@ func (t *Topic) advanceTermination() {
 		t.producers.closeAll()
 		for _, s := range t.subs.slots {
 			s.sub.exec.PostFunc(func() {
-				s.sub.terminated = true
-				s.sub.announceEnd()
+				s.sub.dispatcher.terminated = true
+				s.sub.dispatcher.notifyEnd()
 			})
 		}
 		e.finish(t.log.LastConfirmed(), nil)
 	})
 }
 
-// announceEnd tells each consumer of a terminated topic, once, that nothing is left for its subscription. It waits for
-// the consumer's first permits: before those, its client may not know the consumer yet.
-func (s *subscription) announceEnd() {
-	if len(s.consumers) == 0 || s.cursor.Backlog() > 0 {
+// notifyEnd tells each consumer of a terminated topic, once, that the backlog is empty. It waits for the consumer's first
+// permits: before those, the client may not have registered the consumer.
+func (d *dispatcher) notifyEnd() {
+	if len(d.consumers) == 0 || d.cursor.Backlog() > 0 {
 		return
 	}
-	for _, c := range s.consumers {
+	for _, c := range d.consumers {
 		if !c.notifiedEnd && c.granted > 0 {
 			c.notifiedEnd = true
 			c.Sink.ReachedEnd(c)

@@ -108,7 +108,7 @@ func Open(env Env, name protocol.TopicName, done func(*Topic, error)) {
 		opts:         &env.Options,
 		exec:         env.Ledger.Executor,
 		producers:    newProducerSet(fullName, env.Ledger.Epoch),
-		dispatchRate: newDispatchLimit(env.Options.DispatchRatePerTopic),
+		dispatchRate: withRate(nil, env.Options.DispatchRatePerTopic),
 	}
 	t.publisher.counts = publishCounters{opened: time.Now(), broker: env.Metrics}
 	t.env.Logger = env.Logger.With("topic", t.fullName)

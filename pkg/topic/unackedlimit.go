@@ -1,6 +1,10 @@
 package topic
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"geminga/pkg/executor"
+)
 
 // UnackedLimit is what all Shared and Key_Shared subscriptions of a broker may have unacknowledged together
 // (maxUnackedMessagesPerBroker). From the limit on, subscriptions that have more than their share of it
@@ -84,48 +88,45 @@ func (l *UnackedLimit) wakeAll() {
 	}
 }
 
-// brokerShare is a subscription's side of the limit.
+// brokerShare is a subscription's side of the UnackedLimit.
 type brokerShare struct {
-	limit  *UnackedLimit // nil: none
-	told   int64         // messages that the limit knows of
-	held   bool          // nothing new is read because of the limit
-	listed bool          // will be woken
-	onFree func()
+	limit    *UnackedLimit // nil: none
+	reported int64         // messages that the limit counts for this subscription
+	blocked  bool          // no new entries are read
+	listed   bool          // on the limit's waiting list
+	wake     func()        // any goroutine; posts woken
+	readMore func()
 }
 
-func (s *subscription) setUpBrokerShare(l *UnackedLimit) {
-	s.broker = brokerShare{limit: l, onFree: func() { s.exec.PostFunc(s.brokerFreed) }}
+func (b *brokerShare) setUp(l *UnackedLimit, exec *executor.Executor, readMore func()) {
+	*b = brokerShare{limit: l, readMore: readMore, wake: func() { exec.PostFunc(b.woken) }}
 }
 
-func (s *subscription) brokerFreed() {
-	s.broker.listed = false
-	s.readMoreEntries()
+func (b *brokerShare) woken() {
+	b.listed = false
+	b.readMore()
 }
 
-// settleBrokerShare tells the limit what has changed, and learns whether the subscription has to wait.
-func (s *subscription) settleBrokerShare() {
-	c := &s.broker
-	if c.limit == nil {
+// sync reports the subscription's unacknowledged messages to the limit, and finds out whether the subscription is blocked.
+func (b *brokerShare) sync(unacked int64, closed bool) {
+	if b.limit == nil {
 		return
 	}
-	counted := s.share.unacked
-	if c.limit.limit.Load() <= 0 {
+	counted := unacked
+	if b.limit.limit.Load() <= 0 {
 		counted = 0
 	}
-	if n := counted - c.told; n != 0 {
-		c.told += n
-		c.limit.add(n)
+	if n := counted - b.reported; n != 0 {
+		b.reported += n
+		b.limit.add(n)
 	}
-	bound := c.limit.share.Load()
-	if c.held {
+	bound := b.limit.share.Load()
+	if b.blocked {
 		bound /= 2
 	}
-	c.held = !s.ended && c.limit.blocked.Load() && s.share.unacked > bound
-	if c.held && !c.listed {
-		c.listed = true
-		c.limit.wait(c.onFree)
+	b.blocked = !closed && b.limit.blocked.Load() && unacked > bound
+	if b.blocked && !b.listed {
+		b.listed = true
+		b.limit.wait(b.wake)
 	}
 }
-
-// full reports that nothing new is to be read, because too much is unacknowledged in the subscription or in the broker.
-func (s *subscription) full() bool { return s.share.blocked || s.broker.held }

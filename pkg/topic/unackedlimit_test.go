@@ -27,7 +27,7 @@ func newCrowded(t *testing.T, n int, o Options) *crowded {
 		f := newFakeCursor()
 		f.inline = true
 		s := newTestSubscription(w.pool.Next(), o, f)
-		s.setUpBrokerShare(w.limit)
+		s.setBrokerLimit(w.limit)
 		w.subs, w.logs, w.sinks = append(w.subs, s), append(w.logs, f), append(w.sinks, newFakeSink(t, "c"))
 		w.cs = append(w.cs, nil)
 		w.on(i, func() {
