@@ -104,7 +104,7 @@ func (s *subscription) ackIndividual(c *Consumer, r *AckRequest) {
 // consumer's unacknowledged count fell.
 func (s *subscription) ackPart(c *Consumer, p ledger.Position, set ackSet) (left bool, n int64, err error) {
 	switch {
-	case s.cursor.IsDeleted(p): // the only check: the previous owner may have delivered it
+	case s.cursor.IsDeleted(p): // any other counts, even if not delivered here: the previous owner may have delivered it
 		return true, 0, nil
 	case s.opts.WholeBatchesOnly:
 		return !set.empty(), 0, nil

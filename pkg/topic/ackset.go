@@ -24,7 +24,7 @@ func (s ackSet) left(n int32) int32 {
 	return sum
 }
 
-// empty reports that all is acknowledged.
+// empty reports that all messages are acknowledged.
 func (s ackSet) empty() bool {
 	for _, w := range s {
 		if w != 0 {

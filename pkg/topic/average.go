@@ -1,13 +1,12 @@
 package topic
 
 const (
-	averageStart   = 1000 // before the first sample: a careful first read
+	averageStart   = 1000 // before the first sample; keeps the first read small
 	averageHistory = 0.9
 )
 
-// messagesPerEntry is the mean number of messages per entry that a consumer was sent lately. It converts permits, which count
-// messages, into entries, which reads count. Without it 1000 permits would read 1000 entries, and with batches of 1000
-// push a million messages at a client that asked for a thousand.
+// messagesPerEntry is the recent mean size of a consumer's batches. It converts permits, which count messages, into entries
+// to read. Without it 1000 permits would read 1000 entries: a million messages, with batches of 1000.
 type messagesPerEntry struct {
 	value  float64
 	primed bool
@@ -15,7 +14,7 @@ type messagesPerEntry struct {
 
 func newMessagesPerEntry() messagesPerEntry { return messagesPerEntry{value: averageStart} }
 
-// sample takes one send into account. The first replaces the start value.
+// sample adds one delivery. The first replaces the start value.
 func (a *messagesPerEntry) sample(messages, entries int) {
 	if entries == 0 {
 		return
@@ -28,7 +27,7 @@ func (a *messagesPerEntry) sample(messages, entries int) {
 	a.value = a.value*averageHistory + now*(1-averageHistory)
 }
 
-// entries returns how many entries permits for so many messages are worth: at least one if there is any permit.
+// entries converts permits into entries, rounding up.
 func (a *messagesPerEntry) entries(permits int64) int64 {
 	if permits <= 0 {
 		return 0

@@ -55,27 +55,27 @@ func (k *keyDispatcher) check(cs []*Consumer) {
 			if k.policy.OutOfOrder {
 				continue
 			}
-			has, ok := held[e.hash]
-			invariant.Assert(!ok || has.holder == c, "hash %d is unacknowledged at two consumers", e.hash)
-			held[e.hash] = holding{c, has.pending + 1}
+			state, ok := held[e.hash]
+			invariant.Assert(!ok || state.holder == c, "hash %d is unacknowledged at two consumers", e.hash)
+			held[e.hash] = holding{c, state.pending + 1}
 		}
 	}
 	holders, sum := 0, 0
-	k.states.each(func(h keyHash, has keyState) {
-		if has.pending > 0 {
+	k.states.each(func(h keyHash, state keyState) {
+		if state.pending > 0 {
 			holders++
-			invariant.Assert(has.holding == held[h], "hash %d has %d entries unacknowledged, %d are known", h, held[h].pending, has.pending)
+			invariant.Assert(state.holding == held[h], "hash %d has %d entries unacknowledged, %d are known", h, held[h].pending, state.pending)
 		}
-		q := has.queue
+		q := state.queue
 		if q == nil {
 			return
 		}
 		sum += q.waiting
 		owner := k.spans.owner(h)
 		invariant.Assert(q.owner == owner, "hash %d has another owner than its queue", h)
-		free := q.waiting > 0 && owner != nil && (has.pending == 0 || has.holder == owner)
-		invariant.Assert(!free || q.scheduled || k.drainTimer.running(), "hash %d could be delivered and is not lined up", h)
-		invariant.Assert(!q.scheduled || owner != nil, "hash %d is lined up at nobody", h)
+		free := q.waiting > 0 && owner != nil && (state.pending == 0 || state.holder == owner)
+		invariant.Assert(!free || q.scheduled || k.drainTimer.running(), "hash %d could be delivered and is not scheduled", h)
+		invariant.Assert(!q.scheduled || owner != nil, "hash %d is scheduled without an owner", h)
 	})
 	invariant.Assert(len(held) == holders, "%d hashes have holders, %d are known", len(held), holders)
 	invariant.Assert(sum == k.waiting.len() && k.waiting.check(), "%d entries wait, queues have %d", k.waiting.len(), sum)

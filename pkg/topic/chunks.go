@@ -8,12 +8,9 @@ import (
 	"geminga/pkg/protocol"
 )
 
-// A client puts a chunked message together only if it gets all chunks, in order. So on a Shared subscription the consumer
-// that gets the first chunk gets the others. A chunk that it cannot take yet is parked with it, and holds back nobody else.
-
-// chunk says of which message an entry is a part.
+// chunk identifies the chunked message that an entry belongs to.
 type chunk struct {
-	message     uint64 // hash of its uuid; 0: the entry is no chunk, or the subscription is not Shared
+	message     uint64 // hash of its uuid; 0: not a chunk, or the subscription is not Shared
 	first, last bool
 }
 
@@ -23,19 +20,20 @@ func newChunk(md *protocol.Metadata) chunk {
 	return chunk{message: max(1, h.Sum64()), first: md.ChunkID == 0, last: md.ChunkID == md.Chunks-1}
 }
 
-// chunkTracker is the chunked messages of which a part is delivered.
+// chunkTracker keeps the chunks of a message at one consumer of a Shared subscription, because a client can assemble the
+// message only from all chunks in order. A chunk that this consumer cannot take yet is parked, and holds back no other.
 type chunkTracker struct {
-	open    map[uint64]openMessage
-	parked  map[*Consumer]*replaySet // none is empty
+	open    map[uint64]openMessage   // partly delivered
+	parked  map[*Consumer]*replaySet // no set is empty
 	pruneAt int
 }
 
 type openMessage struct {
 	consumer *Consumer
-	latest   ledger.Position // delivered
+	latest   ledger.Position // of the last chunk delivered
 }
 
-// abandoned reports that the consumer has given its chunks back, or has acknowledged them without the last one.
+// abandoned reports that the consumer asked for redelivery of the chunks, or acknowledged them without the last one.
 func (m openMessage) abandoned() bool {
 	_, pending := m.consumer.pending.get(m.latest)
 	return !pending
@@ -51,8 +49,8 @@ func (k *chunkTracker) park(c *Consumer, p ledger.Position) {
 	k.parked[c].add(p)
 }
 
-// delivered notes who has a chunk. A producer that dies leaves a message open; it is forgotten once the client has dropped
-// its chunks by acknowledging them.
+// delivered records which consumer got a chunk. A producer that dies leaves its message open; that is pruned once the
+// client has abandoned it.
 func (k *chunkTracker) delivered(c *Consumer, p ledger.Position, part chunk) {
 	const least = 1024
 	if part.last {
@@ -79,7 +77,7 @@ func (k *chunkTracker) unpark(c *Consumer, n int, replay *replaySet) {
 	}
 }
 
-// leave frees the messages of a consumer that has gone, and reports whether chunks waited for it.
+// leave frees the open messages of a consumer that has left, and reports whether it had parked chunks.
 func (k *chunkTracker) leave(c *Consumer, replay *replaySet) bool {
 	maps.DeleteFunc(k.open, func(_ uint64, m openMessage) bool { return m.consumer == c })
 	return k.unparkAll(c, replay)

@@ -8,8 +8,8 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// drainTimeout bounds how long a closing topic waits for the messages in flight. After it they are dropped: the clients
-// send them again to the next owner.
+// drainTimeout limits how long a closing topic waits for messages in flight. After that they are dropped, and the clients
+// resend them to the next owner.
 const drainTimeout = 2 * time.Second
 
 type closing struct {
@@ -24,9 +24,9 @@ type closing struct {
 	requests map[*func(error)]bool // see untilClosed
 }
 
-// Close ends the topic: no new messages, those in flight are answered, producers and consumers are closed (their
-// clients look the topic up again), positions and deduplication state are stored, the log is closed. done on the topic's
-// executor. Calling it again waits for the same end.
+// Close stops accepting messages and answers those in flight. It then closes producers and consumers, whose clients look the
+// topic up again, stores cursors and deduplication state, and closes the log. done runs on the topic's executor. Further
+// calls wait for the same result.
 func (t *Topic) Close(done func(error)) {
 	t.exec.AssertCurrent()
 	switch t.state {
@@ -48,7 +48,7 @@ func (t *Topic) Close(done func(error)) {
 	t.advanceClose()
 }
 
-// lost ends the topic because nothing will complete any more.
+// lost closes the topic after its log was fenced or has failed.
 func (t *Topic) lost(err error) {
 	t.exec.AssertCurrent()
 	if t.state == ended || t.closing.lost != nil {
@@ -67,7 +67,7 @@ func (t *Topic) lost(err error) {
 	}
 }
 
-// advanceClose takes the next step of closing, if it is time. It is called after everything that a step may wait for.
+// advanceClose takes the next step of closing if it can. Everything that a step waits for calls it.
 func (t *Topic) advanceClose() {
 	switch t.state {
 	case draining:
@@ -119,4 +119,19 @@ func (t *Topic) finishClose(err error) {
 	for _, f := range done {
 		f(err)
 	}
+}
+
+// untilClosed wraps done so that it is called once at most, with ErrNotReady if the topic closes first.
+func (t *Topic) untilClosed(done func(error)) (once func(error)) {
+	once = func(err error) {
+		if t.closing.requests[&once] {
+			delete(t.closing.requests, &once)
+			done(err)
+		}
+	}
+	if t.closing.requests == nil {
+		t.closing.requests = map[*func(error)]bool{}
+	}
+	t.closing.requests[&once] = true
+	return once
 }

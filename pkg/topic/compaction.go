@@ -8,10 +8,10 @@ import (
 	"geminga/pkg/managedledger"
 )
 
-// ErrCompacting says that a compaction of the topic is under way.
+// ErrCompacting says that a compaction of the topic is in progress.
 var ErrCompacting = errors.New("Compaction already in progress") //nolint:staticcheck // Pulsar's words
 
-// CompactionStats tell of the compactions since the topic was opened.
+// CompactionStats describe the compactions since the topic was opened.
 type CompactionStats struct {
 	LastRemoved   int64 `json:"lastCompactionRemovedEventCount"`
 	LastSucceeded int64 `json:"lastCompactionSucceedTimestamp"`
@@ -21,16 +21,16 @@ type CompactionStats struct {
 	Running           bool           `json:"-"`
 	LastError         error          `json:"-"`
 	Succeeded, Failed int64          `json:"-"`
-	Work              CompactionWork `json:"-"` // of all
+	Work              CompactionWork `json:"-"` // total
 }
 
-// CompactionWork is what compacting has taken.
+// CompactionWork is what compactions have removed, read and written, and how long they took.
 type CompactionWork struct {
 	Removed, BytesRead, BytesWritten int64
 	Took                             time.Duration
 }
 
-// Compactions returns the figures.
+// Compactions returns the compaction stats.
 func (t *Topic) Compactions() CompactionStats { return t.compactions }
 
 // BeginCompaction returns the log for the caller to compact. EndCompaction must follow.
@@ -43,7 +43,7 @@ func (t *Topic) BeginCompaction() (*managedledger.ManagedLedger, error) {
 	return m, err
 }
 
-// EndCompaction notes how it went.
+// EndCompaction records the result.
 func (t *Topic) EndCompaction(work CompactionWork, err error) {
 	c, now := &t.compactions, time.Now().UnixMilli()
 	c.Running, c.LastError, c.LastMillis = false, err, work.Took.Milliseconds()
@@ -58,7 +58,7 @@ func (t *Topic) EndCompaction(work CompactionWork, err error) {
 	c.Work.Removed += work.Removed
 }
 
-// CompactionDue reports that more than CompactionThreshold bytes have come since the last compaction.
+// CompactionDue reports that more than CompactionThreshold bytes were stored since the last compaction.
 func (t *Topic) CompactionDue() bool {
 	m, err := t.managedLedger()
 	if err != nil || t.opts.CompactionThreshold <= 0 {
@@ -72,16 +72,17 @@ func (t *Topic) CompactionDue() bool {
 	return m.BytesAfter(horizon) > t.opts.CompactionThreshold
 }
 
-// retainsCompacted reports that compaction has, or will have, messages that are to stay whether or not anybody uses the topic.
+// retainsCompacted reports that the topic has, or will have, compacted messages. They must stay even if the topic is unused.
 func (t *Topic) retainsCompacted() bool {
 	return t.managed != nil && (t.managed.Compacted() != nil || t.compactions.Running ||
 		t.opts.CompactionThreshold > 0 && t.LastConfirmed().Entry != ledger.NoEntry)
 }
 
-// compactionSubscription is the subscription by which Pulsar compacts. To delete it deletes the compacted ledger, here too.
+// compactionSubscription is the subscription that Pulsar's compactor uses. As in Pulsar, deleting it deletes the compacted
+// ledger.
 const compactionSubscription = "__compaction"
 
-// dropCompacted reports whether a request to delete a subscription is one for the compacted ledger, and serves it.
+// dropCompacted deletes the compacted ledger if the subscription to delete stands for it, and reports whether it does.
 func (t *Topic) dropCompacted(subscription string, done func(error)) bool {
 	if subscription != compactionSubscription || t.managed == nil || t.managed.Compacted() == nil {
 		return false
@@ -89,14 +90,4 @@ func (t *Topic) dropCompacted(subscription string, done func(error)) bool {
 	done = t.untilClosed(done)
 	t.managed.DropCompacted(func() { done(nil) })
 	return true
-}
-
-// lastCompacted is where the topic ends for a consumer that reads compacted, if that is in the compacted ledger.
-func (c *Consumer) lastCompacted() (LastMessage, bool) {
-	if m := c.sub.topic.managed; c.readCompacted && m != nil {
-		if kept := m.Compacted(); kept != nil && !kept.Horizon.Less(m.LastConfirmed()) {
-			return LastMessage{Position: kept.Last, BatchIndex: kept.LastIndex}, true
-		}
-	}
-	return LastMessage{}, false
 }

@@ -1,11 +1,10 @@
 package topic
 
-// Configure brings new options in force in an open topic, on its executor, and on its subscriptions soon after: what is
-// read, delivered and allowed at the same time, and the rates of dispatch. Other options keep the values with which the
-// topic was opened. The options are valid (Options.Validate).
+// Configure applies valid options (Options.Validate) to an open topic, and soon after to its subscriptions. Only the options
+// that Options.with copies can change; the others keep the values from Open.
 //
-// A limit that is lowered takes nothing away from those who are there. One that is raised above what is unacknowledged ends
-// a block at once, and not at its half.
+// Lowering a limit disconnects no client. Raising a limit of unacknowledged messages above their number unblocks at once,
+// without waiting for half of it.
 func (t *Topic) Configure(o Options) {
 	t.exec.AssertCurrent()
 	o.EnsureDefaults()
@@ -29,7 +28,7 @@ func (t *Topic) Configure(o Options) {
 	}
 }
 
-// with returns the options with those of n that can be changed while a topic is open.
+// with returns o with the dynamic options of n.
 func (o *Options) with(n *Options) Options {
 	next := *o
 	next.DispatcherMaxReadBatchSize = n.DispatcherMaxReadBatchSize
@@ -59,7 +58,7 @@ func (o *Options) with(n *Options) Options {
 	return next
 }
 
-// sameRates reports that nothing about the rates of dispatch differs.
+// sameRates reports that the dispatch rates for a subscription are equal.
 func (o *Options) sameRates(n *Options, subscription string) bool {
 	return o.DispatchRatePerTopic == n.DispatchRatePerTopic && o.rateOf(subscription) == n.rateOf(subscription) &&
 		o.DispatchThrottlingOnlyOfBacklog == n.DispatchThrottlingOnlyOfBacklog

@@ -74,8 +74,8 @@ func (c *Consumer) Topic() *Topic { return c.sub.topic }
 // Subscription returns the name. Any goroutine.
 func (c *Consumer) Subscription() string { return c.sub.name }
 
-// Epoch is what deliveries are marked with now; nil: nothing. The client of an Exclusive or Failover consumer raises it when
-// it asks for everything again, and drops the messages that were on their way, so that they do not come out of order.
+// Epoch is the consumer epoch that deliveries carry now, or nil. The client of an Exclusive or Failover consumer raises it
+// when it asks for redelivery, and drops messages of older epochs, which would be out of order.
 func (c *Consumer) Epoch() *uint64 {
 	if !c.dispatcher.singleActive() {
 		return nil
@@ -83,7 +83,7 @@ func (c *Consumer) Epoch() *uint64 {
 	return c.epoch
 }
 
-// RaiseEpoch comes before the Redeliver that the epoch was sent with.
+// RaiseEpoch must be called before the Redeliver that the epoch came with.
 func (c *Consumer) RaiseEpoch(epoch uint64) {
 	if c.epoch == nil || epoch > *c.epoch {
 		c.epoch = &epoch
@@ -112,8 +112,8 @@ func (c *Consumer) Resume() {
 	}
 }
 
-// Close takes the consumer away, because the client has closed it or its connection is gone. What is not acknowledged
-// is delivered again. done may be nil; it is called before Close returns.
+// Close removes a consumer whose client has closed it or whose connection is gone. Its unacknowledged messages are
+// redelivered. done may be nil; it is called before Close returns.
 func (c *Consumer) Close(done func(error)) {
 	c.sub.exec.AssertCurrent()
 	c.sub.remove(c)
@@ -122,7 +122,7 @@ func (c *Consumer) Close(done func(error)) {
 	}
 }
 
-// Unsubscribe removes the consumer's subscription. Any executor; done on the topic's.
+// Unsubscribe deletes the consumer's subscription. Any executor; done runs on the topic's.
 func (c *Consumer) Unsubscribe(force bool, done func(error)) {
 	t := c.sub.topic
 	t.exec.PostFunc(func() {
@@ -144,10 +144,10 @@ func (c *Consumer) budget() int64 {
 	return n
 }
 
-// ready reports that the consumer should be given something.
+// ready reports that the consumer can take an entry.
 func (c *Consumer) ready() bool { return c.budget() > 0 && c.room() > 0 }
 
-// room asks the Sink how much it takes, and remembers when that is nothing: then Resume follows.
+// room asks the Sink how many bytes it can take. After an answer of 0 the broker calls Resume.
 func (c *Consumer) room() int {
 	n := c.Sink.Room()
 	c.sinkFull = n == 0

@@ -2,10 +2,9 @@ package topic
 
 import "fmt"
 
-// Delete ends the topic as Close does, and removes it with its messages, subscriptions and deduplication state. Connected
-// producers and consumers are ErrInUse, unless forced: then they are closed; clients that come back find no topic, or
-// make a new one. After an error other than ErrInUse and ErrNotReady the topic has ended, and may be there or not. done on
-// the topic's executor.
+// Delete closes the topic and deletes its messages, subscriptions and deduplication state. With connected producers or
+// consumers it fails with ErrInUse; with force it closes them, and their clients find no topic or create a new one. After
+// any error but ErrInUse and ErrNotReady the topic is closed, and may or may not exist. done runs on the topic's executor.
 func (t *Topic) Delete(force bool, done func(error)) {
 	if err := t.ready(); err != nil {
 		done(err)

@@ -1,13 +1,35 @@
 // Package topic implements a Pulsar topic over a managed ledger: producers, deduplication, subscriptions, dispatchers and
 // consumers.
 //
-//	broker: one batch per (loop turn, topic)                      Sink.Deliver ──▶ broker ▲
-//	   │ Publish                                                                          │
-//	═══▼══ the topic's executor ═══════════════════   ═══ each subscription's executor ═══╪══
-//	order → deduplication → ManagedLedger.Add            Flow, Ack, Redeliver ─▶ readMoreEntries ─▶ dispatch
-//	completed ──▶ receipts, gathered per Sink                                │      ▲
-//	   │                                                              Cursor.Read ──┘ entries
+//	broker: one batch per (loop turn, topic)                                 Sink.Deliver ──▶ broker ▲
+//	   │ Publish                                                                                     │
+//	═══▼══ the topic's executor ═══════════════════   ═══ each subscription's executor ══════════════╪══
+//	order → deduplication → ManagedLedger.Add         Flow, Ack, Redeliver ─▶ readMoreEntries ─▶ dispatch
+//	completed ──▶ receipts, collected per Sink                                   │                 ▲
+//	   │                                                                    Cursor.Read ─ entries ─┘
 //	   ▼ Sink.Receipts
+//
+// The parts, and where they are:
+//
+//	Topic                         life cycle and API                  topic.go, close.go, terminate.go
+//	  producerSet                 names, access modes, topic epochs   producerset.go, access.go
+//	  publisher                   messages in flight, receipts        publish.go
+//	  deduplicator                sequence ids and their snapshots    dedup*.go
+//	  backlogMonitor              TTL, quotas, subscription expiry    backlogmonitor.go, expiry.go, quota.go
+//	  subscriptionSet             opens and removes subscriptions     subscriptionset.go, fanout.go
+//	subscription                  consumers, acknowledgements, seeks  subscription.go, ack.go, seek.go, skip.go
+//	  backlogTracker              size and age of the backlog         backlog.go
+//	  dispatcher                  reads entries and delivers them     dispatcher.go, read.go, dispatch.go
+//	    activeConsumer            Exclusive and Failover              failover*.go
+//	    roundRobin, chunkTracker  Shared                              roundrobin.go, chunks.go
+//	    keyDispatcher             Key_Shared                          key*.go
+//	    cursorReader              reads in flight, retries            reader.go
+//	    redeliveryTracker         redelivery counts                   redelivery.go
+//	    delayTracker              delayed delivery                    delayed.go
+//	    unackedTracker            limits of unacknowledged messages   unacked*.go
+//	    dispatchRateLimiter       dispatch rates                      dispatchrate.go
+//
+// A read ahead reads new entries at the cursor's read position. A replay reads given positions again.
 //
 // Promises:
 //
@@ -16,13 +38,12 @@
 //     subscriptions keep the log's order, Key_Shared the order within a key.
 //   - On Key_Shared, only one consumer at a time has unacknowledged messages of a key, and a stuck key blocks no other.
 //   - The chunks of a message go to one consumer, in order.
-//   - On Shared and Key_Shared, a delayed message is never early, and does not hold back those that are due (delays).
+//   - On Shared and Key_Shared, a delayed message is never early, and does not hold back those that are due.
 //   - A consumer gets no more messages than its permits, except to finish a batch.
-//   - Dispatch rates of persistent topics and their subscriptions hold to ± 5 % in each second with a backlog
-//     (dispatchRates).
+//   - Dispatch rates of persistent topics and their subscriptions hold to ± 5 % in each second with a backlog.
 //   - TTL, eviction and administrators skip messages without disconnecting consumers (skip.go). No message expires before
-//     its TTL, even if publish times are out of order (expiring).
-//   - A non-persistent topic stores nothing and promises only order (transient).
+//     its TTL, even if publish times are out of order (expiryRun).
+//   - A non-persistent topic stores nothing and promises only order (nonPersistentLog).
 //   - Closing or losing a topic closes its producers and consumers, never their connections.
 //
 // Methods of Topic run on the topic's executor, and those of Consumer on the subscription's; the two communicate by posted
@@ -37,7 +58,7 @@
 //   - Cursor.Read may complete inline; readMoreEntries loops to avoid recursion.
 //   - Permits are granted minus delivered. Redelivery and blocking do not change them.
 //   - Key_Shared works on 16-bit hashes. Each has a queue for order and a count that tells when it may move to another
-//     consumer (keyed). Both are kept at all times, not only after a join or leave.
+//     consumer (keyDispatcher). Both are kept at all times, not only after a join or leave.
 //   - While a Failover subscription switches consumers, entries read go to the replay set. It is cleared, and the cursor
 //     rewound, only when the new consumer starts (testdata/failover).
 //   - A subscription ends on its own executor first; see slot for the race with Subscribe.

@@ -2,7 +2,7 @@ package topic
 
 import "errors"
 
-// Outcomes of requests to a topic. The broker maps each to a code of the protocol; compare with errors.Is. Texts must
+// Errors of requests to a topic. The broker maps each to a code of the protocol; compare with errors.Is. Texts must
 // not contain the name of a code that makes clients give up (TopicNotFound, ConsumerBusy …) unless that is meant.
 var (
 	ErrProducerBusy     = errors.New("producer with this name is connected")
@@ -24,7 +24,6 @@ var (
 	ErrTooManyConsumers = errors.New("too many consumers")
 )
 
-// ErrDropped is the outcome of a message that was not stored and whose producer has been closed. Nothing goes to the
-// client for it (the client sends it again after it has reconnected); it is there so that whoever counts messages in
-// flight sees each come back exactly once.
+// ErrDropped is the result of a message that was not stored and whose producer was closed. The client gets no answer and
+// resends the message after reconnecting. The receipt exists so that the broker's count of messages in flight stays exact.
 var ErrDropped = errors.New("message dropped, its producer was closed")

@@ -2,20 +2,19 @@ package topic
 
 import "strconv"
 
-// A failover subscription of a partition gives the partition to the consumer at the place partition mod number; that
-// spreads the partitions evenly. A topic that is not partitioned has no number, and if the first consumer by name were
-// taken there, it would be given all topics that the same consumers subscribe to. So each consumer is at failoverPoints
-// points of a ring, and the topic's own place on it says who is next. activeConsumerFailoverConsistentHashing does this
-// for partitions too: then fewer of them move when consumers come and go.
+// On Failover, partition p goes to consumer p mod n, which spreads partitions evenly. A topic that is not partitioned has no
+// number, and the first consumer by name would get all such topics. So each consumer has failoverPoints points on a ring,
+// and the topic goes to the next point after its own hash. activeConsumerFailoverConsistentHashing does the same for
+// partitions, so that fewer of them move when consumers join and leave.
 //
-// Names, points and hash are those of Pulsar: the same consumer is active there.
+// Names, points and hash are Pulsar's, so the same consumer is active as there.
 const (
 	failoverPoints = 100
 	failoverRing   = 1 << 31 // places
 )
 
-// ringDistance is how far behind the topic, along the ring, the nearest point of a consumer is. It never changes, so who
-// is next is found by comparing, and nobody has to keep a ring.
+// ringDistance is the distance along the ring from the topic to the consumer's next point. It never changes, so pick compares
+// distances and no ring has to be kept.
 func ringDistance(topic, consumer string) int32 {
 	at := murmur32([]byte(topic))
 	nearest := int32(failoverRing - 1)

@@ -79,10 +79,10 @@ type fakeCursor struct {
 
 	parked  func([]ledger.Entry, error) // waits for entries
 	limit   ledger.Limits
-	queue   []func() // completions of reads under way
+	queue   []func() // completions of reads in progress
 	failing int      // so many reads will fail
 	partial int      // the next replay read fails after so many entries
-	restart bool     // Rewind makes reads under way read again, as the real one does
+	restart bool     // Rewind makes reads in progress read again, as the real one does
 	turn    int
 	reads   int
 	closed  bool
@@ -187,7 +187,7 @@ func (f *fakeCursor) later(fn func()) {
 	f.queue = append(f.queue, fn)
 }
 
-// complete finishes the reads that were under way when it was called.
+// complete finishes the reads that were in progress when it was called.
 func (f *fakeCursor) complete() bool {
 	queue := f.queue
 	f.queue = nil

@@ -10,9 +10,9 @@ import (
 	"geminga/pkg/managedledger"
 )
 
-// How administrators find stored messages. Every done comes on the topic's executor.
+// These are the administrator's searches for stored messages. Every done runs on the topic's executor.
 
-// Why nothing can be found.
+// Errors of searches.
 var (
 	ErrEmpty   = errors.New("the topic has no messages")
 	ErrNoIndex = errors.New("messages have no index: brokerEntryMetadataInterceptors lacks AppendIndexMetadataInterceptor")
@@ -46,8 +46,8 @@ func (t *Topic) FindNth(n int64, fromEnd bool) (ledger.Position, error) {
 	return m.Nth(n), nil
 }
 
-// FindTime finds the first entry that was published at a time or later, or where it will be; ledger.Earliest for the time 0,
-// as in Pulsar.
+// FindTime finds the first entry published at or after a time, or the position that it will have. As in Pulsar, time 0 gives
+// ledger.Earliest.
 func (t *Topic) FindTime(millis int64, done func(ledger.Position, error)) {
 	m, err := t.managedLedger()
 	if err != nil {
@@ -62,7 +62,7 @@ func (t *Topic) FindTime(millis int64, done func(ledger.Position, error)) {
 	})
 }
 
-// FindIndex finds the entry with the message of an index, or the first one if that has been trimmed.
+// FindIndex finds the entry that holds the message with an index, or the first entry if that one was trimmed.
 func (t *Topic) FindIndex(index int64, done func(ledger.Position, error)) {
 	m, err := t.managedLedger()
 	if err != nil || !t.opts.AppendIndex {
@@ -88,7 +88,7 @@ func (t *Topic) FindIndex(index int64, done func(ledger.Position, error)) {
 	})
 }
 
-// BytesAfter estimates the size of the entries behind a position.
+// BytesAfter estimates the size of the entries after a position.
 func (t *Topic) BytesAfter(p ledger.Position) (int64, error) {
 	m, err := t.managedLedger()
 	if err != nil {
@@ -97,14 +97,15 @@ func (t *Topic) BytesAfter(p ledger.Position) (int64, error) {
 	return m.BytesAfter(p), nil
 }
 
-// Analysis is what reading a backlog has found.
+// Analysis is the result of Analyze.
 type Analysis struct {
 	Entries, Messages int64
 	First, Last       ledger.Position
-	Aborted           bool // there is more
+	Aborted           bool // the scan stopped early
 }
 
-// Analyze counts the unacknowledged messages of a subscription from a position on, within BacklogScanMaxEntries and a time.
+// Analyze counts a subscription's unacknowledged messages from a position on. It stops after BacklogScanMaxEntries or the
+// given time.
 func (t *Topic) Analyze(name string, from ledger.Position, within time.Duration, done func(Analysis, error)) {
 	var a Analysis
 	if _, err := t.managedLedger(); err != nil {

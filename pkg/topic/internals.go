@@ -10,13 +10,13 @@ type Internals struct {
 	Cursors    map[string]CursorInternals
 }
 
-// CursorInternals are those of a subscription.
+// CursorInternals describe the cursor of a subscription.
 type CursorInternals struct {
 	managedledger.CursorDetails
 	Durable, Connected, Reading, Replaying bool
 }
 
-// Internals gathers them. done on the topic's executor.
+// Internals collects the internal stats. done runs on the topic's executor.
 func (t *Topic) Internals(done func(Internals, error)) {
 	collect(&t.subs, t.subs.list(true), func(s *subscription, done func(CursorInternals, error)) {
 		c := CursorInternals{Durable: s.durable, Connected: len(s.dispatcher.consumers) > 0}

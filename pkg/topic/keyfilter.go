@@ -6,8 +6,8 @@ import (
 	"geminga/pkg/protocol"
 )
 
-// keyFilter is the ranges of hashes that an Exclusive consumer, mostly a reader, has asked for. Entries with other keys
-// are passed over, not acknowledged.
+// keyFilter holds the hash ranges that an Exclusive consumer, usually a reader, asked for. Entries with other keys are
+// skipped without being acknowledged.
 type keyFilter struct {
 	ranges []KeyRange
 	hasher keyHasher

@@ -12,7 +12,7 @@ import (
 // keyHashes is how many hashes of keys there are. Ranges of hashes, as clients name them, lie in [0, keyHashes).
 const keyHashes = 1 << 16
 
-// keyHash is the hash of a key as Key_Shared subscriptions see it: keys with equal hashes are one key to them.
+// keyHash is the hash of a message key. Key_Shared treats keys with equal hashes as one key.
 type keyHash uint16
 
 // hashKey is the low half of murmur3_32 with seed 0. Clients choose ranges by it, so it can never change.
@@ -40,15 +40,14 @@ func murmur32(b []byte) uint32 {
 	return h ^ h>>16
 }
 
-// keyHasher finds the key of an entry. It holds scratch memory only.
+// keyHasher hashes the key of an entry. It holds only scratch memory.
 type keyHasher struct{ buf []byte }
 
 // noKey stands for the key of an entry whose metadata does not parse.
 const noKey = "NONE_KEY"
 
-// hash returns the hash of the ordering key, else the partition key (bytes, when it is Base64 text), else of
-// "producer-sequence", which spreads messages without a key and keeps the chunks of one together. A batch has the key
-// that its producer wrote into the metadata of the whole.
+// hash hashes the ordering key, else the partition key (decoded, if it is Base64), else "producer-sequence", which spreads
+// messages without a key and keeps the chunks of one message together. A batch has the key in its outer metadata.
 func (h *keyHasher) hash(md *protocol.Metadata) keyHash {
 	switch {
 	case md.OrderingKey != nil:

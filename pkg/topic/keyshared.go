@@ -7,22 +7,22 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// keyDispatcher is the state of a Key_Shared dispatcher. The assignment gives each hash of keys an owner, who alone is given new
-// messages of it. What it promises, besides what subscription does:
+// keyDispatcher is the Key_Shared part of a dispatcher. The selector gives each key hash an owner, the only consumer that
+// gets new messages of that hash. In addition to the dispatcher's invariants:
 //
-//  1. Entries of one hash are unacknowledged at one consumer at a time: its holder. When the owner changes while there is
-//     a holder, the hash drains: its entries wait until the holder has acknowledged, given back or left.
-//  2. An entry is not delivered while an earlier one of its hash waits or is being read again. So each hash is a queue of
-//     its own, and neither a read ahead nor a replay overtakes within it.
-//  3. A queue that could be delivered (it has entries, and no holder other than the owner) is lined up at its owner, or a
-//     timer is running that will line it up. So a hash that is stuck costs nothing while it waits, and holds back no other.
+//  1. Only one consumer at a time, the holder, has unacknowledged entries of a hash. If the owner changes meanwhile, the
+//     hash is draining: its entries wait until the holder has acknowledged all, asked for redelivery, or left.
+//  2. An entry is not delivered while an earlier one of its hash waits or is being replayed. Each hash has its own
+//     queue, which neither a read ahead nor a replay overtakes.
+//  3. A queue that has entries, and no holder other than its owner, is scheduled in the owner's keyQueues, or
+//     drainTimer will schedule it. So a stuck hash costs nothing while it waits, and holds back no other.
 //
-// Holders are counted for every hash at all times, not only for those that drain: then a join or leave does not walk
-// through what is unacknowledged, and there is no state in which a hash can be forgotten.
+// Holders are counted for all hashes at all times, not only for draining ones. So a join or leave need not walk through the
+// unacknowledged entries, and no hash can be missed.
 //
-// Entries that wait are bounded by the look-ahead limit: from there on nothing new is read until some can be delivered.
+// When the waiting entries reach the look-ahead limit, nothing new is read until some are delivered.
 //
-// With KeyPolicy.OutOfOrder 1 and 2 do not hold, and nobody counts holders.
+// With KeyPolicy.OutOfOrder, 1 and 2 do not hold and holders are not counted.
 type keyDispatcher struct {
 	opts     *Options
 	policy   KeyPolicy
@@ -32,14 +32,14 @@ type keyDispatcher struct {
 	hasher   keyHasher
 
 	states       keyStates
-	waiting      waitingSet // entries that wait, not those that are being read again
+	waiting      waitingSet // the entries in all queues, without those being replayed
 	spare        []*keyQueue
-	replaying    []replayEntry // the replay read that is under way
-	nextConsumer int           // consumer that the next replay begins with
+	replaying    []replayEntry // the replay in flight
+	nextConsumer int           // the next replay starts with this one, for fairness
 
-	drained    []keyHash // have queues that may be lined up, and wait for the timer
+	drained    []keyHash // their queues wait for drainTimer to schedule them
 	drainTimer oneShot
-	cleared    int64 // hashes with entries that waited until they had drained
+	cleared    int64 // hashes that drained while entries waited
 }
 
 type replayEntry struct {
@@ -47,14 +47,14 @@ type replayEntry struct {
 	replayInfo
 }
 
-// keyQueue is the entries of one hash that wait. As in replaySet the heap may hold positions that wait no more.
+// keyQueue holds the waiting entries of one hash. As in replaySet, the heap may also contain removed positions.
 type keyQueue struct {
 	hash      keyHash
-	owner     *Consumer // as spans say; nil: nobody
+	owner     *Consumer // cached from spans; nil: none
 	heap      positionHeap
-	waiting   int // entries that wait
-	replaying int // entries that are being read again
-	scheduled bool
+	waiting   int  // entries that wait
+	replaying int  // entries in the replay in flight
+	scheduled bool // it is in owner.keyQueues
 }
 
 // entriesPerKeyTurn is how many entries of a hash are taken before the next hash has its turn.
@@ -70,12 +70,11 @@ func newKeyDispatcher(o *Options, exec *executor.Executor, readMore func()) *key
 	return k
 }
 
-// setPolicy begins with a policy. Nobody is connected.
+// setPolicy starts over with a new selector. No consumer is connected.
 func (k *keyDispatcher) setPolicy(p KeyPolicy) {
 	k.policy, k.selector = p, newConsumerSelector(k.opts, p)
 }
 
-// join gives a new consumer its share; others are those that are there.
 func (k *keyDispatcher) join(c *Consumer, ranges []KeyRange) error {
 	if err := k.selector.join(c, ranges); err != nil {
 		return err
@@ -90,14 +89,14 @@ func (k *keyDispatcher) leave(c *Consumer) {
 	k.reassign()
 }
 
-// leaveAll is a leave of all consumers, who take what they hold with them.
+// leaveAll removes all consumers, without queueing what they hold.
 func (k *keyDispatcher) leaveAll() {
 	k.setPolicy(k.policy)
 	k.states.each(func(h keyHash, s keyState) { k.states.set(h, keyState{queue: s.queue}) })
 	k.reassign()
 }
 
-// reassign brings everything in line with owners that have changed: the oldest entries first.
+// reassign recomputes the owners after a join or leave, and schedules the queues again, the one with the oldest entry first.
 func (k *keyDispatcher) reassign() {
 	for _, s := range k.spans {
 		if s.owner != nil {
@@ -139,16 +138,16 @@ func (k *keyDispatcher) clear() {
 	k.stopDrainTimer()
 }
 
-// stopDrainTimer stops waiting with hashes that have drained; the caller sees to them.
+// stopDrainTimer forgets the drained hashes; the caller schedules or clears their queues.
 func (k *keyDispatcher) stopDrainTimer() {
 	k.drained = k.drained[:0]
 	k.drainTimer.stop()
 }
 
-// choose returns who is to be given an entry now; nil: it has to wait.
+// choose returns the consumer for an entry, or nil if the entry has to wait.
 func (k *keyDispatcher) choose(p ledger.Position, h keyHash) *Consumer {
-	has := k.states.get(h)
-	q := has.queue
+	state := k.states.get(h)
+	q := state.queue
 	var c *Consumer
 	if q != nil {
 		c = q.owner
@@ -161,7 +160,7 @@ func (k *keyDispatcher) choose(p ledger.Position, h keyHash) *Consumer {
 	if k.policy.OutOfOrder {
 		return c
 	}
-	if has.pending > 0 && has.holder != c {
+	if state.pending > 0 && state.holder != c {
 		return nil
 	}
 	if q != nil && (q.replaying > 0 || q.waiting > 0 && k.oldest(q).Less(p)) {
@@ -170,34 +169,34 @@ func (k *keyDispatcher) choose(p ledger.Position, h keyHash) *Consumer {
 	return c
 }
 
-// hold notes that an entry has been given to a consumer.
+// hold counts an entry as pending at a consumer.
 func (k *keyDispatcher) hold(c *Consumer, h keyHash) {
 	if !k.policy.OutOfOrder {
-		has := k.states.get(h)
-		has.holder, has.pending = c, has.pending+1
-		k.states.set(h, has)
+		state := k.states.get(h)
+		state.holder, state.pending = c, state.pending+1
+		k.states.set(h, state)
 	}
 }
 
-// release notes that a consumer has an entry no more. Queues of hashes that are free thereby are lined up a little later,
-// so that one read serves many.
+// release undoes hold. The queue of a hash that has drained is scheduled after keySharedUnblockingInterval, so that one
+// read serves many hashes.
 func (k *keyDispatcher) release(h keyHash) {
 	if k.policy.OutOfOrder {
 		return
 	}
-	has := k.states.get(h)
-	if has.pending > 1 {
-		has.pending--
-		k.states.set(h, has)
+	state := k.states.get(h)
+	if state.pending > 1 {
+		state.pending--
+		k.states.set(h, state)
 		return
 	}
-	k.states.set(h, keyState{queue: has.queue})
-	if q := has.queue; q == nil || q.waiting == 0 || q.scheduled {
+	k.states.set(h, keyState{queue: state.queue})
+	if q := state.queue; q == nil || q.waiting == 0 || q.scheduled {
 		return
 	}
 	k.cleared++
-	if has.holder != nil {
-		has.holder.counts.drained++
+	if state.holder != nil {
+		state.holder.counts.drained++
 	}
 	k.drained = append(k.drained, h)
 	if k.opts.KeySharedUnblockingInterval <= 0 {
@@ -216,31 +215,31 @@ func (k *keyDispatcher) scheduleDrained() {
 	k.drained = k.drained[:0]
 }
 
-// add lets an entry wait.
-func (k *keyDispatcher) add(p ledger.Position, it replayInfo) {
-	if !k.waiting.add(p, it) {
+// add queues an entry under its hash.
+func (k *keyDispatcher) add(p ledger.Position, info replayInfo) {
+	if !k.waiting.add(p, info) {
 		return
 	}
-	q := k.states.get(it.hash).queue
+	q := k.states.get(info.hash).queue
 	if q == nil {
-		q = k.newQueue(it.hash)
+		q = k.newQueue(info.hash)
 	}
 	q.heap.push(p)
 	q.waiting++
 	k.schedule(q)
 }
 
-// remove takes an entry away that need not be delivered any more.
+// remove drops a waiting entry that was acknowledged or skipped.
 func (k *keyDispatcher) remove(p ledger.Position) {
-	it, ok := k.waiting.remove(p)
+	info, ok := k.waiting.remove(p)
 	if !ok {
 		return
 	}
-	q := k.states.get(it.hash).queue
+	q := k.states.get(info.hash).queue
 	q.waiting--
 	if len(q.heap) > 64 && len(q.heap) > 4*q.waiting {
 		q.heap = slices.DeleteFunc(q.heap, func(p ledger.Position) bool { return !k.waits(p) })
-		slices.SortFunc(q.heap, ledger.Position.Compare) // sorted is a heap
+		slices.SortFunc(q.heap, ledger.Position.Compare) // a sorted slice is a valid heap
 		q.heap = slices.Compact(q.heap)
 	}
 	k.freeIfEmpty(q)
@@ -263,7 +262,7 @@ func (k *keyDispatcher) newQueue(h keyHash) *keyQueue {
 	return q
 }
 
-// freeIfEmpty lets an empty queue go. One that is lined up is let go when its turn comes.
+// freeIfEmpty recycles an empty queue. One that is scheduled is freed later, by nextQueue.
 func (k *keyDispatcher) freeIfEmpty(q *keyQueue) {
 	if q.waiting > 0 || q.replaying > 0 || q.scheduled {
 		return
@@ -275,28 +274,28 @@ func (k *keyDispatcher) freeIfEmpty(q *keyQueue) {
 	}
 }
 
-// oldest returns the first entry of a queue that has one.
+// oldest returns the first entry of a queue, which must not be empty.
 func (k *keyDispatcher) oldest(q *keyQueue) ledger.Position {
-	for len(q.heap) > q.waiting && !k.waits(q.heap[0]) { // as many as wait: it is those that do
+	for len(q.heap) > q.waiting && !k.waits(q.heap[0]) { // if the counts are equal, no position is stale
 		q.heap.pop()
 	}
 	return q.heap[0]
 }
 
-// schedule puts a queue at the end of its owner's line, if it has entries that the owner may have.
+// schedule appends a queue to its owner's keyQueues, if it has entries that the owner may get.
 func (k *keyDispatcher) schedule(q *keyQueue) {
 	if q.scheduled || q.waiting == 0 {
 		return
 	}
 	c := q.owner
-	if has := k.states.get(q.hash); c == nil || has.pending > 0 && has.holder != c {
+	if state := k.states.get(q.hash); c == nil || state.pending > 0 && state.holder != c {
 		return
 	}
 	q.scheduled = true
 	c.keyQueues.push(q)
 }
 
-// nextQueue returns the queue whose turn it is at a consumer; nil: there is nothing for it.
+// nextQueue returns the consumer's first scheduled queue that has entries, or nil.
 func (k *keyDispatcher) nextQueue(c *Consumer) *keyQueue {
 	for c.keyQueues.len() > 0 {
 		q := c.keyQueues.peek()
@@ -311,8 +310,8 @@ func (k *keyDispatcher) nextQueue(c *Consumer) *keyQueue {
 }
 
 func (k *keyDispatcher) removeTo(p ledger.Position) {
-	k.states.each(func(_ keyHash, has keyState) {
-		for q := has.queue; q != nil && q.waiting > 0 && !p.Less(k.oldest(q)); {
+	k.states.each(func(_ keyHash, state keyState) {
+		for q := state.queue; q != nil && q.waiting > 0 && !p.Less(k.oldest(q)); {
 			k.remove(k.oldest(q))
 		}
 	})

@@ -6,17 +6,17 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// Every message of a Key_Shared subscription looks up its hash several times, and its position when it has to wait. Maps of
-// both were a quarter of the cost of such a subscription: tens of thousands of elements, each look-up a miss of the CPU's
-// caches. Hashes are few and positions lie near each other, so both are kept in pages.
+// Key_Shared looks up the hash of every message several times, and its position if it has to wait. With maps of tens of
+// thousands of elements, cache misses make that a quarter of the subscription's cost. Hashes are few and positions are close
+// together, so both are kept in pages.
 
-// keyState is what is known of one hash. The zero value: nothing.
+// keyState is the state of one hash; zero if it has neither pending nor waiting entries.
 type keyState struct {
 	holding
 	queue *keyQueue
 }
 
-// holding is who has unacknowledged entries of a hash, and how many; 0: nobody.
+// holding is the consumer that has unacknowledged entries of a hash, and their number.
 type holding struct {
 	holder  *Consumer
 	pending int32
@@ -24,7 +24,7 @@ type holding struct {
 
 const keysInPage = 256
 
-// keyStates has the states of all hashes, in pages that are made when something is known of a hash in them, and kept.
+// keyStates holds the states of all hashes. Pages are allocated on first use and kept.
 type keyStates struct {
 	pages [keyHashes / keysInPage]*keyPage
 	known [keyHashes / keysInPage]int16 // states that are not zero, by page
@@ -56,7 +56,7 @@ func (t *keyStates) set(h keyHash, s keyState) {
 	*old = s
 }
 
-// each calls f for all hashes of which something is known. f may set the state of the hash that it is called for.
+// each calls f for every state that is not zero. f may set the state of that hash.
 func (t *keyStates) each(f func(h keyHash, s keyState)) {
 	for i, page := range t.pages {
 		if t.known[i] == 0 {
@@ -70,14 +70,14 @@ func (t *keyStates) each(f func(h keyHash, s keyState)) {
 	}
 }
 
-// waitPage is small: a key that is held up may leave one position in each page.
+// waitPage is the number of positions in a page. It is small because a stuck key may leave one position in every page.
 const waitPage = 64
 
-// waitingSet is a set of positions, each with its hash. The zero value is empty.
+// waitingSet maps the positions of waiting entries to their replayInfo. The zero value is empty.
 type waitingSet struct {
 	n     int
 	pages map[waitKey]*waitingPage
-	last  *waitingPage // that was used last; nil: none
+	last  *waitingPage // most recently used; may be nil
 	spare []*waitingPage
 }
 
@@ -86,7 +86,7 @@ type waitKey struct {
 	page   int64 // entry / waitPage
 }
 
-// waitingPage is neighbouring positions; bit i of present: position i is there.
+// waitingPage holds consecutive positions. Bit i of present says that position i is in the set.
 type waitingPage struct {
 	key     waitKey
 	n       int
@@ -94,15 +94,15 @@ type waitingPage struct {
 	items   [waitPage]replayInfo
 }
 
-// replayInfo is what is known of an entry that waits.
+// replayInfo is what Key_Shared remembers of an entry until it is read again.
 type replayInfo struct {
 	hash     keyHash
-	messages int32 // 0: to be found out
+	messages int32 // 0: unknown
 }
 
 func (w *waitingSet) len() int { return w.n }
 
-// find returns the page of a position and its place there; nil: there is no such page.
+// find returns the page of a position, or nil, and the position's index in it.
 func (w *waitingSet) find(p ledger.Position) (page *waitingPage, at int64) {
 	key := waitKey{p.Ledger, int64(p.Entry) / waitPage}
 	if w.last == nil || w.last.key != key {
@@ -115,16 +115,15 @@ func (w *waitingSet) find(p ledger.Position) (page *waitingPage, at int64) {
 	return w.last, int64(p.Entry) % waitPage
 }
 
-// get returns what is known of a position that is in the set.
-func (w *waitingSet) get(p ledger.Position) (it replayInfo, ok bool) {
+func (w *waitingSet) get(p ledger.Position) (info replayInfo, ok bool) {
 	if page, i := w.find(p); page != nil && page.present[i/64]&(1<<(i%64)) != 0 {
 		return page.items[i], true
 	}
 	return replayInfo{}, false
 }
 
-// add reports whether the position is new. If not, it keeps what is known of it.
-func (w *waitingSet) add(p ledger.Position, it replayInfo) bool {
+// add reports whether the position is new. If not, its info stays unchanged.
+func (w *waitingSet) add(p ledger.Position, info replayInfo) bool {
 	page, i := w.find(p)
 	if page == nil {
 		page, i = w.open(p)
@@ -134,7 +133,7 @@ func (w *waitingSet) add(p ledger.Position, it replayInfo) bool {
 		return false
 	}
 	*word |= bit
-	page.items[i] = it
+	page.items[i] = info
 	page.n++
 	w.n++
 	return true
@@ -155,8 +154,7 @@ func (w *waitingSet) open(p ledger.Position) (*waitingPage, int64) {
 	return page, int64(p.Entry) % waitPage
 }
 
-// remove returns what was known of a position that was in the set.
-func (w *waitingSet) remove(p ledger.Position) (it replayInfo, ok bool) {
+func (w *waitingSet) remove(p ledger.Position) (info replayInfo, ok bool) {
 	page, i := w.find(p)
 	if page == nil || page.present[i/64]&(1<<(i%64)) == 0 {
 		return replayInfo{}, false

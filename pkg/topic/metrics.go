@@ -32,7 +32,7 @@ func (t *Traffic) add(messages, bytes int64) {
 	t.Bytes.Add(bytes)
 }
 
-// NewMetrics makes them.
+// NewMetrics creates the metrics of a broker.
 func NewMetrics(p metric.MeterProvider) (*Metrics, error) {
 	searches, err := p.Meter("geminga/pkg/topic").Float64Histogram("pulsar.broker.message.find.duration",
 		metric.WithUnit("s"), metric.WithDescription("Time to find a message by its publish time."))
@@ -48,7 +48,8 @@ func (m *Metrics) searchEnded(began time.Time) {
 	m.searches.Record(context.Background(), time.Since(began).Seconds())
 }
 
-// serial returns the number that tells a producer, subscription or consumer from others of its name, drawing it at first.
+// serial returns the number that distinguishes a producer, subscription or consumer from others of its name. The first call
+// assigns it.
 func (m *Metrics) serial(kept *uint64) uint64 {
 	if *kept == 0 {
 		*kept = m.serials.Add(1)
@@ -96,12 +97,12 @@ type subCounters struct {
 	deliveryCounters
 	dropped      series.Meter
 	hadConsumer  bool
-	stalledAt    int64 // messages acknowledged
+	stalledAt    int64 // the count of acknowledged messages at stalledSince
 	stalledSince time.Time
 }
 
-// stalledFor returns how long the subscription has been seen with a backlog and without an acknowledgement. Expiry is
-// no progress: it would hide a consumer that is stuck.
+// stalledFor returns how long stats have seen a backlog without any acknowledgement. Expiry does not count as progress,
+// because it would hide a stuck consumer.
 func (c *subCounters) stalledFor(now time.Time, backlog, acked int64) time.Duration {
 	if backlog == 0 {
 		c.stalledSince = time.Time{}
@@ -137,13 +138,13 @@ func (s *subscription) countDropped(n int64) {
 	}
 }
 
-// storedTally gathers stored entries that came in one batch, so that they are counted at once.
+// storedTally sums the stored entries of one published batch, so that the meters are updated once per batch.
 type storedTally struct {
 	received                 time.Duration
 	entries, messages, bytes int64
 
 	producer *Producer                       // of the latest entry
-	credited struct{ messages, bytes int64 } // to producers
+	credited struct{ messages, bytes int64 } // already counted for producers
 }
 
 func (r *storedTally) add(c *publishCounters, now time.Time, f *inFlight) {

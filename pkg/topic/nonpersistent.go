@@ -11,31 +11,14 @@ import (
 	"geminga/pkg/managedledger"
 )
 
-// messageLog is where a topic's messages go: a managed ledger, or a transient log.
-type messageLog interface {
-	Add(ops []managedledger.Op)
-	LastConfirmed() ledger.Position // any goroutine
-	Exists(p ledger.Position) bool  // any goroutine
-	Hold(p ledger.Position)
-	Cursors() []string
-	OpenCursor(o managedledger.CursorOptions, done func(*managedledger.Cursor, error))
-	DeleteCursor(name string, done func(error))
-	Stats() managedledger.Stats
-	Terminated() bool
-	Terminate(done func())
-	Close(done func(error))
-	Delete(done func(error))
-}
-
-// nonPersistentLog is the log of a non-persistent topic: it keeps nothing. A message gets its receipt at once, and goes to
-// the consumers that are connected, have permits and read from their connections at that moment; else it is dropped, for
-// each subscription by itself, and counted. Nothing is delivered again, and acknowledgements change nothing. Its
-// subscriptions last as long as they have consumers.
+// nonPersistentLog is the log of a non-persistent topic. It stores nothing, and a message gets its receipt at once. Each
+// subscription delivers the message if a consumer has permits and a writable connection at that moment, and otherwise drops
+// and counts it. Nothing is redelivered, acknowledgements have no effect, and a subscription ends with its last consumer.
 //
 //	Publish ─▶ Add ─▶ Completed ─▶ receipt
-//	             └─▶ one offer per subscription ─▶ its executor: dispatch ─▶ consumer, or dropped
+//	             └─▶ one offer per subscription ─▶ its executor: dispatchOrDrop
 //
-// Positions count up from entry 0 of ledger 0; a topic that is opened again begins anew.
+// Positions start from entry 0 of ledger 0 each time the topic is opened.
 type nonPersistentLog struct {
 	exec     *executor.Executor // the topic's
 	listener managedledger.Listener
@@ -91,7 +74,7 @@ func (l *nonPersistentLog) offer(s *subscription, ops []managedledger.Op, at led
 	s.exec.Post(o)
 }
 
-// offer is entries on their way to a subscription. It is reused.
+// offer is the pooled task that carries entries to a subscription's executor.
 type offer struct {
 	from    *nonPersistentLog
 	to      *subscription
@@ -154,7 +137,7 @@ func (l *nonPersistentLog) OpenCursor(o managedledger.CursorOptions, done func(*
 	o.Executor.PostFunc(func() { done(nil, errNonPersistent) })
 }
 
-// errNonPersistent is the outcome of what needs stored messages.
+// errNonPersistent fails requests that need stored messages.
 var errNonPersistent = fmt.Errorf("the topic is not persistent: %w", ErrNotAllowed)
 
 // DeleteCursor implements messageLog.
@@ -179,7 +162,7 @@ func (l *nonPersistentLog) Delete(done func(error)) { l.later(done) }
 
 func (l *nonPersistentLog) later(done func(error)) { l.exec.PostFunc(func() { done(nil) }) }
 
-// emptyCursor is the cursor of a subscription of a transient topic: all is deleted, and nothing comes.
+// emptyCursor is the cursor of a non-persistent subscription: every entry counts as deleted, and reads never complete.
 type emptyCursor struct {
 	last   func() ledger.Position
 	parked bool

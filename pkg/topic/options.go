@@ -6,52 +6,52 @@ import (
 	"time"
 )
 
-// Options are the settings of topics. The names are those of the settings of the broker in Go's spelling.
+// Options are the settings of topics. Their names are those of the broker's settings, in Go's spelling.
 type Options struct {
 	DispatcherMaxReadBatchSize       int // most entries per read
 	DispatcherMaxReadSizeBytes       int // most bytes per read
 	DispatcherMaxRoundRobinBatchSize int // most entries to one consumer of a shared subscription before the next one's turn
 
-	DispatchRatePerTopic            MaxRate      // delivered of a topic to all of its subscriptions together
-	DispatchRatePerSubscription     MaxRate      // delivered to each subscription
-	DispatchRateOf                  *RatesByName // instead of that, for some; never changed, only replaced
-	DispatchThrottlingOnlyOfBacklog bool         // dispatchThrottlingOnNonBacklogConsumerEnabled=false: not while all has been read
+	DispatchRatePerTopic            MaxRate      // all subscriptions of a topic together
+	DispatchRatePerSubscription     MaxRate      // each subscription
+	DispatchRateOf                  *RatesByName // overrides that by name; never changed, only replaced
+	DispatchThrottlingOnlyOfBacklog bool         // dispatchThrottlingOnNonBacklogConsumerEnabled=false: no limit without a backlog
 
 	MaxUnackedMessagesPerConsumer     int // shared subscriptions; -1: no limit
 	MaxUnackedMessagesPerSubscription int // shared subscriptions; -1: no limit
 	MaxUnackedMessagesPerBroker       int // shared subscriptions together, see UnackedLimit; 0: no limit
-	// MaxUnackedMessagesPerSubscriptionOnBrokerBlocked is the part of MaxUnackedMessagesPerBroker up to which a
-	// subscription goes on when that is reached.
+	// MaxUnackedMessagesPerSubscriptionOnBrokerBlocked is the fraction of MaxUnackedMessagesPerBroker up to which a
+	// subscription may continue while the broker is at that limit.
 	MaxUnackedMessagesPerSubscriptionOnBrokerBlocked float64
 
 	// WholeBatchesOnly ignores acknowledgements of parts of batches: acknowledgmentAtBatchIndexLevelEnabled=false.
 	WholeBatchesOnly bool
 
-	ActiveConsumerFailoverDelay time.Duration // failover: from a change of the active consumer to its service; -1: none
-	// ActiveConsumerFailoverConsistentHashing chooses the active consumer of partitions as that of other topics: by the
+	ActiveConsumerFailoverDelay time.Duration // until a new active consumer gets messages; -1: none
+	// ActiveConsumerFailoverConsistentHashing chooses the active consumer of a partition as for other topics: by the
 	// nearest point on a ring instead of by the partition's number.
 	ActiveConsumerFailoverConsistentHashing bool
 
-	// SubscriptionKeySharedHashRanges deals the hashes of keys out as ranges of halves, quarters… instead of by
+	// SubscriptionKeySharedHashRanges assigns key hashes by splitting ranges in halves, instead of by
 	// consistent hashing: subscriptionKeySharedUseConsistentHashing=false.
 	SubscriptionKeySharedHashRanges                       bool
 	SubscriptionKeySharedConsistentHashingReplicaPoints   int           // points of a consumer on the ring
 	KeySharedLookAheadMsgInReplayThresholdPerConsumer     int           // entries that may wait for their keys; -1: no limit
 	KeySharedLookAheadMsgInReplayThresholdPerSubscription int           // the same, for all consumers
-	KeySharedUnblockingInterval                           time.Duration // from when a key is free to its next delivery; -1: none
+	KeySharedUnblockingInterval                           time.Duration // from a hash's draining to its next delivery; -1: none
 
 	DelayedDeliveryDisabled bool          // delayedDeliveryEnabled=false: messages are delivered at once
-	DelayedDeliveryTickTime time.Duration // delayed messages are looked after at whole ticks, unless…
+	DelayedDeliveryTickTime time.Duration // delayed messages are checked at whole ticks, unless…
 	DelayedDeliveryStrict   bool          // …isDelayedDeliveryDeliverAtTimeStrict
 
-	AppendBrokerTimestamp bool // entries are stored with the broker's time, which seeks by time go by
+	AppendBrokerTimestamp bool // entries are stored with the broker's time, which seeks by time then use
 	AppendIndex           bool // entries are stored with the index of their last message in the topic
 
 	BrokerDeduplicationEnabled                   bool
 	BrokerDeduplicationEntriesInterval           int           // entries between two snapshots
 	BrokerDeduplicationSnapshotInterval          time.Duration // time between two snapshots when there were new entries
 	BrokerDeduplicationMaxNumberOfProducers      int           // most producers in a snapshot
-	BrokerDeduplicationProducerInactivityTimeout time.Duration // after which a producer that is gone is forgotten
+	BrokerDeduplicationProducerInactivityTimeout time.Duration // until a disconnected producer is forgotten
 
 	MaxProducersPerTopic        int // 0: no limit, as below
 	MaxConsumersPerTopic        int // of all subscriptions together

@@ -8,10 +8,10 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// pendingSet is what a consumer has not acknowledged. The zero value is empty.
+// pendingSet holds a consumer's unacknowledged entries, Pulsar's pending acks. The zero value is empty.
 //
-// Most entries are delivered in order and acknowledged in about that order. They stand in a sorted list, where both touch memory
-// that the last ones touched; in a map each is a miss of the CPU's caches.
+// Most entries are delivered in order and acknowledged in about that order. They are kept in a sorted list, where consecutive
+// operations touch neighbouring memory; in a map each would miss the CPU's caches.
 type pendingSet struct {
 	list   []pendingItem                    // ascending
 	head   int                              // list[:head] is deleted
@@ -26,7 +26,7 @@ type pendingItem struct {
 
 // pendingEntry is an entry that was delivered and is not acknowledged.
 type pendingEntry struct {
-	messages int32 // left in it
+	messages int32 // unacknowledged ones; -1: deleted
 	hash     keyHash
 }
 
@@ -97,7 +97,7 @@ func (s *pendingSet) delete(p ledger.Position) {
 
 func (s *pendingSet) clear() { *s = pendingSet{} }
 
-// all are the entries in any order. The set must not change meanwhile.
+// all yields the entries in any order. The set must not change meanwhile.
 func (s *pendingSet) all() iter.Seq2[ledger.Position, pendingEntry] {
 	return func(yield func(ledger.Position, pendingEntry) bool) {
 		for _, item := range s.list[s.head:] {
@@ -109,7 +109,7 @@ func (s *pendingSet) all() iter.Seq2[ledger.Position, pendingEntry] {
 	}
 }
 
-// positions are those of all entries, in order.
+// positions returns the positions of all entries, sorted.
 func (s *pendingSet) positions() []ledger.Position {
 	ps := make([]ledger.Position, 0, s.len())
 	for p := range s.all() {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Why a producer is refused. After the first a client keeps its messages and tries again; after the second it fails them.
+// Errors of backlog quotas. After the first a client keeps its messages and retries; after the second it fails them.
 var (
 	ErrQuotaHolds   = errors.New("backlog quota exceeded, producers have to wait")
 	ErrQuotaRefuses = errors.New("backlog quota exceeded, producers are refused")

@@ -14,33 +14,31 @@ type MaxRate struct {
 
 func (r MaxRate) limits() bool { return r.Messages > 0 || r.Bytes > 0 }
 
-// RatesByName are the rates of single subscriptions.
+// RatesByName are the rates of individual subscriptions.
 type RatesByName map[string]MaxRate
 
 const (
-	// rateSlice is how much of a second's tokens whoever has to wait waits for. Less would be more wake-ups, not more
-	// precision: what gathers meanwhile is not lost.
+	// rateSlice is the time whose tokens a throttled caller waits for. Less would add wake-ups but no precision,
+	// because tokens that accumulate meanwhile are not lost.
 	rateSlice = 10 * time.Millisecond
-	// maxRateDebt is how long it takes at most to earn what was spent in advance, if no period is longer. Counts are what clients say; a wrong one
-	// must not stop a topic for days.
+	// maxRateDebt is the longest time to pay off a debt, unless the period is longer. Message counts come from clients,
+	// and a wrong one must not stop a topic for days.
 	maxRateDebt = time.Minute
 )
 
-// RateLimit is a token bucket for messages and one for bytes, each holding the tokens of one period at most. Something
-// may pass while there is any token, whatever its size, and takes what it costs; so a bucket may be in debt. The zero
-// value limits nothing.
+// RateLimit is a token bucket for messages and one for bytes, each holding at most one period's tokens. While there is any
+// token, a batch of any size may pass and takes its full cost, so a bucket may be in debt. The zero value limits nothing.
 //
-// Any goroutine, without locks; but Set is for one at a time, and the first one comes before everything else.
+// Any goroutine, without locks. But calls of Set must not overlap, and the first must precede all other calls.
 type RateLimit struct{ messages, bytes bucket }
 
-// Set changes the rate. A bucket that is new is full; others keep their tokens and debts, as far as a bucket of the new rate
-// may have them.
+// Set changes the rate. A new bucket starts full; an existing one keeps its tokens or debt, capped by the new rate.
 func (l *RateLimit) Set(r MaxRate, now time.Time) {
 	l.messages.set(r.Messages, r.Period, l.messages.tokens(now), now)
 	l.bytes.set(r.Bytes, r.Period, l.bytes.tokens(now), now)
 }
 
-// change is Set for a limit whose new buckets have only one slice to begin with.
+// change is Set, except that a new bucket starts with one slice of tokens.
 func (l *RateLimit) change(r MaxRate, now time.Time) {
 	l.messages.change(r.Messages, r.Period, now)
 	l.bytes.change(r.Bytes, r.Period, now)
@@ -56,27 +54,27 @@ func (l *RateLimit) Left(now time.Time) (messages, bytes float64) {
 	return l.messages.tokens(now), l.bytes.tokens(now)
 }
 
-// Affordable reports that something may pass.
+// Affordable reports that both buckets have tokens.
 func (l *RateLimit) Affordable(now time.Time) bool {
 	messages, bytes := l.Left(now)
 	return messages > 0 && bytes > 0
 }
 
-// Spend takes tokens, if need be in advance.
+// Spend takes tokens, going into debt if necessary.
 func (l *RateLimit) Spend(messages, bytes int64, now time.Time) {
 	l.messages.spend(float64(messages), now)
 	l.bytes.spend(float64(bytes), now)
 }
 
-// Wait returns the time until a slice of tokens has gathered, of each kind.
+// Wait returns the time until both buckets have a slice of tokens.
 func (l *RateLimit) Wait(now time.Time) time.Duration {
 	return max(l.messages.wait(now), l.bytes.wait(now))
 }
 
-// bucket stands for its tokens by the time at which it had none, or will have paid its debt. So it fills by itself, and
-// to spend is one atomic operation.
+// bucket stores not its tokens but the time at which it was empty, or will have paid its debt. So it refills without a
+// timer, and spending is one atomic operation.
 type bucket struct {
-	base   time.Time    // of empty, with its monotonic reading; set once
+	base   time.Time    // origin of empty, with a monotonic reading; set once
 	rate   atomic.Int64 // tokens per period; 0: no limit
 	period atomic.Int64 // ns; 0: a second
 	empty  atomic.Int64 // ns since base
@@ -90,7 +88,7 @@ func (b *bucket) perSecond() float64 { return float64(b.rate.Load()) / b.span().
 // sliceTokens is the tokens of rateSlice, at least one.
 func sliceTokens(rate float64) float64 { return max(1, rate*rateSlice.Seconds()) }
 
-// timeToEarn returns the time in which tokens come in, rounded up.
+// timeToEarn returns the time in which tokens accumulate, rounded up.
 func timeToEarn(tokens, rate float64) time.Duration {
 	const longest = math.MaxInt64 / 4
 	return time.Duration(max(-longest, min(math.Ceil(tokens/rate*float64(time.Second)), longest)))
@@ -142,8 +140,7 @@ func (b *bucket) spend(n float64, now time.Time) {
 	}
 }
 
-// reserve takes what there is, at least a slice; wait says when it may be used. Those who reserve one after the other wait
-// one after the other.
+// reserve takes all tokens, and at least a slice; wait says when they may be used. Successive callers wait in turn.
 func (b *bucket) reserve(now time.Time) (tokens float64, wait time.Duration) {
 	rate := b.perSecond()
 	if rate == 0 {

@@ -1,9 +1,9 @@
 package topic
 
-// Reason names in a word why a subscription's backlog does not move. Those of limits are the settings'.
+// Reason says in a word why a subscription's backlog does not shrink. The reasons for limits have the settings' names.
 type Reason string
 
-// The reasons, in the order in which they are looked for. No reason: messages are being delivered, or there are none.
+// The reasons, in the order in which they are checked. No reason: messages are being delivered, or there are none.
 const (
 	ReasonClosed              Reason = "closed"
 	ReasonNoConsumers         Reason = "noConsumers"
@@ -45,7 +45,7 @@ func (r Reason) Text() string {
 	}[r]
 }
 
-// blockedReason is the reason for which no read is to be started; none when one is under way or wanted.
+// blockedReason says why no read can start; "" if one is in flight or wanted.
 func (d *dispatcher) blockedReason() Reason {
 	switch {
 	case d.closed:
@@ -88,8 +88,7 @@ func noDemandReason(consumers []*Consumer, active *Consumer) Reason {
 	return reason
 }
 
-// whyIdle is why the backlog does not move, for people: a read that waits for new messages is no progress for those that
-// wait here.
+// whyIdle is the reason that stats show. Unlike blockedReason, it also explains a backlog while a read waits for new entries.
 func (d *dispatcher) whyIdle() Reason {
 	switch why := d.blockedReason(); {
 	case d.closed || d.cursor.Backlog() == 0:
@@ -111,12 +110,12 @@ func (d *dispatcher) whyIdle() Reason {
 	return ReasonUnacked
 }
 
-// waitReason says of entries that wait for their keys what most of them wait for.
+// waitReason says what most of the waiting entries wait for.
 func (k *keyDispatcher) waitReason() Reason {
 	draining := 0
-	k.states.each(func(h keyHash, has keyState) {
-		if has.queue != nil && has.pending > 0 && has.holder != k.spans.owner(h) {
-			draining += has.queue.waiting
+	k.states.each(func(h keyHash, state keyState) {
+		if state.queue != nil && state.pending > 0 && state.holder != k.spans.owner(h) {
+			draining += state.queue.waiting
 		}
 	})
 	if 2*draining >= k.waiting.len() {

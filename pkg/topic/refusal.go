@@ -1,7 +1,7 @@
 package topic
 
-// Refusal is why a policy does not let a message be stored; 0: it does. The message still passes through Publish, because
-// clients take an error only after the receipts of the messages before it.
+// Refusal is the reason why a policy rejects a message; 0: none. The message still passes through Publish, because clients
+// accept an error only after the receipts of the earlier messages.
 type Refusal uint8
 
 // The refusals.

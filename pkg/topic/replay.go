@@ -2,11 +2,10 @@ package topic
 
 import "geminga/pkg/ledger"
 
-// replaySet holds the positions that have to be delivered again and gives them back in order.
+// replaySet holds the positions that have to be read again, and returns them in order.
 //
-// members is the truth; heap orders it and may hold positions that are no members any more (removed ones), which are
-// skipped when they surface. A position that was removed and added again may be in the heap twice; the second one is
-// skipped because the first one took the member away. When most of the heap is dead it is rebuilt.
+// members is authoritative. heap orders it and may also contain removed positions and duplicates, which are skipped when
+// they reach the top. It is rebuilt when most of it is such garbage.
 type replaySet struct {
 	members map[ledger.Position]struct{}
 	heap    positionHeap
@@ -19,7 +18,7 @@ func (s *replaySet) has(p ledger.Position) bool {
 	return ok
 }
 
-// hasBefore reports that a position in front of p is a member. A nil set has none.
+// hasBefore reports that the set has a position before p. s may be nil.
 func (s *replaySet) hasBefore(p ledger.Position) bool {
 	if s == nil || len(s.members) == 0 {
 		return false
@@ -87,7 +86,7 @@ func (s *replaySet) rebuild() {
 	s.heap.order()
 }
 
-// positionHeap has its least position first.
+// positionHeap is a min-heap.
 type positionHeap []ledger.Position
 
 func (h *positionHeap) push(p ledger.Position) {
@@ -131,7 +130,7 @@ func (h positionHeap) sink(i int) {
 	}
 }
 
-// order makes a heap of positions in any order.
+// order establishes the heap property.
 func (h positionHeap) order() {
 	for i := len(h)/2 - 1; i >= 0; i-- {
 		h.sink(i)

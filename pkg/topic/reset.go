@@ -7,24 +7,24 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// What administrators change in a subscription. Every done comes on the topic's executor, when the change is stored.
+// These are the administrator's changes of a cursor. Every done runs on the topic's executor, when the change is stored.
 
-// Place is an entry, or a message of a batch, as the border of a request.
+// Place is an entry, or a message of a batch, at which a request starts or ends.
 type Place struct {
 	Position   ledger.Position
 	BatchIndex int32 // negative: the whole entry
 	Excluded   bool
 }
 
-// findBoundary finds the border in front of a place, or behind it: the entry that follows, and how many of its messages lie
-// before the border.
-func (t *Topic) findBoundary(at Place, behind bool, done func(p ledger.Position, passed, of int32), failed func(error)) {
+// findBoundary finds the boundary before a place, or after it. done gets the entry that follows the boundary, how many of
+// its messages lie before the boundary, and how many it has.
+func (t *Topic) findBoundary(at Place, after bool, done func(p ledger.Position, passed, of int32), failed func(error)) {
 	p, next := at.Position, at.Position
 	if p != ledger.Latest {
 		next.Entry++
 	}
 	cut := func(index, of int32) {
-		if index = min(index, of-1); behind {
+		if index = min(index, of-1); after {
 			index++
 		}
 		if index == of {
@@ -48,10 +48,10 @@ func (t *Topic) findBoundary(at Place, behind bool, done func(p ledger.Position,
 	})
 }
 
-// maxResetBatch is the largest batch that a reset may point into; a larger one comes as a whole.
+// maxResetBatch is the largest batch that a reset may point into; a larger one is redelivered whole.
 const maxResetBatch = 1 << 17
 
-// Reset is Consumer.Seek for an administrator: the message at the place comes next or, if it is excluded, the one behind.
+// Reset is Consumer.Seek for an administrator. Delivery continues at the place, or after it if it is excluded.
 func (t *Topic) Reset(name string, at Place, done func(error)) {
 	t.findBoundary(at, at.Excluded, func(p ledger.Position, passed, of int32) {
 		var unacked ackSet
@@ -76,7 +76,7 @@ func (t *Topic) ResetToTime(name string, millis int64, done func(error)) {
 	})
 }
 
-// ExpireTo skips the messages up to a place, and that one unless it is excluded. A batch goes only as a whole.
+// ExpireTo skips the messages up to a place, including it unless it is excluded. It skips only whole batches.
 func (t *Topic) ExpireTo(name string, at Place, done func(error)) {
 	t.findBoundary(at, !at.Excluded, func(p ledger.Position, _, _ int32) {
 		t.subs.forNamed(name, func(s *subscription, done func(error)) {
@@ -91,20 +91,4 @@ func (t *Topic) ExpireTo(name string, at Place, done func(error)) {
 			s.expireTo(to, done)
 		}, done)
 	}, done)
-}
-
-// SubscriptionProperties tells those of a subscription, which are not to be changed.
-func (t *Topic) SubscriptionProperties(name string, done func(map[string]string, error)) {
-	collectOne(&t.subs, name, func(s *subscription, done func(map[string]string, error)) { done(s.properties, nil) }, done)
-}
-
-// SetSubscriptionProperties replaces all properties of a subscription.
-func (t *Topic) SetSubscriptionProperties(name string, properties map[string]string, done func(error)) {
-	collectOne(&t.subs, name, func(s *subscription, done func(struct{}, error)) {
-		if s.properties = properties; s.managed == nil {
-			done(struct{}{}, nil)
-			return
-		}
-		s.managed.SetProperties(properties, func(err error) { done(struct{}{}, err) })
-	}, func(_ struct{}, err error) { done(err) })
 }

@@ -45,7 +45,7 @@ func TestDispatchScripts(t *testing.T) {
 //	redeliver c=<name> [<entry>…]
 //	seek c=<name> <entry> closes all consumers
 //	close c=<name>        block c=<name>       resume c=<name>
-//	hold                  reads stay under way until…
+//	hold                  reads stay in progress until…
 //	complete              …now
 //	fail n=<reads>        advance d=<duration>
 //	state

@@ -9,13 +9,13 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// seekGrace is how long a non-durable subscription that was moved waits for its consumers to come back.
+// seekGrace is how long a non-durable subscription waits for its consumers to reconnect after a seek.
 const seekGrace = time.Minute
 
-// Seek moves the consumer's subscription: p is the next entry to be delivered, everything behind it is delivered again,
-// acknowledged or not. ledger.Earliest and ledger.Latest are the first entry and behind the last one. All consumers are
-// closed, this one too: their clients subscribe again. done comes on the subscription's executor, when the new place is
-// durable. Consumers that come back earlier wait for that: on the answer to a seek, clients drop what they have received.
+// Seek moves the consumer's subscription: p is delivered next, and then everything after it, acknowledged or not.
+// ledger.Earliest is the first entry, ledger.Latest the end of the log. All consumers are closed, this one too, and their
+// clients subscribe again. done runs on the subscription's executor when the new position is durable. Consumers that
+// reconnect earlier wait for that, because clients drop what they have received when the seek is answered.
 func (c *Consumer) Seek(p ledger.Position, done func(error)) {
 	s := c.sub
 	s.exec.AssertCurrent()
@@ -30,7 +30,7 @@ func (c *Consumer) Seek(p ledger.Position, done func(error)) {
 	s.seek(p, nil, done)
 }
 
-// seek moves the subscription to an entry or, with unacked, to those messages of it.
+// seek moves the subscription to an entry or, if unacked is not nil, to those messages of it.
 func (s *subscription) seek(p ledger.Position, unacked ackSet, done func(error)) {
 	switch {
 	case s.ended:
@@ -68,7 +68,7 @@ func (s *subscription) seek(p ledger.Position, unacked ackSet, done func(error))
 	s.dispatcher.check()
 }
 
-// endUnlessReconnected ends a subscription that would not outlive its last consumer, if none has come when seekGrace is over.
+// endUnlessReconnected ends a non-durable subscription if it has no consumer after seekGrace.
 func (s *subscription) endUnlessReconnected() {
 	s.seeks++
 	seek := s.seeks

@@ -10,16 +10,16 @@ import (
 	"geminga/pkg/managedledger"
 )
 
-// Producers' clocks differ, so publish times need not ascend. A seek finds the first message at or after its time as long as no
-// message follows one that is later by more than seekDisorder, and in any order in a topic of up to seekScan entries.
-// With clocks that differ by more, AppendBrokerTimestamp gives all entries one clock.
+// Producers' clocks differ, so publish times need not ascend. A seek finds the first message at or after its time if times
+// are out of order by at most seekDisorder, or if the topic has at most seekScan entries. For clocks that differ by more,
+// AppendBrokerTimestamp gives all entries the broker's clock.
 const (
 	seekDisorder = 10 * 60 * 1000 // ms
 	seekScan     = 10_000         // entries
 )
 
-// SeekTime moves the consumer's subscription to the first entry that was published at the time (ms since 1970) or after
-// it, as Seek does; behind the last one if there is none. Consumers stay until the place is found.
+// SeekTime is Seek to the first entry published at or after a time (ms since 1970), or to the end of the log. Consumers stay
+// connected during the search.
 func (c *Consumer) SeekTime(millis uint64, done func(error)) { c.seekTime(millis, seekScan, done) }
 
 func (c *Consumer) seekTime(millis uint64, scan int64, done func(error)) {

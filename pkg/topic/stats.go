@@ -18,14 +18,14 @@ type StatsOptions struct {
 	NoPublishers, NoConsumers bool
 	NoBacklogSize             bool // of subscriptions: -1
 	EarliestTime              bool // of backlogs; waits for the storage, however long it takes
-	// Brief leaves out what no metric needs and takes time: texts, properties, hashes of keys, sizes of ranges.
+	// Brief leaves out the costly parts that no metric needs: texts, properties, key hashes, sizes of ranges.
 	Brief bool
 }
 
-// Stats is StatsWith the usual parts.
+// Stats is StatsWith with the default options.
 func (t *Topic) Stats(done func(Stats)) { t.StatsWith(StatsOptions{}, func(st *Stats) { done(*st) }) }
 
-// StatsWith gathers figures from the topic and its subscriptions. done on the topic's executor.
+// StatsWith collects the stats of the topic and its subscriptions. done runs on the topic's executor.
 func (t *Topic) StatsWith(o StatsOptions, done func(*Stats)) {
 	t.exec.AssertCurrent()
 	now := time.Now()
@@ -88,11 +88,11 @@ func (b *backlogMonitor) stats(st *Stats) {
 	st.OldestBacklogMessageAgeSeconds = -1
 }
 
-// LedgerStats is Stats.Ledger alone, at once.
+// LedgerStats returns only Stats.Ledger, without waiting for the subscriptions.
 func (t *Topic) LedgerStats() managedledger.Stats { return t.log.Stats() }
 
-// RecallLastPublish reads the last entry for Stats.LastPublishTimeStamp, unless that is known or being read. done on the
-// topic's executor.
+// RecallLastPublish reads the last entry for Stats.LastPublishTimeStamp, unless that is known or being read. done runs on
+// the topic's executor.
 func (t *Topic) RecallLastPublish(done func()) {
 	c, last := &t.publisher.counts, t.log.LastConfirmed()
 	if c.lastPublish != 0 || c.readingLast || last.Entry == ledger.NoEntry || t.ready() != nil {
@@ -118,7 +118,7 @@ func (st *Stats) add(name string, s *SubscriptionStats) {
 	st.MsgDelayed += s.MsgDelayed
 	st.ConsumerCount += s.ConsumerCount
 	st.IndexStats.merge(&s.IndexStats)
-	if !s.IsDurable { // a reader keeps nothing from being deleted
+	if !s.IsDurable { // a reader retains no messages
 		return
 	}
 	st.BacklogSize = max(st.BacklogSize, s.BacklogSize)
@@ -233,7 +233,7 @@ func (t *backlogTracker) stats(st *SubscriptionStats, now time.Time) {
 	st.LastExpireTimestamp = millis(t.lastExpired)
 }
 
-// stats adds how the keys are shared. Consumers in st are in the order of cs.
+// stats adds the hash ranges and draining hashes. st.Consumers is in the order of cs.
 func (k *keyDispatcher) stats(st *SubscriptionStats, cs []*Consumer) {
 	st.KeySharedMode = "AUTO_SPLIT"
 	if k.policy.Sticky {
@@ -241,15 +241,15 @@ func (k *keyDispatcher) stats(st *SubscriptionStats, cs []*Consumer) {
 	}
 	st.AllowOutOfOrderDelivery, st.DrainingHashesClearedTotal = k.policy.OutOfOrder, k.cleared
 	draining := map[*Consumer][]DrainingHash{}
-	k.states.each(func(h keyHash, has keyState) {
-		if has.pending == 0 || k.spans.owner(h) == has.holder {
+	k.states.each(func(h keyHash, state keyState) {
+		if state.pending == 0 || k.spans.owner(h) == state.holder {
 			return
 		}
-		d := DrainingHash{Hash: int(h), UnackMsgs: int(has.pending)}
-		if has.queue != nil {
-			d.BlockedAttempts = has.queue.waiting
+		d := DrainingHash{Hash: int(h), UnackMsgs: int(state.pending)}
+		if state.queue != nil {
+			d.BlockedAttempts = state.queue.waiting
 		}
-		draining[has.holder] = append(draining[has.holder], d)
+		draining[state.holder] = append(draining[state.holder], d)
 		st.DrainingHashesCount++
 		st.DrainingHashesUnackedMessages += d.UnackMsgs
 	})
@@ -267,7 +267,7 @@ func (k *keyDispatcher) stats(st *SubscriptionStats, cs []*Consumer) {
 	}
 }
 
-// Stats returns the consumer's figures and the brief ones of its subscription.
+// Stats returns the consumer's stats and the brief ones of its subscription.
 func (c *Consumer) Stats() (ConsumerStats, *SubscriptionStats) {
 	c.sub.exec.AssertCurrent()
 	now := time.Now()
@@ -290,7 +290,7 @@ func (c *Consumer) stats(now time.Time) ConsumerStats {
 	}
 }
 
-// copyOf is never nil, which would be null in JSON.
+// copyOf never returns nil, which would be null in JSON.
 func copyOf(m map[string]string) map[string]string { return maps.Collect(maps.All(m)) }
 
 func timeText(millis int64) string { return time.UnixMilli(millis).UTC().Format(time.RFC3339Nano) }

@@ -49,7 +49,7 @@ func (st *Stats) Merge(p *Stats) {
 	}
 }
 
-// earlier returns the earlier of two times, of which those up to 0 stand for none.
+// earlier returns the earlier of two times; 0 or less means none.
 func earlier(a, b int64) int64 {
 	if a <= 0 || b <= 0 {
 		return max(a, b)
@@ -57,8 +57,8 @@ func earlier(a, b int64) int64 {
 	return min(a, b)
 }
 
-// mergeClients pairs the producers or consumers of a partition with those of the sum: by name, and the others in order,
-// because a client that gives no name gets another one for each partition.
+// mergeClients pairs the producers or consumers of a partition with those of the sum: by name, and the rest in order, because
+// a client without a name gets a different one on each partition.
 func mergeClients[T any](sum, more []T, name func(*T) string, merge func(into, from *T)) []T {
 	byName, paired := map[string][]int{}, make([]bool, len(sum))
 	for i := range sum {

@@ -52,14 +52,14 @@ type Stats struct {
 	EvictionsByTime int64                   `json:"-"`
 }
 
-// IndexStats tell what subscriptions remember beside their position.
+// IndexStats measure what subscriptions keep besides their mark-delete position.
 type IndexStats struct {
 	NonContiguousDeletedMessagesRanges               int `json:"nonContiguousDeletedMessagesRanges"`
 	NonContiguousDeletedMessagesRangesSerializedSize int `json:"nonContiguousDeletedMessagesRangesSerializedSize"`
 	DelayedMessageIndexSizeInBytes                   int `json:"delayedMessageIndexSizeInBytes"`
 }
 
-// PublisherStats are of one producer.
+// PublisherStats describe one producer.
 type PublisherStats struct {
 	AccessMode              string            `json:"accessMode"`
 	ProducerID              uint64            `json:"producerId"`
@@ -102,8 +102,8 @@ type DeliveryStats struct {
 	Redelivered int64  `json:"-"`
 }
 
-// SubscriptionStats are of one subscription. BlockedOn and WhyIdle are ours: why the backlog does not move, in a word and in
-// a sentence.
+// SubscriptionStats describe one subscription. BlockedOn and WhyIdle are Geminga's additions: why the backlog does not
+// shrink, in a word and in a sentence.
 type SubscriptionStats struct {
 	Type               string `json:"type"`
 	ActiveConsumerName string `json:"activeConsumerName,omitempty"`
@@ -145,7 +145,7 @@ type SubscriptionStats struct {
 	BacklogAge    int64                        `json:"-"` // s; -1: none, or not known
 }
 
-// ConsumerStats are of one consumer.
+// ConsumerStats describe one consumer.
 type ConsumerStats struct {
 	ConsumerName string `json:"consumerName"`
 	DeliveryStats
@@ -167,14 +167,14 @@ type ConsumerStats struct {
 	ConsumerID uint64 `json:"-"`
 }
 
-// DrainingHash is a hash that has moved to another consumer, which waits until this one has acknowledged what it has of it.
+// DrainingHash is a hash that has moved to another consumer, which waits until this one has acknowledged its messages.
 type DrainingHash struct {
 	Hash            int `json:"hash"`
 	UnackMsgs       int `json:"unackMsgs"`
 	BlockedAttempts int `json:"blockedAttempts"` // entries that wait
 }
 
-// unusedTopicStats are of Pulsar's features that Geminga lacks. They are zero, as in a Pulsar that does not use them.
+// unusedTopicStats belong to features of Pulsar that Geminga lacks. They are zero, as in a Pulsar that does not use them.
 type unusedTopicStats struct {
 	SystemTopicBytesInCounter   int64    `json:"systemTopicBytesInCounter"`
 	BytesOutInternalCounter     int64    `json:"bytesOutInternalCounter"`

@@ -193,3 +193,19 @@ func (t *Topic) Readers() (names []string) {
 	}
 	return names
 }
+
+// SubscriptionProperties gives done the properties of a subscription. It must not modify them.
+func (t *Topic) SubscriptionProperties(name string, done func(map[string]string, error)) {
+	collectOne(&t.subs, name, func(s *subscription, done func(map[string]string, error)) { done(s.properties, nil) }, done)
+}
+
+// SetSubscriptionProperties replaces all properties of a subscription.
+func (t *Topic) SetSubscriptionProperties(name string, properties map[string]string, done func(error)) {
+	collectOne(&t.subs, name, func(s *subscription, done func(struct{}, error)) {
+		if s.properties = properties; s.managed == nil {
+			done(struct{}{}, nil)
+			return
+		}
+		s.managed.SetProperties(properties, func(err error) { done(struct{}{}, err) })
+	}, func(_ struct{}, err error) { done(err) })
+}

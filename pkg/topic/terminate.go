@@ -6,7 +6,7 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// termination is a Terminate under way: messages in flight get their receipts, then the log stores that it has ended.
+// termination is a Terminate in progress: messages in flight get their receipts, then the log stores that it has ended.
 type termination struct {
 	waiting []func(ledger.Position, error)
 	storing bool

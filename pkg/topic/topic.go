@@ -46,6 +46,22 @@ func (s *NameSource) Next() string {
 	return s.prefix + "-" + strconv.FormatUint(s.next.Add(1), 10)
 }
 
+// messageLog is where a topic's messages go: a managed ledger, or a nonPersistentLog.
+type messageLog interface {
+	Add(ops []managedledger.Op)
+	LastConfirmed() ledger.Position // any goroutine
+	Exists(p ledger.Position) bool  // any goroutine
+	Hold(p ledger.Position)
+	Cursors() []string
+	OpenCursor(o managedledger.CursorOptions, done func(*managedledger.Cursor, error))
+	DeleteCursor(name string, done func(error))
+	Stats() managedledger.Stats
+	Terminated() bool
+	Terminate(done func())
+	Close(done func(error))
+	Delete(done func(error))
+}
+
 type topicState uint8
 
 const (

@@ -6,39 +6,37 @@ import (
 	"geminga/pkg/executor"
 )
 
-// UnackedLimit is what all Shared and Key_Shared subscriptions of a broker may have unacknowledged together
-// (maxUnackedMessagesPerBroker). From the limit on, subscriptions that have more than their share of it
-// (maxUnackedMessagesPerSubscriptionOnBrokerBlocked) read nothing new, until all together have half of the limit left, or
-// the subscription itself half of its share. Small ones go on. As each learns of the limit after its delivery, they go
-// beyond it by no more than what they were delivering then.
+// UnackedLimit is maxUnackedMessagesPerBroker, for all Shared and Key_Shared subscriptions together. At the limit, those
+// above their share (maxUnackedMessagesPerSubscriptionOnBrokerBlocked) stop reading new entries, until the sum falls to half
+// of the limit or their own count to half of the share. Smaller ones continue. A subscription checks after each delivery, so
+// the sum can exceed the limit by the deliveries in progress.
 //
-// Subscriptions live on many executors. They add what they deliver and take off what is acknowledged, once per batch, with
-// atomics; one that has to wait puts itself on a list, and whoever brings the sum down to the half posts a task to each.
+// Subscriptions run on many executors and update the sum with atomics, once per batch. A blocked one adds itself to a list.
+// The subscription that brings the sum down to half posts a task to each on the list.
 //
 //	free ──sum ≥ limit──▶ blocked ──sum ≤ limit/2──▶ free: all on the list are woken
 //
 // Any goroutine.
 type UnackedLimit struct {
-	limit, share atomic.Int64 // limit 0: none, and nobody is counted
+	limit, share atomic.Int64 // limit 0: none, and nothing is counted
 	sum          atomic.Int64
 	blocked      atomic.Bool
 	waiting      atomic.Pointer[unackedWaiter]
 }
 
 type unackedWaiter struct {
-	wake func() // posts
+	wake func() // posts a task
 	next *unackedWaiter
 }
 
-// NewUnackedLimit returns the limit that the options name.
+// NewUnackedLimit returns the limit that the options set.
 func NewUnackedLimit(o Options) *UnackedLimit {
 	l := &UnackedLimit{}
 	l.Set(o)
 	return l
 }
 
-// Set brings the limit of other options in force. Subscriptions count for a limit that is new from the next time on that
-// something happens to them, or Topic.Configure is called.
+// Set applies new options. If there was no limit before, a subscription is counted from its next activity or Topic.Configure.
 func (l *UnackedLimit) Set(o Options) {
 	o.EnsureDefaults()
 	limit := int64(o.MaxUnackedMessagesPerBroker)
@@ -50,10 +48,10 @@ func (l *UnackedLimit) Set(o Options) {
 	l.add(0)
 }
 
-// add counts n more, or fewer.
+// add changes the sum by n, which may be negative.
 func (l *UnackedLimit) add(n int64) {
 	l.sum.Add(n)
-	for { // until state and sum agree: others add, and change the state, at the same time
+	for { // until state and sum agree: other goroutines change both concurrently
 		limit, sum, blocked := l.limit.Load(), l.sum.Load(), l.blocked.Load()
 		switch {
 		case limit > 0 && sum >= limit && !blocked:

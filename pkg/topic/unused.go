@@ -2,17 +2,16 @@ package topic
 
 import "time"
 
-// usage is what a topic knows about being used, for UnusedFor.
+// usage is the state of UnusedFor.
 type usage struct {
-	count uint64    // of those who came
-	since time.Time // of the first look that found nobody; zero: the last one found somebody
-	seen  uint64    // count at that look
+	count uint64    // requests for a producer, consumer or subscription
+	since time.Time // of the first call that found the topic unused; zero: the last call found it in use
+	seen  uint64    // count at that call
 }
 
-// UnusedFor tells for how long nobody has used the topic, as far as calls of this method have seen: the time since the
-// first of them that found it unused, with nobody since then; 0 when it is in use. A topic is unused when it has no
-// producers, no consumers and no subscriptions; with caughtUp, subscriptions that have no backlog do not count. done comes on
-// the topic's executor: what it does at once is done before anybody can come.
+// UnusedFor gives done the time since the first call of an unbroken series that found the topic unused; 0 if it is in use.
+// A topic is unused without producers, consumers and subscriptions; with caughtUp, subscriptions without a backlog do not
+// count. done runs on the topic's executor, so no client can connect before it returns.
 func (t *Topic) UnusedFor(caughtUp bool, done func(time.Duration)) {
 	t.exec.AssertCurrent()
 	u := &t.usage
@@ -21,13 +20,13 @@ func (t *Topic) UnusedFor(caughtUp bool, done func(time.Duration)) {
 		done(0)
 		return
 	}
-	came, waiting, backlog := u.count, 1, int64(0)
+	count, waiting, backlog := u.count, 1, int64(0)
 	finish := func() {
 		if waiting--; waiting > 0 {
 			return
 		}
 		now := time.Now()
-		if backlog > 0 || u.count != came || !t.Idle() || t.state != running {
+		if backlog > 0 || u.count != count || !t.Idle() || t.state != running {
 			u.since = time.Time{}
 			done(0)
 			return

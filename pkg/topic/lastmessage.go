@@ -2,14 +2,14 @@ package topic
 
 import "geminga/pkg/ledger"
 
-// LastMessage is where a topic ends, and how far a subscription has acknowledged.
+// LastMessage is the id of a topic's last message, with a subscription's mark-delete position.
 type LastMessage struct {
 	Position    ledger.Position // Entry is ledger.NoEntry when the topic is empty
 	BatchIndex  int32           // of the last message in the entry; -1 when it is not a batch
 	MarkDeleted ledger.Position
 }
 
-// LastMessage tells where the topic ends. On the consumer's executor; done on the topic's.
+// LastMessage finds the last message that the consumer can read. It runs on the consumer's executor, done runs on the topic's.
 func (c *Consumer) LastMessage(done func(LastMessage, error)) {
 	c.sub.exec.AssertCurrent()
 	if c.sub.ended {
@@ -31,7 +31,7 @@ func (c *Consumer) LastMessage(done func(LastMessage, error)) {
 	})
 }
 
-// LastMessage tells where the topic ends. done on the topic's executor.
+// LastMessage finds the topic's last message. done runs on the topic's executor.
 func (t *Topic) LastMessage(done func(LastMessage, error)) {
 	if err := t.ready(); err != nil {
 		done(LastMessage{}, err)
@@ -48,8 +48,18 @@ func (t *Topic) LastMessage(done func(LastMessage, error)) {
 	}
 }
 
-// readLast reads the last entry of what an earlier owner has stored.
+// readLast reads a last entry that an earlier owner stored.
 func (t *Topic) readLast(last ledger.Position, done func(LastMessage, error)) {
 	m := LastMessage{Position: last, BatchIndex: -1}
 	t.inspectEntry(last, func(payload []byte) { m.BatchIndex = lastBatchIndex(payload) }, func(err error) { done(m, err) })
+}
+
+// lastCompacted returns the last message for a consumer that reads compacted, if that message is in the compacted ledger.
+func (c *Consumer) lastCompacted() (LastMessage, bool) {
+	if m := c.sub.topic.managed; c.readCompacted && m != nil {
+		if kept := m.Compacted(); kept != nil && !kept.Horizon.Less(m.LastConfirmed()) {
+			return LastMessage{Position: kept.Last, BatchIndex: kept.LastIndex}, true
+		}
+	}
+	return LastMessage{}, false
 }

@@ -6,9 +6,7 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// This file is about what a Key_Shared dispatcher reads next: entries that waited, and how far it looks ahead.
-
-// deliverable reports that entries wait which a consumer can take.
+// deliverable reports that a consumer can take a waiting entry.
 func (k *keyDispatcher) deliverable(cs []*Consumer) bool {
 	for _, c := range cs {
 		if k.nextQueue(c) != nil && c.ready() {
@@ -18,8 +16,8 @@ func (k *keyDispatcher) deliverable(cs []*Consumer) bool {
 	return false
 }
 
-// takeForReplay moves up to limit entries that consumers can take from waiting to being read again, and appends their positions
-// to dst in order.
+// takeForReplay starts a replay of up to limit waiting entries that consumers can take. It appends their positions to dst,
+// in order.
 func (k *keyDispatcher) takeForReplay(dst []ledger.Position, cs []*Consumer, limit int) []ledger.Position {
 	k.replaying = k.replaying[:0]
 	for i := range cs {
@@ -54,10 +52,10 @@ func (k *keyDispatcher) takeFrom(q *keyQueue, n int) {
 	for ; n > 0 && q.waiting > 0; n-- {
 		p := k.oldest(q)
 		q.heap.pop()
-		it, _ := k.waiting.remove(p)
+		info, _ := k.waiting.remove(p)
 		q.waiting--
 		q.replaying++
-		k.replaying = append(k.replaying, replayEntry{p, it})
+		k.replaying = append(k.replaying, replayEntry{p, info})
 	}
 }
 
@@ -74,7 +72,7 @@ func (k *keyDispatcher) endReplay() []replayEntry {
 	return ended
 }
 
-// lookAheadFull reports that so many entries wait that nothing new is to be read.
+// lookAheadFull reports that too many entries wait to read new ones.
 func (k *keyDispatcher) lookAheadFull(consumers int) bool {
 	limit := lookAheadLimit(k.opts, consumers)
 	return limit > 0 && k.waiting.len() >= limit
@@ -89,7 +87,7 @@ func lookAheadLimit(o *Options, consumers int) int {
 	return limit
 }
 
-// minLimit returns the smaller one of two limits, of which those below 1 are none.
+// minLimit returns the smaller of two limits; below 1 means no limit.
 func minLimit(a, b int) int {
 	switch {
 	case a <= 0:
