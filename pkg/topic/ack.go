@@ -158,15 +158,22 @@ func (s *subscription) ackCumulative(c *Consumer, p ledger.Position, r *AckReque
 // removeAcked forgets an entry that c has acknowledged, and returns how many messages that acknowledges.
 func (d *dispatcher) removeAcked(c *Consumer, p ledger.Position) int64 {
 	d.redeliveries.remove(p)
-	owner, e := d.ownerOf(c, p)
-	if owner == nil { // it may wait for redelivery
+	if d.singleActive() {
 		d.replay.remove(p)
-		if d.keys != nil {
-			d.keys.remove(p)
-		}
 		return 1
 	}
-	owner.pending.delete(p)
+	owner := c
+	e, ok := c.pending.remove(p)
+	if !ok {
+		if owner, e = d.ownerOf(c, p); owner == nil { // it may wait for redelivery
+			d.replay.remove(p)
+			if d.keys != nil {
+				d.keys.remove(p)
+			}
+			return 1
+		}
+		owner.pending.remove(p)
+	}
 	d.unacked.subtract(owner, int64(e.messages))
 	if d.keys != nil {
 		d.keys.release(e.hash)

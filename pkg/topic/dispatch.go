@@ -186,9 +186,10 @@ func knownInfo(known []replayEntry, p ledger.Position) (info entryInfo, rest []r
 // inspect parses an entry's metadata. A malformed entry counts as one message: it is delivered as it is, and the client
 // reports it.
 func (d *dispatcher) inspect(payload []byte) entryInfo {
+	var section protocol.Section
 	var md protocol.Metadata
 	info := entryInfo{messages: 1}
-	parsed := parseMetadata(payload, &md)
+	parsed := section.Parse(payload) == nil && md.Parse(section.Metadata) == nil // parseMetadata, without its call
 	if parsed {
 		info.messages, info.deliverAt, info.chunked = max(1, md.NumMessages), md.DeliverAt, md.Chunks > 1
 	}

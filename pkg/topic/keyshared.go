@@ -172,9 +172,7 @@ func (k *keyDispatcher) choose(p ledger.Position, h keyHash) *Consumer {
 // hold counts an entry as pending at a consumer.
 func (k *keyDispatcher) hold(c *Consumer, h keyHash) {
 	if !k.policy.OutOfOrder {
-		state := k.states.get(h)
-		state.holder, state.pending = c, state.pending+1
-		k.states.set(h, state)
+		k.states.hold(h, c)
 	}
 }
 
@@ -184,20 +182,12 @@ func (k *keyDispatcher) release(h keyHash) {
 	if k.policy.OutOfOrder {
 		return
 	}
-	state := k.states.get(h)
-	if state.pending > 1 {
-		state.pending--
-		k.states.set(h, state)
-		return
-	}
-	k.states.set(h, keyState{queue: state.queue})
-	if q := state.queue; q == nil || q.waiting == 0 || q.scheduled {
+	holder, q := k.states.release(h)
+	if q == nil || q.waiting == 0 || q.scheduled {
 		return
 	}
 	k.cleared++
-	if state.holder != nil {
-		state.holder.counts.drained++
-	}
+	holder.counts.drained++
 	k.drained = append(k.drained, h)
 	if k.opts.KeySharedUnblockingInterval <= 0 {
 		k.scheduleDrained()

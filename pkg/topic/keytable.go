@@ -3,6 +3,7 @@ package topic
 import (
 	"math/bits"
 
+	"geminga/pkg/invariant"
 	"geminga/pkg/ledger"
 )
 
@@ -54,6 +55,35 @@ func (t *keyStates) set(h keyHash, s keyState) {
 		t.known[h/keysInPage]--
 	}
 	*old = s
+}
+
+// hold counts one more pending entry of a hash. It and release run for every message, so they update the state in place.
+func (t *keyStates) hold(h keyHash, c *Consumer) {
+	page := t.pages[h/keysInPage]
+	if page == nil {
+		page = new(keyPage)
+		t.pages[h/keysInPage] = page
+	}
+	s := &page.states[h%keysInPage]
+	if s.pending == 0 && s.queue == nil {
+		t.known[h/keysInPage]++
+	}
+	s.holder = c
+	s.pending++
+}
+
+// release undoes hold. If that was the last pending entry of a hash with a queue, it returns the holder and the queue.
+func (t *keyStates) release(h keyHash) (holder *Consumer, q *keyQueue) {
+	s := &t.pages[h/keysInPage].states[h%keysInPage]
+	invariant.Assert(s.pending > 0, "release of a hash without pending entries")
+	if s.pending--; s.pending > 0 {
+		return nil, nil
+	}
+	if s.queue == nil {
+		t.known[h/keysInPage]--
+	}
+	holder, s.holder = s.holder, nil
+	return holder, s.queue
 }
 
 // each calls f for every state that is not zero. f may set the state of that hash.

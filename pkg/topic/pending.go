@@ -79,12 +79,16 @@ func (s *pendingSet) set(p ledger.Position, e pendingEntry) {
 	}
 }
 
-func (s *pendingSet) delete(p ledger.Position) {
+// remove returns the entry that it removes, if there is one.
+func (s *pendingSet) remove(p ledger.Position) (e pendingEntry, ok bool) {
 	item := s.find(p)
 	if item == nil {
-		delete(s.late, p)
-		return
+		if e, ok = s.late[p]; ok {
+			delete(s.late, p)
+		}
+		return e, ok
 	}
+	e = item.pendingEntry
 	item.messages = -1
 	s.listed--
 	for s.head < len(s.list) && s.list[s.head].deleted() {
@@ -93,6 +97,7 @@ func (s *pendingSet) delete(p ledger.Position) {
 	if s.listed <= len(s.list)/3 {
 		s.list, s.head = slices.DeleteFunc(s.list, pendingItem.deleted), 0
 	}
+	return e, true
 }
 
 func (s *pendingSet) clear() { *s = pendingSet{} }

@@ -26,7 +26,10 @@ func TestPendingSetIsAMap(t *testing.T) {
 				s.set(p, e)
 				m[p] = e
 			case 2, 3:
-				s.delete(p)
+				want, has := m[p]
+				if got, ok := s.remove(p); got != want || ok != has {
+					t.Fatalf("removed %v with %v, %v, want %v, %v", p, got, ok, want, has)
+				}
 				delete(m, p)
 			case 4:
 				if rnd.IntN(300) == 0 {
@@ -43,7 +46,7 @@ func TestPendingSetIsAMap(t *testing.T) {
 			t.Fatal("it holds something else")
 		}
 		for p := range m {
-			s.delete(p)
+			s.remove(p)
 		}
 		if s.len() != 0 || len(s.list) > 0 {
 			t.Errorf("%d entries, %d items are left", s.len(), len(s.list))

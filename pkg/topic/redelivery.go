@@ -19,8 +19,7 @@ func (c *Consumer) Redeliver(positions []ledger.Position) {
 			positions = c.pending.positions()
 		}
 		for _, p := range positions {
-			if e, ok := c.pending.get(p); ok {
-				c.pending.delete(p)
+			if e, ok := c.pending.remove(p); ok {
 				d.unacked.subtract(c, int64(e.messages))
 				d.requeue(p, e)
 				d.redeliveries.increment(p)
