@@ -25,7 +25,7 @@ type backlogTracker struct {
 	log        *managedledger.ManagedLedger
 	cursor     *managedledger.Cursor
 	readQueues *sync.Map // *readQueue by executor
-	ended      bool      // the subscription has
+	ended      bool      // the subscription has ended
 
 	oldest       ledger.Position // the backlog's first entry when it was last read
 	oldestMillis int64           // its publish time; 0: none or unknown

@@ -69,56 +69,60 @@ func (t *Topic) lost(err error) {
 
 // advanceClose takes the next step of closing if it can. Everything that a step waits for calls it.
 func (t *Topic) advanceClose() {
-	switch t.state {
+	switch c := &t.closing; t.state {
 	case draining:
-		if !t.publisher.idle() && !t.closing.timedOut && t.closing.lost == nil {
-			return
+		if (t.publisher.idle() || c.timedOut || c.lost != nil) && t.subs.allOpen() {
+			t.closeParts()
 		}
-		if !t.subs.allOpen() {
-			return
-		}
-		t.closing.timer.Stop()
-		t.state = ending
-		t.termination.finish(ledger.Position{}, ErrNotReady)
-		t.publisher.abort()
-		t.producers.closeAll()
-		t.subs.closeAll(func(err error) {
-			if err != nil && t.closing.lost == nil {
-				t.closing.errs = append(t.closing.errs, err)
-			}
-		})
-		if t.dedup != nil && t.closing.lost == nil {
-			t.dedup.close(!t.closing.remove, t.advanceClose)
-		}
-		t.advanceClose()
 	case ending:
-		if len(t.subs.slots) > 0 || t.closing.closingLog || t.dedup != nil && t.dedup.writing {
-			return
+		if len(t.subs.slots) == 0 && !c.closingLog && (t.dedup == nil || !t.dedup.writing) {
+			t.closeLog()
 		}
-		t.closing.closingLog = true
-		end := t.log.Close
-		if t.closing.remove {
-			end = t.log.Delete
-		}
-		end(func(err error) {
-			t.state = ended
-			switch {
-			case t.closing.remove:
-				t.closing.errs = nil // what was not stored is gone anyway
-			case t.closing.lost != nil:
-				err = nil // there was nothing left to store
-			}
-			t.finishClose(errors.Join(append(t.closing.errs, err)...))
-		})
 	}
 }
 
-func (t *Topic) finishClose(err error) {
-	done := t.closing.done
-	t.closing.done = nil
-	for _, f := range done {
-		f(err)
+// closeParts closes producers and subscriptions, and stores the deduplication state.
+func (t *Topic) closeParts() {
+	c := &t.closing
+	c.timer.Stop()
+	t.state = ending
+	t.termination.finish(ledger.Position{}, ErrNotReady)
+	t.publisher.abort()
+	t.producers.closeAll()
+	t.subs.closeAll(func(err error) {
+		if err != nil && c.lost == nil {
+			c.errs = append(c.errs, err)
+		}
+	})
+	if t.dedup != nil && c.lost == nil {
+		t.dedup.close(!c.remove, t.advanceClose)
 	}
+	t.advanceClose()
+}
+
+// closeLog closes or deletes the log, and then answers the callers of Close.
+func (t *Topic) closeLog() {
+	c := &t.closing
+	c.closingLog = true
+	end := t.log.Close
+	if c.remove {
+		end = t.log.Delete
+	}
+	end(func(err error) {
+		t.state = ended
+		switch {
+		case c.remove:
+			c.errs = nil // what was not stored is gone anyway
+		case c.lost != nil:
+			err = nil // there was nothing left to store
+		}
+		err = errors.Join(append(c.errs, err)...)
+		waiting := c.done
+		c.done = nil
+		for _, done := range waiting {
+			done(err)
+		}
+	})
 }
 
 // untilClosed wraps done so that it is called once at most, with ErrNotReady if the topic closes first.

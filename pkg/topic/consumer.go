@@ -20,7 +20,7 @@ type Consumer struct {
 	Sink           Sink
 
 	sub           *subscription
-	dispatcher    *dispatcher // sub's
+	dispatcher    *dispatcher // of sub
 	closed        bool
 	confirmed     bool // its SUBSCRIBE was answered
 	notifiedEnd   bool // it was sent REACHED_END_OF_TOPIC

@@ -41,7 +41,7 @@ type dispatcher struct {
 	kind       SubType
 	consumers  []*Consumer // by priority level, then (Failover) name, then time of connection
 	closed     bool
-	terminated bool // the topic is
+	terminated bool // the topic takes no more messages
 
 	// Which consumer gets an entry.
 	active activeConsumer // Exclusive and Failover

@@ -118,21 +118,16 @@ func (d *dispatcher) dispatchOrDrop(entries []ledger.Entry) (dropped int64) {
 	return dropped
 }
 
-// LastConfirmed implements messageLog.
 func (l *nonPersistentLog) LastConfirmed() ledger.Position {
 	return ledger.Position{Entry: ledger.EntryID(l.next.Load()) - 1}
 }
 
-// Exists implements messageLog: there is nothing to be read.
 func (l *nonPersistentLog) Exists(ledger.Position) bool { return false }
 
-// Hold implements messageLog: nothing is kept.
 func (l *nonPersistentLog) Hold(ledger.Position) {}
 
-// Cursors implements messageLog.
 func (l *nonPersistentLog) Cursors() []string { return nil }
 
-// OpenCursor implements messageLog.
 func (l *nonPersistentLog) OpenCursor(o managedledger.CursorOptions, done func(*managedledger.Cursor, error)) {
 	o.Executor.PostFunc(func() { done(nil, errNonPersistent) })
 }
@@ -140,24 +135,19 @@ func (l *nonPersistentLog) OpenCursor(o managedledger.CursorOptions, done func(*
 // errNonPersistent fails requests that need stored messages.
 var errNonPersistent = fmt.Errorf("the topic is not persistent: %w", ErrNotAllowed)
 
-// DeleteCursor implements messageLog.
 func (l *nonPersistentLog) DeleteCursor(_ string, done func(error)) { l.later(done) }
 
-// Stats implements messageLog.
 func (l *nonPersistentLog) Stats() managedledger.Stats {
 	return managedledger.Stats{LastConfirmed: l.LastConfirmed()}
 }
 
-// Terminated implements messageLog.
 func (l *nonPersistentLog) Terminated() bool { return false }
 
-// Terminate implements messageLog. Topic.Terminate refuses a topic that is not persistent.
+// Terminate is never called: Topic.Terminate refuses a non-persistent topic.
 func (l *nonPersistentLog) Terminate(func()) {}
 
-// Close implements messageLog.
 func (l *nonPersistentLog) Close(done func(error)) { l.later(done) }
 
-// Delete implements messageLog.
 func (l *nonPersistentLog) Delete(done func(error)) { l.later(done) }
 
 func (l *nonPersistentLog) later(done func(error)) { l.exec.PostFunc(func() { done(nil) }) }

@@ -36,7 +36,7 @@ type subscription struct {
 	topic         *Topic
 	name          string
 	durable       bool
-	persistent    bool // the topic is
+	persistent    bool // of the topic
 	exec          *executor.Executor
 	opts          *Options
 	metrics       *Metrics

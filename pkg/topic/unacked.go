@@ -6,7 +6,7 @@ type unackedTracker struct {
 	perConsumer, perSubscription int // limits; -1: none
 
 	total   int64
-	blocked bool // the subscription is
+	blocked bool // by perSubscription
 	broker  brokerShare
 }
 
