@@ -71,12 +71,12 @@
 // Deliver: from permits to MESSAGE.
 //
 //	1 broker/cmd_flow.go:handleFlow            ══▶ the subscription's executor: topic/consumer.go:Consumer.Flow
-//	2 topic/read.go:subscription.pump          reads while somebody has permits and a writable connection
+//	2 topic/read.go:dispatcher.readMoreEntries          reads while somebody has permits and a writable connection
 //	3 managedledger/cursor_read.go:Cursor.Read from the cache, never beyond LastConfirmed; or else
 //	4 bookieclient/read.go:Client.Read         ══▶ bookie/replica/read.go:LedgerService.Read of any replica ══▶ managedledger/cursor_read.go:cursorReader.fetched
 //	5 managedledger/cursor_read.go:cursorReader.park nothing there: sleeps until managedledger/cursorset.go:cursorSet.wakeAll
-//	6 topic/dispatch.go:subscription.dispatch  chooses a consumer for each entry; what nobody can take is read again later
-//	7 topic/dispatch.go:subscription.handOver  one call of broker/sink.go:sink.Deliver for each consumer ══▶ the loop
+//	6 topic/dispatch.go:dispatcher.dispatch  chooses a consumer for each entry; what nobody can take is read again later
+//	7 topic/dispatch.go:dispatcher.flushDeliveries  one call of broker/sink.go:sink.Deliver for each consumer ══▶ the loop
 //	8 broker/loop.go:writeDeliveries           deliver.go:conn.deliver writes the header and refers to the payload
 //	9 broker/sink.go:sink.resumeIfWritable     wakes consumers whose connection had been full
 //
