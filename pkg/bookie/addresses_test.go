@@ -66,7 +66,7 @@ func TestShuffledAddresses(t *testing.T) {
 		}
 		for _, id := range s.ids {
 			s.soon(id+" is ready", func() string { return "" }, func() bool {
-				return s.nodes[id].registered.Load() && s.nodes[id].groups.Ready(false)
+				return s.nodes[id].registration.registered.Load() && s.nodes[id].groups.Ready(false)
 			})
 		}
 	})

@@ -119,7 +119,7 @@ func TestUnreadableSectorsAreReplaced(t *testing.T) {
 				c.serves(victim, 7, want)
 			}
 			c.eventually("nothing is there any more", func() bool {
-				return b.reclaimOnce(t.Context(), false) == nil && !slices.Contains(b.journal.Segments(), place.Segment)
+				return b.reclaimer.runOnce(t.Context(), false) == nil && !slices.Contains(b.journal.Segments(), place.Segment)
 			})
 			c.serves(victim, 7, want)
 		})
@@ -175,7 +175,7 @@ func TestDamagedRecordIsFetched(t *testing.T) {
 	_, err := b.journal.Scrub(t.Context(), journal.ScrubOptions{BytesPerSecond: 1 << 40, Report: func(why *journal.CorruptError) {
 		dead++
 		d := offline.Damage{Group: ledger.GroupID(why.Group), Index: why.Index, Segment: why.Segment, Offset: why.Offset}
-		if isNeeded(b.groups.Get(1), d) || b.reportDamage(d) {
+		if isNeeded(b.groups.Get(1), d) || b.scrubber.reportDamage(d) {
 			t.Errorf("what was replaced is to be repaired again: %v", why)
 		}
 	}})
@@ -231,7 +231,7 @@ func TestDeleteAmidABackfill(t *testing.T) {
 	}
 	for _, id := range others {
 		c.eventually("it has given them up", func() bool {
-			return c.nodes[id].reclaimOnce(t.Context(), false) == nil && c.pruned(id) > 0
+			return c.nodes[id].reclaimer.runOnce(t.Context(), false) == nil && c.pruned(id) > 0
 		})
 	}
 	c.eventually("it has the rest", func() bool {
@@ -378,7 +378,7 @@ func TestRecordsReclaimedByPeersAreNotLost(t *testing.T) {
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpDelete, Ledger: 7}), bookiepb.Code_OK, -1)
 	for _, id := range others {
 		c.eventually("it has given them up", func() bool {
-			err := c.nodes[id].reclaimOnce(t.Context(), false)
+			err := c.nodes[id].reclaimer.runOnce(t.Context(), false)
 			_, held := c.nodes[id].groups.Get(1).Store.Group.HeldAt(at.Run.Index)
 			return err == nil && !held
 		})

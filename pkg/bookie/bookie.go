@@ -7,11 +7,8 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"os"
 	"path/filepath"
-	"strconv"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
@@ -19,17 +16,16 @@ import (
 
 	"geminga/pkg/bookie/datadir"
 	"geminga/pkg/bookie/fault"
+	"geminga/pkg/bookie/metagroup"
 	"geminga/pkg/bookie/meters"
 	"geminga/pkg/bookie/peers"
-	"geminga/pkg/bookie/raftnode"
 	"geminga/pkg/bookie/replica"
 	"geminga/pkg/bookie/settings"
-	"geminga/pkg/bookierpc"
 	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
 	"geminga/pkg/lifetime"
+	"geminga/pkg/metadata"
 	"geminga/pkg/vfs"
-	"geminga/rpc/bookiepb"
 )
 
 //nolint:revive // what Init and Open take; documented where they are defined
@@ -43,7 +39,6 @@ type (
 // Bookie is a running bookie. After Failed delivers, only Close is useful.
 type Bookie struct {
 	opts    Options
-	cluster *datadir.Cluster
 	self    datadir.Identity
 	address string // advertised
 	log     *slog.Logger
@@ -59,26 +54,27 @@ type Bookie struct {
 	conns    *peers.Conns
 	links    *peers.Links
 	client   *peers.MetaClient
-	member   *member
 	groups   *replica.Set
+	reserve  *datadir.Reserve
+	readOnly datadir.ReadOnly
+	health   *fault.Health
+	failures chan error
 
-	reserve    *datadir.Reserve
-	readOnly   datadir.ReadOnly
-	leaving    atomic.Bool   // it is being decommissioned
-	room       atomic.Uint64 // free bytes above MinFreeSpaceLwm
-	registered atomic.Bool
-	failures   chan error
-	health     *fault.Health
-	placement  chan struct{} // capacity 1: wakes supervise
+	registration registration
+	member       member
+	auditor      auditor
+	disks        diskMonitor
+	reclaimer    reclaimer
+	scrubber     scrubber
 
-	ctx      context.Context // of the background work
-	cancel   context.CancelFunc
-	work     lifetime.Group // background work
-	handlers lifetime.Group // receivers of append streams
-	scrubber lifetime.Group // may hang on a bad disk, so Close waits for it only for gracefulClose
-	reads    lifetime.Group // of a broker in this process; the same
-	closing  sync.Once
-	closeErr error
+	ctx       context.Context // of the background work
+	cancel    context.CancelFunc
+	work      lifetime.Group // background work
+	handlers  lifetime.Group // receivers of append streams
+	scrubbing lifetime.Group // may hang on a bad disk, so Close waits for it only for gracefulClose
+	reads     lifetime.Group // of a broker in this process; they may hang too
+	closing   sync.Once
+	closeErr  error
 }
 
 // Open starts a bookie over a directory that Init made. It returns when the bookie listens; Ready tells when it serves.
@@ -87,7 +83,7 @@ func Open(ctx context.Context, o Options) (*Bookie, error) {
 	if err := o.Validate(); err != nil {
 		return nil, fmt.Errorf("bookie: %w", err)
 	}
-	b := &Bookie{opts: o, failures: make(chan error, 1), placement: make(chan struct{}, 1)}
+	b := &Bookie{opts: o, failures: make(chan error, 1)}
 	b.health = fault.NewHealth(b.failed)
 	b.ctx, b.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	if err := b.open(); err != nil {
@@ -100,11 +96,11 @@ func Open(ctx context.Context, o Options) (*Bookie, error) {
 // open acquires resources in the reverse order of close.
 func (b *Bookie) open() error {
 	o := &b.opts
-	var err error
-	if b.cluster, err = datadir.ReadCluster(o.FS, o.DataDir); err != nil {
+	cluster, err := datadir.ReadCluster(o.FS, o.DataDir)
+	if err != nil {
 		return err
 	}
-	b.self = b.cluster.Identity()
+	b.self = cluster.Identity()
 	if o.ClusterID != "" && o.ClusterID != b.self.ClusterID {
 		return fmt.Errorf("%w: %s belongs to cluster %q, not %q", fault.ErrWrongCluster, o.DataDir, b.self.ClusterID, o.ClusterID)
 	}
@@ -122,107 +118,77 @@ func (b *Bookie) open() error {
 		return err
 	}
 	b.reserve = datadir.OpenReserve(o, b.log)
-	b.book = peers.OpenAddressBook(o.FS, o.DataDir, b.cluster.Metadata, b.log)
+	b.book = peers.OpenAddressBook(o.FS, o.DataDir, cluster.Metadata, b.log)
 	b.book.Moved(b.self.BookieID, b.address) // it may itself be the metadata leader at which it registers
 	b.conns = peers.NewConns(o.Dial)
 	b.links = peers.NewLinks(b.self, b.book, b.conns, b.log)
 	b.links.Full = b.readOnly.DiskFull.Load
 	b.links.DetectCrashes(b.ctx, o.Raft.RefusedAfter, b.work.Go, b.replaceLeader)
-	b.client = peers.NewMetaClient(b.self, b.cluster.Metadata, b.book, b.conns)
+	b.client = peers.NewMetaClient(b.self, cluster.Metadata, b.book, b.conns)
 	if b.journal, err = b.openJournal(); err != nil {
 		return fmt.Errorf("journal in %s: %w", o.Journal.Dir, err)
 	}
-	b.groups = replica.NewSet(replica.Deps{
-		Opts: o, Journal: b.journal, Links: b.links, Metrics: b.metrics, Log: b.log, ReadOnly: &b.readOnly, Reserve: b.reserve,
-	}, b.self.BookieID, b.fail)
-	b.groups.Confirm = b.confirmLeft
-	b.groups.Ask, b.groups.Ctx = b.statusOf, b.ctx
-	b.groups.Opened = func(g *replica.Replica) {
-		g.Work.Go(func() { b.runGroupLeader(g) })
-		g.Work.Go(func() { g.Filler.Run(b.ctx) })
-	}
-	if b.member, err = openMember(b); err != nil {
+	b.assemble()
+	if err := b.member.load(cluster); err != nil {
 		return err
 	}
-	b.checkSpace() // before it can be assigned replicas
+	b.disks.check() // before it can be assigned replicas
 	if b.gauges, err = observeState(b); err != nil {
 		return err
 	}
 	b.serve()
-	b.work.Go(b.enroll)
+	b.work.Go(b.followMetadata)
 	b.work.Go(b.watchdog)
 	b.work.Go(b.logLeaderless)
-	b.work.Go(b.takeSnapshots)
-	b.work.Go(b.reclaim)
-	b.work.Go(b.halt)
+	b.work.Go(b.stopOnFailure)
+	b.work.Go(func() { b.groups.TakeSnapshots(b.ctx) })
+	b.work.Go(func() { b.reclaimer.run(b.ctx) })
 	if o.ScrubBytesPerSecond >= 0 { // turning scrubbing off turns comparing off too
-		b.scrubber.Go(b.scrub)
-		b.work.Go(b.compareStates)
+		b.scrubbing.Go(func() { b.scrubber.run(b.ctx) })
+		b.work.Go(func() { b.groups.CompareStates(b.ctx) })
 	}
-	b.member.life.Go(b.member.run)
-	b.work.Go(b.supervise)
+	b.member.life.Go(func() { b.member.run(b.ctx) })
+	b.work.Go(func() { b.auditor.run(b.ctx) })
 	return nil
 }
 
-func (b *Bookie) listen() error {
-	b.listener = b.opts.Listener
-	if b.listener == nil {
-		l, err := net.Listen("tcp", b.opts.ListenAddress)
-		if err != nil {
-			return fmt.Errorf("cannot listen on %s: %w", b.opts.ListenAddress, err)
-		}
-		b.listener = l
+// assemble gives each part what it needs of the others. It starts nothing.
+func (b *Bookie) assemble() {
+	d := replica.Deps{Opts: &b.opts, Journal: b.journal, Links: b.links, Metrics: b.metrics, Log: b.log, ReadOnly: &b.readOnly, Reserve: b.reserve}
+	b.groups = replica.NewSet(d, b.self.BookieID, b.health.Fail)
+	b.groups.Confirm, b.groups.Ask, b.groups.Ctx = b.confirmLeft, b.statusOf, b.ctx
+	b.groups.Opened = func(g *replica.Replica) {
+		g.Work.Go(func() { newGroupLeader(b, g).run(b.ctx) })
+		g.Work.Go(func() { g.Filler.Run(b.ctx) })
 	}
-	b.address = b.opts.AdvertisedAddress
-	if b.address != "" {
-		return nil
+	b.registration = registration{
+		info: metadata.BookieInfo{ID: b.self.BookieID, Address: b.address, Instance: b.self.Instance, Rack: b.opts.Rack},
+		self: b.self, client: b.client, readOnly: &b.readOnly, log: b.log,
 	}
-	b.address = b.listener.Addr().String()
-	addr, ok := b.listener.Addr().(*net.TCPAddr)
-	if !ok || !addr.IP.IsUnspecified() {
-		return nil
+	b.member = member{
+		deps: metagroup.Deps{Opts: d.Opts, Links: d.Links, Reserve: d.Reserve, OnReady: func(leading bool) {
+			b.metrics.Elections.Add(oneIf(leading))
+			b.auditor.wakeUp()
+		}},
+		confirmLeft: func() error { return b.groups.Confirm(ledger.MetadataGroup) },
+		client:      b.client, statusOf: b.statusOf, fail: b.health.Fail, log: b.log, changed: make(chan struct{}, 1),
 	}
-	name, err := os.Hostname()
-	if err != nil {
-		return fmt.Errorf("listening on all addresses needs an advertised address: %w", err)
-	}
-	b.address = net.JoinHostPort(name, strconv.Itoa(addr.Port))
-	return nil
+	b.auditor = auditor{Deps: d, meta: b.meta, client: b.client, statusOf: b.statusOf, wake: make(chan struct{}, 1)}
+	b.disks = diskMonitor{Deps: d, meta: b.meta}
+	b.reclaimer, b.scrubber = reclaimer{d, b.groups}, scrubber{d, b.groups}
 }
 
-func (b *Bookie) serve() {
-	service := &raftnode.Service{Links: b.links, Find: b.transport, Opts: b.opts.Raft}
-	b.lanes = peers.NewLanes(service.Exchange, b.log)
-	b.server = grpc.NewServer(append(bookiepb.ServerOptions(), grpc.Creds(b.lanes),
-		grpc.ChainUnaryInterceptor(b.checkUnary), grpc.ChainStreamInterceptor(b.checkStream))...)
-	bookiepb.RegisterBookieServer(b.server, &bookieService{&replica.LedgerService{Groups: b.groups, Handlers: &b.handlers}, b})
-	bookiepb.RegisterMetadataServer(b.server, &metadataService{b: b})
-	bookierpc.RegisterRelay(b.server, b.relayConn)
-	bookiepb.RegisterRaftServer(b.server, &replica.PeerService{Service: service, Group: b.groups.Get})
-	b.work.Go(func() {
-		if err := b.server.Serve(b.listener); err != nil && b.ctx.Err() == nil {
-			b.fail(fmt.Errorf("listener failed: %w", err))
-		}
-	})
+// meta returns the replica of the metadata group, nil when there is none here.
+func (b *Bookie) meta() *metagroup.Group { return b.member.group.Load() }
+
+// failUnlessClosing ignores errors after Close has begun, which causes some itself.
+func (b *Bookie) failUnlessClosing(err error) {
+	if err != nil && b.ctx.Err() == nil {
+		b.health.Fail(err)
+	}
 }
 
-func (b *Bookie) transport(id ledger.GroupID) *raftnode.Transport {
-	if id == ledger.MetadataGroup {
-		if m := b.meta(); m != nil {
-			return m.Transport
-		}
-		return nil
-	}
-	if g := b.groups.Get(id); g != nil {
-		return g.Transport
-	}
-	return nil
-}
-
-// fail reports a fatal error. The first one counts.
-func (b *Bookie) fail(err error) { b.health.Fail(err) }
-
-// failed stops the links, so that a failed bookie does not look alive. It may run during open; halt stops the server.
+// failed stops the links, so that a failed bookie does not look alive. It may run during open; stopOnFailure stops the server.
 func (b *Bookie) failed(err error) {
 	b.log.Error("bookie failed", "error", err)
 	b.failures <- err
@@ -239,9 +205,14 @@ func (b *Bookie) Address() string { return b.address }
 // they need this to elect a metadata leader. An unregistered bookie is checked for a duplicate cluster.
 func (b *Bookie) Met(id, address string) {
 	b.book.Moved(id, address)
-	if address != "" && !b.book.Known(id) {
-		b.work.Go(func() { b.checkDuplicateCluster(id, address) })
+	if address == "" || b.book.Known(id) {
+		return
 	}
+	b.work.Go(func() {
+		for wait := b.opts.ProbeInterval; lifetime.Pause(b.ctx, wait) == nil && !b.book.Known(id); wait = min(2*wait, peers.LogInterval) {
+			b.registration.checkDuplicateCluster(b.ctx, b.conns, Member{ID: id, Address: address})
+		}
+	})
 }
 
 // BookieID is the id that Init was given.
@@ -255,7 +226,7 @@ func (b *Bookie) ClusterID() string { return b.self.ClusterID }
 func (b *Bookie) Ready(ctx context.Context) error {
 	tick := time.Tick(10 * time.Millisecond)
 	for {
-		if b.registered.Load() && b.groups.Ready(b.leaving.Load() || b.readOnly.Refuses()) && !b.lacksMetadata() {
+		if b.registration.registered.Load() && b.groups.Ready(b.registration.leaving.Load() || b.readOnly.Refuses()) && !b.member.behind() {
 			return nil
 		}
 		select {
@@ -265,7 +236,7 @@ func (b *Bookie) Ready(ctx context.Context) error {
 		case <-b.ctx.Done():
 			return fault.ErrClosed
 		case <-ctx.Done():
-			return fmt.Errorf("bookie %s is not ready (registered: %t): %w", b.self.BookieID, b.registered.Load(), ctx.Err())
+			return fmt.Errorf("bookie %s is not ready (registered: %t): %w", b.self.BookieID, b.registration.registered.Load(), ctx.Err())
 		}
 	}
 }
@@ -294,27 +265,24 @@ func (b *Bookie) Close(ctx context.Context) error {
 const gracefulClose = 3 * time.Second
 
 func (b *Bookie) close(ctx context.Context) error {
-	polite, cancel := context.WithTimeout(ctx, gracefulClose)
+	graceful, cancel := context.WithTimeout(ctx, gracefulClose)
 	defer cancel()
 	b.cancel()
 	if b.server != nil { // open has succeeded
 		_ = b.gauges.Unregister() // never fails
-		b.groups.Drain(polite)
+		b.groups.Drain(graceful)
 		if m := b.meta(); m != nil {
-			m.Transfer(polite)
+			m.Transfer(graceful)
 		}
 		b.server.Stop() // closes the listener
 		b.lanes.Stop()
 	} else if b.listener != nil {
 		_ = b.listener.Close() // nothing was accepted
 	}
-	var errs []error
 	if b.groups != nil {
 		b.groups.Close(ctx)
 	}
-	if b.member != nil {
-		errs = append(errs, b.member.close(ctx))
-	}
+	errs := []error{b.member.close(ctx)}
 	if b.links != nil {
 		b.links.Close()
 		b.conns.Close()
@@ -323,7 +291,7 @@ func (b *Bookie) close(ctx context.Context) error {
 	b.handlers.Finish()
 	brief, cancel := context.WithTimeout(ctx, gracefulClose)
 	defer cancel()
-	b.scrubber.FinishBy(brief)
+	b.scrubbing.FinishBy(brief)
 	b.reads.FinishBy(brief)
 	if b.journal != nil {
 		if err := b.journal.Close(); b.journal.Err() == nil { // Failed has already reported a failed journal

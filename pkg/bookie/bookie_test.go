@@ -296,7 +296,7 @@ func TestFailureBesideOpenAndClose(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	b := c.nodes["a"].Bookie
 	var wg sync.WaitGroup
-	wg.Go(func() { b.fail(errors.New("a test wants it")) })
+	wg.Go(func() { b.health.Fail(errors.New("a test wants it")) })
 	wg.Go(func() { c.stop("a") })
 	wg.Wait()
 }

@@ -145,7 +145,7 @@ func TestWronglyPrunedEntriesAreFetched(t *testing.T) {
 	c.spoil(victim, ledger.Command{Op: ledger.OpDelete, Ledger: 8})
 	c.spoil(victim, ledger.Command{Op: ledger.OpDelete, Ledger: 9})
 	c.compact(victim)
-	if err := c.nodes[victim].reclaimOnce(t.Context(), false); err != nil || c.pruned(victim) == 0 {
+	if err := c.nodes[victim].reclaimer.runOnce(t.Context(), false); err != nil || c.pruned(victim) == 0 {
 		t.Fatalf("nothing was given up: %v", err)
 	}
 	c.compareAll()

@@ -39,7 +39,10 @@
 //	raftnode    one hashicorp/raft and its guards       offline     inspect, verify, dump, salvage
 //	metagroup   the metadata's Raft group
 //
-// This package wires them and runs the loops. The metadata leader writes the groups' records (supervise.go). Each group's
-// leader changes its Raft configuration to match (reconfigure.go), and hands over to the preferred replica (leadership.go).
-// The metadata group's members move too (membership.go). Tests that need whole bookies are here.
+// This package wires them (bookie.go, server.go), has the tests that need whole bookies, and runs one type for each background job:
+//
+//	registration  this bookie's record and mode         member       its replica of the metadata group (membership.go)
+//	auditor       writes the groups' records            diskMonitor  read-only on a full disk (space.go)
+//	reconfigurer  makes Raft match a group's record     reclaimer    frees the space of deleted ledgers
+//	groupLeader   hands over to the preferred replica   scrubber     looks for damage
 package bookie

@@ -29,7 +29,10 @@ func TestTwoClustersOfOneID(t *testing.T) {
 	c.members = members
 	c.join("c")
 	a := c.nodes["a"]
-	if a.foreign("c", c.nodes["c"].addr) || c.nodes["c"].foreign("a", a.addr) {
+	unknownTo := func(x, y *testBookie) bool {
+		return x.registration.unknownTo(t.Context(), x.Bookie.conns, Member{ID: y.id, Address: y.addr})
+	}
+	if unknownTo(a, c.nodes["c"]) || unknownTo(c.nodes["c"], a) {
 		t.Error("one that has joined is taken for another cluster's")
 	}
 	a.Met("b", b.addr)

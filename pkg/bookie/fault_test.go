@@ -317,11 +317,11 @@ func TestReadOnlyWhenNearlyFull(t *testing.T) {
 	b := c.nodes["a"]
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
 	b.disk.SetCapacity(7 << 20)
-	b.checkSpace()
+	b.disks.check()
 	c.want(c.execute(1, command(testkit.Append(7, 1, 0, "x"))), bookiepb.Code_READ_ONLY, -1)
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpClose, Ledger: 7, Epoch: 1, Last: -1}), bookiepb.Code_OK, -1)
 	b.disk.SetCapacity(100 << 20)
-	b.checkSpace()
+	b.disks.check()
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 8, Epoch: 1}), bookiepb.Code_OK, -1)
 }
 
@@ -364,10 +364,10 @@ func TestReadOnlyWhenTheJournalsDiskIsNearlyFull(t *testing.T) {
 	b := c.nodes["a"]
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
 	disk.full.Store(true)
-	b.checkSpace()
+	b.disks.check()
 	c.want(c.execute(1, command(testkit.Append(7, 1, 0, "x"))), bookiepb.Code_READ_ONLY, -1)
 	disk.full.Store(false)
-	b.checkSpace()
+	b.disks.check()
 	c.want(c.execute(1, command(testkit.Append(7, 1, 0, "x"))), bookiepb.Code_OK, 0)
 }
 

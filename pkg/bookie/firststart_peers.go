@@ -46,13 +46,6 @@ func answerAsEmpty(listener net.Listener, c *datadir.Cluster) (stop func()) {
 	}
 }
 
-func (b *Bookie) tellCallerInstance(ctx context.Context) {
-	md, _ := grpcmeta.FromIncomingContext(ctx)
-	if instance, ok := b.book.Instance(datadir.IdentityIn(md).BookieID); ok {
-		_ = grpc.SetHeader(ctx, grpcmeta.Pairs(callerInstanceKey, instance)) // fails only when the call is over
-	}
-}
-
 func memberList(members []Member) string {
 	var list []string
 	for _, m := range members {
@@ -111,10 +104,9 @@ func askMember(ctx context.Context, conns *peers.Conns, c *datadir.Cluster, m Me
 
 // askRegistry is for a bookie that joins later. Registrations are never deleted, so an id without one is new.
 func askRegistry(ctx context.Context, conns *peers.Conns, c *datadir.Cluster) (map[string]metadata.BookieInfo, error) {
-	book := peers.NewAddressBook(c.Metadata)
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(len(c.Metadata))*peers.MetaTimeout)
 	defer cancel()
-	switch item, err := peers.NewMetaClient(c.Identity(), c.Metadata, book, conns).Get(ctx, metadata.BookieKey(c.BookieID)); {
+	switch item, err := readRegistration(ctx, conns, c.Identity(), c.Metadata); {
 	case err != nil:
 		return nil, fmt.Errorf("the metadata of cluster %q at %s must answer, to tell a first start from a lost disk: %w", c.ClusterID, memberList(c.Metadata), err)
 	case item.Version != 0:

@@ -43,7 +43,7 @@ func TestDeadLeaderIsSucceededAtOnce(t *testing.T) {
 			}
 		}
 	}
-	c.nodes[dead].fail(errors.New("killed"))
+	c.nodes[dead].health.Fail(errors.New("killed"))
 	for _, group := range groups {
 		c.leader(group, dead)
 	}

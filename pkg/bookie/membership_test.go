@@ -282,7 +282,7 @@ func TestChangeKeepsTheQuorum(t *testing.T) {
 	c := newCluster(t, 3, patientElections)
 	lead := c.leader(0)
 	g := c.nodes[lead].meta()
-	s := c.nodes[lead].metaReconfigurer(g)
+	s := c.nodes[lead].member.reconfigurer(g)
 	others := slices.DeleteFunc([]string{"a", "b", "c"}, func(id string) bool { return id == lead })
 	servers := testkit.Servers("a b c x+")
 	add, remove := placement.Step{Kind: placement.StepPromote, ID: "x"}, placement.Step{Kind: placement.StepRemove, ID: others[0]}
@@ -334,7 +334,7 @@ func seated(t *testing.T) (*vfs.Inject, string, *member) {
 	t.Helper()
 	fs, dir := vfs.NewInject(vfs.NewMem()), t.TempDir()
 	bolt := filepath.Join(dir, metagroup.BoltFile)
-	s := &member{b: &Bookie{opts: Options{FS: fs, DataDir: "/data", MetadataDir: dir}}}
+	s := &member{deps: metagroup.Deps{Opts: &Options{FS: fs, DataDir: "/data", MetadataDir: dir}}}
 	if err := errors.Join(fs.MkdirAll("/data"), os.WriteFile(bolt, []byte("a log"), 0o644), s.saveState(datadir.MemberActive, 1)); err != nil {
 		t.Fatal(err)
 	}
@@ -363,7 +363,7 @@ func TestLeavingIsSavedBeforeFilesAreDeleted(t *testing.T) {
 	for n := int64(1); ; n++ {
 		fs, bolt, s := seated(t)
 		injected := fs.FailIf(vfs.Nth(n, func(vfs.Op) bool { return true }), nil)
-		err := s.vacate(2)
+		err := s.deleteReplica(2)
 		fs.Heal()
 		now, rerr := datadir.ReadMembership(fs, "/data", &datadir.Cluster{})
 		if rerr != nil {
@@ -388,7 +388,7 @@ func TestLeavingIsSavedBeforeFilesAreDeleted(t *testing.T) {
 func TestMemberRejoinsOnAFullDisk(t *testing.T) {
 	fs, bolt, s := seated(t)
 	fs.FailIf(vfs.Kinds(vfs.OpWrite), syscall.ENOSPC)
-	if s.vacate(2) == nil || s.join(3) == nil {
+	if s.deleteReplica(2) == nil || s.join(3) == nil {
 		t.Fatal("the disk has room")
 	}
 	fs.Heal()

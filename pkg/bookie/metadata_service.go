@@ -5,31 +5,44 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"strings"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/peer"
 
+	"geminga/pkg/bookie/datadir"
 	"geminga/pkg/bookie/fault"
 	"geminga/pkg/bookie/metagroup"
+	"geminga/pkg/bookie/meters"
+	"geminga/pkg/bookie/peers"
 	"geminga/pkg/ledger"
 	"geminga/pkg/metadata"
+	"geminga/pkg/mtls"
 	"geminga/rpc/bookiepb"
 )
 
 // watchPage is the approximate size limit of a watch message.
 const watchPage = 1 << 20
 
-// metadataService serves the metadata. Reads are linearizable: only the leader answers, after a quorum has confirmed it,
+var errNoMember = fmt.Errorf("%w: not a member of the metadata group", ledger.ErrNotLeader)
+
+// metadataService implements bookiepb.MetadataServer. Reads are linearizable: only the leader answers, after a quorum has confirmed it,
 // and it acknowledges a commit only once it has applied it.
 type metadataService struct {
 	bookiepb.UnimplementedMetadataServer
-	b *Bookie
+	meta    func() *metagroup.Group
+	client  *peers.MetaClient
+	self    datadir.Identity
+	metrics *meters.Metrics
+	log     *slog.Logger
 }
 
 // leader returns the group if this member is its confirmed leader, and otherwise a refusal.
 func (s *metadataService) leader(ctx context.Context) (*metagroup.Group, *bookiepb.Result) {
-	g := s.b.meta()
+	g := s.meta()
 	if g == nil {
-		return nil, fault.Failure(fmt.Errorf("%w: not a member of the metadata group", ledger.ErrNotLeader), s.b.client.LeaderHint())
+		return nil, fault.Failure(errNoMember, s.client.LeaderHint())
 	}
 	if err := g.Verifier.Verify(ctx); err != nil {
 		if !errors.Is(err, ledger.ErrUnknown) {
@@ -40,7 +53,6 @@ func (s *metadataService) leader(ctx context.Context) (*metagroup.Group, *bookie
 	return g, nil
 }
 
-// Get implements bookiepb.MetadataServer.
 func (s *metadataService) Get(ctx context.Context, req *bookiepb.GetRequest) (*bookiepb.GetResponse, error) {
 	g, refusal := s.leader(ctx)
 	if refusal != nil {
@@ -50,7 +62,6 @@ func (s *metadataService) Get(ctx context.Context, req *bookiepb.GetRequest) (*b
 	return &bookiepb.GetResponse{Result: fault.OKResult(), Item: itemToPB(it, false)}, nil
 }
 
-// List implements bookiepb.MetadataServer.
 func (s *metadataService) List(ctx context.Context, req *bookiepb.ListRequest) (*bookiepb.ListResponse, error) {
 	g, refusal := s.leader(ctx)
 	if refusal != nil {
@@ -68,19 +79,17 @@ func (s *metadataService) List(ctx context.Context, req *bookiepb.ListRequest) (
 	return out, nil
 }
 
-// Commit implements bookiepb.MetadataServer.
 func (s *metadataService) Commit(ctx context.Context, req *bookiepb.CommitRequest) (*bookiepb.CommitResponse, error) {
-	g := s.b.meta()
+	g := s.meta()
 	if g == nil {
-		err := fmt.Errorf("%w: not a member of the metadata group", ledger.ErrNotLeader)
-		return &bookiepb.CommitResponse{Result: fault.Failure(err, s.b.client.LeaderHint()), Failed: -1}, nil
+		return &bookiepb.CommitResponse{Result: fault.Failure(errNoMember, s.client.LeaderHint()), Failed: -1}, nil
 	}
 	txn, err := metadata.DecodeTxn(req.GetTxn())
 	if err != nil {
 		return &bookiepb.CommitResponse{Result: fault.Failure(err, ""), Failed: -1}, nil
 	}
 	out, err := g.Commit(ctx, &txn)
-	s.b.audit(ctx, &txn, cmp.Or(err, out.Err))
+	s.auditLog(ctx, &txn, cmp.Or(err, out.Err))
 	if err != nil {
 		return &bookiepb.CommitResponse{Result: fault.Failure(err, g.LeaderHint()), Failed: -1}, nil
 	}
@@ -91,18 +100,35 @@ func (s *metadataService) Commit(ctx context.Context, req *bookiepb.CommitReques
 	return resp, nil
 }
 
-// Watch implements bookiepb.MetadataServer. It ends if leadership is lost or the client falls behind.
+// auditLog logs who changed the mode of a bookie, which is all that operators change. It runs on the metadata leader.
+func (s *metadataService) auditLog(ctx context.Context, txn *metadata.Txn, err error) {
+	result := "applied"
+	if errors.Is(err, ledger.ErrUnknown) {
+		result = "unknown"
+	} else if err != nil {
+		return // nothing has changed
+	}
+	for _, op := range txn.Ops {
+		id, isMode := strings.CutPrefix(op.Key, metadata.BookieModesPrefix)
+		if from, ok := peer.FromContext(ctx); isMode && ok {
+			s.log.InfoContext(ctx, "Audit", "role", mtls.PeerName(from.Addr), "remote", from.Addr.String(),
+				"target", id, "mode", string(op.Value), "result", result)
+		}
+	}
+}
+
+// Watch ends if leadership is lost or the client falls behind.
 func (s *metadataService) Watch(req *bookiepb.WatchRequest, stream grpc.ServerStreamingServer[bookiepb.WatchResponse]) error {
 	ctx := stream.Context()
-	if err := stream.SetHeader(s.b.self.Pairs()); err != nil {
+	if err := stream.SetHeader(s.self.Pairs()); err != nil {
 		return err
 	}
 	g, refusal := s.leader(ctx)
 	if refusal != nil {
 		return stream.Send(&bookiepb.WatchResponse{Result: refusal})
 	}
-	s.b.metrics.Watchers.Add(1)
-	defer s.b.metrics.Watchers.Add(-1)
+	s.metrics.Watchers.Add(1)
+	defer s.metrics.Watchers.Add(-1)
 	state, w := g.FSM.Watch(req.GetPrefix())
 	defer g.FSM.Unwatch(w)
 	// Check again: a loss of leadership before the watcher was registered has not ended it.
@@ -119,20 +145,16 @@ func (s *metadataService) Watch(req *bookiepb.WatchRequest, stream grpc.ServerSt
 			return ctx.Err()
 		}
 		events, revision, ended := w.Take()
-		if ended {
-			return stream.Send(&bookiepb.WatchResponse{Result: s.watchEnd(g)})
+		switch {
+		case ended && g.IsReady():
+			return stream.Send(&bookiepb.WatchResponse{Result: fault.Failure(fmt.Errorf("%w: the watch fell behind", ledger.ErrOverloaded), "")})
+		case ended:
+			return stream.Send(&bookiepb.WatchResponse{Result: fault.Failure(ledger.ErrNotLeader, g.LeaderHint())})
 		}
 		if err := sendEvents(stream, events, revision, true); err != nil {
 			return err
 		}
 	}
-}
-
-func (s *metadataService) watchEnd(g *metagroup.Group) *bookiepb.Result {
-	if g.IsReady() {
-		return fault.Failure(fmt.Errorf("%w: the watch fell behind", ledger.ErrOverloaded), "")
-	}
-	return fault.Failure(ledger.ErrNotLeader, g.LeaderHint())
 }
 
 // sendState sends the items below the prefix, then "synced".

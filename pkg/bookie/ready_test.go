@@ -68,7 +68,7 @@ func TestReadyHasTheMetadata(t *testing.T) {
 			c.stop(id)
 		}
 	}
-	c.eventually("it waits for nobody", func() bool { return !m.Leads() && !b.lacksMetadata() })
+	c.eventually("it waits for nobody", func() bool { return !m.Leads() && !b.member.behind() })
 	if m.Raft.AppliedIndex() >= m.Transport.CatchUpTo.Load() {
 		t.Error("it has caught up with nobody")
 	}

@@ -2,13 +2,13 @@ package bookie
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"geminga/pkg/bookie/peers"
 	"geminga/pkg/bookie/placement"
 	"geminga/pkg/bookie/raftnode"
 	"geminga/pkg/ledger"
@@ -17,19 +17,20 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// lagTime is how long to wait for a healthy follower to reach an index.
-const lagTime = time.Second
+// followerWait is how long to wait for a healthy follower to reach an index.
+const followerWait = time.Second
 
 // reconfigurer changes the Raft configuration of a group that this bookie leads to match the group's record.
 type reconfigurer struct {
-	b *Bookie
-	n *raftnode.Node
+	n        *raftnode.Node
+	client   *peers.MetaClient
+	statusOf statusFunc
 
-	record  func() *metadata.GroupInfo // cached; may return nil
-	follow  func(metadata.GroupInfo)   // adopts a newer record
-	applied func() uint64              // the applied index, as in the status
-	leave   func(context.Context) bool // tries to hand over leadership; nil: the leader removes itself
-	removed func(context.Context)      // called after the leader has removed itself; may be nil
+	record   func() *metadata.GroupInfo // cached; may return nil
+	follow   func(metadata.GroupInfo)   // adopts a newer record
+	applied  func() uint64              // the applied index, as in the status
+	transfer func(context.Context) bool // tries to hand over leadership; nil: the leader removes itself
+	removed  func(context.Context)      // called after the leader has removed itself; may be nil
 }
 
 // reconcile makes one change at a time. Its only state is the record and the configuration, so the next leader resumes it.
@@ -38,7 +39,7 @@ type reconfigurer struct {
 //	             ────────────── placement ──▶ ─────────────────────────────────────── leader ▶ ──────────────
 //	raft                a b c                 a b c + d(no vote) ▶ a b c d ▶ b c d
 //	bookie d                                  opens an empty replica
-//	bookie a                                                                                 forgets its data
+//	bookie a                                                                                 deletes its data
 //
 // A newcomer becomes a voter once it has caught up, so no quorum depends on an empty replica. When a group grows, all
 // newcomers catch up first, which keeps the fragile stage of two voters short.
@@ -54,7 +55,7 @@ func (s *reconfigurer) reconcile(ctx context.Context) error {
 		if seen == nil || placement.NextStep(seen, s.n.Configuration(), s.n.Transport.Self).Kind == placement.StepNone {
 			return nil
 		}
-		info, version, err := s.b.groupRecord(ctx, s.n.ID)
+		info, version, err := s.client.GroupRecord(ctx, s.n.ID, s.n.Wait)
 		if err != nil {
 			return err
 		}
@@ -86,16 +87,11 @@ func (s *reconfigurer) settle(ctx context.Context, info metadata.GroupInfo, vers
 		return err
 	}
 	next := info.Settled()
-	value, err := json.Marshal(next)
-	if err != nil {
-		return err
-	}
-	key := metadata.GroupKey(s.n.ID)
-	if err := s.b.client.Commit(ctx, metadata.Txn{}.If(key, version).Then(metadata.Put(key, value))); err != nil {
+	if err := s.client.Put(ctx, metadata.GroupKey(s.n.ID), version, next); err != nil {
 		return err
 	}
 	s.follow(next)
-	s.b.log.Info("finished changing a group's replicas", "group", raftnode.GroupName(s.n.ID), "replicas", next.Replicas, "were", info.Former)
+	s.n.Log.Info("finished changing a group's replicas", "group", raftnode.GroupName(s.n.ID), "replicas", next.Replicas, "were", info.Former)
 	return nil
 }
 
@@ -108,16 +104,16 @@ func (s *reconfigurer) allComplete(ctx context.Context, info *metadata.GroupInfo
 	}
 	at := s.n.Raft.AppliedIndex() // after a barrier, so it covers the configuration
 	for _, id := range info.Replicas {
-		if err := s.holdsAll(ctx, id, at); err != nil {
+		if err := s.awaitAllEntries(ctx, id, at); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// holdsAll returns nil when a replica has everything up to an index. It waits lagTime, as one always lags under load.
-func (s *reconfigurer) holdsAll(ctx context.Context, id string, at uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, lagTime)
+// awaitAllEntries returns nil when a replica has everything up to an index. It waits followerWait, as one always lags under load.
+func (s *reconfigurer) awaitAllEntries(ctx context.Context, id string, at uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, followerWait)
 	defer cancel()
 	for {
 		g, err := s.replica(ctx, id)
@@ -214,7 +210,7 @@ func (s *reconfigurer) change(ctx context.Context, st placement.Step) error {
 	if err := s.n.Reconfigure(ctx, change); err != nil {
 		return err
 	}
-	s.b.log.Info("changed the replicas of a group", "group", raftnode.GroupName(s.n.ID), "change", st.String())
+	s.n.Log.Info("changed the replicas of a group", "group", raftnode.GroupName(s.n.ID), "change", st.String())
 	if st.Kind == placement.StepRemove && st.ID == s.n.Transport.Self && s.removed != nil {
 		s.removed(ctx)
 	}
@@ -227,7 +223,7 @@ func (s *reconfigurer) removable(ctx context.Context, st placement.Step) error {
 	switch {
 	case err != nil || st.ID != s.n.Transport.Self:
 		return err
-	case s.leave != nil && s.leave(ctx):
+	case s.transfer != nil && s.transfer(ctx):
 		return ledger.ErrNotLeader // the new leader removes this one
 	}
 	return s.mayRemoveSelf(ctx)
@@ -255,19 +251,19 @@ func (s *reconfigurer) mayPromote(ctx context.Context) error {
 
 // checkWritable returns nil if a replica has all entries and its bookie is writable.
 func (s *reconfigurer) checkWritable(ctx context.Context, id string) error {
-	status, err := s.b.statusOf(ctx, id)
+	status, err := s.statusOf(ctx, id)
 	if err != nil {
 		return err
 	}
 	if status.GetReadOnly() {
 		return fmt.Errorf("%w: bookie %s takes no entries", errNotYet, id)
 	}
-	return s.holdsAll(ctx, id, s.n.Raft.AppliedIndex())
+	return s.awaitAllEntries(ctx, id, s.n.Raft.AppliedIndex())
 }
 
 // replica asks a bookie about its replica of the group.
 func (s *reconfigurer) replica(ctx context.Context, id string) (*bookiepb.GroupStatus, error) {
-	status, err := s.b.statusOf(ctx, id)
+	status, err := s.statusOf(ctx, id)
 	if err != nil {
 		return nil, err
 	}
@@ -289,7 +285,7 @@ func (s *reconfigurer) caughtUp(ctx context.Context, id string) error {
 		return fmt.Errorf("%w: bookie %s has applied %d of %d", errNotYet, id, g.GetApplied(), applied)
 	}
 	// Entries that the leader lacks too may be lost, and must not block a promotion.
-	if own := placement.GroupStatus(s.b.Status(), s.n.ID); !isComplete(g) && (g.GetMissing() == 0 || g.GetMissing() > own.GetMissing()) {
+	if own, _ := s.replica(ctx, s.n.Transport.Self); !isComplete(g) && (g.GetMissing() == 0 || g.GetMissing() > own.GetMissing()) {
 		return fmt.Errorf("%w: bookie %s lacks entries of %d records", errNotYet, id, g.GetMissing())
 	}
 	return nil

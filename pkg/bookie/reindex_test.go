@@ -69,7 +69,7 @@ func TestIndexIsRebuiltFromTheJournal(t *testing.T) {
 			t.Run(fmt.Sprintf("%s/reclaimed=%t", name, reclaimed), func(t *testing.T) {
 				c, want := lonely(t)
 				if reclaimed {
-					if err := c.nodes["a"].reclaimOnce(t.Context(), false); err != nil {
+					if err := c.nodes["a"].reclaimer.runOnce(t.Context(), false); err != nil {
 						t.Fatal(err)
 					}
 					if n := c.pruned("a"); n < 10 {
@@ -148,7 +148,7 @@ func TestDamagedIndexIsNoticed(t *testing.T) {
 		use          func(*testBookie) error
 	}{
 		{"snapshot", groupstate.LayerSuffix, 2, func(b *testBookie) error { return b.groups.Get(1).Snapshot(b.ctx) }},
-		{"reclaim", groupstate.LayerSuffix, 2, func(b *testBookie) error { return b.reclaimOnce(b.ctx, false) }},
+		{"reclaim", groupstate.LayerSuffix, 2, func(b *testBookie) error { return b.reclaimer.runOnce(b.ctx, false) }},
 		{"index sent", groupstate.LayerSuffix, 2, (*testBookie).send},
 		{"machine sent", groupstate.FileSuffix, -1, (*testBookie).send},
 	} {

@@ -91,7 +91,7 @@ func TestDamagedBlockOfALayerIsMended(t *testing.T) {
 			_, res := c.read(victim, &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 3, Confirmed: 19})
 			c.want(res, bookiepb.Code_UNREADABLE, 19)
 		},
-		"scrubbed": func(c *cluster, victim string) { c.nodes[victim].scrubOnce(c.t.Context()) },
+		"scrubbed": func(c *cluster, victim string) { c.nodes[victim].scrubber.runOnce(c.t.Context()) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, victim, want := compacted(t, false)

@@ -143,7 +143,7 @@ func TestLossIsAccepted(t *testing.T) {
 				if first := c.nodes["a"].groups.Get(1).Store.Group.FirstIndex(); first <= last {
 					t.Errorf("the log begins at %d, it had ended at %d", first, last)
 				}
-				if err := c.nodes["a"].reclaimOnce(t.Context(), false); err != nil {
+				if err := c.nodes["a"].reclaimer.runOnce(t.Context(), false); err != nil {
 					t.Fatal(err)
 				}
 				c.stop("a")

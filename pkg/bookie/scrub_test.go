@@ -57,7 +57,7 @@ func TestScrubReportsDamage(t *testing.T) {
 		c.want(c.execute(1, command(testkit.Append(7, 1, ledger.EntryID(i), p))), bookiepb.Code_OK, int64(i))
 	}
 	b := c.nodes["a"]
-	b.scrubOnce(t.Context())
+	b.scrubber.runOnce(t.Context())
 	if strings.Contains(log.String(), "damage in the journal") || !strings.Contains(log.String(), "damaged=0") {
 		t.Fatalf("a whole journal: %s", log.String())
 	}
@@ -66,7 +66,7 @@ func TestScrubReportsDamage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.scrubOnce(t.Context())
+	b.scrubber.runOnce(t.Context())
 	for _, want := range []string{"damage in the journal", fmt.Sprintf("group=1 index=%d", at.Run.Index), "damaged=1"} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("the log does not say %q: %s", want, log.String())
@@ -147,7 +147,7 @@ func TestScrubFindsWhatDamageHides(t *testing.T) {
 			place, _ := g.Store.Group.HeldAt(at.Run.Index)
 			harm(b, place)
 			b.opts.ScrubBytesPerSecond = 1 << 40
-			b.scrubOnce(t.Context())
+			b.scrubber.runOnce(t.Context())
 			c.eventually("it was fetched", func() bool {
 				now, ok := g.Store.Group.HeldAt(at.Run.Index)
 				return ok && now.Segment != place.Segment
@@ -222,7 +222,7 @@ func TestSumOfALedgerThatWasCutMeanwhile(t *testing.T) {
 	state := g.FSM.View()
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpClose, Ledger: 7, Last: 2}), bookiepb.Code_OK, 2)
 	c.compact("a")
-	if err := b.reclaimOnce(t.Context(), false); err != nil {
+	if err := b.reclaimer.runOnce(t.Context(), false); err != nil {
 		t.Fatal(err)
 	}
 	if r, _, err := state.Find(7, 4); err != nil {
@@ -246,10 +246,10 @@ func TestScrubHangsAlone(t *testing.T) {
 	hang := b.fs.HangIf(vfs.Kinds(vfs.OpRead))
 	defer hang.Release()
 	b.opts.ScrubBytesPerSecond = 1 << 40
-	done, scrub := make(chan struct{}), b.scrub
-	b.scrubber.Go(func() {
+	done, running := make(chan struct{}), b.Bookie
+	b.scrubbing.Go(func() {
 		defer close(done)
-		scrub()
+		running.scrubber.run(running.ctx)
 	})
 	<-hang.Reached()
 	c.stop("a")

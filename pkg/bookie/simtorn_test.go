@@ -58,7 +58,7 @@ func (s *sim) tornEnd(torn string, all, again bool) {
 	for _, id := range s.ids {
 		s.soon(id+" is ready", func() string { return "" }, func() bool {
 			s.revive()
-			return s.nodes[id].registered.Load() && s.nodes[id].groups.Ready(false) && len(s.nodes[id].groups.Unreadable()) == 0
+			return s.nodes[id].registration.registered.Load() && s.nodes[id].groups.Ready(false) && len(s.nodes[id].groups.Unreadable()) == 0
 		})
 	}
 }

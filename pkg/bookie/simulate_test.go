@@ -116,7 +116,7 @@ func (s *sim) allReady() {
 	for _, id := range s.ids {
 		s.soon(id+" is ready", func() string { return "" }, func() bool {
 			s.revive()
-			return s.nodes[id].registered.Load() && s.nodes[id].groups.Ready(false)
+			return s.nodes[id].registration.registered.Load() && s.nodes[id].groups.Ready(false)
 		})
 	}
 }

@@ -1,150 +1,106 @@
 package bookie
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"time"
+	"sync/atomic"
 
-	"geminga/pkg/bookie/fault"
-	"geminga/pkg/bookie/reclaim"
+	"geminga/pkg/bookie/metagroup"
 	"geminga/pkg/bookie/replica"
-	"geminga/pkg/ledger"
-	"geminga/pkg/lifetime"
 	"geminga/pkg/vfs"
 )
 
-// checkSpace makes the bookie read-only below MinFreeSpace, and writable again from MinFreeSpaceLwm on. Without the gap,
-// writers would take each freed byte at once, and fill the disks of followers that reclaim more slowly.
-func (b *Bookie) checkSpace() {
-	dir, free, err := b.freeSpace()
+// Disk is the file system of one of a bookie's directories.
+type Disk struct {
+	Use  string `json:"use"` // data, journal or metadata
+	Dir  string `json:"dir"`
+	Size uint64 `json:"sizeBytes"`
+	Free uint64 `json:"freeBytes"`
+}
+
+// Disks returns the space of each directory, where it can be read. Several may share a file system.
+func (b *Bookie) Disks() (disks []Disk) {
+	for _, d := range b.disks.dirs() {
+		size, sizeErr := d.fs.TotalSpace(d.path)
+		if free, err := d.fs.FreeSpace(d.path); err == nil && sizeErr == nil {
+			disks = append(disks, Disk{d.use, d.path, size, free})
+		}
+	}
+	return disks
+}
+
+// DiskFull is nil unless the bookie refuses entries for lack of space. The error says how much it needs.
+func (b *Bookie) DiskFull() error {
+	if !b.readOnly.DiskFull.Load() {
+		return nil
+	}
+	dir, free, err := b.disks.leastFree()
 	if err != nil {
-		b.log.Debug("cannot read the free disk space; keeping the previous state", "error", err)
+		return fmt.Errorf("the disk of bookie %s was nearly full, and its free space cannot be read: %w", b.self.BookieID, err)
+	}
+	return fmt.Errorf("the disk of bookie %s is nearly full and takes no entries: %s has %d MiB free; make room or delete topics, it goes on by itself at %d MiB",
+		b.self.BookieID, dir, free>>20, b.disks.resumesAt()>>20)
+}
+
+// diskMonitor makes the bookie read-only below MinFreeSpace, and writable again from MinFreeSpaceLwm on. Without the gap,
+// writers would take each freed byte at once, and fill the disks of followers that reclaim more slowly.
+type diskMonitor struct {
+	replica.Deps
+	meta func() *metagroup.Group // nil: the metadata directory is not in use
+	room atomic.Uint64           // free bytes above resumesAt
+}
+
+func (m *diskMonitor) check() {
+	dir, free, err := m.leastFree()
+	if err != nil {
+		m.Log.Debug("cannot read the free disk space; keeping the previous state", "error", err)
 		return
 	}
-	b.room.Store(free - min(free, b.resumesAt()))
-	least := b.opts.MinFreeSpace
-	if b.readOnly.DiskFull.Load() {
-		least = b.resumesAt()
+	m.room.Store(free - min(free, m.resumesAt()))
+	least := m.Opts.MinFreeSpace
+	if m.ReadOnly.DiskFull.Load() {
+		least = m.resumesAt()
 	}
-	low := free < least || b.reserve.Released()
-	if low {
-		b.removeSpares()
+	low := free < least || m.Reserve.Released()
+	if low { // reclaimed space is not free while the journal keeps it as spare segments
+		if n, err := m.Journal.Shed(); err != nil {
+			m.Log.Warn("cannot remove spare files of the journal", "error", err)
+		} else if n > 0 {
+			m.Log.Debug("removed spare files of the journal", "files", n)
+		}
 	}
-	if b.readOnly.DiskFull.Swap(low) == low {
-		return
-	}
-	if low {
-		b.log.Warn("disk nearly full: no entries are taken, reads and deletes go on; make room or delete topics, it goes on by itself",
-			"dir", dir, "free", free, "needed", b.resumesAt())
-	} else {
-		b.log.Info("disk has room again: entries are taken", "dir", dir, "free", free)
+	switch was := m.ReadOnly.DiskFull.Swap(low); {
+	case low && !was:
+		m.Log.Warn("disk nearly full: no entries are taken, reads and deletes go on; make room or delete topics, it goes on by itself",
+			"dir", dir, "free", free, "needed", m.resumesAt())
+	case was && !low:
+		m.Log.Info("disk has room again: entries are taken", "dir", dir, "free", free)
 	}
 }
 
 // resumesAt is the free space from which a full bookie takes entries again.
-func (b *Bookie) resumesAt() uint64 { return b.opts.MinFreeSpaceLwm + b.reserve.Missing() }
+func (m *diskMonitor) resumesAt() uint64 { return m.Opts.MinFreeSpaceLwm + m.Reserve.Missing() }
 
-// removeSpares deletes the journal's spare segments, so that reclaimed space becomes free.
-func (b *Bookie) removeSpares() {
-	n, err := b.journal.Shed()
-	switch {
-	case err != nil:
-		b.log.Warn("cannot remove spare files of the journal", "error", err)
-	case n > 0:
-		b.log.Debug("removed spare files of the journal", "files", n)
-	}
+type directory struct {
+	use, path string
+	fs        vfs.FS
 }
 
-// freeSpace returns the directory with the least free space, and that space.
-func (b *Bookie) freeSpace() (dir string, free uint64, err error) {
-	dir = b.opts.DataDir
-	free, err = b.opts.FS.FreeSpace(dir)
-	look := func(fs vfs.FS, at string) {
-		n, lerr := fs.FreeSpace(at)
-		if err = errors.Join(err, lerr); n < free {
-			dir, free = at, n
-		}
+func (m *diskMonitor) dirs() []directory {
+	dirs := []directory{{"data", m.Opts.DataDir, m.Opts.FS}, {"journal", m.Opts.Journal.Dir, m.Opts.FS}}
+	if m.meta() != nil {
+		dirs = append(dirs, directory{"metadata", m.Opts.MetadataDir, vfs.Disk{}})
 	}
-	look(b.opts.FS, b.opts.Journal.Dir)
-	if b.meta() != nil {
-		look(vfs.Disk{}, b.opts.MetadataDir)
+	return dirs
+}
+
+// leastFree returns the directory with the least free space, and that space.
+func (m *diskMonitor) leastFree() (dir string, free uint64, err error) {
+	for i, d := range m.dirs() {
+		n, dirErr := d.fs.FreeSpace(d.path)
+		if err = errors.Join(err, dirErr); i == 0 || n < free {
+			dir, free = d.path, n
+		}
 	}
 	return dir, free, err
-}
-
-// takeSnapshots snapshots the groups that are due. It replaces raft's trigger, which counts entries instead of bytes.
-func (b *Bookie) takeSnapshots() {
-	for lifetime.Pause(b.ctx, replica.SnapshotInterval) == nil {
-		for _, g := range b.groups.All() {
-			trailing, due := g.SnapshotDue(time.Now())
-			if !due {
-				continue
-			}
-			if err := g.SnapshotKeeping(b.ctx, trailing); err != nil && b.ctx.Err() == nil && !errors.Is(err, fault.ErrStopped) {
-				b.log.Warn("no snapshot could be taken; the log goes on growing", "group", g.ID, "error", err)
-			}
-		}
-	}
-}
-
-const (
-	// fullDiskReclaim is the reclaim interval while the disk is full.
-	fullDiskReclaim = time.Second
-	// idleReclaim is the interval without known changes. Set.Changes misses refetched records and some removed replicas.
-	idleReclaim = time.Hour
-)
-
-// reclaim frees the space of deleted ledgers until the bookie closes.
-func (b *Bookie) reclaim() {
-	seen, thorough, last, done := uint64(0), false, time.Now(), time.Time{}
-	for lifetime.Pause(b.ctx, min(b.opts.ReclaimInterval, fullDiskReclaim)) == nil {
-		full := b.readOnly.DiskFull.Load()
-		if !full && time.Since(last) < b.opts.ReclaimInterval {
-			continue
-		}
-		last = time.Now()
-		now := b.groups.Changes()
-		if now == seen && (thorough || !full) && last.Sub(done) < idleReclaim {
-			continue // nothing was deleted or compacted
-		}
-		if err := b.reclaimOnce(b.ctx, full); err != nil {
-			if b.ctx.Err() == nil {
-				b.log.Warn("cannot reclaim all space of deleted ledgers; retrying", "error", err)
-			}
-			continue
-		}
-		seen, thorough, done = now, full, last
-	}
-}
-
-// reclaimOnce runs one round. A hurried one also compacts fuller segments.
-func (b *Bookie) reclaimOnce(ctx context.Context, hurried bool) error {
-	began := time.Now()
-	s := &reclaim.Sweeper{
-		Journal: b.journal, FS: b.opts.FS, Dir: b.opts.Journal.Dir, Rate: b.opts.ReclaimBytesPerSecond,
-		LiveRatio: reclaim.LiveRatio, Batch: min(reclaim.BatchBytes, b.opts.Journal.SegmentSize/reclaim.BatchesPerSegment),
-	}
-	if hurried {
-		s.LiveRatio = reclaim.FullDiskLiveRatio
-	}
-	var holders []reclaim.Holder
-	var errs []error
-	for _, id := range b.journal.Groups() {
-		h := reclaim.Holder{Group: b.journal.Group(id)}
-		if g := b.groups.Get(ledger.GroupID(id)); g != nil {
-			h.View, h.Repair = g.FSM.View, g.Filler.Repair
-			if err := g.CompactDeleted(ctx); err != nil {
-				errs = append(errs, fmt.Errorf("snapshot of group %d: %w", id, err))
-			}
-		}
-		holders = append(holders, h)
-	}
-	done, err := s.Sweep(ctx, holders)
-	b.metrics.ReclaimedSegments.Add(done.Segments)
-	b.metrics.CopiedBytes.Add(int(done.Copied))
-	if done.Segments > 0 {
-		b.log.Info("reclaimed disk space", "segments", done.Segments, "copied", done.Copied, "records", done.Released, "took", time.Since(began))
-	}
-	return errors.Join(append(errs, err)...)
 }

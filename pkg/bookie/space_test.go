@@ -52,11 +52,12 @@ func TestSpaceOfAReplicaThatLeft(t *testing.T) {
 				}
 				b := &Bookie{
 					opts: Options{FS: fs, Journal: JournalOptions{Dir: "/j", SegmentSize: testkit.SegmentSize}}, journal: j, metrics: m,
-					log: slog.New(slog.DiscardHandler), groups: replica.NewSet(replica.Deps{}, "a", nil),
+					log: slog.New(slog.DiscardHandler),
 				}
 				b.opts.EnsureDefaults()
 				b.ctx, b.cancel = context.WithCancel(t.Context())
-				b.work.Go(b.reclaim)
+				b.assemble()
+				b.work.Go(func() { b.reclaimer.run(b.ctx) })
 				time.Sleep(2 * b.opts.ReclaimInterval)
 				if !restart {
 					forget()
@@ -101,7 +102,7 @@ func TestFreeSpaceThresholds(t *testing.T) {
 		full bool
 	}{{32 << 20, false}, {12 << 20, false}, {7 << 20, true}, {12 << 20, true}, {15 << 20, true}, {17 << 20, false}, {12 << 20, false}} {
 		b.setFree(step.free)
-		if b.checkSpace(); b.readOnly.DiskFull.Load() != step.full {
+		if b.disks.check(); b.readOnly.DiskFull.Load() != step.full {
 			t.Errorf("step %d, %d bytes free: full %t", i, step.free, !step.full)
 		}
 	}
@@ -112,21 +113,21 @@ func TestReserveComesBeforeEntries(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { smallMarks(o); o.Reserve = 10 << 20 })
 	b := c.nodes["a"]
 	b.setFree(1 << 20)
-	b.checkSpace()
+	b.disks.check()
 	if !b.reserve.Release() {
 		t.Fatal("there was no reserve")
 	}
 	b.setFree(17 << 20) // not enough for both
-	if b.checkSpace(); !b.readOnly.DiskFull.Load() {
+	if b.disks.check(); !b.readOnly.DiskFull.Load() {
 		t.Error("entries are taken out of what is the reserve's")
 	}
 	b.readOnly.DiskFull.Store(false) // as after a restart
-	if b.checkSpace(); !b.readOnly.DiskFull.Load() {
+	if b.disks.check(); !b.readOnly.DiskFull.Load() {
 		t.Error("entries are taken while the reserve is given up")
 	}
 	b.setFree(27 << 20)
 	c.eventually("the reserve is back", func() bool { return b.reserve.Missing() == 0 })
-	if b.checkSpace(); b.readOnly.DiskFull.Load() {
+	if b.disks.check(); b.readOnly.DiskFull.Load() {
 		t.Error("there is room for both, and no entries are taken")
 	}
 }
@@ -245,7 +246,7 @@ func TestDeletesMakeRoom(t *testing.T) {
 		}
 	}
 	b.setFree(7 << 20)
-	b.checkSpace()
+	b.disks.check()
 	c.want(c.execute(1, command(testkit.Append(7, 1, 4, "x"))), bookiepb.Code_READ_ONLY, -1)
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpDelete, Ledger: 8}), bookiepb.Code_OK, -1)
 	c.eventually("entries are taken again", func() bool {
@@ -258,7 +259,7 @@ func TestDeletesMakeRoom(t *testing.T) {
 func TestFullBookieWithoutReplicasIsReady(t *testing.T) {
 	b := &Bookie{groups: &replica.Set{}, health: fault.NewHealth(nil), ctx: t.Context()}
 	b.groups.Reconcile(nil)
-	b.registered.Store(true)
+	b.registration.registered.Store(true)
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
 	if b.Ready(over) == nil {

@@ -13,22 +13,21 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// ScrubIndex verifies the layers of the index, at rate bytes a second.
-func (f *Filler) ScrubIndex(ctx context.Context, rate int64) error {
+// ScrubIndex verifies the layers of the index, at rate bytes a second, and schedules a rebuild if one is damaged.
+func (f *Filler) ScrubIndex(ctx context.Context, rate int64) {
 	var buf []byte
 	for _, l := range f.FSM.Layers() {
 		for number := range l.Blocks() {
-			b, err := l.ReadBlock(number, buf)
-			if err != nil {
-				return err
+			var err error
+			if buf, err = l.ReadBlock(number, buf); err != nil && ctx.Err() == nil {
+				f.Metrics.Damage.Add(1)
+				f.IndexDamaged(err)
 			}
-			buf = b[:0]
-			if err := lifetime.Pause(ctx, lifetime.AtRate(int64(len(b)), rate)); err != nil {
-				return err
+			if err != nil || lifetime.Pause(ctx, lifetime.AtRate(int64(len(buf)), rate)) != nil {
+				return
 			}
 		}
 	}
-	return nil
 }
 
 // IndexDamaged schedules a rebuild of the index. Its readable parts stay in service.

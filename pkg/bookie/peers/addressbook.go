@@ -104,8 +104,8 @@ func (a *AddressBook) Instance(id string) (string, bool) {
 	return p.Instance, ok && p.Instance != ""
 }
 
-// CheckInstance refuses the answer of a wiped bookie, which may have founded its own metadata. Older versions send no instance.
-func (a *AddressBook) CheckInstance(head grpcmeta.MD) error {
+// checkInstance refuses the answer of a wiped bookie, which may have founded its own metadata. Older versions send no instance.
+func (a *AddressBook) checkInstance(head grpcmeta.MD) error {
 	is := datadir.IdentityIn(head)
 	if known, ok := a.Instance(is.BookieID); ok && is.Instance != "" && known != is.Instance {
 		return fmt.Errorf("%w: bookie %q is registered as instance %s, %s has answered", fault.ErrIdentity, is.BookieID, known, is.Instance)

@@ -302,8 +302,8 @@ func (l *link) gather(lane *bookiepb.Lane) {
 	}
 }
 
-// Conn returns the gRPC connection to a peer.
-func (ls *Links) Conn(peer string) (*grpc.ClientConn, error) {
+// conn returns the gRPC connection to a peer.
+func (ls *Links) conn(peer string) (*grpc.ClientConn, error) {
 	addr, ok := ls.Book.Address(peer)
 	if !ok {
 		return nil, fmt.Errorf("%w: address of bookie %q is not known", fault.ErrUnavailable, peer)
@@ -403,7 +403,7 @@ func (r *ChunkReader) Read(p []byte) (int, error) {
 }
 
 func (l *link) SendSnapshot(ctx context.Context, group ledger.GroupID, head *bookiepb.InstallSnapshotHead, data io.Reader) (*bookiepb.RaftResponse, error) {
-	conn, err := l.owner.Conn(l.peer)
+	conn, err := l.owner.conn(l.peer)
 	if err != nil {
 		return nil, err
 	}
@@ -447,13 +447,13 @@ func (ls *Links) CheckPeer(is datadir.Identity, want string) error {
 func (ls *Links) checkConnPeer(conn *grpc.ClientConn, head grpcmeta.MD, want string) error {
 	is := datadir.IdentityIn(head)
 	if is.BookieID != "" && is.BookieID != want {
-		ls.DropMisrouted(conn, is.BookieID)
+		ls.dropMisrouted(conn, is.BookieID)
 	}
 	return ls.CheckPeer(is, want)
 }
 
-// DropMisrouted closes a gRPC connection that reached bookie is at another's address, as after a stale DNS answer.
-func (ls *Links) DropMisrouted(conn *grpc.ClientConn, is string) {
+// dropMisrouted closes a gRPC connection that reached bookie is at another's address, as after a stale DNS answer.
+func (ls *Links) dropMisrouted(conn *grpc.ClientConn, is string) {
 	at, _ := ls.Book.Address(is)
 	ls.Conns.drop(conn, at)
 }
@@ -463,7 +463,7 @@ func OpenStream[Q any, S grpc.ClientStream](
 	ctx context.Context, ls *Links, peer string, method func(bookiepb.RaftClient, context.Context, Q, ...grpc.CallOption) (S, error), req Q,
 ) (stream S, err error) {
 	ls.Get(Lane{Peer: peer, bulk: true}) // its handshake finds a peer that has moved
-	conn, err := ls.Conn(peer)
+	conn, err := ls.conn(peer)
 	if err != nil {
 		return stream, err
 	}
@@ -482,4 +482,25 @@ func (ls *Links) Count() int {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	return len(ls.byLane)
+}
+
+// Status asks a peer for its status. An answer from another or a wiped bookie is an error, so that the lost one gets replaced.
+func (ls *Links) Status(ctx context.Context, peer string) (*bookiepb.StatusResponse, error) {
+	conn, err := ls.conn(peer)
+	if err != nil {
+		return nil, err
+	}
+	var head grpcmeta.MD
+	answer, err := bookiepb.NewBookieClient(conn).Status(ls.Self.Outgoing(ctx), &bookiepb.StatusRequest{}, grpc.Header(&head))
+	if err != nil {
+		return nil, err
+	}
+	if answer.GetBookieId() != peer || answer.GetClusterId() != ls.Self.ClusterID {
+		ls.dropMisrouted(conn, answer.GetBookieId())
+		return nil, fault.ErrUnknownPeer
+	}
+	if err := ls.Book.checkInstance(head); err != nil {
+		return nil, err
+	}
+	return answer, nil
 }

@@ -3,6 +3,7 @@ package peers
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -12,7 +13,9 @@ import (
 	grpcmeta "google.golang.org/grpc/metadata"
 
 	"geminga/pkg/bookie/datadir"
+	"geminga/pkg/bookie/placement"
 	"geminga/pkg/bookierpc"
+	"geminga/pkg/ledger"
 	"geminga/pkg/lifetime"
 	"geminga/pkg/metadata"
 )
@@ -106,7 +109,7 @@ func (c *MetaClient) Connect(_ context.Context, address string) (*grpc.ClientCon
 }
 
 // Trust implements bookierpc.Route.
-func (c *MetaClient) Trust(header grpcmeta.MD) error { return c.book.CheckInstance(header) }
+func (c *MetaClient) Trust(header grpcmeta.MD) error { return c.book.checkInstance(header) }
 
 // Learn implements bookierpc.Route.
 func (c *MetaClient) Learn(_ string, v bookierpc.Verdict, leader string) {
@@ -170,3 +173,24 @@ const (
 	// MetaTimeout bounds one attempt.
 	MetaTimeout = 5 * time.Second
 )
+
+// Put writes a JSON record by compare-and-set.
+func (c *MetaClient) Put(ctx context.Context, key string, version int64, record any) error {
+	value, err := json.Marshal(record)
+	if err != nil {
+		return err
+	}
+	return c.Commit(ctx, metadata.Txn{}.If(key, version).Then(metadata.Put(key, value)))
+}
+
+// GroupRecord reads a group's record and its version. It takes a timeout: the metadata's quorum may need the replica that waits here.
+func (c *MetaClient) GroupRecord(ctx context.Context, id ledger.GroupID, timeout time.Duration) (metadata.GroupInfo, int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	it, err := c.Get(ctx, metadata.GroupKey(id))
+	if err != nil {
+		return metadata.GroupInfo{}, 0, err
+	}
+	info, err := placement.GroupRecord(it)
+	return info, it.Version, err
+}

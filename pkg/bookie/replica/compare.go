@@ -13,19 +13,18 @@ import (
 	"geminga/pkg/bookie/groupstate"
 	"geminga/pkg/bookie/peers"
 	"geminga/pkg/ledger"
+	"geminga/pkg/lifetime"
 	"geminga/rpc/bookiepb"
 )
 
 const (
-	// ComparePause is the interval at which a replica compares its state with its peers'.
-	ComparePause = 10 * time.Minute
-	// CompareGap is the pause between two groups.
-	CompareGap   = time.Second
-	compareWait  = 3 * time.Second // for a replica to reach the index; more than a follower's usual lag
-	compareTries = 8               // indexes to try
-	compareAhead = 16              // initial lead of the index in a busy group
-	comparePage  = 8192            // ledger digests per message
-	compareNamed = 10              // ledger ids per log line
+	compareInterval = 10 * time.Minute
+	comparePause    = time.Second     // between two groups
+	compareWait     = 3 * time.Second // for a replica to reach the index; more than a follower's usual lag
+	compareTries    = 8               // indexes to try
+	compareAhead    = 16              // initial lead of the index in a busy group
+	comparePage     = 8192            // ledger digests per message
+	compareNamed    = 10              // ledger ids per log line
 )
 
 // stateDigest is the state of one replica at an index of the log, as digests.
@@ -35,6 +34,21 @@ type stateDigest struct {
 	digest uint64
 	sums   []groupstate.LedgerSum // of a peer: only if its digest differs from ours
 	err    error                  // why there is no digest
+}
+
+// CompareStates periodically compares each replica with its peers, to find memory corruption and bugs. A replica that
+// differs from a majority rebuilds itself; without a majority the difference is only logged (decision 021).
+func (set *Set) CompareStates(ctx context.Context) {
+	for lifetime.Pause(ctx, compareInterval) == nil {
+		for _, g := range set.All() {
+			if err := g.Compare(ctx); err != nil && ctx.Err() == nil {
+				g.Log.Debug("the replicas of a group were not compared", "group", g.ID, "error", err)
+			}
+			if lifetime.Pause(ctx, comparePause) != nil {
+				return
+			}
+		}
+	}
 }
 
 // Compare checks the replica's state against the other voters'. It returns an error if too few answer for the same index.

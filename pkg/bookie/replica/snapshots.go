@@ -13,17 +13,14 @@ import (
 	"geminga/pkg/bookie/groupstate"
 	"geminga/pkg/bookie/raftnode"
 	"geminga/pkg/bookie/reclaim"
+	"geminga/pkg/lifetime"
 )
 
-const (
-	// SnapshotInterval is how often SnapshotDue is polled.
-	SnapshotInterval = time.Second
-	// snapshotFactor bounds write amplification: the log must grow by this many times a snapshot's Cost.
-	snapshotFactor = 8
-)
+// snapshotFactor bounds write amplification: the log must grow by this many times a snapshot's Cost.
+const snapshotFactor = 8
 
-// SnapshotDue reports whether the log has grown enough or blocks a full follower, and how many entries it should keep.
-func (g *Replica) SnapshotDue(now time.Time) (trailing uint64, due bool) {
+// snapshotDue reports whether the log has grown enough or blocks a full follower, and how many entries it should keep.
+func (g *Replica) snapshotDue(now time.Time) (trailing uint64, due bool) {
 	if !g.Health.OK() {
 		return 0, false
 	}
@@ -143,4 +140,19 @@ func (g *Replica) freshSnapshot(ctx context.Context, least uint64) (*raft.Snapsh
 		return nil, nil, fmt.Errorf("the newest snapshot of group %d is of index %d, not %d", g.ID, newest.Index, least)
 	}
 	return g.Snapshots.Open(newest.ID)
+}
+
+// TakeSnapshots snapshots the replicas that are due, until ctx ends. It replaces raft's trigger, which counts entries instead of bytes.
+func (set *Set) TakeSnapshots(ctx context.Context) {
+	for lifetime.Pause(ctx, time.Second) == nil {
+		for _, g := range set.All() {
+			trailing, due := g.snapshotDue(time.Now())
+			if !due {
+				continue
+			}
+			if err := g.SnapshotKeeping(ctx, trailing); err != nil && ctx.Err() == nil && !errors.Is(err, fault.ErrStopped) {
+				g.Log.Warn("no snapshot could be taken; the log goes on growing", "group", g.ID, "error", err)
+			}
+		}
+	}
 }

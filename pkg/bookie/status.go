@@ -2,6 +2,7 @@ package bookie
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,44 +12,51 @@ import (
 
 	"geminga/pkg/bookie/raftnode"
 	"geminga/pkg/lifetime"
-	"geminga/pkg/vfs"
+	"geminga/rpc/bookiepb"
 )
 
-// Disk is the file system of one of a bookie's directories.
-type Disk struct {
-	Use  string `json:"use"` // data, journal or metadata
-	Dir  string `json:"dir"`
-	Size uint64 `json:"sizeBytes"`
-	Free uint64 `json:"freeBytes"`
-}
-
-// Disks returns the space of each directory, where it can be read. Several may share a file system.
-func (b *Bookie) Disks() (disks []Disk) {
-	add := func(use string, fs vfs.FS, dir string) {
-		size, sizeErr := fs.TotalSpace(dir)
-		if free, err := fs.FreeSpace(dir); err == nil && sizeErr == nil {
-			disks = append(disks, Disk{use, dir, size, free})
+// Status describes this bookie and its replicas.
+func (b *Bookie) Status() *bookiepb.StatusResponse {
+	out := &bookiepb.StatusResponse{
+		ClusterId: b.self.ClusterID, BookieId: b.self.BookieID, Address: b.address,
+		ReadOnly: b.readOnly.Refuses(), Leaving: b.registration.leaving.Load(), Room: b.disks.room.Load(),
+	}
+	for _, g := range b.groups.All() {
+		st := b.nodeStatus(&g.Node)
+		g.Describe(st)
+		out.Groups = append(out.Groups, st)
+	}
+	slices.SortFunc(out.Groups, func(x, y *bookiepb.GroupStatus) int { return cmp.Compare(x.Group, y.Group) })
+	if m := b.meta(); m != nil {
+		out.Metadata = b.nodeStatus(&m.Node)
+		out.Metadata.Applied, out.Metadata.LastIndex = m.Raft.AppliedIndex(), m.Raft.LastIndex()
+		out.Metadata.Replicas, out.Metadata.Filling, out.Metadata.Behind = m.Servers(), m.Joining(), b.member.behind()
+		if info := m.Record(); info != nil {
+			out.Metadata.Growing = len(info.Growing) > 0
 		}
 	}
-	add("data", b.opts.FS, b.opts.DataDir)
-	add("journal", b.opts.FS, b.opts.Journal.Dir)
-	if b.meta() != nil {
-		add("metadata", vfs.Disk{}, b.opts.MetadataDir)
-	}
-	return disks
+	return out
 }
 
-// DiskFull is nil unless the bookie refuses entries for lack of space. The error says how much it needs.
-func (b *Bookie) DiskFull() error {
-	if !b.readOnly.DiskFull.Load() {
-		return nil
+func (b *Bookie) nodeStatus(n *raftnode.Node) *bookiepb.GroupStatus {
+	st := &bookiepb.GroupStatus{Group: uint32(n.ID), LeaderId: n.Leader(), Term: n.Raft.CurrentTerm(), Ready: n.IsReady()}
+	st.Leader, _ = b.book.Address(st.LeaderId)
+	if st.LeaderId == b.self.BookieID && n.Raft.State() == raft.Leader {
+		st.Leader = b.address
 	}
-	dir, free, err := b.freeSpace()
-	if err != nil {
-		return fmt.Errorf("the disk of bookie %s was nearly full, and its free space cannot be read: %w", b.self.BookieID, err)
+	return st
+}
+
+// statusFunc asks a bookie, possibly this one, for its status.
+type statusFunc = func(ctx context.Context, id string) (*bookiepb.StatusResponse, error)
+
+func (b *Bookie) statusOf(ctx context.Context, id string) (*bookiepb.StatusResponse, error) {
+	if id == b.self.BookieID {
+		return b.Status(), nil
 	}
-	return fmt.Errorf("the disk of bookie %s is nearly full and takes no entries: %s has %d MiB free; make room or delete topics, it goes on by itself at %d MiB",
-		b.self.BookieID, dir, free>>20, b.resumesAt()>>20)
+	ctx, cancel := context.WithTimeout(ctx, b.opts.Raft.RPCTimeout)
+	defer cancel()
+	return b.links.Status(ctx, id)
 }
 
 // Warnings lists problems that do not affect readiness.
