@@ -28,7 +28,7 @@ func (c *cluster) whole(id string) {
 	c.t.Helper()
 	c.eventually(id+" lacks nothing", func() bool {
 		g := c.nodes[id].groups.Get(1)
-		return g != nil && g.Filler.Complete() && g.Filler.Missing() == 0
+		return g != nil && g.Backfiller.Complete() && g.Backfiller.Missing() == 0
 	})
 }
 
@@ -68,7 +68,7 @@ func TestBackfill(t *testing.T) {
 	c.start(away, nil)
 	c.eventually(away+" has the snapshot", func() bool {
 		g := c.nodes[away].groups.Get(1)
-		return g != nil && g.FSM.Applied() >= 60 && g.Filler.Missing() > 0
+		return g != nil && g.FSM.Applied() >= 60 && g.Backfiller.Missing() > 0
 	})
 	if got, res := c.read(away, &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 75, Confirmed: 79}); len(got) == 0 && res.Code != bookiepb.Code_UNREADABLE && res.Code != bookiepb.Code_BEHIND {
 		t.Errorf("an entry that is not here yet: %v", res)
@@ -158,7 +158,7 @@ func TestDamagedRecordIsFetched(t *testing.T) {
 	}
 	c.forgetful(victim)
 	g := c.nodes[victim].groups.Get(1)
-	g.Filler.Repair(g.Store.Group.LastIndex() + 100) // as scrub does with what is not applied yet: that waits, the others do not
+	g.Backfiller.Repair(g.Store.Group.LastIndex() + 100) // as scrub does with what is not applied yet: that waits, the others do not
 	hurt(3)
 	hurt(17)
 	c.serves(victim, 7, want)
@@ -223,7 +223,7 @@ func TestDeleteAmidABackfill(t *testing.T) {
 	fast := c.change
 	c.change = func(o *Options) { fast(o); o.BackfillBytesPerSecond = 64 << 10 } // some seconds
 	c.start(away, nil)
-	c.eventually("it fetches", func() bool { g := c.nodes[away].groups.Get(1); return g != nil && g.Filler.Missing() > 0 })
+	c.eventually("it fetches", func() bool { g := c.nodes[away].groups.Get(1); return g != nil && g.Backfiller.Missing() > 0 })
 	for id := range want {
 		if id != 7 {
 			c.want(c.execute(1, ledger.Command{Op: ledger.OpDelete, Ledger: id}), bookiepb.Code_OK, -1)
@@ -239,7 +239,7 @@ func TestDeleteAmidABackfill(t *testing.T) {
 			t.Fatalf("a false alarm: %v", err)
 		}
 		g := c.nodes[away].groups.Get(1)
-		return g.Filler.Complete() && g.Filler.Missing() == 0
+		return g.Backfiller.Complete() && g.Backfiller.Missing() == 0
 	})
 	c.serves(away, 7, want[7])
 }
@@ -257,7 +257,7 @@ func TestUncommittedEntriesAreNotSentToOthers(t *testing.T) {
 		t.Fatal(at, err)
 	}
 	ask := func(index uint64) (*bookiepb.FetchResponse, error) {
-		return g.Filler.Serve(&bookiepb.FetchRecord{Index: index, Offsets: []uint32{at.Run.Offset}, Lengths: []uint32{at.Run.Length}})
+		return g.Backfiller.Serve(&bookiepb.FetchRecord{Index: index, Offsets: []uint32{at.Run.Offset}, Lengths: []uint32{at.Run.Length}})
 	}
 	if out, err := ask(at.Run.Index); err != nil || len(out.GetData()) != int(at.Run.Length) {
 		t.Errorf("%v, %v", out, err)
@@ -283,11 +283,11 @@ func TestReadErrorIsNotReportedAsMissing(t *testing.T) {
 	}
 	ask := &bookiepb.FetchRecord{Index: at.Run.Index, Offsets: []uint32{at.Run.Offset}, Lengths: []uint32{at.Run.Length}}
 	b.fs.FailIf(vfs.Kinds(vfs.OpRead), vfs.ErrTooManyOpen)
-	if out, err := g.Filler.Serve(ask); err == nil {
+	if out, err := g.Backfiller.Serve(ask); err == nil {
 		t.Errorf("it says: %v", out)
 	}
 	b.fs.Heal()
-	if out, err := g.Filler.Serve(ask); err != nil || len(out.GetData()) != int(at.Run.Length) {
+	if out, err := g.Backfiller.Serve(ask); err != nil || len(out.GetData()) != int(at.Run.Length) {
 		t.Errorf("%v, %v", out, err)
 	}
 }
@@ -319,7 +319,7 @@ func TestLogThatEndsBeforeItsSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.Store.Group.Release([]uint64{later})
-	g.Filler.Signal()
+	g.Backfiller.Signal()
 	c.eventually("it has what was lacking", func() bool {
 		_, here := g.Store.Group.HeldAt(later)
 		return here && g.Store.Group.LastIndex() == 0
@@ -346,7 +346,7 @@ func TestLogOutlivesASnapshotThatIsNotInstalled(t *testing.T) {
 	if err := testkit.WriteSnapshot(g.Snapshots, groupstate.NewFSM(fault.NewHealth(nil)).View(), last+10, g.Raft.CurrentTerm()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := g.Filler.Backfill(t.Context()); err != nil || g.Store.Group.LastIndex() != last {
+	if _, err := g.Backfiller.RunOnce(t.Context()); err != nil || g.Store.Group.LastIndex() != last {
 		t.Fatalf("the log ended at %d, and ends at %d: %v", last, g.Store.Group.LastIndex(), err)
 	}
 	c.serves("a", 7, want)
@@ -383,12 +383,12 @@ func TestRecordsReclaimedByPeersAreNotLost(t *testing.T) {
 			return err == nil && !held
 		})
 	}
-	if left, err := g.Filler.Backfill(t.Context()); left != 1 || err == nil || g.Filler.Unreadable() != "" {
-		t.Errorf("%d records are lacking, %v, lost: %v", left, err, g.Filler.Unreadable())
+	if left, err := g.Backfiller.RunOnce(t.Context()); left != 1 || err == nil || g.Backfiller.Unreadable() != "" {
+		t.Errorf("%d records are lacking, %v, lost: %v", left, err, g.Backfiller.Unreadable())
 	}
 	hang.Release()
 	c.eventually("it has applied the deletion", func() bool { _, there := g.FSM.State(7); return !there })
-	if left, err := g.Filler.Backfill(t.Context()); left != 0 || err != nil {
+	if left, err := g.Backfiller.RunOnce(t.Context()); left != 0 || err != nil {
 		t.Errorf("%d records are lacking, %v", left, err)
 	}
 }
@@ -428,14 +428,14 @@ func TestRecordIsReadOnceForAllItsRuns(t *testing.T) {
 		}
 		return false
 	}, nil)
-	if out, err := g.Filler.Serve(ask); err != nil || out.GetMissing() || reads.Swap(0) != 1 {
+	if out, err := g.Backfiller.Serve(ask); err != nil || out.GetMissing() || reads.Swap(0) != 1 {
 		t.Errorf("it was not read once to be sent: %v, %v", out.GetMissing(), err)
 	}
-	if g.Filler.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Filler.Generation()}) != 0 || reads.Load() != 1 {
+	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Backfiller.Generation()}) != 0 || reads.Load() != 1 {
 		t.Errorf("it was read %d times to be summed", reads.Load())
 	}
 	reads.Store(0)
-	if wrong := g.Filler.VerifySums(t.Context(), 0); wrong != 0 || reads.Load() != 1 {
+	if wrong := g.Backfiller.Verifier.VerifyAll(t.Context(), 0); wrong != 0 || reads.Load() != 1 {
 		t.Errorf("%d ledgers are wrong; it was read %d times for two ledgers", wrong, reads.Load())
 	}
 }

@@ -159,7 +159,7 @@ func (b *Bookie) assemble() {
 	b.groups.Confirm, b.groups.Ask, b.groups.Ctx = b.confirmLeft, b.statusOf, b.ctx
 	b.groups.Opened = func(g *replica.Replica) {
 		g.Work.Go(func() { newGroupLeader(b, g).run(b.ctx) })
-		g.Work.Go(func() { g.Filler.Run(b.ctx) })
+		g.Work.Go(func() { g.Backfiller.Run(b.ctx) })
 	}
 	b.registration = registration{
 		info: metadata.BookieInfo{ID: b.self.BookieID, Address: b.address, Instance: b.self.Instance, Rack: b.opts.Rack},

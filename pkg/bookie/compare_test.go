@@ -90,7 +90,7 @@ func TestDifferentStateIsRepaired(t *testing.T) {
 			c.compareAll()
 			c.eventually("it has begun again", func() bool {
 				g := c.nodes[victim].groups.Get(1)
-				return g != nil && g != before && g.Filler.Complete()
+				return g != nil && g != before && g.Backfiller.Complete()
 			})
 			if err := before.Health.Err(); !errors.Is(err, fault.ErrStateDiffers) {
 				t.Errorf("stopped by %v", err)
@@ -151,7 +151,7 @@ func TestWronglyPrunedEntriesAreFetched(t *testing.T) {
 	c.compareAll()
 	c.eventually("it has begun again", func() bool {
 		g := c.nodes[victim].groups.Get(1)
-		return g != nil && g != before && g.Filler.Complete()
+		return g != nil && g != before && g.Backfiller.Complete()
 	})
 	for id := range want {
 		c.serves(victim, id, want[id])
@@ -249,12 +249,12 @@ func TestWrongEntriesAreReplaced(t *testing.T) {
 	if got, _ := c.read(victim, &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 5, Confirmed: 5}); got[0] != string(other) {
 		t.Fatal("the entry is not spoilt")
 	}
-	if wrong := g.Filler.VerifySums(t.Context(), 1<<40); wrong != 1 {
+	if wrong := g.Backfiller.Verifier.VerifyAll(t.Context(), 1<<40); wrong != 1 {
 		t.Fatalf("%d ledgers are wrong", wrong)
 	}
-	c.eventually("it is right again", func() bool { return !g.Filler.Quarantine.Contains(7) })
+	c.eventually("it is right again", func() bool { return !g.Backfiller.Verifier.Quarantine.Contains(7) })
 	c.serves(victim, 7, want)
-	if wrong := g.Filler.VerifySums(t.Context(), 1<<40); wrong != 0 {
+	if wrong := g.Backfiller.Verifier.VerifyAll(t.Context(), 1<<40); wrong != 0 {
 		t.Errorf("%d ledgers are wrong", wrong)
 	}
 }

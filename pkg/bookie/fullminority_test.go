@@ -58,7 +58,7 @@ func TestFullMinorityStartsAgain(t *testing.T) {
 		})
 		var err error
 		c.eventually("back-fill is refused", func() bool { // it does nothing while a snapshot is installed
-			_, err = g.Filler.Backfill(t.Context())
+			_, err = g.Backfiller.RunOnce(t.Context())
 			return err != nil || !x.reserve.Released()
 		})
 		if !x.reserve.Released() {

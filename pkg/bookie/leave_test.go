@@ -89,7 +89,7 @@ func TestRemovedWhileItIsFilled(t *testing.T) {
 	g := gs.Get(1)
 	slow := c.nodes[victim].fs.HangIf(vfs.Kinds(vfs.OpRead))
 	defer slow.Release()
-	g.Filler.Signal()
+	g.Backfiller.Signal()
 	<-slow.Reached()
 	left := make(chan struct{})
 	go func() {

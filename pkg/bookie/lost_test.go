@@ -173,8 +173,8 @@ func TestLossLargerThanOneBackfillRound(t *testing.T) {
 	}
 	lose(victim, 0, 59)
 	g := c.nodes[victim].groups.Get(1)
-	g.Filler.Signal()
-	c.eventually("it is known what is lost", func() bool { return strings.Contains(g.Filler.Unreadable(), "30 entries cannot be read") })
+	g.Backfiller.Signal()
+	c.eventually("it is known what is lost", func() bool { return strings.Contains(g.Backfiller.Unreadable(), "30 entries cannot be read") })
 	got, res := c.read(victim, &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 30, Confirmed: 59})
 	if !slices.Equal(got, want[30:]) {
 		t.Errorf("%d entries of those that are not lost: %v", len(got), res)

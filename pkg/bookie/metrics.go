@@ -57,7 +57,7 @@ func observeState(b *Bookie) (metric.Registration, error) {
 			followers += oneIf(f.silent)
 		}
 		for _, g := range b.groups.All() {
-			records += g.Filler.Missing()
+			records += g.Backfiller.Missing()
 		}
 		put(silent, followers)
 		put(missing, records)

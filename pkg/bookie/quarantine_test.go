@@ -45,10 +45,10 @@ func TestQuarantineSurvivesARestart(t *testing.T) {
 	c.forgetful(victim)
 	c.whole(victim)
 	c.other(victim, 7, 15, want[15])
-	if wrong := c.nodes[victim].groups.Get(1).Filler.VerifySums(t.Context(), 1<<40); wrong != 1 {
+	if wrong := c.nodes[victim].groups.Get(1).Backfiller.Verifier.VerifyAll(t.Context(), 1<<40); wrong != 1 {
 		t.Fatalf("%d ledgers are wrong", wrong)
 	}
-	c.eventually("it fetches others", func() bool { return c.nodes[victim].groups.Get(1).Filler.Missing() > 0 })
+	c.eventually("it fetches others", func() bool { return c.nodes[victim].groups.Get(1).Backfiller.Missing() > 0 })
 	for range 2 {
 		c.stop(victim)
 		c.start(victim, nil)
@@ -70,12 +70,12 @@ func TestQuarantineSurvivesAnEarlyScrub(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.ScrubBytesPerSecond = -1 })
 	c.create(7)
 	c.whole("a")
-	f := c.nodes["a"].groups.Get(1).Filler
-	f.Quarantine.Add(8)
+	f := c.nodes["a"].groups.Get(1).Backfiller
+	f.Verifier.Quarantine.Add(8)
 	for _, applied := range []bool{false, true} {
-		f.Applied.Store(applied)
-		c.nodes["a"].groups.Get(1).Filler.VerifySums(t.Context(), 1<<40)
-		if f.Quarantine.Contains(8) == applied {
+		f.Replayed.Store(applied)
+		c.nodes["a"].groups.Get(1).Backfiller.Verifier.VerifyAll(t.Context(), 1<<40)
+		if f.Verifier.Quarantine.Contains(8) == applied {
 			t.Errorf("log applied: %t, ledger in doubt: %t", applied, applied)
 		}
 	}
@@ -148,9 +148,9 @@ func TestWrongEntryOfTheLeaderIsFetchedElsewhere(t *testing.T) {
 		c.other(id, 7, 5, want[5])
 	}
 	g := c.nodes[victim].groups.Get(1)
-	if wrong := g.Filler.VerifySums(t.Context(), 1<<40); wrong != 1 {
+	if wrong := g.Backfiller.Verifier.VerifyAll(t.Context(), 1<<40); wrong != 1 {
 		t.Fatalf("%d ledgers are wrong", wrong)
 	}
-	c.eventually("it is right again", func() bool { return !g.Filler.Quarantine.Contains(7) })
+	c.eventually("it is right again", func() bool { return !g.Backfiller.Verifier.Quarantine.Contains(7) })
 	c.serves(victim, 7, want)
 }

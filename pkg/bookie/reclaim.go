@@ -62,7 +62,7 @@ func (r *reclaimer) runOnce(ctx context.Context, diskFull bool) error {
 	for _, id := range r.Journal.Groups() {
 		h := reclaim.Holder{Group: r.Journal.Group(id)}
 		if g := r.groups.Get(ledger.GroupID(id)); g != nil {
-			h.View, h.Repair = g.FSM.View, g.Filler.Repair
+			h.View, h.Repair = g.FSM.View, g.Backfiller.Repair
 			if err := g.CompactDeleted(ctx); err != nil {
 				errs = append(errs, fmt.Errorf("snapshot of group %d: %w", id, err))
 			}

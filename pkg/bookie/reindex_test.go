@@ -121,7 +121,7 @@ func TestRebuiltIndexIsScrubbed(t *testing.T) {
 	}
 	c.create(10)
 	c.write(10, 0, 3) // it is summed together with others
-	if wrong := g.Filler.VerifySums(t.Context(), 1<<40); wrong != 0 {
+	if wrong := g.Backfiller.Verifier.VerifyAll(t.Context(), 1<<40); wrong != 0 {
 		t.Errorf("%d ledgers are wrong", wrong)
 	}
 	c.serves("a", 7, want[7])
@@ -179,7 +179,7 @@ func TestDiskReadsNothingForAWhile(t *testing.T) {
 			b.fs.FailIf(vfs.Kinds(vfs.OpRead), vfs.ErrUnreadable)
 			_, res := c.read("a", &bookiepb.ReadRequest{Group: 1, Ledger: 7, Confirmed: 39})
 			c.want(res, bookiepb.Code_UNREADABLE, 39)
-			if err := g.Filler.RebuildIndex(t.Context()); !errors.Is(err, vfs.ErrUnreadable) {
+			if err := g.Backfiller.Index.Rebuild(t.Context()); !errors.Is(err, vfs.ErrUnreadable) {
 				t.Errorf("an index was made of nothing: %v", err)
 			}
 			b.fs.Heal()
@@ -213,7 +213,7 @@ func TestReplicasOutlastADiskThatReadsNothing(t *testing.T) {
 	b.fs.FailIf(vfs.Kinds(vfs.OpRead), vfs.ErrUnreadable)
 	_, res := c.read(victim, &bookiepb.ReadRequest{Group: 1, Ledger: 7, Confirmed: 29})
 	c.want(res, bookiepb.Code_UNREADABLE, 29)
-	if err := g.Filler.RebuildIndex(t.Context()); !errors.Is(err, vfs.ErrUnreadable) {
+	if err := g.Backfiller.Index.Rebuild(t.Context()); !errors.Is(err, vfs.ErrUnreadable) {
 		t.Errorf("an index was made of what is in memory: %v", err)
 	}
 	b.fs.Heal()
@@ -230,7 +230,7 @@ func TestReplicasOutlastADiskThatReadsNothing(t *testing.T) {
 	bad := []string{g.FSM.View().Index.Layers[0].Name, journal.SegmentName(place.Segment)}
 	b.fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpRead && slices.Contains(bad, op.Name) }, vfs.ErrUnreadable)
 	for tries := 0; g.Health.OK() && tries < 2*mend.MaxReadFailures; tries++ {
-		if g.Filler.RebuildIndex(t.Context()) == nil {
+		if g.Backfiller.Index.Rebuild(t.Context()) == nil {
 			t.Fatal("an index was made of nothing")
 		}
 	}

@@ -31,7 +31,7 @@ func (s *scrubber) run(ctx context.Context) {
 
 func (s *scrubber) runOnce(ctx context.Context) {
 	for _, g := range s.groups.All() {
-		g.Filler.ScrubIndex(ctx, s.Opts.ScrubBytesPerSecond)
+		g.Backfiller.Index.Scrub(ctx, s.Opts.ScrubBytesPerSecond)
 	}
 	begun, places := time.Now(), 0
 	found := func(d offline.Damage) {
@@ -51,7 +51,7 @@ func (s *scrubber) runOnce(ctx context.Context) {
 	})
 	wrong := 0
 	for _, g := range s.groups.All() {
-		wrong += g.Filler.VerifySums(ctx, s.Opts.ScrubBytesPerSecond)
+		wrong += g.Backfiller.Verifier.VerifyAll(ctx, s.Opts.ScrubBytesPerSecond)
 	}
 	switch {
 	case ctx.Err() != nil:
@@ -77,7 +77,7 @@ func (s *scrubber) reportDamage(d offline.Damage) bool {
 	}
 	s.Log.Error("damage in the journal", args...)
 	if g != nil && d.Index > 0 {
-		g.Filler.Repair(d.Index)
+		g.Backfiller.Repair(d.Index)
 	}
 	return true
 }

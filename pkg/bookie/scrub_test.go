@@ -171,10 +171,10 @@ func TestSumFindsAllDamage(t *testing.T) {
 	first := journal.SegmentName(b.journal.Segments()[0])
 	b.fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpRead && op.Name == first }, vfs.ErrUnreadable)
 	state, there := g.FSM.View(), 0
-	if g.Filler.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Filler.Generation()}) == 0 {
+	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Backfiller.Generation()}) == 0 {
 		t.Error("it is whole")
 	}
-	damaged := g.Filler.DamagedRecords()
+	damaged := g.Backfiller.DamagedRecords()
 	err := state.Runs(7, 39, func(r runindex.Run) error {
 		p, _ := g.Store.Group.HeldAt(r.Index)
 		if _, known := damaged[r.Index]; known != (journal.SegmentName(p.Segment) == first) {
@@ -198,13 +198,13 @@ func TestSumOfALogThatIsEmptied(t *testing.T) {
 	_, x, thaw := g.FSM.Freeze()
 	x.Tail[7][3].Index = 1000 // as if that record had gone
 	thaw()
-	state, before := g.FSM.View(), g.Filler.Generation()
-	done := g.Filler.Replacing()
-	if g.Filler.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: before}) != 0 {
+	state, before := g.FSM.View(), g.Backfiller.Generation()
+	done := g.Backfiller.Replacing()
+	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: before}) != 0 {
 		t.Error("entries are wrong that are not there any more")
 	}
 	done(true)
-	if g.Filler.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Filler.Generation()}) == 0 {
+	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Backfiller.Generation()}) == 0 {
 		t.Error("an entry is not there, and that is right")
 	}
 }
@@ -230,7 +230,7 @@ func TestSumOfALedgerThatWasCutMeanwhile(t *testing.T) {
 	} else if _, held := g.Store.Group.HeldAt(r.Index); held {
 		t.Fatal("what was discarded is still there")
 	}
-	if g.Filler.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Filler.Generation()}) != 0 {
+	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Backfiller.Generation()}) != 0 {
 		t.Error("the ledger is wrong")
 	}
 }
@@ -270,7 +270,7 @@ func TestScrubOfAReplicaThatMovesAway(t *testing.T) {
 	if !gs.Leave(1) {
 		t.Fatal("it is not forgotten")
 	}
-	if wrong := g.Filler.VerifySums(t.Context(), 1<<40); wrong != 0 || len(g.Filler.DamagedRecords()) > 0 {
-		t.Errorf("%d ledgers are wrong, %d records damaged", wrong, len(g.Filler.DamagedRecords()))
+	if wrong := g.Backfiller.Verifier.VerifyAll(t.Context(), 1<<40); wrong != 0 || len(g.Backfiller.DamagedRecords()) > 0 {
+		t.Errorf("%d ledgers are wrong, %d records damaged", wrong, len(g.Backfiller.DamagedRecords()))
 	}
 }

@@ -394,10 +394,10 @@ func (s *sim) replicas(l *simLedger) string {
 			st, ok := g.FSM.State(l.id)
 			fmt.Fprintf(&b, "\n%s: %t %+v; applied %d, leader %q, record %+v", id, ok, st, g.FSM.Applied(), g.Leader(), *g.Info())
 			got, code := s.readFrom(s.t.Context(), s.client(nil, testkit.SimAddr(id).String()), l, 0, int(st.Last))
-			fmt.Fprintf(&b, "; reads say %v, %d entries, serves %t, log [%d, %d], raft applied %d of %d, missing %d", code, len(got), g.Filler.Ready(),
-				g.Store.Group.FirstIndex(), g.Store.Group.LastIndex(), g.Raft.AppliedIndex(), g.Raft.LastIndex(), g.Filler.Missing())
+			fmt.Fprintf(&b, "; reads say %v, %d entries, serves %t, log [%d, %d], raft applied %d of %d, missing %d", code, len(got), g.Backfiller.Ready(),
+				g.Store.Group.FirstIndex(), g.Store.Group.LastIndex(), g.Raft.AppliedIndex(), g.Raft.LastIndex(), g.Backfiller.Missing())
 			fmt.Fprintf(&b, "; %s in term %d, silent %t, health %v", g.Raft.State(), g.Raft.CurrentTerm(), g.Transport.Abstains(), g.Health.Err())
-			lacks, _, _, err := g.Filler.FindMissing()
+			lacks, _, _, err := g.Backfiller.FindMissing()
 			at, ferr := g.FSM.Find(l.id, 0)
 			_, berr := g.Store.Body(at.Run)
 			fmt.Fprintf(&b, "; lacks %d (%v), first run %+v (%v): %v", len(lacks), err, at.Run, ferr, berr)

@@ -24,13 +24,13 @@ func TestMissingRunsAreBounded(t *testing.T) {
 		for range rng.IntN(300) {
 			n := runindex.LedgerRun{Ledger: ledger.ID(rng.IntN(5)), Run: runindex.Run{Index: 1 + rng.Uint64N(100), Offset: rng.Uint32()}}
 			all = append(all, n)
-			if l.add(n); len(l.needs) > 2*l.most+10 {
-				t.Fatalf("%d runs, most is %d", len(l.needs), l.most)
+			if l.add(n); len(l.runs) > 2*l.most+10 {
+				t.Fatalf("%d runs, most is %d", len(l.runs), l.most)
 			}
 		}
 		runindex.SortByRecord(all)
-		runindex.SortByRecord(l.needs)
-		if n := len(l.needs); !slices.Equal(l.needs, all[:n]) || l.below == 0 && n < len(all) || l.below != 0 && (n < l.most || all[n].Run.Index != l.below) {
+		runindex.SortByRecord(l.runs)
+		if n := len(l.runs); !slices.Equal(l.runs, all[:n]) || l.below == 0 && n < len(all) || l.below != 0 && (n < l.most || all[n].Run.Index != l.below) {
 			t.Fatalf("%d runs of %d, below %d", n, len(all), l.below)
 		}
 	}
@@ -38,7 +38,7 @@ func TestMissingRunsAreBounded(t *testing.T) {
 
 // While the state or the log of a replica is replaced, nobody finds out that it is whole: what is compared may be the old one.
 func TestNotCompleteWhileTheStateIsReplaced(t *testing.T) {
-	f := NewFiller(Parts{})
+	f := NewBackfiller(Deps{})
 	before := f.Generation()
 	done := f.Replacing()
 	during := f.Generation()
@@ -66,7 +66,7 @@ func TestDamageOutsideTheRunsIsNotForgotten(t *testing.T) {
 	if err := g.Append([]journal.Record{{Index: 1, Data: slices.Concat(entry, make([]byte, testkit.TailSize+100<<10))}}); err != nil {
 		t.Fatal(err)
 	}
-	f := NewFiller(Parts{Store: grouplog.NewStore(g, 0, nil, func() uint64 { return 1 })})
+	f := NewBackfiller(Deps{Store: grouplog.NewStore(g, 0, nil, func() uint64 { return 1 })})
 	run := runindex.Run{Index: 1, Count: 1, Length: uint32(len(entry))}
 	record := runindex.Record{Index: 1, Runs: []runindex.LedgerRun{{Ledger: 7, Run: run}}}
 	at, _ := g.HeldAt(1)
@@ -75,10 +75,10 @@ func TestDamageOutsideTheRunsIsNotForgotten(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, hit := range []int64{at.Offset, at.Offset + int64(at.Length) - 1} {
-		if _, err := f.Store.Body(run); err != nil || !f.readsAgain(record) {
+		if _, err := f.Store.Body(run); err != nil || !f.isReadable(record) {
 			t.Fatalf("a whole record counts as damaged: %v", err)
 		}
-		if testkit.FlipByte(t, file, hit, 1); f.readsAgain(record) {
+		if testkit.FlipByte(t, file, hit, 1); f.isReadable(record) {
 			t.Errorf("damage at byte %d is not repaired", hit-at.Offset)
 		}
 		testkit.FlipByte(t, file, hit, 1)

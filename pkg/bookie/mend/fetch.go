@@ -9,11 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
-	"geminga/pkg/bookie/fault"
-	"geminga/pkg/bookie/grouplog"
 	"geminga/pkg/bookie/peers"
 	"geminga/pkg/bookie/runindex"
 	"geminga/pkg/journal"
@@ -21,8 +16,22 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
+const (
+	fetchBatch    = 1 << 20          // bytes per request, or a second's worth if that is less
+	fetchRecords  = 4096             // records per request
+	fetchParallel = 4                // requests in flight per group
+	fetchTimeout  = 30 * time.Second // of one request
+)
+
+// fetcher copies records from peers into the journal.
+type fetcher struct {
+	Deps
+	mu          sync.Mutex
+	peerApplied uint64 // highest applied index of a peer that answered "missing"
+}
+
 // fetch requests records from a peer and verifies them. If the peer lacks some, it returns the peer's applied index.
-func (f *Filler) fetch(ctx context.Context, peer string, want []runindex.Record) (got []journal.Kept, applied uint64, err error) {
+func (f *fetcher) fetch(ctx context.Context, peer string, want []runindex.Record) (got []journal.Kept, applied uint64, err error) {
 	ls := f.Node.Transport.Links
 	req := &bookiepb.FetchRequest{Group: uint32(f.ID), ClusterId: ls.Self.ClusterID}
 	for i := range want {
@@ -57,39 +66,8 @@ func (f *Filler) fetch(ctx context.Context, peer string, want []runindex.Record)
 	return got, applied, err
 }
 
-// Serve reads a record for another replica. It returns an error, not "missing", while it cannot tell, as for a record beyond the
-// applied index: when all peers say "missing", the last replica that has it may be removed.
-func (f *Filler) Serve(r *bookiepb.FetchRecord) (*bookiepb.FetchResponse, error) {
-	out := &bookiepb.FetchResponse{}
-	if applied := f.FSM.Applied(); r.GetIndex() > applied {
-		return nil, status.Errorf(codes.Unavailable, "group %d has applied %d here, not %d", f.ID, applied, r.GetIndex())
-	}
-	if len(r.GetLengths()) != len(r.GetOffsets()) || f.Quarantine.all.Load() {
-		return f.missingResponse(), nil
-	}
-	from := grouplog.RecordReader{Store: f.Store}
-	for i, off := range r.GetOffsets() {
-		b, err := from.Body(runindex.Run{Index: r.GetIndex(), Offset: off, Length: r.GetLengths()[i]})
-		if err != nil && !fault.IsLost(err) { // too many open files, for example
-			return nil, status.Errorf(codes.Unavailable, "record %d of group %d cannot be read now: %s", r.GetIndex(), f.ID, err)
-		}
-		if err != nil {
-			if errors.Is(err, journal.ErrCorrupt) {
-				f.Repair(r.GetIndex())
-			}
-			return f.missingResponse(), nil
-		}
-		out.Data = append(out.Data, b...)
-	}
-	return out, nil
-}
-
-func (f *Filler) missingResponse() *bookiepb.FetchResponse {
-	return &bookiepb.FetchResponse{Missing: true, Applied: f.FSM.Applied()}
-}
-
 // fetchAll asks one peer for records, several requests at once and at a bounded rate. It returns those that it did not get.
-func (f *Filler) fetchAll(ctx context.Context, peer string, lacks []runindex.Record) ([]runindex.Record, error) {
+func (f *fetcher) fetchAll(ctx context.Context, peer string, missing []runindex.Record) ([]runindex.Record, error) {
 	var (
 		wg     sync.WaitGroup
 		mu     sync.Mutex // of stored and errs
@@ -103,7 +81,7 @@ func (f *Filler) fetchAll(ctx context.Context, peer string, lacks []runindex.Rec
 		defer mu.Unlock()
 		return len(errs) > 0
 	}
-	for rest := lacks; len(rest) > 0 && !failed() && lifetime.Pause(ctx, time.Until(next)) == nil; {
+	for rest := missing; len(rest) > 0 && !failed() && lifetime.Pause(ctx, time.Until(next)) == nil; {
 		select {
 		case room <- struct{}{}:
 		case <-ctx.Done():
@@ -113,7 +91,7 @@ func (f *Filler) fetchAll(ctx context.Context, peer string, lacks []runindex.Rec
 		rest = rest[len(some):]
 		next = time.Now().Add(lifetime.AtRate(size, f.Opts.BackfillBytesPerSecond))
 		wg.Go(func() {
-			kept, err := f.fetchSome(ctx, peer, some)
+			kept, err := f.fetchAndStore(ctx, peer, some)
 			mu.Lock()
 			defer mu.Unlock()
 			for i := range kept {
@@ -126,23 +104,23 @@ func (f *Filler) fetchAll(ctx context.Context, peer string, lacks []runindex.Rec
 		})
 	}
 	wg.Wait()
-	left := slices.DeleteFunc(lacks, func(r runindex.Record) bool { return stored.Has(r.Index) })
+	left := slices.DeleteFunc(missing, func(r runindex.Record) bool { return stored.Has(r.Index) })
 	return left, errors.Join(append(errs, ctx.Err())...)
 }
 
 // nextRequest returns the records of the next request, and their size.
-func (f *Filler) nextRequest(lacks []runindex.Record) ([]runindex.Record, int64) {
+func (f *fetcher) nextRequest(missing []runindex.Record) ([]runindex.Record, int64) {
 	most := min(fetchBatch, f.Opts.BackfillBytesPerSecond)
 	n, size := 0, int64(0)
-	for n < len(lacks) && n < fetchRecords && (n == 0 || size+lacks[n].Bytes() <= most) {
-		size += lacks[n].Bytes()
+	for n < len(missing) && n < fetchRecords && (n == 0 || size+missing[n].Bytes() <= most) {
+		size += missing[n].Bytes()
 		n++
 	}
-	return lacks[:n], size
+	return missing[:n], size
 }
 
-// fetchSome makes one request and stores the answer. It returns the records stored.
-func (f *Filler) fetchSome(ctx context.Context, peer string, want []runindex.Record) ([]journal.Kept, error) {
+// fetchAndStore makes one request and stores the answer. It returns the records stored.
+func (f *fetcher) fetchAndStore(ctx context.Context, peer string, want []runindex.Record) ([]journal.Kept, error) {
 	if f.Reserve.Released() {
 		return nil, fmt.Errorf("%w: the remaining space is reserved for the next start", journal.ErrNoSpace)
 	}
@@ -153,13 +131,26 @@ func (f *Filler) fetchSome(ctx context.Context, peer string, want []runindex.Rec
 	bytes := 0
 	f.mu.Lock()
 	f.peerApplied = max(f.peerApplied, applied)
+	f.mu.Unlock()
 	for i := range list {
-		delete(f.damaged, list[i].Index)
+		f.clearDamaged(list[i].Index)
 		bytes += len(list[i].Data)
 	}
-	f.mu.Unlock()
 	f.missing.Add(-int64(len(list)))
 	f.Metrics.FetchedRecords.Add(len(list))
 	f.Metrics.FetchedBytes.Add(bytes)
 	return list, err
+}
+
+// awaitPeerIndex waits to apply what the peers had applied when they lacked a record: its ledgers may have been deleted.
+func (f *fetcher) awaitPeerIndex(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, fillRetry)
+	defer cancel()
+	f.mu.Lock()
+	index := f.peerApplied
+	f.mu.Unlock()
+	if lifetime.While(ctx, fillPoll, func() bool { return f.FSM.Applied() < index }) != nil {
+		return fmt.Errorf("the ledgers may have been deleted: peers had applied index %d, this replica only %d", index, f.FSM.Applied())
+	}
+	return nil
 }

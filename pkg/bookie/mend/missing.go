@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"geminga/pkg/bookie/groupstate"
 	"geminga/pkg/bookie/runindex"
@@ -15,7 +14,7 @@ import (
 
 // FindMissing returns the indexed records that are missing or damaged, in log order, and the gaps in the index. more means that
 // the list was cut to bound memory.
-func (f *Filler) FindMissing() (_ []runindex.Record, more bool, _ *groupstate.Coverage, _ error) {
+func (f *Backfiller) FindMissing() (_ []runindex.Record, more bool, _ *groupstate.Coverage, _ error) {
 	state := f.FSM.View()
 	damaged := f.DamagedRecords()
 	here, alone, coverage := runindex.IndexSet{}, len(f.peerIDs()) == 0, groupstate.NewCoverage()
@@ -38,20 +37,18 @@ func (f *Filler) FindMissing() (_ []runindex.Record, more bool, _ *groupstate.Co
 		return nil, false, nil, err
 	}
 	coverage.End(state.Machine)
-	f.mu.Lock()
-	defer f.mu.Unlock()
 	for index := range damaged {
 		if index <= state.Applied {
-			delete(f.damaged, index) // no ledger needs it any more
+			f.clearDamaged(index) // no ledger needs it any more
 		}
 	}
-	return runindex.ByRecord(missing.needs), missing.below != 0, coverage, nil
+	return runindex.ByRecord(missing.runs), missing.below != 0, coverage, nil
 }
 
 // missingRuns collects the missing runs of the lowest records: between most and twice as many.
 type missingRuns struct {
 	most  int
-	needs []runindex.LedgerRun
+	runs  []runindex.LedgerRun
 	below uint64 // not 0: records from here on are left out
 }
 
@@ -59,17 +56,17 @@ func (l *missingRuns) add(n runindex.LedgerRun) {
 	if l.below != 0 && n.Run.Index >= l.below {
 		return
 	}
-	l.needs = append(l.needs, n)
-	if len(l.needs) < 2*l.most {
+	l.runs = append(l.runs, n)
+	if len(l.runs) < 2*l.most {
 		return
 	}
-	runindex.SortByRecord(l.needs)
+	runindex.SortByRecord(l.runs)
 	end := l.most
-	for ; end < len(l.needs) && l.needs[end].Run.Index == l.needs[end-1].Run.Index; end++ { // a record is fetched as a whole
+	for ; end < len(l.runs) && l.runs[end].Run.Index == l.runs[end-1].Run.Index; end++ { // a record is fetched as a whole
 	}
-	if end < len(l.needs) {
-		l.below = l.needs[end].Run.Index
-		l.needs = l.needs[:end]
+	if end < len(l.runs) {
+		l.below = l.runs[end].Run.Index
+		l.runs = l.runs[:end]
 	}
 }
 
@@ -84,7 +81,7 @@ func runsIn(records []runindex.Record) (runs []runindex.LedgerRun) {
 const maxLostListed = 8
 
 // lostEntries describes the entries that neither this replica nor a peer can read; "" if there are none.
-func lostEntries(lacks []runindex.LedgerRun, coverage *groupstate.Coverage) string {
+func lostEntries(missing []runindex.LedgerRun, coverage *groupstate.Coverage) string {
 	type part struct {
 		id ledger.ID
 		groupstate.EntryRange
@@ -100,7 +97,7 @@ func lostEntries(lacks []runindex.LedgerRun, coverage *groupstate.Coverage) stri
 	for id, gaps := range coverage.Gaps {
 		add(id, gaps...)
 	}
-	for _, n := range lacks {
+	for _, n := range missing {
 		add(n.Ledger, groupstate.EntryRange{First: n.Run.First, Last: n.Run.End()})
 	}
 	if len(all) == 0 {
@@ -115,27 +112,4 @@ func lostEntries(lacks []runindex.LedgerRun, coverage *groupstate.Coverage) stri
 		names = append(names, "…")
 	}
 	return fmt.Sprintf("%d entries cannot be read, and no other replica has them: %s", entries, strings.Join(names, ", "))
-}
-
-// loss describes the entries that no replica has.
-type loss struct {
-	what  string
-	since time.Time // all peers have confirmed it since then
-}
-
-// AwaitsLost reports whether lost entries may still turn up, on a leaving replica whose disk fails only for a while.
-func (f *Filler) AwaitsLost() bool {
-	l := f.lost.Load()
-	return l != nil && time.Since(l.since) < f.Opts.LostAfter
-}
-
-// Unreadable describes the damage that no peer can repair, or returns "".
-func (f *Filler) Unreadable() string {
-	if l := f.lost.Load(); l != nil {
-		return l.what
-	}
-	if f.badIndex.Load() && len(f.peerIDs()) == 0 {
-		return "the index is damaged"
-	}
-	return ""
 }

@@ -55,7 +55,7 @@ func (s *PeerService) Fetch(req *bookiepb.FetchRequest, stream grpc.ServerStream
 		return err
 	}
 	for _, r := range req.GetRecords() {
-		out, err := g.Filler.Serve(r)
+		out, err := g.Backfiller.Serve(r)
 		if err == nil {
 			err = stream.Send(out)
 		}

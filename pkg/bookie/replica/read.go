@@ -110,19 +110,19 @@ func (r *reading) shares(chunk []byte) bool {
 func (r *reading) find(ctx context.Context) (body []byte, limit ledger.EntryID, err error) {
 	at, err := r.group.FSM.Find(r.id, r.next)
 	if err != nil {
-		r.group.Filler.IndexDamaged(err)
+		r.group.Backfiller.Index.ReportDamage(err)
 		return nil, 0, fmt.Errorf("%w: %w", ledger.ErrUnreadable, err)
 	}
 	if !at.Found {
 		return nil, 0, r.absent(ctx, at)
 	}
 	run := at.Run
-	if r.group.Filler.Quarantine.Contains(r.id) {
+	if r.group.Backfiller.Verifier.Quarantine.Contains(r.id) {
 		return nil, 0, fmt.Errorf("%w: the entries of ledger %d are quarantined until their checksum is verified", ledger.ErrUnreadable, r.id)
 	}
 	if body, err = r.body(run); err != nil {
 		if errors.Is(err, journal.ErrCorrupt) || errors.Is(err, journal.ErrNotFound) && r.group.wronglyPruned(r.id, run) {
-			r.group.Filler.Repair(run.Index)
+			r.group.Backfiller.Repair(run.Index)
 		}
 		return nil, 0, fmt.Errorf("%w: %w", ledger.ErrUnreadable, err)
 	}
@@ -169,7 +169,7 @@ func (r *reading) body(at runindex.Run) ([]byte, error) {
 	b, err := r.group.Store.Body(wide)
 	if err != nil && wide != at { // the record may have been pruned
 		if errors.Is(err, journal.ErrCorrupt) { // the run alone may be readable
-			r.group.Filler.Repair(at.Index)
+			r.group.Backfiller.Repair(at.Index)
 		}
 		r.cached = span{index: at.Index}
 		return r.group.Store.Body(at)
@@ -234,7 +234,7 @@ func (r *reading) absent(ctx context.Context, at groupstate.Located) error {
 	at, err := r.group.FSM.Find(r.id, r.next)
 	switch {
 	case err != nil:
-		r.group.Filler.IndexDamaged(err)
+		r.group.Backfiller.Index.ReportDamage(err)
 		return fmt.Errorf("%w: %w", ledger.ErrUnreadable, err)
 	case !at.Exists:
 		return fmt.Errorf("%w: %d", ledger.ErrNoLedger, r.id)

@@ -35,7 +35,7 @@ type Replica struct {
 	Store       grouplog.Store
 	Snapshots   *groupstate.SnapshotStore
 	FSM         *groupstate.FSM
-	Filler      *mend.Filler
+	Backfiller  *mend.Backfiller
 	metrics     *meters.Metrics
 	Proposer    *proposer
 	readOnly    *datadir.ReadOnly // of the bookie
@@ -90,13 +90,13 @@ func openReplica(d Deps, info metadata.GroupInfo) (*Replica, error) {
 	g.Book, g.Log, g.Wait, g.Stop = d.Links.Book, d.Log, d.Opts.ApplyTimeout, make(chan struct{})
 	g.FSM = groupstate.NewFSM(g.Health)
 	g.Store = grouplog.NewStore(jg, d.Opts.RecentBytes, snaps, g.FSM.Logged)
-	g.Store.Clearing = func() func(bool) { return g.Filler.Replacing() }
-	g.Filler = mend.NewFiller(mend.Parts{
+	g.Store.Clearing = func() func(bool) { return g.Backfiller.Replacing() }
+	g.Backfiller = mend.NewBackfiller(mend.Deps{
 		Replica: g, ID: info.ID, Node: &g.Node, Store: g.Store, FSM: g.FSM, Opts: d.Opts, Metrics: d.Metrics, Reserve: d.Reserve, Log: d.Log,
 	})
-	g.Filler.LoadQuarantine(jg)
-	g.FSM.Replacing, g.FSM.Complete, g.FSM.Files = g.Filler.Replacing, g.Filler.Trusted, snaps
-	snaps.OnDamage = g.Filler.IndexDamaged
+	g.Backfiller.Verifier.LoadQuarantine()
+	g.FSM.Replacing, g.FSM.Complete, g.FSM.Files = g.Backfiller.Replacing, g.Backfiller.Trusted, snaps
+	snaps.OnDamage = g.Backfiller.Index.ReportDamage
 	if err := grouplog.Bootstrap(g.Store, info.Founding(self)); err != nil {
 		return nil, fmt.Errorf("group %d: %w", info.ID, err)
 	}
@@ -185,8 +185,8 @@ func (g *Replica) Info() *metadata.GroupInfo { return g.record.Load() }
 
 // Describe adds to a status what only ledger groups have.
 func (g *Replica) Describe(st *bookiepb.GroupStatus) {
-	st.Filling, st.Missing = !g.Filler.Complete() || g.Transport.Abstains() || g.Filler.AwaitsLost(), uint64(g.Filler.Missing())
-	st.Unreadable, st.Bytes = g.Filler.Unreadable(), g.FSM.EntryBytes()
+	st.Filling, st.Missing = !g.Backfiller.Complete() || g.Transport.Abstains() || g.Backfiller.AwaitsLost(), uint64(g.Backfiller.Missing())
+	st.Unreadable, st.Bytes = g.Backfiller.Unreadable(), g.FSM.EntryBytes()
 	record := g.Info()
 	st.Applied, st.Ledgers, st.Replicas, st.Former = g.FSM.Applied(), uint64(g.FSM.Ledgers()), record.Replicas, record.Former
 	st.LastIndex, st.AppendRate, st.Growing = g.Raft.LastIndex(), g.rate.perSecond(), len(record.Growing) > 0

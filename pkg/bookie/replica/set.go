@@ -282,7 +282,7 @@ func (set *Set) markAbsent(id ledger.GroupID) {
 // Unreadable returns an error for each replica with damage that no peer can repair.
 func (set *Set) Unreadable() (errs []error) {
 	for _, g := range set.All() {
-		if s := g.Filler.Unreadable(); s != "" {
+		if s := g.Backfiller.Unreadable(); s != "" {
 			errs = append(errs, fmt.Errorf("%w: group %d: %s", ledger.ErrUnreadable, g.ID, s))
 		}
 	}

@@ -69,7 +69,7 @@ func (s *slot) ready() bool {
 	if g == nil || g.Raft.LastIndex() == 0 {
 		return true
 	}
-	return g.Filler.Ready() && g.Leader() != "" && (!g.Leads() || g.IsReady()) && !g.behind()
+	return g.Backfiller.Ready() && g.Leader() != "" && (!g.Leads() || g.IsReady()) && !g.behind()
 }
 
 // peek returns a copy of a slot.

@@ -1,0 +1,64 @@
+package mend
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+
+	"geminga/pkg/bookie/datadir"
+	"geminga/pkg/bookie/grouplog"
+	"geminga/pkg/bookie/groupstate"
+	"geminga/pkg/bookie/meters"
+	"geminga/pkg/bookie/raftnode"
+	"geminga/pkg/bookie/settings"
+	"geminga/pkg/ledger"
+	"geminga/pkg/metadata"
+)
+
+// Replica is what the repairs need of their replica.
+type Replica interface {
+	Info() *metadata.GroupInfo
+	Snapshot(ctx context.Context) error
+	SnapshotKeeping(ctx context.Context, trailing uint64) error
+	UntilStopped(ctx context.Context) (context.Context, context.CancelFunc)
+	Ended() bool
+}
+
+// Deps is what all repairs of one replica work on.
+type Deps struct {
+	*Progress // set by NewBackfiller
+	Replica   Replica
+	ID        ledger.GroupID
+	Node      *raftnode.Node
+	Store     grouplog.Store
+	FSM       *groupstate.FSM
+	Opts      *settings.Options
+	Metrics   *meters.Metrics
+	Reserve   *datadir.Reserve
+	Log       *slog.Logger
+}
+
+// peerIDs returns the peers, former ones included. The leader is first, as the least likely to lack anything.
+func (d *Deps) peerIDs() []string {
+	out := []string{d.Node.Leader()}
+	for _, id := range slices.Concat(d.Node.Servers(), d.Replica.Info().Members()) {
+		if !slices.Contains(out, id) {
+			out = append(out, id)
+		}
+	}
+	return slices.DeleteFunc(out, func(id string) bool { return id == "" || id == d.Node.Transport.Self })
+}
+
+// gone reports whether an entry has been deleted or truncated away.
+func (d *Deps) gone(id ledger.ID, entry ledger.EntryID) bool {
+	st, there := d.FSM.State(id)
+	return !there || entry > st.Last
+}
+
+// Repair schedules a damaged record to be fetched from a peer.
+func (d *Deps) Repair(index uint64) {
+	if d.markDamaged(index) {
+		d.Log.Warn("fetching a damaged record from other replicas", "group", d.ID, "index", index)
+		d.Signal()
+	}
+}
