@@ -43,7 +43,7 @@ func runCommand(ctx context.Context, args []string) error {
 	}
 	self, err := datadir.ReadCluster(vfs.Disk{}, data)
 	if errors.Is(err, fault.ErrNotInitialized) && conf.first != (firstStartFlags{}) {
-		self = &datadir.Cluster{BookieID: conf.first.id, ClusterID: conf.first.clusterID}
+		self = &datadir.Cluster{Identity: datadir.Identity{BookieID: conf.first.id, ClusterID: conf.first.clusterID}}
 	} else if err != nil {
 		return err
 	}

@@ -414,7 +414,7 @@ func TestRecordIsReadOnceForAllItsRuns(t *testing.T) {
 	c.whole("a")
 	g := b.groups.Get(1)
 	state, ask := g.FSM.View(), &bookiepb.FetchRecord{}
-	err := state.Runs(7, 99, func(r runindex.Run) error {
+	err := state.Runs(7, func(r runindex.Run) error {
 		ask.Index, ask.Offsets, ask.Lengths = r.Index, append(ask.Offsets, r.Offset), append(ask.Lengths, r.Length)
 		return nil
 	})

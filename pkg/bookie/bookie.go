@@ -100,7 +100,7 @@ func (b *Bookie) open() error {
 	if err != nil {
 		return err
 	}
-	b.self = cluster.Identity()
+	b.self = cluster.Identity
 	if o.ClusterID != "" && o.ClusterID != b.self.ClusterID {
 		return fmt.Errorf("%w: %s belongs to cluster %q, not %q", fault.ErrWrongCluster, o.DataDir, b.self.ClusterID, o.ClusterID)
 	}

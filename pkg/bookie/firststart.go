@@ -43,9 +43,8 @@ func FirstStart(ctx context.Context, o FirstStartOptions) error {
 	if _, err := datadir.ReadCluster(disk, o.DataDir); !errors.Is(err, fault.ErrNotInitialized) {
 		return err
 	}
-	instance := newID()
-	c := &datadir.Cluster{Format: datadir.ClusterFormat, ClusterID: o.ClusterID, BookieID: o.BookieID, Instance: instance, Metadata: o.Metadata}
-	if err := c.Validate(); err != nil {
+	c, err := newClusterFile(o.ClusterID, o.BookieID, o.Metadata)
+	if err != nil {
 		return err
 	}
 	if err := disk.MkdirAll(o.DataDir); err != nil {
@@ -57,7 +56,7 @@ func FirstStart(ctx context.Context, o FirstStartOptions) error {
 	}
 	defer lock.Close()
 	dirs := InitOptions{FS: disk, DataDir: o.DataDir, MetadataDir: filepath.Join(o.DataDir, "metadata")}
-	if c.Instance, err = beginFirstStart(dirs, instance); err != nil {
+	if c.Instance, err = beginFirstStart(dirs, c.Instance); err != nil {
 		return err
 	}
 	members, err := awaitFirstStart(ctx, o, c)

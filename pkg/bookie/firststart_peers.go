@@ -32,7 +32,7 @@ const (
 
 // answerAsEmpty answers every call with Unavailable, and with this bookie's identity in the trailer.
 func answerAsEmpty(listener net.Listener, c *datadir.Cluster) (stop func()) {
-	trailer := grpcmeta.Join(c.Identity().Pairs(), grpcmeta.Pairs(emptyKey, memberList(c.Metadata)))
+	trailer := grpcmeta.Join(c.Pairs(), grpcmeta.Pairs(emptyKey, memberList(c.Metadata)))
 	server := grpc.NewServer(append(bookiepb.ServerOptions(), grpc.ConnectionTimeout(firstStartTimeout),
 		grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 			stream.SetTrailer(trailer)
@@ -85,7 +85,7 @@ func askMember(ctx context.Context, conns *peers.Conns, c *datadir.Cluster, m Me
 	if err != nil {
 		return datadir.Identity{}, err
 	}
-	ctx, cancel := context.WithTimeout(c.Identity().Outgoing(ctx), firstStartTimeout)
+	ctx, cancel := context.WithTimeout(c.Outgoing(ctx), firstStartTimeout)
 	defer cancel()
 	var header, trailer grpcmeta.MD
 	_, err = bookiepb.NewBookieClient(conn).Status(ctx, &bookiepb.StatusRequest{}, grpc.Header(&header), grpc.Trailer(&trailer))
@@ -106,7 +106,7 @@ func askMember(ctx context.Context, conns *peers.Conns, c *datadir.Cluster, m Me
 func askRegistry(ctx context.Context, conns *peers.Conns, c *datadir.Cluster) (map[string]metadata.BookieInfo, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(len(c.Metadata))*peers.MetaTimeout)
 	defer cancel()
-	switch item, err := readRegistration(ctx, conns, c.Identity(), c.Metadata); {
+	switch item, err := readRegistration(ctx, conns, c.Identity, c.Metadata); {
 	case err != nil:
 		return nil, fmt.Errorf("the metadata of cluster %q at %s must answer, to tell a first start from a lost disk: %w", c.ClusterID, memberList(c.Metadata), err)
 	case item.Version != 0:

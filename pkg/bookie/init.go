@@ -37,10 +37,8 @@ func Init(o InitOptions) (clusterID string, err error) {
 			return "", errors.New("init: a cluster of several bookies needs a cluster id that all of them are given")
 		}
 	}
-	c := &datadir.Cluster{
-		Format: datadir.ClusterFormat, ClusterID: o.ClusterID, BookieID: o.BookieID, Instance: newID(), Metadata: o.Metadata,
-	}
-	if err := c.Validate(); err != nil {
+	c, err := newClusterFile(o.ClusterID, o.BookieID, o.Metadata)
+	if err != nil {
 		return "", fmt.Errorf("init: %w", err)
 	}
 	if o.DataDir == "" {
@@ -53,6 +51,11 @@ func Init(o InitOptions) (clusterID string, err error) {
 		return "", fmt.Errorf("init: %w", err)
 	}
 	return c.ClusterID, writeDirectory(o, c)
+}
+
+func newClusterFile(clusterID, bookieID string, members []Member) (*datadir.Cluster, error) {
+	c := &datadir.Cluster{Format: datadir.ClusterFormat, Identity: datadir.Identity{ClusterID: clusterID, BookieID: bookieID, Instance: newID()}, Metadata: members}
+	return c, c.Validate()
 }
 
 func writeDirectory(o InitOptions, c *datadir.Cluster) error {

@@ -78,7 +78,7 @@ func TestFailedHandoverResumesProposals(t *testing.T) {
 	term := g.Raft.CurrentTerm()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
-	if _, err := g.Transport.Serve(ctx, &raft.RequestVoteRequest{RPCHeader: header, Term: term + 1, LeadershipTransfer: true}, nil, testkit.Patience); err != nil {
+	if _, err := g.Transport.Serve(ctx, &raft.RequestVoteRequest{RPCHeader: header, Term: term + 1, LeadershipTransfer: true}, testkit.Patience); err != nil {
 		t.Fatal(err)
 	}
 	c.eventually("the lead was lost", func() bool { return g.Raft.CurrentTerm() > term })
@@ -147,9 +147,9 @@ func TestVerifyDoesNotSpinOnNonVoters(t *testing.T) {
 		}
 		s.net.SetCut(others[1], lead, true)
 		defer s.net.SetCut(others[1], lead, false)
-		began := g.Transport.Acks.Begun()
+		began := g.Transport.Followers.Calls()
 		err := g.Verify(t.Context())
-		if n := g.Transport.Acks.Begun() - began; n > 1000 {
+		if n := g.Transport.Followers.Calls() - began; n > 1000 {
 			t.Errorf("%d calls until it was known whether it leads: %v", n, err)
 		}
 	})

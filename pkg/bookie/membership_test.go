@@ -235,7 +235,7 @@ func TestNewcomerAbstains(t *testing.T) {
 	ask := func(command any) error {
 		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		defer cancel()
-		r, err := d.transport(0).Serve(ctx, command, nil, testkit.Patience)
+		r, err := d.transport(0).Serve(ctx, command, testkit.Patience)
 		if v, ok := r.(*raft.RequestVoteResponse); ok && !v.Granted {
 			return fmt.Errorf("refused: %+v", v)
 		}

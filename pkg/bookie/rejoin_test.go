@@ -211,7 +211,7 @@ func TestPartialReplicaElectsNoRemovedMember(t *testing.T) {
 		b := m.nodes[back]
 		m.soon("it runs an empty replica", func() string { return "" }, func() bool { return b.groups.Get(m.id) != nil })
 		for _, call := range beginning(t, m.nodes[lead].groups.Get(m.id), m.nodes[lost].groups.Get(m.id).Raft.LastIndex()) {
-			if _, err := b.transport(m.id).Serve(t.Context(), call, nil, testkit.Patience); err != nil {
+			if _, err := b.transport(m.id).Serve(t.Context(), call, testkit.Patience); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -175,7 +175,7 @@ func TestSumFindsAllDamage(t *testing.T) {
 		t.Error("it is whole")
 	}
 	damaged := g.Backfiller.DamagedRecords()
-	err := state.Runs(7, 39, func(r runindex.Run) error {
+	err := state.Runs(7, func(r runindex.Run) error {
 		p, _ := g.Store.Group.HeldAt(r.Index)
 		if _, known := damaged[r.Index]; known != (journal.SegmentName(p.Segment) == first) {
 			t.Errorf("record %d in segment %d: damaged %t", r.Index, p.Segment, known)
@@ -225,9 +225,7 @@ func TestSumOfALedgerThatWasCutMeanwhile(t *testing.T) {
 	if err := b.reclaimer.runOnce(t.Context(), false); err != nil {
 		t.Fatal(err)
 	}
-	if r, _, err := state.Find(7, 4); err != nil {
-		t.Fatal(err)
-	} else if _, held := g.Store.Group.HeldAt(r.Index); held {
+	if _, held := g.Store.Group.HeldAt(state.Index.Tail[7][4].Index); held {
 		t.Fatal("what was discarded is still there")
 	}
 	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Backfiller.Generation()}) != 0 {

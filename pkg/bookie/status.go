@@ -30,7 +30,7 @@ func (b *Bookie) Status() *bookiepb.StatusResponse {
 	if m := b.meta(); m != nil {
 		out.Metadata = b.nodeStatus(&m.Node)
 		out.Metadata.Applied, out.Metadata.LastIndex = m.Raft.AppliedIndex(), m.Raft.LastIndex()
-		out.Metadata.Replicas, out.Metadata.Filling, out.Metadata.Behind = m.Servers(), m.Joining(), b.member.behind()
+		out.Metadata.Replicas, out.Metadata.Filling, out.Metadata.Behind = m.Servers(), m.Transport.Abstains(), b.member.behind()
 		if info := m.Record(); info != nil {
 			out.Metadata.Growing = len(info.Growing) > 0
 		}

@@ -2,12 +2,10 @@ package datadir
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 
@@ -35,23 +33,16 @@ type Member struct {
 
 // Cluster is the content of ClusterFile.
 type Cluster struct {
-	Format    int      `json:"format"`
-	ClusterID string   `json:"clusterId"`
-	BookieID  string   `json:"bookieId"`
-	Instance  string   `json:"instance"` // random, set by Init: detects a wiped or swapped disk
-	Metadata  []Member `json:"metadata"`
+	Format int `json:"format"`
+	Identity
+	Metadata []Member `json:"metadata"`
 }
 
 // Identity names a bookie, its cluster and its data directory.
 type Identity struct {
-	ClusterID string
-	BookieID  string
-	Instance  string
-}
-
-// Identity returns the bookie's identity.
-func (c *Cluster) Identity() Identity {
-	return Identity{ClusterID: c.ClusterID, BookieID: c.BookieID, Instance: c.Instance}
+	ClusterID string `json:"clusterId"`
+	BookieID  string `json:"bookieId"`
+	Instance  string `json:"instance"` // random, set by Init: detects a wiped or swapped disk
 }
 
 // IsMember reports whether the bookie is a founding member of the metadata group.
@@ -72,17 +63,11 @@ func (c *Cluster) Validate() error {
 			return fmt.Errorf("%s %q is not 1 to 63 letters, digits, '.', '_' or '-'", name, id)
 		}
 	}
-	return validateMembers(c.Metadata)
-}
-
-func validateMembers(members []Member) error {
-	switch len(members) {
-	case 1, 3, 5:
-	default:
-		return fmt.Errorf("the metadata group needs 1, 3 or 5 members, not %d", len(members))
+	if n := len(c.Metadata); n != 1 && n != 3 && n != 5 {
+		return fmt.Errorf("the metadata group needs 1, 3 or 5 members, not %d", n)
 	}
 	seen := map[string]bool{}
-	for _, m := range members {
+	for _, m := range c.Metadata {
 		if !IDPattern.MatchString(m.ID) {
 			return fmt.Errorf("metadata member id %q is not 1 to 63 letters, digits, '.', '_' or '-'", m.ID)
 		}
@@ -99,17 +84,14 @@ func validateMembers(members []Member) error {
 
 // ReadCluster reads the identity of a data directory.
 func ReadCluster(fs vfs.FS, dir string) (*Cluster, error) {
-	b, err := ReadFile(fs, filepath.Join(dir, ClusterFile))
+	c := &Cluster{}
+	err := readJSON(fs, dir, ClusterFile, c)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("%w: %s has no %s; run \"bookied init\" once. If a bookie lost that file, it comes back under a new id, "+
 			"with an empty directory", fault.ErrNotInitialized, dir, ClusterFile)
 	}
 	if err != nil {
 		return nil, err
-	}
-	c := &Cluster{}
-	if err := json.Unmarshal(b, c); err != nil {
-		return nil, fmt.Errorf("%s in %s is damaged: %w", ClusterFile, dir, err)
 	}
 	if err := c.Validate(); err != nil {
 		return nil, fmt.Errorf("%s in %s: %w", ClusterFile, dir, err)
@@ -175,20 +157,13 @@ type Membership struct {
 
 // ReadMembership reads MembershipFile, or derives the state from c if there is none.
 func ReadMembership(fs vfs.FS, dir string, c *Cluster) (s Membership, err error) {
-	b, err := ReadFile(fs, filepath.Join(dir, MembershipFile))
-	switch {
+	switch err = readJSON(fs, dir, MembershipFile, &s); {
 	case errors.Is(err, os.ErrNotExist) && c.IsMember():
 		return Membership{State: MemberActive}, nil
 	case errors.Is(err, os.ErrNotExist):
 		return Membership{State: MemberLeft}, nil
-	case err != nil:
-		return s, err
-	}
-	if err := json.Unmarshal(b, &s); err != nil {
-		return s, fmt.Errorf("%s in %s is damaged: %w", MembershipFile, dir, err)
-	}
-	if !slices.Contains([]MemberState{MemberJoining, MemberActive, MemberLeft}, s.State) {
+	case err == nil && !slices.Contains([]MemberState{MemberJoining, MemberActive, MemberLeft}, s.State):
 		return s, fmt.Errorf("%s in %s: unknown state %q", MembershipFile, dir, s.State)
 	}
-	return s, nil
+	return s, err
 }

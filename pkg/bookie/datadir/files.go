@@ -34,6 +34,17 @@ func ReadFile(fsys vfs.FS, path string) (b []byte, err error) {
 	return b, nil
 }
 
+func readJSON(fsys vfs.FS, dir, name string, v any) error {
+	b, err := ReadFile(fsys, filepath.Join(dir, name))
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(b, v); err != nil {
+		return fmt.Errorf("%s in %s is damaged: %w", name, dir, err)
+	}
+	return nil
+}
+
 // WriteFile replaces a small file: after a crash it holds the old content or the new, never a part.
 func WriteFile(fsys vfs.FS, path string, b []byte) error {
 	tmp := path + ".tmp"

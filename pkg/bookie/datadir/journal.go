@@ -5,13 +5,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"os"
 	"path/filepath"
 
 	"geminga/pkg/bookie/fault"
 	"geminga/pkg/bookie/settings"
 	"geminga/pkg/journal"
+	"geminga/pkg/ledger"
 	"geminga/pkg/vfs"
 )
 
@@ -25,29 +25,29 @@ const journalFile = "journal.begun"
 
 // OpenJournal opens the journal. It creates one only at the first start of a data directory.
 func OpenJournal(o *settings.Options) (*journal.Journal, error) {
-	mark, begun, err := ReadJournalID(o.FS, o.DataDir)
+	want, recorded, err := ReadJournalID(o.FS, o.DataDir)
 	if err != nil {
 		return nil, err
 	}
-	there, err := mark.Find(o.FS, o.Journal.Dir)
+	there, err := want.Find(o.FS, o.Journal.Dir)
 	if err != nil {
 		return nil, err
 	}
-	if begun && !there {
+	if recorded && !there {
 		return nil, fmt.Errorf("%w: it is gone; mount or name the directory that holds it. "+
 			"A bookie that lost its journal comes back under a new id", fault.ErrDamaged)
 	}
 	jo := o.JournalOptions()
-	jo.ID = uint64(mark)
+	jo.ID = uint64(want)
 	j, err := journal.Open(jo)
-	if err != nil || mark != 0 {
+	if err != nil || want != 0 {
 		return j, err
 	}
 	id, _, err := journal.Exists(o.FS, o.Journal.Dir)
 	if err == nil {
 		err = WriteFile(o.FS, filepath.Join(o.DataDir, journalFile), journalID(id).encode())
 	}
-	if begun { // the file exists, and only its id could not be restored
+	if recorded { // the file exists, and only its id could not be restored
 		return j, nil
 	}
 	return j, err
@@ -76,7 +76,7 @@ func ReadJournalID(fs vfs.FS, dir string) (m journalID, there bool, err error) {
 
 func (m journalID) encode() []byte {
 	b := binary.BigEndian.AppendUint64(nil, uint64(m))
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	return binary.BigEndian.AppendUint32(b, ledger.Checksum(b))
 }
 
 // Find reports whether dir holds a journal, and returns an error for that of another data directory. Unknown ids pass.
@@ -87,5 +87,3 @@ func (m journalID) Find(fs vfs.FS, dir string) (bool, error) {
 	}
 	return there, fmt.Errorf("%w: it is that of another data directory; mount or name the one that belongs to this", fault.ErrDamaged)
 }
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -6,13 +6,13 @@ import (
 	"testing"
 
 	"geminga/pkg/bookie/settings"
-	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/vfs"
 )
 
 // What there is of a reserve does not pass for all of it: a process was killed while it made the file, or another size is wanted since.
 func TestReserveIsWhole(t *testing.T) {
-	disk := &testkit.SizedDisk{Mem: vfs.NewMem(), Size: 100 << 10}
+	disk := vfs.NewMem()
+	disk.SetCapacity(100 << 10)
 	if err := disk.MkdirAll("/m"); err != nil {
 		t.Fatal(err)
 	}

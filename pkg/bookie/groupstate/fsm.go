@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -19,19 +20,18 @@ import (
 // main loop, so it does no I/O, and neither do readers while they hold the lock.
 type FSM struct {
 	Health                          *fault.Health
-	Replacing                       func() (done func(whole bool)) // called before a snapshot replaces the state, and done after it; must not block
-	Complete                        func() bool                    // reports whether all indexed entries are stored locally; may be nil
-	Files                           *SnapshotStore                 // stores the layers; nil: snapshots hold them inline
+	Replacing                       func() (done func(trusted bool)) // called before a snapshot replaces the state, and done after it; must not block
+	Complete                        func() bool                      // reports whether all indexed entries are stored locally; may be nil
+	Files                           *SnapshotStore                   // stores the layers; nil: snapshots hold them inline
 	applied, logged, applies, drops atomic.Uint64
 	bytes                           atomic.Int64
+	size                            atomic.Pointer[sizeSample]
 
 	mu         sync.RWMutex
 	machine    *ledger.Machine
 	index      *runindex.Index
 	generation int           // counts restores and rebuilds of the index
 	waiters    []stateWaiter // see At
-
-	size sizeCache
 }
 
 var _ raft.BatchingFSM = (*FSM)(nil)
@@ -157,6 +157,27 @@ func (f *FSM) Ledgers() int {
 	return f.machine.Len()
 }
 
+// sizeSample spares each request for the status a walk over all ledgers.
+type sizeSample struct {
+	at    time.Time
+	bytes uint64
+}
+
+// EntryBytes returns the size of the entries of all ledgers, as of at most a minute ago.
+func (f *FSM) EntryBytes() uint64 {
+	if s := f.size.Load(); s != nil && time.Since(s.at) < time.Minute {
+		return s.bytes
+	}
+	s := &sizeSample{at: time.Now()}
+	f.mu.RLock()
+	for _, state := range f.machine.Ledgers() {
+		s.bytes += uint64(state.Bytes)
+	}
+	f.mu.RUnlock()
+	f.size.Store(s)
+	return s.bytes
+}
+
 // Snapshot implements raft.FSM. It costs a small copy for each ledger; the runs are shared, and encoded later.
 func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	f.mu.RLock()
@@ -196,23 +217,6 @@ func (f *FSM) Restore(r io.ReadCloser) error {
 		return err
 	}
 	defer f.Replacing()(s.Complete)
-	f.adopt(s)
-	return nil
-}
-
-// readState reads a local snapshot, or a peer's with inline layers.
-func readState(r io.Reader) (*State, error) {
-	if n, ok := unwrapReader(r).(*localSnapshot); ok {
-		return n.restore()
-	}
-	b, err := io.ReadAll(io.LimitReader(r, maxSnapshot))
-	if err != nil {
-		return nil, err
-	}
-	return decodeState(b)
-}
-
-func (f *FSM) adopt(s *State) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.machine, f.index = s.Machine, s.Index
@@ -220,6 +224,22 @@ func (f *FSM) adopt(s *State) {
 	f.applied.Store(s.Applied)
 	f.bytes.Store(0)
 	f.reachedLocked(s.Applied)
+	return nil
+}
+
+// readState reads a local snapshot, or a peer's with inline layers.
+func readState(r io.Reader) (*State, error) {
+	switch r := r.(type) {
+	case *localSnapshot:
+		return r.head.restore(r.layers)
+	case raft.ReadCloserWrapper:
+		return readState(r.WrappedReadCloser())
+	}
+	b, err := io.ReadAll(io.LimitReader(r, maxSnapshot))
+	if err != nil {
+		return nil, err
+	}
+	return decodeState(b)
 }
 
 // Layers returns the layers of the index, oldest first.
@@ -230,7 +250,7 @@ func (f *FSM) Layers() []*runindex.Layer {
 }
 
 // Freeze blocks the state machine, so that a test can stall it or damage its index.
-func (f *FSM) Freeze() (_ *ledger.Machine, _ *runindex.Index, thaw func()) {
+func (f *FSM) Freeze() (_ *ledger.Machine, _ *runindex.Index, unfreeze func()) {
 	f.mu.Lock()
 	return f.machine, f.index, f.mu.Unlock
 }

@@ -209,7 +209,7 @@ func (r *indexRig) files() {
 		r.t.Fatal(err)
 	}
 	named := map[string]bool{}
-	for _, info := range r.store.info {
+	for _, info := range r.store.intact {
 		for _, l := range info.layers {
 			named[l.name] = true
 		}
@@ -266,8 +266,7 @@ func TestDamagedLayer(t *testing.T) {
 	if err := r.snapshot(); err != nil {
 		t.Fatal(err)
 	}
-	m, _ := r.store.Newest()
-	name := filepath.Join("/s", r.store.info[m.ID].layers[0].name)
+	name := filepath.Join("/s", r.store.intact[0].layers[0].name)
 	file, err := r.mem.Open(name)
 	if err != nil {
 		t.Fatal(err)
@@ -301,10 +300,10 @@ func (r *indexRig) unread(s *SnapshotStore) {
 	r.t.Helper()
 	var files []string
 	_, err := s.Verify(func(file string, _ uint64, _ string) { files = append(files, file) })
-	if err != nil || !slices.Contains(files, s.info[s.metas[0].ID].layers[0].name) {
+	if err != nil || !slices.Contains(files, s.intact[0].layers[0].name) {
 		r.t.Fatalf("offline: %v, %v", files, err)
 	}
-	_, state, err := s.Open(s.metas[0].ID)
+	_, state, err := s.Open(s.intact[0].ID)
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -18,7 +18,6 @@ import (
 	"geminga/pkg/bookie/fault"
 	"geminga/pkg/bookie/peers"
 	"geminga/pkg/bookie/runindex"
-	"geminga/pkg/ledger"
 	"geminga/pkg/vfs"
 )
 
@@ -33,12 +32,6 @@ func layerNumber(name string) uint64 {
 		return 0
 	}
 	return n
-}
-
-// stateInfo supplements raft.SnapshotMeta.
-type stateInfo struct {
-	layers []layerHead // those in files
-	bytes  int64       // of the state, without layers
 }
 
 // fileAt is a file that the garbage collector closes, because readers of a replaced index are not counted.
@@ -83,11 +76,11 @@ func (s *SnapshotStore) openLayer(h layerHead) (*runindex.Layer, error) {
 // Verify reports the damaged snapshots and layers of a store opened by ReadSnapshotStore, and counts the snapshots.
 func (s *SnapshotStore) Verify(report func(file string, index uint64, reason string)) (snapshots int, err error) {
 	for _, m := range s.damaged {
-		report(m.ID, m.Index, s.faults[m.ID].Error())
+		report(m.ID, m.Index, m.err.Error())
 	}
 	seen := map[string]bool{}
-	for _, m := range s.metas {
-		for _, h := range s.info[m.ID].layers {
+	for _, m := range s.intact {
+		for _, h := range m.layers {
 			if seen[h.name] {
 				continue
 			}
@@ -103,7 +96,7 @@ func (s *SnapshotStore) Verify(report func(file string, index uint64, reason str
 			}
 		}
 	}
-	return len(s.metas) + len(s.damaged), nil
+	return len(s.intact) + len(s.damaged), nil
 }
 
 // writeLayer writes, verifies and syncs a layer; an empty one is nil. The layer is safe from sweep until unpin.
@@ -147,9 +140,9 @@ func (s *SnapshotStore) makeLayer(name string, fill func(*runindex.LayerWriter) 
 	return l, err
 }
 
-// reportDamage reports a layer that cannot be read, so that it is rebuilt.
+// reportDamage reports a layer that cannot be read, so that it is rebuilt. s may be nil.
 func (s *SnapshotStore) reportDamage(err error) {
-	if s.OnDamage != nil {
+	if s != nil && s.OnDamage != nil {
 		s.OnDamage(err)
 	}
 }
@@ -185,31 +178,9 @@ func (s *SnapshotStore) sweepLocked() error {
 }
 
 func (s *SnapshotStore) referencedLocked(layer string) bool {
-	return slices.ContainsFunc(s.metas, func(m raft.SnapshotMeta) bool {
-		return slices.ContainsFunc(s.info[m.ID].layers, func(h layerHead) bool { return h.name == layer })
+	return slices.ContainsFunc(s.intact, func(m SnapshotFile) bool {
+		return slices.ContainsFunc(m.layers, func(h layerHead) bool { return h.name == layer })
 	})
-}
-
-// checkLayers verifies a snapshot's inline layers, and the directories of those in files.
-func (s *SnapshotStore) checkLayers(h *stateHead, state io.ReaderAt) error {
-	at := h.length + h.machine
-	for _, lh := range h.layers {
-		if lh.name != "" {
-			if _, err := s.openLayer(lh); err != nil {
-				return err
-			}
-			continue
-		}
-		l, err := runindex.OpenLayer("", io.NewSectionReader(state, at, lh.size), lh.size)
-		if err == nil {
-			err = l.Verify()
-		}
-		if err != nil {
-			return err
-		}
-		at += lh.size
-	}
-	return nil
 }
 
 // localSnapshot is an open snapshot whose layers are in files. As an io.Reader, for a peer, it has them inline.
@@ -217,53 +188,28 @@ type localSnapshot struct {
 	io.Reader
 	io.Closer
 	head   *stateHead
-	at     io.ReaderAt // of the state in the file
 	layers []*runindex.Layer
 }
 
-// openLocal opens the layers of a snapshot.
-func (s *SnapshotStore) openLocal(f vfs.File, h *stateHead, state io.ReaderAt) (*localSnapshot, error) {
-	n := &localSnapshot{Closer: f, head: h, at: state}
-	sum := crc32.New(castagnoli)
-	parts := []io.Reader{bytes.NewReader(h.inline().encode()), io.NewSectionReader(state, h.length, h.machine)}
-	for _, lh := range h.layers {
-		l, err := s.openLayer(lh)
-		if err != nil {
-			return nil, err
-		}
-		n.layers = append(n.layers, l)
-		parts = append(parts, &peers.ChunkReader{Next: l.Chunks(s.reportDamage)})
+// reader returns the content of an open snapshot file as a peer gets it. Closing it closes f.
+func (s *SnapshotStore) reader(f vfs.File, h *stateHead) (io.ReadCloser, error) {
+	if h.isInline() {
+		return struct {
+			io.Reader
+			io.Closer
+		}{h.src, f}, nil
 	}
-	trailer := &peers.ChunkReader{Next: func() ([]byte, error) { return sum.Sum(nil), nil }} // asked when all parts are read
-	n.Reader = io.MultiReader(io.TeeReader(io.MultiReader(parts...), sum), io.LimitReader(trailer, stateTrailer))
-	return n, nil
-}
-
-// restore makes the state, without reading the runs.
-func (n *localSnapshot) restore() (*State, error) {
-	b := make([]byte, n.head.machine)
-	if _, err := n.at.ReadAt(b, n.head.length); err != nil {
+	layers, err := h.openLayers(s.openLayer)
+	if err != nil {
 		return nil, err
 	}
-	s := &State{
-		Applied: n.head.applied, Complete: n.head.flags&stateComplete != 0, Machine: ledger.NewMachine(), Index: runindex.New(),
+	parts := []io.Reader{bytes.NewReader(h.inline().encode()), io.NewSectionReader(h.src, h.length, h.machine)}
+	for _, l := range layers {
+		parts = append(parts, &peers.ChunkReader{Next: l.Chunks(s.reportDamage)})
 	}
-	s.Index.Layers = n.layers
-	if err := s.Machine.Restore(b); err != nil {
-		return nil, brokenState(err)
-	}
-	return s, nil
-}
-
-// unwrapReader strips raft's wrappers from a reader.
-func unwrapReader(r io.Reader) io.Reader {
-	for {
-		w, ok := r.(raft.ReadCloserWrapper)
-		if !ok {
-			return r
-		}
-		r = w.WrappedReadCloser()
-	}
+	sum := crc32.New(castagnoli)
+	trailer := &peers.ChunkReader{Next: func() ([]byte, error) { return sum.Sum(nil), nil }} // asked when all parts are read
+	return &localSnapshot{io.MultiReader(io.TeeReader(io.MultiReader(parts...), sum), io.LimitReader(trailer, stateTrailer)), f, h, layers}, nil
 }
 
 // Salvage reads a snapshot with what is left of its damaged layers. from is the position of the first damaged one.
@@ -273,32 +219,25 @@ func (s *SnapshotStore) Salvage(m *raft.SnapshotMeta) (_ *State, from int, err e
 		return nil, 0, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	at, err := readFileMeta(f, m)
-	if err == nil {
-		err = checkState(at, at.Size())
-	}
+	h, err := readFile(f, m, verifyState)
 	if err != nil {
 		return nil, 0, fmt.Errorf("%w: %w", fault.ErrDamaged, err)
 	}
-	h, err := readStateHead(at, at.Size())
-	if err == nil && (len(h.layers) == 0 || h.isInline()) {
-		err = badState("its index is inline and cannot be salvaged")
+	if len(h.layers) == 0 || h.isInline() {
+		return nil, 0, badState("its index is inline and cannot be salvaged")
 	}
-	if err != nil {
-		return nil, 0, err
-	}
-	state, err := (&localSnapshot{head: h, at: at}).restore()
+	state, err := h.restore(nil)
 	if err != nil {
 		return nil, 0, err
 	}
 	state.files, state.persisted = s, func(*State, []*runindex.Layer) {}
 	from = len(h.layers)
 	for i, lh := range h.layers {
-		l, whole, err := s.salvageLayer(lh)
+		l, intact, err := s.salvageLayer(lh)
 		if err != nil {
 			return nil, 0, err
 		}
-		if state.Index.Layers = append(state.Index.Layers, l); !whole {
+		if state.Index.Layers = append(state.Index.Layers, l); !intact {
 			from = min(from, i)
 		}
 	}
@@ -309,7 +248,7 @@ func (s *SnapshotStore) Salvage(m *raft.SnapshotMeta) (_ *State, from int, err e
 }
 
 // salvageLayer opens a layer, or recovers its intact blocks.
-func (s *SnapshotStore) salvageLayer(h layerHead) (l *runindex.Layer, whole bool, err error) {
+func (s *SnapshotStore) salvageLayer(h layerHead) (l *runindex.Layer, intact bool, err error) {
 	l, err = s.openLayer(h)
 	switch {
 	case err == nil && l.Verify() == nil:

@@ -17,7 +17,7 @@ import (
 // Reindexer fills the gaps in a salvaged index by searching the local journal for append commands.
 //
 // Only the epoch that created a ledger appends to it, and it writes each entry once. So any append of that epoch has the
-// right bytes, even a refused one. The finds for a ledger are dropped if its running checksum does not match. Entries
+// right bytes, even a refused one. The runs found for a ledger are dropped if its running checksum does not match. Entries
 // fetched from peers have no command header, and cannot be found this way.
 type Reindexer struct {
 	Group *journal.Group
@@ -86,7 +86,7 @@ func (r *Reindexer) Run(ctx context.Context) (lost int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	found := map[ledger.ID][]runindex.Run{}
+	var found map[ledger.ID][]runindex.Run
 	if len(c.Gaps) > 0 {
 		if found, err = r.search(ctx, c.Gaps); err != nil {
 			return 0, err
@@ -116,18 +116,14 @@ func (r *Reindexer) Run(ctx context.Context) (lost int64, err error) {
 
 // mergeFound merges the found runs and the layers from the first damaged one on. Separate layers would hide each other.
 func (r *Reindexer) mergeFound(layers []*runindex.Layer, found map[ledger.ID][]runindex.Run) ([]*runindex.Layer, error) {
-	all := maps.Clone(found)
-	for id := range all {
-		all[id] = slices.Clone(all[id])
+	all := map[ledger.ID][]runindex.Run{}
+	for id, runs := range found {
+		all[id] = slices.Clone(runs)
 	}
-	var sources []*runindex.Cursor
-	for _, l := range layers[r.From:] {
-		sources = append(sources, l.Cursor())
-	}
-	err := runindex.Merge(sources, r.State.Last, func(id ledger.ID, r runindex.Run) error {
+	err := runindex.Merge(layers[r.From:], nil, r.State.Last, func(id ledger.ID, r runindex.Run) error {
 		all[id] = append(all[id], r)
 		return nil
-	})
+	}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +131,7 @@ func (r *Reindexer) mergeFound(layers []*runindex.Layer, found map[ledger.ID][]r
 		slices.SortFunc(runs, func(a, b runindex.Run) int { return cmp.Compare(a.First, b.First) })
 	}
 	made, err := runindex.LayerOf(func(add func(ledger.ID, runindex.Run) error) error {
-		return runindex.Merge([]*runindex.Cursor{runindex.TailCursor(all)}, r.State.Last, add)
+		return runindex.Merge(nil, all, r.State.Last, add, nil)
 	})
 	return append(slices.Clone(layers[:r.From]), made), err
 }
@@ -234,7 +230,7 @@ func (r *Reindexer) mismatched(found map[ledger.ID][]runindex.Run, c *Coverage) 
 			continue
 		}
 		sum := uint64(0)
-		err := r.State.Runs(id, st.Last, func(at runindex.Run) error {
+		err := r.State.Runs(id, func(at runindex.Run) error {
 			body, err := r.Body(at)
 			if err == nil {
 				sum, err = ledger.Sum(sum, at.First, body)

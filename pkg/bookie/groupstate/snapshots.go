@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -42,19 +43,23 @@ type SnapshotStore struct {
 	fs       vfs.FS
 	dir      string
 	log      *slog.Logger
-	OnDamage func(error) // called, if not nil, when a layer cannot be read; must not block
+	OnDamage func(error)   // called, if not nil, when a layer cannot be read; must not block
+	made     atomic.Uint64 // see Count
 
 	mu      sync.Mutex
-	number  uint64               // of the last file made
-	metas   []raft.SnapshotMeta  // intact snapshots, newest first; ID is the file name
-	damaged []raft.SnapshotMeta  // only Index, Term and ID are set
-	faults  map[string]error     // of damaged snapshots, by ID
-	info    map[string]stateInfo // of intact snapshots, by ID
-	pinned  []string             // new layers, which sweep must keep
-	made    uint64               // snapshots since this was opened
+	number  uint64         // of the last file made
+	intact  []SnapshotFile // newest first
+	damaged []SnapshotFile // newest first; only Index, Term, ID and err are set
+	pinned  []string       // new layers, which sweep must keep
 }
 
-var _ raft.SnapshotStore = (*SnapshotStore)(nil)
+// SnapshotFile describes a snapshot in a store. Its ID is the name of the file.
+type SnapshotFile struct {
+	raft.SnapshotMeta
+	layers []layerHead // those in files
+	bytes  int64       // of the state, without layers
+	err    error       // why it is damaged
+}
 
 // The format and the names of the files.
 const (
@@ -97,7 +102,6 @@ func (s *SnapshotStore) load(clean bool) error {
 	if err != nil {
 		return err
 	}
-	s.info, s.faults = map[string]stateInfo{}, map[string]error{}
 	for _, name := range names {
 		if strings.HasSuffix(name, TempSuffix) && clean {
 			if err := s.fs.Remove(filepath.Join(s.dir, name)); err != nil {
@@ -110,19 +114,19 @@ func (s *SnapshotStore) load(clean bool) error {
 			continue
 		}
 		s.number = max(s.number, number)
-		info, err := s.check(&meta)
+		err := s.check(&meta)
 		if errors.Is(err, fault.ErrDamaged) || errors.Is(err, vfs.ErrUnreadable) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			s.log.Error("snapshot is damaged", "file", filepath.Join(s.dir, name), "error", err)
-			s.damaged, s.faults[meta.ID] = append(s.damaged, meta), err
+			meta.err = err
+			s.damaged = append(s.damaged, meta)
 			continue
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", filepath.Join(s.dir, name), err)
 		}
-		s.metas = append(s.metas, meta)
-		s.info[meta.ID] = info
+		s.intact = append(s.intact, meta)
 	}
-	slices.SortFunc(s.metas, newestFirst)
+	slices.SortFunc(s.intact, newestFirst)
 	slices.SortFunc(s.damaged, newestFirst)
 	if clean && len(s.damaged) == 0 { // the layers of a damaged snapshot may still be salvaged
 		return s.sweep()
@@ -133,62 +137,54 @@ func (s *SnapshotStore) load(clean bool) error {
 // Damage returns a fault.ErrDamaged, which also wraps a snapshot's read error, since that may be transient.
 func (s *SnapshotStore) Damage(what string) error {
 	for _, d := range s.damaged {
-		if err := s.faults[d.ID]; errors.Is(err, vfs.ErrUnreadable) {
-			return fmt.Errorf("%w: %s: %w", fault.ErrDamaged, what, err)
+		if errors.Is(d.err, vfs.ErrUnreadable) {
+			return fmt.Errorf("%w: %s: %w", fault.ErrDamaged, what, d.err)
 		}
 	}
 	return fmt.Errorf("%w: %s", fault.ErrDamaged, what)
 }
 
-func newestFirst(a, b raft.SnapshotMeta) int { return strings.Compare(b.ID, a.ID) }
+func newestFirst(a, b SnapshotFile) int { return strings.Compare(b.ID, a.ID) }
 
 func snapshotName(index, term, number uint64) string {
 	return fmt.Sprintf("%020d-%020d-%08d%s", index, term, number, FileSuffix)
 }
 
-func parseSnapshotName(name string) (m raft.SnapshotMeta, number uint64, ok bool) {
+func parseSnapshotName(name string) (m SnapshotFile, number uint64, ok bool) {
 	_, err := fmt.Sscanf(name, "%d-%d-%d", &m.Index, &m.Term, &number)
 	m.ID = name
 	return m, number, err == nil && name == snapshotName(m.Index, m.Term, number)
 }
 
 // check verifies a snapshot and its layers, and completes m.
-func (s *SnapshotStore) check(m *raft.SnapshotMeta) (info stateInfo, err error) {
+func (s *SnapshotStore) check(m *SnapshotFile) error {
 	f, err := s.fs.Open(filepath.Join(s.dir, m.ID))
 	if err != nil {
-		return info, err
+		return err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	return s.checkFile(f, m)
+	return errors.Join(s.checkFile(f, m), f.Close())
 }
 
-// checkFile is check for an open file. It sets m.Size to the size with inline layers.
-func (s *SnapshotStore) checkFile(f vfs.File, m *raft.SnapshotMeta) (stateInfo, error) {
-	state, err := readFileMeta(f, m)
+// checkFile is check for an open file. Of a layer in a file it reads only the directory. It sets m.Size to the size with inline layers.
+func (s *SnapshotStore) checkFile(f vfs.File, m *SnapshotFile) error {
+	h, err := readFile(f, &m.SnapshotMeta, verifyState)
 	if err != nil {
-		return stateInfo{}, err
+		return err
 	}
-	if err := checkState(state, state.Size()); err != nil {
-		return stateInfo{}, err
+	m.Size, m.bytes = h.inline().size(), h.length+h.machine+stateTrailer
+	layers, err := h.openLayers(s.openLayer)
+	if !h.isInline() {
+		m.layers = h.layers
+		return err
 	}
-	h, err := readStateHead(state, state.Size())
-	if err != nil {
-		return stateInfo{}, err
+	for i := 0; i < len(layers) && err == nil; i++ {
+		err = layers[i].Verify()
 	}
-	info := stateInfo{bytes: state.Size()}
-	for _, l := range h.layers {
-		if l.name != "" {
-			info.layers = append(info.layers, l)
-		} else {
-			info.bytes -= l.size
-		}
-	}
-	m.Size = h.inline().size()
-	return info, s.checkLayers(h, state)
+	return err
 }
 
-// readFileMeta reads the head of a file and returns a reader of the state.
-func readFileMeta(f vfs.File, m *raft.SnapshotMeta) (*io.SectionReader, error) {
+// readFile completes m from the head of a file, and has parse read the state behind it.
+func readFile(f vfs.File, m *raft.SnapshotMeta, parse func(*io.SectionReader) (*stateHead, error)) (*stateHead, error) {
 	size, err := f.Size()
 	if err != nil {
 		return nil, err
@@ -207,7 +203,7 @@ func readFileMeta(f vfs.File, m *raft.SnapshotMeta) (*io.SectionReader, error) {
 	}
 	var meta fileMeta
 	end := len(b) - 4
-	if crc32.Checksum(b[:end], castagnoli) != binary.BigEndian.Uint32(b[end:]) {
+	if ledger.Checksum(b[:end]) != binary.BigEndian.Uint32(b[end:]) {
 		return nil, fmt.Errorf("%w: head of a snapshot file: checksum", fault.ErrDamaged)
 	}
 	if v := head[len(fileMagic)]; v != fileVersion {
@@ -221,16 +217,16 @@ func readFileMeta(f vfs.File, m *raft.SnapshotMeta) (*io.SectionReader, error) {
 	}
 	m.Version, m.ConfigurationIndex = raft.SnapshotVersion(meta.Version), meta.ConfigurationIndex
 	m.Configuration = raft.DecodeConfiguration(meta.Configuration)
-	return io.NewSectionReader(f, int64(len(b)), size-int64(len(b))), nil
+	return parse(io.NewSectionReader(f, int64(len(b)), size-int64(len(b))))
 }
 
 // List implements raft.SnapshotStore.
 func (s *SnapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	out := make([]*raft.SnapshotMeta, len(s.metas))
-	for i, m := range s.metas {
-		out[i] = &m
+	out := make([]*raft.SnapshotMeta, len(s.intact))
+	for i, m := range s.intact {
+		out[i] = &m.SnapshotMeta
 	}
 	return out, nil
 }
@@ -238,11 +234,12 @@ func (s *SnapshotStore) List() ([]*raft.SnapshotMeta, error) {
 // Open implements raft.SnapshotStore. It verifies the file again, or damage would reach a peer under a fresh checksum. The
 // reader stays valid if the snapshot is removed.
 func (s *SnapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	m, state, r, err := s.open(id)
+	m, h, r, err := s.open(id)
 	if err == nil {
-		if err = checkState(io.NewSectionReader(state, 0, state.Size()), state.Size()); err != nil {
-			err = errors.Join(brokenState(err), r.Close())
+		if err = checkState(h.src); err == nil {
+			return m, r, nil
 		}
+		err = errors.Join(brokenState(err), r.Close())
 	}
 	if errors.Is(err, vfs.ErrUnreadable) {
 		err = brokenState(err)
@@ -250,17 +247,14 @@ func (s *SnapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	if errors.Is(err, fault.ErrDamaged) {
 		s.reportDamage(err)
 	}
-	if err != nil {
-		return nil, nil, err
-	}
-	return m, r, nil
+	return nil, nil, err
 }
 
-// open also returns the state as stored, without its layers.
-func (s *SnapshotStore) open(id string) (*raft.SnapshotMeta, *io.SectionReader, io.ReadCloser, error) {
+// open is the part of Open that needs the lock.
+func (s *SnapshotStore) open(id string) (_ *raft.SnapshotMeta, h *stateHead, r io.ReadCloser, _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	i := slices.IndexFunc(s.metas, func(m raft.SnapshotMeta) bool { return m.ID == id })
+	i := slices.IndexFunc(s.intact, func(m SnapshotFile) bool { return m.ID == id })
 	if i < 0 {
 		return nil, nil, nil, fmt.Errorf("no snapshot %s", id)
 	}
@@ -268,86 +262,60 @@ func (s *SnapshotStore) open(id string) (*raft.SnapshotMeta, *io.SectionReader, 
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	m := s.metas[i]
-	state, err := readFileMeta(f, &m)
+	m := s.intact[i].SnapshotMeta
+	if h, err = readFile(f, &m, readStateHead); err == nil {
+		r, err = s.reader(f, h)
+	}
 	if err != nil {
 		return nil, nil, nil, errors.Join(err, f.Close())
 	}
-	h, err := readStateHead(state, state.Size())
-	if err != nil {
-		return nil, nil, nil, errors.Join(err, f.Close())
-	}
-	if h.isInline() {
-		return &m, state, snapshotReader{state, f}, nil
-	}
-	n, err := s.openLocal(f, h, state)
-	if err != nil {
-		return nil, nil, nil, errors.Join(err, f.Close())
-	}
-	return &m, state, n, nil
-}
-
-type snapshotReader struct {
-	io.Reader
-	io.Closer
+	return &m, h, r, nil
 }
 
 // Damaged returns the snapshots that cannot be restored, newest first.
-func (s *SnapshotStore) Damaged() []raft.SnapshotMeta {
+func (s *SnapshotStore) Damaged() []SnapshotFile {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.damaged
 }
 
-// Newest returns the latest intact snapshot, if any.
-func (s *SnapshotStore) Newest() (raft.SnapshotMeta, bool) {
+// fromNewest returns the intact snapshot that n others follow, or a zero value.
+func (s *SnapshotStore) fromNewest(n int) SnapshotFile {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.metas) == 0 {
-		return raft.SnapshotMeta{}, false
+	if n >= len(s.intact) {
+		return SnapshotFile{}
 	}
-	return s.metas[0], true
+	return s.intact[n]
+}
+
+// Newest returns the latest intact snapshot, if any.
+func (s *SnapshotStore) Newest() (raft.SnapshotMeta, bool) {
+	m := s.fromNewest(0)
+	return m.SnapshotMeta, m.ID != ""
 }
 
 // NewestIsLocal reports whether the newest snapshot was taken here: an installed one has its layers inline.
-func (s *SnapshotStore) NewestIsLocal() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.metas) > 0 && len(s.info[s.metas[0].ID].layers) > 0
-}
+func (s *SnapshotStore) NewestIsLocal() bool { return len(s.fromNewest(0).layers) > 0 }
 
 // Cost is the size of the newest snapshot without its layers, which each snapshot has to write again.
-func (s *SnapshotStore) Cost() int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.metas) == 0 {
-		return 0
-	}
-	return s.info[s.metas[0].ID].bytes
-}
+func (s *SnapshotStore) Cost() int64 { return s.fromNewest(0).bytes }
 
 // Floor is the index of the older snapshot, up to which the log may be compacted; 0 if there is only one.
-func (s *SnapshotStore) Floor() uint64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.metas) < SnapshotKept {
-		return 0
-	}
-	return s.metas[SnapshotKept-1].Index
-}
+func (s *SnapshotStore) Floor() uint64 { return s.fromNewest(SnapshotKept - 1).Index }
 
 // MatchedIndex returns the index of the oldest snapshot if the log matches it there, and otherwise 0. A damaged entry matches a
 // snapshot taken locally. The error is fault.ErrLogUnavailable.
 func (s *SnapshotStore) MatchedIndex(log raft.LogStore) (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.metas) == 0 {
+	if len(s.intact) == 0 {
 		return 0, nil
 	}
 	var at raft.Log
-	oldest := s.metas[len(s.metas)-1]
+	oldest := s.intact[len(s.intact)-1]
 	err := log.GetLog(oldest.Index, &at)
-	if err == nil && at.Term == oldest.Term || fault.JudgeFinal(err) == fault.Rebuild && len(s.info[oldest.ID].layers) > 0 {
+	if err == nil && at.Term == oldest.Term || fault.JudgeFinal(err) == fault.Rebuild && len(oldest.layers) > 0 {
 		return oldest.Index, nil
 	}
 	return 0, fault.AsUnavailable(err)
@@ -371,11 +339,11 @@ func (s *SnapshotStore) Create(v raft.SnapshotVersion, index, term uint64, c raf
 	if err != nil {
 		return nil, err
 	}
-	k := &snapshotSink{Writer: io.NewOffsetWriter(f, 0), store: s, file: f, meta: raft.SnapshotMeta{ID: name, Index: index, Term: term}}
+	k := &snapshotSink{Writer: io.NewOffsetWriter(f, 0), store: s, file: f, meta: SnapshotFile{SnapshotMeta: raft.SnapshotMeta{ID: name, Index: index, Term: term}}}
 	head := append([]byte(fileMagic), fileVersion)
 	head = binary.BigEndian.AppendUint32(head, uint32(len(meta)))
 	head = append(head, meta...)
-	if _, err := k.Write(binary.BigEndian.AppendUint32(head, crc32.Checksum(head, castagnoli))); err != nil {
+	if _, err := k.Write(binary.BigEndian.AppendUint32(head, ledger.Checksum(head))); err != nil {
 		return nil, errors.Join(err, k.Cancel())
 	}
 	return k, nil
@@ -386,8 +354,7 @@ type snapshotSink struct {
 	io.Writer
 	store *SnapshotStore
 	file  vfs.File // nil when closed or cancelled
-	meta  raft.SnapshotMeta
-	info  stateInfo
+	meta  SnapshotFile
 }
 
 func (k *snapshotSink) ID() string { return k.meta.ID }
@@ -409,7 +376,7 @@ func (k *snapshotSink) Close() error {
 	if k.file == nil {
 		return nil
 	}
-	info, err := k.store.checkFile(k.file, &k.meta)
+	err := k.store.checkFile(k.file, &k.meta)
 	if err == nil {
 		err = k.file.Sync()
 	}
@@ -417,7 +384,7 @@ func (k *snapshotSink) Close() error {
 		return errors.Join(err, k.Cancel())
 	}
 	err = k.file.Close()
-	k.file, k.info = nil, info
+	k.file = nil
 	if err != nil {
 		return err
 	}
@@ -434,21 +401,19 @@ func (s *SnapshotStore) add(k *snapshotSink) error {
 	if err := s.fs.SyncDir(s.dir); err != nil {
 		return err
 	}
-	s.metas = append(s.metas, k.meta)
-	s.info[k.meta.ID] = k.info
-	slices.SortFunc(s.metas, newestFirst)
-	s.made++
+	s.intact = append(s.intact, k.meta)
+	slices.SortFunc(s.intact, newestFirst)
+	s.made.Add(1)
 	stale := s.damaged
-	if len(s.metas) > SnapshotKept {
-		stale = append(stale, s.metas[SnapshotKept:]...)
-		s.metas = s.metas[:SnapshotKept:SnapshotKept]
+	if len(s.intact) > SnapshotKept {
+		stale = append(stale, s.intact[SnapshotKept:]...)
+		s.intact = s.intact[:SnapshotKept:SnapshotKept]
 	}
 	s.damaged = nil
 	for _, m := range stale {
 		if err := s.fs.Remove(filepath.Join(s.dir, m.ID)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			s.log.Warn("cannot remove an old snapshot", "file", m.ID, "error", err)
 		}
-		delete(s.info, m.ID)
 	}
 	if err := s.fs.SyncDir(s.dir); err != nil { // a snapshot must not come back without its layers
 		return err
@@ -457,16 +422,15 @@ func (s *SnapshotStore) add(k *snapshotSink) error {
 }
 
 // KeepOnly removes all snapshots but one.
-func (s *SnapshotStore) KeepOnly(but raft.SnapshotMeta) error {
+func (s *SnapshotStore) KeepOnly(keep raft.SnapshotMeta) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var err error
-	s.metas = slices.DeleteFunc(s.metas, func(m raft.SnapshotMeta) bool {
-		if m.ID == but.ID {
+	s.intact = slices.DeleteFunc(s.intact, func(m SnapshotFile) bool {
+		if m.ID == keep.ID {
 			return false
 		}
 		err = errors.Join(err, s.fs.Remove(filepath.Join(s.dir, m.ID)))
-		delete(s.info, m.ID)
 		return true
 	})
 	if err = errors.Join(err, s.fs.SyncDir(s.dir)); err != nil {
@@ -488,10 +452,6 @@ func RemoveSnapshots(fs vfs.FS, dir string) error {
 }
 
 // Count is the number of snapshots added since the store was opened.
-func (s *SnapshotStore) Count() uint64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.made
-}
+func (s *SnapshotStore) Count() uint64 { return s.made.Load() }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

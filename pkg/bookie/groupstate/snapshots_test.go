@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"hash/crc32"
 	"io"
 	"log/slog"
 	"math/rand/v2"
@@ -221,8 +220,8 @@ func TestSnapshotStoreCrash(t *testing.T) {
 			t.Fatalf("crash at %d: %+v restored up to %d", n, meta, back.applied.Load())
 		}
 		if finished {
-			if n < 10 || len(s.metas) != SnapshotKept || s.Floor() != 40 {
-				t.Fatalf("after %d operations %d snapshots, floor %d", n, len(s.metas), s.Floor())
+			if n < 10 || len(s.intact) != SnapshotKept || s.Floor() != 40 {
+				t.Fatalf("after %d operations %d snapshots, floor %d", n, len(s.intact), s.Floor())
 			}
 			return
 		}
@@ -287,17 +286,17 @@ func TestSnapshotOfAnotherVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	state, err := readFileMeta(file, &m)
+	h, err := readFile(file, &m, readStateHead)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := make([]byte, state.Size())
-	if _, err := state.ReadAt(b, 0); err != nil {
+	b := make([]byte, h.src.Size())
+	if _, err := h.src.ReadAt(b, 0); err != nil {
 		t.Fatal(err)
 	}
 	size, _ := file.Size()
 	b[len(stateMagic)]--
-	b = binary.BigEndian.AppendUint32(b[:len(b)-stateTrailer], crc32.Checksum(b[:len(b)-stateTrailer], castagnoli))
+	b = binary.BigEndian.AppendUint32(b[:len(b)-stateTrailer], ledger.Checksum(b[:len(b)-stateTrailer]))
 	if _, err := file.WriteAt(b, size-int64(len(b))); err != nil {
 		t.Fatal(err)
 	}

@@ -42,7 +42,8 @@ type stateHead struct {
 	flags   uint8
 	machine int64 // size
 	layers  []layerHead
-	length  int64 // of the head
+	length  int64             // of the head
+	src     *io.SectionReader // the whole state, if the head was read
 }
 
 // layerHead identifies a layer; size and sum detect a different file under its name.
@@ -99,8 +100,9 @@ func brokenState(cause error) error { return fmt.Errorf("%w: snapshot: %w", faul
 var errStateVersion = errors.New("snapshot of a ledger group")
 
 // readStateHead parses the head of a verified snapshot. Errors are fault.ErrDamaged or errStateVersion.
-func readStateHead(r io.ReaderAt, size int64) (*stateHead, error) {
-	in := io.NewSectionReader(r, 0, size)
+func readStateHead(src *io.SectionReader) (*stateHead, error) {
+	size := src.Size()
+	in := io.NewSectionReader(src, 0, size)
 	b := make([]byte, stateHeader)
 	if _, err := io.ReadFull(in, b); err != nil {
 		return nil, brokenState(err)
@@ -112,12 +114,11 @@ func readStateHead(r io.ReaderAt, size int64) (*stateHead, error) {
 		return nil, fmt.Errorf("%w: version %d, this build reads %d", errStateVersion, v, stateVersion)
 	}
 	b = b[len(stateMagic)+1:]
-	h := &stateHead{applied: binary.BigEndian.Uint64(b), flags: b[8], machine: int64(binary.BigEndian.Uint64(b[13:]))}
+	h := &stateHead{src: src, length: int64(stateHeader), applied: binary.BigEndian.Uint64(b), flags: b[8], machine: int64(binary.BigEndian.Uint64(b[13:]))}
 	n := binary.BigEndian.Uint32(b[9:])
 	if n > maxLayers || h.machine < 0 || h.machine > size {
 		return nil, badState("head")
 	}
-	h.length = int64(stateHeader)
 	for range n {
 		l, err := readLayerHead(in)
 		if err != nil {
@@ -152,16 +153,17 @@ func readLayerHead(in io.Reader) (l layerHead, err error) {
 }
 
 // checkState verifies a snapshot's checksum.
-func checkState(r io.Reader, size int64) error {
+func checkState(src *io.SectionReader) error {
+	size := src.Size()
 	if size < stateTrailer {
 		return fmt.Errorf("%w: snapshot of %d bytes", fault.ErrDamaged, size)
 	}
 	sum := crc32.New(castagnoli)
-	if _, err := io.CopyN(sum, r, size-stateTrailer); err != nil {
+	if _, err := io.CopyN(sum, io.NewSectionReader(src, 0, size), size-stateTrailer); err != nil {
 		return err
 	}
 	var trailer [stateTrailer]byte
-	if _, err := io.ReadFull(r, trailer[:]); err != nil {
+	if _, err := src.ReadAt(trailer[:], size-stateTrailer); err != nil {
 		return err
 	}
 	if binary.BigEndian.Uint32(trailer[:]) != sum.Sum32() {
@@ -275,31 +277,56 @@ func (s *State) encode(to io.Writer) error {
 
 // decodeState parses a peer's snapshot, whose layers are inline.
 func decodeState(b []byte) (*State, error) {
-	if err := checkState(bytes.NewReader(b), int64(len(b))); err != nil {
-		return nil, err
-	}
-	h, err := readStateHead(bytes.NewReader(b), int64(len(b)))
+	h, err := verifyState(io.NewSectionReader(bytes.NewReader(b), 0, int64(len(b))))
 	if err != nil {
 		return nil, err
 	}
-	s := &State{Applied: h.applied, Machine: ledger.NewMachine(), Index: runindex.New()}
-	b = b[h.length:]
-	if err := s.Machine.Restore(b[:h.machine]); err != nil {
+	layers, err := h.openLayers(func(layerHead) (*runindex.Layer, error) { return nil, badState("an index layer is not inline") })
+	if err != nil {
+		return nil, err
+	}
+	s, err := h.restore(layers)
+	if err != nil {
+		return nil, err
+	}
+	s.Complete = false // the peer's entries are not ours
+	return s, s.check()
+}
+
+// verifyState checks a snapshot's checksum and parses its head.
+func verifyState(src *io.SectionReader) (*stateHead, error) {
+	if err := checkState(src); err != nil {
+		return nil, err
+	}
+	return readStateHead(src)
+}
+
+// openLayers opens the inline layers, and has open do so for those in files.
+func (h *stateHead) openLayers(open func(layerHead) (*runindex.Layer, error)) (layers []*runindex.Layer, err error) {
+	layers = make([]*runindex.Layer, len(h.layers))
+	for i, at := 0, h.length+h.machine; i < len(layers) && err == nil; i++ {
+		if lh := h.layers[i]; lh.name != "" {
+			layers[i], err = open(lh)
+		} else {
+			layers[i], err = runindex.OpenLayer("", io.NewSectionReader(h.src, at, lh.size), lh.size)
+			at += lh.size
+		}
+	}
+	return layers, err
+}
+
+// restore makes the state, without reading the runs.
+func (h *stateHead) restore(layers []*runindex.Layer) (*State, error) {
+	b := make([]byte, h.machine)
+	if _, err := h.src.ReadAt(b, h.length); err != nil {
+		return nil, err
+	}
+	s := &State{Applied: h.applied, Complete: h.flags&stateComplete != 0, Machine: ledger.NewMachine(), Index: runindex.New()}
+	s.Index.Layers = layers
+	if err := s.Machine.Restore(b); err != nil {
 		return nil, brokenState(err)
 	}
-	b = b[h.machine:]
-	for _, lh := range h.layers {
-		if lh.name != "" {
-			return nil, badState("an index layer is not inline")
-		}
-		l, err := runindex.OpenLayer("", bytes.NewReader(b[:lh.size:lh.size]), lh.size)
-		if err != nil {
-			return nil, err
-		}
-		s.Index.Layers = append(s.Index.Layers, l)
-		b = b[lh.size:]
-	}
-	return s, s.check()
+	return s, nil
 }
 
 // check verifies that each ledger's runs are in order and do not overlap. Gaps are allowed, so that a replica that has lost
@@ -328,17 +355,7 @@ func (s *State) Each(low uint64, visit func(ledger.ID, runindex.Run) error) erro
 
 // merge visits the runs of layers and the tail, and reports unreadable layers to the store.
 func (s *State) merge(layers []*runindex.Layer, visit func(ledger.ID, runindex.Run) error) error {
-	var sources []*runindex.Cursor
-	for _, l := range layers {
-		sources = append(sources, l.Cursor())
-	}
-	err := runindex.Merge(append(sources, runindex.TailCursor(s.Index.Tail)), s.Last, visit)
-	for _, c := range sources {
-		if c.Err != nil && s.files != nil {
-			s.files.reportDamage(c.Err)
-		}
-	}
-	return err
+	return runindex.Merge(layers, s.Index.Tail, s.Last, visit, s.files.reportDamage)
 }
 
 // Last returns a ledger's last entry, and whether the ledger exists.
@@ -347,27 +364,18 @@ func (s *State) Last(id ledger.ID) (ledger.EntryID, bool) {
 	return st.Last, ok
 }
 
-// Find returns the run that holds an entry.
-func (s *State) Find(id ledger.ID, entry ledger.EntryID) (runindex.Run, bool, error) {
-	last, ok := s.Last(id)
-	if !ok || entry < 0 || entry > last {
-		return runindex.Run{}, false, nil
-	}
-	if r, ok := s.Index.FindTail(id, entry); ok {
-		return r.Clipped(last), true, nil
-	}
-	r, ok, err := runindex.FindLayer(s.Index.Layers, id, entry)
-	return r.Clipped(last), ok, err
-}
-
-// Runs visits a ledger's runs up to entry last.
-func (s *State) Runs(id ledger.ID, last ledger.EntryID, visit func(runindex.Run) error) error {
-	for next := ledger.EntryID(0); next <= last; {
-		r, ok, err := s.Find(id, next)
-		switch {
-		case err != nil:
-			return err
-		case !ok || r.Count == 0:
+// Runs visits a ledger's runs, in order.
+func (s *State) Runs(id ledger.ID, visit func(runindex.Run) error) error {
+	last, exists := s.Last(id)
+	for next := ledger.EntryID(0); exists && next <= last; {
+		r, ok := s.Index.FindTail(id, next)
+		if !ok {
+			var err error
+			if r, ok, err = runindex.FindLayer(s.Index.Layers, id, next); err != nil {
+				return err
+			}
+		}
+		if r = r.Clipped(last); !ok || r.Count == 0 {
 			return fmt.Errorf("%w: index: entry %d of ledger %d is not in it", fault.ErrDamaged, next, id)
 		}
 		if err := visit(r); err != nil {

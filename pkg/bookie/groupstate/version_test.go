@@ -3,12 +3,12 @@ package groupstate
 import (
 	"encoding/binary"
 	"errors"
-	"hash/crc32"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
 	"geminga/pkg/bookie/fault"
+	"geminga/pkg/ledger"
 	"geminga/pkg/vfs"
 )
 
@@ -22,8 +22,8 @@ func TestNewerSnapshotFileIsNotDamage(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f.WriteAt(binary.BigEndian.AppendUint32(head, crc32.Checksum(head, castagnoli)^uint32(flipped)), 0)
-		if _, err := readFileMeta(f, &raft.SnapshotMeta{}); !errors.Is(err, want) {
+		f.WriteAt(binary.BigEndian.AppendUint32(head, ledger.Checksum(head)^uint32(flipped)), 0)
+		if _, err := readFile(f, &raft.SnapshotMeta{}, readStateHead); !errors.Is(err, want) {
 			t.Errorf("%v, want %v", err, want)
 		}
 	}

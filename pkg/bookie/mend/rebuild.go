@@ -256,7 +256,7 @@ func (r *Rebuild) fromJournal(ctx context.Context, alone bool) (bool, error) {
 		if m.Index < newest.Index {
 			break
 		}
-		state, from, err := snaps.Salvage(&m)
+		state, from, err := snaps.Salvage(&m.SnapshotMeta)
 		if errors.Is(err, fault.ErrDamaged) { // the snapshot itself is damaged
 			if errors.Is(err, vfs.ErrUnreadable) {
 				unread = err

@@ -85,7 +85,7 @@ func (v *Verifier) VerifyLedgers(ctx context.Context, state *groupstate.State, i
 		case ok && st.Last != ledger.NoEntry && st.Summed == st.Last:
 			sums.of[id] = &checksumResult{}
 		case ok && st.Last != ledger.NoEntry && how.strict && v.Quarantine.mismatch(id, 1): // the checksum covers truncated entries
-			if !v.repairLedger(state, id, st.Last) {
+			if !v.repairLedger(state, id) {
 				wrong++
 			}
 		default:
@@ -112,7 +112,7 @@ func (v *Verifier) handleChecksum(state *groupstate.State, id ledger.ID, s *chec
 		if v.gone(id, st.Last) || v.missing.Load() > 0 { // deleted, truncated, or not fetched yet
 			return true
 		}
-		return v.repairLedger(state, id, st.Last) // reclaim dropped them while the state was wrong
+		return v.repairLedger(state, id) // reclaim dropped them while the state was wrong
 	case errors.Is(err, fault.ErrDamaged):
 		v.index.ReportDamage(err)
 		return true
@@ -125,7 +125,7 @@ func (v *Verifier) handleChecksum(state *groupstate.State, id ledger.ID, s *chec
 	}
 	v.Log.Error("a ledger's checksum differs from the committed one", "group", v.ID, "ledger", id,
 		"checksum", fmt.Sprintf("%016x", s.sum), "agreed", fmt.Sprintf("%016x", st.Checksum), "error", s.err)
-	return v.refetch(state, id, st.Last)
+	return v.refetch(state, id)
 }
 
 // markUnverified marks the ledgers of missing records for verification, and returns the missing bytes.
@@ -183,18 +183,18 @@ func (v *Verifier) verifyFetched(ctx context.Context, generation int, missing []
 }
 
 // refetch has a ledger with a wrong checksum fetched from the next peer. It returns true if all have been tried.
-func (v *Verifier) refetch(state *groupstate.State, id ledger.ID, last ledger.EntryID) bool {
+func (v *Verifier) refetch(state *groupstate.State, id ledger.ID) bool {
 	v.Metrics.WrongChecksums.Add(1)
 	if !v.Quarantine.mismatch(id, max(len(v.peerIDs()), 1)) {
 		v.Log.Error("no peer's copy of a ledger matches its checksum; it stays quarantined", "group", v.ID, "ledger", id)
 		return true
 	}
-	return v.repairLedger(state, id, last)
+	return v.repairLedger(state, id)
 }
 
 // repairLedger schedules all records of a ledger to be fetched. It returns true if the index cannot be read.
-func (v *Verifier) repairLedger(state *groupstate.State, id ledger.ID, last ledger.EntryID) bool {
-	err := state.Runs(id, last, func(r runindex.Run) error {
+func (v *Verifier) repairLedger(state *groupstate.State, id ledger.ID) bool {
+	err := state.Runs(id, func(r runindex.Run) error {
 		v.Repair(r.Index)
 		return nil
 	})
@@ -244,9 +244,8 @@ type checksumResult struct {
 func (s *checksummer) run(ctx context.Context, state *groupstate.State) {
 	var all []runindex.LedgerRun
 	for id, out := range s.of {
-		last, _ := state.Last(id)
 		from := len(all)
-		err := state.Runs(id, last, func(r runindex.Run) error {
+		err := state.Runs(id, func(r runindex.Run) error {
 			if len(s.of) == 1 { // it may be large, so stream its runs
 				return s.add(ctx, out, r)
 			}

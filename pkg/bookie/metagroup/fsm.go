@@ -25,8 +25,6 @@ type FSM struct {
 	watchers map[*watcher]struct{}
 }
 
-var _ raft.FSM = (*FSM)(nil)
-
 func newMetaFSM(h *fault.Health, buffer int) *FSM {
 	return &FSM{health: h, buffer: buffer, machine: metadata.NewMachine(), watchers: map[*watcher]struct{}{}}
 }
@@ -179,7 +177,7 @@ func (s *metaSnapshot) Persist(sink raft.SnapshotSink) error {
 func (s *metaSnapshot) Release() {}
 
 // Freeze blocks the state machine, so that a test can stall it.
-func (f *FSM) Freeze() (thaw func()) {
+func (f *FSM) Freeze() (unfreeze func()) {
 	f.mu.Lock()
 	return f.mu.Unlock
 }

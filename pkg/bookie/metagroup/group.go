@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -31,7 +30,6 @@ type Group struct {
 	opts     *settings.Options
 	reserve  *datadir.Reserve
 	Verifier *verifier
-	joining  atomic.Bool
 	slots    chan struct{} // semaphore for commits in flight
 }
 
@@ -94,9 +92,9 @@ func Bootstrap(dir string, c *datadir.Cluster) (err error) {
 
 // Open opens a member's replica.
 func Open(d Deps) (_ *Group, err error) {
-	o, links, spare, log := d.Opts, d.Links, d.Reserve, d.Links.Log
+	o, links, reserve, log := d.Opts, d.Links, d.Reserve, d.Links.Log
 	bolt, err := OpenBolt(o.MetadataDir)
-	if fault.BoltNoSpace(err) && spare.Release() {
+	if fault.BoltNoSpace(err) && reserve.Release() {
 		bolt, err = OpenBolt(o.MetadataDir)
 	}
 	if err != nil {
@@ -118,17 +116,19 @@ func Open(d Deps) (_ *Group, err error) {
 	if err := raftnode.HealLog(bolt, snapshots, log); err != nil {
 		return nil, fmt.Errorf("metadata group: %w", err)
 	}
-	g := &Group{Bolt: bolt, opts: o, reserve: spare, slots: make(chan struct{}, MaxCommits)}
-	g.joining.Store(d.Joining)
+	g := &Group{Bolt: bolt, opts: o, reserve: reserve, slots: make(chan struct{}, MaxCommits)}
 	g.Health = fault.NewHealth(d.Failed)
-	g.Book, g.Log, g.Wait, g.Stop = links.Book, log, o.ApplyTimeout, make(chan struct{})
+	g.Log, g.Wait, g.Stop = log, o.ApplyTimeout, make(chan struct{})
 	g.FSM = newMetaFSM(g.Health, o.WatchBuffer)
 	g.Verifier = newVerifier(g.Node.Verify)
-	timeout, conf := g.timeout(), o.Raft
+	timeout, conf := o.Raft.MetadataTimeout, o.Raft
+	if d.Joining {
+		timeout = raftnode.NeverCampaign
+	}
 	conf.PreferredTimeout = min(conf.PreferredTimeout, conf.MetadataTimeout) // bounds the lease of a joining member: see raftnode.raftConfig
 	err = g.Start(links, conf, raftnode.Options{
 		ID: ledger.MetadataGroup, Timeout: timeout, FSM: g.FSM,
-		Store:     &raftnode.GuardedStore{Store: raftnode.WithDeadline(raftnode.WithReserve(bolt, spare), boltDeadline(o)), Health: g.Health, Stop: g.Stop},
+		Store:     &raftnode.GuardedStore{Store: raftnode.WithDeadline(raftnode.WithReserve(bolt, reserve), boltDeadline(o)), Health: g.Health, Stop: g.Stop},
 		Snapshots: &raftnode.LockedSnapshots{SnapshotStore: snapshots, Log: bolt, Diverged: g.Health.Fail},
 		Every:     o.Raft.SnapshotEvery, Trailing: o.Raft.TrailingLogs,
 		OnReady: func(leading bool) {
@@ -157,27 +157,16 @@ func mayOpen(bolt raft.LogStore, snapshots raft.SnapshotStore, joining bool) err
 	return fmt.Errorf("%w: the metadata log is gone", fault.ErrDamaged)
 }
 
-func (g *Group) timeout() time.Duration {
-	if g.joining.Load() {
-		return raftnode.NeverCampaign
-	}
-	return g.opts.Raft.MetadataTimeout
-}
-
-// Joining reports whether the replica still abstains from elections.
-func (g *Group) Joining() bool { return g.joining.Load() }
-
 // Joined lets the replica take part in elections.
 func (g *Group) Joined() {
-	g.joining.Store(false)
-	if err := g.SetElectionTimeout(g.timeout); err != nil {
+	if err := g.SetElectionTimeout(func() time.Duration { return g.opts.Raft.MetadataTimeout }); err != nil {
 		g.Log.Error("cannot change the timeouts of the metadata group", "error", err)
 	}
 }
 
 // Behind reports whether a follower is still catching up after its start. One with a full disk is not waited for.
 func (g *Group) Behind() bool {
-	return g.CatchingUp() && !g.joining.Load() && !g.reserve.Released()
+	return g.CatchingUp() && !g.Transport.Abstains() && !g.reserve.Released()
 }
 
 // Record returns the group's own record as applied here, nil while there is none.

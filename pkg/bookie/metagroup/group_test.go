@@ -114,8 +114,8 @@ func TestMembershipFile(t *testing.T) {
 	if err := fs.MkdirAll("/data"); err != nil {
 		t.Fatal(err)
 	}
-	member := &datadir.Cluster{BookieID: "a", Metadata: []datadir.Member{{ID: "a"}}}
-	other := &datadir.Cluster{BookieID: "b", Metadata: member.Metadata}
+	member := &datadir.Cluster{Identity: datadir.Identity{BookieID: "a"}, Metadata: []datadir.Member{{ID: "a"}}}
+	other := &datadir.Cluster{Identity: datadir.Identity{BookieID: "b"}, Metadata: member.Metadata}
 	for _, c := range []struct {
 		file string
 		c    *datadir.Cluster

@@ -30,8 +30,8 @@ type DumpedEntry struct {
 	Err     error  // ledger.ErrUnreadable if damaged; CRC is then the expected one
 }
 
-// Dump visits a range of entries in order, and returns their ledger. ledger.ErrNoLedger and ledger.ErrNoEntry are no proofs
-// here: see Dir. The ledger's Applied.Err tells whether damage hides later entries.
+// Dump visits a range of entries in order, and returns their ledger. ledger.ErrNoLedger and ledger.ErrNoEntry do not prove
+// absence here: see Dir. The ledger's Applied.Err tells whether damage hides later entries.
 func (d *Dir) Dump(ctx context.Context, r DumpRange, visit func(*DumpedEntry) error) (*Ledger, error) {
 	l, err := d.find(ctx, r.Ledger)
 	if err != nil {

@@ -2,6 +2,7 @@ package offline
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -87,13 +88,25 @@ func (m *offlineMeta) verify(r *VerifyReport) error {
 	if m.err != nil {
 		bad(metagroup.BoltFile, 0, "%v", m.err)
 	} else {
-		m.verifyLog(r, bad)
+		r.Metadata += len(m.entries)
+		for _, i := range m.entries {
+			var log raft.Log
+			if err := m.log.GetLog(i, &log); err != nil {
+				bad(metagroup.BoltFile, i, "cannot be decoded: %v", err)
+			} else if _, err := metadata.DecodeTxn(log.Data); err != nil && log.Type == raft.LogCommand {
+				bad(metagroup.BoltFile, i, "%v", err)
+			}
+		}
 	}
-	covered, err := m.verifySnapshots(r, bad)
+	_, covered, err := m.newestSnapshot(func(name string, damage error) {
+		if r.Snapshots++; damage != nil {
+			bad(name, 0, "%v", damage)
+		}
+	})
 	if err != nil {
 		return err
 	}
-	next := covered + 1
+	next := covered + 1 // the log may have gaps below a snapshot
 	for _, there := range m.entries {
 		if there > next {
 			bad(metagroup.BoltFile, next, "entries %d to %d are missing, and in no snapshot", next, there-1)
@@ -103,50 +116,34 @@ func (m *offlineMeta) verify(r *VerifyReport) error {
 	return nil
 }
 
-// verifySnapshots checks the snapshots and returns the index of the newest intact one. The log may have gaps below it.
-func (m *offlineMeta) verifySnapshots(r *VerifyReport, bad func(string, uint64, string, ...any)) (covered uint64, err error) {
-	names, err := m.snapshots()
-	for _, name := range names {
-		r.Snapshots++
-		_, index, err := readMetaSnapshot(filepath.Join(m.dir, name))
-		if errors.Is(err, fault.ErrDamaged) {
-			bad(name, 0, "%v", err)
-		} else if err != nil {
-			return 0, err
-		}
-		covered = max(covered, index)
-	}
-	return covered, err
-}
-
-// snapshots lists the directories of finished snapshots.
-func (m *offlineMeta) snapshots() (names []string, err error) {
+// newestSnapshot visits all finished snapshots, and returns the newest intact one and its index, or an empty state.
+func (m *offlineMeta) newestSnapshot(visit func(name string, damage error)) (newest *metadata.Machine, covered uint64, _ error) {
 	found, err := os.ReadDir(filepath.Join(m.dir, metagroup.RaftSnapshots))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, err
+		return nil, 0, err
 	}
+	newest = metadata.NewMachine()
 	for _, d := range found {
-		if d.IsDir() && !strings.HasSuffix(d.Name(), ".tmp") {
-			names = append(names, filepath.Join(metagroup.RaftSnapshots, d.Name()))
+		if !d.IsDir() || strings.HasSuffix(d.Name(), ".tmp") {
+			continue
+		}
+		name := filepath.Join(metagroup.RaftSnapshots, d.Name())
+		state, index, err := readMetaSnapshot(filepath.Join(m.dir, name))
+		if err != nil && !errors.Is(err, fault.ErrDamaged) {
+			return nil, 0, err
+		}
+		if visit(name, err); index > covered {
+			newest, covered = state, index
 		}
 	}
-	return names, nil
+	return newest, covered, nil
 }
 
 // machine returns the metadata as if all of the log were committed.
 func (m *offlineMeta) machine() (*metadata.Machine, error) {
-	names, err := m.snapshots()
+	out, covered, err := m.newestSnapshot(func(string, error) {})
 	if err = errors.Join(m.err, err); err != nil {
 		return nil, err
-	}
-	out, covered := metadata.NewMachine(), uint64(0)
-	for _, name := range names {
-		found, index, err := readMetaSnapshot(filepath.Join(m.dir, name))
-		if err == nil && index > covered {
-			out, covered = found, index
-		} else if err != nil && !errors.Is(err, fault.ErrDamaged) {
-			return nil, err
-		}
 	}
 	for _, i := range m.entries {
 		var log raft.Log
@@ -168,28 +165,12 @@ func (m *offlineMeta) machine() (*metadata.Machine, error) {
 	return out, nil
 }
 
-func (m *offlineMeta) verifyLog(r *VerifyReport, bad func(string, uint64, string, ...any)) {
-	for _, i := range m.entries {
-		var log raft.Log
-		r.Metadata++
-		err := m.log.GetLog(i, &log)
-		switch {
-		case err != nil:
-			bad(metagroup.BoltFile, i, "cannot be decoded: %v", err)
-		case log.Type == raft.LogCommand:
-			if _, err := metadata.DecodeTxn(log.Data); err != nil {
-				bad(metagroup.BoltFile, i, "%v", err)
-			}
-		}
-	}
-}
-
 // readMetaSnapshot reads a snapshot of raft.FileSnapshotStore, which itself would write when opened. Damage is
 // fault.ErrDamaged.
 func readMetaSnapshot(dir string) (m *metadata.Machine, index uint64, err error) {
 	about, err := os.ReadFile(filepath.Join(dir, "meta.json"))
 	if err != nil {
-		return nil, 0, missing(err)
+		return nil, 0, missingIsDamage(err)
 	}
 	var meta struct {
 		raft.SnapshotMeta
@@ -200,11 +181,9 @@ func readMetaSnapshot(dir string) (m *metadata.Machine, index uint64, err error)
 	}
 	state, err := os.ReadFile(filepath.Join(dir, "state.bin"))
 	if err != nil {
-		return nil, 0, missing(err)
+		return nil, 0, missingIsDamage(err)
 	}
-	sum := crc64.New(crc64.MakeTable(crc64.ECMA))
-	_, _ = sum.Write(state) // never fails
-	if !bytes.Equal(sum.Sum(nil), meta.CRC) {
+	if !bytes.Equal(binary.BigEndian.AppendUint64(nil, crc64.Checksum(state, crc64.MakeTable(crc64.ECMA))), meta.CRC) {
 		return nil, 0, fmt.Errorf("%w: checksum of state.bin", fault.ErrDamaged)
 	}
 	m = metadata.NewMachine()
@@ -214,7 +193,7 @@ func readMetaSnapshot(dir string) (m *metadata.Machine, index uint64, err error)
 	return m, meta.Index, nil
 }
 
-func missing(err error) error {
+func missingIsDamage(err error) error {
 	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("%w: %w", fault.ErrDamaged, err)
 	}

@@ -38,7 +38,7 @@ type Dir struct {
 	applied map[ledger.GroupID]*Applied
 }
 
-// Options say where the data is.
+// Options says where the data is.
 type Options struct {
 	DataDir     string // made by Init
 	JournalDir  string // default DataDir/journal
@@ -96,8 +96,12 @@ func (d *Dir) open(ctx context.Context) (err error) {
 			return inUse(o.DataDir, err)
 		}
 	}
-	if err := d.checkJournalID(); err != nil {
+	id, _, err := datadir.ReadJournalID(o.FS, o.DataDir)
+	if err != nil {
 		return err
+	}
+	if _, err := id.Find(o.FS, o.JournalDir); err != nil { // the bookie would refuse it too
+		return fmt.Errorf("journal in %s: %w", o.JournalDir, err)
 	}
 	d.Journal, err = journal.OpenReader(ctx, journal.ReadOptions{
 		Dir: o.JournalDir, FS: o.FS, ReadPatience: readRetryTime, Visit: d.entries.Visit, VisitKept: d.entries.VisitKept,
@@ -116,18 +120,6 @@ func (d *Dir) open(ctx context.Context) (err error) {
 		d.meta, err = openOfflineMeta(o.MetadataDir)
 	}
 	return err
-}
-
-// checkJournalID refuses a journal that belongs to another directory, as the bookie would.
-func (d *Dir) checkJournalID() error {
-	mark, _, err := datadir.ReadJournalID(d.opts.FS, d.opts.DataDir)
-	if err != nil {
-		return err
-	}
-	if _, err := mark.Find(d.opts.FS, d.opts.JournalDir); err != nil {
-		return fmt.Errorf("journal in %s: %w", d.opts.JournalDir, err)
-	}
-	return nil
 }
 
 func inUse(dir string, err error) error {
@@ -166,7 +158,7 @@ func (d *Dir) Groups() []Group {
 			Group: ledger.GroupID(g.ID), Kind: "ledgers", First: g.First, Last: g.Last, LastTerm: g.LastTerm, Bytes: g.Bytes,
 			Unreadable: g.Unreadable, Damage: text(g.Damage),
 		}
-		term, err := uint64Value(d.Journal.GetStable(g.ID, []byte(raftnode.TermKey)))
+		term, err := d.term(g.ID)
 		if info.Term = term; err != nil && info.Damage == "" {
 			info.Damage = fmt.Sprintf("its term: %v", err)
 		}
@@ -175,8 +167,9 @@ func (d *Dir) Groups() []Group {
 	return out
 }
 
-// uint64Value decodes a stable value as grouplog.Store.GetUint64 does.
-func uint64Value(b []byte, err error) (uint64, error) {
+// term returns a replica's current term, 0 if it has none.
+func (d *Dir) term(group uint32) (uint64, error) {
+	b, err := d.Journal.GetStable(group, []byte(raftnode.TermKey))
 	if errors.Is(err, journal.ErrNotFound) {
 		return 0, nil
 	}
@@ -208,19 +201,20 @@ func (d *Dir) apply(ctx context.Context, g journal.GroupInfo) (*Applied, error) 
 	if a := d.applied[id]; a != nil {
 		return a, nil
 	}
-	a := &Applied{Group: id, Err: g.Damage, fsm: groupstate.NewFSM(fault.NewHealth(nil))}
-	if err := d.restore(a); err != nil {
+	snaps, err := d.snapshots(id)
+	if err != nil {
 		return nil, err
 	}
+	a, err := d.restore(id, snaps)
+	if err != nil {
+		return nil, err
+	}
+	a.Err = g.Damage
 	if gap := d.gap(g, a.Index); gap != "" {
 		a.Err = errors.Join(errors.New(gap), g.Damage)
 	}
 	for i := max(g.First, a.Index+1); i <= g.Last && g.First > 0; i++ {
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
-		var rec journal.Record
-		err := d.Journal.Get(g.ID, i, &rec)
+		log, err := d.readLog(ctx, g.ID, i)
 		if errors.Is(err, journal.ErrCorrupt) {
 			a.Err = err
 			break
@@ -228,7 +222,7 @@ func (d *Dir) apply(ctx context.Context, g journal.GroupInfo) (*Applied, error) 
 		if err != nil {
 			return nil, err
 		}
-		a.fsm.Apply(&raft.Log{Index: rec.Index, Term: rec.Term, Type: raft.LogType(rec.Type), Data: rec.Data})
+		a.fsm.Apply(log)
 		a.Index = i
 	}
 	d.applied[id] = a
@@ -246,22 +240,28 @@ func (d *Dir) gap(g journal.GroupInfo, snapshot uint64) string {
 	return ""
 }
 
-// restore loads the newest intact snapshot, if any.
-func (d *Dir) restore(a *Applied) error {
-	snaps, err := d.snapshots(a.Group)
-	if err != nil {
-		return err
-	}
+// restore loads a group's newest intact snapshot, if any.
+func (d *Dir) restore(id ledger.GroupID, snaps *groupstate.SnapshotStore) (*Applied, error) {
 	newest, ok := snaps.Newest()
+	a := &Applied{Group: id, Index: newest.Index, fsm: groupstate.NewFSM(fault.NewHealth(nil))}
 	if !ok {
-		return nil
+		return a, nil
 	}
 	_, r, err := snaps.Open(newest.ID)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	a.Index = newest.Index
-	return a.fsm.Restore(r)
+	return a, a.fsm.Restore(r)
+}
+
+// readLog reads an entry of a group's log, unless ctx has ended.
+func (d *Dir) readLog(ctx context.Context, group uint32, index uint64) (*raft.Log, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	var rec journal.Record
+	err := d.Journal.Get(group, index, &rec)
+	return &raft.Log{Index: index, Term: rec.Term, Type: raft.LogType(rec.Type), Data: rec.Data}, err
 }
 
 // snapshots reads the snapshots of a group; there need not be any.

@@ -34,8 +34,8 @@ var (
 // Salvage is the state of a group's only replica after replaying its log without the lost records.
 //
 //	log       … 40 ┊ 41 to 44 are lost ┊ 45 … 90
-//	ledger 7  0 … 30        (31 … 36)    37 … 80     ends at 30: what does not follow is no use
-//	ledger 8  0 … 12                     13 … 50     is whole
+//	ledger 7  0 … 30        (31 … 36)    37 … 80     ends at 30: entries behind a gap are dropped
+//	ledger 8  0 … 12                     13 … 50     is complete
 //
 // AcceptLoss makes it permanent. If other replicas turn up at the next start, grouplog.CheckSalvaged discards it.
 type Salvage struct {
@@ -75,18 +75,18 @@ func (d *Dir) Salvage(ctx context.Context, id ledger.GroupID) (*Salvage, error) 
 	}
 	s := &Salvage{Group: id, Damage: text(g.Damage), Records: []LostRecords{}, Ledgers: []SalvagedLedger{}, Entries: []Damage{}}
 	d.Journal.Accept(g.ID)
-	a := &Applied{Group: id, fsm: groupstate.NewFSM(fault.NewHealth(nil))}
-	if err := d.restore(a); err != nil {
+	a, err := d.restore(id, snaps)
+	if err != nil {
 		return nil, err
 	}
 	if max(a.Index, g.Last) == 0 || g.First > a.Index+1 && len(snaps.Damaged()) > 0 {
 		return nil, fmt.Errorf("%w: group %d: its snapshots are damaged or gone, and its log does not say what was in them", ErrNothingLeft, id)
 	}
 	s.fsm, s.end = a.fsm, newest
-	if s.term, err = uint64Value(d.Journal.GetStable(g.ID, []byte(raftnode.TermKey))); err != nil {
+	if s.term, err = d.term(g.ID); err != nil {
 		return nil, err
 	}
-	had, err := d.replayLeft(ctx, g, s)
+	had, err := d.replaySurvivors(ctx, g, s)
 	if err != nil {
 		return nil, err
 	}
@@ -109,35 +109,28 @@ func (d *Dir) Salvage(ctx context.Context, id ledger.GroupID) (*Salvage, error) 
 
 // damagedGroup finds a group that is damaged beyond what its newest snapshot covers: see grouplog.CompactHoles.
 func (d *Dir) damagedGroup(id ledger.GroupID, snapshot uint64) (*journal.GroupInfo, error) {
-	for _, g := range d.Journal.Groups() {
-		if g.ID != uint32(id) {
-			continue
-		}
-		var why *journal.CorruptError
-		if errors.As(g.Damage, &why) && (why.Index == 0 || why.Index > snapshot) {
-			return &g, nil
-		}
+	groups := d.Journal.Groups()
+	i := slices.IndexFunc(groups, func(g journal.GroupInfo) bool { return g.ID == uint32(id) })
+	if i < 0 {
+		return nil, fmt.Errorf("there is no replica of group %d here: inspect groups lists them", id)
+	}
+	var why *journal.CorruptError
+	if !errors.As(groups[i].Damage, &why) || why.Index != 0 && why.Index <= snapshot {
 		return nil, fmt.Errorf("%w: group %d", ErrNotStuck, id)
 	}
-	return nil, fmt.Errorf("there is no replica of group %d here: inspect groups lists them", id)
+	return &groups[i], nil
 }
 
-// replayLeft applies the surviving records after the snapshot. It returns the former last entries of shortened ledgers.
-func (d *Dir) replayLeft(ctx context.Context, g *journal.GroupInfo, s *Salvage) (map[ledger.ID]ledger.EntryID, error) {
+// replaySurvivors applies the surviving records after the snapshot. It returns the former last entries of shortened ledgers.
+func (d *Dir) replaySurvivors(ctx context.Context, g *journal.GroupInfo, s *Salvage) (map[ledger.ID]ledger.EntryID, error) {
 	had := map[ledger.ID]ledger.EntryID{}
 	for i := s.end.Index + 1; i <= g.Last; i++ { // the start of the log may be lost too
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
-		var rec journal.Record
-		err := d.Journal.Get(g.ID, i, &rec)
-		if err != nil && !fault.IsLost(err) {
-			return nil, err
-		}
-		log := &raft.Log{Index: i, Term: rec.Term, Type: raft.LogType(rec.Type), Data: rec.Data}
-		if err != nil {
+		log, err := d.readLog(ctx, g.ID, i)
+		if fault.IsLost(err) {
 			s.noteLost(i)
 			log = &raft.Log{Index: i, Type: raft.LogNoop}
+		} else if err != nil {
+			return nil, err
 		}
 		s.apply(log, had)
 	}
@@ -195,7 +188,7 @@ func (s *Salvage) create(commands []byte) {
 
 // checkNoPeers returns ErrHasPeers if the Raft configuration, or the record in the local metadata, names another bookie.
 func (d *Dir) checkNoPeers(s *Salvage) error {
-	self := d.cluster.Identity().BookieID
+	self := d.cluster.BookieID
 	var others []string
 	for _, server := range s.end.Configuration.Servers {
 		others = append(others, string(server.ID))
@@ -276,12 +269,12 @@ func (s *Salvage) persist(o *Options) error {
 // clearDamage clears the group's damage in the journal and compacts its log.
 func (s *Salvage) clearDamage(o *Options, segmentSize int64) error {
 	value := func(v uint64) []byte { return binary.BigEndian.AppendUint64(nil, v) }
-	mark, _, err := datadir.ReadJournalID(o.FS, o.DataDir)
+	id, _, err := datadir.ReadJournalID(o.FS, o.DataDir)
 	if err != nil {
 		return err
 	}
 	j, err := journal.Open(journal.Options{
-		Dir: o.JournalDir, FS: o.FS, SegmentSize: segmentSize, SyncData: true, ID: uint64(mark), ReadPatience: readRetryTime,
+		Dir: o.JournalDir, FS: o.FS, SegmentSize: segmentSize, SyncData: true, ID: uint64(id), ReadPatience: readRetryTime,
 		Accept: &journal.Acceptance{Group: uint32(s.Group), Stable: map[string][]byte{
 			raftnode.TermKey: value(max(s.term, s.end.Term) + 1), grouplog.JoinIndexKey: value(0), grouplog.BootstrapKey: {1}, grouplog.SalvagedKey: {1},
 		}},

@@ -58,9 +58,7 @@ type VerifyReport struct {
 
 // Verify reports checksum errors, which Open has collected, and records that a log or an index refers to but are missing.
 func (d *Dir) Verify(ctx context.Context) (*VerifyReport, error) {
-	r := &VerifyReport{
-		Entries: d.entries.Entries, Bytes: d.entries.bytes, Torn: []Torn{}, Damage: []Damage{},
-	}
+	r := &VerifyReport{Entries: d.entries.Entries, Bytes: d.entries.bytes, Torn: []Torn{}, Damage: []Damage{}}
 	for _, s := range d.Segments() {
 		if s.State == journal.SegmentUnused || s.State == journal.SegmentSpare {
 			continue
@@ -76,7 +74,7 @@ func (d *Dir) Verify(ctx context.Context) (*VerifyReport, error) {
 		r.Damage = append(r.Damage, DamageOf(&c))
 	}
 	r.Damage = append(r.Damage, d.damage...)
-	inBytes, all := len(r.Damage), liveRecords{}
+	inJournal, all := len(r.Damage), liveRecords{}
 	for _, g := range d.Journal.Groups() {
 		r.lostRecords(&g)
 		if err := d.verifySnapshots(g, r); err != nil {
@@ -87,7 +85,7 @@ func (d *Dir) Verify(ctx context.Context) (*VerifyReport, error) {
 			return nil, err
 		}
 	}
-	d.supersede(r.Damage[:inBytes], all)
+	d.markSuperseded(r.Damage[:inJournal], all)
 	if d.meta != nil {
 		if err := d.meta.verify(r); err != nil {
 			return nil, err
@@ -100,8 +98,8 @@ func (d *Dir) Verify(ctx context.Context) (*VerifyReport, error) {
 // liveRecords holds the live records of each group. A nil set means that they are unknown, or one is missing.
 type liveRecords map[ledger.GroupID]runindex.IndexSet
 
-// supersede marks the damage in the journal that does no harm.
-func (d *Dir) supersede(damage []Damage, all liveRecords) {
+// markSuperseded marks the damage in the journal that does no harm.
+func (d *Dir) markSuperseded(damage []Damage, all liveRecords) {
 	hides := d.hidesLiveRecord(damage, all)
 	for i := range damage {
 		x := &damage[i]
@@ -124,8 +122,8 @@ func (d *Dir) superseded(x *Damage, all liveRecords) bool {
 
 // hidesLiveRecord reports whether damage that names no group may have hit something that a group needs.
 func (d *Dir) hidesLiveRecord(damage []Damage, all liveRecords) bool {
-	hurt, ended := d.damagedSegments(damage)
-	if len(hurt) == 0 {
+	damaged, ended := d.damagedSegments(damage)
+	if len(damaged) == 0 {
 		return false
 	}
 	if !ended || d.Journal.Unsure() {
@@ -134,7 +132,7 @@ func (d *Dir) hidesLiveRecord(damage []Damage, all liveRecords) bool {
 	for id, need := range all {
 		lost := need == nil
 		d.Journal.Held(uint32(id), func(h journal.Held) bool {
-			lost = lost || need.Has(h.Index) && (h.Damaged || hurt[h.Place.Segment] && d.Journal.Check(uint32(id), h.Index) != nil)
+			lost = lost || need.Has(h.Index) && (h.Damaged || damaged[h.Place.Segment] && d.Journal.Check(uint32(id), h.Index) != nil)
 			return !lost
 		})
 		if lost {
@@ -145,20 +143,20 @@ func (d *Dir) hidesLiveRecord(damage []Damage, all liveRecords) bool {
 }
 
 // damagedSegments returns the segments with damage that names no record, and whether all of them are sealed.
-func (d *Dir) damagedSegments(damage []Damage) (hurt map[uint64]bool, ended bool) {
-	hurt = map[uint64]bool{}
+func (d *Dir) damagedSegments(damage []Damage) (damaged map[uint64]bool, ended bool) {
+	damaged = map[uint64]bool{}
 	for i := range damage {
 		if damage[i].Index == 0 {
-			hurt[damage[i].Segment] = true
+			damaged[damage[i].Segment] = true
 		}
 	}
 	n := 0
 	for _, s := range d.Segments() {
-		if hurt[s.Number] && s.Ended {
+		if damaged[s.Number] && s.Ended {
 			n++
 		}
 	}
-	return hurt, n == len(hurt)
+	return damaged, n == len(damaged)
 }
 
 // verifySnapshots checks a group's snapshots and their layers, and that they reach the start of the log.
@@ -250,7 +248,7 @@ type EntryCheck struct {
 	Report  func(Damage)
 }
 
-// Visit checks a record that is intact in the journal. Damage in it came about earlier, on the network or in memory.
+// Visit checks a record that is intact in the journal. Any damage in it happened earlier, on the network or in memory.
 func (c *EntryCheck) Visit(group uint32, rec *journal.Record, p journal.Place) error {
 	if raft.LogType(rec.Type) != raft.LogCommand {
 		return nil

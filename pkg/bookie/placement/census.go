@@ -33,11 +33,11 @@ type stall struct {
 	lasted time.Duration
 }
 
-// Record records a round of probes, nil for no answer. A round counts for no longer than most.
-func (c *Census) Record(now time.Time, round map[string]*bookiepb.StatusResponse, most time.Duration) {
+// Record records a round of probes, nil for no answer. A round counts for no longer than limit.
+func (c *Census) Record(now time.Time, round map[string]*bookiepb.StatusResponse, limit time.Duration) {
 	var elapsed time.Duration
 	if !c.lastRound.IsZero() {
-		elapsed = min(now.Sub(c.lastRound), most)
+		elapsed = min(now.Sub(c.lastRound), limit)
 	}
 	silent := map[string]time.Duration{}
 	for id, status := range round {
@@ -58,7 +58,7 @@ func (c *Census) TrackProgress(groups []metadata.GroupInfo) {
 		if !g.Changing() {
 			continue
 		}
-		copies := false
+		copying := false
 		for _, id := range g.Members() {
 			if lead == nil || c.Answers[id] == nil {
 				c.keepStall(g, id, behind)
@@ -73,17 +73,17 @@ func (c *Census) TrackProgress(groups []metadata.GroupInfo) {
 			if known && was.at == now.at {
 				now.lasted = was.lasted + c.elapsed
 			}
-			copies = copies || known && was.at != now.at
+			copying = copying || known && was.at != now.at
 			behind[at] = now
 		}
-		if copies && len(g.Former) > 1 && len(g.Growing) == 0 {
+		if copying && len(g.Former) > 1 && len(g.Growing) == 0 {
 			resetQueued(g, behind)
 		}
 	}
 	c.behind = behind
 }
 
-// keepStall keeps a replica's standstill when it cannot be compared with its leader: a missed answer is no progress.
+// keepStall carries a replica's stall over a round in which it or its leader gave no answer, which is no progress.
 func (c *Census) keepStall(g *metadata.GroupInfo, id string, behind map[replicaKey]stall) {
 	at := replicaKey{g.ID, id}
 	if was, known := c.behind[at]; known && slices.Contains(g.Replicas, id) {
@@ -161,15 +161,15 @@ func (c *Census) Leaderless(groups []metadata.GroupInfo) map[ledger.GroupID]bool
 	return c.groupsWithout(groups, (*bookiepb.GroupStatus).GetReady)
 }
 
-// groupsWithout returns the groups in which no replica's status satisfies says.
-func (c *Census) groupsWithout(groups []metadata.GroupInfo, says func(*bookiepb.GroupStatus) bool) map[ledger.GroupID]bool {
+// groupsWithout returns the groups in which no replica's status satisfies match.
+func (c *Census) groupsWithout(groups []metadata.GroupInfo, match func(*bookiepb.GroupStatus) bool) map[ledger.GroupID]bool {
 	out := map[ledger.GroupID]bool{}
 	for i := range groups {
 		out[groups[i].ID] = true
 	}
 	for _, status := range c.Answers {
 		for _, g := range status.GetGroups() {
-			if says(g) {
+			if match(g) {
 				delete(out, ledger.GroupID(g.GetGroup()))
 			}
 		}

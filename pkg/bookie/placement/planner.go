@@ -54,11 +54,13 @@ func NewPlanner(hosts []Host, groups []metadata.GroupInfo, factor int) *Planner 
 	return b
 }
 
+func (b *Planner) position(id string) int {
+	return slices.IndexFunc(b.hosts, func(h Host) bool { return h.ID == id })
+}
+
 func (b *Planner) host(id string) *Host {
-	for i := range b.hosts {
-		if b.hosts[i].ID == id {
-			return &b.hosts[i]
-		}
+	if i := b.position(id); i >= 0 {
+		return &b.hosts[i]
 	}
 	return nil
 }
@@ -71,10 +73,8 @@ func (b *Planner) Create(members []string, perBookie int) []metadata.GroupInfo {
 	if slices.ContainsFunc(b.hosts, func(h Host) bool { return h.Suspect && !h.Leaving }) {
 		return nil
 	}
-	for _, m := range members {
-		if b.host(m) == nil {
-			return nil
-		}
+	if slices.ContainsFunc(members, func(id string) bool { return b.host(id) == nil }) {
+		return nil
 	}
 	next := ledger.GroupID(1)
 	for _, g := range b.groups {
@@ -100,7 +100,7 @@ func (b *Planner) Create(members []string, perBookie int) []metadata.GroupInfo {
 // minority; they catch up later.
 func (b *Planner) fill(chosen []string, from int) []string {
 	chosen = b.addEligible(chosen, nil, from, b.factor)
-	for i, takers := 0, len(chosen); i < len(b.hosts) && len(chosen) < min(b.factor, 2*takers-1); i++ {
+	for i, eligible := 0, len(chosen); i < len(b.hosts) && len(chosen) < min(b.factor, 2*eligible-1); i++ {
 		h := &b.hosts[(from+1+i)%len(b.hosts)]
 		if !h.Dead && !h.Leaving && !slices.Contains(chosen, h.ID) {
 			chosen = append(chosen, h.ID)
@@ -109,9 +109,9 @@ func (b *Planner) fill(chosen []string, from int) []string {
 	return chosen
 }
 
-// addEligible adds eligible bookies that are not barred to chosen, up to a total of many.
-func (b *Planner) addEligible(chosen, barred []string, from, many int) []string {
-	for len(chosen) < many {
+// addEligible adds eligible bookies that are not barred to chosen, up to total.
+func (b *Planner) addEligible(chosen, barred []string, from, total int) []string {
+	for len(chosen) < total {
 		id := b.best(chosen, barred, from)
 		if id == "" {
 			break
@@ -164,7 +164,7 @@ func (b *Planner) Moves() []Move {
 		return nil
 	}
 	var out []Move
-	changing, most := 0, max(1, b.live()/2)
+	changing, limit := 0, max(1, b.live()/2)
 	for _, g := range b.groups {
 		if !g.Changing() {
 			continue
@@ -180,13 +180,13 @@ func (b *Planner) Moves() []Move {
 			changing++
 		}
 	}
-	next := func(most int, how func(*metadata.GroupInfo) (Move, bool)) {
+	planEach := func(limit int, plan func(*metadata.GroupInfo) (Move, bool)) {
 		for i := range b.groups {
 			g := &b.groups[i]
-			if g.Changing() || changing >= most {
+			if g.Changing() || changing >= limit {
 				continue
 			}
-			if m, ok := how(g); ok {
+			if m, ok := plan(g); ok {
 				out = append(out, m)
 				if !b.Idle[g.ID] {
 					changing++
@@ -195,9 +195,9 @@ func (b *Planner) Moves() []Move {
 			}
 		}
 	}
-	next(most, b.replaceIn)
-	next(max(1, most-1), b.growEven)
-	next(max(1, most-1), b.growGroup)
+	planEach(limit, b.replaceIn)
+	planEach(max(1, limit-1), b.growEven)
+	planEach(max(1, limit-1), b.growGroup)
 	return out
 }
 
@@ -256,20 +256,26 @@ func (b *Planner) mostHoldersLive(members ...string) bool {
 // replaceIn replaces one replica of a group, if one must go and another bookie is eligible.
 func (b *Planner) replaceIn(g *metadata.GroupInfo) (Move, bool) {
 	out := b.nextToReplace(g)
-	if out == "" {
+	m, ok := b.replace(g, out, []string{out}) // a former replica may return: it still has its data
+	if ok {
+		b.load[out]--
+		b.load[m.In]++
+		b.pickPreferred(&m.Info, g.Replicas[0])
+	}
+	return m, ok
+}
+
+// replace picks a bookie that is not barred to take the place of out, which may be "".
+func (b *Planner) replace(g *metadata.GroupInfo, out string, barred []string) (Move, bool) {
+	in := b.best(without(g.Replicas, out), barred, b.position(out))
+	if out == "" || in == "" {
 		return Move{}, false
 	}
-	stay := slices.DeleteFunc(slices.Clone(g.Replicas), func(id string) bool { return id == out })
-	// Former replicas are candidates too: one that has recovered still has its data.
-	in := b.best(stay, []string{out}, slices.IndexFunc(b.hosts, func(h Host) bool { return h.ID == out }))
-	if in == "" {
-		return Move{}, false
-	}
-	m := Move{Info: g.Replaced(out, in), Out: out, In: in}
-	b.load[out]--
-	b.load[in]++
-	b.pickPreferred(&m.Info, g.Replicas[0])
-	return m, true
+	return Move{Info: g.Replaced(out, in), Out: out, In: in}, true
+}
+
+func without(ids []string, drop ...string) []string {
+	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return slices.Contains(drop, id) })
 }
 
 // cancelGrowth cancels a group's growth when a newcomer has filled up, so that the newcomers free their disks.
@@ -307,17 +313,16 @@ func (b *Planner) growGroup(g *metadata.GroupInfo) (Move, bool) {
 	return m, ok
 }
 
-// grow adds replicas up to a total of many, all at once so that they become voters together. It never stops short at an
+// grow adds replicas up to total, all at once so that they become voters together. It never stops short at an
 // even size, since two replicas are less available than one. All present replicas must be healthy.
-func (b *Planner) grow(g *metadata.GroupInfo, many int) (Move, bool) {
+func (b *Planner) grow(g *metadata.GroupInfo, total int) (Move, bool) {
 	for _, id := range g.Replicas {
 		if h := b.host(id); h == nil || h.Dead || h.Silent || h.Suspect {
 			return Move{}, false
 		}
 	}
-	first := slices.IndexFunc(b.hosts, func(h Host) bool { return h.ID == g.Replicas[0] })
-	all := b.addEligible(slices.Clone(g.Replicas), b.TooSmall[g.ID], first, many)
-	if len(all) < many && len(all)%2 == 0 {
+	all := b.addEligible(slices.Clone(g.Replicas), b.TooSmall[g.ID], b.position(g.Replicas[0]), total)
+	if len(all) < total && len(all)%2 == 0 {
 		all = all[:len(all)-1]
 	}
 	if len(all) <= len(g.Replicas) {
@@ -359,8 +364,7 @@ func (b *Planner) pickPreferred(g *metadata.GroupInfo, was string) {
 func (b *Planner) stuck(id string) []ledger.GroupID {
 	var out []ledger.GroupID
 	for _, g := range b.groups {
-		stay := slices.DeleteFunc(slices.Clone(g.Replicas), func(r string) bool { return r == id })
-		if len(stay) < len(g.Replicas) && b.best(stay, g.Members(), 0) == "" {
+		if slices.Contains(g.Replicas, id) && b.best(without(g.Replicas, id), g.Members(), 0) == "" {
 			out = append(out, g.ID)
 		}
 	}
@@ -369,21 +373,15 @@ func (b *Planner) stuck(id string) []ledger.GroupID {
 
 // ReplaceMember replaces a dead or decommissioned member of the metadata group, one at a time. During a change only a newcomer
 // without a vote may be replaced, because the change would wait for it for ever.
-func (b *Planner) ReplaceMember(g *metadata.GroupInfo, votes []string) (Move, bool) {
+func (b *Planner) ReplaceMember(g *metadata.GroupInfo, voters []string) (Move, bool) {
 	if !b.mostHoldersLive(g.Members()...) {
 		return Move{}, false
 	}
 	movable := *g
 	if g.Changing() {
-		movable.Replicas = slices.DeleteFunc(slices.Clone(g.Replicas), func(id string) bool { return slices.Contains(votes, id) })
+		movable.Replicas = without(g.Replicas, voters...)
 	}
-	out := b.nextToReplace(&movable)
-	if out == "" {
-		return Move{}, false
-	}
-	stay := slices.DeleteFunc(slices.Clone(g.Replicas), func(id string) bool { return id == out })
-	in := b.best(stay, g.Members(), slices.IndexFunc(b.hosts, func(h Host) bool { return h.ID == out }))
-	return Move{Info: g.Replaced(out, in), Out: out, In: in}, in != ""
+	return b.replace(g, b.nextToReplace(&movable), g.Members())
 }
 
 // wantedMembers is the size to which a metadata group of one grows.

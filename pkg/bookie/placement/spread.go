@@ -9,27 +9,27 @@ import (
 
 // spreading is what a Census remembers for Spread.
 type spreading struct {
-	calm     time.Duration // for how long the same number of bookies have all answered
+	stable   time.Duration // for how long the same number of bookies have all answered
 	bookies  int
-	wereFull []string // have been full, and would be again if they got the same replica once more
+	wereFull []string // they would fill up again if they got the same replica once more
 }
 
-// Spread evens out replicas and preferred leaders, one group at a time, once all bookies have been well for a while. A new
+// Spread evens out replicas and preferred leaders, one group at a time, once all bookies have been healthy for a while. A new
 // bookie gets groups of its own at once, but their other replicas are on the old bookies, so that alone relieves none.
 // It is called once in each round.
 func (c *Census) Spread(b *Planner, after time.Duration) (Move, bool) {
 	s := &c.spreading
-	s.calm += c.elapsed
+	s.stable += c.elapsed
 	for _, h := range b.hosts {
 		if b.diskFull(h.ID) && !slices.Contains(s.wereFull, h.ID) {
 			s.wereFull = append(s.wereFull, h.ID)
 		}
 		if len(b.hosts) != s.bookies || b.load[h.ID] > 0 && (h.Dead || h.Silent || h.Suspect || h.Leaving) {
-			s.calm = 0
+			s.stable = 0
 		}
 	}
 	s.bookies = len(b.hosts)
-	if after <= 0 || s.calm < after || slices.ContainsFunc(b.groups, func(g metadata.GroupInfo) bool { return g.Changing() || b.Idle[g.ID] }) {
+	if after <= 0 || s.stable < after || slices.ContainsFunc(b.groups, func(g metadata.GroupInfo) bool { return g.Changing() || b.Idle[g.ID] }) {
 		return Move{}, false
 	}
 	if m, ok := b.spreadReplica(c.hasRoom); ok {
@@ -52,7 +52,7 @@ func (b *Planner) spreadReplica(hasRoom func(string, *metadata.GroupInfo) bool) 
 	widest := 1
 	for _, g := range slices.Backward(b.groups) {
 		for _, out := range g.Replicas[1:] {
-			stay := slices.DeleteFunc(slices.Clone(g.Replicas), func(id string) bool { return id == out })
+			stay := without(g.Replicas, out)
 			if b.host(out) == nil || !b.allEligible(stay) {
 				continue
 			}

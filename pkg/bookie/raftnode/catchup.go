@@ -32,14 +32,14 @@ type readAhead struct {
 	full  int                    // MaxAppendEntries
 	leads func(term uint64) bool // whether the replica leads now, in this term
 
-	mu   sync.Mutex
-	upTo map[raft.ServerID]uint64 // last index of the previous call, if it succeeded
-	most map[raft.ServerID]int    // limit after a timeout; default aheadEntries
+	mu    sync.Mutex
+	upTo  map[raft.ServerID]uint64 // last index of the previous call, if it succeeded
+	limit map[raft.ServerID]int    // limit after a timeout; default aheadEntries
 }
 
 func newReadAhead(log sizedLog, full int, r *raft.Raft) *readAhead {
 	return &readAhead{
-		log: log, full: full, upTo: map[raft.ServerID]uint64{}, most: map[raft.ServerID]int{},
+		log: log, full: full, upTo: map[raft.ServerID]uint64{}, limit: map[raft.ServerID]int{},
 		leads: func(term uint64) bool { return r.State() == raft.Leader && r.CurrentTerm() == term },
 	}
 }
@@ -50,10 +50,10 @@ func (a *readAhead) extend(to raft.ServerID, args *raft.AppendEntriesRequest) {
 		return
 	}
 	a.mu.Lock()
-	most := cmp.Or(a.most[to], aheadEntries)
+	limit := cmp.Or(a.limit[to], aheadEntries)
 	last, succeeded := a.upTo[to]
 	a.mu.Unlock()
-	args.Entries = args.Entries[:min(len(args.Entries), most)]
+	args.Entries = args.Entries[:min(len(args.Entries), limit)]
 	if len(args.Entries) < a.full || !succeeded || last != args.PrevLogEntry {
 		return
 	}
@@ -61,7 +61,7 @@ func (a *readAhead) extend(to raft.ServerID, args *raft.AppendEntriesRequest) {
 	for _, e := range entries {
 		bytes += len(e.Data)
 	}
-	for next := entries[len(entries)-1].Index + 1; len(entries) < most; next++ {
+	for next := entries[len(entries)-1].Index + 1; len(entries) < limit; next++ {
 		n, ok := a.log.Size(next)
 		if bytes += n; !ok || bytes > aheadBytes {
 			break
@@ -88,11 +88,11 @@ func (a *readAhead) ended(to raft.ServerID, args *raft.AppendEntriesRequest, suc
 		return
 	}
 	a.upTo[to] = args.Entries[len(args.Entries)-1].Index
-	if most, ok := a.most[to]; ok && len(args.Entries) >= most {
-		a.most[to] = 2 * most
+	if limit, ok := a.limit[to]; ok && len(args.Entries) >= limit {
+		a.limit[to] = 2 * limit
 	}
-	if a.most[to] >= aheadEntries {
-		delete(a.most, to)
+	if a.limit[to] >= aheadEntries {
+		delete(a.limit, to)
 	}
 }
 
@@ -102,7 +102,7 @@ func (a *readAhead) unanswered(to raft.ServerID, args *raft.AppendEntriesRequest
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.most[to] = max(1, len(args.Entries)/2)
+	a.limit[to] = max(1, len(args.Entries)/2)
 }
 
 // laggingTimeout is how long the log is kept for a follower that makes no progress after a snapshot.
@@ -121,13 +121,13 @@ type lag struct {
 }
 
 // sending keeps the log from index on, for at most the time given.
-func (l *Lagging) sending(id raft.ServerID, index uint64, most time.Duration) {
+func (l *Lagging) sending(id raft.ServerID, index uint64, limit time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.by == nil {
 		l.by = map[raft.ServerID]lag{}
 	}
-	l.by[id] = lag{index, time.Now().Add(most)}
+	l.by[id] = lag{index, time.Now().Add(limit)}
 }
 
 // sent records the result of sending a snapshot.

@@ -56,7 +56,7 @@ func (l aheadLog) request(prev uint64, full int) *raft.AppendEntriesRequest {
 }
 
 func testAhead(l aheadLog, full int) *readAhead {
-	return &readAhead{log: l, full: full, upTo: map[raft.ServerID]uint64{}, most: map[raft.ServerID]int{}, leads: func(term uint64) bool { return term == 3 }}
+	return &readAhead{log: l, full: full, upTo: map[raft.ServerID]uint64{}, limit: map[raft.ServerID]int{}, leads: func(term uint64) bool { return term == 3 }}
 }
 
 // TestReadAheadSendsTheWholeLog: a follower that takes everything gets each entry once, in order, in calls that are never
@@ -189,7 +189,7 @@ func catchesUp(t *testing.T, last uint64, size, rate, calls int) {
 				}
 			}
 		}()
-		defer follower.close()
+		defer close(follower.closed)
 		here := testLinks(t, datadir.Member{ID: "b", Address: "b:1"})
 		here.Conns.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 			conn, err := n.Dialer("a")(ctx, addr)

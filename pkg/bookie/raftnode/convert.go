@@ -93,45 +93,6 @@ func checkConfiguration(b []byte) (err error) {
 	return nil
 }
 
-func appendResultToPB(r *raft.AppendEntriesResponse) *bookiepb.AppendEntriesResult {
-	return &bookiepb.AppendEntriesResult{
-		Header: headerToPB(r.RPCHeader), Term: r.Term, LastLog: r.LastLog, Success: r.Success, NoRetryBackoff: r.NoRetryBackoff,
-	}
-}
-
-func appendResultFromPB(m *bookiepb.AppendEntriesResult, r *raft.AppendEntriesResponse) {
-	*r = raft.AppendEntriesResponse{
-		RPCHeader: headerFromPB(m.GetHeader()), Term: m.GetTerm(), LastLog: m.GetLastLog(),
-		Success: m.GetSuccess(), NoRetryBackoff: m.GetNoRetryBackoff(),
-	}
-}
-
-func voteToPB(v *raft.RequestVoteRequest) *bookiepb.RequestVote {
-	return &bookiepb.RequestVote{
-		Header: headerToPB(v.RPCHeader), Term: v.Term, Candidate: v.Candidate, //nolint:staticcheck // still on the wire of the library
-		LastLogIndex: v.LastLogIndex, LastLogTerm: v.LastLogTerm, LeadershipTransfer: v.LeadershipTransfer,
-	}
-}
-
-func voteFromPB(m *bookiepb.RequestVote) *raft.RequestVoteRequest {
-	return &raft.RequestVoteRequest{
-		RPCHeader: headerFromPB(m.GetHeader()), Term: m.GetTerm(), Candidate: m.GetCandidate(),
-		LastLogIndex: m.GetLastLogIndex(), LastLogTerm: m.GetLastLogTerm(), LeadershipTransfer: m.GetLeadershipTransfer(),
-	}
-}
-
-func preVoteToPB(v *raft.RequestPreVoteRequest) *bookiepb.RequestPreVote {
-	return &bookiepb.RequestPreVote{
-		Header: headerToPB(v.RPCHeader), Term: v.Term, LastLogIndex: v.LastLogIndex, LastLogTerm: v.LastLogTerm,
-	}
-}
-
-func preVoteFromPB(m *bookiepb.RequestPreVote) *raft.RequestPreVoteRequest {
-	return &raft.RequestPreVoteRequest{
-		RPCHeader: headerFromPB(m.GetHeader()), Term: m.GetTerm(), LastLogIndex: m.GetLastLogIndex(), LastLogTerm: m.GetLastLogTerm(),
-	}
-}
-
 // SnapshotHeadToPB encodes the description of a snapshot.
 func SnapshotHeadToPB(a *raft.InstallSnapshotRequest) *bookiepb.InstallSnapshotHead {
 	return &bookiepb.InstallSnapshotHead{
@@ -158,9 +119,16 @@ func requestFromPB(m *bookiepb.RaftRequest) (any, error) {
 	case *bookiepb.RaftRequest_AppendEntries:
 		return appendFromPB(b.AppendEntries)
 	case *bookiepb.RaftRequest_RequestVote:
-		return voteFromPB(b.RequestVote), nil
+		v := b.RequestVote
+		return &raft.RequestVoteRequest{
+			RPCHeader: headerFromPB(v.GetHeader()), Term: v.GetTerm(), Candidate: v.GetCandidate(),
+			LastLogIndex: v.GetLastLogIndex(), LastLogTerm: v.GetLastLogTerm(), LeadershipTransfer: v.GetLeadershipTransfer(),
+		}, nil
 	case *bookiepb.RaftRequest_RequestPreVote:
-		return preVoteFromPB(b.RequestPreVote), nil
+		v := b.RequestPreVote
+		return &raft.RequestPreVoteRequest{
+			RPCHeader: headerFromPB(v.GetHeader()), Term: v.GetTerm(), LastLogIndex: v.GetLastLogIndex(), LastLogTerm: v.GetLastLogTerm(),
+		}, nil
 	case *bookiepb.RaftRequest_TimeoutNow:
 		return &raft.TimeoutNowRequest{RPCHeader: headerFromPB(b.TimeoutNow.GetHeader())}, nil
 	}
@@ -175,7 +143,9 @@ func outcomeToPB(resp any, err error, m *bookiepb.RaftResponse) {
 	}
 	switch r := resp.(type) {
 	case *raft.AppendEntriesResponse:
-		m.Body = &bookiepb.RaftResponse_AppendEntries{AppendEntries: appendResultToPB(r)}
+		m.Body = &bookiepb.RaftResponse_AppendEntries{AppendEntries: &bookiepb.AppendEntriesResult{
+			Header: headerToPB(r.RPCHeader), Term: r.Term, LastLog: r.LastLog, Success: r.Success, NoRetryBackoff: r.NoRetryBackoff,
+		}}
 	case *raft.RequestVoteResponse:
 		m.Body = &bookiepb.RaftResponse_RequestVote{RequestVote: &bookiepb.VoteResult{
 			Header: headerToPB(r.RPCHeader), Term: r.Term, Peers: r.Peers, Granted: r.Granted,

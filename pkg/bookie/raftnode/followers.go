@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// leaderAcks records the latest call that each follower has acknowledged. Raft's VerifyLeader also counts non-voters, and
+// followers records each follower's latest answer, which raft does not expose. Raft's VerifyLeader also counts non-voters, and
 // late answers to earlier calls, which prove nothing:
 //
 //	leader of term 5          replica                    leader of term 6
@@ -17,80 +17,61 @@ import (
 //	is there such a ledger?                        ┊
 //	answer to call 1 ◀┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┘
 //	call 2 ─────────────────▶ answers, in term 6
-type leaderAcks struct {
+type followers struct {
 	calls atomic.Uint64 // number started
 	mu    sync.Mutex
-	by    map[raft.ServerID]leaderAck
-}
-
-// leaderAck is a call that a follower answered in the leader's term.
-type leaderAck struct{ term, call uint64 }
-
-// Begun returns the number of the latest call.
-func (w *leaderAcks) Begun() uint64 { return w.calls.Load() }
-
-func (w *leaderAcks) answered(id raft.ServerID, term, call uint64) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.by == nil {
-		w.by = map[raft.ServerID]leaderAck{}
-	}
-	if last := w.by[id]; term > last.term || term == last.term && call > last.call {
-		w.by[id] = leaderAck{term, call}
-	}
-}
-
-// confirm reports whether a majority of voters, self included, has acknowledged a call later than after in term.
-func (w *leaderAcks) confirm(self string, servers []raft.Server, term, after uint64) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	votes, here := 0, 0
-	for _, s := range servers {
-		if s.Suffrage != raft.Voter {
-			continue
-		}
-		votes++
-		if last := w.by[s.ID]; string(s.ID) == self || last.term == term && last.call > after {
-			here++
-		}
-	}
-	return 2*here > votes
-}
-
-// followers holds the last answers that a leader got, which raft does not expose. It is for operators only.
-type followers struct {
-	mu sync.Mutex
-	by map[raft.ServerID]lastAnswer
+	by    map[raft.ServerID]lastAnswer
 }
 
 type lastAnswer struct {
-	At    time.Time
-	Index uint64 // where the follower's log ended
+	term, call uint64    // the latest call that it answered in the leader's term
+	At         time.Time // zero until this leader has heard of it; for operators only, like Index
+	Index      uint64    // where its log ended
 }
 
-func (f *followers) answered(id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) {
-	index := resp.LastLog // before this call
-	if n := len(args.Entries); n > 0 && resp.Success {
-		index = args.Entries[n-1].Index
-	}
+// Calls returns the number of the latest call.
+func (f *followers) Calls() uint64 { return f.calls.Load() }
+
+func (f *followers) answered(id raft.ServerID, term, call, index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.by[id] = lastAnswer{time.Now(), index}
+	last := f.by[id]
+	if term > last.term || term == last.term && call > last.call {
+		last.term, last.call = term, call
+	}
+	last.At, last.Index = time.Now(), index
+	f.by[id] = last
+}
+
+// confirm reports whether a majority of voters, self included, has acknowledged a call later than after in term.
+func (f *followers) confirm(voters []string, self string, term, after uint64) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	acks := 0
+	for _, id := range voters {
+		if last := f.by[raft.ServerID(id)]; id == self || last.term == term && last.call > after {
+			acks++
+		}
+	}
+	return 2*acks > len(voters)
 }
 
 // Last returns a follower's last answer. If there is none, silence and lag count from the first call of Last.
 func (f *followers) Last(id raft.ServerID, leaderIndex uint64) lastAnswer {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if _, ok := f.by[id]; !ok {
-		f.by[id] = lastAnswer{time.Now(), leaderIndex}
+	if last := f.by[id]; last.At.IsZero() {
+		last.At, last.Index = time.Now(), leaderIndex
+		f.by[id] = last
 	}
 	return f.by[id]
 }
 
-// reset forgets the answers of an earlier term.
+// reset forgets the times and indexes of an earlier term.
 func (f *followers) reset() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	clear(f.by)
+	for id, last := range f.by {
+		f.by[id] = lastAnswer{term: last.term, call: last.call}
+	}
 }

@@ -78,7 +78,7 @@ func TestFullFollowerIsAskedAgain(t *testing.T) {
 						}
 					}
 				}()
-				defer follower.close()
+				defer close(follower.closed)
 				entry := &raft.Log{Index: 6, Data: testkit.Append(7, 1, 0, "x")}
 				req := &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 5, LeaderCommitIndex: 6, Entries: []*raft.Log{entry}}
 				var resp answer
@@ -99,7 +99,8 @@ func TestFullFollowerIsAskedAgain(t *testing.T) {
 // A full disk takes the reserve and no more; when that does not help, the write is refused and the process lives. When
 // there is room the reserve is taken again.
 func TestReserve(t *testing.T) {
-	disk := &testkit.SizedDisk{Mem: vfs.NewMem(), Size: 100 << 10}
+	disk := vfs.NewMem()
+	disk.SetCapacity(100 << 10)
 	if err := disk.MkdirAll("/m"); err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +114,7 @@ func TestReserve(t *testing.T) {
 	helps := true
 	bolt := testkit.NewFullStore(func() bool { return r.Missing() == 0 || !helps }, &fs.PathError{Op: "write", Path: "raft.db", Err: syscall.ENOSPC})
 	s := &GuardedStore{Store: WithReserve(bolt, r), Health: h, Stop: make(chan struct{})}
-	disk.Size = 16 << 10 // somebody else has filled it
+	disk.SetCapacity(16 << 10) // somebody else has filled it
 	if err := s.StoreLogs(testkit.Logs(1, 1, 1)); err != nil || r.Missing() == 0 {
 		t.Fatalf("with the reserve: %v, held %t", err, r.Missing() == 0)
 	}
@@ -124,14 +125,16 @@ func TestReserve(t *testing.T) {
 	if r.Missing() == 0 {
 		t.Error("taken again though there is no room beside it")
 	}
-	disk.Size, helps = 3<<10, false
+	disk.SetCapacity(3 << 10)
+	helps = false
 	if err := s.StoreLogs(testkit.Logs(2, 2, 1)); !errors.Is(err, journal.ErrNoSpace) {
 		t.Errorf("without space: %v", err)
 	}
 	if !r.Exhausted() || !h.OK() {
 		t.Errorf("exhausted %t, alive %t", r.Exhausted(), h.OK())
 	}
-	disk.Size, helps = 26<<10, true
+	disk.SetCapacity(26 << 10)
+	helps = true
 	r.Take()
 	if r.Missing() > 0 {
 		t.Error("there is room, and it is not taken")
@@ -141,7 +144,7 @@ func TestReserve(t *testing.T) {
 	if again := datadir.OpenReserve(o, slog.New(slog.DiscardHandler)); again.Missing() > 0 {
 		t.Error("not found after a restart")
 	}
-	disk.Size = 17 << 10
+	disk.SetCapacity(17 << 10)
 	if full := datadir.OpenReserve(o, slog.New(slog.DiscardHandler)); full.Missing() == 0 {
 		t.Error("kept though the disk is full at the start")
 	}
@@ -167,7 +170,8 @@ func TestQuotaOfTheMetadata(t *testing.T) {
 // Entries that take the place of others, which are gone already, are what raft cannot go on without: they take the reserve.
 // Others do not.
 func TestReserveIsForWhatReplacesACutTail(t *testing.T) {
-	disk := &testkit.SizedDisk{Mem: vfs.NewMem(), Size: 100 << 10}
+	disk := vfs.NewMem()
+	disk.SetCapacity(100 << 10)
 	if err := disk.MkdirAll("/m"); err != nil {
 		t.Fatal(err)
 	}
@@ -183,7 +187,7 @@ func TestReserveIsForWhatReplacesACutTail(t *testing.T) {
 	if err := s.DeleteRange(5, 9); err != nil {
 		t.Fatal(err)
 	}
-	disk.Size = 16 << 10
+	disk.SetCapacity(16 << 10)
 	if err := s.StoreLogs(testkit.Logs(5, 6, 2)); err != nil || r.Missing() == 0 {
 		t.Errorf("what cannot wait: %v, held %t", err, r.Missing() == 0)
 	}
@@ -192,7 +196,8 @@ func TestReserveIsForWhatReplacesACutTail(t *testing.T) {
 // The metadata have a disk of their own, and that is full. The reserve, on another one, would not help: a replica without it takes no
 // entries that its group can do without.
 func TestReserveIsNotForOtherDisks(t *testing.T) {
-	disk := &testkit.SizedDisk{Mem: vfs.NewMem(), Size: 100 << 10}
+	disk := vfs.NewMem()
+	disk.SetCapacity(100 << 10)
 	if err := disk.MkdirAll("/m"); err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package raftnode
 import (
 	"errors"
 	"log/slog"
+	"slices"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -32,12 +33,10 @@ func isRoutine(msg string, args []any) bool {
 	case "failed to make requestVote RPC", "failed to heartbeat to", "failed to appendEntries to":
 		return true
 	}
-	for _, a := range args {
-		if err, ok := a.(error); ok && errors.Is(err, fault.ErrStopped) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(args, func(a any) bool {
+		err, _ := a.(error)
+		return errors.Is(err, fault.ErrStopped)
+	})
 }
 
 func (l *raftLogger) Info(msg string, args ...any) { l.to.Debug("raft: "+msg, args...) }

@@ -263,7 +263,7 @@ func asOurs(c *trio, r *replica) {
 	port, conns := c.net.Listen(r.id), peers.NewConns(c.net.Dialer(r.id))
 	links := peers.NewLinks(datadir.Identity{ClusterID: "test", BookieID: r.id}, peers.OpenAddressBook(vfs.NewMem(), "/data", members, log), conns, log)
 	r.health = fault.NewHealth(nil)
-	n := &Node{Health: r.health, Book: links.Book, Log: log, Wait: 10 * time.Second, Stop: make(chan struct{})}
+	n := &Node{Health: r.health, Log: log, Wait: 10 * time.Second, Stop: make(chan struct{})}
 	o := settings.RaftOptions{RPCTimeout: 10 * time.Second, SnapshotTimeout: time.Minute}
 	o.EnsureDefaults()
 	timeout := o.PreferredTimeout

@@ -29,22 +29,21 @@ type Node struct {
 	Raft      *raft.Raft
 	Transport *Transport
 	Health    *fault.Health
-	Book      *peers.AddressBook
 	Log       *slog.Logger
 	Wait      time.Duration // deadline of barriers
 
-	notify  chan bool
-	Stop    chan struct{}
-	wg      sync.WaitGroup
-	Ready   atomic.Uint64 // term in which this leader has applied a barrier, or 0
-	onReady func(leading bool)
-	tuning  sync.Mutex // serializes ReloadConfig
+	notify    chan bool
+	Stop      chan struct{}
+	wg        sync.WaitGroup
+	Ready     atomic.Uint64 // term in which this leader has applied a barrier, or 0
+	onReady   func(leading bool)
+	reloading sync.Mutex // serializes ReloadConfig
 }
 
 // ReloadConfig changes raft's reloadable settings atomically.
 func (n *Node) ReloadConfig(change func(*raft.ReloadableConfig)) error {
-	n.tuning.Lock()
-	defer n.tuning.Unlock()
+	n.reloading.Lock()
+	defer n.reloading.Unlock()
 	conf := n.Raft.ReloadableConfig()
 	change(&conf)
 	return n.Raft.ReloadConfig(conf)
@@ -91,7 +90,7 @@ func raftConfig(self string, timeout time.Duration, o settings.RaftOptions) *raf
 	return c
 }
 
-// Start runs raft over a bootstrapped store. The caller sets Health, Book, Log, Wait and Stop first.
+// Start runs raft over a bootstrapped store. The caller sets Health, Log, Wait and Stop first.
 func (n *Node) Start(links *peers.Links, o settings.RaftOptions, no Options) error {
 	n.ID, n.onReady = no.ID, no.OnReady
 	n.Transport = newTransport(no.ID, links, n.Health, o)
@@ -115,7 +114,7 @@ func (n *Node) Start(links *peers.Links, o settings.RaftOptions, no Options) err
 		return err
 	})
 	if s, ok := no.Snapshots.(*LockedSnapshots); ok && err != nil {
-		err = s.explain(err)
+		err = s.markTransient(err)
 	}
 	if err != nil {
 		return err
@@ -160,7 +159,7 @@ func (n *Node) watchLeadership() {
 		}
 		if leading && !waiting && n.Ready.Load() == 0 {
 			waiting = true
-			go func() { barrier <- n.barrier() }() // ends with Stop
+			go func() { barrier <- n.termBarrier() }() // ends with Stop
 		}
 	}
 }
@@ -171,8 +170,8 @@ const aloneRetry = 100 * time.Millisecond
 // IsAlone reports whether this replica is the only voter.
 func (n *Node) IsAlone() bool { return slices.Equal(n.Voters(), []string{n.Transport.Self}) }
 
-// barrier waits until the whole log is applied and returns the term, or 0 on failure.
-func (n *Node) barrier() uint64 {
+// termBarrier waits until the whole log is applied and returns the term, or 0 on failure.
+func (n *Node) termBarrier() uint64 {
 	term := n.Raft.CurrentTerm()
 	if err := n.Barrier(); err != nil {
 		select { // back off
@@ -224,7 +223,7 @@ func (n *Node) LeaderHint() string {
 	if id == "" || id == n.Transport.Self {
 		return ""
 	}
-	addr, _ := n.Book.Address(id)
+	addr, _ := n.Transport.Links.Book.Address(id)
 	return addr
 }
 
@@ -232,19 +231,19 @@ func (n *Node) LeaderHint() string {
 const verifyPause = 5 * time.Millisecond
 
 // Verify returns nil once a quorum has confirmed, after the call began, that this replica is the ready leader. It repeats
-// raft's check until leaderAcks agrees.
+// raft's check until the followers' answers prove it.
 func (n *Node) Verify(ctx context.Context) error {
 	if !n.IsReady() {
 		return ledger.ErrNotLeader
 	}
-	began := n.Transport.Acks.Begun()
+	began := n.Transport.Followers.Calls()
 	for again := false; ; again = true {
 		answered, err := n.Await(ctx, func() error { return n.Raft.VerifyLeader().Error() })
-		term, servers := n.Ready.Load(), n.Configuration()
+		term, voters := n.Ready.Load(), n.Voters()
 		switch {
 		case answered && (err != nil || !n.IsReady() || n.Rank("") < 0): // a leader that removed itself may have no voters to ask
 			return ledger.ErrNotLeader
-		case err != nil || n.Transport.Acks.confirm(n.Transport.Self, servers, term, began):
+		case err != nil || n.Transport.Followers.confirm(voters, n.Transport.Self, term, began):
 			return err
 		case again:
 			if err := lifetime.Pause(ctx, verifyPause); err != nil {
@@ -304,7 +303,7 @@ func (n *Node) Voters() (ids []string) {
 func (n *Node) Close(ctx context.Context) {
 	close(n.Stop)
 	stopping := n.Raft.Shutdown()
-	n.Transport.close()
+	close(n.Transport.closed)                                   // ends all waiting calls, so that the shutdown can finish
 	if !lifetime.WaitBy(ctx, func() { _ = stopping.Error() }) { // it never fails
 		n.Log.Warn("a group did not stop in time", "group", GroupName(n.ID))
 	}
@@ -324,14 +323,14 @@ func (n *Node) Leader() string {
 }
 
 // Campaign starts an election now, unless the replica abstains or knows a new leader. Peers vote without awaiting their timeout.
-func (n *Node) Campaign(peer string, patience time.Duration) {
+func (n *Node) Campaign(peer string, timeout time.Duration) {
 	if leader := n.Leader(); leader != peer && leader != "" || n.Raft.State() != raft.Follower || !n.Health.OK() || n.Transport.abstains.Load() {
 		return
 	}
 	select {
 	case n.Transport.inbox <- raft.RPC{Command: n.Transport.timeoutNowRequest(), RespChan: make(chan raft.RPCResponse, 1)}:
 	case <-n.Transport.closed:
-	case <-time.After(patience): // raft's main loop is busy; the election timeout still fires
+	case <-time.After(timeout): // raft's main loop is busy; the election timeout still fires
 	}
 }
 

@@ -152,20 +152,20 @@ func TestStartWithASnapshotThatIsNotRestored(t *testing.T) {
 
 // Who has no vote confirms nobody, nor does an answer in another term, or to an earlier call.
 func TestLeaderAcks(t *testing.T) {
-	servers := []raft.Server{{ID: "a"}, {ID: "b"}, {ID: "c"}, {ID: "d", Suffrage: raft.Nonvoter}}
+	voters := []string{"a", "b", "c"} // d is a non-voter
 	for _, c := range []struct {
 		id         raft.ServerID
 		term, call uint64
 		want       bool
 	}{{"b", 5, 3, true}, {"c", 5, 4, true}, {"b", 5, 2, false}, {"b", 4, 3, false}, {"b", 6, 3, false}, {"d", 5, 3, false}} {
-		w := &leaderAcks{}
-		w.answered(c.id, c.term, c.call)
-		w.answered(c.id, c.term-1, c.call+1) // long on its way
-		if got := w.confirm("a", servers, 5, 2); got != c.want {
+		w := &followers{by: map[raft.ServerID]lastAnswer{}}
+		w.answered(c.id, c.term, c.call, 0)
+		w.answered(c.id, c.term-1, c.call+1, 0) // long on its way
+		if got := w.confirm(voters, "a", 5, 2); got != c.want {
 			t.Errorf("%s has answered call %d in term %d: confirmed %t", c.id, c.call, c.term, got)
 		}
 	}
-	if w := (&leaderAcks{}); !w.confirm("a", servers[:1], 5, 2) || w.confirm("a", servers[1:2], 5, 2) {
+	if w := (&followers{}); !w.confirm(voters[:1], "a", 5, 2) || w.confirm(voters[1:2], "a", 5, 2) {
 		t.Error("a group of one: who is it is confirmed, who is not is not")
 	}
 }

@@ -53,7 +53,7 @@ func (s *Service) Exchange(ctx context.Context, conn net.Conn) error {
 			_ = conn.Close() // unblocks the reader
 		}
 	})
-	give := func(resp *bookiepb.RaftResponse) {
+	reply := func(resp *bookiepb.RaftResponse) {
 		select {
 		case answers <- resp:
 		case <-ctx.Done():
@@ -67,7 +67,7 @@ func (s *Service) Exchange(ctx context.Context, conn net.Conn) error {
 			return err
 		}
 		if req == nil {
-			give(nil)
+			reply(nil)
 			continue
 		}
 		select {
@@ -77,7 +77,7 @@ func (s *Service) Exchange(ctx context.Context, conn net.Conn) error {
 		}
 		wg.Go(func() {
 			defer func() { <-room }()
-			give(s.answer(ctx, req))
+			reply(s.answer(ctx, req))
 		})
 	}
 }
@@ -124,14 +124,15 @@ func (s *Service) Serve(ctx context.Context, req *bookiepb.RaftRequest) (any, er
 	}
 	call, ok := command.(*raft.AppendEntriesRequest)
 	if !ok {
-		return t.Serve(ctx, command, nil, s.Opts.RPCTimeout)
+		return t.Serve(ctx, command, s.Opts.RPCTimeout)
 	}
 	if err := t.accepts(command); err != nil {
 		return nil, err // before its commit index is recorded
 	}
-	if err := t.noteCommit(call.LeaderCommitIndex); err != nil {
-		return nil, err
+	if err := t.noteJoin(call.LeaderCommitIndex); err != nil {
+		return nil, err // as when the leader knows no commit index yet
 	}
+	t.CatchUpTo.CompareAndSwap(0, call.LeaderCommitIndex)
 	refused := t.fullDisk.cut(call)
 	t.stripApplied(call)
 	result, err := t.deliver(ctx, call, nil, s.Opts.RPCTimeout)
@@ -159,7 +160,7 @@ func (s *Service) InstallSnapshot(stream grpc.ClientStreamingServer[bookiepb.Sna
 	}
 	out := &bookiepb.RaftResponse{}
 	head, err := SnapshotHeadFromPB(first.GetHead())
-	var known *raft.InstallSnapshotResponse
+	var stale *raft.InstallSnapshotResponse
 	if err == nil {
 		err = t.accepts(head)
 	}
@@ -167,30 +168,25 @@ func (s *Service) InstallSnapshot(stream grpc.ClientStreamingServer[bookiepb.Sna
 		err = t.noteJoin(head.LastLogIndex)
 	}
 	if err == nil {
-		known, err = t.answerStaleSnapshot(head)
+		stale, err = t.answerStaleSnapshot(head)
 	}
 	if err != nil {
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
-	if known != nil {
-		outcomeToPB(known, nil, out)
+	if stale != nil {
+		outcomeToPB(stale, nil, out)
 		return stream.SendAndClose(out)
 	}
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
-	reader := ReadChunks(first, s.withChunkTimeout(stream.Recv, cancel))
+	// Raft reads snapshots in its main loop: without a timeout for each chunk, a leader that dies half-way would keep it from voting.
+	reader := ReadChunks(first, func() (*bookiepb.SnapshotChunk, error) {
+		defer time.AfterFunc(s.Opts.RPCTimeout, cancel).Stop()
+		return stream.Recv()
+	})
 	result, err := t.deliver(ctx, head, reader, s.Opts.SnapshotTimeout)
 	outcomeToPB(result, err, out)
 	return stream.SendAndClose(out)
-}
-
-// withChunkTimeout cancels a snapshot whose next chunk takes longer than RPCTimeout. Raft reads snapshots in its main loop,
-// so a leader that dies half-way would keep this replica from voting.
-func (s *Service) withChunkTimeout(recv func() (*bookiepb.SnapshotChunk, error), give func()) func() (*bookiepb.SnapshotChunk, error) {
-	return func() (*bookiepb.SnapshotChunk, error) {
-		defer time.AfterFunc(s.Opts.RPCTimeout, give).Stop()
-		return recv()
-	}
 }
 
 // Handshake refuses peers of other clusters or instances, and sends this bookie's identity.

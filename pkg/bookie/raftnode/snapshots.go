@@ -55,11 +55,11 @@ func (s *LockedSnapshots) open(id string) (*raft.SnapshotMeta, io.ReadCloser, er
 		s.openErr = cmp.Or(s.openErr, err)
 		return nil, nil, errors.Join(err, r.Close())
 	}
-	other, err := Disagrees(s.Log, meta)
+	differs, err := Disagrees(s.Log, meta)
 	if err != nil {
 		return nil, nil, errors.Join(err, r.Close())
 	}
-	if other {
+	if differs {
 		s.Diverged(fault.ErrLogDiverged)
 	}
 	s.opened = true
@@ -78,8 +78,8 @@ func (s *LockedSnapshots) checkFallback(meta *raft.SnapshotMeta) error {
 	return fmt.Errorf("%w: only the snapshot of index %d has what was acknowledged", fault.ErrDamaged, all[0].Index)
 }
 
-// explain marks a failure to restore at the start as transient: the snapshots were just verified, and will be again.
-func (s *LockedSnapshots) explain(err error) error {
+// markTransient marks a failure to restore at the start as transient: the snapshots were just verified, and will be again.
+func (s *LockedSnapshots) markTransient(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.openErr != nil || s.opened && !errors.Is(err, fault.ErrDamaged) {
@@ -105,15 +105,12 @@ func HealLog(store raft.LogStore, snapshots raft.SnapshotStore, log *slog.Logger
 	if err != nil || len(metas) == 0 {
 		return err
 	}
-	if other, err := Disagrees(store, metas[0]); err != nil || !other {
+	if differs, err := Disagrees(store, metas[0]); err != nil || !differs {
 		return err
 	}
-	first, err := store.FirstIndex()
-	if err != nil {
-		return err
-	}
-	last, err := store.LastIndex()
-	if err != nil {
+	first, firstErr := store.FirstIndex()
+	last, lastErr := store.LastIndex()
+	if err := cmp.Or(firstErr, lastErr); err != nil {
 		return err
 	}
 	log.Warn("deleting metadata log entries that were never committed", "snapshot", metas[0].Index, "first", first, "last", last)

@@ -70,7 +70,7 @@ func TestSnapshotOnItsWayEndsWithItsReplica(t *testing.T) {
 		default:
 		}
 		start := time.Now()
-		tr.close()
+		close(tr.closed)
 		if err := <-sent; err == nil || time.Since(start) > time.Second {
 			t.Errorf("%v after %v", err, time.Since(start))
 		}

@@ -30,10 +30,10 @@ const TermKey = "CurrentTerm"
 // for space. So do entries that replace a truncated suffix, or raft would keep a wrong last index and reject every leader.
 type GuardedStore struct {
 	Store
-	Health  *fault.Health
-	Reserve *datadir.Reserve // may be nil
-	Stop    <-chan struct{}  // the replica is closing
-	cut     atomic.Uint64    // start of the last deleted range, until the next append
+	Health      *fault.Health
+	Reserve     *datadir.Reserve // may be nil
+	Stop        <-chan struct{}  // the replica is closing
+	truncatedAt atomic.Uint64    // start of the last deleted range, until the next append
 }
 
 // GetLog implements raft.LogStore. A damaged entry fails the replica and reads as a no-op, which is never applied.
@@ -65,9 +65,9 @@ func (s *GuardedStore) StoreLogs(logs []*raft.Log) error {
 	for {
 		err := s.write(func() error { return s.Store.StoreLogs(logs) })
 		if err == nil {
-			s.cut.Store(0)
+			s.truncatedAt.Store(0)
 		}
-		if !errors.Is(err, journal.ErrNoSpace) || len(logs) == 0 || logs[0].Index != s.cut.Load() {
+		if !errors.Is(err, journal.ErrNoSpace) || len(logs) == 0 || logs[0].Index != s.truncatedAt.Load() {
 			return err
 		}
 		s.awaitSpace(err)
@@ -79,8 +79,8 @@ func (s *GuardedStore) DeleteRange(lo, hi uint64) error {
 	err := s.write(func() error { return s.Store.DeleteRange(lo, hi) })
 	if err == nil {
 		// Keep the higher index: compaction may run concurrently, and only a truncated suffix is rewritten.
-		for was := s.cut.Load(); lo > was; was = s.cut.Load() {
-			if s.cut.CompareAndSwap(was, lo) {
+		for was := s.truncatedAt.Load(); lo > was; was = s.truncatedAt.Load() {
+			if s.truncatedAt.CompareAndSwap(was, lo) {
 				break
 			}
 		}

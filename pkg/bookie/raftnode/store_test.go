@@ -58,7 +58,7 @@ func TestFailedReplicaIsSilent(t *testing.T) {
 	if err := tr.RequestVote("b", "b", &raft.RequestVoteRequest{}, &raft.RequestVoteResponse{}); !errors.Is(err, fault.ErrStopped) {
 		t.Errorf("a failed replica asked for a vote: %v", err)
 	}
-	if _, err := tr.Serve(t.Context(), &raft.RequestVoteRequest{}, nil, time.Second); !errors.Is(err, fault.ErrStopped) {
+	if _, err := tr.Serve(t.Context(), &raft.RequestVoteRequest{}, time.Second); !errors.Is(err, fault.ErrStopped) {
 		t.Errorf("a failed replica answered: %v", err)
 	}
 }
@@ -90,7 +90,7 @@ func TestInterruptedVoteIsVoid(t *testing.T) {
 			startSilent(t, &n, links, &GuardedStore{Store: s, Health: n.Health, Stop: n.Stop})
 			defer n.Close(t.Context())
 			header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(candidate), Addr: []byte(candidate)}
-			r, _ := n.Transport.Serve(t.Context(), &raft.RequestVoteRequest{RPCHeader: header, Term: 6, LastLogIndex: last, LastLogTerm: 5}, nil, time.Minute)
+			r, _ := n.Transport.Serve(t.Context(), &raft.RequestVoteRequest{RPCHeader: header, Term: 6, LastLogIndex: last, LastLogTerm: 5}, time.Minute)
 			vote, ok := r.(*raft.RequestVoteResponse) // or it has failed
 			return ok && vote.Granted
 		}
@@ -114,7 +114,7 @@ func TestAnswerAfterFailureIsDropped(t *testing.T) {
 		h.Fail(errors.New("the vote was not persisted"))
 		rpc.Respond(&raft.RequestVoteResponse{Granted: true}, nil)
 	}()
-	if resp, err := tr.Serve(t.Context(), &raft.RequestVoteRequest{}, nil, time.Second); err == nil {
+	if resp, err := tr.Serve(t.Context(), &raft.RequestVoteRequest{}, time.Second); err == nil {
 		t.Errorf("a vote left: %+v", resp)
 	}
 }

@@ -23,35 +23,31 @@ import (
 //
 // It has no heartbeat fast path, which races with raft's main loop, and no pipeline, which can deadlock. See readAhead.
 type Transport struct {
-	group     ledger.GroupID
-	Self      string
-	Links     *peers.Links
-	health    *fault.Health
-	timeout   time.Duration
-	snapshots time.Duration
-	inbox     chan raft.RPC
-	closed    chan struct{}
-	progress  func() (term, applied uint64)
-	ahead     atomic.Pointer[readAhead] // may be nil
-	Lagging   *Lagging
-	Acks      leaderAcks
-	Followers followers
-	fullDisk  *FullDiskFilter
-	CatchUpTo atomic.Uint64 // first commit index heard from a leader, or 0
-	abstains  atomic.Bool
-	admits    func(peer string) bool       // filters callers and voters; nil admits all
-	OnJoin    func(committed uint64) error // called before CatchUpTo is set, and may refuse the call; may be nil
+	group           ledger.GroupID
+	Self            string
+	Links           *peers.Links
+	health          *fault.Health
+	timeout         time.Duration
+	snapshotTimeout time.Duration
+	inbox           chan raft.RPC
+	closed          chan struct{}
+	progress        func() (term, applied uint64)
+	ahead           atomic.Pointer[readAhead] // may be nil
+	Lagging         *Lagging
+	Followers       followers
+	fullDisk        *FullDiskFilter
+	CatchUpTo       atomic.Uint64 // first commit index heard from a leader, or 0
+	abstains        atomic.Bool
+	admits          func(peer string) bool       // filters callers and voters; nil admits all
+	OnJoin          func(committed uint64) error // called before CatchUpTo is set, and may refuse the call; may be nil
 }
 
-var (
-	_ raft.Transport   = (*Transport)(nil)
-	_ raft.WithPreVote = (*Transport)(nil)
-)
+var _ raft.WithPreVote = (*Transport)(nil)
 
 func newTransport(group ledger.GroupID, links *peers.Links, h *fault.Health, o settings.RaftOptions) *Transport {
 	return &Transport{
 		group: group, Self: links.Self.BookieID, Links: links, health: h,
-		timeout: o.RPCTimeout, snapshots: o.SnapshotTimeout,
+		timeout: o.RPCTimeout, snapshotTimeout: o.SnapshotTimeout,
 		inbox: make(chan raft.RPC), closed: make(chan struct{}), Lagging: &Lagging{},
 		Followers: followers{by: map[raft.ServerID]lastAnswer{}}, progress: func() (uint64, uint64) { return 0, 0 },
 	}
@@ -89,15 +85,15 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 	a, n := t.ahead.Load(), len(args.Entries)
 	a.extend(id, args)
 	err := t.appendEntries(id, args, resp)
-	took := err == nil && resp.Success
-	a.ended(id, args, took)
+	accepted := err == nil && resp.Success
+	a.ended(id, args, accepted)
 	if err != nil {
 		a.unanswered(id, args)
 	}
-	if took && n > 0 {
+	if accepted && n > 0 {
 		t.Lagging.appended(id, args.Entries[len(args.Entries)-1].Index, a != nil && (n >= a.full || n > len(args.Entries)))
 	}
-	if err != nil || took || n == 0 || resp.NoRetryBackoff || resp.Term > args.Term {
+	if err != nil || accepted || n == 0 || resp.NoRetryBackoff || resp.Term > args.Term {
 		return err
 	}
 	select {
@@ -109,23 +105,31 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 }
 
 func (t *Transport) appendEntries(id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	call := t.Acks.calls.Add(1)
+	call := t.Followers.calls.Add(1)
 	m, err := t.call(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_AppendEntries{AppendEntries: AppendToPB(args)}})
 	r := m.GetAppendEntries()
 	if err != nil || r == nil {
 		return wrongAnswer(m, err)
 	}
-	appendResultFromPB(r, resp)
+	*resp = raft.AppendEntriesResponse{
+		RPCHeader: headerFromPB(r.GetHeader()), Term: r.GetTerm(), LastLog: r.GetLastLog(), Success: r.GetSuccess(), NoRetryBackoff: r.GetNoRetryBackoff(),
+	}
+	index := resp.LastLog // before this call
+	if n := len(args.Entries); n > 0 && resp.Success {
+		index = args.Entries[n-1].Index
+	}
 	if resp.Term == args.Term {
-		t.Acks.answered(id, args.Term, call)
-		t.Followers.answered(id, args, resp)
+		t.Followers.answered(id, args.Term, call, index)
 	}
 	return nil
 }
 
 // RequestVote implements raft.Transport.
 func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	m, err := t.callVoter(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_RequestVote{RequestVote: voteToPB(args)}})
+	m, err := t.callVoter(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_RequestVote{RequestVote: &bookiepb.RequestVote{
+		Header: headerToPB(args.RPCHeader), Term: args.Term, Candidate: args.Candidate, //nolint:staticcheck // still on the wire of the library
+		LastLogIndex: args.LastLogIndex, LastLogTerm: args.LastLogTerm, LeadershipTransfer: args.LeadershipTransfer,
+	}}})
 	r := m.GetRequestVote()
 	if err != nil || r == nil {
 		return wrongAnswer(m, err)
@@ -136,7 +140,9 @@ func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, args *ra
 
 // RequestPreVote implements raft.WithPreVote. Without it the library silently turns pre-votes off.
 func (t *Transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	m, err := t.callVoter(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_RequestPreVote{RequestPreVote: preVoteToPB(args)}})
+	m, err := t.callVoter(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_RequestPreVote{RequestPreVote: &bookiepb.RequestPreVote{
+		Header: headerToPB(args.RPCHeader), Term: args.Term, LastLogIndex: args.LastLogIndex, LastLogTerm: args.LastLogTerm,
+	}}})
 	r := m.GetRequestPreVote()
 	if err != nil || r == nil {
 		return wrongAnswer(m, err)
@@ -171,12 +177,12 @@ func (t *Transport) timeoutNowRequest() *raft.TimeoutNowRequest {
 func (t *Transport) InstallSnapshot(
 	id raft.ServerID, _ raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
 ) (err error) {
-	t.Lagging.sending(id, args.LastLogIndex, t.snapshots)
+	t.Lagging.sending(id, args.LastLogIndex, t.snapshotTimeout)
 	defer func() { t.Lagging.sent(id, args.LastLogIndex, err == nil && resp.Success) }()
 	if err := t.checkHealth(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(t.Links.Ctx, t.snapshots)
+	ctx, cancel := context.WithTimeout(t.Links.Ctx, t.snapshotTimeout)
 	defer cancel()
 	ctx, stop := lifetime.Until(ctx, t.closed) // raft's shutdown waits for this call, and the peer may not read
 	defer stop()
@@ -249,16 +255,7 @@ func wrongAnswer(m *bookiepb.RaftResponse, err error) error {
 	return fmt.Errorf("peer answered with %T", m.GetBody())
 }
 
-// noteCommit records the leader's commit index, 0 if it knows none yet. An error means that the call has to wait for one.
-func (t *Transport) noteCommit(committed uint64) error {
-	if err := t.noteJoin(committed); err != nil {
-		return err
-	}
-	t.CatchUpTo.CompareAndSwap(0, committed)
-	return nil
-}
-
-// noteJoin records a lower bound of the commit index, which is all that a snapshot tells.
+// noteJoin passes the first commit index, or a lower bound of it, to OnJoin.
 func (t *Transport) noteJoin(committed uint64) error {
 	if t.CatchUpTo.Load() != 0 || t.OnJoin == nil {
 		return nil
@@ -314,15 +311,12 @@ func (t *Transport) deliver(ctx context.Context, command any, data io.Reader, ti
 	}
 }
 
-// close ends all waiting calls, so that raft's shutdown, which must have begun, can finish.
-func (t *Transport) close() { close(t.closed) }
-
 // Serve delivers a call if the replica accepts it.
-func (t *Transport) Serve(ctx context.Context, command any, data io.Reader, timeout time.Duration) (any, error) {
+func (t *Transport) Serve(ctx context.Context, command any, timeout time.Duration) (any, error) {
 	if err := t.accepts(command); err != nil {
 		return nil, err
 	}
-	return t.deliver(ctx, command, data, timeout)
+	return t.deliver(ctx, command, nil, timeout)
 }
 
 // stripApplied removes applied entries from a leader's call; they are committed, so they match. Raft would refuse a late

@@ -104,7 +104,7 @@ func TestHeartbeatWaitsForTheLog(t *testing.T) {
 		call := func(term uint64, entries ...*raft.Log) <-chan error {
 			done := make(chan error, 1)
 			go func() {
-				_, err := n.Transport.Serve(t.Context(), &raft.AppendEntriesRequest{RPCHeader: header, Term: term, Entries: entries}, nil, time.Minute)
+				_, err := n.Transport.Serve(t.Context(), &raft.AppendEntriesRequest{RPCHeader: header, Term: term, Entries: entries}, time.Minute)
 				done <- err
 			}()
 			return done

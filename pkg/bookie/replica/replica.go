@@ -87,7 +87,7 @@ func openReplica(d Deps, info metadata.GroupInfo) (*Replica, error) {
 			d.failed(info.ID, err)
 		}
 	})
-	g.Book, g.Log, g.Wait, g.Stop = d.Links.Book, d.Log, d.Opts.ApplyTimeout, make(chan struct{})
+	g.Log, g.Wait, g.Stop = d.Log, d.Opts.ApplyTimeout, make(chan struct{})
 	g.FSM = groupstate.NewFSM(g.Health)
 	g.Store = grouplog.NewStore(jg, d.Opts.RecentBytes, snaps, g.FSM.Logged)
 	g.Store.Clearing = func() func(bool) { return g.Backfiller.Replacing() }

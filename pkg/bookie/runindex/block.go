@@ -2,11 +2,8 @@ package runindex
 
 import (
 	"encoding/binary"
-	"fmt"
-	"hash/crc32"
 	"math"
 
-	"geminga/pkg/bookie/fault"
 	"geminga/pkg/ledger"
 )
 
@@ -55,10 +52,6 @@ func (e *blockEncoder) add(id ledger.ID, r Run) {
 	e.ledger, e.next, e.index = id, r.End()+1, r.Index
 }
 
-func (e *blockEncoder) finish() []byte {
-	return binary.BigEndian.AppendUint32(e.b, crc32.Checksum(e.b, castagnoli))
-}
-
 // blockDecoder reads the runs of a block. It checks all bounds, even though the checksum matched.
 type blockDecoder struct {
 	b      []byte
@@ -66,8 +59,6 @@ type blockDecoder struct {
 	run    Run
 	bad    bool
 }
-
-func decodeBlock(b []byte) blockDecoder { return blockDecoder{b: b} }
 
 // next advances to the next run. It returns false at the end, or for a malformed run, which sets bad.
 func (d *blockDecoder) next() bool {
@@ -102,17 +93,3 @@ func (d *blockDecoder) number(limit uint64) uint64 {
 	d.b = d.b[n:]
 	return v
 }
-
-// checkBlock verifies and strips the checksum.
-func checkBlock(b []byte) ([]byte, error) {
-	if len(b) < blockTrailer {
-		return nil, fmt.Errorf("%w: block of an index of %d bytes", fault.ErrDamaged, len(b))
-	}
-	body := b[:len(b)-blockTrailer]
-	if crc32.Checksum(body, castagnoli) != binary.BigEndian.Uint32(b[len(body):]) {
-		return nil, fmt.Errorf("%w: block of an index: checksum", fault.ErrDamaged)
-	}
-	return body, nil
-}
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)

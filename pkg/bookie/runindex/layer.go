@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"slices"
 	"sort"
@@ -83,7 +82,7 @@ func (w *LayerWriter) Add(id ledger.ID, r Run) error {
 }
 
 func (w *LayerWriter) endBlock() error {
-	n, err := w.w.Write(w.block.finish())
+	n, err := w.w.Write(binary.BigEndian.AppendUint32(w.block.b, ledger.Checksum(w.block.b)))
 	w.size += int64(n)
 	w.dir = append(w.dir, blockRef{w.first, w.size})
 	w.block.reset()
@@ -108,7 +107,7 @@ func (w *LayerWriter) Finish() error {
 	for _, v := range [...]uint64{w.Runs, w.low, w.high} {
 		b = binary.BigEndian.AppendUint64(b, v)
 	}
-	b = binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	b = binary.BigEndian.AppendUint32(b, ledger.Checksum(b))
 	if _, err := w.w.Write(b); err != nil {
 		return err
 	}
@@ -138,7 +137,7 @@ func OpenLayer(name string, src io.ReaderAt, size int64) (*Layer, error) {
 		return nil, err
 	}
 	l := &Layer{Name: name, src: src, Size: size, Sum: be.Uint32(b[len(b)-4:])}
-	if crc32.Checksum(b[:len(b)-4], castagnoli) != l.Sum {
+	if ledger.Checksum(b[:len(b)-4]) != l.Sum {
 		return bad("checksum of the directory")
 	}
 	l.Runs, l.low, l.High = be.Uint64(footer[8:]), be.Uint64(footer[16:]), be.Uint64(footer[24:])
@@ -176,11 +175,11 @@ func (l *Layer) ReadBlock(number int, buf []byte) ([]byte, error) {
 	if _, err := l.src.ReadAt(buf, from); err != nil {
 		return nil, fmt.Errorf("%w: index %s: %w", fault.ErrDamaged, l.Name, err)
 	}
-	b, err := checkBlock(buf)
-	if err != nil {
-		return nil, fmt.Errorf("index %s, offset %d: %w", l.Name, from, err)
+	end := n - blockTrailer
+	if end < 0 || ledger.Checksum(buf[:end]) != binary.BigEndian.Uint32(buf[end:]) {
+		return nil, fmt.Errorf("index %s, offset %d: %w: block of an index: checksum", l.Name, from, fault.ErrDamaged)
 	}
-	return b, nil
+	return buf[:end], nil
 }
 
 // find returns the run that holds an entry.
@@ -209,9 +208,9 @@ func (l *Layer) find(id ledger.ID, entry ledger.EntryID) (Run, bool, error) {
 
 // Verify checks all blocks and returns the first error.
 func (l *Layer) Verify() error {
-	c := l.Cursor()
+	c := &cursor{layer: l}
 	before, runs := key{}, uint64(0)
-	for ; c.valid(); c.next() {
+	for c.next(); !c.done; c.next() {
 		at := key{c.id, c.at.First}
 		if runs > 0 && !before.less(at) {
 			return fmt.Errorf("%w: index %s: order", fault.ErrDamaged, l.Name)
@@ -222,10 +221,10 @@ func (l *Layer) Verify() error {
 		before = at
 		runs++
 	}
-	if c.Err == nil && runs != l.Runs {
+	if c.err == nil && runs != l.Runs {
 		return fmt.Errorf("%w: index %s: %d runs of %d", fault.ErrDamaged, l.Name, runs, l.Runs)
 	}
-	return c.Err
+	return c.err
 }
 
 // Chunks returns a function that yields the layer's file piece by piece, and then io.EOF. It verifies each block, so that

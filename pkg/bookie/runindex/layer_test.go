@@ -27,7 +27,7 @@ func TestLayerOfManyBlocks(t *testing.T) {
 	var b bytes.Buffer
 	w := NewLayerWriter(&b)
 	always := func(ledger.ID) (ledger.EntryID, bool) { return 1 << 40, true }
-	if err := errors.Join(Merge([]*Cursor{TailCursor(tail)}, always, w.Add), w.Finish()); err != nil {
+	if err := errors.Join(Merge(nil, tail, always, w.Add, nil), w.Finish()); err != nil {
 		t.Fatal(err)
 	}
 	l, err := OpenLayer("", bytes.NewReader(b.Bytes()), int64(b.Len()))
@@ -70,7 +70,7 @@ func TestBlocksAreSalvaged(t *testing.T) {
 	var b bytes.Buffer
 	w := NewLayerWriter(&b)
 	always := func(ledger.ID) (ledger.EntryID, bool) { return 1 << 40, true }
-	if err := errors.Join(Merge([]*Cursor{TailCursor(tail)}, always, w.Add), w.Finish()); err != nil {
+	if err := errors.Join(Merge(nil, tail, always, w.Add, nil), w.Finish()); err != nil {
 		t.Fatal(err)
 	}
 	all := b.Bytes()

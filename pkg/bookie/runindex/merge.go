@@ -1,6 +1,7 @@
 package runindex
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -10,8 +11,8 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// Cursor walks through the runs of a layer or of a tail, by ledger and first entry.
-type Cursor struct {
+// cursor walks through the runs of a layer or of a tail, by ledger and first entry. It starts before the first one.
+type cursor struct {
 	id ledger.ID
 	at Run
 
@@ -25,50 +26,33 @@ type Cursor struct {
 	runs []Run       // of id, not visited yet
 
 	done bool
-	Err  error
+	err  error
 }
 
-// Cursor starts at the layer's first run.
-func (l *Layer) Cursor() *Cursor {
-	c := &Cursor{layer: l}
-	c.next()
-	return c
-}
-
-// TailCursor starts at the first run of a tail.
-func TailCursor(tail map[ledger.ID][]Run) *Cursor {
-	c := &Cursor{tail: tail, ids: slices.Sorted(maps.Keys(tail))}
-	c.next()
-	return c
-}
-
-func (c *Cursor) valid() bool { return !c.done }
-
-func (c *Cursor) next() {
+func (c *cursor) next() {
 	if c.layer == nil {
 		c.nextOfTail()
 		return
 	}
 	for !c.dec.next() {
-		if c.dec.bad {
-			c.Err = fmt.Errorf("%w: index %s, block %d", fault.ErrDamaged, c.layer.Name, c.block-1)
-		}
-		if c.Err != nil || c.block == len(c.layer.dir) {
+		switch {
+		case c.dec.bad:
+			c.err = fmt.Errorf("%w: index %s, block %d", fault.ErrDamaged, c.layer.Name, c.block-1)
+		case c.block == len(c.layer.dir):
 			c.done = true
+		default:
+			c.buf, c.err = c.layer.ReadBlock(c.block, c.buf)
+		}
+		if c.done = c.done || c.err != nil; c.done {
 			return
 		}
-		b, err := c.layer.ReadBlock(c.block, c.buf)
-		if err != nil {
-			c.Err, c.done = err, true
-			return
-		}
-		c.buf, c.dec = b[:0], decodeBlock(b)
+		c.dec = blockDecoder{b: c.buf}
 		c.block++
 	}
 	c.id, c.at = c.dec.ledger, c.dec.run
 }
 
-func (c *Cursor) nextOfTail() {
+func (c *cursor) nextOfTail() {
 	for len(c.runs) == 0 {
 		if len(c.ids) == 0 {
 			c.done = true
@@ -79,31 +63,38 @@ func (c *Cursor) nextOfTail() {
 	c.at, c.runs = c.runs[0], c.runs[1:]
 }
 
-// Merge visits the live runs of all sources, by ledger and first entry. last returns a ledger's end, or false if it is
-// deleted. Sources are oldest first; a newer one hides the older ones from its first entry of a ledger on.
-func Merge(sources []*Cursor, last func(ledger.ID) (ledger.EntryID, bool), visit func(ledger.ID, Run) error) error {
-	for id, some := lowest(sources); some; id, some = lowest(sources) {
+// Merge visits the live runs of layers, oldest first, and a tail, by ledger and first entry. A newer source hides the older ones
+// from its first entry of a ledger on. last returns a ledger's end, or false if it is deleted. damaged is told of unreadable layers.
+func Merge(layers []*Layer, tail map[ledger.ID][]Run, last func(ledger.ID) (ledger.EntryID, bool), visit func(ledger.ID, Run) error, damaged func(error)) (err error) {
+	var sources []*cursor
+	for _, l := range layers {
+		sources = append(sources, &cursor{layer: l})
+	}
+	sources = append(sources, &cursor{tail: tail, ids: slices.Sorted(maps.Keys(tail))})
+	for _, c := range sources {
+		c.next()
+	}
+	for id, some := lowest(sources); some && err == nil; id, some = lowest(sources) {
 		end, exists := last(id)
 		if !exists {
 			end = ledger.NoEntry
 		}
-		for i, c := range sources {
-			if err := c.visit(id, min(end, lastVisible(sources[i+1:], id)), visit); err != nil {
-				return err
-			}
+		for i := 0; i < len(sources) && err == nil; i++ {
+			err = sources[i].visit(id, min(end, lastVisible(sources[i+1:], id)), visit)
 		}
 	}
 	for _, c := range sources {
-		if c.Err != nil {
-			return c.Err
+		if c.err != nil && damaged != nil {
+			damaged(c.err)
 		}
+		err = cmp.Or(err, c.err)
 	}
-	return nil
+	return err
 }
 
 // visit visits a ledger's runs up to last and skips the rest.
-func (c *Cursor) visit(id ledger.ID, last ledger.EntryID, visit func(ledger.ID, Run) error) error {
-	for ; c.valid() && c.id == id; c.next() {
+func (c *cursor) visit(id ledger.ID, last ledger.EntryID, visit func(ledger.ID, Run) error) error {
+	for ; !c.done && c.id == id; c.next() {
 		if c.at.First > last {
 			continue
 		}
@@ -115,19 +106,19 @@ func (c *Cursor) visit(id ledger.ID, last ledger.EntryID, visit func(ledger.ID, 
 }
 
 // lastVisible returns the last entry of a ledger that newer sources do not hide.
-func lastVisible(newer []*Cursor, id ledger.ID) ledger.EntryID {
+func lastVisible(newer []*cursor, id ledger.ID) ledger.EntryID {
 	limit := ledger.EntryID(math.MaxInt64)
 	for _, c := range newer {
-		if c.valid() && c.id == id {
+		if !c.done && c.id == id {
 			limit = min(limit, c.at.First-1)
 		}
 	}
 	return limit
 }
 
-func lowest(sources []*Cursor) (id ledger.ID, some bool) {
+func lowest(sources []*cursor) (id ledger.ID, some bool) {
 	for _, c := range sources {
-		if c.valid() && (!some || c.id < id) {
+		if !c.done && (!some || c.id < id) {
 			id, some = c.id, true
 		}
 	}

@@ -7,7 +7,7 @@ const (
 	runsPerMark  = 16
 )
 
-// block is one that was read lately. Each run is encoded relative to the one before, so a search starts at a mark.
+// block is a cached block. Each run is encoded relative to the one before, so a search starts at a mark.
 type block struct {
 	number int
 	marks  []blockDecoder // the first is at the start; each other has just decoded a run
@@ -22,7 +22,7 @@ func (l *Layer) block(number int) (*block, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := decodeBlock(b)
+	d := blockDecoder{b: b}
 	at := &block{number, []blockDecoder{d}}
 	for n := 1; d.next(); n++ {
 		if n%runsPerMark == 0 {

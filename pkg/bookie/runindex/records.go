@@ -97,22 +97,22 @@ func (l *Record) Kept(data []byte) (journal.Kept, error) {
 }
 
 // ByRecord sorts runs and groups them by record.
-func ByRecord(missing []LedgerRun) []Record {
-	SortByRecord(missing)
+func ByRecord(runs []LedgerRun) []Record {
+	SortByRecord(runs)
 	var out []Record
-	for at := 0; at < len(missing); {
+	for at := 0; at < len(runs); {
 		end := at + 1
-		for end < len(missing) && missing[end].Run.Index == missing[at].Run.Index {
+		for end < len(runs) && runs[end].Run.Index == runs[at].Run.Index {
 			end++
 		}
-		out = append(out, Record{Index: missing[at].Run.Index, Runs: missing[at:end:end]})
+		out = append(out, Record{Index: runs[at].Run.Index, Runs: runs[at:end:end]})
 		at = end
 	}
 	return out
 }
 
 // SortByRecord sorts by the index of the record and the offset in it.
-func SortByRecord(needs []LedgerRun) { slices.SortFunc(needs, CompareByRecord) }
+func SortByRecord(runs []LedgerRun) { slices.SortFunc(runs, CompareByRecord) }
 
 // CompareByRecord orders runs as they lie in the log.
 func CompareByRecord(a, b LedgerRun) int {

@@ -37,7 +37,7 @@ func LayerOfBlocks(blocks [][]byte) (*Layer, error) {
 	return LayerOf(func(add func(ledger.ID, Run) error) error {
 		before := key{first: ledger.NoEntry}
 		for _, b := range blocks {
-			for d := decodeBlock(b); d.next(); {
+			for d := (blockDecoder{b: b}); d.next(); {
 				if at := (key{d.ledger, d.run.First}); before.less(at) {
 					before = at
 					_ = add(d.ledger, d.run) // writing to memory never fails
@@ -65,10 +65,10 @@ func SalvageFile(src io.ReaderAt, size int64) (*Layer, error) {
 // cutBlock returns the runs up to the first one that is followed by a matching checksum.
 func cutBlock(b []byte) ([]byte, bool) {
 	sum, at := uint32(0), 0
-	d := decodeBlock(b[:min(len(b), maxBlock)])
+	d := blockDecoder{b: b[:min(len(b), maxBlock)]}
 	for d.next() {
 		end := min(len(b), maxBlock) - len(d.b)
-		sum, at = crc32.Update(sum, castagnoli, b[at:end]), end
+		sum, at = crc32.Update(sum, crc32.MakeTable(crc32.Castagnoli), b[at:end]), end
 		if len(b) >= at+blockTrailer && binary.BigEndian.Uint32(b[at:]) == sum {
 			return b[:at], true
 		}

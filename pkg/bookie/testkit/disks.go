@@ -5,31 +5,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
-
-	"geminga/pkg/vfs"
 )
-
-// SizedDisk is a disk in memory that reports Size, less the files of a directory, as free. It refuses no write.
-type SizedDisk struct {
-	*vfs.Mem
-	Size uint64
-}
-
-// FreeSpace implements vfs.FS.
-func (f *SizedDisk) FreeSpace(dir string) (uint64, error) {
-	used := uint64(0)
-	names, err := f.List(dir)
-	for _, name := range names {
-		file, err := f.Open(dir + "/" + name)
-		if err != nil {
-			return 0, err
-		}
-		n, _ := file.Size()
-		used += uint64(n)
-		_ = file.Close()
-	}
-	return f.Size - min(f.Size, used), err
-}
 
 // FullStore is a Raft store in memory whose disk can be full.
 type FullStore struct {

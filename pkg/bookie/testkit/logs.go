@@ -30,10 +30,7 @@ const SegmentSize = 64 << 10
 // OpenJournal opens a journal that closes with the test.
 func OpenJournal(t *testing.T, fs vfs.FS) *journal.Journal {
 	t.Helper()
-	j, err := journal.Open(journal.Options{Dir: "/j", FS: fs, SegmentSize: 1 << 20, SyncData: true, WriteDeadline: time.Second, TailSize: TailSize})
-	if err != nil {
-		t.Fatal(err)
-	}
+	j := Must(journal.Open(journal.Options{Dir: "/j", FS: fs, SegmentSize: 1 << 20, SyncData: true, WriteDeadline: time.Second, TailSize: TailSize}))(t)
 	t.Cleanup(func() { _ = j.Close() })
 	return j
 }

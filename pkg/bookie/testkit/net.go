@@ -2,29 +2,27 @@ package testkit
 
 import (
 	"context"
-	"io"
 	"net"
-	"os"
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/test/bufconn"
 )
 
 // Net is an in-memory network that works in virtual time. Addresses have the form host:1. A cut silently delays the traffic
 // in one direction until it is healed.
 type Net struct {
-	mu     sync.Mutex
-	hosts  map[string]*Listener
-	cut    map[[2]string]bool
-	mended chan struct{} // closed at each change of cut
+	mu      sync.Mutex
+	hosts   map[string]*Listener
+	cut     map[[2]string]bool
+	changed chan struct{} // closed at each change of cut
 }
 
 // NewNet returns a network without hosts.
 func NewNet() *Net {
-	return &Net{hosts: map[string]*Listener{}, cut: map[[2]string]bool{}, mended: make(chan struct{})}
+	return &Net{hosts: map[string]*Listener{}, cut: map[[2]string]bool{}, changed: make(chan struct{})}
 }
 
 // SetCut cuts or heals one direction between two hosts.
@@ -32,21 +30,21 @@ func (n *Net) SetCut(from, to string, cut bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cut[[2]string{from, to}] = cut
-	close(n.mended)
-	n.mended = make(chan struct{})
+	close(n.changed)
+	n.changed = make(chan struct{})
 }
 
 // pass waits until a direction is not cut. It returns false if done closes first.
 func (n *Net) pass(from, to string, done <-chan struct{}) bool {
 	for {
 		n.mu.Lock()
-		cut, mended := n.cut[[2]string{from, to}], n.mended
+		cut, changed := n.cut[[2]string{from, to}], n.changed
 		n.mu.Unlock()
 		if !cut {
 			return true
 		}
 		select {
-		case <-mended:
+		case <-changed:
 		case <-done:
 			return false
 		}
@@ -55,10 +53,8 @@ func (n *Net) pass(from, to string, done <-chan struct{}) bool {
 
 // Listen opens the port of a host.
 func (n *Net) Listen(host string) *Listener {
-	l := &Listener{net: n, host: host, accept: make(chan net.Conn), closed: make(chan struct{}), conns: map[*simConn]bool{}}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.hosts[host] = l
+	l := &Listener{net: n, host: host, accept: make(chan net.Conn), closed: make(chan struct{})}
+	n.Redirect(host, l)
 	return l
 }
 
@@ -83,17 +79,17 @@ func (n *Net) Dialer(from string) func(context.Context, string) (net.Conn, error
 		l := n.hosts[to]
 		n.mu.Unlock()
 		if l == nil {
-			return nil, &net.OpError{Op: "dial", Net: "sim", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
+			return nil, syscall.ECONNREFUSED
 		}
-		there, back := newSimPipe(), newSimPipe()
-		here := &simConn{net: n, from: from, to: to, in: back, out: there, gone: make(chan struct{})}
-		remote := &simConn{net: n, from: to, to: from, in: there, out: back, gone: make(chan struct{})}
-		l.keep(remote)
+		here, remote := n.connect(from, to)
+		l.mu.Lock()
+		l.conns = append(l.conns, remote)
+		l.mu.Unlock()
 		select {
 		case l.accept <- remote:
 			return here, nil
 		case <-l.closed:
-			return nil, &net.OpError{Op: "dial", Net: "sim", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
+			return nil, syscall.ECONNREFUSED
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
@@ -109,13 +105,7 @@ type Listener struct {
 	closed chan struct{}
 
 	mu    sync.Mutex
-	conns map[*simConn]bool
-}
-
-func (l *Listener) keep(c *simConn) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.conns[c] = true
+	conns []*simConn
 }
 
 // Kill closes the port and resets all connections, as the kernel does when a process is gone.
@@ -123,7 +113,7 @@ func (l *Listener) Kill() {
 	_ = l.Close()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for c := range l.conns {
+	for _, c := range l.conns {
 		_ = c.Close()
 	}
 }
@@ -163,115 +153,45 @@ func (a SimAddr) Network() string { return "sim" }
 // String implements net.Addr.
 func (a SimAddr) String() string { return string(a) + ":1" }
 
-// simConn is one end of a connection.
+// simConn is one end of a connection. Its writes wait while their direction is cut.
 type simConn struct {
+	net.Conn
 	net      *Net
 	from, to string
-	in, out  *simPipe
-	once     sync.Once
-	gone     chan struct{}
+	gone     context.Context
+	cancel   context.CancelFunc
 }
 
-func (c *simConn) Read(p []byte) (int, error) { return c.in.read(p) }
+func (n *Net) connect(from, to string) (here, there *simConn) {
+	end := func(conn net.Conn, from, to string) *simConn {
+		gone, cancel := context.WithCancel(context.Background())
+		return &simConn{conn, n, from, to, gone, cancel}
+	}
+	pair, accepted := bufconn.Listen(64<<10), make(chan net.Conn)
+	go func() {
+		conn, _ := pair.Accept() // fails only once closed, like Dial
+		accepted <- conn
+	}()
+	conn, _ := pair.Dial()
+	return end(conn, from, to), end(<-accepted, to, from)
+}
 
 func (c *simConn) Write(p []byte) (int, error) {
-	if !c.net.pass(c.from, c.to, c.gone) {
+	if !c.net.pass(c.from, c.to, c.gone.Done()) {
 		return 0, net.ErrClosed
 	}
-	return c.out.write(p)
+	return c.Conn.Write(p)
 }
 
 func (c *simConn) Close() error {
-	c.once.Do(func() {
-		close(c.gone)
-		c.in.close()
-		c.out.close()
-	})
-	return nil
+	c.cancel()
+	return c.Conn.Close()
 }
 
-func (c *simConn) LocalAddr() net.Addr               { return SimAddr(c.from) }
-func (c *simConn) RemoteAddr() net.Addr              { return SimAddr(c.to) }
-func (c *simConn) SetWriteDeadline(time.Time) error  { return nil } // a write waits for room only, and readers always read
-func (c *simConn) SetDeadline(t time.Time) error     { return c.SetReadDeadline(t) }
-func (c *simConn) SetReadDeadline(t time.Time) error { c.in.setDeadline(t); return nil }
+func (c *simConn) RemoteAddr() net.Addr { return SimAddr(c.to) }
 
-// simPipe is one direction.
-type simPipe struct {
-	mu       sync.Mutex
-	change   *sync.Cond
-	buf      []byte
-	closed   bool
-	deadline time.Time
-	timer    *time.Timer
-}
-
-const simWindow = 64 << 10
-
-func newSimPipe() *simPipe {
-	p := &simPipe{}
-	p.change = sync.NewCond(&p.mu)
-	return p
-}
-
-func (p *simPipe) read(b []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for len(p.buf) == 0 {
-		switch {
-		case p.closed:
-			return 0, io.EOF
-		case !p.deadline.IsZero() && !time.Now().Before(p.deadline):
-			return 0, os.ErrDeadlineExceeded
-		}
-		p.change.Wait()
-	}
-	n := copy(b, p.buf)
-	p.buf = p.buf[n:]
-	p.change.Broadcast()
-	return n, nil
-}
-
-func (p *simPipe) write(b []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for len(p.buf) > simWindow && !p.closed {
-		p.change.Wait()
-	}
-	if p.closed {
-		return 0, io.ErrClosedPipe
-	}
-	p.buf = append(p.buf, b...)
-	p.change.Broadcast()
-	return len(b), nil
-}
-
-func (p *simPipe) close() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.closed = true
-	if p.timer != nil {
-		p.timer.Stop()
-	}
-	p.change.Broadcast()
-}
-
-func (p *simPipe) setDeadline(t time.Time) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.deadline = t
-	if p.timer != nil {
-		p.timer.Stop()
-		p.timer = nil
-	}
-	if !t.IsZero() && !p.closed {
-		p.timer = time.AfterFunc(time.Until(t), p.change.Broadcast)
-	}
-	p.change.Broadcast()
-}
-
-// ServeOn runs a gRPC server on a host. stop ends it, and calls also before it waits.
-func ServeOn(n *Net, host string, server *grpc.Server, also func()) (stop func()) {
+// ServeOn runs a gRPC server on a host. stop ends it, and calls alsoStop before it waits.
+func ServeOn(n *Net, host string, server *grpc.Server, alsoStop func()) (stop func()) {
 	port := n.Listen(host)
 	served := make(chan struct{})
 	go func() {
@@ -281,7 +201,7 @@ func ServeOn(n *Net, host string, server *grpc.Server, also func()) (stop func()
 	return func() {
 		server.Stop()
 		port.Kill()
-		also()
+		alsoStop()
 		<-served
 	}
 }

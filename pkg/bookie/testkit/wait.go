@@ -1,6 +1,7 @@
 package testkit
 
 import (
+	"context"
 	"io"
 	"log/slog"
 	"os"
@@ -9,8 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 
+	"geminga/pkg/lifetime"
 	"geminga/pkg/vfs"
 )
 
@@ -20,15 +23,10 @@ const Patience = 60 * time.Second
 // Eventually waits until cond holds.
 func Eventually(t testing.TB, what string, cond func() bool) {
 	t.Helper()
-	deadline := time.After(Patience)
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for !cond() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("did not come true: %s", what)
-		}
+	ctx, cancel := context.WithTimeout(context.Background(), Patience)
+	defer cancel()
+	if lifetime.While(ctx, 5*time.Millisecond, func() bool { return !cond() }) != nil {
+		t.Fatalf("did not come true: %s", what)
 	}
 }
 
@@ -66,4 +64,26 @@ func WantSlice(t *testing.T, what string, got []string, want ...string) {
 // Main runs the tests of a package and fails if they leave a goroutine, other than one whose future raft dropped when it stopped.
 func Main(m *testing.M) {
 	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("github.com/hashicorp/raft.(*deferError).Error"))
+}
+
+// OK ends the test on an error.
+func OK(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Must is OK for a call with a result: f := Must(fs.Open(name))(t).
+func Must[T any](v T, err error) func(testing.TB) T {
+	return func(t testing.TB) T {
+		t.Helper()
+		OK(t, err)
+		return v
+	}
+}
+
+// Header is that of a Raft call from a bookie.
+func Header(id string) raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(id)}
 }
