@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"testing"
 	"time"
 
@@ -79,7 +78,7 @@ func TestMisroutedConnectionIsDropped(t *testing.T) {
 		s := newSim(t, rand.New(rand.NewPCG(1, 1)), 3)
 		defer s.stopAll()
 		lead := s.leader(ledger.MetadataGroup)
-		others := slices.DeleteFunc(slices.Clone(s.ids), func(id string) bool { return id == lead })
+		others := except(s.ids, lead)
 		away, there := others[0], others[1]
 		s.end(away)
 		s.net.Redirect(away, s.ports[there])

@@ -2,7 +2,6 @@ package bookie
 
 import (
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -58,11 +57,8 @@ func TestBackfill(t *testing.T) {
 	c.serves(away, 7, want)
 	c.stop(away)
 	want = append(want, c.write(7, 20, 60)...)
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpDelete, Ledger: 8}), bookiepb.Code_OK, -1)
-	for _, id := range others {
-		c.serves(id, 7, want)
-		c.compact(id)
-	}
+	c.delete(8)
+	c.replicated(others, 7, want)
 	slow := c.change
 	c.change = func(o *Options) { slow(o); o.BackfillBytesPerSecond = 1 } // one record, then a long pause
 	c.start(away, nil)
@@ -75,8 +71,7 @@ func TestBackfill(t *testing.T) {
 	}
 	c.stop(away)
 	c.change = slow
-	c.start(away, nil)
-	c.ready(away)
+	c.startReady(away)
 	c.whole(away)
 	c.serves(away, 7, want)
 	for _, id := range others {
@@ -100,7 +95,7 @@ func TestUnreadableSectorsAreReplaced(t *testing.T) {
 			c.create(8)
 			want := c.write(7, 0, 10)
 			c.write(8, 0, 100)
-			c.want(c.execute(1, ledger.Command{Op: ledger.OpDelete, Ledger: 8}), bookiepb.Code_OK, -1)
+			c.delete(8)
 			victim, _ := c.follower()
 			c.serves(victim, 7, want)
 			c.eventually("it has applied all", func() bool {
@@ -109,11 +104,7 @@ func TestUnreadableSectorsAreReplaced(t *testing.T) {
 			})
 			c.compact(victim)
 			b := c.forgetful(victim)
-			at, err := b.groups.Get(1).FSM.Find(7, 3)
-			if err != nil || !at.Found {
-				t.Fatal(at, err)
-			}
-			place, _ := b.groups.Get(1).Store.Group.HeldAt(at.Run.Index)
+			_, place := c.locate(victim, 7, 3)
 			b.fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpRead && op.Name == journal.SegmentName(place.Segment) }, vfs.ErrUnreadable)
 			if reads {
 				c.serves(victim, 7, want)
@@ -129,32 +120,19 @@ func TestUnreadableSectorsAreReplaced(t *testing.T) {
 // A record that is damaged on one replica is noticed by who reads it, not served, and fetched from the others, whether it
 // is still in the log or has left it.
 func TestDamagedRecordIsFetched(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) { o.TrailingLogBytes, o.RecentBytes = -1, 1 })
+	c := newCluster(t, 3, noTrailingLog)
 	c.create(7)
 	want := c.write(7, 0, 40)
 	victim, _ := c.follower()
 	c.serves(victim, 7, want)
 	hurt := func(entry ledger.EntryID) {
 		t.Helper()
-		g := c.nodes[victim].groups.Get(1)
-		var r runindex.Run
 		c.eventually("the entry is applied again", func() bool {
-			at, err := g.FSM.Find(7, entry)
-			r = at.Run
+			at, err := c.nodes[victim].groups.Get(1).FSM.Find(7, entry)
 			return err == nil && at.Found
 		})
-		var place journal.Place
-		g.Store.Group.Held(func(h journal.Held) bool {
-			place = h.Place
-			return h.Index != r.Index
-		})
-		f, err := c.nodes[victim].disk.Open(filepath.Join(c.nodes[victim].data, offline.SegmentFile(place.Segment)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := f.WriteAt([]byte("rotten"), place.DataOffset()+int64(r.Offset)+20); err != nil {
-			t.Fatal(err)
-		}
+		run, place := c.locate(victim, 7, entry)
+		c.overwrite(victim, place.Segment, place.DataOffset()+int64(run.Offset)+20)
 	}
 	c.forgetful(victim)
 	g := c.nodes[victim].groups.Get(1)
@@ -183,13 +161,8 @@ func TestDamagedRecordIsFetched(t *testing.T) {
 		t.Errorf("%d places are damaged on the disk: %v", dead, err)
 	}
 	c.stop(victim)
-	d := c.offline(t, victim)
-	r, err := d.Verify(t.Context())
-	if err != nil || !r.Clean || len(r.Damage) < dead || !r.Damage[0].Superseded {
-		t.Errorf("offline: %+v, %v", r, err)
-	}
-	if err := d.Close(); err != nil {
-		t.Error(err)
+	if r := c.verify(victim); !r.Clean || len(r.Damage) < dead || !r.Damage[0].Superseded {
+		t.Errorf("offline: %+v", r)
 	}
 }
 
@@ -207,26 +180,18 @@ func TestDeleteAmidABackfill(t *testing.T) {
 	away, others := c.follower()
 	c.stop(away)
 	for i := range ledger.EntryID(60) {
-		var proposal []byte
-		for id := range want {
-			want[id] = append(want[id], fmt.Sprintf("ledger %d, entry %d: %01000d", id, i, i))
-			proposal = append(proposal, testkit.Append(id, 1, i, want[id][i])...)
-		}
+		proposal := interleave(want, i)
 		c.eventually("it is committed", func() bool { // twice is as good as once
 			return c.nodes[c.leader(1)].groups.Get(1).Raft.Apply(proposal, testkit.Patience).Error() == nil
 		})
 	}
-	for _, id := range others {
-		c.serves(id, 7, want[7])
-		c.compact(id)
-	}
-	fast := c.change
-	c.change = func(o *Options) { fast(o); o.BackfillBytesPerSecond = 64 << 10 } // some seconds
+	c.replicated(others, 7, want[7])
+	c.configure(func(o *Options) { o.BackfillBytesPerSecond = 64 << 10 }) // some seconds
 	c.start(away, nil)
 	c.eventually("it fetches", func() bool { g := c.nodes[away].groups.Get(1); return g != nil && g.Backfiller.Missing() > 0 })
 	for id := range want {
 		if id != 7 {
-			c.want(c.execute(1, ledger.Command{Op: ledger.OpDelete, Ledger: id}), bookiepb.Code_OK, -1)
+			c.delete(id)
 		}
 	}
 	for _, id := range others {
@@ -252,14 +217,11 @@ func TestUncommittedEntriesAreNotSentToOthers(t *testing.T) {
 	want := c.write(7, 0, 3)
 	c.serves("a", 7, want)
 	g := c.nodes["a"].groups.Get(1)
-	at, err := g.FSM.Find(7, 2)
-	if err != nil || !at.Found {
-		t.Fatal(at, err)
-	}
+	run, _ := c.locate("a", 7, 2)
 	ask := func(index uint64) (*bookiepb.FetchResponse, error) {
-		return g.Backfiller.Serve(&bookiepb.FetchRecord{Index: index, Offsets: []uint32{at.Run.Offset}, Lengths: []uint32{at.Run.Length}})
+		return g.Backfiller.Serve(&bookiepb.FetchRecord{Index: index, Offsets: []uint32{run.Offset}, Lengths: []uint32{run.Length}})
 	}
-	if out, err := ask(at.Run.Index); err != nil || len(out.GetData()) != int(at.Run.Length) {
+	if out, err := ask(run.Index); err != nil || len(out.GetData()) != int(run.Length) {
 		t.Errorf("%v, %v", out, err)
 	}
 	next := g.Store.Group.LastIndex() + 1
@@ -277,17 +239,14 @@ func TestReadErrorIsNotReportedAsMissing(t *testing.T) {
 	c, _ := lonely(t)
 	b := c.forgetful("a")
 	g := b.groups.Get(1)
-	at, err := g.FSM.Find(7, 3)
-	if err != nil || !at.Found {
-		t.Fatal(at, err)
-	}
-	ask := &bookiepb.FetchRecord{Index: at.Run.Index, Offsets: []uint32{at.Run.Offset}, Lengths: []uint32{at.Run.Length}}
+	run, _ := c.locate("a", 7, 3)
+	ask := &bookiepb.FetchRecord{Index: run.Index, Offsets: []uint32{run.Offset}, Lengths: []uint32{run.Length}}
 	b.fs.FailIf(vfs.Kinds(vfs.OpRead), vfs.ErrTooManyOpen)
 	if out, err := g.Backfiller.Serve(ask); err == nil {
 		t.Errorf("it says: %v", out)
 	}
 	b.fs.Heal()
-	if out, err := g.Backfiller.Serve(ask); err != nil || len(out.GetData()) != int(at.Run.Length) {
+	if out, err := g.Backfiller.Serve(ask); err != nil || len(out.GetData()) != int(run.Length) {
 		t.Errorf("%v, %v", out, err)
 	}
 }
@@ -295,26 +254,18 @@ func TestReadErrorIsNotReportedAsMissing(t *testing.T) {
 // A disk was full when a snapshot was installed: the old log stayed, and ends before the snapshot. What the snapshot brought that is
 // not here was fetched again and again, and refused each time. Nothing of that log is handed out.
 func TestLogThatEndsBeforeItsSnapshot(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) { o.TrailingLogBytes, o.RecentBytes = -1, 1 })
+	c := newCluster(t, 3, noTrailingLog)
 	c.create(7)
-	victim, _ := c.follower()
+	victim, others := c.follower()
 	c.stop(victim)
 	want := c.write(7, 0, 20)
-	for id := range c.nodes {
-		if id != victim {
-			c.serves(id, 7, want)
-			c.compact(id)
-		}
-	}
+	c.replicated(others, 7, want)
 	c.start(victim, nil)
 	c.whole(victim)
 	c.serves(victim, 7, want)
 	g := c.nodes[victim].groups.Get(1)
-	at, err := g.FSM.Find(7, 3)
-	if err != nil || !at.Found {
-		t.Fatal(at, err)
-	}
-	own, later := at.Run.Index, at.Run.Index+10
+	run, _ := c.locate(victim, 7, 3)
+	own, later := run.Index, run.Index+10
 	if err := g.Store.Group.Append([]journal.Record{{Index: own, Term: 1, Data: []byte("never committed")}}); err != nil {
 		t.Fatal(err)
 	}
@@ -368,18 +319,15 @@ func TestRecordsReclaimedByPeersAreNotLost(t *testing.T) {
 		c.whole(id)
 	}
 	g := c.nodes[victim].groups.Get(1)
-	at, err := g.FSM.Find(7, 3)
-	if err != nil || !at.Found {
-		t.Fatal(at, err)
-	}
-	g.Store.Group.Release([]uint64{at.Run.Index})
+	run, _ := c.locate(victim, 7, 3)
+	g.Store.Group.Release([]uint64{run.Index})
 	hang := c.nodes[victim].fs.HangIf(vfs.Kinds(vfs.OpWrite)) // it takes no entries
 	defer hang.Release()
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpDelete, Ledger: 7}), bookiepb.Code_OK, -1)
+	c.delete(7)
 	for _, id := range others {
 		c.eventually("it has given them up", func() bool {
 			err := c.nodes[id].reclaimer.runOnce(t.Context(), false)
-			_, held := c.nodes[id].groups.Get(1).Store.Group.HeldAt(at.Run.Index)
+			_, held := c.nodes[id].groups.Get(1).Store.Group.HeldAt(run.Index)
 			return err == nil && !held
 		})
 	}

@@ -21,7 +21,7 @@ func BenchmarkAppend(b *testing.B) {
 
 func benchAppend(b *testing.B, size, batch int) {
 	c := newClusterOn(b, 3, true, func(o *Options) { o.Raft, o.Journal = settings.RaftOptions{}, JournalOptions{} })
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
+	c.create(7)
 	s := c.openStream(b.Context(), c.leader(1), 1)
 	payloads := make([]string, batch)
 	for i := range payloads {

@@ -31,7 +31,7 @@ func TestServices(t *testing.T) {
 // delete.
 func testLedgerLife(t *testing.T, c *cluster) {
 	lead := c.leader(1)
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
+	c.create(7)
 
 	s := c.openStream(t.Context(), lead, 1)
 	var want []string
@@ -95,7 +95,7 @@ func testLedgerLife(t *testing.T, c *cluster) {
 	if !slices.Equal(got, want[149:151]) {
 		t.Fatalf("after the close: %q", got)
 	}
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpDelete, Ledger: 7}), bookiepb.Code_OK, -1)
+	c.delete(7)
 	_, res = c.read(c.leader(1), &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 0, Confirmed: 1})
 	c.want(res, bookiepb.Code_NO_LEDGER, -1)
 }
@@ -109,12 +109,7 @@ func command(b []byte) ledger.Command {
 // What stands at the edge: groups that are not here, followers, malformed requests, another cluster.
 func testRefusals(t *testing.T, c *cluster) {
 	lead := c.leader(1)
-	var follower string
-	for id := range c.nodes {
-		if id != lead {
-			follower = id
-		}
-	}
+	follower := except([]string{"a", "b", "c"}, lead)[0]
 	c.eventually("the follower knows the leader", func() bool {
 		return c.executeAt(follower, 1, ledger.Command{Op: ledger.OpCreate, Ledger: 1, Epoch: 1}).GetLeader() == c.nodes[lead].addr
 	})
@@ -165,7 +160,7 @@ func testRefusals(t *testing.T, c *cluster) {
 // A group's leader stops in the middle of appends. The same commands, sent again to the next leader, leave every entry
 // once and in place.
 func testLeaderStops(t *testing.T, c *cluster) {
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 103, Epoch: 1}), bookiepb.Code_OK, -1)
+	c.create(103)
 	old := c.leader(1)
 	const n = 120
 	answered := make(chan int64, 1)
@@ -216,8 +211,7 @@ func testLeaderStops(t *testing.T, c *cluster) {
 	if len(got) != n || acked >= n {
 		t.Fatalf("%d entries, acked up to %d", len(got), acked)
 	}
-	c.start(old, testkit.Listen(t, c.nodes[old].addr))
-	c.ready(old)
+	c.startReady(old)
 }
 
 // All bookies lose power at once: everything that was answered is there afterwards, the replicas agree.

@@ -1,12 +1,16 @@
 package bookie
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -17,7 +21,11 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	grpcmeta "google.golang.org/grpc/metadata"
 
+	"geminga/pkg/bookie/offline"
+	"geminga/pkg/bookie/raftnode"
+	"geminga/pkg/bookie/runindex"
 	"geminga/pkg/bookie/testkit"
+	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
 	"geminga/pkg/vfs"
 	"geminga/rpc/bookiepb"
@@ -54,6 +62,22 @@ type testBookie struct {
 	data string
 }
 
+func newTestBookie(id, addr string) *testBookie {
+	mem := vfs.NewMem()
+	return &testBookie{id: id, addr: addr, disk: mem, fs: vfs.NewInject(mem), data: "/data"}
+}
+
+// node is what a bookie runs of a group, or nil.
+func (b *testBookie) node(group ledger.GroupID) *raftnode.Node {
+	if g := b.meta(); g != nil && group == ledger.MetadataGroup {
+		return &g.Node
+	}
+	if g := b.groups.Get(group); g != nil {
+		return &g.Node
+	}
+	return nil
+}
+
 func newCluster(t testing.TB, n int, change func(*Options)) *cluster {
 	t.Helper()
 	return newClusterOn(t, n, false, change)
@@ -71,8 +95,7 @@ func newClusterOn(t testing.TB, n int, onDisk bool, change func(*Options)) *clus
 		id := string(rune('a' + i))
 		l := testkit.Listen(t, "127.0.0.1:0")
 		listeners[id] = l
-		mem := vfs.NewMem()
-		b := &testBookie{id: id, addr: l.Addr().String(), disk: mem, fs: vfs.NewInject(mem), data: "/data"}
+		b := newTestBookie(id, l.Addr().String())
 		if onDisk {
 			b.fs, b.data = vfs.NewInject(vfs.Disk{}), filepath.Join(c.dir, "data-"+id)
 		}
@@ -96,8 +119,7 @@ func newClusterOn(t testing.TB, n int, onDisk bool, change func(*Options)) *clus
 func (c *cluster) join(id string) {
 	c.t.Helper()
 	l := testkit.Listen(c.t, "127.0.0.1:0")
-	mem := vfs.NewMem()
-	b := &testBookie{id: id, addr: l.Addr().String(), disk: mem, fs: vfs.NewInject(mem), data: "/data"}
+	b := newTestBookie(id, l.Addr().String())
 	c.nodes[id] = b
 	c.init(b)
 	c.start(id, l)
@@ -159,12 +181,55 @@ type subtest struct {
 	run  func(*testing.T, *cluster)
 }
 
+func (c *cluster) startReady(id string) {
+	c.t.Helper()
+	c.start(id, nil)
+	c.ready(id)
+}
+
+// configure changes the options of the bookies that start from now on.
+func (c *cluster) configure(change func(*Options)) {
+	before := c.change
+	c.change = func(o *Options) {
+		before(o)
+		change(o)
+	}
+}
+
+// failure waits until a bookie says that its process must end.
+func (c *cluster) failure(id string) (err error) {
+	c.t.Helper()
+	select {
+	case err = <-c.nodes[id].Failed():
+	case <-time.After(testkit.Patience):
+		c.t.Fatalf("bookie %s has not failed", id)
+	}
+	return err
+}
+
+// locate returns where an entry of group 1 lies in a bookie's log and journal.
+func (c *cluster) locate(id string, l ledger.ID, entry ledger.EntryID) (runindex.Run, journal.Place) {
+	c.t.Helper()
+	g := c.nodes[id].groups.Get(1)
+	at, err := g.FSM.Find(l, entry)
+	if err != nil || !at.Found {
+		c.t.Fatal(at, err)
+	}
+	place, _ := g.Store.Group.HeldAt(at.Run.Index)
+	return at.Run, place
+}
+
+// overwrite damages a segment of a bookie's journal.
+func (c *cluster) overwrite(id string, segment uint64, at int64) {
+	c.t.Helper()
+	testkit.Overwrite(c.t, c.nodes[id].disk, filepath.Join(c.nodes[id].data, offline.SegmentFile(segment)), at)
+}
+
 // forgetful starts a bookie again: it has nothing in memory.
 func (c *cluster) forgetful(id string) *testBookie {
 	c.t.Helper()
 	c.stop(id)
-	c.start(id, nil)
-	c.ready(id)
+	c.startReady(id)
 	return c.nodes[id]
 }
 
@@ -248,14 +313,10 @@ func (c *cluster) leader(group ledger.GroupID, not ...string) string {
 	var found string
 	c.eventually(fmt.Sprintf("group %d has a leader", group), func() bool {
 		for id, b := range c.nodes {
-			if b.Bookie == nil || containsString(not, id) {
+			if b.Bookie == nil || slices.Contains(not, id) {
 				continue
 			}
-			if group == ledger.MetadataGroup && b.meta() != nil && b.meta().IsReady() {
-				found = id
-				return true
-			}
-			if g := b.groups.Get(group); group != 0 && g != nil && g.IsReady() {
+			if n := b.node(group); n != nil && n.IsReady() {
 				found = id
 				return true
 			}
@@ -263,15 +324,6 @@ func (c *cluster) leader(group ledger.GroupID, not ...string) string {
 		return false
 	})
 	return found
-}
-
-func containsString(list []string, s string) bool {
-	for _, x := range list {
-		if x == s {
-			return true
-		}
-	}
-	return false
 }
 
 func (c *cluster) eventually(what string, cond func() bool) {
@@ -328,37 +380,41 @@ func (c *cluster) read(id string, req *bookiepb.ReadRequest) ([]string, *bookiep
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 	defer cancel()
-	if req.MaxEntries == 0 {
-		req.MaxEntries = 1 << 20
-	}
-	if req.MaxBytes == 0 {
-		req.MaxBytes = 1 << 30
-	}
-	s, err := c.bookie(id).Read(ctx, req)
+	out, res, err := readEntries(ctx, c.t, c.bookie(id), req)
 	if err != nil {
-		c.t.Fatal(err)
+		c.t.Fatalf("read of %v from %s: %v", req, id, err)
 	}
-	var out []string
-	next := req.First
+	return out, res
+}
+
+// readEntries fails the test if the answer is malformed, and only returns the error of a broken connection.
+func readEntries(ctx context.Context, t testing.TB, c bookiepb.BookieClient, req *bookiepb.ReadRequest) (out []string, _ *bookiepb.Result, _ error) {
+	req.MaxEntries, req.MaxBytes = cmp.Or(req.MaxEntries, 1<<20), cmp.Or(req.MaxBytes, 1<<30)
+	s, err := c.Read(ctx, req)
+	if err != nil {
+		return nil, nil, err
+	}
 	for {
 		m, err := s.Recv()
+		if errors.Is(err, io.EOF) {
+			t.Errorf("read of %v ended without a result", req)
+		}
 		if err != nil {
-			c.t.Fatalf("read of %v from %s: %v", req, id, err)
+			return out, nil, err
 		}
-		if m.Count > 0 && m.First != next {
-			c.t.Fatalf("read of %v: chunk starts at %d, want %d", req, m.First, next)
+		if next := req.First + int64(len(out)); m.Count > 0 && m.First != next {
+			t.Errorf("read of %v: chunk starts at %d, want %d", req, m.First, next)
 		}
-		next += int64(m.Count)
-		body := m.Entries
-		for range m.Count {
+		for body, i := m.Entries, uint32(0); i < m.Count; i++ {
 			var p []byte
 			if p, body, err = ledger.NextEntry(body); err != nil {
-				c.t.Fatal(err)
+				t.Errorf("read of %v: %v", req, err)
+				return out, nil, err
 			}
 			out = append(out, string(p))
 		}
 		if m.Result != nil {
-			return out, m.Result
+			return out, m.Result, nil
 		}
 	}
 }

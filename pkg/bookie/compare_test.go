@@ -3,9 +3,7 @@ package bookie
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -16,7 +14,6 @@ import (
 	"geminga/pkg/bookie/fault"
 	"geminga/pkg/bookie/runindex"
 	"geminga/pkg/bookie/testkit"
-	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
 	"geminga/rpc/bookiepb"
 )
@@ -107,7 +104,7 @@ func TestDifferentStateIsRepaired(t *testing.T) {
 			c.serves(victim, 7, append(want, c.write(7, 20, 3)...))
 			differences := int64(0)
 			for _, r := range readers {
-				differences += counted(t, r, "geminga.bookie.compare.differences")
+				differences += counted(t, r, "geminga.bookie.compare.differences", "")
 			}
 			if differences == 0 {
 				t.Error("nothing was counted")
@@ -129,11 +126,7 @@ func TestWronglyPrunedEntriesAreFetched(t *testing.T) {
 	}
 	victim, _ := c.follower()
 	for i := range ledger.EntryID(60) {
-		var proposal []byte
-		for id := range want {
-			want[id] = append(want[id], fmt.Sprintf("ledger %d, entry %d: %01000d", id, i, i))
-			proposal = append(proposal, testkit.Append(id, 1, i, want[id][i])...)
-		}
+		proposal := interleave(want, i)
 		if err := c.nodes[c.leader(1)].groups.Get(1).Raft.Apply(proposal, testkit.Patience).Error(); err != nil {
 			t.Fatal(err)
 		}
@@ -186,10 +179,10 @@ func TestCompareWhileWriting(t *testing.T) {
 	for next := ledger.EntryID(0); ctx.Err() == nil; next++ {
 		c.write(7, next, 1)
 	}
-	if n := counted(t, reader, "geminga.bookie.compare.rounds"); n != 3 {
+	if n := counted(t, reader, "geminga.bookie.compare.rounds", ""); n != 3 {
 		t.Errorf("compared %d times", n)
 	}
-	if n := counted(t, reader, "geminga.bookie.compare.differences"); n != 0 {
+	if n := counted(t, reader, "geminga.bookie.compare.differences", ""); n != 0 {
 		t.Errorf("%d differences", n)
 	}
 }
@@ -225,30 +218,9 @@ func TestWrongEntriesAreReplaced(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) {
 		o.TrailingLogBytes, o.RecentBytes, o.ScrubBytesPerSecond = -1, 1, 1<<40
 	})
-	c.create(7)
-	want := c.write(7, 0, 20)
-	victim, _ := c.follower()
-	c.serves(victim, 7, want)
-	c.compact(victim)
+	victim, want := c.compactedFollower(20)
 	g := c.nodes[victim].groups.Get(1)
-	at, err := g.FSM.Find(7, 5)
-	if err != nil || !at.Found {
-		t.Fatal(at, err)
-	}
-	r := at.Run
-	other := []byte(want[5])
-	slices.Reverse(other)
-	body := ledger.AppendEntry(nil, other)
-	if len(body) != int(r.Length) {
-		t.Fatal(len(body), r.Length)
-	}
-	err = g.Store.Group.Keep([]journal.Kept{{Index: r.Index, Term: 1, Pieces: []journal.Piece{r.Piece()}, Data: body}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got, _ := c.read(victim, &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 5, Confirmed: 5}); got[0] != string(other) {
-		t.Fatal("the entry is not spoilt")
-	}
+	c.other(victim, 7, 5, want[5])
 	if wrong := g.Backfiller.Verifier.VerifyAll(t.Context(), 1<<40); wrong != 1 {
 		t.Fatalf("%d ledgers are wrong", wrong)
 	}

@@ -5,19 +5,15 @@ import (
 	"encoding/binary"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"geminga/pkg/bookie/groupstate"
-	"geminga/pkg/bookie/mend"
 	"geminga/pkg/bookie/raftnode"
 	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
-	"geminga/pkg/metadata"
 )
 
 // edit changes what a stopped bookie has of group 1.
@@ -60,9 +56,11 @@ func (c *cluster) strays(g *journal.Group, n int, data func(i ledger.EntryID) []
 	return term
 }
 
-// shortLogs are the options of bookies that keep no log behind a snapshot, nor entries in memory.
+// noTrailingLog keeps no log behind a snapshot, nor entries in memory.
+func noTrailingLog(o *Options) { o.TrailingLogBytes, o.RecentBytes = -1, 1 }
+
 func shortLogs(o *Options) {
-	o.TrailingLogBytes, o.RecentBytes = -1, 1
+	noTrailingLog(o)
 	patientElections(o)
 }
 
@@ -85,10 +83,7 @@ func TestDivergedReplicaStartsAgain(t *testing.T) {
 		c.start(id, nil)
 	}
 	want = append(want, c.write(7, 10, 20)...)
-	for _, id := range others {
-		c.serves(id, 7, want)
-		c.compact(id)
-	}
+	c.replicated(others, 7, want)
 	c.start(away, nil)
 	c.serves(away, 7, want)
 	c.whole(away)
@@ -140,18 +135,7 @@ func testDivergedReplica(t *testing.T, forgotten bool) {
 			}
 		}
 	})
-	b := c.nodes[away]
-	snaps, err := groupstate.OpenSnapshotStore(b.disk, groupstate.SnapshotDir(b.data, 1), testkit.Logger(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for other := range c.nodes {
-		if other != away && other != lead {
-			if _, err := (&mend.Rebuild{Links: c.nodes[other].links, Info: metadata.GroupInfo{ID: 1}}).FetchSnapshot(t.Context(), lead, own[len(own)-1].Index, snaps); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
+	c.fetchSnapshot(away, lead, own[len(own)-1].Index)
 	if forgotten {
 		c.edit(away, func(g *journal.Group) {
 			if err := g.Reset(g.LastIndex()); err != nil {
@@ -159,7 +143,7 @@ func testDivergedReplica(t *testing.T, forgotten bool) {
 			}
 		})
 	} else {
-		damage(t, b.disk, "ledger 8, entry 0: ")
+		damage(t, c.nodes[away].disk, "ledger 8, entry 0: ")
 	}
 	c.start(away, nil)
 	c.serves(away, 7, want)
@@ -188,14 +172,7 @@ func TestRepairOfADivergedReplicaIsCutShort(t *testing.T) {
 			return true
 		})
 	})
-	b := c.nodes[away]
-	f, err := b.disk.Open(filepath.Join(b.data, "journal", journal.SegmentName(damaged.Place.Segment)))
-	if err == nil {
-		_, err = f.WriteAt([]byte("rotten"), damaged.Place.DataOffset()+100)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	c.overwrite(away, damaged.Place.Segment, damaged.Place.DataOffset()+100)
 	for _, id := range others {
 		c.edit(id, func(g *journal.Group) { c.setTerm(g, term+5) })
 		c.start(id, nil)
@@ -203,15 +180,7 @@ func TestRepairOfADivergedReplicaIsCutShort(t *testing.T) {
 	want = append(want, c.write(7, 10, 10)...)
 	c.create(8)
 	c.write(8, 0, 20) // so that a snapshot has more than there was here
-	snaps, err := groupstate.OpenSnapshotStore(b.disk, groupstate.SnapshotDir(b.data, 1), testkit.Logger(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	leader := c.leader(1)
-	follower := others[(slices.Index(others, leader)+1)%2]
-	if _, err := (&mend.Rebuild{Links: c.nodes[follower].links, Info: metadata.GroupInfo{ID: 1}}).FetchSnapshot(t.Context(), leader, last, snaps); err != nil {
-		t.Fatal(err)
-	}
+	c.fetchSnapshot(away, c.leader(1), last)
 	c.start(away, nil)
 	c.serves(away, 7, want)
 	c.whole(away)

@@ -11,7 +11,6 @@ import (
 	"geminga/pkg/bookierpc"
 	"geminga/pkg/ledger"
 	"geminga/pkg/metadata"
-	"geminga/pkg/vfs"
 )
 
 // A later bookie is prepared under the cluster's id as the only one of its --members, and founds metadata of its own. Both sides say so
@@ -20,8 +19,7 @@ func TestTwoClustersOfOneID(t *testing.T) {
 	var log lockedBuffer
 	c := newCluster(t, 1, func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 	members, l := c.members, testkit.Listen(t, "127.0.0.1:0")
-	mem := vfs.NewMem()
-	b := &testBookie{id: "b", addr: l.Addr().String(), disk: mem, fs: vfs.NewInject(mem), data: "/data"}
+	b := newTestBookie("b", l.Addr().String())
 	c.nodes["b"], c.members = b, []Member{{ID: "b", Address: b.addr}}
 	c.init(b)
 	c.start("b", l)
@@ -58,12 +56,10 @@ func TestWipedBookieFoundsMetadata(t *testing.T) {
 	defer client.Shutdown()
 	c.eventually("a broker knows c", func() bool { return client.Status(t.Context())[victim.addr] != nil })
 	c.stop("c")
-	mem := vfs.NewMem()
-	again := &testBookie{id: "c", addr: victim.addr, disk: mem, fs: vfs.NewInject(mem), data: "/data"}
+	again := newTestBookie("c", victim.addr)
 	c.nodes["c"], c.dir, c.members = again, filepath.Join(c.dir, "again"), []Member{{ID: "c", Address: victim.addr}}
 	c.init(again)
-	c.start("c", testkit.Listen(t, victim.addr))
-	c.ready("c")
+	c.startReady("c")
 	for range 10 { // the first may find no connection
 		if client.Status(t.Context())[victim.addr] != nil {
 			t.Fatal("a broker hears another c than the one that is registered")

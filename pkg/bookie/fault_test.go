@@ -30,19 +30,14 @@ import (
 func TestHungDiskOfTheLeader(t *testing.T) {
 	// The deadline is also that of everybody else, on a machine that may be busy.
 	c := newCluster(t, 3, func(o *Options) { o.Journal.WriteTimeout = 3 * time.Second })
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
+	c.create(7)
 	old := c.leader(1)
 	hang := c.nodes[old].fs.HangIf(vfs.Kinds(vfs.OpSync))
 	defer hang.Release()
 	res := make(chan *bookiepb.Result, 1)
 	go func() { res <- c.executeAt(old, 1, command(testkit.Append(7, 1, 0, "x"))) }()
-	select {
-	case err := <-c.nodes[old].Failed():
-		if !errors.Is(err, fault.ErrStore) || !errors.Is(err, journal.ErrPoisoned) {
-			t.Errorf("failed with %v", err)
-		}
-	case <-time.After(testkit.Patience):
-		t.Fatal("the bookie does not notice that its disk hangs")
+	if err := c.failure(old); !errors.Is(err, fault.ErrStore) || !errors.Is(err, journal.ErrPoisoned) {
+		t.Errorf("failed with %v", err)
 	}
 	if r := <-res; r.Code != bookiepb.Code_UNKNOWN {
 		t.Errorf("the append on the hung disk: %v", r)
@@ -71,7 +66,7 @@ func TestRestarts(t *testing.T) {
 // A follower's disk stands still for a while, shorter than the deadline: the group goes on without it, and it catches
 // up by itself.
 func testFrozenFollower(t *testing.T, c *cluster) {
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 101, Epoch: 1}), bookiepb.Code_OK, -1)
+	c.create(101)
 	lead := c.leader(1)
 	follower := map[string]string{"a": "b", "b": "c", "c": "a"}[lead]
 	hang := c.nodes[follower].fs.HangIf(vfs.Kinds(vfs.OpSync))
@@ -92,7 +87,7 @@ func testFrozenFollower(t *testing.T, c *cluster) {
 
 // A follower is away while large entries queue up for it. What it gets when it is back fits into messages.
 func testLaggingFollower(t *testing.T, c *cluster) {
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 102, Epoch: 1}), bookiepb.Code_OK, -1)
+	c.create(102)
 	lead := c.leader(1)
 	follower := map[string]string{"a": "b", "b": "c", "c": "a"}[lead]
 	c.stop(follower)
@@ -112,7 +107,7 @@ func testLaggingFollower(t *testing.T, c *cluster) {
 // the damaged bookie starts again, the replica stops or serves, but the bookie runs.
 func TestUnreadableIsNotAbsent(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) { o.Journal.SegmentSize = 64 << 10 })
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
+	c.create(7)
 	const n = 40
 	marker := "the quick brown fox"
 	for i := range n {
@@ -145,10 +140,8 @@ func TestUnreadableIsNotAbsent(t *testing.T) {
 	if g := c.nodes[victim].groups.Get(1); g.Store.Group.FirstIndex() == 1 {
 		t.Error("the damaged log is still there")
 	}
-	select {
-	case err := <-c.nodes[victim].Failed():
+	if err := c.nodes[victim].health.Err(); err != nil {
 		t.Fatalf("one damaged replica took the bookie down: %v", err)
-	default:
 	}
 	got, res := c.read(c.leader(1), &bookiepb.ReadRequest{Group: 1, Ledger: 7, First: 0, Confirmed: n - 1})
 	if len(got) != n || res.Code != bookiepb.Code_OK {
@@ -159,7 +152,7 @@ func TestUnreadableIsNotAbsent(t *testing.T) {
 // Damage that appears under a running replica.
 func TestUnreadableWhileRunning(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.Journal.SegmentSize = 64 << 10 })
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
+	c.create(7)
 	g := c.nodes["a"].groups.Get(1)
 	c.want(c.execute(1, command(testkit.Append(7, 1, 0, "good", "spoilt", "good"))), bookiepb.Code_OK, 2)
 	// As if the record came back from the disk with other bytes: the index points at what does not check.
@@ -234,18 +227,13 @@ func TestWipedBookieIsRefused(t *testing.T) {
 	if victim.Bookie, err = Open(context.Background(), o); err != nil {
 		t.Fatal(err)
 	}
-	select {
-	case err := <-victim.Failed():
-		if !errors.Is(err, fault.ErrIdentity) || !strings.Contains(err.Error(), "new id") {
-			t.Errorf("failed with %v", err)
-		}
-	case <-time.After(testkit.Patience):
-		t.Fatal("a wiped bookie runs under its old id")
+	if err := c.failure("c"); !errors.Is(err, fault.ErrIdentity) || !strings.Contains(err.Error(), "new id") {
+		t.Errorf("failed with %v", err)
 	}
 	if victim.meta().Raft.LastIndex() > 1 {
 		t.Errorf("the metadata leader sent entries to a wiped member")
 	}
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
+	c.create(7)
 }
 
 // A wiped bookie that is started again and again answers for a moment each time, before it has learnt that its id is taken. That is no
@@ -315,14 +303,14 @@ func TestStrangersAreRefused(t *testing.T) {
 func TestReadOnlyWhenNearlyFull(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.MinFreeSpace = 8 << 20; o.Journal.SegmentSize = 1 << 20 })
 	b := c.nodes["a"]
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
+	c.create(7)
 	b.disk.SetCapacity(7 << 20)
 	b.disks.check()
 	c.want(c.execute(1, command(testkit.Append(7, 1, 0, "x"))), bookiepb.Code_READ_ONLY, -1)
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpClose, Ledger: 7, Epoch: 1, Last: -1}), bookiepb.Code_OK, -1)
 	b.disk.SetCapacity(100 << 20)
 	b.disks.check()
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 8, Epoch: 1}), bookiepb.Code_OK, -1)
+	c.create(8)
 }
 
 // A bookie gets a replica of a new group when its disk is full to the last byte. It serves on, and opens the replica when there is
@@ -333,10 +321,8 @@ func TestFullDiskPostponesAReplica(t *testing.T) {
 	b := c.nodes["a"]
 	b.fs.FailIf(vfs.Kinds(vfs.OpWrite), vfs.ErrNoSpace)
 	b.groups.Ensure(metadata.GroupInfo{ID: 9, Replicas: []string{"a"}})
-	select {
-	case err := <-b.Failed():
+	if err := b.health.Err(); err != nil {
 		t.Fatalf("the whole bookie failed: %v", err)
-	default:
 	}
 	c.holds("a", 1, 7, 1)
 	b.fs.Heal()
@@ -362,7 +348,7 @@ func TestReadOnlyWhenTheJournalsDiskIsNearlyFull(t *testing.T) {
 	disk := &fullJournalDisk{dir: "/data/journal"}
 	c := newCluster(t, 1, func(o *Options) { disk.FS, o.FS, o.MinFreeSpace = o.FS, disk, 8<<20 })
 	b := c.nodes["a"]
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
+	c.create(7)
 	disk.full.Store(true)
 	b.disks.check()
 	c.want(c.execute(1, command(testkit.Append(7, 1, 0, "x"))), bookiepb.Code_READ_ONLY, -1)
@@ -377,13 +363,8 @@ func TestGroupStalledReportsFailure(t *testing.T) {
 	_, _, thaw := g.FSM.Freeze() // the machine stands still
 	defer thaw()
 	go c.executeAt("a", 1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1})
-	select {
-	case err := <-c.nodes["a"].Failed():
-		if !errors.Is(err, fault.ErrStalled) {
-			t.Errorf("failed with %v", err)
-		}
-	case <-time.After(testkit.Patience):
-		t.Fatal("the watchdog does not see it")
+	if err := c.failure("a"); !errors.Is(err, fault.ErrStalled) {
+		t.Errorf("failed with %v", err)
 	}
 }
 
@@ -395,11 +376,7 @@ func TestHungDiskDoesNotKeepTheProcess(t *testing.T) {
 	hang := b.fs.HangIf(func(vfs.Op) bool { return true })
 	defer hang.Release()
 	go func() { c.executeAt("a", 1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}) }()
-	select {
-	case <-b.Failed():
-	case <-time.After(testkit.Patience):
-		t.Fatal("the bookie does not notice that its disk hangs")
-	}
+	_ = c.failure("a")
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	closed := make(chan error, 1)
@@ -429,12 +406,7 @@ func TestHungReserve(t *testing.T) {
 	<-hang.Reached()
 	b.fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".seg") }, nil)
 	go func() { _ = b.journal.Group(1).SetStable([]byte("any"), nil) }()
-	select {
-	case err := <-b.Failed():
-		if !errors.Is(err, journal.ErrPoisoned) {
-			t.Error(err)
-		}
-	case <-time.After(testkit.Patience):
-		t.Error("nobody says that the journal has failed")
+	if err := c.failure("a"); !errors.Is(err, journal.ErrPoisoned) {
+		t.Error(err)
 	}
 }

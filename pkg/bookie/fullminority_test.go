@@ -74,7 +74,7 @@ func TestFullMinorityStartsAgain(t *testing.T) {
 	c.stop(small)
 	c.start(small, nil)
 	for id := ledger.ID(10); id <= last; id++ {
-		c.want(c.execute(1, ledger.Command{Op: ledger.OpDelete, Ledger: id}), bookiepb.Code_OK, -1)
+		c.delete(id)
 	}
 	c.fill(1, 99, 3)
 	c.holds(small, 1, 99, 3)
@@ -97,7 +97,7 @@ func TestIdleLogMakesWayForAFullFollower(t *testing.T) {
 		t.Fatal("there was no reserve")
 	}
 	c.want(c.execute(1, command(testkit.Append(7, 1, 1, "1"))), bookiepb.Code_OK, 1)
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpDelete, Ledger: 8}), bookiepb.Code_OK, -1)
+	c.delete(8)
 	c.eventually("the full follower knows that the ledger is gone", func() bool {
 		_, there := x.groups.Get(1).FSM.State(8)
 		return !there

@@ -1,7 +1,6 @@
 package bookie
 
 import (
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -10,9 +9,7 @@ import (
 	"time"
 
 	"geminga/pkg/bookie/placement"
-	"geminga/pkg/bookie/raftnode"
 	"geminga/pkg/bubble"
-	"geminga/pkg/ledger"
 	"geminga/pkg/metadata"
 )
 
@@ -29,11 +26,7 @@ func TestGrowthAmidLosses(t *testing.T) {
 
 func growAmidLosses(t *testing.T, rng *rand.Rand) {
 	s := prepareSim(t, rng, 5, 1)
-	change := s.change
-	s.change = func(o *Options) {
-		change(o)
-		o.ReplaceAfter, o.Rack = 6*time.Second, []string{"x", "y", "z", ""}[rng.IntN(4)]
-	}
+	s.configure(func(o *Options) { o.ReplaceAfter, o.Rack = 6*time.Second, []string{"x", "y", "z", ""}[rng.IntN(4)] })
 	s.grows(rng, func() {
 		time.Sleep(5 * time.Second)
 		g := &growth{sim: s, away: map[string]bool{"b": true, "c": true, "d": true, "e": true}, leaving: map[string]bool{}}
@@ -99,13 +92,7 @@ func (g *growth) event() {
 
 // order has a bookie decommissioned, or takes that back.
 func (g *growth) order(id string, leave bool) {
-	value, err := json.Marshal(metadata.BookieMode{Decommission: leave})
-	if err == nil {
-		err = g.nodes["a"].client.Commit(g.t.Context(), metadata.Txn{}.Then(metadata.Put(metadata.BookieModeKey(id), value)))
-	}
-	if err != nil {
-		g.t.Fatal(err)
-	}
+	g.put("a", metadata.BookieModeKey(id), metadata.BookieMode{Decommission: leave})
 	g.leaving[id] = leave
 }
 
@@ -124,7 +111,7 @@ func (s *sim) placed() string {
 	for _, info := range all {
 		for _, id := range info.Replicas {
 			var votes []string
-			if n := s.replica(id, info.ID); n != nil {
+			if n := s.nodes[id].node(info.ID); n != nil {
 				votes = n.Voters()
 			}
 			if info.Changing() || len(info.Replicas) != 3 || !slices.Equal(sorted(votes), sorted(info.Replicas)) {
@@ -133,16 +120,4 @@ func (s *sim) placed() string {
 		}
 	}
 	return out.String()
-}
-
-// replica is what a bookie runs of a group, or nil.
-func (s *sim) replica(id string, group ledger.GroupID) *raftnode.Node {
-	if group == ledger.MetadataGroup {
-		if g := s.nodes[id].meta(); g != nil {
-			return &g.Node
-		}
-	} else if g := s.nodes[id].groups.Get(group); g != nil {
-		return &g.Node
-	}
-	return nil
 }

@@ -23,8 +23,7 @@ func crampedSim(t *testing.T, entries int) *sim {
 	s.begin("a")
 	s.ready("a")
 	s.soon("a leads", func() string { return "" }, func() bool { return s.nodes["a"].groups.Get(1).IsReady() })
-	create := ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}
-	s.propose("a", create.AppendTo(nil))
+	s.propose("a", createLedger7())
 	for i := range entries {
 		s.propose("a", testkit.Append(7, 1, ledger.EntryID(i), strings.Repeat("x", 8<<20/entries)))
 	}
@@ -34,6 +33,10 @@ func crampedSim(t *testing.T, entries int) *sim {
 	}
 	time.Sleep(time.Minute)
 	return s
+}
+
+func createLedger7() []byte {
+	return (&ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}).AppendTo(nil)
 }
 
 // propose gives a command to the leader of group 1.
@@ -169,7 +172,7 @@ func TestGrownGroupHasANormalLease(t *testing.T) {
 // The disk of the only replica has lost an entry. The group gets more replicas all the same, with everything else: that disk may
 // lose more.
 func TestGroupWithALostEntryGrows(t *testing.T) {
-	c := newCluster(t, 1, func(o *Options) { o.TrailingLogBytes, o.RecentBytes = -1, 1 })
+	c := newCluster(t, 1, noTrailingLog)
 	c.create(7)
 	c.create(8)
 	want, other := c.write(7, 0, 20), c.write(8, 0, 20)

@@ -14,7 +14,6 @@ import (
 	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
 	"geminga/pkg/vfs"
-	"geminga/rpc/bookiepb"
 )
 
 // journalFiles lists the journal of a bookie.
@@ -33,13 +32,7 @@ func (c *cluster) tearEnd(id string) {
 	c.t.Helper()
 	b := c.nodes[id]
 	dir, names := c.journalFiles(id)
-	for _, name := range names {
-		if strings.HasSuffix(name, ".sum") {
-			if err := b.disk.Remove(filepath.Join(dir, name)); err != nil {
-				c.t.Fatal(err)
-			}
-		}
-	}
+	c.removeFiles(id, dir, ".sum")
 	used := func(name string) int64 {
 		f, err := b.disk.Open(filepath.Join(dir, name))
 		if err != nil {
@@ -69,8 +62,7 @@ func TestUnreadableEndOfTheJournal(t *testing.T) {
 	if _, err := Open(t.Context(), c.options(c.nodes[victim], nil)); !errors.Is(err, vfs.ErrUnreadable) {
 		t.Fatalf("started though it may be needed: %v", err)
 	}
-	c.start(others[0], nil)
-	c.ready(others[0])
+	c.startReady(others[0])
 	c.eventually("it starts", func() bool { // whoever leads when it asks may not be ready yet
 		b, err := Open(context.Background(), c.options(c.nodes[victim], nil))
 		c.nodes[victim].Bookie = b
@@ -88,24 +80,14 @@ func TestUnreadableEndOfTheJournal(t *testing.T) {
 func TestLostJournalIsNotBegunAgain(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	b := c.nodes["a"]
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
-	c.stop("a")
-	c.start("a", testkit.Listen(t, b.addr)) // with the journal it starts again
-	c.ready("a")
+	c.create(7)
+	c.forgetful("a") // with the journal it starts again
 	c.stop("a")
 
-	names, err := b.disk.List("/data/journal")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range names {
-		if err := b.disk.Remove("/data/journal/" + name); err != nil {
-			t.Fatal(err)
-		}
-	}
+	c.removeFiles("a", "/data/journal", "")
 	for range 2 { // the refusal leaves nothing behind that would pass for a journal
 		l := testkit.Listen(t, b.addr)
-		_, err = Open(context.Background(), c.options(b, l))
+		_, err := Open(context.Background(), c.options(b, l))
 		if !errors.Is(err, fault.ErrDamaged) || !strings.Contains(err.Error(), "new id") {
 			t.Errorf("without its journal: %v", err)
 		}
@@ -150,4 +132,19 @@ func TestGroupsAreCreatedAfterDamage(t *testing.T) {
 	}
 	c.join("d")
 	c.leader(4)
+}
+
+// removeFiles removes the files of a directory that end with a suffix.
+func (c *cluster) removeFiles(id, dir, suffix string) {
+	c.t.Helper()
+	disk := c.nodes[id].disk
+	names, err := disk.List(dir)
+	for _, name := range names {
+		if strings.HasSuffix(name, suffix) {
+			err = errors.Join(err, disk.Remove(filepath.Join(dir, name)))
+		}
+	}
+	if err != nil {
+		c.t.Fatal(err)
+	}
 }

@@ -56,18 +56,13 @@ func TestSlowInstallUnderLoad(t *testing.T) {
 			next++
 			time.Sleep(50 * time.Millisecond)
 		}
-		create := ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}
-		propose(create.AppendTo(nil))
+		propose(createLedger7())
 		away := lead.Info().Replicas[1]
 		s.end(away)
 		for lead.Store.Group.FirstIndex() < 10 {
 			write()
 		}
-		change := s.change
-		s.change = func(o *Options) {
-			change(o)
-			o.FS = slowSnapshotFS{o.FS}
-		}
+		s.configure(func(o *Options) { o.FS = slowSnapshotFS{o.FS} })
 		s.begin(away)
 		behind := func() bool {
 			follower := s.nodes[away].groups.Get(1)
@@ -99,8 +94,7 @@ func TestLeaderWithALateSnapshot(t *testing.T) {
 		}
 		nothing := func() string { return "" }
 		s.soon("the preferred replica leads", nothing, func() bool { return at(late).IsReady() })
-		create := ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}
-		s.propose(late, create.AppendTo(nil))
+		s.propose(late, createLedger7())
 		s.propose(late, testkit.Append(7, 1, 0, "entry"))
 		hang := s.nodes[late].fs.HangIf(func(op vfs.Op) bool {
 			return op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, groupstate.LayerSuffix)

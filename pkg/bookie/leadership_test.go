@@ -74,7 +74,7 @@ func TestFailedHandoverResumesProposals(t *testing.T) {
 			c.want(c.execute(1, command(testkit.Append(7, 1, 2, "2"))), bookiepb.Code_OK, 2)
 		}
 	}
-	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(well), Addr: []byte(well)}
+	header := testkit.Header(well)
 	term := g.Raft.CurrentTerm()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
@@ -102,7 +102,7 @@ func TestStaleAnswerDoesNotConfirmALeader(t *testing.T) {
 		s := newSim(t, rand.New(rand.NewPCG(1, 1)), 3)
 		defer s.stopAll()
 		old := s.leader(1)
-		others := slices.DeleteFunc(slices.Clone(s.ids), func(id string) bool { return id == old })
+		others := except(s.ids, old)
 		next, voter := others[0], others[1]
 		for _, id := range others {
 			s.net.SetCut(id, old, true)
@@ -112,8 +112,7 @@ func TestStaleAnswerDoesNotConfirmALeader(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.eventually("another one leads", s.nodes[next].groups.Get(1).IsReady)
-		create := ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}
-		s.propose(next, create.AppendTo(nil))
+		s.propose(next, createLedger7())
 		done := make(chan error, 1)
 		g := s.nodes[old].groups.Get(1)
 		if !g.IsReady() {
@@ -140,7 +139,7 @@ func TestVerifyDoesNotSpinOnNonVoters(t *testing.T) {
 		s := newSim(t, rand.New(rand.NewPCG(1, 1)), 3)
 		defer s.stopAll()
 		lead := s.leader(1)
-		others := slices.DeleteFunc(slices.Clone(s.ids), func(id string) bool { return id == lead })
+		others := except(s.ids, lead)
 		g := s.nodes[lead].groups.Get(1)
 		if err := g.Raft.DemoteVoter(raft.ServerID(others[0]), 0, time.Second).Error(); err != nil {
 			t.Fatal(err)

@@ -40,7 +40,7 @@ func (c *cluster) forgotten(id string) {
 // A replica is removed while it is repaired with a snapshot of its leader, which takes long. The repair ends before the
 // replica is forgotten: it leaves nothing behind, and opens nothing.
 func TestRemovedWhileItIsRepaired(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) { o.TrailingLogBytes, o.RecentBytes = -1, 1 })
+	c := newCluster(t, 3, noTrailingLog)
 	c.create(7)
 	want := c.write(7, 0, 5)
 	victim, _ := c.follower()
@@ -48,9 +48,7 @@ func TestRemovedWhileItIsRepaired(t *testing.T) {
 	lead := c.leader(1)
 	gs := c.nodes[victim].groups
 	gs.Confirm = func(ledger.GroupID) error { return nil }
-	slow := c.nodes[lead].fs.HangIf(func(op vfs.Op) bool {
-		return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, groupstate.TempSuffix)
-	})
+	slow := c.nodes[lead].fs.HangIf(createsSnapshot)
 	defer slow.Release()
 	old := gs.Get(1)
 	gs.Failed(1, fault.ErrStateDiffers)
@@ -72,11 +70,7 @@ func TestRemovedWhileItIsRepaired(t *testing.T) {
 func departing(t *testing.T) (c *cluster, victim string) {
 	t.Helper()
 	c = newCluster(t, 3, func(o *Options) { o.TrailingLogBytes, o.RecentBytes, o.ScrubBytesPerSecond = -1, 1, -1 })
-	c.create(7)
-	want := c.write(7, 0, 5)
-	victim, _ = c.follower()
-	c.serves(victim, 7, want)
-	c.compact(victim)
+	victim, _ = c.compactedFollower(5)
 	c.whole(victim)
 	c.nodes[victim].groups.Confirm = func(ledger.GroupID) error { return nil }
 	return c, victim
@@ -146,12 +140,9 @@ func (c *cluster) placedAgain(victim string, id ledger.GroupID) (answer func()) 
 		}
 		return err
 	}
-	move := func(out, in string) {
-		c.replaced(id, out, in)
-	}
-	move(victim, "d")
+	c.replaced(id, victim, "d")
 	<-asked
-	move("d", victim)
+	c.replaced(id, "d", victim)
 	c.eventually("others count on it again", func() bool { return len(c.record(id).Former) == 0 })
 	return func() { close(late) }
 }
@@ -209,14 +200,7 @@ func TestRemovalIsRetried(t *testing.T) {
 		return op.Kind == vfs.OpRemove && !strings.HasSuffix(op.Name, groupstate.TempSuffix)
 	}, nil)
 	c.replaced(1, victim, "d")
-	c.eventually("it is to be forgotten", func() bool {
-		select {
-		case <-injected.Reached():
-			return true
-		default:
-			return false
-		}
-	})
+	c.eventually("it is to be forgotten", func() bool { return isClosed(injected.Reached()) })
 	x.fs.Heal()
 	c.eventually("it is forgotten", func() bool { return !grouplog.HasData(x.journal.Group(1)) && !x.groups.Has(1) })
 	c.forgotten(victim)

@@ -15,7 +15,7 @@ import (
 
 func TestLocalStreamsEndWithTheBookie(t *testing.T) {
 	c := newCluster(t, 1, nil)
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
+	c.create(7)
 	b := c.nodes["a"].Bookie
 	stored := func(stream bookiepb.AppendClient, entry ledger.EntryID) bool {
 		var body bookiepb.AppendBody
@@ -51,12 +51,10 @@ func TestLocalStreamsEndWithTheBookie(t *testing.T) {
 
 func TestHungLocalReadDoesNotHoldUpClose(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.ScrubBytesPerSecond, o.ReclaimInterval = -1, 1<<40 })
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
+	c.create(7)
 	one, _, _ := ledger.NextCommand(testkit.Append(7, 1, 0, "entry"))
 	c.want(c.execute(1, one), bookiepb.Code_OK, 0)
-	c.stop("a") // what is in memory is gone
-	c.start("a", testkit.Listen(t, c.nodes["a"].addr))
-	c.ready("a")
+	c.forgetful("a") // what is in memory is gone
 	c.leader(1)
 	a := c.nodes["a"]
 	hang := a.fs.HangIf(vfs.Nth(1, vfs.Kinds(vfs.OpRead)))

@@ -69,7 +69,7 @@ func TestEntryIsLostEverywhere(t *testing.T) {
 		c.ready(id) // it serves
 	}
 	for _, r := range readers {
-		if n := counted(t, r, "geminga.bookie.unreadable.groups"); n != 1 {
+		if n := counted(t, r, "geminga.bookie.unreadable.groups", ""); n != 1 {
 			t.Errorf("the metric says %d", n)
 		}
 	}
@@ -83,7 +83,7 @@ func TestEntryIsLostEverywhere(t *testing.T) {
 			return slices.Equal(before, want[:5]) && slices.Equal(behind, want[6:])
 		})
 	}
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpDelete, Ledger: 7}), bookiepb.Code_OK, -1)
+	c.delete(7)
 	for _, id := range ids {
 		c.eventually(id+" lacks nothing any more", func() bool { return c.nodes[id].Unreadable() == nil })
 	}
@@ -161,11 +161,8 @@ func TestLossLargerThanOneBackfillRound(t *testing.T) {
 	lose := func(id string, from, to ledger.EntryID) {
 		g := c.nodes[id].groups.Get(1)
 		for e := from; e <= to; e++ {
-			at, err := g.FSM.Find(7, e)
-			if err != nil || !at.Found {
-				t.Fatal(at, err)
-			}
-			g.Store.Group.Release([]uint64{at.Run.Index})
+			run, _ := c.locate(id, 7, e)
+			g.Store.Group.Release([]uint64{run.Index})
 		}
 	}
 	for _, id := range others {
@@ -186,8 +183,7 @@ func TestLossLargerThanOneBackfillRound(t *testing.T) {
 func TestDiskReadsNothingWhileItsReplicaMoves(t *testing.T) {
 	c, want := lonely(t)
 	c.forgetful("a")
-	fast := c.change
-	c.change = func(o *Options) { fast(o); o.LostAfter = time.Hour }
+	c.configure(func(o *Options) { o.LostAfter = time.Hour })
 	c.nodes["a"].fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, ".seg") }, vfs.ErrUnreadable)
 	c.join("b")
 	c.replaced(1, "a", "b")

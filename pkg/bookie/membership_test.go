@@ -140,9 +140,7 @@ func TestMetadataMembersMove(t *testing.T) {
 	if term := c.nodes[lead].meta().Raft.CurrentTerm(); former != nil && former.Raft.CurrentTerm() > term {
 		t.Errorf("a former member has stood for election in term %d, %s leads in term %d", former.Raft.CurrentTerm(), lead, term)
 	}
-	c.stop(first)
-	c.start(first, testkit.Listen(t, c.nodes[first].addr)) // it starts without the metadata that it was initialized with
-	c.ready(first)
+	c.forgetful(first) // it starts without the metadata that it was initialized with
 
 	// Only the one that came back can take the place of the leader.
 	c.order(lead, metadata.BookieMode{Decommission: true})
@@ -241,7 +239,7 @@ func TestNewcomerAbstains(t *testing.T) {
 		}
 		return err
 	}
-	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("c"), Addr: []byte("c")}
+	header := testkit.Header("c")
 	vote := &raft.RequestVoteRequest{RPCHeader: header, Term: 99, LastLogIndex: 5, LastLogTerm: 1}
 	for _, command := range []any{
 		vote, &raft.RequestPreVoteRequest{RPCHeader: header, Term: 99, LastLogIndex: 5, LastLogTerm: 1}, &raft.TimeoutNowRequest{RPCHeader: header},
@@ -372,10 +370,8 @@ func TestLeavingIsSavedBeforeFilesAreDeleted(t *testing.T) {
 		if _, serr := os.Stat(bolt); os.IsNotExist(serr) != (err == nil) || serr != nil && now.State != datadir.MemberLeft {
 			t.Errorf("operation %d fails: %v, state %q, log: %v", n, err, now.State, serr)
 		}
-		select {
-		case <-injected.Reached():
+		if isClosed(injected.Reached()) {
 			continue
-		default:
 		}
 		if err != nil || n < 5 {
 			t.Errorf("nothing failed at operation %d: %v", n, err)
@@ -418,10 +414,8 @@ func TestChangeOfMembersThatIsNotWritten(t *testing.T) {
 		now := lead.meta()
 		return now != nil && now != was && now.Health.OK() && !now.Behind()
 	})
-	select {
-	case err := <-lead.Failed():
+	if err := lead.health.Err(); err != nil {
 		t.Error(err)
-	default:
 	}
 	c.ready(lead.id)
 }

@@ -120,8 +120,7 @@ func testMetadataService(t *testing.T, c *cluster) {
 		t.Fatal(err)
 	}
 	testkit.WantSlice(t, "after the change of leaders", nextEvents(t, w), "/t/b=3", "/t/c=4", "/t/n=5")
-	c.start(lead, testkit.Listen(t, c.nodes[lead].addr))
-	c.ready(lead)
+	c.startReady(lead)
 }
 
 func TestMetadataSnapshotRestores(t *testing.T) {
@@ -133,9 +132,7 @@ func TestMetadataSnapshotRestores(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.commit(metadata.Txn{}.Then(metadata.Put("/k/after", nil)))
-	c.stop("a")
-	c.start("a", testkit.Listen(t, c.nodes["a"].addr))
-	c.ready("a")
+	c.forgetful("a")
 	list, err := c.metadata("a").List(t.Context(), &bookiepb.ListRequest{Prefix: "/k/"})
 	if err != nil || len(list.Items) != 21 {
 		t.Fatalf("after restart: %d items, %v", len(list.GetItems()), err)

@@ -39,7 +39,7 @@ func (c *cluster) verify(id string) *offline.VerifyReport {
 // What is read offline is what the bookies knew when they stopped, on every replica, and nothing was written for it.
 func TestOfflineMatchesTheRunningBookie(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) { o.Journal.SegmentSize = 64 << 10 })
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
+	c.create(7)
 	const n = 40
 	for i := range n {
 		c.want(c.execute(1, command(testkit.Append(7, 1, ledger.EntryID(2*i), fmt.Sprintf("entry %d", 2*i), fmt.Sprintf("entry %d", 2*i+1)))), bookiepb.Code_OK, int64(2*i+1))
@@ -92,7 +92,7 @@ func TestOfflineMatchesTheRunningBookie(t *testing.T) {
 // Damage in a block of an index, which no start reads, is found, and so are snapshots that are gone.
 func TestOfflineVerifiesSnapshots(t *testing.T) {
 	c := newCluster(t, 1, nil)
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
+	c.create(7)
 	for i := range 10 {
 		c.want(c.execute(1, command(testkit.Append(7, 1, ledger.EntryID(i), "entry"))), bookiepb.Code_OK, int64(i))
 		if i%4 == 3 {
@@ -109,11 +109,9 @@ func TestOfflineVerifiesSnapshots(t *testing.T) {
 	c.stopAll()
 	verify := func() []offline.Damage {
 		t.Helper()
-		d := c.offline(t, "a")
-		defer func() { _ = d.Close() }() // it was only read
-		r, err := d.Verify(t.Context())
-		if err != nil || r.Clean != (len(r.Damage) == 0) {
-			t.Fatalf("%+v, %v", r, err)
+		r := c.verify("a")
+		if r.Clean != (len(r.Damage) == 0) {
+			t.Fatalf("%+v", r)
 		}
 		return r.Damage
 	}
@@ -191,14 +189,6 @@ func TestOfflineMissesSegments(t *testing.T) {
 	c.write(7, 100, 100)
 	c.stop("a")
 	b := c.nodes["a"]
-	verify := func() *offline.VerifyReport {
-		d := c.offline(t, "a")
-		r, err := d.Verify(t.Context())
-		if err = errors.Join(err, d.Close()); err != nil {
-			t.Fatal(err)
-		}
-		return r
-	}
 	d := c.offline(t, "a")
 	segments := d.Segments()
 	if err := d.Close(); err != nil {
@@ -212,14 +202,14 @@ func TestOfflineMissesSegments(t *testing.T) {
 		if err := b.disk.Rename(path, path+".away"); err != nil {
 			t.Fatal(err)
 		}
-		if r := verify(); r.Clean || r.Damage[0].Group != 1 || r.Damage[0].Reason == "" {
+		if r := c.verify("a"); r.Clean || r.Damage[0].Group != 1 || r.Damage[0].Reason == "" {
 			t.Errorf("segment %d of %d is gone: %+v", s.Number, len(segments), r)
 		}
 		if err := b.disk.Rename(path+".away", path); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if r := verify(); !r.Clean || len(segments) < 4 {
+	if r := c.verify("a"); !r.Clean || len(segments) < 4 {
 		t.Errorf("all %d segments are there: %+v", len(segments), r)
 	}
 }
@@ -236,14 +226,9 @@ func TestOfflineDamageInWhatWasDeleted(t *testing.T) {
 		c.serves("a", id, want[id])
 	}
 	for _, id := range []ledger.ID{7, 10} {
-		g := b.groups.Get(1)
-		at, err := g.FSM.Find(id, 2)
-		if err != nil || !at.Found {
-			t.Fatal(at, err)
-		}
-		places[id], _ = g.Store.Group.HeldAt(at.Run.Index)
+		_, places[id] = c.locate("a", id, 2)
 	}
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpDelete, Ledger: 10}), bookiepb.Code_OK, -1)
+	c.delete(10)
 	c.compact("a")
 	c.stop("a")
 	harm := func(p journal.Place, at int64) {

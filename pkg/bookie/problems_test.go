@@ -9,9 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/sdk/metric"
-	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
 	"geminga/pkg/bookieclient"
 	"geminga/pkg/bubble"
@@ -49,28 +47,7 @@ func watch(t *testing.T, test func(*testing.T, watched)) {
 	})
 }
 
-// sum adds up the series of a metric whose attributes, written as a=1,b=2, contain a text.
-func (w watched) sum(name, attrs string) (sum int64) {
-	var all metricdata.ResourceMetrics
-	if err := w.reader.Collect(w.t.Context(), &all); err != nil {
-		w.t.Fatal(err)
-	}
-	for _, scope := range all.ScopeMetrics {
-		for _, m := range scope.Metrics {
-			if m.Description == "" {
-				w.t.Fatalf("%s has no description", m.Name)
-			}
-			gauge, _ := m.Data.(metricdata.Gauge[int64])
-			counter, _ := m.Data.(metricdata.Sum[int64])
-			for _, p := range append(gauge.DataPoints, counter.DataPoints...) {
-				if m.Name == "geminga."+name && strings.Contains(p.Attributes.Encoded(attribute.DefaultEncoder()), attrs) {
-					sum += p.Value
-				}
-			}
-		}
-	}
-	return sum
-}
+func (w watched) sum(name, attrs string) int64 { return counted(w.t, w.reader, "geminga."+name, attrs) }
 
 func (w watched) becomes(want int64, name, attrs string) {
 	w.t.Helper()

@@ -2,13 +2,10 @@ package bookie
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
-	"geminga/pkg/bookie/groupstate"
 	"geminga/pkg/journal"
 	"geminga/pkg/ledger"
-	"geminga/pkg/vfs"
 	"geminga/rpc/bookiepb"
 )
 
@@ -16,13 +13,13 @@ import (
 func (c *cluster) other(id string, l ledger.ID, entry ledger.EntryID, right string) {
 	c.t.Helper()
 	g := c.nodes[id].groups.Get(1)
-	at, err := g.FSM.Find(l, entry)
-	if err != nil || !at.Found {
-		c.t.Fatal(at, err)
-	}
+	run, _ := c.locate(id, l, entry)
 	wrong := []byte(right)
 	slices.Reverse(wrong)
-	err = g.Store.Group.Keep([]journal.Kept{{Index: at.Run.Index, Term: 1, Pieces: []journal.Piece{at.Run.Piece()}, Data: ledger.AppendEntry(nil, wrong)}})
+	if n := ledger.FramedLen(len(wrong)); n != int(run.Length) {
+		c.t.Fatal(n, run.Length)
+	}
+	err := g.Store.Group.Keep([]journal.Kept{{Index: run.Index, Term: 1, Pieces: []journal.Piece{run.Piece()}, Data: ledger.AppendEntry(nil, wrong)}})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -35,11 +32,7 @@ func (c *cluster) other(id string, l ledger.ID, entry ledger.EntryID, right stri
 // when it is started again.
 func TestQuarantineSurvivesARestart(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) { o.TrailingLogBytes, o.RecentBytes, o.ScrubBytesPerSecond = -1, 1, -1 })
-	c.create(7)
-	want := c.write(7, 0, 20)
-	victim, _ := c.follower()
-	c.serves(victim, 7, want)
-	c.compact(victim)
+	victim, want := c.compactedFollower(20)
 	fast := c.change
 	c.change = func(o *Options) { fast(o); o.BackfillBytesPerSecond = 1 } // one record, then a long pause
 	c.forgetful(victim)
@@ -92,17 +85,10 @@ func TestDivergedStateIsNotUsedAfterARestart(t *testing.T) {
 	c.serves(victim, 7, want)
 	c.spoil(victim, ledger.Command{Op: ledger.OpClose, Ledger: 7, Last: 9})
 	c.compact(victim)
-	injected := x.fs.FailIf(func(op vfs.Op) bool {
-		return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, groupstate.TempSuffix)
-	}, nil)
+	injected := x.fs.FailIf(createsSnapshot, nil)
 	c.eventually("it is being replaced", func() bool {
 		c.compareAll()
-		select {
-		case <-injected.Reached():
-			return true
-		default:
-			return false
-		}
+		return isClosed(injected.Reached())
 	})
 	c.stop(victim)
 	x.fs.Heal()

@@ -17,7 +17,7 @@ func TestReadOfManyRunsReadsRecordsOnce(t *testing.T) {
 	const commands = 64
 	c := newCluster(t, 1, func(o *Options) { o.ScrubBytesPerSecond, o.ReclaimInterval = -1, 1<<40 })
 	for _, id := range []ledger.ID{7, 8} {
-		c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: id, Epoch: 1}), bookiepb.Code_OK, -1)
+		c.create(id)
 	}
 	var want []string
 	var request []byte
@@ -43,9 +43,7 @@ func TestReadOfManyRunsReadsRecordsOnce(t *testing.T) {
 		}
 		got += len(resp.Results)
 	}
-	c.stop("a") // what is in memory is gone
-	c.start("a", testkit.Listen(t, c.nodes["a"].addr))
-	c.ready("a")
+	c.forgetful("a") // what is in memory is gone
 	c.leader(1)
 	for _, part := range []struct{ first, entries, reads int64 }{{0, 2 * commands, 8}, {33, 60, 8}, {5, 1, 4}, {2*commands - 1, 1, 4}} {
 		before := c.nodes["a"].fs.Count(vfs.OpRead)

@@ -12,7 +12,7 @@ import (
 // Whoever restarts one bookie after the other goes on when one is ready. It is not before it has applied what the others have
 // committed while it was away: it was as soon as it knew who leads, or had a snapshot, and not yet what came behind that.
 func TestReadyIsCaughtUp(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) { o.TrailingLogBytes, o.RecentBytes = -1, 1 })
+	c := newCluster(t, 3, noTrailingLog)
 	c.create(7)
 	victim, others := c.follower()
 	c.stop(victim)
@@ -22,8 +22,7 @@ func TestReadyIsCaughtUp(t *testing.T) {
 	}
 	c.write(7, 50, 5)
 	committed := c.nodes[c.leader(1)].groups.Get(1).Raft.CommitIndex()
-	c.start(victim, nil)
-	c.ready(victim)
+	c.startReady(victim)
 	g := c.nodes[victim].groups.Get(1)
 	if goal, applied := g.Transport.CatchUpTo.Load(), g.Raft.AppliedIndex(); goal < committed || applied < goal {
 		t.Errorf("it is ready and has applied %d of %d, and was told of %d", applied, committed, goal)

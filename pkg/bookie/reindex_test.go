@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -25,17 +24,13 @@ func lonely(t *testing.T) (c *cluster, want map[ledger.ID][]string) {
 		o.TrailingLogBytes, o.RecentBytes, o.Journal.SegmentSize = -1, 1, 64<<10
 		o.ReclaimInterval = testkit.Patience
 	})
-	want = map[ledger.ID][]string{}
+	want = map[ledger.ID][]string{7: nil, 8: nil, 9: nil}
 	for id := ledger.ID(7); id <= 9; id++ {
 		c.create(id)
 	}
 	g := c.nodes["a"].groups.Get(1)
 	for i := range ledger.EntryID(40) {
-		var proposal []byte
-		for id := ledger.ID(7); id <= 9; id++ {
-			want[id] = append(want[id], fmt.Sprintf("ledger %d, entry %d: %01000d", id, i, i))
-			proposal = append(proposal, testkit.Append(id, 1, i, want[id][i])...)
-		}
+		proposal := interleave(want, i)
 		if i == 20 { // refused: one is of a writer that never owned the ledger, one comes too early
 			proposal = append(proposal, testkit.Append(7, 5, i+1, "not written")...)
 			proposal = append(proposal, testkit.Append(7, 1, i+2, fmt.Sprintf("ledger 7, entry %d: %01000d", i+2, i+2))...)
@@ -46,7 +41,7 @@ func lonely(t *testing.T) (c *cluster, want map[ledger.ID][]string) {
 	}
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpFence, Ledger: 8, Epoch: 2}), bookiepb.Code_OK, 39)
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpClose, Ledger: 8, Epoch: 2, Last: 30}), bookiepb.Code_OK, 30)
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpDelete, Ledger: 9}), bookiepb.Code_OK, -1)
+	c.delete(9)
 	want[8] = want[8][:31]
 	delete(want, 9)
 	c.compact("a")
@@ -78,8 +73,7 @@ func TestIndexIsRebuiltFromTheJournal(t *testing.T) {
 				}
 				c.stop("a")
 				harm(c)
-				c.start("a", nil)
-				c.ready("a")
+				c.startReady("a")
 				for id := range want {
 					if want[id] = append(want[id], "more"); id == 7 {
 						c.want(c.execute(1, command(testkit.Append(7, 1, 40, "more"))), bookiepb.Code_OK, 40)
@@ -95,9 +89,7 @@ func TestIndexIsRebuiltFromTheJournal(t *testing.T) {
 					t.Error(err)
 				}
 				c.compact("a")
-				c.stop("a") // what was made is durable
-				c.start("a", nil)
-				c.ready("a")
+				c.forgetful("a") // what was made is durable
 				c.serves("a", 7, want[7])
 			})
 		}
@@ -110,8 +102,7 @@ func TestRebuiltIndexIsScrubbed(t *testing.T) {
 	c, want := lonely(t)
 	c.stop("a")
 	c.removeLayers("a")
-	c.start("a", nil)
-	c.ready("a")
+	c.startReady("a")
 	c.whole("a")
 	g := c.nodes["a"].groups.Get(1)
 	early, err := g.FSM.Find(7, 22)
@@ -190,9 +181,7 @@ func TestDiskReadsNothingForAWhile(t *testing.T) {
 				c.whole("a")
 				c.eventually("nothing is missed", func() bool { return c.nodes["a"].Unreadable() == nil })
 				c.compact("a")
-				c.stop("a")
-				c.start("a", nil)
-				c.ready("a")
+				c.forgetful("a")
 			}
 		})
 	}
@@ -201,8 +190,7 @@ func TestDiskReadsNothingForAWhile(t *testing.T) {
 // Nor does a replica begin again for it that others could help: it would be all replicas of the bookie. It does if it lasts.
 func TestReplicasOutlastADiskThatReadsNothing(t *testing.T) {
 	c, victim, want := compacted(t, true)
-	c.start(victim, nil)
-	c.ready(victim)
+	c.startReady(victim)
 	want = append(want, c.write(7, 20, 10)...) // only these are in memory
 	b := c.nodes[victim]
 	c.eventually("they are there", func() bool {
@@ -294,8 +282,7 @@ func TestIndexThatCannotBeRebuilt(t *testing.T) {
 	c.removeLayers("a")
 	damage(t, c.nodes["a"].disk, "ledger 7, entry 5: ")
 	for range 2 {
-		c.start("a", nil)
-		c.ready("a")
+		c.startReady("a")
 		c.eventually("it is known", func() bool { return c.nodes["a"].Unreadable() != nil })
 		if err := c.nodes["a"].Unreadable(); !errors.Is(err, ledger.ErrUnreadable) || !strings.Contains(err.Error(), "2 entries cannot be read, and no other replica has them: 7:5-5, 8:5-5") {
 			t.Error(err)
@@ -322,8 +309,7 @@ func unplaced(t *testing.T) (*cluster, map[ledger.ID][]string) {
 	c.stop("a")
 	c.removeLayers("a")
 	damage(t, c.nodes["a"].disk, "ledger 7, entry 5: ")
-	c.start("a", nil)
-	c.ready("a")
+	c.startReady("a")
 	c.eventually("it is known", func() bool { return c.nodes["a"].Unreadable() != nil })
 	return c, want
 }
@@ -332,7 +318,7 @@ func unplaced(t *testing.T) (*cluster, map[ledger.ID][]string) {
 func TestLostPlacesGoWithTheirLedgers(t *testing.T) {
 	c, _ := unplaced(t)
 	for id := ledger.ID(7); id <= 9; id++ {
-		c.want(c.execute(1, ledger.Command{Op: ledger.OpDelete, Ledger: id}), bookiepb.Code_OK, -1)
+		c.delete(id)
 	}
 	c.eventually("nothing is lost any more", func() bool { return c.nodes["a"].Unreadable() == nil })
 }
@@ -372,15 +358,5 @@ func (c *cluster) pruned(id string) (n int) {
 // removeLayers removes all layers of a bookie that is stopped.
 func (c *cluster) removeLayers(id string) {
 	c.t.Helper()
-	b := c.nodes[id]
-	dir := groupstate.SnapshotDir(b.data, 1)
-	names, err := b.disk.List(dir)
-	for _, name := range names {
-		if strings.HasSuffix(name, groupstate.LayerSuffix) {
-			err = errors.Join(err, b.disk.Remove(filepath.Join(dir, name)))
-		}
-	}
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	c.removeFiles(id, groupstate.SnapshotDir(c.nodes[id].data, 1), groupstate.LayerSuffix)
 }

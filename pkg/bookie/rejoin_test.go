@@ -1,7 +1,6 @@
 package bookie
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -54,8 +53,8 @@ func TestFormerSoleVoterDoesNotElectItself(t *testing.T) {
 			return err
 		}
 		members := a.groups.Get(m.id).Info().Members()
-		left := []byte(m.ids[slices.IndexFunc(m.ids, func(id string) bool { return !slices.Contains(members, id) })])
-		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: left, Addr: left}
+		left := m.ids[slices.IndexFunc(m.ids, func(id string) bool { return !slices.Contains(members, id) })]
+		header := testkit.Header(left)
 		if err := serve(&raft.AppendEntriesRequest{RPCHeader: header, Term: 1, LeaderCommitIndex: 1}); !errors.Is(err, raftnode.ErrLeft) {
 			t.Fatalf("who has left is answered: %v", err)
 		}
@@ -81,7 +80,7 @@ func TestFormerSoleVoterDoesNotElectItself(t *testing.T) {
 		m.cut(lead, "a", false)
 		m.settled()
 		time.Sleep(time.Minute)
-		if votes := s.replica("a", m.id).Voters(); len(votes) != 3 {
+		if votes := s.nodes["a"].node(m.id).Voters(); len(votes) != 3 {
 			t.Errorf("it knows the votes %v", votes)
 		}
 	})
@@ -130,13 +129,7 @@ func (m *moved) leave(lost, but string, on bool) {
 func (m *moved) order(out, in string) {
 	m.t.Helper()
 	before := m.record(m.id)
-	value, err := json.Marshal(before.Replaced(out, in))
-	if err == nil {
-		err = m.nodes[m.meta].client.Commit(m.t.Context(), metadata.Txn{}.Then(metadata.Put(metadata.GroupKey(m.id), value)))
-	}
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	m.put(m.meta, metadata.GroupKey(m.id), before.Replaced(out, in))
 }
 
 func (m *moved) settled() {
@@ -232,7 +225,7 @@ func beginning(t *testing.T, g *replica.Replica, last uint64) []*raft.AppendEntr
 		}
 		logs = append(logs, l)
 	}
-	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(g.Transport.Self), Addr: []byte(g.Transport.Self)}
+	header := testkit.Header(g.Transport.Self)
 	call := func(from, to int) *raft.AppendEntriesRequest {
 		req := &raft.AppendEntriesRequest{RPCHeader: header, Term: g.Raft.CurrentTerm(), Entries: logs[from:to]}
 		if from > 0 {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/raft"
+
 	"geminga/pkg/bookie/fault"
 	"geminga/pkg/bookie/grouplog"
 	"geminga/pkg/bookie/groupstate"
@@ -22,12 +24,8 @@ import (
 
 // compacted is a cluster with a follower whose log is in its snapshots, which is stopped if that is asked for.
 func compacted(t *testing.T, stop bool) (c *cluster, victim string, want []string) {
-	c = newCluster(t, 3, func(o *Options) { o.TrailingLogBytes, o.RecentBytes = -1, 1 })
-	c.create(7)
-	want = c.write(7, 0, 20)
-	victim, _ = c.follower()
-	c.serves(victim, 7, want)
-	c.compact(victim)
+	c = newCluster(t, 3, noTrailingLog)
+	victim, want = c.compactedFollower(20)
 	if stop {
 		c.stop(victim)
 	}
@@ -63,9 +61,7 @@ func (c *cluster) rot(id, suffix string, at int64) (n int) {
 		case -2:
 			where = size - 20
 		}
-		if _, err := f.WriteAt([]byte("rotten"), where); err != nil {
-			c.t.Fatal(err)
-		}
+		testkit.Overwrite(c.t, b.disk, filepath.Join(dir, name), where)
 		n++
 	}
 	return n
@@ -117,21 +113,7 @@ func TestReplicaOfALaterTermIsLed(t *testing.T) {
 	want = append(want, c.write(7, 20, 5)...)
 	leader := c.leader(1)
 	c.compact(leader)
-	other := ""
-	for id := range c.nodes {
-		if id != victim && id != leader {
-			other = id
-		}
-	}
-	b := c.nodes[victim]
-	snaps, err := groupstate.OpenSnapshotStore(b.disk, groupstate.SnapshotDir(b.data, 1), testkit.Logger(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	got, err := (&mend.Rebuild{Links: c.nodes[other].links, Info: metadata.GroupInfo{ID: 1}}).FetchSnapshot(t.Context(), leader, 0, snaps)
-	if err != nil {
-		t.Fatal(err)
-	}
+	got := c.fetchSnapshot(victim, leader, 0)
 	c.edit(victim, func(g *journal.Group) {
 		if err := errors.Join(g.Reset(got.Index), g.SetStable([]byte(grouplog.BootstrapKey), []byte{1})); err != nil {
 			t.Fatal(err)
@@ -152,9 +134,7 @@ func TestRepairedByANewcomer(t *testing.T) {
 	x, lead := c.nodes[victim], c.leader(1)
 	c.join("d")
 	c.fill(1, 7, 5)
-	injected := x.fs.FailIf(func(op vfs.Op) bool {
-		return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, groupstate.TempSuffix)
-	}, nil)
+	injected := x.fs.FailIf(createsSnapshot, nil)
 	x.groups.Failed(1, fault.ErrStateDiffers)
 	<-injected.Reached()
 	c.replaced(1, lead, "d")
@@ -187,10 +167,7 @@ func TestMostSnapshotsAreNotReadForAWhile(t *testing.T) {
 	c.create(7)
 	want := c.write(7, 0, 5)
 	victims := []string{"a", "b"}
-	for _, id := range victims {
-		c.serves(id, 7, want)
-		c.compact(id)
-	}
+	c.replicated(victims, 7, want)
 	for _, id := range victims {
 		c.stop(id)
 		c.nodes[id].fs.FailIf(func(op vfs.Op) bool {
@@ -260,5 +237,43 @@ func TestTwoOfFiveForget(t *testing.T) {
 	for _, id := range []string{"a", "b"} {
 		c.serves(id, 7, want)
 		c.whole(id)
+	}
+}
+
+// fetchSnapshot stores a leader's snapshot of group 1 on a stopped bookie, as a rebuild does. It asks through a third bookie.
+func (c *cluster) fetchSnapshot(id, leader string, least uint64) raft.SnapshotMeta {
+	c.t.Helper()
+	b, third := c.nodes[id], c.nodes[except([]string{"a", "b", "c"}, id, leader)[0]]
+	snaps, err := groupstate.OpenSnapshotStore(b.disk, groupstate.SnapshotDir(b.data, 1), testkit.Logger(c.t))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	got, err := (&mend.Rebuild{Links: third.links, Info: metadata.GroupInfo{ID: 1}}).FetchSnapshot(c.t.Context(), leader, least, snaps)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return got
+}
+
+// compactedFollower writes n entries to ledger 7, and returns them and a follower that has them only in compacted records.
+func (c *cluster) compactedFollower(n int) (id string, want []string) {
+	c.t.Helper()
+	c.create(7)
+	want = c.write(7, 0, n)
+	id, _ = c.follower()
+	c.replicated([]string{id}, 7, want)
+	return id, want
+}
+
+func createsSnapshot(op vfs.Op) bool {
+	return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, groupstate.TempSuffix)
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
 	}
 }

@@ -12,7 +12,6 @@ import (
 
 	"geminga/pkg/bookie/fault"
 	"geminga/pkg/bookie/grouplog"
-	"geminga/pkg/bookie/groupstate"
 	"geminga/pkg/bookie/placement"
 	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/bubble"
@@ -44,11 +43,7 @@ func (c *cluster) record(id ledger.GroupID) metadata.GroupInfo {
 func (c *cluster) replaced(id ledger.GroupID, out, in string) {
 	c.t.Helper()
 	before := c.record(id)
-	value, err := json.Marshal(before.Replaced(out, in))
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.commit(metadata.Txn{}.Then(metadata.Put(metadata.GroupKey(id), value)))
+	c.commit(putJSON(metadata.GroupKey(id), before.Replaced(out, in)))
 }
 
 // fill creates a ledger in a group and appends n entries.
@@ -76,11 +71,20 @@ func (c *cluster) holds(node string, group ledger.GroupID, id ledger.ID, n int) 
 
 func (c *cluster) order(id string, mode metadata.BookieMode) {
 	c.t.Helper()
-	value, err := json.Marshal(mode)
-	if err != nil {
-		c.t.Fatal(err)
+	c.commit(putJSON(metadata.BookieModeKey(id), mode))
+}
+
+func putJSON(key string, record any) metadata.Txn {
+	value, _ := json.Marshal(record) // records always encode
+	return metadata.Txn{}.Then(metadata.Put(key, value))
+}
+
+// put writes a record through a bookie's own client.
+func (s *sim) put(by, key string, record any) {
+	s.t.Helper()
+	if err := s.nodes[by].client.Commit(s.t.Context(), putJSON(key, record)); err != nil {
+		s.t.Fatal(err)
 	}
-	c.commit(metadata.Txn{}.Then(metadata.Put(metadata.BookieModeKey(id), value)))
 }
 
 // A bookie that stays away is replaced: its replicas are on others, with all that they held, while writers go on. When it
@@ -110,8 +114,7 @@ func TestReplicasMove(t *testing.T) {
 		}
 	}
 
-	c.start(gone, testkit.Listen(t, c.nodes[gone].addr))
-	c.ready(gone)
+	c.startReady(gone)
 	b := c.nodes[gone]
 	c.eventually("what has moved away is forgotten", func() bool {
 		for group := ledger.GroupID(1); group <= 3; group++ {
@@ -166,13 +169,11 @@ func TestFullNewcomerIsReplaced(t *testing.T) {
 
 // A newcomer that has nothing yet gets no vote, however little there is: should it never get that, the group could commit nothing.
 func TestEmptyNewcomerGetsNoVote(t *testing.T) {
-	c := newCluster(t, 1, func(o *Options) { o.TrailingLogBytes, o.RecentBytes = -1, 1 })
+	c := newCluster(t, 1, noTrailingLog)
 	c.fill(1, 7, 5)
 	c.compact("a")
 	c.join("b")
-	injected := c.nodes["b"].fs.FailIf(func(op vfs.Op) bool {
-		return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, groupstate.TempSuffix)
-	}, nil)
+	injected := c.nodes["b"].fs.FailIf(createsSnapshot, nil)
 	c.replaced(1, "a", "b")
 	<-injected.Reached()
 	s := newGroupLeader(c.nodes["a"].Bookie, c.nodes["a"].groups.Get(1))
@@ -242,10 +243,10 @@ func (c *cluster) voters(group ledger.GroupID) []string {
 	return sorted(c.nodes[c.leader(group)].groups.Get(group).Servers())
 }
 
-func sorted(ids []string) []string {
-	ids = slices.Clone(ids)
-	slices.Sort(ids)
-	return ids
+func sorted(ids []string) []string { return slices.Sorted(slices.Values(ids)) }
+
+func except(ids []string, drop ...string) []string {
+	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return slices.Contains(drop, id) })
 }
 
 // The preferred replica gets the lead back after it was away, and an append that comes meanwhile is not lost.
@@ -280,11 +281,7 @@ func TestLeadGoesBack(t *testing.T) {
 // newImpatientSim is a cluster of five in which a bookie that is silent, or comes no further, is replaced after ten seconds.
 func newImpatientSim(t *testing.T) *sim {
 	s := newSim(t, rand.New(rand.NewPCG(1, 1)), 5)
-	change := s.change
-	s.change = func(o *Options) {
-		change(o)
-		o.ReplaceAfter, o.Raft.SnapshotTimeout = 10*time.Second, 10*time.Second
-	}
+	s.configure(func(o *Options) { o.ReplaceAfter, o.Raft.SnapshotTimeout = 10*time.Second, 10*time.Second })
 	for _, id := range s.ids {
 		s.end(id)
 		s.begin(id)
@@ -316,13 +313,7 @@ func TestNewcomerOutOfReachIsReplaced(t *testing.T) {
 		}
 		cut(true)
 		defer cut(false)
-		value, err := json.Marshal(info.Replaced(out, in))
-		if err == nil {
-			err = s.nodes[meta].client.Commit(t.Context(), metadata.Txn{}.Then(metadata.Put(metadata.GroupKey(group), value)))
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		s.put(meta, metadata.GroupKey(group), info.Replaced(out, in))
 		s.soon("the group is whole elsewhere", func() string { return fmt.Sprint(s.record(group)) }, func() bool {
 			now := s.record(group)
 			return len(now.Former) == 0 && !slices.Contains(now.Replicas, in)
@@ -336,11 +327,7 @@ func TestAddressOfALostBookieIsCleared(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := prepareSim(t, rand.New(rand.NewPCG(1, 1)), 5, 3)
 		defer s.stopAll()
-		change := s.change
-		s.change = func(o *Options) {
-			change(o)
-			o.ReplaceAfter = 6 * time.Second
-		}
+		s.configure(func(o *Options) { o.ReplaceAfter = 6 * time.Second })
 		s.revive()
 		for _, id := range s.ids {
 			s.ready(id)

@@ -35,15 +35,8 @@ func (c *cluster) hideBatch(t *testing.T, id string, group uint32, index uint64)
 // killed removes the summaries of a journal: the newest segment of a bookie that was not stopped has none.
 func (c *cluster) killed(id string) {
 	c.t.Helper()
-	b := c.nodes[id]
-	dir := filepath.Join(b.data, "journal")
-	names, err := b.disk.List(dir)
-	for _, name := range names {
-		if strings.HasSuffix(name, ".sum") {
-			err = errors.Join(err, b.disk.Remove(filepath.Join(dir, name)))
-		}
-	}
-	if err := errors.Join(err, b.disk.SyncDir(dir)); err != nil {
+	c.removeFiles(id, "/data/journal", ".sum")
+	if err := c.nodes[id].disk.SyncDir("/data/journal"); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -124,8 +117,7 @@ func TestLossIsAccepted(t *testing.T) {
 			}
 
 			for range 3 {
-				c.start("a", nil)
-				c.ready("a")
+				c.startReady("a")
 				for id := range want {
 					c.serves("a", id, want[id])
 					_, res := c.read("a", &bookiepb.ReadRequest{Group: 1, Ledger: uint64(id), First: int64(len(want[id])), Confirmed: 1000})
@@ -192,8 +184,7 @@ func TestSalvageIsDiscardedWhenPeersTurnUp(t *testing.T) {
 	if s, err := c.acceptLoss("d", id); err != nil {
 		t.Fatal(s, err)
 	}
-	c.start("d", nil)
-	c.ready("d")
+	c.startReady("d")
 	if votes := c.voters(id); len(votes) != 3 {
 		t.Errorf("the votes of %v", votes)
 	}
@@ -205,7 +196,7 @@ func TestSalvageIsDiscardedWhenPeersTurnUp(t *testing.T) {
 
 // The same happens to a bookie that was stopped. What its journal wrote down then tells where everything is, so nothing is lost.
 func TestNoLossIsAccepted(t *testing.T) {
-	c := newCluster(t, 1, func(o *Options) { o.TrailingLogBytes, o.RecentBytes = -1, 1 })
+	c := newCluster(t, 1, noTrailingLog)
 	c.create(7)
 	want := c.write(7, 0, 5)
 	c.compact("a")
@@ -226,8 +217,7 @@ func TestNoLossIsAccepted(t *testing.T) {
 		t.Fatalf("%+v, %v", s, err)
 	}
 	for range 2 {
-		c.start("a", nil)
-		c.ready("a")
+		c.startReady("a")
 		c.serves("a", 7, want)
 		want = append(want, c.write(7, ledger.EntryID(len(want)), 2)...)
 		c.whole("a")
@@ -266,8 +256,7 @@ func TestAcceptingALossWhileTheDiskDoesNotRead(t *testing.T) {
 	if got, want := fmt.Sprint(s.Records), fmt.Sprintf("[{%d %d}]", lost, lost); got != want || reads == 0 {
 		t.Errorf("%s are lost, want %s", got, want)
 	}
-	c.start("a", nil)
-	c.ready("a")
+	c.startReady("a")
 	if err := b.Unreadable(); err != nil || b.groups.Get(2) == nil {
 		t.Errorf("the other group runs: %t, %v", b.groups.Get(2) != nil, err)
 	}
@@ -319,8 +308,7 @@ func TestAcceptingALossIsCutShort(t *testing.T) {
 	}
 	for _, disk := range []*vfs.Mem{b.disk, half} {
 		b.disk, b.fs = disk, vfs.NewInject(disk)
-		c.start("a", nil)
-		c.ready("a")
+		c.startReady("a")
 		c.write(7, 14, 2)
 		c.whole("a")
 		c.stop("a")
@@ -329,7 +317,7 @@ func TestAcceptingALossIsCutShort(t *testing.T) {
 
 // The journal has one segment, and its beginning is damaged, which has the journal's id. It is still the bookie's own when a loss was accepted.
 func TestLossIsAcceptedWithoutAnID(t *testing.T) {
-	c := newCluster(t, 1, func(o *Options) { o.TrailingLogBytes, o.RecentBytes = -1, 1 })
+	c := newCluster(t, 1, noTrailingLog)
 	c.create(7)
 	want := c.write(7, 0, 5)
 	c.compact("a")
@@ -350,8 +338,7 @@ func TestLossIsAcceptedWithoutAnID(t *testing.T) {
 	if _, err := c.acceptLoss("a", 1); err != nil {
 		t.Fatal(err)
 	}
-	c.start("a", nil)
-	c.ready("a")
+	c.startReady("a")
 	c.serves("a", 7, want)
 	c.write(7, 5, 1)
 }

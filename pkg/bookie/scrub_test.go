@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"go.opentelemetry.io/otel/sdk/metric"
-	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
 	"geminga/pkg/bookie/mend"
 	"geminga/pkg/bookie/offline"
@@ -50,7 +49,7 @@ func TestScrubReportsDamage(t *testing.T) {
 		o.Logger = slog.New(slog.NewTextHandler(&log, nil))
 		o.MeterProvider = metric.NewMeterProvider(metric.WithReader(reader))
 	})
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
+	c.create(7)
 	const n = 40
 	for i := range n {
 		p := strings.Repeat(fmt.Sprintf("the quick brown fox %d ", i), 200)
@@ -72,37 +71,10 @@ func TestScrubReportsDamage(t *testing.T) {
 			t.Errorf("the log does not say %q: %s", want, log.String())
 		}
 	}
-	if places := counted(t, reader, "geminga.bookie.scrub.damage"); places != 1 {
+	if places := counted(t, reader, "geminga.bookie.scrub.damage", ""); places != 1 {
 		t.Errorf("%d places counted", places)
 	}
 	c.want(c.execute(1, command(testkit.Append(7, 1, n, "goes on"))), bookiepb.Code_OK, n)
-}
-
-// counted returns what a counter or a gauge says, all its attributes together.
-func counted(t *testing.T, reader metric.Reader, name string) (sum int64) {
-	t.Helper()
-	var all metricdata.ResourceMetrics
-	if err := reader.Collect(t.Context(), &all); err != nil {
-		t.Fatal(err)
-	}
-	for _, scope := range all.ScopeMetrics {
-		for _, m := range scope.Metrics {
-			if m.Name != name {
-				continue
-			}
-			var points []metricdata.DataPoint[int64]
-			switch data := m.Data.(type) {
-			case metricdata.Sum[int64]:
-				points = data.DataPoints
-			case metricdata.Gauge[int64]:
-				points = data.DataPoints
-			}
-			for _, p := range points {
-				sum += p.Value
-			}
-		}
-	}
-	return sum
 }
 
 // Damage that hides whose record it hit is repaired all the same, also where no running checksum tells: the ledger was closed
@@ -111,13 +83,7 @@ func TestScrubFindsWhatDamageHides(t *testing.T) {
 	t.Parallel()
 	for name, harm := range map[string]func(*testBookie, journal.Place){
 		"header": func(b *testBookie, p journal.Place) {
-			f, err := b.disk.Open(filepath.Join(b.data, offline.SegmentFile(p.Segment)))
-			if err == nil {
-				_, err = f.WriteAt([]byte("rotten"), p.Offset)
-			}
-			if err != nil {
-				t.Error(err)
-			}
+			testkit.Overwrite(t, b.disk, filepath.Join(b.data, offline.SegmentFile(p.Segment)), p.Offset)
 		},
 		"sector": func(b *testBookie, p journal.Place) {
 			at := p.DataOffset() + 100
@@ -140,16 +106,12 @@ func TestScrubFindsWhatDamageHides(t *testing.T) {
 			c.compact(victim)
 			b := c.forgetful(victim)
 			g := b.groups.Get(1)
-			at, err := g.FSM.Find(7, 3)
-			if err != nil || !at.Found {
-				t.Fatal(at, err)
-			}
-			place, _ := g.Store.Group.HeldAt(at.Run.Index)
+			run, place := c.locate(victim, 7, 3)
 			harm(b, place)
 			b.opts.ScrubBytesPerSecond = 1 << 40
 			b.scrubber.runOnce(t.Context())
 			c.eventually("it was fetched", func() bool {
-				now, ok := g.Store.Group.HeldAt(at.Run.Index)
+				now, ok := g.Store.Group.HeldAt(run.Index)
 				return ok && now.Segment != place.Segment
 			})
 			c.whole(victim)
@@ -237,7 +199,7 @@ func TestSumOfALedgerThatWasCutMeanwhile(t *testing.T) {
 func TestScrubHangsAlone(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.Journal.SegmentSize, o.ScrubBytesPerSecond = 64<<10, -1 })
 	b := c.nodes["a"]
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
+	c.create(7)
 	for i := range 20 {
 		c.want(c.execute(1, command(testkit.Append(7, 1, ledger.EntryID(i), strings.Repeat("x", 10000)))), bookiepb.Code_OK, int64(i))
 	}
@@ -251,10 +213,8 @@ func TestScrubHangsAlone(t *testing.T) {
 	})
 	<-hang.Reached()
 	c.stop("a")
-	select {
-	case <-done:
+	if isClosed(done) {
 		t.Error("the read did not hang")
-	default:
 	}
 	hang.Release()
 	<-done

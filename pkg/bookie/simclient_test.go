@@ -14,6 +14,7 @@ import (
 	"geminga/pkg/bookieclient"
 	"geminga/pkg/bubble"
 	"geminga/pkg/ledger"
+	"geminga/pkg/lifetime"
 )
 
 // TestSimulationOfBrokers is TestSimulation with the brokers' own client, used as managed ledgers use it: many appends are under way,
@@ -58,13 +59,7 @@ func simulateBrokers(t *testing.T, seed uint64) {
 		topics[i] = &simTopic{sim: s, client: c, rng: rand.New(rand.NewPCG(rng.Uint64(), 5))}
 		wg.Go(func() { topics[i].run(ctx) })
 	}
-	for range 4 + rng.IntN(6) {
-		s.pause(2 * time.Second)
-		fault := simFaults[rng.IntN(len(simFaults))]
-		t.Logf("%v: %s", time.Since(simEpoch).Round(time.Millisecond), fault.name)
-		fault.run(s)
-		s.revive()
-	}
+	s.someFaults()
 	s.pause(2 * time.Second)
 	cancel()
 	wg.Wait()
@@ -117,10 +112,7 @@ func (l *topicLedger) Appended(ref ledger.Ref, last ledger.EntryID, err error) {
 		l.t.Errorf("%v: %v", l.ref, err)
 	}
 	l.told, l.err = last, err
-	select {
-	case l.changed <- struct{}{}:
-	default:
-	}
+	lifetime.Signal(l.changed)
 }
 
 func (l *topicLedger) last() ledger.EntryID {

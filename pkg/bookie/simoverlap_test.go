@@ -2,7 +2,6 @@ package bookie
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -44,7 +43,9 @@ func overlap(t *testing.T, seed uint64) {
 		longest := time.Second << rng.IntN(5)
 		for range 20 + rng.IntN(20) {
 			s.pause(longest)
-			s.restart()
+			for _, id := range s.ids {
+				s.restartIfFailed(id)
+			}
 			if len(all) > 0 && rng.IntN(3) <= len(all)-1 {
 				i := rng.IntN(len(all))
 				s.mend(all[i])
@@ -74,23 +75,6 @@ func (s *sim) tell(f trouble, what string) {
 func (s *sim) mend(f trouble) {
 	s.tell(f, "ends")
 	f.mend()
-}
-
-// restart starts those again that have ended, but for those that are to be away.
-func (s *sim) restart() {
-	for _, id := range s.ids {
-		b := s.nodes[id]
-		if b.Bookie == nil {
-			continue
-		}
-		select {
-		case err := <-b.Failed():
-			s.t.Logf("%v: %s ended: %v", time.Since(simEpoch).Round(time.Millisecond), id, err)
-			s.powerOff(id)
-			s.begin(id)
-		default:
-		}
-	}
 }
 
 // simTroubles begin one on some bookie. Without mend it is over at once.
@@ -143,13 +127,7 @@ var simTroubles = []func(*sim) trouble{
 		return trouble{"a write or sync fails", id, nil}
 	},
 	func(s *sim) trouble {
-		if s.damaged == "" {
-			s.damaged = s.some()
-		}
-		s.end(s.damaged)
-		for range 1 + s.rng.IntN(4) {
-			s.flip(s.nodes[s.damaged].disk)
-		}
+		s.damageFiles()
 		s.begin(s.damaged)
 		return trouble{"files are damaged", s.damaged, nil}
 	},
@@ -162,15 +140,11 @@ var simTroubles = []func(*sim) trouble{
 
 // decommission tells the cluster to empty a bookie, or not to, and says whether it was heard.
 func (s *sim) decommission(id string, yes bool) bool {
-	value, err := json.Marshal(metadata.BookieMode{Decommission: yes})
-	if err != nil {
-		s.t.Fatal(err)
-	}
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Second)
 	defer cancel()
 	for _, by := range s.ids {
 		if b := s.nodes[by]; b.Bookie != nil {
-			return b.client.Commit(ctx, metadata.Txn{}.Then(metadata.Put(metadata.BookieModeKey(id), value))) == nil
+			return b.client.Commit(ctx, putJSON(metadata.BookieModeKey(id), metadata.BookieMode{Decommission: yes})) == nil
 		}
 	}
 	return false

@@ -73,15 +73,7 @@ type sim struct {
 func simulate(t *testing.T, seed uint64) int {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	s := newSim(t, rng, 3+2*rng.IntN(2))
-	return s.outlives(func() {
-		for range 4 + rng.IntN(6) {
-			s.pause(2 * time.Second)
-			fault := simFaults[rng.IntN(len(simFaults))]
-			t.Logf("%v: %s", time.Since(simEpoch).Round(time.Millisecond), fault.name)
-			fault.run(s)
-			s.revive()
-		}
-	})
+	return s.outlives(s.someFaults)
 }
 
 // outlives has writers and readers work while faults happen, and checks everything when they are over. It returns how many entries
@@ -153,9 +145,8 @@ func prepareSim(t *testing.T, rng *rand.Rand, n, members int) *sim {
 	s.conn = peers.NewConns(s.net.Dialer("client"))
 	for i := range n {
 		id := string(rune('a' + i))
-		mem := vfs.NewMem()
 		s.ids = append(s.ids, id)
-		s.nodes[id] = &testBookie{id: id, addr: testkit.SimAddr(id).String(), disk: mem, fs: vfs.NewInject(mem), data: "/data"}
+		s.nodes[id] = newTestBookie(id, testkit.SimAddr(id).String())
 		if i < members {
 			s.members = append(s.members, Member{ID: id, Address: testkit.SimAddr(id).String()})
 		}
@@ -215,17 +206,41 @@ func (s *sim) end(id string) {
 // revive does what an operator's supervisor does: a process that has ended is started again.
 func (s *sim) revive() {
 	for _, id := range s.ids {
-		if b := s.nodes[id]; b.Bookie == nil {
+		if s.nodes[id].Bookie == nil {
 			s.begin(id)
 		} else {
-			select {
-			case err := <-b.Failed():
-				s.t.Logf("%v: %s ended: %v", time.Since(simEpoch).Round(time.Millisecond), id, err)
-				s.powerOff(id)
-				s.begin(id)
-			default:
-			}
+			s.restartIfFailed(id)
 		}
+	}
+}
+
+func (s *sim) restartIfFailed(id string) {
+	if b := s.nodes[id]; b.Bookie != nil && len(b.Failed()) > 0 {
+		s.t.Logf("%v: %s ended: %v", time.Since(simEpoch).Round(time.Millisecond), id, <-b.Failed())
+		s.powerOff(id)
+		s.begin(id)
+	}
+}
+
+// someFaults runs a few of simFaults, one after the other.
+func (s *sim) someFaults() {
+	for range 4 + s.rng.IntN(6) {
+		s.pause(2 * time.Second)
+		fault := simFaults[s.rng.IntN(len(simFaults))]
+		s.t.Logf("%v: %s", time.Since(simEpoch).Round(time.Millisecond), fault.name)
+		fault.run(s)
+		s.revive()
+	}
+}
+
+// damageFiles stops the one bookie whose files are ever damaged, and flips some bits in them.
+func (s *sim) damageFiles() {
+	if s.damaged == "" {
+		s.damaged = s.some()
+	}
+	s.end(s.damaged)
+	for range 1 + s.rng.IntN(4) {
+		s.flip(s.nodes[s.damaged].disk)
 	}
 }
 
@@ -294,15 +309,7 @@ var simFaults = []struct {
 		}
 		b.disk.SetCapacity(1 << 50)
 	}},
-	{"files of one are damaged", func(s *sim) {
-		if s.damaged == "" {
-			s.damaged = s.some()
-		}
-		s.end(s.damaged)
-		for range 1 + s.rng.IntN(4) {
-			s.flip(s.nodes[s.damaged].disk)
-		}
-	}},
+	{"files of one are damaged", (*sim).damageFiles},
 }
 
 // cutOff separates a bookie from all the others, and from writers and readers.

@@ -3,8 +3,8 @@ package bookie
 import (
 	"context"
 	"fmt"
-	"io"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -14,6 +14,7 @@ import (
 
 	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/ledger"
+	"geminga/pkg/lifetime"
 	"geminga/rpc/bookiepb"
 )
 
@@ -34,13 +35,7 @@ type simLedger struct {
 }
 
 // entries are those of the first n batches.
-func (l *simLedger) entries(n int) []string {
-	var out []string
-	for _, b := range l.batches[:n] {
-		out = append(out, b...)
-	}
-	return out
-}
+func (l *simLedger) entries(n int) []string { return slices.Concat(l.batches[:n]...) }
 
 const (
 	simEpochOfWriter = ledger.Epoch(1)
@@ -116,10 +111,7 @@ func passing(c bookiepb.Code) bool {
 }
 
 func nap(ctx context.Context, rng *rand.Rand) {
-	select {
-	case <-time.After(time.Duration(rng.IntN(200)+1) * time.Millisecond):
-	case <-ctx.Done():
-	}
+	_ = lifetime.Pause(ctx, time.Duration(rng.IntN(200)+1)*time.Millisecond) // callers check ctx
 }
 
 func (s *sim) client(rng *rand.Rand, hint string) bookiepb.BookieClient {
@@ -308,33 +300,11 @@ func (s *sim) compare(l *simLedger, want, got []string) {
 func (s *sim) readFrom(ctx context.Context, c bookiepb.BookieClient, l *simLedger, first, confirmed int) (out []string, code bookiepb.Code) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	stream, err := c.Read(ctx, &bookiepb.ReadRequest{
-		Group: uint32(l.group), Ledger: uint64(l.id), First: int64(first), Confirmed: int64(confirmed), MaxEntries: 1 << 20, MaxBytes: 1 << 30,
-	})
+	out, res, err := readEntries(ctx, s.t, c, &bookiepb.ReadRequest{Group: uint32(l.group), Ledger: uint64(l.id), First: int64(first), Confirmed: int64(confirmed)})
 	if err != nil {
-		return nil, bookiepb.Code_UNKNOWN
+		return out, bookiepb.Code_UNKNOWN
 	}
-	for {
-		m, err := stream.Recv()
-		if err != nil {
-			if err == io.EOF {
-				s.t.Errorf("a read of ledger %d ended without a result", l.id)
-			}
-			return out, bookiepb.Code_UNKNOWN
-		}
-		body := m.Entries
-		for range m.Count {
-			var p []byte
-			if p, body, err = ledger.NextEntry(body); err != nil {
-				s.t.Errorf("entry of ledger %d: %v", l.id, err)
-				return out, bookiepb.Code_UNKNOWN
-			}
-			out = append(out, string(p))
-		}
-		if m.Result != nil {
-			return out, m.Result.Code
-		}
-	}
+	return out, res.Code
 }
 
 // check compares all replicas of all ledgers with one another and with what was written.

@@ -2,6 +2,7 @@ package bookie
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 
@@ -30,6 +31,36 @@ func (c *cluster) create(id ledger.ID) {
 	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: id, Epoch: 1}), bookiepb.Code_OK, -1)
 }
 
+func (c *cluster) delete(id ledger.ID) {
+	c.t.Helper()
+	c.want(c.execute(1, ledger.Command{Op: ledger.OpDelete, Ledger: id}), bookiepb.Code_OK, -1)
+}
+
+func (c *cluster) snapshot(id string) {
+	c.t.Helper()
+	if err := c.nodes[id].groups.Get(1).Snapshot(c.t.Context()); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// interleave returns a proposal with entry i of each ledger in want, and adds those entries to want.
+func interleave(want map[ledger.ID][]string, i ledger.EntryID) (proposal []byte) {
+	for _, id := range slices.Sorted(maps.Keys(want)) {
+		want[id] = append(want[id], fmt.Sprintf("ledger %d, entry %d: %01000d", id, i, i))
+		proposal = append(proposal, testkit.Append(id, 1, i, want[id][i])...)
+	}
+	return proposal
+}
+
+// replicated waits until some bookies serve a ledger, and compacts their logs.
+func (c *cluster) replicated(ids []string, l ledger.ID, want []string) {
+	c.t.Helper()
+	for _, id := range ids {
+		c.serves(id, l, want)
+		c.compact(id)
+	}
+}
+
 // serves waits until a bookie has all entries of a ledger, which must be those.
 func (c *cluster) serves(id string, l ledger.ID, want []string) {
 	c.t.Helper()
@@ -48,9 +79,7 @@ func (c *cluster) compact(id string) {
 	g := c.nodes[id].groups.Get(1)
 	c.eventually("snapshots shorten the log of "+id, func() bool { // a follower may not have applied everything yet
 		for range groupstate.SnapshotKept {
-			if err := g.Snapshot(c.t.Context()); err != nil {
-				c.t.Fatal(err)
-			}
+			c.snapshot(id)
 		}
 		first, last := g.Store.Group.FirstIndex(), g.Store.Group.LastIndex()
 		return first == 0 || last-first <= 2
@@ -59,7 +88,7 @@ func (c *cluster) compact(id string) {
 
 // What left the log is read as before: while the bookie runs, after it starts again from its snapshot, and offline.
 func TestCompactedEntriesAreServed(t *testing.T) {
-	c := newCluster(t, 1, func(o *Options) { o.TrailingLogBytes, o.RecentBytes = -1, 1 })
+	c := newCluster(t, 1, noTrailingLog)
 	c.create(7)
 	want := c.write(7, 0, 60)
 	c.compact("a")
@@ -88,8 +117,7 @@ func TestCompactedEntriesAreServed(t *testing.T) {
 		t.Error(err)
 	}
 
-	c.start("a", nil)
-	c.ready("a")
+	c.startReady("a")
 	c.serves("a", 7, want)
 	g := c.nodes["a"].groups.Get(1)
 	if got := g.FSM.Applies(); got > 30 {
@@ -117,20 +145,15 @@ func TestSnapshotsAreTakenInTime(t *testing.T) {
 // A bookie was away for so long that it comes back by a snapshot, and what the others have of an old entry is damaged. The
 // entry is in the log of the one that was away: it is not given up for the snapshot.
 func TestOldLogOutlivesAnInstalledSnapshot(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) { o.TrailingLogBytes, o.RecentBytes = -1, 1 })
+	c := newCluster(t, 3, noTrailingLog)
 	c.create(7)
 	want := c.write(7, 0, 20)
 	away, others := c.follower()
 	c.serves(away, 7, want)
-	if err := c.nodes[away].groups.Get(1).Snapshot(t.Context()); err != nil { // its first: the log stays
-		t.Fatal(err)
-	}
+	c.snapshot(away) // its first: the log stays
 	c.stop(away)
 	want = append(want, c.write(7, 20, 20)...)
-	for _, id := range others {
-		c.serves(id, 7, want)
-		c.compact(id)
-	}
+	c.replicated(others, 7, want)
 	c.stopAll()
 	for _, id := range others {
 		damage(t, c.nodes[id].disk, "ledger 7, entry 5: ")

@@ -2,20 +2,16 @@ package bookie
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"log/slog"
-	"strconv"
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"geminga/pkg/bookie/fault"
 	"geminga/pkg/bookie/meters"
 	"geminga/pkg/bookie/placement"
-	"geminga/pkg/bookie/raftnode"
 	"geminga/pkg/bookie/replica"
 	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/bubble"
@@ -240,7 +236,7 @@ func TestDeletesMakeRoom(t *testing.T) {
 	b := c.nodes["a"]
 	big := string(make([]byte, 1<<20-1000))
 	for _, id := range []ledger.ID{7, 8} {
-		c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: id, Epoch: 1}), bookiepb.Code_OK, -1)
+		c.create(id)
 		for i := range 4 {
 			c.want(c.execute(1, command(testkit.Append(id, 1, ledger.EntryID(i), big))), bookiepb.Code_OK, int64(i))
 		}
@@ -248,7 +244,7 @@ func TestDeletesMakeRoom(t *testing.T) {
 	b.setFree(7 << 20)
 	b.disks.check()
 	c.want(c.execute(1, command(testkit.Append(7, 1, 4, "x"))), bookiepb.Code_READ_ONLY, -1)
-	c.want(c.execute(1, ledger.Command{Op: ledger.OpDelete, Ledger: 8}), bookiepb.Code_OK, -1)
+	c.delete(8)
 	c.eventually("entries are taken again", func() bool {
 		return c.executeAt("a", 1, command(testkit.Append(7, 1, 4, "x"))).GetCode() == bookiepb.Code_OK
 	})
@@ -282,18 +278,7 @@ func TestAllDisksFullAndKilled(t *testing.T) {
 	}
 	c.stopAll()
 	c.edit(others[0], func(g *journal.Group) {
-		v, err := g.GetStable([]byte(raftnode.TermKey))
-		if err != nil {
-			t.Fatal(err)
-		}
-		term := binary.BigEndian.Uint64(v) + 1
-		c.setTerm(g, term)
-		for i := range 3 {
-			rec := journal.Record{Index: g.LastIndex() + 1, Term: term, Type: uint8(raft.LogCommand), Data: testkit.Append(7, 1, ledger.EntryID(2+i), strconv.Itoa(2+i))}
-			if err := g.Append([]journal.Record{rec}); err != nil {
-				t.Fatal(err)
-			}
-		}
+		c.strays(g, 3, func(i ledger.EntryID) []byte { return testkit.Append(7, 1, 2+i, fmt.Sprint(2+i)) })
 	})
 	for _, b := range c.nodes {
 		b.setFree(2 << 20)

@@ -18,8 +18,7 @@ func TestGroupsSpreadOverANewBookie(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(1, 1))
 		s := prepareSim(t, rng, 4, 3)
-		usual := s.change
-		s.change = func(o *Options) { usual(o); o.SpreadAfter = 2 * time.Second }
+		s.configure(func(o *Options) { o.SpreadAfter = 2 * time.Second })
 		shares := func() (text string) {
 			for _, id := range s.ids {
 				held, led := 0, 0
@@ -49,14 +48,12 @@ func TestSpreadToATooSmallDisk(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := prepareSim(t, rand.New(rand.NewPCG(1, 1)), 4, 3)
 		defer s.stopAll()
-		usual := s.change
-		s.change = func(o *Options) { usual(o); o.SpreadAfter = 2 * time.Second }
+		s.configure(func(o *Options) { o.SpreadAfter = 2 * time.Second })
 		for _, id := range s.ids[:3] {
 			s.begin(id)
 		}
 		s.soon("a leads", s.placed, func() bool { g := s.nodes["a"].groups.Get(1); return g != nil && g.IsReady() })
-		create := ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}
-		s.propose("a", create.AppendTo(nil))
+		s.propose("a", createLedger7())
 		for i := range ledger.EntryID(256) {
 			s.propose("a", testkit.Append(7, 1, i, strings.Repeat("x", 16<<10)))
 		}

@@ -26,16 +26,20 @@ func emptyData(t *testing.T, fs vfs.FS) settings.Options {
 	return o
 }
 
+func openAndClose(o settings.Options) error {
+	j, err := OpenJournal(&o)
+	if err != nil {
+		return err
+	}
+	return j.Close()
+}
+
 // A crash between the journal and its mark, in the first start, is a first start again.
 func TestJournalWithoutMark(t *testing.T) {
 	fs := vfs.NewMem()
 	o := emptyData(t, fs)
 	for range 2 {
-		j, err := OpenJournal(&o)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := j.Close(); err != nil {
+		if err := openAndClose(o); err != nil {
 			t.Fatal(err)
 		}
 		if err := fs.Remove("/data/" + journalFile); err != nil {
@@ -52,11 +56,7 @@ func TestJournalOfAnotherIsRefused(t *testing.T) {
 	begin := func(data, journal int) error {
 		o := o[data]
 		o.Journal.Dir = fmt.Sprintf("/%d/journal", journal)
-		j, err := OpenJournal(&o)
-		if err != nil {
-			return err
-		}
-		return j.Close()
+		return openAndClose(o)
 	}
 	for i := range o {
 		o[i] = settings.Options{DataDir: fmt.Sprintf("/%d", i), FS: fs, Journal: settings.JournalOptions{SegmentSize: 64 << 10, TailSize: testkit.TailSize}}
@@ -86,11 +86,7 @@ func TestJournalOfAnotherIsRefused(t *testing.T) {
 func TestUnreadJournalOfAnotherIsRefused(t *testing.T) {
 	fs := vfs.NewInject(vfs.NewMem())
 	o := emptyData(t, fs)
-	j, err := OpenJournal(&o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(j.Close(), WriteFile(fs, "/data/"+journalFile, journalID(4711).encode())); err != nil {
+	if err := errors.Join(openAndClose(o), WriteFile(fs, "/data/"+journalFile, journalID(4711).encode())); err != nil {
 		t.Fatal(err)
 	}
 	opened := false
@@ -109,11 +105,7 @@ func TestUnreadableMark(t *testing.T) {
 	fs := vfs.NewInject(mem)
 	o := emptyData(t, fs)
 	for range 2 {
-		j, err := OpenJournal(&o)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := j.Close(); err != nil {
+		if err := openAndClose(o); err != nil {
 			t.Fatal(err)
 		}
 		fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpRead && op.Name == journalFile }, vfs.ErrUnreadable)
@@ -131,11 +123,7 @@ func TestJournalWhoseIDIsNotRead(t *testing.T) {
 	fs := vfs.NewInject(vfs.NewMem())
 	o := emptyData(t, fs)
 	for range 3 {
-		j, err := OpenJournal(&o)
-		if err == nil {
-			err = j.Close()
-		}
-		if err != nil {
+		if err := openAndClose(o); err != nil {
 			t.Fatal(err)
 		}
 		if o.Journal.LoseEnd = !o.Journal.LoseEnd; o.Journal.LoseEnd {
@@ -157,13 +145,7 @@ func TestJournalWhoseIDIsDamaged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, err := mem.Open("/data/journal/" + journal.SegmentName(1))
-	if err == nil {
-		_, err = f.WriteAt([]byte("rotten"), 0)
-	}
-	if err = errors.Join(err, f.Sync()); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Overwrite(t, mem, "/data/journal/"+journal.SegmentName(1), 0)
 	for n, begun := int64(1), false; !begun; n++ {
 		disk := mem.Crash(0)
 		disk.PowerOffAfter(n)
@@ -173,13 +155,8 @@ func TestJournalWhoseIDIsDamaged(t *testing.T) {
 			_ = j.Close() // there may be no power
 		}
 		o.FS = disk.Crash(uint64(n))
-		j, err := OpenJournal(&o)
-		if err != nil {
+		if err := openAndClose(o); err != nil {
 			t.Errorf("power lost after %d changes: %v", n, err)
-			continue
-		}
-		if err := j.Close(); err != nil {
-			t.Error(err)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package groupstate
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -51,17 +52,9 @@ func newIndexRig(t *testing.T, seed uint64) *indexRig {
 // open is what a start does before the log is replayed.
 func (r *indexRig) open() {
 	r.store = openSnapshots(r.t, r.mem)
-	r.fsm = NewFSM(fault.NewHealth(nil))
+	restored, _ := restoreNewest(r.t, r.store)
+	r.fsm = cmp.Or(restored, NewFSM(fault.NewHealth(nil)))
 	r.fsm.Files = r.store
-	if m, ok := r.store.Newest(); ok {
-		_, s, err := r.store.Open(m.ID)
-		if err != nil {
-			r.t.Fatal(err)
-		}
-		if err := r.fsm.Restore(s); err != nil {
-			r.t.Fatal(err)
-		}
-	}
 }
 
 // propose applies some commands of a random kind. Ids live again after they were deleted, which no broker would do.
@@ -101,6 +94,13 @@ func (r *indexRig) propose() {
 
 func (r *indexRig) snapshot() error {
 	return testkit.WriteSnapshot(r.store, r.fsm.View(), r.fsm.applied.Load(), 1)
+}
+
+func (r *indexRig) mustSnapshot() {
+	r.t.Helper()
+	if err := r.snapshot(); err != nil {
+		r.t.Fatal(err)
+	}
 }
 
 // replay applies what came behind the newest snapshot.
@@ -155,14 +155,10 @@ func TestIndexAgainstModel(t *testing.T) {
 			b.fsm.Apply(a.log[step])
 			switch a.rng.IntN(24) {
 			case 0, 1, 2:
-				if err := a.snapshot(); err != nil {
-					t.Fatal(err)
-				}
+				a.mustSnapshot()
 				merged += len(a.fsm.Layers())
 			case 3:
-				if err := b.snapshot(); err != nil {
-					t.Fatal(err)
-				}
+				b.mustSnapshot()
 			case 4:
 				a.open()
 				a.replay()
@@ -170,9 +166,7 @@ func TestIndexAgainstModel(t *testing.T) {
 				b.open()
 				b.replay()
 			case 6: // b is sent a snapshot
-				if err := a.snapshot(); err != nil {
-					t.Fatal(err)
-				}
+				a.mustSnapshot()
 				m, _ := a.store.Newest()
 				sink, err := b.store.Create(1, m.Index, 1, raftnode.ConfigurationOf([]string{"a"}), 1, nil)
 				if err == nil {
@@ -205,9 +199,7 @@ func TestIndexAgainstModel(t *testing.T) {
 // files checks that no layer is left that nothing names.
 func (r *indexRig) files() {
 	r.t.Helper()
-	if err := r.snapshot(); err != nil {
-		r.t.Fatal(err)
-	}
+	r.mustSnapshot()
 	named := map[string]bool{}
 	for _, info := range r.store.intact {
 		for _, l := range info.layers {
@@ -263,9 +255,7 @@ func TestDamagedLayer(t *testing.T) {
 	for range 600 {
 		r.propose()
 	}
-	if err := r.snapshot(); err != nil {
-		t.Fatal(err)
-	}
+	r.mustSnapshot()
 	name := filepath.Join("/s", r.store.intact[0].layers[0].name)
 	file, err := r.mem.Open(name)
 	if err != nil {
@@ -338,9 +328,7 @@ func TestSnapshotSaysWhetherItsReplicaWasWhole(t *testing.T) {
 		for range 50 {
 			r.propose()
 		}
-		if err := r.snapshot(); err != nil {
-			t.Fatal(err)
-		}
+		r.mustSnapshot()
 		sent := r.sent()
 		m, _ := r.store.Newest()
 		_, own, err := r.store.Open(m.ID)
@@ -377,9 +365,7 @@ func TestIndexIsRebuiltUnderLoad(t *testing.T) {
 			}
 		}
 		more(300)
-		if err := r.snapshot(); err != nil {
-			t.Fatal(err)
-		}
+		r.mustSnapshot()
 		old := r.fsm.View()
 		mended, err := old.Index.Layers[0].Salvaged() // as if some of it had been damaged
 		if err != nil || len(old.Index.Layers) != 1 {

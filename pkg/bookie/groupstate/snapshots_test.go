@@ -249,22 +249,12 @@ func TestDamagedSnapshotIsLeftOut(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 200 {
 		at, bit := rng.Int64N(size), byte(1)<<rng.IntN(8)
-		flip := func() {
-			var b [1]byte
-			if _, err := file.ReadAt(b[:], at); err != nil {
-				t.Fatal(err)
-			}
-			b[0] ^= bit
-			if _, err := file.WriteAt(b[:], at); err != nil {
-				t.Fatal(err)
-			}
-		}
-		flip()
+		testkit.FlipByte(t, file, at, bit)
 		s := openSnapshots(t, mem)
 		if m, _ := s.Newest(); m.Index != 20 || len(s.damaged) != 1 || s.damaged[0].Index != 40 {
 			t.Fatalf("byte %d of %d, bit %d: newest is %d, %d damaged", at, size, bit, m.Index, len(s.damaged))
 		}
-		flip()
+		testkit.FlipByte(t, file, at, bit)
 	}
 	if err := testkit.WriteSnapshot(openSnapshots(t, mem), f.View(), 40, 1); err != nil {
 		t.Fatal(err)

@@ -477,13 +477,6 @@ func OpenStream[Q any, S grpc.ClientStream](
 	return stream, ls.checkConnPeer(conn, head, peer)
 }
 
-// Count is the number of links, up or down.
-func (ls *Links) Count() int {
-	ls.mu.Lock()
-	defer ls.mu.Unlock()
-	return len(ls.byLane)
-}
-
 // Status asks a peer for its status. An answer from another or a wiped bookie is an error, so that the lost one gets replaced.
 func (ls *Links) Status(ctx context.Context, peer string) (*bookiepb.StatusResponse, error) {
 	conn, err := ls.conn(peer)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"geminga/pkg/bookie/datadir"
+	"geminga/pkg/bookie/settings"
 	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/bubble"
 	"geminga/rpc/bookiepb"
@@ -45,23 +47,65 @@ func TestLanesStop(t *testing.T) {
 	ls.Stop()
 }
 
+// serveB runs bookie b on a network in memory. It answers calls, or only reads them.
+func serveB(n *testkit.Net, answers bool) (stop func()) {
+	lanes := NewLanes(func(_ context.Context, conn net.Conn) error {
+		lane := bookiepb.NewLane(conn)
+		err := lane.Answer(&bookiepb.RaftHello{ClusterId: "test", BookieId: "b"}, func(*bookiepb.RaftHello) error { return nil })
+		for err == nil {
+			var req *bookiepb.RaftRequest
+			if req, err = lane.ReadRequest(); req != nil && answers {
+				err = errors.Join(lane.PutResponse(&bookiepb.RaftResponse{Id: req.GetId()}), lane.Flush())
+			}
+		}
+		return err
+	}, slog.New(slog.DiscardHandler))
+	return testkit.ServeOn(n, "b", grpc.NewServer(grpc.Creds(lanes)), lanes.Stop)
+}
+
+func linksOfA(dial settings.Dial) *Links {
+	book := NewAddressBook([]datadir.Member{{ID: "b", Address: "b:1"}})
+	return NewLinks(datadir.Identity{ClusterID: "test", BookieID: "a"}, book, NewConns(dial), slog.New(slog.DiscardHandler))
+}
+
+// A peer that is gone for good is not dialled for ever. It is found if it comes back.
+func TestLinkToNobodyIsDropped(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		n := testkit.NewNet()
+		var dials atomic.Int64
+		ls := linksOfA(func(ctx context.Context, addr string) (net.Conn, error) {
+			dials.Add(1)
+			return n.Dialer("a")(ctx, addr)
+		})
+		defer ls.Close()
+		call := func() error {
+			_, err := ls.Get(Lane{Peer: "b"}).Call(&bookiepb.RaftRequest{Group: 1}, time.Second, nil)
+			return err
+		}
+		if call() == nil {
+			t.Error("nobody has answered")
+		}
+		time.Sleep(2 * LinkIdleTimeout)
+		before := dials.Load()
+		time.Sleep(24 * time.Hour)
+		if now := dials.Load(); now != before || len(ls.byLane) != 0 {
+			t.Errorf("dialled %d times on the next day, %d links are there", now-before, len(ls.byLane))
+		}
+		defer serveB(n, true)()
+		if err := call(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // A call that nobody waits for any more is forgotten, whatever ended the wait.
 func TestCallsAreForgotten(t *testing.T) {
 	for name, closes := range map[string]bool{"time is up": false, "its replica closes": true} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				n := testkit.NewNet()
-				lanes := NewLanes(func(_ context.Context, conn net.Conn) error {
-					lane := bookiepb.NewLane(conn)
-					err := lane.Answer(&bookiepb.RaftHello{ClusterId: "test", BookieId: "b"}, func(*bookiepb.RaftHello) error { return nil })
-					for err == nil {
-						_, err = lane.ReadRequest()
-					}
-					return err
-				}, slog.New(slog.DiscardHandler))
-				defer testkit.ServeOn(n, "b", grpc.NewServer(grpc.Creds(lanes)), lanes.Stop)()
-				book := NewAddressBook([]datadir.Member{{ID: "b", Address: "b:1"}})
-				ls := NewLinks(datadir.Identity{ClusterID: "test", BookieID: "a"}, book, NewConns(n.Dialer("a")), lanes.log)
+				defer serveB(n, false)()
+				ls := linksOfA(n.Dialer("a"))
 				defer ls.Close()
 				closed := make(chan struct{})
 				if closes {

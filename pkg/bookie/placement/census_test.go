@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"geminga/pkg/metadata"
 	"geminga/rpc/bookiepb"
 )
 
@@ -19,9 +20,6 @@ func TestNewcomerWaitsForItsTurn(t *testing.T) {
 		{"it has everything", false, "1:dfc(abe)"},
 	} {
 		groups, now, seen := parseGroups("1:dec(ab)"), time.Now(), Census{}
-		says := func(lead string, applied uint64, ready bool) *bookiepb.StatusResponse {
-			return &bookiepb.StatusResponse{Groups: []*bookiepb.GroupStatus{{Group: 1, LeaderId: lead, Applied: applied, Ready: ready}}}
-		}
 		for i := range uint64(100) {
 			first := says("a", 1e6, false)
 			if c.copies {
@@ -33,15 +31,7 @@ func TestNewcomerWaitsForItsTurn(t *testing.T) {
 			}, time.Minute)
 			seen.TrackProgress(groups)
 		}
-		hosts := parseHosts("a- b! c d e f")
-		for i := range hosts {
-			hosts[i].Lacks = seen.Stuck(hosts[i].ID, time.Minute)
-		}
-		got := ""
-		for _, m := range NewPlanner(hosts, groups, 3).Moves() {
-			got += showGroup(&m.Info)
-		}
-		if got != c.want {
+		if got := movesAfter(&seen, "a- b! c d e f", groups); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
 	}
@@ -51,9 +41,6 @@ func TestNewcomerWaitsForItsTurn(t *testing.T) {
 // comes no further. It is replaced, or the decommission would never end.
 func TestRemovedReplicaBlocksNoMove(t *testing.T) {
 	groups, now, seen := parseGroups("1:dbc(a)"), time.Now(), Census{}
-	says := func(lead string, applied uint64, ready bool) *bookiepb.StatusResponse {
-		return &bookiepb.StatusResponse{Groups: []*bookiepb.GroupStatus{{Group: 1, LeaderId: lead, Applied: applied, Ready: ready}}}
-	}
 	for range 100 {
 		now = now.Add(time.Second)
 		seen.Record(now, map[string]*bookiepb.StatusResponse{
@@ -61,15 +48,7 @@ func TestRemovedReplicaBlocksNoMove(t *testing.T) {
 		}, time.Minute)
 		seen.TrackProgress(groups)
 	}
-	hosts := parseHosts("a- b c d e")
-	for i := range hosts {
-		hosts[i].Lacks = seen.Stuck(hosts[i].ID, time.Minute)
-	}
-	got := ""
-	for _, m := range NewPlanner(hosts, groups, 3).Moves() {
-		got += showGroup(&m.Info)
-	}
-	if want := "1:dbe(ac)"; got != want {
+	if got, want := movesAfter(&seen, "a- b c d e", groups), "1:dbe(ac)"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
@@ -94,4 +73,17 @@ func TestStallSurvivesMissedProbes(t *testing.T) {
 	if got := seen.Stuck("d", time.Minute); len(got) != 1 {
 		t.Errorf("a newcomer that has come no further for %s is not stuck", seen.behind[replicaKey{1, "d"}].lasted)
 	}
+}
+
+func says(lead string, applied uint64, ready bool) *bookiepb.StatusResponse {
+	return &bookiepb.StatusResponse{Groups: []*bookiepb.GroupStatus{{Group: 1, LeaderId: lead, Applied: applied, Ready: ready}}}
+}
+
+// movesAfter plans for hosts that are stuck where the census says so.
+func movesAfter(seen *Census, text string, groups []metadata.GroupInfo) string {
+	hosts := parseHosts(text)
+	for i := range hosts {
+		hosts[i].Lacks = seen.Stuck(hosts[i].ID, time.Minute)
+	}
+	return showMoves(NewPlanner(hosts, groups, 3).Moves())
 }

@@ -33,16 +33,8 @@ func TestReplaceMember(t *testing.T) {
 		{"a newcomer dies while the group grows", "a b c! d", "0:abc+", "a", "0:abd+(c)"},
 		{"who leaves takes nothing", "a! b c d- e", "0:abc", "abc", "0:ebc(a)"},
 	} {
-		var hosts []Host
-		for _, word := range strings.Fields(c.hosts) {
-			h := Host{ID: word[:1], Dead: strings.HasSuffix(word, "!"), Silent: strings.HasSuffix(word, "!"), Leaving: strings.HasSuffix(word, "-")}
-			if strings.HasSuffix(word, "=") {
-				h.Lacks = []ledger.GroupID{ledger.MetadataGroup}
-			}
-			hosts = append(hosts, h)
-		}
 		g := parseGroups(c.group)[0]
-		m, ok := NewPlanner(hosts, nil, 3).ReplaceMember(&g, strings.Split(c.votes, ""))
+		m, ok := NewPlanner(parseHosts(c.hosts), nil, 3).ReplaceMember(&g, strings.Split(c.votes, ""))
 		if got := showGroup(&m.Info); ok != (c.want != "") || ok && got != c.want {
 			t.Errorf("%s: %s %t, want %s", c.name, got, ok, c.want)
 		}
@@ -75,7 +67,7 @@ func TestGrowMembers(t *testing.T) {
 }
 
 // parseHosts reads "a b/r1 c!" into hosts: an id, perhaps a rack, and what is the matter with it: ! dead, - leaving, # full,
-// ~ silent for a moment, ? not known yet, * full before it had got all of its groups, = comes no further in group 1.
+// ~ silent for a moment, ? not known yet, * full before it had got all of its groups, = comes no further in groups 0 and 1.
 func parseHosts(text string) []Host {
 	var out []Host
 	for _, word := range strings.Fields(text) {
@@ -85,7 +77,7 @@ func parseHosts(text string) []Host {
 			h.Full, h.Lacks = true, []ledger.GroupID{1, 2}
 		}
 		if strings.Contains(word, "=") {
-			h.Lacks = []ledger.GroupID{1}
+			h.Lacks = []ledger.GroupID{ledger.MetadataGroup, 1}
 		}
 		h.ID, h.Rack, _ = strings.Cut(strings.Trim(word, "!-#~?*="), "/")
 		out = append(out, h)
@@ -125,6 +117,14 @@ func showGroup(g *metadata.GroupInfo) string {
 		s += "(" + strings.Join(g.Former, "") + ")"
 	}
 	return s
+}
+
+func showMoves(moves []Move) string {
+	var all []string
+	for _, m := range moves {
+		all = append(all, showGroup(&m.Info))
+	}
+	return strings.Join(all, " ")
 }
 
 func TestCreateGroups(t *testing.T) {
@@ -201,14 +201,13 @@ func TestReplace(t *testing.T) {
 		{"racks before load, load before the rest", "a/1! b/2 c/3 d/1 e/1", "1:abc 2:dbc", "1:ebc(a)"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			var got []string
-			for _, m := range NewPlanner(parseHosts(c.hosts), parseGroups(c.groups), 3).Moves() {
-				got = append(got, showGroup(&m.Info))
+			moves := NewPlanner(parseHosts(c.hosts), parseGroups(c.groups), 3).Moves()
+			for _, m := range moves {
 				if slices.Contains(m.Info.Replicas, m.Out) || !slices.Contains(m.Info.Replicas, m.In) || !slices.Contains(m.Info.Former, m.Out) {
 					t.Errorf("%s for %s gives %s", m.In, m.Out, showGroup(&m.Info))
 				}
 			}
-			if s := strings.Join(got, " "); s != c.want {
+			if s := showMoves(moves); s != c.want {
 				t.Errorf("got %q, want %q", s, c.want)
 			}
 		})
@@ -252,11 +251,7 @@ func TestGrow(t *testing.T) {
 		{"most are silent", "a b! c! d! e!", "1:a 2:bcd 3:cde", 3, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			var got []string
-			for _, m := range NewPlanner(parseHosts(c.hosts), parseGroups(c.groups), c.factor).Moves() {
-				got = append(got, showGroup(&m.Info))
-			}
-			if s := strings.Join(got, " "); s != c.want {
+			if s := showMoves(NewPlanner(parseHosts(c.hosts), parseGroups(c.groups), c.factor).Moves()); s != c.want {
 				t.Errorf("got %q, want %q", s, c.want)
 			}
 		})

@@ -14,7 +14,6 @@ import (
 	"geminga/pkg/bookie/settings"
 	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/bubble"
-	"geminga/pkg/ledger"
 )
 
 func TestMain(m *testing.M) { testkit.Main(m) }
@@ -174,22 +173,11 @@ func catchesUp(t *testing.T, last uint64, size, rate, calls int) {
 	bubble.Test(t, func(t *testing.T) {
 		n := testkit.NewNet()
 		o := settings.RaftOptions{RPCTimeout: 5 * time.Second}
-		there := testLinks(t, datadir.Member{ID: "b", Address: "b:1"})
-		there.Self.BookieID = "b"
-		follower := newTransport(1, there, fault.NewHealth(nil), o)
-		service := &Service{Links: there, Find: func(ledger.GroupID) *Transport { return follower }, Opts: o}
+		service, follower := serviceOfB(t, o)
 		defer lanesOn(n, "b", service.Exchange)()
-		go func() {
-			for {
-				select {
-				case rpc := <-follower.Consumer():
-					rpc.Respond(&raft.AppendEntriesResponse{Term: 3, Success: true}, nil)
-				case <-follower.closed:
-					return
-				}
-			}
-		}()
-		defer close(follower.closed)
+		defer answerCalls(follower, func(*raft.AppendEntriesRequest) raft.AppendEntriesResponse {
+			return raft.AppendEntriesResponse{Term: 3, Success: true}
+		})()
 		here := testLinks(t, datadir.Member{ID: "b", Address: "b:1"})
 		here.Conns.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 			conn, err := n.Dialer("a")(ctx, addr)

@@ -58,31 +58,20 @@ func TestFullFollowerIsAskedAgain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				n, o := testkit.NewNet(), settings.RaftOptions{RPCTimeout: time.Second}
-				here, there := testLinks(t, datadir.Member{ID: "b", Address: "b:1"}), testLinks(t, datadir.Member{ID: "b", Address: "b:1"})
-				here.Conns.Dial, there.Self.BookieID = n.Dialer("a"), "b"
-				follower := newTransport(1, there, fault.NewHealth(nil), o)
+				service, follower := serviceOfB(t, o)
 				follower.fullDisk = &FullDiskFilter{Released: func() bool { return tc.short }, Last: func() uint64 { return 5 }}
-				service := &Service{Links: there, Find: func(ledger.GroupID) *Transport { return follower }, Opts: o}
 				defer lanesOn(n, "b", service.Exchange)()
 				var said []answer
-				go func() {
-					for {
-						select {
-						case rpc := <-follower.Consumer():
-							if said = append(said, tc.full); len(rpc.Command.(*raft.AppendEntriesRequest).Entries) == 0 {
-								said[len(said)-1] = tc.then
-							}
-							rpc.Respond(&said[len(said)-1], nil)
-						case <-follower.closed:
-							return
-						}
+				defer answerCalls(follower, func(req *raft.AppendEntriesRequest) answer {
+					if said = append(said, tc.full); len(req.Entries) == 0 {
+						said[len(said)-1] = tc.then
 					}
-				}()
-				defer close(follower.closed)
+					return said[len(said)-1]
+				})()
 				entry := &raft.Log{Index: 6, Data: testkit.Append(7, 1, 0, "x")}
 				req := &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 5, LeaderCommitIndex: 6, Entries: []*raft.Log{entry}}
 				var resp answer
-				if err := newTransport(1, here, fault.NewHealth(nil), o).AppendEntries("b", "b", req, &resp); err != nil {
+				if err := newTransport(1, linksToB(t, n), fault.NewHealth(nil), o).AppendEntries("b", "b", req, &resp); err != nil {
 					t.Fatal(err)
 				}
 				if last := said[len(said)-1]; len(said) != tc.calls || resp.Success != last.Success || resp.Term != last.Term {

@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"io"
 	"log/slog"
@@ -12,9 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"geminga/pkg/bookie/datadir"
 	"geminga/pkg/bookie/fault"
-	"geminga/pkg/bookie/settings"
 	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/bubble"
 	"geminga/pkg/vfs"
@@ -46,14 +45,7 @@ func TestNewcomerDoesNotCampaign(t *testing.T) {
 			if err := errors.Join(s.StoreLog(first), s.SetUint64([]byte(TermKey), 1)); err != nil {
 				t.Fatal(err)
 			}
-			links := testLinks(t, datadir.Member{})
-			n := Node{Health: fault.NewHealth(nil), Log: links.Log, Wait: time.Second, Stop: make(chan struct{})}
-			err := n.Start(links, settings.RaftOptions{PreferredTimeout: time.Second, RPCTimeout: time.Second, MaxAppendEntries: 1}, Options{
-				Timeout: NeverCampaign, FSM: &raft.MockFSM{}, Store: s, Snapshots: raft.NewInmemSnapshotStore(), Abstains: true,
-			})
-			if err != nil {
-				t.Fatal(err)
-			}
+			n := startSilent(t, newSilent(), Options{Store: s, Abstains: true})
 			time.Sleep(time.Minute)
 			n.Campaign("", time.Second)
 			synctest.Wait()
@@ -68,15 +60,11 @@ func TestNewcomerDoesNotCampaign(t *testing.T) {
 // The newest snapshot is damaged, and the log does not reach back to the one before it. The replica says that it is damaged, where raft
 // panics: nothing else of the process would go on, and a new member of the metadata would never begin anew.
 func TestLogWithoutItsSnapshotIsDamaged(t *testing.T) {
-	s, links := raft.NewInmemStore(), testLinks(t, datadir.Member{})
+	s := raft.NewInmemStore()
 	if err := s.StoreLogs(testkit.Logs(5, 9, 1)); err != nil {
 		t.Fatal(err)
 	}
-	n := Node{Health: fault.NewHealth(nil), Log: links.Log, Wait: time.Second, Stop: make(chan struct{})}
-	err := n.Start(links, settings.RaftOptions{PreferredTimeout: time.Second, RPCTimeout: time.Second, MaxAppendEntries: 1}, Options{
-		ID: 1, Timeout: NeverCampaign, FSM: &raft.MockFSM{}, Store: s, Snapshots: raft.NewInmemSnapshotStore(),
-	})
-	if !errors.Is(err, fault.ErrDamaged) {
+	if err := tryStart(t, newSilent(), Options{Store: s}); !errors.Is(err, fault.ErrDamaged) {
 		t.Errorf("it starts: %v", err)
 	}
 }
@@ -102,24 +90,14 @@ func (s *twoSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error
 // The newest snapshot cannot be opened, and what it has is not in the log: the replica does not start as one that has never had it.
 func TestStartWithAnOlderSnapshot(t *testing.T) {
 	for _, last := range []uint64{0, 7, 9} {
-		s, links := raft.NewInmemStore(), testLinks(t, datadir.Member{})
+		s := raft.NewInmemStore()
 		if err := s.StoreLogs(testkit.Logs(5, last, 1)); err != nil {
 			t.Fatal(err)
 		}
 		snaps := &twoSnapshots{raft.NewInmemSnapshotStore(), raft.SnapshotMeta{ID: "newer", Index: 8, Term: 1}}
-		_, trans := raft.NewInmemTransport("a")
-		sink, err := snaps.Create(1, 4, 1, raft.Configuration{}, 1, trans)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := tallied(4).Persist(sink); err != nil {
-			t.Fatal(err)
-		}
-		n := Node{Health: fault.NewHealth(nil), Log: links.Log, Wait: time.Second, Stop: make(chan struct{})}
-		err = n.Start(links, settings.RaftOptions{PreferredTimeout: time.Second, RPCTimeout: time.Second, MaxAppendEntries: 1}, Options{
-			ID: 1, Timeout: NeverCampaign, FSM: &tally{}, Store: s,
-			Snapshots: &LockedSnapshots{SnapshotStore: snaps, Log: s, Diverged: func(err error) { t.Error(err) }},
-		})
+		putSnapshot(t, snaps, 4, 1, binary.BigEndian.AppendUint64(nil, 4))
+		n := newSilent()
+		err := tryStart(t, n, Options{FSM: &tally{}, Store: s, Snapshots: &LockedSnapshots{SnapshotStore: snaps, Log: s, Diverged: func(err error) { t.Error(err) }}})
 		if err == nil {
 			n.Close(t.Context())
 		}
@@ -131,20 +109,10 @@ func TestStartWithAnOlderSnapshot(t *testing.T) {
 
 // A snapshot is opened, and then not read to its end. The replica is opened again later; it is no reason for the bookie to end.
 func TestStartWithASnapshotThatIsNotRestored(t *testing.T) {
-	s, snaps, links := raft.NewInmemStore(), raft.NewInmemSnapshotStore(), testLinks(t, datadir.Member{})
-	_, trans := raft.NewInmemTransport("a")
-	sink, err := snaps.Create(1, 4, 1, raft.Configuration{}, 1, trans)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := sink.Close(); err != nil { // its number is missing
-		t.Fatal(err)
-	}
-	n := Node{Health: fault.NewHealth(nil), Log: links.Log, Wait: time.Second, Stop: make(chan struct{})}
-	err = n.Start(links, settings.RaftOptions{PreferredTimeout: time.Second, RPCTimeout: time.Second, MaxAppendEntries: 1}, Options{
-		ID: 1, Timeout: NeverCampaign, FSM: &tally{}, Store: s,
-		Snapshots: &LockedSnapshots{SnapshotStore: snaps, Log: s, Diverged: func(err error) { t.Error(err) }},
-	})
+	s, snaps := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
+	putSnapshot(t, snaps, 4, 1, nil) // its number is missing
+	n := newSilent()
+	err := tryStart(t, n, Options{FSM: &tally{}, Store: s, Snapshots: &LockedSnapshots{SnapshotStore: snaps, Log: s, Diverged: func(err error) { t.Error(err) }}})
 	if !fault.Judge(err).Transient() {
 		t.Errorf("it starts: %v", err)
 	}

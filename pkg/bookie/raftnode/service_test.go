@@ -107,8 +107,7 @@ func TestSilentPeerIsDialledAgain(t *testing.T) {
 			return peerB(func(*bookiepb.RaftRequest) bool { return talks.Load() })(ctx, conn)
 		})
 		defer stop()
-		ls := testLinks(t, datadir.Member{ID: "b", Address: "b:1"})
-		ls.Conns.Dial = n.Dialer("a")
+		ls := linksToB(t, n)
 		ls.Lost = func(string) { lost.Add(1) }
 		tr := newTransport(1, ls, fault.NewHealth(nil), settings.RaftOptions{RPCTimeout: time.Second})
 		call := func() error {
@@ -136,8 +135,7 @@ func TestSilentPeerIsDialledAgain(t *testing.T) {
 func TestCallThatWaitedDoesNotSayWhatIsCommitted(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		n := testkit.NewNet()
-		ls := testLinks(t, datadir.Member{ID: "b", Address: "b:1"})
-		ls.Conns.Dial = n.Dialer("a")
+		ls := linksToB(t, n)
 		tr := newTransport(1, ls, fault.NewHealth(nil), settings.RaftOptions{RPCTimeout: time.Minute})
 		done := make(chan error, 1)
 		call := func() {
@@ -184,39 +182,6 @@ func peerB(answers func(*bookiepb.RaftRequest) bool) func(context.Context, net.C
 		}
 		return err
 	}
-}
-
-// Who is gone for good is not dialled for ever. Should he come back, he is found.
-func TestLinkToNobodyIsDropped(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		n := testkit.NewNet()
-		ls := testLinks(t, datadir.Member{ID: "b", Address: "b:1"})
-		var dials atomic.Int64
-		ls.Conns.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-			dials.Add(1)
-			return n.Dialer("a")(ctx, addr)
-		}
-		call := func() error {
-			_, err := ls.Get(peers.Lane{Peer: "b"}).Call(&bookiepb.RaftRequest{Group: 1}, time.Second, nil)
-			return err
-		}
-		if call() == nil {
-			t.Error("nobody has answered")
-		}
-		time.Sleep(2 * peers.LinkIdleTimeout)
-		before := dials.Load()
-		time.Sleep(24 * time.Hour)
-		links := ls.Count()
-		if now := dials.Load(); now != before || links != 0 {
-			t.Errorf("dialled %d times on the next day, %d links are there", now-before, links)
-		}
-		there := testLinks(t, datadir.Member{ID: "b", Address: "b:1"})
-		there.Self.BookieID = "b"
-		defer lanesOn(n, "b", (&Service{Links: there, Find: func(ledger.GroupID) *Transport { return nil }}).Exchange)()
-		if err := call(); err != nil {
-			t.Error(err)
-		}
-	})
 }
 
 // What an error says cannot end a lane, on which other groups' calls are answered, too.
@@ -283,20 +248,12 @@ func raftPeer(t *testing.T) datadir.Member {
 	links := testLinks(t, b)
 	links.Self.BookieID = "b"
 	groups := map[ledger.GroupID]*Transport{}
-	done := make(chan struct{})
 	for id := ledger.GroupID(1); id <= 2; id++ {
 		tr := newTransport(id, links, fault.NewHealth(nil), settings.RaftOptions{RPCTimeout: testkit.Patience})
 		groups[id] = tr
-		go func() {
-			for {
-				select {
-				case rpc := <-tr.Consumer():
-					rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
-				case <-done:
-					return
-				}
-			}
-		}()
+		t.Cleanup(answerCalls(tr, func(*raft.AppendEntriesRequest) raft.AppendEntriesResponse {
+			return raft.AppendEntriesResponse{Success: true}
+		}))
 	}
 	service := &Service{
 		Links: links, Find: func(id ledger.GroupID) *Transport { return groups[id] }, Opts: settings.RaftOptions{RPCTimeout: testkit.Patience},
@@ -315,7 +272,6 @@ func raftPeer(t *testing.T) datadir.Member {
 		server.Stop()
 		lanes.Stop()
 		<-served
-		close(done)
 	})
 	return b
 }
@@ -370,4 +326,34 @@ func TestLargeCallDelaysNoOther(t *testing.T) {
 	if err := <-large; err != nil {
 		t.Errorf("the large call: %v", err)
 	}
+}
+
+// answerCalls stands in for raft: it answers the AppendEntries calls of a transport until stop.
+func answerCalls(tr *Transport, answer func(*raft.AppendEntriesRequest) raft.AppendEntriesResponse) (stop func()) {
+	go func() {
+		for {
+			select {
+			case rpc := <-tr.Consumer():
+				rpc.Respond(new(answer(rpc.Command.(*raft.AppendEntriesRequest))), nil)
+			case <-tr.closed:
+				return
+			}
+		}
+	}()
+	return func() { close(tr.closed) }
+}
+
+// serviceOfB returns the service of bookie b, and the transport of its only replica.
+func serviceOfB(t *testing.T, o settings.RaftOptions) (*Service, *Transport) {
+	links := testLinks(t, datadir.Member{ID: "b", Address: "b:1"})
+	links.Self.BookieID = "b"
+	tr := newTransport(1, links, fault.NewHealth(nil), o)
+	return &Service{Links: links, Find: func(ledger.GroupID) *Transport { return tr }, Opts: o}, tr
+}
+
+// linksToB are those of bookie a, on a network in memory.
+func linksToB(t *testing.T, n *testkit.Net) *peers.Links {
+	links := testLinks(t, datadir.Member{ID: "b", Address: "b:1"})
+	links.Conns.Dial = n.Dialer("a")
+	return links
 }

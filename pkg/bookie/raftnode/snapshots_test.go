@@ -11,13 +11,11 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"geminga/pkg/bookie/datadir"
 	"geminga/pkg/bookie/fault"
 	"geminga/pkg/bookie/groupstate"
 	"geminga/pkg/bookie/settings"
 	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/bubble"
-	"geminga/pkg/ledger"
 	"geminga/pkg/vfs"
 	"geminga/rpc/bookiepb"
 )
@@ -56,8 +54,7 @@ func TestSnapshotOnItsWayEndsWithItsReplica(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		n := testkit.NewNet()
 		defer raftOn(n, "b", deafRaft{})()
-		ls := testLinks(t, datadir.Member{ID: "b", Address: "b:1"})
-		ls.Conns.Dial = n.Dialer("a")
+		ls := linksToB(t, n)
 		tr := newTransport(1, ls, fault.NewHealth(nil), settings.RaftOptions{SnapshotTimeout: time.Hour})
 		sent := make(chan error, 1)
 		go func() {
@@ -83,15 +80,10 @@ func TestSnapshotFromALeaderThatIsGone(t *testing.T) {
 	const rpcTimeout = 5 * time.Second
 	bubble.Test(t, func(t *testing.T) {
 		n := testkit.NewNet()
-		there := testLinks(t, datadir.Member{ID: "b", Address: "b:1"})
-		there.Self.BookieID = "b"
 		o := settings.RaftOptions{RPCTimeout: rpcTimeout, SnapshotTimeout: 10 * time.Minute}
-		follower := newTransport(1, there, fault.NewHealth(nil), o)
-		defer raftOn(n, "b", &Service{
-			Links: there, Find: func(ledger.GroupID) *Transport { return follower }, Opts: o,
-		})()
-		here := testLinks(t, datadir.Member{ID: "b", Address: "b:1"})
-		here.Conns.Dial = n.Dialer("a")
+		service, follower := serviceOfB(t, o)
+		defer raftOn(n, "b", service)()
+		here := linksToB(t, n)
 		leader := newTransport(1, here, fault.NewHealth(nil), o)
 		sent := make(chan error, 1)
 		go func() {
@@ -131,17 +123,10 @@ func TestHealLog(t *testing.T) {
 			t.Fatal(err)
 		}
 		snapshots := raft.NewInmemSnapshotStore()
-		_, trans := raft.NewInmemTransport("a")
-		sink, err := snapshots.Create(1, 5, c.term, raft.Configuration{}, 1, trans)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := sink.Close(); err != nil {
-			t.Fatal(err)
-		}
+		id := putSnapshot(t, snapshots, 5, c.term, nil)
 		var reported error
 		locked := &LockedSnapshots{SnapshotStore: snapshots, Log: store, Diverged: func(err error) { reported = err }}
-		if _, r, err := locked.Open(sink.ID()); err != nil || r.Close() != nil || (reported != nil) != (c.term == 2) {
+		if _, r, err := locked.Open(id); err != nil || r.Close() != nil || (reported != nil) != (c.term == 2) {
 			t.Errorf("term %d: reported %v (%v)", c.term, reported, err)
 		}
 		if err := HealLog(store, snapshots, testkit.Logger(t)); err != nil {
@@ -184,4 +169,17 @@ func TestLateSnapshotIsNotKept(t *testing.T) {
 			t.Errorf("%T: %v, %v", store, all, err)
 		}
 	}
+}
+
+// putSnapshot stores a snapshot and returns its id.
+func putSnapshot(t *testing.T, s raft.SnapshotStore, index, term uint64, data []byte) string {
+	t.Helper()
+	sink, err := s.Create(1, index, term, raft.Configuration{}, 1, &Transport{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := sink.Write(data); errors.Join(err, sink.Close()) != nil {
+		t.Fatal("cannot write a snapshot: ", err)
+	}
+	return sink.ID()
 }

@@ -85,11 +85,10 @@ func TestInterruptedVoteIsVoid(t *testing.T) {
 			t.Fatal(err)
 		}
 		ask := func(s Store, candidate string, last uint64) (granted bool) {
-			links := testLinks(t, datadir.Member{})
-			n := Node{Health: fault.NewHealth(nil), Log: links.Log, Wait: time.Second, Stop: make(chan struct{})}
-			startSilent(t, &n, links, &GuardedStore{Store: s, Health: n.Health, Stop: n.Stop})
+			n := newSilent()
+			startSilent(t, n, Options{Store: &GuardedStore{Store: s, Health: n.Health, Stop: n.Stop}})
 			defer n.Close(t.Context())
-			header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(candidate), Addr: []byte(candidate)}
+			header := testkit.Header(candidate)
 			r, _ := n.Transport.Serve(t.Context(), &raft.RequestVoteRequest{RPCHeader: header, Term: 6, LastLogIndex: last, LastLogTerm: 5}, time.Minute)
 			vote, ok := r.(*raft.RequestVoteResponse) // or it has failed
 			return ok && vote.Granted
@@ -167,13 +166,9 @@ func TestReadWithoutADescriptor(t *testing.T) {
 			t.Error(err)
 		}
 		snapshots := raft.NewInmemSnapshotStore()
-		_, trans := raft.NewInmemTransport("a")
-		sink, err := snapshots.Create(1, 7, 0, raft.Configuration{}, 1, trans)
-		if err != nil {
-			t.Fatal(err)
-		}
+		id := putSnapshot(t, snapshots, 7, 0, nil)
 		locked := &LockedSnapshots{SnapshotStore: snapshots, Log: &busyStore{}, Diverged: s.Health.Fail, RetryRead: s.RetryRead}
-		if _, r, err := locked.Open(sink.ID()); err != nil || r.Close() != nil || !s.Health.OK() {
+		if _, r, err := locked.Open(id); err != nil || r.Close() != nil || !s.Health.OK() {
 			t.Errorf("a snapshot that was installed: %v, %v", err, s.Health.Err())
 		}
 	})

@@ -1,7 +1,9 @@
 package raftnode
 
 import (
+	"cmp"
 	"errors"
+	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,8 +12,8 @@ import (
 
 	"geminga/pkg/bookie/datadir"
 	"geminga/pkg/bookie/fault"
-	"geminga/pkg/bookie/peers"
 	"geminga/pkg/bookie/settings"
+	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/bubble"
 	"geminga/pkg/ledger"
 	"geminga/rpc/bookiepb"
@@ -20,17 +22,15 @@ import (
 // Whatever a call says, raft survives it, and stores nothing that it would not survive at its next start.
 func TestCallsThatRaftWouldNotSurvive(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		links := testLinks(t, datadir.Member{})
 		store := raft.NewInmemStore()
-		n := Node{Health: fault.NewHealth(nil), Log: links.Log, Wait: time.Second, Stop: make(chan struct{})}
-		startSilent(t, &n, links, store)
+		n := startSilent(t, newSilent(), Options{Store: store})
 		defer n.Close(t.Context())
-		service := &Service{Links: links, Find: func(ledger.GroupID) *Transport { return n.Transport }, Opts: settings.RaftOptions{RPCTimeout: time.Second}}
+		service := &Service{Links: n.Transport.Links, Find: func(ledger.GroupID) *Transport { return n.Transport }, Opts: settings.RaftOptions{RPCTimeout: time.Second}}
 		call := func(prev uint64, entries ...*raft.Log) *bookiepb.RaftResponse {
-			header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("b"), Addr: []byte("b")}
+			header := testkit.Header("b")
 			a := AppendToPB(&raft.AppendEntriesRequest{RPCHeader: header, Term: 1, PrevLogEntry: prev, PrevLogTerm: min(prev, 1), Entries: entries})
 			return service.answer(t.Context(), &bookiepb.RaftRequest{
-				Id: 1, Group: 1, ClusterId: links.Self.ClusterID, Body: &bookiepb.RaftRequest_AppendEntries{AppendEntries: a},
+				Id: 1, Group: 1, ClusterId: "test", Body: &bookiepb.RaftRequest_AppendEntries{AppendEntries: a},
 			})
 		}
 		conf := raft.EncodeConfiguration(ConfigurationOf([]string{"a", "b", "c"}))
@@ -95,12 +95,10 @@ func (s *slowLog) StoreLogs(logs []*raft.Log) error {
 // would change the term under the main loop, which then stamps entries with a term that it does not lead.
 func TestHeartbeatWaitsForTheLog(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		links := testLinks(t, datadir.Member{})
 		store := &slowLog{raft.NewInmemStore(), make(chan struct{}), make(chan struct{})}
-		n := Node{Health: fault.NewHealth(nil), Log: links.Log, Wait: time.Second, Stop: make(chan struct{})}
-		startSilent(t, &n, links, store)
+		n := startSilent(t, newSilent(), Options{Store: store})
 		defer n.Close(t.Context())
-		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("b"), Addr: []byte("b")}
+		header := testkit.Header("b")
 		call := func(term uint64, entries ...*raft.Log) <-chan error {
 			done := make(chan error, 1)
 			go func() {
@@ -123,15 +121,24 @@ func TestHeartbeatWaitsForTheLog(t *testing.T) {
 	})
 }
 
-// startSilent starts a node that never stands for election.
-func startSilent(t *testing.T, n *Node, links *peers.Links, s Store) {
+// newSilent returns a node for startSilent.
+func newSilent() *Node {
+	return &Node{Health: fault.NewHealth(nil), Log: slog.New(slog.DiscardHandler), Wait: time.Second, Stop: make(chan struct{})}
+}
+
+// tryStart starts a node that never stands for election.
+func tryStart(t *testing.T, n *Node, o Options) error {
+	o.ID, o.Timeout = 1, NeverCampaign
+	o.FSM, o.Snapshots = cmp.Or[raft.FSM](o.FSM, &raft.MockFSM{}), cmp.Or[raft.SnapshotStore](o.Snapshots, raft.NewInmemSnapshotStore())
+	return n.Start(testLinks(t, datadir.Member{}), settings.RaftOptions{PreferredTimeout: time.Second, RPCTimeout: time.Second, MaxAppendEntries: 1}, o)
+}
+
+func startSilent(t *testing.T, n *Node, o Options) *Node {
 	t.Helper()
-	err := n.Start(links, settings.RaftOptions{PreferredTimeout: time.Second, RPCTimeout: time.Second, MaxAppendEntries: 1}, Options{
-		ID: 1, Timeout: NeverCampaign, FSM: &raft.MockFSM{}, Store: s, Snapshots: raft.NewInmemSnapshotStore(),
-	})
-	if err != nil {
+	if err := tryStart(t, n, o); err != nil {
 		t.Fatal(err)
 	}
+	return n
 }
 
 // The library's pipeline has stopped for ever after an append that was rejected: it is not used.

@@ -24,12 +24,7 @@ func TestLayerOfManyBlocks(t *testing.T) {
 			runs++
 		}
 	}
-	var b bytes.Buffer
-	w := NewLayerWriter(&b)
-	always := func(ledger.ID) (ledger.EntryID, bool) { return 1 << 40, true }
-	if err := errors.Join(Merge(nil, tail, always, w.Add, nil), w.Finish()); err != nil {
-		t.Fatal(err)
-	}
+	b := encodeLayer(t, tail)
 	l, err := OpenLayer("", bytes.NewReader(b.Bytes()), int64(b.Len()))
 	if err == nil {
 		err = l.Verify()
@@ -67,12 +62,7 @@ func TestBlocksAreSalvaged(t *testing.T) {
 			tail[id] = append(tail[id], Run{First: 3 * e, Count: 3, Offset: uint32(e) * 7, Length: 100, Index: uint64(id)*1000 + uint64(e)})
 		}
 	}
-	var b bytes.Buffer
-	w := NewLayerWriter(&b)
-	always := func(ledger.ID) (ledger.EntryID, bool) { return 1 << 40, true }
-	if err := errors.Join(Merge(nil, tail, always, w.Add, nil), w.Finish()); err != nil {
-		t.Fatal(err)
-	}
+	b := encodeLayer(t, tail)
 	all := b.Bytes()
 	whole, err := OpenLayer("", bytes.NewReader(all), int64(len(all)))
 	if err != nil || len(whole.dir) < 10 {
@@ -92,4 +82,14 @@ func TestBlocksAreSalvaged(t *testing.T) {
 	if err != nil || some.Verify() != nil || some.Runs <= got.Runs || some.Runs >= 100*100 {
 		t.Errorf("%+v, %v", some, err)
 	}
+}
+
+func encodeLayer(t *testing.T, tail map[ledger.ID][]Run) *bytes.Buffer {
+	var b bytes.Buffer
+	w := NewLayerWriter(&b)
+	always := func(ledger.ID) (ledger.EntryID, bool) { return 1 << 40, true }
+	if err := errors.Join(Merge(nil, tail, always, w.Add, nil), w.Finish()); err != nil {
+		t.Fatal(err)
+	}
+	return &b
 }

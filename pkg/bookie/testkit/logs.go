@@ -30,7 +30,8 @@ const SegmentSize = 64 << 10
 // OpenJournal opens a journal that closes with the test.
 func OpenJournal(t *testing.T, fs vfs.FS) *journal.Journal {
 	t.Helper()
-	j := Must(journal.Open(journal.Options{Dir: "/j", FS: fs, SegmentSize: 1 << 20, SyncData: true, WriteDeadline: time.Second, TailSize: TailSize}))(t)
+	j, err := journal.Open(journal.Options{Dir: "/j", FS: fs, SegmentSize: 1 << 20, SyncData: true, WriteDeadline: time.Second, TailSize: TailSize})
+	must(t, err)
 	t.Cleanup(func() { _ = j.Close() })
 	return j
 }
@@ -39,9 +40,7 @@ func OpenJournal(t *testing.T, fs vfs.FS) *journal.Journal {
 func OpenSmallJournal(t *testing.T, fs vfs.FS) *journal.Journal {
 	t.Helper()
 	j, err := journal.Open(journal.Options{Dir: "/j", FS: fs, SegmentSize: SegmentSize, SyncData: true, TailSize: TailSize})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return j
 }
 
@@ -168,13 +167,9 @@ func WriteSnapshot(s raft.SnapshotStore, state raft.FSMSnapshot, index, term uin
 func Keep(t *testing.T, g *journal.Group, logs []*raft.Log) {
 	t.Helper()
 	for _, l := range logs {
-		if err := g.Append([]journal.Record{{Index: l.Index, Term: l.Term, Type: uint8(l.Type), Data: l.Data}}); err != nil {
-			t.Fatal(err)
-		}
+		must(t, g.Append([]journal.Record{{Index: l.Index, Term: l.Term, Type: uint8(l.Type), Data: l.Data}}))
 	}
-	if err := g.CompactPrefix(logs[len(logs)-1].Index); err != nil {
-		t.Fatal(err)
-	}
+	must(t, g.CompactPrefix(logs[len(logs)-1].Index))
 }
 
 // WriteGrowing stores GrowingLogs and a term in the log that open finds beside path, and returns the content of that file.
@@ -185,15 +180,14 @@ func WriteGrowing[S interface {
 }](t *testing.T, open func(dir string) (S, error), path string, term uint64) []byte {
 	t.Helper()
 	s, err := open(filepath.Dir(path))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(s.StoreLogs(GrowingLogs()), s.SetUint64([]byte("CurrentTerm"), term), s.Close()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	must(t, errors.Join(s.StoreLogs(GrowingLogs()), s.SetUint64([]byte("CurrentTerm"), term), s.Close()))
 	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return b
+}
+
+// Header is that of a Raft call from a bookie.
+func Header(id string) raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(id)}
 }

@@ -213,9 +213,7 @@ var portsGiven sync.Map //nolint:gochecknoglobals // ports belong to the process
 func Listen(t testing.TB, addr string) net.Listener {
 	t.Helper()
 	l, err := net.Listen("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if _, given := portsGiven.LoadOrStore(l.Addr().String(), true); given && addr != l.Addr().String() {
 		_ = l.Close()
 		return Listen(t, addr)

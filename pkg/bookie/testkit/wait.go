@@ -10,11 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 
 	"geminga/pkg/lifetime"
-	"geminga/pkg/vfs"
 )
 
 // Patience is how long a test waits for an event.
@@ -40,19 +38,6 @@ func Logger(t testing.TB) *slog.Logger {
 	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: slog.Level(level)})).With("test", t.Name())
 }
 
-// FlipByte damages a file.
-func FlipByte(t *testing.T, f vfs.File, at int64, bit byte) {
-	t.Helper()
-	var b [1]byte
-	if _, err := f.ReadAt(b[:], at); err != nil {
-		t.Fatal(err)
-	}
-	b[0] ^= bit
-	if _, err := f.WriteAt(b[:], at); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // WantSlice fails the test unless the slices are equal.
 func WantSlice(t *testing.T, what string, got []string, want ...string) {
 	t.Helper()
@@ -66,24 +51,9 @@ func Main(m *testing.M) {
 	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("github.com/hashicorp/raft.(*deferError).Error"))
 }
 
-// OK ends the test on an error.
-func OK(t testing.TB, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-// Must is OK for a call with a result: f := Must(fs.Open(name))(t).
-func Must[T any](v T, err error) func(testing.TB) T {
-	return func(t testing.TB) T {
-		t.Helper()
-		OK(t, err)
-		return v
-	}
-}
-
-// Header is that of a Raft call from a bookie.
-func Header(id string) raft.RPCHeader {
-	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(id)}
 }
