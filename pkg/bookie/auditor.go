@@ -55,7 +55,6 @@ func (a *auditor) run(ctx context.Context) {
 	}
 }
 
-// badRecordRetry is how long placement pauses after an invalid group record.
 const badRecordRetry = 30 * time.Second
 
 func (a *auditor) runOnce(ctx context.Context, meta *metagroup.Group) error {
@@ -75,9 +74,7 @@ func (a *auditor) runOnce(ctx context.Context, meta *metagroup.Group) error {
 	}
 	a.census.TrackProgress(all)
 	groups, members := placement.SplitGroups(all)
-	planner := placement.NewPlanner(a.hosts(meta, bookies), groups, a.Opts.ReplicationFactor)
-	a.census.NoteTooSmall(planner)
-	planner.Idle, planner.Leaderless, planner.TooSmall = a.census.Idle(groups), a.census.Leaderless(groups), a.census.TooSmall
+	planner := a.census.NewPlanner(a.hosts(meta, bookies), groups, a.Opts.ReplicationFactor)
 	if err := a.clearAddresses(ctx, meta, planner.Gone(all)); err != nil {
 		return err
 	}
@@ -147,7 +144,6 @@ func (a *auditor) logMove(m *placement.Move) {
 	}
 }
 
-// logSilent logs the bookies that have stopped or resumed answering.
 func (a *auditor) logSilent(before map[string]time.Duration) {
 	least := silentProbes * a.Opts.ProbeInterval
 	for id, answer := range a.census.Answers {
@@ -160,7 +156,6 @@ func (a *auditor) logSilent(before map[string]time.Duration) {
 	}
 }
 
-// hasNoAddress reports whether clearAddresses took a bookie for lost.
 func hasNoAddress(info metadata.BookieInfo) bool { return info.Address == "" }
 
 // clearAddresses stops the cluster from dialling bookies that are gone. Their records stay, so that the ids are not used again. A
@@ -182,7 +177,6 @@ func (a *auditor) clearAddresses(ctx context.Context, meta *metagroup.Group, gon
 	return nil
 }
 
-// hosts combines the bookies' registrations, modes and probe results.
 func (a *auditor) hosts(meta *metagroup.Group, bookies []metadata.BookieInfo) []placement.Host {
 	modes := meta.Below(metadata.BookieModesPrefix)
 	out := make([]placement.Host, 0, len(bookies))
@@ -210,7 +204,6 @@ func (a *auditor) hosts(meta *metagroup.Group, bookies []metadata.BookieInfo) []
 // silentProbes is the number of missed probes after which a bookie counts as silent.
 const silentProbes = 3
 
-// probe asks all bookies for their status, at the same time.
 func (a *auditor) probe(ctx context.Context, bookies []metadata.BookieInfo) map[string]*bookiepb.StatusResponse {
 	var wg sync.WaitGroup
 	var mu sync.Mutex

@@ -28,7 +28,7 @@ import (
 	"geminga/pkg/vfs"
 )
 
-//nolint:revive // what Init and Open take; documented where they are defined
+//nolint:revive // the arguments of Init and Open; documented where they are defined
 type (
 	Member         = datadir.Member
 	Options        = settings.Options
@@ -201,8 +201,8 @@ func (b *Bookie) Failed() <-chan error { return b.failures }
 // Address returns the advertised address.
 func (b *Bookie) Address() string { return b.address }
 
-// Met gives the present address of another bookie, which must prove its identity there. If most bookies restart at new addresses,
-// they need this to elect a metadata leader. An unregistered bookie is checked for a duplicate cluster.
+// Met takes the address that gossip reports for another bookie, which must prove its identity there. If most bookies restart at new
+// addresses, they need this to elect a metadata leader. An unregistered bookie is checked for a duplicate cluster.
 func (b *Bookie) Met(id, address string) {
 	b.book.Moved(id, address)
 	if address == "" || b.book.Known(id) {
@@ -261,7 +261,6 @@ func (b *Bookie) Close(ctx context.Context) error {
 	return b.closeErr
 }
 
-// gracefulClose bounds the graceful part of a shutdown.
 const gracefulClose = 3 * time.Second
 
 func (b *Bookie) close(ctx context.Context) error {

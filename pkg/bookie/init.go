@@ -78,7 +78,6 @@ func holdsNoState(name string) bool {
 	return name == "lost+found" || name == datadir.LockFile || name == firstStartFile || name == firstStartFile+".tmp"
 }
 
-// checkEmpty returns an error unless the directories are empty.
 func checkEmpty(o InitOptions) error {
 	names, err := o.FS.List(o.DataDir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

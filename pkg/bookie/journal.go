@@ -19,7 +19,6 @@ import (
 
 var errNeeded = errors.New("this bookie may hold the only copy of some entries")
 
-// othersLeadTimeout bounds one check of the groups' leaders during a start.
 const othersLeadTimeout = 5 * time.Second
 
 // openJournal opens the journal. If its end is unreadable, as after a power loss, votes and acknowledged entries may be

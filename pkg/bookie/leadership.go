@@ -37,7 +37,6 @@ func newGroupLeader(b *Bookie, g *replica.Replica) *groupLeader {
 	return s
 }
 
-// run returns when the replica closes.
 func (s *groupLeader) run(ctx context.Context) {
 	g := s.g
 	ctx, cancel := g.UntilStopped(ctx)

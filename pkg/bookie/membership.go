@@ -63,7 +63,7 @@ func (s *member) load(c *datadir.Cluster) (err error) {
 	return err
 }
 
-// open opens the replica. A joining member's starts empty if it is damaged, as by a power cut while its files were made. An intact
+// open opens the replica. A joining member's replica starts empty if it is damaged, as by a power cut while its files were made. An intact
 // one is kept: it may have a vote before its state is saved as active.
 func (s *member) open() error {
 	d := s.deps
@@ -103,8 +103,14 @@ func (s *member) run(ctx context.Context) {
 		if err := s.reconcile(); err != nil && ctx.Err() == nil {
 			s.log.Warn("cannot join or leave the metadata group; retrying", "error", err)
 		}
-		if g := s.group.Load(); g != nil && g.IsReady() {
-			s.lead(ctx, g)
+		switch g := s.group.Load(); {
+		case g == nil || !g.IsReady():
+		case s.deps.Reserve.Exhausted(): // a leader with a full disk can commit nothing
+			s.handOver(ctx, g)
+		default:
+			if err := s.reconfigurer(g).reconcile(ctx); err != nil {
+				s.log.Debug("cannot change the metadata group's Raft configuration; retrying", "error", err)
+			}
 		}
 	}
 }
@@ -119,17 +125,6 @@ func (s *member) restartIfNeeded() {
 	s.group.Store(nil)
 	if err := errors.Join(g.Close(context.Background()), s.open()); err != nil {
 		s.fail(err)
-	}
-}
-
-// lead reconfigures the group that this member leads, or hands over if its disk is full.
-func (s *member) lead(ctx context.Context, g *metagroup.Group) {
-	if s.deps.Reserve.Exhausted() {
-		s.handOver(ctx, g)
-		return
-	}
-	if err := s.reconfigurer(g).reconcile(ctx); err != nil {
-		s.log.Debug("cannot change the metadata group's Raft configuration; retrying", "error", err)
 	}
 }
 

@@ -22,7 +22,6 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// watchPage is the approximate size limit of a watch message.
 const watchPage = 1 << 20
 
 var errNoMember = fmt.Errorf("%w: not a member of the metadata group", ledger.ErrNotLeader)
@@ -157,7 +156,6 @@ func (s *metadataService) Watch(req *bookiepb.WatchRequest, stream grpc.ServerSt
 	}
 }
 
-// sendState sends the items below the prefix, then "synced".
 func sendState(stream grpc.ServerStreamingServer[bookiepb.WatchResponse], state *metadata.Machine, prefix string) error {
 	after := ""
 	for {
@@ -172,7 +170,6 @@ func sendState(stream grpc.ServerStreamingServer[bookiepb.WatchResponse], state 
 	}
 }
 
-// sendEvents sends items in messages of bounded size.
 func sendEvents(stream grpc.ServerStreamingServer[bookiepb.WatchResponse], items []metadata.Item, revision uint64, synced bool) error {
 	for len(items) > 0 {
 		out := &bookiepb.WatchResponse{Revision: revision, Synced: synced}

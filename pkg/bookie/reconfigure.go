@@ -17,7 +17,6 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// followerWait is how long to wait for a healthy follower to reach an index.
 const followerWait = time.Second
 
 // reconfigurer changes the Raft configuration of a group that this bookie leads to match the group's record.
@@ -135,21 +134,27 @@ func (s *reconfigurer) awaitAllEntries(ctx context.Context, id string, at uint64
 // keepsQuorum returns nil if a majority of the voters after a change follow this leader now. Otherwise the change would
 // block all commits.
 func (s *reconfigurer) keepsQuorum(ctx context.Context, servers []raft.Server, st placement.Step) error {
-	votes, follow := 0, 0
+	voters, following := 0, 0
 	for _, server := range servers {
 		id := string(server.ID)
 		if id == st.ID && st.Kind == placement.StepRemove || id != st.ID && server.Suffrage != raft.Voter {
 			continue
 		}
-		votes++
-		if id == s.n.Transport.Self {
-			follow++
-		} else if g, err := s.replica(ctx, id); err == nil && g.GetLeaderId() == s.n.Transport.Self {
-			follow++
+		voters++
+		if id == s.n.Transport.Self || s.follower(ctx, id) != nil {
+			following++
 		}
 	}
-	if 2*follow <= votes {
-		return fmt.Errorf("%w: only %d of %d voters would be reachable", errNotYet, follow, votes)
+	if 2*following <= voters {
+		return fmt.Errorf("%w: only %d of %d voters would be reachable", errNotYet, following, voters)
+	}
+	return nil
+}
+
+// follower returns the status of another replica if it answers and follows this leader.
+func (s *reconfigurer) follower(ctx context.Context, id string) *bookiepb.GroupStatus {
+	if g, _ := s.replica(ctx, id); id != s.n.Transport.Self && g.GetLeaderId() == s.n.Transport.Self {
+		return g
 	}
 	return nil
 }
@@ -158,19 +163,16 @@ func (s *reconfigurer) keepsQuorum(ctx context.Context, servers []raft.Server, s
 // a, of voters a and b, removed itself and stepped down before b had that entry, a would not campaign, and would refuse b
 // its vote for having the shorter log.
 func (s *reconfigurer) mayRemoveSelf(ctx context.Context) error {
-	voters, follow, next := s.n.Voters(), 0, ""
+	voters, following, next := s.n.Voters(), 0, ""
 	for _, id := range voters {
-		if id == s.n.Transport.Self {
-			continue
-		}
-		if g, err := s.replica(ctx, id); err == nil && g.GetLeaderId() == s.n.Transport.Self {
-			follow++
+		if g := s.follower(ctx, id); g != nil {
+			following++
 			if g.GetLastIndex() >= s.n.Raft.LastIndex() {
 				next = id
 			}
 		}
 	}
-	if 2*follow > len(voters) {
+	if 2*following > len(voters) {
 		return nil
 	}
 	if next != "" {
@@ -184,28 +186,22 @@ func (s *reconfigurer) mayRemoveSelf(ctx context.Context) error {
 // errNotYet means that a step has to wait, usually for a replica to catch up.
 var errNotYet = errors.New("not yet")
 
-func (s *reconfigurer) change(ctx context.Context, st placement.Step) error {
+func (s *reconfigurer) change(ctx context.Context, st placement.Step) (err error) {
 	id, addr := raft.ServerID(st.ID), raft.ServerAddress(st.ID)
-	change := func() raft.Future { return s.n.Raft.RemoveServer(id, 0, s.n.Wait) }
+	var change func() raft.Future
 	switch st.Kind {
 	case placement.StepAdd:
-		// Wait until the replica runs, or raft would back off from it.
-		if _, err := s.replica(ctx, st.ID); err != nil {
-			return err
-		}
+		_, err = s.replica(ctx, st.ID) // it must run, or raft would back off from it
 		change = func() raft.Future { return s.n.Raft.AddNonvoter(id, addr, 0, s.n.Wait) }
 	case placement.StepPromote:
-		if err := s.mayPromote(ctx); err != nil {
-			return err
-		}
-		if err := s.keepsQuorum(ctx, s.n.Configuration(), st); err != nil {
-			return err
-		}
+		err = s.mayPromote(ctx, st)
 		change = func() raft.Future { return s.n.Raft.AddVoter(id, addr, 0, s.n.Wait) }
-	case placement.StepRemove:
-		if err := s.removable(ctx, st); err != nil {
-			return err
-		}
+	default:
+		err = s.mayRemove(ctx, st)
+		change = func() raft.Future { return s.n.Raft.RemoveServer(id, 0, s.n.Wait) }
+	}
+	if err != nil {
+		return err
 	}
 	if err := s.n.Reconfigure(ctx, change); err != nil {
 		return err
@@ -217,8 +213,7 @@ func (s *reconfigurer) change(ctx context.Context, st placement.Step) error {
 	return nil
 }
 
-// removable returns nil if a replica, possibly this one, can be removed now.
-func (s *reconfigurer) removable(ctx context.Context, st placement.Step) error {
+func (s *reconfigurer) mayRemove(ctx context.Context, st placement.Step) error {
 	err := s.keepsQuorum(ctx, s.n.Configuration(), st)
 	switch {
 	case err != nil || st.ID != s.n.Transport.Self:
@@ -230,23 +225,21 @@ func (s *reconfigurer) removable(ctx context.Context, st placement.Step) error {
 }
 
 // mayPromote returns nil when all non-voters have caught up. To join a single voter they must also pass checkWritable.
-func (s *reconfigurer) mayPromote(ctx context.Context) error {
+func (s *reconfigurer) mayPromote(ctx context.Context, st placement.Step) error {
 	alone := s.n.IsAlone()
 	for _, server := range s.n.Configuration() {
 		if server.Suffrage == raft.Voter {
 			continue
 		}
-		if err := s.caughtUp(ctx, string(server.ID)); err != nil {
-			return err
+		err := s.caughtUp(ctx, string(server.ID))
+		if err == nil && alone {
+			err = s.checkWritable(ctx, string(server.ID))
 		}
-		if !alone {
-			continue
-		}
-		if err := s.checkWritable(ctx, string(server.ID)); err != nil {
+		if err != nil {
 			return err
 		}
 	}
-	return nil
+	return s.keepsQuorum(ctx, s.n.Configuration(), st)
 }
 
 // checkWritable returns nil if a replica has all entries and its bookie is writable.
@@ -261,7 +254,6 @@ func (s *reconfigurer) checkWritable(ctx context.Context, id string) error {
 	return s.awaitAllEntries(ctx, id, s.n.Raft.AppliedIndex())
 }
 
-// replica asks a bookie about its replica of the group.
 func (s *reconfigurer) replica(ctx context.Context, id string) (*bookiepb.GroupStatus, error) {
 	status, err := s.statusOf(ctx, id)
 	if err != nil {
@@ -291,5 +283,4 @@ func (s *reconfigurer) caughtUp(ctx context.Context, id string) error {
 	return nil
 }
 
-// isComplete reports whether the replica has all entries of the ledgers that it knows.
 func isComplete(st *bookiepb.GroupStatus) bool { return !st.GetFilling() && st.GetMissing() == 0 }

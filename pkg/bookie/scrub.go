@@ -12,7 +12,6 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// scrubPause is the time between two rounds.
 const scrubPause = time.Hour
 
 // scrubber reads the indexes and the journal at a bounded rate, verifies the ledgers' running checksums, and schedules

@@ -89,7 +89,6 @@ func (b *Bookie) relayConn(address string) (*grpc.ClientConn, error) {
 	return nil, fmt.Errorf("%s shares no group with a bookie at %.100q", b.self.BookieID, address)
 }
 
-// bookieService adds Status to the calls on ledgers.
 type bookieService struct {
 	*replica.LedgerService
 	status func() *bookiepb.StatusResponse

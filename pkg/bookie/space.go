@@ -94,7 +94,6 @@ func (m *diskMonitor) dirs() []directory {
 	return dirs
 }
 
-// leastFree returns the directory with the least free space, and that space.
 func (m *diskMonitor) leastFree() (dir string, free uint64, err error) {
 	for i, d := range m.dirs() {
 		n, dirErr := d.fs.FreeSpace(d.path)

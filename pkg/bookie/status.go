@@ -123,7 +123,6 @@ func (b *Bookie) logLeaderless() {
 // Unreadable reports damaged or missing entries that no peer can supply. All others are still served.
 func (b *Bookie) Unreadable() error { return errors.Join(b.groups.Unreadable()...) }
 
-// followerState is another replica of a group that this bookie leads.
 type followerState struct {
 	group, bookie string
 	lag           uint64 // log records

@@ -279,5 +279,4 @@ func (f *FSM) ReplaceLayers(generation int, old, layers []*runindex.Layer, from 
 	return true
 }
 
-// maxSnapshot bounds what Restore takes into memory.
 const maxSnapshot = 4 << 30

@@ -154,7 +154,6 @@ func (s *SnapshotStore) unpin(name string) {
 	s.pinned = slices.DeleteFunc(s.pinned, func(n string) bool { return n == name })
 }
 
-// sweep removes the layers that no snapshot refers to.
 func (s *SnapshotStore) sweep() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -247,7 +246,6 @@ func (s *SnapshotStore) Salvage(m *raft.SnapshotMeta) (_ *State, from int, err e
 	return state, from, nil
 }
 
-// salvageLayer opens a layer, or recovers its intact blocks.
 func (s *SnapshotStore) salvageLayer(h layerHead) (l *runindex.Layer, intact bool, err error) {
 	l, err = s.openLayer(h)
 	switch {

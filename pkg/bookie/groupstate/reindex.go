@@ -60,7 +60,6 @@ func (c *Coverage) End(m *ledger.Machine) {
 	}
 }
 
-// entries counts the entries in gaps.
 func (c *Coverage) entries() (n int64) {
 	for _, gaps := range c.Gaps {
 		for _, s := range gaps {
@@ -136,7 +135,6 @@ func (r *Reindexer) mergeFound(layers []*runindex.Layer, found map[ledger.ID][]r
 	return append(slices.Clone(layers[:r.From]), made), err
 }
 
-// search scans the journal for appends that fill the gaps.
 func (r *Reindexer) search(ctx context.Context, gaps map[ledger.ID][]EntryRange) (map[ledger.ID][]runindex.Run, error) {
 	appends := map[ledger.ID][]runindex.Run{}
 	take := func(index uint64, offset int, c *ledger.Command) {
@@ -222,7 +220,6 @@ func (s EntryRange) fill(appends []runindex.Run) []runindex.Run {
 	return out
 }
 
-// mismatched returns the ledgers in found whose running checksum does not match.
 func (r *Reindexer) mismatched(found map[ledger.ID][]runindex.Run, c *Coverage) (out []ledger.ID) {
 	for id := range found {
 		st, _ := r.State.Machine.State(id)

@@ -72,7 +72,6 @@ const (
 	SnapshotKept = 2
 )
 
-// fileMeta is the description of a snapshot in its file.
 type fileMeta struct {
 	Version            int    `json:"version"` // raft.SnapshotVersion
 	Index              uint64 `json:"index"`
@@ -96,7 +95,6 @@ func ReadSnapshotStore(fs vfs.FS, dir string) (*SnapshotStore, error) {
 	return s, s.load(false)
 }
 
-// load scans the directory. If clean is set, it removes unfinished files.
 func (s *SnapshotStore) load(clean bool) error {
 	names, err := s.fs.List(s.dir)
 	if err != nil {
@@ -156,7 +154,6 @@ func parseSnapshotName(name string) (m SnapshotFile, number uint64, ok bool) {
 	return m, number, err == nil && name == snapshotName(m.Index, m.Term, number)
 }
 
-// check verifies a snapshot and its layers, and completes m.
 func (s *SnapshotStore) check(m *SnapshotFile) error {
 	f, err := s.fs.Open(filepath.Join(s.dir, m.ID))
 	if err != nil {
@@ -349,7 +346,6 @@ func (s *SnapshotStore) Create(v raft.SnapshotVersion, index, term uint64, c raf
 	return k, nil
 }
 
-// snapshotSink writes one file.
 type snapshotSink struct {
 	io.Writer
 	store *SnapshotStore
@@ -391,7 +387,6 @@ func (k *snapshotSink) Close() error {
 	return k.store.add(k)
 }
 
-// add renames a finished snapshot into place and removes the old ones.
 func (s *SnapshotStore) add(k *snapshotSink) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

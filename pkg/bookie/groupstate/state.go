@@ -80,7 +80,6 @@ func (h *stateHead) inline() *stateHead {
 
 func (h *stateHead) isInline() bool { return len(h.layers) > 0 && h.layers[0].name == "" }
 
-// size is the length of the encoded snapshot.
 func (h *stateHead) size() int64 {
 	n := h.length + h.machine + stateTrailer
 	for _, l := range h.layers {
@@ -152,7 +151,6 @@ func readLayerHead(in io.Reader) (l layerHead, err error) {
 	return l, nil
 }
 
-// checkState verifies a snapshot's checksum.
 func checkState(src *io.SectionReader) error {
 	size := src.Size()
 	if size < stateTrailer {
@@ -293,7 +291,6 @@ func decodeState(b []byte) (*State, error) {
 	return s, s.check()
 }
 
-// verifyState checks a snapshot's checksum and parses its head.
 func verifyState(src *io.SectionReader) (*stateHead, error) {
 	if err := checkState(src); err != nil {
 		return nil, err

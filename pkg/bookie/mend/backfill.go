@@ -101,7 +101,7 @@ func (f *Backfiller) RunOnce(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	began, generation := time.Now(), f.Generation()
-	if f.isReplacing() {
+	if f.changing.Load() > 0 {
 		return 0, nil // Replacing signals when it is done
 	}
 	f.Verifier.saveQuarantine()

@@ -49,7 +49,6 @@ func (d *Deps) peerIDs() []string {
 	return slices.DeleteFunc(out, func(id string) bool { return id == "" || id == d.Node.Transport.Self })
 }
 
-// gone reports whether an entry has been deleted or truncated away.
 func (d *Deps) gone(id ledger.ID, entry ledger.EntryID) bool {
 	st, there := d.FSM.State(id)
 	return !there || entry > st.Last

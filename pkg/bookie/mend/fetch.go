@@ -23,7 +23,6 @@ const (
 	fetchTimeout  = 30 * time.Second // of one request
 )
 
-// fetcher copies records from peers into the journal.
 type fetcher struct {
 	Deps
 	mu          sync.Mutex
@@ -108,7 +107,6 @@ func (f *fetcher) fetchAll(ctx context.Context, peer string, missing []runindex.
 	return left, errors.Join(append(errs, ctx.Err())...)
 }
 
-// nextRequest returns the records of the next request, and their size.
 func (f *fetcher) nextRequest(missing []runindex.Record) ([]runindex.Record, int64) {
 	most := min(fetchBatch, f.Opts.BackfillBytesPerSecond)
 	n, size := 0, int64(0)

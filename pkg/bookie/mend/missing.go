@@ -77,7 +77,6 @@ func runsIn(records []runindex.Record) (runs []runindex.LedgerRun) {
 	return runs
 }
 
-// maxLostListed is how many ranges of lost entries a message lists.
 const maxLostListed = 8
 
 // lostEntries describes the entries that neither this replica nor a peer can read; "" if there are none.

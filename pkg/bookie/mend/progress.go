@@ -23,7 +23,7 @@ type Progress struct {
 
 	mu         sync.Mutex
 	generation int                 // see Generation
-	changing   int                 // replacements under way
+	changing   atomic.Int32        // replacements under way; changed under mu
 	damaged    map[uint64]struct{} // log indexes
 }
 
@@ -48,17 +48,11 @@ func (p *Progress) Generation() int {
 	return p.generation
 }
 
-func (p *Progress) isReplacing() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.changing > 0
-}
-
 // setComplete records a round's result, unless the state was replaced since generation.
 func (p *Progress) setComplete(generation int, complete, trusted bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.generation == generation && p.changing == 0 {
+	if p.generation == generation && p.changing.Load() == 0 {
 		p.complete.Store(complete)
 		p.trusted.Store(trusted)
 		p.asked.Store(complete)
@@ -81,7 +75,7 @@ func (p *Progress) conclude(generation int, lost string, asked bool, err error) 
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.generation == generation && p.changing == 0 {
+	if p.generation == generation && p.changing.Load() == 0 {
 		p.asked.Store(asked)
 	}
 }
@@ -99,17 +93,16 @@ func (p *Progress) Replacing() (done func(trusted bool)) {
 	}
 }
 
-func (p *Progress) replace(changing int, trusted bool) {
+func (p *Progress) replace(changing int32, trusted bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.changing.Add(changing)
 	p.generation++
-	p.changing += changing
 	p.complete.Store(false)
 	p.asked.Store(false)
 	p.trusted.Store(trusted)
 }
 
-// loss describes the entries that no replica has.
 type loss struct {
 	what  string
 	since time.Time // all peers have confirmed it since then

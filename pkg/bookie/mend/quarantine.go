@@ -20,7 +20,6 @@ type quarantine struct {
 	ledgers map[ledger.ID]int // number of fetches so far
 }
 
-// Contains reports whether a ledger is quarantined.
 func (q *quarantine) Contains(id ledger.ID) bool {
 	if q.all.Load() {
 		return true
@@ -59,7 +58,6 @@ func (q *quarantine) peersTried() (n int) {
 	return n
 }
 
-// Add quarantines a ledger until it is verified.
 func (q *quarantine) Add(id ledger.ID) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -74,7 +72,6 @@ func (q *quarantine) clear(id ledger.ID) {
 	delete(q.ledgers, id)
 }
 
-// prune drops the ledgers that are deleted.
 func (q *quarantine) prune(m *ledger.Machine) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -84,7 +81,6 @@ func (q *quarantine) prune(m *ledger.Machine) {
 	})
 }
 
-// list returns the quarantine in its stored form.
 func (q *quarantine) list() grouplog.Quarantined {
 	q.mu.Lock()
 	defer q.mu.Unlock()

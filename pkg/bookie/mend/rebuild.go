@@ -38,35 +38,34 @@ const RepairRetry = 2 * time.Second
 // answer, because it may have voted for any of them.
 type Rebuild struct {
 	Opts    *settings.Options
-	Journal *journal.Journal
+	Group   *journal.Group
 	Links   *peers.Links
 	Metrics *meters.Metrics
 	Log     *slog.Logger
 
 	Info             metadata.GroupInfo
 	Members          func() []string // the current ones, which may change during the rebuild
-	Ask              func(ctx context.Context, id string) (*bookiepb.StatusResponse, error)
+	StatusOf         func(ctx context.Context, id string) (*bookiepb.StatusResponse, error)
 	FirstUnusedGroup ledger.GroupID // see replica.Set
 	// Diverged means that the replica's state differs from the majority's, so its snapshots are discarded.
 	Diverged bool
-	// unsure means that the log may contradict the snapshot.
-	unsure bool
+	// logSuspect means that the log may contradict the snapshot.
+	logSuspect bool
 	// ReadFailed means that a read error stopped the replica, which may be transient.
 	ReadFailed bool
 }
 
 // Run retries until the replica can be opened or ctx ends. Without peers it can only rebuild the index.
 func (r *Rebuild) Run(ctx context.Context) error {
-	if r.resetIfNew(ctx, r.Journal.Group(uint32(r.Info.ID))) {
+	if r.resetIfNew(ctx) {
 		return nil
 	}
 	peers := r.peers()
-	r.Diverged = r.Diverged || grouplog.HasWrongState(r.Journal.Group(uint32(r.Info.ID)))
+	r.Diverged = r.Diverged || grouplog.HasWrongState(r.Group)
 	var err error
 	if !r.Diverged {
 		var done bool
-		done, err = r.fromJournal(ctx, len(peers) == 0)
-		if done {
+		if done, err = r.fromJournal(ctx, len(peers) == 0); done {
 			return nil
 		}
 		if err != nil {
@@ -89,7 +88,7 @@ func (r *Rebuild) Run(ctx context.Context) error {
 		if err := lifetime.Pause(ctx, RepairRetry); err != nil {
 			return err
 		}
-		if r.ReadFailed && r.Journal.Group(uint32(r.Info.ID)).Damaged() == nil {
+		if r.ReadFailed && r.Group.Damaged() == nil {
 			return nil // try to reopen it: if a majority waited here, there would be no leader
 		}
 	}
@@ -101,27 +100,26 @@ func (r *Rebuild) peers() []string {
 
 // fromLeader rebuilds the replica from one peer, which must be the leader.
 func (r *Rebuild) fromLeader(ctx context.Context, peer string) error {
-	jg := r.Journal.Group(uint32(r.Info.ID))
 	snaps, err := groupstate.OpenSnapshotStore(r.Opts.FS, groupstate.SnapshotDir(r.Opts.DataDir, r.Info.ID), r.Log)
 	if err != nil {
 		return err
 	}
-	s := grouplog.NewStore(jg, 1, snaps, func() uint64 { return 0 })
+	s := grouplog.NewStore(r.Group, 1, snaps, func() uint64 { return 0 })
 	before, _ := snaps.Newest()
-	least := max(jg.LastIndex(), before.Index)
+	least := max(r.Group.LastIndex(), before.Index)
 	for _, d := range snaps.Damaged() {
 		least = max(least, d.Index)
 	}
 	term := uint64(0)
-	_, stable := jg.GetStable([]byte(raftnode.TermKey))
+	_, stable := r.Group.GetStable([]byte(raftnode.TermKey))
 	// A replica with data has a term, unless an earlier rebuild was interrupted.
-	trusted := stable == nil || errors.Is(stable, journal.ErrNotFound) && least == 0
-	if !trusted {
+	hasTerm := stable == nil || errors.Is(stable, journal.ErrNotFound) && least == 0
+	if !hasTerm {
 		if term, err = r.termAbove(ctx); err != nil {
 			return err
 		}
 	}
-	if err := r.quarantineIfUnsure(jg, snaps); err != nil {
+	if err := r.quarantineIfSuspect(snaps); err != nil {
 		return err
 	}
 	got, err := r.FetchSnapshot(ctx, peer, least, snaps)
@@ -131,10 +129,10 @@ func (r *Rebuild) fromLeader(ctx context.Context, peer string) error {
 	if err != nil {
 		return err
 	}
-	if trusted {
-		err = s.Clear(min(before.Index, jg.LastIndex()))
+	if hasTerm {
+		err = s.Clear(min(before.Index, r.Group.LastIndex()))
 	} else {
-		term, err = max(term, got.Term), jg.Reset(before.Index)
+		term, err = max(term, got.Term), r.Group.Reset(before.Index)
 	}
 	if err == nil {
 		err = r.adopt(s, term)
@@ -147,32 +145,32 @@ func (r *Rebuild) fromLeader(ctx context.Context, peer string) error {
 	return nil
 }
 
-// quarantineIfUnsure quarantines all ledgers if the log may contradict the snapshot. The records are kept, as they may be
+// quarantineIfSuspect quarantines all ledgers if the log may contradict the snapshot. The records are kept, as they may be
 // the last copy. This must be stored before the log, which is the evidence, is cleared.
-func (r *Rebuild) quarantineIfUnsure(jg *journal.Group, snaps *groupstate.SnapshotStore) error {
+func (r *Rebuild) quarantineIfSuspect(snaps *groupstate.SnapshotStore) error {
 	newest, ok := snaps.Newest()
-	if _, err := jg.GetStable([]byte(raftnode.TermKey)); ok && errors.Is(err, journal.ErrNotFound) {
-		r.unsure = true // an earlier rebuild was interrupted and lost the mark
+	if _, err := r.Group.GetStable([]byte(raftnode.TermKey)); ok && errors.Is(err, journal.ErrNotFound) {
+		r.logSuspect = true // an earlier rebuild was interrupted and lost the mark
 	}
-	if first := jg.FirstIndex(); first == 0 || first > newest.Index || r.unsure {
+	if first := r.Group.FirstIndex(); first == 0 || first > newest.Index || r.logSuspect {
 		return nil
 	}
-	same, err := grouplog.MatchesSnapshot(jg, snaps)
+	same, err := grouplog.MatchesSnapshot(r.Group, snaps)
 	if err != nil || same {
 		return err
 	}
 	// A group that has lost records takes no stable values until its log is cleared: see adopt.
-	if err := (grouplog.Quarantined{All: true}).Write(jg); err != nil && !errors.Is(err, journal.ErrCorrupt) {
+	if err := (grouplog.Quarantined{All: true}).Write(r.Group); err != nil && !errors.Is(err, journal.ErrCorrupt) {
 		return err
 	}
-	r.unsure = true
+	r.logSuspect = true
 	return nil
 }
 
 // adopt makes the new state the replica's, and quarantines all entries if the old state or log may differ. The quarantine is
 // written before the new term (0: keep the old), so a replica with a term always has it.
 func (r *Rebuild) adopt(s grouplog.Store, term uint64) error {
-	if r.Diverged || r.unsure {
+	if r.Diverged || r.logSuspect {
 		if err := (grouplog.Quarantined{All: true}).Write(s.Group); err != nil {
 			return err
 		}
@@ -193,7 +191,7 @@ func (r *Rebuild) adopt(s grouplog.Store, term uint64) error {
 func (r *Rebuild) termAbove(ctx context.Context) (uint64, error) {
 	highest := uint64(0)
 	for _, id := range r.peers() {
-		status, err := r.Ask(ctx, id)
+		status, err := r.StatusOf(ctx, id)
 		if err != nil {
 			return 0, err
 		}
@@ -205,11 +203,10 @@ func (r *Rebuild) termAbove(ctx context.Context) (uint64, error) {
 // FetchSnapshot asks a peer for a snapshot of at least an index, and puts it into a store.
 func (r *Rebuild) FetchSnapshot(ctx context.Context, peer string, least uint64, to *groupstate.SnapshotStore) (raft.SnapshotMeta, error) {
 	var none raft.SnapshotMeta
-	ls := r.Links
 	ctx, cancel := context.WithTimeout(ctx, snapshotTimeout)
 	defer cancel()
-	stream, err := peers.OpenStream(ctx, ls, peer, bookiepb.RaftClient.Snapshot, &bookiepb.SnapshotRequest{
-		Group: uint32(r.Info.ID), ClusterId: ls.Self.ClusterID, Index: least,
+	stream, err := peers.OpenStream(ctx, r.Links, peer, bookiepb.RaftClient.Snapshot, &bookiepb.SnapshotRequest{
+		Group: uint32(r.Info.ID), ClusterId: r.Links.Self.ClusterID, Index: least,
 	})
 	if err != nil {
 		return none, err
@@ -240,7 +237,6 @@ func (r *Rebuild) FetchSnapshot(ctx context.Context, peer string, least uint64, 
 	return raft.SnapshotMeta{ID: sink.ID(), Index: head.LastLogIndex, Term: head.LastLogTerm}, sink.Close()
 }
 
-// snapshotTimeout is how long a leader may take to make a snapshot and to send it.
 const snapshotTimeout = 10 * time.Minute
 
 // fromJournal rebuilds unreadable layers of the newest snapshot. It returns false if that is not enough.
@@ -249,7 +245,6 @@ func (r *Rebuild) fromJournal(ctx context.Context, alone bool) (bool, error) {
 	if err != nil || len(snaps.Damaged()) == 0 {
 		return false, err
 	}
-	jg := r.Journal.Group(uint32(r.Info.ID))
 	newest, _ := snaps.Newest()
 	var unread error
 	for _, m := range snaps.Damaged() {
@@ -266,8 +261,8 @@ func (r *Rebuild) fromJournal(ctx context.Context, alone bool) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		s := grouplog.NewStore(jg, 1, snaps, func() uint64 { return 0 })
-		lost, err := (&groupstate.Reindexer{Group: jg, State: state, From: from, Body: s.Body, FailOnReadError: alone}).Run(ctx)
+		s := grouplog.NewStore(r.Group, 1, snaps, func() uint64 { return 0 })
+		lost, err := (&groupstate.Reindexer{Group: r.Group, State: state, From: from, Body: s.Body, FailOnReadError: alone}).Run(ctx)
 		if err != nil || lost > 0 && !alone {
 			return false, err
 		}
@@ -286,12 +281,12 @@ func (r *Rebuild) fromJournal(ctx context.Context, alone bool) (bool, error) {
 }
 
 // resetIfNew resets a replica whose group was created after the journal's damage, and reports whether it did.
-func (r *Rebuild) resetIfNew(ctx context.Context, jg *journal.Group) bool {
+func (r *Rebuild) resetIfNew(ctx context.Context) bool {
 	if r.FirstUnusedGroup == 0 || r.Info.ID < r.FirstUnusedGroup {
 		return false
 	}
-	for jg.Damaged() != nil && jg.LastIndex() == 0 {
-		err := jg.Reset(0)
+	for r.Group.Damaged() != nil && r.Group.LastIndex() == 0 {
+		err := r.Group.Reset(0)
 		if err == nil {
 			return true
 		}

@@ -214,7 +214,6 @@ func (v *Verifier) LoadQuarantine() {
 	}
 }
 
-// saveQuarantine stores the quarantine if it has changed.
 func (v *Verifier) saveQuarantine() {
 	now := v.Quarantine.list()
 	if now.Equal(v.written) {

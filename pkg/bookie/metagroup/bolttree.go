@@ -62,15 +62,14 @@ func ReadBoltTree(path string) (_ []uint64, err error) {
 		return nil, err
 	}
 	t := &boltTree{file: f, size: info.Size(), seen: map[uint64]bool{0: true, 1: true}}
-	if !t.begin() {
+	if !t.loadNewestMeta() {
 		return nil, nil
 	}
 	err = t.walk(t.root, nil, keyRange{})
 	return t.logs, err
 }
 
-// begin loads the newer meta page.
-func (t *boltTree) begin() bool {
+func (t *boltTree) loadNewestMeta() bool {
 	newest := uint64(0)
 	if size := t.meta(0, &newest); size > 0 {
 		t.meta(size, &newest) // the other one: it may be newer
@@ -123,7 +122,6 @@ func (t *boltTree) walk(id uint64, bucket []byte, keys keyRange) error {
 	return t.visit(id, b, bucket, keys)
 }
 
-// read returns a page with its overflow pages.
 func (t *boltTree) read(id uint64) ([]byte, error) {
 	head := make([]byte, boltHeaderLen)
 	if id >= t.limit || id > math.MaxInt64/uint64(t.page) {
@@ -197,7 +195,6 @@ func elementsOf(b []byte, count int, flags uint16, keys keyRange) ([]boltElement
 
 func isZero(b []byte) bool { return len(bytes.TrimLeft(b, "\x00")) == 0 }
 
-// branch checks the children of a branch page.
 func (t *boltTree) branch(elements []boltElement, bucket []byte, keys keyRange) error {
 	for i, e := range elements {
 		below := keyRange{e.key, keys.before}

@@ -74,7 +74,6 @@ func (f *FSM) Restore(r io.ReadCloser) error {
 	return nil
 }
 
-// endWatches ends all watches.
 func (f *FSM) endWatches() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -142,9 +141,9 @@ func (w *watcher) offer(events []metadata.Item, revision uint64, buffer int) boo
 	if full {
 		w.events, w.ended = nil, true
 	}
-	news := full || len(w.events) > 0
+	wake := full || len(w.events) > 0
 	w.mu.Unlock()
-	if news {
+	if wake {
 		lifetime.Signal(w.Wake)
 	}
 	return !full
@@ -157,7 +156,6 @@ func (w *watcher) end() {
 	lifetime.Signal(w.Wake)
 }
 
-// Take returns and clears the buffered events.
 func (w *watcher) Take() (events []metadata.Item, revision uint64, ended bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -182,5 +180,4 @@ func (f *FSM) Freeze() (unfreeze func()) {
 	return f.mu.Unlock
 }
 
-// maxSnapshot bounds what Restore takes into memory.
 const maxSnapshot = 4 << 30

@@ -128,7 +128,6 @@ func (s Log) Get(key []byte) (val []byte, err error) {
 	return checkValue(key, val)
 }
 
-// checkValue verifies and strips a value's checksum.
 func checkValue(key, val []byte) ([]byte, error) {
 	n := len(val) - crc32.Size
 	if n < 0 || binary.BigEndian.Uint32(val[n:]) != valueSum(key, val[:n]) {
@@ -166,7 +165,6 @@ type metaSnapshots struct {
 	log raft.LogStore
 }
 
-// List implements raft.SnapshotStore.
 func (s metaSnapshots) List() ([]*raft.SnapshotMeta, error) {
 	all, err := s.SnapshotStore.List()
 	if err != nil {

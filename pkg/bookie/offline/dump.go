@@ -64,7 +64,6 @@ func (d *Dir) Dump(ctx context.Context, r DumpRange, visit func(*DumpedEntry) er
 	return l, nil
 }
 
-// find looks for a ledger in all groups.
 func (d *Dir) find(ctx context.Context, id ledger.ID) (*Ledger, error) {
 	all, groups, err := d.Ledgers(ctx)
 	if err != nil {
@@ -127,7 +126,6 @@ func (d *Dir) dumpRun(l *Ledger, record *journal.Kept, r runindex.Run, want Dump
 	return nil
 }
 
-// dumpLost visits, with an error, entries that cannot be read or located.
 func (d *Dir) dumpLost(l *Ledger, r runindex.Run, want DumpRange, visit func(*DumpedEntry) error, why error) error {
 	for id := max(r.First, want.First); id <= min(r.End(), want.Last); id++ {
 		e := DumpedEntry{Ledger: l.ID, Entry: id, Group: l.Applied.Group, Index: r.Index, Err: fmt.Errorf("%w: %w", ledger.ErrUnreadable, why)}

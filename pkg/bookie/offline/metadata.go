@@ -22,7 +22,6 @@ import (
 	"geminga/pkg/metadata"
 )
 
-// offlineMeta is the metadata replica of a stopped bookie.
 type offlineMeta struct {
 	dir     string
 	log     metagroup.Log
@@ -80,7 +79,6 @@ func (m *offlineMeta) group() Group {
 	return g
 }
 
-// verify decodes all of the log and of the snapshots.
 func (m *offlineMeta) verify(r *VerifyReport) error {
 	bad := func(file string, index uint64, format string, args ...any) {
 		r.Damage = append(r.Damage, Damage{File: filepath.Join("metadata", file), Index: index, Reason: fmt.Sprintf(format, args...)})

@@ -167,7 +167,6 @@ func (d *Dir) Groups() []Group {
 	return out
 }
 
-// term returns a replica's current term, 0 if it has none.
 func (d *Dir) term(group uint32) (uint64, error) {
 	b, err := d.Journal.GetStable(group, []byte(raftnode.TermKey))
 	if errors.Is(err, journal.ErrNotFound) {
@@ -240,7 +239,6 @@ func (d *Dir) gap(g journal.GroupInfo, snapshot uint64) string {
 	return ""
 }
 
-// restore loads a group's newest intact snapshot, if any.
 func (d *Dir) restore(id ledger.GroupID, snaps *groupstate.SnapshotStore) (*Applied, error) {
 	newest, ok := snaps.Newest()
 	a := &Applied{Group: id, Index: newest.Index, fsm: groupstate.NewFSM(fault.NewHealth(nil))}
@@ -254,7 +252,6 @@ func (d *Dir) restore(id ledger.GroupID, snaps *groupstate.SnapshotStore) (*Appl
 	return a, a.fsm.Restore(r)
 }
 
-// readLog reads an entry of a group's log, unless ctx has ended.
 func (d *Dir) readLog(ctx context.Context, group uint32, index uint64) (*raft.Log, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -264,7 +261,6 @@ func (d *Dir) readLog(ctx context.Context, group uint32, index uint64) (*raft.Lo
 	return &raft.Log{Index: index, Term: rec.Term, Type: raft.LogType(rec.Type), Data: rec.Data}, err
 }
 
-// snapshots reads the snapshots of a group; there need not be any.
 func (d *Dir) snapshots(id ledger.GroupID) (*groupstate.SnapshotStore, error) {
 	s, err := groupstate.ReadSnapshotStore(d.opts.FS, groupstate.SnapshotDir(d.opts.DataDir, id))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

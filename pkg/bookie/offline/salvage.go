@@ -266,7 +266,6 @@ func (s *Salvage) persist(o *Options) error {
 	return nil
 }
 
-// clearDamage clears the group's damage in the journal and compacts its log.
 func (s *Salvage) clearDamage(o *Options, segmentSize int64) error {
 	value := func(v uint64) []byte { return binary.BigEndian.AppendUint64(nil, v) }
 	id, _, err := datadir.ReadJournalID(o.FS, o.DataDir)

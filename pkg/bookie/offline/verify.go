@@ -98,7 +98,6 @@ func (d *Dir) Verify(ctx context.Context) (*VerifyReport, error) {
 // liveRecords holds the live records of each group. A nil set means that they are unknown, or one is missing.
 type liveRecords map[ledger.GroupID]runindex.IndexSet
 
-// markSuperseded marks the damage in the journal that does no harm.
 func (d *Dir) markSuperseded(damage []Damage, all liveRecords) {
 	hides := d.hidesLiveRecord(damage, all)
 	for i := range damage {

@@ -81,7 +81,6 @@ func (a *AddressBook) foundAt(id, address string) {
 	maps.DeleteFunc(a.found, func(other, at string) bool { return at == address && other != id })
 }
 
-// ids returns all bookies that are known, sorted.
 func (a *AddressBook) ids() []string {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
@@ -116,17 +115,17 @@ func (a *AddressBook) checkInstance(head grpcmeta.MD) error {
 // Update adopts and saves registrations. It never removes one, so that an id cannot be reused.
 func (a *AddressBook) Update(infos []metadata.BookieInfo) {
 	a.mu.Lock()
-	news := false
+	changed := false
 	for _, info := range infos {
 		delete(a.found, info.ID)
 		if a.peers[info.ID] != info {
 			a.peers[info.ID] = info
-			news = true
+			changed = true
 		}
 	}
 	all := maps.Clone(a.peers)
 	a.mu.Unlock()
-	if !news {
+	if !changed {
 		return
 	}
 	if err := datadir.WriteJSON(a.fs, a.path, all); err != nil {

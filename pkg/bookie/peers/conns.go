@@ -1,25 +1,24 @@
 package peers
 
 import (
-	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
-	"log/slog"
-	"net"
 	"sync"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
-	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
+	grpcmeta "google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 
+	"geminga/pkg/bookie/datadir"
 	"geminga/pkg/bookie/fault"
 	"geminga/pkg/bookie/settings"
-	"geminga/pkg/lifetime"
-	"geminga/pkg/mtls"
-	"geminga/pkg/rawconn"
+	"geminga/pkg/ledger"
 	"geminga/rpc/bookiepb"
 )
 
@@ -61,18 +60,6 @@ func (c *Conns) Get(addr string) (*grpc.ClientConn, error) {
 	return conn, nil
 }
 
-// drop closes a connection, unless it leads to the address given.
-func (c *Conns) drop(conn *grpc.ClientConn, but string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for addr, known := range c.byAddr {
-		if known == conn && addr != but {
-			delete(c.byAddr, addr)
-			_ = conn.Close() // fails only if already closed
-		}
-	}
-}
-
 // Close closes all connections; Get fails from then on.
 func (c *Conns) Close() {
 	c.mu.Lock()
@@ -83,67 +70,135 @@ func (c *Conns) Close() {
 	}
 }
 
-// Lanes accepts the peers' Raft connections on gRPC's port. It acts as gRPC's credentials, which see each new connection
-// first, and takes over those that start with bookiepb.LaneMagic.
-type Lanes struct {
-	credentials.TransportCredentials // for gRPC's connections
-	serve                            func(context.Context, net.Conn) error
-	log                              *slog.Logger
-	ctx                              context.Context
-	cancel                           context.CancelFunc
-	warnings                         logLimiter
-
-	serving lifetime.Group
+func (ls *Links) conn(peer string) (*grpc.ClientConn, error) {
+	addr, ok := ls.Book.Address(peer)
+	if !ok {
+		return nil, fmt.Errorf("%w: address of bookie %q is not known", fault.ErrUnavailable, peer)
+	}
+	return ls.Conns.Get(addr)
 }
 
-// NewLanes returns server credentials that pass each lane to serve.
-func NewLanes(serve func(context.Context, net.Conn) error, log *slog.Logger) *Lanes {
-	ctx, cancel := context.WithCancel(context.Background())
-	return &Lanes{TransportCredentials: insecure.NewCredentials(), serve: serve, log: log, ctx: ctx, cancel: cancel}
+func (ls *Links) checkConnPeer(conn *grpc.ClientConn, head grpcmeta.MD, want string) error {
+	is := datadir.IdentityIn(head)
+	if is.BookieID != "" && is.BookieID != want {
+		ls.dropMisrouted(conn, is.BookieID)
+	}
+	return ls.CheckPeer(is, want)
 }
 
-// Clone implements credentials.TransportCredentials.
-func (ls *Lanes) Clone() credentials.TransportCredentials { return ls }
-
-// ServerHandshake implements credentials.TransportCredentials. gRPC calls it on a goroutine for each connection, and bounds
-// its time.
-func (ls *Lanes) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	conn = rawconn.Wrap(conn)
-	first := make([]byte, 1)
-	if _, err := io.ReadFull(conn, first); err != nil {
-		return nil, nil, err
-	}
-	if first[0] == mtls.FirstByte && ls.warnings.Due(time.Now(), "TLS") {
-		ls.log.Warn("a peer uses TLS, and this bookie does not: see clusterSecretsDirectory", "peer", conn.RemoteAddr().String())
-	}
-	whole := &begun{Conn: conn, whole: io.MultiReader(bytes.NewReader(first), conn)}
-	if first[0] != bookiepb.LaneMagic[0] {
-		return ls.TransportCredentials.ServerHandshake(whole)
-	}
-	if !ls.serving.Go(func() { ls.run(whole) }) {
-		_ = conn.Close()
-	}
-	return nil, nil, credentials.ErrConnDispatched
-}
-
-func (ls *Lanes) run(conn net.Conn) {
-	defer conn.Close()
-	defer context.AfterFunc(ls.ctx, func() { _ = conn.Close() })()
-	if err := ls.serve(ls.ctx, conn); !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
-		ls.log.Debug("a Raft connection ended", "peer", conn.RemoteAddr(), "error", err)
+// dropMisrouted closes a gRPC connection on which a bookie answered at another's address, as after a stale DNS answer.
+func (ls *Links) dropMisrouted(conn *grpc.ClientConn, answered string) {
+	own, _ := ls.Book.Address(answered)
+	ls.Conns.mu.Lock()
+	defer ls.Conns.mu.Unlock()
+	for addr, known := range ls.Conns.byAddr {
+		if known == conn && addr != own {
+			delete(ls.Conns.byAddr, addr)
+			_ = conn.Close() // fails only if already closed
+		}
 	}
 }
 
-// Stop closes all lanes and waits for their handlers. It is idempotent.
-func (ls *Lanes) Stop() {
-	ls.cancel()
-	ls.serving.Finish()
+// Status asks a peer for its status. An answer from another or a wiped bookie is an error, so that the lost one gets replaced.
+func (ls *Links) Status(ctx context.Context, peer string) (*bookiepb.StatusResponse, error) {
+	conn, err := ls.conn(peer)
+	if err != nil {
+		return nil, err
+	}
+	var head grpcmeta.MD
+	answer, err := bookiepb.NewBookieClient(conn).Status(ls.Self.Outgoing(ctx), &bookiepb.StatusRequest{}, grpc.Header(&head))
+	if err != nil {
+		return nil, err
+	}
+	if answer.GetBookieId() != peer || answer.GetClusterId() != ls.Self.ClusterID {
+		ls.dropMisrouted(conn, answer.GetBookieId())
+		return nil, fault.ErrUnknownPeer
+	}
+	if err := ls.Book.checkInstance(head); err != nil {
+		return nil, err
+	}
+	return answer, nil
 }
 
-// begun is a connection whose first byte was read already.
-type begun struct {
-	net.Conn
-	whole io.Reader
+// OpenStream starts a streaming call of the Raft service, and checks that the expected peer answers it.
+func OpenStream[Q any, S grpc.ClientStream](
+	ctx context.Context, ls *Links, peer string, method func(bookiepb.RaftClient, context.Context, Q, ...grpc.CallOption) (S, error), req Q,
+) (stream S, err error) {
+	ls.Get(Lane{Peer: peer, bulk: true}) // its handshake finds a peer that has moved
+	conn, err := ls.conn(peer)
+	if err != nil {
+		return stream, err
+	}
+	if stream, err = method(bookiepb.NewRaftClient(conn), ls.Self.Outgoing(ctx), req); err != nil {
+		return stream, err
+	}
+	head, err := stream.Header()
+	if err != nil {
+		return stream, err
+	}
+	return stream, ls.checkConnPeer(conn, head, peer)
 }
 
-func (c *begun) Read(p []byte) (int, error) { return c.whole.Read(p) }
+func (l *link) SendSnapshot(ctx context.Context, group ledger.GroupID, head *bookiepb.InstallSnapshotHead, data io.Reader) (*bookiepb.RaftResponse, error) {
+	conn, err := l.owner.conn(l.peer)
+	if err != nil {
+		return nil, err
+	}
+	stream, err := bookiepb.NewRaftClient(conn).InstallSnapshot(l.owner.Self.Outgoing(ctx))
+	if err != nil {
+		return nil, err
+	}
+	chunk := &bookiepb.SnapshotChunk{Group: uint32(group), ClusterId: l.owner.Self.ClusterID, Head: head}
+	// EOF: the peer has answered already, or the stream is broken. CloseAndRecv says which.
+	if err := SendChunks(chunk, data, stream.Send); err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	resp, err := stream.CloseAndRecv()
+	if err != nil {
+		return nil, err
+	}
+	if head, herr := stream.Header(); herr == nil {
+		err = l.owner.checkConnPeer(conn, head, l.peer)
+	}
+	return resp, err
+}
+
+// chunkBytes is the size of one message of a snapshot.
+const chunkBytes = 256 << 10
+
+// SendChunks sends the chunk that describes a snapshot, and then its data.
+func SendChunks(chunk *bookiepb.SnapshotChunk, data io.Reader, send func(*bookiepb.SnapshotChunk) error) error {
+	buf := make([]byte, chunkBytes)
+	for {
+		if err := send(chunk); err != nil {
+			return err
+		}
+		n, err := io.ReadFull(data, buf)
+		switch {
+		case n == 0 && errors.Is(err, io.EOF):
+			return nil
+		case err != nil && !errors.Is(err, io.ErrUnexpectedEOF):
+			return status.Error(codes.DataLoss, err.Error())
+		}
+		chunk = &bookiepb.SnapshotChunk{Data: buf[:n]}
+	}
+}
+
+// ChunkReader reads Chunk, and then what Next returns, up to its first error.
+type ChunkReader struct {
+	Chunk []byte
+	Next  func() ([]byte, error)
+}
+
+func (r *ChunkReader) Read(p []byte) (int, error) {
+	for len(r.Chunk) == 0 {
+		next, err := r.Next()
+		if err != nil {
+			return 0, err
+		}
+		r.Chunk = next
+	}
+	n := copy(p, r.Chunk)
+	r.Chunk = r.Chunk[n:]
+	return n, nil
+}

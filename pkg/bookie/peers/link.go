@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -11,15 +12,13 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	grpcmeta "google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
 
 	"geminga/pkg/bookie/datadir"
 	"geminga/pkg/bookie/fault"
-	"geminga/pkg/ledger"
 	"geminga/pkg/lifetime"
+	"geminga/pkg/mtls"
 	"geminga/pkg/rawconn"
 	"geminga/rpc/bookiepb"
 )
@@ -90,7 +89,6 @@ func (ls *Links) Get(to Lane) *link {
 // LinkIdleTimeout is how long an unused link keeps redialling. After that, crashDetector no longer watches the peer.
 const LinkIdleTimeout = time.Hour
 
-// drop removes a link that has been down and unused for LinkIdleTimeout.
 func (ls *Links) drop(l *link, up bool) bool {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -164,21 +162,20 @@ func (l *link) Call(req *bookiepb.RaftRequest, timeout time.Duration, closed <-c
 	}
 }
 
-// run reconnects until the bookie closes or the link is dropped.
 func (l *link) run() {
 	const least, most = 50 * time.Millisecond, 2 * time.Second
 	wait := least
 	for l.owner.Ctx.Err() == nil {
 		started := time.Now()
-		good, err := l.session()
-		if good {
+		connected, err := l.session()
+		if connected {
 			l.owner.Lost(l.peer)
 		}
 		if time.Since(started) > most {
 			wait = least
 		}
 		l.owner.Log.Debug("link to bookie is down", "peer", l.peer, "error", err)
-		if l.owner.drop(l, good) {
+		if l.owner.drop(l, connected) {
 			return
 		}
 		_ = lifetime.Pause(l.owner.Ctx, wait) // the loop checks
@@ -186,8 +183,8 @@ func (l *link) run() {
 	}
 }
 
-// session connects and sends until the connection breaks. good means that the handshake succeeded.
-func (l *link) session() (good bool, err error) {
+// session connects and sends until the connection breaks. connected means that the handshake succeeded.
+func (l *link) session() (connected bool, err error) {
 	ctx, cancel := context.WithCancel(l.owner.Ctx)
 	defer cancel()
 	conn, lane, err := l.connect(ctx)
@@ -234,7 +231,6 @@ const (
 	LaneBurst = 256 << 10
 )
 
-// connect makes a lane that ends with ctx.
 func (l *link) connect(ctx context.Context) (net.Conn, *bookiepb.Lane, error) {
 	addr, ok := l.owner.Book.Address(l.peer)
 	if !ok {
@@ -290,7 +286,6 @@ func (l *link) put(lane *bookiepb.Lane, c *linkCall) {
 	}
 }
 
-// gather adds the calls that are already waiting.
 func (l *link) gather(lane *bookiepb.Lane) {
 	for lane.Buffered() < LaneBurst {
 		select {
@@ -300,15 +295,6 @@ func (l *link) gather(lane *bookiepb.Lane) {
 			return
 		}
 	}
-}
-
-// conn returns the gRPC connection to a peer.
-func (ls *Links) conn(peer string) (*grpc.ClientConn, error) {
-	addr, ok := ls.Book.Address(peer)
-	if !ok {
-		return nil, fmt.Errorf("%w: address of bookie %q is not known", fault.ErrUnavailable, peer)
-	}
-	return ls.Conns.Get(addr)
 }
 
 func (l *link) receive(lane *bookiepb.Lane, silence *time.Timer) error {
@@ -334,7 +320,6 @@ func (l *link) remember(c *linkCall) {
 	l.pending[c.req.Id] = c
 }
 
-// forget drops a call whose caller has given up.
 func (l *link) forget(c *linkCall) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -362,70 +347,6 @@ func (l *link) dropPending() {
 	}
 }
 
-// SnapshotChunk is the size of one message of a snapshot.
-const SnapshotChunk = 256 << 10
-
-// SendChunks sends the chunk that describes a snapshot, and then its data.
-func SendChunks(chunk *bookiepb.SnapshotChunk, data io.Reader, send func(*bookiepb.SnapshotChunk) error) error {
-	buf := make([]byte, SnapshotChunk)
-	for {
-		if err := send(chunk); err != nil {
-			return err
-		}
-		n, err := io.ReadFull(data, buf)
-		switch {
-		case n == 0 && errors.Is(err, io.EOF):
-			return nil
-		case err != nil && !errors.Is(err, io.ErrUnexpectedEOF):
-			return status.Error(codes.DataLoss, err.Error())
-		}
-		chunk = &bookiepb.SnapshotChunk{Data: buf[:n]}
-	}
-}
-
-// ChunkReader reads Chunk, and then what Next returns, up to its first error.
-type ChunkReader struct {
-	Chunk []byte
-	Next  func() ([]byte, error)
-}
-
-func (r *ChunkReader) Read(p []byte) (int, error) {
-	for len(r.Chunk) == 0 {
-		next, err := r.Next()
-		if err != nil {
-			return 0, err
-		}
-		r.Chunk = next
-	}
-	n := copy(p, r.Chunk)
-	r.Chunk = r.Chunk[n:]
-	return n, nil
-}
-
-func (l *link) SendSnapshot(ctx context.Context, group ledger.GroupID, head *bookiepb.InstallSnapshotHead, data io.Reader) (*bookiepb.RaftResponse, error) {
-	conn, err := l.owner.conn(l.peer)
-	if err != nil {
-		return nil, err
-	}
-	stream, err := bookiepb.NewRaftClient(conn).InstallSnapshot(l.owner.Self.Outgoing(ctx))
-	if err != nil {
-		return nil, err
-	}
-	chunk := &bookiepb.SnapshotChunk{Group: uint32(group), ClusterId: l.owner.Self.ClusterID, Head: head}
-	// EOF: the peer has answered already, or the stream is broken. CloseAndRecv says which.
-	if err := SendChunks(chunk, data, stream.Send); err != nil && !errors.Is(err, io.EOF) {
-		return nil, err
-	}
-	resp, err := stream.CloseAndRecv()
-	if err != nil {
-		return nil, err
-	}
-	if head, herr := stream.Header(); herr == nil {
-		err = l.owner.checkConnPeer(conn, head, l.peer)
-	}
-	return resp, err
-}
-
 // CheckPeer checks a peer's identity against its registration, since raft accepts any caller. A wiped bookie has a new
 // instance, and must not count: it has lost its votes and entries. A peer that is not known yet retries.
 func (ls *Links) CheckPeer(is datadir.Identity, want string) error {
@@ -443,57 +364,67 @@ func (ls *Links) CheckPeer(is datadir.Identity, want string) error {
 	return nil
 }
 
-// checkConnPeer is CheckPeer for a connection of gRPC.
-func (ls *Links) checkConnPeer(conn *grpc.ClientConn, head grpcmeta.MD, want string) error {
-	is := datadir.IdentityIn(head)
-	if is.BookieID != "" && is.BookieID != want {
-		ls.dropMisrouted(conn, is.BookieID)
-	}
-	return ls.CheckPeer(is, want)
+// Lanes accepts the peers' Raft connections on gRPC's port. It acts as gRPC's credentials, which see each new connection
+// first, and takes over those that start with bookiepb.LaneMagic.
+type Lanes struct {
+	credentials.TransportCredentials // for gRPC's connections
+	serve                            func(context.Context, net.Conn) error
+	log                              *slog.Logger
+	ctx                              context.Context
+	cancel                           context.CancelFunc
+	warnings                         logLimiter
+
+	serving lifetime.Group
 }
 
-// dropMisrouted closes a gRPC connection that reached bookie is at another's address, as after a stale DNS answer.
-func (ls *Links) dropMisrouted(conn *grpc.ClientConn, is string) {
-	at, _ := ls.Book.Address(is)
-	ls.Conns.drop(conn, at)
+// NewLanes returns server credentials that pass each lane to serve.
+func NewLanes(serve func(context.Context, net.Conn) error, log *slog.Logger) *Lanes {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &Lanes{TransportCredentials: insecure.NewCredentials(), serve: serve, log: log, ctx: ctx, cancel: cancel}
 }
 
-// OpenStream starts a streaming call of the Raft service, and checks that the expected peer answers it.
-func OpenStream[Q any, S grpc.ClientStream](
-	ctx context.Context, ls *Links, peer string, method func(bookiepb.RaftClient, context.Context, Q, ...grpc.CallOption) (S, error), req Q,
-) (stream S, err error) {
-	ls.Get(Lane{Peer: peer, bulk: true}) // its handshake finds a peer that has moved
-	conn, err := ls.conn(peer)
-	if err != nil {
-		return stream, err
+// Clone implements credentials.TransportCredentials.
+func (ls *Lanes) Clone() credentials.TransportCredentials { return ls }
+
+// ServerHandshake implements credentials.TransportCredentials. gRPC calls it on a goroutine for each connection, and bounds
+// its time.
+func (ls *Lanes) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	conn = rawconn.Wrap(conn)
+	first := make([]byte, 1)
+	if _, err := io.ReadFull(conn, first); err != nil {
+		return nil, nil, err
 	}
-	if stream, err = method(bookiepb.NewRaftClient(conn), ls.Self.Outgoing(ctx), req); err != nil {
-		return stream, err
+	if first[0] == mtls.FirstByte && ls.warnings.Due(time.Now(), "TLS") {
+		ls.log.Warn("a peer uses TLS, and this bookie does not: see clusterSecretsDirectory", "peer", conn.RemoteAddr().String())
 	}
-	head, err := stream.Header()
-	if err != nil {
-		return stream, err
+	all := &replayConn{Conn: conn, all: io.MultiReader(bytes.NewReader(first), conn)}
+	if first[0] != bookiepb.LaneMagic[0] {
+		return ls.TransportCredentials.ServerHandshake(all)
 	}
-	return stream, ls.checkConnPeer(conn, head, peer)
+	if !ls.serving.Go(func() { ls.run(all) }) {
+		_ = conn.Close()
+	}
+	return nil, nil, credentials.ErrConnDispatched
 }
 
-// Status asks a peer for its status. An answer from another or a wiped bookie is an error, so that the lost one gets replaced.
-func (ls *Links) Status(ctx context.Context, peer string) (*bookiepb.StatusResponse, error) {
-	conn, err := ls.conn(peer)
-	if err != nil {
-		return nil, err
+func (ls *Lanes) run(conn net.Conn) {
+	defer conn.Close()
+	defer context.AfterFunc(ls.ctx, func() { _ = conn.Close() })()
+	if err := ls.serve(ls.ctx, conn); !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
+		ls.log.Debug("a Raft connection ended", "peer", conn.RemoteAddr(), "error", err)
 	}
-	var head grpcmeta.MD
-	answer, err := bookiepb.NewBookieClient(conn).Status(ls.Self.Outgoing(ctx), &bookiepb.StatusRequest{}, grpc.Header(&head))
-	if err != nil {
-		return nil, err
-	}
-	if answer.GetBookieId() != peer || answer.GetClusterId() != ls.Self.ClusterID {
-		ls.dropMisrouted(conn, answer.GetBookieId())
-		return nil, fault.ErrUnknownPeer
-	}
-	if err := ls.Book.checkInstance(head); err != nil {
-		return nil, err
-	}
-	return answer, nil
 }
+
+// Stop closes all lanes and waits for their handlers. It is idempotent.
+func (ls *Lanes) Stop() {
+	ls.cancel()
+	ls.serving.Finish()
+}
+
+// replayConn reads the first byte of a connection again.
+type replayConn struct {
+	net.Conn
+	all io.Reader
+}
+
+func (c *replayConn) Read(p []byte) (int, error) { return c.all.Read(p) }

@@ -44,7 +44,6 @@ func (d *crashDetector) lost(peer string) {
 	})
 }
 
-// refuses reports whether a peer refuses every connection for d.after.
 func (d *crashDetector) refuses(peer string) bool {
 	start := time.Now()
 	for {
@@ -61,7 +60,6 @@ func (d *crashDetector) refuses(peer string) bool {
 	}
 }
 
-// refused dials once and sends nothing.
 func (d *crashDetector) refused(addr string) bool {
 	ctx, cancel := context.WithTimeout(d.ctx, time.Second)
 	defer cancel()
@@ -109,11 +107,11 @@ func (r *DiskReports) heard(peer string, full bool, now time.Time) {
 func (r *DiskReports) Full() int64 { return r.full.Load() }
 
 // Of returns a peer's last report, if it is newer than since.
-func (r *DiskReports) Of(peer string, since time.Time) (said diskReport, ok bool) {
+func (r *DiskReports) Of(peer string, since time.Time) (report diskReport, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	said = r.peers[peer]
-	return said, said.at.After(since)
+	report = r.peers[peer]
+	return report, report.at.After(since)
 }
 
 const (
@@ -129,11 +127,10 @@ type logLimiter struct {
 	last map[string]time.Time
 }
 
-// Due reports whether to log a text now.
 func (c *logLimiter) Due(now time.Time, text string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if at, said := c.last[text]; said && now.Sub(at) < LogInterval {
+	if at, logged := c.last[text]; logged && now.Sub(at) < LogInterval {
 		return false
 	}
 	if c.last == nil || len(c.last) >= maxLogLines {

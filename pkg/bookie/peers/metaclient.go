@@ -63,7 +63,6 @@ func (c *MetaClient) MemberIDs() []string {
 // nonMemberTurn sends every nth attempt to any bookie, because all known members may be gone.
 const nonMemberTurn = 4
 
-// pick returns the address of a bookie that may lead, or know the leader.
 func (c *MetaClient) pick() string {
 	others := c.book.ids()
 	c.mu.Lock()
@@ -146,22 +145,22 @@ func (c *MetaClient) Get(ctx context.Context, key string) (metadata.Item, error)
 // Watch calls changed with all items below prefix, and again after every change, until ctx ends. changed must not keep the map.
 func (c *MetaClient) Watch(ctx context.Context, prefix string, changed func(map[string]metadata.Item)) {
 	for ctx.Err() == nil {
-		state, fed := map[string]metadata.Item{}, false
+		state, live := map[string]metadata.Item{}, false
 		_ = c.rpc().Watch(c.self.Outgoing(ctx), c.pick(), prefix, func(items []metadata.Item, synced bool) { // any error: start again
 			for _, it := range items {
 				if state[it.Key] = it; it.Version == 0 {
 					delete(state, it.Key)
 				}
 			}
-			if synced && !fed {
-				fed = true
+			if synced && !live {
+				live = true
 				c.liveWatches.Add(1)
 			}
-			if fed {
+			if live {
 				changed(state)
 			}
 		})
-		if fed {
+		if live {
 			c.liveWatches.Add(-1)
 		}
 		_ = lifetime.Pause(ctx, metaRetry)

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -16,7 +17,7 @@ type Census struct {
 	elapsed   time.Duration // length of the last round
 	Answers   map[string]*bookiepb.StatusResponse
 	Silent    map[string]time.Duration
-	TooSmall  map[ledger.GroupID][]string // bookies that filled up while the group grew onto them
+	tooSmall  map[ledger.GroupID][]string // bookies that filled up while the group grew onto them
 	behind    map[replicaKey]stall        // lagging replicas of changing groups
 
 	spreading spreading
@@ -27,7 +28,6 @@ type replicaKey struct {
 	bookie string
 }
 
-// stall is how long a lagging replica has made no progress.
 type stall struct {
 	at     [3]uint64 // applied index, last index, missing records
 	lasted time.Duration
@@ -53,50 +53,35 @@ func (c *Census) Record(now time.Time, round map[string]*bookiepb.StatusResponse
 func (c *Census) TrackProgress(groups []metadata.GroupInfo) {
 	behind := map[replicaKey]stall{}
 	for i := range groups {
-		g := &groups[i]
-		lead := c.leader(g.ID)
-		if !g.Changing() {
-			continue
-		}
-		copying := false
-		for _, id := range g.Members() {
-			if lead == nil || c.Answers[id] == nil {
-				c.keepStall(g, id, behind)
-				continue
-			}
-			st := GroupStatus(c.Answers[id], g.ID)
-			if keepsUp(st, lead) {
-				continue
-			}
-			now, at := stall{at: [3]uint64{st.GetApplied(), st.GetLastIndex(), st.GetMissing()}}, replicaKey{g.ID, id}
-			was, known := c.behind[at]
-			if known && was.at == now.at {
-				now.lasted = was.lasted + c.elapsed
-			}
-			copying = copying || known && was.at != now.at
-			behind[at] = now
-		}
-		if copying && len(g.Former) > 1 && len(g.Growing) == 0 {
-			resetQueued(g, behind)
+		if groups[i].Changing() {
+			c.trackGroup(&groups[i], behind)
 		}
 	}
 	c.behind = behind
 }
 
-// keepStall carries a replica's stall over a round in which it or its leader gave no answer, which is no progress.
-func (c *Census) keepStall(g *metadata.GroupInfo, id string, behind map[replicaKey]stall) {
-	at := replicaKey{g.ID, id}
-	if was, known := c.behind[at]; known && slices.Contains(g.Replicas, id) {
-		behind[at] = was
-	}
-}
-
-// resetQueued restarts the clock of empty replicas that wait their turn while another one copies the group.
-func resetQueued(g *metadata.GroupInfo, behind map[replicaKey]stall) {
-	for _, id := range g.Replicas {
-		if at := (replicaKey{g.ID, id}); behind[at].at == [3]uint64{} {
-			delete(behind, at)
+func (c *Census) trackGroup(g *metadata.GroupInfo, behind map[replicaKey]stall) {
+	lead, copying := c.find(g.ID, (*bookiepb.GroupStatus).GetReady), false
+	for _, id := range g.Members() {
+		key, st := replicaKey{g.ID, id}, GroupStatus(c.Answers[id], g.ID)
+		was, known := c.behind[key]
+		now := [3]uint64{st.GetApplied(), st.GetLastIndex(), st.GetMissing()}
+		switch {
+		case lead == nil || c.Answers[id] == nil: // a missed answer is no progress
+			if known && slices.Contains(g.Replicas, id) {
+				behind[key] = was
+			}
+		case keepsUp(st, lead):
+		case known && was.at == now:
+			behind[key] = stall{now, was.lasted + c.elapsed}
+		default:
+			behind[key], copying = stall{at: now}, copying || known
 		}
+	}
+	if copying && len(g.Former) > 1 && len(g.Growing) == 0 { // empty replicas wait their turn while another one copies the group
+		maps.DeleteFunc(behind, func(k replicaKey, s stall) bool {
+			return k.group == g.ID && slices.Contains(g.Replicas, k.bookie) && s.at == [3]uint64{}
+		})
 	}
 }
 
@@ -105,10 +90,10 @@ func keepsUp(st, lead *bookiepb.GroupStatus) bool {
 	return st.GetLeaderId() == lead.GetLeaderId() && st.GetApplied()+MaxLag >= lead.GetApplied() && st.GetMissing() <= lead.GetMissing()
 }
 
-// leader returns the status of a group at its leader; nil if no leader has answered.
-func (c *Census) leader(id ledger.GroupID) *bookiepb.GroupStatus {
+// find returns the status of any replica of a group that matches, or nil.
+func (c *Census) find(id ledger.GroupID, match func(*bookiepb.GroupStatus) bool) *bookiepb.GroupStatus {
 	for _, status := range c.Answers {
-		if g := GroupStatus(status, id); g.GetReady() {
+		if g := GroupStatus(status, id); match(g) {
 			return g
 		}
 	}
@@ -135,46 +120,24 @@ func (c *Census) Lacks(id string) (out []ledger.GroupID) {
 	return out
 }
 
-// NoteTooSmall records bookies that filled up while a group grew onto them. This leader does not try them again.
-func (c *Census) NoteTooSmall(b *Planner) {
-	for i := range b.groups {
-		g := &b.groups[i]
+// NewPlanner returns a planner that knows what the last round has found. It notes the bookies that filled up while a group grew
+// onto them, and this leader does not try them again.
+func (c *Census) NewPlanner(hosts []Host, groups []metadata.GroupInfo, factor int) *Planner {
+	if c.tooSmall == nil {
+		c.tooSmall = map[ledger.GroupID][]string{}
+	}
+	b := NewPlanner(hosts, groups, factor)
+	b.idle, b.leaderless, b.tooSmall = map[ledger.GroupID]bool{}, map[ledger.GroupID]bool{}, c.tooSmall
+	for _, g := range groups {
+		b.leaderless[g.ID] = c.find(g.ID, (*bookiepb.GroupStatus).GetReady) == nil
+		b.idle[g.ID] = c.find(g.ID, func(st *bookiepb.GroupStatus) bool { return st.GetReady() && st.GetMissing() == 0 }) == nil
 		for _, id := range g.Members() {
-			if len(g.Growing) == 0 || !b.diskFull(id) || slices.Contains(c.TooSmall[g.ID], id) {
-				continue
-			}
-			if c.TooSmall == nil {
-				c.TooSmall = map[ledger.GroupID][]string{}
-			}
-			c.TooSmall[g.ID] = append(c.TooSmall[g.ID], id)
-		}
-	}
-}
-
-// Idle returns the groups that copy nothing now: no leader has answered, or the leader itself lacks entries.
-func (c *Census) Idle(groups []metadata.GroupInfo) map[ledger.GroupID]bool {
-	return c.groupsWithout(groups, func(g *bookiepb.GroupStatus) bool { return g.GetReady() && g.GetMissing() == 0 })
-}
-
-// Leaderless returns the groups of which no leader has answered.
-func (c *Census) Leaderless(groups []metadata.GroupInfo) map[ledger.GroupID]bool {
-	return c.groupsWithout(groups, (*bookiepb.GroupStatus).GetReady)
-}
-
-// groupsWithout returns the groups in which no replica's status satisfies match.
-func (c *Census) groupsWithout(groups []metadata.GroupInfo, match func(*bookiepb.GroupStatus) bool) map[ledger.GroupID]bool {
-	out := map[ledger.GroupID]bool{}
-	for i := range groups {
-		out[groups[i].ID] = true
-	}
-	for _, status := range c.Answers {
-		for _, g := range status.GetGroups() {
-			if match(g) {
-				delete(out, ledger.GroupID(g.GetGroup()))
+			if len(g.Growing) > 0 && b.diskFull(id) && !slices.Contains(c.tooSmall[g.ID], id) {
+				c.tooSmall[g.ID] = append(c.tooSmall[g.ID], id)
 			}
 		}
 	}
-	return out
+	return b
 }
 
 // GroupStatus finds a group in a bookie's status, nil when it holds no replica.

@@ -22,7 +22,6 @@ type Host struct {
 	Lacks []ledger.GroupID // groups that it cannot catch up with, being full or stuck
 }
 
-// eligible reports whether the host may get replicas.
 func (h *Host) eligible() bool { return !h.Dead && !h.Leaving && !h.Full && !h.Silent && !h.Suspect }
 
 // Planner places replicas, given a snapshot of the bookies and groups.
@@ -33,9 +32,9 @@ type Planner struct {
 	preferred map[string]int // number of groups that prefer the bookie as leader
 	factor    int            // replication factor
 
-	Idle       map[ledger.GroupID]bool // see Census.Idle
-	Leaderless map[ledger.GroupID]bool
-	TooSmall   map[ledger.GroupID][]string // see Census.NoteTooSmall
+	leaderless map[ledger.GroupID]bool     // no leader has answered
+	idle       map[ledger.GroupID]bool     // the group copies nothing now: it is leaderless, or the leader itself lacks entries
+	tooSmall   map[ledger.GroupID][]string // see Census.NewPlanner
 }
 
 // NewPlanner plans for groups of factor replicas.
@@ -109,7 +108,6 @@ func (b *Planner) fill(chosen []string, from int) []string {
 	return chosen
 }
 
-// addEligible adds eligible bookies that are not barred to chosen, up to total.
 func (b *Planner) addEligible(chosen, barred []string, from, total int) []string {
 	for len(chosen) < total {
 		id := b.best(chosen, barred, from)
@@ -176,7 +174,7 @@ func (b *Planner) Moves() []Move {
 		if ok {
 			out = append(out, m)
 		}
-		if !b.Idle[g.ID] && (ok || !b.blocked(&g)) {
+		if !b.idle[g.ID] && (ok || !b.blocked(&g)) {
 			changing++
 		}
 	}
@@ -188,7 +186,7 @@ func (b *Planner) Moves() []Move {
 			}
 			if m, ok := plan(g); ok {
 				out = append(out, m)
-				if !b.Idle[g.ID] {
+				if !b.idle[g.ID] {
 					changing++
 				}
 				*g = m.Info
@@ -222,13 +220,7 @@ func (b *Planner) unfit(g *metadata.GroupInfo, h *Host) bool {
 }
 
 func (b *Planner) live() int {
-	n := 0
-	for i := range b.hosts {
-		if !b.hosts[i].Dead {
-			n++
-		}
-	}
-	return n
+	return len(slices.DeleteFunc(slices.Clone(b.hosts), func(h Host) bool { return h.Dead }))
 }
 
 // Gone lists the dead bookies that are members of no group.
@@ -301,7 +293,7 @@ func (b *Planner) growEven(g *metadata.GroupInfo) (Move, bool) {
 
 // growGroup grows a ledger group that was created when there were too few bookies.
 func (b *Planner) growGroup(g *metadata.GroupInfo) (Move, bool) {
-	if b.Leaderless[g.ID] {
+	if b.leaderless[g.ID] {
 		return Move{}, false
 	}
 	m, ok := b.grow(g, b.factor)
@@ -321,7 +313,7 @@ func (b *Planner) grow(g *metadata.GroupInfo, total int) (Move, bool) {
 			return Move{}, false
 		}
 	}
-	all := b.addEligible(slices.Clone(g.Replicas), b.TooSmall[g.ID], b.position(g.Replicas[0]), total)
+	all := b.addEligible(slices.Clone(g.Replicas), b.tooSmall[g.ID], b.position(g.Replicas[0]), total)
 	if len(all) < total && len(all)%2 == 0 {
 		all = all[:len(all)-1]
 	}
@@ -384,7 +376,6 @@ func (b *Planner) ReplaceMember(g *metadata.GroupInfo, voters []string) (Move, b
 	return b.replace(g, b.nextToReplace(&movable), g.Members())
 }
 
-// wantedMembers is the size to which a metadata group of one grows.
 const wantedMembers = 3
 
 // GrowMembers grows a metadata group of one as soon as there are enough bookies.

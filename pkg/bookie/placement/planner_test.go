@@ -264,10 +264,10 @@ func TestLostGroupsHoldUpNoOthers(t *testing.T) {
 	hosts, groups := parseHosts("a! b! c d e"), parseGroups("1:abc 2:bcd 3:cde 4:dea 5:eab")
 	for range 10 {
 		b := NewPlanner(hosts, groups, 3)
-		b.Idle = map[ledger.GroupID]bool{1: true, 5: true}
+		b.idle = map[ledger.GroupID]bool{1: true, 5: true}
 		for _, m := range b.Moves() {
 			groups[m.Info.ID-1] = m.Info
-			if !b.Idle[m.Info.ID] {
+			if !b.idle[m.Info.ID] {
 				groups[m.Info.ID-1] = m.Info.Settled()
 			}
 		}

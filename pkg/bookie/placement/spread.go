@@ -7,7 +7,6 @@ import (
 	"geminga/pkg/metadata"
 )
 
-// spreading is what a Census remembers for Spread.
 type spreading struct {
 	stable   time.Duration // for how long the same number of bookies have all answered
 	bookies  int
@@ -29,7 +28,7 @@ func (c *Census) Spread(b *Planner, after time.Duration) (Move, bool) {
 		}
 	}
 	s.bookies = len(b.hosts)
-	if after <= 0 || s.stable < after || slices.ContainsFunc(b.groups, func(g metadata.GroupInfo) bool { return g.Changing() || b.Idle[g.ID] }) {
+	if after <= 0 || s.stable < after || slices.ContainsFunc(b.groups, func(g metadata.GroupInfo) bool { return g.Changing() || b.idle[g.ID] }) {
 		return Move{}, false
 	}
 	if m, ok := b.spreadReplica(c.hasRoom); ok {

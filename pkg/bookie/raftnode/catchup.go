@@ -14,7 +14,6 @@ const (
 	aheadEntries = 4096
 )
 
-// sizedLog is a log that knows how large an entry is before it is read.
 type sizedLog interface {
 	GetLog(index uint64, log *raft.Log) error
 	Size(index uint64) (int, bool) // false: there is no such entry
@@ -44,7 +43,7 @@ func newReadAhead(log sizedLog, full int, r *raft.Raft) *readAhead {
 	}
 }
 
-// extend grows or shrinks a call. Like ended and unanswered, it does nothing on a nil receiver.
+// extend grows or shrinks a call. Like ended, it does nothing on a nil receiver.
 func (a *readAhead) extend(to raft.ServerID, args *raft.AppendEntriesRequest) {
 	if a == nil {
 		return
@@ -77,12 +76,15 @@ func (a *readAhead) extend(to raft.ServerID, args *raft.AppendEntriesRequest) {
 	}
 }
 
-func (a *readAhead) ended(to raft.ServerID, args *raft.AppendEntriesRequest, success bool) {
+func (a *readAhead) ended(to raft.ServerID, args *raft.AppendEntriesRequest, success bool, err error) {
 	if a == nil || len(args.Entries) == 0 {
 		return // heartbeats say nothing about the log
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if err != nil {
+		a.limit[to] = max(1, len(args.Entries)/2)
+	}
 	if !success {
 		delete(a.upTo, to)
 		return
@@ -94,15 +96,6 @@ func (a *readAhead) ended(to raft.ServerID, args *raft.AppendEntriesRequest, suc
 	if a.limit[to] >= aheadEntries {
 		delete(a.limit, to)
 	}
-}
-
-func (a *readAhead) unanswered(to raft.ServerID, args *raft.AppendEntriesRequest) {
-	if a == nil || len(args.Entries) == 0 {
-		return
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.limit[to] = max(1, len(args.Entries)/2)
 }
 
 // laggingTimeout is how long the log is kept for a follower that makes no progress after a snapshot.
@@ -130,7 +123,6 @@ func (l *Lagging) sending(id raft.ServerID, index uint64, limit time.Duration) {
 	l.by[id] = lag{index, time.Now().Add(limit)}
 }
 
-// sent records the result of sending a snapshot.
 func (l *Lagging) sent(id raft.ServerID, index uint64, success bool) {
 	if success {
 		l.sending(id, index, laggingTimeout)

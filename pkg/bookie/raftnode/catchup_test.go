@@ -87,7 +87,7 @@ func TestReadAheadSendsTheWholeLog(t *testing.T) {
 			if n, ok := l.Size(end + 1); ok && calls > 0 && bytes+n <= aheadBytes && len(args.Entries) < aheadEntries {
 				t.Fatalf("seed %d: a call of %d bytes has room for the %d of entry %d", seed, bytes, n, end+1)
 			}
-			a.ended("b", args, true)
+			a.ended("b", args, true, nil)
 			prev = end
 			calls++
 		}
@@ -103,7 +103,7 @@ func TestReadAheadOnlyAfterSuccess(t *testing.T) {
 		t.Helper()
 		args := l.request(prev, 4)
 		a.extend(to, args)
-		a.ended(to, args, success)
+		a.ended(to, args, success, nil)
 		if len(args.Entries) != want {
 			t.Errorf("%d entries behind %d, want %d", len(args.Entries), prev, want)
 		}
@@ -118,7 +118,7 @@ func TestReadAheadOnlyAfterSuccess(t *testing.T) {
 	try("c", 13, true, 4) // that failed
 	heartbeat := &raft.AppendEntriesRequest{Term: 3}
 	a.extend("c", heartbeat)
-	a.ended("c", heartbeat, false)
+	a.ended("c", heartbeat, false, nil)
 	if len(heartbeat.Entries) != 0 {
 		t.Error("a heartbeat brought entries")
 	}

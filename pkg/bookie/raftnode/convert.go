@@ -26,9 +26,6 @@ func AppendToPB(a *raft.AppendEntriesRequest) *bookiepb.AppendEntries {
 		Header: headerToPB(a.RPCHeader), Term: a.Term, Leader: a.Leader, //nolint:staticcheck // still sent by the library
 		PrevLogEntry: a.PrevLogEntry, PrevLogTerm: a.PrevLogTerm, LeaderCommitIndex: a.LeaderCommitIndex,
 	}
-	if len(a.Entries) == 0 {
-		return m
-	}
 	logs := make([]bookiepb.RaftLog, len(a.Entries))
 	m.Entries = make([]*bookiepb.RaftLog, len(a.Entries))
 	for i, e := range a.Entries {
@@ -47,12 +44,9 @@ func appendFromPB(m *bookiepb.AppendEntries) (*raft.AppendEntriesRequest, error)
 		RPCHeader: headerFromPB(m.GetHeader()), Term: m.GetTerm(), Leader: m.GetLeader(),
 		PrevLogEntry: m.GetPrevLogEntry(), PrevLogTerm: m.GetPrevLogTerm(), LeaderCommitIndex: m.GetLeaderCommitIndex(),
 	}
-	if len(m.GetEntries()) == 0 {
-		return a, nil
-	}
-	logs := make([]raft.Log, len(m.Entries))
-	a.Entries = make([]*raft.Log, len(m.Entries))
-	for i, l := range m.Entries {
+	logs := make([]raft.Log, len(m.GetEntries()))
+	a.Entries = make([]*raft.Log, len(m.GetEntries()))
+	for i, l := range m.GetEntries() {
 		if err := checkEntry(l, m.GetPrevLogEntry()+1+uint64(i)); err != nil {
 			return nil, err
 		}
@@ -82,7 +76,6 @@ func checkEntry(l *bookiepb.RaftLog, index uint64) error {
 	return nil
 }
 
-// checkConfiguration returns an error for a configuration on which raft would panic.
 func checkConfiguration(b []byte) (err error) {
 	defer func() {
 		if p := recover(); p != nil {

@@ -1,7 +1,7 @@
 // Package raftnode runs one hashicorp/raft, for a ledger group or the metadata, and guards against the library's faults.
 //
 //   - Heartbeats go through raft's main loop, behind its fsyncs, because the fast path breaks Raft. The timeouts allow for it.
-//   - Raft panics when it cannot persist its term or read an entry. GuardedStore fails the replica and then lies to raft, which
+//   - Raft panics when it cannot persist its term or read an entry. GuardedStore fails the replica and hides the error, which
 //     is safe because a failed replica sends nothing (TestFailedReplicaIsSilent).
 //   - Raft uses a configuration that it could not store. The replica then restarts (Node.Reconfigure, TestChangeThatIsNotWritten).
 //   - Raft may drop a future when it stops, so every wait for one has another way out, and its goroutine is not awaited.

@@ -41,7 +41,6 @@ func (t *FullDiskFilter) cut(req *raft.AppendEntriesRequest) bool {
 	return true
 }
 
-// needed reports whether an entry has stayed uncommitted for refusalTime.
 func (t *FullDiskFilter) needed(index, committed uint64, now time.Time) bool {
 	if index <= committed {
 		return false

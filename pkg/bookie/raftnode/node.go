@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"reflect"
 	"slices"
 	"strconv"
 	"sync"
@@ -164,24 +165,22 @@ func (n *Node) watchLeadership() {
 	}
 }
 
-// aloneRetry is how long a single voter waits to campaign after stepping down.
+// termBarrier waits until the whole log is applied and returns the term. After a failure it backs off and returns 0.
+func (n *Node) termBarrier() uint64 {
+	if term := n.Raft.CurrentTerm(); n.Barrier() == nil {
+		return term
+	}
+	select {
+	case <-time.After(20 * time.Millisecond):
+	case <-n.Stop:
+	}
+	return 0
+}
+
 const aloneRetry = 100 * time.Millisecond
 
 // IsAlone reports whether this replica is the only voter.
 func (n *Node) IsAlone() bool { return slices.Equal(n.Voters(), []string{n.Transport.Self}) }
-
-// termBarrier waits until the whole log is applied and returns the term, or 0 on failure.
-func (n *Node) termBarrier() uint64 {
-	term := n.Raft.CurrentTerm()
-	if err := n.Barrier(); err != nil {
-		select { // back off
-		case <-time.After(20 * time.Millisecond):
-		case <-n.Stop:
-		}
-		return 0
-	}
-	return term
-}
 
 func (n *Node) setReady(term uint64) {
 	if n.Ready.Swap(term) == term {
@@ -227,7 +226,6 @@ func (n *Node) LeaderHint() string {
 	return addr
 }
 
-// verifyPause is the wait before Verify asks raft again.
 const verifyPause = 5 * time.Millisecond
 
 // Verify returns nil once a quorum has confirmed, after the call began, that this replica is the ready leader. It repeats
@@ -251,6 +249,23 @@ func (n *Node) Verify(ctx context.Context) error {
 			}
 		}
 	}
+}
+
+// Apply is Raft.Apply, with a future that also ends when the node stops.
+func (n *Node) Apply(command []byte, timeout time.Duration) raft.ApplyFuture {
+	return endsWith(n.Raft.Apply(command, timeout), n.Stop)
+}
+
+// Barrier waits until all that was proposed before is applied, or the node stops.
+func (n *Node) Barrier() error { return endsWith(n.Raft.Barrier(n.Wait), n.Stop).Error() }
+
+// endsWith makes a future fail with raft.ErrRaftShutdown once stop is closed. Raft never answers the proposals that are left in its
+// queue. Its futures have a field for this, which it sets only for snapshots (TestQueuedProposalsEnd).
+func endsWith[F raft.Future](future F, stop chan struct{}) F {
+	if field := reflect.Indirect(reflect.ValueOf(future)).FieldByName("ShutdownCh"); field.CanSet() {
+		field.Set(reflect.ValueOf(stop))
+	}
+	return future
 }
 
 // Await bounds a wait for a future, which raft may drop when it stops. answered says whether the error is raft's.

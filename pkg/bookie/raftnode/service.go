@@ -82,7 +82,6 @@ func (s *Service) Exchange(ctx context.Context, conn net.Conn) error {
 	}
 }
 
-// respond writes answers, and flushes when no more are waiting.
 func respond(ctx context.Context, lane *bookiepb.Lane, answers <-chan *bookiepb.RaftResponse) (err error) {
 	for err == nil {
 		select {

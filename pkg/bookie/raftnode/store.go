@@ -117,17 +117,12 @@ func (s *GuardedStore) write(f func() error) error {
 
 // persist retries a write until there is space. It returns nil even on failure: see fault.Health.
 func (s *GuardedStore) persist(f func() error) error {
-	for s.Health.OK() {
-		err := s.write(f)
-		if !errors.Is(err, journal.ErrNoSpace) {
-			return nil
-		}
+	for err := s.write(f); errors.Is(err, journal.ErrNoSpace) && s.Health.OK(); err = s.write(f) {
 		s.awaitSpace(err)
 	}
 	return nil
 }
 
-// awaitSpace releases the reserve, or else pauses.
 func (s *GuardedStore) awaitSpace(err error) {
 	if s.Reserve != nil && !errors.Is(err, vfs.ErrTooManyOpen) && s.Reserve.Release() {
 		return
@@ -150,7 +145,6 @@ const (
 	voteKey     = "LastVoteCand"
 )
 
-// wrappedStore passes every write through a function.
 type wrappedStore struct {
 	Store
 	write func(func() error) error

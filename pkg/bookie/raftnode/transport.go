@@ -86,10 +86,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 	a.extend(id, args)
 	err := t.appendEntries(id, args, resp)
 	accepted := err == nil && resp.Success
-	a.ended(id, args, accepted)
-	if err != nil {
-		a.unanswered(id, args)
-	}
+	a.ended(id, args, accepted, err)
 	if accepted && n > 0 {
 		t.Lagging.appended(id, args.Entries[len(args.Entries)-1].Index, a != nil && (n >= a.full || n > len(args.Entries)))
 	}
@@ -108,8 +105,8 @@ func (t *Transport) appendEntries(id raft.ServerID, args *raft.AppendEntriesRequ
 	call := t.Followers.calls.Add(1)
 	m, err := t.call(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_AppendEntries{AppendEntries: AppendToPB(args)}})
 	r := m.GetAppendEntries()
-	if err != nil || r == nil {
-		return wrongAnswer(m, err)
+	if r == nil {
+		return callError(id, m, err)
 	}
 	*resp = raft.AppendEntriesResponse{
 		RPCHeader: headerFromPB(r.GetHeader()), Term: r.GetTerm(), LastLog: r.GetLastLog(), Success: r.GetSuccess(), NoRetryBackoff: r.GetNoRetryBackoff(),
@@ -131,8 +128,8 @@ func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, args *ra
 		LastLogIndex: args.LastLogIndex, LastLogTerm: args.LastLogTerm, LeadershipTransfer: args.LeadershipTransfer,
 	}}})
 	r := m.GetRequestVote()
-	if err != nil || r == nil {
-		return wrongAnswer(m, err)
+	if r == nil {
+		return callError(id, m, err)
 	}
 	*resp = raft.RequestVoteResponse{RPCHeader: headerFromPB(r.GetHeader()), Term: r.GetTerm(), Peers: r.GetPeers(), Granted: r.GetGranted()}
 	return nil
@@ -144,8 +141,8 @@ func (t *Transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, args 
 		Header: headerToPB(args.RPCHeader), Term: args.Term, LastLogIndex: args.LastLogIndex, LastLogTerm: args.LastLogTerm,
 	}}})
 	r := m.GetRequestPreVote()
-	if err != nil || r == nil {
-		return wrongAnswer(m, err)
+	if r == nil {
+		return callError(id, m, err)
 	}
 	*resp = raft.RequestPreVoteResponse{RPCHeader: headerFromPB(r.GetHeader()), Term: r.GetTerm(), Granted: r.GetGranted()}
 	return nil
@@ -156,8 +153,8 @@ func (t *Transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, args *raf
 	m, err := t.call(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_TimeoutNow{
 		TimeoutNow: &bookiepb.TimeoutNow{Header: headerToPB(args.RPCHeader)},
 	}})
-	if err != nil || m.GetTimeoutNow() == nil {
-		return wrongAnswer(m, err)
+	if m.GetTimeoutNow() == nil {
+		return callError(id, m, err)
 	}
 	resp.RPCHeader = headerFromPB(m.GetTimeoutNow().GetHeader())
 	return nil
@@ -188,8 +185,8 @@ func (t *Transport) InstallSnapshot(
 	defer stop()
 	m, err := t.Links.Get(peers.Lane{Peer: string(id)}).SendSnapshot(ctx, t.group, SnapshotHeadToPB(args), data)
 	r := m.GetInstallSnapshot()
-	if err != nil || m.GetError() != "" || r == nil {
-		return wrongAnswer(m, err)
+	if err != nil || r == nil {
+		return callError(id, m, err)
 	}
 	*resp = raft.InstallSnapshotResponse{RPCHeader: headerFromPB(r.GetHeader()), Term: r.GetTerm(), Success: r.GetSuccess()}
 	return nil
@@ -228,14 +225,7 @@ func (t *Transport) call(id raft.ServerID, req *bookiepb.RaftRequest) (*bookiepb
 		return nil, err
 	}
 	req.Group = uint32(t.group)
-	resp, err := t.Links.Get(peers.LaneFor(string(id), req)).Call(req, t.timeout, t.closed)
-	if err != nil {
-		return nil, err
-	}
-	if resp.GetError() != "" {
-		return nil, fmt.Errorf("%s: %s", id, resp.GetError())
-	}
-	return resp, nil
+	return t.Links.Get(peers.LaneFor(string(id), req)).Call(req, t.timeout, t.closed)
 }
 
 // ErrAbstains says that the replica takes no part in elections yet.
@@ -244,13 +234,12 @@ var ErrAbstains = errors.New("this replica does not vote yet")
 // ErrLeft refuses a call from a peer that was removed from the group.
 var ErrLeft = errors.New("the caller was removed from the group")
 
-// wrongAnswer says why a call did not bring the expected answer.
-func wrongAnswer(m *bookiepb.RaftResponse, err error) error {
+func callError(id raft.ServerID, m *bookiepb.RaftResponse, err error) error {
 	switch {
 	case err != nil:
 		return err
 	case m.GetError() != "":
-		return fmt.Errorf("peer: %s", m.GetError())
+		return fmt.Errorf("%s: %s", id, m.GetError())
 	}
 	return fmt.Errorf("peer answered with %T", m.GetBody())
 }

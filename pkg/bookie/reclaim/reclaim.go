@@ -203,7 +203,6 @@ func (h *Holder) live(segment uint64) (moves []journal.Held, prunes [][]runindex
 	return moves, prunes, err
 }
 
-// copy rewrites records at the end of the journal, in batches and at a bounded rate.
 func (s *Sweeper) copy(ctx context.Context, h *Holder, moves []journal.Held, prunes [][]runindex.LedgerRun) (int64, error) {
 	total := int64(0)
 	for len(moves) > 0 {
@@ -267,7 +266,6 @@ func (h *Holder) reportDamage(err error) error {
 	return nil
 }
 
-// prune reads the live runs of a record.
 func (h *Holder) prune(needs []runindex.LedgerRun) (journal.Kept, error) {
 	k := journal.Kept{Index: needs[0].Run.Index}
 	held, err := h.Group.ReadHeld(k.Index)

@@ -27,7 +27,6 @@ const (
 	compareNamed    = 10              // ledger ids per log line
 )
 
-// stateDigest is the state of one replica at an index of the log, as digests.
 type stateDigest struct {
 	bookie string
 	index  uint64 // its applied index; 0 if it did not answer
@@ -82,10 +81,9 @@ func (g *Replica) Compare(ctx context.Context) error {
 	if own.err != nil {
 		return own.err
 	}
-	return g.judge(own, others, len(voters))
+	return g.checkMajority(own, others, len(voters))
 }
 
-// digests gets the digests of all voters at an index, concurrently.
 func (g *Replica) digests(ctx context.Context, voters []string, index uint64) (own stateDigest, others []stateDigest) {
 	ctx, cancel := context.WithTimeout(ctx, 2*compareWait)
 	defer cancel()
@@ -121,8 +119,8 @@ func (g *Replica) ownDigest(ctx context.Context, index uint64) stateDigest {
 	return stateDigest{index: index, digest: digest, sums: sums}
 }
 
-// judge fails this replica if a majority agrees on another digest.
-func (g *Replica) judge(own stateDigest, others []stateDigest, voters int) error {
+// checkMajority fails this replica if a majority agrees on another digest.
+func (g *Replica) checkMajority(own stateDigest, others []stateDigest, voters int) error {
 	support := map[uint64]int{own.digest: 1}
 	seen := 1
 	for _, o := range others {

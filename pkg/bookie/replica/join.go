@@ -30,7 +30,6 @@ func (g *Replica) recordJoin(committed uint64, s *raftnode.GuardedStore) error {
 
 var errCommitUnknown = errors.New("the leader has no commit index yet")
 
-// joining reports whether the replica has yet to reach its join index.
 func (g *Replica) joining() bool {
 	newest, _ := g.Snapshots.Newest()
 	return max(g.Store.Group.LastIndex(), newest.Index) < g.joinIndex.Load()
@@ -63,9 +62,9 @@ func (g *Replica) UpdateTimeouts() {
 //
 //	a, cut off            b                          the group
 //	a b c                 a b c                      a b c ▶ d b c ▶ d e c
-//	                      forgets all                ▶ d b c
-//	vote for me! ───────▶ knows nobody better
-//	leads a b, which the group knows nothing of
+//	                      deletes its data           ▶ d b c
+//	vote for me! ───────▶ grants it
+//	leads a and b, unknown to the group
 //
 // So only members of the record count until it is settled. Raft's configuration cannot tell: the same one may recur.
 func (g *Replica) admits(peer string) bool {

@@ -31,7 +31,6 @@ func (r *rate) sample(now time.Time, total uint64) {
 
 func (r *rate) perSecond() uint64 { return uint64(math.Float64frombits(r.value.Load())) }
 
-// stall measures for how long there was work and no progress.
 type stall struct {
 	progress uint64
 	sampled  time.Time

@@ -66,7 +66,6 @@ func (s *PeerService) Fetch(req *bookiepb.FetchRequest, stream grpc.ServerStream
 	return nil
 }
 
-// replica checks the caller and returns the replica that it asks for.
 func (s *PeerService) replica(ctx context.Context, send func(grpcmeta.MD) error, req interface {
 	GetGroup() uint32
 	GetClusterId() string

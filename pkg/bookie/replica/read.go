@@ -22,7 +22,6 @@ const (
 	readGap = 32 << 10
 )
 
-// reading is the state of one Read.
 type reading struct {
 	group     *Replica
 	id        ledger.ID
@@ -141,7 +140,6 @@ func (g *Replica) wronglyPruned(id ledger.ID, at runindex.Run) bool {
 	return held && err == nil && now.Found && now.Run.Index == at.Index
 }
 
-// span is a part of a record of the log.
 type span struct {
 	index  uint64
 	offset uint32
@@ -222,7 +220,6 @@ func (r *reading) cut(body []byte, limit ledger.EntryID) (chunk []byte, n int, r
 	return body[:len(body)-len(rest)], n, rest, nil
 }
 
-// absent returns the error for an entry that is not in the index.
 func (r *reading) absent(ctx context.Context, at groupstate.Located) error {
 	if at.Exists && at.Closed && r.next > at.Last {
 		return fmt.Errorf("%w: ledger %d is closed at %d", ledger.ErrNoEntry, r.id, at.Last)

@@ -58,10 +58,9 @@ type Deps struct {
 	Log      *slog.Logger
 	ReadOnly *datadir.ReadOnly
 	Reserve  *datadir.Reserve
-	failed   func(ledger.GroupID, error)
 }
 
-func openReplica(d Deps, info metadata.GroupInfo) (*Replica, error) {
+func openReplica(d Deps, info metadata.GroupInfo, failed func(ledger.GroupID, error)) (*Replica, error) {
 	jg := d.Journal.Group(uint32(info.ID))
 	if err := grouplog.CheckSalvaged(jg, &info, d.Links.Self.BookieID); err != nil {
 		return nil, fmt.Errorf("group %d: %w", info.ID, err)
@@ -84,7 +83,7 @@ func openReplica(d Deps, info metadata.GroupInfo) (*Replica, error) {
 	g.record.Store(&info)
 	g.Health = fault.NewHealth(func(err error) {
 		if fault.JudgeFinal(err) == fault.Exit || !g.Ended() { // a late error must not stop this replica's successor
-			d.failed(info.ID, err)
+			failed(info.ID, err)
 		}
 	})
 	g.Log, g.Wait, g.Stop = d.Log, d.Opts.ApplyTimeout, make(chan struct{})
@@ -100,11 +99,11 @@ func openReplica(d Deps, info metadata.GroupInfo) (*Replica, error) {
 	if err := grouplog.Bootstrap(g.Store, info.Founding(self)); err != nil {
 		return nil, fmt.Errorf("group %d: %w", info.ID, err)
 	}
-	needed, err := g.Store.GetUint64([]byte(grouplog.JoinIndexKey))
+	joinIndex, err := g.Store.GetUint64([]byte(grouplog.JoinIndexKey))
 	if err != nil {
 		return nil, fmt.Errorf("group %d: %w", info.ID, err)
 	}
-	g.joinIndex.Store(needed)
+	g.joinIndex.Store(joinIndex)
 	g.Proposer = newProposer(d.Opts, d.Metrics)
 	g.Proposer.refuses = g.Refuses
 	guarded := &raftnode.GuardedStore{Store: g.Proposer.timed(g.Store), Health: g.Health, Reserve: d.Reserve, Stop: g.Stop}
@@ -149,12 +148,6 @@ func (g *Replica) behind() bool {
 	return g.CatchingUp() && g.Raft.LastIndex() > 0 && !g.reserve.Released()
 }
 
-// drain rejects new commands and drains the pending ones.
-func (g *Replica) drain(ctx context.Context) {
-	g.Proposer.refuse()
-	_ = lifetime.While(ctx, 5*time.Millisecond, func() bool { return g.Leads() && g.Proposer.Pending() > 0 }) // close answers the rest
-}
-
 // Ended reports whether the replica has stopped serving.
 func (g *Replica) Ended() bool {
 	select {
@@ -196,14 +189,13 @@ func (g *Replica) Describe(st *bookiepb.GroupStatus) {
 // Refuses reports whether the leader takes no entries: it is read-only, or its quorum is full.
 func (g *Replica) Refuses() bool { return g.readOnly.Refuses() || g.QuorumFull() }
 
-// fullFollowers returns the peers that have recently reported a nearly full disk.
 func (g *Replica) fullFollowers() (ids []raft.ServerID) {
 	if g.peerDisks.Full() == 0 {
 		return nil
 	}
 	since := time.Now().Add(-g.opts.Raft.FollowerTimeout)
 	for _, s := range g.Configuration() {
-		if said, ok := g.peerDisks.Of(string(s.ID), since); ok && said.Full {
+		if report, ok := g.peerDisks.Of(string(s.ID), since); ok && report.Full {
 			ids = append(ids, s.ID)
 		}
 	}
@@ -213,31 +205,31 @@ func (g *Replica) fullFollowers() (ids []raft.ServerID) {
 // QuorumFull reports whether a commit would need a nearly full disk. A follower cannot skip entries and would store them to the
 // last byte, leaving no room to reclaim space, so the leader has to stop.
 //
-//	a +     b +     c full     goes on; c stores what it can
-//	a +     b full  c full     refused
-//	a +     b full  c silent   refused: whatever is committed goes to b
-//	a +     b       c silent   raft's matter
+//	a room  b room  c full     goes on; c stores what it can
+//	a room  b full  c full     refused
+//	a room  b full  c silent   refused: whatever is committed goes to b
+//	a room  b silent c silent   not refused: no disk is full, and raft decides
 func (g *Replica) QuorumFull() bool {
 	if g.peerDisks.Full() == 0 && !g.readOnly.DiskFull.Load() {
 		return false
 	}
-	voters, roomy, full := 0, 0, 0
+	voters, withRoom, full := 0, 0, 0
 	since := time.Now().Add(-g.opts.Raft.FollowerTimeout) // older reports do not count
 	for _, s := range g.Configuration() {
 		if s.Suffrage != raft.Voter {
 			continue
 		}
 		voters++
-		said, ok := g.peerDisks.Of(string(s.ID), since)
+		report, ok := g.peerDisks.Of(string(s.ID), since)
 		if string(s.ID) == g.Transport.Self {
-			said.Full, ok = g.readOnly.DiskFull.Load(), true
+			report.Full, ok = g.readOnly.DiskFull.Load(), true
 		}
 		switch {
-		case ok && said.Full:
+		case ok && report.Full:
 			full++
 		case ok:
-			roomy++
+			withRoom++
 		}
 	}
-	return full > 0 && 2*roomy <= voters
+	return full > 0 && 2*withRoom <= voters
 }

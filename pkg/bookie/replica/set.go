@@ -42,13 +42,10 @@ type Set struct {
 
 // NewSet returns an empty set. It calls fail for an error that must end the bookie.
 func NewSet(d Deps, self string, fail func(error)) *Set {
-	set := &Set{
-		self: self, fail: fail, slots: map[ledger.GroupID]*slot{},
+	return &Set{
+		deps: d, self: self, fail: fail, slots: map[ledger.GroupID]*slot{},
 		records: make(chan []metadata.GroupInfo, 1), removed: make(chan struct{}, 1),
 	}
-	d.failed = set.Failed
-	set.deps = d
-	return set
 }
 
 // Get returns the running replica of a group, or nil.
@@ -135,7 +132,7 @@ func (set *Set) Ensure(info metadata.GroupInfo) bool {
 		if next := set.open(info.ID); next.recovers() {
 			set.mu.Lock()
 			defer set.mu.Unlock()
-			set.ownLocked(s, func(ctx context.Context) { set.retry(ctx, info.ID, next) })
+			set.startRecoveryLocked(s, func(ctx context.Context) { set.retry(ctx, info.ID, next) })
 		}
 	}
 	return true
@@ -157,12 +154,17 @@ func (set *Set) Ready(mayBeEmpty bool) bool {
 
 // Drain stops taking commands in all groups and hands their leadership over.
 func (set *Set) Drain(ctx context.Context) {
+	set.inParallel(func(g *Replica) {
+		g.Proposer.refuse()
+		_ = lifetime.While(ctx, 5*time.Millisecond, func() bool { return g.Leads() && g.Proposer.Pending() > 0 }) // close answers the rest
+		g.Transfer(ctx)
+	})
+}
+
+func (set *Set) inParallel(do func(*Replica)) {
 	var wg sync.WaitGroup
 	for _, g := range set.All() {
-		wg.Go(func() {
-			g.drain(ctx)
-			g.Transfer(ctx)
-		})
+		wg.Go(func() { do(g) })
 	}
 	wg.Wait()
 }
@@ -172,11 +174,7 @@ func (set *Set) Close(ctx context.Context) {
 	set.mu.Lock()
 	set.closed = true
 	set.mu.Unlock()
-	var wg sync.WaitGroup
-	for _, g := range set.All() {
-		wg.Go(func() { g.close(ctx) })
-	}
-	wg.Wait()
+	set.inParallel(func(g *Replica) { g.close(ctx) })
 	set.Wait(ctx)
 }
 
@@ -219,10 +217,9 @@ func (set *Set) startRemoval(id ledger.GroupID, remove func(ledger.GroupID) bool
 		set.mu.Lock()
 		s.removing = false
 		set.mu.Unlock()
-		if !done {
-			return // Run retries
+		if done { // else Run retries
+			lifetime.Signal(set.removed)
 		}
-		lifetime.Signal(set.removed)
 	})
 }
 
@@ -272,7 +269,6 @@ func (set *Set) Remove(id ledger.GroupID) bool {
 	return true
 }
 
-// markAbsent lets a replica be opened again.
 func (set *Set) markAbsent(id ledger.GroupID) {
 	set.mu.Lock()
 	defer set.mu.Unlock()

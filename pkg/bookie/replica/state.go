@@ -72,7 +72,6 @@ func (s *slot) ready() bool {
 	return g.Backfiller.Ready() && g.Leader() != "" && (!g.Leads() || g.IsReady()) && !g.behind()
 }
 
-// peek returns a copy of a slot.
 func (set *Set) peek(id ledger.GroupID) slot {
 	set.mu.RLock()
 	defer set.mu.RUnlock()
@@ -95,8 +94,8 @@ func (set *Set) slotLocked(id ledger.GroupID) *slot {
 // mayRunLocked is false once a removal or the bookie's shutdown has taken the replica over.
 func (set *Set) mayRunLocked(s *slot) bool { return !set.closed && s.state != leaving }
 
-// ownLocked starts the goroutine that owns a failed replica until it runs again.
-func (set *Set) ownLocked(s *slot, owner func(context.Context)) {
+// startRecoveryLocked starts the goroutine that owns a failed replica until it runs again.
+func (set *Set) startRecoveryLocked(s *slot, owner func(context.Context)) {
 	if !set.mayRunLocked(s) {
 		return
 	}
@@ -115,7 +114,7 @@ func (set *Set) ownLocked(s *slot, owner func(context.Context)) {
 // open tries once to open a replica. It returns the state that the caller has to recover it from, if any.
 func (set *Set) open(id ledger.GroupID) replicaState {
 	info := *set.peek(id).record
-	g, err := openReplica(set.deps, info)
+	g, err := openReplica(set.deps, info, set.Failed)
 	if err != nil {
 		return set.handle(id, fault.Judge(err), err)
 	}
@@ -172,7 +171,7 @@ func (set *Set) handle(id ledger.GroupID, act fault.Action, err error) replicaSt
 	if g := s.group; g != nil {
 		s.group = nil
 		set.deps.Metrics.Groups.Add(-1)
-		set.ownLocked(s, func(ctx context.Context) {
+		set.startRecoveryLocked(s, func(ctx context.Context) {
 			if set.shutDown(ctx, g, err) {
 				set.retry(ctx, id, set.recover(ctx, id, next))
 			}
@@ -205,7 +204,6 @@ func (set *Set) shutDown(ctx context.Context, g *Replica, cause error) bool {
 	}
 }
 
-// retry recovers a replica until it runs or there is nothing left to try.
 func (set *Set) retry(ctx context.Context, id ledger.GroupID, from replicaState) {
 	for from.recovers() && lifetime.Pause(ctx, mend.RepairRetry) == nil {
 		from = set.recover(ctx, id, from)
@@ -223,8 +221,8 @@ func (set *Set) recover(ctx context.Context, id ledger.GroupID, from replicaStat
 func (set *Set) rebuild(ctx context.Context, id ledger.GroupID) bool {
 	cause := set.Cause(id)
 	r := &mend.Rebuild{
-		Opts: set.deps.Opts, Journal: set.deps.Journal, Links: set.deps.Links, Metrics: set.deps.Metrics, Log: set.deps.Log,
-		Info: *set.peek(id).record, Ask: set.Ask, FirstUnusedGroup: set.FirstUnusedGroup,
+		Opts: set.deps.Opts, Group: set.deps.Journal.Group(uint32(id)), Links: set.deps.Links, Metrics: set.deps.Metrics, Log: set.deps.Log,
+		Info: *set.peek(id).record, StatusOf: set.Ask, FirstUnusedGroup: set.FirstUnusedGroup,
 		Members:  func() []string { return set.peek(id).record.Members() },
 		Diverged: errors.Is(cause, fault.ErrStateDiffers), ReadFailed: errors.Is(cause, vfs.ErrUnreadable),
 	}

@@ -54,7 +54,6 @@ func (p *proposer) timed(s raftnode.Store) raftnode.Store {
 	return p.writes
 }
 
-// StoreLogs implements raft.LogStore.
 func (s *timedStore) StoreLogs(logs []*raft.Log) error {
 	began := time.Now()
 	err := s.Store.StoreLogs(logs)

@@ -18,7 +18,6 @@ const (
 	blockTrailer = 4
 )
 
-// key is the sort key of a run.
 type key struct {
 	ledger ledger.ID
 	first  ledger.EntryID

@@ -34,7 +34,6 @@ type Layer struct {
 	recent [recentBlocks]atomic.Pointer[block]
 }
 
-// blockRef says where a block is, and the key of its first run.
 type blockRef struct {
 	key
 	end int64 // file offset; blocks are contiguous
@@ -182,7 +181,6 @@ func (l *Layer) ReadBlock(number int, buf []byte) ([]byte, error) {
 	return buf[:end], nil
 }
 
-// find returns the run that holds an entry.
 func (l *Layer) find(id ledger.ID, entry ledger.EntryID) (Run, bool, error) {
 	want := key{id, entry}
 	number := sort.Search(len(l.dir), func(i int) bool { return want.less(l.dir[i].key) }) - 1
@@ -248,4 +246,41 @@ func (l *Layer) Chunks(damaged func(error)) func() ([]byte, error) {
 		}
 		return buf[:len(buf)+blockTrailer], nil
 	}
+}
+
+const (
+	recentBlocks = 16 // of a layer, so that readers of different ledgers seldom evict each other's
+	runsPerMark  = 16
+)
+
+// block is a cached block. Each run is encoded relative to the one before, so a search starts at a mark.
+type block struct {
+	number int
+	marks  []blockDecoder // the first is at the start; each other has just decoded a run
+}
+
+func (l *Layer) block(number int) (*block, error) {
+	slot := &l.recent[number%recentBlocks]
+	if at := slot.Load(); at != nil && at.number == number {
+		return at, nil
+	}
+	b, err := l.ReadBlock(number, nil)
+	if err != nil {
+		return nil, err
+	}
+	d := blockDecoder{b: b}
+	at := &block{number, []blockDecoder{d}}
+	for n := 1; d.next(); n++ {
+		if n%runsPerMark == 0 {
+			at.marks = append(at.marks, d)
+		}
+	}
+	slot.Store(at)
+	return at, nil
+}
+
+// before returns the last mark that has passed only runs which end before want.
+func (b *block) before(want key) blockDecoder {
+	later := b.marks[1:]
+	return b.marks[sort.Search(len(later), func(i int) bool { return !key{later[i].ledger, later[i].run.End()}.less(want) })]
 }
