@@ -2,7 +2,7 @@ package main
 
 import (
 	"context"
-	_ "embed" // the list of BookKeeper's settings
+	_ "embed"
 	"errors"
 	"flag"
 	"fmt"
@@ -17,7 +17,7 @@ import (
 	"geminga/pkg/bookie"
 )
 
-// config is everything that the settings set. Names that Pulsar or BookKeeper have keep their meaning.
+// config holds the values of all settings. Names that Pulsar or BookKeeper have keep their meaning.
 type config struct {
 	processors             daemon.Processors
 	bind, advertised       string
@@ -108,7 +108,7 @@ func parseConfig(name string, args []string) (c *config, set *settings.Set, data
 	return c, set, data, report, err
 }
 
-// check refuses what would show when the first group opens, or never: with a timeout of hours nobody is elected.
+// check refuses settings that would fail only when the first group opens, or silently: a timeout of hours elects no leader.
 func (c *config) check() error {
 	const least, most = 100 * time.Millisecond, 10 * time.Minute
 	var errs []error
@@ -163,7 +163,7 @@ func (c *config) bookieOptions(data string) bookie.Options {
 	return o
 }
 
-// gossipAdvertise is empty unless there is something better than the address that gossip listens on.
+// gossipAdvertise returns the address to advertise for gossip; empty means the one that it listens on.
 func (c *config) gossipAdvertise() string {
 	if c.advertised == "" {
 		return ""
@@ -179,7 +179,7 @@ func (c *config) bookieAdvertise() string {
 	return net.JoinHostPort(c.advertised, strconv.Itoa(c.port))
 }
 
-// scrubRate says "never" in the options' way.
+// scrubRate converts the setting for bookie.Options, where "never" is negative.
 func (c *config) scrubRate() int64 {
 	if c.scrub == 0 {
 		return -1

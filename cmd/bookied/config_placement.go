@@ -7,7 +7,7 @@ import (
 	"geminga/pkg/bookie"
 )
 
-// placementConfig is where replicas go, and when they move.
+// placementConfig holds the settings for where replicas go, and when they move.
 type placementConfig struct {
 	rack         string
 	autoRecovery bool

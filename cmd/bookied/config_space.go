@@ -7,7 +7,7 @@ import (
 	"geminga/pkg/bookie"
 )
 
-// spaceConfig is about what a bookie does beside its writers: snapshots, fetching what it lacks, giving space back.
+// spaceConfig holds the settings of background work: snapshots, backfill and reclaim.
 type spaceConfig struct {
 	snapshotMB, trailingMB int
 	backfill, copying      int

@@ -15,8 +15,8 @@ import (
 )
 
 // dump prints entries of a ledger: a line and a hexadecimal dump of each, with --json one object per line, with --raw
-// the payloads and nothing else, one behind the other. The exit code is 1 when an entry is damaged, or hidden by damage.
-func (t tool) dump(ctx context.Context, args []string) error {
+// only the payloads, concatenated. The exit code is 1 when an entry is damaged, or hidden by damage.
+func (t offlineTool) dump(ctx context.Context, args []string) error {
 	flags := t.flags("dump")
 	var id uint64
 	want := offline.DumpRange{}
@@ -24,7 +24,7 @@ func (t tool) dump(ctx context.Context, args []string) error {
 	flags.Int64Var((*int64)(&want.First), "first", 0, "first entry")
 	flags.Int64Var((*int64)(&want.Last), "last", math.MaxInt64, "last entry; beyond the end of the ledger: all there is")
 	raw := flags.Bool("raw", false, "print the payloads as they are")
-	return t.with(ctx, flags, args, func(d *offline.Dir) error {
+	return t.withDir(ctx, flags, args, func(d *offline.Dir) error {
 		want.Ledger = ledger.ID(id)
 		show := t.dumpText
 		switch {
@@ -37,13 +37,13 @@ func (t tool) dump(ctx context.Context, args []string) error {
 		case *raw:
 			show = t.dumpRaw
 		default:
-			fmt.Fprintln(t.out, assumption)
+			fmt.Fprintln(t.out, uncommittedNote)
 		}
 		return t.dumpRange(ctx, d, want, show)
 	})
 }
 
-func (t tool) dumpRange(ctx context.Context, d *offline.Dir, want offline.DumpRange, show func(*offline.DumpedEntry) error) error {
+func (t offlineTool) dumpRange(ctx context.Context, d *offline.Dir, want offline.DumpRange, show func(*offline.DumpedEntry) error) error {
 	damage := false
 	l, err := d.Dump(ctx, want, func(e *offline.DumpedEntry) error {
 		damage = damage || e.Err != nil
@@ -76,7 +76,7 @@ type entryLine struct {
 	Note    string         `json:"note"`
 }
 
-// message is what Pulsar's metadata say.
+// message holds fields of Pulsar's message metadata.
 type message struct {
 	Producer    string `json:"producer"`
 	Sequence    uint64 `json:"sequence"`
@@ -84,7 +84,7 @@ type message struct {
 	Messages    int32  `json:"messages"`
 }
 
-// messageOf reads the metadata of a payload that a producer sent. Other payloads are other things: cursors, say.
+// messageOf reads the metadata of a payload that a producer sent. It returns nil for other payloads, such as cursors.
 func messageOf(payload []byte) *message {
 	var s protocol.Section
 	var m protocol.Metadata
@@ -97,23 +97,23 @@ func messageOf(payload []byte) *message {
 	}
 }
 
-func (t tool) dumpJSON(e *offline.DumpedEntry) error {
+func (t offlineTool) dumpJSON(e *offline.DumpedEntry) error {
 	l := entryLine{
 		Ledger: e.Ledger, Entry: e.Entry, Group: e.Group, Index: e.Index, Segment: e.Segment, Offset: e.Offset, Size: len(e.Payload),
-		CRC: fmt.Sprintf("%08x", e.CRC), Message: messageOf(e.Payload), Payload: e.Payload, Note: assumption,
+		CRC: fmt.Sprintf("%08x", e.CRC), Message: messageOf(e.Payload), Payload: e.Payload, Note: uncommittedNote,
 	}
 	if e.Err != nil {
 		l.Damage = e.Err.Error()
 	}
-	return t.line(l)
+	return t.printJSON(l)
 }
 
-func (t tool) dumpRaw(e *offline.DumpedEntry) error {
+func (t offlineTool) dumpRaw(e *offline.DumpedEntry) error {
 	_, err := t.out.Write(e.Payload)
 	return err
 }
 
-func (t tool) dumpText(e *offline.DumpedEntry) error {
+func (t offlineTool) dumpText(e *offline.DumpedEntry) error {
 	fmt.Fprintf(t.out, "%d:%d  group %d  index %d  segment %d  offset %d  size %d  crc %08x\n",
 		e.Ledger, e.Entry, e.Group, e.Index, e.Segment, e.Offset, len(e.Payload), e.CRC)
 	if e.Err != nil {

@@ -25,7 +25,7 @@ func (f *firstStartFlags) register(fs *flag.FlagSet) {
 	fs.StringVar(&f.members, "members", "", "see --id")
 }
 
-// firstStart prepares an empty data directory if the flags ask for it. While it waits, /readyz and the log say for what.
+// firstStart prepares an empty data directory if the flags ask for it. While it waits, /readyz and the log give the reason.
 func (s *server) firstStart(ctx context.Context, data string) error {
 	f := s.conf.first
 	if f == (firstStartFlags{}) {
@@ -60,7 +60,7 @@ func (s *server) firstStart(ctx context.Context, data string) error {
 		TLS: s.tls,
 		Waiting: func(err error) {
 			reason.Store(err.Error())
-			if time.Since(complained) >= complainEvery {
+			if time.Since(complained) >= notReadyLogInterval {
 				complained = time.Now()
 				s.log.Warn("bookied is not ready yet", "bookie", f.id, "reason", errors.Join(err, s.tls.Diagnose(ctx, addressesOf(members))))
 			}
@@ -88,7 +88,7 @@ With Compose, write "docker compose run --rm SERVICE" for the first "bookied" an
 		f.id, shellWord(data), f.clusterID, shellWord(f.members), shellWord(strings.Join(addressesOf(members), ",")))
 }
 
-// shellWord quotes what a shell would not take as it is.
+// shellWord quotes a word if a shell needs that.
 func shellWord(s string) string {
 	if !strings.ContainsAny(s, " \t\n'\"\\$`!&|;<>()[]{}*?~#") {
 		return s

@@ -10,7 +10,7 @@ import (
 	"geminga/pkg/bookie"
 )
 
-// initCommand makes a data directory, the one time in its life. It refuses a directory that holds anything.
+// initCommand creates a data directory. It refuses a directory that holds anything.
 func initCommand(_ context.Context, args []string) error {
 	fs := flag.NewFlagSet("bookied init", flag.ContinueOnError)
 	data := fs.String("data", "", "data directory, empty or absent")

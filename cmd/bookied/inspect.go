@@ -23,8 +23,8 @@ commands:
 `
 
 // inspect lists groups, ledgers or segments: a table, or with --json one object per line. The exit code is 1 when a group is
-// damaged, whose ledgers may then be more than the list has.
-func (t tool) inspect(ctx context.Context, args []string) error {
+// damaged; the list of its ledgers may then be incomplete.
+func (t offlineTool) inspect(ctx context.Context, args []string) error {
 	lists := map[string]func(context.Context, *offline.Dir, bool) error{
 		"groups": t.groups, "ledgers": t.ledgers, "segments": t.segments,
 	}
@@ -41,10 +41,10 @@ func (t tool) inspect(ctx context.Context, args []string) error {
 		}
 		return &daemon.ExitError{Code: exitUnreadable, Err: fmt.Errorf("inspect what? %q is none of groups, ledgers, segments", what)}
 	}
-	return t.with(ctx, flags, args, func(d *offline.Dir) error { return list(ctx, d, flags.json) })
+	return t.withDir(ctx, flags, args, func(d *offline.Dir) error { return list(ctx, d, flags.json) })
 }
 
-func (t tool) groups(_ context.Context, d *offline.Dir, asJSON bool) error {
+func (t offlineTool) groups(_ context.Context, d *offline.Dir, asJSON bool) error {
 	groups := d.Groups()
 	var err error
 	if slices.ContainsFunc(groups, func(g offline.Group) bool { return g.Damage != "" }) {
@@ -52,7 +52,7 @@ func (t tool) groups(_ context.Context, d *offline.Dir, asJSON bool) error {
 	}
 	if asJSON {
 		for _, g := range groups {
-			if err := t.line(g); err != nil {
+			if err := t.printJSON(g); err != nil {
 				return err
 			}
 		}
@@ -82,24 +82,24 @@ type ledgerLine struct {
 	Note     string         `json:"note"`
 }
 
-func (t tool) ledgers(ctx context.Context, d *offline.Dir, asJSON bool) error {
+func (t offlineTool) ledgers(ctx context.Context, d *offline.Dir, asJSON bool) error {
 	all, groups, err := d.Ledgers(ctx)
 	if err != nil {
 		return err
 	}
 	if asJSON {
 		for _, l := range all {
-			err := t.line(ledgerLine{
+			err := t.printJSON(ledgerLine{
 				l.Applied.Group, l.ID, l.Owner, l.Epoch, l.Last, l.Closed, l.Fenced, l.Bytes, fmt.Sprintf("%016x", l.Checksum), l.Summed,
-				l.Applied.Index, l.Applied.Err == nil, assumption,
+				l.Applied.Index, l.Applied.Err == nil, uncommittedNote,
 			})
 			if err != nil {
 				return err
 			}
 		}
-		return t.incomplete(groups)
+		return t.warnIncomplete(groups)
 	}
-	fmt.Fprintln(t.out, assumption)
+	fmt.Fprintln(t.out, uncommittedNote)
 	tb := t.table("GROUP", "LEDGER", "OWNER", "EPOCH", "LAST", "STATE", "BYTES", "CHECKSUM")
 	for _, l := range all {
 		tb.add(l.Applied.Group, l.ID, l.Owner, l.Epoch, l.Last, stateOf(l.State), l.Bytes, fmt.Sprintf("%016x", l.Checksum))
@@ -107,11 +107,11 @@ func (t tool) ledgers(ctx context.Context, d *offline.Dir, asJSON bool) error {
 	if err := tb.flush(); err != nil {
 		return err
 	}
-	return t.incomplete(groups)
+	return t.warnIncomplete(groups)
 }
 
-// incomplete remarks on groups whose ledgers may be more, and further, than what was printed.
-func (t tool) incomplete(groups []*offline.Applied) (err error) {
+// warnIncomplete warns of damaged groups, which may have more or longer ledgers than were printed.
+func (t offlineTool) warnIncomplete(groups []*offline.Applied) (err error) {
 	for _, a := range groups {
 		if a.Err != nil {
 			err = damaged()
@@ -171,10 +171,10 @@ func (r *recordRef) String() string {
 	return fmt.Sprintf("%d/%d", r.Group, r.Index)
 }
 
-func (t tool) segments(_ context.Context, d *offline.Dir, asJSON bool) error {
+func (t offlineTool) segments(_ context.Context, d *offline.Dir, asJSON bool) error {
 	if asJSON {
 		for _, s := range d.Segments() {
-			err := t.line(segmentLine{
+			err := t.printJSON(segmentLine{
 				s.Number, string(s.State), s.Size, s.Used, s.Batches, s.FirstBatch, s.Entries, refOf(s.First), refOf(s.Last),
 				s.LiveEntries, s.LiveBytes, s.Ended, s.TornAt,
 			})

@@ -39,7 +39,7 @@ func (c *linksConfig) check() error {
 	return c.Check()
 }
 
-// public reports whether a request needs no certificate. Probes have none, and one for a scraper would open all data to it.
+// public reports whether a request needs no certificate. Probes have none, and a certificate would give a scraper access to all data.
 func (c *linksConfig) public(r *http.Request) bool {
 	switch r.URL.Path {
 	case "/healthz", "/readyz", "/status.html":

@@ -19,19 +19,19 @@ import (
 	"geminga/pkg/metadata"
 )
 
-// operator is the commands that order something of a running bookie, through the cluster. An order is a record in the
-// metadata: it may be given while the bookie is down, and giving it again changes nothing.
+// operator holds the commands that change a running bookie's mode. The mode is a record in the metadata, so it can be set
+// while the bookie is down, and setting it again changes nothing.
 type operator struct{ out io.Writer }
 
-// orderFlags are what all of these commands take.
-type orderFlags struct {
+// modeFlags are the flags of decommission and read-only.
+type modeFlags struct {
 	*flag.FlagSet
 	bookies, id, conf string
 	sets              daemon.Sets
 }
 
-func (o operator) flags(name string) *orderFlags {
-	f := &orderFlags{FlagSet: flag.NewFlagSet("bookied "+name, flag.ContinueOnError)}
+func (o operator) flags(name string) *modeFlags {
+	f := &modeFlags{FlagSet: flag.NewFlagSet("bookied "+name, flag.ContinueOnError)}
 	f.StringVar(&f.bookies, "bookies", "", "host:port of some bookies of the cluster, separated by commas")
 	f.StringVar(&f.id, "id", "", "id of the bookie that the order is for")
 	f.StringVar(&f.conf, "conf", "", "settings file of a bookie, for its TLS files")
@@ -39,8 +39,8 @@ func (o operator) flags(name string) *orderFlags {
 	return f
 }
 
-// connect parses the arguments, opens a client and looks at the whole cluster.
-func (f *orderFlags) connect(ctx context.Context, args []string) (*bookieclient.Client, *placement.Survey, error) {
+// connect parses the arguments, opens a client and surveys the cluster.
+func (f *modeFlags) connect(ctx context.Context, args []string) (*bookieclient.Client, *placement.Survey, error) {
 	if err := f.Parse(args); err != nil {
 		return nil, nil, err
 	}
@@ -68,11 +68,11 @@ func (f *orderFlags) connect(ctx context.Context, args []string) (*bookieclient.
 	return c, s, nil
 }
 
-// progressEvery is how often a decommissioning looks how far it has come.
-const progressEvery = time.Second
+// progressInterval is how often decommission polls its progress.
+const progressInterval = time.Second
 
-// decommission moves all replicas of a bookie to others, and its place in the metadata group. It waits until they are there,
-// unless told not to; interrupted or not, the move goes on.
+// decommission moves a bookie's replicas, that of the metadata group included, to other bookies. By default it waits for that; the
+// move goes on if the command is interrupted.
 func (o operator) decommission(ctx context.Context, args []string) error {
 	f := o.flags("decommission")
 	cancel := f.Bool("cancel", false, "take the order back; what has moved already stays there")
@@ -87,7 +87,7 @@ func (o operator) decommission(ctx context.Context, args []string) error {
 		return err
 	}
 	if !mode.Decommission {
-		err := known(s, f.id)
+		err := checkRegistered(s, f.id)
 		if err == nil && !*cancel {
 			err = mayLeave(s, f.id)
 		}
@@ -95,28 +95,28 @@ func (o operator) decommission(ctx context.Context, args []string) error {
 			return err
 		}
 	}
-	if err := order(ctx, c, f.id, func(m *metadata.BookieMode) { m.Decommission = !*cancel }); err != nil {
+	if err := setMode(ctx, c, f.id, func(m *metadata.BookieMode) { m.Decommission = !*cancel }); err != nil {
 		return err
 	}
 	if *cancel || !*wait {
 		fmt.Fprintf(o.out, "bookie %s: decommission %t\n", f.id, !*cancel)
 		return nil
 	}
-	return o.watch(ctx, c, f.id)
+	return o.awaitDecommission(ctx, c, f.id)
 }
 
-// known refuses a misspelled id.
-func known(s *placement.Survey, id string) error {
+// checkRegistered refuses a misspelled id.
+func checkRegistered(s *placement.Survey, id string) error {
 	if !s.Known(id) {
 		return fmt.Errorf("no bookie %q is registered; registered are %s", id, strings.Join(ids(s), ", "))
 	}
 	return nil
 }
 
-// mayLeave refuses what could never come to an end.
+// mayLeave refuses a decommission that could never finish, because no bookie can take over some ledger group.
 func mayLeave(s *placement.Survey, id string) error {
 	stuck, err := s.Stuck(id)
-	stuck = slices.DeleteFunc(stuck, func(g ledger.GroupID) bool { return g == ledger.MetadataGroup }) // that may stay: see watch
+	stuck = slices.DeleteFunc(stuck, func(g ledger.GroupID) bool { return g == ledger.MetadataGroup }) // the bookie may keep that replica: see awaitDecommission
 	if err == nil && len(stuck) > 0 {
 		err = fmt.Errorf("bookie %s cannot leave: no other bookie that runs and takes entries could hold ledger groups %v", id, stuck)
 	}
@@ -132,13 +132,13 @@ func ids(s *placement.Survey) []string {
 	return out
 }
 
-// stuckLooks is how often in a row there must be nobody to take a place in the metadata group before that is believed.
-const stuckLooks = 3
+// stuckPolls is how many polls in a row must find no replacement for a member of the metadata group before the wait ends.
+const stuckPolls = 3
 
-// watch prints a line whenever something has moved, until the bookie holds nothing but a place in the metadata group that
-// nobody else could take, as in a cluster all of whose bookies are members.
-func (o operator) watch(ctx context.Context, c *bookieclient.Client, id string) error {
-	tick := time.NewTicker(progressEvery)
+// awaitDecommission prints a line whenever a replica has moved. It returns when the bookie holds nothing, or only a replica of the
+// metadata group that no other bookie can take, as when all bookies are members.
+func (o operator) awaitDecommission(ctx context.Context, c *bookieclient.Client, id string) error {
+	tick := time.NewTicker(progressInterval)
 	defer tick.Stop()
 	last, looks := "", 0
 	for {
@@ -150,7 +150,7 @@ func (o operator) watch(ctx context.Context, c *bookieclient.Client, id string) 
 		if err != nil {
 			return err
 		}
-		line, ledgers, member := holdings(s, id)
+		line, ledgers, member := remainingReplicas(s, id)
 		if line != last {
 			last = line
 			fmt.Fprintf(o.out, "%d ledger groups to go:%s\n", ledgers, line)
@@ -159,7 +159,7 @@ func (o operator) watch(ctx context.Context, c *bookieclient.Client, id string) 
 		if !member || !slices.Contains(stuck, ledger.MetadataGroup) {
 			looks = 0
 		}
-		if ledgers == 0 && (!member || looks >= stuckLooks) {
+		if ledgers == 0 && (!member || looks >= stuckPolls) {
 			fmt.Fprintf(o.out, "bookie %s holds no ledgers any more\n", id)
 			if member {
 				fmt.Fprintf(o.out, "it is a member of the metadata group, nobody else could be one, and it must go on running for that\n")
@@ -174,9 +174,9 @@ func (o operator) watch(ctx context.Context, c *bookieclient.Client, id string) 
 	}
 }
 
-// holdings says what a bookie has to give away still: in words, how many ledger groups, and whether a place in the
-// metadata group.
-func holdings(s *placement.Survey, id string) (line string, ledgers int, member bool) {
+// remainingReplicas describes the replicas that a bookie still holds, counts those of ledger groups, and reports whether it is a member of
+// the metadata group.
+func remainingReplicas(s *placement.Survey, id string) (line string, ledgers int, member bool) {
 	var b strings.Builder
 	for _, g := range s.Holding(id) {
 		name := fmt.Sprintf("group %d", g.ID)
@@ -195,7 +195,7 @@ func holdings(s *placement.Survey, id string) (line string, ledgers int, member 
 	return b.String(), ledgers, member
 }
 
-// readOnly makes the groups that a bookie leads take no entries, or take them again.
+// readOnly makes the groups that a bookie leads refuse entries, or accept them again.
 func (o operator) readOnly(ctx context.Context, args []string) error {
 	f := o.flags("read-only")
 	off := f.Bool("off", false, "take entries again")
@@ -204,17 +204,17 @@ func (o operator) readOnly(ctx context.Context, args []string) error {
 		return err
 	}
 	defer c.Shutdown()
-	if err := known(s, f.id); err != nil {
+	if err := checkRegistered(s, f.id); err != nil {
 		return err
 	}
-	if err := order(ctx, c, f.id, func(m *metadata.BookieMode) { m.ReadOnly = !*off }); err != nil {
+	if err := setMode(ctx, c, f.id, func(m *metadata.BookieMode) { m.ReadOnly = !*off }); err != nil {
 		return err
 	}
 	fmt.Fprintf(o.out, "bookie %s: read-only %t\n", f.id, !*off)
 	return nil
 }
 
-// survey looks at the whole cluster.
+// survey reads the records of the bookies, their modes and the groups, and asks each bookie for its status.
 func survey(ctx context.Context, c *bookieclient.Client) (*placement.Survey, error) {
 	var lists [3][]metadata.Item
 	for i, prefix := range []string{metadata.BookiesPrefix, metadata.BookieModesPrefix, metadata.GroupsPrefix} {
@@ -226,8 +226,8 @@ func survey(ctx context.Context, c *bookieclient.Client) (*placement.Survey, err
 	return placement.NewSurvey(lists[0], lists[1], lists[2], slices.Collect(maps.Values(c.Status(ctx))))
 }
 
-// order changes the record of what is ordered of a bookie.
-func order(ctx context.Context, c *bookieclient.Client, id string, change func(*metadata.BookieMode)) error {
+// setMode changes a bookie's mode by compare-and-set.
+func setMode(ctx context.Context, c *bookieclient.Client, id string, change func(*metadata.BookieMode)) error {
 	key := metadata.BookieModeKey(id)
 	for {
 		it, err := c.GetSync(ctx, key)
@@ -255,6 +255,6 @@ func order(ctx context.Context, c *bookieclient.Client, id string, change func(*
 		if !errors.Is(out.Err, metadata.ErrBadVersion) {
 			return out.Err
 		}
-		// Somebody else has ordered something meanwhile: their order stays, and ours is added to it.
+		// Another operator has changed the mode meanwhile: apply this change on top of theirs.
 	}
 }

@@ -15,18 +15,17 @@ import (
 	"geminga/pkg/vfs"
 )
 
-// tool is the commands that look into the data directory of a bookie that does not run. They change nothing there.
-// Results go to out, remarks about them to notes.
+// offlineTool holds the commands that read the data directory of a stopped bookie. Results go to out, remarks to notes.
 //
-// Exit codes: 0; 1 when damage was met; 2 when the directory could not be read or the result not be written, which is also
-// what a running bookie and wrong usage give.
-type tool struct {
+// The exit code is 1 for damage, and 2 if the directory cannot be read, the result cannot be written, the bookie runs or the
+// usage is wrong.
+type offlineTool struct {
 	out   *output
 	notes io.Writer
 	fs    vfs.FS // nil: the disk
 }
 
-// output is where results go. After a write that failed it takes no more: what follows would not be understood.
+// output drops all writes after a failed one, because a result with a gap could be misread.
 type output struct {
 	io.Writer
 	err error // of that write
@@ -46,18 +45,17 @@ const (
 	exitUnreadable = 2
 )
 
-// assumption is said of everything that comes out of applying a group's log: what a majority has committed is not on
-// the disk.
-const assumption = "applied as if all of the log were committed"
+// uncommittedNote is printed with every result of replaying a group's log: the disk does not record what is committed.
+const uncommittedNote = "applied as if all of the log were committed"
 
-// offlineFlags are what all of the tools take.
+// offlineFlags are the flags that all offline commands share.
 type offlineFlags struct {
 	*flag.FlagSet
 	data, journal string
 	json          bool
 }
 
-func (t tool) flags(name string) *offlineFlags {
+func (t offlineTool) flags(name string) *offlineFlags {
 	f := &offlineFlags{FlagSet: flag.NewFlagSet("bookied "+name, flag.ContinueOnError)}
 	f.SetOutput(t.notes)
 	f.StringVar(&f.data, "data", "", "data directory of a bookie that does not run")
@@ -66,7 +64,7 @@ func (t tool) flags(name string) *offlineFlags {
 	return f
 }
 
-// parse refuses what is left over.
+// parse refuses extra arguments and a missing --data.
 func (f *offlineFlags) parse(args []string) error {
 	if err := f.Parse(args); err != nil {
 		return err
@@ -80,8 +78,8 @@ func (f *offlineFlags) parse(args []string) error {
 	return nil
 }
 
-// with runs f on the opened directory, and gives errors the exit code of what could not be read.
-func (t tool) with(ctx context.Context, flags *offlineFlags, args []string, f func(*offline.Dir) error) error {
+// withDir parses the flags and runs f on the opened directory. An error without an exit code gets exitUnreadable.
+func (t offlineTool) withDir(ctx context.Context, flags *offlineFlags, args []string, f func(*offline.Dir) error) error {
 	err := flags.parse(args)
 	if errors.Is(err, flag.ErrHelp) {
 		return err
@@ -89,7 +87,7 @@ func (t tool) with(ctx context.Context, flags *offlineFlags, args []string, f fu
 	if err == nil {
 		err = t.open(ctx, flags, f)
 	}
-	if t.out.err != nil { // whatever the result was, nobody has all of it
+	if t.out.err != nil { // the output is incomplete, whatever the result was
 		err = t.out.err
 	}
 	var exit *daemon.ExitError
@@ -99,7 +97,7 @@ func (t tool) with(ctx context.Context, flags *offlineFlags, args []string, f fu
 	return &daemon.ExitError{Code: exitUnreadable, Err: err}
 }
 
-func (t tool) open(ctx context.Context, flags *offlineFlags, f func(*offline.Dir) error) error {
+func (t offlineTool) open(ctx context.Context, flags *offlineFlags, f func(*offline.Dir) error) error {
 	d, err := offline.Open(ctx, offline.Options{DataDir: flags.data, JournalDir: flags.journal, FS: t.fs})
 	if err != nil {
 		return err
@@ -107,13 +105,13 @@ func (t tool) open(ctx context.Context, flags *offlineFlags, f func(*offline.Dir
 	return errors.Join(f(d), d.Close())
 }
 
-// damaged is the error after output that has said it all.
+// damaged sets the exit code for damage that the output has already described.
 func damaged() error { return &daemon.ExitError{Code: exitDamage} }
 
 // table writes rows in aligned columns.
 type table struct{ w *tabwriter.Writer }
 
-func (t tool) table(columns ...string) table {
+func (t offlineTool) table(columns ...string) table {
 	tb := table{tabwriter.NewWriter(t.out, 0, 0, 2, ' ', 0)}
 	tb.row(columns)
 	return tb
@@ -134,5 +132,5 @@ func (tb table) add(values ...any) {
 
 func (tb table) flush() error { return tb.w.Flush() }
 
-// line writes one JSON object in a line of its own.
-func (t tool) line(v any) error { return json.NewEncoder(t.out).Encode(v) }
+// printJSON writes one JSON object in a line of its own.
+func (t offlineTool) printJSON(v any) error { return json.NewEncoder(t.out).Encode(v) }

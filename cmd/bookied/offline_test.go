@@ -171,7 +171,7 @@ func run(t *testing.T, args ...string) (out, notes string, code int) {
 func runTo(t *testing.T, to io.Writer, args ...string) (notes string, code int) {
 	t.Helper()
 	var stderr bytes.Buffer
-	look := tool{out: &output{Writer: to}, notes: &stderr}
+	look := offlineTool{out: &output{Writer: to}, notes: &stderr}
 	commands := map[string]func(context.Context, []string) error{
 		"inspect": look.inspect, "verify": look.verify, "dump": look.dump, "salvage": look.salvage,
 	}

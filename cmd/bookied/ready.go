@@ -11,34 +11,34 @@ import (
 )
 
 const (
-	readyPatience = 500 * time.Millisecond // shorter than what the HTTP port gives a check, so that the reason arrives
-	complainEvery = 10 * time.Second
+	readyTimeout        = 500 * time.Millisecond // shorter than the HTTP server's timeout for a check, so that the caller gets the reason
+	notReadyLogInterval = 10 * time.Second
 )
 
-// ready is nil when the bookie serves, else says what it waits for.
+// ready returns nil when the bookie serves, and otherwise what it waits for.
 func (s *server) ready(ctx context.Context) error {
-	try, cancel := context.WithTimeout(ctx, readyPatience)
+	try, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	err := s.bookie.Ready(try)
 	if errors.Is(err, context.DeadlineExceeded) {
-		return lacks(s.bookie.Status())
+		return whyNotReady(s.bookie.Status())
 	}
 	return err
 }
 
-// entries is nil unless some are known to be lost: what else there is is served, but somebody has to look.
-func (s *server) entries(context.Context) error { return s.bookie.Unreadable() }
+// checkEntries returns an error if entries are known to be lost. The others are still served, but an operator has to act.
+func (s *server) checkEntries(context.Context) error { return s.bookie.Unreadable() }
 
-// lacks puts into words what keeps a bookie from being ready.
-func lacks(st *bookiepb.StatusResponse) error {
+// whyNotReady explains why a bookie is not ready.
+func whyNotReady(st *bookiepb.StatusResponse) error {
 	if m := st.GetMetadata(); m != nil && m.GetLeaderId() == "" {
 		return fmt.Errorf("the metadata group has no leader: a majority of %s must run and reach each other%s",
-			strings.Join(m.GetReplicas(), ", "), space(st))
+			strings.Join(m.GetReplicas(), ", "), diskHint(st))
 	}
 	for _, g := range st.GetGroups() {
 		if g.GetLeaderId() == "" {
 			return fmt.Errorf("ledger group %d has no leader: a majority of %s must run and reach each other%s",
-				g.GetGroup(), strings.Join(g.GetReplicas(), ", "), space(st))
+				g.GetGroup(), strings.Join(g.GetReplicas(), ", "), diskHint(st))
 		}
 	}
 	for _, g := range st.GetGroups() {
@@ -63,17 +63,16 @@ func lacks(st *bookiepb.StatusResponse) error {
 	return errors.New("no ledger group is open here: it waits for the metadata, to be registered there and to be told of its groups, or they cannot be opened")
 }
 
-// space is what else an election needs, on a bookie that may lack it: who cannot write down its vote gives none.
-func space(st *bookiepb.StatusResponse) string {
+// diskHint returns a hint for a read-only bookie: with a full disk it cannot store a vote, and so gives none.
+func diskHint(st *bookiepb.StatusResponse) string {
 	if !st.GetReadOnly() {
 		return ""
 	}
 	return ", and have space on their disks: this one takes no entries, look whether its disk is full"
 }
 
-// announce writes the ready line once the metadata answers and the groups have leaders, and until then, now and then,
-// what is missing.
-func (s *server) announce(ctx context.Context) {
+// logReadiness logs the ready line once the metadata answers and the groups have leaders. Until then it periodically logs why not.
+func (s *server) logReadiness(ctx context.Context) {
 	complained := time.Now()
 	for ctx.Err() == nil {
 		err := s.ready(ctx)
@@ -83,13 +82,13 @@ func (s *server) announce(ctx context.Context) {
 			return
 		case ctx.Err() != nil:
 			return
-		case time.Since(complained) >= complainEvery:
+		case time.Since(complained) >= notReadyLogInterval:
 			complained = time.Now()
 			s.log.Warn("bookied is not ready yet", "bookie", s.bookie.BookieID(), "reason", err)
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(readyPatience): // what has failed for good answers at once
+		case <-time.After(readyTimeout): // ready returns at once for a failed bookie
 		}
 	}
 }

@@ -25,7 +25,7 @@ func TestLacks(t *testing.T) {
 		"a replica may be damaged": {Metadata: led, Groups: []*bookiepb.GroupStatus{led}},
 		"to be registered":         {},
 	} {
-		if err := lacks(st); !strings.Contains(err.Error(), want) {
+		if err := whyNotReady(st); !strings.Contains(err.Error(), want) {
 			t.Errorf("%q, want %q", err, want)
 		}
 	}

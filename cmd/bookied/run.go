@@ -28,8 +28,8 @@ type server struct {
 	gossip *cluster.Cluster
 	http   *admin.Server
 
-	hush       context.CancelFunc // ends announce
-	announcing sync.WaitGroup
+	stopBackground context.CancelFunc // ends logReadiness and followGossip
+	background     sync.WaitGroup
 }
 
 // runCommand serves until a signal comes or the bookie fails.
@@ -82,15 +82,15 @@ func (s *server) open(ctx context.Context, data string) (err error) {
 	}
 	s.log.Info("bookied listens", "bookie", s.bookie.BookieID(), "cluster", s.bookie.ClusterID(),
 		"grpc", s.bookie.Address(), "http", s.http.Addr().String(), "data", data)
-	ctx, s.hush = context.WithCancel(ctx)
-	s.announcing.Go(func() { s.announce(ctx) })
-	s.announcing.Go(func() { s.introduce(ctx) })
+	ctx, s.stopBackground = context.WithCancel(ctx)
+	s.background.Go(func() { s.logReadiness(ctx) })
+	s.background.Go(func() { s.followGossip(ctx) })
 	return nil
 }
 
-// introduce tells the bookie where others listen, by gossip, as often as that is news. It needs this when most of them have
-// come back with new addresses.
-func (s *server) introduce(ctx context.Context) {
+// followGossip passes the addresses that gossip reports for other bookies to this one. It needs them when most bookies have
+// restarted at new addresses.
+func (s *server) followGossip(ctx context.Context) {
 	changed, stop := s.gossip.Subscribe()
 	defer stop()
 	known := map[string]string{}
@@ -122,7 +122,7 @@ func (s *server) gossipOptions() cluster.Options {
 func (s *server) adminOptions() admin.Options {
 	return admin.Options{
 		Address:  s.conf.address(s.conf.httpPort),
-		Ready:    []admin.Check{{Name: "bookie", Func: s.ready}, {Name: "entries", Func: s.entries}},
+		Ready:    []admin.Check{{Name: "bookie", Func: s.ready}, {Name: "entries", Func: s.checkEntries}},
 		Status:   s.status,
 		Writable: s.bookie.DiskFull,
 		Warnings: s.bookie.Warnings,
@@ -148,9 +148,9 @@ func (s *server) wait(ctx context.Context) error {
 func (s *server) close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), s.conf.shutdown)
 	defer cancel()
-	if s.hush != nil {
-		s.hush()
-		s.announcing.Wait()
+	if s.stopBackground != nil {
+		s.stopBackground()
+		s.background.Wait()
 	}
 	var errs []error
 	if s.gossip != nil {

@@ -10,13 +10,13 @@ import (
 	"geminga/pkg/ledger"
 )
 
-// salvage says what is left of a group that does not start any more and has no other replica, and what is lost. It changes nothing, and
-// the exit code is 1, unless it is told to accept the loss: then the group begins with what is left, and the exit code is 0.
-func (t tool) salvage(ctx context.Context, args []string) error {
+// salvage prints what is left and what is lost of a damaged group that has no other replica. It changes nothing and exits with 1,
+// unless --accept-loss is given: then the group starts again from what is left.
+func (t offlineTool) salvage(ctx context.Context, args []string) error {
 	flags := t.flags("salvage")
 	group := flags.Uint("group", 0, "number of the group")
 	accept := flags.Bool("accept-loss", false, "let the group begin again with what is left; without it nothing is changed")
-	err := t.with(ctx, flags, args, func(d *offline.Dir) error {
+	err := t.withDir(ctx, flags, args, func(d *offline.Dir) error {
 		if *group == 0 {
 			return errors.New("salvage needs --group, the number of a damaged group: inspect groups lists them")
 		}
@@ -25,9 +25,9 @@ func (t tool) salvage(ctx context.Context, args []string) error {
 			return err
 		}
 		if flags.json {
-			err = t.line(s)
+			err = t.printJSON(s)
 		} else {
-			err = t.left(s)
+			err = t.printSalvage(s)
 		}
 		if err == nil && !*accept {
 			fmt.Fprintln(t.notes, "nothing was changed; with --accept-loss the group begins again with this")
@@ -46,8 +46,8 @@ func (t tool) salvage(ctx context.Context, args []string) error {
 	return nil
 }
 
-// left prints what is left and what is lost.
-func (t tool) left(s *offline.Salvage) error {
+// printSalvage prints what is left and what is lost.
+func (t offlineTool) printSalvage(s *offline.Salvage) error {
 	fmt.Fprintf(t.out, "group %d: %s\n", s.Group, s.Damage)
 	for _, r := range s.Records {
 		fmt.Fprintf(t.out, "records %d to %d of its log are lost\n", r.First, r.Last)

@@ -23,7 +23,7 @@ func (s *server) status(ctx context.Context) (any, error) {
 	defer cancel()
 	r := admin.NewReadiness()
 	r.Add("bookie", s.ready(now))
-	r.Add("entries", s.entries(now))
+	r.Add("entries", s.checkEntries(now))
 	r.Add(admin.WritesCheck, s.bookie.DiskFull())
 	out["ready"], out["reasons"], out["disks"] = r.Ready, r.Reasons, s.bookie.Disks()
 	if warnings := s.bookie.Warnings(); len(warnings) > 0 {

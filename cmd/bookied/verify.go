@@ -8,16 +8,16 @@ import (
 )
 
 // verify checks everything: a table of the damage and a summary, or with --json one document. The exit code is 1 when
-// there is damage in what may be needed.
-func (t tool) verify(ctx context.Context, args []string) error {
+// there is damage in data that may still be needed.
+func (t offlineTool) verify(ctx context.Context, args []string) error {
 	flags := t.flags("verify")
-	return t.with(ctx, flags, args, func(d *offline.Dir) error {
+	return t.withDir(ctx, flags, args, func(d *offline.Dir) error {
 		r, err := d.Verify(ctx)
 		if err != nil {
 			return err
 		}
 		if flags.json {
-			err = t.line(r)
+			err = t.printJSON(r)
 		} else {
 			err = t.report(r)
 		}
@@ -28,7 +28,7 @@ func (t tool) verify(ctx context.Context, args []string) error {
 	})
 }
 
-func (t tool) report(r *offline.VerifyReport) error {
+func (t offlineTool) report(r *offline.VerifyReport) error {
 	places := 0
 	if len(r.Damage) > 0 {
 		tb := t.table("FILE", "OFFSET", "GROUP", "INDEX", "LEDGER", "ENTRY", "REASON")
