@@ -54,7 +54,7 @@ func TestShuffledAddresses(t *testing.T) {
 		for id, host := range map[string]string{"a": "b", "b": "c", "c": "a"} {
 			b := s.nodes[id]
 			s.ports[id] = s.net.Listen(host)
-			b.addr = testkit.SimAddr(host).String()
+			b.addr = testkit.Address(host)
 			o := s.options(b, s.ports[id])
 			o.AdvertisedAddress, o.Dial = b.addr, s.net.Dialer(id)
 			o.Logger = s.said.logger()

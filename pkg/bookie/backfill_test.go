@@ -22,8 +22,8 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// whole waits until a bookie has all entries of group 1.
-func (c *cluster) whole(id string) {
+// awaitComplete waits until a bookie has all entries of group 1.
+func (c *cluster) awaitComplete(id string) {
 	c.t.Helper()
 	c.eventually(id+" lacks nothing", func() bool {
 		g := c.nodes[id].groups.Get(1)
@@ -72,7 +72,7 @@ func TestBackfill(t *testing.T) {
 	c.stop(away)
 	c.change = slow
 	c.startReady(away)
-	c.whole(away)
+	c.awaitComplete(away)
 	c.serves(away, 7, want)
 	for _, id := range others {
 		c.stop(id)
@@ -103,7 +103,7 @@ func TestUnreadableSectorsAreReplaced(t *testing.T) {
 				return !there
 			})
 			c.compact(victim)
-			b := c.forgetful(victim)
+			b := c.restartFresh(victim)
 			_, place := c.locate(victim, 7, 3)
 			b.fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpRead && op.Name == journal.SegmentName(place.Segment) }, vfs.ErrUnreadable)
 			if reads {
@@ -134,20 +134,20 @@ func TestDamagedRecordIsFetched(t *testing.T) {
 		run, place := c.locate(victim, 7, entry)
 		c.overwrite(victim, place.Segment, place.DataOffset()+int64(run.Offset)+20)
 	}
-	c.forgetful(victim)
+	c.restartFresh(victim)
 	g := c.nodes[victim].groups.Get(1)
 	g.Backfiller.Repair(g.Store.Group.LastIndex() + 100) // as scrub does with what is not applied yet: that waits, the others do not
 	hurt(3)
 	hurt(17)
 	c.serves(victim, 7, want)
-	c.whole(victim)
+	c.awaitComplete(victim)
 	c.compact(victim)
-	c.forgetful(victim)
+	c.restartFresh(victim)
 	hurt(25)
 	hurt(26)
 	c.serves(victim, 7, want)
-	c.whole(victim)
-	c.forgetful(victim)
+	c.awaitComplete(victim)
+	c.restartFresh(victim)
 	c.serves(victim, 7, want)
 	b, dead := c.nodes[victim], 0
 	_, err := b.journal.Scrub(t.Context(), journal.ScrubOptions{BytesPerSecond: 1 << 40, Report: func(why *journal.CorruptError) {
@@ -166,9 +166,8 @@ func TestDamagedRecordIsFetched(t *testing.T) {
 	}
 }
 
-// Ledgers are deleted while a replica fetches its entries, and the others give up what only those had of a record. The replica gets
-// the rest of it, and nobody is told that entries are lost.
-func TestDeleteAmidABackfill(t *testing.T) {
+// newPruningCluster has small segments that only the test reclaims, and the empty ledgers 7, 8 and 9.
+func newPruningCluster(t *testing.T) (*cluster, map[ledger.ID][]string) {
 	c := newCluster(t, 3, func(o *Options) {
 		o.TrailingLogBytes, o.RecentBytes, o.Journal.SegmentSize, o.ReclaimInterval = -1, 1, 64<<10, time.Hour
 		patientElections(o)
@@ -177,6 +176,13 @@ func TestDeleteAmidABackfill(t *testing.T) {
 	for id := range want {
 		c.create(id)
 	}
+	return c, want
+}
+
+// Ledgers are deleted while a replica fetches its entries, and the others give up what only those had of a record. The replica gets
+// the rest of it, and nobody is told that entries are lost.
+func TestDeleteAmidABackfill(t *testing.T) {
+	c, want := newPruningCluster(t)
 	away, others := c.follower()
 	c.stop(away)
 	for i := range ledger.EntryID(60) {
@@ -236,8 +242,8 @@ func TestUncommittedEntriesAreNotSentToOthers(t *testing.T) {
 // A process that has no descriptor left does not know what it cannot read. It said that it did not have it: another replica took it
 // for lost, and the last one that had it was let go.
 func TestReadErrorIsNotReportedAsMissing(t *testing.T) {
-	c, _ := lonely(t)
-	b := c.forgetful("a")
+	c, _ := newSoleReplica(t)
+	b := c.restartFresh("a")
 	g := b.groups.Get(1)
 	run, _ := c.locate("a", 7, 3)
 	ask := &bookiepb.FetchRecord{Index: run.Index, Offsets: []uint32{run.Offset}, Lengths: []uint32{run.Length}}
@@ -261,7 +267,7 @@ func TestLogThatEndsBeforeItsSnapshot(t *testing.T) {
 	want := c.write(7, 0, 20)
 	c.replicated(others, 7, want)
 	c.start(victim, nil)
-	c.whole(victim)
+	c.awaitComplete(victim)
 	c.serves(victim, 7, want)
 	g := c.nodes[victim].groups.Get(1)
 	run, _ := c.locate(victim, 7, 3)
@@ -275,7 +281,7 @@ func TestLogThatEndsBeforeItsSnapshot(t *testing.T) {
 		_, here := g.Store.Group.HeldAt(later)
 		return here && g.Store.Group.LastIndex() == 0
 	})
-	c.whole(victim)
+	c.awaitComplete(victim)
 	c.serves(victim, 7, want)
 	// Who goes on behind the snapshot meanwhile loses nothing.
 	newest, _ := g.Snapshots.Newest()
@@ -316,7 +322,7 @@ func TestRecordsReclaimedByPeersAreNotLost(t *testing.T) {
 	for id := range c.nodes {
 		c.serves(id, 7, want)
 		c.compact(id)
-		c.whole(id)
+		c.awaitComplete(id)
 	}
 	g := c.nodes[victim].groups.Get(1)
 	run, _ := c.locate(victim, 7, 3)
@@ -358,8 +364,8 @@ func TestRecordIsReadOnceForAllItsRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.compact("a")
-	b := c.forgetful("a")
-	c.whole("a")
+	b := c.restartFresh("a")
+	c.awaitComplete("a")
 	g := b.groups.Get(1)
 	state, ask := g.FSM.View(), &bookiepb.FetchRecord{}
 	err := state.Runs(7, func(r runindex.Run) error {

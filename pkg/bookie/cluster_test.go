@@ -225,8 +225,8 @@ func (c *cluster) overwrite(id string, segment uint64, at int64) {
 	testkit.Overwrite(c.t, c.nodes[id].disk, filepath.Join(c.nodes[id].data, offline.SegmentFile(segment)), at)
 }
 
-// forgetful starts a bookie again: it has nothing in memory.
-func (c *cluster) forgetful(id string) *testBookie {
+// restartFresh restarts a bookie, so that it has nothing in memory.
+func (c *cluster) restartFresh(id string) *testBookie {
 	c.t.Helper()
 	c.stop(id)
 	c.startReady(id)

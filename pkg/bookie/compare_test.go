@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"go.opentelemetry.io/otel/sdk/metric"
 
@@ -18,8 +17,8 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// spoil changes the state of a replica behind its back, as a flipped bit would.
-func (c *cluster) spoil(id string, cmd ledger.Command) {
+// corruptState changes the state of a replica outside its log, as a flipped bit would.
+func (c *cluster) corruptState(id string, cmd ledger.Command) {
 	c.t.Helper()
 	f := c.nodes[id].groups.Get(1).FSM
 	machine, x, thaw := f.Freeze()
@@ -72,7 +71,7 @@ func TestDifferentStateIsRepaired(t *testing.T) {
 				victim, _ = c.follower()
 			}
 			before := c.nodes[victim].groups.Get(1)
-			c.spoil(victim, ledger.Command{Op: ledger.OpClose, Ledger: 7, Last: 9})
+			c.corruptState(victim, ledger.Command{Op: ledger.OpClose, Ledger: 7, Last: 9})
 			if !leads { // else one of the others might be given it
 				more := c.write(8, 3, 4)
 				c.eventually("it has them", func() bool {
@@ -116,14 +115,7 @@ func TestDifferentStateIsRepaired(t *testing.T) {
 // A state that was wrong had entries given up that the right one has, from the midst of records of which the rest is here. They
 // are fetched like any other.
 func TestWronglyPrunedEntriesAreFetched(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) {
-		o.TrailingLogBytes, o.RecentBytes, o.Journal.SegmentSize, o.ReclaimInterval = -1, 1, 64<<10, time.Hour
-		patientElections(o)
-	})
-	want := map[ledger.ID][]string{7: nil, 8: nil, 9: nil}
-	for id := range want {
-		c.create(id)
-	}
+	c, want := newPruningCluster(t)
 	victim, _ := c.follower()
 	for i := range ledger.EntryID(60) {
 		proposal := interleave(want, i)
@@ -135,8 +127,8 @@ func TestWronglyPrunedEntriesAreFetched(t *testing.T) {
 		c.serves(victim, id, want[id])
 	}
 	before := c.nodes[victim].groups.Get(1)
-	c.spoil(victim, ledger.Command{Op: ledger.OpDelete, Ledger: 8})
-	c.spoil(victim, ledger.Command{Op: ledger.OpDelete, Ledger: 9})
+	c.corruptState(victim, ledger.Command{Op: ledger.OpDelete, Ledger: 8})
+	c.corruptState(victim, ledger.Command{Op: ledger.OpDelete, Ledger: 9})
 	c.compact(victim)
 	if err := c.nodes[victim].reclaimer.runOnce(t.Context(), false); err != nil || c.pruned(victim) == 0 {
 		t.Fatalf("nothing was given up: %v", err)
@@ -198,7 +190,7 @@ func TestNoRepairWithoutAMajority(t *testing.T) {
 	}
 	last := ledger.EntryID(10)
 	for id := range c.nodes {
-		c.spoil(id, ledger.Command{Op: ledger.OpClose, Ledger: 7, Last: last})
+		c.corruptState(id, ledger.Command{Op: ledger.OpClose, Ledger: 7, Last: last})
 		last++
 	}
 	c.compareAll()
@@ -220,7 +212,7 @@ func TestWrongEntriesAreReplaced(t *testing.T) {
 	})
 	victim, want := c.compactedFollower(20)
 	g := c.nodes[victim].groups.Get(1)
-	c.other(victim, 7, 5, want[5])
+	c.storeWrongEntry(victim, 7, 5, want[5])
 	if wrong := g.Backfiller.Verifier.VerifyAll(t.Context(), 1<<40); wrong != 1 {
 		t.Fatalf("%d ledgers are wrong", wrong)
 	}

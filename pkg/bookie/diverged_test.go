@@ -38,8 +38,8 @@ func (c *cluster) setTerm(g *journal.Group, term uint64) {
 	}
 }
 
-// strays adds n appends to the log of a replica, in a term that it led in alone. It returns that term.
-func (c *cluster) strays(g *journal.Group, n int, data func(i ledger.EntryID) []byte) uint64 {
+// appendUncommitted adds n uncommitted appends to the log of a replica, in a term that no other replica has seen. It returns that term.
+func (c *cluster) appendUncommitted(g *journal.Group, n int, data func(i ledger.EntryID) []byte) uint64 {
 	c.t.Helper()
 	v, err := g.GetStable([]byte(raftnode.TermKey))
 	if err != nil {
@@ -76,7 +76,7 @@ func TestDivergedReplicaStartsAgain(t *testing.T) {
 	c.stopAll()
 	var term uint64
 	c.edit(away, func(g *journal.Group) {
-		term = c.strays(g, 100, func(ledger.EntryID) []byte { return testkit.Append(7, 1, 10, "never committed") })
+		term = c.appendUncommitted(g, 100, func(ledger.EntryID) []byte { return testkit.Append(7, 1, 10, "never committed") })
 	})
 	for _, id := range others {
 		c.edit(id, func(g *journal.Group) { c.setTerm(g, term+5) })
@@ -86,7 +86,7 @@ func TestDivergedReplicaStartsAgain(t *testing.T) {
 	c.replicated(others, 7, want)
 	c.start(away, nil)
 	c.serves(away, 7, want)
-	c.whole(away)
+	c.awaitComplete(away)
 	want = append(want, c.write(7, 30, 5)...)
 	c.serves(away, 7, want)
 	if err := c.nodes[away].health.Err(); err != nil {
@@ -147,7 +147,7 @@ func testDivergedReplica(t *testing.T, forgotten bool) {
 	}
 	c.start(away, nil)
 	c.serves(away, 7, want)
-	c.whole(away)
+	c.awaitComplete(away)
 }
 
 // A replica comes back with entries that nobody else has, and one of them is damaged: so it begins again with a snapshot of its leader. It is
@@ -163,7 +163,7 @@ func TestRepairOfADivergedReplicaIsCutShort(t *testing.T) {
 	var term, last uint64
 	var damaged journal.Held
 	c.edit(away, func(g *journal.Group) {
-		term = c.strays(g, 20, func(i ledger.EntryID) []byte {
+		term = c.appendUncommitted(g, 20, func(i ledger.EntryID) []byte {
 			return testkit.Append(7, 1, 10+i, fmt.Sprintf("ledger %d, entry %d: %01000d", 7, 10+i, 0))
 		})
 		last = g.LastIndex()
@@ -183,5 +183,5 @@ func TestRepairOfADivergedReplicaIsCutShort(t *testing.T) {
 	c.fetchSnapshot(away, c.leader(1), last)
 	c.start(away, nil)
 	c.serves(away, 7, want)
-	c.whole(away)
+	c.awaitComplete(away)
 }

@@ -20,7 +20,6 @@ import (
 	"geminga/pkg/bookie/datadir"
 	"geminga/pkg/bookie/fault"
 	"geminga/pkg/bookie/peers"
-	"geminga/pkg/bookie/settings"
 	"geminga/pkg/lifetime"
 	"geminga/pkg/metadata"
 	"geminga/pkg/mtls"
@@ -118,16 +117,12 @@ func awaitFirstStart(ctx context.Context, o FirstStartOptions, c *datadir.Cluste
 		return nil, fmt.Errorf("cannot listen on %s: %w", o.ListenAddress, err)
 	}
 	defer answerAsEmpty(o.TLS.Listener(listener), c)()
-	dial := o.TLS.Dialer()
-	if dial == nil {
-		dial = settings.DialTCP
-	}
 	ask := askRegistry
 	if c.IsMember() {
 		ask = askMembers
 	}
 	for {
-		conns := peers.NewConns(dial) // new ones, which do not wait for gRPC's backoff
+		conns := peers.NewConns(o.TLS.Dialer()) // new ones, which do not wait for gRPC's backoff
 		members, err := ask(ctx, conns, c)
 		conns.Close()
 		if err == nil || errors.Is(err, ErrNotFirstStart) {

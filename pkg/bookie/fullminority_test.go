@@ -78,7 +78,7 @@ func TestFullMinorityStartsAgain(t *testing.T) {
 	}
 	c.fill(1, 99, 3)
 	c.holds(small, 1, 99, 3)
-	c.whole(small)
+	c.awaitComplete(small)
 	c.eventually("the reserve is back", func() bool { return x.reserve.Missing() == 0 })
 }
 

@@ -17,8 +17,8 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// crampedSim is a bookie with 8 MiB in ledger 7, and two that join it with disks of 6 MiB, a minute ago.
-func crampedSim(t *testing.T, entries int) *sim {
+// newSimWithSmallDisks has a bookie with 8 MiB in ledger 7, and two with disks of 6 MiB that joined a minute ago.
+func newSimWithSmallDisks(t *testing.T, entries int) *sim {
 	s := prepareSim(t, rand.New(rand.NewPCG(1, 1)), 3, 1)
 	s.begin("a")
 	s.ready("a")
@@ -53,7 +53,7 @@ func (s *sim) propose(lead string, cmd []byte) {
 // entries of other groups.
 func TestGroupTooLargeToGrow(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := crampedSim(t, 512)
+		s := newSimWithSmallDisks(t, 512)
 		defer s.stopAll()
 		for _, id := range s.ids {
 			if g := s.nodes[id].groups.Get(3); g == nil || g.Refuses() {
@@ -70,7 +70,7 @@ func TestGroupTooLargeToGrow(t *testing.T) {
 // bookie could commit nothing without it.
 func TestFirstPromotionWaitsForAllEntries(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := crampedSim(t, 40)
+		s := newSimWithSmallDisks(t, 40)
 		defer s.stopAll()
 		s.propose("a", testkit.Append(7, 1, 40, "more"))
 	})

@@ -10,8 +10,8 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// hole spoils the record that has an entry of ledger 7, in the log of a replica that is stopped then.
-func (c *cluster) hole(id string, entry ledger.EntryID) {
+// damageRecord stops a replica and damages the log record that holds an entry of ledger 7.
+func (c *cluster) damageRecord(id string, entry ledger.EntryID) {
 	c.t.Helper()
 	run, place := c.locate(id, 7, entry)
 	if place.Length == 0 || c.nodes[id].groups.Get(1).Store.Group.FirstIndex() > run.Index {
@@ -28,7 +28,7 @@ func TestHoleBehindASnapshot(t *testing.T) {
 	want := c.write(7, 0, 20)
 	c.snapshot("a")
 	want = append(want, c.write(7, 20, 3)...)
-	c.hole("a", 5)
+	c.damageRecord("a", 5)
 	c.startReady("a")
 	c.eventually("it serves all else", func() bool {
 		before, _ := c.read("a", &bookiepb.ReadRequest{Group: 1, Ledger: 7, Confirmed: 22})
@@ -46,7 +46,7 @@ func TestHoleAtTheEndOfASnapshot(t *testing.T) {
 	want := c.write(7, 0, 20)
 	c.snapshot("a")
 	c.write(7, 20, 3)
-	c.hole("a", 19)
+	c.damageRecord("a", 19)
 	c.startReady("a")
 	c.serves("a", 7, want[:19])
 	c.eventually("it says what is lost", func() bool {
@@ -64,8 +64,8 @@ func TestHolesOfMostReplicas(t *testing.T) {
 		c.serves(id, 7, want)
 		c.snapshot(id)
 	}
-	c.hole("a", 5)
-	c.hole("b", 7)
+	c.damageRecord("a", 5)
+	c.damageRecord("b", 7)
 	c.stop("c")
 	for id := range c.nodes {
 		c.start(id, nil)

@@ -81,7 +81,7 @@ func TestLostJournalIsNotBegunAgain(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	b := c.nodes["a"]
 	c.create(7)
-	c.forgetful("a") // with the journal it starts again
+	c.restartFresh("a") // with the journal it starts again
 	c.stop("a")
 
 	c.removeFiles("a", "/data/journal", "")

@@ -66,19 +66,19 @@ func TestRemovedWhileItIsRepaired(t *testing.T) {
 	c.forgotten(victim)
 }
 
-// departing is a cluster, and a follower in it that may leave its group, with ledger 7 in compacted records.
-func departing(t *testing.T) (c *cluster, victim string) {
+// newClusterWithLeaver returns a cluster with ledger 7 in compacted records, and a follower that may leave its group.
+func newClusterWithLeaver(t *testing.T) (c *cluster, victim string) {
 	t.Helper()
 	c = newCluster(t, 3, func(o *Options) { o.TrailingLogBytes, o.RecentBytes, o.ScrubBytesPerSecond = -1, 1, -1 })
 	victim, _ = c.compactedFollower(5)
-	c.whole(victim)
+	c.awaitComplete(victim)
 	c.nodes[victim].groups.Confirm = func(ledger.GroupID) error { return nil }
 	return c, victim
 }
 
 // A replica is removed while it looks for what it lacks, and its disk is slow: nothing is forgotten before that has ended.
 func TestRemovedWhileItIsFilled(t *testing.T) {
-	c, victim := departing(t)
+	c, victim := newClusterWithLeaver(t)
 	gs := c.nodes[victim].groups
 	g := gs.Get(1)
 	slow := c.nodes[victim].fs.HangIf(vfs.Kinds(vfs.OpRead))

@@ -54,7 +54,7 @@ func TestHungLocalReadDoesNotHoldUpClose(t *testing.T) {
 	c.create(7)
 	one, _, _ := ledger.NextCommand(testkit.Append(7, 1, 0, "entry"))
 	c.want(c.execute(1, one), bookiepb.Code_OK, 0)
-	c.forgetful("a") // what is in memory is gone
+	c.restartFresh("a") // what is in memory is gone
 	c.leader(1)
 	a := c.nodes["a"]
 	hang := a.fs.HangIf(vfs.Nth(1, vfs.Kinds(vfs.OpRead)))

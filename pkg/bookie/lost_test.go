@@ -134,7 +134,7 @@ func TestGroupWithALostEntryMoves(t *testing.T) {
 	c.ready("d")
 	for id := range c.nodes { // though nobody knows what the one that is gone has
 		if id != gone && id != "d" {
-			c.forgetful(id)
+			c.restartFresh(id)
 		}
 	}
 	if former := c.record(1).Former; !slices.Equal(former, []string{gone}) {
@@ -155,7 +155,7 @@ func TestLossLargerThanOneBackfillRound(t *testing.T) {
 	for id := range c.nodes {
 		c.serves(id, 7, want)
 		c.compact(id)
-		c.whole(id)
+		c.awaitComplete(id)
 	}
 	victim, others := c.follower()
 	lose := func(id string, from, to ledger.EntryID) {
@@ -181,8 +181,8 @@ func TestLossLargerThanOneBackfillRound(t *testing.T) {
 // The only replica of a group is on its way out, and its disk reads nothing for a while. The one that takes its place is told that
 // nobody has the entries. They are not given up for it: it gets them when the disk reads again, and only then the other forgets them.
 func TestDiskReadsNothingWhileItsReplicaMoves(t *testing.T) {
-	c, want := lonely(t)
-	c.forgetful("a")
+	c, want := newSoleReplica(t)
+	c.restartFresh("a")
 	c.configure(func(o *Options) { o.LostAfter = time.Hour })
 	c.nodes["a"].fs.FailIf(func(op vfs.Op) bool { return op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, ".seg") }, vfs.ErrUnreadable)
 	c.join("b")
@@ -204,9 +204,9 @@ func TestDiskReadsNothingWhileItsReplicaMoves(t *testing.T) {
 // The only replica of a group, without any snapshot that can be read, is lost with the group's state: the bookie says so,
 // also after another start, takes nothing for the group, and begins no empty one.
 func TestGroupIsLost(t *testing.T) {
-	c, _ := lonely(t)
+	c, _ := newSoleReplica(t)
 	c.stop("a")
-	if n := c.rot("a", groupstate.FileSuffix, -1); n != groupstate.SnapshotKept {
+	if n := c.damageSnapshots("a", groupstate.FileSuffix, -1); n != groupstate.SnapshotKept {
 		t.Fatalf("%d snapshots", n)
 	}
 	for range 2 {

@@ -140,7 +140,7 @@ func TestMetadataMembersMove(t *testing.T) {
 	if term := c.nodes[lead].meta().Raft.CurrentTerm(); former != nil && former.Raft.CurrentTerm() > term {
 		t.Errorf("a former member has stood for election in term %d, %s leads in term %d", former.Raft.CurrentTerm(), lead, term)
 	}
-	c.forgetful(first) // it starts without the metadata that it was initialized with
+	c.restartFresh(first) // it starts without the metadata that it was initialized with
 
 	// Only the one that came back can take the place of the leader.
 	c.order(lead, metadata.BookieMode{Decommission: true})
@@ -327,8 +327,8 @@ func TestOneOfTwoMembersDoesNotRemoveItself(t *testing.T) {
 	})
 }
 
-// seated returns a member of the metadata group, version 1, and its files: its log is in the last one.
-func seated(t *testing.T) (*vfs.Inject, string, *member) {
+// newMember returns a member of the metadata group, version 1, and its files: its log is in the last one.
+func newMember(t *testing.T) (*vfs.Inject, string, *member) {
 	t.Helper()
 	fs, dir := vfs.NewInject(vfs.NewMem()), t.TempDir()
 	bolt := filepath.Join(dir, metagroup.BoltFile)
@@ -359,7 +359,7 @@ func TestFullMetadataLeaderMakesWay(t *testing.T) {
 // believes to be a member and finds nothing there does not start.
 func TestLeavingIsSavedBeforeFilesAreDeleted(t *testing.T) {
 	for n := int64(1); ; n++ {
-		fs, bolt, s := seated(t)
+		fs, bolt, s := newMember(t)
 		injected := fs.FailIf(vfs.Nth(n, func(vfs.Op) bool { return true }), nil)
 		err := s.deleteReplica(2)
 		fs.Heal()
@@ -382,7 +382,7 @@ func TestLeavingIsSavedBeforeFilesAreDeleted(t *testing.T) {
 
 // The same when it could not be written down that a seat was given up, and the bookie is to have it again.
 func TestMemberRejoinsOnAFullDisk(t *testing.T) {
-	fs, bolt, s := seated(t)
+	fs, bolt, s := newMember(t)
 	fs.FailIf(vfs.Kinds(vfs.OpWrite), syscall.ENOSPC)
 	if s.deleteReplica(2) == nil || s.join(3) == nil {
 		t.Fatal("the disk has room")

@@ -132,7 +132,7 @@ func TestMetadataSnapshotRestores(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.commit(metadata.Txn{}.Then(metadata.Put("/k/after", nil)))
-	c.forgetful("a")
+	c.restartFresh("a")
 	list, err := c.metadata("a").List(t.Context(), &bookiepb.ListRequest{Prefix: "/k/"})
 	if err != nil || len(list.Items) != 21 {
 		t.Fatalf("after restart: %d items, %v", len(list.GetItems()), err)

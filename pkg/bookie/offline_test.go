@@ -217,7 +217,7 @@ func TestOfflineMissesSegments(t *testing.T) {
 // Damage in what was deleted since is no reason to look for help: nothing needs it, and the journal holds it until its segment goes. In
 // a ledger that is there, it is one, also where it hides whose record it hit.
 func TestOfflineDamageInWhatWasDeleted(t *testing.T) {
-	c, want := lonely(t)
+	c, want := newSoleReplica(t)
 	b := c.nodes["a"]
 	places := map[ledger.ID]journal.Place{}
 	c.create(10)

@@ -9,8 +9,8 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// other has a replica keep another entry than the group has agreed on, with a checksum that is right.
-func (c *cluster) other(id string, l ledger.ID, entry ledger.EntryID, right string) {
+// storeWrongEntry makes a replica store an entry that differs from the committed one, with a valid checksum.
+func (c *cluster) storeWrongEntry(id string, l ledger.ID, entry ledger.EntryID, right string) {
 	c.t.Helper()
 	g := c.nodes[id].groups.Get(1)
 	run, _ := c.locate(id, l, entry)
@@ -35,9 +35,9 @@ func TestQuarantineSurvivesARestart(t *testing.T) {
 	victim, want := c.compactedFollower(20)
 	fast := c.change
 	c.change = func(o *Options) { fast(o); o.BackfillBytesPerSecond = 1 } // one record, then a long pause
-	c.forgetful(victim)
-	c.whole(victim)
-	c.other(victim, 7, 15, want[15])
+	c.restartFresh(victim)
+	c.awaitComplete(victim)
+	c.storeWrongEntry(victim, 7, 15, want[15])
 	if wrong := c.nodes[victim].groups.Get(1).Backfiller.Verifier.VerifyAll(t.Context(), 1<<40); wrong != 1 {
 		t.Fatalf("%d ledgers are wrong", wrong)
 	}
@@ -54,7 +54,7 @@ func TestQuarantineSurvivesARestart(t *testing.T) {
 		})
 	}
 	c.change = fast
-	c.forgetful(victim)
+	c.restartFresh(victim)
 	c.serves(victim, 7, want)
 }
 
@@ -62,7 +62,7 @@ func TestQuarantineSurvivesARestart(t *testing.T) {
 func TestQuarantineSurvivesAnEarlyScrub(t *testing.T) {
 	c := newCluster(t, 1, func(o *Options) { o.ScrubBytesPerSecond = -1 })
 	c.create(7)
-	c.whole("a")
+	c.awaitComplete("a")
 	f := c.nodes["a"].groups.Get(1).Backfiller
 	f.Verifier.Quarantine.Add(8)
 	for _, applied := range []bool{false, true} {
@@ -83,7 +83,7 @@ func TestDivergedStateIsNotUsedAfterARestart(t *testing.T) {
 	victim, _ := c.follower()
 	x := c.nodes[victim]
 	c.serves(victim, 7, want)
-	c.spoil(victim, ledger.Command{Op: ledger.OpClose, Ledger: 7, Last: 9})
+	c.corruptState(victim, ledger.Command{Op: ledger.OpClose, Ledger: 7, Last: 9})
 	c.compact(victim)
 	injected := x.fs.FailIf(createsSnapshot, nil)
 	c.eventually("it is being replaced", func() bool {
@@ -108,7 +108,7 @@ func TestWrongReplicaOfAGroupWithALostEntry(t *testing.T) {
 	c, other := newClusterWithLoss(t, 20)
 	victim, _ := c.follower()
 	before := c.nodes[victim].groups.Get(1)
-	c.spoil(victim, ledger.Command{Op: ledger.OpDelete, Ledger: 9})
+	c.corruptState(victim, ledger.Command{Op: ledger.OpDelete, Ledger: 9})
 	c.eventually("it has begun again", func() bool {
 		c.compareAll()
 		g := c.nodes[victim].groups.Get(1)
@@ -130,8 +130,8 @@ func TestWrongEntryOfTheLeaderIsFetchedElsewhere(t *testing.T) {
 	for _, id := range []string{victim, c.leader(1)} {
 		c.serves(id, 7, want)
 		c.compact(id)
-		c.whole(id)
-		c.other(id, 7, 5, want[5])
+		c.awaitComplete(id)
+		c.storeWrongEntry(id, 7, 5, want[5])
 	}
 	g := c.nodes[victim].groups.Get(1)
 	if wrong := g.Backfiller.Verifier.VerifyAll(t.Context(), 1<<40); wrong != 1 {

@@ -43,7 +43,7 @@ func TestReadOfManyRunsReadsRecordsOnce(t *testing.T) {
 		}
 		got += len(resp.Results)
 	}
-	c.forgetful("a") // what is in memory is gone
+	c.restartFresh("a") // what is in memory is gone
 	c.leader(1)
 	for _, part := range []struct{ first, entries, reads int64 }{{0, 2 * commands, 8}, {33, 60, 8}, {5, 1, 4}, {2*commands - 1, 1, 4}} {
 		before := c.nodes["a"].fs.Count(vfs.OpRead)

@@ -17,9 +17,9 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// lonely is the only replica of a group, with an index in a layer that both snapshots name. The journal's records are of
-// three ledgers each; 8 is fenced and closed before its end, 9 is deleted.
-func lonely(t *testing.T) (c *cluster, want map[ledger.ID][]string) {
+// newSoleReplica returns the only replica of a group, with an index in a layer that both snapshots name. Each record of the journal holds
+// three ledgers; 8 is fenced and closed before its end, 9 is deleted.
+func newSoleReplica(t *testing.T) (c *cluster, want map[ledger.ID][]string) {
 	c = newCluster(t, 1, func(o *Options) {
 		o.TrailingLogBytes, o.RecentBytes, o.Journal.SegmentSize = -1, 1, 64<<10
 		o.ReclaimInterval = testkit.Patience
@@ -53,16 +53,16 @@ func lonely(t *testing.T) (c *cluster, want map[ledger.ID][]string) {
 func TestIndexIsRebuiltFromTheJournal(t *testing.T) {
 	for _, reclaimed := range []bool{false, true} {
 		for name, harm := range map[string]func(*cluster){
-			"block":     func(c *cluster) { c.rot("a", groupstate.LayerSuffix, 2) },
-			"directory": func(c *cluster) { c.rot("a", groupstate.LayerSuffix, -2) },
+			"block":     func(c *cluster) { c.damageSnapshots("a", groupstate.LayerSuffix, 2) },
+			"directory": func(c *cluster) { c.damageSnapshots("a", groupstate.LayerSuffix, -2) },
 			"gone":      func(c *cluster) { c.removeLayers("a") },
 			"all": func(c *cluster) {
-				c.rot("a", groupstate.LayerSuffix, 2)
-				c.rot("a", groupstate.LayerSuffix, -2)
+				c.damageSnapshots("a", groupstate.LayerSuffix, 2)
+				c.damageSnapshots("a", groupstate.LayerSuffix, -2)
 			},
 		} {
 			t.Run(fmt.Sprintf("%s/reclaimed=%t", name, reclaimed), func(t *testing.T) {
-				c, want := lonely(t)
+				c, want := newSoleReplica(t)
 				if reclaimed {
 					if err := c.nodes["a"].reclaimer.runOnce(t.Context(), false); err != nil {
 						t.Fatal(err)
@@ -84,12 +84,12 @@ func TestIndexIsRebuiltFromTheJournal(t *testing.T) {
 				}
 				_, res := c.read("a", &bookiepb.ReadRequest{Group: 1, Ledger: 8, First: 31, Confirmed: 31})
 				c.want(res, bookiepb.Code_NO_ENTRY, 30)
-				c.whole("a")
+				c.awaitComplete("a")
 				if err := c.nodes["a"].Unreadable(); err != nil {
 					t.Error(err)
 				}
 				c.compact("a")
-				c.forgetful("a") // what was made is durable
+				c.restartFresh("a") // what was made is durable
 				c.serves("a", 7, want[7])
 			})
 		}
@@ -99,11 +99,11 @@ func TestIndexIsRebuiltFromTheJournal(t *testing.T) {
 // An index that was made anew may name an append that was refused because it came too early, and so an entry that lies before those
 // that it follows. The scrubber does not take its ledger for another than the group has agreed on.
 func TestRebuiltIndexIsScrubbed(t *testing.T) {
-	c, want := lonely(t)
+	c, want := newSoleReplica(t)
 	c.stop("a")
 	c.removeLayers("a")
 	c.startReady("a")
-	c.whole("a")
+	c.awaitComplete("a")
 	g := c.nodes["a"].groups.Get(1)
 	early, err := g.FSM.Find(7, 22)
 	before, berr := g.FSM.Find(7, 21)
@@ -144,9 +144,9 @@ func TestDamagedIndexIsNoticed(t *testing.T) {
 		{"machine sent", groupstate.FileSuffix, -1, (*testBookie).send},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c, want := lonely(t)
+			c, want := newSoleReplica(t)
 			want[7] = append(want[7], c.write(7, 40, 80)...) // more than the layer has, so it would be merged
-			c.rot("a", tt.suffix, tt.at)
+			c.damageSnapshots("a", tt.suffix, tt.at)
 			if err := tt.use(c.nodes["a"]); err == nil {
 				t.Fatal("the damage was not met")
 			}
@@ -161,8 +161,8 @@ func TestDamagedIndexIsNoticed(t *testing.T) {
 func TestDiskReadsNothingForAWhile(t *testing.T) {
 	for _, indexed := range []bool{false, true} {
 		t.Run(fmt.Sprintf("indexed=%t", indexed), func(t *testing.T) {
-			c, want := lonely(t)
-			b := c.forgetful("a")
+			c, want := newSoleReplica(t)
+			b := c.restartFresh("a")
 			g := b.groups.Get(1)
 			if _, err := g.FSM.Find(7, 0); indexed && err != nil {
 				t.Fatal(err)
@@ -178,10 +178,10 @@ func TestDiskReadsNothingForAWhile(t *testing.T) {
 				for id := range want {
 					c.serves("a", id, want[id])
 				}
-				c.whole("a")
+				c.awaitComplete("a")
 				c.eventually("nothing is missed", func() bool { return c.nodes["a"].Unreadable() == nil })
 				c.compact("a")
-				c.forgetful("a")
+				c.restartFresh("a")
 			}
 		})
 	}
@@ -206,7 +206,7 @@ func TestReplicasOutlastADiskThatReadsNothing(t *testing.T) {
 	}
 	b.fs.Heal()
 	c.serves(victim, 7, want)
-	c.whole(victim)
+	c.awaitComplete(victim)
 	if !g.Health.OK() {
 		t.Errorf("it began again: %v", g.Health.Err())
 	}
@@ -245,7 +245,7 @@ func TestUnreadableSnapshotsAreReplaced(t *testing.T) {
 		{"all for a while", []int{older, newer, layer}, -1, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c, want := lonely(t)
+			c, want := newSoleReplica(t)
 			b := c.nodes["a"]
 			names, err := b.disk.List(groupstate.SnapshotDir(b.data, 1))
 			if err != nil || len(names) != 3 {
@@ -277,7 +277,7 @@ func TestUnreadableSnapshotsAreReplaced(t *testing.T) {
 // What the journal does not have is unreadable and never absent, and the bookie says so, also after another start; the rest is
 // served, and writing goes on.
 func TestIndexThatCannotBeRebuilt(t *testing.T) {
-	c, want := lonely(t)
+	c, want := newSoleReplica(t)
 	c.stop("a")
 	c.removeLayers("a")
 	damage(t, c.nodes["a"].disk, "ledger 7, entry 5: ")
@@ -302,10 +302,10 @@ func TestIndexThatCannotBeRebuilt(t *testing.T) {
 	}
 }
 
-// unplaced is a lonely bookie that has lost an entry, and its place in the index, and knows it.
-func unplaced(t *testing.T) (*cluster, map[ledger.ID][]string) {
+// newSoleReplicaWithLoss returns a sole replica that has lost an entry and its place in the index, and has noticed it.
+func newSoleReplicaWithLoss(t *testing.T) (*cluster, map[ledger.ID][]string) {
 	t.Helper()
-	c, want := lonely(t)
+	c, want := newSoleReplica(t)
 	c.stop("a")
 	c.removeLayers("a")
 	damage(t, c.nodes["a"].disk, "ledger 7, entry 5: ")
@@ -316,7 +316,7 @@ func unplaced(t *testing.T) (*cluster, map[ledger.ID][]string) {
 
 // An entry is lost, and its place in the index. The bookie says so until its ledger is deleted; it went on for ever.
 func TestLostPlacesGoWithTheirLedgers(t *testing.T) {
-	c, _ := unplaced(t)
+	c, _ := newSoleReplicaWithLoss(t)
 	for id := ledger.ID(7); id <= 9; id++ {
 		c.delete(id)
 	}
@@ -326,7 +326,7 @@ func TestLostPlacesGoWithTheirLedgers(t *testing.T) {
 // The only replica of a group has lost an entry, and its place in the index. That is why its bookie is to go: another one takes all else
 // over.
 func TestGroupWithAnUnindexedEntryMoves(t *testing.T) {
-	c, want := unplaced(t)
+	c, want := newSoleReplicaWithLoss(t)
 	c.join("b")
 	c.replaced(1, "a", "b")
 	c.eventually("b has it alone", func() bool {

@@ -32,9 +32,9 @@ func compacted(t *testing.T, stop bool) (c *cluster, victim string, want []strin
 	return c, victim, want
 }
 
-// rot spoils the files of a replica's snapshots that end so, at an offset or in the middle (-1), or near the end (-2). It
+// damageSnapshots damages a replica's snapshot files of a suffix, at an offset or in the middle (-1), or near the end (-2). It
 // returns their number.
-func (c *cluster) rot(id, suffix string, at int64) (n int) {
+func (c *cluster) damageSnapshots(id, suffix string, at int64) (n int) {
 	c.t.Helper()
 	b := c.nodes[id]
 	dir := groupstate.SnapshotDir(b.data, 1)
@@ -71,12 +71,12 @@ func (c *cluster) rot(id, suffix string, at int64) (n int) {
 // does one whose index cannot be made anew from its journal.
 func TestDamagedSnapshotsAreReplaced(t *testing.T) {
 	c, victim, want := compacted(t, true)
-	if n := c.rot(victim, groupstate.FileSuffix, -1); n != groupstate.SnapshotKept {
+	if n := c.damageSnapshots(victim, groupstate.FileSuffix, -1); n != groupstate.SnapshotKept {
 		t.Fatalf("%d files", n)
 	}
 	c.start(victim, nil)
 	c.serves(victim, 7, append(want, c.write(7, 20, 5)...))
-	c.whole(victim)
+	c.awaitComplete(victim)
 }
 
 // Damage in a block of a layer shows when somebody looks for an entry there, or when it is scrubbed. The index is made anew
@@ -91,13 +91,13 @@ func TestDamagedBlockOfALayerIsMended(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, victim, want := compacted(t, false)
-			if n := c.rot(victim, groupstate.LayerSuffix, 2); n != 1 {
+			if n := c.damageSnapshots(victim, groupstate.LayerSuffix, 2); n != 1 {
 				t.Fatalf("%d layers", n)
 			}
 			g := c.nodes[victim].groups.Get(1)
 			meet(c, victim)
 			c.serves(victim, 7, append(want, c.write(7, 20, 5)...))
-			c.whole(victim)
+			c.awaitComplete(victim)
 			if !g.Health.OK() {
 				t.Errorf("it began again: %v", g.Health.Err())
 			}
@@ -122,7 +122,7 @@ func TestReplicaOfALaterTermIsLed(t *testing.T) {
 	})
 	c.start(victim, nil)
 	c.serves(victim, 7, want)
-	c.whole(victim)
+	c.awaitComplete(victim)
 	c.eventually("a leader leads the replica", func() bool { return c.nodes[victim].groups.Get(1).Leader() != "" })
 }
 
@@ -236,7 +236,7 @@ func TestTwoOfFiveForget(t *testing.T) {
 	}
 	for _, id := range []string{"a", "b"} {
 		c.serves(id, 7, want)
-		c.whole(id)
+		c.awaitComplete(id)
 	}
 }
 

@@ -192,7 +192,7 @@ func TestMoveIsSettledUnderLoad(t *testing.T) {
 	c := newCluster(t, 3, patientElections)
 	c.fill(1, 7, 1)
 	for id := range c.nodes {
-		c.whole(id)
+		c.awaitComplete(id)
 	}
 	lead := c.nodes[c.leader(1)]
 	id, _ := c.follower()

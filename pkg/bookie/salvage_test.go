@@ -124,7 +124,7 @@ func TestLossIsAccepted(t *testing.T) {
 					c.want(res, bookiepb.Code_NO_ENTRY, int64(len(want[id])-1))
 					want[id] = append(want[id], c.write(id, ledger.EntryID(len(want[id])), 2)...)
 				}
-				c.whole("a")
+				c.awaitComplete("a")
 				got, _ := c.read("a", &bookiepb.ReadRequest{Group: 2, Ledger: 20, Confirmed: 4})
 				if fmt.Sprint(got) != "[other 0 other 1 other 2 other 3 other 4]" {
 					t.Errorf("the other group: %q", got)
@@ -220,7 +220,7 @@ func TestNoLossIsAccepted(t *testing.T) {
 		c.startReady("a")
 		c.serves("a", 7, want)
 		want = append(want, c.write(7, ledger.EntryID(len(want)), 2)...)
-		c.whole("a")
+		c.awaitComplete("a")
 		c.stop("a")
 	}
 }
@@ -310,7 +310,7 @@ func TestAcceptingALossIsCutShort(t *testing.T) {
 		b.disk, b.fs = disk, vfs.NewInject(disk)
 		c.startReady("a")
 		c.write(7, 14, 2)
-		c.whole("a")
+		c.awaitComplete("a")
 		c.stop("a")
 	}
 }

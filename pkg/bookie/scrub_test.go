@@ -104,7 +104,7 @@ func TestScrubFindsWhatDamageHides(t *testing.T) {
 				return st.Closed
 			})
 			c.compact(victim)
-			b := c.forgetful(victim)
+			b := c.restartFresh(victim)
 			g := b.groups.Get(1)
 			run, place := c.locate(victim, 7, 3)
 			harm(b, place)
@@ -114,7 +114,7 @@ func TestScrubFindsWhatDamageHides(t *testing.T) {
 				now, ok := g.Store.Group.HeldAt(run.Index)
 				return ok && now.Segment != place.Segment
 			})
-			c.whole(victim)
+			c.awaitComplete(victim)
 			c.serves(victim, 7, want)
 			c.stop(victim)
 			if r := c.verify(victim); !r.Clean || len(r.Damage) == 0 {
@@ -126,8 +126,8 @@ func TestScrubFindsWhatDamageHides(t *testing.T) {
 
 // Who sums a ledger finds all of its records that are damaged, not the first: to look for what is lacking costs reading the index.
 func TestSumFindsAllDamage(t *testing.T) {
-	c, want := lonely(t)
-	b := c.forgetful("a")
+	c, want := newSoleReplica(t)
+	b := c.restartFresh("a")
 	g := b.groups.Get(1)
 	c.serves("a", 7, want[7])
 	first := journal.SegmentName(b.journal.Segments()[0])
@@ -222,7 +222,7 @@ func TestScrubHangsAlone(t *testing.T) {
 
 // A replica moves away while its ledgers are summed. What was forgotten of it is not taken for damaged.
 func TestScrubOfAReplicaThatMovesAway(t *testing.T) {
-	c, victim := departing(t)
+	c, victim := newClusterWithLeaver(t)
 	gs := c.nodes[victim].groups
 	g := gs.Get(1)
 	if !gs.Leave(1) {

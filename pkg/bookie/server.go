@@ -65,11 +65,8 @@ func (b *Bookie) serve() {
 }
 
 func (b *Bookie) transport(id ledger.GroupID) *raftnode.Transport {
-	if id == ledger.MetadataGroup {
-		if m := b.meta(); m != nil {
-			return m.Transport
-		}
-		return nil
+	if m := b.meta(); m != nil && id == ledger.MetadataGroup {
+		return m.Transport
 	}
 	if g := b.groups.Get(id); g != nil {
 		return g.Transport

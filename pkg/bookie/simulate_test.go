@@ -146,9 +146,9 @@ func prepareSim(t *testing.T, rng *rand.Rand, n, members int) *sim {
 	for i := range n {
 		id := string(rune('a' + i))
 		s.ids = append(s.ids, id)
-		s.nodes[id] = newTestBookie(id, testkit.SimAddr(id).String())
+		s.nodes[id] = newTestBookie(id, testkit.Address(id))
 		if i < members {
-			s.members = append(s.members, Member{ID: id, Address: testkit.SimAddr(id).String()})
+			s.members = append(s.members, Member{ID: id, Address: testkit.Address(id)})
 		}
 	}
 	for _, id := range s.ids {

@@ -29,7 +29,7 @@ func TestSpaceOfAReplicaThatLeft(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				fs := vfs.NewMem()
 				j := testkit.OpenSmallJournal(t, fs)
-				testkit.Keep(t, j.Group(1), testkit.Interleaved(4, 100, 1000))
+				testkit.Keep(t, j.Group(1), testkit.Interleaved(2, 4, 100, 1000))
 				forget := func() {
 					if err := j.Group(1).Reset(0); err != nil {
 						t.Fatal(err)
@@ -278,7 +278,7 @@ func TestAllDisksFullAndKilled(t *testing.T) {
 	}
 	c.stopAll()
 	c.edit(others[0], func(g *journal.Group) {
-		c.strays(g, 3, func(i ledger.EntryID) []byte { return testkit.Append(7, 1, 2+i, fmt.Sprint(2+i)) })
+		c.appendUncommitted(g, 3, func(i ledger.EntryID) []byte { return testkit.Append(7, 1, 2+i, fmt.Sprint(2+i)) })
 	})
 	for _, b := range c.nodes {
 		b.setFree(2 << 20)

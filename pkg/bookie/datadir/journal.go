@@ -37,9 +37,12 @@ func OpenJournal(o *settings.Options) (*journal.Journal, error) {
 		return nil, fmt.Errorf("%w: it is gone; mount or name the directory that holds it. "+
 			"A bookie that lost its journal comes back under a new id", fault.ErrDamaged)
 	}
-	jo := o.JournalOptions()
-	jo.ID = uint64(want)
-	j, err := journal.Open(jo)
+	j, err := journal.Open(journal.Options{
+		ID: uint64(want), Dir: o.Journal.Dir, FS: o.FS, SegmentSize: o.Journal.SegmentSize, SyncData: !o.Journal.NoSync, Buffered: o.Journal.Buffered,
+		WriteDeadline: o.Journal.WriteTimeout, MaxGroupWait: o.Journal.MaxGroupWait, LoseEnd: o.Journal.LoseEnd,
+		ReadPatience: o.Journal.WriteTimeout, // a slow disk is slow for reads too
+		Logger:       o.Logger, MeterProvider: o.MeterProvider, TailSize: o.Journal.TailSize,
+	})
 	if err != nil || want != 0 {
 		return j, err
 	}

@@ -79,20 +79,17 @@ func (s *State) Sums() (all []LedgerSum, digest uint64) {
 	return all, digest
 }
 
-// Differing returns the ledgers that differ between two sorted lists.
+// Differing returns the ledgers that differ between two lists, sorted.
 func Differing(a, b []LedgerSum) (out []ledger.ID) {
-	for len(a) > 0 || len(b) > 0 {
-		switch {
-		case len(b) == 0 || len(a) > 0 && a[0].ID < b[0].ID:
-			out, a = append(out, a[0].ID), a[1:]
-		case len(a) == 0 || b[0].ID < a[0].ID:
-			out, b = append(out, b[0].ID), b[1:]
-		default:
-			if a[0].Sum != b[0].Sum {
-				out = append(out, a[0].ID)
-			}
-			a, b = a[1:], b[1:]
+	lists := map[LedgerSum]int{}
+	for _, s := range slices.Concat(a, b) {
+		lists[s]++
+	}
+	for s, n := range lists {
+		if n == 1 {
+			out = append(out, s.ID)
 		}
 	}
-	return out
+	slices.Sort(out)
+	return slices.Compact(out)
 }

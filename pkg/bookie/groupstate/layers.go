@@ -266,10 +266,6 @@ func (s *SnapshotStore) salvageLayer(h layerHead) (l *runindex.Layer, intact boo
 		return nil, false, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	size, err := f.Size()
-	if err != nil {
-		return nil, false, err
-	}
-	l, err = runindex.SalvageFile(f, size)
+	l, err = runindex.SalvageFile(f)
 	return l, false, err
 }

@@ -112,7 +112,10 @@ func (s *SnapshotStore) load(clean bool) error {
 			continue
 		}
 		s.number = max(s.number, number)
-		err := s.check(&meta)
+		f, err := s.fs.Open(filepath.Join(s.dir, name))
+		if err == nil {
+			err = errors.Join(s.checkFile(f, &meta), f.Close())
+		}
 		if errors.Is(err, fault.ErrDamaged) || errors.Is(err, vfs.ErrUnreadable) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			s.log.Error("snapshot is damaged", "file", filepath.Join(s.dir, name), "error", err)
 			meta.err = err
@@ -154,15 +157,7 @@ func parseSnapshotName(name string) (m SnapshotFile, number uint64, ok bool) {
 	return m, number, err == nil && name == snapshotName(m.Index, m.Term, number)
 }
 
-func (s *SnapshotStore) check(m *SnapshotFile) error {
-	f, err := s.fs.Open(filepath.Join(s.dir, m.ID))
-	if err != nil {
-		return err
-	}
-	return errors.Join(s.checkFile(f, m), f.Close())
-}
-
-// checkFile is check for an open file. Of a layer in a file it reads only the directory. It sets m.Size to the size with inline layers.
+// checkFile verifies a snapshot and completes m; m.Size is the size with inline layers. Of a layer in a file it reads only the directory.
 func (s *SnapshotStore) checkFile(f vfs.File, m *SnapshotFile) error {
 	h, err := readFile(f, &m.SnapshotMeta, verifyState)
 	if err != nil {

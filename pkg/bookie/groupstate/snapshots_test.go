@@ -177,7 +177,7 @@ func restoreNewest(t *testing.T, s *SnapshotStore) (*FSM, raft.SnapshotMeta) {
 // to 8 times that index first, and the index stayed in memory.
 func TestSnapshotIsDueAfterAnInstalledOne(t *testing.T) {
 	f := NewFSM(fault.NewHealth(nil))
-	f.ApplyBatch(testkit.Interleaved(4, 1000, 10))
+	f.ApplyBatch(testkit.Interleaved(2, 4, 1000, 10))
 	cost := map[bool]int64{}
 	for _, own := range []bool{true, false} {
 		s := openSnapshots(t, vfs.NewMem())

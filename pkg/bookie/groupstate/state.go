@@ -261,10 +261,7 @@ func writeState(to io.Writer, h *stateHead, machine, inline []byte) error {
 func (s *State) encode(to io.Writer) error {
 	var inline bytes.Buffer
 	w := runindex.NewLayerWriter(&inline)
-	if err := s.Each(0, w.Add); err != nil {
-		return err
-	}
-	if err := w.Finish(); err != nil {
+	if err := errors.Join(s.Each(0, w.Add), w.Finish()); err != nil {
 		return err
 	}
 	machine, b := s.Machine.AppendSnapshot(nil), inline.Bytes()

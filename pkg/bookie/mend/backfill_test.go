@@ -28,8 +28,8 @@ func TestMissingRunsAreBounded(t *testing.T) {
 				t.Fatalf("%d runs, most is %d", len(l.runs), l.most)
 			}
 		}
-		runindex.SortByRecord(all)
-		runindex.SortByRecord(l.runs)
+		slices.SortFunc(all, runindex.CompareByRecord)
+		slices.SortFunc(l.runs, runindex.CompareByRecord)
 		if n := len(l.runs); !slices.Equal(l.runs, all[:n]) || l.below == 0 && n < len(all) || l.below != 0 && (n < l.most || all[n].Run.Index != l.below) {
 			t.Fatalf("%d runs of %d, below %d", n, len(all), l.below)
 		}

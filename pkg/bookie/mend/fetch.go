@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"geminga/pkg/bookie/peers"
@@ -25,8 +26,7 @@ const (
 
 type fetcher struct {
 	Deps
-	mu          sync.Mutex
-	peerApplied uint64 // highest applied index of a peer that answered "missing"
+	peerApplied uint64 // highest applied index of a peer that answered "missing"; owned by Backfiller.Run
 }
 
 // fetch requests records from a peer and verifies them. If the peer lacks some, it returns the peer's applied index.
@@ -69,18 +69,14 @@ func (f *fetcher) fetch(ctx context.Context, peer string, want []runindex.Record
 func (f *fetcher) fetchAll(ctx context.Context, peer string, missing []runindex.Record) ([]runindex.Record, error) {
 	var (
 		wg     sync.WaitGroup
-		mu     sync.Mutex // of stored and errs
+		mu     sync.Mutex // of stored, errs and f.peerApplied
 		stored = runindex.IndexSet{}
 		errs   []error
+		failed atomic.Bool
 		next   time.Time
 	)
 	room := make(chan struct{}, fetchParallel)
-	failed := func() bool {
-		mu.Lock()
-		defer mu.Unlock()
-		return len(errs) > 0
-	}
-	for rest := missing; len(rest) > 0 && !failed() && lifetime.Pause(ctx, time.Until(next)) == nil; {
+	for rest := missing; len(rest) > 0 && !failed.Load() && lifetime.Pause(ctx, time.Until(next)) == nil; {
 		select {
 		case room <- struct{}{}:
 		case <-ctx.Done():
@@ -90,14 +86,16 @@ func (f *fetcher) fetchAll(ctx context.Context, peer string, missing []runindex.
 		rest = rest[len(some):]
 		next = time.Now().Add(lifetime.AtRate(size, f.Opts.BackfillBytesPerSecond))
 		wg.Go(func() {
-			kept, err := f.fetchAndStore(ctx, peer, some)
+			kept, applied, err := f.fetchAndStore(ctx, peer, some)
 			mu.Lock()
 			defer mu.Unlock()
+			f.peerApplied = max(f.peerApplied, applied)
 			for i := range kept {
 				stored.Add(kept[i].Index)
 			}
 			if err != nil {
 				errs = append(errs, err)
+				failed.Store(true)
 			}
 			<-room
 		})
@@ -117,19 +115,16 @@ func (f *fetcher) nextRequest(missing []runindex.Record) ([]runindex.Record, int
 	return missing[:n], size
 }
 
-// fetchAndStore makes one request and stores the answer. It returns the records stored.
-func (f *fetcher) fetchAndStore(ctx context.Context, peer string, want []runindex.Record) ([]journal.Kept, error) {
+// fetchAndStore makes one request and stores the answer. It returns the records stored, and applied as fetch does.
+func (f *fetcher) fetchAndStore(ctx context.Context, peer string, want []runindex.Record) (_ []journal.Kept, applied uint64, _ error) {
 	if f.Reserve.Released() {
-		return nil, fmt.Errorf("%w: the remaining space is reserved for the next start", journal.ErrNoSpace)
+		return nil, 0, fmt.Errorf("%w: the remaining space is reserved for the next start", journal.ErrNoSpace)
 	}
 	list, applied, err := f.fetch(ctx, peer, want)
 	if kerr := f.Store.Group.Keep(list); kerr != nil {
-		return nil, errors.Join(err, kerr)
+		return nil, 0, errors.Join(err, kerr)
 	}
 	bytes := 0
-	f.mu.Lock()
-	f.peerApplied = max(f.peerApplied, applied)
-	f.mu.Unlock()
 	for i := range list {
 		f.clearDamaged(list[i].Index)
 		bytes += len(list[i].Data)
@@ -137,18 +132,15 @@ func (f *fetcher) fetchAndStore(ctx context.Context, peer string, want []runinde
 	f.missing.Add(-int64(len(list)))
 	f.Metrics.FetchedRecords.Add(len(list))
 	f.Metrics.FetchedBytes.Add(bytes)
-	return list, err
+	return list, applied, err
 }
 
 // awaitPeerIndex waits to apply what the peers had applied when they lacked a record: its ledgers may have been deleted.
 func (f *fetcher) awaitPeerIndex(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, fillRetry)
 	defer cancel()
-	f.mu.Lock()
-	index := f.peerApplied
-	f.mu.Unlock()
-	if lifetime.While(ctx, fillPoll, func() bool { return f.FSM.Applied() < index }) != nil {
-		return fmt.Errorf("the ledgers may have been deleted: peers had applied index %d, this replica only %d", index, f.FSM.Applied())
+	if lifetime.While(ctx, fillPoll, func() bool { return f.FSM.Applied() < f.peerApplied }) != nil {
+		return fmt.Errorf("the ledgers may have been deleted: peers had applied index %d, this replica only %d", f.peerApplied, f.FSM.Applied())
 	}
 	return nil
 }

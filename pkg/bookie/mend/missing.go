@@ -60,7 +60,7 @@ func (l *missingRuns) add(n runindex.LedgerRun) {
 	if len(l.runs) < 2*l.most {
 		return
 	}
-	runindex.SortByRecord(l.runs)
+	slices.SortFunc(l.runs, runindex.CompareByRecord)
 	end := l.most
 	for ; end < len(l.runs) && l.runs[end].Run.Index == l.runs[end-1].Run.Index; end++ { // a record is fetched as a whole
 	}

@@ -125,7 +125,12 @@ func (v *Verifier) handleChecksum(state *groupstate.State, id ledger.ID, s *chec
 	}
 	v.Log.Error("a ledger's checksum differs from the committed one", "group", v.ID, "ledger", id,
 		"checksum", fmt.Sprintf("%016x", s.sum), "agreed", fmt.Sprintf("%016x", st.Checksum), "error", s.err)
-	return v.refetch(state, id)
+	v.Metrics.WrongChecksums.Add(1)
+	if !v.Quarantine.mismatch(id, max(len(v.peerIDs()), 1)) {
+		v.Log.Error("no peer's copy of a ledger matches its checksum; it stays quarantined", "group", v.ID, "ledger", id)
+		return true
+	}
+	return v.repairLedger(state, id) // from the next peer
 }
 
 // markUnverified marks the ledgers of missing records for verification, and returns the missing bytes.
@@ -180,16 +185,6 @@ func (v *Verifier) verifyFetched(ctx context.Context, generation int, missing []
 		v.Log.Info("verified all ledgers of a rebuilt replica", "group", v.ID, "ledgers", len(here))
 	}
 	return true
-}
-
-// refetch has a ledger with a wrong checksum fetched from the next peer. It returns true if all have been tried.
-func (v *Verifier) refetch(state *groupstate.State, id ledger.ID) bool {
-	v.Metrics.WrongChecksums.Add(1)
-	if !v.Quarantine.mismatch(id, max(len(v.peerIDs()), 1)) {
-		v.Log.Error("no peer's copy of a ledger matches its checksum; it stays quarantined", "group", v.ID, "ledger", id)
-		return true
-	}
-	return v.repairLedger(state, id)
 }
 
 // repairLedger schedules all records of a ledger to be fetched. It returns true if the index cannot be read.
@@ -257,7 +252,7 @@ func (s *checksummer) run(ctx context.Context, state *groupstate.State) {
 		}
 		out.err = cmp.Or(out.err, err)
 	}
-	runindex.SortByRecord(all)
+	slices.SortFunc(all, runindex.CompareByRecord)
 	s.addAll(ctx, all)
 }
 

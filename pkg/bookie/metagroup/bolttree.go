@@ -113,43 +113,37 @@ func badPage(id uint64, what string) error {
 	return fmt.Errorf("%w: page %d of the metadata log: %s", fault.ErrDamaged, id, what)
 }
 
-// walk checks a subtree of a bucket, or of the root if bucket is nil.
+// walk reads and checks a subtree of a bucket, or of the root if bucket is nil.
 func (t *boltTree) walk(id uint64, bucket []byte, keys keyRange) error {
-	b, err := t.read(id)
-	if err != nil {
-		return err
-	}
-	return t.visit(id, b, bucket, keys)
-}
-
-func (t *boltTree) read(id uint64) ([]byte, error) {
 	head := make([]byte, boltHeaderLen)
 	if id >= t.limit || id > math.MaxInt64/uint64(t.page) {
-		return nil, badPage(id, "it is beyond the end")
+		return badPage(id, "it is beyond the end")
 	}
 	at := int64(id) * t.page
 	if at > t.size-t.page {
-		return nil, badPage(id, "the file ends before it")
+		return badPage(id, "the file ends before it")
 	}
 	if _, err := t.file.ReadAt(head, at); err != nil {
-		return nil, err
+		return err
 	}
 	more := uint64(binary.NativeEndian.Uint32(head[12:]))
 	switch {
 	case binary.NativeEndian.Uint64(head) != id:
-		return nil, badPage(id, "wrong page id")
+		return badPage(id, "wrong page id")
 	case more >= t.limit-id || int64(more) >= (t.size-at)/t.page:
-		return nil, badPage(id, "it goes on beyond the end")
+		return badPage(id, "it goes on beyond the end")
 	}
 	for i := id; i <= id+more; i++ {
 		if t.seen[i] {
-			return nil, badPage(id, "it is referenced twice")
+			return badPage(id, "it is referenced twice")
 		}
 		t.seen[i] = true
 	}
 	b := make([]byte, int64(more+1)*t.page)
-	_, err := t.file.ReadAt(b, at)
-	return b, err
+	if _, err := t.file.ReadAt(b, at); err != nil {
+		return err
+	}
+	return t.visit(id, b, bucket, keys)
 }
 
 func (t *boltTree) visit(id uint64, b, bucket []byte, keys keyRange) error {

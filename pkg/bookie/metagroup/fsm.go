@@ -131,22 +131,20 @@ type watcher struct {
 
 func (w *watcher) offer(events []metadata.Item, revision uint64, buffer int) bool {
 	w.mu.Lock()
+	defer w.mu.Unlock()
 	for _, ev := range events {
 		if strings.HasPrefix(ev.Key, w.prefix) {
 			w.events = append(w.events, ev)
 			w.revision = revision
 		}
 	}
-	full := len(w.events) > buffer
-	if full {
-		w.events, w.ended = nil, true
-	}
-	wake := full || len(w.events) > 0
-	w.mu.Unlock()
-	if wake {
+	if len(w.events) > 0 {
 		lifetime.Signal(w.Wake)
 	}
-	return !full
+	if len(w.events) > buffer {
+		w.events, w.ended = nil, true
+	}
+	return !w.ended
 }
 
 func (w *watcher) end() {

@@ -28,7 +28,7 @@ var (
 	// ErrNotStuck means that the log has lost nothing after the newest snapshot.
 	ErrNotStuck    = errors.New("its log is not what keeps the group from starting, if anything does")
 	ErrHasPeers    = errors.New("the group has other replicas")
-	ErrNothingLeft = errors.New("nothing is left to begin with")
+	errNothingLeft = errors.New("nothing is left to begin with")
 )
 
 // Salvage is the state of a group's only replica after replaying its log without the lost records.
@@ -80,7 +80,7 @@ func (d *Dir) Salvage(ctx context.Context, id ledger.GroupID) (*Salvage, error) 
 		return nil, err
 	}
 	if max(a.Index, g.Last) == 0 || g.First > a.Index+1 && len(snaps.Damaged()) > 0 {
-		return nil, fmt.Errorf("%w: group %d: its snapshots are damaged or gone, and its log does not say what was in them", ErrNothingLeft, id)
+		return nil, fmt.Errorf("%w: group %d: its snapshots are damaged or gone, and its log does not say what was in them", errNothingLeft, id)
 	}
 	s.fsm, s.end = a.fsm, newest
 	if s.term, err = d.term(g.ID); err != nil {

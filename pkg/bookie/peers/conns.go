@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"sync"
 	"time"
 
@@ -30,8 +31,13 @@ type Conns struct {
 	byAddr map[string]*grpc.ClientConn
 }
 
-// NewConns returns an empty pool.
+// NewConns returns an empty pool. A nil dial uses TCP.
 func NewConns(dial settings.Dial) *Conns {
+	if dial == nil {
+		dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", addr)
+		}
+	}
 	return &Conns{Dial: dial, byAddr: map[string]*grpc.ClientConn{}}
 }
 

@@ -86,8 +86,8 @@ func (ls *Links) Get(to Lane) *link {
 	return l
 }
 
-// LinkIdleTimeout is how long an unused link keeps redialling. After that, crashDetector no longer watches the peer.
-const LinkIdleTimeout = time.Hour
+// linkIdleTimeout is how long an unused link keeps redialling. After that, crashDetector no longer watches the peer.
+const linkIdleTimeout = time.Hour
 
 func (ls *Links) drop(l *link, up bool) bool {
 	ls.mu.Lock()
@@ -95,7 +95,7 @@ func (ls *Links) drop(l *link, up bool) bool {
 	if up {
 		l.lastUsed = time.Now()
 	}
-	if time.Since(l.lastUsed) < LinkIdleTimeout {
+	if time.Since(l.lastUsed) < linkIdleTimeout {
 		return false
 	}
 	maps.DeleteFunc(ls.byLane, func(_ Lane, other *link) bool { return other == l })
@@ -339,12 +339,11 @@ func (l *link) answer(id uint64, resp *bookiepb.RaftResponse) {
 // dropPending fails the calls in flight. Unsent ones wait for the next connection.
 func (l *link) dropPending() {
 	l.mu.Lock()
-	all := l.pending
-	l.pending = map[uint64]*linkCall{}
-	l.mu.Unlock()
-	for _, c := range all {
+	defer l.mu.Unlock()
+	for _, c := range l.pending {
 		c.answer <- nil
 	}
+	clear(l.pending)
 }
 
 // CheckPeer checks a peer's identity against its registration, since raft accepts any caller. A wiped bookie has a new
@@ -401,18 +400,17 @@ func (ls *Lanes) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo,
 	if first[0] != bookiepb.LaneMagic[0] {
 		return ls.TransportCredentials.ServerHandshake(all)
 	}
-	if !ls.serving.Go(func() { ls.run(all) }) {
+	started := ls.serving.Go(func() {
+		defer conn.Close()
+		defer context.AfterFunc(ls.ctx, func() { _ = conn.Close() })()
+		if err := ls.serve(ls.ctx, all); !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
+			ls.log.Debug("a Raft connection ended", "peer", conn.RemoteAddr(), "error", err)
+		}
+	})
+	if !started {
 		_ = conn.Close()
 	}
 	return nil, nil, credentials.ErrConnDispatched
-}
-
-func (ls *Lanes) run(conn net.Conn) {
-	defer conn.Close()
-	defer context.AfterFunc(ls.ctx, func() { _ = conn.Close() })()
-	if err := ls.serve(ls.ctx, conn); !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
-		ls.log.Debug("a Raft connection ended", "peer", conn.RemoteAddr(), "error", err)
-	}
 }
 
 // Stop closes all lanes and waits for their handlers. It is idempotent.

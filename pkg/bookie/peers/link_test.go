@@ -85,7 +85,7 @@ func TestLinkToNobodyIsDropped(t *testing.T) {
 		if call() == nil {
 			t.Error("nobody has answered")
 		}
-		time.Sleep(2 * LinkIdleTimeout)
+		time.Sleep(2 * linkIdleTimeout)
 		before := dials.Load()
 		time.Sleep(24 * time.Hour)
 		if now := dials.Load(); now != before || len(ls.byLane) != 0 {

@@ -85,14 +85,14 @@ type DiskReports struct {
 }
 
 type diskReport struct {
-	Full bool
+	full bool
 	at   time.Time
 }
 
 func (r *DiskReports) heard(peer string, full bool, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if was := r.peers[peer].Full; full && !was {
+	if was := r.peers[peer].full; full && !was {
 		r.full.Add(1)
 	} else if was && !full {
 		r.full.Add(-1)
@@ -106,12 +106,11 @@ func (r *DiskReports) heard(peer string, full bool, now time.Time) {
 // Full counts the peers whose last report was "full". It takes no lock.
 func (r *DiskReports) Full() int64 { return r.full.Load() }
 
-// Of returns a peer's last report, if it is newer than since.
-func (r *DiskReports) Of(peer string, since time.Time) (report diskReport, ok bool) {
+// Of reports whether a peer's last report says "full". ok is false if that is not newer than since.
+func (r *DiskReports) Of(peer string, since time.Time) (full, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	report = r.peers[peer]
-	return report, report.at.After(since)
+	return r.peers[peer].full, r.peers[peer].at.After(since)
 }
 
 const (

@@ -98,7 +98,7 @@ func TestDiskReports(t *testing.T) {
 		}
 	}
 	r.heard("b", true, now)
-	if said, ok := r.Of("b", now.Add(-time.Second)); !ok || !said.Full {
+	if said, ok := r.Of("b", now.Add(-time.Second)); !ok || !said {
 		t.Errorf("%+v, fresh %t", said, ok)
 	}
 	if said, ok := r.Of("b", now); ok {

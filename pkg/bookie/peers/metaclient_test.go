@@ -10,7 +10,6 @@ import (
 
 	"geminga/pkg/bookie/datadir"
 	"geminga/pkg/bookie/fault"
-	"geminga/pkg/bookie/settings"
 	"geminga/pkg/bookie/testkit"
 	"geminga/pkg/metadata"
 	"geminga/pkg/vfs"
@@ -55,7 +54,7 @@ func TestMetaClientAsksAgain(t *testing.T) {
 			go func() { served <- server.Serve(l) }()
 			defer func() { server.Stop(); <-served }()
 
-			conns := NewConns(settings.DialTCP)
+			conns := NewConns(nil)
 			defer conns.Close()
 			client := &MetaClient{
 				members: []string{"a"}, conns: conns,

@@ -126,7 +126,7 @@ func (c *Census) NewPlanner(hosts []Host, groups []metadata.GroupInfo, factor in
 	if c.tooSmall == nil {
 		c.tooSmall = map[ledger.GroupID][]string{}
 	}
-	b := NewPlanner(hosts, groups, factor)
+	b := newPlanner(hosts, groups, factor)
 	b.idle, b.leaderless, b.tooSmall = map[ledger.GroupID]bool{}, map[ledger.GroupID]bool{}, c.tooSmall
 	for _, g := range groups {
 		b.leaderless[g.ID] = c.find(g.ID, (*bookiepb.GroupStatus).GetReady) == nil

@@ -85,5 +85,5 @@ func movesAfter(seen *Census, text string, groups []metadata.GroupInfo) string {
 	for i := range hosts {
 		hosts[i].Lacks = seen.Stuck(hosts[i].ID, time.Minute)
 	}
-	return showMoves(NewPlanner(hosts, groups, 3).Moves())
+	return showMoves(newPlanner(hosts, groups, 3).Moves())
 }

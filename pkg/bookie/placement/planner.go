@@ -37,8 +37,8 @@ type Planner struct {
 	tooSmall   map[ledger.GroupID][]string // see Census.NewPlanner
 }
 
-// NewPlanner plans for groups of factor replicas.
-func NewPlanner(hosts []Host, groups []metadata.GroupInfo, factor int) *Planner {
+// newPlanner plans for groups of factor replicas.
+func newPlanner(hosts []Host, groups []metadata.GroupInfo, factor int) *Planner {
 	b := &Planner{hosts: slices.Clone(hosts), groups: slices.Clone(groups), load: map[string]int{}, preferred: map[string]int{}, factor: factor}
 	slices.SortFunc(b.hosts, func(x, y Host) int { return cmp.Compare(x.ID, y.ID) })
 	slices.SortFunc(b.groups, func(x, y metadata.GroupInfo) int { return cmp.Compare(x.ID, y.ID) })

@@ -34,7 +34,7 @@ func TestReplaceMember(t *testing.T) {
 		{"who leaves takes nothing", "a! b c d- e", "0:abc", "abc", "0:ebc(a)"},
 	} {
 		g := parseGroups(c.group)[0]
-		m, ok := NewPlanner(parseHosts(c.hosts), nil, 3).ReplaceMember(&g, strings.Split(c.votes, ""))
+		m, ok := newPlanner(parseHosts(c.hosts), nil, 3).ReplaceMember(&g, strings.Split(c.votes, ""))
 		if got := showGroup(&m.Info); ok != (c.want != "") || ok && got != c.want {
 			t.Errorf("%s: %s %t, want %s", c.name, got, ok, c.want)
 		}
@@ -59,7 +59,7 @@ func TestGrowMembers(t *testing.T) {
 		{"it moves", "a- b c d", "0:b(a)", 3, ""},
 	} {
 		g := parseGroups(c.group)[0]
-		m, ok := NewPlanner(parseHosts(c.hosts), nil, c.factor).GrowMembers(&g)
+		m, ok := newPlanner(parseHosts(c.hosts), nil, c.factor).GrowMembers(&g)
 		if got := showGroup(&m.Info); ok != (c.want != "") || ok && got != c.want {
 			t.Errorf("%s: %s %t, want %q", c.name, got, ok, c.want)
 		}
@@ -157,7 +157,7 @@ func TestCreateGroups(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var got []string
-			for _, g := range NewPlanner(parseHosts(c.hosts), parseGroups(c.groups), c.rf).Create(strings.Fields(c.members), c.per) {
+			for _, g := range newPlanner(parseHosts(c.hosts), parseGroups(c.groups), c.rf).Create(strings.Fields(c.members), c.per) {
 				got = append(got, showGroup(&g))
 			}
 			if s := strings.Join(got, " "); s != c.want {
@@ -201,7 +201,7 @@ func TestReplace(t *testing.T) {
 		{"racks before load, load before the rest", "a/1! b/2 c/3 d/1 e/1", "1:abc 2:dbc", "1:ebc(a)"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			moves := NewPlanner(parseHosts(c.hosts), parseGroups(c.groups), 3).Moves()
+			moves := newPlanner(parseHosts(c.hosts), parseGroups(c.groups), 3).Moves()
 			for _, m := range moves {
 				if slices.Contains(m.Info.Replicas, m.Out) || !slices.Contains(m.Info.Replicas, m.In) || !slices.Contains(m.Info.Former, m.Out) {
 					t.Errorf("%s for %s gives %s", m.In, m.Out, showGroup(&m.Info))
@@ -251,7 +251,7 @@ func TestGrow(t *testing.T) {
 		{"most are silent", "a b! c! d! e!", "1:a 2:bcd 3:cde", 3, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if s := showMoves(NewPlanner(parseHosts(c.hosts), parseGroups(c.groups), c.factor).Moves()); s != c.want {
+			if s := showMoves(newPlanner(parseHosts(c.hosts), parseGroups(c.groups), c.factor).Moves()); s != c.want {
 				t.Errorf("got %q, want %q", s, c.want)
 			}
 		})
@@ -263,7 +263,7 @@ func TestGrow(t *testing.T) {
 func TestLostGroupsHoldUpNoOthers(t *testing.T) {
 	hosts, groups := parseHosts("a! b! c d e"), parseGroups("1:abc 2:bcd 3:cde 4:dea 5:eab")
 	for range 10 {
-		b := NewPlanner(hosts, groups, 3)
+		b := newPlanner(hosts, groups, 3)
 		b.idle = map[ledger.GroupID]bool{1: true, 5: true}
 		for _, m := range b.Moves() {
 			groups[m.Info.ID-1] = m.Info
@@ -283,11 +283,11 @@ func TestLostGroupsHoldUpNoOthers(t *testing.T) {
 // any more no replica is on a bookie that is dead or leaves, as long as there are enough others.
 func TestReplaceSettles(t *testing.T) {
 	hosts := parseHosts("a/1 b/2 c/3 d/1 e/2 f/3 g")
-	groups := NewPlanner(hosts, nil, 3).Create([]string{"a"}, 2)
+	groups := newPlanner(hosts, nil, 3).Create([]string{"a"}, 2)
 	for _, gone := range []int{0, 3, 6, 1} {
 		hosts[gone].Dead, hosts[gone].Leaving = gone%2 == 0, gone%2 == 1
 		for round := 0; ; round++ {
-			moves := NewPlanner(hosts, groups, 3).Moves()
+			moves := newPlanner(hosts, groups, 3).Moves()
 			if len(moves) == 0 {
 				break
 			}
@@ -302,7 +302,7 @@ func TestReplaceSettles(t *testing.T) {
 		for _, g := range groups {
 			seen := map[string]bool{}
 			for _, r := range g.Replicas {
-				h := NewPlanner(hosts, nil, 3).host(r)
+				h := newPlanner(hosts, nil, 3).host(r)
 				if seen[r] || h.Dead || h.Leaving {
 					t.Errorf("%s after %s has gone", showGroup(&g), hosts[gone].ID)
 				}

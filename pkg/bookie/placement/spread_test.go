@@ -26,10 +26,10 @@ func TestSpread(t *testing.T) {
 		{"leaders", "", "a b c", "1:abc 2:abc 3:abc 4:bca 5:cab", "1:bac"},
 	} {
 		census, groups := Census{elapsed: time.Second, Answers: answers}, parseGroups(c.groups)
-		census.Spread(NewPlanner(parseHosts(c.earlier), groups, 3), time.Hour)
+		census.Spread(newPlanner(parseHosts(c.earlier), groups, 3), time.Hour)
 		var moves []string
 		for round := range 20 {
-			if m, ok := census.Spread(NewPlanner(parseHosts(c.hosts), groups, 3), 5*time.Second); ok {
+			if m, ok := census.Spread(newPlanner(parseHosts(c.hosts), groups, 3), 5*time.Second); ok {
 				moves, groups[m.Info.ID-1] = append(moves, showGroup(&m.Info)), m.Info.Settled()
 				if round < 5 {
 					t.Errorf("%s: a move after %d s", c.name, round)

@@ -12,15 +12,15 @@ import (
 
 // Survey is a read-only view of the cluster for operators' commands.
 type Survey struct {
-	Bookies []metadata.BookieInfo
-	modes   map[string]metadata.Item // by key
-	Groups  []metadata.GroupInfo
-	Status  map[string]*bookiepb.StatusResponse // by bookie; nil for those that do not answer
+	Bookies  []metadata.BookieInfo
+	modes    map[string]metadata.Item // by key
+	groups   []metadata.GroupInfo
+	statuses map[string]*bookiepb.StatusResponse // by bookie; nil for those that do not answer
 }
 
 // NewSurvey takes the items below metadata.BookiesPrefix, BookieModesPrefix and GroupsPrefix, and the bookies' statuses.
 func NewSurvey(bookies, modes, groups []metadata.Item, answers []*bookiepb.StatusResponse) (*Survey, error) {
-	s := &Survey{modes: map[string]metadata.Item{}, Status: map[string]*bookiepb.StatusResponse{}}
+	s := &Survey{modes: map[string]metadata.Item{}, statuses: map[string]*bookiepb.StatusResponse{}}
 	for _, it := range bookies {
 		var info metadata.BookieInfo
 		if err := json.Unmarshal(it.Value, &info); err != nil {
@@ -33,14 +33,14 @@ func NewSurvey(bookies, modes, groups []metadata.Item, answers []*bookiepb.Statu
 		if err != nil {
 			return nil, err
 		}
-		s.Groups = append(s.Groups, g)
+		s.groups = append(s.groups, g)
 	}
 	for _, it := range modes {
 		s.modes[it.Key] = it
 	}
 	for _, status := range answers {
 		if status != nil {
-			s.Status[status.GetBookieId()] = status
+			s.statuses[status.GetBookieId()] = status
 		}
 	}
 	return s, nil
@@ -64,7 +64,7 @@ func ModeOf(items map[string]metadata.Item, id string) (mode metadata.BookieMode
 
 // Holding lists the groups that a bookie is a member of.
 func (s *Survey) Holding(id string) []metadata.GroupInfo {
-	return slices.DeleteFunc(slices.Clone(s.Groups), func(g metadata.GroupInfo) bool { return !slices.Contains(g.Members(), id) })
+	return slices.DeleteFunc(slices.Clone(s.groups), func(g metadata.GroupInfo) bool { return !slices.Contains(g.Members(), id) })
 }
 
 // Stuck lists a bookie's groups for which no live, writable bookie is available as a replacement.
@@ -75,20 +75,20 @@ func (s *Survey) Stuck(id string) ([]ledger.GroupID, error) {
 		if err != nil {
 			return nil, err
 		}
-		status := s.Status[info.ID]
+		status := s.statuses[info.ID]
 		hosts[i] = Host{
 			ID: info.ID, Rack: info.Rack, Silent: status == nil, Leaving: mode.Decommission || info.ID == id,
 			Full: mode.ReadOnly || status.GetReadOnly(),
 		}
 	}
-	return NewPlanner(hosts, s.Groups, 0).stuck(id), nil
+	return newPlanner(hosts, s.groups, 0).stuck(id), nil
 }
 
 // Progress returns the applied indexes of a group's slowest and fastest replicas.
 func (s *Survey) Progress(g *metadata.GroupInfo) (applied, of uint64) {
 	applied = ^uint64(0)
 	for _, id := range g.Members() {
-		at := GroupStatus(s.Status[id], g.ID).GetApplied()
+		at := GroupStatus(s.statuses[id], g.ID).GetApplied()
 		of = max(of, at)
 		if slices.Contains(g.Replicas, id) {
 			applied = min(applied, at)

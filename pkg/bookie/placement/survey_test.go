@@ -58,7 +58,7 @@ func TestSurveyStuck(t *testing.T) {
 	if held := s.Holding("a"); len(held) != 2 || !s.Known("a") || s.Known("e") {
 		t.Errorf("a holds %v", held)
 	}
-	if applied, of := s.Progress(&s.Groups[1]); applied != 30 || of != 100 {
+	if applied, of := s.Progress(&s.groups[1]); applied != 30 || of != 100 {
 		t.Errorf("progress %d of %d", applied, of)
 	}
 }

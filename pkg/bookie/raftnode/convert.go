@@ -129,11 +129,11 @@ func requestFromPB(m *bookiepb.RaftRequest) (any, error) {
 }
 
 // outcomeToPB encodes raft's answer or the error. Invalid UTF-8 in an error would fail to encode and break the lane.
-func outcomeToPB(resp any, err error, m *bookiepb.RaftResponse) {
+func outcomeToPB(resp any, err error) *bookiepb.RaftResponse {
 	if err != nil {
-		m.Error = strings.ToValidUTF8(err.Error(), "?")
-		return
+		return &bookiepb.RaftResponse{Error: strings.ToValidUTF8(err.Error(), "?")}
 	}
+	m := &bookiepb.RaftResponse{}
 	switch r := resp.(type) {
 	case *raft.AppendEntriesResponse:
 		m.Body = &bookiepb.RaftResponse_AppendEntries{AppendEntries: &bookiepb.AppendEntriesResult{
@@ -156,4 +156,5 @@ func outcomeToPB(resp any, err error, m *bookiepb.RaftResponse) {
 	default:
 		m.Error = fmt.Sprintf("unexpected answer %T", resp)
 	}
+	return m
 }

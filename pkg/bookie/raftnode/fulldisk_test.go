@@ -205,26 +205,26 @@ func TestFullDiskFilter(t *testing.T) {
 	const end = 10 // of the log
 	for _, tt := range []struct {
 		name  string
-		calls []thriftCall
+		calls []filteredCall
 	}{
-		{"room", []thriftCall{{short: false, committed: 20, data: [][]byte{big, big}, keeps: 2}}},
-		{"committed", []thriftCall{
+		{"room", []filteredCall{{short: false, committed: 20, data: [][]byte{big, big}, keeps: 2}}},
+		{"committed", []filteredCall{
 			{short: true, committed: 20, data: [][]byte{big, small}},
 			{after: time.Hour, short: true, committed: 20, data: [][]byte{big, small}},
 		}},
-		{"deletes", []thriftCall{{short: true, committed: 20, data: [][]byte{small, small, big, small}, keeps: 2}}},
-		{"here already", []thriftCall{{short: true, committed: 20, first: end - 1, data: [][]byte{big, big, small, big}, keeps: 3}}},
-		{"committed soon", []thriftCall{
+		{"deletes", []filteredCall{{short: true, committed: 20, data: [][]byte{small, small, big, small}, keeps: 2}}},
+		{"here already", []filteredCall{{short: true, committed: 20, first: end - 1, data: [][]byte{big, big, small, big}, keeps: 3}}},
+		{"committed soon", []filteredCall{
 			{short: true, committed: end, data: [][]byte{big}},
 			{after: refusalTime / 2, short: true, committed: end + 1, data: [][]byte{big}},
 			{after: refusalTime / 2, short: true, committed: end + 1, first: end + 2, data: [][]byte{big}},
 		}},
-		{"never committed without it", []thriftCall{
+		{"never committed without it", []filteredCall{
 			{short: true, committed: end, data: [][]byte{big}},
 			{after: refusalTime / 2, short: true, committed: end, data: [][]byte{big, big}},
 			{after: refusalTime / 2, short: true, committed: end, data: [][]byte{big, big}, keeps: 2},
 		}},
-		{"another leader's", []thriftCall{
+		{"another leader's", []filteredCall{
 			{short: true, committed: end, first: end + 2, data: [][]byte{big}},
 			{after: refusalTime, short: true, committed: end, data: [][]byte{big}},
 		}},
@@ -246,7 +246,7 @@ func TestFullDiskFilter(t *testing.T) {
 	}
 }
 
-type thriftCall struct {
+type filteredCall struct {
 	after     time.Duration
 	short     bool
 	committed uint64
@@ -255,7 +255,7 @@ type thriftCall struct {
 	keeps     int
 }
 
-func (c thriftCall) request(next uint64) *raft.AppendEntriesRequest {
+func (c filteredCall) request(next uint64) *raft.AppendEntriesRequest {
 	req := &raft.AppendEntriesRequest{LeaderCommitIndex: c.committed}
 	if c.first == 0 {
 		c.first = next

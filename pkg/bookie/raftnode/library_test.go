@@ -28,13 +28,13 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-// trio is a group of three replicas over a network in memory, in virtual time, of which only a ever stands for election.
-// The replicas are the library as it comes, with its own transport, stores and settings, or are put together as the groups
+// testGroup is a group of three replicas over a network in memory, in virtual time, of which only a ever stands for election.
+// The replicas are the plain library, with its own transport, stores and settings, or are put together as the groups
 // of a bookie are. Both have the same machine and the same disk, so a hazard shows with the first and not with the others.
-type trio struct {
+type testGroup struct {
 	t     *testing.T
 	net   *testkit.Net
-	start func(*trio, *replica)
+	start func(*testGroup, *replica)
 	all   map[string]*replica
 }
 
@@ -106,8 +106,8 @@ func (n tallied) Persist(sink raft.SnapshotSink) error {
 func (tallied) Release() {}
 
 // newTrio makes the disks of replicas that have applied nothing yet. It starts none.
-func newTrio(t *testing.T, start func(*trio, *replica), addresses func(id string) raft.ServerAddress) *trio {
-	c := &trio{t: t, net: testkit.NewNet(), start: start, all: map[string]*replica{}}
+func newTrio(t *testing.T, start func(*testGroup, *replica), addresses func(id string) raft.ServerAddress) *testGroup {
+	c := &testGroup{t: t, net: testkit.NewNet(), start: start, all: map[string]*replica{}}
 	var conf raft.Configuration
 	for _, id := range []string{"a", "b", "c"} {
 		conf.Servers = append(conf.Servers, raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(id), Address: addresses(id)})
@@ -129,7 +129,7 @@ func newTrio(t *testing.T, start func(*trio, *replica), addresses func(id string
 func (r *replica) setTerm(term uint64) error { return r.log.SetUint64([]byte(TermKey), term) }
 
 // run starts replicas and waits until a leads.
-func (c *trio) run(ids ...string) {
+func (c *testGroup) run(ids ...string) {
 	c.t.Helper()
 	for _, id := range ids {
 		c.start(c, c.all[id])
@@ -137,7 +137,7 @@ func (c *trio) run(ids ...string) {
 	c.within(time.Minute, "a leads", func() bool { return c.all["a"].raft.State() == raft.Leader })
 }
 
-func (c *trio) stopAll() {
+func (c *testGroup) stopAll() {
 	for _, r := range c.all {
 		if r.stop != nil {
 			r.stop()
@@ -147,7 +147,7 @@ func (c *trio) stopAll() {
 }
 
 // comesTrue waits for something.
-func (c *trio) comesTrue(most time.Duration, cond func() bool) bool {
+func (c *testGroup) comesTrue(most time.Duration, cond func() bool) bool {
 	for end := time.Now().Add(most); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 		if cond() {
 			return true
@@ -156,7 +156,7 @@ func (c *trio) comesTrue(most time.Duration, cond func() bool) bool {
 	return false
 }
 
-func (c *trio) within(most time.Duration, what string, cond func() bool) {
+func (c *testGroup) within(most time.Duration, what string, cond func() bool) {
 	c.t.Helper()
 	if !c.comesTrue(most, cond) {
 		c.t.Fatalf("did not come true in %v: %s", most, what)
@@ -164,7 +164,7 @@ func (c *trio) within(most time.Duration, what string, cond func() bool) {
 }
 
 // apply commits some proposals, all under way at once.
-func (c *trio) apply(n int) {
+func (c *testGroup) apply(n int) {
 	c.t.Helper()
 	var all []raft.ApplyFuture
 	for range n {
@@ -178,10 +178,12 @@ func (c *trio) apply(n int) {
 }
 
 // follows reports whether b has applied what the leader has.
-func (c *trio) follows() bool { return c.all["b"].fsm.applied.Load() == c.all["a"].fsm.applied.Load() }
+func (c *testGroup) follows() bool {
+	return c.all["b"].fsm.applied.Load() == c.all["a"].fsm.applied.Load()
+}
 
-// asItComes starts a replica as the library's documentation does.
-func asItComes(c *trio, r *replica) {
+// startPlain starts a replica as the library's documentation does.
+func startPlain(c *testGroup, r *replica) {
 	conf := raft.DefaultConfig()
 	conf.LocalID, conf.Logger, conf.TrailingLogs = raft.ServerID(r.id), hclog.NewNullLogger(), r.trailing
 	if r.id != "a" {
@@ -207,7 +209,7 @@ func asItComes(c *trio, r *replica) {
 }
 
 func simAddress(id string) raft.ServerAddress {
-	return raft.ServerAddress(testkit.SimAddr(id).String())
+	return raft.ServerAddress(testkit.Address(id))
 }
 
 func ownAddress(id string) raft.ServerAddress { return raft.ServerAddress(id) }
@@ -250,27 +252,27 @@ func (t *remembering) release() {
 	}
 }
 
-// asOurs starts a replica as a bookie does, and again when it has failed.
-func asOurs(c *trio, r *replica) {
+// startAsBookie starts a replica as a bookie does, and again when it has failed.
+func startAsBookie(c *testGroup, r *replica) {
 	log := slog.New(slog.DiscardHandler)
 	if err := HealLog(r.log, r.snaps, log); err != nil {
 		c.t.Fatal(err)
 	}
 	var members []datadir.Member
 	for id := range c.all {
-		members = append(members, datadir.Member{ID: id, Address: testkit.SimAddr(id).String()})
+		members = append(members, datadir.Member{ID: id, Address: testkit.Address(id)})
 	}
-	port, conns := c.net.Listen(r.id), peers.NewConns(c.net.Dialer(r.id))
+	conns := peers.NewConns(c.net.Dialer(r.id))
 	links := peers.NewLinks(datadir.Identity{ClusterID: "test", BookieID: r.id}, peers.OpenAddressBook(vfs.NewMem(), "/data", members, log), conns, log)
 	r.health = fault.NewHealth(nil)
 	n := &Node{Health: r.health, Log: log, Wait: 10 * time.Second, Stop: make(chan struct{})}
-	o := settings.RaftOptions{RPCTimeout: 10 * time.Second, SnapshotTimeout: time.Minute}
+	o := settings.Options{Raft: settings.RaftOptions{RPCTimeout: 10 * time.Second, SnapshotTimeout: time.Minute}}
 	o.EnsureDefaults()
-	timeout := o.PreferredTimeout
+	timeout := o.Raft.PreferredTimeout
 	if r.id != "a" {
 		timeout = NeverCampaign
 	}
-	err := n.Start(links, o, Options{
+	err := n.Start(links, o.Raft, Options{
 		ID: 1, Timeout: timeout, FSM: r.fsm, Trailing: r.trailing,
 		Store:     &GuardedStore{Store: r.log, Health: r.health, Stop: n.Stop},
 		Snapshots: &LockedSnapshots{SnapshotStore: r.snaps, Log: r.log, Diverged: r.health.Fail},
@@ -279,25 +281,21 @@ func asOurs(c *trio, r *replica) {
 		c.t.Fatal(err)
 	}
 	r.raft = n.Raft
-	service := &Service{Links: links, Find: func(ledger.GroupID) *Transport { return n.Transport }, Opts: o}
+	service := &Service{Links: links, Find: func(ledger.GroupID) *Transport { return n.Transport }, Opts: o.Raft}
 	lanes := peers.NewLanes(service.Exchange, log)
 	server := grpc.NewServer(append(bookiepb.ServerOptions(), grpc.Creds(lanes))...)
 	bookiepb.RegisterRaftServer(server, service)
-	served := make(chan error, 1)
-	go func() { served <- server.Serve(port) }()
+	stopServing := testkit.ServeOn(c.net, r.id, server, lanes.Stop)
 	r.stop = func() {
 		n.Close(context.Background())
 		links.Close()
 		conns.Close()
-		server.Stop()
-		port.Kill()
-		lanes.Stop()
-		<-served
+		stopServing()
 	}
 }
 
 // supervise starts replicas again that have failed.
-func (c *trio) supervise() {
+func (c *testGroup) supervise() {
 	for _, r := range c.all {
 		if r.stop != nil && r.health != nil && !r.health.OK() {
 			r.stop()
@@ -307,7 +305,7 @@ func (c *trio) supervise() {
 }
 
 // tailed gives b a tail of entries that the others, which are in a later term, never had.
-func (c *trio) tailed() *replica {
+func (c *testGroup) tailed() *replica {
 	b := c.all["b"]
 	err := errors.Join(c.all["a"].setTerm(9), c.all["c"].setTerm(9), b.log.StoreLogs(testkit.Logs(2, 60, 2)), b.setTerm(2))
 	if err != nil {
@@ -320,7 +318,7 @@ func (c *trio) tailed() *replica {
 // it is sent because the leader's log begins behind it. The library takes the snapshot, keeps its own entry at the snapshot's
 // end, refuses what comes next, and is sent the snapshot again: for hours. Ours starts again without the tail.
 func TestSnapshotLivelock(t *testing.T) {
-	diverged := func(t *testing.T, start func(*trio, *replica), addresses func(string) raft.ServerAddress) *trio {
+	diverged := func(t *testing.T, start func(*testGroup, *replica), addresses func(string) raft.ServerAddress) *testGroup {
 		c := newTrio(t, start, addresses)
 		c.all["a"].trailing = 0
 		b := c.tailed()
@@ -336,7 +334,7 @@ func TestSnapshotLivelock(t *testing.T) {
 	}
 	t.Run("library", func(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
-			c := diverged(t, asItComes, simAddress)
+			c := diverged(t, startPlain, simAddress)
 			defer c.stopAll()
 			b := c.all["b"]
 			if c.comesTrue(time.Minute, c.follows) {
@@ -350,7 +348,7 @@ func TestSnapshotLivelock(t *testing.T) {
 	})
 	t.Run("ours", func(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
-			c := diverged(t, asOurs, ownAddress)
+			c := diverged(t, startAsBookie, ownAddress)
 			defer c.stopAll()
 			b := c.all["b"]
 			c.within(time.Minute, "b follows", func() bool {
@@ -379,7 +377,7 @@ func TestSnapshotLivelock(t *testing.T) {
 func TestFrozenFollower(t *testing.T) {
 	const rounds = 200
 	// frozen refuses a few entries under load, again and again, until b does not come back.
-	frozen := func(c *trio) (round int) {
+	frozen := func(c *testGroup) (round int) {
 		for round = range rounds {
 			c.all["b"].log.refuse.Store(int64(1 + round%3))
 			c.apply(50)
@@ -393,7 +391,7 @@ func TestFrozenFollower(t *testing.T) {
 	}
 	t.Run("library", func(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
-			c := newTrio(t, asItComes, simAddress)
+			c := newTrio(t, startPlain, simAddress)
 			defer c.stopAll()
 			c.run("a", "b", "c")
 			round := frozen(c)
@@ -412,7 +410,7 @@ func TestFrozenFollower(t *testing.T) {
 	})
 	t.Run("ours", func(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
-			c := newTrio(t, asOurs, ownAddress)
+			c := newTrio(t, startAsBookie, ownAddress)
 			defer c.stopAll()
 			c.run("a", "b", "c")
 			if round := frozen(c); round != rounds {
@@ -431,7 +429,7 @@ func TestFrozenFollower(t *testing.T) {
 // comes, for ever. Ours writes nothing else before the entries are there.
 func TestFullDiskBehindACutTail(t *testing.T) {
 	const full = 7 // calls that are refused
-	cut := func(t *testing.T, start func(*trio, *replica), addresses func(string) raft.ServerAddress) *trio {
+	cut := func(t *testing.T, start func(*testGroup, *replica), addresses func(string) raft.ServerAddress) *testGroup {
 		c := newTrio(t, start, addresses)
 		b := c.tailed()
 		b.log.refuse.Store(full)
@@ -442,7 +440,7 @@ func TestFullDiskBehindACutTail(t *testing.T) {
 	}
 	t.Run("library", func(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
-			c := cut(t, asItComes, simAddress)
+			c := cut(t, startPlain, simAddress)
 			defer c.stopAll()
 			if c.comesTrue(time.Minute, c.follows) {
 				t.Fatal("the library has no such hazard any more: what is done about it may go")
@@ -451,7 +449,7 @@ func TestFullDiskBehindACutTail(t *testing.T) {
 	})
 	t.Run("ours", func(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
-			c := cut(t, asOurs, ownAddress)
+			c := cut(t, startAsBookie, ownAddress)
 			defer c.stopAll()
 			c.within(time.Minute, "b follows", c.follows)
 			if n := c.all["b"].log.refused.Load(); n != full {
@@ -466,7 +464,7 @@ func TestFullDiskBehindACutTail(t *testing.T) {
 // TestOneOfTwoMembersDoesNotRemoveItself.
 func TestOneOfTwoRemovesItself(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := newTrio(t, asItComes, simAddress)
+		c := newTrio(t, startPlain, simAddress)
 		defer c.stopAll()
 		left, gone := c.all["a"], c.all["b"]
 		entry := func(index uint64, servers ...raft.Server) *raft.Log {

@@ -102,9 +102,9 @@ func respond(ctx context.Context, lane *bookiepb.Lane, answers <-chan *bookiepb.
 }
 
 func (s *Service) answer(ctx context.Context, req *bookiepb.RaftRequest) *bookiepb.RaftResponse {
-	out := &bookiepb.RaftResponse{Id: req.GetId(), Full: s.Links.Full()}
-	result, err := s.Serve(ctx, req)
-	outcomeToPB(result, err, out)
+	full := s.Links.Full()
+	out := outcomeToPB(s.Serve(ctx, req))
+	out.Id, out.Full = req.GetId(), full
 	return out
 }
 
@@ -157,7 +157,6 @@ func (s *Service) InstallSnapshot(stream grpc.ClientStreamingServer[bookiepb.Sna
 	if t == nil {
 		return status.Errorf(codes.NotFound, "no replica of group %d here", first.GetGroup())
 	}
-	out := &bookiepb.RaftResponse{}
 	head, err := SnapshotHeadFromPB(first.GetHead())
 	var stale *raft.InstallSnapshotResponse
 	if err == nil {
@@ -173,8 +172,7 @@ func (s *Service) InstallSnapshot(stream grpc.ClientStreamingServer[bookiepb.Sna
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
 	if stale != nil {
-		outcomeToPB(stale, nil, out)
-		return stream.SendAndClose(out)
+		return stream.SendAndClose(outcomeToPB(stale, nil))
 	}
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
@@ -183,9 +181,7 @@ func (s *Service) InstallSnapshot(stream grpc.ClientStreamingServer[bookiepb.Sna
 		defer time.AfterFunc(s.Opts.RPCTimeout, cancel).Stop()
 		return stream.Recv()
 	})
-	result, err := t.deliver(ctx, head, reader, s.Opts.SnapshotTimeout)
-	outcomeToPB(result, err, out)
-	return stream.SendAndClose(out)
+	return stream.SendAndClose(outcomeToPB(t.deliver(ctx, head, reader, s.Opts.SnapshotTimeout)))
 }
 
 // Handshake refuses peers of other clusters or instances, and sends this bookie's identity.

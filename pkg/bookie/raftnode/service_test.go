@@ -281,7 +281,7 @@ func testLinks(t *testing.T, b datadir.Member) *peers.Links {
 	t.Helper()
 	log := slog.New(slog.DiscardHandler)
 	book := peers.OpenAddressBook(vfs.NewMem(), "/data", []datadir.Member{{ID: "a", Address: "nowhere"}, b}, log)
-	conns := peers.NewConns(settings.DialTCP)
+	conns := peers.NewConns(nil)
 	ls := peers.NewLinks(datadir.Identity{ClusterID: "test", BookieID: "a"}, book, conns, log)
 	t.Cleanup(func() {
 		ls.Close()
@@ -297,7 +297,7 @@ func TestLargeCallDelaysNoOther(t *testing.T) {
 	peer := raftPeer(t)
 	ls := testLinks(t, peer)
 	ls.Conns.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-		conn, err := settings.DialTCP(ctx, addr)
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 		return &slowConn{Conn: conn, arriving: arriving, let: let}, err
 	}
 	call := func(group ledger.GroupID, entries ...*raft.Log) error {

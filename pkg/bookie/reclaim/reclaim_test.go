@@ -85,7 +85,7 @@ func diskUse(t *testing.T, fs vfs.FS) int64 {
 func TestReclaimInterleaved(t *testing.T) {
 	mem := vfs.NewMem()
 	j := testkit.OpenSmallJournal(t, mem)
-	f := stored(t, j.Group(1), testkit.Interleaved(8, 1500, 400))
+	f := stored(t, j.Group(1), testkit.Interleaved(2, 8, 1500, 400))
 	before := diskUse(t, mem)
 	total := sweepResult{}
 	for range 3 {
@@ -104,14 +104,10 @@ func TestReclaimInterleaved(t *testing.T) {
 	if total.Copied > 2*live {
 		t.Errorf("%d bytes were copied for %d that are live", total.Copied, live)
 	}
-	if err := j.Close(); err != nil {
-		t.Fatal(err)
-	}
+	mustClose(t, j)
 	j = testkit.OpenSmallJournal(t, mem)
 	liveBytes(t, j.Group(1), f)
-	if err := j.Close(); err != nil {
-		t.Fatal(err)
-	}
+	mustClose(t, j)
 }
 
 // What is a fifth of each segment stays until it is waited for, and is then given back, which takes a while and no second round.
@@ -122,7 +118,7 @@ func TestReclaimOnAFullDisk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := stored(t, j.Group(1), testkit.InterleavedWithout(5, 5, 1000, 2000))
+	f := stored(t, j.Group(1), testkit.Interleaved(5, 5, 1000, 2000))
 	s, holders := testSpace(j, mem), []Holder{{Group: j.Group(1), View: f.View}}
 	s.Batch = segment / BatchesPerSegment
 	sweep := func() sweepResult {
@@ -146,16 +142,14 @@ func TestReclaimOnAFullDisk(t *testing.T) {
 		t.Errorf("once more: %+v", done)
 	}
 	liveBytes(t, j.Group(1), f)
-	if err := j.Close(); err != nil {
-		t.Fatal(err)
-	}
+	mustClose(t, j)
 }
 
 // A group whose index cannot be read loses nothing, and keeps no space back that others have left.
 func TestReclaimBesideAnUnreadableIndex(t *testing.T) {
 	mem := vfs.NewMem()
 	j := testkit.OpenSmallJournal(t, mem)
-	whole, bad := stored(t, j.Group(1), testkit.Interleaved(4, 60, 400)), stored(t, j.Group(2), testkit.Interleaved(4, 60, 400))
+	whole, bad := stored(t, j.Group(1), testkit.Interleaved(2, 4, 60, 400)), stored(t, j.Group(2), testkit.Interleaved(2, 4, 60, 400))
 	for id := range whole.View().Machine.Ledgers() {
 		c := ledger.Command{Op: ledger.OpDelete, Ledger: id}
 		whole.Apply(&raft.Log{Index: whole.Applied() + 1, Type: raft.LogCommand, Data: c.AppendTo(nil)})
@@ -180,9 +174,7 @@ func TestReclaimBesideAnUnreadableIndex(t *testing.T) {
 		t.Errorf("%+v, %v", done, err)
 	}
 	liveBytes(t, j.Group(2), bad)
-	if err := j.Close(); err != nil {
-		t.Fatal(err)
-	}
+	mustClose(t, j)
 }
 
 // A segment that cannot be opened, or read, keeps no space back that others have.
@@ -190,10 +182,8 @@ func TestReclaimBesideAnUnreadableSegment(t *testing.T) {
 	for name, kind := range map[string]vfs.OpKind{"open": vfs.OpOpen, "read": vfs.OpRead} {
 		inject := vfs.NewInject(vfs.NewMem())
 		j := testkit.OpenSmallJournal(t, inject)
-		f := stored(t, j.Group(1), testkit.Interleaved(4, 400, 2000))
-		if err := j.Close(); err != nil { // and forget what is in memory
-			t.Fatal(err)
-		}
+		f := stored(t, j.Group(1), testkit.Interleaved(2, 4, 400, 2000))
+		mustClose(t, j) // and forget what is in memory
 		j = testkit.OpenSmallJournal(t, inject)
 		before := j.Segments()
 		bad := inject.FailIf(func(op vfs.Op) bool { return op.Kind == kind && op.Name == journal.SegmentName(before[1]) }, nil)
@@ -204,15 +194,13 @@ func TestReclaimBesideAnUnreadableSegment(t *testing.T) {
 		}
 		inject.Heal()
 		liveBytes(t, j.Group(1), f)
-		if err := j.Close(); err != nil {
-			t.Fatal(err)
-		}
+		mustClose(t, j)
 	}
 }
 
 // A crash at any operation of a round loses nothing that a ledger has.
 func TestReclaimCrash(t *testing.T) {
-	logs := testkit.Interleaved(4, 120, 400)
+	logs := testkit.Interleaved(2, 4, 120, 400)
 	for n := int64(1); ; n++ {
 		mem := vfs.NewMem()
 		j := testkit.OpenSmallJournal(t, mem)
@@ -267,9 +255,7 @@ func TestReclaimRandom(t *testing.T) {
 		if _, err := other.Place(1); err != nil {
 			t.Fatalf("seed %d: the log of a group whose ledgers are not known: %v", seed, err)
 		}
-		if err := j.Close(); err != nil {
-			t.Fatal(err)
-		}
+		mustClose(t, j)
 	}
 }
 
@@ -284,5 +270,12 @@ func TestDamageAmongOtherErrors(t *testing.T) {
 	}
 	if err := h.reportDamage(errors.Join(&journal.CorruptError{Index: 7})); err != nil {
 		t.Errorf("damage alone: %v", err)
+	}
+}
+
+func mustClose(t *testing.T, j *journal.Journal) {
+	t.Helper()
+	if err := j.Close(); err != nil {
+		t.Fatal(err)
 	}
 }

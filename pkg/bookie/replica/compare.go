@@ -129,13 +129,13 @@ func (g *Replica) checkMajority(own stateDigest, others []stateDigest, voters in
 			seen++
 		}
 	}
-	g.metrics.Comparisons.Add(1)
+	g.deps.Metrics.Comparisons.Add(1)
 	for _, o := range others {
 		if o.err != nil || o.digest == own.digest {
 			continue
 		}
 		ids := groupstate.Differing(own.sums, o.sums)
-		g.metrics.Differences.Add(len(ids))
+		g.deps.Metrics.Differences.Add(len(ids))
 		g.Log.Error("two replicas of a group have come to different states from the same log", "group", g.ID, "index", own.index, "other", o.bookie,
 			"replicas", seen, "agree", support[own.digest], "agreeOther", support[o.digest], "voters", voters,
 			"ledgers", len(ids), "first", ids[:min(len(ids), compareNamed)])

@@ -17,15 +17,12 @@ type rate struct {
 }
 
 func (r *rate) sample(now time.Time, total uint64) {
-	elapsed := now.Sub(r.at)
-	if r.at.IsZero() || elapsed <= 0 {
-		r.total, r.at = total, now
-		return
+	if elapsed := now.Sub(r.at); !r.at.IsZero() && elapsed > 0 {
+		weight := 1 - math.Exp(-float64(elapsed)/float64(rateWindow))
+		old := math.Float64frombits(r.value.Load())
+		fresh := float64(total-r.total) / elapsed.Seconds()
+		r.value.Store(math.Float64bits(old + (fresh-old)*weight))
 	}
-	weight := 1 - math.Exp(-float64(elapsed)/float64(rateWindow))
-	old := math.Float64frombits(r.value.Load())
-	fresh := float64(total-r.total) / elapsed.Seconds()
-	r.value.Store(math.Float64bits(old + (fresh-old)*weight))
 	r.total, r.at = total, now
 }
 

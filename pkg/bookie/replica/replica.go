@@ -28,6 +28,7 @@ import (
 // Replica is a replica of a ledger group.
 type Replica struct {
 	raftnode.Node
+	deps        Deps
 	opts        *settings.Options
 	record      atomic.Pointer[metadata.GroupInfo] // as last seen
 	established atomic.Bool                        // see admits
@@ -36,14 +37,10 @@ type Replica struct {
 	Snapshots   *groupstate.SnapshotStore
 	FSM         *groupstate.FSM
 	Backfiller  *mend.Backfiller
-	metrics     *meters.Metrics
 	Proposer    *proposer
-	readOnly    *datadir.ReadOnly // of the bookie
-	reserve     *datadir.Reserve  // of the bookie
 	fullWait    fullFollowerWait
-	peerDisks   *peers.DiskReports // of the other bookies
-	stopped     chan struct{}      // closed when the replica stops serving
-	Work        lifetime.Group     // background work, which close waits for
+	stopped     chan struct{}  // closed when the replica stops serving
+	Work        lifetime.Group // background work, which close waits for
 
 	stall stall // owned by the watchdog
 	rate  rate
@@ -75,10 +72,7 @@ func openReplica(d Deps, info metadata.GroupInfo, failed func(ledger.GroupID, er
 	if err := grouplog.CompactHoles(jg, snaps); err != nil {
 		return nil, fmt.Errorf("%w: group %d: %w", fault.ErrDamaged, info.ID, err)
 	}
-	g := &Replica{
-		opts: d.Opts, Snapshots: snaps, metrics: d.Metrics, readOnly: d.ReadOnly, reserve: d.Reserve,
-		peerDisks: &d.Links.Disks, stopped: make(chan struct{}),
-	}
+	g := &Replica{deps: d, opts: d.Opts, Snapshots: snaps, stopped: make(chan struct{})}
 	self := d.Links.Self.BookieID
 	g.record.Store(&info)
 	g.Health = fault.NewHealth(func(err error) {
@@ -145,7 +139,7 @@ func (g *Replica) submit(ctx context.Context, s *submission) error {
 
 // behind reports whether a follower is still catching up after its start. One with a full disk is not waited for.
 func (g *Replica) behind() bool {
-	return g.CatchingUp() && g.Raft.LastIndex() > 0 && !g.reserve.Released()
+	return g.CatchingUp() && g.Raft.LastIndex() > 0 && !g.deps.Reserve.Released()
 }
 
 // Ended reports whether the replica has stopped serving.
@@ -187,15 +181,15 @@ func (g *Replica) Describe(st *bookiepb.GroupStatus) {
 }
 
 // Refuses reports whether the leader takes no entries: it is read-only, or its quorum is full.
-func (g *Replica) Refuses() bool { return g.readOnly.Refuses() || g.QuorumFull() }
+func (g *Replica) Refuses() bool { return g.deps.ReadOnly.Refuses() || g.QuorumFull() }
 
 func (g *Replica) fullFollowers() (ids []raft.ServerID) {
-	if g.peerDisks.Full() == 0 {
+	if g.deps.Links.Disks.Full() == 0 {
 		return nil
 	}
 	since := time.Now().Add(-g.opts.Raft.FollowerTimeout)
 	for _, s := range g.Configuration() {
-		if report, ok := g.peerDisks.Of(string(s.ID), since); ok && report.Full {
+		if full, ok := g.deps.Links.Disks.Of(string(s.ID), since); ok && full {
 			ids = append(ids, s.ID)
 		}
 	}
@@ -205,12 +199,12 @@ func (g *Replica) fullFollowers() (ids []raft.ServerID) {
 // QuorumFull reports whether a commit would need a nearly full disk. A follower cannot skip entries and would store them to the
 // last byte, leaving no room to reclaim space, so the leader has to stop.
 //
-//	a room  b room  c full     goes on; c stores what it can
-//	a room  b full  c full     refused
-//	a room  b full  c silent   refused: whatever is committed goes to b
-//	a room  b silent c silent   not refused: no disk is full, and raft decides
+//	a room  b room    c full     goes on; c stores what it can
+//	a room  b full    c full     refused
+//	a room  b full    c silent   refused: whatever is committed goes to b
+//	a room  b silent  c silent   not refused: no disk is full, and raft decides
 func (g *Replica) QuorumFull() bool {
-	if g.peerDisks.Full() == 0 && !g.readOnly.DiskFull.Load() {
+	if g.deps.Links.Disks.Full() == 0 && !g.deps.ReadOnly.DiskFull.Load() {
 		return false
 	}
 	voters, withRoom, full := 0, 0, 0
@@ -220,12 +214,12 @@ func (g *Replica) QuorumFull() bool {
 			continue
 		}
 		voters++
-		report, ok := g.peerDisks.Of(string(s.ID), since)
+		isFull, ok := g.deps.Links.Disks.Of(string(s.ID), since)
 		if string(s.ID) == g.Transport.Self {
-			report.Full, ok = g.readOnly.DiskFull.Load(), true
+			isFull, ok = g.deps.ReadOnly.DiskFull.Load(), true
 		}
 		switch {
-		case ok && report.Full:
+		case ok && isFull:
 			full++
 		case ok:
 			withRoom++

@@ -91,8 +91,8 @@ func (g *Replica) SnapshotKeeping(ctx context.Context, trailing uint64) error {
 		return fmt.Errorf("snapshot: %w", err)
 	}
 	newest, _ := g.Snapshots.Newest()
-	g.metrics.Snapshots.Add(1)
-	g.metrics.SnapshotBytes.Add(int(g.Snapshots.Cost()))
+	g.deps.Metrics.Snapshots.Add(1)
+	g.deps.Metrics.SnapshotBytes.Add(int(g.Snapshots.Cost()))
 	g.Log.Info("took a snapshot", "group", g.ID, "index", newest.Index, "bytes", g.Snapshots.Cost(), "all", newest.Size,
 		"log", g.Store.Group.FirstIndex(), "took", time.Since(began))
 	return nil

@@ -69,12 +69,12 @@ func TestBlocksAreSalvaged(t *testing.T) {
 		t.Fatal(err, len(whole.dir))
 	}
 	blocks := all[:whole.dir[len(whole.dir)-1].end]
-	got, err := SalvageFile(bytes.NewReader(blocks), int64(len(blocks)))
+	got, err := SalvageFile(bytes.NewReader(blocks))
 	if err != nil || got.Verify() != nil || got.Runs != 100*100 {
 		t.Errorf("%+v, %v", got, err)
 	}
 	all[whole.dir[4].end+1] ^= 1 // in the sixth
-	got, err = SalvageFile(bytes.NewReader(blocks), int64(len(blocks)))
+	got, err = SalvageFile(bytes.NewReader(blocks))
 	if err != nil || got.Verify() != nil || len(got.dir) != 5 {
 		t.Errorf("%+v, %v", got, err)
 	}

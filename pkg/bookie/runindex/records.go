@@ -98,7 +98,7 @@ func (l *Record) Kept(data []byte) (journal.Kept, error) {
 
 // ByRecord sorts runs and groups them by record.
 func ByRecord(runs []LedgerRun) []Record {
-	SortByRecord(runs)
+	slices.SortFunc(runs, CompareByRecord)
 	var out []Record
 	for at := 0; at < len(runs); {
 		end := at + 1
@@ -111,10 +111,7 @@ func ByRecord(runs []LedgerRun) []Record {
 	return out
 }
 
-// SortByRecord sorts by the index of the record and the offset in it.
-func SortByRecord(runs []LedgerRun) { slices.SortFunc(runs, CompareByRecord) }
-
-// CompareByRecord orders runs as they lie in the log.
+// CompareByRecord orders runs as they lie in the log: by record, then by offset.
 func CompareByRecord(a, b LedgerRun) int {
 	return cmp.Or(cmp.Compare(a.Run.Index, b.Run.Index), cmp.Compare(a.Run.Offset, b.Run.Offset))
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"io"
+	"math"
 
 	"geminga/pkg/ledger"
 	"geminga/pkg/vfs"
@@ -50,8 +51,8 @@ func LayerOfBlocks(blocks [][]byte) (*Layer, error) {
 
 // SalvageFile is Salvaged for a file whose directory is damaged. It finds the end of each block by its checksum, so it must
 // stop at the first bad block.
-func SalvageFile(src io.ReaderAt, size int64) (*Layer, error) {
-	rest, err := io.ReadAll(io.NewSectionReader(src, 0, size))
+func SalvageFile(src io.ReaderAt) (*Layer, error) {
+	rest, err := io.ReadAll(io.NewSectionReader(src, 0, math.MaxInt64))
 	if err != nil && !errors.Is(err, vfs.ErrUnreadable) {
 		return nil, err
 	}

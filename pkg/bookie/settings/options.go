@@ -13,7 +13,6 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
 
-	"geminga/pkg/journal"
 	"geminga/pkg/tracing"
 	"geminga/pkg/vfs"
 	"geminga/rpc/bookiepb"
@@ -113,9 +112,6 @@ func (o *Options) EnsureDefaults() {
 	SetDefault[vfs.FS](&o.FS, vfs.Disk{})
 	SetDefault(&o.MetadataDir, filepath.Join(o.DataDir, "metadata"))
 	SetDefault(&o.Journal.Dir, filepath.Join(o.DataDir, "journal"))
-	if o.Dial == nil {
-		o.Dial = DialTCP
-	}
 	SetDefault(&o.LedgerGroupsPerBookie, 1)
 	SetDefault(&o.ReplicationFactor, 3)
 	SetDefault(&o.ReplaceAfter, 5*time.Minute)
@@ -144,23 +140,18 @@ func (o *Options) EnsureDefaults() {
 	SetDefault(&o.ScrubBytesPerSecond, 4<<20)
 	SetDefault(&o.Journal.WriteTimeout, 4*time.Second) // with an election after it, a hung disk costs less than 10 s
 	SetDefault(&o.StallTimeout, max(30*time.Second, 2*o.Journal.WriteTimeout))
-	o.Raft.EnsureDefaults()
+	SetDefault(&o.Raft.PreferredTimeout, 1500*time.Millisecond)
+	SetDefault(&o.Raft.FollowerTimeout, 3*time.Second)
+	SetDefault(&o.Raft.MetadataTimeout, 2*time.Second)
+	SetDefault(&o.Raft.RefusedAfter, 200*time.Millisecond)
+	SetDefault(&o.Raft.Turn, 400*time.Millisecond)
+	SetDefault(&o.Raft.RPCTimeout, 5*time.Second)
+	SetDefault(&o.Raft.SnapshotTimeout, 10*time.Minute)
+	SetDefault(&o.Raft.SnapshotEvery, 8192)
+	SetDefault(&o.Raft.TrailingLogs, 10240)
+	SetDefault(&o.Raft.MaxAppendEntries, 8)
 	SetDefault(&o.Logger, slog.New(slog.DiscardHandler))
 	SetDefault[metric.MeterProvider](&o.MeterProvider, noop.NewMeterProvider())
-}
-
-// EnsureDefaults fills in what is not set.
-func (o *RaftOptions) EnsureDefaults() {
-	SetDefault(&o.PreferredTimeout, 1500*time.Millisecond)
-	SetDefault(&o.FollowerTimeout, 3*time.Second)
-	SetDefault(&o.MetadataTimeout, 2*time.Second)
-	SetDefault(&o.RefusedAfter, 200*time.Millisecond)
-	SetDefault(&o.Turn, 400*time.Millisecond)
-	SetDefault(&o.RPCTimeout, 5*time.Second)
-	SetDefault(&o.SnapshotTimeout, 10*time.Minute)
-	SetDefault(&o.SnapshotEvery, 8192)
-	SetDefault(&o.TrailingLogs, 10240)
-	SetDefault(&o.MaxAppendEntries, 8)
 }
 
 // SetDefault replaces a zero value.
@@ -193,19 +184,4 @@ func (o *Options) Validate() error {
 	bad(o.Raft.FollowerTimeout < o.Raft.PreferredTimeout, "FollowerTimeout %s is below PreferredTimeout %s",
 		o.Raft.FollowerTimeout, o.Raft.PreferredTimeout)
 	return errors.Join(errs...)
-}
-
-// JournalOptions converts the options for journal.Open.
-func (o *Options) JournalOptions() journal.Options {
-	return journal.Options{
-		Dir: o.Journal.Dir, FS: o.FS, SegmentSize: o.Journal.SegmentSize, SyncData: !o.Journal.NoSync, Buffered: o.Journal.Buffered,
-		WriteDeadline: o.Journal.WriteTimeout, MaxGroupWait: o.Journal.MaxGroupWait, LoseEnd: o.Journal.LoseEnd,
-		ReadPatience: o.Journal.WriteTimeout, // a slow disk is slow for reads too
-		Logger:       o.Logger, MeterProvider: o.MeterProvider, TailSize: o.Journal.TailSize,
-	}
-}
-
-// DialTCP is the default Dial.
-func DialTCP(ctx context.Context, addr string) (net.Conn, error) {
-	return new(net.Dialer).DialContext(ctx, "tcp", addr)
 }

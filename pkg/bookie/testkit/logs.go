@@ -53,13 +53,8 @@ func Append(id ledger.ID, epoch ledger.Epoch, first ledger.EntryID, payloads ...
 	return c.AppendTo(nil)
 }
 
-// Interleaved is a log whose proposals have an entry for each of some ledgers; then the odd ledgers are deleted.
-func Interleaved(ledgers, proposals, size int) []*raft.Log {
-	return InterleavedWithout(2, ledgers, proposals, size)
-}
-
-// InterleavedWithout is Interleaved that deletes one ledger in oneIn.
-func InterleavedWithout(oneIn, ledgers, proposals, size int) []*raft.Log {
+// Interleaved is a log whose proposals have an entry for each of some ledgers. At its end, one ledger in oneIn is deleted.
+func Interleaved(oneIn, ledgers, proposals, size int) []*raft.Log {
 	var create, remove []byte
 	for l := range ledgers {
 		create = (&ledger.Command{Op: ledger.OpCreate, Ledger: ledger.ID(l), Epoch: 1}).AppendTo(create)

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-// Net is an in-memory network that works in virtual time. Addresses have the form host:1. A cut silently delays the traffic
+// Net is an in-memory network that works in virtual time. A cut silently delays the traffic
 // in one direction until it is healed.
 type Net struct {
 	mu      sync.Mutex
@@ -53,7 +53,8 @@ func (n *Net) pass(from, to string, done <-chan struct{}) bool {
 
 // Listen opens the port of a host.
 func (n *Net) Listen(host string) *Listener {
-	l := &Listener{net: n, host: host, accept: make(chan net.Conn), closed: make(chan struct{})}
+	l := &Listener{net: n, host: host, accept: make(chan net.Conn)}
+	l.open, l.close = context.WithCancel(context.Background())
 	n.Redirect(host, l)
 	return l
 }
@@ -88,7 +89,7 @@ func (n *Net) Dialer(from string) func(context.Context, string) (net.Conn, error
 		select {
 		case l.accept <- remote:
 			return here, nil
-		case <-l.closed:
+		case <-l.open.Done():
 			return nil, syscall.ECONNREFUSED
 		case <-ctx.Done():
 			return nil, ctx.Err()
@@ -101,8 +102,8 @@ type Listener struct {
 	net    *Net
 	host   string
 	accept chan net.Conn
-	once   sync.Once
-	closed chan struct{}
+	open   context.Context
+	close  context.CancelFunc
 
 	mu    sync.Mutex
 	conns []*simConn
@@ -123,35 +124,29 @@ func (l *Listener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.accept:
 		return c, nil
-	case <-l.closed:
+	case <-l.open.Done():
 		return nil, net.ErrClosed
 	}
 }
 
 // Close implements net.Listener.
 func (l *Listener) Close() error {
-	l.once.Do(func() {
-		close(l.closed)
-		l.net.mu.Lock()
-		defer l.net.mu.Unlock()
-		if l.net.hosts[l.host] == l {
-			delete(l.net.hosts, l.host)
-		}
-	})
+	l.close()
+	l.net.mu.Lock()
+	defer l.net.mu.Unlock()
+	if l.net.hosts[l.host] == l {
+		delete(l.net.hosts, l.host)
+	}
 	return nil
 }
 
 // Addr implements net.Listener.
-func (l *Listener) Addr() net.Addr { return SimAddr(l.host) }
+func (l *Listener) Addr() net.Addr { return netAddr(l.host) }
 
-// SimAddr is an address of a Net.
-type SimAddr string
+// Address is the address of a host of a Net.
+func Address(host string) string { return host + ":1" }
 
-// Network implements net.Addr.
-func (a SimAddr) Network() string { return "sim" }
-
-// String implements net.Addr.
-func (a SimAddr) String() string { return string(a) + ":1" }
+func netAddr(host string) net.Addr { return &net.UnixAddr{Net: "sim", Name: Address(host)} }
 
 // simConn is one end of a connection. Its writes wait while their direction is cut.
 type simConn struct {
@@ -188,7 +183,7 @@ func (c *simConn) Close() error {
 	return c.Conn.Close()
 }
 
-func (c *simConn) RemoteAddr() net.Addr { return SimAddr(c.to) }
+func (c *simConn) RemoteAddr() net.Addr { return netAddr(c.to) }
 
 // ServeOn runs a gRPC server on a host. stop ends it, and calls alsoStop before it waits.
 func ServeOn(n *Net, host string, server *grpc.Server, alsoStop func()) (stop func()) {
