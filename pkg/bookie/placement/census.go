@@ -52,16 +52,20 @@ func (c *Census) Record(now time.Time, round map[string]*bookiepb.StatusResponse
 // from a group's leader, or unable to open its replica.
 func (c *Census) TrackProgress(groups []metadata.GroupInfo) {
 	behind := map[replicaKey]stall{}
-	for i := range groups {
-		if groups[i].Changing() {
-			c.trackGroup(&groups[i], behind)
+	for _, g := range groups {
+		copying := g.Changing() && c.trackGroup(&g, behind)
+		if copying && len(g.Former) > 1 && len(g.Growing) == 0 { // empty replicas wait their turn while another one copies the group
+			maps.DeleteFunc(behind, func(k replicaKey, s stall) bool {
+				return k.group == g.ID && slices.Contains(g.Replicas, k.bookie) && s.at == [3]uint64{}
+			})
 		}
 	}
 	c.behind = behind
 }
 
-func (c *Census) trackGroup(g *metadata.GroupInfo, behind map[replicaKey]stall) {
-	lead, copying := c.find(g.ID, (*bookiepb.GroupStatus).GetReady), false
+// trackGroup adds a group's lagging replicas to behind, and reports whether one of them has made progress.
+func (c *Census) trackGroup(g *metadata.GroupInfo, behind map[replicaKey]stall) (copying bool) {
+	lead := c.find(g.ID, (*bookiepb.GroupStatus).GetReady)
 	for _, id := range g.Members() {
 		key, st := replicaKey{g.ID, id}, GroupStatus(c.Answers[id], g.ID)
 		was, known := c.behind[key]
@@ -78,11 +82,7 @@ func (c *Census) trackGroup(g *metadata.GroupInfo, behind map[replicaKey]stall) 
 			behind[key], copying = stall{at: now}, copying || known
 		}
 	}
-	if copying && len(g.Former) > 1 && len(g.Growing) == 0 { // empty replicas wait their turn while another one copies the group
-		maps.DeleteFunc(behind, func(k replicaKey, s stall) bool {
-			return k.group == g.ID && slices.Contains(g.Replicas, k.bookie) && s.at == [3]uint64{}
-		})
-	}
+	return copying
 }
 
 // keepsUp reports whether a replica is within MaxLag of its leader and lacks no more records.
