@@ -10,13 +10,13 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"geminga/pkg/ledger"
+	"geminga/pkg/series"
 )
 
 // Metrics holds the instruments of a bookie.
 type Metrics struct {
 	proposals         Counter
-	bytes             Counter
-	commands          Counter
+	bytes, commands   *atomic.Int64
 	latency           metric.Float64Histogram
 	QueueBytes        Counter
 	ReadBytes         Counter
@@ -70,12 +70,13 @@ func NewMetrics(provider metric.MeterProvider) (*Metrics, error) {
 		return Counter{c.Add}
 	}
 	m.proposals = counter("geminga.bookie.proposals", "", "Raft proposals answered, by outcome")
-	m.bytes = counter("geminga.bookie.proposal.bytes", "By", "bytes proposed")
-	m.commands = counter("geminga.bookie.submissions", "", "runs of commands gathered into proposals")
+	var bytesErr, commandsErr error
+	m.bytes, bytesErr = series.NewTotal(meter, "geminga.bookie.proposal.bytes", "By", "bytes proposed")
+	m.commands, commandsErr = series.NewTotal(meter, "geminga.bookie.submissions", "", "runs of commands gathered into proposals")
 	latency, err := meter.Float64Histogram("geminga.bookie.apply.duration", metric.WithUnit("s"),
 		metric.WithDescription("time from a Raft proposal to its results"),
 		metric.WithExplicitBucketBoundaries(0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10))
-	m.latency, errs = latency, append(errs, err)
+	m.latency, errs = latency, append(errs, err, bytesErr, commandsErr)
 	m.QueueBytes = gauge("geminga.bookie.queue.bytes", "By", "commands that wait to be proposed")
 	m.ReadBytes = counter("geminga.bookie.read.bytes", "By", "entries sent to readers")
 	m.Groups = gauge("geminga.bookie.groups", "", "replicas of ledger groups that run here")
@@ -110,8 +111,8 @@ func NewMetrics(provider metric.MeterProvider) (*Metrics, error) {
 // Proposed moves bytes from the queue into a proposal.
 func (m *Metrics) Proposed(size, parts int) {
 	m.QueueBytes.Add(-size)
-	m.bytes.Add(size)
-	m.commands.Add(parts)
+	m.bytes.Add(int64(size))
+	m.commands.Add(int64(parts))
 }
 
 // Answered counts the outcome of a proposal.

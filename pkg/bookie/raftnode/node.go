@@ -262,8 +262,8 @@ func (n *Node) Barrier() error { return endsWith(n.Raft.Barrier(n.Wait), n.Stop)
 // endsWith makes a future fail with raft.ErrRaftShutdown once stop is closed. Raft never answers the proposals that are left in its
 // queue. Its futures have a field for this, which it sets only for snapshots (TestQueuedProposalsEnd).
 func endsWith[F raft.Future](future F, stop chan struct{}) F {
-	if field := reflect.Indirect(reflect.ValueOf(future)).FieldByName("ShutdownCh"); field.CanSet() {
-		field.Set(reflect.ValueOf(stop))
+	if v := reflect.ValueOf(future); v.Kind() == reflect.Pointer { // else it has failed already
+		v.Elem().Field(0).FieldByName("ShutdownCh").Set(reflect.ValueOf(stop)) // a search through embedded structs is slow
 	}
 	return future
 }

@@ -59,8 +59,9 @@ func (s *Service) Exchange(ctx context.Context, conn net.Conn) error {
 		case <-ctx.Done():
 		}
 	}
-	room := make(chan struct{}, maxCallsPerPeer)
-	for {
+	idle := make(chan *bookiepb.RaftRequest) // workers stay, because a new goroutine would grow its stack for each call
+	defer close(idle)
+	for workers := 0; ; {
 		silence.Reset(peers.LaneTimeout)
 		req, err := lane.ReadRequest()
 		if err != nil {
@@ -71,13 +72,17 @@ func (s *Service) Exchange(ctx context.Context, conn net.Conn) error {
 			continue
 		}
 		select {
-		case room <- struct{}{}:
+		case idle <- req:
+			continue
 		default:
+		}
+		if workers++; workers > maxCallsPerPeer {
 			return fmt.Errorf("%d raft calls of one peer wait", maxCallsPerPeer)
 		}
 		wg.Go(func() {
-			defer func() { <-room }()
-			reply(s.answer(ctx, req))
+			for ; req != nil; req = <-idle {
+				reply(s.answer(ctx, req))
+			}
 		})
 	}
 }
