@@ -11,12 +11,12 @@ import (
 const (
 	acceptBackoffMin = 5 * time.Millisecond
 	acceptBackoffMax = time.Second
-	complainEvery    = 10 * time.Second
+	warnInterval     = 10 * time.Second
 )
 
 // acceptPortable accepts until the listener is closed.
 func (g *Group) acceptPortable(ln net.Listener) error {
-	return g.track(ln, func() {
+	return g.startAcceptor(ln, func() {
 		wait := backoff{stop: g.stop}
 		for {
 			conn, err := ln.Accept()
@@ -27,7 +27,7 @@ func (g *Group) acceptPortable(ln net.Listener) error {
 			case errors.Is(err, net.ErrClosed):
 				return
 			default:
-				g.complain.say("Cannot accept connections", "error", err, "address", ln.Addr().String())
+				g.throttled.warn("Cannot accept connections", "error", err, "address", ln.Addr().String())
 				if !wait.pause() {
 					return
 				}
@@ -36,8 +36,8 @@ func (g *Group) acceptPortable(ln net.Listener) error {
 	})
 }
 
-// backoff waits longer and longer after failures to accept (no file descriptors, no memory), which pass when others
-// close theirs.
+// backoff spaces out attempts to accept after a failure. The usual causes, no file descriptors or no memory, pass when
+// other connections close.
 type backoff struct {
 	stop <-chan struct{}
 	next time.Duration
@@ -45,7 +45,7 @@ type backoff struct {
 
 func (b *backoff) reset() { b.next = 0 }
 
-// pause waits and reports whether to go on.
+// pause waits, and returns false if the group is closed meanwhile.
 func (b *backoff) pause() bool {
 	b.next = min(max(2*b.next, acceptBackoffMin), acceptBackoffMax)
 	timer := time.NewTimer(b.next)
@@ -58,39 +58,39 @@ func (b *backoff) pause() bool {
 	}
 }
 
-// complaint logs at most one line per interval and message, and says how many it has kept back.
-type complaint struct {
-	log *slog.Logger
-	mu  sync.Mutex
-	by  map[string]*complaintState
+// throttledLog logs each message at most once per warnInterval, with the number of lines that it has suppressed.
+type throttledLog struct {
+	log       *slog.Logger
+	mu        sync.Mutex
+	byMessage map[string]*throttledMessage
 }
 
-type complaintState struct {
-	last time.Time
-	held int
+type throttledMessage struct {
+	last       time.Time
+	suppressed int
 }
 
-func (c *complaint) say(message string, args ...any) {
+func (c *throttledLog) warn(message string, args ...any) {
 	now := time.Now()
 	c.mu.Lock()
-	if c.by == nil {
-		c.by = map[string]*complaintState{}
+	if c.byMessage == nil {
+		c.byMessage = map[string]*throttledMessage{}
 	}
-	s := c.by[message]
+	s := c.byMessage[message]
 	if s == nil {
-		s = &complaintState{}
-		c.by[message] = s
+		s = &throttledMessage{}
+		c.byMessage[message] = s
 	}
-	if !s.last.IsZero() && now.Sub(s.last) < complainEvery {
-		s.held++
+	if !s.last.IsZero() && now.Sub(s.last) < warnInterval {
+		s.suppressed++
 		c.mu.Unlock()
 		return
 	}
-	held := s.held
-	s.last, s.held = now, 0
+	suppressed := s.suppressed
+	s.last, s.suppressed = now, 0
 	c.mu.Unlock()
-	if held > 0 {
-		args = append(args, "suppressed", held)
+	if suppressed > 0 {
+		args = append(args, "suppressed", suppressed)
 	}
 	c.log.Warn(message, args...)
 }

@@ -11,7 +11,7 @@ const defaultBackend = Portable
 
 func newPoller(Backend) (poller, error) { return newPark(), nil }
 
-// hungUp cannot tell: a peer that goes while its connection is paused is noticed when that is resumed or written to.
+// hungUp cannot tell on this system. The disconnect of a paused connection is noticed when it is resumed or written to.
 func hungUp(net.Conn) bool { return false }
 
 // readAhead leaves all buffering to crypto/tls.

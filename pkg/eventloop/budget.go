@@ -2,28 +2,27 @@ package eventloop
 
 import "sync/atomic"
 
-// budget bounds what the connections of a loop have to write together: its share of Options.MaxOutbound. A peer that
-// does not read keeps what it was given, so many of them take the memory of all; above the share nobody gets anything
-// before everything that it got before is written.
+// budget bounds the unwritten output of all connections of a loop to the loop's share of Options.MaxOutbound. Without it,
+// many peers that do not read would each pin a full buffer.
 //
-//	          used > share: whoever has output left is full
-//	ample ─────────────────────────────────────────────────▶ tight: high water is the first byte, low water is none
-//	      ◀─────────────────────────────────────────────────
-//	          used ≤ share/2: whoever is down to low water is told writable
+//	          used > share: every connection with output becomes unwritable
+//	normal ────────────────────────────────────────────────▶ tight: high water is one byte, low water is zero
+//	       ◀────────────────────────────────────────────────
+//	          used ≤ share/2: connections at or below low water become writable
 //
-// So a slow peer keeps what it has and gets no more, and one that reads goes on, a batch a turn. What is handed over in
-// one go is for the handler to bound (Loop.OutboundRoom). Written on the loop only.
+// While the budget is tight, a slow peer gets nothing more, and a peer that reads gets one batch per turn. The handler
+// must bound the size of that batch (Loop.OutboundRoom). Only the loop writes the fields.
 type budget struct {
 	share int64 // 0: no limit
 	used  atomic.Int64
 	tight atomic.Bool
 }
 
-// noRoomLimit is the room of a loop without a limit.
+// noRoomLimit is what OutboundRoom returns when there is no limit.
 const noRoomLimit = 1 << 40
 
-// OutboundRoom returns how many bytes the connections of the loop may be given before it is short of room: 0 while it
-// is. Any goroutine.
+// OutboundRoom returns how many more bytes fit into the loop's share of Options.MaxOutbound, or 0 while OutboundTight.
+// Any goroutine.
 func (l *Loop) OutboundRoom() int64 {
 	b := &l.budget
 	switch {
@@ -35,20 +34,27 @@ func (l *Loop) OutboundRoom() int64 {
 	return max(0, b.share-b.used.Load())
 }
 
-// OutboundTight reports whether the connections of the loop have more to write than its share, or had and are not down
-// to half of it. Any goroutine.
+// OutboundTight reports whether the loop's unwritten output has exceeded its share and not yet fallen to half of it.
+// Any goroutine.
 func (l *Loop) OutboundTight() bool { return l.budget.tight.Load() }
 
-// marks returns the high-water and the low-water mark.
-func (l *Loop) marks() (high, low int) {
+// Unsent returns the unwritten output of all connections, in bytes. Any goroutine.
+func (g *Group) Unsent() (n int64) {
+	for _, l := range g.loops {
+		n += l.budget.used.Load()
+	}
+	return n
+}
+
+func (l *Loop) waterMarks() (high, low int) {
 	if l.budget.tight.Load() {
 		return 1, 0
 	}
 	return l.group.options.HighWater, l.group.options.LowWater
 }
 
-// queued counts output that was added to, or taken from, a connection.
-func (l *Loop) queued(n int) {
+// addOutbound adds n, which may be negative, to the loop's unwritten output, and makes the budget tight above the share.
+func (l *Loop) addOutbound(n int) {
 	b := &l.budget
 	used := b.used.Add(int64(n))
 	if b.share == 0 || used <= b.share || b.tight.Load() {
@@ -62,22 +68,22 @@ func (l *Loop) queued(n int) {
 	}
 }
 
-// rebalance ends a turn: a loop that was tight may be so no more.
-func (l *Loop) rebalance() {
+// relaxBudget ends the tight state once half of the share is free. It runs at the end of each turn.
+func (l *Loop) relaxBudget() {
 	b := &l.budget
 	if b.tight.Load() && b.used.Load() <= b.share/2 {
 		b.tight.Store(false)
 		for _, c := range l.conns {
 			if c != nil {
-				c.relieve()
+				c.notifyIfWritable()
 			}
 		}
 	}
 }
 
-// relieve tells the handler that a full connection is down to the low-water mark, if it is.
-func (c *Conn) relieve() {
-	if _, low := c.loop.marks(); c.full && !c.gone && c.out.bytes <= low {
+// notifyIfWritable calls the handler's Writable if a full connection has drained to the low-water mark.
+func (c *Conn) notifyIfWritable() {
+	if _, low := c.loop.waterMarks(); c.full && !c.closed && c.out.bytes <= low {
 		c.full = false
 		if w := c.loop.group.writable; w != nil {
 			w.Writable(c)

@@ -9,11 +9,11 @@ import (
 // Conn is one connection. It lives on one loop, and except for Loop, ID, LocalAddr and RemoteAddr its methods may only
 // be called there: in a method of the Handler or in a task posted to the loop.
 //
-//	arrives ──Opened──▶ open ──Close, EOF, error──▶ gone ──end of the turn: Closed──▶ (slot free)
+//	arrives ──Opened──▶ open ──Close, EOF, error──▶ closed ──end of the turn: Closed──▶ (slot free)
 //	                     │ CloseAfterFlush            ▲
 //	                     └──▶ draining ──all written──┘  and lingers (linger.go)
 //
-// Once gone, nothing is read, delivered or written any more; calls are harmless.
+// A closed connection reads, delivers and writes nothing; calls on it are harmless.
 type Conn struct {
 	loop          *Loop
 	id            uint64
@@ -21,40 +21,40 @@ type Conn struct {
 	remote, local net.Addr
 	context       any
 	lastRead      time.Time
-	link          link
+	transport     transport
 	in            inbound
 	out           outbound
 
-	paused    bool // by PauseRead
-	redeliver bool // is in loop.resumed
-	dirty     bool // is in loop.dirty
-	full      bool // has been above high water and not yet below low water
-	draining  bool // goes when its output is written
-	gone      bool // is in loop.closing, or past it
-	eof       bool // goes at the end of the turn, after one attempt to write
-	polite    bool // is to linger once gone
-	lingers   bool // is gone for the handler, but its socket is not freed
-	freed     bool
-	err       error
+	paused       bool // by PauseRead
+	redeliver    bool // is in loop.resumed
+	dirty        bool // is in loop.dirty
+	full         bool // has reached high water and not yet drained to low water
+	draining     bool // closes when its output is written
+	closed       bool // Close was called
+	eof          bool // closes at the end of the turn, after one attempt to write
+	shouldLinger bool // was closed after its flush, so it lingers if its transport can
+	lingering    bool // is closed for the handler, but its socket is still open
+	freed        bool
+	err          error
 }
 
-// link is how the bytes of a connection travel: a socket on the loop's epoll, or two goroutines.
-type link interface {
-	start() error   // begin to read
-	rearm()         // reading was resumed, or may go on
-	write()         // write c.out, as much as can be
-	hurry()         // a write that is under way is the last one
-	deserted() bool // the peer has gone and nobody would notice, because nothing is read
-	shut() bool     // close the sending half and discard what comes, until release; false: that cannot be done
-	close()         // free the socket; called once
-	discard()       // close a connection that never was opened
+// transport moves the bytes of a connection: a socket on the loop's epoll, or a netTransport with two goroutines.
+type transport interface {
+	start() error     // begin to read
+	rearm()           // continue to read, if the connection is readable
+	write()           // write as much of c.out as possible
+	limitWrite()      // put a deadline on the write in progress, because the connection is closing
+	peerClosed() bool // the peer has disconnected, and no read is in progress that would notice
+	closeWrite() bool // close the sending half and discard input until close; false if that is not possible
+	close()           // free the socket; called once
+	discard()         // close a connection that was never opened
 	handle(s signal)
 }
 
-// signal is the result of a helper goroutine.
+// signal tells the loop that a helper goroutine has finished a read or a write, or has ended.
 type signal struct {
-	link link
-	kind signalKind
+	transport transport
+	kind      signalKind
 }
 
 type signalKind uint8
@@ -74,7 +74,7 @@ func (c *Conn) ID() uint64 { return c.id }
 // RemoteAddr returns the peer's address.
 func (c *Conn) RemoteAddr() net.Addr { return c.remote }
 
-// LocalAddr returns the own address.
+// LocalAddr returns the local address.
 func (c *Conn) LocalAddr() net.Addr { return c.local }
 
 // Context returns what SetContext has stored.
@@ -86,30 +86,28 @@ func (c *Conn) SetContext(v any) { c.context = v }
 // LastRead returns the beginning of the turn in which bytes last arrived, or in which the connection was opened.
 func (c *Conn) LastRead() time.Time { return c.lastRead }
 
-// Closed reports whether the connection is gone, or about to.
-func (c *Conn) Closed() bool { return c.gone }
+// Closed reports whether the connection is closed. Handler.Closed may still be to come.
+func (c *Conn) Closed() bool { return c.closed }
 
 // PauseRead stops the reading of the socket and further calls of Data. Called in Data, it does not stop that call; what
 // the call leaves unconsumed is kept. A TLS handshake is part of reading: a connection paused in Opened waits with it.
 func (c *Conn) PauseRead() {
-	c.check()
+	c.assertOnLoop()
 	c.paused = true
 }
 
 // Paused reports whether reading is paused.
 func (c *Conn) Paused() bool { return c.paused }
 
-// readable reports whether the socket may be read: the connection is not paused and its loop does not hold reads, or
-// the rest of a frame is missing that has begun to arrive.
+// readable reports whether the socket may be read. While the loop holds reads, only a partial frame is read to its end.
 func (c *Conn) readable() bool {
-	return !c.paused && (!c.loop.held || c.in.begun() > 0)
+	return !c.paused && (!c.loop.held || c.in.restOfFrame() > 0)
 }
 
-// allowed returns how much of n bytes of room the next read may fill: while the loop holds reads, up to the end of the
-// frame.
-func (c *Conn) allowed(n int) int {
+// readLimit caps a read of n bytes at the end of the partial frame while the loop holds reads.
+func (c *Conn) readLimit(n int) int {
 	if c.loop.held {
-		return min(n, c.in.begun())
+		return min(n, c.in.restOfFrame())
 	}
 	return n
 }
@@ -117,8 +115,8 @@ func (c *Conn) allowed(n int) int {
 // ResumeRead undoes PauseRead. Bytes that were read and not consumed are handed to Data in the next turn, also when none
 // follow them and while the loop holds reads.
 func (c *Conn) ResumeRead() {
-	c.check()
-	if !c.paused || c.gone || c.draining || c.eof {
+	c.assertOnLoop()
+	if !c.paused || c.closed || c.draining || c.eof {
 		return
 	}
 	c.paused = false
@@ -130,12 +128,12 @@ func (c *Conn) ResumeRead() {
 
 // Close closes the connection at the end of the turn. Output that is not written yet is dropped. Closed gets err.
 func (c *Conn) Close(err error) {
-	c.check()
-	if c.gone {
+	c.assertOnLoop()
+	if c.closed {
 		return
 	}
-	c.gone = true
-	if !c.eof { // whose reason came first
+	c.closed = true
+	if !c.eof { // otherwise keep the earlier reason
 		c.err = err
 	}
 	c.loop.closing = append(c.loop.closing, c)
@@ -144,8 +142,8 @@ func (c *Conn) Close(err error) {
 // CloseAfterFlush stops reading and closes the connection when its output is written, so that it reaches a peer that is
 // still sending. A peer that has not read it within Options.Linger does not get the rest.
 func (c *Conn) CloseAfterFlush(err error) {
-	c.check()
-	if c.gone || c.draining {
+	c.assertOnLoop()
+	if c.closed || c.draining {
 		return
 	}
 	c.draining = true
@@ -153,13 +151,13 @@ func (c *Conn) CloseAfterFlush(err error) {
 	if !c.eof {
 		c.err = err
 	}
-	c.loop.depart(c)
+	c.loop.setCloseDeadline(c)
 	c.markDirty()
 }
 
-// end closes the connection at the end of the turn, after one attempt to write its output.
-func (c *Conn) end(err error) {
-	if c.gone || c.eof {
+// closeAfterTurn closes the connection at the end of the turn, after one attempt to write its output.
+func (c *Conn) closeAfterTurn(err error) {
+	if c.closed || c.eof {
 		return
 	}
 	c.eof = true
@@ -170,13 +168,13 @@ func (c *Conn) end(err error) {
 	c.markDirty()
 }
 
-// check panics in invariants builds when the caller is not on the loop.
-func (c *Conn) check() { c.loop.owner.Check("connection") }
+// assertOnLoop panics in invariants builds when the caller is not on the loop.
+func (c *Conn) assertOnLoop() { c.loop.owner.Check("connection") }
 
 // deliver hands the unconsumed bytes to the handler.
 func (c *Conn) deliver() {
 	in := &c.in
-	if have := in.end - in.start; have == 0 || have < in.need || c.gone {
+	if have := in.end - in.start; have == 0 || have < in.need || c.closed {
 		return
 	}
 	in.root.chargeTo(c.loop.group.account.Load())
@@ -187,51 +185,51 @@ func (c *Conn) deliver() {
 	}
 }
 
-// failed ends the connection because reading failed. io.EOF leaves a last chance to write.
-func (c *Conn) failed(err error) {
+// readFailed closes the connection after a read error. After io.EOF its output gets one more attempt.
+func (c *Conn) readFailed(err error) {
 	if err == io.EOF { //nolint:errorlint // read returns it bare
-		c.end(err)
+		c.closeAfterTurn(err)
 		return
 	}
 	c.Close(err)
 }
 
-// flush writes, and draws the consequences of what was written.
+// flush writes the output, then closes the connection if that is pending, or else checks the low-water mark.
 func (c *Conn) flush() {
-	if c.gone {
+	if c.closed {
 		return
 	}
 	if c.out.bytes > 0 {
-		c.link.write()
+		c.transport.write()
 	}
-	if c.gone {
+	if c.closed {
 		return
 	}
-	if c.eof && c.out.lent {
-		c.link.hurry()
+	if c.eof && c.out.writing {
+		c.transport.limitWrite()
 		return
 	}
 	if c.eof || c.draining && c.out.bytes == 0 {
-		c.polite = !c.eof
+		c.shouldLinger = !c.eof
 		c.Close(c.err)
 		return
 	}
-	c.relieve()
+	c.notifyIfWritable()
 }
 
 func (c *Conn) markDirty() {
-	if !c.dirty && !c.gone {
+	if !c.dirty && !c.closed {
 		c.dirty = true
 		c.loop.dirty = append(c.loop.dirty, c)
 	}
 }
 
-// release gives back the buffers, except those that a helper goroutine still uses.
-func (c *Conn) release() {
-	if !c.in.lent {
+// releaseBuffers gives back the buffers, except those that a helper goroutine still uses.
+func (c *Conn) releaseBuffers() {
+	if !c.in.reading {
 		c.in.drop()
 	}
-	if !c.out.lent {
+	if !c.out.writing {
 		c.dropOutbound()
 	}
 }

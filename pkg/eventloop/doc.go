@@ -25,7 +25,7 @@
 //
 //   - Only a sleeping loop is woken, once for any number of posts: see Loop.
 //   - Closed is called at the end of the turn, never inside Close (TestCloseInEveryCallback).
-//   - A half-closed peer counts as gone. That turn's output is written as far as the kernel takes it, and later output is
+//   - A half-closed peer counts as disconnected. That turn's output is written as far as the kernel takes it, and later output is
 //     dropped (TestPeerClosesHalf).
 //   - Bytes that Data leaves are copied out of the shared root, or one byte could pin it (TestAnnouncedFramesCostNothing).
 //   - A disconnect is noticed while reading is paused or held, and unread input is dropped (TestPeerGoesWhilePaused). That

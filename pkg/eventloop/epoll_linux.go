@@ -21,7 +21,7 @@ func newPoller(b Backend) (poller, error) {
 
 // epoll is the poller of a loop with sockets. A loop that has nothing to do sleeps as any goroutine does: the epoll
 // descriptor is itself registered with the runtime's poller, and the loop waits for it to become readable. A post wakes
-// it by letting the read deadline of that descriptor pass, which makes the goroutine ready without a system call.
+// it by setting a past read deadline on that descriptor, which makes the goroutine ready without a system call.
 //
 // The obvious alternative blocks the thread in epoll_wait and is woken by an eventfd (blockingEpoll, in the tests). The
 // runtime takes the processor away from a thread that blocks like that only after its monitor has noticed, up to 10 ms
@@ -36,19 +36,19 @@ func newPoller(b Backend) (poller, error) {
 //	how late a 1 ms timer fires, mean         0.8 ms                      1.5 ms
 //	a post that wakes, there and back         9.0 µs                      12.2 µs
 //
-// (Nine tenths of the first three are inside read and writev.)
+// Nine tenths of the CPU time in the first three rows is spent in read and writev.
 //
-// The calls that do not block (epoll_wait without timeout, epoll_ctl, read, short writev) bypass the scheduler: it need
-// not know of a thread that is back within microseconds.
+// The calls that do not block (epoll_wait without timeout, epoll_ctl, read, short writev) bypass the scheduler, because
+// they return within microseconds.
 //
-// Why no wake-up is lost between the look and the sleep: RawConn.Read first resets the readiness of the descriptor, then
+// No wake-up is lost between polling and sleeping: RawConn.Read first resets the readiness of the descriptor, then
 // calls wait, which asks epoll once more. What becomes ready after that is an edge that the runtime's poller reports.
 type epoll struct {
 	file   *os.File // of fd, known to the runtime's poller
 	raw    syscall.RawConn
 	fd     int
 	pacer  *pacer // made for the first paced socket
-	unread bool   // a socket has used up its share of the turn, or is in the middle of a frame; reset by the pacer
+	unread bool   // a socket has used up its ReadShare, or is in the middle of a frame; reset by the pacer
 	ready  int
 	wait   func(uintptr) bool
 	events [256]unix.EpollEvent
@@ -74,7 +74,7 @@ func newEpoll() (*epoll, error) {
 		return nil, fmt.Errorf("epoll: %w", err)
 	}
 	p.wait = func(uintptr) bool {
-		p.ready = p.take()
+		p.ready = p.pollNow()
 		return p.ready != 0
 	}
 	return p, nil
@@ -89,7 +89,7 @@ func (p *epoll) close() {
 
 func (p *epoll) sockets() *epoll { return p }
 
-// wake makes the wait of the loop end by letting its deadline pass.
+// wake ends the loop's wait by setting a deadline in the past.
 func (p *epoll) wake() { _ = p.file.SetReadDeadline(time.Unix(1, 0)) }
 
 func (p *epoll) poll(l *Loop, block bool) {
@@ -100,7 +100,7 @@ func (p *epoll) poll(l *Loop, block bool) {
 		}
 		l.now = time.Now()
 	} else {
-		p.ready = p.take()
+		p.ready = p.pollNow()
 	}
 	for i := range p.ready {
 		p.dispatch(l, &p.events[i])
@@ -108,8 +108,8 @@ func (p *epoll) poll(l *Loop, block bool) {
 	l.load.events += int64(p.ready)
 }
 
-// take returns the number of ready sockets without waiting.
-func (p *epoll) take() int { return takeEvents(p.fd, p.events[:]) }
+// pollNow returns the number of ready sockets without waiting.
+func (p *epoll) pollNow() int { return takeEvents(p.fd, p.events[:]) }
 
 func takeEvents(fd int, events []unix.EpollEvent) int {
 	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(fd), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), 0, 0, 0)
@@ -122,17 +122,17 @@ func takeEvents(fd int, events []unix.EpollEvent) int {
 // dispatch finds the connection of an event by slot and generation: an earlier event of the same turn may have closed it.
 func (p *epoll) dispatch(l *Loop, e *unix.EpollEvent) {
 	if e.Fd == pacerSlot {
-		p.pacer.beat(l, p)
+		p.pacer.poll(l, p)
 		return
 	}
 	if int(e.Fd) >= len(l.conns) {
 		return
 	}
 	c := l.conns[e.Fd]
-	if c == nil || c.gone && !c.lingers || int32(c.id) != e.Pad {
+	if c == nil || c.closed && !c.lingering || int32(c.id) != e.Pad {
 		return
 	}
-	if s, ok := c.link.(*socket); ok {
+	if s, ok := c.transport.(*socket); ok {
 		s.handleEvents(e.Events)
 	}
 }

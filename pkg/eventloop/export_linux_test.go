@@ -39,7 +39,7 @@ func (b *blockingEpoll) poll(l *Loop, block bool) {
 		}
 		b.ready = int(n)
 	} else {
-		b.ready = b.take()
+		b.ready = b.pollNow()
 	}
 	for i := range b.ready {
 		b.dispatch(l, &b.events[i])

@@ -14,7 +14,7 @@ func (l *Loop) Sleeps() int64 { return l.load.publishedSleeps.Load() }
 // SocketWrites returns bytes written by the group.
 func (g *Group) SocketWrites() (n int64) {
 	for _, l := range g.loops {
-		n += l.load.publishOut.Load()
+		n += l.load.publishedOut.Load()
 	}
 	return n
 }
@@ -34,7 +34,7 @@ type Pool struct{ pool }
 func (p *Pool) Get(n int) *Root {
 	r := p.get(n)
 	r.Retain()
-	r.unhold()
+	r.releaseHold()
 	return r
 }
 

@@ -11,20 +11,20 @@ import (
 
 // Group is a set of loops and the listeners that feed them. Its methods may be called from any goroutine.
 type Group struct {
-	options  Options
-	handler  Handler
-	writable WritableHandler // handler, if it is one
-	pool     pool
-	account  atomic.Pointer[Account]
-	loops    []*Loop
-	open     atomic.Int64 // connections
-	pace     atomic.Int64 // see SetPace
-	nextLoop atomic.Uint32
-	nextID   atomic.Uint64
-	complain complaint
-	metrics  *metrics
+	options   Options
+	handler   Handler
+	writable  WritableHandler // handler, if it is one
+	pool      pool
+	account   atomic.Pointer[Account]
+	loops     []*Loop
+	open      atomic.Int64 // connections
+	pace      atomic.Int64 // see SetPace
+	nextLoop  atomic.Uint32
+	nextID    atomic.Uint64
+	throttled throttledLog
+	metrics   *metrics
 
-	handshakes chan struct{} // a token for each TLS handshake that computes
+	handshakes chan struct{} // semaphore of the TLS handshakes that are using the CPU
 	tlsBuffers sync.Pool
 
 	stop    chan struct{} // closed by Close: acceptors end
@@ -54,7 +54,7 @@ func New(h Handler, o Options) (*Group, error) {
 	g.mu.listeners = map[acceptor]struct{}{}
 	g.handshakes = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
 	g.tlsBuffers.New = func() any { return new([tlsWriteSize]byte) }
-	g.complain.log = o.Logger
+	g.throttled.log = o.Logger
 	for i := range o.Loops {
 		p, err := o.newPoller()
 		if err != nil {
@@ -86,11 +86,11 @@ func (g *Group) Loops() []*Loop { return g.loops }
 // Conns returns the number of connections.
 func (g *Group) Conns() int { return int(g.open.Load()) }
 
-// SetAccount charges roots to a from the next read on, or to nobody (nil). Roots that frames are kept in stay on the
-// account that they were charged to.
+// SetAccount charges roots to a, which may be nil, from the next read on. A root that is already retained stays on its
+// old account.
 func (g *Group) SetAccount(a *Account) { g.account.Store(a) }
 
-// RootBytes returns the memory in roots that are in use, of both directions.
+// RootBytes returns the size of all roots in use, for input and output.
 func (g *Group) RootBytes() int64 { return g.pool.bytes.Load() }
 
 // Listen serves TCP connections to addr with the backend of the Options. It returns the address that is listened on,
@@ -107,16 +107,16 @@ func (g *Group) Listen(ctx context.Context, network, addr string) (net.Addr, err
 	return at, g.acceptPortable(ln)
 }
 
-// Serve serves a connection that exists already, of whatever kind, with goroutines of its own. The Group closes it in
-// the end, also when it returns an error.
+// Serve serves an existing connection of any kind, with a reader and a writer goroutine. The Group closes conn, even if
+// Serve returns an error.
 func (g *Group) Serve(conn net.Conn) error {
-	if err := g.enter(); err != nil {
+	if err := g.reserveConn(); err != nil {
 		_ = conn.Close()
 		return err
 	}
 	c := g.newConn(conn.LocalAddr(), conn.RemoteAddr())
-	c.link = newNetLink(c, conn)
-	g.arrive(c)
+	c.transport = newNetTransport(c, conn)
+	g.handToLoop(c)
 	return nil
 }
 
@@ -148,7 +148,7 @@ func (g *Group) Close(ctx context.Context) error {
 	}
 }
 
-// await tells when all goroutines have ended.
+// await closes done when all goroutines have ended.
 func (g *Group) await() {
 	g.loopsWG.Wait()
 	g.wg.Wait()
@@ -156,8 +156,8 @@ func (g *Group) await() {
 	close(g.done)
 }
 
-// track registers a listener for Close. It fails when the group is closed.
-func (g *Group) track(a acceptor, accept func()) error {
+// startAcceptor runs accept on a goroutine and registers its listener for Close. It fails if the group is closed.
+func (g *Group) startAcceptor(a acceptor, accept func()) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.mu.closed {
@@ -169,8 +169,8 @@ func (g *Group) track(a acceptor, accept func()) error {
 	return nil
 }
 
-// enter counts a new connection, unless there are too many.
-func (g *Group) enter() error {
+// reserveConn counts a new connection, unless there are too many.
+func (g *Group) reserveConn() error {
 	select {
 	case <-g.stop:
 		return ErrClosed
@@ -179,7 +179,7 @@ func (g *Group) enter() error {
 	if n := g.open.Add(1); g.options.MaxConns > 0 && n > int64(g.options.MaxConns) {
 		g.open.Add(-1)
 		g.metrics.rejected.Add(1)
-		g.complain.say("Connection refused: limit reached", "limit", g.options.MaxConns)
+		g.throttled.warn("Connection refused: limit reached", "limit", g.options.MaxConns)
 		return ErrTooManyConnections
 	}
 	g.metrics.accepted.Add(1)
@@ -199,22 +199,22 @@ func (g *Group) newConn(local, remote net.Addr) *Conn {
 	return &Conn{loop: best, id: g.nextID.Add(1), local: local, remote: remote}
 }
 
-// arrive hands a connection to its loop.
-func (g *Group) arrive(c *Conn) {
+// handToLoop hands a connection to its loop.
+func (g *Group) handToLoop(c *Conn) {
 	l := c.loop
 	l.mu.Lock()
 	if l.mu.ended {
 		l.mu.Unlock()
-		c.link.discard()
-		g.left(l)
+		c.transport.discard()
+		g.releaseConn(l)
 		return
 	}
 	l.mu.arrivals = append(l.mu.arrivals, c)
 	l.unlockAndWake()
 }
 
-// left counts a connection that is gone.
-func (g *Group) left(l *Loop) {
+// releaseConn undoes the counting of reserveConn and newConn.
+func (g *Group) releaseConn(l *Loop) {
 	g.open.Add(-1)
 	l.load.conns.Add(-1)
 }

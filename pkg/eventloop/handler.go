@@ -23,22 +23,22 @@ type Handler interface {
 	// Opened is the first call for a connection.
 	Opened(c *Conn)
 
-	// Data hands over all bytes that are not consumed yet; data lies in root. It returns how many bytes it consumed and
-	// how many it needs in total, counted from the first one not consumed, before another call makes sense (0: not
-	// known, or that the handler has stopped by itself and paused reading). The need is a hint: it is checked against what
-	// really arrives before memory is spent on it. data is valid during the call; to keep a subslice longer, retain root and release it when done. What was not consumed may be
-	// moved to another root before the next call. An error closes the connection, after what was written before
-	// (CloseAfterFlush).
+	// Data passes all unconsumed bytes, which lie in root. data is valid during the call; to keep a part longer, retain
+	// root. Unconsumed bytes may move to another root before the next call.
+	//
+	// need is how many bytes, counted from the first unconsumed one, the next call requires. It is 0 if that is unknown or
+	// the handler has paused reading. It is only a hint: memory is allocated as the bytes arrive.
+	// An error closes the connection as CloseAfterFlush does.
 	Data(c *Conn, root *Root, data []byte) (consumed, need int, err error)
 
-	// TurnEnd comes once a turn: after every ready connection was read, before posted tasks run and output is written.
+	// TurnEnd is called once a turn: after every ready connection was read, before posted tasks run and output is written.
 	TurnEnd(l *Loop)
 
 	// Closed is the last call for a connection, exactly one for each Opened. err is why: what was given to Close, io.EOF
 	// when the peer closed, or the error of the socket.
 	Closed(c *Conn, err error)
 
-	// Tick comes about once a second. l.Conns iterates over the connections.
+	// Tick is called about once a second. l.Conns iterates over the connections.
 	Tick(l *Loop, now time.Time)
 }
 

@@ -3,32 +3,31 @@ package eventloop
 import "geminga/pkg/invariant"
 
 const (
-	minRead      = 1 << 10 // smallest room worth a read
-	smallPartial = 4 << 10 // an unfinished frame up to this length is copied rather than read on in place
+	minRead      = 1 << 10 // the least free space worth a read
+	smallPartial = 4 << 10 // a partial frame up to this length is copied to the shared root before the next read
 )
 
 // inbound is what a connection has read and the handler has not consumed: root.buf[start:end].
 //
 // Memory follows the bytes received, not those announced:
 //
-//  1. A connection with nothing unconsumed holds no root between turns (a portable one holds the one its goroutine reads
-//     into, of 1 KiB unless more arrives at a time).
+//  1. A connection with nothing unconsumed holds no root between turns. A netTransport holds the one that its reader
+//     fills, of 1 KiB unless its reads are larger.
 //  2. One with n unconsumed bytes holds a root of at most max(2n, smallest root), rounded up to a class. Once it has
 //     delivered a large frame, n counts as that frame's size, so that a stream of such frames is not copied as it arrives.
 //
-// On epoll, reads go into the root that all connections of the loop share, behind one another; so a root is full of
-// frames whatever their size and however many connections they come from, and what one small frame keeps in memory is
-// little more than itself. What remains of an unfinished frame is moved out of the shared root at once: one byte a
-// connection would keep it alive. A short remainder is copied back in front of the next read; a long one stays in a root
-// of its own, which doubles, until the frame is complete.
+// On epoll, all connections of a loop read into one shared root, back to back. Roots are therefore densely filled, and a
+// small frame pins little more than its own size. A partial frame is moved out of the shared root at once, or one byte
+// per connection could pin it. A short one is copied back in front of the next read; a long one stays in a private root,
+// which doubles until the frame is complete.
 type inbound struct {
 	root       *Root
 	start, end int
 	need       int  // total bytes from start on that the handler wants, 0 if unknown
-	proven     int  // size of the last frame that took several reads
+	lastLarge  int  // size of the last frame that took several reads
 	shared     bool // root is the loop's; the connection holds no reference
-	lent       bool // a helper goroutine reads into root
-	queued     bool // root is kept, because frames in it wait for reading to be resumed
+	reading    bool // a helper goroutine is reading into root
+	retained   bool // root is retained, because it has complete frames that wait for ResumeRead
 }
 
 func (in *inbound) len() int { return in.end - in.start }
@@ -36,24 +35,24 @@ func (in *inbound) len() int { return in.end - in.start }
 // missing returns how many bytes the handler waits for, 0 if it is not known.
 func (in *inbound) missing() int { return max(0, in.need-in.len()) }
 
-// begun is missing for a frame of which something is there.
-func (in *inbound) begun() int {
+// restOfFrame returns how many bytes a partial frame lacks, or 0 if there is none.
+func (in *inbound) restOfFrame() int {
 	if in.len() == 0 {
 		return 0
 	}
 	return in.missing()
 }
 
-// limit is the most memory that an unfinished frame may take.
-func (in *inbound) limit() int { return 2 * max(in.len(), in.proven) }
+// limit is the most memory that a partial frame may take.
+func (in *inbound) limit() int { return 2 * max(in.len(), in.lastLarge) }
 
-// advance takes note of what the handler consumed and needs.
+// advance records what the handler consumed and needs.
 func (in *inbound) advance(consumed, need int) {
 	if consumed < 0 || consumed > in.len() {
 		invariant.Broken("handler consumed %d of %d bytes", consumed, in.len())
 	}
 	if in.need > smallPartial && consumed >= in.need {
-		in.proven = in.need
+		in.lastLarge = in.need
 	}
 	in.start += consumed
 	in.need = need
@@ -64,43 +63,44 @@ func (in *inbound) advance(consumed, need int) {
 
 // drop gives the root back.
 func (in *inbound) drop() {
-	in.unqueue()
+	in.release()
 	if in.root != nil && !in.shared {
-		in.root.unhold()
+		in.root.releaseHold()
 	}
-	*in = inbound{proven: in.proven}
+	*in = inbound{lastLarge: in.lastLarge}
 }
 
-// queue keeps the root for the frames in it that are not delivered yet.
-func (in *inbound) queue(a *Account) {
-	if !in.queued {
+// retain retains the root, so that its undelivered frames are charged to the account.
+func (in *inbound) retain(a *Account) {
+	if !in.retained {
 		in.root.chargeTo(a)
 		in.root.Retain()
-		in.queued = true
+		in.retained = true
 	}
 }
 
-func (in *inbound) unqueue() {
-	if in.queued {
-		in.queued = false
+func (in *inbound) release() {
+	if in.retained {
+		in.retained = false
 		in.root.Release()
 	}
 }
 
-// move copies the unconsumed bytes into another root, of which it takes over the caller's reference unless shared.
+// move copies the unconsumed bytes into another root. Unless that is shared, it takes over the caller's hold.
 func (in *inbound) move(to *Root, at int, shared bool) {
 	n := copy(to.buf[at:], in.root.buf[in.start:in.end])
-	in.unqueue()
+	in.release()
 	if !in.shared {
-		in.root.unhold()
+		in.root.releaseHold()
 	}
 	in.root, in.start, in.end, in.shared = to, at, at+n, shared
 }
 
-// settle ends the reading of a turn: what remains gets a root of its own that is not much larger.
-func (c *Conn) settle() {
+// compactInput runs after a connection's reads of a turn. It leaves the unconsumed bytes in a private root that is not much
+// larger than they are.
+func (c *Conn) compactInput() {
 	in := &c.in
-	if in.root == nil || in.lent {
+	if in.root == nil || in.reading {
 		return
 	}
 	have := in.len()
@@ -116,14 +116,14 @@ func (c *Conn) settle() {
 		in.move(c.loop.group.pool.get(max(size, c.loop.group.options.RootMin)), 0, false)
 	}
 	if c.paused && have >= in.need {
-		in.queue(c.loop.group.account.Load())
+		in.retain(c.loop.group.account.Load())
 	} else {
-		in.unqueue()
+		in.release()
 	}
 }
 
-// grow gives an unfinished frame a root with more room.
-func (c *Conn) grow() {
+// growInput moves a partial frame to a larger private root.
+func (c *Conn) growInput() {
 	in := &c.in
 	have := in.len()
 	size := max(in.need, have+minRead)
@@ -131,15 +131,15 @@ func (c *Conn) grow() {
 	in.move(c.loop.group.pool.get(size), 0, false)
 }
 
-// roomy reports whether the own root has room worth reading into.
-func (c *Conn) roomy() bool {
+// hasReadSpace reports whether the private root has enough free space for another read.
+func (c *Conn) hasReadSpace() bool {
 	in := &c.in
 	room := in.root.Cap() - in.end
 	return room > 0 && (room >= in.missing() || room >= in.len()/8)
 }
 
-// room returns where the next bytes of the connection go on a loop that reads by itself.
-func (c *Conn) room() []byte {
+// readBuffer returns the buffer for the next read of a socket on epoll.
+func (c *Conn) readBuffer() []byte {
 	in, s := &c.in, &c.loop.shared
 	have := in.len()
 	short := have <= smallPartial
@@ -149,18 +149,18 @@ func (c *Conn) room() []byte {
 	}
 	switch {
 	case left >= minRead && (short || left >= in.missing()):
-		// The next read of this turn goes on right behind the last one.
+		// The next read of this turn continues right after the last one.
 	case short:
-		s.ensure(c.loop, have+minRead, in)
-		c.join()
-	case in.shared || !c.roomy():
-		c.grow()
+		s.reserve(c.loop, have+minRead, in)
+		c.useSharedRoot()
+	case in.shared || !c.hasReadSpace():
+		c.growInput()
 	}
 	return in.root.buf[in.end:]
 }
 
-// join makes the next read go into the shared root, behind a copy of what is not consumed.
-func (c *Conn) join() {
+// useSharedRoot makes the next read go into the shared root, after a copy of the unconsumed bytes.
+func (c *Conn) useSharedRoot() {
 	in, s := &c.in, &c.loop.shared
 	if in.len() > 0 {
 		in.move(s.root, s.used, true)
@@ -171,7 +171,7 @@ func (c *Conn) join() {
 	in.root, in.start, in.end, in.shared = s.root, s.used, s.used, true
 }
 
-// received takes note of n bytes that were read into room.
+// received records that n bytes were read.
 func (c *Conn) received(n int) {
 	c.in.end += n
 	if c.in.shared {
@@ -181,32 +181,32 @@ func (c *Conn) received(n int) {
 	c.lastRead = c.loop.now
 }
 
-// sharedRoot is the root that all connections of a loop read into. Its size adapts to what a turn brings.
+// sharedRoot is the root that all connections of a loop read into. Its size adapts to the bytes read per turn.
 type sharedRoot struct {
 	root      *Root
 	used      int
 	size      int // of the next one
 	turnBytes int
-	quiet     int // turns that brought less than a quarter of size
+	quiet     int // consecutive turns that read less than a quarter of size
 }
 
-// quietTurns is how many quiet turns make the root smaller.
+// quietTurns is how many quiet turns halve the size.
 const quietTurns = 64
 
-// ensure sees to n bytes of room. The old root may still hold the unconsumed bytes of keep, which stays valid: a
-// reference is taken over by it.
-func (s *sharedRoot) ensure(l *Loop, n int, keep *inbound) {
-	if s.root != nil && len(s.root.buf)-s.used >= n && !s.outdated(l) {
+// reserve replaces the root unless it has n free bytes and the current account. If the old root has unconsumed bytes of
+// reader, reader takes over the hold on it.
+func (s *sharedRoot) reserve(l *Loop, n int, reader *inbound) {
+	if s.root != nil && len(s.root.buf)-s.used >= n && !s.hasOldAccount(l) {
 		return
 	}
 	if s.root != nil {
 		if s.turnBytes >= s.root.Cap() {
 			s.size = min(2*s.size, l.group.options.RootMax)
 		}
-		if keep.shared && keep.root == s.root {
-			keep.shared = false // takes over our reference
+		if reader.shared && reader.root == s.root {
+			reader.shared = false
 		} else {
-			s.root.unhold()
+			s.root.releaseHold()
 		}
 	}
 	if s.size == 0 {
@@ -215,14 +215,14 @@ func (s *sharedRoot) ensure(l *Loop, n int, keep *inbound) {
 	s.root, s.used = l.group.pool.get(max(s.size, n)), 0
 }
 
-// outdated reports whether frames in the root are charged to another account than that of the group now.
-func (s *sharedRoot) outdated(l *Loop) bool {
-	return s.root.account != l.group.account.Load() && s.root.kept()
+// hasOldAccount reports whether the root is retained and charged to an account that SetAccount has since replaced.
+func (s *sharedRoot) hasOldAccount(l *Loop) bool {
+	return s.root.account != l.group.account.Load() && s.root.retained()
 }
 
-// turnEnd reuses the root when nobody has kept a part of it, and adapts the size.
+// turnEnd reuses the root if nobody has retained it, and adapts the size.
 func (s *sharedRoot) turnEnd(o *Options) {
-	if s.root != nil && s.used > 0 && s.root.sole() {
+	if s.root != nil && s.used > 0 && s.root.exclusive() {
 		s.root.wipe(0, s.used)
 		s.used = 0
 	}
@@ -241,7 +241,7 @@ func (s *sharedRoot) turnEnd(o *Options) {
 
 func (s *sharedRoot) drop() {
 	if s.root != nil {
-		s.root.unhold()
+		s.root.releaseHold()
 		s.root = nil
 	}
 }

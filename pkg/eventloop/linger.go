@@ -2,51 +2,50 @@ package eventloop
 
 import "time"
 
-// A connection that is closed after its flush lingers: the kernel answers bytes that come to a closed socket with a
-// reset, and a reset makes the peer's kernel throw away what the peer has not read yet, such as the answer that says why.
-// So our sending half is closed, and what still comes is discarded until the peer closes its own.
+// A connection that is closed after its flush lingers: it closes its sending half and discards input until the peer
+// closes too. Input to a fully closed socket would cause a reset, and the peer's kernel would then drop unread data,
+// such as the error that explains the close.
 //
 //	CloseAfterFlush ──▶ draining ──all written: Closed──▶ lingering ──the peer closes, or Options.Linger──▶ freed
 //	                        └──────────────────────── Options.Linger: Closed ─────────────────────────────────▲
 //
-// For the handler a lingering connection is gone.
+// For the handler a lingering connection is closed.
 
-// departure is a connection that leaves, and when it has to be gone.
-type departure struct {
+// closeDeadline is the time by which a draining or lingering connection must be freed.
+type closeDeadline struct {
 	c  *Conn
-	by time.Time
+	at time.Time
 }
 
-// depart notes that a connection leaves.
-func (l *Loop) depart(c *Conn) {
-	l.departures = append(l.departures, departure{c, l.now.Add(l.group.options.Linger)})
+func (l *Loop) setCloseDeadline(c *Conn) {
+	l.closeDeadlines = append(l.closeDeadlines, closeDeadline{c, l.now.Add(l.group.options.Linger)})
 }
 
-// overdue ends what leaves too slowly. Once a tick.
-func (l *Loop) overdue() {
-	kept := l.departures[:0]
-	for _, d := range l.departures {
+// closeOverdue closes or frees the connections whose deadline has passed. It runs once per tick.
+func (l *Loop) closeOverdue() {
+	kept := l.closeDeadlines[:0]
+	for _, d := range l.closeDeadlines {
 		switch {
 		case d.c.freed:
-		case l.now.Before(d.by):
+		case l.now.Before(d.at):
 			kept = append(kept, d)
-		case d.c.lingers:
-			l.release(d.c)
+		case d.c.lingering:
+			l.freeConn(d.c)
 		default:
 			d.c.Close(d.c.err)
 		}
 	}
-	clear(l.departures[len(kept):])
-	l.departures = kept
+	clear(l.closeDeadlines[len(kept):])
+	l.closeDeadlines = kept
 }
 
-// release frees the slot and the socket of a connection.
-func (l *Loop) release(c *Conn) {
-	c.lingers, c.freed = false, true
-	c.link.close()
-	c.release()
+// freeConn frees the slot and the socket of a connection.
+func (l *Loop) freeConn(c *Conn) {
+	c.lingering, c.freed = false, true
+	c.transport.close()
+	c.releaseBuffers()
 	l.conns[c.slot] = nil
-	l.free = append(l.free, c.slot)
+	l.freeSlots = append(l.freeSlots, c.slot)
 	l.live--
-	l.group.left(l)
+	l.group.releaseConn(l)
 }

@@ -24,8 +24,7 @@ func listenConfig() *net.ListenConfig {
 	}}
 }
 
-// hungUp reports whether the peer of a TCP or TLS connection has closed at least its sending half, whatever is left to
-// read.
+// hungUp reports whether the peer of a TCP or TLS connection has closed its sending half, even if input is still unread.
 func hungUp(conn net.Conn) bool {
 	if over, ok := conn.(interface{ NetConn() net.Conn }); ok {
 		conn = over.NetConn()
@@ -47,8 +46,8 @@ func hungUp(conn net.Conn) bool {
 	return gone
 }
 
-// acceptSockets accepts until the listener is closed. It waits as goroutines do but calls accept itself, which gives
-// descriptors that the runtime does not poll.
+// acceptSockets accepts until the listener is closed. It waits in the runtime's poller but calls accept itself, so that
+// the new sockets are not registered with that poller.
 func (g *Group) acceptSockets(ln net.Listener) error {
 	tcp, ok := ln.(*net.TCPListener)
 	if !ok {
@@ -64,7 +63,7 @@ func (g *Group) acceptSockets(ln net.Listener) error {
 		_ = file.Close()
 		return fmt.Errorf("event loops: %w", err)
 	}
-	return g.track(file, func() { g.acceptLoop(raw, ln.Addr()) })
+	return g.startAcceptor(file, func() { g.acceptLoop(raw, ln.Addr()) })
 }
 
 func (g *Group) acceptLoop(raw syscall.RawConn, local net.Addr) {
@@ -85,7 +84,7 @@ func (g *Group) acceptLoop(raw syscall.RawConn, local net.Addr) {
 			g.accepted(fd, local, from)
 		case errors.Is(err, unix.ECONNABORTED) || errors.Is(err, unix.EINTR):
 		default:
-			g.complain.say("Cannot accept connections", "error", err, "address", local.String())
+			g.throttled.warn("Cannot accept connections", "error", err, "address", local.String())
 			if !wait.pause() {
 				return
 			}
@@ -94,7 +93,7 @@ func (g *Group) acceptLoop(raw syscall.RawConn, local net.Addr) {
 }
 
 func (g *Group) accepted(fd int, local net.Addr, from unix.Sockaddr) {
-	if g.enter() != nil {
+	if g.reserveConn() != nil {
 		_ = unix.Close(fd)
 		return
 	}
@@ -102,8 +101,8 @@ func (g *Group) accepted(fd int, local net.Addr, from unix.Sockaddr) {
 		local = tcpAddr(sa)
 	}
 	c := g.newConn(local, tcpAddr(from))
-	c.link = &socket{c: c, fd: fd, poller: c.loop.poller.sockets()}
-	g.arrive(c)
+	c.transport = &socket{c: c, fd: fd, poller: c.loop.poller.sockets()}
+	g.handToLoop(c)
 }
 
 func tcpAddr(sa unix.Sockaddr) net.Addr {

@@ -30,28 +30,28 @@ type Loop struct {
 	// Local is for the handler's state of this loop.
 	Local any
 
-	group   *Group
-	index   int
-	poller  poller
-	now     time.Time
-	conns   []*Conn // by slot; nil where free
-	free    []int32 // free slots
-	live    int     // connections in conns
-	helpers int     // goroutines that serve connections of this loop
+	group     *Group
+	index     int
+	poller    poller
+	now       time.Time
+	conns     []*Conn // by slot; nil where free
+	freeSlots []int32 // free slots
+	live      int     // connections in conns
+	helpers   int     // goroutines that serve connections of this loop
 
-	dirty      []*Conn // have output to be written at the end of the turn
-	resumed    []*Conn // have bytes to be delivered again
-	closing    []*Conn // Closed is due at the end of the turn
-	departures []departure
-	spare      struct{ dirty, resumed, closing []*Conn }
-	taken      inbox // the part of the inbox that this turn works on
-	stopping   bool
-	slept      bool // before this turn
-	held       bool // HoldReads
-	shared     sharedRoot
-	load       load
-	budget     budget
-	owner      invariant.Goroutine
+	dirty          []*Conn // have output to be written at the end of the turn
+	resumed        []*Conn // were resumed, and get their unconsumed bytes in the next turn
+	closing        []*Conn // Closed is due at the end of the turn
+	closeDeadlines []closeDeadline
+	spare          struct{ dirty, resumed, closing []*Conn }
+	taken          inbox // the part of the inbox that this turn works on
+	stopping       bool
+	slept          bool // before this turn
+	held           bool // HoldReads
+	shared         sharedRoot
+	load           load
+	budget         budget
+	owner          invariant.Goroutine
 
 	mu struct {
 		sync.Mutex
@@ -78,7 +78,7 @@ func (b *inbox) empty() bool {
 type poller interface {
 	// poll handles the sockets that are ready; if there are none and block is set it waits for one, or for wake.
 	poll(l *Loop, block bool)
-	// wake ends a wait that is under way, or the next one.
+	// wake ends a wait in progress, or the next one.
 	wake()
 	// sockets returns the epoll that sockets of the loop are registered with, nil if there is none.
 	sockets() *epoll
@@ -104,7 +104,7 @@ func (l *Loop) Post(t Task) {
 	l.unlockAndWake()
 }
 
-// unlockAndWake ends a change of the inbox.
+// unlockAndWake must follow every change of the inbox.
 func (l *Loop) unlockAndWake() {
 	wake := l.mu.asleep
 	l.mu.asleep = false
@@ -118,15 +118,14 @@ func (l *Loop) unlockAndWake() {
 func (l *Loop) Conns(f func(*Conn) bool) {
 	l.owner.Check("connections of a loop")
 	for _, c := range l.conns {
-		if c != nil && !c.gone && !f(c) {
+		if c != nil && !c.closed && !f(c) {
 			return
 		}
 	}
 }
 
-// HoldReads stops the reading of all sockets of the loop, also of those to come. Unlike Conn.PauseRead it stops nothing
-// that was read already: frames that wait in a paused connection are delivered when that is resumed. A frame of which a
-// part has arrived is read to its end, and no byte beyond it. Loop only.
+// HoldReads stops reading all sockets of the loop, including new ones. A partial frame is read to its end, and no further.
+// Unlike Conn.PauseRead it does not stop delivery: a resumed connection still gets its buffered frames. Loop only.
 func (l *Loop) HoldReads() {
 	l.owner.Check("reads of a loop")
 	l.held = true
@@ -140,8 +139,8 @@ func (l *Loop) FreeReads() {
 	}
 	l.held = false
 	for _, c := range l.conns {
-		if c != nil && !c.gone && !c.paused {
-			c.link.rearm()
+		if c != nil && !c.closed && !c.paused {
+			c.transport.rearm()
 		}
 	}
 }
@@ -152,7 +151,7 @@ func (l *Loop) Held() bool { return l.held }
 func (l *Loop) run() {
 	l.owner.Own()
 	l.now = time.Now()
-	ticker := time.AfterFunc(l.group.options.TickInterval, l.due)
+	ticker := time.AfterFunc(l.group.options.TickInterval, l.postTick)
 	defer ticker.Stop()
 	for !l.ended() {
 		l.turn(ticker)
@@ -161,8 +160,8 @@ func (l *Loop) run() {
 	l.poller.close()
 }
 
-// due tells the loop that a tick is due. It is called by the timer.
-func (l *Loop) due() {
+// postTick runs on the timer's goroutine.
+func (l *Loop) postTick() {
 	l.mu.Lock()
 	l.mu.tick = true
 	l.unlockAndWake()
@@ -170,7 +169,7 @@ func (l *Loop) due() {
 
 func (l *Loop) turn(ticker *time.Timer) {
 	l.wait()
-	l.take()
+	l.takeInbox()
 	l.receive()
 	l.group.handler.TurnEnd(l)
 	for i, t := range l.taken.tasks {
@@ -179,18 +178,18 @@ func (l *Loop) turn(ticker *time.Timer) {
 	}
 	if l.taken.tick {
 		l.group.handler.Tick(l, l.now)
-		l.overdue()
-		l.seekDeserted()
+		l.closeOverdue()
+		l.closeDisconnected()
 		ticker.Reset(l.group.options.TickInterval)
 	}
 	if l.stopping {
 		l.closeAll()
 	}
 	l.flush()
-	l.finish()
-	l.rebalance()
+	l.finishClosing()
+	l.relaxBudget()
 	l.shared.turnEnd(&l.group.options)
-	l.load.publish(l)
+	l.load.publish()
 }
 
 // wait polls once without blocking, then yields, then sleeps. The yield lets goroutines that were made ready by this
@@ -203,7 +202,7 @@ func (l *Loop) wait() {
 		l.poller.poll(l, false)
 	}
 	l.slept = false
-	if l.load.events != before || l.leftOver() || !l.idle(false) {
+	if l.load.events != before || l.hasPendingWork() || !l.idle(false) {
 		return
 	}
 	runtime.Gosched()
@@ -218,10 +217,10 @@ func (l *Loop) wait() {
 	l.mu.Unlock()
 }
 
-// leftOver reports whether the last turn left work for this one.
-func (l *Loop) leftOver() bool { return len(l.dirty)+len(l.resumed)+len(l.closing) > 0 }
+// hasPendingWork reports whether the last turn left work for this one.
+func (l *Loop) hasPendingWork() bool { return len(l.dirty)+len(l.resumed)+len(l.closing) > 0 }
 
-// idle reports whether the inbox is empty, and marks the loop as sleeping if so and asked to.
+// idle reports whether the inbox is empty. If it is and sleep is set, the loop is marked as asleep.
 func (l *Loop) idle(sleep bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -230,8 +229,8 @@ func (l *Loop) idle(sleep bool) bool {
 	return empty
 }
 
-// take swaps the inbox for an empty one.
-func (l *Loop) take() {
+// takeInbox swaps the inbox for an empty one.
+func (l *Loop) takeInbox() {
 	l.taken.tasks = recycle(l.taken.tasks)
 	l.taken.arrivals = recycle(l.taken.arrivals)
 	l.taken.signals = recycle(l.taken.signals)
@@ -251,38 +250,38 @@ func recycle[T any](s []T) []T {
 	return s[:0]
 }
 
-// receive works on everything that arrived beside the sockets: new connections, results of the goroutines that serve
-// portable ones, and connections whose reading was resumed.
+// receive handles the input that does not come from the poller: new connections, signals of helper goroutines, and
+// resumed connections.
 func (l *Loop) receive() {
 	for _, c := range l.taken.arrivals {
-		l.admit(c)
+		l.openConn(c)
 	}
 	for _, s := range l.taken.signals {
-		s.link.handle(s)
+		s.transport.handle(s)
 	}
 	resumed := l.resumed
 	l.resumed, l.spare.resumed = l.spare.resumed, nil
 	for _, c := range resumed {
 		c.redeliver = false
-		if !c.paused && !c.gone {
+		if !c.paused && !c.closed {
 			c.deliver()
-			c.settle()
-			c.link.rearm()
+			c.compactInput()
+			c.transport.rearm()
 		}
 	}
 	l.spare.resumed = recycle(resumed)
 }
 
-// admit gives a new connection its slot and starts it.
-func (l *Loop) admit(c *Conn) {
+// openConn gives a new connection its slot and starts it.
+func (l *Loop) openConn(c *Conn) {
 	if l.stopping {
-		c.link.discard()
-		l.group.left(l)
+		c.transport.discard()
+		l.group.releaseConn(l)
 		return
 	}
-	if n := len(l.free); n > 0 {
-		c.slot = l.free[n-1]
-		l.free = l.free[:n-1]
+	if n := len(l.freeSlots); n > 0 {
+		c.slot = l.freeSlots[n-1]
+		l.freeSlots = l.freeSlots[:n-1]
 		l.conns[c.slot] = c
 	} else {
 		c.slot = int32(len(l.conns))
@@ -291,19 +290,19 @@ func (l *Loop) admit(c *Conn) {
 	l.live++
 	c.lastRead = l.now
 	l.group.handler.Opened(c)
-	if c.gone {
+	if c.closed {
 		return
 	}
-	if err := c.link.start(); err != nil {
+	if err := c.transport.start(); err != nil {
 		c.Close(err)
 	}
 }
 
-// seekDeserted ends paused connections whose peer has gone.
-func (l *Loop) seekDeserted() {
+// closeDisconnected closes connections that are not being read and whose peer has disconnected.
+func (l *Loop) closeDisconnected() {
 	for _, c := range l.conns {
-		if c != nil && !c.gone && !c.readable() && c.link.deserted() {
-			c.failed(io.EOF)
+		if c != nil && !c.closed && !c.readable() && c.transport.peerClosed() {
+			c.readFailed(io.EOF)
 		}
 	}
 }
@@ -319,16 +318,16 @@ func (l *Loop) flush() {
 	l.spare.dirty = recycle(dirty)
 }
 
-// finish calls Closed for the connections that were closed in this turn. Closed may close others; those follow in the
+// finishClosing calls Closed for the connections that were closed in this turn. Closed may close others; those follow in the
 // next turn.
-func (l *Loop) finish() {
+func (l *Loop) finishClosing() {
 	closing := l.closing
 	l.closing, l.spare.closing = l.spare.closing, nil
 	for _, c := range closing {
-		if c.lingers = c.polite && !l.stopping && c.link.shut(); c.lingers {
-			c.release()
+		if c.lingering = c.shouldLinger && !l.stopping && c.transport.closeWrite(); c.lingering {
+			c.releaseBuffers()
 		} else {
-			l.release(c)
+			l.freeConn(c)
 		}
 		l.group.handler.Closed(c, c.err)
 	}
@@ -339,18 +338,18 @@ func (l *Loop) closeAll() {
 	for _, c := range l.conns {
 		switch {
 		case c == nil:
-		case c.lingers:
-			l.release(c)
+		case c.lingering:
+			l.freeConn(c)
 		default:
-			c.end(ErrClosed)
+			c.closeAfterTurn(ErrClosed)
 		}
 	}
 }
 
-// ended reports whether the loop was told to stop and has no connection left. If so it refuses further posts, for which
-// it cannot wait to cease, and runs what was posted before.
+// ended reports whether the loop was told to stop and has no connection left. It then refuses further posts, which might
+// never cease, and runs the tasks posted so far.
 func (l *Loop) ended() bool {
-	if !l.stopping || l.live > 0 || l.helpers > 0 || l.leftOver() {
+	if !l.stopping || l.live > 0 || l.helpers > 0 || l.hasPendingWork() {
 		return false
 	}
 	l.mu.Lock()
@@ -359,8 +358,8 @@ func (l *Loop) ended() bool {
 	l.mu.inbox = inbox{}
 	l.mu.Unlock()
 	for _, c := range last.arrivals {
-		c.link.discard()
-		l.group.left(l)
+		c.transport.discard()
+		l.group.releaseConn(l)
 	}
 	for _, t := range last.tasks {
 		t.Run()
@@ -368,7 +367,7 @@ func (l *Loop) ended() bool {
 	return true
 }
 
-// signal leaves the result of a helper goroutine for the loop.
+// signal is called by helper goroutines.
 func (l *Loop) signal(s signal) {
 	l.mu.Lock()
 	invariant.Assert(!l.mu.ended, "helper outlives its loop")

@@ -13,19 +13,19 @@ import (
 type load struct {
 	conns atomic.Int64
 
-	turns, events, sleeps   int64
-	bytesIn, bytesOut       int64
-	publishedTurns          atomic.Int64
-	publishedSleeps         atomic.Int64
-	publishedIn, publishOut atomic.Int64
+	turns, events, sleeps     int64
+	bytesIn, bytesOut         int64
+	publishedTurns            atomic.Int64
+	publishedSleeps           atomic.Int64
+	publishedIn, publishedOut atomic.Int64
 }
 
-func (d *load) publish(l *Loop) {
+func (d *load) publish() {
 	d.turns++
 	d.publishedTurns.Store(d.turns)
 	d.publishedSleeps.Store(d.sleeps)
 	d.publishedIn.Store(d.bytesIn)
-	d.publishOut.Store(d.bytesOut)
+	d.publishedOut.Store(d.bytesOut)
 }
 
 // metrics are the instruments of a Group, read when they are collected.
@@ -74,7 +74,7 @@ func newMetrics(g *Group) (*metrics, error) {
 			t += l.load.publishedTurns.Load()
 			s += l.load.publishedSleeps.Load()
 			i += l.load.publishedIn.Load()
-			w += l.load.publishOut.Load()
+			w += l.load.publishedOut.Load()
 			u += l.budget.used.Load()
 			if l.OutboundTight() {
 				x++

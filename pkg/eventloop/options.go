@@ -33,17 +33,17 @@ type Options struct {
 	RootStart int     // size that a loop starts with, 16 KiB
 	RootMax   int     // largest size that a loop reads into, 1 MiB; single frames may need more
 	ReadShare int     // bytes that a connection may read in a turn while others wait, 64 KiB
-	HighWater int     // outbound bytes from which on a connection is not writable, 64 KiB
+	HighWater int     // outbound bytes at which a connection becomes unwritable, 64 KiB
 	LowWater  int     // outbound bytes at which it is writable again, 32 KiB
 	MaxConns  int     // 0: no limit
-	// MaxOutbound is how many bytes all connections together may have to write before each of them gets more only when it
-	// has nothing left (Loop.OutboundRoom). Each loop has an equal share. 0: no limit.
+	// MaxOutbound bounds the unwritten output of all connections; 0: no limit. Each loop has an equal share. Above it, a
+	// connection is writable only when it has no output left (Loop.OutboundRoom).
 	MaxOutbound int64
 	// VerifyClient checks, for Conn.PeerChain, certificates that a TLS handshake has accepted unchecked.
 	VerifyClient func([]*x509.Certificate) ([][]*x509.Certificate, error)
 
 	TickInterval  time.Duration // 1 s
-	Linger        time.Duration // how long a connection that is closed after its flush may take to leave, 5 s
+	Linger        time.Duration // how long a connection may drain and linger after CloseAfterFlush, 5 s
 	Logger        *slog.Logger
 	MeterProvider metric.MeterProvider
 

@@ -1,14 +1,14 @@
 package eventloop
 
 const (
-	// referFrom is the length from which on WriteRef refers instead of copying. A segment costs an iovec and two atomic
-	// operations, about what copying 1 KiB costs.
-	referFrom  = 1 << 10
+	// minRefSize is the shortest data that WriteRef does not copy. A segment costs an iovec and two atomic operations,
+	// about as much as copying 1 KiB.
+	minRefSize = 1 << 10
 	chunkStart = 1 << 10
 	chunkMax   = 64 << 10
 )
 
-// segment is a piece of output. The owner is given back when it is written.
+// segment is a piece of output. The owner is released when it is written.
 type segment struct {
 	data  []byte
 	owner Owner
@@ -23,13 +23,13 @@ type outbound struct {
 	chunk    *Root
 	used     int  // of chunk
 	next     int  // size of the next chunk
-	lent     bool // a helper goroutine is writing from the segments
+	writing  bool // a helper goroutine is writing from the segments
 }
 
 // Write copies b into the outbound buffer. It is written at the end of the turn.
 func (c *Conn) Write(b []byte) {
-	c.check()
-	if c.gone || c.eof || c.draining || len(b) == 0 {
+	c.assertOnLoop()
+	if c.closed || c.eof || c.draining || len(b) == 0 {
 		return
 	}
 	for len(b) > 0 {
@@ -37,19 +37,19 @@ func (c *Conn) Write(b []byte) {
 		n := copy(room, b)
 		c.out.commit(n)
 		b = b[n:]
-		c.wrote(n)
+		c.outputAdded(n)
 	}
 }
 
 // WriteRef writes data without copying it, unless it is short. The owner is retained until it is written or the
 // connection is closed; nil means garbage-collected memory. data must not change meanwhile.
 func (c *Conn) WriteRef(data []byte, owner Owner) {
-	c.check()
-	if len(data) < referFrom {
+	c.assertOnLoop()
+	if len(data) < minRefSize {
 		c.Write(data)
 		return
 	}
-	if c.gone || c.eof || c.draining {
+	if c.closed || c.eof || c.draining {
 		return
 	}
 	if owner != nil {
@@ -57,65 +57,65 @@ func (c *Conn) WriteRef(data []byte, owner Owner) {
 	}
 	c.out.segments = append(c.out.segments, segment{data, owner})
 	c.out.bytes += len(data)
-	c.wrote(len(data))
+	c.outputAdded(len(data))
 }
 
-// Reserve returns n bytes of room (at most 64 KiB) in the outbound buffer, for encoders that write in place. They count
-// after Commit, which follows before anything else is written.
+// Reserve returns n bytes (at most 64 KiB) of the outbound buffer, for encoders that write in place. Commit must follow
+// before any other write.
 func (c *Conn) Reserve(n int) []byte {
-	c.check()
-	if c.gone {
+	c.assertOnLoop()
+	if c.closed {
 		return make([]byte, n) // goes nowhere
 	}
 	o := &c.out
 	if o.chunk == nil || o.used+n > o.chunk.Cap() {
-		o.open(&c.loop.group.pool, n)
+		o.newChunk(&c.loop.group.pool, n)
 	}
 	return o.chunk.buf[o.used : o.used+n]
 }
 
-// Commit takes the first n bytes of the room that Reserve returned as written.
+// Commit adds the first n bytes that Reserve returned to the output.
 func (c *Conn) Commit(n int) {
-	c.check()
-	if c.gone || c.eof || c.draining || n == 0 {
+	c.assertOnLoop()
+	if c.closed || c.eof || c.draining || n == 0 {
 		return
 	}
 	c.out.commit(n)
-	c.wrote(n)
+	c.outputAdded(n)
 }
 
 // Outbound returns the number of bytes that are not written yet.
 func (c *Conn) Outbound() int { return c.out.bytes }
 
 // Writable reports whether the outbound buffer is below the high-water mark. Once it is not, it stays so until the
-// low-water mark. While the loop is short of room for output, the marks are one byte and none.
-func (c *Conn) Writable() bool { return !c.full && !c.gone }
+// low-water mark. While Loop.OutboundTight, the marks are one byte and zero.
+func (c *Conn) Writable() bool { return !c.full && !c.closed }
 
-// wrote draws the consequences of n bytes more.
-func (c *Conn) wrote(n int) {
-	c.loop.queued(n)
-	if high, _ := c.loop.marks(); c.out.bytes >= high {
+// outputAdded counts n new bytes of output against the budget and the high-water mark, and schedules a flush.
+func (c *Conn) outputAdded(n int) {
+	c.loop.addOutbound(n)
+	if high, _ := c.loop.waterMarks(); c.out.bytes >= high {
 		c.full = true
 	}
 	c.markDirty()
 }
 
-// written takes note that the first n bytes are written.
-func (c *Conn) written(n int) {
-	c.loop.queued(-n)
+// outputWritten drops the first n bytes of output, which the socket has taken.
+func (c *Conn) outputWritten(n int) {
+	c.loop.addOutbound(-n)
 	c.out.written(n)
 }
 
-// dropOutbound gives everything back that is not written.
+// dropOutbound discards the unwritten output.
 func (c *Conn) dropOutbound() {
-	c.loop.queued(-c.out.bytes)
+	c.loop.addOutbound(-c.out.bytes)
 	c.out.drop()
 }
 
-// open begins a new chunk for n bytes or more.
-func (o *outbound) open(p *pool, n int) {
+// newChunk begins a new chunk for n bytes or more.
+func (o *outbound) newChunk(p *pool, n int) {
 	if o.chunk != nil {
-		o.chunk.unhold()
+		o.chunk.releaseHold()
 	}
 	size := max(o.next, chunkStart)
 	o.chunk, o.used = p.get(max(n, size)), 0
@@ -167,7 +167,7 @@ func (o *outbound) written(n int) {
 	}
 }
 
-// reset gives back the chunk of an empty buffer. The next one starts with half the size, so that it follows the need.
+// reset releases the chunk of an empty buffer. The next chunk is smaller, so that the size follows the traffic.
 func (o *outbound) reset() {
 	o.segments, o.head = o.segments[:0], 0
 	if cap(o.segments) > 64 {
@@ -178,12 +178,11 @@ func (o *outbound) reset() {
 		if o.used <= o.chunk.Cap()/4 {
 			o.next = max(o.next/2, chunkStart)
 		}
-		o.chunk.unhold()
+		o.chunk.releaseHold()
 		o.chunk, o.used = nil, 0
 	}
 }
 
-// drop gives everything back.
 func (o *outbound) drop() {
 	for _, s := range o.segments[o.head:] {
 		if s.owner != nil {
@@ -192,7 +191,7 @@ func (o *outbound) drop() {
 	}
 	o.segments, o.head, o.bytes = nil, 0, 0
 	if o.chunk != nil {
-		o.chunk.unhold()
+		o.chunk.releaseHold()
 		o.chunk = nil
 	}
 }

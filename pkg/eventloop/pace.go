@@ -11,14 +11,14 @@ func (g *Group) Pace() time.Duration { return time.Duration(g.pace.Load()) }
 
 // CanPace reports whether SetPaced has an effect: only sockets on epoll can be paced.
 func (c *Conn) CanPace() bool {
-	_, ok := c.link.(paceable)
+	_, ok := c.transport.(paceable)
 	return ok
 }
 
 // SetPaced says whether the input of the connection may wait for the group's pace. Loop only, and not in Handler.Opened.
 func (c *Conn) SetPaced(paced bool) {
-	c.check()
-	if link, ok := c.link.(paceable); ok && !c.gone {
+	c.assertOnLoop()
+	if link, ok := c.transport.(paceable); ok && !c.closed {
 		link.setPaced(paced)
 	}
 }

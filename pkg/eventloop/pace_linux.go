@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// pacerSlot stands in an event for the loop's pacer, where others have the slot of a connection.
+	// pacerSlot marks the pacer's events. Other events carry the slot of a connection.
 	pacerSlot = -1
-	// emptyBeats is how many beats in a row may find nothing before the timer is left off.
-	emptyBeats = 8
+	// maxEmptyPolls is how many polls in a row may find no input before the timer stays off.
+	maxEmptyPolls = 8
 )
 
 // pacer keeps a loop's paced sockets in an epoll of their own, where a packet wakes nobody. The timer is the kernel's, because Go's
@@ -21,7 +21,7 @@ const (
 // INVARIANT: the timer is set, or the loop's epoll watches the pacer's for one event. So no input waits longer than the pace.
 type pacer struct {
 	loop, sockets, timer int // descriptors: the loop's epoll, the pacer's, and its timer
-	empty                int
+	emptyPolls           int
 	events               [256]unix.EpollEvent
 }
 
@@ -33,8 +33,8 @@ func newPacer(loop int) (_ *pacer, err error) {
 	if p.timer, err = unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_CLOEXEC|unix.TFD_NONBLOCK); err != nil {
 		return nil, errors.Join(err, unix.Close(p.sockets))
 	}
-	beat := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLET, Fd: pacerSlot}
-	if err := errors.Join(unix.EpollCtl(loop, unix.EPOLL_CTL_ADD, p.timer, &beat), p.watch(unix.EPOLL_CTL_ADD)); err != nil {
+	expiry := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLET, Fd: pacerSlot}
+	if err := errors.Join(unix.EpollCtl(loop, unix.EPOLL_CTL_ADD, p.timer, &expiry), p.watch(unix.EPOLL_CTL_ADD)); err != nil {
 		p.close()
 		return nil, err
 	}
@@ -50,17 +50,17 @@ func (p *pacer) watch(op int) error {
 	return unix.EpollCtl(p.loop, op, p.sockets, &unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLONESHOT, Fd: pacerSlot})
 }
 
-// beat reads the sockets that are ready. What a turn cannot take is read in the next one, so the pace never limits the rate.
-func (p *pacer) beat(l *Loop, on *epoll) {
+// poll reads the sockets that are ready. What a turn cannot take is read in the next one, so the pace never limits the rate.
+func (p *pacer) poll(l *Loop, on *epoll) {
 	n := takeEvents(p.sockets, p.events[:])
 	on.unread = n == len(p.events)
 	for i := range n {
 		on.dispatch(l, &p.events[i])
 	}
-	if p.empty++; n > 0 {
-		p.empty = 0
+	if p.emptyPolls++; n > 0 {
+		p.emptyPolls = 0
 	}
-	if pace := l.group.Pace(); pace == 0 || on.unread || p.empty >= emptyBeats || !p.setTimer(pace) {
+	if pace := l.group.Pace(); pace == 0 || on.unread || p.emptyPolls >= maxEmptyPolls || !p.setTimer(pace) {
 		_ = p.watch(unix.EPOLL_CTL_MOD) // fails only for descriptors that are not registered
 	}
 }
@@ -84,7 +84,7 @@ func (s *socket) setPaced(paced bool) {
 		}
 	}
 	from := s.epollFD()
-	if s.paced = paced; s.want(s.interest, unix.EPOLL_CTL_ADD) != nil {
+	if s.paced = paced; s.setInterest(s.interest, unix.EPOLL_CTL_ADD) != nil {
 		s.paced = !paced
 		return
 	}

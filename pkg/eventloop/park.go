@@ -2,7 +2,7 @@ package eventloop
 
 import "time"
 
-// park is the poller of a loop that has no sockets of its own: it waits for wake only. A channel, so that an idle loop
+// park is the poller of a loop that has no sockets of its own: it waits for wake only. It uses a channel, so an idle loop
 // counts as blocked in testing/synctest bubbles.
 type park struct{ woken chan struct{} }
 

@@ -62,7 +62,7 @@ func (r *readAhead) try(p *pool, fd int) bool {
 
 func (r *readAhead) drop() {
 	if r.root != nil {
-		r.root.unhold()
+		r.root.releaseHold()
 		r.root, r.rest = nil, nil
 	}
 }

@@ -14,33 +14,31 @@ const (
 	poison        = 0xDB
 )
 
-// Root is a counted, pooled buffer that frames point into. Two kinds of references are counted in one word, so that
-// both cost one atomic operation:
+// Root is a pooled, reference-counted buffer that frames point into. One word counts two kinds of references, so that
+// each change is one atomic operation:
 //
-//	63 … 32   holds: of the loop or connection that reads into the root, or writes from it. Born with one.
-//	31 …  0   keeps: of whoever keeps a frame, by Retain and Release, on any goroutine
+//	63 … 32   holds: by the loop or connection that does I/O on the root. A new root has one.
+//	31 …  0   retains: by users of its frames, through Retain and Release, on any goroutine
 //
-// With the last reference of both kinds it goes back to its pool. The first keep charges the root's whole size to its
-// Account, the last one takes it off: that a loop still reads behind the frames does not matter, or a loop that reads
-// no more would seem to keep what nobody needs.
+// The root returns to its pool when both are zero. Its whole size is charged to its Account while it has any retain.
+// Holds are not charged, or a loop that has stopped reading would keep the charge up with a root that nobody uses.
 //
-// With the build tag invariants a released root is filled with 0xDB and never reused, so that reading it too late shows
-// and a second release, or a retain after the last release, is caught for certain. Other builds catch those too, unless
-// the root has found its next user before.
+// In invariants builds a freed root is filled with 0xDB and never reused, so a late read shows, and a double release or
+// a late retain always panics. Other builds catch those two only until the root is reused.
 type Root struct {
 	refs atomic.Int64
 	pool *pool
 	buf  []byte
-	// account is changed by the holder only, and only while nobody keeps a part. So it may be read by whoever keeps one.
+	// Only the holder changes account, and only while the root has no retains. So whoever has retained it may read account.
 	account *Account
 }
 
 const oneHold = 1 << 32
 
-// Account is told of the memory that kept frames pin.
+// Account tracks the memory that retained frames pin.
 type Account struct {
-	// Changed is called with the size of a root, positive when the first part of it is kept, negative after the last one
-	// was given back. It runs where Retain or Release was called: on any goroutine, several at once.
+	// Changed gets a root's size at its first Retain, and the negative size after its last Release. It runs inside those
+	// calls, so on any goroutine and concurrently.
 	Changed func(delta int64)
 }
 
@@ -57,13 +55,13 @@ func (r *Root) Retain() {
 
 // Release gives a reference back.
 func (r *Root) Release() {
-	account, size := r.account, int64(len(r.buf)) // afterwards the root may be another's
+	account, size := r.account, int64(len(r.buf)) // afterwards the root may have been reused
 	n := r.refs.Add(-1)
-	switch keeps := int32(n); {
-	case keeps > 0:
+	switch retains := int32(n); {
+	case retains > 0:
 		return
-	case keeps < 0:
-		invariant.Broken("root released twice (%d references)", keeps)
+	case retains < 0:
+		invariant.Broken("root released twice (%d references)", retains)
 	}
 	if n == 0 {
 		r.pool.put(r)
@@ -73,8 +71,7 @@ func (r *Root) Release() {
 	}
 }
 
-// unhold gives the hold back.
-func (r *Root) unhold() {
+func (r *Root) releaseHold() {
 	n := r.refs.Add(-oneHold)
 	if n < 0 {
 		invariant.Broken("root is not held (%d)", n)
@@ -84,12 +81,11 @@ func (r *Root) unhold() {
 	}
 }
 
-// kept reports whether somebody keeps a part.
-func (r *Root) kept() bool { return int32(r.refs.Load()) != 0 }
+func (r *Root) retained() bool { return int32(r.refs.Load()) != 0 }
 
-// chargeTo sets the account, unless parts of the root are kept on another one. For the holder.
+// chargeTo sets the account, unless the root is retained. Only the holder may call it.
 func (r *Root) chargeTo(a *Account) {
-	if r.account != a && !r.kept() {
+	if r.account != a && !r.retained() {
 		r.account = a
 	}
 }
@@ -97,8 +93,8 @@ func (r *Root) chargeTo(a *Account) {
 // Cap returns the size of the buffer, which is what a reference to any part of it keeps in memory.
 func (r *Root) Cap() int { return len(r.buf) }
 
-// sole reports whether the caller's hold is the only reference.
-func (r *Root) sole() bool { return r.refs.Load() == oneHold }
+// exclusive reports whether the caller's hold is the only reference.
+func (r *Root) exclusive() bool { return r.refs.Load() == oneHold }
 
 // wipe poisons a part that nobody may read any more.
 func (r *Root) wipe(from, to int) {
@@ -116,7 +112,7 @@ func fill(b []byte) {
 // pool keeps free roots by size class. Classes are four steps per doubling, so rounding up wastes at most a quarter.
 // Roots above 8 MiB are left to the garbage collector.
 //
-// One sync.Pool per class: roots are released on any goroutine, and what is not used goes with the next collections.
+// One sync.Pool per class: roots are released on any goroutine, and the garbage collector frees unused ones.
 type pool struct {
 	classes [classCount]sync.Pool
 	live    atomic.Int64 // roots given out and not given back; for tests and metrics

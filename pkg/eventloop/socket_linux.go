@@ -23,12 +23,12 @@ type socket struct {
 	paced    bool // registered with the pacer
 }
 
-// reading is what is asked for while a connection is read; also while it is not, EPOLLRDHUP tells of a peer that has gone.
-const reading = unix.EPOLLIN | unix.EPOLLRDHUP
+// readEvents is the interest of a socket that is being read. EPOLLRDHUP stays on during a pause, to report a disconnect.
+const readEvents = unix.EPOLLIN | unix.EPOLLRDHUP
 
-func (s *socket) start() error { return s.want(reading, unix.EPOLL_CTL_ADD) }
+func (s *socket) start() error { return s.setInterest(readEvents, unix.EPOLL_CTL_ADD) }
 
-func (s *socket) want(events uint32, op int) error {
+func (s *socket) setInterest(events uint32, op int) error {
 	if op == unix.EPOLL_CTL_MOD && events == s.interest {
 		return nil
 	}
@@ -43,7 +43,7 @@ func (s *socket) want(events uint32, op int) error {
 }
 
 func (s *socket) modify(events uint32) {
-	if err := s.want(events, unix.EPOLL_CTL_MOD); err != nil {
+	if err := s.setInterest(events, unix.EPOLL_CTL_MOD); err != nil {
 		s.c.Close(err)
 	}
 }
@@ -51,22 +51,22 @@ func (s *socket) modify(events uint32) {
 func (s *socket) handleEvents(events uint32) {
 	c := s.c
 	switch {
-	case events&(reading|unix.EPOLLHUP|unix.EPOLLERR) == 0:
-	case c.lingers:
+	case events&(readEvents|unix.EPOLLHUP|unix.EPOLLERR) == 0:
+	case c.lingering:
 		s.discardInput()
 	case c.readable():
 		s.read()
 	case events&(unix.EPOLLHUP|unix.EPOLLERR) != 0:
 		c.Close(s.failure())
-	case c.draining: // its peer may read to the end, whatever it sends
-		s.modify(s.interest &^ reading)
+	case c.draining: // ignore input, even EOF: the peer may still read the output
+		s.modify(s.interest &^ readEvents)
 	case events&unix.EPOLLRDHUP != 0:
-		c.failed(io.EOF)
-		s.modify(s.interest &^ reading)
+		c.readFailed(io.EOF)
+		s.modify(s.interest &^ readEvents)
 	default:
 		s.modify(s.interest &^ unix.EPOLLIN)
 	}
-	if events&unix.EPOLLOUT != 0 && !c.gone {
+	if events&unix.EPOLLOUT != 0 && !c.closed {
 		s.blocked = false
 		c.markDirty()
 	}
@@ -81,26 +81,26 @@ func (s *socket) failure() error {
 }
 
 func (s *socket) rearm() {
-	if !s.c.gone && s.c.readable() {
-		s.modify(s.interest | reading)
+	if !s.c.closed && s.c.readable() {
+		s.modify(s.interest | readEvents)
 	}
 }
 
 func (s *socket) close()        { _ = unix.Close(s.fd) }
 func (s *socket) discard()      { _ = unix.Close(s.fd) }
 func (s *socket) handle(signal) {}
-func (s *socket) hurry()        {}
+func (s *socket) limitWrite()   {}
 
-// read reads until the socket is empty or the share of the connection is used up. A read that brings less than there is
-// room for has emptied the socket, so a small request costs one system call. A frame that two more shares would complete
-// is read to its end, which spares copying it; what is left after that, epoll reports again in the next turn.
+// read reads until the socket is empty or the connection has used its ReadShare. A short read means that the socket is
+// empty, so a small request costs one system call. A frame that needs at most two more shares is read to its end, to avoid
+// copying it. Epoll reports any remaining input in the next turn.
 func (s *socket) read() {
 	c := s.c
 	share := c.loop.group.options.ReadShare
 	budget, extended := share, false
-	for !c.gone && c.readable() {
-		buf := c.room()
-		buf = buf[:c.allowed(min(len(buf), budget))]
+	for !c.closed && c.readable() {
+		buf := c.readBuffer()
+		buf = buf[:c.readLimit(min(len(buf), budget))]
 		n, err := s.readSome(buf)
 		if err != nil || n == 0 {
 			s.readEnded(err)
@@ -122,25 +122,25 @@ func (s *socket) read() {
 			budget, extended = missing, true
 		}
 	}
-	s.poller.unread = s.poller.unread || c.in.begun() > 0
-	c.settle()
+	s.poller.unread = s.poller.unread || c.in.restOfFrame() > 0
+	c.compactInput()
 }
 
-func (s *socket) deserted() bool { return false } // EPOLLRDHUP tells
+func (s *socket) peerClosed() bool { return false } // EPOLLRDHUP reports it
 
-func (s *socket) shut() bool {
+func (s *socket) closeWrite() bool {
 	if unix.Shutdown(s.fd, unix.SHUT_WR) != nil {
 		return false
 	}
-	return s.want(reading, unix.EPOLL_CTL_MOD) == nil
+	return s.setInterest(readEvents, unix.EPOLL_CTL_MOD) == nil
 }
 
-// discardInput throws away what a lingering connection receives, a share a turn, without copying it.
+// discardInput throws away what a lingering connection receives, one ReadShare per turn, without copying it.
 func (s *socket) discardInput() {
 	n, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(s.fd), 0, uintptr(s.c.loop.group.options.ReadShare),
 		unix.MSG_TRUNC|unix.MSG_DONTWAIT, 0, 0)
 	if n == 0 || errno != 0 && errno != unix.EAGAIN && errno != unix.EINTR {
-		s.c.loop.release(s.c)
+		s.c.loop.freeConn(s.c)
 	}
 }
 
@@ -160,14 +160,14 @@ func (s *socket) readSome(buf []byte) (int, error) {
 func (s *socket) readEnded(err error) {
 	switch {
 	case err == nil:
-		s.c.failed(io.EOF)
+		s.c.readFailed(io.EOF)
 	case errors.Is(err, unix.EAGAIN):
 	default:
-		s.c.failed(fmt.Errorf("read: %w", err))
+		s.c.readFailed(fmt.Errorf("read: %w", err))
 	}
 }
 
-// flushRounds bounds what one connection may write in a turn to that many writev calls.
+// flushRounds bounds the writev calls of one connection per turn.
 const flushRounds = 4
 
 // write writes what the kernel takes and asks for EPOLLOUT when that is not all.
@@ -187,7 +187,7 @@ func (s *socket) write() {
 			return
 		}
 		c.loop.load.bytesOut += int64(n)
-		c.written(n)
+		c.outputWritten(n)
 		if n < offered {
 			s.blocked = true
 			s.modify(s.interest | unix.EPOLLOUT)
@@ -201,7 +201,7 @@ func (s *socket) write() {
 	c.markDirty()
 }
 
-// longWrite is the length from which on copying into the kernel takes so long that the scheduler is told.
+// longWrite is the length above which a write takes so long that it must go through Go's scheduler.
 const longWrite = 256 << 10
 
 // writeSome is one system call for as many segments as fit.

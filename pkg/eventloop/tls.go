@@ -18,14 +18,14 @@ func (g *Group) ListenTLS(ctx context.Context, network, addr string, config *tls
 	if err != nil {
 		return nil, fmt.Errorf("event loops: %w", err)
 	}
-	paced := config.Clone()
-	paced.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	limited := config.Clone()
+	limited.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		if err := hello.Conn.(*tlsSocket).takeSlot(); err != nil || config.GetConfigForClient == nil {
 			return nil, err
 		}
 		return config.GetConfigForClient(hello)
 	}
-	return ln.Addr(), g.acceptPortable(&tlsListener{ln, g, paced})
+	return ln.Addr(), g.acceptPortable(&tlsListener{ln, g, limited})
 }
 
 type tlsListener struct {
@@ -53,7 +53,7 @@ type tlsConn struct {
 
 // TLS reports whether the connection came by ListenTLS.
 func (c *Conn) TLS() bool {
-	k, ok := c.link.(*netLink)
+	k, ok := c.transport.(*netTransport)
 	return ok && k.tls != nil
 }
 
@@ -63,7 +63,7 @@ func (c *Conn) PeerChain() []*x509.Certificate {
 	if !c.TLS() {
 		return nil
 	}
-	return c.link.(*netLink).tls.chain
+	return c.transport.(*netTransport).tls.chain
 }
 
 // NetConn returns the TCP connection.
@@ -95,7 +95,7 @@ func (c *tlsConn) handshake() error {
 		// Load balancers and other brokers probe the port by connecting and closing.
 		if !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) && !errors.Is(err, syscall.ECONNRESET) {
 			g.metrics.failedHandshakes.Add(1)
-			g.complain.say("TLS handshake failed", "remote", c.RemoteAddr().String(), "error", explainHandshake(err))
+			g.throttled.warn("TLS handshake failed", "remote", c.RemoteAddr().String(), "error", explainHandshake(err))
 		}
 		return err
 	}

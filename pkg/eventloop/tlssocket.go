@@ -30,8 +30,8 @@ type tlsSocket struct {
 	used int
 }
 
-// takeSlot waits until few enough handshakes compute keys and signatures. Without it, thousands of clients that return
-// at once would fill the scheduler's queues ahead of the loops. The slot is never held while waiting for the client.
+// takeSlot limits how many handshakes compute keys and signatures at a time. Otherwise thousands of reconnecting clients
+// would fill the scheduler's queues ahead of the loops. The slot is never held while waiting for the client.
 func (s *tlsSocket) takeSlot() error {
 	s.group.handshakes <- struct{}{}
 	s.slot = true

@@ -91,14 +91,14 @@ func TestTLSReadsManyRecordsWithFewAllocations(t *testing.T) {
 
 func TestTLSWritesATurnAtOnce(t *testing.T) {
 	server, client := tlsPair(t)
-	link := &netLink{c: &Conn{loop: &Loop{group: server.socket.group}}, conn: server, tls: server}
+	link := &netTransport{c: &Conn{loop: &Loop{group: server.socket.group}}, conn: server, tls: server}
 	for i, size := range []int{30, 20_000, 30, 9000, 30, 9000, 30, 11_100} {
 		link.buffer = append(link.buffer, bytes.Repeat([]byte{byte(i)}, size))
 	}
 	want, wire := bytes.Join(link.buffer, nil), server.socket.Conn.(*countedWrites)
 	wire.writes = 0
 	done := make(chan result, 1)
-	go func() { done <- link.gather() }()
+	go func() { done <- link.writeRecords() }()
 	got := make([]byte, len(want))
 	_, err := io.ReadFull(client, got)
 	if r := <-done; err != nil || r != (result{n: len(want)}) || !bytes.Equal(got, want) || wire.writes != 1 {
