@@ -7,11 +7,11 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// RefThreshold is the payload size from which a reference to it goes to gRPC instead of a copy. Below it a copy is
-// cheaper than the bookkeeping (BenchmarkAppendBody).
+// RefThreshold is the smallest payload that is sent by reference. Below it a copy is cheaper than the bookkeeping
+// (BenchmarkAppendBody).
 const RefThreshold = 4096
 
-// bodyHead is room in front of the commands for the field's tag and length.
+// bodyHead is the space reserved before the commands for the field's tag and length.
 const bodyHead = 1 + 5
 
 // minChunk keeps small bodies above the size below which gRPC does not reuse buffers.
@@ -27,11 +27,11 @@ const minChunk = 2048
 type AppendBody struct {
 	Traces []byte // the field of that name; appended to after Begin
 
-	pool  mem.BufferPool
-	chunk *[]byte
-	refs  []bodyRef
-	size  int // bytes in refs
-	lease *lease
+	pool     mem.BufferPool
+	chunk    *[]byte
+	refs     []bodyRef
+	refBytes int // bytes in refs
+	lease    *lease
 }
 
 // bodyRef is a payload that follows the first `after` bytes of the chunk.
@@ -40,7 +40,7 @@ type bodyRef struct {
 	data  []byte
 }
 
-// Begin starts a body whose bytes that are not given by Ref are at most inline.
+// Begin starts a body. inline bounds the bytes that will be appended to Tail.
 func (b *AppendBody) Begin(inline int) {
 	if b.pool == nil {
 		b.pool = &pool{}
@@ -53,7 +53,7 @@ func (b *AppendBody) Begin(inline int) {
 // Tail returns the buffer to append to. Give the result back with SetTail before any other call.
 func (b *AppendBody) Tail() []byte { return *b.chunk }
 
-// SetTail takes what Tail returned, grown.
+// SetTail stores the buffer from Tail after appending to it.
 func (b *AppendBody) SetTail(p []byte) { *b.chunk = p }
 
 // Ref adds data without copying it. The owner, when there is one, is retained until gRPC is done with it.
@@ -62,12 +62,12 @@ func (b *AppendBody) Ref(data []byte, owner Owner) {
 		return
 	}
 	b.refs = append(b.refs, bodyRef{after: len(*b.chunk), data: data})
-	b.size += len(data)
+	b.refBytes += len(data)
 	if owner != nil {
 		if b.lease == nil {
 			b.lease = newLease()
 		}
-		b.lease.hold(owner)
+		b.lease.retain(owner)
 	}
 }
 
@@ -76,7 +76,7 @@ func (b *AppendBody) Len() int {
 	if b.chunk == nil {
 		return 0
 	}
-	return len(*b.chunk) - bodyHead + b.size
+	return len(*b.chunk) - bodyHead + b.refBytes
 }
 
 // Discard drops a body that was begun and not sent.
@@ -93,7 +93,7 @@ func (b *AppendBody) Discard() {
 func (b *AppendBody) clear() {
 	clear(b.refs)
 	b.Traces = b.Traces[:0]
-	b.chunk, b.refs, b.size, b.lease = nil, b.refs[:0], 0, nil
+	b.chunk, b.refs, b.refBytes, b.lease = nil, b.refs[:0], 0, nil
 }
 
 // marshalWire implements outbound. It leaves b empty.
@@ -114,10 +114,10 @@ func (b *AppendBody) marshalWire(mem.BufferPool) (mem.BufferSlice, error) {
 	whole := mem.NewBuffer(b.chunk, b.pool)
 	defer whole.Free()
 	out := make(mem.BufferSlice, 0, 2*len(b.refs)+1)
-	var keep mem.BufferPool // nil: ordinary memory, freeing does nothing
+	var onFree mem.BufferPool // nil: ordinary memory, freeing does nothing
 	if b.lease != nil {
-		b.lease.seal(len(b.refs))
-		keep = b.lease
+		b.lease.expectPuts(len(b.refs))
+		onFree = b.lease
 	}
 	for i := range b.refs {
 		r := &b.refs[i]
@@ -125,7 +125,7 @@ func (b *AppendBody) marshalWire(mem.BufferPool) (mem.BufferSlice, error) {
 			out = append(out, whole.Slice(start, r.after))
 			start = r.after
 		}
-		out = append(out, refBuffer(r.data, keep))
+		out = append(out, refBuffer(r.data, onFree))
 	}
 	if end := len(*b.chunk); end > start {
 		out = append(out, whole.Slice(start, end))
@@ -136,8 +136,8 @@ func (b *AppendBody) marshalWire(mem.BufferPool) (mem.BufferSlice, error) {
 	return out, nil
 }
 
-// refBuffer wraps data that stays where it is. Every buffer calls pool.Put once when gRPC has freed it, the small ones
-// at once, because gRPC does not count references to them.
+// refBuffer wraps data without copying it, and calls pool.Put once when gRPC frees it. gRPC does not count references to
+// small buffers, so those are copied and Put is called at once.
 func refBuffer(data []byte, pool mem.BufferPool) mem.Buffer {
 	if pool != nil && mem.IsBelowBufferPoolingThreshold(cap(data)) {
 		data = append([]byte(nil), data...)
@@ -147,13 +147,12 @@ func refBuffer(data []byte, pool mem.BufferPool) mem.Buffer {
 	return mem.NewBuffer(&data, pool)
 }
 
-// AppendResults is a received AppendResponse. Results is used again by the next RecvMsg into it.
+// AppendResults is a received AppendResponse. The next RecvMsg into it reuses Results.
 type AppendResults struct {
 	Results []PlainResult
 }
 
-// PlainResult is Result without the message machinery. Leader and Message are empty in the good case, so that a
-// result costs no allocation.
+// PlainResult is Result as a plain struct. Leader and Message are empty on success, so decoding allocates nothing.
 type PlainResult struct {
 	Code    Code
 	Ledger  uint64

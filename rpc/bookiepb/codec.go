@@ -13,12 +13,12 @@ import (
 // codecName is the content subtype: the bytes are plain protobuf, so a peer with gRPC's own codec understands them.
 const codecName = "proto"
 
-// outbound is a message that lays out its own wire form, in pieces. The pieces belong to gRPC afterwards.
+// outbound is a message that encodes itself into buffers, which gRPC then owns.
 type outbound interface {
 	marshalWire(pool mem.BufferPool) (mem.BufferSlice, error)
 }
 
-// inbound is a message that reads its own wire form. It takes references of its own to data that it keeps.
+// inbound is a message that decodes itself. It must take its own reference to any data that it keeps.
 type inbound interface {
 	unmarshalWire(data mem.BufferSlice, pool mem.BufferPool) error
 }
@@ -79,7 +79,7 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 // unmarshalAppendRequest lets Commands alias one fresh buffer, which then belongs to the receiver.
 func unmarshalAppendRequest(data mem.BufferSlice, m *AppendRequest) error {
 	m.Reset()
-	return eachField(joined(data), func(f field) error {
+	return eachField(concat(data), func(f field) error {
 		switch {
 		case f.number == 1 && f.kind == protowire.BytesType:
 			m.Commands = f.bytes
@@ -93,7 +93,7 @@ func unmarshalAppendRequest(data mem.BufferSlice, m *AppendRequest) error {
 // unmarshalReadResponse lets Entries alias one fresh buffer, which then belongs to the receiver.
 func unmarshalReadResponse(data mem.BufferSlice, m *ReadResponse) error {
 	m.Reset()
-	return eachField(joined(data), func(f field) error {
+	return eachField(concat(data), func(f field) error {
 		switch {
 		case f.number == 1 && f.kind == protowire.VarintType:
 			m.First = int64(f.varint)
@@ -109,8 +109,8 @@ func unmarshalReadResponse(data mem.BufferSlice, m *ReadResponse) error {
 	})
 }
 
-// joined is data.Materialize without clearing the memory first.
-func joined(data mem.BufferSlice) []byte {
+// concat is data.Materialize without clearing the memory first.
+func concat(data mem.BufferSlice) []byte {
 	parts := make([][]byte, 0, 80) // on the stack: the frames of a full append
 	for _, b := range data {
 		parts = append(parts, b.ReadOnlyData())
@@ -126,7 +126,7 @@ type field struct {
 	bytes  []byte
 }
 
-// eachField walks the fields of a message. Unknown ones are the callback's to ignore; malformed ones are an error.
+// eachField calls visit for every field of a message, known or not. A malformed field is an error.
 func eachField(b []byte, visit func(field) error) error {
 	for len(b) > 0 {
 		f, n, err := nextField(b)
@@ -141,7 +141,7 @@ func eachField(b []byte, visit func(field) error) error {
 	return nil
 }
 
-// nextField reads the field at the start of b and says how long it is.
+// nextField reads the field at the start of b and returns its encoded length.
 func nextField(b []byte) (field, int, error) {
 	number, kind, head := protowire.ConsumeTag(b)
 	if head < 0 {

@@ -7,9 +7,9 @@
 //	AppendBody             ──► one pooled buffer + references to payloads ──► wire   (large payloads are not copied)
 //	ReadBody               ──► a small head + a reference to the entries  ──► wire
 //	wire ──► AppendRequest, ReadResponse: one fresh buffer that the bytes field aliases (one copy, not two)
-//	wire ──► AppendResults: decoded into a slice that is used again
+//	wire ──► AppendResults: decoded into a reused slice
 //
-// The calls of Raft between bookies do not travel by gRPC but on lanes (Lane), which refer to large payloads too:
+// Raft's RPCs between bookies use plain connections (Lane) instead of gRPC, and do not copy large payloads either:
 //
 //	RaftRequest ──► one buffer for many messages + references to payloads ──► one system call
 //	wire        ──► RaftRequest: one fresh buffer for a message, which all payloads alias (no copy)
@@ -18,7 +18,7 @@
 // one that writes and one that reads.
 //
 // Non-obvious:
-//   - gRPC forgets some buffers when a connection breaks, without freeing them. References to payloads are therefore
+//   - gRPC drops some buffers without freeing them when a connection breaks. References to payloads are therefore
 //     released either by gRPC or, at the latest, by the garbage collector (see lease; TestLeaseReleasedWhenForgotten).
 //   - What is given to gRPC by reference must not change until it is released, which is later than the return of
 //     SendMsg.

@@ -12,39 +12,35 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// LaneMagic begins a connection that is a lane. Its first byte begins neither HTTP/2 nor TLS, so it tells lanes from the
-// other connections to a bookie's port.
+// LaneMagic opens a lane. Neither HTTP/2 nor TLS starts with its first byte, so lanes can share a bookie's port with them.
 const LaneMagic = "\x00geminga raft 2\n"
 
 const (
-	frameHead = 8        // bytes of a frame's length and checksum
-	laneRead  = 64 << 10 // bytes of one read, unless a message wants more
-	laneKeep  = 1 << 20  // bytes of the write buffer that outlive a flush
-	laneTrust = 4 << 20  // up to this size a message's length is believed before its bytes have come
-	laneHello = 4 << 10  // bytes of a hello, which anybody may send
+	frameHead          = 8        // bytes of a frame's length and checksum
+	laneReadBuffer     = 64 << 10 // a larger message is read directly
+	maxIdleWriteBuffer = 1 << 20  // a larger write buffer is dropped after a flush
+	maxPreallocation   = 4 << 20  // the most that is allocated for a message before its bytes arrive
+	maxHelloSize       = 4 << 10  // small, because anybody may send one
 )
 
-// ErrTooLarge says that a message is larger than it may be, or that its frame says so.
+// ErrTooLarge says that a message, or the length in its frame, exceeds the limit.
 var ErrTooLarge = errors.New("bookiepb: message too large")
 
-// ErrLaneDamaged says that a message has changed on its way.
+// ErrLaneDamaged says that a message does not match its checksum.
 var ErrLaneDamaged = errors.New("bookiepb: message damaged on its way")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Lane is one end of a connection that carries the calls of Raft (RaftRequest) one way and their answers (RaftResponse) the
-// other, in this form:
+// Lane is one end of a connection that carries Raft's RPCs: RaftRequest one way, RaftResponse the other.
 //
 //	caller     magic, hello    { length │ checksum │ message }, both 0: ping
 //	other end         hello    { length │ checksum │ message }, both 0: answer to a ping
 //
-// Length and checksum have four bytes each, little endian; the checksum is the CRC32C of the message. Those of TCP miss what network
-// cards and memory on the way do to one packet in some millions; a term, an index or a yes that has changed would cost a
-// group acknowledged entries.
+// Length and checksum have four bytes each, little endian; the checksum is the CRC32C of the message. TCP's checksum misses
+// corruption in about one packet in some millions, and a corrupt term, index or vote could lose acknowledged entries.
 //
-// It is not gRPC because of what gRPC does to large messages: frames of 16 KiB, two copies of every byte at each end and a
-// wiped buffer (decision 027). Here a payload goes from where it is kept to the socket, and from the socket into the
-// buffer that it is kept in.
+// gRPC would cut large messages into 16 KiB frames, copy every byte twice at each end and zero a buffer (decision 027).
+// A lane writes a payload from where it is stored, and reads it into the buffer where it stays.
 //
 // One goroutine may write (Put… and Flush) while another reads.
 type Lane struct {
@@ -52,25 +48,29 @@ type Lane struct {
 	in   *bufio.Reader
 	head [frameHead]byte
 
-	out  []byte
-	cuts []bodyRef // payloads between the bytes of out
-	refs int       // their bytes
-	vec  net.Buffers
+	out      []byte
+	refs     []bodyRef // payloads between the bytes of out
+	refBytes int       // total length of refs
+	vec      net.Buffers
 }
 
-// NewLane returns the lane on a connection, which stays the caller's to close.
+// NewLane returns a lane on conn. The caller closes conn.
 func NewLane(conn net.Conn) *Lane {
-	return &Lane{conn: conn, in: bufio.NewReaderSize(conn, laneRead)}
+	return &Lane{conn: conn, in: bufio.NewReaderSize(conn, laneReadBuffer)}
 }
 
-// Call begins a lane: it says who calls and returns what the other end says of itself.
+// Call does the dialling side's handshake: it sends the magic and self, and returns the other end's hello.
 func (l *Lane) Call(self *RaftHello) (*RaftHello, error) {
 	l.out = append(l.out, LaneMagic...)
-	return l.greet(self, nil)
+	if err := errors.Join(l.put(self), l.Flush()); err != nil {
+		return nil, err
+	}
+	return l.readHello()
 }
 
-// Answer is the other end of Call. What judge says of the caller is told to it, and returned if it is not nil.
-func (l *Lane) Answer(self *RaftHello, judge func(*RaftHello) error) error {
+// Answer does the accepting side's handshake. If check refuses the caller's hello, its error is sent instead of self, and
+// returned.
+func (l *Lane) Answer(self *RaftHello, check func(*RaftHello) error) error {
 	magic := make([]byte, len(LaneMagic))
 	if _, err := io.ReadFull(l.in, magic); err != nil {
 		return err
@@ -78,18 +78,18 @@ func (l *Lane) Answer(self *RaftHello, judge func(*RaftHello) error) error {
 	if string(magic) != LaneMagic {
 		return fmt.Errorf("bookiepb: a lane begins with %q", magic)
 	}
-	_, err := l.greet(self, judge)
-	return err
+	caller, err := l.readHello()
+	if err != nil {
+		return err
+	}
+	if err = check(caller); err != nil {
+		self = &RaftHello{Error: err.Error()}
+	}
+	return errors.Join(err, l.put(self), l.Flush())
 }
 
-// greet exchanges hellos; with a judge the other end's comes first.
-func (l *Lane) greet(self *RaftHello, judge func(*RaftHello) error) (*RaftHello, error) {
-	if judge == nil {
-		if err := errors.Join(l.put(self), l.Flush()); err != nil {
-			return nil, err
-		}
-	}
-	b, err := l.read(laneHello)
+func (l *Lane) readHello() (*RaftHello, error) {
+	b, err := l.read(maxHelloSize)
 	if err != nil {
 		return nil, err
 	}
@@ -97,28 +97,22 @@ func (l *Lane) greet(self *RaftHello, judge func(*RaftHello) error) (*RaftHello,
 	if err := proto.Unmarshal(b, other); err != nil {
 		return nil, err
 	}
-	if judge == nil {
-		return other, nil
-	}
-	if err = judge(other); err != nil {
-		self = &RaftHello{Error: err.Error()}
-	}
-	return other, errors.Join(err, l.put(self), l.Flush())
+	return other, nil
 }
 
-// PutRequest adds a call to what the next Flush sends. Its payloads must not change until then. ErrTooLarge says that it was left
-// out, and the lane is as before.
+// PutRequest buffers a request for the next Flush. Its payloads must not change until then. After ErrTooLarge nothing was
+// buffered, and the lane is still usable.
 func (l *Lane) PutRequest(m *RaftRequest) (err error) {
 	return l.frame(func() error {
-		l.out, l.cuts, err = appendRaftRequest(l.out, l.cuts, m)
+		l.out, l.refs, err = appendRaftRequest(l.out, l.refs, m)
 		return err
 	})
 }
 
-// PutResponse adds an answer to what the next Flush sends.
+// PutResponse buffers a response for the next Flush.
 func (l *Lane) PutResponse(m *RaftResponse) error { return l.put(m) }
 
-// PutPing adds a ping, or the answer to one.
+// PutPing buffers a ping, or the answer to one.
 func (l *Lane) PutPing() { l.out = append(l.out, make([]byte, frameHead)...) }
 
 func (l *Lane) put(m proto.Message) (err error) {
@@ -128,16 +122,16 @@ func (l *Lane) put(m proto.Message) (err error) {
 	})
 }
 
-// frame puts a head before what encode appends, or takes all of it back.
+// frame puts the length and checksum before what encode appends. On an error it leaves the buffer as it was.
 func (l *Lane) frame(encode func() error) error {
-	start, cuts := len(l.out), len(l.cuts)
-	l.PutPing() // as many bytes
+	start, firstRef := len(l.out), len(l.refs)
+	l.PutPing() // reserves the frame's head
 	err := encode()
-	refs := 0
-	for _, c := range l.cuts[cuts:] {
-		refs += len(c.data)
+	refBytes := 0
+	for _, r := range l.refs[firstRef:] {
+		refBytes += len(r.data)
 	}
-	size := len(l.out) - start - frameHead + refs
+	size := len(l.out) - start - frameHead + refBytes
 	switch {
 	case err != nil:
 	case size == 0:
@@ -146,52 +140,52 @@ func (l *Lane) frame(encode func() error) error {
 		err = fmt.Errorf("%w: %d bytes", ErrTooLarge, size)
 	}
 	if err != nil {
-		l.out, l.cuts = l.out[:start], l.cuts[:cuts]
+		l.out, l.refs = l.out[:start], l.refs[:firstRef]
 		return err
 	}
 	binary.LittleEndian.PutUint32(l.out[start:], uint32(size))
-	binary.LittleEndian.PutUint32(l.out[start+4:], l.sum(start+frameHead, l.cuts[cuts:]))
-	l.refs += refs
+	binary.LittleEndian.PutUint32(l.out[start+4:], l.checksum(start+frameHead, l.refs[firstRef:]))
+	l.refBytes += refBytes
 	return nil
 }
 
-// sum returns the checksum of what was put from a place on.
-func (l *Lane) sum(start int, cuts []bodyRef) (sum uint32) {
-	for _, c := range cuts {
-		sum = crc32.Update(sum, castagnoli, l.out[start:c.after])
-		sum, start = crc32.Update(sum, castagnoli, c.data), c.after
+// checksum returns the CRC32C of out from start on, with refs in their places.
+func (l *Lane) checksum(start int, refs []bodyRef) (sum uint32) {
+	for _, r := range refs {
+		sum = crc32.Update(sum, castagnoli, l.out[start:r.after])
+		sum, start = crc32.Update(sum, castagnoli, r.data), r.after
 	}
 	return crc32.Update(sum, castagnoli, l.out[start:])
 }
 
 // Buffered returns the bytes that Flush will send.
-func (l *Lane) Buffered() int { return len(l.out) + l.refs }
+func (l *Lane) Buffered() int { return len(l.out) + l.refBytes }
 
-// Flush sends what was put, and no longer refers to it when it returns.
+// Flush sends the buffered messages. Afterwards the lane no longer refers to their payloads.
 func (l *Lane) Flush() error {
 	if len(l.out) == 0 {
 		return nil
 	}
 	var err error
-	if len(l.cuts) == 0 {
+	if len(l.refs) == 0 {
 		_, err = l.conn.Write(l.out)
 	} else {
-		err = l.gather()
+		err = l.writev()
 	}
-	clear(l.cuts)
-	l.out, l.cuts, l.refs = l.out[:0], l.cuts[:0], 0
-	if cap(l.out) > laneKeep {
+	clear(l.refs)
+	l.out, l.refs, l.refBytes = l.out[:0], l.refs[:0], 0
+	if cap(l.out) > maxIdleWriteBuffer {
 		l.out = nil
 	}
 	return err
 }
 
-// gather sends out with the payloads in their places, in one system call where it can.
-func (l *Lane) gather() error {
+// writev sends out with the payloads in their places, in one system call where it can.
+func (l *Lane) writev() error {
 	vec, start := l.vec[:0], 0
-	for _, c := range l.cuts {
-		vec = append(vec, l.out[start:c.after], c.data)
-		start = c.after
+	for _, r := range l.refs {
+		vec = append(vec, l.out[start:r.after], r.data)
+		start = r.after
 	}
 	if start < len(l.out) {
 		vec = append(vec, l.out[start:])
@@ -203,7 +197,7 @@ func (l *Lane) gather() error {
 	return err
 }
 
-// ReadRequest returns the next call, nil for a ping. What it returns owns its memory.
+// ReadRequest returns the next request, or nil for a ping. The request owns its memory.
 func (l *Lane) ReadRequest() (*RaftRequest, error) {
 	b, err := l.read(MaxMessageSize)
 	if err != nil || b == nil {
@@ -213,7 +207,7 @@ func (l *Lane) ReadRequest() (*RaftRequest, error) {
 	return m, readRaftRequest(b, m)
 }
 
-// ReadResponse returns the next answer, nil for a ping's.
+// ReadResponse returns the next response, or nil for the answer to a ping.
 func (l *Lane) ReadResponse() (*RaftResponse, error) {
 	b, err := l.read(MaxMessageSize)
 	if err != nil || b == nil {
@@ -223,7 +217,7 @@ func (l *Lane) ReadResponse() (*RaftResponse, error) {
 	return m, proto.Unmarshal(b, m)
 }
 
-// read returns the next message, of limit bytes at most, in memory of its own, nil for a ping.
+// read returns the next message in a new buffer, or nil for a ping.
 func (l *Lane) read(limit uint32) ([]byte, error) {
 	if _, err := io.ReadFull(l.in, l.head[:]); err != nil {
 		return nil, err
@@ -245,12 +239,12 @@ func (l *Lane) read(limit uint32) ([]byte, error) {
 	return b, nil
 }
 
-// readBody takes memory as the bytes come, above laneTrust a doubling at a time.
+// readBody doubles its buffer as the bytes arrive, so that a false length cannot take much memory.
 func (l *Lane) readBody(n int) ([]byte, error) {
-	b := make([]byte, min(n, laneTrust))
+	b := make([]byte, min(n, maxPreallocation))
 	for have := 0; ; {
 		if _, err := io.ReadFull(l.in, b[have:]); err != nil {
-			return nil, cutShort(err)
+			return nil, unexpectedEOF(err)
 		}
 		if have = len(b); have == n {
 			return b, nil
@@ -261,7 +255,7 @@ func (l *Lane) readBody(n int) ([]byte, error) {
 	}
 }
 
-func cutShort(err error) error {
+func unexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}

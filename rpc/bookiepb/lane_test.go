@@ -159,7 +159,7 @@ func TestLaneRefuses(t *testing.T) {
 
 // TestLaneHelloIsSmall: nobody gets memory for a hello that says it is large.
 func TestLaneHelloIsSmall(t *testing.T) {
-	for _, n := range []uint32{laneHello + 1, laneTrust, MaxMessageSize, 1<<32 - 1} {
+	for _, n := range []uint32{maxHelloSize + 1, maxPreallocation, MaxMessageSize, 1<<32 - 1} {
 		head := string(binary.LittleEndian.AppendUint64(nil, uint64(n)))
 		least := uint64(1 << 63) // the runtime counts what everybody takes
 		for range 10 {
@@ -173,7 +173,7 @@ func TestLaneHelloIsSmall(t *testing.T) {
 			}
 			least = min(least, after.TotalAlloc-before.TotalAlloc)
 		}
-		if least > laneHello {
+		if least > maxHelloSize {
 			t.Errorf("%d bytes: %d were allocated", n, least)
 		}
 		if _, err := NewLane(strangeConn(head)).Call(&RaftHello{BookieId: "a"}); !errors.Is(err, ErrTooLarge) {
@@ -219,7 +219,7 @@ func TestLaneMalformed(t *testing.T) {
 		if m != nil || !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, %v", name, m, err)
 		}
-		if n := after.TotalAlloc - before.TotalAlloc; n > laneTrust+64<<10 {
+		if n := after.TotalAlloc - before.TotalAlloc; n > maxPreallocation+64<<10 {
 			t.Errorf("%s: %d bytes were allocated", name, n)
 		}
 	}
@@ -277,10 +277,10 @@ type sink struct {
 
 func (s sink) Write(p []byte) (int, error) { return s.to.Write(p) }
 
-// TestLaneLarge: what is above laneTrust arrives whole.
+// TestLaneLarge: what is above maxPreallocation arrives whole.
 func TestLaneLarge(t *testing.T) {
 	caller, other := lanePair(t)
-	data := make([]byte, 3*laneTrust+17)
+	data := make([]byte, 3*maxPreallocation+17)
 	rand.New(rand.NewSource(2)).Read(data)
 	want := &RaftRequest{Id: 1, Body: &RaftRequest_AppendEntries{AppendEntries: &AppendEntries{Entries: []*RaftLog{{Index: 1, Data: data}}}}}
 	flushed := make(chan error, 1)

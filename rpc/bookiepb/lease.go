@@ -18,31 +18,31 @@ type Owner interface {
 // garbage collector runs the cleanup, which releases the payloads instead. A lease belongs to one message, so this
 // costs one object and one cleanup per message of up to a mebibyte, not per payload.
 type lease struct {
-	held    *leaseHeld
+	held    *leaseOwners
 	pending atomic.Int32 // buffers not yet freed
 	cleanup runtime.Cleanup
 }
 
-// leaseHeld is apart from the lease, because a cleanup must not reach what it cleans up after.
-type leaseHeld struct {
+// leaseOwners is a separate object, because the argument of a cleanup must not refer to the lease.
+type leaseOwners struct {
 	owners []Owner
 	done   atomic.Bool
 }
 
 func newLease() *lease {
-	l := &lease{held: &leaseHeld{}}
-	l.cleanup = runtime.AddCleanup(l, (*leaseHeld).release, l.held)
+	l := &lease{held: &leaseOwners{}}
+	l.cleanup = runtime.AddCleanup(l, (*leaseOwners).release, l.held)
 	return l
 }
 
-// hold retains o until the lease ends.
-func (l *lease) hold(o Owner) {
+// retain retains o until the lease ends.
+func (l *lease) retain(o Owner) {
 	o.Retain()
 	l.held.owners = append(l.held.owners, o)
 }
 
-// seal says how many buffers will come back.
-func (l *lease) seal(buffers int) { l.pending.Store(int32(buffers)) }
+// expectPuts sets the number of calls of Put that end the lease.
+func (l *lease) expectPuts(buffers int) { l.pending.Store(int32(buffers)) }
 
 // Get implements mem.BufferPool. gRPC never takes buffers from a lease.
 func (l *lease) Get(n int) *[]byte {
@@ -62,7 +62,7 @@ func (l *lease) release() {
 	l.held.release()
 }
 
-func (h *leaseHeld) release() {
+func (h *leaseOwners) release() {
 	if h.done.Swap(true) {
 		return
 	}

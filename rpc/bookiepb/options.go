@@ -11,16 +11,16 @@ import (
 // MaxMessageSize bounds a message in both directions. Everything that is sent is kept well below it.
 const MaxMessageSize = 64 << 20
 
-// Greeting is how long a connection may take to say what it is. A server that stops waits for it as well.
+// Greeting bounds the handshake of a new connection. A server that stops may wait that long for one.
 const Greeting = 5 * time.Second
 
 // Keys of the request metadata.
 const (
 	// GroupHeader names the group of an append stream, in decimal.
 	GroupHeader = "geminga-group"
-	// ClusterHeader names the cluster that the caller believes to talk to; optional.
+	// ClusterHeader names the cluster that the caller expects; optional.
 	ClusterHeader = "geminga-cluster"
-	// InstanceHeader names the bookie that the caller believes to talk to, and its instance, with a slash between; optional.
+	// InstanceHeader names the bookie that the caller expects, as id/instance; optional.
 	InstanceHeader = "geminga-to"
 )
 
@@ -28,18 +28,18 @@ const (
 const (
 	clientPing        = 15 * time.Second
 	clientPingTimeout = 5 * time.Second
-	serverPermits     = 8 * time.Second
+	minClientPing     = 8 * time.Second
 	serverPing        = 30 * time.Second
 	serverPingTimeout = 10 * time.Second
 
 	streamWindow = 4 << 20
 	connWindow   = 16 << 20
-	// socketBuffer is what one system call carries. With the default of 32 KiB, a full append takes 32 at each end.
+	// socketBuffer is the size of one read or write. With the default of 32 KiB, a full append takes 32 system calls at each end.
 	// A connection keeps its read buffer while it is idle.
 	socketBuffer = 256 << 10
 )
 
-// ClientOptions returns what every client of this protocol dials with; credentials are the caller's.
+// ClientOptions returns the dial options of every client. The caller adds credentials.
 func ClientOptions() []grpc.DialOption {
 	buffers := &pool{}
 	return []grpc.DialOption{
@@ -59,7 +59,7 @@ func ClientOptions() []grpc.DialOption {
 	}
 }
 
-// ServerOptions returns what every server of this protocol is made with; credentials are the caller's.
+// ServerOptions returns the options of every server. The caller adds credentials.
 func ServerOptions() []grpc.ServerOption {
 	buffers := &pool{}
 	return []grpc.ServerOption{
@@ -68,9 +68,9 @@ func ServerOptions() []grpc.ServerOption {
 		grpc.MaxRecvMsgSize(MaxMessageSize),
 		grpc.MaxSendMsgSize(MaxMessageSize),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{
-			MinTime: serverPermits, PermitWithoutStream: true,
+			MinTime: minClientPing, PermitWithoutStream: true,
 		}),
-		grpc.ConnectionTimeout(Greeting), // gRPC's own is two minutes
+		grpc.ConnectionTimeout(Greeting), // gRPC's default is two minutes
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: serverPing, Timeout: serverPingTimeout}),
 		grpc.InitialWindowSize(streamWindow),
 		grpc.InitialConnWindowSize(connWindow),

@@ -87,7 +87,7 @@ type ReadPipe struct {
 // NewReadPipe returns a stream that ends with ctx.
 func NewReadPipe(ctx context.Context) *ReadPipe { return &ReadPipe{ctx, make(chan *ReadResponse, 4)} }
 
-// Send hands the entries over for good, so they must have no Owner.
+// Send passes the entries on without a copy and never releases them, so they must have no Owner.
 func (p *ReadPipe) Send(b *ReadBody) error {
 	return send(p.ctx, p.responses, &ReadResponse{First: b.First, Count: b.Count, Entries: b.Entries, Result: b.Result})
 }

@@ -10,15 +10,15 @@ const (
 	maxPooled = 23 // 8 MiB
 )
 
-// pool keeps buffers of all powers of two between its bounds. It implements mem.BufferPool.
+// pool is a mem.BufferPool with one size for each power of two. It does not zero buffers: users fill them before reading.
 //
-// gRPC's own pool knows 4, 16, 32 KiB and 1 MiB, and wipes a buffer each time: a message of 33 KiB cost it a wiped MiB,
-// which was a sixth of a bookie's CPU. Whoever takes a buffer here writes all of it before anybody reads it.
+// gRPC's own pool has only 4, 16, 32 KiB and 1 MiB, and zeroes each buffer. A message of 33 KiB zeroes a whole MiB there,
+// which took a sixth of a bookie's CPU.
 type pool struct {
 	bySize [maxPooled + 1]sync.Pool // of *[]byte; index n: 1 << n bytes
 }
 
-// Get implements mem.BufferPool. What is in the buffer is left from its last use.
+// Get implements mem.BufferPool. The buffer is not zeroed.
 func (p *pool) Get(n int) *[]byte {
 	size := max(minPooled, bits.Len(uint(max(n, 1)-1)))
 	if size > maxPooled {
@@ -34,7 +34,7 @@ func (p *pool) Get(n int) *[]byte {
 	return b
 }
 
-// Put implements mem.BufferPool. Buffers that are not of a size of the pool are left to the garbage collector.
+// Put implements mem.BufferPool. Buffers of other sizes are left to the garbage collector.
 func (p *pool) Put(b *[]byte) {
 	size := bits.Len(uint(cap(*b))) - 1
 	if size >= minPooled && size <= maxPooled && cap(*b) == 1<<size {

@@ -5,26 +5,25 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Calls that carry log entries are most of what bookies send to one another, so they are encoded and decoded by hand.
-// The bytes are those of the generated code. What it saves is copies: large payloads are referred to when they are
-// sent, and all payloads alias the one buffer that a received message was read into.
+// AppendEntries is most of the traffic between bookies, so it has its own encoder and decoder, compatible with the
+// generated ones. They save copies: large payloads are sent by reference, and received payloads alias the message's buffer.
 
-// appendRaftRequest encodes m behind b, and notes in cuts where payloads belong that are not in b:
+// appendRaftRequest appends m to b, except for large payloads, which it appends to refs:
 //
 //	b     │ call, head │ entry 1, small │ entry 2 without data │          │ entry 3 without … │
-//	cuts                                                       │ its data │                   │ …
-func appendRaftRequest(b []byte, cuts []bodyRef, m *RaftRequest) ([]byte, []bodyRef, error) {
+//	refs                                                       │ its data │                   │ …
+func appendRaftRequest(b []byte, refs []bodyRef, m *RaftRequest) ([]byte, []bodyRef, error) {
 	a := m.GetAppendEntries()
 	if len(a.GetEntries()) == 0 {
 		b, err := proto.MarshalOptions{}.MarshalAppend(b, m)
-		return b, cuts, err
+		return b, refs, err
 	}
 	head, err := proto.Marshal(&AppendEntries{
 		Header: a.Header, Term: a.Term, Leader: a.Leader, PrevLogEntry: a.PrevLogEntry, PrevLogTerm: a.PrevLogTerm,
 		LeaderCommitIndex: a.LeaderCommitIndex,
 	})
 	if err != nil {
-		return b, cuts, err
+		return b, refs, err
 	}
 	body := len(head)
 	for _, e := range a.Entries {
@@ -40,13 +39,13 @@ func appendRaftRequest(b []byte, cuts []bodyRef, m *RaftRequest) ([]byte, []body
 		b = protowire.AppendTag(b, 6, protowire.BytesType)
 		b = protowire.AppendVarint(b, uint64(e.wireSize()))
 		if b = e.appendTo(b); len(e.Data) >= RefThreshold {
-			cuts = append(cuts, bodyRef{after: len(b), data: e.Data})
+			refs = append(refs, bodyRef{after: len(b), data: e.Data})
 		}
 	}
-	return b, cuts, nil
+	return b, refs, nil
 }
 
-// wireSize is the length of what appendTo appends, and of the data that it leaves away.
+// wireSize is the encoded length of x, including data that appendTo omits.
 func (x *RaftLog) wireSize() int {
 	n := varintFieldSize(1, x.Index) + varintFieldSize(2, x.Term) + varintFieldSize(3, uint64(x.Type)) +
 		varintFieldSize(6, uint64(x.AppendedAtNanos))
@@ -58,7 +57,7 @@ func (x *RaftLog) wireSize() int {
 	return n
 }
 
-// appendTo encodes x, the data last. Data of RefThreshold and more is left away: it belongs behind what is returned.
+// appendTo encodes x with its data last. It omits data of RefThreshold bytes or more, which the caller must send next.
 func (x *RaftLog) appendTo(b []byte) []byte {
 	b = appendVarintField(b, 1, x.Index)
 	b = appendVarintField(b, 2, x.Term)
@@ -72,7 +71,7 @@ func (x *RaftLog) appendTo(b []byte) []byte {
 	return protowire.AppendVarint(b, uint64(len(x.Data)))
 }
 
-// Fields that are zero or empty are left away, as proto3 does.
+// Fields that are zero or empty are omitted, as in proto3.
 
 func appendVarintField(b []byte, n protowire.Number, v uint64) []byte {
 	if v == 0 {
@@ -95,7 +94,7 @@ func appendBytesField(b []byte, n protowire.Number, v []byte) []byte {
 	return protowire.AppendBytes(protowire.AppendTag(b, n, protowire.BytesType), v)
 }
 
-// readRaftRequest lets everything alias b, which then belongs to the receiver.
+// readRaftRequest decodes b into m, whose payloads then alias b.
 func readRaftRequest(b []byte, m *RaftRequest) error {
 	m.Reset()
 	return eachField(b, func(f field) error {

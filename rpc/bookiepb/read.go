@@ -19,14 +19,8 @@ type ReadBody struct {
 // marshalWire implements outbound.
 func (m *ReadBody) marshalWire(mem.BufferPool) (mem.BufferSlice, error) {
 	head := make([]byte, 0, 64)
-	if m.First != 0 {
-		head = protowire.AppendTag(head, 1, protowire.VarintType)
-		head = protowire.AppendVarint(head, uint64(m.First))
-	}
-	if m.Count != 0 {
-		head = protowire.AppendTag(head, 2, protowire.VarintType)
-		head = protowire.AppendVarint(head, uint64(m.Count))
-	}
+	head = appendVarintField(head, 1, uint64(m.First))
+	head = appendVarintField(head, 2, uint64(m.Count))
 	if m.Result != nil { // fields may come in any order
 		r, err := proto.Marshal(m.Result)
 		if err != nil {
@@ -40,12 +34,12 @@ func (m *ReadBody) marshalWire(mem.BufferPool) (mem.BufferSlice, error) {
 	}
 	head = protowire.AppendTag(head, 3, protowire.BytesType)
 	head = protowire.AppendVarint(head, uint64(len(m.Entries)))
-	var keep mem.BufferPool
+	var onFree mem.BufferPool
 	if m.Owner != nil {
 		l := newLease()
-		l.hold(m.Owner)
-		l.seal(1)
-		keep = l
+		l.retain(m.Owner)
+		l.expectPuts(1)
+		onFree = l
 	}
-	return mem.BufferSlice{mem.SliceBuffer(head), refBuffer(m.Entries, keep)}, nil
+	return mem.BufferSlice{mem.SliceBuffer(head), refBuffer(m.Entries, onFree)}, nil
 }
