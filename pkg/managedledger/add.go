@@ -182,7 +182,7 @@ func (a *appender) complete(last ledger.EntryID) {
 	}
 	if entries := len(a.batch); entries > 0 {
 		if cache := a.env.Cache; cache != nil && len(a.cursors.open) > 0 {
-			cache.insert(a.env.Executor, w.ref.ID, first, a.batch, a.cursors.activeSince(cache.recently()))
+			cache.insert(a.env.Executor, w.ref.ID, first, a.batch, a.cursors.activeSince(cache.expiryHorizon()))
 		}
 		clear(a.batch)
 		a.batch = a.batch[:0]

@@ -26,43 +26,37 @@ func (o *CacheOptions) EnsureDefaults() {
 
 // Cache holds recent entries of all managed ledgers of a broker within one budget. Any goroutine may call it.
 //
-// Entries are kept in blocks of 64 neighbours; blocks are evicted whole, in the order in which they were made: from the
-// head while the oldest is past its time, and from the head until the size is below the watermark when the budget is
-// exceeded. A block that has got entries lately, or that readers are expected to come to, goes to the tail once more
-// instead. A block costs one map lookup per 64 entries and no allocation once blocks come back; a map of entries would
-// cost one of each per entry.
+// Entries are stored in pooled blocks of 64 consecutive entries, which costs one map lookup per block and no allocation.
+// Each shard queues its blocks by age, and evicts whole blocks from the head:
 //
-// A reader that is slower than the producers for a while must not fall out of the cache for that: it would have to read
-// everything back from the bookies from then on, which is slower still. So entries that a cursor which reads has not come
-// to yet get their time maxExtensions times over, as in Pulsar, as long as an eighth of the budget is free.
+//   - After the TTL (Sweep). A block that had an insert within the TTL moves to the tail instead. So does one with expected
+//     reads, up to maxExtensions times as in Pulsar, while an eighth of the budget is free. Otherwise a consumer that lags
+//     briefly would have to read from the bookies, which is slower still, and would never catch up.
+//   - Above earlyEvictionBytes, once no read is expected (evictRead). Their buffers are reused for the next messages, so a
+//     broker whose consumers keep up stays small.
+//   - Above the budget, down to the watermark (evictToWatermark).
 //
-// Beyond spareBytes, a shard's oldest blocks go after spareTime if no reader is expected for them. Their buffers then take the next
-// messages, and a broker whose consumers keep up stays small.
-//
-// References. Every entry is in at most these hands, each with its own reference to the payload:
+// Each of these has its own reference to an entry's payload:
 //
 //	the ring       from Add until Listener.Completed has returned
 //	the storage    from Bookies.Append until the entry is acknowledged or abandoned
-//	a block        from insert until the block is evicted (or a private copy, which nobody counts)
+//	a block        from insert until the block is evicted (a private copy is not counted)
 //	a reader       from lookup, or Bookies.Read, until it releases the entry
 //
-// A lookup retains under the shard's lock. The block's own reference cannot go away meanwhile, because eviction takes
-// the block out of the map under the same lock and releases only what it has taken out. So a payload is never retained
-// from zero, and what a reader holds stays valid whatever the cache does.
-//
-// The policy "reference or copy" is one flag here, read at each insert: what is cached already stays as it is.
+// A lookup retains under the shard's lock, and eviction removes a block under that lock before it releases the payloads.
+// So a lookup never retains a freed payload, and a reader's entries stay valid after eviction.
 //
 // Locks: one per shard, a leaf. No lock is held while another is taken, nor while payloads are released.
 type Cache struct {
-	options CacheOptions
-	copying atomic.Bool
-	bytes   atomic.Int64
-	entries atomic.Int64
-	counts  cacheCounts
-	shards  [cacheShards]shard
-	free    sync.Pool   // *block
-	epoch   time.Time   // block times count from here
-	armed   atomic.Bool // a sweep is scheduled
+	options  CacheOptions
+	copying  atomic.Bool
+	bytes    atomic.Int64
+	entries  atomic.Int64
+	counts   cacheCounts
+	shards   [cacheShards]shard
+	free     sync.Pool   // *block
+	start    time.Time   // block times count from here
+	sweeping atomic.Bool // a sweep is scheduled
 }
 
 type cacheCounts struct{ hits, misses, hitBytes, missBytes, inserted, evicted atomic.Int64 }
@@ -70,8 +64,9 @@ type cacheCounts struct{ hits, misses, hitBytes, missBytes, inserted, evicted at
 const (
 	cacheShards = 32
 	blockSize   = 64
-	spareBytes  = 16 << 20
-	spareTime   = 50 * time.Millisecond // enough for a dispatcher to say what it has put off
+
+	earlyEvictionBytes = 16 << 20
+	earlyEvictionDelay = 50 * time.Millisecond // since a block's last use: time for a dispatcher to announce replays (expectReads)
 
 	maxExtensions = 5 // managedLedgerCacheEvictionExtendTTLOfEntriesWithRemainingExpectedReadsMaxTimes of Pulsar
 )
@@ -79,7 +74,7 @@ const (
 type shard struct {
 	mu         sync.Mutex // guards all below
 	blocks     map[blockKey]*block
-	head, tail *block   // in the order of making
+	head, tail *block   // oldest and newest
 	_          [64]byte // own cache line
 }
 
@@ -88,24 +83,24 @@ type blockKey struct {
 	number int64 // entry / blockSize
 }
 
-// block holds up to 64 neighbouring entries; payloads[i] is there when bit i of present is set.
+// block holds up to 64 consecutive entries; payloads[i] is valid if bit i of present is set.
 type block struct {
-	key      blockKey
-	next     *block
-	made     time.Duration // or put to the tail again
-	touched  time.Duration // got its latest entry
-	present  uint64
-	bytes    int64
-	expected int           // reads of entries that are still to come
-	used     time.Duration // was last written or read
-	extended int           // how often it went to the tail for them
-	payloads [blockSize]ledger.Payload
+	key           blockKey
+	next          *block
+	queuedAt      time.Duration // when it was created or last moved to the tail
+	insertedAt    time.Duration
+	present       uint64
+	bytes         int64
+	expectedReads int
+	usedAt        time.Duration // last insert or read
+	extensions    int           // how often expected reads have extended its TTL
+	payloads      [blockSize]ledger.Payload
 }
 
 // NewCache returns an empty cache.
 func NewCache(o CacheOptions) (*Cache, error) {
 	o.EnsureDefaults()
-	c := &Cache{options: o, epoch: time.Now()}
+	c := &Cache{options: o, start: time.Now()}
 	c.copying.Store(o.CopyEntries)
 	c.free.New = func() any { return new(block) }
 	for i := range c.shards {
@@ -114,7 +109,7 @@ func NewCache(o CacheOptions) (*Cache, error) {
 	return c, nil
 }
 
-// SetCopyEntries changes what inserts do from now on: keep a copy, or a reference to the memory that the entry came in.
+// SetCopyEntries sets whether later inserts copy a payload or retain its buffer. Cached entries stay as they are.
 func (c *Cache) SetCopyEntries(copying bool) { c.copying.Store(copying) }
 
 // Bytes returns the payload bytes cached.
@@ -126,25 +121,25 @@ func (c *Cache) Entries() int64 { return c.entries.Load() }
 // Close evicts everything.
 func (c *Cache) Close() {
 	for i := range c.shards {
-		c.release(c.shards[i].take(func(*block) verdict { return evict }))
+		c.release(c.shards[i].evictFromHead(func(*block) evictAction { return evict }))
 	}
 }
 
-// Sweep evicts what is past its time. It runs by itself on an executor of those who insert, as long as there is anything.
+// Sweep evicts the blocks whose TTL has expired. While the cache has entries, it runs periodically on an inserter's executor.
 func (c *Cache) Sweep() {
 	now := c.now()
 	oldest := now - c.options.TTL
 	for i := range c.shards {
-		c.release(c.shards[i].take(func(b *block) verdict {
+		c.release(c.shards[i].evictFromHead(func(b *block) evictAction {
 			switch {
-			case b.made > oldest:
+			case b.queuedAt > oldest:
 				return stop
-			case b.touched > oldest:
-				b.made = now
+			case b.insertedAt > oldest:
+				b.queuedAt = now
 				return requeue
-			case b.expected > 0 && b.extended < maxExtensions && c.bytes.Load() <= c.options.Bytes-c.options.Bytes/8:
-				b.made = now
-				b.extended++
+			case b.expectedReads > 0 && b.extensions < maxExtensions && c.bytes.Load() <= c.options.Bytes-c.options.Bytes/8:
+				b.queuedAt = now
+				b.extensions++
 				return requeue
 			}
 			return evict
@@ -152,28 +147,29 @@ func (c *Cache) Sweep() {
 	}
 }
 
-// arm sees to it that a sweep is scheduled while there are entries.
+// startSweeping schedules a sweep unless one is scheduled. An insert that races with the last sweep is not missed:
 //
-//	sweep                          insert
-//	1 finds no entries             1 adds an entry
-//	2 armed = false                2 sees armed true: leaves it to the sweep
-//	3 looks again: arms, if there
-func (c *Cache) arm(on *executor.Executor) {
-	if !c.armed.Load() && c.armed.CompareAndSwap(false, true) {
-		c.schedule(on)
+//	sweep                             insert
+//	1 finds no entries                2 adds an entry
+//	                                  3 sees sweeping true, and does nothing
+//	4 sweeping = false
+//	5 finds the entry, starts again
+func (c *Cache) startSweeping(on *executor.Executor) {
+	if !c.sweeping.Load() && c.sweeping.CompareAndSwap(false, true) {
+		c.scheduleSweep(on)
 	}
 }
 
-func (c *Cache) schedule(on *executor.Executor) {
+func (c *Cache) scheduleSweep(on *executor.Executor) {
 	on.After(max(c.options.TTL/4, time.Millisecond), executor.Func(func() {
 		c.Sweep()
 		if c.entries.Load() > 0 {
-			c.schedule(on)
+			c.scheduleSweep(on)
 			return
 		}
-		c.armed.Store(false)
+		c.sweeping.Store(false)
 		if c.entries.Load() > 0 {
-			c.arm(on)
+			c.startSweeping(on)
 		}
 	}))
 }
@@ -182,13 +178,13 @@ func (c *Cache) shard(id ledger.ID) *shard {
 	return &c.shards[uint64(id)*0x9E3779B97F4A7C15>>59] // top 5 bits: 32 shards
 }
 
-func (c *Cache) now() time.Duration { return time.Since(c.epoch) }
+func (c *Cache) now() time.Duration { return time.Since(c.start) }
 
-// recently is the time before which entries are in the cache no more, whoever may still come to them.
-func (c *Cache) recently() time.Duration { return c.now() - (maxExtensions+1)*c.options.TTL }
+// expiryHorizon returns the time before which inserted entries have expired, even with all TTL extensions.
+func (c *Cache) expiryHorizon() time.Duration { return c.now() - (maxExtensions+1)*c.options.TTL }
 
-// insert keeps entries first, first+1… of a ledger, each of which so many readers will come to. The caller's executor will
-// do the sweeping if nobody does.
+// insert caches a ledger's entries from first on, and expects each to be read by that many readers. If no sweep is
+// scheduled, it schedules one on the given executor.
 func (c *Cache) insert(on *executor.Executor, id ledger.ID, first ledger.EntryID, payloads []ledger.Payload, readers int) {
 	if c.copying.Load() {
 		payloads = copied(payloads)
@@ -207,27 +203,27 @@ func (c *Cache) insert(on *executor.Executor, id ledger.ID, first ledger.EntryID
 			continue
 		}
 		p.Retain()
-		b.touched, b.used = now, now
+		b.insertedAt, b.usedAt = now, now
 		b.payloads[e%blockSize] = p
 		b.present |= bit
 		b.bytes += int64(len(p.Data))
-		b.expected += readers
+		b.expectedReads += readers
 		bytes += int64(len(p.Data))
 		entries++
 	}
 	s.mu.Unlock()
 	c.counts.inserted.Add(entries)
 	c.entries.Add(entries)
-	if excess := c.bytes.Add(bytes) - spareBytes; excess > 0 {
+	if excess := c.bytes.Add(bytes) - earlyEvictionBytes; excess > 0 {
 		c.evictRead(s, excess, now)
 	}
 	if c.bytes.Load() > c.options.Bytes {
-		c.shrink(s)
+		c.evictToWatermark(s)
 	}
-	c.arm(on)
+	c.startSweeping(on)
 }
 
-// copied puts copies of all payloads into one piece of collected memory.
+// copied puts copies of all payloads into one garbage-collected buffer.
 func copied(payloads []ledger.Payload) []ledger.Payload {
 	size := 0
 	for _, p := range payloads {
@@ -243,13 +239,13 @@ func copied(payloads []ledger.Payload) []ledger.Payload {
 	return out
 }
 
-// block returns the block, made if need be. The shard is locked.
+// block returns the block of a key, creating it if needed. The caller holds the shard's lock.
 func (s *shard) block(key blockKey, c *Cache, now time.Duration) *block {
 	if b := s.blocks[key]; b != nil {
 		return b
 	}
 	b := c.free.Get().(*block)
-	b.key, b.made = key, now
+	b.key, b.queuedAt = key, now
 	s.blocks[key] = b
 	s.append(b)
 	return b
@@ -265,10 +261,10 @@ func (s *shard) append(b *block) {
 	s.tail = b
 }
 
-// evictRead evicts up to excess bytes of a shard's oldest blocks, as far as all expected readers have read them.
+// evictRead evicts about excess bytes of a shard's oldest blocks. It stops at one that has expected reads or was just used.
 func (c *Cache) evictRead(s *shard, excess int64, now time.Duration) {
-	c.release(s.take(func(b *block) verdict {
-		if excess <= 0 || b.expected > 0 || now-b.used < spareTime {
+	c.release(s.evictFromHead(func(b *block) evictAction {
+		if excess <= 0 || b.expectedReads > 0 || now-b.usedAt < earlyEvictionDelay {
 			return stop
 		}
 		excess -= b.bytes
@@ -276,9 +272,9 @@ func (c *Cache) evictRead(s *shard, excess int64, now time.Duration) {
 	}))
 }
 
-// shrink evicts down to the watermark: from the shard that has just grown, then from the others, since a budget that is
-// exceeded by a quiet shard's leftovers must not starve a busy one.
-func (c *Cache) shrink(s *shard) {
+// evictToWatermark starts with the shard that has just grown and goes on with the others, so that an idle shard's old blocks
+// cannot starve a busy one.
+func (c *Cache) evictToWatermark(s *shard) {
 	target := int64(float64(c.options.Bytes) * c.options.Watermark)
 	first := 0
 	for i := range c.shards {
@@ -291,7 +287,7 @@ func (c *Cache) shrink(s *shard) {
 		if excess <= 0 {
 			return
 		}
-		c.release(c.shards[(first+i)%cacheShards].take(func(b *block) verdict {
+		c.release(c.shards[(first+i)%cacheShards].evictFromHead(func(b *block) evictAction {
 			if excess <= 0 {
 				return stop
 			}
@@ -301,22 +297,22 @@ func (c *Cache) shrink(s *shard) {
 	}
 }
 
-// verdict is what becomes of a block at the head.
-type verdict int
+// evictAction says what to do with the block at the head of a shard.
+type evictAction int
 
 const (
-	stop verdict = iota
+	stop evictAction = iota
 	evict
 	requeue
 )
 
-// take goes over the blocks from the head until told to stop, and returns the evicted ones as a list.
-func (s *shard) take(judge func(*block) verdict) (taken *block) {
+// evictFromHead applies decide to the head block until it says stop, and returns the evicted blocks as a list.
+func (s *shard) evictFromHead(decide func(*block) evictAction) (taken *block) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for s.head != nil {
 		b := s.head
-		v := judge(b)
+		v := decide(b)
 		if v == stop {
 			break
 		}
@@ -333,7 +329,7 @@ func (s *shard) take(judge func(*block) verdict) (taken *block) {
 	return taken
 }
 
-// release gives back the payloads of blocks that were taken out of their shard, and the blocks.
+// release releases the payloads of evicted blocks and returns the blocks to the pool.
 func (c *Cache) release(list *block) {
 	var bytes, entries int64
 	for b := list; b != nil; {
@@ -354,18 +350,18 @@ func (c *Cache) release(list *block) {
 	c.counts.evicted.Add(entries)
 }
 
-// expect says that entries will be read once more.
-func (c *Cache) expect(ps []ledger.Position) {
+// expectReads adds one expected read for each position that is cached.
+func (c *Cache) expectReads(ps []ledger.Position) {
 	c.visit(ps, func(b *block, p ledger.Position) bool {
 		if b != nil && b.present&(1<<(p.Entry%blockSize)) != 0 {
-			b.expected++
+			b.expectedReads++
 		}
 		return true
 	})
 }
 
-// visit calls f with each position's block, nil if there is none, under the lock of its shard, until f returns false. A
-// block is looked for once if its positions lie side by side.
+// visit calls f with each position and its block, or nil, under the shard's lock, until f returns false. Consecutive
+// positions in one block share a map lookup.
 func (c *Cache) visit(ps []ledger.Position, f func(*block, ledger.Position) bool) {
 	var locked *shard
 	var b *block
@@ -390,7 +386,7 @@ func (c *Cache) visit(ps []ledger.Position, f func(*block, ledger.Position) bool
 	}
 }
 
-// lookupAt appends the entries at positions up to the first one that is not there, each with a reference for the reader.
+// lookupAt appends the entries at ps, retained for the caller, and stops at the first miss.
 func (c *Cache) lookupAt(out []ledger.Entry, ps []ledger.Position) []ledger.Entry {
 	was, size, now := len(out), 0, c.now()
 	c.visit(ps, func(b *block, p ledger.Position) bool {
@@ -400,7 +396,7 @@ func (c *Cache) lookupAt(out []ledger.Entry, ps []ledger.Position) []ledger.Entr
 		}
 		payload := b.payloads[at]
 		size += len(payload.Data)
-		b.expected, b.used = max(0, b.expected-1), now
+		b.expectedReads, b.usedAt = max(0, b.expectedReads-1), now
 		payload.Retain()
 		out = append(out, ledger.Entry{Position: p, Payload: payload})
 		return true
@@ -412,14 +408,13 @@ func (c *Cache) lookupAt(out []ledger.Entry, ps []ledger.Position) []ledger.Entr
 
 // span is a range of entries of one ledger to look up, within limits.
 type span struct {
-	ledger ledger.ID
-	first  ledger.EntryID
-	max    ledger.Limits
-	whole  bool // the first entry counts against max.Bytes as well
+	ledger      ledger.ID
+	first       ledger.EntryID
+	max         ledger.Limits
+	strictBytes bool // max.Bytes applies to the first entry too
 }
 
-// lookup appends the entries that are there side by side from first on, each with a reference for the reader. Unless
-// whole is set, the first is given however large it is.
+// lookup appends consecutive entries from want.first on, retained for the caller, and stops at the first miss or limit.
 func (c *Cache) lookup(out []ledger.Entry, want span) []ledger.Entry {
 	s, was, now := c.shard(want.ledger), len(out), c.now()
 	size := 0
@@ -436,11 +431,11 @@ func (c *Cache) lookup(out []ledger.Entry, want span) []ledger.Entry {
 			break
 		}
 		p := b.payloads[e%blockSize]
-		if size+len(p.Data) > want.max.Bytes && (i > 0 || want.whole) {
+		if size+len(p.Data) > want.max.Bytes && (i > 0 || want.strictBytes) {
 			break
 		}
 		size += len(p.Data)
-		b.expected, b.used = max(0, b.expected-1), now
+		b.expectedReads, b.usedAt = max(0, b.expectedReads-1), now
 		p.Retain()
 		out = append(out, ledger.Entry{Position: ledger.Position{Ledger: want.ledger, Entry: ledger.EntryID(e)}, Payload: p})
 	}

@@ -18,7 +18,7 @@ func TestCacheWaitsForReaders(t *testing.T) {
 	for i := range everything {
 		everything[i] = ledger.Position{Ledger: 1, Entry: ledger.EntryID(i)}
 	}
-	again := func(c *Cache) { c.expect(everything) }
+	again := func(c *Cache) { c.expectReads(everything) }
 	for name, tc := range map[string]struct {
 		readers int
 		budget  int64
@@ -58,12 +58,12 @@ func TestCacheWaitsForReaders(t *testing.T) {
 }
 
 func TestCacheEvictsWhatAllHaveRead(t *testing.T) {
-	const size, all = 1 << 20 / blockSize, 3 * spareBytes
+	const size, all = 1 << 20 / blockSize, 3 * earlyEvictionBytes
 	for _, tc := range []struct {
 		readers, reads int
 		pause          time.Duration
 		want           int
-	}{{1, 1, spareTime / 8, spareBytes}, {2, 2, spareTime / 8, spareBytes}, {0, 0, spareTime / 8, spareBytes}, {2, 1, spareTime / 8, all}, {1, 1, 0, all}} {
+	}{{1, 1, earlyEvictionDelay / 8, earlyEvictionBytes}, {2, 2, earlyEvictionDelay / 8, earlyEvictionBytes}, {0, 0, earlyEvictionDelay / 8, earlyEvictionBytes}, {2, 1, earlyEvictionDelay / 8, all}, {1, 1, 0, all}} {
 		inCache(t, CacheOptions{}, func(c *Cache, e *executor.Executor) {
 			owner := &counter{}
 			owner.refs.Store(1)

@@ -138,7 +138,7 @@ func (r *cursorReader) try() {
 			break
 		}
 		want := r.undeletedSpan(s, pos, left)
-		want.whole = len(out) > 0
+		want.strictBytes = len(out) > 0
 		was := len(out)
 		if out = r.shared.lookup(out, want); len(out) == was {
 			if len(out) == 0 {

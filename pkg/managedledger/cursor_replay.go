@@ -26,7 +26,7 @@ func (c *Cursor) ReadAt(positions []ledger.Position, done func([]ledger.Entry, e
 func (c *Cursor) WillReadAt(positions []ledger.Position) {
 	c.assertCurrent()
 	if c.m.env.Cache != nil {
-		c.m.env.Cache.expect(positions)
+		c.m.env.Cache.expectReads(positions)
 	}
 }
 
