@@ -55,7 +55,7 @@ func (s *stream) answered(results []bookiepb.PlainResult) error {
 		n := &s.notices[i]
 		n.waiter.Appended(n.ref, n.last, n.err)
 	}
-	s.client.recycle(s.spent)
+	s.commands.recycle(s.spent)
 	clear(s.notices)
 	clear(s.spent)
 	return err
@@ -109,7 +109,7 @@ func (s *stream) settleLocked(r *bookiepb.PlainResult, now time.Time) error {
 	s.spent = append(s.spent, cmd)
 	if cmd.closes {
 		s.unacked--
-		s.client.metrics.answered(now.Sub(cmd.at))
+		s.env.metrics.answered(now.Sub(cmd.at))
 	}
 	return nil
 }

@@ -89,7 +89,7 @@ func TestMergedCommitsKeepTheirOutcomes(t *testing.T) {
 	}
 	put(200, 999)
 	put(5, 0) // one of the two wins
-	c.sendCommits(struct{}{}, all, func() {})
+	c.committer.send(struct{}{}, all, func() {})
 	answers.Wait()
 	if refused.Load() != 2 || requests.Load() > 40 {
 		t.Errorf("%d refusals in %d requests", refused.Load(), requests.Load())

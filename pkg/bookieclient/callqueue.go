@@ -38,15 +38,22 @@ type callQueue struct {
 	answered time.Time // when a call last ended within the timeout
 }
 
-// queued runs a call on a goroutine of the client when it is its turn.
-func (c *Client) queued(kind callKind, group ledger.GroupID, call func()) {
-	q, ok := c.queues.Load(queueKey{kind, group})
+// callQueues holds one callQueue for each kind of call and group.
+type callQueues struct {
+	timeout time.Duration
+	spawn   func(func())
+	byKey   sync.Map // *callQueue by queueKey
+}
+
+// add runs a call on a goroutine of the client when it is its turn.
+func (qs *callQueues) add(kind callKind, group ledger.GroupID, call func()) {
+	q, ok := qs.byKey.Load(queueKey{kind, group})
 	if !ok {
 		most := commandsAtOnce
 		if kind == callRead {
 			most = readsAtOnce
 		}
-		q, _ = c.queues.LoadOrStore(queueKey{kind, group}, &callQueue{most: most, timeout: c.opts.CallTimeout, spawn: c.async})
+		q, _ = qs.byKey.LoadOrStore(queueKey{kind, group}, &callQueue{most: most, timeout: qs.timeout, spawn: qs.spawn})
 	}
 	q.(*callQueue).add(call)
 }

@@ -130,14 +130,14 @@ func TestLedgersCountUntilTheyEnd(t *testing.T) {
 		"abandoned": func(r ledger.Ref) error { c.Abandon(r); return nil },
 	} {
 		ref := create(t, c, 0)
-		open := &c.stream(ref.Group).open
+		open := &c.streams.getOrStart(ref.Group).open
 		if n := open.Load(); n != 1 {
 			t.Fatalf("%d ledgers are open, not one", n)
 		}
 		if err := end(ref); err != nil || open.Load() != 0 {
 			t.Errorf("%s, %v: %d ledgers are open", name, err, open.Load())
 		}
-		c.ended(ref)
+		c.streams.ledgerEnded(ref)
 	}
 }
 

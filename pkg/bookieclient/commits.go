@@ -11,6 +11,13 @@ import (
 // mergedBytes bounds the keys and values of a merged transaction.
 const mergedBytes = 256 << 10
 
+// committer merges concurrent metadata transactions into few.
+type committer struct {
+	*env
+	meta    *bookierpc.Metadata
+	batches batcher[struct{}, commit]
+}
+
 type commit struct {
 	txn  metadata.Txn
 	done func(metadata.Outcome, error)
@@ -21,23 +28,23 @@ type commit struct {
 // Concurrent transactions on different keys may be applied as one, and then share a revision.
 func (c *Client) Commit(txn metadata.Txn, done func(metadata.Outcome, error)) {
 	if isRepeatable(&txn) {
-		c.commits.add(struct{}{}, commit{txn, done})
+		c.committer.batches.add(struct{}{}, commit{txn, done})
 		return
 	}
-	c.async(func() { c.commitTogether([]commit{{txn, done}}) })
+	c.async(func() { c.committer.commitTogether([]commit{{txn, done}}) })
 }
 
-func (c *Client) sendCommits(_ struct{}, all []commit, ended func()) {
-	c.async(func() {
+func (cm *committer) send(_ struct{}, all []commit, ended func()) {
+	cm.async(func() {
 		defer ended()
 		for {
 			n := mergeable(all)
 			first := all[:n]
 			if all = all[n:]; len(all) == 0 {
-				c.commitTogether(first)
+				cm.commitTogether(first)
 				return
 			}
-			c.async(func() { c.commitTogether(first) })
+			cm.async(func() { cm.commitTogether(first) })
 		}
 	})
 }
@@ -64,20 +71,20 @@ func mergeable(all []commit) int {
 
 // commitTogether sends transactions as one. If that is refused, each half is tried by itself, so only the transaction that
 // caused a refusal gets it.
-func (c *Client) commitTogether(all []commit) {
+func (cm *committer) commitTogether(all []commit) {
 	var txn metadata.Txn
 	for _, one := range all {
 		txn.Conditions, txn.Ops = append(txn.Conditions, one.txn.Conditions...), append(txn.Ops, one.txn.Ops...)
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, c.opts.CallTimeout)
+	ctx, cancel := context.WithTimeout(cm.ctx, cm.opts.CallTimeout)
 	defer cancel()
-	out, err := c.meta.Commit(ctx, txn, isRepeatable(&all[0].txn))
+	out, err := cm.meta.Commit(ctx, txn, isRepeatable(&all[0].txn))
 	if err == nil && out.Err == nil && len(out.Versions) != len(txn.Ops) {
 		err = fmt.Errorf("commit: %w: %d versions for %d operations", bookierpc.ErrProtocol, len(out.Versions), len(txn.Ops))
 	}
 	if half := len(all) / 2; out.Err != nil && half > 0 {
-		c.async(func() { c.commitTogether(all[half:]) })
-		c.commitTogether(all[:half])
+		cm.async(func() { cm.commitTogether(all[half:]) })
+		cm.commitTogether(all[:half])
 		return
 	}
 	for _, one := range all {
@@ -85,6 +92,6 @@ func (c *Client) commitTogether(all []commit) {
 		if n := len(one.txn.Ops); err == nil && out.Err == nil {
 			own.Versions, out.Versions = out.Versions[:n:n], out.Versions[n:]
 		}
-		one.done(own, c.orShutdown(err))
+		one.done(own, cm.orShutdown(err))
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"geminga/pkg/bookierpc"
 	"geminga/pkg/ledger"
 	"geminga/pkg/lifetime"
 	"geminga/pkg/metadata"
@@ -65,16 +66,24 @@ func (t *topology) applyGroup(name string, record []byte) error {
 	return nil
 }
 
-// pollStatus polls all bookies, more often while no group has a ready leader.
-func (c *Client) pollStatus() {
+// discovery asks the bookies for their status, and feeds the answers to the topology and to outages.
+type discovery struct {
+	*env
+	meta    *bookierpc.Metadata
+	outages *outages
+	foreign sync.Map // addresses already logged as belonging to another cluster
+}
+
+// run polls all bookies, more often while no group has a ready leader.
+func (d *discovery) run() {
 	for {
-		c.pollOnce()
-		c.noteOutages()
-		wait := c.opts.StatusInterval
-		if !c.topology.anyReady() {
+		d.pollOnce()
+		d.outages.observe(d.topology.storage())
+		wait := d.opts.StatusInterval
+		if !d.topology.anyReady() {
 			wait /= 5
 		}
-		if lifetime.Pause(c.ctx, wait) != nil {
+		if lifetime.Pause(d.ctx, wait) != nil {
 			return
 		}
 	}
@@ -90,21 +99,21 @@ func (t *topology) anyReady() bool {
 func (c *Client) Met(addresses []string) { c.topology.setGossiped(addresses) }
 
 // pollOnce asks all bookies concurrently, each with a deadline.
-func (c *Client) pollOnce() {
+func (d *discovery) pollOnce() {
 	var (
 		wg    sync.WaitGroup
 		mu    sync.Mutex
 		round = map[string]*bookiepb.StatusResponse{}
 	)
-	for _, address := range c.topology.targets() {
+	for _, address := range d.topology.targets() {
 		wg.Go(func() {
-			status, err := c.status(c.ctx, address)
-			if _, told := c.foreign.Load(address); errors.Is(err, ErrWrongCluster) && !told {
-				c.foreign.Store(address, true)
-				c.log.Warn("ignoring a bookie of another cluster", "error", err)
+			status, err := d.status(d.ctx, address)
+			if _, told := d.foreign.Load(address); errors.Is(err, ErrWrongCluster) && !told {
+				d.foreign.Store(address, true)
+				d.log.Warn("ignoring a bookie of another cluster", "error", err)
 			}
 			if err != nil {
-				c.log.Debug("cannot get the status of a bookie", "bookie", address, "error", err)
+				d.log.Debug("cannot get the status of a bookie", "bookie", address, "error", err)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -112,30 +121,30 @@ func (c *Client) pollOnce() {
 		})
 	}
 	wg.Wait()
-	c.dropForeign(round)
-	c.topology.setStatuses(time.Now(), round)
+	d.dropForeign(round)
+	d.topology.setStatuses(time.Now(), round)
 }
 
 // dropForeign drops the answers of a duplicate cluster when no registered bookie has answered. Registrations are never deleted,
 // so bookies that have replaced ours still know them.
-func (c *Client) dropForeign(round map[string]*bookiepb.StatusResponse) {
-	id := c.topology.absentBookie(round)
+func (d *discovery) dropForeign(round map[string]*bookiepb.StatusResponse) {
+	id := d.topology.absentBookie(round)
 	if id == "" {
 		return
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, c.opts.TryTimeout)
+	ctx, cancel := context.WithTimeout(d.ctx, d.opts.TryTimeout)
 	defer cancel()
 	for address, status := range round {
-		if status != nil && !c.knowsBookie(ctx, address, id) {
+		if status != nil && !d.knowsBookie(ctx, address, id) {
 			round[address] = nil
 		}
 	}
 }
 
 // knowsBookie reports whether the metadata behind an address has a record of bookie id. It follows one leader hint.
-func (c *Client) knowsBookie(ctx context.Context, address, id string) (known bool) {
+func (d *discovery) knowsBookie(ctx context.Context, address, id string) (known bool) {
 	for tries := 0; tries < 2 && address != ""; tries++ {
-		r, err := c.meta.AskAt(ctx, address, func(ctx context.Context, m bookiepb.MetadataClient, o grpc.CallOption) (*bookiepb.Result, error) {
+		r, err := d.meta.AskAt(ctx, address, func(ctx context.Context, m bookiepb.MetadataClient, o grpc.CallOption) (*bookiepb.Result, error) {
 			resp, err := m.Get(ctx, &bookiepb.GetRequest{Key: metadata.BookieKey(id)}, o)
 			known = resp.GetItem().GetVersion() != 0
 			return resp.GetResult(), err
@@ -148,10 +157,10 @@ func (c *Client) knowsBookie(ctx context.Context, address, id string) (known boo
 	return false
 }
 
-func (c *Client) status(ctx context.Context, address string) (*bookiepb.StatusResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.opts.ConnectTimeout)
+func (d *discovery) status(ctx context.Context, address string) (*bookiepb.StatusResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, d.opts.ConnectTimeout)
 	defer cancel()
-	conn, err := c.conns.ready(ctx, address, callLane)
+	conn, err := d.conns.ready(ctx, address, callLane)
 	if err != nil {
 		return nil, err
 	}
@@ -159,8 +168,8 @@ func (c *Client) status(ctx context.Context, address string) (*bookiepb.StatusRe
 	if err != nil {
 		return nil, err
 	}
-	if id := status.ClusterId; id != "" && c.conns.cluster.join(id) != id {
-		return nil, fmt.Errorf("%w: %s is of %s, this client of %s", ErrWrongCluster, address, id, c.conns.cluster.join(""))
+	if id := status.ClusterId; id != "" && d.conns.cluster.join(id) != id {
+		return nil, fmt.Errorf("%w: %s is of %s, this client of %s", ErrWrongCluster, address, id, d.conns.cluster.join(""))
 	}
 	return status, nil
 }
@@ -168,7 +177,7 @@ func (c *Client) status(ctx context.Context, address string) (*bookiepb.StatusRe
 // CheckCluster returns ErrWrongCluster if a known bookie belongs to another cluster. It skips silent ones.
 func (c *Client) CheckCluster(ctx context.Context) error {
 	for _, address := range c.topology.targets() {
-		if _, err := c.status(ctx, address); errors.Is(err, ErrWrongCluster) {
+		if _, err := c.discovery.status(ctx, address); errors.Is(err, ErrWrongCluster) {
 			return fmt.Errorf("bookie at %s: %w", address, err)
 		}
 	}
@@ -179,7 +188,7 @@ func (c *Client) CheckCluster(ctx context.Context) error {
 func (c *Client) Status(ctx context.Context) map[string]*bookiepb.StatusResponse {
 	out := map[string]*bookiepb.StatusResponse{}
 	for _, address := range c.topology.targets() {
-		out[address], _ = c.status(ctx, address)
+		out[address], _ = c.discovery.status(ctx, address)
 	}
 	return out
 }

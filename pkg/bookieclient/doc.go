@@ -8,6 +8,9 @@
 //	              Read ── any replica, the next one on trouble ──►
 //	              Get, List, Commit, Watch ── leader of the metadata group ──►
 //
+// Client is the facade. Its parts share an env and each own their state: streams (appends), reader, commandSender and
+// idAllocator (the other ledger calls), committer (metadata writes), and discovery, relays and outages in the background.
+//
 // A Client promises:
 //
 //  1. Appends reach a ledger in call order and exactly once, across reconnects and elections, until the ledger is fenced or

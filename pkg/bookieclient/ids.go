@@ -11,29 +11,32 @@ import (
 	"geminga/pkg/metadata"
 )
 
-// ids allocates ledger ids from a counter in the metadata, with one commit for all waiting callers. It never allocates
+// idAllocator allocates ledger ids from a counter in the metadata, with one commit for all waiting callers. It never allocates
 // ahead: a topic's next ledger must have a higher id than its last, whichever broker created that.
-type ids struct {
+type idAllocator struct {
+	*env
+	meta *bookierpc.Metadata
+
 	mu      sync.Mutex
-	drawing bool
-	waiting []chan<- drawn
+	serving bool
+	waiting []chan<- allocatedID
 }
 
-type drawn struct {
+type allocatedID struct {
 	id  ledger.ID
 	err error
 }
 
-// nextID allocates a ledger id. Retries may skip ids, which is harmless.
-func (c *Client) nextID(ctx context.Context) (ledger.ID, error) {
-	answer := make(chan drawn, 1)
-	c.ids.mu.Lock()
-	c.ids.waiting = append(c.ids.waiting, answer)
-	first := !c.ids.drawing
-	c.ids.drawing = true
-	c.ids.mu.Unlock()
+// next allocates a ledger id. Retries may skip ids, which is harmless.
+func (a *idAllocator) next(ctx context.Context) (ledger.ID, error) {
+	answer := make(chan allocatedID, 1)
+	a.mu.Lock()
+	a.waiting = append(a.waiting, answer)
+	first := !a.serving
+	a.serving = true
+	a.mu.Unlock()
 	if first {
-		c.async(c.drawIDs)
+		a.async(a.serve)
 	}
 	select {
 	case d := <-answer:
@@ -43,29 +46,29 @@ func (c *Client) nextID(ctx context.Context) (ledger.ID, error) {
 	}
 }
 
-// drawIDs serves the waiting callers until there are none.
-func (c *Client) drawIDs() {
+// serve serves the waiting callers until there are none.
+func (a *idAllocator) serve() {
 	for {
-		c.ids.mu.Lock()
-		waiting := c.ids.waiting
-		c.ids.waiting = nil
-		c.ids.drawing = len(waiting) > 0
-		c.ids.mu.Unlock()
+		a.mu.Lock()
+		waiting := a.waiting
+		a.waiting = nil
+		a.serving = len(waiting) > 0
+		a.mu.Unlock()
 		if len(waiting) == 0 {
 			return
 		}
-		last, err := c.addIDs(len(waiting))
+		last, err := a.allocate(len(waiting))
 		for i, answer := range waiting {
-			answer <- drawn{last - ledger.ID(len(waiting)-1-i), err}
+			answer <- allocatedID{last - ledger.ID(len(waiting)-1-i), err}
 		}
 	}
 }
 
-// addIDs takes n ids and returns the last of them.
-func (c *Client) addIDs(n int) (ledger.ID, error) {
-	ctx, cancel := context.WithTimeout(c.ctx, c.opts.CallTimeout)
+// allocate takes n ids and returns the last of them.
+func (a *idAllocator) allocate(n int) (ledger.ID, error) {
+	ctx, cancel := context.WithTimeout(a.ctx, a.opts.CallTimeout)
 	defer cancel()
-	out, err := c.meta.Commit(ctx, metadata.Txn{}.Then(metadata.Add(metadata.LedgerCounterKey, int64(n))), true)
+	out, err := a.meta.Commit(ctx, metadata.Txn{}.Then(metadata.Add(metadata.LedgerCounterKey, int64(n))), true)
 	if err = cmp.Or(err, out.Err); err != nil {
 		return 0, fmt.Errorf("next ledger id: %w", err)
 	}

@@ -16,7 +16,7 @@ func TestLedgerIDsAreDrawnTogether(t *testing.T) {
 	f := newFakeCluster(t, 1, 1)
 	c := f.client(t, func(o *Options) { o.CallTimeout, o.TryTimeout = time.Minute, time.Minute })
 	ready(t, c, 1)
-	before, err := c.nextID(t.Context())
+	before, err := c.ids.next(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func TestLedgerIDsAreDrawnTogether(t *testing.T) {
 	)
 	ask := func(i int) {
 		all.Go(func() {
-			id, err := c.nextID(t.Context())
+			id, err := c.ids.next(t.Context())
 			if err != nil {
 				t.Error(err)
 			}
@@ -55,7 +55,7 @@ func TestLedgerIDsAreDrawnTogether(t *testing.T) {
 	until("the first draw", func() bool { return draws.Load() == 1 })
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := c.nextID(ended); err == nil {
+	if _, err := c.ids.next(ended); err == nil {
 		t.Error("a call that is over got an id")
 	}
 	for i := 1; i < callers; i++ {
@@ -79,7 +79,7 @@ func TestLedgerIDsAreDrawnTogether(t *testing.T) {
 	if n := draws.Load(); n != 2 {
 		t.Errorf("%d draws for %d ids", n, callers)
 	}
-	if id, err := c.nextID(t.Context()); err != nil || seen[id] {
+	if id, err := c.ids.next(t.Context()); err != nil || seen[id] {
 		t.Errorf("id %d, %v", id, err)
 	}
 }

@@ -3,6 +3,7 @@ package bookieclient
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync"
 	"time"
@@ -12,11 +13,14 @@ import (
 
 // outages tracks why, and since when, creates fail and groups have no leader. It explains errors, and blocks no call.
 type outages struct {
+	opts *Options
+	log  *slog.Logger
+
 	mu           sync.Mutex
 	creating     outage
 	leaderless   map[ledger.GroupID]outage
 	everWritable bool // creating has been possible at least once
-	logged       bool // owned by noteOutages, not guarded by mu
+	logged       bool // owned by observe, not guarded by mu
 
 	// unexplained is a failed create whose cause no status shows, such as a quota.
 	unexplained outage
@@ -72,7 +76,7 @@ func (o *outages) created(began time.Time, err error) {
 	}
 }
 
-func (o *outages) ofCreating() (_ outage, wasWell bool) {
+func (o *outages) ofCreating() (_ outage, everWritable bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.creating, o.everWritable
@@ -84,43 +88,43 @@ func (o *outages) ofGroup(group ledger.GroupID) outage {
 	return o.leaderless[group]
 }
 
-// noteOutages logs the start and the end of an outage. Only pollStatus calls it.
-func (c *Client) noteOutages() {
-	c.outages.update(c.Storage(), 3*c.opts.CallTimeout)
-	switch now, _ := c.outages.ofCreating(); {
-	case !c.outages.logged && now.lasted(5*c.opts.StatusInterval):
-		c.outages.logged = true
-		c.log.Warn("no ledger can be created: sends wait and topics do not open; both resume once the cause is fixed", "reason", now.reason)
-	case c.outages.logged && now.reason == "":
-		c.outages.logged = false
-		c.log.Info("ledgers can be created again")
+// observe records a round of statuses, and logs the start and the end of an outage. Only discovery.run calls it.
+func (o *outages) observe(s Storage) {
+	o.update(s, 3*o.opts.CallTimeout)
+	switch now, _ := o.ofCreating(); {
+	case !o.logged && now.lasted(5*o.opts.StatusInterval):
+		o.logged = true
+		o.log.Warn("no ledger can be created: sends wait and topics do not open; both resume once the cause is fixed", "reason", now.reason)
+	case o.logged && now.reason == "":
+		o.logged = false
+		o.log.Info("ledgers can be created again")
 	}
 }
 
 // CanCreate returns why no ledger can be created, or nil. It ignores outages as short as an election.
 func (c *Client) CanCreate() error {
-	switch now, wasWell := c.outages.ofCreating(); {
-	case !wasWell && now.reason == "":
+	switch now, everWritable := c.outages.ofCreating(); {
+	case !everWritable && now.reason == "":
 		return errors.New("cannot create a ledger: no bookie has answered yet")
-	case !wasWell || now.lasted(2*c.opts.StatusInterval):
+	case !everWritable || now.lasted(2*c.opts.StatusInterval):
 		return fmt.Errorf("cannot create a ledger: %s", now.reason)
 	}
 	return nil
 }
 
 // explain puts the reason in front of the error of a call that has run out of time.
-func (c *Client) explain(o outage, err error) error {
+func (o *outages) explain(cause outage, err error) error {
 	switch {
-	case o.reason == "", strings.Contains(err.Error(), o.reason): // a nested call has added it
+	case cause.reason == "", strings.Contains(err.Error(), cause.reason): // a nested call has added it
 		return err
-	case o.lasted(c.opts.CallTimeout):
-		return fmt.Errorf("%w: %s (%w)", ledger.ErrOutage, o.reason, err)
+	case cause.lasted(o.opts.CallTimeout):
+		return fmt.Errorf("%w: %s (%w)", ledger.ErrOutage, cause.reason, err)
 	}
-	return fmt.Errorf("%s (%w)", o.reason, err)
+	return fmt.Errorf("%s (%w)", cause.reason, err)
 }
 
 // staysFull reports whether Create should fail early: unlike an election, a full disk rarely passes within its deadline.
-func (c *Client) staysFull(began time.Time, last error) bool {
-	now, _ := c.outages.ofCreating()
-	return errors.Is(last, ledger.ErrReadOnly) && time.Since(began) > c.opts.TryTimeout && now.lasted(c.opts.CallTimeout)
+func (o *outages) staysFull(began time.Time, last error) bool {
+	now, _ := o.ofCreating()
+	return errors.Is(last, ledger.ErrReadOnly) && time.Since(began) > o.opts.TryTimeout && now.lasted(o.opts.CallTimeout)
 }

@@ -2,7 +2,6 @@ package bookieclient
 
 import (
 	"errors"
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -13,7 +12,7 @@ import (
 // A broker whose ledgers fail though every status is good says so, until one succeeds or nobody has tried for a while.
 func TestFailureThatNoStatusExplains(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := &Client{log: slog.New(slog.DiscardHandler)}
+		c := &Client{}
 		c.opts.EnsureDefaults()
 		well := Storage{Metadata: GroupState{State: Writable}, Groups: []GroupState{{Group: 1, State: Writable}}}
 		after := func(d time.Duration, want string) {

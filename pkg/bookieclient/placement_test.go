@@ -31,7 +31,7 @@ func TestPlaceByLoad(t *testing.T) {
 		{"one without leader last", map[ledger.GroupID]uint64{2: 1 << 30, 3: 1 << 30}, 0, 0, 0, 2, 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			client := &Client{topology: newTopology(nil, time.Second)}
+			client := &Client{env: env{topology: newTopology(nil, time.Second)}}
 			round := map[string]*bookiepb.StatusResponse{}
 			for id := ledger.GroupID(1); id <= 3; id++ {
 				address := fmt.Sprint("b", id)
@@ -65,7 +65,7 @@ func TestPlacePrefersReplicatedGroups(t *testing.T) {
 		{"five are as good as three", []metadata.GroupInfo{{Replicas: []string{"a", "b", "c", "d", "e"}}, {Replicas: []string{"a", "b", "c"}}, {Replicas: []string{"a", "b", "c"}}}, 0, []ledger.GroupID{3, 2, 1}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			client := &Client{topology: newTopology(nil, time.Second)}
+			client := &Client{env: env{topology: newTopology(nil, time.Second)}}
 			status := &bookiepb.StatusResponse{BookieId: "a", Address: "a"}
 			for i, info := range c.groups {
 				info.ID = ledger.GroupID(i + 1)

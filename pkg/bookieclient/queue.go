@@ -1,6 +1,7 @@
 package bookieclient
 
 import (
+	"sync"
 	"time"
 
 	"geminga/pkg/ledger"
@@ -148,4 +149,34 @@ func (q *fifo[T]) all() []T { return q.items[q.head:] }
 func (q *fifo[T]) replace(items []T) {
 	clear(q.items)
 	q.items, q.head = append(q.items[:0], items...), 0
+}
+
+// commandPool recycles commands with their slices of entries.
+type commandPool struct{ free sync.Pool }
+
+func (p *commandPool) get() *command {
+	if cmd, ok := p.free.Get().(*command); ok {
+		return cmd
+	}
+	return &command{}
+}
+
+// recycle returns finished commands to the pool.
+func (p *commandPool) recycle(spent []*command) {
+	for _, cmd := range spent {
+		releasePayloads(cmd)
+		if cap(cmd.entries) > 4096 {
+			continue
+		}
+		*cmd = command{entries: cmd.entries}
+		p.free.Put(cmd)
+	}
+}
+
+func releasePayloads(cmd *command) {
+	for i := range cmd.entries {
+		cmd.entries[i].Release()
+	}
+	clear(cmd.entries)
+	cmd.entries = cmd.entries[:0]
 }

@@ -18,14 +18,21 @@ import (
 // ledger.ErrUnknown.
 func (c *Client) Read(ref ledger.Ref, first, confirmed ledger.EntryID, max ledger.Limits, done func([]ledger.Entry, error)) {
 	key := readKey{ref, first, confirmed, max}
-	if !c.reads.join(key, done) {
+	if !c.reader.shared.join(key, done) {
 		return
 	}
-	c.queued(callRead, ref.Group, func() {
-		entries, err := c.read(ref, first, confirmed, max)
+	c.queues.add(callRead, ref.Group, func() {
+		entries, err := c.reader.read(ref, first, confirmed, max)
 		c.metrics.read()
-		c.reads.answer(key, entries, c.orShutdown(err))
+		c.reader.shared.answer(key, entries, c.orShutdown(err))
 	})
+}
+
+// reader reads entries from any replica, and tries the next one after a failure.
+type reader struct {
+	*env
+	penalties penalties
+	shared    sharedReads
 }
 
 // reading is the state of one Read over its tries.
@@ -43,23 +50,23 @@ type reading struct {
 	unreadable bool
 }
 
-func (c *Client) read(ref ledger.Ref, first, confirmed ledger.EntryID, max ledger.Limits) ([]ledger.Entry, error) {
+func (rd *reader) read(ref ledger.Ref, first, confirmed ledger.EntryID, max ledger.Limits) ([]ledger.Entry, error) {
 	if first < 0 || first > confirmed {
 		return nil, fmt.Errorf("%w: read of %v from %d, confirmed up to %d", ledger.ErrBadCommand, ref, first, confirmed)
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, c.opts.CallTimeout)
+	ctx, cancel := context.WithTimeout(rd.ctx, rd.opts.CallTimeout)
 	defer cancel()
 	r := &reading{ref: ref, next: first, confirmed: confirmed, max: max, turn: uint64(ref.ID)}
 	r.max.Entries = clamp(r.max.Entries)
 	r.max.Bytes = clamp(r.max.Bytes)
 	var last error
-	began := c.opts.Tracer.Now()
-	for attempt := 0; c.pause(ctx, attempt); attempt++ {
-		address := r.pick(c.topology.replicas(ref.Group), &c.penalties)
-		err := c.readFrom(ctx, address, r)
+	began := rd.opts.Tracer.Now()
+	for attempt := 0; rd.pause(ctx, attempt); attempt++ {
+		address := r.pick(rd.topology.replicas(ref.Group), &rd.penalties)
+		err := rd.readFrom(ctx, address, r)
 		switch {
 		case len(r.entries) > 0:
-			c.markRead(r, address, began)
+			rd.markRead(r, address, began)
 			return r.entries, nil // a partial result; the next read meets the error again
 		case errors.Is(err, ledger.ErrNoEntry), errors.Is(err, ledger.ErrNoLedger), errors.Is(err, ledger.ErrBadCommand):
 			return nil, err
@@ -100,32 +107,32 @@ func (r *reading) pick(replicas []string, penalized *penalties) string {
 
 type startRead func(context.Context, *bookiepb.ReadRequest) (bookiepb.ReadClient, error)
 
-// reader connects to a bookie, unless that is in this process.
-func (c *Client) reader(ctx context.Context, address string) (startRead, error) {
-	if b := c.opts.Embedded[address]; b != nil {
+// connect connects to a bookie, unless that is in this process.
+func (rd *reader) connect(ctx context.Context, address string) (startRead, error) {
+	if b := rd.opts.Embedded[address]; b != nil {
 		return b.ReadStream, nil
 	}
-	conn, err := c.conns.ready(ctx, address, callLane)
+	conn, err := rd.conns.ready(ctx, address, callLane)
 	return func(ctx context.Context, req *bookiepb.ReadRequest) (bookiepb.ReadClient, error) {
 		return bookiepb.NewBookieClient(conn).Read(ctx, req)
 	}, err
 }
 
 // readFrom asks one replica and appends what it gives.
-func (c *Client) readFrom(ctx context.Context, address string, r *reading) error {
+func (rd *reader) readFrom(ctx context.Context, address string, r *reading) error {
 	began := time.Now()
-	start, err := c.reader(ctx, address)
+	start, err := rd.connect(ctx, address)
 	if err != nil {
-		c.penalties.failed(address, time.Since(began))
+		rd.penalties.failed(address, time.Since(began))
 		return err
 	}
-	done, err := c.conns.turn(ctx, address)
+	done, err := rd.conns.turn(ctx, address)
 	if err != nil {
 		return err
 	}
 	defer done()
 	began = time.Now()
-	ctx, cancel := context.WithTimeout(ctx, c.opts.TryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, rd.opts.TryTimeout)
 	defer cancel()
 	rpc, err := start(ctx, &bookiepb.ReadRequest{
 		Group: uint32(r.ref.Group), Ledger: uint64(r.ref.ID), First: int64(r.next), Confirmed: int64(r.confirmed),
@@ -140,7 +147,7 @@ func (c *Client) readFrom(ctx context.Context, address string, r *reading) error
 			return fmt.Errorf("%w: %s ended a read without a result", bookierpc.ErrProtocol, address)
 		}
 		if err != nil {
-			c.penalties.failed(address, time.Since(began))
+			rd.penalties.failed(address, time.Since(began))
 			return bookierpc.TransportError(address, err)
 		}
 		if err := r.take(resp); err != nil {

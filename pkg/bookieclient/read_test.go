@@ -132,7 +132,7 @@ func TestFailedReplicaIsAskedLast(t *testing.T) {
 			}
 			return bookiepb.Code_UNREADABLE
 		}})
-		c.penalties.failed(f.bookies[1].address, time.Hour)
+		c.reader.penalties.failed(f.bookies[1].address, time.Hour)
 		if _, err := read(t, c, a.ref, 0, 0, ledger.Limits{}); err != nil {
 			t.Error(err)
 		}

@@ -23,64 +23,68 @@ type path struct {
 	answered int    // direct probes in a row
 }
 
-// watchPaths sends the calls for a leader that this client cannot reach through one of its followers. Raft sees nothing
-// wrong with such a leader, so no election would ever end the outage.
-func (c *Client) watchPaths() {
-	paths := map[string]*path{}
-	for lifetime.Pause(c.ctx, c.opts.StatusInterval) == nil {
-		heard, followers := c.topology.contacts()
+// relays routes the calls for an unreachable leader through one of its followers. Raft sees nothing wrong with a leader
+// that only this client cannot reach, so no election would ever end the outage.
+type relays struct {
+	*env
+	paths map[string]*path // by the leader's address; owned by run
+}
+
+func (r *relays) run() {
+	for lifetime.Pause(r.ctx, r.opts.StatusInterval) == nil {
+		heard, followers := r.topology.contacts()
 		for leader := range followers {
-			if !heard[leader] && paths[leader] == nil {
-				paths[leader] = &path{}
+			if !heard[leader] && r.paths[leader] == nil {
+				r.paths[leader] = &path{}
 			}
 		}
 		var probing sync.WaitGroup
-		for address, p := range paths {
-			probing.Go(func() { c.setPath(address, p, c.choosePath(address, p, heard[address], followers[address])) })
+		for address, p := range r.paths {
+			probing.Go(func() { r.setPath(address, p, r.choosePath(address, p, heard[address], followers[address])) })
 		}
 		probing.Wait()
-		maps.DeleteFunc(paths, func(_ string, p *path) bool { return p.via == "" })
+		maps.DeleteFunc(r.paths, func(_ string, p *path) bool { return p.via == "" })
 	}
 }
 
-func (c *Client) choosePath(address string, p *path, heard bool, followers []string) (via string) {
-	if p.answered++; !c.answers(address, "") {
+func (r *relays) choosePath(address string, p *path, heard bool, followers []string) (via string) {
+	if p.answered++; !r.probe(address, "") {
 		p.answered = 0
 	}
 	switch {
 	case p.answered >= directAfter:
 		return ""
-	case p.via != "" && (heard || c.answers(address, p.via)):
+	case p.via != "" && (heard || r.probe(address, p.via)):
 		return p.via
 	case p.answered == 0 && len(followers) > 0:
-		if via = followers[rand.N(len(followers))]; c.answers(address, via) {
+		if via = followers[rand.N(len(followers))]; r.probe(address, via) {
 			return via
 		}
 	}
 	return ""
 }
 
-func (c *Client) setPath(address string, p *path, via string) {
-	if via == p.via || c.ctx.Err() != nil {
+func (r *relays) setPath(address string, p *path, via string) {
+	if via == p.via || r.ctx.Err() != nil {
 		return
 	}
 	p.via = via
-	c.conns.reroute(address, via)
+	r.conns.reroute(address, via)
 	if via == "" {
-		c.log.Info("calls to a bookie are no longer relayed", "bookie", address)
+		r.log.Info("calls to a bookie are no longer relayed", "bookie", address)
 	} else {
-		c.log.Warn("a bookie answers only through another one, which now relays the calls: check the network", "bookie", address, "via", via)
+		r.log.Warn("a bookie answers only through another one, which now relays the calls: check the network", "bookie", address, "via", via)
 	}
 }
 
-// answers probes on a new connection, because an old one may be busy with reads or wait for TCP's backoff.
-func (c *Client) answers(address, via string) bool {
-	conn, err := c.conns.dial(address, via)
+// probe reports whether a bookie answers. It uses a new connection, because an old one may be busy with reads or wait for TCP's backoff.
+func (r *relays) probe(address, via string) bool {
+	conn, err := r.conns.dial(address, via)
 	if err != nil {
 		return false
 	}
 	defer func() { _ = conn.Close() }()
-	ctx, cancel := context.WithTimeout(c.ctx, c.opts.ConnectTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, r.opts.ConnectTimeout)
 	defer cancel()
 	_, err = bookiepb.NewBookieClient(conn).Status(ctx, &bookiepb.StatusRequest{})
 	return err == nil

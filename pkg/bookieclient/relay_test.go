@@ -46,7 +46,7 @@ func TestRelay(t *testing.T) {
 		defer c.Shutdown()
 		until("three groups", func() bool { return len(c.topology.current().ids) == 3 })
 		for _, group := range c.topology.current().ids {
-			id, err := c.nextID(ctx)
+			id, err := c.ids.next(ctx)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -49,10 +49,10 @@ func withGroup(ctx context.Context, group ledger.GroupID) context.Context {
 // run serves the stream until the client is closed.
 func (s *stream) run() {
 	for attempt := 0; ; attempt++ {
-		if !s.awaitWork() || !s.client.pause(s.client.ctx, attempt) {
+		if !s.awaitWork() || !s.env.pause(s.env.ctx, attempt) {
 			break
 		}
-		address := s.client.topology.pick(s.group, attempt)
+		address := s.env.topology.pick(s.group, attempt)
 		progress, err := s.runSession(address)
 		s.report(s.failSpans(err), address, err, attempt)
 		if progress {
@@ -69,10 +69,10 @@ func (s *stream) run() {
 // report logs the end of a session, with one warning after several without progress.
 func (s *stream) report(ctx context.Context, address string, err error, attempt int) {
 	level := slog.LevelDebug
-	if attempt == 3 && s.client.ctx.Err() == nil {
+	if attempt == 3 && s.env.ctx.Err() == nil {
 		level = slog.LevelWarn
 	}
-	s.client.log.Log(ctx, level, "append stream ended", "group", s.group, "bookie", address, "error", err)
+	s.env.log.Log(ctx, level, "append stream ended", "group", s.group, "bookie", address, "error", err)
 }
 
 // awaitWork sleeps until something is queued; false when the client is closed.
@@ -83,11 +83,11 @@ func (s *stream) awaitWork() bool {
 		s.waiting = !has
 		s.mu.Unlock()
 		if has {
-			return s.client.ctx.Err() == nil
+			return s.env.ctx.Err() == nil
 		}
 		select {
 		case <-s.wake:
-		case <-s.client.ctx.Done():
+		case <-s.env.ctx.Done():
 			return false
 		}
 	}
@@ -96,14 +96,14 @@ func (s *stream) awaitWork() bool {
 // runSession opens a session with one bookie and sends until it ends. It reports whether any command was settled.
 func (s *stream) runSession(address string) (progress bool, err error) {
 	se := &session{address: address, done: make(chan struct{})}
-	se.ctx, se.cancel = context.WithCancel(withGroup(s.client.ctx, s.group))
+	se.ctx, se.cancel = context.WithCancel(withGroup(s.env.ctx, s.group))
 	defer se.cancel()
 	rpc, err := s.dial(se)
 	if err != nil {
 		s.sessionEnded(se, err)
 		return false, err
 	}
-	s.client.metrics.opened()
+	s.env.metrics.opened()
 	s.mu.Lock()
 	s.session = se
 	began := s.lastAnswer
@@ -122,14 +122,14 @@ func (s *stream) runSession(address string) (progress bool, err error) {
 
 // dial opens the stream, within ConnectTimeout.
 func (s *stream) dial(se *session) (bookiepb.AppendClient, error) {
-	if b := s.client.opts.Embedded[se.address]; b != nil {
+	if b := s.env.opts.Embedded[se.address]; b != nil {
 		return b.AppendStream(se.ctx, s.group), nil
 	}
-	conn, err := s.client.conns.ready(se.ctx, se.address, appendLane)
+	conn, err := s.env.conns.ready(se.ctx, se.address, appendLane)
 	if err != nil {
 		return nil, err
 	}
-	timer := time.AfterFunc(s.client.opts.ConnectTimeout, se.cancel)
+	timer := time.AfterFunc(s.env.opts.ConnectTimeout, se.cancel)
 	defer timer.Stop()
 	return bookiepb.NewBookieClient(conn).Append(se.ctx)
 }
@@ -139,11 +139,11 @@ func (s *stream) sessionEnded(se *session, err error) {
 	var left *unsettledError
 	if errors.As(err, &left) {
 		if left.verdict == bookierpc.NotHere {
-			s.client.topology.notLeader(s.group, se.address)
-			s.client.topology.setLeader(s.group, left.leader)
+			s.env.topology.notLeader(s.group, se.address)
+			s.env.topology.setLeader(s.group, left.leader)
 		}
 	} else {
-		s.client.topology.notLeader(s.group, se.address)
+		s.env.topology.notLeader(s.group, se.address)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,7 +162,7 @@ func (s *stream) send(se *session, rpc bookiepb.AppendClient) {
 		}
 		s.startSpans(se)
 		s.unpin()
-		s.client.metrics.sent(&s.batch)
+		s.env.metrics.sent(&s.batch)
 		if err := rpc.SendMsg(&s.body); err != nil {
 			s.body.Discard() // when gRPC gave up before it marshalled
 			s.awaitReason(se)
@@ -173,7 +173,7 @@ func (s *stream) send(se *session, rpc bookiepb.AppendClient) {
 
 // awaitReason waits for the receiver's error, since SendMsg reports only that the stream has ended.
 func (s *stream) awaitReason(se *session) {
-	timer := time.NewTimer(s.client.opts.ConnectTimeout)
+	timer := time.NewTimer(s.env.opts.ConnectTimeout)
 	defer timer.Stop()
 	select {
 	case <-se.done:
@@ -185,7 +185,7 @@ func (s *stream) awaitReason(se *session) {
 func (s *stream) take(se *session) bool {
 	for {
 		s.mu.Lock()
-		if s.queuedLocked() && s.unacked < s.client.opts.MaxMessagesInFlight {
+		if s.queuedLocked() && s.unacked < s.env.opts.MaxMessagesInFlight {
 			s.fillLocked()
 			s.mu.Unlock()
 			return true
@@ -197,7 +197,7 @@ func (s *stream) take(se *session) bool {
 			runtime.Gosched() // loops that woke at the same moment add their entries
 			continue
 		case <-se.done:
-		case <-s.client.ctx.Done():
+		case <-s.env.ctx.Done():
 		}
 		s.stopWaiting()
 		return false
@@ -220,7 +220,7 @@ func (s *stream) stopWaiting() {
 func (s *stream) fillLocked() {
 	s.batch.reset()
 	now := time.Now()
-	limit := s.client.opts.MaxBatchBytes
+	limit := s.env.opts.MaxBatchBytes
 	if s.sendSingly > 0 {
 		s.sendSingly--
 		limit = 0
@@ -273,7 +273,7 @@ func (s *stream) rewind() {
 	s.unacked = 0
 	s.batch.reset()
 	s.mu.Unlock()
-	s.client.recycle(spent)
+	s.commands.recycle(spent)
 }
 
 // finish answers everything with ErrShutdown, once per ledger.
@@ -294,7 +294,7 @@ func (s *stream) finish() {
 	for _, n := range notices {
 		n.waiter.Appended(n.ref, n.last, n.err)
 	}
-	s.client.recycle(spent)
+	s.commands.recycle(spent)
 }
 
 func isOverload(err error) bool {

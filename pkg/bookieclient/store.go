@@ -16,7 +16,7 @@ import (
 func (c *Client) Get(key string, done func(metadata.Item, error)) { c.gets.add(key, done) }
 
 func (c *Client) sendGet(key string, callers []func(metadata.Item, error), ended func()) {
-	c.queued(callRead, ledger.MetadataGroup, func() {
+	c.queues.add(callRead, ledger.MetadataGroup, func() {
 		it, err := c.GetSync(c.ctx, key)
 		ended()
 		for _, done := range callers {
@@ -29,7 +29,7 @@ func (c *Client) sendGet(key string, callers []func(metadata.Item, error), ended
 func (c *Client) List(prefix string, done func([]metadata.Item, error)) { c.lists.add(prefix, done) }
 
 func (c *Client) sendList(prefix string, callers []func([]metadata.Item, error), ended func()) {
-	c.queued(callRead, ledger.MetadataGroup, func() {
+	c.queues.add(callRead, ledger.MetadataGroup, func() {
 		items, err := c.ListSync(c.ctx, prefix)
 		ended()
 		for _, done := range callers {
@@ -84,15 +84,18 @@ func isRepeatable(txn *metadata.Txn) bool {
 }
 
 // route finds the leader of the metadata group in the client's topology. It implements bookierpc.Route.
-type route struct{ c *Client }
+type route struct {
+	*env
+	outages *outages
+}
 
 func (r route) Next(ctx context.Context, attempt int) (string, bool) {
-	ok := r.c.pause(ctx, attempt)
-	return r.c.topology.pick(ledger.MetadataGroup, attempt), ok
+	ok := r.pause(ctx, attempt)
+	return r.topology.pick(ledger.MetadataGroup, attempt), ok
 }
 
 func (r route) Connect(ctx context.Context, address string) (*grpc.ClientConn, error) {
-	return r.c.conns.ready(ctx, address, callLane)
+	return r.conns.ready(ctx, address, callLane)
 }
 
 // Trust has nothing to check: each request names the cluster and the instance that may answer it.
@@ -101,13 +104,13 @@ func (route) Trust(grpcmeta.MD) error { return nil }
 func (r route) Learn(address string, v bookierpc.Verdict, leader string) {
 	switch v {
 	case bookierpc.Settled:
-		r.c.topology.setLeader(ledger.MetadataGroup, address)
+		r.topology.setLeader(ledger.MetadataGroup, address)
 	case bookierpc.NotHere:
-		r.c.topology.notLeader(ledger.MetadataGroup, address)
-		r.c.topology.setLeader(ledger.MetadataGroup, leader)
+		r.topology.notLeader(ledger.MetadataGroup, address)
+		r.topology.setLeader(ledger.MetadataGroup, leader)
 	}
 }
 
 func (r route) Explain(_ context.Context, last error) error {
-	return r.c.explain(r.c.outages.ofGroup(ledger.MetadataGroup), last)
+	return r.outages.explain(r.outages.ofGroup(ledger.MetadataGroup), last)
 }

@@ -17,8 +17,9 @@ import (
 // order and unchanged. That is safe while the old proposals are still in flight: the copy that reaches the log first
 // applies, and the other counts as a retry. Resending for one ledger only would save little and need a second ordering.
 type stream struct {
-	client *Client
-	group  ledger.GroupID
+	env      *env
+	commands *commandPool
+	group    ledger.GroupID
 
 	mu         sync.Mutex
 	writers    map[ledger.ID]*writer
@@ -52,9 +53,9 @@ type notice struct {
 	err    error
 }
 
-func newStream(c *Client, group ledger.GroupID) *stream {
+func newStream(e *env, commands *commandPool, group ledger.GroupID) *stream {
 	return &stream{
-		client: c, group: group,
+		env: e, commands: commands, group: group,
 		writers: map[ledger.ID]*writer{}, own: map[ledger.ID]struct{}{},
 		wake: make(chan struct{}, 1),
 	}
@@ -68,7 +69,7 @@ func (c *Client) Append(ref ledger.Ref, epoch ledger.Epoch, first ledger.EntryID
 	err := ledger.ErrShutdown
 	if slices.ContainsFunc(entries, func(p ledger.Payload) bool { return len(p.Data) > maxEntryBytes }) {
 		err = ledger.ErrBadCommand
-	} else if s := c.stream(ref.Group); s != nil && s.enqueue(ref, epoch, first, entries, w) {
+	} else if s := c.streams.getOrStart(ref.Group); s != nil && s.enqueue(ref, epoch, first, entries, w) {
 		return
 	}
 	c.async(func() { w.Appended(ref, first-1, err) })
@@ -88,7 +89,7 @@ func (s *stream) enqueue(ref ledger.Ref, epoch ledger.Epoch, first ledger.EntryI
 		next := first + ledger.EntryID(i)
 		cmd := w.tail
 		if cmd == nil || cmd.epoch != epoch || cmd.last()+1 != next ||
-			cmd.framed+len(p.Data) > min(commandBytes, s.client.opts.MaxBatchBytes) {
+			cmd.framed+len(p.Data) > min(commandBytes, s.env.opts.MaxBatchBytes) {
 			cmd = s.newCommandLocked(w, epoch, next)
 		}
 		cmd.add(p)
@@ -113,7 +114,7 @@ func (s *stream) writerLocked(ref ledger.Ref) *writer {
 }
 
 func (s *stream) newCommandLocked(w *writer, epoch ledger.Epoch, first ledger.EntryID) *command {
-	cmd := s.client.commands.Get().(*command)
+	cmd := s.commands.get()
 	cmd.writer, cmd.epoch, cmd.first = w, epoch, first
 	if w.first == nil {
 		w.first = cmd
@@ -127,7 +128,7 @@ func (s *stream) newCommandLocked(w *writer, epoch ledger.Epoch, first ledger.En
 
 // wakeIfReadyLocked wakes the sender when it sleeps and could send.
 func (s *stream) wakeIfReadyLocked() {
-	if s.waiting && s.queuedLocked() && s.unacked < s.client.opts.MaxMessagesInFlight {
+	if s.waiting && s.queuedLocked() && s.unacked < s.env.opts.MaxMessagesInFlight {
 		s.waiting = false
 		s.wake <- struct{}{} // never blocks: waiting is set only with the channel empty
 	}
@@ -169,26 +170,6 @@ func (s *stream) queuedLocked() bool {
 	return s.queue.len() > 0
 }
 
-func releasePayloads(cmd *command) {
-	for i := range cmd.entries {
-		cmd.entries[i].Release()
-	}
-	clear(cmd.entries)
-	cmd.entries = cmd.entries[:0]
-}
-
-// recycle returns finished commands to the pool.
-func (c *Client) recycle(spent []*command) {
-	for _, cmd := range spent {
-		releasePayloads(cmd)
-		if cap(cmd.entries) > 4096 {
-			continue
-		}
-		*cmd = command{entries: cmd.entries}
-		c.commands.Put(cmd)
-	}
-}
-
 func (s *stream) opened(id ledger.ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -211,7 +192,7 @@ func (s *stream) disownLocked(id ledger.ID) {
 func (s *stream) troubled(now, ready time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.oldestLocked(now) > s.client.opts.StallTimeout {
+	if s.oldestLocked(now) > s.env.opts.StallTimeout {
 		return true
 	}
 	return !s.broken.IsZero() && s.broken.After(ready) && s.broken.After(s.lastAnswer)
@@ -234,26 +215,10 @@ func (s *stream) oldestLocked(now time.Time) time.Duration {
 	return now.Sub(since)
 }
 
-// watchStreams cancels sessions after AnswerTimeout, which detects half-open connections and leaders without a quorum.
-func (c *Client) watchStreams() {
-	ticker := time.NewTicker(min(c.opts.AnswerTimeout/4, 250*time.Millisecond))
-	defer ticker.Stop()
-	for {
-		select {
-		case <-c.ctx.Done():
-			return
-		case now := <-ticker.C:
-			for _, s := range c.streams.list() {
-				s.expire(now)
-			}
-		}
-	}
-}
-
 func (s *stream) expire(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.session != nil && s.flight.len() > 0 && s.oldestLocked(now) > s.client.opts.AnswerTimeout {
+	if s.session != nil && s.flight.len() > 0 && s.oldestLocked(now) > s.env.opts.AnswerTimeout {
 		s.session.fail(errNoAnswer)
 	}
 }

@@ -144,7 +144,7 @@ func (t *topology) registeredLocked(s *bookiepb.StatusResponse) bool {
 }
 
 // anyRegisteredLocked reports whether a registered bookie has answered. Unregistered ones are then ignored, as they may form a
-// duplicate cluster. Otherwise all bookies may have been replaced: see Client.dropForeign.
+// duplicate cluster. Otherwise all bookies may have been replaced: see discovery.dropForeign.
 func (t *topology) anyRegisteredLocked(round map[string]*bookiepb.StatusResponse) bool {
 	for _, s := range round {
 		if s != nil && s.BookieId != "" && t.bookies[s.BookieId] != "" {

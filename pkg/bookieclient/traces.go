@@ -14,7 +14,7 @@ import (
 
 // startSpans starts a span for each sampled entry of the batch, whose commands are pinned, and names them in the request.
 func (s *stream) startSpans(se *session) {
-	t := s.client.opts.Tracer
+	t := s.env.opts.Tracer
 	if t == nil {
 		return
 	}
@@ -54,12 +54,12 @@ func (s *stream) failSpans(err error) context.Context {
 	}
 	s.mu.Unlock()
 	open.End(err)
-	return open.Context(s.client.ctx)
+	return open.Context(s.env.ctx)
 }
 
 // markRead attaches the source and time of a read to its entries, for tracing.
-func (c *Client) markRead(r *reading, address string, began int64) {
-	if c.opts.Tracer == nil {
+func (rd *reader) markRead(r *reading, address string, began int64) {
+	if rd.opts.Tracer == nil {
 		return
 	}
 	read := &tracing.Read{

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 )
 
-// Test is synctest.Test without the fault of the package comment. Tests with bubbles may run in parallel.
+// Test is synctest.Test without the race detector's crash (see the package comment). Tests with bubbles may run in parallel.
 func Test(t *testing.T, f func(*testing.T)) {
 	t.Helper()
 	defer enter()()

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// bubbles counts those that there are, and remembers how many processors there were before the first.
+// bubbles counts the running bubbles, and remembers GOMAXPROCS from before the first.
 var bubbles struct { //nolint:gochecknoglobals // the number of processors belongs to the process, too
 	sync.Mutex
 	n, processors int

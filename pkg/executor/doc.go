@@ -13,7 +13,7 @@
 //   - Post does not allocate once the queue has grown to its usual length.
 //   - Works inside testing/synctest bubbles: an idle Executor is durably blocked.
 //
-// Callers are broker, topic and managedledger; a Pool is made by whoever owns the threads. All methods may be called
+// Callers are broker, topic and managedledger. All methods may be called
 // from any goroutine, except where they say otherwise. Close waits for the goroutine.
 //
 // Non-obvious:

@@ -17,13 +17,13 @@ type Func func()
 // Run calls the function.
 func (f Func) Run() { f() }
 
-// shrinkAbove is the queue capacity beyond which a queue that a burst has grown is given back.
+// shrinkAbove is the queue capacity above which a mostly empty queue is freed after a burst.
 const shrinkAbove = 8192
 
 // Executor runs posted tasks one after another on its goroutine.
 //
 // The worker takes the whole queue at once by swapping two slices, so the mutex is taken once per batch on its side.
-// Before it sleeps it yields once: on few cores the goroutines that just got ready often post more, and a yield is far
+// Before it sleeps it yields once: on few cores the goroutines that it made runnable often post more, and a yield is far
 // cheaper than being put to sleep and woken (BenchmarkPingPong, 2 cores: 280–320 ns per round trip, 460–580 without it;
 // under a steady stream of posts it makes no difference).
 //
@@ -37,7 +37,7 @@ type Executor struct {
 		sync.Mutex
 		queue  []Task
 		idle   bool
-		closed bool // no task is taken any more once the queue is empty
+		closed bool // the worker ends once the queue is empty
 		ended  bool // the worker has gone: posts are discarded
 	}
 	wake  sync.Cond

@@ -60,8 +60,8 @@ func (p *Pool) Next() *Executor {
 // Executors returns all of them. The slice must not be changed.
 func (p *Pool) Executors() []*Executor { return p.executors }
 
-// Close closes one executor after the other and waits for them. Whoever lets executors of one Pool post to each other
-// sees to it that this has ended before: a task posted to an executor that is closed already is discarded.
+// Close closes the executors in turn and waits for them. They must have stopped posting to each other, because a task
+// posted to a closed executor is discarded.
 func (p *Pool) Close() {
 	for _, e := range p.executors {
 		e.Close()
