@@ -30,7 +30,7 @@ func (s *stream) receive(se *session, rpc bookiepb.AppendClient) {
 // answered settles the commands of one response, then calls the waiters, with one acknowledgement per ledger.
 func (s *stream) answered(results []bookiepb.PlainResult) error {
 	now := time.Now()
-	s.notices, s.spent = s.notices[:0], s.spent[:0]
+	s.notices, s.finished = s.notices[:0], s.finished[:0]
 	var err error
 	s.mu.Lock()
 	for i := range results {
@@ -42,10 +42,10 @@ func (s *stream) answered(results []bookiepb.PlainResult) error {
 	for i := range s.notices { // fill in each ledger's highest acknowledged entry
 		if n := &s.notices[i]; n.err == nil {
 			w := s.writers[n.ref.ID]
-			if w == nil || !w.acks {
+			if w == nil || !w.hasAcks {
 				continue
 			}
-			n.last, n.waiter, w.acks = w.acked, w.waiter, false
+			n.last, n.waiter, w.hasAcks = w.acked, w.waiter, false
 			s.retireLocked(w)
 		}
 	}
@@ -55,9 +55,9 @@ func (s *stream) answered(results []bookiepb.PlainResult) error {
 		n := &s.notices[i]
 		n.waiter.Appended(n.ref, n.last, n.err)
 	}
-	s.commands.recycle(s.spent)
+	s.commands.recycle(s.finished)
 	clear(s.notices)
-	clear(s.spent)
+	clear(s.finished)
 	return err
 }
 
@@ -78,11 +78,11 @@ func (s *stream) settleLocked(r *bookiepb.PlainResult, now time.Time) error {
 	switch {
 	case cmd.pinned:
 		return fmt.Errorf("%w: an answer before the question, for ledger %d", bookierpc.ErrProtocol, r.Ledger)
-	case r.Code == bookiepb.Code_BAD_REQUEST && !cmd.alone:
+	case r.Code == bookiepb.Code_BAD_REQUEST && !cmd.aloneInMessage:
 		// One malformed command fails the whole message. Resend them singly to find it.
 		s.sendSingly = s.flight.len()
 		return &unsettledError{bookierpc.Maybe, "", bookierpc.Describe(*r)}
-	case r.Code == bookiepb.Code_BAD_REQUEST && !cmd.dead: // concerns the message, names no ledger
+	case r.Code == bookiepb.Code_BAD_REQUEST && !cmd.dead: // it refers to the whole message, so it names no ledger
 		s.failLocked(w, cmd, bookierpc.Describe(*r))
 		return &unsettledError{bookierpc.Maybe, "", bookierpc.Describe(*r)}
 	case r.Ledger != uint64(w.ref.ID):
@@ -96,20 +96,20 @@ func (s *stream) settleLocked(r *bookiepb.PlainResult, now time.Time) error {
 			n.last = min(n.last, ledger.EntryID(r.Last)) // tell a caller that skipped entries where the ledger ends
 		}
 	default:
-		w.took(cmd)
+		w.removeFirst(cmd)
 		w.gaps = 0
 		w.acked = cmd.last()
-		if !w.acks {
-			w.acks = true
+		if !w.hasAcks {
+			w.hasAcks = true
 			s.notices = append(s.notices, notice{ref: w.ref})
 		}
 	}
 	s.lastAnswer = now
 	s.flight.pop()
-	s.spent = append(s.spent, cmd)
-	if cmd.closes {
+	s.finished = append(s.finished, cmd)
+	if cmd.lastInMessage {
 		s.unacked--
-		s.env.metrics.answered(now.Sub(cmd.at))
+		s.env.metrics.answered(now.Sub(cmd.sentAt))
 	}
 	return nil
 }
@@ -125,13 +125,13 @@ func isGap(r *bookiepb.PlainResult, cmd *command, w *writer) bool {
 
 // failLocked fails a ledger's appends from cmd on. The waiter first gets the acknowledgements before it.
 func (s *stream) failLocked(w *writer, cmd *command, err error) {
-	if w.acks {
+	if w.hasAcks {
 		for i := range s.notices {
 			if n := &s.notices[i]; n.err == nil && n.waiter == nil && n.ref == w.ref {
 				n.last, n.waiter = w.acked, w.waiter
 			}
 		}
-		w.acks = false
+		w.hasAcks = false
 	}
 	s.notices = append(s.notices, notice{w.waiter, w.ref, cmd.first - 1, err})
 	s.killLocked(w)

@@ -46,7 +46,7 @@ func TestCallQueue(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			var all sync.WaitGroup
 			var ran atomic.Int64
-			q, began := callQueue{most: readsAtOnce, timeout: timeout, spawn: all.Go}, time.Now()
+			q, began := callQueue{limit: readsAtOnce, timeout: timeout, spawn: all.Go}, time.Now()
 			for range rounds * readsAtOnce {
 				q.add(func() { time.Sleep(each); ran.Add(1) })
 			}

@@ -28,7 +28,7 @@ type queueKey struct {
 // callQueue runs a limited number of calls. A call's timeout starts when the call does, so a burst takes longer instead of
 // timing out as a whole and being repeated.
 type callQueue struct {
-	most    int
+	limit   int
 	timeout time.Duration
 	spawn   func(func())
 
@@ -53,14 +53,14 @@ func (qs *callQueues) add(kind callKind, group ledger.GroupID, call func()) {
 		if kind == callRead {
 			most = readsAtOnce
 		}
-		q, _ = qs.byKey.LoadOrStore(queueKey{kind, group}, &callQueue{most: most, timeout: qs.timeout, spawn: qs.spawn})
+		q, _ = qs.byKey.LoadOrStore(queueKey{kind, group}, &callQueue{limit: most, timeout: qs.timeout, spawn: qs.spawn})
 	}
 	q.(*callQueue).add(call)
 }
 
 func (q *callQueue) add(call func()) {
 	q.mu.Lock()
-	if q.running >= q.most {
+	if q.running >= q.limit {
 		q.waiting = append(q.waiting, call)
 		q.mu.Unlock()
 		return

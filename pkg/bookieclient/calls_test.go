@@ -73,7 +73,7 @@ func ready(t *testing.T, c *Client, groups int) {
 	for deadline := time.Now().Add(5 * time.Second); ; {
 		v, n := c.topology.current(), 0
 		for _, id := range v.ids {
-			if !v.groups[id].ready.IsZero() {
+			if !v.groups[id].readyAt.IsZero() {
 				n++
 			}
 		}
@@ -150,7 +150,7 @@ func TestCreateSkipsUnhealthyGroups(t *testing.T) {
 	a := f.author(ledger.Ref{ID: 1000, Group: 1})
 	f.setHooks(hooks{append: func(*fakeBookie, *fakeGroup, *ledger.Command) act { return swallow }})
 	a.append(c, w, 10)
-	for !c.streams.get(1).troubled(time.Now(), time.Now()) {
+	for !c.streams.get(1).unhealthy(time.Now(), time.Now()) {
 		<-time.After(5 * time.Millisecond)
 	}
 	for range 4 {

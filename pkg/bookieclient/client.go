@@ -63,7 +63,7 @@ func newClient(opts Options, m *metrics) *Client {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.topology = newTopology(opts.Bookies, opts.StatusInterval)
 	c.conns = newConns(&c.opts)
-	c.conns.cluster.join(opts.ClusterID)
+	c.conns.cluster.adoptID(opts.ClusterID)
 	c.conns.cluster.instanceAt = c.topology.instanceAt
 
 	c.queues = callQueues{timeout: opts.CallTimeout, spawn: e.async}

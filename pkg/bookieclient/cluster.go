@@ -29,10 +29,10 @@ func (c *cluster) withInstance(ctx context.Context, conn *grpc.ClientConn) conte
 	return ctx
 }
 
-// join returns the cluster id, adopting told if none is known yet.
-func (c *cluster) join(told string) string {
-	if told != "" {
-		c.id.CompareAndSwap(nil, &told)
+// adoptID returns the cluster id, and adopts offered if none is known yet.
+func (c *cluster) adoptID(offered string) string {
+	if offered != "" {
+		c.id.CompareAndSwap(nil, &offered)
 	}
 	if id := c.id.Load(); id != nil {
 		return *id
@@ -42,18 +42,18 @@ func (c *cluster) join(told string) string {
 
 // withCluster adds the cluster id. If none is known yet, it asks the bookie first.
 func (c *cluster) withCluster(ctx context.Context, conn *grpc.ClientConn) (context.Context, error) {
-	id := c.join("")
+	id := c.adoptID("")
 	if id == "" {
 		status, err := bookiepb.NewBookieClient(conn).Status(ctx, &bookiepb.StatusRequest{})
 		if err != nil {
 			return nil, fmt.Errorf("%w: cannot get the bookie's cluster id: %w", bookierpc.ErrNotSent, err)
 		}
-		id = c.join(status.GetClusterId())
+		id = c.adoptID(status.GetClusterId())
 	}
 	return metadata.AppendToOutgoingContext(ctx, bookiepb.ClusterHeader, id), nil
 }
 
-// unary is a grpc.UnaryClientInterceptor. Whoever asks for a status wants to know the cluster, too.
+// unary is a grpc.UnaryClientInterceptor. Status goes without the cluster id, because it is how the client learns it.
 //
 //nolint:revive // the library has as many arguments
 func (c *cluster) unary(

@@ -27,7 +27,7 @@ const (
 	lanes
 )
 
-// conns are the connections, made at first use and kept.
+// conns holds the gRPC connections to the bookies. Each is dialled at first use.
 type conns struct {
 	opts    *Options
 	cluster cluster
@@ -47,8 +47,8 @@ func newConns(opts *Options) *conns {
 // would exceed TryTimeout and be retried for ever.
 const maxReads = 16
 
-// turn waits for a read slot at a bookie; done releases it.
-func (c *conns) turn(ctx context.Context, address string) (done func(), err error) {
+// acquireRead waits for a read slot at a bookie; done releases it.
+func (c *conns) acquireRead(ctx context.Context, address string) (done func(), err error) {
 	c.mu.Lock()
 	reads := c.reads[address]
 	if reads == nil {
@@ -116,8 +116,8 @@ func (c rawCredentials) ClientHandshake(ctx context.Context, authority string, c
 	return c.TransportCredentials.ClientHandshake(ctx, authority, rawconn.Wrap(conn))
 }
 
-// reviveTimeout bounds the wait for a failed connection. gRPC reports no new failure while it reconnects.
-const reviveTimeout = 100 * time.Millisecond
+// reconnectTimeout bounds the wait for a failed connection to reconnect. gRPC reports no new failure while it reconnects.
+const reconnectTimeout = 100 * time.Millisecond
 
 // ready returns an established connection, or ErrNotSent. It skips gRPC's backoff, since callers have their own.
 func (c *conns) ready(ctx context.Context, address string, l lane) (*grpc.ClientConn, error) {
@@ -128,7 +128,7 @@ func (c *conns) ready(ctx context.Context, address string, l lane) (*grpc.Client
 	wait := c.opts.ConnectTimeout
 	if conn.GetState() == connectivity.TransientFailure {
 		conn.ResetConnectBackoff()
-		wait = min(wait, reviveTimeout)
+		wait = min(wait, reconnectTimeout)
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()

@@ -92,7 +92,7 @@ func (d *discovery) run() {
 // anyReady reports whether some group can take ledgers, as far as known.
 func (t *topology) anyReady() bool {
 	v := t.current()
-	return slices.ContainsFunc(v.ids, func(id ledger.GroupID) bool { return !v.groups[id].ready.IsZero() })
+	return slices.ContainsFunc(v.ids, func(id ledger.GroupID) bool { return !v.groups[id].readyAt.IsZero() })
 }
 
 // Met sets the bookies' addresses as gossip knows them, so that the client finds them even if all have moved.
@@ -108,7 +108,7 @@ func (d *discovery) pollOnce() {
 	for _, address := range d.topology.targets() {
 		wg.Go(func() {
 			status, err := d.status(d.ctx, address)
-			if _, told := d.foreign.Load(address); errors.Is(err, ErrWrongCluster) && !told {
+			if _, logged := d.foreign.Load(address); errors.Is(err, ErrWrongCluster) && !logged {
 				d.foreign.Store(address, true)
 				d.log.Warn("ignoring a bookie of another cluster", "error", err)
 			}
@@ -168,8 +168,8 @@ func (d *discovery) status(ctx context.Context, address string) (*bookiepb.Statu
 	if err != nil {
 		return nil, err
 	}
-	if id := status.ClusterId; id != "" && d.conns.cluster.join(id) != id {
-		return nil, fmt.Errorf("%w: %s is of %s, this client of %s", ErrWrongCluster, address, id, d.conns.cluster.join(""))
+	if id := status.ClusterId; id != "" && d.conns.cluster.adoptID(id) != id {
+		return nil, fmt.Errorf("%w: %s is of %s, this client of %s", ErrWrongCluster, address, id, d.conns.cluster.adoptID(""))
 	}
 	return status, nil
 }

@@ -1,11 +1,11 @@
 // Package bookieclient is the brokers' gRPC client for ledgers and metadata.
 //
 //	managedledger ── Append ──► stream of the group ── AppendRequest ──► leader of the group
-//	      ▲                       │  queue   what gathers while messages are under way
-//	      │                       │  flight  sent, not answered: kept, and sent again after trouble
+//	      ▲                       │  queue   not sent yet; grows while messages are in flight
+//	      │                       │  flight  sent, not answered: resent after a failure
 //	      └──── Waiter ◄──────────┴── AppendResponse ◄───────────────────┘
 //	              Create, Fence, Close, Delete ── in batches, to the leader, hints followed ──►
-//	              Read ── any replica, the next one on trouble ──►
+//	              Read ── any replica, the next one after a failure ──►
 //	              Get, List, Commit, Watch ── leader of the metadata group ──►
 //
 // Client is the facade. Its parts share an env and each own their state: streams (appends), reader, commandSender and

@@ -69,7 +69,7 @@ func (s *commandSender) execute(ctx context.Context, ref ledger.Ref, cmd *ledger
 	return ledger.NoEntry, fmt.Errorf("%s of %v: %w", cmd.Op, ref, last)
 }
 
-// executeKey says which commands may share a request. Creations go apart, because a full disk refuses all of their request.
+// executeKey says which commands may share a request. Creates get their own, because a full disk refuses the whole request.
 type executeKey struct {
 	address string
 	group   ledger.GroupID

@@ -24,7 +24,7 @@ type outages struct {
 
 	// unexplained is a failed create whose cause no status shows, such as a quota.
 	unexplained outage
-	accounted   time.Time // time of the last successful create, or of a status that explains failures
+	explainedAt time.Time // time of the last successful create, or of a status that explains failures
 }
 
 // outage is a problem and its beginning; the zero value is none.
@@ -42,14 +42,14 @@ func (o outage) continued(reason string) outage {
 
 func (o outage) lasted(d time.Duration) bool { return o.reason != "" && time.Since(o.since) >= d }
 
-// update records a round of statuses. An unexplained failure expires after forget.
-func (o *outages) update(s Storage, forget time.Duration) {
+// update records a round of statuses. An unexplained failure expires after expiry.
+func (o *outages) update(s Storage, expiry time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	reason := s.problem()
 	if reason != "" {
-		o.accounted, o.unexplained = time.Now(), outage{}
-	} else if !o.unexplained.lasted(forget) {
+		o.explainedAt, o.unexplained = time.Now(), outage{}
+	} else if !o.unexplained.lasted(expiry) {
 		reason = o.unexplained.reason
 	}
 	o.creating, o.everWritable = o.creating.continued(reason), o.everWritable || reason == ""
@@ -62,15 +62,15 @@ func (o *outages) update(s Storage, forget time.Duration) {
 	o.leaderless = next
 }
 
-// created takes the outcome of a Create.
+// created records the outcome of a Create.
 func (o *outages) created(began time.Time, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch {
 	case err == nil:
-		o.accounted, o.unexplained = time.Now(), outage{}
+		o.explainedAt, o.unexplained = time.Now(), outage{}
 		o.creating, o.everWritable = outage{}, true
-	case !o.accounted.After(began):
+	case !o.explainedAt.After(began):
 		o.unexplained = outage{err.Error(), time.Now()}
 		o.creating = o.creating.continued(err.Error())
 	}

@@ -31,27 +31,27 @@ func (c *Client) place(id ledger.ID, avoid ledger.GroupID) []ledger.GroupID {
 	v := c.topology.current()
 	now := time.Now()
 	type choice struct {
-		group   ledger.GroupID
-		health  health
-		avoid   int
-		fragile int
-		busy    int
-		open    int64
-		turn    int
+		group    ledger.GroupID
+		health   health
+		avoid    int
+		fragile  int
+		busy     int
+		open     int64
+		tieBreak int
 	}
 	choices := make([]choice, 0, len(v.ids))
 	for i, group := range v.ids {
 		g := v.groups[group]
-		ch := choice{group: group, health: unknownHealth, fragile: g.fragile, busy: loadGrade(g.rate), turn: (i + int(uint64(id)%uint64(len(v.ids)))) % len(v.ids)}
+		ch := choice{group: group, health: unknownHealth, fragile: g.fragile, busy: loadGrade(g.rate), tieBreak: (i + int(uint64(id)%uint64(len(v.ids)))) % len(v.ids)}
 		switch {
-		case g.refuses, g.heard && g.ready.IsZero():
+		case g.readOnly, g.heard && g.readyAt.IsZero():
 			ch.health = broken // read-only or leaderless
-		case !g.ready.IsZero():
+		case !g.readyAt.IsZero():
 			ch.health = healthy
 		}
 		if s := c.streams.get(group); s != nil {
 			ch.open = s.open.Load()
-			if s.troubled(now, g.ready) {
+			if s.unhealthy(now, g.readyAt) {
 				ch.health = broken
 			}
 		}
@@ -61,7 +61,7 @@ func (c *Client) place(id ledger.ID, avoid ledger.GroupID) []ledger.GroupID {
 		choices = append(choices, ch)
 	}
 	slices.SortFunc(choices, func(a, b choice) int {
-		return cmp.Or(cmp.Compare(a.health, b.health), a.avoid-b.avoid, a.fragile-b.fragile, a.busy-b.busy, cmp.Compare(a.open, b.open), a.turn-b.turn)
+		return cmp.Or(cmp.Compare(a.health, b.health), a.avoid-b.avoid, a.fragile-b.fragile, a.busy-b.busy, cmp.Compare(a.open, b.open), a.tieBreak-b.tieBreak)
 	})
 	groups := make([]ledger.GroupID, len(choices))
 	for i, ch := range choices {

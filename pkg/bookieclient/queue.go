@@ -32,13 +32,13 @@ type command struct {
 	framed  int // bytes of the entries on the wire
 	large   int // bytes of payloads that go by reference
 
-	sent   bool // at least once
-	dead   bool // its answer is ignored
-	pinned bool // being encoded; if it is killed, the sender releases the payloads
-	closes bool // last one of its message
-	alone  bool // the only one of its message
-	at     time.Time
-	spans  tracing.Spans // of its sampled entries, while it is in flight
+	sent           bool // at least once
+	dead           bool // its answer is ignored
+	pinned         bool // being encoded; if it is killed, the sender releases the payloads
+	lastInMessage  bool
+	aloneInMessage bool
+	sentAt         time.Time
+	spans          tracing.Spans // of its sampled entries, while it is in flight
 }
 
 // size is its length on the wire.
@@ -78,12 +78,12 @@ type writer struct {
 	tail   *command // last, or nil once that has been sent
 	gaps   int      // consecutive NOT_NEXT answers: see isGap
 
-	acked ledger.EntryID // highest entry acknowledged by the current response, if acks is set
-	acks  bool
+	acked   ledger.EntryID // highest entry acknowledged by the current response, if acks is set
+	hasAcks bool
 }
 
-// took removes the oldest command, which has been acknowledged.
-func (w *writer) took(cmd *command) {
+// removeFirst removes the oldest command, which has been acknowledged.
+func (w *writer) removeFirst(cmd *command) {
 	if w.first = cmd.next; w.first == nil {
 		w.last = nil
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // Read returns at least one entry from first on, within max and confirmed, from any replica. ledger.ErrNoEntry and
-// ErrNoLedger are proofs. After CallTimeout it fails with ledger.ErrUnreadable if a replica answered so, and otherwise with
+// ErrNoLedger prove absence. After CallTimeout it fails with ledger.ErrUnreadable if a replica answered so, and otherwise with
 // ledger.ErrUnknown.
 func (c *Client) Read(ref ledger.Ref, first, confirmed ledger.EntryID, max ledger.Limits, done func([]ledger.Entry, error)) {
 	key := readKey{ref, first, confirmed, max}
@@ -35,15 +35,15 @@ type reader struct {
 	shared    sharedReads
 }
 
-// reading is the state of one Read over its tries.
-type reading struct {
+// readState is the state of one Read over its tries.
+type readState struct {
 	ref       ledger.Ref
 	next      ledger.EntryID
 	confirmed ledger.EntryID
 	max       ledger.Limits
 	entries   []ledger.Entry
 
-	asked      int    // attempts
+	attempts   int
 	turn       uint64 // round-robin position
 	leader     string // hint from the last answer
 	hinted     bool   // the last attempt followed a hint
@@ -56,7 +56,7 @@ func (rd *reader) read(ref ledger.Ref, first, confirmed ledger.EntryID, max ledg
 	}
 	ctx, cancel := context.WithTimeout(rd.ctx, rd.opts.CallTimeout)
 	defer cancel()
-	r := &reading{ref: ref, next: first, confirmed: confirmed, max: max, turn: uint64(ref.ID)}
+	r := &readState{ref: ref, next: first, confirmed: confirmed, max: max, turn: uint64(ref.ID)}
 	r.max.Entries = clamp(r.max.Entries)
 	r.max.Bytes = clamp(r.max.Bytes)
 	var last error
@@ -87,17 +87,17 @@ func clamp(n int) int { return min(max(n, 1), math.MaxInt32) }
 
 // pick returns the next replica in turn, or a hinted leader, which is never behind and can prove absence. It skips
 // penalized bookies in the first pass only, as one may hold the only copy.
-func (r *reading) pick(replicas []string, penalized *penalties) string {
-	r.asked++
-	choosy := r.asked <= len(replicas)
+func (r *readState) pick(replicas []string, penalized *penalties) string {
+	r.attempts++
+	firstPass := r.attempts <= len(replicas)
 	leader := r.leader
-	r.leader, r.hinted = "", leader != "" && !r.hinted && (!choosy || !penalized.has(leader)) // hints may be wrong: never follow two in a row
+	r.leader, r.hinted = "", leader != "" && !r.hinted && (!firstPass || !penalized.has(leader)) // hints may be wrong: never follow two in a row
 	if r.hinted {
 		return leader
 	}
 	for range replicas {
 		r.turn++
-		if address := replicas[(r.turn-1)%uint64(len(replicas))]; !choosy || !penalized.has(address) {
+		if address := replicas[(r.turn-1)%uint64(len(replicas))]; !firstPass || !penalized.has(address) {
 			return address
 		}
 	}
@@ -119,14 +119,14 @@ func (rd *reader) connect(ctx context.Context, address string) (startRead, error
 }
 
 // readFrom asks one replica and appends what it gives.
-func (rd *reader) readFrom(ctx context.Context, address string, r *reading) error {
+func (rd *reader) readFrom(ctx context.Context, address string, r *readState) error {
 	began := time.Now()
 	start, err := rd.connect(ctx, address)
 	if err != nil {
 		rd.penalties.failed(address, time.Since(began))
 		return err
 	}
-	done, err := rd.conns.turn(ctx, address)
+	done, err := rd.conns.acquireRead(ctx, address)
 	if err != nil {
 		return err
 	}
@@ -168,7 +168,7 @@ func (rd *reader) readFrom(ctx context.Context, address string, r *reading) erro
 }
 
 // take verifies and keeps the entries of one message. They share its buffer.
-func (r *reading) take(resp *bookiepb.ReadResponse) error {
+func (r *readState) take(resp *bookiepb.ReadResponse) error {
 	if resp.Count == 0 && len(resp.Entries) == 0 {
 		return nil
 	}

@@ -54,7 +54,7 @@ func (s *stream) run() {
 		}
 		address := s.env.topology.pick(s.group, attempt)
 		progress, err := s.runSession(address)
-		s.report(s.failSpans(err), address, err, attempt)
+		s.logSessionEnd(s.failSpans(err), address, err, attempt)
 		if progress {
 			attempt = -1
 			if isOverload(err) {
@@ -66,8 +66,8 @@ func (s *stream) run() {
 	s.finish()
 }
 
-// report logs the end of a session, with one warning after several without progress.
-func (s *stream) report(ctx context.Context, address string, err error, attempt int) {
+// logSessionEnd logs the end of a session, with one warning after several without progress.
+func (s *stream) logSessionEnd(ctx context.Context, address string, err error, attempt int) {
 	level := slog.LevelDebug
 	if attempt == 3 && s.env.ctx.Err() == nil {
 		level = slog.LevelWarn
@@ -149,7 +149,7 @@ func (s *stream) sessionEnded(se *session, err error) {
 	defer s.mu.Unlock()
 	s.session = nil
 	if s.queuedLocked() || s.flight.len() > 0 {
-		s.broken = time.Now()
+		s.brokenAt = time.Now()
 	}
 }
 
@@ -232,14 +232,14 @@ func (s *stream) fillLocked() {
 		}
 		s.queue.pop()
 		s.batch.add(cmd)
-		cmd.sent, cmd.pinned, cmd.closes, cmd.alone, cmd.at = true, true, false, false, now
+		cmd.sent, cmd.pinned, cmd.lastInMessage, cmd.aloneInMessage, cmd.sentAt = true, true, false, false, now
 		if cmd.writer.tail == cmd {
 			cmd.writer.tail = nil
 		}
 		s.flight.push(cmd)
 	}
 	last := s.batch.commands[len(s.batch.commands)-1]
-	last.closes, last.alone = true, len(s.batch.commands) == 1
+	last.lastInMessage, last.aloneInMessage = true, len(s.batch.commands) == 1
 	s.unacked++
 }
 

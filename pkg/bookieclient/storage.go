@@ -90,10 +90,10 @@ func groupState(id ledger.GroupID, v groupView, replicas []string, states map[st
 		name = "the metadata group"
 	}
 	switch {
-	case v.ready.IsZero():
+	case v.readyAt.IsZero():
 		g.State = Leaderless
 		g.Problem = fmt.Sprintf("%s has no leader: a majority of %s must run and reach each other", name, cmp.Or(strings.Join(g.Replicas, ", "), "its replicas"))
-	case v.refuses && id != ledger.MetadataGroup: // a read-only bookie goes on writing metadata
+	case v.readOnly && id != ledger.MetadataGroup: // a read-only bookie goes on writing metadata
 		g.State, g.Problem = ReadOnly, name+" takes no entries"
 	default:
 		return g

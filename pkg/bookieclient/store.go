@@ -40,7 +40,7 @@ func (c *Client) sendList(prefix string, callers []func([]metadata.Item, error),
 
 // GetSync is Get for callers that may block. It ends with ctx, or after CallTimeout.
 func (c *Client) GetSync(ctx context.Context, key string) (metadata.Item, error) {
-	ctx, cancel := c.within(ctx)
+	ctx, cancel := c.callContext(ctx)
 	defer cancel()
 	it, err := c.meta.Get(ctx, key)
 	return it, c.orShutdown(err)
@@ -48,7 +48,7 @@ func (c *Client) GetSync(ctx context.Context, key string) (metadata.Item, error)
 
 // ListSync is List for callers that may block.
 func (c *Client) ListSync(ctx context.Context, prefix string) ([]metadata.Item, error) {
-	ctx, cancel := c.within(ctx)
+	ctx, cancel := c.callContext(ctx)
 	defer cancel()
 	items, err := c.meta.List(ctx, prefix)
 	return items, c.orShutdown(err)
@@ -56,14 +56,14 @@ func (c *Client) ListSync(ctx context.Context, prefix string) ([]metadata.Item, 
 
 // CommitSync is Commit for callers that may block.
 func (c *Client) CommitSync(ctx context.Context, txn metadata.Txn) (metadata.Outcome, error) {
-	ctx, cancel := c.within(ctx)
+	ctx, cancel := c.callContext(ctx)
 	defer cancel()
 	out, err := c.meta.Commit(ctx, txn, isRepeatable(&txn))
 	return out, c.orShutdown(err)
 }
 
-// within bounds a blocking call by its caller's context, the client's life and CallTimeout.
-func (c *Client) within(caller context.Context) (context.Context, context.CancelFunc) {
+// callContext bounds a blocking call by its caller's context, the client's life and CallTimeout.
+func (c *Client) callContext(caller context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(c.ctx, c.opts.CallTimeout)
 	stop := context.AfterFunc(caller, cancel)
 	return ctx, func() { stop(); cancel() }

@@ -21,28 +21,28 @@ type stream struct {
 	commands *commandPool
 	group    ledger.GroupID
 
-	mu         sync.Mutex
-	writers    map[ledger.ID]*writer
-	queue      fifo[*command] // live, not sent in this session
-	flight     fifo[*command] // sent in this session, not answered; dead ones too
-	spare      []*writer
-	unacked    int  // messages in flight
-	sendSingly int  // commands still to be sent singly, after a BAD_REQUEST
-	waiting    bool // the sender sleeps
-	ended      bool // after Shutdown
-	session    *session
-	broken     time.Time              // when a session last ended with commands pending
-	lastAnswer time.Time              // when an answer last settled a command
-	own        map[ledger.ID]struct{} // ledgers that this client created here and has not closed
+	mu          sync.Mutex
+	writers     map[ledger.ID]*writer
+	queue       fifo[*command] // live, not sent in this session
+	flight      fifo[*command] // sent in this session, not answered; dead ones too
+	spare       []*writer
+	unacked     int  // messages in flight
+	sendSingly  int  // commands still to be sent singly, after a BAD_REQUEST
+	waiting     bool // the sender sleeps
+	ended       bool // after Shutdown
+	session     *session
+	brokenAt    time.Time              // when a session last ended with commands pending
+	lastAnswer  time.Time              // when an answer last settled a command
+	openLedgers map[ledger.ID]struct{} // ledgers that this client created here and has not closed
 
 	open atomic.Int64  // len(own)
 	wake chan struct{} // capacity 1
 
 	// Scratch space of the sender and the receiver.
-	batch   batch
-	body    bookiepb.AppendBody
-	notices []notice
-	spent   []*command
+	batch    batch
+	body     bookiepb.AppendBody
+	notices  []notice
+	finished []*command
 }
 
 // notice is one call of a Waiter, made outside the lock.
@@ -56,7 +56,7 @@ type notice struct {
 func newStream(e *env, commands *commandPool, group ledger.GroupID) *stream {
 	return &stream{
 		env: e, commands: commands, group: group,
-		writers: map[ledger.ID]*writer{}, own: map[ledger.ID]struct{}{},
+		writers: map[ledger.ID]*writer{}, openLedgers: map[ledger.ID]struct{}{},
 		wake: make(chan struct{}, 1),
 	}
 }
@@ -145,14 +145,14 @@ func (c *Client) Abandon(ref ledger.Ref) {
 	if w := s.writers[ref.ID]; w != nil {
 		s.killLocked(w)
 	}
-	s.disownLocked(ref.ID) // even without pending appends
+	s.ledgerEndedLocked(ref.ID) // even without pending appends
 }
 
 // killLocked marks a writer's commands dead. It does not scan the queue, as all ledgers of a group may be abandoned at
 // once.
 func (s *stream) killLocked(w *writer) {
 	delete(s.writers, w.ref.ID)
-	s.disownLocked(w.ref.ID)
+	s.ledgerEndedLocked(w.ref.ID)
 	for cmd := w.first; cmd != nil; cmd = cmd.next {
 		cmd.dead = true
 		if !cmd.pinned {
@@ -170,42 +170,42 @@ func (s *stream) queuedLocked() bool {
 	return s.queue.len() > 0
 }
 
-func (s *stream) opened(id ledger.ID) {
+func (s *stream) ledgerCreated(id ledger.ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.own[id] = struct{}{}
-	s.open.Store(int64(len(s.own)))
+	s.openLedgers[id] = struct{}{}
+	s.open.Store(int64(len(s.openLedgers)))
 }
 
-func (s *stream) closed(id ledger.ID) {
+func (s *stream) ledgerEnded(id ledger.ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.disownLocked(id)
+	s.ledgerEndedLocked(id)
 }
 
-func (s *stream) disownLocked(id ledger.ID) {
-	delete(s.own, id)
-	s.open.Store(int64(len(s.own)))
+func (s *stream) ledgerEndedLocked(id ledger.ID) {
+	delete(s.openLedgers, id)
+	s.open.Store(int64(len(s.openLedgers)))
 }
 
-// troubled reports whether appends are stalled, or the last session broke and no leader has been seen since.
-func (s *stream) troubled(now, ready time.Time) bool {
+// unhealthy reports whether appends are stalled, or the last session broke and no leader has been seen since.
+func (s *stream) unhealthy(now, ready time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.oldestLocked(now) > s.env.opts.StallTimeout {
+	if s.unansweredForLocked(now) > s.env.opts.StallTimeout {
 		return true
 	}
-	return !s.broken.IsZero() && s.broken.After(ready) && s.broken.After(s.lastAnswer)
+	return !s.brokenAt.IsZero() && s.brokenAt.After(ready) && s.brokenAt.After(s.lastAnswer)
 }
 
-// oldestLocked returns how long pending commands have gone without an answer.
-func (s *stream) oldestLocked(now time.Time) time.Duration {
+// unansweredForLocked returns how long pending commands have gone without an answer.
+func (s *stream) unansweredForLocked(now time.Time) time.Duration {
 	var since time.Time
 	switch {
 	case s.flight.len() > 0:
-		since = s.flight.peek().at
-	case s.queuedLocked() && !s.broken.IsZero():
-		since = s.broken
+		since = s.flight.peek().sentAt
+	case s.queuedLocked() && !s.brokenAt.IsZero():
+		since = s.brokenAt
 	default:
 		return 0
 	}
@@ -218,7 +218,7 @@ func (s *stream) oldestLocked(now time.Time) time.Duration {
 func (s *stream) expire(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.session != nil && s.flight.len() > 0 && s.oldestLocked(now) > s.env.opts.AnswerTimeout {
+	if s.session != nil && s.flight.len() > 0 && s.unansweredForLocked(now) > s.env.opts.AnswerTimeout {
 		s.session.fail(errNoAnswer)
 	}
 }

@@ -51,7 +51,7 @@ func (ss *streams) list() map[ledger.GroupID]*stream {
 // ledgerEnded stops counting a ledger toward its group's load.
 func (ss *streams) ledgerEnded(ref ledger.Ref) {
 	if s := ss.get(ref.Group); s != nil {
-		s.closed(ref.ID)
+		s.ledgerEnded(ref.ID)
 	}
 }
 

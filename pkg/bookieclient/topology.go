@@ -16,8 +16,8 @@ import (
 // topology caches bookies, groups and leaders, from metadata watches, status polls and hints. Stale data only costs a
 // retry.
 type topology struct {
-	seeds []string
-	fresh time.Duration // how long a status counts
+	seeds     []string
+	statusTTL time.Duration
 
 	mu        sync.Mutex
 	gossiped  []string                              // addresses, see Client.Met
@@ -45,15 +45,15 @@ type view struct {
 type groupView struct {
 	replicas []string  // addresses, including former replicas
 	fragile  int       // 1 if it would not survive the loss of a bookie
-	ready    time.Time // time of the latest status of a ready leader, or zero
+	readyAt  time.Time // time of the latest status of a ready leader, or zero
 	heard    bool      // a replica has reported recently
 	rate     uint64    // bytes appended per second
-	refuses  bool      // the leader is read-only, or its quorum is full
+	readOnly bool      // the leader is read-only, or its quorum is full
 }
 
 func newTopology(seeds []string, interval time.Duration) *topology {
 	t := &topology{
-		seeds: slices.Clone(seeds), fresh: 3 * interval,
+		seeds: slices.Clone(seeds), statusTTL: 3 * interval,
 		bookies: map[string]string{}, instances: map[string]string{}, groups: map[ledger.GroupID]metadata.GroupInfo{},
 		statuses: map[string]statusReport{}, leaders: map[ledger.GroupID]string{},
 	}
@@ -106,13 +106,13 @@ func (t *topology) setGroup(info metadata.GroupInfo) {
 func (t *topology) setStatuses(now time.Time, round map[string]*bookiepb.StatusResponse) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	met := t.anyRegisteredLocked(round)
+	anyRegistered := t.anyRegisteredLocked(round)
 	for address, status := range round {
-		if status != nil && (!met || t.registeredLocked(status)) {
+		if status != nil && (!anyRegistered || t.registeredLocked(status)) {
 			t.statuses[address] = statusReport{now, status}
 		}
 	}
-	maps.DeleteFunc(t.statuses, func(_ string, r statusReport) bool { return now.Sub(r.at) > t.fresh })
+	maps.DeleteFunc(t.statuses, func(_ string, r statusReport) bool { return now.Sub(r.at) > t.statusTTL })
 	terms, named := map[ledger.GroupID]uint64{}, map[ledger.GroupID]*bookiepb.GroupStatus{}
 	for address, report := range t.statuses {
 		if report.at != now {
@@ -201,26 +201,26 @@ func (t *topology) rebuildLocked(now time.Time) {
 		join(id, info.Members())
 	}
 	next := &view{groups: map[ledger.GroupID]groupView{}}
-	spoken := map[ledger.GroupID]groupView{}
+	reported := map[ledger.GroupID]groupView{}
 	for _, r := range t.statuses {
 		for _, g := range allGroups(r.status) {
 			id := ledger.GroupID(g.Group)
 			if _, known := t.groups[id]; !known {
 				join(id, append(slices.Clip(g.Replicas), r.status.BookieId))
 			}
-			if now.Sub(r.at) > t.fresh {
+			if now.Sub(r.at) > t.statusTTL {
 				continue
 			}
-			said := spoken[id]
-			said.heard = true
-			if g.Ready && r.at.After(said.ready) {
-				said.ready, said.rate, said.refuses = r.at, g.AppendRate, r.status.ReadOnly || g.ReadOnly
+			v := reported[id]
+			v.heard = true
+			if g.Ready && r.at.After(v.readyAt) {
+				v.readyAt, v.rate, v.readOnly = r.at, g.AppendRate, r.status.ReadOnly || g.ReadOnly
 			}
-			spoken[id] = said
+			reported[id] = v
 		}
 	}
 	for id, set := range members {
-		g := spoken[id]
+		g := reported[id]
 		g.replicas, g.fragile = slices.Sorted(maps.Keys(set)), fragile(t.groups[id])
 		next.groups[id] = g
 		if id != ledger.MetadataGroup {
@@ -255,7 +255,7 @@ func (t *topology) targets() []string {
 	for _, seed := range slices.Concat(t.seeds, t.gossiped) {
 		report, asked := t.statuses[seed]
 		if slices.Contains(out, seed) || asked && report.status.Address != seed && slices.Contains(out, report.status.Address) &&
-			time.Since(report.at) < t.fresh {
+			time.Since(report.at) < t.statusTTL {
 			continue
 		}
 		out = append(out, seed)

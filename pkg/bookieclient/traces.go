@@ -38,7 +38,7 @@ func (s *stream) startSpans(se *session) {
 
 // endSpans ends the spans of the commands that the results have settled, one each.
 func (s *stream) endSpans(results []bookiepb.PlainResult) {
-	for i, cmd := range s.spent {
+	for i, cmd := range s.finished {
 		if cmd.spans != nil {
 			cmd.spans.End(bookierpc.Describe(results[i]))
 		}
@@ -58,12 +58,12 @@ func (s *stream) failSpans(err error) context.Context {
 }
 
 // markRead attaches the source and time of a read to its entries, for tracing.
-func (rd *reader) markRead(r *reading, address string, began int64) {
+func (rd *reader) markRead(r *readState, address string, began int64) {
 	if rd.opts.Tracer == nil {
 		return
 	}
 	read := &tracing.Read{
-		Method: bookiepb.Bookie_Read_FullMethodName, Address: address, Entries: len(r.entries), Tries: r.asked,
+		Method: bookiepb.Bookie_Read_FullMethodName, Address: address, Entries: len(r.entries), Tries: r.attempts,
 		Began: time.Unix(0, began), Ended: time.Now(),
 	}
 	for i := range r.entries {
