@@ -2,8 +2,8 @@ package protocol
 
 import "encoding/binary"
 
-// BrokerEntry is what a broker puts in front of an entry that it stores: when that was, and how many messages the topic
-// had before the last one of the entry. A field that is 0 and not said to be there is left out.
+// BrokerEntry is Pulsar's BrokerEntryMetadata, which the broker puts in front of a stored entry. Index is the number of
+// messages in the topic before the entry's last one. A field is encoded only if its Has flag is set.
 type BrokerEntry struct {
 	Timestamp    uint64 // ms
 	Index        uint64
@@ -14,8 +14,7 @@ type BrokerEntry struct {
 // BrokerEntrySize is the most that AppendBrokerEntry appends.
 const BrokerEntrySize = magicSize + lengthSize + 2*(1+binary.MaxVarintLen64)
 
-// AppendBrokerEntry appends e in the form in which it stands in front of a payload section. The section's checksum does
-// not cover it.
+// AppendBrokerEntry appends e as the prefix of a payload section. The section's checksum does not cover it.
 func AppendBrokerEntry(b []byte, e BrokerEntry) []byte {
 	b = binary.BigEndian.AppendUint16(b, magicBrokerEntry)
 	at := len(b)
@@ -48,7 +47,7 @@ func (e *BrokerEntry) Parse(b []byte) error {
 	return nil
 }
 
-// CutBrokerEntry returns the entry without what the broker has put in front: as its producer sent it.
+// CutBrokerEntry returns the entry as its producer sent it, without the BrokerEntryMetadata.
 func CutBrokerEntry(entry []byte) []byte {
 	if len(entry) < magicSize+lengthSize || binary.BigEndian.Uint16(entry) != magicBrokerEntry {
 		return entry

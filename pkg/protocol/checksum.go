@@ -5,14 +5,14 @@ import "hash/crc32"
 // WholeChecksum returns the CRC32C of all of b, which was given to Parse and has passed Verify. It derives that from the client's
 // checksum without reading the message again. It returns 0 if there is none, or if reading is as cheap.
 func (s *Section) WholeChecksum(b []byte) uint32 {
-	if !s.HasChecksum || len(s.covered) < deriveFrom {
+	if !s.HasChecksum || len(s.covered) < minDerivedChecksum {
 		return 0
 	}
 	head := crc32.Checksum(b[:len(b)-len(s.covered)], castagnoliTable)
 	return joinChecksums(head, s.Checksum, len(s.covered))
 }
 
-const deriveFrom = 4 << 10
+const minDerivedChecksum = 4 << 10
 
 // joinChecksums returns the CRC32C of two pieces from theirs. A CRC is a remainder of polynomials, and appending n bytes multiplies
 // the first piece by x^(8n).

@@ -13,7 +13,7 @@ func TestWholeChecksum(t *testing.T) {
 	_, _ = source.Read(body)
 	rnd := rand.New(source)
 	for round := range 300 {
-		n := deriveFrom + rnd.IntN((len(body)-deriveFrom)>>(round%20))
+		n := minDerivedChecksum + rnd.IntN((len(body)-minDerivedChecksum)>>(round%20))
 		b, err := AppendSection(nil, testMetadata(), body[len(body)-n:])
 		var s Section
 		if err != nil || s.Parse(b) != nil || s.Verify() != nil {

@@ -15,7 +15,7 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// MaxUncompressedSize bounds what Decompress makes of a message: its producer can name any size.
+// MaxUncompressedSize bounds the output of Decompress, because a producer can claim any size.
 const MaxUncompressedSize = 128 << 20
 
 var errOtherSize = errors.New("it has another size")

@@ -6,7 +6,7 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// required counts the required fields seen, one bit each.
+// required records which required fields were seen, one bit each.
 type required uint8
 
 func (r *required) saw(bit uint, ok bool) {
@@ -54,7 +54,7 @@ func (s *Send) Decode(body []byte) error {
 			f.setBool(&s.IsChunk)
 		case 8:
 			f.setBool(&s.Marker)
-		case 9: // the id a shadow topic copies; we have none, but what is malformed is refused
+		case 9: // message_id is for shadow topics, which are not supported; it is only validated
 			if raw, ok := f.bytes(); ok {
 				if dup || !validMessageID(raw, 0) {
 					return badCommand("SEND message_id")
@@ -104,7 +104,7 @@ type MessageID struct {
 	AckSet        []int64 // a set bit means not acknowledged
 }
 
-// Ack acknowledges messages. One Ack serves many Decode calls: its slices are reused, so they hold until the next one.
+// Ack acknowledges messages. Decode reuses its slices, so they are valid until the next call.
 type Ack struct {
 	ConsumerID        uint64
 	RequestID         uint64
@@ -161,7 +161,7 @@ func (a *Ack) Decode(body []byte) error {
 	return nil
 }
 
-// setType takes the two types there are. The generated code takes any number; nobody could say what to do with it.
+// setType accepts only Individual and Cumulative, unlike the generated code, which accepts any number.
 func (a *Ack) setType(f *fields) bool {
 	v, ok := f.varint()
 	t := pulsarpb.CommandAck_AckType(int32(v))
@@ -189,7 +189,7 @@ func (a *Ack) addID(raw []byte) bool {
 // maxNesting bounds first_chunk_message_id inside first_chunk_message_id; no client nests at all.
 const maxNesting = 16
 
-// decodeMessageID reads a MessageIdData. The ack set is appended to sets; the caller makes id.AckSet of it.
+// decodeMessageID reads a MessageIdData. The ack set is appended to sets; the caller sets id.AckSet.
 func decodeMessageID(raw []byte, sets []int64, depth int) (MessageID, []int64, bool) {
 	id := MessageID{Partition: -1, BatchIndex: -1}
 	var req required
@@ -240,7 +240,7 @@ func appendInts(to []int64, f *fields) ([]int64, bool) {
 	return to, true
 }
 
-// validMessageID checks a MessageIdData that nobody wants to read. It takes no memory for ack sets.
+// validMessageID checks a MessageIdData without decoding it, and allocates nothing.
 func validMessageID(raw []byte, depth int) bool {
 	if depth > maxNesting {
 		return false

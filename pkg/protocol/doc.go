@@ -24,8 +24,8 @@
 //	┌──────────────────────────────────────────┬───────────────────────┬──────────────┬──────────┬──────┐
 //	│ 0x0e02 │ size u32 │ BrokerEntryMetadata  │ 0x0e01 │ crc32c u32   │ metaSize u32 │ metadata │ body │
 //	└──────────────────────────────────────────┴───────────────────────┴──────────────┴──────────┴──────┘
-//	  optional, brokers only                     optional, all clients   └── the checksum covers this ──┘
-//	                                             of this decade
+//	  optional, brokers only                     optional, sent by all   └── the checksum covers this ──┘
+//	                                             current clients
 //
 // The body of a batch, after decompression (the broker never looks inside):
 //
@@ -33,24 +33,24 @@
 //	│ size u32 │ SingleMessageMetadata │ message │ size u32 │ …
 //	└──────────┴───────────────────────┴─────────┴──────────┴─────
 //
-// # By hand and by machine
+// # Handwritten and generated code
 //
-// SEND, ACK, FLOW, PING and PONG arrive per message or nearly so; they are decoded by hand into structs of the caller,
-// without allocation. The same holds for what goes out per message: receipts, message headers, ack responses. All other
-// commands go through the generated code of rpc/pulsarpb. The hand decoder accepts what the generated one accepts, with
+// SEND, ACK, FLOW, PING and PONG arrive per message or nearly so; handwritten code decodes them into the caller's structs,
+// without allocation. It also encodes what goes out per message: receipts, message headers, ack responses. All other
+// commands go through the generated code of rpc/pulsarpb. The handwritten decoder accepts what the generated one accepts, with
 // three exceptions that no client sends: a sub-message that occurs twice, which protobuf would merge, ids nested in ids
 // more than a few levels deep, and an ack type that does not exist.
 //
 // # Promises
 //
-// No size from the wire is used before it is compared with what is there. Whatever is decoded aliases the input, except
-// by Unmarshal, which copies. Errors wrap the sentinels in errors.go.
+// Every size from the wire is checked against the input before it is used. Decoded values alias the input, except those
+// of Unmarshal, which copies. Errors wrap the sentinels in errors.go.
 //
 // # Non-obvious
 //
 //   - Ids are unsigned on the wire: an empty topic's last entry, -1, travels as 2^64-1 (TestMessageIDRoundTrip).
-//   - Generated Go code takes any number for an enum, though proto2 says that an unknown one counts as absent. Whoever
-//     switches over an enum from the wire needs a default (FuzzCommand).
+//   - Generated Go code takes any number for an enum, though proto2 says that an unknown one counts as absent. A
+//     switch over an enum from the wire needs a default (FuzzCommand).
 //   - A frame that "announces" hundreds of megabytes is usually TLS or HTTP on the wrong port: Sniff (TestSniff).
 //   - num_messages_in_batch absent means a single message whose body has no SingleMessageMetadata; 1 means a batch of
 //     one. Metadata.Batch tells (TestMetadataPeek).

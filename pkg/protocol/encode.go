@@ -10,8 +10,8 @@ import (
 )
 
 // The encoders in this file append one frame to b and allocate only if b has no room. They write a frame in order,
-// leave its three sizes open and fill them in at the end. One byte is left for the size of the command; should that
-// be too few, the command moves.
+// leave its three sizes open and fill them in at the end. One byte is reserved for the size of the command; if it needs
+// more, the command is moved.
 
 // frameWriter appends one frame whose command is the field t of BaseCommand.
 type frameWriter struct {
@@ -32,7 +32,7 @@ func open(b []byte, t Type) frameWriter {
 	return w
 }
 
-// close fills the sizes in and returns the slice. payload bytes are to follow behind the frame.
+// close fills the sizes in and returns the slice. The total includes payload bytes that the caller sends next.
 func (w *frameWriter) close(payload int) []byte {
 	w.b = closeSize(w.b, w.body)
 	cmd := len(w.b) - w.start - 2*lengthSize
@@ -41,7 +41,7 @@ func (w *frameWriter) close(payload int) []byte {
 	return w.b
 }
 
-// closeSize writes the size of b[start:] into the byte before start, and makes room first if one is too few.
+// closeSize writes the size of b[start:] into the byte before start, and moves b[start:] if the size needs more bytes.
 func closeSize(b []byte, start int) []byte {
 	n := len(b) - start
 	if n < 0x80 {
@@ -112,7 +112,7 @@ type Message struct {
 }
 
 // AppendMessageHeader appends what comes before a payload section of payloadSize bytes in a MESSAGE frame. The caller
-// sends the section itself right behind.
+// sends the section itself next.
 func AppendMessageHeader(b []byte, m *Message, payloadSize int) []byte {
 	w := open(b, pulsarpb.BaseCommand_MESSAGE)
 	w.u64(1, m.ConsumerID)
@@ -181,7 +181,7 @@ func AppendError(b []byte, request uint64, code ServerError, text string) []byte
 // NoRequest is the request id of a command that expects no answer.
 const NoRequest = ^uint64(0)
 
-// AppendClose appends CLOSE_PRODUCER or CLOSE_CONSUMER from the broker's side. The URLs of the broker to turn to may be
+// AppendClose appends CLOSE_PRODUCER or CLOSE_CONSUMER from the broker's side. The URLs of the next owner may be
 // empty.
 func AppendClose(b []byte, t Type, id uint64, url, urlTLS string) []byte {
 	w := open(b, t)
@@ -196,7 +196,7 @@ func AppendClose(b []byte, t Type, id uint64, url, urlTLS string) []byte {
 	return w.close(0)
 }
 
-// AppendCommand appends a frame without payload around any command. The one error is a required field left out.
+// AppendCommand appends a frame without payload around any command. It fails only if a required field is missing.
 func AppendCommand(b []byte, cmd *pulsarpb.BaseCommand) ([]byte, error) {
 	start := len(b)
 	b = append(b, 0, 0, 0, 0, 0, 0, 0, 0)

@@ -30,8 +30,8 @@ type Type = pulsarpb.BaseCommand_Type
 // ServerError is the code in an error answer.
 type ServerError = pulsarpb.ServerError
 
-// FrameSize says how many bytes the first frame in data takes, its length field included. It is 0 as long as fewer than
-// four bytes are there; the frame is complete when len(data) >= FrameSize. maxFrame bounds the total field.
+// FrameSize says how many bytes the first frame in data takes, its length field included. It is 0 while data has fewer
+// than four bytes; the frame is complete when len(data) >= FrameSize. maxFrame bounds the total field.
 func FrameSize(data []byte, maxFrame int) (int, error) {
 	if len(data) < lengthSize {
 		return 0, nil
@@ -46,7 +46,7 @@ func FrameSize(data []byte, maxFrame int) (int, error) {
 	return lengthSize + int(total), nil
 }
 
-// Frame is one frame taken apart. Everything aliases the bytes given to Parse.
+// Frame is one parsed frame. Everything aliases the bytes given to Parse.
 type Frame struct {
 	Type    Type
 	Command []byte // encoded BaseCommand
@@ -54,7 +54,7 @@ type Frame struct {
 	Payload []byte // payload section; empty for most commands
 }
 
-// Parse takes apart one complete frame, length field included. The command's own fields are not looked at yet.
+// Parse splits one complete frame, length field included. It does not decode the command's own fields.
 func (f *Frame) Parse(b []byte) error {
 	*f = Frame{}
 	if len(b) < 2*lengthSize || int64(binary.BigEndian.Uint32(b)) != int64(len(b)-lengthSize) {
@@ -122,7 +122,7 @@ func (f *Frame) Unmarshal(cmd *pulsarpb.BaseCommand) error {
 	return nil
 }
 
-// Foreign is another protocol that is often spoken to the wrong port.
+// Foreign is another protocol that clients often send to this port by mistake.
 type Foreign string
 
 // What Sniff can tell.

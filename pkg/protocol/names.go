@@ -17,7 +17,7 @@ const (
 	defaultTenant    = "public"
 	defaultNamespace = "default"
 	partitionSuffix  = "-partition-"
-	maxNameSize      = 1000 // names become metadata keys, where escaping may triple them; clients send what they like
+	maxNameSize      = 1000 // names become metadata keys, where escaping may triple them
 )
 
 // NamespaceName is tenant/namespace, or tenant/cluster/namespace in the form that Pulsar 1 had.
@@ -59,7 +59,7 @@ func (n NamespaceName) String() string {
 	return n.Tenant + "/" + n.Namespace
 }
 
-// Local is the part behind the tenant, one path segment or two.
+// Local is the part after the tenant, one path segment or two.
 func (n NamespaceName) Local() string {
 	if n.Cluster != "" {
 		return n.Cluster + "/" + n.Namespace
@@ -155,7 +155,7 @@ func (t TopicName) WithLocal(local string) TopicName {
 	return t
 }
 
-// partitionOf returns the number behind "-partition-", or -1: "x-partition-01" and "x-partition--1" are ordinary names.
+// partitionOf returns the number after "-partition-", or -1: "x-partition-01" and "x-partition--1" are ordinary names.
 func partitionOf(local string) int {
 	i := strings.LastIndex(local, partitionSuffix)
 	if i < 0 {

@@ -19,7 +19,7 @@ const (
 // castagnoliTable is read-only. MakeTable returns the shared table that the assembly code recognizes.
 var castagnoliTable = crc32.MakeTable(crc32.Castagnoli)
 
-// Section is a payload section taken apart; everything aliases the bytes given to Parse.
+// Section is a parsed payload section; everything aliases the bytes given to Parse.
 type Section struct {
 	BrokerEntry []byte // encoded BrokerEntryMetadata; nil if absent
 	Metadata    []byte // encoded MessageMetadata
@@ -27,10 +27,10 @@ type Section struct {
 	HasChecksum bool
 	Checksum    uint32
 
-	covered []byte // what the checksum is over
+	covered []byte // the bytes that the checksum covers
 }
 
-// Parse takes a payload section apart, all sizes checked. The checksum is not verified yet.
+// Parse splits a payload section and checks its sizes. Verify checks the checksum.
 func (s *Section) Parse(b []byte) error {
 	*s = Section{}
 	if len(b) >= magicSize+lengthSize && binary.BigEndian.Uint16(b) == magicBrokerEntry {
@@ -86,7 +86,7 @@ func AppendSection(b []byte, meta *pulsarpb.MessageMetadata, body []byte) ([]byt
 	return b, nil
 }
 
-// Metadata is what the broker wants to know of a MessageMetadata. Byte slices alias the input.
+// Metadata holds the fields of a MessageMetadata that the broker uses. Byte slices alias the input.
 type Metadata struct {
 	ProducerName      []byte
 	PartitionKey      []byte // nil if absent
@@ -111,7 +111,7 @@ type Metadata struct {
 	Encrypted         bool
 }
 
-// Parse reads the fields of interest. Properties and encryption keys are skipped without a look inside.
+// Parse reads the fields of interest. Properties and encryption keys are skipped without validation.
 func (m *Metadata) Parse(b []byte) error {
 	*m = Metadata{NumMessages: 1}
 	var req, txn required
@@ -139,7 +139,6 @@ func (m *Metadata) Parse(b []byte) error {
 	return nil
 }
 
-//
 //nolint:revive // one case for each field of the message
 func (m *Metadata) setOptional(f *fields) {
 	switch f.num {

@@ -18,7 +18,7 @@ type TraceContext struct {
 	Parent, State []byte
 }
 
-// MayHaveTraceContext is false when b surely holds no traceparent. It searches only where that is cheaper than to parse.
+// MayHaveTraceContext is false only if b holds no traceparent. It does not search a long b, where parsing is cheaper.
 func MayHaveTraceContext(b []byte) bool {
 	return len(b) > 1024 || bytes.Contains(b, []byte(traceParentKey))
 }

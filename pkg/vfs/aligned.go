@@ -2,15 +2,14 @@ package vfs
 
 import "unsafe"
 
-// DirectAlign is what has to be aligned to be written past the page cache.
+// DirectAlign is the alignment of address, offset and length that direct I/O needs.
 const DirectAlign = 512
 
-// hugePage is the size of a large page of memory where the machine has such.
+// hugePage is the size of a transparent huge page.
 const hugePage = 2 << 20
 
-// Aligned returns n zeroed bytes that lie at a multiple of DirectAlign. Memory of hugePage and more lies at a multiple of
-// that, in large pages where the system gives them: a direct write hands the device pieces of memory that are contiguous for
-// the machine, and with pages of 4 KiB a batch is hundreds of them (decision 026).
+// Aligned returns n zeroed bytes aligned to DirectAlign. From hugePage bytes up, it aligns to hugePage and asks for huge
+// pages: a direct write passes the device one piece per contiguous range, hundreds per batch with 4 KiB pages (decision 026).
 func Aligned(n int) []byte {
 	if n < hugePage {
 		return alignedAt(n, DirectAlign)

@@ -17,10 +17,10 @@ import (
 type directFile struct {
 	mu      sync.Mutex
 	f       *os.File
-	refused bool // the file system cannot do it, or wants more than DirectAlign
+	refused bool // the file system cannot do it, or needs a larger alignment
 }
 
-// write reports done false if nothing was written because it cannot be done this way.
+// write returns done false, having written nothing, if direct I/O is not possible.
 func (d *directFile) write(of *os.File, p []byte, off int64) (n int, err error, done bool) { //nolint:revive // done says whether err counts
 	f := d.fileFor(of, p, off)
 	if f == nil {
@@ -45,7 +45,7 @@ func (d *directFile) fileFor(of *os.File, p []byte, off int64) *os.File {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.f == nil && !d.refused {
-		var err error // by number: the file may have got another name
+		var err error // reopen by descriptor, because the file may have been renamed
 		d.f, err = os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", of.Fd()), os.O_WRONLY|unix.O_DIRECT, 0)
 		d.refused = err != nil
 	}

@@ -25,7 +25,7 @@ func (Disk) Open(name string) (File, error) { return openDisk(name, os.O_RDWR) }
 func openDisk(name string, flags int) (File, error) {
 	f, err := os.OpenFile(name, flags, 0o640)
 	if err != nil {
-		return nil, unreadable(tooMany(noSpace(err)))
+		return nil, unreadable(tooManyOpen(noSpace(err)))
 	}
 	return &diskFile{f: f}, nil
 }
@@ -71,7 +71,7 @@ func (d Disk) MkdirAll(dir string) error {
 func (Disk) SyncDir(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {
-		return tooMany(err)
+		return tooManyOpen(err)
 	}
 	err = f.Sync()
 	if cerr := f.Close(); err == nil {
@@ -153,7 +153,7 @@ func (d *diskFile) Preallocate(size int64) error {
 	return noSpace(err)
 }
 
-// writeZeros is the portable way to get blocks behind the bytes from..to.
+// writeZeros is the portable way to allocate disk blocks for the bytes from..to.
 func writeZeros(w io.WriterAt, from, to int64) error {
 	zeros := make([]byte, min(1<<20, to-from))
 	for from < to {
@@ -166,7 +166,7 @@ func writeZeros(w io.WriterAt, from, to int64) error {
 	return nil
 }
 
-// noSpace wraps ErrNoSpace around what the system says when a device or a quota is full.
+// noSpace marks the errors of a full device or quota as ErrNoSpace.
 func noSpace(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return fmt.Errorf("%w: %w", ErrNoSpace, err)
@@ -174,8 +174,8 @@ func noSpace(err error) error {
 	return err
 }
 
-// tooMany wraps ErrTooManyOpen around what the system says when it has no descriptor.
-func tooMany(err error) error {
+// tooManyOpen marks the errors for a lack of file descriptors as ErrTooManyOpen.
+func tooManyOpen(err error) error {
 	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
 		return fmt.Errorf("%w: %w", ErrTooManyOpen, err)
 	}

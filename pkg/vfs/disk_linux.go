@@ -31,8 +31,7 @@ func allocate(f *os.File, from, to int64) error {
 	}
 }
 
-// unreadable wraps ErrUnreadable around what the system says when it cannot give back what was written: the device has lost it, or the
-// file system where it is.
+// unreadable marks media errors and file system corruption as ErrUnreadable.
 func unreadable(err error) error {
 	for _, errno := range []unix.Errno{unix.EIO, unix.ENODATA, unix.EILSEQ, unix.EUCLEAN, unix.EBADMSG} {
 		if errors.Is(err, errno) {

@@ -14,7 +14,7 @@ import (
 // syncData is a full sync: on macOS os.File.Sync asks for F_FULLFSYNC, and nothing less is safe there.
 func syncData(f *os.File) error { return f.Sync() }
 
-// unreadable wraps ErrUnreadable around what the system says when a device does not give back what was written.
+// unreadable marks I/O errors as ErrUnreadable.
 func unreadable(err error) error {
 	if errors.Is(err, syscall.EIO) {
 		return fmt.Errorf("%w: %w", ErrUnreadable, err)
@@ -28,7 +28,7 @@ func available(s *unix.Statfs_t) uint64 {
 
 func allocate(*os.File, int64, int64) error { return errors.ErrUnsupported }
 
-// directFile cannot do anything here.
+// directFile does nothing: direct I/O is used only on Linux.
 type directFile struct{}
 
 func (*directFile) write(*os.File, []byte, int64) (n int, err error, done bool) { //nolint:revive // as on Linux

@@ -13,7 +13,7 @@ import (
 // process is refused too, and closing some other descriptor of the file does not drop it.
 func lockFile(f *os.File) error { return flock(f, unix.LOCK_EX) }
 
-// shareLock keeps out who would take the lock alone, and goes together with others that share it.
+// shareLock takes the lock in shared mode, which excludes only lockFile.
 func shareLock(f *os.File) error { return flock(f, unix.LOCK_SH) }
 
 func flock(f *os.File, how int) error {

@@ -37,10 +37,10 @@ type Op struct {
 	Name string // base name of the file or directory
 	N    int64  // 1 for the first operation that passed through this Inject
 	From int64  // of a read: the first byte
-	To   int64  // of a read: behind the last
+	To   int64  // of a read: the end, exclusive
 }
 
-// Touches says whether an operation reads any of some bytes of a file.
+// Touches reports whether the operation reads any byte in [from, to) of a file.
 func (op Op) Touches(name string, from, to int64) bool {
 	return op.Kind == OpRead && op.Name == name && op.From < to && op.To > from
 }
@@ -76,11 +76,11 @@ type Fault struct {
 // Reached is closed when the fault has hit for the first time.
 func (f *Fault) Reached() <-chan struct{} { return f.reached }
 
-// Release lets hanging operations, and all later ones that match, go on. They then happen as if nothing had been.
+// Release lets hanging operations, and all later ones that match, go on. They then run normally.
 func (f *Fault) Release() { f.freed.Do(func() { close(f.release) }) }
 
-// FailIf makes operations that match fail with err (ErrInjected if nil) without touching the FS below, but that a sync makes a
-// Mem forget what is not durable yet, as the kernel does.
+// FailIf makes matching operations fail with err (ErrInjected if nil) without reaching the FS below. As in the kernel, a
+// failed sync of a Mem file marks its unsynced writes clean, so no later sync saves them.
 func (i *Inject) FailIf(match func(Op) bool, err error) *Fault {
 	if err == nil {
 		err = ErrInjected
@@ -157,7 +157,7 @@ func (i *Inject) before(kind OpKind, name string) error {
 	return i.decide(Op{Kind: kind, Name: filepath.Base(name)}).act(name)
 }
 
-// act does to an operation what its rule says.
+// act makes an operation hang or fail. A nil Fault lets it pass.
 func (f *Fault) act(name string) error {
 	if f == nil {
 		return nil
@@ -301,7 +301,7 @@ func (f *injectFile) sync(do func() error) error {
 		return do()
 	}
 	if m, ok := f.f.(*memFile); ok {
-		m.forget()
+		m.failSync()
 	}
 	return err
 }

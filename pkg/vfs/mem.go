@@ -18,12 +18,12 @@ const blockSize = 512
 
 // Mem is a file system in memory that remembers what was synced.
 //
-// Each file has two images, what a reader sees and what the platter surely holds, and the set of 512-byte blocks in
-// which they may differ. Each directory has the names that are seen, those that are durable, and the list of
-// operations between the two. Crash draws for every block and every operation whether it had reached the platter.
+// Each file has a visible and a durable image, and the set of 512-byte blocks in which they may differ. Each directory has
+// visible and durable names, and the operations between the two. Crash decides at random which of those blocks and
+// operations had reached the disk.
 //
-// Power can be cut after the n-th operation that changes anything (PowerOffAfter), at which point every call fails and
-// nothing changes any more. One run of a workload can so be crashed at every n, and examined under many seeds each.
+// PowerOffAfter cuts the power after the n-th change, and every call fails from then on. A test can thus crash a workload
+// at every n, with many seeds each.
 type Mem struct {
 	mu       sync.Mutex
 	dirs     map[string]*memDir
@@ -34,9 +34,9 @@ type Mem struct {
 }
 
 type memDir struct {
-	seen    map[string]*memData
+	visible map[string]*memData
 	durable map[string]*memData
-	pending []nameOp // what turns durable into seen, in order
+	pending []nameOp // the operations that turn durable into visible, in order
 }
 
 // nameOp is one unsynced change: a new name (from empty), a removed one (to empty), or a rename (both).
@@ -47,7 +47,7 @@ type nameOp struct {
 
 // memData is what an inode holds.
 type memData struct {
-	seen    []byte
+	visible []byte
 	durable []byte
 	dirty   map[int64]struct{} // blocks that may differ
 }
@@ -80,7 +80,7 @@ func (m *Mem) SetCapacity(n int64) {
 	m.capacity = n
 }
 
-// change counts an operation that changes something, and refuses it when power is off.
+// changeLocked counts an operation that changes something, and refuses it when power is off.
 func (m *Mem) changeLocked() error {
 	if m.ops >= m.cutAfter {
 		return ErrPowerOff
@@ -112,14 +112,14 @@ func (m *Mem) Create(name string) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if d.seen[base] != nil {
+	if d.visible[base] != nil {
 		return nil, &fs.PathError{Op: "create", Path: name, Err: fs.ErrExist}
 	}
 	if err := m.changeLocked(); err != nil {
 		return nil, err
 	}
 	data := &memData{dirty: map[int64]struct{}{}}
-	d.seen[base] = data
+	d.visible[base] = data
 	d.pending = append(d.pending, nameOp{to: base, file: data})
 	return &memFile{m: m, name: name, d: data}, nil
 }
@@ -135,10 +135,10 @@ func (m *Mem) Open(name string) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if d.seen[base] == nil {
+	if d.visible[base] == nil {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
 	}
-	return &memFile{m: m, name: name, d: d.seen[base]}, nil
+	return &memFile{m: m, name: name, d: d.visible[base]}, nil
 }
 
 // Rename implements FS.
@@ -152,7 +152,7 @@ func (m *Mem) Rename(from, to string) error {
 	if filepath.Dir(filepath.Clean(from)) != filepath.Dir(filepath.Clean(to)) {
 		return fmt.Errorf("rename %s to another directory: %w", from, errors.ErrUnsupported)
 	}
-	file := d.seen[base]
+	file := d.visible[base]
 	if file == nil {
 		return &fs.PathError{Op: "rename", Path: from, Err: fs.ErrNotExist}
 	}
@@ -160,7 +160,7 @@ func (m *Mem) Rename(from, to string) error {
 		return err
 	}
 	op := nameOp{from: base, to: filepath.Base(to), file: file}
-	op.applyTo(d.seen)
+	op.applyTo(d.visible)
 	d.pending = append(d.pending, op)
 	return nil
 }
@@ -173,14 +173,14 @@ func (m *Mem) Remove(name string) error {
 	if err != nil {
 		return err
 	}
-	if d.seen[base] == nil {
+	if d.visible[base] == nil {
 		return &fs.PathError{Op: "remove", Path: name, Err: fs.ErrNotExist}
 	}
 	if err := m.changeLocked(); err != nil {
 		return err
 	}
 	op := nameOp{from: base}
-	op.applyTo(d.seen)
+	op.applyTo(d.visible)
 	d.pending = append(d.pending, op)
 	return nil
 }
@@ -205,12 +205,7 @@ func (m *Mem) List(dir string) ([]string, error) {
 	if d == nil {
 		return nil, &fs.PathError{Op: "list", Path: dir, Err: fs.ErrNotExist}
 	}
-	names := make([]string, 0, len(d.seen))
-	for name := range d.seen {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names, nil
+	return sortedKeys(d.visible), nil
 }
 
 // MkdirAll implements FS. Subdirectories do not show in List.
@@ -221,7 +216,7 @@ func (m *Mem) MkdirAll(dir string) error {
 		return err
 	}
 	for dir = filepath.Clean(dir); m.dirs[dir] == nil; dir = filepath.Dir(dir) {
-		m.dirs[dir] = &memDir{seen: map[string]*memData{}, durable: map[string]*memData{}}
+		m.dirs[dir] = &memDir{visible: map[string]*memData{}, durable: map[string]*memData{}}
 	}
 	return nil
 }
@@ -287,8 +282,8 @@ func (m *Mem) TotalSpace(string) (uint64, error) {
 func (m *Mem) usedLocked() int64 {
 	var used int64
 	for _, d := range m.dirs {
-		for _, f := range d.seen {
-			used += int64(len(f.seen))
+		for _, f := range d.visible {
+			used += int64(len(f.visible))
 		}
 	}
 	return used
@@ -305,7 +300,7 @@ func (m *Mem) Crash(seed uint64) *Mem {
 	crashed := map[*memData]*memData{}
 	for _, dir := range sortedKeys(m.dirs) {
 		d := m.dirs[dir]
-		names := make(map[string]*memData, len(d.seen))
+		names := make(map[string]*memData, len(d.visible))
 		for name, f := range d.durable {
 			names[name] = f
 		}
@@ -317,28 +312,28 @@ func (m *Mem) Crash(seed uint64) *Mem {
 				op.applyTo(names)
 			}
 		}
-		nd := &memDir{seen: map[string]*memData{}, durable: map[string]*memData{}}
+		nd := &memDir{visible: map[string]*memData{}, durable: map[string]*memData{}}
 		for _, name := range sortedKeys(names) {
 			f := crashed[names[name]]
 			if f == nil {
 				f = names[name].crash(rng)
 				crashed[names[name]] = f
 			}
-			nd.seen[name], nd.durable[name] = f, f
+			nd.visible[name], nd.durable[name] = f, f
 		}
 		after.dirs[dir] = nd
 	}
 	return after
 }
 
-// WriteBack has some of what was written and not synced reach the platter, as the kernel does on its own time.
+// WriteBack makes some unsynced writes durable, as the kernel's background writeback does.
 func (m *Mem) WriteBack(seed uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	rng := rand.New(rand.NewPCG(seed, 0x77626163))
 	for _, dir := range sortedKeys(m.dirs) {
-		for _, name := range sortedKeys(m.dirs[dir].seen) {
-			m.dirs[dir].seen[name].writeBack(rng)
+		for _, name := range sortedKeys(m.dirs[dir].visible) {
+			m.dirs[dir].visible[name].writeBack(rng)
 		}
 	}
 }

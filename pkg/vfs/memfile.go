@@ -33,10 +33,10 @@ func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 	if err := f.m.readLocked(); err != nil {
 		return 0, err
 	}
-	if off >= int64(len(f.d.seen)) {
+	if off >= int64(len(f.d.visible)) {
 		return 0, io.EOF
 	}
-	n := copy(p, f.d.seen[off:])
+	n := copy(p, f.d.visible[off:])
 	if n < len(p) {
 		return n, io.EOF
 	}
@@ -50,9 +50,9 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	if err := f.changeLocked(off + int64(len(p))); err != nil {
 		return 0, err
 	}
-	f.d.resize(max(int64(len(f.d.seen)), off+int64(len(p))))
-	copy(f.d.seen[off:], p)
-	f.d.mark(off, off+int64(len(p)))
+	f.d.resize(max(int64(len(f.d.visible)), off+int64(len(p))))
+	copy(f.d.visible[off:], p)
+	f.d.markDirty(off, off+int64(len(p)))
 	return len(p), nil
 }
 
@@ -61,7 +61,7 @@ func (f *memFile) changeLocked(size int64) error {
 	if err := f.checkLocked(); err != nil {
 		return err
 	}
-	if grow := size - int64(len(f.d.seen)); grow > 0 && grow > f.m.capacity-f.m.usedLocked() {
+	if grow := size - int64(len(f.d.visible)); grow > 0 && grow > f.m.capacity-f.m.usedLocked() {
 		return fmt.Errorf("%s: %w", f.name, ErrNoSpace)
 	}
 	return f.m.changeLocked()
@@ -91,7 +91,7 @@ func (f *memFile) Preallocate(size int64) error {
 	if err := f.changeLocked(size); err != nil {
 		return err
 	}
-	f.d.resize(max(size, int64(len(f.d.seen))))
+	f.d.resize(max(size, int64(len(f.d.visible))))
 	return nil
 }
 
@@ -110,7 +110,7 @@ func (f *memFile) Truncate(size int64) error {
 func (f *memFile) Size() (int64, error) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
-	return int64(len(f.d.seen)), f.checkLocked()
+	return int64(len(f.d.visible)), f.checkLocked()
 }
 
 // Close implements File.
@@ -122,29 +122,28 @@ func (f *memFile) Close() error {
 	return err
 }
 
-func (d *memData) mark(from, to int64) {
+func (d *memData) markDirty(from, to int64) {
 	for b := from / blockSize; b*blockSize < to; b++ {
 		d.dirty[b] = struct{}{}
 	}
 }
 
-// resize changes the length that is seen. New bytes are zero, and so are the bytes behind a cut on the platter once
-// the cut got there.
+// resize changes the visible length. New bytes are zero, and so are truncated bytes on disk once the truncation is durable.
 func (d *memData) resize(size int64) {
-	have := int64(len(d.seen))
+	have := int64(len(d.visible))
 	switch {
 	case size > have:
-		d.seen = slices.Grow(d.seen, int(size-have))[:size]
-		clear(d.seen[have:])
+		d.visible = slices.Grow(d.visible, int(size-have))[:size]
+		clear(d.visible[have:])
 	case size < have:
-		d.seen = d.seen[:size]
-		d.mark(size, have)
+		d.visible = d.visible[:size]
+		d.markDirty(size, have)
 	}
 }
 
 func (d *memData) sync() {
-	if have := len(d.durable); have != len(d.seen) {
-		d.durable = append(make([]byte, 0, len(d.seen)), d.durable[:min(have, len(d.seen))]...)[:len(d.seen)]
+	if have := len(d.durable); have != len(d.visible) {
+		d.durable = append(make([]byte, 0, len(d.visible)), d.durable[:min(have, len(d.visible))]...)[:len(d.visible)]
 	}
 	for b := range d.dirty {
 		d.copyBlock(b)
@@ -152,8 +151,8 @@ func (d *memData) sync() {
 	clear(d.dirty)
 }
 
-// forget is what a sync does that fails: what was written is still read, and no later sync makes it durable.
-func (f *memFile) forget() {
+// failSync models a failed sync: unsynced writes stay visible, but no later sync makes them durable.
+func (f *memFile) failSync() {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
 	clear(f.d.dirty)
@@ -170,8 +169,8 @@ func (d *memData) writeBack(rng *rand.Rand) {
 
 func (d *memData) copyBlock(b int64) {
 	from := b * blockSize
-	if from < int64(len(d.seen)) {
-		copy(d.durable[from:min(from+blockSize, int64(len(d.durable)))], d.seen[from:])
+	if from < int64(len(d.visible)) {
+		copy(d.durable[from:min(from+blockSize, int64(len(d.durable)))], d.visible[from:])
 	}
 }
 
@@ -179,30 +178,25 @@ func (d *memData) copyBlock(b int64) {
 // of the old ones, or the reverse.
 func (d *memData) crash(rng *rand.Rand) *memData {
 	size := len(d.durable)
-	if len(d.seen) != size && rng.IntN(2) == 0 {
-		size = len(d.seen)
+	if len(d.visible) != size && rng.IntN(2) == 0 {
+		size = len(d.visible)
 	}
 	found := make([]byte, size)
 	copy(found, d.durable)
-	blocks := make([]int64, 0, len(d.dirty))
-	for b := range d.dirty {
-		blocks = append(blocks, b)
-	}
-	slices.Sort(blocks)
-	for _, b := range blocks {
-		from, to := int(b*blockSize), min(int((b+1)*blockSize), size, len(d.seen))
+	for _, b := range sortedKeys(d.dirty) {
+		from, to := int(b*blockSize), min(int((b+1)*blockSize), size, len(d.visible))
 		if from >= to {
 			continue
 		}
 		cut := from + rng.IntN(to-from)
 		switch rng.IntN(8) {
 		case 0, 1, 2:
-			copy(found[from:to], d.seen[from:to])
+			copy(found[from:to], d.visible[from:to])
 		case 3:
-			copy(found[from:cut], d.seen[from:cut])
+			copy(found[from:cut], d.visible[from:cut])
 		case 4:
-			copy(found[cut:to], d.seen[cut:to])
+			copy(found[cut:to], d.visible[cut:to])
 		}
 	}
-	return &memData{seen: found, durable: slices.Clone(found), dirty: map[int64]struct{}{}}
+	return &memData{visible: found, durable: slices.Clone(found), dirty: map[int64]struct{}{}}
 }

@@ -8,22 +8,22 @@ import (
 	"os"
 )
 
-// ReadOnly is another FS without the means to change it: for tools that look at what a stopped process left behind.
-// Whatever would change a byte, a length or a name fails with ErrReadOnly, before the other FS is asked.
+// ReadOnly wraps an FS for tools that inspect a stopped process's files. Every change fails with ErrReadOnly before it
+// reaches that FS.
 type ReadOnly struct{ fs FS }
 
 var _ FS = ReadOnly{}
 
-// NewReadOnly returns fs without the means to change it.
+// NewReadOnly wraps fs.
 func NewReadOnly(fs FS) ReadOnly { return ReadOnly{fs} }
 
-// readOpener is an FS that can open a file of which the caller may not write.
+// readOpener is an FS that can open and lock a file without write permission.
 type readOpener interface {
 	openRead(name string) (File, error)
 	lockRead(name string) (io.Closer, error)
 }
 
-// Open implements FS. On a disk it needs no right to write.
+// Open implements FS. On a disk it needs no write permission.
 func (r ReadOnly) Open(name string) (File, error) {
 	open := r.fs.Open
 	if o, ok := r.fs.(readOpener); ok {
@@ -45,8 +45,8 @@ func (r ReadOnly) FreeSpace(dir string) (uint64, error) { return r.fs.FreeSpace(
 // TotalSpace implements FS.
 func (r ReadOnly) TotalSpace(dir string) (uint64, error) { return r.fs.TotalSpace(dir) }
 
-// Lock implements FS, without making the file: a lock that nobody ever took has no file, and then nothing is held. On
-// a disk several readers may hold it at once, and none together with a holder that writes.
+// Lock implements FS. On a disk it takes a shared lock, which excludes only writers. It does not create a missing lock
+// file, and then holds nothing.
 func (r ReadOnly) Lock(name string) (io.Closer, error) {
 	o, ok := r.fs.(readOpener)
 	if !ok {

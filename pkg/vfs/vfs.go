@@ -32,10 +32,9 @@ type File interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
-	// WriteDirect is WriteAt for bytes that are not read again soon: where system and file system can, they go to the
-	// device past the page cache, which neither copies nor keeps them. They can when p lies at a multiple of DirectAlign in
-	// memory and in the file and is a multiple of it long; otherwise, or if they refuse, it is WriteAt. It promises no more
-	// than WriteAt does: SyncData makes the bytes durable.
+	// WriteDirect is WriteAt for bytes that are not read again soon. It bypasses the page cache if p's address, its length
+	// and off are multiples of DirectAlign and the file system supports that. Otherwise it is WriteAt. In both cases only
+	// SyncData makes the bytes durable.
 	WriteDirect(p []byte, off int64) (int, error)
 	// SyncData makes all bytes written so far and the length durable.
 	SyncData() error
