@@ -43,7 +43,7 @@ func (w *writer) begin() error {
 		return err
 	}
 	if w.old.sum != nil { // only now, because it takes space
-		w.prep.summarise(sealed{w.old.number, w.old.sum.whole()})
+		w.prep.summarise(sealedSummary{w.old.number, w.old.sum.whole()})
 		w.old.sum = nil
 	}
 	err = w.enter(number, handle, size, groups, head)

@@ -59,7 +59,7 @@ func (s *blockSums) put(p Place, b *blocks) {
 	s.bytes += b.footprint()
 }
 
-// smallIn reports whether the blocks of a piece are much less than its record.
+// smallIn reports whether the blocks of a piece are much smaller than its record.
 func (p Piece) smallIn(record Place) bool {
 	return 2*(uint64(p.Length)+blockLen) <= uint64(record.Length)
 }
@@ -69,7 +69,7 @@ func (g *Group) readSmall(index uint64, p Place, piece Piece, buf []byte) ([]byt
 	known := &g.j.blocks
 	if b := known.get(p); b != nil {
 		if data, err := g.j.readBlocks(p, b, piece, buf); data != nil || err != nil {
-			return data, g.name(index, err)
+			return data, g.annotate(index, err)
 		}
 	}
 	scratch, _ := known.scratch.Get().(*[]byte)

@@ -261,7 +261,7 @@ func (g *Group) applyLocked(kind uint8, index uint64, at position) {
 	}
 }
 
-// findHolesLocked sets holes for the first entry that cannot be read; seen says where damage was met.
+// findHolesLocked sets holes for the first entry that cannot be read; seen lists the damage that was found.
 func (g *Group) findHolesLocked(seen CorruptError) {
 	g.holes = nil
 	index, p, ok := g.log.hole()

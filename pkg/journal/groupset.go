@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// groupSet is every group that recovery has met or a caller has asked for.
+// groupSet is every group that recovery has found or a caller has asked for.
 type groupSet struct {
 	journal *Journal
 	unsure  bool // see flagUnsure; set by recovery, then constant

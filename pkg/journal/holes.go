@@ -12,23 +12,23 @@ import (
 // if more than half of it, and more than one page, is unreadable: the whole device may be failing briefly.
 type holedFile struct {
 	vfs.File
-	holes    []int64 // offsets of the unreadable pages so far
-	patience *patience
+	holes   []int64 // offsets of the unreadable pages so far
+	retries *retryBudget
 }
 
-// patience is the remaining time for retrying read errors. nil means no retries.
-type patience time.Duration
+// retryBudget is the remaining time for retrying read errors. nil means no retries.
+type retryBudget time.Duration
 
 const readPause = 100 * time.Millisecond
 
 // read retries f while it returns vfs.ErrUnreadable. The reads count toward the time, as each may take seconds.
-func (p *patience) read(f func() error) error {
+func (p *retryBudget) read(f func() error) error {
 	err := f()
 	for p != nil && *p > 0 && errors.Is(err, vfs.ErrUnreadable) {
 		began := time.Now()
 		<-time.After(readPause)
 		err = f()
-		*p -= patience(time.Since(began))
+		*p -= retryBudget(time.Since(began))
 	}
 	return err
 }
@@ -44,7 +44,7 @@ func (f *holedFile) ReadAt(b []byte, off int64) (int, error) {
 	lost := 0
 	for n = 0; n < len(b); {
 		piece := b[n:min(len(b), n+holeSize-int((off+int64(n))%holeSize))]
-		perr := f.patience.read(func() error {
+		perr := f.retries.read(func() error {
 			_, err := f.File.ReadAt(piece, off+int64(n))
 			return err
 		})
@@ -65,8 +65,8 @@ func (f *holedFile) ReadAt(b []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// whole returns an error if a page between two offsets was unreadable.
-func (f *holedFile) whole(from, to int64) error {
+// checkReadable returns an error if a page between two offsets was unreadable.
+func (f *holedFile) checkReadable(from, to int64) error {
 	for _, at := range f.holes {
 		if at < to && from < at-at%holeSize+holeSize {
 			return fmt.Errorf("%w: at %d", vfs.ErrUnreadable, at)

@@ -114,7 +114,7 @@ func (j *Journal) start() error {
 		return err
 	}
 	w := j.w
-	if err := rc.restore(w.prep.keep); err != nil {
+	if err := rc.restore(w.prep.writeSummary); err != nil {
 		return err
 	}
 	w.id, w.old, w.writePosition = rc.id, rc.old, rc.next
@@ -140,7 +140,7 @@ func (j *Journal) lockForRecovery() (*recovery, error) {
 		return nil, fmt.Errorf("journal: %w", err)
 	}
 	j.lock = lock
-	return &recovery{opts: &j.opts, metrics: j.metrics, segs: j.segs, groups: j.groups, patience: patience(j.opts.ReadPatience)}, nil
+	return &recovery{opts: &j.opts, metrics: j.metrics, segs: j.segs, groups: j.groups, retries: retryBudget(j.opts.ReadPatience)}, nil
 }
 
 // awaitWriter waits for the goroutines, unless a write hangs: then it returns at once.
@@ -156,7 +156,7 @@ func (j *Journal) awaitWriter() error {
 		return nil
 	}
 	j.running.Wait()
-	return j.w.prep.leftover()
+	return j.w.prep.closeUnused()
 }
 
 func (j *Journal) unlock() error {

@@ -42,7 +42,7 @@ func (p Piece) within(pieces []Piece, length int) (int, bool) {
 // Held is a record that a group holds: one of its log, or one that was compacted away and not released.
 type Held struct {
 	Index   uint64
-	Place   Place // Length is what it takes of the segment
+	Place   Place // Length is its size in the segment
 	InLog   bool
 	Damaged bool // it cannot be read, or may be out of date: Keep heals it, if it is not in the log
 	Pruned  bool // only pieces are there, those of the last Keep
@@ -202,10 +202,10 @@ func (g *Group) holds(index uint64) (place, error) {
 }
 
 func (g *Group) readPiece(index uint64, p place, piece Piece, buf []byte) ([]byte, error) {
-	if b, ok := g.recent(index, p.public(), piece, buf); ok {
+	if b, ok := g.readFromTail(index, p.public(), piece, buf); ok {
 		return b, nil
 	}
-	if piece.smallIn(p.public()) || p.length&prunedBit != 0 { // which pieces it has is worth knowing too
+	if piece.smallIn(p.public()) || p.length&prunedBit != 0 { // the cached blocks also list a pruned record's pieces
 		return g.readSmall(index, p.public(), piece, buf)
 	}
 	h, b, err := g.read(index, p.public(), buf)

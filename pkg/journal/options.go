@@ -21,7 +21,7 @@ type Options struct {
 
 	// SegmentSize is the length to which segment files are allocated. Default 128 MiB.
 	SegmentSize int64
-	// SyncData makes every write wait for fdatasync. The zero value answers after the write reached the kernel, which
+	// SyncData makes every write wait for fdatasync. The zero value answers once the write has reached the kernel, which
 	// survives the death of the process but not of the machine; DefaultOptions sets it to true.
 	SyncData bool
 	// Buffered writes through the page cache instead of by vfs.File.WriteDirect. It is implied if SyncData is off.

@@ -16,7 +16,7 @@ type preparer struct {
 	segs   *segments
 	ask    chan uint64
 	answer chan prepared
-	sums   chan sealed
+	sums   chan sealedSummary
 	ended  chan struct{}
 	log    *slog.Logger
 
@@ -31,7 +31,7 @@ type prepared struct {
 
 func newPreparer(segs *segments, log *slog.Logger) *preparer {
 	return &preparer{
-		segs: segs, ask: make(chan uint64, 1), answer: make(chan prepared, 1), sums: make(chan sealed, 1),
+		segs: segs, ask: make(chan uint64, 1), answer: make(chan prepared, 1), sums: make(chan sealedSummary, 1),
 		ended: make(chan struct{}), log: log,
 	}
 }
@@ -44,35 +44,35 @@ func (p *preparer) run() {
 		select {
 		case number, more := <-p.ask:
 			if !more {
-				p.last()
+				p.writeLastSummary()
 				return
 			}
 			file, err := p.segs.prepare(number)
 			p.answer <- prepared{number: number, file: file, err: err}
 		case sum := <-p.sums:
-			p.keep(sum)
+			p.writeSummary(sum)
 		}
 	}
 }
 
-// last writes the final segment's summary, which tells the next start where it ended.
-func (p *preparer) last() {
+// writeLastSummary writes the final segment's summary, which tells the next start where it ended.
+func (p *preparer) writeLastSummary() {
 	select {
 	case sum := <-p.sums:
-		p.keep(sum)
+		p.writeSummary(sum)
 	default:
 	}
 }
 
-// keep writes a summary. A failure only slows the next start.
-func (p *preparer) keep(sum sealed) {
+// writeSummary writes a summary. A failure only slows the next start.
+func (p *preparer) writeSummary(sum sealedSummary) {
 	if err := p.segs.writeSummary(sum); err != nil {
 		p.log.Warn("journal cannot summarise a segment", "segment", sum.segment, "err", err)
 	}
 }
 
 // summarise queues a summary, replacing a waiting one: the newest proves where the journal ends. Writer only.
-func (p *preparer) summarise(sum sealed) {
+func (p *preparer) summarise(sum sealedSummary) {
 	select {
 	case <-p.sums:
 	default:
@@ -80,8 +80,8 @@ func (p *preparer) summarise(sum sealed) {
 	p.sums <- sum
 }
 
-// want asks for a segment. Writer only.
-func (p *preparer) want(number uint64) {
+// request asks for a segment. Writer only.
+func (p *preparer) request(number uint64) {
 	if !p.asked {
 		p.asked = true
 		p.ask <- number
@@ -90,7 +90,7 @@ func (p *preparer) want(number uint64) {
 
 // take waits for the segment, or for stop. Writer only.
 func (p *preparer) take(number uint64, stop <-chan struct{}) (prepared, bool) {
-	p.want(number)
+	p.request(number)
 	select {
 	case got := <-p.answer:
 		p.asked = false
@@ -100,8 +100,8 @@ func (p *preparer) take(number uint64, stop <-chan struct{}) (prepared, bool) {
 	}
 }
 
-// back returns an unused segment for the next take. Writer only.
-func (p *preparer) back(got prepared) {
+// putBack returns an unused segment for the next take. Writer only.
+func (p *preparer) putBack(got prepared) {
 	p.asked = true
 	p.answer <- got
 }
@@ -111,8 +111,8 @@ func (p *preparer) close() {
 	close(p.ask)
 }
 
-// leftover closes a prepared file that was never taken. Only after the goroutine has ended.
-func (p *preparer) leftover() error {
+// closeUnused closes a prepared file that was never taken. Only after the goroutine has ended.
+func (p *preparer) closeUnused() error {
 	select {
 	case got := <-p.answer:
 		if got.file != nil {

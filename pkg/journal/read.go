@@ -43,19 +43,19 @@ func (g *Group) read(index uint64, p Place, buf []byte) (recordHeader, []byte, e
 		reason := fmt.Sprintf("holds index %d of group %d", h.index, h.group)
 		err = &CorruptError{g.id, index, p.Segment, p.Offset, reason, nil}
 	}
-	return h, b, g.name(index, err)
+	return h, b, g.annotate(index, err)
 }
 
-// name puts the group and the index into a *CorruptError.
-func (g *Group) name(index uint64, err error) error {
+// annotate puts the group and the index into a *CorruptError.
+func (g *Group) annotate(index uint64, err error) error {
 	if why, ok := errors.AsType[*CorruptError](err); ok {
 		why.Group, why.Index = g.id, index
 	}
 	return err
 }
 
-// recent copies a piece from the tail in memory, which avoids checksumming the whole record. It returns false on a miss.
-func (g *Group) recent(index uint64, p Place, piece Piece, buf []byte) ([]byte, bool) {
+// readFromTail copies a piece from the tail in memory, which avoids checksumming the whole record. It returns false on a miss.
+func (g *Group) readFromTail(index uint64, p Place, piece Piece, buf []byte) ([]byte, bool) {
 	if piece.end() > uint64(p.Length) {
 		return nil, false
 	}
@@ -87,7 +87,7 @@ func (h *recordHeader) record(b []byte) Record {
 	return rec
 }
 
-// kept is record for one that may be pruned.
+// kept decodes a record that may be pruned.
 func (h *recordHeader) kept(b []byte) Kept {
 	rec := h.record(b)
 	k := Kept{Index: rec.Index, Term: rec.Term, Data: rec.Data}

@@ -28,9 +28,8 @@ type ReadOptions struct {
 	FS vfs.FS
 	// ReadPatience is that of Options.
 	ReadPatience time.Duration
-	// Visit is called for every intact entry of every group, in the order of the journal, where it was appended and where
-	// it was moved to, those included that were truncated or released later. The slices of rec are valid during the
-	// call. An error ends OpenReader.
+	// Visit is called for every intact copy of an entry, appended or moved, in the order of the journal. That includes
+	// entries that were truncated or released later. The slices of rec are valid during the call. An error ends OpenReader.
 	Visit func(group uint32, rec *Record, p Place) error
 	// VisitKept is the same for everything that Keep wrote.
 	VisitKept func(group uint32, k *Kept, p Place) error
@@ -131,7 +130,7 @@ func (r *Reader) read() error {
 		}
 		r.segments = append(r.segments, s)
 	}
-	err = rc.replay(files[:used], watch{
+	err = rc.replay(files[:used], replayHooks{
 		batch: func(p *replay, h *batchHeader, off int64) error { return r.batch(&p.scanner, p.list, h, off) },
 		torn:  r.torn, damage: r.damaged, scan: r.scan,
 	})
@@ -139,7 +138,7 @@ func (r *Reader) read() error {
 		return err
 	}
 	r.mark()
-	r.assess(used)
+	r.countLive(used)
 	return r.addSpares(spares)
 }
 
@@ -188,8 +187,8 @@ func (r *Reader) scan(segment uint64) error {
 
 func (r *Reader) torn(segment uint64, off int64) { r.segment(segment).TornAt = off }
 
-// batch takes note of a batch, and shows its entries to the visitor.
-func (r *Reader) batch(sc *scanner, list []found, h *batchHeader, off int64) error {
+// batch counts a batch, and passes its entries to the visitor.
+func (r *Reader) batch(sc *scanner, list []scannedRecord, h *batchHeader, off int64) error {
 	if err := r.ctx.Err(); err != nil {
 		return err
 	}
@@ -210,15 +209,15 @@ func (r *Reader) batch(sc *scanner, list []found, h *batchHeader, off int64) err
 		if s.Entries == 1 {
 			s.First = s.Last
 		}
-		if err := sc.show(f, &r.visit); err != nil {
+		if err := sc.visitRecord(f, &r.visit); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// assess counts what the groups still hold in each segment.
-func (r *Reader) assess(used int) {
+// countLive counts what the groups still hold in each segment.
+func (r *Reader) countLive(used int) {
 	bySegment := map[uint32]*SegmentInfo{}
 	for i := range r.segments[:used] {
 		bySegment[uint32(r.segments[i].Number)] = &r.segments[i]

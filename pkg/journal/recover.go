@@ -14,11 +14,11 @@ import (
 
 // recovery reads a locked directory into segs and groups, and finds out where the writer goes on.
 type recovery struct {
-	opts     *Options
-	metrics  *metrics
-	segs     *segments
-	groups   *groupSet
-	patience patience
+	opts    *Options
+	metrics *metrics
+	segs    *segments
+	groups  *groupSet
+	retries retryBudget
 
 	id   uint64 // of the journal
 	old  oldSegment
@@ -26,7 +26,7 @@ type recovery struct {
 }
 
 // restore tidies the directory and rebuilds the groups. It passes the summaries that were missing to keep.
-func (rc *recovery) restore(keep func(sealed)) error {
+func (rc *recovery) restore(keep func(sealedSummary)) error {
 	files, spares, err := rc.survey()
 	if err != nil {
 		return err
@@ -53,7 +53,7 @@ func (rc *recovery) restore(keep func(sealed)) error {
 	if err := rc.identify(files); err != nil {
 		return err
 	}
-	return rc.replay(files, watch{sealed: keep})
+	return rc.replay(files, replayHooks{sealed: keep})
 }
 
 // survey finds the segments and their headers, oldest first, and the names of the spares. It changes nothing.
@@ -121,7 +121,7 @@ func (rc *recovery) replaceLost(files []*file) error {
 
 // open opens a segment to read it.
 func (rc *recovery) open(number uint64) (f vfs.File, err error) {
-	err = rc.patience.read(func() (err error) {
+	err = rc.retries.read(func() (err error) {
 		f, err = rc.opts.FS.Open(rc.segs.path(number))
 		return err
 	})
@@ -147,7 +147,7 @@ func (rc *recovery) inspect(number uint64) (*file, error) {
 		return nil, fmt.Errorf("%w: segment %d has %d bytes", ErrForeign, number, f.size)
 	}
 	b := make([]byte, segmentHeaderLen)
-	err = rc.patience.read(func() error {
+	err = rc.retries.read(func() error {
 		_, err := handle.ReadAt(b, 0)
 		return err
 	})
@@ -158,7 +158,7 @@ func (rc *recovery) inspect(number uint64) (*file, error) {
 	return f, err
 }
 
-// keepSpare takes a recycled file over, or removes it if it does not fit.
+// keepSpare adopts a recycled file, or removes it if it does not fit.
 func (rc *recovery) keepSpare(path string) error {
 	if len(rc.segs.spares) < maxSpares && rc.segs.fullLength(path) {
 		rc.segs.spares = append(rc.segs.spares, path)
@@ -174,7 +174,7 @@ func (rc *recovery) dropUnused(files []*file) ([]*file, error) {
 		return files, err
 	}
 	for i := len(files) - 1; i >= used; i-- {
-		if err := rc.putAside(files[i]); err != nil {
+		if err := rc.makeSpare(files[i]); err != nil {
 			return nil, err
 		}
 	}
@@ -206,7 +206,7 @@ func (rc *recovery) inUse(f *file) (bool, error) {
 		return rc.unreadableNewest(f, vfs.ErrUnreadable)
 	}
 	if rc.opts.SyncData {
-		if ended, err := rc.segs.hasSummary(f.number, &rc.patience); err != nil || ended {
+		if ended, err := rc.segs.hasSummary(f.number, &rc.retries); err != nil || ended {
 			return ended, err
 		}
 	}
@@ -216,14 +216,14 @@ func (rc *recovery) inUse(f *file) (bool, error) {
 	}
 	defer handle.Close()
 	var s scanner
-	device := &holedFile{File: handle, patience: &rc.patience} // a recycled file may have lain unread for years
+	device := &holedFile{File: handle, retries: &rc.retries} // a recycled file may have lain unread for years
 	s.reset(device, f.number, f.size)
 	for off := int64(segmentHeaderLen); ; off += sectorSize {
 		h, at, ok, err := s.next(off, 0)
 		if err != nil {
 			return false, err
 		}
-		if hidden := device.whole(0, holeSize); !ok && hidden != nil {
+		if hidden := device.checkReadable(0, holeSize); !ok && hidden != nil {
 			return rc.unreadableNewest(f, hidden)
 		}
 		if !ok || h.flags&flagHead == 0 {
@@ -241,8 +241,8 @@ func (rc *recovery) unreadableNewest(f *file, why error) (bool, error) {
 	return false, &CorruptError{0, 0, f.number, 0, "header of the newest segment, and what may be behind it", why}
 }
 
-// putAside makes a spare of a file that was never begun.
-func (rc *recovery) putAside(f *file) error {
+// makeSpare turns a prepared but unused segment into a spare.
+func (rc *recovery) makeSpare(f *file) error {
 	path := rc.segs.path(f.number)
 	if f.size != rc.opts.SegmentSize || len(rc.segs.spares) >= maxSpares {
 		return rc.segs.discard(path)
@@ -278,8 +278,8 @@ func (rc *recovery) identify(files []*file) error {
 }
 
 // replay reads all segments, each once from front to back, and notes where they end.
-func (rc *recovery) replay(files []*file, w watch) error {
-	r := &replay{groups: rc.groups.byID, new: rc.groups.newGroup, suspects: map[uint32]*suspicion{}, watch: w, loseEnd: rc.opts.LoseEnd}
+func (rc *recovery) replay(files []*file, w replayHooks) error {
+	r := &replay{groups: rc.groups.byID, new: rc.groups.newGroup, suspects: map[uint32]*suspicion{}, hooks: w, loseEnd: rc.opts.LoseEnd}
 	for i, f := range files {
 		var b bounds
 		if i+1 < len(files) {
@@ -318,9 +318,9 @@ func (rc *recovery) replay(files []*file, w watch) error {
 // leastBatch returns a batch number that the newest segment reached, according to its summary.
 func (rc *recovery) leastBatch(f *file) (uint64, error) {
 	if f.valid || !rc.opts.SyncData {
-		return rc.segs.sealedUpTo(f, &rc.patience)
+		return rc.segs.sealedUpTo(f, &rc.retries)
 	}
-	if ended, err := rc.segs.hasSummary(f.number, &rc.patience); err != nil || !ended {
+	if ended, err := rc.segs.hasSummary(f.number, &rc.retries); err != nil || !ended {
 		return 0, err
 	}
 	return 1, nil // enough: without the header all groups are suspect
@@ -343,14 +343,14 @@ func (rc *recovery) replayFile(r *replay, f *file, b bounds) error {
 	if err != nil {
 		return fmt.Errorf("journal: open segment %d: %w", f.number, err)
 	}
-	r.device = &holedFile{File: handle, patience: &rc.patience}
+	r.device = &holedFile{File: handle, retries: &rc.retries}
 	r.reset(r.device, f.number, f.size)
 	err = r.segment(f, b)
 	if cerr := handle.Close(); err == nil {
 		err = cerr
 	}
-	if err == nil && r.clean && b.sealed && r.ended && r.watch.sealed != nil {
-		r.watch.sealed(sealed{f.number, r.sum.whole()})
+	if err == nil && r.clean && b.sealed && r.ended && r.hooks.sealed != nil {
+		r.hooks.sealed(sealedSummary{f.number, r.sum.whole()})
 	}
 	return err
 }

@@ -32,12 +32,12 @@ type replay struct {
 
 	suspects map[uint32]*suspicion
 	unseen   uint64 // bits of groups that may have lost all of their records
-	list     []found
+	list     []scannedRecord
 	sum      summary // of the present segment
 	clean    bool    // the current segment was read without damage
 	damage   int
 	first    *CorruptError
-	watch    watch
+	hooks    replayHooks
 	loseEnd  bool // see Options
 	endLost  bool // the end of the newest segment is unreadable
 }
@@ -53,12 +53,12 @@ const (
 	allBits   = ^uint64(0)
 )
 
-// watch holds the optional callbacks of a replay.
-type watch struct {
+// replayHooks holds the optional callbacks of a replay.
+type replayHooks struct {
 	batch  func(r *replay, h *batchHeader, off int64) error // before a batch is applied; r.list has its records
 	torn   func(segment uint64, off int64)                  // a torn batch is cut off
 	damage func(why *CorruptError)
-	sealed func(sum sealed)           // offers a missing summary
+	sealed func(sum sealedSummary)    // offers a missing summary
 	scan   func(segment uint64) error // a segment was replayed from its summary
 }
 
@@ -125,7 +125,7 @@ func (r *replay) segment(f *file, b bounds) error {
 	return nil
 }
 
-// follow goes on to a segment.
+// follow advances to the next segment.
 func (r *replay) follow(number uint64) {
 	if !r.gap {
 		r.read = r.prev
@@ -135,7 +135,7 @@ func (r *replay) follow(number uint64) {
 	r.prev = number
 }
 
-// step applies the batch that is expected at off, or finds the one to go on with. False: the segment ends here.
+// step applies the batch that is expected at off, or finds the next valid one. It returns false at the segment's end.
 func (r *replay) step(f *file, b bounds, off int64, expected uint64) (int64, bool, error) {
 	h, ok, err := r.scanner.batch(off)
 	if err != nil {
@@ -159,8 +159,8 @@ func (r *replay) step(f *file, b bounds, off int64, expected uint64) (int64, boo
 			return 0, false, err
 		}
 	}
-	if r.watch.batch != nil {
-		if err := r.watch.batch(r, &h, off); err != nil {
+	if r.hooks.batch != nil {
+		if err := r.hooks.batch(r, &h, off); err != nil {
 			return 0, false, err
 		}
 	}
@@ -178,8 +178,8 @@ func (r *replay) torn(f *file, b bounds, off, end int64, number uint64) error {
 	if err := r.checkEndReadable(b, off, end); err != nil {
 		return err
 	}
-	if r.watch.torn != nil && number > b.least {
-		r.watch.torn(f.number, off)
+	if r.hooks.torn != nil && number > b.least {
+		r.hooks.torn(f.number, off)
 	}
 	return nil
 }
@@ -188,7 +188,7 @@ func (r *replay) torn(f *file, b bounds, off, end int64, number uint64) error {
 // or acknowledged votes and entries. Going on needs Options.LoseEnd, because a power loss may do this to several bookies at
 // once, which could then not rebuild from each other.
 func (r *replay) checkEndReadable(b bounds, from, to int64) error {
-	err := r.device.whole(from, to)
+	err := r.device.checkReadable(from, to)
 	if err == nil || b.sealed || b.least > 0 {
 		return nil
 	}
@@ -197,14 +197,14 @@ func (r *replay) checkEndReadable(b bounds, from, to int64) error {
 		r.suspectAll(r.corrupt(from, "what was written last cannot be read"), r.scanner.size)
 		return nil
 	}
-	if r.watch.damage != nil { // a Reader only reports it
-		r.watch.damage(r.corrupt(from, "what was written last cannot be read"))
+	if r.hooks.damage != nil { // a Reader only reports it
+		r.hooks.damage(r.corrupt(from, "what was written last cannot be read"))
 		return nil
 	}
 	return fmt.Errorf("journal: the end of %s cannot be read, which may have been answered for: %w", segmentName(r.scanner.segment), err)
 }
 
-// summarise adds the batch at hand to the segment's summary.
+// summarise adds the current batch to the segment's summary.
 func (r *replay) summarise(h *batchHeader) {
 	for i := range r.list {
 		f := &r.list[i]
@@ -224,8 +224,8 @@ func (r *replay) summarised(f *file, s *summaryReader) error {
 		r.apply(&h, true, true, off)
 		r.batch, r.before, r.end, r.ended = h.number, h.groups, h.end(off), h.flags&flagEnd != 0
 	}
-	if r.watch.scan != nil {
-		return r.watch.scan(f.number)
+	if r.hooks.scan != nil {
+		return r.hooks.scan(f.number)
 	}
 	return nil
 }
@@ -277,8 +277,8 @@ func (r *replay) note(why *CorruptError) {
 	if r.first == nil {
 		r.first = why
 	}
-	if r.watch.damage != nil {
-		r.watch.damage(why)
+	if r.hooks.damage != nil {
+		r.hooks.damage(why)
 	}
 }
 
@@ -365,7 +365,7 @@ func (r *replay) headDone(h *batchHeader) {
 }
 
 // record applies one record.
-func (r *replay) record(f *found, head bool) {
+func (r *replay) record(f *scannedRecord, head bool) {
 	g := r.group(f.group)
 	if !f.good {
 		r.note(&CorruptError{f.group, f.index, r.scanner.segment, f.off, "checksum of the record", nil})
@@ -403,10 +403,10 @@ func (r *replay) record(f *found, head bool) {
 	g.ops++
 }
 
-func (r *replay) position(f *found) position { return positionOf(r.scanner.segment, f.off) }
+func (r *replay) position(f *scannedRecord) position { return positionOf(r.scanner.segment, f.off) }
 
 // place is where a record is.
-func (r *replay) place(f *found) place {
+func (r *replay) place(f *scannedRecord) place {
 	p := place{segment: uint32(r.scanner.segment), offset: uint32(f.off), length: uint32(f.size())}
 	if !f.good {
 		p.length |= damagedBit
@@ -418,7 +418,7 @@ func (r *replay) place(f *found) place {
 }
 
 // copied applies a move or keep record. It ignores a damaged copy of an intact record. An impossible index reveals a loss.
-func (r *replay) copied(g *Group, f *found) {
+func (r *replay) copied(g *Group, f *scannedRecord) {
 	switch last := g.log.last(); {
 	case f.kind == kindKeep && g.log.first != 0 && f.index >= g.log.first:
 		r.suspect(g, *r.corrupt(f.off, fmt.Sprintf("index %d is kept and in the log", f.index)), f.off)
@@ -433,7 +433,7 @@ func (r *replay) copied(g *Group, f *found) {
 }
 
 // state applies what a head says about a group.
-func (r *replay) state(g *Group, f *found) {
+func (r *replay) state(g *Group, f *scannedRecord) {
 	first, last, ops := f.index, f.term, uint64(f.stamp)
 	staleBefore, cuts, ok := decodeState(f.val)
 	if !f.good || !ok {

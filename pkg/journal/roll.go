@@ -27,7 +27,7 @@ func (w *writer) roll(need int64) error {
 		err = w.enter(next, file, size, groups, head)
 	}
 	if errors.Is(err, ErrNoSpace) {
-		w.prep.back(prepared{number: next, file: file})
+		w.prep.putBack(prepared{number: next, file: file})
 	}
 	return err
 }
@@ -56,7 +56,7 @@ func (w *writer) nextFile(number uint64, size int64) (vfs.File, error) {
 	return got.file, nil
 }
 
-// isTransient reports whether an error is transient: a full disk, or too many open files.
+// isTransient reports whether err is a full disk, or too many open files.
 func isTransient(err error) bool {
 	return errors.Is(err, vfs.ErrNoSpace) || errors.Is(err, vfs.ErrTooManyOpen)
 }
@@ -69,7 +69,7 @@ func (w *writer) lengthen(got prepared, size int64) error {
 	switch {
 	case err == nil:
 	case w.seg != nil && errors.Is(err, vfs.ErrNoSpace) && got.file.Truncate(w.opts.SegmentSize) == nil:
-		w.prep.back(got) // it still fits smaller batches
+		w.prep.putBack(got) // it still fits smaller batches
 	default: // it will be prepared again
 		err = errors.Join(err, got.file.Close(), w.opts.FS.Remove(w.segs.path(got.number)))
 	}
@@ -94,7 +94,7 @@ func (w *writer) seal() error {
 		return err
 	}
 	w.off += sectorSize
-	w.prep.summarise(sealed{w.seg.number, w.sum.whole()})
+	w.prep.summarise(sealedSummary{w.seg.number, w.sum.whole()})
 	w.sum = summary{} // the preparer owns the buffer now
 	return nil
 }

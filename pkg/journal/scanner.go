@@ -83,8 +83,8 @@ func (s *scanner) next(off int64, min uint64) (batchHeader, int64, bool, error) 
 	return batchHeader{}, 0, false, nil
 }
 
-// found is a record of a batch.
-type found struct {
+// scannedRecord is a record of a batch.
+type scannedRecord struct {
 	recordHeader
 	off  int64
 	good bool
@@ -93,10 +93,10 @@ type found struct {
 }
 
 // records decodes a batch into list. whole means that it is intact, known that all its record headers are.
-func (s *scanner) records(b *batchHeader, off int64, list []found) (out []found, whole, known bool, err error) {
+func (s *scanner) records(b *batchHeader, off int64, list []scannedRecord) (out []scannedRecord, whole, known bool, err error) {
 	whole, pos, end, check := true, off+batchHeaderLen, off+batchHeaderLen+int64(b.length), uint32(0)
 	for pos < end {
-		f := found{off: pos}
+		f := scannedRecord{off: pos}
 		head, err := s.at(pos, min(recordHeaderLen, end-pos))
 		if err != nil {
 			return list, false, false, err
@@ -127,8 +127,8 @@ type visitor struct {
 	kept  func(group uint32, k *Kept, p Place) error
 }
 
-// show passes an intact record to a visitor.
-func (s *scanner) show(f *found, v *visitor) error {
+// visitRecord passes an intact record to a visitor.
+func (s *scanner) visitRecord(f *scannedRecord, v *visitor) error {
 	if !f.good || !isEntry(f.kind) || f.kind == kindKeep && v.kept == nil || f.kind != kindKeep && v.entry == nil {
 		return nil
 	}

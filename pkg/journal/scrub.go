@@ -55,7 +55,7 @@ type scrub struct {
 	j    *Journal
 	opts ScrubOptions
 	pace pace
-	list []found
+	list []scannedRecord
 	each func(h *batchHeader, off int64) error // called with each batch, if not nil; list has its records
 }
 
@@ -66,7 +66,7 @@ func (s *scrub) damaged(group uint32, index uint64, off int64, reason string) {
 	}
 }
 
-// segment reads one that is sealed: it has a header, batches without a gap, and an end mark.
+// segment verifies a sealed segment, which must have a header, batches without a gap, and an end mark.
 func (s *scrub) segment(number uint64) error {
 	seg, err := s.j.segs.acquire(number)
 	if errors.Is(err, ErrNotFound) {
@@ -164,7 +164,7 @@ func (s *scrub) check(h *batchHeader, off int64) error {
 		if !f.good {
 			s.damaged(f.group, f.index, f.off, "checksum of the record")
 		}
-		if err := s.show(f, &visit); err != nil {
+		if err := s.visitRecord(f, &visit); err != nil {
 			return fmt.Errorf("%w: %w", errVisit, err)
 		}
 	}

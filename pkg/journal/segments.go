@@ -224,7 +224,7 @@ func (s *segments) recycle(number uint64) error {
 	return nil
 }
 
-// reuse makes a segment of a spare. What fails for want of space, or of descriptors, may be tried again.
+// reuse makes a segment of a spare. After a lack of space or descriptors it may be retried.
 func (s *segments) reuse(spare, path string) (vfs.File, error) {
 	if err := s.fs.Rename(spare, path); err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
@@ -288,7 +288,7 @@ func (s *segments) fullLength(path string) bool {
 // shed removes spare files until there are no more than keep.
 func (s *segments) shed(keep int) (removed int, err error) {
 	for {
-		spare, ok := s.spareBeyond(keep)
+		spare, ok := s.takeExcessSpare(keep)
 		if !ok {
 			return removed, nil
 		}
@@ -300,7 +300,7 @@ func (s *segments) shed(keep int) (removed int, err error) {
 	}
 }
 
-// restore puts a segment back into the table whose file is still there.
+// restore puts a segment whose file still exists back into the table.
 func (s *segments) restore(number uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -316,10 +316,10 @@ func (s *segments) keep(spare string) {
 	s.spares = append(s.spares, spare)
 }
 
-func (s *segments) takeSpare() (string, bool) { return s.spareBeyond(0) }
+func (s *segments) takeSpare() (string, bool) { return s.takeExcessSpare(0) }
 
-// spareBeyond takes one out of the list of spare files if there are more than keep.
-func (s *segments) spareBeyond(keep int) (string, bool) {
+// takeExcessSpare takes a spare file off the list if there are more than keep.
+func (s *segments) takeExcessSpare(keep int) (string, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.spares) <= keep {

@@ -115,7 +115,7 @@ func newSummaryReader(b []byte, h *segmentHeader) *summaryReader {
 }
 
 // next returns a batch and its offset, and appends its records to list. It returns false at the end or on bad data.
-func (s *summaryReader) next(list []found) (batchHeader, int64, []found, bool) {
+func (s *summaryReader) next(list []scannedRecord) (batchHeader, int64, []scannedRecord, bool) {
 	h, off := batchHeader{number: s.number, before: s.before}, s.off
 	pos := off + batchHeaderLen
 	for {
@@ -127,7 +127,7 @@ func (s *summaryReader) next(list []found) (batchHeader, int64, []found, bool) {
 		if tag == 0 {
 			break
 		}
-		f := found{off: pos, good: true}
+		f := scannedRecord{off: pos, good: true}
 		if !s.record(tag, &f) {
 			return h, 0, list, false
 		}
@@ -145,7 +145,7 @@ func (s *summaryReader) next(list []found) (batchHeader, int64, []found, bool) {
 	return h, off, list, true
 }
 
-func (s *summaryReader) record(tag byte, f *found) bool {
+func (s *summaryReader) record(tag byte, f *scannedRecord) bool {
 	group, index, extra, ok := uint64(s.group), s.index+1, uint64(0), true
 	if tag&tagSameGroup == 0 {
 		group, ok = s.number64()
@@ -176,7 +176,7 @@ func (s *summaryReader) record(tag byte, f *found) bool {
 	return true
 }
 
-func (s *summaryReader) state(f *found) bool {
+func (s *summaryReader) state(f *scannedRecord) bool {
 	typ, ok := s.bytes(1)
 	if !ok {
 		return false
@@ -209,7 +209,7 @@ func (s *summaryReader) bytes(n uint64) ([]byte, bool) {
 // fits reports whether the summary covers the whole segment.
 func (s *summaryReader) fits(f *file, b bounds) bool {
 	all := *s
-	for list := []found(nil); ; {
+	for list := []scannedRecord(nil); ; {
 		h, off, some, ok := all.next(list[:0])
 		list = some
 		switch {

@@ -17,14 +17,14 @@ func (s *segments) summaryPath(segment uint64) string {
 	return filepath.Join(s.dir, fmt.Sprintf("%012d%s", segment, summarySuffix))
 }
 
-// sealed is the summary of a segment that was sealed.
-type sealed struct {
+// sealedSummary is the summary of a segment that was sealed.
+type sealedSummary struct {
 	segment uint64
 	whole   []byte
 }
 
 // writeSummary writes a summary without syncing it. A failure leaves no file.
-func (s *segments) writeSummary(sum sealed) error {
+func (s *segments) writeSummary(sum sealedSummary) error {
 	path := s.summaryPath(sum.segment)
 	if err := s.removeSummary(sum.segment); err != nil {
 		return err
@@ -66,7 +66,7 @@ func (s *segments) readSummary(number uint64, h *segmentHeader) (*summaryReader,
 
 // sealedUpTo returns the last batch before the end mark in a segment's summary, or 0 without one. A summary is written
 // after the segment is synced, so it tells damage from a torn write. Errors are transient.
-func (s *segments) sealedUpTo(f *file, p *patience) (uint64, error) {
+func (s *segments) sealedUpTo(f *file, p *retryBudget) (uint64, error) {
 	if !f.valid || f.header.flags&segmentSynced == 0 {
 		return 0, nil
 	}
@@ -82,7 +82,7 @@ func (s *segments) sealedUpTo(f *file, p *patience) (uint64, error) {
 		return 0, err
 	}
 	last := uint64(0)
-	for list := []found(nil); ; {
+	for list := []scannedRecord(nil); ; {
 		h, _, some, ok := sum.next(list[:0])
 		if !ok || h.flags&flagEnd != 0 {
 			return last, nil
@@ -92,7 +92,7 @@ func (s *segments) sealedUpTo(f *file, p *patience) (uint64, error) {
 }
 
 // hasSummary reports whether a summary file exists, readable or not, for a segment without a valid header.
-func (s *segments) hasSummary(number uint64, p *patience) (bool, error) {
+func (s *segments) hasSummary(number uint64, p *retryBudget) (bool, error) {
 	err := p.read(func() error {
 		f, err := s.fs.Open(s.summaryPath(number))
 		if err == nil {

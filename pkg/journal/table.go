@@ -187,12 +187,12 @@ func (t *table) dropDead(c cuts) {
 // markStale marks the records written before a position as damaged, because they may be stale.
 func (t *table) markStale(before position) {
 	t.staleBefore = max(t.staleBefore, before)
-	t.older(before, func(p *place) { p.length |= damagedBit })
+	t.eachOlder(before, func(p *place) { p.length |= damagedBit })
 }
 
 // clearStale undoes markStale. Real damage shows when a record is read.
 func (t *table) clearStale() {
-	t.older(t.staleBefore, func(p *place) { p.length &^= damagedBit })
+	t.eachOlder(t.staleBefore, func(p *place) { p.length &^= damagedBit })
 	t.staleBefore = 0
 }
 
@@ -207,8 +207,8 @@ func (t *table) adoptStale(staleBefore position) {
 	}
 }
 
-// older visits the places of what was written before a position.
-func (t *table) older(before position, visit func(*place)) {
+// eachOlder visits the places of what was written before a position.
+func (t *table) eachOlder(before position, visit func(*place)) {
 	each := func(_ uint64, p *place) bool {
 		if p.segment != 0 && p.position() < before {
 			visit(p)

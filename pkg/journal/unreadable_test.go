@@ -722,8 +722,8 @@ func (slowToFail) ReadAt([]byte, int64) (int, error) {
 // A start does not ask a hundred times for what takes the disk half a minute each time.
 func TestPatienceIsOverInTime(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		left, begun := patience(10*time.Second), time.Now()
-		f := &holedFile{File: slowToFail{}, patience: &left}
+		left, begun := retryBudget(10*time.Second), time.Now()
+		f := &holedFile{File: slowToFail{}, retries: &left}
 		if _, err := f.ReadAt(make([]byte, holeSize), 0); err != nil {
 			t.Error(err)
 		}

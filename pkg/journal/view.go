@@ -21,7 +21,7 @@ func (p place) public() Place {
 // is reports whether p is the place that callers know as public.
 func (p place) is(public Place) bool { return p.segment != 0 && p.public() == public }
 
-// view says where the entries of one group's log are. It is pure: callers see to the locking.
+// view says where the entries of one group's log are. Callers lock it.
 //
 //  1. The log is the indexes first … first+len(places)-1, or nothing; first is 0 exactly then.
 //  2. A hole, or a damaged place, is an entry that was stored once. It is never taken for absent.

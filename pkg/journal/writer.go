@@ -188,7 +188,7 @@ func (w *writer) put(buf []byte, records int, sync bool) error {
 	w.off += int64(len(buf))
 	w.batch++
 	if w.off > w.size/2 {
-		w.prep.want(w.seg.number + 1)
+		w.prep.request(w.seg.number + 1)
 	}
 	return nil
 }

@@ -58,7 +58,7 @@ func transitionFault(c *Command, s step) string {
 	return keepFault(c, s)
 }
 
-// appendFault looks at a step that added entries.
+// appendFault checks a step that added entries.
 func appendFault(c *Command, before, after State) string {
 	if c.Epoch != before.Owner || c.First != before.Last+1 || after.Last != before.Last+EntryID(c.Count) {
 		return "append by somebody else, or not at the end"
@@ -66,7 +66,7 @@ func appendFault(c *Command, before, after State) string {
 	return ""
 }
 
-// keepFault looks at a step that added none.
+// keepFault checks a step that added none.
 func keepFault(c *Command, s step) string {
 	before, after := s.before, s.after
 	switch {

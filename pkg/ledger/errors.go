@@ -4,8 +4,8 @@ import "errors"
 
 // Outcomes of ledger operations. Compare with errors.Is; operands are wrapped around them.
 //
-// ErrNoEntry and ErrNoLedger are proofs, taken from committed commands. Whatever cannot be read is ErrUnreadable,
-// whatever was not answered is ErrUnknown: neither says anything about existence.
+// ErrNoEntry and ErrNoLedger prove absence, because they follow from committed commands. A failed read is ErrUnreadable,
+// and an unanswered call is ErrUnknown: neither says anything about existence.
 var (
 	ErrNotNext    = errors.New("append does not start at the next entry")
 	ErrFenced     = errors.New("ledger fenced by a newer epoch")

@@ -29,7 +29,7 @@ func AppendEntry(b []byte, payload []byte) []byte {
 	return append(AppendEntryHeader(b, Payload{Data: payload}), payload...)
 }
 
-// AppendEntryHeader appends only the frame of the payload to b, for callers that send the payload from where it lies.
+// AppendEntryHeader appends only the frame of the payload to b, for callers that send the payload by reference.
 func AppendEntryHeader(b []byte, p Payload) []byte {
 	if p.Checksum == 0 {
 		p.Checksum = Checksum(p.Data)

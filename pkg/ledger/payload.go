@@ -13,7 +13,7 @@ type Owner interface {
 type Payload struct {
 	Data  []byte
 	Owner Owner
-	// Checksum is that of Data if its maker knows it, else 0. Whoever changes Data clears it.
+	// Checksum is the CRC32C of Data if it is already known, else 0. Whoever changes Data clears it.
 	Checksum uint32
 }
 
@@ -31,7 +31,7 @@ func (p Payload) Release() {
 	}
 }
 
-// Entry is a payload at its place.
+// Entry is a payload with its position.
 type Entry struct {
 	Position Position
 	Payload  Payload
