@@ -74,7 +74,7 @@ func (a *Authenticator) Refresh(ctx context.Context, id Identity, data string) (
 	return fresh.Expires, err
 }
 
-// identify takes a client whose method no provider knows for anonymous.
+// identify treats a client as anonymous if no provider has its method and there is an anonymous role.
 func (a *Authenticator) identify(ctx context.Context, c Credentials) (Identity, error) {
 	if a.opts.AnonymousRole != "" && !slices.ContainsFunc(a.opts.Providers, func(p Provider) bool { return p.Method() == c.Method }) {
 		return a.anonymous(), nil
@@ -86,7 +86,7 @@ func (a *Authenticator) anonymous() Identity {
 	return Identity{Role: a.opts.AnonymousRole, Method: MethodNone}
 }
 
-// verify asks each provider that one of the credentials is for, until one accepts.
+// verify tries the providers whose method matches one of the credentials, until one accepts.
 func (a *Authenticator) verify(ctx context.Context, shown ...Credentials) (Identity, error) {
 	var refuser Provider
 	refused := ErrNoCredentials
@@ -113,7 +113,7 @@ func (a *Authenticator) verify(ctx context.Context, shown ...Credentials) (Ident
 	return Identity{}, refused
 }
 
-// checkProxy lets proxies speak for others only, and nobody else.
+// checkProxy requires a proxy to name an original principal that is no proxy, and forbids other roles to name one.
 func (a *Authenticator) checkProxy(id Identity) (Identity, error) {
 	var fault string
 	switch proxy := slices.Contains(a.opts.ProxyRoles, id.Role); {

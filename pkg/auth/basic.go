@@ -18,7 +18,7 @@ const maxBasic = 1024
 type basicProvider struct {
 	hashes  map[string]string // by user
 	decoy   string            // checked for unknown users, so that the time taken does not tell who is known
-	hashing chan struct{}     // strangers' passwords get at most half of the processors
+	hashing chan struct{}     // semaphore: hashing gets at most half of the processors
 }
 
 // NewBasic returns the provider of the users in an htpasswd file.

@@ -15,7 +15,7 @@ import (
 type oauth2Grant struct {
 	parameters map[string]string
 	issuer     issuerClient
-	turn       chan struct{} // full while somebody looks at the token or fetches one
+	turn       chan struct{} // a lock, held to read or fetch the token
 	token      atomic.Pointer[grantedToken]
 }
 

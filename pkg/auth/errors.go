@@ -7,7 +7,7 @@ var (
 	ErrNoCredentials = errors.New("no credentials of a method that this broker accepts")
 	ErrExpired       = errors.New("the credentials have expired")
 	ErrInvalidRoles  = errors.New("invalid roles")
-	// ErrUnavailable is no verdict: the same credentials may be accepted later.
+	// ErrUnavailable says that the check could not be made: the same credentials may be accepted later.
 	ErrUnavailable = errors.New("the credentials cannot be checked now")
 )
 
@@ -29,7 +29,7 @@ var (
 	errClaims        = errors.New("the token lacks one of the claims sub, iat and exp")
 )
 
-// relevance ranks the errors of several providers: the one that the credentials were meant for gets furthest with them.
+// relevance ranks the errors of several providers: the provider that got furthest is probably the one that was meant.
 func relevance(err error) int {
 	switch {
 	case errors.Is(err, errIssuer):

@@ -71,7 +71,7 @@ func ReadPrivateKey(source string) (Key, error) {
 	return Key{private, key.algorithms}, err
 }
 
-// Fits reports an algorithm that the key cannot be used with. "" fits any.
+// Fits returns an error if the key cannot be used with an algorithm. "" fits any.
 func (k Key) Fits(algorithm string) error {
 	if algorithm != "" && !slices.Contains(k.algorithms, jose.SignatureAlgorithm(algorithm)) {
 		return fmt.Errorf("the key is for %v, not for %q", k.algorithms, algorithm)

@@ -12,7 +12,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 )
 
-// NewSecretKey draws a key for HS256, HS384 or HS512.
+// NewSecretKey generates a key for HS256, HS384 or HS512.
 func NewSecretKey(algorithm string) ([]byte, error) {
 	size, ok := secretSizeTable[jose.SignatureAlgorithm(algorithm)]
 	if !ok {
@@ -23,7 +23,7 @@ func NewSecretKey(algorithm string) ([]byte, error) {
 	return secret, err
 }
 
-// NewKeyPair draws a pair, and returns it as Pulsar reads it: PKCS #8 and PKIX, in DER.
+// NewKeyPair generates a pair, and returns it as Pulsar reads it: PKCS #8 and PKIX, in DER.
 func NewKeyPair(algorithm string) (private, public []byte, err error) {
 	key, err := newPrivateKey(algorithm)
 	if err != nil {

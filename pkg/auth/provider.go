@@ -21,7 +21,7 @@ type Credentials struct {
 	Certificate *x509.Certificate // that the TLS handshake has verified; nil: none
 }
 
-// Principal is whom credentials prove.
+// Principal is the authenticated owner of credentials.
 type Principal struct {
 	Role    string
 	Expires time.Time // zero: never

@@ -32,7 +32,7 @@ func (o *Rules) Check(id auth.Identity, r Request, g Grants) error {
 	if !o.Enabled {
 		return nil
 	}
-	if why := o.objection(id.Role, r, &g); why != "" {
+	if why := o.denialReason(id.Role, r, &g); why != "" {
 		return fmt.Errorf("%w: role %.200q %s", ErrDenied, id.Role, why)
 	}
 	if id.Original != "" {
@@ -41,7 +41,7 @@ func (o *Rules) Check(id auth.Identity, r Request, g Grants) error {
 	return nil
 }
 
-func (o *Rules) objection(role string, r Request, g *Grants) string {
+func (o *Rules) denialReason(role string, r Request, g *Grants) string {
 	switch {
 	case role == "":
 		return "is not authenticated"
@@ -55,7 +55,7 @@ func (o *Rules) objection(role string, r Request, g *Grants) string {
 		return ""
 	case r.Need != Consume:
 		r.Need = Consume
-		return o.objection(role, r, g)
+		return o.denialReason(role, r, g)
 	case excludes(g.Namespace.Subscriptions[r.Subscription], role):
 		return fmt.Sprintf("is not among the roles of the subscription %.200q", r.Subscription)
 	case g.SubscriptionPrefix && !strings.HasPrefix(r.Subscription, role):
@@ -86,7 +86,7 @@ func (o *Rules) meets(role string, r Request, g *Grants) bool {
 	}
 }
 
-// excludes is about the roles of a subscription. One that has none is open to all consumers.
+// excludes reports whether a subscription's roles leave a role out. A subscription without roles is open to all consumers.
 func excludes(roles []string, role string) bool {
 	return len(roles) > 0 && !slices.Contains(roles, role)
 }

@@ -21,7 +21,7 @@ type Options struct {
 	MaxSplits int // in one round
 }
 
-// measure is something that is evened out.
+// measure is a kind of load that is balanced: traffic or topics.
 type measure int
 
 const (
@@ -42,7 +42,7 @@ type broker struct {
 	usage   float64
 	bundles []*placed // those that may move
 
-	side       [measures]int // +1: it is to give, -1: to get
+	side       [measures]int // +1: it should shed load, -1: it should receive some
 	overloaded bool
 }
 
@@ -56,7 +56,7 @@ type placed struct {
 	why      Reason
 }
 
-// cluster is the picture on which moves are tried.
+// cluster is the model on which moves are tried.
 type cluster struct {
 	Options
 	brokers    []*broker
@@ -128,7 +128,7 @@ func (c *cluster) usageAt(p *placed, b *broker) float64 {
 	return like.Usage * p.Traffic() / like.Traffic() * like.cores / b.cores
 }
 
-// safeUsage is what a broker is filled up to, or relieved down to. It is below Overloaded, so that nothing comes back.
+// safeUsage is what a broker is filled up to, or relieved down to. It is below Overloaded, so that bundles do not move back.
 func (c *cluster) safeUsage() float64 { return 0.9 * c.Overloaded }
 
 // fits reports whether the limits allow one more move, of this bundle to that broker.

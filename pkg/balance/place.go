@@ -29,7 +29,7 @@ func Weights(reports []Report, o Options) []float64 {
 	return weights
 }
 
-// Successors deals bundles out to brokers, of which there is at least one, and returns the broker for each key.
+// Successors distributes bundles among brokers, of which there is at least one, and returns the broker for each key.
 func Successors(bundles []Bundle, reports []Report, o Options) map[string]string {
 	c, next := newCluster(reports, o), make(map[string]string, len(bundles))
 	for _, bundle := range slices.SortedFunc(slices.Values(bundles), func(a, b Bundle) int {

@@ -57,7 +57,7 @@ func (p *Planner) Plan(reports []Report, o Options) []Order {
 	c := newCluster(reports, o)
 	var moves, splits []Order
 	if o.Shed {
-		p.judge(c)
+		p.markOutOfBounds(c)
 		moves = c.shed()
 	}
 	if o.Split {
@@ -75,8 +75,8 @@ func (p *Planner) Plan(reports []Report, o Options) []Order {
 	return all[:min(len(all), len(moves)+o.MaxSplits)]
 }
 
-// judge marks the brokers that have been out of bounds for long enough.
-func (p *Planner) judge(c *cluster) {
+// markOutOfBounds marks the brokers that have been out of bounds for long enough.
+func (p *Planner) markOutOfBounds(c *cluster) {
 	for _, b := range c.brokers {
 		b.overloaded = p.held(condition{b.Broker, Overloaded, 0}, c.ShedHits, above(b.Usage, c.Overloaded), false)
 		for m := range measures {
@@ -113,7 +113,7 @@ func (c *cluster) shed() (orders []Order) {
 	}
 	for _, p := range c.bundles {
 		if p.at != p.from {
-			detail := fmt.Sprintf("%s; the receiver %s", c.describe(p), c.standing(p.at))
+			detail := fmt.Sprintf("%s; the receiver %s", c.describe(p), c.describeBroker(p.at))
 			orders = append(orders, Order{p.Key, p.Epoch, p.at.Broker, p.why, detail})
 		}
 	}
@@ -130,10 +130,10 @@ func (c *cluster) splitObstacles() (orders []Order) {
 }
 
 func (c *cluster) describe(p *placed) string {
-	return fmt.Sprintf("the bundle has traffic %.0f, %d topics; the owner %s", p.Traffic(), p.Topics, c.standing(p.from))
+	return fmt.Sprintf("the bundle has traffic %.0f, %d topics; the owner %s", p.Traffic(), p.Topics, c.describeBroker(p.from))
 }
 
-func (c *cluster) standing(b *broker) string {
+func (c *cluster) describeBroker(b *broker) string {
 	return fmt.Sprintf("traffic %.0f (share %.0f), %d topics (share %.0f), usage %.0f%%",
 		b.Traffic(), c.mean[traffic]*b.cores, b.Topics, c.mean[topics]*b.cores, 100*b.Usage)
 }

@@ -66,7 +66,7 @@ func (c *cluster) uneven(m measure) iter.Seq2[*broker, *broker] {
 // step makes the cluster more even, and reports whether it could.
 func (c *cluster) step(m measure, why Reason) bool {
 	for from, to := range c.uneven(m) {
-		if p := c.evening(m, from, to, nil); p != nil {
+		if p := c.bestMove(m, from, to, nil); p != nil {
 			c.move(p, to)
 			p.why = why
 			return true
@@ -83,8 +83,8 @@ func (c *cluster) step(m measure, why Reason) bool {
 	return false
 }
 
-// evening returns the bundle whose move brings two brokers closest.
-func (c *cluster) evening(m measure, from, to *broker, except *placed) *placed {
+// bestMove returns the bundle whose move brings two brokers closest.
+func (c *cluster) bestMove(m measure, from, to *broker, except *placed) *placed {
 	gap, margin := from.level(m)-to.level(m), c.margin(m, from)
 	return c.bestOf(from, to, func(p *placed) float64 {
 		size := p.size(m)
@@ -118,7 +118,7 @@ func (c *cluster) exchange(from, to *broker) bool {
 	}
 	c.move(large, to)
 	var small []*placed
-	for p := c.evening(traffic, to, from, large); p != nil; p = c.evening(traffic, to, from, large) {
+	for p := c.bestMove(traffic, to, from, large); p != nil; p = c.bestMove(traffic, to, from, large) {
 		c.move(p, from)
 		small = append(small, p)
 	}

@@ -45,8 +45,8 @@ func (e *Endpoint) dial(ctx context.Context, address string) (net.Conn, error) {
 	return nil, err
 }
 
-// Diagnose connects to bookies and returns what is wrong with TLS, if anything. It is for the time after a failure, of which
-// gRPC tells too little. A bookie that is down is no error here.
+// Diagnose connects to bookies and returns what is wrong with TLS, if anything. Call it after a failure, because
+// gRPC's errors hide the cause. A bookie that is down is no error here.
 func (e *Endpoint) Diagnose(ctx context.Context, addresses []string) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()

@@ -20,7 +20,7 @@ const FirstByte = 0x16
 // refusal is the TLS alert protocol_version. It tells Diagnose why a plain connection ends.
 const refusal = "\x15\x03\x03\x00\x02\x02\x46"
 
-// Listener returns a listener whose connections shake hands at their first Read or Write. Its user must set a deadline for that.
+// Listener returns a listener whose connections do the TLS handshake at their first Read or Write. Its user must set a deadline for that.
 func (e *Endpoint) Listener(l net.Listener) net.Listener {
 	if e == nil {
 		return l

@@ -80,8 +80,8 @@ func (r *Registry) definition(ctx context.Context, s hashed) (*definition, error
 	return p.definition, p.err
 }
 
-// question is all that the verdict on a schema depends on.
-type question struct {
+// checkKey is all that the result of a compatibility check depends on.
+type checkKey struct {
 	series string
 	next   int64
 	schema digest
@@ -98,7 +98,7 @@ func (r *Registry) check(ctx context.Context, h head, s hashed, rule rule) error
 	if rule.strategy == AlwaysIncompatible {
 		return fmt.Errorf("%w: the strategy is %s", ErrIncompatible, rule.strategy)
 	}
-	v, err := r.verdicts.get(ctx, question{h.Series, h.Next, s.digest, rule}, func() (verdict, int, error) {
+	v, err := r.verdicts.get(ctx, checkKey{h.Series, h.Next, s.digest, rule}, func() (verdict, int, error) {
 		err := r.compare(ctx, h, h.Next-1, s, rule)
 		for version := h.Next - 2; err == nil && rule.transitive && version >= h.First; version-- {
 			err = r.compare(ctx, h, version, s, rule)

@@ -23,7 +23,7 @@ func (r *Registry) Delete(ctx context.Context, id ID, force bool) (_ int64, err 
 		version = -1
 	}
 	return withHead(ctx, r, id, func(h head) (int64, error) {
-		if h.live() { // who registered the new schema has swept
+		if h.live() { // the registration of the new schema has already swept
 			return version, nil
 		}
 		if err := r.sweep(ctx, h.Series); err != nil || h.Next > 0 {
@@ -35,7 +35,7 @@ func (r *Registry) Delete(ctx context.Context, id ID, force bool) (_ int64, err 
 
 // markDeleted ends all live versions with one write of the head.
 func (r *Registry) markDeleted(ctx context.Context, id ID, force bool) (int64, error) {
-	var tried *head // what a commit without an answer was to replace
+	var tried *head // the head that an unanswered commit tried to replace
 	return withHead(ctx, r, id, func(h head) (int64, error) {
 		// If that commit was applied, another would take a second number, or delete a schema registered since.
 		if tried != nil && (h.Series != tried.Series || !force && h.First != tried.First) {

@@ -27,7 +27,7 @@ const (
 type Registry struct {
 	store    Store
 	observer Observer
-	// writers keeps the producers that bring the same new schema from each sending it to the metadata.
+	// writers makes concurrent producers with the same new schema write it to the metadata only once.
 	writers keyedLock[ID]
 	// workers bounds parsing and comparing, which take many times a schema's size in memory.
 	workers semaphore
@@ -35,7 +35,7 @@ type Registry struct {
 	records      *cache[string, record]
 	definitions  *cache[digest, parsed]
 	fingerprints *cache[digest, string] // all that a known schema needs, however large its definition
-	verdicts     *cache[question, verdict]
+	verdicts     *cache[checkKey, verdict]
 }
 
 // NewRegistry returns a registry over a store, which other registries may share.
@@ -46,7 +46,7 @@ func NewRegistry(store Store) *Registry {
 		records:      newCache[string, record](recordCacheSize),
 		definitions:  newCache[digest, parsed](definitionCacheSize),
 		fingerprints: newCache[digest, string](fingerprintCacheSize),
-		verdicts:     newCache[question, verdict](verdictCacheSize),
+		verdicts:     newCache[checkKey, verdict](verdictCacheSize),
 	}
 }
 

@@ -162,7 +162,7 @@ func (e *environment) readOTLP(s signal) string {
 		e.checkNumber(prefix + "TIMEOUT")
 		e.checkCertificates(prefix)
 		e.choice(prefix+"INSECURE", "false", "true")
-		if v := os.Getenv(prefix + "COMPRESSION"); v != "" && v != "none" && v != "gzip" { // the exporters mind its case
+		if v := os.Getenv(prefix + "COMPRESSION"); v != "" && v != "none" && v != "gzip" { // the exporters are case-sensitive
 			e.fail("%sCOMPRESSION: %q is none of none, gzip", prefix, v)
 		}
 	}

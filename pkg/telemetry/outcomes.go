@@ -51,7 +51,7 @@ func newOutcomes(log *slog.Logger, secrets []string) *outcomes {
 // text is an error without the values of headers, which a server may echo.
 func (o *outcomes) text(err error) string { return tracing.Text(o.redact.Replace(err.Error())) }
 
-// note takes the outcome of an export and returns nil, so that the SDK does not log each failure.
+// note records the outcome of an export and returns nil, so that the SDK does not log each failure.
 func (o *outcomes) note(s signal, err error) error {
 	switch {
 	case err == nil && o.succeeded(s):
@@ -62,7 +62,7 @@ func (o *outcomes) note(s signal, err error) error {
 	return nil
 }
 
-// succeeded and failed report whether that is news.
+// succeeded and failed report whether the outcome should be logged.
 func (o *outcomes) succeeded(s signal) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -6,10 +6,10 @@ import (
 	"geminga/pkg/series"
 )
 
-// source holds the metrics that are no instruments. It is set after the readers have been made.
+// source holds the metrics that do not come from instruments. It is set after the readers have been made.
 type source struct{ atomic.Pointer[series.Source] }
 
-// SetSource has the metrics of s served and exported beside those of the instruments.
+// SetSource serves and exports the metrics of s along with those of the instruments.
 func (t *Telemetry) SetSource(s series.Source) { t.source.Store(&s) }
 
 func (s *source) collect() []series.Family {

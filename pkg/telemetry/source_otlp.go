@@ -20,18 +20,18 @@ const sourceScope = "org.apache.pulsar.broker"
 // producer hands the source's metrics to one reader, in the temporality that its exporter wants.
 func (s *source) producer(temporality sdk.TemporalitySelector) sdk.Producer {
 	p := &producer{source: s, temporality: temporality}
-	p.last.Store(&production{})
+	p.last.Store(&collection{})
 	return p
 }
 
 type producer struct {
 	source      *source
 	temporality sdk.TemporalitySelector
-	last        atomic.Pointer[production]
+	last        atomic.Pointer[collection]
 }
 
-// production is what the next deltas are taken from.
-type production struct {
+// collection holds the points of one collection, from which the next deltas are computed.
+type collection struct {
 	time   time.Time
 	totals map[seriesKey]series.Point
 }
@@ -50,7 +50,7 @@ var instrumentTable = map[series.Kind]sdk.InstrumentKind{
 // Produce implements sdk.Producer.
 func (p *producer) Produce(context.Context) ([]metricdata.ScopeMetrics, error) {
 	families := p.source.collect()
-	next := &production{time.Now(), map[seriesKey]series.Point{}}
+	next := &collection{time.Now(), map[seriesKey]series.Point{}}
 	var metrics []metricdata.Metrics
 	for _, f := range families {
 		if f.Outlet == series.OnlyPrometheus {
@@ -80,7 +80,7 @@ func (p *producer) Produce(context.Context) ([]metricdata.ScopeMetrics, error) {
 }
 
 // subtract remembers the points, and turns them into what they have gained since the last production.
-func (n *production) subtract(last *production, name string, points []series.Point) {
+func (n *collection) subtract(last *collection, name string, points []series.Point) {
 	for i := range points {
 		p := &points[i]
 		key := seriesKey{name, p.Attributes, p.Extra}

@@ -30,9 +30,9 @@ func PrometheusName(d *series.Desc) string {
 	return name
 }
 
-// beside gathers the source's metrics after those of a registry. As a collector in it, each series would be copied, checked
+// gatherAfter gathers the source's metrics after those of a registry. As a collector in it, each series would be copied, checked
 // and sorted, which takes several times as long.
-func (s *source) beside(registry prometheus.Gatherer) prometheus.Gatherer {
+func (s *source) gatherAfter(registry prometheus.Gatherer) prometheus.Gatherer {
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		out, err := registry.Gather()
 		labels := labelCache{}

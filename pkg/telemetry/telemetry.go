@@ -21,7 +21,7 @@ import (
 // maxScrapes at once: a scrape takes locks that the hot path needs.
 const maxScrapes = 3
 
-// Options say who is measured.
+// Options identify the process and bound its metrics.
 type Options struct {
 	ServiceName string // brokerd, bookied
 	Version     string
@@ -94,7 +94,7 @@ func New(o Options) (*Telemetry, error) {
 			sdk.WithReader(reader), sdk.WithResource(res), sdk.WithView(bucketsByUnit),
 			sdk.WithCardinalityLimit(o.SeriesPerInstrument), sdk.WithExemplarFilter(exemplar.AlwaysOffFilter),
 		)...),
-		handler: promhttp.HandlerFor(source.beside(registry), promhttp.HandlerOpts{
+		handler: promhttp.HandlerFor(source.gatherAfter(registry), promhttp.HandlerOpts{
 			ErrorLog: logErrors{o.Logger}, ErrorHandling: promhttp.ContinueOnError,
 			Registry: registry, MaxRequestsInFlight: maxScrapes,
 		}),
@@ -121,7 +121,7 @@ func (t *Telemetry) MeterProvider() metric.MeterProvider { return t.provider }
 // Handler serves the figures in Prometheus' and OpenMetrics' text formats.
 func (t *Telemetry) Handler() http.Handler { return t.handler }
 
-// logErrors is the exporter's way to complain.
+// logErrors logs the errors of the Prometheus handler.
 type logErrors struct{ log *slog.Logger }
 
 func (l logErrors) Println(v ...any) {

@@ -1,5 +1,5 @@
 // Package daemon is what brokerd and bookied share as processes: subcommands, logs, signals, the small HTTP port, and
-// errors said in one line with what to do about them.
+// one-line errors that say what to do.
 package daemon
 
 import (

@@ -97,7 +97,7 @@ type processorChoice struct {
 	crowded int // windows in a row in which the one processor was never idle
 }
 
-// changes takes the busy time of a window, and reports whether the choice is now the other one.
+// changes records the busy time of a window, and reports whether to switch between one processor and all.
 func (c *processorChoice) changes(window, used time.Duration) bool {
 	load := float64(used) / float64(window)
 	c.lasted += window

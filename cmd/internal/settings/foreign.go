@@ -14,8 +14,8 @@ type foreignSetting struct {
 }
 
 // ParseForeign reads a list of name=default lines; # begins a comment. A name that ends with * is a prefix of names. A !
-// before a name says that the setting promises protection: to ignore another value than the default would break the
-// promise without a word.
+// before a name says that the setting promises protection: ignoring a value other than the default would
+// silently break that promise.
 func ParseForeign(list string) *Foreign {
 	f := &Foreign{byName: map[string]foreignSetting{}}
 	for text := range strings.Lines(list) {

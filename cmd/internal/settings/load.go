@@ -26,7 +26,7 @@ type Report struct {
 	Changed     []string // those of Unsupported whose value is not that system's default
 }
 
-// Log warns of what has no effect. daemon is who speaks.
+// Log warns of what has no effect. daemon is the program's name.
 func (r Report) Log(log *slog.Logger, daemon string) {
 	if len(r.Unknown) > 0 {
 		log.Warn("settings that nobody knows; are they misspelled? With --strict-config they end "+daemon, "names", r.Unknown)
@@ -39,9 +39,9 @@ func (r Report) Log(log *slog.Logger, daemon string) {
 
 // Load applies the sources and parses every value. An empty value is the default.
 //
-// The error joins all bad values and every unknown name from --set or the environment, where nobody copies what was made
-// for another system, and with Strict from the file. Whatever else has no effect is in the report; but a setting that
-// promises protection (see Foreign) and has no effect is an error wherever it stands.
+// The error joins all bad values and all unknown names from --set or the environment. The file may have been written for
+// another system, so its unknown names are errors only with Strict. Other settings without effect go into the report,
+// except that one which promises protection (see Foreign) is always an error.
 func (s *Set) Load(src Sources) (Report, error) {
 	given, err := readFile(src.File)
 	if err != nil {
@@ -104,7 +104,7 @@ func (s *Set) parse() error {
 	return errors.Join(errs...)
 }
 
-// line is a value that somebody has given.
+// line is one name=value and its source.
 type line struct{ name, value, source string }
 
 // loading is one call of Load.
@@ -142,7 +142,7 @@ func (l *loading) assign(g line, fromFile bool) {
 		l.unsupported[g.name] = changed
 	case !fromFile || l.strict:
 		hint := ""
-		if meant := l.set.meant(g.name); meant != "" {
+		if meant := l.set.suggest(g.name); meant != "" {
 			hint = ", perhaps " + meant + " is meant"
 		}
 		l.fault("%s: unknown name %s%s", g.source, g.name, hint)

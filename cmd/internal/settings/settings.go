@@ -141,7 +141,7 @@ func (s *Set) Int(p *int, name string, def int, r Range, doc string) *Setting {
 	})
 }
 
-// Limit registers how much of something there may be. 0 is no limit, and so is whatever is less, as in Pulsar.
+// Limit registers a limit. 0 or less means no limit, as in Pulsar.
 func (s *Set) Limit(p *int, name string, def int, doc string) *Setting {
 	return s.add(name, strconv.Itoa(def), doc, func(v string) error {
 		n, err := parseInt(v, Range{math.MinInt64, 1 << 30})
@@ -156,8 +156,8 @@ func (s *Set) Duration(p *time.Duration, name string, def int, unit time.Duratio
 	return s.add(name, strconv.Itoa(def), doc, parseDuration(p, unit, 1)).In(unitName(unit))
 }
 
-// DurationOrNone is Duration for settings whose 0 has a meaning. Whoever reads the variable must see to it that 0 does
-// not become a default.
+// DurationOrNone is Duration for settings whose 0 has a meaning. The code that reads the variable must not replace 0
+// with a default.
 func (s *Set) DurationOrNone(p *time.Duration, name string, def int, unit time.Duration, doc string) *Setting {
 	return s.add(name, strconv.Itoa(def), doc, parseDuration(p, unit, 0)).In(unitName(unit))
 }
@@ -243,8 +243,7 @@ func (s *Set) Print(to io.Writer) error {
 	return err
 }
 
-// CheckAdvertised refuses what others are told to dial and cannot: the address that means all of a machine's own, and a host to
-// which a port would be added twice.
+// CheckAdvertised refuses an advertised host that others cannot dial: a wildcard address, or one that already has a port.
 func CheckAdvertised(host string) error {
 	ip, err := netip.ParseAddr(host)
 	if err == nil && ip.IsUnspecified() {

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// meant returns the name that somebody who wrote another one probably meant: the same in another case, or with at most two
-// letters changed, missing, too many or swapped; "" if there is none, or more than one that are as near. Ours come first.
-func (s *Set) meant(name string) string {
+// suggest suggests a known name for a mistyped one: the same in another case, or within two edits. It returns "" if there
+// is none, or several that are equally close. This daemon's names come first.
+func (s *Set) suggest(name string) string {
 	names := slices.Clone(s.order)
 	if s.foreign != nil {
 		names = append(names, slices.Sorted(maps.Keys(s.foreign.byName))...)

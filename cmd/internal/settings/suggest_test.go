@@ -19,7 +19,7 @@ func TestMeant(t *testing.T) {
 		"brokerServicePortTl": "brokerServicePortTls", "maxTenant": "maxTenants", "MAXTENANTS": "maxTenants",
 		"sizeC": "", "size": "", "sizeAA": "sizeA", "webPort": "", "": "", "brokerService": "",
 	} {
-		if got := s.meant(name); got != want {
+		if got := s.suggest(name); got != want {
 			t.Errorf("%q: %q, want %q", name, got, want)
 		}
 	}
