@@ -99,7 +99,7 @@ func (s *server) followGossip(ctx context.Context) {
 			at := m.Services["grpc"]
 			if m.Role == cluster.Bookie && m.Name != s.bookie.BookieID() && at != known[m.Name] {
 				known[m.Name] = at
-				s.bookie.Met(m.Name, at)
+				s.bookie.PeerDiscovered(m.Name, at)
 			}
 		}
 		select {

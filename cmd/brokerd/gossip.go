@@ -57,7 +57,7 @@ func (s *server) followBookies(ctx context.Context) {
 				bookies = append(bookies, at)
 			}
 		}
-		s.client.Met(bookies)
+		s.client.SetGossipAddresses(bookies)
 		select {
 		case <-changed:
 		case <-ctx.Done():

@@ -32,7 +32,7 @@ func TestAllBookiesHaveMoved(t *testing.T) {
 	for id, b := range c.nodes {
 		for other, at := range c.nodes {
 			if other != id {
-				b.Met(other, at.addr)
+				b.PeerDiscovered(other, at.addr)
 			}
 		}
 	}

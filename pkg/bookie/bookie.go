@@ -201,9 +201,9 @@ func (b *Bookie) Failed() <-chan error { return b.failures }
 // Address returns the advertised address.
 func (b *Bookie) Address() string { return b.address }
 
-// Met takes the address that gossip reports for another bookie, which must prove its identity there. If most bookies restart at new
+// PeerDiscovered takes the address that gossip reports for another bookie, which must prove its identity there. If most bookies restart at new
 // addresses, they need this to elect a metadata leader. An unregistered bookie is checked for a duplicate cluster.
-func (b *Bookie) Met(id, address string) {
+func (b *Bookie) PeerDiscovered(id, address string) {
 	b.book.Moved(id, address)
 	if address == "" || b.book.Known(id) {
 		return

@@ -33,8 +33,8 @@ func TestTwoClustersOfOneID(t *testing.T) {
 	if unknownTo(a, c.nodes["c"]) || unknownTo(c.nodes["c"], a) {
 		t.Error("one that has joined is taken for another cluster's")
 	}
-	a.Met("b", b.addr)
-	b.Met("a", a.addr)
+	a.PeerDiscovered("b", b.addr)
+	b.PeerDiscovered("a", a.addr)
 	for _, who := range []string{"bookie=a cluster=test other=b", "bookie=b cluster=test other=a"} {
 		c.eventually("it is said: "+who, func() bool {
 			said := log.String()
@@ -66,8 +66,8 @@ func TestWipedBookieFoundsMetadata(t *testing.T) {
 		}
 	}
 	asked := func() {
-		a.client.Learn("", bookierpc.NotHere, "") // forgets any hint
-		a.client.Learn("", bookierpc.NotHere, victim.addr)
+		a.client.Observe("", bookierpc.NotHere, "") // forgets any hint
+		a.client.Observe("", bookierpc.NotHere, victim.addr)
 	}
 	asked()
 	if err := a.confirmLeft(1); err == nil {

@@ -63,7 +63,7 @@ func (m *diskMonitor) check() {
 	}
 	low := free < least || m.Reserve.Released()
 	if low { // reclaimed space is not free while the journal keeps it as spare segments
-		if n, err := m.Journal.Shed(); err != nil {
+		if n, err := m.Journal.DeleteSpares(); err != nil {
 			m.Log.Warn("cannot remove spare files of the journal", "error", err)
 		} else if n > 0 {
 			m.Log.Debug("removed spare files of the journal", "files", n)

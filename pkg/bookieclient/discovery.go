@@ -95,8 +95,8 @@ func (t *topology) anyReady() bool {
 	return slices.ContainsFunc(v.ids, func(id ledger.GroupID) bool { return !v.groups[id].readyAt.IsZero() })
 }
 
-// Met sets the bookies' addresses as gossip knows them, so that the client finds them even if all have moved.
-func (c *Client) Met(addresses []string) { c.topology.setGossiped(addresses) }
+// SetGossipAddresses sets the bookies' addresses as gossip knows them, so that the client finds them even if all have moved.
+func (c *Client) SetGossipAddresses(addresses []string) { c.topology.setGossiped(addresses) }
 
 // pollOnce asks all bookies concurrently, each with a deadline.
 func (d *discovery) pollOnce() {

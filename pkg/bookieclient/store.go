@@ -98,10 +98,10 @@ func (r route) Connect(ctx context.Context, address string) (*grpc.ClientConn, e
 	return r.conns.ready(ctx, address, callLane)
 }
 
-// Trust has nothing to check: each request names the cluster and the instance that may answer it.
-func (route) Trust(grpcmeta.MD) error { return nil }
+// CheckIdentity has nothing to check: each request names the cluster and the instance that may answer it.
+func (route) CheckIdentity(grpcmeta.MD) error { return nil }
 
-func (r route) Learn(address string, v bookierpc.Verdict, leader string) {
+func (r route) Observe(address string, v bookierpc.Verdict, leader string) {
 	switch v {
 	case bookierpc.Settled:
 		r.topology.setLeader(ledger.MetadataGroup, address)

@@ -20,7 +20,7 @@ type topology struct {
 	statusTTL time.Duration
 
 	mu        sync.Mutex
-	gossiped  []string                              // addresses, see Client.Met
+	gossiped  []string                              // addresses, see Client.SetGossipAddresses
 	bookies   map[string]string                     // id → address, from metadata
 	instances map[string]string                     // address → registered instance, in the form of InstanceHeader
 	groups    map[ledger.GroupID]metadata.GroupInfo // from metadata

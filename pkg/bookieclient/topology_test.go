@@ -52,7 +52,7 @@ func allMove(t *testing.T, told bool) {
 			b.start()
 		}
 		if told {
-			c.Met([]string{f.bookies[0].where()})
+			c.SetGossipAddresses([]string{f.bookies[0].where()})
 		}
 		time.Sleep(5 * time.Second)
 		if _, err := c.GetSync(t.Context(), "/a"); err != nil {
@@ -120,7 +120,7 @@ func TestForeignBookieWhileOursIsDown(t *testing.T) {
 			}
 		})
 		ready(t, c, 1)
-		c.Met([]string{stranger.address})
+		c.SetGossipAddresses([]string{stranger.address})
 		time.Sleep(time.Second)
 		ours.bookies[0].stop()
 		time.Sleep(5 * time.Second)
@@ -146,7 +146,7 @@ func TestOnlyANewBookieIsLeft(t *testing.T) {
 		time.Sleep(time.Second)
 		f.bookies[0].stop()
 		f.setLeader(f.groups[ledger.MetadataGroup], 2)
-		c.Met([]string{f.bookies[1].address})
+		c.SetGossipAddresses([]string{f.bookies[1].address})
 		time.Sleep(5 * time.Second)
 		if _, err := c.GetSync(t.Context(), "/a"); err != nil {
 			t.Error(err)

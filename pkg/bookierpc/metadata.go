@@ -20,10 +20,10 @@ type Route interface {
 	// Next backs off and returns the address for an attempt, counted from 0, or false if ctx has ended.
 	Next(ctx context.Context, attempt int) (address string, ok bool)
 	Connect(ctx context.Context, address string) (*grpc.ClientConn, error)
-	// Trust checks the identity in the header of an answer.
-	Trust(header grpcmeta.MD) error
-	// Learn receives how an attempt ended, and which leader the answer named. No answer counts as NotHere.
-	Learn(address string, v Verdict, leader string)
+	// CheckIdentity checks the identity in the header of an answer.
+	CheckIdentity(header grpcmeta.MD) error
+	// Observe receives how an attempt ended, and which leader the answer named. No answer counts as NotHere.
+	Observe(address string, v Verdict, leader string)
 	// Explain returns the error for a call whose ctx has ended, given that of its last attempt.
 	Explain(ctx context.Context, last error) error
 }
@@ -116,12 +116,12 @@ func (c Metadata) askLeader(ctx context.Context, repeatable bool, call Call) err
 		}
 		r, err := c.AskAt(ctx, address, call)
 		if err != nil {
-			c.Route.Learn(address, NotHere, "")
+			c.Route.Observe(address, NotHere, "")
 			last, unknown = err, unknown || !errors.Is(err, ErrNotSent)
 			continue
 		}
 		v := OutcomeOf(r.GetCode()).Verdict
-		c.Route.Learn(address, v, r.GetLeader())
+		c.Route.Observe(address, v, r.GetLeader())
 		last, unknown = Describe(r.Plain()), unknown || v == Maybe
 		if v == Settled {
 			return last
@@ -149,7 +149,7 @@ func (c Metadata) AskAt(ctx context.Context, address string, call Call) (*bookie
 	if err != nil {
 		return nil, TransportError(address, err)
 	}
-	return r, c.Route.Trust(header)
+	return r, c.Route.CheckIdentity(header)
 }
 
 func item(it *bookiepb.Item) metadata.Item {
@@ -161,10 +161,10 @@ func item(it *bookiepb.Item) metadata.Item {
 func (c Metadata) Watch(ctx context.Context, address, prefix string, take func(items []metadata.Item, synced bool)) error {
 	r, err := c.watch(ctx, address, prefix, take)
 	if err != nil {
-		c.Route.Learn(address, NotHere, "")
+		c.Route.Observe(address, NotHere, "")
 		return fmt.Errorf("%s: %w", address, err)
 	}
-	c.Route.Learn(address, OutcomeOf(r.GetCode()).Verdict, r.GetLeader())
+	c.Route.Observe(address, OutcomeOf(r.GetCode()).Verdict, r.GetLeader())
 	return Describe(r.Plain())
 }
 
@@ -188,7 +188,7 @@ func (c Metadata) watch(ctx context.Context, address, prefix string, take func([
 		}
 		timer.Stop()
 		header, err := stream.Header()
-		if err = cmp.Or(err, c.Route.Trust(header)); err != nil || resp.GetResult().GetCode() != bookiepb.Code_OK {
+		if err = cmp.Or(err, c.Route.CheckIdentity(header)); err != nil || resp.GetResult().GetCode() != bookiepb.Code_OK {
 			return resp.GetResult(), err
 		}
 		items := make([]metadata.Item, len(resp.Events))

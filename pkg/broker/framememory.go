@@ -216,7 +216,7 @@ func (h *holdTask) Run() {
 	if h.memory.throttled.Load() {
 		h.loop.HoldReads()
 	} else {
-		h.loop.FreeReads()
+		h.loop.ReleaseReads()
 	}
 }
 

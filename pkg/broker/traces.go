@@ -35,7 +35,7 @@ func sample(by tracing.Sampler, topic string, s *protocol.Section, m *protocol.M
 		s.TraceContexts(m, func(c protocol.TraceContext) bool {
 			var p tracing.Parent
 			if p.Parse(c.Parent) {
-				if hasParent = true; by.Joins(&p) {
+				if hasParent = true; by.SamplesChild(&p) {
 					out = append(out, sampled{context: p.Context(c.State), index: c.Index})
 				}
 			}
@@ -46,7 +46,7 @@ func sample(by tracing.Sampler, topic string, s *protocol.Section, m *protocol.M
 		return out
 	}
 	e := tracing.Entry{Topic: topic, Producer: m.ProducerName, SequenceID: m.SequenceID, PublishTime: m.PublishTime, Checksum: s.Checksum}
-	if ids, ok := by.Begins(&e); ok {
+	if ids, ok := by.SamplesRoot(&e); ok {
 		return []sampled{{context: ids, root: true, index: -1}}
 	}
 	return nil

@@ -63,11 +63,11 @@ func TestHeldLoopReadsNothing(t *testing.T) {
 			if h.frames.Load() != before {
 				t.Error("a new connection is read while held")
 			}
-			on(l, l.FreeReads)
+			on(l, l.ReleaseReads)
 			expect(t, d, frame(5, 3))
 			<-sent
 		}
-		on(l, l.FreeReads)
+		on(l, l.ReleaseReads)
 		expect(t, c, append(b, b...))
 		<-done
 	})
@@ -97,7 +97,7 @@ func TestHeldLoopEndsFrames(t *testing.T) {
 			if k.onLoop() && n != int64(len(a)) || n > int64(len(a)+16<<10) {
 				t.Errorf("after %d bytes: %d read, want %d", first, n, len(a))
 			}
-			on(l, l.FreeReads)
+			on(l, l.ReleaseReads)
 			within(t, "the others", func() bool { return h.frames.Load() == 3 })
 			<-done
 			_ = c.Close()
@@ -151,7 +151,7 @@ func TestQueueDrainsWhileHeld(t *testing.T) {
 			t.Errorf("draining has read: %d frames", n)
 		}
 		within(t, "nothing kept", func() bool { return kept.Load() == 0 })
-		on(l, l.FreeReads)
+		on(l, l.ReleaseReads)
 		expect(t, c, frame(100, 9))
 		<-more
 		if kept.Load() < 0 {

@@ -131,8 +131,8 @@ func (l *Loop) HoldReads() {
 	l.held = true
 }
 
-// FreeReads undoes HoldReads. Loop only.
-func (l *Loop) FreeReads() {
+// ReleaseReads undoes HoldReads. Loop only.
+func (l *Loop) ReleaseReads() {
 	l.owner.Check("reads of a loop")
 	if !l.held {
 		return

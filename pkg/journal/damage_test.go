@@ -333,17 +333,17 @@ func TestShed(t *testing.T) {
 	}
 	before := free()
 	broken := inject.FailIf(vfs.Kinds(vfs.OpRemove), vfs.ErrNoSpace) // file systems that write to new places may take room to remove
-	if _, err := j.Shed(); !errors.Is(err, vfs.ErrNoSpace) {
+	if _, err := j.DeleteSpares(); !errors.Is(err, vfs.ErrNoSpace) {
 		t.Error(err)
 	}
 	<-broken.Reached()
 	inject.Heal()
-	files, err := j.Shed()
+	files, err := j.DeleteSpares()
 	must(t, err)
 	if got := free() - before; files != maxSpares-1 || got != uint64(files)*uint64(testOptions(mem).SegmentSize) {
 		t.Errorf("%d files removed, %d bytes given back", files, got)
 	}
-	if files, err := j.Shed(); files != 0 || err != nil {
+	if files, err := j.DeleteSpares(); files != 0 || err != nil {
 		t.Errorf("once more: %d files, %v", files, err)
 	}
 	for want := len(j.Segments()) + 3; len(j.Segments()) < want; next++ {

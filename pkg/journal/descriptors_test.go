@@ -110,7 +110,7 @@ func TestTooManyOpenFilesAtAStart(t *testing.T) {
 			return op.Kind == vfs.OpOpen && op.Name == filepath.Base(j.segs.summaryPath(next))
 		}), fault)
 		o := testOptions(inject)
-		o.ReadPatience = time.Second
+		o.ReadRetryTime = time.Second
 		for range 2 {
 			j, err := Open(o)
 			if errors.Is(err, vfs.ErrTooManyOpen) {

@@ -140,7 +140,7 @@ func (j *Journal) lockForRecovery() (*recovery, error) {
 		return nil, fmt.Errorf("journal: %w", err)
 	}
 	j.lock = lock
-	return &recovery{opts: &j.opts, metrics: j.metrics, segs: j.segs, groups: j.groups, retries: retryBudget(j.opts.ReadPatience)}, nil
+	return &recovery{opts: &j.opts, metrics: j.metrics, segs: j.segs, groups: j.groups, retries: retryBudget(j.opts.ReadRetryTime)}, nil
 }
 
 // awaitWriter waits for the goroutines, unless a write hangs: then it returns at once.
@@ -248,8 +248,8 @@ func (j *Journal) Recycle(segment uint64) error {
 	return j.segs.recycle(segment)
 }
 
-// Shed deletes all spare segment files but one, which lets the journal go on if the disk fills up.
-func (j *Journal) Shed() (files int, err error) { return j.segs.shed(1) }
+// DeleteSpares deletes all spare segment files but one, which lets the journal go on if the disk fills up.
+func (j *Journal) DeleteSpares() (files int, err error) { return j.segs.deleteSpares(1) }
 
 // syncNewest makes moved records durable when SyncData is off. Older segments were synced when they were sealed.
 func (j *Journal) syncNewest() error {

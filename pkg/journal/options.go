@@ -29,8 +29,8 @@ type Options struct {
 	// LoseEnd opens a journal whose end is unreadable, and marks all groups as damaged. By default Open fails with
 	// vfs.ErrUnreadable.
 	LoseEnd bool
-	// ReadPatience is the total time that Open retries read errors before it treats them as permanent damage. Default 0.
-	ReadPatience time.Duration
+	// ReadRetryTime is the total time that Open retries read errors before it treats them as permanent damage. Default 0.
+	ReadRetryTime time.Duration
 	// ID is the expected journal id, if known: see Exists. Other segments are ErrForeign. Without it, a journal whose
 	// headers are all briefly unreadable would get a new id, and never open again.
 	ID uint64

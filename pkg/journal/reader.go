@@ -26,8 +26,8 @@ type ReadOptions struct {
 	Dir string
 	// FS is where Dir is. Default: vfs.Disk. It is used through vfs.ReadOnly.
 	FS vfs.FS
-	// ReadPatience is that of Options.
-	ReadPatience time.Duration
+	// ReadRetryTime is that of Options.
+	ReadRetryTime time.Duration
 	// Visit is called for every intact copy of an entry, appended or moved, in the order of the journal. That includes
 	// entries that were truncated or released later. The slices of rec are valid during the call. An error ends OpenReader.
 	Visit func(group uint32, rec *Record, p Place) error
@@ -85,7 +85,7 @@ type GroupInfo struct {
 
 // OpenReader locks the directory against writers and reads the whole journal. Damage is no error: see Damage.
 func OpenReader(ctx context.Context, o ReadOptions) (*Reader, error) {
-	jo := Options{Dir: o.Dir, FS: o.FS, SyncData: true, ReadPatience: o.ReadPatience}
+	jo := Options{Dir: o.Dir, FS: o.FS, SyncData: true, ReadRetryTime: o.ReadRetryTime}
 	jo.EnsureDefaults()
 	jo.FS, jo.TailSize = vfs.NewReadOnly(jo.FS), 0
 	j, err := newJournal(jo)

@@ -46,7 +46,7 @@ func (rc *recovery) restore(keep func(sealedSummary)) error {
 		return err
 	}
 	if len(files) == 0 { // spares of an earlier journal could be valid under the same segment numbers
-		if _, err := rc.segs.shed(0); err != nil {
+		if _, err := rc.segs.deleteSpares(0); err != nil {
 			return err
 		}
 	}

@@ -285,8 +285,8 @@ func (s *segments) fullLength(path string) bool {
 	return f.Close() == nil && err == nil && size == s.size
 }
 
-// shed removes spare files until there are no more than keep.
-func (s *segments) shed(keep int) (removed int, err error) {
+// deleteSpares removes spare files until there are no more than keep.
+func (s *segments) deleteSpares(keep int) (removed int, err error) {
 	for {
 		spare, ok := s.takeExcessSpare(keep)
 		if !ok {

@@ -302,7 +302,7 @@ func TestSparesRemovedByHand(t *testing.T) {
 		must(t, j.Recycle(n))
 	}
 	must(t, mem.Remove(filepath.Join(testDir, spareName(old[2]))))
-	if n, err := j.Shed(); n != 2 || err != nil {
+	if n, err := j.DeleteSpares(); n != 2 || err != nil {
 		t.Errorf("%d files removed, %v", n, err)
 	}
 	must(t, mem.Remove(filepath.Join(testDir, spareName(old[0]))))

@@ -697,7 +697,7 @@ func TestStartWaitsForADiskThatDoesNotRead(t *testing.T) {
 			inject, begun := vfs.NewInject(killed.Crash(0)), time.Now()
 			inject.FailIf(func(op vfs.Op) bool { return fails(op) && time.Since(begun) < 3*time.Second }, vfs.ErrUnreadable)
 			o := testOptions(inject)
-			o.ReadPatience = 10 * time.Second
+			o.ReadRetryTime = 10 * time.Second
 			j, err := Open(o)
 			if err != nil {
 				t.Errorf("%s: %v", name, err)

@@ -49,8 +49,8 @@ func (p *Parent) Context(tracestate []byte) trace.SpanContext {
 	return sampledContext(p.trace, p.span).WithTraceState(state)
 }
 
-// Joins reports whether a message with this parent is traced.
-func (s Sampler) Joins(p *Parent) bool {
+// SamplesChild reports whether a message with this parent is traced.
+func (s Sampler) SamplesChild(p *Parent) bool {
 	if s.ParentBased {
 		return trace.TraceFlags(p.flags[0]).IsSampled()
 	}
@@ -66,9 +66,9 @@ type Entry struct {
 	Checksum    uint32 // differs between chunks, and where an application repeats its sequence ids
 }
 
-// Begins reports whether an entry without a traceparent is traced, and returns the ids of its first span. They are a hash
+// SamplesRoot reports whether an entry without a traceparent is traced, and returns the ids of its first span. They are a hash
 // of the entry, so any broker that delivers it at any later time computes the same ids.
-func (s Sampler) Begins(e *Entry) (trace.SpanContext, bool) {
+func (s Sampler) SamplesRoot(e *Entry) (trace.SpanContext, bool) {
 	var b [37]byte
 	binary.LittleEndian.PutUint64(b[0:], xxhash.Sum64String(e.Topic))
 	binary.LittleEndian.PutUint64(b[8:], xxhash.Sum64(e.Producer))

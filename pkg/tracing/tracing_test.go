@@ -27,7 +27,7 @@ func TestRatioAgreesWithTheSDK(t *testing.T) {
 		for range 1000 {
 			p := Parent{trace: traceID(rand.Uint64(), rand.Uint64())}
 			want := sdk.TraceIDRatioBased(ratio).ShouldSample(sdk.SamplingParameters{TraceID: p.trace}).Decision == sdk.RecordAndSample
-			if (Sampler{Ratio: ratio}).Joins(&p) != want {
+			if (Sampler{Ratio: ratio}).SamplesChild(&p) != want {
 				t.Fatalf("%v of %v: want %t", ratio, p.trace, want)
 			}
 		}
@@ -37,7 +37,7 @@ func TestRatioAgreesWithTheSDK(t *testing.T) {
 func TestBeginsTakesItsShare(t *testing.T) {
 	traces := map[string]bool{}
 	for i := range 100_000 {
-		if ids, ok := (Sampler{Ratio: 0.01}).Begins(&Entry{Topic: fmt.Sprint(i % 2), SequenceID: uint64(i / 2 % 100), Checksum: uint32(i / 200)}); ok {
+		if ids, ok := (Sampler{Ratio: 0.01}).SamplesRoot(&Entry{Topic: fmt.Sprint(i % 2), SequenceID: uint64(i / 2 % 100), Checksum: uint32(i / 200)}); ok {
 			traces[ids.TraceID().String()] = true
 		}
 	}

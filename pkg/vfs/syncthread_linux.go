@@ -71,7 +71,7 @@ func startSyncThread() *syncThread {
 			return eventfdCall(unix.SYS_READ, t.answers) == 0
 		}
 		t.asked = true
-		eventfdCall(unix.SYS_WRITE, t.requests)
+		_ = eventfdCall(unix.SYS_WRITE, t.requests)
 		return false
 	}
 	go func() {
@@ -109,7 +109,7 @@ func (t *syncThread) writeAndSync(d *diskFile, p []byte, off int64) (r syncError
 
 func (t *syncThread) stop() {
 	t.job = syncJob{stop: true}
-	eventfdCall(unix.SYS_WRITE, t.requests)
+	_ = eventfdCall(unix.SYS_WRITE, t.requests)
 	<-t.ended
 	_ = unix.Close(t.requests)
 	_ = t.poller.Close()
@@ -133,12 +133,12 @@ func (t *syncThread) serve() {
 		for again := j.writeErr == 0 && j.written == j.size; again; again = j.syncErr == unix.EINTR {
 			_, _, j.syncErr = syscall.RawSyscall6(unix.SYS_FDATASYNC, j.fd, 0, 0, 0, 0, 0)
 		}
-		eventfdCall(unix.SYS_WRITE, t.answers)
+		_ = eventfdCall(unix.SYS_WRITE, t.answers)
 	}
 	exitsyscall()
 }
 
-// eventfdCall signals an eventfd with SYS_WRITE, or takes its signal with SYS_READ.
+// eventfdCall signals an eventfd with SYS_WRITE, which cannot fail, or takes its signal with SYS_READ.
 //
 //go:nosplit
 //go:norace

@@ -11,8 +11,8 @@ import (
 // MaxMessageSize bounds a message in both directions. Everything that is sent is kept well below it.
 const MaxMessageSize = 64 << 20
 
-// Greeting bounds the handshake of a new connection. A server that stops may wait that long for one.
-const Greeting = 5 * time.Second
+// HandshakeTimeout bounds the handshake of a new connection. A server that stops may wait that long for one.
+const HandshakeTimeout = 5 * time.Second
 
 // Keys of the request metadata.
 const (
@@ -70,7 +70,7 @@ func ServerOptions() []grpc.ServerOption {
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{
 			MinTime: minClientPing, PermitWithoutStream: true,
 		}),
-		grpc.ConnectionTimeout(Greeting), // gRPC's default is two minutes
+		grpc.ConnectionTimeout(HandshakeTimeout), // gRPC's default is two minutes
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: serverPing, Timeout: serverPingTimeout}),
 		grpc.InitialWindowSize(streamWindow),
 		grpc.InitialConnWindowSize(connWindow),

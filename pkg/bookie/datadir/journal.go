@@ -40,8 +40,8 @@ func OpenJournal(o *settings.Options) (*journal.Journal, error) {
 	j, err := journal.Open(journal.Options{
 		ID: uint64(want), Dir: o.Journal.Dir, FS: o.FS, SegmentSize: o.Journal.SegmentSize, SyncData: !o.Journal.NoSync, Buffered: o.Journal.Buffered,
 		WriteDeadline: o.Journal.WriteTimeout, MaxGroupWait: o.Journal.MaxGroupWait, LoseEnd: o.Journal.LoseEnd,
-		ReadPatience: o.Journal.WriteTimeout, // a slow disk is slow for reads too
-		Logger:       o.Logger, MeterProvider: o.MeterProvider, TailSize: o.Journal.TailSize,
+		ReadRetryTime: o.Journal.WriteTimeout, // a slow disk is slow for reads too
+		Logger:        o.Logger, MeterProvider: o.MeterProvider, TailSize: o.Journal.TailSize,
 	})
 	if err != nil || want != 0 {
 		return j, err

@@ -273,7 +273,7 @@ func (s *Salvage) clearDamage(o *Options, segmentSize int64) error {
 		return err
 	}
 	j, err := journal.Open(journal.Options{
-		Dir: o.JournalDir, FS: o.FS, SegmentSize: segmentSize, SyncData: true, ID: uint64(id), ReadPatience: readRetryTime,
+		Dir: o.JournalDir, FS: o.FS, SegmentSize: segmentSize, SyncData: true, ID: uint64(id), ReadRetryTime: readRetryTime,
 		Accept: &journal.Acceptance{Group: uint32(s.Group), Stable: map[string][]byte{
 			raftnode.TermKey: value(max(s.term, s.end.Term) + 1), grouplog.JoinIndexKey: value(0), grouplog.BootstrapKey: {1}, grouplog.SalvagedKey: {1},
 		}},

@@ -219,7 +219,7 @@ const (
 	// LaneTimeout is how long either end waits for traffic before it closes a lane.
 	LaneTimeout = 20 * time.Second
 	// HandshakeTimeout bounds dialling and the two hellos, each.
-	HandshakeTimeout = bookiepb.Greeting
+	HandshakeTimeout = bookiepb.HandshakeTimeout
 	// LaneBurst is how many bytes of waiting calls go into one write.
 	LaneBurst = 256 << 10
 )

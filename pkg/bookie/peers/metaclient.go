@@ -107,11 +107,11 @@ func (c *MetaClient) Connect(_ context.Context, address string) (*grpc.ClientCon
 	return c.conns.Get(address)
 }
 
-// Trust implements bookierpc.Route.
-func (c *MetaClient) Trust(header grpcmeta.MD) error { return c.book.checkInstance(header) }
+// CheckIdentity implements bookierpc.Route.
+func (c *MetaClient) CheckIdentity(header grpcmeta.MD) error { return c.book.checkInstance(header) }
 
-// Learn implements bookierpc.Route.
-func (c *MetaClient) Learn(_ string, v bookierpc.Verdict, leader string) {
+// Observe implements bookierpc.Route.
+func (c *MetaClient) Observe(_ string, v bookierpc.Verdict, leader string) {
 	if v != bookierpc.NotHere && v != bookierpc.Maybe {
 		return
 	}

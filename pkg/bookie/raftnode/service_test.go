@@ -217,7 +217,7 @@ func TestSilentStrangersDoNotKeepABookie(t *testing.T) {
 				synctest.Wait()
 				start := time.Now()
 				stop()
-				if took := time.Since(start); took > bookiepb.Greeting {
+				if took := time.Since(start); took > bookiepb.HandshakeTimeout {
 					t.Errorf("it took %v", took)
 				}
 			})
