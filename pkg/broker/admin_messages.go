@@ -64,7 +64,7 @@ type StoredEntry struct {
 func (m *Messages) ReadEntry(ctx context.Context, name protocol.TopicName, ledgerID, entry int64) (StoredEntry, error) {
 	at := ledger.Position{Ledger: ledger.ID(ledgerID), Entry: ledger.EntryID(entry)}
 	payload, err := onTopic(ctx, m.caller, name, func(lt *loadedTopic, done func([]byte, error)) {
-		lt.topic.ReadEntry(at, func(payload []byte, err error) { done(bytes.Clone(payload), err) })
+		lt.topic.Finder().ReadEntry(at, func(payload []byte, err error) { done(bytes.Clone(payload), err) })
 	})
 	if err != nil {
 		return StoredEntry{}, err
@@ -100,7 +100,7 @@ func (m *Messages) FindInBacklog(ctx context.Context, name protocol.TopicName, s
 		return MessageID{}, err
 	}
 	return m.findEntry(ctx, name, func(lt *loadedTopic, done func(ledger.Position, error)) {
-		lt.topic.FindInBacklog(subscription, n, func(p ledger.Position, err error) {
+		lt.topic.Subscriptions().FindInBacklog(subscription, n, func(p ledger.Position, err error) {
 			if !errors.Is(err, topic.ErrNoSubscription) || !lt.policies.Load().AutoSubscriptionCreation.Allow {
 				done(p, err)
 				return
@@ -110,7 +110,7 @@ func (m *Messages) FindInBacklog(ctx context.Context, name protocol.TopicName, s
 					done(p, err)
 					return
 				}
-				lt.topic.FindInBacklog(subscription, n, done)
+				lt.topic.Subscriptions().FindInBacklog(subscription, n, done)
 			})
 		})
 	})
@@ -118,26 +118,28 @@ func (m *Messages) FindInBacklog(ctx context.Context, name protocol.TopicName, s
 
 // FindNth returns entry n, counted from 1 at either end of the topic, or the nearest one.
 func (m *Messages) FindNth(ctx context.Context, name protocol.TopicName, n int64, fromEnd bool) (MessageID, error) {
-	return m.findEntry(ctx, name, func(lt *loadedTopic, done func(ledger.Position, error)) { done(lt.topic.FindNth(n, fromEnd)) })
+	return m.findEntry(ctx, name, func(lt *loadedTopic, done func(ledger.Position, error)) { done(lt.topic.Finder().FindNth(n, fromEnd)) })
 }
 
 // FindTime returns the first entry that was published at a time or later.
 func (m *Messages) FindTime(ctx context.Context, name protocol.TopicName, millis int64) (MessageID, error) {
-	return m.findEntry(ctx, name, func(lt *loadedTopic, done func(ledger.Position, error)) { lt.topic.FindTime(millis, done) })
+	return m.findEntry(ctx, name, func(lt *loadedTopic, done func(ledger.Position, error)) { lt.topic.Finder().FindTime(millis, done) })
 }
 
 // FindIndex returns the entry with the message of an index.
 func (m *Messages) FindIndex(ctx context.Context, name protocol.TopicName, index int64) (MessageID, error) {
-	return m.findEntry(ctx, name, func(lt *loadedTopic, done func(ledger.Position, error)) { lt.topic.FindIndex(index, done) })
+	return m.findEntry(ctx, name, func(lt *loadedTopic, done func(ledger.Position, error)) { lt.topic.Finder().FindIndex(index, done) })
 }
 
 // LastMessage returns where a topic ends.
 func (m *Messages) LastMessage(ctx context.Context, name protocol.TopicName) (MessagePosition, error) {
-	last, err := onTopic(ctx, m.caller, name, func(lt *loadedTopic, done func(topic.LastMessage, error)) { lt.topic.LastMessage(done) })
+	last, err := onTopic(ctx, m.caller, name, func(lt *loadedTopic, done func(topic.LastMessage, error)) { lt.topic.Finder().LastMessage(done) })
 	return MessagePosition{MessageID: IDAt(last.Position), BatchIndex: last.BatchIndex}, err
 }
 
 // BytesAfter estimates the size of the entries after a position.
 func (m *Messages) BytesAfter(ctx context.Context, name protocol.TopicName, at MessagePosition) (int64, error) {
-	return onTopic(ctx, m.caller, name, func(lt *loadedTopic, done func(int64, error)) { done(lt.topic.BytesAfter(at.inTopic().Position)) })
+	return onTopic(ctx, m.caller, name, func(lt *loadedTopic, done func(int64, error)) {
+		done(lt.topic.Finder().BytesAfter(at.inTopic().Position))
+	})
 }

@@ -34,7 +34,7 @@ func (s *Subscriptions) ListSubscriptions(ctx context.Context, name protocol.Top
 		return nil, err
 	}
 	if n == 0 {
-		return onTopic(ctx, s.caller, name, func(lt *loadedTopic, done func([]string, error)) { done(lt.topic.Subscriptions(), nil) })
+		return onTopic(ctx, s.caller, name, func(lt *loadedTopic, done func([]string, error)) { done(lt.topic.Subscriptions().Durable(), nil) })
 	}
 	prefix := strings.TrimSuffix(metadata.CursorPrefix(topic.Key(name.WithPartition(0))), "0/")
 	cursors, err := s.meta.list(ctx, prefix)
@@ -60,7 +60,7 @@ func (s *Subscriptions) CreateSubscription(ctx context.Context, name protocol.To
 		}
 	}
 	return s.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) {
-		if slices.Contains(lt.topic.Subscriptions(), subscription) {
+		if slices.Contains(lt.topic.Subscriptions().Durable(), subscription) {
 			done(fmt.Errorf("%q: %w", subscription, ErrSubscriptionExists))
 			return
 		}
@@ -78,7 +78,7 @@ func (s *Subscriptions) DeleteSubscription(ctx context.Context, name protocol.To
 // SubscriptionProperties returns a map that the caller must not change.
 func (s *Subscriptions) SubscriptionProperties(ctx context.Context, name protocol.TopicName, subscription string) (map[string]string, error) {
 	return onTopic(ctx, s.caller, name, func(lt *loadedTopic, done func(map[string]string, error)) {
-		lt.topic.SubscriptionProperties(subscription, done)
+		lt.topic.Subscriptions().Properties(subscription, done)
 	})
 }
 
@@ -88,7 +88,7 @@ func (s *Subscriptions) SetSubscriptionProperties(ctx context.Context, name prot
 		return err
 	}
 	return s.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) {
-		lt.topic.SetSubscriptionProperties(subscription, properties, done)
+		lt.topic.Subscriptions().SetProperties(subscription, properties, done)
 	})
 }
 
@@ -99,32 +99,38 @@ func (s *Subscriptions) ClearBacklog(ctx context.Context, name protocol.TopicNam
 
 // Skip acknowledges the first entries of a backlog.
 func (s *Subscriptions) Skip(ctx context.Context, name protocol.TopicName, subscription string, entries int64) error {
-	return s.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) { lt.topic.Skip(subscription, entries, done) })
+	return s.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) { lt.topic.Subscriptions().Skip(subscription, entries, done) })
 }
 
 // Expire acknowledges the messages of a subscription that are older than age; of all durable ones for "".
 func (s *Subscriptions) Expire(ctx context.Context, name protocol.TopicName, subscription string, age time.Duration) error {
-	return s.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) { lt.topic.Expire(subscription, age, done) })
+	return s.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) { lt.topic.Subscriptions().Expire(subscription, age, done) })
 }
 
 // ExpireTo acknowledges the messages up to a position.
 func (s *Subscriptions) ExpireTo(ctx context.Context, name protocol.TopicName, subscription string, to MessagePosition) error {
-	return s.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) { lt.topic.ExpireTo(subscription, to.inTopic(), done) })
+	return s.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) {
+		lt.topic.Subscriptions().ExpireTo(subscription, to.inTopic(), done)
+	})
 }
 
 // Reset moves a subscription to a message. Its consumers connect again.
 func (s *Subscriptions) Reset(ctx context.Context, name protocol.TopicName, subscription string, to MessagePosition) error {
-	return s.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) { lt.topic.Reset(subscription, to.inTopic(), done) })
+	return s.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) {
+		lt.topic.Subscriptions().Reset(subscription, to.inTopic(), done)
+	})
 }
 
 // ResetToTime is Reset to the first message that was published at a time or later.
 func (s *Subscriptions) ResetToTime(ctx context.Context, name protocol.TopicName, subscription string, millis int64) error {
-	return s.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) { lt.topic.ResetToTime(subscription, millis, done) })
+	return s.caller.call(ctx, name, func(lt *loadedTopic, done func(error)) {
+		lt.topic.Subscriptions().ResetToTime(subscription, millis, done)
+	})
 }
 
 // AnalyzeBacklog counts the messages of a backlog from a position, within a time limit.
 func (s *Subscriptions) AnalyzeBacklog(ctx context.Context, name protocol.TopicName, subscription string, from MessagePosition, within time.Duration) (topic.Analysis, error) {
 	return onTopic(ctx, s.caller, name, func(lt *loadedTopic, done func(topic.Analysis, error)) {
-		lt.topic.Analyze(subscription, from.inTopic().Position, within, done)
+		lt.topic.Subscriptions().Analyze(subscription, from.inTopic().Position, within, done)
 	})
 }

@@ -116,7 +116,9 @@ func (t *Topics) Compact(ctx context.Context, name protocol.TopicName) error {
 
 // Compactions returns the state and results of a topic's compactions.
 func (t *Topics) Compactions(ctx context.Context, name protocol.TopicName) (topic.CompactionStats, error) {
-	return onTopic(ctx, t.caller, name, func(lt *loadedTopic, done func(topic.CompactionStats, error)) { done(lt.topic.Compactions(), nil) })
+	return onTopic(ctx, t.caller, name, func(lt *loadedTopic, done func(topic.CompactionStats, error)) {
+		done(lt.topic.Compaction().Stats(), nil)
+	})
 }
 
 // CheckBacklogQuotas enforces the quotas of the topics that are open here now, and not at their next check.
@@ -129,7 +131,7 @@ func (t *Topics) CheckBacklogQuotas(ctx context.Context) error {
 				results <- nil
 				return
 			}
-			lt.topic.CheckQuotas(func(err error) { results <- err })
+			lt.topic.Backlog().CheckQuotas(func(err error) { results <- err })
 		})
 	}
 	var errs []error
@@ -149,7 +151,7 @@ func (t *Topics) CheckBacklogQuotas(ctx context.Context) error {
 // TopicStats returns the figures of a topic that exists and that this broker serves; it is opened if need be.
 func (t *Topics) TopicStats(ctx context.Context, name protocol.TopicName) (topic.Stats, error) {
 	return onTopic(ctx, t.caller, name, func(lt *loadedTopic, done func(topic.Stats, error)) {
-		lt.topic.Stats(func(st topic.Stats) { done(st, nil) })
+		lt.topic.Stats(topic.StatsOptions{}, func(st *topic.Stats) { done(*st, nil) })
 	})
 }
 
@@ -186,6 +188,6 @@ func (t *Topics) Connected(ctx context.Context, name protocol.TopicName) (Connec
 		return Connected{}, nil
 	}
 	return await(ctx, lt.fullName, func(done func(Connected, error)) {
-		lt.exec.PostFunc(func() { done(Connected{lt.topic.InUse(), lt.topic.Readers()}, nil) })
+		lt.exec.PostFunc(func() { done(Connected{lt.topic.InUse(), lt.topic.Subscriptions().NonDurable()}, nil) })
 	})
 }

@@ -241,7 +241,7 @@ func properties(kvs []*pulsarpb.KeyValue) map[string]string {
 
 // admitWithinQuotas calls admit unless a backlog quota blocks producers.
 func (p *producer) admitWithinQuotas() {
-	p.loaded.topic.WithinQuotas(func(err error) {
+	p.loaded.topic.Backlog().WithinQuotas(func(err error) {
 		if err != nil {
 			p.finish(nil, err)
 			return

@@ -27,7 +27,7 @@ func (s *Server) compactWhenDue(ctx context.Context) {
 	for check := s.opts.Compaction.Check; check > 0 && receive(ctx, time.After(check)); {
 		for _, lt := range s.topics.all(nil) {
 			lt.exec.PostFunc(func() {
-				if s.topics.serving(lt.fullName) == lt && lt.topic.CompactionDue() {
+				if s.topics.serving(lt.fullName) == lt && lt.topic.Compaction().Due() {
 					_ = lt.compact() // refused only while one runs
 				}
 			})
@@ -37,7 +37,7 @@ func (s *Server) compactWhenDue(ctx context.Context) {
 
 // compact is called on the topic's executor.
 func (lt *loadedTopic) compact() error {
-	log, err := lt.topic.BeginCompaction()
+	log, err := lt.topic.Compaction().Begin()
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (lt *loadedTopic) compact() error {
 		} else {
 			s.log.Info("Topic compacted", "topic", lt.fullName, "removed", work.Removed, "bytes", work.BytesWritten, "took", work.Took)
 		}
-		lt.exec.PostFunc(func() { lt.topic.EndCompaction(work, err) })
+		lt.exec.PostFunc(func() { lt.topic.Compaction().End(work, err) })
 	})
 	return nil
 }

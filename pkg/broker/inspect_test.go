@@ -33,7 +33,7 @@ func (s *Server) TopicStats(ctx context.Context, name string) (topic.Stats, erro
 		return topic.Stats{}, err
 	}
 	return await(ctx, "stats of "+lt.fullName, func(done func(topic.Stats, error)) {
-		lt.exec.PostFunc(func() { lt.topic.Stats(func(st topic.Stats) { done(st, nil) }) })
+		lt.exec.PostFunc(func() { lt.topic.Stats(topic.StatsOptions{}, func(st *topic.Stats) { done(*st, nil) }) })
 	})
 }
 

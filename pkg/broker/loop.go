@@ -49,7 +49,7 @@ type batch struct {
 // Run publishes on the topic's executor, then gives the references and itself back.
 func (b *batch) Run() {
 	lt := b.loaded
-	lt.topic.PublishAt(b.messages, b.read)
+	lt.topic.Publish(b.messages, b.read)
 	for i := range b.messages {
 		b.messages[i].Payload.Release()
 	}

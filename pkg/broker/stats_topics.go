@@ -11,7 +11,7 @@ import (
 
 // stats adds what the broker knows of the topic. On its executor.
 func (lt *loadedTopic) stats(o topic.StatsOptions, done func(*topic.Stats)) {
-	lt.topic.StatsWith(o, func(st *topic.Stats) {
+	lt.topic.Stats(o, func(st *topic.Stats) {
 		_, st.OwnerBroker, _ = strings.Cut(lt.server.listeners.web().Any(), "://")
 		st.PublishRateLimitedTimes = lt.rateLimited.Load()
 		done(st)

@@ -104,7 +104,7 @@ func TestTopicSettingsArrive(t *testing.T) {
 func (s *Server) unackedOf(i int) int {
 	got := make(chan topic.Stats, 1)
 	lt := s.topics.serving(name(i))
-	lt.exec.PostFunc(func() { lt.topic.Stats(func(st topic.Stats) { got <- st }) })
+	lt.exec.PostFunc(func() { lt.topic.Stats(topic.StatsOptions{}, func(st *topic.Stats) { got <- *st }) })
 	st := <-got
 	n := int64(0)
 	for _, sub := range st.Subscriptions {

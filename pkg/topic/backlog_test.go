@@ -53,7 +53,7 @@ func (b *backlogged) publish(n int, ago time.Duration) {
 		empty, _ := protocol.AppendSection(nil, md, nil)
 		data, _ := protocol.AppendSection(nil, md, make([]byte, 1000-len(empty)))
 		b.on(func() {
-			b.topic.Publish([]Message{{Producer: b.p, SequenceID: b.next, Messages: 5, Payload: ledger.Payload{Data: data}}})
+			b.topic.Publish([]Message{{Producer: b.p, SequenceID: b.next, Messages: 5, Payload: ledger.Payload{Data: data}}}, time.Now())
 		})
 		b.next++
 	}
@@ -153,10 +153,10 @@ func TestQuotasKeepProducersOut(t *testing.T) {
 			b.publish(1, 0)
 			b.pass(time.Minute)
 			same(t, "closed producers", len(b.out.told()), 1)
-			fails(t, "a producer", b.try(b.topic.WithinQuotas), want)
+			fails(t, "a producer", b.try(b.topic.Backlog().WithinQuotas), want)
 			b.has("nothing is lost", 3)
-			b.do(func(done func(error)) { b.topic.Skip("s", 2, done) })
-			b.do(b.topic.WithinQuotas)
+			b.do(func(done func(error)) { b.topic.Subscriptions().Skip("s", 2, done) })
+			b.do(b.topic.Backlog().WithinQuotas)
 		})
 	}
 }
@@ -221,7 +221,7 @@ func TestSkipCountsTheUnacknowledged(t *testing.T) {
 				same(t, "entries up to "+got[i].at.String(), b.c.sub.managed.BacklogTo(got[i].at), want)
 			}
 		})
-		b.do(func(done func(error)) { b.topic.Skip("s", 3, done) })
+		b.do(func(done func(error)) { b.topic.Subscriptions().Skip("s", 3, done) })
 		b.has("skipped", 3)
 		b.crash()
 		b.connect()
@@ -237,7 +237,7 @@ func TestResetIntoABatch(t *testing.T) {
 			{p, -1, false}: 10, {p, -1, true}: 5, {p, 0, false}: 10, {p, 2, false}: 8, {p, 2, true}: 7, {p, 4, true}: 5,
 			{ledger.Earliest, -1, true}: 15, {ledger.Latest, 0, true}: 0,
 		} {
-			b.do(func(done func(error)) { b.topic.Reset("s", at, done) })
+			b.do(func(done func(error)) { b.topic.Subscriptions().Reset("s", at, done) })
 			same(t, "closed consumers", len(b.in.told()), 1)
 			b.crash()
 			b.connect()
@@ -255,7 +255,7 @@ func TestRetentionAndTruncate(t *testing.T) {
 			b.connect()
 			b.publish(2, 0)
 		}
-		b.do(func(done func(error)) { b.topic.Skip("", 5, done) })
+		b.do(func(done func(error)) { b.topic.Subscriptions().Skip("", 5, done) })
 		keeps := func(age time.Duration, bytes, entries int64) {
 			t.Helper()
 			b.on(func() { b.topic.SetRetention(age, bytes) })
@@ -289,7 +289,9 @@ func TestRetentionAndTruncate(t *testing.T) {
 func TestSubscriptionPropertiesSurviveACrash(t *testing.T) {
 	withBacklog(t, Options{}, func(b *backlogged) {
 		for _, value := range []string{"first", "second"} {
-			b.do(func(done func(error)) { b.topic.SetSubscriptionProperties("s", map[string]string{"k": value}, done) })
+			b.do(func(done func(error)) {
+				b.topic.Subscriptions().SetProperties("s", map[string]string{"k": value}, done)
+			})
 		}
 		b.crash()
 		b.connect()

@@ -26,9 +26,9 @@ func (r *BacklogRules) ensureDefaults() {
 
 func (r *BacklogRules) hasQuota() bool { return r.SizeQuota.Limit > 0 || r.AgeQuota.Limit > 0 }
 
-// backlogMonitor enforces a topic's BacklogRules: it expires messages and subscriptions (expiry.go), and applies the backlog
+// BacklogMonitor enforces a topic's BacklogRules: it expires messages and subscriptions (expiry.go), and applies the backlog
 // quotas (quota.go). It runs on the topic's executor.
-type backlogMonitor struct {
+type BacklogMonitor struct {
 	exec      *executor.Executor
 	logger    *slog.Logger
 	managed   *managedledger.ManagedLedger // nil: not persistent
@@ -48,7 +48,7 @@ type periodicChecks struct {
 }
 
 // schedule starts or stops the checks after a change of the rules or of the topic's state. New rules are checked at once.
-func (b *backlogMonitor) schedule() {
+func (b *BacklogMonitor) schedule() {
 	r := *b.rules
 	if c := b.checks; c != nil {
 		if c.rules == r && b.running() {
@@ -69,12 +69,12 @@ func (b *backlogMonitor) schedule() {
 	b.repeat(&c.timers[0], min(r.TTL, r.TTLCheck), b.checkTTL)
 	b.repeat(&c.timers[1], min(r.SubscriptionExpiration/4, r.SubscriptionCheck), b.checkSubscriptions)
 	if r.hasQuota() {
-		b.repeat(&c.timers[2], r.QuotaCheck, b.checkQuotas)
+		b.repeat(&c.timers[2], r.QuotaCheck, b.CheckQuotas)
 	}
 }
 
 // repeat runs a check now and after each pause, until the rules change.
-func (b *backlogMonitor) repeat(timer **executor.Timer, pause time.Duration, check func(done func(error))) {
+func (b *BacklogMonitor) repeat(timer **executor.Timer, pause time.Duration, check func(done func(error))) {
 	if pause <= 0 {
 		return
 	}

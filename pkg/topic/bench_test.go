@@ -3,6 +3,7 @@ package topic
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"geminga/pkg/executor"
 	"geminga/pkg/invariant"
@@ -121,7 +122,7 @@ func benchmarkPublish(b *testing.B, dedup bool, producers int) {
 		for i := range batch {
 			batch[i].SequenceID += uint64(size / producers)
 		}
-		topic.Publish(batch)
+		topic.Publish(batch, time.Now())
 	})
 	exec.PostFunc(func() {
 		ps := make([]*Producer, producers)

@@ -55,8 +55,8 @@ func TestIndexesOfMessages(t *testing.T) {
 				next += uint64(n)
 				want = append(want, next-1)
 			}
-			w.on(func() { w.topic.Publish(batch) })
-			w.on(func() { w.topic.Publish(batch[:1]) }) // again
+			w.on(func() { w.topic.Publish(batch, time.Now()) })
+			w.on(func() { w.topic.Publish(batch[:1], time.Now()) }) // again
 		}
 		for round := range 3 {
 			w.mustOpen()

@@ -30,22 +30,38 @@ type CompactionWork struct {
 	Took                             time.Duration
 }
 
-// Compactions returns the compaction stats.
-func (t *Topic) Compactions() CompactionStats { return t.compactions }
+// CompactionTracker knows when a topic needs compacting, admits one compaction at a time, and records the results. The broker
+// does the compacting. It runs on the topic's executor.
+type CompactionTracker struct {
+	managed       *managedledger.ManagedLedger                 // nil: not persistent
+	managedLedger func() (*managedledger.ManagedLedger, error) // Topic.managedLedger
+	threshold     int64                                        // Options.CompactionThreshold
+	stats         CompactionStats
+}
 
-// BeginCompaction returns the log for the caller to compact. EndCompaction must follow.
-func (t *Topic) BeginCompaction() (*managedledger.ManagedLedger, error) {
-	if t.compactions.Running {
+func (t *CompactionTracker) setThreshold(bytes int64) {
+	t.threshold = bytes
+	if t.managed != nil {
+		t.managed.AwaitCompaction(bytes > 0)
+	}
+}
+
+// Stats returns the compaction stats.
+func (t *CompactionTracker) Stats() CompactionStats { return t.stats }
+
+// Begin returns the log for the caller to compact. End must follow.
+func (t *CompactionTracker) Begin() (*managedledger.ManagedLedger, error) {
+	if t.stats.Running {
 		return nil, ErrCompacting
 	}
 	m, err := t.managedLedger()
-	t.compactions.Running = err == nil
+	t.stats.Running = err == nil
 	return m, err
 }
 
-// EndCompaction records the result.
-func (t *Topic) EndCompaction(work CompactionWork, err error) {
-	c, now := &t.compactions, time.Now().UnixMilli()
+// End records the result.
+func (t *CompactionTracker) End(work CompactionWork, err error) {
+	c, now := &t.stats, time.Now().UnixMilli()
 	c.Running, c.LastError, c.LastMillis = false, err, work.Took.Milliseconds()
 	c.Work.Took += work.Took
 	c.Work.BytesRead += work.BytesRead
@@ -58,10 +74,10 @@ func (t *Topic) EndCompaction(work CompactionWork, err error) {
 	c.Work.Removed += work.Removed
 }
 
-// CompactionDue reports that more than CompactionThreshold bytes were stored since the last compaction.
-func (t *Topic) CompactionDue() bool {
+// Due reports that more than CompactionThreshold bytes were stored since the last compaction.
+func (t *CompactionTracker) Due() bool {
 	m, err := t.managedLedger()
-	if err != nil || t.opts.CompactionThreshold <= 0 {
+	if err != nil || t.threshold <= 0 {
 		return false
 	}
 	m.EstimateSizes()
@@ -69,25 +85,11 @@ func (t *Topic) CompactionDue() bool {
 	if c := m.Compacted(); c != nil {
 		horizon = c.Horizon
 	}
-	return m.BytesAfter(horizon) > t.opts.CompactionThreshold
+	return m.BytesAfter(horizon) > t.threshold
 }
 
-// retainsCompacted reports that the topic has, or will have, compacted messages. They must stay even if the topic is unused.
-func (t *Topic) retainsCompacted() bool {
-	return t.managed != nil && (t.managed.Compacted() != nil || t.compactions.Running ||
-		t.opts.CompactionThreshold > 0 && t.LastConfirmed().Entry != ledger.NoEntry)
-}
-
-// compactionSubscription is the subscription that Pulsar's compactor uses. As in Pulsar, deleting it deletes the compacted
-// ledger.
-const compactionSubscription = "__compaction"
-
-// dropCompacted deletes the compacted ledger if the subscription to delete stands for it, and reports whether it does.
-func (t *Topic) dropCompacted(subscription string, done func(error)) bool {
-	if subscription != compactionSubscription || t.managed == nil || t.managed.Compacted() == nil {
-		return false
-	}
-	done = t.untilClosed(done)
-	t.managed.DropCompacted(func() { done(nil) })
-	return true
+// retainsMessages reports that the topic has, or will have, compacted messages. They must stay even if the topic is unused.
+func (t *CompactionTracker) retainsMessages() bool {
+	return t.managed != nil && (t.managed.Compacted() != nil || t.stats.Running ||
+		t.threshold > 0 && t.managed.LastConfirmed().Entry != ledger.NoEntry)
 }

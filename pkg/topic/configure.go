@@ -13,9 +13,7 @@ func (t *Topic) Configure(o Options) {
 		return
 	}
 	t.opts = &next
-	if t.managed != nil {
-		t.managed.AwaitCompaction(next.CompactionThreshold > 0)
-	}
+	t.compaction.setThreshold(next.CompactionThreshold)
 	if t.dedup != nil {
 		t.dedup.opts = t.opts
 	}

@@ -113,7 +113,7 @@ func (r *dedupRig) send(t *testing.T, d *datadriven.TestData) {
 		m.Payload = ledger.Payload{Data: data}
 		batch = append(batch, m)
 	}
-	r.w.on(func() { r.w.topic.Publish(batch) })
+	r.w.on(func() { r.w.topic.Publish(batch, time.Now()) })
 }
 
 func (r *dedupRig) receipts() string {

@@ -27,7 +27,7 @@ func (w *world) entry(p ledger.Position) (int, error) {
 	}
 	got := make(chan result, 1)
 	w.topic.exec.PostFunc(func() {
-		w.topic.ReadEntry(p, func(b []byte, err error) { got <- result{len(b), err} })
+		w.topic.Finder().ReadEntry(p, func(b []byte, err error) { got <- result{len(b), err} })
 	})
 	r := <-got
 	synctest.Wait()
@@ -46,7 +46,7 @@ func TestDelete(t *testing.T) {
 		c := w.mustSubscribe(durable("s", in))
 		w.flow(c, 10)
 		w.send(p, 0, 1, 2)
-		if err := w.ack(c, AckRequest{Positions: []ledger.Position{w.topic.LastConfirmed()}}); err != nil {
+		if err := w.ack(c, AckRequest{Positions: []ledger.Position{w.topic.log.LastConfirmed()}}); err != nil {
 			t.Error(err)
 		}
 		if err := w.delete(false); !errors.Is(err, ErrInUse) {
@@ -149,7 +149,7 @@ func TestSnapshotAfterDelete(t *testing.T) {
 
 // subscriptions are those of the topic.
 func (w *world) subscriptions() (names []string) {
-	w.on(func() { names = w.topic.Subscriptions() })
+	w.on(func() { names = w.topic.Subscriptions().Durable() })
 	return names
 }
 
@@ -178,12 +178,12 @@ func TestReadEntry(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.mustOpen()
 		p := w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()})
-		at := w.topic.LastConfirmed()
+		at := w.topic.log.LastConfirmed()
 		if _, err := w.entry(at); !errors.Is(err, ErrNoEntry) {
 			t.Errorf("empty topic: %v", err)
 		}
 		w.send(p, 0, 1)
-		at = w.topic.LastConfirmed()
+		at = w.topic.log.LastConfirmed()
 		if n, err := w.entry(at); err != nil || n != len(payloadOf(t, "p", 1, 0)) {
 			t.Errorf("%d bytes, %v", n, err)
 		}

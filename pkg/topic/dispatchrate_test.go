@@ -22,7 +22,7 @@ func (w *world) publishMany(p *Producer, entries int, messages int32) {
 				Payload: ledger.Payload{Data: payloadOf(w.t, p.Name, seq, messages)},
 			})
 		}
-		w.on(func() { p.topic.Publish(batch) })
+		w.on(func() { p.topic.Publish(batch, time.Now()) })
 		synctest.Wait()
 	}
 }

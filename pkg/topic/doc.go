@@ -11,11 +11,14 @@
 //
 // The parts, and where they are:
 //
-//	Topic                         life cycle and API                  topic.go, close.go, terminate.go
+//	Topic                         life cycle, connecting clients      topic.go, close.go, producer.go, subscribe.go
 //	  producerSet                 names, access modes, topic epochs   producerset.go, access.go
 //	  publisher                   messages in flight, receipts        publish.go
 //	  deduplicator                sequence ids and their snapshots    dedup*.go
-//	  backlogMonitor              TTL, quotas, subscription expiry    backlogmonitor.go, expiry.go, quota.go
+//	  BacklogMonitor              TTL, quotas, subscription expiry    backlogmonitor.go, expiry.go, quota.go
+//	  MessageFinder               finds and reads stored messages     finder.go
+//	  CompactionTracker           when to compact, and the results    compaction.go
+//	  SubscriptionAdmin           resets, skips, properties by name   admin*.go
 //	  subscriptionSet             opens and removes subscriptions     subscriptionset.go, fanout.go
 //	subscription                  consumers, acknowledgements, seeks  subscription.go, ack.go, seek.go, skip.go
 //	  backlogTracker              size and age of the backlog         backlog.go
@@ -46,8 +49,8 @@
 //   - A non-persistent topic stores nothing and promises only order (nonPersistentLog).
 //   - Closing or losing a topic closes its producers and consumers, never their connections.
 //
-// Methods of Topic run on the topic's executor, and those of Consumer on the subscription's; the two communicate by posted
-// tasks. The package has no goroutines or locks.
+// Methods of Topic and its parts run on the topic's executor, and those of Consumer on the subscription's; the two
+// communicate by posted tasks. The package has no goroutines or locks.
 //
 // Non-obvious:
 //

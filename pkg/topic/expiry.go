@@ -19,19 +19,13 @@ func (s *subscription) expireTo(p ledger.Position, done func(error)) {
 	s.skipTo(p, done)
 }
 
-// Expire skips the messages older than age in a subscription, or in all durable ones for "". done runs on the topic's
-// executor.
-func (t *Topic) Expire(name string, age time.Duration, done func(error)) {
-	(&expiryRun{monitor: &t.backlog, wanted: func() bool { return true }, done: done}).begin(name, age)
-}
-
-func (b *backlogMonitor) checkTTL(done func(error)) {
+func (b *BacklogMonitor) checkTTL(done func(error)) {
 	ttl := b.rules.TTL
 	(&expiryRun{monitor: b, wanted: func() bool { return b.rules.TTL == ttl }, done: done}).begin("", ttl)
 }
 
 // checkSubscriptions deletes the durable subscriptions that have had no consumer for SubscriptionExpiration.
-func (b *backlogMonitor) checkSubscriptions(done func(error)) {
+func (b *BacklogMonitor) checkSubscriptions(done func(error)) {
 	b.subs.forEach(b.subs.list(false), func(s *subscription, done func(error)) {
 		limit, idle := s.opts.Backlog.SubscriptionExpiration, time.Since(s.lastActive)
 		if limit > 0 && idle >= limit && len(s.dispatcher.consumers) == 0 && !s.seeking {
@@ -46,7 +40,7 @@ func (b *backlogMonitor) checkSubscriptions(done func(error)) {
 // message. Instead the run skips ledgers that were closed long enough ago without reading them, and scans the rest up to
 // the first young entry. One scan serves all subscriptions whose backlog starts before that entry.
 type expiryRun struct {
-	monitor *backlogMonitor
+	monitor *BacklogMonitor
 	wanted  func() bool // the policy has not changed
 	done    func(error)
 

@@ -24,34 +24,11 @@ func (c *Consumer) LastMessage(done func(LastMessage, error)) {
 			done(m, nil)
 			return
 		}
-		t.LastMessage(func(m LastMessage, err error) {
+		t.finder.LastMessage(func(m LastMessage, err error) {
 			m.MarkDeleted = mark
 			done(m, err)
 		})
 	})
-}
-
-// LastMessage finds the topic's last message. done runs on the topic's executor.
-func (t *Topic) LastMessage(done func(LastMessage, error)) {
-	if err := t.ready(); err != nil {
-		done(LastMessage{}, err)
-		return
-	}
-	last := t.log.LastConfirmed()
-	switch {
-	case last.Entry == ledger.NoEntry:
-		done(LastMessage{Position: last, BatchIndex: -1}, nil)
-	case last == t.publisher.last:
-		done(LastMessage{Position: last, BatchIndex: t.publisher.lastIndex}, nil)
-	default:
-		t.readLast(last, done)
-	}
-}
-
-// readLast reads a last entry that an earlier owner stored.
-func (t *Topic) readLast(last ledger.Position, done func(LastMessage, error)) {
-	m := LastMessage{Position: last, BatchIndex: -1}
-	t.inspectEntry(last, func(payload []byte) { m.BatchIndex = lastBatchIndex(payload) }, func(err error) { done(m, err) })
 }
 
 // lastCompacted returns the last message for a consumer that reads compacted, if that message is in the compacted ledger.

@@ -14,7 +14,7 @@ func (w *world) sendBatch(p *Producer, seq uint64, n int32) {
 	w.on(func() {
 		w.topic.Publish([]Message{{
 			Producer: p, SequenceID: seq, Messages: n, Payload: ledger.Payload{Data: payloadOf(w.t, p.Name, seq, n)},
-		}})
+		}}, time.Now())
 	})
 }
 

@@ -24,11 +24,9 @@ type Message struct {
 }
 
 // Publish stores messages in order. Each gets one Receipt: stored, duplicate, refused, or dropped because its producer was
-// removed. Publish retains the payloads that it needs; the slice and the caller's references remain the caller's.
-func (t *Topic) Publish(batch []Message) { t.PublishAt(batch, time.Now()) }
-
-// PublishAt is Publish for messages that the broker read at the given time.
-func (t *Topic) PublishAt(batch []Message, read time.Time) {
+// removed. Publish retains the payloads that it needs; the slice and the caller's references remain the caller's. read is
+// when the broker read the messages.
+func (t *Topic) Publish(batch []Message, read time.Time) {
 	t.exec.AssertCurrent()
 	if invariant.Enabled {
 		for i := range batch {
@@ -61,12 +59,16 @@ type publisher struct {
 	pending ring[inFlight]
 	aborted bool // pending was answered with ErrDropped; later completions are ignored
 
-	last      ledger.Position // of the last entry that this owner stored
-	lastIndex int32           // of the last message in that entry; -1: not a batch
+	last storedEntry // the last entry that this owner stored
 
 	ops     []managedledger.Op // scratch
 	dirty   []*outbox          // have receipts to flush
 	drained []func()           // Producer.drained callbacks, called after that flush
+}
+
+type storedEntry struct {
+	position   ledger.Position
+	batchIndex int32 // of its last message; -1: not a batch
 }
 
 // inFlight is a message between Publish and its receipt.
@@ -142,7 +144,7 @@ func (w *publisher) completed(ops []managedledger.Op, first ledger.Position) {
 			first.Entry++
 			entries++
 			tally.add(&w.counts, now, &f)
-			w.last = position
+			w.last.position = position
 			last = i
 			if p.dedup != nil {
 				p.dedup.persisted = laterMark(p.dedup.persisted, f.mark)
@@ -152,12 +154,12 @@ func (w *publisher) completed(ops []managedledger.Op, first ledger.Position) {
 		w.countAnswered(p)
 	}
 	if last >= 0 {
-		w.lastIndex = lastBatchIndex(ops[last].Payload.Data)
+		w.last.batchIndex = lastBatchIndex(ops[last].Payload.Data)
 	}
 	tally.flush(&w.counts, now)
 	w.flush()
 	if w.dedup != nil && entries > 0 {
-		w.dedup.entriesStored(entries, w.last, now)
+		w.dedup.entriesStored(entries, w.last.position, now)
 	}
 }
 

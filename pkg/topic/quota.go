@@ -56,12 +56,7 @@ type evictionCounts struct{ bySize, byAge int64 }
 
 // WithinQuotas gives done an error if a backlog quota keeps producers out now. done runs on the topic's executor, and
 // inline if no quota can do that.
-func (t *Topic) WithinQuotas(done func(error)) { t.backlog.withinQuotas(done) }
-
-// CheckQuotas evicts backlogs or closes the producers, as the quotas say. done runs on the topic's executor.
-func (t *Topic) CheckQuotas(done func(error)) { t.backlog.checkQuotas(done) }
-
-func (b *backlogMonitor) withinQuotas(done func(error)) {
+func (b *BacklogMonitor) WithinQuotas(done func(error)) {
 	size, age := b.rules.SizeQuota, b.rules.AgeQuota
 	if !size.blocks() && !age.blocks() {
 		done(nil)
@@ -82,7 +77,8 @@ func (b *backlogMonitor) withinQuotas(done func(error)) {
 	}, done)
 }
 
-func (b *backlogMonitor) checkQuotas(done func(error)) {
+// CheckQuotas evicts backlogs or closes the producers, as the quotas say. done runs on the topic's executor.
+func (b *BacklogMonitor) CheckQuotas(done func(error)) {
 	if b.managed == nil || !b.running() || !b.rules.hasQuota() {
 		done(nil)
 		return
@@ -90,7 +86,7 @@ func (b *backlogMonitor) checkQuotas(done func(error)) {
 	b.managed.EstimateSizes()
 	b.evictBySize(func(bySize error) {
 		b.evictByAge(func(byAge error) {
-			b.withinQuotas(func(exceeded error) {
+			b.WithinQuotas(func(exceeded error) {
 				if exceeded != nil && b.running() && b.producers.len() > 0 {
 					b.logger.Warn("producers closed", "reason", exceeded)
 					b.producers.closeAllAfterReceipts()
@@ -102,7 +98,7 @@ func (b *backlogMonitor) checkQuotas(done func(error)) {
 }
 
 // evictBySize shrinks each backlog that is over the quota to nine tenths of it, as Pulsar does.
-func (b *backlogMonitor) evictBySize(done func(error)) {
+func (b *BacklogMonitor) evictBySize(done func(error)) {
 	q := b.rules.SizeQuota
 	if !q.evicts() {
 		done(nil)
@@ -128,7 +124,7 @@ func (b *backlogMonitor) evictBySize(done func(error)) {
 	})
 }
 
-func (b *backlogMonitor) evictByAge(done func(error)) {
+func (b *BacklogMonitor) evictByAge(done func(error)) {
 	q := b.rules.AgeQuota
 	if !q.evicts() {
 		done(nil)

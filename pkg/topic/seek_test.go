@@ -26,7 +26,7 @@ func TestSeekIsDurable(t *testing.T) {
 		w.send(p, 0, 1, 2, 3)
 		in := w.sink()
 		c := w.mustSubscribe(durable("s", in))
-		at := w.topic.LastConfirmed()
+		at := w.topic.log.LastConfirmed()
 		at.Entry = 2
 		w.seek(c, at)
 		equal(t, "told", in.told(), []string{in.name + ": close consumer 1"})

@@ -1,13 +1,10 @@
 package topic
 
 import (
-	"cmp"
 	"fmt"
 	"math"
-	"time"
 
 	"geminga/pkg/ledger"
-	"geminga/pkg/managedledger"
 )
 
 // Producers' clocks differ, so publish times need not ascend. A seek finds the first message at or after its time if times
@@ -38,36 +35,17 @@ func (c *Consumer) seekTime(millis uint64, scan int64, done func(error)) {
 			c.Seek(p, done)
 		})
 	}
-	s.topic.exec.PostFunc(func() { s.topic.searchTime(int64(min(millis, math.MaxInt64)), scan, found) })
+	s.topic.exec.PostFunc(func() { s.topic.finder.searchTime(int64(min(millis, math.MaxInt64)), scan, found) })
 }
 
 // subscribeAtTime finds the entry of r.StartTime, then subscribes from there.
 func (t *Topic) subscribeAtTime(r SubscribeRequest, done func(*Consumer, error)) {
-	t.searchTime(r.StartTime, seekScan, func(p ledger.Position, err error) {
+	t.finder.searchTime(r.StartTime, seekScan, func(p ledger.Position, err error) {
 		if err != nil {
 			done(nil, fmt.Errorf("start of %q: %w", r.Subscription, err))
 			return
 		}
 		r.Start, r.StartTime = p, 0
 		t.Subscribe(r, done)
-	})
-}
-
-// searchTime finds the first entry at a time or after it. It and done run on the topic's executor.
-func (t *Topic) searchTime(millis, exact int64, done func(ledger.Position, error)) {
-	if t.managed == nil {
-		done(ledger.Position{}, errNonPersistent)
-		return
-	}
-	metrics, began := t.env.Metrics, time.Now()
-	var entries, bytes int64
-	q := managedledger.TimeQuery{Time: millis, Exact: exact, Disorder: seekDisorder, TimeOf: func(payload []byte) int64 {
-		entries, bytes = entries+1, bytes+int64(len(payload))
-		return publishTime(payload)
-	}}
-	t.managed.FindTime(q, func(p ledger.Position, err error) {
-		metrics.Searched.add(entries, bytes)
-		metrics.searchEnded(began)
-		done(p, cmp.Or(t.ready(), err))
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -29,7 +30,7 @@ func (w *world) sendAt(p *Producer, times ...uint64) {
 		}
 		batch = append(batch, Message{Producer: p, SequenceID: uint64(i), Messages: 1, PublishTime: at, Payload: ledger.Payload{Data: b}})
 	}
-	w.on(func() { p.topic.Publish(batch) })
+	w.on(func() { p.topic.Publish(batch, time.Now()) })
 }
 
 func (w *world) seekTime(c *Consumer, at uint64, scan int64) error {

@@ -2,19 +2,6 @@ package topic
 
 import "geminga/pkg/ledger"
 
-// Skip acknowledges the first n entries of a subscription's backlog, or of all durable ones for "". Consumers stay connected
-// and keep what they have received. done runs on the topic's executor when the cursors are stored.
-func (t *Topic) Skip(name string, n int64, done func(error)) {
-	t.subs.forNamed(name, func(s *subscription, done func(error)) {
-		if n <= 0 {
-			done(nil)
-			return
-		}
-		p, _ := s.managed.Nth(n)
-		s.skipTo(p, done)
-	}, done)
-}
-
 // skipTo acknowledges everything up to and including p.
 func (s *subscription) skipTo(p ledger.Position, done func(error)) {
 	if s.cursor.MarkDeleted().Less(p) {

@@ -22,15 +22,12 @@ type StatsOptions struct {
 	Brief bool
 }
 
-// Stats is StatsWith with the default options.
-func (t *Topic) Stats(done func(Stats)) { t.StatsWith(StatsOptions{}, func(st *Stats) { done(*st) }) }
-
-// StatsWith collects the stats of the topic and its subscriptions. done runs on the topic's executor.
-func (t *Topic) StatsWith(o StatsOptions, done func(*Stats)) {
+// Stats collects the stats of the topic and its subscriptions. done runs on the topic's executor.
+func (t *Topic) Stats(o StatsOptions, done func(*Stats)) {
 	t.exec.AssertCurrent()
 	now := time.Now()
 	st := t.ownStats(now)
-	st.Compaction = t.compactions
+	st.Compaction = t.compaction.stats
 	if !o.NoPublishers {
 		for _, name := range slices.Sorted(maps.Keys(t.producers.byName)) {
 			st.Publishers = append(st.Publishers, t.producers.byName[name].stats(now))
@@ -82,7 +79,7 @@ func (t *Topic) ownStats(now time.Time) *Stats {
 	return st
 }
 
-func (b *backlogMonitor) stats(st *Stats) {
+func (b *BacklogMonitor) stats(st *Stats) {
 	st.BacklogQuotaLimitSize, st.BacklogQuotaLimitTime = b.rules.SizeQuota.Shown(), b.rules.AgeQuota.Shown()
 	st.EvictionsBySize, st.EvictionsByTime = b.evictions.bySize, b.evictions.byAge
 	st.OldestBacklogMessageAgeSeconds = -1
@@ -100,7 +97,7 @@ func (t *Topic) RecallLastPublish(done func()) {
 		return
 	}
 	c.readingLast = true
-	t.inspectEntry(last, func(payload []byte) {
+	t.finder.inspectEntry(last, func(payload []byte) {
 		if at := publishTime(payload); at != math.MaxInt64 {
 			c.lastPublish = cmp.Or(c.lastPublish, at)
 		}

@@ -2,7 +2,6 @@ package topic
 
 import (
 	"fmt"
-	"slices"
 
 	"geminga/pkg/ledger"
 	"geminga/pkg/managedledger"
@@ -171,41 +170,16 @@ func (t *Topic) Unsubscribe(r UnsubscribeRequest, done func(error)) {
 	})
 }
 
-// Subscriptions returns the names of the durable subscriptions, sorted.
-func (t *Topic) Subscriptions() []string {
-	t.exec.AssertCurrent()
-	var names []string
-	for name, s := range t.subs.slots {
-		if s.durable && s.state == slotOpen {
-			names = append(names, name)
-		}
+// compactionSubscription is the subscription that Pulsar's compactor uses. As in Pulsar, deleting it deletes the compacted
+// ledger.
+const compactionSubscription = "__compaction"
+
+// dropCompacted deletes the compacted ledger if the subscription to delete stands for it, and reports whether it does.
+func (t *Topic) dropCompacted(subscription string, done func(error)) bool {
+	if subscription != compactionSubscription || t.managed == nil || t.managed.Compacted() == nil {
+		return false
 	}
-	slices.Sort(names)
-	return names
-}
-
-// Readers returns the names of the subscriptions that are not durable.
-func (t *Topic) Readers() (names []string) {
-	for _, s := range t.subs.list(true) {
-		if !s.durable {
-			names = append(names, s.name)
-		}
-	}
-	return names
-}
-
-// SubscriptionProperties gives done the properties of a subscription. It must not modify them.
-func (t *Topic) SubscriptionProperties(name string, done func(map[string]string, error)) {
-	collectOne(&t.subs, name, func(s *subscription, done func(map[string]string, error)) { done(s.properties, nil) }, done)
-}
-
-// SetSubscriptionProperties replaces all properties of a subscription.
-func (t *Topic) SetSubscriptionProperties(name string, properties map[string]string, done func(error)) {
-	collectOne(&t.subs, name, func(s *subscription, done func(struct{}, error)) {
-		if s.properties = properties; s.managed == nil {
-			done(struct{}{}, nil)
-			return
-		}
-		s.managed.SetProperties(properties, func(err error) { done(struct{}{}, err) })
-	}, func(_ struct{}, err error) { done(err) })
+	done = t.untilClosed(done)
+	t.managed.DropCompacted(func() { done(nil) })
+	return true
 }

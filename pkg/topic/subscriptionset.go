@@ -216,8 +216,15 @@ func (ss *subscriptionSet) named(name string) ([]*subscription, error) {
 
 // namedPersistent is named for requests that need stored messages.
 func (ss *subscriptionSet) namedPersistent(name string) ([]*subscription, error) {
-	if !ss.persistent {
-		return nil, fmt.Errorf("%s: %w", ss.topicName, errNonPersistent)
+	if err := ss.checkPersistent(); err != nil {
+		return nil, err
 	}
 	return ss.named(name)
+}
+
+func (ss *subscriptionSet) checkPersistent() error {
+	if !ss.persistent {
+		return fmt.Errorf("%s: %w", ss.topicName, errNonPersistent)
+	}
+	return nil
 }

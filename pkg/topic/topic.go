@@ -72,8 +72,8 @@ const (
 	ended
 )
 
-// Topic is a topic that this broker owns. It holds the life cycle and passes requests on to its parts. All methods run on
-// its executor, unless they say otherwise.
+// Topic is a topic that this broker owns. It holds the life cycle, connects producers and consumers, and hands out the
+// parts that serve other requests. All methods run on its executor.
 //
 //	opening ──▶ running ──Close──▶ draining ──all sends answered──▶ ending ──cursors, log closed──▶ ended
 //	                └─────────Lost: nothing completes any more────────▲
@@ -86,11 +86,14 @@ type Topic struct {
 	log      messageLog
 	managed  *managedledger.ManagedLedger // the same as log; nil: not persistent
 
-	producers producerSet
-	publisher publisher
-	dedup     *deduplicator // nil: off
-	subs      subscriptionSet
-	backlog   backlogMonitor
+	producers  producerSet
+	publisher  publisher
+	dedup      *deduplicator // nil: off
+	subs       subscriptionSet
+	backlog    BacklogMonitor
+	finder     MessageFinder
+	admin      SubscriptionAdmin
+	compaction CompactionTracker
 
 	// Subscriptions share these across their executors.
 	consumers    atomic.Int32
@@ -101,7 +104,6 @@ type Topic struct {
 	closing     closing
 	termination termination
 	usage       usage
-	compactions CompactionStats
 }
 
 // Open recovers or creates a topic and its durable subscriptions; a non-persistent one starts empty. done runs on the topic's
@@ -153,10 +155,18 @@ func (t *Topic) setLog(log messageLog) {
 		create: func(name string, durable bool) *subscription { return newSubscription(t, name, durable) },
 		ready:  t.ready, changed: t.advanceClose,
 	}
-	t.backlog = backlogMonitor{
+	t.backlog = BacklogMonitor{
 		exec: t.exec, logger: t.env.Logger, managed: t.managed, subs: &t.subs, producers: &t.producers,
 		running: t.isRunning, rules: &t.opts.Backlog,
 	}
+	t.finder = MessageFinder{
+		topicName: t.fullName, exec: t.exec, log: log, managed: t.managed, names: t.env.Names, metrics: t.env.Metrics,
+		indexed: t.opts.AppendIndex, lastStored: &t.publisher.last, ready: t.ready, managedLedger: t.managedLedger,
+	}
+	t.admin = SubscriptionAdmin{
+		subs: &t.subs, finder: &t.finder, backlog: &t.backlog, managed: t.managed, wholeBatchesOnly: t.opts.WholeBatchesOnly,
+	}
+	t.compaction = CompactionTracker{managed: t.managed, managedLedger: t.managedLedger, threshold: t.opts.CompactionThreshold}
 }
 
 // Key is the metadata key of a topic.
@@ -201,7 +211,7 @@ func (t *Topic) recoverIndex(done func(error)) {
 		done(nil)
 		return
 	}
-	t.inspectEntry(last, t.publisher.brokerEntry.continueAfter, done)
+	t.finder.inspectEntry(last, t.publisher.brokerEntry.continueAfter, done)
 }
 
 // opened starts the topic after recovery. If that failed, or the log was lost meanwhile, it closes what is open.
@@ -218,17 +228,20 @@ func (t *Topic) opened(err error, done func(*Topic, error)) {
 	done(t, nil)
 }
 
-// Name returns the topic's name. Any goroutine.
-func (t *Topic) Name() protocol.TopicName { return t.name }
+// Finder returns the part that finds and reads stored messages.
+func (t *Topic) Finder() *MessageFinder { return &t.finder }
 
-// Executor returns the topic's executor. Any goroutine.
-func (t *Topic) Executor() *executor.Executor { return t.exec }
+// Subscriptions returns the part that administers subscriptions by name.
+func (t *Topic) Subscriptions() *SubscriptionAdmin { return &t.admin }
 
-// LastConfirmed returns the position of the last readable entry. Any goroutine.
-func (t *Topic) LastConfirmed() ledger.Position { return t.log.LastConfirmed() }
+// Backlog returns the part that enforces TTL and backlog quotas.
+func (t *Topic) Backlog() *BacklogMonitor { return &t.backlog }
 
-// Idle reports that nothing is connected and nothing is in flight.
-func (t *Topic) Idle() bool {
+// Compaction returns the part that keeps track of compactions.
+func (t *Topic) Compaction() *CompactionTracker { return &t.compaction }
+
+// idle reports that nothing is connected and nothing is in flight.
+func (t *Topic) idle() bool {
 	return t.producers.len() == 0 && t.publisher.idle() && !t.subs.hasConsumers()
 }
 

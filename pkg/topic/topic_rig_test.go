@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"geminga/pkg/bookietest"
 	"geminga/pkg/bubble"
@@ -178,7 +179,7 @@ func (w *world) send(p *Producer, seqs ...uint64) {
 			Producer: p, SequenceID: s, Messages: 1, Payload: ledger.Payload{Data: payloadOf(w.t, p.Name, s, 0)},
 		})
 	}
-	w.on(func() { p.topic.Publish(batch) })
+	w.on(func() { p.topic.Publish(batch, time.Now()) })
 }
 
 func (w *world) subscribe(r SubscribeRequest) (*Consumer, error) {
@@ -228,7 +229,7 @@ func (w *world) unsubscribe(r UnsubscribeRequest) error {
 
 func (w *world) stats() Stats {
 	got := make(chan Stats, 1)
-	w.topic.exec.PostFunc(func() { w.topic.Stats(func(s Stats) { got <- s }) })
+	w.topic.exec.PostFunc(func() { w.topic.Stats(StatsOptions{}, func(s *Stats) { got <- *s }) })
 	return <-got
 }
 

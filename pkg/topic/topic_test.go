@@ -71,7 +71,7 @@ func TestPublishAndConsume(t *testing.T) {
 // stopAt acknowledges up to the entry.
 func (w *world) stopAt(c *Consumer, entry int) {
 	w.t.Helper()
-	p := w.topic.LastConfirmed()
+	p := w.topic.log.LastConfirmed()
 	p.Entry = ledger.EntryID(entry)
 	if err := w.ack(c, AckRequest{Type: AckCumulative, Positions: []ledger.Position{p}}); err != nil {
 		w.t.Error(err)
@@ -180,7 +180,7 @@ func TestLost(t *testing.T) {
 		out.answers()
 		in.told()
 		w.exec(old.exec, func() {
-			old.Publish([]Message{{Producer: p, SequenceID: 1, Messages: 1, Payload: ledger.Payload{Data: []byte("x")}}})
+			old.Publish([]Message{{Producer: p, SequenceID: 1, Messages: 1, Payload: ledger.Payload{Data: []byte("x")}}}, time.Now())
 		})
 		same(t, "receipt", out.answers(), "1:dropped")
 		equal(t, "producer", out.told(), []string{"s1: close producer 1"})
@@ -200,7 +200,7 @@ func TestSubscriptions(t *testing.T) {
 		w.mustOpen()
 		p := w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()})
 		w.send(p, 0, 1, 2, 3)
-		at := w.topic.LastConfirmed()
+		at := w.topic.log.LastConfirmed()
 
 		// Where a new one starts; readers name the first entry that they want. The subscription ends with its consumer.
 		at.Entry = 2
@@ -314,17 +314,17 @@ func TestLastMessage(t *testing.T) {
 		same(t, "empty", m.BatchIndex, -1)
 		w.send(p, 0)
 		m = w.lastMessage(c)
-		same(t, "one", m.Position, w.topic.LastConfirmed())
+		same(t, "one", m.Position, w.topic.log.LastConfirmed())
 		same(t, "one", m.BatchIndex, -1)
 		w.on(func() {
 			w.topic.Publish([]Message{{
 				Producer: p, SequenceID: 1, Messages: 5, Payload: ledger.Payload{Data: payloadOf(t, "p", 1, 5)},
-			}})
+			}}, time.Now())
 		})
 		w.stopAt(c, 0)
 		for range 2 { // the second time it has to be read
 			m = w.lastMessage(c)
-			same(t, "batch", m.Position, w.topic.LastConfirmed())
+			same(t, "batch", m.Position, w.topic.log.LastConfirmed())
 			same(t, "batch", m.BatchIndex, 4)
 			same(t, "mark-delete", m.MarkDeleted.Entry, 0)
 			w.crash()

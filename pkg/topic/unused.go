@@ -15,7 +15,7 @@ type usage struct {
 func (t *Topic) UnusedFor(caughtUp bool, done func(time.Duration)) {
 	t.exec.AssertCurrent()
 	u := &t.usage
-	if !t.Idle() || t.retainsCompacted() || len(t.subs.slots) > 0 && !caughtUp {
+	if !t.idle() || t.compaction.retainsMessages() || len(t.subs.slots) > 0 && !caughtUp {
 		u.since = time.Time{}
 		done(0)
 		return
@@ -26,7 +26,7 @@ func (t *Topic) UnusedFor(caughtUp bool, done func(time.Duration)) {
 			return
 		}
 		now := time.Now()
-		if backlog > 0 || u.count != count || !t.Idle() || t.state != running {
+		if backlog > 0 || u.count != count || !t.idle() || t.state != running {
 			u.since = time.Time{}
 			done(0)
 			return

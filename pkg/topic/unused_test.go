@@ -49,7 +49,7 @@ func TestUnusedFor(t *testing.T) {
 		look("backlog", true, 0)
 		look("backlog", true, 0)
 		c = w.mustSubscribe(durable("s", in))
-		if err := w.ack(c, AckRequest{Positions: []ledger.Position{w.topic.LastConfirmed()}}); err != nil {
+		if err := w.ack(c, AckRequest{Positions: []ledger.Position{w.topic.log.LastConfirmed()}}); err != nil {
 			t.Fatal(err)
 		}
 		w.closeConsumer(c)
