@@ -60,7 +60,7 @@ func (a *topicsAPI) internalStats(r *http.Request, name protocol.TopicName) (obj
 		"currentLedgerEntries": 0, "currentLedgerSize": 0, "pendingAddEntriesCount": in.Stats.Pending,
 		"lastConfirmedEntry": in.Stats.LastConfirmed.String(), "state": "LedgerOpened", "properties": policy.Map[string](properties),
 		"schemaLedgers": []object{}, "compactedLedger": ledgerStats(-1, -1, -1),
-		"ledgerCount": in.Stats.Ledgers, "ledgersReplaced": in.Stats.Replaced,
+		"ledgerCount": in.Stats.Ledgers, "ledgersReplaced": in.Stats.Failovers,
 	}
 	if c := in.Stats.Compacted; c != nil {
 		stats["compactedLedger"] = ledgerStats(int64(c.ID), c.Entries, c.Bytes)

@@ -44,12 +44,12 @@ type MessagePosition struct {
 	Excluded   bool  `json:"excluded"`
 }
 
-func (p MessagePosition) inTopic() topic.Place {
+func (p MessagePosition) inTopic() topic.MessagePosition {
 	at := p.position()
 	if at != ledger.Latest {
 		at.Entry = min(at.Entry, math.MaxInt64/2) // so that the entries behind it can be counted
 	}
-	return topic.Place{Position: at, BatchIndex: p.BatchIndex, Excluded: p.Excluded}
+	return topic.MessagePosition{Position: at, BatchIndex: p.BatchIndex, Excluded: p.Excluded}
 }
 
 // StoredEntry is a message, or a batch of them.

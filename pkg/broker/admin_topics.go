@@ -155,15 +155,15 @@ func (t *Topics) TopicStats(ctx context.Context, name protocol.TopicName) (topic
 	})
 }
 
-// recallTimeout bounds the wait for the time of the last message: stats are needed most when the bookies do not answer.
-const recallTimeout = time.Second
+// lastPublishTimeout bounds the wait for the time of the last message: stats are needed most when the bookies do not answer.
+const lastPublishTimeout = time.Second
 
 // StatsOf is TopicStats with options.
 func (t *Topics) StatsOf(ctx context.Context, name protocol.TopicName, o topic.StatsOptions) (*topic.Stats, error) {
 	return onTopic(ctx, t.caller, name, func(lt *loadedTopic, done func(*topic.Stats, error)) {
 		gather := executor.Func(sync.OnceFunc(func() { lt.stats(o, func(st *topic.Stats) { done(st, nil) }) }))
-		timer := lt.exec.After(recallTimeout, gather)
-		lt.topic.RecallLastPublish(func() {
+		timer := lt.exec.After(lastPublishTimeout, gather)
+		lt.topic.LoadLastPublishTime(func() {
 			timer.Stop()
 			gather()
 		})

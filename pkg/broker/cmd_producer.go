@@ -127,7 +127,7 @@ func (p *producer) register(probed bool) {
 		ID: p.id, Name: p.name, Epoch: req.GetEpoch(), UserProvidedName: req.GetUserProvidedProducerName(),
 		AccessMode: topic.AccessMode(req.GetProducerAccessMode()), TopicEpoch: req.GetTopicEpoch(),
 		Metadata: properties(req.Metadata), Address: p.c.remote, ClientVersion: p.c.clientVersion, Sink: &p.c.sink,
-		Waits: func(name string) { p.c.post(func() { p.replyWaiting(name) }) },
+		OnWait: func(name string) { p.c.post(func() { p.replyWaiting(name) }) },
 	}
 	lt.topic.AddProducer(r, func(t *topic.Producer, last int64, err error) {
 		if (errors.Is(err, topic.ErrProducerBusy) || errors.Is(err, topic.ErrProducerFenced)) && !probed {
@@ -221,7 +221,7 @@ func (p *producer) detach(drained func()) {
 	if t == nil { // still opening, so opened will clean up; the loop may read p.loaded only if p.waiting
 		if p.waiting {
 			lt := p.loaded
-			lt.exec.PostFunc(func() { lt.topic.Withdraw(&p.c.sink, p.id) })
+			lt.exec.PostFunc(func() { lt.topic.CancelWaitingProducer(&p.c.sink, p.id) })
 		}
 		return
 	}

@@ -128,14 +128,14 @@ func (c *compactionRun) note(entries []ledger.Entry) error {
 }
 
 func (c *compactionRun) keep(entries []ledger.Entry) error {
-	var kept []managedledger.Kept
+	var kept []managedledger.CompactedEntry
 	for _, e := range entries {
 		rest, err := c.keys.Keep(e.Position, e.Payload.Data)
 		if err != nil {
 			return err
 		}
 		if e.Payload.Data = rest.Payload; rest.Payload != nil {
-			kept, c.lastIndex = append(kept, managedledger.Kept{Entry: e, Messages: rest.Messages}), rest.LastIndex
+			kept, c.lastIndex = append(kept, managedledger.CompactedEntry{Entry: e, Messages: rest.Messages}), rest.LastIndex
 			c.work.BytesWritten += int64(len(rest.Payload))
 		}
 	}

@@ -67,7 +67,7 @@ func (c *Catalog) create(ctx context.Context, r topicRecords, named bool) error 
 	if err != nil {
 		return err
 	}
-	ops, err := managedledger.Creation(key, cursors)
+	ops, err := managedledger.CreateOps(key, cursors)
 	if err != nil {
 		return err
 	}

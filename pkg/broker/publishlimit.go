@@ -57,7 +57,7 @@ func (l *publishLimit) set(r Rate, now time.Time) {
 func (l *publishLimit) pass(c *conn, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.on.Load() || l.mu.closed || l.mu.rate.Affordable(now) && (len(l.mu.queue) == 0 || c.wokenBy == l) {
+	if !l.on.Load() || l.mu.closed || l.mu.rate.HasTokens(now) && (len(l.mu.queue) == 0 || c.wokenBy == l) {
 		return true
 	}
 	l.mu.queue = append(l.mu.queue, c)
@@ -96,11 +96,11 @@ func (l *publishLimit) close() {
 // dequeue returns the connections for which there are tokens, and arms the timer for the others. The lock is held.
 func (l *publishLimit) dequeue(now time.Time) []*conn {
 	n := 0
-	messages, _ := l.mu.rate.Left(now)
+	messages, _ := l.mu.rate.Tokens(now)
 	switch {
 	case !l.on.Load() || l.mu.closed:
 		n = len(l.mu.queue)
-	case !l.mu.rate.Affordable(now):
+	case !l.mu.rate.HasTokens(now):
 	case math.IsInf(messages, 1):
 		n = maxWoken
 	default:
@@ -121,7 +121,7 @@ func (l *publishLimit) arm(now time.Time) {
 		return
 	}
 	l.mu.armed = true
-	wait := max(l.mu.rate.Wait(now), time.Millisecond)
+	wait := max(l.mu.rate.Delay(now), time.Millisecond)
 	if l.mu.timer == nil {
 		l.mu.timer = time.AfterFunc(wait, l.due)
 		return

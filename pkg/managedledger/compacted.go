@@ -21,15 +21,15 @@ type Compacted struct {
 
 func (c *Compacted) ref() ledger.Ref { return ledger.Ref{ID: c.ID, Group: c.Group} }
 
-// Kept is an entry that compaction has kept, at its position in the log. In the compacted ledger it is
+// CompactedEntry is an entry that compaction has kept, at its position in the log. In the compacted ledger it is
 //
 //	ledger | entry | len(Messages) | Messages… | payload        numbers of 64 bits, big-endian
-type Kept struct {
+type CompactedEntry struct {
 	ledger.Entry
 	Messages []int64 // set bits are the messages that are left of a batch; nil: all
 }
 
-func (k *Kept) encode() []byte {
+func (k *CompactedEntry) encode() []byte {
 	b := make([]byte, 0, 8*(3+len(k.Messages))+len(k.Payload.Data))
 	for _, n := range append([]int64{int64(k.Position.Ledger), int64(k.Position.Entry), int64(len(k.Messages))}, k.Messages...) {
 		b = binary.BigEndian.AppendUint64(b, uint64(n))
@@ -37,7 +37,7 @@ func (k *Kept) encode() []byte {
 	return append(b, k.Payload.Data...)
 }
 
-func decodeKept(e ledger.Entry) (k Kept, _ error) {
+func decodeCompactedEntry(e ledger.Entry) (k CompactedEntry, _ error) {
 	b := e.Payload.Data
 	word := func(i uint64) uint64 { return binary.BigEndian.Uint64(b[8*i:]) }
 	if len(b) < 3*8 || word(2) > uint64(len(b)/8-3) {
@@ -52,13 +52,13 @@ func decodeKept(e ledger.Entry) (k Kept, _ error) {
 }
 
 // read reads at least one entry from an index on. done runs on another goroutine, and releases the payloads.
-func (c *Compacted) read(bookies Bookies, index int64, max ledger.Limits, done func([]Kept, error)) {
+func (c *Compacted) read(bookies Bookies, index int64, max ledger.Limits, done func([]CompactedEntry, error)) {
 	want := span{ledger: c.ID, first: ledger.EntryID(index), max: max}
 	bookies.Read(c.ref(), want.first, ledger.EntryID(c.Entries-1), max, func(entries []ledger.Entry, err error) {
 		err = want.verify(entries, err)
-		kept := make([]Kept, len(entries))
+		kept := make([]CompactedEntry, len(entries))
 		for i := 0; i < len(entries) && err == nil; i++ {
-			kept[i], err = decodeKept(entries[i])
+			kept[i], err = decodeCompactedEntry(entries[i])
 		}
 		if err != nil {
 			release(entries)
@@ -75,7 +75,7 @@ func (c *Compacted) search(bookies Bookies, p ledger.Position, low, high int64, 
 		return
 	}
 	middle := (low + high) / 2
-	c.read(bookies, middle, ledger.Limits{Entries: 1, Bytes: 1}, func(kept []Kept, err error) {
+	c.read(bookies, middle, ledger.Limits{Entries: 1, Bytes: 1}, func(kept []CompactedEntry, err error) {
 		if err != nil {
 			done(0, err)
 			return

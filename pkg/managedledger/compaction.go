@@ -70,7 +70,7 @@ func (c *Compaction) Read(skip int64, done func([]ledger.Entry, error)) {
 	max := ledger.Limits{Entries: 1000, Bytes: 4 << 20}
 	if old := c.previous; old != nil {
 		if skip < old.Entries {
-			old.read(c.m.env.Bookies, skip, max, func(kept []Kept, err error) {
+			old.read(c.m.env.Bookies, skip, max, func(kept []CompactedEntry, err error) {
 				entries := make([]ledger.Entry, len(kept))
 				for i := range kept {
 					entries[i] = kept[i].Entry
@@ -90,7 +90,7 @@ func (c *Compaction) Read(skip int64, done func([]ledger.Entry, error)) {
 }
 
 // Append stores copies of at least one entry, in the order of their positions.
-func (c *Compaction) Append(kept []Kept, done func(error)) {
+func (c *Compaction) Append(kept []CompactedEntry, done func(error)) {
 	r, payloads := &c.result, make([]ledger.Payload, len(kept))
 	first := ledger.EntryID(r.Entries)
 	for i := range kept {

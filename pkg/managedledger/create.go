@@ -8,10 +8,10 @@ import (
 	"geminga/pkg/metadata"
 )
 
-// Creation returns the operations that create an empty managed ledger, for a caller that commits them under its own conditions.
+// CreateOps returns the operations that create an empty managed ledger, for a caller that commits them under its own conditions.
 // cursors are the items of another topic's cursors: the new topic gets one of the same name and properties for each, before its
 // first entry. The last operation creates the topic's key.
-func Creation(key string, cursors []metadata.Item) ([]metadata.Operation, error) {
+func CreateOps(key string, cursors []metadata.Item) ([]metadata.Operation, error) {
 	start := ackState{mark: ledger.Earliest}
 	state, _, _ := appendRecord(nil, recordLink{}, start.content(), recordLimits{})
 	var ops []metadata.Operation

@@ -97,7 +97,7 @@ func (c *Cursor) MarkDelete(p ledger.Position, done func(error)) {
 }
 
 // Delete deletes individual entries, and ignores positions that do not exist. done is as in MarkDelete, and also covers every
-// earlier DeletePart.
+// earlier DeleteBatchIndexes.
 func (c *Cursor) Delete(ps []ledger.Position, done func(error)) {
 	c.assertCurrent()
 	s := c.state.snapshot()

@@ -24,7 +24,7 @@ type compactedPosition struct {
 type deliveredEntry struct {
 	at      ledger.Position
 	index   int64
-	left    []int64 // Kept.Messages without the deleted ones
+	left    []int64 // CompactedEntry.Messages without the deleted ones
 	deleted bool
 }
 
@@ -89,7 +89,7 @@ func (r *cursorReader) tryCompacted(s snapshot) bool {
 		low, high = cp.index, cp.index
 	}
 	compacted.search(bookies, cp.next, low, high, func(index int64, err error) {
-		done := func(kept []Kept, err error) {
+		done := func(kept []CompactedEntry, err error) {
 			r.executor.PostFunc(func() { r.fetchedCompacted(generation, compacted, index, kept, err) })
 		}
 		if err != nil {
@@ -101,7 +101,7 @@ func (r *cursorReader) tryCompacted(s snapshot) bool {
 	return true
 }
 
-func (r *cursorReader) fetchedCompacted(generation int, from *Compacted, index int64, kept []Kept, err error) {
+func (r *cursorReader) fetchedCompacted(generation int, from *Compacted, index int64, kept []CompactedEntry, err error) {
 	cp, out := r.state.compacted, r.out[:0]
 	stale := r.closed || generation != r.generation || from != r.shared.compacted.Load()
 	if !stale && !r.state.durable() {
@@ -166,8 +166,9 @@ func (c *cursorState) deleteCompacted(s snapshot, ps []ledger.Position) bool {
 	return c.deleteCompactedOut(s)
 }
 
-// deleteCompactedPart applies a DeletePart to an entry of the compacted ledger. If it returns false, the caller applies it to the log.
-func (c *cursorState) deleteCompactedPart(s snapshot, p ledger.Position, unacked []int64) (left []int64, _ bool) {
+// deleteCompactedBatchIndexes is DeleteBatchIndexes for an entry of the compacted ledger. If it returns false, the caller
+// applies the change to the log.
+func (c *cursorState) deleteCompactedBatchIndexes(s snapshot, p ledger.Position, unacked []int64) (left []int64, _ bool) {
 	if i, ok := c.compacted.find(p); ok {
 		e := &c.compacted.unacked[i]
 		e.left = intersect(e.left, unacked)

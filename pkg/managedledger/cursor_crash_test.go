@@ -160,7 +160,7 @@ func (h *acking) ack(c *managedledger.Cursor) {
 	case 1, 2, 3, 4:
 		bits := []int64{h.rand.Int64(), h.rand.Int64() & (1<<(batchOf-64) - 1)}
 		if !c.IsDeleted(p) {
-			if _, err := c.DeletePart(p, bits); err != nil {
+			if _, err := c.DeleteBatchIndexes(p, bits); err != nil {
 				h.t.Errorf("%s: part of %s: %v", h.what, p, err)
 			}
 		}
@@ -187,7 +187,7 @@ func (h *acking) check() {
 		c.CheckInvariants()
 		for _, d := range h.all {
 			left := wholeBatch()
-			if part := c.Part(d.pos); part != nil {
+			if part := c.BatchAckSet(d.pos); part != nil {
 				left = and(left, part)
 			}
 			if c.IsDeleted(d.pos) {
@@ -240,7 +240,7 @@ func TestSeekBackIsKept(t *testing.T) {
 		receipt := func(err error) { mustBe(t, err, nil) }
 		for i := 1; i < 30; i += 2 {
 			on(n.sub, func() {
-				_, err := c.DeletePart(all[i-1].pos, []int64{1})
+				_, err := c.DeleteBatchIndexes(all[i-1].pos, []int64{1})
 				mustBe(t, err, nil)
 				c.Delete([]ledger.Position{all[i].pos}, receipt)
 			})
@@ -255,8 +255,8 @@ func TestSeekBackIsKept(t *testing.T) {
 		b.mustOpen()
 		c = b.mustCursor(managedledger.CursorOptions{Name: "c", Durable: true})
 		on(b.sub, func() {
-			if c.Part(all[14].pos) != nil || c.Backlog() != 19 {
-				t.Errorf("part %b, backlog %d", c.Part(all[14].pos), c.Backlog())
+			if c.BatchAckSet(all[14].pos) != nil || c.Backlog() != 19 {
+				t.Errorf("part %b, backlog %d", c.BatchAckSet(all[14].pos), c.Backlog())
 			}
 		})
 	})

@@ -18,8 +18,8 @@ var (
 	ErrCorrupt = errors.New("managed ledger record corrupt")
 	// ErrCursorExists says that a cursor of that name is open already.
 	ErrCursorExists = errors.New("cursor is open already")
-	// ErrTooManyParts says that a cursor has reached its limit of partly acknowledged batches.
-	ErrTooManyParts = errors.New("too many partly acknowledged batches")
+	// ErrTooManyBatches says that a cursor has reached its limit of partly acknowledged batches.
+	ErrTooManyBatches = errors.New("too many partly acknowledged batches")
 
 	// errConflict says that a compare-and-set failed because somebody else has written the key.
 	errConflict    = errors.New("record changed by another owner")

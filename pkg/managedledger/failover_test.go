@@ -90,7 +90,7 @@ func TestStallsBackOff(t *testing.T) {
 			t.Errorf("%d of 20 have completed", done)
 		}
 		on(n.exec, func() {
-			if r := n.ml.Stats().Replaced; r > 5 {
+			if r := n.ml.Stats().Failovers; r > 5 {
 				t.Errorf("%d ledgers replaced", r)
 			}
 		})

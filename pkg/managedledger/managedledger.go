@@ -130,7 +130,7 @@ type Stats struct {
 	Compacted     *Compacted // nil: none
 	Pending       int        // ops not completed
 	Cursors       int        // open
-	Replaced      int        // ledgers replaced by a failover
+	Failovers     int        // ledgers replaced by a failover
 	CreatedAt     int64      // see Info
 }
 
@@ -139,7 +139,7 @@ func (m *ManagedLedger) Stats() Stats {
 	s := m.shared.snapshot()
 	st := Stats{
 		Ledgers: len(s.segments), Entries: s.total(), Bytes: m.appender.current.bytes, LastConfirmed: s.last(), Current: m.appender.current.ref,
-		Pending: m.appender.pending.len(), Cursors: len(m.cursors.open), Replaced: m.appender.roll.failovers, CreatedAt: m.list.info.CreatedAt,
+		Pending: m.appender.pending.len(), Cursors: len(m.cursors.open), Failovers: m.appender.roll.failovers, CreatedAt: m.list.info.CreatedAt,
 		Compacted: m.Compacted(),
 	}
 	for _, seg := range s.segments {

@@ -73,7 +73,7 @@ type Options struct {
 	// MaxUnackedRangesInMetadata (managedLedgerMaxUnackedRangesToPersistInMetadataStore) either of them in the metadata,
 	// where a clean close puts the state; with more it stays in the cursor's ledger. Acknowledgements beyond
 	// MaxUnackedRanges, or beyond the 6 MiB of a record, get their receipts but are lost in a crash. Batches beyond
-	// MaxBatchDeletedIndexes are not kept at all: Cursor.DeletePart refuses them.
+	// MaxBatchDeletedIndexes are not kept at all: Cursor.DeleteBatchIndexes refuses them.
 	MaxUnackedRanges           int
 	MaxBatchDeletedIndexes     int
 	MaxUnackedRangesInMetadata int

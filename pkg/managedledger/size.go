@@ -30,8 +30,8 @@ func (s snapshot) bytesAfter(p ledger.Position) int64 {
 // BytesAfter returns the size of the entries after p. Any goroutine.
 func (m *ManagedLedger) BytesAfter(p ledger.Position) int64 { return m.shared.snapshot().bytesAfter(p) }
 
-// Leaving returns the first position that leaves at most so many bytes after it. Any goroutine.
-func (m *ManagedLedger) Leaving(bytes int64) ledger.Position {
+// PositionForBacklogSize returns the first position that leaves at most so many bytes after it. Any goroutine.
+func (m *ManagedLedger) PositionForBacklogSize(bytes int64) ledger.Position {
 	s := m.shared.snapshot()
 	return s.nth(int64(sort.Search(int(s.total()), func(n int) bool { return s.bytesAfter(s.nth(int64(n))) <= bytes })))
 }

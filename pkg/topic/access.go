@@ -93,8 +93,8 @@ func (s *producerSet) grantExclusive(p *Producer, epoch uint64) {
 // wait queues a request for exclusive access.
 func (s *producerSet) wait(r ProducerRequest, done func(*Producer, int64, error)) {
 	s.waiting = append(s.waiting, waitingProducer{r, done})
-	if r.Waits != nil {
-		r.Waits(r.Name)
+	if r.OnWait != nil {
+		r.OnWait(r.Name)
 	}
 }
 

@@ -64,7 +64,7 @@ func TestWaitForExclusive(t *testing.T) {
 		var got []string
 		ask := func(id uint64, name string) {
 			r := ProducerRequest{ID: id, Name: name, AccessMode: ProducerWaitForExclusive, Sink: in}
-			r.Waits = func(name string) { got = append(got, name+" waits") }
+			r.OnWait = func(name string) { got = append(got, name+" waits") }
 			w.on(func() {
 				w.topic.AddProducer(r, func(_ *Producer, _ int64, err error) {
 					if err != nil {
@@ -84,7 +84,7 @@ func TestWaitForExclusive(t *testing.T) {
 			ask(uint64(i), name)
 		}
 		said("a waits", "b waits", "c waits", "d waits")
-		w.on(func() { w.topic.Withdraw(in, 1) })
+		w.on(func() { w.topic.CancelWaitingProducer(in, 1) })
 		said("b not")
 		w.remove(s)
 		said("a")

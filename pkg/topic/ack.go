@@ -109,7 +109,7 @@ func (s *subscription) ackPart(c *Consumer, p ledger.Position, set ackSet) (left
 	case s.opts.WholeBatchesOnly:
 		return !set.empty(), 0, nil
 	}
-	next, err := s.cursor.DeletePart(p, set)
+	next, err := s.cursor.DeleteBatchIndexes(p, set)
 	if err != nil || len(next) == 0 {
 		return err != nil, 0, err
 	}

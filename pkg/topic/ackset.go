@@ -3,7 +3,7 @@ package topic
 import "math/bits"
 
 // ackSet tells which messages of a batch are not acknowledged yet: bit i of the little-endian words is message i, 1 means
-// still unacknowledged, missing words are zeros. The cursor keeps them (managedledger.Cursor.DeletePart). Values are
+// still unacknowledged, missing words are zeros. The cursor keeps them (managedledger.Cursor.DeleteBatchIndexes). Values are
 // immutable, because deliveries carry them to other executors.
 type ackSet []int64
 

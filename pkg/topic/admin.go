@@ -98,7 +98,7 @@ func (a *SubscriptionAdmin) Analyze(name string, from ledger.Position, within ti
 				return false
 			}
 			messages := max(1, lastBatchIndex(e.Payload.Data)+1)
-			if unacked := ackSet(s.managed.Part(e.Position)); unacked != nil {
+			if unacked := ackSet(s.managed.BatchAckSet(e.Position)); unacked != nil {
 				messages = unacked.left(messages)
 			}
 			result.Entries++

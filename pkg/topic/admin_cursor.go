@@ -9,8 +9,8 @@ import (
 
 // These methods move cursors. Every done runs when the change is stored.
 
-// Place is an entry, or a message of a batch, at which a request starts or ends.
-type Place struct {
+// MessagePosition is an entry, or a message of a batch, at which a request starts or ends.
+type MessagePosition struct {
 	Position   ledger.Position
 	BatchIndex int32 // negative: the whole entry
 	Excluded   bool
@@ -19,8 +19,8 @@ type Place struct {
 // maxResetBatch is the largest batch that a reset may point into; a larger one is redelivered whole.
 const maxResetBatch = 1 << 17
 
-// Reset is Consumer.Seek for an administrator. Delivery continues at the place, or after it if it is excluded.
-func (a *SubscriptionAdmin) Reset(name string, at Place, done func(error)) {
+// Reset is Consumer.Seek for an administrator. Delivery continues at the position, or after it if it is excluded.
+func (a *SubscriptionAdmin) Reset(name string, at MessagePosition, done func(error)) {
 	a.finder.findBoundary(at, at.Excluded, func(p ledger.Position, passed, of int32) {
 		var unacked ackSet
 		if passed > 0 && of <= maxResetBatch && !a.wholeBatchesOnly {
@@ -40,12 +40,12 @@ func (a *SubscriptionAdmin) ResetToTime(name string, millis int64, done func(err
 			done(err)
 			return
 		}
-		a.Reset(name, Place{Position: p, BatchIndex: -1}, done)
+		a.Reset(name, MessagePosition{Position: p, BatchIndex: -1}, done)
 	})
 }
 
-// ExpireTo skips the messages up to a place, including it unless it is excluded. It skips only whole batches.
-func (a *SubscriptionAdmin) ExpireTo(name string, at Place, done func(error)) {
+// ExpireTo skips the messages up to a position, including it unless it is excluded. It skips only whole batches.
+func (a *SubscriptionAdmin) ExpireTo(name string, at MessagePosition, done func(error)) {
 	a.finder.findBoundary(at, !at.Excluded, func(p ledger.Position, _, _ int32) {
 		a.subs.forNamed(name, func(s *subscription, done func(error)) {
 			if last := s.lastConfirmed(); last.Less(at.Position) && at.Position != ledger.Latest {

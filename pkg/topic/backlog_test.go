@@ -233,7 +233,7 @@ func TestResetIntoABatch(t *testing.T) {
 	withBacklog(t, Options{}, func(b *backlogged) {
 		b.publish(3, 0)
 		p := b.in.took()[1].at
-		for at, messages := range map[Place]int64{
+		for at, messages := range map[MessagePosition]int64{
 			{p, -1, false}: 10, {p, -1, true}: 5, {p, 0, false}: 10, {p, 2, false}: 8, {p, 2, true}: 7, {p, 4, true}: 5,
 			{ledger.Earliest, -1, true}: 15, {ledger.Latest, 0, true}: 0,
 		} {

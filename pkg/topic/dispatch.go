@@ -91,7 +91,7 @@ func (d *dispatcher) choose(p ledger.Position, h keyHash) *Consumer {
 // addDelivery adds an entry to the consumer's next batch, and charges its permits.
 func (d *dispatcher) addDelivery(c *Consumer, e *ledger.Entry, info entryInfo) {
 	messages := info.messages
-	unacked := ackSet(d.cursor.Part(e.Position))
+	unacked := ackSet(d.cursor.BatchAckSet(e.Position))
 	if unacked != nil {
 		messages = unacked.left(messages)
 	}

@@ -76,10 +76,10 @@ func (r *dispatchRateLimiter) throttled() bool {
 	}
 	now := time.Now()
 	wait := r.reserve(now)
-	if r.own != nil && !r.own.Affordable(now) {
-		messages, bytes := r.own.Left(now)
+	if r.own != nil && !r.own.HasTokens(now) {
+		messages, bytes := r.own.Tokens(now)
 		r.throttledByOwn.count(messages <= 0, bytes <= 0)
-		wait = max(wait, r.own.Wait(now))
+		wait = max(wait, r.own.Delay(now))
 	}
 	if wait > 0 {
 		r.timer.start(wait)
@@ -111,7 +111,7 @@ func (r *dispatchRateLimiter) limit(want ledger.Limits) ledger.Limits {
 		return want
 	}
 	if r.own != nil {
-		messages, bytes := r.own.Left(time.Now())
+		messages, bytes := r.own.Tokens(time.Now())
 		want = r.bound(want, messages, bytes)
 	}
 	if r.shared != nil {

@@ -230,14 +230,14 @@ func (f *fakeCursor) forgetParts() {
 	}
 }
 
-func (f *fakeCursor) Part(p ledger.Position) []int64 { return f.parts[int(p.Entry)] }
+func (f *fakeCursor) BatchAckSet(p ledger.Position) []int64 { return f.parts[int(p.Entry)] }
 
-// DeletePart refuses sets of more than eight words.
-func (f *fakeCursor) DeletePart(p ledger.Position, unacked []int64) ([]int64, error) {
+// DeleteBatchIndexes refuses sets of more than eight words.
+func (f *fakeCursor) DeleteBatchIndexes(p ledger.Position, unacked []int64) ([]int64, error) {
 	left := and(f.parts[int(p.Entry)], unacked)
 	switch {
 	case len(left) > 8:
-		return nil, managedledger.ErrTooManyParts
+		return nil, managedledger.ErrTooManyBatches
 	case len(left) > 0:
 		f.parts[int(p.Entry)] = left
 	}

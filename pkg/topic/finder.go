@@ -124,9 +124,9 @@ func (f *MessageFinder) LastMessage(done func(LastMessage, error)) {
 	}
 }
 
-// findBoundary finds the boundary before a place, or after it. done gets the entry that follows the boundary, how many of
+// findBoundary finds the boundary before a position, or after it. done gets the entry that follows the boundary, how many of
 // its messages lie before the boundary, and how many it has.
-func (f *MessageFinder) findBoundary(at Place, after bool, done func(p ledger.Position, passed, of int32), failed func(error)) {
+func (f *MessageFinder) findBoundary(at MessagePosition, after bool, done func(p ledger.Position, passed, of int32), failed func(error)) {
 	p, next := at.Position, at.Position
 	if p != ledger.Latest {
 		next.Entry++

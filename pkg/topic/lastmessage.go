@@ -34,8 +34,8 @@ func (c *Consumer) LastMessage(done func(LastMessage, error)) {
 // lastCompacted returns the last message for a consumer that reads compacted, if that message is in the compacted ledger.
 func (c *Consumer) lastCompacted() (LastMessage, bool) {
 	if m := c.sub.topic.managed; c.readCompacted && m != nil {
-		if kept := m.Compacted(); kept != nil && !kept.Horizon.Less(m.LastConfirmed()) {
-			return LastMessage{Position: kept.Last, BatchIndex: kept.LastIndex}, true
+		if compacted := m.Compacted(); compacted != nil && !compacted.Horizon.Less(m.LastConfirmed()) {
+			return LastMessage{Position: compacted.Last, BatchIndex: compacted.LastIndex}, true
 		}
 	}
 	return LastMessage{}, false

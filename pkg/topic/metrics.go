@@ -64,7 +64,7 @@ type publishCounters struct {
 	latency     series.Buckets
 	chunked     bool
 	lastPublish int64 // ms; 0: unknown
-	readingLast bool  // RecallLastPublish is reading
+	readingLast bool  // LoadLastPublishTime is reading
 }
 
 type producerCounters struct {

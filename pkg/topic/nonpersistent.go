@@ -170,8 +170,8 @@ func (n *emptyCursor) WillReadAt([]ledger.Position)                             
 func (n *emptyCursor) ReadAt(_ []ledger.Position, done func([]ledger.Entry, error)) { done(nil, nil) }
 func (n *emptyCursor) MarkDelete(_ ledger.Position, done func(error))               { call(done) }
 func (n *emptyCursor) Delete(_ []ledger.Position, done func(error))                 { call(done) }
-func (n *emptyCursor) Part(ledger.Position) []int64                                 { return nil }
-func (n *emptyCursor) DeletePart(ledger.Position, []int64) ([]int64, error)         { return nil, nil }
+func (n *emptyCursor) BatchAckSet(ledger.Position) []int64                          { return nil }
+func (n *emptyCursor) DeleteBatchIndexes(ledger.Position, []int64) ([]int64, error) { return nil, nil }
 func (n *emptyCursor) MarkDeleted() ledger.Position                                 { return n.last() }
 func (n *emptyCursor) ReadPosition() ledger.Position                                { return n.last() }
 func (n *emptyCursor) IsDeleted(ledger.Position) bool                               { return true }

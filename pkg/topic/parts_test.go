@@ -136,7 +136,7 @@ func TestTooLargeASetIsRefused(t *testing.T) {
 		large[len(large)-1] = 1
 		fails(t, "ack", w.ack(c, AckRequest{
 			Positions: []ledger.Position{ds[0].Entry.Position, ds[1].Entry.Position}, AckSets: [][]int64{large, nil},
-		}), managedledger.ErrTooManyParts)
+		}), managedledger.ErrTooManyBatches)
 		w.exec(c.Executor(), func() { c.Redeliver(nil) })
 		equal(t, "again", in.sets(), []string{""})
 	})

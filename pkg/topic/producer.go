@@ -14,7 +14,7 @@ type ProducerRequest struct {
 	UserProvidedName bool
 	AccessMode       AccessMode
 	TopicEpoch       uint64            // from its last exclusive access; 0: none
-	Waits            func(name string) // called before AddProducer returns if it has to wait for exclusive access; may be nil
+	OnWait           func(name string) // called before AddProducer returns if it has to wait for exclusive access; may be nil
 	Metadata         map[string]string
 	Address          string // of the client, for stats
 	ClientVersion    string
@@ -115,8 +115,9 @@ func (p *Producer) whenDrained(f func()) {
 	p.drained = f
 }
 
-// Withdraw cancels a request that waits for exclusive access; its done gets ErrNotReady. Other requests are not affected.
-func (t *Topic) Withdraw(s Sink, id uint64) {
+// CancelWaitingProducer cancels a request that waits for exclusive access; its done gets ErrNotReady. Other requests
+// are not affected.
+func (t *Topic) CancelWaitingProducer(s Sink, id uint64) {
 	t.exec.AssertCurrent()
 	t.producers.failWaiting(func(r *ProducerRequest) bool { return r.Sink == s && r.ID == id })
 }

@@ -241,7 +241,7 @@ func (r *randomRun) fire(due func() bool) {
 		r.d.rates.stop()
 		for _, l := range []*RateLimit{r.d.rates.own, r.d.rates.shared} {
 			if l != nil {
-				l.earn(l.Wait(time.Now()))
+				l.earn(l.Delay(time.Now()))
 			}
 		}
 		r.d.rates.timer.Run()

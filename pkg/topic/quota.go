@@ -28,8 +28,8 @@ type Quota struct {
 	Action QuotaAction
 }
 
-// Shown is the limit as stats show it: -1 for none.
-func (q Quota) Shown() int64 {
+// limitForStats is the limit as stats show it: -1 for none.
+func (q Quota) limitForStats() int64 {
 	if q.Limit <= 0 {
 		return -1
 	}
@@ -109,7 +109,7 @@ func (b *BacklogMonitor) evictBySize(done func(error)) {
 			done(0, nil)
 			return
 		}
-		to := b.managed.Leaving(q.Limit - q.Limit/10)
+		to := b.managed.PositionForBacklogSize(q.Limit - q.Limit/10)
 		n := s.managed.BacklogTo(to)
 		s.log.Info("backlog evicted", "entries", n, "quota", q.Limit)
 		s.skipTo(to, func(err error) { done(n, err) })

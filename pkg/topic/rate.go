@@ -49,14 +49,14 @@ func (l *RateLimit) Rate() MaxRate {
 	return MaxRate{l.messages.rate.Load(), l.bytes.rate.Load(), time.Duration(l.messages.period.Load())}
 }
 
-// Left returns the tokens; +Inf where there is no limit, less than 0 for debts.
-func (l *RateLimit) Left(now time.Time) (messages, bytes float64) {
+// Tokens returns what the buckets hold; +Inf where there is no limit, less than 0 for debts.
+func (l *RateLimit) Tokens(now time.Time) (messages, bytes float64) {
 	return l.messages.tokens(now), l.bytes.tokens(now)
 }
 
-// Affordable reports that both buckets have tokens.
-func (l *RateLimit) Affordable(now time.Time) bool {
-	messages, bytes := l.Left(now)
+// HasTokens reports that both buckets have tokens.
+func (l *RateLimit) HasTokens(now time.Time) bool {
+	messages, bytes := l.Tokens(now)
 	return messages > 0 && bytes > 0
 }
 
@@ -66,8 +66,8 @@ func (l *RateLimit) Spend(messages, bytes int64, now time.Time) {
 	l.bytes.spend(float64(bytes), now)
 }
 
-// Wait returns the time until both buckets have a slice of tokens.
-func (l *RateLimit) Wait(now time.Time) time.Duration {
+// Delay returns the time until both buckets have a slice of tokens.
+func (l *RateLimit) Delay(now time.Time) time.Duration {
 	return max(l.messages.wait(now), l.bytes.wait(now))
 }
 

@@ -21,11 +21,11 @@ func TestRateLimit(t *testing.T) {
 		for range 200 {
 			now = now.Add(time.Duration(r.Int64N(int64(50 * time.Millisecond))))
 			passed := now.Sub(start).Seconds()
-			if left, _ := l.Left(now); left > float64(rate.Messages)*(1+1e-9) {
+			if left, _ := l.Tokens(now); left > float64(rate.Messages)*(1+1e-9) {
 				t.Fatalf("seed %d: %v tokens of %d", seed, left, rate.Messages)
 			}
-			if !l.Affordable(now) {
-				if wait := l.Wait(now); !l.Affordable(now.Add(wait)) || wait <= 0 {
+			if !l.HasTokens(now) {
+				if wait := l.Delay(now); !l.HasTokens(now.Add(wait)) || wait <= 0 {
 					t.Fatalf("seed %d: nothing after a wait of %v", seed, wait)
 				}
 				continue
@@ -50,28 +50,28 @@ func TestRateLimit(t *testing.T) {
 func TestRateLimitChanges(t *testing.T) {
 	now := time.Now()
 	var l RateLimit
-	if !l.Affordable(now) || l.Wait(now) != 0 {
+	if !l.HasTokens(now) || l.Delay(now) != 0 {
 		t.Error("the zero value limits")
 	}
 	l.Set(MaxRate{Messages: 100}, now)
 	l.Spend(150, 1<<40, now)
-	if m, _ := l.Left(now); m < -50.001 || m > -49.999 {
+	if m, _ := l.Tokens(now); m < -50.001 || m > -49.999 {
 		t.Errorf("%v tokens after 150 of 100", m)
 	}
 	l.Set(MaxRate{Messages: 1000}, now) // the debt stays 50 messages, which are earned ten times as fast
-	if l.Affordable(now.Add(49*time.Millisecond)) || !l.Affordable(now.Add(51*time.Millisecond)) {
+	if l.HasTokens(now.Add(49*time.Millisecond)) || !l.HasTokens(now.Add(51*time.Millisecond)) {
 		t.Error("the debt is not paid at the new rate")
 	}
 	l.Spend(1<<40, 0, now)
-	if l.Affordable(now.Add(59*time.Second)) || !l.Affordable(now.Add(61*time.Second)) {
+	if l.HasTokens(now.Add(59*time.Second)) || !l.HasTokens(now.Add(61*time.Second)) {
 		t.Error("a debt lasts not a minute")
 	}
 	l.Set(MaxRate{Bytes: 10}, now)
-	if m, b := l.Left(now); m < 1e18 || b != 10 || l.Rate() != (MaxRate{Bytes: 10}) {
+	if m, b := l.Tokens(now); m < 1e18 || b != 10 || l.Rate() != (MaxRate{Bytes: 10}) {
 		t.Errorf("%v messages, %v bytes, %v", m, b, l.Rate())
 	}
 	l.Set(MaxRate{}, now)
-	if !l.Affordable(now) {
+	if !l.HasTokens(now) {
 		t.Error("no limit limits")
 	}
 }

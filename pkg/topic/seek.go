@@ -59,7 +59,7 @@ func (s *subscription) seek(p ledger.Position, unacked ackSet, done func(error))
 		s.cursor.Seek(p, stored)
 	} else {
 		s.cursor.Seek(p, nil)
-		_, failed = s.cursor.DeletePart(p, unacked)
+		_, failed = s.cursor.DeleteBatchIndexes(p, unacked)
 		s.cursor.Delete(nil, stored)
 	}
 	if !s.durable {

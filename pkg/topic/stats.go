@@ -80,7 +80,7 @@ func (t *Topic) ownStats(now time.Time) *Stats {
 }
 
 func (b *BacklogMonitor) stats(st *Stats) {
-	st.BacklogQuotaLimitSize, st.BacklogQuotaLimitTime = b.rules.SizeQuota.Shown(), b.rules.AgeQuota.Shown()
+	st.BacklogQuotaLimitSize, st.BacklogQuotaLimitTime = b.rules.SizeQuota.limitForStats(), b.rules.AgeQuota.limitForStats()
 	st.EvictionsBySize, st.EvictionsByTime = b.evictions.bySize, b.evictions.byAge
 	st.OldestBacklogMessageAgeSeconds = -1
 }
@@ -88,9 +88,9 @@ func (b *BacklogMonitor) stats(st *Stats) {
 // LedgerStats returns only Stats.Ledger, without waiting for the subscriptions.
 func (t *Topic) LedgerStats() managedledger.Stats { return t.log.Stats() }
 
-// RecallLastPublish reads the last entry for Stats.LastPublishTimeStamp, unless that is known or being read. done runs on
+// LoadLastPublishTime reads the last entry for Stats.LastPublishTimeStamp, unless that is known or being read. done runs on
 // the topic's executor.
-func (t *Topic) RecallLastPublish(done func()) {
+func (t *Topic) LoadLastPublishTime(done func()) {
 	c, last := &t.publisher.counts, t.log.LastConfirmed()
 	if c.lastPublish != 0 || c.readingLast || last.Entry == ledger.NoEntry || t.ready() != nil {
 		done()

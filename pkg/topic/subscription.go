@@ -19,8 +19,8 @@ type cursor interface {
 	ReadAt(positions []ledger.Position, done func([]ledger.Entry, error))
 	MarkDelete(p ledger.Position, done func(error))
 	Delete(ps []ledger.Position, done func(error))
-	Part(p ledger.Position) []int64
-	DeletePart(p ledger.Position, unacked []int64) (left []int64, err error)
+	BatchAckSet(p ledger.Position) []int64
+	DeleteBatchIndexes(p ledger.Position, unacked []int64) (left []int64, err error)
 	MarkDeleted() ledger.Position
 	ReadPosition() ledger.Position
 	IsDeleted(p ledger.Position) bool
