@@ -14,7 +14,6 @@ import (
 // adapter makes an http.HandlerFunc of a function that returns an error. It sets the deadline, parses the names in the
 // path, and answers the error.
 type adapter struct {
-	served  bool // false: the Broker lacks the service behind these routes
 	timeout time.Duration
 	log     *slog.Logger
 	owners  *forwarder
@@ -25,10 +24,6 @@ type topicHandler func(protocol.TopicName, http.ResponseWriter, *http.Request) e
 // broker serves a request whose path names no namespace or topic.
 func (a *adapter) broker(serve func(http.ResponseWriter, *http.Request) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if !a.served {
-			fail(a.log, w, r, errNotImplemented)
-			return
-		}
 		ctx, cancel := context.WithTimeout(r.Context(), a.timeout)
 		defer cancel()
 		if err := serve(w, r.WithContext(ctx)); err != nil {

@@ -18,21 +18,6 @@ import (
 	"geminga/pkg/topic"
 )
 
-// plainBroker has stats and nothing else.
-// Like the other fakes it embeds the interfaces that it implements in part.
-type plainBroker struct {
-	Topics
-	Lookups
-}
-
-func (plainBroker) StatsOf(context.Context, protocol.TopicName, topic.StatsOptions) (*topic.Stats, error) {
-	return &topic.Stats{}, nil
-}
-
-func (plainBroker) Locate(context.Context, protocol.TopicName, bool) (broker.Location, error) {
-	return broker.Location{Here: true, Owned: true}, nil
-}
-
 // noListeners leaves addresses as they are.
 type noListeners struct{}
 
@@ -45,8 +30,10 @@ func (noListeners) ListenerWebURLs(_ context.Context, web broker.Endpoints, _ st
 }
 
 // fakeBroker serves orders, and parts with its partitions.
+// Like the other fakes it embeds the interfaces that it implements in part.
 type fakeBroker struct {
-	plainBroker
+	Topics
+	Lookups
 	Catalog
 	Policies
 	partitions int
@@ -64,7 +51,9 @@ func (f *fakeBroker) StoredPartitions(context.Context, protocol.TopicName) ([]in
 	return nil, nil
 }
 
-func (f *fakeBroker) CreateTopic(context.Context, protocol.TopicName) error { return errNotImplemented }
+func (f *fakeBroker) CreateTopic(context.Context, protocol.TopicName) error {
+	return topic.ErrNotSupported
+}
 
 func (f *fakeBroker) StatsOf(_ context.Context, name protocol.TopicName, _ topic.StatsOptions) (*topic.Stats, error) {
 	if name.Local != "orders" && name.Local != "a/b c" {
@@ -230,23 +219,6 @@ func TestEscapedSlashInTopic(t *testing.T) {
 	if name, err := protocol.ParseTopicName("persistent://public/default/a/b c"); err == nil && name.Local == "a/b c" && got != 200 {
 		t.Errorf("%d %s", got, body)
 	} else if err != nil && got != 412 {
-		t.Errorf("%d %s", got, body)
-	}
-}
-
-func TestWhatABrokerDoesNotHave(t *testing.T) {
-	h := newHandler(t, brokerOptions(plainBroker{}))
-	for path, method := range map[string]string{
-		"/admin/v2/persistent/a/b/c/partitions":  "PUT",
-		"/admin/v2/persistent/a/b/c/partitions?": "GET",
-		"/admin/v2/persistent/a/b":               "GET",
-		"/lookup/v2/topic/persistent/a/b/c":      "GET",
-	} {
-		if got, body := do(h, method, path, "3"); got != 501 || body != `{"reason":"not supported yet"}` {
-			t.Errorf("%s: %d %s", path, got, body)
-		}
-	}
-	if got, body := do(h, "GET", "/admin/v2/persistent/a/b/c/stats", ""); got != 200 {
 		t.Errorf("%d %s", got, body)
 	}
 }

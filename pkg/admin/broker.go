@@ -12,7 +12,7 @@ import (
 )
 
 // Broker is what Pulsar's routes call: broker.Services, with interfaces for the services that tests replace. Their errors
-// are answered as statusTable says. Tests may leave a service out; the routes that are about it answer 501 then.
+// are answered as statusTable says. No service may be nil.
 type Broker struct {
 	Authorizer   *broker.Authorizer
 	Clusters     *broker.Clusters

@@ -10,7 +10,6 @@ import (
 
 // settable is a broker with one setting.
 type settable struct {
-	plainBroker
 	stored map[string]string
 }
 
@@ -60,8 +59,5 @@ func TestConfiguration(t *testing.T) {
 		if code, body := do(h, c.method, c.path, ""); code != c.code || body != c.body {
 			t.Errorf("%s %s: %d %s, want %d %s", c.method, c.path, code, body, c.code, c.body)
 		}
-	}
-	if code, _ := do(newHandler(t, brokerOptions(plainBroker{})), "GET", path, ""); code != 501 {
-		t.Errorf("a broker without settings: %d", code)
 	}
 }

@@ -18,14 +18,13 @@ import (
 )
 
 var (
-	errBusy           = errors.New("the check before is still running")
-	errTooSlow        = errors.New("no answer in time")
-	errNotImplemented = errors.New("not supported yet")
-	errNoPath         = errors.New("no such path")
-	errBadBody        = errors.New("the body is too long or did not come")
-	errBadValue       = errors.New("the request has a value that this path does not take")
-	errBadEntry       = errors.New("ledger and entry must be numbers")
-	errBadCount       = errors.New("the number of partitions must be a whole number from 1 to 10000")
+	errBusy     = errors.New("the check before is still running")
+	errTooSlow  = errors.New("no answer in time")
+	errNoPath   = errors.New("no such path")
+	errBadBody  = errors.New("the body is too long or did not come")
+	errBadValue = errors.New("the request has a value that this path does not take")
+	errBadEntry = errors.New("ledger and entry must be numbers")
+	errBadCount = errors.New("the number of partitions must be a whole number from 1 to 10000")
 )
 
 // statusTable maps errors to the HTTP status that Pulsar answers; the first match counts.
@@ -84,7 +83,6 @@ var statusTable = []struct {
 	{protocol.ErrBadTopicName, http.StatusPreconditionFailed},
 	{protocol.ErrBadNamespace, http.StatusPreconditionFailed},
 	{errBadCount, http.StatusPreconditionFailed},
-	{errNotImplemented, http.StatusNotImplemented},
 	{topic.ErrNotSupported, http.StatusNotImplemented},
 	{topic.ErrNotAllowed, http.StatusMethodNotAllowed},
 	{topic.ErrNotReady, http.StatusServiceUnavailable},

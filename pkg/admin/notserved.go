@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"fmt"
 	"net/http"
 	"strings"
 )
@@ -56,6 +55,6 @@ func notImplementedIf(method, below, feature string, meant func(*http.Request) b
 
 func notImplemented(feature string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
-		writeReason(w, http.StatusNotImplemented, fmt.Sprintf("%s: %v, so this path of Pulsar's is not served", feature, errNotImplemented))
+		writeReason(w, http.StatusNotImplemented, feature+": not supported yet, so this path of Pulsar's is not served")
 	}
 }

@@ -43,19 +43,19 @@ type section struct {
 func routes(o *Options, g *guard, ps *probes) []section {
 	b := o.Broker
 	owners := &forwarder{o, b.Lookups, b.Listeners, b.Catalog}
-	on := func(service bool) *adapter { return &adapter{service, o.RequestTimeout, o.Logger, owners} }
+	adapt := &adapter{o.RequestTimeout, o.Logger, owners}
 
-	clusters := &clustersAPI{on(b.Clusters != nil), b.Clusters}
-	brokers := &brokersAPI{on(b.Brokers != nil), owners, ps, b.Brokers, b.DynamicConfig}
-	configuration := &configurationAPI{on(b.DynamicConfig != nil), b.DynamicConfig}
-	bundles := &bundlesAPI{on(b.TopicLists != nil), owners, b.Namespaces, b.TopicLists, b.Lookups, b.Bundles}
-	namespaces := &namespacesAPI{on(b.Namespaces != nil), owners, bundles, b.Tenants, b.Namespaces, b.Policies, b.Topics, b.Subscriptions, b.ForceDeleter}
-	subscriptions := &subscriptionsAPI{on(b.Subscriptions != nil), owners, b.Catalog, b.Topics, b.Subscriptions, b.Messages}
-	topics := &topicsAPI{on(b.Catalog != nil), owners, subscriptions, b.Catalog, b.Topics, b.Policies}
-	messages := &messagesAPI{on(b.Messages != nil), owners, b.Messages}
-	policies := &policiesAPI{on(b.Policies != nil), g, b.Policies}
-	stats := &statsAPI{on(b.Topics != nil), owners, b.Catalog, b.Topics, b.Policies, b.Stats}
-	schemas := &schemasAPI{on(b.Schemas != nil), b.Schemas}
+	clusters := &clustersAPI{adapt, b.Clusters}
+	brokers := &brokersAPI{adapt, owners, ps, b.Brokers, b.DynamicConfig}
+	configuration := &configurationAPI{adapt, b.DynamicConfig}
+	bundles := &bundlesAPI{adapt, owners, b.Namespaces, b.TopicLists, b.Lookups, b.Bundles}
+	namespaces := &namespacesAPI{adapt, owners, bundles, b.Tenants, b.Namespaces, b.Policies, b.Topics, b.Subscriptions, b.ForceDeleter}
+	subscriptions := &subscriptionsAPI{adapt, owners, b.Catalog, b.Topics, b.Subscriptions, b.Messages}
+	topics := &topicsAPI{adapt, owners, subscriptions, b.Catalog, b.Topics, b.Policies}
+	messages := &messagesAPI{adapt, owners, b.Messages}
+	policies := &policiesAPI{adapt, g, b.Policies}
+	stats := &statsAPI{adapt, owners, b.Catalog, b.Topics, b.Policies, b.Stats}
+	schemas := &schemasAPI{adapt, b.Schemas}
 
 	return []section{
 		{"Clusters", clusters.clusterRoutes()},

@@ -14,7 +14,6 @@ import (
 )
 
 type registryBroker struct {
-	plainBroker
 	registry *schema.Registry
 }
 

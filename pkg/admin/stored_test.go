@@ -120,12 +120,6 @@ func TestChanges(t *testing.T) {
 			t.Errorf("%s %.80s: %d %s, asked %q\nwant %d %s, %q", c.method, c.path, got, body, k.asked, c.code, c.want, c.asked)
 		}
 	}
-	plain := newHandler(t, brokerOptions(plainBroker{}))
-	for path, method := range map[string]string{orders: "DELETE", "/admin/v2/tenants": "GET", "/admin/v2/namespaces/a/b": "PUT"} {
-		if got, body := do(plain, method, path, ""); got != 501 {
-			t.Errorf("%s: %d %s", path, got, body)
-		}
-	}
 }
 
 // The headers are those that Pulsar's admin clients read.
