@@ -9,7 +9,7 @@ import (
 )
 
 // ErrCompacting says that a compaction of the topic is in progress.
-var ErrCompacting = errors.New("Compaction already in progress") //nolint:staticcheck // Pulsar's words
+var ErrCompacting = errors.New("Compaction already in progress") // Pulsar's words
 
 // CompactionStats describe the compactions since the topic was opened.
 type CompactionStats struct {

@@ -61,7 +61,7 @@ type Options struct {
 	Backlog               BacklogRules
 	BacklogScanMaxEntries int // subscriptionBacklogScanMaxEntries
 
-	CompactionThreshold int64 // bytes, see CompactionDue; 0: none
+	CompactionThreshold int64 // bytes, see CompactionTracker.Due; 0: none
 
 	ReadRetryMin time.Duration // first wait after a failed read; doubles
 	ReadRetryMax time.Duration
