@@ -57,53 +57,52 @@
 //
 // Publish: from SEND to SEND_RECEIPT.
 //
-//	 1 eventloop/loop.go:Loop.turn              reads the socket into a root buffer, calls broker/conn.go:handler.Data
-//	 2 broker/cmd_send.go:handleSend            checks the frame, adds the message to the batch of (turn, topic)
-//	 3 broker/conn.go:handler.TurnEnd           ══▶ the topic's executor, one task per batch: topic/publish.go:Topic.Publish
-//	 4 managedledger/add.go:ManagedLedger.Add   gives it an entry id and a place in the ring
-//	 5 bookieclient/stream.go:Client.Append     queues it; session.go:stream.send ══▶ leader of the ledger group, by gRPC or in memory
-//	 6 bookie/replica/append.go:appendStream.receive  checks every checksum ══▶ proposer.go:proposer.run: one Raft proposal of many
-//	 7 bookie/grouplog/store.go:Store.StoreLogs on leader and followers; journal/writer.go:writer.writeBatch: one write, one sync
-//	 8 bookie/groupstate/fsm.go:FSM.ApplyBatch  the ledger machine decides ══▶ bookie/replica/append.go:appendStream.send ══▶ broker
-//	 9 bookieclient/answers.go:stream.answered  ══▶ the topic's executor: managedledger/add.go:appender.handleAcks, complete
-//	10 topic/publish.go:Topic.completed         receipts to broker/sink.go:sink.Receipts ══▶ the loop: loop.go:writeReceipts
+//	 1 eventloop/loop.go:Loop.turn                    reads the socket into a pooled buffer, and calls broker/conn.go:handler.Data
+//	 2 broker/cmd_send.go:handleSend                  checks the frame, and adds the message to this turn's batch for its topic
+//	 3 broker/conn.go:handler.TurnEnd                 ══▶ the topic's executor, one task per batch: topic/publish.go:Topic.Publish
+//	 4 managedledger/add.go:ManagedLedger.Add         queues it as pending, and gives it an entry id
+//	 5 bookieclient/stream.go:Client.Append           queues it; session.go:stream.send ══▶ the group's leader, by gRPC or in memory
+//	 6 bookie/replica/append.go:appendStream.receive  verifies every checksum ══▶ proposer.go:proposer.run: many appends, one proposal
+//	 7 bookie/grouplog/store.go:Store.StoreLogs       on leader and followers ══▶ journal/writer.go:writer.writeBatch: one write, one sync
+//	 8 bookie/groupstate/fsm.go:FSM.ApplyBatch        the ledger machine decides ══▶ bookie/replica/append.go:appendStream.send ══▶ broker
+//	 9 bookieclient/answers.go:stream.answered        ══▶ the topic's executor: managedledger/add.go:appender.handleAcks
+//	10 topic/publish.go:Topic.completed               passes receipts to broker/sink.go:sink.Receipts ══▶ loop.go:writeReceipts
 //
 // Deliver: from permits to MESSAGE.
 //
-//	1 broker/cmd_flow.go:handleFlow            ══▶ the subscription's executor: topic/consumer.go:Consumer.Flow
-//	2 topic/read.go:dispatcher.readMoreEntries          reads while somebody has permits and a writable connection
-//	3 managedledger/cursor_read.go:Cursor.Read from the cache, never beyond LastConfirmed; or else
-//	4 bookieclient/read.go:Client.Read         ══▶ bookie/replica/read.go:LedgerService.Read of any replica ══▶ managedledger/cursor_read.go:cursorReader.fetched
-//	5 managedledger/cursor_read.go:cursorReader.park nothing there: sleeps until managedledger/cursorset.go:cursorSet.wakeAll
-//	6 topic/dispatch.go:dispatcher.dispatch  chooses a consumer for each entry; what nobody can take is read again later
-//	7 topic/dispatch.go:dispatcher.flushDeliveries  one call of broker/sink.go:sink.Deliver for each consumer ══▶ the loop
-//	8 broker/loop.go:writeDeliveries           deliver.go:conn.deliver writes the header and refers to the payload
-//	9 broker/sink.go:sink.resumeIfWritable     wakes consumers whose connection had been full
+//	1 broker/cmd_flow.go:handleFlow                   ══▶ the subscription's executor: topic/consumer.go:Consumer.Flow
+//	2 topic/read.go:dispatcher.readMoreEntries        reads while a consumer has permits and a writable connection
+//	3 managedledger/cursor_read.go:Cursor.Read        answers from the cache, never beyond LastConfirmed
+//	4 bookieclient/read.go:Client.Read                on a miss ══▶ bookie/replica/read.go:LedgerService.Read of any replica
+//	5 managedledger/cursor_read.go:cursorReader.park  at the end of the log: waits for cursorset.go:cursorSet.wakeAll
+//	6 topic/dispatch.go:dispatcher.dispatch           chooses a consumer for each entry; what nobody can take is read again later
+//	7 topic/dispatch.go:dispatcher.flushDeliveries    calls broker/sink.go:sink.Deliver once for each consumer ══▶ the loop
+//	8 broker/loop.go:writeDeliveries                  deliver.go:conn.deliver writes the header and refers to the payload
+//	9 broker/sink.go:sink.resumeIfWritable            wakes consumers whose connection had been full
 //
 // Acknowledge: from ACK to ACK_RESPONSE.
 //
-//	1 broker/cmd_ack.go:handleAck              ══▶ the subscription's executor: topic/ack.go:Consumer.Ack
-//	2 topic/ack.go:subscription.ackIndividual  or ackCumulative: forgets what was pending, frees blocked consumers
-//	3 managedledger/cursor.go:Cursor.Delete    or MarkDelete: moves the mark, or notes a hole behind it
-//	4 managedledger/cursor_store.go:cursorStore.changed  a receipt is wanted: written now; else within a second
-//	5 managedledger/cursor_store.go:cursorStore.append   what has changed, one entry of the cursor's own ledger
-//	6 (steps 5 to 8 of Publish)                it is an append like any other
-//	7 managedledger/cursor_store.go:stateAppend.Appended  ══▶ the subscription's executor: cursorStore.written
-//	8 broker/cmd_ack.go:conn.ackDone           on the loop: ACK_RESPONSE to all whose acknowledgement is in that state
+//	1 broker/cmd_ack.go:handleAck                         ══▶ the subscription's executor: topic/ack.go:Consumer.Ack
+//	2 topic/ack.go:subscription.ackIndividual             or ackCumulative: removes the pending entries, and unblocks consumers
+//	3 managedledger/cursor.go:Cursor.Delete               or MarkDelete: moves the mark-delete position, or records a range behind it
+//	4 managedledger/cursor_store.go:cursorStore.changed   writes at once if a receipt is wanted, else within a second
+//	5 managedledger/cursor_store.go:cursorStore.append    appends what has changed as one entry of the cursor's own ledger
+//	6 (steps 5 to 8 of Publish)                           it is an append like any other
+//	7 managedledger/cursor_store.go:stateAppend.Appended  ══▶ the subscription's executor: cursor_store.go:cursorStore.written
+//	8 broker/cmd_ack.go:conn.ackDone                      on the loop: ACK_RESPONSE for each acknowledgement in that entry
 //
-// Change of owner: broker A is gone, a client asks broker B.
+// Change of owner: broker A is gone, and a client asks broker B.
 //
-//	 1 broker/cmd_lookup.go:handleLookup        broker/ownership.go:ownership.lookup reads the bundle's record
-//	 2 broker/ownership.go:ownership.decide     A is alive, by gossip: redirect. Else B if it is the candidate
-//	 3 broker/ownership.go:ownership.claim      compare-and-set {B, epoch+1}. This, and not gossip, decides
-//	 4 broker/cmd_producer.go:handleProducer    the client is back: broker/topics.go:loadedTopics.get opens the topic
-//	 5 managedledger/open.go:opening.loaded     the topic's list of ledgers; a newer epoch in it: B gives up
-//	 6 managedledger/open.go:opening.fence      raises the epoch of the open ledger and learns its last entry. From here on
-//	                                            A's appends are refused, and so never acknowledged
-//	 7 managedledger/open.go:opening.save       puts the list by compare-and-set: old ledger closed there, new one, epoch
-//	 8 topic/topic.go:Topic.recover             replays for deduplication; then cursors, managedledger/cursor_open.go:cursorOpening.load
-//	 9 managedledger/add.go:appender.handleFailure  in A, should it live: ErrFenced; broker/topics.go:loadedTopics.lost and
-//	10 broker/ownership.go:ownership.lost       A closes the topics of the bundle, its clients look them up again
+//	 1 broker/cmd_lookup.go:handleLookup            ownership.go:ownership.lookup reads the bundle's record
+//	 2 broker/ownership.go:ownership.decide         redirects to A if gossip says that it lives, else to the candidate: here B
+//	 3 broker/ownership.go:ownership.claim          compare-and-set {B, epoch+1}. This decides, not gossip
+//	 4 broker/cmd_producer.go:handleProducer        the client is back: topics.go:loadedTopics.get opens the topic
+//	 5 managedledger/open.go:opening.loaded         has read the topic's list of ledgers; B gives up if it has a newer epoch
+//	 6 managedledger/open.go:opening.fence          raises the open ledger's epoch and learns its last entry; A's appends now fail
+//	 7 managedledger/open.go:opening.save           stores the list by compare-and-set, with the old ledger closed and a new one
+//	 8 topic/topic.go:Topic.recover                 restores deduplication; managedledger/cursor_open.go:cursorOpening.load each cursor
+//	 9 managedledger/add.go:appender.handleFailure  in A, if it lives, gets ErrFenced and calls broker/topics.go:loadedTopics.lost
+//	10 broker/ownership.go:ownership.lost           A closes the bundle's topics, and their clients look them up again
 //
 // # Locks
 //

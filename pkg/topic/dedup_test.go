@@ -231,6 +231,25 @@ func TestSnapshotFailure(t *testing.T) {
 	})
 }
 
+// A policy that shortens the time between snapshots reaches a topic that is open.
+func TestSnapshotIntervalChanges(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.options = Options{BrokerDeduplicationEnabled: true}
+		w.mustOpen()
+		r := &dedupRig{w: w}
+		p := w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()})
+		<-time.After(2 * time.Second)
+		w.send(p, 0)
+		same(t, "with the default", r.snapshot(), "none\n")
+		next := w.options
+		next.BrokerDeduplicationSnapshotInterval = time.Second
+		w.on(func() { w.topic.Configure(next) })
+		w.send(p, 1)
+		synctest.Wait()
+		same(t, "with a second", r.snapshot(), "up to entry 1\np: 1\n")
+	})
+}
+
 // slowStore leaves the commit of a deduplication snapshot unanswered, for the test to answer.
 type slowStore struct {
 	managedledger.Store
