@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"sync"
 	"time"
+
+	"geminga/pkg/vfs"
 )
 
 // Journal is the write-ahead log of all Raft groups of a bookie.
@@ -90,7 +92,8 @@ func Open(o Options) (*Journal, error) {
 	}
 	j.w = &writer{
 		opts: &j.opts, metrics: j.metrics, queue: j.queue, groups: j.groups, segs: j.segs, tail: j.tail,
-		prep: newPreparer(j.segs, o.Logger), recycle: j.Recycle, begun: make(chan error, 1), done: make(chan struct{}),
+		prep: newPreparer(j.segs, o.Logger), recycle: j.Recycle, syncer: vfs.NewSyncer(),
+		begun: make(chan error, 1), done: make(chan struct{}),
 	}
 	start := time.Now()
 	if err := j.start(); err != nil {

@@ -19,7 +19,7 @@ type writer struct {
 	tail    *tail
 	prep    *preparer
 	recycle func(segment uint64) error
-	syncer  vfs.Syncer
+	syncer  *vfs.Syncer
 
 	id    uint64 // of the journal
 	old   oldSegment

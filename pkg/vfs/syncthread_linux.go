@@ -1,4 +1,4 @@
-//go:build amd64 || arm64
+//go:build (amd64 || arm64) && !race
 
 package vfs
 
@@ -118,7 +118,6 @@ func (t *syncThread) stop() {
 // serve runs without a processor: it must not grow its stack, allocate, or call anything that might.
 //
 //go:nosplit
-//go:norace
 //go:noinline
 func (t *syncThread) serve() {
 	entersyscallblock()
@@ -141,7 +140,6 @@ func (t *syncThread) serve() {
 // eventfdCall signals an eventfd with SYS_WRITE, which cannot fail, or takes its signal with SYS_READ.
 //
 //go:nosplit
-//go:norace
 func eventfdCall(call uintptr, fd int) syscall.Errno {
 	count := uint64(1)
 	_, _, errno := syscall.RawSyscall6(call, uintptr(fd), uintptr(unsafe.Pointer(&count)), 8, 0, 0, 0)

@@ -1,4 +1,4 @@
-//go:build amd64 || arm64
+//go:build (amd64 || arm64) && !race
 
 package vfs
 
@@ -47,7 +47,7 @@ func TestSyncerWrites(t *testing.T) {
 	})
 	defer wg.Wait()
 	defer done.Store(true)
-	var s Syncer
+	s := Syncer{several: true}
 	defer s.Close()
 	var want []byte
 	rnd := rand.New(rand.NewPCG(3, 4))
@@ -71,7 +71,7 @@ func TestSyncerWrites(t *testing.T) {
 // The journal goes on after a write to a full disk but never after a failed sync, so the two must not be confused.
 func TestSyncerTellsWhichCallFailed(t *testing.T) {
 	oneProcessor(t)
-	var s Syncer
+	s := Syncer{several: true}
 	defer s.Close()
 	dir, p := t.TempDir(), Aligned(4096)
 	writeErr, syncErr := s.WriteDirect(withDirect(t, filepath.Join(dir, "a"), "/dev/full"), p, 0)
@@ -88,7 +88,7 @@ func TestSyncerTellsWhichCallFailed(t *testing.T) {
 
 func TestSyncerAllocatesNothing(t *testing.T) {
 	oneProcessor(t)
-	var s Syncer
+	s := Syncer{several: true}
 	defer s.Close()
 	name := filepath.Join(t.TempDir(), "x")
 	f, p := withDirect(t, name, name), Aligned(512)
@@ -108,11 +108,28 @@ func TestSyncerCloseFreesDescriptors(t *testing.T) {
 	}
 	before := open()
 	for range 5 {
-		var s Syncer
+		s := Syncer{several: true}
 		must(t, errors.Join(s.WriteDirect(f, Aligned(512), 0)))
 		s.Close()
 	}
 	if after := open(); after > before {
 		t.Errorf("%d descriptors, %d before", after, before)
+	}
+}
+
+// Only a process that has lowered its processors to one is known to have time to spare.
+func TestSyncerUsesItsThreadOnlyAfterLowering(t *testing.T) {
+	t.Cleanup(runtime.SetDefaultGOMAXPROCS)
+	name := filepath.Join(t.TempDir(), "x")
+	f := withDirect(t, name, name)
+	for processors, want := range map[[2]int]bool{{2, 1}: true, {1, 1}: false, {2, 2}: false} {
+		runtime.GOMAXPROCS(processors[0])
+		s := NewSyncer()
+		runtime.GOMAXPROCS(processors[1])
+		must(t, errors.Join(s.WriteDirect(f, Aligned(512), 0)))
+		if used := s.thread != nil; used != want {
+			t.Errorf("processors at the start and now %v: thread used: %t", processors, used)
+		}
+		s.Close()
 	}
 }

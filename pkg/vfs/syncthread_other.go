@@ -1,8 +1,8 @@
-//go:build !linux || !(amd64 || arm64)
+//go:build !linux || !(amd64 || arm64) || race
 
 package vfs
 
-// syncThread does not exist here: Syncer makes ordinary calls.
+// syncThread does not exist here, so Syncer makes ordinary calls. The race detector's hooks would need a processor.
 type syncThread struct{}
 
 func startSyncThread() *syncThread { return nil }
