@@ -219,7 +219,10 @@ func (s *SnapshotStore) Salvage(m *raft.SnapshotMeta) (_ *State, from int, err e
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	h, err := readFile(f, m, verifyState)
-	if err != nil {
+	switch {
+	case errors.Is(err, errStateVersion):
+		return nil, 0, err
+	case err != nil:
 		return nil, 0, fmt.Errorf("%w: %w", fault.ErrDamaged, err)
 	}
 	if len(h.layers) == 0 || h.isInline() {
