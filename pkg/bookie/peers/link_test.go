@@ -88,8 +88,11 @@ func TestLinkToNobodyIsDropped(t *testing.T) {
 		time.Sleep(2 * linkIdleTimeout)
 		before := dials.Load()
 		time.Sleep(24 * time.Hour)
-		if now := dials.Load(); now != before || len(ls.byLane) != 0 {
-			t.Errorf("dialled %d times on the next day, %d links are there", now-before, len(ls.byLane))
+		ls.mu.Lock()
+		links := len(ls.byLane)
+		ls.mu.Unlock()
+		if now := dials.Load(); now != before || links != 0 {
+			t.Errorf("dialled %d times on the next day, %d links are there", now-before, links)
 		}
 		defer serveB(n, true)()
 		if err := call(); err != nil {
