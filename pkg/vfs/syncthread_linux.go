@@ -20,7 +20,7 @@ func entersyscallblock()
 //go:linkname exitsyscall runtime.exitsyscall
 func exitsyscall()
 
-// syncThread is a goroutine that is, for the scheduler, in one system call for all its life. So it needs no processor.
+// syncThread is a goroutine that is, for the scheduler, in one system call for many jobs on end. So it needs no processor.
 //
 //	caller                                    thread
 //	1 fills in job, signals requests
@@ -76,7 +76,9 @@ func startSyncThread() *syncThread {
 	}
 	go func() {
 		defer close(t.ended)
-		t.serve()
+		for t.serve() {
+			runtime.Gosched() // only the scheduler turns a thread's CPU profiling on
+		}
 	}()
 	return t
 }
@@ -115,13 +117,18 @@ func (t *syncThread) stop() {
 	_ = t.poller.Close()
 }
 
-// serve runs without a processor: it must not grow its stack, allocate, or call anything that might.
+// jobsInARow is how many writes the thread does before it returns to the scheduler for a moment.
+const jobsInARow = 128
+
+// serve does jobsInARow jobs, or returns false when told to stop. It runs without a processor, so it must not grow its stack,
+// allocate, or call anything that might.
 //
 //go:nosplit
 //go:noinline
-func (t *syncThread) serve() {
+func (t *syncThread) serve() (more bool) {
 	entersyscallblock()
-	for j := &t.job; ; {
+	j, left := &t.job, jobsInARow
+	for left > 0 {
 		if eventfdCall(unix.SYS_READ, t.requests) != 0 {
 			continue // interrupted by a signal
 		}
@@ -133,8 +140,10 @@ func (t *syncThread) serve() {
 			_, _, j.syncErr = syscall.RawSyscall6(unix.SYS_FDATASYNC, j.fd, 0, 0, 0, 0, 0)
 		}
 		_ = eventfdCall(unix.SYS_WRITE, t.answers)
+		left--
 	}
 	exitsyscall()
+	return left == 0
 }
 
 // eventfdCall signals an eventfd with SYS_WRITE, which cannot fail, or takes its signal with SYS_READ.

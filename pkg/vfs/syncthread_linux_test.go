@@ -51,7 +51,7 @@ func TestSyncerWrites(t *testing.T) {
 	defer s.Close()
 	var want []byte
 	rnd := rand.New(rand.NewPCG(3, 4))
-	for i := range 100 {
+	for i := range 2*jobsInARow + 10 {
 		p := Aligned(DirectAlign * (1 + rnd.IntN(64)))
 		fill(p, byte(i))
 		if i%5 == 0 { // not aligned in memory
