@@ -29,6 +29,7 @@ type Scenario struct {
 
 	Subscriptions int             `json:"subscriptions"`
 	Consumers     int             `json:"consumers"`
+	ReceiverQueue int             `json:"receiverQueue"`
 	Type          string          `json:"type"`
 	Join          []time.Duration `json:"join,omitempty"`
 	Backlog       int             `json:"backlog"`
@@ -117,6 +118,7 @@ func (s *Scenario) Load() string {
 	add(true, "%d producers on %d connections · %d keys", s.Producers, s.Clients(), s.Producers*s.Keys)
 	add(s.Topics > 1, "%d topics", s.Topics)
 	add(s.Subscriptions > 0, "%d × %d %s consumers", s.Subscriptions, s.Consumers, s.Type)
+	add(s.ReceiverQueue > 0, "receiver queues of %d", s.ReceiverQueue)
 	add(len(s.Join) > 0, "more subscriptions join at %v", s.Join)
 	add(s.Backlog > 0, "%d messages behind", s.Backlog)
 	add(s.Restart.What != Nothing, "%s restart every %v", s.Restart.What, s.Restart.Every)

@@ -24,6 +24,7 @@ func (s *Scenario) validate() error {
 		within("window", s.Window, 1, 1_000_000),
 		within("subscriptions", s.Subscriptions, 0, 1000),
 		within("consumers", s.Consumers, 1, 1000),
+		within("receiverQueue", s.ReceiverQueue, 0, 1_000_000),
 		within("backlog", s.Backlog, 0, 1_000_000_000),
 		within("maxMiB", s.MaxMiB, 1, 1<<20),
 		within("rounds", s.Rounds, 0, 100),

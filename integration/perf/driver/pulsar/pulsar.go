@@ -112,7 +112,7 @@ func (s *session) subscribe(c pulsar.Client, subscription, i int) (pulsar.Consum
 	return c.Subscribe(pulsar.ConsumerOptions{
 		Topics: append([]string{}, s.topics...), Schema: s.schema, Type: typeTable[s.load.Type],
 		SubscriptionName: fmt.Sprint("application-", subscription), Name: fmt.Sprint("consumer-", i),
-		SubscriptionInitialPosition: pulsar.SubscriptionPositionEarliest,
+		SubscriptionInitialPosition: pulsar.SubscriptionPositionEarliest, ReceiverQueueSize: s.load.ReceiverQueue,
 	})
 }
 

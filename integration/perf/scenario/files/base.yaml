@@ -18,6 +18,7 @@ schema: false         # Avro
 
 subscriptions: 1      # each reads all topics from the start of the run
 consumers: 20         # of each subscription, a client each
+receiverQueue: 0      # messages that a Pulsar consumer asks for in advance; 0: the client's 1,000
 type: Key_Shared      # or Shared, Failover, Exclusive
 join: []              # further subscriptions, whose consumers connect so long into the measurement
 backlog: 0            # messages that are published for those before the measurement
