@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"geminga/pkg/bubble"
@@ -312,7 +313,9 @@ func TestHealing(t *testing.T) {
 }
 
 // Recycled files are kept for the next segments, and given back but for one when their space is needed.
-func TestShed(t *testing.T) {
+func TestDeleteSpares(t *testing.T) { bubble.Test(t, deleteSpares) }
+
+func deleteSpares(t *testing.T) {
 	mem := vfs.NewMem()
 	inject := vfs.NewInject(mem)
 	j := mustOpen(t, testOptions(inject))
@@ -323,6 +326,7 @@ func TestShed(t *testing.T) {
 	}
 	must(t, g.CompactPrefix(next-2))
 	releaseAll(g)
+	synctest.Wait() // the preparer writes summaries, which take space too
 	for _, old := range j.Segments()[:maxSpares] {
 		must(t, j.Recycle(old))
 	}
