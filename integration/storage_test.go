@@ -4,6 +4,8 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"math"
+	"regexp"
 	"slices"
 	"sync"
 	"testing"
@@ -39,9 +41,11 @@ func TestCatchUp(t *testing.T) {
 	begun := time.Now()
 	write(ctx, t, client, topic+"-bulk", *storageMB)
 	t.Logf("%s is away; %d MiB written in %v; latency meanwhile: %s", away.Name, *storageMB, time.Since(begun), p.summary(ctx, t, 1))
+	others := slices.DeleteFunc(slices.Clone(c.Bookies), func(p *harness.Proc) bool { return p == away })
+	compactLogs(ctx, t, c, client, topic+"-bulk", others)
 	t.Logf("latency afterwards: %s", p.summary(ctx, t, 100))
 
-	before := usage(t, slices.DeleteFunc(slices.Clone(c.Bookies), func(p *harness.Proc) bool { return p == away }))
+	before := usage(t, others)
 	begun = time.Now()
 	if err := away.Start(); err != nil {
 		t.Fatal(err)
@@ -60,6 +64,22 @@ func TestCatchUp(t *testing.T) {
 	p.stop()
 	s.stop()
 	verify(ctx, t, client, s.log)
+}
+
+// compactLogs writes to a topic until each of the bookies has taken two more snapshots of its group. A log is compacted
+// only up to the older snapshot, and a quick disk takes all of a test's messages between two of them.
+func compactLogs(ctx context.Context, t *testing.T, c *harness.Cluster, client pulsar.Client, topic string, bookies []*harness.Proc) {
+	t.Helper()
+	line := regexp.MustCompile(fmt.Sprintf(`"took a snapshot".* group=%d `, must[uint32](t)(c.GroupOf(ctx, topic))))
+	snapshots := func(p *harness.Proc) int { return len(line.FindAllString(p.Tail(math.MaxInt), -1)) }
+	before := map[*harness.Proc]int{}
+	for _, p := range bookies {
+		before[p] = snapshots(p)
+	}
+	for slices.ContainsFunc(bookies, func(p *harness.Proc) bool { return snapshots(p) < before[p]+2 }) {
+		write(ctx, t, client, topic, 1)
+		wait(ctx, 250*time.Millisecond)
+	}
 }
 
 // usage is the CPU time of processes since they started.
