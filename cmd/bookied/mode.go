@@ -7,7 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"geminga/pkg/bookieclient"
 	"geminga/pkg/ledger"
 	"geminga/pkg/metadata"
+	"geminga/rpc/bookiepb"
 )
 
 // operator holds the commands that change a running bookie's mode. The mode is a record in the metadata, so it can be set
@@ -214,8 +214,14 @@ func (o operator) readOnly(ctx context.Context, args []string) error {
 	return nil
 }
 
+// clusterReader is the part of a bookieclient.Client that survey needs.
+type clusterReader interface {
+	ListSync(ctx context.Context, prefix string) ([]metadata.Item, error)
+	Status(ctx context.Context, also ...string) map[string]*bookiepb.StatusResponse
+}
+
 // survey reads the records of the bookies, their modes and the groups, and asks each bookie for its status.
-func survey(ctx context.Context, c *bookieclient.Client) (*placement.Survey, error) {
+func survey(ctx context.Context, c clusterReader) (*placement.Survey, error) {
 	var lists [3][]metadata.Item
 	for i, prefix := range []string{metadata.BookiesPrefix, metadata.BookieModesPrefix, metadata.GroupsPrefix} {
 		var err error
@@ -223,7 +229,14 @@ func survey(ctx context.Context, c *bookieclient.Client) (*placement.Survey, err
 			return nil, err
 		}
 	}
-	return placement.NewSurvey(lists[0], lists[1], lists[2], slices.Collect(maps.Values(c.Status(ctx))))
+	s, err := placement.NewSurvey(lists[0], lists[1], lists[2])
+	if err != nil {
+		return nil, err
+	}
+	for _, status := range c.Status(ctx, s.Addresses()...) { // a new client may not know them all yet
+		s.AddStatus(status)
+	}
+	return s, nil
 }
 
 // setMode changes a bookie's mode by compare-and-set.

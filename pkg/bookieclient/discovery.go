@@ -184,11 +184,13 @@ func (c *Client) CheckCluster(ctx context.Context) error {
 	return nil
 }
 
-// Status asks every known bookie. Those that do not answer map to nil.
-func (c *Client) Status(ctx context.Context) map[string]*bookiepb.StatusResponse {
+// Status asks every known bookie, and those at the addresses in also. Those that do not answer map to nil.
+func (c *Client) Status(ctx context.Context, also ...string) map[string]*bookiepb.StatusResponse {
 	out := map[string]*bookiepb.StatusResponse{}
-	for _, address := range c.topology.targets() {
-		out[address], _ = c.discovery.status(ctx, address)
+	for _, address := range slices.Concat(c.topology.targets(), also) {
+		if _, asked := out[address]; !asked {
+			out[address], _ = c.discovery.status(ctx, address)
+		}
 	}
 	return out
 }

@@ -18,8 +18,8 @@ type Survey struct {
 	statuses map[string]*bookiepb.StatusResponse // by bookie; nil for those that do not answer
 }
 
-// NewSurvey takes the items below metadata.BookiesPrefix, BookieModesPrefix and GroupsPrefix, and the bookies' statuses.
-func NewSurvey(bookies, modes, groups []metadata.Item, answers []*bookiepb.StatusResponse) (*Survey, error) {
+// NewSurvey takes the items below metadata.BookiesPrefix, BookieModesPrefix and GroupsPrefix.
+func NewSurvey(bookies, modes, groups []metadata.Item) (*Survey, error) {
 	s := &Survey{modes: map[string]metadata.Item{}, statuses: map[string]*bookiepb.StatusResponse{}}
 	for _, it := range bookies {
 		var info metadata.BookieInfo
@@ -38,12 +38,24 @@ func NewSurvey(bookies, modes, groups []metadata.Item, answers []*bookiepb.Statu
 	for _, it := range modes {
 		s.modes[it.Key] = it
 	}
-	for _, status := range answers {
-		if status != nil {
-			s.statuses[status.GetBookieId()] = status
+	return s, nil
+}
+
+// Addresses lists those of the registered bookies that have not been given up.
+func (s *Survey) Addresses() (addresses []string) {
+	for _, b := range s.Bookies {
+		if b.Address != "" {
+			addresses = append(addresses, b.Address)
 		}
 	}
-	return s, nil
+	return addresses
+}
+
+// AddStatus records a bookie's answer. A bookie without one counts as silent.
+func (s *Survey) AddStatus(status *bookiepb.StatusResponse) {
+	if status != nil {
+		s.statuses[status.GetBookieId()] = status
+	}
 }
 
 // Known reports whether a bookie of this id is registered.

@@ -24,6 +24,13 @@ func TestSurveyStuck(t *testing.T) {
 	up := func(id string, readOnly bool) *bookiepb.StatusResponse {
 		return &bookiepb.StatusResponse{BookieId: id, ReadOnly: readOnly}
 	}
+	survey := func(modes []metadata.Item, answers []*bookiepb.StatusResponse) (*Survey, error) {
+		s, err := NewSurvey(bookies, modes, groups)
+		for i := 0; err == nil && i < len(answers); i++ {
+			s.AddStatus(answers[i])
+		}
+		return s, err
+	}
 	for _, c := range []struct {
 		name    string
 		id      string
@@ -38,7 +45,7 @@ func TestSurveyStuck(t *testing.T) {
 		{"d leaves itself", "a", []metadata.Item{mode("d", `{"decommission":true}`)}, []*bookiepb.StatusResponse{up("d", false)}, "[1]"},
 		{"a is on its way out of b's second group", "b", nil, []*bookiepb.StatusResponse{up("a", false), up("d", false)}, "[2]"},
 	} {
-		s, err := NewSurvey(bookies, c.modes, groups, c.answers)
+		s, err := survey(c.modes, c.answers)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -46,7 +53,7 @@ func TestSurveyStuck(t *testing.T) {
 			t.Errorf("%s: %v %v, want %s", c.name, got, err, c.want)
 		}
 	}
-	s, err := NewSurvey(bookies, nil, groups, []*bookiepb.StatusResponse{
+	s, err := survey(nil, []*bookiepb.StatusResponse{
 		{BookieId: "a", Groups: []*bookiepb.GroupStatus{{Group: 2, Applied: 90}}},
 		{BookieId: "b", Groups: []*bookiepb.GroupStatus{{Group: 2, Applied: 100}}},
 		{BookieId: "c", Groups: []*bookiepb.GroupStatus{{Group: 2, Applied: 99}}},
