@@ -40,12 +40,10 @@ func TestShutdownWhileBookiesAreSilent(t *testing.T) {
 			must[pulsar.MessageID](t)(producer.Send(ctx, &pulsar.ProducerMessage{Payload: []byte("before")}))
 			stopped := silent.which(ctx, t, c, topic)
 			signal(t, syscall.SIGSTOP, stopped)
-			if silent.serves { // the metadata may have to elect another leader
-				if err := broker.WaitServing(ctx); err != nil {
-					t.Fatal(err)
-				}
-			}
 			sent := sendUntilSilent(ctx, t, producer)
+			if silent.serves { // the metadata may have to elect another leader, and the broker to find it: a write proves both
+				mustAdmin(t, broker, "PUT", "namespaces/public/other", "")
+			}
 			if err := broker.Term(30 * time.Second); err != nil {
 				t.Errorf("exit: %v", err)
 			}

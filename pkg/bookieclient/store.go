@@ -62,10 +62,12 @@ func (c *Client) CommitSync(ctx context.Context, txn metadata.Txn) (metadata.Out
 	return out, c.orShutdown(err)
 }
 
-// callContext bounds a blocking call by its caller's context, the client's life and CallTimeout.
+// callContext bounds a blocking call by its caller's context, the client's life and CallTimeout. It keeps the caller's cause,
+// since only a missed deadline counts against a bookie.
 func (c *Client) callContext(caller context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(c.ctx, c.opts.CallTimeout)
-	stop := context.AfterFunc(caller, cancel)
+	ctx, end := context.WithCancelCause(ctx)
+	stop := context.AfterFunc(caller, func() { end(context.Cause(caller)) })
 	return ctx, func() { stop(); cancel() }
 }
 

@@ -116,7 +116,7 @@ func (c Metadata) askLeader(ctx context.Context, repeatable bool, call Call) err
 		}
 		r, err := c.AskAt(ctx, address, call)
 		if err != nil {
-			c.Route.Observe(address, NotHere, "")
+			c.noAnswer(ctx, address)
 			last, unknown = err, unknown || !errors.Is(err, ErrNotSent)
 			continue
 		}
@@ -134,6 +134,14 @@ func (c Metadata) askLeader(ctx context.Context, repeatable bool, call Call) err
 		return fmt.Errorf("%w: %w", ledger.ErrUnknown, last)
 	}
 	return last
+}
+
+// noAnswer makes the route look for another leader, unless the caller has cancelled the attempt. That says nothing about the
+// bookie, and the search may begin with one that hangs.
+func (c Metadata) noAnswer(ctx context.Context, address string) {
+	if !errors.Is(context.Cause(ctx), context.Canceled) {
+		c.Route.Observe(address, NotHere, "")
+	}
 }
 
 // AskAt makes one attempt at one bookie.
@@ -161,7 +169,7 @@ func item(it *bookiepb.Item) metadata.Item {
 func (c Metadata) Watch(ctx context.Context, address, prefix string, take func(items []metadata.Item, synced bool)) error {
 	r, err := c.watch(ctx, address, prefix, take)
 	if err != nil {
-		c.Route.Observe(address, NotHere, "")
+		c.noAnswer(ctx, address)
 		return fmt.Errorf("%s: %w", address, err)
 	}
 	c.Route.Observe(address, OutcomeOf(r.GetCode()).Verdict, r.GetLeader())
