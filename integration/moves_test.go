@@ -53,12 +53,16 @@ func TestMoves(t *testing.T) {
 	var gaps, between []time.Duration
 	tick := time.NewTicker(*movesEvery)
 	defer tick.Stop()
+	left := make([]time.Time, len(c.Brokers))
 	for range max(1, *movesFor / *movesEvery) {
 		<-tick.C
 		between = append(between, log.Gap())
 		from := c.Brokers[owner]
-		owner = (owner + 1) % len(c.Brokers)
-		moveBundle(t, from, c.Brokers[owner], "public/default/0x00000000_0xffffffff")
+		next := (owner + 1) % len(c.Brokers)
+		// A broker repeats its CLOSE to the Go client after 2 s. A client that is coming back just then makes a lookup.
+		wait(ctx, time.Until(left[next].Add(2500*time.Millisecond)))
+		moveBundle(t, from, c.Brokers[next], "public/default/0x00000000_0xffffffff")
+		left[owner], owner = time.Now(), next
 		awaitClients(ctx, t, c.Brokers[owner], log)
 		gaps = append(gaps, log.Gap())
 	}
