@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"log"
 	"log/slog"
 	"net"
 	"sync"
@@ -20,6 +22,8 @@ type Cluster struct {
 	log  *slog.Logger
 	self Member
 	list *memberlist.Memberlist
+
+	listLog *log.Logger // memberlist's
 
 	description atomic.Pointer[[]byte] // of this member
 	rejoin      chan struct{}
@@ -99,7 +103,8 @@ func (c *Cluster) config() (*memberlist.Config, error) {
 	config.PushPullInterval = min(config.PushPullInterval, c.opts.RejoinInterval)
 	config.TCPTimeout = max(4*c.opts.ProbeTimeout, time.Second)
 	config.DeadNodeReclaimTime = c.opts.RejoinInterval
-	config.Logger = newMemberlistLogger(c.log)
+	c.listLog = newMemberlistLogger(c.log)
+	config.Logger = c.listLog
 	config.Delegate = delegate{&c.description}
 	config.Alive = memberFilter{}
 	config.Events = eventSink{c.events, c.ctx.Done()}
@@ -145,6 +150,9 @@ func (c *Cluster) Close() error {
 		if leaveErr := c.list.Leave(c.opts.LeaveTimeout); leaveErr != nil {
 			c.log.Warn("could not tell everybody about leaving", "error", leaveErr)
 		}
+		// Memberlist's goroutines outlive its Shutdown. Their complaints about the closed sockets would follow the daemon's
+		// last line, which says why it has ended.
+		c.listLog.SetOutput(io.Discard)
 		err = errors.Join(c.list.Shutdown(), c.metrics.Unregister())
 		c.wg.Wait()
 	})

@@ -393,3 +393,18 @@ func TestNewestLaws(t *testing.T) {
 		}
 	}
 }
+
+func TestMemberlistIsSilentAfterClose(t *testing.T) {
+	var out strings.Builder // read only after Close
+	opts := testOptions("a")
+	opts.Logger = slog.New(slog.NewTextHandler(&out, nil))
+	c := open(t, opts)
+	c.listLog.Print("[ERR] memberlist: early")
+	if err := c.Close(); err != nil {
+		t.Fatal(err)
+	}
+	c.listLog.Print("[ERR] memberlist: late")
+	if got := out.String(); !strings.Contains(got, "early") || strings.Contains(got, "late") {
+		t.Errorf("logged:\n%s", got)
+	}
+}
