@@ -16,7 +16,7 @@ func TestPauses(t *testing.T) {
 	ctx := deadline(t, 3*time.Minute)
 	c := startCluster(t, harness.Options{
 		Bookies: 3, Brokers: 2,
-		BookieSets: []string{"journalWriteTimeoutSeconds=1"},
+		BookieSets: []string{"journalWriteTimeoutSeconds=1", "journalMaxSizeMB=8"}, // a segment too must be allocated in that time
 		BrokerSets: []string{"brokerDeduplicationEnabled=true"},
 	})
 	topic := topicName(t)
