@@ -45,6 +45,7 @@ var layout = map[string]rules{
 	"frontend/kafka/topicconfig": {"policy", false, false},
 	"frontend/pulsar":            {"auth authz broker catalog entryformat eventloop executor ingress ledger lifecycle managedledger metadata metastore naming ownership protocol pulsarpb schema serving topic tracing", true, true},
 
+	"messaging/client":        {"entryformat murmur3 naming protocol protoscan pulsarpb", true, true},
 	"messaging/compaction":    {"entryformat kafkabatch ledger pulsarpb", false, false},
 	"messaging/entryformat":   {"protoscan pulsarpb", false, false},
 	"messaging/idempotence":   {"", false, false},
@@ -55,7 +56,7 @@ var layout = map[string]rules{
 	"messaging/policy":        {"schema", false, false},
 	"messaging/protocol":      {"protoscan pulsarpb", false, false},
 	"messaging/schema":        {"metadata naming pulsarpb", false, true},
-	"messaging/topic":         {"entryformat executor idempotence invariant kafkabatch ledger managedledger metadata naming offsetlog series tracing", false, false},
+	"messaging/topic":         {"entryformat executor idempotence invariant kafkabatch ledger managedledger metadata murmur3 naming offsetlog series tracing", false, false},
 
 	"observe/health":    {"", true, false},
 	"observe/series":    {"", false, true},
@@ -97,6 +98,7 @@ var layout = map[string]rules{
 	"sys/invariant":   {"", false, false},
 	"sys/jobs":        {"", true, true},
 	"sys/lifetime":    {"", true, true},
+	"sys/murmur3":     {"", false, false},
 	"sys/protoscan":   {"", false, false},
 	"sys/rawconn":     {"", false, true},
 	"sys/textfile":    {"", false, false},
@@ -203,6 +205,9 @@ func TestOnlyAFrontEndKnowsItsProtocol(t *testing.T) {
 	}
 	for name, r := range layout {
 		for imported := range strings.FieldsSeq(r.imports) {
+			if name == "messaging/client" && imported == "protocol" { // the other end of that protocol
+				continue
+			}
 			if owner := owners[imported]; !strings.HasPrefix(name, owner) && !strings.HasPrefix(name, "testkit/") {
 				t.Errorf("%s imports %s, which is only for %s", name, imported, owner)
 			}

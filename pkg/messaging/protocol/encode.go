@@ -212,11 +212,20 @@ func AppendCommand(b []byte, cmd *pulsarpb.BaseCommand) ([]byte, error) {
 
 // AppendPayloadFrame appends a frame with a payload section behind it, as clients send SEND.
 func AppendPayloadFrame(b []byte, cmd *pulsarpb.BaseCommand, section []byte) ([]byte, error) {
+	b, err := AppendPayloadHeader(b, cmd, len(section))
+	if err != nil {
+		return b, err
+	}
+	return append(b, section...), nil
+}
+
+// AppendPayloadHeader appends what comes before a payload section of payloadSize bytes. The caller sends the section itself next.
+func AppendPayloadHeader(b []byte, cmd *pulsarpb.BaseCommand, payloadSize int) ([]byte, error) {
 	start := len(b)
 	b, err := AppendCommand(b, cmd)
 	if err != nil {
 		return b, err
 	}
-	binary.BigEndian.PutUint32(b[start:], uint32(len(b)-start-lengthSize+len(section)))
-	return append(b, section...), nil
+	binary.BigEndian.PutUint32(b[start:], uint32(len(b)-start-lengthSize+payloadSize))
+	return b, nil
 }

@@ -1,6 +1,10 @@
 package topic
 
-import "strconv"
+import (
+	"strconv"
+
+	"geminga/pkg/sys/murmur3"
+)
 
 // On Failover, partition p goes to consumer p mod n, which spreads partitions evenly. A topic that is not partitioned has no
 // number, and the first consumer by name would get all such topics. So each consumer has failoverPoints points on a ring,
@@ -16,12 +20,12 @@ const (
 // ringDistance is the distance along the ring from the topic to the consumer's next point. It never changes, so pick compares
 // distances and no ring has to be kept.
 func ringDistance(topic, consumer string) int32 {
-	at := murmur32([]byte(topic))
+	at := murmur3.Sum32([]byte(topic))
 	nearest := int32(failoverRing - 1)
 	b := []byte(consumer)
 	for i := range failoverPoints {
 		b = strconv.AppendInt(b[:len(consumer)], int64(i), 10)
-		nearest = min(nearest, int32((murmur32(b)-at)%failoverRing))
+		nearest = min(nearest, int32((murmur3.Sum32(b)-at)%failoverRing))
 	}
 	return nearest
 }

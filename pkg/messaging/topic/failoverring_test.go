@@ -3,6 +3,8 @@ package topic
 import (
 	"fmt"
 	"testing"
+
+	"geminga/pkg/sys/murmur3"
 )
 
 // ringOracle is the ring as Pulsar's sources describe it: a sorted map of points, of which a later consumer takes over
@@ -11,10 +13,10 @@ func ringOracle(topic string, names []string) string {
 	owner := map[uint32]string{}
 	for _, n := range names {
 		for i := range 100 {
-			owner[murmur32([]byte(n+fmt.Sprint(i)))&0x7fffffff] = n
+			owner[murmur3.Sum32([]byte(n+fmt.Sprint(i)))&0x7fffffff] = n
 		}
 	}
-	at := murmur32([]byte(topic)) & 0x7fffffff
+	at := murmur3.Sum32([]byte(topic)) & 0x7fffffff
 	first, next := uint32(1<<32-1), uint32(1<<32-1)
 	for p := range owner {
 		first = min(first, p)

@@ -2,11 +2,10 @@ package topic
 
 import (
 	"encoding/base64"
-	"encoding/binary"
-	"math/bits"
 	"strconv"
 
 	"geminga/pkg/messaging/entryformat"
+	"geminga/pkg/sys/murmur3"
 )
 
 // keyHashes is how many hashes of keys there are. Ranges of hashes, as clients name them, lie in [0, keyHashes).
@@ -16,29 +15,7 @@ const keyHashes = 1 << 16
 type keyHash uint16
 
 // hashKey is the low half of murmur3_32 with seed 0. Clients choose ranges by it, so it can never change.
-func hashKey(key []byte) keyHash { return keyHash(murmur32(key)) }
-
-func murmur32(b []byte) uint32 {
-	const c1, c2 = 0xcc9e2d51, 0x1b873593
-	mix := func(k uint32) uint32 { return bits.RotateLeft32(k*c1, 15) * c2 }
-	var h uint32
-	n := uint32(len(b))
-	for ; len(b) >= 4; b = b[4:] {
-		h ^= mix(binary.LittleEndian.Uint32(b))
-		h = bits.RotateLeft32(h, 13)*5 + 0xe6546b64
-	}
-	var tail uint32
-	for i := len(b) - 1; i >= 0; i-- {
-		tail = tail<<8 | uint32(b[i])
-	}
-	h ^= mix(tail)
-	h ^= n
-	h ^= h >> 16
-	h *= 0x85ebca6b
-	h ^= h >> 13
-	h *= 0xc2b2ae35
-	return h ^ h>>16
-}
+func hashKey(key []byte) keyHash { return keyHash(murmur3.Sum32(key)) }
 
 // keyHasher hashes the key of an entry. It holds only scratch memory.
 type keyHasher struct{ buf []byte }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"geminga/pkg/messaging/entryformat"
+	"geminga/pkg/sys/murmur3"
 )
 
 // Hashes that clients in other languages compute, too.
@@ -21,7 +22,7 @@ func TestKeyHash(t *testing.T) {
 		"": 0, "a": 0x3c2569b2, "ab": 0x9bbfd75f, "abc": 0xb3dd93fa, "abcd": 0x43ed676a, "hello, world": 0x149bbb7f,
 		"The quick brown fox jumps over the lazy dog": 0x2e4ff723,
 	} {
-		if got := murmur32([]byte(text)); got != want {
+		if got := murmur3.Sum32([]byte(text)); got != want {
 			t.Errorf("%q: %#x, expected %#x", text, got, want)
 		}
 	}

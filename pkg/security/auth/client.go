@@ -44,6 +44,23 @@ func NewClient(plugin, parameters string) (c Client, err error) {
 // Method returns "" when there are no credentials.
 func (c Client) Method() string { return c.method }
 
+// Credentials returns what CONNECT shows in Pulsar's binary protocol: a token, or user:password.
+func (c Client) Credentials(ctx context.Context) (method, data string, err error) {
+	if c.header == nil {
+		return c.method, "", nil
+	}
+	header, err := c.header(ctx)
+	if err != nil {
+		return "", "", err
+	}
+	_, data, _ = strings.Cut(header, " ")
+	if c.method == MethodBasic {
+		plain, err := base64.StdEncoding.DecodeString(data)
+		return c.method, string(plain), err
+	}
+	return c.method, data, nil
+}
+
 // parseParameters reads a JSON object or name:value,name:value.
 func parseParameters(text string, required ...string) (map[string]string, error) {
 	values := map[string]string{}
