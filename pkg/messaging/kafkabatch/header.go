@@ -96,7 +96,7 @@ func Check(batch []byte) (Header, error) {
 		return h, fmt.Errorf("%w: %d records, and the last offset delta is %d", ErrInvalid, h.Records, h.LastOffsetDelta)
 	case h.ProducerID >= 0 && (h.BaseSequence < 0 || h.ProducerEpoch < 0):
 		return h, fmt.Errorf("%w: producer %d has epoch %d and sequence %d", ErrInvalid, h.ProducerID, h.ProducerEpoch, h.BaseSequence)
-	case h.Codec != None:
+	case h.Codec != None || plainlySound(batch[headerSize:], h.Records):
 		return h, nil
 	}
 	return h, eachRecord(&h, batch[headerSize:], func(Record) {})
