@@ -69,7 +69,9 @@ func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Resp
 func (f *fetched) read(ctx context.Context, p *fetchedPartition) {
 	for p.err == nil {
 		room := min(p.limit-p.bytes, min(maxFetch, int(f.request.MaxBytes))-f.bytes)
-		if end := p.reader.log.End(); p.offset == end || room <= 0 && f.bytes > 0 && p.offset < end {
+		// A batch that does not fit is read in vain, and the next one is probably as large as the last.
+		tight := room <= 0 || room < min(p.reader.lastBatch, p.limit)
+		if end := p.reader.log.End(); p.offset == end || tight && f.bytes > 0 && p.offset < end {
 			if p.end, f.full = end, f.full || p.offset < end; p.start < 0 {
 				p.start, p.err = p.reader.start(ctx)
 			}
@@ -100,6 +102,7 @@ func (f *fetched) readOnce(p *fetchedPartition, room int) bool {
 	taken := 0
 	for ; taken < len(got.Entries); taken++ {
 		batch := batchOf(got.Entries[taken].Payload)
+		r.lastBatch = len(batch.Data)
 		if room -= len(batch.Data); room < 0 && f.bytes > 0 {
 			f.full = true
 			break

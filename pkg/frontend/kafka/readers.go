@@ -14,7 +14,8 @@ const maxReaders = 100_000
 // partitionReader is a partition that a connection reads, and where it has stopped.
 type partitionReader struct {
 	openPartition
-	next offsetlog.Position
+	next      offsetlog.Position
+	lastBatch int // the size of the last batch that it has read
 }
 
 // readers are the partitions that a connection reads. Only its handlers use them.

@@ -3,6 +3,7 @@ package bookie
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"geminga/pkg/storage/ledger"
@@ -57,5 +58,30 @@ func TestReadOfManyRunsReadsRecordsOnce(t *testing.T) {
 		if n := c.nodes["a"].fs.Count(simdisk.OpRead) - before; n > part.reads {
 			t.Errorf("%d reads of files for %d entries from %d", n, part.entries, part.first)
 		}
+	}
+}
+
+func TestReadFetchesNoLargeEntryThatItCannotSend(t *testing.T) {
+	const size = 100 << 10
+	c := newCluster(t, 1, func(o *Options) { o.ScrubBytesPerSecond, o.ReclaimInterval = -1, 1<<40 })
+	c.create(7)
+	for i := range ledger.EntryID(3) {
+		command, _, _ := ledger.NextCommand(storagetest.Append(7, 1, i, strings.Repeat("x", size)))
+		c.want(c.execute(1, command), bookiepb.Code_OK, int64(i))
+	}
+	c.restartFresh("a") // what is in memory is gone
+	c.leader(1)
+	read := func(maxBytes uint32) (entries int, reads int64) {
+		before := c.nodes["a"].fs.Count(simdisk.OpRead)
+		got, _ := c.read("a", &bookiepb.ReadRequest{Group: 1, Ledger: 7, Confirmed: 2, MaxEntries: 3, MaxBytes: maxBytes})
+		return len(got), c.nodes["a"].fs.Count(simdisk.OpRead) - before
+	}
+	read(3 * size) // the index is read once
+	_, forOne := read(size)
+	if entries, reads := read(2*size - 1); entries != 1 || reads != forOne {
+		t.Errorf("%d entries with %d reads of files, want one with %d", entries, reads, forOne)
+	}
+	if entries, _ := read(2 * size); entries != 2 {
+		t.Errorf("%d entries where two fit", entries)
 	}
 }

@@ -22,6 +22,9 @@ const (
 	readGap = 32 << 10
 )
 
+// errNoRoom ends a read before a run of large entries, which it would fetch from the disk only to find that they exceed its limit.
+var errNoRoom = errors.New("the next entries are larger than the rest of the limit")
+
 type reading struct {
 	group     *Replica
 	id        ledger.ID
@@ -116,6 +119,9 @@ func (r *reading) find(ctx context.Context) (body []byte, limit ledger.EntryID, 
 		return nil, 0, r.absent(ctx, at)
 	}
 	run := at.Run
+	if r.served && int(run.Length/run.Count) > max(ledger.FramedLen(r.bytes), gatherBytes) {
+		return nil, 0, errNoRoom
+	}
 	if r.group.Backfiller.Verifier.Quarantine.Contains(r.id) {
 		return nil, 0, fmt.Errorf("%w: the entries of ledger %d are quarantined until their checksum is verified", ledger.ErrUnreadable, r.id)
 	}
