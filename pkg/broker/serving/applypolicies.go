@@ -66,12 +66,7 @@ func (lt *Loaded) options(p *policy.Policies) topic.Options {
 	if bytes := p.CompactionThreshold; bytes != nil {
 		o.CompactionThreshold = *bytes
 	}
-	if k := p.Kafka; k != nil {
-		o.TombstoneRetention, o.CompactionLag = k.Tombstones(), policy.Duration(k.CompactionLagMillis, time.Millisecond)
-		if k.KeysExpire && p.Retention != nil && lt.topics.MayDelete() {
-			o.CompactedRetention = max(0, p.Retention.Time())
-		}
-	}
+	lt.setCompactionTimes(&o, p)
 	lt.setDispatchRates(&o, p)
 	if d := p.DelayedDelivery; d != nil {
 		o.DelayedDeliveryDisabled = !d.Active

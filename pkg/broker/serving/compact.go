@@ -10,6 +10,7 @@ import (
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/messaging/compaction"
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/jobs"
@@ -60,10 +61,10 @@ func (lt *Loaded) compact() error {
 	if err != nil {
 		return err
 	}
-	ts, retention := lt.topics, lt.Topic.CompactedRetention()
+	ts, retention, limit := lt.topics, lt.Topic.CompactedRetention(), lt.Topic.Compaction().Limit()
 	ts.compactions.Run(func() {
 		began := time.Now()
-		work, err := lt.compactInRounds(log, retention)
+		work, err := lt.compactInRounds(log, retention, limit)
 		work.Took = time.Since(began)
 		if err != nil {
 			ts.log.Warn("topic is not compacted", "topic", lt.FullName, "reason", err)
@@ -78,8 +79,11 @@ func (lt *Loaded) compact() error {
 	return nil
 }
 
-// compactInRounds compacts at least what is stored now.
-func (lt *Loaded) compactInRounds(log *managedledger.ManagedLedger, retention time.Duration) (work topic.CompactionWork, _ error) {
+// compactInRounds compacts at least what is stored now, and nothing after limit.
+func (lt *Loaded) compactInRounds(log *managedledger.ManagedLedger, retention time.Duration, limit ledger.Position) (work topic.CompactionWork, _ error) {
+	if limit == ledger.Earliest && log.Compacted() == nil {
+		return work, nil
+	}
 	o, last := &lt.topics.opts.Compaction, log.LastConfirmed()
 	for tries := 1; ; {
 		keys := compaction.New(o.KeepKeyless, cmp.Or(o.keysPerRound, compaction.KeysPerRound))
@@ -87,7 +91,7 @@ func (lt *Loaded) compactInRounds(log *managedledger.ManagedLedger, retention ti
 			keys.RemoveStoredBefore(time.Now().Add(-retention).UnixMilli())
 		}
 		c := compactionRun{loaded: lt, keys: keys, lastIndex: -1, work: &work}
-		switch err := c.run(log); {
+		switch err := c.run(log, limit); {
 		case errors.Is(err, errTombstonesNeeded) && tries < compactionTries:
 			tries++
 		case err != nil:
@@ -111,12 +115,13 @@ type compactionRun struct {
 	full      bool            // the round ends there, before the log does
 }
 
-func (c *compactionRun) run(log *managedledger.ManagedLedger) error {
+func (c *compactionRun) run(log *managedledger.ManagedLedger, limit ledger.Position) error {
 	err := c.step(func(done func(error)) { c.store = log.BeginCompaction(done) })
 	if c.store != nil {
 		defer c.store.End()
 	}
 	if err == nil {
+		c.store.EndAt(limit)
 		err = c.withTombstonesNeeded(func(after ledger.Position) error {
 			c.keys.KeepTombstonesAfter(after)
 			c.keys.CompactedUpTo(c.store.PreviousHorizon())
@@ -217,4 +222,17 @@ func (c *compactionRun) keep(entries []ledger.Entry) error {
 		return nil
 	}
 	return c.step(func(done func(error)) { c.store.Append(kept, done) })
+}
+
+// setCompactionTimes puts the periods that Kafka's configs give to compaction into a topic's options.
+func (lt *Loaded) setCompactionTimes(o *topic.Options, p *policy.Policies) {
+	k := p.Kafka
+	if k == nil {
+		return
+	}
+	o.TombstoneRetention = k.Tombstones()
+	o.CompactionLag, o.CompactionDelay = policy.Duration(k.CompactionLagMillis, time.Millisecond), policy.Duration(k.CompactionDelayMillis, time.Millisecond)
+	if k.KeysExpire && p.Retention != nil && lt.topics.MayDelete() {
+		o.CompactedRetention = max(0, p.Retention.Time())
+	}
 }

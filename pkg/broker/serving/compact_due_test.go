@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geminga/pkg/messaging/offsetlog"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/testkit/brokertest"
@@ -63,4 +64,39 @@ func TestRetentionEndsTheKeysOfATopicThatIsNoLongerCompacted(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestCompactionLeavesYoungRecordsAlone(t *testing.T) {
+	onKafkaTopic(t, 0, func(k *kafkaTopic) {
+		brokertest.Steps(t, k.Broker.Catalog.Policies.EditTopicPolicies(k.T.Context(), k.name, func(p *policy.Policies) {
+			p.Kafka = &policy.KafkaTopic{CompactionLagMillis: 1, CompactionDelayMillis: time.Hour.Milliseconds()}
+		}), nil)
+		all := []kafkatest.Record{}
+		compactAfter := func(d time.Duration, wantDue bool, firstLeft int) {
+			k.T.Helper()
+			brokertest.Elapse(d)
+			k.on(func(t *topic.Topic) {
+				t.Compaction().Due(func(due bool) {
+					if due != wantDue {
+						k.T.Errorf("after %v more, due is %t", d, due)
+					}
+				})
+			})
+			k.compactedTopic.compact()
+			k.records = all[firstLeft:]
+			k.fetch(offsetlog.Position{})
+		}
+		write := func(n int) {
+			for range n {
+				k.produce(kafkatest.Record{Key: []byte("k"), Value: []byte("v")})
+				all = append(all, k.records[len(k.records)-1])
+			}
+		}
+		write(7)
+		compactAfter(40*time.Minute, false, 0)
+		write(2)
+		compactAfter(30*time.Minute, true, 6)
+		compactAfter(10*time.Minute, false, 6)
+		compactAfter(30*time.Minute, true, 8)
+	})
 }

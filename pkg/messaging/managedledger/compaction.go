@@ -135,8 +135,11 @@ func (c *Compaction) PreviousHorizon() ledger.Position {
 	return c.previous.Horizon
 }
 
-// EndAt makes the input end with an entry of the log. The rest is left for another compaction.
-func (c *Compaction) EndAt(last ledger.Position) { c.result.Horizon = last }
+// EndAt makes the input end with an entry of the log, at the earliest where the old compacted ledger does. The rest is left for
+// another compaction.
+func (c *Compaction) EndAt(last ledger.Position) {
+	c.result.Horizon = maxPosition(c.PreviousHorizon(), minPosition(last, c.result.Horizon))
+}
 
 // Append stores copies of at least one entry, in the order of their positions.
 func (c *Compaction) Append(kept []CompactedEntry, done func(error)) {

@@ -11,6 +11,8 @@ type KafkaTopic struct {
 	TombstoneMillis *int64            `json:"tombstoneMillis,omitempty"` // nil: the broker's setting
 	// CompactionLagMillis is the age at which a message is compacted although CompactionThreshold is not reached. 0: never.
 	CompactionLagMillis int64 `json:"compactionLagMillis,omitempty"`
+	// CompactionDelayMillis is the age below which a message is never compacted.
+	CompactionDelayMillis int64 `json:"compactionDelayMillis,omitempty"`
 }
 
 // Tombstones is how long compaction keeps them, and 0 where the topic does not say.

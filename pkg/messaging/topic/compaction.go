@@ -59,6 +59,18 @@ func (t *CompactionTracker) Begin() (*managedledger.ManagedLedger, error) {
 	return m, err
 }
 
+// Limit returns the last position that a compaction may take now: ledger.Latest without a CompactionDelay, and ledger.Earliest if
+// every message is too young. The topic must be persistent.
+func (t *CompactionTracker) Limit() ledger.Position {
+	if t.opts.CompactionDelay <= 0 {
+		return ledger.Latest
+	}
+	if last := t.managed.StoredBy(time.Now().Add(-t.opts.CompactionDelay)); !last.Less(t.managed.First()) {
+		return last
+	}
+	return ledger.Earliest
+}
+
 // End records the result.
 func (t *CompactionTracker) End(work CompactionWork, err error) {
 	c, now := &t.stats, time.Now().UnixMilli()
@@ -74,7 +86,7 @@ func (t *CompactionTracker) End(work CompactionWork, err error) {
 	c.Work.Removed += work.Removed
 }
 
-// Due tells done whether more than CompactionThreshold bytes were stored since the last compaction, or whether
+// Due tells done whether more than CompactionThreshold bytes lie between the last compaction and Limit, or whether
 // CompactionLag or CompactedRetention asks for one. Without a threshold it applies CompactedRetention itself. done may run inline.
 func (t *CompactionTracker) Due(done func(bool)) {
 	m, err := t.managedLedger()
@@ -92,6 +104,11 @@ func (t *CompactionTracker) Due(done func(bool)) {
 		horizon = compacted.Horizon
 	}
 	m.BytesAtLeast(horizon, threshold, func(bytes int64, _ error) { // after an error, the next check asks again
+		if limit := t.Limit(); !horizon.Less(limit) {
+			bytes = 0
+		} else if limit != ledger.Latest {
+			bytes = max(1, m.BytesAfter(horizon)-m.BytesAfter(limit))
+		}
 		done(m.Compacted() == compacted && (bytes > threshold || bytes > 0 && t.lags(horizon) || t.mayHaveExpired(compacted)))
 	})
 }

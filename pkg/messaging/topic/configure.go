@@ -61,6 +61,7 @@ func (o *Options) with(n *Options) Options {
 	next.TombstoneRetention = n.TombstoneRetention
 	next.CompactedRetention = n.CompactedRetention
 	next.CompactionLag = n.CompactionLag
+	next.CompactionDelay = n.CompactionDelay
 	return next
 }
 

@@ -70,6 +70,8 @@ type Options struct {
 	CompactedRetention time.Duration
 	// CompactionLag is the age at which a message makes a compaction due below CompactionThreshold. 0: never.
 	CompactionLag time.Duration
+	// CompactionDelay is the age below which compaction leaves a message alone.
+	CompactionDelay time.Duration
 
 	ReadRetryMin time.Duration // first wait after a failed read; doubles
 	ReadRetryMax time.Duration

@@ -19,6 +19,7 @@ const (
 	cleanupPolicy     = "cleanup.policy"
 	deleteRetentionMs = "delete.retention.ms"
 	maxCompactionLag  = "max.compaction.lag.ms"
+	minCompactionLag  = "min.compaction.lag.ms"
 	maxMessageBytes   = "max.message.bytes"
 	timestampType     = "message.timestamp.type"
 	retentionBytes    = "retention.bytes"
@@ -84,7 +85,7 @@ var definitionTable = []definition{
 	{name: "message.timestamp.difference.max.ms", kind: kmsg.ConfigTypeLong, most: math.MaxInt64, retired: true},
 	choice(timestampType, "log.message.timestamp.type", "CreateTime", "LogAppendTime"),
 	{name: "min.cleanable.dirty.ratio", kind: kmsg.ConfigTypeDouble, fallback: "0.5", most: 1},
-	long("min.compaction.lag.ms", "0", 0, "log.cleaner.min.compaction.lag.ms"),
+	long(minCompactionLag, "0", 0, "log.cleaner.min.compaction.lag.ms"),
 	integer("min.insync.replicas", "1", 1, math.MaxInt32, "min.insync.replicas"),
 	boolean("preallocate", ""),
 	boolean("remote.log.copy.disable", ""),

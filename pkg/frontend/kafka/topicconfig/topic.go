@@ -85,6 +85,7 @@ func (c Configs) stored() *policy.KafkaTopic {
 	k.NeedsKeys, k.KeysExpire = compacts, compacts && deletes
 	if compacts {
 		k.CompactionLagMillis = min(c.number(segmentMs), c.number(maxCompactionLag))
+		k.CompactionDelayMillis = c.number(minCompactionLag)
 	}
 	if keep := c.number(retentionMs); k.KeysExpire && keep >= 0 {
 		k.CompactionLagMillis = min(k.CompactionLagMillis, max(keep, millisPerMinute))

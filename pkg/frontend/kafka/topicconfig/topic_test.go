@@ -35,6 +35,9 @@ func summary(p policy.Policies) string {
 	}
 	if k := p.Kafka; k != nil && k.NeedsKeys {
 		text += fmt.Sprint(" lag ", k.CompactionLagMillis, " tombstones ", k.Tombstones(), " expire ", k.KeysExpire)
+		if k.CompactionDelayMillis > 0 {
+			text += fmt.Sprint(" delay ", k.CompactionDelayMillis)
+		}
 	}
 	return text
 }
@@ -54,6 +57,7 @@ func TestConfigsAsPolicies(t *testing.T) {
 		"max.message.bytes=99999999":            "&{10080 -1} size 5242880",
 		"flush.ms=7 message.format.version=2.8": "&{10080 -1}",
 
+		"cleanup.policy=compact min.compaction.lag.ms=7":                "&{10080 -1} threshold 16777216 lag 604800000 tombstones 24h0m0s expire false delay 7",
 		"cleanup.policy=compact retention.ms=-1":                        "&{10080 -1} threshold 16777216 lag 604800000 tombstones 24h0m0s expire false",
 		"cleanup.policy=compact segment.bytes=99 segment.ms=5":          "&{10080 -1} threshold 99 lag 5 tombstones 24h0m0s expire false",
 		"cleanup.policy=compact,delete retention.ms=-1":                 "&{-1 -1} threshold 16777216 lag 604800000 tombstones 24h0m0s expire true",
