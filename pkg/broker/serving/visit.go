@@ -21,6 +21,9 @@ func (ts *Registry) SweepRules(name naming.TopicName) SweepRules {
 	o := &ts.dynamic.Load().Topic
 	r := SweepRules{Backlog: o.Backlog, Threshold: o.CompactionThreshold, Inactivity: lt.inactivity()}
 	lt.setBacklogRules(&r.Backlog, &p)
+	var times topic.Options
+	lt.setCompactionTimes(&times, &p)
+	r.CompactionLag, r.CompactionDelay, r.CompactedRetention = times.CompactionLag, times.CompactionDelay, times.CompactedRetention
 	if p.CompactionThreshold != nil {
 		r.Threshold = *p.CompactionThreshold
 	}
@@ -99,4 +102,6 @@ type SweepRules struct {
 	Retention  topic.Retention
 	Threshold  int64 // of compaction
 	Inactivity catalog.TopicRules
+
+	CompactionLag, CompactionDelay, CompactedRetention time.Duration // as in topic.Options
 }

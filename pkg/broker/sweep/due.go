@@ -12,12 +12,12 @@ import (
 //
 // Messages may come of age one by one, so such work waits until a hundredth of its period has passed since the last visit.
 func due(r *serving.SweepRules, s *topic.Summary, sinceVisit time.Duration, now time.Time) bool {
-	if s == nil || !s.Checked || s.Bytes > 0 && s.Retention != r.Retention || r.Threshold > 0 && s.Uncompacted > r.Threshold {
+	if s == nil || !s.Checked || s.Bytes > 0 && s.Retention != r.Retention {
 		return true
 	}
 	v := visit{now, sinceVisit}
 	trim := s.TrimDue != 0 && now.UnixMilli() >= s.TrimDue && sinceVisit >= r.Retention.Time/100
-	return trim || v.backlogDue(r, s) || v.deletionDue(r, s)
+	return trim || v.compactionDue(r, s) || v.backlogDue(r, s) || v.deletionDue(r, s)
 }
 
 // visit is the moment of a decision, and the time since the topic was last opened.
@@ -32,6 +32,15 @@ func (v visit) over(millis int64, period time.Duration) bool {
 
 func (v visit) agesOut(millis int64, period time.Duration) bool {
 	return v.over(millis, period) && v.sinceLast >= period/100
+}
+
+// compactionDue looks ten times in each period, since a summary does not say how old the messages are.
+func (v visit) compactionDue(r *serving.SweepRules, s *topic.Summary) bool {
+	if keep := r.CompactedRetention; s.Compacted && keep > 0 && v.sinceLast >= min(keep, 24*time.Hour) {
+		return true
+	}
+	lags := r.CompactionLag > 0 && s.Uncompacted > 0 && v.sinceLast >= r.CompactionLag/10
+	return r.Threshold > 0 && (lags || s.Uncompacted > r.Threshold) && v.sinceLast >= r.CompactionDelay/10
 }
 
 func (v visit) backlogDue(r *serving.SweepRules, s *topic.Summary) bool {

@@ -146,3 +146,27 @@ func TestClientComesDuringVisit(t *testing.T) {
 		})
 	}
 }
+
+func TestTimeCompactsAClosedTopic(t *testing.T) {
+	brokertest.OnStage(t, sweeping(func(o *brokertest.Options) { o.Compaction.Check = time.Hour }), func(g *brokertest.Stage) {
+		edit := func(change func(*policy.Policies)) {
+			brokertest.Steps(t, g.Broker.Services().Policies.EditTopicPolicies(g.T.Context(), brokertest.Parse(t, brokertest.Name(1)), change), nil)
+		}
+		edit(func(p *policy.Policies) {
+			p.CompactionThreshold, p.Retention = new(int64(1<<30)), &policy.Retention{Minutes: 30 * 60, MB: -1}
+			p.Kafka = &policy.KafkaTopic{CompactionLagMillis: (10 * time.Hour).Milliseconds(), KeysExpire: true}
+		})
+		leave(g, "")
+		after := func(d time.Duration, compacted bool) {
+			t.Helper()
+			if brokertest.Elapse(d + time.Second); summaryOf(g).Compacted != compacted {
+				t.Fatalf("after %v more: %+v", d, summaryOf(g))
+			}
+		}
+		after(9*time.Hour, false)
+		after(3*time.Hour, true)
+		edit(func(p *policy.Policies) { p.CompactionThreshold = new(int64(0)) })
+		after(10*time.Hour, true)
+		after(2*day, false)
+	})
+}
