@@ -16,6 +16,8 @@ import (
 
 	"github.com/apache/pulsar-client-go/pulsar"
 	plog "github.com/apache/pulsar-client-go/pulsar/log"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"geminga/integration/internal/harness"
 )
@@ -34,7 +36,7 @@ func TestAlerts(t *testing.T) {
 	}
 	run(t, "promtool", "check", "config", "--lint-fatal", deployed+"prometheus.yaml")
 	dir := t.TempDir()
-	c := startOnSmallDisks(t, dir)
+	c, kafka := startOnSmallDisks(t, dir)
 	client, err := pulsar.NewClient(pulsar.ClientOptions{URL: c.URLs[0], Logger: plog.DefaultNopLogger()})
 	check(t, err)
 	t.Cleanup(client.Close)
@@ -51,6 +53,7 @@ func TestAlerts(t *testing.T) {
 
 	stuck := subscribe(t, client, "orders", "billing")
 	subscribe(t, client, "audit", "archive").Close()
+	abandonGroup(t, kafka, "clicks", "analytics")
 	limit := "http://" + c.Brokers[0].HTTP + "/admin/v2/brokers/configuration/maxPublishRatePerTopicInMessages/"
 	_, err = request("POST", limit+"300")
 	check(t, err)
@@ -105,7 +108,7 @@ func run(t *testing.T, args ...string) {
 	}
 }
 
-func startOnSmallDisks(t *testing.T, dir string) *harness.Cluster {
+func startOnSmallDisks(t *testing.T, dir string) (_ *harness.Cluster, kafka string) {
 	for _, id := range []string{"bookie-1", "bookie-2", "bookie-3"} {
 		disk := filepath.Join(dir, id)
 		check(t, os.Mkdir(disk, 0o755))
@@ -113,9 +116,16 @@ func startOnSmallDisks(t *testing.T, dir string) *harness.Cluster {
 		t.Cleanup(func() { run(t, "umount", "-l", disk) })
 	}
 	c, err := harness.NewCluster(harness.Options{
-		Bin: *binDir, Dir: dir, Bookies: 3, Brokers: 2, BookieSets: []string{"minFreeSpaceMB=32", "reservedSpaceMB=16", "journalMaxSizeMB=8"},
+		Bin: *binDir, Dir: dir, Bookies: 3, BookieSets: []string{"minFreeSpaceMB=32", "reservedSpaceMB=16", "journalMaxSizeMB=8"},
 	})
 	check(t, err)
+	for range 2 {
+		kafka, err = harness.FreeAddr()
+		check(t, err)
+		broker, err := c.NewBroker("kafkaListeners=PLAINTEXT://" + kafka)
+		check(t, err)
+		c.Brokers = append(c.Brokers, broker)
+	}
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(c.Logs(15))
@@ -125,7 +135,18 @@ func startOnSmallDisks(t *testing.T, dir string) *harness.Cluster {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	check(t, c.Start(ctx))
-	return c
+	return c, kafka
+}
+
+// abandonGroup leaves a Kafka group at the present end of a topic.
+func abandonGroup(t *testing.T, broker, topic, group string) {
+	client, err := kgo.NewClient(kgo.SeedBrokers(broker))
+	check(t, err)
+	defer client.Close()
+	admin := kadm.NewClient(client)
+	ends, err := admin.ListEndOffsets(t.Context(), topic)
+	check(t, err)
+	check(t, admin.CommitAllOffsets(t.Context(), group, ends.Offsets()))
 }
 
 func fill(t *testing.T, path string) {

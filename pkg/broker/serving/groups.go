@@ -22,17 +22,27 @@ const describeTimeout = 500 * time.Millisecond
 // ShowGroups makes the stats of topics show groups as subscriptions.
 func (ts *Registry) ShowGroups(g Groups) { ts.groups.Store(&g) }
 
+// HasGroups reports whether a group may have an offset in a topic or partition.
+func (ts *Registry) HasGroups(name naming.TopicName) bool {
+	groups := ts.groups.Load()
+	return groups != nil && (*groups).HaveOffsets(name.Partitioned())
+}
+
+// AddGroups adds its groups to the stats of a topic or partition for which HasGroups has been true.
+func (ts *Registry) AddGroups(st *topic.Stats, name naming.TopicName, whole *catalog.TopicInfo) {
+	for id, offset := range (*ts.groups.Load()).Offsets(*whole, int32(max(0, name.Partition))) {
+		st.AddGroup(id, offset)
+	}
+}
+
 // addGroups calls done when the stats have the topic's groups. On its executor.
 func (lt *Loaded) addGroups(st *topic.Stats, done func(*topic.Stats)) {
-	groups, whole := lt.topics.groups.Load(), lt.Name.Partitioned()
-	if groups == nil || st.EndOffset < 0 || !(*groups).HaveOffsets(whole) {
+	if st.EndOffset < 0 || !lt.topics.HasGroups(lt.Name) {
 		done(st)
 		return
 	}
 	add := func() {
-		for id, offset := range (*groups).Offsets(*lt.whole, int32(max(0, lt.Name.Partition))) {
-			st.AddGroup(id, offset)
-		}
+		lt.topics.AddGroups(st, lt.Name, lt.whole)
 		done(st)
 	}
 	if lt.whole != nil {
@@ -42,7 +52,7 @@ func (lt *Loaded) addGroups(st *topic.Stats, done func(*topic.Stats)) {
 	go func() {
 		ctx, cancel := context.WithTimeout(lt.topics.life.Context, describeTimeout)
 		defer cancel()
-		info, err := lt.topics.catalog.Describe(ctx, whole)
+		info, err := lt.topics.catalog.Describe(ctx, lt.Name.Partitioned())
 		lt.Exec.PostFunc(func() {
 			if err != nil {
 				done(st)

@@ -114,7 +114,7 @@ func (st *Stats) withSnapshot(use func(*snapshot)) {
 		}
 		r.topicStats[i] = topicRow{last.stats.Load(), &last.meteredTopic}
 	}
-	r.closed = closedRows(st.Sweeper.Closed(), loaded, st.opts.Metrics.topicLimit()/2)
+	r.closed = closedRows(st.Sweeper, loaded, st.opts.Metrics.topicLimit()/2)
 	for _, t := range r.allTopicRows() {
 		for _, name := range slices.Sorted(maps.Keys(t.Subscriptions)) {
 			r.subs = append(r.subs, subscriptionRow{t.Subscriptions[name], t.loaded, name})

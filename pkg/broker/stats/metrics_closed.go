@@ -14,13 +14,15 @@ import (
 
 // closedRows shows the backlogs and the storage of closed topics, from their summaries. Only the most series with the largest
 // backlogs name their topic; the others count in their namespace, so that open topics still find series of their own.
-func closedRows(closed []*sweep.ClosedTopic, open []*serving.Loaded, most int) (rows []topicRow) {
+func closedRows(sweeper *sweep.Sweeper, open []*serving.Loaded, most int) (rows []topicRow) {
 	now := time.Now()
-	for _, t := range closed {
+	for _, t := range sweeper.Closed() {
 		_, reopened := slices.BinarySearchFunc(open, t.FullName, func(lt *serving.Loaded, name string) int { return cmp.Compare(lt.FullName, name) })
 		if t.Summary != nil && t.Summary.Bytes > 0 && !reopened {
 			of := &meteredTopic{name: t.Name, fullName: t.FullName, bundle: t.Bundle, serial: t.Serial}
-			rows = append(rows, topicRow{statsOfSummary(t.Summary, now), of})
+			st := statsOfSummary(t.Summary, now)
+			sweeper.AddGroups(st, t)
+			rows = append(rows, topicRow{st, of})
 		}
 	}
 	slices.SortFunc(rows, func(a, b topicRow) int {

@@ -65,6 +65,7 @@ type ClosedTopic struct {
 	Summary  *topic.Summary // nil: the topic was not closed cleanly
 	noted    time.Time
 	deleted  bool
+	whole    atomic.Pointer[catalog.TopicInfo] // set only if it has groups
 
 	// Guarded by sweeper.mu.
 	visited, notBefore time.Time
@@ -93,6 +94,7 @@ func (w *Sweeper) Run(ctx context.Context) {
 			w.log.Warn("not all closed topics are swept", "reason", err)
 		}
 		w.visitDue(ctx)
+		w.describeForGroups(ctx)
 	}
 }
 

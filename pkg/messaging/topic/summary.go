@@ -22,6 +22,7 @@ type Summary struct {
 	Compacted   bool  `json:"compacted,omitempty"`
 	Uncompacted int64 `json:"uncompacted,omitempty"` // bytes
 	UnusedSince int64 `json:"unusedSince,omitempty"`
+	EndOffset   int64 `json:"endOffset,omitempty"` // for the lag of Kafka's groups
 
 	// TrimDue is when the oldest ledger can be deleted, as long as Retention is in force.
 	TrimDue   int64     `json:"trimDue,omitempty"`
@@ -152,6 +153,9 @@ func (t *Topic) storeSummary() {
 		}
 	}
 	s.Bytes, s.Replicas = m.Stats().Bytes, m.Activity(time.Now()).Replicas
+	if t.offsets != nil {
+		s.EndOffset = t.offsets.tail.End
+	}
 	if s.Uncompacted = s.Bytes; m.Compacted() != nil {
 		s.Compacted, s.Uncompacted = true, m.BytesAfter(m.Compacted().Horizon)
 	}
