@@ -36,6 +36,7 @@ type fetchedPartition struct {
 	start, end int64
 	batches    []ledger.Payload
 	bytes      int
+	pause      time.Duration // for which the topic's dispatch rate holds back what is there
 }
 
 // Fetch returns whole batches from each partition's offset on, and waits for MinBytes unless a partition has an error or is full.
@@ -67,12 +68,17 @@ func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Resp
 
 // read adds to a partition until it is at its end or at a limit.
 func (f *fetched) read(ctx context.Context, p *fetchedPartition) {
-	for p.err == nil {
+	for p.pause = 0; p.err == nil; {
 		room := min(p.limit-p.bytes, min(maxFetch, int(f.request.MaxBytes))-f.bytes)
 		// A batch that does not fit is read in vain, and the next one is probably as large as the last.
 		tight := room <= 0 || room < min(p.reader.lastBatch, p.limit)
-		if end := p.reader.log.End(); p.offset == end || tight && f.bytes > 0 && p.offset < end {
-			if p.end, f.full = end, f.full || p.offset < end; p.start < 0 {
+		end := p.reader.log.End()
+		full := tight && f.bytes > 0 && p.offset < end
+		if p.offset < end {
+			p.pause = p.reader.pause()
+		}
+		if p.offset == end || full || p.pause > 0 {
+			if p.end, f.full = end, f.full || full; p.start < 0 {
 				p.start, p.err = p.reader.start(ctx)
 			}
 			break
@@ -90,7 +96,7 @@ func (f *fetched) readOnce(p *fetchedPartition, room int) bool {
 	if r.next.Offset != p.offset {
 		r.next = offsetlog.Position{Offset: p.offset}
 	}
-	r.log.Read(r.next, room, func(got offsetlog.Fetched, err error) {
+	r.log.Read(r.next, r.withinRate(room), func(got offsetlog.Fetched, err error) {
 		p.err = err
 		answered <- got
 	})
@@ -100,7 +106,7 @@ func (f *fetched) readOnce(p *fetchedPartition, room int) bool {
 		p.start, p.end = got.Start, got.End
 	}
 	taken := 0
-	for ; taken < len(got.Entries); taken++ {
+	for ; taken < len(got.Entries) && (taken == 0 || r.pause() == 0); taken++ {
 		batch := batchOf(got.Entries[taken].Payload)
 		r.lastBatch = len(batch.Data)
 		if room -= len(batch.Data); room < 0 && f.bytes > 0 {
@@ -110,13 +116,13 @@ func (f *fetched) readOnce(p *fetchedPartition, room int) bool {
 		batch.Retain()
 		p.batches, p.bytes, f.bytes = append(p.batches, batch), p.bytes+len(batch.Data), f.bytes+len(batch.Data)
 		first, next, _ := kafkabatch.Offsets(got.Entries[taken].Payload.Data)
-		r.loaded.Out.Add(next-first, int64(len(batch.Data)))
+		r.delivered(next-first, int64(len(batch.Data)))
 	}
 	if taken > 0 {
 		r.next = got.After(taken)
 		p.offset = r.next.Offset
 	}
-	return taken > 0 && taken == len(got.Entries)
+	return taken > 0 && (taken == len(got.Entries) || r.pause() > 0)
 }
 
 // batchOf converts an entry unless a Kafka client has written it.
@@ -138,6 +144,10 @@ func (f *fetched) await(ctx context.Context, over <-chan time.Time) (more bool) 
 	}
 	for i := range f.partitions {
 		p := &f.partitions[i]
+		if p.pause > 0 {
+			defer time.AfterFunc(p.pause, wake).Stop()
+			continue
+		}
 		if waiters[i].Wake = wake; p.reader.log.Wait(&waiters[i], p.offset) {
 			continue
 		}

@@ -5,7 +5,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"geminga/pkg/messaging/topic"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
 
@@ -78,6 +80,25 @@ func TestATopicOfPulsarsClientsIsAKafkaTopic(t *testing.T) {
 	for _, want := range []string{"first", "second", "third"} {
 		if _, body := p.Receive(); !strings.HasSuffix(body, want) {
 			t.Errorf("received %q, want %s", body, want)
+		}
+	}
+}
+
+func TestFetchKeepsTheDispatchRateOfATopic(t *testing.T) {
+	for _, rate := range []topic.MaxRate{{Messages: 1, Period: time.Hour}, {Bytes: 1, Period: time.Hour}, {Messages: 50}} {
+		c := start(t, func(o *brokertest.Options) { o.Topic.DispatchRatePerTopic = rate }).dialWith("a")
+		for range 3 {
+			produce(c, "a", batchOf("x"))
+		}
+		get, want := fetchRequest(0, "a"), " 0=x"
+		if rate.Period == 0 { // the tokens come while it waits
+			get.MaxWaitMillis, get.MinBytes, want = 30_000, 3*int32(len(batchOf("x"))), " 0=x 1=x 2=x"
+		}
+		if got := listed(t, kafkatest.Call[*kmsg.FetchResponse](c, get).Topics[0].Partitions[0].RecordBatches); got != want {
+			t.Errorf("%+v: fetched %q", rate, got)
+		}
+		if p := fetch(c, "a", 1); rate.Period > 0 && (len(p.RecordBatches) > 0 || p.ErrorCode != 0 || p.HighWatermark != 3) {
+			t.Errorf("%+v: without tokens: %+v", rate, p)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"time"
 
 	"geminga/pkg/messaging/offsetlog"
 	"geminga/pkg/security/authz"
@@ -62,4 +63,29 @@ func (c *conn) openReaders(ctx context.Context, keys []partitionKey) ([]*partiti
 // start returns the first offset that the partition has.
 func (p *openPartition) start(ctx context.Context) (int64, error) {
 	return jobs.Await(ctx, "start of the log", p.log.Start)
+}
+
+// pause returns how long the topic's dispatch rate allows nothing.
+func (r *partitionReader) pause() time.Duration {
+	if rate := r.loaded.Topic.DispatchRate(); rate != nil && !rate.HasTokens(time.Now()) {
+		return max(time.Millisecond, rate.Delay(time.Now()))
+	}
+	return 0
+}
+
+// withinRate shrinks a read to about the bytes that the dispatch rate can allow.
+func (r *partitionReader) withinRate(size int) int {
+	rate := r.loaded.Topic.DispatchRate()
+	if rate == nil {
+		return size
+	}
+	messages, bytes := rate.Tokens(time.Now())
+	return int(max(1, min(float64(size), bytes, messages*float64(max(1, r.lastBatch)))))
+}
+
+func (r *partitionReader) delivered(messages, bytes int64) {
+	r.loaded.Out.Add(messages, bytes)
+	if rate := r.loaded.Topic.DispatchRate(); rate != nil {
+		rate.Spend(messages, bytes, time.Now())
+	}
 }

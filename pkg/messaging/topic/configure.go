@@ -24,8 +24,8 @@ func (t *Topic) Configure(o Options) {
 	}
 	t.backlog.rules = &next.Backlog
 	t.backlog.schedule()
-	t.dispatchRate = withRate(t.dispatchRate, next.DispatchRatePerTopic)
-	shared := t.dispatchRate
+	shared := withRate(t.dispatchRate.Load(), next.DispatchRatePerTopic)
+	t.dispatchRate.Store(shared)
 	for _, s := range t.subs.slots {
 		s.sub.exec.PostFunc(func() { s.sub.configure(&next, shared) })
 	}

@@ -190,3 +190,6 @@ func (t *Topic) countOffsetReads() {
 		t.usage.count++
 	}
 }
+
+// DispatchRate returns the limit that Kafka's consumers share with the subscriptions, or nil. Any goroutine.
+func (t *Topic) DispatchRate() *RateLimit { return t.dispatchRate.Load() }

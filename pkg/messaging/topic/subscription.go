@@ -89,7 +89,7 @@ func (s *subscription) setUpDispatcher() {
 	}
 	s.dispatcher.setUp(s.log, t.name.Partition, t.env.Unacked)
 	if s.persistent {
-		s.dispatcher.setRates(t.dispatchRate)
+		s.dispatcher.setRates(t.dispatchRate.Load())
 	}
 }
 

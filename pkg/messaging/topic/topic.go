@@ -98,8 +98,8 @@ type Topic struct {
 
 	// Subscriptions share these across their executors.
 	consumers    atomic.Int32
-	dispatchRate *RateLimit // nil: no limit
-	out          Traffic    // includes subscriptions that are gone
+	dispatchRate atomic.Pointer[RateLimit] // nil: no limit
+	out          Traffic                   // includes subscriptions that are gone
 
 	state       topicState
 	closing     closing
@@ -123,14 +123,14 @@ func Open(env Env, name naming.TopicName, done func(*Topic, error)) {
 	}
 	fullName := name.String()
 	t := &Topic{
-		name:         name,
-		fullName:     fullName,
-		env:          env,
-		opts:         &env.Options,
-		exec:         env.Ledger.Executor,
-		producers:    newProducerSet(fullName, env.Ledger.Epoch),
-		dispatchRate: withRate(nil, env.Options.DispatchRatePerTopic),
+		name:      name,
+		fullName:  fullName,
+		env:       env,
+		opts:      &env.Options,
+		exec:      env.Ledger.Executor,
+		producers: newProducerSet(fullName, env.Ledger.Epoch),
 	}
+	t.dispatchRate.Store(withRate(nil, env.Options.DispatchRatePerTopic))
 	t.publisher.counts = publishCounters{opened: time.Now(), broker: env.Metrics}
 	t.env.Logger = env.Logger.With("topic", t.fullName)
 	t.env.Ledger.Listener = listener{t}
