@@ -83,6 +83,11 @@ func (c *config) kafkaOptions() (o kafka.Options, err error) {
 	if err := o.Groups.Validate(); err != nil {
 		return o, fmt.Errorf("%w: the settings that begin with kafkaGroup: %w", settings.ErrBadSetting, err)
 	}
+	for _, a := range k.advertised {
+		if len(k.listeners) > 0 && !slices.ContainsFunc(k.listeners, func(e listenerEntry) bool { return e.name == a.name }) {
+			return o, fmt.Errorf("%w: kafkaAdvertisedListeners names %s, which is not in kafkaListeners", settings.ErrBadSetting, a.name)
+		}
+	}
 	for _, e := range k.listeners {
 		l, err := c.kafkaListener(e)
 		if err != nil {

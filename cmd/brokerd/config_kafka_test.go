@@ -15,10 +15,11 @@ func TestKafkaListenersAndNamespace(t *testing.T) {
 		"kafkaListeners=SASL_PLAINTEXT://127.0.0.8:1":                                                          "public/default [{SASL_PLAINTEXT 127.0.0.8:1 127.0.0.8:1 false true}]",
 		"kafkaListeners=OUT://:1 kafkaProtocolMap=OUT:SASL_PLAINTEXT kafkaAdvertisedListeners=OUT://outside:2": "public/default [{OUT 127.0.0.7:1 outside:2 false true}]",
 
-		"kafkaListeners=localhost:9092":                "is not NAME://host:port",
-		"kafkaListeners=PLAINTEXT://:1,PLAINTEXT://:2": "named twice",
-		"kafkaListeners=OUT://:1":                      "kafkaProtocolMap must give it",
-		"kafkaListeners=SSL://:1":                      "needs the broker's certificate",
+		"kafkaListeners=localhost:9092":                                    "is not NAME://host:port",
+		"kafkaListeners=PLAINTEXT://:1,PLAINTEXT://:2":                     "named twice",
+		"kafkaListeners=PLAINTEXT://:1 kafkaAdvertisedListeners=OUT://b:1": "names OUT, which is not in kafkaListeners",
+		"kafkaListeners=OUT://:1":                                          "kafkaProtocolMap must give it",
+		"kafkaListeners=SSL://:1":                                          "needs the broker's certificate",
 	} {
 		args := []string{"--set=bindAddress=127.0.0.7", "--set=advertisedAddress=inside"}
 		for set := range strings.FieldsSeq(sets) {
