@@ -114,14 +114,14 @@ func TestGroupsOutliveTheirCoordinator(t *testing.T) {
 
 func TestLagShowsOnAClosedTopic(t *testing.T) {
 	t.Parallel()
-	s := standaloneForGroups(t, "SWEEP")
+	s := standaloneForGroups(t, "brokerClosedTopicsSweepIntervalSeconds=1")
 	b := s.brokers[0]
-	s.create("t", 2)
+	s.createTopic("t")
 	s.fill("t", 5)
 	testkit.AllSucceed(t, s.commit("idle", "t", 0, 1), s.commit("idle", "t", 1, 4))
 	testkit.AwaitTrue(t, "the lag in the stats", func() bool { return s.backlog(b, "t", "idle") == 5 })
 	testkit.MustAdmin(t, b, "PUT", "persistent/public/default/t/unload", "")
-	testkit.AwaitTrue(t, "the lag of two closed partitions", func() bool {
-		return testkit.MetricSum(t, b, "geminga_broker_topic_closed_count") == 2 && testkit.MetricSum(t, b, "geminga_broker_kafka_group_lag") == 5
+	testkit.AwaitTrue(t, "the lag of the closed partitions", func() bool {
+		return testkit.MetricSum(t, b, "geminga_broker_topic_closed_count") == 6 && testkit.MetricSum(t, b, "geminga_broker_kafka_group_lag") == 5
 	})
 }

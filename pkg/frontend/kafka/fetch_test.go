@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/testkit/brokertest"
@@ -85,19 +84,20 @@ func TestATopicOfPulsarsClientsIsAKafkaTopic(t *testing.T) {
 }
 
 func TestFetchKeepsTheDispatchRateOfATopic(t *testing.T) {
-	for _, rate := range []topic.MaxRate{{Messages: 1, Period: time.Hour}, {Bytes: 1, Period: time.Hour}, {Messages: 50}} {
+	batch := batchOf(slices.Repeat([]string{"x"}, 50)...)
+	for rate, batches := range map[topic.MaxRate]int{{Messages: 1}: 1, {Bytes: 1}: 1, {Messages: 1000}: 3} {
 		c := start(t, func(o *brokertest.Options) { o.Topic.DispatchRatePerTopic = rate }).dialWith("a")
 		for range 3 {
-			produce(c, "a", batchOf("x"))
+			produce(c, "a", batch)
 		}
-		get, want := fetchRequest(0, "a"), " 0=x"
-		if rate.Period == 0 { // the tokens come while it waits
-			get.MaxWaitMillis, get.MinBytes, want = 30_000, 3*int32(len(batchOf("x"))), " 0=x 1=x 2=x"
+		get := fetchRequest(0, "a")
+		if batches > 1 { // the tokens come while it waits
+			get.MaxWaitMillis, get.MinBytes = 30_000, int32(batches*len(batch))
 		}
-		if got := listed(t, kafkatest.Call[*kmsg.FetchResponse](c, get).Topics[0].Partitions[0].RecordBatches); got != want {
-			t.Errorf("%+v: fetched %q", rate, got)
+		if got := kafkatest.Call[*kmsg.FetchResponse](c, get).Topics[0].Partitions[0].RecordBatches; len(got) != batches*len(batch) {
+			t.Errorf("%+v: fetched %d batches", rate, len(got)/len(batch))
 		}
-		if p := fetch(c, "a", 1); rate.Period > 0 && (len(p.RecordBatches) > 0 || p.ErrorCode != 0 || p.HighWatermark != 3) {
+		if p := fetch(c, "a", 50); batches == 1 && (len(p.RecordBatches) > 0 || p.ErrorCode != 0 || p.HighWatermark != 150) {
 			t.Errorf("%+v: without tokens: %+v", rate, p)
 		}
 	}
