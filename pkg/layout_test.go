@@ -37,7 +37,7 @@ var layout = map[string]rules{
 	"broker/stats":     {"auth balance balancer executor ingress managedledger metadata naming ownership schema series serving sweep topic", false, true},
 	"broker/sweep":     {"catalog jobs lifecycle metadata metastore naming ownership serving topic", false, true},
 
-	"frontend/admin":             {"auth authz balancer broker catalog entryformat health lifecycle naming ownership policy schema serving stats textfile topic", true, false},
+	"frontend/admin":             {"auth authz balancer broker catalog entryformat health lifecycle naming origin ownership policy schema serving stats textfile topic", true, false},
 	"frontend/kafka":             {"auth authz broker catalog coordinator entryformat eventloop group ingress jobs kafkabatch lag ledger lifecycle managedledger metadata metastore naming offsetlog ownership policy schema serving topic topicconfig", true, true},
 	"frontend/kafka/coordinator": {"authz executor group lag ledger managedledger metadata", true, true},
 	"frontend/kafka/group":       {"", false, false},
@@ -63,10 +63,11 @@ var layout = map[string]rules{
 	"observe/telemetry": {"series textfile tracing", true, true},
 	"observe/tracing":   {"ledger", false, false},
 
-	"security/auth":  {"textfile", true, true},
-	"security/authz": {"auth naming policy", false, false},
-	"security/certs": {"textfile", true, false},
-	"security/mtls":  {"certs lifetime rawconn", true, true},
+	"security/auth":   {"textfile", true, true},
+	"security/authz":  {"auth naming policy", false, false},
+	"security/certs":  {"textfile", true, false},
+	"security/mtls":   {"certs lifetime rawconn", true, true},
+	"security/origin": {"", false, false},
 
 	"storage/bookie":            {"bookiepb bookierpc clusteruuid datadir fault journal ledger lifetime metadata metagroup meters mtls offline peers placement raftnode reclaim replica settings vfs", true, true},
 	"storage/bookie/datadir":    {"bookiepb clusteruuid fault journal ledger settings vfs", false, true},

@@ -14,6 +14,7 @@ func TestSettingsArrive(t *testing.T) {
 	t.Setenv("GEMINGA_clusterSecretsDirectory", "secrets") // one file alone is refused
 	ofCommands := []string{
 		"advertisedAddress", "bookieClusterId", "bookiePort", "brokerShutdownTimeoutMs", "gossipJoin", "gossipPort", "gossipSecretKey",
+		"webServiceTrustedOrigins",
 		"journalDirectIO", "journalDirectory", "journalMaxSizeMB", "journalSyncData", "journalWriteTimeoutSeconds", "logFormat", "logLevel", "metadataStoreUrl",
 		"pprofEnabled", "standaloneBookies", "webServicePort", "adaptiveProcessorsEnabled",
 		"kafkaListeners", "kafkaAdvertisedListeners", "kafkaProtocolMap", "kafkaTenant", "kafkaNamespace",
@@ -25,7 +26,8 @@ func TestSettingsArrive(t *testing.T) {
 		"maxMessagePublishBufferSizeInMB": "7", "maxOutboundBufferSizeInMB": "7", "brokerDeleteInactiveTopicsMaxInactiveDurationSeconds": "7",
 		"backlogQuotaDefaultRetentionPolicy": "producer_exception", "clusterSecurityPhase": "send",
 		"logFormat": "json", "subscriptionTypesEnabled": "Shared", "advertisedAddress": "127.0.0.9", "schemaCompatibilityStrategy": "BACKWARD",
-		"brokerServicePortTls": "7", "webServicePortTls": "7", "tokenSettingPrefix": "my_",
+		"webServiceTrustedOrigins": "https://app.example.com",
+		"brokerServicePortTls":     "7", "webServicePortTls": "7", "tokenSettingPrefix": "my_",
 		"kafkaListeners": "PLAINTEXT://:7", "kafkaAdvertisedListeners": "PLAINTEXT://b:7", "kafkaProtocolMap": "IN:SSL",
 		"advertisedListeners": "outside:pulsar://127.0.0.9:1", "bindAddresses": "outside:pulsar://127.0.0.9:1",
 	}

@@ -28,7 +28,7 @@ type config struct {
 	port, webPort, gossip           int
 	metadataURL, bookieCluster      string
 	binds                           []listenerEntry
-	join                            []string
+	join, trustedOrigins            []string
 	gossipKey                       string
 	processors                      daemon.Processors
 	links                           daemon.Links
@@ -98,6 +98,7 @@ func (c *config) registerNetwork(s *settings.Set) {
 	c.registerListeners(s)
 	s.Func("brokerServicePort", "6650", "port of the Pulsar binary protocol; empty: closed, if brokerServicePortTls is set", optionalPort(&c.port, &c.tls.emptyPlain, 6650)).KeepEmpty()
 	s.Func("webServicePort", "8080", "port of the admin API, health and metrics; empty: closed, if webServicePortTls is set", optionalPort(&c.webPort, &c.tls.emptyPlainWeb, 8080)).KeepEmpty()
+	s.List(&c.trustedOrigins, "webServiceTrustedOrigins", "", "origins, such as https://app.example.com, whose pages may use the web ports from a browser")
 	s.String(&c.metadataURL, "metadataStoreUrl", "", "bookied:host:port,host:port of some bookies; the others are found through them")
 	s.String(&c.bookieCluster, "bookieClusterId", "", "cluster id that the bookies must have; empty: that of the first one that answers")
 	s.Int(&c.gossip, "gossipPort", 7946, ports, "port of the membership gossip, TCP and UDP")
@@ -170,6 +171,9 @@ func (c *config) check() error {
 		return err
 	}
 	if err := errors.Join(c.checkTLS(), c.checkBinds(), c.links.Check()); err != nil {
+		return err
+	}
+	if _, err := c.originGuard(); err != nil {
 		return err
 	}
 	if err := c.checkAuthorization(); err != nil {

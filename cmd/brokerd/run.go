@@ -20,6 +20,7 @@ import (
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/certs"
 	"geminga/pkg/security/mtls"
+	"geminga/pkg/security/origin"
 	"geminga/pkg/storage/bookie"
 	"geminga/pkg/storage/bookieclient"
 	"geminga/pkg/sys/clusteruuid"
@@ -43,6 +44,7 @@ type server struct {
 	peers                  *http.Client        // calls other brokers
 	credentials            auth.Client         // for those calls
 	authenticator          *auth.Authenticator // nil: off
+	origins                *origin.Guard
 
 	links      *mtls.Endpoint // nil without TLS, and in a standalone
 	dialBookie dialFunc       // nil: TCP
@@ -95,6 +97,9 @@ func newServer(conf *config, report settings.Report) (*server, error) {
 // a cluster, gossip.
 func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	if err := s.openAuthentication(); err != nil {
+		return err
+	}
+	if s.origins, err = s.conf.originGuard(); err != nil {
 		return err
 	}
 	if err := s.openTLS(); err != nil {
@@ -168,6 +173,7 @@ func (s *server) adminOptions() admin.Options {
 			Logger:   s.log,
 		},
 		Broker:  admin.BrokerOf(s.broker),
+		Origins: s.origins,
 		Client:  s.peers,
 		PeerTLS: s.conf.callsByTLS(),
 

@@ -16,7 +16,6 @@ func (h *handler) audited(row route) http.HandlerFunc {
 	// Only bodies that say who may do what are logged: others can hold credentials.
 	showBody := strings.Contains(strings.ToLower(row.path), "permissions") || strings.HasSuffix(row.path, "/subscriptionAuthMode") ||
 		row.path == pathAdmin+"/tenants/{tenant}"
-	changesByGet := row.path == pathSubscription+"/position/{n}" || strings.HasSuffix(row.path, "/backlog-quota-check")
 	return func(w http.ResponseWriter, r *http.Request) {
 		var body bytes.Buffer
 		if showBody {
@@ -24,8 +23,7 @@ func (h *handler) audited(row route) http.HandlerFunc {
 		}
 		answer := &statusRecorder{ResponseWriter: w}
 		row.serve(answer, r)
-		changes := changesByGet || r.Method != http.MethodGet && r.Method != http.MethodHead
-		if answer.status == http.StatusTemporaryRedirect || !changes && answer.status != http.StatusForbidden {
+		if answer.status == http.StatusTemporaryRedirect || !row.changes(r) && answer.status != http.StatusForbidden {
 			return
 		}
 		id := auth.FromContext(r.Context())

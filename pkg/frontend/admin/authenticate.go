@@ -25,6 +25,9 @@ func (h *handler) authenticate(w http.ResponseWriter, r *http.Request) (*http.Re
 		health.WriteReason(w, http.StatusServiceUnavailable, err.Error())
 	default:
 		w.Header()["Www-Authenticate"] = a.Schemes()
+		if wantsForwarding(r) { // a browser would answer Basic with a dialog of its own, in front of the console's
+			w.Header().Set("Www-Authenticate", "Bearer")
+		}
 		health.WriteReason(w, http.StatusUnauthorized, "Authentication required: "+err.Error())
 	}
 	h.opts.Logger.Debug("request not authenticated", "remote", r.RemoteAddr, "error", err)
@@ -34,7 +37,7 @@ func (h *handler) authenticate(w http.ResponseWriter, r *http.Request) (*http.Re
 // public reports whether a path is served without credentials: probes cannot show any.
 func (h *handler) public(r *http.Request) bool {
 	switch r.URL.EscapedPath() {
-	case "/healthz", "/readyz", "/status.html":
+	case "/healthz", "/readyz", "/status.html", pathSession:
 		return true
 	case "/metrics", "/metrics/":
 		return !h.opts.AuthenticateMetrics

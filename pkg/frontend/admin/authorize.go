@@ -33,7 +33,7 @@ func (g *guard) authorize(r *http.Request, request authz.Request) error {
 
 // require serves only callers who have a permission on what the path names.
 func (g *guard) require(need authz.Need, serve http.HandlerFunc) http.HandlerFunc {
-	if g.authorizer == nil {
+	if g.authorizer == nil || need == noCredentials {
 		return serve
 	}
 	return func(w http.ResponseWriter, r *http.Request) {

@@ -86,7 +86,8 @@ func TestEveryRouteAsEveryRole(t *testing.T) {
 	}
 	delete(inPulsar, "PUT /admin/v2/tenants/{tenant}") // Pulsar lets its admin try to create a tenant again
 	byNeed := map[authz.Need]string{
-		anybody: "stranger consumer producer admin root", mayLookUp: "consumer producer admin root", mayProduce: "producer admin root",
+		noCredentials: "nobody stranger consumer producer admin root",
+		anybody:       "stranger consumer producer admin root", mayLookUp: "consumer producer admin root", mayProduce: "producer admin root",
 		mayConsume: "consumer admin root", mayConsumeAll: "consumer admin root", tenantAdmin: "admin root", superuser: "root",
 	}
 	names := strings.NewReplacer(anyDomain, "persistent", "{tenant}", "acme", "{namespace}", "n", "{topic}", "t")

@@ -11,16 +11,26 @@ import (
 // nothing before a handler does, so nothing of a caller who is refused.
 type textBody struct {
 	io.ReadCloser
-	text *bytes.Reader
+	text   []byte
+	unread *bytes.Reader // nil: nothing has been read
 }
 
 func (b *textBody) Read(p []byte) (int, error) {
-	if b.text == nil {
+	if _, err := b.all(); err != nil {
+		return 0, err
+	}
+	return b.unread.Read(p)
+}
+
+// all returns the whole text, however much of it has been read.
+func (b *textBody) all() ([]byte, error) {
+	if b.unread == nil {
 		raw, err := io.ReadAll(b.ReadCloser)
 		if err != nil {
-			return 0, err
+			return nil, err
 		}
-		b.text = bytes.NewReader(textfile.Decode(raw))
+		b.text = textfile.Decode(raw)
+		b.unread = bytes.NewReader(b.text)
 	}
-	return b.text.Read(p)
+	return b.text, nil
 }

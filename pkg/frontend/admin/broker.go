@@ -25,6 +25,7 @@ type Broker struct {
 	Bundles      *balancer.Bundles
 	ForceDeleter *catalog.ForceDeleter
 	Stats        *stats.Stats
+	Standalone   bool
 
 	DynamicConfig DynamicConfig
 	Tenants       Tenants
@@ -48,7 +49,7 @@ func BrokerOf(server *broker.Server) *Broker {
 		Schemas: c.Schemas, Catalog: c, TopicLists: c.Lists, ForceDeleter: c.ForceDeleter,
 		Brokers: o.Brokers, Lookups: o.Lookups, Listeners: o.Listeners,
 		Topics: t.Admin, Subscriptions: t.Subscriptions, Messages: t.Messages,
-		Bundles: server.Balancer.Bundles, Stats: server.Stats, DynamicConfig: server.Settings,
+		Bundles: server.Balancer.Bundles, Stats: server.Stats, DynamicConfig: server.Settings, Standalone: server.Options.Standalone,
 	}
 }
 

@@ -20,7 +20,9 @@ import (
 	"geminga/pkg/messaging/schema"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/observe/health"
+	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
+	"geminga/pkg/security/origin"
 )
 
 var (
@@ -37,6 +39,8 @@ var statusTable = []struct {
 	code int
 }{
 	{authz.ErrDenied, http.StatusForbidden},
+	{origin.ErrForeign, http.StatusForbidden},
+	{auth.ErrUnavailable, http.StatusServiceUnavailable},
 	{catalog.ErrNoSuchTopic, http.StatusNotFound},
 	{catalog.ErrTopicExists, http.StatusConflict},
 	{catalog.ErrFewerPartitions, http.StatusUnprocessableEntity},

@@ -43,23 +43,53 @@ func Open(o Options, guard health.Guard) (*health.Server, error) {
 	return health.Serve(o.Options, h, guard)
 }
 
-// wrap adds authorization, the warning of no effect and the audit log to a route.
+// wrap adds the checks of origin and permission, the warning of no effect and the audit log to a route.
 func (h *handler) wrap(r *route) {
 	description := r.description
 	if h.guard.authorizer == nil && strings.HasPrefix(description, withAuthorization) {
 		description = noEffect + "authorizationEnabled is false"
 	}
 	r.serve = h.guard.require(r.needs, warnOfNoEffect(description, r.serve))
+	r.serve = h.refuseForeignPages(*r)
 	r.serve = h.audited(*r)
+}
+
+// refuseForeignPages keeps pages of other origins from changing anything.
+func (h *handler) refuseForeignPages(row route) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var err error
+		switch {
+		case !row.changes(r) && !r.URL.Query().Has(queryAutoCreation):
+		case onlyReads(r.Method) && !wantsForwarding(r): // no foreign page can send that header
+			err = h.opts.Origins.CheckGet(r)
+		default:
+			err = h.opts.Origins.Check(r)
+		}
+		if err != nil {
+			fail(h.opts.Logger, w, r, err)
+			return
+		}
+		row.serve(w, r)
+	}
 }
 
 // ServeHTTP bounds and authenticates the request, and answers what has no route in JSON.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	for i := range h.opts.Mounts {
+		if m := &h.opts.Mounts[i]; m.serves(r.URL.Path) {
+			m.Handler.ServeHTTP(w, r)
+			return
+		}
+	}
+	if err := h.opts.Origins.CheckHost(r); err != nil {
+		fail(h.opts.Logger, w, r, err)
+		return
+	}
 	limit := int64(maxBody)
 	if strings.HasPrefix(r.URL.Path, "/admin/v2/schemas/") {
 		limit = maxSchemaBody
 	}
-	r.Body = &textBody{ReadCloser: http.MaxBytesReader(w, r.Body, limit)}
+	r = withBody(r, &textBody{ReadCloser: http.MaxBytesReader(w, r.Body, limit)})
 	normalize(r.URL)
 	if !h.public(r) {
 		var ok bool

@@ -29,7 +29,11 @@ type forwarder struct {
 
 var errNoWebURL = errors.New("the broker that serves the topic has no HTTP address, or no webServicePortTls for a request by https")
 
-const queryAuthoritative = "authoritative"
+const (
+	queryAuthoritative = "authoritative"
+	queryAutoCreation  = "checkAllowAutoCreation"
+	headerListener     = "X-Pulsar-ListenerName"
+)
 
 func authoritative(r *http.Request) bool { return r.URL.Query().Get(queryAuthoritative) == "true" }
 
@@ -55,8 +59,11 @@ func (f *forwarder) plainOrPartitioned(w http.ResponseWriter, r *http.Request, n
 	return f.hereOrRedirect(w, r, name, plain)
 }
 
-// redirect sends a request to where its topic is.
+// redirect sends a request to where its topic is, or takes it there if the caller asks for that.
 func (f *forwarder) redirect(w http.ResponseWriter, r *http.Request, at ownership.Location) error {
+	if wantsForwarding(r) {
+		return f.forward(w, r, at)
+	}
 	web, err := f.clientWebURLs(r, at.Web())
 	if err != nil {
 		return err
@@ -66,16 +73,20 @@ func (f *forwarder) redirect(w http.ResponseWriter, r *http.Request, at ownershi
 		return fmt.Errorf("%w: %s", errNoWebURL, at.Service().Any())
 	}
 	to := *r.URL
-	to.Scheme, to.Host = target.Scheme, target.Host
-	query := to.Query()
+	to.Scheme, to.Host, to.RawQuery = target.Scheme, target.Host, queryAt(r, at)
+	w.Header().Set("Location", to.String())
+	w.WriteHeader(http.StatusTemporaryRedirect)
+	return nil
+}
+
+// queryAt returns the query with which a request is repeated at another broker.
+func queryAt(r *http.Request, at ownership.Location) string {
+	query := r.URL.Query()
 	query.Del(queryAuthoritative)
 	if !at.Owned {
 		query.Set(queryAuthoritative, "true")
 	}
-	to.RawQuery = query.Encode()
-	w.Header().Set("Location", to.String())
-	w.WriteHeader(http.StatusTemporaryRedirect)
-	return nil
+	return query.Encode()
 }
 
 // peerError is the error that another broker answered.
@@ -158,7 +169,7 @@ func (c peerCall) send(ctx context.Context, client *http.Client, target string) 
 
 // listener returns the listener that a request names, or else that of the port.
 func (f *forwarder) listener(r *http.Request) string {
-	return cmp.Or(r.URL.Query().Get("listenerName"), r.Header.Get("X-Pulsar-ListenerName"), f.opts.Listener)
+	return cmp.Or(r.URL.Query().Get("listenerName"), r.Header.Get(headerListener), f.opts.Listener)
 }
 
 // clientWebURLs returns the addresses at which the sender of r reaches a broker's HTTP ports.

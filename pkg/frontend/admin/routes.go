@@ -2,6 +2,7 @@ package admin
 
 import (
 	"net/http"
+	"strings"
 
 	"geminga/pkg/observe/health"
 	"geminga/pkg/security/authz"
@@ -16,8 +17,16 @@ type route struct {
 	serve       http.HandlerFunc
 }
 
+// changes reports whether a request to the route may change something. A few of Pulsar's do that by GET.
+func (row *route) changes(r *http.Request) bool {
+	return !onlyReads(r.Method) || row.path == pathSubscription+"/position/{n}" || strings.HasSuffix(row.path, "/backlog-quota-check")
+}
+
+func onlyReads(method string) bool { return method == http.MethodGet || method == http.MethodHead }
+
 // The permission that a route needs if authorization is on.
 const (
+	noCredentials = authz.Need("nothing")
 	anybody       = authz.AnyRole
 	mayLookUp     = authz.Lookup
 	mayProduce    = authz.Produce
@@ -30,6 +39,7 @@ const (
 // The beginnings of most paths.
 const (
 	pathAdmin      = "/admin/v2"
+	pathOwn        = "/admin/geminga/v1" // of the routes that Pulsar lacks
 	pathNamespace  = pathAdmin + "/namespaces/{tenant}/{namespace}"
 	pathTopic      = pathAdmin + "/{domain}/{tenant}/{namespace}/{topic}"
 	pathPersistent = pathAdmin + "/persistent/{tenant}/{namespace}/{topic}"
@@ -57,6 +67,7 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 	policies := &policiesAPI{adapt, g, b.Policies}
 	stats := &statsAPI{adapt, owners, b.Catalog, b.Topics, b.Policies, b.Stats}
 	schemas := &schemasAPI{adapt, b.Schemas}
+	session := &sessionAPI{adapt, o, g}
 
 	return []section{
 		{"Clusters", clusters.clusterRoutes()},
@@ -77,6 +88,7 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 		{"Permissions", policies.permissionRoutes()},
 		{"Statistics", stats.statsRoutes()},
 		{"Schemas", schemas.schemaRoutes()},
+		{"Beyond Pulsar", session.sessionRoutes()},
 		{"Not served", notServedRoutes()},
 	}
 }

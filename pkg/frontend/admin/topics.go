@@ -58,7 +58,7 @@ func (a *topicsAPI) servePartitions(name naming.TopicName, w http.ResponseWriter
 	shown.Partitions, err = a.catalog.Partitions(r.Context(), name)
 	if err == nil && shown.Partitions == 0 {
 		// Clients that look topics up by HTTP say whether a missing one may be created.
-		shown.Partitions, err = a.catalog.PartitionsForClient(r.Context(), name, r.URL.Query().Get("checkAllowAutoCreation") == "true")
+		shown.Partitions, err = a.catalog.PartitionsForClient(r.Context(), name, r.URL.Query().Get(queryAutoCreation) == "true")
 	}
 	if err == nil && shown.Partitions > 0 {
 		shown.Properties, err = topicProperties(r.Context(), a.policies, name)

@@ -46,6 +46,15 @@ func credentialsOf(r *http.Request) (shown []Credentials) {
 	return shown
 }
 
+// Methods returns the names of the methods by which a client can authenticate, sorted.
+func (a *Authenticator) Methods() (methods []string) {
+	for _, p := range a.opts.Providers {
+		methods = append(methods, p.Method())
+	}
+	slices.Sort(methods)
+	return slices.Compact(methods)
+}
+
 // Schemes returns the values of WWW-Authenticate for a request that is refused.
 func (a *Authenticator) Schemes() (schemes []string) {
 	for _, p := range a.opts.Providers {

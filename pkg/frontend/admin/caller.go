@@ -1,0 +1,62 @@
+package admin
+
+import (
+	"net/http"
+
+	"geminga/pkg/security/auth"
+	"geminga/pkg/security/authz"
+)
+
+// pathSession is served without credentials, so that a page can learn how to log in.
+const pathSession = pathOwn + "/session"
+
+// sessionAPI tells callers who they are.
+type sessionAPI struct {
+	on    *adapter
+	opts  *Options
+	guard *guard
+}
+
+type sessionAnswer struct {
+	Cluster        string `json:"cluster,omitempty"`
+	Version        string `json:"version,omitempty"`
+	Standalone     bool   `json:"standalone"`
+	WebSocket      bool   `json:"webSocket"`
+	Authentication struct {
+		Enabled bool     `json:"enabled"`
+		Methods []string `json:"methods"`
+	} `json:"authentication"`
+	Authorization bool   `json:"authorization"`
+	Authenticated bool   `json:"authenticated"`
+	Reason        string `json:"reason,omitempty"`
+	Role          string `json:"role"`
+	Method        string `json:"method,omitempty"`
+	Superuser     bool   `json:"superuser"`
+}
+
+func (a *sessionAPI) sessionRoutes() []route {
+	return []route{{"GET", pathSession, noCredentials, "who the caller is, and how to log in", a.on.broker(a.serveSession)}}
+}
+
+func (a *sessionAPI) serveSession(w http.ResponseWriter, r *http.Request) error {
+	s := sessionAnswer{WebSocket: a.opts.WebSocket, Authorization: a.guard.authorizer != nil}
+	s.Authentication.Methods = []string{}
+	if authenticator := a.opts.Authenticator; authenticator != nil {
+		s.Authentication.Enabled, s.Authentication.Methods = true, append(s.Authentication.Methods, authenticator.Methods()...)
+		id, err := authenticator.Request(r)
+		if err != nil {
+			if s.Reason = err.Error(); statusOf(err) != http.StatusServiceUnavailable {
+				err = nil
+			}
+			return reply(w, s, err)
+		}
+		s.Role, s.Method, r = id.Role, id.Method, r.WithContext(auth.NewContext(r.Context(), id))
+		if id.Original != "" {
+			s.Role = id.Original
+		}
+	}
+	b := a.opts.Broker
+	s.Authenticated, s.Superuser = true, a.guard.authorize(r, authz.Request{Need: superuser}) == nil
+	s.Cluster, s.Version, s.Standalone = b.Brokers.ClusterName(), b.Brokers.Version(), b.Standalone
+	return reply(w, s, nil)
+}
