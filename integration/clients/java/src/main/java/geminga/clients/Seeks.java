@@ -7,6 +7,8 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import org.apache.pulsar.client.api.MessageId;
 import org.apache.pulsar.client.api.PulsarClient;
 
@@ -31,13 +33,15 @@ final class Seeks extends Fixture {
     /** The client empties its queue when the seek is answered, so it loses what the broker delivers before the answer. */
     @Check("seek")
     void clientReconnectsAtOnce() throws Exception {
-        client = connect(PulsarClient.builder().serviceUrl(server.url()).startingBackoffInterval(1, MILLISECONDS));
+        client = connect(PulsarClient.builder().serviceUrl(server.url()).ioThreads(1).startingBackoffInterval(1, MILLISECONDS));
+        // A seek that starts on another thread can be answered before the client has attached the step that empties the queue.
+        var ioThread = (Executor) client.getClass().getMethod("eventLoopGroup").invoke(client);
         var consumer = consumer().subscribe();
         send(producer().create(), 0, 3);
         for (int i = 0; i < 30; i++) {
             consumer.acknowledgeCumulative(receive(consumer, 3).get(0));
             awaitBacklog(2);
-            consumer.seek(MessageId.earliest);
+            CompletableFuture.supplyAsync(() -> consumer.seekAsync(MessageId.earliest), ioThread).get().get();
         }
         assertReceives(range(0, 3), consumer);
     }
