@@ -58,7 +58,6 @@ var layout = map[string]rules{
 	"messaging/schema":        {"metadata naming pulsarpb", false, true},
 	"messaging/topic":         {"entryformat executor idempotence invariant kafkabatch ledger managedledger metadata murmur3 naming offsetlog series tracing", false, false},
 	"messaging/schemacodec":   {"", false, false},
-	"messaging/topic":         {"entryformat executor idempotence invariant kafkabatch ledger managedledger metadata naming offsetlog series tracing", false, false},
 
 	"observe/health":    {"", true, false},
 	"observe/series":    {"", false, true},
