@@ -57,6 +57,7 @@ var layout = map[string]rules{
 	"messaging/protocol":      {"protoscan pulsarpb", false, false},
 	"messaging/schema":        {"metadata naming pulsarpb", false, true},
 	"messaging/topic":         {"entryformat executor idempotence invariant kafkabatch ledger managedledger metadata murmur3 naming offsetlog series tracing", false, false},
+	"messaging/txn":           {"", false, false},
 	"messaging/schemacodec":   {"", false, false},
 
 	"observe/health":    {"", true, false},
