@@ -14,7 +14,9 @@ import (
 
 const (
 	// maxFetch bounds an answer, whatever the client allows. Its first batch is exempt.
-	maxFetch     = 16 << 20
+	maxFetch = 16 << 20
+	// maxReadAhead bounds what a broker reads for consumers that have not asked for it yet.
+	maxReadAhead = 32 << 20
 	maxFetchWait = 30 * time.Second
 )
 
@@ -63,7 +65,17 @@ func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Resp
 		}
 		more = !f.failed && !f.full && len(keys) > 0 && f.bytes < int(req.MinBytes) && f.await(ctx, wait.C)
 	}
+	for i := range f.partitions {
+		f.partitions[i].readAhead(&c.front.ahead)
+	}
 	return f
+}
+
+// readAhead begins the next read of a partition whose consumer is behind.
+func (p *fetchedPartition) readAhead(budget *offsetlog.AheadBudget) {
+	if r := p.reader; p.err == nil && p.bytes >= p.limit/2 && p.bytes > 0 && p.offset < p.end && p.pause == 0 {
+		r.ahead = r.log.ReadAhead(r.next, min(p.limit, maxFetch), budget)
+	}
 }
 
 // read adds to a partition until it is at its end or at a limit.
@@ -92,15 +104,9 @@ func (f *fetched) read(ctx context.Context, p *fetchedPartition) {
 
 // readOnce reports whether there may be more for which there is room.
 func (f *fetched) readOnce(p *fetchedPartition, room int) bool {
-	r, answered := p.reader, make(chan offsetlog.Fetched, 1)
-	if r.next.Offset != p.offset {
-		r.next = offsetlog.Position{Offset: p.offset}
-	}
-	r.log.Read(r.next, r.withinRate(room), func(got offsetlog.Fetched, err error) {
-		p.err = err
-		answered <- got
-	})
-	got := <-answered // not cut short, since the entries must be released
+	r := p.reader
+	var got offsetlog.Fetched
+	got, p.err = r.read(p.offset, room)
 	defer got.Release()
 	if p.err == nil || errors.Is(p.err, offsetlog.ErrOutOfRange) {
 		p.start, p.end = got.Start, got.End

@@ -102,3 +102,19 @@ func TestFetchKeepsTheDispatchRateOfATopic(t *testing.T) {
 		}
 	}
 }
+
+func TestAConsumerThatIsBehindGetsEachBatchAndMaySeek(t *testing.T) {
+	c := start(t).dialWith("a")
+	for i := range 4 {
+		produce(c, "a", batchOf(fmt.Sprint(i)))
+	}
+	got := ""
+	for _, offset := range []int64{0, 1, 0, 1, 2, 3} {
+		get := fetchRequest(offset, "a")
+		get.Topics[0].Partitions[0].PartitionMaxBytes = int32(len(batchOf("0")))
+		got += listed(t, kafkatest.Call[*kmsg.FetchResponse](c, get).Topics[0].Partitions[0].RecordBatches)
+	}
+	if got != " 0=0 1=1 0=0 1=1 2=2 3=3" {
+		t.Errorf("fetched%s", got)
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"geminga/pkg/broker"
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/frontend/kafka/coordinator"
+	"geminga/pkg/messaging/offsetlog"
 )
 
 // Frontend speaks Kafka's protocol.
@@ -24,12 +25,15 @@ type Frontend struct {
 
 	groups       *coordinator.Coordinator
 	recentTopics recentTopics
+	ahead        offsetlog.AheadBudget
 
 	producerIDs atomic.Uint64 // of the topics' producers, one for each connection and partition
 }
 
 // New returns a front end to be passed to the broker's Open. The broker needs topic.Options.Offsets.
-func New(o Options) *Frontend { return &Frontend{own: o, keys: keyTable()} }
+func New(o Options) *Frontend {
+	return &Frontend{own: o, keys: keyTable(), ahead: offsetlog.AheadBudget{Bytes: maxReadAhead}}
+}
 
 // Attach opens the ports, and makes them known to the other brokers.
 func (f *Frontend) Attach(ctx context.Context, core *broker.Core) error {

@@ -16,6 +16,7 @@ const maxReaders = 100_000
 type partitionReader struct {
 	openPartition
 	next      offsetlog.Position
+	ahead     *offsetlog.Ahead
 	lastBatch int // the size of the last batch that it has read
 }
 
@@ -63,6 +64,24 @@ func (c *conn) openReaders(ctx context.Context, keys []partitionKey) ([]*partiti
 // start returns the first offset that the partition has.
 func (p *openPartition) start(ctx context.Context) (int64, error) {
 	return jobs.Await(ctx, "start of the log", p.log.Start)
+}
+
+// read returns at least one entry from an offset on, unless that is the end. It is never cut short, since the entries must be released.
+func (r *partitionReader) read(offset int64, size int) (got offsetlog.Fetched, err error) {
+	got, ok := r.ahead.Take(offset)
+	if r.ahead = nil; ok {
+		return got, nil
+	}
+	if r.next.Offset != offset {
+		r.next = offsetlog.Position{Offset: offset}
+	}
+	answered := make(chan struct{})
+	r.log.Read(r.next, r.withinRate(size), func(f offsetlog.Fetched, failed error) {
+		got, err = f, failed
+		close(answered)
+	})
+	<-answered
+	return got, err
 }
 
 // pause returns how long the topic's dispatch rate allows nothing.

@@ -1,0 +1,68 @@
+package offsetlog
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// keepAhead is how long a consumer has to come for what was read ahead for it.
+const keepAhead = time.Second
+
+// AheadBudget bounds the bytes that are read ahead for all consumers together. Any goroutine may use it.
+type AheadBudget struct {
+	Bytes int64
+	used  atomic.Int64
+}
+
+// Ahead is a Read that was begun before its consumer asked, so that the bookies work while the consumer does. Nobody has to end it.
+type Ahead struct {
+	log    *Log
+	offset int64
+	budget *AheadBudget
+	size   int64
+	done   chan struct{}
+
+	// Set before done. Whoever comes first, Take or the timer, owns the entries.
+	got    Fetched
+	err    error
+	expiry *time.Timer
+}
+
+// ReadAhead returns nil if the budget has no room.
+func (l *Log) ReadAhead(from Position, maxBytes int, budget *AheadBudget) *Ahead {
+	a := &Ahead{log: l, offset: from.Offset, budget: budget, size: int64(maxBytes), done: make(chan struct{})}
+	if budget.used.Add(a.size) > budget.Bytes {
+		budget.used.Add(-a.size)
+		return nil
+	}
+	l.Read(from, maxBytes, func(f Fetched, err error) {
+		a.got, a.err = f, err
+		a.expiry = time.AfterFunc(keepAhead, func() { release(a.end().Entries) })
+		close(a.done)
+	})
+	return a
+}
+
+func (a *Ahead) end() (f Fetched) {
+	f, a.got = a.got, Fetched{}
+	a.budget.used.Add(-a.size)
+	return f
+}
+
+// Take waits for the entries, and returns them if they are still what a Read from the offset may give. a may be nil.
+func (a *Ahead) Take(offset int64) (_ Fetched, ok bool) {
+	if a == nil || offset != a.offset {
+		return Fetched{}, false
+	}
+	if <-a.done; !a.expiry.Stop() {
+		return Fetched{}, false
+	}
+	f := a.end()
+	tail, closed := a.log.use()
+	if a.err != nil || len(f.Entries) == 0 || closed || a.log.deleted.Load() > f.Start {
+		f.Release()
+		return Fetched{}, false
+	}
+	f.End = max(f.End, tail.End)
+	return f, true
+}
