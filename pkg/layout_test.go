@@ -29,6 +29,7 @@ var layout = map[string]rules{
 	"broker/balance":   {"", false, false},
 	"broker/balancer":  {"balance catalog jobs ledger lifecycle metadata metastore naming ownership serving", true, true},
 	"broker/catalog":   {"auth authz jobs ledger lifecycle managedledger metadata metastore naming policy schema topic", true, true},
+	"broker/gateway":   {"auth authz client health naming origin pulsarpb", false, false},
 	"broker/ingress":   {"entryformat eventloop jobs lifecycle metastore serving topic", false, true},
 	"broker/lifecycle": {"ledger schema", false, false},
 	"broker/metastore": {"jobs lifecycle managedledger metadata schema", false, false},
@@ -44,6 +45,8 @@ var layout = map[string]rules{
 	"frontend/kafka/lag":         {"group metadata", false, true},
 	"frontend/kafka/topicconfig": {"policy", false, false},
 	"frontend/pulsar":            {"auth authz broker catalog entryformat eventloop executor ingress ledger lifecycle managedledger metadata metastore naming ownership protocol pulsarpb schema serving topic tracing", true, true},
+	"frontend/restproducer":      {"authz client gateway health naming pulsarpb schema schemacodec textfile", false, true},
+	"frontend/websocket":         {"auth authz client gateway health naming pulsarpb", true, true},
 
 	"messaging/client":        {"entryformat murmur3 naming protocol protoscan pulsarpb", true, true},
 	"messaging/compaction":    {"entryformat kafkabatch ledger pulsarpb", false, false},

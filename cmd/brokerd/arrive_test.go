@@ -28,7 +28,8 @@ func TestSettingsArrive(t *testing.T) {
 		"logFormat": "json", "subscriptionTypesEnabled": "Shared", "advertisedAddress": "127.0.0.9", "schemaCompatibilityStrategy": "BACKWARD",
 		"webServiceTrustedOrigins": "https://app.example.com",
 		"brokerServicePortTls":     "7", "webServicePortTls": "7", "tokenSettingPrefix": "my_",
-		"kafkaListeners": "PLAINTEXT://:7", "kafkaAdvertisedListeners": "PLAINTEXT://b:7", "kafkaProtocolMap": "IN:SSL",
+		"webSocketServiceEnabled": "true",
+		"kafkaListeners":          "PLAINTEXT://:7", "kafkaAdvertisedListeners": "PLAINTEXT://b:7", "kafkaProtocolMap": "IN:SSL",
 		"advertisedListeners": "outside:pulsar://127.0.0.9:1", "bindAddresses": "outside:pulsar://127.0.0.9:1",
 	}
 	const listener = "--set=advertisedListeners=outside:pulsar://127.0.0.8:1" // for bindAddresses
@@ -61,7 +62,7 @@ func TestSettingsArrive(t *testing.T) {
 		}
 		was.Settings, is.Settings = nil, nil
 		// The settings of security reach the options when their files are read.
-		arrived := !reflect.DeepEqual([]any{was, before.tls, before.authn, before.authz, before.links}, []any{is, c.tls, c.authn, c.authz, c.links})
+		arrived := !reflect.DeepEqual([]any{was, before.tls, before.authn, before.authz, before.links, before.webSocket}, []any{is, c.tls, c.authn, c.authz, c.links, c.webSocket})
 		if slices.Contains(ofCommands, name) {
 			was, is := *before, *c
 			was.loaded, is.loaded = nil, nil

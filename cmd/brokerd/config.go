@@ -52,6 +52,7 @@ type config struct {
 	options                         broker.Options
 	pulsar                          pulsar.Options
 	kafka                           kafkaSettings
+	webSocket                       webSocketSettings
 	loaded                          *settings.Set // that all of this comes from
 }
 
@@ -72,6 +73,7 @@ func (c *config) register() *settings.Set {
 	c.registerLinks(s)
 	c.processors.Register(s)
 	c.kafka.register(s)
+	c.webSocket.register(s)
 	c.registerBroker(s)
 	c.registerAdmission(s)
 	c.registerLimits(s)

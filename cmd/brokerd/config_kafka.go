@@ -128,7 +128,8 @@ func (c *config) kafkaListener(e listenerEntry) (kafka.Listener, error) {
 
 // frontends returns the protocols that the broker speaks.
 func (s *server) frontends(o pulsar.Options) []broker.Frontend {
-	all := []broker.Frontend{pulsar.New(o)}
+	s.pulsar = pulsar.New(o)
+	all := []broker.Frontend{s.pulsar}
 	k, _ := s.conf.kafkaOptions() // checked with the settings
 	if len(k.Listeners) == 0 {
 		return all

@@ -15,6 +15,7 @@ func (s *server) openWebPorts() (err error) {
 		}
 	}
 	o := s.adminOptions()
+	o.Mounts, o.WebSocket = append(o.Mounts, s.gateways.mounts()...), s.gateways.webSocket != nil
 	if s.http, err = s.openWebScheme(o, "http", "webServicePort"); err != nil || s.serverCerts == nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"geminga/pkg/broker"
 	"geminga/pkg/frontend/admin"
 	"geminga/pkg/frontend/kafka"
+	"geminga/pkg/frontend/pulsar"
 	"geminga/pkg/observe/health"
 	"geminga/pkg/observe/telemetry"
 	"geminga/pkg/security/auth"
@@ -37,6 +38,9 @@ type server struct {
 	uuid    clusteruuid.Pin // of the bookies' cluster
 	kafka   *kafka.Frontend // nil: no listener
 	members members         // gossip; unused in standalone
+
+	pulsar   *pulsar.Frontend
+	gateways gateways
 
 	http, https            *health.Server   // nil: closed
 	webPorts               []*health.Server // these and those of bindAddresses
@@ -138,6 +142,9 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 		return err
 	}
 	s.tele.SetSource(s.broker.Stats.Metrics)
+	if err := s.openGateways(); err != nil {
+		return err
+	}
 	if err := s.openWebPorts(); err != nil {
 		return err
 	}
@@ -218,9 +225,11 @@ func (s *server) close() error {
 		s.background.Wait()
 	}
 	var errs []error
+	s.gateways.closeSockets(ctx)
 	if s.broker != nil {
 		errs = append(errs, s.broker.Close(ctx))
 	}
+	s.gateways.closeClient()
 	if c := s.members.cluster.Load(); c != nil {
 		errs = append(errs, c.Close())
 	}

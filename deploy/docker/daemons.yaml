@@ -93,6 +93,7 @@ services:
       GEMINGA_clusterName: geminga
       GEMINGA_bookieClusterId: geminga
       GEMINGA_internalListenerName: internal
+      GEMINGA_webSocketServiceEnabled: "true"
       # The published ports lead here, so that clients on the host are told addresses of the host.
       GEMINGA_bindAddresses: host:pulsar://0.0.0.0:16650,host:http://0.0.0.0:18080
     healthcheck: {<<: *health, test: [CMD, /brokerd, health]}

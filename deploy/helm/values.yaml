@@ -34,6 +34,10 @@ clusterTls:
 kafka:
   port: 0
 
+# Pulsar's WebSocket API, on the web port.
+webSocket:
+  enabled: false
+
 service:
   type: ClusterIP
   annotations: {}

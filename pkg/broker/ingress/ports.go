@@ -62,8 +62,10 @@ func (ps *ports) of(local net.Addr) (other Port) {
 	defer ps.mu.RUnlock()
 	for _, p := range ps.open {
 		switch {
-		case p.addr == nil:
-			other = p.Port
+		case p.addr == nil: // of Serve: it must not take the connections of a port on all addresses
+			if other.Protocol == nil {
+				other = p.Port
+			}
 		case tcp != nil && p.addr.Port == tcp.Port && p.addr.IP.Equal(tcp.IP):
 			return p.Port
 		case tcp != nil && p.addr.Port == tcp.Port:

@@ -18,8 +18,6 @@ func notServedRoutes() (routes []route) {
 		{"functions and connectors", []string{"/admin/v3/functions/*", "/admin/v3/sources/*", "/admin/v3/source/*", "/admin/v3/sinks/*",
 			"/admin/v3/sink/*", pathAdmin + "/functions/*", pathAdmin + "/worker/*", pathAdmin + "/worker-stats/*"}},
 		{"package management", []string{"/admin/v3/packages/*"}},
-		{"producing by REST", []string{"/topics/{domain}/*"}},
-		{"the WebSocket API", []string{"/ws/*"}},
 		{"admin REST v1", []string{"/admin/{domain}/*", "/admin/namespaces/*", "/admin/properties/*", "/admin/clusters/*", "/admin/brokers/*",
 			"/lookup/v2/destination/*"}},
 		{"scalable topics", []string{pathAdmin + "/scalable/*"}},

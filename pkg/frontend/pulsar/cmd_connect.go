@@ -20,14 +20,14 @@ func handleConnect(c *conn, cmd *pulsarpb.BaseCommand) error {
 	if c.connected || c.auth.cancel != nil {
 		return c.violation("second CONNECT")
 	}
-	if c.Refusal != nil {
+	if c.Refusal != nil && !c.identity.Internal {
 		c.refuse(c.Refusal)
 		return nil //nolint:nilerr // the client is told
 	}
 	c.version = min(req.GetProtocolVersion(), protocol.Version)
 	c.brokerEntries = c.server.own.ExposeBrokerEntryMetadata && req.GetFeatureFlags().GetSupportsBrokerEntryMetadata()
 	c.clientVersion = clip(req.GetClientVersion(), 200)
-	if c.server.opts.Authenticator == nil {
+	if c.server.opts.Authenticator == nil || c.identity.Internal {
 		c.accept()
 	} else {
 		c.authenticate(req)

@@ -40,10 +40,10 @@ func handleLookup(c *conn, cmd *pulsarpb.BaseCommand) error {
 			return nil
 		}
 	}
-	secure := c.IO.TLS()
+	secure, internal := c.IO.TLS(), c.identity.Internal
 	ingress.AskMetadata(c.Conn, func(ctx context.Context) (ownership.Location, error) {
 		p, err := c.server.lookups.Locate(ctx, name, req.GetAuthoritative())
-		if err == nil && !p.Here && listener == "" {
+		if err == nil && !p.Here && listener == "" && !internal {
 			err = checkTransport(p.Service(), secure)
 		}
 		if err != nil {

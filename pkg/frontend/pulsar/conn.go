@@ -53,7 +53,7 @@ type conn struct {
 
 func (s *Frontend) newConn(l *ingress.Conn) ingress.Session {
 	c := &conn{Conn: l, server: s, state: s.states[l.IO.Loop().Index()], opened: l.IO.Loop().Now()}
-	c.sink.c = c
+	c.sink.c, c.identity = c, identityOf(l.IO.RemoteAddr())
 	return c
 }
 

@@ -20,6 +20,7 @@ import (
 const (
 	connectTimeout = 10 * time.Second
 	bufferSize     = 32 << 10
+	maxUnwritten   = 10_000 // frames
 )
 
 var (
@@ -41,6 +42,7 @@ type conn struct {
 
 	mu       sync.Mutex
 	out      []outFrame
+	room     signal // out has become short
 	requests map[uint64]chan *pulsarpb.BaseCommand
 	links    map[uint64]*link // by the id of the producer or consumer
 	lastUsed time.Time
@@ -313,6 +315,7 @@ func (cn *conn) withdraw(producer uint64) {
 	cn.mu.Lock()
 	defer cn.mu.Unlock()
 	cn.out = slices.DeleteFunc(cn.out, func(f outFrame) bool { return f.producer == producer })
+	cn.room.raise()
 }
 
 func (cn *conn) send(cmd *pulsarpb.BaseCommand) {
@@ -365,8 +368,19 @@ func (cn *conn) nextFrame() (f outFrame, ok bool) {
 		return f, false
 	}
 	f, cn.out[0] = cn.out[0], outFrame{}
-	cn.out = cn.out[1:]
+	if cn.out = cn.out[1:]; len(cn.out) < maxUnwritten/2 {
+		cn.room.raise()
+	}
 	return f, true
+}
+
+// awaitRoom is for frames that have no answer by which to bound them.
+func (cn *conn) awaitRoom(ctx context.Context) {
+	cn.mu.Lock()
+	defer cn.mu.Unlock()
+	if len(cn.out) >= maxUnwritten {
+		_ = cn.room.await(ctx, cn.life, &cn.mu) // the caller learns of an end by its next call
+	}
 }
 
 // keepAlive ends the connection when the broker has gone silent, or when nothing has used it for some periods.

@@ -24,6 +24,7 @@ type ConsumerOptions struct {
 	Earliest      bool // where a new subscription begins; else at the end
 	Name          string
 	Priority      int32
+	Metadata      map[string]string // shown in the topic's stats
 	ReadCompacted bool
 	NoCreate      bool // a missing topic is TopicNotFound
 
@@ -46,6 +47,7 @@ type ReaderOptions struct {
 
 	Subscription          string // default: a random name
 	Name                  string
+	Metadata              map[string]string
 	ReadCompacted         bool
 	NoCreate              bool
 	QueueSize, QueueBytes int
@@ -94,7 +96,7 @@ func (c *Client) NewReader(ctx context.Context, o ReaderOptions) (*Consumer, err
 		from.id = Latest()
 	}
 	return c.newConsumer(ctx, ConsumerOptions{
-		Topics: o.Topics, Pattern: o.Pattern, Subscription: cmp.Or(o.Subscription, "reader-"+rand.Text()[:12]), NonDurable: true, Name: o.Name,
+		Topics: o.Topics, Pattern: o.Pattern, Subscription: cmp.Or(o.Subscription, "reader-"+rand.Text()[:12]), NonDurable: true, Name: o.Name, Metadata: o.Metadata,
 		ReadCompacted: o.ReadCompacted, NoCreate: o.NoCreate, QueueSize: o.QueueSize, QueueBytes: o.QueueBytes, Allow: o.Allow, ConnectionGroup: o.ConnectionGroup,
 	}, from, true)
 }

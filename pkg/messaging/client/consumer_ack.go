@@ -55,19 +55,27 @@ func (k *Consumer) partitionOf(id MessageID) *partitionConsumer {
 	return k.partitions[k.topics[0].String()]
 }
 
-// Ack acknowledges a message. It does not wait for the broker, so after a failure the message may come again.
+// Ack acknowledges a message. It waits for no answer, so after a failure the message may come again. It waits only while its
+// connection has very much to write.
 func (k *Consumer) Ack(id MessageID) { k.ack(id, pulsarpb.CommandAck_Individual) }
 
 // AckCumulative acknowledges a message and all before it in its partition. Only Exclusive and Failover subscriptions allow that.
 func (k *Consumer) AckCumulative(id MessageID) { k.ack(id, pulsarpb.CommandAck_Cumulative) }
 
 func (k *Consumer) ack(id MessageID, kind pulsarpb.CommandAck_AckType) {
+	var used *conn
 	k.mu.Lock()
-	defer k.mu.Unlock()
-	pc := k.partitionOf(id)
-	if pc == nil || k.reader {
-		return
+	if pc := k.partitionOf(id); pc != nil && !k.reader {
+		pc.ack(id, kind)
+		used = pc.session.conn
 	}
+	k.mu.Unlock()
+	if used != nil {
+		used.awaitRoom(k.life)
+	}
+}
+
+func (pc *partitionConsumer) ack(id MessageID, kind pulsarpb.CommandAck_AckType) {
 	data := id.encode()
 	if id.BatchIndex >= 0 {
 		left, known := pc.ackInBatch(id, kind)

@@ -64,7 +64,7 @@ func (pc *partitionConsumer) subscribeCommand(id uint64) (_ *pulsarpb.CommandSub
 	pc.reachedEnd = false
 	cmd := &pulsarpb.CommandSubscribe{
 		Topic: &pc.topic, Subscription: &o.Subscription, SubType: &o.Type, ConsumerId: &id, ConsumerName: &o.Name, PriorityLevel: optional(o.Priority),
-		Durable: new(!o.NonDurable), ReadCompacted: optional(o.ReadCompacted), ConsumerEpoch: new(pc.epoch),
+		Durable: new(!o.NonDurable), ReadCompacted: optional(o.ReadCompacted), ConsumerEpoch: new(pc.epoch), Metadata: pairsOf(o.Metadata),
 		// A partition of a topic that exists may have to be created.
 		ForceTopicCreation: new(k.pattern == nil && (!o.NoCreate || pc.link.topic.Partition >= 0)),
 	}

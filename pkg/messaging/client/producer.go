@@ -19,6 +19,7 @@ type ProducerOptions struct {
 	Name        string  // empty: the broker chooses one
 	Schema      *Schema // nil: bytes
 	Compression pulsarpb.CompressionType
+	Metadata    map[string]string // shown in the topic's stats
 	// LastSequenceID is the one before the first message's. If nil, it is the last that the broker has stored under Name.
 	LastSequenceID *int64
 

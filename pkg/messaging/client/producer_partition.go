@@ -59,7 +59,7 @@ func (pp *partitionProducer) register(ctx context.Context, s session) error {
 	p.mu.Lock()
 	cmd := &pulsarpb.CommandProducer{
 		Topic: &pp.topic, ProducerId: &s.id, ProducerName: optional(pp.name), UserProvidedProducerName: new(p.opts.Name != ""),
-		Epoch: new(pp.epoch), Schema: p.opts.Schema.encode(),
+		Epoch: new(pp.epoch), Schema: p.opts.Schema.encode(), Metadata: pairsOf(p.opts.Metadata),
 	}
 	pp.epoch++
 	p.mu.Unlock()

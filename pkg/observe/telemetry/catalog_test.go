@@ -16,8 +16,11 @@ import (
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
 	"geminga/pkg/broker"
+	"geminga/pkg/broker/gateway"
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/frontend/pulsar"
+	"geminga/pkg/frontend/restproducer"
+	"geminga/pkg/frontend/websocket"
 	"geminga/pkg/observe/series"
 	"geminga/pkg/security/certs"
 	"geminga/pkg/storage/bookie"
@@ -39,6 +42,8 @@ var lateKeys = map[string]string{
 	"pulsar.broker.managed_ledger.ledger.rollover.count": "geminga.rollover.cause",
 	"geminga.bookie.proposals":                           "outcome",
 	"geminga.bookie.follower.lag":                        "bookie follower group",
+	"geminga.websocket.closes":                           "cause",
+	"geminga.websocket.refusals":                         "status",
 	"geminga.telemetry.exports":                          "outcome signal",
 }
 
@@ -107,6 +112,10 @@ func openBookie(t *testing.T, p metric.MeterProvider) (address string) {
 	return address
 }
 
+type noChanges struct{ gateway.Authorizer }
+
+func (noChanges) GrantChanges() (int64, bool) { return 0, false }
+
 type catalogSection struct {
 	heading  string
 	families []series.Family
@@ -139,6 +148,11 @@ func catalog(t *testing.T) []catalogSection {
 		succeeds(t, err)
 		t.Cleanup(c.Shutdown)
 		known = brokerFamilies(t, o, p)
+		sockets, err := websocket.New(&gateway.Gateway{Authorizer: noChanges{}}, websocket.Options{MeterProvider: p})
+		succeeds(t, err)
+		sockets.Close(t.Context())
+		_, err = restproducer.New(nil, p)
+		succeeds(t, err)
 	})
 	sections := []catalogSection{{"## brokerd\n\n### Always", append(ofBroker, known...)}}
 	for _, s := range []struct {

@@ -13,6 +13,8 @@ type Identity struct {
 	Forwarded bool
 	// Unproven says that the client counts as anonymous only because its proxy has not forwarded its credentials.
 	Unproven bool
+	// Internal says that the peer is the broker's own client, within the process. It has no role and every permission.
+	Internal bool
 	Method   string    // MethodNone for the anonymous role
 	Expires  time.Time // zero: never
 }
