@@ -38,7 +38,9 @@ var layout = map[string]rules{
 	"broker/stats":     {"auth balance balancer executor ingress managedledger metadata naming ownership schema series serving sweep topic", false, true},
 	"broker/sweep":     {"catalog jobs lifecycle metadata metastore naming ownership serving topic", false, true},
 
-	"frontend/admin":             {"auth authz balancer broker catalog entryformat health lifecycle naming origin ownership policy schema serving stats textfile topic", true, false},
+	"frontend/admin":             {"auth authz balancer broker catalog entryformat health inventory lifecycle naming origin overview ownership policy schema serving stats textfile topic", true, false},
+	"frontend/admin/inventory":   {"authz catalog naming ownership serving stats topic", true, true},
+	"frontend/admin/overview":    {"authz bookieclient health inventory ownership stats", true, true},
 	"frontend/kafka":             {"auth authz broker catalog coordinator entryformat eventloop group ingress jobs kafkabatch lag ledger lifecycle managedledger metadata metastore naming offsetlog ownership policy schema serving topic topicconfig", true, true},
 	"frontend/kafka/coordinator": {"authz executor group lag ledger managedledger metadata", true, true},
 	"frontend/kafka/group":       {"", false, false},

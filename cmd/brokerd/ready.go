@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"geminga/pkg/frontend/admin/overview"
 	"geminga/pkg/observe/health"
 	"geminga/pkg/storage/bookie"
 	"geminga/pkg/storage/bookieclient"
@@ -67,6 +68,16 @@ func (s *server) warnings() []string {
 		}
 	}
 	return all
+}
+
+func (s *server) storage() overview.Storage {
+	st := overview.Storage{Storage: s.client.Storage(), Disks: map[string][]overview.Disk{}}
+	for _, b := range s.bookies {
+		for _, d := range b.Disks() {
+			st.Disks[b.BookieID()] = append(st.Disks[b.BookieID()], overview.Disk(d))
+		}
+	}
+	return st
 }
 
 // brokerStatus is the answer of /status.

@@ -181,6 +181,7 @@ func (s *server) adminOptions() admin.Options {
 		},
 		Broker:  admin.BrokerOf(s.broker),
 		Origins: s.origins,
+		Storage: s.storage,
 		Client:  s.peers,
 		PeerTLS: s.conf.callsByTLS(),
 

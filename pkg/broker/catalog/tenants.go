@@ -203,6 +203,23 @@ func (tn *Tenants) ListNamespaces(ctx context.Context, tenant string) ([]string,
 	return slices.Sorted(maps.Keys(names)), err
 }
 
+// EveryNamespace is AllNamespaces with the default one, which needs no record.
+func (tn *Tenants) EveryNamespace(ctx context.Context) ([]naming.NamespaceName, error) {
+	all, err := tn.AllNamespaces(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ns, _ := naming.ParseNamespaceName(defaultNamespace)
+	names, err := tn.ListNamespaces(ctx, defaultTenant)
+	if slices.Contains(names, defaultNamespace) && !slices.Contains(all, ns) {
+		all = append(all, ns)
+	}
+	if errors.Is(err, ErrNoTenant) {
+		err = nil
+	}
+	return all, err
+}
+
 // AllNamespaces returns the namespaces of all tenants that have a record.
 func (tn *Tenants) AllNamespaces(ctx context.Context) (all []naming.NamespaceName, _ error) {
 	items, err := tn.meta.List(ctx, metadata.NamespacesPrefix)

@@ -35,6 +35,9 @@ func (br *Brokers) ClusterName() string { return br.opts.ClusterName }
 // Version is that of this broker.
 func (br *Brokers) Version() string { return br.opts.Version }
 
+// Live returns the live brokers, this one first.
+func (br *Brokers) Live() []Member { return br.live() }
+
 // ListBrokers returns the names of the live brokers, sorted.
 func (br *Brokers) ListBrokers() (names []string) {
 	for _, m := range br.live() {

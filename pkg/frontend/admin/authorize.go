@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"geminga/pkg/broker/catalog"
+	"geminga/pkg/frontend/admin/inventory"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 )
@@ -29,6 +30,19 @@ func (g *guard) authorize(r *http.Request, request authz.Request) error {
 		return nil
 	}
 	return g.authorizer.Authorize(r.Context(), auth.FromContext(r.Context()), request)
+}
+
+// viewer is the caller for lists, which ask about many names and so do not confirm a denial by reading the metadata.
+func (g *guard) viewer(r *http.Request) inventory.Viewer {
+	if g.authorizer == nil {
+		return inventory.Viewer{May: func(authz.Request) bool { return true }}
+	}
+	id := auth.FromContext(r.Context())
+	changes, complete := g.authorizer.GrantChanges()
+	return inventory.Viewer{
+		Key: [...]any{id.Role, id.Original, changes, complete},
+		May: func(request authz.Request) bool { return g.authorizer.AuthorizeByWatch(id, request) == nil },
+	}
 }
 
 // require serves only callers who have a permission on what the path names.

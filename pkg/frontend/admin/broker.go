@@ -25,6 +25,8 @@ type Broker struct {
 	Bundles      *balancer.Bundles
 	ForceDeleter *catalog.ForceDeleter
 	Stats        *stats.Stats
+	AllTopics    *catalog.TopicLists
+	AllTenants   *catalog.Tenants
 	Standalone   bool
 
 	DynamicConfig DynamicConfig
@@ -46,7 +48,7 @@ func BrokerOf(server *broker.Server) *Broker {
 	c, o, t := server.Catalog, server.Owners, server.Topics
 	return &Broker{
 		Authorizer: c.Authorizer, Clusters: c.Clusters, Tenants: c.Tenants, Namespaces: c.Namespaces, Policies: c.Policies,
-		Schemas: c.Schemas, Catalog: c, TopicLists: c.Lists, ForceDeleter: c.ForceDeleter,
+		Schemas: c.Schemas, Catalog: c, TopicLists: c.Lists, ForceDeleter: c.ForceDeleter, AllTopics: c.Lists, AllTenants: c.Tenants,
 		Brokers: o.Brokers, Lookups: o.Lookups, Listeners: o.Listeners,
 		Topics: t.Admin, Subscriptions: t.Subscriptions, Messages: t.Messages,
 		Bundles: server.Balancer.Bundles, Stats: server.Stats, DynamicConfig: server.Settings, Standalone: server.Options.Standalone,

@@ -14,6 +14,7 @@ import (
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/serving"
+	"geminga/pkg/frontend/admin/inventory"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
@@ -51,6 +52,7 @@ var statusTable = []struct {
 	{ownership.ErrNoListener, http.StatusPreconditionFailed},
 	{catalog.ErrTooManyTopics, http.StatusPreconditionFailed},
 	{serving.ErrBadName, http.StatusPreconditionFailed},
+	{inventory.ErrBadQuery, http.StatusBadRequest},
 	{errBadValue, http.StatusBadRequest},
 	{catalog.ErrNoTenant, http.StatusNotFound},
 	{catalog.ErrTenantExists, http.StatusConflict},

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 
+	"geminga/pkg/frontend/admin/overview"
 	"geminga/pkg/observe/health"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/origin"
@@ -20,6 +21,8 @@ type Options struct {
 
 	Client  *http.Client // for requests to other brokers; nil: http.DefaultClient
 	PeerTLS bool         // those requests never use plain HTTP
+
+	Storage func() overview.Storage // nil: the overview shows no bookies
 
 	Origins   *origin.Guard // nil: pages of no other origin are trusted
 	Mounts    []Mount

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 
 	"geminga/pkg/observe/health"
@@ -41,7 +42,8 @@ const (
 	pathAdmin      = "/admin/v2"
 	pathOwn        = "/admin/geminga/v1" // of the routes that Pulsar lacks
 	pathNamespace  = pathAdmin + "/namespaces/{tenant}/{namespace}"
-	pathTopic      = pathAdmin + "/{domain}/{tenant}/{namespace}/{topic}"
+	pathTopic      = pathAdmin + pathTopicName
+	pathTopicName  = "/{domain}/{tenant}/{namespace}/{topic}"
 	pathPersistent = pathAdmin + "/persistent/{tenant}/{namespace}/{topic}"
 )
 
@@ -68,6 +70,7 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 	stats := &statsAPI{adapt, owners, b.Catalog, b.Topics, b.Policies, b.Stats}
 	schemas := &schemasAPI{adapt, b.Schemas}
 	session := &sessionAPI{adapt, o, g}
+	survey := newSurveyAPI(adapt, o, g, ps)
 
 	return []section{
 		{"Clusters", clusters.clusterRoutes()},
@@ -88,7 +91,7 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 		{"Permissions", policies.permissionRoutes()},
 		{"Statistics", stats.statsRoutes()},
 		{"Schemas", schemas.schemaRoutes()},
-		{"Beyond Pulsar", session.sessionRoutes()},
+		{"Beyond Pulsar", slices.Concat(session.sessionRoutes(), survey.surveyRoutes())},
 		{"Not served", notServedRoutes()},
 	}
 }

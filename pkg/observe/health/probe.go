@@ -109,19 +109,27 @@ func (ps *probes) readiness(ctx context.Context) Readiness {
 	return res
 }
 
+// Readiness is what /readyz answers.
+func (h *Handler) Readiness(ctx context.Context) Readiness { return h.withWarnings(ctx, true) }
+
+func (ps *probes) withWarnings(ctx context.Context, checkWrites bool) Readiness {
+	res := ps.readiness(ctx)
+	if ps.opts.Writable != nil && checkWrites {
+		res.Add(WritesCheck, ps.opts.Writable())
+	}
+	if ps.opts.Warnings != nil {
+		res.Warnings = ps.opts.Warnings()
+	}
+	return res
+}
+
 func (ps *probes) serveReady(w http.ResponseWriter, r *http.Request) {
 	exclude := r.URL.Query().Get("exclude")
 	if exclude != "" && exclude != WritesCheck {
 		WriteReason(w, http.StatusBadRequest, "only the check "+WritesCheck+" can be excluded, not "+strconv.Quote(exclude))
 		return
 	}
-	res := ps.readiness(r.Context())
-	if ps.opts.Writable != nil && exclude == "" {
-		res.Add(WritesCheck, ps.opts.Writable())
-	}
-	if ps.opts.Warnings != nil {
-		res.Warnings = ps.opts.Warnings()
-	}
+	res := ps.withWarnings(r.Context(), exclude == "")
 	code := http.StatusOK
 	if !res.Ready {
 		code = http.StatusServiceUnavailable

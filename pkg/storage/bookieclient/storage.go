@@ -33,6 +33,11 @@ type BookieState struct {
 	ID      string `json:"id"`
 	Address string `json:"address"`
 	State   State  `json:"state"`
+
+	// These are zero while it is silent.
+	Leaving     bool   `json:"leaving"`
+	RoomBytes   uint64 `json:"roomBytes"`   // until it is nearly full
+	StoredBytes uint64 `json:"storedBytes"` // of the entries of its ledgers
 }
 
 // GroupState is a group in Storage.
@@ -41,6 +46,11 @@ type GroupState struct {
 	Replicas []string       `json:"replicas"`
 	State    State          `json:"state"`
 	Problem  string         `json:"problem,omitempty"` // why it is not writable, and what helps
+
+	// These are what its leader says, and zero without one.
+	Leader  string `json:"leader"`
+	Ledgers uint64 `json:"ledgers"`
+	Bytes   uint64 `json:"bytes"`
 }
 
 // Storage returns a cached view, at most three StatusIntervals and a ConnectTimeout old.
@@ -78,9 +88,29 @@ func (t *topology) storage() Storage {
 		s.Groups = append(s.Groups, group(id))
 	}
 	for _, id := range slices.Sorted(maps.Keys(states)) {
-		s.Bookies = append(s.Bookies, BookieState{id, addresses[id], states[id]})
+		s.Bookies = append(s.Bookies, BookieState{ID: id, Address: addresses[id], State: states[id]})
 	}
+	s.addFigures(slices.Collect(maps.Values(t.statuses)))
 	return s
+}
+
+// addFigures goes from the oldest report to the newest, so that of two leaders the later one counts.
+func (s *Storage) addFigures(reports []statusReport) {
+	slices.SortFunc(reports, func(a, b statusReport) int { return a.at.Compare(b.at) })
+	groups := map[ledger.GroupID]*GroupState{ledger.MetadataGroup: &s.Metadata}
+	for i := range s.Groups {
+		groups[s.Groups[i].Group] = &s.Groups[i]
+	}
+	for _, r := range reports {
+		b := &s.Bookies[slices.IndexFunc(s.Bookies, func(b BookieState) bool { return b.ID == r.status.BookieId })]
+		b.Leaving, b.RoomBytes, b.StoredBytes = r.status.Leaving, r.status.Room, 0
+		for _, of := range allGroups(r.status) {
+			b.StoredBytes += of.Bytes
+			if g := groups[ledger.GroupID(of.Group)]; g != nil && of.Ready && g.State != Leaderless {
+				g.Leader, g.Ledgers, g.Bytes = b.ID, of.Ledgers, of.Bytes
+			}
+		}
+	}
 }
 
 func groupState(id ledger.GroupID, v groupView, replicas []string, states map[string]State) GroupState {

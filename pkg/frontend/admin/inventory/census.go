@@ -1,0 +1,125 @@
+package inventory
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"geminga/pkg/broker/serving"
+	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/topic"
+)
+
+// OpenHere returns the topics that this broker has open: all, or a topic and its partitions.
+func (inv *Inventory) OpenHere(only *naming.TopicName) []Part {
+	parts, now := []Part{}, time.Now()
+	inv.from.Stats.OpenTopics(func(name naming.TopicName) bool { return only == nil || name.Partitioned() == *only },
+		func(lt *serving.Loaded, st *topic.Stats) {
+			parts = append(parts, inv.commits.openPart(lt.FullName, st, now))
+		})
+	if only == nil {
+		inv.commits.forgetUnseen(now)
+	}
+	return parts
+}
+
+func (c *commitWatch) openPart(name string, st *topic.Stats, now time.Time) Part {
+	if st == nil {
+		return Part{Name: name, Incomplete: true}
+	}
+	p := Part{Name: name, Figures: Figures{
+		Rates:        Rates{st.MsgRateIn, st.MsgRateOut, st.MsgThroughputIn, st.MsgThroughputOut},
+		BacklogBytes: st.BacklogSize, StorageBytes: st.StorageSize, Producers: st.ProducerCount, Consumers: st.ConsumerCount,
+	}}
+	for id, of := range st.Subscriptions {
+		s := Subscription{
+			Name: id, Type: of.Type, Durable: of.IsDurable, Backlog: of.MsgBacklog, BacklogBytes: max(0, of.BacklogSize), BacklogAgeSeconds: of.BacklogAge,
+			Unacked: of.UnackedMessages, Delayed: of.MsgDelayed, Consumers: of.ConsumerCount, MsgRateOut: of.MsgRateOut, AckRate: of.MessageAckRate, State: Empty,
+		}
+		idle, moved := progressOf(of, now)
+		reason := of.BlockedOn
+		if of.IsGroup {
+			s.Type, s.Durable, reason = typeKafka, true, reasonNotCommitting
+			idle, moved = c.progress(groupKey{name, id}, st.EndOffset-of.MsgBacklog, of.MsgBacklog, now)
+		} else if s.Type == "None" {
+			s.Type = ""
+		}
+		if s.Backlog > 0 {
+			s.State, s.Reason, s.IdleSeconds = judge(reason, idle, moved), string(reason), int64(idle.Seconds())
+		}
+		if of.IsGroup && s.State == Moving {
+			s.Reason = ""
+		}
+		p.Figures.Backlog += s.Backlog
+		p.Subscriptions = append(p.Subscriptions, s)
+	}
+	return p
+}
+
+// progressOf returns for how long a backlog is known not to have moved. Stats measure that only from the first time they are asked, so
+// an old backlog with no recent delivery counts too.
+func progressOf(s *topic.SubscriptionStats, now time.Time) (idle time.Duration, movedLately bool) {
+	since := func(millis ...int64) time.Duration { return now.Sub(time.UnixMilli(slices.Max(millis))) }
+	idle = min(time.Duration(max(0, s.BacklogAge))*time.Second, since(s.LastAckedTimestamp, s.LastConsumedTimestamp, s.LastConsumedFlowTimestamp))
+	if !s.IsDurable { // a reader need not acknowledge
+		return idle, since(s.LastConsumedTimestamp) < stuckAfter
+	}
+	return max(idle, s.Stalled), since(s.LastAckedTimestamp) < stuckAfter
+}
+
+func closedPart(name string, summary *topic.Summary, now time.Time) *Part {
+	if summary == nil {
+		return &Part{Name: name, Incomplete: true}
+	}
+	p := &Part{Name: name, Figures: Figures{StorageBytes: summary.Bytes}}
+	for id, of := range summary.Subscriptions {
+		s := Subscription{Name: id, Durable: true, Backlog: of.Backlog, BacklogBytes: of.BacklogBytes, BacklogAgeSeconds: -1, State: Empty}
+		if s.Backlog > 0 {
+			s.State, s.Reason = Stuck, string(topic.ReasonNoConsumers)
+		}
+		if s.Backlog > 0 && of.OldestStored > 0 {
+			s.BacklogAgeSeconds = max(0, now.UnixMilli()-of.OldestStored) / 1000
+		}
+		if s.Backlog > 0 && of.IdleSince > 0 {
+			s.IdleSeconds = max(0, now.UnixMilli()-max(of.IdleSince, of.OldestStored)) / 1000
+		}
+		p.Figures.Backlog, p.Figures.BacklogBytes = p.Figures.Backlog+s.Backlog, max(p.Figures.BacklogBytes, s.BacklogBytes)
+		p.Subscriptions = append(p.Subscriptions, s)
+	}
+	return p
+}
+
+// commitWatch tells since when Kafka's groups stand still. A topic's owner knows only their offsets, not their members.
+type commitWatch struct {
+	mu      sync.Mutex
+	byGroup map[groupKey]commit
+}
+
+type groupKey struct{ topic, group string }
+
+type commit struct {
+	offset, lag        int64
+	since, moved, seen time.Time
+}
+
+func (c *commitWatch) progress(key groupKey, offset, lag int64, now time.Time) (idle time.Duration, movedLately bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	last, known := c.byGroup[key]
+	if last.lag == 0 || last.offset != offset {
+		last.since = now
+	}
+	if known && last.offset != offset {
+		last.moved = last.seen // it has moved at some time after that
+	}
+	last.offset, last.lag, last.seen = offset, lag, now
+	c.byGroup[key] = last
+	return now.Sub(last.since), now.Sub(last.moved) < stuckAfter
+}
+
+func (c *commitWatch) forgetUnseen(since time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.byGroup, func(_ groupKey, last commit) bool { return last.seen.Before(since) })
+}

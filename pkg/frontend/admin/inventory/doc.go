@@ -1,0 +1,9 @@
+// Package inventory knows all topics and subscriptions of the cluster with their figures, and says in words why a backlog waits.
+//
+//	each broker's open topics (census.go) ─┐
+//	                                       ├─▶ Snapshot (snapshot.go) ─▶ what one role sees, filtered and sorted (query.go)
+//	the summaries of closed topics ────────┘
+//
+// It opens no topic and takes no bundle. A snapshot of the whole cluster is kept for a multiple of the time that it took to make, so
+// that any number of pollers cost a broker only a small share of a core (cache.go).
+package inventory

@@ -1,0 +1,132 @@
+package inventory
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"geminga/pkg/messaging/topic"
+)
+
+// State says in a word how a backlog fares.
+type State string
+
+// The states, from good to bad.
+const (
+	Empty   State = "empty"
+	Moving  State = "moving"
+	Waiting State = "waiting" // held on purpose, or not for long yet
+	Stuck   State = "stuck"
+)
+
+func (s State) rank() int { return slices.Index([]State{Empty, Moving, Waiting, Stuck}, s) }
+
+// stuckAfter is how long connected consumers may acknowledge nothing. Kafka's clients commit every five seconds.
+const stuckAfter = 30 * time.Second
+
+const (
+	typeKafka                        = "Kafka"
+	reasonNotCommitting topic.Reason = "notCommitting"
+)
+
+// judge returns the state of a backlog that has not moved for idle.
+func judge(reason topic.Reason, idle time.Duration, movedLately bool) State {
+	switch {
+	case reason == topic.ReasonNoConsumers:
+		return Stuck
+	case reason == topic.ReasonDelayed, reason == topic.ReasonRate:
+		return Waiting
+	case idle >= stuckAfter:
+		return Stuck
+	case movedLately:
+		return Moving
+	}
+	return Waiting
+}
+
+type words struct{ why, advice string }
+
+const acknowledgeEach = "Make sure that the application acknowledges each message, also when its handling fails. "
+
+var wordsByReason = map[topic.Reason]words{
+	topic.ReasonNoConsumers: {"No consumer is connected.",
+		"Start a consumer with this subscription. If nobody needs it any more, delete it: it keeps its messages on the disks."},
+	topic.ReasonStorage: {"The bookies do not give the next messages; the broker keeps trying.",
+		"Check that the bookies run and that every group has a leader."},
+	topic.ReasonFailoverDelay: {"The active consumer has just changed, and the new one is served after the failover delay.",
+		"If this lasts, look for a consumer that keeps reconnecting."},
+	topic.ReasonNoPermits: {"The consumers ask for no more messages: their receiver queues are full.",
+		"The application is slow, blocked or paused. Look at what it does with the message in hand, or add consumers."},
+	topic.ReasonNotWritable: {"The consumers do not read from their connections.",
+		"Their processes hang or their network is congested. Check them, and restart those that hang."},
+	topic.ReasonUnackedConsumer: {"The consumers have as many unacknowledged messages as each may have.",
+		acknowledgeEach + "If it needs more at once, raise the policy maxUnackedMessagesPerConsumer."},
+	topic.ReasonUnackedSubscription: {"The subscription has as many unacknowledged messages as it may have.",
+		acknowledgeEach + "If it needs more at once, raise the policy maxUnackedMessagesPerSubscription."},
+	topic.ReasonUnackedBroker: {"The broker has as many unacknowledged messages as it allows, and this subscription holds a large share.",
+		acknowledgeEach + "If it needs more at once, raise the setting maxUnackedMessagesPerBroker."},
+	topic.ReasonLookAhead: {"So many messages wait for the consumers of their keys that the broker reads no further.",
+		"One slow consumer holds up the others. Find the one without permits or with most unacknowledged messages, and repair or close it."},
+	topic.ReasonDraining: {"Keys have moved to another consumer, which must wait until the former one has acknowledged their messages.",
+		"Find the consumer with draining hashes, and make it acknowledge or close it."},
+	topic.ReasonKeys: {"The messages that wait have the keys of consumers that cannot take more.",
+		"Find the consumer without permits, and repair or close it. More consumers do not help if most messages have one key."},
+	topic.ReasonRate: {"As much is delivered as the dispatch rate allows.",
+		"To deliver faster, raise the policy dispatchRate or subscriptionDispatchRate."},
+	topic.ReasonReading: {"The next messages are being read.", "If this lasts, check the bookies and their disks."},
+	topic.ReasonDelayed: {"Messages wait for the time of delivery that their producers have set.", ""},
+	topic.ReasonUnacked: {"Everything has been delivered, and is not acknowledged.",
+		acknowledgeEach + "Reconnecting the consumers delivers these messages again."},
+	reasonNotCommitting: {"The Kafka group has messages to read, and has not been seen to commit.",
+		"It has no members, they hang, or they never commit: kafka-consumer-groups.sh --describe shows them. Start a consumer with this group.id, or delete the group."},
+}
+
+// explained returns the subscription with its words. They are made for the few rows that are shown.
+func (s Subscription) explained() Subscription {
+	reason := topic.Reason(s.Reason)
+	w := wordsByReason[reason]
+	switch {
+	case s.State == Empty:
+		return s
+	case s.State == Moving:
+		w = s.whileMoving(reason, w)
+	case s.State == Stuck && s.Type == typeKafka:
+		w.why = "The Kafka group has messages to read, and has committed nothing for at least " + inWords(s.IdleSeconds) + "."
+	case s.State == Stuck && reason != topic.ReasonNoConsumers:
+		w.why = strings.TrimSpace(w.why + " Nothing has been acknowledged for at least " + inWords(s.IdleSeconds) + ".")
+	case s.State == Waiting && reason != topic.ReasonRate:
+		w.advice = ""
+	}
+	if s.Why, s.Advice = cmp.Or(w.why, "Messages are being delivered."), w.advice; s.Partition >= 0 {
+		s.Why = fmt.Sprintf("Partition %d: %s", s.Partition, s.Why)
+	}
+	return s
+}
+
+func (s Subscription) whileMoving(reason topic.Reason, blocked words) words {
+	switch {
+	case s.Type == typeKafka:
+		return words{why: "The Kafka group is committing its offsets."}
+	case reason == topic.ReasonUnacked && s.BacklogAgeSeconds >= int64(2*stuckAfter/time.Second):
+		return words{"Messages are being acknowledged, but one of " + inWords(s.BacklogAgeSeconds) + " ago has been delivered and is not.", blocked.advice}
+	case reason == topic.ReasonNoPermits:
+		return words{"The consumers take messages as fast as they can handle them.", "If the backlog grows, add consumers."}
+	case reason == topic.ReasonUnacked, reason == topic.ReasonReading, reason == "":
+		return words{why: "Messages are being delivered and acknowledged."}
+	}
+	return words{"Messages are being acknowledged. " + blocked.why, blocked.advice}
+}
+
+func inWords(seconds int64) string {
+	for _, unit := range []struct {
+		seconds int64
+		name    string
+	}{{24 * 3600, "days"}, {3600, "hours"}, {60, "minutes"}} {
+		if seconds >= 2*unit.seconds {
+			return fmt.Sprint(seconds/unit.seconds, " ", unit.name)
+		}
+	}
+	return fmt.Sprint(seconds, " seconds")
+}

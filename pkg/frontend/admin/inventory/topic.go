@@ -1,0 +1,140 @@
+package inventory
+
+import (
+	"cmp"
+	"slices"
+
+	"geminga/pkg/messaging/naming"
+)
+
+// Rates are per second.
+type Rates struct {
+	MsgRateIn    float64 `json:"msgRateIn"`
+	MsgRateOut   float64 `json:"msgRateOut"`
+	BytesRateIn  float64 `json:"bytesRateIn"`
+	BytesRateOut float64 `json:"bytesRateOut"`
+}
+
+// Add adds others.
+func (r *Rates) Add(o Rates) {
+	*r = Rates{r.MsgRateIn + o.MsgRateIn, r.MsgRateOut + o.MsgRateOut, r.BytesRateIn + o.BytesRateIn, r.BytesRateOut + o.BytesRateOut}
+}
+
+// Figures are those of a topic that can be summed.
+type Figures struct {
+	Rates
+	Backlog      int64 `json:"backlog"`      // entries, of all subscriptions
+	BacklogBytes int64 `json:"backlogBytes"` // of the subscription that is furthest behind
+	StorageBytes int64 `json:"storageBytes"`
+	Producers    int   `json:"producers"`
+	Consumers    int   `json:"consumers"`
+}
+
+func (f *Figures) add(o *Figures) {
+	f.Add(o.Rates)
+	f.Backlog += o.Backlog
+	f.BacklogBytes += o.BacklogBytes
+	f.StorageBytes += o.StorageBytes
+	f.Producers += o.Producers
+	f.Consumers += o.Consumers
+}
+
+// Part is a topic without partitions, or one partition. Brokers tell each other of those that they have open.
+type Part struct {
+	Name          string         `json:"name"`
+	Incomplete    bool           `json:"incomplete,omitempty"`
+	Figures       Figures        `json:"figures"`
+	Subscriptions []Subscription `json:"subscriptions,omitempty"`
+
+	broker string // "": it is closed
+}
+
+// Topic is a row of the table. A partitioned topic is the sum of its partitions, so a client of all of them counts once for each.
+type Topic struct {
+	Name       string   `json:"name"`
+	Partitions int      `json:"partitions"`
+	Open       bool     `json:"open"`
+	Incomplete bool     `json:"incomplete,omitempty"` // the figures of it or of a partition are not known
+	Brokers    []string `json:"brokers"`
+	Figures
+	Subscriptions int    `json:"subscriptions"`
+	State         State  `json:"state"`
+	May           Rights `json:"may"`
+
+	name          naming.TopicName
+	lowerName     string
+	subscriptions []*Subscription
+}
+
+// Subscription is a subscription or one of Kafka's groups.
+type Subscription struct {
+	Topic             string  `json:"topic,omitempty"`
+	Name              string  `json:"name"`
+	Type              string  `json:"type"`
+	Durable           bool    `json:"durable"`
+	Backlog           int64   `json:"backlog"`
+	BacklogBytes      int64   `json:"backlogBytes"`
+	BacklogAgeSeconds int64   `json:"backlogAgeSeconds"` // -1: none, or not known
+	IdleSeconds       int64   `json:"idleSeconds"`       // for so long, at least, the backlog has not moved
+	Unacked           int64   `json:"unacked"`
+	Delayed           int     `json:"delayed"`
+	Consumers         int     `json:"consumers"`
+	MsgRateOut        float64 `json:"msgRateOut"`
+	AckRate           float64 `json:"ackRate"`
+	State             State   `json:"state"`
+	Reason            string  `json:"reason"`
+	Why               string  `json:"why"`
+	Advice            string  `json:"advice"`
+	Partition         int     `json:"partition"` // that the reason is about; -1: all that have a backlog
+}
+
+// merge adds the same subscription on another partition. The worst partition gives the reason.
+func (s *Subscription) merge(o *Subscription) {
+	switch {
+	case o.State == s.State && o.Reason == s.Reason:
+		s.Partition, s.IdleSeconds = -1, max(s.IdleSeconds, o.IdleSeconds)
+	case o.State.rank() > s.State.rank():
+		s.State, s.Reason, s.Partition, s.IdleSeconds = o.State, o.Reason, o.Partition, o.IdleSeconds
+	}
+	s.Type, s.BacklogAgeSeconds = cmp.Or(s.Type, o.Type), max(s.BacklogAgeSeconds, o.BacklogAgeSeconds)
+	s.Backlog += o.Backlog
+	s.BacklogBytes += o.BacklogBytes
+	s.Unacked += o.Unacked
+	s.Delayed += o.Delayed
+	s.Consumers += o.Consumers
+	s.MsgRateOut += o.MsgRateOut
+	s.AckRate += o.AckRate
+}
+
+// topicOf sums parts, which are indexed by their partition and nil where one has never been used.
+func topicOf(name naming.TopicName, partitions int, parts ...*Part) *Topic {
+	t := &Topic{Name: name.String(), Partitions: partitions, Brokers: []string{}, State: Empty, name: name}
+	byName := map[string]*Subscription{}
+	for i, p := range parts {
+		if p == nil {
+			continue
+		}
+		if p.broker != "" && !slices.Contains(t.Brokers, p.broker) {
+			t.Open, t.Brokers = true, append(t.Brokers, p.broker)
+		}
+		t.Incomplete = t.Incomplete || p.Incomplete
+		t.add(&p.Figures)
+		for _, s := range p.Subscriptions {
+			if s.Topic, s.Partition = t.Name, i; partitions == 0 || s.State == Empty {
+				s.Partition = -1
+			}
+			if s.State.rank() > t.State.rank() {
+				t.State = s.State
+			}
+			if first := byName[s.Name]; first != nil {
+				first.merge(&s)
+			} else {
+				byName[s.Name], t.subscriptions = &s, append(t.subscriptions, &s)
+			}
+		}
+	}
+	slices.Sort(t.Brokers)
+	slices.SortFunc(t.subscriptions, func(a, b *Subscription) int { return cmp.Compare(a.Name, b.Name) })
+	t.Subscriptions = len(t.subscriptions)
+	return t
+}

@@ -1,0 +1,118 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"geminga/pkg/broker/ownership"
+	"geminga/pkg/frontend/admin/inventory"
+	"geminga/pkg/frontend/admin/overview"
+	"geminga/pkg/messaging/naming"
+	"geminga/pkg/observe/health"
+)
+
+// The paths on which brokers ask each other.
+const (
+	pathPulse      = pathOwn + "/broker"
+	pathOpenTopics = pathOwn + "/broker/topics"
+)
+
+// surveyAPI serves the views of the whole cluster. They show each caller only what it may see.
+type surveyAPI struct {
+	on        *adapter
+	opts      *Options
+	guard     *guard
+	inventory *inventory.Inventory
+	overview  *overview.Overview
+}
+
+func newSurveyAPI(on *adapter, o *Options, g *guard, probes *health.Handler) *surveyAPI {
+	a, b := &surveyAPI{on: on, opts: o, guard: g}, o.Broker
+	a.inventory = inventory.New(inventory.Sources{Stats: b.Stats, Lists: b.AllTopics, Tenants: b.AllTenants, Live: b.Brokers.Live, OpenAt: a.openAt})
+	a.overview = overview.New(overview.Sources{
+		Version: b.Brokers.Version, Counters: b.Stats.Counters, Readiness: probes.Readiness, Storage: o.Storage,
+		Live: b.Brokers.Live, Leader: b.Brokers.Leader, PulseAt: a.pulseAt, Topics: a.inventory.Current,
+	})
+	return a
+}
+
+func (a *surveyAPI) surveyRoutes() []route {
+	return []route{
+		{"GET", pathOwn + "/overview", anybody, "sums over the caller's topics; for a superuser also brokers, bookies and groups", a.on.broker(a.serveOverview)},
+		{"GET", pathOwn + "/namespaces", anybody, "the caller's tenants and namespaces, and what it may do there",
+			a.fromSnapshot(func(s *inventory.Snapshot, v inventory.Viewer, _ *inventory.Query) any {
+				return object{"tenants": s.Tenants(v)}
+			})},
+		{"GET", pathOwn + "/topics", anybody, "a page of the caller's topics, with their figures",
+			a.fromSnapshot(func(s *inventory.Snapshot, v inventory.Viewer, q *inventory.Query) any { return s.Topics(v, q) })},
+		{"GET", pathOwn + "/subscriptions", anybody, "a page of their subscriptions, the worst first, and why each backlog waits",
+			a.fromSnapshot(func(s *inventory.Snapshot, v inventory.Viewer, q *inventory.Query) any { return s.Subscriptions(v, q) })},
+		{"GET", pathOwn + "/topics" + pathTopicName, mayLookUp, "the same of one topic and its partitions, as of now", a.on.topic(a.serveTopic)},
+		{"GET", pathPulse, superuser, "what a broker gives to the overview; for other brokers", a.on.broker(a.servePulse)},
+		{"GET", pathOpenTopics, superuser, "the topics that a broker has open; for other brokers", a.on.broker(a.serveOpenTopics)},
+	}
+}
+
+func wantsFresh(r *http.Request) bool { return r.URL.Query().Get("fresh") == "true" }
+
+func (a *surveyAPI) serveOverview(w http.ResponseWriter, r *http.Request) error {
+	return reply(w, a.overview.Describe(r.Context(), a.guard.viewer(r), wantsFresh(r)), nil)
+}
+
+func (a *surveyAPI) fromSnapshot(answer func(*inventory.Snapshot, inventory.Viewer, *inventory.Query) any) http.HandlerFunc {
+	return a.on.broker(func(w http.ResponseWriter, r *http.Request) error {
+		q, err := inventory.ParseQuery(r.URL.Query())
+		if err != nil {
+			return err
+		}
+		s, err := a.inventory.Current(r.Context(), wantsFresh(r))
+		if err != nil {
+			return err
+		}
+		return reply(w, answer(s, a.guard.viewer(r), q), nil)
+	})
+}
+
+func (a *surveyAPI) serveTopic(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
+	detail, err := a.inventory.Describe(r.Context(), a.guard.viewer(r), name)
+	return reply(w, detail, err)
+}
+
+func (a *surveyAPI) servePulse(w http.ResponseWriter, r *http.Request) error {
+	return reply(w, a.overview.PulseHere(r.Context()), nil)
+}
+
+func (a *surveyAPI) serveOpenTopics(w http.ResponseWriter, r *http.Request) error {
+	if !r.URL.Query().Has("topic") {
+		return reply(w, a.inventory.OpenHere(nil), nil)
+	}
+	name, err := naming.ParseTopicName(r.URL.Query().Get("topic"))
+	if err != nil {
+		return err
+	}
+	return reply(w, a.inventory.OpenHere(&name), nil)
+}
+
+func (a *surveyAPI) pulseAt(ctx context.Context, m ownership.Member) (p overview.Pulse, err error) {
+	err = a.ask(ctx, m, pathPulse, &p)
+	return p, err
+}
+
+func (a *surveyAPI) openAt(ctx context.Context, m ownership.Member, only *naming.TopicName) (parts []inventory.Part, err error) {
+	path := pathOpenTopics
+	if only != nil {
+		path += "?topic=" + url.QueryEscape(only.String())
+	}
+	err = a.ask(ctx, m, path, &parts)
+	return parts, err
+}
+
+func (a *surveyAPI) ask(ctx context.Context, m ownership.Member, path string, answer any) error {
+	webURL := m.Web().For(a.opts.PeerTLS)
+	if webURL == "" {
+		return fmt.Errorf("%s has no web port that this broker may use", m.Name())
+	}
+	return peerCall{method: http.MethodGet, answer: answer}.send(ctx, a.opts.Client, webURL+path)
+}
