@@ -69,7 +69,7 @@ HOST_GO  = CGO_ENABLED=0 GOOS= GOARCH= $(GO)
 CROSS    = $(filter-out $(shell $(GO) env GOHOSTOS GOHOSTARCH),$(shell GOOS=$(GOOS) GOARCH=$(GOARCH) $(GO) env GOOS GOARCH))
 HOST_BIN = $(abspath $(BIN))$(if $(CROSS),/host)
 
-install: stage ## daemons, units, settings, manual pages and completion under PREFIX (/usr/local); takes DESTDIR
+install: stage ## programs, units, settings, manual pages and completion under PREFIX (/usr/local); takes DESTDIR
 	$(BIN)/stage/install.sh
 
 uninstall: ## remove them; settings and messages stay

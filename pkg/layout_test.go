@@ -38,6 +38,16 @@ var layout = map[string]rules{
 	"broker/stats":     {"auth balance balancer executor ingress managedledger metadata naming ownership schema series serving sweep topic", false, true},
 	"broker/sweep":     {"catalog jobs lifecycle metadata metastore naming ownership serving topic", false, true},
 
+	"cli":          {"manage messages monitor policies session", false, false},
+	"cli/contexts": {"certs textfile", false, false},
+	"cli/manage":   {"adminclient contexts naming session terminal textfile units", true, false},
+	"cli/messages": {"adminclient client naming pulsarpb schemacodec session textfile units", true, true},
+	"cli/monitor":  {"adminclient session terminal units", false, false},
+	"cli/policies": {"adminclient session units", false, false},
+	"cli/session":  {"adminclient contexts naming terminal units", true, false},
+	"cli/terminal": {"", true, true},
+	"cli/units":    {"", false, false},
+
 	"frontend/admin":             {"auth authz balancer broker catalog entryformat health inventory lifecycle naming origin overview ownership policy schema serving stats textfile topic", true, false},
 	"frontend/admin/inventory":   {"authz catalog naming ownership serving stats topic", true, true},
 	"frontend/admin/overview":    {"authz bookieclient health inventory ownership stats", true, true},
@@ -50,6 +60,7 @@ var layout = map[string]rules{
 	"frontend/restproducer":      {"authz client gateway health naming pulsarpb schema schemacodec textfile", false, true},
 	"frontend/websocket":         {"auth authz client gateway health naming pulsarpb", true, true},
 
+	"messaging/adminclient":   {"naming", false, false},
 	"messaging/client":        {"entryformat murmur3 naming protocol protoscan pulsarpb", true, true},
 	"messaging/compaction":    {"entryformat kafkabatch ledger pulsarpb", false, false},
 	"messaging/entryformat":   {"protoscan pulsarpb", false, false},
@@ -232,6 +243,16 @@ func TestDaemonsLinkNoTestCode(t *testing.T) {
 		if strings.HasPrefix(path, "geminga/pkg/testkit/") {
 			t.Errorf("a command links %s", path)
 		}
+	}
+}
+
+func TestTheCommandLineLinksNoBroker(t *testing.T) {
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "../cmd/geminga").CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	for _, path := range regexp.MustCompile(`geminga/pkg/(broker|frontend|storage|observe)\S*`).FindAllString(string(out), -1) {
+		t.Errorf("geminga links %s", path)
 	}
 }
 

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"geminga/cmd/internal/daemon"
 	"geminga/cmd/internal/settings"
+	"geminga/cmd/internal/version"
 	"geminga/pkg/broker/gateway"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/frontend/admin"
@@ -104,7 +104,7 @@ func (s *server) newInternalClient() (*client.Client, error) {
 		own, scheme = self.TLS, "pulsar+ssl://"
 	}
 	return client.New(client.Options{
-		URL: own, Version: "Geminga gateway " + daemon.ThisBuild().Version, Credentials: s.brokerCredentials, Logger: s.log,
+		URL: own, Version: "Geminga gateway " + version.ThisBuild().Version, Credentials: s.brokerCredentials, Logger: s.log,
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			switch url := scheme + address; {
 			case url == own:

@@ -12,6 +12,7 @@ import (
 
 	"geminga/cmd/internal/daemon"
 	"geminga/cmd/internal/settings"
+	"geminga/cmd/internal/version"
 	"geminga/pkg/broker"
 	"geminga/pkg/frontend/admin"
 	"geminga/pkg/frontend/kafka"
@@ -132,7 +133,7 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 		o.Members, o.TopicsAt = &s.members, admin.NonPersistentTopicsBy(s.peers)
 	}
 	o.Logger, o.MeterProvider = s.log, s.tele.MeterProvider()
-	o.Tracer, o.Version = s.tele.Tracer(), daemon.ThisBuild().Version
+	o.Tracer, o.Version = s.tele.Tracer(), version.ThisBuild().Version
 	if files, asked := openFiles(), o.Limits.Connections; connectionLimit(files, asked) != asked {
 		o.Limits.Connections = connectionLimit(files, asked)
 		s.log.Info("clients may have as many connections as leave descriptors for others",

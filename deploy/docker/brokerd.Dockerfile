@@ -2,6 +2,7 @@
 # `standalone --data /data` is the whole system in one container.
 FROM scratch
 COPY brokerd /brokerd
+COPY geminga /bin/geminga
 COPY certs /etc/ssl/certs
 COPY --chown=65532:65532 empty /data
 USER 65532:65532

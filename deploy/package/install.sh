@@ -65,7 +65,7 @@ case $* in
 	for file in "$from"/etc/*; do
 		[ -e "$etc/${file##*/}" ] || install -m 644 "$file" "$etc"
 	done
-	echo "Installed brokerd and bookied in $to/bin, with settings in $etc."
+	echo "Installed brokerd, bookied and geminga in $to/bin, with settings in $etc."
 	;;
 --uninstall)
 	[ -f "$manifest" ] || fail "nothing was installed in $to: give the PREFIX and DESTDIR of the installation"

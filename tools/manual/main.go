@@ -1,5 +1,5 @@
-// Command manual writes manual pages and shell completion for the daemons. It knows none of their commands, flags or
-// settings: it reads what they print for -h and config.
+// Command manual writes manual pages and shell completion for the daemons and the command line. It knows none of their commands,
+// flags or settings: it reads what the daemons print for -h and config, and how geminga describes itself.
 package main
 
 import (
@@ -21,19 +21,33 @@ func main() {
 	}
 }
 
-func write(binary, out, date string) error {
+var completionPaths = map[string]string{
+	"bash": "bash-completion/completions/%s", "zsh": "zsh/site-functions/_%s", "fish": "fish/vendor_completions.d/%s.fish",
+}
+
+func daemonFiles(binary, date string) (map[string]string, error) {
 	p, err := readProgram(binary)
+	if err != nil {
+		return nil, err
+	}
+	files := map[string]string{"man/man1/" + p.name + ".1": p.commandsPage(date), "man/man5/" + p.name + ".conf.5": p.settingsPage(date)}
+	for shell, text := range map[string]string{"bash": p.bash(), "zsh": p.zsh(), "fish": p.fish()} {
+		files[fmt.Sprintf(completionPaths[shell], p.name)] = text
+	}
+	return files, nil
+}
+
+func write(binary, out, date string) error {
+	read := daemonFiles
+	if filepath.Base(binary) == "geminga" {
+		read = cliFiles
+	}
+	files, err := read(binary, date)
 	if err != nil {
 		return err
 	}
-	for name, text := range map[string]string{
-		"man/man1/%s.1":                     p.commandsPage(date),
-		"man/man5/%s.conf.5":                p.settingsPage(date),
-		"bash-completion/completions/%s":    p.bash(),
-		"zsh/site-functions/_%s":            p.zsh(),
-		"fish/vendor_completions.d/%s.fish": p.fish(),
-	} {
-		path := filepath.Join(out, fmt.Sprintf(name, p.name))
+	for name, text := range files {
+		path := filepath.Join(out, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			return err
 		}

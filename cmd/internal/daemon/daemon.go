@@ -16,6 +16,7 @@ import (
 	"syscall"
 
 	"geminga/cmd/internal/settings"
+	"geminga/cmd/internal/version"
 )
 
 // Command is one subcommand.
@@ -60,7 +61,7 @@ func (p Program) Main(args []string) int {
 		return 0
 	}
 	if args[0] == "version" || args[0] == "-version" || args[0] == "--version" {
-		fmt.Println(p.Name, ThisBuild())
+		fmt.Println(p.Name, version.ThisBuild())
 		return 0
 	}
 	for _, c := range p.Commands {

@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/sdk/resource"
 
+	"geminga/cmd/internal/version"
 	"geminga/pkg/observe/telemetry"
 )
 
@@ -33,7 +34,7 @@ func OpenTelemetry(logOptions LogOptions, o telemetry.Options) (*telemetry.Telem
 		}
 	}))
 	unsetEmptyVariables()
-	build := ThisBuild()
+	build := version.ThisBuild()
 	o.Version, o.Commit, o.Logger = build.Version, build.Commit, log
 	t, err := telemetry.New(o)
 	if err != nil {

@@ -56,7 +56,7 @@ func (s *Set) Load(src Sources) (Report, error) {
 	inFile := slices.Clone(given)
 	for _, kv := range src.Environ {
 		name, value, ok := strings.Cut(kv, "=")
-		if name, found := strings.CutPrefix(name, EnvPrefix); ok && found {
+		if name, found := strings.CutPrefix(name, EnvPrefix); ok && found && !ofCommandLine(name) {
 			given = append(given, line{name: name, value: value, source: "environment " + EnvPrefix + name})
 		}
 	}
@@ -180,3 +180,6 @@ func (l *loading) report() Report {
 	}
 	return r
 }
+
+// ofCommandLine reports whether a variable with EnvPrefix is for the geminga command, which may run in the same shell.
+func ofCommandLine(name string) bool { return name == "CONTEXT" || name == "URL" || name == "TOKEN" }

@@ -1,4 +1,5 @@
-package daemon
+// Package version says what a binary was made from.
+package version
 
 import (
 	"fmt"

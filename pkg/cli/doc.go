@@ -1,0 +1,14 @@
+// Package cli is the command line, geminga. It knows brokers only as a client does, by the admin REST and the binary protocol,
+// and links nothing of their core or storage. docs/cli.md is its manual.
+//
+//	messages    produce, consume, tail
+//	manage      topics, subscriptions, namespaces, tenants, permissions, schemas, contexts
+//	policies    policies
+//	monitor     cluster status, top
+//	session     what commands share: flags, clients, names, completion, questions, exit codes
+//	contexts    addresses and credentials, in the form of Pulsar's client.conf
+//	terminal    tables, JSON and progress, with control characters made harmless
+//	units       sizes, durations and times as people write them
+//
+// Results go to standard output; questions, progress, warnings and errors go to standard error.
+package cli

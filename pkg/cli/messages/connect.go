@@ -1,0 +1,193 @@
+package messages
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"regexp"
+	"strings"
+	"time"
+
+	"geminga/pkg/cli/session"
+	"geminga/pkg/messaging/adminclient"
+	"geminga/pkg/messaging/client"
+	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/schemacodec"
+	"geminga/rpc/pulsarpb"
+)
+
+// connection is the way to the brokers of one topic.
+type connection struct {
+	*client.Client
+	topic naming.TopicName
+}
+
+// withTopic connects, runs a command, and gives the errors of the binary protocol their exit codes.
+func withTopic(ctx context.Context, s *session.Session, text string, run func(connection) error) error {
+	topic, err := s.Topic(text)
+	if err != nil {
+		return err
+	}
+	o, err := clientOptions(ctx, s, topic)
+	if err != nil {
+		return err
+	}
+	c, err := client.New(o)
+	if err != nil {
+		return session.Invalid(err)
+	}
+	defer c.Close()
+	return explain(run(connection{c, topic}))
+}
+
+func clientOptions(ctx context.Context, s *session.Session, topic naming.TopicName) (o client.Options, _ error) {
+	t, err := s.Target()
+	if err != nil {
+		return o, err
+	}
+	o = client.Options{Version: "geminga " + s.Version, OperationTimeout: s.Timeout}
+	if o.TLS, err = t.TLS(); err != nil {
+		return o, session.Invalid(err)
+	}
+	switch {
+	case t.Credentials.IsSet():
+		o.Credentials = func(context.Context) (string, string, error) {
+			data, err := t.Credentials.Data()
+			return t.Credentials.Method(), data, err
+		}
+		if _, err := t.Credentials.Data(); err != nil {
+			return o, session.Invalid(err)
+		}
+	case t.CertFile != "":
+		o.Credentials = func(context.Context) (string, string, error) { return "tls", "", nil }
+	}
+	urls, _ := t.ServiceURLs() // Target has checked them
+	if len(urls) == 0 || strings.HasPrefix(urls[0], "http") {
+		return askForBroker(ctx, s, topic, o)
+	}
+	scheme, _, _ := strings.Cut(urls[0], "://")
+	o.URL = scheme + "://" + strings.ReplaceAll(strings.Join(urls, ","), scheme+"://", "")
+	return o, nil
+}
+
+// askAgain is the last address of a service URL that the admin REST has told. Dialing it asks anew, so a command outlives its first broker.
+const askAgain = "any-broker.invalid:1"
+
+func askForBroker(ctx context.Context, s *session.Session, topic naming.TopicName, o client.Options) (client.Options, error) {
+	admin, err := s.Admin()
+	if err != nil {
+		return o, err
+	}
+	t, _ := s.Target()
+	owner, err := admin.Lookup(ctx, topic)
+	if err != nil {
+		return o, session.HintOn(session.NotFound, err, "geminga namespaces list shows the namespaces that exist.")
+	}
+	secure := strings.HasPrefix(strings.ToLower(t.URL), "https:") || owner.BrokerURL == ""
+	urlOf := func(owner adminclient.Owner) string {
+		if secure {
+			return owner.BrokerURLTLS
+		}
+		return owner.BrokerURL
+	}
+	if urlOf(owner) == "" {
+		return o, session.Fail(session.Failed, errors.New("the broker serves https, but no binary protocol with TLS"),
+			"Set its brokerServicePortTls. To send messages and credentials without TLS, give --service-url "+owner.BrokerURL+".")
+	}
+	o.URL = urlOf(owner) + "," + askAgain
+	o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+		if address == askAgain {
+			owner, err := admin.Lookup(ctx, topic)
+			if err != nil {
+				return nil, err
+			}
+			_, address, _ = strings.Cut(urlOf(owner), "://")
+		}
+		if secure {
+			return (&tls.Dialer{Config: o.TLS}).DialContext(ctx, "tcp", address)
+		}
+		return (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	}
+	return o, nil
+}
+
+var refusalTable = map[pulsarpb.ServerError]struct {
+	code session.Code
+	hint string
+}{
+	pulsarpb.ServerError_AuthenticationError:  {session.Denied, ""},
+	pulsarpb.ServerError_AuthorizationError:   {session.Denied, ""},
+	pulsarpb.ServerError_TopicNotFound:        {session.NotFound, "geminga topics list shows the topics that exist, and geminga topics create makes one."},
+	pulsarpb.ServerError_SubscriptionNotFound: {session.NotFound, "geminga subscriptions create makes it."},
+	pulsarpb.ServerError_InvalidTopicName:     {session.Usage, ""},
+	pulsarpb.ServerError_ConsumerBusy: {session.Conflict,
+		"geminga subscriptions show names its consumers. To join them, give their --type. To only look at messages, use geminga tail."},
+	pulsarpb.ServerError_ProducerBusy:                          {session.Conflict, "geminga topics show names its producers."},
+	pulsarpb.ServerError_ProducerFenced:                        {session.Conflict, "Another producer has the topic for itself: geminga topics show names it."},
+	pulsarpb.ServerError_TopicTerminatedError:                  {session.Conflict, "A terminated topic never takes a message again."},
+	pulsarpb.ServerError_IncompatibleSchema:                    {session.Conflict, "geminga schemas show prints the topic's schema."},
+	pulsarpb.ServerError_NotAllowedError:                       {session.Conflict, "geminga policies list shows the topic's limits."},
+	pulsarpb.ServerError_ProducerBlockedQuotaExceededError:     {session.Conflict, quotaHint},
+	pulsarpb.ServerError_ProducerBlockedQuotaExceededException: {session.Conflict, quotaHint},
+}
+
+const quotaHint = "A backlog is at its quota. geminga subscriptions list says why it waits."
+
+func explain(err error) error {
+	if session.CodeOf(err) != session.Failed {
+		return err
+	}
+	if refusal, ok := errors.AsType[*client.ServerError](err); ok {
+		if known, ok := refusalTable[refusal.Code]; ok {
+			return session.Fail(known.code, err, known.hint)
+		}
+	}
+	switch {
+	case errors.Is(err, client.ErrUnreachable):
+		return session.Fail(session.Unreachable, err, "If the broker tells an address that cannot be reached from here, correct its advertisedAddress, or give --service-url.")
+	case errors.Is(err, client.ErrTimeout):
+		return session.Fail(session.Unreachable, err, "geminga cluster status shows what is wrong, and --timeout waits longer.")
+	case errors.Is(err, client.ErrTooLarge), errors.Is(err, client.ErrBadOption):
+		return session.Invalid(err)
+	case errors.Is(err, schemacodec.ErrPayload):
+		return session.Fail(session.Usage, err, "geminga schemas show prints the schema. --raw sends bytes that are encoded already.")
+	case errors.Is(err, schemacodec.ErrSchema):
+		return session.Fail(session.Failed, err, "--raw does without the schema.")
+	}
+	return err
+}
+
+// finish gives what must be done even after Ctrl-C a time of its own.
+func finish(ctx context.Context, limit time.Duration, work func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
+	defer cancel()
+	return work(ctx)
+}
+
+// closeTimeout is how long brokers get to confirm that a producer or reader is gone. They notice anyway when the connection ends.
+const closeTimeout = 2 * time.Second
+
+func codecOf(s *client.Schema) (*schemacodec.Codec, error) {
+	name := strings.ToUpper(regexp.MustCompile(`([a-z])([A-Z])`).ReplaceAllString(s.Type.String(), "${1}_${2}"))
+	if s.Type == pulsarpb.Schema_Bool {
+		name = "BOOLEAN"
+	}
+	codec, err := schemacodec.New(schemacodec.Schema{Type: name, Data: s.Data, Properties: s.Properties})
+	if err != nil {
+		return nil, fmt.Errorf("the topic's %s schema: %w", name, err)
+	}
+	return codec, nil
+}
+
+// idOf is written as the console shows ids, and as subscriptions reset takes them.
+func idOf(id client.MessageID) string {
+	if id.BatchIndex >= 0 {
+		return fmt.Sprint(id.Ledger, ":", id.Entry, ":", id.BatchIndex)
+	}
+	return fmt.Sprint(id.Ledger, ":", id.Entry)
+}
+
+// separator lets a tab be typed as \t.
+func separator(flag string) []byte { return []byte(strings.ReplaceAll(flag, `\t`, "\t")) }

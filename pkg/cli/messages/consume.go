@@ -1,0 +1,159 @@
+package messages
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"geminga/pkg/cli/session"
+	"geminga/pkg/cli/units"
+	"geminga/pkg/messaging/client"
+	"geminga/rpc/pulsarpb"
+)
+
+var subscriptionTypeTable = map[string]pulsarpb.CommandSubscribe_SubType{
+	"exclusive": pulsarpb.CommandSubscribe_Exclusive, "shared": pulsarpb.CommandSubscribe_Shared,
+	"failover": pulsarpb.CommandSubscribe_Failover, "key-shared": pulsarpb.CommandSubscribe_Key_Shared,
+}
+
+// consumption is one run of consume.
+type consumption struct {
+	printer
+	kind, from string
+	count      uint64
+	drain      bool
+	idle       time.Duration
+
+	consumer *client.Consumer
+	written  atomic.Int64
+}
+
+// Consume returns the command that receives with a subscription.
+func Consume(s *session.Session) *cobra.Command {
+	k := &consumption{printer: printer{Session: s}, kind: "exclusive", from: "earliest"}
+	cmd := s.Command("consume TOPIC SUBSCRIPTION", "Print a subscription's messages, and acknowledge them", k.run)
+	cmd.Long = "Prints each message on a line, decoded by the topic's schema, and acknowledges it once it is written.\n" +
+		"It creates a missing subscription, which from then on keeps the topic's messages. To only look, use geminga tail.\n" +
+		"It runs until Ctrl-C, unless --count, --drain or --idle says otherwise."
+	cmd.Example = "  geminga consume orders billing --count 10\n  geminga consume orders backup --drain -o json >orders.jsonl"
+	f := cmd.Flags()
+	f.Uint64VarP(&k.count, "count", "c", 0, "stop after this `NUMBER` of messages")
+	f.BoolVarP(&k.drain, "drain", "e", false, "stop when the backlog is empty")
+	f.Var(session.Duration(&k.idle), "idle", "stop when no message has come for this `DURATION`")
+	f.VarP(session.Choice(&k.kind, "exclusive", "shared", "failover", "key-shared"), "type", "t", "the subscription's `TYPE`: exclusive, shared, failover or key-shared")
+	f.Var(session.Choice(&k.from, "earliest", "latest"), "from", "the `POSITION` at which a new subscription begins: earliest or latest")
+	session.CompleteWith(cmd, "type", "exclusive", "shared", "failover", "key-shared")
+	session.CompleteWith(cmd, "from", "earliest", "latest")
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if f.Changed("count") && k.count == 0 { // a script that has computed 0 wants none, not all
+			return session.Invalidf("--count must be more than 0")
+		}
+		return nil
+	}
+	k.addFlags(cmd)
+	return cmd
+}
+
+func (k *consumption) run(ctx context.Context, args []string) error {
+	return withTopic(ctx, k.Session, args[0], func(c connection) (err error) {
+		k.conn = c
+		err = k.Wait("Connecting", func() (err error) {
+			k.consumer, err = c.Subscribe(ctx, client.ConsumerOptions{Topics: []string{c.topic.String()}, Subscription: args[1],
+				Type: subscriptionTypeTable[k.kind], Earliest: k.from == "earliest", QueueSize: int(min(cmp.Or(k.count, queueSize), queueSize))})
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		if k.Out.IsTerminal() && k.count == 0 && !k.drain {
+			k.Err.Line("Waiting for messages. Ctrl-C ends.")
+		}
+		stop := k.progress(&k.written)
+		err = k.receiveAll(ctx)
+		stop()
+		if closeErr := finish(ctx, k.Timeout, k.consumer.Close); closeErr != nil && k.written.Load() > 0 {
+			k.Warn("the last acknowledgements may not have arrived, and their messages may come again: " + closeErr.Error())
+		}
+		if errors.Is(err, errEncrypted) {
+			return session.Fail(session.Failed, err, "It is not acknowledged. geminga subscriptions skip passes it over.")
+		}
+		return err
+	})
+}
+
+const queueSize = 5000
+
+// left is how many messages are still wanted.
+func (k *consumption) left() uint64 {
+	return cmp.Or(k.count, math.MaxUint64) - uint64(k.written.Load())
+}
+
+func (k *consumption) receiveAll(ctx context.Context) error {
+	for last := time.Now(); k.left() > 0; {
+		m, ended, err := k.next(ctx)
+		switch {
+		case err != nil:
+			return err
+		case m != nil:
+			if err := k.writeFrom(ctx, m); err != nil {
+				return err
+			}
+			last = time.Now()
+		case ended:
+			return nil
+		case k.idle > 0 && time.Since(last) >= k.idle && k.count > 0:
+			return session.Fail(session.Unreachable, fmt.Errorf("only %d of %s came", k.written.Load(), units.Plural(int64(k.count), "message")),
+				"geminga subscriptions show says whether more are waiting.")
+		case k.idle > 0 && time.Since(last) >= k.idle:
+			return nil
+		}
+	}
+	return nil
+}
+
+// next waits for a moment, and returns neither a message nor the end if that passes.
+func (k *consumption) next(ctx context.Context) (m *client.Message, ended bool, err error) {
+	moment, cancel := context.WithTimeout(ctx, min(cmp.Or(k.idle, time.Second), time.Second))
+	defer cancel()
+	more := true
+	if k.drain {
+		more, err = k.consumer.HasNext(moment)
+	}
+	if more && err == nil {
+		m, err = k.consumer.Receive(moment)
+	}
+	if err != nil && moment.Err() != nil {
+		return nil, k.consumer.EndOfTopic(), ctx.Err()
+	}
+	return m, !more, err
+}
+
+// writeFrom writes a message and those that follow at once, and then acknowledges them.
+func (k *consumption) writeFrom(ctx context.Context, m *client.Message) (err error) {
+	soon, cancel := context.WithTimeout(ctx, flushDelay)
+	defer cancel()
+	var ids []client.MessageID
+	for m != nil {
+		if err = k.add(ctx, m); err != nil {
+			break
+		}
+		if ids = append(ids, m.ID); k.full() || uint64(len(ids)) == k.left() {
+			break
+		}
+		m, _ = k.consumer.Receive(soon) // an error that lasts comes again at the next call
+	}
+	if err := k.flush(); err != nil {
+		return err
+	}
+	for _, id := range ids {
+		k.consumer.Ack(id)
+	}
+	k.written.Add(int64(len(ids)))
+	return err
+}

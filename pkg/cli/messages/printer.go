@@ -1,0 +1,206 @@
+package messages
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"geminga/pkg/cli/session"
+	"geminga/pkg/cli/units"
+	"geminga/pkg/messaging/client"
+	"geminga/pkg/messaging/schemacodec"
+	"geminga/rpc/pulsarpb"
+)
+
+const (
+	// Messages are written together once they are so many bytes, or once the first has waited so long.
+	flushBytes  = 64 << 10
+	flushDelay  = 5 * time.Millisecond
+	maxDecoders = 64
+)
+
+var errEncrypted = errors.New("it is encrypted, and geminga has no keys")
+
+// printer turns messages into text, and writes them in pieces of many.
+type printer struct {
+	*session.Session
+	keySeparator string
+	verbose, raw bool
+
+	conn     connection
+	decoders map[int64]decoder // by the schema's version
+	warned   bool
+	pending  bytes.Buffer
+}
+
+// decoder is a version of the schema. It has no codec if payloads are shown as they are.
+type decoder struct {
+	codec *schemacodec.Codec
+	err   error
+}
+
+func (p *printer) addFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVarP(&p.keySeparator, "key-separator", "K", "", "print the key and this `TEXT` before each message; \\t is a tab")
+	f.BoolVarP(&p.verbose, "verbose", "v", false, "print a line with id, time, key and properties before each message")
+	f.BoolVar(&p.raw, "raw", false, "do not decode payloads by the topic's schema")
+}
+
+func (p *printer) decoderOf(ctx context.Context, version int64) (decoder, error) {
+	d, known := p.decoders[version]
+	if known || p.raw || version == client.NoSchema {
+		return d, nil
+	}
+	switch schema, _, err := p.conn.Schema(ctx, p.conn.topic.String(), version); {
+	case errors.Is(err, client.ErrNoSchema):
+		d.err = fmt.Errorf("version %d of the schema is deleted", version)
+	case err != nil:
+		return d, err
+	case schema.Type != pulsarpb.Schema_None && schema.Type != pulsarpb.Schema_String:
+		d.codec, d.err = codecOf(schema)
+	}
+	if p.decoders == nil || len(p.decoders) == maxDecoders {
+		p.decoders = map[int64]decoder{}
+	}
+	p.decoders[version] = d
+	return d, nil
+}
+
+// content is the key and value of a message, as they are printed.
+type content struct {
+	key, value []byte
+	decoded    bool  // the value is JSON
+	undecoded  error // why it is not, though it has a schema
+}
+
+func (d decoder) decode(m *client.Message) content {
+	c := content{key: []byte(m.Key), value: m.Payload, undecoded: d.err}
+	if m.KeyBase64 {
+		if key, err := base64.StdEncoding.DecodeString(m.Key); err == nil {
+			c.key = key
+		}
+	}
+	if d.codec != nil && !m.NullValue {
+		text, err := d.codec.Decode(schemacodec.Message{Key: c.key, Value: m.Payload})
+		if err == nil {
+			c.value, c.decoded = text, true
+		} else if len(m.Payload) > 0 { // else it deletes its key
+			c.undecoded = err
+		}
+	}
+	return c
+}
+
+// add keeps the text of a message until flush.
+func (p *printer) add(ctx context.Context, m *client.Message) error {
+	if m.Encryption != nil {
+		return fmt.Errorf("the message %s: %w", idOf(m.ID), errEncrypted)
+	}
+	d, err := p.decoderOf(ctx, m.SchemaVersion)
+	if err != nil {
+		return err
+	}
+	c := d.decode(m)
+	if p.JSON() {
+		return p.Out.AppendJSON(&p.pending, p.jsonOf(m, c), "")
+	}
+	if c.undecoded != nil && !p.warned {
+		p.warned = true
+		p.Warn(fmt.Sprintf("the message %s, and any other that cannot be decoded, is printed as it is: %v", idOf(m.ID), c.undecoded))
+	}
+	if p.verbose {
+		p.pending.WriteString(p.Out.Inline(heading(m, c)) + "\n")
+	}
+	if p.keySeparator != "" {
+		p.pending.Write(c.key)
+		p.pending.Write(separator(p.keySeparator))
+	}
+	p.pending.Write(c.value)
+	return p.pending.WriteByte('\n')
+}
+
+func heading(m *client.Message, c content) string {
+	text := "# " + idOf(m.ID) + " " + m.PublishTime.Format("2006-01-02T15:04:05.000Z07:00")
+	if m.ID.Partition >= 0 {
+		text += fmt.Sprint(" partition ", m.ID.Partition)
+	}
+	if m.HasKey {
+		text += fmt.Sprintf(" key %q", c.key)
+	}
+	for _, name := range slices.Sorted(maps.Keys(m.Properties)) {
+		text += fmt.Sprintf(" %s=%q", name, m.Properties[name])
+	}
+	return text
+}
+
+// jsonMessage is a line of -o json.
+type jsonMessage struct {
+	Topic         string            `json:"topic"`
+	Partition     int32             `json:"partition"`
+	ID            string            `json:"id"`
+	PublishTime   time.Time         `json:"publishTime"`
+	EventTime     time.Time         `json:"eventTime,omitzero"`
+	Producer      string            `json:"producer"`
+	Key           *string           `json:"key,omitempty"`
+	KeyEncoding   string            `json:"keyEncoding,omitempty"`
+	Properties    map[string]string `json:"properties,omitempty"`
+	SchemaVersion *int64            `json:"schemaVersion,omitempty"`
+	Encoding      string            `json:"encoding"`
+	Value         any               `json:"value"`
+	Error         string            `json:"error,omitempty"`
+}
+
+func (p *printer) jsonOf(m *client.Message, c content) jsonMessage {
+	j := jsonMessage{Topic: p.conn.topic.Partitioned().String(), Partition: m.ID.Partition, ID: idOf(m.ID), PublishTime: m.PublishTime.UTC(),
+		EventTime: m.EventTime.UTC(), Producer: m.Producer, Properties: m.Properties}
+	if m.HasKey {
+		if j.Key = new(string(c.key)); !utf8.Valid(c.key) {
+			j.Key, j.KeyEncoding = new(base64.StdEncoding.EncodeToString(c.key)), schemacodec.AsBase64
+		}
+	}
+	if m.SchemaVersion != client.NoSchema {
+		j.SchemaVersion = &m.SchemaVersion
+	}
+	if c.undecoded != nil {
+		j.Error = c.undecoded.Error()
+	}
+	switch {
+	case m.NullValue:
+		j.Encoding = schemacodec.AsNull
+	case !utf8.Valid(c.value):
+		j.Encoding, j.Value = schemacodec.AsBase64, c.value
+	case (c.decoded || !p.raw && bytes.HasPrefix(c.value, []byte("{"))) && json.Valid(c.value):
+		j.Encoding, j.Value = schemacodec.AsJSON, json.RawMessage(c.value)
+	default:
+		j.Encoding, j.Value = schemacodec.AsText, string(c.value)
+	}
+	return j
+}
+
+func (p *printer) full() bool { return p.pending.Len() >= flushBytes }
+
+func (p *printer) flush() error {
+	defer p.pending.Reset()
+	if _, err := p.Out.Write(p.pending.Bytes()); err != nil {
+		return fmt.Errorf("standard output: %w", err)
+	}
+	return nil
+}
+
+// progress counts messages on a terminal, unless the messages themselves are shown there or a pipe's reader may write to it.
+func (p *printer) progress(count *atomic.Int64) (stop func()) {
+	if !p.Out.IsFile() {
+		return func() {}
+	}
+	return p.Err.Progress(func() string { return units.Plural(count.Load(), "message") + " written" })
+}

@@ -1,0 +1,169 @@
+package monitor
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"geminga/pkg/cli/session"
+	"geminga/pkg/cli/terminal"
+	"geminga/pkg/cli/units"
+	"geminga/pkg/messaging/adminclient"
+)
+
+// Cluster returns the commands for the cluster as a whole.
+func Cluster(s *session.Session) *cobra.Command {
+	status := s.AdminCommand("status", "Show traffic, brokers and bookies, and what is wrong with them", showStatus)
+	status.Long = "Shows the cluster, and ends with code 7 if a broker, a bookie or a group of bookies does not work.\n" +
+		"Warnings and stuck subscriptions are shown, and do not change the code. Only a superuser sees brokers and bookies."
+	return session.Group("cluster", "See whether the cluster works", status)
+}
+
+type status struct {
+	Cluster  string   `json:"cluster"`
+	Version  string   `json:"version"`
+	Problems []string `json:"problems"`
+	adminclient.Overview
+}
+
+func showStatus(ctx context.Context, c session.Call) error {
+	var st status
+	err := c.Wait("Asking the brokers", func() (err error) {
+		if st.Overview, err = c.Admin.Overview(ctx, true); err != nil {
+			return err
+		}
+		who, err := c.Admin.Session(ctx)
+		st.Cluster, st.Version, st.Problems = who.Cluster, who.Version, problemsOf(st.Overview)
+		return err
+	})
+	if err == nil {
+		err = c.Show(st, func() { st.print(c.Out) })
+	}
+	if err == nil && len(st.Problems) > 0 {
+		return session.Fail(session.Unhealthy, fmt.Errorf("the cluster has %s", units.Plural(len(st.Problems), "problem")),
+			"The logs of the daemons that are named say more, and docs/troubleshooting.md explains them.")
+	}
+	return err
+}
+
+func problemsOf(o adminclient.Overview) []string {
+	problems := []string{}
+	for _, b := range o.Brokers {
+		if b.Error != "" {
+			problems = append(problems, fmt.Sprintf("broker %s does not answer: %s", b.Name, b.Error))
+		} else if !b.Ready {
+			var reasons []string
+			for _, r := range b.Reasons {
+				reasons = append(reasons, r.Reason)
+			}
+			problems = append(problems, fmt.Sprintf("broker %s is not ready: %s", b.Name, strings.Join(reasons, "; ")))
+		}
+	}
+	for _, b := range o.Bookies {
+		if b.State != "writable" && !b.Leaving {
+			problems = append(problems, fmt.Sprintf("bookie %s is %s", b.ID, plain(b.State)))
+		}
+	}
+	for _, g := range o.Groups {
+		if g.State != "writable" {
+			name := fmt.Sprint("ledger group ", g.Group)
+			if g.Metadata {
+				name = "the metadata group"
+			}
+			problems = append(problems, strings.TrimSuffix(fmt.Sprintf("%s is %s: %s", name, plain(g.State), g.Problem), ": "))
+		}
+	}
+	return problems
+}
+
+func plain(state string) string { return strings.ReplaceAll(state, "_", "-") }
+
+func (st status) print(out *terminal.Stream) {
+	health := "healthy"
+	if len(st.Problems) > 0 {
+		health = units.Plural(len(st.Problems), "problem")
+	} else if len(st.Brokers) == 0 {
+		health = "it answers; only a superuser sees its brokers and bookies"
+	}
+	out.Fields(append([]string{"Cluster", st.Cluster + ", version " + st.Version, "State", health}, totals(st.Overview)...)...)
+	if len(st.Brokers) > 0 {
+		out.Line("")
+		printBrokers(out, st.Overview)
+	}
+	if len(st.Bookies) > 0 {
+		var rows [][]string
+		for _, b := range st.Bookies {
+			state := plain(b.State)
+			if b.Leaving {
+				state += ",leaving"
+			}
+			rows = append(rows, []string{b.ID, state, b.Address, units.Count(b.Groups), units.Count(b.Leads), units.RoughSize(b.StoredBytes), units.RoughSize(b.RoomBytes)})
+		}
+		out.Line("")
+		out.Table([]string{"BOOKIE", "STATE", "ADDRESS", ">GROUPS", ">LEADS", ">STORED", ">ROOM"}, rows)
+	}
+	notes := notesOf(st.Overview)
+	if st.Totals.StuckSubscriptions > 0 {
+		notes = append(notes, "geminga subscriptions list --stuck says why backlogs do not move.")
+	}
+	printNotes(out, notes)
+}
+
+func totals(o adminclient.Overview) []string {
+	t := o.Totals
+	in := session.Rates(t.MsgRateIn, t.BytesRateIn)
+	if l := o.PublishLatency; l != nil && l.P99Ms > 0 {
+		in += fmt.Sprintf(", acknowledged in %.1f ms (p50), %.1f ms (p99)", l.P50Ms, l.P99Ms)
+	}
+	return []string{
+		"Topics", fmt.Sprintf("%s, with %s, %s and %s", units.Count(t.Topics), units.Plural(t.Subscriptions, "subscription"),
+			units.Plural(t.Producers, "producer"), units.Plural(t.Consumers, "consumer")),
+		"In", in, "Out", session.Rates(t.MsgRateOut, t.BytesRateOut),
+		"Backlog", fmt.Sprintf("%s, %s stuck", units.Plural(t.Backlog, "entry"), units.Plural(t.StuckSubscriptions, "subscription")),
+		"Stored", units.RoughSize(t.StorageBytes),
+	}
+}
+
+func printBrokers(out *terminal.Stream, o adminclient.Overview) {
+	var rows [][]string
+	for _, b := range o.Brokers {
+		if b.Error != "" {
+			rows = append(rows, append([]string{b.Name, "silent"}, make([]string, 7)...))
+			continue
+		}
+		state := "ready"
+		if !b.Ready {
+			state = "not-ready"
+		}
+		rows = append(rows, []string{b.Name, state, units.Age(time.Duration(o.Time-b.StartedAt) * time.Millisecond), fmt.Sprintf("%.2f/%g", b.CPUCores, b.Cores),
+			units.RoughSize(b.MemoryBytes), units.Count(b.Topics), units.Count(b.Connections), units.Rate(b.MsgRateIn), units.Rate(b.MsgRateOut)})
+	}
+	out.Table([]string{"BROKER", "STATE", ">UP", ">CORES", ">MEMORY", ">TOPICS", ">CONNECTIONS", ">IN/s", ">OUT/s"}, rows)
+}
+
+func notesOf(o adminclient.Overview) (notes []string) {
+	for _, problem := range problemsOf(o) {
+		notes = append(notes, "Problem: "+problem)
+	}
+	for _, warning := range o.Warnings {
+		notes = append(notes, "Warning: "+warning)
+	}
+	for _, b := range o.Brokers {
+		for _, warning := range b.Warnings {
+			notes = append(notes, "Warning of "+b.Name+": "+warning)
+		}
+	}
+	return notes
+}
+
+func printNotes(out *terminal.Stream, notes []string) {
+	if len(notes) > 0 {
+		out.Line("")
+	}
+	for _, note := range notes {
+		out.Line("%s", note)
+	}
+}

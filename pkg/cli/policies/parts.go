@@ -1,0 +1,173 @@
+package policies
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"geminga/pkg/cli/units"
+)
+
+// part is a field of a policy. The only part of a policy that is no object has neither name nor field.
+type part struct {
+	name, field string
+	form        string   // for the help, such as DURATION
+	words       []string // for completion
+	parse       func(text string) (any, error)
+	print       func(v any) string // empty: leave the part out
+}
+
+// inUnits rounds up, so that no limit is stricter than it was asked for.
+func inUnits(n, unit int64) int64 { return n/unit + min(1, n%unit) }
+
+func duration(name, field string, unit time.Duration) part {
+	return part{name: name, field: field, form: "DURATION",
+		parse: func(text string) (any, error) {
+			d, err := units.ParseDuration(text)
+			return inUnits(int64(d), int64(unit)), err
+		},
+		print: func(v any) string {
+			const longest = 290 * 365 * 24 * time.Hour // administrators write the largest number for "never"
+			return units.Duration(time.Duration(min(numberOf(v), int64(longest/unit))) * unit)
+		}}
+}
+
+func size(name, field string, unit int64) part {
+	return part{name: name, field: field, form: "SIZE",
+		parse: func(text string) (any, error) {
+			n, err := units.ParseSize(text)
+			return inUnits(n, unit), err
+		},
+		print: func(v any) string { return units.Size(min(numberOf(v), math.MaxInt64/unit) * unit) }}
+}
+
+func count(name, field string) part {
+	return part{name: name, field: field, form: "NUMBER",
+		parse: func(text string) (any, error) {
+			if regexp.MustCompile(`^\d{1,3}([,_]\d{3})+$`).MatchString(text) {
+				text = strings.NewReplacer(",", "", "_", "").Replace(text)
+			}
+			n, err := strconv.ParseInt(text, 10, 64)
+			if err != nil || n < 0 {
+				return nil, fmt.Errorf("%q is no whole number", text)
+			}
+			return n, nil
+		},
+		print: func(v any) string { return fmt.Sprint(numberOf(v)) }}
+}
+
+// or gives a number a word for "no limit", which is sent as none, and printed for all that is not positive.
+func (p part) or(word string, none int64) part {
+	parse, show := p.parse, p.print
+	p.form, p.words = p.form+"|"+word, []string{word}
+	p.parse = func(text string) (any, error) {
+		if text == word {
+			return none, nil
+		}
+		return parse(text)
+	}
+	p.print = func(v any) string {
+		if numberOf(v) <= 0 {
+			return word
+		}
+		return show(v)
+	}
+	return p
+}
+
+// withZero is for a number of which 0 is a limit.
+func (p part) withZero() part {
+	show := p.print
+	p.print = func(v any) string {
+		if numberOf(v) == 0 {
+			return "0"
+		}
+		return show(v)
+	}
+	return p
+}
+
+func toggle(name, field string) part {
+	return part{name: name, field: field, form: "on|off", words: []string{"on", "off"},
+		parse: func(text string) (any, error) {
+			i := slices.Index([]string{"on", "true", "yes", "off", "false", "no"}, strings.ToLower(text))
+			if i < 0 {
+				return nil, fmt.Errorf("%q is neither on nor off", text)
+			}
+			return i < 3, nil
+		},
+		print: func(v any) string {
+			if v == true {
+				return "on"
+			}
+			return "off"
+		}}
+}
+
+// quiet prints a switch only if it is on.
+func (p part) quiet() part {
+	show := p.print
+	p.print = func(v any) string { return strings.TrimSuffix(show(v), "off") }
+	return p
+}
+
+// choice takes each word followed by the broker's name for it. Both are understood.
+func choice(name, field string, pairs ...string) part {
+	p := part{name: name, field: field}
+	for pair := range slices.Chunk(pairs, 2) {
+		p.words = append(p.words, pair[0])
+	}
+	p.form = strings.Join(p.words, "|")
+	p.parse = func(text string) (any, error) {
+		if i := slices.IndexFunc(pairs, func(word string) bool { return strings.EqualFold(word, text) }); i >= 0 {
+			return pairs[i|1], nil
+		}
+		return nil, fmt.Errorf("%q is none of %s", text, strings.Join(p.words, ", "))
+	}
+	p.print = func(v any) string {
+		text, _ := v.(string)
+		if i := slices.Index(pairs, text); i >= 0 {
+			return pairs[i&^1]
+		}
+		return text
+	}
+	return p
+}
+
+// words is a choice of the broker's names, in lower case and with hyphens.
+func words(names ...string) part {
+	var pairs []string
+	for _, name := range names {
+		pairs = append(pairs, strings.ToLower(strings.ReplaceAll(name, "_", "-")), name)
+	}
+	return choice("", "", pairs...)
+}
+
+// many makes a list of a choice.
+func (p part) many() part {
+	parse, show := p.parse, p.print
+	p.form += ",..."
+	p.parse = func(text string) (any, error) {
+		var list []any
+		var errs error
+		for word := range strings.SplitSeq(text, ",") {
+			one, err := parse(word)
+			list, errs = append(list, one), errors.Join(errs, err)
+		}
+		return list, errs
+	}
+	p.print = func(v any) string {
+		list, _ := v.([]any)
+		var shown []string
+		for _, one := range list {
+			shown = append(shown, show(one))
+		}
+		return strings.Join(shown, ",")
+	}
+	return p
+}
