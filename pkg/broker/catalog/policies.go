@@ -62,6 +62,11 @@ func (ps *Policies) PoliciesOfNamespace(ctx context.Context, ns naming.Namespace
 	return own, ps.config.effectivePolicies(policy.Policies{}, own).Over(ps.config.opts.SettingsAsPolicies()), err
 }
 
+// PoliciesOfBroker returns what is in force where neither a topic nor its namespace sets anything.
+func (ps *Policies) PoliciesOfBroker() policy.Policies {
+	return ps.config.effectivePolicies(policy.Policies{}, policy.Policies{}).Over(ps.config.opts.SettingsAsPolicies())
+}
+
 // EditTopicPolicies changes the policies of a topic, for all its partitions. edit may be called more than once.
 func (ps *Policies) EditTopicPolicies(ctx context.Context, name naming.TopicName, edit func(*policy.Policies)) error {
 	if name.Partition >= 0 {

@@ -12,6 +12,7 @@ import (
 
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/kafkabatch"
+	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/ledger"
@@ -131,6 +132,11 @@ func (m *Messages) FindTime(ctx context.Context, name naming.TopicName, millis i
 // FindIndex returns the entry with the message of an index.
 func (m *Messages) FindIndex(ctx context.Context, name naming.TopicName, index int64) (MessageID, error) {
 	return m.findEntry(ctx, name, func(lt *Loaded, done func(ledger.Position, error)) { lt.Topic.Finder().FindIndex(index, done) })
+}
+
+// View returns the entries that a topic stores now.
+func (m *Messages) View(ctx context.Context, name naming.TopicName) (managedledger.View, error) {
+	return onTopic(ctx, m.caller, name, func(lt *Loaded, done func(managedledger.View, error)) { done(lt.Topic.Finder().View()) })
 }
 
 // LastMessage returns where a topic ends.

@@ -10,6 +10,7 @@ import (
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
+	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/schema"
@@ -85,6 +86,7 @@ type Namespaces interface {
 // Policies is catalog.Policies.
 type Policies interface {
 	ClusterName() string
+	PoliciesOfBroker() policy.Policies
 	PoliciesOfTopic(ctx context.Context, name naming.TopicName) (own, applied policy.Policies, err error)
 	PoliciesOfNamespace(ctx context.Context, ns naming.NamespaceName) (own, applied policy.Policies, err error)
 	EditTopicPolicies(ctx context.Context, name naming.TopicName, edit func(*policy.Policies)) error
@@ -168,6 +170,7 @@ type Messages interface {
 	FindNth(ctx context.Context, name naming.TopicName, n int64, fromEnd bool) (serving.MessageID, error)
 	FindTime(ctx context.Context, name naming.TopicName, millis int64) (serving.MessageID, error)
 	FindIndex(ctx context.Context, name naming.TopicName, index int64) (serving.MessageID, error)
+	View(ctx context.Context, name naming.TopicName) (managedledger.View, error)
 	LastMessage(ctx context.Context, name naming.TopicName) (serving.MessagePosition, error)
 	BytesAfter(ctx context.Context, name naming.TopicName, at serving.MessagePosition) (int64, error)
 }

@@ -14,6 +14,7 @@ import (
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/serving"
+	"geminga/pkg/frontend/admin/browse"
 	"geminga/pkg/frontend/admin/inventory"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/naming"
@@ -53,6 +54,7 @@ var statusTable = []struct {
 	{catalog.ErrTooManyTopics, http.StatusPreconditionFailed},
 	{serving.ErrBadName, http.StatusPreconditionFailed},
 	{inventory.ErrBadQuery, http.StatusBadRequest},
+	{browse.ErrBadQuery, http.StatusBadRequest},
 	{errBadValue, http.StatusBadRequest},
 	{catalog.ErrNoTenant, http.StatusNotFound},
 	{catalog.ErrTenantExists, http.StatusConflict},

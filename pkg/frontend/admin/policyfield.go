@@ -66,6 +66,7 @@ func decodePolicy[T any](text []byte) (value T, _ error) {
 // policyPath is the path of a policy below a namespace or a topic, with GET, DELETE and a method that sets it. The zero value: there is none.
 type policyPath struct {
 	method, name string
+	parameter    string                              // of the query, if the value is not in the body
 	unset        any                                 // what GET answers if the policy is not set
 	applied      bool                                // GET answers what is in force, also without ?applied=true
 	local        bool                                // ?isGlobal=true changes nothing, as in Pulsar
@@ -89,6 +90,7 @@ func byMethod(method, name string) policyPath {
 // byQuery takes the value from the query's parameter of the same name.
 func byQuery(name string) policyPath {
 	p := byPost(name)
+	p.parameter = name
 	p.value = func(r *http.Request) ([]byte, error) {
 		if !r.URL.Query().Has(name) {
 			return nil, fmt.Errorf("%w: give it as ?%s=", errBadValue, name)

@@ -70,6 +70,7 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 	stats := &statsAPI{adapt, owners, b.Catalog, b.Topics, b.Policies, b.Stats}
 	schemas := &schemasAPI{adapt, b.Schemas}
 	session := &sessionAPI{adapt, o, g}
+	browsing := &browseAPI{adapt, owners, b.Catalog, b.Messages, b.Schemas}
 	survey := newSurveyAPI(adapt, o, g, ps)
 
 	return []section{
@@ -91,7 +92,7 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 		{"Permissions", policies.permissionRoutes()},
 		{"Statistics", stats.statsRoutes()},
 		{"Schemas", schemas.schemaRoutes()},
-		{"Beyond Pulsar", slices.Concat(session.sessionRoutes(), survey.surveyRoutes())},
+		{"Beyond Pulsar", slices.Concat(session.sessionRoutes(), survey.surveyRoutes(), browsing.browseRoutes(), policies.levelRoutes())},
 		{"Not served", notServedRoutes()},
 	}
 }

@@ -32,6 +32,9 @@ func (m *ManagedLedger) View() View {
 	}
 }
 
+// Uncompacted returns a view of the same moment without the compacted ledger: all entries that the log still has.
+func (v *View) Uncompacted() View { return View{shared: v.shared, log: v.log} }
+
 // Len returns the number of entries.
 func (v *View) Len() int64 { return v.kept + v.log.total() - v.skipped }
 

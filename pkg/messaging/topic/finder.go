@@ -169,6 +169,15 @@ func (f *MessageFinder) findBoundary(at MessagePosition, after bool, done func(p
 	})
 }
 
+// View returns the entries that are stored now, for reading on any goroutine.
+func (f *MessageFinder) View() (managedledger.View, error) {
+	m, err := f.managedLedger()
+	if err != nil {
+		return managedledger.View{}, err
+	}
+	return m.View(), nil
+}
+
 // BytesAfter estimates the size of the entries after a position.
 func (f *MessageFinder) BytesAfter(p ledger.Position) (int64, error) {
 	m, err := f.managedLedger()

@@ -1,0 +1,133 @@
+package browse
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"geminga/pkg/messaging/schema"
+	"geminga/pkg/messaging/schemacodec"
+	"geminga/rpc/pulsarpb"
+)
+
+// Message is a message as it is shown. Numbers that can exceed 53 bits are strings.
+type Message struct {
+	ID            string            `json:"id"`
+	Partition     int               `json:"partition"`
+	PublishTime   int64             `json:"publishTime"`
+	EventTime     int64             `json:"eventTime,omitempty"`
+	DeliverAt     int64             `json:"deliverAt,omitempty"`
+	Producer      string            `json:"producer"`
+	SequenceID    string            `json:"sequenceId"`
+	Offset        string            `json:"offset,omitempty"`
+	Key           *schemacodec.Data `json:"key,omitempty"`
+	Value         schemacodec.Data  `json:"value"`
+	Properties    map[string]string `json:"properties"`
+	SchemaVersion *int64            `json:"schemaVersion,omitempty"`
+	SchemaType    string            `json:"schemaType,omitempty"`
+	Chunks        int32             `json:"chunks,omitempty"`
+	Encrypted     bool              `json:"encrypted,omitempty"`
+}
+
+// describe returns all of a message but its key and value.
+func describe(u *unpacked, at Place, single *pulsarpb.SingleMessageMetadata) Message {
+	m := Message{
+		ID: fmt.Sprintf("%d:%d", at.Ledger, at.Entry), PublishTime: int64(u.meta.GetPublishTime()), EventTime: int64(single.GetEventTime()),
+		DeliverAt: u.meta.GetDeliverAtTime(), Producer: u.meta.GetProducerName(), SequenceID: strconv.FormatInt(int64(single.GetSequenceId()), 10),
+		Properties: map[string]string{}, Encrypted: len(u.meta.EncryptionKeys) > 0,
+	}
+	if u.starts != nil {
+		m.ID = at.String()
+	}
+	if u.broker.HasIndex { // that of the entry's last message
+		m.Offset = strconv.FormatInt(int64(u.broker.Index)-int64(u.meta.GetNumMessagesInBatch())+1+at.Index, 10)
+	}
+	if u.meta.GetNumChunksFromMsg() > 1 {
+		m.Chunks = u.meta.GetNumChunksFromMsg()
+	}
+	if version := u.meta.SchemaVersion; len(version) >= 8 {
+		m.SchemaVersion = new(int64(binary.BigEndian.Uint64(version)))
+	}
+	for _, p := range single.Properties {
+		m.Properties[p.GetKey()] = p.GetValue()
+	}
+	return m
+}
+
+// keyOf returns nil for a message without a key.
+func keyOf(single *pulsarpb.SingleMessageMetadata) []byte {
+	if single.PartitionKey == nil || single.GetNullPartitionKey() {
+		return nil
+	}
+	if key, err := base64.StdEncoding.DecodeString(single.GetPartitionKey()); single.GetPartitionKeyB64Encoded() && err == nil {
+		return key
+	}
+	return []byte(single.GetPartitionKey())
+}
+
+// contains looks for a text in lower case in all that is shown of a message, and in the bytes of what is shown as base64.
+func (m *Message) contains(text string, raw schemacodec.Message) bool {
+	in := func(s string) bool { return strings.Contains(strings.ToLower(s), text) }
+	for name, value := range m.Properties {
+		if in(name) || in(value) {
+			return true
+		}
+	}
+	if m.Value.Encoding == schemacodec.AsBase64 {
+		return in(string(raw.Key)) || in(string(raw.Value))
+	}
+	return in(string(raw.Key)) || in(m.Value.Data)
+}
+
+// decoders are the versions of a topic's schema that one scan has needed.
+type decoders struct {
+	get       func(ctx context.Context, version int64) (schema.Stored, error)
+	byVersion map[int64]decoder
+}
+
+type decoder struct {
+	typeName string
+	codec    *schemacodec.Codec
+	fault    error // why there is no codec
+}
+
+// of fails only if the metadata does.
+func (ds *decoders) of(ctx context.Context, version int64) (d decoder, _ error) {
+	if d, known := ds.byVersion[version]; known {
+		return d, nil
+	}
+	stored, err := schema.Stored{}, schema.ErrNotFound
+	if version >= 0 {
+		stored, err = ds.get(ctx, version)
+	}
+	switch {
+	case errors.Is(err, schema.ErrNotFound):
+		d.fault = fmt.Errorf("the topic has no version %d of its schema any more", version)
+	case err != nil:
+		return d, err
+	default:
+		d.typeName = stored.Type.String()
+		d.codec, d.fault = schemacodec.New(schemacodec.Schema{Type: d.typeName, Data: stored.Data, Properties: stored.Properties})
+	}
+	ds.byVersion[version] = d
+	return d, nil
+}
+
+// decode sets the whole value of a message. fault is what is wrong with its entry.
+func (ds *decoders) decode(ctx context.Context, m *Message, raw schemacodec.Message, fault error) (err error) {
+	d := decoder{fault: fault}
+	if m.SchemaVersion != nil && fault == nil && !m.Encrypted {
+		d, err = ds.of(ctx, *m.SchemaVersion)
+	}
+	if m.SchemaType = d.typeName; d.codec != nil {
+		m.Value = d.codec.Show(raw, math.MaxInt)
+	} else if m.Value = schemacodec.Show(raw.Value, math.MaxInt); d.fault != nil {
+		m.Value.Error = d.fault.Error()
+	}
+	return err
+}
