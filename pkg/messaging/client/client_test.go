@@ -297,6 +297,34 @@ func TestQueueIsBoundedInBytes(t *testing.T) {
 	}
 }
 
+func TestLargeMessagesOfManyPartitionsAreFetchedInTurn(t *testing.T) {
+	onStage(t, func(g *stage) {
+		const partitions, n = 20, 100
+		g.ok(g.broker.Catalog.CreatePartitions(g.ctx, name("t"), partitions))
+		k := must(g.Subscribe(g.ctx, ConsumerOptions{Topics: []string{"t"}, Subscription: "s", QueueBytes: 10 << 10}))
+		p := must(g.NewProducer(g.ctx, ProducerOptions{Topic: "t"}))
+		for range n {
+			must(p.Send(g.ctx, &Outgoing{Payload: make([]byte, 30<<10)}))
+		}
+		for range n {
+			synctest.Wait()
+			k.Ack(must(k.Receive(g.ctx)).ID)
+		}
+		g.wants(k, "")
+		var sent int64
+		for i := range partitions {
+			sent += must(g.broker.Topics.Admin.TopicStats(g.ctx, name("t").WithPartition(i))).MsgOutCounter
+		}
+		if sent > n+2*partitions {
+			t.Errorf("%d messages were sent for %d", sent, n)
+		}
+		g.fill(p, 0, partitions) // every partition has a permit again
+		if got := len(g.drain(k)); got != partitions {
+			t.Errorf("%d of %d", got, partitions)
+		}
+	})
+}
+
 func TestReaderStarts(t *testing.T) {
 	for _, batch := range []int{0, 3} {
 		onStage(t, func(g *stage) {

@@ -72,8 +72,9 @@ type Consumer struct {
 	queue      []*entry // as they have arrived
 	queueBytes int
 	starved    []*partitionConsumer // they wait for room in the queue
-	ready      *unpacked            // the entry whose messages are being received; nil: none
-	chunked    []*assembly          // the oldest first
+	feeder     *time.Timer
+	ready      *unpacked   // the entry whose messages are being received; nil: none
+	chunked    []*assembly // the oldest first
 	changed    signal
 }
 

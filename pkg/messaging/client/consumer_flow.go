@@ -1,6 +1,10 @@
 package client
 
-import "geminga/rpc/pulsarpb"
+import (
+	"time"
+
+	"geminga/rpc/pulsarpb"
+)
 
 // flow decides how many messages a broker may send for one partition.
 type flow struct {
@@ -52,40 +56,68 @@ func (pc *partitionConsumer) window() int {
 	return max(1, min(k.opts.QueueSize, k.opts.QueueBytes/pc.messageSize)/share)
 }
 
-// grant fills the window when half of it is free.
+// grant fills the window, or has the partition wait its turn while the queue is short of room.
 func (pc *partitionConsumer) grant() {
 	k := pc.k
-	if pc.session.conn == nil || pc.seeking {
-		return
+	switch {
+	case pc.starved, len(pc.spilled) == 0 && pc.wanted() == 0:
+	case k.queueBytes >= k.opts.QueueBytes || len(pc.spilled) > 0 || len(k.starved) > 0:
+		pc.starved, k.starved = true, append(k.starved, pc)
+	default:
+		pc.fill()
 	}
-	if k.queueBytes >= k.opts.QueueBytes || len(pc.spilled) > 0 && len(k.queue) > 0 {
-		if !pc.starved {
-			pc.starved, k.starved = true, append(k.starved, pc)
-		}
+}
+
+// wanted is the free part of the window, once that is half of it.
+func (pc *partitionConsumer) wanted() int {
+	window := pc.window()
+	if free := window - pc.permits - pc.queued; free >= (window+1)/2 {
+		return free
+	}
+	return 0
+}
+
+func (pc *partitionConsumer) fill() {
+	if pc.session.conn == nil || pc.seeking { // the next session begins anew
+		pc.spilled = nil
 		return
 	}
 	if len(pc.spilled) > 0 {
 		pc.askForSpilled()
 	}
-	window := pc.window()
-	if free := window - pc.permits - pc.queued; free >= (window+1)/2 {
-		pc.permits += free
+	if n := pc.wanted(); n > 0 {
+		pc.permits += n
 		pc.send(&pulsarpb.BaseCommand{
-			Type: pulsarpb.BaseCommand_FLOW.Enum(), Flow: &pulsarpb.CommandFlow{ConsumerId: new(pc.session.id), MessagePermits: new(uint32(free))},
+			Type: pulsarpb.BaseCommand_FLOW.Enum(), Flow: &pulsarpb.CommandFlow{ConsumerId: new(pc.session.id), MessagePermits: new(uint32(n))},
 		})
 	}
 }
 
-// feedStarved waits for an empty queue: an entry that was spilled may be larger than any room beside others.
+// feedAgain is how long the partitions that were fed have the queue to themselves. They may have no message to send.
+const feedAgain = 20 * time.Millisecond
+
+// feedStarved lets as many partitions go on as will fit. It waits for an empty queue: an entry that was spilled may be larger
+// than any room beside others.
 func (k *Consumer) feedStarved() {
 	if len(k.queue) > 0 {
 		return
 	}
-	starved := k.starved
-	k.starved = nil
-	for _, pc := range starved {
-		pc.starved = false
-		pc.grant()
+	for room := k.opts.QueueBytes; len(k.starved) > 0 && room > 0; {
+		pc := k.starved[0]
+		pc.starved, k.starved = false, k.starved[1:]
+		pc.fill()
+		room -= pc.window() * pc.messageSize
+	}
+	switch {
+	case len(k.starved) == 0 || k.life.Err() != nil:
+	case k.feeder != nil:
+		k.feeder.Reset(feedAgain)
+	default:
+		k.feeder = time.AfterFunc(feedAgain, func() {
+			k.mu.Lock()
+			defer k.mu.Unlock()
+			k.feedStarved()
+		})
 	}
 }
 
