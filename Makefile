@@ -264,6 +264,9 @@ measure.scrape: ## time, memory and size of /metrics at 10,000 topics, in one pr
 measure.connections: build ## 10,000 idle connections, and 5,000 clients that reconnect at once
 	cd integration && $(GO) run ./cmd/connections -bin ../$(BIN) $(BENCH)
 
+measure.websocket: build ## memory of 5,000 WebSockets, and of consumers that do not read
+	$(INTEGRATION) -v -run '^TestManySockets$$' ./scale -websocket.sockets 5000 $(BENCH)
+
 measure.tls: build ## CPU time with and without TLS; memory of TLS connections, and 5,000 that reconnect at once
 	$(RUN_BENCH) -rounds 3 $(BENCH) tls
 	cd integration && $(GO) run ./cmd/connections -bin ../$(BIN) -tls -idle 5000 -dialers 5000

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 type script = map[string]func(*session)
@@ -169,8 +170,14 @@ func (k *socket) askForTheEnd() {
 	k.hear(1)
 	k.s.admin("POST", "T/a/terminate", "")
 	k.silence()
-	k.say(`{"type":"isEndOfTopic"}`)
-	k.hear(1)
+	before := len(k.s.heard)
+	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+		k.s.heard = k.s.heard[:before]
+		k.say(`{"type":"isEndOfTopic"}`)
+		if k.hear(1); strings.Contains(k.s.heard[before], "true") {
+			return
+		}
+	}
 }
 
 func redeliveryCases() script {

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/security/auth"
+	"geminga/pkg/testkit/authtest"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/bubble"
@@ -33,14 +35,14 @@ type stage struct {
 	down  bool
 }
 
-func onStage(t *testing.T, f func(*stage)) {
+func onStage(t *testing.T, f func(*stage), change ...func(*brokertest.Options)) {
 	t.Helper()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := bookietest.New(bookietest.Options{})
 		t.Cleanup(cluster.Close)
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()
-		g := &stage{T: t, ctx: ctx, broker: brokertest.StartOn(t, cluster, brokertest.InBubble)}
+		g := &stage{T: t, ctx: ctx, broker: brokertest.StartOn(t, cluster, append(change, brokertest.InBubble)...)}
 		g.Client = must(New(Options{URL: g.broker.Self().ServiceURL, Dial: g.pipe}))
 		defer g.Close()
 		f(g)
@@ -463,6 +465,78 @@ func (c deafConn) Write(b []byte) (int, error) {
 	default:
 		return c.Conn.Write(b)
 	}
+}
+
+// expiring accepts a token that is the Unix time of its expiry.
+type expiring struct{ authtest.RoleAsToken }
+
+func (expiring) Authenticate(_ context.Context, c auth.Credentials) (auth.Principal, error) {
+	seconds, err := strconv.ParseInt(c.Data, 10, 64)
+	return auth.Principal{Role: "app", Expires: time.Unix(seconds, 0)}, err
+}
+
+func TestCredentialsAreRenewedOnTheSameConnection(t *testing.T) {
+	onStage(t, func(g *stage) {
+		began := time.Now()
+		wrong := must(New(Options{URL: g.opts.URL, Dial: g.pipe, Credentials: Token("wrong")}))
+		defer wrong.Close()
+		if _, err := wrong.Partitions(g.ctx, "t"); !HasCode(err, pulsarpb.ServerError_AuthenticationError) || time.Since(began) > time.Second {
+			t.Error(err, time.Since(began))
+		}
+		g.cut(false)
+		c := must(New(Options{URL: g.opts.URL, Dial: g.pipe, Credentials: func(context.Context) (string, string, error) {
+			return "token", fmt.Sprint(time.Now().Add(90 * time.Second).Unix()), nil
+		}}))
+		defer c.Close()
+		p := must(c.NewProducer(g.ctx, ProducerOptions{Topic: "t"}))
+		time.Sleep(7 * time.Minute)
+		if g.fill(p, 0, 1); len(g.pipes) != 1 {
+			t.Errorf("%d connections", len(g.pipes))
+		}
+	}, func(o *brokertest.Options) {
+		o.Authenticator = must(auth.New(auth.Options{Providers: []auth.Provider{expiring{}}}))
+	})
+}
+
+func TestSeedsListenersAndIdleConnections(t *testing.T) {
+	onStage(t, func(g *stage) {
+		var dialed []string
+		c := must(New(Options{URL: "pulsar://dead:1,seed:2", ListenerName: "outside", Dial: func(ctx context.Context, address string) (net.Conn, error) {
+			if dialed = append(dialed, address); address == "dead:1" {
+				return nil, errors.New("refused")
+			}
+			return g.pipe(ctx, address)
+		}}))
+		defer c.Close()
+		p := must(c.NewProducer(g.ctx, ProducerOptions{Topic: "a"}))
+		must(c.Subscribe(g.ctx, ConsumerOptions{Topics: []string{"b"}, Subscription: "s"}))
+		if !slices.Equal(dialed, []string{"dead:1", "seed:2", "outer:3"}) {
+			t.Error(dialed)
+		}
+		time.Sleep(5 * time.Minute)
+		g.fill(p, 0, 1)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if len(c.conns) != 1 || len(dialed) != 3 {
+			t.Errorf("%v are open, and %v were dialed", c.conns, dialed)
+		}
+	}, func(o *brokertest.Options) { o.Listeners = map[string]string{"outside": "pulsar://outer:3"} })
+}
+
+func TestADamagedEntryDoesNotStopAConsumer(t *testing.T) {
+	onStage(t, func(g *stage) {
+		k := must(g.Subscribe(g.ctx, ConsumerOptions{Topics: []string{"t"}, Subscription: "s"}))
+		p := must(g.NewProducer(g.ctx, ProducerOptions{Topic: "t"}))
+		for i, meta := range []*pulsarpb.MessageMetadata{
+			{NumMessagesInBatch: new(int32(2))}, {Compression: pulsarpb.CompressionType_ZSTD.Enum(), UncompressedSize: new(uint32(5))},
+			{Compression: pulsarpb.CompressionType_LZ4.Enum(), UncompressedSize: new(uint32(1 << 31))},
+		} {
+			meta.ProducerName, meta.SequenceId, meta.PublishTime = new("p"), new(uint64(100+i)), new(uint64(1))
+			g.ok(p.SendEntry(g.ctx, meta, []byte("\x00\x00\x00\x02\x18\x7f and no more"), func(MessageID, error) {}))
+		}
+		g.fill(p, 0, 1)
+		g.wants(k, "0")
+	})
 }
 
 func TestParsing(t *testing.T) {
