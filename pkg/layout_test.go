@@ -50,7 +50,7 @@ var layout = map[string]rules{
 
 	"frontend/admin":             {"auth authz balancer broker browse catalog entryformat health inventory ledger lifecycle managedledger naming origin overview ownership policy schema serving stats textfile topic", true, false},
 	"frontend/admin/browse":      {"entryformat kafkabatch ledger managedledger protoscan pulsarpb schema schemacodec", true, false},
-	"frontend/admin/inventory":   {"authz catalog naming ownership serving stats topic", true, true},
+	"frontend/admin/inventory":   {"authz catalog naming ownership schema serving stats topic", true, true},
 	"frontend/admin/overview":    {"authz bookieclient health inventory ownership stats", true, true},
 	"frontend/kafka":             {"auth authz broker catalog coordinator entryformat eventloop group ingress jobs kafkabatch lag ledger lifecycle managedledger metadata metastore naming offsetlog ownership policy schema serving topic topicconfig", true, true},
 	"frontend/kafka/coordinator": {"authz executor group lag ledger managedledger metadata", true, true},

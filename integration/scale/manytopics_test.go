@@ -63,6 +63,17 @@ func TestAdminOfManyTopics(t *testing.T) {
 	once("GET", "/admin/v2/brokers/standalone/"+broker.HTTP+"/ownedNamespaces", 0)
 	once("GET", "/admin/v2/broker-stats/topics", n)
 	row(fmt.Sprint("`stats` of each, ", workers, " at a time"), func() int { return each("GET", "/stats") })
+	once("GET", "/admin/geminga/v1/topics?sort=backlog&fresh=true", min(n, 100))
+	once("GET", "/admin/geminga/v1/topics?sort=backlog&search=topic-", min(n, 100))
+	idle := cpuShare(t, broker, func() {})
+	polled := cpuShare(t, broker, func() {
+		for _, path := range []string{"overview", "topics?sort=backlog", "subscriptions?state=stuck&limit=5"} {
+			if code, answer := testkit.Ask(ctx, t, "GET", broker.HTTP, "/admin/geminga/v1/"+path); code != http.StatusOK {
+				t.Errorf("%s: %d %s", path, code, answer)
+			}
+		}
+	})
+	t.Logf("share of a core: %.2f %% idle, %.2f %% while the overview, the topics and the stuck subscriptions are polled", idle, polled)
 	once("GET", "/metrics", 1)
 	row("set a backlog quota, and see it in the stats of 100 topics", func() int {
 		testkit.Must[string](t)(call("POST", ns+"/backlogQuota", `{"limitSize":123456789,"policy":"producer_exception"}`))
@@ -76,4 +87,17 @@ func TestAdminOfManyTopics(t *testing.T) {
 	})
 	once("POST", ns+"/clearBacklog", 0)
 	once("PUT", ns+"/unload", 0)
+	once("GET", "/admin/geminga/v1/topics?sort=storageBytes&fresh=true", min(n, 100))
+}
+
+// cpuShare calls poll every two seconds for a minute, and returns the percent of a core that the broker uses meanwhile.
+func cpuShare(t *testing.T, broker *harness.Proc, poll func()) float64 {
+	began, before := time.Now(), testkit.Must[harness.Usage](t)(harness.UsageOf(broker.PID()))
+	tick := time.NewTicker(2 * time.Second)
+	defer tick.Stop()
+	for range 30 {
+		poll()
+		<-tick.C
+	}
+	return 100 * testkit.Must[harness.Usage](t)(harness.UsageOf(broker.PID())).Minus(before).CPU.Seconds() / time.Since(began).Seconds()
 }

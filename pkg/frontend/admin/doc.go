@@ -10,8 +10,11 @@
 // is served by the topic's owner, and other brokers redirect there (owner.go). For a partitioned topic the broker calls the
 // owner of each partition (partitioned.go).
 //
-// Handlers run on net/http's goroutines and hold no state; everything in Options must be safe for concurrent use. Every
-// request has a deadline, and everything that a client sends is bounded.
+// The routes that Pulsar lacks are below /admin/geminga/v1. They answer for the whole cluster, and do their work in the packages
+// inventory, overview and browse.
+//
+// Handlers run on net/http's goroutines and hold no state but the caches of those packages; everything in Options must be safe
+// for concurrent use. Every request has a deadline, and everything that a client sends is bounded.
 //
 // Non-obvious:
 //   - Topic names may hold an escaped slash (%2F): paths are matched in their escaped form. names.go decodes them.

@@ -23,7 +23,7 @@ func allRoutes() []section {
 
 // tableOf has a row for neighbours that do the same.
 func tableOf(s section) string {
-	short := strings.NewReplacer(pathNamespace, "NS", pathTopic, "TOPIC", pathPersistent, "PERSISTENT", pathAdmin+"/", "")
+	short := strings.NewReplacer(pathNamespace, "NS", pathTopic, "TOPIC", pathPersistent, "PERSISTENT", pathAdmin+"/", "", pathOwn, "OWN", pathTopicName, "/TOPIC")
 	text := "\n### " + s.title + "\n\n| request | what | needs |\n|---|---|---|\n"
 	var methods, requests []string
 	for i, r := range s.routes {

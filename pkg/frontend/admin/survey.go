@@ -41,15 +41,11 @@ func newSurveyAPI(on *adapter, o *Options, g *guard, probes *health.Handler) *su
 func (a *surveyAPI) surveyRoutes() []route {
 	return []route{
 		{"GET", pathOwn + "/overview", anybody, "sums over the caller's topics; for a superuser also brokers, bookies and groups", a.on.broker(a.serveOverview)},
-		{"GET", pathOwn + "/namespaces", anybody, "the caller's tenants and namespaces, and what it may do there",
-			a.fromSnapshot(func(s *inventory.Snapshot, v inventory.Viewer, _ *inventory.Query) any {
-				return object{"tenants": s.Tenants(v)}
-			})},
-		{"GET", pathOwn + "/topics", anybody, "a page of the caller's topics, with their figures",
-			a.fromSnapshot(func(s *inventory.Snapshot, v inventory.Viewer, q *inventory.Query) any { return s.Topics(v, q) })},
-		{"GET", pathOwn + "/subscriptions", anybody, "a page of their subscriptions, the worst first, and why each backlog waits",
-			a.fromSnapshot(func(s *inventory.Snapshot, v inventory.Viewer, q *inventory.Query) any { return s.Subscriptions(v, q) })},
-		{"GET", pathOwn + "/topics" + pathTopicName, mayLookUp, "the same of one topic and its partitions, as of now", a.on.topic(a.serveTopic)},
+		{"GET", pathOwn + "/namespaces", anybody, "the caller's tenants and namespaces, and what it may do there", a.fromSnapshot(listTenants)},
+		{"GET", pathOwn + "/topics", anybody, "a page of the caller's topics, with their figures", a.fromSnapshot(listTopics)},
+		{"GET", pathOwn + "/subscriptions", anybody, "a page of their subscriptions, the worst first, and why each backlog waits", a.fromSnapshot(listSubscriptions)},
+		{"GET", pathOwn + "/schemas", anybody, "a page of their schemas", a.fromSnapshot(a.listSchemas)},
+		{"GET", pathOwn + "/topics" + pathTopicName, mayLookUp, "one topic with its partitions and subscriptions, as of now", a.on.topic(a.serveTopic)},
 		{"GET", pathPulse, superuser, "what a broker gives to the overview; for other brokers", a.on.broker(a.servePulse)},
 		{"GET", pathOpenTopics, superuser, "the topics that a broker has open; for other brokers", a.on.broker(a.serveOpenTopics)},
 	}
@@ -61,7 +57,28 @@ func (a *surveyAPI) serveOverview(w http.ResponseWriter, r *http.Request) error 
 	return reply(w, a.overview.Describe(r.Context(), a.guard.viewer(r), wantsFresh(r)), nil)
 }
 
-func (a *surveyAPI) fromSnapshot(answer func(*inventory.Snapshot, inventory.Viewer, *inventory.Query) any) http.HandlerFunc {
+// listing is a request for a list.
+type listing struct {
+	*inventory.Snapshot
+	viewer inventory.Viewer
+	query  *inventory.Query
+}
+
+func listTenants(_ context.Context, l listing) (any, error) {
+	return object{"tenants": l.Tenants(l.viewer)}, nil
+}
+
+func listTopics(_ context.Context, l listing) (any, error) { return l.Topics(l.viewer, l.query), nil }
+
+func listSubscriptions(_ context.Context, l listing) (any, error) {
+	return l.Subscriptions(l.viewer, l.query), nil
+}
+
+func (a *surveyAPI) listSchemas(ctx context.Context, l listing) (any, error) {
+	return l.Schemas(ctx, a.opts.Broker.Schemas.SchemaRegistry(), l.viewer, l.query)
+}
+
+func (a *surveyAPI) fromSnapshot(list func(context.Context, listing) (any, error)) http.HandlerFunc {
 	return a.on.broker(func(w http.ResponseWriter, r *http.Request) error {
 		q, err := inventory.ParseQuery(r.URL.Query())
 		if err != nil {
@@ -71,7 +88,8 @@ func (a *surveyAPI) fromSnapshot(answer func(*inventory.Snapshot, inventory.View
 		if err != nil {
 			return err
 		}
-		return reply(w, answer(s, a.guard.viewer(r), q), nil)
+		answer, err := list(r.Context(), listing{s, a.guard.viewer(r), q})
+		return reply(w, answer, err)
 	})
 }
 

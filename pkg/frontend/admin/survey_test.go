@@ -60,6 +60,9 @@ func TestTableOfTopics(t *testing.T) {
 	if len(worst) != 2 || worst[0].Name != "billing" || worst[0].Partition != -1 || worst[1].Why != "No consumer is connected." {
 		t.Errorf("%+v", worst)
 	}
+	if groups := get[inventory.SubscriptionPage](c, "$G/subscriptions?type=Kafka"); groups.Total != 0 {
+		t.Errorf("%+v", groups)
+	}
 	if old := get[inventory.Detail](c, "$G/topics/$P/old").Topic; old.Open || old.Incomplete || old.StorageBytes == 0 {
 		t.Errorf("a closed topic, after it has been listed: %+v", old)
 	}
@@ -115,6 +118,8 @@ func TestEachRoleSeesOnlyItsOwn(t *testing.T) {
 		204 admin PUT $T/p/subscription/s
 		204 admin PUT $A/namespaces/acme/secret
 		204 admin PUT $A/persistent/acme/secret/plans/subscription/s
+		200 admin POST $A/schemas/acme/secret/plans/schema {"type":"STRING"}
+		200 admin POST $A/schemas/acme/n/p/schema {"type":"INT32"}
 		204 admin POST $T/p/permissions/one ["consume"]`)
 	seen := func(role string) (all string) {
 		var answer struct {
@@ -148,6 +153,9 @@ func TestEachRoleSeesOnlyItsOwn(t *testing.T) {
 	}
 	if got := seen("root"); !strings.HasSuffix(got, "{public y [{public/default 0 {y y y}}]} {pulsar y []}] 3 2 1") {
 		t.Errorf("root sees %s", got)
+	}
+	if got := g.call("one", "GET", pathOwn+"/schemas", "").Body.String(); !strings.Contains(got, `"total":1,`) || !strings.Contains(got, `n/p","type":"INT32"`) {
+		t.Errorf("the schemas of one topic's consumer: %s", got)
 	}
 	seen("one")
 	g.run(`204 admin DELETE $T/p/permissions/one`)

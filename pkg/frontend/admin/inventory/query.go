@@ -25,6 +25,7 @@ type Query struct {
 	tenant, namespace string
 	words             []string // in lower case
 	state             State
+	kind              string               // the type of a subscription
 	figure            func(*Topic) float64 // to sort by; nil: the name
 	descending        bool
 	offset, limit     int
@@ -50,7 +51,7 @@ var figures = map[string]func(*Topic) float64{
 func ParseQuery(values url.Values) (*Query, error) {
 	q := &Query{
 		tenant: values.Get("tenant"), namespace: values.Get("namespace"), state: State(values.Get("state")),
-		words: strings.Fields(strings.ToLower(values.Get("search"))),
+		kind: values.Get("type"), words: strings.Fields(strings.ToLower(values.Get("search"))),
 	}
 	var known bool
 	order := values.Get("order")
@@ -153,7 +154,7 @@ func (s *Snapshot) Subscriptions(v Viewer, q *Query) SubscriptionPage {
 	var found []*Subscription
 	for _, t := range s.visibleTo(v) {
 		for _, sub := range t.subscriptions {
-			if q.covers(t) && q.matches(sub.State, t.lowerName, strings.ToLower(sub.Name)) {
+			if (q.kind == "" || q.kind == sub.Type) && q.covers(t) && q.matches(sub.State, t.lowerName, strings.ToLower(sub.Name)) {
 				found = append(found, sub)
 			}
 		}
