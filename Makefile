@@ -88,7 +88,7 @@ $(BIN)/nfpm-$(NFPM)/nfpm:
 	GOBIN="$(abspath $(@D))" $(HOST_GO) install -trimpath github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM)
 
 ## Test
-.PHONY: test lint client-suite clients clients-fast containers alerts
+.PHONY: test lint browser client-suite clients clients-fast containers alerts
 
 # Clusters mostly wait, so each part with clusters runs beside parts that compute.
 test: $(addprefix test.,$(WHAT)) ## what must pass before a commit, or one part; fuzz and client-suite run only by name, and in .ci/run
@@ -134,10 +134,25 @@ test.integration: build ## the Go client against real processes
 test.client-suite: build ## those of the Go client's own tests that take a second
 	cd integration && $(AS_BUILD) $(GO) run ./cmd/clientsuite -bin ../$(BIN) -fast
 
-lint: ## golangci-lint at a pinned version, built from source
+lint: $(addprefix lint.,$(or $(WHAT),go console)) ## the linters, at pinned versions; or one part
+
+lint.go: ## golangci-lint, built from source
 	GOBIN=$(CURDIR)/$(BIN) $(GO) install $(GOLANGCI)
 	$(AS_BUILD) GOLANGCI_LINT_CACHE=$(CURDIR)/$(BIN)/lint-cache $(BIN)/golangci-lint run ./...
 	cd integration && $(AS_BUILD) GOLANGCI_LINT_CACHE=$(CURDIR)/$(BIN)/lint-cache ../$(BIN)/golangci-lint run -c ../.golangci.yml ./...
+
+NODE_TOOLS := integration/console/node_modules
+$(NODE_TOOLS): integration/console/package-lock.json
+	cd $(@D) && npm ci --no-audit --no-fund --loglevel=error
+	touch $@
+
+lint.console: $(NODE_TOOLS) ## the console's types with tsc, and ESLint; needs Node.js 20.19
+	$(NODE_TOOLS)/.bin/tsc -p integration/console/tsconfig.page.json
+	$(NODE_TOOLS)/.bin/tsc -p integration/console
+	$(NODE_TOOLS)/.bin/eslint --max-warnings 0 -c integration/console/eslint.config.js pkg/frontend/console integration/console
+
+browser: build $(NODE_TOOLS) ## the console in a browser; needs Node.js and Chromium, on the PATH or as CHROMIUM
+	$(INTEGRATION) ./console -browser $(ARGS)
 
 client-suite: build ## the Go client's own tests, on a standalone and on a cluster
 	cd integration && $(GO) run ./cmd/clientsuite -bin ../$(BIN) -doc ../docs/reliability.md
@@ -258,6 +273,9 @@ measure.topics: build ## lists, stats, a policy change and a scrape with 10,000 
 measure.recovery: build ## 10,000 topics after kill -9 and SIGTERM; seeks by time among 2,000,000 entries
 	$(INTEGRATION) -timeout 30m -v -run '^TestRecovery(OfManyTopics|AndSeek)$$' ./scale -recovery.topics 10000 -recovery.entries 2000000 $(BENCH)
 
+measure.console: build $(NODE_TOOLS) ## the console with 10,000 topics: the time to a usable list, and the broker's CPU time for each open page
+	$(INTEGRATION) -timeout 30m -v -run TestConsoleAtScale ./console -browser -console.topics 10000 $(BENCH)
+
 measure.scrape: ## time, memory and size of /metrics at 10,000 topics, in one process
 	$(GO) test ./pkg/broker/stats -run '^$$' -bench BenchmarkScrape -benchtime 10x $(BENCH)
 
@@ -282,7 +300,7 @@ measure.restart: build ## a bookie's start after a kill, with 1, 5 and 10 GiB
 	cd integration && $(GO) run ./cmd/restart -bin ../$(BIN) -entry 1024 $(BENCH)
 
 ## Regenerate committed files
-.PHONY: gen conf docs pgo
+.PHONY: gen conf docs screenshots pgo
 
 gen: ## rpc/, from the .proto files
 	$(call tool,gen)
@@ -295,6 +313,10 @@ docs: ## the tables of docs/admin.md and docs/metrics.md, from the code
 	$(GO) test ./pkg/frontend/admin -run Manual -update
 	$(GO) test ./pkg/observe/telemetry -run TestCatalog -update
 
+screenshots: build $(NODE_TOOLS) ## docs/console/*.png, made small by pngquant; every page in both themes and at phone width in bin/screenshots
+	$(INTEGRATION) -timeout 30m -run TestScreenshots ./console -browser -console.screenshots "$(abspath $(BIN))/screenshots"
+	for name in overview-light subscriptions-light messages-dark; do pngquant --force --strip --speed 1 --nofs -o docs/console/$$name.png $(BIN)/screenshots/$$name.png || exit; done
+
 PROFILES := $(BIN)/profiles
 pgo: build ## cmd/daemons.pgo, the profile that builds are optimised with
 	rm -rf $(PROFILES) && mkdir -p $(PROFILES)/key-shared $(PROFILES)/shared $(PROFILES)/publish
@@ -304,5 +326,5 @@ pgo: build ## cmd/daemons.pgo, the profile that builds are optimised with
 	$(MAKE) -o build perf ARGS='goals --rounds 0 --disk=false --out $(PROFILES)/standalone'
 	$(call tool,pgo) cmd/daemons.pgo $(PROFILES)/*/*[0-9].prof $(PROFILES)/standalone/*.pprof
 
-test.% campaign.% measure.%:
+test.% lint.% campaign.% measure.%:
 	@echo 'make $(basename $@): WHAT must be one of:' $$(sed -n 's/^$(basename $@)\.\([a-z-]*\):.*/\1/p' Makefile) >&2; exit 2

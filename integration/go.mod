@@ -2,6 +2,9 @@ module geminga/integration
 
 go 1.26.0
 
+// One of the linter's npm packages has Go files.
+ignore ./console/node_modules
+
 replace geminga => ../
 
 require (

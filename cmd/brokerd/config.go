@@ -32,7 +32,7 @@ type config struct {
 	gossipKey                       string
 	processors                      daemon.Processors
 	links                           daemon.Links
-	pprof                           bool
+	pprof, console                  bool
 	maxEntries, maxSizeMB           int
 	retentionMinutes, retentionMB   int
 	cursorEntries, cacheMB          int
@@ -106,6 +106,7 @@ func (c *config) registerNetwork(s *settings.Set) {
 	s.Int(&c.gossip, "gossipPort", 7946, ports, "port of the membership gossip, TCP and UDP")
 	s.List(&c.join, "gossipJoin", "", "host:port of some members; asked again every 30 s for those that are lost")
 	s.String(&c.gossipKey, "gossipSecretKey", "", "16, 24 or 32 characters that encrypt the gossip; the same everywhere").Secret()
+	s.Bool(&c.console, "consoleEnabled", true, "serve the console at / of the web ports")
 	s.Bool(&c.pprof, "pprofEnabled", false, "serve /debug/pprof on the web port")
 	s.Int(&c.standalonePort, "bookiePort", 3181, ports, "standalone: port of the first embedded bookie, on 127.0.0.1; the others follow")
 	s.Int(&c.standaloneCount, "standaloneBookies", 1, settings.Range{Min: 1, Max: 5}, "standalone: embedded bookies; odd, decided at the first start").In("bookies")

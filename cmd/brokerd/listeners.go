@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"geminga/pkg/frontend/admin"
+	"geminga/pkg/frontend/console"
 	"geminga/pkg/observe/health"
 )
 
@@ -16,6 +17,13 @@ func (s *server) openWebPorts() (err error) {
 	}
 	o := s.adminOptions()
 	o.Mounts, o.WebSocket = append(o.Mounts, s.gateways.mounts()...), s.gateways.webSocket != nil
+	if s.conf.console {
+		pages, err := console.New()
+		if err != nil {
+			return err
+		}
+		o.Mounts = append(o.Mounts, admin.Mount{Path: "/", Handler: pages}, admin.Mount{Path: console.FilesPath, Handler: pages})
+	}
 	if s.http, err = s.openWebScheme(o, "http", "webServicePort"); err != nil || s.serverCerts == nil {
 		return err
 	}

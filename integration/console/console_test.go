@@ -1,0 +1,107 @@
+// Package console_test sets up brokers and real clients, and lets the scripts in browser/ use the console on them.
+// Those need Node.js and Chromium, so they run only with -browser, which make browser gives.
+package console_test
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"geminga/integration/internal/harness"
+	"geminga/integration/internal/testkit"
+)
+
+var (
+	browser     = flag.Bool("browser", false, "run the tests that need Node.js and Chromium")
+	manyTopics  = flag.Int("console.topics", 0, "topics of TestConsoleAtScale; 0 skips it")
+	screenshots = flag.String("console.screenshots", "", "the directory that TestScreenshots writes to; empty skips it")
+	hold        = flag.Duration("console.hold", 0, "TestScreenshots keeps its cluster this long, to look at by hand")
+)
+
+// facts are what a script is told about its brokers.
+type facts map[string]any
+
+func needBrowser(t *testing.T) {
+	t.Helper()
+	if !*browser {
+		t.Skip("make browser runs it")
+	}
+}
+
+// runScript fails the test if a script of browser/ fails, and returns what it has printed.
+func runScript(t *testing.T, script string, broker *harness.Proc, f facts) string {
+	t.Helper()
+	f["url"] = "http://" + broker.HTTP + "/"
+	cmd := exec.CommandContext(testkit.Deadline(t, 20*time.Minute), "node", "--test-reporter=spec", "browser/"+script)
+	cmd.Env = append(os.Environ(), "CONSOLE_FACTS="+string(testkit.Must[[]byte](t)(json.Marshal(f))))
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", script, err, out)
+	}
+	return string(out)
+}
+
+func TestASettingTurnsTheConsoleOff(t *testing.T) {
+	t.Parallel()
+	for enabled, want := range map[bool]int{true: http.StatusOK, false: http.StatusNotFound} {
+		broker, _ := testkit.StartStandalone(t, fmt.Sprint("consoleEnabled=", enabled))
+		for _, path := range []string{"/", "/console/main.js"} {
+			if status, _ := testkit.Ask(t.Context(), t, "GET", broker.HTTP, path); status != want {
+				t.Errorf("consoleEnabled=%v: GET %s answers %d", enabled, path, status)
+			}
+		}
+	}
+}
+
+func TestFirstMinutes(t *testing.T) {
+	needBrowser(t)
+	t.Parallel()
+	broker, _ := testkit.StartStandalone(t, "defaultRetentionTimeInMinutes=0", "defaultRetentionSizeInMB=0")
+	t.Log(runScript(t, "first-minutes.test.js", broker, facts{}))
+}
+
+// The console is opened on the broker that does not own the topic with the stuck subscription.
+func TestCluster(t *testing.T) {
+	needBrowser(t)
+	t.Parallel()
+	s := openShop(t, 1)
+	owner := testkit.Must[*harness.Proc](t)(s.cluster.OwnerOf(t.Context(), payments))
+	other := s.cluster.Brokers[0]
+	if other == owner {
+		other = s.cluster.Brokers[1]
+	}
+	t.Log(runScript(t, "cluster.test.js", other, facts{"owner": owner.HTTP}))
+}
+
+func TestRoles(t *testing.T) {
+	needBrowser(t)
+	t.Parallel()
+	const provider = "org.apache.pulsar.broker.authentication.AuthenticationProvider"
+	secrets := testkit.Must[*harness.Credentials](t)(harness.NewCredentials(t.TempDir()))
+	token := func(role string) string {
+		return testkit.RunDaemon(t, "brokerd", "tokens", "create", "--secret-key", secrets.TokenKey, "--subject", role)
+	}
+	admin := token("admin")
+	broker, _ := testkit.StartStandalone(t, "authenticationEnabled=true", "authorizationEnabled=true", "superUserRoles=admin",
+		"authenticationProviders="+provider+"Token,"+provider+"Basic", "tokenSecretKey=file://"+secrets.TokenKey, "basicAuthConf="+secrets.Passwords,
+		"brokerClientAuthenticationPlugin=org.apache.pulsar.client.impl.auth.AuthenticationToken", "brokerClientAuthenticationParameters=token:"+admin)
+	t.Log(runScript(t, "roles.test.js", broker, facts{"admin": admin, "reader": token("reader"), "password": "123456"}))
+}
+
+func TestScreenshots(t *testing.T) {
+	needBrowser(t)
+	if *screenshots == "" {
+		t.Skip("make screenshots runs it")
+	}
+	s := openShop(t, 3)
+	s.trade(t)
+	fmt.Printf("The console is at http://%s/\n", s.cluster.Brokers[0].HTTP)
+	testkit.Wait(t.Context(), *hold)
+	fmt.Print(strings.TrimSpace(runScript(t, "screenshots.js", s.cluster.Brokers[0], facts{"directory": *screenshots})))
+}

@@ -1,0 +1,48 @@
+import { getAuthorization, request, setAuthorization } from './http.js';
+
+/** @import { Session } from './types.js' */
+
+/** @type {Session} */
+export let session = { webSocket: false, authentication: { enabled: false, methods: [] }, authorization: false, authenticated: false };
+
+/** Asks the broker who the user is. */
+export async function loadSession() {
+  session = await request('GET', '/admin/geminga/v1/session');
+}
+
+/** @param {string} header */
+async function signIn(header) {
+  const before = getAuthorization();
+  setAuthorization(header);
+  try {
+    /** @type {Session} */
+    const answer = await request('GET', '/admin/geminga/v1/session');
+    if (!answer.authenticated) throw new Error(`The broker refuses these credentials: ${answer.reason}`);
+    session = answer;
+  } catch (error) {
+    setAuthorization(before);
+    throw error;
+  }
+}
+
+/** @param {string} pasted a token, perhaps with the prefix that a header or client.conf gives it */
+export function signInByToken(pasted) {
+  const token = pasted.trim().replace(/^(Bearer\s+|token:)/i, '').replace(/\s/g, '');
+  if (!/^[!-~]+$/.test(token)) throw new Error('That is no token: it has characters that a token cannot have.');
+  return signIn(`Bearer ${token}`);
+}
+
+/**
+ * @param {string} user
+ * @param {string} password
+ */
+export function signInByPassword(user, password) {
+  const utf8 = new TextEncoder().encode(`${user}:${password}`);
+  return signIn(`Basic ${btoa(Array.from(utf8, (byte) => String.fromCharCode(byte)).join(''))}`);
+}
+
+/** The page is loaded again, so that nothing that the role has seen stays in memory. */
+export function signOut() {
+  setAuthorization('');
+  location.reload();
+}

@@ -1,0 +1,247 @@
+// The answers of the admin REST, as far as the console reads them. Times are milliseconds since 1970.
+
+export interface Session {
+  cluster?: string;
+  version?: string;
+  standalone?: boolean;
+  webSocket: boolean;
+  authentication: { enabled: boolean; methods: string[] };
+  authorization: boolean;
+  authenticated: boolean;
+  role?: string;
+  method?: string;
+  superuser?: boolean;
+  reason?: string;
+}
+
+export interface May {
+  admin: boolean;
+  produce: boolean;
+  consume: boolean;
+}
+
+export interface Namespace {
+  name: string;
+  topics: number;
+  may: May;
+}
+
+export interface Tenant {
+  name: string;
+  admin: boolean;
+  namespaces: Namespace[];
+}
+
+export interface TenantInfo {
+  adminRoles?: string[] | null;
+  allowedClusters?: string[] | null;
+}
+
+export type State = 'empty' | 'moving' | 'waiting' | 'stuck';
+
+export interface Rates {
+  msgRateIn: number;
+  msgRateOut: number;
+  bytesRateIn: number;
+  bytesRateOut: number;
+}
+
+export interface Figures extends Rates {
+  backlog: number;
+  backlogBytes: number;
+  storageBytes: number;
+  producers: number;
+  consumers: number;
+  subscriptions: number;
+}
+
+export interface Topic extends Figures {
+  name: string;
+  partitions: number;
+  open: boolean;
+  incomplete?: boolean;
+  brokers: string[];
+  state: State;
+  may: May;
+}
+
+export interface Subscription {
+  topic: string;
+  name: string;
+  type: string;
+  durable: boolean;
+  backlog: number;
+  backlogBytes: number;
+  backlogAgeSeconds: number;
+  unacked: number;
+  delayed: number;
+  consumers: number;
+  msgRateOut: number;
+  ackRate: number;
+  state: State;
+  reason: string;
+  why: string;
+  advice: string;
+  partition: number;
+}
+
+export interface List {
+  total: number;
+  offset: number;
+  asOf: number;
+  warnings: string[];
+}
+
+export interface TopicDetail {
+  topic: Topic;
+  partitions: Topic[];
+  subscriptions: Subscription[];
+  asOf: number;
+  warnings: string[];
+}
+
+export interface Latency {
+  meanMs: number;
+  p50Ms: number;
+  p99Ms: number;
+}
+
+export interface Broker extends Rates {
+  name: string;
+  version: string;
+  leader: boolean;
+  error?: string;
+  ready: boolean;
+  reasons?: { check: string; reason: string }[];
+  warnings?: string[];
+  startedAt: number;
+  cores: number;
+  cpuCores: number;
+  memoryBytes: number;
+  bundles: number;
+  topics: number;
+  connections: number;
+  publishLatency?: Latency;
+}
+
+export interface Bookie {
+  id: string;
+  address: string;
+  state: 'writable' | 'read_only' | 'silent';
+  leaving: boolean;
+  roomBytes: number;
+  storedBytes: number;
+  groups: number;
+  leads: number;
+  disks: { use: string; dir: string; sizeBytes: number; freeBytes: number }[];
+}
+
+export interface RaftGroup {
+  group: number;
+  metadata: boolean;
+  leader: string;
+  replicas: string[];
+  state: 'writable' | 'read_only' | 'leaderless';
+  problem?: string;
+  ledgers: number;
+  bytes: number;
+}
+
+export interface Overview {
+  time: number;
+  warnings: string[];
+  totals: Figures & { topics: number; stuckSubscriptions: number };
+  publishLatency?: Latency;
+  brokers?: Broker[];
+  bookies?: Bookie[];
+  groups?: RaftGroup[];
+}
+
+export interface Data {
+  encoding: 'json' | 'text' | 'base64' | 'null';
+  data: string;
+  size: number;
+  truncated?: boolean;
+  error?: string;
+}
+
+export interface Message {
+  id: string;
+  partition: number;
+  publishTime: number;
+  eventTime?: number;
+  deliverAt?: number;
+  producer?: string;
+  sequenceId?: string;
+  offset?: string;
+  key?: Data;
+  value: Data;
+  properties?: Record<string, string>;
+  schemaVersion?: number;
+  schemaType?: string;
+  chunks?: number;
+  encrypted?: boolean;
+}
+
+export interface MessagePage {
+  messages: Message[];
+  next: string;
+  start: string;
+  end: boolean;
+  scannedMessages: number;
+  scannedBytes: number;
+}
+
+export interface Policy {
+  name: string;
+  description: string;
+  value: unknown;
+  level: 'broker' | 'namespace' | 'topic';
+  inherited: unknown;
+  path?: string;
+  method?: string;
+  parameter?: string;
+}
+
+export interface Schema {
+  version: number;
+  type: string;
+  timestamp: number;
+  data: string;
+  properties: Record<string, string> | null;
+}
+
+export interface SchemaSummary {
+  topic: string;
+  type: string;
+  version: number;
+  timestamp: number;
+}
+
+export interface Client {
+  address: string;
+  connectedSince: string;
+  clientVersion: string;
+}
+
+export interface Producer extends Client {
+  producerName: string;
+  accessMode: string;
+  msgRateIn: number;
+  msgThroughputIn: number;
+  averageMsgSize: number;
+}
+
+export interface Consumer extends Client {
+  consumerName: string;
+  msgRateOut: number;
+  unackedMessages: number;
+  availablePermits: number;
+  lastAckedTimestamp: number;
+  blockedConsumerOnUnackedMsgs: boolean;
+}
+
+export interface Stats {
+  publishers: Producer[] | null;
+  subscriptions: Record<string, { consumers: Consumer[] | null }> | null;
+}

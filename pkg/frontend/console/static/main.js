@@ -1,0 +1,125 @@
+import { events, explain, getAuthorization, setAuthorization } from './api/http.js';
+import { loadSession, session } from './api/session.js';
+import { h } from './lib/dom.js';
+import { here, links } from './lib/links.js';
+import { bookiesPage } from './pages/bookies.js';
+import { brokersPage } from './pages/brokers.js';
+import { loginPage, unreachablePage } from './pages/login.js';
+import { missingPage } from './pages/missing.js';
+import { namespacePage } from './pages/namespace.js';
+import { overviewPage } from './pages/overview.js';
+import { schemasPage } from './pages/schemas.js';
+import { groupsPage, subscriptionsPage } from './pages/subscriptions.js';
+import { tenantsPage } from './pages/tenants.js';
+import { topicPage } from './pages/topic/topic.js';
+import { topicsPage } from './pages/topics.js';
+import { frame } from './ui/frame.js';
+import { onShortcut } from './ui/keys.js';
+import { Page } from './ui/page.js';
+import { toasts } from './ui/toast.js';
+
+/** @typedef {(page: Page) => import('./lib/dom.js').Child} Builder */
+
+/** @type {[name: string, parts: number[], build: Builder, section: string][]} parts: how many may follow the name */
+const routes = [
+  ['', [0], overviewPage, links.overview],
+  ['topics', [0], topicsPage, links.topics()],
+  ['topics', [4, 5], topicPage, links.topics()],
+  ['subscriptions', [0], subscriptionsPage, links.subscriptions()],
+  ['groups', [0], groupsPage, links.groups],
+  ['schemas', [0], schemasPage, links.schemas],
+  ['tenants', [0, 1], tenantsPage, links.tenants],
+  ['namespaces', [2, 3], namespacePage, links.tenants],
+  ['brokers', [0], brokersPage, links.brokers],
+  ['bookies', [0], bookiesPage, links.bookies],
+];
+
+/** The old page stays this long while the new one loads, so that nothing flickers. */
+const patience = 300;
+
+/** @type {ReturnType<typeof frame> | undefined} absent while nobody is signed in */
+let shell;
+/** @type {Page | undefined} */
+let current;
+
+/** @returns {[Page, Builder, string]} */
+function route() {
+  try {
+    const { parts: [name = '', ...parts], query } = here();
+    const [, , build = missingPage, section = ''] = routes.find(([first, counts]) => first === name && counts.includes(parts.length)) ?? [];
+    return [new Page(parts, query), build, section];
+  } catch {
+    return [new Page([], {}), missingPage, ''];
+  }
+}
+
+function closePage() {
+  current?.close();
+  for (const dialog of document.querySelectorAll('dialog')) dialog.close();
+}
+
+async function showPage() {
+  if (!shell) return;
+  closePage();
+  const { main, mark } = shell;
+  const [page, build, section] = route();
+  const first = !main.hasChildNodes();
+  current = page;
+  mark(section);
+  const content = h('div', { class: 'stack' }, build(page));
+  await Promise.race([page.loaded(), new Promise((resolve) => setTimeout(resolve, patience))]);
+  if (page.signal.aborted) return;
+
+  const tab = document.activeElement?.matches('.tabs a');
+  main.replaceChildren(page.problem, content);
+  document.title = `${page.title} · ${session.cluster} · Geminga`;
+  const currentTab = main.querySelector('.tabs [aria-current]');
+  currentTab?.parentElement?.scrollTo({ left: /** @type {HTMLElement} */ (currentTab).offsetLeft - 100 });
+  if (!tab) scrollTo(0, 0);
+  // A screen reader reads what has the focus, and so announces the new page.
+  const target = (tab ? currentTab : null) ?? main.querySelector('h1') ?? main;
+  if (!first && target instanceof HTMLElement) target.focus({ preventScroll: true });
+  page.markShown();
+}
+
+/** @param {HTMLElement} element */
+function showAlone(element) {
+  closePage();
+  shell = undefined;
+  document.title = 'Geminga';
+  document.body.replaceChildren(element);
+  element.querySelector('input')?.focus();
+}
+
+function showConsole() {
+  shell = frame(() => showAlone(loginPage(showConsole, '')));
+  document.body.replaceChildren(shell.element, toasts);
+  void showPage();
+}
+
+async function start() {
+  try {
+    await loadSession();
+  } catch (error) {
+    showAlone(unreachablePage(explain(error)));
+    setTimeout(start, 3000);
+    return;
+  }
+  if (session.authenticated) {
+    showConsole();
+    return;
+  }
+  const reason = getAuthorization() && `You were signed out: ${session.reason}`;
+  setAuthorization('');
+  showAlone(loginPage(showConsole, reason));
+}
+
+events.addEventListener('unauthenticated', () => {
+  if (!shell) return;
+  shell = undefined;
+  closePage();
+  setTimeout(start, 300);
+});
+addEventListener('hashchange', showPage);
+addEventListener('keydown', onShortcut);
+void start();
