@@ -15,6 +15,7 @@ import (
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/storage/ledger"
 	"geminga/rpc/pulsarpb"
 )
@@ -61,18 +62,45 @@ type StoredEntry struct {
 	Broker   entryformat.BrokerEntry
 	Size     int    // of the body as it is stored
 	Body     []byte // decompressed, unless it is encrypted or a chunk
+	// An entry that is not shown, because of its transaction or an earlier one that is open, has only its publish time.
+	Uncommitted, Aborted bool
 }
 
 // ReadEntry reads one entry of a topic, acknowledged or not.
 func (m *Messages) ReadEntry(ctx context.Context, name naming.TopicName, ledgerID, entry int64) (StoredEntry, error) {
 	at := ledger.Position{Ledger: ledger.ID(ledgerID), Entry: ledger.EntryID(entry)}
+	var readable bool
+	var verdict txnbuffer.Verdict
 	payload, err := onTopic(ctx, m.caller, name, func(lt *Loaded, done func([]byte, error)) {
-		lt.Topic.Finder().ReadEntry(at, func(payload []byte, err error) { done(bytes.Clone(payload), err) })
+		lt.Topic.Finder().ReadEntry(at, func(payload []byte, err error) {
+			readable, verdict = lt.Topic.Readable(at), lt.Topic.Judge(payload, at)
+			done(bytes.Clone(payload), err)
+		})
 	})
-	if err != nil {
+	switch {
+	case err != nil:
 		return StoredEntry{}, err
+	case verdict == txnbuffer.Trimmed:
+		return StoredEntry{}, fmt.Errorf("%s of %s: %w", at, name, topic.ErrNoEntry)
+	case verdict == txnbuffer.Marker:
+		return parseHidden(payload, StoredEntry{})
+	case verdict == txnbuffer.IsAborted || !readable:
+		return parseHidden(payload, StoredEntry{Aborted: verdict == txnbuffer.IsAborted, Uncommitted: !readable})
 	}
 	return parseEntry(kafkabatch.ToPulsar(payload))
+}
+
+// parseHidden completes an entry whose messages must not be shown.
+func parseHidden(payload []byte, e StoredEntry) (StoredEntry, error) {
+	var section entryformat.Section
+	var md entryformat.Metadata
+	if err := cmp.Or(section.Parse(payload), md.Parse(section.Metadata), e.Broker.Parse(section.BrokerEntry)); err != nil {
+		return e, err
+	}
+	if e.Metadata = (&pulsarpb.MessageMetadata{PublishTime: &md.PublishTime}); md.IsMarker {
+		e.Metadata.MarkerType = &md.Marker
+	}
+	return e, nil
 }
 
 func parseEntry(payload []byte) (e StoredEntry, err error) {
@@ -134,7 +162,7 @@ func (m *Messages) FindIndex(ctx context.Context, name naming.TopicName, index i
 	return m.findEntry(ctx, name, func(lt *Loaded, done func(ledger.Position, error)) { lt.Topic.Finder().FindIndex(index, done) })
 }
 
-// View returns the entries that a topic stores now.
+// View returns the entries that a topic's readers can get now.
 func (m *Messages) View(ctx context.Context, name naming.TopicName) (managedledger.View, error) {
 	return onTopic(ctx, m.caller, name, func(lt *Loaded, done func(managedledger.View, error)) { done(lt.Topic.Finder().View()) })
 }

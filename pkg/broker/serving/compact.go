@@ -9,9 +9,11 @@ import (
 
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/messaging/compaction"
+	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/jobs"
 )
@@ -172,26 +174,32 @@ func (c *compactionRun) step(call func(done func(error))) error {
 	return jobs.AwaitErr(ctx, "compaction", call)
 }
 
-// pass shows all entries to visit, many at a time. They are copies, so a read that answers too late leaves nothing to release.
+// pass shows visit all entries but markers and aborted ones, many at a time. They are copies, so a read that answers too late leaves
+// nothing to release.
 func (c *compactionRun) pass(visit func([]ledger.Entry) error) error {
 	for read := int64(0); ; {
 		var copies []ledger.Entry
+		var n int
 		err := c.step(func(done func(error)) {
 			c.store.Read(read, func(entries []ledger.Entry, err error) {
+				n = len(entries)
 				for _, e := range entries {
-					copies = append(copies, ledger.Entry{Position: e.Position, Payload: ledger.Payload{Data: slices.Clone(e.Payload.Data)}})
+					if c.loaded.Topic.Judge(e.Payload.Data, e.Position) == txnbuffer.Committed {
+						plain := entryformat.RemoveStamp(slices.Clone(e.Payload.Data)) // its transaction is forgotten when the log is trimmed
+						copies = append(copies, ledger.Entry{Position: e.Position, Payload: ledger.Payload{Data: plain}})
+					}
 					e.Payload.Release()
 				}
 				done(err)
 			})
 		})
-		if err != nil || len(copies) == 0 {
+		if err != nil || n == 0 {
 			return err
 		}
 		if err := visit(copies); err != nil {
 			return err
 		}
-		read += int64(len(copies))
+		read += int64(n)
 	}
 }
 

@@ -110,7 +110,7 @@ func (k *kafkaTopic) fetch(at offsetlog.Position) offsetlog.Position {
 	for next := at.Offset; next < k.end; {
 		var f offsetlog.Fetched
 		var err error
-		k.log.Read(at, k.rnd.IntN(500), func(fetched offsetlog.Fetched, e error) { f, err = fetched, e })
+		k.log.Read(at, k.rnd.IntN(500), false, func(fetched offsetlog.Fetched, e error) { f, err = fetched, e })
 		if synctest.Wait(); err != nil || len(f.Entries) == 0 || f.Start != 0 || f.End != k.end {
 			k.T.Fatalf("offset %d of %d: %+v, %v", at.Offset, k.end, f, err)
 		}

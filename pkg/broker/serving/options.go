@@ -17,6 +17,7 @@ import (
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/txn"
 	"geminga/pkg/sys/executor"
 	"geminga/pkg/sys/jobs"
 )
@@ -35,6 +36,8 @@ type Options struct {
 	Logger        *slog.Logger
 	MeterProvider metric.MeterProvider
 
+	// Verify asks the coordinators of transactions; nil: there are none.
+	Verify txn.Verifier
 	// KnowsAllSettings reports that the settings which are stored for the cluster are in force.
 	KnowsAllSettings func() bool
 	// Closed is told when a topic has been closed or deleted. summary may be nil.
@@ -73,6 +76,7 @@ func New(o Options, meta *metastore.Store, records *catalog.Catalog, owners *own
 		Subscriptions: executor.NewPool(executor.Options{Name: "subscription", Threads: o.ExecutorThreads}),
 		Names:         topic.NewNameSource(o.ClusterName + "-" + me.ID + "-" + me.Incarnation),
 		Unacked:       topic.NewUnackedLimit(o.Topic),
+		Verify:        o.Verify,
 		Logger:        o.Logger,
 		Metrics:       topics,
 	}

@@ -75,7 +75,9 @@ func (h entryHeader) addFields(e *serving.StoredEntry) {
 	h.add("producer-name", md.GetProducerName())
 	h.add("sequence-id", md.GetSequenceId())
 	h.add("Is-Encrypted", len(md.EncryptionKeys) > 0)
-	h.add("txn-uncommitted", false)
+	if h.add("txn-uncommitted", e.Uncommitted); e.Aborted {
+		h.add("txn-aborted", true)
+	}
 	addOptional(h, "highest-sequence-id", md.HighestSequenceId)
 	addOptional(h, "replicated-from", md.ReplicatedFrom)
 	addOptional(h, "partition-key", md.PartitionKey)

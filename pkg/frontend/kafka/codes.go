@@ -34,12 +34,14 @@ const (
 	codePolicyViolation       = 44
 	codeOutOfOrderSequence    = 45
 	codeInvalidProducerEpoch  = 47
+	codeNotInTransaction      = 48 // INVALID_TXN_STATE
 	codeTransactionalIDDenied = 53
 	codeStorageError          = 56
 	codeSASLFailed            = 58
 	codeUnsupportedCodec      = 76
 	codeInvalidRecord         = 87
 	codeUnknownTopicID        = 100
+	codeAbortAndGoOn          = 120 // TRANSACTION_ABORTABLE
 )
 
 var (
@@ -70,7 +72,10 @@ var codeTable = []struct {
 	{errTooLarge, codeMessageTooLarge},
 	{errUnknownTopicID, codeUnknownTopicID},
 	{errBadAcks, codeInvalidRequiredAcks},
-	{errNoTransactions, codeInvalidRecord},
+	{topic.NoTransactions, codeInvalidRecord},
+	{topic.NotInTransaction, codeNotInTransaction},
+	{topic.NotOwnTransaction, codeTransactionalIDDenied},
+	{topic.TooManyTransactions, codePolicyViolation},
 	{topic.ErrQuotaHolds, codeStorageError}, // clients keep their messages, and try again
 	{errOnlyCompacted, codePolicyViolation},
 	{topic.ErrQuotaRefuses, codePolicyViolation},

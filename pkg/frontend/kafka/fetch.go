@@ -9,6 +9,7 @@ import (
 
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/offsetlog"
+	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -31,25 +32,29 @@ type fetched struct {
 }
 
 type fetchedPartition struct {
-	reader     *partitionReader
-	offset     int64 // the next to read
-	limit      int
-	err        error
-	start, end int64
-	batches    []ledger.Payload
-	bytes      int
-	pause      time.Duration // for which the topic's dispatch rate holds back what is there
+	reader             *partitionReader
+	offset             int64 // the next to read
+	limit              int
+	err                error
+	start, stable, end int64
+	committed          bool // the isolation level is read_committed
+	aborted            abortedList
+	batches            []ledger.Payload
+	bytes              int
+	pause              time.Duration // for which the topic's dispatch rate holds back what is there
 }
 
 // Fetch returns whole batches from each partition's offset on, and waits for MinBytes unless a partition has an error or is full.
-// The first batch comes even if it is beyond the limits. There are no sessions, and no transactions to hide.
+// The first batch comes even if it is beyond the limits. There are no sessions. See abortedList for read_committed.
 func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Response {
 	f := &fetched{FetchResponse: kmsg.NewPtrFetchResponse(), request: req}
 	var keys []partitionKey
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			keys = append(keys, partitionKey{t.Topic, p.Partition})
-			f.partitions = append(f.partitions, fetchedPartition{offset: p.FetchOffset, limit: int(p.PartitionMaxBytes), start: -1, end: -1})
+			f.partitions = append(f.partitions, fetchedPartition{
+				offset: p.FetchOffset, limit: int(p.PartitionMaxBytes), start: -1, stable: -1, end: -1, committed: req.IsolationLevel == readCommitted,
+			})
 		}
 	}
 	wait := time.NewTimer(min(maxFetchWait, time.Duration(req.MaxWaitMillis)*time.Millisecond))
@@ -74,7 +79,7 @@ func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Resp
 // readAhead begins the next read of a partition whose consumer is behind.
 func (p *fetchedPartition) readAhead(budget *offsetlog.AheadBudget) {
 	if r := p.reader; p.err == nil && p.bytes >= p.limit/2 && p.bytes > 0 && p.offset < p.end && p.pause == 0 {
-		r.ahead = r.log.ReadAhead(r.next, min(p.limit, maxFetch), budget)
+		r.ahead = r.log.ReadAhead(r.next, min(p.limit, maxFetch), p.committed, budget)
 	}
 }
 
@@ -84,13 +89,14 @@ func (f *fetched) read(ctx context.Context, p *fetchedPartition) {
 		room := min(p.limit-p.bytes, min(maxFetch, int(f.request.MaxBytes))-f.bytes)
 		// A batch that does not fit is read in vain, and the next one is probably as large as the last.
 		tight := room <= 0 || room < min(p.reader.lastBatch, p.limit)
-		end := p.reader.log.End()
+		tail := p.reader.log.Tail()
+		end := tail.Limit(p.committed)
 		full := tight && f.bytes > 0 && p.offset < end
 		if p.offset < end {
 			p.pause = p.reader.pause()
 		}
-		if p.offset == end || full || p.pause > 0 {
-			if p.end, f.full = end, f.full || full; p.start < 0 {
+		if end <= p.offset && p.offset <= tail.End || full || p.pause > 0 {
+			if p.stable, p.end, f.full = tail.Stable, tail.End, f.full || full; p.start < 0 {
 				p.start, p.err = p.reader.start(ctx)
 			}
 			break
@@ -106,16 +112,18 @@ func (f *fetched) read(ctx context.Context, p *fetchedPartition) {
 func (f *fetched) readOnce(p *fetchedPartition, room int) bool {
 	r := p.reader
 	var got offsetlog.Fetched
-	got, p.err = r.read(p.offset, room)
+	got, p.err = r.read(p.offset, room, p.committed)
 	defer got.Release()
 	if p.err == nil || errors.Is(p.err, offsetlog.ErrOutOfRange) {
-		p.start, p.end = got.Start, got.End
+		p.start, p.stable, p.end = got.Start, got.Stable, got.End
 	}
 	taken := 0
 	for ; taken < len(got.Entries) && (taken == 0 || r.pause() == 0); taken++ {
-		batch := batchOf(got.Entries[taken].Payload)
+		entry := &got.Entries[taken]
+		verdict := r.loaded.Topic.Judge(entry.Payload.Data, entry.Position)
+		batch := batchOf(entry.Payload, verdict == txnbuffer.Marker || verdict == txnbuffer.IsAborted && p.committed)
 		r.lastBatch = len(batch.Data)
-		if room -= len(batch.Data); room < 0 && f.bytes > 0 {
+		if room -= len(batch.Data); room < 0 && f.bytes > 0 || p.committed && !p.aborted.add(entry.Payload.Data, verdict) {
 			f.full = true
 			break
 		}
@@ -131,10 +139,13 @@ func (f *fetched) readOnce(p *fetchedPartition, room int) bool {
 	return taken > 0 && (taken == len(got.Entries) || r.pause() > 0)
 }
 
-// batchOf converts an entry unless a Kafka client has written it.
-func batchOf(entry ledger.Payload) ledger.Payload {
+// batchOf converts an entry unless it is one of Kafka's, which clients hide themselves if need be.
+func batchOf(entry ledger.Payload, hidden bool) ledger.Payload {
 	if batch, ok := kafkabatch.Stored(entry.Data); ok {
 		return ledger.Payload{Data: batch, Owner: entry.Owner}
+	}
+	if hidden {
+		return ledger.Payload{Data: kafkabatch.AppendEmpty(nil, entry.Data)}
 	}
 	return ledger.Payload{Data: kafkabatch.AppendFetched(nil, entry.Data, -1)}
 }
@@ -154,10 +165,10 @@ func (f *fetched) await(ctx context.Context, over <-chan time.Time) (more bool) 
 			defer time.AfterFunc(p.pause, wake).Stop()
 			continue
 		}
-		if waiters[i].Wake = wake; p.reader.log.Wait(&waiters[i], p.offset) {
+		if waiters[i].Wake, waiters[i].Committed = wake, p.committed; p.reader.log.Wait(&waiters[i], p.offset) {
 			continue
 		}
-		if wake(); p.reader.log.End() <= p.offset {
+		if wake(); p.reader.log.Tail().Limit(p.committed) <= p.offset {
 			p.err = offsetlog.ErrClosed
 		}
 	}
@@ -206,11 +217,11 @@ func (p *fetchedPartition) encodeHead(w *writer, version int16) {
 	}
 	w.int16(codeOf(p.err))
 	w.int64(p.end)
-	w.int64(p.end) // the last stable offset
+	w.int64(max(p.stable, p.start))
 	if version >= 5 {
 		w.int64(p.start)
 	}
-	w.length(0) // aborted transactions
+	p.aborted.encode(w)
 	if version >= 11 {
 		w.int32(-1) // no other replica to read from
 	}

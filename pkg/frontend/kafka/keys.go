@@ -39,6 +39,7 @@ func keyTable() []apiKey {
 		kmsg.DeleteTopics:               serve(0, 5, handleDeleteTopics),
 		kmsg.CreatePartitions:           serve(0, 3, handleCreatePartitions),
 		kmsg.DeleteRecords:              serve(0, 2, handleDeleteRecords),
+		kmsg.DescribeProducers:          serve(0, 0, handleDescribeProducers),
 		kmsg.DescribeCluster:            serve(0, 2, handleDescribeCluster),
 		kmsg.DescribeLogDirs:            serve(0, 4, handleDescribeLogDirs),
 		kmsg.DescribeConfigs:            serve(0, 4, handleDescribeConfigs),

@@ -31,7 +31,7 @@ func handleListOffsets(ctx context.Context, c *conn, req *kmsg.ListOffsetsReques
 	eachAtOnce(len(keys), func(i int) {
 		found, err := offsetlog.Found{Offset: -1, Timestamp: -1}, errs[i]
 		if err == nil {
-			found, err = readers[i].find(ctx, times[i])
+			found, err = readers[i].findReadable(ctx, times[i], req.IsolationLevel == readCommitted)
 		}
 		results[i] = kmsg.NewListOffsetsResponseTopicPartition()
 		results[i].Partition, results[i].ErrorCode = keys[i].index, codeOf(err)
@@ -42,6 +42,21 @@ func handleListOffsets(ctx context.Context, c *conn, req *kmsg.ListOffsetsReques
 		results = results[len(t.Partitions):]
 	}
 	return resp
+}
+
+// findReadable is find for a partition that ends at its last stable offset, if only committed records are wanted.
+func (p *openPartition) findReadable(ctx context.Context, millis int64, committed bool) (offsetlog.Found, error) {
+	found, err := p.find(ctx, millis)
+	if !committed || err != nil || millis == timeEarliest {
+		return found, err
+	}
+	start, err := p.start(ctx)
+	if stable := max(start, p.log.Stable()); millis == timeLatest {
+		found.Offset = min(found.Offset, stable)
+	} else if found.Offset >= stable {
+		found = offsetlog.Found{Offset: -1, Timestamp: -1}
+	}
+	return found, err
 }
 
 func (p *openPartition) find(ctx context.Context, millis int64) (offsetlog.Found, error) {

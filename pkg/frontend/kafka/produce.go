@@ -15,6 +15,13 @@ import (
 // maxProducePartitions bounds the partitions of one request, and so the size of its answer.
 const maxProducePartitions = 100_000
 
+// A batch's receipt brings back where in the answer its result belongs, shifted over these flags.
+const (
+	placeIdempotent = 1 << iota
+	placeAbortable  // the client knows TRANSACTION_ABORTABLE
+	placeFlags      = iota
+)
+
 var errMustRetry = errors.New("an idempotent producer has to send a batch again, and later ones must not overtake it")
 
 // produceRequest is a Produce that is read in place.
@@ -55,7 +62,7 @@ func (c *conn) handleProduce(root *eventloop.Root, h header, r reader) (handled 
 	}
 	r.flexible = h.version >= 9
 	r.skipTags()
-	r.string() // a transactional id shows in the batches too
+	r.string() // the transactional id: the producer id in the batches says as much
 	p := produceRequest{header: h, acks: r.int16()}
 	r.int32() // the timeout
 	p.topics = r
@@ -163,10 +170,12 @@ func (c *conn) publish(p *produceRequest, s *sender, payload ledger.Payload, nam
 	} else if err == nil {
 		err = checkKeys(s.Loaded.Policies(), payload.Data)
 	}
-	// The receipt brings back where its result belongs, and whether the producer is idempotent.
-	place := uint64(st.slots[st.done]) << 1
+	place := uint64(st.slots[st.done]) << placeFlags
 	if h.ProducerID >= 0 {
-		place |= 1
+		place |= placeIdempotent
+	}
+	if p.version >= 11 {
+		place |= placeAbortable
 	}
 	if err != nil {
 		st.answer.waiting++
@@ -174,6 +183,7 @@ func (c *conn) publish(p *produceRequest, s *sender, payload ledger.Payload, nam
 		return true
 	}
 	m := topic.Message{Payload: payload, Messages: h.Records, SequenceID: st.number, HighestSequenceID: place, LeaderEpoch: -1}
+	m.Txn = topic.Claim{InTxn: h.Transactional, Add: h.Transactional && p.version >= 12}
 	if k := s.Loaded.Policies().Kafka; k != nil {
 		m.AppendTime = k.AppendTime
 	}
@@ -192,8 +202,6 @@ func (c *conn) checkBatch(p *produceRequest, records []byte) (kafkabatch.Header,
 		err = errBadAcks
 	case len(records) > c.front.core.Options.MaxMessageSize:
 		err = errTooLarge
-	case h.Transactional:
-		err = errNoTransactions
 	case h.Codec == kafkabatch.Zstd && p.version < 7:
 		err = kafkabatch.ErrCodec
 	}
@@ -203,7 +211,7 @@ func (c *conn) checkBatch(p *produceRequest, records []byte) (kafkabatch.Header,
 // received puts the result of one batch into its answer.
 func (c *conn) received(r *topic.Receipt) {
 	a := c.answers.at(r.SequenceID)
-	result, idempotent := a.buf[r.HighestSequenceID>>1:], r.HighestSequenceID&1 != 0
+	result, idempotent := a.buf[r.HighestSequenceID>>placeFlags:], r.HighestSequenceID&placeIdempotent != 0
 	a.waiting--
 	s := c.produce.byID[r.ProducerID]
 	if s != nil {
@@ -215,6 +223,9 @@ func (c *conn) received(r *topic.Receipt) {
 		return
 	}
 	code := codeOf(r.Err)
+	if code == codeNotInTransaction && r.HighestSequenceID&placeAbortable != 0 {
+		code = codeAbortAndGoOn
+	}
 	binary.BigEndian.PutUint16(result, uint16(code))
 	if a.failed = true; idempotent && retriable(code) {
 		c.ending = errMustRetry

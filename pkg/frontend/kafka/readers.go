@@ -67,8 +67,8 @@ func (p *openPartition) start(ctx context.Context) (int64, error) {
 }
 
 // read returns at least one entry from an offset on, unless that is the end. It is never cut short, since the entries must be released.
-func (r *partitionReader) read(offset int64, size int) (got offsetlog.Fetched, err error) {
-	got, ok := r.ahead.Take(offset)
+func (r *partitionReader) read(offset int64, size int, committed bool) (got offsetlog.Fetched, err error) {
+	got, ok := r.ahead.Take(offset, committed)
 	if r.ahead = nil; ok {
 		return got, nil
 	}
@@ -76,7 +76,7 @@ func (r *partitionReader) read(offset int64, size int) (got offsetlog.Fetched, e
 		r.next = offsetlog.Position{Offset: offset}
 	}
 	answered := make(chan struct{})
-	r.log.Read(r.next, r.withinRate(size), func(f offsetlog.Fetched, failed error) {
+	r.log.Read(r.next, r.withinRate(size), committed, func(f offsetlog.Fetched, failed error) {
 		got, err = f, failed
 		close(answered)
 	})

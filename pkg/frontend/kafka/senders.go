@@ -81,7 +81,7 @@ func (c *conn) openSender(key partitionKey) (*sender, error) {
 	s.Producer = c.front.core.Topics.OpenProducer(&serving.ProducerRequest{
 		ProducerRequest: topic.ProducerRequest{
 			ID: s.id, Kafka: true, Sink: &c.inbox, Address: c.Remote, ClientVersion: cmp.Or(c.software, "Kafka"),
-			Metadata: map[string]string{"client.id": c.clientID},
+			Role: c.identity.Role, Metadata: map[string]string{"client.id": c.clientID},
 		},
 		Topic: p.loaded.Name, Client: c, Identity: c.identity,
 	}, func(err error) { answered <- err })

@@ -16,4 +16,10 @@ func (c *conn) isGoClient() bool {
 	return strings.HasPrefix(c.clientVersion, "Pulsar-Go") || strings.HasPrefix(c.clientVersion, "Pulsar Go")
 }
 
+// keepsOldTxnID reports that a producer's batches go on naming its last transaction, until another begins.
+func (c *conn) keepsOldTxnID() bool { return c.isGoClient() }
+
+// repeatsBatchAcks reports that an acknowledgement within a batch also names all earlier ones.
+func (c *conn) repeatsBatchAcks() bool { return c.isGoClient() }
+
 func (c *conn) givesUpOnMetadataError() bool { return strings.Contains(c.clientVersion, "DotPulsar") }

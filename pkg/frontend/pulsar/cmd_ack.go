@@ -5,6 +5,7 @@ import (
 
 	"geminga/pkg/messaging/protocol"
 	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/txn"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/eventloop"
 	"geminga/rpc/pulsarpb"
@@ -12,28 +13,28 @@ import (
 
 // ACK acknowledges entries, single messages of batches (ack_set: a set bit is not acknowledged), or everything up to a
 // position. It is answered with ACK_RESPONSE only if it has a request id, when the acknowledgement is durable. An ack that
-// reports a broken message (validation_error) acknowledges it, as Pulsar does.
+// reports a broken message (validation_error) acknowledges it, as Pulsar does. One with a transaction's id is pending until
+// that ends.
 func handleAck(c *conn, _ *eventloop.Root) error {
 	a := &c.state.ack
 	if err := a.Decode(c.state.frame.Body); err != nil {
 		return c.malformed(err, nil)
 	}
 	k := c.consumers[a.ConsumerID]
-	switch {
-	case k == nil || k.state != ready:
+	if k == nil || k.state != ready {
 		c.ackFailed(a, pulsarpb.ServerError_ConsumerNotFound, errNoConsumer.Error())
-		return nil
-	case a.InTxn && (a.TxnLeast != 0 || a.TxnMost != 0):
-		c.ackFailed(a, pulsarpb.ServerError_NotAllowedError, errNoTransactions.Error())
 		return nil
 	}
 	t := c.state.acks.get()
 	t.consumer = k.topic
 	t.load(a)
+	if a.InTxn {
+		t.loadTransaction(a, c.repeatsBatchAcks())
+	}
 	if a.HasRequestID {
-		consumer, request := a.ConsumerID, a.RequestID
+		consumer, request, id := a.ConsumerID, a.RequestID, t.request.Txn
 		t.request.Done = func(err error) {
-			c.Post(func() { c.ackDone(consumer, request, err) })
+			c.Post(func() { c.ackDone(consumer, request, id, err) })
 		}
 	}
 	k.topic.Executor().Post(t)
@@ -50,8 +51,8 @@ func (c *conn) ackFailed(a *protocol.Ack, code protocol.ServerError, text string
 	}
 }
 
-func (c *conn) ackDone(consumer, request uint64, err error) {
-	r := protocol.AckResponse{ConsumerID: consumer, RequestID: request, Failed: err != nil}
+func (c *conn) ackDone(consumer, request uint64, id txn.ID, err error) {
+	r := protocol.AckResponse{ConsumerID: consumer, RequestID: request, TxnLeast: id.Least, TxnMost: id.Most, Failed: err != nil}
 	if err != nil {
 		r.Error = c.server.errors.codeOf(err)
 		r.Text = c.server.errors.text(r.Error, err)
@@ -68,6 +69,7 @@ type ackTask struct {
 	positions []ledger.Position
 	sets      [][]int64
 	words     []int64
+	sizes     []int32
 }
 
 // load copies what the decoder will reuse.
@@ -97,17 +99,24 @@ func (t *ackTask) load(a *protocol.Ack) {
 	}
 }
 
+func (t *ackTask) loadTransaction(a *protocol.Ack, repeatsEarlier bool) {
+	for i := range a.MessageIDs {
+		t.sizes = append(t.sizes, a.MessageIDs[i].BatchSize)
+	}
+	t.request.Txn, t.request.BatchSizes, t.request.RepeatsEarlier = txn.ID{Most: a.TxnMost, Least: a.TxnLeast}, t.sizes, repeatsEarlier
+}
+
 // Run acknowledges on the subscription's executor.
 func (t *ackTask) Run() {
 	t.consumer.Ack(t.request)
 	clear(t.sets)
 	if cap(t.positions) > maxKept {
-		t.positions = nil
+		t.positions, t.sizes = nil, nil
 	}
 	if cap(t.words) > maxKept {
 		t.words = nil
 	}
-	*t = ackTask{pool: t.pool, positions: t.positions[:0], sets: t.sets[:0], words: t.words[:0]}
+	*t = ackTask{pool: t.pool, positions: t.positions[:0], sets: t.sets[:0], words: t.words[:0], sizes: t.sizes[:0]}
 	t.pool.tasks.Put(t)
 }
 

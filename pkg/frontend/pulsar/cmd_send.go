@@ -8,6 +8,7 @@ import (
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/protocol"
 	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/txn"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/eventloop"
 	"geminga/rpc/pulsarpb"
@@ -17,7 +18,7 @@ import (
 // is stored, in the order of the sends of its producer.
 //
 // A bad checksum is answered with SEND_ERROR ChecksumError; clients then close the connection and send everything anew.
-// What a policy refuses gets its SEND_ERROR in the order of the receipts.
+// What a policy or a transaction's coordinator refuses gets its SEND_ERROR in the order of the receipts.
 // Storage trouble never makes a SEND_ERROR, because it would cost the client all its producers and consumers: the topic
 // closes the producer instead. A send for a producer that we have closed is dropped: it was on its way when we did. A send
 // for a producer that never was closes the connection, as does a payload that does not parse, that names more messages than
@@ -46,10 +47,6 @@ func handleSend(c *conn, root *eventloop.Root) error {
 	if err := st.meta.Parse(st.section.Metadata); err != nil {
 		return c.malformed(err, nil)
 	}
-	if s.InTxn && (s.TxnLeast != 0 || s.TxnMost != 0) {
-		c.sendError(s, pulsarpb.ServerError_NotAllowedError, errNoTransactions.Error())
-		return nil
-	}
 	messages := st.meta.NumMessages // the command's own number is not looked at: consumers see the metadata's
 	if messages < 1 || messages > mostMessages(&st.meta, len(st.section.Body)) {
 		return c.violation("SEND with an impossible number of messages", "producer", p.name)
@@ -59,6 +56,9 @@ func handleSend(c *conn, root *eventloop.Root) error {
 		Messages: messages, Chunk: s.IsChunk,
 		Replicated: st.meta.Replicated, Marker: st.meta.IsMarker,
 		Payload: ledger.Payload{Data: f.Payload, Owner: root, Checksum: st.section.WholeChecksum(f.Payload)},
+	}
+	if id := (txn.ID{Most: s.TxnMost, Least: s.TxnLeast}); s.InTxn && id != (txn.ID{}) { // the Go client leaves it out of the metadata
+		m.Txn = topic.Claim{ID: id, InTxn: true, MayBeStale: st.meta.Batch && c.keepsOldTxnID()}
 	}
 	added := c.Publish(&p.Sender, &m, &st.meta)
 	if added == nil {

@@ -59,6 +59,8 @@ func errorCodes() []errorCode {
 		{topic.ErrNotAllowed, pulsarpb.ServerError_NotAllowedError},
 		{topic.ErrNotSupported, pulsarpb.ServerError_NotAllowedError},
 		{topic.ErrBadRequest, pulsarpb.ServerError_NotAllowedError},
+		{topic.ErrTxnConflict, pulsarpb.ServerError_TransactionConflict},
+		{topic.ErrTxnNotOpen, pulsarpb.ServerError_InvalidTxnStatus},
 		{topic.ErrNoSubscription, pulsarpb.ServerError_SubscriptionNotFound},
 		{topic.ErrNotReady, pulsarpb.ServerError_ServiceNotReady},
 		{topic.ErrConsumerClosed, pulsarpb.ServerError_ServiceNotReady},

@@ -36,12 +36,18 @@ func IsKafkaEntry(entry []byte) bool {
 const BrokerEntrySize = magicSize + lengthSize + len(kafkaField) + 2 + len(latestTimeTag) + 3*binary.MaxVarintLen64
 
 // AppendBrokerEntry appends e as the prefix of a payload section. The section's checksum does not cover it.
-func AppendBrokerEntry(b []byte, e BrokerEntry) []byte {
+func AppendBrokerEntry(b []byte, e BrokerEntry) []byte { return AppendStamped(b, e, nil) }
+
+// AppendStamped is AppendBrokerEntry for an entry that has a Stamp, unless that is empty.
+func AppendStamped(b []byte, e BrokerEntry, stamp []byte) []byte {
 	b = binary.BigEndian.AppendUint16(b, magicBrokerEntry)
 	at := len(b)
 	b = append(b, 0, 0, 0, 0)
 	if e.Kafka {
 		b = append(b, kafkaField...)
+	}
+	if len(stamp) > 0 {
+		b = append(binary.AppendUvarint(append(b, stampTag...), uint64(len(stamp))), stamp...)
 	}
 	if e.HasTimestamp {
 		b = binary.AppendUvarint(append(b, 1<<3), e.Timestamp)

@@ -29,6 +29,9 @@ type Batch struct {
 // nextSequence follows the batch's last. After the largest comes 0.
 func (b *Batch) nextSequence() int32 { return (b.Sequence + b.Records) & math.MaxInt32 }
 
+// LastSequence is that of the batch's last record.
+func (b *Batch) LastSequence() int32 { return (b.nextSequence() - 1) & math.MaxInt32 }
+
 // Verdict says what to do with a batch.
 type Verdict uint8
 
@@ -119,6 +122,17 @@ func (s *State) get(id int64) *producer {
 
 // Len returns the number of producers.
 func (s *State) Len() int { return len(s.producers) }
+
+// Last returns the last stored batch of each producer, by producer id.
+func (s *State) Last() (batches []Batch) {
+	for _, p := range s.producers {
+		if p.stored.n > 0 {
+			batches = append(batches, *p.stored.last())
+		}
+	}
+	slices.SortFunc(batches, func(a, b Batch) int { return cmp.Compare(a.Producer, b.Producer) })
+	return batches
+}
 
 // Expire forgets the producers that have been quiet for Expiry, and those beyond MaxProducers. One with a batch in flight stays.
 func (s *State) Expire(now int64) {

@@ -19,21 +19,26 @@ type Stamp struct {
 	Now         int64 // ms
 	LatestTime  int64 // see entryformat.BrokerEntry
 	LeaderEpoch int32
-	AppendTime  bool // Now replaces the timestamps of the records
+	AppendTime  bool   // Now replaces the timestamps of the records
+	Transaction []byte // see entryformat.Stamp; it is not part of EntryOverhead
+	MarkerType  int32  // of a control batch
 }
 
 // AppendEntry appends the stored entry of a batch that has passed Check.
 func AppendEntry(dst, batch []byte, s Stamp) []byte {
 	count := int64(binary.BigEndian.Uint32(batch[atLastOffsetDelta:])) + 1
-	dst = entryformat.AppendBrokerEntry(dst, entryformat.BrokerEntry{
+	dst = entryformat.AppendStamped(dst, entryformat.BrokerEntry{
 		Kafka: true, Index: uint64(s.BaseOffset + count - 1), HasIndex: true, LatestTime: uint64(max(0, s.LatestTime)),
-	})
+	}, s.Transaction)
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0)
 	dst = append(append(dst, 1<<3|2, byte(len(producerName))), producerName...)
 	dst = appendNumber(dst, 2, s.BaseOffset) // sequence_id
 	dst = appendNumber(dst, 3, s.Now)        // publish_time
 	dst = appendNumber(dst, 11, count)       // num_messages_in_batch
+	if s.MarkerType != 0 {
+		dst = appendNumber(dst, 20, int64(s.MarkerType))
+	}
 	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-4))
 
 	start = len(dst)

@@ -57,6 +57,7 @@ type Header struct {
 	Codec           Codec
 	AppendTime      bool // MaxTimestamp is the broker's, and is the timestamp of every record
 	Transactional   bool
+	Control         bool
 }
 
 // HeaderOf returns the header of a batch that has passed Check, or that Stored has returned.
@@ -75,6 +76,7 @@ func HeaderOf(batch []byte) Header {
 		Codec:           Codec(attributes & codecMask),
 		AppendTime:      attributes&appendTimeBit != 0,
 		Transactional:   attributes&transactionalBit != 0,
+		Control:         attributes&controlBit != 0,
 	}
 }
 
@@ -88,7 +90,7 @@ func Check(batch []byte) (Header, error) {
 	switch {
 	case h.Codec > Zstd:
 		return h, fmt.Errorf("%w: %d", ErrCodec, h.Codec)
-	case batch[atAttributes+1]&controlBit != 0:
+	case h.Control:
 		return h, fmt.Errorf("%w: only brokers write control batches", ErrInvalid)
 	case h.BaseOffset != 0:
 		return h, fmt.Errorf("%w: the base offset is %d, not 0", ErrInvalid, h.BaseOffset)
@@ -96,6 +98,8 @@ func Check(batch []byte) (Header, error) {
 		return h, fmt.Errorf("%w: %d records, and the last offset delta is %d", ErrInvalid, h.Records, h.LastOffsetDelta)
 	case h.ProducerID >= 0 && (h.BaseSequence < 0 || h.ProducerEpoch < 0):
 		return h, fmt.Errorf("%w: producer %d has epoch %d and sequence %d", ErrInvalid, h.ProducerID, h.ProducerEpoch, h.BaseSequence)
+	case h.Transactional && h.ProducerID < 0:
+		return h, fmt.Errorf("%w: it is transactional and has no producer id", ErrInvalid)
 	case h.Codec != None || plainlySound(batch[headerSize:], h.Records):
 		return h, nil
 	}

@@ -27,7 +27,7 @@ func Timestamps(entry []byte, least int64, visit func(offset, timestamp int64)) 
 		}
 	}
 	h := HeaderOf(batch)
-	if h.hasMaxTimestamp() && h.MaxTimestamp < least {
+	if h.Control || h.hasMaxTimestamp() && h.MaxTimestamp < least {
 		return
 	}
 	_ = Records(batch, func(r Record) { // what cannot be read has no timestamps

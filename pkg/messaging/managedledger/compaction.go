@@ -26,7 +26,7 @@ type Compaction struct {
 
 var errCompactionDropped = errors.New("the compacted ledger was dropped meanwhile")
 
-// BeginCompaction prepares a compaction of everything that is confirmed. End must follow, even if done gets an error.
+// BeginCompaction prepares a compaction of everything that is readable. End must follow, even if done gets an error.
 func (m *ManagedLedger) BeginCompaction(done func(error)) *Compaction {
 	c := &Compaction{m: m}
 	c.post(func() {
@@ -63,7 +63,7 @@ func (c *Compaction) addToList(ref ledger.Ref, done func(error)) {
 		info.Compacting = DeletingLedger{ID: ref.ID, Group: ref.Group}
 	}, func() {
 		c.log, c.previous = m.shared.snapshot(), m.Compacted()
-		c.result.Horizon, c.firstLedger = c.log.last(), m.Offsets().FirstLedger
+		c.result.Horizon, c.firstLedger = c.log.floor(m.shared.readable(c.log)), m.Offsets().FirstLedger
 		if old := c.previous; old != nil {
 			c.result.StartOffset, c.result.HasOffsets = old.StartOffset, old.HasOffsets
 		}

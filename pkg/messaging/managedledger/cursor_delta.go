@@ -12,6 +12,7 @@ type changes struct {
 	full    bool // the lists are incomplete: the next record must be a full one
 	acks    []ledger.Position
 	batches []ledger.Position
+	notes   []byte
 }
 
 // maxChanges bounds the lists while a write is slow. Beyond it the next record is a full one.
@@ -34,12 +35,12 @@ func (c *changes) note(list *[]ledger.Position, p ledger.Position) {
 func (c *changes) requireFull() { *c = changes{full: true} }
 
 // reset forgets what has become a record; the lists keep their memory.
-func (c *changes) reset() { *c = changes{acks: c.acks[:0], batches: c.batches[:0]} }
+func (c *changes) reset() { *c = changes{acks: c.acks[:0], batches: c.batches[:0], notes: c.notes[:0]} }
 
 // content returns the content of a delta.
 func (c *changes) content(d *ackState) recordContent {
 	c.acks = slices.DeleteFunc(c.acks, func(p ledger.Position) bool { return !d.mark.Less(p) }) // usually nearly all, which saves sorting them
-	return recordContent{mark: d.effectiveMark(), ranges: ackedRanges(c.acks, d.mark), batches: changedBatches(c.batches, d)}
+	return recordContent{mark: d.effectiveMark(), ranges: ackedRanges(c.acks, d.mark), batches: changedBatches(c.batches, d), notes: c.notes}
 }
 
 // ackedRanges yields the entries after mark as maximal ranges. It sorts the list.

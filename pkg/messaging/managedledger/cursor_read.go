@@ -40,7 +40,7 @@ const (
 	readFetching           // waits for the bookies
 )
 
-// Read reads from the read position on, skipping deleted entries: at least one entry, at most max, none beyond LastConfirmed.
+// Read reads from the read position on, skipping deleted entries: at least one entry, at most max, none beyond LastReadable.
 // It delivers what it finds without waiting for more. Only a Read that has nothing yet goes on to the next ledger, or waits.
 // Entries come from the cache as far as it has consecutive ones, otherwise from the bookies.
 //
@@ -129,13 +129,16 @@ func (r *cursorReader) try() {
 	if r.state.compacted != nil && r.tryCompacted(s) {
 		return
 	}
-	last := s.last()
+	last := r.shared.readable(s)
 	out := r.out[:0]
 	left := r.max
 	for pos := r.state.read; left.Entries > 0; {
 		pos = r.state.firstUndeleted(s, pos)
 		if len(out) > 0 && (pos.Ledger != out[0].Position.Ledger || left.Bytes <= 0) || pos.Compare(last) > 0 {
 			break
+		}
+		if pos.Ledger == last.Ledger {
+			left.Entries = int(min(int64(left.Entries), int64(last.Entry-pos.Entry)+1))
 		}
 		want := r.undeletedSpan(s, pos, left)
 		want.strictBytes = len(out) > 0

@@ -37,6 +37,9 @@ func (r *cursorReader) cacheFetched(entries []ledger.Entry, extended bool) []led
 	n := len(entries)
 	if extended {
 		n = countWithin(entries, r.max)
+		for last := r.shared.readable(r.shared.snapshot()); n > 1 && last.Less(entries[n-1].Position); {
+			n--
+		}
 	}
 	if extended || r.shared.openCursors.Load() > 1 {
 		r.shared.cache(entries[:n], 0)

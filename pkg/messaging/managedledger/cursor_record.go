@@ -11,7 +11,7 @@ import (
 
 // A record, in a cursor's ledger or in its metadata; all numbers uvarint unless they have a size:
 //
-//	checksum u32 │ kind u8 │ distance │ ledger │ entry+1 │ ranges, 0 │ batches, 0
+//	checksum u32 │ kind u8 │ distance │ ledger │ entry+1 │ ranges, 0 │ batches, 0 │ notes
 //	                                    mark-delete position
 //	range:  1 + ledgers on from the last range │ first, from the end of the last range in its ledger │ length-1
 //	batch:  1 + ledgers on from the last batch │ entry, from the last batch in its ledger │ words n │ n × u64
@@ -60,6 +60,7 @@ type recordContent struct {
 	mark    ledger.Position
 	ranges  iter.Seq[ackRange]                  // ascending
 	batches iter.Seq2[ledger.Position, ackBits] // ascending
+	notes   []byte
 }
 
 // appendRecord encodes a record and returns its checksum.
@@ -73,7 +74,7 @@ func appendRecord(b []byte, l recordLink, c recordContent, limits recordLimits) 
 	b = binary.AppendUvarint(b, l.distance)
 	b = binary.AppendUvarint(b, uint64(c.mark.Ledger))
 	b = binary.AppendUvarint(b, uint64(c.mark.Entry+1))
-	full := func() bool { return len(b)-start > limits.bytes }
+	full := func() bool { return len(b)-start+len(c.notes) > limits.bytes }
 	var last ackRange
 	last.last = ledger.NoEntry
 	n := 0
@@ -109,7 +110,7 @@ func appendRecord(b []byte, l recordLink, c recordContent, limits recordLimits) 
 		}
 		at = p
 	}
-	b = append(b, 0)
+	b = append(append(b, 0), c.notes...)
 	sum = l.checksum(b[start+checksumSize:])
 	binary.LittleEndian.PutUint32(b[start:], sum)
 	return b, sum, over
@@ -150,7 +151,7 @@ func (r *recovery) apply(b []byte, entry ledger.EntryID, s snapshot) error {
 			ErrCorrupt, entry, r.ledger, len(b), kind, l.distance)
 	}
 	d.content(&r.ackState, s)
-	if d.bad || len(d.b) > 0 {
+	if r.notes = append(r.notes, d.b...); d.bad {
 		return fmt.Errorf("%w: cursor record of %d bytes", ErrCorrupt, len(b))
 	}
 	r.distance++

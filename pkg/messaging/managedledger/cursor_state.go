@@ -12,6 +12,9 @@ type ackState struct {
 	// trimmedMark is the mark-delete position if that is trimmed from the log, while the compacted ledger has entries after it.
 	// mark is then just before the log's first entry. Otherwise it is nil.
 	trimmedMark *ledger.Position
+
+	notes   []byte // see cursor_notes.go
+	restate func() []byte
 }
 
 // effectiveMark is the mark-delete position to store, and to read the compacted ledger from.
@@ -24,7 +27,7 @@ func (d *ackState) effectiveMark() ledger.Position {
 
 // content returns the content of a full record.
 func (d *ackState) content() recordContent {
-	return recordContent{mark: d.effectiveMark(), ranges: d.acks.ranges(), batches: d.batches.all()}
+	return recordContent{mark: d.effectiveMark(), ranges: d.acks.ranges(), batches: d.batches.all(), notes: d.allNotes()}
 }
 
 // normalize restores the invariant after records were applied.
@@ -79,10 +82,10 @@ func (c *cursorState) isDeleted(p ledger.Position) bool {
 	return p.Compare(c.mark) <= 0 || c.acks.has(p)
 }
 
-// hasMore reports that a confirmed entry from the read position on is not deleted.
+// hasMore reports that a readable entry from the read position on is not deleted.
 func (c *cursorState) hasMore() bool {
 	s := c.snapshot()
-	return c.firstUndeleted(s, c.read).Compare(s.last()) <= 0
+	return c.firstUndeleted(s, c.read).Compare(c.shared.readable(s)) <= 0
 }
 
 // firstUndeleted is snapshot.ceil that skips individually deleted entries.
@@ -159,7 +162,7 @@ func (c *cursorState) reset(s snapshot, p ledger.Position, inclusive bool) {
 	if inclusive && p != ledger.Latest {
 		p = before(p)
 	}
-	c.ackState = ackState{mark: s.floor(p)}
+	c.ackState = ackState{mark: s.floor(p), notes: c.notes, restate: c.restate}
 	c.setTrimmedMark(s, p)
 	c.rewind()
 	if c.durable() {

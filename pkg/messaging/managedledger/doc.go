@@ -18,7 +18,7 @@
 //
 //   - Ops complete once, in the order of Add, at consecutive positions. A completed entry is on a quorum and stays readable
 //     under any later owner, until all durable cursors have passed its ledger and retention ends.
-//   - LastConfirmed never decreases.
+//   - LastConfirmed never decreases. Cursors and compactions read nothing beyond the read limit, and nothing beyond it is trimmed.
 //   - A stalled ledger group delays adds by LedgerStallTimeout, not by an election.
 //   - A deposed owner completes nothing that its successor does not see, and gets Lost.
 //   - An acknowledgement with a receipt survives a crash, unless more than MaxUnackedRanges holes precede it, which is
@@ -38,12 +38,13 @@
 //	  sizeIndex    sizeindex.go         exact sizes, for quotas and retention
 //	  timeIndex    timeindex.go         speeds up the search by time in findtime.go
 //	  sharedLog    sharedlog.go         reads for all executors; logview.go position arithmetic, size.go estimates
+//	               transactions.go      the read limit, and what the list has for transactions
 //	  cursorSet    cursorset.go         the topic's cursors, and waking them
 //	Cursor         cursor.go            acknowledge and seek; cursor_open.go, cursor_recover.go recovery
 //	  cursorState  cursor_state.go      mark-delete and read position; ackset.go holes, batches.go batch indexes
 //	  cursorReader cursor_read.go       Read; cursor_readahead.go, cursor_compacted.go
 //	  replay       cursor_replay.go     ReadAt, for redelivery
-//	  cursorStore  cursor_store.go      writes the state; cursor_record.go, cursor_delta.go its format
+//	  cursorStore  cursor_store.go      writes the state; cursor_record.go, cursor_delta.go its format; cursor_notes.go
 //	View           view.go              reads without a cursor; offsets.go what the list has for Kafka's offsets
 //	Compaction     compaction.go        writes the ledger that compacted.go reads
 //

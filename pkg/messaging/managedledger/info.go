@@ -44,6 +44,8 @@ type Info struct {
 	// Offsets are dropped by builds that do not know them. That does no harm until Kafka's clients have seen them, and then Format
 	// is set.
 	Offsets Offsets `json:"offsets,omitzero"`
+	// Transactions is nil unless Format is formatTransactions.
+	Transactions *Transactions `json:"transactions,omitempty"`
 	// Format is empty for a list that every build may use. Builds without this field match its name to Epoch, as JSON names are
 	// compared without case, and so refuse the list: a text is no number.
 	Format string `json:"EPOCH,omitempty"`
@@ -79,7 +81,7 @@ func DecodeInfo(b []byte) (Info, error) {
 	if err := json.Unmarshal(b, &info); err != nil {
 		return Info{}, fmt.Errorf("%w: ledger list: %w", ErrCorrupt, err)
 	}
-	if info.Format != "" && info.Format != formatOffsets {
+	if info.Format != "" && info.Format != formatOffsets && info.Format != formatTransactions {
 		return Info{}, fmt.Errorf("%w: ledger list: format %q is of a later build", ErrCorrupt, info.Format)
 	}
 	for i, l := range info.Ledgers {

@@ -103,6 +103,9 @@ func (m *ManagedLedger) addIndexes(info *Info) {
 	if k := m.trimmer.keeper; k != nil && k.Checkpoint != nil {
 		info.Offsets.Checkpoint = k.Checkpoint()
 	}
+	if k := m.trimmer.keeper; k != nil && info.Format == formatTransactions {
+		info.Transactions = k.Transactions()
+	}
 }
 
 // Name returns the metadata key. Any goroutine.

@@ -16,6 +16,7 @@ type Offsets struct {
 	Start       int64      `json:"start,omitempty"`
 	StartLedger ledger.ID  `json:"startLedger,omitempty"`
 	Checkpoint  Checkpoint `json:"checkpoint,omitzero"`
+	InUse       bool       `json:"inUse,omitempty"` // says what formatOffsets does, in a list of a later format
 	// Compactions are marks: the time at which the log up to each had been compacted.
 	Compactions []byte `json:"compactions,omitempty"`
 }
@@ -31,7 +32,7 @@ type Checkpoint struct {
 // Offsets returns what is stored.
 func (m *ManagedLedger) Offsets() Offsets { return m.list.info.Offsets }
 
-// SaveCheckpoint stores the list, for the sake of its Checkpoint.
+// SaveCheckpoint stores the list, for the sake of its Checkpoint and its Transactions.
 func (m *ManagedLedger) SaveCheckpoint() {
 	if m.state == stateOpen {
 		m.list.refresh()
@@ -39,13 +40,19 @@ func (m *ManagedLedger) SaveCheckpoint() {
 }
 
 // OffsetsInUse reports whether UseOffsets has succeeded, under any owner.
-func (m *ManagedLedger) OffsetsInUse() bool { return m.list.info.Format == formatOffsets }
+func (m *ManagedLedger) OffsetsInUse() bool { return m.list.info.offsetsInUse() }
+
+func (i *Info) offsetsInUse() bool { return i.Format == formatOffsets || i.Offsets.InUse }
 
 // UseOffsets makes the builds that know no offsets refuse the list. They would append entries without any, and misread Kafka's.
 // done runs when that is stored, and never if the managed ledger ends first.
 func (m *ManagedLedger) UseOffsets(done func()) {
 	m.assertCurrent()
-	m.list.change(func(info *Info) { info.Format = formatOffsets }, done)
+	m.list.change(func(info *Info) {
+		if info.Offsets.InUse = info.Format == formatTransactions; !info.Offsets.InUse {
+			info.Format = formatOffsets
+		}
+	}, done)
 }
 
 // SetStart raises Offsets.Start and Offsets.StartLedger. Retention no longer keeps the ledgers before that one; cursors do. done is

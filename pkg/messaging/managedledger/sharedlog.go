@@ -15,6 +15,7 @@ type sharedLog struct {
 	env         *Env
 	view        atomic.Pointer[logView]
 	compacted   atomic.Pointer[Compacted]
+	readLimit   atomic.Pointer[ledger.Position] // nil: none
 	openCursors atomic.Int32
 	lastView    atomic.Int64 // time of the last View, by the cache's clock
 	stats       readStats

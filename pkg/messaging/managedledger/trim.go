@@ -10,7 +10,8 @@ import (
 )
 
 // trimmer removes the closed ledgers that nobody needs. It runs on the topic's executor. A ledger is needed until every durable
-// cursor has stored a mark-delete position at or after its last entry, and while Hold, a compaction or retention keeps it.
+// cursor has stored a mark-delete position at or after its last entry, and while Hold, the read limit, a compaction or
+// retention keeps it.
 //
 // Non-durable cursors keep nothing: they skip what is trimmed. The ledger with the last entry stays a little longer:
 // see trim_last.go.
@@ -48,7 +49,8 @@ const maxDeleting = 1000
 
 // trim takes the ledgers that nobody needs out of the list.
 func (t *trimmer) trim() {
-	if *t.state != stateOpen || t.keeper == nil && t.list.info.Offsets.FirstLedger != 0 { // the checkpoint is being brought up to date
+	replays := t.keeper == nil && (t.list.info.Offsets.FirstLedger != 0 || t.list.info.Transactions != nil) // from a checkpoint
+	if *t.state != stateOpen || replays {
 		return
 	}
 	if t.putting {
@@ -124,7 +126,7 @@ func (t *trimmer) firstNeeded(s snapshot) (ledger.Position, bool) {
 	return from, ok
 }
 
-// firstUnread returns the first entry that a durable cursor or the next compaction needs, or false as firstNeeded does.
+// firstUnread returns the first entry that a durable cursor, the next compaction or an open transaction needs, or false as firstNeeded does.
 func (t *trimmer) firstUnread(s snapshot) (ledger.Position, bool) {
 	from := ledger.Latest
 	if c := t.shared.compacted.Load(); c != nil {
@@ -133,6 +135,9 @@ func (t *trimmer) firstUnread(s snapshot) (ledger.Position, bool) {
 		from = s.first()
 	}
 	from = maxPosition(from, ledger.Position{Ledger: t.truncateBefore})
+	if limit := t.shared.readLimit.Load(); limit != nil {
+		from = minPosition(from, s.next(*limit))
+	}
 	for _, name := range t.cursors.durable {
 		mark := t.cursors.storedMark(name)
 		if mark == nil {

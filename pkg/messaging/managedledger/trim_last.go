@@ -9,6 +9,8 @@ type Keeper struct {
 	Release func()
 	// Checkpoint covers all completed ops. It is nil for a log without offsets.
 	Checkpoint func() Checkpoint
+	// Transactions covers all completed ops too. It is called only after UseTransactions, by this owner or an earlier one.
+	Transactions func() *Transactions
 }
 
 // TrimToEnd lets trimming take the ledger with the last entry too. Call it when nothing has to be recovered from that entry.

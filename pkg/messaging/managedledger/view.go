@@ -12,6 +12,8 @@ type View struct {
 	Compacted *Compacted // nil: none
 	kept      int64      // entries of the compacted ledger
 	skipped   int64      // entries of the log up to its horizon
+	heldBack  int64      // entries beyond the read limit, if it leaves those out
+	hidden    func(entry []byte, at ledger.Position) bool
 }
 
 // View returns what is confirmed now. For a while, new entries are cached for its reader. Any goroutine.
@@ -32,11 +34,25 @@ func (m *ManagedLedger) View() View {
 	}
 }
 
+// ReadableView is View up to the read limit. hidden is for View.Hides.
+func (m *ManagedLedger) ReadableView(hidden func(entry []byte, at ledger.Position) bool) View {
+	v := m.View()
+	v.heldBack, v.hidden = v.log.total()-v.log.rank(m.shared.readable(v.log)), hidden
+	return v
+}
+
+// Hides reports that an entry of a ReadableView must not be shown.
+func (v *View) Hides(entry []byte, at ledger.Position) bool {
+	return v.hidden != nil && v.hidden(entry, at)
+}
+
 // Uncompacted returns a view of the same moment without the compacted ledger: all entries that the log still has.
-func (v *View) Uncompacted() View { return View{shared: v.shared, log: v.log} }
+func (v *View) Uncompacted() View {
+	return View{shared: v.shared, log: v.log, heldBack: v.heldBack, hidden: v.hidden}
+}
 
 // Len returns the number of entries.
-func (v *View) Len() int64 { return v.kept + v.log.total() - v.skipped }
+func (v *View) Len() int64 { return v.kept + v.log.total() - v.skipped - v.heldBack }
 
 // Outdated reports that some of the entries may have been deleted since.
 func (v *View) Outdated() bool {
@@ -56,7 +72,7 @@ func (v *View) Find(p ledger.Position) (int64, bool) {
 	if v.Compacted != nil && !v.Compacted.Horizon.Less(p) {
 		return 0, false
 	}
-	return v.kept + v.log.rank(before(p)) - v.skipped, true
+	return min(v.kept+v.log.rank(before(p))-v.skipped, v.Len()), true
 }
 
 // Cached returns entries from i on, as far as the cache has them. The caller releases them.

@@ -16,11 +16,12 @@ type AheadBudget struct {
 
 // Ahead is a Read that was begun before its consumer asked, so that the bookies work while the consumer does. Nobody has to end it.
 type Ahead struct {
-	log    *Log
-	offset int64
-	budget *AheadBudget
-	size   int64
-	done   chan struct{}
+	log       *Log
+	offset    int64
+	committed bool
+	budget    *AheadBudget
+	size      int64
+	done      chan struct{}
 
 	// Set before done. Whoever comes first, Take or the timer, owns the entries.
 	got    Fetched
@@ -29,13 +30,13 @@ type Ahead struct {
 }
 
 // ReadAhead returns nil if the budget has no room.
-func (l *Log) ReadAhead(from Position, maxBytes int, budget *AheadBudget) *Ahead {
-	a := &Ahead{log: l, offset: from.Offset, budget: budget, size: int64(maxBytes), done: make(chan struct{})}
+func (l *Log) ReadAhead(from Position, maxBytes int, committed bool, budget *AheadBudget) *Ahead {
+	a := &Ahead{log: l, offset: from.Offset, committed: committed, budget: budget, size: int64(maxBytes), done: make(chan struct{})}
 	if budget.used.Add(a.size) > budget.Bytes {
 		budget.used.Add(-a.size)
 		return nil
 	}
-	l.Read(from, maxBytes, func(f Fetched, err error) {
+	l.Read(from, maxBytes, committed, func(f Fetched, err error) {
 		a.got, a.err = f, err
 		a.expiry = time.AfterFunc(keepAhead, func() { release(a.end().Entries) })
 		close(a.done)
@@ -50,8 +51,8 @@ func (a *Ahead) end() (f Fetched) {
 }
 
 // Take waits for the entries, and returns them if they are still what a Read from the offset may give. a may be nil.
-func (a *Ahead) Take(offset int64) (_ Fetched, ok bool) {
-	if a == nil || offset != a.offset {
+func (a *Ahead) Take(offset int64, committed bool) (_ Fetched, ok bool) {
+	if a == nil || offset != a.offset || committed != a.committed {
 		return Fetched{}, false
 	}
 	if <-a.done; !a.expiry.Stop() {
@@ -63,6 +64,6 @@ func (a *Ahead) Take(offset int64) (_ Fetched, ok bool) {
 		f.Release()
 		return Fetched{}, false
 	}
-	f.End = max(f.End, tail.End)
+	f.Stable, f.End = max(f.Stable, tail.Stable), max(f.End, tail.End)
 	return f, true
 }

@@ -5,7 +5,8 @@
 //
 // Every entry carries the offset of its last message, so offsets need no index: a reader that goes on where it stopped has a
 // Position, and any other bisects the entries. The start is the first offset of the oldest entry, or where DeleteRecords has put it.
-// Compaction leaves gaps and does not move it. The end counts only entries that are on a quorum.
+// Compaction leaves gaps and does not move it. The end counts only entries that are on a quorum. The last stable
+// offset is where the oldest open transaction begins.
 //
 // Every entry also carries the largest timestamp up to it. That ascends even if timestamps do not, so a search by time bisects too.
 //

@@ -20,7 +20,16 @@ var (
 type Tail struct {
 	Last       ledger.Position // of the last entry
 	End        int64           // the offset after it
+	Stable     int64           // the first offset of the oldest open transaction, or End
 	LatestTime int64           // the largest timestamp up to it
+}
+
+// Limit returns the offset at which a reader stops.
+func (t Tail) Limit(committed bool) int64 {
+	if committed {
+		return t.Stable
+	}
+	return t.End
 }
 
 // Log is one ownership of a topic that has offsets.
@@ -61,6 +70,15 @@ func (l *Log) Executor() *executor.Executor { return l.exec }
 func (l *Log) End() int64 {
 	tail, _ := l.use()
 	return tail.End
+}
+
+// Stable returns the last stable offset. Every transaction that has messages before it has ended.
+func (l *Log) Stable() int64 { return l.Tail().Stable }
+
+// Tail returns both ends at one moment.
+func (l *Log) Tail() Tail {
+	tail, _ := l.use()
+	return tail
 }
 
 func (l *Log) use() (_ Tail, closed bool) {

@@ -23,11 +23,12 @@ type hint struct {
 
 // Fetched is the result of a Read. The entries belong to the receiver.
 type Fetched struct {
-	Entries    []ledger.Entry
-	Start, End int64
+	Entries            []ledger.Entry
+	Start, Stable, End int64
 
-	from hint // of Entries[0]
-	gap  bool // the only entry is no stored one
+	limit int64 // Stable or End
+	from  hint  // of Entries[0]
+	gap   bool  // the only entry is no stored one
 }
 
 // After returns the position after the first n entries. They must not have been released yet.
@@ -59,14 +60,18 @@ func (l *Log) Start(done func(start int64, err error)) {
 
 // Read gives done the entries from a position on, up to about maxBytes and at least one. At the end of the log it gives none; it never
 // waits. The first entry may begin before the offset, or after it if compaction has removed that.
-func (l *Log) Read(from Position, maxBytes int, done func(Fetched, error)) {
+//
+// With committed, the log ends at the last stable offset. Aborted entries are not left out.
+func (l *Log) Read(from Position, maxBytes int, committed bool, done func(Fetched, error)) {
 	l.begin(func(r *request) {
-		f := Fetched{Start: r.start, End: r.tail.End, from: hint{offset: from.Offset}}
+		f := Fetched{Start: r.start, Stable: r.tail.Stable, End: r.tail.End, limit: r.tail.Limit(committed), from: hint{offset: from.Offset}}
 		switch {
 		case from.Offset < f.Start || from.Offset > f.End:
 			done(f, ErrOutOfRange)
 		case from.Offset == f.End:
 			f.from.log, f.from.at = l, following(r.tail.Last)
+			done(f, nil)
+		case from.Offset >= f.limit:
 			done(f, nil)
 		default:
 			r.find(from, func(i int64) { r.fetch(f, i, maxBytes, done) })
@@ -100,13 +105,13 @@ func (r *request) fetch(f Fetched, i int64, maxBytes int, done func(Fetched, err
 	finish := func(entries []ledger.Entry) {
 		n := len(entries)
 		for ; n > 0; n-- { // those that were confirmed after the end was read would lie beyond it
-			if first, _, _ := kafkabatch.Offsets(entries[n-1].Payload.Data); first < f.End {
+			if first, _, _ := kafkabatch.Offsets(entries[n-1].Payload.Data); first < f.limit {
 				break
 			}
 		}
 		release(entries[n:])
 		if f.Entries = entries[:n]; n == 0 { // compaction has removed the rest, and the consumer has to get to the end
-			f.Entries, f.gap = []ledger.Entry{{Payload: ledger.Payload{Data: kafkabatch.GapEntry(f.End)}}}, true
+			f.Entries, f.gap = []ledger.Entry{{Payload: ledger.Payload{Data: kafkabatch.GapEntry(f.limit)}}}, true
 		}
 		done(f, nil)
 	}

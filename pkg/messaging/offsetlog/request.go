@@ -56,7 +56,7 @@ func (l *Log) begin(run func(*request), failed func(error)) {
 
 func (r *request) startAt(offset int64) {
 	r.start = max(offset, r.log.deleted.Load())
-	r.tail.End = max(r.tail.End, r.start)
+	r.tail.End, r.tail.Stable = max(r.tail.End, r.start), max(r.tail.Stable, r.start)
 	r.run(r)
 }
 

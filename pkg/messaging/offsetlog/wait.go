@@ -4,6 +4,8 @@ package offsetlog
 type Waiter struct {
 	// Wake is called once for each Wait that returned true. It runs on the topic's executor and must not block.
 	Wake func()
+	// Committed makes it wait for the last stable offset instead of the end.
+	Committed bool
 
 	offset int64
 	index  int // in Log.waiters, if it is there
@@ -15,7 +17,7 @@ func (l *Log) Wait(w *Waiter, offset int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.remove(w)
-	if l.closed || l.tail.End > offset {
+	if l.closed || l.tail.Limit(w.Committed) > offset {
 		return false
 	}
 	w.offset, w.index, l.waiters = offset, len(l.waiters), append(l.waiters, w)
@@ -42,7 +44,7 @@ func (l *Log) remove(w *Waiter) {
 
 func (l *Log) wakeAndUnlock() {
 	for i := len(l.waiters) - 1; i >= 0; i-- {
-		if w := l.waiters[i]; l.closed || l.tail.End > w.offset {
+		if w := l.waiters[i]; l.closed || l.tail.Limit(w.Committed) > w.offset {
 			l.waking = append(l.waking, w.Wake)
 			l.remove(w)
 		}

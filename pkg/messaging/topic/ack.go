@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"geminga/pkg/messaging/txn"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -23,6 +24,11 @@ type AckRequest struct {
 	// AckSets, if not nil, has an element for each position: nil for the whole entry, else the messages of the batch
 	// that are not acknowledged as set bits.
 	AckSets [][]int64
+	// Txn, unless it is zero, is the transaction whose commit makes the acknowledgement count. For that, BatchSizes has the number of
+	// messages in each batch, or 0, and RepeatsEarlier says that AckSets repeat the client's earlier acknowledgements.
+	Txn            txn.ID
+	BatchSizes     []int32
+	RepeatsEarlier bool
 	// Done is called once, when the acknowledgement is durable, on the subscription's executor. It may be nil.
 	Done func(error)
 }
@@ -48,6 +54,8 @@ func (c *Consumer) Ack(r AckRequest) {
 	case s.ended || c.closed: // after a seek it would acknowledge what is to be delivered again
 		r.answer(fmt.Errorf("acknowledge on %q: %w", s.name, ErrConsumerClosed))
 		return
+	case r.Type == AckIndividual && r.Txn != txn.ID{}:
+		s.ackInTxn(c, &r)
 	case r.Type == AckIndividual:
 		s.ackIndividual(c, &r)
 	case r.Type != AckCumulative:
@@ -59,6 +67,8 @@ func (c *Consumer) Ack(r AckRequest) {
 	case len(r.Positions) != 1:
 		r.answer(fmt.Errorf("cumulative acknowledgement of %d positions: %w", len(r.Positions), ErrBadRequest))
 		return
+	case r.Txn != txn.ID{}:
+		s.ackInTxn(c, &r)
 	default:
 		s.ackCumulative(c, r.Positions[0], &r)
 	}
@@ -155,15 +165,17 @@ func (s *subscription) ackCumulative(c *Consumer, p ledger.Position, r *AckReque
 	s.cursor.MarkDelete(to, r.Done)
 }
 
-// removeAcked forgets an entry that c has acknowledged, and returns how many messages that acknowledges.
+// removeAcked forgets an entry that c, which may be nil, has acknowledged, and returns how many messages that acknowledges.
 func (d *dispatcher) removeAcked(c *Consumer, p ledger.Position) int64 {
 	d.redeliveries.remove(p)
 	if d.singleActive() {
 		d.replay.remove(p)
 		return 1
 	}
-	owner := c
-	e, ok := c.pending.remove(p)
+	owner, e, ok := c, pendingEntry{}, false
+	if c != nil {
+		e, ok = c.pending.remove(p)
+	}
 	if !ok {
 		if owner, e = d.ownerOf(c, p); owner == nil { // it may wait for redelivery
 			d.replay.remove(p)
@@ -187,13 +199,15 @@ func (d *dispatcher) removeAckedTo(p ledger.Position) {
 	d.redeliveries.removeTo(p)
 }
 
-// ownerOf returns the consumer at which an entry is pending, or nil. Usually that is c, which acknowledges it.
+// ownerOf returns the consumer at which an entry is pending, or nil. Usually that is c, which acknowledges it; c may be nil.
 func (d *dispatcher) ownerOf(c *Consumer, p ledger.Position) (*Consumer, pendingEntry) {
 	if d.singleActive() {
 		return nil, pendingEntry{}
 	}
-	if e, ok := c.pending.get(p); ok {
-		return c, e
+	if c != nil {
+		if e, ok := c.pending.get(p); ok {
+			return c, e
+		}
 	}
 	for _, o := range d.consumers {
 		if e, ok := o.pending.get(p); ok {

@@ -6,8 +6,11 @@ import (
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/txn"
+	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/observe/tracing"
 	"geminga/pkg/storage/ledger"
+	"geminga/rpc/pulsarpb"
 )
 
 // brokerEntryAppender prefixes entries with broker entry metadata: the broker's time, and the index of the entry's last
@@ -24,19 +27,23 @@ type brokerEntryAppender struct {
 	free   []byte // what is left of it
 }
 
-// begin gets the memory for the entries of a batch, or returns false if they need no prefix. end must follow when the log has
-// retained them.
-func (a *brokerEntryAppender) begin(batch []Message) bool {
-	if !a.timestamp && !a.index {
+// begin gets the memory for the entries of a batch that need a prefix, and reports whether all do. Otherwise only those of transactions
+// do, if the topic has any. end must follow when the log has retained them.
+func (a *brokerEntryAppender) begin(batch []Message, transactions bool) (all bool) {
+	if all = a.timestamp || a.index; !all && !transactions {
 		return false
 	}
-	size := len(batch) * kafkabatch.EntryOverhead
+	size := 0
 	for i := range batch {
-		size += len(batch[i].Payload.Data)
+		if m := &batch[i]; m.Txn.InTxn {
+			size += len(m.Payload.Data) + kafkabatch.EntryOverhead + entryformat.StampOverhead + txnbuffer.MaxMessageStamp
+		} else if all {
+			size += len(m.Payload.Data) + kafkabatch.EntryOverhead
+		}
 	}
 	a.now, a.buffer = time.Now().UnixMilli(), newEntryBuffer(size)
 	a.free = a.buffer.data
-	return true
+	return all
 }
 
 func (a *brokerEntryAppender) end() {
@@ -47,12 +54,12 @@ func (a *brokerEntryAppender) end() {
 }
 
 // apply replaces the payload of a message's op by a prefixed copy, and returns the index of its first message.
-func (a *brokerEntryAppender) apply(op *managedledger.Op, m *Message) int64 {
+func (a *brokerEntryAppender) apply(op *managedledger.Op, m *Message, stamp []byte) int64 {
 	first := int64(a.next)
 	a.next += uint64(op.Messages)
 	var entry []byte
 	if m.Producer.kafka {
-		entry, op.Time = a.kafkaEntry(m, first), a.now
+		entry, op.Time = a.kafkaEntry(m, first, stamp), a.now
 	} else {
 		if a.offsets {
 			a.latest = max(a.latest, op.Time)
@@ -60,9 +67,9 @@ func (a *brokerEntryAppender) apply(op *managedledger.Op, m *Message) int64 {
 		if a.timestamp {
 			op.Time = a.now
 		}
-		entry = append(entryformat.AppendBrokerEntry(a.free, entryformat.BrokerEntry{
+		entry = append(entryformat.AppendStamped(a.free, entryformat.BrokerEntry{
 			Timestamp: uint64(a.now), HasTimestamp: a.timestamp, Index: a.next - 1, HasIndex: a.index, LatestTime: uint64(a.latest),
-		}), m.Payload.Data...)
+		}, stamp), m.Payload.Data...)
 	}
 	a.free = entry[len(entry):]
 	op.Payload = ledger.Payload{Data: entry[:len(entry):len(entry)], Owner: a.buffer}
@@ -72,15 +79,38 @@ func (a *brokerEntryAppender) apply(op *managedledger.Op, m *Message) int64 {
 	return first
 }
 
-func (a *brokerEntryAppender) kafkaEntry(m *Message, offset int64) []byte {
+func (a *brokerEntryAppender) kafkaEntry(m *Message, offset int64, stamp []byte) []byte {
 	latest := a.now
 	if !m.AppendTime {
 		latest = kafkabatch.LatestTime(m.Payload.Data, a.now)
 	}
 	a.latest = max(a.latest, latest)
 	return kafkabatch.AppendEntry(a.free, m.Payload.Data, kafkabatch.Stamp{
-		BaseOffset: offset, Now: a.now, LatestTime: a.latest, LeaderEpoch: m.LeaderEpoch, AppendTime: m.AppendTime,
+		BaseOffset: offset, Now: a.now, LatestTime: a.latest, LeaderEpoch: m.LeaderEpoch, AppendTime: m.AppendTime, Transaction: stamp,
 	})
+}
+
+// marker returns the entry that ends a transaction. It takes one index. If control names a producer, its body is Kafka's control batch.
+func (a *brokerEntryAppender) marker(e txn.End, stamp []byte, control txn.Producer, now int64) managedledger.Op {
+	index, markerType := a.next, int32(entryformat.MarkerAbort)
+	if a.next++; e.Commit {
+		markerType = entryformat.MarkerCommit
+	}
+	var entry []byte
+	if control.Kafka && a.offsets {
+		entry = kafkabatch.AppendEntry(nil, kafkabatch.ControlBatch(control.ID, control.Epoch, e.Commit, now), kafkabatch.Stamp{
+			BaseOffset: int64(index), Now: now, LatestTime: a.latest, LeaderEpoch: -1, Transaction: stamp, MarkerType: markerType,
+		})
+	} else {
+		entry = entryformat.AppendStamped(nil, entryformat.BrokerEntry{
+			Timestamp: uint64(now), HasTimestamp: a.timestamp, Index: index, HasIndex: a.index, LatestTime: uint64(a.latest),
+		}, stamp)
+		entry, _ = entryformat.AppendSection(entry, &pulsarpb.MessageMetadata{ // fails only if a required field is missing
+			ProducerName: new("pulsar.txn.marker"), SequenceId: new(uint64(0)), PublishTime: new(uint64(now)),
+			MarkerType: &markerType, TxnidMostBits: &e.ID.Most, TxnidLeastBits: &e.ID.Least,
+		}, nil)
+	}
+	return managedledger.Op{Payload: ledger.Payload{Data: entry}, Messages: 1, Time: now}
 }
 
 // continueAfter takes the next index from the topic's last entry. If that entry predates the setting, indexes start at 0.

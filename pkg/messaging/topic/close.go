@@ -37,6 +37,7 @@ func (t *Topic) Close(done func(error)) {
 	case opening, running:
 		t.state = draining
 		t.backlog.schedule()
+		t.txns.participant.close()
 		for done := range t.closing.requests {
 			(*done)(ErrNotReady)
 		}

@@ -59,16 +59,20 @@ func (t *CompactionTracker) Begin() (*managedledger.ManagedLedger, error) {
 	return m, err
 }
 
-// Limit returns the last position that a compaction may take now: ledger.Latest without a CompactionDelay, and ledger.Earliest if
-// every message is too young. The topic must be persistent.
+// Limit returns the last position that a compaction may take now: ledger.Latest without a CompactionDelay and open transactions,
+// and ledger.Earliest if those leave no message. The topic must be persistent.
 func (t *CompactionTracker) Limit() ledger.Position {
-	if t.opts.CompactionDelay <= 0 {
-		return ledger.Latest
+	limit := ledger.Latest
+	if t.opts.CompactionDelay > 0 {
+		limit = t.managed.StoredBy(time.Now().Add(-t.opts.CompactionDelay))
 	}
-	if last := t.managed.StoredBy(time.Now().Add(-t.opts.CompactionDelay)); !last.Less(t.managed.First()) {
-		return last
+	if last := t.managed.LastReadable(); last.Less(limit) && last.Less(t.managed.LastConfirmed()) {
+		limit = last
 	}
-	return ledger.Earliest
+	if limit.Less(t.managed.First()) {
+		return ledger.Earliest
+	}
+	return limit
 }
 
 // End records the result.

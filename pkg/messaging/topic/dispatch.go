@@ -5,6 +5,7 @@ import (
 
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/kafkabatch"
+	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/invariant"
 )
@@ -25,12 +26,21 @@ func (d *dispatcher) dispatch(entries []ledger.Entry, replayed bool, known []rep
 			e.Payload.Release()
 			continue
 		}
+		if d.judge(e.Payload.Data, e.Position) != txnbuffer.Committed {
+			d.hidden = append(d.hidden, e.Position)
+			e.Payload.Release()
+			continue
+		}
 		if entryformat.IsKafkaEntry(e.Payload.Data) {
 			convertKafkaEntry(e)
 		}
 		var info entryInfo
 		if info, known = knownInfo(known, e.Position); info.messages == 0 {
 			info = d.inspect(e.Payload.Data)
+		}
+		if d.txns != nil && d.txns.withholds(e.Position, info) {
+			e.Payload.Release()
+			continue
 		}
 		if info.deliverAt > 0 && !replayed && !d.singleActive() && !d.opts.DelayedDeliveryDisabled {
 			if now.IsZero() {
@@ -44,6 +54,10 @@ func (d *dispatcher) dispatch(entries []ledger.Entry, replayed bool, known []rep
 			}
 		}
 		d.route(e, info)
+	}
+	if len(d.hidden) > 0 { // nobody else will acknowledge them
+		d.cursor.Delete(d.hidden, nil)
+		d.hidden = d.hidden[:0]
 	}
 	d.announceReplays()
 	if !replayed {
@@ -112,6 +126,11 @@ func (d *dispatcher) choose(p ledger.Position, h keyHash) *Consumer {
 func (d *dispatcher) addDelivery(c *Consumer, e *ledger.Entry, info entryInfo) {
 	messages := info.messages
 	unacked := ackSet(d.cursor.BatchAckSet(e.Position))
+	if d.txns != nil {
+		if left, ok := d.txns.state.Deliverable(e.Position, []int64(unacked)); ok {
+			unacked = ackSet(left)
+		}
+	}
 	if unacked != nil {
 		messages = unacked.left(messages)
 	}

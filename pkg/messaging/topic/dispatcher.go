@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 )
@@ -20,20 +21,22 @@ import (
 //     go below zero by less than one entry.
 //  2. Shared: every delivered, unacknowledged entry is pending at exactly one consumer, or in the replay set, or in the
 //     replay read in flight. unacked counts the messages of the pending ones. An entry that was read before its
-//     delivery time is in delays; a chunk that waits for its message's consumer is in chunks.
+//     delivery time is in delays; a chunk that waits for its message's consumer is in chunks; one whose messages are all
+//     acknowledged in open transactions is in txns.
 //  3. An acknowledged entry is in none of these, and is not delivered again.
 //  4. If there is something to deliver and a consumer that can take it, a read is in flight, or a timer will start one
 //     after a failure or when the rates allow. Otherwise the subscription would stall.
 //  5. No read ahead starts while the replay set has entries, so redeliveries come first. Key_Shared: none starts while
 //     a waiting entry could be delivered.
 type dispatcher struct {
-	name          string // of the subscription
-	persistent    bool
-	exec          *executor.Executor
-	opts          *Options
-	cursor        cursor
-	managed       *managedledger.Cursor // the same as cursor; nil: not persistent
-	lastConfirmed func() ledger.Position
+	name         string // of the subscription
+	persistent   bool
+	exec         *executor.Executor
+	opts         *Options
+	cursor       cursor
+	managed      *managedledger.Cursor // the same as cursor; nil: not persistent
+	lastReadable func() ledger.Position
+	judge        func([]byte, ledger.Position) txnbuffer.Verdict // Topic.Judge
 
 	counts              *deliveryCounters
 	topicOut, brokerOut *Traffic
@@ -59,6 +62,8 @@ type dispatcher struct {
 	delays       delayTracker
 	unacked      unackedTracker
 	rates        *dispatchRateLimiter // nil: no limits
+	txns         *txnAcks             // nil: no transaction has acknowledged anything
+	hidden       []ledger.Position    // scratch
 }
 
 // setUp connects the parts. partition is -1 for a topic that is not a partition; brokerLimit may be nil.
@@ -211,6 +216,7 @@ func (d *dispatcher) rewind() {
 	d.delays.clear()
 	d.replay.clear()
 	d.chunks = chunkTracker{}
+	d.txns.rewound()
 	if d.keys != nil {
 		d.keys.clear()
 	}
@@ -223,6 +229,9 @@ func (d *dispatcher) rewind() {
 // close stops dispatch for good. No consumer is connected.
 func (d *dispatcher) close() {
 	d.closed = true
+	if d.txns != nil {
+		d.txns.participant.close()
+	}
 	d.unacked.syncBroker(d.closed)
 	d.reader.invalidate(d.cursor)
 	d.delays.clear()

@@ -16,6 +16,7 @@
 //	  publisher                   messages in flight, receipts        publish.go
 //	  deduplicator                sequence ids and their snapshots    dedup*.go
 //	  offsetTracker               Kafka's offsets and producers       offsets.go, brokerentry.go
+//	  txnTracker                  transactions, read limit, markers   txn.go, txn_publish.go, txn_participant.go, txn_stats.go
 //	  BacklogMonitor              TTL, quotas, subscription expiry    backlogmonitor.go, expiry.go, quota.go
 //	  MessageFinder               finds and reads stored messages     finder.go
 //	  CompactionTracker           when to compact, and the results    compaction.go
@@ -23,6 +24,7 @@
 //	  subscriptionSet             opens and removes subscriptions     subscriptionset.go, fanout.go
 //	subscription                  consumers, acknowledgements, seeks  subscription.go, ack.go, seek.go, skip.go
 //	  backlogTracker              size and age of the backlog         backlog.go
+//	  txnAcks                     acknowledgements in transactions    txn_ack.go
 //	  dispatcher                  reads entries and delivers them     dispatcher.go, read.go, dispatch.go
 //	    activeConsumer            Exclusive and Failover              failover*.go
 //	    roundRobin, chunkTracker  Shared                              roundrobin.go, chunks.go
@@ -49,6 +51,8 @@
 //     its TTL, even if publish times are out of order (expiryRun).
 //   - A non-persistent topic stores nothing and promises only order (nonPersistentLog).
 //   - Kafka's offsets are dense when they are given out, and never change. A subscription gets Kafka's batches converted.
+//   - No subscription gets a message of an open or aborted transaction, a marker, or anything after the first message of an open
+//     transaction. Nothing there is skipped, compacted or trimmed either. A transaction takes no message after its end.
 //   - Closing or losing a topic closes its producers and consumers, never their connections.
 //
 // Methods of Topic and its parts run on the topic's executor, and those of Consumer on the subscription's; the two

@@ -13,7 +13,7 @@ import (
 var ErrNothingToExpire = errors.New("nothing to expire")
 
 func (s *subscription) expireTo(p ledger.Position, done func(error)) {
-	s.backlog.countExpired(p)
+	s.backlog.countExpired(s.skippable(p))
 	s.skipTo(p, done)
 }
 
@@ -36,7 +36,7 @@ func (b *BacklogMonitor) checkSubscriptions(done func(error)) {
 func (b *BacklogMonitor) expireSubscriptions(done func(error)) {
 	b.subs.forEach(b.subs.list(false), func(s *subscription, done func(error)) {
 		limit, idle := s.opts.Backlog.SubscriptionExpiration, time.Since(s.lastActive)
-		if limit > 0 && idle >= limit && len(s.dispatcher.consumers) == 0 && !s.seeking {
+		if limit > 0 && idle >= limit && len(s.dispatcher.consumers) == 0 && !s.seeking && !s.dispatcher.txns.any() {
 			s.log.Info("subscription expired", "idle", idle, "backlog", s.cursor.Backlog())
 			s.endAndRemove()
 		}
@@ -49,7 +49,7 @@ func (b *BacklogMonitor) expireSubscriptions(done func(error)) {
 func (b *BacklogMonitor) expireOlder(subs []*subscription, age time.Duration, done func(moved bool, err error)) {
 	to := b.managed.StoredBy(time.Now().Add(-age))
 	collect(b.subs, subs, func(s *subscription, done func(bool, error)) {
-		if left := s.backlog.measure(); left.entries == 0 || to.Less(left.first) {
+		if left := s.backlog.measure(); left.entries == 0 || s.skippable(to).Less(left.first) {
 			done(false, nil)
 			return
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 )
@@ -26,8 +27,12 @@ type MessageFinder struct {
 	managed    *managedledger.ManagedLedger // the same as log; nil: not persistent
 	names      *NameSource                  // for temporary cursors
 	metrics    *Metrics
-	indexed    bool         // Options.AppendIndex
-	lastStored *storedEntry // the publisher's
+	indexed    bool                                            // Options.AppendIndex
+	lastStored *storedEntry                                    // the publisher's
+	judge      func([]byte, ledger.Position) txnbuffer.Verdict // Topic.Judge
+
+	searched ledger.Position // the last search for the last message began here,
+	found    LastMessage     // and had this result
 
 	ready         func() error                                 // Topic.ready
 	managedLedger func() (*managedledger.ManagedLedger, error) // Topic.managedLedger
@@ -106,34 +111,55 @@ func (f *MessageFinder) FindIndex(index int64, done func(ledger.Position, error)
 	})
 }
 
-// LastMessage finds the topic's last message.
+// LastMessage finds the last message that the topic's readers can get.
 func (f *MessageFinder) LastMessage(done func(LastMessage, error)) {
 	if err := f.ready(); err != nil {
 		done(LastMessage{}, err)
 		return
 	}
 	last := f.log.LastConfirmed()
-	switch {
-	case last.Entry == ledger.NoEntry:
-		done(LastMessage{Position: last, BatchIndex: -1}, nil)
-	case last == f.lastStored.position:
-		done(LastMessage{Position: last, BatchIndex: f.lastStored.batchIndex}, nil)
-	default: // an earlier owner stored it
-		f.lastMessageUpTo(last, done)
+	if f.managed != nil {
+		last = f.managed.LastReadable()
 	}
-}
-
-// lastMessageUpTo reads backwards from an entry to the first that is no marker.
-func (f *MessageFinder) lastMessageUpTo(p ledger.Position, done func(LastMessage, error)) {
-	m, marker := LastMessage{Position: p, BatchIndex: -1}, false
-	f.inspectEntry(p, func(payload []byte) { m.BatchIndex, marker = lastBatchIndex(payload), isMarker(payload) }, func(err error) {
-		if marker && err == nil {
-			if m.Position = f.managed.Floor(preceding(p)); m.Position.Entry != ledger.NoEntry {
-				f.lastMessageUpTo(m.Position, done)
-				return
-			}
+	if last == f.lastStored.position && !f.lastStored.stamped {
+		done(LastMessage{Position: last, BatchIndex: f.lastStored.batchIndex}, nil)
+		return
+	}
+	f.lastMessageUpTo(last, 1, func(m LastMessage, err error) {
+		if err == nil && !last.Less(f.searched) {
+			f.searched, f.found = last, m
 		}
 		done(m, err)
+	})
+}
+
+// lastMessageUpTo searches backwards from an entry for one that readers get. It reads n entries at first, then more and more.
+func (f *MessageFinder) lastMessageUpTo(last ledger.Position, n ledger.EntryID, done func(LastMessage, error)) {
+	found := LastMessage{Position: last, BatchIndex: -1}
+	switch {
+	case last.Entry == ledger.NoEntry:
+		done(found, nil)
+		return
+	case last == f.searched && (f.found.Position.Entry == ledger.NoEntry || f.log.Exists(f.found.Position)):
+		done(f.found, nil)
+		return
+	}
+	from := ledger.Position{Ledger: last.Ledger, Entry: max(0, last.Entry+1-n)}
+	if f.searched.Less(last) && !f.searched.Less(from) {
+		from.Entry = f.searched.Entry + 1
+	}
+	found.Position = ledger.Earliest
+	f.managed.Scan(f.exec, from, func(e ledger.Entry) bool {
+		if entry := e.Payload.Data; !last.Less(e.Position) && !isMarker(entry) && f.judge(entry, e.Position) == txnbuffer.Committed {
+			found.Position, found.BatchIndex = e.Position, lastBatchIndex(entry)
+		}
+		return e.Position.Less(last)
+	}, func(err error) {
+		if err != nil || found.Position != ledger.Earliest {
+			done(found, err)
+			return
+		}
+		f.lastMessageUpTo(f.managed.Floor(preceding(from)), min(8*n, 1<<20), done)
 	})
 }
 
@@ -169,13 +195,13 @@ func (f *MessageFinder) findBoundary(at MessagePosition, after bool, done func(p
 	})
 }
 
-// View returns the entries that are stored now, for reading on any goroutine.
+// View returns the entries that are readable now, for reading on any goroutine.
 func (f *MessageFinder) View() (managedledger.View, error) {
 	m, err := f.managedLedger()
 	if err != nil {
 		return managedledger.View{}, err
 	}
-	return m.View(), nil
+	return m.ReadableView(func(entry []byte, at ledger.Position) bool { return f.judge(entry, at) != txnbuffer.Committed }), nil
 }
 
 // BytesAfter estimates the size of the entries after a position.

@@ -19,22 +19,24 @@ func (c *Consumer) LastMessage(done func(LastMessage, error)) {
 	mark := c.sub.cursor.MarkDeleted()
 	t := c.sub.topic
 	t.exec.PostFunc(func() {
-		if m, ok := c.lastCompacted(); ok {
+		if m, ok := c.lastCompacted(t.log.LastConfirmed()); ok {
 			m.MarkDeleted = mark
 			done(m, nil)
 			return
 		}
 		t.finder.LastMessage(func(m LastMessage, err error) {
+			if compacted, ok := c.lastCompacted(m.Position); ok {
+				m = compacted
+			}
 			m.MarkDeleted = mark
 			done(m, err)
 		})
 	})
 }
 
-// lastCompacted returns the last message for a consumer that reads compacted, if that message is in the compacted ledger.
-func (c *Consumer) lastCompacted() (LastMessage, bool) {
+// lastCompacted returns the last message for a consumer that reads compacted, if the log has none after its last one that was compacted.
+func (c *Consumer) lastCompacted(last ledger.Position) (LastMessage, bool) {
 	if m := c.sub.topic.managed; c.readCompacted && m != nil {
-		last := m.LastConfirmed()
 		if compacted := m.Compacted(); compacted != nil && (last.Entry == ledger.NoEntry || !compacted.Horizon.Less(last)) {
 			return LastMessage{Position: compacted.Last, BatchIndex: compacted.LastIndex}, true
 		}

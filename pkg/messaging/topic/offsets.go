@@ -10,6 +10,7 @@ import (
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/offsetlog"
+	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -50,7 +51,7 @@ func (t *Topic) recoverOffsets(done func(error)) {
 	}
 	numbers.latest = max(numbers.latest, checkpoint.LatestTime)
 	o := &offsetTracker{managed: m, producers: producers}
-	o.tail = offsetlog.Tail{Last: m.LastConfirmed(), End: int64(numbers.next), LatestTime: numbers.latest}
+	o.tail = offsetlog.Tail{Last: m.LastConfirmed(), End: int64(numbers.next), Stable: int64(numbers.next), LatestTime: numbers.latest}
 	o.log = offsetlog.New(m, t.env.Subscriptions.For(t.fullName), o.tail)
 	t.offsets, t.publisher.idempotent = o, &o.producers
 	if !m.OffsetsInUse() {
@@ -66,7 +67,7 @@ func (t *Topic) recoverOffsets(done func(error)) {
 func (t *Topic) hasOffsets() bool { return t.managed != nil && t.managed.Offsets().FirstLedger != 0 }
 
 // stored takes the ops that the log has completed, before their receipts are sent.
-func (o *offsetTracker) stored(ops []managedledger.Op, first ledger.Position) {
+func (o *offsetTracker) stored(ops []managedledger.Op, first ledger.Position, txns *txnbuffer.Buffer) {
 	var last []byte
 	for i := range ops {
 		if op := &ops[i]; !op.Barrier {
@@ -80,12 +81,20 @@ func (o *offsetTracker) stored(ops []managedledger.Op, first ledger.Position) {
 		return
 	}
 	o.tail.LatestTime = int64(brokerEntryOf(last).LatestTime)
-	o.log.Advance(o.tail)
+	o.advance(txns)
 	if !o.saving && (o.entries >= checkpointEntries || o.bytes >= checkpointBytes || o.producers.Len() > 2*idempotence.MaxProducers) &&
 		o.managed.OffsetsInUse() {
 		o.saving = true
 		o.managed.SaveCheckpoint()
 	}
+}
+
+// advance shows the tail to Kafka's consumers. txns may be nil.
+func (o *offsetTracker) advance(txns *txnbuffer.Buffer) {
+	if o.tail.Stable = o.tail.End; txns != nil && len(txns.Open()) > 0 {
+		o.tail.Stable = txns.Open()[0].FirstOffset
+	}
+	o.log.Advance(o.tail)
 }
 
 // note takes an entry that is stored, by this owner or an earlier one.
@@ -95,7 +104,7 @@ func (o *offsetTracker) note(entry []byte) {
 		return
 	}
 	if batch, ok := kafkabatch.Stored(entry); ok {
-		if h := kafkabatch.HeaderOf(batch); h.ProducerID >= 0 {
+		if h := kafkabatch.HeaderOf(batch); h.ProducerID >= 0 && !h.Control {
 			info, _ := kafkabatch.InfoOf(entry)
 			o.producers.Stored(idempotentBatch(&h, info.First, info.PublishTime))
 		}
@@ -182,6 +191,36 @@ func (t *Topic) DeleteRecords(before int64, done func(start int64, err error)) {
 			t.managed.SetStart(before, in, stored)
 		})
 	})
+}
+
+// KafkaProducer is one of Kafka's idempotent or transactional producers that has written to the topic.
+type KafkaProducer struct {
+	Last             idempotence.Batch
+	TransactionStart int64 // the first offset of its open transaction; -1: it has none
+}
+
+// KafkaProducers returns those that the topic remembers, by id.
+func (t *Topic) KafkaProducers() ([]KafkaProducer, error) {
+	if err := t.offsetsOpen(); err != nil {
+		return nil, err
+	}
+	starts := map[int64]int64{}
+	if b := t.txns.buffer; b != nil {
+		for _, o := range b.Open() {
+			if o.Producer.Kafka {
+				starts[o.Producer.ID] = o.FirstOffset
+			}
+		}
+	}
+	var all []KafkaProducer
+	for _, last := range t.offsets.producers.Last() {
+		start, open := starts[last.Producer]
+		if !open {
+			start = -1
+		}
+		all = append(all, KafkaProducer{last, start})
+	}
+	return all, nil
 }
 
 // countOffsetReads counts what Kafka's consumers have done since the last call as use of the topic.

@@ -14,12 +14,12 @@ func TestReadingAheadGivesNothingOutdatedAndKeepsItsBudget(t *testing.T) {
 		budget := &offsetlog.AheadBudget{Bytes: 1}
 		after := func(what string, happen func(), offset, wantEnd int64) {
 			t.Helper()
-			a := w.log.ReadAhead(offsetlog.Position{Offset: 2}, 1, budget)
-			if a == nil || w.log.ReadAhead(offsetlog.Position{}, 1, budget) != nil {
+			a := w.log.ReadAhead(offsetlog.Position{Offset: 2}, 1, false, budget)
+			if a == nil || w.log.ReadAhead(offsetlog.Position{}, 1, false, budget) != nil {
 				t.Fatalf("before %s, the budget is not for exactly one read", what)
 			}
 			happen()
-			f, ok := a.Take(offset)
+			f, ok := a.Take(offset, false)
 			if ok != (wantEnd > 0) || f.End != wantEnd || ok && f.After(len(f.Entries)).Offset != 3 {
 				t.Errorf("after %s: %t, %+v", what, ok, f)
 			}

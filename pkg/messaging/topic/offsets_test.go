@@ -94,7 +94,7 @@ func sequencedBatch(producer int64, epoch int16, sequence int32, records int) []
 
 func (w *kafkaWorld) read(from offsetlog.Position, maxBytes int) (f offsetlog.Fetched, err error) {
 	done := make(chan struct{})
-	w.log.Read(from, maxBytes, func(got offsetlog.Fetched, e error) {
+	w.log.Read(from, maxBytes, false, func(got offsetlog.Fetched, e error) {
 		f, err = got, e
 		close(done)
 	})

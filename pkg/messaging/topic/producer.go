@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"geminga/pkg/messaging/txn"
 )
 
 // ProducerRequest asks for a producer.
@@ -18,6 +20,7 @@ type ProducerRequest struct {
 	Metadata         map[string]string
 	Address          string // of the client, for stats
 	ClientVersion    string
+	Role             string // for txn.Question
 	Sink             Sink
 	// Kafka says that each payload is a record batch that has passed kafkabatch.Check. OpenOffsets must have succeeded.
 	Kafka bool
@@ -47,6 +50,10 @@ type Producer struct {
 	drained func() // if not nil, called when the last message in flight has its receipt
 	dedup   *dedupProducer
 	counts  producerCounters
+
+	role       string
+	unverified *unverified // nil: no message waits for a coordinator
+	staleTxn   txn.ID      // see Claim.MayBeStale
 }
 
 // Topic returns the topic. Any goroutine.
@@ -93,6 +100,7 @@ func (t *Topic) addProducer(r *ProducerRequest) (*Producer, error) {
 	p := &Producer{
 		ID: r.ID, Name: r.Name, Epoch: r.Epoch, UserProvidedName: r.UserProvidedName, AccessMode: r.AccessMode,
 		Metadata: r.Metadata, Address: r.Address, ClientVersion: r.ClientVersion, ConnectedSince: time.Now(), topic: t, kafka: r.Kafka,
+		role: r.Role,
 	}
 	if t.dedup != nil && !r.Kafka {
 		p.dedup = t.dedup.state.connect(p.Name, p.ClientVersion)

@@ -4,9 +4,11 @@ import (
 	"math"
 	"time"
 
+	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/idempotence"
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/observe/tracing"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/invariant"
@@ -29,6 +31,7 @@ type Message struct {
 	// AppendTime and LeaderEpoch are for one of Kafka's batches. With AppendTime its records get the broker's time.
 	AppendTime  bool
 	LeaderEpoch int32
+	Txn         Claim
 
 	Spans *tracing.Spans // nil unless sampled; comes back in the Receipt
 }
@@ -43,14 +46,21 @@ func (t *Topic) Publish(batch []Message, read time.Time) {
 			invariant.Assert(batch[i].Producer.topic == t, "message of another topic's producer")
 		}
 	}
-	t.publisher.publish(batch, read, t.state == running && !t.termination.inProgress())
+	if t.accepting() && t.txns.concerns(batch) {
+		batch = t.txns.admit(batch, read)
+		defer clear(batch)
+	}
+	t.publisher.publish(batch, read, t.accepting())
 }
 
 // completed is called by the log for ops that are stored. Terminate and Close may be waiting for them.
 func (t *Topic) completed(ops []managedledger.Op, first ledger.Position) {
 	t.exec.AssertCurrent()
+	if t.txns.buffer != nil {
+		t.txns.stored(ops, first)
+	}
 	if t.offsets != nil {
-		t.offsets.stored(ops, first)
+		t.offsets.stored(ops, first, t.txns.buffer)
 	}
 	if t.publisher.aborted {
 		return
@@ -65,6 +75,8 @@ type publisher struct {
 	log         messageLog
 	dedup       *deduplicator      // nil: off
 	idempotent  *idempotence.State // nil: the topic has no offsets
+	txns        *txnbuffer.Buffer  // nil: no transaction has used the topic
+	limitReads  func()             // txnTracker.moveLimit
 	brokerEntry brokerEntryAppender
 	counts      publishCounters
 
@@ -76,6 +88,7 @@ type publisher struct {
 	last storedEntry // the last entry that this owner stored
 
 	ops     []managedledger.Op // scratch
+	stamp   []byte             // scratch
 	dirty   []*outbox          // have receipts to flush
 	drained []func()           // Producer.drained callbacks, called after that flush
 }
@@ -83,6 +96,7 @@ type publisher struct {
 type storedEntry struct {
 	position   ledger.Position
 	batchIndex int32 // of its last message; -1: not a batch
+	stamped    bool  // it belongs to a transaction
 }
 
 // inFlight is a message between Publish and its receipt.
@@ -96,6 +110,7 @@ type inFlight struct {
 	received time.Duration // since publishCounters.opened
 	messages int32
 	chunk    bool
+	endsTxn  bool
 	refused  Refusal
 	barrier  bool // stores no entry, and completes after everything added before it
 
@@ -107,7 +122,7 @@ func (w *publisher) idle() bool { return w.pending.len() == 0 }
 // publish adds a batch to the log. Unless the topic is accepting, every message is dropped.
 func (w *publisher) publish(batch []Message, read time.Time, accepting bool) {
 	received := read.Sub(w.counts.opened)
-	ops, prefixed := w.ops[:0], w.brokerEntry.begin(batch)
+	ops, prefixed := w.ops[:0], w.brokerEntry.begin(batch, w.txns != nil)
 	for i := range batch {
 		m := &batch[i]
 		p := m.Producer
@@ -136,8 +151,11 @@ func (w *publisher) publish(batch []Message, read time.Time, accepting bool) {
 		op := managedledger.Op{Payload: m.Payload, Messages: f.messages, Time: int64(min(m.PublishTime, math.MaxInt64))}
 		if f.barrier {
 			op = managedledger.Op{Barrier: true}
+		} else if m.Txn.InTxn {
+			f.offset = w.brokerEntry.apply(&op, m, w.txns.Write(w.stamp[:0], m.Txn.ID))
+			w.limitReads()
 		} else if prefixed {
-			f.offset = w.brokerEntry.apply(&op, m)
+			f.offset = w.brokerEntry.apply(&op, m, nil)
 		}
 		p.pending++
 		w.pending.push(f)
@@ -150,6 +168,13 @@ func (w *publisher) publish(batch []Message, read time.Time, accepting bool) {
 	clear(ops)
 	w.ops = ops[:0]
 	w.flush()
+}
+
+// addMarker adds the marker of a transaction. from only takes its receipt.
+func (w *publisher) addMarker(from *Producer, op managedledger.Op) {
+	from.pending++
+	w.pending.push(inFlight{producer: from, endsTxn: true})
+	w.log.Add([]managedledger.Op{op})
 }
 
 // admitKafka turns a batch into a barrier if its producer is idempotent and has sent it before, or out of order.
@@ -185,7 +210,9 @@ func (w *publisher) completed(ops []managedledger.Op, first ledger.Position) {
 			position = first
 			first.Entry++
 			entries++
-			tally.add(&w.counts, now, &f)
+			if !f.endsTxn {
+				tally.add(&w.counts, now, &f)
+			}
 			w.last.position = position
 			last = i
 			f.dedup.stored()
@@ -194,7 +221,8 @@ func (w *publisher) completed(ops []managedledger.Op, first ledger.Position) {
 		w.countAnswered(p)
 	}
 	if last >= 0 {
-		w.last.batchIndex = lastBatchIndex(ops[last].Payload.Data)
+		entry := ops[last].Payload.Data
+		w.last.batchIndex, w.last.stamped = lastBatchIndex(entry), entryformat.Stamp(entry) != nil
 	}
 	tally.flush(&w.counts, now)
 	w.flush()

@@ -163,7 +163,7 @@ func (b *BacklogMonitor) evict(within, to ledger.Position, done func(error)) {
 			done(0, nil)
 			return
 		}
-		n := s.managed.BacklogTo(to)
+		n := s.managed.BacklogTo(s.skippable(to))
 		s.log.Info("backlog evicted", "entries", n, "quota", limit)
 		s.skipTo(to, func(err error) { done(n, err) })
 	}, func(evicted map[*subscription]int64, err error) {

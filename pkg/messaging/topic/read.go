@@ -52,7 +52,7 @@ func (d *dispatcher) readMoreEntries() {
 // startReads starts a replay if entries wait for one, else a read ahead.
 func (d *dispatcher) startReads() {
 	r := &d.reader
-	if d.closed || r.retry.running() || d.rates.throttled() {
+	if d.closed || r.retry.running() || d.rates.throttled() || d.txns != nil && d.txns.paused {
 		return
 	}
 	d.replayParkedChunks()
@@ -115,8 +115,8 @@ func (d *dispatcher) demand() ledger.Limits {
 	return ledger.Limits{Entries: int(min(entries, most)), Bytes: int(min(bytes, int64(d.opts.DispatcherMaxReadSizeBytes)))}
 }
 
-// hasUnread reports that the log has entries from the read position on.
-func (d *dispatcher) hasUnread() bool { return !d.lastConfirmed().Less(d.cursor.ReadPosition()) }
+// hasUnread reports that the log has readable entries from the read position on.
+func (d *dispatcher) hasUnread() bool { return !d.lastReadable().Less(d.cursor.ReadPosition()) }
 
 func (d *dispatcher) readAheadDone(entries []ledger.Entry, err error) {
 	d.exec.AssertCurrent()

@@ -19,6 +19,7 @@ const (
 	ReasonKeys                Reason = "consumersOfKeys"
 	ReasonRate                Reason = "rate"
 	ReasonReading             Reason = "reading"
+	ReasonTransaction         Reason = "transaction"
 	ReasonDelayed             Reason = "delayed"
 	ReasonUnacked             Reason = "unacknowledged"
 )
@@ -40,6 +41,7 @@ func (r Reason) Text() string {
 		ReasonKeys:                "messages wait: the consumers of their keys cannot take more",
 		ReasonRate:                "as much has been delivered as the rates of dispatch allow",
 		ReasonReading:             "messages are being read",
+		ReasonTransaction:         "messages wait for the end of a transaction",
 		ReasonDelayed:             "messages wait for their time of delivery",
 		ReasonUnacked:             "all messages are delivered and not acknowledged",
 	}[r]
@@ -52,6 +54,8 @@ func (d *dispatcher) blockedReason() Reason {
 		return ReasonClosed
 	case len(d.consumers) == 0:
 		return ReasonNoConsumers
+	case d.txns != nil && d.txns.paused:
+		return ReasonTransaction
 	case d.reader.retry.running():
 		return ReasonStorage
 	case d.singleActive() && d.active.receiver() == nil:
@@ -104,10 +108,17 @@ func (d *dispatcher) whyIdle() Reason {
 			return ReasonReading
 		}
 		return d.keys.waitReason()
+	case d.atReadLimit() || d.txns.any() && d.unacked.total == 0:
+		return ReasonTransaction
 	case d.delays.len() > 0:
 		return ReasonDelayed
 	}
 	return ReasonUnacked
+}
+
+// atReadLimit reports that an open transaction holds back the next entry of the backlog.
+func (d *dispatcher) atReadLimit() bool {
+	return d.managed != nil && !d.hasUnread() && d.managed.BacklogTo(d.lastReadable()) < d.managed.Backlog()
 }
 
 // waitReason says what most of the waiting entries wait for.

@@ -11,6 +11,11 @@ const (
 	NotEncrypted
 	OutOfSequence // of one of Kafka's idempotent producers, like the next
 	StaleEpoch
+	NoTransactions
+	NotPersistent
+	NotInTransaction
+	NotOwnTransaction
+	TooManyTransactions
 )
 
 func (r Refusal) Error() string {
@@ -23,6 +28,16 @@ func (r Refusal) Error() string {
 		return "the batch's sequence does not follow that of its producer's last batch"
 	case StaleEpoch:
 		return "the producer has written with a newer epoch"
+	case NoTransactions:
+		return "Transactions are not enabled" // Pulsar's words
+	case NotPersistent:
+		return "a non-persistent topic takes no part in transactions"
+	case NotInTransaction:
+		return "the transaction has ended, or the topic was not added to it"
+	case NotOwnTransaction:
+		return "the transactional id belongs to another role"
+	case TooManyTransactions:
+		return "the topic has too many open transactions"
 	}
 	return "messages must be encrypted"
 }

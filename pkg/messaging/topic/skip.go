@@ -4,11 +4,21 @@ import "geminga/pkg/storage/ledger"
 
 // skipTo acknowledges everything up to and including p.
 func (s *subscription) skipTo(p ledger.Position, done func(error)) {
+	p = s.skippable(p)
 	if s.cursor.MarkDeleted().Less(p) {
 		s.dispatcher.removeSkipped(p)
 	}
 	s.cursor.MarkDelete(p, done)
 	s.dispatcher.readMoreEntries()
+}
+
+// skippable returns p, or the read limit if p lies beyond it. Otherwise a transaction that commits would have lost some of its messages
+// before anybody could read them.
+func (s *subscription) skippable(p ledger.Position) ledger.Position {
+	if last := s.dispatcher.lastReadable(); last.Less(p) && last.Less(s.lastConfirmed()) {
+		return last
+	}
+	return p
 }
 
 // removeSkipped forgets the entries up to p, wherever they are: pending at a consumer, waiting, or being read.

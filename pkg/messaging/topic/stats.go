@@ -41,6 +41,9 @@ func (t *Topic) Stats(o StatsOptions, done func(*Stats)) {
 		}
 	}
 	add := func(name string, sub *SubscriptionStats) {
+		if sub.BlockedOn == ReasonTransaction {
+			sub.setBlocking(cmp.Or(sub.BlockedByTransaction, t.txns.oldest(now)))
+		}
 		if st.add(name, sub); o.NoBacklogSize && t.name.IsPersistent() {
 			sub.BacklogSize = -1
 		}
@@ -73,6 +76,7 @@ func (t *Topic) ownStats(now time.Time) *Stats {
 		st.EndOffset = t.offsets.tail.End
 		st.groupsSerial = t.env.Metrics.serial(&t.offsets.serial)
 	}
+	t.txns.stats(st, now)
 	if t.dedup != nil {
 		st.DeduplicationStatus = "Enabled"
 	}
@@ -193,6 +197,9 @@ func (s *subscription) stats(now time.Time, o StatsOptions) *SubscriptionStats {
 		own, topic := r.throttledByOwn, r.throttledByTopic
 		st.DispatchThrottledMsgEventsBySubscriptionLimit, st.DispatchThrottledBytesEventsBySubscriptionLimit = own.messages, own.bytes
 		st.DispatchThrottledMsgEventsByTopicLimit, st.DispatchThrottledBytesEventsByTopicLimit = topic.messages, topic.bytes
+	}
+	if st.BlockedOn == ReasonTransaction && d.txns.any() && (d.txns.paused || !d.atReadLimit()) {
+		st.BlockedByTransaction = d.txns.oldest(now)
 	}
 	if n.hadConsumer {
 		st.Type = d.kind.String()

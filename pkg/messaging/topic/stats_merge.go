@@ -35,6 +35,12 @@ func (st *Stats) Merge(p *Stats) {
 	st.DeduplicationStatus = cmp.Or(st.DeduplicationStatus, p.DeduplicationStatus)
 	st.TopicCreationTimeStamp = earlier(st.TopicCreationTimeStamp, p.TopicCreationTimeStamp)
 	st.LastPublishTimeStamp = max(st.LastPublishTimeStamp, p.LastPublishTimeStamp)
+	st.OngoingTxnCount += p.OngoingTxnCount
+	st.AbortedTxnCount += p.AbortedTxnCount
+	st.CommittedTxnCount += p.CommittedTxnCount
+	if o := p.OldestTransaction; o != nil && (st.OldestTransaction == nil || o.AgeSeconds > st.OldestTransaction.AgeSeconds) {
+		st.OldestTransaction = o
+	}
 	st.IndexStats.merge(&p.IndexStats)
 	st.Compaction.merge(&p.Compaction)
 	st.Publishers = mergeClients(st.Publishers, p.Publishers, func(p *PublisherStats) string { return p.ProducerName }, (*PublisherStats).merge)
@@ -138,7 +144,7 @@ func (st *SubscriptionStats) merge(o *SubscriptionStats) {
 	}
 	st.ActiveConsumerName = common(st.ActiveConsumerName, o.ActiveConsumerName)
 	if o.MsgBacklog > st.MsgBacklog { // the reason of a partition that has most of the backlog
-		st.BlockedOn, st.WhyIdle = o.BlockedOn, o.WhyIdle
+		st.BlockedOn, st.WhyIdle, st.BlockedByTransaction = o.BlockedOn, o.WhyIdle, o.BlockedByTransaction
 	}
 	st.MsgBacklog += o.MsgBacklog
 	st.MsgBacklogNoDelayed += o.MsgBacklogNoDelayed

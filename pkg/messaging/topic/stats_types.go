@@ -34,8 +34,14 @@ type Stats struct {
 	OwnerBroker                          string  `json:"ownerBroker,omitempty"`
 	TopicCreationTimeStamp               int64   `json:"topicCreationTimeStamp"`
 	LastPublishTimeStamp                 int64   `json:"lastPublishTimeStamp"`
+	OngoingTxnCount                      int64   `json:"ongoingTxnCount"`
+	AbortedTxnCount                      int64   `json:"abortedTxnCount"`
+	CommittedTxnCount                    int64   `json:"committedTxnCount"`
 	IndexStats
 	unusedTopicStats
+
+	// OldestTransaction holds back the topic's readers. It is Geminga's addition.
+	OldestTransaction *BlockingTransaction `json:"oldestTransaction,omitempty"`
 
 	Compaction    CompactionStats               `json:"compaction"`
 	Publishers    []PublisherStats              `json:"publishers"`
@@ -139,6 +145,8 @@ type SubscriptionStats struct {
 	IndexStats
 	unusedSubscriptionStats
 
+	BlockedByTransaction *BlockingTransaction `json:"blockedByTransaction,omitempty"` // with ReasonTransaction
+
 	Consumers              []ConsumerStats   `json:"consumers"`
 	SubscriptionProperties map[string]string `json:"subscriptionProperties"`
 
@@ -186,9 +194,6 @@ type unusedTopicStats struct {
 	LastOffloadLedgerID         int64    `json:"lastOffloadLedgerId"`
 	LastOffloadSuccessTimeStamp int64    `json:"lastOffloadSuccessTimeStamp"`
 	LastOffloadFailureTimeStamp int64    `json:"lastOffloadFailureTimeStamp"`
-	OngoingTxnCount             int64    `json:"ongoingTxnCount"`
-	AbortedTxnCount             int64    `json:"abortedTxnCount"`
-	CommittedTxnCount           int64    `json:"committedTxnCount"`
 	MsgDropRate                 float64  `json:"msgDropRate"` // of producers
 	Replication                 struct{} `json:"replication"`
 }

@@ -84,8 +84,11 @@ func newSubscription(t *Topic, name string, durable bool) *subscription {
 func (s *subscription) setUpDispatcher() {
 	t := s.topic
 	s.dispatcher = dispatcher{
-		name: s.name, persistent: s.persistent, exec: s.exec, opts: s.opts, lastConfirmed: s.lastConfirmed,
+		name: s.name, persistent: s.persistent, exec: s.exec, opts: s.opts, lastReadable: s.lastConfirmed, judge: t.Judge,
 		counts: &s.counts.deliveryCounters, topicOut: &t.out, brokerOut: &s.metrics.Out,
+	}
+	if t.managed != nil {
+		s.dispatcher.lastReadable = t.managed.LastReadable
 	}
 	s.dispatcher.setUp(s.log, t.name.Partition, t.env.Unacked)
 	if s.persistent {

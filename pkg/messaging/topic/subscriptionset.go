@@ -110,6 +110,9 @@ func (ss *subscriptionSet) open(o managedledger.CursorOptions) *slot {
 	ss.log.OpenCursor(o, func(c *managedledger.Cursor, err error) {
 		if err == nil {
 			s.sub.setManagedCursor(c)
+			if err = s.sub.recoverTxnAcks(); err != nil {
+				c.Close(nil)
+			}
 		}
 		ss.exec.PostFunc(func() { ss.opened(s, err) })
 	})

@@ -10,6 +10,7 @@ import (
 
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/txn"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/sys/executor"
@@ -24,6 +25,8 @@ type Env struct {
 	Subscriptions *executor.Pool // runs the subscriptions
 	Names         *NameSource    // names clients that give none; shared by the topics of a broker
 	Unacked       *UnackedLimit  // shared by the topics of a broker; nil: no limit
+	// Verify asks the coordinators of transactions; nil: there are none.
+	Verify txn.Verifier
 	// Lost is called on the topic's executor, once at most, when another owner has taken the topic or its log has failed.
 	// Its producers and consumers have been closed; the broker forgets the topic.
 	Lost    func(*Topic, error)
@@ -90,6 +93,7 @@ type Topic struct {
 	publisher  publisher
 	dedup      *deduplicator  // nil: off
 	offsets    *offsetTracker // nil: the topic has none
+	txns       txnTracker
 	subs       subscriptionSet
 	backlog    BacklogMonitor
 	finder     MessageFinder
@@ -153,6 +157,7 @@ func Open(env Env, name naming.TopicName, done func(*Topic, error)) {
 // setLog sets up the parts that need the log.
 func (t *Topic) setLog(log messageLog) {
 	t.log, t.publisher.log = log, log
+	t.txns.setUp(t)
 	t.subs = subscriptionSet{
 		topicName: t.fullName, persistent: t.name.IsPersistent(), exec: t.exec, log: log, slots: map[string]*slot{},
 		create: func(name string, durable bool) *subscription { return newSubscription(t, name, durable) },
@@ -165,6 +170,7 @@ func (t *Topic) setLog(log messageLog) {
 	t.finder = MessageFinder{
 		topicName: t.fullName, exec: t.exec, log: log, managed: t.managed, names: t.env.Names, metrics: t.env.Metrics,
 		indexed: t.opts.AppendIndex || t.hasOffsets(), lastStored: &t.publisher.last, ready: t.ready, managedLedger: t.managedLedger,
+		judge: t.Judge,
 	}
 	t.admin = SubscriptionAdmin{
 		subs: &t.subs, finder: &t.finder, backlog: &t.backlog, managed: t.managed, wholeBatchesOnly: t.opts.WholeBatchesOnly,
@@ -177,9 +183,9 @@ func Key(n naming.TopicName) string {
 	return metadata.TopicKey(n.Tenant, n.NamespaceName().Local(), n.Domain, n.Local)
 }
 
-// recover restores the deduplication state, the message index, the offsets and the durable subscriptions, in that order.
+// recover restores the deduplication state, the message index, the offsets, the transactions and the durable subscriptions, in that order.
 func (t *Topic) recover(done func(error)) {
-	steps := []func(func(error)){t.recoverDedup, t.recoverIndex, t.recoverOffsets, t.subs.recover}
+	steps := []func(func(error)){t.recoverDedup, t.recoverIndex, t.recoverOffsets, t.txns.recover, t.subs.recover}
 	var next func(error)
 	next = func(err error) {
 		if err != nil || len(steps) == 0 {
@@ -242,6 +248,7 @@ func (t *Topic) keeper() managedledger.Keeper {
 		NextIndex: func() uint64 { return t.publisher.brokerEntry.next },
 		Release:   func() { t.dedup.snapshotNow(func() {}) },
 	}
+	k.Transactions = t.txns.checkpoint
 	if o := t.offsets; o != nil { // entries in flight do not count: if they are never stored, their offsets would be missing
 		k.NextIndex, k.Checkpoint = func() uint64 { return uint64(o.tail.End) }, o.checkpoint
 	}
@@ -266,6 +273,9 @@ func (t *Topic) idle() bool {
 }
 
 func (t *Topic) isRunning() bool { return t.state == running }
+
+// accepting reports that the topic takes messages.
+func (t *Topic) accepting() bool { return t.state == running && !t.termination.inProgress() }
 
 // ready returns an error unless the topic accepts requests.
 func (t *Topic) ready() error {

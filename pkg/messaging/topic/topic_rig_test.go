@@ -12,6 +12,7 @@ import (
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/txn"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 	"geminga/pkg/testkit/bookietest"
@@ -36,6 +37,7 @@ type world struct {
 	held    ledger.GroupID
 	domain  string
 	apart   bool // subscriptions have a pool of their own, as in a broker
+	verify  txn.Verifier
 }
 
 func inWorld(t *testing.T, fn func(w *world)) {
@@ -82,7 +84,7 @@ func (w *world) open() error {
 			Bookies: w.client, Store: w.client, Executor: w.pool.For("topic"), Epoch: w.epoch,
 			Cache: cache,
 		},
-		LedgerOptions: w.ledgers, Options: w.options, Subscriptions: subscriptions, Names: w.names, Unacked: w.unacked,
+		LedgerOptions: w.ledgers, Options: w.options, Subscriptions: subscriptions, Names: w.names, Unacked: w.unacked, Verify: w.verify,
 		Lost: func(_ *Topic, err error) { w.lost = append(w.lost, err) },
 	}
 	type result struct {

@@ -14,13 +14,13 @@ type usage struct {
 }
 
 // UnusedFor gives done the time since the first call of an unbroken series that found the topic unused; 0 if it is in use.
-// A topic is unused without producers, consumers and subscriptions; with caughtUp, subscriptions without a backlog do not
+// A topic is unused without producers, consumers, open transactions and subscriptions; with caughtUp, subscriptions without a backlog do not
 // count. done runs on the topic's executor, so no client can connect before it returns.
 func (t *Topic) UnusedFor(caughtUp bool, done func(time.Duration)) {
 	t.exec.AssertCurrent()
 	t.countOffsetReads()
 	u := &t.usage
-	if !t.idle() || t.compaction.retainsMessages() || len(t.subs.slots) > 0 && !caughtUp {
+	if !t.idle() || t.txns.hasOpen() || t.compaction.retainsMessages() || len(t.subs.slots) > 0 && !caughtUp {
 		u.since = time.Time{}
 		done(0)
 		return

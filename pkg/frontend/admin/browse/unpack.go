@@ -22,7 +22,7 @@ type unpacked struct {
 	broker entryformat.BrokerEntry
 	body   []byte
 	starts []uint32 // of the messages in the body of a batch
-	count  int      // of messages; 0 for a marker, and for all chunks but the last
+	count  int      // of messages; 0 for a marker, an aborted entry, and for all chunks but the last
 	fault  error
 	work   int // bytes that were read or decompressed for it
 }
@@ -44,6 +44,8 @@ func (l *storedLog) unpack(ctx context.Context, e entry) (*unpacked, error) {
 	u := &unpacked{count: 1, work: len(e.payload)}
 	m := &u.meta
 	switch u.fault = u.parse(kafkabatch.ToPulsar(e.payload)); {
+	case l.whole.Hides(e.payload, e.position):
+		u.count = 0
 	case u.fault != nil:
 	case m.MarkerType != nil, m.GetChunkId() < m.GetNumChunksFromMsg()-1:
 		u.count = 0

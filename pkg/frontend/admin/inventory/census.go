@@ -47,6 +47,7 @@ func (c *commitWatch) openPart(name string, st *topic.Stats, now time.Time) Part
 		}
 		if s.Backlog > 0 {
 			s.State, s.Reason, s.IdleSeconds = judge(reason, idle, moved), string(reason), int64(idle.Seconds())
+			s.Transaction = of.BlockedByTransaction
 		}
 		if of.IsGroup && s.State == Moving {
 			s.Reason = ""

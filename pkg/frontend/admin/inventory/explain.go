@@ -75,6 +75,8 @@ var wordsByReason = map[topic.Reason]words{
 		"Find the consumer without permits, and repair or close it. More consumers do not help if most messages have one key."},
 	topic.ReasonRate: {"As much is delivered as the dispatch rate allows.",
 		"To deliver faster, raise the policy dispatchRate or subscriptionDispatchRate."},
+	topic.ReasonTransaction: {"Messages wait for the end of a transaction.",
+		"It ends when its client commits or aborts, or at its timeout. If that client is gone for good, abort the transaction."},
 	topic.ReasonReading: {"The next messages are being read.", "If this lasts, check the bookies and their disks."},
 	topic.ReasonDelayed: {"Messages wait for the time of delivery that their producers have set.", ""},
 	topic.ReasonUnacked: {"Everything has been delivered, and is not acknowledged.",
@@ -87,6 +89,9 @@ var wordsByReason = map[topic.Reason]words{
 func (s Subscription) explained() Subscription {
 	reason := topic.Reason(s.Reason)
 	w := wordsByReason[reason]
+	if s.Transaction != nil {
+		w.why = "Messages wait for the end of " + s.Transaction.String() + "."
+	}
 	switch {
 	case s.State == Empty:
 		return s

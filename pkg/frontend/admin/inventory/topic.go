@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/topic"
 )
 
 // Rates are per second.
@@ -86,6 +87,8 @@ type Subscription struct {
 	Why               string  `json:"why"`
 	Advice            string  `json:"advice"`
 	Partition         int     `json:"partition"` // that the reason is about; -1: all that have a backlog
+
+	Transaction *topic.BlockingTransaction `json:"transaction,omitempty"` // that the reason is about
 }
 
 // merge adds the same subscription on another partition. The worst partition gives the reason.
@@ -93,8 +96,12 @@ func (s *Subscription) merge(o *Subscription) {
 	switch {
 	case o.State == s.State && o.Reason == s.Reason:
 		s.Partition, s.IdleSeconds = -1, max(s.IdleSeconds, o.IdleSeconds)
+		if s.Transaction == nil || o.Transaction != nil && o.Transaction.AgeSeconds > s.Transaction.AgeSeconds {
+			s.Transaction = o.Transaction
+		}
 	case o.State.rank() > s.State.rank():
 		s.State, s.Reason, s.Partition, s.IdleSeconds = o.State, o.Reason, o.Partition, o.IdleSeconds
+		s.Transaction = o.Transaction
 	}
 	s.Type, s.BacklogAgeSeconds = cmp.Or(s.Type, o.Type), max(s.BacklogAgeSeconds, o.BacklogAgeSeconds)
 	s.Backlog += o.Backlog

@@ -1,0 +1,248 @@
+package topic
+
+import (
+	"cmp"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"geminga/pkg/messaging/entryformat"
+	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/txn"
+	"geminga/pkg/messaging/txnbuffer"
+	"geminga/pkg/storage/ledger"
+)
+
+// pageReads is how many pages of aborted transactions a recovery reads at a time.
+const pageReads = 32
+
+// txnTracker connects a topic's txnbuffer.Buffer to its log. It writes the markers, moves the read limit, and is restored from the
+// snapshot in the ledger list and the entries after that. It runs on the topic's executor.
+type txnTracker struct {
+	topic       *Topic
+	buffer      *txnbuffer.Buffer // nil until a transaction uses the topic
+	participant participant
+	last        ledger.Position // up to here the buffer has seen the log
+
+	entries, bytes   int   // since the last snapshot
+	commits, aborts  int64 // since the topic was opened
+	waitingForFormat []func()
+	unverified       int       // producers with messages that wait for a coordinator
+	ready            []Message // scratch
+	markers          Producer
+	markerReceipts   markerSink
+
+	// Subscriptions and Kafka's consumers use these too.
+	aborted atomic.Pointer[txnbuffer.Aborted]
+	inUse   atomic.Bool // older builds refuse the topic
+}
+
+func (x *txnTracker) setUp(t *Topic) {
+	x.topic, x.markers.out = t, &outbox{sink: &x.markerReceipts}
+	x.participant.setUp(t, t.exec, "", func(e txn.End) { t.EndTransaction(e, func(error) {}) })
+}
+
+func (x *txnTracker) setBuffer(b *txnbuffer.Buffer) {
+	w := &x.topic.publisher
+	x.buffer, x.last = b, x.topic.managed.LastConfirmed()
+	w.txns, w.limitReads, w.stamp = b, x.moveLimit, make([]byte, 0, txnbuffer.MaxMessageStamp)
+	x.aborted.Store(b.Aborted())
+}
+
+// recover follows recoverOffsets.
+func (x *txnTracker) recover(done func(error)) {
+	m := x.topic.managed
+	if m == nil || m.Transactions() == nil {
+		done(nil)
+		return
+	}
+	stored := m.Transactions()
+	b, err := txnbuffer.Restore(stored.Snapshot)
+	if err != nil {
+		done(corrupt(err))
+		return
+	}
+	b.Trim(m.First().Ledger)
+	x.setBuffer(b)
+	x.inUse.Store(true)
+	x.loadPages(b.Pages(), func(err error) {
+		if err != nil {
+			done(err)
+			return
+		}
+		x.replay(m.Next(stored.At), done)
+	})
+}
+
+func corrupt(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", managedledger.ErrCorrupt, err)
+}
+
+func (x *txnTracker) loadPages(pages []ledger.Position, done func(error)) {
+	n := min(len(pages), pageReads)
+	if n == 0 {
+		done(nil)
+		return
+	}
+	var failed error
+	missing := n
+	for _, at := range pages[:n] {
+		x.topic.managed.Scan(x.topic.exec, at, func(e ledger.Entry) bool {
+			failed = cmp.Or(failed, corrupt(x.buffer.LoadPage(entryformat.Stamp(e.Payload.Data))))
+			return false
+		}, func(err error) {
+			switch failed, missing = cmp.Or(failed, err), missing-1; {
+			case missing > 0:
+			case failed != nil:
+				done(failed)
+			default:
+				x.loadPages(pages[n:], done)
+			}
+		})
+	}
+}
+
+func (x *txnTracker) replay(from ledger.Position, done func(error)) {
+	var failed error
+	x.topic.managed.Scan(x.topic.exec, from, func(e ledger.Entry) bool {
+		failed = x.note(e.Payload.Data, e.Position)
+		return failed == nil
+	}, func(err error) {
+		x.buffer.Resume()
+		x.commits, x.aborts = 0, 0
+		x.moveLimit()
+		if o := x.topic.offsets; o != nil {
+			o.advance(x.buffer)
+		}
+		for _, o := range x.buffer.Open() {
+			x.participant.join(o.ID, txn.Details{})
+		}
+		done(cmp.Or(err, corrupt(failed)))
+	})
+}
+
+// use calls then when the ledger list says that the topic has transactions, and never if the topic closes first.
+func (x *txnTracker) use(then func()) {
+	switch {
+	case x.inUse.Load():
+		then()
+	case x.topic.isRunning():
+		if x.waitingForFormat = append(x.waitingForFormat, then); x.buffer != nil {
+			return
+		}
+		x.setBuffer(txnbuffer.New())
+		x.topic.managed.UseTransactions(func() {
+			x.inUse.Store(true)
+			for _, then := range x.waitingForFormat {
+				then()
+			}
+			x.waitingForFormat = nil
+		})
+	}
+}
+
+// stored takes the ops that the log has completed, before their receipts are sent and before cursors are woken.
+func (x *txnTracker) stored(ops []managedledger.Op, at ledger.Position) {
+	saving := x.entries >= checkpointEntries || x.bytes >= checkpointBytes
+	for i := range ops {
+		if !ops[i].Barrier {
+			_ = x.note(ops[i].Payload.Data, at) // the buffer has made the stamp itself
+			x.last = at
+			at.Entry++
+		}
+	}
+	x.moveLimit()
+	if !saving && (x.entries >= checkpointEntries || x.bytes >= checkpointBytes) {
+		x.topic.managed.SaveCheckpoint()
+	}
+}
+
+func (x *txnTracker) note(entry []byte, at ledger.Position) error {
+	x.entries, x.bytes = x.entries+1, x.bytes+len(entry)
+	stamp := entryformat.Stamp(entry)
+	if stamp == nil {
+		return nil
+	}
+	outcome, err := x.buffer.Stored(stamp, at, func() int64 { return firstOffset(entry) })
+	switch outcome {
+	case txnbuffer.EndedByCommit:
+		x.commits++
+	case txnbuffer.EndedByAbort:
+		x.aborts++
+	}
+	return err
+}
+
+// moveLimit must follow every change of the buffer's entries, stored or in flight. The log lets cursors read an entry a moment
+// before the topic hears that it is stored, so one in flight sets a limit too.
+func (x *txnTracker) moveLimit() {
+	limit := ledger.Latest
+	if open := x.buffer.Open(); len(open) > 0 {
+		limit = preceding(open[0].First)
+	} else if x.buffer.Writing() {
+		limit = x.last
+	}
+	x.topic.managed.SetReadLimit(limit)
+}
+
+func (x *txnTracker) checkpoint() *managedledger.Transactions {
+	x.entries, x.bytes = 0, 0
+	x.buffer.Trim(x.topic.managed.First().Ledger)
+	return &managedledger.Transactions{At: x.last, Snapshot: x.buffer.Snapshot()}
+}
+
+// hasOpen reports that a transaction has written to the topic, or is about to, and has not ended.
+func (x *txnTracker) hasOpen() bool { return len(x.participant.joined) > 0 }
+
+// EndTransaction stores the outcome of a transaction's messages. It writes a marker even if it knows none: a later owner may have
+// them, and then the marker fails. done runs on the topic's executor, and must not call the topic.
+func (t *Topic) EndTransaction(e txn.End, done func(error)) {
+	if err := t.ready(); err != nil || t.managed == nil {
+		done(err)
+		return
+	}
+	t.usage.count++
+	x := &t.txns
+	if !x.inUse.Load() {
+		retry := t.untilClosed(func(error) { t.EndTransaction(e, done) })
+		x.use(func() { retry(nil) })
+		return
+	}
+	x.participant.ended(e)
+	stamp, control := x.buffer.End(e)
+	x.markerReceipts.waiting.push(done)
+	t.publisher.addMarker(&x.markers, t.publisher.brokerEntry.marker(e, stamp, control, time.Now().UnixMilli()))
+}
+
+// markerSink stands in for a connection, so that markers get receipts like messages.
+type markerSink struct {
+	Sink    // nil: only Receipts is called
+	waiting ring[func(error)]
+}
+
+// Receipts implements Sink.
+func (s *markerSink) Receipts(rs []Receipt) {
+	for i := range rs {
+		if done := s.waiting.pop(); rs[i].Err != nil {
+			done(ErrNotReady)
+		} else {
+			done(nil)
+		}
+	}
+}
+
+// Judge says what an entry up to the read limit, or of the compacted ledger, is to readers. Any goroutine.
+func (t *Topic) Judge(entry []byte, at ledger.Position) txnbuffer.Verdict {
+	if stamp := entryformat.Stamp(entry); stamp != nil {
+		return t.txns.aborted.Load().Judge(stamp, at)
+	}
+	return txnbuffer.Committed
+}
+
+// Readable reports that no open transaction holds back the stored entry at a position. Ask before Judge. Any goroutine.
+func (t *Topic) Readable(at ledger.Position) bool {
+	return t.managed == nil || !t.managed.LastReadable().Less(at)
+}

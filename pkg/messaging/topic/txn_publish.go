@@ -1,0 +1,200 @@
+package topic
+
+import (
+	"time"
+
+	"geminga/pkg/messaging/kafkabatch"
+	"geminga/pkg/messaging/txn"
+)
+
+// Claim says that a message belongs to a transaction. The zero value says that it does not.
+type Claim struct {
+	ID    txn.ID // not for Kafka's batches, which name their producer
+	InTxn bool
+	Add   bool // see txn.Question
+	// MayBeStale is for the batches of Pulsar's Go client, which carry the id of their producer's last transaction long after it has
+	// ended. Such a batch is stored as a plain one.
+	MayBeStale bool
+}
+
+// unverified are the messages of a producer from the first one whose transaction the coordinator has not confirmed. They keep their
+// order, and their questions are asked side by side.
+type unverified struct {
+	messages ring[heldMessage]
+	asking   map[txn.Question]*verification
+}
+
+type heldMessage struct {
+	Message
+	read time.Time
+	of   *verification // nil: it only waits for those before it
+}
+
+// verification is what becomes of the messages that share a question.
+type verification struct {
+	answered bool
+	dropped  bool
+	refused  Refusal
+	id       txn.ID // of the open transaction
+	over     bool   // its client had ended it before they came, as far as can be told
+}
+
+// admit returns the messages of a batch that can be published now, and holds the others back. Each that claims a transaction then has
+// one that may write, or is refused. The result is valid until the next call.
+func (x *txnTracker) admit(batch []Message, read time.Time) []Message {
+	ready := x.ready[:0]
+	for _, m := range batch {
+		p := m.Producer
+		q, ask := x.resolve(&m)
+		if !ask && p.unverified == nil {
+			ready = append(ready, m)
+			continue
+		}
+		if p.unverified == nil {
+			p.unverified = &unverified{asking: map[txn.Question]*verification{}}
+			x.unverified++
+		}
+		held := heldMessage{Message: m, read: read}
+		if ask {
+			held.of = x.verify(p, q)
+		}
+		m.Payload.Retain()
+		p.pending++
+		p.unverified.messages.push(held)
+	}
+	x.ready = ready
+	return ready
+}
+
+// resolve settles a message's claim if the topic can do that by itself. Otherwise it returns the question to ask.
+func (x *txnTracker) resolve(m *Message) (q txn.Question, ask bool) {
+	p, t := m.Producer, x.topic
+	switch {
+	case !m.Txn.InTxn:
+	case m.Refused != 0 || m.Marker || p.removed || m.Txn.MayBeStale && m.Txn.ID == p.staleTxn:
+		m.Txn = Claim{}
+	case t.env.Verify == nil:
+		m.refuse(NoTransactions)
+	case t.managed == nil:
+		m.refuse(NotPersistent)
+	case p.kafka:
+		return x.resolveKafka(m)
+	case x.buffer == nil || !x.buffer.MayWrite(m.Txn.ID):
+		return txn.Question{ID: m.Txn.ID}, true
+	}
+	return q, false
+}
+
+func (x *txnTracker) resolveKafka(m *Message) (q txn.Question, ask bool) {
+	h := kafkabatch.HeaderOf(m.Payload.Data)
+	if x.buffer != nil {
+		if id, epoch, ok := x.buffer.OfProducer(h.ProducerID); ok && h.ProducerEpoch <= epoch {
+			if m.Txn.ID = id; h.ProducerEpoch < epoch {
+				m.refuse(StaleEpoch)
+			}
+			return q, false
+		}
+	}
+	return txn.Question{Producer: txn.Producer{Kafka: true, ID: h.ProducerID, Epoch: h.ProducerEpoch}, Add: m.Txn.Add, Role: m.Producer.role}, true
+}
+
+func (m *Message) refuse(r Refusal) { m.Refused, m.Txn = r, Claim{} }
+
+func (x *txnTracker) verify(p *Producer, q txn.Question) *verification {
+	u := p.unverified
+	if v := u.asking[q]; v != nil {
+		return v
+	}
+	v, i := &verification{}, &inquiry{question: q, wanted: func() bool { return !p.removed }}
+	finish := func() {
+		v.answered = true
+		delete(u.asking, q)
+		x.release(p)
+	}
+	i.failed = func() {
+		v.dropped = true
+		finish()
+	}
+	i.done = func(a txn.Answer) {
+		x.decide(v, i, a)
+		finish()
+	}
+	u.asking[q] = v
+	x.participant.verify(i)
+	return v
+}
+
+func (x *txnTracker) decide(v *verification, i *inquiry, a txn.Answer) {
+	switch v.refused = NotInTransaction; a.State {
+	case txn.Open:
+		if x.buffer.Begin(a.ID, i.question.Producer) != nil {
+			v.refused = TooManyTransactions
+			return
+		}
+		v.id, v.refused = a.ID, 0
+		x.participant.join(a.ID, a.Details)
+	case txn.Fenced:
+		v.refused = StaleEpoch
+	case txn.Denied:
+		v.refused = NotOwnTransaction
+	case txn.Committed: // a client commits only when it has all receipts
+		v.over = true
+	case txn.Aborted, txn.Unknown:
+		v.over = !i.overtaken
+	}
+}
+
+// release publishes the messages of a producer that wait no longer.
+func (x *txnTracker) release(p *Producer) {
+	u, t := p.unverified, x.topic
+	var read time.Time
+	accepting, ready := t.accepting(), x.ready[:0]
+	for u.messages.len() > 0 {
+		held := u.messages.peek()
+		if held.of != nil && !held.of.answered {
+			break
+		}
+		u.messages.pop()
+		accepting = accepting && (held.of == nil || !held.of.dropped)
+		x.settle(&held.Message, held.of)
+		ready, read = append(ready, held.Message), held.read
+	}
+	if u.messages.len() == 0 {
+		p.unverified = nil
+		x.unverified--
+	}
+	t.publisher.publish(ready, read, accepting)
+	for i := range ready {
+		ready[i].Payload.Release()
+		t.publisher.countAnswered(p)
+	}
+	clear(ready)
+	x.ready = ready[:0]
+	t.publisher.flush()
+}
+
+// settle applies a verification, if there is one, to a message that was held back. Its transaction may have ended meanwhile.
+func (x *txnTracker) settle(m *Message, v *verification) {
+	if v != nil && v.refused == 0 {
+		m.Txn.ID = v.id
+	}
+	switch {
+	case !m.Txn.InTxn:
+	case v != nil && v.over && m.Txn.MayBeStale:
+		m.Producer.staleTxn, m.Txn = m.Txn.ID, Claim{}
+	case v != nil && v.refused != 0:
+		m.refuse(v.refused)
+	case x.buffer == nil || !x.buffer.MayWrite(m.Txn.ID):
+		m.refuse(NotInTransaction)
+	}
+}
+
+// concerns reports that a batch has to go through admit.
+func (x *txnTracker) concerns(batch []Message) bool {
+	for i := range batch {
+		if batch[i].Txn.InTxn {
+			return true
+		}
+	}
+	return x.unverified > 0
+}

@@ -1,0 +1,88 @@
+package txnbuffer
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"geminga/pkg/messaging/txn"
+)
+
+// ErrCorrupt says that a stamp or a snapshot is none that a Buffer has made.
+var ErrCorrupt = errors.New("damaged record of transactions")
+
+// A stamp; numbers are uvarints:
+//
+//	kind u8 │ serial │ kindFirst: most │ least │ 0, or 1 │ producer id │ epoch
+//	                   kindAbort: a page, or nothing
+//
+// The serial is 0 in the marker of a transaction that has no entries in the topic.
+const (
+	kindMessage byte = iota + 1
+	kindFirst
+	kindCommit
+	kindAbort
+)
+
+// MaxMessageStamp is the most that Buffer.Write appends.
+const MaxMessageStamp = 2 + 5*binary.MaxVarintLen64
+
+// IsAbortMarker reports that a stamp is that of an abort marker.
+func IsAbortMarker(stamp []byte) bool { return len(stamp) > 0 && stamp[0] == kindAbort }
+
+func appendNumbers(b []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		b = binary.AppendUvarint(b, n)
+	}
+	return b
+}
+
+func appendOwner(b []byte, id txn.ID, p txn.Producer) []byte {
+	if b = appendNumbers(b, id.Most, id.Least); !p.Kafka {
+		return append(b, 0)
+	}
+	return appendNumbers(b, 1, uint64(p.ID), uint64(uint16(p.Epoch)))
+}
+
+// reader decodes stamps and snapshots. Past their end it returns zeros and sets bad.
+type reader struct {
+	b   []byte
+	bad bool
+}
+
+func (r *reader) more() bool { return len(r.b) > 0 }
+
+func (r *reader) take(n int) []byte {
+	if n > len(r.b) {
+		r.b, r.bad = nil, true
+		return make([]byte, n)
+	}
+	taken := r.b[:n]
+	r.b = r.b[n:]
+	return taken
+}
+
+func (r *reader) byte() byte { return r.take(1)[0] }
+
+func (r *reader) number() uint64 {
+	v, n := binary.Uvarint(r.b)
+	if n <= 0 {
+		r.b, r.bad = nil, true
+		return 0
+	}
+	r.b = r.b[n:]
+	return v
+}
+
+func (r *reader) owner() (id txn.ID, p txn.Producer) {
+	if id.Most, id.Least = r.number(), r.number(); r.number() != 0 {
+		p = txn.Producer{Kafka: true, ID: int64(r.number()), Epoch: int16(r.number())}
+	}
+	return id, p
+}
+
+func (r *reader) err() error {
+	if r.bad {
+		return ErrCorrupt
+	}
+	return nil
+}
