@@ -25,18 +25,19 @@ type rules struct {
 }
 
 var layout = map[string]rules{
-	"broker":           {"auth authz balancer catalog entryformat eventloop ingress lifecycle managedledger metadata metastore naming ownership policy schema serving stats sweep topic tracing", true, true},
-	"broker/balance":   {"", false, false},
-	"broker/balancer":  {"balance catalog jobs ledger lifecycle metadata metastore naming ownership serving", true, true},
-	"broker/catalog":   {"auth authz jobs ledger lifecycle managedledger metadata metastore naming policy schema topic", true, true},
-	"broker/gateway":   {"auth authz client health naming origin pulsarpb", false, false},
-	"broker/ingress":   {"entryformat eventloop jobs lifecycle metastore serving topic", false, true},
-	"broker/lifecycle": {"ledger schema", false, false},
-	"broker/metastore": {"jobs lifecycle managedledger metadata schema", false, false},
-	"broker/ownership": {"catalog jobs ledger lifecycle metadata metastore naming series", true, true},
-	"broker/serving":   {"auth authz catalog compaction entryformat executor jobs kafkabatch ledger lifecycle managedledger metastore naming offsetlog ownership policy pulsarpb schema series topic txn txnbuffer", true, true},
-	"broker/stats":     {"auth balance balancer executor ingress managedledger metadata naming ownership schema series serving sweep topic", false, true},
-	"broker/sweep":     {"catalog jobs lifecycle metadata metastore naming ownership serving topic", false, true},
+	"broker":            {"auth authz balancer catalog entryformat eventloop ingress lifecycle managedledger metadata metastore naming ownership policy replicator schema serving stats sweep topic tracing", true, true},
+	"broker/balance":    {"", false, false},
+	"broker/balancer":   {"balance catalog jobs ledger lifecycle metadata metastore naming ownership serving", true, true},
+	"broker/catalog":    {"auth authz jobs ledger lifecycle managedledger metadata metastore naming policy schema topic", true, true},
+	"broker/gateway":    {"auth authz client health naming origin pulsarpb", false, false},
+	"broker/ingress":    {"entryformat eventloop jobs lifecycle metastore serving topic", false, true},
+	"broker/lifecycle":  {"ledger schema", false, false},
+	"broker/metastore":  {"jobs lifecycle managedledger metadata schema", false, false},
+	"broker/ownership":  {"catalog jobs ledger lifecycle metadata metastore naming series", true, true},
+	"broker/replicator": {"auth catalog certs client entryformat executor jobs kafkabatch ledger metadata metastore naming protocol pulsarpb replication schema series serving topic", true, true},
+	"broker/serving":    {"auth authz catalog compaction entryformat executor jobs kafkabatch ledger lifecycle managedledger metastore naming offsetlog ownership policy pulsarpb replication schema series topic txn txnbuffer", true, true},
+	"broker/stats":      {"auth balance balancer executor ingress managedledger metadata naming ownership schema series serving sweep topic", false, true},
+	"broker/sweep":      {"catalog jobs lifecycle metadata metastore naming ownership serving topic", false, true},
 
 	"cli":          {"manage messages monitor policies session", false, false},
 	"cli/contexts": {"certs textfile", false, false},
@@ -48,7 +49,7 @@ var layout = map[string]rules{
 	"cli/terminal": {"", true, true},
 	"cli/units":    {"", false, false},
 
-	"frontend/admin":             {"auth authz balancer broker browse catalog entryformat health inventory ledger lifecycle managedledger naming origin overview ownership policy schema serving stats textfile topic", true, false},
+	"frontend/admin":             {"auth authz balancer broker browse catalog entryformat health inventory ledger lifecycle managedledger naming origin overview ownership policy replicator schema serving stats textfile topic", true, false},
 	"frontend/admin/browse":      {"entryformat kafkabatch ledger managedledger protoscan pulsarpb schema schemacodec", true, false},
 	"frontend/admin/inventory":   {"authz catalog naming ownership schema serving stats topic", true, true},
 	"frontend/admin/overview":    {"authz bookieclient health inventory ownership stats", true, true},
@@ -58,7 +59,7 @@ var layout = map[string]rules{
 	"frontend/kafka/group":       {"", false, false},
 	"frontend/kafka/lag":         {"group metadata", false, true},
 	"frontend/kafka/topicconfig": {"policy", false, false},
-	"frontend/pulsar":            {"auth authz broker catalog entryformat eventloop executor ingress ledger lifecycle managedledger metadata metastore naming ownership protocol pulsarpb schema serving topic tracing txn", true, true},
+	"frontend/pulsar":            {"auth authz broker catalog entryformat eventloop executor ingress ledger lifecycle managedledger metadata metastore naming ownership protocol pulsarpb replication schema serving topic tracing txn", true, true},
 	"frontend/restproducer":      {"authz client gateway health naming pulsarpb schema schemacodec textfile", false, true},
 	"frontend/websocket":         {"auth authz client gateway health naming pulsarpb", true, true},
 
@@ -74,8 +75,9 @@ var layout = map[string]rules{
 	"messaging/pendingack":    {"ledger txn", false, false},
 	"messaging/policy":        {"schema", false, false},
 	"messaging/protocol":      {"protoscan pulsarpb", false, false},
+	"messaging/replication":   {"entryformat kafkabatch ledger protoscan pulsarpb", false, false},
 	"messaging/schema":        {"metadata naming pulsarpb", false, true},
-	"messaging/topic":         {"entryformat executor idempotence invariant kafkabatch ledger managedledger metadata murmur3 naming offsetlog pendingack pulsarpb series tracing txn txnbuffer", false, false},
+	"messaging/topic":         {"entryformat executor idempotence invariant kafkabatch ledger managedledger metadata murmur3 naming offsetlog pendingack pulsarpb replication series tracing txn txnbuffer", false, false},
 	"messaging/txn":           {"", false, false},
 	"messaging/txnbuffer":     {"ledger txn", false, true},
 	"messaging/schemacodec":   {"", false, false},
@@ -229,7 +231,7 @@ func TestOnlyAFrontEndKnowsItsProtocol(t *testing.T) {
 	}
 	for name, r := range layout {
 		for imported := range strings.FieldsSeq(r.imports) {
-			if name == "messaging/client" && imported == "protocol" { // the other end of that protocol
+			if (name == "messaging/client" || name == "broker/replicator") && imported == "protocol" { // the other end of that protocol
 				continue
 			}
 			if owner := owners[imported]; !strings.HasPrefix(name, owner) && !strings.HasPrefix(name, "testkit/") {

@@ -78,6 +78,7 @@ func (c *config) register() *settings.Set {
 	c.registerAdmission(s)
 	c.registerLimits(s)
 	c.registerDispatch(s)
+	c.registerReplication(s)
 	c.registerTopics(s)
 	c.registerNamespaces(s)
 	c.registerLoad(s)

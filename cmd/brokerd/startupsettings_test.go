@@ -28,7 +28,7 @@ func TestStorable(t *testing.T) {
 		"backlogQuotaCheckEnabled": "false", "backlogQuotaDefaultRetentionPolicy": "producer_exception",
 		"loadBalancerSheddingEnabled": "false", "loadBalancerAutoBundleSplitEnabled": "false",
 		"loadBalancerSheddingConditionHitCountThreshold": "4", "loadBalancerNamespaceBundleSplitConditionHitCountThreshold": "4",
-		"forceDeleteNamespaceAllowed": "true", "forceDeleteTenantAllowed": "true",
+		"forceDeleteNamespaceAllowed": "true", "forceDeleteTenantAllowed": "true", "replicationStartAt": "earliest",
 		"maxUnackedMessagesPerSubscriptionOnBrokerBlocked": "0.5", "allowAutoNamespaceCreation": "false", "encryptionRequireOnProducer": "true",
 	}
 	for _, name := range c.brokerOptions().Settings.Dynamic() {

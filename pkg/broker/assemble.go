@@ -8,6 +8,7 @@ import (
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/broker/replicator"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/broker/sweep"
@@ -31,6 +32,7 @@ func (s *Server) assemble() (err error) {
 	if s.Owners, err = ownership.New(s.ownershipOptions(), s.Metadata, s.Catalog.Namespaces, s.Lifecycle); err != nil {
 		return err
 	}
+	s.Replicators = replicator.New(o.Replication, o.ClusterName, o.Version, s.log, s.Metadata, s.Catalog)
 	if s.Topics, err = serving.New(s.servingOptions(), s.Metadata, s.Catalog, s.Owners, s.Lifecycle); err != nil {
 		return err
 	}
@@ -95,6 +97,7 @@ func (s *Server) servingOptions() serving.Options {
 		Compaction: o.Compaction, Ledger: o.Ledger, Cache: o.Cache, Bookies: o.Bookies, Logger: s.log, MeterProvider: o.MeterProvider,
 
 		KnowsAllSettings: s.Settings.synced,
+		NewReplicators:   s.Replicators.NewReplicators,
 		Closed: func(name naming.TopicName, b *ownership.Bundle, summary *topic.Summary, deleted bool) {
 			s.Sweeper.Note(name, b, summary, deleted)
 		},

@@ -59,6 +59,9 @@ func (s *Server) closeTopics(ctx context.Context) {
 func (s *Server) closeAll(ctx context.Context) error {
 	s.stop()
 	s.background.Wait()
+	if s.Replicators != nil {
+		s.Replicators.Close()
+	}
 	var err error
 	if s.Ingress != nil {
 		err = s.Ingress.Close(ctx)

@@ -20,6 +20,7 @@ import (
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/broker/replicator"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/messaging/entryformat"
@@ -85,6 +86,8 @@ type Options struct {
 	Schemas   catalog.SchemaOptions
 	Metrics   stats.MetricsOptions
 	Settings  Settings // nil: the options are never changed
+
+	Replication replicator.Options
 
 	Topic  topic.Options
 	Ledger managedledger.Options

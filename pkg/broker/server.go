@@ -13,6 +13,7 @@ import (
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/broker/replicator"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/broker/sweep"
@@ -32,6 +33,8 @@ type Core struct {
 	Balancer  *balancer.Balancer
 	Stats     *stats.Stats
 	Settings  *DynamicConfig
+
+	Replicators *replicator.Manager
 }
 
 // Frontend serves clients in one protocol.
@@ -80,6 +83,7 @@ func (s *Server) start() {
 	if watch := s.Options.Watch; watch != nil {
 		s.Owners.Follow()
 		s.Catalog.Follow(s.Topics.ApplyPolicies)
+		watch(ctx, metadata.ClustersPrefix, s.Replicators.ClustersChanged)
 		if s.Options.Settings != nil {
 			watch(ctx, metadata.SettingsPrefix, s.Settings.changed)
 		}
@@ -93,7 +97,7 @@ func (s *Server) Reconfigure(o *Options) {
 	setIfChanged(&now.MaxPublishBuffer, a.MaxPublishBuffer, s.Ingress.SetFrameMemoryLimit)
 	setIfChanged(&now.BrokerRate, a.BrokerRate, s.Ingress.SetPublishRate)
 	s.Ingress.LookupLimit.SetLimit(o.Limits.Lookups)
-	s.Catalog.Reconfigure(o.Rules, o.Policies, o.Authorization.Superusers)
+	s.Catalog.Reconfigure(o.Rules, o.Policies, o.Authorization)
 	s.Balancer.Configure(o.Load)
 	s.Topics.Reconfigure(o.ofTopics())
 }

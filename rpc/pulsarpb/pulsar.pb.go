@@ -692,7 +692,7 @@ func (x *Schema_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Schema_Type.Descriptor instead.
 func (Schema_Type) EnumDescriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{8, 0}
+	return file_pulsar_proto_rawDescGZIP(), []int{13, 0}
 }
 
 type CommandPartitionedTopicMetadataResponse_LookupType int32
@@ -748,7 +748,7 @@ func (x *CommandPartitionedTopicMetadataResponse_LookupType) UnmarshalJSON(b []b
 
 // Deprecated: Use CommandPartitionedTopicMetadataResponse_LookupType.Descriptor instead.
 func (CommandPartitionedTopicMetadataResponse_LookupType) EnumDescriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{18, 0}
+	return file_pulsar_proto_rawDescGZIP(), []int{23, 0}
 }
 
 type CommandLookupTopicResponse_LookupType int32
@@ -807,7 +807,7 @@ func (x *CommandLookupTopicResponse_LookupType) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use CommandLookupTopicResponse_LookupType.Descriptor instead.
 func (CommandLookupTopicResponse_LookupType) EnumDescriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{20, 0}
+	return file_pulsar_proto_rawDescGZIP(), []int{25, 0}
 }
 
 type CommandGetTopicsOfNamespace_Mode int32
@@ -866,7 +866,7 @@ func (x *CommandGetTopicsOfNamespace_Mode) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use CommandGetTopicsOfNamespace_Mode.Descriptor instead.
 func (CommandGetTopicsOfNamespace_Mode) EnumDescriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{21, 0}
+	return file_pulsar_proto_rawDescGZIP(), []int{26, 0}
 }
 
 type CommandSubscribe_SubType int32
@@ -928,7 +928,7 @@ func (x *CommandSubscribe_SubType) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use CommandSubscribe_SubType.Descriptor instead.
 func (CommandSubscribe_SubType) EnumDescriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{34, 0}
+	return file_pulsar_proto_rawDescGZIP(), []int{39, 0}
 }
 
 type CommandSubscribe_InitialPosition int32
@@ -984,7 +984,7 @@ func (x *CommandSubscribe_InitialPosition) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use CommandSubscribe_InitialPosition.Descriptor instead.
 func (CommandSubscribe_InitialPosition) EnumDescriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{34, 1}
+	return file_pulsar_proto_rawDescGZIP(), []int{39, 1}
 }
 
 type CommandAck_AckType int32
@@ -1040,7 +1040,7 @@ func (x *CommandAck_AckType) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use CommandAck_AckType.Descriptor instead.
 func (CommandAck_AckType) EnumDescriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{37, 0}
+	return file_pulsar_proto_rawDescGZIP(), []int{42, 0}
 }
 
 type CommandAck_ValidationError int32
@@ -1105,7 +1105,7 @@ func (x *CommandAck_ValidationError) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use CommandAck_ValidationError.Descriptor instead.
 func (CommandAck_ValidationError) EnumDescriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{37, 1}
+	return file_pulsar_proto_rawDescGZIP(), []int{42, 1}
 }
 
 type CommandTopicMigrated_ResourceType int32
@@ -1161,7 +1161,7 @@ func (x *CommandTopicMigrated_ResourceType) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use CommandTopicMigrated_ResourceType.Descriptor instead.
 func (CommandTopicMigrated_ResourceType) EnumDescriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{49, 0}
+	return file_pulsar_proto_rawDescGZIP(), []int{54, 0}
 }
 
 type BaseCommand_Type int32
@@ -1385,7 +1385,7 @@ func (x *BaseCommand_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use BaseCommand_Type.Descriptor instead.
 func (BaseCommand_Type) EnumDescriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{71, 0}
+	return file_pulsar_proto_rawDescGZIP(), []int{76, 0}
 }
 
 // One property.
@@ -1586,8 +1586,10 @@ type MessageMetadata struct {
 	TotalChunkMsgSize      *int32                 `protobuf:"varint,28,opt,name=total_chunk_msg_size,json=totalChunkMsgSize" json:"total_chunk_msg_size,omitempty"`
 	ChunkId                *int32                 `protobuf:"varint,29,opt,name=chunk_id,json=chunkId" json:"chunk_id,omitempty"`
 	NullPartitionKey       *bool                  `protobuf:"varint,30,opt,name=null_partition_key,json=nullPartitionKey,def=0" json:"null_partition_key,omitempty"`
-	unknownFields          protoimpl.UnknownFields
-	sizeCache              protoimpl.SizeCache
+	// Geminga's own, and only from a replicator: the payload is one of Kafka's record batches.
+	KafkaBatch    *bool `protobuf:"varint,100,opt,name=kafka_batch,json=kafkaBatch,def=0" json:"kafka_batch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 // Default values for MessageMetadata fields.
@@ -1600,6 +1602,7 @@ const (
 	Default_MessageMetadata_HighestSequenceId      = uint64(0)
 	Default_MessageMetadata_NullValue              = bool(false)
 	Default_MessageMetadata_NullPartitionKey       = bool(false)
+	Default_MessageMetadata_KafkaBatch             = bool(false)
 )
 
 func (x *MessageMetadata) Reset() {
@@ -1828,6 +1831,278 @@ func (x *MessageMetadata) GetNullPartitionKey() bool {
 	return Default_MessageMetadata_NullPartitionKey
 }
 
+func (x *MessageMetadata) GetKafkaBatch() bool {
+	if x != nil && x.KafkaBatch != nil {
+		return *x.KafkaBatch
+	}
+	return Default_MessageMetadata_KafkaBatch
+}
+
+// The payloads of the markers of replicated subscriptions. marker_type 10 asks another cluster for its last position.
+type ReplicatedSubscriptionsSnapshotRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	SnapshotId    *string                `protobuf:"bytes,1,req,name=snapshot_id,json=snapshotId" json:"snapshot_id,omitempty"`
+	SourceCluster *string                `protobuf:"bytes,2,opt,name=source_cluster,json=sourceCluster" json:"source_cluster,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicatedSubscriptionsSnapshotRequest) Reset() {
+	*x = ReplicatedSubscriptionsSnapshotRequest{}
+	mi := &file_pulsar_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicatedSubscriptionsSnapshotRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicatedSubscriptionsSnapshotRequest) ProtoMessage() {}
+
+func (x *ReplicatedSubscriptionsSnapshotRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicatedSubscriptionsSnapshotRequest.ProtoReflect.Descriptor instead.
+func (*ReplicatedSubscriptionsSnapshotRequest) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ReplicatedSubscriptionsSnapshotRequest) GetSnapshotId() string {
+	if x != nil && x.SnapshotId != nil {
+		return *x.SnapshotId
+	}
+	return ""
+}
+
+func (x *ReplicatedSubscriptionsSnapshotRequest) GetSourceCluster() string {
+	if x != nil && x.SourceCluster != nil {
+		return *x.SourceCluster
+	}
+	return ""
+}
+
+// marker_type 11 is the answer.
+type ReplicatedSubscriptionsSnapshotResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	SnapshotId    *string                `protobuf:"bytes,1,req,name=snapshot_id,json=snapshotId" json:"snapshot_id,omitempty"`
+	Cluster       *ClusterMessageId      `protobuf:"bytes,2,opt,name=cluster" json:"cluster,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicatedSubscriptionsSnapshotResponse) Reset() {
+	*x = ReplicatedSubscriptionsSnapshotResponse{}
+	mi := &file_pulsar_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicatedSubscriptionsSnapshotResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicatedSubscriptionsSnapshotResponse) ProtoMessage() {}
+
+func (x *ReplicatedSubscriptionsSnapshotResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicatedSubscriptionsSnapshotResponse.ProtoReflect.Descriptor instead.
+func (*ReplicatedSubscriptionsSnapshotResponse) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ReplicatedSubscriptionsSnapshotResponse) GetSnapshotId() string {
+	if x != nil && x.SnapshotId != nil {
+		return *x.SnapshotId
+	}
+	return ""
+}
+
+func (x *ReplicatedSubscriptionsSnapshotResponse) GetCluster() *ClusterMessageId {
+	if x != nil {
+		return x.Cluster
+	}
+	return nil
+}
+
+// marker_type 13 tells each cluster that it names up to where a subscription is acknowledged there.
+type ReplicatedSubscriptionsUpdate struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	SubscriptionName *string                `protobuf:"bytes,1,req,name=subscription_name,json=subscriptionName" json:"subscription_name,omitempty"`
+	Clusters         []*ClusterMessageId    `protobuf:"bytes,2,rep,name=clusters" json:"clusters,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *ReplicatedSubscriptionsUpdate) Reset() {
+	*x = ReplicatedSubscriptionsUpdate{}
+	mi := &file_pulsar_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicatedSubscriptionsUpdate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicatedSubscriptionsUpdate) ProtoMessage() {}
+
+func (x *ReplicatedSubscriptionsUpdate) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicatedSubscriptionsUpdate.ProtoReflect.Descriptor instead.
+func (*ReplicatedSubscriptionsUpdate) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ReplicatedSubscriptionsUpdate) GetSubscriptionName() string {
+	if x != nil && x.SubscriptionName != nil {
+		return *x.SubscriptionName
+	}
+	return ""
+}
+
+func (x *ReplicatedSubscriptionsUpdate) GetClusters() []*ClusterMessageId {
+	if x != nil {
+		return x.Clusters
+	}
+	return nil
+}
+
+// A position in the topic of one cluster.
+type ClusterMessageId struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cluster       *string                `protobuf:"bytes,1,req,name=cluster" json:"cluster,omitempty"`
+	MessageId     *MarkersMessageIdData  `protobuf:"bytes,2,req,name=message_id,json=messageId" json:"message_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClusterMessageId) Reset() {
+	*x = ClusterMessageId{}
+	mi := &file_pulsar_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClusterMessageId) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClusterMessageId) ProtoMessage() {}
+
+func (x *ClusterMessageId) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClusterMessageId.ProtoReflect.Descriptor instead.
+func (*ClusterMessageId) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ClusterMessageId) GetCluster() string {
+	if x != nil && x.Cluster != nil {
+		return *x.Cluster
+	}
+	return ""
+}
+
+func (x *ClusterMessageId) GetMessageId() *MarkersMessageIdData {
+	if x != nil {
+		return x.MessageId
+	}
+	return nil
+}
+
+// The position itself.
+type MarkersMessageIdData struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	LedgerId      *uint64                `protobuf:"varint,1,req,name=ledger_id,json=ledgerId" json:"ledger_id,omitempty"`
+	EntryId       *uint64                `protobuf:"varint,2,req,name=entry_id,json=entryId" json:"entry_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MarkersMessageIdData) Reset() {
+	*x = MarkersMessageIdData{}
+	mi := &file_pulsar_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MarkersMessageIdData) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MarkersMessageIdData) ProtoMessage() {}
+
+func (x *MarkersMessageIdData) ProtoReflect() protoreflect.Message {
+	mi := &file_pulsar_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MarkersMessageIdData.ProtoReflect.Descriptor instead.
+func (*MarkersMessageIdData) Descriptor() ([]byte, []int) {
+	return file_pulsar_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *MarkersMessageIdData) GetLedgerId() uint64 {
+	if x != nil && x.LedgerId != nil {
+		return *x.LedgerId
+	}
+	return 0
+}
+
+func (x *MarkersMessageIdData) GetEntryId() uint64 {
+	if x != nil && x.EntryId != nil {
+		return *x.EntryId
+	}
+	return 0
+}
+
 // Head of one message inside a batch.
 type SingleMessageMetadata struct {
 	state                  protoimpl.MessageState `protogen:"open.v1"`
@@ -1856,7 +2131,7 @@ const (
 
 func (x *SingleMessageMetadata) Reset() {
 	*x = SingleMessageMetadata{}
-	mi := &file_pulsar_proto_msgTypes[4]
+	mi := &file_pulsar_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1868,7 +2143,7 @@ func (x *SingleMessageMetadata) String() string {
 func (*SingleMessageMetadata) ProtoMessage() {}
 
 func (x *SingleMessageMetadata) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[4]
+	mi := &file_pulsar_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1881,7 +2156,7 @@ func (x *SingleMessageMetadata) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SingleMessageMetadata.ProtoReflect.Descriptor instead.
 func (*SingleMessageMetadata) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{4}
+	return file_pulsar_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SingleMessageMetadata) GetProperties() []*KeyValue {
@@ -1965,7 +2240,7 @@ type BrokerEntryMetadata struct {
 
 func (x *BrokerEntryMetadata) Reset() {
 	*x = BrokerEntryMetadata{}
-	mi := &file_pulsar_proto_msgTypes[5]
+	mi := &file_pulsar_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1977,7 +2252,7 @@ func (x *BrokerEntryMetadata) String() string {
 func (*BrokerEntryMetadata) ProtoMessage() {}
 
 func (x *BrokerEntryMetadata) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[5]
+	mi := &file_pulsar_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1990,7 +2265,7 @@ func (x *BrokerEntryMetadata) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerEntryMetadata.ProtoReflect.Descriptor instead.
 func (*BrokerEntryMetadata) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{5}
+	return file_pulsar_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *BrokerEntryMetadata) GetBrokerTimestamp() uint64 {
@@ -2030,7 +2305,7 @@ const (
 
 func (x *MessageIdData) Reset() {
 	*x = MessageIdData{}
-	mi := &file_pulsar_proto_msgTypes[6]
+	mi := &file_pulsar_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2042,7 +2317,7 @@ func (x *MessageIdData) String() string {
 func (*MessageIdData) ProtoMessage() {}
 
 func (x *MessageIdData) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[6]
+	mi := &file_pulsar_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2055,7 +2330,7 @@ func (x *MessageIdData) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageIdData.ProtoReflect.Descriptor instead.
 func (*MessageIdData) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{6}
+	return file_pulsar_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *MessageIdData) GetLedgerId() uint64 {
@@ -2118,7 +2393,7 @@ type IntRange struct {
 
 func (x *IntRange) Reset() {
 	*x = IntRange{}
-	mi := &file_pulsar_proto_msgTypes[7]
+	mi := &file_pulsar_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2130,7 +2405,7 @@ func (x *IntRange) String() string {
 func (*IntRange) ProtoMessage() {}
 
 func (x *IntRange) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[7]
+	mi := &file_pulsar_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2143,7 +2418,7 @@ func (x *IntRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntRange.ProtoReflect.Descriptor instead.
 func (*IntRange) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{7}
+	return file_pulsar_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *IntRange) GetStart() int32 {
@@ -2173,7 +2448,7 @@ type Schema struct {
 
 func (x *Schema) Reset() {
 	*x = Schema{}
-	mi := &file_pulsar_proto_msgTypes[8]
+	mi := &file_pulsar_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2185,7 +2460,7 @@ func (x *Schema) String() string {
 func (*Schema) ProtoMessage() {}
 
 func (x *Schema) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[8]
+	mi := &file_pulsar_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2198,7 +2473,7 @@ func (x *Schema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schema.ProtoReflect.Descriptor instead.
 func (*Schema) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{8}
+	return file_pulsar_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Schema) GetName() string {
@@ -2237,8 +2512,12 @@ type FeatureFlags struct {
 	SupportsPartialProducer                           *bool                  `protobuf:"varint,3,opt,name=supports_partial_producer,json=supportsPartialProducer,def=0" json:"supports_partial_producer,omitempty"`
 	SupportsTopicWatchers                             *bool                  `protobuf:"varint,4,opt,name=supports_topic_watchers,json=supportsTopicWatchers,def=0" json:"supports_topic_watchers,omitempty"`
 	SupportsGetPartitionedMetadataWithoutAutoCreation *bool                  `protobuf:"varint,5,opt,name=supports_get_partitioned_metadata_without_auto_creation,json=supportsGetPartitionedMetadataWithoutAutoCreation,def=0" json:"supports_get_partitioned_metadata_without_auto_creation,omitempty"`
-	unknownFields                                     protoimpl.UnknownFields
-	sizeCache                                         protoimpl.SizeCache
+	// A replicator's entries are deduplicated by their positions in its cluster, and their receipts name those positions.
+	SupportsReplDedupByLidAndEid *bool `protobuf:"varint,6,opt,name=supports_repl_dedup_by_lid_and_eid,json=supportsReplDedupByLidAndEid,def=0" json:"supports_repl_dedup_by_lid_and_eid,omitempty"`
+	// Geminga's own: the broker takes entries with MessageMetadata.kafka_batch from a replicator.
+	SupportsKafkaBatches *bool `protobuf:"varint,100,opt,name=supports_kafka_batches,json=supportsKafkaBatches,def=0" json:"supports_kafka_batches,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 // Default values for FeatureFlags fields.
@@ -2248,11 +2527,13 @@ const (
 	Default_FeatureFlags_SupportsPartialProducer                           = bool(false)
 	Default_FeatureFlags_SupportsTopicWatchers                             = bool(false)
 	Default_FeatureFlags_SupportsGetPartitionedMetadataWithoutAutoCreation = bool(false)
+	Default_FeatureFlags_SupportsReplDedupByLidAndEid                      = bool(false)
+	Default_FeatureFlags_SupportsKafkaBatches                              = bool(false)
 )
 
 func (x *FeatureFlags) Reset() {
 	*x = FeatureFlags{}
-	mi := &file_pulsar_proto_msgTypes[9]
+	mi := &file_pulsar_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2264,7 +2545,7 @@ func (x *FeatureFlags) String() string {
 func (*FeatureFlags) ProtoMessage() {}
 
 func (x *FeatureFlags) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[9]
+	mi := &file_pulsar_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2277,7 +2558,7 @@ func (x *FeatureFlags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeatureFlags.ProtoReflect.Descriptor instead.
 func (*FeatureFlags) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{9}
+	return file_pulsar_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *FeatureFlags) GetSupportsAuthRefresh() bool {
@@ -2315,6 +2596,20 @@ func (x *FeatureFlags) GetSupportsGetPartitionedMetadataWithoutAutoCreation() bo
 	return Default_FeatureFlags_SupportsGetPartitionedMetadataWithoutAutoCreation
 }
 
+func (x *FeatureFlags) GetSupportsReplDedupByLidAndEid() bool {
+	if x != nil && x.SupportsReplDedupByLidAndEid != nil {
+		return *x.SupportsReplDedupByLidAndEid
+	}
+	return Default_FeatureFlags_SupportsReplDedupByLidAndEid
+}
+
+func (x *FeatureFlags) GetSupportsKafkaBatches() bool {
+	if x != nil && x.SupportsKafkaBatches != nil {
+		return *x.SupportsKafkaBatches
+	}
+	return Default_FeatureFlags_SupportsKafkaBatches
+}
+
 type CommandConnect struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	ClientVersion      *string                `protobuf:"bytes,1,req,name=client_version,json=clientVersion" json:"client_version,omitempty"`
@@ -2339,7 +2634,7 @@ const (
 
 func (x *CommandConnect) Reset() {
 	*x = CommandConnect{}
-	mi := &file_pulsar_proto_msgTypes[10]
+	mi := &file_pulsar_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2351,7 +2646,7 @@ func (x *CommandConnect) String() string {
 func (*CommandConnect) ProtoMessage() {}
 
 func (x *CommandConnect) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[10]
+	mi := &file_pulsar_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2364,7 +2659,7 @@ func (x *CommandConnect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandConnect.ProtoReflect.Descriptor instead.
 func (*CommandConnect) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{10}
+	return file_pulsar_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CommandConnect) GetClientVersion() string {
@@ -2462,7 +2757,7 @@ const (
 
 func (x *CommandConnected) Reset() {
 	*x = CommandConnected{}
-	mi := &file_pulsar_proto_msgTypes[11]
+	mi := &file_pulsar_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2474,7 +2769,7 @@ func (x *CommandConnected) String() string {
 func (*CommandConnected) ProtoMessage() {}
 
 func (x *CommandConnected) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[11]
+	mi := &file_pulsar_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2487,7 +2782,7 @@ func (x *CommandConnected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandConnected.ProtoReflect.Descriptor instead.
 func (*CommandConnected) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{11}
+	return file_pulsar_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CommandConnected) GetServerVersion() string {
@@ -2528,7 +2823,7 @@ type AuthData struct {
 
 func (x *AuthData) Reset() {
 	*x = AuthData{}
-	mi := &file_pulsar_proto_msgTypes[12]
+	mi := &file_pulsar_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2540,7 +2835,7 @@ func (x *AuthData) String() string {
 func (*AuthData) ProtoMessage() {}
 
 func (x *AuthData) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[12]
+	mi := &file_pulsar_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2553,7 +2848,7 @@ func (x *AuthData) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthData.ProtoReflect.Descriptor instead.
 func (*AuthData) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{12}
+	return file_pulsar_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AuthData) GetAuthMethodName() string {
@@ -2586,7 +2881,7 @@ const (
 
 func (x *CommandAuthChallenge) Reset() {
 	*x = CommandAuthChallenge{}
-	mi := &file_pulsar_proto_msgTypes[13]
+	mi := &file_pulsar_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2598,7 +2893,7 @@ func (x *CommandAuthChallenge) String() string {
 func (*CommandAuthChallenge) ProtoMessage() {}
 
 func (x *CommandAuthChallenge) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[13]
+	mi := &file_pulsar_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2611,7 +2906,7 @@ func (x *CommandAuthChallenge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandAuthChallenge.ProtoReflect.Descriptor instead.
 func (*CommandAuthChallenge) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{13}
+	return file_pulsar_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CommandAuthChallenge) GetServerVersion() string {
@@ -2651,7 +2946,7 @@ const (
 
 func (x *CommandAuthResponse) Reset() {
 	*x = CommandAuthResponse{}
-	mi := &file_pulsar_proto_msgTypes[14]
+	mi := &file_pulsar_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2663,7 +2958,7 @@ func (x *CommandAuthResponse) String() string {
 func (*CommandAuthResponse) ProtoMessage() {}
 
 func (x *CommandAuthResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[14]
+	mi := &file_pulsar_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2676,7 +2971,7 @@ func (x *CommandAuthResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandAuthResponse.ProtoReflect.Descriptor instead.
 func (*CommandAuthResponse) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{14}
+	return file_pulsar_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CommandAuthResponse) GetClientVersion() string {
@@ -2709,7 +3004,7 @@ type CommandPing struct {
 
 func (x *CommandPing) Reset() {
 	*x = CommandPing{}
-	mi := &file_pulsar_proto_msgTypes[15]
+	mi := &file_pulsar_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2721,7 +3016,7 @@ func (x *CommandPing) String() string {
 func (*CommandPing) ProtoMessage() {}
 
 func (x *CommandPing) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[15]
+	mi := &file_pulsar_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2734,7 +3029,7 @@ func (x *CommandPing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandPing.ProtoReflect.Descriptor instead.
 func (*CommandPing) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{15}
+	return file_pulsar_proto_rawDescGZIP(), []int{20}
 }
 
 type CommandPong struct {
@@ -2745,7 +3040,7 @@ type CommandPong struct {
 
 func (x *CommandPong) Reset() {
 	*x = CommandPong{}
-	mi := &file_pulsar_proto_msgTypes[16]
+	mi := &file_pulsar_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2757,7 +3052,7 @@ func (x *CommandPong) String() string {
 func (*CommandPong) ProtoMessage() {}
 
 func (x *CommandPong) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[16]
+	mi := &file_pulsar_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2770,7 +3065,7 @@ func (x *CommandPong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandPong.ProtoReflect.Descriptor instead.
 func (*CommandPong) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{16}
+	return file_pulsar_proto_rawDescGZIP(), []int{21}
 }
 
 // How many partitions has this topic? 0 means that it is not partitioned.
@@ -2793,7 +3088,7 @@ const (
 
 func (x *CommandPartitionedTopicMetadata) Reset() {
 	*x = CommandPartitionedTopicMetadata{}
-	mi := &file_pulsar_proto_msgTypes[17]
+	mi := &file_pulsar_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2805,7 +3100,7 @@ func (x *CommandPartitionedTopicMetadata) String() string {
 func (*CommandPartitionedTopicMetadata) ProtoMessage() {}
 
 func (x *CommandPartitionedTopicMetadata) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[17]
+	mi := &file_pulsar_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2818,7 +3113,7 @@ func (x *CommandPartitionedTopicMetadata) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandPartitionedTopicMetadata.ProtoReflect.Descriptor instead.
 func (*CommandPartitionedTopicMetadata) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{17}
+	return file_pulsar_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CommandPartitionedTopicMetadata) GetTopic() string {
@@ -2876,7 +3171,7 @@ type CommandPartitionedTopicMetadataResponse struct {
 
 func (x *CommandPartitionedTopicMetadataResponse) Reset() {
 	*x = CommandPartitionedTopicMetadataResponse{}
-	mi := &file_pulsar_proto_msgTypes[18]
+	mi := &file_pulsar_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2888,7 +3183,7 @@ func (x *CommandPartitionedTopicMetadataResponse) String() string {
 func (*CommandPartitionedTopicMetadataResponse) ProtoMessage() {}
 
 func (x *CommandPartitionedTopicMetadataResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[18]
+	mi := &file_pulsar_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2901,7 +3196,7 @@ func (x *CommandPartitionedTopicMetadataResponse) ProtoReflect() protoreflect.Me
 
 // Deprecated: Use CommandPartitionedTopicMetadataResponse.ProtoReflect.Descriptor instead.
 func (*CommandPartitionedTopicMetadataResponse) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{18}
+	return file_pulsar_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CommandPartitionedTopicMetadataResponse) GetPartitions() uint32 {
@@ -2961,7 +3256,7 @@ const (
 
 func (x *CommandLookupTopic) Reset() {
 	*x = CommandLookupTopic{}
-	mi := &file_pulsar_proto_msgTypes[19]
+	mi := &file_pulsar_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2973,7 +3268,7 @@ func (x *CommandLookupTopic) String() string {
 func (*CommandLookupTopic) ProtoMessage() {}
 
 func (x *CommandLookupTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[19]
+	mi := &file_pulsar_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2986,7 +3281,7 @@ func (x *CommandLookupTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandLookupTopic.ProtoReflect.Descriptor instead.
 func (*CommandLookupTopic) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{19}
+	return file_pulsar_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CommandLookupTopic) GetTopic() string {
@@ -3068,7 +3363,7 @@ const (
 
 func (x *CommandLookupTopicResponse) Reset() {
 	*x = CommandLookupTopicResponse{}
-	mi := &file_pulsar_proto_msgTypes[20]
+	mi := &file_pulsar_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3080,7 +3375,7 @@ func (x *CommandLookupTopicResponse) String() string {
 func (*CommandLookupTopicResponse) ProtoMessage() {}
 
 func (x *CommandLookupTopicResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[20]
+	mi := &file_pulsar_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3093,7 +3388,7 @@ func (x *CommandLookupTopicResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandLookupTopicResponse.ProtoReflect.Descriptor instead.
 func (*CommandLookupTopicResponse) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{20}
+	return file_pulsar_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CommandLookupTopicResponse) GetBrokerServiceUrl() string {
@@ -3170,7 +3465,7 @@ const (
 
 func (x *CommandGetTopicsOfNamespace) Reset() {
 	*x = CommandGetTopicsOfNamespace{}
-	mi := &file_pulsar_proto_msgTypes[21]
+	mi := &file_pulsar_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3182,7 +3477,7 @@ func (x *CommandGetTopicsOfNamespace) String() string {
 func (*CommandGetTopicsOfNamespace) ProtoMessage() {}
 
 func (x *CommandGetTopicsOfNamespace) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[21]
+	mi := &file_pulsar_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3195,7 +3490,7 @@ func (x *CommandGetTopicsOfNamespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandGetTopicsOfNamespace.ProtoReflect.Descriptor instead.
 func (*CommandGetTopicsOfNamespace) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{21}
+	return file_pulsar_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CommandGetTopicsOfNamespace) GetRequestId() uint64 {
@@ -3253,7 +3548,7 @@ const (
 
 func (x *CommandGetTopicsOfNamespaceResponse) Reset() {
 	*x = CommandGetTopicsOfNamespaceResponse{}
-	mi := &file_pulsar_proto_msgTypes[22]
+	mi := &file_pulsar_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3265,7 +3560,7 @@ func (x *CommandGetTopicsOfNamespaceResponse) String() string {
 func (*CommandGetTopicsOfNamespaceResponse) ProtoMessage() {}
 
 func (x *CommandGetTopicsOfNamespaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[22]
+	mi := &file_pulsar_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3278,7 +3573,7 @@ func (x *CommandGetTopicsOfNamespaceResponse) ProtoReflect() protoreflect.Messag
 
 // Deprecated: Use CommandGetTopicsOfNamespaceResponse.ProtoReflect.Descriptor instead.
 func (*CommandGetTopicsOfNamespaceResponse) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{22}
+	return file_pulsar_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CommandGetTopicsOfNamespaceResponse) GetRequestId() uint64 {
@@ -3330,7 +3625,7 @@ type CommandWatchTopicList struct {
 
 func (x *CommandWatchTopicList) Reset() {
 	*x = CommandWatchTopicList{}
-	mi := &file_pulsar_proto_msgTypes[23]
+	mi := &file_pulsar_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3342,7 +3637,7 @@ func (x *CommandWatchTopicList) String() string {
 func (*CommandWatchTopicList) ProtoMessage() {}
 
 func (x *CommandWatchTopicList) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[23]
+	mi := &file_pulsar_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3355,7 +3650,7 @@ func (x *CommandWatchTopicList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandWatchTopicList.ProtoReflect.Descriptor instead.
 func (*CommandWatchTopicList) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{23}
+	return file_pulsar_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CommandWatchTopicList) GetRequestId() uint64 {
@@ -3405,7 +3700,7 @@ type CommandWatchTopicListSuccess struct {
 
 func (x *CommandWatchTopicListSuccess) Reset() {
 	*x = CommandWatchTopicListSuccess{}
-	mi := &file_pulsar_proto_msgTypes[24]
+	mi := &file_pulsar_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3417,7 +3712,7 @@ func (x *CommandWatchTopicListSuccess) String() string {
 func (*CommandWatchTopicListSuccess) ProtoMessage() {}
 
 func (x *CommandWatchTopicListSuccess) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[24]
+	mi := &file_pulsar_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3430,7 +3725,7 @@ func (x *CommandWatchTopicListSuccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandWatchTopicListSuccess.ProtoReflect.Descriptor instead.
 func (*CommandWatchTopicListSuccess) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{24}
+	return file_pulsar_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CommandWatchTopicListSuccess) GetRequestId() uint64 {
@@ -3473,7 +3768,7 @@ type CommandWatchTopicUpdate struct {
 
 func (x *CommandWatchTopicUpdate) Reset() {
 	*x = CommandWatchTopicUpdate{}
-	mi := &file_pulsar_proto_msgTypes[25]
+	mi := &file_pulsar_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3485,7 +3780,7 @@ func (x *CommandWatchTopicUpdate) String() string {
 func (*CommandWatchTopicUpdate) ProtoMessage() {}
 
 func (x *CommandWatchTopicUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[25]
+	mi := &file_pulsar_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3498,7 +3793,7 @@ func (x *CommandWatchTopicUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandWatchTopicUpdate.ProtoReflect.Descriptor instead.
 func (*CommandWatchTopicUpdate) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{25}
+	return file_pulsar_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CommandWatchTopicUpdate) GetWatcherId() uint64 {
@@ -3539,7 +3834,7 @@ type CommandWatchTopicListClose struct {
 
 func (x *CommandWatchTopicListClose) Reset() {
 	*x = CommandWatchTopicListClose{}
-	mi := &file_pulsar_proto_msgTypes[26]
+	mi := &file_pulsar_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3551,7 +3846,7 @@ func (x *CommandWatchTopicListClose) String() string {
 func (*CommandWatchTopicListClose) ProtoMessage() {}
 
 func (x *CommandWatchTopicListClose) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[26]
+	mi := &file_pulsar_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3564,7 +3859,7 @@ func (x *CommandWatchTopicListClose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandWatchTopicListClose.ProtoReflect.Descriptor instead.
 func (*CommandWatchTopicListClose) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{26}
+	return file_pulsar_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CommandWatchTopicListClose) GetRequestId() uint64 {
@@ -3612,7 +3907,7 @@ const (
 
 func (x *CommandProducer) Reset() {
 	*x = CommandProducer{}
-	mi := &file_pulsar_proto_msgTypes[27]
+	mi := &file_pulsar_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3624,7 +3919,7 @@ func (x *CommandProducer) String() string {
 func (*CommandProducer) ProtoMessage() {}
 
 func (x *CommandProducer) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[27]
+	mi := &file_pulsar_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3637,7 +3932,7 @@ func (x *CommandProducer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandProducer.ProtoReflect.Descriptor instead.
 func (*CommandProducer) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{27}
+	return file_pulsar_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CommandProducer) GetTopic() string {
@@ -3753,7 +4048,7 @@ const (
 
 func (x *CommandProducerSuccess) Reset() {
 	*x = CommandProducerSuccess{}
-	mi := &file_pulsar_proto_msgTypes[28]
+	mi := &file_pulsar_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3765,7 +4060,7 @@ func (x *CommandProducerSuccess) String() string {
 func (*CommandProducerSuccess) ProtoMessage() {}
 
 func (x *CommandProducerSuccess) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[28]
+	mi := &file_pulsar_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3778,7 +4073,7 @@ func (x *CommandProducerSuccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandProducerSuccess.ProtoReflect.Descriptor instead.
 func (*CommandProducerSuccess) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{28}
+	return file_pulsar_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CommandProducerSuccess) GetRequestId() uint64 {
@@ -3851,7 +4146,7 @@ const (
 
 func (x *CommandSend) Reset() {
 	*x = CommandSend{}
-	mi := &file_pulsar_proto_msgTypes[29]
+	mi := &file_pulsar_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3863,7 +4158,7 @@ func (x *CommandSend) String() string {
 func (*CommandSend) ProtoMessage() {}
 
 func (x *CommandSend) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[29]
+	mi := &file_pulsar_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3876,7 +4171,7 @@ func (x *CommandSend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandSend.ProtoReflect.Descriptor instead.
 func (*CommandSend) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{29}
+	return file_pulsar_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CommandSend) GetProducerId() uint64 {
@@ -3960,7 +4255,7 @@ const (
 
 func (x *CommandSendReceipt) Reset() {
 	*x = CommandSendReceipt{}
-	mi := &file_pulsar_proto_msgTypes[30]
+	mi := &file_pulsar_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3972,7 +4267,7 @@ func (x *CommandSendReceipt) String() string {
 func (*CommandSendReceipt) ProtoMessage() {}
 
 func (x *CommandSendReceipt) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[30]
+	mi := &file_pulsar_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3985,7 +4280,7 @@ func (x *CommandSendReceipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandSendReceipt.ProtoReflect.Descriptor instead.
 func (*CommandSendReceipt) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{30}
+	return file_pulsar_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CommandSendReceipt) GetProducerId() uint64 {
@@ -4029,7 +4324,7 @@ type CommandSendError struct {
 
 func (x *CommandSendError) Reset() {
 	*x = CommandSendError{}
-	mi := &file_pulsar_proto_msgTypes[31]
+	mi := &file_pulsar_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4041,7 +4336,7 @@ func (x *CommandSendError) String() string {
 func (*CommandSendError) ProtoMessage() {}
 
 func (x *CommandSendError) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[31]
+	mi := &file_pulsar_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4054,7 +4349,7 @@ func (x *CommandSendError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandSendError.ProtoReflect.Descriptor instead.
 func (*CommandSendError) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{31}
+	return file_pulsar_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CommandSendError) GetProducerId() uint64 {
@@ -4099,7 +4394,7 @@ type CommandCloseProducer struct {
 
 func (x *CommandCloseProducer) Reset() {
 	*x = CommandCloseProducer{}
-	mi := &file_pulsar_proto_msgTypes[32]
+	mi := &file_pulsar_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4111,7 +4406,7 @@ func (x *CommandCloseProducer) String() string {
 func (*CommandCloseProducer) ProtoMessage() {}
 
 func (x *CommandCloseProducer) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[32]
+	mi := &file_pulsar_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4124,7 +4419,7 @@ func (x *CommandCloseProducer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandCloseProducer.ProtoReflect.Descriptor instead.
 func (*CommandCloseProducer) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{32}
+	return file_pulsar_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CommandCloseProducer) GetProducerId() uint64 {
@@ -4171,7 +4466,7 @@ const (
 
 func (x *KeySharedMeta) Reset() {
 	*x = KeySharedMeta{}
-	mi := &file_pulsar_proto_msgTypes[33]
+	mi := &file_pulsar_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4183,7 +4478,7 @@ func (x *KeySharedMeta) String() string {
 func (*KeySharedMeta) ProtoMessage() {}
 
 func (x *KeySharedMeta) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[33]
+	mi := &file_pulsar_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4196,7 +4491,7 @@ func (x *KeySharedMeta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySharedMeta.ProtoReflect.Descriptor instead.
 func (*KeySharedMeta) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{33}
+	return file_pulsar_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *KeySharedMeta) GetKeySharedMode() KeySharedMode {
@@ -4256,7 +4551,7 @@ const (
 
 func (x *CommandSubscribe) Reset() {
 	*x = CommandSubscribe{}
-	mi := &file_pulsar_proto_msgTypes[34]
+	mi := &file_pulsar_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4268,7 +4563,7 @@ func (x *CommandSubscribe) String() string {
 func (*CommandSubscribe) ProtoMessage() {}
 
 func (x *CommandSubscribe) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[34]
+	mi := &file_pulsar_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4281,7 +4576,7 @@ func (x *CommandSubscribe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandSubscribe.ProtoReflect.Descriptor instead.
 func (*CommandSubscribe) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{34}
+	return file_pulsar_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CommandSubscribe) GetTopic() string {
@@ -4428,7 +4723,7 @@ type CommandFlow struct {
 
 func (x *CommandFlow) Reset() {
 	*x = CommandFlow{}
-	mi := &file_pulsar_proto_msgTypes[35]
+	mi := &file_pulsar_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4440,7 +4735,7 @@ func (x *CommandFlow) String() string {
 func (*CommandFlow) ProtoMessage() {}
 
 func (x *CommandFlow) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[35]
+	mi := &file_pulsar_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4453,7 +4748,7 @@ func (x *CommandFlow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandFlow.ProtoReflect.Descriptor instead.
 func (*CommandFlow) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{35}
+	return file_pulsar_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CommandFlow) GetConsumerId() uint64 {
@@ -4489,7 +4784,7 @@ const (
 
 func (x *CommandMessage) Reset() {
 	*x = CommandMessage{}
-	mi := &file_pulsar_proto_msgTypes[36]
+	mi := &file_pulsar_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4501,7 +4796,7 @@ func (x *CommandMessage) String() string {
 func (*CommandMessage) ProtoMessage() {}
 
 func (x *CommandMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[36]
+	mi := &file_pulsar_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4514,7 +4809,7 @@ func (x *CommandMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandMessage.ProtoReflect.Descriptor instead.
 func (*CommandMessage) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{36}
+	return file_pulsar_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CommandMessage) GetConsumerId() uint64 {
@@ -4575,7 +4870,7 @@ const (
 
 func (x *CommandAck) Reset() {
 	*x = CommandAck{}
-	mi := &file_pulsar_proto_msgTypes[37]
+	mi := &file_pulsar_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4587,7 +4882,7 @@ func (x *CommandAck) String() string {
 func (*CommandAck) ProtoMessage() {}
 
 func (x *CommandAck) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[37]
+	mi := &file_pulsar_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4600,7 +4895,7 @@ func (x *CommandAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandAck.ProtoReflect.Descriptor instead.
 func (*CommandAck) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{37}
+	return file_pulsar_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CommandAck) GetConsumerId() uint64 {
@@ -4680,7 +4975,7 @@ const (
 
 func (x *CommandAckResponse) Reset() {
 	*x = CommandAckResponse{}
-	mi := &file_pulsar_proto_msgTypes[38]
+	mi := &file_pulsar_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4692,7 +4987,7 @@ func (x *CommandAckResponse) String() string {
 func (*CommandAckResponse) ProtoMessage() {}
 
 func (x *CommandAckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[38]
+	mi := &file_pulsar_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4705,7 +5000,7 @@ func (x *CommandAckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandAckResponse.ProtoReflect.Descriptor instead.
 func (*CommandAckResponse) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{38}
+	return file_pulsar_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CommandAckResponse) GetConsumerId() uint64 {
@@ -4762,7 +5057,7 @@ type CommandRedeliverUnacknowledgedMessages struct {
 
 func (x *CommandRedeliverUnacknowledgedMessages) Reset() {
 	*x = CommandRedeliverUnacknowledgedMessages{}
-	mi := &file_pulsar_proto_msgTypes[39]
+	mi := &file_pulsar_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4774,7 +5069,7 @@ func (x *CommandRedeliverUnacknowledgedMessages) String() string {
 func (*CommandRedeliverUnacknowledgedMessages) ProtoMessage() {}
 
 func (x *CommandRedeliverUnacknowledgedMessages) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[39]
+	mi := &file_pulsar_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4787,7 +5082,7 @@ func (x *CommandRedeliverUnacknowledgedMessages) ProtoReflect() protoreflect.Mes
 
 // Deprecated: Use CommandRedeliverUnacknowledgedMessages.ProtoReflect.Descriptor instead.
 func (*CommandRedeliverUnacknowledgedMessages) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{39}
+	return file_pulsar_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CommandRedeliverUnacknowledgedMessages) GetConsumerId() uint64 {
@@ -4826,7 +5121,7 @@ const (
 
 func (x *CommandActiveConsumerChange) Reset() {
 	*x = CommandActiveConsumerChange{}
-	mi := &file_pulsar_proto_msgTypes[40]
+	mi := &file_pulsar_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4838,7 +5133,7 @@ func (x *CommandActiveConsumerChange) String() string {
 func (*CommandActiveConsumerChange) ProtoMessage() {}
 
 func (x *CommandActiveConsumerChange) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[40]
+	mi := &file_pulsar_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4851,7 +5146,7 @@ func (x *CommandActiveConsumerChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandActiveConsumerChange.ProtoReflect.Descriptor instead.
 func (*CommandActiveConsumerChange) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{40}
+	return file_pulsar_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CommandActiveConsumerChange) GetConsumerId() uint64 {
@@ -4884,7 +5179,7 @@ const (
 
 func (x *CommandUnsubscribe) Reset() {
 	*x = CommandUnsubscribe{}
-	mi := &file_pulsar_proto_msgTypes[41]
+	mi := &file_pulsar_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4896,7 +5191,7 @@ func (x *CommandUnsubscribe) String() string {
 func (*CommandUnsubscribe) ProtoMessage() {}
 
 func (x *CommandUnsubscribe) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[41]
+	mi := &file_pulsar_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4909,7 +5204,7 @@ func (x *CommandUnsubscribe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandUnsubscribe.ProtoReflect.Descriptor instead.
 func (*CommandUnsubscribe) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{41}
+	return file_pulsar_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CommandUnsubscribe) GetConsumerId() uint64 {
@@ -4946,7 +5241,7 @@ type CommandSeek struct {
 
 func (x *CommandSeek) Reset() {
 	*x = CommandSeek{}
-	mi := &file_pulsar_proto_msgTypes[42]
+	mi := &file_pulsar_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4958,7 +5253,7 @@ func (x *CommandSeek) String() string {
 func (*CommandSeek) ProtoMessage() {}
 
 func (x *CommandSeek) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[42]
+	mi := &file_pulsar_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4971,7 +5266,7 @@ func (x *CommandSeek) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandSeek.ProtoReflect.Descriptor instead.
 func (*CommandSeek) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{42}
+	return file_pulsar_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CommandSeek) GetConsumerId() uint64 {
@@ -5012,7 +5307,7 @@ type CommandGetLastMessageId struct {
 
 func (x *CommandGetLastMessageId) Reset() {
 	*x = CommandGetLastMessageId{}
-	mi := &file_pulsar_proto_msgTypes[43]
+	mi := &file_pulsar_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5024,7 +5319,7 @@ func (x *CommandGetLastMessageId) String() string {
 func (*CommandGetLastMessageId) ProtoMessage() {}
 
 func (x *CommandGetLastMessageId) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[43]
+	mi := &file_pulsar_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5037,7 +5332,7 @@ func (x *CommandGetLastMessageId) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandGetLastMessageId.ProtoReflect.Descriptor instead.
 func (*CommandGetLastMessageId) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{43}
+	return file_pulsar_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CommandGetLastMessageId) GetConsumerId() uint64 {
@@ -5065,7 +5360,7 @@ type CommandGetLastMessageIdResponse struct {
 
 func (x *CommandGetLastMessageIdResponse) Reset() {
 	*x = CommandGetLastMessageIdResponse{}
-	mi := &file_pulsar_proto_msgTypes[44]
+	mi := &file_pulsar_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5077,7 +5372,7 @@ func (x *CommandGetLastMessageIdResponse) String() string {
 func (*CommandGetLastMessageIdResponse) ProtoMessage() {}
 
 func (x *CommandGetLastMessageIdResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[44]
+	mi := &file_pulsar_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5090,7 +5385,7 @@ func (x *CommandGetLastMessageIdResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandGetLastMessageIdResponse.ProtoReflect.Descriptor instead.
 func (*CommandGetLastMessageIdResponse) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{44}
+	return file_pulsar_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CommandGetLastMessageIdResponse) GetLastMessageId() *MessageIdData {
@@ -5124,7 +5419,7 @@ type CommandConsumerStats struct {
 
 func (x *CommandConsumerStats) Reset() {
 	*x = CommandConsumerStats{}
-	mi := &file_pulsar_proto_msgTypes[45]
+	mi := &file_pulsar_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5136,7 +5431,7 @@ func (x *CommandConsumerStats) String() string {
 func (*CommandConsumerStats) ProtoMessage() {}
 
 func (x *CommandConsumerStats) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[45]
+	mi := &file_pulsar_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5149,7 +5444,7 @@ func (x *CommandConsumerStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandConsumerStats.ProtoReflect.Descriptor instead.
 func (*CommandConsumerStats) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{45}
+	return file_pulsar_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CommandConsumerStats) GetRequestId() uint64 {
@@ -5190,7 +5485,7 @@ type CommandConsumerStatsResponse struct {
 
 func (x *CommandConsumerStatsResponse) Reset() {
 	*x = CommandConsumerStatsResponse{}
-	mi := &file_pulsar_proto_msgTypes[46]
+	mi := &file_pulsar_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5202,7 +5497,7 @@ func (x *CommandConsumerStatsResponse) String() string {
 func (*CommandConsumerStatsResponse) ProtoMessage() {}
 
 func (x *CommandConsumerStatsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[46]
+	mi := &file_pulsar_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5215,7 +5510,7 @@ func (x *CommandConsumerStatsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandConsumerStatsResponse.ProtoReflect.Descriptor instead.
 func (*CommandConsumerStatsResponse) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{46}
+	return file_pulsar_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CommandConsumerStatsResponse) GetRequestId() uint64 {
@@ -5340,7 +5635,7 @@ type CommandReachedEndOfTopic struct {
 
 func (x *CommandReachedEndOfTopic) Reset() {
 	*x = CommandReachedEndOfTopic{}
-	mi := &file_pulsar_proto_msgTypes[47]
+	mi := &file_pulsar_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5352,7 +5647,7 @@ func (x *CommandReachedEndOfTopic) String() string {
 func (*CommandReachedEndOfTopic) ProtoMessage() {}
 
 func (x *CommandReachedEndOfTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[47]
+	mi := &file_pulsar_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5365,7 +5660,7 @@ func (x *CommandReachedEndOfTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandReachedEndOfTopic.ProtoReflect.Descriptor instead.
 func (*CommandReachedEndOfTopic) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{47}
+	return file_pulsar_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *CommandReachedEndOfTopic) GetConsumerId() uint64 {
@@ -5388,7 +5683,7 @@ type CommandCloseConsumer struct {
 
 func (x *CommandCloseConsumer) Reset() {
 	*x = CommandCloseConsumer{}
-	mi := &file_pulsar_proto_msgTypes[48]
+	mi := &file_pulsar_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5400,7 +5695,7 @@ func (x *CommandCloseConsumer) String() string {
 func (*CommandCloseConsumer) ProtoMessage() {}
 
 func (x *CommandCloseConsumer) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[48]
+	mi := &file_pulsar_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5413,7 +5708,7 @@ func (x *CommandCloseConsumer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandCloseConsumer.ProtoReflect.Descriptor instead.
 func (*CommandCloseConsumer) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{48}
+	return file_pulsar_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *CommandCloseConsumer) GetConsumerId() uint64 {
@@ -5457,7 +5752,7 @@ type CommandTopicMigrated struct {
 
 func (x *CommandTopicMigrated) Reset() {
 	*x = CommandTopicMigrated{}
-	mi := &file_pulsar_proto_msgTypes[49]
+	mi := &file_pulsar_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5469,7 +5764,7 @@ func (x *CommandTopicMigrated) String() string {
 func (*CommandTopicMigrated) ProtoMessage() {}
 
 func (x *CommandTopicMigrated) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[49]
+	mi := &file_pulsar_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5482,7 +5777,7 @@ func (x *CommandTopicMigrated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandTopicMigrated.ProtoReflect.Descriptor instead.
 func (*CommandTopicMigrated) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{49}
+	return file_pulsar_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CommandTopicMigrated) GetResourceId() uint64 {
@@ -5523,7 +5818,7 @@ type CommandSuccess struct {
 
 func (x *CommandSuccess) Reset() {
 	*x = CommandSuccess{}
-	mi := &file_pulsar_proto_msgTypes[50]
+	mi := &file_pulsar_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5535,7 +5830,7 @@ func (x *CommandSuccess) String() string {
 func (*CommandSuccess) ProtoMessage() {}
 
 func (x *CommandSuccess) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[50]
+	mi := &file_pulsar_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5548,7 +5843,7 @@ func (x *CommandSuccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandSuccess.ProtoReflect.Descriptor instead.
 func (*CommandSuccess) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{50}
+	return file_pulsar_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CommandSuccess) GetRequestId() uint64 {
@@ -5576,7 +5871,7 @@ type CommandError struct {
 
 func (x *CommandError) Reset() {
 	*x = CommandError{}
-	mi := &file_pulsar_proto_msgTypes[51]
+	mi := &file_pulsar_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5588,7 +5883,7 @@ func (x *CommandError) String() string {
 func (*CommandError) ProtoMessage() {}
 
 func (x *CommandError) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[51]
+	mi := &file_pulsar_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5601,7 +5896,7 @@ func (x *CommandError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandError.ProtoReflect.Descriptor instead.
 func (*CommandError) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{51}
+	return file_pulsar_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CommandError) GetRequestId() uint64 {
@@ -5636,7 +5931,7 @@ type CommandGetSchema struct {
 
 func (x *CommandGetSchema) Reset() {
 	*x = CommandGetSchema{}
-	mi := &file_pulsar_proto_msgTypes[52]
+	mi := &file_pulsar_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5648,7 +5943,7 @@ func (x *CommandGetSchema) String() string {
 func (*CommandGetSchema) ProtoMessage() {}
 
 func (x *CommandGetSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[52]
+	mi := &file_pulsar_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5661,7 +5956,7 @@ func (x *CommandGetSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandGetSchema.ProtoReflect.Descriptor instead.
 func (*CommandGetSchema) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{52}
+	return file_pulsar_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CommandGetSchema) GetRequestId() uint64 {
@@ -5698,7 +5993,7 @@ type CommandGetSchemaResponse struct {
 
 func (x *CommandGetSchemaResponse) Reset() {
 	*x = CommandGetSchemaResponse{}
-	mi := &file_pulsar_proto_msgTypes[53]
+	mi := &file_pulsar_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5710,7 +6005,7 @@ func (x *CommandGetSchemaResponse) String() string {
 func (*CommandGetSchemaResponse) ProtoMessage() {}
 
 func (x *CommandGetSchemaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[53]
+	mi := &file_pulsar_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5723,7 +6018,7 @@ func (x *CommandGetSchemaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandGetSchemaResponse.ProtoReflect.Descriptor instead.
 func (*CommandGetSchemaResponse) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{53}
+	return file_pulsar_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *CommandGetSchemaResponse) GetRequestId() uint64 {
@@ -5772,7 +6067,7 @@ type CommandGetOrCreateSchema struct {
 
 func (x *CommandGetOrCreateSchema) Reset() {
 	*x = CommandGetOrCreateSchema{}
-	mi := &file_pulsar_proto_msgTypes[54]
+	mi := &file_pulsar_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5784,7 +6079,7 @@ func (x *CommandGetOrCreateSchema) String() string {
 func (*CommandGetOrCreateSchema) ProtoMessage() {}
 
 func (x *CommandGetOrCreateSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[54]
+	mi := &file_pulsar_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5797,7 +6092,7 @@ func (x *CommandGetOrCreateSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandGetOrCreateSchema.ProtoReflect.Descriptor instead.
 func (*CommandGetOrCreateSchema) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{54}
+	return file_pulsar_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *CommandGetOrCreateSchema) GetRequestId() uint64 {
@@ -5833,7 +6128,7 @@ type CommandGetOrCreateSchemaResponse struct {
 
 func (x *CommandGetOrCreateSchemaResponse) Reset() {
 	*x = CommandGetOrCreateSchemaResponse{}
-	mi := &file_pulsar_proto_msgTypes[55]
+	mi := &file_pulsar_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5845,7 +6140,7 @@ func (x *CommandGetOrCreateSchemaResponse) String() string {
 func (*CommandGetOrCreateSchemaResponse) ProtoMessage() {}
 
 func (x *CommandGetOrCreateSchemaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[55]
+	mi := &file_pulsar_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5858,7 +6153,7 @@ func (x *CommandGetOrCreateSchemaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandGetOrCreateSchemaResponse.ProtoReflect.Descriptor instead.
 func (*CommandGetOrCreateSchemaResponse) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{55}
+	return file_pulsar_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *CommandGetOrCreateSchemaResponse) GetRequestId() uint64 {
@@ -5900,7 +6195,7 @@ type Subscription struct {
 
 func (x *Subscription) Reset() {
 	*x = Subscription{}
-	mi := &file_pulsar_proto_msgTypes[56]
+	mi := &file_pulsar_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5912,7 +6207,7 @@ func (x *Subscription) String() string {
 func (*Subscription) ProtoMessage() {}
 
 func (x *Subscription) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[56]
+	mi := &file_pulsar_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5925,7 +6220,7 @@ func (x *Subscription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscription.ProtoReflect.Descriptor instead.
 func (*Subscription) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{56}
+	return file_pulsar_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Subscription) GetTopic() string {
@@ -5957,7 +6252,7 @@ const (
 
 func (x *CommandTcClientConnectRequest) Reset() {
 	*x = CommandTcClientConnectRequest{}
-	mi := &file_pulsar_proto_msgTypes[57]
+	mi := &file_pulsar_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5969,7 +6264,7 @@ func (x *CommandTcClientConnectRequest) String() string {
 func (*CommandTcClientConnectRequest) ProtoMessage() {}
 
 func (x *CommandTcClientConnectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[57]
+	mi := &file_pulsar_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5982,7 +6277,7 @@ func (x *CommandTcClientConnectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandTcClientConnectRequest.ProtoReflect.Descriptor instead.
 func (*CommandTcClientConnectRequest) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{57}
+	return file_pulsar_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *CommandTcClientConnectRequest) GetRequestId() uint64 {
@@ -6010,7 +6305,7 @@ type CommandTcClientConnectResponse struct {
 
 func (x *CommandTcClientConnectResponse) Reset() {
 	*x = CommandTcClientConnectResponse{}
-	mi := &file_pulsar_proto_msgTypes[58]
+	mi := &file_pulsar_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6022,7 +6317,7 @@ func (x *CommandTcClientConnectResponse) String() string {
 func (*CommandTcClientConnectResponse) ProtoMessage() {}
 
 func (x *CommandTcClientConnectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[58]
+	mi := &file_pulsar_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6035,7 +6330,7 @@ func (x *CommandTcClientConnectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandTcClientConnectResponse.ProtoReflect.Descriptor instead.
 func (*CommandTcClientConnectResponse) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{58}
+	return file_pulsar_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *CommandTcClientConnectResponse) GetRequestId() uint64 {
@@ -6076,7 +6371,7 @@ const (
 
 func (x *CommandNewTxn) Reset() {
 	*x = CommandNewTxn{}
-	mi := &file_pulsar_proto_msgTypes[59]
+	mi := &file_pulsar_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6088,7 +6383,7 @@ func (x *CommandNewTxn) String() string {
 func (*CommandNewTxn) ProtoMessage() {}
 
 func (x *CommandNewTxn) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[59]
+	mi := &file_pulsar_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6101,7 +6396,7 @@ func (x *CommandNewTxn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandNewTxn.ProtoReflect.Descriptor instead.
 func (*CommandNewTxn) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{59}
+	return file_pulsar_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *CommandNewTxn) GetRequestId() uint64 {
@@ -6145,7 +6440,7 @@ const (
 
 func (x *CommandNewTxnResponse) Reset() {
 	*x = CommandNewTxnResponse{}
-	mi := &file_pulsar_proto_msgTypes[60]
+	mi := &file_pulsar_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6157,7 +6452,7 @@ func (x *CommandNewTxnResponse) String() string {
 func (*CommandNewTxnResponse) ProtoMessage() {}
 
 func (x *CommandNewTxnResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[60]
+	mi := &file_pulsar_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6170,7 +6465,7 @@ func (x *CommandNewTxnResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandNewTxnResponse.ProtoReflect.Descriptor instead.
 func (*CommandNewTxnResponse) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{60}
+	return file_pulsar_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *CommandNewTxnResponse) GetRequestId() uint64 {
@@ -6226,7 +6521,7 @@ const (
 
 func (x *CommandAddPartitionToTxn) Reset() {
 	*x = CommandAddPartitionToTxn{}
-	mi := &file_pulsar_proto_msgTypes[61]
+	mi := &file_pulsar_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6238,7 +6533,7 @@ func (x *CommandAddPartitionToTxn) String() string {
 func (*CommandAddPartitionToTxn) ProtoMessage() {}
 
 func (x *CommandAddPartitionToTxn) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[61]
+	mi := &file_pulsar_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6251,7 +6546,7 @@ func (x *CommandAddPartitionToTxn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandAddPartitionToTxn.ProtoReflect.Descriptor instead.
 func (*CommandAddPartitionToTxn) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{61}
+	return file_pulsar_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *CommandAddPartitionToTxn) GetRequestId() uint64 {
@@ -6301,7 +6596,7 @@ const (
 
 func (x *CommandAddPartitionToTxnResponse) Reset() {
 	*x = CommandAddPartitionToTxnResponse{}
-	mi := &file_pulsar_proto_msgTypes[62]
+	mi := &file_pulsar_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6313,7 +6608,7 @@ func (x *CommandAddPartitionToTxnResponse) String() string {
 func (*CommandAddPartitionToTxnResponse) ProtoMessage() {}
 
 func (x *CommandAddPartitionToTxnResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[62]
+	mi := &file_pulsar_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6326,7 +6621,7 @@ func (x *CommandAddPartitionToTxnResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandAddPartitionToTxnResponse.ProtoReflect.Descriptor instead.
 func (*CommandAddPartitionToTxnResponse) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{62}
+	return file_pulsar_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *CommandAddPartitionToTxnResponse) GetRequestId() uint64 {
@@ -6382,7 +6677,7 @@ const (
 
 func (x *CommandAddSubscriptionToTxn) Reset() {
 	*x = CommandAddSubscriptionToTxn{}
-	mi := &file_pulsar_proto_msgTypes[63]
+	mi := &file_pulsar_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6394,7 +6689,7 @@ func (x *CommandAddSubscriptionToTxn) String() string {
 func (*CommandAddSubscriptionToTxn) ProtoMessage() {}
 
 func (x *CommandAddSubscriptionToTxn) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[63]
+	mi := &file_pulsar_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6407,7 +6702,7 @@ func (x *CommandAddSubscriptionToTxn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandAddSubscriptionToTxn.ProtoReflect.Descriptor instead.
 func (*CommandAddSubscriptionToTxn) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{63}
+	return file_pulsar_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *CommandAddSubscriptionToTxn) GetRequestId() uint64 {
@@ -6457,7 +6752,7 @@ const (
 
 func (x *CommandAddSubscriptionToTxnResponse) Reset() {
 	*x = CommandAddSubscriptionToTxnResponse{}
-	mi := &file_pulsar_proto_msgTypes[64]
+	mi := &file_pulsar_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6469,7 +6764,7 @@ func (x *CommandAddSubscriptionToTxnResponse) String() string {
 func (*CommandAddSubscriptionToTxnResponse) ProtoMessage() {}
 
 func (x *CommandAddSubscriptionToTxnResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[64]
+	mi := &file_pulsar_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6482,7 +6777,7 @@ func (x *CommandAddSubscriptionToTxnResponse) ProtoReflect() protoreflect.Messag
 
 // Deprecated: Use CommandAddSubscriptionToTxnResponse.ProtoReflect.Descriptor instead.
 func (*CommandAddSubscriptionToTxnResponse) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{64}
+	return file_pulsar_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *CommandAddSubscriptionToTxnResponse) GetRequestId() uint64 {
@@ -6538,7 +6833,7 @@ const (
 
 func (x *CommandEndTxn) Reset() {
 	*x = CommandEndTxn{}
-	mi := &file_pulsar_proto_msgTypes[65]
+	mi := &file_pulsar_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6550,7 +6845,7 @@ func (x *CommandEndTxn) String() string {
 func (*CommandEndTxn) ProtoMessage() {}
 
 func (x *CommandEndTxn) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[65]
+	mi := &file_pulsar_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6563,7 +6858,7 @@ func (x *CommandEndTxn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandEndTxn.ProtoReflect.Descriptor instead.
 func (*CommandEndTxn) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{65}
+	return file_pulsar_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *CommandEndTxn) GetRequestId() uint64 {
@@ -6613,7 +6908,7 @@ const (
 
 func (x *CommandEndTxnResponse) Reset() {
 	*x = CommandEndTxnResponse{}
-	mi := &file_pulsar_proto_msgTypes[66]
+	mi := &file_pulsar_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6625,7 +6920,7 @@ func (x *CommandEndTxnResponse) String() string {
 func (*CommandEndTxnResponse) ProtoMessage() {}
 
 func (x *CommandEndTxnResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[66]
+	mi := &file_pulsar_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6638,7 +6933,7 @@ func (x *CommandEndTxnResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandEndTxnResponse.ProtoReflect.Descriptor instead.
 func (*CommandEndTxnResponse) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{66}
+	return file_pulsar_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *CommandEndTxnResponse) GetRequestId() uint64 {
@@ -6697,7 +6992,7 @@ const (
 
 func (x *CommandEndTxnOnPartition) Reset() {
 	*x = CommandEndTxnOnPartition{}
-	mi := &file_pulsar_proto_msgTypes[67]
+	mi := &file_pulsar_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6709,7 +7004,7 @@ func (x *CommandEndTxnOnPartition) String() string {
 func (*CommandEndTxnOnPartition) ProtoMessage() {}
 
 func (x *CommandEndTxnOnPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[67]
+	mi := &file_pulsar_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6722,7 +7017,7 @@ func (x *CommandEndTxnOnPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandEndTxnOnPartition.ProtoReflect.Descriptor instead.
 func (*CommandEndTxnOnPartition) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{67}
+	return file_pulsar_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *CommandEndTxnOnPartition) GetRequestId() uint64 {
@@ -6786,7 +7081,7 @@ const (
 
 func (x *CommandEndTxnOnPartitionResponse) Reset() {
 	*x = CommandEndTxnOnPartitionResponse{}
-	mi := &file_pulsar_proto_msgTypes[68]
+	mi := &file_pulsar_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6798,7 +7093,7 @@ func (x *CommandEndTxnOnPartitionResponse) String() string {
 func (*CommandEndTxnOnPartitionResponse) ProtoMessage() {}
 
 func (x *CommandEndTxnOnPartitionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[68]
+	mi := &file_pulsar_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6811,7 +7106,7 @@ func (x *CommandEndTxnOnPartitionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandEndTxnOnPartitionResponse.ProtoReflect.Descriptor instead.
 func (*CommandEndTxnOnPartitionResponse) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{68}
+	return file_pulsar_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *CommandEndTxnOnPartitionResponse) GetRequestId() uint64 {
@@ -6870,7 +7165,7 @@ const (
 
 func (x *CommandEndTxnOnSubscription) Reset() {
 	*x = CommandEndTxnOnSubscription{}
-	mi := &file_pulsar_proto_msgTypes[69]
+	mi := &file_pulsar_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6882,7 +7177,7 @@ func (x *CommandEndTxnOnSubscription) String() string {
 func (*CommandEndTxnOnSubscription) ProtoMessage() {}
 
 func (x *CommandEndTxnOnSubscription) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[69]
+	mi := &file_pulsar_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6895,7 +7190,7 @@ func (x *CommandEndTxnOnSubscription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandEndTxnOnSubscription.ProtoReflect.Descriptor instead.
 func (*CommandEndTxnOnSubscription) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{69}
+	return file_pulsar_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *CommandEndTxnOnSubscription) GetRequestId() uint64 {
@@ -6959,7 +7254,7 @@ const (
 
 func (x *CommandEndTxnOnSubscriptionResponse) Reset() {
 	*x = CommandEndTxnOnSubscriptionResponse{}
-	mi := &file_pulsar_proto_msgTypes[70]
+	mi := &file_pulsar_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6971,7 +7266,7 @@ func (x *CommandEndTxnOnSubscriptionResponse) String() string {
 func (*CommandEndTxnOnSubscriptionResponse) ProtoMessage() {}
 
 func (x *CommandEndTxnOnSubscriptionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[70]
+	mi := &file_pulsar_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6984,7 +7279,7 @@ func (x *CommandEndTxnOnSubscriptionResponse) ProtoReflect() protoreflect.Messag
 
 // Deprecated: Use CommandEndTxnOnSubscriptionResponse.ProtoReflect.Descriptor instead.
 func (*CommandEndTxnOnSubscriptionResponse) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{70}
+	return file_pulsar_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *CommandEndTxnOnSubscriptionResponse) GetRequestId() uint64 {
@@ -7090,7 +7385,7 @@ type BaseCommand struct {
 
 func (x *BaseCommand) Reset() {
 	*x = BaseCommand{}
-	mi := &file_pulsar_proto_msgTypes[71]
+	mi := &file_pulsar_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7102,7 +7397,7 @@ func (x *BaseCommand) String() string {
 func (*BaseCommand) ProtoMessage() {}
 
 func (x *BaseCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_pulsar_proto_msgTypes[71]
+	mi := &file_pulsar_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7115,7 +7410,7 @@ func (x *BaseCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BaseCommand.ProtoReflect.Descriptor instead.
 func (*BaseCommand) Descriptor() ([]byte, []int) {
-	return file_pulsar_proto_rawDescGZIP(), []int{71}
+	return file_pulsar_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *BaseCommand) GetType() BaseCommand_Type {
@@ -7545,7 +7840,8 @@ const file_pulsar_proto_rawDesc = "" +
 	"\x0eEncryptionKeys\x12\x10\n" +
 	"\x03key\x18\x01 \x02(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x02(\fR\x05value\x127\n" +
-	"\bmetadata\x18\x03 \x03(\v2\x1b.geminga.pulsar.v1.KeyValueR\bmetadata\"\xe0\t\n" +
+	"\bmetadata\x18\x03 \x03(\v2\x1b.geminga.pulsar.v1.KeyValueR\bmetadata\"\x88\n" +
+	"\n" +
 	"\x0fMessageMetadata\x12#\n" +
 	"\rproducer_name\x18\x01 \x02(\tR\fproducerName\x12\x1f\n" +
 	"\vsequence_id\x18\x02 \x02(\x04R\n" +
@@ -7580,7 +7876,27 @@ const file_pulsar_proto_rawDesc = "" +
 	"\x13num_chunks_from_msg\x18\x1b \x01(\x05R\x10numChunksFromMsg\x12/\n" +
 	"\x14total_chunk_msg_size\x18\x1c \x01(\x05R\x11totalChunkMsgSize\x12\x19\n" +
 	"\bchunk_id\x18\x1d \x01(\x05R\achunkId\x123\n" +
-	"\x12null_partition_key\x18\x1e \x01(\b:\x05falseR\x10nullPartitionKey\"\xcb\x03\n" +
+	"\x12null_partition_key\x18\x1e \x01(\b:\x05falseR\x10nullPartitionKey\x12&\n" +
+	"\vkafka_batch\x18d \x01(\b:\x05falseR\n" +
+	"kafkaBatch\"p\n" +
+	"&ReplicatedSubscriptionsSnapshotRequest\x12\x1f\n" +
+	"\vsnapshot_id\x18\x01 \x02(\tR\n" +
+	"snapshotId\x12%\n" +
+	"\x0esource_cluster\x18\x02 \x01(\tR\rsourceCluster\"\x89\x01\n" +
+	"'ReplicatedSubscriptionsSnapshotResponse\x12\x1f\n" +
+	"\vsnapshot_id\x18\x01 \x02(\tR\n" +
+	"snapshotId\x12=\n" +
+	"\acluster\x18\x02 \x01(\v2#.geminga.pulsar.v1.ClusterMessageIdR\acluster\"\x8d\x01\n" +
+	"\x1dReplicatedSubscriptionsUpdate\x12+\n" +
+	"\x11subscription_name\x18\x01 \x02(\tR\x10subscriptionName\x12?\n" +
+	"\bclusters\x18\x02 \x03(\v2#.geminga.pulsar.v1.ClusterMessageIdR\bclusters\"t\n" +
+	"\x10ClusterMessageId\x12\x18\n" +
+	"\acluster\x18\x01 \x02(\tR\acluster\x12F\n" +
+	"\n" +
+	"message_id\x18\x02 \x02(\v2'.geminga.pulsar.v1.MarkersMessageIdDataR\tmessageId\"N\n" +
+	"\x14MarkersMessageIdData\x12\x1b\n" +
+	"\tledger_id\x18\x01 \x02(\x04R\bledgerId\x12\x19\n" +
+	"\bentry_id\x18\x02 \x02(\x04R\aentryId\"\xcb\x03\n" +
 	"\x15SingleMessageMetadata\x12;\n" +
 	"\n" +
 	"properties\x18\x01 \x03(\v2\x1b.geminga.pulsar.v1.KeyValueR\n" +
@@ -7648,13 +7964,15 @@ const file_pulsar_proto_rawDesc = "" +
 	"\rLocalDateTime\x10\x13\x12\x12\n" +
 	"\x0eProtobufNative\x10\x14\x12\x0f\n" +
 	"\vAutoConsume\x10\x15\x12\f\n" +
-	"\bExternal\x10\x16\"\x92\x03\n" +
+	"\bExternal\x10\x16\"\xa0\x04\n" +
 	"\fFeatureFlags\x129\n" +
 	"\x15supports_auth_refresh\x18\x01 \x01(\b:\x05falseR\x13supportsAuthRefresh\x12J\n" +
 	"\x1esupports_broker_entry_metadata\x18\x02 \x01(\b:\x05falseR\x1bsupportsBrokerEntryMetadata\x12A\n" +
 	"\x19supports_partial_producer\x18\x03 \x01(\b:\x05falseR\x17supportsPartialProducer\x12=\n" +
 	"\x17supports_topic_watchers\x18\x04 \x01(\b:\x05falseR\x15supportsTopicWatchers\x12y\n" +
-	"7supports_get_partitioned_metadata_without_auto_creation\x18\x05 \x01(\b:\x05falseR1supportsGetPartitionedMetadataWithoutAutoCreation\"\x95\x04\n" +
+	"7supports_get_partitioned_metadata_without_auto_creation\x18\x05 \x01(\b:\x05falseR1supportsGetPartitionedMetadataWithoutAutoCreation\x12O\n" +
+	"\"supports_repl_dedup_by_lid_and_eid\x18\x06 \x01(\b:\x05falseR\x1csupportsReplDedupByLidAndEid\x12;\n" +
+	"\x16supports_kafka_batches\x18d \x01(\b:\x05falseR\x14supportsKafkaBatches\"\x95\x04\n" +
 	"\x0eCommandConnect\x12%\n" +
 	"\x0eclient_version\x18\x01 \x02(\tR\rclientVersion\x12>\n" +
 	"\vauth_method\x18\x02 \x01(\x0e2\x1d.geminga.pulsar.v1.AuthMethodR\n" +
@@ -8372,7 +8690,7 @@ func file_pulsar_proto_rawDescGZIP() []byte {
 }
 
 var file_pulsar_proto_enumTypes = make([]protoimpl.EnumInfo, 17)
-var file_pulsar_proto_msgTypes = make([]protoimpl.MessageInfo, 72)
+var file_pulsar_proto_msgTypes = make([]protoimpl.MessageInfo, 77)
 var file_pulsar_proto_goTypes = []any{
 	(CompressionType)(0),    // 0: geminga.pulsar.v1.CompressionType
 	(ServerError)(0),        // 1: geminga.pulsar.v1.ServerError
@@ -8395,204 +8713,212 @@ var file_pulsar_proto_goTypes = []any{
 	(*KeyLongValue)(nil),                                    // 18: geminga.pulsar.v1.KeyLongValue
 	(*EncryptionKeys)(nil),                                  // 19: geminga.pulsar.v1.EncryptionKeys
 	(*MessageMetadata)(nil),                                 // 20: geminga.pulsar.v1.MessageMetadata
-	(*SingleMessageMetadata)(nil),                           // 21: geminga.pulsar.v1.SingleMessageMetadata
-	(*BrokerEntryMetadata)(nil),                             // 22: geminga.pulsar.v1.BrokerEntryMetadata
-	(*MessageIdData)(nil),                                   // 23: geminga.pulsar.v1.MessageIdData
-	(*IntRange)(nil),                                        // 24: geminga.pulsar.v1.IntRange
-	(*Schema)(nil),                                          // 25: geminga.pulsar.v1.Schema
-	(*FeatureFlags)(nil),                                    // 26: geminga.pulsar.v1.FeatureFlags
-	(*CommandConnect)(nil),                                  // 27: geminga.pulsar.v1.CommandConnect
-	(*CommandConnected)(nil),                                // 28: geminga.pulsar.v1.CommandConnected
-	(*AuthData)(nil),                                        // 29: geminga.pulsar.v1.AuthData
-	(*CommandAuthChallenge)(nil),                            // 30: geminga.pulsar.v1.CommandAuthChallenge
-	(*CommandAuthResponse)(nil),                             // 31: geminga.pulsar.v1.CommandAuthResponse
-	(*CommandPing)(nil),                                     // 32: geminga.pulsar.v1.CommandPing
-	(*CommandPong)(nil),                                     // 33: geminga.pulsar.v1.CommandPong
-	(*CommandPartitionedTopicMetadata)(nil),                 // 34: geminga.pulsar.v1.CommandPartitionedTopicMetadata
-	(*CommandPartitionedTopicMetadataResponse)(nil),         // 35: geminga.pulsar.v1.CommandPartitionedTopicMetadataResponse
-	(*CommandLookupTopic)(nil),                              // 36: geminga.pulsar.v1.CommandLookupTopic
-	(*CommandLookupTopicResponse)(nil),                      // 37: geminga.pulsar.v1.CommandLookupTopicResponse
-	(*CommandGetTopicsOfNamespace)(nil),                     // 38: geminga.pulsar.v1.CommandGetTopicsOfNamespace
-	(*CommandGetTopicsOfNamespaceResponse)(nil),             // 39: geminga.pulsar.v1.CommandGetTopicsOfNamespaceResponse
-	(*CommandWatchTopicList)(nil),                           // 40: geminga.pulsar.v1.CommandWatchTopicList
-	(*CommandWatchTopicListSuccess)(nil),                    // 41: geminga.pulsar.v1.CommandWatchTopicListSuccess
-	(*CommandWatchTopicUpdate)(nil),                         // 42: geminga.pulsar.v1.CommandWatchTopicUpdate
-	(*CommandWatchTopicListClose)(nil),                      // 43: geminga.pulsar.v1.CommandWatchTopicListClose
-	(*CommandProducer)(nil),                                 // 44: geminga.pulsar.v1.CommandProducer
-	(*CommandProducerSuccess)(nil),                          // 45: geminga.pulsar.v1.CommandProducerSuccess
-	(*CommandSend)(nil),                                     // 46: geminga.pulsar.v1.CommandSend
-	(*CommandSendReceipt)(nil),                              // 47: geminga.pulsar.v1.CommandSendReceipt
-	(*CommandSendError)(nil),                                // 48: geminga.pulsar.v1.CommandSendError
-	(*CommandCloseProducer)(nil),                            // 49: geminga.pulsar.v1.CommandCloseProducer
-	(*KeySharedMeta)(nil),                                   // 50: geminga.pulsar.v1.KeySharedMeta
-	(*CommandSubscribe)(nil),                                // 51: geminga.pulsar.v1.CommandSubscribe
-	(*CommandFlow)(nil),                                     // 52: geminga.pulsar.v1.CommandFlow
-	(*CommandMessage)(nil),                                  // 53: geminga.pulsar.v1.CommandMessage
-	(*CommandAck)(nil),                                      // 54: geminga.pulsar.v1.CommandAck
-	(*CommandAckResponse)(nil),                              // 55: geminga.pulsar.v1.CommandAckResponse
-	(*CommandRedeliverUnacknowledgedMessages)(nil),          // 56: geminga.pulsar.v1.CommandRedeliverUnacknowledgedMessages
-	(*CommandActiveConsumerChange)(nil),                     // 57: geminga.pulsar.v1.CommandActiveConsumerChange
-	(*CommandUnsubscribe)(nil),                              // 58: geminga.pulsar.v1.CommandUnsubscribe
-	(*CommandSeek)(nil),                                     // 59: geminga.pulsar.v1.CommandSeek
-	(*CommandGetLastMessageId)(nil),                         // 60: geminga.pulsar.v1.CommandGetLastMessageId
-	(*CommandGetLastMessageIdResponse)(nil),                 // 61: geminga.pulsar.v1.CommandGetLastMessageIdResponse
-	(*CommandConsumerStats)(nil),                            // 62: geminga.pulsar.v1.CommandConsumerStats
-	(*CommandConsumerStatsResponse)(nil),                    // 63: geminga.pulsar.v1.CommandConsumerStatsResponse
-	(*CommandReachedEndOfTopic)(nil),                        // 64: geminga.pulsar.v1.CommandReachedEndOfTopic
-	(*CommandCloseConsumer)(nil),                            // 65: geminga.pulsar.v1.CommandCloseConsumer
-	(*CommandTopicMigrated)(nil),                            // 66: geminga.pulsar.v1.CommandTopicMigrated
-	(*CommandSuccess)(nil),                                  // 67: geminga.pulsar.v1.CommandSuccess
-	(*CommandError)(nil),                                    // 68: geminga.pulsar.v1.CommandError
-	(*CommandGetSchema)(nil),                                // 69: geminga.pulsar.v1.CommandGetSchema
-	(*CommandGetSchemaResponse)(nil),                        // 70: geminga.pulsar.v1.CommandGetSchemaResponse
-	(*CommandGetOrCreateSchema)(nil),                        // 71: geminga.pulsar.v1.CommandGetOrCreateSchema
-	(*CommandGetOrCreateSchemaResponse)(nil),                // 72: geminga.pulsar.v1.CommandGetOrCreateSchemaResponse
-	(*Subscription)(nil),                                    // 73: geminga.pulsar.v1.Subscription
-	(*CommandTcClientConnectRequest)(nil),                   // 74: geminga.pulsar.v1.CommandTcClientConnectRequest
-	(*CommandTcClientConnectResponse)(nil),                  // 75: geminga.pulsar.v1.CommandTcClientConnectResponse
-	(*CommandNewTxn)(nil),                                   // 76: geminga.pulsar.v1.CommandNewTxn
-	(*CommandNewTxnResponse)(nil),                           // 77: geminga.pulsar.v1.CommandNewTxnResponse
-	(*CommandAddPartitionToTxn)(nil),                        // 78: geminga.pulsar.v1.CommandAddPartitionToTxn
-	(*CommandAddPartitionToTxnResponse)(nil),                // 79: geminga.pulsar.v1.CommandAddPartitionToTxnResponse
-	(*CommandAddSubscriptionToTxn)(nil),                     // 80: geminga.pulsar.v1.CommandAddSubscriptionToTxn
-	(*CommandAddSubscriptionToTxnResponse)(nil),             // 81: geminga.pulsar.v1.CommandAddSubscriptionToTxnResponse
-	(*CommandEndTxn)(nil),                                   // 82: geminga.pulsar.v1.CommandEndTxn
-	(*CommandEndTxnResponse)(nil),                           // 83: geminga.pulsar.v1.CommandEndTxnResponse
-	(*CommandEndTxnOnPartition)(nil),                        // 84: geminga.pulsar.v1.CommandEndTxnOnPartition
-	(*CommandEndTxnOnPartitionResponse)(nil),                // 85: geminga.pulsar.v1.CommandEndTxnOnPartitionResponse
-	(*CommandEndTxnOnSubscription)(nil),                     // 86: geminga.pulsar.v1.CommandEndTxnOnSubscription
-	(*CommandEndTxnOnSubscriptionResponse)(nil),             // 87: geminga.pulsar.v1.CommandEndTxnOnSubscriptionResponse
-	(*BaseCommand)(nil),                                     // 88: geminga.pulsar.v1.BaseCommand
+	(*ReplicatedSubscriptionsSnapshotRequest)(nil),          // 21: geminga.pulsar.v1.ReplicatedSubscriptionsSnapshotRequest
+	(*ReplicatedSubscriptionsSnapshotResponse)(nil),         // 22: geminga.pulsar.v1.ReplicatedSubscriptionsSnapshotResponse
+	(*ReplicatedSubscriptionsUpdate)(nil),                   // 23: geminga.pulsar.v1.ReplicatedSubscriptionsUpdate
+	(*ClusterMessageId)(nil),                                // 24: geminga.pulsar.v1.ClusterMessageId
+	(*MarkersMessageIdData)(nil),                            // 25: geminga.pulsar.v1.MarkersMessageIdData
+	(*SingleMessageMetadata)(nil),                           // 26: geminga.pulsar.v1.SingleMessageMetadata
+	(*BrokerEntryMetadata)(nil),                             // 27: geminga.pulsar.v1.BrokerEntryMetadata
+	(*MessageIdData)(nil),                                   // 28: geminga.pulsar.v1.MessageIdData
+	(*IntRange)(nil),                                        // 29: geminga.pulsar.v1.IntRange
+	(*Schema)(nil),                                          // 30: geminga.pulsar.v1.Schema
+	(*FeatureFlags)(nil),                                    // 31: geminga.pulsar.v1.FeatureFlags
+	(*CommandConnect)(nil),                                  // 32: geminga.pulsar.v1.CommandConnect
+	(*CommandConnected)(nil),                                // 33: geminga.pulsar.v1.CommandConnected
+	(*AuthData)(nil),                                        // 34: geminga.pulsar.v1.AuthData
+	(*CommandAuthChallenge)(nil),                            // 35: geminga.pulsar.v1.CommandAuthChallenge
+	(*CommandAuthResponse)(nil),                             // 36: geminga.pulsar.v1.CommandAuthResponse
+	(*CommandPing)(nil),                                     // 37: geminga.pulsar.v1.CommandPing
+	(*CommandPong)(nil),                                     // 38: geminga.pulsar.v1.CommandPong
+	(*CommandPartitionedTopicMetadata)(nil),                 // 39: geminga.pulsar.v1.CommandPartitionedTopicMetadata
+	(*CommandPartitionedTopicMetadataResponse)(nil),         // 40: geminga.pulsar.v1.CommandPartitionedTopicMetadataResponse
+	(*CommandLookupTopic)(nil),                              // 41: geminga.pulsar.v1.CommandLookupTopic
+	(*CommandLookupTopicResponse)(nil),                      // 42: geminga.pulsar.v1.CommandLookupTopicResponse
+	(*CommandGetTopicsOfNamespace)(nil),                     // 43: geminga.pulsar.v1.CommandGetTopicsOfNamespace
+	(*CommandGetTopicsOfNamespaceResponse)(nil),             // 44: geminga.pulsar.v1.CommandGetTopicsOfNamespaceResponse
+	(*CommandWatchTopicList)(nil),                           // 45: geminga.pulsar.v1.CommandWatchTopicList
+	(*CommandWatchTopicListSuccess)(nil),                    // 46: geminga.pulsar.v1.CommandWatchTopicListSuccess
+	(*CommandWatchTopicUpdate)(nil),                         // 47: geminga.pulsar.v1.CommandWatchTopicUpdate
+	(*CommandWatchTopicListClose)(nil),                      // 48: geminga.pulsar.v1.CommandWatchTopicListClose
+	(*CommandProducer)(nil),                                 // 49: geminga.pulsar.v1.CommandProducer
+	(*CommandProducerSuccess)(nil),                          // 50: geminga.pulsar.v1.CommandProducerSuccess
+	(*CommandSend)(nil),                                     // 51: geminga.pulsar.v1.CommandSend
+	(*CommandSendReceipt)(nil),                              // 52: geminga.pulsar.v1.CommandSendReceipt
+	(*CommandSendError)(nil),                                // 53: geminga.pulsar.v1.CommandSendError
+	(*CommandCloseProducer)(nil),                            // 54: geminga.pulsar.v1.CommandCloseProducer
+	(*KeySharedMeta)(nil),                                   // 55: geminga.pulsar.v1.KeySharedMeta
+	(*CommandSubscribe)(nil),                                // 56: geminga.pulsar.v1.CommandSubscribe
+	(*CommandFlow)(nil),                                     // 57: geminga.pulsar.v1.CommandFlow
+	(*CommandMessage)(nil),                                  // 58: geminga.pulsar.v1.CommandMessage
+	(*CommandAck)(nil),                                      // 59: geminga.pulsar.v1.CommandAck
+	(*CommandAckResponse)(nil),                              // 60: geminga.pulsar.v1.CommandAckResponse
+	(*CommandRedeliverUnacknowledgedMessages)(nil),          // 61: geminga.pulsar.v1.CommandRedeliverUnacknowledgedMessages
+	(*CommandActiveConsumerChange)(nil),                     // 62: geminga.pulsar.v1.CommandActiveConsumerChange
+	(*CommandUnsubscribe)(nil),                              // 63: geminga.pulsar.v1.CommandUnsubscribe
+	(*CommandSeek)(nil),                                     // 64: geminga.pulsar.v1.CommandSeek
+	(*CommandGetLastMessageId)(nil),                         // 65: geminga.pulsar.v1.CommandGetLastMessageId
+	(*CommandGetLastMessageIdResponse)(nil),                 // 66: geminga.pulsar.v1.CommandGetLastMessageIdResponse
+	(*CommandConsumerStats)(nil),                            // 67: geminga.pulsar.v1.CommandConsumerStats
+	(*CommandConsumerStatsResponse)(nil),                    // 68: geminga.pulsar.v1.CommandConsumerStatsResponse
+	(*CommandReachedEndOfTopic)(nil),                        // 69: geminga.pulsar.v1.CommandReachedEndOfTopic
+	(*CommandCloseConsumer)(nil),                            // 70: geminga.pulsar.v1.CommandCloseConsumer
+	(*CommandTopicMigrated)(nil),                            // 71: geminga.pulsar.v1.CommandTopicMigrated
+	(*CommandSuccess)(nil),                                  // 72: geminga.pulsar.v1.CommandSuccess
+	(*CommandError)(nil),                                    // 73: geminga.pulsar.v1.CommandError
+	(*CommandGetSchema)(nil),                                // 74: geminga.pulsar.v1.CommandGetSchema
+	(*CommandGetSchemaResponse)(nil),                        // 75: geminga.pulsar.v1.CommandGetSchemaResponse
+	(*CommandGetOrCreateSchema)(nil),                        // 76: geminga.pulsar.v1.CommandGetOrCreateSchema
+	(*CommandGetOrCreateSchemaResponse)(nil),                // 77: geminga.pulsar.v1.CommandGetOrCreateSchemaResponse
+	(*Subscription)(nil),                                    // 78: geminga.pulsar.v1.Subscription
+	(*CommandTcClientConnectRequest)(nil),                   // 79: geminga.pulsar.v1.CommandTcClientConnectRequest
+	(*CommandTcClientConnectResponse)(nil),                  // 80: geminga.pulsar.v1.CommandTcClientConnectResponse
+	(*CommandNewTxn)(nil),                                   // 81: geminga.pulsar.v1.CommandNewTxn
+	(*CommandNewTxnResponse)(nil),                           // 82: geminga.pulsar.v1.CommandNewTxnResponse
+	(*CommandAddPartitionToTxn)(nil),                        // 83: geminga.pulsar.v1.CommandAddPartitionToTxn
+	(*CommandAddPartitionToTxnResponse)(nil),                // 84: geminga.pulsar.v1.CommandAddPartitionToTxnResponse
+	(*CommandAddSubscriptionToTxn)(nil),                     // 85: geminga.pulsar.v1.CommandAddSubscriptionToTxn
+	(*CommandAddSubscriptionToTxnResponse)(nil),             // 86: geminga.pulsar.v1.CommandAddSubscriptionToTxnResponse
+	(*CommandEndTxn)(nil),                                   // 87: geminga.pulsar.v1.CommandEndTxn
+	(*CommandEndTxnResponse)(nil),                           // 88: geminga.pulsar.v1.CommandEndTxnResponse
+	(*CommandEndTxnOnPartition)(nil),                        // 89: geminga.pulsar.v1.CommandEndTxnOnPartition
+	(*CommandEndTxnOnPartitionResponse)(nil),                // 90: geminga.pulsar.v1.CommandEndTxnOnPartitionResponse
+	(*CommandEndTxnOnSubscription)(nil),                     // 91: geminga.pulsar.v1.CommandEndTxnOnSubscription
+	(*CommandEndTxnOnSubscriptionResponse)(nil),             // 92: geminga.pulsar.v1.CommandEndTxnOnSubscriptionResponse
+	(*BaseCommand)(nil),                                     // 93: geminga.pulsar.v1.BaseCommand
 }
 var file_pulsar_proto_depIdxs = []int32{
 	17,  // 0: geminga.pulsar.v1.EncryptionKeys.metadata:type_name -> geminga.pulsar.v1.KeyValue
 	17,  // 1: geminga.pulsar.v1.MessageMetadata.properties:type_name -> geminga.pulsar.v1.KeyValue
 	0,   // 2: geminga.pulsar.v1.MessageMetadata.compression:type_name -> geminga.pulsar.v1.CompressionType
 	19,  // 3: geminga.pulsar.v1.MessageMetadata.encryption_keys:type_name -> geminga.pulsar.v1.EncryptionKeys
-	17,  // 4: geminga.pulsar.v1.SingleMessageMetadata.properties:type_name -> geminga.pulsar.v1.KeyValue
-	23,  // 5: geminga.pulsar.v1.MessageIdData.first_chunk_message_id:type_name -> geminga.pulsar.v1.MessageIdData
-	7,   // 6: geminga.pulsar.v1.Schema.type:type_name -> geminga.pulsar.v1.Schema.Type
-	17,  // 7: geminga.pulsar.v1.Schema.properties:type_name -> geminga.pulsar.v1.KeyValue
-	2,   // 8: geminga.pulsar.v1.CommandConnect.auth_method:type_name -> geminga.pulsar.v1.AuthMethod
-	26,  // 9: geminga.pulsar.v1.CommandConnect.feature_flags:type_name -> geminga.pulsar.v1.FeatureFlags
-	26,  // 10: geminga.pulsar.v1.CommandConnected.feature_flags:type_name -> geminga.pulsar.v1.FeatureFlags
-	29,  // 11: geminga.pulsar.v1.CommandAuthChallenge.challenge:type_name -> geminga.pulsar.v1.AuthData
-	29,  // 12: geminga.pulsar.v1.CommandAuthResponse.response:type_name -> geminga.pulsar.v1.AuthData
-	8,   // 13: geminga.pulsar.v1.CommandPartitionedTopicMetadataResponse.response:type_name -> geminga.pulsar.v1.CommandPartitionedTopicMetadataResponse.LookupType
-	1,   // 14: geminga.pulsar.v1.CommandPartitionedTopicMetadataResponse.error:type_name -> geminga.pulsar.v1.ServerError
-	17,  // 15: geminga.pulsar.v1.CommandLookupTopic.properties:type_name -> geminga.pulsar.v1.KeyValue
-	9,   // 16: geminga.pulsar.v1.CommandLookupTopicResponse.response:type_name -> geminga.pulsar.v1.CommandLookupTopicResponse.LookupType
-	1,   // 17: geminga.pulsar.v1.CommandLookupTopicResponse.error:type_name -> geminga.pulsar.v1.ServerError
-	10,  // 18: geminga.pulsar.v1.CommandGetTopicsOfNamespace.mode:type_name -> geminga.pulsar.v1.CommandGetTopicsOfNamespace.Mode
-	17,  // 19: geminga.pulsar.v1.CommandProducer.metadata:type_name -> geminga.pulsar.v1.KeyValue
-	25,  // 20: geminga.pulsar.v1.CommandProducer.schema:type_name -> geminga.pulsar.v1.Schema
-	4,   // 21: geminga.pulsar.v1.CommandProducer.producer_access_mode:type_name -> geminga.pulsar.v1.ProducerAccessMode
-	23,  // 22: geminga.pulsar.v1.CommandSend.message_id:type_name -> geminga.pulsar.v1.MessageIdData
-	23,  // 23: geminga.pulsar.v1.CommandSendReceipt.message_id:type_name -> geminga.pulsar.v1.MessageIdData
-	1,   // 24: geminga.pulsar.v1.CommandSendError.error:type_name -> geminga.pulsar.v1.ServerError
-	5,   // 25: geminga.pulsar.v1.KeySharedMeta.keySharedMode:type_name -> geminga.pulsar.v1.KeySharedMode
-	24,  // 26: geminga.pulsar.v1.KeySharedMeta.hashRanges:type_name -> geminga.pulsar.v1.IntRange
-	11,  // 27: geminga.pulsar.v1.CommandSubscribe.subType:type_name -> geminga.pulsar.v1.CommandSubscribe.SubType
-	23,  // 28: geminga.pulsar.v1.CommandSubscribe.start_message_id:type_name -> geminga.pulsar.v1.MessageIdData
-	17,  // 29: geminga.pulsar.v1.CommandSubscribe.metadata:type_name -> geminga.pulsar.v1.KeyValue
-	25,  // 30: geminga.pulsar.v1.CommandSubscribe.schema:type_name -> geminga.pulsar.v1.Schema
-	12,  // 31: geminga.pulsar.v1.CommandSubscribe.initialPosition:type_name -> geminga.pulsar.v1.CommandSubscribe.InitialPosition
-	50,  // 32: geminga.pulsar.v1.CommandSubscribe.keySharedMeta:type_name -> geminga.pulsar.v1.KeySharedMeta
-	17,  // 33: geminga.pulsar.v1.CommandSubscribe.subscription_properties:type_name -> geminga.pulsar.v1.KeyValue
-	23,  // 34: geminga.pulsar.v1.CommandMessage.message_id:type_name -> geminga.pulsar.v1.MessageIdData
-	13,  // 35: geminga.pulsar.v1.CommandAck.ack_type:type_name -> geminga.pulsar.v1.CommandAck.AckType
-	23,  // 36: geminga.pulsar.v1.CommandAck.message_id:type_name -> geminga.pulsar.v1.MessageIdData
-	14,  // 37: geminga.pulsar.v1.CommandAck.validation_error:type_name -> geminga.pulsar.v1.CommandAck.ValidationError
-	18,  // 38: geminga.pulsar.v1.CommandAck.properties:type_name -> geminga.pulsar.v1.KeyLongValue
-	1,   // 39: geminga.pulsar.v1.CommandAckResponse.error:type_name -> geminga.pulsar.v1.ServerError
-	23,  // 40: geminga.pulsar.v1.CommandRedeliverUnacknowledgedMessages.message_ids:type_name -> geminga.pulsar.v1.MessageIdData
-	23,  // 41: geminga.pulsar.v1.CommandSeek.message_id:type_name -> geminga.pulsar.v1.MessageIdData
-	23,  // 42: geminga.pulsar.v1.CommandGetLastMessageIdResponse.last_message_id:type_name -> geminga.pulsar.v1.MessageIdData
-	23,  // 43: geminga.pulsar.v1.CommandGetLastMessageIdResponse.consumer_mark_delete_position:type_name -> geminga.pulsar.v1.MessageIdData
-	1,   // 44: geminga.pulsar.v1.CommandConsumerStatsResponse.error_code:type_name -> geminga.pulsar.v1.ServerError
-	15,  // 45: geminga.pulsar.v1.CommandTopicMigrated.resource_type:type_name -> geminga.pulsar.v1.CommandTopicMigrated.ResourceType
-	25,  // 46: geminga.pulsar.v1.CommandSuccess.schema:type_name -> geminga.pulsar.v1.Schema
-	1,   // 47: geminga.pulsar.v1.CommandError.error:type_name -> geminga.pulsar.v1.ServerError
-	1,   // 48: geminga.pulsar.v1.CommandGetSchemaResponse.error_code:type_name -> geminga.pulsar.v1.ServerError
-	25,  // 49: geminga.pulsar.v1.CommandGetSchemaResponse.schema:type_name -> geminga.pulsar.v1.Schema
-	25,  // 50: geminga.pulsar.v1.CommandGetOrCreateSchema.schema:type_name -> geminga.pulsar.v1.Schema
-	1,   // 51: geminga.pulsar.v1.CommandGetOrCreateSchemaResponse.error_code:type_name -> geminga.pulsar.v1.ServerError
-	1,   // 52: geminga.pulsar.v1.CommandTcClientConnectResponse.error:type_name -> geminga.pulsar.v1.ServerError
-	1,   // 53: geminga.pulsar.v1.CommandNewTxnResponse.error:type_name -> geminga.pulsar.v1.ServerError
-	1,   // 54: geminga.pulsar.v1.CommandAddPartitionToTxnResponse.error:type_name -> geminga.pulsar.v1.ServerError
-	73,  // 55: geminga.pulsar.v1.CommandAddSubscriptionToTxn.subscription:type_name -> geminga.pulsar.v1.Subscription
-	1,   // 56: geminga.pulsar.v1.CommandAddSubscriptionToTxnResponse.error:type_name -> geminga.pulsar.v1.ServerError
-	6,   // 57: geminga.pulsar.v1.CommandEndTxn.txn_action:type_name -> geminga.pulsar.v1.TxnAction
-	1,   // 58: geminga.pulsar.v1.CommandEndTxnResponse.error:type_name -> geminga.pulsar.v1.ServerError
-	6,   // 59: geminga.pulsar.v1.CommandEndTxnOnPartition.txn_action:type_name -> geminga.pulsar.v1.TxnAction
-	1,   // 60: geminga.pulsar.v1.CommandEndTxnOnPartitionResponse.error:type_name -> geminga.pulsar.v1.ServerError
-	73,  // 61: geminga.pulsar.v1.CommandEndTxnOnSubscription.subscription:type_name -> geminga.pulsar.v1.Subscription
-	6,   // 62: geminga.pulsar.v1.CommandEndTxnOnSubscription.txn_action:type_name -> geminga.pulsar.v1.TxnAction
-	1,   // 63: geminga.pulsar.v1.CommandEndTxnOnSubscriptionResponse.error:type_name -> geminga.pulsar.v1.ServerError
-	16,  // 64: geminga.pulsar.v1.BaseCommand.type:type_name -> geminga.pulsar.v1.BaseCommand.Type
-	27,  // 65: geminga.pulsar.v1.BaseCommand.connect:type_name -> geminga.pulsar.v1.CommandConnect
-	28,  // 66: geminga.pulsar.v1.BaseCommand.connected:type_name -> geminga.pulsar.v1.CommandConnected
-	51,  // 67: geminga.pulsar.v1.BaseCommand.subscribe:type_name -> geminga.pulsar.v1.CommandSubscribe
-	44,  // 68: geminga.pulsar.v1.BaseCommand.producer:type_name -> geminga.pulsar.v1.CommandProducer
-	46,  // 69: geminga.pulsar.v1.BaseCommand.send:type_name -> geminga.pulsar.v1.CommandSend
-	47,  // 70: geminga.pulsar.v1.BaseCommand.send_receipt:type_name -> geminga.pulsar.v1.CommandSendReceipt
-	48,  // 71: geminga.pulsar.v1.BaseCommand.send_error:type_name -> geminga.pulsar.v1.CommandSendError
-	53,  // 72: geminga.pulsar.v1.BaseCommand.message:type_name -> geminga.pulsar.v1.CommandMessage
-	54,  // 73: geminga.pulsar.v1.BaseCommand.ack:type_name -> geminga.pulsar.v1.CommandAck
-	52,  // 74: geminga.pulsar.v1.BaseCommand.flow:type_name -> geminga.pulsar.v1.CommandFlow
-	58,  // 75: geminga.pulsar.v1.BaseCommand.unsubscribe:type_name -> geminga.pulsar.v1.CommandUnsubscribe
-	67,  // 76: geminga.pulsar.v1.BaseCommand.success:type_name -> geminga.pulsar.v1.CommandSuccess
-	68,  // 77: geminga.pulsar.v1.BaseCommand.error:type_name -> geminga.pulsar.v1.CommandError
-	49,  // 78: geminga.pulsar.v1.BaseCommand.close_producer:type_name -> geminga.pulsar.v1.CommandCloseProducer
-	65,  // 79: geminga.pulsar.v1.BaseCommand.close_consumer:type_name -> geminga.pulsar.v1.CommandCloseConsumer
-	45,  // 80: geminga.pulsar.v1.BaseCommand.producer_success:type_name -> geminga.pulsar.v1.CommandProducerSuccess
-	32,  // 81: geminga.pulsar.v1.BaseCommand.ping:type_name -> geminga.pulsar.v1.CommandPing
-	33,  // 82: geminga.pulsar.v1.BaseCommand.pong:type_name -> geminga.pulsar.v1.CommandPong
-	56,  // 83: geminga.pulsar.v1.BaseCommand.redeliverUnacknowledgedMessages:type_name -> geminga.pulsar.v1.CommandRedeliverUnacknowledgedMessages
-	34,  // 84: geminga.pulsar.v1.BaseCommand.partitionMetadata:type_name -> geminga.pulsar.v1.CommandPartitionedTopicMetadata
-	35,  // 85: geminga.pulsar.v1.BaseCommand.partitionMetadataResponse:type_name -> geminga.pulsar.v1.CommandPartitionedTopicMetadataResponse
-	36,  // 86: geminga.pulsar.v1.BaseCommand.lookupTopic:type_name -> geminga.pulsar.v1.CommandLookupTopic
-	37,  // 87: geminga.pulsar.v1.BaseCommand.lookupTopicResponse:type_name -> geminga.pulsar.v1.CommandLookupTopicResponse
-	62,  // 88: geminga.pulsar.v1.BaseCommand.consumerStats:type_name -> geminga.pulsar.v1.CommandConsumerStats
-	63,  // 89: geminga.pulsar.v1.BaseCommand.consumerStatsResponse:type_name -> geminga.pulsar.v1.CommandConsumerStatsResponse
-	64,  // 90: geminga.pulsar.v1.BaseCommand.reachedEndOfTopic:type_name -> geminga.pulsar.v1.CommandReachedEndOfTopic
-	59,  // 91: geminga.pulsar.v1.BaseCommand.seek:type_name -> geminga.pulsar.v1.CommandSeek
-	60,  // 92: geminga.pulsar.v1.BaseCommand.getLastMessageId:type_name -> geminga.pulsar.v1.CommandGetLastMessageId
-	61,  // 93: geminga.pulsar.v1.BaseCommand.getLastMessageIdResponse:type_name -> geminga.pulsar.v1.CommandGetLastMessageIdResponse
-	57,  // 94: geminga.pulsar.v1.BaseCommand.active_consumer_change:type_name -> geminga.pulsar.v1.CommandActiveConsumerChange
-	38,  // 95: geminga.pulsar.v1.BaseCommand.getTopicsOfNamespace:type_name -> geminga.pulsar.v1.CommandGetTopicsOfNamespace
-	39,  // 96: geminga.pulsar.v1.BaseCommand.getTopicsOfNamespaceResponse:type_name -> geminga.pulsar.v1.CommandGetTopicsOfNamespaceResponse
-	69,  // 97: geminga.pulsar.v1.BaseCommand.getSchema:type_name -> geminga.pulsar.v1.CommandGetSchema
-	70,  // 98: geminga.pulsar.v1.BaseCommand.getSchemaResponse:type_name -> geminga.pulsar.v1.CommandGetSchemaResponse
-	30,  // 99: geminga.pulsar.v1.BaseCommand.authChallenge:type_name -> geminga.pulsar.v1.CommandAuthChallenge
-	31,  // 100: geminga.pulsar.v1.BaseCommand.authResponse:type_name -> geminga.pulsar.v1.CommandAuthResponse
-	55,  // 101: geminga.pulsar.v1.BaseCommand.ackResponse:type_name -> geminga.pulsar.v1.CommandAckResponse
-	71,  // 102: geminga.pulsar.v1.BaseCommand.getOrCreateSchema:type_name -> geminga.pulsar.v1.CommandGetOrCreateSchema
-	72,  // 103: geminga.pulsar.v1.BaseCommand.getOrCreateSchemaResponse:type_name -> geminga.pulsar.v1.CommandGetOrCreateSchemaResponse
-	76,  // 104: geminga.pulsar.v1.BaseCommand.newTxn:type_name -> geminga.pulsar.v1.CommandNewTxn
-	77,  // 105: geminga.pulsar.v1.BaseCommand.newTxnResponse:type_name -> geminga.pulsar.v1.CommandNewTxnResponse
-	78,  // 106: geminga.pulsar.v1.BaseCommand.addPartitionToTxn:type_name -> geminga.pulsar.v1.CommandAddPartitionToTxn
-	79,  // 107: geminga.pulsar.v1.BaseCommand.addPartitionToTxnResponse:type_name -> geminga.pulsar.v1.CommandAddPartitionToTxnResponse
-	80,  // 108: geminga.pulsar.v1.BaseCommand.addSubscriptionToTxn:type_name -> geminga.pulsar.v1.CommandAddSubscriptionToTxn
-	81,  // 109: geminga.pulsar.v1.BaseCommand.addSubscriptionToTxnResponse:type_name -> geminga.pulsar.v1.CommandAddSubscriptionToTxnResponse
-	82,  // 110: geminga.pulsar.v1.BaseCommand.endTxn:type_name -> geminga.pulsar.v1.CommandEndTxn
-	83,  // 111: geminga.pulsar.v1.BaseCommand.endTxnResponse:type_name -> geminga.pulsar.v1.CommandEndTxnResponse
-	84,  // 112: geminga.pulsar.v1.BaseCommand.endTxnOnPartition:type_name -> geminga.pulsar.v1.CommandEndTxnOnPartition
-	85,  // 113: geminga.pulsar.v1.BaseCommand.endTxnOnPartitionResponse:type_name -> geminga.pulsar.v1.CommandEndTxnOnPartitionResponse
-	86,  // 114: geminga.pulsar.v1.BaseCommand.endTxnOnSubscription:type_name -> geminga.pulsar.v1.CommandEndTxnOnSubscription
-	87,  // 115: geminga.pulsar.v1.BaseCommand.endTxnOnSubscriptionResponse:type_name -> geminga.pulsar.v1.CommandEndTxnOnSubscriptionResponse
-	74,  // 116: geminga.pulsar.v1.BaseCommand.tcClientConnectRequest:type_name -> geminga.pulsar.v1.CommandTcClientConnectRequest
-	75,  // 117: geminga.pulsar.v1.BaseCommand.tcClientConnectResponse:type_name -> geminga.pulsar.v1.CommandTcClientConnectResponse
-	40,  // 118: geminga.pulsar.v1.BaseCommand.watchTopicList:type_name -> geminga.pulsar.v1.CommandWatchTopicList
-	41,  // 119: geminga.pulsar.v1.BaseCommand.watchTopicListSuccess:type_name -> geminga.pulsar.v1.CommandWatchTopicListSuccess
-	42,  // 120: geminga.pulsar.v1.BaseCommand.watchTopicUpdate:type_name -> geminga.pulsar.v1.CommandWatchTopicUpdate
-	43,  // 121: geminga.pulsar.v1.BaseCommand.watchTopicListClose:type_name -> geminga.pulsar.v1.CommandWatchTopicListClose
-	66,  // 122: geminga.pulsar.v1.BaseCommand.topicMigrated:type_name -> geminga.pulsar.v1.CommandTopicMigrated
-	123, // [123:123] is the sub-list for method output_type
-	123, // [123:123] is the sub-list for method input_type
-	123, // [123:123] is the sub-list for extension type_name
-	123, // [123:123] is the sub-list for extension extendee
-	0,   // [0:123] is the sub-list for field type_name
+	24,  // 4: geminga.pulsar.v1.ReplicatedSubscriptionsSnapshotResponse.cluster:type_name -> geminga.pulsar.v1.ClusterMessageId
+	24,  // 5: geminga.pulsar.v1.ReplicatedSubscriptionsUpdate.clusters:type_name -> geminga.pulsar.v1.ClusterMessageId
+	25,  // 6: geminga.pulsar.v1.ClusterMessageId.message_id:type_name -> geminga.pulsar.v1.MarkersMessageIdData
+	17,  // 7: geminga.pulsar.v1.SingleMessageMetadata.properties:type_name -> geminga.pulsar.v1.KeyValue
+	28,  // 8: geminga.pulsar.v1.MessageIdData.first_chunk_message_id:type_name -> geminga.pulsar.v1.MessageIdData
+	7,   // 9: geminga.pulsar.v1.Schema.type:type_name -> geminga.pulsar.v1.Schema.Type
+	17,  // 10: geminga.pulsar.v1.Schema.properties:type_name -> geminga.pulsar.v1.KeyValue
+	2,   // 11: geminga.pulsar.v1.CommandConnect.auth_method:type_name -> geminga.pulsar.v1.AuthMethod
+	31,  // 12: geminga.pulsar.v1.CommandConnect.feature_flags:type_name -> geminga.pulsar.v1.FeatureFlags
+	31,  // 13: geminga.pulsar.v1.CommandConnected.feature_flags:type_name -> geminga.pulsar.v1.FeatureFlags
+	34,  // 14: geminga.pulsar.v1.CommandAuthChallenge.challenge:type_name -> geminga.pulsar.v1.AuthData
+	34,  // 15: geminga.pulsar.v1.CommandAuthResponse.response:type_name -> geminga.pulsar.v1.AuthData
+	8,   // 16: geminga.pulsar.v1.CommandPartitionedTopicMetadataResponse.response:type_name -> geminga.pulsar.v1.CommandPartitionedTopicMetadataResponse.LookupType
+	1,   // 17: geminga.pulsar.v1.CommandPartitionedTopicMetadataResponse.error:type_name -> geminga.pulsar.v1.ServerError
+	17,  // 18: geminga.pulsar.v1.CommandLookupTopic.properties:type_name -> geminga.pulsar.v1.KeyValue
+	9,   // 19: geminga.pulsar.v1.CommandLookupTopicResponse.response:type_name -> geminga.pulsar.v1.CommandLookupTopicResponse.LookupType
+	1,   // 20: geminga.pulsar.v1.CommandLookupTopicResponse.error:type_name -> geminga.pulsar.v1.ServerError
+	10,  // 21: geminga.pulsar.v1.CommandGetTopicsOfNamespace.mode:type_name -> geminga.pulsar.v1.CommandGetTopicsOfNamespace.Mode
+	17,  // 22: geminga.pulsar.v1.CommandProducer.metadata:type_name -> geminga.pulsar.v1.KeyValue
+	30,  // 23: geminga.pulsar.v1.CommandProducer.schema:type_name -> geminga.pulsar.v1.Schema
+	4,   // 24: geminga.pulsar.v1.CommandProducer.producer_access_mode:type_name -> geminga.pulsar.v1.ProducerAccessMode
+	28,  // 25: geminga.pulsar.v1.CommandSend.message_id:type_name -> geminga.pulsar.v1.MessageIdData
+	28,  // 26: geminga.pulsar.v1.CommandSendReceipt.message_id:type_name -> geminga.pulsar.v1.MessageIdData
+	1,   // 27: geminga.pulsar.v1.CommandSendError.error:type_name -> geminga.pulsar.v1.ServerError
+	5,   // 28: geminga.pulsar.v1.KeySharedMeta.keySharedMode:type_name -> geminga.pulsar.v1.KeySharedMode
+	29,  // 29: geminga.pulsar.v1.KeySharedMeta.hashRanges:type_name -> geminga.pulsar.v1.IntRange
+	11,  // 30: geminga.pulsar.v1.CommandSubscribe.subType:type_name -> geminga.pulsar.v1.CommandSubscribe.SubType
+	28,  // 31: geminga.pulsar.v1.CommandSubscribe.start_message_id:type_name -> geminga.pulsar.v1.MessageIdData
+	17,  // 32: geminga.pulsar.v1.CommandSubscribe.metadata:type_name -> geminga.pulsar.v1.KeyValue
+	30,  // 33: geminga.pulsar.v1.CommandSubscribe.schema:type_name -> geminga.pulsar.v1.Schema
+	12,  // 34: geminga.pulsar.v1.CommandSubscribe.initialPosition:type_name -> geminga.pulsar.v1.CommandSubscribe.InitialPosition
+	55,  // 35: geminga.pulsar.v1.CommandSubscribe.keySharedMeta:type_name -> geminga.pulsar.v1.KeySharedMeta
+	17,  // 36: geminga.pulsar.v1.CommandSubscribe.subscription_properties:type_name -> geminga.pulsar.v1.KeyValue
+	28,  // 37: geminga.pulsar.v1.CommandMessage.message_id:type_name -> geminga.pulsar.v1.MessageIdData
+	13,  // 38: geminga.pulsar.v1.CommandAck.ack_type:type_name -> geminga.pulsar.v1.CommandAck.AckType
+	28,  // 39: geminga.pulsar.v1.CommandAck.message_id:type_name -> geminga.pulsar.v1.MessageIdData
+	14,  // 40: geminga.pulsar.v1.CommandAck.validation_error:type_name -> geminga.pulsar.v1.CommandAck.ValidationError
+	18,  // 41: geminga.pulsar.v1.CommandAck.properties:type_name -> geminga.pulsar.v1.KeyLongValue
+	1,   // 42: geminga.pulsar.v1.CommandAckResponse.error:type_name -> geminga.pulsar.v1.ServerError
+	28,  // 43: geminga.pulsar.v1.CommandRedeliverUnacknowledgedMessages.message_ids:type_name -> geminga.pulsar.v1.MessageIdData
+	28,  // 44: geminga.pulsar.v1.CommandSeek.message_id:type_name -> geminga.pulsar.v1.MessageIdData
+	28,  // 45: geminga.pulsar.v1.CommandGetLastMessageIdResponse.last_message_id:type_name -> geminga.pulsar.v1.MessageIdData
+	28,  // 46: geminga.pulsar.v1.CommandGetLastMessageIdResponse.consumer_mark_delete_position:type_name -> geminga.pulsar.v1.MessageIdData
+	1,   // 47: geminga.pulsar.v1.CommandConsumerStatsResponse.error_code:type_name -> geminga.pulsar.v1.ServerError
+	15,  // 48: geminga.pulsar.v1.CommandTopicMigrated.resource_type:type_name -> geminga.pulsar.v1.CommandTopicMigrated.ResourceType
+	30,  // 49: geminga.pulsar.v1.CommandSuccess.schema:type_name -> geminga.pulsar.v1.Schema
+	1,   // 50: geminga.pulsar.v1.CommandError.error:type_name -> geminga.pulsar.v1.ServerError
+	1,   // 51: geminga.pulsar.v1.CommandGetSchemaResponse.error_code:type_name -> geminga.pulsar.v1.ServerError
+	30,  // 52: geminga.pulsar.v1.CommandGetSchemaResponse.schema:type_name -> geminga.pulsar.v1.Schema
+	30,  // 53: geminga.pulsar.v1.CommandGetOrCreateSchema.schema:type_name -> geminga.pulsar.v1.Schema
+	1,   // 54: geminga.pulsar.v1.CommandGetOrCreateSchemaResponse.error_code:type_name -> geminga.pulsar.v1.ServerError
+	1,   // 55: geminga.pulsar.v1.CommandTcClientConnectResponse.error:type_name -> geminga.pulsar.v1.ServerError
+	1,   // 56: geminga.pulsar.v1.CommandNewTxnResponse.error:type_name -> geminga.pulsar.v1.ServerError
+	1,   // 57: geminga.pulsar.v1.CommandAddPartitionToTxnResponse.error:type_name -> geminga.pulsar.v1.ServerError
+	78,  // 58: geminga.pulsar.v1.CommandAddSubscriptionToTxn.subscription:type_name -> geminga.pulsar.v1.Subscription
+	1,   // 59: geminga.pulsar.v1.CommandAddSubscriptionToTxnResponse.error:type_name -> geminga.pulsar.v1.ServerError
+	6,   // 60: geminga.pulsar.v1.CommandEndTxn.txn_action:type_name -> geminga.pulsar.v1.TxnAction
+	1,   // 61: geminga.pulsar.v1.CommandEndTxnResponse.error:type_name -> geminga.pulsar.v1.ServerError
+	6,   // 62: geminga.pulsar.v1.CommandEndTxnOnPartition.txn_action:type_name -> geminga.pulsar.v1.TxnAction
+	1,   // 63: geminga.pulsar.v1.CommandEndTxnOnPartitionResponse.error:type_name -> geminga.pulsar.v1.ServerError
+	78,  // 64: geminga.pulsar.v1.CommandEndTxnOnSubscription.subscription:type_name -> geminga.pulsar.v1.Subscription
+	6,   // 65: geminga.pulsar.v1.CommandEndTxnOnSubscription.txn_action:type_name -> geminga.pulsar.v1.TxnAction
+	1,   // 66: geminga.pulsar.v1.CommandEndTxnOnSubscriptionResponse.error:type_name -> geminga.pulsar.v1.ServerError
+	16,  // 67: geminga.pulsar.v1.BaseCommand.type:type_name -> geminga.pulsar.v1.BaseCommand.Type
+	32,  // 68: geminga.pulsar.v1.BaseCommand.connect:type_name -> geminga.pulsar.v1.CommandConnect
+	33,  // 69: geminga.pulsar.v1.BaseCommand.connected:type_name -> geminga.pulsar.v1.CommandConnected
+	56,  // 70: geminga.pulsar.v1.BaseCommand.subscribe:type_name -> geminga.pulsar.v1.CommandSubscribe
+	49,  // 71: geminga.pulsar.v1.BaseCommand.producer:type_name -> geminga.pulsar.v1.CommandProducer
+	51,  // 72: geminga.pulsar.v1.BaseCommand.send:type_name -> geminga.pulsar.v1.CommandSend
+	52,  // 73: geminga.pulsar.v1.BaseCommand.send_receipt:type_name -> geminga.pulsar.v1.CommandSendReceipt
+	53,  // 74: geminga.pulsar.v1.BaseCommand.send_error:type_name -> geminga.pulsar.v1.CommandSendError
+	58,  // 75: geminga.pulsar.v1.BaseCommand.message:type_name -> geminga.pulsar.v1.CommandMessage
+	59,  // 76: geminga.pulsar.v1.BaseCommand.ack:type_name -> geminga.pulsar.v1.CommandAck
+	57,  // 77: geminga.pulsar.v1.BaseCommand.flow:type_name -> geminga.pulsar.v1.CommandFlow
+	63,  // 78: geminga.pulsar.v1.BaseCommand.unsubscribe:type_name -> geminga.pulsar.v1.CommandUnsubscribe
+	72,  // 79: geminga.pulsar.v1.BaseCommand.success:type_name -> geminga.pulsar.v1.CommandSuccess
+	73,  // 80: geminga.pulsar.v1.BaseCommand.error:type_name -> geminga.pulsar.v1.CommandError
+	54,  // 81: geminga.pulsar.v1.BaseCommand.close_producer:type_name -> geminga.pulsar.v1.CommandCloseProducer
+	70,  // 82: geminga.pulsar.v1.BaseCommand.close_consumer:type_name -> geminga.pulsar.v1.CommandCloseConsumer
+	50,  // 83: geminga.pulsar.v1.BaseCommand.producer_success:type_name -> geminga.pulsar.v1.CommandProducerSuccess
+	37,  // 84: geminga.pulsar.v1.BaseCommand.ping:type_name -> geminga.pulsar.v1.CommandPing
+	38,  // 85: geminga.pulsar.v1.BaseCommand.pong:type_name -> geminga.pulsar.v1.CommandPong
+	61,  // 86: geminga.pulsar.v1.BaseCommand.redeliverUnacknowledgedMessages:type_name -> geminga.pulsar.v1.CommandRedeliverUnacknowledgedMessages
+	39,  // 87: geminga.pulsar.v1.BaseCommand.partitionMetadata:type_name -> geminga.pulsar.v1.CommandPartitionedTopicMetadata
+	40,  // 88: geminga.pulsar.v1.BaseCommand.partitionMetadataResponse:type_name -> geminga.pulsar.v1.CommandPartitionedTopicMetadataResponse
+	41,  // 89: geminga.pulsar.v1.BaseCommand.lookupTopic:type_name -> geminga.pulsar.v1.CommandLookupTopic
+	42,  // 90: geminga.pulsar.v1.BaseCommand.lookupTopicResponse:type_name -> geminga.pulsar.v1.CommandLookupTopicResponse
+	67,  // 91: geminga.pulsar.v1.BaseCommand.consumerStats:type_name -> geminga.pulsar.v1.CommandConsumerStats
+	68,  // 92: geminga.pulsar.v1.BaseCommand.consumerStatsResponse:type_name -> geminga.pulsar.v1.CommandConsumerStatsResponse
+	69,  // 93: geminga.pulsar.v1.BaseCommand.reachedEndOfTopic:type_name -> geminga.pulsar.v1.CommandReachedEndOfTopic
+	64,  // 94: geminga.pulsar.v1.BaseCommand.seek:type_name -> geminga.pulsar.v1.CommandSeek
+	65,  // 95: geminga.pulsar.v1.BaseCommand.getLastMessageId:type_name -> geminga.pulsar.v1.CommandGetLastMessageId
+	66,  // 96: geminga.pulsar.v1.BaseCommand.getLastMessageIdResponse:type_name -> geminga.pulsar.v1.CommandGetLastMessageIdResponse
+	62,  // 97: geminga.pulsar.v1.BaseCommand.active_consumer_change:type_name -> geminga.pulsar.v1.CommandActiveConsumerChange
+	43,  // 98: geminga.pulsar.v1.BaseCommand.getTopicsOfNamespace:type_name -> geminga.pulsar.v1.CommandGetTopicsOfNamespace
+	44,  // 99: geminga.pulsar.v1.BaseCommand.getTopicsOfNamespaceResponse:type_name -> geminga.pulsar.v1.CommandGetTopicsOfNamespaceResponse
+	74,  // 100: geminga.pulsar.v1.BaseCommand.getSchema:type_name -> geminga.pulsar.v1.CommandGetSchema
+	75,  // 101: geminga.pulsar.v1.BaseCommand.getSchemaResponse:type_name -> geminga.pulsar.v1.CommandGetSchemaResponse
+	35,  // 102: geminga.pulsar.v1.BaseCommand.authChallenge:type_name -> geminga.pulsar.v1.CommandAuthChallenge
+	36,  // 103: geminga.pulsar.v1.BaseCommand.authResponse:type_name -> geminga.pulsar.v1.CommandAuthResponse
+	60,  // 104: geminga.pulsar.v1.BaseCommand.ackResponse:type_name -> geminga.pulsar.v1.CommandAckResponse
+	76,  // 105: geminga.pulsar.v1.BaseCommand.getOrCreateSchema:type_name -> geminga.pulsar.v1.CommandGetOrCreateSchema
+	77,  // 106: geminga.pulsar.v1.BaseCommand.getOrCreateSchemaResponse:type_name -> geminga.pulsar.v1.CommandGetOrCreateSchemaResponse
+	81,  // 107: geminga.pulsar.v1.BaseCommand.newTxn:type_name -> geminga.pulsar.v1.CommandNewTxn
+	82,  // 108: geminga.pulsar.v1.BaseCommand.newTxnResponse:type_name -> geminga.pulsar.v1.CommandNewTxnResponse
+	83,  // 109: geminga.pulsar.v1.BaseCommand.addPartitionToTxn:type_name -> geminga.pulsar.v1.CommandAddPartitionToTxn
+	84,  // 110: geminga.pulsar.v1.BaseCommand.addPartitionToTxnResponse:type_name -> geminga.pulsar.v1.CommandAddPartitionToTxnResponse
+	85,  // 111: geminga.pulsar.v1.BaseCommand.addSubscriptionToTxn:type_name -> geminga.pulsar.v1.CommandAddSubscriptionToTxn
+	86,  // 112: geminga.pulsar.v1.BaseCommand.addSubscriptionToTxnResponse:type_name -> geminga.pulsar.v1.CommandAddSubscriptionToTxnResponse
+	87,  // 113: geminga.pulsar.v1.BaseCommand.endTxn:type_name -> geminga.pulsar.v1.CommandEndTxn
+	88,  // 114: geminga.pulsar.v1.BaseCommand.endTxnResponse:type_name -> geminga.pulsar.v1.CommandEndTxnResponse
+	89,  // 115: geminga.pulsar.v1.BaseCommand.endTxnOnPartition:type_name -> geminga.pulsar.v1.CommandEndTxnOnPartition
+	90,  // 116: geminga.pulsar.v1.BaseCommand.endTxnOnPartitionResponse:type_name -> geminga.pulsar.v1.CommandEndTxnOnPartitionResponse
+	91,  // 117: geminga.pulsar.v1.BaseCommand.endTxnOnSubscription:type_name -> geminga.pulsar.v1.CommandEndTxnOnSubscription
+	92,  // 118: geminga.pulsar.v1.BaseCommand.endTxnOnSubscriptionResponse:type_name -> geminga.pulsar.v1.CommandEndTxnOnSubscriptionResponse
+	79,  // 119: geminga.pulsar.v1.BaseCommand.tcClientConnectRequest:type_name -> geminga.pulsar.v1.CommandTcClientConnectRequest
+	80,  // 120: geminga.pulsar.v1.BaseCommand.tcClientConnectResponse:type_name -> geminga.pulsar.v1.CommandTcClientConnectResponse
+	45,  // 121: geminga.pulsar.v1.BaseCommand.watchTopicList:type_name -> geminga.pulsar.v1.CommandWatchTopicList
+	46,  // 122: geminga.pulsar.v1.BaseCommand.watchTopicListSuccess:type_name -> geminga.pulsar.v1.CommandWatchTopicListSuccess
+	47,  // 123: geminga.pulsar.v1.BaseCommand.watchTopicUpdate:type_name -> geminga.pulsar.v1.CommandWatchTopicUpdate
+	48,  // 124: geminga.pulsar.v1.BaseCommand.watchTopicListClose:type_name -> geminga.pulsar.v1.CommandWatchTopicListClose
+	71,  // 125: geminga.pulsar.v1.BaseCommand.topicMigrated:type_name -> geminga.pulsar.v1.CommandTopicMigrated
+	126, // [126:126] is the sub-list for method output_type
+	126, // [126:126] is the sub-list for method input_type
+	126, // [126:126] is the sub-list for extension type_name
+	126, // [126:126] is the sub-list for extension extendee
+	0,   // [0:126] is the sub-list for field type_name
 }
 
 func init() { file_pulsar_proto_init() }
@@ -8606,7 +8932,7 @@ func file_pulsar_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pulsar_proto_rawDesc), len(file_pulsar_proto_rawDesc)),
 			NumEnums:      17,
-			NumMessages:   72,
+			NumMessages:   77,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -21,7 +21,7 @@ var (
 	ErrOwnCluster      = errors.New("Cluster not empty: these brokers belong to it")
 )
 
-// Cluster is the fields of Pulsar's ClusterData. They are kept for administrators; no broker connects to another cluster.
+// Cluster is the fields of Pulsar's ClusterData. They may hold credentials.
 type Cluster map[string]any
 
 // Clusters keeps the records of clusters.
@@ -29,6 +29,8 @@ type Clusters struct {
 	meta *metastore.Store
 	name string // of this cluster
 	own  func() Cluster
+
+	policies *policyWatch
 }
 
 // ListClusters returns the names of this cluster and of those that were registered, sorted.
@@ -97,6 +99,9 @@ func (cl *Clusters) EditCluster(ctx context.Context, name string, edit func(*Clu
 func (cl *Clusters) DeleteCluster(ctx context.Context, name string) error {
 	if _, err := cl.Cluster(ctx, name); err != nil || name == cl.name {
 		return cmp.Or(err, ErrOwnCluster)
+	}
+	if key := cl.policies.replicatesTo(name); key != "" {
+		return fmt.Errorf("%w: it is among the replication clusters of %s", ErrClusterInUse, key)
 	}
 	_, err := cl.meta.Commit(ctx, metadata.Txn{}.Then(metadata.Delete(metadata.ClusterDataKey(name))))
 	return err

@@ -9,6 +9,7 @@ import (
 
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/schema"
 	"geminga/pkg/storage/metadata"
 )
@@ -210,6 +211,10 @@ func (n *Namespaces) CreateNamespace(ctx context.Context, ns naming.NamespaceNam
 		return err
 	}
 	if _, err := n.tenants.tenant(ctx, ns.Tenant); err != nil {
+		return err
+	}
+	set, _ := policy.Decode(policies) // parsePolicies has done so before
+	if err := n.tenants.checkReplication(ctx, ns.Tenant, nil, set.Replication, set.AllowedClusters); err != nil {
 		return err
 	}
 	for {

@@ -37,7 +37,7 @@ func TestPolicies(t *testing.T) {
 		`{"publishMaxMessageRate":7}`:   policy.ErrMalformed,
 		`{"replication_clusters":7}`:    policy.ErrMalformed,
 		`{"bundles":{"numBundles":2,"boundaries":["0x00000000","0x10000000","0xfffffffe"]}}`: policy.ErrMalformed,
-		`{"replication_clusters":["here","there"]}`:                                          policy.ErrNotSupported,
+		`{"replication_clusters":["there"]}`:                                                 policy.ErrOutOfRange,
 		`{"deduplicationEnabled":7}`:                                                         policy.ErrMalformed,
 		`{"schema_compatibility_strategy":"SIDEWAYS"}`:                                       policy.ErrMalformed,
 		`{"max_consumers_per_topic":-1}`:                                                     policy.ErrOutOfRange,

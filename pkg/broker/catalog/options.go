@@ -45,7 +45,7 @@ func New(o Options, meta *metastore.Store, life *lifecycle.State) *Catalog {
 	policies := newPolicyWatch(meta, config)
 	c := &Catalog{life: life.Context, meta: meta, config: config, policies: policies, registry: registry, isLoaded: o.IsLoaded}
 	c.Authorizer = &Authorizer{meta, config, policies}
-	c.Clusters = &Clusters{meta, o.ClusterName, o.OwnCluster}
+	c.Clusters = &Clusters{meta, o.ClusterName, o.OwnCluster, policies}
 	c.Tenants = &Tenants{meta, config, c.Clusters, policies, registry}
 	c.Namespaces = &Namespaces{meta, config, c.Tenants, policies, registry}
 	c.Schemas = &Schemas{registry, policies, c.Namespaces}
@@ -65,9 +65,9 @@ func (c *Catalog) Follow(changed func(keys []string)) {
 }
 
 // Reconfigure puts the dynamic options in force.
-func (c *Catalog) Reconfigure(rules TopicRules, defaults policy.Policies, superusers []string) {
+func (c *Catalog) Reconfigure(rules TopicRules, defaults policy.Policies, roles authz.Rules) {
 	authorization := c.config.opts.Authorization
-	authorization.Superusers = superusers
+	authorization.Superusers, authorization.Replicators = roles.Superusers, roles.Replicators
 	c.config.rules.Store(&rules)
 	c.config.authorization.Store(&authorization)
 	c.config.grantChanges.Add(1)

@@ -76,7 +76,7 @@ func (ps *Policies) EditTopicPolicies(ctx context.Context, name naming.TopicName
 	if err != nil {
 		return err
 	}
-	return ps.editPolicies(ctx, policiesKey(name), namespace, edit, func(ctx context.Context) (metadata.Txn, error) {
+	return ps.editPolicies(ctx, name.Tenant, policiesKey(name), namespace, edit, func(ctx context.Context) (metadata.Txn, error) {
 		return ps.whileExists(ctx, name)
 	})
 }
@@ -108,14 +108,16 @@ func (ps *Policies) whileExists(ctx context.Context, name naming.TopicName) (met
 
 // EditNamespacePolicies is EditTopicPolicies for a namespace.
 func (ps *Policies) EditNamespacePolicies(ctx context.Context, ns naming.NamespaceName, edit func(*policy.Policies)) error {
-	return ps.editPolicies(ctx, namespaceKey(ns), policy.Policies{}, edit, func(ctx context.Context) (metadata.Txn, error) {
+	return ps.editPolicies(ctx, ns.Tenant, namespaceKey(ns), policy.Policies{}, edit, func(ctx context.Context) (metadata.Txn, error) {
 		r, err := ps.namespaces.existingNamespace(ctx, ns)
 		return metadata.Txn{}.If(namespaceKey(ns), r.version), err
 	})
 }
 
 // editPolicies stores the change under the condition that exists returns.
-func (ps *Policies) editPolicies(ctx context.Context, key string, below policy.Policies, edit func(*policy.Policies), exists func(context.Context) (metadata.Txn, error)) error {
+func (ps *Policies) editPolicies(ctx context.Context, tenant, key string, below policy.Policies, edit func(*policy.Policies),
+	exists func(context.Context) (metadata.Txn, error),
+) error {
 	return ps.meta.Retry(ctx, func(ctx context.Context) error {
 		guard, err := exists(ctx)
 		if err != nil {
@@ -129,7 +131,12 @@ func (ps *Policies) editPolicies(ctx context.Context, key string, below policy.P
 		if err != nil {
 			return err
 		}
+		before, _ := policy.Decode(r.fields[fieldPolicies])
 		if r.fields[fieldPolicies], err = ps.edited(r.fields[fieldPolicies], below, edit); err != nil {
+			return err
+		}
+		now, _ := policy.Decode(r.fields[fieldPolicies])
+		if err := ps.namespaces.tenants.checkReplication(ctx, tenant, replicationOf(before), replicationOf(now), now.Over(below).AllowedClusters); err != nil {
 			return err
 		}
 		value, err := json.Marshal(r.fields)
@@ -214,7 +221,7 @@ func (ps *Policies) NamespacePolicies(ctx context.Context, ns naming.NamespaceNa
 	if err != nil {
 		return nil, err
 	}
-	own.Replication, own.AutoUpdateSchema = []string{ps.ClusterName()}, applied.AutoUpdateSchema
+	own.Replication, own.AutoUpdateSchema = applied.Replication, applied.AutoUpdateSchema
 	fields, bad := own.Shown()
 	bundles, err := ps.namespaces.Bundles(ctx, ns)
 	if err := cmp.Or(err, bad); err != nil {

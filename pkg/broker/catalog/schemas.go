@@ -38,10 +38,19 @@ func (s *Schemas) SchemaStrategy(ctx context.Context, name naming.TopicName) (sc
 
 // ProducerSchema returns the version under which messages of a schema are published; declared is nil for none.
 func (s *Schemas) ProducerSchema(ctx context.Context, name naming.TopicName, declared *schema.Schema) (int64, error) {
+	return s.versionOf(ctx, name, declared, false)
+}
+
+// ReplicatorSchema is ProducerSchema for another cluster's replicator. That cluster has admitted the producers, so only compatibility counts.
+func (s *Schemas) ReplicatorSchema(ctx context.Context, name naming.TopicName, declared *schema.Schema) (int64, error) {
+	return s.versionOf(ctx, name, declared, true)
+}
+
+func (s *Schemas) versionOf(ctx context.Context, name naming.TopicName, declared *schema.Schema, replicator bool) (int64, error) {
 	registry, id := s.registry, schema.IDOf(name)
 	_, p, err := s.policies.policiesOf(ctx, name)
 	switch {
-	case err != nil || declared == nil && !*p.SchemaValidation:
+	case err != nil || declared == nil && (replicator || !*p.SchemaValidation):
 		return NoVersion, err
 	case declared == nil:
 		has, err := registry.Exists(ctx, id)
@@ -49,7 +58,7 @@ func (s *Schemas) ProducerSchema(ctx context.Context, name naming.TopicName, dec
 			err = fmt.Errorf("%w: %s has a schema and validation is enforced, so producers must have one", schema.ErrIncompatible, name)
 		}
 		return NoVersion, err
-	case *p.AutoUpdateSchema:
+	case *p.AutoUpdateSchema || replicator:
 		return registry.Register(ctx, id, *declared, p.SchemaStrategy)
 	}
 	version, err := registry.Find(ctx, id, *declared)

@@ -34,7 +34,7 @@ const (
 	deletedTenant = `"deleted"`
 )
 
-// TenantInfo is the record of a tenant. AllowedClusters is only kept and shown: there is no geo-replication.
+// TenantInfo is the record of a tenant. Its namespaces may be replicated to AllowedClusters.
 type TenantInfo struct {
 	AdminRoles      []string `json:"adminRoles"`
 	AllowedClusters []string `json:"allowedClusters"`

@@ -33,7 +33,11 @@ func (s *Subscriptions) ListSubscriptions(ctx context.Context, name naming.Topic
 	if n == 0 {
 		return onTopic(ctx, s.caller, name, func(lt *Loaded, done func([]string, error)) { done(lt.Topic.Subscriptions().Durable(), nil) })
 	}
-	return s.catalog.SubscriptionsOfPartitions(ctx, name, n)
+	names, err := s.catalog.SubscriptionsOfPartitions(ctx, name, n)
+	return slices.DeleteFunc(names, func(subscription string) bool {
+		_, ofReplicator := naming.ClusterOfSubscription(subscription)
+		return ofReplicator
+	}), err
 }
 
 // CreateSubscription makes a durable subscription whose first message is start, and the topic if clients could make it.

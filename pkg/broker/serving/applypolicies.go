@@ -41,6 +41,7 @@ func (lt *Loaded) applyPolicies() {
 	lt.Limit.Set(rate, time.Now())
 	lt.Topic.Configure(lt.options(p))
 	lt.Topic.SetRetention(lt.retention())
+	lt.applyReplication()
 	if lt.Name.IsPersistent() && *p.Deduplication != lt.deduplicates {
 		// A topic recovers its producers' sequence ids when it opens.
 		lt.Topic.EndDispatch(func() { ts.unload(lt, func(error) {}) })

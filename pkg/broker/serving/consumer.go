@@ -19,9 +19,17 @@ import (
 // maxSubscriptionProperties bounds them in bytes of JSON, as they are stored with the cursor.
 const maxSubscriptionProperties = 256 << 10
 
-func checkSubscription(name string, properties map[string]string) error {
+// CheckSubscriptionName returns ErrBadName for one that cannot be stored.
+func CheckSubscriptionName(name string) error {
 	if name == "" || len(name) > maxSubscriptionName {
 		return fmt.Errorf("subscription: %w", ErrBadName)
+	}
+	return nil
+}
+
+func checkSubscription(name string, properties map[string]string) error {
+	if err := CheckSubscriptionName(name); err != nil {
+		return err
 	}
 	if stored, _ := json.Marshal(properties); len(stored) > maxSubscriptionProperties {
 		return fmt.Errorf("subscription properties of %d bytes, more than %d: %w", len(stored), maxSubscriptionProperties, topic.ErrNotAllowed)
@@ -39,6 +47,7 @@ type ConsumerRequest struct {
 	Identity    auth.Identity
 	Schema      *schema.Schema // nil: none
 	AutoConsume bool           // it reads whatever schema the messages have
+	Replicated  bool           // make the subscription a replicated one; false changes nothing
 }
 
 func (r *ConsumerRequest) check() error {
@@ -118,6 +127,9 @@ func (k *Consumer) register(probed bool) {
 		default:
 			k.InTopic = t
 			lt.clients.addConsumer(k)
+			if r.Replicated {
+				lt.Exec.PostFunc(func() { lt.Topic.Replication().SetReplicated(r.Subscription, true, func(error) {}) })
+			}
 			k.done(k, nil)
 		}
 	})

@@ -18,6 +18,9 @@ func (lt *Loaded) setDispatchRates(o *topic.Options, p *policy.Policies) {
 	if r := p.SubscriptionDispatchRate[cluster]; r != nil {
 		o.DispatchRatePerSubscription = lt.dispatchRate(r)
 	}
+	if r := p.ReplicatorDispatchRate[cluster]; r != nil {
+		o.DispatchRatePerReplicator = lt.dispatchRate(r)
+	}
 	if len(p.NamedDispatchRate) > 0 {
 		rates := topic.RatesByName{}
 		for name, r := range p.NamedDispatchRate {

@@ -42,6 +42,7 @@ type Loaded struct {
 	orphaned        bool                // as of its opening; see create.go
 	acceptedSchemas map[schemaUse]int64 // with their versions; on exec
 	deduplicates    bool
+	replicators     Replicators        // on exec; nil: it has had none
 	subscribes      subscribeLimit     // on exec
 	published       publishMeter       // on exec
 	whole           *catalog.TopicInfo // the topic that it is, or is a partition of; on exec, once the stats have needed it

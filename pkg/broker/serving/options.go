@@ -40,6 +40,8 @@ type Options struct {
 	Verify txn.Verifier
 	// KnowsAllSettings reports that the settings which are stored for the cluster are in force.
 	KnowsAllSettings func() bool
+	// NewReplicators is called on the executor of a topic that is to be replicated.
+	NewReplicators func(*Loaded) Replicators
 	// Closed is told when a topic has been closed or deleted. summary may be nil.
 	Closed func(name naming.TopicName, b *ownership.Bundle, summary *topic.Summary, deleted bool)
 }
@@ -131,7 +133,7 @@ func (ts *Registry) OptionsAsPolicies() policy.Policies {
 		PublishRate:   map[string]*policy.PublishRate{cluster: {Messages: publish.Messages, Bytes: publish.Bytes}},
 		SubscribeRate: map[string]*policy.SubscribeRate{cluster: {Times: int32(subscribe.Times), Seconds: int32(subscribe.Period.Seconds())}},
 		DispatchRate:  dispatch(o.DispatchRatePerTopic), SubscriptionDispatchRate: dispatch(o.DispatchRatePerSubscription),
-		ReplicatorDispatchRate: dispatch(topic.MaxRate{}),
+		ReplicatorDispatchRate: dispatch(o.DispatchRatePerReplicator),
 
 		MaxProducers: limit(o.MaxProducersPerTopic), MaxConsumers: limit(o.MaxConsumersPerTopic),
 		MaxConsumersPerSubscription: limit(o.MaxConsumersPerSubscription), MaxSubscriptions: limit(o.MaxSubscriptionsPerTopic),

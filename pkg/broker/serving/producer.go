@@ -42,9 +42,12 @@ type Producer struct {
 	InTopic        *topic.Producer
 	LastSequenceID int64 // that is stored under its name; -1: none
 	SchemaVersion  int64
+	Replicator     bool // of another cluster, with the permission for that
+	FromGeminga    bool // and that cluster is no Pulsar
 
-	request *ProducerRequest
-	done    func(error)
+	sendsKafka bool
+	request    *ProducerRequest
+	done       func(error)
 }
 
 // OpenProducer is the only way to publish. It checks the permission, the policies, the backlog quotas and the schema, and
@@ -78,14 +81,24 @@ func (ts *Registry) getFor(id auth.Identity, need authz.Request, create bool, do
 }
 
 func (p *Producer) opened(lt *Loaded, err error) {
-	if err == nil {
-		err = lt.mayProduce(p.request.Encrypted)
-	}
 	if err != nil {
 		p.done(err)
 		return
 	}
 	p.Loaded = lt
+	if from, to, ok := naming.ClustersOfProducer(p.request.Name); ok && !p.request.Kafka {
+		p.admitReplicator(from, to)
+		return
+	}
+	p.checkPolicies()
+}
+
+func (p *Producer) checkPolicies() {
+	lt := p.Loaded
+	if err := lt.mayProduce(p.request.Encrypted || p.Replicator); err != nil { // each message is checked too
+		p.done(err)
+		return
+	}
 	lt.Topic.Backlog().WithinQuotas(func(err error) {
 		if err != nil {
 			p.done(err)
@@ -98,7 +111,7 @@ func (p *Producer) opened(lt *Loaded, err error) {
 // checkSchema also checks that the topic is not orphaned. On the topic's executor.
 func (p *Producer) checkSchema() {
 	lt, declared, records := p.Loaded, p.request.Schema, p.Loaded.topics.catalog
-	if !lt.orphaned && declared == nil && !*lt.policies.Load().SchemaValidation {
+	if !lt.orphaned && declared == nil && (p.Replicator || !*lt.policies.Load().SchemaValidation) {
 		p.register(false)
 		return
 	}
@@ -107,6 +120,9 @@ func (p *Producer) checkSchema() {
 			if err := records.CheckNotOrphaned(ctx, lt.Name); err != nil {
 				return catalog.NoVersion, err
 			}
+		}
+		if p.Replicator {
+			return records.Schemas.ReplicatorSchema(ctx, lt.Name, declared)
 		}
 		return records.Schemas.ProducerSchema(ctx, lt.Name, declared)
 	}, p.done, func(version int64) {

@@ -276,6 +276,7 @@ func (ts *Registry) load(lt *Loaded, finished func(error)) {
 	}, func(err error) { opened(nil, err) }, func() {
 		env.Options = lt.options(lt.policies.Load())
 		env.LedgerOptions.RetentionTime, env.LedgerOptions.RetentionBytes = lt.retention()
+		env.Replicators = ts.otherClusters(lt.Name, lt.policies.Load())
 		topic.Open(env, lt.Name, opened)
 	})
 }

@@ -20,6 +20,7 @@ func (ts *Registry) SweepRules(name naming.TopicName) SweepRules {
 	lt.policies.Store(&p)
 	o := &ts.dynamic.Load().Topic
 	r := SweepRules{Backlog: o.Backlog, Threshold: o.CompactionThreshold, Inactivity: lt.inactivity()}
+	r.Replicators, r.ReplicateFromEarliest = ts.otherClusters(name, &p), o.ReplicationFromEarliest
 	lt.setBacklogRules(&r.Backlog, &p)
 	var times topic.Options
 	lt.setCompactionTimes(&times, &p)
@@ -59,7 +60,7 @@ func (ts *Registry) Visit(ctx context.Context, name naming.TopicName, b *ownersh
 				done(err)
 				return
 			}
-			ts.enforce(lt, done)
+			lt.dropUnwantedBacklogs(func() { ts.enforce(lt, done) })
 		})
 		ts.mu.Unlock()
 		ts.startOpening(lt)
@@ -83,9 +84,14 @@ func (ts *Registry) enforce(lt *Loaded, done func(error)) {
 	})
 }
 
-// endVisit closes a topic that only the sweeper has wanted.
+// endVisit closes a topic that only the sweeper has wanted, unless it has messages for other clusters.
 func (ts *Registry) endVisit(lt *Loaded, done func(error)) {
+	lt.Exec.PostFunc(func() { lt.Topic.Replication().Backlog(func(has bool) { ts.closeVisited(lt, has, done) }) })
+}
+
+func (ts *Registry) closeVisited(lt *Loaded, needed bool, done func(error)) {
 	ts.mu.Lock()
+	lt.onlyVisited = lt.onlyVisited && !needed
 	if ts.mu.byName[lt.FullName] != lt || lt.state != topicServing || !lt.onlyVisited {
 		ts.mu.Unlock()
 		done(nil)
@@ -102,6 +108,9 @@ type SweepRules struct {
 	Retention  topic.Retention
 	Threshold  int64 // of compaction
 	Inactivity catalog.TopicRules
+
+	Replicators           []string // the other clusters
+	ReplicateFromEarliest bool
 
 	CompactionLag, CompactionDelay, CompactedRetention time.Duration // as in topic.Options
 }

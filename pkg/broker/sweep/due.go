@@ -1,6 +1,7 @@
 package sweep
 
 import (
+	"slices"
 	"time"
 
 	"geminga/pkg/broker/serving"
@@ -17,7 +18,17 @@ func due(r *serving.SweepRules, s *topic.Summary, sinceVisit time.Duration, now 
 	}
 	v := visit{now, sinceVisit}
 	trim := s.TrimDue != 0 && now.UnixMilli() >= s.TrimDue && sinceVisit >= r.Retention.Time/100
-	return trim || v.compactionDue(r, s) || v.backlogDue(r, s) || v.deletionDue(r, s)
+	return trim || v.compactionDue(r, s) || v.backlogDue(r, s) || v.deletionDue(r, s) || replicationDue(r, s)
+}
+
+// replicationDue reports that the topic has messages to send, or a replicator too many.
+func replicationDue(r *serving.SweepRules, s *topic.Summary) bool {
+	for cluster, replicator := range s.Replicators {
+		if replicator.Backlog > 0 || !slices.Contains(r.Replicators, cluster) {
+			return true
+		}
+	}
+	return r.ReplicateFromEarliest && s.Bytes > 0 && len(s.Replicators) < len(r.Replicators)
 }
 
 // visit is the moment of a decision, and the time since the topic was last opened.

@@ -8,6 +8,7 @@ import (
 	"geminga/pkg/broker/balancer"
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/broker/replicator"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/messaging/managedledger"
@@ -28,6 +29,7 @@ type Broker struct {
 	Stats        *stats.Stats
 	AllTopics    *catalog.TopicLists
 	AllTenants   *catalog.Tenants
+	Replicators  *replicator.Manager
 	Standalone   bool
 
 	DynamicConfig DynamicConfig
@@ -52,7 +54,8 @@ func BrokerOf(server *broker.Server) *Broker {
 		Schemas: c.Schemas, Catalog: c, TopicLists: c.Lists, ForceDeleter: c.ForceDeleter, AllTopics: c.Lists, AllTenants: c.Tenants,
 		Brokers: o.Brokers, Lookups: o.Lookups, Listeners: o.Listeners,
 		Topics: t.Admin, Subscriptions: t.Subscriptions, Messages: t.Messages,
-		Bundles: server.Balancer.Bundles, Stats: server.Stats, DynamicConfig: server.Settings, Standalone: server.Options.Standalone,
+		Replicators: server.Replicators,
+		Bundles:     server.Balancer.Bundles, Stats: server.Stats, DynamicConfig: server.Settings, Standalone: server.Options.Standalone,
 	}
 }
 
@@ -161,6 +164,10 @@ type Subscriptions interface {
 	Reset(ctx context.Context, name naming.TopicName, subscription string, to serving.MessagePosition) error
 	ResetToTime(ctx context.Context, name naming.TopicName, subscription string, millis int64) error
 	AnalyzeBacklog(ctx context.Context, name naming.TopicName, subscription string, from serving.MessagePosition, within time.Duration) (topic.Analysis, error)
+	IsReplicated(ctx context.Context, name naming.TopicName, subscription string) (bool, error)
+	SetReplicated(ctx context.Context, name naming.TopicName, subscription string, on bool) error
+	Carry(ctx context.Context, name naming.TopicName, subscription, cluster string, to serving.MessageID) (topic.Carried, error)
+	ResetSource(ctx context.Context, name naming.TopicName, cluster string) error
 }
 
 // Messages is serving.Messages.

@@ -22,16 +22,16 @@ func (a *clustersAPI) clusterRoutes() []route {
 		{"GET", pathAdmin + "/clusters", anybody, "list the clusters", a.on.broker(func(w http.ResponseWriter, r *http.Request) error {
 			return replyList(w)(a.clusters.ListClusters(r.Context()))
 		})},
-		{"GET", path, superuser, "a cluster's addresses", a.ofCluster(serveCluster)},
-		{"PUT", path, superuser, noReplication, a.on.broker(a.storeCluster)},
-		{"POST", path, superuser, noReplication, a.on.broker(a.storeCluster)},
-		{"DELETE", path, superuser, "forget another cluster", a.on.broker(func(w http.ResponseWriter, r *http.Request) error {
+		{"GET", path, superuser, "a cluster's addresses and credentials", a.ofCluster(serveCluster)},
+		{"PUT", path, superuser, "register another cluster, with its addresses and credentials", a.on.broker(a.storeCluster)},
+		{"POST", path, superuser, "replace that; the replicators connect again", a.on.broker(a.storeCluster)},
+		{"DELETE", path, superuser, "forget another cluster that nothing is replicated to", a.on.broker(func(w http.ResponseWriter, r *http.Request) error {
 			return replyNoContent(w, a.clusters.DeleteCluster(r.Context(), r.PathValue("cluster")))
 		})},
-		{"GET", path + "/peers", superuser, noReplication, a.ofCluster(func(w http.ResponseWriter, c catalog.Cluster) {
+		{"GET", path + "/peers", superuser, noPeers, a.ofCluster(func(w http.ResponseWriter, c catalog.Cluster) {
 			health.WriteJSON(w, http.StatusOK, c[fieldPeers])
 		})},
-		{"POST", path + "/peers", superuser, noReplication, a.on.broker(a.storePeers)},
+		{"POST", path + "/peers", superuser, noPeers, a.on.broker(a.storePeers)},
 		{"GET", path + "/failureDomains", superuser, "always empty: bundles are placed by load alone", a.ofCluster(func(w http.ResponseWriter, _ catalog.Cluster) {
 			health.WriteJSON(w, http.StatusOK, struct{}{})
 		})},

@@ -65,6 +65,8 @@ var statusTable = []struct {
 	{catalog.ErrNoCluster, http.StatusNotFound},
 	{catalog.ErrClusterExists, http.StatusConflict},
 	{catalog.ErrUnknownClusters, http.StatusPreconditionFailed},
+	{catalog.ErrClusterNotAllowed, http.StatusForbidden},
+	{catalog.ErrClusterInUse, http.StatusPreconditionFailed},
 	{catalog.ErrOwnCluster, http.StatusPreconditionFailed},
 	{ownership.ErrBadDestination, http.StatusConflict},
 	{ownership.ErrNoBroker, http.StatusNotFound},

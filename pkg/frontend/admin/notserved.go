@@ -22,7 +22,6 @@ func notServedRoutes() (routes []route) {
 			"/lookup/v2/destination/*"}},
 		{"scalable topics", []string{pathAdmin + "/scalable/*"}},
 		{"tiered storage", []string{pathTopic + "/offload", pathNamespace + "/scanOffloadedLedgers"}},
-		{"geo-replication", []string{pathTopic + "/subscription/{subscription}/replicatedSubscriptionStatus"}},
 		{"cluster migration", []string{cluster + "/migrate", pathNamespace + "/migration"}},
 		{"failure domains", []string{cluster + "/failureDomains/{name}"}},
 		{"isolation policies", []string{cluster + "/namespaceIsolationPolicies/{name}/*"}},

@@ -26,7 +26,7 @@ type policiesAPI struct {
 }
 
 func (a *policiesAPI) policyRoutes() (routes []route) {
-	for _, row := range slices.Concat(storagePolicies(), limitPolicies(), clientPolicies(), storedOnlyPolicies()) {
+	for _, row := range slices.Concat(storagePolicies(), limitPolicies(), clientPolicies(), replicationPolicies(), storedOnlyPolicies()) {
 		add := func(root string, p policyPath) {
 			if p.name != "" {
 				path, set := root+"/"+p.name, a.inScope(p.set(row.field))
@@ -139,19 +139,24 @@ func clientPolicies() []policyRow {
 }
 
 const (
-	noReplication = noEffect + "there is no geo-replication"
-	noQuorums     = noEffect + "the Raft groups of the bookies decide where replicas are"
-	noOffload     = noEffect + "there is no tiered storage"
+	noPeers   = noEffect + "lookups are not redirected to other clusters"
+	noQuorums = noEffect + "the Raft groups of the bookies decide where replicas are"
+	noOffload = noEffect + "there is no tiered storage"
 )
+
+func replicationPolicies() []policyRow {
+	return []policyRow{
+		{byPost("replication").orApplied().with200(), byPost("replication"), "the clusters that have the messages, this one included",
+			field(func(p *policies) *[]string { return &p.Replication })},
+		{byPost("allowedClusters").or([]string{}).with200(), policyPath{}, "the clusters that may be among them",
+			field(func(p *policies) *[]string { return &p.AllowedClusters })},
+		{byPost("replicatorDispatchRate"), byPost("replicatorDispatchRate"), "messages and bytes a period to each other cluster",
+			entry(thisCluster, func(p *policies) *map[string]*policy.DispatchRate { return &p.ReplicatorDispatchRate })},
+	}
+}
 
 func storedOnlyPolicies() []policyRow {
 	return []policyRow{
-		{byPost("replication").orApplied().with200(), byPost("replication"), noReplication,
-			field(func(p *policies) *[]string { return &p.Replication })},
-		{byPost("allowedClusters").or([]string{}).with200(), policyPath{}, noReplication,
-			field(func(p *policies) *[]string { return &p.AllowedClusters })},
-		{byPost("replicatorDispatchRate"), byPost("replicatorDispatchRate"), noReplication,
-			entry(thisCluster, func(p *policies) *map[string]*policy.DispatchRate { return &p.ReplicatorDispatchRate })},
 		{byPost("persistence"), byPost("persistence"), noQuorums,
 			field(func(p *policies) **policy.Persistence { return &p.Persistence })},
 		{byPost("persistence/bookieAffinity"), policyPath{}, noQuorums,

@@ -64,7 +64,7 @@ func TestBadPoliciesChangeNothing(t *testing.T) {
 		POST $N/messageTTL 99999999999 => 400
 		POST $T/t/maxMessageSize 99999999 => 412
 		POST $N/subscriptionTypesEnabled ["shared"] => 400
-		POST $N/replication ["standalone","west"] => 412 {"reason":"replication to
+		POST $N/replication ["west"] => 412 {"reason":"the replication clusters
 		POST $N/permissions/me ["eat"] => 400
 		GET $N/retention => 200 {"retentionTimeInMinutes":5,"retentionSizeInMB":1}
 		GET $T/t/backlogQuotaMap => 200 {}`)

@@ -33,6 +33,7 @@ const (
 	mayProduce    = authz.Produce
 	mayConsume    = authz.Consume
 	mayConsumeAll = authz.ConsumeAll
+	mayReplicate  = authz.Replicate
 	tenantAdmin   = authz.TenantAdmin
 	superuser     = authz.Superuser
 )
@@ -64,7 +65,7 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 	bundles := &bundlesAPI{adapt, owners, b.Namespaces, b.TopicLists, b.Lookups, b.Bundles}
 	namespaces := &namespacesAPI{adapt, owners, bundles, b.Tenants, b.Namespaces, b.Policies, b.Topics, b.Subscriptions, b.ForceDeleter}
 	subscriptions := &subscriptionsAPI{adapt, owners, b.Catalog, b.Topics, b.Subscriptions, b.Messages}
-	topics := &topicsAPI{adapt, owners, subscriptions, b.Catalog, b.Topics, b.Policies}
+	topics := &topicsAPI{adapt, owners, subscriptions, b.Catalog, b.Topics, b.Policies, b.Replicators}
 	messages := &messagesAPI{adapt, owners, b.Messages}
 	policies := &policiesAPI{adapt, g, b.Policies}
 	stats := &statsAPI{adapt, owners, b.Catalog, b.Topics, b.Policies, b.Stats}
@@ -84,6 +85,7 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 		{"Topics", topics.topicRoutes()},
 		{"Subscriptions", subscriptions.subscriptionRoutes()},
 		{"Backlogs", subscriptions.backlogRoutes()},
+		{"Geo-replication", subscriptions.replicationRoutes()},
 		{"Messages", messages.messageRoutes()},
 		{"Ledgers and cursors", topics.internalRoutes()},
 		{"Compaction and offload", topics.compactionRoutes()},

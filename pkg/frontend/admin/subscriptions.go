@@ -33,7 +33,6 @@ func (a *subscriptionsAPI) subscriptionRoutes() []route {
 		{"DELETE", pathSubscription, mayConsume, "delete a subscription; `__compaction` needs a tenant admin", a.on.topic(a.deleteSubscription)},
 		{"GET", pathSubscription + "/properties", mayConsume, "the properties of a subscription", a.withProperties(mergedProperties)},
 		{"PUT", pathSubscription + "/properties", mayConsume, "replace them", a.on.topic(a.setSubscriptionProperties)},
-		{"GET", pathSubscription + "/replicatedSubscriptionStatus", mayConsume, "false for each partition: there is no geo-replication", a.withProperties(notReplicated)},
 	}
 }
 
@@ -85,14 +84,6 @@ func mergedProperties(byTopic map[string]map[string]string) object {
 		}
 	}
 	return merged
-}
-
-func notReplicated(byTopic map[string]map[string]string) object {
-	status := object{}
-	for name := range byTopic {
-		status[name] = false
-	}
-	return status
 }
 
 func (a *subscriptionsAPI) setSubscriptionProperties(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {

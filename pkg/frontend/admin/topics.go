@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"geminga/pkg/broker/catalog"
+	"geminga/pkg/broker/replicator"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
@@ -27,16 +28,17 @@ type topicsAPI struct {
 	catalog       Catalog
 	topics        Topics
 	policies      Policies
+	replicators   *replicator.Manager
 }
 
 func (a *topicsAPI) topicRoutes() []route {
 	return []route{
 		{"GET", "/lookup/v2/topic/{domain}/{tenant}/{namespace}/{topic}", mayLookUp, "the broker that serves a topic", a.on.topic(a.owners.serveLookup)},
-		{"PUT", pathTopic, tenantAdmin, "create a topic without partitions", a.on.owner(a.createTopic)},
+		{"PUT", pathTopic, mayReplicate, "create a topic without partitions", a.on.owner(a.createTopic)},
 		{"DELETE", pathTopic, tenantAdmin, "delete a topic without partitions", a.on.owner(a.deleteTopic)},
 		{"GET", pathTopic + "/partitions", mayLookUp, "the number of partitions", a.on.topic(a.servePartitions)},
-		{"PUT", pathTopic + "/partitions", tenantAdmin, "create a partitioned topic", a.on.topic(a.createPartitions)},
-		{"POST", pathTopic + "/partitions", tenantAdmin, "add partitions", a.on.topic(a.updatePartitions)},
+		{"PUT", pathTopic + "/partitions", mayReplicate, "create a partitioned topic", a.on.topic(a.createPartitions)},
+		{"POST", pathTopic + "/partitions", mayReplicate, "add partitions", a.on.topic(a.updatePartitions)},
 		{"DELETE", pathTopic + "/partitions", tenantAdmin, "delete a partitioned topic", a.on.topic(a.deletePartitions)},
 		{"POST", pathTopic + "/createMissedPartitions", tenantAdmin, "create the partitions that nobody has used yet", a.on.topic(a.createMissedPartitions)},
 		{"GET", pathTopic + "/connected", mayLookUp, "whether clients use a topic, and its readers (not in Pulsar)", a.on.topic(a.serveConnected)},
@@ -75,6 +77,7 @@ func (a *topicsAPI) createPartitions(name naming.TopicName, w http.ResponseWrite
 		if err := a.catalog.CreatePartitions(r.Context(), name, wanted.Partitions); err != nil {
 			return err
 		}
+		a.copyPartitions(name, w, r)
 		return replyNoContent(w, a.setTopicProperties(r.Context(), name, wanted.Properties))
 	}
 	if name.IsPersistent() {
@@ -88,7 +91,10 @@ func (a *topicsAPI) updatePartitions(name naming.TopicName, w http.ResponseWrite
 	if err != nil {
 		return err
 	}
-	return replyNoContent(w, a.grow(r.Context(), name, wanted.Partitions))
+	if err = a.grow(r.Context(), name, wanted.Partitions); err == nil {
+		a.copyPartitions(name, w, r)
+	}
+	return replyNoContent(w, err)
 }
 
 func (a *topicsAPI) grow(ctx context.Context, name naming.TopicName, partitions int) error {

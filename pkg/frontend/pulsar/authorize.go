@@ -106,7 +106,11 @@ func (c *conn) closeRevoked() {
 		return err != nil
 	}
 	for id, p := range c.producers {
-		if revoked(authz.OnTopic(authz.Produce, p.topicName, "")) {
+		need := authz.Produce
+		if p.state == ready && p.Replicator {
+			need = authz.Replicate
+		}
+		if revoked(authz.OnTopic(need, p.topicName, "")) {
 			c.producerClosed(id)
 		}
 	}

@@ -26,6 +26,7 @@ func handleConnect(c *conn, cmd *pulsarpb.BaseCommand) error {
 	}
 	c.version = min(req.GetProtocolVersion(), protocol.Version)
 	c.brokerEntries = c.server.own.ExposeBrokerEntryMetadata && req.GetFeatureFlags().GetSupportsBrokerEntryMetadata()
+	c.sourceReceipts = req.GetFeatureFlags().GetSupportsReplDedupByLidAndEid()
 	c.clientVersion = clip(req.GetClientVersion(), 200)
 	if c.server.opts.Authenticator == nil || c.identity.Internal {
 		c.accept()
@@ -71,6 +72,7 @@ func (c *conn) replyConnected() {
 			MaxMessageSize:  proto.Int32(int32(c.server.opts.MaxMessageSize)),
 			FeatureFlags: &pulsarpb.FeatureFlags{
 				SupportsTopicWatchers: proto.Bool(c.server.opts.Watch != nil), SupportsGetPartitionedMetadataWithoutAutoCreation: proto.Bool(true),
+				SupportsReplDedupByLidAndEid: proto.Bool(true), SupportsKafkaBatches: proto.Bool(c.server.opts.Topic.Offsets),
 			},
 		},
 	})

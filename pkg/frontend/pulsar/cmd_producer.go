@@ -42,6 +42,8 @@ func handleProducer(c *conn, cmd *pulsarpb.BaseCommand) error {
 	}
 	c.BeginRequest()
 	p := &producer{c: c, id: id, topicName: name, name: req.GetProducerName(), requestID: req.GetRequestId()}
+	_, _, replicator := naming.ClustersOfProducer(p.name)
+	p.bySource = replicator && c.sourceReceipts && name.IsPersistent()
 	if c.producers == nil {
 		c.producers = make(map[uint64]*producer)
 	}
@@ -81,6 +83,7 @@ type producer struct {
 	closeReason error // set while opening: close it as soon as it is open
 	waiting     bool  // still opening: the topic has it in its queue
 	admitted    bool
+	bySource    bool // it has a replicator's name, and its connection sourceReceipts
 }
 
 // opened answers the request, on the loop.

@@ -52,6 +52,10 @@ func handleGetOrCreateSchema(c *conn, cmd *pulsarpb.BaseCommand) error {
 	if declared.GetType() == pulsarpb.Schema_None {
 		declared = nil
 	}
+	register := s.catalog.Schemas.ProducerSchema
+	if c.replicatesInto(req.GetTopic()) {
+		register = s.catalog.Schemas.ReplicatorSchema
+	}
 	ingress.AskMetadata(c.Conn, func(ctx context.Context) (int64, error) {
 		name, err := naming.ParseTopicName(req.GetTopic())
 		if err == nil {
@@ -60,7 +64,7 @@ func handleGetOrCreateSchema(c *conn, cmd *pulsarpb.BaseCommand) error {
 		if err != nil {
 			return catalog.NoVersion, err
 		}
-		return s.catalog.Schemas.ProducerSchema(ctx, name, schemaOf(declared))
+		return register(ctx, name, schemaOf(declared))
 	}, func(version int64, err error) {
 		r := &pulsarpb.CommandGetOrCreateSchemaResponse{RequestId: proto.Uint64(req.GetRequestId())}
 		if err != nil {

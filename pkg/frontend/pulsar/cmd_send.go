@@ -40,6 +40,9 @@ func handleSend(c *conn, root *eventloop.Root) error {
 		return c.violation("SEND with broker entry metadata", "producer", p.name)
 	}
 	if err := st.section.Verify(); err != nil {
+		if p.Replicator { // no later entry may be stored before this one
+			return c.malformed(err, nil)
+		}
 		c.warn(ingress.KindChecksum, "message refused: "+err.Error(), "producer", p.name)
 		c.sendError(s, pulsarpb.ServerError_ChecksumError, "checksum failed on the broker")
 		return nil //nolint:nilerr // the client was told, and the connection goes on
@@ -48,17 +51,25 @@ func handleSend(c *conn, root *eventloop.Root) error {
 		return c.malformed(err, nil)
 	}
 	messages := st.meta.NumMessages // the command's own number is not looked at: consumers see the metadata's
-	if messages < 1 || messages > mostMessages(&st.meta, len(st.section.Body)) {
+	kafka := st.meta.KafkaBatch && p.Replicator
+	if kafka {
+		if err := p.CheckKafkaBatch(&st.meta, st.section.Body); err != nil {
+			return c.malformed(err, nil)
+		}
+	} else if messages < 1 || messages > mostMessages(&st.meta, len(st.section.Body)) {
 		return c.violation("SEND with an impossible number of messages", "producer", p.name)
 	}
 	m := topic.Message{
 		SequenceID: s.SequenceID, HighestSequenceID: s.HighestSequenceID, PublishTime: st.meta.PublishTime,
 		Messages: messages, Chunk: s.IsChunk,
-		Replicated: st.meta.Replicated, Marker: st.meta.IsMarker,
+		Replicated: st.meta.Replicated, Marker: st.meta.IsMarker, KafkaBatch: kafka,
 		Payload: ledger.Payload{Data: f.Payload, Owner: root, Checksum: st.section.WholeChecksum(f.Payload)},
 	}
 	if id := (txn.ID{Most: s.TxnMost, Least: s.TxnLeast}); s.InTxn && id != (txn.ID{}) { // the Go client leaves it out of the metadata
 		m.Txn = topic.Claim{ID: id, InTxn: true, MayBeStale: st.meta.Batch && c.keepsOldTxnID()}
+	}
+	if p.bySource {
+		c.bySource(&m)
 	}
 	added := c.Publish(&p.Sender, &m, &st.meta)
 	if added == nil {

@@ -54,6 +54,7 @@ func handleSubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 		},
 		Topic: name, CreateTopic: req.GetForceTopicCreation(), Client: c, Host: c.Host(), Identity: c.identity,
 		Schema: schemaOf(req.Schema), AutoConsume: req.GetSchema().GetType() == pulsarpb.Schema_AutoConsume,
+		Replicated: req.GetReplicateSubscriptionState(),
 	}, func(admitted *serving.Consumer, err error) { c.Post(func() { k.opened(admitted, err) }) })
 	return nil
 }

@@ -25,13 +25,14 @@ type conn struct {
 	state  *loopState
 	sink   sink
 
-	connected     bool
-	brokerEntries bool  // is sent entries with the broker's metadata
-	version       int32 // of the protocol, the older of both sides'
-	clientVersion string
-	opened        time.Time
-	pinged        time.Time // zero: no PING is unanswered
-	probes        []probe
+	connected      bool
+	brokerEntries  bool  // is sent entries with the broker's metadata
+	sourceReceipts bool  // see conn.bySource
+	version        int32 // of the protocol, the older of both sides'
+	clientVersion  string
+	opened         time.Time
+	pinged         time.Time // zero: no PING is unanswered
+	probes         []probe
 
 	identity auth.Identity // set before connected; its roles never change
 	auth     authState

@@ -126,7 +126,9 @@ func writeReceipts(rs []receipt) {
 				c.traceReceipt(&r.Receipt)
 			}
 			if r.Err != nil {
-				st.buf = appendRefusal(st.buf, &r.Receipt)
+				if !c.withholdsRefusal(p, &r.Receipt) {
+					st.buf = appendRefusal(st.buf, &r.Receipt)
+				}
 				continue
 			}
 			st.buf = protocol.AppendSendReceipt(st.buf, &protocol.SendReceipt{

@@ -40,6 +40,9 @@ type Options struct {
 	KeepAlive        time.Duration // a connection that is silent for so long gets a PING, and as long to answer; default 30 s
 	Refresh          time.Duration // how often new partitions and new topics of a pattern are looked for; default 1 min
 
+	// Replicator announces that producers with a replicator's name expect receipts with the positions of their entries' source.
+	Replicator bool
+
 	// Dial replaces TCP and TLS. The address is host:port.
 	Dial   func(ctx context.Context, address string) (net.Conn, error)
 	Logger *slog.Logger

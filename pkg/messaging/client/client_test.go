@@ -1,4 +1,4 @@
-package client
+package client_test
 
 import (
 	"bytes"
@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	. "geminga/pkg/messaging/client" //nolint:revive,staticcheck // see export_test.go
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/testkit/authtest"
@@ -173,7 +174,7 @@ func TestOrderHoldsAcrossUnloadsAndLostConnections(t *testing.T) {
 		for next := 0; next < n; {
 			m := must(r.Receive(g.ctx))
 			i := must(strconv.Atoi(string(m.Payload)))
-			if i > next || m.ID.compare(last.Position) < 0 || m.ID.Position == last.Position && m.ID.BatchIndex <= last.BatchIndex {
+			if i > next || m.ID.Compare(last.Position) < 0 || m.ID.Position == last.Position && m.ID.BatchIndex <= last.BatchIndex {
 				t.Fatalf("message %d as %v after %v, and %d is due", i, m.ID, last, next)
 			}
 			if last = m.ID; i < next { // its receipt was lost
@@ -287,9 +288,7 @@ func TestQueueIsBoundedInBytes(t *testing.T) {
 			}
 			for i := range int64(n) {
 				synctest.Wait()
-				k.mu.Lock()
-				held := k.queueBytes
-				k.mu.Unlock()
+				held := k.QueuedBytes()
 				if m := must(k.Receive(g.ctx)); held > 2*limit || m.SequenceID != i+2 || m.Redeliveries != 0 {
 					t.Fatalf("%v: %d bytes held; message %d, delivered %d times before, instead of %d", kind, held, m.SequenceID, m.Redeliveries, i+2)
 				}
@@ -436,7 +435,7 @@ func TestRefusalsAndTheEndOfATopic(t *testing.T) {
 func TestASilentBrokerIsLeft(t *testing.T) {
 	onStage(t, func(g *stage) {
 		silent := make(chan struct{})
-		c := must(New(Options{URL: g.opts.URL, Dial: func(ctx context.Context, address string) (net.Conn, error) {
+		c := must(New(Options{URL: g.Options().URL, Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			conn, err := g.pipe(ctx, address)
 			select {
 			case <-silent:
@@ -478,13 +477,13 @@ func (expiring) Authenticate(_ context.Context, c auth.Credentials) (auth.Princi
 func TestCredentialsAreRenewedOnTheSameConnection(t *testing.T) {
 	onStage(t, func(g *stage) {
 		began := time.Now()
-		wrong := must(New(Options{URL: g.opts.URL, Dial: g.pipe, Credentials: Token("wrong")}))
+		wrong := must(New(Options{URL: g.Options().URL, Dial: g.pipe, Credentials: Token("wrong")}))
 		defer wrong.Close()
 		if _, err := wrong.Partitions(g.ctx, "t"); !HasCode(err, pulsarpb.ServerError_AuthenticationError) || time.Since(began) > time.Second {
 			t.Error(err, time.Since(began))
 		}
 		g.cut(false)
-		c := must(New(Options{URL: g.opts.URL, Dial: g.pipe, Credentials: func(context.Context) (string, string, error) {
+		c := must(New(Options{URL: g.Options().URL, Dial: g.pipe, Credentials: func(context.Context) (string, string, error) {
 			return "token", fmt.Sprint(time.Now().Add(90 * time.Second).Unix()), nil
 		}}))
 		defer c.Close()
@@ -515,10 +514,8 @@ func TestSeedsListenersAndIdleConnections(t *testing.T) {
 		}
 		time.Sleep(5 * time.Minute)
 		g.fill(p, 0, 1)
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if len(c.conns) != 1 || len(dialed) != 3 {
-			t.Errorf("%v are open, and %v were dialed", c.conns, dialed)
+		if c.OpenConnections() != 1 || len(dialed) != 3 {
+			t.Errorf("%v are open, and %v were dialed", c.OpenConnections(), dialed)
 		}
 	}, func(o *brokertest.Options) { o.Listeners = map[string]string{"outside": "pulsar://outer:3"} })
 }
@@ -550,7 +547,7 @@ func TestParsing(t *testing.T) {
 			t.Error(text, err)
 		}
 	}
-	if got := must(addressesOf("pulsar+ssl://a,[::1]:7/")); !slices.Equal(got, []string{"a:6651", "[::1]:7"}) {
+	if got := must(AddressesOf("pulsar+ssl://a,[::1]:7/")); !slices.Equal(got, []string{"a:6651", "[::1]:7"}) {
 		t.Error(got)
 	}
 	for _, url := range []string{"", "a:6650", "http://a", "pulsar://", "pulsar://a:x", "pulsar://a,"} {

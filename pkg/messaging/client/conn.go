@@ -38,7 +38,9 @@ type conn struct {
 	wake   chan struct{} // tells the writer of new frames
 	heard  atomic.Bool   // since the last look at the keep-alive
 
-	maxMessageSize int // fixed by the handshake
+	// Fixed by the handshake.
+	maxMessageSize int
+	features       *pulsarpb.FeatureFlags
 
 	mu       sync.Mutex
 	out      []outFrame
@@ -46,11 +48,15 @@ type conn struct {
 	requests map[uint64]chan *pulsarpb.BaseCommand
 	links    map[uint64]*link // by the id of the producer or consumer
 	lastUsed time.Time
+	piped    int     // bytes of pipes in out
+	waiting  []*Pipe // for room
+	woken    int     // about how many waited last time
 }
 
 type outFrame struct {
 	head, payload []byte
-	producer      uint64 // of a SEND
+	producer      uint64  // of a SEND
+	frames        *Frames // of a Pipe; payload is their bytes
 }
 
 func newConn(c *Client, r route) *conn {
@@ -125,7 +131,7 @@ func (r activityReader) Read(b []byte) (int, error) {
 func (cn *conn) handshake(in *bufio.Reader) error {
 	connect := &pulsarpb.CommandConnect{
 		ClientVersion: &cn.client.opts.Version, ProtocolVersion: new(int32(protocol.Version)), ProxyToBrokerUrl: optional(cn.route.broker),
-		FeatureFlags: &pulsarpb.FeatureFlags{SupportsAuthRefresh: new(true)},
+		FeatureFlags: &pulsarpb.FeatureFlags{SupportsAuthRefresh: new(true), SupportsReplDedupByLidAndEid: optional(cn.client.opts.Replicator)},
 	}
 	shown, err := cn.credentials()
 	if err != nil {
@@ -146,6 +152,7 @@ func (cn *conn) handshake(in *bufio.Reader) error {
 			if size := cmd.Connected.GetMaxMessageSize(); size > 0 {
 				cn.maxMessageSize = int(size)
 			}
+			cn.features = cmd.Connected.FeatureFlags
 			return nil
 		}
 		if err := cn.handle(cmd, nil); err != nil {
@@ -190,6 +197,9 @@ func (cn *conn) read(in *bufio.Reader) (*pulsarpb.BaseCommand, []byte, error) {
 
 func (cn *conn) readAll(in *bufio.Reader) error {
 	for {
+		if cn.client.opts.Replicator && cn.takePipeReceipt(in) {
+			continue
+		}
 		cmd, payload, err := cn.read(in)
 		if err == nil {
 			err = cn.handle(cmd, payload)
@@ -312,9 +322,18 @@ func (cn *conn) remove(id uint64) *link {
 
 // withdraw drops the messages of a producer that are not yet written.
 func (cn *conn) withdraw(producer uint64) {
+	var piped []*Frames
 	cn.mu.Lock()
-	defer cn.mu.Unlock()
-	cn.out = slices.DeleteFunc(cn.out, func(f outFrame) bool { return f.producer == producer })
+	cn.out = slices.DeleteFunc(cn.out, func(f outFrame) bool {
+		if f.producer == producer && f.frames != nil {
+			piped = append(piped, f.frames)
+		}
+		return f.producer == producer
+	})
+	cn.mu.Unlock()
+	for _, f := range piped {
+		cn.unpipe(f)
+	}
 	cn.room.raise()
 }
 
@@ -347,6 +366,9 @@ func (cn *conn) writeAll(socket net.Conn) error {
 			_, _ = w.Write(f.head) // the next call returns the error
 			if _, err := w.Write(f.payload); err != nil {
 				return err
+			}
+			if f.frames != nil {
+				cn.unpipe(f.frames)
 			}
 			continue
 		}

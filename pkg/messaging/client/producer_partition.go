@@ -183,7 +183,7 @@ func (pp *partitionProducer) write(e *pendingEntry) {
 		s.fail(err)
 		return
 	}
-	s.write(outFrame{head, e.section, s.id})
+	s.write(outFrame{head: head, payload: e.section, producer: s.id})
 }
 
 // checkTimeout fails all that is pending when the oldest entry is overdue: later ones must not be stored without it.

@@ -85,17 +85,26 @@ func (s *Section) Verify() error {
 // tests, tools and messages of the broker's own.
 func AppendSection(b []byte, meta *pulsarpb.MessageMetadata, body []byte) ([]byte, error) {
 	start := len(b)
-	b = binary.BigEndian.AppendUint16(b, magicChecksum)
-	b = append(b, 0, 0, 0, 0, 0, 0, 0, 0) // checksum, metadata size
-	covered := start + magicSize + lengthSize
-	b, err := proto.MarshalOptions{}.MarshalAppend(b, meta)
+	b, err := proto.MarshalOptions{}.MarshalAppend(BeginSection(b), meta)
 	if err != nil {
 		return b[:start], fmt.Errorf("%w: %w", ErrBadPayload, err)
 	}
-	binary.BigEndian.PutUint32(b[covered:], uint32(len(b)-covered-lengthSize))
+	bodyAt := len(b) - start
 	b = append(b, body...)
-	binary.BigEndian.PutUint32(b[start+magicSize:], crc32.Checksum(b[covered:], castagnoliTable))
+	EndSection(b[start:], bodyAt)
 	return b, nil
+}
+
+// BeginSection appends the head of a payload section. The caller appends metadata and body, and calls EndSection.
+func BeginSection(b []byte) []byte {
+	return append(binary.BigEndian.AppendUint16(b, magicChecksum), 0, 0, 0, 0, 0, 0, 0, 0)
+}
+
+// EndSection fills in the size of the metadata and the checksum.
+func EndSection(section []byte, bodyAt int) {
+	const covered = magicSize + lengthSize
+	binary.BigEndian.PutUint32(section[covered:], uint32(bodyAt-covered-lengthSize))
+	binary.BigEndian.PutUint32(section[magicSize:], crc32.Checksum(section[covered:], castagnoliTable))
 }
 
 // Metadata holds the fields of a MessageMetadata that the broker uses. Byte slices alias the input.
@@ -123,6 +132,7 @@ type Metadata struct {
 	KeyBase64         bool // PartitionKey is Base64 text
 	InTxn             bool
 	Encrypted         bool
+	KafkaBatch        bool
 }
 
 // Compressed reports whether the body is compressed.
@@ -195,5 +205,7 @@ func (m *Metadata) setOptional(f *protoscan.Fields) {
 		f.SetI32(&m.Chunks)
 	case 29:
 		f.SetI32(&m.ChunkID)
+	case 100:
+		f.SetBool(&m.KafkaBatch)
 	}
 }

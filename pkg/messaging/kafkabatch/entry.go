@@ -22,6 +22,7 @@ type Stamp struct {
 	AppendTime  bool   // Now replaces the timestamps of the records
 	Transaction []byte // see entryformat.Stamp; it is not part of EntryOverhead
 	MarkerType  int32  // of a control batch
+	Origin      []byte // further fields of the MessageMetadata, for a batch from another cluster
 }
 
 // AppendEntry appends the stored entry of a batch that has passed Check.
@@ -39,6 +40,7 @@ func AppendEntry(dst, batch []byte, s Stamp) []byte {
 	if s.MarkerType != 0 {
 		dst = appendNumber(dst, 20, int64(s.MarkerType))
 	}
+	dst = append(dst, s.Origin...)
 	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-4))
 
 	start = len(dst)
@@ -52,6 +54,19 @@ func AppendEntry(dst, batch []byte, s Stamp) []byte {
 		putLengthAndChecksum(batch)
 	}
 	return dst
+}
+
+// Detach makes a copy of a stored batch what a producer without an id would send, for another cluster. The records stay as they are.
+func Detach(batch []byte) {
+	binary.BigEndian.PutUint64(batch, 0)
+	if HeaderOf(batch).ProducerID < 0 {
+		return
+	}
+	batch[atAttributes+1] &^= transactionalBit
+	for i := atProducerID; i < atRecords; i++ {
+		batch[i] = 0xff
+	}
+	putLengthAndChecksum(batch)
 }
 
 // GapEntry returns an entry without records that moves a consumer on to an offset.

@@ -106,6 +106,9 @@ func (m *ManagedLedger) addIndexes(info *Info) {
 	if k := m.trimmer.keeper; k != nil && info.Format == formatTransactions {
 		info.Transactions = k.Transactions()
 	}
+	if k := m.trimmer.keeper; k != nil && k.Replication != nil {
+		info.Replication = k.Replication()
+	}
 }
 
 // Name returns the metadata key. Any goroutine.

@@ -1,6 +1,9 @@
 package managedledger
 
-import "time"
+import (
+	"encoding/json"
+	"time"
+)
 
 // Keeper is what the log's user derives from its newest entries, and has to keep otherwise when those are trimmed.
 type Keeper struct {
@@ -11,6 +14,8 @@ type Keeper struct {
 	Checkpoint func() Checkpoint
 	// Transactions covers all completed ops too. It is called only after UseTransactions, by this owner or an earlier one.
 	Transactions func() *Transactions
+	// Replication is stored with every put of the list, like Checkpoint. It may be nil.
+	Replication func() json.RawMessage
 }
 
 // TrimToEnd lets trimming take the ledger with the last entry too. Call it when nothing has to be recovered from that entry.
@@ -27,6 +32,15 @@ func (m *ManagedLedger) TrimToEnd(k Keeper) {
 
 // NextIndex returns what Keeper.NextIndex gave when ledgers were last trimmed.
 func (m *ManagedLedger) NextIndex() uint64 { return m.list.info.NextIndex }
+
+// ReplicationState returns what Keeper.Replication gave when the list was last stored.
+func (m *ManagedLedger) ReplicationState() json.RawMessage { return m.list.info.Replication }
+
+// SaveReplicationState stores the list. done runs when that is stored, and never if the managed ledger ends first.
+func (m *ManagedLedger) SaveReplicationState(done func()) {
+	m.assertCurrent()
+	m.list.change(func(*Info) {}, done)
+}
 
 func (t *trimmer) retains() bool { return t.opts.RetentionTime != 0 && t.opts.RetentionBytes != 0 }
 

@@ -73,8 +73,8 @@ func (p *Policies) Check(cluster string) error {
 		atLeast(p.SubscriptionExpiration, 0, "Invalid value for subscription expiration time"),
 		p.Retention.check(), p.checkQuotas(), p.checkRates(), p.InactiveTopics.check(), p.DelayedDelivery.check(),
 		p.AutoTopicCreation.check(), p.Persistence.check(), p.Permissions.check(),
-		refuseIf(slices.ContainsFunc(p.Replication, func(c string) bool { return c != cluster }), ErrNotSupported,
-			"replication to the clusters %.100q needs geo-replication, which is not supported: this cluster is %q", p.Replication, cluster),
+		refuseIf(len(p.Replication) > 0 && !slices.Contains(p.Replication, cluster), ErrOutOfRange,
+			"the replication clusters %.100q must include this cluster, %q: to give up its topics, delete them", p.Replication, cluster),
 	)
 }
 

@@ -59,10 +59,11 @@ type Policies struct {
 	// Global is what a topic sets for all clusters. It lies between the topic's other policies and the namespace's.
 	Global *Policies `json:"global,omitempty"`
 
+	Replication            []string                 `json:"replication_clusters,omitempty"`
+	AllowedClusters        []string                 `json:"allowed_clusters,omitempty"`
+	ReplicatorDispatchRate map[string]*DispatchRate `json:"replicatorDispatchRate,omitempty"`
+
 	// These are kept and shown, and have no effect.
-	Replication             []string                   `json:"replication_clusters,omitempty"`
-	AllowedClusters         []string                   `json:"allowed_clusters,omitempty"`
-	ReplicatorDispatchRate  map[string]*DispatchRate   `json:"replicatorDispatchRate,omitempty"`
 	Persistence             *Persistence               `json:"persistence,omitempty"`
 	BookieAffinity          map[string]*string         `json:"bookieAffinityGroup,omitempty"`
 	AntiAffinity            string                     `json:"antiAffinityGroup,omitempty"`

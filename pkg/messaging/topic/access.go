@@ -67,7 +67,7 @@ func (s *producerSet) admitAccessMode(r *ProducerRequest, old *Producer) error {
 		return nil
 	case r.AccessMode == ProducerExclusiveWithFencing, s.exclusive != nil && r.TopicEpoch > s.topicEpoch:
 		for _, p := range s.byName {
-			if p != old {
+			if p != old && p.inbound == nil {
 				s.close(p)
 			}
 		}

@@ -137,7 +137,9 @@ func (s *subscription) countAcked(c *Consumer, messages int64) {
 	now := time.Now()
 	c.counts.acknowledged(now, messages)
 	s.counts.acknowledged(now, messages)
-	s.metrics.Acked.Add(messages)
+	if !s.replicator {
+		s.metrics.Acked.Add(messages)
+	}
 }
 
 // ackCumulative acknowledges everything up to p, or up to the entry before p and a part of p. The Java client sends entry -1

@@ -25,7 +25,7 @@ func (a *SubscriptionAdmin) Durable() []string {
 	a.subs.exec.AssertCurrent()
 	var names []string
 	for name, s := range a.subs.slots {
-		if s.durable && s.state == slotOpen {
+		if s.durable && s.state == slotOpen && !s.sub.replicator {
 			names = append(names, name)
 		}
 	}
@@ -36,7 +36,7 @@ func (a *SubscriptionAdmin) Durable() []string {
 // NonDurable returns the names of the other subscriptions, such as those of readers.
 func (a *SubscriptionAdmin) NonDurable() (names []string) {
 	for _, s := range a.subs.list(true) {
-		if !s.durable {
+		if !s.durable && !s.replicator {
 			names = append(names, s.name)
 		}
 	}

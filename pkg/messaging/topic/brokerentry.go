@@ -6,6 +6,7 @@ import (
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/replication"
 	"geminga/pkg/messaging/txn"
 	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/observe/tracing"
@@ -58,9 +59,12 @@ func (a *brokerEntryAppender) apply(op *managedledger.Op, m *Message, stamp []by
 	first := int64(a.next)
 	a.next += uint64(op.Messages)
 	var entry []byte
-	if m.Producer.kafka {
+	switch {
+	case m.Producer.kafka:
 		entry, op.Time = a.kafkaEntry(m, first, stamp), a.now
-	} else {
+	case m.KafkaBatch:
+		entry = a.replicatedKafkaEntry(m, first)
+	default:
 		if a.offsets {
 			a.latest = max(a.latest, op.Time)
 		}
@@ -111,6 +115,16 @@ func (a *brokerEntryAppender) marker(e txn.End, stamp []byte, control txn.Produc
 		}, nil)
 	}
 	return managedledger.Op{Payload: ledger.Payload{Data: entry}, Messages: 1, Time: now}
+}
+
+// replicatedKafkaEntry gives a batch of another cluster this topic's offsets. It keeps the time at which it was published there.
+func (a *brokerEntryAppender) replicatedKafkaEntry(m *Message, offset int64) []byte {
+	var section entryformat.Section
+	_ = section.Parse(m.Payload.Data) // the front end has done that before
+	a.latest = max(a.latest, kafkabatch.LatestTime(section.Body, a.now))
+	return kafkabatch.AppendEntry(a.free, section.Body, kafkabatch.Stamp{
+		BaseOffset: offset, Now: int64(m.PublishTime), LatestTime: a.latest, LeaderEpoch: -1, Origin: replication.OriginFields(section.Metadata),
+	})
 }
 
 // continueAfter takes the next index from the topic's last entry. If that entry predates the setting, indexes start at 0.

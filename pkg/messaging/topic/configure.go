@@ -1,6 +1,10 @@
 package topic
 
-import "time"
+import (
+	"time"
+
+	"geminga/pkg/messaging/naming"
+)
 
 // Configure applies valid options (Options.Validate) to an open topic, and soon after to its subscriptions. Only the options
 // that Options.with copies can change; the others keep the values from Open.
@@ -39,6 +43,8 @@ func (o *Options) with(n *Options) Options {
 	next.DispatcherMaxRoundRobinBatchSize = n.DispatcherMaxRoundRobinBatchSize
 	next.DispatchRatePerTopic = n.DispatchRatePerTopic
 	next.DispatchRatePerSubscription = n.DispatchRatePerSubscription
+	next.DispatchRatePerReplicator = n.DispatchRatePerReplicator
+	next.ReplicationFromEarliest = n.ReplicationFromEarliest
 	next.DispatchRateOf = n.DispatchRateOf
 	next.DelayedDeliveryDisabled = n.DelayedDeliveryDisabled
 	next.DelayedDeliveryTickTime = n.DelayedDeliveryTickTime
@@ -72,6 +78,9 @@ func (o *Options) sameRates(n *Options, subscription string) bool {
 }
 
 func (o *Options) rateOf(subscription string) MaxRate {
+	if _, replicator := naming.ClusterOfSubscription(subscription); replicator {
+		return o.DispatchRatePerReplicator
+	}
 	if o.DispatchRateOf != nil {
 		if r, ok := (*o.DispatchRateOf)[subscription]; ok {
 			return r

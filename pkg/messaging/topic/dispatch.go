@@ -31,7 +31,7 @@ func (d *dispatcher) dispatch(entries []ledger.Entry, replayed bool, known []rep
 			e.Payload.Release()
 			continue
 		}
-		if entryformat.IsKafkaEntry(e.Payload.Data) {
+		if entryformat.IsKafkaEntry(e.Payload.Data) && !d.replicator {
 			convertKafkaEntry(e)
 		}
 		var info entryInfo

@@ -31,6 +31,7 @@ import (
 type dispatcher struct {
 	name         string // of the subscription
 	persistent   bool
+	replicator   bool // gets Kafka's entries as they are, and has a rate of its own
 	exec         *executor.Executor
 	opts         *Options
 	cursor       cursor
@@ -107,6 +108,9 @@ func (d *dispatcher) setRates(topicRate *RateLimit) {
 	d.rates.stop()
 	d.reader.cancelWaiting(d.cursor)
 	own := d.opts.rateOf(d.name)
+	if d.replicator {
+		topicRate = nil
+	}
 	if d.rates == nil {
 		if !own.limits() && topicRate == nil {
 			return

@@ -20,6 +20,7 @@
 //	  BacklogMonitor              TTL, quotas, subscription expiry    backlogmonitor.go, expiry.go, quota.go
 //	  MessageFinder               finds and reads stored messages     finder.go
 //	  CompactionTracker           when to compact, and the results    compaction.go
+//	  Replication                 what other clusters send and get    replication*.go
 //	  SubscriptionAdmin           resets, skips, properties by name   admin*.go
 //	  subscriptionSet             opens and removes subscriptions     subscriptionset.go, fanout.go
 //	subscription                  consumers, acknowledgements, seeks  subscription.go, ack.go, seek.go, skip.go

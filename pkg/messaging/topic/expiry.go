@@ -36,7 +36,7 @@ func (b *BacklogMonitor) checkSubscriptions(done func(error)) {
 func (b *BacklogMonitor) expireSubscriptions(done func(error)) {
 	b.subs.forEach(b.subs.list(false), func(s *subscription, done func(error)) {
 		limit, idle := s.opts.Backlog.SubscriptionExpiration, time.Since(s.lastActive)
-		if limit > 0 && idle >= limit && len(s.dispatcher.consumers) == 0 && !s.seeking && !s.dispatcher.txns.any() {
+		if limit > 0 && idle >= limit && len(s.dispatcher.consumers) == 0 && !s.seeking && !s.replicator && !s.dispatcher.txns.any() {
 			s.log.Info("subscription expired", "idle", idle, "backlog", s.cursor.Backlog())
 			s.endAndRemove()
 		}

@@ -15,6 +15,7 @@ type Options struct {
 	DispatchRatePerTopic            MaxRate      // all subscriptions of a topic together
 	DispatchRatePerSubscription     MaxRate      // each subscription
 	DispatchRateOf                  *RatesByName // overrides that by name; never changed, only replaced
+	DispatchRatePerReplicator       MaxRate      // each replicator, to which the rates above do not apply
 	DispatchThrottlingOnlyOfBacklog bool         // dispatchThrottlingOnNonBacklogConsumerEnabled=false: no limit without a backlog
 
 	MaxUnackedMessagesPerConsumer     int // shared subscriptions; -1: no limit
@@ -54,6 +55,8 @@ type Options struct {
 	BrokerDeduplicationSnapshotInterval          time.Duration // time between two snapshots when there were new entries
 	BrokerDeduplicationMaxNumberOfProducers      int           // most producers in a snapshot
 	BrokerDeduplicationProducerInactivityTimeout time.Duration // until a disconnected producer is forgotten
+
+	ReplicationFromEarliest bool // replicationStartAt=earliest: a new replicator also sends what is stored already
 
 	MaxProducersPerTopic        int // 0: no limit, as below
 	MaxConsumersPerTopic        int // of all subscriptions together
@@ -119,7 +122,7 @@ func (o *Options) Validate() error {
 	atLeast("dispatcherMaxReadBatchSize", int64(o.DispatcherMaxReadBatchSize), 1)
 	atLeast("dispatcherMaxReadSizeBytes", int64(o.DispatcherMaxReadSizeBytes), 1)
 	atLeast("dispatcherMaxRoundRobinBatchSize", int64(o.DispatcherMaxRoundRobinBatchSize), 1)
-	for _, r := range []MaxRate{o.DispatchRatePerTopic, o.DispatchRatePerSubscription} {
+	for _, r := range []MaxRate{o.DispatchRatePerTopic, o.DispatchRatePerSubscription, o.DispatchRatePerReplicator} {
 		atLeast("dispatchThrottlingRate", min(r.Messages, r.Bytes), 0)
 	}
 	atLeast("maxUnackedMessagesPerConsumer", int64(o.MaxUnackedMessagesPerConsumer), -1)

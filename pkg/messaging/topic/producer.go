@@ -24,6 +24,8 @@ type ProducerRequest struct {
 	Sink             Sink
 	// Kafka says that each payload is a record batch that has passed kafkabatch.Check. OpenOffsets must have succeeded.
 	Kafka bool
+	// Source is the cluster whose replicator it is, or "". Replication.Expect must have succeeded. No limit or access mode applies to it.
+	Source string
 }
 
 // Producer is a producer on one connection; a client that reconnects gets a new one. The exported fields never change.
@@ -45,6 +47,7 @@ type Producer struct {
 	topic   *Topic
 	out     *outbox
 	kafka   bool
+	inbound *inbound // nil: it is no replicator
 	removed bool
 	pending int    // messages in flight
 	drained func() // if not nil, called when the last message in flight has its receipt
@@ -102,7 +105,9 @@ func (t *Topic) addProducer(r *ProducerRequest) (*Producer, error) {
 		Metadata: r.Metadata, Address: r.Address, ClientVersion: r.ClientVersion, ConnectedSince: time.Now(), topic: t, kafka: r.Kafka,
 		role: r.Role,
 	}
-	if t.dedup != nil && !r.Kafka {
+	if r.Source != "" {
+		t.replication.connect(r.Source, p)
+	} else if t.dedup != nil && !r.Kafka {
 		p.dedup = t.dedup.state.connect(p.Name, p.ClientVersion)
 	}
 	t.producers.add(p, r)

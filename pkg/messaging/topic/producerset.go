@@ -14,6 +14,7 @@ type producerSet struct {
 
 	byName   map[string]*Producer
 	outboxes map[Sink]*outbox
+	inbound  int // how many of them are replicators of other clusters
 
 	exclusive  *Producer // has exclusive access; nil: access is shared
 	topicEpoch uint64    // the highest that this owner has seen, see grantExclusive
@@ -31,7 +32,8 @@ func newProducerSet(topicName string, ownerEpoch ledger.Epoch) producerSet {
 	return producerSet{topicName: topicName, ownerEpoch: ownerEpoch, byName: map[string]*Producer{}, outboxes: map[Sink]*outbox{}}
 }
 
-func (s *producerSet) len() int { return len(s.byName) }
+// len counts the producers of this cluster's clients.
+func (s *producerSet) len() int { return len(s.byName) - s.inbound }
 
 // admit returns why a producer may not connect, or errWait. If it may, admit removes the producers that it replaces or
 // fences. limit is maxProducersPerTopic.
@@ -41,7 +43,11 @@ func (s *producerSet) admit(r *ProducerRequest, limit int) error {
 	if old != nil && (old.Epoch >= r.Epoch || old.out.sink == r.Sink && old.ID != r.ID) {
 		return fmt.Errorf("%q on %s: %w", r.Name, s.topicName, ErrProducerBusy)
 	}
-	if err := s.admitAccessMode(r, old); err != nil {
+	if r.Source != "" {
+		limit, r.AccessMode = 0, ProducerShared
+	} else if old != nil && old.inbound != nil {
+		return fmt.Errorf("%q on %s is a replicator: %w", r.Name, s.topicName, ErrProducerBusy)
+	} else if err := s.admitAccessMode(r, old); err != nil {
 		return err
 	}
 	switch {
@@ -63,6 +69,9 @@ func (s *producerSet) add(p *Producer, r *ProducerRequest) {
 	}
 	p.out.producers++
 	s.byName[p.Name] = p
+	if p.inbound != nil {
+		s.inbound++
+	}
 	if r.AccessMode != ProducerShared {
 		s.grantExclusive(p, r.TopicEpoch)
 	}
@@ -75,6 +84,9 @@ func (s *producerSet) remove(p *Producer) {
 	p.removed = true
 	if s.byName[p.Name] == p {
 		delete(s.byName, p.Name)
+	}
+	if p.inbound != nil {
+		s.inbound--
 	}
 	if s.exclusive == p {
 		s.exclusive = nil

@@ -23,9 +23,13 @@ type Message struct {
 	Payload           ledger.Payload
 	Messages          int32
 	Chunk             bool // part of a larger message
-	// Replicated says that another cluster has sent it. Its sequence ids are those of many producers, so it is not deduplicated.
+	// Replicated says that another cluster has sent it. Its sequence ids are those of many producers, so they do not deduplicate it.
 	Replicated bool
-	// Marker says that it is a note from one of Pulsar's brokers to another, and no message. It is answered and not stored.
+	// BySource says that SequenceID and HighestSequenceID are its ledger and entry in that cluster, which do.
+	BySource bool
+	// KafkaBatch says that its body is one of Kafka's batches. Only a replicator may send that, after OpenOffsets.
+	KafkaBatch bool
+	// Marker says that it is a note from one cluster to another, and no message. It is answered and not stored.
 	Marker  bool
 	Refused Refusal
 	// AppendTime and LeaderEpoch are for one of Kafka's batches. With AppendTime its records get the broker's time.
@@ -77,6 +81,7 @@ type publisher struct {
 	idempotent  *idempotence.State // nil: the topic has no offsets
 	txns        *txnbuffer.Buffer  // nil: no transaction has used the topic
 	limitReads  func()             // txnTracker.moveLimit
+	replication *Replication
 	brokerEntry brokerEntryAppender
 	counts      publishCounters
 
@@ -114,6 +119,8 @@ type inFlight struct {
 	refused  Refusal
 	barrier  bool // stores no entry, and completes after everything added before it
 
+	marker, watermarked bool // of a replicator, see Replication.admit
+
 	offset, appendTime int64 // of the Receipt
 }
 
@@ -135,8 +142,12 @@ func (w *publisher) publish(batch []Message, read time.Time, accepting bool) {
 			continue
 		}
 		switch {
+		case p.inbound != nil:
+			w.replication.admit(m, &f)
 		case m.Marker:
 			f.barrier = true
+		case m.Replicated && w.replication.forged(m):
+			f.refused, f.barrier = NotReplicator, true
 		case m.Refused != 0:
 			f.refused, f.barrier = m.Refused, true
 		case p.kafka:
@@ -217,12 +228,16 @@ func (w *publisher) completed(ops []managedledger.Op, first ledger.Position) {
 			last = i
 			f.dedup.stored()
 		}
+		if p.inbound != nil {
+			w.replication.completed(&f, now)
+		}
 		w.addReceipt(&f, position, f.refused.orNil())
 		w.countAnswered(p)
 	}
 	if last >= 0 {
 		entry := ops[last].Payload.Data
 		w.last.batchIndex, w.last.stamped = lastBatchIndex(entry), entryformat.Stamp(entry) != nil
+		w.replication.entriesStored(entries, w.last.position)
 	}
 	tally.flush(&w.counts, now)
 	w.flush()

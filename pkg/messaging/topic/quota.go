@@ -108,7 +108,7 @@ func (b *BacklogMonitor) CheckQuotas(done func(error)) {
 	b.evictBySize(func(bySize error) {
 		b.evictByAge(func(byAge error) {
 			b.WithinQuotas(func(exceeded error) {
-				if exceeded != nil && b.running() && b.producers.len() > 0 {
+				if exceeded != nil && b.running() && len(b.producers.byName) > 0 {
 					b.logger.Warn("producers closed", "reason", exceeded)
 					b.producers.closeAllAfterReceipts()
 				}

@@ -9,6 +9,7 @@ const (
 	TooLarge Refusal = iota + 1
 	TooLate
 	NotEncrypted
+	NotReplicator
 	OutOfSequence // of one of Kafka's idempotent producers, like the next
 	StaleEpoch
 	NoTransactions
@@ -24,6 +25,8 @@ func (r Refusal) Error() string {
 		return "the message is larger than the topic's maxMessageSize"
 	case TooLate:
 		return "the message's delay is longer than maxDeliveryDelayInMillis"
+	case NotReplicator:
+		return "the message names a cluster that replicates into this topic, and its producer is not that cluster's replicator: see replicatorRoles"
 	case OutOfSequence:
 		return "the batch's sequence does not follow that of its producer's last batch"
 	case StaleEpoch:

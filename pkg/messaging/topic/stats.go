@@ -10,6 +10,7 @@ import (
 	"unsafe"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -30,13 +31,16 @@ func (t *Topic) Stats(o StatsOptions, done func(*Stats)) {
 	st.Compaction = t.compaction.stats
 	if !o.NoPublishers {
 		for _, name := range slices.Sorted(maps.Keys(t.producers.byName)) {
-			st.Publishers = append(st.Publishers, t.producers.byName[name].stats(now))
+			if p := t.producers.byName[name]; p.inbound == nil {
+				st.Publishers = append(st.Publishers, p.stats(now))
+			}
 		}
 	}
 	waiting := 1
 	finish := func() {
 		if waiting--; waiting == 0 {
 			st.MsgOutCounter, st.BytesOutCounter = t.out.Messages.Load(), t.out.Bytes.Load()
+			t.replication.addInbound(st, now)
 			done(st)
 		}
 	}
@@ -69,7 +73,7 @@ func (t *Topic) ownStats(now time.Time) *Stats {
 		AverageMsgSize: mean(in.Bytes, in.Count), MsgChunkPublished: t.publisher.counts.chunked,
 		StorageSize: log.Bytes, TopicCreationTimeStamp: log.CreatedAt, LastPublishTimeStamp: t.publisher.counts.lastPublish,
 		WaitingPublishers: len(t.producers.waiting), TopicEpoch: t.producers.topicEpoch, DeduplicationStatus: "Disabled",
-		Publishers: []PublisherStats{}, Subscriptions: make(map[string]*SubscriptionStats),
+		Publishers: []PublisherStats{}, Subscriptions: make(map[string]*SubscriptionStats), Replication: map[string]*ReplicatorStats{},
 		Ledger: log, PublishLatency: t.publisher.counts.latency, ProducerCount: t.producers.len(),
 	}
 	if st.EndOffset = -1; t.offsets != nil {
@@ -116,13 +120,17 @@ func (t *Topic) LoadLastPublishTime(done func()) {
 }
 
 func (st *Stats) add(name string, s *SubscriptionStats) {
-	st.Subscriptions[name] = s
-	st.MsgRateOut += s.MsgRateOut
-	st.MsgThroughputOut += s.MsgThroughputOut
-	st.MsgBacklog += s.MsgBacklog
-	st.MsgDelayed += s.MsgDelayed
-	st.ConsumerCount += s.ConsumerCount
-	st.IndexStats.merge(&s.IndexStats)
+	if cluster, ok := naming.ClusterOfSubscription(name); ok {
+		st.Replication[cluster] = s.replicator
+	} else {
+		st.Subscriptions[name] = s
+		st.MsgRateOut += s.MsgRateOut
+		st.MsgThroughputOut += s.MsgThroughputOut
+		st.MsgBacklog += s.MsgBacklog
+		st.MsgDelayed += s.MsgDelayed
+		st.ConsumerCount += s.ConsumerCount
+		st.IndexStats.merge(&s.IndexStats)
+	}
 	if !s.IsDurable { // a reader retains no messages
 		return
 	}
@@ -206,6 +214,9 @@ func (s *subscription) stats(now time.Time, o StatsOptions) *SubscriptionStats {
 	}
 	if !s.ended {
 		s.cursorStats(st, now, o)
+	}
+	if s.replicator {
+		st.replicator = s.replicatorStats(st)
 	}
 	if d.active.elected != nil {
 		st.ActiveConsumerName = d.active.elected.Name

@@ -10,6 +10,7 @@ import (
 func (st *Stats) Merge(p *Stats) {
 	if st.Subscriptions == nil {
 		st.Subscriptions, st.Publishers = map[string]*SubscriptionStats{}, []PublisherStats{}
+		st.Replication = map[string]*ReplicatorStats{}
 	}
 	st.MsgRateIn += p.MsgRateIn
 	st.MsgThroughputIn += p.MsgThroughputIn
@@ -44,6 +45,13 @@ func (st *Stats) Merge(p *Stats) {
 	st.IndexStats.merge(&p.IndexStats)
 	st.Compaction.merge(&p.Compaction)
 	st.Publishers = mergeClients(st.Publishers, p.Publishers, func(p *PublisherStats) string { return p.ProducerName }, (*PublisherStats).merge)
+	for cluster, r := range p.Replication {
+		if sum := st.Replication[cluster]; sum != nil {
+			sum.Merge(r)
+		} else {
+			st.Replication[cluster] = new(*r)
+		}
+	}
 	for name, s := range p.Subscriptions {
 		if sum := st.Subscriptions[name]; sum != nil {
 			sum.merge(s)
@@ -142,6 +150,7 @@ func (st *SubscriptionStats) merge(o *SubscriptionStats) {
 	if st.Type == "None" {
 		st.Type, st.KeySharedMode, st.AllowOutOfOrderDelivery = o.Type, o.KeySharedMode, o.AllowOutOfOrderDelivery
 	}
+	st.IsReplicated, st.Replicated = st.IsReplicated || o.IsReplicated, st.Replicated || o.Replicated
 	st.ActiveConsumerName = common(st.ActiveConsumerName, o.ActiveConsumerName)
 	if o.MsgBacklog > st.MsgBacklog { // the reason of a partition that has most of the backlog
 		st.BlockedOn, st.WhyIdle, st.BlockedByTransaction = o.BlockedOn, o.WhyIdle, o.BlockedByTransaction

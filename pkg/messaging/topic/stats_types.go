@@ -46,6 +46,7 @@ type Stats struct {
 	Compaction    CompactionStats               `json:"compaction"`
 	Publishers    []PublisherStats              `json:"publishers"`
 	Subscriptions map[string]*SubscriptionStats `json:"subscriptions"`
+	Replication   map[string]*ReplicatorStats   `json:"replication"` // by cluster
 
 	Ledger          managedledger.Stats     `json:"-"`
 	Activity        *managedledger.Activity `json:"-"` // nil: not persistent
@@ -118,6 +119,8 @@ type SubscriptionStats struct {
 	ActiveConsumerName string `json:"activeConsumerName,omitempty"`
 	IsDurable          bool   `json:"isDurable"`
 	Durable            bool   `json:"durable"`
+	IsReplicated       bool   `json:"isReplicated"`
+	Replicated         bool   `json:"replicated"`
 	DeliveryStats
 	MsgBacklog                       int64   `json:"msgBacklog"`
 	MsgBacklogNoDelayed              int64   `json:"msgBacklogNoDelayed"`
@@ -155,6 +158,8 @@ type SubscriptionStats struct {
 	IsGroup       bool                         `json:"-"` // see Stats.AddGroup
 	Stalled       time.Duration                `json:"-"`
 	BacklogAge    int64                        `json:"-"` // s; -1: none, or not known
+
+	replicator *ReplicatorStats // of a replicator's subscription
 }
 
 // ConsumerStats describe one consumer.
@@ -188,20 +193,17 @@ type DrainingHash struct {
 
 // unusedTopicStats belong to features of Pulsar that Geminga lacks. They are zero, as in a Pulsar that does not use them.
 type unusedTopicStats struct {
-	SystemTopicBytesInCounter   int64    `json:"systemTopicBytesInCounter"`
-	BytesOutInternalCounter     int64    `json:"bytesOutInternalCounter"`
-	OffloadedStorageSize        int64    `json:"offloadedStorageSize"`
-	LastOffloadLedgerID         int64    `json:"lastOffloadLedgerId"`
-	LastOffloadSuccessTimeStamp int64    `json:"lastOffloadSuccessTimeStamp"`
-	LastOffloadFailureTimeStamp int64    `json:"lastOffloadFailureTimeStamp"`
-	MsgDropRate                 float64  `json:"msgDropRate"` // of producers
-	Replication                 struct{} `json:"replication"`
+	SystemTopicBytesInCounter   int64   `json:"systemTopicBytesInCounter"`
+	BytesOutInternalCounter     int64   `json:"bytesOutInternalCounter"`
+	OffloadedStorageSize        int64   `json:"offloadedStorageSize"`
+	LastOffloadLedgerID         int64   `json:"lastOffloadLedgerId"`
+	LastOffloadSuccessTimeStamp int64   `json:"lastOffloadSuccessTimeStamp"`
+	LastOffloadFailureTimeStamp int64   `json:"lastOffloadFailureTimeStamp"`
+	MsgDropRate                 float64 `json:"msgDropRate"` // of producers
 }
 
 // unusedSubscriptionStats are like unusedTopicStats.
 type unusedSubscriptionStats struct {
-	IsReplicated                              bool     `json:"isReplicated"`
-	Replicated                                bool     `json:"replicated"`
 	ConsumersAfterMarkDeletePosition          struct{} `json:"consumersAfterMarkDeletePosition"`
 	FilterProcessedMsgCount                   int64    `json:"filterProcessedMsgCount"`
 	FilterAcceptedMsgCount                    int64    `json:"filterAcceptedMsgCount"`

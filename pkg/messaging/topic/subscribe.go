@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"fmt"
 
 	"geminga/pkg/messaging/managedledger"
@@ -99,12 +100,12 @@ func (t *Topic) checkSubscribe(r *SubscribeRequest) error {
 	case r.Subscription == "":
 		return fmt.Errorf("empty subscription name: %w", ErrBadRequest)
 	}
-	return t.ready()
+	return cmp.Or(checkNotReplicator(r.Subscription), t.ready())
 }
 
 // CreateSubscription creates a durable subscription without a consumer, unless it exists. done runs on the topic's executor.
 func (t *Topic) CreateSubscription(name string, start ledger.Position, properties map[string]string, done func(error)) {
-	if err := t.ready(); err != nil {
+	if err := cmp.Or(checkNotReplicator(name), t.ready()); err != nil {
 		done(err)
 		return
 	}
@@ -141,6 +142,14 @@ type UnsubscribeRequest struct {
 // Unsubscribe deletes a subscription and its cursor. It fails if consumers other than the requester are connected; with
 // Force they are closed. done runs on the topic's executor.
 func (t *Topic) Unsubscribe(r UnsubscribeRequest, done func(error)) {
+	if err := checkNotReplicator(r.Subscription); err != nil {
+		done(err)
+		return
+	}
+	t.unsubscribe(r, done)
+}
+
+func (t *Topic) unsubscribe(r UnsubscribeRequest, done func(error)) {
 	if err := t.ready(); err != nil {
 		done(err)
 		return
@@ -153,7 +162,7 @@ func (t *Topic) Unsubscribe(r UnsubscribeRequest, done func(error)) {
 		}
 		return
 	case s.state != slotOpen:
-		s.await(func() { t.Unsubscribe(r, done) }, done)
+		s.await(func() { t.unsubscribe(r, done) }, done)
 		return
 	}
 	s.sub.exec.PostFunc(func() {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 )
@@ -36,6 +37,7 @@ type subscription struct {
 	topic         *Topic
 	name          string
 	durable       bool
+	replicator    bool // it holds the backlog for another cluster
 	persistent    bool // of the topic
 	exec          *executor.Executor
 	opts          *Options
@@ -70,15 +72,20 @@ func newSubscription(t *Topic, name string, durable bool) *subscription {
 		name:          name,
 		durable:       durable,
 		persistent:    t.name.IsPersistent(),
-		exec:          t.env.Subscriptions.For(t.fullName + "/" + name),
+		exec:          t.executorOf(name),
 		opts:          t.opts,
 		metrics:       t.env.Metrics,
 		log:           t.env.Logger.With("subscription", name),
 		lastConfirmed: t.log.LastConfirmed,
 	}
+	_, s.replicator = naming.ClusterOfSubscription(name)
 	s.setUpDispatcher()
 	s.dispatcher.terminated = t.log.Terminated()
 	return s
+}
+
+func (t *Topic) executorOf(subscription string) *executor.Executor {
+	return t.env.Subscriptions.For(t.fullName + "/" + subscription)
 }
 
 func (s *subscription) setUpDispatcher() {
@@ -89,6 +96,10 @@ func (s *subscription) setUpDispatcher() {
 	}
 	if t.managed != nil {
 		s.dispatcher.lastReadable = t.managed.LastReadable
+	}
+	if s.replicator { // what it reads is not all sent, so it counts for itself
+		unseen := new(Traffic)
+		s.dispatcher.replicator, s.dispatcher.topicOut, s.dispatcher.brokerOut = true, unseen, unseen
 	}
 	s.dispatcher.setUp(s.log, t.name.Partition, t.env.Unacked)
 	if s.persistent {
@@ -141,6 +152,9 @@ func (s *subscription) connect(r SubscribeRequest, done func(*Consumer, error)) 
 // admit adds a consumer within the limits. The subscriptions of a topic do this concurrently, so it reserves a place in the
 // topic's count first.
 func (s *subscription) admit(r *SubscribeRequest) (*Consumer, error) {
+	if s.replicator {
+		return s.add(r)
+	}
 	if limit := s.opts.MaxConsumersPerSubscription; limit > 0 && len(s.dispatcher.consumers) >= limit {
 		return nil, fmt.Errorf("%q has %d consumers: %w", s.name, limit, ErrTooManyConsumers)
 	}
@@ -174,7 +188,7 @@ func (s *subscription) remove(c *Consumer) {
 	if c.closed {
 		return
 	}
-	s.topic.consumers.Add(-1)
+	s.uncount(1)
 	s.connected.Add(-1)
 	s.lastActive = time.Now()
 	readMore := s.dispatcher.removeConsumer(c)
@@ -189,8 +203,15 @@ func (s *subscription) remove(c *Consumer) {
 func (s *subscription) closeConsumers(requester *Consumer) {
 	n := len(s.dispatcher.consumers)
 	s.dispatcher.closeConsumers(requester)
-	s.topic.consumers.Add(-int32(n))
+	s.uncount(n)
 	s.connected.Store(0)
+}
+
+// uncount gives back places that admit has reserved.
+func (s *subscription) uncount(n int) {
+	if !s.replicator {
+		s.topic.consumers.Add(-int32(n))
+	}
 }
 
 // unsubscribe ends the subscription at the request of a consumer, or of an administrator (nil).

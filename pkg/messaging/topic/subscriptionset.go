@@ -19,6 +19,7 @@ type subscriptionSet struct {
 	create  func(name string, durable bool) *subscription
 	ready   func() error // Topic.ready
 	changed func()       // called when a slot has finished opening or is gone
+	removed func(name string)
 
 	slots map[string]*slot
 }
@@ -88,9 +89,19 @@ func (ss *subscriptionSet) recover(done func(error)) {
 	}
 }
 
+// ofClients counts the subscriptions, without those of replicators.
+func (ss *subscriptionSet) ofClients() (n int) {
+	for _, s := range ss.slots {
+		if !s.sub.replicator {
+			n++
+		}
+	}
+	return n
+}
+
 // checkLimit returns an error if another subscription would exceed maxSubscriptionsPerTopic.
 func (ss *subscriptionSet) checkLimit(limit int) error {
-	if limit > 0 && len(ss.slots) >= limit {
+	if limit > 0 && ss.ofClients() >= limit {
 		return fmt.Errorf("%s has %d subscriptions: %w", ss.topicName, limit, ErrNotAllowed)
 	}
 	return nil
@@ -136,6 +147,7 @@ func (ss *subscriptionSet) remove(s *slot, done func(error)) {
 	s.state = slotDeleting
 	finish := func(err error) {
 		delete(ss.slots, s.name)
+		ss.removed(s.name)
 		s.wake(nil)
 		done(err)
 		ss.changed()
@@ -185,9 +197,10 @@ func (ss *subscriptionSet) allOpen() bool {
 }
 
 // hasConsumers may lag behind the subscriptions' executors. A slot that is opening or deleting counts as having one.
+// Replicators are no consumers.
 func (ss *subscriptionSet) hasConsumers() bool {
 	for _, s := range ss.slots {
-		if s.state != slotOpen || s.sub.connected.Load() > 0 {
+		if !s.sub.replicator && (s.state != slotOpen || s.sub.connected.Load() > 0) {
 			return true
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 )
@@ -29,6 +30,7 @@ type Summary struct {
 	Retention Retention `json:"retention,omitzero"`
 
 	Subscriptions map[string]SubscriptionSummary `json:"subscriptions,omitempty"`
+	Replicators   map[string]SubscriptionSummary `json:"replicators,omitempty"` // by cluster
 }
 
 // Retention is what keeps the messages that all subscriptions have acknowledged.
@@ -150,6 +152,13 @@ func (t *Topic) storeSummary() {
 		if sub.Backlog > 0 {
 			sub.OldestStored = millis(m.StoredAt(sub.first))
 			s.Subscriptions[name] = sub
+		}
+		if cluster, ok := naming.ClusterOfSubscription(name); ok {
+			if sub.IdleSince = 0; s.Replicators == nil {
+				s.Replicators = map[string]SubscriptionSummary{}
+			}
+			s.Replicators[cluster] = sub
+			delete(s.Subscriptions, name)
 		}
 	}
 	s.Bytes, s.Replicas = m.Stats().Bytes, m.Activity(time.Now()).Replicas

@@ -29,7 +29,10 @@ type Env struct {
 	Verify txn.Verifier
 	// Lost is called on the topic's executor, once at most, when another owner has taken the topic or its log has failed.
 	// Its producers and consumers have been closed; the broker forgets the topic.
-	Lost    func(*Topic, error)
+	Lost func(*Topic, error)
+	// Replicators are the clusters for which the topic keeps a backlog from its opening on. Replication.Subscribe adds others.
+	Replicators []string
+
 	Logger  *slog.Logger // nil: discarded
 	Metrics *Metrics     // nil: not measured
 }
@@ -100,6 +103,8 @@ type Topic struct {
 	admin      SubscriptionAdmin
 	compaction CompactionTracker
 
+	replication Replication
+
 	// Subscriptions share these across their executors.
 	consumers    atomic.Int32
 	dispatchRate atomic.Pointer[RateLimit] // nil: no limit
@@ -158,10 +163,11 @@ func Open(env Env, name naming.TopicName, done func(*Topic, error)) {
 func (t *Topic) setLog(log messageLog) {
 	t.log, t.publisher.log = log, log
 	t.txns.setUp(t)
+	t.replication.topic, t.publisher.replication = t, &t.replication
 	t.subs = subscriptionSet{
 		topicName: t.fullName, persistent: t.name.IsPersistent(), exec: t.exec, log: log, slots: map[string]*slot{},
 		create: func(name string, durable bool) *subscription { return newSubscription(t, name, durable) },
-		ready:  t.ready, changed: t.advanceClose,
+		ready:  t.ready, changed: t.advanceClose, removed: t.replication.forget,
 	}
 	t.backlog = BacklogMonitor{
 		exec: t.exec, logger: t.env.Logger, managed: t.managed, subs: &t.subs, producers: &t.producers,
@@ -185,7 +191,7 @@ func Key(n naming.TopicName) string {
 
 // recover restores the deduplication state, the message index, the offsets, the transactions and the durable subscriptions, in that order.
 func (t *Topic) recover(done func(error)) {
-	steps := []func(func(error)){t.recoverDedup, t.recoverIndex, t.recoverOffsets, t.txns.recover, t.subs.recover}
+	steps := []func(func(error)){t.recoverDedup, t.recoverIndex, t.recoverOffsets, t.txns.recover, t.subs.recover, t.replication.recover}
 	var next func(error)
 	next = func(err error) {
 		if err != nil || len(steps) == 0 {
@@ -247,6 +253,8 @@ func (t *Topic) keeper() managedledger.Keeper {
 	k := managedledger.Keeper{
 		NextIndex: func() uint64 { return t.publisher.brokerEntry.next },
 		Release:   func() { t.dedup.snapshotNow(func() {}) },
+
+		Replication: t.replication.checkpoint,
 	}
 	k.Transactions = t.txns.checkpoint
 	if o := t.offsets; o != nil { // entries in flight do not count: if they are never stored, their offsets would be missing
@@ -269,7 +277,7 @@ func (t *Topic) Compaction() *CompactionTracker { return &t.compaction }
 
 // idle reports that nothing is connected and nothing is in flight.
 func (t *Topic) idle() bool {
-	return t.producers.len() == 0 && t.publisher.idle() && !t.subs.hasConsumers()
+	return len(t.producers.byName) == 0 && t.publisher.idle() && !t.subs.hasConsumers()
 }
 
 func (t *Topic) isRunning() bool { return t.state == running }

@@ -20,7 +20,7 @@ func (t *Topic) UnusedFor(caughtUp bool, done func(time.Duration)) {
 	t.exec.AssertCurrent()
 	t.countOffsetReads()
 	u := &t.usage
-	if !t.idle() || t.txns.hasOpen() || t.compaction.retainsMessages() || len(t.subs.slots) > 0 && !caughtUp {
+	if !t.idle() || t.txns.hasOpen() || t.compaction.retainsMessages() || t.subs.ofClients() > 0 && !caughtUp {
 		u.since = time.Time{}
 		done(0)
 		return

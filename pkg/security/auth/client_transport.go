@@ -48,11 +48,21 @@ func (t *transport) addCredentials(r *http.Request) error {
 	if !t.isBroker(r.URL.Scheme + "://" + r.URL.Host) {
 		return errors.New("no live broker of this cluster has that address, so it gets no credentials")
 	}
-	r.Header.Set(headerMethod, t.method)
-	if t.header != nil {
-		header, err := t.header(r.Context())
+	if err := t.SetHeaders(r); err != nil {
+		return fmt.Errorf("brokerClientAuthenticationParameters: %w", err)
+	}
+	return nil
+}
+
+// SetHeaders adds the credentials to a request, whatever its host.
+func (c Client) SetHeaders(r *http.Request) error {
+	if c.method != "" {
+		r.Header.Set(headerMethod, c.method)
+	}
+	if c.header != nil {
+		header, err := c.header(r.Context())
 		if err != nil {
-			return fmt.Errorf("brokerClientAuthenticationParameters: %w", err)
+			return err
 		}
 		r.Header.Set("Authorization", header)
 	}

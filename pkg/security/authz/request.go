@@ -16,6 +16,7 @@ const (
 	Produce     Need = "produce"
 	Consume     Need = "consume"
 	ConsumeAll  Need = "consume with every subscription"
+	Replicate   Need = "produce, as one of replicatorRoles"
 	TenantAdmin Need = "tenant admin"
 	Superuser   Need = "superuser"
 )
@@ -40,6 +41,8 @@ func (r Request) lacking() string {
 		return "is not in superUserRoles"
 	case r.Need == TenantAdmin:
 		return fmt.Sprintf("is not an admin of the tenant %.200q", r.Namespace.Tenant)
+	case r.Need == Replicate:
+		return fmt.Sprintf("is not an admin of the tenant %.200q, nor in replicatorRoles with the permission to produce", r.Namespace.Tenant)
 	case r.Topic != nil:
 		return fmt.Sprintf("has no permission to %s on %s", r.Need, r.Topic)
 	}

@@ -16,9 +16,10 @@ var ErrDenied = errors.New("not authorized")
 
 // Rules are a broker's settings for authorization.
 type Rules struct {
-	Enabled    bool
-	Superusers []string
-	Wildcards  bool // a * at the start or the end of a granted role matches any text
+	Enabled     bool
+	Superusers  []string
+	Replicators []string // replicatorRoles
+	Wildcards   bool     // a * at the start or the end of a granted role matches any text
 }
 
 // Grants is what is stored for the tenant, the namespace and the topic of a request.
@@ -60,6 +61,8 @@ func (o *Rules) denialReason(role string, r Request, g *Grants) string {
 		return ""
 	case r.Subscription == naming.CompactionSubscription:
 		return fmt.Sprintf("is not an admin of the tenant, and the subscription %s stands for the compacted messages", r.Subscription)
+	case strings.HasPrefix(r.Subscription, naming.ReplicatorSubscription("")):
+		return fmt.Sprintf("is not an admin of the tenant, and the subscription %.200q is the backlog for another cluster", r.Subscription)
 	case r.Need != Consume:
 		r.Need = Consume
 		return o.denialReason(role, r, g)
@@ -79,6 +82,8 @@ func (o *Rules) meets(role string, r Request, g *Grants) bool {
 	switch r.Need {
 	case Produce, Consume:
 		return granted(r.Need)
+	case Replicate:
+		return slices.Contains(o.Replicators, role) && granted(Produce)
 	case Lookup:
 		return granted(Produce) || granted(Consume)
 	case ConsumeAll:

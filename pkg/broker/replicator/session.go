@@ -1,0 +1,176 @@
+package replicator
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"geminga/pkg/messaging/client"
+	"geminga/pkg/messaging/entryformat"
+	"geminga/pkg/messaging/protocol"
+	"geminga/pkg/messaging/replication"
+	"geminga/pkg/storage/ledger"
+)
+
+// session is one registration of a replicator's producer. Once it is open it belongs to the replicator's executor, except for inbox.
+type session struct {
+	replicator     *replicator
+	pipe           *client.Pipe
+	since          time.Time
+	bySource       bool // receipts name the entries' positions, and not their sequence ids
+	announcedKafka bool
+	ended          error // if that came before the replicator had taken the session
+
+	schemas  map[int64][]byte // the other cluster's versions, by ours
+	frames   *client.Frames   // not yet written
+	sent     []sentEntry      // without a receipt, from head on
+	head     int
+	bytes    int       // of those
+	progress time.Time // of the last receipt, or of the first entry since
+	markers  []func(ok bool)
+
+	inbox struct {
+		sync.Mutex
+		receipts []receipt
+	}
+	taken []receipt
+}
+
+type receipt struct{ sequence, highest uint64 }
+
+type sentEntry struct {
+	expected receipt
+	through  ledger.Position // the entry itself, or the last of those behind it that are not sent
+	size     int32
+	messages int32
+}
+
+// receive runs on the connection's goroutine.
+func (s *session) receive(sequence, highest uint64) {
+	s.inbox.Lock()
+	s.inbox.receipts = append(s.inbox.receipts, receipt{sequence, highest})
+	s.inbox.Unlock()
+	s.replicator.wake()
+}
+
+func (s *session) inFlight() int { return len(s.sent) - s.head }
+
+// schemaOf returns the version of an entry's schema, or false if it has none.
+func schemaOf(meta *entryformat.Metadata) (int64, bool) {
+	if len(meta.SchemaVersion) != 8 {
+		return 0, false
+	}
+	version := int64(binary.BigEndian.Uint64(meta.SchemaVersion))
+	return version, version >= 0
+}
+
+// add appends the frame of an entry, unless that is too large for the other cluster.
+func (s *session) add(c *replication.Copy, section *entryformat.Section, meta *entryformat.Metadata) error {
+	const commandSize = 64
+	size := len(section.Metadata) + len(section.Body) + len(c.From) + replication.CopyOverhead + commandSize
+	if most := s.pipe.MaxMessageSize(); size > protocol.MaxFrameSize(most) {
+		return fmt.Errorf("%w: the entry %s has %d bytes, and maxMessageSize is %d there", errRefused, c.Position, size, most)
+	}
+	if s.frames == nil {
+		s.frames = client.NewFrames()
+	}
+	start := len(s.frames.Bytes)
+	b := protocol.BeginSend(slices.Grow(s.frames.Bytes, size), &protocol.Send{
+		ProducerID: s.pipe.ID(), SequenceID: meta.SequenceID, HighestSequenceID: meta.HighestSequenceID,
+		NumMessages: meta.NumMessages, IsChunk: meta.Chunks > 1,
+	})
+	b = c.Append(b, section)
+	protocol.EndSend(b[start:])
+	s.frames.Bytes = b
+
+	e := sentEntry{expected: receipt{sequence: meta.SequenceID}, through: c.Position, size: int32(len(b) - start), messages: meta.NumMessages}
+	if s.bySource {
+		e.expected = receipt{uint64(c.Position.Ledger), uint64(c.Position.Entry)}
+	}
+	if !s.replicator.topic.name.IsPersistent() { // nothing is sent again, so receipts do not matter
+		s.replicator.out.Add(time.Now(), int64(e.messages), int64(e.size))
+		return nil
+	}
+	if s.inFlight() == 0 {
+		s.progress = time.Now()
+	}
+	if s.head > 0 && s.head >= len(s.sent)/2 && len(s.sent) == cap(s.sent) {
+		s.sent, s.head = s.sent[:copy(s.sent, s.sent[s.head:])], 0
+	}
+	s.sent, s.bytes = append(s.sent, e), s.bytes+int(e.size)
+	return nil
+}
+
+func (s *session) flush() {
+	if s.frames != nil {
+		s.pipe.Write(s.frames)
+		s.frames = nil
+	}
+}
+
+// markerSequence tells the receipts of markers from those of entries. A Pulsar may answer a duplicate before an earlier marker.
+const markerSequence = 1<<63 - 2
+
+// sendMarker calls done when the marker has its receipt, or the session ends.
+func (s *session) sendMarker(m *replication.Marker, done func(ok bool)) {
+	r, frames := s.replicator, client.NewFrames()
+	b := protocol.BeginSend(frames.Bytes, &protocol.Send{ProducerID: s.pipe.ID(), SequenceID: markerSequence, Marker: true})
+	b, err := m.Append(b, r.manager.cluster, r.peer.name, time.Now())
+	if err != nil {
+		done(false)
+		return
+	}
+	protocol.EndSend(b)
+	frames.Bytes, s.markers = b, append(s.markers, done)
+	s.pipe.Write(frames)
+}
+
+var errReceipt = errors.New("a receipt is not that of the oldest entry without one")
+
+// confirmed is what some receipts have confirmed.
+type confirmed struct {
+	through         ledger.Position
+	messages, bytes int64
+}
+
+// takeReceipts matches those that have come. After an error the session is useless.
+func (s *session) takeReceipts() (c confirmed, err error) {
+	s.inbox.Lock()
+	s.taken, s.inbox.receipts = s.inbox.receipts, s.taken[:0]
+	s.inbox.Unlock()
+	if !s.replicator.topic.name.IsPersistent() {
+		return c, nil
+	}
+	for _, got := range s.taken {
+		if got.sequence == markerSequence && len(s.markers) > 0 {
+			s.markers[0](true)
+			s.markers = slices.Delete(s.markers, 0, 1)
+			continue
+		}
+		if !s.bySource {
+			got.highest = 0
+		}
+		if s.inFlight() == 0 || s.sent[s.head].expected != got {
+			err = errReceipt
+			break
+		}
+		e := &s.sent[s.head]
+		c = confirmed{e.through, c.messages + int64(e.messages), c.bytes + int64(e.size)}
+		s.head++
+	}
+	s.bytes -= int(c.bytes)
+	if s.inFlight() == 0 {
+		s.sent, s.head = s.sent[:0], 0
+	}
+	return c, err
+}
+
+func (s *session) close() {
+	s.pipe.Close()
+	for _, done := range s.markers {
+		done(false)
+	}
+}

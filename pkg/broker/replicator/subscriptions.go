@@ -1,0 +1,160 @@
+package replicator
+
+import (
+	"crypto/rand"
+	"maps"
+	"slices"
+	"time"
+
+	"geminga/pkg/broker/serving"
+	"geminga/pkg/messaging/replication"
+	"geminga/pkg/storage/ledger"
+	"geminga/pkg/sys/executor"
+)
+
+// subscriptionSync keeps a topic's replicated subscriptions in step with the other clusters. It runs on the topic's executor.
+type subscriptionSync struct {
+	*topicReplicators
+	scheduled bool
+
+	// The last snapshot that was started. Without new entries, the wait for the next one doubles.
+	startedAt  time.Time
+	startedFor ledger.Position
+	wait       time.Duration
+
+	updates map[updateKey]updateState
+}
+
+type updateKey struct{ subscription, cluster string }
+
+type updateState struct {
+	local    ledger.Position // of the snapshot
+	received bool
+}
+
+func newSubscriptionSync(t *topicReplicators) *subscriptionSync {
+	s := &subscriptionSync{topicReplicators: t, updates: map[updateKey]updateState{}}
+	t.part.OnMarker, t.part.OnReplicated = s.take, s.schedule
+	return s
+}
+
+// schedule starts the ticks, which go on while there are replicated subscriptions and other clusters. s may be nil.
+func (s *subscriptionSync) schedule() {
+	if s == nil || s.scheduled || len(s.byCluster) == 0 || !s.part.Running() || len(s.part.Replicated()) == 0 {
+		return
+	}
+	s.scheduled = true
+	s.exec.After(s.manager.opts.SnapshotInterval, executor.Func(s.tick))
+}
+
+func (s *subscriptionSync) tick() {
+	s.part.Acknowledged(func(acknowledged map[string]ledger.Position) {
+		if s.part.Running() && len(s.byCluster) > 0 {
+			for name, p := range acknowledged {
+				s.update(name, p)
+			}
+			s.snapshot(time.Now())
+		}
+		s.scheduled = false
+		s.schedule()
+	})
+}
+
+func (s *subscriptionSync) snapshot(now time.Time) {
+	snapshots, last, o, names := s.part.Snapshots(), s.part.Last(), &s.manager.opts, s.part.Replicated()
+	snapshots.Keep(names)
+	maps.DeleteFunc(s.updates, func(key updateKey, _ updateState) bool { return !slices.Contains(names, key.subscription) })
+	s.manager.TimedOutSnapshots.Add(int64(snapshots.Expire(now.Add(-o.SnapshotTimeout))))
+	if last != s.startedFor {
+		s.wait = 0
+	}
+	if !snapshots.Due(last) || now.Sub(s.startedAt) < s.wait {
+		return
+	}
+	for _, r := range s.byCluster {
+		if r.failing.Load() {
+			return
+		}
+	}
+	s.startedAt, s.startedFor, s.wait = now, last, min(max(o.SnapshotInterval, 2*s.wait), o.SnapshotTimeout)
+	id := rand.Text()
+	snapshots.Start(id, slices.Collect(maps.Keys(s.byCluster)), last, now)
+	s.request(id, last)
+}
+
+func (s *subscriptionSync) request(id string, after ledger.Position) {
+	for _, r := range s.byCluster {
+		r.queue(replication.Marker{Type: replication.Request, Snapshot: id}, after, nil)
+	}
+}
+
+// update tells the clusters that do not know it yet of the newest snapshot that a subscription has passed.
+func (s *subscriptionSync) update(name string, acknowledged ledger.Position) {
+	snapshot, ok := s.part.Snapshots().Passed(name, acknowledged)
+	if !ok {
+		return
+	}
+	all := true
+	for cluster, there := range snapshot.Remote {
+		key, r := updateKey{name, cluster}, s.byCluster[cluster]
+		state, known := s.updates[key]
+		if r == nil || state == (updateState{snapshot.Local, true}) {
+			continue
+		}
+		if all = false; known && !state.received || r.failing.Load() {
+			continue
+		}
+		s.updates[key] = updateState{local: snapshot.Local}
+		r.queue(replication.Marker{Type: replication.Update, Subscription: name, Position: there}, ledger.Earliest, func(ok bool) {
+			s.exec.PostFunc(func() { s.updated(key, snapshot, ok) })
+		})
+	}
+	if all {
+		s.part.Snapshots().Confirm(name, snapshot.Local)
+	}
+}
+
+func (s *subscriptionSync) updated(key updateKey, snapshot replication.Snapshot, ok bool) {
+	if s.updates[key] = (updateState{snapshot.Local, true}); !ok {
+		delete(s.updates, key)
+		return
+	}
+	for cluster := range snapshot.Remote {
+		if state := s.updates[updateKey{key.subscription, cluster}]; s.byCluster[cluster] != nil && state != (updateState{snapshot.Local, true}) {
+			return
+		}
+	}
+	s.part.Snapshots().Confirm(key.subscription, snapshot.Local)
+}
+
+// take handles a marker of another cluster.
+func (s *subscriptionSync) take(from string, entry []byte) {
+	m, err := replication.ParseMarker(entry, s.manager.cluster)
+	r, last := s.byCluster[from], s.part.Last()
+	switch {
+	case err != nil:
+		s.manager.log.Debug("marker ignored", "topic", s.name.String(), "cluster", from, "reason", err)
+	case r == nil: // as in Pulsar, positions need replication in both directions
+	case m.Type == replication.Request:
+		r.queue(replication.Marker{Type: replication.Response, Snapshot: m.Snapshot, Position: last}, last, nil)
+	case m.Type == replication.Response:
+		if again := s.part.Snapshots().Answer(from, m, last, time.Now()); again != "" {
+			s.request(again, ledger.Earliest)
+		}
+	default:
+		s.follow(from, m)
+	}
+}
+
+func (s *subscriptionSync) follow(from string, m replication.Marker) {
+	failed := func(err error) {
+		if err != nil && s.part.Running() {
+			s.manager.log.Warn("a subscription does not follow another cluster", "topic", s.name.String(), "subscription", m.Subscription, "cluster", from, "reason", err)
+		}
+	}
+	if err := serving.CheckSubscriptionName(m.Subscription); err != nil {
+		failed(err)
+		return
+	}
+	s.part.Follow(m.Subscription, m.Position, failed)
+}

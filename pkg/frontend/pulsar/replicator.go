@@ -1,0 +1,37 @@
+package pulsar
+
+import (
+	"geminga/pkg/broker/ingress"
+	"geminga/pkg/messaging/replication"
+	"geminga/pkg/messaging/topic"
+)
+
+// bySource gives a replicator's message the numbers that its receipt must have if both sides deduplicate by position: the entry's
+// ledger and entry in its cluster, or for a marker a constant.
+func (c *conn) bySource(m *topic.Message) {
+	if m.Marker {
+		m.HighestSequenceID = replication.MarkerReceipt
+	} else if origin := replication.OriginOf(c.state.section.Metadata); origin.HasPosition && origin.Cluster != nil {
+		m.SequenceID, m.HighestSequenceID, m.BySource = uint64(origin.Position.Ledger), uint64(origin.Position.Entry), true
+	}
+}
+
+// withholdsRefusal reports that a refused message gets no SEND_ERROR. Pulsar's replicator would go on behind it. The topic closes
+// its producer instead, and it sends the message again.
+func (c *conn) withholdsRefusal(p *producer, r *topic.Receipt) bool {
+	if _, refused := r.Err.(topic.Refusal); !refused || p == nil || p.state != ready || !p.Replicator { //nolint:errorlint // never wrapped
+		return false
+	}
+	c.warn(ingress.KindNotAdmitted, "a replicator's message is refused, which stops its replication", "topic", p.topicName.String(), "producer", p.name, "reason", r.Err)
+	return !p.FromGeminga
+}
+
+// replicatesInto reports whether the connection has a replicator's producer on a topic.
+func (c *conn) replicatesInto(topicName string) bool {
+	for _, p := range c.producers {
+		if p.state == ready && p.Replicator && p.Loaded.FullName == topicName {
+			return true
+		}
+	}
+	return false
+}

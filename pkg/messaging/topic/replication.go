@@ -1,0 +1,268 @@
+package topic
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/replication"
+	"geminga/pkg/storage/ledger"
+	"geminga/pkg/sys/executor"
+)
+
+// Replication is a topic's part in geo-replication: the subscriptions that its replicators read through, the replicated
+// subscriptions, and what comes from other clusters (replication_in.go). Its methods and every done run on the topic's executor.
+//
+// Its state is stored with every put of the ledger list, so it is fenced and deleted with that, and no entry after At is ever trimmed.
+type Replication struct {
+	// OnMarker, if set, gets the markers of other clusters, each when the entries that came before it are stored.
+	OnMarker func(from string, entry []byte)
+	// OnReplicated, if set, is called when a subscription has become a replicated one.
+	OnReplicated func()
+
+	topic   *Topic
+	state   replicationState
+	unsaved int64 // entries since the state was last stored
+	saving  int
+	inbound map[string]*inboundCounters
+}
+
+type replicationState struct {
+	At         ledger.Position                   `json:"at"` // the last entry that Sources cover
+	Sources    map[string]*replication.Watermark `json:"sources,omitempty"`
+	Replicated map[string]bool                   `json:"replicated,omitempty"` // by subscription
+	Snapshots  replication.Snapshots             `json:"snapshots,omitzero"`
+}
+
+// Replication returns the part that other clusters are served by.
+func (t *Topic) Replication() *Replication { return &t.replication }
+
+// recover restores the state, and gives the replicators their cursors before any producer can publish.
+func (r *Replication) recover(done func(error)) {
+	t := r.topic
+	if t.managed == nil {
+		done(nil)
+		return
+	}
+	if stored := t.managed.ReplicationState(); stored != nil {
+		if err := json.Unmarshal(stored, &r.state); err != nil {
+			done(fmt.Errorf("%w: the state of replication: %w", managedledger.ErrCorrupt, err))
+			return
+		}
+	}
+	maps.DeleteFunc(r.state.Replicated, func(name string, _ bool) bool { return t.subs.slots[name] == nil })
+	r.recoverSources(func(err error) {
+		waiting := 1
+		finish := func(failed error) {
+			err = cmp.Or(err, failed)
+			if waiting--; waiting == 0 {
+				done(err)
+			}
+		}
+		for _, cluster := range t.env.Replicators {
+			if s := r.slot(cluster); s.state == slotOpening {
+				waiting++
+				s.waiting = append(s.waiting, finish)
+			}
+		}
+		finish(nil)
+	})
+}
+
+// checkpoint returns nil for a topic that has nothing to do with other clusters.
+func (r *Replication) checkpoint() json.RawMessage {
+	if r.unsaved = 0; len(r.state.Sources)+len(r.state.Replicated) == 0 {
+		return nil
+	}
+	value, _ := json.Marshal(&r.state) // of numbers and texts
+	return value
+}
+
+func (r *Replication) save(done func(error)) {
+	done = r.topic.untilClosed(done)
+	r.saving++
+	r.topic.managed.SaveReplicationState(func() {
+		r.saving--
+		done(nil)
+	})
+}
+
+// slot returns the subscription of the replicator to a cluster, and creates it if need be.
+func (r *Replication) slot(cluster string) *slot {
+	t, name := r.topic, naming.ReplicatorSubscription(cluster)
+	if s := t.subs.slots[name]; s != nil {
+		return s
+	}
+	start := t.log.LastConfirmed()
+	if start.Entry++; t.opts.ReplicationFromEarliest {
+		start = ledger.Earliest
+	}
+	return t.subs.open(managedledger.CursorOptions{Name: name, Durable: t.name.IsPersistent(), Initial: start})
+}
+
+// Subscribe connects the replicator to a cluster. It gets the entries as they are stored, and no limit of consumers applies to it.
+// done is as for Topic.Subscribe.
+func (r *Replication) Subscribe(cluster string, sink ReplicatorSink, done func(*Consumer, error)) {
+	if err := r.topic.ready(); err != nil {
+		done(nil, err)
+		return
+	}
+	s := r.slot(cluster)
+	if s.state != slotOpen {
+		s.await(func() { r.Subscribe(cluster, sink, done) }, func(err error) { done(nil, err) })
+		return
+	}
+	s.sub.exec.PostFunc(func() {
+		if s.sub.ended {
+			done(nil, ErrConsumerClosed)
+			return
+		}
+		s.sub.connect(SubscribeRequest{Subscription: s.name, Durable: s.durable, ConsumerName: s.name, Sink: sink}, done)
+	})
+}
+
+// Executor returns the executor of the replicator to a cluster.
+func (r *Replication) Executor(cluster string) *executor.Executor {
+	return r.topic.executorOf(naming.ReplicatorSubscription(cluster))
+}
+
+// Clusters returns those for which the topic keeps a backlog.
+func (r *Replication) Clusters() (clusters []string) {
+	for name := range r.topic.subs.slots {
+		if cluster, ok := naming.ClusterOfSubscription(name); ok {
+			clusters = append(clusters, cluster)
+		}
+	}
+	return clusters
+}
+
+// Remove drops the backlog for a cluster, and closes its replicator's consumer.
+func (r *Replication) Remove(cluster string, done func(error)) {
+	r.topic.unsubscribe(UnsubscribeRequest{Subscription: naming.ReplicatorSubscription(cluster), Force: true}, done)
+}
+
+// Backlog tells done whether any replicator has one.
+func (r *Replication) Backlog(done func(bool)) {
+	subs := slices.DeleteFunc(r.topic.subs.list(false), func(s *subscription) bool { return !s.replicator })
+	collect(&r.topic.subs, subs, func(s *subscription, done func(bool, error)) { done(s.cursor.Backlog() > 0, nil) },
+		func(has map[*subscription]bool, _ error) {
+			done(slices.Contains(slices.Collect(maps.Values(has)), true))
+		})
+}
+
+// Last returns the topic's last entry. Any goroutine.
+func (r *Replication) Last() ledger.Position { return r.topic.log.LastConfirmed() }
+
+// Running reports that the topic is open and not closing.
+func (r *Replication) Running() bool { return r.topic.isRunning() }
+
+// Snapshots returns those of the replicated subscriptions. The caller may change them.
+func (r *Replication) Snapshots() *replication.Snapshots { return &r.state.Snapshots }
+
+// Replicated returns the names of the replicated subscriptions.
+func (r *Replication) Replicated() []string { return slices.Collect(maps.Keys(r.state.Replicated)) }
+
+// IsReplicated reports whether a subscription is.
+func (r *Replication) IsReplicated(name string) (bool, error) {
+	_, err := r.subscription(name)
+	return r.state.Replicated[name], err
+}
+
+// SetReplicated says whether a durable subscription's position goes to other clusters.
+func (r *Replication) SetReplicated(name string, on bool, done func(error)) {
+	if _, err := r.subscription(name); err != nil || r.state.Replicated[name] == on {
+		done(err)
+		return
+	}
+	if r.state.Replicated == nil {
+		r.state.Replicated = map[string]bool{}
+	}
+	if r.state.Replicated[name] = true; !on {
+		r.forget(name)
+	} else if r.OnReplicated != nil {
+		r.OnReplicated()
+	}
+	r.save(done)
+}
+
+func (r *Replication) forget(subscription string) {
+	delete(r.state.Replicated, subscription)
+	delete(r.state.Snapshots.Confirmed, subscription)
+	if len(r.state.Replicated) == 0 {
+		r.state.Snapshots = replication.Snapshots{}
+	}
+}
+
+// subscription returns a durable one of the topic's clients.
+func (r *Replication) subscription(name string) (*subscription, error) {
+	subs, err := r.topic.subs.namedPersistent(name)
+	switch {
+	case err != nil:
+		return nil, err
+	case name == "" || subs[0].replicator || !subs[0].durable:
+		return nil, fmt.Errorf("%q is not a durable subscription of consumers: %w", name, ErrNotAllowed)
+	}
+	return subs[0], nil
+}
+
+// Acknowledged gives done the position up to which each replicated subscription has acknowledged everything.
+func (r *Replication) Acknowledged(done func(map[string]ledger.Position)) {
+	subs := slices.DeleteFunc(r.topic.subs.list(false), func(s *subscription) bool { return !r.state.Replicated[s.name] })
+	collect(&r.topic.subs, subs, func(s *subscription, done func(ledger.Position, error)) { done(s.acknowledged(), nil) },
+		func(marks map[*subscription]ledger.Position, _ error) {
+			byName := make(map[string]ledger.Position, len(marks))
+			for s, p := range marks {
+				byName[s.name] = p
+			}
+			done(byName)
+		})
+}
+
+// acknowledged is the mark-delete position, or the log's end if only trimmed ledgers lie between the two.
+func (s *subscription) acknowledged() ledger.Position {
+	last, mark := s.lastConfirmed(), s.cursor.MarkDeleted()
+	if mark.Less(last) && s.cursor.Backlog() == 0 {
+		return last
+	}
+	return mark
+}
+
+// Acknowledged returns the position up to which the consumer's subscription has acknowledged everything.
+func (c *Consumer) Acknowledged() ledger.Position { return c.sub.acknowledged() }
+
+// Follow moves a subscription forward to where it is in another cluster. A missing one is created, as a replicated one.
+func (r *Replication) Follow(name string, to ledger.Position, done func(error)) {
+	t := r.topic
+	if t.subs.slots[name] == nil {
+		t.CreateSubscription(name, ledger.Earliest, nil, func(err error) {
+			if err != nil || t.managed == nil {
+				done(err)
+				return
+			}
+			r.SetReplicated(name, true, func(error) {})
+			r.Follow(name, to, done)
+		})
+		return
+	}
+	s, err := r.subscription(name)
+	switch {
+	case err != nil, to.Entry < 0:
+		done(err)
+	case r.Last().Less(to):
+		done(fmt.Errorf("%w: %s is behind the last message, %s", ErrNoEntry, to, r.Last()))
+	default:
+		t.subs.forEach([]*subscription{s}, func(s *subscription, done func(error)) { s.skipTo(to, done) }, done)
+	}
+}
+
+// checkNotReplicator refuses a client the name of a replicator's subscription.
+func checkNotReplicator(subscription string) error {
+	if _, reserved := naming.ClusterOfSubscription(subscription); reserved {
+		return fmt.Errorf("the subscription %q is a replicator's, which comes and goes with the replication clusters: %w", subscription, ErrNotAllowed)
+	}
+	return nil
+}

@@ -1,0 +1,215 @@
+package topic
+
+import (
+	"bytes"
+	"fmt"
+	"time"
+
+	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/replication"
+	"geminga/pkg/observe/series"
+	"geminga/pkg/storage/ledger"
+)
+
+// maxSources bounds the clusters whose watermarks a topic keeps.
+const maxSources = 256
+
+// inbound is what a Producer has if it is another cluster's replicator.
+type inbound struct {
+	cluster   string
+	watermark *replication.Watermark // nil: the topic is not persistent
+	counts    *inboundCounters
+	markers   ring[[]byte] // in flight
+	repeated  bool         // it has sent a duplicate
+}
+
+// inboundCounters outlast the connections of a replicator.
+type inboundCounters struct {
+	in         series.Meter
+	duplicates int64
+	producer   *Producer // the last one
+}
+
+func (r *Replication) recoverSources(done func(error)) {
+	m, from := r.topic.managed, r.state.At
+	if r.state.At = m.LastConfirmed(); len(r.state.Sources) == 0 {
+		done(nil)
+		return
+	}
+	m.Scan(r.topic.exec, m.Next(from), func(e ledger.Entry) bool {
+		origin, published := replication.StoredOrigin(e.Payload.Data)
+		if w := r.state.Sources[string(origin.Cluster)]; w != nil && origin.HasPosition {
+			w.Recover(origin.Position, published)
+		}
+		return true
+	}, done)
+}
+
+// Expect must succeed before another cluster's replicator is added as a producer. It stores that the topic has a watermark for that
+// cluster, so that the next owner looks for its entries. log is the replicator's replication.KeyLog, or "".
+func (r *Replication) Expect(cluster, log string, done func(error)) {
+	t, w := r.topic, r.state.Sources[cluster]
+	switch err := t.ready(); {
+	case err != nil || t.managed == nil:
+		done(err)
+		return
+	case w == nil && len(r.state.Sources) == maxSources:
+		done(fmt.Errorf("%s has had replicators of %d clusters: %w", t.fullName, maxSources, ErrNotAllowed))
+		return
+	case w == nil:
+		if r.state.Sources == nil {
+			r.state.Sources = map[string]*replication.Watermark{}
+		}
+		w = &replication.Watermark{Stored: ledger.Earliest}
+		r.state.Sources[cluster] = w
+	case w.Log != log:
+		t.env.Logger.Info("another topic replicates under a known cluster's name, so its positions count anew", "cluster", cluster)
+		w.Reset()
+	case r.saving == 0:
+		done(nil)
+		return
+	}
+	w.Log = log
+	r.save(done)
+}
+
+// ResetSource forgets how far the topic has got with a cluster's entries, so that it takes earlier ones again.
+func (r *Replication) ResetSource(cluster string, done func(error)) {
+	w := r.state.Sources[cluster]
+	if _, err := r.topic.managedLedger(); err != nil || w == nil {
+		done(err)
+		return
+	}
+	w.Reset()
+	r.save(done)
+}
+
+func (r *Replication) connect(cluster string, p *Producer) {
+	if r.inbound[cluster] == nil {
+		if r.inbound == nil {
+			r.inbound = map[string]*inboundCounters{}
+		}
+		r.inbound[cluster] = &inboundCounters{}
+	}
+	p.inbound = &inbound{cluster: cluster, watermark: r.state.Sources[cluster], counts: r.inbound[cluster]}
+	p.inbound.counts.producer = p
+}
+
+// admit decides on a message of a replicator.
+func (r *Replication) admit(m *Message, f *inFlight) {
+	t, p, in := r.topic, m.Producer, m.Producer.inbound
+	switch {
+	case m.Marker:
+		f.barrier, f.marker = true, true
+		in.markers.push(bytes.Clone(m.Payload.Data))
+	case t.name.Local == naming.ChangeEventsTopic:
+		f.barrier = true
+	case m.Refused != 0:
+		// A later entry would raise the watermark, and this one would count as a duplicate when it comes again.
+		f.refused, f.barrier = m.Refused, true
+		t.producers.remove(p)
+		p.drained = func() { p.out.sink.CloseProducer(p.ID) }
+	case m.BySource && in.watermark != nil:
+		switch in.watermark.Admit(f.source(), m.PublishTime) {
+		case replication.Duplicate:
+			if in.counts.duplicates++; !in.repeated {
+				t.env.Logger.Info("a replicator sends entries again, which are dropped", "cluster", in.cluster, "from", f.source(), "stored", in.watermark.Stored)
+			}
+			f.barrier, in.repeated = true, true
+		case replication.Restart:
+			t.env.Logger.Warn("a replicator sends new entries with old positions: its cluster has been set up anew", "cluster", in.cluster, "position", f.source())
+			f.watermarked = true
+		case replication.Append:
+			f.watermarked = true
+		}
+	}
+}
+
+// source is the position of a replicated entry in its cluster. See Message.BySource.
+func (f *inFlight) source() ledger.Position {
+	return ledger.Position{Ledger: ledger.ID(f.sequence), Entry: ledger.EntryID(f.highest)}
+}
+
+// forged reports that an ordinary producer's message names a cluster whose watermark the next owner would take from it.
+func (r *Replication) forged(m *Message) bool {
+	if len(r.state.Sources) == 0 {
+		return false
+	}
+	origin, _ := replication.StoredOrigin(m.Payload.Data)
+	return origin.HasPosition && r.state.Sources[string(origin.Cluster)] != nil
+}
+
+// completed takes a message of a replicator before its receipt is sent.
+func (r *Replication) completed(f *inFlight, now time.Time) {
+	in := f.producer.inbound
+	if !f.barrier {
+		in.counts.in.Add(now, int64(f.messages), int64(f.size))
+	}
+	if f.watermarked {
+		in.watermark.Complete(f.source())
+	}
+	if f.marker {
+		entry := in.markers.pop()
+		r.topic.exec.PostFunc(func() {
+			if r.OnMarker != nil && r.Running() {
+				r.OnMarker(in.cluster, entry)
+			}
+		})
+	}
+}
+
+// entriesStored counts n new entries of any producers, up to last.
+func (r *Replication) entriesStored(n int64, last ledger.Position) {
+	r.state.At = last
+	if r.unsaved += n; r.unsaved >= checkpointEntries && len(r.state.Sources) > 0 {
+		r.unsaved = 0
+		r.topic.managed.SaveCheckpoint()
+	}
+}
+
+// Carried is the result of Carry.
+type Carried struct {
+	Acknowledged int64 `json:"acknowledged"` // entries
+	// Reached says that the topic has got that position's entry or a later one, so that no more are to come.
+	Reached bool `json:"reached"`
+}
+
+// Carry acknowledges, in a subscription, the entries that came from a cluster and lie at or before a position there. All others stay.
+func (r *Replication) Carry(name, cluster string, to ledger.Position, done func(Carried, error)) {
+	var result Carried
+	if _, err := r.subscription(name); err != nil {
+		done(result, err)
+		return
+	}
+	if w := r.state.Sources[cluster]; w != nil {
+		result.Reached = !w.Stored.Less(to)
+	}
+	collectOne(&r.topic.subs, name, func(s *subscription, done func(Carried, error)) {
+		var nobody Consumer
+		var one [1]ledger.Position
+		s.managed.Scan(ledger.Earliest, func(e ledger.Entry) bool {
+			origin, _ := replication.StoredOrigin(e.Payload.Data)
+			switch {
+			case s.ended:
+				return false
+			case string(origin.Cluster) != cluster || !origin.HasPosition:
+				return true
+			case to.Less(origin.Position):
+				return false
+			}
+			one[0] = e.Position
+			s.dispatcher.removeAcked(&nobody, e.Position)
+			s.dispatcher.redeliveries.advance(e.Position)
+			s.cursor.Delete(one[:], nil)
+			result.Acknowledged++
+			return true
+		}, func(err error) {
+			if err != nil || s.ended {
+				done(result, err)
+				return
+			}
+			s.cursor.Delete(nil, func(err error) { done(result, err) })
+			s.dispatcher.readMoreEntries()
+		})
+	}, done)
+}
