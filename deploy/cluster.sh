@@ -48,7 +48,7 @@ done
 for n in 4 5; do
 	bin/brokerd run --set clusterName=geminga --set bookieClusterId=geminga --set bindAddress=127.0.0.$n --set gossipJoin=$join \
 		--set metadataStoreUrl=bookied:127.0.0.1:3181,127.0.0.2:3181,127.0.0.3:3181 ${secrets:+"--conf=$secrets/broker/broker.conf"} \
-		--set webSocketServiceEnabled=true ${kafka:+"--set=kafkaListeners=$kafka_protocol://127.0.0.$n:$kafka"} &
+		--set webSocketServiceEnabled=true --set transactionCoordinatorEnabled=true ${kafka:+"--set=kafkaListeners=$kafka_protocol://127.0.0.$n:$kafka"} &
 	brokers+=($!)
 done
 echo "clients: $clients (ready when both brokers have said so); Ctrl-C stops all five"

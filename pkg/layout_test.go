@@ -25,7 +25,7 @@ type rules struct {
 }
 
 var layout = map[string]rules{
-	"broker":            {"auth authz balancer catalog entryformat eventloop ingress lifecycle managedledger metadata metastore naming ownership policy replicator schema serving stats sweep topic tracing", true, true},
+	"broker":            {"auth authz balancer catalog entryformat eventloop ingress lifecycle managedledger metadata metastore naming ownership policy replicator schema serving stats sweep topic tracing transactions txn", true, true},
 	"broker/balance":    {"", false, false},
 	"broker/balancer":   {"balance catalog jobs ledger lifecycle metadata metastore naming ownership serving", true, true},
 	"broker/catalog":    {"auth authz jobs ledger lifecycle managedledger metadata metastore naming policy schema topic", true, true},
@@ -38,6 +38,7 @@ var layout = map[string]rules{
 	"broker/serving":    {"auth authz catalog compaction entryformat executor jobs kafkabatch ledger lifecycle managedledger metastore naming offsetlog ownership policy pulsarpb replication schema series topic txn txnbuffer", true, true},
 	"broker/stats":      {"auth balance balancer executor ingress managedledger metadata naming ownership schema series serving sweep topic", false, true},
 	"broker/sweep":      {"catalog jobs lifecycle metadata metastore naming ownership serving topic", false, true},
+	"broker/statelog":   {"catalog executor jobs ledger lifecycle managedledger metadata naming ownership", true, true},
 
 	"cli":          {"manage messages monitor policies session", false, false},
 	"cli/contexts": {"certs textfile", false, false},
@@ -49,17 +50,20 @@ var layout = map[string]rules{
 	"cli/terminal": {"", true, true},
 	"cli/units":    {"", false, false},
 
-	"frontend/admin":             {"auth authz balancer broker browse catalog entryformat health inventory ledger lifecycle managedledger naming origin overview ownership policy replicator schema serving stats textfile topic", true, false},
+	"frontend/admin":               {"auth authz balancer broker browse catalog entryformat health inventory jobs ledger lifecycle managedledger naming origin overview ownership policy replicator schema serving stats textfile topic transactions txn txnstate", true, false},
+	"broker/transactions":          {"auth authz catalog jobs lifecycle managedledger naming ownership recordcodec series statelog txn txnstate", true, true},
+	"broker/transactions/txnstate": {"recordcodec", false, false},
+
 	"frontend/admin/browse":      {"entryformat kafkabatch ledger managedledger protoscan pulsarpb schema schemacodec", true, false},
 	"frontend/admin/inventory":   {"authz catalog naming ownership schema serving stats topic", true, true},
 	"frontend/admin/overview":    {"authz bookieclient health inventory ownership stats", true, true},
 	"frontend/console":           {"health", false, false},
-	"frontend/kafka":             {"auth authz broker catalog coordinator entryformat eventloop group ingress jobs kafkabatch lag ledger lifecycle managedledger metadata metastore naming offsetlog ownership policy schema serving topic topicconfig txnbuffer", true, true},
-	"frontend/kafka/coordinator": {"authz executor group lag ledger managedledger metadata", true, true},
-	"frontend/kafka/group":       {"", false, false},
+	"frontend/kafka":             {"auth authz broker catalog coordinator entryformat eventloop group ingress jobs kafkabatch lag ledger lifecycle managedledger metadata metastore naming offsetlog ownership policy schema serving statelog topic topicconfig transactions txn txnbuffer txnstate", true, true},
+	"frontend/kafka/coordinator": {"authz group lag managedledger metadata statelog", false, false},
+	"frontend/kafka/group":       {"recordcodec", false, false},
 	"frontend/kafka/lag":         {"group metadata", false, true},
 	"frontend/kafka/topicconfig": {"policy", false, false},
-	"frontend/pulsar":            {"auth authz broker catalog entryformat eventloop executor ingress ledger lifecycle managedledger metadata metastore naming ownership protocol pulsarpb replication schema serving topic tracing txn", true, true},
+	"frontend/pulsar":            {"auth authz broker catalog entryformat eventloop executor ingress ledger lifecycle managedledger metadata metastore naming ownership protocol pulsarpb replication schema serving statelog topic tracing transactions txn txnstate", true, true},
 	"frontend/restproducer":      {"authz client gateway health naming pulsarpb schema schemacodec textfile", false, true},
 	"frontend/websocket":         {"auth authz client gateway health naming pulsarpb", true, true},
 
@@ -127,6 +131,7 @@ var layout = map[string]rules{
 	"sys/protoscan":   {"", false, false},
 	"sys/rawconn":     {"", false, true},
 	"sys/textfile":    {"", false, false},
+	"sys/recordcodec": {"", false, false},
 
 	"testkit/authtest":    {"auth", false, false},
 	"testkit/bookietest":  {"invariant ledger metadata", true, true},

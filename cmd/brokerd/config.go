@@ -84,6 +84,7 @@ func (c *config) register() *settings.Set {
 	c.registerLoad(s)
 	c.policies.register(s)
 	c.registerCompaction(s)
+	c.registerTransactions(s)
 	c.backlog.register(s, &c.options.Topic)
 	c.registerSchemas(s)
 	c.registerMetrics(s)

@@ -127,7 +127,7 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	o.AdvertisedWebURL = s.conf.webURL()
 	o.ID = s.conf.brokerID()
 	s.addTLS(&o, &front)
-	o.Authenticator = s.authenticator
+	o.Authenticator, o.Transactions.Peers = s.authenticator, s.peers
 	o.Replication.Credentials, o.Replication.TLSFiles = s.credentials, s.conf.tls.client.options()
 	o.Bookies, o.Store, o.Watch = s.client, &checkedStore{Client: s.client}, s.client.Watch
 	if o.Standalone = s.standalone(); !o.Standalone {

@@ -23,7 +23,8 @@ func (s *server) openTLS() (err error) {
 		s.log.Warn(warning)
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.Proxy = nil // HTTP_PROXY is for calls that leave the cluster
+	transport.Proxy = nil              // HTTP_PROXY is for calls that leave the cluster
+	transport.MaxIdleConnsPerHost = 32 // transactions make many calls at once
 	s.peers = &http.Client{Transport: transport}
 	if s.standalone() {
 		return nil

@@ -94,6 +94,7 @@ services:
       GEMINGA_bookieClusterId: geminga
       GEMINGA_internalListenerName: internal
       GEMINGA_webSocketServiceEnabled: "true"
+      GEMINGA_transactionCoordinatorEnabled: "true"
       # The published ports lead here, so that clients on the host are told addresses of the host.
       GEMINGA_bindAddresses: host:pulsar://0.0.0.0:16650,host:http://0.0.0.0:18080
     healthcheck: {<<: *health, test: [CMD, /brokerd, health]}

@@ -34,6 +34,10 @@ clusterTls:
 kafka:
   port: 0
 
+# Transactions, for Pulsar's and Kafka's clients.
+transactions:
+  enabled: false
+
 # Pulsar's WebSocket API, on the web port.
 webSocket:
   enabled: false

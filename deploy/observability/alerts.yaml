@@ -82,6 +82,14 @@ groups:
           summary: "{{ $labels.pulsar_subscription_name }} of {{ or $labels.pulsar_topic $labels.pulsar_namespace }} has a backlog and no consumer"
           description: Its backlog stays on disk. Start the consumer, or delete the subscription.
 
+      - alert: GemingaTransactionOpen
+        expr: geminga_transaction_oldest_age_seconds > 120
+        for: 8m
+        labels: {severity: warning}
+        annotations:
+          summary: "A transaction of the broker at {{ $labels.instance }} has not ended for {{ $value | humanizeDuration }}"
+          description: Readers of its topics wait for it. geminga transactions list shows its role and its topics.
+
       - alert: GemingaProducersThrottled
         expr: rate(geminga_broker_connection_throttle_count_total{reason=~"publishBuffer|topicPublishRate|brokerPublishRate"}[1m]) > 0
         for: 10m

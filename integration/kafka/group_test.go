@@ -199,7 +199,7 @@ func (s *groupSite) kcatGroups() {
 		}
 	}
 	out, err := exec.CommandContext(s.ctx(), "kcat", "-b", s.seeds[0], "-P", "-t", "cat", "-X", "transactional.id=x").CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "transactions are not supported") {
+	if err == nil || !strings.Contains(string(out), "transactions are not enabled") {
 		s.t.Errorf("a transactional producer: %v: %s", err, out)
 	}
 }

@@ -12,10 +12,12 @@ import (
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/broker/sweep"
+	"geminga/pkg/broker/transactions"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/schema"
 	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/txn"
 )
 
 // assemble builds each part from those below it. A part that has to call upward gets a function, which finds the upper part
@@ -33,6 +35,11 @@ func (s *Server) assemble() (err error) {
 		return err
 	}
 	s.Replicators = replicator.New(o.Replication, o.ClusterName, o.Version, s.log, s.Metadata, s.Catalog)
+	if o.Transactions.Enabled {
+		if s.Transactions, err = transactions.New(o.Transactions, s.transactionsEnv()); err != nil {
+			return err
+		}
+	}
 	if s.Topics, err = serving.New(s.servingOptions(), s.Metadata, s.Catalog, s.Owners, s.Lifecycle); err != nil {
 		return err
 	}
@@ -90,12 +97,29 @@ func (s *Server) ownershipOptions() ownership.Options {
 	}
 }
 
+func (s *Server) transactionsEnv() transactions.Env {
+	o := s.Options
+	return transactions.Env{
+		Bookies: o.Bookies, Store: s.Metadata.Async, Catalog: s.Catalog, Owners: s.Owners, Life: s.Lifecycle, PeerTLS: o.PeerTLS,
+		Logger: s.log, MeterProvider: o.MeterProvider,
+
+		EndInTopic: func(ctx context.Context, name naming.TopicName, subscription string, e txn.End) error {
+			return s.Topics.EndTransaction(ctx, name, subscription, e)
+		},
+	}
+}
+
 func (s *Server) servingOptions() serving.Options {
 	o := s.Options
+	var verify txn.Verifier
+	if s.Transactions != nil {
+		verify = s.Transactions.Verify
+	}
 	return serving.Options{
 		ClusterName: o.ClusterName, Loops: o.Loops, ExecutorThreads: o.ExecutorThreads, DynamicOptions: o.ofTopics(),
 		Compaction: o.Compaction, Ledger: o.Ledger, Cache: o.Cache, Bookies: o.Bookies, Logger: s.log, MeterProvider: o.MeterProvider,
 
+		Verify:           verify,
 		KnowsAllSettings: s.Settings.synced,
 		NewReplicators:   s.Replicators.NewReplicators,
 		Closed: func(name naming.TopicName, b *ownership.Bundle, summary *topic.Summary, deleted bool) {

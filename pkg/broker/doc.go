@@ -8,6 +8,8 @@
 //	catalog     tenants, namespaces, partitions, policies, permissions, schemas
 //	ownership   who owns a bundle; lookups; addresses
 //	serving     open topics; admits producers and consumers; applies policies
+//	statelog    state machines that move and are fenced like topics
+//	transactions  their coordinators
 //	sweep       policies and backlogs of closed topics
 //	balancer    load reports, moves and splits
 //	ingress     I/O loops, ports, throttles and memory, for all TCP protocols

@@ -23,6 +23,7 @@ import (
 	"geminga/pkg/broker/replicator"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
+	"geminga/pkg/broker/transactions"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
@@ -87,7 +88,8 @@ type Options struct {
 	Metrics   stats.MetricsOptions
 	Settings  Settings // nil: the options are never changed
 
-	Replication replicator.Options
+	Replication  replicator.Options
+	Transactions transactions.Options
 
 	Topic  topic.Options
 	Ledger managedledger.Options

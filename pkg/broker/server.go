@@ -17,6 +17,7 @@ import (
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/broker/sweep"
+	"geminga/pkg/broker/transactions"
 	"geminga/pkg/storage/metadata"
 )
 
@@ -34,7 +35,8 @@ type Core struct {
 	Stats     *stats.Stats
 	Settings  *DynamicConfig
 
-	Replicators *replicator.Manager
+	Replicators  *replicator.Manager
+	Transactions *transactions.Service // nil: they are off
 }
 
 // Frontend serves clients in one protocol.
@@ -79,6 +81,9 @@ func (s *Server) start() {
 	s.background.Go(s.Topics.Maintain)
 	s.background.Go(func() { s.Sweeper.Run(ctx) })
 	s.background.Go(func() { s.Owners.Listeners.StoreListeners(ctx) })
+	if s.Transactions != nil {
+		s.background.Go(s.Transactions.Run)
+	}
 	s.Balancer.Start(&s.background)
 	if watch := s.Options.Watch; watch != nil {
 		s.Owners.Follow()

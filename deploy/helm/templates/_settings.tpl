@@ -53,6 +53,9 @@ webServicePort: 8080
 {{- with (.Values.kafka).port }}
 kafkaListeners: {{ if $.Values.tokens.secretName }}SASL_{{ end }}{{ if $.Values.tls.secretName }}SSL{{ else }}PLAINTEXT{{ end }}://:{{ int . }}
 {{- end }}
+{{- if (.Values.transactions).enabled }}
+transactionCoordinatorEnabled: true
+{{- end }}
 {{- if (.Values.webSocket).enabled }}
 webSocketServiceEnabled: true
 {{- end }}

@@ -37,7 +37,7 @@ func TestAlerts(t *testing.T) {
 	run(t, "promtool", "check", "config", "--lint-fatal", deployed+"prometheus.yaml")
 	dir := t.TempDir()
 	c, kafka := startOnSmallDisks(t, dir)
-	client, err := pulsar.NewClient(pulsar.ClientOptions{URL: c.URLs[0], Logger: plog.DefaultNopLogger()})
+	client, err := pulsar.NewClient(pulsar.ClientOptions{URL: c.URLs[0], EnableTransaction: true, Logger: plog.DefaultNopLogger()})
 	check(t, err)
 	t.Cleanup(client.Close)
 	for i, topic := range []string{"audit", "payments", "orders", "clicks"} {
@@ -51,6 +51,8 @@ func TestAlerts(t *testing.T) {
 		t.Errorf("alerts of a healthy cluster: %v", firing)
 	}
 
+	open, err := client.NewTransaction(time.Hour)
+	check(t, err)
 	stuck := subscribe(t, client, "orders", "billing")
 	subscribe(t, client, "audit", "archive").Close()
 	abandonGroup(t, kafka, "clicks", "analytics")
@@ -69,6 +71,8 @@ func TestAlerts(t *testing.T) {
 
 	p.fires("GemingaSubscriptionStuck", "billing of persistent://public/default/orders")
 	p.fires("GemingaSubscriptionWithoutConsumers", "archive of persistent://public/default/audit")
+	p.fires("GemingaTransactionOpen", "broker-")
+	check(t, open.Abort(t.Context()))
 	consume(t, stuck)
 	consume(t, subscribe(t, client, "audit", "archive"))
 
@@ -122,7 +126,7 @@ func startOnSmallDisks(t *testing.T, dir string) (_ *harness.Cluster, kafka stri
 	for range 2 {
 		kafka, err = harness.FreeAddr()
 		check(t, err)
-		broker, err := c.NewBroker("kafkaListeners=PLAINTEXT://" + kafka)
+		broker, err := c.NewBroker("kafkaListeners=PLAINTEXT://"+kafka, "transactionCoordinatorEnabled=true")
 		check(t, err)
 		c.Brokers = append(c.Brokers, broker)
 	}

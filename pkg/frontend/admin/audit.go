@@ -8,6 +8,7 @@ import (
 	"path"
 	"strings"
 
+	"geminga/pkg/broker/transactions"
 	"geminga/pkg/security/auth"
 )
 
@@ -23,7 +24,8 @@ func (h *handler) audited(row route) http.HandlerFunc {
 		}
 		answer := &statusRecorder{ResponseWriter: w}
 		row.serve(answer, r)
-		if answer.status == http.StatusTemporaryRedirect || !row.changes(r) && answer.status != http.StatusForbidden {
+		changes := row.changes(r) && row.path != transactions.CallsPath // brokers make those for every transaction
+		if answer.status == http.StatusTemporaryRedirect || !changes && answer.status != http.StatusForbidden {
 			return
 		}
 		id := auth.FromContext(r.Context())

@@ -11,6 +11,7 @@ import (
 	"geminga/pkg/broker/replicator"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
+	"geminga/pkg/broker/transactions"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
@@ -19,7 +20,7 @@ import (
 )
 
 // Broker is what Pulsar's routes call: the parts of a broker, with interfaces for the services that tests replace. Their errors
-// are answered as statusTable says. No service may be nil.
+// are answered as statusTable says. No service but Transactions may be nil.
 type Broker struct {
 	Authorizer   *catalog.Authorizer
 	Clusters     *catalog.Clusters
@@ -31,6 +32,9 @@ type Broker struct {
 	AllTenants   *catalog.Tenants
 	Replicators  *replicator.Manager
 	Standalone   bool
+
+	Transactions      *transactions.Service // nil: they are off
+	TopicTransactions TopicTransactions
 
 	DynamicConfig DynamicConfig
 	Tenants       Tenants
@@ -56,6 +60,7 @@ func BrokerOf(server *broker.Server) *Broker {
 		Topics: t.Admin, Subscriptions: t.Subscriptions, Messages: t.Messages,
 		Replicators: server.Replicators,
 		Bundles:     server.Balancer.Bundles, Stats: server.Stats, DynamicConfig: server.Settings, Standalone: server.Options.Standalone,
+		Transactions: server.Transactions, TopicTransactions: t,
 	}
 }
 

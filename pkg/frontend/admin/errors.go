@@ -14,6 +14,8 @@ import (
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/serving"
+	"geminga/pkg/broker/transactions"
+	"geminga/pkg/broker/transactions/txnstate"
 	"geminga/pkg/frontend/admin/browse"
 	"geminga/pkg/frontend/admin/inventory"
 	"geminga/pkg/messaging/entryformat"
@@ -101,6 +103,11 @@ var statusTable = []struct {
 	{topic.ErrNotSupported, http.StatusNotImplemented},
 	{topic.ErrNotAllowed, http.StatusMethodNotAllowed},
 	{topic.ErrNotReady, http.StatusServiceUnavailable},
+	{transactions.ErrDisabled, http.StatusServiceUnavailable},
+	{transactions.ErrNoCoordinator, http.StatusNotFound},
+	{transactions.ErrBadCall, http.StatusBadRequest},
+	{txnstate.ErrUnknown, http.StatusNotFound},
+	{txnstate.ErrCommitted, http.StatusConflict},
 	{errNoWebURL, http.StatusServiceUnavailable},
 	{context.DeadlineExceeded, http.StatusServiceUnavailable},
 	{context.Canceled, http.StatusServiceUnavailable},

@@ -14,7 +14,9 @@ func notServedRoutes() (routes []route) {
 		feature string
 		paths   []string
 	}{
-		{"transactions", []string{"/admin/v3/transactions/*"}},
+		{"changing the number of transaction coordinators", []string{pathTransactions + "/transactionCoordinator/replicas"}},
+		{"the system topics of transactions", []string{pathTransactions + "/coordinatorInternalStats/*", pathTransactions + "/pendingAckInternalStats/*",
+			pathTransactions + "/transactionBufferInternalStats/*"}},
 		{"functions and connectors", []string{"/admin/v3/functions/*", "/admin/v3/sources/*", "/admin/v3/source/*", "/admin/v3/sinks/*",
 			"/admin/v3/sink/*", pathAdmin + "/functions/*", pathAdmin + "/worker/*", pathAdmin + "/worker-stats/*"}},
 		{"package management", []string{"/admin/v3/packages/*"}},

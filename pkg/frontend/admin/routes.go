@@ -73,6 +73,7 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 	session := &sessionAPI{adapt, o, g}
 	browsing := &browseAPI{adapt, owners, b.Catalog, b.Messages, b.Schemas}
 	survey := newSurveyAPI(adapt, o, g, ps)
+	txns := &transactionsAPI{adapt, owners, b.Transactions, b.TopicTransactions}
 
 	return []section{
 		{"Clusters", clusters.clusterRoutes()},
@@ -94,6 +95,7 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 		{"Permissions", policies.permissionRoutes()},
 		{"Statistics", stats.statsRoutes()},
 		{"Schemas", schemas.schemaRoutes()},
+		{"Transactions", txns.transactionRoutes()},
 		{"Beyond Pulsar", slices.Concat(session.sessionRoutes(), survey.surveyRoutes(), browsing.browseRoutes(), policies.levelRoutes())},
 		{"Not served", notServedRoutes()},
 	}

@@ -123,7 +123,7 @@ func TestEveryPathOfPulsarIsServedOrNamed(t *testing.T) {
 		}
 	}
 	session(t, memoryBookies(t), `
-		GET /admin/v3/transactions/coordinators => 501 {"reason":"transactions: not supported
+		GET /admin/v3/transactions/coordinatorInternalStats/0 => 501 {"reason":"the system topics of transactions: not supported
 		PUT $T/t/offload => 501 {"reason":"tiered storage
 		GET $T/t/offload => 404
 		GET /admin/v2/nothing => 404 {"reason":"no such path

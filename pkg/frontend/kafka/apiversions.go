@@ -18,6 +18,12 @@ func handleAPIVersions(_ context.Context, c *conn, req *kmsg.ApiVersionsRequest)
 			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: int16(key), MinVersion: k.least, MaxVersion: k.most})
 		}
 	}
+	if c.front.core.Transactions != nil { // clients then use KIP-890's protocol
+		const feature = "transaction.version"
+		resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{{Name: feature, MinVersion: 1, MaxVersion: 2}}
+		resp.FinalizedFeatures = []kmsg.ApiVersionsResponseFinalizedFeature{{Name: feature, MinVersionLevel: 2, MaxVersionLevel: 2}}
+		resp.FinalizedFeaturesEpoch = 1
+	}
 	return resp
 }
 

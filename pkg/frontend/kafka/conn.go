@@ -37,6 +37,8 @@ type conn struct {
 	cancel context.CancelFunc
 	opened time.Time
 
+	accepted time.Time // never changes
+
 	answers answerQueue
 	busy    bool  // a handler runs, or producers are being opened
 	paused  bool  // requests wait for that, or for earlier answers
@@ -55,7 +57,7 @@ type conn struct {
 }
 
 func (f *Frontend) newConn(base *ingress.Conn, sasl bool) ingress.Session {
-	c := &conn{Conn: base, front: f, opened: base.IO.Loop().Now()}
+	c := &conn{Conn: base, front: f, opened: base.IO.Loop().Now(), accepted: time.Now()}
 	c.ctx, c.cancel = context.WithCancel(f.core.Lifecycle.Context)
 	c.inbox.c, c.login.sasl = c, sasl
 	c.login.done = !sasl && f.core.Options.Authenticator == nil

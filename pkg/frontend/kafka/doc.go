@@ -1,5 +1,5 @@
 // Package kafka speaks Kafka's protocol on the broker's core: the same I/O loops, topics, owners, limits and permissions that
-// Pulsar's clients use. Each request has a file of its own, and keys.go is the table of all.
+// Pulsar's clients use. keys.go is the table of all requests; each has a file of its own, or shares one with its subject.
 //
 //	request ─▶ conn.Data ─┬─ Produce: on the loop ─▶ ingress.Conn.Publish ─▶ receipts fill in its answer ─┐
 //	                      └─ any other: on a goroutine, while the connection's next requests wait ────────┴─▶ answers, in order
@@ -8,7 +8,8 @@
 // handler may block, and may use the parts of conn that are marked for handlers.
 //
 // The requests of groups only translate names and check permissions (groups.go). Package coordinator runs and stores the groups,
-// package group has their rules, and package lag brings their offsets into the stats of topics.
+// package group has their rules, and package lag brings their offsets into the stats of topics. Likewise the requests of
+// transactions (transactions.go) only lead to the coordinator that Pulsar's clients use too.
 //
 // # Non-obvious
 //

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/broker/ingress"
+	"geminga/pkg/broker/transactions"
 	"geminga/pkg/frontend/kafka/coordinator"
 	"geminga/pkg/frontend/kafka/group"
 )
@@ -21,7 +22,7 @@ const (
 // codeNoTransactions is CLUSTER_AUTHORIZATION_FAILED, the one code after which all clients stop and show the message.
 const codeNoTransactions = 31
 
-// FindCoordinator names the owner of a group's partition, or the broker that should take it. It tells nothing of the group, so
+// FindCoordinator names the broker of a group or a transactional id, or the one that should take it. It tells nothing of either, so
 // it needs no permission.
 func handleFindCoordinator(ctx context.Context, c *conn, req *kmsg.FindCoordinatorRequest) kmsg.Response {
 	ctx, cancel := context.WithTimeout(ctx, ownerPatience)
@@ -33,12 +34,16 @@ func handleFindCoordinator(ctx context.Context, c *conn, req *kmsg.FindCoordinat
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	switch req.CoordinatorType {
 	case groupKey:
-		resp.Coordinators = c.findCoordinators(ctx, keys)
+		resp.Coordinators = c.findCoordinators(ctx, keys, coordinator.TopicOf)
 	case transactionKey:
+		if c.front.core.Transactions != nil {
+			resp.Coordinators = c.findCoordinators(ctx, keys, func(id string) string { return transactions.TopicOf(transactions.CoordinatorOf(id)) })
+			break
+		}
 		c.Warn(ingress.KindNotAdmitted, "Kafka producer refused", "client", c.clientID, "reason", errNoTransactions)
 		resp.Coordinators = noCoordinators(keys, codeNoTransactions, errNoTransactions.Error())
 	default:
-		resp.Coordinators = noCoordinators(keys, int16(group.InvalidRequest), "only groups have a coordinator")
+		resp.Coordinators = noCoordinators(keys, int16(group.InvalidRequest), "only groups and transactional ids have a coordinator")
 	}
 	if req.Version < 4 {
 		one := resp.Coordinators[0]
@@ -55,22 +60,22 @@ func noCoordinators(keys []string, code int16, why string) []kmsg.FindCoordinato
 	return all
 }
 
-func (c *conn) findCoordinators(ctx context.Context, groups []string) []kmsg.FindCoordinatorResponseCoordinator {
+func (c *conn) findCoordinators(ctx context.Context, keys []string, topicOf func(key string) string) []kmsg.FindCoordinatorResponseCoordinator {
 	byTopic := map[string][]int{}
-	for i, id := range groups {
-		topic := coordinator.TopicOf(id)
+	for i, id := range keys {
+		topic := topicOf(id)
 		byTopic[topic] = append(byTopic[topic], i)
 	}
-	all := noCoordinators(groups, codeCoordinatorNotAvailable, "the group's broker has no Kafka listener of this name")
+	all := noCoordinators(keys, codeCoordinatorNotAvailable, "the coordinator's broker has no Kafka listener of this name")
 	topics, live := slices.Collect(maps.Keys(byTopic)), c.front.nodes.live(ctx, c.Listener)
 	eachAtOnce(len(topics), func(i int) {
-		at, err := c.front.locateGroups(ctx, topics[i], false)
+		at, err := c.front.bundles.Locate(ctx, topics[i], false)
 		n, listens := live[at.Service().Any()]
 		for _, j := range byTopic[topics[i]] {
 			if err != nil {
 				all[j].ErrorMessage = shortText(err)
 			} else if listens {
-				all[j] = kmsg.FindCoordinatorResponseCoordinator{Key: groups[j], NodeID: n.id, Host: n.host, Port: n.port}
+				all[j] = kmsg.FindCoordinatorResponseCoordinator{Key: keys[j], NodeID: n.id, Host: n.host, Port: n.port}
 			}
 		}
 	})

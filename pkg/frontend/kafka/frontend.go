@@ -11,6 +11,7 @@ import (
 
 	"geminga/pkg/broker"
 	"geminga/pkg/broker/ingress"
+	"geminga/pkg/broker/statelog"
 	"geminga/pkg/frontend/kafka/coordinator"
 	"geminga/pkg/messaging/offsetlog"
 )
@@ -23,6 +24,7 @@ type Frontend struct {
 	keys  []apiKey
 	nodes nodes
 
+	bundles      statelog.Bundles // of the coordinators
 	groups       *coordinator.Coordinator
 	recentTopics recentTopics
 	ahead        offsetlog.AheadBudget

@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,13 +8,12 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ingress"
-	"geminga/pkg/broker/ownership"
+	"geminga/pkg/broker/statelog"
 	"geminga/pkg/frontend/kafka/coordinator"
 	"geminga/pkg/frontend/kafka/group"
 	"geminga/pkg/frontend/kafka/lag"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/security/authz"
-	"geminga/pkg/storage/metadata"
 )
 
 // Codes of the group requests, besides those of package group.
@@ -24,6 +22,7 @@ const (
 	codeCoordinatorNotAvailable = 15
 	codeNotCoordinator          = 16
 	codeGroupNotAuthorized      = 30
+	codeUnstableOffset          = 88
 	codeInvalidRegex            = 128
 )
 
@@ -32,9 +31,17 @@ var errBadName = errors.New("no topic can have this name")
 // startGroups joins a coordinator to the broker, and shows its groups in the stats of topics.
 func (f *Frontend) startGroups() {
 	core := f.core
-	f.groups = coordinator.New(coordinator.Env{
-		Bookies: core.Options.Bookies, Store: core.Metadata.Async, Logger: f.log, Acquire: f.acquireGroups, TopicID: f.currentTopicID,
-	}, f.own.Groups)
+	f.bundles = statelog.Bundles{Owners: core.Owners, Namespaces: core.Catalog.Namespaces}
+	env := coordinator.Env{
+		Env:     statelog.Env{Bookies: core.Options.Bookies, Store: core.Metadata.Async, Logger: f.log, Acquire: f.bundles.Acquire},
+		TopicID: f.currentTopicID,
+	}
+	if core.Transactions != nil {
+		env.Abandoned = f.abandoned
+	}
+	if f.groups = coordinator.New(env, f.own.Groups); core.Transactions != nil {
+		core.Transactions.ServeGroups(f.endInGroup)
+	}
 	context.AfterFunc(core.Lifecycle.Context, f.groups.Close)
 	if watch := core.Metadata.Watch; watch != nil {
 		board := &lag.Board{}
@@ -50,33 +57,6 @@ func (g groupOffsets) HaveOffsets(name naming.TopicName) bool { return g.board.H
 
 func (g groupOffsets) Offsets(t catalog.TopicInfo, partition int32) map[string]int64 {
 	return g.board.Offsets(group.TopicRef{Name: t.Name.String(), ID: topicID(t)}, partition)
-}
-
-// locateGroups finds the owner of a name that the coordinator gives. The first group creates its namespace, for the bundles.
-func (f *Frontend) locateGroups(ctx context.Context, topic string, take bool) (ownership.Location, error) {
-	name, err := naming.ParseTopicName(topic)
-	if err != nil {
-		return ownership.Location{}, err
-	}
-	at, err := f.core.Owners.Lookups.Locate(ctx, name, take)
-	if !at.Provisional && !errors.Is(err, catalog.ErrNoNamespace) {
-		return at, err
-	}
-	if err := f.core.Catalog.Namespaces.CreateNamespace(ctx, name.NamespaceName(), nil); err != nil && !errors.Is(err, catalog.ErrNamespaceExists) {
-		return at, fmt.Errorf("groups need the namespace %s: %w", name.NamespaceName(), err)
-	}
-	return f.core.Owners.Lookups.Locate(ctx, name, take)
-}
-
-func (f *Frontend) acquireGroups(ctx context.Context, topic string) (coordinator.Lease, error) {
-	at, err := f.locateGroups(ctx, topic, true)
-	b := at.OwnBundle()
-	if err != nil || b == nil {
-		return coordinator.Lease{}, cmp.Or(err, coordinator.ErrNotCoordinator)
-	}
-	return coordinator.Lease{
-		Epoch: b.Epoch, Owner: metadata.Condition{Key: b.Key, Version: b.Version}, Ended: b.Ended(), Lost: func() { f.core.Owners.Lost(b) },
-	}, nil
 }
 
 func (f *Frontend) currentTopicID(ctx context.Context, topic string) (group.TopicID, bool, error) {
@@ -184,9 +164,9 @@ func (c *conn) groupCode(code group.Code, err error) int16 {
 	case errors.Is(err, authz.ErrDenied):
 		c.Warn(ingress.KindNotAdmitted, "Kafka group request denied", "client", c.clientID, "reason", err)
 		return codeGroupNotAuthorized
-	case errors.Is(err, coordinator.ErrNotCoordinator):
+	case errors.Is(err, statelog.ErrNotCoordinator):
 		return codeNotCoordinator
-	case errors.Is(err, coordinator.ErrLoading):
+	case errors.Is(err, statelog.ErrLoading):
 		return codeCoordinatorLoading
 	}
 	return codeCoordinatorNotAvailable

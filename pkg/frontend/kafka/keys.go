@@ -28,12 +28,12 @@ func (k apiKey) alsoBeforeLogin() apiKey {
 // keyTable has the requests by their keys. Only Metadata and the consumer protocol name topics by their ids.
 func keyTable() []apiKey {
 	return []apiKey{
-		kmsg.Produce:              {least: 0, most: 10, served: true},
+		kmsg.Produce:              {least: 0, most: 12, served: true},
 		kmsg.Fetch:                serve(4, 12, handleFetch),
 		kmsg.ListOffsets:          serve(1, 7, handleListOffsets),
 		kmsg.Metadata:             serve(0, 12, handleMetadata),
 		kmsg.OffsetForLeaderEpoch: serve(2, 4, handleOffsetForLeaderEpoch),
-		kmsg.InitProducerID:       serve(0, 4, handleInitProducerID),
+		kmsg.InitProducerID:       serve(0, 5, handleInitProducerID),
 
 		kmsg.CreateTopics:               serve(0, 7, handleCreateTopics),
 		kmsg.DeleteTopics:               serve(0, 5, handleDeleteTopics),
@@ -50,7 +50,7 @@ func keyTable() []apiKey {
 		kmsg.CreateACLs:                 serve(0, 3, handleCreateACLs),
 		kmsg.DeleteACLs:                 serve(0, 3, handleDeleteACLs),
 
-		kmsg.FindCoordinator:        serve(0, 4, handleFindCoordinator),
+		kmsg.FindCoordinator:        serve(0, 5, handleFindCoordinator),
 		kmsg.JoinGroup:              serve(0, 9, handleJoinGroup),
 		kmsg.SyncGroup:              serve(0, 5, handleSyncGroup),
 		kmsg.Heartbeat:              serve(0, 4, handleHeartbeat),
@@ -63,6 +63,14 @@ func keyTable() []apiKey {
 		kmsg.DeleteGroups:           serve(0, 2, handleDeleteGroups),
 		kmsg.ConsumerGroupHeartbeat: serve(0, 1, handleConsumerGroupHeartbeat),
 		kmsg.ConsumerGroupDescribe:  serve(0, 1, handleConsumerGroupDescribe),
+
+		kmsg.AddPartitionsToTxn:   serve(0, 3, handleAddPartitionsToTxn),
+		kmsg.AddOffsetsToTxn:      serve(0, 4, handleAddOffsetsToTxn),
+		kmsg.EndTxn:               serve(0, 5, handleEndTxn),
+		kmsg.TxnOffsetCommit:      serve(0, 5, handleTxnOffsetCommit),
+		kmsg.WriteTxnMarkers:      serve(0, 1, handleWriteTxnMarkers),
+		kmsg.DescribeTransactions: serve(0, 0, handleDescribeTransactions),
+		kmsg.ListTransactions:     serve(0, 1, handleListTransactions),
 
 		kmsg.ApiVersions:      serve(0, 4, handleAPIVersions).alsoBeforeLogin(),
 		kmsg.SASLHandshake:    serve(0, 1, handleSASLHandshake).alsoBeforeLogin(),

@@ -13,6 +13,12 @@ import (
 
 // OffsetCommit stores the offsets that have no fault of their own, all of them or none.
 func handleOffsetCommit(ctx context.Context, c *conn, req *kmsg.OffsetCommitRequest) kmsg.Response {
+	return c.commitOffsets(ctx, req, func(commit group.Commit) int16 {
+		return c.groupCode(c.front.groups.Commit(ctx, c.groupCaller(), commit))
+	})
+}
+
+func (c *conn) commitOffsets(ctx context.Context, req *kmsg.OffsetCommitRequest, store func(group.Commit) int16) *kmsg.OffsetCommitResponse {
 	commit := group.Commit{
 		Member:    group.Member{Group: req.Group, ID: req.MemberID, InstanceID: orEmpty(req.InstanceID), Generation: req.Generation},
 		Retention: time.Duration(min(max(req.RetentionTimeMillis, 0), math.MaxInt64/int64(time.Millisecond))) * time.Millisecond,
@@ -38,7 +44,7 @@ func handleOffsetCommit(ctx context.Context, c *conn, req *kmsg.OffsetCommitRequ
 	if len(commit.Offsets) == 0 {
 		return resp
 	}
-	code := c.groupCode(c.front.groups.Commit(ctx, c.groupCaller(), commit))
+	code := store(commit)
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			t.Partitions[i].ErrorCode = cmp.Or(t.Partitions[i].ErrorCode, code)

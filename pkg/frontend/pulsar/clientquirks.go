@@ -23,3 +23,9 @@ func (c *conn) keepsOldTxnID() bool { return c.isGoClient() }
 func (c *conn) repeatsBatchAcks() bool { return c.isGoClient() }
 
 func (c *conn) givesUpOnMetadataError() bool { return strings.Contains(c.clientVersion, "DotPulsar") }
+
+// keepsItsCoordinators reports that a client looks its transaction coordinators up again only when their connection closes.
+func (c *conn) keepsItsCoordinators() bool { return c.isGoClient() }
+
+// refusesSecondEnd reports that a client expects Pulsar's answer if it ends a transaction again after it was told the outcome.
+func (c *conn) refusesSecondEnd() bool { return c.isGoClient() }

@@ -16,12 +16,13 @@ import (
 // PARTITIONED_METADATA returns the number of partitions of a topic; 0 if it is not partitioned or does not exist yet. A missing topic
 // is created if automatic creation makes partitioned topics. It is TopicNotFound if the policies or the client
 // (metadata_auto_creation_enabled) forbid creation.
-// Clients with transactions first ask for the coordinators' topic: NotAllowedError makes them fail at once.
+// Clients with transactions first ask for the coordinators' topic. If transactions are off, NotAllowedError makes them fail at once.
 func handlePartitionedMetadata(c *conn, cmd *pulsarpb.BaseCommand) error {
 	req := cmd.PartitionMetadata
 	request := req.GetRequestId()
 	name, err := naming.ParseTopicName(req.GetTopic())
-	if req.GetTopic() == coordinatorsTopic {
+	coordinators := err == nil && name.IsOfCoordinators() && name.Partition < 0
+	if coordinators && c.server.transactions == nil {
 		err = errNoTransactions
 	}
 	if err != nil {
@@ -29,12 +30,13 @@ func handlePartitionedMetadata(c *conn, cmd *pulsarpb.BaseCommand) error {
 		return nil
 	}
 	ingress.AskMetadata(c.Conn, func(ctx context.Context) (int, error) {
+		if coordinators {
+			return c.server.transactions.Count(ctx)
+		}
 		return c.server.catalog.PartitionsForClient(ctx, name, req.GetMetadataAutoCreationEnabled())
 	}, func(n int, err error) { c.replyPartitions(request, uint32(n), err) })
 	return nil
 }
-
-const coordinatorsTopic = "persistent://pulsar/system/transaction_coordinator_assign"
 
 func (c *conn) replyPartitions(request uint64, n uint32, err error) {
 	r := &pulsarpb.CommandPartitionedTopicMetadataResponse{RequestId: proto.Uint64(request)}

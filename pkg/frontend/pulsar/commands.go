@@ -20,11 +20,11 @@ type command struct {
 }
 
 // nothingMore is the permission for commands that touch only their connection, and producers and consumers that it already has.
+// The commands of transactions check their permissions themselves.
 const nothingMore authz.Need = "nothing more"
 
-// commandTable maps the number of a command to its handler. Each has a file of its own, cmd_*.go.
+// commandTable maps the number of a command to its handler. They are in the files cmd_*.go.
 func commandTable() []command {
-	unsupported := command{needs: nothingMore, handle: handleUnsupported}
 	table := [...]command{
 		pulsarpb.BaseCommand_CONNECT:                           {needs: nothingMore, handle: handleConnect},
 		pulsarpb.BaseCommand_PING:                              {needs: nothingMore, hot: handlePing},
@@ -51,12 +51,12 @@ func commandTable() []command {
 
 		pulsarpb.BaseCommand_AUTH_RESPONSE:             {needs: nothingMore, handle: handleAuthResponse},
 		pulsarpb.BaseCommand_NEW_TXN:                   {needs: nothingMore, handle: handleNewTxn},
-		pulsarpb.BaseCommand_ADD_PARTITION_TO_TXN:      unsupported,
-		pulsarpb.BaseCommand_ADD_SUBSCRIPTION_TO_TXN:   unsupported,
-		pulsarpb.BaseCommand_END_TXN:                   unsupported,
-		pulsarpb.BaseCommand_END_TXN_ON_PARTITION:      unsupported,
-		pulsarpb.BaseCommand_END_TXN_ON_SUBSCRIPTION:   unsupported,
-		pulsarpb.BaseCommand_TC_CLIENT_CONNECT_REQUEST: unsupported,
+		pulsarpb.BaseCommand_ADD_PARTITION_TO_TXN:      {needs: nothingMore, handle: handleAddPartitionToTxn},
+		pulsarpb.BaseCommand_ADD_SUBSCRIPTION_TO_TXN:   {needs: nothingMore, handle: handleAddSubscriptionToTxn},
+		pulsarpb.BaseCommand_END_TXN:                   {needs: nothingMore, handle: handleEndTxn},
+		pulsarpb.BaseCommand_END_TXN_ON_PARTITION:      {needs: nothingMore, handle: handleEndTxnOnParticipant},
+		pulsarpb.BaseCommand_END_TXN_ON_SUBSCRIPTION:   {needs: nothingMore, handle: handleEndTxnOnParticipant},
+		pulsarpb.BaseCommand_TC_CLIENT_CONNECT_REQUEST: {needs: nothingMore, handle: handleTCConnect},
 	}
 	return table[:]
 }

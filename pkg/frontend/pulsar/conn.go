@@ -9,6 +9,7 @@ import (
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/protocol"
+	"geminga/pkg/messaging/txn"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/sys/eventloop"
 	"geminga/rpc/pulsarpb"
@@ -38,6 +39,8 @@ type conn struct {
 	auth     authState
 
 	grantsChecked int64 // Authorizer.GrantChanges at the last closeRevoked
+
+	lastEnded txn.ID // the last transaction whose end it was told
 
 	lookedUp       bool
 	lookupListener string // of its last LOOKUP

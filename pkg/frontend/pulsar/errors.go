@@ -80,6 +80,7 @@ func errorCodes() []errorCode {
 		{errNoConsumer, pulsarpb.ServerError_MetadataError},
 		{errOtherConsumers, pulsarpb.ServerError_MetadataError},
 		{errNoTransactions, pulsarpb.ServerError_NotAllowedError},
+		{errOnlyForBrokers, pulsarpb.ServerError_NotAllowedError},
 		{naming.ErrBadTopicName, pulsarpb.ServerError_InvalidTopicName},
 		{naming.ErrBadNamespace, pulsarpb.ServerError_InvalidTopicName},
 		{entryformat.ErrChecksum, pulsarpb.ServerError_ChecksumError},

@@ -16,8 +16,10 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/lifecycle"
+	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/serving"
+	"geminga/pkg/broker/transactions"
 )
 
 // Options are the settings that only Pulsar's protocol has. The names follow broker.conf.
@@ -51,6 +53,9 @@ type Frontend struct {
 	lookups   *ownership.Lookups
 	topics    *serving.Registry
 	ingress   *ingress.Server
+	metadata  *metastore.Store
+
+	transactions *transactions.Service // nil: they are off
 
 	commands             []command
 	errors               errorTable
@@ -71,6 +76,7 @@ func New(o Options) *Frontend {
 func (s *Frontend) Attach(ctx context.Context, core *broker.Core) (err error) {
 	s.opts, s.log, s.life = core.Options, core.Options.Logger, core.Lifecycle
 	s.catalog, s.listeners, s.lookups, s.topics, s.ingress = core.Catalog, core.Owners.Listeners, core.Owners.Lookups, core.Topics, core.Ingress
+	s.metadata, s.transactions = core.Metadata, core.Transactions
 	for _, l := range s.ingress.Group.Loops() {
 		st := &loopState{}
 		st.out.loop = l

@@ -18,6 +18,7 @@ import (
 	"geminga/pkg/broker"
 	"geminga/pkg/broker/gateway"
 	"geminga/pkg/broker/stats"
+	"geminga/pkg/broker/transactions"
 	"geminga/pkg/frontend/pulsar"
 	"geminga/pkg/frontend/restproducer"
 	"geminga/pkg/frontend/websocket"
@@ -91,7 +92,9 @@ func brokerFamilies(t *testing.T, o stats.MetricsOptions, p metric.MeterProvider
 	bookies := bookietest.New(bookietest.Options{})
 	defer bookies.Close()
 	client := bookies.Client()
-	s, err := broker.Open(t.Context(), broker.Options{Bookies: client, Store: client, Metrics: o, MeterProvider: p}, pulsar.New(pulsar.Options{ListenAddress: "127.0.0.1:0"}))
+	s, err := broker.Open(t.Context(), broker.Options{
+		Bookies: client, Store: client, Metrics: o, MeterProvider: p, Transactions: transactions.Options{Enabled: true},
+	}, pulsar.New(pulsar.Options{ListenAddress: "127.0.0.1:0"}))
 	succeeds(t, err)
 	defer s.Close(t.Context())
 	return s.Stats.Metrics()

@@ -55,6 +55,8 @@ func (o *Rules) denialReason(role string, r Request, g *Grants) string {
 		return "asks for something that no rule allows"
 	case r.Need == AnyRole, slices.Contains(o.Superusers, role), r.Need != Superuser && slices.Contains(g.TenantAdmins, role):
 		return ""
+	case r.Need == Lookup && r.Topic != nil && r.Topic.IsOfCoordinators(): // any role may have transactions
+		return ""
 	case !o.meets(role, r, g):
 		return r.lacking()
 	case r.Subscription == "":

@@ -37,6 +37,7 @@ import (
 //	/load/plan                                        the moves and splits that the leader has ordered last
 //	/settings/<name>                                  SettingInfo: overrides the brokers' files
 //	/kafka/grouplogs/<partition>                      managedledger's info for a log of Kafka's groups
+//	/transactions/logs/<coordinator>                  managedledger's info for the log of a transaction coordinator
 //	/kafka/groupoffsets/<partition>/<topic>           a recent copy of that log's offsets in a topic, for stats
 //
 // Each <part> is escaped (Escape), so it holds no slash and is not empty: the parts of a key can be told apart, no two

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"geminga/pkg/broker/statelog"
 	"geminga/pkg/frontend/kafka/group"
 	"geminga/pkg/security/authz"
 )
@@ -51,18 +52,22 @@ func within(scope, allowed group.Scope) bool {
 // onGroup is ask for a caller that may use the group. Checking may block, so it happens between two steps; the request runs in
 // the first step that finds nothing in the group's scope that has not been checked.
 func onGroup[T any](ctx context.Context, c *Coordinator, who Caller, id string, do func(*partition, time.Time, func(T))) (zero T, _ error) {
-	p, err := c.partition(ctx, partitionOf(id))
+	p, err := c.logs.Partition(ctx, partitionOf(id))
 	if err != nil {
 		return zero, err
 	}
+	return onPartition(ctx, c, p, who, id, do)
+}
+
+func onPartition[T any](ctx context.Context, c *Coordinator, p *partition, who Caller, id string, do func(*partition, time.Time, func(T))) (zero T, _ error) {
 	type outcome struct {
 		value     T
 		unchecked *group.Scope
 	}
 	var allowed group.Scope
 	for {
-		out, err := ask(ctx, p, func(now time.Time, answer func(outcome)) {
-			if scope := p.groups.Scope(id); who.MayConsume != nil && !within(scope, allowed) {
+		out, err := statelog.Ask(ctx, p, func(now time.Time, answer func(outcome)) {
+			if scope := p.Machine.Scope(id); who.MayConsume != nil && !within(scope, allowed) {
 				answer(outcome{unchecked: &scope})
 				return
 			}
@@ -74,7 +79,7 @@ func onGroup[T any](ctx context.Context, c *Coordinator, who Caller, id string, 
 		switch err := who.check(ctx, id, *out.unchecked); {
 		case err == nil:
 			allowed = *out.unchecked
-		case !errors.Is(err, authz.ErrDenied) || !p.forgetDeletedTopicsOf(ctx, id): // a topic's permissions go with it
+		case !errors.Is(err, authz.ErrDenied) || !c.forgetDeletedTopicsOf(ctx, p, id): // a topic's permissions go with it
 			return zero, err
 		}
 	}
@@ -82,5 +87,5 @@ func onGroup[T any](ctx context.Context, c *Coordinator, who Caller, id string, 
 
 // atOnce is onGroup for a request that the groups answer in its own step.
 func atOnce[T any](ctx context.Context, c *Coordinator, who Caller, id string, do func(*group.Groups, time.Time) T) (T, error) {
-	return onGroup(ctx, c, who, id, func(p *partition, now time.Time, answer func(T)) { answer(do(p.groups, now)) })
+	return onGroup(ctx, c, who, id, func(p *partition, now time.Time, answer func(T)) { answer(do(p.Machine.Groups, now)) })
 }

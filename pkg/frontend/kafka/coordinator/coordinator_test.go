@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geminga/pkg/broker/statelog"
 	"geminga/pkg/frontend/kafka/group"
 	"geminga/pkg/frontend/kafka/lag"
 	"geminga/pkg/security/authz"
@@ -53,15 +54,15 @@ func (w *world) broker() *broker {
 	owned, release := context.WithCancel(context.Background())
 	b := &broker{t: w.t, client: w.bookies.Client(), release: release}
 	out := w.bookies.Transact(metadata.Txn{}.Then(metadata.Put("/owner", nil)))
-	lease := Lease{Epoch: w.epoch, Owner: metadata.Condition{Key: "/owner", Version: out.Versions[0]}, Ended: owned.Done(), Lost: release}
-	b.Coordinator = New(Env{
+	lease := statelog.Lease{Epoch: w.epoch, Owner: metadata.Condition{Key: "/owner", Version: out.Versions[0]}, Ended: owned.Done(), Lost: release}
+	b.Coordinator = New(Env{Env: statelog.Env{
 		Bookies: b.client, Store: b.client, Logger: slog.New(slog.DiscardHandler),
-		Acquire: func(context.Context, string) (Lease, error) {
+		Acquire: func(context.Context, string) (statelog.Lease, error) {
 			if owned.Err() != nil {
-				return Lease{}, ErrNotCoordinator
+				return statelog.Lease{}, statelog.ErrNotCoordinator
 			}
 			return lease, nil
-		},
+		}},
 		TopicID: func(_ context.Context, topic string) (group.TopicID, bool, error) {
 			v, ok := w.topics.Load(topic)
 			id, _ := v.(group.TopicID)
@@ -88,7 +89,7 @@ func (b *broker) commit(from group.Member, offsets ...group.Offset) error {
 
 func (b *broker) wantOffsets(groupID string, want ...group.Offset) {
 	b.t.Helper()
-	if got, _, err := b.Offsets(b.t.Context(), anybody, outsider(groupID)); err != nil || !slices.Equal(got, want) {
+	if got, _, err := b.Offsets(b.t.Context(), anybody, outsider(groupID)); err != nil || !slices.Equal(got.Committed, want) {
 		b.t.Fatalf("offsets %.300v, error %v; want %.300v", fmt.Sprint(got), err, fmt.Sprint(want))
 	}
 }
@@ -124,8 +125,8 @@ func TestWithoutGroupsNothingIsStored(t *testing.T) {
 		if groups, err := b.List(t.Context(), anybody); err != nil || len(groups) > 0 {
 			t.Fatal(groups, err)
 		}
-		if len(w.bookies.Ledgers()) > 0 || len(w.bookies.Items("/kafka/")) > 0 || b.mu.exec != nil {
-			t.Fatal("an idle coordinator has a ledger, a key or an executor")
+		if len(w.bookies.Ledgers()) > 0 || len(w.bookies.Items("/kafka/")) > 0 {
+			t.Fatal("an idle coordinator has a ledger or a key")
 		}
 	})
 }
@@ -184,7 +185,7 @@ func TestAWaitingJoinLearnsOfAMove(t *testing.T) {
 		b := w.broker()
 		b.joinAlone(joinOf("g", "", "t"))
 		time.AfterFunc(time.Second, b.release)
-		if _, err := b.Join(t.Context(), anybody, joinOf("g", "", "t")); !errors.Is(err, ErrNotCoordinator) {
+		if _, err := b.Join(t.Context(), anybody, joinOf("g", "", "t")); !errors.Is(err, statelog.ErrNotCoordinator) {
 			t.Fatal(err)
 		}
 	})
@@ -200,7 +201,7 @@ func TestAReplacedCoordinatorAnswersNothing(t *testing.T) {
 				a, b := w.broker(), w.broker()
 				must(t, a.commit(outsider("g"), at("t", 0, 1)))
 				must(t, b.commit(outsider("g"), at("t", 0, 2)))
-				if err := request(a); !errors.Is(err, ErrNotCoordinator) {
+				if err := request(a); !errors.Is(err, statelog.ErrNotCoordinator) {
 					t.Fatal(err)
 				}
 				w.broker().wantOffsets("g", at("t", 0, 2))
@@ -239,14 +240,14 @@ func TestTheLogStaysShort(t *testing.T) {
 		if n := w.storedBytes(); n > 6<<20 {
 			t.Fatalf("%d bytes are stored for 1.2 MB of offsets", n)
 		}
-		for range 3 * snapshotAfterLedgers {
+		for range 24 {
 			b.release()
 			synctest.Wait()
 			b = w.broker()
 			b.wantOffsets("g", append(wide(19), at("u", 0, 7))...)
 			synctest.Wait()
 		}
-		if n := len(w.bookies.Ledgers()); n > snapshotAfterLedgers+1 {
+		if n := len(w.bookies.Ledgers()); n > 9 {
 			t.Fatalf("moves have left %d ledgers", n)
 		}
 	})
@@ -262,7 +263,8 @@ func TestKillsLoseNoCommit(t *testing.T) {
 		must(t, w.broker().commit(outsider("g"), wide(0)...))
 		for round := range 25 {
 			b := w.broker()
-			got, _, err := b.Offsets(t.Context(), anybody, outsider("g"))
+			all, _, err := b.Offsets(t.Context(), anybody, outsider("g"))
+			got := all.Committed
 			if err != nil || len(got) == 0 || got[0].Offset < confirmed || !slices.Equal(got, wide(got[0].Offset)) {
 				t.Fatalf("round %d: %d offsets, error %v; %d was confirmed", round, len(got), err, confirmed)
 			}
@@ -270,36 +272,6 @@ func TestKillsLoseNoCommit(t *testing.T) {
 			for n := got[0].Offset + 1; b.commit(outsider("g"), wide(n)...) == nil; n++ {
 				confirmed = n
 			}
-		}
-	})
-}
-
-// appendRaw adds entries to the log of the group g, as a broker that died, or a newer build, may have left them.
-func (b *broker) appendRaw(entries ...[]byte) {
-	p, err := b.partition(b.t.Context(), partitionOf("g"))
-	must(b.t, err)
-	_, err = ask(b.t.Context(), p, func(_ time.Time, answer func(bool)) {
-		p.log.add(entries)
-		answer(true)
-	})
-	must(b.t, err)
-}
-
-func TestABatchWithoutItsEndDoesNotCount(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		a := w.broker()
-		must(t, a.commit(outsider("g"), at("t", 0, 1)))
-		a.appendRaw([]byte{entryVersion, firstPart | snapshotPart, 0xff})
-		must(t, w.broker().commit(outsider("g"), at("t", 1, 2)))
-		w.broker().wantOffsets("g", at("t", 0, 1), at("t", 1, 2))
-	})
-}
-
-func TestALogOfANewerBuildIsRefused(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.broker().appendRaw([]byte{entryVersion + 1, firstPart | lastPart})
-		if err := w.broker().commit(outsider("g"), at("t", 0, 1)); !errors.Is(err, group.ErrBadRecord) {
-			t.Fatal(err)
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"geminga/pkg/broker/statelog"
 	"geminga/pkg/frontend/kafka/group"
 )
 
@@ -12,9 +13,9 @@ import (
 const sweepInterval = 5 * time.Minute
 
 // forgetDeleted deletes the offsets of those topics that are gone, or have been made anew, and returns them.
-func (p *partition) forgetDeleted(ctx context.Context, topics []group.TopicRef) (gone []group.TopicRef, _ error) {
+func (c *Coordinator) forgetDeleted(ctx context.Context, p *partition, topics []group.TopicRef) (gone []group.TopicRef, _ error) {
 	for _, t := range topics {
-		id, exists, err := p.env.TopicID(ctx, t.Name)
+		id, exists, err := c.env.TopicID(ctx, t.Name)
 		if err != nil {
 			return nil, err
 		}
@@ -25,36 +26,36 @@ func (p *partition) forgetDeleted(ctx context.Context, topics []group.TopicRef) 
 	if len(gone) == 0 {
 		return nil, nil
 	}
-	return ask(ctx, p, func(now time.Time, answer func([]group.TopicRef)) {
+	return statelog.Ask(ctx, p, func(now time.Time, answer func([]group.TopicRef)) {
 		for _, t := range gone {
-			p.groups.ForgetTopic(now, t)
+			p.Machine.ForgetTopic(now, t)
 		}
 		answer(gone)
 	})
 }
 
 // forgetDeletedTopicsOf reports whether a group had offsets in a deleted topic.
-func (p *partition) forgetDeletedTopicsOf(ctx context.Context, groupID string) bool {
-	offsets, err := ask(ctx, p, func(_ time.Time, answer func([]group.Offset)) {
-		offsets, _ := p.groups.Offsets(group.Member{Group: groupID, Generation: -1})
+func (c *Coordinator) forgetDeletedTopicsOf(ctx context.Context, p *partition, groupID string) bool {
+	offsets, err := statelog.Ask(ctx, p, func(_ time.Time, answer func([]group.Offset)) {
+		offsets, _ := p.Machine.Offsets(group.Member{Group: groupID, Generation: -1})
 		answer(offsets)
 	})
 	if err != nil {
 		return false
 	}
-	gone, err := p.forgetDeleted(ctx, topicsOf(offsets))
+	gone, err := c.forgetDeleted(ctx, p, topicsOf(offsets))
 	return err == nil && len(gone) > 0
 }
 
-func (p *partition) sweepDeletedTopics() {
-	ctx, cancel := context.WithTimeout(p.life, time.Minute)
+func (c *Coordinator) sweepDeletedTopics(p *partition) {
+	ctx, cancel := context.WithTimeout(p.Context(), time.Minute)
 	defer cancel()
-	topics, err := ask(ctx, p, func(_ time.Time, answer func([]group.TopicRef)) { answer(p.groups.CommittedTopics()) })
+	topics, err := statelog.Ask(ctx, p, func(_ time.Time, answer func([]group.TopicRef)) { answer(p.Machine.CommittedTopics()) })
 	if err == nil {
-		_, err = p.forgetDeleted(ctx, topics)
+		_, err = c.forgetDeleted(ctx, p, topics)
 	}
 	if err != nil {
-		p.logger.Debug("offsets of deleted topics stay until the next sweep", "error", err)
+		p.Logger.Debug("offsets of deleted topics stay until the next sweep", "error", err)
 	}
 }
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"geminga/pkg/broker/statelog"
 	"geminga/pkg/frontend/kafka/group"
 	"geminga/pkg/security/authz"
-	"geminga/pkg/storage/metadata"
 )
 
 // The methods in this file are those of group.Groups, for a caller that may use the group as it is. Whether it may consume the
@@ -16,12 +16,12 @@ import (
 
 // Join waits until the rebalance has all its members.
 func (c *Coordinator) Join(ctx context.Context, who Caller, r group.Join) (group.JoinResult, error) {
-	return onGroup(ctx, c, who, r.Group, func(p *partition, now time.Time, answer func(group.JoinResult)) { p.groups.Join(now, r, answer) })
+	return onGroup(ctx, c, who, r.Group, func(p *partition, now time.Time, answer func(group.JoinResult)) { p.Machine.Join(now, r, answer) })
 }
 
 // Sync waits until the leader's assignment is stored.
 func (c *Coordinator) Sync(ctx context.Context, who Caller, r group.Sync) (group.SyncResult, error) {
-	return onGroup(ctx, c, who, r.Group, func(p *partition, now time.Time, answer func(group.SyncResult)) { p.groups.Sync(now, r, answer) })
+	return onGroup(ctx, c, who, r.Group, func(p *partition, now time.Time, answer func(group.SyncResult)) { p.Machine.Sync(now, r, answer) })
 }
 
 // Heartbeat keeps a member of a classic group alive.
@@ -55,28 +55,32 @@ func (c *Coordinator) Commit(ctx context.Context, who Caller, r group.Commit) (g
 	return atOnce(ctx, c, who, r.Group, func(s *group.Groups, now time.Time) group.Code { return s.Commit(now, r) })
 }
 
+// Offsets is what a group has committed, and what open transactions may still commit for it.
+type Offsets struct{ Committed, Pending []group.Offset }
+
 // Offsets returns a group's offsets in the topics that exist.
-func (c *Coordinator) Offsets(ctx context.Context, who Caller, from group.Member) ([]group.Offset, group.Code, error) {
+func (c *Coordinator) Offsets(ctx context.Context, who Caller, from group.Member) (Offsets, group.Code, error) {
 	type result struct {
-		p       *partition
-		offsets []group.Offset
-		code    group.Code
+		Offsets
+		p    *partition
+		code group.Code
 	}
 	r, err := onGroup(ctx, c, who, from.Group, func(p *partition, _ time.Time, answer func(result)) {
-		p.log.append(nil) // a successor may have taken newer commits
-		offsets, code := p.groups.Offsets(from)
-		answer(result{p, offsets, code})
+		p.Confirm() // a successor may have taken newer commits
+		offsets, code := p.Machine.Offsets(from)
+		answer(result{Offsets{offsets, p.Machine.Pending(from.Group)}, p, code})
 	})
 	if err != nil {
-		return nil, 0, err
+		return Offsets{}, 0, err
 	}
-	gone, err := r.p.forgetDeleted(ctx, topicsOf(r.offsets))
+	gone, err := c.forgetDeleted(ctx, r.p, topicsOf(r.Committed))
 	if err != nil {
-		return nil, 0, err
+		return Offsets{}, 0, err
 	}
-	return slices.DeleteFunc(r.offsets, func(o group.Offset) bool {
+	r.Committed = slices.DeleteFunc(r.Committed, func(o group.Offset) bool {
 		return slices.Contains(gone, group.TopicRef{Name: o.Topic, ID: o.TopicID})
-	}), r.code, nil
+	})
+	return r.Offsets, r.code, nil
 }
 
 // DeleteOffsets deletes the offsets of partitions, except in the topics that a member subscribes to, which it returns.
@@ -105,13 +109,13 @@ func (c *Coordinator) Describe(ctx context.Context, who Caller, groupID string) 
 // List returns those groups of this broker that the caller may use. Clients ask every broker, so it takes the partitions that
 // have a log and no owner.
 func (c *Coordinator) List(ctx context.Context, who Caller) (all []group.Summary, _ error) {
-	stored, err := c.storedPartitions(ctx)
+	stored, err := c.logs.Stored(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for _, index := range stored {
 		some, err := c.listPartition(ctx, who, index)
-		if err != nil && !errors.Is(err, ErrNotCoordinator) {
+		if err != nil && !errors.Is(err, statelog.ErrNotCoordinator) {
 			return nil, err
 		}
 		all = append(all, some...)
@@ -120,7 +124,7 @@ func (c *Coordinator) List(ctx context.Context, who Caller) (all []group.Summary
 }
 
 func (c *Coordinator) listPartition(ctx context.Context, who Caller, index int) (allowed []group.Summary, _ error) {
-	p, err := c.partition(ctx, index)
+	p, err := c.logs.Partition(ctx, index)
 	if err != nil {
 		return nil, err
 	}
@@ -128,10 +132,10 @@ func (c *Coordinator) listPartition(ctx context.Context, who Caller, index int) 
 		group.Summary
 		scope group.Scope
 	}
-	groups, err := ask(ctx, p, func(_ time.Time, answer func([]listed)) {
+	groups, err := statelog.Ask(ctx, p, func(_ time.Time, answer func([]listed)) {
 		var groups []listed
-		for _, g := range p.groups.List() {
-			groups = append(groups, listed{g, p.groups.Scope(g.ID)})
+		for _, g := range p.Machine.List() {
+			groups = append(groups, listed{g, p.Machine.Scope(g.ID)})
 		}
 		answer(groups)
 	})
@@ -143,14 +147,4 @@ func (c *Coordinator) listPartition(ctx context.Context, who Caller, index int) 
 		}
 	}
 	return allowed, err
-}
-
-func (c *Coordinator) storedPartitions(ctx context.Context) (indexes []int, _ error) {
-	items, err := blockingStore{c.env.Store}.List(ctx, logsPrefix)
-	for index := range partitions {
-		if slices.ContainsFunc(items, func(item metadata.Item) bool { return item.Key == logKey(index) }) {
-			indexes = append(indexes, index)
-		}
-	}
-	return indexes, err
 }

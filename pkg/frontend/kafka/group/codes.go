@@ -14,6 +14,7 @@ const (
 	InvalidSessionTimeout     Code = 26
 	RebalanceInProgress       Code = 27
 	InvalidRequest            Code = 42
+	InvalidTransactionState   Code = 48
 	NonEmptyGroup             Code = 68
 	GroupIDNotFound           Code = 69
 	MemberIDRequired          Code = 79

@@ -14,7 +14,8 @@
 //	classic   the classic protocol                         classic.go, classic_join.go, classic_sync.go
 //	consumers the consumer protocol                        consumers.go, consumers_heartbeat.go, assignors.go
 //	offsets   commits, their deletion and expiry           offsets.go
-//	records   what is stored, and its format               records.go, codec.go
+//	pending   offsets in open transactions                 pending.go
+//	records   what is stored, and its format               records.go
 //
 // Promises:
 //

@@ -14,6 +14,7 @@ type Groups struct {
 	byID    map[string]*group
 	changes codec
 	due     time.Time
+	ended   recentEnds
 }
 
 // Client says who a member is.
@@ -37,7 +38,8 @@ type group struct {
 	isConsumer bool      // the last member to join spoke the consumer protocol
 	changedAt  time.Time // see membersChanged; zero: it never had members
 	offsets    map[string]*topicOffsets
-	scope      *Scope // nil: to be computed
+	pending    map[int64]pending // by producer
+	scope      *Scope            // nil: to be computed
 	due        time.Time
 }
 
@@ -53,7 +55,7 @@ func New(opts Options, newID func() string) *Groups {
 func (s *Groups) getOrAdd(id string) *group {
 	g := s.byID[id]
 	if g == nil {
-		g = &group{set: s, id: id, offsets: map[string]*topicOffsets{}}
+		g = &group{set: s, id: id, offsets: map[string]*topicOffsets{}, pending: map[int64]pending{}}
 		g.classic = classic{group: g, members: map[string]*classicMember{}, pending: map[string]time.Time{}}
 		g.consumers = consumers{group: g, members: map[string]*consumer{}}
 		s.byID[id] = g
@@ -95,7 +97,7 @@ func (s *Groups) Delete(id string) Code {
 	switch g := s.byID[id]; {
 	case g == nil:
 		return GroupIDNotFound
-	case !g.empty():
+	case !g.empty() || len(g.pending) > 0:
 		return NonEmptyGroup
 	default:
 		g.remove()
@@ -108,7 +110,7 @@ func (g *group) tick(now time.Time) {
 	g.classic.tick(now)
 	g.consumers.tick(now)
 	g.expireOffsets(now)
-	if g.empty() && len(g.offsets) == 0 && len(g.classic.pending) == 0 && g.reached(now, g.changedAt.Add(keepEmptyFor)) {
+	if g.empty() && len(g.offsets)+len(g.pending) == 0 && len(g.classic.pending) == 0 && g.reached(now, g.changedAt.Add(keepEmptyFor)) {
 		g.remove()
 	}
 }

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -51,13 +52,22 @@ func (s *Groups) Commit(now time.Time, r Commit) Code {
 		return OffsetMetadataTooLarge
 	}
 	g := s.getOrAdd(r.Group)
-	for _, o := range r.Offsets {
-		c := committed{o.Offset, o.LeaderEpoch, o.Metadata, now, r.Retention}
+	g.supersedePending(r.Offsets)
+	g.commit(now, r.Offsets, r.Retention)
+	return OK
+}
+
+func (g *group) commit(now time.Time, offsets []Offset, retention time.Duration) {
+	for _, o := range offsets {
+		c := committed{o.Offset, o.LeaderEpoch, o.Metadata, now, retention}
 		g.putOffset(o.Topic, o.TopicID, o.Partition, c)
-		s.changes.offset(g.id, o.Topic, o.TopicID, o.Partition, c)
+		g.set.changes.offset(g.id, o.Topic, o.TopicID, o.Partition, c)
 		g.tickAt(g.expiry(c))
 	}
-	return OK
+}
+
+func compareOffsets(a, b Offset) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
 func (s *Groups) checkCommit(now time.Time, from Member) Code {

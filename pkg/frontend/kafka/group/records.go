@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+
+	"geminga/pkg/sys/recordcodec"
 )
 
 // A record is its kind, the id of its group, and the fields of that kind. It replaces what it describes. Other fields need
@@ -18,15 +20,18 @@ const (
 	memberRemoved
 	offsetPut
 	offsetRemoved
+	pendingPut // without offsets, it removes
 )
+
+type codec struct{ recordcodec.Codec }
 
 // ErrBadRecord says that stored records are damaged, or were written by a newer build.
 var ErrBadRecord = errors.New("a record of a group cannot be read")
 
 // Changes returns the records of what has changed since the last call. They must be stored as a whole or not at all.
 func (s *Groups) Changes() []byte {
-	b := s.changes.b
-	s.changes.b = nil
+	b := s.changes.B
+	s.changes.B = nil
 	return b
 }
 
@@ -34,7 +39,7 @@ func (s *Groups) Changes() []byte {
 func (s *Groups) Snapshot() []byte {
 	var c codec
 	for _, g := range inOrder(s.byID) {
-		if g.changedAt.IsZero() && len(g.offsets) == 0 {
+		if g.changedAt.IsZero() && len(g.offsets)+len(g.pending) == 0 {
 			continue // it has only handed out member ids, which are not stored
 		}
 		g.header(c.begin(groupHeader, g.id))
@@ -45,20 +50,23 @@ func (s *Groups) Snapshot() []byte {
 			m.fields(c.begin(consumerPut, g.id))
 		}
 		g.eachOffset(func(topic string, id TopicID, partition int32, o committed) { c.offset(g.id, topic, id, partition, o) })
+		for _, p := range inOrder(g.pending) {
+			p.fields(c.begin(pendingPut, g.id))
+		}
 	}
-	return c.b
+	return c.B
 }
 
 // Apply replays what Changes or Snapshot has returned. After an error the set is of no use.
 func (s *Groups) Apply(records []byte) error {
-	c := &codec{b: records, reading: true}
-	for len(c.b) > 0 {
+	c := &codec{recordcodec.Reader(records)}
+	for len(c.B) > 0 {
 		var k kind
 		var id string
-		at := len(records) - len(c.b)
-		number(c, &k)
-		c.text(&id)
-		if s.getOrAdd(id).apply(k, c); c.bad {
+		at := len(records) - len(c.B)
+		recordcodec.Number(&c.Codec, &k)
+		c.Text(&id)
+		if s.getOrAdd(id).apply(k, c); c.Bad() {
 			return fmt.Errorf("%w: kind %d at byte %d of %d", ErrBadRecord, k, at, len(records))
 		}
 	}
@@ -72,7 +80,7 @@ func (g *group) apply(k kind, c *codec) {
 	switch k {
 	case groupHeader:
 		if g.header(c); g.classic.phase > stable {
-			c.fail()
+			c.Fail()
 		}
 	case groupRemoved:
 		delete(g.set.byID, g.id)
@@ -83,11 +91,11 @@ func (g *group) apply(k kind, c *codec) {
 	case consumerPut:
 		m := &consumer{}
 		if m.fields(c); m.assignor != "" && assignorTable[m.assignor] == nil {
-			c.fail()
+			c.Fail()
 		}
 		g.consumers.members[m.id] = m
 	case memberRemoved:
-		c.text(&name)
+		c.Text(&name)
 		delete(g.classic.members, name)
 		delete(g.consumers.members, name)
 	case offsetPut:
@@ -99,24 +107,47 @@ func (g *group) apply(k kind, c *codec) {
 	case offsetRemoved:
 		c.partition(&name, &partition)
 		g.dropOffset(name, partition)
+	case pendingPut:
+		var p pending
+		p.fields(c)
+		g.putPending(p)
 	default:
-		c.fail()
+		c.Fail()
 	}
 }
 
 func (c *codec) begin(k kind, group string) *codec {
-	number(c, &k)
-	c.text(&group)
+	recordcodec.Number(&c.Codec, &k)
+	c.Text(&group)
 	return c
 }
 
 func (g *group) storeHeader() { g.header(g.set.changes.begin(groupHeader, g.id)) }
 
-func (g *group) storeMemberRemoved(id string) { g.set.changes.begin(memberRemoved, g.id).text(&id) }
+func (g *group) storeMemberRemoved(id string) { g.set.changes.begin(memberRemoved, g.id).Text(&id) }
 
 func (c *classic) store(m *classicMember) { m.fields(c.set.changes.begin(classicMemberPut, c.id)) }
 
 func (c *consumers) store(m *consumer) { m.fields(c.set.changes.begin(consumerPut, c.id)) }
+
+func (g *group) storePending(p pending) {
+	g.putPending(p)
+	p.fields(g.set.changes.begin(pendingPut, g.id))
+}
+
+func (p *pending) fields(c *codec) {
+	recordcodec.Number(&c.Codec, &p.ProducerID)
+	recordcodec.Number(&c.Codec, &p.Epoch)
+	recordcodec.Number(&c.Codec, &p.Serial)
+	c.Time(&p.Deadline)
+	recordcodec.List(&c.Codec, &p.offsets, func(o *Offset) {
+		c.partition(&o.Topic, &o.Partition)
+		c.UUID(&o.TopicID)
+		recordcodec.Number(&c.Codec, &o.Offset)
+		recordcodec.Number(&c.Codec, &o.LeaderEpoch)
+		c.Text(&o.Metadata)
+	})
+}
 
 func (c *codec) offset(group, topic string, id TopicID, partition int32, o committed) {
 	c.begin(offsetPut, group).partition(&topic, &partition)
@@ -128,46 +159,46 @@ func (c *codec) offsetRemoved(group, topic string, partition int32) {
 }
 
 func (c *codec) partition(topic *string, index *int32) {
-	c.text(topic)
-	number(c, index)
+	c.Text(topic)
+	recordcodec.Number(&c.Codec, index)
 }
 
 func (g *group) header(c *codec) {
-	c.flag(&g.isConsumer)
-	c.time(&g.changedAt)
-	number(c, &g.consumers.epoch)
-	number(c, &g.classic.phase)
-	number(c, &g.classic.generation)
-	c.texts(&g.classic.protocolType, &g.classic.protocol, &g.classic.leader)
+	c.Flag(&g.isConsumer)
+	c.Time(&g.changedAt)
+	recordcodec.Number(&c.Codec, &g.consumers.epoch)
+	recordcodec.Number(&c.Codec, &g.classic.phase)
+	recordcodec.Number(&c.Codec, &g.classic.generation)
+	c.Texts(&g.classic.protocolType, &g.classic.protocol, &g.classic.leader)
 }
 
 func (m *classicMember) fields(c *codec) {
-	c.texts(&m.id, &m.instanceID, &m.client.ID, &m.client.Host, &m.client.Role)
-	number(c, &m.sessionTimeout)
-	number(c, &m.rebalanceTimeout)
-	list(c, &m.protocols, func(p *Protocol) {
-		c.text(&p.Name)
-		c.bytes(&p.Metadata)
+	c.Texts(&m.id, &m.instanceID, &m.client.ID, &m.client.Host, &m.client.Role)
+	recordcodec.Number(&c.Codec, &m.sessionTimeout)
+	recordcodec.Number(&c.Codec, &m.rebalanceTimeout)
+	recordcodec.List(&c.Codec, &m.protocols, func(p *Protocol) {
+		c.Text(&p.Name)
+		c.Bytes(&p.Metadata)
 	})
-	list(c, &m.topics, c.text)
-	c.flag(&m.opaque)
-	c.bytes(&m.assignment)
+	recordcodec.List(&c.Codec, &m.topics, c.Text)
+	c.Flag(&m.opaque)
+	c.Bytes(&m.assignment)
 }
 
 func (m *consumer) fields(c *codec) {
-	c.texts(&m.id, &m.instanceID, &m.client.ID, &m.client.Host, &m.client.Role, &m.rack, &m.assignor, &m.subscription.Regex)
-	number(c, &m.rebalanceTimeout)
-	number(c, &m.epoch)
-	number(c, &m.previousEpoch)
-	list(c, &m.subscription.Names, c.text)
-	list(c, &m.topics, func(t *Topic) {
+	c.Texts(&m.id, &m.instanceID, &m.client.ID, &m.client.Host, &m.client.Role, &m.rack, &m.assignor, &m.subscription.Regex)
+	recordcodec.Number(&c.Codec, &m.rebalanceTimeout)
+	recordcodec.Number(&c.Codec, &m.epoch)
+	recordcodec.Number(&c.Codec, &m.previousEpoch)
+	recordcodec.List(&c.Codec, &m.subscription.Names, c.Text)
+	recordcodec.List(&c.Codec, &m.topics, func(t *Topic) {
 		c.partition(&t.Name, &t.Partitions)
-		c.topicID(&t.ID)
+		c.UUID(&t.ID)
 	})
 	for _, ps := range []*partitions{&m.target, &m.assigned, &m.revoking} {
-		list(c, ps, func(p *Partition) {
-			c.topicID(&p.Topic)
-			number(c, &p.Index)
+		recordcodec.List(&c.Codec, ps, func(p *Partition) {
+			c.UUID(&p.Topic)
+			recordcodec.Number(&c.Codec, &p.Index)
 		})
 	}
 }
@@ -176,14 +207,14 @@ func sameStored(a, b *consumer) bool {
 	var ca, cb codec
 	a.fields(&ca)
 	b.fields(&cb)
-	return bytes.Equal(ca.b, cb.b)
+	return bytes.Equal(ca.B, cb.B)
 }
 
 func (o *committed) fields(c *codec, id *TopicID) {
-	c.topicID(id)
-	number(c, &o.offset)
-	number(c, &o.leaderEpoch)
-	c.text(&o.metadata)
-	c.time(&o.at)
-	number(c, &o.retention)
+	c.UUID(id)
+	recordcodec.Number(&c.Codec, &o.offset)
+	recordcodec.Number(&c.Codec, &o.leaderEpoch)
+	c.Text(&o.metadata)
+	c.Time(&o.at)
+	recordcodec.Number(&c.Codec, &o.retention)
 }

@@ -44,7 +44,12 @@ func (g *group) currentScope() *Scope {
 		}
 	}
 	sc.subscribed = slices.Sorted(maps.Keys(topics))
-	sc.Topics = sortedSet(slices.AppendSeq(slices.Clone(sc.subscribed), maps.Keys(g.offsets)))
+	for _, p := range g.pending {
+		for _, o := range p.offsets {
+			topics[o.Topic] = true
+		}
+	}
+	sc.Topics = sortedSet(slices.AppendSeq(slices.Collect(maps.Keys(topics)), maps.Keys(g.offsets)))
 	sc.Roles = sortedSet(sc.Roles)
 	g.scope = sc
 	return sc

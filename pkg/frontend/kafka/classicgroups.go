@@ -71,3 +71,48 @@ func subscribedNames(req *kmsg.JoinGroupRequest) (names []string, opaque bool) {
 	slices.Sort(names)
 	return slices.Compact(names), opaque
 }
+
+func handleSyncGroup(ctx context.Context, c *conn, req *kmsg.SyncGroupRequest) kmsg.Response {
+	sync := group.Sync{
+		Member:       group.Member{Group: req.Group, ID: req.MemberID, InstanceID: orEmpty(req.InstanceID), Generation: req.Generation},
+		ProtocolType: orEmpty(req.ProtocolType), Protocol: orEmpty(req.Protocol), Assignments: map[string][]byte{},
+	}
+	for _, a := range req.GroupAssignment {
+		sync.Assignments[a.MemberID] = a.MemberAssignment
+	}
+	r, err := c.front.groups.Sync(ctx, c.groupCaller(), sync)
+	resp := kmsg.NewPtrSyncGroupResponse()
+	resp.ErrorCode, resp.MemberAssignment = c.groupCode(r.Code, err), r.Assignment
+	resp.ProtocolType, resp.Protocol = orNull(r.ProtocolType), orNull(r.Protocol)
+	return resp
+}
+
+func handleHeartbeat(ctx context.Context, c *conn, req *kmsg.HeartbeatRequest) kmsg.Response {
+	from := group.Member{Group: req.Group, ID: req.MemberID, InstanceID: orEmpty(req.InstanceID), Generation: req.Generation}
+	resp := kmsg.NewPtrHeartbeatResponse()
+	resp.ErrorCode = c.groupCode(c.front.groups.Heartbeat(ctx, c.groupCaller(), from))
+	return resp
+}
+
+// LeaveGroup serves one member up to version 2, and a list of them after that.
+func handleLeaveGroup(ctx context.Context, c *conn, req *kmsg.LeaveGroupRequest) kmsg.Response {
+	var members []group.Member
+	if req.Version < 3 {
+		members = append(members, group.Member{ID: req.MemberID})
+	}
+	for _, m := range req.Members {
+		members = append(members, group.Member{ID: m.MemberID, InstanceID: orEmpty(m.InstanceID)})
+	}
+	resp := kmsg.NewPtrLeaveGroupResponse()
+	switch codes, err := c.front.groups.Leave(ctx, c.groupCaller(), req.Group, members); {
+	case err != nil:
+		resp.ErrorCode = c.groupCode(0, err)
+	case req.Version < 3:
+		resp.ErrorCode = int16(codes[0])
+	default:
+		for i, m := range req.Members {
+			resp.Members = append(resp.Members, kmsg.LeaveGroupResponseMember{MemberID: m.MemberID, InstanceID: m.InstanceID, ErrorCode: int16(codes[i])})
+		}
+	}
+	return resp
+}

@@ -1,10 +1,9 @@
-package coordinator
+package statelog
 
 import (
 	"cmp"
 	"fmt"
 
-	"geminga/pkg/frontend/kafka/group"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
@@ -76,7 +75,7 @@ func (l *recordLog) replay(apply func(records []byte, isSnapshot bool) error, do
 	l.ledger.Scan(l.exec, l.ledger.First(), func(e ledger.Entry) bool {
 		data := e.Payload.Data
 		if len(data) < headerBytes || data[0] != entryVersion {
-			bad = fmt.Errorf("%w: entry %v is not of version %d", group.ErrBadRecord, e.Position, entryVersion)
+			bad = fmt.Errorf("%w: entry %v is not of version %d", ErrBadEntry, e.Position, entryVersion)
 			return false
 		}
 		flags := data[1]

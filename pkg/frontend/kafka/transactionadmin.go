@@ -1,0 +1,118 @@
+package kafka
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"geminga/pkg/broker/transactions/txnstate"
+	"geminga/pkg/messaging/naming"
+	"geminga/pkg/security/authz"
+)
+
+// stateNames are Kafka's names of the statuses, and then of those that only Kafka has.
+var stateNames = []string{
+	txnstate.Empty: "Empty", txnstate.Open: "Ongoing", txnstate.Committing: "PrepareCommit", txnstate.Aborting: "PrepareAbort",
+	txnstate.Committed: "CompleteCommit", txnstate.Aborted: "CompleteAbort", "Dead", "PrepareEpochFence",
+}
+
+// DescribeTransactions shows a transactional id to the role that owns it.
+func handleDescribeTransactions(ctx context.Context, c *conn, req *kmsg.DescribeTransactionsRequest) kmsg.Response {
+	resp := kmsg.NewPtrDescribeTransactionsResponse()
+	for _, id := range req.TransactionalIDs {
+		var p txnstate.ProducerInfo
+		err := c.inSession(ctx, id, -1, -1, func(ctx context.Context, from txnstate.Session) (err error) {
+			p, err = c.front.core.Transactions.Producer(ctx, from.Caller, id)
+			return err
+		})
+		state := kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: c.txnCode(err, true), StartTimestamp: -1}
+		if err == nil {
+			state.State, state.TimeoutMillis = stateNames[p.Status], int32(p.Timeout.Milliseconds())
+			state.ProducerID, state.ProducerEpoch, state.Topics = p.Producer.ID, p.Producer.Epoch, c.front.partitionsOf(p.Transaction.Members)
+		}
+		if opened := p.Transaction.Opened; !opened.IsZero() {
+			state.StartTimestamp = opened.UnixMilli()
+		}
+		resp.TransactionStates = append(resp.TransactionStates, state)
+	}
+	return resp
+}
+
+func (f *Frontend) partitionsOf(members []txnstate.Member) (topics []kmsg.DescribeTransactionsResponseTransactionStateTopic) {
+	byTopic := map[string][]int32{}
+	for _, m := range members {
+		if name, err := naming.ParseTopicName(m.Topic); err == nil && m.Kind == txnstate.Partition {
+			shown := f.kafkaName(name.Partitioned())
+			byTopic[shown] = append(byTopic[shown], int32(max(0, name.Partition)))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(byTopic)) {
+		topics = append(topics, kmsg.DescribeTransactionsResponseTransactionStateTopic{Topic: name, Partitions: byTopic[name]})
+	}
+	return topics
+}
+
+// ListTransactions lists the caller's transactional ids on this broker. Clients ask every broker.
+func handleListTransactions(ctx context.Context, c *conn, req *kmsg.ListTransactionsRequest) kmsg.Response {
+	resp, s := kmsg.NewPtrListTransactionsResponse(), c.front.core.Transactions
+	var states []string
+	for _, state := range req.StateFilters {
+		if !slices.Contains(stateNames, state) {
+			resp.UnknownStateFilters = append(resp.UnknownStateFilters, state)
+		} else if !slices.Contains(states, state) {
+			states = append(states, state)
+		}
+	}
+	if s == nil {
+		return resp
+	}
+	all, err := s.Producers(ctx, s.Caller(c.identity))
+	if err != nil {
+		resp.ErrorCode = codeCoordinatorLoading
+	}
+	slices.Sort(req.ProducerIDFilters)
+	for _, p := range all {
+		_, named := slices.BinarySearch(req.ProducerIDFilters, p.Producer.ID)
+		opened := p.Transaction.Opened
+		switch {
+		case len(req.StateFilters) > 0 && !slices.Contains(states, stateNames[p.Status]):
+		case len(req.ProducerIDFilters) > 0 && !named:
+		case req.DurationFilterMillis >= 0 && (opened.IsZero() || time.Since(opened).Milliseconds() <= req.DurationFilterMillis):
+		default:
+			resp.TransactionStates = append(resp.TransactionStates, kmsg.ListTransactionsResponseTransactionState{
+				TransactionalID: p.TransactionalID, ProducerID: p.Producer.ID, TransactionState: stateNames[p.Status],
+			})
+		}
+	}
+	return resp
+}
+
+// WriteTxnMarkers is how kafka-transactions aborts a transaction in one partition. Here the whole transaction is aborted, by its
+// coordinator, so that it cannot commit without that partition. It is for superusers.
+func handleWriteTxnMarkers(ctx context.Context, c *conn, req *kmsg.WriteTxnMarkersRequest) kmsg.Response {
+	resp, s := kmsg.NewPtrWriteTxnMarkersResponse(), c.front.core.Transactions
+	for _, m := range req.Markers {
+		var code int16
+		switch {
+		case s == nil || !c.may(authz.Request{Need: authz.Superuser}):
+			code = codeNoTransactions
+		case m.Committed:
+			code = codePolicyViolation
+		default:
+			code = c.txnCode(s.AbortProducer(ctx, txnstate.Producer{ID: m.ProducerID, Epoch: m.ProducerEpoch}), false)
+		}
+		marker := kmsg.WriteTxnMarkersResponseMarker{ProducerID: m.ProducerID}
+		for _, t := range m.Topics {
+			topic := kmsg.WriteTxnMarkersResponseMarkerTopic{Topic: t.Topic}
+			for _, p := range t.Partitions {
+				topic.Partitions = append(topic.Partitions, kmsg.WriteTxnMarkersResponseMarkerTopicPartition{Partition: p, ErrorCode: code})
+			}
+			marker.Topics = append(marker.Topics, topic)
+		}
+		resp.Markers = append(resp.Markers, marker)
+	}
+	return resp
+}
