@@ -37,7 +37,7 @@ build: ## static binaries in bin/; PGO=off builds faster
 	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=$(VCS) -pgo=$(PGO) -o $(BIN)/ ./cmd/...
 
 run: build ## broker and bookie in one process on 127.0.0.1: 6650 (Pulsar), 8080 (HTTP); KAFKA=9092 adds Kafka's protocol
-	./$(BIN)/brokerd standalone --data $(RUN_DATA) --set bindAddress=127.0.0.1 --set advertisedAddress=localhost$(if $(KAFKA), --set kafkaListeners=PLAINTEXT://:$(KAFKA))
+	./$(BIN)/brokerd standalone --data $(RUN_DATA) --set bindAddress=127.0.0.1 --set advertisedAddress=localhost --set transactionCoordinatorEnabled=true$(if $(KAFKA), --set kafkaListeners=PLAINTEXT://:$(KAFKA))
 
 cluster: build ## three bookies and two brokers on 127.0.0.1 to .5, until Ctrl-C; SECURE=1 adds TLS, tokens and authorization; takes KAFKA
 	KAFKA_LISTENER_PORT=$(KAFKA) ./deploy/cluster.sh
@@ -288,6 +288,9 @@ measure.websocket: build ## memory of 5,000 WebSockets, and of consumers that do
 measure.tls: build ## CPU time with and without TLS; memory of TLS connections, and 5,000 that reconnect at once
 	$(RUN_BENCH) -rounds 3 $(BENCH) tls
 	cd integration && $(GO) run ./cmd/connections -bin ../$(BIN) -tls -idle 5000 -dialers 5000
+
+measure.transactions: build ## transactions a second and the time of a commit; BENCH='-url URL' or '-kafka HOST:PORT' for any server
+	cd integration && $(GO) run ./cmd/transactions -bin ../$(BIN) $(BENCH)
 
 measure.storage: ## bookies beside the bare disk, raft-wal and raft-boltdb
 	cd integration && $(GO) run ./cmd/storagebench $(BENCH)
