@@ -22,7 +22,7 @@ AS_BUILD    = CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false'
 UNIT        = $(AS_BUILD) $(GO) test -vet=off -timeout 20m
 RACE        = GORACE=atexit_sleep_ms=0 $(GO) test -trimpath -vet=off -timeout 20m -race -tags invariants
 INTEGRATION = cd integration && $(AS_BUILD) $(GO) test -vet=off -count=1
-SUBJECTS    = ./admin ./cluster ./messaging ./scale ./security ./storage ./telemetry
+SUBJECTS    = ./admin ./cli ./cluster ./messaging ./scale ./security ./storage ./telemetry
 RUN_BENCH   = cd integration && $(GO) run ./cmd/bench -bin ../$(BIN)
 RELIABILITY = cd integration && $(GO) run ./cmd/reliability -bin ../$(BIN)
 tool        = $(AS_BUILD) $(GO) build -C tools -o ../$(BIN)/$(1) ./$(1) && $(AS_BUILD) ./$(BIN)/$(1)

@@ -43,7 +43,7 @@ var layout = map[string]rules{
 	"cli":          {"manage messages monitor policies session", false, false},
 	"cli/contexts": {"certs textfile", false, false},
 	"cli/manage":   {"adminclient contexts naming session terminal textfile units", true, false},
-	"cli/messages": {"adminclient client naming pulsarpb schemacodec session textfile units", true, true},
+	"cli/messages": {"adminclient client naming pulsarpb schemacodec session terminal textfile units", true, true},
 	"cli/monitor":  {"adminclient session terminal units", false, false},
 	"cli/policies": {"adminclient session units", false, false},
 	"cli/session":  {"adminclient contexts naming terminal units", true, false},

@@ -32,7 +32,9 @@ func describe(cmd *cobra.Command) description {
 			d.Flags = append(d.Flags, fd)
 		}
 	})
-	d.Usage = cmd.UseLine()
+	if d.Usage = cmd.UseLine(); !cmd.HasParent() {
+		d.Long += "\n\n" + environmentAndCodes
+	}
 	for _, sub := range cmd.Commands() {
 		if sub.IsAvailableCommand() {
 			d.Commands = append(d.Commands, describe(sub))

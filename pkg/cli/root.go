@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -24,7 +25,13 @@ func Run(ctx context.Context, p session.Process, args []string) int {
 func newRoot(s *session.Session) *cobra.Command {
 	root := session.Group("geminga", "the command line of Geminga: send and read messages, and manage a cluster")
 	root.Long = "geminga sends and reads messages, and manages a cluster. It talks to the broker on localhost,\n" +
-		"unless --url or a context names another.\n\n" + environmentAndCodes
+		"unless --url or a context names another."
+	help := root.HelpFunc()
+	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		if help(cmd, args); cmd == root {
+			fmt.Fprintf(s.Out, "\n%s\n", environmentAndCodes)
+		}
+	})
 	root.Example = "  geminga produce greetings hello\n  geminga tail greetings\n  geminga subscriptions list --stuck"
 	root.Version, root.SilenceErrors, root.SilenceUsage = s.Version, true, true
 	root.SetVersionTemplate("geminga {{.Version}}\n")

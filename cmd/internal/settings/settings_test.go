@@ -44,7 +44,7 @@ func TestDefaultsAndOrderOfSources(t *testing.T) {
 	file := writeFile(t, "# comment\n\nbrokerServicePort=7000\nclusterName = from file\nzookeeperServers=zk:2181\n")
 	report, err := newSet(&got).Load(Sources{
 		File:    file,
-		Environ: []string{"GEMINGA_brokerServicePort=7001", "PATH=/bin"},
+		Environ: []string{"GEMINGA_brokerServicePort=7001", "PATH=/bin", "GEMINGA_CONTEXT=prod", "GEMINGA_URL=u", "GEMINGA_TOKEN=t"},
 		Sets:    []string{"brokerServicePort=7002", "bookies=c:3"},
 	})
 	if err != nil {

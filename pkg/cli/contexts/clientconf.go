@@ -98,7 +98,9 @@ func parseClientConf(text []byte) (c Context, _ error) {
 func (c *Context) readPlugin(plugin, params string) error {
 	switch name := plugin[strings.LastIndex(plugin, ".")+1:]; name {
 	case "", "AuthenticationDisabled":
-		return nil
+		if name == "" && params != "" {
+			return errors.New("authParams has no effect without authPlugin, such as authPlugin=" + pluginPackage + "AuthenticationToken")
+		}
 	case "AuthenticationToken":
 		return c.readToken(params)
 	case "AuthenticationBasic":

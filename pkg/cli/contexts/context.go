@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 
 	"geminga/pkg/security/certs"
@@ -33,7 +34,10 @@ type Context struct {
 
 // AdminURLs returns one URL for each host.
 func (c Context) AdminURLs() ([]string, error) {
-	return splitURL(c.URL, "http://localhost:8080", "http", "https")
+	if strings.HasPrefix(c.URL, "pulsar") && strings.Contains(c.URL, "://") && !strings.Contains(c.URL, "@") {
+		return nil, fmt.Errorf("%.200q is a service URL; that of the admin REST is like %s", c.URL, DefaultURL)
+	}
+	return splitURL(c.URL, DefaultURL, "http", "https")
 }
 
 // ServiceURLs returns one URL for each host, or none if the context leaves them out.
@@ -53,9 +57,9 @@ func splitURL(text, example string, schemes ...string) (urls []string, err error
 	scheme, hosts, _ := strings.Cut(text, "://")
 	scheme = strings.ToLower(scheme)
 	for host := range strings.SplitSeq(strings.ReplaceAll(hosts, ";", ","), ",") {
-		u, err := url.Parse(scheme + "://" + strings.TrimPrefix(strings.TrimSpace(host), scheme+"://"))
-		if err != nil || u.Hostname() == "" || strings.ContainsAny(u.Path, " :") || u.RawQuery+u.Fragment != "" ||
-			!strings.Contains(" "+strings.Join(schemes, " ")+" ", " "+scheme+" ") {
+		host = strings.TrimPrefix(strings.TrimSpace(host), scheme+"://")
+		u, err := url.Parse(scheme + "://" + host)
+		if err != nil || u.Hostname() == "" || strings.Contains(host, "://") || strings.ContainsAny(host, " ?#") || !slices.Contains(schemes, scheme) {
 			return nil, bad
 		}
 		if port := defaultPortTable[scheme]; u.Port() == "" && port != "" {

@@ -61,7 +61,7 @@ func createNamespace(s *session.Session) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		err = created(c, "the namespace "+ns.String(), c.Admin.CreateNamespace(ctx, ns, int(bundles)), mayExist, ns.String())
+		err = created(c, "namespace", ns.String(), c.Admin.CreateNamespace(ctx, ns, int(bundles)), mayExist)
 		return session.HintOn(session.NotFound, err, "Create it with geminga tenants create "+ns.Tenant+".")
 	})
 	cmd.Flags().Uint16Var(&bundles, "bundles", 0, "the `NUMBER` of bundles, by which its topics are spread over brokers")

@@ -161,7 +161,7 @@ func showSubscription(ctx context.Context, c session.Call) error {
 	return c.Show(v, func() {
 		c.Out.Fields("Subscription", v.Name, "Topic", v.Topic, "Type", v.Type, "Backlog", backlogOf(s.stats), "Oldest", session.BacklogAge(all[i]),
 			"Unacknowledged", units.Count(v.Unacked), "Delayed", units.Count(v.Delayed), "Out", units.Rate(v.MsgRateOut)+" messages/s",
-			"State", v.State, "Why", session.Why(all[i]), "What to do", v.Advice)
+			"State", v.State, "Why", v.Why, "What to do", v.Advice)
 		var rows [][]string
 		for _, k := range v.Connected {
 			rows = append(rows, []string{k.ConsumerName, k.Address, units.Rate(k.MsgRateOut), units.Count(k.UnackedMessages), units.Count(k.AvailablePermits), k.ClientVersion})
@@ -185,7 +185,7 @@ func createSubscription(s *session.Session) *cobra.Command {
 			at = adminclient.Earliest
 		}
 		err = c.Admin.CreateSubscription(ctx, topic, c.Args[1], at)
-		return hintOfTopic(created(c, "the subscription "+c.Args[1]+" of "+session.Short(topic.String()), err, mayExist, c.Args[1]))
+		return hintOfTopic(created(c, "subscription", c.Args[1]+" of "+session.Short(topic.String()), err, mayExist))
 	})
 	cmd.Flags().Var(session.Choice(&from, "earliest", "latest"), "from", "the `POSITION` to begin at: earliest or latest")
 	session.CompleteWith(cmd, "from", "earliest", "latest")
@@ -288,7 +288,7 @@ func skipEntries(ctx context.Context, c session.Call) error {
 
 func clearBacklog(ctx context.Context, c session.Call) error {
 	sub, err := change(ctx, c, func(s subscription) (string, error) {
-		return fmt.Sprintf("This acknowledges the whole backlog of %s, whose consumers never get it.", s), nil
+		return fmt.Sprintf("This acknowledges the whole backlog of the subscription %s, whose consumers never get it.", s), nil
 	}, func(s subscription) error { return c.Admin.ClearBacklog(ctx, s.topic.Name, s.name) })
 	if err != nil {
 		return err

@@ -68,7 +68,7 @@ func createTenant(s *session.Session) *cobra.Command {
 		if t.AllowedClusters, err = c.Admin.Clusters(ctx); err != nil {
 			return err
 		}
-		return created(c, "the tenant "+c.Args[0], c.Admin.CreateTenant(ctx, c.Args[0], t), mayExist, c.Args[0])
+		return created(c, "tenant", c.Args[0], c.Admin.CreateTenant(ctx, c.Args[0], t), mayExist)
 	})
 	cmd.Flags().StringArrayVar(&t.AdminRoles, "admin", []string{}, "a `ROLE` that may do everything in the tenant; can be repeated")
 	addMayExist(cmd, &mayExist)

@@ -154,7 +154,7 @@ func createTopics(s *session.Session) *cobra.Command {
 				return err
 			}
 			t := adminclient.Topic{Name: name, Partitions: int(partitions)}
-			err = created(c, "the topic "+describeTopic(t), c.Admin.CreateTopic(ctx, t), mayExist, name.String())
+			err = created(c, "topic", describeTopic(t), c.Admin.CreateTopic(ctx, t), mayExist)
 			if err != nil {
 				return session.HintOn(session.NotFound, err, "Create it with geminga namespaces create "+name.NamespaceName().String()+".")
 			}
@@ -172,12 +172,12 @@ func addMayExist(cmd *cobra.Command, mayExist *bool) {
 }
 
 // created reports the outcome of a creation.
-func created(c session.Call, what string, err error, mayExist bool, name string) error {
+func created(c session.Call, kind, name string, err error, mayExist bool) error {
 	switch {
 	case err == nil:
-		return c.Done("Created %s.", what)
+		return c.Done("Created the %s %s.", kind, name)
 	case session.CodeOf(err) == session.Conflict && mayExist && strings.Contains(err.Error(), "exist"):
-		return c.Done("%s exists already.", name)
+		return c.Done("Created nothing: a %s of that name exists.", kind)
 	}
 	return session.HintOn(session.Conflict, err, "With --if-not-exists, one that exists is no error.")
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"regexp"
 	"strings"
@@ -48,6 +49,8 @@ func clientOptions(ctx context.Context, s *session.Session, topic naming.TopicNa
 		return o, err
 	}
 	o = client.Options{Version: "geminga " + s.Version, OperationTimeout: s.Timeout}
+	// The client warns of messages that it cannot read.
+	o.Logger = slog.New(slog.NewTextHandler(s.Err, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	if o.TLS, err = t.TLS(); err != nil {
 		return o, session.Invalid(err)
 	}
@@ -146,7 +149,7 @@ func explain(err error) error {
 	}
 	switch {
 	case errors.Is(err, client.ErrUnreachable):
-		return session.Fail(session.Unreachable, err, "If the broker tells an address that cannot be reached from here, correct its advertisedAddress, or give --service-url.")
+		return session.Fail(session.Unreachable, err, "Check that the broker runs, and that --service-url, or else the broker's advertisedAddress, can be reached from here.")
 	case errors.Is(err, client.ErrTimeout):
 		return session.Fail(session.Unreachable, err, "geminga cluster status shows what is wrong, and --timeout waits longer.")
 	case errors.Is(err, client.ErrTooLarge), errors.Is(err, client.ErrBadOption):

@@ -96,7 +96,12 @@ func (k *consumption) left() uint64 {
 
 func (k *consumption) receiveAll(ctx context.Context) error {
 	for last := time.Now(); k.left() > 0; {
-		m, ended, err := k.next(ctx)
+		// The wait grows with the silence: asking many distant partitions for their ends may take long.
+		wait := min(max(time.Since(last), time.Second), 30*time.Second)
+		if k.idle > 0 {
+			wait = min(wait, k.idle-time.Since(last))
+		}
+		m, ended, err := k.next(ctx, wait)
 		switch {
 		case err != nil:
 			return err
@@ -117,9 +122,9 @@ func (k *consumption) receiveAll(ctx context.Context) error {
 	return nil
 }
 
-// next waits for a moment, and returns neither a message nor the end if that passes.
-func (k *consumption) next(ctx context.Context) (m *client.Message, ended bool, err error) {
-	moment, cancel := context.WithTimeout(ctx, min(cmp.Or(k.idle, time.Second), time.Second))
+// next returns neither a message nor the end if the wait passes.
+func (k *consumption) next(ctx context.Context, wait time.Duration) (m *client.Message, ended bool, err error) {
+	moment, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	more := true
 	if k.drain {

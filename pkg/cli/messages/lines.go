@@ -6,11 +6,13 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
 	"geminga/pkg/cli/session"
+	"geminga/pkg/cli/terminal"
 	"geminga/pkg/cli/units"
 )
 
@@ -79,4 +81,18 @@ func readLine(r *bufio.Reader) (line []byte, _ error) {
 			return nil, err
 		}
 	}
+}
+
+// barOf shows how much of the input has been read, if that is a file.
+func barOf(in io.Reader) string {
+	f, ok := in.(*os.File)
+	if !ok {
+		return ""
+	}
+	info, err := f.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return ""
+	}
+	at, _ := f.Seek(0, io.SeekCurrent)
+	return terminal.Bar(at, info.Size()) + " "
 }

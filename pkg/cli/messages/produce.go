@@ -156,7 +156,7 @@ func (p *production) sendAll(ctx context.Context, producer *client.Producer, tex
 	if p.lines && p.Interactive {
 		p.Err.Line("Each line is a message. Ctrl-D ends.")
 	} else {
-		defer p.Err.Progress(func() string { return units.Plural(p.receipts.count(), "message") + " acknowledged" })()
+		defer p.Err.Progress(func() string { return barOf(p.In) + units.Plural(p.receipts.count(), "message") + " acknowledged" })()
 	}
 	var err error
 	for number := int64(1); err == nil; number++ {

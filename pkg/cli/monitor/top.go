@@ -146,7 +146,7 @@ func (f frame) print(out *terminal.Stream, rows int) {
 	if len(f.Stuck) > 0 {
 		var cells [][]string
 		for _, s := range f.Stuck {
-			cells = append(cells, []string{session.Short(s.Topic), s.Name, units.Count(s.Backlog), session.Why(s)})
+			cells = append(cells, []string{session.Short(s.Topic), s.Name, units.Count(s.Backlog), s.Why})
 		}
 		out.Line("")
 		out.Table([]string{"TOPIC", "STUCK", ">BACKLOG", "WHY"}, cells)

@@ -1,11 +1,13 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net/http"
 	"strings"
@@ -146,9 +148,10 @@ func (s *Session) hint(err error, code Code) string {
 			return f.hint
 		}
 	}
-	if hint := answerHint(err); hint != "" {
-		return hint
-	}
+	return cmp.Or(answerHint(err), s.hintOfCode(err, code))
+}
+
+func (s *Session) hintOfCode(err error, code Code) string {
 	switch {
 	case s.target == nil:
 		return ""
@@ -181,6 +184,8 @@ func tlsHint(err error) string {
 		return "That port has no TLS: use the broker's TLS port, or a URL without TLS."
 	case strings.Contains(text, "HTTP request to an HTTPS server"):
 		return "That port has TLS: begin the URL with https://."
+	case errors.Is(err, io.EOF) && CodeOf(err) == Unreachable:
+		return "The connection was closed at once. Check that the port is one of this protocol, with or without TLS as the URL says."
 	case strings.Contains(text, "tls: certificate required"):
 		return "The broker wants a client certificate: give --cert-file and --key-file."
 	}

@@ -1,7 +1,6 @@
 package session
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -14,7 +13,7 @@ import (
 )
 
 // TopicOrderTable has the broker's name for each value of --sort.
-var TopicOrderTable = map[string]string{ //nolint:gochecknoglobals // never written
+var TopicOrderTable = map[string]string{
 	"name": "name", "in": "msgRateIn", "out": "msgRateOut", "backlog": "backlog", "stored": "storageBytes", "state": "state",
 }
 
@@ -63,20 +62,12 @@ func SubscriptionTable(subscriptions []adminclient.SubscriptionSummary, withTopi
 	for _, s := range subscriptions {
 		why := ""
 		if stateOf(s.State) != "" {
-			why = Why(s)
+			why = s.Why
 		}
 		rows = append(rows, []string{Short(s.Topic), s.Name, s.Type, units.Count(s.Consumers), units.Rate(s.MsgRateOut), units.Count(s.Backlog),
 			BacklogAge(s), stateOf(s.State), why}[first:])
 	}
 	return []string{"TOPIC", "SUBSCRIPTION", "TYPE", ">CONSUMERS", ">OUT/s", ">BACKLOG", ">OLDEST", "STATE", "WHY"}[first:], rows
-}
-
-// Why says why a backlog waits, and in which partition.
-func Why(s adminclient.SubscriptionSummary) string {
-	if s.Partition >= 0 && s.Why != "" {
-		return fmt.Sprintf("Partition %d: %s", s.Partition, s.Why)
-	}
-	return s.Why
 }
 
 // BacklogAge is empty if there is no backlog, or its age is not known.

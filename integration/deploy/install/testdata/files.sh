@@ -12,6 +12,9 @@ for pair in brokerd:standalone brokerd:broker bookied:bookie; do
 	[ "$(grep -c '^[^#]' "$1/settings")" = "$(grep -c '^\.TP' "$to/share/man/man5/$daemon.conf.5")" ]
 done
 grep -qF 'accept\-loss' "$to/share/man/man1/bookied.1"
+grep -qF 'key\-separator' "$to/share/man/man1/geminga-produce.1"
+grep -qF __complete "$to/share/bash-completion/completions/geminga"
+"$to/bin/geminga" --version
 
 completes() (
 	set +e
