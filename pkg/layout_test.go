@@ -135,7 +135,7 @@ var layout = map[string]rules{
 
 	"testkit/authtest":    {"auth", false, false},
 	"testkit/bookietest":  {"invariant ledger metadata", true, true},
-	"testkit/brokertest":  {"balancer bookietest broker bubble catalog entryformat eventloop ingress jobs managedledger metadata naming ownership policy protocol pulsar pulsarpb serving stats topic", true, true},
+	"testkit/brokertest":  {"balancer bookietest broker bubble catalog entryformat eventloop ingress jobs managedledger metadata naming ownership policy protocol pulsar pulsarpb serving stats topic txn", true, true},
 	"testkit/bubble":      {"", false, true},
 	"testkit/gatewaytest": {"auth authtest authz bookietest brokertest bubble client gateway naming policy", false, false},
 	"testkit/kafkatest":   {"", false, false},

@@ -27,6 +27,7 @@ func (tb *tableBuilder) topicTables() []table {
 		newTable(tb, (*snapshot).allTopicRows, topicLabelling[topicRow](tb), topicColumns()...),
 		newTable(tb, (*snapshot).storageRows, topicLabelling[topicRow](tb), storageColumns()...),
 		newTable(tb, (*snapshot).compactionRows, topicLabelling[topicRow](tb), compactionColumns()...),
+		newTable(tb, (*snapshot).transactionRows, topicLabelling[topicRow](tb), topicTransactionColumns()...),
 		newTable(tb, (*snapshot).blockedRows, blocked, blockedColumns()...),
 		newTable(tb, (*snapshot).groupRows, topicLabelling[subscriptionRow](tb).with(
 			textLabel("messaging.consumer.group.name", func(r *subscriptionRow) string { return r.name }),

@@ -26,6 +26,7 @@ type Offsets struct {
 type Checkpoint struct {
 	At         ledger.Position `json:"at"`
 	LatestTime int64           `json:"latestTime,omitempty"`
+	Markers    int64           `json:"markers,omitempty"` // of transactions, in a row up to At
 	Producers  []byte          `json:"producers,omitempty"`
 }
 

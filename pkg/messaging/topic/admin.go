@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -100,6 +101,9 @@ func (a *SubscriptionAdmin) Analyze(name string, from ledger.Position, within ti
 			messages := max(1, lastBatchIndex(e.Payload.Data)+1)
 			if unacked := ackSet(s.managed.BatchAckSet(e.Position)); unacked != nil {
 				messages = unacked.left(messages)
+			}
+			if s.topic.Judge(e.Payload.Data, e.Position) != txnbuffer.Committed {
+				messages = 0
 			}
 			result.Entries++
 			result.Messages += int64(messages)

@@ -30,6 +30,7 @@ type offsetTracker struct {
 	log       *offsetlog.Log
 	tail      offsetlog.Tail
 	producers idempotence.State
+	markers   int64  // of transactions, in a row at the end
 	serial    uint64 // of the groups in its stats
 
 	entries, bytes int  // since the last checkpoint
@@ -50,7 +51,7 @@ func (t *Topic) recoverOffsets(done func(error)) {
 		return
 	}
 	numbers.latest = max(numbers.latest, checkpoint.LatestTime)
-	o := &offsetTracker{managed: m, producers: producers}
+	o := &offsetTracker{managed: m, producers: producers, markers: checkpoint.Markers}
 	o.tail = offsetlog.Tail{Last: m.LastConfirmed(), End: int64(numbers.next), Stable: int64(numbers.next), LatestTime: numbers.latest}
 	o.log = offsetlog.New(m, t.env.Subscriptions.For(t.fullName), o.tail)
 	t.offsets, t.publisher.idempotent = o, &o.producers
@@ -97,14 +98,22 @@ func (o *offsetTracker) advance(txns *txnbuffer.Buffer) {
 	o.log.Advance(o.tail)
 }
 
+// endOfMessages is the offset that a group commits when it has read everything. Most clients do not count the markers after the last
+// message, and their groups would seem to lag for ever.
+func (o *offsetTracker) endOfMessages() int64 { return o.tail.End - o.markers }
+
 // note takes an entry that is stored, by this owner or an earlier one.
 func (o *offsetTracker) note(entry []byte) {
 	o.entries, o.bytes = o.entries+1, o.bytes+len(entry)
-	if !entryformat.IsKafkaEntry(entry) {
+	if txnbuffer.IsMarker(entryformat.Stamp(entry)) {
+		o.markers++
+		return
+	}
+	if o.markers = 0; !entryformat.IsKafkaEntry(entry) {
 		return
 	}
 	if batch, ok := kafkabatch.Stored(entry); ok {
-		if h := kafkabatch.HeaderOf(batch); h.ProducerID >= 0 && !h.Control {
+		if h := kafkabatch.HeaderOf(batch); h.ProducerID >= 0 {
 			info, _ := kafkabatch.InfoOf(entry)
 			o.producers.Stored(idempotentBatch(&h, info.First, info.PublishTime))
 		}
@@ -118,7 +127,7 @@ func idempotentBatch(h *kafkabatch.Header, offset, now int64) idempotence.Batch 
 func (o *offsetTracker) checkpoint() managedledger.Checkpoint {
 	o.entries, o.bytes, o.saving = 0, 0, false
 	o.producers.Expire(time.Now().UnixMilli())
-	return managedledger.Checkpoint{At: o.tail.Last, LatestTime: o.tail.LatestTime, Producers: o.producers.Encode()}
+	return managedledger.Checkpoint{At: o.tail.Last, LatestTime: o.tail.LatestTime, Markers: o.markers, Producers: o.producers.Encode()}
 }
 
 // OpenOffsets admits Kafka's clients, and gives done what they read from. The first call in a topic's life stores that builds

@@ -77,7 +77,7 @@ func (t *Topic) ownStats(now time.Time) *Stats {
 		Ledger: log, PublishLatency: t.publisher.counts.latency, ProducerCount: t.producers.len(),
 	}
 	if st.EndOffset = -1; t.offsets != nil {
-		st.EndOffset = t.offsets.tail.End
+		st.EndOffset = t.offsets.endOfMessages()
 		st.groupsSerial = t.env.Metrics.serial(&t.offsets.serial)
 	}
 	t.txns.stats(st, now)

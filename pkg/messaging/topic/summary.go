@@ -163,7 +163,7 @@ func (t *Topic) storeSummary() {
 	}
 	s.Bytes, s.Replicas = m.Stats().Bytes, m.Activity(time.Now()).Replicas
 	if t.offsets != nil {
-		s.EndOffset = t.offsets.tail.End
+		s.EndOffset = t.offsets.endOfMessages()
 	}
 	if s.Uncompacted = s.Bytes; m.Compacted() != nil {
 		s.Compacted, s.Uncompacted = true, m.BytesAfter(m.Compacted().Horizon)

@@ -29,7 +29,7 @@ type txnTracker struct {
 	waitingForFormat []func()
 	unverified       int       // producers with messages that wait for a coordinator
 	ready            []Message // scratch
-	markers          Producer
+	markers          *Producer // takes the receipts of markers
 	markerReceipts   markerSink
 
 	// Subscriptions and Kafka's consumers use these too.
@@ -38,13 +38,13 @@ type txnTracker struct {
 }
 
 func (x *txnTracker) setUp(t *Topic) {
-	x.topic, x.markers.out = t, &outbox{sink: &x.markerReceipts}
+	x.topic = t
 	x.participant.setUp(t, t.exec, "", func(e txn.End) { t.EndTransaction(e, func(error) {}) })
 }
 
 func (x *txnTracker) setBuffer(b *txnbuffer.Buffer) {
 	w := &x.topic.publisher
-	x.buffer, x.last = b, x.topic.managed.LastConfirmed()
+	x.buffer, x.last, x.markers = b, x.topic.managed.LastConfirmed(), &Producer{out: &outbox{sink: &x.markerReceipts}}
 	w.txns, w.limitReads, w.stamp = b, x.moveLimit, make([]byte, 0, txnbuffer.MaxMessageStamp)
 	x.aborted.Store(b.Aborted())
 }
@@ -214,7 +214,7 @@ func (t *Topic) EndTransaction(e txn.End, done func(error)) {
 	x.participant.ended(e)
 	stamp, control := x.buffer.End(e)
 	x.markerReceipts.waiting.push(done)
-	t.publisher.addMarker(&x.markers, t.publisher.brokerEntry.marker(e, stamp, control, time.Now().UnixMilli()))
+	t.publisher.addMarker(x.markers, t.publisher.brokerEntry.marker(e, stamp, control, time.Now().UnixMilli()))
 }
 
 // markerSink stands in for a connection, so that markers get receipts like messages.

@@ -123,7 +123,7 @@ func (p *participant) details(id txn.ID) txn.Details {
 func (p *participant) ended(e txn.End) {
 	delete(p.joined, e.ID)
 	for i := range p.inquiries {
-		if q := &i.question; q.ID == e.ID || q.Producer.Kafka && (!e.Producer.Kafka || q.Producer.ID == e.Producer.ID) {
+		if q := &i.question; q.ID == e.ID || q.Producer.Kafka && e.Producer.Kafka && q.Producer.ID == e.Producer.ID {
 			i.stale, i.overtaken = true, true
 		}
 	}

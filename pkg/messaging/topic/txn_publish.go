@@ -71,7 +71,7 @@ func (x *txnTracker) resolve(m *Message) (q txn.Question, ask bool) {
 	p, t := m.Producer, x.topic
 	switch {
 	case !m.Txn.InTxn:
-	case m.Refused != 0 || m.Marker || p.removed || m.Txn.MayBeStale && m.Txn.ID == p.staleTxn:
+	case m.Refused != 0 || m.Marker || p.inbound != nil || p.removed || m.Txn.MayBeStale && m.Txn.ID == p.staleTxn:
 		m.Txn = Claim{}
 	case t.env.Verify == nil:
 		m.refuse(NoTransactions)

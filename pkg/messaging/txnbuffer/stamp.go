@@ -26,6 +26,9 @@ const (
 // MaxMessageStamp is the most that Buffer.Write appends.
 const MaxMessageStamp = 2 + 5*binary.MaxVarintLen64
 
+// IsMarker reports that a stamp, which may be nil, is that of a marker.
+func IsMarker(stamp []byte) bool { return len(stamp) > 0 && stamp[0] >= kindCommit }
+
 // IsAbortMarker reports that a stamp is that of an abort marker.
 func IsAbortMarker(stamp []byte) bool { return len(stamp) > 0 && stamp[0] == kindAbort }
 
