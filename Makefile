@@ -189,6 +189,9 @@ campaign.race: ## all unit tests with the race detector
 campaign.properties: ## topics under random operations
 	$(GO) test ./pkg/messaging/topic -run '^TestRandom' -timeout 60m -properties.seeds 2000 $(ARGS)
 
+campaign.client: ## the broker's own client under random faults
+	$(GO) test ./pkg/messaging/client -run '^TestRandom' -client.seeds 2000 $(ARGS)
+
 campaign.mutations: ## put faults into pkg/messaging/topic one by one: each must make a property fail
 	$(call tool,mutate) $(ARGS) pkg/messaging/topic
 

@@ -99,17 +99,23 @@ func (g *gateways) closeClient() {
 func (s *server) newInternalClient() (*client.Client, error) {
 	self := s.broker.Self().Service()
 	secure := self.TLS != "" && (s.conf.tls.peerEnabled || self.Plain == "")
-	own, scheme := self.Plain, "pulsar://"
-	if secure {
-		own, scheme = self.TLS, "pulsar+ssl://"
+	urlOf := func(e ownership.Endpoints) string {
+		if secure {
+			return e.TLS
+		}
+		return e.Plain
 	}
 	return client.New(client.Options{
-		URL: own, Version: "Geminga gateway " + version.ThisBuild().Version, Credentials: s.brokerCredentials, Logger: s.log,
+		URL: urlOf(self), Version: "Geminga gateway " + version.ThisBuild().Version, Credentials: s.brokerCredentials, Logger: s.log,
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
-			switch url := scheme + address; {
-			case url == own:
+			hasAddress := func(e ownership.Endpoints) bool {
+				addresses, _ := client.Addresses(urlOf(e)) // none, if it has no such port
+				return slices.Contains(addresses, address)
+			}
+			switch {
+			case hasAddress(self):
 				return s.pulsar.DialInternal()
-			case !slices.ContainsFunc(s.members.Brokers(), func(m ownership.Member) bool { return m.ServiceURL == url || m.TLSURL == url }):
+			case !slices.ContainsFunc(s.members.Brokers(), func(m ownership.Member) bool { return hasAddress(m.Service()) }):
 				return nil, errors.New("no live broker of this cluster has that address")
 			case secure && s.peerCerts != nil:
 				return s.peerCerts.Dialer(s.conf.tls.peer.config())(ctx, "tcp", address)

@@ -22,7 +22,7 @@ func handleConnect(c *conn, cmd *pulsarpb.BaseCommand) error {
 	}
 	if c.Refusal != nil && !c.identity.Internal {
 		c.refuse(c.Refusal)
-		return nil //nolint:nilerr // the client is told
+		return nil // the client is told
 	}
 	c.version = min(req.GetProtocolVersion(), protocol.Version)
 	c.brokerEntries = c.server.own.ExposeBrokerEntryMetadata && req.GetFeatureFlags().GetSupportsBrokerEntryMetadata()

@@ -108,7 +108,7 @@ func TestRefusalsStoreNothing(t *testing.T) {
 			`{"payloadFormat":"base64","messages":[{"payload":"!"}]}`: 400, `{"payloadFormat":"text","schemaVersion":0,"messages":[{"payload":""}]}`: 400,
 			`{"valueSchema":"{\"type\":\"X\"}","messages":[{"payload":""}]}`:                      400,
 			`{"messages":[` + strings.Repeat(`{"payload":""},`, maxMessages) + `{"payload":""}]}`: 400,
-			strings.Repeat(" ", maxBody+1):                                                        413, `{"payloadFormat":"text","messages":[{"payload":"` + strings.Repeat("x", 6<<20) + `"},{"payload":""}]}`: 413,
+			strings.Repeat(" ", maxBody+1):                                                        413, `{"payloadFormat":"text","messages":[{"payload":"` + strings.Repeat("x", gatewaytest.MaxMessageSize+1) + `"},{"payload":""}]}`: 413,
 		} {
 			g.post("a", body, status)
 		}
@@ -134,7 +134,7 @@ func TestRefusalsStoreNothing(t *testing.T) {
 
 func TestNoMessageIsStoredAfterARefusedOne(t *testing.T) {
 	onStage(t, func(g *stage) {
-		a := g.post("a", `{"payloadFormat":"text","messages":[{"payload":"1"},{"payload":"`+strings.Repeat("x", 6<<20)+`"},{"payload":"3"}]}`, 200)
+		a := g.post("a", `{"payloadFormat":"text","messages":[{"payload":"1"},{"payload":"`+strings.Repeat("x", gatewaytest.MaxMessageSize+1)+`"},{"payload":"3"}]}`, 200)
 		if r := a.Results; r[0].ErrorCode != 0 || r[1].ErrorCode != publishFailed || r[2].ErrorCode != publishFailed {
 			t.Error(r)
 		}

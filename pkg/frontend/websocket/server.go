@@ -175,7 +175,7 @@ func (s *Server) upgrade(w http.ResponseWriter, r *http.Request, k *socket) erro
 	if err != nil {
 		k.endpoint.close(s.life)
 		s.leave(k)
-		return nil //nolint:nilerr // Accept has answered
+		return nil // Accept has answered
 	}
 	conn.SetReadLimit(int64(s.opts.MaxTextFrameSize))
 	k.conn = conn

@@ -118,7 +118,7 @@ func (k *socket) readAll() error {
 		case err != nil:
 			return errPeerGone
 		case k.life.Err() != nil:
-			return nil
+			return context.Cause(k.life)
 		}
 		k.touch()
 		if err := k.endpoint.receive(frame); err != nil {

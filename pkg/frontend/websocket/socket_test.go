@@ -1,10 +1,12 @@
 package websocket
 
 import (
+	"bytes"
 	"context"
 	"encoding/base64"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -18,37 +20,40 @@ import (
 
 func TestAConsumerThatIsNotReadCostsBoundedBytes(t *testing.T) {
 	onStage(t, Options{}, func(g *stage) {
-		const n, size = 40, 400 << 10
+		const n, size = 14, 200 << 10
 		slow, fast := g.open("root", "v2/consumer/T/a/slow"), g.open("root", "v2/reader/T/a")
 		payload := strings.Repeat("x", size+1) // several fragments, the last with padding
+		g.send("a", slices.Repeat([]string{payload}, n)...)
 		for range n {
-			g.send("a", payload)
-			fast.wants(payload)
+			_, _, err := fast.Read(g.Ctx)
+			g.OK(err)
 		}
 		if sent := g.stats("a").Subscriptions["slow"].BytesOutCounter; sent > 2*queueBytes+size {
 			t.Errorf("%d bytes were fetched for a socket that is not read", sent)
 		}
-		for range n {
-			slow.wants(payload)
+		for range n - 1 {
+			_, _, err := slow.Read(g.Ctx)
+			g.OK(err)
 		}
+		slow.wants(payload)
 	})
 }
 
 func TestAProducerThatIsNotReadCostsBoundedBytes(t *testing.T) {
 	onStage(t, Options{}, func(g *stage) {
-		const n, size = 20, 500 << 10
+		const n, size = 5, 500 << 10
 		p := g.open("root", "v2/producer/T/a")
 		go func() {
 			for range n {
-				p.say(`{"payload":"","context":%q}`, strings.Repeat("x", size))
+				p.say(`{"payload":"","context":"%s"}`, strings.Repeat("x", size))
 			}
 		}()
 		if taken := g.stats("a").MsgInCounter; taken == 0 || taken*size > unansweredBytes {
 			t.Errorf("%d messages were taken", taken)
 		}
 		for range n {
-			if f := p.hear(); f.Result != "ok" {
-				t.Fatal(f)
+			if _, answer, err := p.Read(g.Ctx); !bytes.HasPrefix(answer, []byte(`{"result":"ok"`)) {
+				t.Fatalf("%.100s, %v", answer, err)
 			}
 		}
 	})

@@ -80,14 +80,15 @@ func New(o Options) (*Client, error) {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	c := &Client{opts: o, conns: map[route]*conn{}, secure: strings.HasPrefix(o.URL, "pulsar+ssl://")}
 	var err error
-	if c.seeds, err = addressesOf(o.URL); err != nil {
+	if c.seeds, err = Addresses(o.URL); err != nil {
 		return nil, err
 	}
 	c.life, c.stop = context.WithCancel(context.Background())
 	return c, nil
 }
 
-func addressesOf(serviceURL string) (addresses []string, _ error) {
+// Addresses returns each host:port of a service URL.
+func Addresses(serviceURL string) (addresses []string, _ error) {
 	scheme, hosts, _ := strings.Cut(strings.TrimSuffix(serviceURL, "/"), "://")
 	port := map[string]string{"pulsar": "6650", "pulsar+ssl": "6651"}[scheme]
 	for host := range strings.SplitSeq(hosts, ",") {

@@ -225,7 +225,7 @@ func TestKeysGoWhereJavaSendsThem(t *testing.T) {
 func TestSendTimesOutAndPendingIsBounded(t *testing.T) {
 	onStage(t, func(g *stage) {
 		p := must(g.NewProducer(g.ctx, ProducerOptions{Topic: "t", MaxPendingBytes: 10, SendTimeout: time.Minute}))
-		if _, err := p.Send(g.ctx, &Outgoing{Payload: make([]byte, 6<<20)}); !errors.Is(err, ErrTooLarge) {
+		if _, err := p.Send(g.ctx, &Outgoing{Payload: make([]byte, 5<<20+1)}); !errors.Is(err, ErrTooLarge) {
 			t.Error(err)
 		}
 		g.cut(true)
@@ -547,7 +547,7 @@ func TestParsing(t *testing.T) {
 			t.Error(text, err)
 		}
 	}
-	if got := must(AddressesOf("pulsar+ssl://a,[::1]:7/")); !slices.Equal(got, []string{"a:6651", "[::1]:7"}) {
+	if got := must(Addresses("pulsar+ssl://a,[::1]:7/")); !slices.Equal(got, []string{"a:6651", "[::1]:7"}) {
 		t.Error(got)
 	}
 	for _, url := range []string{"", "a:6650", "http://a", "pulsar://", "pulsar://a:x", "pulsar://a,"} {

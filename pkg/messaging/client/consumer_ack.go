@@ -176,6 +176,10 @@ func (k *Consumer) Redeliver(ids ...MessageID) {
 		}
 	}
 	for pc, positions := range wanted {
+		// The next session begins again by itself. It may be subscribing already, with the present epoch.
+		if pc.session.conn == nil {
+			continue
+		}
 		if !k.ordered() {
 			slices.SortFunc(positions, Position.compare)
 			pc.redeliver(slices.Compact(positions))

@@ -17,5 +17,3 @@ func (c *Client) OpenConnections() int {
 func (c *Client) Options() Options { return c.opts }
 
 func (p Position) Compare(o Position) int { return p.compare(o) }
-
-func AddressesOf(serviceURL string) ([]string, error) { return addressesOf(serviceURL) }

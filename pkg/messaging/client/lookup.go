@@ -70,8 +70,11 @@ func (c *Client) lookup(ctx context.Context, topic string) (route, error) {
 		}
 		r := answer.LookupTopicResponse
 		next, err := c.routeOf(r, seed)
-		if err != nil || r.GetResponse() == pulsarpb.CommandLookupTopicResponse_Connect {
-			return next, c.avoid(cn, err)
+		if err != nil {
+			return route{}, c.avoid(cn, err)
+		}
+		if r.GetResponse() == pulsarpb.CommandLookupTopicResponse_Connect {
+			return next, nil
 		}
 		authoritative = r.GetAuthoritative()
 		if cn, err = c.connect(ctx, next); err != nil {
@@ -89,7 +92,7 @@ func (c *Client) routeOf(r *pulsarpb.CommandLookupTopicResponse, seed string) (r
 	if c.secure {
 		url = r.GetBrokerServiceUrlTls()
 	}
-	addresses, err := addressesOf(url)
+	addresses, err := Addresses(url)
 	switch {
 	case r.GetProxyThroughServiceUrl() && (err != nil || addresses[0] == seed):
 		return route{address: seed}, nil

@@ -21,6 +21,9 @@ import (
 	"geminga/pkg/testkit/bubble"
 )
 
+// MaxMessageSize is the broker's.
+const MaxMessageSize = 256 << 10
+
 // Stage is what a test gets.
 type Stage struct {
 	*testing.T
@@ -42,6 +45,7 @@ func Run(t *testing.T, f func(*Stage)) {
 		authenticator, err := auth.New(auth.Options{Providers: []auth.Provider{tokens{}, passwords{}}})
 		g.OK(err)
 		g.Broker = brokertest.StartOn(t, cluster, brokertest.InBubble, func(o *brokertest.Options) {
+			o.MaxMessageSize = MaxMessageSize
 			o.Authenticator, o.Authorization = authenticator, authz.Rules{Enabled: true, Superusers: []string{"root"}}
 		})
 		c, err := client.New(client.Options{
