@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/apache/pulsar-client-go/pulsar"
+	"github.com/apache/pulsar-client-go/pulsar/log"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -30,11 +31,12 @@ type broker struct {
 func TestOnAStandalone(t *testing.T) {
 	t.Parallel()
 	b := broker{kafka: testkit.Must[string](t)(harness.FreeAddr())}
-	b.proc, b.url = testkit.StartStandalone(t, append([]string{"kafkaListeners=PLAINTEXT://" + b.kafka}, usualRetention...)...)
+	b.proc, b.url = testkit.StartStandalone(t, append([]string{"kafkaListeners=PLAINTEXT://" + b.kafka, "transactionCoordinatorEnabled=true"}, usualRetention...)...)
 	for name, test := range map[string]func(*testing.T, broker){
 		"bytes": testBytes, "odd names": testOddNames, "consume": testConsumeAcknowledgesWhatItWrote, "produce": testProduceNamesWhatFailed,
 		"tail": testTail, "follow": testFollow, "Pulsar's client": testWithPulsarsClient, "Kafka": testKafkaGroup, "backlogs": testBacklogs,
-		"policies": testEveryPolicy, "deletions": testDeletions, "terminal": testTerminal, "many lines": testManyLines, "completion": testCompletion,
+		"transactions": testTransactions,
+		"policies":     testEveryPolicy, "deletions": testDeletions, "terminal": testTerminal, "many lines": testManyLines, "completion": testCompletion,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -214,6 +216,24 @@ func testWithPulsarsClient(t *testing.T, b broker) {
 		testkit.Must[pulsar.MessageID](t)(chunking.Send(t.Context(), &pulsar.ProducerMessage{Payload: []byte(strings.Repeat(letter, 1000))}))
 	}
 	b.prints(strings.Repeat("b", 1000)+"\n", "tail", "chunks", "--last", "1")
+}
+
+// The topic ends with entries that no consumer gets, so the commands must find its end without them.
+func testTransactions(t *testing.T, b broker) {
+	c := testkit.Must[pulsar.Client](t)(pulsar.NewClient(pulsar.ClientOptions{URL: b.url, EnableTransaction: true, Logger: log.DefaultNopLogger()}))
+	defer c.Close()
+	b.ok("subscriptions", "create", "ledger", "s")
+	producer := testkit.Must[pulsar.Producer](t)(c.CreateProducer(pulsar.ProducerOptions{Topic: "ledger"}))
+	send := func(text string) pulsar.Transaction {
+		txn := testkit.Must[pulsar.Transaction](t)(c.NewTransaction(time.Hour))
+		testkit.Must[pulsar.MessageID](t)(producer.Send(t.Context(), &pulsar.ProducerMessage{Payload: []byte(text), Transaction: txn}))
+		return txn
+	}
+	testkit.AllSucceed(t, send("committed").Commit(t.Context()), send("aborted").Abort(t.Context()))
+	send("open")
+	b.prints("committed\n", "tail", "ledger")
+	b.prints("committed\n", "tail", "ledger", "--since", "earliest")
+	b.prints("committed\n", "consume", "ledger", "s", "--drain")
 }
 
 func testKafkaGroup(t *testing.T, b broker) {

@@ -44,6 +44,7 @@ func (c cliCommand) rootPage(date string) string {
 	b := newPage(c.Path, 1, date, c.Short)
 	fmt.Fprintf(b, ".SH SYNOPSIS\n.B %s\n.I command\n.RI [ flags ]\n.SH DESCRIPTION\n", c.Path)
 	writeText(b, c.Long)
+	b.WriteString(".SH EXAMPLES\n")
 	writeText(b, c.Example)
 	b.WriteString(".SH COMMANDS\n")
 	for _, sub := range c.Commands {

@@ -34,7 +34,8 @@ type tailing struct {
 
 // part reads one partition. Each has a reader of its own, because each begins at its own message, and they are merged by time.
 type part struct {
-	reader *client.Consumer
+	reader  *client.Consumer
+	timeout time.Duration
 	// The stored messages from first to end are to be printed.
 	first, end client.Position
 	stored     bool // some of them are left
@@ -148,7 +149,7 @@ func (t *tailing) open(ctx context.Context, partitions int) error {
 			if err != nil {
 				return err
 			}
-			t.parts[i] = &part{reader: reader, stored: t.since != "" && name.IsPersistent()}
+			t.parts[i] = &part{reader: reader, timeout: t.Timeout, stored: t.since != "" && name.IsPersistent()}
 			return nil
 		})
 	}
@@ -219,7 +220,7 @@ func (p *part) begin(ctx context.Context, follow bool) error {
 // advance sets head to the next stored message, or to nil. When following, the first that is newer must not be lost, and is a head too.
 func (p *part) advance(ctx context.Context, follow bool) (err error) {
 	for p.head = nil; p.stored && p.head == nil; {
-		if p.stored, err = p.reader.HasNext(ctx); err != nil || !p.stored {
+		if p.stored, err = p.hasNext(ctx); err != nil || !p.stored {
 			return err
 		}
 		m, err := p.reader.Receive(ctx)
@@ -231,6 +232,19 @@ func (p *part) advance(ctx context.Context, follow bool) (err error) {
 		}
 	}
 	return nil
+}
+
+// hasNext asks again and again, because a broker passes over markers and aborted messages without telling the reader.
+func (p *part) hasNext(ctx context.Context) (bool, error) {
+	for wait, start := 200*time.Millisecond, time.Now(); time.Since(start) < p.timeout; wait = min(2*wait, 10*time.Second) {
+		moment, cancel := context.WithTimeout(ctx, wait)
+		has, err := p.reader.HasNext(moment)
+		cancel()
+		if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
+			return has, err
+		}
+	}
+	return false, fmt.Errorf("%w: the stored messages do not arrive", client.ErrTimeout)
 }
 
 func (t *tailing) printStored(ctx context.Context, most int64) error {
