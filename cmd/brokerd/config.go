@@ -96,7 +96,7 @@ func (c *config) register() *settings.Set {
 
 func (c *config) registerNetwork(s *settings.Set) {
 	ports := settings.Range{Min: 0, Max: 65535}
-	s.String(&c.cluster, "clusterName", "standalone", "name of the cluster in generated producer names and in the admin API")
+	s.String(&c.cluster, "clusterName", "standalone", "name of the cluster in the admin API, in generated producer names, and for the clusters that it replicates with")
 	s.String(&c.bind, "bindAddress", "0.0.0.0", "address on which all ports listen")
 	s.String(&c.advertised, "advertisedAddress", "", "host that lookups answer and others dial; empty: bindAddress; when that is 0.0.0.0, the name of this machine, or localhost in standalone")
 	c.registerListeners(s)

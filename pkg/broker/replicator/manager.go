@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"geminga/pkg/broker/catalog"
@@ -40,8 +40,6 @@ type Options struct {
 
 // Manager holds what the replicators of a broker share. Its methods may be called from any goroutine.
 type Manager struct {
-	TimedOutSnapshots atomic.Int64
-
 	opts    Options
 	cluster string
 	version string
@@ -49,8 +47,9 @@ type Manager struct {
 	log     *slog.Logger
 	catalog *catalog.Catalog
 
-	mu    sync.Mutex
-	peers map[string]*peer
+	mu     sync.Mutex
+	peers  map[string]*peer
+	warned time.Time // of snapshots
 }
 
 // New returns a manager that is connected to nothing. cluster and version are this broker's.
@@ -98,6 +97,18 @@ func (m *Manager) peer(name string) *peer {
 	return m.peers[name]
 }
 
+func (m *Manager) warnOfSnapshots(topicName string) {
+	m.mu.Lock()
+	due := time.Since(m.warned) >= 10*warnEvery
+	if due {
+		m.warned = time.Now()
+	}
+	m.mu.Unlock()
+	if due {
+		m.log.Warn("replicated subscriptions are not kept in step: another cluster is far behind, or does not replicate the topic back", "topic", topicName)
+	}
+}
+
 // copyTimeout keeps a cluster that is down from failing an administrator's request.
 const copyTimeout = 5 * time.Second
 
@@ -106,7 +117,7 @@ func (m *Manager) CopyPartitions(ctx context.Context, name naming.TopicName) err
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
 	policies, err := m.catalog.EffectivePolicies(ctx, name)
-	if err != nil || m.opts.NoTopicCreation || len(policies.Replication) < 2 {
+	if err != nil || m.opts.NoTopicCreation || !slices.Contains(policies.Replication, m.cluster) {
 		return err
 	}
 	failures := make([]error, len(policies.Replication))

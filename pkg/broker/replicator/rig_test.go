@@ -159,7 +159,7 @@ func (r *region) start() {
 			change(o)
 		}
 	})
-	handler := check[http.Handler](r.t)(admin.New(admin.Options{Broker: admin.BrokerOf(r.broker.Server)}))
+	handler := check[http.Handler](r.t)(admin.New(admin.Options{Broker: admin.BrokerOf(r.broker.Server), Authenticator: r.broker.Options.Authenticator}))
 	r.web = httptest.NewServer(handler)
 	r.t.Cleanup(r.web.Close)
 	r.client = check[*client.Client](r.t)(client.New(client.Options{URL: r.broker.Self().ServiceURL}))
@@ -251,7 +251,9 @@ func (r *region) awaitSent() {
 
 func (r *region) awaitBlocked(to *region, why topic.Reason, words string) *topic.ReplicatorStats {
 	r.t.Helper()
-	return r.awaitReplicator(to, string(why), func(st *topic.ReplicatorStats) bool { return st.BlockedOn == why && strings.Contains(st.WhyIdle, words) })
+	return r.awaitReplicator(to, string(why), func(st *topic.ReplicatorStats) bool {
+		return st.BlockedOn == why && strings.Contains(st.WhyIdle, words)
+	})
 }
 
 func (r *region) producer(o client.ProducerOptions) *client.Producer {

@@ -64,7 +64,9 @@ func (s *subscriptionSync) snapshot(now time.Time) {
 	snapshots, last, o, names := s.part.Snapshots(), s.part.Last(), &s.manager.opts, s.part.Replicated()
 	snapshots.Keep(names)
 	maps.DeleteFunc(s.updates, func(key updateKey, _ updateState) bool { return !slices.Contains(names, key.subscription) })
-	s.manager.TimedOutSnapshots.Add(int64(snapshots.Expire(now.Add(-o.SnapshotTimeout))))
+	if snapshots.Expire(now.Add(-o.SnapshotTimeout)) > 0 {
+		s.manager.warnOfSnapshots(s.name.String())
+	}
 	if last != s.startedFor {
 		s.wait = 0
 	}
@@ -91,8 +93,14 @@ func (s *subscriptionSync) request(id string, after ledger.Position) {
 // update tells the clusters that do not know it yet of the newest snapshot that a subscription has passed.
 func (s *subscriptionSync) update(name string, acknowledged ledger.Position) {
 	snapshot, ok := s.part.Snapshots().Passed(name, acknowledged)
-	if !ok {
+	if _, known := s.part.Snapshots().Confirmed[name]; !ok && known {
 		return
+	}
+	if !ok { // an update that moves nothing makes them create the subscription, and so keep its messages
+		snapshot = replication.Snapshot{Local: ledger.Earliest, Remote: map[string]ledger.Position{}}
+		for cluster := range s.byCluster {
+			snapshot.Remote[cluster] = ledger.Earliest
+		}
 	}
 	all := true
 	for cluster, there := range snapshot.Remote {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"geminga/pkg/messaging/client"
 	"geminga/pkg/testkit/brokertest"
@@ -38,8 +39,13 @@ func (r *region) awaitBacklog(n int64) {
 
 func (r *region) replicateBilling() {
 	r.t.Helper()
-	r.must("PUT", billing, "")
-	r.must("POST", billing+"/replicatedSubscriptionStatus", "true")
+	r.must("PUT", billing+"?replicated=true", "")
+}
+
+func (r *region) snapshots() int {
+	lt, n := r.broker.Topics.Serving(orders), make(chan int)
+	lt.Exec.PostFunc(func() { n <- len(lt.Topic.Replication().Snapshots().Complete) })
+	return <-n
 }
 
 // awaitQuiet waits until no region has written to another for many intervals of snapshots.
@@ -54,7 +60,7 @@ func awaitQuiet(all ...*region) {
 		if quiet++; written != before {
 			before, quiet = written, 0
 		}
-		brokertest.Elapse(10e6)
+		brokertest.Elapse(10 * time.Millisecond)
 		return quiet > 20
 	})
 }
@@ -95,9 +101,11 @@ func TestConsumerChangesRegion(t *testing.T) {
 
 func TestSlowSubscriptionKeepsItsSnapshotsAcrossAnUnload(t *testing.T) {
 	east, west := pair(t)
-	east.replicateBilling()
+	east.must("PUT", billing, "")
 	east.publish("a", "b")
-	awaitQuiet(east, west)
+	east.must("POST", billing+"/replicatedSubscriptionStatus", "true")
+	west.awaitBacklog(2)
+	brokertest.Eventually(t, "a snapshot", func() bool { return east.snapshots() > 0 })
 	east.must("PUT", ordersAPI+"/unload", "")
 	east.publish("c")
 	west.awaitBacklog(3)

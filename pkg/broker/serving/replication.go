@@ -23,9 +23,9 @@ type Replicators interface {
 	Configure(clusters []string, lazy bool)
 }
 
-// otherClusters returns those that a topic's messages go to.
+// otherClusters returns those that a topic's messages go to. A list without this cluster is from before clusterName was changed.
 func (ts *Registry) otherClusters(name naming.TopicName, p *policy.Policies) []string {
-	if name.Local == naming.ChangeEventsTopic {
+	if len(p.Replication) < 2 || !slices.Contains(p.Replication, ts.opts.ClusterName) || name.Local == naming.ChangeEventsTopic {
 		return nil
 	}
 	others := slices.DeleteFunc(slices.Clone(p.Replication), func(cluster string) bool { return cluster == ts.opts.ClusterName })

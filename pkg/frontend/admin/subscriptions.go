@@ -147,7 +147,13 @@ func (a *subscriptionsAPI) createSubscription(name naming.TopicName, w http.Resp
 	if _, err := a.catalog.PartitionsForClient(ctx, name, true); err != nil {
 		return err
 	}
-	subscribe := func(name naming.TopicName) error { return a.subscribe(ctx, name, s) }
+	subscribe := func(name naming.TopicName) error {
+		if err := a.subscribe(ctx, name, s); err != nil || r.URL.Query().Get("replicated") != "true" {
+			return err
+		}
+		c := peerCall{method: http.MethodPost, subpath: subscriptionPath(s.name) + "/replicatedSubscriptionStatus", body: true}
+		return a.owners.atOwner(ctx, name, c, func() error { return a.subscriptions.SetReplicated(ctx, name, s.name, true) })
+	}
 	return a.owners.plainOrPartitioned(w, r, name, func() error { return replyNoContent(w, subscribe(name)) }, func(n int) error {
 		return replyNoContent(w, changeWhereNeeded(name, n, fmt.Errorf("%q: %w", s.name, serving.ErrSubscriptionExists), subscribe))
 	})

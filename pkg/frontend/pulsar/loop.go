@@ -6,7 +6,9 @@ import (
 
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/protocol"
+	"geminga/pkg/messaging/replication"
 	"geminga/pkg/messaging/topic"
+	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/eventloop"
 	"geminga/rpc/pulsarpb"
 )
@@ -130,6 +132,9 @@ func writeReceipts(rs []receipt) {
 					st.buf = appendRefusal(st.buf, &r.Receipt)
 				}
 				continue
+			}
+			if r.HighestSequenceID == replication.MarkerReceipt && r.Position == topic.NoPosition {
+				r.Position = ledger.Position{} // Pulsar would log of each marker that it was dropped
 			}
 			st.buf = protocol.AppendSendReceipt(st.buf, &protocol.SendReceipt{
 				ProducerID: r.ProducerID, SequenceID: r.SequenceID, HighestSequenceID: r.HighestSequenceID,

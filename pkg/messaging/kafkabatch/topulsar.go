@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"geminga/pkg/messaging/entryformat"
+	"geminga/pkg/sys/protoscan"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -44,9 +45,23 @@ func ToPulsar(entry []byte) []byte {
 		meta, body = newMetadata(), batch
 		meta.Properties = []*pulsarpb.KeyValue{{Key: new(UnconvertedProperty), Value: new(err.Error())}}
 	}
+	meta.ReplicatedFrom = replicatedFrom(entry)
 	out := entryformat.AppendBrokerEntry(make([]byte, 0, len(body)+256), entryformat.BrokerEntry{Index: uint64(info.Next - 1), HasIndex: true})
 	out, _ = entryformat.AppendSection(out, meta, body) // fails only if a required field is missing
 	return out
+}
+
+// replicatedFrom returns the cluster that a stored entry has come from, or nil.
+func replicatedFrom(entry []byte) *string {
+	const field = 5
+	var section entryformat.Section
+	_ = section.Parse(entry) // leaves no metadata after an error
+	for f := (protoscan.Fields{Rest: section.Metadata}); f.Next(); {
+		if name, ok := f.Bytes(); ok && f.Num == field {
+			return new(string(name))
+		}
+	}
+	return nil
 }
 
 // pulsarBatch returns the body of the converted batch, and describes it in meta. The batch has the key of its first record.

@@ -60,9 +60,6 @@ func (s *Snapshots) Expire(before time.Time) int {
 	return n - len(s.started)
 }
 
-// Pending returns the number of snapshots that wait for a Response.
-func (s *Snapshots) Pending() int { return len(s.started) }
-
 // secondRound makes the id of the second round differ, so that a Response which is sent twice cannot count for both.
 const secondRound = "-2"
 
@@ -112,8 +109,8 @@ func (s *Snapshots) add(snapshot Snapshot) {
 func (s *Snapshots) Passed(subscription string, acknowledged ledger.Position) (Snapshot, bool) {
 	for _, snapshot := range slices.Backward(s.Complete) {
 		if !acknowledged.Less(snapshot.Local) {
-			confirmed, any := s.Confirmed[subscription]
-			return snapshot, !any || confirmed.Less(snapshot.Local)
+			confirmed, known := s.Confirmed[subscription]
+			return snapshot, !known || confirmed.Less(snapshot.Local)
 		}
 	}
 	return Snapshot{}, false

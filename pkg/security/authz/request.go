@@ -16,7 +16,7 @@ const (
 	Produce     Need = "produce"
 	Consume     Need = "consume"
 	ConsumeAll  Need = "consume with every subscription"
-	Replicate   Need = "produce, as one of replicatorRoles"
+	Replicate   Need = "tenant admin or replicator" // a role in Rules.Replicators that may produce
 	TenantAdmin Need = "tenant admin"
 	Superuser   Need = "superuser"
 )
