@@ -66,6 +66,14 @@ groups:
           summary: "The bookie at {{ $labels.instance }} has found damage in its files"
           description: It fetches the entries from other replicas, if there are any. Check the disk.
 
+      - alert: GemingaReplicationStopped
+        expr: sum without (reason) (geminga_broker_replication_blocked_count{reason!~"rate|closed"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} topics of {{ $labels.instance }} cannot be replicated to {{ $labels.pulsar_replication_remote_cluster_name }}"
+          description: Their messages wait in this cluster. geminga replication status says why.
+
       - alert: GemingaSubscriptionStuck
         expr: max without (reason) (geminga_broker_subscription_stalled_seconds{reason!~"delayed|noConsumers"}) > 15
         for: 5m

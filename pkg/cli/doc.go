@@ -5,6 +5,7 @@
 //	manage      topics, subscriptions, namespaces, tenants, permissions, schemas, contexts
 //	policies    policies
 //	monitor     cluster status, top
+//	regions     clusters, replication
 //	session     what commands share: flags, clients, names, completion, questions, exit codes
 //	contexts    addresses and credentials, in the form of Pulsar's client.conf
 //	terminal    tables, JSON and progress, with control characters made harmless

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -62,6 +63,8 @@ func TestAlerts(t *testing.T) {
 	p.fires("GemingaProducersThrottled", "topicPublishRate")
 	_, err = request("POST", limit+"0")
 	check(t, err)
+
+	replicateToNowhere(t, c.Brokers[0], func() { p.fires("GemingaReplicationStopped", "to west") })
 
 	filler := filepath.Join(dir, "bookie-3", "filler")
 	fill(t, filler)
@@ -140,6 +143,26 @@ func startOnSmallDisks(t *testing.T, dir string) (_ *harness.Cluster, kafka stri
 	defer cancel()
 	check(t, c.Start(ctx))
 	return c, kafka
+}
+
+// replicateToNowhere has public/default replicated to a port at which nobody listens, while during runs.
+func replicateToNowhere(t *testing.T, broker *harness.Proc, during func()) {
+	nobody, err := harness.FreeAddr()
+	check(t, err)
+	call := func(method, path, body string) {
+		req, err := http.NewRequestWithContext(t.Context(), method, "http://"+broker.HTTP+"/admin/v2/"+path, strings.NewReader(body))
+		check(t, err)
+		answer, err := http.DefaultClient.Do(req)
+		check(t, err)
+		if answer.Body.Close(); answer.StatusCode/100 != 2 {
+			t.Fatalf("%s %s: %s", method, path, answer.Status)
+		}
+	}
+	call("PUT", "clusters/west", `{"brokerServiceUrl":"pulsar://`+nobody+`"}`)
+	call("POST", "tenants/public", `{"allowedClusters":["standalone","west"]}`)
+	call("POST", "namespaces/public/default/replication", `["standalone","west"]`)
+	during()
+	call("DELETE", "namespaces/public/default/replication", "")
 }
 
 // abandonGroup leaves a Kafka group at the present end of a topic.

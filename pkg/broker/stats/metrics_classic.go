@@ -20,6 +20,7 @@ func (tb *tableBuilder) classicTables() []table {
 		newTable(tb, (*snapshot).storageRows, classicLabelling[topicRow](tb), append(classicStorageColumns(), classicBucketColumns()...)...),
 		newTable(tb, (*snapshot).compactionRows, classicLabelling[topicRow](tb), classicCompactionColumns()...),
 		newTable(tb, (*snapshot).subscriptionRows, classicLabelling[subscriptionRow](tb).with(subscription), classicSubscriptionColumns()...),
+		tb.classicReplicationTable(),
 	})
 	if o.Consumers {
 		tables = append(tables, newTable(tb, (*snapshot).consumerRows, classicLabelling[consumerRow](tb).with(

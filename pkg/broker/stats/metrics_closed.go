@@ -52,6 +52,10 @@ func statsOfSummary(s *topic.Summary, now time.Time) *topic.Stats {
 		st.MsgBacklog, st.BacklogSize = st.MsgBacklog+sub.MsgBacklog, max(st.BacklogSize, sub.BacklogSize)
 		st.OldestBacklogMessageAgeSeconds = max(st.OldestBacklogMessageAgeSeconds, sub.BacklogAge)
 	}
+	st.Replication = ReplicationOfSummary(s, now)
+	for _, r := range st.Replication {
+		st.BacklogSize = max(st.BacklogSize, r.BacklogSize)
+	}
 	return st
 }
 

@@ -34,6 +34,7 @@ func (tb *tableBuilder) topicTables() []table {
 		), series.UpDown("geminga.broker.kafka.group.lag", "{message}", "Messages after the offset that a Kafka group has committed.",
 			func(r *subscriptionRow) int64 { return r.MsgBacklog })),
 	}
+	tables = append(tables, tb.replicationTables()...)
 	if o.Consumers {
 		tables = append(tables, newTable(tb, (*snapshot).consumerRows, topicLabelling[consumerRow](tb).with(
 			textLabel("pulsar.subscription.name", func(r *consumerRow) string { return r.of.name }),

@@ -26,7 +26,7 @@ type TopicSummary struct {
 
 	Publishers    []topic.PublisherStats          `json:"publishers"`
 	Subscriptions map[string]*SubscriptionSummary `json:"subscriptions"`
-	Replication   struct{}                        `json:"replication"`
+	Replication   map[string]*topic.ReplicatorStats `json:"replication"`
 }
 
 // SubscriptionSummary is a subscription in broker-stats/topics.
@@ -81,6 +81,7 @@ func summarize(st *topic.Stats) *TopicSummary {
 		MsgInCount: st.MsgInCounter, BytesInCount: st.BytesInCounter, MsgOutCount: st.MsgOutCounter, BytesOutCount: st.BytesOutCounter,
 		AverageMsgSize: st.AverageMsgSize, StorageSize: st.StorageSize, BacklogSize: st.BacklogSize, ProducerCount: st.ProducerCount,
 		PendingAddEntriesCount: st.Ledger.Pending, Publishers: st.Publishers, Subscriptions: map[string]*SubscriptionSummary{},
+		Replication: st.Replication,
 	}
 	for name, s := range st.Subscriptions {
 		t.Subscriptions[name] = &SubscriptionSummary{

@@ -76,10 +76,10 @@ func createTenant(s *session.Session) *cobra.Command {
 }
 
 func updateTenant(s *session.Session) *cobra.Command {
-	var add, remove []string
-	cmd := s.AdminCommand("update TENANT", "Add or remove admins of a tenant", func(ctx context.Context, c session.Call) error {
-		if len(add)+len(remove) == 0 {
-			return session.Invalidf("give --add-admin or --remove-admin")
+	var add, remove, clusters []string
+	cmd := s.AdminCommand("update TENANT", "Add or remove admins of a tenant, or allow it other clusters", func(ctx context.Context, c session.Call) error {
+		if len(add)+len(remove)+len(clusters) == 0 {
+			return session.Invalidf("give --add-admin, --remove-admin or --add-cluster")
 		}
 		t, err := c.Admin.Tenant(ctx, c.Args[0])
 		if err != nil {
@@ -92,12 +92,17 @@ func updateTenant(s *session.Session) *cobra.Command {
 		}
 		kept := slices.DeleteFunc(t.AdminRoles, func(role string) bool { return slices.Contains(remove, role) })
 		t.AdminRoles = append([]string{}, union(kept, add)...)
+		t.AllowedClusters = union(t.AllowedClusters, clusters)
 		if err := c.Admin.UpdateTenant(ctx, c.Args[0], t); err != nil {
 			return err
+		}
+		if len(add)+len(remove) == 0 {
+			return c.Done("The clusters that %s may use are: %s.", c.Args[0], strings.Join(t.AllowedClusters, ", "))
 		}
 		return c.Done("The admins of %s are: %s.", c.Args[0], cmp.Or(strings.Join(t.AdminRoles, ", "), "none"))
 	})
 	cmd.Flags().StringArrayVar(&add, "add-admin", nil, "a `ROLE` to add; can be repeated")
+	cmd.Flags().StringArrayVar(&clusters, "add-cluster", nil, "a `CLUSTER` that its namespaces may be replicated to; can be repeated")
 	cmd.Flags().StringArrayVar(&remove, "remove-admin", nil, "a `ROLE` to remove; can be repeated")
 	return cmd
 }

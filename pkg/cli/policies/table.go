@@ -114,6 +114,7 @@ func limitPolicies() []policy {
 			parts: []part{count("messages", "publishThrottlingRateInMsg").or("unlimited", -1), size("bytes", "publishThrottlingRateInByte", 1).or("unlimited", -1)}},
 		dispatch("dispatch-rate", "dispatchRate", "messages and bytes out of each topic or partition"),
 		dispatch("subscription-dispatch-rate", "subscriptionDispatchRate", "messages and bytes to each subscription"),
+		dispatch("replicator-dispatch-rate", "replicatorDispatchRate", "messages and bytes to each other cluster"),
 		{name: "subscribe-rate", route: "subscribeRate", doc: "how often one consumer may subscribe", defaults: `{"ratePeriodInSecond":30}`,
 			parts: []part{count("times", "subscribeThrottlingRatePerConsumer").or("unlimited", -1), duration("per", "ratePeriodInSecond", time.Second)}},
 		most("max-topics", "maxTopicsPerNamespace", "most persistent topics of a namespace, each partition counted"),

@@ -52,6 +52,8 @@ func (s *Session) namesOf(ctx context.Context, kind string, args []string, typed
 		return nil, err
 	}
 	switch {
+	case kind == "CLUSTER":
+		return admin.Clusters(ctx)
 	case kind == "TOPIC":
 		return s.topicNames(ctx, admin, typed)
 	case kind == "SUBSCRIPTION" && len(args) > 0:

@@ -88,6 +88,8 @@ func limitPolicies() []policyRow {
 			entry(thisCluster, func(p *policies) *map[string]*policy.DispatchRate { return &p.SubscriptionDispatchRate })},
 		{policyPath{}, byPost("{subscription}/dispatchRate"), "messages and bytes a period to one subscription",
 			namedDispatchRate()},
+		{byPost("replicatorDispatchRate"), byPost("replicatorDispatchRate"), "messages and bytes a period to each other cluster",
+			entry(thisCluster, func(p *policies) *map[string]*policy.DispatchRate { return &p.ReplicatorDispatchRate })},
 		{byPost("subscribeRate"), byPost("subscribeRate"), "how often in a period one consumer may subscribe",
 			entry(thisCluster, func(p *policies) *map[string]*policy.SubscribeRate { return &p.SubscribeRate })},
 		{byPost("maxTopicsPerNamespace").or(0), policyPath{}, "most persistent topics, each partition counted",
@@ -150,8 +152,6 @@ func replicationPolicies() []policyRow {
 			field(func(p *policies) *[]string { return &p.Replication })},
 		{byPost("allowedClusters").or([]string{}).with200(), policyPath{}, "the clusters that may be among them",
 			field(func(p *policies) *[]string { return &p.AllowedClusters })},
-		{byPost("replicatorDispatchRate"), byPost("replicatorDispatchRate"), "messages and bytes a period to each other cluster",
-			entry(thisCluster, func(p *policies) *map[string]*policy.DispatchRate { return &p.ReplicatorDispatchRate })},
 	}
 }
 

@@ -44,6 +44,7 @@ func (a *surveyAPI) surveyRoutes() []route {
 		{"GET", pathOwn + "/namespaces", anybody, "the caller's tenants and namespaces, and what it may do there", a.fromSnapshot(listTenants)},
 		{"GET", pathOwn + "/topics", anybody, "a page of the caller's topics, with their figures", a.fromSnapshot(listTopics)},
 		{"GET", pathOwn + "/subscriptions", anybody, "a page of their subscriptions, the worst first, and why each backlog waits", a.fromSnapshot(listSubscriptions)},
+		{"GET", pathOwn + "/replication", anybody, "their traffic with each other cluster, and a page of their replicators, the worst first", a.fromSnapshot(listReplicators)},
 		{"GET", pathOwn + "/schemas", anybody, "a page of their schemas", a.fromSnapshot(a.listSchemas)},
 		{"GET", pathOwn + "/topics" + pathTopicName, mayLookUp, "one topic with its partitions and subscriptions, as of now", a.on.topic(a.serveTopic)},
 		{"GET", pathPulse, superuser, "what a broker gives to the overview; for other brokers", a.on.broker(a.servePulse)},
@@ -72,6 +73,10 @@ func listTopics(_ context.Context, l listing) (any, error) { return l.Topics(l.v
 
 func listSubscriptions(_ context.Context, l listing) (any, error) {
 	return l.Subscriptions(l.viewer, l.query), nil
+}
+
+func listReplicators(_ context.Context, l listing) (any, error) {
+	return l.Replication(l.viewer, l.query), nil
 }
 
 func (a *surveyAPI) listSchemas(ctx context.Context, l listing) (any, error) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geminga/pkg/broker/serving"
+	"geminga/pkg/broker/stats"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/topic"
 )
@@ -32,6 +33,7 @@ func (c *commitWatch) openPart(name string, st *topic.Stats, now time.Time) Part
 		Rates:        Rates{st.MsgRateIn, st.MsgRateOut, st.MsgThroughputIn, st.MsgThroughputOut},
 		BacklogBytes: st.BacklogSize, StorageBytes: st.StorageSize, Producers: st.ProducerCount, Consumers: st.ConsumerCount,
 	}}
+	p.Replicators = replicatorsOf(st.Replication)
 	for id, of := range st.Subscriptions {
 		s := Subscription{
 			Name: id, Type: of.Type, Durable: of.IsDurable, Backlog: of.MsgBacklog, BacklogBytes: max(0, of.BacklogSize), BacklogAgeSeconds: of.BacklogAge,
@@ -73,7 +75,7 @@ func closedPart(name string, summary *topic.Summary, now time.Time) *Part {
 	if summary == nil {
 		return &Part{Name: name, Incomplete: true}
 	}
-	p := &Part{Name: name, Figures: Figures{StorageBytes: summary.Bytes}}
+	p := &Part{Name: name, Figures: Figures{StorageBytes: summary.Bytes}, Replicators: replicatorsOf(stats.ReplicationOfSummary(summary, now))}
 	for id, of := range summary.Subscriptions {
 		s := Subscription{Name: id, Durable: true, Backlog: of.Backlog, BacklogBytes: of.BacklogBytes, BacklogAgeSeconds: -1, State: Empty}
 		if s.Backlog > 0 {

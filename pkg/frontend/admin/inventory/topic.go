@@ -46,6 +46,7 @@ type Part struct {
 	Incomplete    bool           `json:"incomplete,omitempty"`
 	Figures       Figures        `json:"figures"`
 	Subscriptions []Subscription `json:"subscriptions,omitempty"`
+	Replicators   []Replicator   `json:"replicators,omitempty"`
 
 	broker string // "": it is closed
 }
@@ -65,6 +66,7 @@ type Topic struct {
 	name          naming.TopicName
 	lowerName     string
 	subscriptions []*Subscription
+	replicators   []*Replicator
 }
 
 // Subscription is a subscription or one of Kafka's groups.
@@ -126,6 +128,7 @@ func topicOf(name naming.TopicName, partitions int, parts ...*Part) *Topic {
 		}
 		t.Incomplete = t.Incomplete || p.Incomplete
 		t.add(&p.Figures)
+		t.addReplicators(i, p)
 		for _, s := range p.Subscriptions {
 			if s.Topic, s.Partition = t.Name, i; partitions == 0 || s.State == Empty {
 				s.Partition = -1

@@ -8,6 +8,7 @@ import { loginPage, unreachablePage } from './pages/login.js';
 import { missingPage } from './pages/missing.js';
 import { namespacePage } from './pages/namespace.js';
 import { overviewPage } from './pages/overview.js';
+import { replicationPage } from './pages/replication.js';
 import { schemasPage } from './pages/schemas.js';
 import { groupsPage, subscriptionsPage } from './pages/subscriptions.js';
 import { tenantsPage } from './pages/tenants.js';
@@ -28,6 +29,7 @@ const routes = [
   ['subscriptions', [0], subscriptionsPage, links.subscriptions()],
   ['groups', [0], groupsPage, links.groups],
   ['schemas', [0], schemasPage, links.schemas],
+  ['replication', [0], replicationPage, links.replication],
   ['tenants', [0, 1], tenantsPage, links.tenants],
   ['namespaces', [2, 3], namespacePage, links.tenants],
   ['brokers', [0], brokersPage, links.brokers],

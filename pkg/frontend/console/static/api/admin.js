@@ -65,6 +65,9 @@ export const getTopics = (query, signal) => list('topics', query, signal);
 /** @type {(query: Query, signal?: AbortSignal) => Promise<T.List & {subscriptions: T.Subscription[]}>} */
 export const getSubscriptions = (query, signal) => list('subscriptions', query, signal);
 
+/** @type {(query: Query, signal?: AbortSignal) => Promise<T.List & {clusters: T.Peer[], replicators: T.Replicator[]}>} */
+export const getReplication = (query, signal) => list('replication', query, signal);
+
 /** @type {(signal?: AbortSignal) => Promise<{tenants: T.Tenant[]}>} */
 export const getTenants = (signal) => list('namespaces', {}, signal);
 

@@ -85,6 +85,29 @@ export interface Subscription {
   partition: number;
 }
 
+export interface ReplicationFigures {
+  cluster: string;
+  msgRateIn: number;
+  msgRateOut: number;
+  bytesRateIn: number;
+  bytesRateOut: number;
+  backlog: number;
+  backlogBytes: number;
+  delaySeconds: number;
+  state: State;
+  why: string;
+  advice: string;
+}
+
+export interface Replicator extends ReplicationFigures {
+  topic: string;
+}
+
+export interface Peer extends ReplicationFigures {
+  topics: number;
+  stuck: number;
+}
+
 export interface List {
   total: number;
   offset: number;

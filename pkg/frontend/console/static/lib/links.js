@@ -14,6 +14,7 @@ export const links = {
   brokers: '#/brokers',
   bookies: '#/bookies',
   groups: '#/groups',
+  replication: '#/replication',
   schemas: '#/schemas',
   tenants: '#/tenants',
   /** @param {Query} [query] */

@@ -114,6 +114,7 @@ export const kinds = {
   },
   dispatchRate: dispatchRate('Dispatch rate'),
   subscriptionDispatchRate: dispatchRate('Dispatch rate of a subscription'),
+  replicatorDispatchRate: dispatchRate('Rate to another cluster'),
   subscribeRate: {
     title: 'Subscribe rate',
     group: limits,
