@@ -22,7 +22,7 @@ AS_BUILD    = CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false'
 UNIT        = $(AS_BUILD) $(GO) test -vet=off -timeout 20m
 RACE        = GORACE=atexit_sleep_ms=0 $(GO) test -trimpath -vet=off -timeout 20m -race -tags invariants
 INTEGRATION = cd integration && $(AS_BUILD) $(GO) test -vet=off -count=1
-SUBJECTS    = ./admin ./cli ./cluster ./messaging ./scale ./security ./storage ./telemetry
+SUBJECTS    = ./admin ./cli ./cluster ./messaging ./replication ./scale ./security ./storage ./telemetry
 RUN_BENCH   = cd integration && $(GO) run ./cmd/bench -bin ../$(BIN)
 RELIABILITY = cd integration && $(GO) run ./cmd/reliability -bin ../$(BIN)
 tool        = $(AS_BUILD) $(GO) build -C tools -o ../$(BIN)/$(1) ./$(1) && $(AS_BUILD) ./$(BIN)/$(1)
@@ -234,6 +234,12 @@ campaign.fuzz: test.fuzz ## also the decoders of Kafka's batches and of Produce,
 campaign.moves: build ## move a topic every 2 s for ten minutes; prints the publish gap
 	$(INTEGRATION) -timeout 60m -v -run '^TestMoves$$' ./cluster -bin ../../$(BIN) -moves.for 10m -moves.every 2s $(ARGS)
 
+campaign.replication: build ## three clusters replicate for ten minutes, with kills, unloads and links that are cut or delayed
+	$(INTEGRATION) -timeout 60m -v -run '^TestThreeClusters' ./replication -bin ../../$(BIN) -replication.for 10m $(ARGS)
+
+campaign.pulsar: build ## replicate with Pulsar 4.2.4 and 5.0.1, both ways; needs Maven and Java 21
+	$(INTEGRATION) -timeout 30m -v -run '^TestWithPulsar$$' ./replication -bin ../../$(BIN) -pulsar 4.2.4,5.0.1 $(ARGS)
+
 campaign.full-size: build ## the integration tests at their full sizes, which make test reduces
 	$(INTEGRATION) -p 1 -parallel 1 -timeout 60m -v . $(SUBJECTS) -full $(ARGS)
 
@@ -300,6 +306,9 @@ measure.storage: ## bookies beside the bare disk, raft-wal and raft-boltdb
 
 measure.failover: build ## the time without receipts after 50 kills of a topic's broker, as root
 	$(RELIABILITY) $(BENCH) failover
+
+measure.replication: build ## rate and CPU time of geo-replication beside Pulsar's, with and without a delay; needs Maven and Java
+	$(INTEGRATION) -timeout 60m -v -run '^TestRateAndCPU$$' ./replication -bin ../../$(BIN) -replication.entries 500000 $(BENCH)
 
 measure.restart: build ## a bookie's start after a kill, with 1, 5 and 10 GiB
 	cd integration && $(GO) run ./cmd/restart -bin ../$(BIN) $(BENCH)
