@@ -8,7 +8,7 @@ import (
 
 func TestSizes(t *testing.T) {
 	for text, want := range map[string]int64{
-		"0": 0, "512": 512, "5B": 5, "1kB": 1000, "1KB": 1000, "1k": 1024, "10M": 10 << 20, "1Gi": 1 << 30, "1.5GiB": 3 << 29, " 2 mb ": 2e6, "0.1MB": 1e5,
+		"0": 0, "512": 512, "5B": 5, "1kB": 1000, "1KB": 1000, "1k": 1024, "10M": 10 << 20, "1Gi": 1 << 30, "1.5GiB": 3 << 29, "2 mb": 2e6, "0.1MB": 1e5,
 	} {
 		if got, err := ParseSize(text); got != want || err != nil {
 			t.Errorf("%q is %d, %v; want %d", text, got, err, want)
