@@ -13,7 +13,7 @@ import (
 func allOpen(q txn.Question) txn.Answer { return txn.Answer{State: txn.Open, ID: q.ID} }
 
 func (c *compactedTopic) publishIn(id uint64, key, value string) keyValue {
-	time.Sleep(time.Millisecond)
+	brokertest.Elapse(time.Millisecond)
 	number := len(c.numbers)
 	c.numbers[idText(c.PublishIn(txn.ID{Least: id}, key, value))] = number
 	return keyValue{key, value, number}

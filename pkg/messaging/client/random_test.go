@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	. "geminga/pkg/messaging/client" //nolint:revive,staticcheck // see export_test.go
@@ -72,6 +73,7 @@ func (g *stage) runRandom(seed uint64) {
 			continue
 		case fault < 20:
 			time.Sleep(30 * time.Millisecond)
+			synctest.Wait()
 		}
 		done[m.Key] = true
 		k.Ack(m.ID)

@@ -2,6 +2,7 @@ package topic
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"geminga/pkg/messaging/offsetlog"
@@ -25,6 +26,7 @@ func TestReadingAheadGivesNothingOutdatedAndKeepsItsBudget(t *testing.T) {
 			}
 			f.Release()
 			time.Sleep(2 * time.Second)
+			synctest.Wait()
 		}
 		after("another append", func() { w.expectAnswers("3", timedBatch(4)) }, 2, 4)
 		after("a seek", func() {}, 0, 0)
