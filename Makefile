@@ -137,7 +137,7 @@ test.client-suite: build ## those of the Go client's own tests that take a secon
 lint: $(addprefix lint.,$(or $(WHAT),go console)) ## the linters, at pinned versions; or one part
 
 lint.go: ## golangci-lint, built from source
-	GOBIN=$(CURDIR)/$(BIN) $(GO) install $(GOLANGCI)
+	$(AS_BUILD) GOBIN=$(CURDIR)/$(BIN) $(GO) install $(GOLANGCI)
 	$(AS_BUILD) GOLANGCI_LINT_CACHE=$(CURDIR)/$(BIN)/lint-cache $(BIN)/golangci-lint run ./...
 	cd integration && $(AS_BUILD) GOLANGCI_LINT_CACHE=$(CURDIR)/$(BIN)/lint-cache ../$(BIN)/golangci-lint run -c ../.golangci.yml ./...
 
