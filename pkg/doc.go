@@ -26,11 +26,13 @@
 //
 // The folders, by subject:
 //
-//	frontend    the protocols of clients, which do not know each other: pulsar, kafka, and admin for REST
+//	frontend    the protocols of clients, which do not know each other: pulsar, kafka, and on HTTP admin, websocket, restproducer, console
 //	broker      the core that they share; its doc.go lists the parts
-//	messaging   topics and their logs; names, stored entries and frames; policies, schemas, compaction; Kafka's batches and offsets
+//	messaging   topics and their logs; names, stored entries and frames; policies, schemas, compaction; Kafka's batches and offsets;
+//	            a topic's part in transactions and replication; our own clients of Pulsar's protocol (client) and REST (adminclient)
 //	storage     bookies, their journal and their client; the state machines of ledgers and of the metadata
-//	security    who a client is (auth), what its role may do (authz), TLS (certs), and mutual TLS between the daemons (mtls)
+//	security    who a client is (auth), what its role may do (authz), which pages may ask (origin), TLS (certs), and mutual TLS between the daemons (mtls)
+//	cli         the commands of geminga, which link nothing of brokers or bookies
 //	observe     health checks, metrics, traces and their export
 //	sys         I/O loops, executors, gossip, assertions and other tools that know nothing of messages
 //	testkit     for tests only: brokers and bookies in memory, a disk that crashes, collectors, virtual time

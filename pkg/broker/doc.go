@@ -8,6 +8,7 @@
 //	catalog     tenants, namespaces, partitions, policies, permissions, schemas
 //	ownership   who owns a bundle; lookups; addresses
 //	serving     open topics; admits producers and consumers; applies policies
+//	gateway     a client inside the broker, for the front ends that serve any topic
 //	replicator  sends messages and positions to other clusters
 //	statelog    state machines that move and are fenced like topics
 //	transactions  their coordinators
