@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
@@ -19,9 +20,7 @@ type clustersAPI struct {
 func (a *clustersAPI) clusterRoutes() []route {
 	const path = pathAdmin + "/clusters/{cluster}"
 	return []route{
-		{"GET", pathAdmin + "/clusters", anybody, "list the clusters", a.on.broker(func(w http.ResponseWriter, r *http.Request) error {
-			return replyList(w)(a.clusters.ListClusters(r.Context()))
-		})},
+		{"GET", pathAdmin + "/clusters", anybody, "list the clusters", a.on.broker(a.listClusters)},
 		{"GET", path, superuser, "a cluster's addresses and credentials", a.ofCluster(serveCluster)},
 		{"PUT", path, superuser, "register another cluster, with its addresses and credentials", a.on.broker(a.storeCluster)},
 		{"POST", path, superuser, "replace that; the replicators connect again", a.on.broker(a.storeCluster)},
@@ -94,4 +93,16 @@ func (a *clustersAPI) storePeers(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	return replyNoContent(w, a.clusters.EditCluster(r.Context(), r.PathValue("cluster"), func(stored *catalog.Cluster) { (*stored)[fieldPeers] = peers }))
+}
+
+// listClusters ends without a newline, because Testcontainers for Go compares the bytes.
+func (a *clustersAPI) listClusters(w http.ResponseWriter, r *http.Request) error {
+	names, err := a.clusters.ListClusters(r.Context())
+	if err != nil {
+		return err
+	}
+	text, _ := json.Marshal(names) // strings always encode
+	w.Header().Set("Content-Type", "application/json")
+	_, _ = w.Write(text)
+	return nil
 }

@@ -131,3 +131,9 @@ func TestBundleRoutes(t *testing.T) {
 func TestTenantMayNameUnknownClustersByDefault(t *testing.T) {
 	session(t, memoryBookies(t), `PUT /admin/v2/tenants/a {"allowedClusters":["west"]} => 204`)
 }
+
+func TestTheListOfClustersIsPulsarsByteForByte(t *testing.T) {
+	if got := newGuardedPort(t).call("root", "GET", pathAdmin+"/clusters", "").Body.String(); got != `["standalone"]` {
+		t.Errorf("%q", got)
+	}
+}

@@ -7,10 +7,10 @@ import (
 )
 
 const (
-	// keepFactor is how many times as long as it took to make a snapshot is kept.
-	keepFactor = 100
-	// maxKeep holds even if the making was slow, which on a busy machine or with a silent broker is mostly waiting.
-	maxKeep = 15 * time.Second
+	// A snapshot is kept for about a hundred times the CPU time that it takes. That goes by its size, since the time on the clock is
+	// mostly waiting when a machine is busy or a broker is silent.
+	keepAtLeast = 500 * time.Millisecond
+	keepPerItem = 1500 * time.Microsecond
 	// patience is how long a poll waits for a new snapshot before it takes the old one.
 	patience = 500 * time.Millisecond
 )
@@ -60,12 +60,11 @@ func (c *cache) refresh(fresh bool) (last *Snapshot, making chan struct{}, begun
 	}
 	c.making = make(chan struct{})
 	go func() { // ends within the timeouts of what it asks
-		began := time.Now()
 		s := c.take()
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		close(c.making)
-		c.last, c.expires, c.making = s, time.Now().Add(min(keepFactor*time.Since(began), maxKeep)), nil
+		c.last, c.expires, c.making = s, time.Now().Add(max(keepAtLeast, keepPerItem*time.Duration(s.items))), nil
 	}()
 	return c.last, c.making, true
 }

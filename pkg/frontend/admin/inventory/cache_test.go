@@ -11,14 +11,14 @@ import (
 
 func slowCache(takes time.Duration, made *atomic.Int64) *cache {
 	return &cache{take: func() *Snapshot {
-		s := &Snapshot{AsOf: time.Now().UnixMilli()}
+		s := &Snapshot{AsOf: time.Now().UnixMilli(), items: 7000}
 		made.Add(1)
 		time.Sleep(takes)
 		return s
 	}}
 }
 
-func TestManyPollersCostAHundredth(t *testing.T) {
+func TestManyPollersShareFewSnapshots(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var made atomic.Int64
 		var pollers sync.WaitGroup
@@ -41,7 +41,7 @@ func TestAPollTakesTheOldSnapshotAndFreshWaitsForALaterOne(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := slowCache(5*time.Second, new(atomic.Int64))
 		first, _ := c.get(t.Context(), false)
-		time.Sleep(maxKeep)
+		time.Sleep(time.Minute)
 		if polled, _ := c.get(t.Context(), false); polled != first {
 			t.Error("a poll has waited for a slow snapshot")
 		}

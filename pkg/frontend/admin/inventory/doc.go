@@ -4,6 +4,6 @@
 //	                                       ├─▶ Snapshot (snapshot.go) ─▶ what one role sees, filtered and sorted (query.go)
 //	the summaries of closed topics ────────┘
 //
-// It opens no topic and takes no bundle. A snapshot of the whole cluster is kept for a multiple of the time that it took to make, so
+// It opens no topic and takes no bundle. A snapshot of the whole cluster is kept for a time that grows with its size, so
 // that any number of pollers cost a broker only a small share of a core (cache.go).
 package inventory

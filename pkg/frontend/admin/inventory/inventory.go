@@ -57,6 +57,7 @@ type Snapshot struct {
 	topics     []*Topic // by name
 	tenants    []string
 	namespaces []naming.NamespaceName
+	items      int // the partitions, and the subscriptions of each
 	openOn     map[string]int
 	visible    sync.Map // []*Topic by the key of a Viewer
 }
@@ -111,6 +112,9 @@ func (inv *Inventory) take() *Snapshot {
 		s.Warnings = append(s.Warnings, "the metadata does not answer, so the topics that nobody has open may be missing or out of date: "+err.Error())
 	}
 	s.tenants, s.namespaces, s.topics = inv.stored.tenants, inv.stored.namespaces, assemble(parts, &inv.stored)
+	for _, p := range parts {
+		s.items += 1 + len(p.Subscriptions)
+	}
 	return s
 }
 
