@@ -142,9 +142,11 @@ func TestWhatEntriesHold(t *testing.T) {
 	send(1, &pulsarpb.MessageMetadata{}, nil)
 	send(1, &pulsarpb.MessageMetadata{NumMessagesInBatch: new(int32(1))}, []byte("junk"))
 	send(1, &pulsarpb.MessageMetadata{}, []byte(strings.Repeat("long ", 100)+"needle"))
+	send(1, &pulsarpb.MessageMetadata{}, []byte{2})
 	want := []string{
 		`json {"n":9007199254740993} `, "base64 /w== the message does not fit", "text lost the topic has no version 9", "text tail this is the last chunk",
 		"text in three chunks ", "null  ", "text  ", "text junk message 0 of a batch of 1 is malformed", "text long long long long long long  ",
+		`json {"n":1} `,
 	}
 	page := get[messagePage](c, "$G/messages/$P/t?from=earliest&maxValueBytes=30")
 	if len(page.Messages) != len(want) {
@@ -155,7 +157,7 @@ func TestWhatEntriesHold(t *testing.T) {
 			t.Errorf("%q, want %q", got, want[i])
 		}
 	}
-	if m := page.Messages; m[0].SchemaType != "AVRO" || m[4].Chunks != 3 || m[5].Key.Encoding != "base64" || !m[8].Value.Truncated {
+	if m := page.Messages; m[0].SchemaType != "AVRO" || m[4].Chunks != 3 || m[5].Key.Encoding != "base64" || !m[8].Value.Truncated || m[0].SchemaGuessed || !m[9].SchemaGuessed {
 		t.Errorf("%+v", m)
 	}
 	for text, want := range map[string]string{"needle": "long", "740993": `{"n"`, "ree+chu": "in t"} {

@@ -59,8 +59,9 @@ func servePoliciesInForce(sc policyScope) error {
 		switch {
 		case strings.Contains(name, "{"), sc.topic == nil && row.ofNamespace.name == "":
 		case name == "backlogQuota":
-			shown = append(shown, row.inForce(sc, levels, name, nil),
-				row.inForce(sc, levels, name+"ByAge", url.Values{"backlogQuotaType": {policy.QuotaOfAge}}))
+			bySize, byAge := row.inForce(sc, levels, name, nil), row.inForce(sc, levels, name+"ByAge", url.Values{"backlogQuotaType": {policy.QuotaOfAge}})
+			bySize.Description, byAge.Description = "the largest backlog, and what happens beyond", "the oldest backlog, and what happens beyond"
+			shown = append(shown, bySize, byAge)
 		default:
 			shown = append(shown, row.inForce(sc, levels, name, nil))
 		}

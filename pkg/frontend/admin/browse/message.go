@@ -30,6 +30,7 @@ type Message struct {
 	Properties    map[string]string `json:"properties"`
 	SchemaVersion *int64            `json:"schemaVersion,omitempty"`
 	SchemaType    string            `json:"schemaType,omitempty"`
+	SchemaGuessed bool              `json:"schemaGuessed,omitempty"` // the message names no version
 	Chunks        int32             `json:"chunks,omitempty"`
 	Encrypted     bool              `json:"encrypted,omitempty"`
 }
@@ -88,6 +89,7 @@ func (m *Message) contains(text string, raw schemacodec.Message) bool {
 type decoders struct {
 	get       func(ctx context.Context, version int64) (schema.Stored, error)
 	byVersion map[int64]decoder
+	newest    *int64 // nil: not read yet; -1: the topic has no schema
 }
 
 type decoder struct {
@@ -129,5 +131,39 @@ func (ds *decoders) decode(ctx context.Context, m *Message, raw schemacodec.Mess
 	} else if m.Value = schemacodec.Show(raw.Value, math.MaxInt); d.fault != nil {
 		m.Value.Error = d.fault.Error()
 	}
+	if m.SchemaVersion == nil && fault == nil && !m.Encrypted && len(raw.Value) > 0 {
+		return ds.guess(ctx, m, raw)
+	}
 	return err
+}
+
+// guessedVersions are tried for one message.
+const guessedVersions = 5
+
+// guess decodes a message that names no version by the newest that fits. The Go client sends none unless it batches, and Kafka's never do.
+func (ds *decoders) guess(ctx context.Context, m *Message, raw schemacodec.Message) error {
+	if ds.newest == nil {
+		stored, err := ds.get(ctx, schema.Latest)
+		if errors.Is(err, schema.ErrNotFound) {
+			stored.Version = -1
+		} else if err != nil {
+			return err
+		}
+		ds.newest = &stored.Version
+	}
+	for version := *ds.newest; version >= 0 && version > *ds.newest-guessedVersions; version-- {
+		d, err := ds.of(ctx, version)
+		if err != nil {
+			return err
+		}
+		// Protobuf and numbers fit much text by chance, and would hide it.
+		if d.codec == nil || m.Value.Encoding != schemacodec.AsBase64 && d.typeName != schema.Avro.String() {
+			continue
+		}
+		if value := d.codec.Show(raw, math.MaxInt); value.Error == "" && value.Encoding == schemacodec.AsJSON && value.Data != "{}" {
+			m.Value, m.SchemaVersion, m.SchemaType, m.SchemaGuessed = value, &version, d.typeName, true
+			break
+		}
+	}
+	return nil
 }

@@ -67,7 +67,7 @@ func (p Partition) Scan(ctx context.Context, q *Query) (*Scanned, error) {
 		}
 		s := &scan{
 			query: q, text: strings.ToLower(q.text), log: newStoredLog(view), until: time.Now().Add(maxScanTime),
-			decoders: decoders{p.Schema, map[int64]decoder{}},
+			decoders: decoders{get: p.Schema, byVersion: map[int64]decoder{}},
 		}
 		if err := s.run(ctx, from); err == nil || !view.Outdated() || attempt == scanAttempts {
 			return &s.Scanned, err

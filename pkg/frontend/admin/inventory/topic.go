@@ -130,7 +130,7 @@ func topicOf(name naming.TopicName, partitions int, parts ...*Part) *Topic {
 		t.add(&p.Figures)
 		t.addReplicators(i, p)
 		for _, s := range p.Subscriptions {
-			if s.Topic, s.Partition = t.Name, i; partitions == 0 || s.State == Empty {
+			if s.Topic, s.Partition = t.Name, i; partitions <= 1 || s.State == Empty {
 				s.Partition = -1
 			}
 			if s.State.rank() > t.State.rank() {
