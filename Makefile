@@ -28,7 +28,7 @@ RELIABILITY = cd integration && $(GO) run ./cmd/reliability -bin ../$(BIN)
 tool        = $(AS_BUILD) $(GO) build -C tools -o ../$(BIN)/$(1) ./$(1) && $(AS_BUILD) ./$(BIN)/$(1)
 
 ## Build and run
-.PHONY: build run cluster images image-binaries clean help
+.PHONY: build run cluster images test-image image-binaries clean help
 
 # The version names the commit wherever Git can tell it, whatever `go env` says.
 VCS = $(shell git rev-parse HEAD >/dev/null 2>&1 && echo auto || echo false)
@@ -50,6 +50,15 @@ images: image-binaries ## geminga/bookied and geminga/brokerd, for deploy/docker
 	chmod -R a+rX $(BIN)/image
 	docker build -q -t geminga/bookied -f deploy/docker/bookied.Dockerfile $(BIN)/image
 	docker build -q -t geminga/brokerd -f deploy/docker/brokerd.Dockerfile $(BIN)/image
+
+# Any image with bash, coreutils, grep and curl.
+BASE_IMAGE ?= buildpack-deps:stable-curl
+
+test-image: image-binaries ## geminga/standalone, which takes the place of apachepulsar/pulsar in test suites
+	rm -rf $(BIN)/image/standalone && cp -R deploy/docker/standalone $(BIN)/image/ && mkdir $(BIN)/image/standalone/data $(BIN)/image/standalone/logs
+	cp deploy/conf/brokerd.conf $(BIN)/image/standalone/conf/standalone.conf
+	chmod -R a+rX $(BIN)/image && chmod -R g+w $(BIN)/image/standalone
+	docker build -q -t geminga/standalone --build-arg BASE=$(BASE_IMAGE) -f deploy/docker/standalone.Dockerfile $(BIN)/image
 
 image-binaries:
 	GOOS=linux $(MAKE) build BIN=$(BIN)/image
@@ -227,9 +236,10 @@ campaign.bookies-race: ## a fifth of that, with the race detector and invariants
 campaign.balance: build ## 200 topics, five of them hot, while brokers come and go: the load must even out
 	$(INTEGRATION) -timeout 30m -v -run '^TestBalance$$' ./cluster -bin ../../$(BIN) -balance.phase 50s $(ARGS)
 
-campaign.fuzz: test.fuzz ## also the decoders of Kafka's batches and of Produce, whose seeds make test runs
+campaign.fuzz: test.fuzz ## also the decoders of Kafka's batches, of Produce and of payloads, whose seeds make test runs
 	$(UNIT) ./pkg/messaging/kafkabatch -run '^$$' -fuzz '^FuzzDecoders$$' -fuzztime $(FUZZTIME) -fuzzminimizetime 100x
 	$(UNIT) ./pkg/frontend/kafka -run '^$$' -fuzz '^FuzzProduce$$' -fuzztime $(FUZZTIME) -fuzzminimizetime 100x
+	$(UNIT) ./pkg/messaging/schemacodec -run '^$$' -fuzz '^FuzzCodec$$' -fuzztime $(FUZZTIME) -fuzzminimizetime 100x
 
 campaign.moves: build ## move a topic every 2 s for ten minutes; prints the publish gap
 	$(INTEGRATION) -timeout 60m -v -run '^TestMoves$$' ./cluster -bin ../../$(BIN) -moves.for 10m -moves.every 2s $(ARGS)
@@ -248,6 +258,9 @@ campaign.collector: build otelcol ## export every metric, logs and traces to a r
 
 campaign.install: stage ## the packages and a clone of HEAD in an empty Debian; needs root, mmdebstrap and systemd-nspawn
 	cd integration && CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout 30m -v -run TestEmptyMachine ./deploy/install -machines "$(abspath $(BIN))/_install" $(ARGS)
+
+campaign.testcontainers: test-image ## Testcontainers for Go and Java, Compose and docker run with that image; needs Docker and Maven
+	cd integration/deploy/testsuites && $(AS_BUILD) $(GO) test -count=1 -timeout 20m -v $(ARGS)
 
 campaign.chart: images ## lint the Helm chart and run its pods; needs Helm and Docker
 	cd integration && CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout 30m -v -run TestChart ./deploy/install -chart $(ARGS)
