@@ -2,7 +2,9 @@ package replication
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -21,7 +23,8 @@ func TestRateAndCPU(t *testing.T) {
 		t.Skip("needs -replication.entries (make measure WHAT=replication)")
 	}
 	version, _, _ := strings.Cut(cmp.Or(*pulsars, "4.2.4"), ",")
-	report := fmt.Sprintf("\n%-14s %10s %12s %10s %8s %22s\n", "", "round trip", "entry bytes", "entries/s", "MB/s", "CPU µs/entry (out + in)")
+	report := fmt.Sprintf("\n%-14s %10s %12s %10s %8s %24s  %s\n", "", "round trip", "entry bytes", "entries/s", "MB/s", "CPU µs/entry (out + in)",
+		"median and longest publish of a local producer, out and in")
 	for _, kind := range []string{"Geminga", "Pulsar " + version} {
 		t.Run(kind, func(t *testing.T) {
 			start := func(name string) *region {
@@ -36,8 +39,8 @@ func TestRateAndCPU(t *testing.T) {
 			drain(from, to, "warm", 1024, 0)
 			for _, size := range []int{100, 1024} {
 				for _, roundTrip := range []time.Duration{0, 100 * time.Millisecond} {
-					rate, out, in := drain(from, to, fmt.Sprint("t-", size, "-", roundTrip), size, roundTrip)
-					report += fmt.Sprintf("%-14s %10v %12d %10.0f %8.1f %8.1f (%.1f + %.1f)\n", kind, roundTrip, size, rate, rate*float64(size)/1e6, out+in, out, in)
+					rate, out, in, local := drain(from, to, fmt.Sprint("t-", size, "-", roundTrip), size, roundTrip)
+					report += fmt.Sprintf("%-14s %10v %12d %10.0f %8.1f %8.1f (%5.1f + %5.1f)  %s\n", kind, roundTrip, size, rate, rate*float64(size)/1e6, out+in, out, in, local)
 				}
 			}
 		})
@@ -45,8 +48,28 @@ func TestRateAndCPU(t *testing.T) {
 	t.Log(report)
 }
 
-// drain returns entries a second, and the µs of CPU time for each on either side.
-func drain(from, to *region, local string, size int, roundTrip time.Duration) (rate, out, in float64) {
+// probe publishes to a topic that is not replicated, 50 times a second. The result ends that, and tells how long it took.
+func probe(r *region) func() string {
+	p, took := r.producer(pulsar.ProducerOptions{Topic: "local", DisableBatching: true}), make(chan []time.Duration)
+	ctx, stop := context.WithCancel(r.t.Context())
+	go func() {
+		var all []time.Duration
+		for ; ctx.Err() == nil || all == nil; testkit.Wait(ctx, 20*time.Millisecond) {
+			began := time.Now()
+			_, _ = p.Send(r.t.Context(), &pulsar.ProducerMessage{Payload: []byte("local")})
+			all = append(all, time.Since(began).Round(100*time.Microsecond))
+		}
+		took <- all
+	}()
+	return func() string {
+		stop()
+		all := slices.Sorted(slices.Values(<-took))
+		return fmt.Sprint(all[len(all)/2], "/", all[len(all)-1])
+	}
+}
+
+// drain returns entries a second, the µs of CPU time for each on either side, and how local producers fare meanwhile.
+func drain(from, to *region, local string, size int, roundTrip time.Duration) (rate, out, in float64, probed string) {
 	t, name := from.t, "persistent://acme/measured/"+local
 	from.publish(name, "first")
 	awaitSent(name, from, to)
@@ -57,6 +80,8 @@ func drain(from, to *region, local string, size int, roundTrip time.Duration) (r
 		p.SendAsync(t.Context(), &pulsar.ProducerMessage{Payload: payload}, func(pulsar.MessageID, *pulsar.ProducerMessage, error) {})
 	}
 	testkit.AllSucceed(t, p.FlushWithCtx(t.Context()))
+	sending, receiving := probe(from), probe(to)
+	defer func() { probed = sending() + ", " + receiving() }()
 	to.link.Set(wan.Up)
 
 	cpu := func(r *region) time.Duration {
@@ -72,5 +97,5 @@ func drain(from, to *region, local string, size int, roundTrip time.Duration) (r
 		testkit.AllSucceed(t, ctx.Err())
 	}
 	perEntry := func(d time.Duration) float64 { return float64(d.Microseconds()) / float64(left) }
-	return float64(left) / time.Since(began).Seconds(), perEntry(cpu(from) - outBefore), perEntry(cpu(to) - inBefore)
+	return float64(left) / time.Since(began).Seconds(), perEntry(cpu(from) - outBefore), perEntry(cpu(to) - inBefore), ""
 }

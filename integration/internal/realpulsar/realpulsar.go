@@ -73,11 +73,11 @@ func WaitReady(ctx context.Context, p *harness.Proc) error {
 				return nil
 			}
 		}
-		select {
-		case <-time.After(200 * time.Millisecond):
-		case <-ctx.Done():
-			err = fmt.Errorf("%s is not ready: %w\n%s", p.Name, ctx.Err(), p.Tail(20))
+		pause, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+		if _, running := p.Exited(pause); running == nil || ctx.Err() != nil {
+			err = fmt.Errorf("%s has ended, or is not ready in time:\n%s", p.Name, p.Tail(20))
 		}
+		cancel()
 	}
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/replication"
@@ -60,7 +61,7 @@ func (m *Manager) prepareTopic(ctx context.Context, to *remote, name naming.Topi
 }
 
 // open registers the session's producer. kafka announces Kafka's batches.
-func (s *session) open(ctx context.Context, to *remote, kafka bool) (err error) {
+func (s *session) open(ctx context.Context, to *remote, kafka, create bool) (err error) {
 	r := s.replicator
 	m, name := r.manager, r.topic.name
 	o := client.PipeOptions{
@@ -71,7 +72,13 @@ func (s *session) open(ctx context.Context, to *remote, kafka bool) (err error) 
 	if s.announcedKafka = kafka; kafka {
 		o.Metadata[replication.KeyKafka] = "true"
 	}
+	if !create { // the topic may be in the middle of its deletion
+		o.Metadata[serving.KeyExisting] = "true"
+	}
 	s.pipe, err = to.OpenPipe(ctx, o)
+	if !create && client.HasCode(err, pulsarpb.ServerError_TopicNotFound) {
+		return errNoTopic
+	}
 	if client.HasCode(err, pulsarpb.ServerError_IncompatibleSchema) { // a Pulsar that enforces validation wants one, and any of its own will do
 		if o.Schema, _, _ = to.Schema(ctx, name.String(), client.LatestSchema); o.Schema != nil {
 			s.pipe, err = to.OpenPipe(ctx, o)

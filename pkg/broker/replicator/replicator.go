@@ -234,14 +234,14 @@ func (r *replicator) background(work func(context.Context) error, done func(erro
 
 func (r *replicator) connect() {
 	s := &session{replicator: r, schemas: map[int64][]byte{}}
-	create, kafka := r.fresh || r.paused, r.kafka
+	create, kafka := r.fresh || r.paused || !r.topic.name.IsPersistent(), r.kafka
 	r.kafka = false // the next try learns again whether the other cluster takes them
 	r.background(func(ctx context.Context) error {
 		return r.peer.use(ctx, func(to *remote) error {
 			if err := r.manager.prepareTopic(ctx, to, r.topic.name, create); err != nil {
 				return err
 			}
-			return s.open(ctx, to, kafka)
+			return s.open(ctx, to, kafka, create)
 		})
 	}, func(err error) {
 		switch {

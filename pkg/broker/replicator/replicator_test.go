@@ -2,6 +2,7 @@ package replicator_test
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"geminga/pkg/frontend/admin/inventory"
 	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/replication"
 	"geminga/pkg/messaging/topic"
@@ -232,6 +234,17 @@ func TestEntriesOfOthersNeedNoConnection(t *testing.T) {
 	if st := west.awaitBlocked(east, topic.ReasonPeerUnreachable, "the link is down"); st.Connected {
 		t.Fatalf("%+v", st)
 	}
+	west.publish("waits")
+	for _, unload := range []bool{false, true} {
+		if unload {
+			west.must("PUT", ordersAPI+"/unload", "")
+		}
+		var page inventory.ReplicationPage
+		if err := json.Unmarshal([]byte(west.must("GET", "/admin/geminga/v1/replication?fresh=true", "")), &page); err != nil || len(page.Clusters) != 1 ||
+			page.Clusters[0].Backlog != 1 || page.Replicators[0].Topic != orders || page.Replicators[0].Why == "" {
+			t.Fatalf("closed: %t: %+v, %v", unload, page, err)
+		}
+	}
 }
 
 func TestSlowPeerCostsBoundedMemory(t *testing.T) {
@@ -372,6 +385,36 @@ func TestDeletedTopicStaysDeleted(t *testing.T) {
 	for _, r := range []*region{east, west} {
 		r.must("DELETE", shopAPI, "")
 	}
+}
+
+func TestUnusedTopicKeepsItsBacklog(t *testing.T) {
+	east, west := pair(t, func(o *brokertest.Options) {
+		o.Rules.SweepInterval, o.Rules.InactiveCheck = 10*time.Millisecond, 10*time.Millisecond
+		if o.ClusterName == "east" {
+			o.Rules.DeleteInactive, o.Rules.InactiveAfter, o.Topic.Backlog.SubscriptionExpiration = true, 50*time.Millisecond, time.Millisecond
+		}
+	})
+	east.link.cut(false)
+	east.publish("a")
+	east.must("DELETE", shopAPI+"/retention", "")
+	east.must("PUT", ordersAPI+"/unload", "")
+	east.must("PUT", ordersAPI+"-unused", "")
+	brokertest.Eventually(t, "an unused topic is deleted", func() bool { return !strings.Contains(east.must("GET", "/persistent/acme/shop", ""), "unused") })
+	east.link.cut(true)
+	brokertest.Eventually(t, "the message", func() bool { return west.stats(ordersAPI).MsgInCounter == 1 })
+}
+
+func TestReplicationGoesOnAfterABacklogQuota(t *testing.T) {
+	east, west := pair(t, func(o *brokertest.Options) { o.Topic.Backlog.QuotaCheck = 10 * time.Millisecond })
+	west.must("PUT", billing, "")
+	west.must("POST", shopAPI+"/backlogQuota", `{"limitSize":1000,"policy":"producer_exception"}`)
+	large := strings.Repeat("x", 2000)
+	east.publish(large)
+	east.awaitBlocked(west, topic.ReasonPeerRefuses, "ProducerBlockedQuota")
+	east.publish("b")
+	west.must("POST", billing+"/skip_all", "")
+	east.awaitSent()
+	west.has(large, "b")
 }
 
 func TestNonPersistentTopic(t *testing.T) {

@@ -128,6 +128,9 @@ func (s *session) sendMarker(m *replication.Marker, done func(ok bool)) {
 	s.pipe.Write(frames)
 }
 
+// mostKept bounds the room for entries in flight that a session keeps after a burst.
+const mostKept = 1 << 15
+
 var errReceipt = errors.New("a receipt is not that of the oldest entry without one")
 
 // confirmed is what some receipts have confirmed.
@@ -163,7 +166,9 @@ func (s *session) takeReceipts() (c confirmed, err error) {
 	}
 	s.bytes -= int(c.bytes)
 	if s.inFlight() == 0 {
-		s.sent, s.head = s.sent[:0], 0
+		if s.sent, s.head = s.sent[:0], 0; cap(s.sent) > mostKept {
+			s.sent, s.taken = nil, nil
+		}
 	}
 	return c, err
 }

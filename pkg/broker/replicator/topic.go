@@ -52,7 +52,7 @@ func (t *topicReplicators) Configure(clusters []string, lazy bool) {
 			t.remove(r)
 		}
 	}
-	fresh := !t.name.IsPersistent() || time.Since(time.UnixMilli(t.loaded.Topic.LedgerStats().CreatedAt)) < freshFor
+	fresh := time.Since(time.UnixMilli(t.loaded.Topic.LedgerStats().CreatedAt)) < freshFor
 	for _, cluster := range clusters {
 		if t.byCluster[cluster] == nil {
 			r := &replicator{manager: t.manager, topic: t, peer: t.manager.peer(cluster), exec: t.part.Executor(cluster), eager: !lazy, fresh: fresh}

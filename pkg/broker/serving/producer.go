@@ -60,7 +60,7 @@ func (ts *Registry) OpenProducer(r *ProducerRequest, done func(error)) *Producer
 	case len(r.Name) > MaxClientName:
 		done(fmt.Errorf("producer of %d bytes: %w", len(r.Name), ErrBadName))
 	default:
-		ts.getFor(r.Identity, authz.OnTopic(authz.Produce, r.Topic, r.InitialSubscription), !r.Kafka, p.opened)
+		ts.getFor(r.Identity, authz.OnTopic(authz.Produce, r.Topic, r.InitialSubscription), !r.Kafka && r.Metadata[KeyExisting] == "", p.opened)
 	}
 	return p
 }
