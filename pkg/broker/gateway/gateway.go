@@ -95,6 +95,14 @@ func TopicOf(segments []string) (naming.TopicName, error) {
 // ProducerGroup gives the producers of each namespace their own connections, so that a rate limit in one delays no other.
 func ProducerGroup(topic naming.TopicName) string { return "produce " + topic.NamespaceName().String() }
 
+// CheckProducerName refuses the name of a replicator, which the broker's rights would make one.
+func CheckProducerName(name string) error {
+	if _, _, replicator := naming.ClustersOfProducer(name); replicator {
+		return fmt.Errorf("%w: producerName %.200q is for the replicator of another cluster", ErrBadRequest, name)
+	}
+	return nil
+}
+
 // Describe names the user in the stats of a producer or consumer, whose address there is a broker's.
 func Describe(r *http.Request, id auth.Identity, api string) map[string]string {
 	metadata := map[string]string{"api": api, "clientAddress": r.RemoteAddr}

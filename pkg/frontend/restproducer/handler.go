@@ -105,6 +105,9 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) (*answer, error)
 	if err != nil {
 		return nil, err
 	}
+	if err := gateway.CheckProducerName(string(req.ProducerName)); err != nil {
+		return nil, err
+	}
 	e, err := h.encoderFor(ctx, topic, req)
 	if err != nil {
 		return nil, err

@@ -104,7 +104,8 @@ func TestRefusalsStoreNothing(t *testing.T) {
 		for body, status := range map[string]int{
 			``: 400, `{}`: 400, `{"messages":{}}`: 400, `{"messages":[null]}`: 400, `{"messages":[{"payload":{}}]}`: 400,
 			`{"messages":[{"payload":"","eventTime":"noon"}]}`: 400, `{"messages":[{"payload":"","deliverAt":1e30}]}`: 400,
-			`{"messages":[{"payload":"","sequenceId":-1}]}`: 400, `{"payloadFormat":"hex","messages":[{"payload":""}]}`: 400,
+			`{"producerName":"pulsar.repl.west-->east","messages":[{"payload":""}]}`: 400,
+			`{"messages":[{"payload":"","sequenceId":-1}]}`:                          400, `{"payloadFormat":"hex","messages":[{"payload":""}]}`: 400,
 			`{"payloadFormat":"base64","messages":[{"payload":"!"}]}`: 400, `{"payloadFormat":"text","schemaVersion":0,"messages":[{"payload":""}]}`: 400,
 			`{"valueSchema":"{\"type\":\"X\"}","messages":[{"payload":""}]}`:                      400,
 			`{"messages":[` + strings.Repeat(`{"payload":""},`, maxMessages) + `{"payload":""}]}`: 400,

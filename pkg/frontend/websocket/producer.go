@@ -55,6 +55,9 @@ func newProducer(k *socket, topic naming.TopicName, q *query, metadata map[strin
 		SinglePartition: choice(q, "messageRoutingMode", true, map[string]bool{"SinglePartition": true, "RoundRobinPartition": false}),
 		Compression:     pulsarpb.CompressionType(choice(q, "compressionType", 0, pulsarpb.CompressionType_value)),
 	}
+	if err := gateway.CheckProducerName(o.Name); err != nil {
+		return nil, err
+	}
 	if o.SendTimeout == 0 {
 		o.SendTimeout = -1
 	}

@@ -104,7 +104,8 @@ func TestRefusals(t *testing.T) {
 		for path, want := range map[string]int{
 			"": 404, "v2/producer/T/a/b": 404, "v2/consumer/T/a": 404, "v1/reader/T/a": 404, "v2/reader/other/public/default/a": 400,
 			"v2/reader/T/a?createTopic=false": 404, "v2/reader/T/a?startTime=noon": 400, "v2/producer/T/a?encryptionKeys=k": 400,
-			"v2/consumer/T/a/s?ackTimeoutMillis=5": 400, "v2/consumer/T/a/s?deadLetterTopic=d": 400, "v2/consumer/T/a/s%2Ft?" + deadLettered1: 400,
+			"v2/producer/T/a?producerName=pulsar.repl.west": 400,
+			"v2/consumer/T/a/s?ackTimeoutMillis=5":          400, "v2/consumer/T/a/s?deadLetterTopic=d": 400, "v2/consumer/T/a/s%2Ft?" + deadLettered1: 400,
 			"v3/consumer/s?topicsPattern=(": 400, "v3/consumer/s?topics=a,": 400, "v3/consumer/s?topics=a&topicsPattern=a": 400, "v3/consumer//?topics=a": 400,
 		} {
 			if _, status := g.dial(path, as("root")); status != want {
