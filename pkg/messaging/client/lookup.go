@@ -94,7 +94,7 @@ func (c *Client) routeOf(r *pulsarpb.CommandLookupTopicResponse, seed string) (r
 	}
 	addresses, err := Addresses(url)
 	switch {
-	case r.GetProxyThroughServiceUrl() && (err != nil || addresses[0] == seed):
+	case r.GetProxyThroughServiceUrl() && (url == "" || slices.Contains(addresses, seed)):
 		return route{address: seed}, nil
 	case err != nil:
 		return route{}, fmt.Errorf("%w: the topic's broker has no address of the same scheme as %s", errDisconnected, c.opts.URL)
