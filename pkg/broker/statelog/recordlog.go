@@ -84,12 +84,14 @@ func (l *recordLog) replay(apply func(records []byte, isSnapshot bool) error, do
 		}
 		batch = append(batch, data[headerBytes:]...)
 		l.sinceSnapshot += len(data) + entryWeight
-		if flags&lastPart != 0 && begun {
+		// The ledger of a snapshot may begin with batches that came before it, and that refer to what is trimmed. So a batch that
+		// does not apply is an error only if no snapshot follows.
+		if flags&lastPart != 0 && begun && (bad == nil || flags&snapshotPart != 0) {
 			if bad = apply(batch, flags&snapshotPart != 0); flags&snapshotPart != 0 {
 				l.snapshotBytes, l.sinceSnapshot = len(batch), 0
 			}
 		}
-		return bad == nil && !l.closed
+		return !l.closed
 	}, func(err error) { done(cmp.Or(err, bad)) })
 }
 

@@ -22,7 +22,11 @@ func (m *text) Changes() (b []byte) {
 	return b
 }
 
+// Apply refuses a comma that nothing precedes.
 func (m *text) Apply(b []byte) error {
+	if len(m.all) == 0 && len(b) > 0 && b[0] == ',' {
+		return ErrBadEntry
+	}
 	m.all = append(m.all, b...)
 	return nil
 }
@@ -83,6 +87,26 @@ func TestABatchWithoutItsEndDoesNotCount(t *testing.T) {
 		wantText(t, a, addEntry(entryVersion, firstPart|snapshotPart, 'x'), "a")
 		wantText(t, next(), add("b"), "ab")
 		wantText(t, next(), add("c"), "abc")
+	})
+}
+
+func TestABatchBeforeASnapshotMayReferToWhatIsTrimmed(t *testing.T) {
+	withBrokers(t, func(t *testing.T, next func() *Set[*text]) {
+		a := next()
+		wantText(t, a, add("a"), "a")
+		wantText(t, a, func(p *Partition[*text]) {
+			p.log.ledger.Roll(func() {
+				p.step(func(time.Time) { add(",b")(p) })
+				p.exec.PostFunc(p.log.writeSnapshot)
+			})
+		}, "a")
+		time.Sleep(time.Second)
+		b := next()
+		wantText(t, b, add(",c"), "a,b,c")
+		wantText(t, b, addEntry(entryVersion, firstPart|lastPart|snapshotPart, ','), "a,b,c")
+		if _, err := step(t, next(), add("d")); !errors.Is(err, ErrBadEntry) {
+			t.Fatal(err)
+		}
 	})
 }
 
