@@ -21,6 +21,7 @@ type list struct {
 	pkg           string // directory in the client's module
 	serial        bool
 	authenticated bool
+	slow          bool
 	tests         []test
 }
 
@@ -42,7 +43,7 @@ func findLists(patterns string) (paths []string, err error) {
 // readList reads a list: a test per line; # begins a comment. In front of the name, "+ " marks a test of the fast part;
 // "- " one that is not applicable, with the reason behind; "~ " one that fails by chance whatever the broker does, with the
 // reason behind. The line "package DIR" names another package than pulsar, and "serial" runs one test at a time.
-// "authenticated" turns on TLS, authentication and authorization with the suite's own keys.
+// "authenticated" turns on TLS, authentication and authorization with the suite's own keys, and "slow" triples the timeout.
 func readList(path string) (list, error) {
 	l := list{pkg: "pulsar"}
 	f, err := os.Open(path)
@@ -50,7 +51,7 @@ func readList(path string) (list, error) {
 		return l, err
 	}
 	defer f.Close()
-	switches := map[string]*bool{"serial": &l.serial, "authenticated": &l.authenticated}
+	switches := map[string]*bool{"serial": &l.serial, "authenticated": &l.authenticated, "slow": &l.slow}
 	lines := bufio.NewScanner(f)
 	for lines.Scan() {
 		text, _, _ := strings.Cut(lines.Text(), "#")

@@ -38,7 +38,10 @@ func (o *options) runList(ctx context.Context, on, path string) (result, error) 
 	servers, err := harness.StartWithCredentials(ctx, on, harness.Options{
 		Bin: o.bin, Dir: filepath.Join(logs, "servers"),
 		// As in the suite's own server configuration. Of three keys, consistent hashing may give one consumer all.
-		BrokerSets: []string{"maxMessageSize=1048576", "subscriptionKeySharedUseConsistentHashing=false", "backlogQuotaCheckIntervalInSeconds=5"},
+		BrokerSets: []string{
+			"transactionCoordinatorEnabled=true",
+			"maxMessageSize=1048576", "subscriptionKeySharedUseConsistentHashing=false", "backlogQuotaCheckIntervalInSeconds=5",
+		},
 	}, creds)
 	if err != nil {
 		return r, err
@@ -70,7 +73,7 @@ func (o *options) runAll(ctx context.Context, l list, logs string) []error {
 	for range parallel {
 		workers.Go(func() {
 			for i := range next {
-				results[i] = o.tries(ctx, l.pkg, tests[i], logs)
+				results[i] = o.tries(ctx, l, tests[i], logs)
 			}
 		})
 	}
@@ -83,11 +86,11 @@ func (o *options) runAll(ctx context.Context, l list, logs string) []error {
 }
 
 // tries runs a test, and one that is known to fail by chance up to three times.
-func (o *options) tries(ctx context.Context, pkg string, t test, logs string) error {
+func (o *options) tries(ctx context.Context, l list, t test, logs string) error {
 	log := filepath.Join(logs, t.name+".log")
 	for left := t.tries - 1; ; left-- {
 		began := time.Now()
-		err := o.one(ctx, pkg, t.name, log)
+		err := o.one(ctx, l, t.name, log)
 		if err == nil {
 			fmt.Printf("PASS %s (%.1f s)\n", t.name, time.Since(began).Seconds())
 			return nil
@@ -101,10 +104,14 @@ func (o *options) tries(ctx context.Context, pkg string, t test, logs string) er
 }
 
 // one runs one test. A binary that knows no test of this name succeeds, so its word is not enough.
-func (o *options) one(ctx context.Context, pkg, test, log string) error {
-	ctx, cancel := context.WithTimeout(ctx, o.timeout+10*time.Second)
+func (o *options) one(ctx context.Context, l list, test, log string) error {
+	pkg, timeout := l.pkg, o.timeout
+	if l.slow {
+		timeout *= 3
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout+10*time.Second)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, o.binary(pkg), "-test.run", "^"+test+"$", "-test.v", "-test.timeout", o.timeout.String())
+	cmd := exec.CommandContext(ctx, o.binary(pkg), "-test.run", "^"+test+"$", "-test.v", "-test.timeout", timeout.String())
 	cmd.Dir = filepath.Join(o.source(), pkg) // the tests find their certificates and keys from there
 	out, err := cmd.CombinedOutput()
 	if werr := os.WriteFile(log, out, 0o644); werr != nil {

@@ -73,7 +73,7 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 	session := &sessionAPI{adapt, o, g}
 	browsing := &browseAPI{adapt, owners, b.Catalog, b.Messages, b.Schemas}
 	survey := newSurveyAPI(adapt, o, g, ps)
-	txns := &transactionsAPI{adapt, owners, b.Transactions, b.TopicTransactions}
+	txns := &transactionsAPI{adapt, owners, g, b.Transactions, b.TopicTransactions}
 
 	return []section{
 		{"Clusters", clusters.clusterRoutes()},

@@ -14,7 +14,10 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/transactions"
 	"geminga/pkg/broker/transactions/txnstate"
+	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/txn"
+	"geminga/pkg/security/auth"
+	"geminga/pkg/security/authz"
 	"geminga/pkg/sys/jobs"
 )
 
@@ -29,6 +32,7 @@ const (
 type transactionsAPI struct {
 	on      *adapter
 	owners  *forwarder
+	guard   *guard
 	service *transactions.Service // nil: transactions are off
 	topics  TopicTransactions
 }
@@ -38,7 +42,7 @@ func (a *transactionsAPI) transactionRoutes() []route {
 		{"GET", pathAdmin + "/persistent/pulsar/system/transaction_coordinator_assign/partitions", anybody, "the number of coordinators", a.on.broker(a.serveCount)},
 		{"GET", pathTransactions + "/coordinators", superuser, "the broker of each", a.enabled(a.serveCoordinators)},
 		{"GET", pathTransactions + "/coordinatorStats", superuser, "the figures of one (`coordinatorId`) or of all", a.enabled(a.serveCoordinatorStats)},
-		{"GET", pathTransactions + "/transactionMetadata" + pathTxnID, superuser, "a transaction of either protocol, with its participants", a.atCoordinator(a.serveMetadata)},
+		{"GET", pathTransactions + "/transactionMetadata" + pathTxnID, anybody, "a transaction of either protocol. Roles other than its own see its status, and the topics that they may look up", a.atCoordinator(a.serveMetadata)},
 		{"GET", pathTransactions + "/slowTransactions/{milliseconds}", superuser, "those that are older, of one coordinator (`coordinatorId`) or of all", a.enabled(a.serveSlow)},
 		{"POST", pathTransactions + "/abortTransaction" + pathTxnID, superuser, "abort a transaction; a Kafka producer is fenced", a.atCoordinator(a.abort)},
 		{"GET", pathOwn + "/transactions", superuser, "the 1,000 oldest that are open or ending (not in Pulsar)", a.enabled(a.serveList)},
@@ -239,9 +243,23 @@ func (a *transactionsAPI) serveMetadata(id txn.ID, w http.ResponseWriter, r *htt
 	if err != nil {
 		return fmt.Errorf("%s: %w", id, err)
 	}
+	if !a.service.Caller(auth.FromContext(r.Context())).May(t.Owner) {
+		t.Owner, t.TransactionalID, t.Members = "", "", a.visible(r, t.Members)
+	}
 	m := metadataOf(id.Most, &t)
 	a.addPositions(r.Context(), id, t.Members, &m)
 	return reply(w, m, nil)
+}
+
+// visible returns the participants that a caller could learn of from the stats of topics.
+func (a *transactionsAPI) visible(r *http.Request, members []txnstate.Member) (some []txnstate.Member) {
+	for _, m := range members {
+		name, err := naming.ParseTopicName(m.Topic)
+		if err == nil && m.Kind != txnstate.Group && a.guard.authorize(r, authz.OnTopic(authz.Lookup, name, "")) == nil {
+			some = append(some, m)
+		}
+	}
+	return some
 }
 
 func (a *transactionsAPI) slow(age time.Duration) perCoordinator[map[string]transactionMetadata] {
