@@ -41,10 +41,10 @@ func standaloneForGroups(t *testing.T, sets ...string) *groupSite {
 	return s
 }
 
-func clusterForGroups(t *testing.T, brokers int) *groupSite {
+func clusterForGroups(t *testing.T, brokers int, sets ...string) *groupSite {
 	s, c := &groupSite{t: t}, testkit.StartCluster(t, harness.Options{Bookies: 1})
 	for range brokers {
-		p := testkit.Must[*harness.Proc](t)(c.NewBroker(s.brokerSets()...))
+		p := testkit.Must[*harness.Proc](t)(c.NewBroker(s.brokerSets(sets...)...))
 		c.Brokers = append(c.Brokers, p)
 		testkit.Restart(testkit.Deadline(t, time.Minute), t, p)
 	}
