@@ -342,7 +342,7 @@ docs: ## the tables of docs/admin.md and docs/metrics.md, from the code
 	$(GO) test ./pkg/observe/telemetry -run TestCatalog -update
 
 screenshots: build $(NODE_TOOLS) ## docs/console/*.png, made small by pngquant; every page in both themes and at phone width in bin/screenshots
-	$(INTEGRATION) -timeout 30m -run TestScreenshots ./console -browser -console.screenshots "$(abspath $(BIN))/screenshots"
+	$(INTEGRATION) -timeout 30m -v -run TestScreenshots ./console -browser -console.screenshots "$(abspath $(BIN))/screenshots"
 	for name in overview-light subscriptions-light messages-dark; do pngquant --force --strip --speed 1 --nofs -o docs/console/$$name.png $(BIN)/screenshots/$$name.png || exit; done
 
 PROFILES := $(BIN)/profiles

@@ -18,6 +18,7 @@ test('an empty cluster leads to a first message', async () => {
   await checkAccessible(page);
   await submit(page, 'Send');
   await see(rowsOf(page, 'Messages'), 'Hello, Geminga!');
+  await see(page, 'geminga produce hello');
 
   await rest('POST', 'topics/persistent/public/default/hello', { payloadFormat: 'text', messages: [{ payload: 'from elsewhere' }] });
   await see(rowsOf(page, 'Messages').first(), 'from elsewhere');

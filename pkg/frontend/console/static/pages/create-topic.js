@@ -42,6 +42,6 @@ export async function createTopic({ namespace = 'public/default', first = false 
       }
       return `Created ${topic.local}.`;
     },
-    done: () => go(links.topic(created, 'messages', first ? { live: 'true', send: 'true' } : {})),
+    done: () => go(links.topic(created, 'messages', first ? { live: 'true', first: 'true' } : {})),
   });
 }

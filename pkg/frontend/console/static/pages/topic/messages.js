@@ -6,6 +6,7 @@ import { debounce } from '../../lib/poll.js';
 import { input, searchBox, select } from '../../ui/form.js';
 import { badge, button, card, empty, iconButton, loading, status } from '../../ui/parts.js';
 import { table } from '../../ui/table.js';
+import { nextSteps } from '../welcome.js';
 import { messageKey, PassingFeed, StoredFeed } from './feed.js';
 import { brief, exactTime, messageDetail } from './message.js';
 import { openSend } from './send.js';
@@ -193,10 +194,15 @@ export function messagesTab(context) {
     render(body, feed.messages.length > 0 ? messageTable(context, feed.messages, open, toggle) : nothing(context, feed, live), foot());
   }
 
-  context.onSent = () => (live ? step() : restart({}));
-  if (page.query.send && context.detail.topic.may.produce) {
-    setQuery({ send: '' });
+  const next = h('div');
+  context.onSent = () => {
+    if (page.query.first) render(next, nextSteps(name));
+    if (live) step();
+    else restart({});
+  };
+  if (page.query.first && context.detail.topic.may.produce) {
+    setQuery({ first: '' });
     void page.shown.then(() => openSend(context, greeting));
   }
-  return h('section', { class: 'card' }, h('div', { class: 'toolbar' }, controls.elements, tools), body);
+  return [h('section', { class: 'card' }, h('div', { class: 'toolbar' }, controls.elements, tools), body), next];
 }
