@@ -160,7 +160,7 @@ lint.console: $(NODE_TOOLS) ## the console's types with tsc, and ESLint; needs N
 	$(NODE_TOOLS)/.bin/tsc -p integration/console
 	$(NODE_TOOLS)/.bin/eslint --max-warnings 0 -c integration/console/eslint.config.js pkg/frontend/console integration/console
 
-browser: build $(NODE_TOOLS) ## the console in a browser; needs Node.js and Chromium, on the PATH or as CHROMIUM
+browser: build $(NODE_TOOLS) ## the console in a browser; needs Node.js and Chromium, on the PATH or as CHROMIUM; ARGS=-full adds slow tests
 	$(INTEGRATION) ./console -browser $(ARGS)
 
 client-suite: build ## the Go client's own tests, on a standalone and on a cluster

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"strings"
 	"testing"
 	"time"
 
@@ -77,6 +76,15 @@ func TestCluster(t *testing.T) {
 		other = s.cluster.Brokers[1]
 	}
 	t.Log(runScript(t, "cluster.test.js", other, facts{"owner": owner.HTTP}))
+	if *testkit.Full {
+		t.Log(runScript(t, "policies.test.js", other, facts{}))
+		owner.Kill()
+		s.cluster.Bookies[0].Kill()
+		t.Log(runScript(t, "outage.test.js", other, facts{}))
+		for _, p := range []*harness.Proc{s.cluster.Bookies[0], owner} { // else the clients take a minute to close
+			testkit.Restart(testkit.Deadline(t, time.Minute), t, p)
+		}
+	}
 }
 
 func TestRoles(t *testing.T) {
@@ -103,5 +111,5 @@ func TestScreenshots(t *testing.T) {
 	s.trade(t)
 	fmt.Printf("The console is at http://%s/\n", s.cluster.Brokers[0].HTTP)
 	testkit.Wait(t.Context(), *hold)
-	fmt.Print(strings.TrimSpace(runScript(t, "screenshots.js", s.cluster.Brokers[0], facts{"directory": *screenshots})))
+	runScript(t, "screenshots.js", s.cluster.Brokers[0], facts{"directory": *screenshots})
 }

@@ -15,8 +15,14 @@ import { kinds, others } from './policy-kinds.js';
 /** @type {(policy: Policy) => Kind} */
 const kindOf = ({ name }) => kinds[name] ?? { title: name, group: others };
 
-/** @type {(value: unknown) => Record<string, unknown>} */
-const partsOf = (value) => (typeof value === 'object' ? { ...value } : { '': value });
+/**
+ * @param {unknown} value
+ * @returns {Record<string, unknown>}
+ */
+function partsOf(value) {
+  if (Array.isArray(value)) return Object.fromEntries(value.map((member) => [member, true]));
+  return typeof value === 'object' ? { ...value } : { '': value };
+}
 
 const describe = (/** @type {Policy} */ policy) => sentence(policy.description.replaceAll('`', '').replace(/\[(.*?)\]\(.*?\)/g, '$1'));
 
@@ -38,11 +44,11 @@ function partField({ key, label, initial, options, hint }, value = initial) {
 }
 
 /**
- * @param {Part[] | undefined} parts
+ * @param {Kind} kind
  * @param {import('../ui/form.js').Values} values
  * @returns {unknown}
  */
-function entered(parts, values) {
+function entered({ parts, value: make }, values) {
   if (!parts) {
     if (!isJSON(values('json'))) throw new Error('That is not JSON.');
     return JSON.parse(values('json'));
@@ -51,7 +57,7 @@ function entered(parts, values) {
     const text = values(`part ${key}`);
     return [key, typeof initial === 'number' ? Number(text) : typeof initial === 'boolean' ? Boolean(text) : text];
   }));
-  return '' in value ? value[''] : value;
+  return make?.(value) ?? ('' in value ? value[''] : value);
 }
 
 /**
@@ -70,7 +76,7 @@ function edit(policy, level, done) {
       parts?.map((part) => partField(part, partsOf(policy.value)[part.key])) ?? field('Value as JSON', textArea('json', JSON.stringify(policy.value, null, 2), { rows: 6 })),
     ],
     async submit(values) {
-      const value = entered(parts, values);
+      const value = entered(kindOf(policy), values);
       await (parameter ? change(method, `${path}${path.includes('?') ? '&' : '?'}${parameter}=${encodeURIComponent(String(value))}`) : change(method, path, value));
       return `${title}: ${inWords(policy, value)}.`;
     },

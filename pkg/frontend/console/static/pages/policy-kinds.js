@@ -4,7 +4,7 @@ import { bytes, count, duration } from '../lib/format.js';
  * How the console names, shows and edits each policy. One that is not here is shown and edited as JSON.
  *
  * @typedef {object} Part a field of a policy's value
- * @property {string} key empty if the value is this part alone
+ * @property {string} key empty if the value is this part alone; of a list, one of its possible members
  * @property {string} label
  * @property {number | boolean | string} initial which also gives the type
  * @property {string[]} [options]
@@ -14,7 +14,8 @@ import { bytes, count, duration } from '../lib/format.js';
  * @property {string} title
  * @property {string} group
  * @property {Part[]} [parts]
- * @property {(parts: Record<string, unknown>) => string} [words] gets a value that is no object under the key ""
+ * @property {(parts: Record<string, unknown>) => string} [words]
+ * @property {(parts: Record<string, unknown>) => unknown} [value] makes the value, if that is not just its parts
  * @property {string} [destroys] what a stricter value deletes
  */
 
@@ -149,14 +150,27 @@ export const kinds = {
   autoTopicCreation: {
     title: 'Automatic topics',
     group: others,
+    parts: [
+      { key: 'allowAutoTopicCreation', label: 'Clients create topics', initial: true },
+      { key: 'defaultNumPartitions', label: 'Partitions', initial: 0, hint: '0: not partitioned.' },
+    ],
+    value: ({ allowAutoTopicCreation, defaultNumPartitions: n }) => (
+      { allowAutoTopicCreation, ...(Number(n) > 0 ? { topicType: 'partitioned', defaultNumPartitions: n } : { topicType: 'non-partitioned' }) }),
     words: (v) => (v.allowAutoTopicCreation ? (v.topicType === 'partitioned' ? `On, with ${v.defaultNumPartitions} partitions` : 'On') : 'Off'),
   },
   autoSubscriptionCreation: toggle('Automatic subscriptions', 'allowAutoSubscriptionCreation'),
-  subscriptionTypesEnabled: { title: 'Subscription types', group: others, words: (v) => Object.values(v).join(', ') || 'All' },
+  subscriptionTypesEnabled: {
+    title: 'Subscription types',
+    group: others,
+    parts: ['Exclusive', 'Failover', 'Shared', 'Key_Shared'].map((type) => ({ key: type, label: type, initial: false })),
+    value: (parts) => Object.keys(parts).filter((type) => parts[type]),
+    words: (v) => Object.keys(v).join(', ') || 'All',
+  },
   encryptionRequired: toggle('Encryption required'),
   schemaCompatibilityStrategy: choice('Schema compatibility',
     ['FULL', 'FULL_TRANSITIVE', 'BACKWARD', 'BACKWARD_TRANSITIVE', 'FORWARD', 'FORWARD_TRANSITIVE', 'ALWAYS_COMPATIBLE', 'ALWAYS_INCOMPATIBLE']),
-  schemaAutoUpdateCompatibilityStrategy: { title: 'Schema compatibility, older form', group: others },
+  schemaAutoUpdateCompatibilityStrategy: choice('Schema compatibility, older form',
+    ['Full', 'FullTransitive', 'Backward', 'BackwardTransitive', 'Forward', 'ForwardTransitive', 'AlwaysCompatible', 'AutoUpdateDisabled']),
   isAllowAutoUpdateSchema: toggle('Clients add schemas'),
   schemaValidationEnforced: toggle('Schema required'),
   subscriptionAuthMode: choice('Subscription names', ['None', 'Prefix']),
