@@ -26,7 +26,7 @@ export const links = {
    * @param {string} [tab]
    * @param {Query} [query]
    */
-  topic: (name, tab = 'messages', query = {}) => `#/topics/${topicName(name).path}/${tab}${queryText(query)}`,
+  topic: (name, tab = '', query = {}) => `#/topics/${topicName(name).path}${tab && `/${tab}`}${queryText(query)}`,
   /** @param {string} name */
   tenant: (name) => `#/tenants/${encodeURIComponent(name)}`,
   /**

@@ -1,6 +1,6 @@
 import { getSubscriptions } from '../api/admin.js';
 import { rate } from '../lib/format.js';
-import { oldest, stateColumns, subscriptionKey, subscriptionLink } from '../ui/backlog.js';
+import { oldest, stateColumns, subscriptionKey, subscriptionLink, unlessGroup } from '../ui/backlog.js';
 import { listing } from '../ui/listing.js';
 import { pageHead } from '../ui/page.js';
 import { empty } from '../ui/parts.js';
@@ -29,8 +29,8 @@ function list(page, kafka, none) {
     columns: [
       { title: kafka ? 'Group and topic' : 'Subscription', kind: 'main', cell: subscriptionLink },
       !kafka && { title: 'Type', kind: 'wide muted', cell: (s) => s.type || '–' },
-      !kafka && { title: 'Consumers', kind: 'number wide', cell: (s) => figure(s.consumers) },
-      !kafka && { title: 'Out', kind: 'number wide', cell: (s) => figure(s.msgRateOut, rate) },
+      !kafka && { title: 'Consumers', kind: 'number wide', cell: (s) => unlessGroup(s, figure(s.consumers)) },
+      !kafka && { title: 'Out', kind: 'number wide', cell: (s) => unlessGroup(s, figure(s.msgRateOut, rate)) },
       { title: kafka ? 'Lag' : 'Backlog', kind: 'number', cell: (s) => figure(s.backlog) },
       !kafka && { title: 'Oldest', kind: 'number wide', cell: oldest },
       ...stateColumns,

@@ -2,6 +2,7 @@ import { explain } from '../api/http.js';
 import { h, render } from '../lib/dom.js';
 import { icon } from './icons.js';
 import { notice } from './parts.js';
+import { toast } from './toast.js';
 
 /** @import { Attributes, Child } from '../lib/dom.js' */
 /** @typedef {(name: string) => string} Values gives the text of a field; that of a checkbox is empty unless it is checked */
@@ -87,7 +88,8 @@ export function form(fields, buttons, submit) {
     try {
       await submit((name) => String(data.get(name) ?? ''));
     } catch (error) {
-      render(problem, notice('bad', explain(error)));
+      if (element.isConnected) render(problem, notice('bad', explain(error)));
+      else toast(explain(error), true); // its dialog was closed meanwhile
     } finally {
       element.ariaBusy = 'false';
     }

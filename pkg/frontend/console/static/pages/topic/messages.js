@@ -78,12 +78,13 @@ function viewControls({ name, detail }, view, change) {
  */
 function messageTable({ name, detail }, rows, open, toggle) {
   const isOpen = (/** @type {Message} */ m) => open.has(messageKey(m));
+  const today = exactTime(Date.now()).slice(0, 'YYYY-MM-DD '.length);
   return table({
     label: 'Messages', kind: 'messages', rows, key: messageKey, onrow: toggle,
     detail: (m) => isOpen(m) && messageDetail(name, m),
     columns: [
       { title: 'Details', kind: 'tools opener', cell: (m) => iconButton(isOpen(m) ? 'down' : 'right', `Details of ${m.id}`, () => toggle(m), { 'aria-expanded': isOpen(m) }) },
-      { title: 'Published', cell: (m) => [h('span', { class: 'wide' }, exactTime(m.publishTime)), h('span', { class: 'narrow' }, clock(m.publishTime))] },
+      { title: 'Published', cell: (m) => [h('span', { class: 'wide' }, exactTime(m.publishTime).replace(today, '')), h('span', { class: 'narrow' }, clock(m.publishTime))] },
       detail.topic.partitions > 0 && name.domain === 'persistent' && { title: 'Partition', kind: 'number wide', cell: (m) => m.partition },
       name.domain === 'persistent' && { title: 'Id', kind: 'wide muted', cell: (m) => m.id },
       { title: 'Key', kind: 'key', cell: (m) => brief(m.key) },
@@ -176,7 +177,7 @@ export function messagesTab(context) {
     draw();
   }
 
-  function foot() {
+  function statusLine() {
     const filtered = view.key || view.text;
     return h('div', { class: `card-foot ${live ? 'live' : ''}` },
       h('span', { class: 'muted', role: live ? null : 'status' },
@@ -191,7 +192,8 @@ export function messagesTab(context) {
       iconButton('refresh', 'Load again', () => restart({})),
       button(live ? 'Pause' : 'Follow live', toggleLive, { icon: live ? 'pause' : 'play', kind: live ? 'on' : '' }),
     ]);
-    render(body, feed.messages.length > 0 ? messageTable(context, feed.messages, open, toggle) : nothing(context, feed, live), foot());
+    const list = h('div', { 'data-key': 'list' }, feed.messages.length > 0 ? messageTable(context, feed.messages, open, toggle) : nothing(context, feed, live));
+    render(body, live ? [statusLine(), list] : [list, statusLine()]);
   }
 
   const next = h('div');

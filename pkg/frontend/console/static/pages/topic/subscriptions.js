@@ -2,7 +2,7 @@ import { getStats } from '../../api/admin.js';
 import { h, render } from '../../lib/dom.js';
 import { bytes, count, rate } from '../../lib/format.js';
 import { setQuery } from '../../lib/links.js';
-import { oldest, stateColumns, subscriptionKey } from '../../ui/backlog.js';
+import { oldest, stateColumns, subscriptionKey, unlessGroup } from '../../ui/backlog.js';
 import { menu } from '../../ui/menu.js';
 import { badge, button, card, empty, facts, iconButton, muted, notice, since, stack } from '../../ui/parts.js';
 import { figure, pages, table } from '../../ui/table.js';
@@ -98,8 +98,8 @@ export function subscriptionsTab(context) {
       columns: [
         { title: 'Details', kind: 'tools opener', cell: (s) => iconButton(isOpen(s) ? 'down' : 'right', `Details of ${s.name}`, () => toggle(s), { 'aria-expanded': isOpen(s) }) },
         { title: 'Subscription', kind: 'main', cell: (s) => [h('strong', {}, h('bdi', {}, s.name)), ' ', h('small', {}, s.type === 'Kafka' ? 'Kafka group' : s.type)] },
-        { title: 'Consumers', kind: 'number wide', cell: (s) => figure(s.consumers) },
-        { title: 'Out', kind: 'number wide', cell: (s) => figure(s.msgRateOut, rate) },
+        { title: 'Consumers', kind: 'number wide', cell: (s) => unlessGroup(s, figure(s.consumers)) },
+        { title: 'Out', kind: 'number wide', cell: (s) => unlessGroup(s, figure(s.msgRateOut, rate)) },
         { title: 'Backlog', kind: 'number', cell: (s) => figure(s.backlog) },
         ...stateColumns,
         { title: 'Actions', kind: 'tools', cell: (s) => menu(`Actions on ${s.name}`, subscriptionActions(context, s), 'small') },

@@ -93,7 +93,7 @@ function tabContent(context, tab) {
 
 /** @param {import('../../ui/page.js').Page} page */
 export function topicPage(page) {
-  const [domain, tenant, namespace, local, tab = 'messages'] = page.parts;
+  const [domain, tenant, namespace, local, wanted] = page.parts;
   const name = topicName(`${domain}://${tenant}/${namespace}/${local}`);
   const base = baseOf(name);
   page.title = name.local;
@@ -122,6 +122,7 @@ export function topicPage(page) {
     const detail = await load(signal);
     if (!detail) return;
     const first = !context;
+    const tab = allTabs.map(({ label }) => label.toLowerCase()).find((id) => id === wanted) ?? (detail.topic.may.consume ? 'messages' : 'producers');
     const c = (context ??= { page, name, detail, refresh });
     c.detail = detail;
     body.hidden = false;
