@@ -116,12 +116,16 @@ async function start() {
   showAlone(loginPage(showConsole, reason));
 }
 
-events.addEventListener('unauthenticated', () => {
-  if (!shell) return;
-  shell = undefined;
-  closePage();
-  setTimeout(start, 300);
-});
+/**
+ * Loading the page again leads to the login, and forgets what the role has seen. If the credentials are still good, the
+ * refusal came from elsewhere, such as another broker, and the page shows it as any other error.
+ */
+async function checkCredentials() {
+  await loadSession().catch(() => {});
+  if (!session.authenticated) location.reload();
+}
+
+events.addEventListener('unauthenticated', checkCredentials);
 addEventListener('hashchange', showPage);
 addEventListener('keydown', onShortcut);
 void start();
