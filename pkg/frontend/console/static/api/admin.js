@@ -1,3 +1,4 @@
+import { sum } from '../lib/format.js';
 import { queryText } from '../lib/links.js';
 import { escapeParts } from '../lib/names.js';
 import { request } from './http.js';
@@ -12,6 +13,12 @@ const pulsar = '/admin/v2';
 /** The lists come from a snapshot. After a change, each of them is asked once for a new one. */
 const upToDate = new Set(['overview', 'topics', 'subscriptions', 'namespaces']);
 
+/** The most topics or subscriptions that a list has had. */
+let longestList = 0;
+
+/** The milliseconds between two requests for a list. Each costs the broker time for every topic, so 10,000 get half a minute. */
+export const listPause = () => Math.min(60_000, Math.max(3000, 3 * longestList));
+
 /**
  * @template A
  * @param {string} name
@@ -20,9 +27,11 @@ const upToDate = new Set(['overview', 'topics', 'subscriptions', 'namespaces']);
  * @returns {Promise<A>}
  */
 async function list(name, query, signal) {
+  /** @type {A & {total?: number, tenants?: T.Tenant[]}} */
   const answer = await request('GET', `${own}/${name}${queryText({ fresh: upToDate.has(name) ? '' : 'true', ...query })}`, { signal });
   upToDate.add(name);
-  return /** @type {A} */ (answer);
+  longestList = Math.max(longestList, answer.total ?? sum(answer.tenants?.flatMap((tenant) => tenant.namespaces) ?? [], ({ topics }) => topics));
+  return answer;
 }
 
 /**

@@ -2,7 +2,7 @@
  * Runs work as soon as the caller has returned, and again some time after each run has ended, until signal aborts. It rests while the tab is hidden.
  * The function that it returns starts a run at once, and aborts the one that is under way.
  * @param {AbortSignal} signal
- * @param {number} pause milliseconds between two runs
+ * @param {number | (() => number)} pause milliseconds between two runs
  * @param {(signal: AbortSignal) => Promise<void>} work
  * @param {(error: unknown) => void} report gets the error of each run, or undefined
  */
@@ -24,7 +24,7 @@ export function poll(signal, pause, work, report) {
     if (mine.signal.aborted) return;
     report(error);
     // A broker that answers slowly is busy, and is asked less often.
-    timer = window.setTimeout(run, Math.max(pause, Math.min(4 * (performance.now() - began), 15_000)));
+    timer = window.setTimeout(run, Math.max(typeof pause === 'number' ? pause : pause(), Math.min(4 * (performance.now() - began), 15_000)));
   }
 
   signal.addEventListener('abort', stop);

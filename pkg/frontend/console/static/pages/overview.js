@@ -1,4 +1,4 @@
-import { getOverview, getSubscriptions, getTopics } from '../api/admin.js';
+import { getOverview, getSubscriptions, getTopics, listPause } from '../api/admin.js';
 import { session } from '../api/session.js';
 import { h, render } from '../lib/dom.js';
 import { byteRate, bytes, compact, count, millis, plural, rate, sentence } from '../lib/format.js';
@@ -116,7 +116,7 @@ export function overviewPage(page) {
     render(top, found.map(([kind, text]) => notice(kind, sentence(text))), overview.totals.topics === 0 && !tone && welcome(), summary(overview));
   });
 
-  page.poll(5000, async (signal) => {
+  page.poll(listPause, async (signal) => {
     const { topics } = await getTopics({ sort: 'msgRateIn', limit: listed }, signal);
     const { subscriptions } = await getSubscriptions({ limit: listed }, signal);
     render(lists, topics.length > 0 && [backlogs(subscriptions), busiest(topics)]);

@@ -1,4 +1,4 @@
-import { change, getTenantInfo, getTenants, paths } from '../api/admin.js';
+import { change, getTenantInfo, getTenants, listPause, paths } from '../api/admin.js';
 import { session } from '../api/session.js';
 import { h, render, valueOf } from '../lib/dom.js';
 import { plural, sum } from '../lib/format.js';
@@ -112,7 +112,7 @@ export function tenantsPage(page) {
   let all = [];
   const body = h('div', { class: 'stack' }, loading());
   const paged = pages(draw, 20);
-  const refresh = page.poll(10_000, async (signal) => {
+  const refresh = page.poll(listPause, async (signal) => {
     all = (await getTenants(signal)).tenants.filter(({ name }) => !only || name === only);
     draw();
   });

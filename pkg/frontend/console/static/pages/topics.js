@@ -48,8 +48,8 @@ export function topicList(page, { namespace, namespaces, none }) {
     none,
     key: (/** @type {Topic} */ t) => t.name,
     async load(query, signal) {
-      const { topics, ...rest } = await getTopics({ namespace, ...query }, signal);
-      choices ??= await namespaces?.();
+      const [{ topics, ...rest }, names] = await Promise.all([getTopics({ namespace, ...query }, signal), choices ?? namespaces?.()]);
+      choices = names;
       return { rows: topics, ...rest };
     },
     filters: [

@@ -1,3 +1,4 @@
+import { listPause } from '../api/admin.js';
 import { h, render, valueOf } from '../lib/dom.js';
 import { ago, plural } from '../lib/format.js';
 import { setQuery } from '../lib/links.js';
@@ -25,9 +26,9 @@ const size = 50;
  * @param {() => Child} o.none what is shown if there are no rows even without a filter
  * @param {{name: string, label: string, options: () => [value: string, label: string][]}[]} [o.filters]
  * @param {string} [o.kind] of the table
- * @param {number} [o.pause]
+ * @param {number | (() => number)} [o.pause]
  */
-export function listing(page, { noun, label, load, columns, key, none, kind, filters = [], pause = 3000 }) {
+export function listing(page, { noun, label, load, columns, key, none, kind, filters = [], pause = listPause }) {
   const names = ['search', 'sort', 'order', 'offset', ...filters.map(({ name }) => name)];
   /** @type {Query} */
   const query = Object.fromEntries(names.map((name) => [name, page.query[name]]));

@@ -34,7 +34,7 @@ export class Page {
 
   /**
    * Runs work now and then, and returns a function that runs it at once.
-   * @param {number} pause
+   * @param {number | (() => number)} pause
    * @param {(signal: AbortSignal) => Promise<void>} work
    */
   poll(pause, work) {
