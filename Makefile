@@ -250,6 +250,9 @@ campaign.replication: build ## three clusters replicate for ten minutes, with ki
 campaign.pulsar: build ## replicate with Pulsar 4.2.4 and 5.0.1, both ways; needs Maven and Java 21
 	$(INTEGRATION) -timeout 30m -v -run '^TestWithPulsar$$' ./replication -bin ../../$(BIN) -pulsar 4.2.4,5.0.1 $(ARGS)
 
+campaign.bank: build ## transactions of both protocols move amounts for ten minutes, while brokers and bookies are killed
+	$(INTEGRATION) -timeout 60m -v -run '^TestBank$$' ./cluster -bin ../../$(BIN) -bank.for 10m $(ARGS)
+
 campaign.full-size: build ## the integration tests at their full sizes, which make test reduces
 	$(INTEGRATION) -p 1 -parallel 1 -timeout 60m -v . $(SUBJECTS) -full $(ARGS)
 

@@ -169,7 +169,7 @@ func TestRandomOperationsWithCrashes(t *testing.T) {
 	}
 }
 
-func TestSnapshotsStaySmallAndTrimmingFreesEverything(t *testing.T) {
+func TestRandomOutcomesKeepSnapshotsSmallAndAreTrimmed(t *testing.T) {
 	const n = 3 * pageChunks * chunkBits
 	s, r, aborted := newSimulation(t), rand.New(rand.NewPCG(1, 0)), int64(0)
 	for i := range uint64(n) {
