@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -134,10 +135,18 @@ func (s *server) frontends(o pulsar.Options) []broker.Frontend {
 	if len(k.Listeners) == 0 {
 		return all
 	}
-	k.TLSConfig, k.ClusterID = o.TLSConfig, func() string { return cmp.Or(s.uuid.Get(), s.conf.cluster) }
+	k.TLSConfig, k.ClusterID = o.TLSConfig, s.kafkaClusterID
 	k.Topics = func(core *broker.Core) kafka.TopicAdmin {
 		return admin.NewTopicAdmin(core, s.peers, s.conf.callsByTLS())
 	}
 	s.kafka = kafka.New(k)
 	return append(all, s.kafka)
+}
+
+// kafkaClusterID is never a stand-in for the UUID: clients take an id that changes for another cluster.
+func (s *server) kafkaClusterID(ctx context.Context) string {
+	if s.uuid.Get() == "" {
+		_ = s.client.EnsureUUID(ctx) // then the answer names none
+	}
+	return s.uuid.Get()
 }

@@ -20,7 +20,7 @@ func handleDescribeCluster(ctx context.Context, c *conn, req *kmsg.DescribeClust
 	}
 	ctx, cancel := context.WithTimeout(ctx, metadataPatience)
 	defer cancel()
-	resp.ClusterID = c.front.own.ClusterID()
+	resp.ClusterID = c.front.own.ClusterID(ctx)
 	for _, n := range sortedNodes(c.front.nodes.live(ctx, c.Listener)) {
 		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: n.id, Host: n.host, Port: n.port})
 	}

@@ -2,6 +2,7 @@ package kafka_test
 
 import (
 	"cmp"
+	"context"
 	"encoding/binary"
 	"fmt"
 	"testing"
@@ -35,7 +36,7 @@ func start(t *testing.T, change ...func(*brokertest.Options)) *rig {
 			{Name: "PLAINTEXT", Address: "127.0.0.1:0", Advertised: "127.0.0.1:0"},
 			{Name: "SASL_PLAINTEXT", Address: "127.0.0.1:0", Advertised: "127.0.0.1:0", SASL: true},
 		},
-		Namespace: defaultNamespace, ClusterID: func() string { return "test" },
+		Namespace: defaultNamespace, ClusterID: func(context.Context) string { return "test" },
 		Topics: func(core *broker.Core) kafka.TopicAdmin { return admin.NewTopicAdmin(core, nil, false) },
 	})}
 	r.Broker, _ = brokertest.Start(t, append(change, func(o *brokertest.Options) {

@@ -27,7 +27,7 @@ func handleMetadata(ctx context.Context, c *conn, req *kmsg.MetadataRequest) kms
 	ctx, cancel := context.WithTimeout(ctx, metadataPatience)
 	defer cancel()
 	resp, live := kmsg.NewPtrMetadataResponse(), c.front.nodes.live(ctx, c.Listener)
-	resp.ClusterID = new(c.front.own.ClusterID())
+	resp.ClusterID = orNull(c.front.own.ClusterID(ctx))
 	for _, n := range sortedNodes(live) {
 		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: n.id, Host: n.host, Port: n.port})
 	}

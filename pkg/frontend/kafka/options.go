@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"context"
 	"crypto/tls"
 
 	"geminga/pkg/broker"
@@ -14,8 +15,8 @@ type Options struct {
 	Namespace naming.NamespaceName // kafkaTenant, kafkaNamespace: of the topics whose names have none
 	TLSConfig *tls.Config          // of the listeners with TLS
 	Groups    group.Options
-	// ClusterID returns what Metadata calls the cluster.
-	ClusterID func() string
+	// ClusterID returns what Metadata calls the cluster. It may wait to learn that, and is empty if it cannot.
+	ClusterID func(context.Context) string
 	// Topics returns what deletes and grows topics for this broker.
 	Topics func(*broker.Core) TopicAdmin
 }
