@@ -2,10 +2,12 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"geminga/cmd/internal/daemon"
 	"geminga/pkg/storage/bookie"
@@ -44,6 +46,9 @@ func (s *server) openStandalone(ctx context.Context, data string) error {
 			ReplicationFactor: len(members), Journal: s.conf.journalOf(m.ID), Logger: s.log, MeterProvider: s.tele.MeterProvider(),
 			Tracer: s.tele.Tracer(), Standalone: true,
 		})
+		if errors.Is(err, syscall.EADDRINUSE) {
+			err = fmt.Errorf("bookiePort: %w", err)
+		}
 		if err != nil {
 			return fmt.Errorf("embedded %s: %w", m.ID, err)
 		}
