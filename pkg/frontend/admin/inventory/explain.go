@@ -40,7 +40,7 @@ func judge(reason topic.Reason, idle time.Duration, movedLately bool) State {
 		return Waiting
 	case idle >= stuckAfter:
 		return Stuck
-	case movedLately:
+	case movedLately && reason != topic.ReasonTransaction:
 		return Moving
 	}
 	return Waiting
@@ -101,7 +101,7 @@ func (s Subscription) explained() Subscription {
 		w.why = "The Kafka group has messages to read, and has committed nothing for at least " + inWords(s.IdleSeconds) + "."
 	case s.State == Stuck && reason != topic.ReasonNoConsumers:
 		w.why = strings.TrimSpace(w.why + " Nothing has been acknowledged for at least " + inWords(s.IdleSeconds) + ".")
-	case s.State == Waiting && reason != topic.ReasonRate:
+	case s.State == Waiting && reason != topic.ReasonRate && reason != topic.ReasonTransaction:
 		w.advice = ""
 	}
 	if s.Why, s.Advice = cmp.Or(w.why, "Messages are being delivered."), w.advice; s.Partition >= 0 {
