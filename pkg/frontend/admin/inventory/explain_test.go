@@ -45,6 +45,7 @@ func TestWhenABacklogIsStuck(t *testing.T) {
 		{topic.ReasonUnacked, 600, 9999, 0, 40, "stuck: Everything has been"}, // it receives and never acknowledges
 		{topic.ReasonUnacked, 600, 1, 1, 0, "moving: Messages are being acknowledged, but one of 10 minutes ago"},
 		{topic.ReasonDelayed, 600, 9999, 9999, 600, "waiting: Messages wait for the time"},
+		{topic.ReasonTransaction, 13, 13, 13, 0, "waiting: Messages wait for the end of a transaction. It ends"},
 		{topic.ReasonRate, 600, 1, 1, 0, "raise the policy dispatchRate"},
 	} {
 		sub := &topic.SubscriptionStats{IsDurable: true, MsgBacklog: 1, BlockedOn: c.reason, BacklogAge: c.age, Stalled: time.Duration(c.seen) * time.Second}
