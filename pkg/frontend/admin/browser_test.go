@@ -50,6 +50,26 @@ func TestForwardingInsteadOfARedirect(t *testing.T) {
 	}
 }
 
+func TestAnAnswerThatBreaksOffIsNotPassedOnAsWhole(t *testing.T) {
+	p, h := newPlaced(t)
+	owner := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write(make([]byte, 64<<10))
+		panic(http.ErrAbortHandler)
+	}))
+	defer owner.Close()
+	p.other = owner.URL
+	server := httptest.NewServer(h)
+	defer server.Close()
+	r, _ := http.NewRequestWithContext(t.Context(), "GET", server.URL+"/admin/v2/persistent/public/default/there/ledger/1/entry/2", nil)
+	r.Header.Set(headerForward, "true")
+	if answer, err := server.Client().Do(r); err == nil {
+		defer answer.Body.Close()
+		if body, err := io.ReadAll(answer.Body); err == nil {
+			t.Errorf("%d with %d bytes", answer.StatusCode, len(body))
+		}
+	}
+}
+
 func TestNoForeignPageChangesAnything(t *testing.T) {
 	g := newGuardedPort(t)
 	values := regexp.MustCompile(`\{\w+\}|\*`)

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"strings"
+	"time"
 
 	"geminga/pkg/broker/ownership"
 )
@@ -56,7 +57,8 @@ func (f *forwarder) forward(w http.ResponseWriter, r *http.Request, at ownership
 	maps.Copy(w.Header(), answer.Header)
 	w.WriteHeader(answer.StatusCode)
 	if _, err := io.Copy(w, answer.Body); err != nil {
-		panic(http.ErrAbortHandler) // else the caller would take a part of the answer for all of it
+		// This breaks the connection. Else the caller would take a part of the answer for all of it.
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Unix(1, 0))
 	}
 	return nil
 }

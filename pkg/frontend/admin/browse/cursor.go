@@ -22,7 +22,7 @@ type Place struct {
 }
 
 // latest is after all messages.
-var latest = Place{Ledger: math.MaxInt64}
+func latest() Place { return Place{Ledger: math.MaxInt64} }
 
 func placeOf(p ledger.Position, index int) Place {
 	return Place{int64(p.Ledger), int64(p.Entry), int64(index)}

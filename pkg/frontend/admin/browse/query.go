@@ -45,7 +45,7 @@ func ParseQuery(values url.Values) (*Query, error) {
 		number(&q.maxScanBytes, "maxScanBytes", 16<<20, 256<<20), number(&q.maxValueBytes, "maxValueBytes", 64<<10, 16<<20))
 	switch direction := values.Get("direction"); direction {
 	case "":
-		q.backward = q.from == latest
+		q.backward = q.from == latest()
 	case "forward", "backward":
 		q.backward = direction == "backward"
 	default:
@@ -64,7 +64,7 @@ func (q *Query) parseStart(from, cursor string) error {
 			return errors.New("cursor must be next or start of a former answer, and takes the place of from")
 		}
 	} else if from == "" || from == "latest" {
-		q.from = latest
+		q.from = latest()
 	} else if millis, err := strconv.ParseInt(from, 10, 64); err == nil {
 		q.fromTime = &millis
 	} else if t, err := time.Parse(time.RFC3339, from); err == nil {

@@ -85,7 +85,7 @@ type scan struct {
 }
 
 func (s *scan) run(ctx context.Context, from Place) error {
-	if from.Entry = max(0, from.Entry); from == latest {
+	if from.Entry = max(0, from.Entry); from == latest() {
 		from = s.log.end()
 	}
 	s.Start, s.Reached = from, from

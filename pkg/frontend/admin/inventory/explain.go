@@ -50,45 +50,47 @@ type words struct{ why, advice string }
 
 const acknowledgeEach = "Make sure that the application acknowledges each message, also when its handling fails. "
 
-var wordsByReason = map[topic.Reason]words{
-	topic.ReasonNoConsumers: {"No consumer is connected.",
-		"Start a consumer with this subscription. If nobody needs it any more, delete it: it keeps its messages on the disks."},
-	topic.ReasonStorage: {"The bookies do not give the next messages; the broker keeps trying.",
-		"Check that the bookies run and that every group has a leader."},
-	topic.ReasonFailoverDelay: {"The active consumer has just changed, and the new one is served after the failover delay.",
-		"If this lasts, look for a consumer that keeps reconnecting."},
-	topic.ReasonNoPermits: {"The consumers ask for no more messages: their receiver queues are full.",
-		"The application is slow, blocked or paused. Look at what it does with the message in hand, or add consumers."},
-	topic.ReasonNotWritable: {"The consumers do not read from their connections.",
-		"Their processes hang or their network is congested. Check them, and restart those that hang."},
-	topic.ReasonUnackedConsumer: {"The consumers have as many unacknowledged messages as each may have.",
-		acknowledgeEach + "If it needs more at once, raise the policy maxUnackedMessagesPerConsumer."},
-	topic.ReasonUnackedSubscription: {"The subscription has as many unacknowledged messages as it may have.",
-		acknowledgeEach + "If it needs more at once, raise the policy maxUnackedMessagesPerSubscription."},
-	topic.ReasonUnackedBroker: {"The broker has as many unacknowledged messages as it allows, and this subscription holds a large share.",
-		acknowledgeEach + "If it needs more at once, raise the setting maxUnackedMessagesPerBroker."},
-	topic.ReasonLookAhead: {"So many messages wait for the consumers of their keys that the broker reads no further.",
-		"One slow consumer holds up the others. Find the one without permits or with most unacknowledged messages, and repair or close it."},
-	topic.ReasonDraining: {"Keys have moved to another consumer, which must wait until the former one has acknowledged their messages.",
-		"Find the consumer with draining hashes, and make it acknowledge or close it."},
-	topic.ReasonKeys: {"The messages that wait have the keys of consumers that cannot take more.",
-		"Find the consumer without permits, and repair or close it. More consumers do not help if most messages have one key."},
-	topic.ReasonRate: {"As much is delivered as the dispatch rate allows.",
-		"To deliver faster, raise the policy dispatchRate or subscriptionDispatchRate."},
-	topic.ReasonTransaction: {"Messages wait for the end of a transaction.",
-		"It ends when its client commits or aborts, or at its timeout. If that client is gone for good, abort the transaction."},
-	topic.ReasonReading: {"The next messages are being read.", "If this lasts, check the bookies and their disks."},
-	topic.ReasonDelayed: {"Messages wait for the time of delivery that their producers have set.", ""},
-	topic.ReasonUnacked: {"Everything has been delivered, and is not acknowledged.",
-		acknowledgeEach + "Reconnecting the consumers delivers these messages again."},
-	reasonNotCommitting: {"The Kafka group has messages to read, and has not been seen to commit.",
-		"It has no members, they hang, or they never commit: kafka-consumer-groups.sh --describe shows them. Start a consumer with this group.id, or delete the group."},
+func wordsOf(reason topic.Reason) words {
+	return map[topic.Reason]words{
+		topic.ReasonNoConsumers: {"No consumer is connected.",
+			"Start a consumer with this subscription. If nobody needs it any more, delete it: it keeps its messages on the disks."},
+		topic.ReasonStorage: {"The bookies do not give the next messages; the broker keeps trying.",
+			"Check that the bookies run and that every group has a leader."},
+		topic.ReasonFailoverDelay: {"The active consumer has just changed, and the new one is served after the failover delay.",
+			"If this lasts, look for a consumer that keeps reconnecting."},
+		topic.ReasonNoPermits: {"The consumers ask for no more messages: their receiver queues are full.",
+			"The application is slow, blocked or paused. Look at what it does with the message in hand, or add consumers."},
+		topic.ReasonNotWritable: {"The consumers do not read from their connections.",
+			"Their processes hang or their network is congested. Check them, and restart those that hang."},
+		topic.ReasonUnackedConsumer: {"The consumers have as many unacknowledged messages as each may have.",
+			acknowledgeEach + "If it needs more at once, raise the policy maxUnackedMessagesPerConsumer."},
+		topic.ReasonUnackedSubscription: {"The subscription has as many unacknowledged messages as it may have.",
+			acknowledgeEach + "If it needs more at once, raise the policy maxUnackedMessagesPerSubscription."},
+		topic.ReasonUnackedBroker: {"The broker has as many unacknowledged messages as it allows, and this subscription holds a large share.",
+			acknowledgeEach + "If it needs more at once, raise the setting maxUnackedMessagesPerBroker."},
+		topic.ReasonLookAhead: {"So many messages wait for the consumers of their keys that the broker reads no further.",
+			"One slow consumer holds up the others. Find the one without permits or with most unacknowledged messages, and repair or close it."},
+		topic.ReasonDraining: {"Keys have moved to another consumer, which must wait until the former one has acknowledged their messages.",
+			"Find the consumer with draining hashes, and make it acknowledge or close it."},
+		topic.ReasonKeys: {"The messages that wait have the keys of consumers that cannot take more.",
+			"Find the consumer without permits, and repair or close it. More consumers do not help if most messages have one key."},
+		topic.ReasonRate: {"As much is delivered as the dispatch rate allows.",
+			"To deliver faster, raise the policy dispatchRate or subscriptionDispatchRate."},
+		topic.ReasonTransaction: {"Messages wait for the end of a transaction.",
+			"It ends when its client commits or aborts, or at its timeout. If that client is gone for good, abort the transaction."},
+		topic.ReasonReading: {"The next messages are being read.", "If this lasts, check the bookies and their disks."},
+		topic.ReasonDelayed: {"Messages wait for the time of delivery that their producers have set.", ""},
+		topic.ReasonUnacked: {"Everything has been delivered, and is not acknowledged.",
+			acknowledgeEach + "Reconnecting the consumers delivers these messages again."},
+		reasonNotCommitting: {"The Kafka group has messages to read, and has not been seen to commit.",
+			"It has no members, they hang, or they never commit: kafka-consumer-groups.sh --describe shows them. Start a consumer with this group.id, or delete the group."},
+	}[reason]
 }
 
 // explained returns the subscription with its words. They are made for the few rows that are shown.
 func (s Subscription) explained() Subscription {
 	reason := topic.Reason(s.Reason)
-	w := wordsByReason[reason]
+	w := wordsOf(reason)
 	if s.Transaction != nil {
 		w.why = "Messages wait for the end of " + s.Transaction.String() + "."
 	}

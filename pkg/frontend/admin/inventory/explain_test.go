@@ -18,7 +18,7 @@ func TestEveryReasonHasWords(t *testing.T) {
 		t.Fatal("no reasons found: ", err)
 	}
 	for _, m := range reasons {
-		if reason := topic.Reason(m[1]); wordsByReason[reason].why == "" && reason != topic.ReasonClosed { // which stats never show
+		if reason := topic.Reason(m[1]); wordsOf(reason).why == "" && reason != topic.ReasonClosed { // which stats never show
 			t.Errorf("%s has no words", reason)
 		}
 	}

@@ -37,6 +37,7 @@ type Inventory struct {
 	from    Sources
 	commits commitWatch
 	cache   cache
+	seed    maphash.Seed
 
 	// What the last snapshot has read, for the next one.
 	stored stored
@@ -44,7 +45,7 @@ type Inventory struct {
 
 // New returns an inventory that does nothing until it is asked.
 func New(from Sources) *Inventory {
-	inv := &Inventory{from: from, commits: commitWatch{byGroup: map[groupKey]commit{}}}
+	inv := &Inventory{from: from, seed: maphash.MakeSeed(), commits: commitWatch{byGroup: map[groupKey]commit{}}}
 	inv.cache.take = inv.take
 	return inv
 }
@@ -83,13 +84,11 @@ type stored struct {
 	namespaces []naming.NamespaceName
 }
 
-var hashSeed = maphash.MakeSeed()
-
-func decode(records catalog.TopicRecords, before map[uint64]*topic.Summary) stored {
+func (inv *Inventory) decode(records catalog.TopicRecords, before map[uint64]*topic.Summary) stored {
 	n := len(records.Stored)
 	s := stored{summaries: make(map[naming.TopicName]*topic.Summary, n), decoded: make(map[uint64]*topic.Summary, n), partitions: records.Partitions}
 	for name, value := range records.Stored {
-		hash := maphash.Bytes(hashSeed, value)
+		hash := maphash.Bytes(inv.seed, value)
 		summary, known := before[hash]
 		if !known {
 			summary = topic.DecodeSummary(value)
@@ -126,7 +125,7 @@ func (inv *Inventory) readAll(ctx context.Context) error {
 	tenants, badTenants := inv.from.Tenants.ListTenants(ctx)
 	namespaces, err := inv.from.Tenants.EveryNamespace(ctx)
 	if err = cmp.Or(err, badTenants); err == nil {
-		inv.stored = decode(records, inv.stored.decoded)
+		inv.stored = inv.decode(records, inv.stored.decoded)
 		inv.stored.tenants, inv.stored.namespaces = tenants, namespaces
 	}
 	return err
@@ -207,7 +206,7 @@ func (inv *Inventory) Describe(ctx context.Context, v Viewer, name naming.TopicN
 	if err != nil {
 		return nil, err
 	}
-	s := decode(records, nil)
+	s := inv.decode(records, nil)
 	topics := assemble(parts, &s)
 	if name.Partition >= 0 && name.Partition < s.partitions[whole] {
 		topics = []*Topic{topicOf(name, 0, parts[name.String()])}

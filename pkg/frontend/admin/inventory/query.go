@@ -31,20 +31,22 @@ type Query struct {
 	offset, limit     int
 }
 
-var figures = map[string]func(*Topic) float64{
-	"name":          nil,
-	"msgRateIn":     func(t *Topic) float64 { return t.MsgRateIn },
-	"msgRateOut":    func(t *Topic) float64 { return t.MsgRateOut },
-	"bytesRateIn":   func(t *Topic) float64 { return t.BytesRateIn },
-	"bytesRateOut":  func(t *Topic) float64 { return t.BytesRateOut },
-	"backlog":       func(t *Topic) float64 { return float64(t.Backlog) },
-	"backlogBytes":  func(t *Topic) float64 { return float64(t.BacklogBytes) },
-	"storageBytes":  func(t *Topic) float64 { return float64(t.StorageBytes) },
-	"producers":     func(t *Topic) float64 { return float64(t.Producers) },
-	"consumers":     func(t *Topic) float64 { return float64(t.Consumers) },
-	"subscriptions": func(t *Topic) float64 { return float64(t.Subscriptions) },
-	"partitions":    func(t *Topic) float64 { return float64(t.Partitions) },
-	"state":         func(t *Topic) float64 { return float64(t.State.rank()) },
+func figures() map[string]func(*Topic) float64 {
+	return map[string]func(*Topic) float64{
+		"name":          nil,
+		"msgRateIn":     func(t *Topic) float64 { return t.MsgRateIn },
+		"msgRateOut":    func(t *Topic) float64 { return t.MsgRateOut },
+		"bytesRateIn":   func(t *Topic) float64 { return t.BytesRateIn },
+		"bytesRateOut":  func(t *Topic) float64 { return t.BytesRateOut },
+		"backlog":       func(t *Topic) float64 { return float64(t.Backlog) },
+		"backlogBytes":  func(t *Topic) float64 { return float64(t.BacklogBytes) },
+		"storageBytes":  func(t *Topic) float64 { return float64(t.StorageBytes) },
+		"producers":     func(t *Topic) float64 { return float64(t.Producers) },
+		"consumers":     func(t *Topic) float64 { return float64(t.Consumers) },
+		"subscriptions": func(t *Topic) float64 { return float64(t.Subscriptions) },
+		"partitions":    func(t *Topic) float64 { return float64(t.Partitions) },
+		"state":         func(t *Topic) float64 { return float64(t.State.rank()) },
+	}
 }
 
 // ParseQuery reads the parameters of a request.
@@ -55,7 +57,7 @@ func ParseQuery(values url.Values) (*Query, error) {
 	}
 	var known bool
 	order := values.Get("order")
-	q.figure, known = figures[cmp.Or(values.Get("sort"), "name")]
+	q.figure, known = figures()[cmp.Or(values.Get("sort"), "name")]
 	q.descending = order == "desc" || order == "" && q.figure != nil
 	offset, badOffset := strconv.ParseUint(cmp.Or(values.Get("offset"), "0"), 10, 31)
 	limit, badLimit := strconv.ParseUint(cmp.Or(values.Get("limit"), strconv.Itoa(defaultLimit)), 10, 31)
@@ -63,8 +65,8 @@ func ParseQuery(values url.Values) (*Query, error) {
 	var fault string
 	switch {
 	case !known:
-		fault = "sort must be one of " + strings.Join(slices.Sorted(maps.Keys(figures)), ", ")
-	case order != "" && order != "asc" && order != "desc":
+		fault = "sort must be one of " + strings.Join(slices.Sorted(maps.Keys(figures())), ", ")
+	case !slices.Contains([]string{"", "asc", "desc"}, order):
 		fault = "order must be asc or desc"
 	case q.state != "" && q.state.rank() < 0:
 		fault = "state must be empty, moving, waiting or stuck"

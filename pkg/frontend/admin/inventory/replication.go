@@ -64,7 +64,7 @@ func replicatorsOf(byCluster map[string]*topic.ReplicatorStats) (all []Replicato
 		}
 		w, own := replicatorWordsTable[st.BlockedOn]
 		if !own {
-			w = wordsByReason[st.BlockedOn]
+			w = wordsOf(st.BlockedOn)
 		}
 		if r.Reason, r.Why, r.Advice = string(st.BlockedOn), w.why, w.advice; st.WhyIdle != st.BlockedOn.Text() && st.WhyIdle != "" {
 			r.Why += " (" + st.WhyIdle + ")"
