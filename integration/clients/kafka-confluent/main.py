@@ -2,7 +2,7 @@ import os
 import time
 from functools import partial
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions, NewTopic
 from kafka_checks import CODECS, CREDENTIALS, equal, pem, run, until
 
@@ -106,6 +106,44 @@ def configs(name):
     until("the config", lambda: result(admin.describe_configs([ConfigResource("topic", name)]))["retention.ms"].value == "3600000")
 
 
+def transactions(name):
+    """Copies a topic with its offsets in transactions, of which one is aborted and one fenced."""
+    output = name + "-out"
+    create(name, 1)
+    create(output, 1)
+    send(name, range(3))
+    source = member(name, {**PLAIN, "enable.auto.commit": False})
+
+    def start():
+        producer = Producer({**PLAIN, "transactional.id": name})
+        producer.init_transactions(60)
+        return producer
+
+    def copy(producer, message):
+        producer.begin_transaction()
+        producer.produce(output, message.value())
+        producer.send_offsets_to_transaction([TopicPartition(name, 0, message.offset() + 1)], source.consumer_group_metadata(), 60)
+        producer.flush(60)
+
+    messages, first = receive(source, 3), start()
+    copy(first, messages[0])
+    first.commit_transaction(60)
+    copy(first, messages[2])
+    first.abort_transaction(60)
+    copy(first, messages[2])
+    second = start()
+    try:
+        first.commit_transaction(60)
+        raise AssertionError("a fenced producer commits")
+    except KafkaException as e:
+        assert e.args[0].fatal(), e
+    equal(1, source.committed([TopicPartition(name, 0)], 60)[0].offset)
+    copy(second, messages[1])
+    second.commit_transaction(60)
+    equal([b"0", b"1"], [m.value() for m in receive(member(output), 2)])
+    equal(2, source.committed([TopicPartition(name, 0)], 60)[0].offset)
+
+
 def secure(protocol, settings):
     connection = {"bootstrap.servers": os.environ[f"KAFKA_{protocol}_BROKERS"], "security.protocol": protocol, "ssl.ca.location": pem("cacert")}
     return partial(round_trip, {}, connection={**connection, **settings})
@@ -123,6 +161,7 @@ else:
         **{f"compression/{codec}": partial(round_trip, {"compression.type": codec}) for codec in CODECS},
         "idempotence/small-batches": partial(round_trip, {"enable.idempotence": True, "batch.num.messages": 10}),
         "seek/time": seek,
+        "transactions/copy": transactions,
         "groups/rebalance": partial(rebalance, {"partition.assignment.strategy": "range"}),
         "cooperative-groups/rebalance": partial(rebalance, {"partition.assignment.strategy": "cooperative-sticky"}),
         "consumer-protocol/rebalance": partial(rebalance, {"group.protocol": "consumer"}),

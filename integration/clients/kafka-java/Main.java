@@ -20,7 +20,10 @@ public final class Main {
     }
     Fixture.start("idempotence/small-batches", f -> Messaging.roundTrip(f, "enable.idempotence", true, "batch.size", 128));
     Fixture.start("seek/time-and-offset", Messaging::seek);
-    Fixture.start("transactions/init", Messaging::transactions);
+    Fixture.start("transactions/commit-and-abort", Transactions::commitAndAbort);
+    Fixture.start("transactions/fencing", Transactions::fencing);
+    Fixture.start("transactions/offsets", Transactions::offsets);
+    if (!quick) Fixture.start("transactions/timeout", Transactions::timeout);
     Fixture.start("groups/rebalance", f -> Groups.rebalance(f, "partition.assignment.strategy", RangeAssignor.class.getName()));
     Fixture.start("cooperative-groups/rebalance", f -> Groups.rebalance(f, "partition.assignment.strategy", CooperativeStickyAssignor.class.getName()));
     if (!quick) Fixture.start("consumer-protocol/rebalance", f -> Groups.rebalance(f, "group.protocol", "consumer"));
@@ -41,5 +44,6 @@ public final class Main {
     Fixture.start("sasl-plain/wrong-password", Security::wrongPassword);
     Fixture.start("sasl-oauthbearer/token", Security::bearer);
     Fixture.start("authorization/stranger", Security::stranger);
+    Fixture.start("authorization/transactional-id", Transactions::owner);
   }
 }

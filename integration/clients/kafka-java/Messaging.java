@@ -46,16 +46,6 @@ final class Messaging {
     Fixture.expect(c, 7, 10, 1);
   }
 
-  static void transactions(Fixture f) {
-    try {
-      f.producer("transactional.id", f.name).initTransactions();
-    } catch (KafkaException e) {
-      if (e instanceof org.apache.kafka.common.errors.TimeoutException) throw e;
-      System.out.println("transactions are refused with " + e);
-      f.skip("Geminga has no transactions");
-    }
-  }
-
   /** The partition's broker is killed while batches are under way, and a member of a group goes on reading. */
   static void kill(Fixture f) throws Exception {
     f.createTopic(1);

@@ -17,7 +17,7 @@ public final class Security {
         "ssl.truststore.type", "PEM", "ssl.truststore.certificates", pem("cacert")));
   }
 
-  private static void plain(Fixture f, String password) throws Exception {
+  static void plain(Fixture f, String password) throws Exception {
     connect(f, "SASL_SSL");
     f.settings.putAll(Map.of("sasl.mechanism", "PLAIN", "sasl.jaas.config",
         "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"admin\" password=\"" + password + "\";"));

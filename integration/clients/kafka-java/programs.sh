@@ -42,6 +42,18 @@ check_tools() {
 	check kafka-topics/delete '' tool TopicCommand --delete --topic "$t"
 }
 
+# A producer dies with an open transaction, and an operator finds and aborts it.
+check_transactions() {
+	local t=$PREFIX-open
+	(program Transactions "$t")
+	check kafka-transactions/list "$t.*Ongoing" tool TransactionsCommand list
+	check kafka-transactions/describe "Ongoing.*$t-0" tool TransactionsCommand describe --transactional-id "$t"
+	check kafka-transactions/describe-producers '[[:space:]]0[[:space:]]*$' tool TransactionsCommand describe-producers --topic "$t" --partition 0
+	check kafka-transactions/find-hanging ProducerId tool TransactionsCommand find-hanging --topic "$t" --max-transaction-timeout 0
+	check kafka-transactions/abort '' tool TransactionsCommand abort --topic "$t" --partition 0 --start-offset 0
+	check kafka-transactions/aborted '^plain$' consume "$t" 1 --isolation-level read_committed
+}
+
 # connect PATH [JSON] calls the worker's REST API.
 connect() { curl --silent --show-error --fail-with-body --max-time 60 ${2:+--header Content-Type:application/json --data "$2"} "http://127.0.0.1:8083/$1"; }
 

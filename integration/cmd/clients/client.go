@@ -21,6 +21,7 @@ type client struct {
 
 var languageNames = map[string]string{
 	"cpp": "C++", "dotnet": ".NET", "go": "Go", "java": "Java", "node": "Node", "python": "Python", "rust": "Rust", "tools": "Tools",
+	"flink": "Flink", "spring": "Spring Boot",
 	"kafka-confluent": "confluent-kafka", "kafka-franz": "franz-go", "kafka-java": "Java", "kafka-js": "KafkaJS", "kafka-kcat": "kcat", "kafka-sarama": "Sarama",
 }
 

@@ -9,6 +9,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.util.Base64;
+import java.util.List;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicInteger;
 import javax.crypto.Mac;
@@ -21,6 +22,9 @@ import org.apache.pulsar.client.api.AuthenticationFactory;
 import org.apache.pulsar.client.api.PulsarClient;
 import org.apache.pulsar.client.api.PulsarClientException.AuthenticationException;
 import org.apache.pulsar.client.api.PulsarClientException.AuthorizationException;
+import org.apache.pulsar.client.api.transaction.TransactionCoordinatorClient;
+import org.apache.pulsar.client.api.transaction.TransactionCoordinatorClientException;
+import org.apache.pulsar.client.impl.PulsarClientImpl;
 import org.apache.pulsar.common.policies.data.AuthAction;
 
 /** The checks of the second round, whose brokers authenticate and authorize. All of them use TLS. */
@@ -90,6 +94,34 @@ final class Security extends Fixture {
         try (var writer = adminAs(AuthenticationFactory.token(token("writer", HOUR))).build()) {
             assertThrows(NotAuthorizedException.class, () -> writer.namespaces().deleteNamespace(namespace));
         }
+    }
+
+    /** Needs no permission on pulsar/system, unlike in Pulsar. */
+    @Check("authorization")
+    void aTransactionIsItsRoles() throws Exception {
+        String namespace = useOwnNamespace();
+        admin.namespaces().grantPermissionOnNamespace(namespace, "writer", Set.of(AuthAction.produce, AuthAction.consume));
+        var stranger = coordinatorsAs("stranger");
+        var strangers = stranger.newTransaction();
+        assertThrows(TransactionCoordinatorClientException.class, () -> stranger.addPublishPartitionToTxn(strangers, List.of(topic)));
+        assertThrows(TransactionCoordinatorClientException.class, () -> stranger.addSubscriptionToTxn(strangers, topic, SUBSCRIPTION));
+        coordinatorsAs("writer");
+        var transaction = await(client.newTransaction().build());
+        producer().create().newMessage(transaction).value(payload(0)).send();
+        assertThrows(TransactionCoordinatorClientException.class, () -> stranger.abort(transaction.getTxnID()));
+        try (var strangersAdmin = adminAs(AuthenticationFactory.token(token("stranger", HOUR))).build()) {
+            var shown = strangersAdmin.transactions().getTransactionMetadata(transaction.getTxnID());
+            assertEquals(Set.of(), shown.producedPartitions.keySet());
+            assertEquals(null, shown.owner);
+        }
+        await(transaction.commit());
+        assertReceives(range(0, 1), consumer().subscribe());
+    }
+
+    private TransactionCoordinatorClient coordinatorsAs(String role) throws Exception {
+        client = connect(PulsarClient.builder().serviceUrl(URL).authentication(AuthenticationFactory.token(token(role, HOUR)))
+                .tlsTrustCertsFilePath(CREDENTIALS + "/cacert.pem").enableTransaction(true));
+        return ((PulsarClientImpl) client).getTcClient();
     }
 
     private void connectAs(String url, Authentication who) throws Exception {
