@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"geminga/integration/internal/harness"
 	"geminga/integration/internal/testkit"
 )
@@ -85,6 +87,17 @@ func TestCluster(t *testing.T) {
 			testkit.Restart(testkit.Deadline(t, time.Minute), t, p)
 		}
 	}
+}
+
+func TestTransactions(t *testing.T) {
+	needBrowser(t)
+	t.Parallel()
+	kafka := testkit.Must[string](t)(harness.FreeAddr())
+	broker, _ := testkit.StartStandalone(t, "transactionCoordinatorEnabled=true", "kafkaListeners=PLAINTEXT://"+kafka)
+	producer := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(kafka), kgo.AllowAutoTopicCreation(), kgo.TransactionalID(markup), kgo.TransactionTimeout(10*time.Minute)))
+	defer producer.Close()
+	testkit.AllSucceed(t, producer.BeginTransaction(), producer.ProduceSync(testkit.Deadline(t, time.Minute), &kgo.Record{Topic: "ledger"}).FirstErr())
+	t.Log(runScript(t, "transactions.test.js", broker, facts{"transactionalId": markup}))
 }
 
 func TestRoles(t *testing.T) {

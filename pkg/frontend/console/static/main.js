@@ -14,6 +14,7 @@ import { groupsPage, subscriptionsPage } from './pages/subscriptions.js';
 import { tenantsPage } from './pages/tenants.js';
 import { topicPage } from './pages/topic/topic.js';
 import { topicsPage } from './pages/topics.js';
+import { transactionsPage } from './pages/transactions.js';
 import { frame } from './ui/frame.js';
 import { onShortcut } from './ui/keys.js';
 import { Page } from './ui/page.js';
@@ -32,6 +33,7 @@ const routes = [
   ['replication', [0], replicationPage, links.replication],
   ['tenants', [0, 1], tenantsPage, links.tenants],
   ['namespaces', [2, 3], namespacePage, links.tenants],
+  ['transactions', [0], transactionsPage, links.transactions],
   ['brokers', [0], brokersPage, links.brokers],
   ['bookies', [0], bookiesPage, links.bookies],
 ];

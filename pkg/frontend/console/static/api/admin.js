@@ -136,3 +136,9 @@ export async function send(topic, message) {
   if (!result || result.errorCode !== 0) throw new Error(result?.errorMsg ?? 'The broker has not stored the message.');
   return result.messageId;
 }
+
+/** @type {(signal?: AbortSignal) => Promise<{now: number, total: number, transactions: T.Transaction[]}>} */
+export const getTransactions = (signal) => request('GET', `${own}/transactions`, { signal });
+
+/** @param {T.Transaction} t */
+export const abortTransaction = (t) => change('POST', `/admin/v3/transactions/abortTransaction/${t.coordinator}/${t.sequence}`);

@@ -268,3 +268,18 @@ export interface Stats {
   publishers: Producer[] | null;
   subscriptions: Record<string, { consumers: Consumer[] | null }> | null;
 }
+
+export interface Transaction {
+  txnId: string;
+  coordinator: number;
+  sequence: number;
+  status: 'OPEN' | 'COMMITTING' | 'ABORTING';
+  owner?: string;
+  transactionalId?: string;
+  openTimestamp: number;
+  /** The length of the timeout, in milliseconds. */
+  timeoutAt: number;
+  producedPartitions: Record<string, unknown>;
+  ackedPartitions: Record<string, Record<string, unknown>>;
+  groups?: string[];
+}

@@ -13,6 +13,7 @@ export const links = {
   overview: '#/',
   brokers: '#/brokers',
   bookies: '#/bookies',
+  transactions: '#/transactions',
   groups: '#/groups',
   replication: '#/replication',
   schemas: '#/schemas',

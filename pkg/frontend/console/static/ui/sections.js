@@ -19,6 +19,7 @@ export function destinations() {
     { label: 'Tenants', href: links.tenants, icon: 'tenants', key: 'n', group: 'Messaging' },
     { label: 'Brokers', href: links.brokers, icon: 'brokers', key: 'b', group: 'Cluster' },
     { label: 'Bookies', href: links.bookies, icon: 'bookies', key: 'd', group: 'Cluster' },
+    { label: 'Transactions', href: links.transactions, icon: 'transactions', key: 'x', group: 'Cluster' },
   ];
   return all.filter(({ group }) => session.superuser || group !== 'Cluster');
 }
