@@ -34,7 +34,7 @@ func (s *Server) assemble() (err error) {
 	if s.Owners, err = ownership.New(s.ownershipOptions(), s.Metadata, s.Catalog.Namespaces, s.Lifecycle); err != nil {
 		return err
 	}
-	s.Replicators = replicator.New(o.Replication, o.ClusterName, o.Version, s.log, s.Metadata, s.Catalog)
+	s.Replicators = replicator.New(o.Replication, replicator.Self{Cluster: o.ClusterName, Version: o.Version}, s.log, s.Metadata, s.Catalog)
 	if o.Transactions.Enabled {
 		if s.Transactions, err = transactions.New(o.Transactions, s.transactionsEnv()); err != nil {
 			return err

@@ -76,7 +76,7 @@ func (ps *Policies) EditTopicPolicies(ctx context.Context, name naming.TopicName
 	if err != nil {
 		return err
 	}
-	return ps.editPolicies(ctx, name.Tenant, policiesKey(name), namespace, edit, func(ctx context.Context) (metadata.Txn, error) {
+	return ps.editPolicies(ctx, policyLevel{name.Tenant, policiesKey(name), namespace}, edit, func(ctx context.Context) (metadata.Txn, error) {
 		return ps.whileExists(ctx, name)
 	})
 }
@@ -108,16 +108,21 @@ func (ps *Policies) whileExists(ctx context.Context, name naming.TopicName) (met
 
 // EditNamespacePolicies is EditTopicPolicies for a namespace.
 func (ps *Policies) EditNamespacePolicies(ctx context.Context, ns naming.NamespaceName, edit func(*policy.Policies)) error {
-	return ps.editPolicies(ctx, ns.Tenant, namespaceKey(ns), policy.Policies{}, edit, func(ctx context.Context) (metadata.Txn, error) {
+	return ps.editPolicies(ctx, policyLevel{tenant: ns.Tenant, key: namespaceKey(ns)}, edit, func(ctx context.Context) (metadata.Txn, error) {
 		r, err := ps.namespaces.existingNamespace(ctx, ns)
 		return metadata.Txn{}.If(namespaceKey(ns), r.version), err
 	})
 }
 
+// policyLevel is the record of a namespace's or a topic's policies.
+type policyLevel struct {
+	tenant, key string
+	below       policy.Policies // what it inherits
+}
+
 // editPolicies stores the change under the condition that exists returns.
-func (ps *Policies) editPolicies(ctx context.Context, tenant, key string, below policy.Policies, edit func(*policy.Policies),
-	exists func(context.Context) (metadata.Txn, error),
-) error {
+func (ps *Policies) editPolicies(ctx context.Context, level policyLevel, edit func(*policy.Policies), exists func(context.Context) (metadata.Txn, error)) error {
+	tenant, key, below := level.tenant, level.key, level.below
 	return ps.meta.Retry(ctx, func(ctx context.Context) error {
 		guard, err := exists(ctx)
 		if err != nil {

@@ -12,7 +12,7 @@ import (
 // Outcomes of changes to the replication clusters.
 var (
 	ErrClusterNotAllowed = errors.New("messages may not be replicated to this cluster")
-	ErrClusterInUse      = errors.New("Cluster not empty") //nolint:staticcheck // Pulsar's words
+	ErrClusterInUse      = errors.New("Cluster not empty") // Pulsar's words
 )
 
 // checkReplication checks the clusters that a list has gained: each must be registered, and be allowed by the tenant and by the

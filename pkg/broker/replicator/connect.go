@@ -32,32 +32,44 @@ func (m *Manager) prepareTopic(ctx context.Context, to *remote, name naming.Topi
 		name = name.Partitioned()
 	}
 	for attempt := 0; ; attempt++ {
-		there, err := to.Partitions(ctx, name.String())
-		missing := client.HasCode(err, pulsarpb.ServerError_TopicNotFound) || here > 0 && there == 0 && err == nil && !name.IsPersistent()
+		missing, enough, err := to.comparePartitions(ctx, name, here)
 		switch {
-		case err != nil && !missing:
+		case err != nil || enough:
 			return err
-		case !missing && (here == 0) != (there == 0):
-			return fmt.Errorf("%w: %s has %d partitions here and %d there, where 0 is a topic without any", errRefused, name, here, there)
-		case !missing && there >= here:
-			return nil
 		case !create:
 			return errNoTopic
 		case here == 0 && (m.opts.NoTopicCreation || !name.IsPersistent() || len(to.webURLs) == 0):
 			return nil // the producer may create it
 		case m.opts.NoTopicCreation || attempt > 0:
 			return fmt.Errorf("%w: %s has %d partitions here, and there it is missing or has fewer", errRefused, name, here)
-		case here == 0:
-			err = to.changeTopic(ctx, http.MethodPut, name, "", "")
-		case missing:
-			err = to.changeTopic(ctx, http.MethodPut, name, "/partitions?createLocalTopicOnly=true", strconv.Itoa(here))
-		default:
-			err = to.changeTopic(ctx, http.MethodPost, name, "/partitions?updateLocalTopicOnly=true", strconv.Itoa(here))
 		}
-		if err != nil {
+		if err := to.createOrGrow(ctx, name, here, missing); err != nil {
 			return err
 		}
 	}
+}
+
+func (r *remote) comparePartitions(ctx context.Context, name naming.TopicName, here int) (missing, enough bool, _ error) {
+	there, err := r.Partitions(ctx, name.String())
+	switch {
+	case client.HasCode(err, pulsarpb.ServerError_TopicNotFound), here > 0 && there == 0 && err == nil && !name.IsPersistent():
+		return true, false, nil
+	case err != nil:
+		return false, false, err
+	case (here == 0) != (there == 0):
+		return false, false, fmt.Errorf("%w: %s has %d partitions here and %d there, where 0 is a topic without any", errRefused, name, here, there)
+	}
+	return false, there >= here, nil
+}
+
+func (r *remote) createOrGrow(ctx context.Context, name naming.TopicName, partitions int, missing bool) error {
+	switch {
+	case partitions == 0:
+		return r.changeTopic(ctx, http.MethodPut, name, "", "")
+	case missing:
+		return r.changeTopic(ctx, http.MethodPut, name, "/partitions?createLocalTopicOnly=true", strconv.Itoa(partitions))
+	}
+	return r.changeTopic(ctx, http.MethodPost, name, "/partitions?updateLocalTopicOnly=true", strconv.Itoa(partitions))
 }
 
 // open registers the session's producer. kafka announces Kafka's batches.

@@ -52,8 +52,11 @@ type Manager struct {
 	warned time.Time // of snapshots
 }
 
-// New returns a manager that is connected to nothing. cluster and version are this broker's.
-func New(o Options, cluster, version string, log *slog.Logger, meta *metastore.Store, records *catalog.Catalog) *Manager {
+// Self is how a broker names itself to other clusters.
+type Self struct{ Cluster, Version string }
+
+// New returns a manager that is connected to nothing.
+func New(o Options, self Self, log *slog.Logger, meta *metastore.Store, records *catalog.Catalog) *Manager {
 	o.Connections, o.Window = cmp.Or(o.Connections, 4), cmp.Or(o.Window, 32<<20)
 	o.SnapshotInterval, o.SnapshotTimeout = cmp.Or(o.SnapshotInterval, time.Second), cmp.Or(o.SnapshotTimeout, 30*time.Second)
 	if o.Dial == nil {
@@ -61,7 +64,7 @@ func New(o Options, cluster, version string, log *slog.Logger, meta *metastore.S
 			return (&net.Dialer{}).DialContext(ctx, "tcp", address)
 		}
 	}
-	return &Manager{opts: o, cluster: cluster, version: version, life: meta.Life.Context, log: log, catalog: records, peers: map[string]*peer{}}
+	return &Manager{opts: o, cluster: self.Cluster, version: self.Version, life: meta.Life.Context, log: log, catalog: records, peers: map[string]*peer{}}
 }
 
 // ClustersChanged takes changed records of clusters from a watch. The replicators to those connect again.

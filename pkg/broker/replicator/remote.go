@@ -62,26 +62,9 @@ func openRemote(m *Manager, record catalog.Cluster) (_ *remote, err error) {
 			return nil, errors.New(strings.Replace(err.Error(), "brokerClientAuthentication", "authentication", 1))
 		}
 	}
-	brokers, web := d.BrokerServiceURL, d.ServiceURL
-	if d.BrokerClientTLSEnabled || brokers == "" {
-		brokers, web = d.BrokerServiceURLTLS, d.ServiceURLTLS
-	}
-	switch secure := strings.HasPrefix(brokers, "pulsar+ssl://"); {
-	case brokers == "":
-		return nil, errors.New("it needs a brokerServiceUrl, or with brokerClientTlsEnabled a brokerServiceUrlTls")
-	case strings.Contains(brokers+web, "@"):
-		return nil, errors.New("an address has a user's name in it: credentials belong in authenticationParameters")
-	case d.ProxyServiceURL != "" && (!secure || d.ProxyProtocol != "SNI"):
-		return nil, errors.New("proxyServiceUrl needs TLS and the proxyProtocol SNI")
-	case secure:
-		if err := r.openFiles(m); err != nil {
-			return nil, err
-		}
-	}
-	if scheme, hosts, ok := strings.Cut(strings.TrimSuffix(web, "/"), "://"); ok {
-		for host := range strings.SplitSeq(hosts, ",") {
-			r.webURLs = append(r.webURLs, scheme+"://"+host)
-		}
+	brokers, err := r.chooseAddresses(m)
+	if err != nil {
+		return nil, err
 	}
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return r.connect(ctx, address) }
 	r.transport = &http.Transport{DialContext: dial, DialTLSContext: dial, IdleConnTimeout: keepAlive}
@@ -94,6 +77,33 @@ func openRemote(m *Manager, record catalog.Cluster) (_ *remote, err error) {
 		return nil, err
 	}
 	return r, nil
+}
+
+// chooseAddresses takes the plain addresses or those with TLS, and opens the files that the latter need.
+func (r *remote) chooseAddresses(m *Manager) (brokers string, _ error) {
+	d := &r.data
+	brokers, web := d.BrokerServiceURL, d.ServiceURL
+	if d.BrokerClientTLSEnabled || brokers == "" {
+		brokers, web = d.BrokerServiceURLTLS, d.ServiceURLTLS
+	}
+	switch secure := strings.HasPrefix(brokers, "pulsar+ssl://"); {
+	case brokers == "":
+		return "", errors.New("it needs a brokerServiceUrl, or with brokerClientTlsEnabled a brokerServiceUrlTls")
+	case strings.Contains(brokers+web, "@"):
+		return "", errors.New("an address has a user's name in it: credentials belong in authenticationParameters")
+	case d.ProxyServiceURL != "" && (!secure || d.ProxyProtocol != "SNI"):
+		return "", errors.New("proxyServiceUrl needs TLS and the proxyProtocol SNI")
+	case secure:
+		if err := r.openFiles(m); err != nil {
+			return "", err
+		}
+	}
+	if scheme, hosts, ok := strings.Cut(strings.TrimSuffix(web, "/"), "://"); ok {
+		for host := range strings.SplitSeq(hosts, ",") {
+			r.webURLs = append(r.webURLs, scheme+"://"+host)
+		}
+	}
+	return brokers, nil
 }
 
 func (r *remote) openFiles(m *Manager) (err error) {

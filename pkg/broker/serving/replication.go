@@ -78,7 +78,7 @@ func (lt *Loaded) dropUnwantedBacklogs(done func()) {
 	})
 }
 
-// KeyExisting, in the metadata of a producer, says that its topic must not be created for it. A replicator without messages sets it.
+// KeyExisting in the metadata of a producer says that its topic must not be created for it. A replicator without messages sets it.
 const KeyExisting = "geminga.replicator.existing"
 
 // admitReplicator goes on with a producer that has the name of a replicator. A Pulsar's without the permission stays an ordinary

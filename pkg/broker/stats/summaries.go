@@ -24,8 +24,8 @@ type TopicSummary struct {
 	ProducerCount          int     `json:"producerCount"`
 	PendingAddEntriesCount int     `json:"pendingAddEntriesCount"`
 
-	Publishers    []topic.PublisherStats          `json:"publishers"`
-	Subscriptions map[string]*SubscriptionSummary `json:"subscriptions"`
+	Publishers    []topic.PublisherStats            `json:"publishers"`
+	Subscriptions map[string]*SubscriptionSummary   `json:"subscriptions"`
 	Replication   map[string]*topic.ReplicatorStats `json:"replication"`
 }
 

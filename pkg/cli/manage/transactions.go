@@ -25,7 +25,9 @@ func Transactions(s *session.Session) *cobra.Command {
 }
 
 // transactionID leaves out Pulsar's parentheses, which a shell would take for its own.
-func transactionID(t *adminclient.Transaction) string { return fmt.Sprintf("%d:%d", t.Coordinator, t.Sequence) }
+func transactionID(t *adminclient.Transaction) string {
+	return fmt.Sprintf("%d:%d", t.Coordinator, t.Sequence)
+}
 
 func findTransaction(ctx context.Context, c session.Call) (adminclient.Transaction, error) {
 	most, least, _ := strings.Cut(strings.Replace(strings.Trim(c.Args[0], "()"), ",", ":", 1), ":")

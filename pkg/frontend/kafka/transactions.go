@@ -34,6 +34,8 @@ const txnPatience = 10 * time.Second
 
 // txnCodes maps the refusals of a coordinator. After ErrOldConnection the connection closes, and a client that is still there
 // comes back on a newer one.
+//
+//nolint:gochecknoglobals // a table that is only read
 var txnCodes = []struct {
 	err  error
 	code int16

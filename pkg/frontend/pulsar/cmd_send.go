@@ -40,24 +40,15 @@ func handleSend(c *conn, root *eventloop.Root) error {
 		return c.violation("SEND with broker entry metadata", "producer", p.name)
 	}
 	if err := st.section.Verify(); err != nil {
-		if p.Replicator { // no later entry may be stored before this one
-			return c.malformed(err, nil)
-		}
-		c.warn(ingress.KindChecksum, "message refused: "+err.Error(), "producer", p.name)
-		c.sendError(s, pulsarpb.ServerError_ChecksumError, "checksum failed on the broker")
-		return nil //nolint:nilerr // the client was told, and the connection goes on
+		return c.refuseDamaged(p, err)
 	}
 	if err := st.meta.Parse(st.section.Metadata); err != nil {
 		return c.malformed(err, nil)
 	}
 	messages := st.meta.NumMessages // the command's own number is not looked at: consumers see the metadata's
 	kafka := st.meta.KafkaBatch && p.Replicator
-	if kafka {
-		if err := p.CheckKafkaBatch(&st.meta, st.section.Body); err != nil {
-			return c.malformed(err, nil)
-		}
-	} else if messages < 1 || messages > mostMessages(&st.meta, len(st.section.Body)) {
-		return c.violation("SEND with an impossible number of messages", "producer", p.name)
+	if err := c.checkMessages(p, kafka); err != nil {
+		return err
 	}
 	m := topic.Message{
 		SequenceID: s.SequenceID, HighestSequenceID: s.HighestSequenceID, PublishTime: st.meta.PublishTime,
@@ -66,7 +57,7 @@ func handleSend(c *conn, root *eventloop.Root) error {
 		Payload: ledger.Payload{Data: f.Payload, Owner: root, Checksum: st.section.WholeChecksum(f.Payload)},
 	}
 	if id := (txn.ID{Most: s.TxnMost, Least: s.TxnLeast}); s.InTxn && id != (txn.ID{}) { // the Go client leaves it out of the metadata
-		m.Txn = topic.Claim{ID: id, InTxn: true, MayBeStale: st.meta.Batch && c.keepsOldTxnID()}
+		m.Txn = c.claim(id)
 	}
 	if p.bySource {
 		c.bySource(&m)
@@ -79,6 +70,32 @@ func handleSend(c *conn, root *eventloop.Root) error {
 		c.tracePublish(p, added)
 	}
 	return nil
+}
+
+func (c *conn) refuseDamaged(p *producer, err error) error {
+	if p.Replicator { // no later entry may be stored before this one
+		return c.malformed(err, nil)
+	}
+	c.warn(ingress.KindChecksum, "message refused: "+err.Error(), "producer", p.name)
+	c.sendError(&c.state.send, pulsarpb.ServerError_ChecksumError, "checksum failed on the broker")
+	return nil
+}
+
+// checkMessages makes sure that the entry of a SEND can hold what its metadata say.
+func (c *conn) checkMessages(p *producer, kafka bool) error {
+	meta, body := &c.state.meta, c.state.section.Body
+	if kafka {
+		if err := p.CheckKafkaBatch(meta, body); err != nil {
+			return c.malformed(err, nil)
+		}
+	} else if meta.NumMessages < 1 || meta.NumMessages > mostMessages(meta, len(body)) {
+		return c.violation("SEND with an impossible number of messages", "producer", p.name)
+	}
+	return nil
+}
+
+func (c *conn) claim(id txn.ID) topic.Claim {
+	return topic.Claim{ID: id, InTxn: true, MayBeStale: c.state.meta.Batch && c.keepsOldTxnID()}
 }
 
 // leastBatched is the size of the smallest message in a batch: the size of its metadata, and its own in there.

@@ -31,6 +31,8 @@ var (
 
 // txnCodes are the errors that clients take as final. A commit that comes after an abort is TransactionNotFound, as in Pulsar:
 // Flink takes InvalidTxnStatus for a commit that has succeeded before.
+//
+//nolint:gochecknoglobals // a table that is only read
 var txnCodes = []errorCode{
 	{txnstate.ErrUnknown, pulsarpb.ServerError_TransactionNotFound},
 	{txnstate.ErrAborted, pulsarpb.ServerError_TransactionNotFound},

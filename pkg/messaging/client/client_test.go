@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	. "geminga/pkg/messaging/client" //nolint:staticcheck // see export_test.go
+	. "geminga/pkg/messaging/client" // see export_test.go
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/testkit/authtest"

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	. "geminga/pkg/messaging/client" //nolint:staticcheck // see export_test.go
+	. "geminga/pkg/messaging/client" // see export_test.go
 	"geminga/pkg/testkit/brokertest"
 	"geminga/rpc/pulsarpb"
 )

@@ -44,7 +44,7 @@ func (m *model) conflicts(id txn.ID, first, end int) bool {
 	return false
 }
 
-func (m *model) step(r *rand.Rand, s *State) (note []byte, err error, refused bool) { //nolint:revive,staticcheck // the error is a result to compare
+func (m *model) step(r *rand.Rand, s *State) (note []byte, err error, refused bool) { //nolint:revive // the error is a result to compare
 	id, entry := txn.ID{Most: 3, Least: 1 + r.Uint64N(4)}, r.IntN(entries)
 	first := []int{0, 1, 63, 64, batchSize - 1}[r.IntN(5)]
 	end, base := []int{first + 1, batchSize}[r.IntN(2)], entry*batchSize

@@ -66,16 +66,21 @@ func (s *producerSet) admitAccessMode(r *ProducerRequest, old *Producer) error {
 	case others == 0:
 		return nil
 	case r.AccessMode == ProducerExclusiveWithFencing, s.exclusive != nil && r.TopicEpoch > s.topicEpoch:
-		for _, p := range s.byName {
-			if p != old && p.inbound == nil {
-				s.close(p)
-			}
-		}
+		s.fenceAllBut(old)
 		return nil
 	case r.AccessMode == ProducerWaitForExclusive:
 		return errWait
 	}
 	return fmt.Errorf("%s has other producers: %w", s.topicName, ErrProducerFenced)
+}
+
+// fenceAllBut spares the replicators of other clusters too.
+func (s *producerSet) fenceAllBut(spared *Producer) {
+	for _, p := range s.byName {
+		if p != spared && p.inbound == nil {
+			s.close(p)
+		}
+	}
 }
 
 // grantExclusive gives a producer exclusive access, and a new topic epoch unless it presents the latest one. A producer that

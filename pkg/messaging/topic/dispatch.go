@@ -31,9 +31,7 @@ func (d *dispatcher) dispatch(entries []ledger.Entry, replayed bool, known []rep
 			e.Payload.Release()
 			continue
 		}
-		if entryformat.IsKafkaEntry(e.Payload.Data) && !d.replicator {
-			convertKafkaEntry(e)
-		}
+		d.convertKafkaEntry(e)
 		var info entryInfo
 		if info, known = knownInfo(known, e.Position); info.messages == 0 {
 			info = d.inspect(e.Payload.Data)
@@ -55,10 +53,7 @@ func (d *dispatcher) dispatch(entries []ledger.Entry, replayed bool, known []rep
 		}
 		d.route(e, info)
 	}
-	if len(d.hidden) > 0 { // nobody else will acknowledge them
-		d.cursor.Delete(d.hidden, nil)
-		d.hidden = d.hidden[:0]
-	}
+	d.acknowledgeHidden()
 	d.announceReplays()
 	if !replayed {
 		d.delays.lastEarly = early
@@ -69,7 +64,19 @@ func (d *dispatcher) dispatch(entries []ledger.Entry, replayed bool, known []rep
 	}
 }
 
-func convertKafkaEntry(e *ledger.Entry) {
+// acknowledgeHidden acknowledges markers and aborted entries, which nobody else will.
+func (d *dispatcher) acknowledgeHidden() {
+	if len(d.hidden) > 0 {
+		d.cursor.Delete(d.hidden, nil)
+		d.hidden = d.hidden[:0]
+	}
+}
+
+// convertKafkaEntry leaves other entries as they are, and all that go to a replicator.
+func (d *dispatcher) convertKafkaEntry(e *ledger.Entry) {
+	if d.replicator || !entryformat.IsKafkaEntry(e.Payload.Data) {
+		return
+	}
 	stored := e.Payload
 	e.Payload = ledger.Payload{Data: kafkabatch.ToPulsar(stored.Data)}
 	stored.Release()

@@ -141,31 +141,18 @@ func (w *publisher) publish(batch []Message, read time.Time, accepting bool) {
 			w.addReceipt(&f, ledger.Position{}, ErrDropped)
 			continue
 		}
-		switch {
-		case p.inbound != nil:
-			w.replication.admit(m, &f)
-		case m.Marker:
-			f.barrier = true
-		case m.Replicated && w.replication.forged(m):
-			f.refused, f.barrier = NotReplicator, true
-		case m.Refused != 0:
-			f.refused, f.barrier = m.Refused, true
-		case p.kafka:
-			w.admitKafka(m, &f)
-		case p.dedup != nil && !m.Replicated:
-			f.dedup, f.barrier = w.dedup.state.admit(p.dedup, m)
-			if f.barrier && p.pending == 0 && f.dedup.isStored() {
-				w.addReceipt(&f, NoPosition, nil)
-				continue
-			}
+		if w.admit(m, &f) {
+			w.addReceipt(&f, NoPosition, nil)
+			continue
 		}
 		op := managedledger.Op{Payload: m.Payload, Messages: f.messages, Time: int64(min(m.PublishTime, math.MaxInt64))}
-		if f.barrier {
+		switch {
+		case f.barrier:
 			op = managedledger.Op{Barrier: true}
-		} else if m.Txn.InTxn {
+		case m.Txn.InTxn:
 			f.offset = w.brokerEntry.apply(&op, m, w.txns.Write(w.stamp[:0], m.Txn.ID))
 			w.limitReads()
-		} else if prefixed {
+		case prefixed:
 			f.offset = w.brokerEntry.apply(&op, m, nil)
 		}
 		p.pending++
@@ -179,6 +166,26 @@ func (w *publisher) publish(batch []Message, read time.Time, accepting bool) {
 	clear(ops)
 	w.ops = ops[:0]
 	w.flush()
+}
+
+// admit turns a message that is not to be stored into a barrier. It reports a duplicate whose receipt need not wait.
+func (w *publisher) admit(m *Message, f *inFlight) (answerNow bool) {
+	switch p := m.Producer; {
+	case p.inbound != nil:
+		w.replication.admit(m, f)
+	case m.Marker:
+		f.barrier = true
+	case m.Replicated && w.replication.forged(m):
+		f.refused, f.barrier = NotReplicator, true
+	case m.Refused != 0:
+		f.refused, f.barrier = m.Refused, true
+	case p.kafka:
+		w.admitKafka(m, f)
+	case p.dedup != nil && !m.Replicated:
+		f.dedup, f.barrier = w.dedup.state.admit(p.dedup, m)
+		return f.barrier && p.pending == 0 && f.dedup.isStored()
+	}
+	return false
 }
 
 // addMarker adds the marker of a transaction. from only takes its receipt.

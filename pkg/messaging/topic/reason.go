@@ -62,6 +62,13 @@ func (d *dispatcher) blockedReason() Reason {
 		return ReasonFailoverDelay
 	case d.demand().Entries == 0:
 		return noDemandReason(d.consumers, d.active.elected)
+	}
+	return d.limitReason()
+}
+
+// limitReason says which limit keeps a read from starting although a consumer has room.
+func (d *dispatcher) limitReason() Reason {
+	switch {
 	case d.keys != nil && d.keys.deliverable(d.consumers):
 		return ""
 	case d.unacked.blocked && d.replay.len() == 0:
@@ -103,6 +110,13 @@ func (d *dispatcher) whyIdle() Reason {
 		return ReasonRate
 	case d.reader.replayInFlight() || d.hasUnread():
 		return ReasonReading
+	}
+	return d.whyAllIsRead()
+}
+
+// whyAllIsRead explains a backlog of which nothing is left to read.
+func (d *dispatcher) whyAllIsRead() Reason {
+	switch {
 	case d.keys != nil && d.keys.waiting.len() > 0:
 		if d.keys.deliverable(d.consumers) {
 			return ReasonReading

@@ -61,6 +61,13 @@ func (o *Rules) denialReason(role string, r Request, g *Grants) string {
 		return r.lacking()
 	case r.Subscription == "":
 		return ""
+	}
+	return o.subscriptionDenial(role, r, g)
+}
+
+// subscriptionDenial goes on for a role that has the right on the topic.
+func (o *Rules) subscriptionDenial(role string, r Request, g *Grants) string {
+	switch {
 	case r.Subscription == naming.CompactionSubscription:
 		return fmt.Sprintf("is not an admin of the tenant, and the subscription %s stands for the compacted messages", r.Subscription)
 	case strings.HasPrefix(r.Subscription, naming.ReplicatorSubscription("")):

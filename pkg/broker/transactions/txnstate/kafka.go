@@ -46,13 +46,7 @@ func (c *Coordinator) Init(now time.Time, s Session, timeout time.Duration) (Pro
 	case returns && s.Producer != p.current && s.Producer != p.previous:
 		return NoProducer(), ErrFenced
 	case p.transaction != nil:
-		if p.transaction.Status == Open {
-			cause := BySuccessor
-			if returns {
-				cause = ByClient
-			}
-			c.endEpoch(now, p, false, cause)
-		}
+		c.abortForInit(now, p, returns)
 		return NoProducer(), ErrEnding
 	}
 	next := *p
@@ -65,6 +59,16 @@ func (c *Coordinator) Init(now time.Time, s Session, timeout time.Duration) (Pro
 	next.timeout, next.last = timeout, Empty
 	c.put(now, next)
 	return next.current, nil
+}
+
+func (c *Coordinator) abortForInit(now time.Time, p *producer, sameClient bool) {
+	cause := BySuccessor
+	if sameClient {
+		cause = ByClient
+	}
+	if p.transaction.Status == Open {
+		c.endEpoch(now, p, false, cause)
+	}
 }
 
 func (c *Coordinator) firstInit(now time.Time, s Session, timeout time.Duration) (Producer, error) {

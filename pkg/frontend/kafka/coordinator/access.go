@@ -56,10 +56,17 @@ func onGroup[T any](ctx context.Context, c *Coordinator, who Caller, id string, 
 	if err != nil {
 		return zero, err
 	}
-	return onPartition(ctx, c, p, who, id, do)
+	return onPartition(ctx, c, groupAt{p, id}, who, do)
 }
 
-func onPartition[T any](ctx context.Context, c *Coordinator, p *partition, who Caller, id string, do func(*partition, time.Time, func(T))) (zero T, _ error) {
+// groupAt is a group's id with its loaded partition.
+type groupAt struct {
+	partition *partition
+	id        string
+}
+
+func onPartition[T any](ctx context.Context, c *Coordinator, at groupAt, who Caller, do func(*partition, time.Time, func(T))) (zero T, _ error) {
+	p, id := at.partition, at.id
 	type outcome struct {
 		value     T
 		unchecked *group.Scope

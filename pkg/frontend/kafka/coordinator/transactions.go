@@ -24,7 +24,7 @@ func (c *Coordinator) CommitIn(ctx context.Context, who Caller, r group.Commit, 
 	if err != nil {
 		return 0, err
 	}
-	return onPartition(ctx, c, p, who, r.Group, func(p *partition, _ time.Time, answer func(group.Code)) { answer(p.Machine.CommitIn(t, r)) })
+	return onPartition(ctx, c, groupAt{p, r.Group}, who, func(p *partition, _ time.Time, answer func(group.Code)) { answer(p.Machine.CommitIn(t, r)) })
 }
 
 // End commits or drops the offsets of a transaction, for its coordinator.
