@@ -51,6 +51,8 @@ func (w *kafkaWorker) write(ctx context.Context, payload []byte, each int) error
 	return w.client.ProduceSync(ctx, records...).FirstErr()
 }
 
-func (w *kafkaWorker) commit(ctx context.Context) error { return w.client.EndTransaction(ctx, kgo.TryCommit) }
+func (w *kafkaWorker) commit(ctx context.Context) error {
+	return w.client.EndTransaction(ctx, kgo.TryCommit)
+}
 
 func (w *kafkaWorker) close() { w.client.Close() }

@@ -59,7 +59,7 @@ func (l *Link) Set(s State) {
 
 // Close ends the link.
 func (l *Link) Close() {
-	l.listener.Close()
+	_ = l.listener.Close()
 	l.Set(Cut)
 }
 
