@@ -22,7 +22,7 @@ AS_BUILD    = CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false'
 UNIT        = $(AS_BUILD) $(GO) test -vet=off -timeout 20m
 RACE        = GORACE=atexit_sleep_ms=0 $(GO) test -trimpath -vet=off -timeout 20m -race -tags invariants
 INTEGRATION = cd integration && $(AS_BUILD) $(GO) test -vet=off -count=1
-SUBJECTS    = ./admin ./cli ./cluster ./messaging ./replication ./scale ./security ./storage ./telemetry
+SUBJECTS    = ./admin ./cli ./cluster ./messaging ./migration ./replication ./scale ./security ./storage ./telemetry
 RUN_BENCH   = cd integration && $(GO) run ./cmd/bench -bin ../$(BIN)
 RELIABILITY = cd integration && $(GO) run ./cmd/reliability -bin ../$(BIN)
 tool        = $(AS_BUILD) $(GO) build -C tools -o ../$(BIN)/$(1) ./$(1) && $(AS_BUILD) ./$(BIN)/$(1)
@@ -252,6 +252,9 @@ campaign.pulsar: build ## replicate with Pulsar 4.2.4 and 5.0.1, both ways; need
 
 campaign.bank: build ## transactions of both protocols move amounts for ten minutes, while brokers and bookies are killed
 	$(INTEGRATION) -timeout 60m -v -run '^TestBank$$' ./cluster -bin ../../$(BIN) -bank.for 10m $(ARGS)
+
+campaign.migration: build ## move a real Pulsar by docs/migrating.md; needs Maven and Java; ARGS='-migration.pulsar 5.0.1 -secure'
+	$(INTEGRATION) -timeout 60m -v -run '^TestGuide$$' ./migration -bin ../../$(BIN) -migration.pulsar 4.2.4 $(ARGS)
 
 campaign.full-size: build ## the integration tests at their full sizes, which make test reduces
 	$(INTEGRATION) -p 1 -parallel 1 -timeout 60m -v . $(SUBJECTS) -full $(ARGS)

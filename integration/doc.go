@@ -1,6 +1,6 @@
 // Package integration tests the built daemons with real clients.
 //
-//   - admin, cli, cluster, messaging, replication, scale, security, storage and telemetry hold the tests by subject.
+//   - admin, cli, cluster, messaging, migration, replication, scale, security, storage and telemetry hold the tests by subject.
 //   - console drives the console in a browser.
 //   - compat compares with Pulsar, and with the data of older builds.
 //   - deploy tests containers, packages, the chart and the dashboards.

@@ -6,6 +6,7 @@
 //	policies    policies
 //	monitor     cluster status, top
 //	regions     clusters, replication
+//	migrate     migrate: the move from a running Pulsar
 //	session     what commands share: flags, clients, names, completion, questions, exit codes
 //	contexts    addresses and credentials, in the form of Pulsar's client.conf
 //	terminal    tables, JSON and progress, with control characters made harmless

@@ -8,6 +8,7 @@ import (
 
 	"geminga/pkg/cli/manage"
 	"geminga/pkg/cli/messages"
+	"geminga/pkg/cli/migrate"
 	"geminga/pkg/cli/monitor"
 	"geminga/pkg/cli/policies"
 	"geminga/pkg/cli/regions"
@@ -48,7 +49,8 @@ func newRoot(s *session.Session) *cobra.Command {
 		{"Messages:", []*cobra.Command{messages.Produce(s), messages.Consume(s), messages.Tail(s)}},
 		{"Managing:", []*cobra.Command{manage.Topics(s), manage.Subscriptions(s), manage.Schemas(s), policies.Command(s),
 			manage.Namespaces(s), manage.Tenants(s), manage.Permissions(s)}},
-		{"Clusters:", []*cobra.Command{monitor.Cluster(s), monitor.Top(s), manage.Transactions(s), regions.Clusters(s), regions.Replication(s), manage.Contexts(s)}},
+		{"Clusters:", []*cobra.Command{monitor.Cluster(s), monitor.Top(s), manage.Transactions(s), regions.Clusters(s), regions.Replication(s),
+			migrate.Command(s), manage.Contexts(s)}},
 	} {
 		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
 		for _, cmd := range group.commands {

@@ -1,0 +1,234 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"geminga/pkg/cli/session"
+	"geminga/pkg/cli/terminal"
+	"geminga/pkg/cli/units"
+	"geminga/pkg/messaging/migration"
+)
+
+// move is one run of a command, with its flags.
+type move struct {
+	*session.Session
+	from, toGeminga, toPulsar string
+	pause, patience           time.Duration
+	acceptGaps, force         bool
+	follow, noWait            bool
+	waitFor                   string
+
+	job    *migration.Job
+	latest atomic.Pointer[migration.Progress] // for the line of progress
+}
+
+// Command returns migrate with its commands.
+func Command(s *session.Session) *cobra.Command {
+	m := &move{Session: s, pause: 2 * time.Second, patience: 2 * time.Minute}
+	plan := m.command("plan", "Say what would be copied, and what Geminga lacks; changes nothing", m.plan)
+	plan.Long = "Reads both clusters, and says what would be copied, and what is in use on Pulsar that Geminga lacks.\nIt ends with code 6 if the move cannot begin."
+	copyAll := m.command("copy", "Copy everything, link the clusters, and wait until the backlog has arrived", m.copy)
+	copyAll.Flags().BoolVar(&m.follow, "follow", false, "go on copying what appears, and the positions of subscriptions, until the move ends")
+	copyAll.Flags().BoolVar(&m.noWait, "no-wait", false, "end once the clusters are linked")
+	copyAll.MarkFlagsMutuallyExclusive("follow", "no-wait")
+	for _, cmd := range []*cobra.Command{plan, copyAll} {
+		cmd.Flags().StringVar(&m.toGeminga, "link-to-geminga", "", "how Pulsar's brokers reach Geminga: a `CLUSTER` as for --from")
+		cmd.Flags().StringVar(&m.toPulsar, "link-to-pulsar", "", "how Geminga's brokers reach Pulsar: a `CLUSTER` as for --from")
+	}
+	status := m.command("status", "Show what is under way, and whether clients can switch", m.status)
+	status.Flags().Var(session.Choice(&m.waitFor, "consumers", "producers", "finish"), "wait-for", "wait until a `STEP` is safe: consumers, producers or finish")
+	session.CompleteWith(status, "wait-for", "consumers", "producers", "finish")
+	finish := m.command("finish", "Take the link down once all clients are on Geminga, and restore Pulsar", m.finish)
+	cancel := m.command("cancel", "Take the link down while all clients are on Pulsar, and restore Pulsar", m.cancel)
+	for _, cmd := range []*cobra.Command{finish, cancel} {
+		s.Destructive(cmd).Flags().BoolVar(&m.force, "force", false, "also while clients are connected, or messages are under way")
+	}
+	for _, cmd := range []*cobra.Command{copyAll, status, finish} {
+		cmd.Flags().BoolVar(&m.acceptGaps, "accept-gaps", false, "count the move as safe although Pulsar may hold messages that it does not send")
+	}
+	group := session.Group("migrate", "Move from a running Pulsar, with messages and subscriptions", plan, copyAll, status, finish, cancel)
+	group.Long = "Moves tenants or namespaces, or all of them, from a running Pulsar to this cluster while their clients run.\n" +
+		"Each command can be interrupted and repeated, and needs a superuser on both sides."
+	group.Example = "  geminga migrate plan --from http://pulsar:8080\n  geminga migrate copy --from http://pulsar:8080 acme/shop"
+	f := group.PersistentFlags()
+	f.StringVar(&m.from, "from", "", "the Pulsar `CLUSTER`: the URL of its admin REST, a client.conf, or a context")
+	f.Var(session.Duration(&m.pause), "pause", "the `DURATION` between two looks, and that a change takes to reach all brokers")
+	f.Var(session.Duration(&m.patience), "patience", "stop waiting after this `DURATION` without progress")
+	return group
+}
+
+func (m *move) command(name, short string, run func(context.Context) error) *cobra.Command {
+	return m.AdminCommand(name+" [TENANT|NAMESPACE...]", short, func(ctx context.Context, c session.Call) error {
+		if m.from == "" {
+			return session.Fail(session.Usage, errors.New("--from is missing"), "It names Pulsar, as in --from http://pulsar:8080.")
+		}
+		o, err := m.options(c)
+		if err != nil {
+			return err
+		}
+		defer o.Pulsar.Close()
+		defer o.Geminga.Close()
+		if m.job, err = migration.Open(ctx, o); err == nil {
+			err = run(ctx)
+		}
+		return explain(err)
+	})
+}
+
+func (m *move) options(c session.Call) (o migration.Options, err error) {
+	o = migration.Options{Only: c.Args, AcceptGaps: m.acceptGaps, Pause: m.pause, Patience: m.patience}
+	source, err := find(m.Session, m.from)
+	if err != nil {
+		return o, err
+	}
+	target, _ := m.Target() // AdminCommand has checked it
+	if o.ToGeminga, err = link(m.Session, m.toGeminga, target.Context); err != nil {
+		return o, err
+	}
+	if o.ToPulsar, err = link(m.Session, m.toPulsar, source); err != nil {
+		return o, err
+	}
+	if o.Geminga, err = connect(m.Session, target.Context); err != nil {
+		return o, err
+	}
+	o.Pulsar, err = connect(m.Session, source)
+	return o, err
+}
+
+func explain(err error) error {
+	switch {
+	case errors.Is(err, migration.ErrBlocked):
+		return session.Fail(session.Conflict, err, "")
+	case errors.Is(err, migration.ErrUnderWay):
+		return session.Fail(session.Conflict, err, "geminga migrate status shows what is under way.")
+	case errors.Is(err, migration.ErrStalled):
+		return session.Fail(session.Unreachable, err, "Nothing is lost: run the command again. --patience waits longer.")
+	case errors.Is(err, migration.ErrNoSuch):
+		return session.Fail(session.NotFound, err, "geminga migrate plan without names lists the namespaces.")
+	case errors.Is(err, migration.ErrNoMove):
+		return session.Fail(session.NotFound, err, "geminga migrate copy begins one.")
+	}
+	err = session.HintOn(session.Denied, err, "A move needs a superuser on both sides. --from takes a context or a client.conf with Pulsar's credentials.")
+	return session.HintOn(session.Unreachable, err, "Check the address, and run the command again: it goes on where it has stopped.")
+}
+
+// busy shows on a terminal what the job does.
+func (m *move) busy() (stop func()) {
+	return m.Err.Progress(func() string {
+		what, done, all := m.job.Doing()
+		if p := m.latest.Load(); p != nil {
+			return fmt.Sprintf("%s, %s to send, %s on Pulsar", bar(*p), units.Plural(p.ToSend, "entry"), clients(p.OnPulsar))
+		} else if all > 0 {
+			return fmt.Sprintf("%s %s %d of %d", what, terminal.Bar(done, all), done, all)
+		}
+		return what
+	})
+}
+
+func (m *move) plan(ctx context.Context) error {
+	stop := m.busy()
+	plan, err := m.job.Plan(ctx)
+	if stop(); err != nil {
+		return err
+	}
+	if err := m.Show(plan, func() { printPlan(m.Out, plan) }); err != nil {
+		return err
+	}
+	if n := len(plan.Findings.Of(migration.Blocker)); n > 0 {
+		return fmt.Errorf("%w: the plan has %s", migration.ErrBlocked, units.Plural(n, "blocker"))
+	}
+	return nil
+}
+
+func (m *move) copy(ctx context.Context) error {
+	stop := m.busy()
+	defer stop()
+	plan, err := m.job.Copy(ctx)
+	if err != nil {
+		return err
+	}
+	if len(plan.Namespaces) == 0 {
+		return m.Done("Pulsar has no namespace that is not moved already.")
+	}
+	if !m.noWait {
+		said := false
+		_, err = m.await(ctx, m.job.Update, func(p migration.Progress) bool {
+			if m.follow && p.SwitchConsumers && !said {
+				said = true
+				m.Err.Line("The backlog has arrived: consumers can switch. Positions are carried over until the move ends, or you press Ctrl-C.")
+			}
+			return p.Arrived && !m.follow
+		})
+	}
+	if m.follow && errors.Is(err, migration.ErrNoMove) {
+		return m.Done("The move has ended.")
+	} else if err != nil {
+		return err
+	}
+	status, err := m.job.Status(ctx)
+	if stop(); err != nil {
+		return err
+	}
+	return m.Show(status, func() { printStatus(m.Out, status) })
+}
+
+func (m *move) await(ctx context.Context, look func(context.Context) (migration.Status, error), done func(migration.Progress) bool) (migration.Status, error) {
+	return m.job.Await(ctx, look, func(s migration.Status) bool {
+		m.latest.Store(&s.Total)
+		return done(s.Total)
+	})
+}
+
+func (m *move) status(ctx context.Context) error {
+	stop := m.busy()
+	status, err := m.job.Status(ctx)
+	safe := func(p migration.Progress) bool {
+		return map[string]bool{"": true, "consumers": p.SwitchConsumers, "producers": p.SwitchProducers, "finish": p.Finish}[m.waitFor]
+	}
+	if err == nil && !safe(status.Total) {
+		status, err = m.await(ctx, m.job.Status, func(p migration.Progress) bool { return safe(p) || p.Arrived && !p.SwitchConsumers })
+	}
+	if stop(); err != nil {
+		return err
+	}
+	if err := m.Show(status, func() { printStatus(m.Out, status) }); err != nil || safe(status.Total) {
+		return err
+	}
+	return session.Fail(session.Conflict, errors.New("the move has gaps, which waiting does not close"), "Close them, or add --accept-gaps.")
+}
+
+func (m *move) finish(ctx context.Context) error {
+	return m.end(ctx, m.job.Finish, "Finished", "Geminga has Pulsar's policies, and Pulsar has its own again.",
+		"This stops replication in both directions, so there is no way back for what is published from now on.",
+		"Pulsar's retention, TTL, quotas and expiry then apply on both sides, and delete what they do not keep.")
+}
+
+func (m *move) cancel(ctx context.Context) error {
+	return m.end(ctx, m.job.Cancel, "Cancelled", "Pulsar has its policies again, and Geminga keeps its copy until you delete it.",
+		"This stops replication in both directions. Pulsar's TTL, quotas and expiry then apply again, and delete what they do not keep.")
+}
+
+func (m *move) end(ctx context.Context, end func(context.Context, bool) ([]string, error), verb, result string, warning ...string) error {
+	if m.force {
+		warning = append(warning, "With --force nothing is checked: messages that are under way stay where they are.")
+	}
+	if err := m.Confirm(ctx, func() ([]string, error) { return warning, nil }); err != nil {
+		return err
+	}
+	stop := m.busy()
+	names, err := end(ctx, m.force)
+	if stop(); err != nil {
+		return err
+	}
+	if len(names) == 0 {
+		return m.Done("The move is %s already.", strings.ToLower(verb))
+	}
+	return m.Done("%s the move of %s. %s", verb, units.Plural(len(names), "namespace"), result)
+}

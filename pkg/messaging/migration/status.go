@@ -1,0 +1,202 @@
+package migration
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Status is how far a move has got.
+type Status struct {
+	Pulsar     string     `json:"pulsar"` // the clusters' names
+	Geminga    string     `json:"geminga"`
+	Namespaces []Progress `json:"namespaces"`
+	Total      Progress   `json:"total"`
+	Findings   Findings   `json:"findings"`
+}
+
+// Progress is that of a namespace, or of all. A batch of messages is one entry, and a client counts once for each partition.
+type Progress struct {
+	Name  string `json:"name,omitempty"`
+	State string `json:"state,omitempty"` // "not copied", "copying", "linked" or "closing"
+
+	Entries  int64 `json:"entries"`  // that Pulsar stores
+	ToSend   int64 `json:"toSend"`   // by Pulsar
+	ToReturn int64 `json:"toReturn"` // from Geminga to Pulsar
+	Again    int64 `json:"again"`    // what consumers that switched now would get a second time
+
+	OnPulsar  Clients `json:"onPulsar"`
+	OnGeminga Clients `json:"onGeminga"`
+
+	// Arrived says that Geminga has every topic and subscription, and all that Pulsar sends of what it had a moment ago.
+	Arrived bool `json:"arrived"`
+	// Gaps says that Pulsar may hold messages that it does not send.
+	Gaps bool `json:"gaps"`
+	// Returns says that what is published on Geminga goes to Pulsar too.
+	Returns bool `json:"returns"`
+
+	SwitchConsumers bool `json:"safeToSwitchConsumers"`
+	SwitchProducers bool `json:"safeToSwitchProducers"`
+	Finish          bool `json:"safeToFinish"`
+}
+
+// Clients are those that are connected.
+type Clients struct {
+	Producers int `json:"producers"`
+	Consumers int `json:"consumers"`
+}
+
+func (p *Progress) add(o Progress) {
+	p.Entries += o.Entries
+	p.ToSend += o.ToSend
+	p.ToReturn += o.ToReturn
+	p.Again += o.Again
+	p.OnPulsar = Clients{p.OnPulsar.Producers + o.OnPulsar.Producers, p.OnPulsar.Consumers + o.OnPulsar.Consumers}
+	p.OnGeminga = Clients{p.OnGeminga.Producers + o.OnGeminga.Producers, p.OnGeminga.Consumers + o.OnGeminga.Consumers}
+	p.Arrived, p.Gaps, p.Returns = p.Arrived && o.Arrived, p.Gaps || o.Gaps, p.Returns && o.Returns
+}
+
+func (p *Progress) judge(acceptGaps bool) {
+	p.SwitchConsumers = p.Arrived && (acceptGaps || !p.Gaps)
+	p.SwitchProducers = p.SwitchConsumers && (p.Returns || p.OnPulsar.Consumers == 0)
+	p.Finish = p.SwitchConsumers && p.OnPulsar == Clients{}
+}
+
+// Status sends only GET requests. It is ErrNoMove if no namespace has been copied, or all are finished.
+func (j *Job) Status(ctx context.Context) (Status, error) {
+	s, err := j.survey(ctx, func(_, state string) bool { return state != stateFinished })
+	if err != nil {
+		return Status{}, err
+	}
+	if !slices.ContainsFunc(s.namespaces, func(ns *namespace) bool { return underWay(ns.state) }) {
+		return Status{}, ErrNoMove
+	}
+	err = j.lookAgain(ctx, s)
+	return j.status(s), err
+}
+
+// lookAgain tells a replicator that keeps up with its producers, and may never have an empty backlog, from one that is behind.
+func (j *Job) lookAgain(ctx context.Context, s *survey) error {
+	behind := slices.DeleteFunc(partitionsOf(s.namespaces...), func(p *partition) bool { return p.caughtUp || p.topic.namespace.state != stateLinked })
+	if len(behind) == 0 {
+		return nil
+	}
+	if err := j.Pause(ctx); err != nil {
+		return err
+	}
+	return j.lookAt(ctx, behind)
+}
+
+func (j *Job) status(s *survey) Status {
+	status := Status{Pulsar: j.pulsar.name, Geminga: j.geminga.name, Total: Progress{Arrived: true, Returns: true}, Findings: append(Findings{}, s.findings...)}
+	for _, ns := range s.namespaces {
+		progress := Progress{Name: ns.String(), State: ns.state, Arrived: ns.state == stateLinked, Returns: true}
+		var found Findings
+		switch ns.state {
+		case "", stateCancelled:
+			progress.State = "not copied"
+			fallthrough
+		case stateCopying:
+			found.add(Waiting, "A namespace is not copied yet. Run copy.", ns.String())
+		case stateClosing:
+			found.add(Waiting, "A finish was interrupted. Run it again.", ns.String())
+		}
+		for _, p := range partitionsOf(ns) {
+			progress.add(j.progress(p, &found))
+		}
+		progress.Gaps = len(found.Of(Gap)) > 0
+		progress.judge(j.opts.AcceptGaps)
+		status.Total.add(progress)
+		status.Namespaces = append(status.Namespaces, progress)
+		for _, f := range found {
+			status.Findings.add(f.Level, f.Text, f.Subjects...)
+		}
+	}
+	status.Total.judge(j.opts.AcceptGaps)
+	return status
+}
+
+func (j *Job) progress(p *partition, found *Findings) Progress {
+	forward, linked := p.from.replicator(j.geminga)
+	back, returns := p.to.replicator(j.pulsar)
+	progress := Progress{
+		Entries: p.from.internal.Entries, ToSend: forward.Backlog, ToReturn: back.Backlog, Returns: true,
+		OnPulsar: Clients{len(p.from.Publishers), p.from.consumers()}, OnGeminga: Clients{len(p.to.Publishers), p.to.consumers()},
+	}
+	if !linked {
+		progress.ToSend = progress.Entries
+	}
+	subject := p.topic.Name.String()
+	if j.checkGaps(p, found); p.topic.namespace.state != stateLinked {
+		return progress
+	}
+	if p.to.exists && p.name.IsPersistent() && (!returns || back.stuck()) {
+		progress.Returns = false
+		found.add(Note, strings.TrimSpace("What is published on Geminga does not reach Pulsar. "+back.WhyIdle), subject)
+	}
+	switch {
+	case p.topic.stored() && p.topic.inGeminga != p.topic.Partitions:
+		found.add(Waiting, "A topic is not on Geminga with the same partitions. Run copy.", subject)
+	case p.name.IsPersistent() && slices.ContainsFunc(p.from.durable(), func(name string) bool { return !p.to.Subscriptions[name].Durable }):
+		found.add(Waiting, "A subscription is not on Geminga yet. Run copy.", subject)
+	case p.caughtUp:
+		progress.Arrived = true
+	case !linked:
+		found.add(Waiting, "Pulsar has no replicator to Geminga. Run copy; if that does not help, see Pulsar's log.", subject)
+	case !forward.Connected:
+		found.add(Waiting, "Pulsar's replicator is not connected. If it stays so, Pulsar's log says why.", subject)
+	default:
+		found.add(Waiting, "Entries are on their way.", subject)
+	}
+	if linked && p.name.IsPersistent() {
+		progress.Again = p.compareBacklogs(forward.Backlog, found)
+	}
+	return progress
+}
+
+// compareBacklogs returns the entries that would come again. Geminga deletes nothing during a move, so it must have at least as many
+// entries as any backlog on Pulsar, less those on their way. That does not hold with the markers of replicated subscriptions.
+func (p *partition) compareBacklogs(onTheirWay int64, found *Findings) (again int64) {
+	var longest int64
+	markers := false
+	for _, name := range p.from.durable() {
+		from, to := p.from.Subscriptions[name], p.to.Subscriptions[name]
+		longest, markers = max(longest, from.Backlog), markers || from.Replicated || to.Replicated
+		if len(to.Consumers) == 0 {
+			again += max(0, to.Backlog+onTheirWay-from.Backlog)
+		}
+	}
+	if longest-onTheirWay > p.to.internal.Entries && !markers {
+		found.add(Gap, "A backlog on Pulsar has more entries than Geminga has got. Pulsar does not send messages that are for other clusters "+
+			"or come from them, aborted ones, or the marks of transactions.", p.topic.Name.String())
+	}
+	return again
+}
+
+// Await looks again and again, until done is true of what look returns. It outlasts failures of a cluster, and ends with ErrStalled
+// if something has not arrived, and the backlog has not shrunk for Options.Patience.
+func (j *Job) Await(ctx context.Context, look func(context.Context) (Status, error), done func(Status) bool) (Status, error) {
+	least, since := int64(-1), time.Now()
+	for {
+		status, err := look(ctx)
+		switch {
+		case err == nil && done(status), ctx.Err() != nil, errors.Is(err, ErrNoMove), errors.Is(err, ErrBlocked):
+			return status, err
+		case err == nil && status.Total.Arrived:
+			least, since = -1, time.Now()
+		case err == nil && (least < 0 || status.Total.ToSend < least):
+			least, since = status.Total.ToSend, time.Now()
+		case time.Since(since) <= j.opts.Patience:
+		case err != nil:
+			return status, err
+		default:
+			return status, fmt.Errorf("%w: %s", ErrStalled, status.Findings.Of(Waiting))
+		}
+		if err := j.Pause(ctx); err != nil {
+			return status, err
+		}
+	}
+}
