@@ -28,7 +28,7 @@ type subscriptionSync struct {
 type updateKey struct{ subscription, cluster string }
 
 type updateState struct {
-	local    ledger.Position // of the snapshot
+	there    ledger.Position // what the update names
 	received bool
 }
 
@@ -106,13 +106,13 @@ func (s *subscriptionSync) update(name string, acknowledged ledger.Position) {
 	for cluster, there := range snapshot.Remote {
 		key, r := updateKey{name, cluster}, s.byCluster[cluster]
 		state, known := s.updates[key]
-		if r == nil || state == (updateState{snapshot.Local, true}) {
+		if r == nil || state == (updateState{there, true}) {
 			continue
 		}
 		if all = false; known && !state.received || r.failing.Load() {
 			continue
 		}
-		s.updates[key] = updateState{local: snapshot.Local}
+		s.updates[key] = updateState{there: there}
 		r.queue(replication.Marker{Type: replication.Update, Subscription: name, Position: there}, ledger.Earliest, func(ok bool) {
 			s.exec.PostFunc(func() { s.updated(key, snapshot, ok) })
 		})
@@ -123,12 +123,15 @@ func (s *subscriptionSync) update(name string, acknowledged ledger.Position) {
 }
 
 func (s *subscriptionSync) updated(key updateKey, snapshot replication.Snapshot, ok bool) {
-	if s.updates[key] = (updateState{snapshot.Local, true}); !ok {
+	if s.updates[key] = (updateState{snapshot.Remote[key.cluster], true}); !ok {
 		delete(s.updates, key)
 		return
 	}
-	for cluster := range snapshot.Remote {
-		if state := s.updates[updateKey{key.subscription, cluster}]; s.byCluster[cluster] != nil && state != (updateState{snapshot.Local, true}) {
+	if s.part.Snapshots().Differs(snapshot) { // a newer one has taken its place
+		return
+	}
+	for cluster, there := range snapshot.Remote {
+		if state := s.updates[updateKey{key.subscription, cluster}]; s.byCluster[cluster] != nil && state != (updateState{there, true}) {
 			return
 		}
 	}

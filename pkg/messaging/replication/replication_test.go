@@ -183,3 +183,20 @@ func TestSlowSubscriptionFindsSnapshotsAllTheWay(t *testing.T) {
 		t.Fatalf("%d snapshots are left; an update is due: %t", len(s.Complete), again)
 	}
 }
+
+// Entry 1 arrives while the first snapshot is made, and nothing follows it.
+func TestEntryThatArrivesDuringTheLastSnapshotIsPassedOn(t *testing.T) {
+	var s Snapshots
+	now := time.Now()
+	for i := range 2 {
+		s.Start("id", []string{"west"}, at(i), now)
+		s.Answer("west", Marker{Snapshot: "id", Position: at(i)}, at(1), now)
+		if snapshot, ok := s.Passed("billing", at(1)); !ok || snapshot.Remote["west"] != at(i) {
+			t.Fatalf("snapshot %d: %v, %v", i, snapshot, ok)
+		}
+		s.Confirm("billing", at(1))
+	}
+	if _, ok := s.Passed("billing", at(1)); ok {
+		t.Error("it is passed on again")
+	}
+}

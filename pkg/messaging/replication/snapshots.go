@@ -90,6 +90,12 @@ func (s *Snapshots) Answer(from string, m Marker, last ledger.Position, now time
 // add thins the snapshots out where they are closest in time. The oldest stays, since the slowest subscription needs it next.
 func (s *Snapshots) add(snapshot Snapshot) {
 	if n := len(s.Complete); n > 0 && s.Complete[n-1].Local == snapshot.Local {
+		// Entries that arrived during the older one count in its Local only. The other clusters have yet to hear of them.
+		for name, confirmed := range s.Confirmed {
+			if confirmed == snapshot.Local && s.Differs(snapshot) {
+				s.Confirmed[name] = ledger.Earliest
+			}
+		}
 		s.Complete = s.Complete[:n-1]
 	}
 	all := append(s.Complete, snapshot) //nolint:gocritic // assigned below
@@ -103,6 +109,13 @@ func (s *Snapshots) add(snapshot Snapshot) {
 		all = slices.Delete(all, drop, drop+1)
 	}
 	s.Complete = all
+}
+
+// Differs reports whether the snapshot that is kept for the same local position has other positions for the other clusters.
+func (s *Snapshots) Differs(snapshot Snapshot) bool {
+	return slices.ContainsFunc(s.Complete, func(kept Snapshot) bool {
+		return kept.Local == snapshot.Local && !maps.Equal(kept.Remote, snapshot.Remote)
+	})
 }
 
 // Passed returns the newest snapshot that a subscription has passed, unless the other clusters have got its Update.
