@@ -97,6 +97,19 @@ test('a message is sent and read by the topic’s schema', async () => {
   await see(rowsOf(page, 'Schemas').filter({ hasText: 'orders' }), 'AVRO');
 });
 
+test('replication names a cluster that cannot be used', async () => {
+  await visit(page, 'replication');
+  await see(page, 'No topic is replicated');
+  await rest('PUT', 'admin/v2/clusters/west', {});
+  await rest('PUT', 'admin/v2/tenants/far', { allowedClusters: ['standalone', 'west'] });
+  await rest('PUT', 'admin/v2/namespaces/far/away', { replication_clusters: ['standalone', 'west'] });
+  await rest('PUT', 'admin/v2/persistent/far/away/letters/subscription/s');
+  await see(rowsOf(page, 'Replication').filter({ hasText: 'letters' }), 'it needs a brokerServiceUrl');
+  await checkAccessible(page);
+  await checkFits(page);
+  for (const path of ['persistent/far/away/letters', 'namespaces/far/away', 'tenants/far']) await rest('DELETE', `admin/v2/${path}`);
+});
+
 test('policies show their level, and are set and inherited', async () => {
   await visit(page, `${shop}/orders/policies`);
   const policy = (/** @type {RegExp} */ text) => page.getByRole('row').filter({ hasText: text }).waitFor();
