@@ -14,7 +14,7 @@ func TestSettingsArrive(t *testing.T) {
 	t.Setenv("GEMINGA_clusterSecretsDirectory", "secrets") // one file alone is refused
 	ofCommands := []string{
 		"advertisedAddress", "bookieClusterId", "bookiePort", "brokerShutdownTimeoutMs", "gossipJoin", "gossipPort", "gossipSecretKey",
-		"webServiceTrustedOrigins",
+		"webServiceTrustedOrigins", "consoleEnabled",
 		"journalDirectIO", "journalDirectory", "journalMaxSizeMB", "journalSyncData", "journalWriteTimeoutSeconds", "logFormat", "logLevel", "metadataStoreUrl",
 		"pprofEnabled", "standaloneBookies", "webServicePort", "adaptiveProcessorsEnabled",
 		"kafkaListeners", "kafkaAdvertisedListeners", "kafkaProtocolMap", "kafkaTenant", "kafkaNamespace",
