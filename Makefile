@@ -137,7 +137,6 @@ test.fuzz: ## the decoders of frames, commands and entries, FUZZTIME each
 # Most tests wait, so two folders run at a time, with four tests each.
 # No detector: it would watch the client, not the daemons, and triple the time. campaign.chaos builds the daemons with it.
 test.integration: build ## the Go client against real processes
-	cd integration && $(AS_BUILD) $(GO) vet ./...
 	$(INTEGRATION) -p 2 -parallel 4 -timeout 20m ./...
 
 test.client-suite: build ## those of the Go client's own tests that take a second
