@@ -72,7 +72,7 @@ func (c *conn) replyConnected() {
 			MaxMessageSize:  proto.Int32(int32(c.server.opts.MaxMessageSize)),
 			FeatureFlags: &pulsarpb.FeatureFlags{
 				SupportsTopicWatchers: proto.Bool(c.server.opts.Watch != nil), SupportsGetPartitionedMetadataWithoutAutoCreation: proto.Bool(true),
-				SupportsReplDedupByLidAndEid: proto.Bool(true), SupportsKafkaBatches: proto.Bool(c.server.opts.Topic.Offsets),
+				SupportsReplDedupByLidAndEid: proto.Bool(true), SupportsKafkaBatches: trueOrAbsent(c.server.opts.Topic.Offsets),
 			},
 		},
 	})
@@ -91,4 +91,12 @@ func (c *conn) refuse(err error) {
 	c.write(c.state.buf)
 	c.warn(ingress.KindRefused, "connection refused: "+err.Error())
 	c.IO.CloseAfterFlush(err)
+}
+
+// trueOrAbsent keeps a flag that Pulsar does not have off the wire unless it is set.
+func trueOrAbsent(flag bool) *bool {
+	if !flag {
+		return nil
+	}
+	return &flag
 }
