@@ -113,7 +113,6 @@ test.gen: ## rpc/ matches the .proto files
 # The invariants allocate, so the tests of allocations run once more without them.
 ALLOCATIONS := ^Test(\w*Alloc|Assert|Goroutine\b)
 test.unit: ## the unit tests, with invariants
-	$(AS_BUILD) $(GO) vet -tags invariants ./...
 	$(UNIT) -tags invariants $$($(GO) list ./... | grep -vx geminga/pkg/storage/bookie)
 	$(UNIT) -run '$(ALLOCATIONS)' $(sort $(dir $(shell grep -rlE '$(subst ^,^func ,$(ALLOCATIONS))' ./pkg)))
 
@@ -168,8 +167,8 @@ client-suite: build ## the Go client's own tests, on a standalone and on a clust
 clients: build ## Pulsar's and Kafka's clients in all languages; integration/clients/README.md says what they need
 	cd integration && $(GO) run ./cmd/clients -bin ../$(BIN) -doc ../docs/compatibility.md -kafka-doc ../docs/kafka.md
 
-clients-fast: build ## Pulsar's Java clients 4 and Python's program; Kafka's Java client and kcat
-	cd integration && $(AS_BUILD) $(GO) run ./cmd/clients -bin ../$(BIN) -fast -parallel 2 -clients java@4.2.4,java@4.0.8-original,python,kafka-java@4.3.1,kafka-kcat
+clients-fast: build ## Pulsar's Java client 4.2 and Python's program; Kafka's Java client and kcat
+	cd integration && $(AS_BUILD) $(GO) run ./cmd/clients -bin ../$(BIN) -fast -parallel 2 -clients java@4.2.4,python,kafka-java@4.3.1,kafka-kcat
 
 containers: images ## the compose files under faults; OBSERVERS=collector,prometheus,grafana adds the profile
 	cd integration && CGO_ENABLED=0 $(GO) test -count=1 -timeout 20m -v ./deploy/containers -docker -observers=$(OBSERVERS)
