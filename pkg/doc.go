@@ -29,7 +29,8 @@
 //	frontend    the protocols of clients, which do not know each other: pulsar, kafka, and on HTTP admin, websocket, restproducer, console
 //	broker      the core that they share; its doc.go lists the parts
 //	messaging   topics and their logs; names, stored entries and frames; policies, schemas, compaction; Kafka's batches and offsets;
-//	            a topic's part in transactions and replication; our own clients of Pulsar's protocol (client) and REST (adminclient)
+//	            a topic's part in transactions and replication; the move from a Pulsar (migration);
+//	            our own clients of Pulsar's protocol (client) and REST (adminclient)
 //	storage     bookies, their journal and their client; the state machines of ledgers and of the metadata
 //	security    who a client is (auth), what its role may do (authz), which pages may ask (origin), TLS (certs), and mutual TLS between the daemons (mtls)
 //	cli         the commands of geminga, which link nothing of brokers or bookies
