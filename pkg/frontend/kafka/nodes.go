@@ -20,6 +20,9 @@ import (
 // Kafka's clients know brokers by small numbers, which must be the same on all brokers and listeners. A broker gets its number
 // from a counter at its first start, and stores it with its addresses.
 
+// meetingTime is how long after its start a broker may still be getting to know the others.
+const meetingTime = 5 * time.Second
+
 var errNotAllListen = lifecycle.NewTransient("not all brokers are known to have kafkaListeners")
 
 // nodeRecord is the value of a broker's key below metadata.KafkaNodesPrefix.
@@ -40,6 +43,7 @@ type node struct {
 type nodes struct {
 	core       *broker.Core
 	own        map[string]string
+	started    time.Time
 	registered chan struct{} // closed when this broker's record is known
 	mu         struct {
 		sync.Mutex
@@ -51,6 +55,7 @@ func nodeKey(brokerID string) string { return metadata.KafkaNodesPrefix + metada
 
 func (n *nodes) setUp(core *broker.Core) {
 	n.core, n.registered, n.mu.byKey = core, make(chan struct{}), map[string]nodeRecord{}
+	n.started = time.Now()
 }
 
 // register tries until it has succeeded or ctx ends.
@@ -129,4 +134,14 @@ func (n *nodes) live(ctx context.Context, listener string) map[string]node {
 func (n *nodes) allListen() bool {
 	silent := func(m ownership.Member) bool { _, ok := n.recordOf(m); return !ok }
 	return n.core.Owners.Settled() && !slices.ContainsFunc(n.core.Owners.Live(), silent)
+}
+
+// awaitAllListen is allListen, but waits while this broker is new. A refusal lets later batches overtake, unless their producer is idempotent.
+func (n *nodes) awaitAllListen(ctx context.Context) bool {
+	for !n.allListen() {
+		if time.Since(n.started) > meetingTime || !jobs.Receive(ctx, time.After(20*time.Millisecond)) {
+			return false
+		}
+	}
+	return true
 }

@@ -89,7 +89,7 @@ func (c *conn) openPartition(ctx context.Context, key partitionKey, need authz.N
 	if err != nil {
 		return p, err
 	}
-	if !c.front.nodes.allListen() {
+	if !c.front.nodes.awaitAllListen(ctx) {
 		c.Warn(ingress.KindNotAdmitted, "Kafka client has to wait", "reason", errNotAllListen)
 		return p, errNotAllListen
 	}
