@@ -265,9 +265,10 @@ var errAbandoned = errors.New("it has left a transaction open on purpose")
 func (b *bank) makeTransfer(teller string, tx tellersTransaction) error {
 	number, amount, from := b.begin(teller, tx.order), 1+rand.N(1000), rand.N(bankAccounts)
 	legs := []leg{{number, -amount}, {number, amount}}
-	if b.fault == losesALeg {
+	switch b.fault {
+	case losesALeg:
 		legs = legs[:1]
-	} else if b.fault == losesATransfer {
+	case losesATransfer:
 		legs = nil
 	}
 	for i, l := range legs {
@@ -304,7 +305,6 @@ func (b *bank) pulsarSession(ctx, open context.Context, teller string) error {
 	return err
 }
 
-//nolint:revive // the parts of one session
 func (b *bank) carryOut(ctx context.Context, teller string, client pulsar.Client, producers []pulsar.Producer, orders pulsar.Consumer, order pulsar.Message) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*bankTimeout)
 	defer cancel()

@@ -253,7 +253,9 @@ func TestAMoveIsInterruptedAfterEachStep(t *testing.T) {
 	r.topicPolicies.Store(*testkit.Full)
 	r.interrupted(20, copyAll)
 	r.old.do(`POST persistent/acme/shop/orders/replication?isGlobal=true ["old"]`) // which takes the topic's link down
-	testkit.AwaitTrue(t, "the replicator is gone", func() bool { return !strings.Contains(r.old.get("persistent/acme/shop/orders/stats"), `"outbound":true`) })
+	testkit.AwaitTrue(t, "the replicator is gone", func() bool {
+		return !strings.Contains(r.old.get("persistent/acme/shop/orders/stats"), `"outbound":true`)
+	})
 	if r.topicPolicies.Store(true); *testkit.Full {
 		r.interrupted(5, copyAll)
 	} else {

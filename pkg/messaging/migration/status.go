@@ -137,24 +137,32 @@ func (j *Job) progress(p *partition, found *Findings) Progress {
 		progress.Returns = false
 		found.add(Note, strings.TrimSpace("What is published on Geminga does not reach Pulsar. "+back.WhyIdle), subject)
 	}
-	switch {
-	case p.topic.stored() && p.topic.inGeminga != p.topic.Partitions:
-		found.add(Waiting, "A topic is not on Geminga with the same partitions. Run copy.", subject)
-	case p.name.IsPersistent() && slices.ContainsFunc(p.from.durable(), func(name string) bool { return !p.to.Subscriptions[name].Durable }):
-		found.add(Waiting, "A subscription is not on Geminga yet. Run copy.", subject)
-	case p.caughtUp:
+	if why := p.awaits(linked, forward.Connected); why != "" {
+		found.add(Waiting, why, subject)
+	} else {
 		progress.Arrived = true
-	case !linked:
-		found.add(Waiting, "Pulsar has no replicator to Geminga. Run copy; if that does not help, see Pulsar's log.", subject)
-	case !forward.Connected:
-		found.add(Waiting, "Pulsar's replicator is not connected. If it stays so, Pulsar's log says why.", subject)
-	default:
-		found.add(Waiting, "Entries are on their way.", subject)
 	}
 	if linked && p.name.IsPersistent() {
 		progress.Again = p.compareBacklogs(forward.Backlog, found)
 	}
 	return progress
+}
+
+// awaits says why a partition has not arrived, or is empty.
+func (p *partition) awaits(linked, connected bool) string {
+	switch {
+	case p.topic.stored() && p.topic.inGeminga != p.topic.Partitions:
+		return "A topic is not on Geminga with the same partitions. Run copy."
+	case p.name.IsPersistent() && slices.ContainsFunc(p.from.durable(), func(name string) bool { return !p.to.Subscriptions[name].Durable }):
+		return "A subscription is not on Geminga yet. Run copy."
+	case p.caughtUp:
+		return ""
+	case !linked:
+		return "Pulsar has no replicator to Geminga. Run copy; if that does not help, see Pulsar's log."
+	case !connected:
+		return "Pulsar's replicator is not connected. If it stays so, Pulsar's log says why."
+	}
+	return "Entries are on their way."
 }
 
 // compareBacklogs returns the entries that would come again. Geminga deletes nothing during a move, so it must have at least as many

@@ -40,7 +40,7 @@ func (d *dispatcher) dispatch(entries []ledger.Entry, replayed bool, known []rep
 			e.Payload.Release()
 			continue
 		}
-		if info.deliverAt > 0 && !replayed && !d.singleActive() && !d.opts.DelayedDeliveryDisabled {
+		if info.deliverAt > 0 && !replayed && d.delaysDelivery() {
 			if now.IsZero() {
 				now = time.Now()
 			}
@@ -62,6 +62,10 @@ func (d *dispatcher) dispatch(entries []ledger.Entry, replayed bool, known []rep
 		d.reader.entrySize.sample(float64(bytes) / float64(len(entries)))
 		d.flushDeliveries()
 	}
+}
+
+func (d *dispatcher) delaysDelivery() bool {
+	return !d.singleActive() && !d.opts.DelayedDeliveryDisabled
 }
 
 // acknowledgeHidden acknowledges markers and aborted entries, which nobody else will.
