@@ -13,7 +13,7 @@ public final class Main {
   private static void plain() throws Exception {
     boolean quick = System.getenv("CLIENTS_FAST") != null;
     Fixture.start("produce-consume/fields", Messaging::fields);
-    Fixture.start("produce-consume/acks-1", f -> Messaging.roundTrip(f, "acks", "1"));
+    Fixture.start("produce-consume/acks-1", f -> Messaging.roundTrip(f, "acks", "1", "max.in.flight.requests.per.connection", "1"));
     Fixture.start("produce-consume/too-large", Messaging::tooLarge);
     for (String codec : List.of("gzip", "snappy", "lz4", "zstd")) {
       Fixture.start("compression/" + codec, f -> Messaging.roundTrip(f, "compression.type", codec));
