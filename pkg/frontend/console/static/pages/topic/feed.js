@@ -16,6 +16,8 @@ const pageSize = 50;
 const keptWhileFollowing = 200;
 /** So many requests are made for one page, when a filter lets few messages through. Each reads up to 16 MiB. */
 const maxRounds = 8;
+/** So many turns of following are left out after one that could not keep up, which costs the broker two full pages. */
+const restAfterSkipping = 2;
 
 /** The messages of a persistent topic that a view selects. They are read from the log: nothing is acknowledged. */
 export class StoredFeed {
@@ -29,6 +31,7 @@ export class StoredFeed {
   skipped = false;
   #next = '';
   #newest = '';
+  #resting = 0;
 
   /**
    * @param {TopicName} topic
@@ -72,6 +75,10 @@ export class StoredFeed {
    * @param {AbortSignal} signal
    */
   async follow(signal) {
+    if (this.#resting > 0) {
+      this.#resting--;
+      return;
+    }
     const page = await this.#read({ direction: 'forward', cursor: this.#newest }, signal);
     if (page.end) {
       this.messages = [...page.messages.toReversed(), ...this.messages];
@@ -84,6 +91,7 @@ export class StoredFeed {
       this.messages = [...newest.messages, ...earlier];
       this.#newest = newest.start;
       this.skipped = true;
+      this.#resting = restAfterSkipping;
     }
     this.end ||= this.skipped || this.messages.length > keptWhileFollowing; // older pages would not join on
     this.messages = this.messages.slice(0, keptWhileFollowing);
