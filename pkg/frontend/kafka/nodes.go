@@ -20,7 +20,7 @@ import (
 // Kafka's clients know brokers by small numbers, which must be the same on all brokers and listeners. A broker gets its number
 // from a counter at its first start, and stores it with its addresses.
 
-// meetingTime is how long after its start a broker may still be getting to know the others.
+// meetingTime is how long after its start a broker may lack the records of others that gossip already knows.
 const meetingTime = 5 * time.Second
 
 var errNotAllListen = lifecycle.NewTransient("not all brokers are known to have kafkaListeners")
@@ -136,10 +136,13 @@ func (n *nodes) allListen() bool {
 	return n.core.Owners.Settled() && !slices.ContainsFunc(n.core.Owners.Live(), silent)
 }
 
-// awaitAllListen is allListen, but waits while this broker is new. A refusal lets later batches overtake, unless their producer is idempotent.
+// awaitAllListen is allListen, but waits while this broker is new or its gossip unsettled. A refusal lets later batches overtake, unless their producer is idempotent.
 func (n *nodes) awaitAllListen(ctx context.Context) bool {
 	for !n.allListen() {
-		if time.Since(n.started) > meetingTime || !jobs.Receive(ctx, time.After(20*time.Millisecond)) {
+		if n.core.Owners.Settled() && time.Since(n.started) > meetingTime {
+			return n.allListen() // gossip may have settled just now
+		}
+		if !jobs.Receive(ctx, time.After(20*time.Millisecond)) {
 			return false
 		}
 	}
