@@ -1,7 +1,7 @@
 # The budgets of the code (functions, complexity, arguments) are enforced here and in pkg/layout_test.go.
 version: "2"
 run:
-  timeout: 10m
+  timeout: 80m # CI runs it at the lowest priority, beside the tests
   tests: true
 linters:
   default: none
