@@ -40,7 +40,7 @@ func (d *dispatcher) dispatch(entries []ledger.Entry, replayed bool, known []rep
 			e.Payload.Release()
 			continue
 		}
-		if info.deliverAt > 0 && !replayed && d.delaysDelivery() {
+		if info.deliverAt > 0 && d.delaysDelivery(replayed) {
 			if now.IsZero() {
 				now = time.Now()
 			}
@@ -64,8 +64,8 @@ func (d *dispatcher) dispatch(entries []ledger.Entry, replayed bool, known []rep
 	}
 }
 
-func (d *dispatcher) delaysDelivery() bool {
-	return !d.singleActive() && !d.opts.DelayedDeliveryDisabled
+func (d *dispatcher) delaysDelivery(replayed bool) bool {
+	return !replayed && !d.singleActive() && !d.opts.DelayedDeliveryDisabled
 }
 
 // acknowledgeHidden acknowledges markers and aborted entries, which nobody else will.
