@@ -40,6 +40,7 @@ func (s *Series) run(ctx context.Context, p *pairing, purpose string, profiled b
 	result = load.Run(ctx, load.Options{
 		Scenario: p.scenario, Session: s.Drivers[p.target.Protocol].Session(server.Address, p.scenario),
 		Servers: server.Meter, Disk: host.DiskOf(s.Data), Restart: server.Restart,
+		Count:    func() host.Events { return server.Count(ctx) },
 		Progress: func(text string) { s.Progress(title + ": " + text) },
 		Measuring: func() {
 			observers.Go(func() { peaks = server.Peaks(running) })

@@ -28,6 +28,12 @@ func (d Disk) DiscardedMiB() float64 {
 	return sectors / 2048
 }
 
+// Flushes counts the requests to empty the device's cache. Syncs that come together share one.
+func (d Disk) Flushes() float64 {
+	n, _ := strconv.ParseFloat(find(string(d), `^\s*(?:\d+\s+){15}(\d+)`), 64)
+	return n
+}
+
 // Settle waits until the device has stopped discarding, for five seconds at most.
 func (d Disk) Settle(ctx context.Context) { settle(ctx, d.DiscardedMiB) }
 

@@ -20,11 +20,12 @@ type Meter struct {
 	mu       sync.Mutex
 	usage    map[int]Usage
 	switches map[int]uint64 // by thread
+	traffic  map[ends]traffic
 }
 
 // NewMeter watches the processes, which may be none.
 func NewMeter(pids ...int) *Meter {
-	m := &Meter{usage: map[int]Usage{}, switches: map[int]uint64{}}
+	m := &Meter{usage: map[int]Usage{}, switches: map[int]uint64{}, traffic: map[ends]traffic{}}
 	for _, pid := range pids {
 		m.Watch(pid)
 	}

@@ -2,6 +2,7 @@ package load
 
 import (
 	"geminga/integration/perf/check"
+	"geminga/integration/perf/host"
 	"geminga/integration/perf/stats"
 )
 
@@ -32,6 +33,8 @@ type Result struct {
 	GeneratorGCs int64   `json:"generatorCollections"`
 	Stolen       float64 `json:"stolenSeconds"` // from the machine, by its hypervisor
 	Discarded    float64 `json:"discardedMiB"`  // by the disk, for any process
+
+	Events host.Events `json:"events,omitempty"` // of the servers
 
 	CatchUp []float64          `json:"catchUpSeconds,omitempty"` // for each subscription that joins late
 	Peaks   map[string]float64 `json:"peaks,omitempty"`

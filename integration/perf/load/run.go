@@ -29,7 +29,7 @@ const (
 
 var errStalled = errors.New("no progress")
 
-// Options say what to run. The last three may be nil.
+// Options say what to run. The last four may be nil.
 type Options struct {
 	Scenario *scenario.Scenario
 	Session  driver.Session
@@ -37,7 +37,8 @@ type Options struct {
 	Disk     host.Disk
 
 	Restart   func(ctx context.Context, turn int) error // restarts one daemon
-	Measuring func()                                    // called when the warm-up is over
+	Count     func() host.Events
+	Measuring func() // called when the warm-up is over
 	Progress  func(text string)
 }
 
@@ -148,6 +149,7 @@ func (r *run) phases(ctx context.Context, res *Result) (err error) {
 func (r *run) measure(ctx context.Context, res *Result) {
 	runtime.GC()
 	r.takeLatencies(&Result{})
+	counted := r.count()
 	if r.Measuring != nil {
 		r.Measuring()
 	}
@@ -175,6 +177,7 @@ func (r *run) measure(ctx context.Context, res *Result) {
 	samples := stopSampling()
 	res.Entries, res.Switches, res.GeneratorGCs = r.Session.Entries()-entries, r.Servers.Switches()-switches, collections()-gcs
 	res.Stolen, res.Discarded = host.Stolen()-stolen, r.Disk.DiscardedMiB()-discarded
+	res.Events = r.count().Since(counted)
 	events.Wait()
 
 	r.summarize(res, samples)
@@ -190,6 +193,15 @@ func (r *run) measure(ctx context.Context, res *Result) {
 			res.Notes = append(res.Notes, fmt.Sprintf("The subscription that joined at %v caught up only after the producers had stopped.", at))
 		}
 	}
+}
+
+func (r *run) count() host.Events {
+	if r.Count == nil || r.s.Restart.Daemons() { // the counters end with a process
+		return nil
+	}
+	e := r.Count()
+	e[host.Flushes] = r.Disk.Flushes()
+	return e
 }
 
 func (r *run) takeLatencies(res *Result) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"geminga/integration/perf/host"
 	"geminga/integration/perf/load"
 	"geminga/integration/perf/stats"
 )
@@ -111,7 +112,8 @@ func (s *Section) Rows() (rows []Row) {
 	add("server CPU, s per million", cpu)
 	add("… user", func(r *load.Result) float64 { return cpu(r) * (1 - r.SystemShare) })
 	add("… system", func(r *load.Result) float64 { return cpu(r) * r.SystemShare })
-	add("server context switches per message", func(r *load.Result) float64 { return known(float64(r.Switches)) / float64(r.Messages) })
+	add("… of bookies", func(r *load.Result) float64 { return 1e6 * perMessage(host.BookieCPU)(r) })
+	countFigures(add)
 	add("server memory at most, MiB", func(r *load.Result) float64 { return known(stats.SpreadOf(r.Series.MemoryMiB).Most) })
 	add("publish p50, ms", func(r *load.Result) float64 { return r.Publish.At(50) })
 	add("publish p99, ms", func(r *load.Result) float64 { return r.Publish.At(99) })
@@ -126,6 +128,25 @@ func (s *Section) Rows() (rows []Row) {
 	s.eventFigures(add)
 	add("deliveries checked", func(r *load.Result) float64 { return float64(r.Check.Delivered) })
 	return rows
+}
+
+func perMessage(event string) figure {
+	return func(r *load.Result) float64 { return known(r.Events[event]) / float64(r.Messages) }
+}
+
+func countFigures(add func(string, figure)) {
+	add("per message: context switches", func(r *load.Result) float64 { return known(float64(r.Switches)) / float64(r.Messages) })
+	add("… of bookies", perMessage(host.BookieSwitches))
+	add("per message: socket sends", perMessage(host.Sends))
+	add("… among the servers", perMessage(host.InnerSends))
+	add("per message: socket arrivals", perMessage(host.Arrivals))
+	add("per message: read(2) calls", perMessage(host.ReadCalls))
+	add("per message: write(2) calls", perMessage(host.WriteCalls))
+	add("per message: page faults", perMessage(host.PageFaults))
+	add("per message: Raft proposals", perMessage(host.Proposals))
+	add("per message: Raft calls", perMessage(host.RaftCalls))
+	add("per message: journal syncs", perMessage(host.Syncs))
+	add("per message: flushes of the disk", perMessage(host.Flushes))
 }
 
 // eventFigures adds what only some scenarios have.

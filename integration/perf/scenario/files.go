@@ -25,7 +25,7 @@ const (
 )
 
 // Groups are the directories of the built-in scenarios.
-func Groups() []string { return []string{"goals", "iot", "cluster", "studies"} }
+func Groups() []string { return []string{"goals", "iot", "replicated", "cluster", "studies"} }
 
 // Select reads scenarios by name, by group or by path, and applies sets to each. "all" leaves out the studies.
 func Select(names []string, sets ...string) ([]*Scenario, error) {
@@ -52,7 +52,7 @@ func expand(names ...string) (out []string) {
 	for _, name := range names {
 		switch {
 		case name == "all":
-			out = append(out, expand("goals", "iot", "cluster")...)
+			out = append(out, expand("goals", "iot", "replicated", "cluster")...)
 		case slices.Contains(Groups(), name):
 			entries, _ := fs.ReadDir(files, "files/"+name)
 			for _, e := range entries {

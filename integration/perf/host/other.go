@@ -12,3 +12,5 @@ func cpuClock(int) (time.Duration, error) { return 0, errors.ErrUnsupported }
 
 // NewTicker needs Linux.
 func NewTicker(time.Duration) (io.ReadCloser, error) { return nil, errors.ErrUnsupported }
+
+func connections(int) []connection { return nil }
