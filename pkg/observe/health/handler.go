@@ -61,6 +61,8 @@ func (h *Handler) route(restrict func(http.HandlerFunc) http.HandlerFunc) {
 		h.mux.HandleFunc("/debug/pprof/profile", restrict(pprof.Profile))
 		h.mux.HandleFunc("/debug/pprof/symbol", restrict(pprof.Symbol))
 		h.mux.HandleFunc("/debug/pprof/trace", restrict(pprof.Trace))
+		h.mux.HandleFunc("/debug/pprof/mutex", restrict(contentionProfile("mutex", sampleLocks)))
+		h.mux.HandleFunc("/debug/pprof/block", restrict(contentionProfile("block", sampleBlocking)))
 	}
 }
 
