@@ -284,6 +284,12 @@ bench: build ## throughput and CPU time of the whole path
 
 measure: measure.$(or $(WHAT),none) ## one of these
 
+measure.peers: ## the headline rows beside Pulsar, Kafka and JetStream, standalone and replicated, within 24 minutes; needs Maven and Java 21
+	$(MAKE) perf ARGS='headline --peers all --within 24m --rounds 2 --set duration=4s --profile=false $(BENCH)'
+
+measure.cores: build ## locks and serial goroutines with GOMAXPROCS=32, and a burst that meets daemons on one processor
+	cd integration && $(AS_BUILD) $(GO) run ./cmd/cores -bin ../$(BIN) -out ../$(BIN)/cores $(BENCH)
+
 measure.delivery: build ## the cost of a delivery, by subscription type, consumers and acknowledgements
 	$(RUN_BENCH) -count 200000 $(BENCH) cost
 

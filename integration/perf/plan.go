@@ -1,13 +1,15 @@
 // Package perf measures Geminga beside other builds, settings and brokers; docs/performance/README.md is its manual.
 //
 // A scenario describes a load, and a target the servers. For each pair, package load sends messages through a driver,
-// check verifies them, and host counts CPU time. This package interleaves those runs, and report shows them.
+// check verifies them, and host counts CPU time and events; pulsarperf is a second load, floor repeats the events with a bare program,
+// and peers runs the other brokers. This package interleaves those runs, and report shows them.
 package perf
 
 import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"geminga/integration/perf/driver"
 	"geminga/integration/perf/host"
@@ -18,18 +20,21 @@ import (
 
 // Series is every scenario on every target.
 type Series struct {
-	Scenarios []*scenario.Scenario
-	Targets   []*target.Target         // the first is a build
-	Drivers   map[string]driver.Driver // by protocol
-	Data, Out string                   // directories
-	CPUs      host.CPUs                // for the daemons; nil: any
-	Profile   bool
-	Disk      bool
+	Scenarios        []*scenario.Scenario
+	Targets          []*target.Target         // the first is a build
+	Drivers          map[string]driver.Driver // by protocol
+	Data, Out, Cache string                   // directories
+	Within           time.Duration            // 0: no limit
+	CPUs             host.CPUs                // for the daemons; nil: any
+	Profile          bool
+	Disk             bool
 
 	Report   report.Report
 	Text     io.Writer
 	Progress func(text string) // what is going on; each replaces the one before
 
+	plans       [][]*pairing // for each scenario
+	began       time.Time
 	done, total int                         // runs
 	warmed      map[*target.Target][]string // with notes on how that went
 }
@@ -38,15 +43,18 @@ type Series struct {
 type pairing struct {
 	target   *target.Target
 	scenario *scenario.Scenario
+	took     time.Duration // its last run on a peer
 	report.Target
 }
+
+func (p *pairing) failed() bool { return len(p.Runs) > 0 && p.Runs[len(p.Runs)-1].Invalid != "" }
 
 func (s *Series) pair(t *target.Target, of *scenario.Scenario) (*pairing, error) {
 	own, err := of.With(t.Sets...)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", t.Name, err)
 	}
-	p := &pairing{t, own, report.Target{Name: t.Name, Kind: t.Protocol, Size: own.Size}}
+	p := &pairing{target: t, scenario: own, Target: report.Target{Name: t.Name, Kind: t.Protocol, Size: own.Size}}
 	if t.Bin != "" {
 		p.Kind = "build"
 	}
@@ -56,8 +64,13 @@ func (s *Series) pair(t *target.Target, of *scenario.Scenario) (*pairing, error)
 	}
 	if refusal != nil {
 		p.NotRun = refusal.Error()
-	} else if note != "" {
-		p.Notes = []string{note}
+		return p, nil
+	}
+	if t.Peer != nil {
+		p.Notes = []string{t.Peer.About}
+	}
+	if note != "" {
+		p.Notes = append(p.Notes, note)
 	}
 	return p, nil
 }

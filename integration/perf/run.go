@@ -11,9 +11,12 @@ import (
 	"syscall"
 	"time"
 
+	"geminga/integration/perf/driver"
+	"geminga/integration/perf/floor"
 	"geminga/integration/perf/host"
 	"geminga/integration/perf/load"
 	"geminga/integration/perf/profiles"
+	"geminga/integration/perf/pulsarperf"
 	"geminga/integration/perf/report"
 	"geminga/integration/perf/scenario"
 	"geminga/integration/perf/target"
@@ -37,7 +40,7 @@ func (s *Series) run(ctx context.Context, p *pairing, purpose string, profiled b
 	var peaks map[string]float64
 	var profileErr error
 	running, over := context.WithCancel(ctx)
-	result = load.Run(ctx, load.Options{
+	result = s.generate(ctx, server.Address, load.Options{
 		Scenario: p.scenario, Session: s.Drivers[p.target.Protocol].Session(server.Address, p.scenario),
 		Servers: server.Meter, Disk: host.DiskOf(s.Data), Restart: server.Restart,
 		Count:    func() host.Events { return server.Count(ctx) },
@@ -66,6 +69,28 @@ func (s *Series) run(ctx context.Context, p *pairing, purpose string, profiled b
 	}
 	p.Version, p.CPUs = cmp.Or(server.Version, result.Version, p.Version), server.CPUs.String()
 	return result, top
+}
+
+func (s *Series) generate(ctx context.Context, at driver.Address, o load.Options) load.Result {
+	if o.Scenario.Generator != scenario.PulsarPerf {
+		return load.Run(ctx, o)
+	}
+	result := pulsarperf.Run(ctx, pulsarperf.Options{Options: o, Address: at, Cache: s.Cache, Dir: s.Data})
+	result.Notes = append(result.Notes, pulsarperf.Note)
+	return result
+}
+
+// addFloor follows the run of a build at once, so that both meet the same machine.
+func (s *Series) addFloor(p *pairing, r *load.Result) {
+	if p.target.Bin == "" || r.Invalid != "" || r.Events == nil {
+		return
+	}
+	cpu, err := floor.Measure(s.Data, r.Events, r.Seconds)
+	if err != nil {
+		r.Notes = append(r.Notes, fmt.Sprintf("No floor: %v.", err))
+		return
+	}
+	r.Floor = cpu
 }
 
 func (s *Series) start(ctx context.Context, p *pairing, profiled bool) (*target.Server, error) {

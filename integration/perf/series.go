@@ -5,47 +5,39 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"geminga/integration/perf/disk"
+	"geminga/integration/perf/pulsarperf"
 	"geminga/integration/perf/report"
 	"geminga/integration/perf/scenario"
 	"geminga/integration/perf/target"
 )
 
-// Run measures, and saves the report after each scenario. It fails if any run was invalid.
+// Run measures builds and addresses, then the peers, and saves the report as it goes. It fails if any run was invalid.
 func (s *Series) Run(ctx context.Context) error {
-	began := time.Now()
-	s.Report.Format, s.Report.Started, s.warmed = report.Format, began.UTC().Format("2006-01-02 15:04 UTC"), map[*target.Target][]string{}
-	plans, err := s.prepare(ctx)
-	if err != nil {
+	if err := s.prepare(ctx); err != nil {
 		return err
 	}
-	if s.Disk {
-		s.Progress("measuring the disk")
-		if s.Report.Disk, err = disk.Measure(s.Data); err != nil {
-			return fmt.Errorf("measuring the disk: %w", err)
-		}
-		s.println(s.Report.DiskText())
+	s.fetch(ctx)
+	s.began, s.warmed = time.Now(), map[*target.Target][]string{}
+	s.Report.Format, s.Report.Started = report.Format, s.began.UTC().Format("2006-01-02 15:04 UTC")
+	if s.Within > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, s.Within, errors.New("the time is over"))
+		defer cancel()
 	}
-	for i, of := range s.Scenarios {
-		section := s.measure(ctx, of, plans[i])
-		if ctx.Err() != nil && s.done == 0 {
-			return errors.New("interrupted before the first result")
-		}
-		s.Report.Sections = append(s.Report.Sections, section)
-		s.Report.Seconds, s.Report.Complete = int(time.Since(began).Seconds()), s.done == s.total
-		if err := s.Report.Save(s.Out); err != nil {
-			return err
-		}
-		s.Progress("")
-		section.Print(s.Text)
-		if ctx.Err() != nil {
-			return fmt.Errorf("interrupted: %s/report.html has the runs so far", s.Out)
-		}
+	if err := s.measureAll(ctx); err != nil {
+		return err
 	}
+	s.Progress("")
 	s.Report.PrintGoals(s.Text)
+	s.Report.PrintStandings(s.Text)
+	if ctx.Err() != nil {
+		return fmt.Errorf("interrupted (%w): %s/report.html has the runs so far", context.Cause(ctx), s.Out)
+	}
 	s.println(fmt.Sprintf("Wrote %s/report.html and report.json after %d s.", s.Out, s.Report.Seconds))
 	if invalid := s.Report.Invalid(); len(invalid) > 0 {
 		return errors.New("invalid runs:\n" + strings.Join(invalid, "\n"))
@@ -53,42 +45,112 @@ func (s *Series) Run(ctx context.Context) error {
 	return nil
 }
 
+func (s *Series) measureAll(ctx context.Context) (err error) {
+	if s.Disk {
+		s.Progress("measuring the disk")
+		if s.Report.Disk, err = disk.Measure(s.Data); err != nil {
+			return fmt.Errorf("measuring the disk: %w", err)
+		}
+		s.println(s.Report.DiskText())
+	}
+	visits := visitsOf(s.plans)
+	for i, of := range s.Scenarios {
+		s.Report.Sections = append(s.Report.Sections, s.measure(ctx, of, s.plans[i]))
+		if ctx.Err() != nil && s.done == 0 {
+			return errors.New("interrupted before the first result")
+		}
+		if err := s.save(); err != nil {
+			return err
+		}
+		if s.Progress(""); len(visits) == 0 {
+			s.Report.Sections[i].Print(s.Text)
+		}
+		if ctx.Err() != nil {
+			return nil
+		}
+	}
+	if len(visits) == 0 {
+		return nil
+	}
+	err = s.visitPeers(ctx, visits)
+	s.Progress("")
+	for _, section := range s.Report.Sections {
+		section.Print(s.Text)
+	}
+	return err
+}
+
+func (s *Series) save() error {
+	for i := range s.Report.Sections {
+		section := &s.Report.Sections[i]
+		section.Targets = nil
+		for _, p := range s.plans[i] {
+			section.Targets = append(section.Targets, p.Target)
+		}
+	}
+	s.Report.Seconds, s.Report.Complete = int(time.Since(s.began).Seconds()), s.done == s.total
+	return s.Report.Save(s.Out)
+}
+
 // prepare finds what is wrong with the command before anything is measured.
-func (s *Series) prepare(ctx context.Context) (plans [][]*pairing, err error) {
+func (s *Series) prepare(ctx context.Context) error {
 	for _, of := range s.Scenarios {
 		plan, err := s.plan(of)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		plans = append(plans, plan)
+		s.plans = append(s.plans, plan)
 		if s.total += len(interleave(plan, of.Rounds)); s.Profile {
 			s.total++
 		}
 	}
 	if s.total == 0 {
-		return nil, errors.New("rounds is 0 and there is no --profile, so nothing would run")
+		return errors.New("rounds is 0 and there is no --profile, so nothing would run")
 	}
 	for _, t := range s.Targets {
-		if t.Bin == "" {
+		if t.Bin == "" && t.Peer == nil {
 			c, err := t.Dial(ctx)
 			if err != nil {
-				return nil, fmt.Errorf("%s: %w", t.Name, err)
+				return fmt.Errorf("%s: %w", t.Name, err)
 			}
 			c.Close()
 		}
 	}
-	return plans, os.MkdirAll(s.Out, 0o755)
+	return os.MkdirAll(s.Out, 0o755)
 }
 
+// fetch keeps downloads and builds out of the time of the series. What fails here fails again in the runs that need it, and only in those.
+func (s *Series) fetch(ctx context.Context) {
+	try := func(name string, fetch func(context.Context, string) (string, error)) {
+		s.Progress("fetching " + name)
+		if _, err := fetch(ctx, s.Cache); err != nil {
+			s.println(fmt.Sprintf("%s: %v", name, err))
+		}
+	}
+	for _, t := range s.Targets {
+		if t.Peer != nil {
+			try(t.Name, t.Peer.Fetch)
+		}
+	}
+	if slices.ContainsFunc(s.Scenarios, func(of *scenario.Scenario) bool { return of.Generator == scenario.PulsarPerf }) {
+		try(scenario.PulsarPerf, pulsarperf.Fetch)
+	}
+}
+
+// measure runs a scenario on builds and addresses.
 func (s *Series) measure(ctx context.Context, of *scenario.Scenario, pairings []*pairing) report.Section {
+	pairings = slices.DeleteFunc(slices.Clone(pairings), func(p *pairing) bool { return p.target.Peer != nil })
 	section, runs := report.Section{Scenario: *of}, interleave(pairings, of.Rounds)
 	for _, p := range runs {
-		s.warm(ctx, p.target)
+		if _, done := s.warmed[p.target]; !done {
+			s.warmed[p.target] = s.warm(ctx, p.target)
+		}
 	}
 	for _, p := range runs {
-		if len(p.Runs) > 0 && p.Runs[len(p.Runs)-1].Invalid != "" { // a hung server would cost the timeout in each round
+		if p.failed() { // a hung server would cost the timeout in each round
 			s.done++
 		} else if result, _ := s.run(ctx, p, fmt.Sprint("round ", len(p.Runs)+1), false); ctx.Err() == nil {
+			s.addFloor(p, &result)
 			p.Runs = append(p.Runs, result)
 			s.done++
 		}
@@ -101,29 +163,24 @@ func (s *Series) measure(ctx context.Context, of *scenario.Scenario, pairings []
 	}
 	for _, p := range pairings {
 		p.Notes = append(p.Notes, s.warmed[p.target]...)
-		section.Targets = append(section.Targets, p.Target)
 	}
 	return section
 }
 
-// warm gives a server that compiles at run time each kind of load before it is first measured.
-func (s *Series) warm(ctx context.Context, t *target.Target) {
-	if _, done := s.warmed[t]; done || t.Warm <= 0 {
-		return
-	}
-	s.warmed[t] = nil
+// warm gives a server that compiles at run time each kind of load. It returns a note if that failed.
+func (s *Series) warm(ctx context.Context, t *target.Target) []string {
 	loads, _ := scenario.Select([]string{"max-128b", "max-batched", "steady-5000"}, "warmup=0s", "duration=5s")
 	for i, end := 0, time.Now().Add(t.Warm); time.Now().Before(end); i++ {
-		p := &pairing{t, loads[i%len(loads)], report.Target{Name: t.Name}}
-		p.scenario.Duration = min(p.scenario.Duration, time.Until(end)+100*time.Millisecond)
+		p := &pairing{target: t, scenario: loads[i%len(loads)], Target: report.Target{Name: t.Name}}
+		p.scenario.Cluster, p.scenario.Duration = t.Shape(), min(p.scenario.Duration, time.Until(end)+100*time.Millisecond)
 		if _, err := s.Drivers[t.Protocol].Fit(p.scenario); err != nil {
 			continue
 		}
 		if result, _ := s.run(ctx, p, "warming up", false); result.Invalid != "" {
-			s.warmed[t] = []string{fmt.Sprintf("Its warm-up failed, so it may have been measured cold: %.300s.", result.Invalid)}
-			return
+			return []string{fmt.Sprintf("Its warm-up failed, so it may have been measured cold: %.300s.", result.Invalid)}
 		}
 	}
+	return nil
 }
 
 func (s *Series) println(line string) {

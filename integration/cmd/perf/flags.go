@@ -7,6 +7,7 @@ import (
 	"io"
 	"regexp"
 	"strings"
+	"time"
 
 	"geminga/integration/internal/harness"
 )
@@ -22,6 +23,9 @@ type options struct {
 	names                     []string
 	sets, against             harness.Sets
 	bin, out, data, pin, draw string
+	peers                     string
+	within                    time.Duration
+	warm                      *time.Duration // nil: each peer's own
 	profile, disk, list       bool
 }
 
@@ -30,6 +34,13 @@ func parse(args []string, help io.Writer) (*options, error) {
 	f.StringVar(&o.bin, "bin", "bin", "`directory` of the build to measure")
 	f.Var(&o.against, "against", "a further `target`, repeatable: a build's directory, KEY=VALUE for this build, or\n"+
 		"{pulsar,kafka,nats}://HOST:PORT[,name=TEXT][,admin=URL][,pid=N,N][,cluster=3+3][,warm=1m]")
+	f.StringVar(&o.peers, "peers", "", "fetch, start and measure these `servers` too: all, or some of pulsar,kafka,kafka-unsynced,jetstream")
+	f.Func("warm", "`time` of load before a peer's first run (default 1m for Pulsar, 30s for Kafka)", func(text string) error {
+		d, err := time.ParseDuration(text)
+		o.warm = &d
+		return err
+	})
+	f.DurationVar(&o.within, "within", 0, "end after this `time`, not counting downloads; peers get fewer rounds to fit")
 	f.Var(&o.sets, "set", "`KEY=VALUE` for every scenario, repeatable: duration=30s, broker.numIOThreads=2")
 	f.Func("rounds", "short for --set rounds=`N`", func(n string) error { return o.sets.Set("rounds=" + n) })
 	f.BoolVar(&o.profile, "profile", false, "run each scenario once more, for a CPU profile")

@@ -70,8 +70,8 @@ func (o *options) series() (*perf.Series, error) {
 		return nil, err
 	}
 	s := &perf.Series{
-		Scenarios: scenarios, Out: o.out, Profile: o.profile, Disk: o.disk, Progress: progress(os.Stderr),
-		Drivers: map[string]driver.Driver{"pulsar": pulsar.Driver{}, "kafka": kafka.Driver{}, "nats": jetstream.Driver{}},
+		Scenarios: scenarios, Out: o.out, Cache: o.bin, Within: o.within, Profile: o.profile, Disk: o.disk, Progress: progress(os.Stderr),
+		Drivers: map[string]driver.Driver{"pulsar": pulsar.Driver{}, "kafka": kafka.Driver{}, "kafka-unsynced": kafka.Driver{Unsynced: true}, "nats": jetstream.Driver{}},
 	}
 	ours, err := target.Parse("name=Geminga", o.bin)
 	if err != nil {
@@ -85,6 +85,19 @@ func (o *options) series() (*perf.Series, error) {
 		}
 		s.Targets = append(s.Targets, t)
 	}
+	if o.peers == "" {
+		return s, nil
+	}
+	peers, err := target.Peers(o.peers)
+	if err != nil {
+		return nil, fmt.Errorf("--peers: %w", err)
+	}
+	for _, t := range peers {
+		if o.warm != nil {
+			t.Peer.Warm = *o.warm
+		}
+	}
+	s.Targets = append(s.Targets, peers...)
 	return s, nil
 }
 

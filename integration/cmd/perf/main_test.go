@@ -8,9 +8,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"geminga/integration/perf/host"
 	"geminga/integration/perf/report"
 	"geminga/integration/perf/scenario"
 	"geminga/integration/perf/target"
@@ -78,9 +80,31 @@ func TestABrokenPeerDoesNotEndTheSeries(t *testing.T) {
 	}
 }
 
+func TestAPeerThatCannotBeFetchedDoesNotEndTheSeries(t *testing.T) {
+	t.Setenv("PATH", "")
+	daemons, out := t.TempDir(), t.TempDir() // a cache without peers
+	built, _ := filepath.Abs(*bin + "/brokerd")
+	if err := os.Symlink(built, daemons+"/brokerd"); err != nil {
+		t.Fatal(err)
+	}
+	failure := perfWith(t, out, "wait-receipt --rounds 1 --set warmup=0s --set duration=100ms --peers kafka,jetstream --within 1h --bin "+daemons)
+	r, err := report.Read(out + "/report.json")
+	if err != nil || failure == nil {
+		t.Fatal(failure, err)
+	}
+	if invalid := r.Invalid(); !r.Complete || len(invalid) != 2 || !strings.Contains(invalid[0], "Kafka, round 1: it did not start") {
+		t.Errorf("%+v", r)
+	}
+	if ours := r.Sections[0].Targets[0].Runs[0]; ours.Events[host.Syncs] == 0 || ours.Events[host.Sends] > 0 && ours.Floor <= 0 {
+		t.Errorf("%+v", ours)
+	}
+}
+
 func TestBadCommandsMeasureNothing(t *testing.T) {
 	for args, want := range map[string]string{
 		"--set rate":                            "not KEY=VALUE",
+		"--peers rabbit":                        `no peer is called "rabbit"`,
+		"catch-up --set generator=pulsar-perf":  "pulsar-perf takes one topic",
 		"--rounds 0":                            "nothing would run",
 		"--pin maybe":                           "auto, on or off",
 		"--against nowhere":                     "not the directory of a build",

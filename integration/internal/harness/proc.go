@@ -98,18 +98,28 @@ func (p *Proc) Exited(ctx context.Context) (int, error) {
 }
 
 // WaitReady polls the readiness endpoint until it answers 200, the process ends, or ctx is done.
-func (p *Proc) WaitReady(ctx context.Context) error { return p.waitFor(ctx, "/readyz") }
+func (p *Proc) WaitReady(ctx context.Context) error {
+	return p.waitFor(ctx, func() bool { return p.ready(ctx, "http://"+p.HTTP+"/readyz") })
+}
 
 // WaitServing is WaitReady for a process that need not take writes, as on a full disk.
 func (p *Proc) WaitServing(ctx context.Context) error {
-	return p.waitFor(ctx, "/readyz?exclude=writes")
+	return p.waitFor(ctx, func() bool { return p.ready(ctx, "http://"+p.HTTP+"/readyz?exclude=writes") })
 }
 
-func (p *Proc) waitFor(ctx context.Context, path string) error {
+// WaitLogged is WaitReady for a program that tells only its log.
+func (p *Proc) WaitLogged(ctx context.Context, text string) error {
+	return p.waitFor(ctx, func() bool {
+		log, _ := os.ReadFile(p.Log)
+		return bytes.Contains(log, []byte(text))
+	})
+}
+
+func (p *Proc) waitFor(ctx context.Context, ready func() bool) error {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		if p.ready(ctx, "http://"+p.HTTP+path) {
+		if ready() {
 			return nil
 		}
 		select {

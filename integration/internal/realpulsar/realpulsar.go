@@ -9,14 +9,14 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"geminga/integration/internal/harness"
+	"geminga/integration/internal/maven"
 )
 
 //go:embed pom4.xml pom5.xml standalone.conf
@@ -28,11 +28,15 @@ type Options struct {
 	Cache   string   // directory for the classpaths
 	Dir     string   // data and log go here
 	Sets    []string // name=value, as in broker.conf
+
+	Bookies   int      // in the same JVM; 0: one
+	MemoryGiB int      // of heap, and as much of direct memory; 0: one
+	Prefix    []string // goes before the command line
 }
 
 // Start returns a Pulsar that serves on free ports of 127.0.0.1, and its service URL. The caller kills it.
 func Start(ctx context.Context, o Options) (*harness.Proc, string, error) {
-	classpath, err := fetch(ctx, o.Version, o.Cache)
+	classpath, err := Fetch(ctx, o.Version, o.Cache)
 	service, noService := harness.FreeAddr()
 	web, noWeb := harness.FreeAddr()
 	conf, noConf := files.ReadFile("standalone.conf")
@@ -44,14 +48,15 @@ func Start(ctx context.Context, o Options) (*harness.Proc, string, error) {
 	if err := os.WriteFile(filepath.Join(o.Dir, "standalone.conf"), []byte(strings.Join(sets, "\n")), 0o644); err != nil {
 		return nil, "", err
 	}
-	args := []string{java(o.Version), "-Xms1g", "-Xmx1g", "-XX:MaxDirectMemorySize=1g", "-XX:+UseG1GC", "-Djava.net.preferIPv4Stack=true",
+	memory := fmt.Sprint(max(o.MemoryGiB, 1), "g")
+	args := []string{java(o.Version), "-Xms" + memory, "-Xmx" + memory, "-XX:MaxDirectMemorySize=" + memory, "-XX:+UseG1GC", "-Djava.net.preferIPv4Stack=true",
 		"-Dio.netty.tryReflectionSetAccessible=true", "-Dio.netty.leakDetectionLevel=disabled", "-Dlog4j2.level=INFO"}
 	for _, opened := range []string{"java.base/java.io", "java.base/java.util.zip", "java.base/java.nio", "java.base/sun.net", "java.base/jdk.internal.misc",
 		"java.base/jdk.internal.platform", "java.management/sun.management", "jdk.management/com.sun.management.internal"} {
 		args = append(args, "--add-opens", opened+"=ALL-UNNAMED")
 	}
-	p := &harness.Proc{Name: "pulsar-" + o.Version, HTTP: web, Log: filepath.Join(o.Dir, "pulsar.log"), Env: []string{"CLASSPATH=" + classpath}, Args: append(args,
-		"org.apache.pulsar.PulsarStandaloneStarter", "--config", filepath.Join(o.Dir, "standalone.conf"), "-a", "127.0.0.1", "-nfw", "-nss",
+	p := &harness.Proc{Name: "pulsar-" + o.Version, HTTP: web, Log: filepath.Join(o.Dir, "pulsar.log"), Env: []string{"CLASSPATH=" + classpath}, Args: append(slices.Concat(o.Prefix, args),
+		"org.apache.pulsar.PulsarStandaloneStarter", "--config", filepath.Join(o.Dir, "standalone.conf"), "-a", "127.0.0.1", "-nfw", "-nss", "--num-bookies", strconv.Itoa(max(o.Bookies, 1)),
 		"--metadata-dir", filepath.Join(o.Dir, "metadata"), "--bookkeeper-dir", filepath.Join(o.Dir, "bookkeeper"))}
 	if err := p.Start(); err != nil {
 		return nil, "", err
@@ -82,41 +87,19 @@ func WaitReady(ctx context.Context, p *harness.Proc) error {
 	return err
 }
 
-func fetch(ctx context.Context, version, cache string) (string, error) {
+// Fetch returns the classpath of a version.
+func Fetch(ctx context.Context, version, cache string) (string, error) {
 	major, _, _ := strings.Cut(version, ".")
 	pom, err := files.ReadFile("pom" + major + ".xml")
 	if err != nil {
 		return "", fmt.Errorf("the version %q of Pulsar is neither 4.x nor 5.x", version)
 	}
-	dir, err := filepath.Abs(filepath.Join(cache, "pulsar-"+version))
-	if err != nil {
-		return "", err
-	}
-	listed := filepath.Join(dir, "classpath")
-	if _, err := os.Stat(listed); err != nil {
-		if err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, "pom.xml"), pom, 0o644)); err != nil {
-			return "", err
-		}
-		mvn := exec.CommandContext(ctx, "mvn", "--batch-mode", "--quiet", "--file", filepath.Join(dir, "pom.xml"), "-Dpulsar.version="+version,
-			"-Dmdep.outputFile="+listed, "dependency:build-classpath")
-		if out, err := mvn.CombinedOutput(); err != nil {
-			return "", fmt.Errorf("fetch Pulsar %s with Maven: %w\n%s", version, err, out)
-		}
-	}
-	classpath, err := os.ReadFile(listed)
-	return string(classpath), err
+	return maven.Classpath(ctx, filepath.Join(cache, "pulsar-"+version), pom, "-Dpulsar.version="+version)
 }
 
-// java returns the one on the PATH. For Pulsar 5 it prefers one of 21 or later where Linux distributions install theirs.
 func java(version string) string {
-	releases, _ := filepath.Glob("/usr/lib/jvm/*/release")
-	for _, release := range releases {
-		text, _ := os.ReadFile(release)
-		if m := regexp.MustCompile(`JAVA_VERSION="(\d+)`).FindSubmatch(text); m != nil && !strings.HasPrefix(version, "4.") {
-			if major, _ := strconv.Atoi(string(m[1])); major >= 21 {
-				return filepath.Join(filepath.Dir(release), "bin", "java")
-			}
-		}
+	if strings.HasPrefix(version, "4.") {
+		return "java"
 	}
-	return "java"
+	return maven.Java21()
 }

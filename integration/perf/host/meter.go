@@ -15,6 +15,12 @@ type Usage struct {
 	Resident               int           // bytes, now
 }
 
+// SystemShareSince is the kernel's part of the CPU time between two readings.
+func (u Usage) SystemShareSince(before Usage) float64 {
+	user, system := u.UserTicks-before.UserTicks, u.SystemTicks-before.SystemTicks
+	return float64(system) / float64(max(user+system, 1))
+}
+
 // Meter adds up the usage of processes. One that has ended counts with its last reading. It is safe for concurrent use.
 type Meter struct {
 	mu       sync.Mutex

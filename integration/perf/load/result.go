@@ -34,7 +34,8 @@ type Result struct {
 	Stolen       float64 `json:"stolenSeconds"` // from the machine, by its hypervisor
 	Discarded    float64 `json:"discardedMiB"`  // by the disk, for any process
 
-	Events host.Events `json:"events,omitempty"` // of the servers
+	Events host.Events `json:"events,omitempty"`          // of the servers
+	Floor  float64     `json:"floorCpuSeconds,omitempty"` // of a bare program, for those sends, arrivals and syncs
 
 	CatchUp []float64          `json:"catchUpSeconds,omitempty"` // for each subscription that joins late
 	Peaks   map[string]float64 `json:"peaks,omitempty"`

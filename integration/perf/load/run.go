@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"runtime"
 	"runtime/debug"
 	"sync"
@@ -37,8 +38,8 @@ type Options struct {
 	Disk     host.Disk
 
 	Restart   func(ctx context.Context, turn int) error // restarts one daemon
-	Count     func() host.Events
-	Measuring func() // called when the warm-up is over
+	Count     func() host.Events                        // what the daemons count themselves
+	Measuring func()                                    // called when the warm-up is over
 	Progress  func(text string)
 }
 
@@ -149,7 +150,7 @@ func (r *run) phases(ctx context.Context, res *Result) (err error) {
 func (r *run) measure(ctx context.Context, res *Result) {
 	runtime.GC()
 	r.takeLatencies(&Result{})
-	counted := r.count()
+	stopCounting := r.StartCounting()
 	if r.Measuring != nil {
 		r.Measuring()
 	}
@@ -177,7 +178,7 @@ func (r *run) measure(ctx context.Context, res *Result) {
 	samples := stopSampling()
 	res.Entries, res.Switches, res.GeneratorGCs = r.Session.Entries()-entries, r.Servers.Switches()-switches, collections()-gcs
 	res.Stolen, res.Discarded = host.Stolen()-stolen, r.Disk.DiscardedMiB()-discarded
-	res.Events = r.count().Since(counted)
+	res.Events = stopCounting()
 	events.Wait()
 
 	r.summarize(res, samples)
@@ -195,13 +196,18 @@ func (r *run) measure(ctx context.Context, res *Result) {
 	}
 }
 
-func (r *run) count() host.Events {
-	if r.Count == nil || r.s.Restart.Daemons() { // the counters end with a process
-		return nil
+// StartCounting counts events until stop. Asking the daemons for theirs adds nothing to the kernel's.
+func (o *Options) StartCounting() (stop func() host.Events) {
+	if o.Count == nil || o.Scenario.Restart.Daemons() { // the counters end with a process
+		return func() host.Events { return nil }
 	}
-	e := r.Count()
-	e[host.Flushes] = r.Disk.Flushes()
-	return e
+	told, seen, flushes := o.Count(), o.Servers.Events(), o.Disk.Flushes()
+	return func() host.Events {
+		events := o.Servers.Events().Since(seen)
+		events[host.Flushes] = o.Disk.Flushes() - flushes
+		maps.Copy(events, o.Count().Since(told))
+		return events
+	}
 }
 
 func (r *run) takeLatencies(res *Result) {

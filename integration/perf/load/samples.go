@@ -48,8 +48,7 @@ func (r *run) summarize(res *Result, samples []sample) {
 	first, last := samples[0], samples[end]
 	res.Messages, res.Seconds = last.published-first.published, (last.at - first.at).Seconds()
 	res.CPU, res.GeneratorCPU = (last.servers.CPU - first.servers.CPU).Seconds(), (last.generator - first.generator).Seconds()
-	user, system := last.servers.UserTicks-first.servers.UserTicks, last.servers.SystemTicks-first.servers.SystemTicks
-	res.SystemShare = float64(system) / float64(max(user+system, 1))
+	res.SystemShare = last.servers.SystemShareSince(first.servers)
 
 	add := func(to *[]float64, v float64) { *to = append(*to, math.Round(v*1000)/1000) }
 	s, step := &res.Series, end/maxSamples+1

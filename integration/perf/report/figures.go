@@ -22,10 +22,11 @@ func known(v float64) float64 {
 	return v
 }
 
-func rate(r *load.Result) float64 { return float64(r.Messages) / r.Seconds }
-func cpu(r *load.Result) float64  { return 1e6 * known(r.CPU) / float64(r.Messages) }
-func p50(r *load.Result) float64  { return known(r.EndToEnd.At(50)) }
-func p99(r *load.Result) float64  { return known(r.EndToEnd.At(99)) }
+func rate(r *load.Result) float64  { return float64(r.Messages) / r.Seconds }
+func cpu(r *load.Result) float64   { return 1e6 * known(r.CPU) / float64(r.Messages) }
+func floor(r *load.Result) float64 { return 1e6 * known(r.Floor) / float64(r.Messages) }
+func p50(r *load.Result) float64   { return known(r.EndToEnd.At(50)) }
+func p99(r *load.Result) float64   { return known(r.EndToEnd.At(99)) }
 
 // values leaves out invalid runs.
 func (t *Target) values(f figure) (out []float64) {
@@ -113,6 +114,7 @@ func (s *Section) Rows() (rows []Row) {
 	add("… user", func(r *load.Result) float64 { return cpu(r) * (1 - r.SystemShare) })
 	add("… system", func(r *load.Result) float64 { return cpu(r) * r.SystemShare })
 	add("… of bookies", func(r *load.Result) float64 { return 1e6 * perMessage(host.BookieCPU)(r) })
+	add("floor of that CPU time", floor)
 	countFigures(add)
 	add("server memory at most, MiB", func(r *load.Result) float64 { return known(stats.SpreadOf(r.Series.MemoryMiB).Most) })
 	add("publish p50, ms", func(r *load.Result) float64 { return r.Publish.At(50) })

@@ -44,7 +44,7 @@ func (r *Report) Servers() (out []Target) {
 	return out
 }
 
-// HasAddress says whether a server ran that perf did not start.
+// HasAddress says whether a server ran that is no build.
 func (r *Report) HasAddress() bool {
 	return slices.ContainsFunc(r.Servers(), func(t Target) bool { return t.Kind != "build" })
 }

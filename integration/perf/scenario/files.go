@@ -25,9 +25,9 @@ const (
 )
 
 // Groups are the directories of the built-in scenarios.
-func Groups() []string { return []string{"goals", "iot", "replicated", "cluster", "studies"} }
+func Groups() []string { return []string{"goals", "iot", "replicated", "cluster", "java", "studies"} }
 
-// Select reads scenarios by name, by group or by path, and applies sets to each. "all" leaves out the studies.
+// Select reads scenarios by name, by group or by path, and applies sets to each. "all" leaves out java and the studies.
 func Select(names []string, sets ...string) ([]*Scenario, error) {
 	var out []*Scenario
 	sources := map[string]string{}
@@ -53,6 +53,10 @@ func expand(names ...string) (out []string) {
 		switch {
 		case name == "all":
 			out = append(out, expand("goals", "iot", "replicated", "cluster")...)
+		case name == "headline": // fixed rates first: a peer goes on flushing after the highest
+			out = append(out, "replicated-250", "replicated-2000", "replicated-20000", "java-replicated-2000",
+				"replicated-max", "replicated-batched", "replicated-shared", "java-replicated-batched",
+				"steady-250", "steady-5000", "catch-up", "max-128b", "max-batched", "java-batched", "max-8k")
 		case slices.Contains(Groups(), name):
 			entries, _ := fs.ReadDir(files, "files/"+name)
 			for _, e := range entries {

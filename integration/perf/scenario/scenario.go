@@ -17,6 +17,8 @@ type Scenario struct {
 	Bookie  map[string]string `json:"bookie,omitempty"`
 	Env     map[string]string `json:"env,omitempty"`
 
+	Generator string `json:"generator"`
+
 	Topics      int  `json:"topics"`
 	Producers   int  `json:"producers"`
 	Connections int  `json:"connections"`
@@ -45,6 +47,12 @@ type Scenario struct {
 	Metrics  []string `json:"metrics,omitempty"`
 	Goals    Goals    `json:"goals"`
 }
+
+// Values of Generator.
+const (
+	GoClients  = "go"
+	PulsarPerf = "pulsar-perf"
+)
 
 // Cluster counts processes. The zero value is a standalone.
 type Cluster struct {
@@ -110,6 +118,7 @@ func (s *Scenario) Load() string {
 			parts = append(parts, fmt.Sprintf(format, args...))
 		}
 	}
+	add(s.Generator == PulsarPerf, PulsarPerf)
 	add(s.Rate > 0, "%d/s", s.Rate)
 	add(s.Rate == 0, "no rate limit, %d in flight", s.Window)
 	add(s.Batching, "batches")

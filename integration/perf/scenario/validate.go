@@ -36,6 +36,7 @@ func (s *Scenario) validate() error {
 		within("goals.cpuRatio", s.Goals.CPURatio, 0, 1000),
 		within("goals.p99", s.Goals.P99, 0, time.Hour),
 		within("goals.diskShare", s.Goals.DiskShare, 0, 1),
+		oneOf("generator", s.Generator, GoClients, PulsarPerf),
 		oneOf("type", s.Type, "Key_Shared", "Shared", "Failover", "Exclusive"),
 		oneOf("restart.what", s.Restart.What, Nothing, Consumers, Brokers, Bookies),
 	)
@@ -70,6 +71,7 @@ func (s *Scenario) consistent() error {
 		{s.Restart.What != Nothing && s.Restart.Every >= s.Duration, "restart.every must be less than duration"},
 		{s.Restart.What == Consumers && s.Subscriptions == 0, "restarts of consumers need subscriptions"},
 		{s.Cluster.Standalone() && s.Restart.What == Bookies, "restarts of bookies need a cluster"},
+		{s.Generator == PulsarPerf && !s.plain(), "pulsar-perf takes one topic and one subscription, and no schema, join or restart"},
 		{s.Cluster.Standalone() && len(s.Bookie) > 0, "bookie needs a cluster: a standalone takes all its settings from broker"},
 	} {
 		if rule.broken {
@@ -77,6 +79,10 @@ func (s *Scenario) consistent() error {
 		}
 	}
 	return nil
+}
+
+func (s *Scenario) plain() bool {
+	return s.Topics == 1 && s.Subscriptions == 1 && !s.Schema && len(s.Join) == 0 && s.Restart.What == Nothing
 }
 
 func within[T cmp.Ordered](key string, v, least, most T) error {

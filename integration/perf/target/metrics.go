@@ -31,11 +31,11 @@ func (s *Server) Peaks(ctx context.Context) map[string]float64 {
 	}
 }
 
-// Count adds to the kernel's counters those of the daemons.
+// Count returns the daemons' own counters, and the bookies' part of the kernel's.
 func (s *Server) Count(ctx context.Context) host.Events {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	events, storing := s.Meter.Events(), s.Daemons.Bookies
+	events, storing := host.Events{}, s.Daemons.Bookies
 	for _, p := range storing {
 		bookie := host.NewMeter(p.PID())
 		events[host.BookieCPU] += bookie.Read().CPU.Seconds()

@@ -24,7 +24,7 @@ type Server struct {
 	Address driver.Address
 	Meter   *host.Meter
 	CPUs    host.CPUs
-	Version string // of a build
+	Version string // of a build or a peer
 	Notes   []string
 	Daemons *harness.Cluster // none for an address
 
@@ -62,6 +62,9 @@ func (t *Target) reach(ctx context.Context, s *scenario.Scenario, cpus host.CPUs
 	}
 	defer c.Close()
 	server, pids := &Server{Address: t.Address, Daemons: &harness.Cluster{}, scenario: s}, t.pids
+	if t.Peer != nil {
+		server.Version = t.Peer.Version
+	}
 	if pids == nil {
 		pid, err := host.Listener(c)
 		if err == nil && (len(t.hosts) > 1 || !t.cluster.Standalone()) {

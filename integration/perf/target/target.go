@@ -1,4 +1,4 @@
-// Package target is what gets measured: a build, whose daemons start anew for each run, or an address.
+// Package target is what gets measured: a build, whose daemons start anew for each run, an address, or a peer that perf starts.
 package target
 
 import (
@@ -16,15 +16,17 @@ import (
 
 	"geminga/integration/perf/driver"
 	"geminga/integration/perf/host"
+	"geminga/integration/perf/peers"
 	"geminga/integration/perf/scenario"
 )
 
-// Target has either Bin or Address.
+// Target has Bin, Address or Peer. A peer has an Address while it runs.
 type Target struct {
 	Name     string
-	Protocol string   // pulsar, kafka or nats
+	Protocol string   // names its driver
 	Sets     []string // its changes to every scenario
 	Bin      string
+	Peer     *peers.Peer
 
 	Address driver.Address
 	Warm    time.Duration // of load before its first run
@@ -149,7 +151,13 @@ func (t *Target) Refuses(s *scenario.Scenario) error {
 	case t.Bin != "":
 		return nil
 	case s.Restart.Daemons():
-		return errors.New("perf restarts only daemons that it has started")
+		return errors.New("perf restarts only the daemons of a build")
+	case s.Generator == scenario.PulsarPerf && (t.Protocol != "pulsar" || t.Peer == nil && t.Address.Admin == ""):
+		return errors.New("pulsar-perf needs Pulsar's protocol and REST API")
+	case t.Peer != nil && !s.Cluster.Standalone() && s.Cluster != scenario.Cluster{Brokers: 1, Bookies: 3}:
+		return fmt.Errorf("the scenario is for %v, and peers stand for a standalone or 1 + 3", s.Cluster)
+	case t.Peer != nil:
+		return nil
 	case s.Cluster != t.cluster:
 		return fmt.Errorf("the scenario is for %v, and this address is %v", s.Cluster, t.cluster)
 	}

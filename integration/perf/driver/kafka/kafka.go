@@ -24,10 +24,12 @@ const (
 )
 
 // Driver implements driver.Driver.
-type Driver struct{}
+type Driver struct {
+	Unsynced bool // leave writes to the page cache, as Kafka does by default
+}
 
 // Fit implements driver.Driver.
-func (Driver) Fit(s *scenario.Scenario) (string, error) {
+func (d Driver) Fit(s *scenario.Scenario) (string, error) {
 	switch {
 	case s.Schema:
 		return "", errors.New("a Kafka broker has no schemas")
@@ -35,6 +37,9 @@ func (Driver) Fit(s *scenario.Scenario) (string, error) {
 		return "", fmt.Errorf("partitions stand in for Key_Shared only, not for %s", s.Type)
 	}
 	note := "A fixed partition for each consumer, acks=all, flush.messages=1: it syncs every write, which costs far more than Kafka's default."
+	if d.Unsynced {
+		note = "A fixed partition for each consumer, acks=all. It confirms what is only in the page cache, which is Kafka's default."
+	}
 	if !s.Batching {
 		note += " The client does not linger, but always batches what is waiting."
 	}
@@ -42,18 +47,19 @@ func (Driver) Fit(s *scenario.Scenario) (string, error) {
 }
 
 // Session implements driver.Driver.
-func (Driver) Session(a driver.Address, s *scenario.Scenario) driver.Session {
-	return &session{seeds: kgo.SeedBrokers(strings.Split(strings.TrimPrefix(a.URL, "kafka://"), ",")...), load: s}
+func (d Driver) Session(a driver.Address, s *scenario.Scenario) driver.Session {
+	return &session{seeds: kgo.SeedBrokers(strings.Split(strings.TrimPrefix(a.URL, "kafka://"), ",")...), load: s, unsynced: d.Unsynced}
 }
 
 type session struct {
-	seeds   kgo.Opt
-	load    *scenario.Scenario
-	admin   *kadm.Client
-	topics  []string
-	groups  []string
-	clients []*kgo.Client
-	entries atomic.Int64
+	seeds    kgo.Opt
+	load     *scenario.Scenario
+	unsynced bool
+	admin    *kadm.Client
+	topics   []string
+	groups   []string
+	clients  []*kgo.Client
+	entries  atomic.Int64
 }
 
 func (s *session) connect(options ...kgo.Opt) (*kgo.Client, error) {
@@ -68,10 +74,11 @@ func (s *session) Open(ctx context.Context) (string, error) {
 	}
 	s.admin, s.groups = kadm.NewClient(c), driver.TopicNames(s.load.Subscriptions+len(s.load.Join))
 	copies := s.load.Cluster.Copies()
-	made, err := s.admin.CreateTopics(ctx, int32(s.load.Consumers), int16(copies), map[string]*string{
-		"flush.messages": new("1"), "max.message.bytes": new(fmt.Sprint(maxBatchBytes)),
-		"min.insync.replicas": new(fmt.Sprint(copies/2 + 1)),
-	}, driver.TopicNames(s.load.Topics)...)
+	settings := map[string]*string{"max.message.bytes": new(fmt.Sprint(maxBatchBytes)), "min.insync.replicas": new(fmt.Sprint(copies/2 + 1))}
+	if !s.unsynced {
+		settings["flush.messages"] = new("1")
+	}
+	made, err := s.admin.CreateTopics(ctx, int32(s.load.Consumers), int16(copies), settings, driver.TopicNames(s.load.Topics)...)
 	for _, t := range made.Sorted() {
 		if t.Err == nil {
 			s.topics = append(s.topics, t.Topic)

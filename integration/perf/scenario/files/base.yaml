@@ -6,6 +6,7 @@ broker: {}            # settings of brokerd, for the builds that perf starts
 bookie: {}            # settings of bookied, likewise
 env: {}               # environment of both, likewise
 
+generator: go         # or pulsar-perf, which needs Maven and Java 21, and ignores keys and maxMiB
 topics: 1
 producers: 100        # each publishes to one of the topics
 connections: 0        # clients that the producers share; 0: one each
