@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/metadata"
@@ -86,13 +87,14 @@ func cursorsNamed(cursors []metadata.Item, names []string) []metadata.Item {
 	})
 }
 
-// SubscriptionsOfPartitions returns the names of the durable subscriptions of a topic with n partitions, sorted.
+// SubscriptionsOfPartitions returns the names of the durable subscriptions of a topic with n partitions, sorted. Those of replicators are left out.
 func (c *Catalog) SubscriptionsOfPartitions(ctx context.Context, name naming.TopicName, n int) ([]string, error) {
 	prefix := strings.TrimSuffix(metadata.CursorPrefix(topic.Key(name.WithPartition(0))), "0/")
 	cursors, err := c.meta.List(ctx, prefix)
 	return cursorNames(slices.DeleteFunc(cursors, func(cursor metadata.Item) bool {
 		index, _, _ := strings.Cut(cursor.Key[len(prefix):], "/")
 		i, _ := strconv.Atoi(index)
-		return index != strconv.Itoa(i) || i < 0 || i >= n // another topic whose name begins alike
+		alike := index != strconv.Itoa(i) || i < 0 || i >= n // another topic whose name begins alike
+		return alike || managedledger.IsReplicatorCursor(cursor)
 	})), err
 }

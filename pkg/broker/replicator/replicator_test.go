@@ -14,6 +14,7 @@ import (
 	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/replication"
 	"geminga/pkg/messaging/topic"
+	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/rpc/pulsarpb"
 )
@@ -428,5 +429,50 @@ func TestNonPersistentTopic(t *testing.T) {
 	})
 	if m := check[*client.Message](t)(k.Receive(t.Context())); string(m.Payload) != "tick" {
 		t.Fatalf("%+v", m)
+	}
+}
+
+// Older builds let consumers choose any name.
+func TestAConsumersSubscriptionWithAReplicatorsNameSurvives(t *testing.T) {
+	east, west := pair(t)
+	key, stored := topic.Key(brokertest.Parse(t, orders)), make(chan error, 1)
+	east.must("POST", shopAPI+"/replication", `["east"]`)
+	east.must("PUT", ordersAPI, "")
+	east.must("PUT", ordersAPI+"/subscription/model", "")
+	east.publish("a")
+	east.must("PUT", ordersAPI+"/unload", "")
+	model := make(chan []byte, 1)
+	east.storage.Get(metadata.CursorKey(key, "model"), func(item metadata.Item, _ error) { model <- item.Value })
+	record := <-model
+	east.storage.Commit(metadata.Txn{Ops: []metadata.Operation{
+		metadata.Put(metadata.CursorKey(key, "pulsar.repl.west"), record), metadata.Put(metadata.CursorKey(key, "pulsar.repl.audit"), record),
+	}}, func(_ metadata.Outcome, err error) { stored <- err })
+	check[any](t)(nil, <-stored)
+	east.crash()
+
+	east.must("POST", shopAPI+"/replication", `["east","west"]`)
+	east.awaitReplicator(west, "exists", func(*topic.ReplicatorStats) bool { return true })
+	east.refuses(405, "replicator", "PUT", ordersAPI+"/subscription/pulsar.repl.west~/properties", "{}")
+	east.link.cut(false)
+	east.publish("b")
+	east.crash()
+	east.link.cut(true)
+	east.awaitSent()
+	west.has("b")
+	east.must("POST", shopAPI+"/replication", `["east"]`)
+	brokertest.Eventually(t, "the replicator's cursor is gone", func() bool { return len(east.stats(ordersAPI).Replication) == 0 })
+
+	if got := east.must("GET", ordersAPI+"/subscriptions", ""); got != `["model","pulsar.repl.audit","pulsar.repl.west"]` {
+		t.Fatal(got)
+	}
+	for _, name := range []string{"pulsar.repl.west", "pulsar.repl.audit"} {
+		k := check[*client.Consumer](t)(east.client.Subscribe(t.Context(), client.ConsumerOptions{Topics: []string{orders}, Subscription: name}))
+		for _, want := range []string{"a", "b"} {
+			if m := check[*client.Message](t)(k.Receive(t.Context())); string(m.Payload) != want {
+				t.Errorf("%s gets %s, want %s", name, m.Payload, want)
+			}
+		}
+		check[any](t)(nil, k.Unsubscribe(t.Context()))
+		east.refuses(405, "replicator", "PUT", ordersAPI+"/subscription/"+name, "")
 	}
 }

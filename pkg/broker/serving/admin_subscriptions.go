@@ -33,11 +33,7 @@ func (s *Subscriptions) ListSubscriptions(ctx context.Context, name naming.Topic
 	if n == 0 {
 		return onTopic(ctx, s.caller, name, func(lt *Loaded, done func([]string, error)) { done(lt.Topic.Subscriptions().Durable(), nil) })
 	}
-	names, err := s.catalog.SubscriptionsOfPartitions(ctx, name, n)
-	return slices.DeleteFunc(names, func(subscription string) bool {
-		_, ofReplicator := naming.ClusterOfSubscription(subscription)
-		return ofReplicator
-	}), err
+	return s.catalog.SubscriptionsOfPartitions(ctx, name, n)
 }
 
 // CreateSubscription makes a durable subscription whose first message is start, and the topic if clients could make it.

@@ -11,9 +11,13 @@ const ChangeEventsTopic = "__change_events"
 // ReplicatorSubscription names the subscription that holds the backlog for another cluster.
 func ReplicatorSubscription(cluster string) string { return replicatorPrefix + cluster }
 
+// NameTaken is appended to a ReplicatorSubscription while consumers have one of that name, which older builds allowed. No cluster's name has it.
+const NameTaken = "~"
+
 // ClusterOfSubscription is the reverse of ReplicatorSubscription.
 func ClusterOfSubscription(subscription string) (cluster string, ok bool) {
-	return strings.CutPrefix(subscription, replicatorPrefix)
+	cluster, ok = strings.CutPrefix(subscription, replicatorPrefix)
+	return strings.TrimRight(cluster, NameTaken), ok
 }
 
 // ReplicatorProducer names the producer by which one cluster writes to another.

@@ -52,6 +52,10 @@ func (a *SubscriptionAdmin) Properties(name string, done func(map[string]string,
 // SetProperties replaces all properties of a subscription.
 func (a *SubscriptionAdmin) SetProperties(name string, properties map[string]string, done func(error)) {
 	collectOne(a.subs, name, func(s *subscription, done func(struct{}, error)) {
+		if s.replicator { // its properties say that it is one
+			done(struct{}{}, errReplicators(name))
+			return
+		}
 		if s.properties = properties; s.managed == nil {
 			done(struct{}{}, nil)
 			return

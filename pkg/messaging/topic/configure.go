@@ -2,8 +2,6 @@ package topic
 
 import (
 	"time"
-
-	"geminga/pkg/messaging/naming"
 )
 
 // Configure applies valid options (Options.Validate) to an open topic, and soon after to its subscriptions. Only the options
@@ -72,13 +70,13 @@ func (o *Options) with(n *Options) Options {
 }
 
 // sameRates reports that the dispatch rates for a subscription are equal.
-func (o *Options) sameRates(n *Options, subscription string) bool {
-	return o.DispatchRatePerTopic == n.DispatchRatePerTopic && o.rateOf(subscription) == n.rateOf(subscription) &&
+func (o *Options) sameRates(n *Options, subscription string, replicator bool) bool {
+	return o.DispatchRatePerTopic == n.DispatchRatePerTopic && o.rateOf(subscription, replicator) == n.rateOf(subscription, replicator) &&
 		o.DispatchThrottlingOnlyOfBacklog == n.DispatchThrottlingOnlyOfBacklog
 }
 
-func (o *Options) rateOf(subscription string) MaxRate {
-	if _, replicator := naming.ClusterOfSubscription(subscription); replicator {
+func (o *Options) rateOf(subscription string, replicator bool) MaxRate {
+	if replicator {
 		return o.DispatchRatePerReplicator
 	}
 	if o.DispatchRateOf != nil {

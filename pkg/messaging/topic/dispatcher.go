@@ -93,7 +93,7 @@ func (d *dispatcher) configure(o *Options, topicRate *RateLimit) {
 	if d.keys != nil {
 		d.keys.opts = o
 	}
-	if d.persistent && !before.sameRates(o, d.name) {
+	if d.persistent && !before.sameRates(o, d.name, d.replicator) {
 		d.setRates(topicRate)
 	}
 	d.unacked.configure(o, d.consumers)
@@ -107,7 +107,7 @@ func (d *dispatcher) configure(o *Options, topicRate *RateLimit) {
 func (d *dispatcher) setRates(topicRate *RateLimit) {
 	d.rates.stop()
 	d.reader.cancelWaiting(d.cursor)
-	own := d.opts.rateOf(d.name)
+	own := d.opts.rateOf(d.name, d.replicator)
 	if d.replicator {
 		topicRate = nil
 	}

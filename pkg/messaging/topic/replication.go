@@ -93,7 +93,7 @@ func (r *Replication) save(done func(error)) {
 
 // slot returns the subscription of the replicator to a cluster, and creates it if need be.
 func (r *Replication) slot(cluster string) *slot {
-	t, name := r.topic, naming.ReplicatorSubscription(cluster)
+	t, name := r.topic, r.nameFor(cluster)
 	if s := t.subs.slots[name]; s != nil {
 		return s
 	}
@@ -101,7 +101,23 @@ func (r *Replication) slot(cluster string) *slot {
 	if start.Entry++; t.opts.ReplicationFromEarliest {
 		start = ledger.Earliest
 	}
-	return t.subs.open(managedledger.CursorOptions{Name: name, Durable: t.name.IsPersistent(), Initial: start})
+	return t.subs.open(managedledger.CursorOptions{Name: name, Durable: t.name.IsPersistent(), Initial: start,
+		Properties: map[string]string{managedledger.ReplicatorProperty: "true"}})
+}
+
+// nameFor returns the name that the subscription of the replicator to a cluster has, or is to get.
+func (r *Replication) nameFor(cluster string) string {
+	slots := r.topic.subs.slots
+	for name, s := range slots {
+		if to, _ := naming.ClusterOfSubscription(name); s.sub.replicator && to == cluster {
+			return name
+		}
+	}
+	name := naming.ReplicatorSubscription(cluster)
+	for slots[name] != nil {
+		name += naming.NameTaken
+	}
+	return name
 }
 
 // Subscribe connects the replicator to a cluster. It gets the entries as they are stored, and no limit of consumers applies to it.
@@ -132,8 +148,8 @@ func (r *Replication) Executor(cluster string) *executor.Executor {
 
 // Clusters returns those for which the topic keeps a backlog.
 func (r *Replication) Clusters() (clusters []string) {
-	for name := range r.topic.subs.slots {
-		if cluster, ok := naming.ClusterOfSubscription(name); ok {
+	for name, s := range r.topic.subs.slots {
+		if cluster, _ := naming.ClusterOfSubscription(name); s.sub.replicator {
 			clusters = append(clusters, cluster)
 		}
 	}
@@ -142,7 +158,7 @@ func (r *Replication) Clusters() (clusters []string) {
 
 // Remove drops the backlog for a cluster, and closes its replicator's consumer.
 func (r *Replication) Remove(cluster string, done func(error)) {
-	r.topic.unsubscribe(UnsubscribeRequest{Subscription: naming.ReplicatorSubscription(cluster), Force: true}, done)
+	r.topic.unsubscribe(UnsubscribeRequest{Subscription: r.nameFor(cluster), Force: true}, done)
 }
 
 // Backlog tells done whether any replicator has one.
@@ -259,10 +275,17 @@ func (r *Replication) Follow(name string, to ledger.Position, done func(error)) 
 	}
 }
 
-// checkNotReplicator refuses a client the name of a replicator's subscription.
-func checkNotReplicator(subscription string) error {
+// checkNotReplicator refuses a client the name of a replicator's subscription, unless an older build has given it to consumers.
+func (t *Topic) checkNotReplicator(subscription string) error {
+	if s := t.subs.slots[subscription]; s != nil && !s.sub.replicator {
+		return nil
+	}
 	if _, reserved := naming.ClusterOfSubscription(subscription); reserved {
-		return fmt.Errorf("the subscription %q is a replicator's, which comes and goes with the replication clusters: %w", subscription, ErrNotAllowed)
+		return errReplicators(subscription)
 	}
 	return nil
+}
+
+func errReplicators(subscription string) error {
+	return fmt.Errorf("the subscription %q is a replicator's, which comes and goes with the replication clusters: %w", subscription, ErrNotAllowed)
 }

@@ -120,7 +120,7 @@ func (t *Topic) LoadLastPublishTime(done func()) {
 }
 
 func (st *Stats) add(name string, s *SubscriptionStats) {
-	if cluster, ok := naming.ClusterOfSubscription(name); ok {
+	if cluster, _ := naming.ClusterOfSubscription(name); s.replicator != nil {
 		st.Replication[cluster] = s.replicator
 	} else {
 		st.Subscriptions[name] = s

@@ -100,12 +100,12 @@ func (t *Topic) checkSubscribe(r *SubscribeRequest) error {
 	case r.Subscription == "":
 		return fmt.Errorf("empty subscription name: %w", ErrBadRequest)
 	}
-	return cmp.Or(checkNotReplicator(r.Subscription), t.ready())
+	return cmp.Or(t.checkNotReplicator(r.Subscription), t.ready())
 }
 
 // CreateSubscription creates a durable subscription without a consumer, unless it exists. done runs on the topic's executor.
 func (t *Topic) CreateSubscription(name string, start ledger.Position, properties map[string]string, done func(error)) {
-	if err := cmp.Or(checkNotReplicator(name), t.ready()); err != nil {
+	if err := cmp.Or(t.checkNotReplicator(name), t.ready()); err != nil {
 		done(err)
 		return
 	}
@@ -142,7 +142,7 @@ type UnsubscribeRequest struct {
 // Unsubscribe deletes a subscription and its cursor. It fails if consumers other than the requester are connected; with
 // Force they are closed. done runs on the topic's executor.
 func (t *Topic) Unsubscribe(r UnsubscribeRequest, done func(error)) {
-	if err := checkNotReplicator(r.Subscription); err != nil {
+	if err := t.checkNotReplicator(r.Subscription); err != nil {
 		done(err)
 		return
 	}

@@ -3,6 +3,7 @@ package topic
 import (
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -78,14 +79,16 @@ func newSubscription(t *Topic, name string, durable bool) *subscription {
 		log:           t.env.Logger.With("subscription", name),
 		lastConfirmed: t.log.LastConfirmed,
 	}
-	_, s.replicator = naming.ClusterOfSubscription(name)
+	if _, reserved := naming.ClusterOfSubscription(name); reserved {
+		s.replicator = t.managed == nil || !t.managed.HasConsumersCursor(name)
+	}
 	s.setUpDispatcher()
 	s.dispatcher.terminated = t.log.Terminated()
 	return s
 }
 
 func (t *Topic) executorOf(subscription string) *executor.Executor {
-	return t.env.Subscriptions.For(t.fullName + "/" + subscription)
+	return t.env.Subscriptions.For(t.fullName + "/" + strings.TrimRight(subscription, naming.NameTaken))
 }
 
 func (s *subscription) setUpDispatcher() {

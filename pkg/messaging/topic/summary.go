@@ -48,7 +48,8 @@ type SubscriptionSummary struct {
 	BacklogBytes int64 `json:"backlogBytes,omitempty"`
 	OldestStored int64 `json:"oldestStored,omitempty"`
 
-	first ledger.Position
+	first      ledger.Position
+	replicator bool
 }
 
 // DecodeSummary returns the summary in the value of a topic's key, or nil if it has none.
@@ -134,7 +135,7 @@ func (t *Topic) beginSummary() {
 
 func (s *subscription) summary() SubscriptionSummary {
 	b := s.backlog.measure()
-	summary := SubscriptionSummary{Backlog: b.entries, BacklogBytes: b.bytes, first: b.first}
+	summary := SubscriptionSummary{Backlog: b.entries, BacklogBytes: b.bytes, first: b.first, replicator: s.replicator}
 	if len(s.dispatcher.consumers) == 0 {
 		summary.IdleSince = millis(s.lastActive)
 	}
@@ -153,7 +154,7 @@ func (t *Topic) storeSummary() {
 			sub.OldestStored = millis(m.StoredAt(sub.first))
 			s.Subscriptions[name] = sub
 		}
-		if cluster, ok := naming.ClusterOfSubscription(name); ok {
+		if cluster, _ := naming.ClusterOfSubscription(name); sub.replicator {
 			if sub.IdleSince = 0; s.Replicators == nil {
 				s.Replicators = map[string]SubscriptionSummary{}
 			}
