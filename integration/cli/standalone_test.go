@@ -19,6 +19,8 @@ import (
 
 	"geminga/integration/internal/harness"
 	"geminga/integration/internal/testkit"
+	"geminga/pkg/messaging/client"
+	"geminga/rpc/pulsarpb"
 )
 
 // broker is a standalone that tests share, each with topics of its own.
@@ -35,8 +37,8 @@ func TestOnAStandalone(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, broker){
 		"bytes": testBytes, "odd names": testOddNames, "consume": testConsumeAcknowledgesWhatItWrote, "produce": testProduceNamesWhatFailed,
 		"tail": testTail, "follow": testFollow, "Pulsar's client": testWithPulsarsClient, "Kafka": testKafkaGroup, "backlogs": testBacklogs,
-		"transactions": testTransactions,
-		"policies":     testEveryPolicy, "deletions": testDeletions, "terminal": testTerminal, "many lines": testManyLines, "completion": testCompletion,
+		"transactions": testTransactions, "damage": testConsumeLosesNothing,
+		"policies": testEveryPolicy, "deletions": testDeletions, "terminal": testTerminal, "many lines": testManyLines, "completion": testCompletion,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -116,6 +118,29 @@ func testConsumeAcknowledgesWhatItWrote(t *testing.T, b broker) {
 	b.prints("", "consume", "acks", "s", "--drain")
 }
 
+func testConsumeLosesNothing(t *testing.T, b broker) {
+	b.fails(3, "--create-topic", "consume", "damaegd", "s", "--drain")
+	b.fails(3, "topics list", "topics", "show", "damaegd")
+	b.prints("", "consume", "damaged", "s", "--drain", "--create-topic")
+
+	b.ok("produce", "damaged", "before")
+	c := testkit.Must[*client.Client](t)(client.New(client.Options{URL: b.url}))
+	defer c.Close()
+	p := testkit.Must[*client.Producer](t)(c.NewProducer(t.Context(), client.ProducerOptions{Topic: "damaged"}))
+	meta := &pulsarpb.MessageMetadata{ProducerName: new("p"), SequenceId: new(uint64(1)), PublishTime: new(uint64(1)),
+		Compression: pulsarpb.CompressionType_ZSTD.Enum(), UncompressedSize: new(uint32(5))}
+	testkit.AllSucceed(t, p.SendEntry(t.Context(), meta, []byte("not zstd"), func(client.MessageID, error) {}), p.Flush(t.Context()))
+	b.ok("produce", "damaged", "after")
+	for _, want := range []string{"before\n", ""} {
+		out, diagnostics := b.run(1, "", "consume", "damaged", "s", "--drain")
+		if testkit.WantLine(t, diagnostics, "an entry cannot be read", "subscriptions skip"); out != want || b.backlog("damaged", "s") != 2 {
+			t.Errorf("printed %q, want %q and a backlog of 2", out, want)
+		}
+	}
+	b.ok("subscriptions", "skip", "damaged", "s", "1", "--yes")
+	b.prints("after\n", "consume", "damaged", "s", "--drain")
+}
+
 func testProduceNamesWhatFailed(t *testing.T, b broker) {
 	_, diagnostics := b.run(2, "a=1\n\nb\nc=3\n", "produce", "failing", "-K", "=")
 	testkit.WantLine(t, diagnostics, `line 3: it has no "="`, "1 message acknowledged; not sent: from line 3 on")
@@ -174,7 +199,8 @@ func testFollow(t *testing.T, b broker) {
 	late := b.start("tail", "later", "--follow", "--last", "1")
 	early.out.await(t, "2\n")
 	late.out.await(t, "2\n")
-	b.ok("produce", "later", "-k", "b", "3")
+	b.ok("topics", "grow", "later", "3")
+	b.ok("produce", "later-partition-2", "3")
 	for r, want := range map[*running]string{early: numbers(1, 3), late: numbers(2, 3)} {
 		r.out.await(t, "3\n")
 		r.Process.Signal(os.Interrupt)

@@ -52,6 +52,9 @@ func TestGuide(t *testing.T) {
 	g := &guide{t: t, dir: testkit.WorkDir(t), start: time.Now()}
 	g.startClusters()
 	g.prepare()
+	if g.secret == nil {
+		g.old.fillPrices()
+	}
 	restored := g.old.remember("namespaces/acme/shop", "namespaces/acme/billing", "namespaces/acme/archive", "persistent/acme/shop/topic-0/messageTTL",
 		"persistent/acme/shop/topic-2/replication", "persistent/acme/shop/topic-4/backlogQuotaMap")
 	services := g.startServices()
@@ -74,6 +77,11 @@ func TestGuide(t *testing.T) {
 	g.follow("6. Finish")
 	restored()
 	g.pulsar.Kill()
+	if g.secret == nil {
+		g.fresh.hasPrices("a:2 c:2 e:2")
+		g.fresh.compact()
+		g.fresh.hasPrices("a:2 c:2 e:2")
+	}
 
 	g.fresh.has(`
 		namespaces/acme/shop/backlogQuotaMap => "limitSize":1000000000

@@ -2,6 +2,7 @@ package migration
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -37,10 +38,12 @@ type rig struct {
 
 	mu      sync.Mutex
 	writes  int
-	seen    map[string]bool   // nil: no write interrupts
-	stop    func()            // interrupts the run
-	answers map[string]string // by path, in place of those of old
-	before  func(request string)
+	seen    map[string]bool      // nil: no write interrupts
+	stop    func()               // interrupts the run
+	answers map[string]string    // by path, in place of those of old
+	once    map[string]string    // the same, for one request
+	before  func(request string) // a change
+	read    func(request string) // the same of a GET
 
 	// Without it old says that its topics have no policies, which saves most of a run's requests.
 	topicPolicies atomic.Bool
@@ -51,6 +54,7 @@ func newRig(t *testing.T, oldSets ...string) *rig {
 	r := &rig{t: t, web: map[side]string{}, options: migration.Options{Pause: 20 * time.Millisecond, Patience: time.Minute}}
 	r.old, r.options.Pulsar = r.start("old", append([]string{"defaultRetentionTimeInMinutes=0", "defaultRetentionSizeInMB=0"}, oldSets...))
 	r.fresh, r.options.Geminga = r.start("geminga", slices.Concat(eager, []string{"ttlDurationDefaultInSeconds=1"}))
+	r.options.PulsarBrokers, r.options.GemingaBrokers = r.old.connect, r.fresh.connect
 	r.old.do(`
 		PUT tenants/acme {"adminRoles":["ops"],"allowedClusters":["old"]}
 		PUT namespaces/acme/shop {}
@@ -100,8 +104,12 @@ func (r *rig) watch(cluster string, request *http.Request, body []byte) (answer 
 	defer r.mu.Unlock()
 	path := request.URL.Path
 	if request.Method == http.MethodGet {
+		if r.read != nil {
+			r.read(cluster + " " + path)
+		}
 		if cluster == "old" {
-			answer = r.answers[path]
+			answer = cmp.Or(r.once[path], r.answers[path])
+			delete(r.once, path)
 		}
 		return answer, nil
 	}
@@ -369,7 +377,7 @@ func TestPlanNamesWhatIsInTheWay(t *testing.T) {
 		{"/admin/v3/sinks/acme/shop", `["to-s3"]`, "note: Geminga runs no connectors"},
 		{"", "", "note: The policy offloadThreshold is not copied"},
 		{orders + "/internalStats", `{"lastConfirmedEntry":"1:1","ledgers":[{"offloaded":true}]}`, "note: Offloaded ledgers"},
-		{orders + "/internalStats", `{"lastConfirmedEntry":"1:1","compactedLedger":{"entries":3}}`, "gap: Pulsar sends a compacted topic's log"},
+		{orders + "/internalStats", `{"lastConfirmedEntry":"1:1","compactedLedger":{"entries":3}}`, "note: The keys that only compaction has kept"},
 		{"/admin/v2/namespaces/acme/shop", `{"replication_clusters":["old"],"newest":7}`, "note: The policy newest has no effect"},
 		{"/admin/v2/namespaces/acme/shop", `{"replication_clusters":["west"]}`, "note: A namespace whose replication clusters lack old is left out"},
 		{"/admin/v2/namespaces/acme/shop", `{"replication_clusters":["old","geminga"]}`, "blocker: Pulsar replicates to Geminga already"},
@@ -423,4 +431,53 @@ func TestABacklogThatIsNotSentIsAGap(t *testing.T) {
 	r.refuses(finish, migration.ErrUnderWay, "has more entries than Geminga has got")
 	r.options.AcceptGaps = true
 	r.must(finish)
+}
+
+// Pulsar reads the backlogs of one answer at different moments, between which a busy topic gets entries.
+func TestABusyTopicIsNoGap(t *testing.T) {
+	r := newRig(t)
+	r.produce(r.old, "orders", "1", "2")
+	r.must(copyAll)
+	r.locked(func() {
+		r.once = map[string]string{"/admin/v2/persistent/acme/shop/orders/stats": `{"replication":{"geminga":{"connected":true,"replicationBacklog":0}},
+			"subscriptions":{"billing":{"isDurable":true,"msgBacklog":3}}}`}
+		r.read = func(request string) {
+			if request == "geminga /admin/v2/persistent/acme/shop/orders/stats" { // its entries have been counted
+				r.read = nil
+				r.produce(r.old, "orders", "3")
+			}
+		}
+	})
+	if status := testkit.Must[migration.Status](t)(r.job().Status(t.Context())); status.Total.Gaps {
+		t.Error(status.Findings)
+	}
+}
+
+func TestFollowCarriesWhatAppearsUntilTheMoveEnds(t *testing.T) {
+	r := newRig(t)
+	r.produce(r.old, "orders", "1", "2", "3")
+	printed := make(chan string, 1)
+	go func() {
+		printed <- r.cli(r.fresh, 0, "migrate", "copy", "--follow", "--from", r.web[r.old], "--pause", "50ms")
+	}()
+	arrives := func(path, words string) {
+		t.Helper()
+		testkit.AwaitTrue(t, path+" has "+words, func() bool { return strings.Contains(r.fresh.get("persistent/acme/"+path), words) })
+	}
+	arrives("shop/orders/stats", `"msgBacklog":3`)
+	r.old.do(`
+		POST persistent/acme/shop/orders/subscription/billing/skip/2
+		PUT persistent/acme/shop/returns/partitions 2
+		PUT persistent/acme/shop/returns/subscription/audit
+		PUT namespaces/acme/later {}
+		PUT persistent/acme/later/notes
+		PUT persistent/acme/later/notes/subscription/audit`)
+	arrives("shop/orders/stats", `"msgBacklog":1`)
+	arrives("shop/returns/subscriptions", "audit")
+	arrives("later/notes/subscriptions", "audit")
+	testkit.Must[migration.Status](t)(r.job().Await(t.Context(), r.job().Status, func(s migration.Status) bool { return s.Total.Finish }))
+	r.must(finish)
+	testkit.WantLine(t, <-printed, "The move has ended.")
+	r.old.has(`namespaces/acme/later/replication => ["old"]`)
+	r.consumes(r.fresh, "orders", "billing", "3")
 }

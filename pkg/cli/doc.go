@@ -7,6 +7,7 @@
 //	monitor     cluster status, top
 //	regions     clusters, replication
 //	migrate     migrate: the move from a running Pulsar
+//	brokers     the way to a cluster by the binary protocol
 //	session     what commands share: flags, clients, names, completion, questions, exit codes
 //	contexts    addresses and credentials, in the form of Pulsar's client.conf
 //	terminal    tables, JSON and progress, with control characters made harmless

@@ -2,17 +2,14 @@ package messages
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"log/slog"
-	"net"
 	"regexp"
 	"strings"
 	"time"
 
+	"geminga/pkg/cli/brokers"
 	"geminga/pkg/cli/session"
-	"geminga/pkg/messaging/adminclient"
 	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/schemacodec"
@@ -31,89 +28,16 @@ func withTopic(ctx context.Context, s *session.Session, text string, run func(co
 	if err != nil {
 		return err
 	}
-	o, err := clientOptions(ctx, s, topic)
+	target, err := s.Target()
 	if err != nil {
 		return err
 	}
-	c, err := client.New(o)
+	c, err := brokers.Cluster{Session: s, Context: target.Context, Admin: s.Admin}.Connect(ctx, topic)
 	if err != nil {
-		return session.Invalid(err)
+		return err
 	}
 	defer c.Close()
 	return explain(run(connection{c, topic}))
-}
-
-func clientOptions(ctx context.Context, s *session.Session, topic naming.TopicName) (o client.Options, _ error) {
-	t, err := s.Target()
-	if err != nil {
-		return o, err
-	}
-	o = client.Options{Version: "geminga " + s.Version, OperationTimeout: s.Timeout}
-	// The client warns of messages that it cannot read.
-	o.Logger = slog.New(slog.NewTextHandler(s.Err, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	if o.TLS, err = t.TLS(); err != nil {
-		return o, session.Invalid(err)
-	}
-	switch {
-	case t.Credentials.IsSet():
-		o.Credentials = func(context.Context) (string, string, error) {
-			data, err := t.Credentials.Data()
-			return t.Credentials.Method(), data, err
-		}
-		if _, err := t.Credentials.Data(); err != nil {
-			return o, session.Invalid(err)
-		}
-	case t.CertFile != "":
-		o.Credentials = func(context.Context) (string, string, error) { return "tls", "", nil }
-	}
-	urls, _ := t.ServiceURLs() // Target has checked them
-	if len(urls) == 0 || strings.HasPrefix(urls[0], "http") {
-		return askForBroker(ctx, s, topic, o)
-	}
-	scheme, _, _ := strings.Cut(urls[0], "://")
-	o.URL = scheme + "://" + strings.ReplaceAll(strings.Join(urls, ","), scheme+"://", "")
-	return o, nil
-}
-
-// askAgain is the last address of a service URL that the admin REST has told. Dialing it asks anew, so a command outlives its first broker.
-const askAgain = "any-broker.invalid:1"
-
-func askForBroker(ctx context.Context, s *session.Session, topic naming.TopicName, o client.Options) (client.Options, error) {
-	admin, err := s.Admin()
-	if err != nil {
-		return o, err
-	}
-	t, _ := s.Target()
-	owner, err := admin.Lookup(ctx, topic)
-	if err != nil {
-		return o, session.HintOn(session.NotFound, err, "geminga namespaces list shows the namespaces that exist.")
-	}
-	secure := strings.HasPrefix(strings.ToLower(t.URL), "https:") || owner.BrokerURL == ""
-	urlOf := func(owner adminclient.Owner) string {
-		if secure {
-			return owner.BrokerURLTLS
-		}
-		return owner.BrokerURL
-	}
-	if urlOf(owner) == "" {
-		return o, session.Fail(session.Failed, errors.New("the broker serves https, but no binary protocol with TLS"),
-			"Set its brokerServicePortTls. To send messages and credentials without TLS, give --service-url "+owner.BrokerURL+".")
-	}
-	o.URL = urlOf(owner) + "," + askAgain
-	o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
-		if address == askAgain {
-			owner, err := admin.Lookup(ctx, topic)
-			if err != nil {
-				return nil, err
-			}
-			_, address, _ = strings.Cut(urlOf(owner), "://")
-		}
-		if secure {
-			return (&tls.Dialer{Config: o.TLS}).DialContext(ctx, "tcp", address)
-		}
-		return (&net.Dialer{}).DialContext(ctx, "tcp", address)
-	}
-	return o, nil
 }
 
 var refusalTable = map[pulsarpb.ServerError]struct {

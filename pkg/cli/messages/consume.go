@@ -25,10 +25,10 @@ var subscriptionTypeTable = map[string]pulsarpb.CommandSubscribe_SubType{
 // consumption is one run of consume.
 type consumption struct {
 	printer
-	kind, from string
-	count      uint64
-	drain      bool
-	idle       time.Duration
+	kind, from    string
+	count         uint64
+	drain, create bool
+	idle          time.Duration
 
 	consumer *client.Consumer
 	written  atomic.Int64
@@ -40,11 +40,13 @@ func Consume(s *session.Session) *cobra.Command {
 	cmd := s.Command("consume TOPIC SUBSCRIPTION", "Print a subscription's messages, and acknowledge them", k.run)
 	cmd.Long = "Prints each message on a line, decoded by the topic's schema, and acknowledges it once it is written.\n" +
 		"It creates a missing subscription, which from then on keeps the topic's messages. To only look, use geminga tail.\n" +
+		"It stops at a message that it cannot read, and leaves that in the backlog.\n" +
 		"It runs until Ctrl-C, unless --count, --drain or --idle says otherwise."
 	cmd.Example = "  geminga consume orders billing --count 10\n  geminga consume orders backup --drain -o json >orders.jsonl"
 	f := cmd.Flags()
 	f.Uint64VarP(&k.count, "count", "c", 0, "stop after this `NUMBER` of messages")
 	f.BoolVarP(&k.drain, "drain", "e", false, "stop when the backlog is empty")
+	f.BoolVar(&k.create, "create-topic", false, "create the topic if it is missing, and the broker lets clients do so")
 	f.Var(session.Duration(&k.idle), "idle", "stop when no message has come for this `DURATION`")
 	f.VarP(session.Choice(&k.kind, "exclusive", "shared", "failover", "key-shared"), "type", "t", "the subscription's `TYPE`: exclusive, shared, failover or key-shared")
 	f.Var(session.Choice(&k.from, "earliest", "latest"), "from", "the `POSITION` at which a new subscription begins: earliest or latest")
@@ -65,10 +67,13 @@ func (k *consumption) run(ctx context.Context, args []string) error {
 		k.conn = c
 		err = k.Wait("Connecting", func() (err error) {
 			k.consumer, err = c.Subscribe(ctx, client.ConsumerOptions{Topics: []string{c.topic.String()}, Subscription: args[1],
-				Type: subscriptionTypeTable[k.kind], Earliest: k.from == "earliest", QueueSize: int(min(cmp.Or(k.count, queueSize), queueSize))})
+				Type: subscriptionTypeTable[k.kind], Earliest: k.from == "earliest", QueueSize: int(min(cmp.Or(k.count, queueSize), queueSize)),
+				NoCreate: !k.create && c.topic.IsPersistent(), StopAtDamage: true})
 			return err
 		})
-		if err != nil {
+		if client.HasCode(err, pulsarpb.ServerError_TopicNotFound) && !k.create {
+			return session.Fail(session.NotFound, err, "geminga topics list shows the topics that exist. To wait for the first producer of a new one, add --create-topic.")
+		} else if err != nil {
 			return err
 		}
 		if k.Out.IsTerminal() && k.count == 0 && !k.drain {
@@ -80,7 +85,7 @@ func (k *consumption) run(ctx context.Context, args []string) error {
 		if closeErr := finish(ctx, k.Timeout, k.consumer.Close); closeErr != nil && k.written.Load() > 0 {
 			k.Warn("the last acknowledgements may not have arrived, and their messages may come again: " + closeErr.Error())
 		}
-		if errors.Is(err, errEncrypted) {
+		if errors.Is(err, errEncrypted) || errors.Is(err, client.ErrDamaged) {
 			return session.Fail(session.Failed, err, "It is not acknowledged. geminga subscriptions skip passes it over.")
 		}
 		return err
@@ -133,7 +138,7 @@ func (k *consumption) next(ctx context.Context, wait time.Duration) (m *client.M
 	if more && err == nil {
 		m, err = k.consumer.Receive(moment)
 	}
-	if err != nil && moment.Err() != nil {
+	if err != nil && moment.Err() != nil && !errors.Is(err, client.ErrDamaged) {
 		return nil, k.consumer.EndOfTopic(), ctx.Err()
 	}
 	return m, !more, err

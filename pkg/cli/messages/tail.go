@@ -17,6 +17,7 @@ import (
 	"geminga/pkg/cli/units"
 	"geminga/pkg/messaging/adminclient"
 	"geminga/pkg/messaging/client"
+	"geminga/pkg/messaging/naming"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -29,6 +30,7 @@ type tailing struct {
 
 	start   client.ReaderOptions
 	parts   []*part
+	grows   bool // the topic has partitions, and may get more
 	written atomic.Int64
 }
 
@@ -137,15 +139,14 @@ func (t *tailing) open(ctx context.Context, partitions int) error {
 	if t.conn.topic.Partition >= 0 {
 		partitions = 0
 	}
+	t.grows = partitions > 0
 	names := adminclient.Topic{Name: t.conn.topic, Partitions: partitions}.Parts()
 	t.parts = make([]*part, len(names))
 	var g errgroup.Group
 	g.SetLimit(16)
 	for i, name := range names {
 		g.Go(func() error {
-			o := t.start
-			o.Topics, o.NoCreate, o.QueueSize, o.QueueBytes = []string{name.String()}, true, max(10, queueSize/len(names)), 16<<20/len(names)
-			reader, err := t.conn.NewReader(ctx, o)
+			reader, err := t.newReader(ctx, t.start, name, len(names))
 			if err != nil {
 				return err
 			}
@@ -154,6 +155,11 @@ func (t *tailing) open(ctx context.Context, partitions int) error {
 		})
 	}
 	return g.Wait()
+}
+
+func (t *tailing) newReader(ctx context.Context, o client.ReaderOptions, name naming.TopicName, readers int) (*client.Consumer, error) {
+	o.Topics, o.NoCreate, o.QueueSize, o.QueueBytes = []string{name.String()}, true, max(10, queueSize/readers), 16<<20/readers
+	return t.conn.NewReader(ctx, o)
 }
 
 // goBack moves the readers to the last messages, and returns how many there are. The readers are open before these are looked up,
@@ -295,6 +301,11 @@ func (t *tailing) printNew(ctx context.Context) (err error) {
 	for _, p := range t.parts {
 		g.Go(func() error { return p.forward(ctx, arrivals) })
 	}
+	if t.grows {
+		g.Go(func() error {
+			return t.awaitPartitions(ctx, func(p *part) { g.Go(func() error { return p.forward(ctx, arrivals) }) })
+		})
+	}
 	var due <-chan time.Time
 	for err == nil && ctx.Err() == nil {
 		select {
@@ -309,6 +320,32 @@ func (t *tailing) printNew(ctx context.Context) (err error) {
 	}
 	cancel()
 	return cmp.Or(err, g.Wait(), t.flush())
+}
+
+// partitionsInterval is how often tail asks whether its topic has grown.
+const partitionsInterval = time.Second
+
+// awaitPartitions reads those that are added from their start, as all their messages are new.
+func (t *tailing) awaitPartitions(ctx context.Context, added func(*part)) error {
+	for have := len(t.parts); ; {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(partitionsInterval):
+		}
+		n, err := t.conn.Partitions(ctx, t.conn.topic.String())
+		for err == nil && have < n {
+			var reader *client.Consumer
+			if reader, err = t.newReader(ctx, client.ReaderOptions{Start: client.Earliest()}, t.conn.topic.WithPartition(have), n); err == nil {
+				added(&part{reader: reader})
+				have++
+			}
+		}
+		// Any other failure may pass, and the readers outlast it too.
+		if client.HasCode(err, pulsarpb.ServerError_AuthorizationError, pulsarpb.ServerError_NotAllowedError) {
+			return err
+		}
+	}
 }
 
 func (p *part) forward(ctx context.Context, to chan<- *client.Message) error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 
+	"geminga/pkg/cli/brokers"
 	"geminga/pkg/cli/contexts"
 	"geminga/pkg/cli/session"
 	"geminga/pkg/messaging/adminclient"
@@ -41,6 +42,10 @@ func connect(s *session.Session, c contexts.Context) (_ *adminclient.Client, err
 		o.Authorization = c.Credentials.Header
 	}
 	return adminclient.New(o), nil
+}
+
+func brokersOf(s *session.Session, c contexts.Context, admin *adminclient.Client) migration.Connect {
+	return brokers.Cluster{Session: s, Context: c, Admin: func() (*adminclient.Client, error) { return admin, nil }, Replicator: true}.Connect
 }
 
 func hasTLS(c contexts.Context) bool { return strings.HasPrefix(strings.ToLower(c.URL), "https") }

@@ -99,6 +99,7 @@ func (m *move) options(c session.Call) (o migration.Options, err error) {
 		return o, err
 	}
 	o.Pulsar, err = connect(m.Session, source)
+	o.PulsarBrokers, o.GemingaBrokers = brokersOf(m.Session, source, o.Pulsar), brokersOf(m.Session, target.Context, o.Geminga)
 	return o, err
 }
 
@@ -106,6 +107,8 @@ func explain(err error) error {
 	switch {
 	case errors.Is(err, migration.ErrBlocked):
 		return session.Fail(session.Conflict, err, "")
+	case errors.Is(err, migration.ErrKeys):
+		return session.Fail(session.Unreachable, err, "Nothing is lost: run copy again where the brokers of both clusters can be reached. --accept-gaps goes on without these keys.")
 	case errors.Is(err, migration.ErrUnderWay):
 		return session.Fail(session.Conflict, err, "geminga migrate status shows what is under way.")
 	case errors.Is(err, migration.ErrStalled):

@@ -23,6 +23,7 @@ type InternalStats struct {
 
 // Ledger is a part of a topic's log.
 type Ledger struct {
+	ID        int64 `json:"ledgerId"`
 	Entries   int64 `json:"entries"`
 	Offloaded bool  `json:"offloaded"`
 }

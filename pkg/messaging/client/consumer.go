@@ -27,6 +27,9 @@ type ConsumerOptions struct {
 	Metadata      map[string]string // shown in the topic's stats
 	ReadCompacted bool
 	NoCreate      bool // a missing topic is TopicNotFound
+	// StopAtDamage makes Receive fail with ErrDamaged from the first entry on that cannot be read. Else that is acknowledged and
+	// passed over, as Pulsar's clients do.
+	StopAtDamage bool
 
 	QueueSize  int // messages that are fetched ahead of Receive; default 1,000
 	QueueBytes int // and their bytes; default 16 MiB
@@ -75,6 +78,7 @@ type Consumer struct {
 	feeder     *time.Timer
 	ready      *unpacked   // the entry whose messages are being received; nil: none
 	chunked    []*assembly // the oldest first
+	damage     error       // see StopAtDamage
 	changed    signal
 }
 
@@ -275,6 +279,8 @@ func (k *Consumer) whenReady(ctx context.Context, giveUp func() bool, use func()
 		switch {
 		case k.life.Err() != nil:
 			return k.Err()
+		case k.damage != nil:
+			return k.damage
 		case k.ready != nil:
 			use()
 			return nil

@@ -53,14 +53,20 @@ func newEntry(pc *partitionConsumer, cmd *pulsarpb.CommandMessage, payload []byt
 	return e
 }
 
-// unpackNext makes the oldest entry the ready one. It releases the lock for that, which the connection's reader needs.
-func (k *Consumer) unpackNext() {
+func (k *Consumer) dequeue() *entry {
 	e := k.queue[0]
 	pc := e.partition
 	k.queue[0], k.queue = nil, k.queue[1:]
 	k.queueBytes, pc.queued = k.queueBytes-e.size, pc.queued-e.permits
 	pc.grant()
 	k.feedStarved()
+	return e
+}
+
+// unpackNext makes the oldest entry the ready one. It releases the lock for that, which the connection's reader needs.
+func (k *Consumer) unpackNext() {
+	e := k.dequeue()
+	pc := e.partition
 	if e.err == nil && e.meta.Chunks > 1 && !k.joinChunk(e) {
 		return
 	}
@@ -71,7 +77,10 @@ func (k *Consumer) unpackNext() {
 	if pc.generation != generation {
 		return
 	}
-	if err != nil {
+	if err != nil && k.opts.StopAtDamage {
+		k.damage = e.damaged(err)
+		return
+	} else if err != nil {
 		k.client.opts.Logger.Warn("an entry cannot be read and is skipped", "topic", pc.topic, "ledger", e.position.Ledger, "entry", e.position.Entry, "error", err)
 	}
 	if e.position.compare(from.id.Position) > 0 { // if the subscription is moved back later, nothing is left out

@@ -14,6 +14,7 @@ var (
 	ErrUnreachable = errors.New("no broker is reachable")
 	ErrTooLarge    = errors.New("the message is too large")
 	ErrNoSchema    = errors.New("no such schema")
+	ErrDamaged     = errors.New("an entry cannot be read")
 	ErrBadOption   = errors.New("invalid option")
 )
 

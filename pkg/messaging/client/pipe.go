@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/protocol"
 	"geminga/rpc/pulsarpb"
@@ -142,6 +143,16 @@ func (p *Pipe) Write(f *Frames) {
 	cn.piped += len(f.Bytes)
 	cn.mu.Unlock()
 	cn.write(outFrame{payload: f.Bytes, producer: p.session.id, frames: f})
+}
+
+// WriteEntry queues the frame of one entry, whose payload section appendSection appends.
+func (p *Pipe) WriteEntry(meta *entryformat.Metadata, appendSection func(frame []byte) []byte) {
+	f := NewFrames()
+	f.Bytes = appendSection(protocol.BeginSend(f.Bytes, &protocol.Send{
+		ProducerID: p.ID(), SequenceID: meta.SequenceID, HighestSequenceID: meta.HighestSequenceID, NumMessages: meta.NumMessages, IsChunk: meta.Chunks > 1,
+	}))
+	protocol.EndSend(f.Bytes)
+	p.Write(f)
 }
 
 // The pipes of a connection together may have pipeBuffer bytes that are not yet written. One that has had to wait gets its share

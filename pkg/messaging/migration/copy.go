@@ -53,8 +53,7 @@ func (j *Job) begin(ctx context.Context, namespaces []*namespace) error {
 		}
 	}
 	for _, ns := range namespaces {
-		j.step.Store(&step{what: "Linking " + ns.String()})
-		if err := j.link(ctx, ns); err != nil {
+		if err := j.linkWithKeys(ctx, ns); err != nil {
 			return err
 		}
 		if err := j.journal.setState(ctx, ns.String(), stateLinked); err != nil {
@@ -330,7 +329,7 @@ func (j *Job) update(ctx context.Context, ns *namespace) error {
 			return err
 		}
 		if slices.ContainsFunc(added, func(t *topic) bool { return len(t.clusters) > 0 }) {
-			if err := j.link(ctx, ns); err != nil {
+			if err := j.linkWithKeys(ctx, ns); err != nil {
 				return err
 			}
 		}

@@ -1,5 +1,6 @@
-// Package migration moves namespaces from a running Pulsar to a Geminga by the admin REST of both. No message passes through it:
-// Pulsar's replicators send them. docs/migrating.md is the guide, and pkg/cli/migrate has the commands.
+// Package migration moves namespaces from a running Pulsar to a Geminga by the admin REST of both. Pulsar's replicators send
+// the messages, except those that only compaction has kept (keys.go, entries.go). docs/migrating.md is the guide, and pkg/cli/migrate
+// has the commands.
 //
 //	Plan     reads both clusters                                                    survey.go, plan.go
 //	Copy     tenants, namespaces, topics, schemas, subscriptions; then the link     copy.go, policies.go, link.go
@@ -16,4 +17,5 @@
 //     cluster that gets it (link.go). A Pulsar that is missing from its own list deletes the topics.
 //  3. While a namespace is linked, Geminga deletes none of its messages, and Pulsar drops none from a backlog (policies.go).
 //  4. A subscription on Geminga acknowledges only what it has acknowledged on Pulsar.
+//  5. No value of a key arrives after a newer one. Keys that cannot arrive in order are a gap (keys.go).
 package migration

@@ -145,6 +145,9 @@ func (j *Job) unlinkPulsar(ctx context.Context, namespaces []*namespace) error {
 	if err := j.unlink(ctx, j.pulsar, namesOf(namespaces)...); err != nil {
 		return err
 	}
+	if err := j.dropHolds(ctx, partitionsOf(namespaces...)); err != nil {
+		return err
+	}
 	return j.awaitAll(ctx, partitionsOf(namespaces...), func(p *partition) string {
 		if _, linked := p.from.replicator(j.geminga); linked {
 			return "Pulsar still has a replicator to Geminga for"

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,12 +23,15 @@ var (
 	ErrStalled   = errors.New("the move does not get on")
 	ErrNoSuch    = errors.New("no such tenant or namespace on Pulsar")
 	ErrNoMove    = errors.New("no move is under way")
+	ErrKeys      = errors.New("cannot copy the compacted keys")
 	errOwnAbsent = errors.New("a list of clusters lacks the cluster's own name, so it is left as it is")
 )
 
 // Options say what is moved where. Both clients need a superuser's credentials.
 type Options struct {
 	Pulsar, Geminga *adminclient.Client
+	// PulsarBrokers and GemingaBrokers are used only for compacted topics.
+	PulsarBrokers, GemingaBrokers Connect
 	// Only names tenants and namespaces; empty: all.
 	Only []string
 	// ToGeminga is how Pulsar's brokers reach Geminga, and ToPulsar the reverse. They are not needed where the cluster is registered.
@@ -46,6 +50,7 @@ type Job struct {
 	pulsar, geminga *cluster
 	journal         *journal
 	copied          map[string]int // the partitions of each topic that this run has copied
+	hasKeys         sync.Map       // by name, the compacted partitions of which Geminga is known to lack nothing
 	step            atomic.Pointer[step]
 }
 
@@ -63,6 +68,7 @@ func Open(ctx context.Context, o Options) (j *Job, err error) {
 	if _, err := o.Geminga.Session(ctx); err != nil {
 		return nil, fmt.Errorf("the cluster to move to, %q, does not answer as a Geminga: %w", j.geminga.name, err)
 	}
+	j.pulsar.connect, j.geminga.connect = o.PulsarBrokers, o.GemingaBrokers
 	j.journal = &journal{store: j.geminga, source: j.pulsar.name}
 	return j, nil
 }
@@ -150,6 +156,7 @@ type cluster struct {
 	title    string // in messages and in the journal
 	name     string
 	settings settings
+	connect  Connect
 }
 
 func openCluster(ctx context.Context, title string, client *adminclient.Client) (*cluster, error) {

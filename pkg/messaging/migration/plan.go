@@ -169,6 +169,14 @@ func (j *Job) checkConflicts(ns *namespace, found *Findings) {
 		if t.inGeminga > t.Partitions || t.inGeminga == 0 && t.Partitions > 0 {
 			found.add(Blocker, "Geminga has a topic of the same name with other partitions. Delete it there.", t.Name.String())
 		}
+		checkEarlierCopy(t, found)
+	}
+}
+
+// checkEarlierCopy finds a copy that would keep the keys that have been deleted since: a compacted view does not tell of those.
+func checkEarlierCopy(t *topic, found *Findings) {
+	if t.namespace.state == stateCancelled && slices.ContainsFunc(t.parts, func(p *partition) bool { return p.from.compacted() && p.to.internal.Entries > 0 }) {
+		found.add(Blocker, "Geminga has a compacted topic from a cancelled move, and would keep the keys that were deleted since. Delete it there.", t.Name.String())
 	}
 }
 
@@ -210,9 +218,6 @@ func (j *Job) checkValues(subject string, values []value, found *Findings) {
 // checkGaps finds what Pulsar's replicators do not send.
 func (j *Job) checkGaps(p *partition, found *Findings) {
 	t := p.topic
-	if p.from.internal.Compacted.Entries > 0 {
-		found.add(Gap, "Pulsar sends a compacted topic's log, and not the keys that only compaction has kept. Publish these again.", t.Name.String())
-	}
 	others := slices.Concat(t.clusters, slices.Sorted(maps.Keys(p.from.Replication)))
 	if t.namespace.state == "" && len(t.clusters) == 0 {
 		others = append(others, t.namespace.Clusters...)
@@ -228,6 +233,9 @@ func checkPartition(p *partition, found *Findings) {
 	subject := p.topic.Name.String()
 	if slices.ContainsFunc(p.from.internal.Ledgers, func(l adminclient.Ledger) bool { return l.Offloaded }) {
 		found.add(Note, "Offloaded ledgers are read back by Pulsar, and need room on Geminga's bookies: "+noOffload+".", subject)
+	}
+	if p.from.compacted() {
+		found.add(Note, "The keys that only compaction has kept pass through this command, which must reach the brokers of both clusters.", subject)
 	}
 	if p.from.internal.State == "Terminated" {
 		found.add(Note, "A terminated topic takes messages again on Geminga. Terminate it there after the move.", subject)

@@ -65,7 +65,7 @@ func (p *Progress) judge(acceptGaps bool) {
 	p.Finish = p.SwitchConsumers && p.OnPulsar == Clients{}
 }
 
-// Status sends only GET requests. It is ErrNoMove if no namespace has been copied, or all are finished.
+// Status changes nothing. It is ErrNoMove if no namespace has been copied, or all are finished.
 func (j *Job) Status(ctx context.Context) (Status, error) {
 	s, err := j.survey(ctx, func(_, state string) bool { return state != stateFinished })
 	if err != nil {
@@ -79,15 +79,18 @@ func (j *Job) Status(ctx context.Context) (Status, error) {
 }
 
 // lookAgain tells a replicator that keeps up with its producers, and may never have an empty backlog, from one that is behind.
+// Then it checks the compacted topics.
 func (j *Job) lookAgain(ctx context.Context, s *survey) error {
 	behind := slices.DeleteFunc(partitionsOf(s.namespaces...), func(p *partition) bool { return p.caughtUp || p.topic.namespace.state != stateLinked })
-	if len(behind) == 0 {
-		return nil
+	if len(behind) > 0 {
+		if err := j.Pause(ctx); err != nil {
+			return err
+		}
+		if err := j.lookAt(ctx, behind); err != nil {
+			return err
+		}
 	}
-	if err := j.Pause(ctx); err != nil {
-		return err
-	}
-	return j.lookAt(ctx, behind)
+	return j.checkKeys(ctx, s)
 }
 
 func (j *Job) status(s *survey) Status {
@@ -143,8 +146,9 @@ func (j *Job) progress(p *partition, found *Findings) Progress {
 		progress.Arrived = true
 	}
 	if linked && p.name.IsPersistent() {
-		progress.Again = p.compareBacklogs(forward.Backlog, found)
+		progress.Again = p.again(forward.Backlog)
 	}
+	p.reportLacks(found)
 	return progress
 }
 
@@ -165,23 +169,40 @@ func (p *partition) awaits(linked, connected bool) string {
 	return "Entries are on their way."
 }
 
-// compareBacklogs returns the entries that would come again. Geminga deletes nothing during a move, so it must have at least as many
-// entries as any backlog on Pulsar, less those on their way. That does not hold with the markers of replicated subscriptions.
-func (p *partition) compareBacklogs(onTheirWay int64, found *Findings) (again int64) {
-	var longest int64
-	markers := false
+// again returns the entries that consumers would get a second time.
+func (p *partition) again(onTheirWay int64) (entries int64) {
 	for _, name := range p.from.durable() {
-		from, to := p.from.Subscriptions[name], p.to.Subscriptions[name]
-		longest, markers = max(longest, from.Backlog), markers || from.Replicated || to.Replicated
-		if len(to.Consumers) == 0 {
-			again += max(0, to.Backlog+onTheirWay-from.Backlog)
+		if to := p.to.Subscriptions[name]; len(to.Consumers) == 0 {
+			entries += max(0, to.Backlog+onTheirWay-p.from.Subscriptions[name].Backlog)
 		}
 	}
-	if longest-onTheirWay > p.to.internal.Entries && !markers {
+	return entries
+}
+
+// longestBacklog is 0 with replicated subscriptions, whose markers Pulsar counts and Geminga does not store.
+func (p *partition) longestBacklog() (longest int64) {
+	for _, name := range p.from.durable() {
+		from := p.from.Subscriptions[name]
+		if from.Replicated || p.to.Subscriptions[name].Replicated {
+			return 0
+		}
+		longest = max(longest, from.Backlog)
+	}
+	return longest
+}
+
+// exceeds reports that a backlog on Pulsar has more entries than Geminga has and gets. Geminga deletes nothing during a move.
+func (j *Job) exceeds(p *partition, backlog int64) bool {
+	forward, linked := p.from.replicator(j.geminga)
+	return linked && p.name.IsPersistent() && backlog > p.to.internal.Entries+forward.Backlog
+}
+
+// reportLacks finds what the replicator has passed, and Geminga has not got.
+func (p *partition) reportLacks(found *Findings) {
+	if p.reportKeys(found); p.lacksBacklog {
 		found.add(Gap, "A backlog on Pulsar has more entries than Geminga has got. Pulsar does not send messages that are for other clusters "+
 			"or come from them, aborted ones, or the marks of transactions.", p.topic.Name.String())
 	}
-	return again
 }
 
 // Await looks again and again, until done is true of what look returns. It outlasts failures of a cluster, and ends with ErrStalled

@@ -59,16 +59,19 @@ const absent = -1
 
 // partition is one of a topic's partitions, or a topic that has none, on both sides.
 type partition struct {
-	name     naming.TopicName
-	topic    *topic
-	from, to view
-	caughtUp bool // all that Pulsar had a moment ago has been sent
+	name         naming.TopicName
+	topic        *topic
+	from, to     view
+	caughtUp     bool  // all that Pulsar had a moment ago has been sent
+	lacksBacklog bool  // a backlog on Pulsar is longer than all that Geminga has and gets
+	lacksKeys    error // see checkKeys
 }
 
 // view is empty of a partition that does not exist.
 type view struct {
 	exists        bool
 	internal      adminclient.InternalStats
+	hold          *subscriptionStats // see holdName
 	Publishers    []struct{}
 	Subscriptions map[string]subscriptionStats
 	Replication   map[string]replicatorStats
@@ -102,8 +105,12 @@ func (v *view) replicator(to *cluster) (replicatorStats, bool) {
 
 // hasSent reports whether the replicator to a cluster has passed the last entry of an earlier view.
 func (v *view) hasSent(to *cluster, earlier view) bool {
+	return earlier.exists && v.hasPassed(to, earlier.internal.Last)
+}
+
+func (v *view) hasPassed(to *cluster, entry adminclient.Position) bool {
 	sent, known := v.internal.Acknowledged[naming.ReplicatorSubscription(to.name)]
-	return known && earlier.exists && !sent.Before(earlier.internal.Last)
+	return known && !sent.Before(entry)
 }
 
 // durable returns the names of the subscriptions that are moved.
@@ -130,9 +137,12 @@ func (c *cluster) look(ctx context.Context, name naming.TopicName) (v view, err 
 		return view{}, unless(http.StatusNotFound, err)
 	}
 	v.exists = true
-	maps.DeleteFunc(v.Subscriptions, func(name string, _ subscriptionStats) bool {
+	if hold, ok := v.Subscriptions[holdName]; ok {
+		v.hold = &hold
+	}
+	maps.DeleteFunc(v.Subscriptions, func(name string, s subscriptionStats) bool {
 		_, replicator := naming.ClusterOfSubscription(name)
-		return replicator || name == "__compaction"
+		return replicator || name == naming.CompactionSubscription || name == holdName || !s.Durable && strings.HasPrefix(name, holdName)
 	})
 	return v, nil
 }
@@ -293,20 +303,34 @@ func (j *Job) readPartitions(ctx context.Context, t *topic) (err error) {
 // stored reports whether the topic outlasts its clients.
 func (t *topic) stored() bool { return t.Name.IsPersistent() || t.Partitions > 0 }
 
-// lookAt reads Pulsar first, so Geminga's view has all that Pulsar's counts as sent.
+// lookAt reads both sides of partitions.
+//
+// Pulsar reads the figures of one answer at different moments. On a busy topic a subscription's backlog may so count entries that the
+// replicator's does not, and that Geminga has not got yet. A backlog that seems too long is therefore held against a later look.
 func (j *Job) lookAt(ctx context.Context, parts []*partition) error {
-	return each(ctx, j, "Reading partitions", parts, func(ctx context.Context, p *partition) (err error) {
-		before := p.from
-		if p.from, err = j.pulsar.look(ctx, p.name); err != nil {
-			return err
-		}
-		r, linked := p.from.replicator(j.geminga)
-		p.caughtUp = !p.from.exists || !p.name.IsPersistent() || linked && (r.Backlog == 0 || p.from.hasSent(j.geminga, before))
-		if p.topic.inGeminga != absent && p.name.Partition < max(p.topic.inGeminga, 1) {
-			p.to, err = j.geminga.look(ctx, p.name)
+	return each(ctx, j, "Reading partitions", parts, func(ctx context.Context, p *partition) error {
+		err := j.lookAtBoth(ctx, p)
+		longest := p.longestBacklog()
+		if p.lacksBacklog = err == nil && j.exceeds(p, longest); p.lacksBacklog {
+			err = j.lookAtBoth(ctx, p)
+			p.lacksBacklog = j.exceeds(p, longest)
 		}
 		return err
 	})
+}
+
+// lookAtBoth reads Pulsar first, so Geminga's view has all that Pulsar's counts as sent.
+func (j *Job) lookAtBoth(ctx context.Context, p *partition) (err error) {
+	before := p.from
+	if p.from, err = j.pulsar.look(ctx, p.name); err != nil {
+		return err
+	}
+	r, linked := p.from.replicator(j.geminga)
+	p.caughtUp = !p.from.exists || !p.name.IsPersistent() || linked && (r.Backlog == 0 || p.from.hasSent(j.geminga, before))
+	if p.topic.inGeminga != absent && p.name.Partition < max(p.topic.inGeminga, 1) {
+		p.to, err = j.geminga.look(ctx, p.name)
+	}
+	return err
 }
 
 // values returns all policies of a namespace, set or not.

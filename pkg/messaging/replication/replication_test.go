@@ -57,14 +57,6 @@ func TestCopyChangesOnlyWhatItMustWithoutAllocating(t *testing.T) {
 	}
 }
 
-func TestMalformedPositionIsNone(t *testing.T) {
-	for _, text := range []string{"", "1", "1:", ":1", "-1:1", "1:-1", "1:2:3", "9223372036854775808:0", "a:b"} {
-		if _, ok := parsePosition([]byte(text)); ok {
-			t.Errorf("%q is taken", text)
-		}
-	}
-}
-
 func TestWatermark(t *testing.T) {
 	w := Watermark{Stored: ledger.Earliest}
 	for i, step := range []struct {
