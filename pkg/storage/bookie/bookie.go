@@ -131,7 +131,7 @@ func (b *Bookie) open() error {
 	o.KeepWaiting = b.waitsForDisk
 	b.conns = peers.NewConns(o.Dial)
 	b.links = peers.NewLinks(b.self, b.book, b.conns, b.log)
-	b.links.Full = b.readOnly.DiskFull.Load
+	b.links.Full, b.links.Calls = b.readOnly.DiskFull.Load, b.metrics.RaftCalls
 	b.links.DetectCrashes(b.ctx, o.Raft.RefusedAfter, b.work.Go, b.replaceLeader)
 	b.client = peers.NewMetaClient(b.self, cluster.Metadata, b.book, b.conns)
 	if b.journal, err = b.openJournal(); err != nil {

@@ -111,6 +111,7 @@ func (s *groupLeader) transferTo(ctx context.Context, id string) error {
 		return err
 	}
 	defer resume()
+	s.g.Transport.Hurry()
 	for last := s.g.Raft.LastIndex(); ; {
 		g, err := s.replica(ctx, id)
 		if err != nil {

@@ -167,3 +167,26 @@ func (s *resultStream) SendMsg(m any) error {
 	s.result = m.(*bookiepb.ReadBody).Result
 	return nil
 }
+
+// The follower whose turn is first may be a late one. Its campaign then fails, and the other does not wait for its own turn.
+func TestFollowerWithTheLongerLogStandsIn(t *testing.T) {
+	c := newCluster(t, 3, func(o *Options) { o.Raft.RefusedAfter, o.LeadAfter = -1, -1 })
+	dead := c.leader(1)
+	others := slices.DeleteFunc(c.nodes[dead].node(1).Voters(), func(id string) bool { return id == dead })
+	short, long := others[0], others[1]
+	c.stop(short)
+	c.want(c.execute(1, ledger.Command{Op: ledger.OpCreate, Ledger: 7, Epoch: 1}), bookiepb.Code_OK, -1)
+	if c.leader(1) != dead {
+		dead, long = long, dead
+	}
+	if err := c.nodes[long].node(1).SetElectionTimeout(func() time.Duration { return time.Hour }); err != nil {
+		t.Fatal(err)
+	}
+	c.nodes[dead].health.Fail(errors.New("killed"))
+	c.start(short, nil)
+	c.eventually("the replica runs", func() bool { return c.nodes[short].node(1) != nil })
+	c.nodes[short].node(1).Campaign("", time.Second)
+	if got := c.leader(1, dead); got != long {
+		t.Errorf("%s leads, want %s", got, long)
+	}
+}

@@ -17,6 +17,7 @@ import (
 type Metrics struct {
 	proposals         Counter
 	bytes, commands   *atomic.Int64
+	RaftCalls         *atomic.Int64
 	latency           metric.Float64Histogram
 	QueueBytes        Counter
 	ReadBytes         Counter
@@ -70,13 +71,14 @@ func NewMetrics(provider metric.MeterProvider) (*Metrics, error) {
 		return Counter{c.Add}
 	}
 	m.proposals = counter("geminga.bookie.proposals", "", "Raft proposals answered, by outcome")
-	var bytesErr, commandsErr error
+	var bytesErr, commandsErr, callsErr error
+	m.RaftCalls, callsErr = series.NewTotal(meter, "geminga.bookie.raft.calls", "", "calls of Raft sent to other bookies, heartbeats included")
 	m.bytes, bytesErr = series.NewTotal(meter, "geminga.bookie.proposal.bytes", "By", "bytes proposed")
 	m.commands, commandsErr = series.NewTotal(meter, "geminga.bookie.submissions", "", "runs of commands gathered into proposals")
 	latency, err := meter.Float64Histogram("geminga.bookie.apply.duration", metric.WithUnit("s"),
 		metric.WithDescription("time from a Raft proposal to its results"),
 		metric.WithExplicitBucketBoundaries(0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10))
-	m.latency, errs = latency, append(errs, err, bytesErr, commandsErr)
+	m.latency, errs = latency, append(errs, err, bytesErr, commandsErr, callsErr)
 	m.QueueBytes = gauge("geminga.bookie.queue.bytes", "By", "commands that wait to be proposed")
 	m.ReadBytes = counter("geminga.bookie.read.bytes", "By", "entries sent to readers")
 	m.Groups = gauge("geminga.bookie.groups", "", "replicas of ledger groups that run here")

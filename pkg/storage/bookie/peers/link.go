@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"geminga/pkg/storage/bookie/datadir"
@@ -28,6 +29,7 @@ type Links struct {
 
 	Refused logLimiter // limits the log lines about refused peers
 	Disks   DiskReports
+	Calls   *atomic.Int64     // counts those that are sent
 	Full    func() bool       // reports whether this bookie's disk is nearly full
 	Lost    func(peer string) // called when an established connection breaks; must not block
 
@@ -59,7 +61,7 @@ func NewLinks(self datadir.Identity, book *AddressBook, conns *Conns, log *slog.
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Links{
 		Self: self, Book: book, Conns: conns, Log: log, Ctx: ctx, Stop: cancel, byLane: map[Lane]*link{},
-		Lost: func(string) {}, Full: func() bool { return false },
+		Calls: new(atomic.Int64), Lost: func(string) {}, Full: func() bool { return false },
 	}
 }
 
@@ -274,6 +276,7 @@ func (l *link) put(lane *bookiepb.Lane, c *linkCall) {
 		a.LeaderCommitIndex = 0
 	}
 	l.remember(c)
+	l.owner.Calls.Add(1)
 	if err := lane.PutRequest(c.req); err != nil {
 		l.answer(c.req.Id, &bookiepb.RaftResponse{Error: err.Error()})
 	}

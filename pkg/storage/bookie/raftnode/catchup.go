@@ -27,9 +27,10 @@ type sizedLog interface {
 //   - Leadership is checked after reading, because a newer leader may have replaced the entries meanwhile.
 //   - A timeout halves the limit and a success doubles it, so that calls on a slow link can finish.
 type readAhead struct {
-	log   sizedLog
-	full  int                    // MaxAppendEntries
-	leads func(term uint64) bool // whether the replica leads now, in this term
+	log       sizedLog
+	full      int                    // MaxAppendEntries
+	leads     func(term uint64) bool // whether the replica leads now, in this term
+	committed func() uint64
 
 	mu    sync.Mutex
 	upTo  map[raft.ServerID]uint64 // last index of the previous call, if it succeeded
@@ -39,7 +40,7 @@ type readAhead struct {
 func newReadAhead(log sizedLog, full int, r *raft.Raft) *readAhead {
 	return &readAhead{
 		log: log, full: full, upTo: map[raft.ServerID]uint64{}, limit: map[raft.ServerID]int{},
-		leads: func(term uint64) bool { return r.State() == raft.Leader && r.CurrentTerm() == term },
+		committed: r.CommitIndex, leads: func(term uint64) bool { return r.State() == raft.Leader && r.CurrentTerm() == term },
 	}
 }
 
@@ -56,13 +57,26 @@ func (a *readAhead) extend(to raft.ServerID, args *raft.AppendEntriesRequest) {
 	if len(args.Entries) < a.full || !succeeded || last != args.PrevLogEntry {
 		return
 	}
-	entries, bytes := args.Entries, 0
+	a.fill(args, limit)
+}
+
+// refresh adds to a call what was stored and committed while it waited. The follower's log must match up to the call's start.
+func (a *readAhead) refresh(to raft.ServerID, args *raft.AppendEntriesRequest) {
+	a.mu.Lock()
+	limit := cmp.Or(a.limit[to], aheadEntries)
+	a.mu.Unlock()
+	args.Entries = args.Entries[:min(len(args.Entries), limit)]
+	a.fill(args, limit)
+}
+
+func (a *readAhead) fill(args *raft.AppendEntriesRequest, limit int) {
+	entries, bytes, committed := args.Entries, 0, a.committed()
 	for _, e := range entries {
 		bytes += len(e.Data)
 	}
-	for next := entries[len(entries)-1].Index + 1; len(entries) < limit; next++ {
+	for next := args.PrevLogEntry + uint64(len(entries)) + 1; len(entries) < limit; next++ {
 		n, ok := a.log.Size(next)
-		if bytes += n; !ok || bytes > aheadBytes {
+		if bytes += n; !ok || bytes > aheadBytes && len(entries) > 0 {
 			break
 		}
 		e := &raft.Log{}
@@ -72,7 +86,7 @@ func (a *readAhead) extend(to raft.ServerID, args *raft.AppendEntriesRequest) {
 		entries = append(entries, e)
 	}
 	if a.leads(args.Term) {
-		args.Entries = entries
+		args.Entries, args.LeaderCommitIndex = entries, committed
 	}
 }
 

@@ -55,7 +55,8 @@ func (l aheadLog) request(prev uint64, full int) *raft.AppendEntriesRequest {
 }
 
 func testAhead(l aheadLog, full int) *readAhead {
-	return &readAhead{log: l, full: full, upTo: map[raft.ServerID]uint64{}, limit: map[raft.ServerID]int{}, leads: func(term uint64) bool { return term == 3 }}
+	return &readAhead{log: l, full: full, upTo: map[raft.ServerID]uint64{}, limit: map[raft.ServerID]int{},
+		leads: func(term uint64) bool { return term == 3 }, committed: func() uint64 { return 0 }}
 }
 
 // TestReadAheadSendsTheWholeLog: a follower that takes everything gets each entry once, in order, in calls that are never

@@ -9,4 +9,6 @@
 //   - A leader is ready after a barrier in its term. Before that it takes appends, but proves nothing absent.
 //   - Raft confirms a leader by old answers and by non-voters. Node.Verify counts neither (TestStaleAnswerDoesNotConfirmALeader).
 //   - Raft refuses a call that continues a compacted entry, so applied entries are stripped from calls first (TestStripApplied).
+//
+// A ledger group's leader holds calls back, so that a follower that the majority does not need gets many entries in one (schedule).
 package raftnode

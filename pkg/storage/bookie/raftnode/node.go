@@ -65,7 +65,7 @@ type Options struct {
 	Timeout   time.Duration // heartbeat and election timeout
 	FSM       raft.FSM
 	Store     Store
-	Log       sizedLog        // enables readAhead; may be nil
+	Log       sizedLog        // enables readAhead and schedule; may be nil
 	Lagging   *Lagging        // followers that hold back compaction; may be nil
 	FullDisk  *FullDiskFilter // may be nil
 	Snapshots raft.SnapshotStore
@@ -109,9 +109,14 @@ func (n *Node) Start(links *peers.Links, o settings.RaftOptions, no Options) err
 	if no.Every == 0 {
 		c.SnapshotThreshold, c.SnapshotInterval = math.MaxUint64, 24*time.Hour
 	}
+	logs := no.Store
+	if no.Log != nil {
+		n.Transport.schedule = &schedule{committed: func() uint64 { return n.Raft.CommitIndex() }, voters: n.Voters}
+		logs = scheduledStore{logs, n.Transport.schedule}
+	}
 	var r *raft.Raft
 	err := fault.CatchPanic(func() (err error) { // raft panics on a gap between snapshot and log
-		r, err = raft.NewRaft(c, no.FSM, no.Store, no.Store, no.Snapshots, n.Transport)
+		r, err = raft.NewRaft(c, no.FSM, logs, no.Store, no.Snapshots, n.Transport)
 		return err
 	})
 	if s, ok := no.Snapshots.(*LockedSnapshots); ok && err != nil {
@@ -125,6 +130,7 @@ func (n *Node) Start(links *peers.Links, o settings.RaftOptions, no Options) err
 		n.Transport.ahead.Store(newReadAhead(no.Log, o.MaxAppendEntries, r))
 	}
 	n.Transport.progress = func() (term, applied uint64) { return r.CurrentTerm(), r.AppliedIndex() }
+	n.Transport.refusedVote = n.standIn
 	n.wg.Go(n.watchLeadership)
 	return nil
 }
@@ -287,6 +293,7 @@ func (n *Node) Await(ctx context.Context, ask func() error) (answered bool, err 
 // Transfer asks another replica to lead. It is for shutdown only: after an interrupted transfer raft refuses all proposals.
 func (n *Node) Transfer(ctx context.Context) {
 	if n.Leads() && len(n.Servers()) > 1 {
+		n.Transport.Hurry()
 		lifetime.WaitBy(ctx, func() { _ = n.Raft.LeadershipTransfer().Error() }) // if it fails there is an election
 	}
 }
@@ -347,6 +354,21 @@ func (n *Node) Campaign(peer string, timeout time.Duration) {
 	case <-n.Transport.closed:
 	case <-time.After(timeout): // raft's main loop is busy; the election timeout still fires
 	}
+}
+
+// standInDelay keeps apart the replicas that stand in for the same candidate.
+const standInDelay = 20 * time.Millisecond
+
+// standIn campaigns in place of a candidate that was called by Campaign and has too short a log, as a late follower mostly has.
+func (n *Node) standIn(req *raft.RequestVoteRequest) {
+	if !req.LeadershipTransfer || req.LastLogIndex >= n.Raft.LastIndex() {
+		return
+	}
+	time.AfterFunc(time.Duration(n.Rank(string(req.ID)))*standInDelay, func() {
+		if n.Raft.CurrentTerm() == req.Term {
+			n.Campaign("", n.Wait)
+		}
+	})
 }
 
 // ConfigurationOf makes all of ids voters.

@@ -32,7 +32,9 @@ type Transport struct {
 	inbox           chan raft.RPC
 	closed          chan struct{}
 	progress        func() (term, applied uint64)
-	ahead           atomic.Pointer[readAhead] // may be nil
+	ahead           atomic.Pointer[readAhead]      // may be nil
+	schedule        *schedule                      // may be nil
+	refusedVote     func(*raft.RequestVoteRequest) // may be nil
 	Lagging         *Lagging
 	Followers       followers
 	fullDisk        *FullDiskFilter
@@ -82,15 +84,8 @@ func (t *Transport) DecodePeer(b []byte) raft.ServerAddress { return raft.Server
 // snapshot and start over, a hundred times a second. So it gets the answer to a call without entries instead, and sends the same
 // entries again. That call is really made, because raft takes its answer as proof that it leads.
 func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	a, n := t.ahead.Load(), len(args.Entries)
-	a.extend(id, args)
-	err := t.appendEntries(id, args, resp)
-	accepted := err == nil && resp.Success
-	a.ended(id, args, accepted, err)
-	if accepted && n > 0 {
-		t.Lagging.appended(id, args.Entries[len(args.Entries)-1].Index, a != nil && (n >= a.full || n > len(args.Entries)))
-	}
-	if err != nil || accepted || n == 0 || resp.NoRetryBackoff || resp.Term > args.Term {
+	err := t.appendWhenDue(id, args, resp)
+	if err != nil || resp.Success || len(args.Entries) == 0 || resp.NoRetryBackoff || resp.Term > args.Term {
 		return err
 	}
 	select {
@@ -100,6 +95,31 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 	args.Entries = nil
 	return t.appendEntries(id, args, resp)
 }
+
+// appendWhenDue makes a call at the time that the schedule gives it, with all the entries that there are by then.
+func (t *Transport) appendWhenDue(id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	a, own := t.ahead.Load(), len(args.Entries)
+	if a == nil {
+		return t.appendEntries(id, args, resp)
+	}
+	slot, current := t.schedule.await(id, args, t.closed)
+	if current {
+		a.refresh(id, args)
+	} else {
+		a.extend(id, args)
+	}
+	err := t.appendEntries(id, args, resp)
+	accepted := err == nil && resp.Success
+	a.ended(id, args, accepted, err)
+	t.schedule.ended(id, slot, args, accepted)
+	if n := len(args.Entries); accepted && n > 0 {
+		t.Lagging.appended(id, args.Entries[n-1].Index, own >= a.full || own > n)
+	}
+	return err
+}
+
+// Hurry ends the wait of late followers, so that they soon have the whole log.
+func (t *Transport) Hurry() { t.schedule.hurry() }
 
 func (t *Transport) appendEntries(id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	call := t.Followers.calls.Add(1)
@@ -305,7 +325,11 @@ func (t *Transport) Serve(ctx context.Context, command any, timeout time.Duratio
 	if err := t.accepts(command); err != nil {
 		return nil, err
 	}
-	return t.deliver(ctx, command, nil, timeout)
+	answer, err := t.deliver(ctx, command, nil, timeout)
+	if vote, ok := answer.(*raft.RequestVoteResponse); ok && !vote.Granted && t.refusedVote != nil {
+		t.refusedVote(command.(*raft.RequestVoteRequest))
+	}
+	return answer, err
 }
 
 // stripApplied removes applied entries from a leader's call; they are committed, so they match. Raft would refuse a late
