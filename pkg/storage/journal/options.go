@@ -42,7 +42,7 @@ type Options struct {
 	MaxRecordSize int
 	// MaxBatchSize bounds what is gathered into one write, unless a single call is larger. Default 8 MiB.
 	MaxBatchSize int
-	// TailSize is the memory that holds the newest bytes of the journal for readers. Default 32 MiB.
+	// TailSize bounds the memory that holds the newest bytes of the journal for readers. Default 32 MiB.
 	TailSize int
 	// WriteDeadline is how long a write, a sync or the allocation of a segment may take before the journal gives up
 	// for good. Default 10 s.

@@ -9,7 +9,12 @@ import (
 
 // tail is a ring with the journal's newest bytes, and also its write buffer. The writer reserves a piece, encodes and
 // writes a batch, and commits it; only then can readers see it. They copy under the read lock, as the ring is overwritten.
+//
+// The ring grows with the batches. The first touch of a huge page can stall the writer for milliseconds, which small batches
+// would meet again and again in a large ring.
 type tail struct {
+	limit int
+
 	mu    sync.RWMutex
 	ring  []byte
 	next  int    // where the next piece begins
@@ -23,16 +28,27 @@ type span struct {
 	at, n   int
 }
 
-func newTail(size int) *tail { return &tail{ring: vfs.Aligned(size)} }
+const (
+	firstRingSize  = 2 << 20
+	batchesPerRing = 16
+)
+
+func newTail(limit int) *tail { return &tail{limit: limit, ring: vfs.Aligned(min(limit, firstRingSize))} }
 
 // reserve returns n bytes for a batch, aligned for vfs.File.WriteDirect as long as all n are multiples of its alignment.
-// One that would take more than half of the ring gets memory of its own, and is not kept.
+// One that would take more than half of the limit gets memory of its own, and is not kept.
 func (t *tail) reserve(n int) []byte {
-	if n > len(t.ring)/2 {
+	if n > t.limit/2 {
 		return vfs.Aligned(n)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if size := len(t.ring); size < t.limit && n > size/batchesPerRing {
+		for size < n*batchesPerRing {
+			size *= 4
+		}
+		t.ring, t.next, t.spans = vfs.Aligned(min(size, t.limit)), 0, nil
+	}
 	if t.next+n > len(t.ring) {
 		for len(t.spans) > 0 && t.spans[0].at >= t.next {
 			t.spans = t.spans[1:]
@@ -61,7 +77,7 @@ func (t *tail) evictLocked(from, to int) {
 
 // commit makes the piece reserved last readable.
 func (t *tail) commit(segment uint64, off int64, piece []byte) {
-	if len(piece) > len(t.ring)/2 {
+	if len(piece) > t.limit/2 {
 		return
 	}
 	t.mu.Lock()
