@@ -106,6 +106,7 @@ func (c *Cluster) config() (*memberlist.Config, error) {
 	config.PushPullInterval = min(config.PushPullInterval, c.opts.RejoinInterval)
 	config.TCPTimeout = max(4*c.opts.ProbeTimeout, time.Second)
 	config.DeadNodeReclaimTime = c.opts.RejoinInterval
+	config.EnableCompression = false // it allocates 64 KiB for each packet of a hundred bytes; compressed packets are still read
 	c.listLog = newMemberlistLogger(c.log)
 	config.Logger = c.listLog
 	config.Delegate = delegate{&c.description}
