@@ -115,7 +115,7 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	s.addCredentials(s.members.Brokers)
 	s.client, err = bookieclient.Open(bookieclient.Options{
 		Bookies: bookies, ClusterID: s.conf.bookieCluster, UUID: &s.uuid, Logger: s.log, MeterProvider: s.tele.MeterProvider(),
-		Tracer: s.tele.Tracer(), Dial: s.dialBookie, Embedded: s.embedded(),
+		Tracer: s.tele.Tracer(), Dial: s.dialBookie, Embedded: s.embedded(), Gather: true,
 	})
 	if err != nil {
 		return err
@@ -130,6 +130,7 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	o.Authenticator, o.Transactions.Peers = s.authenticator, s.peers
 	o.Replication.Credentials, o.Replication.TLSFiles = s.credentials, s.conf.tls.client.options()
 	o.Bookies, o.Store, o.Watch = s.client, &checkedStore{Client: s.client}, s.client.Watch
+	o.CommitTime = s.client.CommitTime
 	if o.Standalone = s.standalone(); !o.Standalone {
 		o.Members, o.TopicsAt = &s.members, admin.NonPersistentTopicsBy(s.peers)
 	}

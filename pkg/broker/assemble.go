@@ -53,7 +53,7 @@ func (s *Server) assemble() (err error) {
 	s.Ingress, err = ingress.New(ingress.Options{
 		Loops: o.Loops, Backend: o.Backend, Admission: o.Admission, Limits: o.Limits, VerifyClient: o.VerifyClient,
 		MaxPendingSends: o.MaxPendingPublishRequestsPerConnection, MaxPublishGroupWait: o.MaxPublishGroupWait,
-		ReadTimeout: 2 * o.KeepAliveInterval, Logger: s.log, MeterProvider: o.MeterProvider,
+		CommitTime: o.CommitTime, ReadTimeout: 2 * o.KeepAliveInterval, Logger: s.log, MeterProvider: o.MeterProvider,
 	}, s.Metadata)
 	s.Stats = stats.New(stats.Options{
 		Metrics: o.Metrics, ID: o.ID, ClusterName: o.ClusterName, Version: o.Version, Standalone: o.Standalone, Cores: o.Cores,

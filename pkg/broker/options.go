@@ -61,6 +61,8 @@ type Options struct {
 	Store   managedledger.Store
 	Watch   metastore.Watch   // nil: owner records are not watched; a lost topic is noticed by its next write
 	Members ownership.Members // nil: this broker is alone
+	// CommitTime tells how long Bookies take for an append; nil: no time.
+	CommitTime func() time.Duration
 	// TopicsAt asks another broker for its NonPersistentTopicsHere; nil: others are not asked.
 	TopicsAt func(ctx context.Context, webURL string, ns naming.NamespaceName) ([]string, error)
 

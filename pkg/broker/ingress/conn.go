@@ -86,7 +86,7 @@ func (h *handler) TurnEnd(l *eventloop.Loop) {
 	st := h.s.states[l.Index()]
 	st.flush()
 	if load, over := h.s.paceable.add(st.paceable, l.Now()); over > 0 {
-		l.Group().SetPace(load.pace(over, h.s.opts.MaxPublishGroupWait))
+		l.Group().SetPace(load.pace(over, h.s.opts.CommitTime(), h.s.opts.MaxPublishGroupWait))
 	}
 	st.paceable = sendLoad{}
 }

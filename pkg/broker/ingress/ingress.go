@@ -24,6 +24,8 @@ type Options struct {
 	Limits              Limits
 	MaxPendingSends     int           // of one connection
 	MaxPublishGroupWait time.Duration // 0: every send is read at once
+	// CommitTime tells how long the bookies take for an append, which the pace follows; nil: no time.
+	CommitTime func() time.Duration
 	// ReadTimeout is for how long a client may read nothing of a large output.
 	ReadTimeout time.Duration
 	// VerifyClient checks the certificates of clients on ports that accept them unchecked.
@@ -56,6 +58,9 @@ type Server struct {
 // New starts the loops, without any port; close ends them.
 func New(o Options, meta *metastore.Store) (_ *Server, err error) {
 	s, a := &Server{opts: o, meta: meta, maxOutbound: max(minOutbound, o.Admission.HighWater)}, &o.Admission
+	if o.CommitTime == nil {
+		s.opts.CommitTime = func() time.Duration { return 0 }
+	}
 	s.clientLog.log, s.paceable.epoch = o.Logger, time.Now()
 	s.conns.limit, s.conns.limitPerIP = o.Limits.Connections, o.Limits.ConnectionsPerIP
 	for range o.Loops {

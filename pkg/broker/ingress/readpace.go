@@ -15,6 +15,8 @@ const (
 	// The pace is a multiple of leastPace: one for every workPerPace messages a second.
 	leastPace   = time.Millisecond
 	workPerPace = 4000
+	// commitsPerPace lengthens the pace where a commit is dear, as it is with three replicas.
+	commitsPerPace = 4
 	// bytesPerWork of a send count as one more message.
 	bytesPerWork = 4 << 10
 	// leastShared is how many sends a pace must gather to be worth the wait.
@@ -24,11 +26,22 @@ const (
 )
 
 // sendLoad is sends, and the messages in them with large ones counted several times.
-type sendLoad struct{ sends, work int64 }
+type sendLoad struct {
+	sends, work int64
+	trips       time.Duration // the sum of the round trips of their clients, each at most tripCounted
+}
+
+// tripCounted keeps idle clients from outweighing those that a long pace would leave out.
+const tripCounted = 50 * time.Millisecond
 
 // pace returns the pace for that load over a time; 0: none.
-func (l sendLoad) pace(over, most time.Duration) time.Duration {
-	pace := min(most, leastPace*max(1, time.Duration(float64(l.work)/over.Seconds()/workPerPace)))
+func (l sendLoad) pace(over, commit, most time.Duration) time.Duration {
+	if l.sends == 0 {
+		return 0
+	}
+	forWork := leastPace * max(1, time.Duration(float64(l.work)/over.Seconds()/workPerPace))
+	forCommit := min(commitsPerPace*commit, l.trips/time.Duration(l.sends)/paceSlack).Truncate(leastPace)
+	pace := min(most, max(forWork, forCommit))
 	if float64(l.sends)*float64(pace) < leastShared*float64(over) {
 		return 0
 	}
@@ -82,6 +95,7 @@ func (c *Conn) countSend(p *Sender, messages, bytes int) {
 	c.trip.inFlight = max(c.trip.inFlight, c.pending)
 	if c.trip.allows(leastPace) {
 		c.loop.paceable.sends++
+		c.loop.paceable.trips += min(c.trip.estimate, tripCounted)
 		c.loop.paceable.work += int64(messages + bytes/bytesPerWork)
 	}
 }
@@ -100,9 +114,9 @@ func (c *Conn) choosePace() {
 
 // sendMeter sums up the loads of all loops. Any goroutine.
 type sendMeter struct {
-	epoch       time.Time
-	since       atomic.Int64 // of the window, from epoch
-	sends, work atomic.Int64
+	epoch              time.Time
+	since              atomic.Int64 // of the window, from epoch
+	sends, work, trips atomic.Int64
 }
 
 // add counts a load. To the one caller that ends a window it returns the sum and the window's length, else 0.
@@ -110,12 +124,13 @@ func (m *sendMeter) add(l sendLoad, now time.Time) (sum sendLoad, over time.Dura
 	if l.sends > 0 {
 		m.sends.Add(l.sends)
 		m.work.Add(l.work)
+		m.trips.Add(int64(l.trips))
 	}
 	since, at := m.since.Load(), int64(now.Sub(m.epoch))
 	if over = time.Duration(at - since); over < paceWindow || !m.since.CompareAndSwap(since, at) {
 		return sendLoad{}, 0
 	}
-	return sendLoad{m.sends.Swap(0), m.work.Swap(0)}, over
+	return sendLoad{m.sends.Swap(0), m.work.Swap(0), time.Duration(m.trips.Swap(0))}, over
 }
 
 // CountFrame must be called for each request that has been handled.

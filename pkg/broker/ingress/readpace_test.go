@@ -12,20 +12,39 @@ func TestPaceFollowsTheLoad(t *testing.T) {
 		most, want time.Duration
 	}{
 		"idle":               {sendLoad{}, 4 * ms, 0},
-		"too few to share":   {sendLoad{1999, 1999}, 4 * ms, 0},
-		"steady":             {sendLoad{5000, 5000}, 4 * ms, ms},
-		"busier":             {sendLoad{12_000, 12_000}, 4 * ms, 3 * ms},
-		"flood":              {sendLoad{1e6, 1e6}, 4 * ms, 4 * ms},
-		"batches":            {sendLoad{600, 300_000}, 4 * ms, 4 * ms},
-		"a few huge batches": {sendLoad{300, 300_000}, 4 * ms, 0},
-		"switched off":       {sendLoad{1e6, 1e6}, 0, 0},
+		"too few to share":   {sendLoad{sends: 1999, work: 1999}, 4 * ms, 0},
+		"steady":             {sendLoad{sends: 5000, work: 5000}, 4 * ms, ms},
+		"busier":             {sendLoad{sends: 12_000, work: 12_000}, 4 * ms, 3 * ms},
+		"flood":              {sendLoad{sends: 1e6, work: 1e6}, 4 * ms, 4 * ms},
+		"batches":            {sendLoad{sends: 600, work: 300_000}, 4 * ms, 4 * ms},
+		"a few huge batches": {sendLoad{sends: 300, work: 300_000}, 4 * ms, 0},
+		"switched off":       {sendLoad{sends: 1e6, work: 1e6}, 0, 0},
 	} {
 		m := sendMeter{epoch: time.Now()}
 		if _, over := m.add(tc.second, m.epoch.Add(paceWindow/2)); over != 0 {
 			t.Fatal("the window ended early")
 		}
 		load, over := m.add(sendLoad{}, m.epoch.Add(time.Second))
-		if got := load.pace(over, tc.most); got != tc.want {
+		if got := load.pace(over, 0, tc.most); got != tc.want {
+			t.Errorf("%s: %v, want %v", name, got, tc.want)
+		}
+	}
+}
+
+func TestPaceFollowsTheCommit(t *testing.T) {
+	const ms = time.Millisecond
+	for name, tc := range map[string]struct {
+		sends              int64
+		trip, commit, want time.Duration
+	}{
+		"one fast disk":           {5000, 50 * ms, ms / 3, ms},
+		"three replicas":          {2000, 50 * ms, ms, 4 * ms},
+		"a slow disk":             {2000, 50 * ms, 20 * ms, 4 * ms},
+		"too few to share":        {499, 50 * ms, ms, 0},
+		"clients that allow less": {2000, 20 * ms, ms, 2 * ms},
+	} {
+		load := sendLoad{sends: tc.sends, work: tc.sends, trips: tc.trip * time.Duration(tc.sends)}
+		if got := load.pace(time.Second, tc.commit, 4*ms); got != tc.want {
 			t.Errorf("%s: %v, want %v", name, got, tc.want)
 		}
 	}

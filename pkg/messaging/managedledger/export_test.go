@@ -35,3 +35,6 @@ func ParkNow(c *Cursor) bool {
 	c.reader.phase = readIdle
 	return parked
 }
+
+// Waiter returns what the bookies answer about the current ledger to.
+func Waiter(m *ManagedLedger) ledger.Waiter { return m.appender.current }

@@ -29,6 +29,24 @@ func TestAddCompletesInOrderAndIsRead(t *testing.T) {
 	})
 }
 
+func TestCrowdedLedgerRollsOverOnce(t *testing.T) {
+	inWorld(t, func(w *world) {
+		n := w.node(1, managedledger.Options{})
+		n.mustOpen()
+		n.add("a")
+		synctest.Wait()
+		on(n.exec, func() { managedledger.Waiter(n.ml).(ledger.Mover).Move() })
+		for _, text := range []string{"b", "c", "d"} {
+			n.add(text)
+			pass(time.Second)
+		}
+		expect(t, "read", texts(n.everything()), "a b c d")
+		if ledgers := w.listed().Ledgers; len(ledgers) != 2 {
+			t.Errorf("ledgers %+v, want two", ledgers)
+		}
+	})
+}
+
 func TestRollover(t *testing.T) {
 	inWorld(t, func(w *world) {
 		n := w.node(1, managedledger.Options{MaxEntriesPerLedger: 10, MinRolloverTime: 1})

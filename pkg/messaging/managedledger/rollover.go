@@ -93,7 +93,7 @@ func (a *appender) rolloverDue(fraction float64) bool {
 	if w.entries() == 0 || a.roll.phase == phaseSteady && len(a.list.info.Ledgers) >= a.opts.MaxLedgers {
 		return false // empty, or the list has room for failovers only
 	}
-	if len(w.onRolled) > 0 {
+	if len(w.onRolled) > 0 || w.crowded.Load() {
 		return true
 	}
 	full := float64(w.entries()) >= fraction*float64(a.opts.MaxEntriesPerLedger) ||

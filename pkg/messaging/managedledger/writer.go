@@ -36,6 +36,7 @@ type ledgerWriter struct {
 	acked   atomic.Int64
 	failure atomic.Pointer[error] // no acknowledgement follows it
 	posted  atomic.Bool
+	crowded atomic.Bool
 }
 
 func newLedgerWriter(a *appender, ref ledger.Ref) *ledgerWriter {
@@ -58,6 +59,9 @@ func (w *ledgerWriter) Appended(_ ledger.Ref, last ledger.EntryID, err error) {
 		w.appender.env.Executor.Post(w)
 	}
 }
+
+// Move implements ledger.Mover. The rollover begins with the next acknowledgement.
+func (w *ledgerWriter) Move() { w.crowded.Store(true) }
 
 // Run implements executor.Task.
 func (w *ledgerWriter) Run() {

@@ -110,6 +110,7 @@ func (s *stream) settleLocked(r *bookiepb.PlainResult, now time.Time) error {
 	if cmd.lastInMessage {
 		s.unacked--
 		s.env.metrics.answered(now.Sub(cmd.sentAt))
+		s.env.commitTime.add(now.Sub(cmd.sentAt))
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func Open(opts Options) (*Client, error) {
 	}
 	c.life.Go(c.discovery.run)
 	c.life.Go(c.watchTopology)
-	c.life.Go(c.streams.expireSessions)
+	c.life.Go(c.streams.watch)
 	c.life.Go((&relays{env: &c.env, paths: map[string]*path{}}).run)
 	return c, nil
 }

@@ -23,6 +23,8 @@ type env struct {
 
 	conns    *conns
 	topology *topology
+
+	commitTime commitTime
 }
 
 // async runs f on a goroutine, even after Shutdown: its callback must be called, and never inline.

@@ -22,7 +22,7 @@ func (c *Client) Create(epoch ledger.Epoch, avoid ledger.GroupID, done func(ledg
 		} else {
 			c.metrics.created()
 			if s := c.streams.getOrStart(ref.Group); s != nil {
-				s.ledgerCreated(ref.ID)
+				s.ledgerCreated(ref.ID, c.gathers(began))
 			}
 		}
 		done(ref, c.orShutdown(err))

@@ -54,6 +54,8 @@ type Options struct {
 	MaxBatchBytes int
 	// MaxMessagesInFlight bounds a group's unanswered append messages. Further appends are batched meanwhile.
 	MaxMessagesInFlight int
+	// Gather keeps new ledgers in few groups while the rate is low.
+	Gather bool
 }
 
 // Embedded is a bookie in this process.

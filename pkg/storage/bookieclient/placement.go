@@ -25,20 +25,23 @@ const idleRate = 64 << 10
 // into one group.
 func loadGrade(rate uint64) int { return bits.Len64(rate / idleRate) }
 
+// choice is a group, with what place ranks it by.
+type choice struct {
+	group    ledger.GroupID
+	health   health
+	avoid    int
+	fragile  int
+	busy     int
+	open     int64
+	twin     int
+	tieBreak int
+}
+
 // place ranks the groups for a new ledger: by health, not being avoid, surviving the loss of a bookie, append rate, this
-// client's open ledgers, and last by ledger id.
+// client's open ledgers, its place among its twins (gather.go), and last by ledger id.
 func (c *Client) place(id ledger.ID, avoid ledger.GroupID) []ledger.GroupID {
 	v := c.topology.current()
 	now := time.Now()
-	type choice struct {
-		group    ledger.GroupID
-		health   health
-		avoid    int
-		fragile  int
-		busy     int
-		open     int64
-		tieBreak int
-	}
 	choices := make([]choice, 0, len(v.ids))
 	for i, group := range v.ids {
 		g := v.groups[group]
@@ -58,10 +61,13 @@ func (c *Client) place(id ledger.ID, avoid ledger.GroupID) []ledger.GroupID {
 		if group == avoid {
 			ch.avoid = 1
 		}
+		if c.gathers(now) {
+			c.gather(v, &ch)
+		}
 		choices = append(choices, ch)
 	}
 	slices.SortFunc(choices, func(a, b choice) int {
-		return cmp.Or(cmp.Compare(a.health, b.health), a.avoid-b.avoid, a.fragile-b.fragile, a.busy-b.busy, cmp.Compare(a.open, b.open), a.tieBreak-b.tieBreak)
+		return cmp.Or(cmp.Compare(a.health, b.health), a.avoid-b.avoid, a.fragile-b.fragile, a.busy-b.busy, cmp.Compare(a.open, b.open), a.twin-b.twin, a.tieBreak-b.tieBreak)
 	})
 	groups := make([]ledger.GroupID, len(choices))
 	for i, ch := range choices {

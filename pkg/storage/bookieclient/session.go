@@ -241,6 +241,7 @@ func (s *stream) fillLocked() {
 	last := s.batch.commands[len(s.batch.commands)-1]
 	last.lastInMessage, last.aloneInMessage = true, len(s.batch.commands) == 1
 	s.unacked++
+	s.sentBytes += s.batch.bytes
 }
 
 // unpin releases the payloads of commands that were killed during encoding.

@@ -31,9 +31,12 @@ type stream struct {
 	waiting     bool // the sender sleeps
 	ended       bool // after Shutdown
 	session     *session
-	brokenAt    time.Time              // when a session last ended with commands pending
-	lastAnswer  time.Time              // when an answer last settled a command
-	openLedgers map[ledger.ID]struct{} // ledgers that this client created here and has not closed
+	brokenAt    time.Time          // when a session last ended with commands pending
+	lastAnswer  time.Time          // when an answer last settled a command
+	openLedgers map[ledger.ID]bool // ledgers that this client created here and has not closed; true: it may have to move
+	sentBytes   int                // since measuredAt
+	measuredAt  time.Time
+	decided     int // ledgers that were told to move, or left to stay
 
 	open atomic.Int64  // len(own)
 	wake chan struct{} // capacity 1
@@ -56,7 +59,7 @@ type notice struct {
 func newStream(e *env, commands *commandPool, group ledger.GroupID) *stream {
 	return &stream{
 		env: e, commands: commands, group: group,
-		writers: map[ledger.ID]*writer{}, openLedgers: map[ledger.ID]struct{}{},
+		writers: map[ledger.ID]*writer{}, openLedgers: map[ledger.ID]bool{}, measuredAt: time.Now(),
 		wake: make(chan struct{}, 1),
 	}
 }
@@ -170,10 +173,10 @@ func (s *stream) queuedLocked() bool {
 	return s.queue.len() > 0
 }
 
-func (s *stream) ledgerCreated(id ledger.ID) {
+func (s *stream) ledgerCreated(id ledger.ID, gathered bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.openLedgers[id] = struct{}{}
+	s.openLedgers[id] = gathered
 	s.open.Store(int64(len(s.openLedgers)))
 }
 

@@ -12,7 +12,8 @@ import (
 // streams holds the append stream of each group. The map is copy-on-write, so that Append finds its stream without a lock.
 type streams struct {
 	*env
-	commands commandPool
+	commands    commandPool
+	spreadUntil atomic.Int64 // Unix nanoseconds; see crowdedFor
 
 	mu  sync.Mutex
 	all atomic.Pointer[map[ledger.GroupID]*stream]
@@ -55,8 +56,9 @@ func (ss *streams) ledgerEnded(ref ledger.Ref) {
 	}
 }
 
-// expireSessions cancels sessions after AnswerTimeout, which detects half-open connections and leaders without a quorum.
-func (ss *streams) expireSessions() {
+// watch cancels sessions after AnswerTimeout, which detects half-open connections and leaders without a quorum. It also looks
+// for crowded groups.
+func (ss *streams) watch() {
 	ticker := time.NewTicker(min(ss.opts.AnswerTimeout/4, 250*time.Millisecond))
 	defer ticker.Stop()
 	for {
@@ -66,6 +68,7 @@ func (ss *streams) expireSessions() {
 		case now := <-ticker.C:
 			for _, s := range ss.list() {
 				s.expire(now)
+				ss.spreadIfCrowded(s, now)
 			}
 		}
 	}

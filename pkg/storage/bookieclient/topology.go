@@ -43,12 +43,13 @@ type view struct {
 }
 
 type groupView struct {
-	replicas []string  // addresses, including former replicas
-	fragile  int       // 1 if it would not survive the loss of a bookie
-	readyAt  time.Time // time of the latest status of a ready leader, or zero
-	heard    bool      // a replica has reported recently
-	rate     uint64    // bytes appended per second
-	readOnly bool      // the leader is read-only, or its quorum is full
+	replicas []string         // addresses, including former replicas
+	twins    []ledger.GroupID // the groups with the same replicas, itself included, by id
+	fragile  int              // 1 if it would not survive the loss of a bookie
+	readyAt  time.Time        // time of the latest status of a ready leader, or zero
+	heard    bool             // a replica has reported recently
+	rate     uint64           // bytes appended per second
+	readOnly bool             // the leader is read-only, or its quorum is full
 }
 
 func newTopology(seeds []string, interval time.Duration) *topology {
@@ -228,6 +229,7 @@ func (t *topology) rebuildLocked(now time.Time) {
 		}
 	}
 	slices.Sort(next.ids)
+	next.findTwins()
 	next.addresses = slices.Compact(slices.Sorted(maps.Values(addresses)))
 	t.view.Store(next)
 }

@@ -43,3 +43,9 @@ type Waiter interface {
 	// failed. Calls for one ledger are serial, with increasing last. They run on a stream's goroutine and must not block.
 	Appended(ref Ref, last EntryID, err error)
 }
+
+// Mover is a Waiter that can go on in a new ledger.
+type Mover interface {
+	// Move says that another group would serve the writer better. It may be ignored, and must not block.
+	Move()
+}
