@@ -15,13 +15,23 @@ type Group struct {
 
 // Go runs f on a new goroutine, or returns false after End.
 func (l *Group) Go(f func()) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.ended {
+	if !l.admit() {
 		return false
 	}
-	l.wg.Go(f)
+	go func() { // not under the lock, which all of a broker's reads share: starting a goroutine may wake a thread
+		defer l.wg.Done()
+		f()
+	}()
 	return true
+}
+
+func (l *Group) admit() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.ended {
+		l.wg.Add(1)
+	}
+	return !l.ended
 }
 
 // End closes the group, and reports whether it was open.
