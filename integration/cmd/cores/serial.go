@@ -23,10 +23,25 @@ type capture struct {
 	cpu      map[string]time.Duration // by daemon
 }
 
+// serial has two loads, because what a stage pays for each write or wake-up matters less at a higher rate.
 func (o *options) serial(ctx context.Context) error {
+	single, batches := *o, *o
+	single.out, batches.out = filepath.Join(o.out, "single"), filepath.Join(o.out, "batches")
+	batches.sets = append(harness.Sets{"batching=true", "window=128000"}, o.sets...)
+	if err := single.profile(ctx); err != nil {
+		return err
+	}
+	fmt.Println()
+	return batches.profile(ctx)
+}
+
+func (o *options) profile(ctx context.Context) error {
+	if err := os.MkdirAll(o.out, 0o755); err != nil {
+		return err
+	}
 	lockSeconds := max(1, o.seconds/4)
 	server, s, err := o.start(ctx, fmt.Sprint("env.GOMAXPROCS=", o.processors), "broker.pprofEnabled=true", "bookie.pprofEnabled=true",
-		"topics=128", "producers=128", "consumers=2", "type=Shared", "maxMiB=4096", fmt.Sprint("duration=", seconds(o.seconds+lockSeconds+2)))
+		"topics=128", "producers=128", "consumers=8", "type=Shared", "maxMiB=4096", fmt.Sprint("duration=", seconds(o.seconds+lockSeconds+2)))
 	if err != nil {
 		return err
 	}
@@ -54,9 +69,6 @@ func (o *options) file(p *harness.Proc, kind string) string {
 }
 
 func (o *options) capture(ctx context.Context, c *harness.Cluster, seconds int, kinds ...string) (capture, error) {
-	if err := os.MkdirAll(o.out, 0o755); err != nil {
-		return capture{}, err
-	}
 	before, err := used(ctx, c)
 	if err != nil {
 		return capture{}, err

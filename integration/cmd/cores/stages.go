@@ -21,26 +21,30 @@ const parallel = "Go's runtime"
 
 // stage is the goroutines of one daemon that have one role.
 type stage struct {
-	daemon, role    string
-	goroutines      int     // that were seen at work
-	all, busiest    float64 // CPU seconds
-	busiestsSamples int
+	daemon, role string
+	goroutines   int     // that were seen at work
+	all, busiest float64 // CPU seconds
+	samples      int     // of the busiest
 }
 
 // roleOf names a goroutine after the outermost function that says what it does. The stack begins with the innermost.
 func roleOf(stack []string) string {
 	for _, f := range slices.Backward(stack) {
-		if strings.HasPrefix(f, "runtime.") || strings.HasPrefix(f, "sync.") || strings.Contains(f, "/lifetime.") || strings.Contains(f, ".goFunc.") {
+		if ofRuntime(f) || strings.Contains(f, "/lifetime.") {
 			continue
 		}
 		if name := shortName(f); !strings.Contains(name, ".func") && !strings.Contains(name, ".gowrap") {
 			return name
 		}
 	}
-	if i := slices.IndexFunc(stack, func(f string) bool { return !strings.HasPrefix(f, "runtime.") && !strings.HasPrefix(f, "internal/") }); i >= 0 {
+	if i := slices.IndexFunc(stack, func(f string) bool { return !ofRuntime(f) }); i >= 0 {
 		return shortName(stack[i])
 	}
 	return parallel
+}
+
+func ofRuntime(function string) bool {
+	return strings.HasPrefix(function, "runtime") || strings.HasPrefix(function, "sync.") || strings.HasPrefix(function, "internal/")
 }
 
 func shortName(function string) string {
@@ -115,7 +119,7 @@ func (o *options) printStages(daemons []*harness.Proc, c capture) error {
 		if !shown[s.role] && len(shown) < 16 {
 			shown[s.role] = true
 			fmt.Fprintf(w, "%s\t%s\t%d\t%.3f\t%.3f\t%d\t%.1fM\n",
-				s.role, s.daemon, s.goroutines, 1e6*s.all/c.messages, 1e6*s.busiest/c.messages, s.busiestsSamples, c.messages/s.busiest/1e6)
+				s.role, s.daemon, s.goroutines, 1e6*s.all/c.messages, 1e6*s.busiest/c.messages, s.samples, c.messages/s.busiest/1e6)
 		}
 	}
 	return w.Flush()

@@ -19,13 +19,12 @@ type waits struct{ count, nanoseconds int64 }
 
 // placeOf returns false for a goroutine that waits for work. The stack begins with the innermost function.
 func placeOf(stack []string) (how, function string, counts bool) {
-	if len(stack) == 0 || strings.HasPrefix(stack[0], "runtime.selectgo") || strings.HasPrefix(stack[0], "runtime.chanrecv") {
+	idle := []string{"runtime.selectgo", "runtime.chanrecv1", "runtime.chanrecv2", "sync.(*Cond).Wait", "sync.(*WaitGroup).Wait"}
+	if len(stack) == 0 || slices.Contains(idle, stack[0]) {
 		return "", "", false
 	}
-	caller := slices.IndexFunc(stack, func(f string) bool {
-		return !strings.HasPrefix(f, "runtime.") && !strings.HasPrefix(f, "sync.") && !strings.HasPrefix(f, "internal/")
-	})
-	if caller < 0 || strings.HasPrefix(stack[0], "runtime.unlock") {
+	caller := slices.IndexFunc(stack, func(f string) bool { return !ofRuntime(f) })
+	if caller < 0 || strings.HasPrefix(stack[0], "runtime.") && stack[0] != "runtime.chansend1" {
 		return "a lock of the runtime", parallel, true
 	}
 	return shortName(stack[0]), shortName(stack[caller]), true

@@ -145,7 +145,7 @@ func (s *session) Consumer(ctx context.Context, subscription, i int, receive dri
 		})
 		var pull jetstream.ConsumeContext
 		if err == nil {
-			pull, err = c.Consume(handler(receive), jetstream.PullMaxMessages(min(1000, max(2, maxPullBytes/s.load.Size/len(s.streams)))))
+			pull, err = c.Consume(handler(receive), s.pullOptions()...)
 		}
 		if err != nil {
 			stop()
@@ -154,6 +154,14 @@ func (s *session) Consumer(ctx context.Context, subscription, i int, receive dri
 		pulls = append(pulls, pull)
 	}
 	return stop, nil
+}
+
+func (s *session) pullOptions() []jetstream.PullConsumeOpt {
+	options := []jetstream.PullConsumeOpt{jetstream.PullMaxMessages(min(1000, max(2, maxPullBytes/s.load.Size/len(s.streams))))}
+	if s.load.Cluster.Copies() > 1 { // a new consumer's first pull may get no answer, and by default the client waits 30 s
+		options = append(options, jetstream.PullExpiry(4*time.Second))
+	}
+	return options
 }
 
 // handler acknowledges the newest message some time after the oldest that is not acknowledged.
