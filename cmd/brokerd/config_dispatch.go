@@ -34,6 +34,7 @@ func (c *config) registerDispatch(s *settings.Set) {
 	s.Limit(&t.KeySharedLookAheadMsgInReplayThresholdPerConsumer, "keySharedLookAheadMsgInReplayThresholdPerConsumer", 4000, "entries that may wait for their keys, times the consumers, before nothing new is read; 0: no limit").In("entries").Dynamic()
 	s.Limit(&t.KeySharedLookAheadMsgInReplayThresholdPerSubscription, "keySharedLookAheadMsgInReplayThresholdPerSubscription", 40_000, "the same for all consumers together; 0: no limit").In("entries").Dynamic()
 	s.DurationOrNone(&t.KeySharedUnblockingInterval, "keySharedUnblockingIntervalMs", 10, time.Millisecond, "from the last acknowledgement of a draining key to its next delivery; 0: at once").Dynamic()
+	s.Int(&t.KeySharedPermitAllowanceBytes, "keySharedPermitAllowanceBytes", 4<<20, settings.Range{Min: 0, Max: 1 << 30}, "a Key_Shared consumer of batches may be ahead of its permits by what it took in the last second, while it has fewer bytes than this; 0: never").In("bytes")
 	s.Func("delayedDeliveryEnabled", "true", "deliver messages of Shared and Key_Shared subscriptions at the time that their producers ask for; false: at once", settings.Inverted(&t.DelayedDeliveryDisabled))
 	s.Duration(&t.DelayedDeliveryTickTime, "delayedDeliveryTickTimeMillis", 1000, time.Millisecond, "delayed messages may be as much later than their time; they are never early")
 	s.Func("brokerEntryMetadataInterceptors", "", "what entries are stored with, separated by commas: AppendBrokerTimestampMetadataInterceptor (the broker's time, which seeks by time go by), "+

@@ -89,7 +89,8 @@ func (pc *partitionConsumer) connected(s session) {
 		pc.discardQueued()
 		pc.arrived, pc.repeated = nil, nil
 	}
-	pc.session, pc.permits, pc.spilled = s, 0, nil
+	// Without a size, the first Flow is of one permit. Geminga sends a consumer that began with more some batches in advance.
+	pc.session, pc.permits, pc.spilled, pc.messageSize = s, 0, nil, 0
 	pc.sendUnsentAcks()
 	pc.grant()
 }

@@ -11,6 +11,7 @@ import (
 	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/observe/tracing"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/sys/sharedbuf"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -24,7 +25,7 @@ type brokerEntryAppender struct {
 	latest           int64  // see entryformat.BrokerEntry.LatestTime
 
 	now    int64 // ms
-	buffer *entryBuffer
+	buffer *sharedbuf.Buffer
 	free   []byte // what is left of it
 }
 
@@ -42,8 +43,8 @@ func (a *brokerEntryAppender) begin(batch []Message, transactions bool) (all boo
 			size += len(m.Payload.Data) + kafkabatch.EntryOverhead
 		}
 	}
-	a.now, a.buffer = time.Now().UnixMilli(), newEntryBuffer(size)
-	a.free = a.buffer.data
+	a.now, a.buffer = time.Now().UnixMilli(), sharedbuf.Get(size)
+	a.free = a.buffer.Bytes()[:0]
 	return all
 }
 

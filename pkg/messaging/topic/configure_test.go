@@ -32,7 +32,7 @@ func TestConfigureArrives(t *testing.T) {
 	stay := map[string]bool{
 		"WholeBatchesOnly": true, "ActiveConsumerFailoverDelay": true, "ActiveConsumerFailoverConsistentHashing": true,
 		"SubscriptionKeySharedHashRanges": true, "SubscriptionKeySharedConsistentHashingReplicaPoints": true,
-		"DelayedDeliveryStrict": true,
+		"DelayedDeliveryStrict": true, "KeySharedPermitAllowanceBytes": true,
 		"AppendBrokerTimestamp": true, "AppendIndex": true, "Offsets": true,
 		"BrokerDeduplicationEnabled": true, "BrokerDeduplicationEntriesInterval": true,
 		"BrokerDeduplicationMaxNumberOfProducers": true, "BrokerDeduplicationProducerInactivityTimeout": true,

@@ -30,6 +30,7 @@ type Consumer struct {
 
 	// INVARIANT: permits = granted − delivered; both only grow.
 	granted, delivered int64
+	allowance          *allowance // nil: it gets no more than its permits
 	perEntry           messagesPerEntry
 	sinkFull           bool // its Sink had no room when last asked
 
@@ -58,6 +59,9 @@ func newConsumer(s *subscription, r *SubscribeRequest) *Consumer {
 	}
 	if c.Name == "" {
 		c.Name = s.topic.env.Names.Next()
+	}
+	if d := c.dispatcher; c.Type == KeyShared && d.persistent && d.opts.KeySharedPermitAllowanceBytes > 0 {
+		c.allowance = &allowance{maxBytes: int64(d.opts.KeySharedPermitAllowanceBytes)}
 	}
 	if c.Type == Failover {
 		c.ringDistance = ringDistance(s.topic.fullName, c.Name)
@@ -98,6 +102,9 @@ func (c *Consumer) Flow(n uint32) {
 	}
 	c.granted += int64(n)
 	now := time.Now()
+	if c.allowance != nil {
+		c.allowance.flow(int64(n), c.granted, now)
+	}
 	c.counts.flows.record(now)
 	c.sub.counts.flows.record(now)
 	c.dispatcher.readMoreEntries()
@@ -132,12 +139,20 @@ func (c *Consumer) Unsubscribe(force bool, done func(error)) {
 
 func (c *Consumer) permits() int64 { return c.granted - c.delivered }
 
+// credit is the permits and the allowance.
+func (c *Consumer) credit() int64 {
+	if c.allowance == nil {
+		return c.permits()
+	}
+	return c.allowance.extend(c.permits(), c.perEntry.value)
+}
+
 // budget is how many more messages may be delivered.
 func (c *Consumer) budget() int64 {
 	if c.dispatcher.stopped {
 		return 0
 	}
-	n := c.permits()
+	n := c.credit()
 	if limit := int64(c.dispatcher.unacked.perConsumer); limit > 0 && !c.dispatcher.singleActive() {
 		if c.blocked {
 			return 0

@@ -10,8 +10,8 @@ import (
 	"geminga/pkg/sys/invariant"
 )
 
-// dispatch delivers entries that were read. An entry that no consumer can take is released and read again later, because
-// holding it would pin memory that is accounted for elsewhere.
+// dispatch delivers entries that were read. An entry that no consumer can take is released, and waits in the cache, where its
+// memory is accounted for (announceReplays).
 //
 // known is what Key_Shared remembers of replayed entries, by position; it saves parsing them again.
 func (d *dispatcher) dispatch(entries []ledger.Entry, replayed bool, known []replayEntry) {
@@ -146,6 +146,9 @@ func (d *dispatcher) addDelivery(c *Consumer, e *ledger.Entry, info entryInfo) {
 		messages = unacked.left(messages)
 	}
 	c.delivered += int64(messages)
+	if c.allowance != nil {
+		c.allowance.spend(messages, len(e.Payload.Data))
+	}
 	c.outMsgs += int(messages)
 	if info.chunked {
 		c.outChunks++

@@ -40,6 +40,7 @@ type Options struct {
 	KeySharedLookAheadMsgInReplayThresholdPerConsumer     int           // entries that may wait for their keys; -1: no limit
 	KeySharedLookAheadMsgInReplayThresholdPerSubscription int           // the same, for all consumers
 	KeySharedUnblockingInterval                           time.Duration // from a hash's draining to its next delivery; -1: none
+	KeySharedPermitAllowanceBytes                         int           // see allowance; 0: none
 
 	DelayedDeliveryDisabled bool          // delayedDeliveryEnabled=false: messages are delivered at once
 	DelayedDeliveryTickTime time.Duration // delayed messages are checked at whole ticks, unless…
@@ -135,6 +136,7 @@ func (o *Options) Validate() error {
 	atLeast("subscriptionKeySharedConsistentHashingReplicaPoints", int64(o.SubscriptionKeySharedConsistentHashingReplicaPoints), 1)
 	atLeast("keySharedLookAheadMsgInReplayThresholdPerConsumer", int64(o.KeySharedLookAheadMsgInReplayThresholdPerConsumer), -1)
 	atLeast("keySharedLookAheadMsgInReplayThresholdPerSubscription", int64(o.KeySharedLookAheadMsgInReplayThresholdPerSubscription), -1)
+	atLeast("keySharedPermitAllowanceBytes", int64(o.KeySharedPermitAllowanceBytes), 0)
 	atLeast("keySharedUnblockingInterval", int64(o.KeySharedUnblockingInterval), -1)
 	atLeast("delayedDeliveryTickTimeMillis", int64(o.DelayedDeliveryTickTime), int64(time.Millisecond))
 	atLeast("brokerDeduplicationEntriesInterval", int64(o.BrokerDeduplicationEntriesInterval), 1)

@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -69,6 +70,7 @@ type model struct {
 	sink    *fakeSink
 	seen    int // deliveries looked at
 	granted int64
+	queue   int64 // its first permits
 	got     int64
 	pending map[int]bool
 	last    int // exclusive: last entry of the current pass
@@ -102,6 +104,7 @@ func someOptions(rnd *rand.Rand) Options {
 		ReadRetryMax:                     1,
 		ActiveConsumerFailoverDelay:      []time.Duration{-1, time.Hour}[rnd.IntN(2)],
 		KeySharedUnblockingInterval:      []time.Duration{-1, time.Hour}[rnd.IntN(2)],
+		KeySharedPermitAllowanceBytes:    []int{0, 300, 1 << 20}[rnd.IntN(3)],
 		SubscriptionKeySharedHashRanges:  rnd.IntN(2) == 0,
 
 		SubscriptionKeySharedConsistentHashingReplicaPoints: 1 + rnd.IntN(20),
@@ -386,6 +389,7 @@ func (r *randomRun) leave(m *model) {
 func (r *randomRun) flow(m *model, n int) {
 	r.note("flow %d %d", m.c.ID, n)
 	m.granted += int64(n)
+	m.queue = cmp.Or(m.queue, int64(n))
 	m.c.Flow(uint32(n))
 }
 
@@ -542,10 +546,26 @@ func (r *randomRun) observeLimit() {
 	}
 }
 
+// withinAllowance reports that m may get its next entry without a permit: it has taken more than it is ahead, and what it has not
+// taken is within both limits.
+func (r *randomRun) withinAllowance(m *model, permits int64) bool {
+	taken := m.granted - m.queue
+	if r.kind != KeyShared || -permits >= taken {
+		return false
+	}
+	var entries, bytes int
+	for _, d := range m.sink.order[:m.seen] {
+		if taken -= int64(d.Messages); taken < 0 {
+			entries, bytes = entries+1, bytes+len(r.f.log[d.Entry.Position.Entry])
+		}
+	}
+	return int64(entries) < m.queue && bytes < r.s.opts.KeySharedPermitAllowanceBytes
+}
+
 func (r *randomRun) delivered(m *model, d *Delivery, permits int64) {
 	p := int(d.Entry.Position.Entry)
 	r.note("  %d got %d x%d r%d", m.c.ID, p, d.Messages, d.Redelivery)
-	if permits <= 0 {
+	if permits <= 0 && !r.withinAllowance(m, permits) {
 		r.t.Errorf("consumer %d got entry %d with %d permits", m.c.ID, p, permits)
 	}
 	m.got += int64(d.Messages)

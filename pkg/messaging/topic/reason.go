@@ -89,7 +89,7 @@ func noDemandReason(consumers []*Consumer, active *Consumer) Reason {
 			continue
 		}
 		switch {
-		case c.permits() <= 0:
+		case c.credit() <= 0:
 		case c.blocked:
 			reason = ReasonUnackedConsumer
 		case c.Sink.Room() == 0:
