@@ -27,11 +27,13 @@ func (o *CacheOptions) EnsureDefaults() {
 // Cache holds recent entries of all managed ledgers of a broker within one budget. Any goroutine may call it.
 //
 // Entries are stored in pooled blocks of 64 consecutive entries, which costs one map lookup per block and no allocation.
-// Each shard queues its blocks by age, and evicts whole blocks from the head:
+// Each shard queues its blocks by age, and evicts whole blocks from the head. What was fetched from the bookies begins in a queue of
+// its own, so that a backlog passes through little memory while newer entries wait for its reader. Blocks are evicted:
 //
 //   - After the TTL (Sweep). A block that had an insert within the TTL moves to the tail instead. So does one with expected
 //     reads, up to maxExtensions times as in Pulsar, while an eighth of the budget is free. Otherwise a consumer that lags
 //     briefly would have to read from the bookies, which is slower still, and would never catch up.
+//     One with entries that a dispatcher has postponed gets maxPostponedExtensions.
 //   - Above earlyEvictionBytes, once no read is expected (evictRead). Their buffers are reused for the next messages, so a
 //     broker whose consumers keep up stays small.
 //   - Above the budget, down to the watermark (evictToWatermark).
@@ -69,14 +71,18 @@ const (
 	earlyEvictionDelay = 50 * time.Millisecond // since a block's last use: time for a dispatcher to announce replays (expectReads)
 
 	maxExtensions = 5 // managedLedgerCacheEvictionExtendTTLOfEntriesWithRemainingExpectedReadsMaxTimes of Pulsar
+
+	maxPostponedExtensions = 30
 )
 
 type shard struct {
-	mu         sync.Mutex // guards all below
-	blocks     map[blockKey]*block
-	head, tail *block   // oldest and newest
-	_          [64]byte // own cache line
+	mu            sync.Mutex // guards all below
+	blocks        map[blockKey]*block
+	kept, fetched blockQueue
+	_             [64]byte // own cache line
 }
+
+type blockQueue struct{ head, tail *block } // oldest and newest
 
 type blockKey struct {
 	ledger ledger.ID
@@ -94,7 +100,12 @@ type block struct {
 	expectedReads int
 	usedAt        time.Duration // last insert or read
 	extensions    int           // how often expected reads have extended its TTL
+	postponed     bool          // see expectReads
 	payloads      [blockSize]ledger.Payload
+}
+
+func (b *block) mayExtend() bool {
+	return b.extensions < maxExtensions || b.postponed && b.extensions < maxPostponedExtensions
 }
 
 // NewCache returns an empty cache.
@@ -137,7 +148,7 @@ func (c *Cache) Sweep() {
 			case b.insertedAt > oldest:
 				b.queuedAt = now
 				return requeue
-			case b.expectedReads > 0 && b.extensions < maxExtensions && c.bytes.Load() <= c.options.Bytes-c.options.Bytes/8:
+			case b.expectedReads > 0 && b.mayExtend() && c.bytes.Load() <= c.options.Bytes-c.options.Bytes/8:
 				b.queuedAt = now
 				b.extensions++
 				return requeue
@@ -186,6 +197,18 @@ func (c *Cache) expiryHorizon() time.Duration { return c.now() - (maxExtensions+
 // insert caches a ledger's entries from first on, and expects each to be read by that many readers. If no sweep is
 // scheduled, it schedules one on the given executor.
 func (c *Cache) insert(on *executor.Executor, id ledger.ID, first ledger.EntryID, payloads []ledger.Payload, readers int) {
+	c.insertInto(&c.shard(id).kept, ledger.Position{Ledger: id, Entry: first}, payloads, readers)
+	c.startSweeping(on)
+}
+
+// insertFetched is insert for entries that come from the bookies.
+func (c *Cache) insertFetched(on *executor.Executor, first ledger.Position, payloads []ledger.Payload, readers int) {
+	c.insertInto(&c.shard(first.Ledger).fetched, first, payloads, readers)
+	c.startSweeping(on)
+}
+
+func (c *Cache) insertInto(q *blockQueue, first ledger.Position, payloads []ledger.Payload, readers int) {
+	id := first.Ledger
 	if c.copying.Load() {
 		payloads = copied(payloads)
 	}
@@ -194,9 +217,9 @@ func (c *Cache) insert(on *executor.Executor, id ledger.ID, first ledger.EntryID
 	s.mu.Lock()
 	var b *block
 	for i, p := range payloads {
-		e := int64(first) + int64(i)
+		e := int64(first.Entry) + int64(i)
 		if b == nil || b.key.number != e/blockSize {
-			b = s.block(blockKey{id, e / blockSize}, c, now)
+			b = s.block(blockKey{id, e / blockSize}, q, c, now)
 		}
 		bit := uint64(1) << (e % blockSize)
 		if b.present&bit != 0 {
@@ -220,7 +243,6 @@ func (c *Cache) insert(on *executor.Executor, id ledger.ID, first ledger.EntryID
 	if c.bytes.Load() > c.options.Bytes {
 		c.evictToWatermark(s)
 	}
-	c.startSweeping(on)
 }
 
 // copied puts copies of all payloads into one garbage-collected buffer.
@@ -240,36 +262,45 @@ func copied(payloads []ledger.Payload) []ledger.Payload {
 }
 
 // block returns the block of a key, creating it if needed. The caller holds the shard's lock.
-func (s *shard) block(key blockKey, c *Cache, now time.Duration) *block {
+func (s *shard) block(key blockKey, q *blockQueue, c *Cache, now time.Duration) *block {
 	if b := s.blocks[key]; b != nil {
 		return b
 	}
 	b := c.free.Get().(*block)
 	b.key, b.queuedAt = key, now
 	s.blocks[key] = b
-	s.append(b)
+	q.append(b)
 	return b
 }
 
-func (s *shard) append(b *block) {
+func (q *blockQueue) append(b *block) {
 	b.next = nil
-	if s.tail == nil {
-		s.head = b
+	if q.tail == nil {
+		q.head = b
 	} else {
-		s.tail.next = b
+		q.tail.next = b
 	}
-	s.tail = b
+	q.tail = b
 }
 
-// evictRead evicts about excess bytes of a shard's oldest blocks. It stops at one that has expected reads or was just used.
+// evictRead evicts about excess bytes of a shard's oldest blocks. It stops at one that was just used, and among the kept ones at
+// one that has expected reads. Such a fetched one is kept.
 func (c *Cache) evictRead(s *shard, excess int64, now time.Duration) {
-	c.release(s.evictFromHead(func(b *block) evictAction {
-		if excess <= 0 || b.expectedReads > 0 || now-b.usedAt < earlyEvictionDelay {
+	decide := func(b *block, expected evictAction) evictAction {
+		switch {
+		case excess <= 0 || now-b.usedAt < earlyEvictionDelay:
 			return stop
+		case b.expectedReads > 0:
+			return expected
 		}
 		excess -= b.bytes
 		return evict
-	}))
+	}
+	s.mu.Lock()
+	taken := s.evictFrom(&s.fetched, nil, func(b *block) evictAction { return decide(b, requeue) })
+	taken = s.evictFrom(&s.kept, taken, func(b *block) evictAction { return decide(b, stop) })
+	s.mu.Unlock()
+	c.release(taken)
 }
 
 // evictToWatermark starts with the shard that has just grown and goes on with the others, so that an idle shard's old blocks
@@ -303,24 +334,29 @@ type evictAction int
 const (
 	stop evictAction = iota
 	evict
-	requeue
+	requeue // at the tail of the kept blocks
 )
 
-// evictFromHead applies decide to the head block until it says stop, and returns the evicted blocks as a list.
-func (s *shard) evictFromHead(decide func(*block) evictAction) (taken *block) {
+// evictFromHead applies decide to the head block of each queue until it says stop, and returns the evicted blocks as a list.
+func (s *shard) evictFromHead(decide func(*block) evictAction) *block {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for s.head != nil {
-		b := s.head
+	return s.evictFrom(&s.fetched, s.evictFrom(&s.kept, nil, decide), decide)
+}
+
+// evictFrom is evictFromHead for one queue, and adds to the list taken. The caller holds the shard's lock.
+func (s *shard) evictFrom(q *blockQueue, taken *block, decide func(*block) evictAction) *block {
+	for q.head != nil {
+		b := q.head
 		v := decide(b)
 		if v == stop {
 			break
 		}
-		if s.head = b.next; s.head == nil {
-			s.tail = nil
+		if q.head = b.next; q.head == nil {
+			q.tail = nil
 		}
 		if v == requeue {
-			s.append(b)
+			s.kept.append(b)
 			continue
 		}
 		delete(s.blocks, b.key)
@@ -355,9 +391,19 @@ func (c *Cache) expectReads(ps []ledger.Position) {
 	c.visit(ps, func(b *block, p ledger.Position) bool {
 		if b != nil && b.present&(1<<(p.Entry%blockSize)) != 0 {
 			b.expectedReads++
+			b.postponed = true
 		}
 		return true
 	})
+}
+
+// has reports that an entry is cached.
+func (c *Cache) has(p ledger.Position) (found bool) {
+	c.visit([]ledger.Position{p}, func(b *block, _ ledger.Position) bool {
+		found = b != nil && b.present&(1<<(p.Entry%blockSize)) != 0
+		return false
+	})
+	return found
 }
 
 // visit calls f with each position and its block, or nil, under the shard's lock, until f returns false. Consecutive

@@ -29,10 +29,10 @@ func TestCacheWaitsForReaders(t *testing.T) {
 		"a reader is behind":     {1, 1 << 20, nil, (1 + maxExtensions) * time.Second},
 		"all have read":          {2, 1 << 20, []func(*Cache){read, read}, time.Second},
 		"one of two has read":    {2, 1 << 20, []func(*Cache){read}, (1 + maxExtensions) * time.Second},
-		"will be read again":     {1, 1 << 20, []func(*Cache){read, again}, (1 + maxExtensions) * time.Second},
+		"will be read again":     {1, 1 << 20, []func(*Cache){read, again}, (1 + maxPostponedExtensions) * time.Second},
 		"was read again":         {1, 1 << 20, []func(*Cache){read, again, read}, time.Second},
 		"the budget is needed":   {1, blockSize * 10, nil, time.Second},
-		"read more than thought": {1, 1 << 20, []func(*Cache){read, read, again}, (1 + maxExtensions) * time.Second},
+		"read more than thought": {1, 1 << 20, []func(*Cache){read, read, again}, (1 + maxPostponedExtensions) * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inCache(t, CacheOptions{Bytes: tc.budget, TTL: time.Second}, func(c *Cache, e *executor.Executor) {
@@ -80,4 +80,26 @@ func TestCacheEvictsWhatAllHaveRead(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Neither entries that wait for the backlog's reader nor one that it has postponed hold up the eviction of what it has read.
+func TestBacklogPassesThroughLittleMemory(t *testing.T) {
+	const size = 1 << 20 / blockSize
+	inCache(t, CacheOptions{Bytes: 1 << 30}, func(c *Cache, e *executor.Executor) {
+		owner := &counter{}
+		owner.refs.Store(1)
+		block := payloads(owner, blockSize, size)
+		newest, postponed := ledger.Position{Ledger: 1, Entry: 1 << 20}, ledger.Position{Ledger: 1, Entry: 3}
+		c.insert(e, 1, newest.Entry, block, 1)
+		for first := ledger.EntryID(0); first < 100*blockSize; first += blockSize {
+			c.insertFetched(e, ledger.Position{Ledger: 1, Entry: first}, block, 0)
+			if first == 0 {
+				c.expectReads([]ledger.Position{postponed})
+			}
+			pass(earlyEvictionDelay / 8)
+		}
+		if c.Bytes() > earlyEvictionBytes || !c.has(newest) || !c.has(postponed) {
+			t.Errorf("%d bytes; the newest: %t; the postponed: %t", c.Bytes(), c.has(newest), c.has(postponed))
+		}
+	})
 }

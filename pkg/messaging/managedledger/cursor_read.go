@@ -232,6 +232,10 @@ func (r *cursorReader) Run() {
 // fetch reads from the bookies.
 func (r *cursorReader) fetch(s snapshot, want span) {
 	r.phase = readFetching
+	if a := &r.ahead; a.prefetching && a.next == (ledger.Position{Ledger: want.ledger, Entry: want.first}) {
+		a.awaited = true
+		return
+	}
 	generation, asked := r.generation, r.ahead.extend(want, s.size(s.find(want.ledger)), r.env.Cache)
 	r.shared.fetch(s, asked, func(entries []ledger.Entry, err error) {
 		r.executor.PostFunc(func() { r.fetched(generation, asked != want, entries, err) })
@@ -276,6 +280,7 @@ func (r *cursorReader) deliver(out []ledger.Entry, err error) {
 	if len(out) > 0 {
 		r.state.read = maxPosition(r.state.read, after(out[len(out)-1].Position))
 		r.state.compacted.delivered(out[len(out)-1].Position)
+		r.prefetch()
 	}
 	done := r.done
 	r.phase, r.done = readIdle, nil

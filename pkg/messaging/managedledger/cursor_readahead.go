@@ -1,6 +1,10 @@
 package managedledger
 
-import "geminga/pkg/storage/ledger"
+import (
+	"time"
+
+	"geminga/pkg/storage/ledger"
+)
 
 const (
 	readAheadBytes   = 2 << 20
@@ -14,9 +18,25 @@ const (
 //
 // The size doubles with each fetch that starts where the last one ended. It resets after a seek, or when the reader is so slow
 // that the cache has evicted its entries. So what is read and wasted is not much more than what is used.
+//
+// Once fetches are large and follow each other quickly, the next starts when the reader begins with the last (prefetch). So the disk
+// works while consumers do.
 type readAhead struct {
-	next    ledger.Position
-	entries int // of the last fetch
+	first, next ledger.Position // of the last fetch, and after it
+	at          time.Duration   // when it came, by the cache's clock
+	streaming   bool            // a prefetch is due when the reader has passed first
+	prefetching bool            // one is under way
+	awaited     bool            // the Read waits for it
+}
+
+func (a *readAhead) record(entries []ledger.Entry, cache *Cache) {
+	if cache == nil {
+		return
+	}
+	first, now := entries[0].Position, cache.now()
+	large := len(entries) >= readAheadEntries/2 || payloadBytes(entries) >= readAheadBytes/2
+	a.streaming = large && first == a.next && now-a.at < cache.options.TTL && cache.options.Bytes >= readAheadCache
+	a.first, a.next, a.at = first, after(entries[len(entries)-1].Position), now
 }
 
 // extend returns what to fetch in place of want, from a ledger of size entries.
@@ -24,16 +44,16 @@ func (a *readAhead) extend(want span, size int64, cache *Cache) span {
 	if cache == nil || cache.options.Bytes < readAheadCache || a.next != (ledger.Position{Ledger: want.ledger, Entry: want.first}) {
 		return want
 	}
-	if n := int(min(2*int64(a.entries), readAheadEntries, size-int64(want.first))); n > want.max.Entries {
+	if n := int(min(2*int64(a.next.Entry-a.first.Entry), readAheadEntries, size-int64(want.first))); n > want.max.Entries {
 		want.max = ledger.Limits{Entries: n, Bytes: readAheadBytes}
 	}
 	return want
 }
 
-// cacheFetched returns the entries that the Read takes, and leaves those read ahead in the cache. It caches the returned ones too
-// if other cursors may want them, or if this one is catching up and its dispatcher may replay some.
+// cacheFetched returns the entries that the Read takes, and leaves those read ahead in the cache. It caches the returned ones too:
+// other cursors may want them, and the dispatcher may postpone some.
 func (r *cursorReader) cacheFetched(entries []ledger.Entry, extended bool) []ledger.Entry {
-	r.ahead = readAhead{after(entries[len(entries)-1].Position), len(entries)}
+	r.ahead.record(entries, r.env.Cache)
 	n := len(entries)
 	if extended {
 		n = countWithin(entries, r.max)
@@ -41,14 +61,44 @@ func (r *cursorReader) cacheFetched(entries []ledger.Entry, extended bool) []led
 			n--
 		}
 	}
-	if extended || r.shared.openCursors.Load() > 1 {
-		r.shared.cache(entries[:n], 0)
-	}
+	r.shared.cache(entries[:n], 0)
 	if rest := entries[n:]; len(rest) > 0 {
 		r.shared.cache(rest, 1)
 		release(rest)
 	}
 	return entries[:n]
+}
+
+// prefetch fetches what follows the last fetch into the cache, if that is due.
+func (r *cursorReader) prefetch() {
+	a := &r.ahead
+	if !a.streaming || a.prefetching || !a.first.Less(r.state.read) {
+		return
+	}
+	a.streaming = false
+	s, from := r.state.snapshot(), a.next
+	if from.Less(r.state.read) || !s.exists(from) || r.env.Cache.has(from) {
+		return
+	}
+	a.prefetching = true
+	want := span{ledger: from.Ledger, first: from.Entry, max: ledger.Limits{Entries: readAheadEntries, Bytes: readAheadBytes}}
+	r.shared.fetch(s, want, func(entries []ledger.Entry, err error) {
+		r.executor.PostFunc(func() { r.prefetched(entries, err) })
+	})
+}
+
+// prefetched ignores an error, which the Read's own fetch will meet again.
+func (r *cursorReader) prefetched(entries []ledger.Entry, err error) {
+	a := &r.ahead
+	if err == nil && !r.closed && entries[0].Position == a.next {
+		a.record(entries, r.env.Cache)
+		r.shared.cache(entries, 1)
+	}
+	release(entries)
+	if a.prefetching = false; a.awaited {
+		a.awaited, r.phase = false, readTrying
+		r.pump()
+	}
 }
 
 // countWithin counts the leading entries that are within the limits. The first always is.

@@ -3,7 +3,6 @@ package managedledger
 import (
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"geminga/pkg/storage/ledger"
@@ -13,7 +12,6 @@ import (
 // cursorSet tracks a managed ledger's cursors. It runs on the topic's executor, and uses only their names and atomic fields.
 type cursorSet struct {
 	open    []*Cursor
-	count   *atomic.Int32            // len(open), for other executors
 	durable []string                 // names, of open and closed cursors
 	listed  map[string]metadata.Item // as Open read them; each saves the first OpenCursor of its name a read
 }
@@ -33,7 +31,6 @@ func (s *cursorSet) add(c *Cursor, durable bool) error {
 		return fmt.Errorf("%w: %s", ErrCursorExists, c.name)
 	}
 	s.open = append(s.open, c)
-	s.count.Store(int32(len(s.open)))
 	if durable && !slices.Contains(s.durable, c.name) {
 		s.durable = append(s.durable, c.name)
 	}
@@ -42,7 +39,6 @@ func (s *cursorSet) add(c *Cursor, durable bool) error {
 
 func (s *cursorSet) remove(c *Cursor) {
 	s.open = slices.DeleteFunc(s.open, func(o *Cursor) bool { return o == c })
-	s.count.Store(int32(len(s.open)))
 }
 
 // storedMark returns a durable cursor's stored mark-delete position, or nil unless the cursor is open and recovered.

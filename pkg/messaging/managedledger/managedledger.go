@@ -61,7 +61,6 @@ func newManagedLedger(env Env, opts Options, log *slog.Logger, key versionedKey,
 	m.shared.env = &m.env
 	m.shared.lastView.Store(math.MinInt64)
 	m.shared.compacted.Store(info.Compacted)
-	m.cursors = cursorSet{count: &m.shared.openCursors}
 	m.list = ledgerList{
 		env: &m.env, log: log, state: &m.state, addIndexes: m.addIndexes, lost: m.lose,
 		key: key, info: info, deleted: map[ledger.ID]bool{},

@@ -12,13 +12,12 @@ import (
 // sharedLog is the read side of a managed ledger: which entries exist, and access to them in the cache and on the bookies.
 // The topic's executor updates it; any goroutine may use it.
 type sharedLog struct {
-	env         *Env
-	view        atomic.Pointer[logView]
-	compacted   atomic.Pointer[Compacted]
-	readLimit   atomic.Pointer[ledger.Position] // nil: none
-	openCursors atomic.Int32
-	lastView    atomic.Int64 // time of the last View, by the cache's clock
-	stats       readStats
+	env       *Env
+	view      atomic.Pointer[logView]
+	compacted atomic.Pointer[Compacted]
+	readLimit atomic.Pointer[ledger.Position] // nil: none
+	lastView  atomic.Int64                    // time of the last View, by the cache's clock
+	stats     readStats
 }
 
 func (l *sharedLog) snapshot() snapshot { return l.view.Load().snapshot() }
@@ -56,8 +55,7 @@ func (l *sharedLog) cache(entries []ledger.Entry, readers int) {
 	for i := range entries {
 		payloads[i] = tracing.ForCache(entries[i].Payload)
 	}
-	first := entries[0].Position
-	l.env.Cache.insert(l.env.Executor, first.Ledger, first.Entry, payloads, readers)
+	l.env.Cache.insertFetched(l.env.Executor, entries[0].Position, payloads, readers)
 }
 
 // fetch reads a span of confirmed entries from the bookies, verifies the response, and counts a cache miss. done runs on another
