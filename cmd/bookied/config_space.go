@@ -20,7 +20,7 @@ func (c *spaceConfig) register(s *settings.Set) {
 		"MiB by which a group's log grows between two snapshots, at least; what a restart replays").In("MiB")
 	s.Int(&c.trailingMB, "ledgerGroupTrailingLogSizeMB", 64, sizes,
 		"MiB of a group's log that stay behind a snapshot, for replicas that lag a little").In("MiB")
-	s.Int(&c.backfill, "backfillBytesPerSecond", 64<<20, rates,
+	s.Int(&c.backfill, "backfillBytesPerSecond", 512<<20, rates,
 		"how fast a replica fetches the entries that it lacks from others, for each group, in bytes a second").In("bytes per second")
 	s.Duration(&c.wait, "gcWaitTime", 60000, time.Millisecond, "milliseconds between two looks whether deleted ledgers have left space to be given back")
 	s.Int(&c.copying, "compactionRateByBytes", 32<<20, rates,

@@ -67,7 +67,7 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	case *AppendRequest:
 		return unmarshalAppendRequest(data, m)
 	case *ReadResponse:
-		return unmarshalReadResponse(data, m)
+		return m.unmarshal(concat(data))
 	case proto.Message:
 		buf := data.MaterializeToBuffer(c.pool)
 		defer buf.Free()
@@ -90,10 +90,10 @@ func unmarshalAppendRequest(data mem.BufferSlice, m *AppendRequest) error {
 	})
 }
 
-// unmarshalReadResponse lets Entries alias one fresh buffer, which then belongs to the receiver.
-func unmarshalReadResponse(data mem.BufferSlice, m *ReadResponse) error {
+// unmarshal lets Entries alias wire.
+func (m *ReadResponse) unmarshal(wire []byte) error {
 	m.Reset()
-	return eachField(concat(data), func(f field) error {
+	return eachField(wire, func(f field) error {
 		switch {
 		case f.number == 1 && f.kind == protowire.VarintType:
 			m.First = int64(f.varint)

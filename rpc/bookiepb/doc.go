@@ -7,6 +7,7 @@
 //	AppendBody             ──► one pooled buffer + references to payloads ──► wire   (large payloads are not copied)
 //	ReadBody               ──► a small head + a reference to the entries  ──► wire
 //	wire ──► AppendRequest, ReadResponse: one fresh buffer that the bytes field aliases (one copy, not two)
+//	wire ──► ReadBody, FetchBody: the same in a reused buffer, which the receiver releases
 //	wire ──► AppendResults: decoded into a reused slice
 //
 // Raft's RPCs between bookies use plain connections (Lane) instead of gRPC, and do not copy large payloads either:

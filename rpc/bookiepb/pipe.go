@@ -73,27 +73,30 @@ func (p *AppendPipe) Recv() (*AppendRequest, error) { return receive(p.ctx, p.re
 // Send implements AppendServer.
 func (p *AppendPipe) Send(r *AppendResponse) error { return send(p.ctx, p.responses, r) }
 
-// ReadClient is a broker's end of a read.
+// ReadClient is a broker's end of a read. The receiver of a message releases it.
 type ReadClient interface {
-	Recv() (*ReadResponse, error)
+	Recv() (*ReadBody, error)
 }
 
 // ReadPipe is both ends of a read within one process.
 type ReadPipe struct {
 	ctx       context.Context
-	responses chan *ReadResponse
+	responses chan *ReadBody
 }
 
 // NewReadPipe returns a stream that ends with ctx.
-func NewReadPipe(ctx context.Context) *ReadPipe { return &ReadPipe{ctx, make(chan *ReadResponse, 4)} }
+func NewReadPipe(ctx context.Context) *ReadPipe { return &ReadPipe{ctx, make(chan *ReadBody, 4)} }
 
-// Send passes the entries on without a copy and never releases them, so they must have no Owner.
+// Send passes the entries on without a copy. What is never received is left to the garbage collector.
 func (p *ReadPipe) Send(b *ReadBody) error {
-	return send(p.ctx, p.responses, &ReadResponse{First: b.First, Count: b.Count, Entries: b.Entries, Result: b.Result})
+	if b.Owner != nil {
+		b.Owner.Retain()
+	}
+	return send(p.ctx, p.responses, b)
 }
 
 // Recv implements ReadClient.
-func (p *ReadPipe) Recv() (*ReadResponse, error) { return receive(p.ctx, p.responses) }
+func (p *ReadPipe) Recv() (*ReadBody, error) { return receive(p.ctx, p.responses) }
 
 func send[T any](ctx context.Context, to chan<- *T, m *T) error {
 	select {

@@ -36,18 +36,19 @@ type Read struct {
 	Entries      int
 	Tries        int
 	Began, Ended time.Time
+	Memory       ledger.Owner // of the entries, or nil
 }
 
-// Retain implements ledger.Owner for garbage-collected memory.
-func (*Read) Retain() {}
+// Retain implements ledger.Owner.
+func (r *Read) Retain() { ledger.Payload{Owner: r.Memory}.Retain() }
 
 // Release implements ledger.Owner.
-func (*Read) Release() {}
+func (r *Read) Release() { ledger.Payload{Owner: r.Memory}.Release() }
 
 // ForCache returns the payload without its Read: whoever finds it in the cache has not waited for that read.
 func ForCache(p ledger.Payload) ledger.Payload {
-	if _, ok := p.Owner.(*Read); ok {
-		p.Owner = nil
+	if r, ok := p.Owner.(*Read); ok {
+		p.Owner = r.Memory
 	}
 	return p
 }

@@ -228,7 +228,7 @@ func TestUncommittedEntriesAreNotSentToOthers(t *testing.T) {
 	g := c.nodes["a"].groups.Get(1)
 	run, _ := c.locate("a", 7, 2)
 	ask := func(index uint64) (*bookiepb.FetchResponse, error) {
-		return g.Backfiller.Serve(&bookiepb.FetchRecord{Index: index, Offsets: []uint32{run.Offset}, Lengths: []uint32{run.Length}})
+		return g.Backfiller.Serve(&bookiepb.FetchRecord{Index: index, Offsets: []uint32{run.Offset}, Lengths: []uint32{run.Length}}, nil)
 	}
 	if out, err := ask(run.Index); err != nil || len(out.GetData()) != int(run.Length) {
 		t.Errorf("%v, %v", out, err)
@@ -251,11 +251,11 @@ func TestReadErrorIsNotReportedAsMissing(t *testing.T) {
 	run, _ := c.locate("a", 7, 3)
 	ask := &bookiepb.FetchRecord{Index: run.Index, Offsets: []uint32{run.Offset}, Lengths: []uint32{run.Length}}
 	b.fs.FailIf(simdisk.Kinds(simdisk.OpRead), vfs.ErrTooManyOpen)
-	if out, err := g.Backfiller.Serve(ask); err == nil {
+	if out, err := g.Backfiller.Serve(ask, nil); err == nil {
 		t.Errorf("it says: %v", out)
 	}
 	b.fs.Heal()
-	if out, err := g.Backfiller.Serve(ask); err != nil || len(out.GetData()) != int(run.Length) {
+	if out, err := g.Backfiller.Serve(ask, nil); err != nil || len(out.GetData()) != int(run.Length) {
 		t.Errorf("%v, %v", out, err)
 	}
 }
@@ -385,7 +385,7 @@ func TestRecordIsReadOnceForAllItsRuns(t *testing.T) {
 		}
 		return false
 	}, nil)
-	if out, err := g.Backfiller.Serve(ask); err != nil || out.GetMissing() || reads.Swap(0) != 1 {
+	if out, err := g.Backfiller.Serve(ask, nil); err != nil || out.GetMissing() || reads.Swap(0) != 1 {
 		t.Errorf("it was not read once to be sent: %v, %v", out.GetMissing(), err)
 	}
 	if g.Backfiller.Verifier.VerifyLedgers(t.Context(), state, []ledger.ID{7}, mend.Verification{Generation: g.Backfiller.Generation()}) != 0 || reads.Load() != 1 {

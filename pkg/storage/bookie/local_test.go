@@ -39,7 +39,7 @@ func TestLocalStreamsEndWithTheBookie(t *testing.T) {
 		t.Errorf("read %v, %v", r, err)
 	}
 	end, _ := read.Recv()
-	c.want(end.GetResult(), bookiepb.Code_OK, 1)
+	c.want(end.Result, bookiepb.Code_OK, 1)
 	c.stop("a")
 	if _, err := b.ReadStream(t.Context(), second); err == nil {
 		t.Error("a closed bookie has started a read")

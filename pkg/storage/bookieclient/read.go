@@ -114,7 +114,8 @@ func (rd *reader) connect(ctx context.Context, address string) (startRead, error
 	}
 	conn, err := rd.conns.ready(ctx, address, callLane)
 	return func(ctx context.Context, req *bookiepb.ReadRequest) (bookiepb.ReadClient, error) {
-		return bookiepb.NewBookieClient(conn).Read(ctx, req)
+		stream, err := bookiepb.NewBookieClient(conn).Read(ctx, req)
+		return bookiepb.ReadStream{ClientStream: stream}, err
 	}, err
 }
 
@@ -167,8 +168,9 @@ func (rd *reader) readFrom(ctx context.Context, address string, r *readState) er
 	}
 }
 
-// take verifies and keeps the entries of one message. They share its buffer.
-func (r *readState) take(resp *bookiepb.ReadResponse) error {
+// take verifies and keeps the entries of one message. Each has a reference to its buffer.
+func (r *readState) take(resp *bookiepb.ReadBody) error {
+	defer resp.Release()
 	if resp.Count == 0 && len(resp.Entries) == 0 {
 		return nil
 	}
@@ -184,10 +186,9 @@ func (r *readState) take(resp *bookiepb.ReadResponse) error {
 		if r.next > r.confirmed || len(r.entries) >= r.max.Entries {
 			return fmt.Errorf("%w: more entries than asked for", bookierpc.ErrProtocol)
 		}
-		r.entries = append(r.entries, ledger.Entry{
-			Position: ledger.Position{Ledger: r.ref.ID, Entry: r.next},
-			Payload:  ledger.Payload{Data: payload},
-		})
+		kept := ledger.Payload{Data: payload, Owner: resp.Owner}
+		kept.Retain()
+		r.entries = append(r.entries, ledger.Entry{Position: ledger.Position{Ledger: r.ref.ID, Entry: r.next}, Payload: kept})
 		r.next++
 		body = rest
 	}

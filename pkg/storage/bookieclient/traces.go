@@ -67,6 +67,11 @@ func (rd *reader) markRead(r *readState, address string, began int64) {
 		Began: time.Unix(0, began), Ended: time.Now(),
 	}
 	for i := range r.entries {
-		r.entries[i].Payload.Owner = read
+		p := &r.entries[i].Payload
+		if p.Owner != read.Memory { // the next message
+			read = new(*read)
+			read.Memory = p.Owner
+		}
+		p.Owner = read
 	}
 }

@@ -63,6 +63,7 @@ type Journal struct {
 	segs    *segments
 	tail    *tail
 	blocks  blockSums
+	lent    lentRecords
 	reqs    requests
 	queue   *queue
 	w       *writer // nil in a Reader

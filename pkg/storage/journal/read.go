@@ -141,20 +141,24 @@ func (j *Journal) fetch(p Place, buf []byte) (recordHeader, []byte, error) {
 		}
 	}
 	j.metrics.read(memory)
-	reason := ""
-	switch {
-	case !h.parse(buf, seedOf(p.Segment), p.Offset):
-		reason = "checksum of the header"
-	case h.size() != int64(p.Length) || !isEntry(h.kind):
-		reason = "not the record that was asked for"
-	case !memory && dataSum(buf[recordHeaderLen:], nil) != h.sum:
-		reason = "checksum of the record"
-	}
-	if reason != "" {
+	if reason := h.flaw(buf, p, !memory); reason != "" {
 		j.metrics.damaged(1)
 		return h, nil, &CorruptError{h.group, h.index, p.Segment, p.Offset, reason, nil}
 	}
 	return h, buf, nil
+}
+
+// flaw parses the header of the record that was read at p, and says what is wrong with the record, if anything.
+func (h *recordHeader) flaw(record []byte, p Place, checkData bool) string {
+	switch {
+	case !h.parse(record, seedOf(p.Segment), p.Offset):
+		return "checksum of the header"
+	case h.size() != int64(p.Length) || !isEntry(h.kind):
+		return "not the record that was asked for"
+	case checkData && dataSum(record[recordHeaderLen:], nil) != h.sum:
+		return "checksum of the record"
+	}
+	return ""
 }
 
 // readFile fills buf from the record at p, without its first skip bytes.

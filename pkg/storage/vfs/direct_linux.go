@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// directFile is a second descriptor of a file, opened with O_DIRECT when it is first written to. The zero value is ready.
+// directFile is a second descriptor of a file, opened with O_DIRECT when it is first needed. The zero value is ready.
 //
-// Readers keep using the first one, through the page cache. The kernel drops cached pages of what is written directly,
+// Most readers use the first one, through the page cache. The kernel drops cached pages of what is written directly,
 // before the write and after it, so a read that begins after a write has returned finds its bytes.
 type directFile struct {
 	mu      sync.Mutex
@@ -36,7 +36,17 @@ func (d *directFile) write(of *os.File, p []byte, off int64) (n int, err error, 
 	return n, err, true
 }
 
-// fileFor returns the direct descriptor, or nil if this write cannot use it.
+// read returns how many bytes it could read directly.
+func (d *directFile) read(of *os.File, p []byte, off int64) int {
+	f := d.fileFor(of, p, off)
+	if f == nil {
+		return 0
+	}
+	n, _ := f.ReadAt(p, off)
+	return n
+}
+
+// fileFor returns the direct descriptor, or nil if this transfer cannot use it.
 func (d *directFile) fileFor(of *os.File, p []byte, off int64) *os.File {
 	if len(p) == 0 || len(p)%DirectAlign != 0 || off%DirectAlign != 0 ||
 		uintptr(unsafe.Pointer(unsafe.SliceData(p)))%DirectAlign != 0 {
@@ -46,7 +56,7 @@ func (d *directFile) fileFor(of *os.File, p []byte, off int64) *os.File {
 	defer d.mu.Unlock()
 	if d.f == nil && !d.refused {
 		var err error // reopen by descriptor, because the file may have been renamed
-		d.f, err = os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", of.Fd()), os.O_WRONLY|unix.O_DIRECT, 0)
+		d.f, err = os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", of.Fd()), os.O_RDWR|unix.O_DIRECT, 0)
 		d.refused = err != nil
 	}
 	if d.refused {

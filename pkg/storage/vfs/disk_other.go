@@ -35,6 +35,8 @@ func (*directFile) write(*os.File, []byte, int64) (n int, err error, done bool) 
 	return 0, nil, false
 }
 
+func (*directFile) read(*os.File, []byte, int64) int { return 0 }
+
 func (*directFile) close() error { return nil }
 
 func size(s *unix.Statfs_t) uint64 { return s.Blocks * uint64(s.Bsize) }

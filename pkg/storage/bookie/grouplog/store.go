@@ -79,38 +79,6 @@ func (s Store) Body(r runindex.Run) ([]byte, error) {
 	return s.Group.ReadPiece(r.Index, r.Piece(), nil)
 }
 
-// RecordReader reads runs from whole, checked records. It caches the last one, which may hold a thousand runs.
-type RecordReader struct {
-	Store     Store
-	held      journal.RecordCopy
-	BytesRead int64 // bytes of records
-}
-
-// Body is like Store.Body, but damage anywhere in the record is an error. The caller must not change the result.
-func (r *RecordReader) Body(at runindex.Run) ([]byte, error) {
-	if r.held.Index != at.Index {
-		var rec raft.Log
-		var err error
-		switch {
-		case r.Store.outdated(at.Index):
-			return nil, journal.ErrNotFound
-		case r.Store.recent.get(at.Index, &rec):
-			r.held = journal.RecordCopy{Index: at.Index, Data: rec.Data}
-		default:
-			r.held, err = r.Store.Group.ReadCopy(at.Index)
-		}
-		if err != nil {
-			return nil, err
-		}
-		r.BytesRead += int64(len(r.held.Data))
-	}
-	b, ok := r.held.Piece(at.Piece())
-	if !ok {
-		return nil, journal.ErrNotFound
-	}
-	return b, nil
-}
-
 // outdated reports whether a log record may differ from the committed one: a newer snapshot was installed, and the log is
 // not cleared yet. On a full disk that can last.
 func (s Store) outdated(index uint64) bool {

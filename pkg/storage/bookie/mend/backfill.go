@@ -191,6 +191,7 @@ func (f *Backfiller) outdated(missing []runindex.LedgerRun, coverage *groupstate
 // isReadable reports whether a record is readable locally after all, as after a transient disk error.
 func (f *Backfiller) isReadable(l runindex.Record) bool {
 	whole := grouplog.RecordReader{Store: f.Store} // the damage may lie outside the runs
+	defer whole.Close()
 	for _, n := range l.Runs {
 		b, err := whole.Body(n.Run)
 		if err != nil || n.Run.Check(b) != nil || f.Verifier.Quarantine.Contains(n.Ledger) {
@@ -224,9 +225,9 @@ func (f *Backfiller) compactDamaged(ctx context.Context) error {
 }
 
 // Serve reads a record for another replica. It returns an error, not "missing", while it cannot tell, as for a record beyond the
-// applied index: when all peers say "missing", the last replica that has it may be removed.
-func (f *Backfiller) Serve(r *bookiepb.FetchRecord) (*bookiepb.FetchResponse, error) {
-	out := &bookiepb.FetchResponse{}
+// applied index: when all peers say "missing", the last replica that has it may be removed. The data is in buf if it fits.
+func (f *Backfiller) Serve(r *bookiepb.FetchRecord, buf []byte) (*bookiepb.FetchResponse, error) {
+	out := &bookiepb.FetchResponse{Data: buf[:0]}
 	if applied := f.FSM.Applied(); r.GetIndex() > applied {
 		return nil, status.Errorf(codes.Unavailable, "group %d has applied %d here, not %d", f.ID, applied, r.GetIndex())
 	}
@@ -234,6 +235,7 @@ func (f *Backfiller) Serve(r *bookiepb.FetchRecord) (*bookiepb.FetchResponse, er
 		return &bookiepb.FetchResponse{Missing: true, Applied: f.FSM.Applied()}, nil
 	}
 	from := grouplog.RecordReader{Store: f.Store}
+	defer from.Close()
 	for i, off := range r.GetOffsets() {
 		b, err := from.Body(runindex.Run{Index: r.GetIndex(), Offset: off, Length: r.GetLengths()[i]})
 		if err != nil && !fault.IsLost(err) { // too many open files, for example

@@ -14,14 +14,16 @@ import (
 	"geminga/pkg/storage/bookie/runindex"
 	"geminga/pkg/storage/journal"
 	"geminga/pkg/sys/lifetime"
+	"geminga/pkg/sys/sharedbuf"
 	"geminga/rpc/bookiepb"
 )
 
 const (
-	fetchBatch    = 1 << 20          // bytes per request, or a second's worth if that is less
-	fetchRecords  = 4096             // records per request
-	fetchParallel = 4                // requests in flight per group
-	fetchTimeout  = 30 * time.Second // of one request
+	fetchBatch    = 1 << 20               // bytes per request, or a second's worth if that is less
+	fetchRecords  = 4096                  // records per request
+	fetchParallel = 4                     // requests in flight per group
+	fetchTimeout  = 30 * time.Second      // of one request
+	fetchSlack    = 10 * time.Millisecond // of lateness that the next requests make up for
 )
 
 type fetcher struct {
@@ -29,8 +31,15 @@ type fetcher struct {
 	peerApplied uint64 // highest applied index of a peer that answered "missing"; owned by Backfiller.Run
 }
 
-// fetch requests records from a peer and verifies them. If the peer lacks some, it returns the peer's applied index.
-func (f *fetcher) fetch(ctx context.Context, peer string, want []runindex.Record) (got []journal.RecordCopy, applied uint64, err error) {
+// fetched is a peer's answer.
+type fetched struct {
+	records []journal.RecordCopy
+	buffers []*sharedbuf.Buffer // of their data
+	applied uint64              // the peer's index, if it lacks some
+}
+
+// fetch requests records from a peer and verifies them.
+func (f *fetcher) fetch(ctx context.Context, peer string, want []runindex.Record) (got fetched, err error) {
 	ls := f.Node.Transport.Links
 	req := &bookiepb.FetchRequest{Group: uint32(f.ID), ClusterId: ls.Self.ClusterID}
 	for i := range want {
@@ -44,25 +53,26 @@ func (f *fetcher) fetch(ctx context.Context, peer string, want []runindex.Record
 	defer cancel()
 	stream, err := peers.OpenStream(ctx, ls, peer, bookiepb.RaftClient.Fetch, req)
 	for i := 0; i < len(want) && err == nil; i++ {
-		var m *bookiepb.FetchResponse
-		if m, err = stream.Recv(); err != nil {
+		var m bookiepb.FetchBody
+		if err = stream.RecvMsg(&m); err != nil {
 			break
 		}
-		if m.GetMissing() {
-			applied = max(applied, m.GetApplied())
+		got.buffers = append(got.buffers, m.Buffer)
+		if m.Missing {
+			got.applied = max(got.applied, m.Applied)
 			continue
 		}
-		k, bad := want[i].Copy(m.GetData())
+		k, bad := want[i].Copy(m.Data)
 		if bad != nil {
 			f.Log.Error("a peer sent damaged entries", "peer", peer, "group", f.ID, "error", bad)
 			continue
 		}
-		got = append(got, k)
+		got.records = append(got.records, k)
 	}
 	if errors.Is(err, io.EOF) {
 		err = fmt.Errorf("%s did not answer for all records", peer)
 	}
-	return got, applied, err
+	return got, err
 }
 
 // fetchAll asks one peer for records, several requests at once and at a bounded rate. It returns those that it did not get.
@@ -73,7 +83,7 @@ func (f *fetcher) fetchAll(ctx context.Context, peer string, missing []runindex.
 		stored = runindex.IndexSet{}
 		errs   []error
 		failed atomic.Bool
-		next   time.Time
+		next   = time.Now()
 	)
 	room := make(chan struct{}, fetchParallel)
 	for rest := missing; len(rest) > 0 && !failed.Load() && lifetime.Pause(ctx, time.Until(next)) == nil; {
@@ -84,14 +94,17 @@ func (f *fetcher) fetchAll(ctx context.Context, peer string, missing []runindex.
 		}
 		some, size := f.nextRequest(rest)
 		rest = rest[len(some):]
-		next = time.Now().Add(lifetime.AtRate(size, f.Opts.BackfillBytesPerSecond))
+		if earliest := time.Now().Add(-fetchSlack); next.Before(earliest) {
+			next = earliest
+		}
+		next = next.Add(lifetime.AtRate(size, f.Opts.BackfillBytesPerSecond))
 		wg.Go(func() {
 			kept, applied, err := f.fetchAndStore(ctx, peer, some)
 			mu.Lock()
 			defer mu.Unlock()
 			f.peerApplied = max(f.peerApplied, applied)
-			for i := range kept {
-				stored.Add(kept[i].Index)
+			for _, index := range kept {
+				stored.Add(index)
 			}
 			if err != nil {
 				errs = append(errs, err)
@@ -115,24 +128,27 @@ func (f *fetcher) nextRequest(missing []runindex.Record) ([]runindex.Record, int
 	return missing[:n], size
 }
 
-// fetchAndStore makes one request and stores the answer. It returns the records stored, and applied as fetch does.
-func (f *fetcher) fetchAndStore(ctx context.Context, peer string, want []runindex.Record) (_ []journal.RecordCopy, applied uint64, _ error) {
+// fetchAndStore makes one request and stores the answer. It returns the indexes of the records stored, and fetched.applied.
+func (f *fetcher) fetchAndStore(ctx context.Context, peer string, want []runindex.Record) (stored []uint64, applied uint64, _ error) {
 	if f.Reserve.Released() {
 		return nil, 0, fmt.Errorf("%w: the remaining space is reserved for the next start", journal.ErrNoSpace)
 	}
-	list, applied, err := f.fetch(ctx, peer, want)
-	if kerr := f.Store.Group.Keep(list); kerr != nil {
-		return nil, 0, errors.Join(err, kerr)
+	got, err := f.fetch(ctx, peer, want)
+	if kerr := f.Store.Group.Keep(got.records); kerr != nil {
+		return nil, 0, errors.Join(err, kerr) // without releasing the buffers: a write that hangs may yet read them
 	}
 	bytes := 0
-	for i := range list {
-		f.clearDamaged(list[i].Index)
-		bytes += len(list[i].Data)
+	for _, k := range got.records {
+		f.clearDamaged(k.Index)
+		stored, bytes = append(stored, k.Index), bytes+len(k.Data)
 	}
-	f.missing.Add(-int64(len(list)))
-	f.Metrics.FetchedRecords.Add(len(list))
+	for _, b := range got.buffers {
+		b.Release()
+	}
+	f.missing.Add(-int64(len(stored)))
+	f.Metrics.FetchedRecords.Add(len(stored))
 	f.Metrics.FetchedBytes.Add(bytes)
-	return list, applied, err
+	return stored, got.applied, err
 }
 
 // awaitPeerIndex waits to apply what the peers had applied when they lacked a record: its ledgers may have been deleted.

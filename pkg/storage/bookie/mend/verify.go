@@ -93,6 +93,7 @@ func (v *Verifier) VerifyLedgers(ctx context.Context, state *groupstate.State, i
 		}
 	}
 	sums.run(ctx, state)
+	sums.from.Close()
 	for id, s := range sums.of {
 		if ctx.Err() != nil || v.Generation() != how.Generation {
 			break

@@ -14,6 +14,7 @@ import (
 	"geminga/pkg/storage/bookie/peers"
 	"geminga/pkg/storage/bookie/raftnode"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/sys/sharedbuf"
 	"geminga/rpc/bookiepb"
 )
 
@@ -54,8 +55,10 @@ func (s *PeerService) Fetch(req *bookiepb.FetchRequest, stream grpc.ServerStream
 	if err != nil {
 		return err
 	}
+	buf := sharedbuf.Get(2 * readChunk) // Send copies
+	defer buf.Release()
 	for _, r := range req.GetRecords() {
-		out, err := g.Backfiller.Serve(r)
+		out, err := g.Backfiller.Serve(r, buf.Bytes())
 		if err == nil {
 			err = stream.Send(out)
 		}

@@ -12,6 +12,7 @@ import (
 	"geminga/pkg/storage/bookie/runindex"
 	"geminga/pkg/storage/journal"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/sys/sharedbuf"
 	"geminga/rpc/bookiepb"
 )
 
@@ -20,6 +21,8 @@ const (
 	readChunk = 1 << 20
 	// readGap is how many bytes of other ledgers are read rather than skipped.
 	readGap = 32 << 10
+	// A request for fewer entries or bytes than these may be one of many within a record, which the page cache then serves.
+	bulkEntries, bulkBytes = 32, 256 << 10
 )
 
 // errNoRoom ends a read before a run of large entries, which it would fetch from the disk only to find that they exceed its limit.
@@ -32,6 +35,7 @@ type reading struct {
 	confirmed ledger.EntryID // last entry that may be sent
 	entries   int            // remaining limit
 	bytes     int            // remaining limit, in payload bytes
+	bulk      bool           // the request is large
 	served    bool           // at least one entry was sent
 	cached    span           // cache of the last read from the journal
 }
@@ -56,12 +60,14 @@ func (s *LedgerService) ServeRead(ctx context.Context, req *bookiepb.ReadRequest
 		group: g, id: ledger.ID(req.GetLedger()), next: ledger.EntryID(req.GetFirst()),
 		confirmed: ledger.EntryID(req.GetConfirmed()), entries: int(req.GetMaxEntries()), bytes: int(req.GetMaxBytes()),
 	}
+	r.bulk = r.bytes >= bulkBytes && r.entries >= bulkEntries
 	if r.next < 0 || r.entries < 1 || r.next > r.confirmed {
 		err := fmt.Errorf("%w: read of %d entries from %d, confirmed %d", ledger.ErrBadCommand, r.entries, r.next, r.confirmed)
 		return send(&bookiepb.ReadBody{Result: fault.Failure(err, "")})
 	}
 	answer := readAnswer{send: send, next: r.next}
 	err := r.run(ctx, &answer)
+	r.cached.buf.Release()
 	answer.flush()
 	s.Groups.deps.Metrics.ReadBytes.Add(answer.sent)
 	if answer.err != nil {
@@ -81,7 +87,11 @@ func (r *reading) run(ctx context.Context, answer *readAnswer) error {
 			if n == 0 {
 				break // damage, or the next entry is over the limit
 			}
-			answer.add(chunk, n, r.shares(chunk))
+			if r.shares(chunk) {
+				answer.share(chunk, n, r.cached.buf)
+			} else {
+				answer.add(chunk, n)
+			}
 			r.next += ledger.EntryID(n)
 			r.served = true
 		}
@@ -150,7 +160,8 @@ type span struct {
 	index  uint64
 	offset uint32
 	data   []byte
-	ahead  int // bytes of the runs that were read ahead
+	buf    *sharedbuf.Buffer // of data, or nil
+	ahead  int               // bytes of the runs that were read ahead
 }
 
 func (s *span) body(at runindex.Run) ([]byte, bool) {
@@ -170,7 +181,9 @@ func (r *reading) body(at runindex.Run) ([]byte, error) {
 	if r.cached.index != at.Index || len(r.cached.data) > 0 {
 		wide.Length, ahead = r.readAhead(at)
 	}
-	b, err := r.group.Store.Body(wide)
+	r.cached.buf.Release()
+	r.cached = span{}
+	b, buf, err := r.group.Store.Borrow(wide, r.bulk)
 	if err != nil && wide != at { // the record may have been pruned
 		if errors.Is(err, journal.ErrCorrupt) { // the run alone may be readable
 			r.group.Backfiller.Repair(at.Index)
@@ -181,7 +194,7 @@ func (r *reading) body(at runindex.Run) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.cached = span{at.Index, at.Offset, b, ahead}
+	r.cached = span{at.Index, at.Offset, b, buf, ahead}
 	return b[:at.Length], nil
 }
 

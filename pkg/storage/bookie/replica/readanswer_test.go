@@ -25,13 +25,23 @@ func TestReadAnswerGathersRunsInOrder(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			var sent []*bookiepb.ReadBody
 			var want [][]byte
-			a := readAnswer{next: first, send: func(b *bookiepb.ReadBody) error { sent = append(sent, b); return nil }}
+			a := readAnswer{next: first, send: func(b *bookiepb.ReadBody) error {
+				if b.Owner != nil {
+					b.Owner.Retain()
+				}
+				sent = append(sent, b)
+				return nil
+			}}
 			random := rand.New(rand.NewPCG(1, 2))
 			for i := 1; i <= runs; i++ {
 				<-time.After(c.disk)
 				entry := ledger.AppendEntry(nil, bytes.Repeat([]byte{byte(i)}, random.IntN(80)))
 				want = append(want, entry, entry)
-				a.add(bytes.Repeat(entry, 2), 2, i%c.shareEvery == 0)
+				if i%c.shareEvery == 0 {
+					a.share(bytes.Repeat(entry, 2), 2, nil)
+				} else {
+					a.add(bytes.Repeat(entry, 2), 2)
+				}
 			}
 			a.flush()
 			at := 0

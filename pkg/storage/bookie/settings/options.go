@@ -68,7 +68,7 @@ type Options struct {
 	ReclaimInterval       time.Duration // default 1 min
 	ReclaimBytesPerSecond int64         // default 32 MiB/s
 
-	BackfillBytesPerSecond int64         // default 64 MiB/s
+	BackfillBytesPerSecond int64         // default 512 MiB/s
 	FillRuns               int           // missing appends per backfill round, about 70 bytes of memory each
 	SumRuns                int           // entries per batch of checksum verification, up to 40 bytes each
 	LostAfter              time.Duration // how long a move waits for entries that no replica has; default 5 min
@@ -136,7 +136,7 @@ func (o *Options) EnsureDefaults() {
 	SetDefault(&o.TrailingLogBytes, 64<<20)
 	SetDefault(&o.ReclaimInterval, time.Minute)
 	SetDefault(&o.ReclaimBytesPerSecond, 32<<20)
-	SetDefault(&o.BackfillBytesPerSecond, 64<<20)
+	SetDefault(&o.BackfillBytesPerSecond, 512<<20)
 	SetDefault(&o.FillRuns, 1<<20)
 	SetDefault(&o.SumRuns, 1<<18)
 	SetDefault(&o.LostAfter, 5*time.Minute)
