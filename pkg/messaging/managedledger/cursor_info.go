@@ -34,6 +34,14 @@ func (i *cursorInfo) ledgers() (refs []ledger.Ref) {
 	return refs
 }
 
+// named returns the ledger that holds the state, or nil.
+func (i *cursorInfo) named() *DeletingLedger {
+	if i.Ledger == 0 {
+		return nil
+	}
+	return &DeletingLedger{ID: i.Ledger, Group: i.Group}
+}
+
 func (i *cursorInfo) ref() ledger.Ref { return ledger.Ref{ID: i.Ledger, Group: i.Group} }
 
 func (i *cursorInfo) encode() ([]byte, error) { return json.Marshal(i) }

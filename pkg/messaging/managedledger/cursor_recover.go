@@ -74,8 +74,14 @@ func (o *cursorOpening) read(first, last ledger.EntryID, done func([]ledger.Entr
 	})
 }
 
+// recovered stores the epoch. The same put takes a small state out of the fenced ledger, so that no later owner reads it again.
 func (o *cursorOpening) recovered() {
 	o.c.state.restore(o.state.ackState)
 	o.state = recovery{}
+	if info := &o.store.info; info.Ledger != 0 {
+		if state := o.store.quietState(); state != nil {
+			info.State, info.Left, info.Ledger, info.Group = state, info.named(), 0, 0
+		}
+	}
 	o.putEpoch()
 }

@@ -1,6 +1,7 @@
 package managedledger
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,7 +17,8 @@ import (
 //	acks ──▶ dirty ──▶ [ record in flight ] ──stored──▶ receipts sent; dirty again? next record
 //	            └ with a receipt wanted: at once, else within CursorFlushInterval
 //
-// Records go to the cursor's own ledger, which is created at the first write and replaced when it is full, fails or stalls:
+// Records go to the cursor's own ledger, which is created when the cursor gets busy (cursor_quiet.go) and replaced when it is
+// full, fails or stalls:
 //
 //	create ──▶ append a full record ──▶ put {ledger} ──▶ delete the old ledger, send the receipts
 //
@@ -46,6 +48,8 @@ type cursorStore struct {
 	truncated  bool            // the last full record exceeded its limits
 	waiting    []func(error)   // their state is in the next record
 	inFlight   []func(error)   // their state is in the record under way
+	wrote      time.Time       // when the last write began
+	quietTimer *executor.Timer
 	flushTimer *executor.Timer
 	stallTimer *executor.Timer
 	closing    func(error)
@@ -115,6 +119,10 @@ func (s *cursorStore) after(d time.Duration, f func()) *executor.Timer {
 // write stores the current state.
 func (s *cursorStore) write() {
 	stopTimer(&s.flushTimer)
+	quiet := s.ledger.ID == 0 && s.putIfQuiet()
+	if s.wrote = time.Now(); quiet {
+		return
+	}
 	s.phase = storeWriting
 	if full := int64(s.next) >= s.c.m.opts.CursorMaxEntriesPerLedger+s.extraEntries; full || s.ledger.ID == 0 {
 		s.attempts = 0
@@ -124,11 +132,16 @@ func (s *cursorStore) write() {
 	s.append()
 }
 
-// nextRecord encodes the current state for an entry of a ledger. The callers that wait for that state now wait for this record.
-func (s *cursorStore) nextRecord(ref ledger.Ref, entry ledger.EntryID) []byte {
+// takeWaiting makes the callers that wait for the current state wait for the write that begins.
+func (s *cursorStore) takeWaiting() {
 	s.dirty = false
 	s.inFlight = append(s.inFlight, s.waiting...)
 	s.waiting, s.mark = nil, s.c.state.mark
+}
+
+// nextRecord encodes the current state for an entry of a ledger.
+func (s *cursorStore) nextRecord(ref ledger.Ref, entry ledger.EntryID) []byte {
+	s.takeWaiting()
 	record, over := s.chain.next(ref, entry, &s.c.state.ackState, &s.changes, s.c.m.opts.fullRecordLimits())
 	s.countRecord(len(record), ref)
 	if s.chain.length > 1 {
@@ -304,6 +317,7 @@ func (s *cursorStore) written() {
 		s.writeLast()
 		return
 	}
+	s.watchQuiet()
 	s.schedule()
 }
 
@@ -343,6 +357,7 @@ func (s *cursorStore) end(phase storePhase, err error) {
 	stopTimer(&s.flushTimer)
 	stopTimer(&s.stallTimer)
 	stopTimer(&s.closeTimer)
+	stopTimer(&s.quietTimer)
 	s.key.stop()
 	if s.ledger.ID != 0 {
 		s.c.m.env.Bookies.Abandon(s.ledger)
@@ -378,15 +393,10 @@ func (s *cursorStore) writeLast() {
 	state, _, over := appendRecord(nil, recordLink{}, s.c.state.content(), s.c.m.opts.metadataLimits())
 	switch {
 	case over == overflow{}:
-		s.dirty = false
-		s.inFlight = append(s.inFlight, s.waiting...)
-		s.waiting = nil
+		s.takeWaiting()
 		s.phase = storeWriting
-		info := cursorInfo{Epoch: s.c.m.env.Epoch, State: state, Left: s.info.Left} // Left may still exist
-		if s.info.Ledger != 0 {
-			info.Left = &DeletingLedger{ID: s.info.Ledger, Group: s.info.Group}
-		}
-		s.put(info, s.closed)
+		left := cmp.Or(s.info.named(), s.info.Left) // Left may still exist
+		s.put(cursorInfo{Epoch: s.c.m.env.Epoch, State: state, Left: left}, s.closed)
 	case s.dirty:
 		s.write()
 	default:

@@ -339,6 +339,7 @@ func TestReceiptsGather(t *testing.T) {
 	inWorld(t, func(w *world) {
 		n := w.filled(20, 50)
 		c := n.mustCursor(managedledger.CursorOptions{Name: "c", Durable: true, Initial: ledger.Earliest})
+		on(n.sub, c.MakeBusy)
 		all := n.results()
 		answered := 0
 		ack := func(i int) {
@@ -392,6 +393,7 @@ func TestCursorLedgerMovesInTrouble(t *testing.T) {
 		n.add("a", "b", "c")
 		synctest.Wait()
 		c := n.mustCursor(managedledger.CursorOptions{Name: "c", Durable: true, Initial: ledger.Earliest})
+		on(n.sub, c.MakeBusy)
 		all := n.results()
 		var answered atomic.Int32
 		ack := func(i int) {
@@ -427,6 +429,7 @@ func TestDeleteCursor(t *testing.T) {
 	inWorld(t, func(w *world) {
 		n := w.filled(5, 50)
 		c := n.mustCursor(managedledger.CursorOptions{Name: "c", Durable: true, Initial: ledger.Earliest})
+		on(n.sub, c.MakeBusy)
 		on(n.sub, func() { c.MarkDelete(n.results()[2].pos, func(error) {}) })
 		synctest.Wait()
 		ledgers := len(w.cluster.Ledgers())
@@ -518,6 +521,7 @@ func TestNoLedgerTakesRecords(t *testing.T) {
 	inWorld(t, func(w *world) {
 		n := w.filled(3, 50)
 		c := n.mustCursor(managedledger.CursorOptions{Name: "c", Durable: true, Initial: ledger.Earliest})
+		on(n.sub, c.MakeBusy)
 		w.cluster.FailNext(bookietest.Append, 8, ledger.ErrReadOnly)
 		var answered atomic.Int32
 		on(n.sub, func() {

@@ -45,6 +45,7 @@
 //	  cursorReader cursor_read.go       Read; cursor_readahead.go, cursor_compacted.go
 //	  replay       cursor_replay.go     ReadAt, for redelivery
 //	  cursorStore  cursor_store.go      writes the state; cursor_record.go, cursor_delta.go its format; cursor_notes.go
+//	               cursor_quiet.go      when the state is in the key, and when in a ledger
 //	View           view.go              reads without a cursor; offsets.go what the list has for Kafka's offsets
 //	Compaction     compaction.go        writes the ledger that compacted.go reads
 //

@@ -1,6 +1,8 @@
 package managedledger
 
 import (
+	"time"
+
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/invariant"
 )
@@ -26,6 +28,12 @@ func (c *Cursor) CheckInvariants() {
 	}
 	invariant.Assert(c.Backlog() >= 0, "backlog %d", c.Backlog())
 }
+
+// CursorQuietAfter is how long a cursor keeps a ledger that it does not write to.
+const CursorQuietAfter = cursorQuietAfter
+
+// MakeBusy sends the cursor's next write to a ledger.
+func (c *Cursor) MakeBusy() { c.store.wrote = time.Now() }
 
 // ParkNow parks a Read that has found nothing, and reports whether it stays parked. The Read is then cancelled.
 func ParkNow(c *Cursor) bool {

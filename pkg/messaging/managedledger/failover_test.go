@@ -291,6 +291,7 @@ func TestOpenSaysWhatIsGone(t *testing.T) {
 		n.add("a", "b")
 		synctest.Wait()
 		c := n.mustCursor(managedledger.CursorOptions{Name: "c", Durable: true, Initial: ledger.Earliest})
+		on(n.sub, c.MakeBusy)
 		topics := w.cluster.Ledgers()
 		on(n.sub, func() { c.Delete([]ledger.Position{n.results()[0].pos}, func(error) {}) })
 		pass(2 * time.Second)

@@ -93,6 +93,7 @@ func TestRequestsOfARecovery(t *testing.T) {
 		old.add("1", "2", "3", "4")
 		for _, name := range names {
 			c := old.mustCursor(managedledger.CursorOptions{Name: name, Durable: true, Initial: ledger.Earliest})
+			on(old.sub, c.MakeBusy)
 			synctest.Wait()
 			on(old.sub, func() { c.Delete([]ledger.Position{old.ml.Nth(2)}, func(error) {}) })
 		}

@@ -9,7 +9,7 @@ import (
 
 // CursorActivity is what a cursor has done since it was opened.
 type CursorActivity struct {
-	Persists, PersistsFailed                 int64 // states written to its ledger
+	Persists, PersistsFailed                 int64 // states stored, in its ledger or its key
 	Puts, PutsFailed                         int64 // writes to the metadata
 	WrittenBytes, ReplicatedBytes, ReadBytes int64 // of its ledger
 	MarkDeleted                              time.Time

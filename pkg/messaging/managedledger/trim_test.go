@@ -321,6 +321,7 @@ func TestSeekBackDuringAWrite(t *testing.T) {
 		n.wire.waiter = func(r ledger.Ref, _ ledger.Waiter) { ref = r }
 		n.mustOpen()
 		c := n.mustCursor(durableAt("c", ledger.Earliest))
+		on(n.sub, c.MakeBusy)
 		n.addSlowly(35)
 		all := n.results()
 		n.receive("the first", func(done func(error)) { c.MarkDelete(all[0].pos, done) })
@@ -351,6 +352,7 @@ func (w *world) marked(i int) (n *node, c *managedledger.Cursor, last *ledger.Re
 	n.mustOpen()
 	n.addSlowly(5)
 	c = n.mustCursor(durableAt("c", ledger.Earliest))
+	on(n.sub, c.MakeBusy)
 	n.receive("acknowledgement", func(done func(error)) { c.MarkDelete(n.results()[i].pos, done) })
 	return n, c, last
 }
@@ -470,6 +472,7 @@ func (w *world) doomed() *node {
 	n.mustOpen()
 	n.addSlowly(7)
 	c := n.mustCursor(durableAt("c", ledger.Earliest))
+	on(n.sub, c.MakeBusy)
 	n.receive("acknowledgement", func(done func(error)) { c.MarkDelete(n.results()[0].pos, done) })
 	return n
 }
