@@ -549,6 +549,94 @@ func (x *ReadResponse) GetResult() *Result {
 	return nil
 }
 
+type ReadShortRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Reads         []*ReadRequest         `protobuf:"bytes,1,rep,name=reads,proto3" json:"reads,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadShortRequest) Reset() {
+	*x = ReadShortRequest{}
+	mi := &file_bookie_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadShortRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadShortRequest) ProtoMessage() {}
+
+func (x *ReadShortRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_bookie_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadShortRequest.ProtoReflect.Descriptor instead.
+func (*ReadShortRequest) Descriptor() ([]byte, []int) {
+	return file_bookie_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ReadShortRequest) GetReads() []*ReadRequest {
+	if x != nil {
+		return x.Reads
+	}
+	return nil
+}
+
+type ReadShortResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Reads         []*ReadResponse        `protobuf:"bytes,1,rep,name=reads,proto3" json:"reads,omitempty"` // for the first of the request's, in order, and without results
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadShortResponse) Reset() {
+	*x = ReadShortResponse{}
+	mi := &file_bookie_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadShortResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadShortResponse) ProtoMessage() {}
+
+func (x *ReadShortResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_bookie_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadShortResponse.ProtoReflect.Descriptor instead.
+func (*ReadShortResponse) Descriptor() ([]byte, []int) {
+	return file_bookie_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ReadShortResponse) GetReads() []*ReadResponse {
+	if x != nil {
+		return x.Reads
+	}
+	return nil
+}
+
 type StatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -557,7 +645,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_bookie_proto_msgTypes[7]
+	mi := &file_bookie_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -569,7 +657,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[7]
+	mi := &file_bookie_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -582,7 +670,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{7}
+	return file_bookie_proto_rawDescGZIP(), []int{9}
 }
 
 type GroupStatus struct {
@@ -611,7 +699,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_bookie_proto_msgTypes[8]
+	mi := &file_bookie_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -623,7 +711,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[8]
+	mi := &file_bookie_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -636,7 +724,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{8}
+	return file_bookie_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GroupStatus) GetGroup() uint32 {
@@ -782,7 +870,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_bookie_proto_msgTypes[9]
+	mi := &file_bookie_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -794,7 +882,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[9]
+	mi := &file_bookie_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -807,7 +895,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{9}
+	return file_bookie_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *StatusResponse) GetClusterId() string {
@@ -884,7 +972,7 @@ type Item struct {
 
 func (x *Item) Reset() {
 	*x = Item{}
-	mi := &file_bookie_proto_msgTypes[10]
+	mi := &file_bookie_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -896,7 +984,7 @@ func (x *Item) String() string {
 func (*Item) ProtoMessage() {}
 
 func (x *Item) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[10]
+	mi := &file_bookie_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -909,7 +997,7 @@ func (x *Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Item.ProtoReflect.Descriptor instead.
 func (*Item) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{10}
+	return file_bookie_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Item) GetKey() string {
@@ -936,13 +1024,14 @@ func (x *Item) GetVersion() int64 {
 type GetRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Others        []*Query               `protobuf:"bytes,2,rep,name=others,proto3" json:"others,omitempty"` // more reads, which share the request and its check of the leadership
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_bookie_proto_msgTypes[11]
+	mi := &file_bookie_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -954,7 +1043,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[11]
+	mi := &file_bookie_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -967,7 +1056,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{11}
+	return file_bookie_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GetRequest) GetKey() string {
@@ -977,17 +1066,131 @@ func (x *GetRequest) GetKey() string {
 	return ""
 }
 
+func (x *GetRequest) GetOthers() []*Query {
+	if x != nil {
+		return x.Others
+	}
+	return nil
+}
+
+// Query asks for one key, or for all keys that start with it.
+type Query struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Prefix        bool                   `protobuf:"varint,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Query) Reset() {
+	*x = Query{}
+	mi := &file_bookie_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Query) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Query) ProtoMessage() {}
+
+func (x *Query) ProtoReflect() protoreflect.Message {
+	mi := &file_bookie_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Query.ProtoReflect.Descriptor instead.
+func (*Query) Descriptor() ([]byte, []int) {
+	return file_bookie_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Query) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Query) GetPrefix() bool {
+	if x != nil {
+		return x.Prefix
+	}
+	return false
+}
+
+// Answer has the items that a Query has found.
+type Answer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Items         []*Item                `protobuf:"bytes,1,rep,name=items,proto3" json:"items,omitempty"`
+	TooLarge      bool                   `protobuf:"varint,2,opt,name=too_large,json=tooLarge,proto3" json:"too_large,omitempty"` // nothing is known: ask for it by itself
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Answer) Reset() {
+	*x = Answer{}
+	mi := &file_bookie_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Answer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Answer) ProtoMessage() {}
+
+func (x *Answer) ProtoReflect() protoreflect.Message {
+	mi := &file_bookie_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Answer.ProtoReflect.Descriptor instead.
+func (*Answer) Descriptor() ([]byte, []int) {
+	return file_bookie_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Answer) GetItems() []*Item {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+func (x *Answer) GetTooLarge() bool {
+	if x != nil {
+		return x.TooLarge
+	}
+	return false
+}
+
 type GetResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Result        *Result                `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
-	Item          *Item                  `protobuf:"bytes,2,opt,name=item,proto3" json:"item,omitempty"` // version 0 when absent
+	Item          *Item                  `protobuf:"bytes,2,opt,name=item,proto3" json:"item,omitempty"`     // version 0 when absent
+	Others        []*Answer              `protobuf:"bytes,3,rep,name=others,proto3" json:"others,omitempty"` // one for each of the request's; none from older builds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetResponse) Reset() {
 	*x = GetResponse{}
-	mi := &file_bookie_proto_msgTypes[12]
+	mi := &file_bookie_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -999,7 +1202,7 @@ func (x *GetResponse) String() string {
 func (*GetResponse) ProtoMessage() {}
 
 func (x *GetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[12]
+	mi := &file_bookie_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1012,7 +1215,7 @@ func (x *GetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
 func (*GetResponse) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{12}
+	return file_bookie_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *GetResponse) GetResult() *Result {
@@ -1029,6 +1232,13 @@ func (x *GetResponse) GetItem() *Item {
 	return nil
 }
 
+func (x *GetResponse) GetOthers() []*Answer {
+	if x != nil {
+		return x.Others
+	}
+	return nil
+}
+
 type ListRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
@@ -1041,7 +1251,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_bookie_proto_msgTypes[13]
+	mi := &file_bookie_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1053,7 +1263,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[13]
+	mi := &file_bookie_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1066,7 +1276,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{13}
+	return file_bookie_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListRequest) GetPrefix() string {
@@ -1108,7 +1318,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_bookie_proto_msgTypes[14]
+	mi := &file_bookie_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1120,7 +1330,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[14]
+	mi := &file_bookie_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1133,7 +1343,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{14}
+	return file_bookie_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListResponse) GetResult() *Result {
@@ -1168,7 +1378,7 @@ type CommitRequest struct {
 
 func (x *CommitRequest) Reset() {
 	*x = CommitRequest{}
-	mi := &file_bookie_proto_msgTypes[15]
+	mi := &file_bookie_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1180,7 +1390,7 @@ func (x *CommitRequest) String() string {
 func (*CommitRequest) ProtoMessage() {}
 
 func (x *CommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[15]
+	mi := &file_bookie_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1193,7 +1403,7 @@ func (x *CommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRequest.ProtoReflect.Descriptor instead.
 func (*CommitRequest) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{15}
+	return file_bookie_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CommitRequest) GetTxn() []byte {
@@ -1215,7 +1425,7 @@ type CommitResponse struct {
 
 func (x *CommitResponse) Reset() {
 	*x = CommitResponse{}
-	mi := &file_bookie_proto_msgTypes[16]
+	mi := &file_bookie_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1227,7 +1437,7 @@ func (x *CommitResponse) String() string {
 func (*CommitResponse) ProtoMessage() {}
 
 func (x *CommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[16]
+	mi := &file_bookie_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1240,7 +1450,7 @@ func (x *CommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResponse.ProtoReflect.Descriptor instead.
 func (*CommitResponse) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{16}
+	return file_bookie_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CommitResponse) GetResult() *Result {
@@ -1280,7 +1490,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_bookie_proto_msgTypes[17]
+	mi := &file_bookie_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1292,7 +1502,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[17]
+	mi := &file_bookie_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1305,7 +1515,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{17}
+	return file_bookie_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *WatchRequest) GetPrefix() string {
@@ -1327,7 +1537,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_bookie_proto_msgTypes[18]
+	mi := &file_bookie_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1339,7 +1549,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[18]
+	mi := &file_bookie_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1352,7 +1562,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{18}
+	return file_bookie_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *WatchResponse) GetEvents() []*Event {
@@ -1392,7 +1602,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_bookie_proto_msgTypes[19]
+	mi := &file_bookie_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1404,7 +1614,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[19]
+	mi := &file_bookie_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1417,7 +1627,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{19}
+	return file_bookie_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Event) GetItem() *Item {
@@ -1438,7 +1648,7 @@ type CompareRequest struct {
 
 func (x *CompareRequest) Reset() {
 	*x = CompareRequest{}
-	mi := &file_bookie_proto_msgTypes[20]
+	mi := &file_bookie_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1450,7 +1660,7 @@ func (x *CompareRequest) String() string {
 func (*CompareRequest) ProtoMessage() {}
 
 func (x *CompareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[20]
+	mi := &file_bookie_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1463,7 +1673,7 @@ func (x *CompareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequest) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{20}
+	return file_bookie_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CompareRequest) GetGroup() uint32 {
@@ -1500,7 +1710,7 @@ type CompareResponse struct {
 
 func (x *CompareResponse) Reset() {
 	*x = CompareResponse{}
-	mi := &file_bookie_proto_msgTypes[21]
+	mi := &file_bookie_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1512,7 +1722,7 @@ func (x *CompareResponse) String() string {
 func (*CompareResponse) ProtoMessage() {}
 
 func (x *CompareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[21]
+	mi := &file_bookie_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1525,7 +1735,7 @@ func (x *CompareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareResponse.ProtoReflect.Descriptor instead.
 func (*CompareResponse) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{21}
+	return file_bookie_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CompareResponse) GetIndex() uint64 {
@@ -1574,7 +1784,7 @@ type SnapshotRequest struct {
 
 func (x *SnapshotRequest) Reset() {
 	*x = SnapshotRequest{}
-	mi := &file_bookie_proto_msgTypes[22]
+	mi := &file_bookie_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1586,7 +1796,7 @@ func (x *SnapshotRequest) String() string {
 func (*SnapshotRequest) ProtoMessage() {}
 
 func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[22]
+	mi := &file_bookie_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1599,7 +1809,7 @@ func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{22}
+	return file_bookie_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SnapshotRequest) GetGroup() uint32 {
@@ -1634,7 +1844,7 @@ type FetchRequest struct {
 
 func (x *FetchRequest) Reset() {
 	*x = FetchRequest{}
-	mi := &file_bookie_proto_msgTypes[23]
+	mi := &file_bookie_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1646,7 +1856,7 @@ func (x *FetchRequest) String() string {
 func (*FetchRequest) ProtoMessage() {}
 
 func (x *FetchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[23]
+	mi := &file_bookie_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1659,7 +1869,7 @@ func (x *FetchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRequest.ProtoReflect.Descriptor instead.
 func (*FetchRequest) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{23}
+	return file_bookie_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *FetchRequest) GetGroup() uint32 {
@@ -1695,7 +1905,7 @@ type FetchRecord struct {
 
 func (x *FetchRecord) Reset() {
 	*x = FetchRecord{}
-	mi := &file_bookie_proto_msgTypes[24]
+	mi := &file_bookie_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1707,7 +1917,7 @@ func (x *FetchRecord) String() string {
 func (*FetchRecord) ProtoMessage() {}
 
 func (x *FetchRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[24]
+	mi := &file_bookie_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1720,7 +1930,7 @@ func (x *FetchRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRecord.ProtoReflect.Descriptor instead.
 func (*FetchRecord) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{24}
+	return file_bookie_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *FetchRecord) GetIndex() uint64 {
@@ -1756,7 +1966,7 @@ type FetchResponse struct {
 
 func (x *FetchResponse) Reset() {
 	*x = FetchResponse{}
-	mi := &file_bookie_proto_msgTypes[25]
+	mi := &file_bookie_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1768,7 +1978,7 @@ func (x *FetchResponse) String() string {
 func (*FetchResponse) ProtoMessage() {}
 
 func (x *FetchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[25]
+	mi := &file_bookie_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1781,7 +1991,7 @@ func (x *FetchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchResponse.ProtoReflect.Descriptor instead.
 func (*FetchResponse) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{25}
+	return file_bookie_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FetchResponse) GetData() []byte {
@@ -1819,7 +2029,7 @@ type RaftHello struct {
 
 func (x *RaftHello) Reset() {
 	*x = RaftHello{}
-	mi := &file_bookie_proto_msgTypes[26]
+	mi := &file_bookie_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1831,7 +2041,7 @@ func (x *RaftHello) String() string {
 func (*RaftHello) ProtoMessage() {}
 
 func (x *RaftHello) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[26]
+	mi := &file_bookie_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1844,7 +2054,7 @@ func (x *RaftHello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftHello.ProtoReflect.Descriptor instead.
 func (*RaftHello) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{26}
+	return file_bookie_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RaftHello) GetClusterId() string {
@@ -1901,7 +2111,7 @@ type RaftRequest struct {
 
 func (x *RaftRequest) Reset() {
 	*x = RaftRequest{}
-	mi := &file_bookie_proto_msgTypes[27]
+	mi := &file_bookie_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1913,7 +2123,7 @@ func (x *RaftRequest) String() string {
 func (*RaftRequest) ProtoMessage() {}
 
 func (x *RaftRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[27]
+	mi := &file_bookie_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1926,7 +2136,7 @@ func (x *RaftRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftRequest.ProtoReflect.Descriptor instead.
 func (*RaftRequest) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{27}
+	return file_bookie_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RaftRequest) GetId() uint64 {
@@ -2040,7 +2250,7 @@ type RaftResponse struct {
 
 func (x *RaftResponse) Reset() {
 	*x = RaftResponse{}
-	mi := &file_bookie_proto_msgTypes[28]
+	mi := &file_bookie_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2052,7 +2262,7 @@ func (x *RaftResponse) String() string {
 func (*RaftResponse) ProtoMessage() {}
 
 func (x *RaftResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[28]
+	mi := &file_bookie_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2065,7 +2275,7 @@ func (x *RaftResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftResponse.ProtoReflect.Descriptor instead.
 func (*RaftResponse) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{28}
+	return file_bookie_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RaftResponse) GetId() uint64 {
@@ -2186,7 +2396,7 @@ type RaftHeader struct {
 
 func (x *RaftHeader) Reset() {
 	*x = RaftHeader{}
-	mi := &file_bookie_proto_msgTypes[29]
+	mi := &file_bookie_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2198,7 +2408,7 @@ func (x *RaftHeader) String() string {
 func (*RaftHeader) ProtoMessage() {}
 
 func (x *RaftHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[29]
+	mi := &file_bookie_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2211,7 +2421,7 @@ func (x *RaftHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftHeader.ProtoReflect.Descriptor instead.
 func (*RaftHeader) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{29}
+	return file_bookie_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RaftHeader) GetProtocolVersion() int32 {
@@ -2249,7 +2459,7 @@ type RaftLog struct {
 
 func (x *RaftLog) Reset() {
 	*x = RaftLog{}
-	mi := &file_bookie_proto_msgTypes[30]
+	mi := &file_bookie_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2261,7 +2471,7 @@ func (x *RaftLog) String() string {
 func (*RaftLog) ProtoMessage() {}
 
 func (x *RaftLog) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[30]
+	mi := &file_bookie_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2274,7 +2484,7 @@ func (x *RaftLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftLog.ProtoReflect.Descriptor instead.
 func (*RaftLog) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{30}
+	return file_bookie_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RaftLog) GetIndex() uint64 {
@@ -2334,7 +2544,7 @@ type AppendEntries struct {
 
 func (x *AppendEntries) Reset() {
 	*x = AppendEntries{}
-	mi := &file_bookie_proto_msgTypes[31]
+	mi := &file_bookie_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2346,7 +2556,7 @@ func (x *AppendEntries) String() string {
 func (*AppendEntries) ProtoMessage() {}
 
 func (x *AppendEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[31]
+	mi := &file_bookie_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2359,7 +2569,7 @@ func (x *AppendEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendEntries.ProtoReflect.Descriptor instead.
 func (*AppendEntries) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{31}
+	return file_bookie_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AppendEntries) GetHeader() *RaftHeader {
@@ -2424,7 +2634,7 @@ type AppendEntriesResult struct {
 
 func (x *AppendEntriesResult) Reset() {
 	*x = AppendEntriesResult{}
-	mi := &file_bookie_proto_msgTypes[32]
+	mi := &file_bookie_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2436,7 +2646,7 @@ func (x *AppendEntriesResult) String() string {
 func (*AppendEntriesResult) ProtoMessage() {}
 
 func (x *AppendEntriesResult) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[32]
+	mi := &file_bookie_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2449,7 +2659,7 @@ func (x *AppendEntriesResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendEntriesResult.ProtoReflect.Descriptor instead.
 func (*AppendEntriesResult) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{32}
+	return file_bookie_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AppendEntriesResult) GetHeader() *RaftHeader {
@@ -2501,7 +2711,7 @@ type RequestVote struct {
 
 func (x *RequestVote) Reset() {
 	*x = RequestVote{}
-	mi := &file_bookie_proto_msgTypes[33]
+	mi := &file_bookie_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2513,7 +2723,7 @@ func (x *RequestVote) String() string {
 func (*RequestVote) ProtoMessage() {}
 
 func (x *RequestVote) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[33]
+	mi := &file_bookie_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2526,7 +2736,7 @@ func (x *RequestVote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestVote.ProtoReflect.Descriptor instead.
 func (*RequestVote) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{33}
+	return file_bookie_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RequestVote) GetHeader() *RaftHeader {
@@ -2583,7 +2793,7 @@ type RequestPreVote struct {
 
 func (x *RequestPreVote) Reset() {
 	*x = RequestPreVote{}
-	mi := &file_bookie_proto_msgTypes[34]
+	mi := &file_bookie_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2595,7 +2805,7 @@ func (x *RequestPreVote) String() string {
 func (*RequestPreVote) ProtoMessage() {}
 
 func (x *RequestPreVote) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[34]
+	mi := &file_bookie_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2608,7 +2818,7 @@ func (x *RequestPreVote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestPreVote.ProtoReflect.Descriptor instead.
 func (*RequestPreVote) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{34}
+	return file_bookie_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RequestPreVote) GetHeader() *RaftHeader {
@@ -2651,7 +2861,7 @@ type VoteResult struct {
 
 func (x *VoteResult) Reset() {
 	*x = VoteResult{}
-	mi := &file_bookie_proto_msgTypes[35]
+	mi := &file_bookie_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2663,7 +2873,7 @@ func (x *VoteResult) String() string {
 func (*VoteResult) ProtoMessage() {}
 
 func (x *VoteResult) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[35]
+	mi := &file_bookie_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2676,7 +2886,7 @@ func (x *VoteResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VoteResult.ProtoReflect.Descriptor instead.
 func (*VoteResult) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{35}
+	return file_bookie_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *VoteResult) GetHeader() *RaftHeader {
@@ -2716,7 +2926,7 @@ type TimeoutNow struct {
 
 func (x *TimeoutNow) Reset() {
 	*x = TimeoutNow{}
-	mi := &file_bookie_proto_msgTypes[36]
+	mi := &file_bookie_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2728,7 +2938,7 @@ func (x *TimeoutNow) String() string {
 func (*TimeoutNow) ProtoMessage() {}
 
 func (x *TimeoutNow) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[36]
+	mi := &file_bookie_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2741,7 +2951,7 @@ func (x *TimeoutNow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeoutNow.ProtoReflect.Descriptor instead.
 func (*TimeoutNow) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{36}
+	return file_bookie_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *TimeoutNow) GetHeader() *RaftHeader {
@@ -2760,7 +2970,7 @@ type TimeoutNowResult struct {
 
 func (x *TimeoutNowResult) Reset() {
 	*x = TimeoutNowResult{}
-	mi := &file_bookie_proto_msgTypes[37]
+	mi := &file_bookie_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2772,7 +2982,7 @@ func (x *TimeoutNowResult) String() string {
 func (*TimeoutNowResult) ProtoMessage() {}
 
 func (x *TimeoutNowResult) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[37]
+	mi := &file_bookie_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2785,7 +2995,7 @@ func (x *TimeoutNowResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeoutNowResult.ProtoReflect.Descriptor instead.
 func (*TimeoutNowResult) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{37}
+	return file_bookie_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TimeoutNowResult) GetHeader() *RaftHeader {
@@ -2808,7 +3018,7 @@ type SnapshotChunk struct {
 
 func (x *SnapshotChunk) Reset() {
 	*x = SnapshotChunk{}
-	mi := &file_bookie_proto_msgTypes[38]
+	mi := &file_bookie_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2820,7 +3030,7 @@ func (x *SnapshotChunk) String() string {
 func (*SnapshotChunk) ProtoMessage() {}
 
 func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[38]
+	mi := &file_bookie_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2833,7 +3043,7 @@ func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotChunk.ProtoReflect.Descriptor instead.
 func (*SnapshotChunk) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{38}
+	return file_bookie_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SnapshotChunk) GetGroup() uint32 {
@@ -2882,7 +3092,7 @@ type InstallSnapshotHead struct {
 
 func (x *InstallSnapshotHead) Reset() {
 	*x = InstallSnapshotHead{}
-	mi := &file_bookie_proto_msgTypes[39]
+	mi := &file_bookie_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2894,7 +3104,7 @@ func (x *InstallSnapshotHead) String() string {
 func (*InstallSnapshotHead) ProtoMessage() {}
 
 func (x *InstallSnapshotHead) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[39]
+	mi := &file_bookie_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2907,7 +3117,7 @@ func (x *InstallSnapshotHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallSnapshotHead.ProtoReflect.Descriptor instead.
 func (*InstallSnapshotHead) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{39}
+	return file_bookie_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *InstallSnapshotHead) GetHeader() *RaftHeader {
@@ -2991,7 +3201,7 @@ type SnapshotResult struct {
 
 func (x *SnapshotResult) Reset() {
 	*x = SnapshotResult{}
-	mi := &file_bookie_proto_msgTypes[40]
+	mi := &file_bookie_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3003,7 +3213,7 @@ func (x *SnapshotResult) String() string {
 func (*SnapshotResult) ProtoMessage() {}
 
 func (x *SnapshotResult) ProtoReflect() protoreflect.Message {
-	mi := &file_bookie_proto_msgTypes[40]
+	mi := &file_bookie_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3016,7 +3226,7 @@ func (x *SnapshotResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotResult.ProtoReflect.Descriptor instead.
 func (*SnapshotResult) Descriptor() ([]byte, []int) {
-	return file_bookie_proto_rawDescGZIP(), []int{40}
+	return file_bookie_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SnapshotResult) GetHeader() *RaftHeader {
@@ -3074,7 +3284,11 @@ const file_bookie_proto_rawDesc = "" +
 	"\x05first\x18\x01 \x01(\x03R\x05first\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x18\n" +
 	"\aentries\x18\x03 \x01(\fR\aentries\x121\n" +
-	"\x06result\x18\x04 \x01(\v2\x19.geminga.bookie.v1.ResultR\x06result\"\x0f\n" +
+	"\x06result\x18\x04 \x01(\v2\x19.geminga.bookie.v1.ResultR\x06result\"H\n" +
+	"\x10ReadShortRequest\x124\n" +
+	"\x05reads\x18\x01 \x03(\v2\x1e.geminga.bookie.v1.ReadRequestR\x05reads\"J\n" +
+	"\x11ReadShortResponse\x125\n" +
+	"\x05reads\x18\x01 \x03(\v2\x1f.geminga.bookie.v1.ReadResponseR\x05reads\"\x0f\n" +
 	"\rStatusRequest\"\xe3\x03\n" +
 	"\vGroupStatus\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x1b\n" +
@@ -3113,13 +3327,21 @@ const file_bookie_proto_rawDesc = "" +
 	"\x04Item\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x03R\aversion\"\x1e\n" +
+	"\aversion\x18\x03 \x01(\x03R\aversion\"P\n" +
 	"\n" +
 	"GetRequest\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\"m\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x120\n" +
+	"\x06others\x18\x02 \x03(\v2\x18.geminga.bookie.v1.QueryR\x06others\"1\n" +
+	"\x05Query\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x16\n" +
+	"\x06prefix\x18\x02 \x01(\bR\x06prefix\"T\n" +
+	"\x06Answer\x12-\n" +
+	"\x05items\x18\x01 \x03(\v2\x17.geminga.bookie.v1.ItemR\x05items\x12\x1b\n" +
+	"\ttoo_large\x18\x02 \x01(\bR\btooLarge\"\xa0\x01\n" +
 	"\vGetResponse\x121\n" +
 	"\x06result\x18\x01 \x01(\v2\x19.geminga.bookie.v1.ResultR\x06result\x12+\n" +
-	"\x04item\x18\x02 \x01(\v2\x17.geminga.bookie.v1.ItemR\x04item\"n\n" +
+	"\x04item\x18\x02 \x01(\v2\x17.geminga.bookie.v1.ItemR\x04item\x121\n" +
+	"\x06others\x18\x03 \x03(\v2\x19.geminga.bookie.v1.AnswerR\x06others\"n\n" +
 	"\vListRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
@@ -3301,11 +3523,12 @@ const file_bookie_proto_rawDesc = "" +
 	"\vBAD_REQUEST\x10\r\x12\x0f\n" +
 	"\vBAD_VERSION\x10\x0e\x12\r\n" +
 	"\tREAD_ONLY\x10\x0f\x12\x11\n" +
-	"\rWRONG_CLUSTER\x10\x102\xc7\x02\n" +
+	"\rWRONG_CLUSTER\x10\x102\x9f\x03\n" +
 	"\x06Bookie\x12Q\n" +
 	"\x06Append\x12 .geminga.bookie.v1.AppendRequest\x1a!.geminga.bookie.v1.AppendResponse(\x010\x01\x12P\n" +
 	"\aExecute\x12!.geminga.bookie.v1.ExecuteRequest\x1a\".geminga.bookie.v1.ExecuteResponse\x12I\n" +
-	"\x04Read\x12\x1e.geminga.bookie.v1.ReadRequest\x1a\x1f.geminga.bookie.v1.ReadResponse0\x01\x12M\n" +
+	"\x04Read\x12\x1e.geminga.bookie.v1.ReadRequest\x1a\x1f.geminga.bookie.v1.ReadResponse0\x01\x12V\n" +
+	"\tReadShort\x12#.geminga.bookie.v1.ReadShortRequest\x1a$.geminga.bookie.v1.ReadShortResponse\x12M\n" +
 	"\x06Status\x12 .geminga.bookie.v1.StatusRequest\x1a!.geminga.bookie.v1.StatusResponse2\xb6\x02\n" +
 	"\bMetadata\x12D\n" +
 	"\x03Get\x12\x1d.geminga.bookie.v1.GetRequest\x1a\x1e.geminga.bookie.v1.GetResponse\x12G\n" +
@@ -3331,7 +3554,7 @@ func file_bookie_proto_rawDescGZIP() []byte {
 }
 
 var file_bookie_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_bookie_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_bookie_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
 var file_bookie_proto_goTypes = []any{
 	(Code)(0),                   // 0: geminga.bookie.v1.Code
 	(*Result)(nil),              // 1: geminga.bookie.v1.Result
@@ -3341,106 +3564,117 @@ var file_bookie_proto_goTypes = []any{
 	(*ExecuteResponse)(nil),     // 5: geminga.bookie.v1.ExecuteResponse
 	(*ReadRequest)(nil),         // 6: geminga.bookie.v1.ReadRequest
 	(*ReadResponse)(nil),        // 7: geminga.bookie.v1.ReadResponse
-	(*StatusRequest)(nil),       // 8: geminga.bookie.v1.StatusRequest
-	(*GroupStatus)(nil),         // 9: geminga.bookie.v1.GroupStatus
-	(*StatusResponse)(nil),      // 10: geminga.bookie.v1.StatusResponse
-	(*Item)(nil),                // 11: geminga.bookie.v1.Item
-	(*GetRequest)(nil),          // 12: geminga.bookie.v1.GetRequest
-	(*GetResponse)(nil),         // 13: geminga.bookie.v1.GetResponse
-	(*ListRequest)(nil),         // 14: geminga.bookie.v1.ListRequest
-	(*ListResponse)(nil),        // 15: geminga.bookie.v1.ListResponse
-	(*CommitRequest)(nil),       // 16: geminga.bookie.v1.CommitRequest
-	(*CommitResponse)(nil),      // 17: geminga.bookie.v1.CommitResponse
-	(*WatchRequest)(nil),        // 18: geminga.bookie.v1.WatchRequest
-	(*WatchResponse)(nil),       // 19: geminga.bookie.v1.WatchResponse
-	(*Event)(nil),               // 20: geminga.bookie.v1.Event
-	(*CompareRequest)(nil),      // 21: geminga.bookie.v1.CompareRequest
-	(*CompareResponse)(nil),     // 22: geminga.bookie.v1.CompareResponse
-	(*SnapshotRequest)(nil),     // 23: geminga.bookie.v1.SnapshotRequest
-	(*FetchRequest)(nil),        // 24: geminga.bookie.v1.FetchRequest
-	(*FetchRecord)(nil),         // 25: geminga.bookie.v1.FetchRecord
-	(*FetchResponse)(nil),       // 26: geminga.bookie.v1.FetchResponse
-	(*RaftHello)(nil),           // 27: geminga.bookie.v1.RaftHello
-	(*RaftRequest)(nil),         // 28: geminga.bookie.v1.RaftRequest
-	(*RaftResponse)(nil),        // 29: geminga.bookie.v1.RaftResponse
-	(*RaftHeader)(nil),          // 30: geminga.bookie.v1.RaftHeader
-	(*RaftLog)(nil),             // 31: geminga.bookie.v1.RaftLog
-	(*AppendEntries)(nil),       // 32: geminga.bookie.v1.AppendEntries
-	(*AppendEntriesResult)(nil), // 33: geminga.bookie.v1.AppendEntriesResult
-	(*RequestVote)(nil),         // 34: geminga.bookie.v1.RequestVote
-	(*RequestPreVote)(nil),      // 35: geminga.bookie.v1.RequestPreVote
-	(*VoteResult)(nil),          // 36: geminga.bookie.v1.VoteResult
-	(*TimeoutNow)(nil),          // 37: geminga.bookie.v1.TimeoutNow
-	(*TimeoutNowResult)(nil),    // 38: geminga.bookie.v1.TimeoutNowResult
-	(*SnapshotChunk)(nil),       // 39: geminga.bookie.v1.SnapshotChunk
-	(*InstallSnapshotHead)(nil), // 40: geminga.bookie.v1.InstallSnapshotHead
-	(*SnapshotResult)(nil),      // 41: geminga.bookie.v1.SnapshotResult
+	(*ReadShortRequest)(nil),    // 8: geminga.bookie.v1.ReadShortRequest
+	(*ReadShortResponse)(nil),   // 9: geminga.bookie.v1.ReadShortResponse
+	(*StatusRequest)(nil),       // 10: geminga.bookie.v1.StatusRequest
+	(*GroupStatus)(nil),         // 11: geminga.bookie.v1.GroupStatus
+	(*StatusResponse)(nil),      // 12: geminga.bookie.v1.StatusResponse
+	(*Item)(nil),                // 13: geminga.bookie.v1.Item
+	(*GetRequest)(nil),          // 14: geminga.bookie.v1.GetRequest
+	(*Query)(nil),               // 15: geminga.bookie.v1.Query
+	(*Answer)(nil),              // 16: geminga.bookie.v1.Answer
+	(*GetResponse)(nil),         // 17: geminga.bookie.v1.GetResponse
+	(*ListRequest)(nil),         // 18: geminga.bookie.v1.ListRequest
+	(*ListResponse)(nil),        // 19: geminga.bookie.v1.ListResponse
+	(*CommitRequest)(nil),       // 20: geminga.bookie.v1.CommitRequest
+	(*CommitResponse)(nil),      // 21: geminga.bookie.v1.CommitResponse
+	(*WatchRequest)(nil),        // 22: geminga.bookie.v1.WatchRequest
+	(*WatchResponse)(nil),       // 23: geminga.bookie.v1.WatchResponse
+	(*Event)(nil),               // 24: geminga.bookie.v1.Event
+	(*CompareRequest)(nil),      // 25: geminga.bookie.v1.CompareRequest
+	(*CompareResponse)(nil),     // 26: geminga.bookie.v1.CompareResponse
+	(*SnapshotRequest)(nil),     // 27: geminga.bookie.v1.SnapshotRequest
+	(*FetchRequest)(nil),        // 28: geminga.bookie.v1.FetchRequest
+	(*FetchRecord)(nil),         // 29: geminga.bookie.v1.FetchRecord
+	(*FetchResponse)(nil),       // 30: geminga.bookie.v1.FetchResponse
+	(*RaftHello)(nil),           // 31: geminga.bookie.v1.RaftHello
+	(*RaftRequest)(nil),         // 32: geminga.bookie.v1.RaftRequest
+	(*RaftResponse)(nil),        // 33: geminga.bookie.v1.RaftResponse
+	(*RaftHeader)(nil),          // 34: geminga.bookie.v1.RaftHeader
+	(*RaftLog)(nil),             // 35: geminga.bookie.v1.RaftLog
+	(*AppendEntries)(nil),       // 36: geminga.bookie.v1.AppendEntries
+	(*AppendEntriesResult)(nil), // 37: geminga.bookie.v1.AppendEntriesResult
+	(*RequestVote)(nil),         // 38: geminga.bookie.v1.RequestVote
+	(*RequestPreVote)(nil),      // 39: geminga.bookie.v1.RequestPreVote
+	(*VoteResult)(nil),          // 40: geminga.bookie.v1.VoteResult
+	(*TimeoutNow)(nil),          // 41: geminga.bookie.v1.TimeoutNow
+	(*TimeoutNowResult)(nil),    // 42: geminga.bookie.v1.TimeoutNowResult
+	(*SnapshotChunk)(nil),       // 43: geminga.bookie.v1.SnapshotChunk
+	(*InstallSnapshotHead)(nil), // 44: geminga.bookie.v1.InstallSnapshotHead
+	(*SnapshotResult)(nil),      // 45: geminga.bookie.v1.SnapshotResult
 }
 var file_bookie_proto_depIdxs = []int32{
 	0,  // 0: geminga.bookie.v1.Result.code:type_name -> geminga.bookie.v1.Code
 	1,  // 1: geminga.bookie.v1.AppendResponse.results:type_name -> geminga.bookie.v1.Result
 	1,  // 2: geminga.bookie.v1.ExecuteResponse.result:type_name -> geminga.bookie.v1.Result
 	1,  // 3: geminga.bookie.v1.ReadResponse.result:type_name -> geminga.bookie.v1.Result
-	9,  // 4: geminga.bookie.v1.StatusResponse.groups:type_name -> geminga.bookie.v1.GroupStatus
-	9,  // 5: geminga.bookie.v1.StatusResponse.metadata:type_name -> geminga.bookie.v1.GroupStatus
-	1,  // 6: geminga.bookie.v1.GetResponse.result:type_name -> geminga.bookie.v1.Result
-	11, // 7: geminga.bookie.v1.GetResponse.item:type_name -> geminga.bookie.v1.Item
-	1,  // 8: geminga.bookie.v1.ListResponse.result:type_name -> geminga.bookie.v1.Result
-	11, // 9: geminga.bookie.v1.ListResponse.items:type_name -> geminga.bookie.v1.Item
-	1,  // 10: geminga.bookie.v1.CommitResponse.result:type_name -> geminga.bookie.v1.Result
-	20, // 11: geminga.bookie.v1.WatchResponse.events:type_name -> geminga.bookie.v1.Event
-	1,  // 12: geminga.bookie.v1.WatchResponse.result:type_name -> geminga.bookie.v1.Result
-	11, // 13: geminga.bookie.v1.Event.item:type_name -> geminga.bookie.v1.Item
-	25, // 14: geminga.bookie.v1.FetchRequest.records:type_name -> geminga.bookie.v1.FetchRecord
-	32, // 15: geminga.bookie.v1.RaftRequest.append_entries:type_name -> geminga.bookie.v1.AppendEntries
-	34, // 16: geminga.bookie.v1.RaftRequest.request_vote:type_name -> geminga.bookie.v1.RequestVote
-	35, // 17: geminga.bookie.v1.RaftRequest.request_pre_vote:type_name -> geminga.bookie.v1.RequestPreVote
-	37, // 18: geminga.bookie.v1.RaftRequest.timeout_now:type_name -> geminga.bookie.v1.TimeoutNow
-	33, // 19: geminga.bookie.v1.RaftResponse.append_entries:type_name -> geminga.bookie.v1.AppendEntriesResult
-	36, // 20: geminga.bookie.v1.RaftResponse.request_vote:type_name -> geminga.bookie.v1.VoteResult
-	36, // 21: geminga.bookie.v1.RaftResponse.request_pre_vote:type_name -> geminga.bookie.v1.VoteResult
-	38, // 22: geminga.bookie.v1.RaftResponse.timeout_now:type_name -> geminga.bookie.v1.TimeoutNowResult
-	41, // 23: geminga.bookie.v1.RaftResponse.install_snapshot:type_name -> geminga.bookie.v1.SnapshotResult
-	30, // 24: geminga.bookie.v1.AppendEntries.header:type_name -> geminga.bookie.v1.RaftHeader
-	31, // 25: geminga.bookie.v1.AppendEntries.entries:type_name -> geminga.bookie.v1.RaftLog
-	30, // 26: geminga.bookie.v1.AppendEntriesResult.header:type_name -> geminga.bookie.v1.RaftHeader
-	30, // 27: geminga.bookie.v1.RequestVote.header:type_name -> geminga.bookie.v1.RaftHeader
-	30, // 28: geminga.bookie.v1.RequestPreVote.header:type_name -> geminga.bookie.v1.RaftHeader
-	30, // 29: geminga.bookie.v1.VoteResult.header:type_name -> geminga.bookie.v1.RaftHeader
-	30, // 30: geminga.bookie.v1.TimeoutNow.header:type_name -> geminga.bookie.v1.RaftHeader
-	30, // 31: geminga.bookie.v1.TimeoutNowResult.header:type_name -> geminga.bookie.v1.RaftHeader
-	40, // 32: geminga.bookie.v1.SnapshotChunk.head:type_name -> geminga.bookie.v1.InstallSnapshotHead
-	30, // 33: geminga.bookie.v1.InstallSnapshotHead.header:type_name -> geminga.bookie.v1.RaftHeader
-	30, // 34: geminga.bookie.v1.SnapshotResult.header:type_name -> geminga.bookie.v1.RaftHeader
-	2,  // 35: geminga.bookie.v1.Bookie.Append:input_type -> geminga.bookie.v1.AppendRequest
-	4,  // 36: geminga.bookie.v1.Bookie.Execute:input_type -> geminga.bookie.v1.ExecuteRequest
-	6,  // 37: geminga.bookie.v1.Bookie.Read:input_type -> geminga.bookie.v1.ReadRequest
-	8,  // 38: geminga.bookie.v1.Bookie.Status:input_type -> geminga.bookie.v1.StatusRequest
-	12, // 39: geminga.bookie.v1.Metadata.Get:input_type -> geminga.bookie.v1.GetRequest
-	14, // 40: geminga.bookie.v1.Metadata.List:input_type -> geminga.bookie.v1.ListRequest
-	16, // 41: geminga.bookie.v1.Metadata.Commit:input_type -> geminga.bookie.v1.CommitRequest
-	18, // 42: geminga.bookie.v1.Metadata.Watch:input_type -> geminga.bookie.v1.WatchRequest
-	39, // 43: geminga.bookie.v1.Raft.InstallSnapshot:input_type -> geminga.bookie.v1.SnapshotChunk
-	24, // 44: geminga.bookie.v1.Raft.Fetch:input_type -> geminga.bookie.v1.FetchRequest
-	23, // 45: geminga.bookie.v1.Raft.Snapshot:input_type -> geminga.bookie.v1.SnapshotRequest
-	21, // 46: geminga.bookie.v1.Raft.Compare:input_type -> geminga.bookie.v1.CompareRequest
-	3,  // 47: geminga.bookie.v1.Bookie.Append:output_type -> geminga.bookie.v1.AppendResponse
-	5,  // 48: geminga.bookie.v1.Bookie.Execute:output_type -> geminga.bookie.v1.ExecuteResponse
-	7,  // 49: geminga.bookie.v1.Bookie.Read:output_type -> geminga.bookie.v1.ReadResponse
-	10, // 50: geminga.bookie.v1.Bookie.Status:output_type -> geminga.bookie.v1.StatusResponse
-	13, // 51: geminga.bookie.v1.Metadata.Get:output_type -> geminga.bookie.v1.GetResponse
-	15, // 52: geminga.bookie.v1.Metadata.List:output_type -> geminga.bookie.v1.ListResponse
-	17, // 53: geminga.bookie.v1.Metadata.Commit:output_type -> geminga.bookie.v1.CommitResponse
-	19, // 54: geminga.bookie.v1.Metadata.Watch:output_type -> geminga.bookie.v1.WatchResponse
-	29, // 55: geminga.bookie.v1.Raft.InstallSnapshot:output_type -> geminga.bookie.v1.RaftResponse
-	26, // 56: geminga.bookie.v1.Raft.Fetch:output_type -> geminga.bookie.v1.FetchResponse
-	39, // 57: geminga.bookie.v1.Raft.Snapshot:output_type -> geminga.bookie.v1.SnapshotChunk
-	22, // 58: geminga.bookie.v1.Raft.Compare:output_type -> geminga.bookie.v1.CompareResponse
-	47, // [47:59] is the sub-list for method output_type
-	35, // [35:47] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	6,  // 4: geminga.bookie.v1.ReadShortRequest.reads:type_name -> geminga.bookie.v1.ReadRequest
+	7,  // 5: geminga.bookie.v1.ReadShortResponse.reads:type_name -> geminga.bookie.v1.ReadResponse
+	11, // 6: geminga.bookie.v1.StatusResponse.groups:type_name -> geminga.bookie.v1.GroupStatus
+	11, // 7: geminga.bookie.v1.StatusResponse.metadata:type_name -> geminga.bookie.v1.GroupStatus
+	15, // 8: geminga.bookie.v1.GetRequest.others:type_name -> geminga.bookie.v1.Query
+	13, // 9: geminga.bookie.v1.Answer.items:type_name -> geminga.bookie.v1.Item
+	1,  // 10: geminga.bookie.v1.GetResponse.result:type_name -> geminga.bookie.v1.Result
+	13, // 11: geminga.bookie.v1.GetResponse.item:type_name -> geminga.bookie.v1.Item
+	16, // 12: geminga.bookie.v1.GetResponse.others:type_name -> geminga.bookie.v1.Answer
+	1,  // 13: geminga.bookie.v1.ListResponse.result:type_name -> geminga.bookie.v1.Result
+	13, // 14: geminga.bookie.v1.ListResponse.items:type_name -> geminga.bookie.v1.Item
+	1,  // 15: geminga.bookie.v1.CommitResponse.result:type_name -> geminga.bookie.v1.Result
+	24, // 16: geminga.bookie.v1.WatchResponse.events:type_name -> geminga.bookie.v1.Event
+	1,  // 17: geminga.bookie.v1.WatchResponse.result:type_name -> geminga.bookie.v1.Result
+	13, // 18: geminga.bookie.v1.Event.item:type_name -> geminga.bookie.v1.Item
+	29, // 19: geminga.bookie.v1.FetchRequest.records:type_name -> geminga.bookie.v1.FetchRecord
+	36, // 20: geminga.bookie.v1.RaftRequest.append_entries:type_name -> geminga.bookie.v1.AppendEntries
+	38, // 21: geminga.bookie.v1.RaftRequest.request_vote:type_name -> geminga.bookie.v1.RequestVote
+	39, // 22: geminga.bookie.v1.RaftRequest.request_pre_vote:type_name -> geminga.bookie.v1.RequestPreVote
+	41, // 23: geminga.bookie.v1.RaftRequest.timeout_now:type_name -> geminga.bookie.v1.TimeoutNow
+	37, // 24: geminga.bookie.v1.RaftResponse.append_entries:type_name -> geminga.bookie.v1.AppendEntriesResult
+	40, // 25: geminga.bookie.v1.RaftResponse.request_vote:type_name -> geminga.bookie.v1.VoteResult
+	40, // 26: geminga.bookie.v1.RaftResponse.request_pre_vote:type_name -> geminga.bookie.v1.VoteResult
+	42, // 27: geminga.bookie.v1.RaftResponse.timeout_now:type_name -> geminga.bookie.v1.TimeoutNowResult
+	45, // 28: geminga.bookie.v1.RaftResponse.install_snapshot:type_name -> geminga.bookie.v1.SnapshotResult
+	34, // 29: geminga.bookie.v1.AppendEntries.header:type_name -> geminga.bookie.v1.RaftHeader
+	35, // 30: geminga.bookie.v1.AppendEntries.entries:type_name -> geminga.bookie.v1.RaftLog
+	34, // 31: geminga.bookie.v1.AppendEntriesResult.header:type_name -> geminga.bookie.v1.RaftHeader
+	34, // 32: geminga.bookie.v1.RequestVote.header:type_name -> geminga.bookie.v1.RaftHeader
+	34, // 33: geminga.bookie.v1.RequestPreVote.header:type_name -> geminga.bookie.v1.RaftHeader
+	34, // 34: geminga.bookie.v1.VoteResult.header:type_name -> geminga.bookie.v1.RaftHeader
+	34, // 35: geminga.bookie.v1.TimeoutNow.header:type_name -> geminga.bookie.v1.RaftHeader
+	34, // 36: geminga.bookie.v1.TimeoutNowResult.header:type_name -> geminga.bookie.v1.RaftHeader
+	44, // 37: geminga.bookie.v1.SnapshotChunk.head:type_name -> geminga.bookie.v1.InstallSnapshotHead
+	34, // 38: geminga.bookie.v1.InstallSnapshotHead.header:type_name -> geminga.bookie.v1.RaftHeader
+	34, // 39: geminga.bookie.v1.SnapshotResult.header:type_name -> geminga.bookie.v1.RaftHeader
+	2,  // 40: geminga.bookie.v1.Bookie.Append:input_type -> geminga.bookie.v1.AppendRequest
+	4,  // 41: geminga.bookie.v1.Bookie.Execute:input_type -> geminga.bookie.v1.ExecuteRequest
+	6,  // 42: geminga.bookie.v1.Bookie.Read:input_type -> geminga.bookie.v1.ReadRequest
+	8,  // 43: geminga.bookie.v1.Bookie.ReadShort:input_type -> geminga.bookie.v1.ReadShortRequest
+	10, // 44: geminga.bookie.v1.Bookie.Status:input_type -> geminga.bookie.v1.StatusRequest
+	14, // 45: geminga.bookie.v1.Metadata.Get:input_type -> geminga.bookie.v1.GetRequest
+	18, // 46: geminga.bookie.v1.Metadata.List:input_type -> geminga.bookie.v1.ListRequest
+	20, // 47: geminga.bookie.v1.Metadata.Commit:input_type -> geminga.bookie.v1.CommitRequest
+	22, // 48: geminga.bookie.v1.Metadata.Watch:input_type -> geminga.bookie.v1.WatchRequest
+	43, // 49: geminga.bookie.v1.Raft.InstallSnapshot:input_type -> geminga.bookie.v1.SnapshotChunk
+	28, // 50: geminga.bookie.v1.Raft.Fetch:input_type -> geminga.bookie.v1.FetchRequest
+	27, // 51: geminga.bookie.v1.Raft.Snapshot:input_type -> geminga.bookie.v1.SnapshotRequest
+	25, // 52: geminga.bookie.v1.Raft.Compare:input_type -> geminga.bookie.v1.CompareRequest
+	3,  // 53: geminga.bookie.v1.Bookie.Append:output_type -> geminga.bookie.v1.AppendResponse
+	5,  // 54: geminga.bookie.v1.Bookie.Execute:output_type -> geminga.bookie.v1.ExecuteResponse
+	7,  // 55: geminga.bookie.v1.Bookie.Read:output_type -> geminga.bookie.v1.ReadResponse
+	9,  // 56: geminga.bookie.v1.Bookie.ReadShort:output_type -> geminga.bookie.v1.ReadShortResponse
+	12, // 57: geminga.bookie.v1.Bookie.Status:output_type -> geminga.bookie.v1.StatusResponse
+	17, // 58: geminga.bookie.v1.Metadata.Get:output_type -> geminga.bookie.v1.GetResponse
+	19, // 59: geminga.bookie.v1.Metadata.List:output_type -> geminga.bookie.v1.ListResponse
+	21, // 60: geminga.bookie.v1.Metadata.Commit:output_type -> geminga.bookie.v1.CommitResponse
+	23, // 61: geminga.bookie.v1.Metadata.Watch:output_type -> geminga.bookie.v1.WatchResponse
+	33, // 62: geminga.bookie.v1.Raft.InstallSnapshot:output_type -> geminga.bookie.v1.RaftResponse
+	30, // 63: geminga.bookie.v1.Raft.Fetch:output_type -> geminga.bookie.v1.FetchResponse
+	43, // 64: geminga.bookie.v1.Raft.Snapshot:output_type -> geminga.bookie.v1.SnapshotChunk
+	26, // 65: geminga.bookie.v1.Raft.Compare:output_type -> geminga.bookie.v1.CompareResponse
+	53, // [53:66] is the sub-list for method output_type
+	40, // [40:53] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_bookie_proto_init() }
@@ -3448,13 +3682,13 @@ func file_bookie_proto_init() {
 	if File_bookie_proto != nil {
 		return
 	}
-	file_bookie_proto_msgTypes[27].OneofWrappers = []any{
+	file_bookie_proto_msgTypes[31].OneofWrappers = []any{
 		(*RaftRequest_AppendEntries)(nil),
 		(*RaftRequest_RequestVote)(nil),
 		(*RaftRequest_RequestPreVote)(nil),
 		(*RaftRequest_TimeoutNow)(nil),
 	}
-	file_bookie_proto_msgTypes[28].OneofWrappers = []any{
+	file_bookie_proto_msgTypes[32].OneofWrappers = []any{
 		(*RaftResponse_AppendEntries)(nil),
 		(*RaftResponse_RequestVote)(nil),
 		(*RaftResponse_RequestPreVote)(nil),
@@ -3467,7 +3701,7 @@ func file_bookie_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_bookie_proto_rawDesc), len(file_bookie_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   41,
+			NumMessages:   45,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

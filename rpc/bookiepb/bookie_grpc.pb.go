@@ -24,10 +24,11 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Bookie_Append_FullMethodName  = "/geminga.bookie.v1.Bookie/Append"
-	Bookie_Execute_FullMethodName = "/geminga.bookie.v1.Bookie/Execute"
-	Bookie_Read_FullMethodName    = "/geminga.bookie.v1.Bookie/Read"
-	Bookie_Status_FullMethodName  = "/geminga.bookie.v1.Bookie/Status"
+	Bookie_Append_FullMethodName    = "/geminga.bookie.v1.Bookie/Append"
+	Bookie_Execute_FullMethodName   = "/geminga.bookie.v1.Bookie/Execute"
+	Bookie_Read_FullMethodName      = "/geminga.bookie.v1.Bookie/Read"
+	Bookie_ReadShort_FullMethodName = "/geminga.bookie.v1.Bookie/ReadShort"
+	Bookie_Status_FullMethodName    = "/geminga.bookie.v1.Bookie/Status"
 )
 
 // BookieClient is the client API for Bookie service.
@@ -44,6 +45,9 @@ type BookieClient interface {
 	Execute(ctx context.Context, in *ExecuteRequest, opts ...grpc.CallOption) (*ExecuteResponse, error)
 	// Read streams entries in order until a limit, the confirmed entry, or the end.
 	Read(ctx context.Context, in *ReadRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ReadResponse], error)
+	// ReadShort answers many reads of a few entries each, as far as that is quick. It proves nothing: a read that is left without
+	// entries must be repeated with Read. Older builds lack it.
+	ReadShort(ctx context.Context, in *ReadShortRequest, opts ...grpc.CallOption) (*ReadShortResponse, error)
 	// Status says what this bookie is and which groups it holds.
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error)
 }
@@ -98,6 +102,16 @@ func (c *bookieClient) Read(ctx context.Context, in *ReadRequest, opts ...grpc.C
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Bookie_ReadClient = grpc.ServerStreamingClient[ReadResponse]
 
+func (c *bookieClient) ReadShort(ctx context.Context, in *ReadShortRequest, opts ...grpc.CallOption) (*ReadShortResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReadShortResponse)
+	err := c.cc.Invoke(ctx, Bookie_ReadShort_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *bookieClient) Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(StatusResponse)
@@ -122,6 +136,9 @@ type BookieServer interface {
 	Execute(context.Context, *ExecuteRequest) (*ExecuteResponse, error)
 	// Read streams entries in order until a limit, the confirmed entry, or the end.
 	Read(*ReadRequest, grpc.ServerStreamingServer[ReadResponse]) error
+	// ReadShort answers many reads of a few entries each, as far as that is quick. It proves nothing: a read that is left without
+	// entries must be repeated with Read. Older builds lack it.
+	ReadShort(context.Context, *ReadShortRequest) (*ReadShortResponse, error)
 	// Status says what this bookie is and which groups it holds.
 	Status(context.Context, *StatusRequest) (*StatusResponse, error)
 	mustEmbedUnimplementedBookieServer()
@@ -142,6 +159,9 @@ func (UnimplementedBookieServer) Execute(context.Context, *ExecuteRequest) (*Exe
 }
 func (UnimplementedBookieServer) Read(*ReadRequest, grpc.ServerStreamingServer[ReadResponse]) error {
 	return status.Error(codes.Unimplemented, "method Read not implemented")
+}
+func (UnimplementedBookieServer) ReadShort(context.Context, *ReadShortRequest) (*ReadShortResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReadShort not implemented")
 }
 func (UnimplementedBookieServer) Status(context.Context, *StatusRequest) (*StatusResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Status not implemented")
@@ -203,6 +223,24 @@ func _Bookie_Read_Handler(srv interface{}, stream grpc.ServerStream) error {
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Bookie_ReadServer = grpc.ServerStreamingServer[ReadResponse]
 
+func _Bookie_ReadShort_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReadShortRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(BookieServer).ReadShort(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Bookie_ReadShort_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(BookieServer).ReadShort(ctx, req.(*ReadShortRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Bookie_Status_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(StatusRequest)
 	if err := dec(in); err != nil {
@@ -231,6 +269,10 @@ var Bookie_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Execute",
 			Handler:    _Bookie_Execute_Handler,
+		},
+		{
+			MethodName: "ReadShort",
+			Handler:    _Bookie_ReadShort_Handler,
 		},
 		{
 			MethodName: "Status",

@@ -23,7 +23,13 @@ import (
 	"geminga/rpc/bookiepb"
 )
 
-const watchPage = 1 << 20
+const (
+	watchPage = 1 << 20
+
+	// The queries of a Get are for small things: a large one must not delay those that share its request.
+	queryItems  = 256     // of one query
+	queriesSize = 2 << 20 // of keys and values, after which no query is answered
+)
 
 var errNoMember = fmt.Errorf("%w: not a member of the metadata group", ledger.ErrNotLeader)
 
@@ -75,7 +81,32 @@ func (s *metadataService) Get(ctx context.Context, req *bookiepb.GetRequest) (*b
 		return &bookiepb.GetResponse{Result: refusal}, nil
 	}
 	it, _ := g.FSM.Get(req.GetKey())
-	return &bookiepb.GetResponse{Result: fault.OKResult(), Item: itemToPB(it, false)}, nil
+	return &bookiepb.GetResponse{Result: fault.OKResult(), Item: itemToPB(it, false), Others: answerAll(g.FSM, req.GetOthers())}, nil
+}
+
+func answerAll(state *metagroup.FSM, queries []*bookiepb.Query) []*bookiepb.Answer {
+	answers, size := make([]*bookiepb.Answer, len(queries)), 0
+	for i, q := range queries {
+		a := &bookiepb.Answer{}
+		var items []metadata.Item
+		switch answers[i] = a; {
+		case size > queriesSize:
+			a.TooLarge = true
+		case q.GetPrefix():
+			items, a.TooLarge = state.List(q.GetKey(), "", queryItems)
+		default:
+			if it, _ := state.Get(q.GetKey()); it.Version != 0 {
+				items = []metadata.Item{it}
+			}
+		}
+		if a.TooLarge {
+			continue
+		}
+		for _, it := range items {
+			a.Items, size = append(a.Items, itemToPB(it, false)), size+len(it.Key)+len(it.Value)
+		}
+	}
+	return answers
 }
 
 func (s *metadataService) List(ctx context.Context, req *bookiepb.ListRequest) (*bookiepb.ListResponse, error) {

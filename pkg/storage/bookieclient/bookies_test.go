@@ -204,6 +204,7 @@ func TestRealBookies(t *testing.T) {
 	if err != nil || out.Err != nil {
 		t.Fatal(out, err)
 	}
+	checkSharedCalls(t, c)
 }
 
 // restartLater brings a bookie back while the test goes on; the result waits for it.

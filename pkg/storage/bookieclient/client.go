@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"geminga/pkg/storage/bookierpc"
-	"geminga/pkg/storage/metadata"
 	"geminga/rpc/bookiepb"
 )
 
@@ -22,16 +21,17 @@ type Client struct {
 	outages   outages
 
 	// Ledgers.
-	streams streams
-	reader  reader
-	sender  commandSender
-	ids     idAllocator
+	streams    streams
+	reader     reader
+	shortReads shortReads
+	sender     commandSender
+	ids        idAllocator
 
 	// Metadata.
-	meta      bookierpc.Metadata
-	gets      batcher[string, func(metadata.Item, error)]
-	lists     batcher[string, func([]metadata.Item, error)]
-	committer committer
+	meta          bookierpc.Metadata
+	queries       batcher[struct{}, query]
+	singleQueries batcher[bookierpc.Query, query]
+	committer     committer
 }
 
 // Open starts a client. It does not wait for the bookies: calls do, within their deadlines.
@@ -72,11 +72,13 @@ func newClient(opts Options, m *metrics) *Client {
 	c.discovery = discovery{env: e, meta: &c.meta, outages: &c.outages}
 	c.streams = streams{env: e}
 	c.reader = reader{env: e}
+	c.shortReads = shortReads{reader: &c.reader, queues: &c.queues}
 	c.sender = commandSender{env: e, outages: &c.outages}
 	c.ids = idAllocator{env: e, meta: &c.meta}
 	c.committer = committer{env: e, meta: &c.meta}
 
-	c.gets.send, c.lists.send = c.sendGet, c.sendList
+	c.queries.send, c.singleQueries.send = c.sendQueries, c.sendSingleQuery
+	c.shortReads.batches.send = c.shortReads.send
 	c.sender.batches.send = c.sender.sendBatch
 	c.committer.batches.send = c.committer.send
 	return c

@@ -18,7 +18,7 @@ import (
 // ledger.ErrUnknown.
 func (c *Client) Read(ref ledger.Ref, first, confirmed ledger.EntryID, max ledger.Limits, done func([]ledger.Entry, error)) {
 	key := readKey{ref, first, confirmed, max}
-	if !c.reader.shared.join(key, done) {
+	if !c.reader.shared.join(key, done) || c.shortReads.add(key) {
 		return
 	}
 	c.queues.add(callRead, ref.Group, func() {

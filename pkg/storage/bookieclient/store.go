@@ -2,7 +2,6 @@ package bookieclient
 
 import (
 	"context"
-	"slices"
 
 	"google.golang.org/grpc"
 	grpcmeta "google.golang.org/grpc/metadata"
@@ -11,32 +10,6 @@ import (
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 )
-
-// Get reads a key; version 0 means absent. Concurrent calls share a request that is sent after all of them were made.
-func (c *Client) Get(key string, done func(metadata.Item, error)) { c.gets.add(key, done) }
-
-func (c *Client) sendGet(key string, callers []func(metadata.Item, error), ended func()) {
-	c.queues.add(callRead, ledger.MetadataGroup, func() {
-		it, err := c.GetSync(c.ctx, key)
-		ended()
-		for _, done := range callers {
-			done(it, err)
-		}
-	})
-}
-
-// List reads all items whose keys start with prefix, in order of their keys. Calls share requests as in Get.
-func (c *Client) List(prefix string, done func([]metadata.Item, error)) { c.lists.add(prefix, done) }
-
-func (c *Client) sendList(prefix string, callers []func([]metadata.Item, error), ended func()) {
-	c.queues.add(callRead, ledger.MetadataGroup, func() {
-		items, err := c.ListSync(c.ctx, prefix)
-		ended()
-		for _, done := range callers {
-			done(slices.Clone(items), err)
-		}
-	})
-}
 
 // GetSync is Get for callers that may block. It ends with ctx, or after CallTimeout.
 func (c *Client) GetSync(ctx context.Context, key string) (metadata.Item, error) {
