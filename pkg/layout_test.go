@@ -37,7 +37,7 @@ var layout = map[string]rules{
 	"broker/replicator": {"auth catalog certs client entryformat executor jobs kafkabatch ledger metadata metastore naming protocol pulsarpb replication schema series serving topic", true, true},
 	"broker/serving":    {"auth authz catalog compaction entryformat executor jobs kafkabatch ledger lifecycle managedledger metastore naming offsetlog ownership policy pulsarpb replication schema series topic txn txnbuffer", true, true},
 	"broker/stats":      {"auth balance balancer executor ingress managedledger metadata naming ownership schema series serving sweep topic", false, true},
-	"broker/sweep":      {"catalog jobs lifecycle metadata metastore naming ownership serving topic", false, true},
+	"broker/sweep":      {"catalog jobs lifecycle metadata metastore naming ownership serving topic", true, true},
 	"broker/statelog":   {"catalog executor jobs ledger lifecycle managedledger metadata naming ownership", true, true},
 
 	"cli":          {"manage messages migrate monitor policies regions session", false, false},

@@ -16,6 +16,7 @@ func (c *config) registerLimits(s *settings.Set) {
 	s.Limit(&l.Requests, "maxPendingRequestsPerConnection", 50_000, "lookups, and openings of producers and consumers, of a connection that are not answered; then it is not read until one is; 0: no limit").In("requests")
 	s.Limit(&l.Lookups, "maxConcurrentLookupRequest", 50_000, "lookups of all connections that are under way; others wait; 0: no limit").In("requests").Dynamic()
 	s.Limit(&l.TopicLoads, "maxConcurrentTopicLoadRequest", 5000, "topics that are opened at a time; others wait; 0: no limit").In("topics").Dynamic()
+	s.Limit(&l.IdleTopics, "brokerMaxOpenIdleTopics", 10_000, "persistent topics without clients that stay open; beyond it, those idle longest are closed; 0: no limit").In("topics").Dynamic()
 	s.Limit(&l.SubscribeRate.Times, "subscribeThrottlingRatePerConsumer", 0, "how often one consumer may subscribe to a topic in the period below; then it waits for the next period; 0: no limit").In("requests per period").Dynamic()
 	s.Duration(&l.SubscribeRate.Period, "subscribeRatePeriodPerConsumerInSecond", 30, time.Second, "period of the setting above").Dynamic()
 }

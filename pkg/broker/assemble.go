@@ -131,6 +131,6 @@ func (s *Server) servingOptions() serving.Options {
 func (o *Options) ofTopics() serving.DynamicOptions {
 	return serving.DynamicOptions{
 		Topic: o.Topic, PublishRate: o.Admission.TopicRate, SubscribeRate: o.Limits.SubscribeRate, MaxLoads: o.Limits.TopicLoads,
-		CopyEntries: o.Cache.CopyEntries,
+		MaxIdleTopics: o.Limits.IdleTopics, CopyEntries: o.Cache.CopyEntries,
 	}
 }

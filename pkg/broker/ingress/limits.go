@@ -20,12 +20,13 @@ type Limits struct {
 
 	Lookups       int                   // maxConcurrentLookupRequest: of all connections, at a time; others wait
 	TopicLoads    int                   // maxConcurrentTopicLoadRequest: at a time, others wait
+	IdleTopics    int                   // brokerMaxOpenIdleTopics: beyond it, those that have been idle longest are closed
 	SubscribeRate serving.SubscribeRate // subscribeThrottlingRatePerConsumer in subscribeRatePeriodPerConsumerInSecond
 }
 
 // Validate returns an error that names the setting with a wrong value.
 func (l *Limits) Validate(check func(ok bool, format string, args ...any)) {
-	for _, n := range []int{l.Connections, l.ConnectionsPerIP, l.Producers, l.Consumers, l.Requests, l.Lookups, l.TopicLoads, l.SubscribeRate.Times} {
+	for _, n := range []int{l.Connections, l.ConnectionsPerIP, l.Producers, l.Consumers, l.Requests, l.Lookups, l.TopicLoads, l.IdleTopics, l.SubscribeRate.Times} {
 		check(n >= 0, "a limit is %d", n)
 	}
 	check(l.SubscribeRate.Times == 0 || l.SubscribeRate.Period > 0, "subscribeRatePeriodPerConsumerInSecond is %v", l.SubscribeRate.Period)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ownership"
@@ -46,6 +47,11 @@ type Loaded struct {
 	subscribes      subscribeLimit     // on exec
 	published       publishMeter       // on exec
 	whole           *catalog.TopicInfo // the topic that it is, or is a partition of; on exec, once the stats have needed it
+
+	// See idle.go.
+	asked, retiring atomic.Bool
+	idle            time.Time // on exec
+	uses            uint64    // on exec; as of idle
 
 	// Guarded by Registry.mu.
 	state       topicState

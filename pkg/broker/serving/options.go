@@ -52,6 +52,7 @@ type DynamicOptions struct {
 	PublishRate   Rate // of a topic without a policy for it
 	SubscribeRate SubscribeRate
 	MaxLoads      int // topics that open at a time; 0: no limit
+	MaxIdleTopics int // open topics that nobody uses; 0: no limit
 	CopyEntries   bool
 }
 
@@ -63,7 +64,7 @@ func New(o Options, meta *metastore.Store, records *catalog.Catalog, owners *own
 	if err := cmp.Or(err, badTopics, badCache); err != nil {
 		return nil, err
 	}
-	ts := &Registry{opts: &o, log: o.Logger, life: life, meta: meta, catalog: records, owners: owners}
+	ts := &Registry{opts: &o, log: o.Logger, life: life, meta: meta, catalog: records, owners: owners, crowded: make(chan struct{}, 1)}
 	ts.Openings.PacerLimits, ts.closings.PacerLimits, ts.cleanups.PacerLimits = openingPace(), closingPace(), closingPace()
 	ts.compactions.SetLimit(compactionsAtOnce)
 	ts.reopens.SetLimit(reopensAtOnce)
@@ -96,13 +97,14 @@ func (ts *Registry) Reconfigure(o DynamicOptions) {
 	}
 	ts.Openings.SetLimit(o.MaxLoads)
 	ts.TopicEnv.Ledger.Cache.SetCopyEntries(o.CopyEntries)
+	ts.noteCrowding()
 	ts.ApplyPolicies(nil)
 }
 
-// Maintain compacts and deletes what is due, until the broker closes.
+// Maintain compacts, closes and deletes what is due, until the broker closes.
 func (ts *Registry) Maintain() {
 	var all sync.WaitGroup
-	for _, job := range []func(context.Context){ts.deleteInactiveTopics, ts.compactWhenDue, ts.deleteLeftovers} {
+	for _, job := range []func(context.Context){ts.deleteInactiveTopics, ts.compactWhenDue, ts.deleteLeftovers, ts.closeIdleTopics} {
 		all.Go(func() { job(ts.life.Context) })
 	}
 	all.Wait()

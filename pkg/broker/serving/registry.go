@@ -56,7 +56,8 @@ type Registry struct {
 	deleted  [1024]atomic.Int64 // topics deleted here, see deletions
 	Openings jobs.Pacer
 	closings jobs.Pacer
-	cleanups jobs.Pacer // deletions of unused topics
+	cleanups jobs.Pacer    // deletions of unused topics, and closings of idle ones
+	crowded  chan struct{} // wakes closeIdleTopics
 	mu       struct {
 		sync.Mutex
 		byName        map[string]*Loaded
@@ -124,7 +125,7 @@ func (ts *Registry) useIfLoaded(name naming.TopicName, create bool, done func(*L
 		lt.waiting = append(lt.waiting, done)
 	}
 	if serving || opening {
-		lt.onlyVisited = false
+		lt.wantedLocked()
 	}
 	ts.mu.Unlock()
 	if serving {
@@ -177,7 +178,7 @@ func (ts *Registry) open(name naming.TopicName, b *ownership.Bundle, done func(*
 		return
 	}
 	if lt != nil {
-		lt.onlyVisited = false
+		lt.wantedLocked()
 		switch lt.state {
 		case topicServing:
 			ts.mu.Unlock()
@@ -213,6 +214,7 @@ func (ts *Registry) addLocked(name naming.TopicName, b *ownership.Bundle) *Loade
 	}
 	lt.openJob.Start = func(finished func(error)) { ts.load(lt, finished) }
 	ts.mu.byName[text] = lt
+	ts.noteCrowdingLocked()
 	for _, key := range lt.policyKeys {
 		if ts.mu.byPolicies[key] == nil {
 			ts.mu.byPolicies[key] = map[*Loaded]struct{}{}

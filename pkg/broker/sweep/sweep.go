@@ -24,8 +24,10 @@ import (
 )
 
 const (
-	// visitPause lies between two visits, so that they take a small share of the bookies whatever the number of topics.
+	// visitPause is waited for each visit, so that they take a small share of the bookies whatever the number of topics.
 	visitPause = 50 * time.Millisecond
+	// visitsAtOnce share their requests and commits. A visit that is alone has a dozen synced writes of its own.
+	visitsAtOnce = 64
 	// takeTimeout bounds the search for the owner of a free bundle.
 	takeTimeout = 30 * time.Second
 	// relistAfter finds the topics that another broker has created without opening them.
@@ -235,16 +237,18 @@ func (w *Sweeper) visitDue(ctx context.Context) {
 	w.mu.Lock()
 	slices.SortFunc(all, func(a, b *ClosedTopic) int { return a.visited.Compare(b.visited) })
 	w.mu.Unlock()
-	for _, t := range all {
-		if time.Since(began) > max(w.interval(), time.Minute) || w.interval() == 0 || w.life.Leaving.Load() {
-			return
+	for len(all) > 0 && time.Since(began) <= max(w.interval(), time.Minute) && w.interval() != 0 && !w.life.Leaving.Load() {
+		var visits sync.WaitGroup
+		n := 0
+		for ; len(all) > 0 && n < visitsAtOnce; all = all[1:] {
+			if t := all[0]; w.beginVisit(t) {
+				n++
+				w.Visits.Add(1)
+				visits.Go(func() { w.endVisit(t, w.topics.Visit(ctx, t.Name, t.Bundle)) })
+			}
 		}
-		if !w.beginVisit(t) {
-			continue
-		}
-		w.Visits.Add(1)
-		w.endVisit(t, w.topics.Visit(ctx, t.Name, t.Bundle))
-		if !jobs.Receive(ctx, time.After(visitPause)) {
+		visits.Wait()
+		if !jobs.Receive(ctx, time.After(time.Duration(n)*visitPause)) {
 			return
 		}
 	}

@@ -13,6 +13,13 @@ type usage struct {
 	enforcedAt uint64 // …at this count
 }
 
+// Idle reports that the topic has no clients and no work under way. uses grows whenever a client comes.
+func (t *Topic) Idle() (idle bool, uses uint64) {
+	t.exec.AssertCurrent()
+	t.countOffsetReads()
+	return t.idle() && !t.txns.hasOpen() && !t.compaction.stats.Running, t.usage.count
+}
+
 // UnusedFor gives done the time since the first call of an unbroken series that found the topic unused; 0 if it is in use.
 // A topic is unused without producers, consumers, open transactions and subscriptions; with caughtUp, subscriptions without a backlog do not
 // count. done runs on the topic's executor, so no client can connect before it returns.
