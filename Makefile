@@ -305,6 +305,9 @@ measure.topics: build ## lists, stats, a policy change and a scrape with 10,000 
 measure.recovery: build ## 10,000 topics after kill -9 and SIGTERM; seeks by time among 2,000,000 entries
 	$(INTEGRATION) -timeout 30m -v -run '^TestRecovery(OfManyTopics|AndSeek)$$' ./scale -recovery.topics 10000 -recovery.entries 2000000 $(BENCH)
 
+measure.idle: build ## time and memory of 100,000 topics, of which 1,000 are busy, before and after kill -9
+	$(INTEGRATION) -timeout 30m -v -run '^TestRecoveryAmongIdleTopics$$' ./scale -idle.topics 100000 $(BENCH)
+
 measure.console: build $(NODE_TOOLS) ## the console with 10,000 topics: the time to a usable list, and the broker's CPU time for each open page
 	$(INTEGRATION) -timeout 30m -v -run TestConsoleAtScale ./console -browser -console.topics 10000 $(BENCH)
 

@@ -143,6 +143,13 @@ func (s *muxSession) command(cmd *pulsarpb.BaseCommand) {
 	s.send(frame)
 }
 
+// ack acknowledges one message, and asks for a receipt.
+func (s *muxSession) ack(consumer uint64, id *pulsarpb.MessageIdData) {
+	s.command(&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_ACK.Enum(), Ack: &pulsarpb.CommandAck{
+		ConsumerId: &consumer, RequestId: &consumer, AckType: pulsarpb.CommandAck_Individual.Enum(), MessageId: []*pulsarpb.MessageIdData{id},
+	}})
+}
+
 func (s *muxSession) next() (f muxFrame) {
 	if s.err != nil {
 		return f

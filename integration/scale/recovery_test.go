@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,11 +23,11 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// stopwatch prints a table of the time that steps take, and of the daemons' CPU time in them.
+// stopwatch prints a table of the time that steps take, and of the daemons' CPU time in them, and of their memory afterwards.
 type stopwatch struct{ cpu map[int]time.Duration }
 
 func newStopwatch(title string) stopwatch {
-	fmt.Printf("| %s | s | brokers' CPU, s | bookies' CPU, s |\n|---|---|---|---|\n", title)
+	fmt.Printf("| %s | s | brokers' CPU, s | bookies' CPU, s | largest broker, MiB | largest bookie, MiB |\n|---|---|---|---|---|---|\n", title)
 	return stopwatch{map[int]time.Duration{}}
 }
 
@@ -39,10 +40,17 @@ func (w stopwatch) row(what string, brokers, bookies []*harness.Proc, step func(
 		}
 		return sum
 	}
+	largest := func(procs []*harness.Proc) (most int64) {
+		for _, p := range procs {
+			rss, _ := torture.RSS(p.PID())
+			most = max(most, rss)
+		}
+		return most >> 20
+	}
 	used(slices.Concat(brokers, bookies))
 	began := time.Now()
 	step()
-	fmt.Printf("| %s | %.3f | %.1f | %.1f |\n", what, time.Since(began).Seconds(), used(brokers), used(bookies))
+	fmt.Printf("| %s | %.3f | %.1f | %.1f | %d | %d |\n", what, time.Since(began).Seconds(), used(brokers), used(bookies), largest(brokers), largest(bookies))
 }
 
 // usedTopic knows what the subscriptions of a topic have not acknowledged.
@@ -92,15 +100,116 @@ func (u *usedTopic) use(ctx context.Context, client *muxClient, messages int) er
 		got[i] = append(got[i], f.Message.MessageId)
 	}
 	for i, ids := range got {
-		id, n := s.id+uint64(i), i%len(ids)
-		s.command(&pulsarpb.BaseCommand{
-			Type: pulsarpb.BaseCommand_ACK.Enum(),
-			Ack:  &pulsarpb.CommandAck{ConsumerId: &id, RequestId: &id, AckType: pulsarpb.CommandAck_Individual.Enum(), MessageId: ids[n : n+1]},
-		})
+		n := i % len(ids)
+		s.ack(s.id+uint64(i), ids[n])
 		u.backlogs[i] = slices.Delete(u.backlogs[i], n, n+1)
 	}
 	s.await(len(got))
 	return s.err
+}
+
+// pass sends one more message through the last session, and has every consumer acknowledge it.
+func (u *usedTopic) pass() error {
+	s := u.session
+	u.sent++
+	s.send(torture.Send(s.id+idsPerSession-1, u.sent, []byte("passing")))
+	for range 1 + 2*len(u.backlogs) { // the receipt, the messages, and the answers to their acknowledgements
+		if m := s.next().GetMessage(); m != nil {
+			s.ack(m.GetConsumerId(), m.MessageId)
+		}
+	}
+	return s.err
+}
+
+// leave closes the producer and the consumers.
+func (u *usedTopic) leave(client *muxClient) error {
+	s := u.session
+	s.command(&pulsarpb.BaseCommand{
+		Type:          pulsarpb.BaseCommand_CLOSE_PRODUCER.Enum(),
+		CloseProducer: &pulsarpb.CommandCloseProducer{ProducerId: new(s.id + idsPerSession - 1), RequestId: &s.id},
+	})
+	for i := range u.backlogs {
+		s.command(&pulsarpb.BaseCommand{
+			Type:          pulsarpb.BaseCommand_CLOSE_CONSUMER.Enum(),
+			CloseConsumer: &pulsarpb.CommandCloseConsumer{ConsumerId: new(s.id + uint64(i)), RequestId: &s.id},
+		})
+	}
+	s.await(1 + len(u.backlogs))
+	client.inboxes.Delete(s.id / idsPerSession)
+	u.session = nil
+	return s.err
+}
+
+func newTopics(n int) []usedTopic {
+	topics := make([]usedTopic, n)
+	for i := range topics {
+		topics[i].name = fmt.Sprint("persistent://public/default/topic-", i)
+	}
+	return topics
+}
+
+// forAll does a step on all topics, on atOnce of them at a time.
+func forAll(t *testing.T, topics []usedTopic, atOnce int, step func(*usedTopic) error) {
+	t.Helper()
+	var all sync.WaitGroup
+	var taken atomic.Int64
+	errs := make([]error, len(topics))
+	for range atOnce {
+		all.Go(func() {
+			for i := taken.Add(1) - 1; i < int64(len(topics)); i = taken.Add(1) - 1 {
+				errs[i] = step(&topics[i])
+			}
+		})
+	}
+	all.Wait()
+	if errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil }); len(errs) > 0 {
+		t.Fatalf("%d topics failed, the first: %v", len(errs), errs[0])
+	}
+}
+
+func startForManyTopics(t *testing.T, brokerSets ...string) *harness.Cluster {
+	t.Helper()
+	return testkit.StartCluster(t, harness.Options{Bookies: 3, Brokers: 2, BookieSets: []string{"pprofEnabled=true"}, BrokerSets: append(brokerSets,
+		"pprofEnabled=true", "forceDeleteNamespaceAllowed=true", "loadBalancerSheddingEnabled=false", "loadBalancerAutoBundleSplitEnabled=false",
+		"maxProducersPerConnection=0", "maxConsumersPerConnection=0", "maxPendingRequestsPerConnection=0",
+	)})
+}
+
+func connect(t *testing.T, urls ...string) *muxClient {
+	t.Helper()
+	client := testkit.Must[*muxClient](t)(dialMux(urls...))
+	t.Cleanup(client.close)
+	return client
+}
+
+// TestRecoveryAmongIdleTopics kills everything while a thousand topics are busy and the others have no clients.
+func TestRecoveryAmongIdleTopics(t *testing.T) {
+	const most, sweepEvery = 1000, 10 * time.Second
+	if *testkit.IdleTopics == 0 {
+		t.Skip("make measure WHAT=idle runs it")
+	}
+	ctx, topics := testkit.Deadline(t, 15*time.Minute), newTopics(*testkit.IdleTopics)
+	busy, idle := topics[:min(most, len(topics))], topics[min(most, len(topics)):]
+	c := startForManyTopics(t, fmt.Sprint("brokerClosedTopicsSweepIntervalSeconds=", sweepEvery.Seconds()), fmt.Sprint("brokerMaxOpenIdleTopics=", *testkit.IdleOpen))
+	client := connect(t, c.URLs...)
+	use := func(u *usedTopic) error { return u.use(ctx, client, 1) }
+	w := newStopwatch(fmt.Sprint(len(topics), " topics × 6 subscriptions, ", len(busy), " of them busy"))
+	w.row("create, use and leave all", c.Brokers, c.Bookies, func() {
+		forAll(t, topics, most, func(u *usedTopic) error { return cmp.Or(u.use(ctx, client, 2), u.leave(client)) })
+	})
+	w.row("the idle ones beyond the limit close", c.Brokers, c.Bookies, func() { time.Sleep(3 * sweepEvery / 2) })
+	w.row("nothing is asked", c.Brokers, c.Bookies, func() { time.Sleep(sweepEvery) })
+	forAll(t, busy, most, func(u *usedTopic) error { return cmp.Or(use(u), u.pass(), u.pass()) })
+	w.row("`kill -9` of everything, start", c.Brokers, c.Bookies, func() {
+		c.Kill()
+		testkit.AllSucceed(t, c.Start(ctx))
+	})
+	client = connect(t, c.URLs...)
+	w.row("use the busy ones", c.Brokers, c.Bookies, func() { forAll(t, busy, most, use) })
+	w.row("the sweep finds the others", c.Brokers, c.Bookies, func() { time.Sleep(3 * sweepEvery / 2) })
+	if len(idle) > 0 {
+		w.row("use a thousand of those", c.Brokers, c.Bookies, func() { forAll(t, idle[max(0, len(idle)-most):], most, use) })
+	}
 }
 
 // TestRecoveryOfManyTopics asks for all topics at the same moment, after each kind of restart. No request may be refused.
@@ -108,24 +217,15 @@ func TestRecoveryOfManyTopics(t *testing.T) {
 	if *testkit.RecoveryTopics == 0 {
 		t.Skip("make measure WHAT=recovery runs it")
 	}
-	ctx, topics := testkit.Deadline(t, 15*time.Minute), make([]usedTopic, *testkit.RecoveryTopics)
-	c := testkit.StartCluster(t, harness.Options{Bookies: 3, Brokers: 2, BookieSets: []string{"pprofEnabled=true"}, BrokerSets: []string{
-		"pprofEnabled=true", "forceDeleteNamespaceAllowed=true", "loadBalancerSheddingEnabled=false", "loadBalancerAutoBundleSplitEnabled=false",
-		"maxProducersPerConnection=0", "maxConsumersPerConnection=0", "maxPendingRequestsPerConnection=0",
-	}})
+	ctx, topics, c := testkit.Deadline(t, 15*time.Minute), newTopics(*testkit.RecoveryTopics), startForManyTopics(t)
 	useAll := func(messages int, urls ...string) {
-		client := testkit.Must[*muxClient](t)(dialMux(urls...))
-		t.Cleanup(client.close)
-		var all sync.WaitGroup
-		errs := make([]error, len(topics))
-		for i := range topics {
-			topics[i].name = fmt.Sprint("persistent://public/default/topic-", i)
-			all.Go(func() { errs[i] = topics[i].use(ctx, client, messages) })
-		}
-		all.Wait()
-		if errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil }); len(errs) > 0 {
-			t.Fatalf("%d topics failed, the first: %v", len(errs), errs[0])
-		}
+		client := connect(t, urls...)
+		forAll(t, topics, len(topics), func(u *usedTopic) error { return u.use(ctx, client, messages) })
+	}
+	restart := func() {
+		c.Kill()
+		testkit.AllSucceed(t, c.Start(ctx))
+		useAll(1, c.URLs...)
 	}
 	terminate := func(p *harness.Proc) {
 		testkit.AllSucceed(t, p.Term(2*time.Minute))
@@ -137,11 +237,9 @@ func TestRecoveryOfManyTopics(t *testing.T) {
 	}
 	w := newStopwatch(fmt.Sprint(len(topics), " topics × 6 subscriptions"))
 	w.row("create and use all", c.Brokers, c.Bookies, func() { useAll(3, c.URLs...) })
-	w.row("`kill -9` of everything, start, use all", c.Brokers, c.Bookies, func() {
-		c.Kill()
-		testkit.AllSucceed(t, c.Start(ctx))
-		useAll(1, c.URLs...)
-	})
+	w.row("`kill -9` of everything, start, use all", c.Brokers, c.Bookies, restart)
+	w.row("acknowledge again, so that every cursor has a ledger", c.Brokers, c.Bookies, func() { forAll(t, topics, len(topics), (*usedTopic).pass) })
+	w.row("`kill -9` of everything with those ledgers, start, use all", c.Brokers, c.Bookies, restart)
 	w.row("`kill -9` of a bookie, publish and deliver on all", c.Brokers, c.Bookies[1:], func() {
 		c.Bookies[0].Kill()
 		var all sync.WaitGroup
@@ -181,11 +279,7 @@ func TestRecoveryAndSeek(t *testing.T) {
 	}
 	timeOf := func(i uint64) uint64 { return 1e12 + i*200_000/n - i%2*300_000 }
 	ctx, c := testkit.Deadline(t, 10*time.Minute), testkit.StartCluster(t, harness.Options{Bookies: 3, Brokers: 1})
-	session := func() *muxSession {
-		client := testkit.Must[*muxClient](t)(dialMux(c.URLs...))
-		t.Cleanup(client.close)
-		return client.session(ctx, topic)
-	}
+	session := func() *muxSession { return connect(t, c.URLs...).session(ctx, topic) }
 	w := newStopwatch(fmt.Sprint(n, " entries"))
 	w.row("publish", c.Brokers, c.Bookies, func() {
 		s := session()
