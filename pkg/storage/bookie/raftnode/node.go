@@ -130,6 +130,9 @@ func (n *Node) Start(links *peers.Links, o settings.RaftOptions, no Options) err
 		n.Transport.ahead.Store(newReadAhead(no.Log, o.MaxAppendEntries, r))
 	}
 	n.Transport.progress = func() (term, applied uint64) { return r.CurrentTerm(), r.AppliedIndex() }
+	n.Transport.follows.Store(new(func(id raft.ServerID, term uint64) bool {
+		return n.Leads() && r.CurrentTerm() == term && slices.Contains(n.Servers(), string(id))
+	}))
 	n.Transport.refusedVote = n.standIn
 	n.wg.Go(n.watchLeadership)
 	return nil

@@ -112,7 +112,7 @@ func (s *schedule) urgentLocked(id raft.ServerID, f *slot) bool {
 // await returns when a call is due, or closed is. The slot is nil for a call that the schedule does not follow. current says that
 // the follower's log matches up to the call's start, so that newer entries may be added to it.
 func (s *schedule) await(id raft.ServerID, args *raft.AppendEntriesRequest, closed <-chan struct{}) (f *slot, current bool) {
-	if s == nil || args.PrevLogEntry == 0 && len(args.Entries) == 0 {
+	if s == nil || isHeartbeat(args) {
 		return nil, false
 	}
 	if f = s.slotOf(id, args.Term); f == nil {

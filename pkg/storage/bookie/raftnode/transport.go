@@ -36,6 +36,8 @@ type Transport struct {
 	schedule        *schedule                      // may be nil
 	refusedVote     func(*raft.RequestVoteRequest) // may be nil
 	Lagging         *Lagging
+	absences        absences
+	follows         atomic.Pointer[func(id raft.ServerID, term uint64) bool] // whether this replica leads it in that term; may be nil
 	Followers       followers
 	fullDisk        *FullDiskFilter
 	CatchUpTo       atomic.Uint64 // first commit index heard from a leader, or 0
@@ -85,6 +87,9 @@ func (t *Transport) DecodePeer(b []byte) raft.ServerAddress { return raft.Server
 // entries again. That call is really made, because raft takes its answer as proof that it leads.
 func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	err := t.appendWhenDue(id, args, resp)
+	if !isHeartbeat(args) {
+		t.outwait(id, args.Term, err)
+	}
 	if err != nil || resp.Success || len(args.Entries) == 0 || resp.NoRetryBackoff || resp.Term > args.Term {
 		return err
 	}
@@ -94,6 +99,20 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 	}
 	args.Entries = nil
 	return t.appendEntries(id, args, resp)
+}
+
+func isHeartbeat(args *raft.AppendEntriesRequest) bool {
+	return args.PrevLogEntry == 0 && len(args.Entries) == 0
+}
+
+// outwait waits for a follower if a call to it has failed. See absences.
+func (t *Transport) outwait(id raft.ServerID, term uint64, err error) {
+	if err == nil {
+		return
+	}
+	if follows := t.follows.Load(); follows != nil {
+		t.absences.await(id, func() bool { return (*follows)(id, term) }, t.closed)
+	}
 }
 
 // appendWhenDue makes a call at the time that the schedule gives it, with all the entries that there are by then.
@@ -131,6 +150,7 @@ func (t *Transport) appendEntries(id raft.ServerID, args *raft.AppendEntriesRequ
 	*resp = raft.AppendEntriesResponse{
 		RPCHeader: headerFromPB(r.GetHeader()), Term: r.GetTerm(), LastLog: r.GetLastLog(), Success: r.GetSuccess(), NoRetryBackoff: r.GetNoRetryBackoff(),
 	}
+	t.absences.heard(id)
 	index := resp.LastLog // before this call
 	if n := len(args.Entries); n > 0 && resp.Success {
 		index = args.Entries[n-1].Index
@@ -195,7 +215,10 @@ func (t *Transport) InstallSnapshot(
 	id raft.ServerID, _ raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
 ) (err error) {
 	t.Lagging.sending(id, args.LastLogIndex, t.snapshotTimeout)
-	defer func() { t.Lagging.sent(id, args.LastLogIndex, err == nil && resp.Success) }()
+	defer func() {
+		t.Lagging.sent(id, args.LastLogIndex, err == nil && resp.Success)
+		t.outwait(id, args.Term, err)
+	}()
 	if err := t.checkHealth(); err != nil {
 		return err
 	}
