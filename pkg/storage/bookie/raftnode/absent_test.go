@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"geminga/pkg/testkit/bubble"
 )
 
@@ -13,9 +15,11 @@ func TestFailedCallLastsUntilItsFollowerIsBack(t *testing.T) {
 		"it answers": at, "another answers": time.Minute, "the replica stops": at, "it is removed": 3500 * time.Millisecond,
 	} {
 		bubble.Test(t, func(t *testing.T) {
-			var a absences
+			a := absences{by: map[raft.ServerID]absence{}}
+			a.heard("b")
+			a.await("b", func() bool { t.Error("a follower that has just answered is waited for"); return false }, nil)
+			time.Sleep(absentAfter)
 			began, closed := time.Now(), make(chan struct{})
-			a.heard("b") // an earlier answer does not count
 			time.AfterFunc(at, func() {
 				switch event {
 				case "it answers":

@@ -52,7 +52,7 @@ func newTransport(group ledger.GroupID, links *peers.Links, h *fault.Health, o s
 	return &Transport{
 		group: group, Self: links.Self.BookieID, Links: links, health: h,
 		timeout: o.RPCTimeout, snapshotTimeout: o.SnapshotTimeout,
-		inbox: make(chan raft.RPC), closed: make(chan struct{}), Lagging: &Lagging{},
+		inbox: make(chan raft.RPC), closed: make(chan struct{}), Lagging: &Lagging{}, absences: absences{by: map[raft.ServerID]absence{}},
 		Followers: followers{by: map[raft.ServerID]lastAnswer{}}, progress: func() (uint64, uint64) { return 0, 0 },
 	}
 }
@@ -143,6 +143,9 @@ func (t *Transport) Hurry() { t.schedule.hurry() }
 func (t *Transport) appendEntries(id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	call := t.Followers.calls.Add(1)
 	m, err := t.call(id, &bookiepb.RaftRequest{Body: &bookiepb.RaftRequest_AppendEntries{AppendEntries: AppendToPB(args)}})
+	if m != nil {
+		t.absences.heard(id)
+	}
 	r := m.GetAppendEntries()
 	if r == nil {
 		return callError(id, m, err)
@@ -150,7 +153,6 @@ func (t *Transport) appendEntries(id raft.ServerID, args *raft.AppendEntriesRequ
 	*resp = raft.AppendEntriesResponse{
 		RPCHeader: headerFromPB(r.GetHeader()), Term: r.GetTerm(), LastLog: r.GetLastLog(), Success: r.GetSuccess(), NoRetryBackoff: r.GetNoRetryBackoff(),
 	}
-	t.absences.heard(id)
 	index := resp.LastLog // before this call
 	if n := len(args.Entries); n > 0 && resp.Success {
 		index = args.Entries[n-1].Index
