@@ -21,6 +21,7 @@ import (
 var (
 	browser     = flag.Bool("browser", false, "run the tests that need Node.js and Chromium")
 	manyTopics  = flag.Int("console.topics", 0, "topics of TestConsoleAtScale; 0 skips it")
+	rounds      = flag.Int("console.rounds", 3, "its rounds, of about a minute each")
 	screenshots = flag.String("console.screenshots", "", "the directory that TestScreenshots writes to; empty skips it")
 	hold        = flag.Duration("console.hold", 0, "TestScreenshots keeps its cluster this long, to look at by hand")
 )

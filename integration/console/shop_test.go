@@ -39,7 +39,7 @@ func openShop(t *testing.T, bookies int) *shop {
 	var kafka string
 	for range 2 {
 		kafka = testkit.Must[string](t)(harness.FreeAddr())
-		broker := testkit.Must[*harness.Proc](t)(c.NewBroker("kafkaListeners=PLAINTEXT://" + kafka))
+		broker := testkit.Must[*harness.Proc](t)(c.NewBroker("kafkaListeners=PLAINTEXT://"+kafka, fmt.Sprint("transactionCoordinatorEnabled=", *screenshots != "")))
 		c.Brokers = append(c.Brokers, broker)
 		testkit.Restart(testkit.Deadline(t, time.Minute), t, broker)
 	}
@@ -65,6 +65,9 @@ func openShop(t *testing.T, bookies int) *shop {
 	s.startKafkaGroup(t, kafka)
 	if *screenshots == "" {
 		s.addOddities(t)
+	} else {
+		s.addWest(t)
+		s.leaveTransactionOpen(t, kafka)
 	}
 	return s
 }
@@ -94,7 +97,25 @@ func (s *shop) addOddities(t *testing.T) {
 	})
 }
 
-// startKafkaGroup leaves the group "analytics" 30 records behind on the topic "clicks".
+// addWest replicates the namespace to a second cluster.
+func (s *shop) addWest(t *testing.T) {
+	west, url := testkit.StartStandalone(t, "clusterName=west", "advertisedAddress=127.0.0.1")
+	testkit.MustAdmin(t, west, "PUT", "tenants/acme", `{"allowedClusters":["west"]}`)
+	testkit.MustAdmin(t, west, "PUT", "namespaces/acme/shop", "")
+	here := s.cluster.Brokers[0]
+	testkit.MustAdmin(t, here, "PUT", "clusters/west", fmt.Sprintf(`{"serviceUrl":"http://%s","brokerServiceUrl":%q}`, west.HTTP, url))
+	testkit.MustAdmin(t, here, "POST", "tenants/acme", `{"adminRoles":["ops"],"allowedClusters":["standalone","west"]}`)
+	testkit.MustAdmin(t, here, "POST", "namespaces/acme/shop/replication", `["standalone","west"]`)
+}
+
+func (s *shop) leaveTransactionOpen(t *testing.T, kafka string) {
+	producer := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(kafka), kgo.AllowAutoTopicCreation(), kgo.TransactionalID("nightly-export"),
+		kgo.TransactionTimeout(10*time.Minute)))
+	t.Cleanup(producer.Close)
+	testkit.AllSucceed(t, producer.BeginTransaction(), producer.ProduceSync(testkit.Deadline(t, time.Minute), &kgo.Record{Topic: "exports"}).FirstErr())
+}
+
+// startKafkaGroup leaves the group "analytics" 30 records behind on the topic "clicks", with a member that commits nothing.
 func (s *shop) startKafkaGroup(t *testing.T, address string) {
 	ctx := testkit.Deadline(t, time.Minute)
 	client := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(address), kgo.DefaultProduceTopic("clicks")))
@@ -108,6 +129,9 @@ func (s *shop) startKafkaGroup(t *testing.T, address string) {
 	var offsets kadm.Offsets
 	offsets.AddOffset("clicks", 0, 10, -1)
 	testkit.AllSucceed(t, client.ProduceSync(ctx, records...).FirstErr(), admin.CommitAllOffsets(ctx, "analytics", offsets))
+	member := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(address), kgo.ClientID("analytics-1"), kgo.ConsumerGroup("analytics"),
+		kgo.ConsumeTopics("clicks"), kgo.DisableAutoCommit()))
+	t.Cleanup(member.Close)
 }
 
 func (s *shop) producer(t *testing.T, topic string, schema pulsar.Schema) pulsar.Producer {

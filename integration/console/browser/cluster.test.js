@@ -159,6 +159,9 @@ test('Kafka groups, brokers and bookies are listed, also on a phone in the dark'
   await page.getByRole('link', { name: 'Kafka groups' }).click();
   await see(rowsOf(page, 'Kafka groups').filter({ hasText: 'analytics' }), /^30$/);
   assert.equal(await rowsOf(page, 'Kafka groups').count(), 1);
+  await page.getByRole('link', { name: 'analytics' }).click();
+  await see(rowsOf(page, 'Members'), 'analytics-1');
+  await checkFits(page);
   for (const [path, text] of Object.entries({ brokers: String(facts.owner), bookies: 'Metadata', [`${shop}/orders/partitions`]: 'Partition 3', [`${shop}/orders`]: 'customer' })) {
     await visit(page, path);
     await see(page, text);

@@ -27,6 +27,18 @@ test('an empty cluster leads to a first message', async () => {
   assert.equal((await rest('GET', 'admin/v2/persistent/public/default/hello/retention')).retentionTimeInMinutes, 7 * 24 * 60);
 });
 
+test('a topic that is too fast to read is sampled, until it is slower', async () => {
+  const send = (/** @type {string[]} */ texts) => rest('POST', 'topics/persistent/public/default/hello', { payloadFormat: 'text', messages: texts.map((payload) => ({ payload })) });
+  const rows = rowsOf(page, 'Messages');
+  await send(Array.from({ length: 200 }, (_, i) => `burst ${i}`));
+  await see(rows.first(), 'burst 199');
+  await see(page, 'some are left out');
+  await send(['calm']);
+  await see(rows.first(), 'calm');
+  await see(rows.nth(1), 'burst 199');
+  assert.ok(await rows.count() > 20, 'a message that joins on replaces no other');
+});
+
 test('a non-persistent topic is followed by WebSocket', async () => {
   await rest('PUT', 'admin/v2/non-persistent/public/default/ticks/partitions', 1);
   await visit(page, 'topics/non-persistent/public/default/ticks');

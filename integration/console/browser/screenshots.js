@@ -13,7 +13,7 @@ const { page, checkFaults } = await openTab(browser);
 
 /** @type {[name: string, path: string, prepare?: () => Promise<unknown>][]} */
 const views = [
-  ['overview', '', () => page.waitForTimeout(70_000)], // the charts fill
+  ['overview', '', () => page.waitForTimeout(62_000)], // the charts fill
   ['topics', 'topics'],
   ['messages', `${shop}/orders`, () => rowsOf(page, 'Messages').nth(1).click()],
   ['send', `${shop}/orders/producers`, () => press(page, 'Send a message')],
@@ -25,6 +25,9 @@ const views = [
   ['policies', `${shop}/orders/policies`],
   ['all-subscriptions', 'subscriptions'],
   ['groups', 'groups'],
+  ['members', 'topics/persistent/public/default/clicks/subscriptions?group=analytics'],
+  ['replication', 'replication'],
+  ['transactions', 'transactions'],
   ['schemas', 'schemas'],
   ['tenants', 'tenants'],
   ['namespace', 'namespaces/acme/shop'],

@@ -14,6 +14,8 @@ type Groups interface {
 	HaveOffsets(whole naming.TopicName) bool
 	// Offsets returns the committed offsets in a partition, by group.
 	Offsets(whole catalog.TopicInfo, partition int32) map[string]int64
+	// Members returns those that subscribe to a topic, by group.
+	Members(whole catalog.TopicInfo) map[string]topic.GroupMembers
 }
 
 // describeTimeout bounds what the groups may delay stats, which are needed most when the bookies do not answer.
@@ -30,8 +32,10 @@ func (ts *Registry) HasGroups(name naming.TopicName) bool {
 
 // AddGroups adds its groups to the stats of a topic or partition for which HasGroups has been true.
 func (ts *Registry) AddGroups(st *topic.Stats, name naming.TopicName, whole *catalog.TopicInfo) {
-	for id, offset := range (*ts.groups.Load()).Offsets(*whole, int32(max(0, name.Partition))) {
-		st.AddGroup(id, offset)
+	groups := *ts.groups.Load()
+	members := groups.Members(*whole)
+	for id, offset := range groups.Offsets(*whole, int32(max(0, name.Partition))) {
+		st.AddGroup(id, offset, members[id])
 	}
 }
 

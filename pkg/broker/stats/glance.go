@@ -11,10 +11,10 @@ import (
 	"geminga/pkg/messaging/topic"
 )
 
-// OpenTopics calls visit with the brief stats of each topic that is open here and that keep accepts. The stats are nil if the
+// OpenTopics calls visit with the brief stats of each topic that is open here and that keep accepts, in no order. The stats are nil if the
 // topic does not answer in time.
 func (st *Stats) OpenTopics(keep func(naming.TopicName) bool, visit func(*serving.Loaded, *topic.Stats)) {
-	loaded := slices.DeleteFunc(st.Topics.AllServing(), func(lt *serving.Loaded) bool { return !keep(lt.Name) })
+	loaded := slices.DeleteFunc(st.Topics.All(nil), func(lt *serving.Loaded) bool { return !keep(lt.Name) || st.Topics.Serving(lt.FullName) != lt })
 	answers := make([]atomic.Pointer[topic.Stats], len(loaded))
 	o := topic.StatsOptions{Brief: true, NoPublishers: true, NoConsumers: true}
 	select {

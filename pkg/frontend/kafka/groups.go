@@ -13,6 +13,7 @@ import (
 	"geminga/pkg/frontend/kafka/group"
 	"geminga/pkg/frontend/kafka/lag"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/topic"
 	"geminga/pkg/security/authz"
 )
 
@@ -57,6 +58,18 @@ func (g groupOffsets) HaveOffsets(name naming.TopicName) bool { return g.board.H
 
 func (g groupOffsets) Offsets(t catalog.TopicInfo, partition int32) map[string]int64 {
 	return g.board.Offsets(group.TopicRef{Name: t.Name.String(), ID: topicID(t)}, partition)
+}
+
+func (g groupOffsets) Members(t catalog.TopicInfo) map[string]topic.GroupMembers {
+	byGroup := map[string]topic.GroupMembers{}
+	for id, members := range g.board.Members(group.TopicRef{Name: t.Name.String(), ID: topicID(t)}) {
+		shown := topic.GroupMembers{Count: members.Count}
+		for _, m := range members.First {
+			shown.First = append(shown.First, topic.GroupMember(m))
+		}
+		byGroup[id] = shown
+	}
+	return byGroup
 }
 
 func (f *Frontend) currentTopicID(ctx context.Context, topic string) (group.TopicID, bool, error) {

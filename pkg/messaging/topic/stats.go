@@ -143,13 +143,13 @@ func (st *Stats) add(name string, s *SubscriptionStats) {
 
 // AddGroup shows a Kafka group as a subscription whose backlog is its lag, in messages. Like a reader it is not durable, since
 // it retains nothing. A subscription of the same name keeps that name.
-func (st *Stats) AddGroup(id string, committed int64) {
+func (st *Stats) AddGroup(id string, committed int64, members GroupMembers) {
 	for st.Subscriptions[id] != nil {
 		id += " (Kafka)"
 	}
 	lag := max(0, st.EndOffset-committed)
 	st.Subscriptions[id] = &SubscriptionStats{
-		Type: "Failover", IsGroup: true, MsgBacklog: lag, MsgBacklogNoDelayed: lag, BacklogSize: -1, BacklogAge: -1,
+		Type: "Failover", IsGroup: true, Members: members, MsgBacklog: lag, MsgBacklogNoDelayed: lag, BacklogSize: -1, BacklogAge: -1,
 		Consumers: []ConsumerStats{}, SubscriptionProperties: map[string]string{"protocol": "kafka"},
 		DeliveryStats: DeliveryStats{Serial: st.groupsSerial},
 	}

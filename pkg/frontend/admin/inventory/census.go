@@ -14,10 +14,16 @@ import (
 
 // OpenHere returns the topics that this broker has open: all, or a topic and its partitions.
 func (inv *Inventory) OpenHere(only *naming.TopicName) []Part {
-	parts, now := []Part{}, time.Now()
+	parts, now, named := []Part{}, time.Now(), map[string]bool{}
 	inv.from.Stats.OpenTopics(func(name naming.TopicName) bool { return only == nil || name.Partitioned() == *only },
 		func(lt *serving.Loaded, st *topic.Stats) {
-			parts = append(parts, inv.commits.openPart(lt.FullName, st, now))
+			p := inv.commits.openPart(lt.FullName, st, now)
+			for i := range p.Subscriptions { // only a topic's own page names members, and all partitions have the same
+				if s := &p.Subscriptions[i]; only != nil && s.Type == typeKafka && !named[s.Name] {
+					s.Members, named[s.Name] = st.Subscriptions[s.Name].Members.First, true
+				}
+			}
+			parts = append(parts, p)
 		})
 	if only == nil {
 		inv.commits.forgetUnseen(now)
@@ -42,7 +48,7 @@ func (c *commitWatch) openPart(name string, st *topic.Stats, now time.Time) Part
 		idle, moved := progressOf(of, now)
 		reason := of.BlockedOn
 		if of.IsGroup {
-			s.Type, s.Durable, reason = typeKafka, true, reasonNotCommitting
+			s.Type, s.Durable, s.Consumers, reason = typeKafka, true, of.Members.Count, reasonNotCommitting
 			idle, moved = c.progress(groupKey{name, id}, st.EndOffset-of.MsgBacklog, of.MsgBacklog, now)
 		} else if s.Type == "None" {
 			s.Type = ""
@@ -93,7 +99,7 @@ func closedPart(name string, summary *topic.Summary, now time.Time) *Part {
 	return p
 }
 
-// commitWatch tells since when Kafka's groups stand still. A topic's owner knows only their offsets, not their members.
+// commitWatch tells since when Kafka's groups stand still. A topic's owner hears of their offsets, and not of their commits.
 type commitWatch struct {
 	mu      sync.Mutex
 	byGroup map[groupKey]commit

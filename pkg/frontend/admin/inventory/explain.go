@@ -83,7 +83,7 @@ func wordsOf(reason topic.Reason) words {
 		topic.ReasonUnacked: {"Everything has been delivered, and is not acknowledged.",
 			acknowledgeEach + "Reconnecting the consumers delivers these messages again."},
 		reasonNotCommitting: {"The Kafka group has messages to read, and has not been seen to commit.",
-			"It has no members, they hang, or they never commit: kafka-consumer-groups.sh --describe shows them. Start a consumer with this group.id, or delete the group."},
+			"If it has members, they hang or never commit. If it has none, start a consumer with this group.id, or delete the group."},
 	}[reason]
 }
 

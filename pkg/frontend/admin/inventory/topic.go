@@ -91,6 +91,7 @@ type Subscription struct {
 	Partition         int     `json:"partition"` // that the reason is about; -1: all that have a backlog
 
 	Transaction *topic.BlockingTransaction `json:"transaction,omitempty"` // that the reason is about
+	Members     []topic.GroupMember        `json:"members,omitempty"`     // the first of a Kafka group's Consumers; only in a Detail
 }
 
 // merge adds the same subscription on another partition. The worst partition gives the reason.
@@ -110,7 +111,11 @@ func (s *Subscription) merge(o *Subscription) {
 	s.BacklogBytes += o.BacklogBytes
 	s.Unacked += o.Unacked
 	s.Delayed += o.Delayed
-	s.Consumers += o.Consumers
+	if s.Type != typeKafka {
+		s.Consumers += o.Consumers
+	} else if s.Members == nil {
+		s.Members = o.Members
+	}
 	s.MsgRateOut += o.MsgRateOut
 	s.AckRate += o.AckRate
 }

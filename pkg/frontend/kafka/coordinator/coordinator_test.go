@@ -355,6 +355,30 @@ func TestATopicThatComesDuringTheCheckIsCheckedToo(t *testing.T) {
 	})
 }
 
+func TestMembersReachTheBoard(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		b := w.broker()
+		var board lag.Board
+		b.client.Watch(t.Context(), lag.Prefix, board.Changed)
+		shows := func(topic, want string) {
+			t.Helper()
+			time.Sleep(publishInterval + time.Millisecond)
+			if got := fmt.Sprint(board.Members(group.TopicRef{Name: topic, ID: group.TopicID{1}})); got != want {
+				t.Fatalf("the board shows %s for %s, want %s", got, topic, want)
+			}
+		}
+		must(t, b.commit(outsider("g"), at("t", 0, 1), at("u", 0, 1)))
+		join := joinOf("g", "secret", "t")
+		join.Client.ID, join.Client.Host = "reader", "/10.0.0.1"
+		m := b.joinAlone(join)
+		shows("t", "map[g:{1 [{reader /10.0.0.1}]}]")
+		shows("u", "map[]")
+		_, err := b.Leave(t.Context(), anybody, "g", []group.Member{m})
+		must(t, err)
+		shows("t", "map[]")
+	})
+}
+
 func TestOffsetsReachTheBoard(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a := w.broker()

@@ -89,3 +89,18 @@ func (s *Groups) Describe(id string) Description {
 	}
 	return d
 }
+
+func (g *group) membersByTopic() map[string][]Client {
+	members := map[string][]Client{}
+	for _, m := range inOrder(g.classic.members) {
+		for _, name := range m.topics {
+			members[name] = append(members[name], m.client)
+		}
+	}
+	for _, m := range inOrder(g.consumers.members) {
+		for _, t := range m.topics {
+			members[t.Name] = append(members[t.Name], m.client)
+		}
+	}
+	return members
+}

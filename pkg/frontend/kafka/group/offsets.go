@@ -173,13 +173,15 @@ type Position struct {
 	Topic     TopicRef
 	Committed time.Time // last
 	Offsets   map[int32]int64
+	Members   []Client // those that subscribe to the topic, in the order of their ids
 }
 
 // Positions returns the offsets of all groups, in no order.
 func (s *Groups) Positions() (all []Position) {
 	for _, g := range s.byID {
+		members := g.membersByTopic()
 		for name, t := range g.offsets {
-			at := Position{Group: g.id, Topic: TopicRef{name, t.id}, Offsets: make(map[int32]int64, len(t.partitions))}
+			at := Position{Group: g.id, Topic: TopicRef{name, t.id}, Members: members[name], Offsets: make(map[int32]int64, len(t.partitions))}
 			for p, c := range t.partitions {
 				if at.Offsets[p] = c.offset; c.at.After(at.Committed) {
 					at.Committed = c.at

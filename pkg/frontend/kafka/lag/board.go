@@ -56,20 +56,37 @@ func (b *Board) Has(topic string) bool {
 	return b.mu.byTopic[topic] != nil
 }
 
+// recordsOf leaves out those of deleted topics of the same name.
+func (b *Board) recordsOf(topic group.TopicRef) (records []record) {
+	b.mu.Lock()
+	all := slices.Collect(maps.Values(b.mu.byTopic[topic.Name]))
+	b.mu.Unlock()
+	for _, decode := range all {
+		if r := decode(); bytes.Equal(r.TopicID, topic.ID[:]) {
+			records = append(records, r)
+		}
+	}
+	return records
+}
+
 // Offsets returns the committed offsets in a partition, by group.
 func (b *Board) Offsets(topic group.TopicRef, partition int32) map[string]int64 {
-	b.mu.Lock()
-	records := slices.Collect(maps.Values(b.mu.byTopic[topic.Name]))
-	b.mu.Unlock()
 	byGroup := map[string]int64{}
-	for _, decode := range records {
-		if r := decode(); bytes.Equal(r.TopicID, topic.ID[:]) {
-			for id, offsets := range r.Groups {
-				if offset, ok := offsets[partition]; ok && offset >= 0 {
-					byGroup[id] = offset
-				}
+	for _, r := range b.recordsOf(topic) {
+		for id, offsets := range r.Groups {
+			if offset, ok := offsets[partition]; ok && offset >= 0 {
+				byGroup[id] = offset
 			}
 		}
+	}
+	return byGroup
+}
+
+// Members returns those of the groups that have offsets in a topic, by group.
+func (b *Board) Members(topic group.TopicRef) map[string]Members {
+	byGroup := map[string]Members{}
+	for _, r := range b.recordsOf(topic) {
+		maps.Copy(byGroup, r.Members)
 	}
 	return byGroup
 }

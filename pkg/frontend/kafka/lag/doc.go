@@ -1,5 +1,5 @@
 // Package lag brings committed offsets from the coordinators of groups to the owners of topics, which show how far each group
-// is behind.
+// is behind, and who its members are.
 //
 //	coordinator ──Publisher──▶ metadata: one key for each topic and partition of the groups ──watch──▶ Board on every broker
 //

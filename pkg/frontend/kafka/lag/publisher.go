@@ -3,6 +3,7 @@ package lag
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"hash/maphash"
 	"maps"
 	"strconv"
@@ -18,6 +19,42 @@ const Prefix = "/kafka/groupoffsets/"
 type record struct {
 	TopicID []byte                     `json:"topicId"`
 	Groups  map[string]map[int32]int64 `json:"groups"`
+	Members map[string]Members         `json:"members,omitempty"` // of the groups that have any
+}
+
+// Members are those of a group that subscribe to a topic.
+type Members struct {
+	Count int      `json:"count"`
+	First []Member `json:"first,omitempty"` // at most maxListed
+}
+
+// Member is a client.
+type Member struct {
+	ClientID string `json:"clientId"`
+	Host     string `json:"host"`
+}
+
+// So many members of a group are named, with so many characters of their ids.
+const maxListed, maxClientID = 50, 200
+
+func membersOf(clients []group.Client) Members {
+	m := Members{Count: len(clients)}
+	for _, c := range clients[:min(len(clients), maxListed)] {
+		m.First = append(m.First, Member{fmt.Sprintf("%.*s", maxClientID, c.ID), c.Host})
+	}
+	return m
+}
+
+// encode leaves the names of the members out if they would cost the record its place.
+func (r *record) encode() ([]byte, error) {
+	value, err := json.Marshal(r)
+	if len(value) <= maxRecordBytes {
+		return value, err
+	}
+	for id, m := range r.Members {
+		r.Members[id] = Members{Count: m.Count}
+	}
+	return json.Marshal(r)
 }
 
 // A record beyond maxRecordBytes, which takes tens of thousands of offsets in one topic, is left out. A transaction ends at
@@ -106,13 +143,16 @@ func (p *Publisher) encode(positions []group.Position) (map[string][]byte, error
 			continue
 		}
 		if records[at.Topic.Name] == nil {
-			records[at.Topic.Name] = &record{at.Topic.ID[:], map[string]map[int32]int64{}}
+			records[at.Topic.Name] = &record{at.Topic.ID[:], map[string]map[int32]int64{}, map[string]Members{}}
 		}
 		records[at.Topic.Name].Groups[at.Group] = at.Offsets
+		if len(at.Members) > 0 {
+			records[at.Topic.Name].Members[at.Group] = membersOf(at.Members)
+		}
 	}
 	values := make(map[string][]byte, len(records))
 	for name, r := range records {
-		value, err := json.Marshal(r)
+		value, err := r.encode()
 		if err != nil {
 			return nil, err
 		}

@@ -83,6 +83,7 @@ export interface Subscription {
   why: string;
   advice: string;
   partition: number;
+  members?: { clientId: string; host: string }[];
 }
 
 export interface ReplicationFigures {

@@ -29,7 +29,7 @@ function list(page, kafka, none) {
     columns: [
       { title: kafka ? 'Group and topic' : 'Subscription', kind: 'main', cell: subscriptionLink },
       !kafka && { title: 'Type', kind: 'wide muted', cell: (s) => s.type || '–' },
-      !kafka && { title: 'Consumers', kind: 'number wide', cell: (s) => unlessGroup(s, figure(s.consumers)) },
+      { title: kafka ? 'Members' : 'Consumers', kind: 'number wide', cell: (s) => figure(s.consumers) },
       !kafka && { title: 'Out', kind: 'number wide', cell: (s) => unlessGroup(s, figure(s.msgRateOut, rate)) },
       { title: kafka ? 'Lag' : 'Backlog', kind: 'number', cell: (s) => figure(s.backlog) },
       !kafka && { title: 'Oldest', kind: 'number wide', cell: oldest },
@@ -51,7 +51,7 @@ export function subscriptionsPage(page) {
 export function groupsPage(page) {
   page.title = 'Kafka groups';
   return [
-    pageHead({ title: page.title, about: 'The lag of each consumer group on each of its topics.' }),
+    pageHead({ title: page.title, about: 'The members and the lag of each consumer group on each of its topics.' }),
     list(page, true, () => empty('groups', 'No Kafka groups yet', 'A group shows here once it has committed an offset. Kafka’s clients need the setting kafkaListeners.')),
   ];
 }

@@ -16,8 +16,11 @@ const pageSize = 50;
 const keptWhileFollowing = 200;
 /** So many requests are made for one page, when a filter lets few messages through. Each reads up to 16 MiB. */
 const maxRounds = 8;
-/** So many turns of following are left out after one that could not keep up, which costs the broker two full pages. */
-const restAfterSkipping = 2;
+/** Of a topic that is too fast to read, so many messages are shown, and stay for so many further turns of following. */
+const sampleSize = 20;
+const restAfterSample = 2;
+/** A topic counts as too fast while a whole sample is published within so many milliseconds. */
+const fastSample = 500;
 
 /** The messages of a persistent topic that a view selects. They are read from the log: nothing is acknowledged. */
 export class StoredFeed {
@@ -32,6 +35,7 @@ export class StoredFeed {
   #next = '';
   #newest = '';
   #resting = 0;
+  #sampling = false;
 
   /**
    * @param {TopicName} topic
@@ -71,7 +75,7 @@ export class StoredFeed {
   }
 
   /**
-   * Puts what has been published since in front. If that is more than a page, it goes on with the newest.
+   * Puts what has been published since in front. If that is more than a page, it goes on with samples of the newest, until the topic is slower.
    * @param {AbortSignal} signal
    */
   async follow(signal) {
@@ -79,22 +83,32 @@ export class StoredFeed {
       this.#resting--;
       return;
     }
-    const page = await this.#read({ direction: 'forward', cursor: this.#newest }, signal);
-    if (page.end) {
+    const page = this.#sampling ? undefined : await this.#read({ direction: 'forward', cursor: this.#newest }, signal);
+    if (page?.end) {
       this.messages = [...page.messages.toReversed(), ...this.messages];
       this.#newest = page.next;
     } else {
-      const newest = await this.#read({ from: 'latest' }, signal);
-      const found = page.messages.length < pageSize ? page.messages.toReversed() : [];
-      const ids = new Set(newest.messages.map(messageKey));
-      const earlier = newest.messages.length < pageSize ? [...found, ...this.messages].filter((m) => !ids.has(messageKey(m))) : [];
-      this.messages = [...newest.messages, ...earlier];
-      this.#newest = newest.start;
-      this.skipped = true;
-      this.#resting = restAfterSkipping;
+      await this.#sample(page && page.messages.length < pageSize ? page.messages.toReversed() : [], signal);
     }
     this.end ||= this.skipped || this.messages.length > keptWhileFollowing; // older pages would not join on
     this.messages = this.messages.slice(0, keptWhileFollowing);
+  }
+
+  /**
+   * @param {Message[]} found what a filter has let through since the last turn, the newest first
+   * @param {AbortSignal} signal
+   */
+  async #sample(found, signal) {
+    const { messages, start } = await this.#read({ from: 'latest', limit: sampleSize }, signal);
+    const ids = new Set(messages.map(messageKey));
+    const known = [...found, ...this.messages];
+    const joins = messages.length < sampleSize || known.some((m) => ids.has(messageKey(m)));
+    const times = messages.map((m) => m.publishTime);
+    this.messages = joins ? [...messages, ...known.filter((m) => !ids.has(messageKey(m)))] : messages;
+    this.#newest = start;
+    this.skipped = true;
+    this.#sampling = !joins && Math.max(...times) - Math.min(...times) < fastSample;
+    this.#resting = restAfterSample;
   }
 }
 

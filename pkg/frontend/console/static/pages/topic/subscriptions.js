@@ -33,11 +33,29 @@ function consumerTable(rows, partitioned) {
   });
 }
 
+/** @param {Subscription} s a Kafka group */
+function memberTable({ members = [], consumers }) {
+  if (consumers === 0) return muted('No member of the group subscribes to this topic.');
+  return [
+    members.length > 0 && card('', '', table({
+      label: 'Members',
+      rows: members,
+      key: (m) => String(members.indexOf(m)),
+      columns: [
+        { title: 'Member', kind: 'main', cell: (m) => h('bdi', {}, m.clientId || 'unnamed') },
+        { title: 'Host', kind: 'muted', cell: (m) => m.host.replace(/^\//, '') },
+      ],
+    })),
+    consumers > members.length && muted(`${count(members.length)} of its ${count(consumers)} members are named here.`),
+  ];
+}
+
 /** @param {Subscription} s */
 function explanation(s) {
   const kafka = s.type === 'Kafka';
   return [
     s.advice && notice(s.state === 'stuck' ? 'bad' : 'accent', h('strong', {}, 'What to do. '), s.advice),
+    kafka && memberTable(s),
     kafka ? muted('The offsets of a Kafka group are changed with Kafka’s tools, such as kafka-consumer-groups.') : facts([
       ['Size of the backlog', bytes(s.backlogBytes)],
       ['Oldest in it', oldest(s)],
@@ -98,7 +116,7 @@ export function subscriptionsTab(context) {
       columns: [
         { title: 'Details', kind: 'tools opener', cell: (s) => iconButton(isOpen(s) ? 'down' : 'right', `Details of ${s.name}`, () => toggle(s), { 'aria-expanded': isOpen(s) }) },
         { title: 'Subscription', kind: 'main', cell: (s) => [h('strong', {}, h('bdi', {}, s.name)), ' ', h('small', {}, s.type === 'Kafka' ? 'Kafka group' : s.type)] },
-        { title: 'Consumers', kind: 'number wide', cell: (s) => unlessGroup(s, figure(s.consumers)) },
+        { title: 'Consumers', kind: 'number wide', cell: (s) => figure(s.consumers) },
         { title: 'Out', kind: 'number wide', cell: (s) => unlessGroup(s, figure(s.msgRateOut, rate)) },
         { title: 'Backlog', kind: 'number', cell: (s) => figure(s.backlog) },
         ...stateColumns,
