@@ -61,8 +61,8 @@ function transactionTable(rows, now, refresh) {
     rows,
     key: (t) => t.txnId,
     columns: [
-      { title: 'Transaction', cell: (t) => [mono(t.txnId), ' ', t.transactionalId && h('small', {}, h('bdi', {}, t.transactionalId))] },
-      { title: 'State', cell: (t) => status(...states[t.status]) },
+      { title: 'Transaction', kind: 'main', cell: (t) => [mono(t.txnId), ' ', t.transactionalId && h('small', {}, h('bdi', {}, t.transactionalId))] },
+      { title: 'State', kind: 'wide', cell: (t) => status(...states[t.status]) },
       { title: 'Holds', kind: 'main', cell: holds },
       { title: 'Role', kind: 'wide', cell: (t) => (t.owner ? h('bdi', {}, t.owner) : muted('–')) },
       { title: 'Age', kind: 'number', cell: (t) => duration(Math.max(0, now - t.openTimestamp) / 1000) },
