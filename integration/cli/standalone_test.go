@@ -161,7 +161,11 @@ func testProduceNamesWhatFailed(t *testing.T, b broker) {
 	testkit.MustAdmin(t, b.proc, "POST", "persistent/public/default/failing/terminate", "")
 	io.WriteString(refused.input, "5\n")
 	refused.ends(t, 6)
-	testkit.WantLine(t, strings.Join(strings.Fields(refused.out.String()), ""), `"acknowledged":1,`, `"unacknowledged":[[2,2]],"firstUnsent":3`)
+	result := strings.Join(strings.Fields(refused.out.String()), "")
+	if !strings.HasSuffix(result, `"firstUnsent":2}`) { // else it has heard of the end before it read the line
+		testkit.WantLine(t, result, `"unacknowledged":[[2,2]],"firstUnsent":3`)
+	}
+	testkit.WantLine(t, result, `"acknowledged":1,`)
 	b.prints("1\n2\n3\n4\n", "consume", "failing", "s") // ends with the terminated topic
 }
 
