@@ -88,16 +88,23 @@ func (u *usedTopic) use(ctx context.Context, client *muxClient, messages int) er
 		s.send(torture.Flow(s.id+uint64(i), 100))
 	}
 	var got [len(u.backlogs)][]*pulsarpb.MessageIdData
+	for i := range got {
+		got[i] = make([]*pulsarpb.MessageIdData, len(u.backlogs[i]))
+	}
 	for range len(u.backlogs) * len(u.backlogs[0]) {
 		f := s.next()
 		if s.err != nil {
-			return s.err
+			return fmt.Errorf("%w, with %v of the backlogs %q", s.err, got, u.backlogs)
 		}
 		i := f.Message.GetConsumerId() - s.id
-		if n := len(got[i]); n == len(u.backlogs[i]) || f.body != u.backlogs[i][n] {
-			return fmt.Errorf("message %d of s%d is %q, and its backlog %q", n, i, f.body, u.backlogs[i])
+		n := slices.Index(u.backlogs[i], f.body)
+		if n < 0 || got[i][n] != nil {
+			return fmt.Errorf("s%d gets %q, with %v of its backlog %q", i, f.body, got[i], u.backlogs[i])
 		}
-		got[i] = append(got[i], f.Message.MessageId)
+		if slices.Contains(got[i][:n], nil) { // on a Shared subscription, a message that met a full connection may be overtaken
+			fmt.Printf("%q has overtaken a message of s%d\n", f.body, i)
+		}
+		got[i][n] = f.Message.MessageId
 	}
 	for i, ids := range got {
 		n := i % len(ids)
