@@ -29,13 +29,13 @@
 //	frontend    the protocols of clients, which do not know each other: pulsar, kafka, and on HTTP admin, websocket, restproducer, console
 //	broker      the core that they share; its doc.go lists the parts
 //	messaging   topics and their logs; names, stored entries and frames; policies, schemas, compaction; Kafka's batches and offsets;
-//	            a topic's part in transactions and replication; the move from a Pulsar (migration);
+//	            a topic's part in transactions and replication; the move from a Pulsar (migration, entrycopy);
 //	            our own clients of Pulsar's protocol (client) and REST (adminclient)
 //	storage     bookies, their journal and their client; the state machines of ledgers and of the metadata
 //	security    who a client is (auth), what its role may do (authz), which pages may ask (origin), TLS (certs), and mutual TLS between the daemons (mtls)
 //	cli         the commands of geminga, which link nothing of brokers or bookies
 //	observe     health checks, metrics, traces and their export
-//	sys         I/O loops, executors, gossip, assertions and other tools that know nothing of messages
+//	sys         I/O loops, executors, gossip, shared buffers, assertions and other tools that know nothing of messages
 //	testkit     for tests only: brokers and bookies in memory, a disk that crashes, collectors, virtual time
 //
 // Three rules give the shape. Down the path only: an upper package may import a lower one, never the reverse; the way
@@ -79,7 +79,7 @@
 //	2 topic/ack.go:subscription.ackIndividual             or ackCumulative: removes the pending entries, and unblocks consumers
 //	3 managedledger/cursor.go:Cursor.Delete               or MarkDelete: moves the mark-delete position, or records a range behind it
 //	4 managedledger/cursor_store.go:cursorStore.changed   writes at once if a receipt is wanted, else within a second
-//	5 managedledger/cursor_store.go:cursorStore.append    appends what has changed as one entry of the cursor's own ledger
+//	5 managedledger/cursor_store.go:cursorStore.append    appends what has changed to the cursor's own ledger; a quiet one puts it in its key
 //	6 (steps 5 to 8 of Publish)                           it is an append like any other
 //	7 managedledger/cursor_store.go:stateAppend.Appended  ══▶ the subscription's executor: cursor_store.go:cursorStore.written
 //	8 pulsar/cmd_ack.go:conn.ackDone                      on the loop: ACK_RESPONSE for each acknowledgement in that entry

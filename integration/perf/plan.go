@@ -64,7 +64,7 @@ func (s *Series) pair(t *target.Target, of *scenario.Scenario) (*pairing, error)
 	}
 	if refusal != nil {
 		p.NotRun = refusal.Error()
-		return p, nil
+		return p, nil //nolint:nilerr // the report gives the reason
 	}
 	if t.Peer != nil {
 		p.Notes = []string{t.Peer.About}

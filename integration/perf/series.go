@@ -66,7 +66,7 @@ func (s *Series) measureAll(ctx context.Context) (err error) {
 			s.Report.Sections[i].Print(s.Text)
 		}
 		if ctx.Err() != nil {
-			return nil
+			return nil //nolint:nilerr // what was measured is saved
 		}
 	}
 	if len(visits) == 0 {

@@ -69,7 +69,7 @@ func sockets(e host.Events, seconds float64) (float64, error) {
 	in, out := int(e[host.ArrivedBytes]/e[host.Arrivals]), int(e[host.SentBytes]/e[host.Sends])
 	var other sync.WaitGroup
 	defer other.Wait()
-	defer client.Close()
+	defer func() { _ = client.Close() }()
 	defer server.Close()
 	other.Go(func() { _, _ = io.Copy(io.Discard, client) })
 	other.Go(func() {
@@ -103,7 +103,7 @@ func connect() (server *os.File, client *net.TCPConn, err error) {
 		return nil, nil, err
 	}
 	if server, err = accept(l); err != nil {
-		client.Close()
+		_ = client.Close()
 	}
 	return server, client, err
 }
@@ -113,7 +113,7 @@ func accept(l *net.TCPListener) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 	raw, err := c.SyscallConn()
 	if err != nil {
 		return nil, err

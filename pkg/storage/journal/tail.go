@@ -33,7 +33,9 @@ const (
 	batchesPerRing = 16
 )
 
-func newTail(limit int) *tail { return &tail{limit: limit, ring: vfs.Aligned(min(limit, firstRingSize))} }
+func newTail(limit int) *tail {
+	return &tail{limit: limit, ring: vfs.Aligned(min(limit, firstRingSize))}
+}
 
 // reserve returns n bytes for a batch, aligned for vfs.File.WriteDirect as long as all n are multiples of its alignment.
 // One that would take more than half of the limit gets memory of its own, and is not kept.
