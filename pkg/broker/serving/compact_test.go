@@ -79,7 +79,6 @@ func (c *compactedTopic) reopen() {
 }
 
 func (c *compactedTopic) consumer(durable bool) *brokertest.Peer {
-	brokertest.Elapse(time.Millisecond) // until the broker has removed the last consumer, which had the same subscription
 	p := c.Join()
 	_ = p.Conn.SetDeadline(time.Now().Add(time.Hour))
 	cmd := brokertest.Subscribing{Topic: brokertest.Name(1), Name: fmt.Sprint("durable-", durable), Id: 1, Transient: !durable}.Command(p.Id())

@@ -5,11 +5,14 @@ import (
 	"geminga/pkg/sys/eventloop"
 )
 
-// PING is answered with PONG. Every frame, PONG among them, shows that the client is alive; so PONG itself does nothing.
+// PING is answered with PONG.
 func handlePing(c *conn, _ *eventloop.Root) error {
 	c.state.buf = protocol.AppendPong(c.state.buf[:0])
 	c.write(c.state.buf)
 	return nil
 }
 
-func handlePong(*conn, *eventloop.Root) error { return nil }
+func handlePong(c *conn, _ *eventloop.Root) error {
+	c.alive()
+	return nil
+}

@@ -96,7 +96,7 @@ func (c *conn) warn(k ingress.WarningKind, text string, args ...any) {
 // Data implements session: it handles the complete frames.
 func (c *conn) Data(root *eventloop.Root, data []byte) (consumed, need int, err error) {
 	c.pinged = time.Time{}
-	c.alive()
+	c.heard()
 	maxFrame := c.maxFrame()
 	for c.MayHandleFrame() {
 		rest := data[consumed:]

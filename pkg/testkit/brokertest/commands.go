@@ -69,6 +69,9 @@ func (p *Peer) Succeeds(cmd *pulsarpb.BaseCommand) {
 		if err != nil {
 			p.T.Fatal(err)
 		}
+		if got.GetType() == pulsarpb.BaseCommand_ERROR && got.Error.GetRequestId() == id {
+			p.T.Fatalf("%v was refused: %v", cmd.GetType(), got.Error)
+		}
 		if got.GetType() == pulsarpb.BaseCommand_SUCCESS && got.Success.GetRequestId() == id {
 			return
 		}
