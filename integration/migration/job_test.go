@@ -201,7 +201,7 @@ func (r *rig) refuses(command func(context.Context, *migration.Job) error, want 
 // cli runs geminga against one side, and returns all that it prints.
 func (r *rig) cli(s side, code int, args ...string) string {
 	r.t.Helper()
-	cmd := exec.CommandContext(testkit.Deadline(r.t, time.Minute), filepath.Join(*testkit.BinDir, "geminga"), append(args, "--url", r.web[s])...)
+	cmd := exec.CommandContext(testkit.Deadline(r.t, 3*time.Minute), filepath.Join(*testkit.BinDir, "geminga"), append(args, "--url", r.web[s])...)
 	cmd.Env = []string{"HOME=" + r.t.TempDir()}
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != code {

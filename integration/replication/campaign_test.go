@@ -34,7 +34,9 @@ func startSite(t *testing.T, name string) *site {
 	for i := range 2 {
 		link := newLink(t, "")
 		c.Brokers = append(c.Brokers, testkit.Must[*harness.Proc](t)(c.NewBroker("clusterName="+name, "advertisedListeners=wan:pulsar://"+link.Address,
-			"brokerClosedTopicsSweepIntervalSeconds=5")))
+			"brokerClosedTopicsSweepIntervalSeconds=5",
+			// A reader of the Go client skips an entry when it reconnects, so no topic may move while checkCopies reads it.
+			"loadBalancerSheddingEnabled=false", "loadBalancerAutoBundleSplitEnabled=false")))
 		link.SetTarget(strings.TrimPrefix(c.URLs[i], "pulsar://"))
 		s.links, outside, web = append(s.links, link), append(outside, link.Address), append(web, c.Brokers[i].HTTP)
 	}
