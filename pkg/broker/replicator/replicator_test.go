@@ -459,8 +459,12 @@ func TestAConsumersSubscriptionWithAReplicatorsNameSurvives(t *testing.T) {
 	east.link.cut(true)
 	east.awaitSent()
 	west.has("b")
+	hasCursor := func() bool {
+		return strings.Contains(east.must("GET", ordersAPI+"/internalStats", ""), "pulsar.repl.west~")
+	}
+	brokertest.Eventually(t, "the replicator has a cursor", hasCursor)
 	east.must("POST", shopAPI+"/replication", `["east"]`)
-	brokertest.Eventually(t, "the replicator's cursor is gone", func() bool { return len(east.stats(ordersAPI).Replication) == 0 })
+	brokertest.Eventually(t, "the replicator's cursor is gone", func() bool { return !hasCursor() })
 
 	if got := east.must("GET", ordersAPI+"/subscriptions", ""); got != `["model","pulsar.repl.audit","pulsar.repl.west"]` {
 		t.Fatal(got)
