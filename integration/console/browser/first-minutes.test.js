@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, afterEach, test } from 'node:test';
 import { diff } from '../../../pkg/frontend/console/static/lib/diff.js';
+import { bytes, count, millis } from '../../../pkg/frontend/console/static/lib/format.js';
 import { indent } from '../../../pkg/frontend/console/static/lib/json.js';
 import { act, checkAccessible, facts, launch, openTab, press, rest, rowsOf, see, seeCount, submit, visit } from './support.js';
 
@@ -119,6 +120,14 @@ test('JSON is laid out without changing a value', () => {
   const json = String.raw`{"2":9223372036854775807,"1":["a\"],{:",1e400,{ },[]],"":"\\"}`;
   assert.equal(indent(json).replace(/\s/g, ''), json.replace(/\s/g, ''));
   assert.equal(indent('{"a":[1]}'), '{\n  "a": [\n    1\n  ]\n}');
+});
+
+test('numbers are written as Intl writes them', () => {
+  const whole = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
+  const threeDigits = new Intl.NumberFormat('en-US', { maximumSignificantDigits: 3 });
+  for (const n of [0, 0.00123, 0.5, 1, 12.34, 99.96, 999, 999.6, 1000, 123_456, 1_234_567.8, 2 ** 53, -1234]) assert.equal(count(n), whole.format(n));
+  for (const n of [0, 0.00123, 0.5, 12.34, 99.96, 999.6]) assert.equal(millis(n), `${threeDigits.format(n)} ms`);
+  assert.deepEqual([999, 1000, 1536, 2 ** 30].map(bytes), ['999 B', '0.977 KiB', '1.5 KiB', '1 GiB']);
 });
 
 test('a difference gives back both texts', () => {

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
-	"path"
-	"strings"
 	"time"
 
 	"geminga/pkg/observe/health"
@@ -20,13 +18,8 @@ var static embed.FS
 // FilesPath begins the paths of all files but the page.
 const FilesPath = "/console/"
 
-const (
-	// preloadMark is where the page lists the modules, so that a browser fetches them at once and not import by import.
-	preloadMark = "<!-- modules -->\n"
-
-	securityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
-		"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
-)
+const securityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
 // file is an answer, which never changes while the broker runs.
 type file struct {
@@ -37,7 +30,7 @@ type file struct {
 
 // New returns the handler of "/" and of the paths below FilesPath.
 func New() (http.Handler, error) {
-	files, err := readFiles()
+	files, err := readFiles(static)
 	if err != nil {
 		return nil, fmt.Errorf("reading the console's files: %w", err)
 	}
@@ -54,41 +47,28 @@ func New() (http.Handler, error) {
 	}), nil
 }
 
-// readFiles returns the files by the paths of their URLs.
-func readFiles() (map[string]file, error) {
+// readFiles returns the files by the paths of their URLs. Their types are not the mime package's, whose answers depend on the machine.
+func readFiles(source fs.FS) (map[string]file, error) {
+	const script, image = "text/javascript; charset=utf-8", "image/svg+xml"
 	files := map[string]file{}
-	var page, preloads []byte
-	err := fs.WalkDir(static, "static", func(name string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
-			return err
+	for _, f := range []struct {
+		url, name, contentType string
+		read                   func(fs.FS, string) ([]byte, error)
+	}{
+		{"/", "index.html", "text/html; charset=utf-8", fs.ReadFile},
+		{FilesPath + "main.js", "main.js", script, joinModules},
+		{FilesPath + "first-paint.js", "first-paint.js", script, fs.ReadFile},
+		{FilesPath + "css/main.css", "css/main.css", "text/css; charset=utf-8", joinStyles},
+		{FilesPath + "css/chevron.svg", "css/chevron.svg", image, fs.ReadFile},
+		{FilesPath + "icon.svg", "icon.svg", image, fs.ReadFile},
+	} {
+		content, err := f.read(source, "static/"+f.name)
+		if err != nil {
+			return nil, err
 		}
-		content, err := static.ReadFile(name)
-		url := FilesPath + strings.TrimPrefix(name, "static/")
-		if name == "static/index.html" {
-			page = content
-		} else if kind := contentType(name); kind != "" {
-			files[url] = newFile(content, kind)
-		}
-		if path.Ext(name) == ".js" && path.Dir(name) != "static" {
-			preloads = fmt.Appendf(preloads, "<link rel=\"modulepreload\" href=\".%s\">\n", url)
-		}
-		return err
-	})
-	files["/"] = newFile(bytes.Replace(page, []byte(preloadMark), preloads, 1), "text/html; charset=utf-8")
-	return files, err
-}
-
-// contentType does not ask the mime package, whose answers depend on the machine. It is empty for a file that is not served.
-func contentType(name string) string {
-	switch path.Ext(name) {
-	case ".js":
-		return "text/javascript; charset=utf-8"
-	case ".css":
-		return "text/css; charset=utf-8"
-	case ".svg":
-		return "image/svg+xml"
+		files[f.url] = newFile(content, f.contentType)
 	}
-	return ""
+	return files, nil
 }
 
 func newFile(content []byte, contentType string) file {
@@ -104,7 +84,7 @@ func (f file) serve(w http.ResponseWriter, r *http.Request) {
 	h.Set("Referrer-Policy", "same-origin")
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
-	h.Set("Cache-Control", "no-cache") // a browser asks each time, so it never mixes the modules of two builds
+	h.Set("Cache-Control", "no-cache") // a browser asks each time, so it never mixes the files of two builds
 	h.Set("ETag", f.etag)
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(f.content))
 }

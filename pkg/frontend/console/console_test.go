@@ -1,6 +1,7 @@
 package console
 
 import (
+	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -21,18 +22,40 @@ func ask(t *testing.T, method, path, etag string) *httptest.ResponseRecorder {
 	return w
 }
 
+// openedFiles notes which files are read.
+type openedFiles map[string]bool
+
+func (o openedFiles) Open(name string) (fs.File, error) {
+	o[name] = true
+	return static.Open(name)
+}
+
+func TestEverySourceIsUsed(t *testing.T) {
+	opened := openedFiles{"static/api/types.d.ts": true}
+	_, unread := readFiles(opened)
+	err := fs.WalkDir(static, "static", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() && !opened[name] {
+			t.Errorf("nothing refers to %s", name)
+		}
+		return err
+	})
+	if err != nil || unread != nil {
+		t.Fatal(err, unread)
+	}
+}
+
 func TestEverythingThatThePageNamesIsServed(t *testing.T) {
-	files, err := readFiles()
+	files, err := readFiles(static)
 	if err != nil {
 		t.Fatal(err)
 	}
-	references := regexp.MustCompile(`(?m)(?:href=|src=|url\()"([^"#]+)"|^(?:import|}).* from '([^']+)';$`)
+	references := regexp.MustCompile(`(?:href=|src=|url\(|@import )"([^"#]+)"`)
 	used := map[string]bool{"/": true}
 	for path, f := range files {
 		for _, m := range references.FindAllStringSubmatch(string(f.content), -1) {
-			target, err := (&url.URL{Path: path}).Parse(m[1] + m[2])
+			target, err := (&url.URL{Path: path}).Parse(m[1])
 			if err != nil || target.Host != "" || files[target.Path].content == nil {
-				t.Fatalf("%s refers to %s, which is not served: %v", path, m[1]+m[2], err)
+				t.Fatalf("%s refers to %s, which is not served: %v", path, m[1], err)
 			}
 			used[target.Path] = true
 		}
@@ -45,7 +68,7 @@ func TestEverythingThatThePageNamesIsServed(t *testing.T) {
 }
 
 func TestFilesComeWithTheirTypeAndThePolicy(t *testing.T) {
-	for path, kind := range map[string]string{"/": "text/html", "/console/main.js": "text/javascript", "/console/css/base.css": "text/css"} {
+	for path, kind := range map[string]string{"/": "text/html", "/console/main.js": "text/javascript", "/console/css/main.css": "text/css"} {
 		w := ask(t, http.MethodGet, path, "")
 		if w.Code != http.StatusOK || !strings.HasPrefix(w.Header().Get("Content-Type"), kind) {
 			t.Errorf("%s: %d %v", path, w.Code, w.Header())

@@ -3,11 +3,17 @@ import { getAuthorization, request, setAuthorization } from './http.js';
 /** @import { Session } from './types.js' */
 
 /** @type {Session} */
-export let session = { webSocket: false, authentication: { enabled: false, methods: [] }, authorization: false, authenticated: false };
+export const session = { webSocket: false, authentication: { enabled: false, methods: [] }, authorization: false, authenticated: false };
+
+/** @param {Session} answer */
+function replaceSession(answer) {
+  for (const key of Object.keys(session)) Reflect.deleteProperty(session, key);
+  Object.assign(session, answer);
+}
 
 /** Asks the broker who the user is. */
 export async function loadSession() {
-  session = await request('GET', '/admin/geminga/v1/session');
+  replaceSession(await request('GET', '/admin/geminga/v1/session'));
 }
 
 /** @param {string} header */
@@ -18,7 +24,7 @@ async function signIn(header) {
     /** @type {Session} */
     const answer = await request('GET', '/admin/geminga/v1/session');
     if (!answer.authenticated) throw new Error(`The broker refuses these credentials: ${answer.reason}`);
-    session = answer;
+    replaceSession(answer);
   } catch (error) {
     setAuthorization(before);
     throw error;

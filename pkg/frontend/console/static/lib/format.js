@@ -1,12 +1,19 @@
-const whole = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
-const threeDigits = new Intl.NumberFormat('en-US', { maximumSignificantDigits: 3 });
-const short = new Intl.NumberFormat('en-US', { notation: 'compact', maximumSignificantDigits: 3 });
+// A browser's first Intl.NumberFormat takes as long to make as a page takes to draw, so the common numbers do without.
+/** @type {Intl.NumberFormat | undefined} */
+let short;
 
 /** @param {number} n */
-export const count = (n) => whole.format(n);
+export const count = (n) => String(Math.round(n)).replace(/\B(?=(\d{3})+$)/g, ',');
 
 /** @param {number} n */
-export const compact = (n) => (n < 10 ? String(Math.round(n * 10) / 10) : short.format(n));
+const threeDigits = (n) => (n < 100 ? String(Number(n.toPrecision(3))) : count(Number(n.toPrecision(3))));
+
+/** @param {number} n */
+export function compact(n) {
+  if (n < 10) return String(Math.round(n * 10) / 10);
+  short ??= new Intl.NumberFormat('en-US', { notation: 'compact', maximumSignificantDigits: 3 });
+  return short.format(n);
+}
 
 /** @param {number} n */
 export const rate = (n) => `${n < 10 ? compact(n) : count(n)}/s`;
@@ -19,14 +26,14 @@ export function bytes(n) {
   const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
   let unit = 0;
   for (; n >= 1000 && unit < units.length - 1; unit++) n /= 1024;
-  return `${unit === 0 ? count(n) : threeDigits.format(n)} ${units[unit]}`;
+  return `${unit === 0 ? count(n) : threeDigits(n)} ${units[unit]}`;
 }
 
 /** @param {number} n */
 export const byteRate = (n) => `${bytes(n)}/s`;
 
 /** @param {number} ms */
-export const millis = (ms) => (ms < 1000 ? `${threeDigits.format(ms)} ms` : `${threeDigits.format(ms / 1000)} s`);
+export const millis = (ms) => (ms < 1000 ? `${threeDigits(ms)} ms` : `${threeDigits(ms / 1000)} s`);
 
 /**
  * @param {number} n
