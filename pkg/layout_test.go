@@ -58,7 +58,7 @@ var layout = map[string]rules{
 	"broker/transactions/txnstate": {"recordcodec", false, false},
 
 	"frontend/admin/browse":      {"entryformat kafkabatch ledger managedledger protoscan pulsarpb schema schemacodec", true, false},
-	"frontend/admin/inventory":   {"authz catalog naming ownership schema serving stats topic", true, true},
+	"frontend/admin/inventory":   {"authz catalog jobs naming ownership schema serving stats topic", true, true},
 	"frontend/admin/overview":    {"authz bookieclient health inventory ownership stats", true, true},
 	"frontend/console":           {"health", false, false},
 	"frontend/kafka":             {"auth authz broker catalog coordinator entryformat eventloop group ingress jobs kafkabatch lag ledger lifecycle managedledger metadata metastore naming offsetlog ownership policy schema serving statelog topic topicconfig transactions txn txnbuffer txnstate", true, true},

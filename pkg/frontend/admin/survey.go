@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/frontend/admin/inventory"
@@ -41,8 +42,8 @@ func newSurveyAPI(on *adapter, o *Options, g *guard, probes *health.Handler) *su
 func (a *surveyAPI) surveyRoutes() []route {
 	return []route{
 		{"GET", pathOwn + "/overview", anybody, "sums over the caller's topics; for a superuser also brokers, bookies and groups", a.on.broker(a.serveOverview)},
-		{"GET", pathOwn + "/namespaces", anybody, "the caller's tenants and namespaces, and what it may do there", a.fromSnapshot(listTenants)},
-		{"GET", pathOwn + "/topics", anybody, "a page of the caller's topics, with their figures", a.fromSnapshot(listTopics)},
+		{"GET", pathOwn + "/namespaces", anybody, "the caller's tenants and namespaces, and what it may do there", a.on.broker(a.serveTenants)},
+		{"GET", pathOwn + "/topics", anybody, "a page of the caller's topics, with their figures", a.on.broker(a.serveTopics)},
 		{"GET", pathOwn + "/subscriptions", anybody, "a page of their subscriptions, the worst first, and why each backlog waits", a.fromSnapshot(listSubscriptions)},
 		{"GET", pathOwn + "/replication", anybody, "their traffic with each other cluster, and a page of their replicators, the worst first", a.fromSnapshot(listReplicators)},
 		{"GET", pathOwn + "/schemas", anybody, "a page of their schemas", a.fromSnapshot(a.listSchemas)},
@@ -58,18 +59,26 @@ func (a *surveyAPI) serveOverview(w http.ResponseWriter, r *http.Request) error 
 	return reply(w, a.overview.Describe(r.Context(), a.guard.viewer(r), wantsFresh(r)), nil)
 }
 
+func (a *surveyAPI) serveTenants(w http.ResponseWriter, r *http.Request) error {
+	tenants, err := a.inventory.Tenants(r.Context(), a.guard.viewer(r), wantsFresh(r))
+	return reply(w, object{"tenants": tenants}, err)
+}
+
+func (a *surveyAPI) serveTopics(w http.ResponseWriter, r *http.Request) error {
+	q, err := inventory.ParseQuery(r.URL.Query())
+	if err != nil {
+		return err
+	}
+	page, err := a.inventory.Topics(r.Context(), a.guard.viewer(r), q, wantsFresh(r))
+	return reply(w, page, err)
+}
+
 // listing is a request for a list.
 type listing struct {
 	*inventory.Snapshot
 	viewer inventory.Viewer
 	query  *inventory.Query
 }
-
-func listTenants(_ context.Context, l listing) (any, error) {
-	return object{"tenants": l.Tenants(l.viewer)}, nil
-}
-
-func listTopics(_ context.Context, l listing) (any, error) { return l.Topics(l.viewer, l.query), nil }
 
 func listSubscriptions(_ context.Context, l listing) (any, error) {
 	return l.Subscriptions(l.viewer, l.query), nil
@@ -108,14 +117,16 @@ func (a *surveyAPI) servePulse(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (a *surveyAPI) serveOpenTopics(w http.ResponseWriter, r *http.Request) error {
-	if !r.URL.Query().Has("topic") {
-		return reply(w, a.inventory.OpenHere(nil), nil)
+	query := r.URL.Query()
+	only := inventory.Choice{NonPersistent: query.Has("nonPersistent"), Members: query.Has("topic")}
+	for _, text := range slices.Concat(query["topic"], query["among"]) {
+		name, err := naming.ParseTopicName(text)
+		if err != nil {
+			return err
+		}
+		only.Topics = append(only.Topics, name)
 	}
-	name, err := naming.ParseTopicName(r.URL.Query().Get("topic"))
-	if err != nil {
-		return err
-	}
-	return reply(w, a.inventory.OpenHere(&name), nil)
+	return reply(w, a.inventory.OpenHere(only), nil)
 }
 
 func (a *surveyAPI) pulseAt(ctx context.Context, m ownership.Member) (p overview.Pulse, err error) {
@@ -123,12 +134,19 @@ func (a *surveyAPI) pulseAt(ctx context.Context, m ownership.Member) (p overview
 	return p, err
 }
 
-func (a *surveyAPI) openAt(ctx context.Context, m ownership.Member, only *naming.TopicName) (parts []inventory.Part, err error) {
-	path := pathOpenTopics
-	if only != nil {
-		path += "?topic=" + url.QueryEscape(only.String())
+// openAt may return more than was chosen: an older build knows only the parameter topic, and only once.
+func (a *surveyAPI) openAt(ctx context.Context, m ownership.Member, only inventory.Choice) (parts []inventory.Part, err error) {
+	query, parameter := url.Values{}, "among"
+	if only.Members {
+		parameter = "topic"
 	}
-	err = a.ask(ctx, m, path, &parts)
+	for _, name := range only.Topics {
+		query.Add(parameter, name.String())
+	}
+	if only.NonPersistent {
+		query.Set("nonPersistent", "true")
+	}
+	err = a.ask(ctx, m, pathOpenTopics+"?"+query.Encode(), &parts)
 	return parts, err
 }
 

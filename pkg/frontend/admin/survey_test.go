@@ -3,6 +3,7 @@ package admin
 import (
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -65,6 +66,49 @@ func TestTableOfTopics(t *testing.T) {
 	}
 	if old := get[inventory.Detail](c, "$G/topics/$P/old").Topic; old.Open || old.Incomplete || old.StorageBytes == 0 {
 		t.Errorf("a closed topic, after it has been listed: %+v", old)
+	}
+}
+
+func TestPagesByNameAreTheSameWithoutASnapshot(t *testing.T) {
+	c := shop(t)
+	c.must("PUT", "$T/stray-partition-1/subscription/s", "")
+	c.must("PUT", "$T/orders-partition-3/unload", "")
+	for i := range 8 {
+		name := fmt.Sprint("non-persistent://public/default/live-", i)
+		owner := c.brokers[0]
+		if get[struct{ HTTPURL string }](c, "/lookup/v2/topic/"+strings.Replace(name, ":/", "", 1)).HTTPURL != c.ports[0].URL {
+			owner = c.brokers[1]
+		}
+		brokertest.Connect(t, owner).Subscribe(brokertest.Subscribing{Topic: name, Name: "s", Id: 1})
+	}
+	queries := []string{"", "limit=3&offset=7", "order=desc&limit=2", "search=old", "search=stray", "search=nothing", "namespace=public/default&offset=9"}
+	tenants := c.call("GET", "$G/namespaces", "").Body.String()
+	var outlined []inventory.TopicPage
+	for _, query := range queries {
+		outlined = append(outlined, get[inventory.TopicPage](c, "$G/topics?"+query))
+	}
+	for i, query := range queries {
+		got, want := outlined[i], get[inventory.TopicPage](c, "$G/topics?fresh=true&"+query)
+		if got.AsOf = want.AsOf; !reflect.DeepEqual(got, want) || query == "" && got.Total != 13 {
+			t.Errorf("%s:\n%+v, want\n%+v", query, got, want)
+		}
+	}
+	if want := c.call("GET", "$G/namespaces?fresh=true", "").Body.String(); tenants != want {
+		t.Errorf("%s, want %s", tenants, want)
+	}
+}
+
+func TestAPageByNameHidesNoChangeAndNoSilence(t *testing.T) {
+	c := shop(t)
+	get[inventory.TopicPage](c, "$G/topics")
+	c.must("DELETE", "$T/old?force=true", "")
+	if got := rowsOf(get[inventory.TopicPage](c, "$G/topics")); got != "3 [Old/<b> 0 empty orders 32 stuck unused 0 empty]" {
+		t.Errorf("after a deletion: %s", got)
+	}
+	c = shop(t)
+	c.ports[1].Close()
+	if page := get[inventory.TopicPage](c, "$G/topics"); page.Total != 4 || len(page.Warnings) != 1 {
+		t.Errorf("with a silent broker: %+v", page)
 	}
 }
 

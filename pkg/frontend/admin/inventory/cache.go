@@ -51,6 +51,13 @@ func (c *cache) get(ctx context.Context, fresh bool) (*Snapshot, error) {
 	}
 }
 
+// peek returns the last snapshot, if there is one, and whether get would return that at once.
+func (c *cache) peek() (last *Snapshot, recent bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.last, c.making == nil && time.Now().Before(c.expires)
+}
+
 // refresh begins a snapshot if one is needed and none is being made.
 func (c *cache) refresh(fresh bool) (last *Snapshot, making chan struct{}, begunHere bool) {
 	c.mu.Lock()

@@ -12,20 +12,37 @@ import (
 	"geminga/pkg/messaging/topic"
 )
 
-// OpenHere returns the topics that this broker has open: all, or a topic and its partitions.
-func (inv *Inventory) OpenHere(only *naming.TopicName) []Part {
+// Choice says which open topics are wanted. The zero value is all of them.
+type Choice struct {
+	Topics        []naming.TopicName // only these, and their partitions
+	NonPersistent bool               // only those
+	Members       bool               // with the members of Kafka's groups, which are the same for all partitions of a topic
+}
+
+func (c Choice) accepts() func(naming.TopicName) bool {
+	wanted := make(map[naming.TopicName]bool, len(c.Topics))
+	for _, name := range c.Topics {
+		wanted[name] = true
+	}
+	return func(name naming.TopicName) bool {
+		return (!c.NonPersistent || !name.IsPersistent()) && (len(wanted) == 0 || wanted[name.Partitioned()])
+	}
+}
+
+// OpenHere returns the chosen topics that this broker has open.
+func (inv *Inventory) OpenHere(only Choice) []Part {
 	parts, now, named := []Part{}, time.Now(), map[string]bool{}
-	inv.from.Stats.OpenTopics(func(name naming.TopicName) bool { return only == nil || name.Partitioned() == *only },
+	inv.from.Stats.OpenTopics(only.accepts(),
 		func(lt *serving.Loaded, st *topic.Stats) {
 			p := inv.commits.openPart(lt.FullName, st, now)
-			for i := range p.Subscriptions { // only a topic's own page names members, and all partitions have the same
-				if s := &p.Subscriptions[i]; only != nil && s.Type == typeKafka && !named[s.Name] {
+			for i := range p.Subscriptions {
+				if s := &p.Subscriptions[i]; only.Members && s.Type == typeKafka && !named[s.Name] {
 					s.Members, named[s.Name] = st.Subscriptions[s.Name].Members.First, true
 				}
 			}
 			parts = append(parts, p)
 		})
-	if only == nil {
+	if len(only.Topics) == 0 && !only.NonPersistent {
 		inv.commits.forgetUnseen(now)
 	}
 	return parts

@@ -29,7 +29,7 @@ type Sources struct {
 	Tenants *catalog.Tenants
 	Live    func() []ownership.Member // this broker first
 	// OpenAt calls OpenHere of another broker.
-	OpenAt func(ctx context.Context, broker ownership.Member, only *naming.TopicName) ([]Part, error)
+	OpenAt func(ctx context.Context, broker ownership.Member, only Choice) ([]Part, error)
 }
 
 // Inventory makes snapshots. Its methods may be called from any goroutine.
@@ -37,6 +37,7 @@ type Inventory struct {
 	from    Sources
 	commits commitWatch
 	cache   cache
+	outline cache // of snapshots with names only
 	seed    maphash.Seed
 
 	// What the last snapshot has read, for the next one.
@@ -46,7 +47,7 @@ type Inventory struct {
 // New returns an inventory that does nothing until it is asked.
 func New(from Sources) *Inventory {
 	inv := &Inventory{from: from, seed: maphash.MakeSeed(), commits: commitWatch{byGroup: map[groupKey]commit{}}}
-	inv.cache.take = inv.take
+	inv.cache.take, inv.outline.take = inv.take, inv.takeOutline
 	return inv
 }
 
@@ -103,7 +104,7 @@ func (inv *Inventory) take() *Snapshot {
 	defer cancel()
 	s := &Snapshot{AsOf: time.Now().UnixMilli(), openOn: map[string]int{}}
 	var parts map[string]*Part
-	parts, s.Warnings = inv.openEverywhere(ctx, nil)
+	parts, s.Warnings = inv.openEverywhere(ctx, Choice{})
 	for _, p := range parts {
 		s.openOn[p.broker]++
 	}
@@ -117,22 +118,34 @@ func (inv *Inventory) take() *Snapshot {
 	return s
 }
 
-func (inv *Inventory) readAll(ctx context.Context) error {
-	records, err := inv.from.Lists.EveryTopic(ctx)
+// allRecords is the metadata that is not yet decoded.
+type allRecords struct {
+	catalog.TopicRecords
+	tenants    []string
+	namespaces []naming.NamespaceName
+}
+
+func (inv *Inventory) readRecords(ctx context.Context) (allRecords, error) {
+	topics, err := inv.from.Lists.EveryTopic(ctx)
 	if err != nil {
-		return err
+		return allRecords{}, err
 	}
 	tenants, badTenants := inv.from.Tenants.ListTenants(ctx)
 	namespaces, err := inv.from.Tenants.EveryNamespace(ctx)
-	if err = cmp.Or(err, badTenants); err == nil {
-		inv.stored = inv.decode(records, inv.stored.decoded)
-		inv.stored.tenants, inv.stored.namespaces = tenants, namespaces
+	return allRecords{topics, tenants, namespaces}, cmp.Or(err, badTenants)
+}
+
+func (inv *Inventory) readAll(ctx context.Context) error {
+	records, err := inv.readRecords(ctx)
+	if err == nil {
+		inv.stored = inv.decode(records.TopicRecords, inv.stored.decoded)
+		inv.stored.tenants, inv.stored.namespaces = records.tenants, records.namespaces
 	}
 	return err
 }
 
 // openEverywhere asks all brokers at once.
-func (inv *Inventory) openEverywhere(ctx context.Context, only *naming.TopicName) (map[string]*Part, []string) {
+func (inv *Inventory) openEverywhere(ctx context.Context, only Choice) (map[string]*Part, []string) {
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
 	live := inv.from.Live()
@@ -201,7 +214,7 @@ func (inv *Inventory) Describe(ctx context.Context, v Viewer, name naming.TopicN
 	whole := name.Partitioned()
 	d := &Detail{Partitions: []Topic{}, AsOf: time.Now().UnixMilli()}
 	var parts map[string]*Part
-	parts, d.Warnings = inv.openEverywhere(ctx, &whole)
+	parts, d.Warnings = inv.openEverywhere(ctx, Choice{Topics: []naming.TopicName{whole}, Members: true})
 	records, err := inv.from.Lists.OneTopic(ctx, whole)
 	if err != nil {
 		return nil, err

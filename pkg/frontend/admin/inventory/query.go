@@ -116,8 +116,7 @@ type TopicPage struct {
 	Topics []Topic `json:"topics"`
 }
 
-// Topics returns a page of the topics that the viewer may see. Those with the same figure are in the order of their names.
-func (s *Snapshot) Topics(v Viewer, q *Query) TopicPage {
+func (s *Snapshot) pageOfTopics(v Viewer, q *Query) TopicPage {
 	type ranked struct {
 		figure float64
 		index  int

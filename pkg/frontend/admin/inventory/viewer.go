@@ -70,8 +70,7 @@ type Namespace struct {
 	May    Rights `json:"may"`
 }
 
-// Tenants returns those that the viewer may see, sorted.
-func (s *Snapshot) Tenants(v Viewer) []Tenant {
+func (s *Snapshot) tenantsOf(v Viewer) []Tenant {
 	topics, byTenant := map[naming.NamespaceName]int{}, map[string][]Namespace{}
 	for _, ns := range s.namespaces {
 		topics[ns] = 0
