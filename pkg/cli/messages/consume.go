@@ -31,6 +31,7 @@ type consumption struct {
 	idle          time.Duration
 
 	consumer *client.Consumer
+	acks     *acknowledger
 	written  atomic.Int64
 }
 
@@ -41,7 +42,7 @@ func Consume(s *session.Session) *cobra.Command {
 	cmd.Long = "Prints each message on a line, decoded by the topic's schema, and acknowledges it once it is written.\n" +
 		"It creates a missing subscription, which from then on keeps the topic's messages. To only look, use geminga tail.\n" +
 		"It stops at a message that it cannot read, and leaves that in the backlog.\n" +
-		"It runs until Ctrl-C, unless --count, --drain or --idle says otherwise."
+		"It runs until Ctrl-C, unless --count, --drain or --idle says otherwise, and ends only when its acknowledgements are stored."
 	cmd.Example = "  geminga consume orders billing --count 10\n  geminga consume orders backup --drain -o json >orders.jsonl"
 	f := cmd.Flags()
 	f.Uint64VarP(&k.count, "count", "c", 0, "stop after this `NUMBER` of messages")
@@ -79,17 +80,27 @@ func (k *consumption) run(ctx context.Context, args []string) error {
 		if k.Out.IsTerminal() && k.count == 0 && !k.drain {
 			k.Err.Line("Waiting for messages. Ctrl-C ends.")
 		}
-		stop := k.progress(&k.written)
-		err = k.receiveAll(ctx)
-		stop()
-		if closeErr := finish(ctx, k.Timeout, k.consumer.Close); closeErr != nil && k.written.Load() > 0 {
-			k.Warn("the last acknowledgements may not have arrived, and their messages may come again: " + closeErr.Error())
-		}
+		err = k.receiveAndAcknowledge(ctx)
+		_ = finish(ctx, closeTimeout, k.consumer.Close)
 		if errors.Is(err, errEncrypted) || errors.Is(err, client.ErrDamaged) {
 			return session.Fail(session.Failed, err, "It is not acknowledged. geminga subscriptions skip passes it over.")
 		}
 		return err
 	})
+}
+
+// receiveAndAcknowledge returns nil only when the brokers have stored the acknowledgements of all that was written.
+func (k *consumption) receiveAndAcknowledge(ctx context.Context) error {
+	receiving, stopReceiving := context.WithCancel(ctx)
+	defer stopReceiving()
+	k.acks = startAcknowledger(ctx, k.consumer, k.Timeout, stopReceiving)
+	stop := k.progress(&k.written)
+	err := k.receiveAll(receiving)
+	stop()
+	if unconfirmed := k.acks.wait(); unconfirmed != nil {
+		return session.Fail(session.Unreachable, unconfirmed, "Their messages are printed, and may come again.")
+	}
+	return err
 }
 
 const queueSize = 5000
@@ -161,9 +172,7 @@ func (k *consumption) writeFrom(ctx context.Context, m *client.Message) (err err
 	if err := k.flush(); err != nil {
 		return err
 	}
-	for _, id := range ids {
-		k.consumer.Ack(id)
-	}
+	k.acks.add(ids)
 	k.written.Add(int64(len(ids)))
 	return err
 }

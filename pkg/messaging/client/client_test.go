@@ -275,6 +275,34 @@ func TestAcknowledgingPartsOfBatches(t *testing.T) {
 	}
 }
 
+func TestAcknowledgingWithReceipts(t *testing.T) {
+	for kind := range pulsarpb.CommandSubscribe_SubType(4) {
+		onStage(t, func(g *stage) {
+			k := must(g.Subscribe(g.ctx, ConsumerOptions{Topics: []string{"t"}, Subscription: "s", Type: kind}))
+			g.fill(must(g.NewProducer(g.ctx, ProducerOptions{Topic: "t", BatchMessages: 3})), 0, 9)
+			all := g.wants(k, "0 1 2 3 4 5 6 7 8")
+			g.ok(k.AckAndWait(g.ctx, all[0].ID, all[2].ID, all[3].ID, all[4].ID, all[5].ID))
+			g.cut(false)
+			g.wants(k, "1 6 7 8")
+
+			g.cut(true)
+			time.AfterFunc(time.Second, func() { g.cut(false) })
+			g.ok(k.AckAndWait(g.ctx, all[6].ID, all[7].ID))
+			g.drain(k)
+			g.cut(true)
+			if err := k.AckAndWait(g.ctx, all[1].ID); !errors.Is(err, ErrTimeout) {
+				t.Errorf("%v: without a broker: %v", kind, err)
+			}
+			g.cut(false)
+			beyond := MessageID{Position: Position{all[0].ID.Ledger, 99}, BatchIndex: -1, Topic: all[0].ID.Topic}
+			if err := k.AckAndWait(g.ctx, beyond); !HasCode(err, pulsarpb.ServerError_NotAllowedError) {
+				t.Errorf("%v: a message that does not exist: %v", kind, err)
+			}
+			g.wants(k, "1 8")
+		})
+	}
+}
+
 func TestQueueIsBoundedInBytes(t *testing.T) {
 	for _, kind := range []pulsarpb.CommandSubscribe_SubType{pulsarpb.CommandSubscribe_Exclusive, pulsarpb.CommandSubscribe_Shared} {
 		onStage(t, func(g *stage) {
@@ -373,7 +401,7 @@ func TestChunksAreJoinedAndAcknowledged(t *testing.T) {
 		all := g.wants(k, "b0b1b2 a0a1a2")
 		k.Ack(all[0].ID)
 		k.Redeliver(all[1].ID)
-		k.Ack(g.wants(k, "a0a1a2")[0].ID)
+		g.ok(k.AckAndWait(g.ctx, g.wants(k, "a0a1a2")[0].ID))
 		if n := g.backlog("t"); n != 0 {
 			t.Errorf("a backlog of %d", n)
 		}

@@ -76,11 +76,18 @@ func (k *Consumer) ack(id MessageID, kind pulsarpb.CommandAck_AckType) {
 }
 
 func (pc *partitionConsumer) ack(id MessageID, kind pulsarpb.CommandAck_AckType) {
+	if ids := pc.takeAcked(id, kind); len(ids) > 0 {
+		pc.sendAck(&pulsarpb.CommandAck{AckType: &kind, MessageId: ids})
+	}
+}
+
+// takeAcked notes that a message is acknowledged, and returns what the broker must be told: its entry, then any earlier chunks.
+func (pc *partitionConsumer) takeAcked(id MessageID, kind pulsarpb.CommandAck_AckType) []*pulsarpb.MessageIdData {
 	data := id.encode()
 	if id.BatchIndex >= 0 {
 		left, known := pc.ackInBatch(id, kind)
 		if !known {
-			return
+			return nil
 		}
 		if !left.empty() {
 			data.AckSet, data.BatchSize = slices.Clone(left), optional(id.BatchSize)
@@ -94,7 +101,7 @@ func (pc *partitionConsumer) ack(id MessageID, kind pulsarpb.CommandAck_AckType)
 	}
 	delete(pc.chunks, id.Position)
 	delete(pc.spills, id.Position)
-	pc.sendAck(&pulsarpb.CommandAck{AckType: &kind, MessageId: ids})
+	return ids
 }
 
 // ackInBatch returns the messages of the batch that are left.
