@@ -141,6 +141,19 @@ func testConsumeLosesNothing(t *testing.T, b broker) {
 	b.prints("after\n", "consume", "damaged", "s", "--drain")
 }
 
+func TestWhatConsumeHasPrintedStaysAcknowledgedAfterAKill(t *testing.T) {
+	t.Parallel()
+	p, _ := testkit.StartStandalone(t, usualRetention...)
+	u := newUser(t, "GEMINGA_URL=http://"+p.HTTP)
+	u.ok("subscriptions", "create", "jobs", "s")
+	u.run(0, numbers(1, 10), "produce", "jobs")
+	u.prints(numbers(1, 3), "consume", "jobs", "s", "--count", "3")
+	u.prints(numbers(4, 7), "consume", "jobs", "s", "--count", "4")
+	p.Kill()
+	testkit.Restart(testkit.Deadline(t, time.Minute), t, p)
+	u.prints(numbers(8, 10), "consume", "jobs", "s", "--drain")
+}
+
 func testProduceNamesWhatFailed(t *testing.T, b broker) {
 	_, diagnostics := b.run(2, "a=1\n\nb\nc=3\n", "produce", "failing", "-K", "=")
 	testkit.WantLine(t, diagnostics, `line 3: it has no "="`, "1 message acknowledged; not sent: from line 3 on")
@@ -360,6 +373,10 @@ func testDeletions(t *testing.T, b broker) {
 	b.fails(2, "deletes 4 topics", "tenants", "delete", "old", "--recursive")
 	b.prints("Deleted the tenant old, 1 namespace and 4 topics.\n", "tenants", "delete", "old", "--recursive", "--yes")
 	b.fails(3, "tenants list", "tenants", "show", "old")
+	testkit.AllSucceed(t, b.proc.WaitLogged(testkit.Deadline(t, time.Minute), "bundle of a deleted namespace given up"))
+	if log := b.proc.Tail(100_000); strings.Contains(log, "bundle lost") {
+		t.Errorf("an orderly deletion warns:\n%s", log)
+	}
 }
 
 func testCompletion(t *testing.T, b broker) {

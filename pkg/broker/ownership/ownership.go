@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -347,7 +348,9 @@ func (o *Owners) finish(b *Bundle, p Location, err error) {
 }
 
 // Lost closes the topics of a bundle that another broker has, or may have. The next lookup reads the record.
-func (o *Owners) Lost(b *Bundle) {
+func (o *Owners) Lost(b *Bundle) { o.end(b, slog.LevelWarn, "bundle lost") }
+
+func (o *Owners) end(b *Bundle, level slog.Level, message string) {
 	o.mu.Lock()
 	had := b.owned
 	b.disown()
@@ -355,8 +358,15 @@ func (o *Owners) Lost(b *Bundle) {
 	if !had {
 		return
 	}
-	o.opts.Logger.Warn("bundle lost", "bundle", b.Key, "epoch", b.Epoch)
+	o.opts.Logger.Log(context.Background(), level, message, "bundle", b.Key, "epoch", b.Epoch)
 	o.opts.Lost(b)
+}
+
+// freed reports that the record has lost its owner without another broker having taken it, which would have raised the epoch.
+// Besides the owner, only the deletion of the namespace does that.
+func (b *Bundle) freed(record metadata.Item) bool {
+	info, err := catalog.DecodeOwner(record)
+	return err == nil && info.Broker == "" && info.Epoch == b.Epoch
 }
 
 // changed is the callback of the watch on owner records.
@@ -369,7 +379,9 @@ func (o *Owners) changed(items []metadata.Item, _ bool) {
 			b.stale, b.newest = true, items[i].Version
 		}
 		o.mu.Unlock()
-		if newer {
+		if newer && b.freed(items[i]) {
+			o.end(b, slog.LevelInfo, "bundle of a deleted namespace given up")
+		} else if newer {
 			o.Lost(b)
 		}
 		if o.Clustered() {
