@@ -12,7 +12,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/apache/pulsar-client-go/pulsar"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/apipb"
+	"google.golang.org/protobuf/types/known/typepb"
 
 	"geminga/integration/internal/harness"
 	"geminga/integration/internal/testkit"
@@ -22,6 +26,7 @@ var (
 	browser     = flag.Bool("browser", false, "run the tests that need Node.js and Chromium")
 	manyTopics  = flag.Int("console.topics", 0, "topics of TestConsoleAtScale; 0 skips it")
 	rounds      = flag.Int("console.rounds", 3, "its rounds, of about a minute each")
+	costs       = flag.Bool("console.costs", true, "it also measures what open pages cost the broker, which doubles the time of a round")
 	screenshots = flag.String("console.screenshots", "", "the directory that TestScreenshots writes to; empty skips it")
 	hold        = flag.Duration("console.hold", 0, "TestScreenshots keeps its cluster this long, to look at by hand")
 )
@@ -99,6 +104,32 @@ func TestTransactions(t *testing.T) {
 	defer producer.Close()
 	testkit.AllSucceed(t, producer.BeginTransaction(), producer.ProduceSync(testkit.Deadline(t, time.Minute), &kgo.Record{Topic: "ledger"}).FirstErr())
 	t.Log(runScript(t, "transactions.test.js", broker, facts{"transactionalId": markup}))
+}
+
+func TestProtobuf(t *testing.T) {
+	needBrowser(t)
+	if !*testkit.Full {
+		t.Skip("make browser ARGS=-full runs it")
+	}
+	t.Parallel()
+	broker, url := testkit.StartStandalone(t)
+	s := &shop{client: testkit.NewClient(t, url)}
+	const topic = "persistent://public/default/interfaces"
+	sent := &apipb.Api{Name: markup, Methods: []*apipb.Method{{Name: "Observe", ResponseStreaming: true}}, Syntax: typepb.Syntax_SYNTAX_PROTO3}
+	schema := pulsar.NewProtoNativeSchemaWithMessage(sent, nil)
+	consumer := testkit.Must[pulsar.Consumer](t)(s.client.Subscribe(pulsar.ConsumerOptions{Topic: topic, SubscriptionName: "s", Schema: schema}))
+	defer consumer.Close()
+	s.send(t, s.producer(t, topic, schema), 1, func(int) *pulsar.ProducerMessage { return &pulsar.ProducerMessage{Value: sent} })
+
+	t.Log(runScript(t, "protobuf.test.js", broker, facts{"name": markup}))
+
+	for _, want := range []*apipb.Api{sent, {Name: "Telescope", Methods: []*apipb.Method{{Name: "Point"}}, Syntax: typepb.Syntax_SYNTAX_EDITIONS}} {
+		var got apipb.Api
+		m := testkit.Must[pulsar.Message](t)(consumer.Receive(testkit.Deadline(t, time.Minute)))
+		if err := proto.Unmarshal(m.Payload(), &got); err != nil || !proto.Equal(&got, want) {
+			t.Errorf("the client has received %v, want %v: %v", &got, want, err)
+		}
+	}
 }
 
 func TestRoles(t *testing.T) {

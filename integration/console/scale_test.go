@@ -30,5 +30,5 @@ func TestConsoleAtScale(t *testing.T) {
 	s := &shop{c, testkit.NewClient(t, c.URLs[0])}
 	const busy = "persistent://public/default/orders"
 	keepBusy(t, s.producer(t, busy, pulsar.NewAvroSchema(secondOrder, nil)), s.consumer(t, busy, "warehouse", pulsar.Shared), func(float64) float64 { return 5000 }, order)
-	fmt.Print(runScript(t, "scale.js", broker, facts{"topics": fmt.Sprint(*manyTopics), "rounds": fmt.Sprint(*rounds), "pid": fmt.Sprint(broker.PID())}))
+	fmt.Print(runScript(t, "scale.js", broker, facts{"topics": fmt.Sprint(*manyTopics), "rounds": fmt.Sprint(*rounds), "costs": fmt.Sprint(*costs), "pid": fmt.Sprint(broker.PID())}))
 }

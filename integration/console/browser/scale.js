@@ -5,6 +5,7 @@ import { facts, launch, openTab, visit } from './support.js';
 
 const topics = Number(facts.topics);
 const rounds = Number(facts.rounds);
+const withCosts = facts.costs === 'true';
 
 /** A table of figures, each of which is taken once in a round. */
 class Results {
@@ -63,7 +64,7 @@ for (let round = 0; round < rounds; round++) {
   await time('the next page', () => page.getByLabel('Next page').dispatchEvent('click'), 'device-00050');
   await time('sort by rate', () => page.locator('th button', { hasText: /^In$/ }).dispatchEvent('click'), 'orders');
   await time('search', () => page.locator('input[type="search"]').fill(last), last);
-  for (const [what, path, seconds] of pages) {
+  for (const [what, path, seconds] of withCosts ? pages : []) {
     await (path === undefined ? page.goto('about:blank') : visit(page, path));
     const before = cpuTicks();
     await wait(seconds * 1000);
@@ -71,7 +72,8 @@ for (let round = 0; round < rounds; round++) {
   }
   checkFaults();
   await page.context().close();
+  if (!withCosts && round < rounds - 1) await wait(32_000); // until the broker's snapshot has run out
 }
 times.print(`milliseconds with ${topics} topics`, 0);
-costs.print('the broker, in % of a core, with this page open', 1);
+if (withCosts) costs.print('the broker, in % of a core, with this page open', 1);
 await browser.close();
