@@ -79,16 +79,25 @@ func writeText(b *strings.Builder, text string) {
 		if paragraph == "" {
 			continue
 		}
-		begin, end := ".PP\n", ""
+		if !endsWithHeading(b.String()) {
+			b.WriteString(".PP\n")
+		}
+		begin, end := "", ""
 		if strings.ContainsAny(paragraph[:1], " \t") {
-			begin, end = ".PP\n.nf\n", ".fi\n"
+			begin, end = ".nf\n", ".fi\n"
 		}
 		b.WriteString(begin)
 		for line := range strings.SplitSeq(paragraph, "\n") {
-			b.WriteString(roff(line) + "\n")
+			b.WriteString(roff(strings.TrimPrefix(line, "#### ")) + "\n") // cobra's own help has Markdown's headings
 		}
 		b.WriteString(end)
 	}
+}
+
+// endsWithHeading reports that a paragraph has begun already.
+func endsWithHeading(page string) bool {
+	last := page[strings.LastIndex(strings.TrimSuffix(page, "\n"), "\n")+1:]
+	return strings.HasPrefix(last, ".SH ") || strings.HasPrefix(last, ".SS ")
 }
 
 func (c cliCommand) writeFlags(b *strings.Builder) {

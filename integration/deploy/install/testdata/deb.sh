@@ -10,13 +10,15 @@ for unit in geminga-{standalone,broker,bookie}.service; do
 	tail -n 1 /tmp/exposure
 done
 
-for page in /usr/share/man/man[15]/{brokerd,bookied}.*; do
+for page in /usr/share/man/man[15]/{brokerd,bookied,geminga}*; do
 	zcat "$page" | mandoc -T lint -W warning
 done
 while IFS='|' read -r typed completed; do
 	fish -c 'complete -C $argv' "$typed" | grep -qe "^$completed"
 	timeout 60 zsh /given/tab.zsh "$typed" | grep -qe " $completed"
 done <<END
+geminga cons|consume
+geminga consume orders billing --dra|--drain
 brokerd standa|standalone
 bookied inspect led|ledgers
 bookied inspect ledgers --data x --js|--json

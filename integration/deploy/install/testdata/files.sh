@@ -13,6 +13,7 @@ for pair in brokerd:standalone brokerd:broker bookied:bookie; do
 done
 grep -qF 'accept\-loss' "$to/share/man/man1/bookied.1"
 grep -qF 'key\-separator' "$to/share/man/man1/geminga-produce.1"
+[ -z "$(grep -hA1 '^\.S[HS] ' "$to"/share/man/man?/* | grep -x '\.PP')" ] # mandoc warns of that
 grep -qF __complete "$to/share/bash-completion/completions/geminga"
 "$to/bin/geminga" --version
 
