@@ -44,6 +44,7 @@ type Conn struct {
 	held       bool // see HoldRequests
 	cooldown   cooldown
 	trip       roundTrip
+	trial      paceTrial
 	pending    int                   // sends without a receipt or error
 	throttles  throttle              // why it is paused
 	waitingFor *serving.PublishLimit // in whose queue it waits
@@ -59,7 +60,7 @@ type handler struct{ s *Server }
 func (h *handler) Opened(ec *eventloop.Conn) {
 	port := h.s.ports.of(ec.LocalAddr())
 	c := &Conn{in: h.s, loop: h.s.states[ec.Loop().Index()], IO: ec, Remote: ec.RemoteAddr().String(), Listener: port.Listener}
-	c.trip.since = ec.Loop().Now()
+	c.trip.since, c.trial.since = ec.Loop().Now(), ec.Loop().Now()
 	ec.SetContext(c)
 	c.Refusal = h.s.conns.enter(ec.RemoteAddr())
 	h.s.Counts.connOpened(c.Refusal)

@@ -90,26 +90,35 @@ func (s *lockStep) answered(now time.Time) { s.inFlight, s.lastAnswer = max(0, s
 func (c *Conn) countSend(p *Sender, messages, bytes int) {
 	if l := c.IO.Loop(); p.step.sent(l.Now(), l.Group().Pace()) {
 		c.trip = roundTrip{since: l.Now()}
+		c.trial.fail(l.Now())
 		c.IO.SetPaced(false)
 	}
 	c.trip.inFlight = max(c.trip.inFlight, c.pending)
-	if c.trip.allows(leastPace) {
+	trip := min(c.trip.estimate, tripCounted)
+	if c.trial.wantsPace() {
+		trip = tripCounted
+	}
+	if trip >= paceSlack*leastPace {
 		c.loop.paceable.sends++
-		c.loop.paceable.trips += min(c.trip.estimate, tripCounted)
+		c.loop.paceable.trips += trip
 		c.loop.paceable.work += int64(messages + bytes/bytesPerWork)
 	}
 }
 
 // choosePace decides whether the connection is paced. One with a consumer never is: dispatch waits for its permits.
 func (c *Conn) choosePace() {
-	l := c.IO.Loop()
+	now, pace := c.IO.Loop().Now(), c.IO.Loop().Group().Pace()
 	if c.Session.Consumes() || !c.IO.CanPace() {
-		c.trip = roundTrip{since: l.Now()}
-	} else if !c.trip.update(l.Now()) {
+		c.trip = roundTrip{since: now}
+		c.trial.stop(now)
+	} else if tried := c.trial.update(now, pace); !c.trip.update(now) && !tried {
 		return
 	}
-	pace := l.Group().Pace()
-	c.IO.SetPaced(pace > 0 && c.trip.allows(pace))
+	slow := pace > 0 && c.trip.allows(pace)
+	if slow && c.trial.pace == 0 { // it would take a paced rate for the rate without
+		c.trial.stop(now)
+	}
+	c.IO.SetPaced(slow || pace > 0 && c.trial.allows(pace))
 }
 
 // sendMeter sums up the loads of all loops. Any goroutine.
@@ -134,4 +143,7 @@ func (m *sendMeter) add(l sendLoad, now time.Time) (sum sendLoad, over time.Dura
 }
 
 // CountFrame must be called for each request that has been handled.
-func (c *Conn) CountFrame() { c.trip.frames++ }
+func (c *Conn) CountFrame() {
+	c.trip.frames++
+	c.trial.frames++
+}
