@@ -21,6 +21,8 @@ func (readAhead) empty() bool                              { return true }
 func (readAhead) drop()                                    {}
 func (readAhead) read(s *tlsSocket, b []byte) (int, error) { return s.Conn.Read(b) }
 
+func (*tlsSocket) awaitPace() error { return nil }
+
 func listenConfig() *net.ListenConfig { return &net.ListenConfig{} }
 
 func (g *Group) acceptSockets(ln net.Listener) error {

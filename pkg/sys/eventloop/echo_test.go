@@ -113,6 +113,7 @@ func kinds() []kind {
 		{name: "pipe", backend: eventloop.DefaultBackend, pipe: true},
 		{name: "tls", backend: eventloop.DefaultBackend, tls: true},
 		{name: "paced", backend: eventloop.DefaultBackend, pace: 200 * time.Microsecond},
+		{name: "paced tls", backend: eventloop.DefaultBackend, tls: true, pace: 200 * time.Microsecond},
 	}
 }
 

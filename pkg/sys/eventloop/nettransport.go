@@ -60,6 +60,9 @@ func (k *netTransport) rearm() {
 		return
 	}
 	room := k.readBuffer()
+	if k.tls != nil {
+		k.tls.socket.mayPace = c.in.start == c.in.end
+	}
 	k.reads <- room[:c.readLimit(len(room))]
 	c.in.reading = true
 }

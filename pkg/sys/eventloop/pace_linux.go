@@ -67,10 +67,14 @@ func (p *pacer) poll(l *Loop, on *epoll) {
 
 // setTimer asks for the next multiple of pace, which is the same moment on all loops.
 func (p *pacer) setTimer(pace time.Duration) bool {
+	next := monotonic().Truncate(pace) + pace
+	return unix.TimerfdSettime(p.timer, unix.TFD_TIMER_ABSTIME, &unix.ItimerSpec{Value: unix.NsecToTimespec(int64(next))}, nil) == nil
+}
+
+func monotonic() time.Duration {
 	var now unix.Timespec
 	_, _, _ = unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_MONOTONIC, uintptr(unsafe.Pointer(&now)), 0)
-	next := time.Duration(now.Nano()).Truncate(pace) + pace
-	return unix.TimerfdSettime(p.timer, unix.TFD_TIMER_ABSTIME, &unix.ItimerSpec{Value: unix.NsecToTimespec(int64(next))}, nil) == nil
+	return time.Duration(now.Nano())
 }
 
 // setPaced moves the socket to the other epoll. Both are level-triggered, so no event is lost. If the kernel refuses, it stays.

@@ -10,6 +10,7 @@ import (
 type readAhead struct {
 	raw  syscall.RawConn
 	fill func(fd uintptr) bool
+	wait paceWait
 	root *Root
 	rest []byte
 	err  error
@@ -21,11 +22,8 @@ func (r *readAhead) read(s *tlsSocket, b []byte) (n int, err error) {
 	if r.empty() && (!s.established || len(b) >= tlsRecord) {
 		return s.Conn.Read(b)
 	}
-	if r.raw == nil {
-		if r.raw, err = s.Conn.(syscall.Conn).SyscallConn(); err != nil {
-			return 0, err
-		}
-		r.fill = func(fd uintptr) bool { return r.try(&s.group.pool, int(fd)) }
+	if err := r.prepare(s); err != nil {
+		return 0, err
 	}
 	for r.empty() && r.err == nil {
 		if err := r.raw.Read(r.fill); err != nil {
@@ -37,6 +35,15 @@ func (r *readAhead) read(s *tlsSocket, b []byte) (n int, err error) {
 		r.drop()
 	}
 	return n, r.err
+}
+
+func (r *readAhead) prepare(s *tlsSocket) (err error) {
+	if r.raw == nil {
+		r.raw, err = s.Conn.(syscall.Conn).SyscallConn()
+		r.fill = func(fd uintptr) bool { return r.try(&s.group.pool, int(fd)) }
+		r.wait.ready = r.wait.hasInput
+	}
+	return err
 }
 
 // try reads without waiting, and returns false if the socket is empty.

@@ -39,7 +39,7 @@ func (l *tlsListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &tlsConn{socket: tlsSocket{Conn: conn, group: l.group}}
+	c := &tlsConn{socket: tlsSocket{Conn: conn, group: l.group, unpaced: make(chan struct{}, 1)}}
 	c.Conn = tls.Server(&c.socket, l.config)
 	return c, nil
 }

@@ -19,9 +19,13 @@ type tlsSocket struct {
 	closed atomic.Bool
 	slot   bool // is counted in group.handshakes; never after the handshake
 
+	paced   atomic.Bool   // see Conn.SetPaced
+	unpaced chan struct{} // capacity 1; ends the reader's wait for the pace
+
 	// These belong to the goroutine that reads.
 	established bool
 	noWait      bool // Read returns only what is buffered
+	mayPace     bool // no part of a frame has come; the loop sets it before it asks for a read
 	ahead       readAhead
 
 	more atomic.Bool // another record follows at once
@@ -53,6 +57,12 @@ func (s *tlsSocket) Read(b []byte) (int, error) {
 	if s.noWait && s.ahead.empty() {
 		return 0, os.ErrDeadlineExceeded // crypto/tls keeps a partial record across a timeout
 	}
+	if s.mayPace && s.established && s.ahead.empty() && s.paced.Load() {
+		if err := s.awaitPace(); err != nil {
+			return 0, err
+		}
+	}
+	s.mayPace = false
 	return s.ahead.read(s, b)
 }
 
@@ -89,5 +99,13 @@ func (s *tlsSocket) flush() error {
 
 func (s *tlsSocket) Close() error {
 	s.closed.Store(true)
+	s.endPause()
 	return s.Conn.Close()
+}
+
+func (s *tlsSocket) endPause() {
+	select {
+	case s.unpaced <- struct{}{}:
+	default:
+	}
 }
