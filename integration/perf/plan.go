@@ -69,6 +69,9 @@ func (s *Series) pair(t *target.Target, of *scenario.Scenario) (*pairing, error)
 	if t.Peer != nil {
 		p.Notes = []string{t.Peer.About}
 	}
+	if t.Bin != "" && t.Protocol == "kafka" {
+		note = "The same client and load as for Kafka. Geminga syncs every write."
+	}
 	if note != "" {
 		p.Notes = append(p.Notes, note)
 	}

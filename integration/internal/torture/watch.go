@@ -17,6 +17,8 @@ type Watch struct {
 	PID   int
 	HTTP  string // host:port of the web service
 	Topic string // persistent://…
+
+	Transport http.RoundTripper // of a secure cluster; it must keep no connection
 }
 
 // State is what a broker holds at a moment, after a garbage collection.
@@ -118,6 +120,9 @@ func (w Watch) get(ctx context.Context, path string, read func(*http.Response) e
 		return err
 	}
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // no connection of ours is counted
+	if w.Transport != nil {
+		client.Transport = w.Transport
+	}
 	r, err := client.Do(req)
 	if err != nil {
 		return err

@@ -14,6 +14,8 @@ import (
 type Address struct {
 	URL   string
 	Admin string // of Pulsar's REST API; may be empty
+
+	TrustFile, TokenFile string // of a secure cluster
 }
 
 // Driver speaks one protocol.

@@ -13,6 +13,7 @@ type Scenario struct {
 	About string `json:"about"`
 
 	Cluster Cluster           `json:"cluster"`
+	Secure  bool              `json:"secure,omitempty"`
 	Broker  map[string]string `json:"broker,omitempty"`
 	Bookie  map[string]string `json:"bookie,omitempty"`
 	Env     map[string]string `json:"env,omitempty"`
@@ -118,6 +119,7 @@ func (s *Scenario) Load() string {
 			parts = append(parts, fmt.Sprintf(format, args...))
 		}
 	}
+	add(s.Secure, "TLS and tokens")
 	add(s.Generator == PulsarPerf, PulsarPerf)
 	add(s.Rate > 0, "%d/s", s.Rate)
 	add(s.Rate == 0, "no rate limit, %d in flight", s.Window)

@@ -72,6 +72,7 @@ func (s *Scenario) consistent() error {
 		{s.Restart.What == Consumers && s.Subscriptions == 0, "restarts of consumers need subscriptions"},
 		{s.Cluster.Standalone() && s.Restart.What == Bookies, "restarts of bookies need a cluster"},
 		{s.Generator == PulsarPerf && !s.plain(), "pulsar-perf takes one topic and one subscription, and no schema, join or restart"},
+		{s.Secure && (s.Cluster.Standalone() || s.Generator != GoClients), "secure needs a cluster and generator: go"},
 		{s.Cluster.Standalone() && len(s.Bookie) > 0, "bookie needs a cluster: a standalone takes all its settings from broker"},
 	} {
 		if rule.broken {

@@ -16,7 +16,7 @@ func (s *Server) Peaks(ctx context.Context) map[string]float64 {
 	peaks := map[string]float64{}
 	for {
 		for _, p := range s.Daemons.Brokers {
-			all, _ := torture.Watch{HTTP: p.HTTP}.Metrics(ctx) // it may be restarting
+			all, _ := torture.Watch{HTTP: p.HTTP, Transport: p.Client.Transport}.Metrics(ctx) // it may be restarting
 			for _, name := range s.scenario.Metrics {
 				if v, ok := all[name]; ok {
 					peaks[name] = max(peaks[name], v)
@@ -45,7 +45,7 @@ func (s *Server) Count(ctx context.Context) host.Events {
 		storing = s.Daemons.Brokers
 	}
 	for _, p := range storing {
-		metrics, _ := torture.Watch{HTTP: p.HTTP}.Metrics(ctx) // the report leaves out what is missing
+		metrics, _ := torture.Watch{HTTP: p.HTTP, Transport: p.Client.Transport}.Metrics(ctx) // the report leaves out what is missing
 		events[host.Syncs] += metrics["geminga_journal_syncs_total"]
 		events[host.SyncedBytes] += metrics["geminga_journal_written_bytes_total"]
 		events[host.Proposals] += metrics["geminga_bookie_proposals_total"]

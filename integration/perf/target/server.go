@@ -43,7 +43,7 @@ func (t *Target) Start(ctx context.Context, s *scenario.Scenario, dir string, cp
 		return nil, err
 	}
 	server := &Server{scenario: s, dir: dir, Daemons: &harness.Cluster{}}
-	if err := server.start(ctx, t.Bin, cpus); err != nil {
+	if err := server.start(ctx, t, cpus); err != nil {
 		_ = server.Stop()
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func (t *Target) reach(ctx context.Context, s *scenario.Scenario, cpus host.CPUs
 	return server, nil
 }
 
-func (s *Server) start(ctx context.Context, bin string, cpus host.CPUs) error {
+func (s *Server) start(ctx context.Context, t *Target, cpus host.CPUs) error {
 	size, kind := s.scenario.Cluster, "cluster"
 	if size.Standalone() {
 		kind = "standalone"
@@ -94,10 +94,13 @@ func (s *Server) start(ctx context.Context, bin string, cpus host.CPUs) error {
 	// The harness keeps all messages for its tests; these are the defaults again.
 	retention := []string{"defaultRetentionTimeInMinutes=0", "defaultRetentionSizeInMB=0"}
 	c, err := harness.NewOfKind(kind, harness.Options{
-		Bin: bin, Dir: s.dir, Brokers: size.Brokers, Bookies: size.Bookies,
+		Bin: t.Bin, Dir: s.dir, Brokers: size.Brokers, Bookies: size.Bookies, Secure: s.scenario.Secure,
 		BrokerSets: append(retention, pairs(s.scenario.Broker)...), BookieSets: pairs(s.scenario.Bookie), Env: pairs(s.scenario.Env),
 	})
 	if err != nil {
+		return err
+	}
+	if s.Address, err = addressOf(c, t.Protocol, s.scenario.Secure); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
@@ -116,9 +119,27 @@ func (s *Server) start(ctx context.Context, bin string, cpus host.CPUs) error {
 	for _, p := range c.All() {
 		pids = append(pids, p.PID())
 	}
-	s.Address = driver.Address{URL: c.ServiceURL(), Admin: "http://" + c.Brokers[0].HTTP}
 	s.Meter, s.CPUs = host.NewMeter(pids...), host.CPUsOf(pids...)
 	return nil
+}
+
+// addressOf says where a cluster that has not started will take clients. It gives the brokers Kafka's ports if they need them.
+func addressOf(c *harness.Cluster, protocol string, secure bool) (driver.Address, error) {
+	switch {
+	case secure:
+		return driver.Address{URL: c.ServiceURL(), TrustFile: c.Secret("clients/ca.pem"), TokenFile: c.Secret("clients/admin.token")}, nil
+	case protocol == "pulsar":
+		return driver.Address{URL: c.ServiceURL(), Admin: "http://" + c.Brokers[0].HTTP}, nil
+	}
+	var hosts []string
+	for _, p := range c.Brokers {
+		free, err := harness.FreeAddr()
+		if err != nil {
+			return driver.Address{}, err
+		}
+		hosts, p.Args = append(hosts, free), append(p.Args, "--set", "kafkaListeners=PLAINTEXT://"+free)
+	}
+	return driver.Address{URL: "kafka://" + strings.Join(hosts, ",")}, nil
 }
 
 func pairs(m map[string]string) (out []string) {

@@ -60,6 +60,9 @@ func Parse(text, bin string) (*Target, error) {
 	if err != nil {
 		return nil, err
 	}
+	if t.Bin != "" && t.Protocol == "kafka" {
+		where = cmp.Or(where, "Geminga") + ", Kafka's protocol"
+	}
 	t.Name = cmp.Or(t.Name, strings.TrimSpace(where+" "+Label(t.Sets)))
 	return t, nil
 }
@@ -106,6 +109,10 @@ func (t *Target) set(option string) (err error) {
 		t.Name = value
 	case slices.Contains([]string{"rounds", "variants", "goals"}, section):
 		err = errors.New("this is the same for all targets: use --set")
+	case t.Bin != "" && key == "protocol":
+		if t.Protocol = value; value != "pulsar" && value != "kafka" {
+			err = errors.New("a build speaks pulsar or kafka")
+		}
 	case t.Bin != "":
 		t.Sets = append(t.Sets, option)
 	default:
@@ -148,12 +155,14 @@ func (t *Target) describe(key, value string) (err error) {
 // Refuses says why the target cannot stand for the servers of s; nil if it can.
 func (t *Target) Refuses(s *scenario.Scenario) error {
 	switch {
+	case s.Secure && (t.Bin == "" || t.Protocol != "pulsar"):
+		return errors.New("perf has TLS and tokens only for a build and Pulsar's protocol")
+	case s.Generator == scenario.PulsarPerf && !t.takesPulsarPerf():
+		return errors.New("pulsar-perf needs Pulsar's protocol and REST API")
 	case t.Bin != "":
 		return nil
 	case s.Restart.Daemons():
 		return errors.New("perf restarts only the daemons of a build")
-	case s.Generator == scenario.PulsarPerf && (t.Protocol != "pulsar" || t.Peer == nil && t.Address.Admin == ""):
-		return errors.New("pulsar-perf needs Pulsar's protocol and REST API")
 	case t.Peer != nil && !s.Cluster.Standalone() && s.Cluster != scenario.Cluster{Brokers: 1, Bookies: 3}:
 		return fmt.Errorf("the scenario is for %v, and peers stand for a standalone or 1 + 3", s.Cluster)
 	case t.Peer != nil:
@@ -162,4 +171,8 @@ func (t *Target) Refuses(s *scenario.Scenario) error {
 		return fmt.Errorf("the scenario is for %v, and this address is %v", s.Cluster, t.cluster)
 	}
 	return nil
+}
+
+func (t *Target) takesPulsarPerf() bool {
+	return t.Protocol == "pulsar" && (t.Bin != "" || t.Peer != nil || t.Address.Admin != "")
 }

@@ -42,7 +42,12 @@ type session struct {
 }
 
 func (s *session) connect() (pulsar.Client, error) {
+	var token pulsar.Authentication
+	if s.address.TokenFile != "" {
+		token = pulsar.NewAuthenticationTokenFromFile(s.address.TokenFile)
+	}
 	return pulsar.NewClient(pulsar.ClientOptions{
+		TLSTrustCertsFilePath: s.address.TrustFile, Authentication: token,
 		URL: s.address.URL, OperationTimeout: s.load.Timeout, Logger: log.DefaultNopLogger(), MetricsRegisterer: s.metrics,
 		MemoryLimitBytes: -1, // the window is the limit
 	})

@@ -2,6 +2,7 @@
 about: ""             # a sentence for the report; not inherited
 
 cluster: {brokers: 0, bookies: 0}   # both 0: a standalone
+secure: false         # as make cluster SECURE=1: TLS everywhere, and tokens
 broker: {}            # settings of brokerd, for the builds that perf starts
 bookie: {}            # settings of bookied, likewise
 env: {}               # environment of both, likewise
