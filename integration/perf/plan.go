@@ -56,7 +56,7 @@ func (s *Series) pair(t *target.Target, of *scenario.Scenario) (*pairing, error)
 	}
 	p := &pairing{target: t, scenario: own, Target: report.Target{Name: t.Name, Kind: t.Protocol, Size: own.Size}}
 	if t.Bin != "" {
-		p.Kind = "build"
+		p.Kind, p.KafkaBuild = "build", t.Protocol == "kafka"
 	}
 	note, refusal := "", t.Refuses(own)
 	if refusal == nil {
@@ -69,7 +69,7 @@ func (s *Series) pair(t *target.Target, of *scenario.Scenario) (*pairing, error)
 	if t.Peer != nil {
 		p.Notes = []string{t.Peer.About}
 	}
-	if t.Bin != "" && t.Protocol == "kafka" {
+	if p.KafkaBuild {
 		note = "The same client and load as for Kafka. Geminga syncs every write."
 	}
 	if note != "" {

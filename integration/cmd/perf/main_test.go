@@ -66,6 +66,21 @@ func TestBuildBesideAnAddress(t *testing.T) {
 	}
 }
 
+func TestBuildByKafkasProtocol(t *testing.T) {
+	out := t.TempDir()
+	err := perfWith(t, out, "steady-250 --rounds 1 --set producers=2 --set consumers=2 --set warmup=100ms --set duration=200ms --against protocol=kafka")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := report.Read(out + "/report.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := r.Sections[0].Targets[1]; !got.KafkaBuild || got.Name != "Geminga, Kafka's protocol" || got.Runs[0].Messages+got.Runs[0].Unsent != 50 {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestABrokenPeerDoesNotEndTheSeries(t *testing.T) {
 	peer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
 	defer peer.Close()
@@ -114,6 +129,8 @@ func TestBadCommandsMeasureNothing(t *testing.T) {
 		"--against nats://127.0.0.1":            "HOST:PORT",
 		"--against nats://127.0.0.1:0,pid=x":    "no process",
 		"--against nats://127.0.0.1:0,size=100": "an address takes",
+		"--against protocol=amqp":               "a build speaks pulsar or kafka",
+		"steady-250 --set secure=true":          "secure needs a cluster",
 		"--draw main.go":                        "no report of perf",
 	} {
 		if err := perfWith(t, t.TempDir(), args); err == nil || !strings.Contains(err.Error(), want) {

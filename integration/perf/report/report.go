@@ -49,6 +49,8 @@ type Target struct {
 	NotRun  string        `json:"notRun,omitempty"`
 	Notes   []string      `json:"notes,omitempty"`
 	Runs    []load.Result `json:"runs,omitempty"`
+	// KafkaBuild marks a build that Kafka's client drives.
+	KafkaBuild bool `json:"kafkaBuild,omitempty"`
 	// ProfiledInvalid is why the run for the profile was invalid, if it was.
 	ProfiledInvalid string `json:"profiledInvalid,omitempty"`
 }

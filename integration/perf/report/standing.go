@@ -16,6 +16,7 @@ import (
 // Standing is the first target's place among the servers that are no builds, in one scenario. It goes by the medians.
 type Standing struct {
 	Scenario              string
+	Client                string // empty, or what follows the scenario's name in the row of a build that Kafka's client drives
 	Rate, P99, CPU, Floor Cell
 	Pulsar, Goal          Cell     // its CPU time divided by ours, and the verdict on that
 	Behind                []string // a figure each, with those who are better
@@ -33,12 +34,19 @@ func (s Standing) Verdict() Cell {
 	return Cell{Value: "nowhere", Class: "good"}
 }
 
-// Standings has the scenarios that name such a server.
+// Standings has the scenarios that name such a server. A build that Kafka's client drives has a second row, beside Kafka alone.
 func (r *Report) Standings() (all []Standing) {
 	for _, s := range r.Sections {
 		others := slices.DeleteFunc(slices.Clone(s.Targets), func(t Target) bool { return t.Kind == "build" })
-		if len(others) > 0 && len(s.Scenario.Variants) == 0 {
-			all = append(all, s.standing(others))
+		if len(others) == 0 || len(s.Scenario.Variants) > 0 {
+			continue
+		}
+		kafkas := slices.DeleteFunc(slices.Clone(others), func(t Target) bool { return !strings.HasPrefix(t.Kind, "kafka") })
+		all = append(all, s.standing(&s.Targets[0], others))
+		if i := slices.IndexFunc(s.Targets, func(t Target) bool { return t.KafkaBuild && t.NotRun == "" }); i >= 0 && len(kafkas) > 0 {
+			same := s.standing(&s.Targets[i], kafkas)
+			same.Client = ", Kafka's client"
+			all = append(all, same)
 		}
 	}
 	return all
@@ -46,8 +54,8 @@ func (r *Report) Standings() (all []Standing) {
 
 func (t *Target) valid() bool { return len(t.Runs) > 0 && len(t.Invalid()) == 0 }
 
-func (s *Section) standing(others []Target) Standing {
-	ours, tail := &s.Targets[0], figure(p99)
+func (s *Section) standing(ours *Target, others []Target) Standing {
+	tail := figure(p99)
 	if s.Scenario.Generator == scenario.PulsarPerf {
 		tail = func(r *load.Result) float64 { return r.Publish.At(99) }
 	}
@@ -112,7 +120,7 @@ func (r *Report) PrintStandings(out io.Writer) {
 			fmt.Fprintln(w, "\nscenario\tmessages/s\tp99, ms\tCPU\tfloor\tPulsar ÷ ours\tgoal\tpeers\tbehind in")
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%v\t%d\t%v\n",
-			s.Scenario, s.Rate.Value, s.P99.Value, s.CPU.Value, s.Floor.Value, s.Pulsar.Value, s.Goal, len(s.Compared), s.Verdict())
+			s.Scenario+s.Client, s.Rate.Value, s.P99.Value, s.CPU.Value, s.Floor.Value, s.Pulsar.Value, s.Goal, len(s.Compared), s.Verdict())
 	}
 	_ = w.Flush()
 }

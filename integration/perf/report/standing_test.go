@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"geminga/integration/perf/scenario"
@@ -35,5 +36,23 @@ func TestStandingsNameWhoIsAhead(t *testing.T) {
 		if got := fmt.Sprintf("%s %v, %v", s.Pulsar.Value, s.Goal, s.Verdict()); got != want {
 			t.Errorf("got %s\nwant %s", got, want)
 		}
+	}
+}
+
+func TestKafkasClientStandsBesideKafkaAlone(t *testing.T) {
+	r := example()
+	s := &r.Sections[0]
+	ours, kafka := example().Sections[0].Targets[0], example().Sections[0].Targets[0]
+	ours.KafkaBuild, kafka.Name, kafka.Kind = true, "K", "kafka-unsynced"
+	for i := range ours.Runs {
+		ours.Runs[i].Seconds, kafka.Runs[i].Seconds = 2, 5
+	}
+	s.Targets = append(s.Targets[:2], ours, kafka)
+	var got []string
+	for _, st := range r.Standings() {
+		got = append(got, fmt.Sprintf("%s %d %v", st.Client, len(st.Compared), st.Verdict()))
+	}
+	if want := []string{" 2 rate 100k: K (200k)", ", Kafka's client 1 nowhere"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -128,7 +128,7 @@ func addressOf(c *harness.Cluster, protocol string, secure bool) (driver.Address
 	switch {
 	case secure:
 		return driver.Address{URL: c.ServiceURL(), TrustFile: c.Secret("clients/ca.pem"), TokenFile: c.Secret("clients/admin.token")}, nil
-	case protocol == "pulsar":
+	case protocol != "kafka":
 		return driver.Address{URL: c.ServiceURL(), Admin: "http://" + c.Brokers[0].HTTP}, nil
 	}
 	var hosts []string
