@@ -6,18 +6,8 @@ import (
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/protocol"
 	"geminga/pkg/messaging/topic"
-	"geminga/pkg/sys/executor"
 	"geminga/rpc/pulsarpb"
 )
-
-// resumeConsumers tells the consumers of a connection that it is writable again.
-func (c *conn) resumeConsumers() {
-	for _, k := range c.consumers {
-		if t := k.topic; k.state == ready {
-			t.Executor().Post(executor.Func(t.Resume))
-		}
-	}
-}
 
 // serves reports whether the consumer is still open on this connection.
 func (c *conn) serves(t *topic.Consumer) bool {

@@ -22,7 +22,7 @@
 //   - SEND_ERROR makes clients drop the connection, so storage failures never cause one (TestLostTopic).
 //   - Clients match words in error texts: errorTable.text (TestTransientTexts).
 //   - ServiceNotReady in a lookup response makes clients disconnect: lookupErrorCode (TestLookupsWaitForTheMetadata).
-//   - The order of operations in sink prevents a lost wake-up between sink.Room and the loop (TestSlowConsumer).
+//   - The order of operations in waitingConsumers prevents a lost wake-up between sink.Wait and the loop (TestSlowConsumer).
 //   - When a loop's output budget is used up, a consumer gets a little more only after it has read everything. Slow
 //     consumers thus share a bound and starve no other (TestSlowConsumersShareABudget).
 package pulsar

@@ -7,20 +7,12 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-// sink is a connection as topics and subscriptions see it: topic.Sink. Its methods are called on executors.
-//
-// Room and the loop must not miss each other, or a subscription would wait for ever:
-//
-//	executor: Room                         loop: resumeIfWritable
-//	1 stalled = true                       a queued, full change
-//	2 look at queued and full              b if writable and stalled: stalled = false, Resume the consumers
-//
-// If 2 sees the state before a, then 1 came before a, and b sees stalled.
+// sink is a connection as topics and subscriptions see it: topic.SharedSink. Its methods are called on executors.
 type sink struct {
 	c       *conn
 	queued  atomic.Int64 // payload bytes in the outbox
 	full    atomic.Bool  // the socket's outbound buffer is above its high-water mark
-	stalled atomic.Bool  // somebody was told "not writable" and waits for Resume
+	waiting waitingConsumers
 }
 
 // maxQueued is how many payload bytes may wait in the outbox.
@@ -82,15 +74,6 @@ const minRoom = 32 << 10
 
 // Room implements topic.Sink.
 func (s *sink) Room() int {
-	room := s.room()
-	if room == 0 {
-		s.stalled.Store(true)
-		room = s.room()
-	}
-	return room
-}
-
-func (s *sink) room() int {
 	queued := s.queued.Load()
 	if queued >= maxQueued || s.full.Load() || s.c.Gone() {
 		return 0
@@ -104,12 +87,4 @@ func (s *sink) room() int {
 		return 0
 	}
 	return minRoom
-}
-
-// resumeIfWritable wakes the consumers that were told to wait, when the connection is writable again. On the loop.
-func (s *sink) resumeIfWritable() {
-	s.full.Store(!s.c.IO.Writable())
-	if s.room() > 0 && s.stalled.Swap(false) {
-		s.c.resumeConsumers()
-	}
 }

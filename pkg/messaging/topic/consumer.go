@@ -33,6 +33,7 @@ type Consumer struct {
 	allowance          *allowance // nil: it gets no more than its permits
 	perEntry           messagesPerEntry
 	sinkFull           bool // its Sink had no room when last asked
+	waits              bool // its SharedSink owes it a Resume
 
 	pending   pendingSet      // Shared and Key_Shared: delivered and unacknowledged
 	unacked   int64           // messages in pending
@@ -113,7 +114,7 @@ func (c *Consumer) Flow(n uint32) {
 // Resume says that the consumer's Sink has become writable again.
 func (c *Consumer) Resume() {
 	c.sub.exec.AssertCurrent()
-	c.sinkFull = false
+	c.sinkFull, c.waits = false, false
 	if !c.closed {
 		c.dispatcher.readMoreEntries()
 	}
@@ -168,6 +169,11 @@ func (c *Consumer) ready() bool { return c.budget() > 0 && c.room() > 0 }
 // room asks the Sink how many bytes it can take. After an answer of 0 the broker calls Resume.
 func (c *Consumer) room() int {
 	n := c.Sink.Room()
-	c.sinkFull = n == 0
+	if c.sinkFull = n == 0; c.sinkFull && !c.waits {
+		if s, ok := c.Sink.(SharedSink); ok {
+			c.waits = true
+			s.Wait(c)
+		}
+	}
 	return n
 }

@@ -51,7 +51,14 @@ type Sink interface {
 	// ReachedEnd tells the client that the topic is terminated and the consumer's subscription has no backlog.
 	ReachedEnd(c *Consumer)
 	// Room is how many payload bytes the connection should be given now; a single entry may exceed it. It is 0 while much
-	// output is queued. When it rises again, the broker posts Consumer.Resume for each consumer of the connection; Room
+	// output is queued. When it rises again, the broker posts Consumer.Resume for each consumer that got 0; Room
 	// shows the change before that.
 	Room() int
+}
+
+// SharedSink is a Sink of many consumers. It is told which of them wait, so that it need not resume all.
+type SharedSink interface {
+	Sink
+	// Wait says that Room was 0 for the consumer. It is not repeated before the consumer's Resume.
+	Wait(c *Consumer)
 }
