@@ -190,3 +190,23 @@ func TestFollowerWithTheLongerLogStandsIn(t *testing.T) {
 		t.Errorf("%s leads, want %s", got, long)
 	}
 }
+
+// No election timeout fires within a test's patience here.
+func TestStartingReplicaCampaignsOnlyWithoutALeader(t *testing.T) {
+	c := newCluster(t, 3, func(o *Options) {
+		o.Raft.PreferredTimeout, o.Raft.FollowerTimeout = 2*storagetest.Patience, 2*storagetest.Patience
+	})
+	c.fill(1, 7, 1)
+	first := c.leader(1)
+	if preferred := c.record(1).Replicas[0]; first != preferred {
+		t.Fatalf("%s leads instead of %s", first, preferred)
+	}
+	c.stop(first) // it hands over
+	next := c.nodes[c.leader(1)].node(1)
+	term := next.Raft.CurrentTerm()
+	c.start(first, nil)
+	c.eventually("it follows", func() bool { n := c.nodes[first].node(1); return n != nil && n.Leader() != "" })
+	if now := next.Raft.CurrentTerm(); now != term || !next.Leads() {
+		t.Errorf("its return has raised the term from %d to %d", term, now)
+	}
+}
