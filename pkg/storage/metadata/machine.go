@@ -97,12 +97,12 @@ func (m *Machine) Apply(txn Txn) (Outcome, []Item) {
 	version := int64(m.revision) + 1
 	for i := range txn.Ops {
 		op := &txn.Ops[i]
-		old, exists := m.Get(op.Key)
 		switch op.Kind {
 		case OpPut:
 			events = append(events, Item{Key: op.Key, Value: append([]byte{}, op.Value...), Version: version})
 			out.Versions[i] = version
 		case OpAdd:
+			old, _ := m.Get(op.Key)
 			sum, err := addCounter(old, op.Delta)
 			if err != nil {
 				return m.refuse(err, -1), nil
@@ -110,7 +110,7 @@ func (m *Machine) Apply(txn Txn) (Outcome, []Item) {
 			events = append(events, Item{Key: op.Key, Value: strconv.AppendInt(nil, sum, 10), Version: version})
 			out.Versions[i] = sum
 		case OpDelete:
-			if exists {
+			if _, exists := m.Get(op.Key); exists {
 				events = append(events, Item{Key: op.Key})
 			}
 		}
