@@ -71,7 +71,7 @@
 //	6 topic/dispatch.go:dispatcher.dispatch           chooses a consumer for each entry; what nobody can take is read again later
 //	7 topic/dispatch.go:dispatcher.flushDeliveries    calls pulsar/sink.go:sink.Deliver once for each consumer ══▶ the loop
 //	8 pulsar/loop.go:writeDeliveries                  deliver.go:conn.deliver writes the header and refers to the payload
-//	9 pulsar/sink.go:sink.resumeIfWritable            wakes consumers whose connection had been full
+//	9 pulsar/resume.go:sink.resumeIfWritable          wakes consumers whose connection had been full
 //
 // Acknowledge: from ACK to ACK_RESPONSE.
 //
