@@ -7,6 +7,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"geminga/cmd/internal/version"
 	"geminga/pkg/cli"
@@ -15,13 +16,20 @@ import (
 	"geminga/pkg/cli/terminal"
 )
 
+// sameSignalWithin allows for timeout(1), which signals both the process and its group.
+const sameSignalWithin = 500 * time.Millisecond
+
 func main() {
 	// A write to a closed pipe then fails, so consume can still deliver the acknowledgements of what it has written before.
 	signal.Ignore(syscall.SIGPIPE)
 	ctx, interrupt := context.WithCancel(context.Background())
-	signalled, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // as under nohup
+		signals = append(signals, syscall.SIGHUP)
+	}
+	signalled, stop := signal.NotifyContext(context.Background(), signals...)
 	context.AfterFunc(signalled, func() {
-		stop() // a second signal ends the process at once
+		time.AfterFunc(sameSignalWithin, stop) // a second signal then ends the process at once
 		interrupt()
 	})
 

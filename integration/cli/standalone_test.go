@@ -37,7 +37,8 @@ func TestOnAStandalone(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, broker){
 		"bytes": testBytes, "odd names": testOddNames, "consume": testConsumeAcknowledgesWhatItWrote, "produce": testProduceNamesWhatFailed,
 		"tail": testTail, "follow": testFollow, "Pulsar's client": testWithPulsarsClient, "Kafka": testKafkaGroup, "backlogs": testBacklogs,
-		"transactions": testTransactions, "damage": testConsumeLosesNothing,
+		"transactions": testTransactions, "damage": testConsumeLosesNothing, "signals": testSignalsRepeatNothing,
+		"deletions with clients": testRecursiveDeleteMeetsClients, "indented": testIndentedJSONIsOneLine,
 		"policies": testEveryPolicy, "deletions": testDeletions, "terminal": testTerminal, "many lines": testManyLines, "completion": testCompletion,
 	} {
 		t.Run(name, func(t *testing.T) {

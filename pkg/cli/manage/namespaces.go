@@ -3,16 +3,12 @@ package manage
 import (
 	"context"
 	"fmt"
-	"sync/atomic"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 
 	"geminga/pkg/cli/session"
-	"geminga/pkg/cli/terminal"
 	"geminga/pkg/cli/units"
 	"geminga/pkg/messaging/adminclient"
-	"geminga/pkg/messaging/naming"
 )
 
 // Namespaces returns the commands for namespaces.
@@ -100,89 +96,4 @@ func deleteNamespace(s *session.Session) *cobra.Command {
 	})
 	r.addFlags(cmd, "delete its topics too")
 	return s.Destructive(cmd)
-}
-
-// removal deletes namespaces, and the topics that they had when the user was asked. The broker's own forced deletion would also take
-// those that have come since, and shows no progress.
-type removal struct {
-	recursive, force bool
-	namespaces       []naming.NamespaceName
-	topics           []naming.TopicName
-}
-
-func (r *removal) addFlags(cmd *cobra.Command, recursive string) {
-	cmd.Flags().BoolVarP(&r.recursive, "recursive", "r", false, recursive)
-	cmd.Flags().BoolVar(&r.force, "force", false, "disconnect the clients of those topics")
-}
-
-func (r *removal) add(ctx context.Context, c session.Call, ns naming.NamespaceName) error {
-	topics, err := c.Admin.Topics(ctx, ns)
-	r.namespaces, r.topics = append(r.namespaces, ns), append(r.topics, topics...)
-	return err
-}
-
-func (r *removal) run(ctx context.Context, c session.Call, what string) error {
-	err := c.Confirm(ctx, func() ([]string, error) { return append([]string{what}, r.describe(ctx, c)...), nil })
-	if err == nil {
-		err = r.deleteTopics(ctx, c)
-	}
-	for i := 0; err == nil && i < len(r.namespaces); i++ {
-		err = c.Wait("Deleting "+r.namespaces[i].String(), func() error { return c.Admin.DeleteNamespace(ctx, r.namespaces[i]) })
-	}
-	return session.HintOn(session.Conflict, err, "Stop the clients, or add --force. Then run the command again: it goes on where it has stopped.")
-}
-
-func (r *removal) describe(ctx context.Context, c session.Call) []string {
-	if len(r.topics) == 0 {
-		return nil
-	}
-	const shown = 10
-	lines := []string{"It also deletes " + units.Plural(len(r.topics), "topic") + ", with all messages and subscriptions:"}
-	for _, t := range r.topics[:min(shown, len(r.topics))] {
-		lines = append(lines, "  "+session.Short(t.String()))
-	}
-	if len(r.topics) > shown {
-		lines = append(lines, "  and "+units.Count(len(r.topics)-shown)+" more")
-	}
-	var stored, backlog int64
-	for _, ns := range r.namespaces {
-		list, err := c.Admin.TopicSummaries(ctx, adminclient.Filter{Namespace: ns.String(), Fresh: true})
-		if err != nil { // the names say enough
-			return lines
-		}
-		for _, t := range list.Items {
-			stored, backlog = stored+t.StorageBytes, backlog+t.Backlog
-		}
-	}
-	return append(lines, fmt.Sprintf("They hold at least %s, and backlogs of %s.", units.RoughSize(stored), units.Plural(backlog, "entry")))
-}
-
-func (r *removal) deleteTopics(ctx context.Context, c session.Call) error {
-	var done atomic.Int64
-	all := int64(len(r.topics))
-	defer c.Err.Progress(func() string {
-		return fmt.Sprintf("Deleting topics %s %s of %s", terminal.Bar(done.Load(), all), units.Count(done.Load()), units.Count(all))
-	})()
-	g, failed := errgroup.WithContext(ctx)
-	g.SetLimit(8)
-	for _, name := range r.topics {
-		g.Go(func() error {
-			if failed.Err() != nil {
-				return failed.Err()
-			}
-			t, err := c.Admin.Topic(ctx, name)
-			if err == nil {
-				err = c.Admin.DeleteTopic(ctx, t, r.force)
-			}
-			if err != nil && !adminclient.IsNotFound(err) {
-				return fmt.Errorf("%s: %w", session.Short(name.String()), err)
-			}
-			done.Add(1)
-			return nil
-		})
-	}
-	if err := g.Wait(); err != nil {
-		return fmt.Errorf("%s of %s are deleted: %w", units.Count(done.Load()), units.Plural(all, "topic"), err)
-	}
-	return nil
 }

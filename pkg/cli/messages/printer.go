@@ -125,7 +125,9 @@ func (p *printer) add(ctx context.Context, m *client.Message) error {
 		p.pending.Write(c.key)
 		p.pending.Write(separator(p.keySeparator))
 	}
-	p.pending.Write(c.value)
+	if !c.decoded || !bytes.ContainsAny(c.value, "\r\n") || json.Compact(&p.pending, c.value) != nil { // some clients indent their JSON
+		p.pending.Write(c.value)
+	}
 	return p.pending.WriteByte('\n')
 }
 

@@ -62,6 +62,11 @@ func (c *Client) DeleteNamespace(ctx context.Context, ns naming.NamespaceName) e
 	return c.Do(ctx, http.MethodDelete, NamespacePath(ns), nil, nil)
 }
 
+// ForbidAutoTopicCreation keeps clients from creating topics in a namespace.
+func (c *Client) ForbidAutoTopicCreation(ctx context.Context, ns naming.NamespaceName) error {
+	return c.Do(ctx, http.MethodPost, NamespacePath(ns)+"/autoTopicCreation", map[string]bool{"allowAutoTopicCreation": false}, nil)
+}
+
 // UnloadNamespace closes its topics and releases its bundles.
 func (c *Client) UnloadNamespace(ctx context.Context, ns naming.NamespaceName) error {
 	return c.Do(ctx, http.MethodPut, NamespacePath(ns)+"/unload", nil, nil)
