@@ -210,3 +210,18 @@ func TestStartingReplicaCampaignsOnlyWithoutALeader(t *testing.T) {
 		t.Errorf("its return has raised the term from %d to %d", term, now)
 	}
 }
+
+func TestStartWithoutThePreferredReplica(t *testing.T) {
+	c := newCluster(t, 3, func(*Options) {})
+	c.fill(1, 7, 1)
+	replicas := c.record(1).Replicas
+	c.stop(replicas[1]) // its log stays shorter, so the votes cannot split
+	c.fill(1, 8, 1)
+	c.stopAll()
+	c.configure(func(o *Options) { o.Raft.FollowerTimeout = 2 * storagetest.Patience })
+	c.start(replicas[1], nil)
+	c.start(replicas[2], nil)
+	if got := c.leader(1); got != replicas[2] {
+		t.Errorf("%s leads without the last entries", got)
+	}
+}

@@ -148,7 +148,7 @@ func Open(d Deps) (_ *Group, err error) {
 			}
 			d.OnReady(leading)
 		},
-		Abstains: d.Joining, Eager: true,
+		Abstains: d.Joining,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("metadata group: %w", err)

@@ -74,7 +74,7 @@ type Options struct {
 	OnReady   func(leading bool)
 	Abstains  bool              // it takes no part in elections
 	Admits    func(string) bool // see Transport
-	Eager     bool              // see campaignAtStart
+	Preferred bool              // it campaigns first after a start
 }
 
 func raftConfig(self string, timeout time.Duration, o settings.RaftOptions) *raft.Config {
@@ -136,8 +136,8 @@ func (n *Node) Start(links *peers.Links, o settings.RaftOptions, no Options) err
 	}))
 	n.Transport.refusedVote = n.standIn
 	n.wg.Go(n.watchLeadership)
-	if no.Eager && !no.Abstains {
-		n.wg.Go(func() { n.campaignAtStart(no.Timeout) })
+	if !no.Abstains {
+		n.wg.Go(func() { n.campaignAtStart(no.Timeout, no.Preferred) })
 	}
 	return nil
 }

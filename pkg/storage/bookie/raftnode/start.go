@@ -14,17 +14,25 @@ const (
 	askEvery = 50 * time.Millisecond
 	// askPatience keeps a voter that is down from holding up the next question to the others.
 	askPatience = 200 * time.Millisecond
-	// startTurn keeps apart the members of the metadata group, which are all eager.
+	// startTurn keeps the replicas of a group apart.
 	startTurn = 150 * time.Millisecond
+	// headStart lets the preferred replica win, even if its bookie starts a little later.
+	headStart = 750 * time.Millisecond
 )
 
 // campaignAtStart spares a group whose replicas all start the wait for an election timeout. Until that timeout could fire, it asks
 // the voters for pre-votes, and campaigns when it has a majority. A voter that follows a leader gives none, so a replica that returns
 // to a working group disturbs nobody.
-func (n *Node) campaignAtStart(timeout time.Duration) {
-	end, pause := time.Now().Add(timeout), time.Duration(0)
-	if n.ID == ledger.MetadataGroup {
-		pause = time.Duration(n.Rank("")) * startTurn
+func (n *Node) campaignAtStart(timeout time.Duration, preferred bool) {
+	end, pause := time.Now().Add(timeout), time.Duration(n.Rank(""))*startTurn
+	switch {
+	case preferred:
+		pause = 0
+	case n.ID == ledger.MetadataGroup:
+	case n.Raft.CurrentTerm() <= 1: // the preferred replica of a new group may not have heard of it yet
+		return
+	default:
+		pause += min(headStart, timeout/2)
 	}
 	for ; ; pause = askEvery {
 		select {

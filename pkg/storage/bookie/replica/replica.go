@@ -112,7 +112,7 @@ func openReplica(d Deps, info metadata.GroupInfo, failed func(ledger.GroupID, er
 		OnReady:   d.Metrics.Leading,
 		Admits:    g.admits,
 		Abstains:  g.joining(),
-		Eager:     slices.Index(info.Replicas, self) == 0,
+		Preferred: slices.Index(info.Replicas, self) == 0,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("group %d: %w", info.ID, err)
