@@ -36,12 +36,18 @@ func TestOnlyPacedConnectionsWait(t *testing.T) {
 	}
 	r.group.SetPace(neverAgain)
 	echoed(t, paced, frame(5<<20, 2)) // the first beat comes at once, and lasts to the end of a frame
-	<-send(paced, frame(10, 3))
-	for range 20 {
-		echoed(t, other, frame(10, 4))
+	waits := func() bool {
+		before := h.frames.Load()
+		<-send(paced, frame(10, 3))
+		for range 20 {
+			echoed(t, other, frame(10, 4))
+		}
+		return h.frames.Load() == before+20
 	}
-	if n := h.frames.Load(); n != 3+1+20 {
-		t.Errorf("%d frames were read: the paced one has not waited", n)
+	if !waits() { // a frame that ends with the turn's share leaves the loop looking for more, once
+		if expect(t, paced, frame(10, 3)); !waits() {
+			t.Fatal("the paced connection has not waited")
+		}
 	}
 	setPaced(false)
 	expect(t, paced, frame(10, 3))
