@@ -24,23 +24,17 @@ const (
 // the voters for pre-votes, and campaigns when it has a majority. A voter that follows a leader gives none, so a replica that returns
 // to a working group disturbs nobody.
 func (n *Node) campaignAtStart(timeout time.Duration, preferred bool) {
-	end, pause := time.Now().Add(timeout), time.Duration(n.Rank(""))*startTurn
-	switch {
-	case preferred:
-		pause = 0
-	case n.ID == ledger.MetadataGroup:
-	case n.Raft.CurrentTerm() <= 1: // the preferred replica of a new group may not have heard of it yet
-		return
-	default:
-		pause += min(headStart, timeout/2)
+	if !preferred && n.ID != ledger.MetadataGroup && n.Raft.CurrentTerm() <= 1 {
+		return // the preferred replica of a new group may not have heard of it yet
 	}
-	for ; ; pause = askEvery {
+	end := time.Now().Add(timeout)
+	for pause := n.firstPause(timeout, preferred); ; pause = askEvery {
 		select {
 		case <-time.After(pause):
 		case <-n.Stop:
 			return
 		}
-		if n.Leader() != "" || n.Raft.State() != raft.Follower || n.Rank("") < 0 || n.IsAlone() || !time.Now().Before(end) {
+		if !n.lacksLeader() || !time.Now().Before(end) {
 			return
 		}
 		if term := n.Raft.CurrentTerm(); n.hasPreVotes(term+1) && n.Raft.CurrentTerm() == term && time.Now().Before(end) {
@@ -48,6 +42,22 @@ func (n *Node) campaignAtStart(timeout time.Duration, preferred bool) {
 			return
 		}
 	}
+}
+
+func (n *Node) firstPause(timeout time.Duration, preferred bool) time.Duration {
+	turn := time.Duration(n.Rank("")) * startTurn
+	switch {
+	case preferred:
+		return 0
+	case n.ID == ledger.MetadataGroup:
+		return turn
+	}
+	return turn + min(headStart, timeout/2)
+}
+
+// lacksLeader reports whether this is one of several voters, and neither follows a leader nor campaigns.
+func (n *Node) lacksLeader() bool {
+	return n.Leader() == "" && n.Raft.State() == raft.Follower && n.Rank("") >= 0 && !n.IsAlone()
 }
 
 // hasPreVotes reports whether a majority has said in time that it would elect this replica in that term.
