@@ -39,6 +39,7 @@ func TestOnAStandalone(t *testing.T) {
 		"tail": testTail, "follow": testFollow, "Pulsar's client": testWithPulsarsClient, "Kafka": testKafkaGroup, "backlogs": testBacklogs,
 		"transactions": testTransactions, "damage": testConsumeLosesNothing, "signals": testSignalsRepeatNothing,
 		"deletions with clients": testRecursiveDeleteMeetsClients, "indented": testIndentedJSONIsOneLine,
+		"keys": testKeysGoWhereKafkaPutsThem,
 		"policies": testEveryPolicy, "deletions": testDeletions, "terminal": testTerminal, "many lines": testManyLines, "completion": testCompletion,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -3077,13 +3077,16 @@ type CommandPartitionedTopicMetadata struct {
 	OriginalAuthData            *string                `protobuf:"bytes,4,opt,name=original_auth_data,json=originalAuthData" json:"original_auth_data,omitempty"`
 	OriginalAuthMethod          *string                `protobuf:"bytes,5,opt,name=original_auth_method,json=originalAuthMethod" json:"original_auth_method,omitempty"`
 	MetadataAutoCreationEnabled *bool                  `protobuf:"varint,6,opt,name=metadata_auto_creation_enabled,json=metadataAutoCreationEnabled,def=1" json:"metadata_auto_creation_enabled,omitempty"`
-	unknownFields               protoimpl.UnknownFields
-	sizeCache                   protoimpl.SizeCache
+	// Geminga's own: the answer shall say whether the topic is one of Kafka's.
+	AskKafkaTopic *bool `protobuf:"varint,100,opt,name=ask_kafka_topic,json=askKafkaTopic,def=0" json:"ask_kafka_topic,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 // Default values for CommandPartitionedTopicMetadata fields.
 const (
 	Default_CommandPartitionedTopicMetadata_MetadataAutoCreationEnabled = bool(true)
+	Default_CommandPartitionedTopicMetadata_AskKafkaTopic               = bool(false)
 )
 
 func (x *CommandPartitionedTopicMetadata) Reset() {
@@ -3158,16 +3161,30 @@ func (x *CommandPartitionedTopicMetadata) GetMetadataAutoCreationEnabled() bool 
 	return Default_CommandPartitionedTopicMetadata_MetadataAutoCreationEnabled
 }
 
+func (x *CommandPartitionedTopicMetadata) GetAskKafkaTopic() bool {
+	if x != nil && x.AskKafkaTopic != nil {
+		return *x.AskKafkaTopic
+	}
+	return Default_CommandPartitionedTopicMetadata_AskKafkaTopic
+}
+
 type CommandPartitionedTopicMetadataResponse struct {
-	state         protoimpl.MessageState                              `protogen:"open.v1"`
-	Partitions    *uint32                                             `protobuf:"varint,1,opt,name=partitions" json:"partitions,omitempty"`
-	RequestId     *uint64                                             `protobuf:"varint,2,req,name=request_id,json=requestId" json:"request_id,omitempty"`
-	Response      *CommandPartitionedTopicMetadataResponse_LookupType `protobuf:"varint,3,opt,name=response,enum=geminga.pulsar.v1.CommandPartitionedTopicMetadataResponse_LookupType" json:"response,omitempty"`
-	Error         *ServerError                                        `protobuf:"varint,4,opt,name=error,enum=geminga.pulsar.v1.ServerError" json:"error,omitempty"`
-	Message       *string                                             `protobuf:"bytes,5,opt,name=message" json:"message,omitempty"`
+	state      protoimpl.MessageState                              `protogen:"open.v1"`
+	Partitions *uint32                                             `protobuf:"varint,1,opt,name=partitions" json:"partitions,omitempty"`
+	RequestId  *uint64                                             `protobuf:"varint,2,req,name=request_id,json=requestId" json:"request_id,omitempty"`
+	Response   *CommandPartitionedTopicMetadataResponse_LookupType `protobuf:"varint,3,opt,name=response,enum=geminga.pulsar.v1.CommandPartitionedTopicMetadataResponse_LookupType" json:"response,omitempty"`
+	Error      *ServerError                                        `protobuf:"varint,4,opt,name=error,enum=geminga.pulsar.v1.ServerError" json:"error,omitempty"`
+	Message    *string                                             `protobuf:"bytes,5,opt,name=message" json:"message,omitempty"`
+	// Geminga's own, and only if asked: the topic's keys belong in the partitions that Kafka's Java producer chooses.
+	KafkaTopic    *bool `protobuf:"varint,100,opt,name=kafka_topic,json=kafkaTopic,def=0" json:"kafka_topic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
+
+// Default values for CommandPartitionedTopicMetadataResponse fields.
+const (
+	Default_CommandPartitionedTopicMetadataResponse_KafkaTopic = bool(false)
+)
 
 func (x *CommandPartitionedTopicMetadataResponse) Reset() {
 	*x = CommandPartitionedTopicMetadataResponse{}
@@ -3232,6 +3249,13 @@ func (x *CommandPartitionedTopicMetadataResponse) GetMessage() string {
 		return *x.Message
 	}
 	return ""
+}
+
+func (x *CommandPartitionedTopicMetadataResponse) GetKafkaTopic() bool {
+	if x != nil && x.KafkaTopic != nil {
+		return *x.KafkaTopic
+	}
+	return Default_CommandPartitionedTopicMetadataResponse_KafkaTopic
 }
 
 // Which broker serves this topic?
@@ -8004,7 +8028,7 @@ const file_pulsar_proto_rawDesc = "" +
 	"\bresponse\x18\x02 \x01(\v2\x1b.geminga.pulsar.v1.AuthDataR\bresponse\x12,\n" +
 	"\x10protocol_version\x18\x03 \x01(\x05:\x010R\x0fprotocolVersion\"\r\n" +
 	"\vCommandPing\"\r\n" +
-	"\vCommandPong\"\xb0\x02\n" +
+	"\vCommandPong\"\xdf\x02\n" +
 	"\x1fCommandPartitionedTopicMetadata\x12\x14\n" +
 	"\x05topic\x18\x01 \x02(\tR\x05topic\x12\x1d\n" +
 	"\n" +
@@ -8012,7 +8036,8 @@ const file_pulsar_proto_rawDesc = "" +
 	"\x12original_principal\x18\x03 \x01(\tR\x11originalPrincipal\x12,\n" +
 	"\x12original_auth_data\x18\x04 \x01(\tR\x10originalAuthData\x120\n" +
 	"\x14original_auth_method\x18\x05 \x01(\tR\x12originalAuthMethod\x12I\n" +
-	"\x1emetadata_auto_creation_enabled\x18\x06 \x01(\b:\x04trueR\x1bmetadataAutoCreationEnabled\"\xc2\x02\n" +
+	"\x1emetadata_auto_creation_enabled\x18\x06 \x01(\b:\x04trueR\x1bmetadataAutoCreationEnabled\x12-\n" +
+	"\x0fask_kafka_topic\x18d \x01(\b:\x05falseR\raskKafkaTopic\"\xea\x02\n" +
 	"'CommandPartitionedTopicMetadataResponse\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x01(\rR\n" +
@@ -8021,7 +8046,9 @@ const file_pulsar_proto_rawDesc = "" +
 	"request_id\x18\x02 \x02(\x04R\trequestId\x12a\n" +
 	"\bresponse\x18\x03 \x01(\x0e2E.geminga.pulsar.v1.CommandPartitionedTopicMetadataResponse.LookupTypeR\bresponse\x124\n" +
 	"\x05error\x18\x04 \x01(\x0e2\x1e.geminga.pulsar.v1.ServerErrorR\x05error\x12\x18\n" +
-	"\amessage\x18\x05 \x01(\tR\amessage\"%\n" +
+	"\amessage\x18\x05 \x01(\tR\amessage\x12&\n" +
+	"\vkafka_topic\x18d \x01(\b:\x05falseR\n" +
+	"kafkaTopic\"%\n" +
 	"\n" +
 	"LookupType\x12\v\n" +
 	"\aSuccess\x10\x00\x12\n" +

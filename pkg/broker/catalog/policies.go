@@ -76,9 +76,16 @@ func (ps *Policies) EditTopicPolicies(ctx context.Context, name naming.TopicName
 	if err != nil {
 		return err
 	}
-	return ps.editPolicies(ctx, policyLevel{name.Tenant, policiesKey(name), namespace}, edit, func(ctx context.Context) (metadata.Txn, error) {
+	level := policyLevel{name.Tenant, policiesKey(name), namespace}
+	return ps.editPolicies(ctx, level, policy.KeepingKafkaTopic(edit), func(ctx context.Context) (metadata.Txn, error) {
 		return ps.whileExists(ctx, name)
 	})
+}
+
+// IsKafkaTopic is that of a topic's own policies. It is false for a topic that does not exist.
+func (ps *Policies) IsKafkaTopic(ctx context.Context, name naming.TopicName) (bool, error) {
+	own, err := ps.watch.policiesAt(ctx, policiesKey(name))
+	return own.IsKafkaTopic(), err
 }
 
 // whileExists returns the condition for storing the policies of a topic, so that none are stored after its deletion.

@@ -70,7 +70,7 @@ func (c *conn) refuseCommand(cmd *pulsarpb.BaseCommand, err error) {
 	case pulsarpb.BaseCommand_LOOKUP:
 		c.replyLookup(request, ownership.Location{}, err)
 	case pulsarpb.BaseCommand_PARTITIONED_METADATA:
-		c.replyPartitions(request, 0, err)
+		c.replyPartitions(request, partitioning{}, err)
 	case pulsarpb.BaseCommand_GET_SCHEMA:
 		c.reply(&pulsarpb.BaseCommand{
 			Type:              pulsarpb.BaseCommand_GET_SCHEMA_RESPONSE.Enum(),

@@ -26,19 +26,30 @@ func handlePartitionedMetadata(c *conn, cmd *pulsarpb.BaseCommand) error {
 		err = errNoTransactions
 	}
 	if err != nil {
-		c.replyPartitions(request, 0, err)
+		c.replyPartitions(request, partitioning{}, err)
 		return nil
 	}
-	ingress.AskMetadata(c.Conn, func(ctx context.Context) (int, error) {
+	ingress.AskMetadata(c.Conn, func(ctx context.Context) (p partitioning, err error) {
 		if coordinators {
-			return c.server.transactions.Count(ctx)
+			p.count, err = c.server.transactions.Count(ctx)
+			return p, err
 		}
-		return c.server.catalog.PartitionsForClient(ctx, name, req.GetMetadataAutoCreationEnabled())
-	}, func(n int, err error) { c.replyPartitions(request, uint32(n), err) })
+		p.count, err = c.server.catalog.PartitionsForClient(ctx, name, req.GetMetadataAutoCreationEnabled())
+		if err == nil && p.count > 0 && req.GetAskKafkaTopic() {
+			p.kafkaTopic, err = c.server.catalog.Policies.IsKafkaTopic(ctx, name)
+		}
+		return p, err
+	}, func(p partitioning, err error) { c.replyPartitions(request, p, err) })
 	return nil
 }
 
-func (c *conn) replyPartitions(request uint64, n uint32, err error) {
+// partitioning is what a producer needs to choose a partition.
+type partitioning struct {
+	count      int
+	kafkaTopic bool
+}
+
+func (c *conn) replyPartitions(request uint64, p partitioning, err error) {
 	r := &pulsarpb.CommandPartitionedTopicMetadataResponse{RequestId: proto.Uint64(request)}
 	if err != nil {
 		code := c.lookupErrorCode(err)
@@ -46,7 +57,10 @@ func (c *conn) replyPartitions(request uint64, n uint32, err error) {
 		r.Error, r.Message = code.Enum(), proto.String(c.server.errors.text(code, err))
 	} else {
 		r.Response = pulsarpb.CommandPartitionedTopicMetadataResponse_Success.Enum()
-		r.Partitions = proto.Uint32(n)
+		r.Partitions = proto.Uint32(uint32(p.count))
+	}
+	if p.kafkaTopic {
+		r.KafkaTopic = proto.Bool(true)
 	}
 	c.reply(&pulsarpb.BaseCommand{
 		Type: pulsarpb.BaseCommand_PARTITIONED_METADATA_RESPONSE.Enum(), PartitionMetadataResponse: r,

@@ -132,6 +132,7 @@ func (e *entry) unpack(from start) (*unpacked, error) {
 		Key: meta.GetPartitionKey(), HasKey: meta.PartitionKey != nil, KeyBase64: meta.GetPartitionKeyB64Encoded(),
 		PublishTime: timeOf(meta.GetPublishTime()), EventTime: timeOf(meta.GetEventTime()), Producer: meta.GetProducerName(),
 		SequenceID: int64(meta.GetSequenceId()), SchemaVersion: decodeVersion(meta.SchemaVersion), Redeliveries: e.redeliveries,
+		PropertyList: meta.Properties,
 	}}
 	if len(e.earlierChunks) > 0 {
 		u.ID.FirstChunk = new(e.earlierChunks[0])
@@ -223,7 +224,7 @@ func (u *unpacked) next() *Message {
 	}
 	m.Key, m.HasKey, m.KeyBase64 = single.GetPartitionKey(), single.PartitionKey != nil, single.GetPartitionKeyB64Encoded()
 	m.Properties, m.OrderingKey, m.NullValue = mapOf(single.Properties), single.OrderingKey, single.GetNullValue()
-	m.EventTime = timeOf(single.GetEventTime())
+	m.EventTime, m.PropertyList = timeOf(single.GetEventTime()), single.Properties
 	u.ID.BatchIndex++
 	return &m
 }

@@ -110,36 +110,47 @@ func (c *Client) Partitions(ctx context.Context, topic string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	return c.partitions(ctx, name, false)
+	p, err := c.partitioning(ctx, name, false)
+	return p.count, err
 }
 
-func (c *Client) partitions(ctx context.Context, name naming.TopicName, create bool) (n int, err error) {
+// partitioning is what a broker says of a topic's partitions.
+type partitioning struct {
+	count      int
+	kafkaTopic bool
+}
+
+func (c *Client) partitioning(ctx context.Context, name naming.TopicName, create bool) (p partitioning, err error) {
 	err = c.ask(ctx, func(request *uint64) *pulsarpb.BaseCommand {
 		return &pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_PARTITIONED_METADATA.Enum(), PartitionMetadata: &pulsarpb.CommandPartitionedTopicMetadata{
-			RequestId: request, Topic: new(name.String()), MetadataAutoCreationEnabled: &create,
+			RequestId: request, Topic: new(name.String()), MetadataAutoCreationEnabled: &create, AskKafkaTopic: new(true),
 		}}
 	}, func(answer *pulsarpb.BaseCommand) error {
 		r := answer.PartitionMetadataResponse
 		if r.GetResponse() == pulsarpb.CommandPartitionedTopicMetadataResponse_Failed {
 			return &ServerError{r.GetError(), r.GetMessage()}
 		}
-		n = int(r.GetPartitions())
+		p = partitioning{int(r.GetPartitions()), r.GetKafkaTopic()}
 		return nil
 	})
-	return n, err
+	return p, err
 }
 
 // expand returns the partitions of a topic, or the topic itself.
 func (c *Client) expand(ctx context.Context, name naming.TopicName, create bool) ([]naming.TopicName, error) {
-	n, err := c.partitions(ctx, name, create)
-	if err != nil || n == 0 || name.Partition >= 0 {
-		return []naming.TopicName{name}, err
+	p, err := c.partitioning(ctx, name, create)
+	return p.names(name), err
+}
+
+func (p partitioning) names(topic naming.TopicName) []naming.TopicName {
+	if p.count == 0 || topic.Partition >= 0 {
+		return []naming.TopicName{topic}
 	}
-	names := make([]naming.TopicName, n)
+	names := make([]naming.TopicName, p.count)
 	for i := range names {
-		names[i] = name.WithPartition(i)
+		names[i] = topic.WithPartition(i)
 	}
-	return names, nil
+	return names
 }
 
 // Topics returns the full names of the persistent topics of a namespace, each partition by itself.

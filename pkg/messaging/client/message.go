@@ -119,6 +119,8 @@ type Message struct {
 	HasKey     bool
 	KeyBase64  bool // Key is the Base64 text of bytes
 	Properties map[string]string
+	// PropertyList has the properties as they are stored: in order, and with the names that are repeated.
+	PropertyList []*pulsarpb.KeyValue
 
 	OrderingKey   []byte
 	PublishTime   time.Time
@@ -140,6 +142,8 @@ type Outgoing struct {
 	HasKey     bool // needed only for the empty key
 	KeyBase64  bool // Key is the Base64 text of bytes
 	Properties map[string]string
+	// PropertyList is sent after Properties. It keeps its order, and may repeat a name.
+	PropertyList []*pulsarpb.KeyValue
 
 	OrderingKey []byte
 	EventTime   time.Time
@@ -155,11 +159,18 @@ func (m *Outgoing) key() *string {
 	return nil
 }
 
+func (m *Outgoing) pairs() []*pulsarpb.KeyValue {
+	return append(pairsOf(m.Properties), m.PropertyList...)
+}
+
 // size is about what the message takes in memory.
 func (m *Outgoing) size() int {
 	n := len(m.Payload) + len(m.Key) + len(m.OrderingKey)
 	for key, value := range m.Properties {
 		n += len(key) + len(value) + 8
+	}
+	for _, pair := range m.PropertyList {
+		n += len(pair.GetKey()) + len(pair.GetValue()) + 8
 	}
 	for _, cluster := range m.ReplicateTo {
 		n += len(cluster) + 2

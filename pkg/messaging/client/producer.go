@@ -29,7 +29,7 @@ type ProducerOptions struct {
 	BatchMessages   int           // the most in a batch; 0: no batches
 	BatchDelay      time.Duration // default 1 ms
 
-	Hash            Hash // default JavaStringHash
+	Hash            Hash // default: as Kafka's Java producer on Kafka's topics, else JavaStringHash
 	SinglePartition bool // messages without a key go to one partition, and not to each in turn
 	Lazy            bool // connect to a partition at its first message
 	NoCreate        bool // a missing topic is TopicNotFound
@@ -48,7 +48,8 @@ type Producer struct {
 
 	mu           sync.Mutex
 	partitions   []*partitionProducer // only grows
-	turn         int                  // chooses the partition of a message without a key
+	kafkaTopic   bool
+	turn         int // chooses the partition of a message without a key
 	pending      int
 	pendingBytes int
 	room         signal
@@ -63,17 +64,15 @@ func (c *Client) NewProducer(ctx context.Context, o ProducerOptions) (*Producer,
 	o.SendTimeout = cmp.Or(o.SendTimeout, 30*time.Second)
 	o.MaxPending, o.MaxPendingBytes = cmp.Or(o.MaxPending, 1000), cmp.Or(o.MaxPendingBytes, 16<<20)
 	o.BatchDelay = cmp.Or(o.BatchDelay, time.Millisecond)
-	if o.Hash == nil {
-		o.Hash = JavaStringHash
-	}
-	names, err := c.expand(ctx, name, !o.NoCreate)
+	layout, err := c.partitioning(ctx, name, !o.NoCreate)
 	if err != nil {
 		return nil, err
 	}
+	names := layout.names(name)
 	p := &Producer{client: c, opts: o, topic: name, turn: rand.N(len(names))}
 	p.life, p.end = context.WithCancelCause(c.life)
 	context.AfterFunc(p.life, p.failPending)
-	p.grow(names)
+	p.adopt(layout)
 	if !o.Lazy {
 		if err := forAll(p.partitions, func(pp *partitionProducer) error { return pp.link.open(ctx) }); err != nil {
 			_ = p.Close(ctx)
@@ -82,17 +81,19 @@ func (c *Client) NewProducer(ctx context.Context, o ProducerOptions) (*Producer,
 	}
 	if names[0] != name {
 		c.refreshWhile(p.life, func() {
-			if names, err := c.expand(p.life, name, false); err == nil {
-				p.grow(names)
+			if layout, err := c.partitioning(p.life, name, false); err == nil {
+				p.adopt(layout)
 			}
 		})
 	}
 	return p, nil
 }
 
-func (p *Producer) grow(names []naming.TopicName) {
+func (p *Producer) adopt(layout partitioning) {
+	names := layout.names(p.topic)
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.kafkaTopic = layout.kafkaTopic
 	for _, name := range names[min(len(names), len(p.partitions)):] {
 		p.partitions = append(p.partitions, newPartitionProducer(p, name))
 	}
@@ -139,20 +140,21 @@ func (p *Producer) Send(ctx context.Context, m *Outgoing) (MessageID, error) {
 // SendAsync waits while too much is pending. Unless it returns an error, done is called once, and must not block.
 func (p *Producer) SendAsync(ctx context.Context, m *Outgoing, done func(MessageID, error)) error {
 	size := m.size()
-	return p.admit(ctx, m.key(), size, func(pp *partitionProducer) error { return pp.addMessage(m, waiter{done, size}) })
+	return p.admit(ctx, routingKey{m.key(), m.KeyBase64}, size, func(pp *partitionProducer) error { return pp.addMessage(m, waiter{done, size}) })
 }
 
 // SendEntry is SendAsync for an entry as a topic stores it: a batch, a chunk or a marker, compressed or encrypted. Metadata and body
 // are sent unchanged, so the sequence ids, the producer's name and the schema's version are the caller's business.
 func (p *Producer) SendEntry(ctx context.Context, meta *pulsarpb.MessageMetadata, body []byte, done func(MessageID, error)) error {
-	return p.admit(ctx, meta.PartitionKey, len(body), func(pp *partitionProducer) error {
+	key := routingKey{meta.PartitionKey, meta.GetPartitionKeyB64Encoded()}
+	return p.admit(ctx, key, len(body), func(pp *partitionProducer) error {
 		pp.flushBatch()
 		return pp.addEntry(meta, body, []waiter{{done, len(body)}}, false)
 	})
 }
 
 // admit calls add under the lock, when the key's partition has been connected and there is room.
-func (p *Producer) admit(ctx context.Context, key *string, size int, add func(*partitionProducer) error) error {
+func (p *Producer) admit(ctx context.Context, key routingKey, size int, add func(*partitionProducer) error) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	pp := p.choose(key)
@@ -179,10 +181,10 @@ func (p *Producer) admit(ctx context.Context, key *string, size int, add func(*p
 	return nil
 }
 
-func (p *Producer) choose(key *string) *partitionProducer {
+func (p *Producer) choose(key routingKey) *partitionProducer {
 	n := len(p.partitions)
-	if key != nil && n > 1 {
-		return p.partitions[int(p.opts.Hash(*key))%n]
+	if key.text != nil && n > 1 {
+		return p.partitions[int(p.hash(key))%n]
 	}
 	if !p.opts.SinglePartition && len(p.partitions[p.turn].batch.waiters) == 0 { // a batch that has begun is filled first
 		p.turn = (p.turn + 1) % n

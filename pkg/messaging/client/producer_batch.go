@@ -32,7 +32,7 @@ func (pp *partitionProducer) batchable(m *Outgoing, size int) bool {
 
 func (pp *partitionProducer) addToBatch(m *Outgoing, sequence int64, w waiter) error {
 	single, err := proto.Marshal(&pulsarpb.SingleMessageMetadata{
-		PayloadSize: new(int32(len(m.Payload))), SequenceId: new(uint64(sequence)), Properties: pairsOf(m.Properties), PartitionKey: m.key(),
+		PayloadSize: new(int32(len(m.Payload))), SequenceId: new(uint64(sequence)), Properties: m.pairs(), PartitionKey: m.key(),
 		PartitionKeyB64Encoded: optional(m.KeyBase64), OrderingKey: m.OrderingKey, EventTime: optional(millisOf(m.EventTime)), NullValue: optional(m.NullValue),
 	})
 	if err != nil {

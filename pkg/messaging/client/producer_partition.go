@@ -125,7 +125,7 @@ func (pp *partitionProducer) addMessage(m *Outgoing, w waiter) error {
 	} else {
 		pp.flushBatch()
 		err = pp.compressAndAdd(&pulsarpb.MessageMetadata{
-			SequenceId: new(uint64(sequence)), Properties: pairsOf(m.Properties), PartitionKey: m.key(), PartitionKeyB64Encoded: optional(m.KeyBase64),
+			SequenceId: new(uint64(sequence)), Properties: m.pairs(), PartitionKey: m.key(), PartitionKeyB64Encoded: optional(m.KeyBase64),
 			OrderingKey: m.OrderingKey, EventTime: optional(millisOf(m.EventTime)), DeliverAtTime: optional(int64(millisOf(m.DeliverAt))),
 			ReplicateTo: m.ReplicateTo, NullValue: optional(m.NullValue),
 		}, m.Payload, []waiter{w})
