@@ -49,7 +49,7 @@ var layout = map[string]rules{
 	"cli/monitor":  {"adminclient session terminal units", false, false},
 	"cli/policies": {"adminclient session units", false, false},
 	"cli/regions":  {"adminclient session textfile units", false, false},
-	"cli/session":  {"adminclient contexts naming terminal units", true, false},
+	"cli/session":  {"adminclient contexts naming terminal textfile units", true, false},
 	"cli/terminal": {"", true, true},
 	"cli/units":    {"", false, false},
 
@@ -89,7 +89,7 @@ var layout = map[string]rules{
 	"messaging/topic":         {"entryformat executor idempotence invariant kafkabatch ledger managedledger metadata murmur3 naming offsetlog pendingack pulsarpb replication series sharedbuf tracing txn txnbuffer", false, false},
 	"messaging/txn":           {"", false, false},
 	"messaging/txnbuffer":     {"ledger txn", false, true},
-	"messaging/schemacodec":   {"", false, false},
+	"messaging/schemacodec":   {"pulsarpb textfile", false, false},
 
 	"observe/health":    {"", true, false},
 	"observe/series":    {"", false, true},

@@ -41,22 +41,28 @@ func (b broker) post(path, body string) (status int, answer string) {
 	return resp.StatusCode, string(testkit.Must[[]byte](b.t)(io.ReadAll(resp.Body)))
 }
 
+// sendFrame returns the receipt of the WebSocket producer.
+func (b broker) sendFrame(topic, frame string) string {
+	t, ctx := b.t, testkit.Deadline(b.t, time.Minute)
+	socket, _, err := websocket.Dial(ctx, "ws://"+b.proc.HTTP+"/ws/v2/producer/persistent/public/default/"+topic, nil)
+	testkit.AllSucceed(t, err)
+	defer socket.CloseNow()
+	testkit.AllSucceed(t, socket.Write(ctx, websocket.MessageText, []byte(frame)))
+	_, receipt, err := socket.Read(ctx)
+	testkit.AllSucceed(t, err)
+	return string(receipt)
+}
+
 // sendInEveryWay sends four messages with the key.
 func (b broker) sendInEveryWay(topic, key string) {
-	t, ctx, path := b.t, testkit.Deadline(b.t, time.Minute), "persistent/public/default/"+topic
+	t, path := b.t, "persistent/public/default/"+topic
 	b.ok("produce", topic, "--key", key, "cli")
 	b.ok("produce", topic, "--key", key, "cli without REST", "--service-url", b.url)
 	message := fmt.Sprintf(`{"key":%s,"payload":"d2Vi"}`, testkit.Must[[]byte](t)(json.Marshal(key)))
 	if status, answer := b.post("/topics/"+path, `{"payloadFormat":"base64","messages":[`+message+`]}`); status != http.StatusOK {
 		t.Fatal(answer)
 	}
-	socket, _, err := websocket.Dial(ctx, "ws://"+b.proc.HTTP+"/ws/v2/producer/"+path, nil)
-	testkit.AllSucceed(t, err)
-	defer socket.CloseNow()
-	testkit.AllSucceed(t, socket.Write(ctx, websocket.MessageText, []byte(message)))
-	_, receipt, err := socket.Read(ctx)
-	testkit.AllSucceed(t, err)
-	testkit.WantLine(t, string(receipt), `"result":"ok"`)
+	testkit.WantLine(t, b.sendFrame(topic, message), `"result":"ok"`)
 }
 
 func testKeysGoWhereKafkaPutsThem(t *testing.T, b broker) {
@@ -93,4 +99,22 @@ func testKeysGoWhereKafkaPutsThem(t *testing.T, b broker) {
 			t.Errorf("the key %q is in the partitions %d and %d", r.Key, want, r.Partition)
 		}
 	}
+}
+
+func testPartitionsAndTombstones(t *testing.T, b broker) {
+	b.ok("topics", "create", "graves", "--partitions", "3")
+	b.prints("Sent 1 message to public/default/graves-partition-1.\n", "produce", "graves", "--partition", "1", "--key", "a", "--tombstone")
+	b.run(0, "b=1\nc=\n", "produce", "graves", "--partition", "1", "-K", "=", "--tombstone")
+	b.run(0, "d=\n", "produce", "graves", "--partition", "1", "-K", "=")
+	var got []string
+	for _, r := range b.records("graves", 4) {
+		got = append(got, fmt.Sprintf("%d %s=%s %t", r.Partition, r.Key, r.Value, r.Value == nil))
+	}
+	if want := "1 a= true, 1 b=1 false, 1 c= true, 1 d= false"; strings.Join(got, ", ") != want {
+		t.Errorf("Kafka's consumer has got %q, want %s", got, want)
+	}
+	testkit.WantLine(t, b.ok("tail", "graves", "-v"), `key "a" tombstone`)
+	b.fails(3, "has 3 partitions, and none with the number 3", "produce", "graves", "--partition", "3", "m")
+	b.fails(2, "a tombstone has no value", "produce", "graves", "--key", "a", "--tombstone", "m")
+	b.fails(2, "a tombstone needs a key", "produce", "graves", "--tombstone")
 }

@@ -39,7 +39,8 @@ func TestOnAStandalone(t *testing.T) {
 		"tail": testTail, "follow": testFollow, "Pulsar's client": testWithPulsarsClient, "Kafka": testKafkaGroup, "backlogs": testBacklogs,
 		"transactions": testTransactions, "damage": testConsumeLosesNothing, "signals": testSignalsRepeatNothing,
 		"deletions with clients": testRecursiveDeleteMeetsClients, "indented": testIndentedJSONIsOneLine,
-		"keys": testKeysGoWhereKafkaPutsThem,
+		"keys": testKeysGoWhereKafkaPutsThem, "saved text": testSavedText, "charsets": testOtherCharsets, "headers": testHeaders,
+		"tombstones": testPartitionsAndTombstones,
 		"policies": testEveryPolicy, "deletions": testDeletions, "terminal": testTerminal, "many lines": testManyLines, "completion": testCompletion,
 	} {
 		t.Run(name, func(t *testing.T) {

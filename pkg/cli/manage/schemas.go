@@ -87,6 +87,7 @@ func showSchema(ctx context.Context, c session.Call) error {
 
 func schemaCommand(s *session.Session, use, short string, run func(context.Context, session.Call, naming.TopicName, adminclient.Schema) error) *cobra.Command {
 	var kind string
+	var encoding session.Encoding
 	cmd := s.AdminCommand(use, short, func(ctx context.Context, c session.Call) error {
 		topic, err := c.Topic(c.Args[0])
 		if err != nil {
@@ -99,6 +100,9 @@ func schemaCommand(s *session.Session, use, short string, run func(context.Conte
 			if text, err = c.ReadFile(ctx, path, maxSchemaFile); err != nil {
 				return err
 			}
+			if text, err = textfile.ToUTF8(text, encoding.Charset); err != nil {
+				return session.HintOfEncoding(fmt.Errorf("%s: %w", path, err))
+			}
 		}
 		schema, err := parseSchema(kind, path, bytes.TrimSpace(textfile.Clean(text)))
 		if err != nil {
@@ -107,6 +111,7 @@ func schemaCommand(s *session.Session, use, short string, run func(context.Conte
 		return session.HintOn(session.Conflict, run(ctx, c, topic, schema),
 			"Give new and removed fields a default, or change the rule with geminga policies set "+c.Args[0]+" schema-compatibility.")
 	})
+	encoding.AddFlag(cmd)
 	cmd.Flags().StringVarP(&kind, "type", "t", "", "the schema's `TYPE`: avro, json, protobuf, protobuf-native, string, int64 and so on")
 	session.CompleteWith(cmd, "type", "avro", "json", "protobuf", "protobuf-native", "string", "boolean", "int32", "int64", "float", "double")
 	return cmd

@@ -12,6 +12,7 @@ import (
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/units"
 	"geminga/pkg/messaging/adminclient"
+	"geminga/pkg/sys/textfile"
 )
 
 // Tenants returns the commands for tenants.
@@ -20,6 +21,16 @@ func Tenants(s *session.Session) *cobra.Command {
 		s.AdminCommand("list", "List the tenants that you may see", listTenants),
 		s.AdminCommand("show TENANT", "Show a tenant's admins and namespaces", showTenant),
 		createTenant(s), updateTenant(s), deleteTenant(s))
+}
+
+// checkRoles refuses what JSON would turn into another role.
+func checkRoles(roles []string) error {
+	for _, role := range roles {
+		if err := textfile.CheckUTF8([]byte(role)); err != nil {
+			return session.Invalidf("the role %q: %w", role, err)
+		}
+	}
+	return nil
 }
 
 func hintOfTenant(err error) error {
@@ -70,6 +81,7 @@ func createTenant(s *session.Session) *cobra.Command {
 		}
 		return created(c, "tenant", c.Args[0], c.Admin.CreateTenant(ctx, c.Args[0], t), mayExist)
 	})
+	cmd.PreRunE = func(*cobra.Command, []string) error { return checkRoles(t.AdminRoles) }
 	cmd.Flags().StringArrayVar(&t.AdminRoles, "admin", []string{}, "a `ROLE` that may do everything in the tenant; can be repeated")
 	addMayExist(cmd, &mayExist)
 	return cmd
@@ -101,6 +113,7 @@ func updateTenant(s *session.Session) *cobra.Command {
 		}
 		return c.Done("The admins of %s are: %s.", c.Args[0], cmp.Or(strings.Join(t.AdminRoles, ", "), "none"))
 	})
+	cmd.PreRunE = func(*cobra.Command, []string) error { return checkRoles(add) }
 	cmd.Flags().StringArrayVar(&add, "add-admin", nil, "a `ROLE` to add; can be repeated")
 	cmd.Flags().StringArrayVar(&clusters, "add-cluster", nil, "a `CLUSTER` that its namespaces may be replicated to; can be repeated")
 	cmd.Flags().StringArrayVar(&remove, "remove-admin", nil, "a `ROLE` to remove; can be repeated")

@@ -13,6 +13,7 @@ import (
 	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/schemacodec"
+	"geminga/pkg/sys/textfile"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -78,6 +79,8 @@ func explain(err error) error {
 		return session.Fail(session.Unreachable, err, "geminga cluster status shows what is wrong, and --timeout waits longer.")
 	case errors.Is(err, client.ErrTooLarge), errors.Is(err, client.ErrBadOption):
 		return session.Invalid(err)
+	case errors.Is(err, textfile.ErrEncoding):
+		return session.HintOfEncoding(err)
 	case errors.Is(err, schemacodec.ErrPayload):
 		return session.Fail(session.Usage, err, "geminga schemas show prints the schema. --raw sends bytes that are encoded already.")
 	case errors.Is(err, schemacodec.ErrSchema):

@@ -8,12 +8,13 @@ import (
 	"io"
 	"os"
 
-	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/encoding"
 	"golang.org/x/text/transform"
 
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/terminal"
 	"geminga/pkg/cli/units"
+	"geminga/pkg/sys/textfile"
 )
 
 // maxMessage bounds what is read for one message. The broker's limit is lower, unless it was raised a lot.
@@ -32,54 +33,82 @@ func fromList(texts ...[]byte) source {
 	}
 }
 
-// fromLines reads until ctx ends, also while the input is silent. Unless raw is set, it reads text as people save it:
-// with a byte order mark, as UTF-16, or with CRLF.
-func fromLines(ctx context.Context, in io.Reader, raw bool) source {
+// interruptible ends a read when ctx ends, also while the input is silent.
+func interruptible(ctx context.Context, in io.Reader) *bufio.Reader {
 	r, w := io.Pipe()
 	context.AfterFunc(ctx, func() { w.CloseWithError(context.Cause(ctx)) })
 	go func() { // nothing can interrupt a read of standard input, so this may end only with the process
 		_, err := io.Copy(w, in)
 		w.CloseWithError(err)
 	}()
-	lines, first := bufio.NewReaderSize(r, 64<<10), true
+	return bufio.NewReaderSize(r, 64<<10)
+}
+
+// fromRawLines returns the bytes between line feeds.
+func fromRawLines(in *bufio.Reader) source { return (&lineReader{in: in, ends: "\n"}).next }
+
+// fromTextLines reads text as people save it: with a byte order mark, in UTF-16, and with the line ends of any system.
+func fromTextLines(in *bufio.Reader, charset encoding.Encoding) source {
+	var lines *lineReader
 	return func() ([]byte, error) {
-		if first && !raw {
-			lines, first = asUTF8(lines), false
+		if lines == nil {
+			lines = &lineReader{in: asUTF8(in, charset), ends: "\r\n"}
 		}
-		line, err := readLine(lines)
-		if !raw {
-			line = bytes.TrimSuffix(bytes.TrimPrefix(line, []byte("\uFEFF")), []byte("\r"))
-		}
-		return line, err
+		line, err := lines.next()
+		return bytes.TrimPrefix(line, []byte("\uFEFF")), err
 	}
 }
 
-// asUTF8 looks at a second byte only if the first may begin the mark of UTF-16, so that it never waits for more than a line.
-func asUTF8(r *bufio.Reader) *bufio.Reader {
-	if head, _ := r.Peek(1); len(head) == 0 || head[0] < 0xFE {
-		return r
+// asUTF8 decides by what has arrived when the first line is complete, so that it never waits for a second one.
+func asUTF8(in *bufio.Reader, charset encoding.Encoding) *bufio.Reader {
+	var head []byte
+	for len(head) < textfile.HeadSize && !bytes.ContainsAny(head, "\r\n") {
+		if _, err := in.Peek(len(head) + 1); err != nil { // the pipe returns it again
+			break
+		}
+		head, _ = in.Peek(in.Buffered())
 	}
-	if head, _ := r.Peek(2); string(head) != "\xFF\xFE" && string(head) != "\xFE\xFF" {
-		return r
+	decoder := textfile.Decoder(head, charset)
+	if decoder == nil {
+		return in
 	}
-	return bufio.NewReaderSize(transform.NewReader(r, unicode.UTF16(unicode.LittleEndian, unicode.ExpectBOM).NewDecoder()), r.Size())
+	return bufio.NewReaderSize(transform.NewReader(in, decoder), in.Size())
 }
 
-// readLine returns no part of a line that an error has cut short.
-func readLine(r *bufio.Reader) (line []byte, _ error) {
+// lineReader splits its input at each of the bytes in ends. A line feed after a carriage return belongs to that.
+type lineReader struct {
+	in      *bufio.Reader
+	ends    string
+	afterCR bool
+}
+
+// next returns no part of a line that an error has cut short.
+func (r *lineReader) next() (line []byte, _ error) {
 	for {
-		part, err := r.ReadSlice('\n')
+		if _, err := r.in.Peek(1); errors.Is(err, io.EOF) && len(line) > 0 {
+			return line, nil
+		} else if err != nil {
+			return nil, err
+		}
+		part, _ := r.in.Peek(r.in.Buffered())
+		if r.afterCR && part[0] == '\n' {
+			part = part[1:]
+			_, _ = r.in.Discard(1)
+		}
+		end := bytes.IndexAny(part, r.ends)
+		r.afterCR = end >= 0 && part[end] == '\r'
+		if end >= 0 {
+			part = part[:end]
+		}
 		if len(line)+len(part) > maxMessage {
 			return nil, session.Invalidf("it is longer than %s", units.Size(maxMessage))
 		}
-		switch line = append(line, part...); {
-		case err == nil:
-			return line[:len(line)-1], nil
-		case errors.Is(err, io.EOF) && len(line) > 0:
+		line = append(line, part...)
+		if end >= 0 {
+			_, _ = r.in.Discard(end + 1)
 			return line, nil
-		case !errors.Is(err, bufio.ErrBufferFull):
-			return nil, err
 		}
+		_, _ = r.in.Discard(len(part))
 	}
 }
 

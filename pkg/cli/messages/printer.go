@@ -7,8 +7,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
+	"math"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
@@ -46,6 +47,7 @@ type printer struct {
 // decoder is a version of the schema. It has no codec if payloads are shown as they are.
 type decoder struct {
 	codec *schemacodec.Codec
+	text  bool // the schema is STRING, with a charset of its own
 	err   error
 }
 
@@ -66,7 +68,9 @@ func (p *printer) decoderOf(ctx context.Context, version int64) (decoder, error)
 		d.err = fmt.Errorf("version %d of the schema is deleted", version)
 	case err != nil:
 		return d, err
-	case schema.Type != pulsarpb.Schema_None && schema.Type != pulsarpb.Schema_String:
+	case schema.Type == pulsarpb.Schema_String && schema.Properties[schemacodec.CharsetProperty] == "":
+	case schema.Type != pulsarpb.Schema_None:
+		d.text = schema.Type == pulsarpb.Schema_String
 		d.codec, d.err = codecOf(schema)
 	}
 	if p.decoders == nil || len(p.decoders) == maxDecoders {
@@ -90,7 +94,13 @@ func (d decoder) decode(m *client.Message) content {
 			c.key = key
 		}
 	}
-	if d.codec != nil && !m.NullValue {
+	switch {
+	case d.codec == nil || m.NullValue:
+	case d.text:
+		if shown := d.codec.Show(schemacodec.Message{Value: m.Payload}, math.MaxInt); shown.Encoding == schemacodec.AsText {
+			c.value = []byte(shown.Data)
+		}
+	default:
 		text, err := d.codec.Decode(schemacodec.Message{Key: c.key, Value: m.Payload})
 		if err == nil {
 			c.value, c.decoded = text, true
@@ -139,32 +149,51 @@ func heading(m *client.Message, c content) string {
 	if m.HasKey {
 		text += fmt.Sprintf(" key %q", c.key)
 	}
-	for _, name := range slices.Sorted(maps.Keys(m.Properties)) {
-		text += fmt.Sprintf(" %s=%q", name, m.Properties[name])
+	if m.NullValue {
+		text += " tombstone"
 	}
-	return text
+	return text + propertiesInLine(m.PropertyList)
+}
+
+// propertiesInLine sorts by name, and keeps the order of the values of one name.
+func propertiesInLine(stored []*pulsarpb.KeyValue) string {
+	properties, headers := schemacodec.ShowProperties(stored)
+	if headers == nil {
+		for name, value := range properties {
+			headers = append(headers, schemacodec.Header{Key: name, Value: value})
+		}
+	}
+	slices.SortStableFunc(headers, func(a, b schemacodec.Header) int { return strings.Compare(a.Key, b.Key) })
+	var line strings.Builder
+	for _, h := range headers {
+		key, value := h.Bytes()
+		fmt.Fprintf(&line, " %s=%q", key, value)
+	}
+	return line.String()
 }
 
 // jsonMessage is a line of -o json.
 type jsonMessage struct {
-	Topic         string            `json:"topic"`
-	Partition     int32             `json:"partition"`
-	ID            string            `json:"id"`
-	PublishTime   time.Time         `json:"publishTime"`
-	EventTime     time.Time         `json:"eventTime,omitzero"`
-	Producer      string            `json:"producer"`
-	Key           *string           `json:"key,omitempty"`
-	KeyEncoding   string            `json:"keyEncoding,omitempty"`
-	Properties    map[string]string `json:"properties,omitempty"`
-	SchemaVersion *int64            `json:"schemaVersion,omitempty"`
-	Encoding      string            `json:"encoding"`
-	Value         any               `json:"value"`
-	Error         string            `json:"error,omitempty"`
+	Topic         string               `json:"topic"`
+	Partition     int32                `json:"partition"`
+	ID            string               `json:"id"`
+	PublishTime   time.Time            `json:"publishTime"`
+	EventTime     time.Time            `json:"eventTime,omitzero"`
+	Producer      string               `json:"producer"`
+	Key           *string              `json:"key,omitempty"`
+	KeyEncoding   string               `json:"keyEncoding,omitempty"`
+	Properties    map[string]string    `json:"properties,omitempty"`
+	Headers       []schemacodec.Header `json:"headers,omitempty"`
+	SchemaVersion *int64               `json:"schemaVersion,omitempty"`
+	Encoding      string               `json:"encoding"`
+	Value         any                  `json:"value"`
+	Error         string               `json:"error,omitempty"`
 }
 
 func (p *printer) jsonOf(m *client.Message, c content) jsonMessage {
 	j := jsonMessage{Topic: p.conn.topic.Partitioned().String(), Partition: m.ID.Partition, ID: idOf(m.ID), PublishTime: m.PublishTime.UTC(),
-		EventTime: m.EventTime.UTC(), Producer: m.Producer, Properties: m.Properties}
+		EventTime: m.EventTime.UTC(), Producer: m.Producer}
+	j.Properties, j.Headers = schemacodec.ShowProperties(m.PropertyList)
 	if m.HasKey {
 		if j.Key = new(string(c.key)); !utf8.Valid(c.key) {
 			j.Key, j.KeyEncoding = new(base64.StdEncoding.EncodeToString(c.key)), schemacodec.AsBase64

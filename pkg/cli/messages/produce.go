@@ -1,23 +1,19 @@
 package messages
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/units"
 	"geminga/pkg/messaging/client"
-	"geminga/pkg/messaging/schemacodec"
 	"geminga/pkg/sys/textfile"
 	"geminga/rpc/pulsarpb"
 )
@@ -27,15 +23,15 @@ const defaultBatch = 500
 // production is one run of produce.
 type production struct {
 	*session.Session
-	key, keySeparator, file, compression string
-	properties                           []string
-	delay                                time.Duration
-	batch                                uint16
-	raw                                  bool
+	composer
+	file, compression string
+	encoding          session.Encoding
+	partition         partitionFlag
+	delay             time.Duration
+	batch             uint16
+	raw               bool
 
-	template client.Outgoing
-	codec    *schemacodec.Codec // nil: bytes
-	lines    bool               // the input is standard input's lines
+	lines    bool // the input is standard input's lines
 	receipts receipts
 }
 
@@ -48,11 +44,15 @@ func Produce(s *session.Session) *cobra.Command {
 		"It succeeds only when every message is acknowledged. Otherwise it stops, and says which lines were not."
 	cmd.Example = "  geminga produce greetings hello\n" +
 		"  geminga produce orders --key 17 --property source=shop '{\"id\":17}'\n" +
-		"  geminga produce prices --key-separator = <prices.txt"
+		"  geminga produce prices --key-separator = <prices.txt\n" +
+		"  geminga produce prices --key tea --tombstone"
 	f := cmd.Flags()
 	f.StringVarP(&p.key, "key", "k", "", "the `KEY` of all messages")
 	f.StringVarP(&p.keySeparator, "key-separator", "K", "", "each message begins with its key and this `TEXT`; \\t is a tab")
 	f.StringArrayVarP(&p.properties, "property", "p", nil, "a property of all messages, as `NAME=VALUE`; can be repeated")
+	f.BoolVarP(&p.tombstone, "tombstone", "Z", false, "send no value in place of an empty one, which deletes the key on a compacted topic")
+	p.partition.add(cmd, "send to the partition with this `NUMBER`, whatever the key")
+	p.encoding.AddFlag(cmd)
 	f.StringVar(&p.file, "file", "", "send all of this `FILE`, or with - all of standard input, as one message")
 	f.BoolVar(&p.raw, "raw", false, "send bytes as they are: use no schema, and keep empty lines, carriage returns and byte order marks")
 	f.Var(session.Duration(&p.delay), "delay", "shared subscriptions get the messages after this `DURATION`")
@@ -64,56 +64,64 @@ func Produce(s *session.Session) *cobra.Command {
 
 func (p *production) checkFlags(texts []string) error {
 	switch {
-	case p.key != "" && p.keySeparator != "":
-		return session.Invalidf("give --key or --key-separator, not both")
 	case p.file != "" && len(texts) > 0:
 		return session.Invalidf("give --file or messages, not both")
+	case p.raw && p.encoding.Charset != nil:
+		return session.Invalidf("give --raw or --encoding, not both")
 	}
-	p.lines, p.template.Properties = p.file == "" && len(texts) == 0, map[string]string{}
-	for _, property := range p.properties {
-		name, value, ok := strings.Cut(property, "=")
-		if !ok || name == "" || !utf8.ValidString(property) {
-			return session.Invalidf("the property %q is not NAME=VALUE in UTF-8", property)
-		}
-		p.template.Properties[name] = value
-	}
-	if p.key != "" {
-		setKey(&p.template, []byte(p.key), false)
-	}
-	return nil
+	p.lines = p.file == "" && len(texts) == 0 && !p.isOneTombstone()
+	return p.prepare()
 }
 
-// setKey uses Base64 for bytes, because the protocol's keys are UTF-8.
-func setKey(m *client.Outgoing, key []byte, binary bool) {
-	if m.Key, m.HasKey, m.KeyBase64 = string(key), true, binary || !utf8.Valid(key); m.KeyBase64 {
-		m.Key = base64.StdEncoding.EncodeToString(key)
+// readTexts returns the messages that are not lines.
+func (p *production) readTexts(ctx context.Context, args []string) (texts [][]byte, _ error) {
+	for _, arg := range args {
+		texts = append(texts, []byte(arg))
 	}
+	switch {
+	case p.file != "":
+		text, err := p.ReadFile(ctx, p.file, maxMessage)
+		return [][]byte{text}, err
+	case len(texts) == 0 && p.isOneTombstone():
+		return [][]byte{nil}, nil
+	}
+	return texts, nil
 }
 
 func (p *production) run(ctx context.Context, args []string) error {
 	if err := p.checkFlags(args[1:]); err != nil {
 		return err
 	}
-	var texts [][]byte
-	for _, arg := range args[1:] {
-		texts = append(texts, []byte(arg))
+	texts, err := p.readTexts(ctx, args[1:])
+	if err != nil {
+		return err
 	}
-	if p.file != "" {
-		text, err := p.ReadFile(ctx, p.file, maxMessage)
-		if err != nil {
+	return withTopic(ctx, p.Session, args[0], func(c connection) (err error) {
+		if c.topic, err = p.partition.of(ctx, c); err != nil {
 			return err
 		}
-		texts = append(texts, text)
-	}
-	return withTopic(ctx, p.Session, args[0], func(c connection) error {
 		producer, err := p.open(ctx, c)
 		if err != nil {
 			return err
 		}
 		o := outcome{Topic: c.topic.String()}
-		err = p.sendAll(ctx, producer, texts, &o)
+		err = p.sendAll(ctx, producer, p.decoded(fromList(texts...)), &o)
 		return p.report(o, err)
 	})
+}
+
+// decoded turns a file or arguments into UTF-8 if they are text: by --encoding, or as a file for a schema. Others are bytes.
+func (p *production) decoded(texts source) source {
+	if p.encoding.Charset == nil && (p.file == "" || p.codec == nil) {
+		return texts
+	}
+	return func() ([]byte, error) {
+		text, err := texts()
+		if err != nil {
+			return nil, err
+		}
+		return textfile.ToUTF8(text, p.encoding.Charset)
+	}
 }
 
 func (p *production) open(ctx context.Context, c connection) (*client.Producer, error) {
@@ -126,6 +134,7 @@ func (p *production) open(ctx context.Context, c connection) (*client.Producer, 
 	}
 	// Bytes that are sent raw do not claim to fit the schema.
 	if schema != nil && !p.raw {
+		p.takesText = schema.Type == pulsarpb.Schema_String
 		if o.Schema = schema; schema.Type != pulsarpb.Schema_None {
 			if p.codec, err = codecOf(schema); err != nil {
 				return nil, err
@@ -135,6 +144,9 @@ func (p *production) open(ctx context.Context, c connection) (*client.Producer, 
 	keyInValue := p.codec != nil && p.codec.SeparatesKey()
 	if keyInValue && p.key+p.keySeparator != "" {
 		return nil, session.Invalidf(`the topic's schema has the key: write messages as {"key":…,"value":…}`)
+	}
+	if p.tombstone && !keyInValue && p.key+p.keySeparator == "" {
+		return nil, session.Invalidf("a tombstone needs a key: give --key or --key-separator")
 	}
 	// A Key_Shared subscription gives a whole batch to the consumer of one key.
 	if o.BatchMessages = int(p.batch); p.batch == 0 && p.lines && p.keySeparator == "" && !keyInValue {
@@ -146,12 +158,13 @@ func (p *production) open(ctx context.Context, c connection) (*client.Producer, 
 }
 
 // sendAll stops at the first failure. It returns when all that was sent has an answer.
-func (p *production) sendAll(ctx context.Context, producer *client.Producer, texts [][]byte, o *outcome) error {
+func (p *production) sendAll(ctx context.Context, producer *client.Producer, next source, o *outcome) error {
 	sending, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	next := fromList(texts...)
-	if p.lines {
-		next = fromLines(sending, p.In, p.raw)
+	if p.lines && p.raw {
+		next = fromRawLines(interruptible(sending, p.In))
+	} else if p.lines {
+		next = fromTextLines(interruptible(sending, p.In), p.encoding.Charset)
 	}
 	if p.lines && p.Interactive {
 		p.Err.Line("Each line is a message. Ctrl-D ends.")
@@ -165,7 +178,7 @@ func (p *production) sendAll(ctx context.Context, producer *client.Producer, tex
 			err = nil
 			break
 		}
-		if err = cmp.Or(err, context.Cause(sending)); err == nil && p.lines && !p.raw && len(text) == 0 {
+		if err = cmp.Or(err, context.Cause(sending)); err == nil && p.lines && !p.raw && p.isBlank(text) {
 			o.EmptyLines++
 		} else if err == nil {
 			err = p.send(sending, producer, text, func(id client.MessageID, err error) {
@@ -195,27 +208,9 @@ func (p *production) unit() string {
 }
 
 func (p *production) send(ctx context.Context, producer *client.Producer, text []byte, done func(client.MessageID, error)) error {
-	m := p.template
-	if m.Payload = text; p.keySeparator != "" {
-		key, value, ok := bytes.Cut(text, separator(p.keySeparator))
-		if !ok {
-			return session.Invalidf("it has no %q behind a key", p.keySeparator)
-		}
-		setKey(&m, key, false)
-		m.Payload = value
-	}
-	// A key without a value is deleted by compaction, whatever the schema.
-	if p.codec != nil && (len(m.Payload) > 0 || !m.HasKey) {
-		if p.file != "" {
-			m.Payload = textfile.Decode(m.Payload)
-		}
-		encoded, err := p.codec.EncodeText(m.Payload)
-		if err != nil {
-			return err
-		}
-		if m.Payload = encoded.Value; p.codec.SeparatesKey() {
-			setKey(&m, encoded.Key, true)
-		}
+	m, err := p.compose(text)
+	if err != nil {
+		return err
 	}
 	if p.delay > 0 {
 		m.DeliverAt = time.Now().Add(p.delay)

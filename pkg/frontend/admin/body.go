@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 
 	"geminga/pkg/sys/textfile"
@@ -13,6 +14,7 @@ type textBody struct {
 	io.ReadCloser
 	text   []byte
 	unread *bytes.Reader // nil: nothing has been read
+	err    error
 }
 
 func (b *textBody) Read(p []byte) (int, error) {
@@ -25,12 +27,16 @@ func (b *textBody) Read(p []byte) (int, error) {
 // all returns the whole text, however much of it has been read.
 func (b *textBody) all() ([]byte, error) {
 	if b.unread == nil {
-		raw, err := io.ReadAll(b.ReadCloser)
-		if err != nil {
-			return nil, err
-		}
-		b.text = textfile.Decode(raw)
+		b.text, b.err = readText(b.ReadCloser)
 		b.unread = bytes.NewReader(b.text)
 	}
-	return b.text, nil
+	return b.text, b.err
+}
+
+func readText(body io.Reader) ([]byte, error) {
+	raw, err := io.ReadAll(body)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errBadBody, err)
+	}
+	return textfile.ToUTF8(raw, nil)
 }

@@ -27,6 +27,7 @@ import (
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/security/origin"
+	"geminga/pkg/sys/textfile"
 )
 
 var (
@@ -42,6 +43,7 @@ var statusTable = []struct {
 	err  error
 	code int
 }{
+	{textfile.ErrEncoding, http.StatusBadRequest},
 	{authz.ErrDenied, http.StatusForbidden},
 	{origin.ErrForeign, http.StatusForbidden},
 	{auth.ErrUnavailable, http.StatusServiceUnavailable},

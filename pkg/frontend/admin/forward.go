@@ -40,7 +40,7 @@ func (f *forwarder) forward(w http.ResponseWriter, r *http.Request, at ownership
 	}
 	body, err := r.Context().Value(bodyKey{}).(*textBody).all()
 	if err != nil {
-		return errBadBody
+		return err
 	}
 	call, err := http.NewRequestWithContext(r.Context(), r.Method, webURL+r.URL.EscapedPath()+"?"+queryAt(r, at), bytes.NewReader(body))
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 
+	"geminga/pkg/broker/transactions"
 	"geminga/pkg/observe/health"
 )
 
@@ -89,7 +90,11 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if strings.HasPrefix(r.URL.Path, "/admin/v2/schemas/") {
 		limit = maxSchemaBody
 	}
-	r = withBody(r, &textBody{ReadCloser: http.MaxBytesReader(w, r.Body, limit)})
+	body := http.MaxBytesReader(w, r.Body, limit)
+	r = withBody(r, &textBody{ReadCloser: body})
+	if r.URL.Path == transactions.CallsPath { // its body is binary
+		r.Body = body
+	}
 	normalize(r.URL)
 	if !h.public(r) {
 		var ok bool

@@ -55,7 +55,7 @@ func (a *namespacesAPI) storeTenant(store func(Tenants, context.Context, string,
 	return a.on.broker(func(w http.ResponseWriter, r *http.Request) error {
 		info, err := io.ReadAll(r.Body)
 		if err != nil {
-			return errBadBody
+			return err
 		}
 		return replyNoContent(w, store(a.tenants, r.Context(), r.PathValue("tenant"), info))
 	})
@@ -81,7 +81,7 @@ func (a *namespacesAPI) serveNamespace(ns naming.NamespaceName, w http.ResponseW
 func (a *namespacesAPI) createNamespace(ns naming.NamespaceName, w http.ResponseWriter, r *http.Request) error {
 	object, err := io.ReadAll(r.Body)
 	if err != nil {
-		return errBadBody
+		return err
 	}
 	object, ignored := policy.WithoutUnasked(object)
 	err = a.namespaces.CreateNamespace(r.Context(), ns, object)

@@ -81,7 +81,7 @@ func byMethod(method, name string) policyPath {
 	return policyPath{method: method, name: name, done: noContent{}, value: func(r *http.Request) ([]byte, error) {
 		text, err := io.ReadAll(r.Body)
 		if err != nil {
-			return nil, errBadBody
+			return nil, err
 		}
 		return text, nil
 	}}

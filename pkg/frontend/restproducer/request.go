@@ -67,8 +67,11 @@ func readRequest(body io.Reader) (*request, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the body, of at most %d bytes: %w", maxBody, err)
 	}
+	if text, err = textfile.ToUTF8(text, nil); err != nil {
+		return nil, fmt.Errorf("%w: the body: %w", gateway.ErrBadRequest, err)
+	}
 	req := &request{}
-	if err = json.Unmarshal(textfile.Decode(text), req); err == nil && len(req.Messages) == 0 {
+	if err = json.Unmarshal(text, req); err == nil && len(req.Messages) == 0 {
 		err = errors.New("there are no messages")
 	}
 	if err != nil {

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+
+	"geminga/pkg/sys/textfile"
 )
 
 // The limits. A few bytes can stand for any amount of JSON, since the names of fields are in the schema.
@@ -62,7 +64,7 @@ func parse(s Schema, withinPairs int) (format, error) {
 	case "", "NONE", "BYTES":
 		return rawBytes{}, nil
 	case "STRING":
-		return plainString{}, nil
+		return parseString(s.Properties)
 	case "JSON":
 		return parseJSON(s.Data), nil
 	case "AVRO":
@@ -123,11 +125,17 @@ func (c *Codec) Encode(text []byte) (m Message, err error) {
 
 // EncodeText is Encode for what a person types: a string, bytes, a date or a time need no quotes.
 func (c *Codec) EncodeText(text []byte) (Message, error) {
-	switch c.format.(type) {
-	case rawBytes, plainString:
+	switch f := c.format.(type) {
+	case rawBytes:
 		return Message{Value: text}, nil
+	case plainString:
+		payload, err := f.payloadOf(text)
+		if err != nil {
+			return Message{}, fmt.Errorf("%w: %w", ErrPayload, err)
+		}
+		return Message{Value: payload}, nil
 	case timeFormat:
-		if !json.Valid(text) {
+		if text = bytes.TrimSpace(text); !json.Valid(text) {
 			text = appendString(nil, string(text))
 		}
 	}
@@ -140,6 +148,9 @@ func checkJSON(text []byte) error {
 	}
 	if nesting(text) > MaxNesting {
 		return errTooDeep
+	}
+	if err := textfile.CheckUTF8(text); err != nil { // package json would replace such bytes
+		return err
 	}
 	if !json.Valid(text) {
 		return fmt.Errorf("it is not JSON: %w", json.Unmarshal(text, new(json.RawMessage)))

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 )
 
 func primitive(name string) format {
@@ -33,23 +32,6 @@ func (rawBytes) encode(text []byte) (payload []byte, _ error) {
 		return nil, errors.New("bytes must be a string in base64")
 	}
 	return payload, nil
-}
-
-type plainString struct{}
-
-func (plainString) decode(payload []byte) ([]byte, error) {
-	if !utf8.Valid(payload) {
-		return nil, errors.New("it is not UTF-8")
-	}
-	return appendString(nil, string(payload)), nil
-}
-
-func (plainString) encode(text []byte) ([]byte, error) {
-	var s string
-	if text[0] != '"' || json.Unmarshal(text, &s) != nil {
-		return nil, fmt.Errorf("%.40s is not a string in quotes", text)
-	}
-	return []byte(s), nil
 }
 
 func checkSize(payload []byte, size int) error {

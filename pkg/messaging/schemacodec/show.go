@@ -28,12 +28,12 @@ type Data struct {
 
 // Show returns a message as its schema decodes it, or else as the function Show does.
 func (c *Codec) Show(m Message, maxBytes int) Data {
-	switch c.format.(type) {
+	switch f := c.format.(type) {
 	case rawBytes:
 		return Show(m.Value, maxBytes)
 	case plainString:
-		if m.Value != nil && utf8.Valid(m.Value) {
-			return Data{Encoding: AsText, Data: string(m.Value), Size: len(m.Value)}.Cut(maxBytes)
+		if text, err := f.textOf(m.Value); m.Value != nil && err == nil {
+			return Data{Encoding: AsText, Data: string(text), Size: len(m.Value)}.Cut(maxBytes)
 		}
 	}
 	if m.Value == nil && (m.Key == nil || !c.SeparatesKey()) {

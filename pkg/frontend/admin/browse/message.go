@@ -17,22 +17,23 @@ import (
 
 // Message is a message as it is shown. Numbers that can exceed 53 bits are strings.
 type Message struct {
-	ID            string            `json:"id"`
-	Partition     int               `json:"partition"`
-	PublishTime   int64             `json:"publishTime"`
-	EventTime     int64             `json:"eventTime,omitempty"`
-	DeliverAt     int64             `json:"deliverAt,omitempty"`
-	Producer      string            `json:"producer"`
-	SequenceID    string            `json:"sequenceId"`
-	Offset        string            `json:"offset,omitempty"`
-	Key           *schemacodec.Data `json:"key,omitempty"`
-	Value         schemacodec.Data  `json:"value"`
-	Properties    map[string]string `json:"properties"`
-	SchemaVersion *int64            `json:"schemaVersion,omitempty"`
-	SchemaType    string            `json:"schemaType,omitempty"`
-	SchemaGuessed bool              `json:"schemaGuessed,omitempty"` // the message names no version
-	Chunks        int32             `json:"chunks,omitempty"`
-	Encrypted     bool              `json:"encrypted,omitempty"`
+	ID            string               `json:"id"`
+	Partition     int                  `json:"partition"`
+	PublishTime   int64                `json:"publishTime"`
+	EventTime     int64                `json:"eventTime,omitempty"`
+	DeliverAt     int64                `json:"deliverAt,omitempty"`
+	Producer      string               `json:"producer"`
+	SequenceID    string               `json:"sequenceId"`
+	Offset        string               `json:"offset,omitempty"`
+	Key           *schemacodec.Data    `json:"key,omitempty"`
+	Value         schemacodec.Data     `json:"value"`
+	Properties    map[string]string    `json:"properties"`
+	Headers       []schemacodec.Header `json:"headers,omitempty"` // only if Properties leaves something out
+	SchemaVersion *int64               `json:"schemaVersion,omitempty"`
+	SchemaType    string               `json:"schemaType,omitempty"`
+	SchemaGuessed bool                 `json:"schemaGuessed,omitempty"` // the message names no version
+	Chunks        int32                `json:"chunks,omitempty"`
+	Encrypted     bool                 `json:"encrypted,omitempty"`
 }
 
 // describe returns all of a message but its key and value.
@@ -40,7 +41,7 @@ func describe(u *unpacked, at Place, single *pulsarpb.SingleMessageMetadata) Mes
 	m := Message{
 		ID: fmt.Sprintf("%d:%d", at.Ledger, at.Entry), PublishTime: int64(u.meta.GetPublishTime()), EventTime: int64(single.GetEventTime()),
 		DeliverAt: u.meta.GetDeliverAtTime(), Producer: u.meta.GetProducerName(), SequenceID: strconv.FormatInt(int64(single.GetSequenceId()), 10),
-		Properties: map[string]string{}, Encrypted: len(u.meta.EncryptionKeys) > 0,
+		Encrypted: len(u.meta.EncryptionKeys) > 0,
 	}
 	if u.starts != nil {
 		m.ID = at.String()
@@ -54,9 +55,7 @@ func describe(u *unpacked, at Place, single *pulsarpb.SingleMessageMetadata) Mes
 	if version := u.meta.SchemaVersion; len(version) >= 8 {
 		m.SchemaVersion = new(int64(binary.BigEndian.Uint64(version)))
 	}
-	for _, p := range single.Properties {
-		m.Properties[p.GetKey()] = p.GetValue()
-	}
+	m.Properties, m.Headers = schemacodec.ShowProperties(single.Properties)
 	return m
 }
 
@@ -76,6 +75,11 @@ func (m *Message) contains(text string, raw schemacodec.Message) bool {
 	in := func(s string) bool { return strings.Contains(strings.ToLower(s), text) }
 	for name, value := range m.Properties {
 		if in(name) || in(value) {
+			return true
+		}
+	}
+	for _, h := range m.Headers {
+		if _, value := h.Bytes(); in(string(value)) {
 			return true
 		}
 	}
