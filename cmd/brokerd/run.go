@@ -171,6 +171,8 @@ func (s *server) checkCluster(ctx context.Context) error {
 }
 
 func (s *server) adminOptions() admin.Options {
+	services := admin.BrokerOf(s.broker)
+	services.Kafka = s.kafka.ForREST()
 	return admin.Options{
 		Options: health.Options{
 			Ready:    []health.Check{{Name: "broker", Func: s.checkReady}},
@@ -182,7 +184,7 @@ func (s *server) adminOptions() admin.Options {
 			Pprof:    s.conf.pprof,
 			Logger:   s.log,
 		},
-		Broker:  admin.BrokerOf(s.broker),
+		Broker:  services,
 		Origins: s.origins,
 		Storage: s.storage,
 		Client:  s.peers,

@@ -56,7 +56,7 @@ func (u user) follow(steps []step) {
 
 func TestManualOnAStandalone(t *testing.T) {
 	t.Parallel()
-	p, _ := testkit.StartStandalone(t, usualRetention...)
+	p, _ := testkit.StartStandalone(t, append([]string{anyKafkaPort}, usualRetention...)...)
 	newUser(t, "GEMINGA_URL=http://"+p.HTTP).follow(slices.DeleteFunc(manual(t), func(s step) bool {
 		return s.section == "Other clusters" || s.section == "Permissions"
 	}))
@@ -65,7 +65,8 @@ func TestManualOnAStandalone(t *testing.T) {
 // Only the addresses differ from the page, and its context is made first.
 func TestSecuredCluster(t *testing.T) {
 	t.Parallel()
-	c := testkit.StartCluster(t, harness.Options{Bookies: 3, Brokers: 2, Secure: true, BrokerSets: usualRetention})
+	sets := append([]string{anyKafkaPort}, usualRetention...)
+	c := testkit.StartCluster(t, harness.Options{Bookies: 3, Brokers: 2, Secure: true, BrokerSets: sets})
 	u := newUser(t, "PULSAR_CLIENT_CONF=missing") // so that without its context no command reaches a broker on the usual port
 	testkit.AllSucceed(t, os.MkdirAll(filepath.Join(u.dir, "data/cluster"), 0o700), os.Symlink(c.Secret(""), filepath.Join(u.dir, "data/cluster/secrets")))
 	testkit.AwaitTrue(t, "both brokers are listed", func() bool {
@@ -102,6 +103,7 @@ func TestSecuredCluster(t *testing.T) {
 		other.ok("produce", "conf", "m")
 		other.prints("m\n", "tail", "conf")
 	})
+	t.Run("groups from any broker", func(t *testing.T) { testGroupsFromAnyBroker(t, u.in(t), c) })
 	t.Run("commands outlive their broker", func(t *testing.T) { outliveTheOwner(t, u.in(t), c) })
 }
 

@@ -19,6 +19,9 @@ import (
 // usualRetention undoes the harness's retention without limit, so that topics are as those of make run.
 var usualRetention = []string{"defaultRetentionTimeInMinutes=0", "defaultRetentionSizeInMB=0"}
 
+// anyKafkaPort is for tests that need the listener, and do not connect to it or find its port in the log.
+const anyKafkaPort = "kafkaListeners=SASL_PLAINTEXT://127.0.0.1:0"
+
 // user runs commands in a home of its own.
 type user struct {
 	t        *testing.T

@@ -33,14 +33,17 @@ type broker struct {
 func TestOnAStandalone(t *testing.T) {
 	t.Parallel()
 	b := broker{kafka: testkit.Must[string](t)(harness.FreeAddr())}
-	b.proc, b.url = testkit.StartStandalone(t, append([]string{"kafkaListeners=PLAINTEXT://" + b.kafka, "transactionCoordinatorEnabled=true"}, usualRetention...)...)
+	b.proc, b.url = testkit.StartStandalone(t, append([]string{
+		"kafkaListeners=PLAINTEXT://" + b.kafka, "kafkaGroupInitialRebalanceDelayMs=0", "transactionCoordinatorEnabled=true",
+	}, usualRetention...)...)
 	for name, test := range map[string]func(*testing.T, broker){
 		"bytes": testBytes, "odd names": testOddNames, "consume": testConsumeAcknowledgesWhatItWrote, "produce": testProduceNamesWhatFailed,
 		"tail": testTail, "follow": testFollow, "Pulsar's client": testWithPulsarsClient, "Kafka": testKafkaGroup, "backlogs": testBacklogs,
 		"transactions": testTransactions, "damage": testConsumeLosesNothing, "signals": testSignalsRepeatNothing,
 		"deletions with clients": testRecursiveDeleteMeetsClients, "indented": testIndentedJSONIsOneLine,
 		"keys": testKeysGoWhereKafkaPutsThem, "saved text": testSavedText, "charsets": testOtherCharsets, "headers": testHeaders,
-		"tombstones": testPartitionsAndTombstones,
+		"tombstones": testPartitionsAndTombstones, "reset": testGroupsAreReset, "members": testGroupsWithMembers,
+		"from an offset": testReadingFromAnOffset, "configs": testConfigs,
 		"policies": testEveryPolicy, "deletions": testDeletions, "terminal": testTerminal, "many lines": testManyLines, "completion": testCompletion,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -293,7 +296,7 @@ func testKafkaGroup(t *testing.T, b broker) {
 	testkit.AwaitTrue(t, "the group is listed with its lag", func() bool {
 		return matches("SUBSCRIPTION …\nreaders Kafka 0 0 2 …", b.ok("subscriptions", "list", "records"))
 	})
-	b.fails(6, "kafka-consumer-groups", "subscriptions", "clear", "records", "readers", "--yes")
+	b.fails(6, "geminga groups reset", "subscriptions", "clear", "records", "readers", "--yes")
 }
 
 func testBacklogs(t *testing.T, b broker) {

@@ -12,6 +12,7 @@
 //	replicator  sends messages and positions to other clusters
 //	statelog    state machines that move and are fenced like topics
 //	transactions  their coordinators
+//	kafkaadmin  what the admin REST may ask of the front end for Kafka
 //	sweep       policies and backlogs of closed topics
 //	balancer    load reports, moves and splits
 //	ingress     I/O loops, ports, throttles and memory, for all TCP protocols

@@ -4,6 +4,8 @@
 //	messages    produce, consume, tail
 //	manage      topics, subscriptions, namespaces, tenants, permissions, schemas, contexts
 //	policies    policies
+//	groups      groups: Kafka's consumer groups
+//	configs     configs: Kafka's configs of a topic
 //	monitor     cluster status, top
 //	regions     clusters, replication
 //	migrate     migrate: the move from a running Pulsar

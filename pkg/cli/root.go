@@ -6,6 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"geminga/pkg/cli/configs"
+	"geminga/pkg/cli/groups"
 	"geminga/pkg/cli/manage"
 	"geminga/pkg/cli/messages"
 	"geminga/pkg/cli/migrate"
@@ -47,8 +49,8 @@ func newRoot(s *session.Session) *cobra.Command {
 		commands []*cobra.Command
 	}{
 		{"Messages:", []*cobra.Command{messages.Produce(s), messages.Consume(s), messages.Tail(s)}},
-		{"Managing:", []*cobra.Command{manage.Topics(s), manage.Subscriptions(s), manage.Schemas(s), policies.Command(s),
-			manage.Namespaces(s), manage.Tenants(s), manage.Permissions(s)}},
+		{"Managing:", []*cobra.Command{manage.Topics(s), manage.Subscriptions(s), groups.Command(s), manage.Schemas(s),
+			policies.Command(s), configs.Command(s), manage.Namespaces(s), manage.Tenants(s), manage.Permissions(s)}},
 		{"Clusters:", []*cobra.Command{monitor.Cluster(s), monitor.Top(s), manage.Transactions(s), regions.Clusters(s), regions.Replication(s),
 			migrate.Command(s), manage.Contexts(s)}},
 	} {

@@ -114,7 +114,7 @@ func change(ctx context.Context, c session.Call, describe func(subscription) (st
 		return s, err
 	}
 	if s.stats.IsKafkaGroup() {
-		return s, session.Fail(session.Conflict, fmt.Errorf("%s is a Kafka group", s.name), "Change its offsets with kafka-consumer-groups.")
+		return s, session.Fail(session.Conflict, fmt.Errorf("%s is a Kafka group", s.name), "Use geminga groups reset or geminga groups delete.")
 	}
 	what, err := describe(s)
 	if err != nil {

@@ -24,6 +24,7 @@ func Topics(s *session.Session) *cobra.Command {
 		listTopics(s),
 		s.AdminCommand("show TOPIC", "Show a topic's figures, partitions, producers and subscriptions", showTopic),
 		s.AdminCommand("stats TOPIC", "Print all of Pulsar's stats of a topic, as JSON", printStats),
+		s.AdminCommand("offsets TOPIC", "Show the first and the last of Kafka's offsets in each partition", showOffsets),
 		createTopics(s),
 		s.AdminCommand("grow TOPIC PARTITIONS", "Raise the number of partitions", growTopic),
 		s.AdminCommand("unload TOPIC", "Close a topic; its clients open it again", unloadTopic),
@@ -144,27 +145,26 @@ func printStats(ctx context.Context, c session.Call) error {
 	return c.Out.JSON(stats.Whole)
 }
 
-func createTopics(s *session.Session) *cobra.Command {
-	var partitions uint16
-	var mayExist bool
-	cmd := s.AdminCommand("create NAME...", "Create topics", func(ctx context.Context, c session.Call) error {
-		for _, text := range c.Args {
-			name, err := c.Topic(text)
-			if err != nil {
-				return err
+func showOffsets(ctx context.Context, c session.Call) error {
+	name, err := c.Topic(c.Args[0])
+	if err != nil {
+		return err
+	}
+	ranges, err := c.Admin.OffsetRanges(ctx, name)
+	if err != nil {
+		return hintOfTopic(err)
+	}
+	return c.Show(ranges, func() {
+		var rows [][]string
+		for _, r := range ranges {
+			first, last := "", ""
+			if r.End > r.Start {
+				first, last = fmt.Sprint(r.Start), fmt.Sprint(r.End-1)
 			}
-			t := adminclient.Topic{Name: name, Partitions: int(partitions)}
-			err = created(c, "topic", describeTopic(t), c.Admin.CreateTopic(ctx, t), mayExist)
-			if err != nil {
-				return session.HintOn(session.NotFound, err, "Create it with geminga namespaces create "+name.NamespaceName().String()+".")
-			}
+			rows = append(rows, []string{fmt.Sprint(r.Partition), first, last, fmt.Sprint(r.End)})
 		}
-		return nil
+		c.Out.Table([]string{"PARTITION", ">FIRST", ">LAST", ">NEXT"}, rows)
 	})
-	cmd.Example = "  geminga topics create acme/shop/orders --partitions 4"
-	cmd.Flags().Uint16VarP(&partitions, "partitions", "p", 0, "the `NUMBER` of partitions; by default a topic has none")
-	addMayExist(cmd, &mayExist)
-	return cmd
 }
 
 func addMayExist(cmd *cobra.Command, mayExist *bool) {

@@ -119,5 +119,14 @@ func idOf(id client.MessageID) string {
 	return fmt.Sprint(id.Ledger, ":", id.Entry)
 }
 
+// parseID is the reverse of idOf.
+func parseID(text string) (client.MessageID, error) {
+	id := client.MessageID{Partition: -1, BatchIndex: -1}
+	if n, err := fmt.Sscanf(text, "%d:%d:%d", &id.Ledger, &id.Entry, &id.BatchIndex); n < 2 {
+		return id, fmt.Errorf("the message id %q: %w", text, err)
+	}
+	return id, nil
+}
+
 // separator lets a tab be typed as \t.
 func separator(flag string) []byte { return []byte(strings.ReplaceAll(flag, `\t`, "\t")) }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"sync/atomic"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"geminga/pkg/cli/session"
-	"geminga/pkg/cli/units"
 	"geminga/pkg/messaging/client"
 	"geminga/rpc/pulsarpb"
 )
@@ -25,10 +23,11 @@ var subscriptionTypeTable = map[string]pulsarpb.CommandSubscribe_SubType{
 // consumption is one run of consume.
 type consumption struct {
 	printer
-	kind, from    string
-	count         uint64
-	drain, create bool
-	idle          time.Duration
+	kind, from        string
+	count             uint64
+	drain, create     bool
+	idle              time.Duration
+	offset, partition numberFlag
 
 	consumer *client.Consumer
 	acks     *acknowledger
@@ -38,12 +37,14 @@ type consumption struct {
 // Consume returns the command that receives with a subscription.
 func Consume(s *session.Session) *cobra.Command {
 	k := &consumption{printer: printer{Session: s}, kind: "exclusive", from: "earliest"}
-	cmd := s.Command("consume TOPIC SUBSCRIPTION", "Print a subscription's messages, and acknowledge them", k.run)
+	cmd := s.Command("consume TOPIC [SUBSCRIPTION]", "Print a subscription's messages, and acknowledge them", k.run)
 	cmd.Long = "Prints each message on a line, decoded by the topic's schema, and acknowledges it once it is written.\n" +
 		"It creates a missing subscription, which from then on keeps the topic's messages. To only look, use geminga tail.\n" +
 		"It stops at a message that it cannot read, and leaves that in the backlog.\n" +
-		"It runs until Ctrl-C, unless --count, --drain or --idle says otherwise, and ends only when its acknowledgements are stored."
-	cmd.Example = "  geminga consume orders billing --count 10\n  geminga consume orders backup --drain -o json >orders.jsonl"
+		"It runs until Ctrl-C, unless --count, --drain or --idle says otherwise, and ends only when its acknowledgements are stored.\n" +
+		"With --offset in place of a subscription, it reads as a Kafka consumer without a group does, and acknowledges nothing."
+	cmd.Example = "  geminga consume orders billing --count 10\n  geminga consume orders backup --drain -o json >orders.jsonl\n" +
+		"  geminga consume orders --partition 2 --offset 1500 --drain"
 	f := cmd.Flags()
 	f.Uint64VarP(&k.count, "count", "c", 0, "stop after this `NUMBER` of messages")
 	f.BoolVarP(&k.drain, "drain", "e", false, "stop when the backlog is empty")
@@ -51,11 +52,19 @@ func Consume(s *session.Session) *cobra.Command {
 	f.Var(session.Duration(&k.idle), "idle", "stop when no message has come for this `DURATION`")
 	f.VarP(session.Choice(&k.kind, "exclusive", "shared", "failover", "key-shared"), "type", "t", "the subscription's `TYPE`: exclusive, shared, failover or key-shared")
 	f.Var(session.Choice(&k.from, "earliest", "latest"), "from", "the `POSITION` at which a new subscription begins: earliest or latest")
+	f.Var(&k.offset, "offset", "use no subscription, and begin at this one of Kafka's offsets, a `NUMBER`, in each partition")
+	f.Var(&k.partition, "partition", "read only the partition with this `NUMBER`")
 	session.CompleteWith(cmd, "type", "exclusive", "shared", "failover", "key-shared")
 	session.CompleteWith(cmd, "from", "earliest", "latest")
-	cmd.PreRunE = func(*cobra.Command, []string) error {
-		if f.Changed("count") && k.count == 0 { // a script that has computed 0 wants none, not all
+	cmd.PreRunE = func(_ *cobra.Command, args []string) error {
+		switch {
+		case f.Changed("count") && k.count == 0: // a script that has computed 0 wants none, not all
 			return session.Invalidf("--count must be more than 0")
+		case !k.offset.given && len(args) < 2:
+			return session.UsageError(cmd, errors.New("SUBSCRIPTION is missing, or --offset in its place"))
+		case k.offset.given && (len(args) > 1 || f.Changed("from") || f.Changed("type") || k.create):
+			return session.Fail(session.Usage, errors.New("--offset goes with neither a subscription nor --from, --type or --create-topic"),
+				"To move a subscription, use geminga subscriptions reset with an id that geminga tail --offset --verbose shows.")
 		}
 		return nil
 	}
@@ -65,7 +74,13 @@ func Consume(s *session.Session) *cobra.Command {
 
 func (k *consumption) run(ctx context.Context, args []string) error {
 	return withTopic(ctx, k.Session, args[0], func(c connection) (err error) {
+		if c.topic, err = c.partition(ctx, k.partition); err != nil {
+			return err
+		}
 		k.conn = c
+		if k.offset.given {
+			return (&offsetReader{printer: &k.printer, offset: k.offset.value, count: k.count, follow: !k.drain, idle: k.idle}).run(ctx)
+		}
 		err = k.Wait("Connecting", func() (err error) {
 			k.consumer, err = c.Subscribe(ctx, client.ConsumerOptions{Topics: []string{c.topic.String()}, Subscription: args[1],
 				Type: subscriptionTypeTable[k.kind], Earliest: k.from == "earliest", QueueSize: int(min(cmp.Or(k.count, queueSize), queueSize)),
@@ -128,11 +143,8 @@ func (k *consumption) receiveAll(ctx context.Context) error {
 			last = time.Now()
 		case ended:
 			return nil
-		case k.idle > 0 && time.Since(last) >= k.idle && k.count > 0:
-			return session.Fail(session.Unreachable, fmt.Errorf("only %d of %s came", k.written.Load(), units.Plural(int64(k.count), "message")),
-				"geminga subscriptions show says whether more are waiting.")
 		case k.idle > 0 && time.Since(last) >= k.idle:
-			return nil
+			return tooFew(k.written.Load(), k.count, "geminga subscriptions show says whether more are waiting.")
 		}
 	}
 	return nil

@@ -6,37 +6,33 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/spf13/cobra"
-
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/units"
 	"geminga/pkg/messaging/naming"
 )
 
-// partitionFlag is the value of --partition.
-type partitionFlag struct {
-	number int
-	given  bool
+// numberFlag is the value of --partition or --offset.
+type numberFlag struct {
+	value int64
+	given bool
 }
 
-func (f *partitionFlag) add(cmd *cobra.Command, usage string) { cmd.Flags().Var(f, "partition", usage) }
+func (f *numberFlag) Type() string { return "int" }
 
-func (f *partitionFlag) Type() string { return "int" }
+func (f *numberFlag) String() string { return strconv.FormatInt(f.value, 10) }
 
-func (f *partitionFlag) String() string { return strconv.Itoa(f.number) }
-
-func (f *partitionFlag) Set(text string) error {
-	n, err := strconv.ParseUint(text, 10, 31)
+func (f *numberFlag) Set(text string) error {
+	n, err := strconv.ParseUint(text, 10, 63)
 	if err != nil {
-		return errors.New("partitions count from 0")
+		return errors.New("it is a whole number from 0")
 	}
-	*f = partitionFlag{int(n), true}
+	*f = numberFlag{int64(n), true}
 	return nil
 }
 
-// of returns the chosen partition of the connection's topic, or all of that. As for Kafka's clients, a topic without partitions is
+// partition returns the chosen partition of the connection's topic, or all of that. As for Kafka's clients, a topic without partitions is
 // partition 0.
-func (f *partitionFlag) of(ctx context.Context, c connection) (naming.TopicName, error) {
+func (c connection) partition(ctx context.Context, f numberFlag) (naming.TopicName, error) {
 	if !f.given {
 		return c.topic, nil
 	}
@@ -45,11 +41,11 @@ func (f *partitionFlag) of(ctx context.Context, c connection) (naming.TopicName,
 	}
 	n, err := c.Partitions(ctx, c.topic.String())
 	switch {
-	case err != nil, n == 0 && f.number == 0:
+	case err != nil, n == 0 && f.value == 0:
 		return c.topic, err
-	case f.number >= n:
-		err = fmt.Errorf("%s has %s, and none with the number %d", session.Short(c.topic.String()), units.Plural(n, "partition"), f.number)
+	case f.value >= int64(n):
+		err = fmt.Errorf("%s has %s, and none with the number %d", session.Short(c.topic.String()), units.Plural(n, "partition"), f.value)
 		return c.topic, session.Fail(session.NotFound, err, "Partitions count from 0.")
 	}
-	return c.topic.WithPartition(f.number), nil
+	return c.topic.WithPartition(int(f.value)), nil
 }

@@ -83,6 +83,7 @@ func (p *printer) decoderOf(ctx context.Context, version int64) (decoder, error)
 // content is the key and value of a message, as they are printed.
 type content struct {
 	key, value []byte
+	offset     *int64
 	decoded    bool  // the value is JSON
 	undecoded  error // why it is not, though it has a schema
 }
@@ -111,8 +112,13 @@ func (d decoder) decode(m *client.Message) content {
 	return c
 }
 
+// noOffset stands for the offset of a message that has come by the binary protocol.
+const noOffset = -1
+
 // add keeps the text of a message until flush.
-func (p *printer) add(ctx context.Context, m *client.Message) error {
+func (p *printer) add(ctx context.Context, m *client.Message) error { return p.addAt(ctx, m, noOffset) }
+
+func (p *printer) addAt(ctx context.Context, m *client.Message, offset int64) error {
 	if m.Encryption != nil {
 		return fmt.Errorf("the message %s: %w", idOf(m.ID), errEncrypted)
 	}
@@ -121,6 +127,9 @@ func (p *printer) add(ctx context.Context, m *client.Message) error {
 		return err
 	}
 	c := d.decode(m)
+	if offset != noOffset {
+		c.offset = &offset
+	}
 	if p.JSON() {
 		return p.Out.AppendJSON(&p.pending, p.jsonOf(m, c), "")
 	}
@@ -145,6 +154,9 @@ func heading(m *client.Message, c content) string {
 	text := "# " + idOf(m.ID) + " " + m.PublishTime.Format("2006-01-02T15:04:05.000Z07:00")
 	if m.ID.Partition >= 0 {
 		text += fmt.Sprint(" partition ", m.ID.Partition)
+	}
+	if c.offset != nil {
+		text += fmt.Sprint(" offset ", *c.offset)
 	}
 	if m.HasKey {
 		text += fmt.Sprintf(" key %q", c.key)
@@ -177,6 +189,7 @@ type jsonMessage struct {
 	Topic         string               `json:"topic"`
 	Partition     int32                `json:"partition"`
 	ID            string               `json:"id"`
+	Offset        *int64               `json:"offset,omitempty"`
 	PublishTime   time.Time            `json:"publishTime"`
 	EventTime     time.Time            `json:"eventTime,omitzero"`
 	Producer      string               `json:"producer"`
@@ -192,7 +205,7 @@ type jsonMessage struct {
 
 func (p *printer) jsonOf(m *client.Message, c content) jsonMessage {
 	j := jsonMessage{Topic: p.conn.topic.Partitioned().String(), Partition: m.ID.Partition, ID: idOf(m.ID), PublishTime: m.PublishTime.UTC(),
-		EventTime: m.EventTime.UTC(), Producer: m.Producer}
+		EventTime: m.EventTime.UTC(), Producer: m.Producer, Offset: c.offset}
 	j.Properties, j.Headers = schemacodec.ShowProperties(m.PropertyList)
 	if m.HasKey {
 		if j.Key = new(string(c.key)); !utf8.Valid(c.key) {

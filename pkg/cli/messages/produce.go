@@ -26,7 +26,7 @@ type production struct {
 	composer
 	file, compression string
 	encoding          session.Encoding
-	partition         partitionFlag
+	partition         numberFlag
 	delay             time.Duration
 	batch             uint16
 	raw               bool
@@ -51,7 +51,7 @@ func Produce(s *session.Session) *cobra.Command {
 	f.StringVarP(&p.keySeparator, "key-separator", "K", "", "each message begins with its key and this `TEXT`; \\t is a tab")
 	f.StringArrayVarP(&p.properties, "property", "p", nil, "a property of all messages, as `NAME=VALUE`; can be repeated")
 	f.BoolVarP(&p.tombstone, "tombstone", "Z", false, "send no value in place of an empty one, which deletes the key on a compacted topic")
-	p.partition.add(cmd, "send to the partition with this `NUMBER`, whatever the key")
+	f.Var(&p.partition, "partition", "send to the partition with this `NUMBER`, whatever the key")
 	p.encoding.AddFlag(cmd)
 	f.StringVar(&p.file, "file", "", "send all of this `FILE`, or with - all of standard input, as one message")
 	f.BoolVar(&p.raw, "raw", false, "send bytes as they are: use no schema, and keep empty lines, carriage returns and byte order marks")
@@ -97,7 +97,7 @@ func (p *production) run(ctx context.Context, args []string) error {
 		return err
 	}
 	return withTopic(ctx, p.Session, args[0], func(c connection) (err error) {
-		if c.topic, err = p.partition.of(ctx, c); err != nil {
+		if c.topic, err = c.partition(ctx, p.partition); err != nil {
 			return err
 		}
 		producer, err := p.open(ctx, c)

@@ -24,9 +24,11 @@ import (
 // tailing is one run of tail.
 type tailing struct {
 	printer
-	last   uint32
-	since  string
-	follow bool
+	last              uint32
+	since             string
+	follow            bool
+	count             uint64
+	offset, partition numberFlag
 
 	start   client.ReaderOptions
 	parts   []*part
@@ -48,18 +50,27 @@ type part struct {
 func Tail(s *session.Session) *cobra.Command {
 	t := &tailing{printer: printer{Session: s}}
 	cmd := s.Command("tail TOPIC", "Print the last messages, or follow new ones; acknowledges nothing", t.run)
+	cmd.Aliases = []string{"peek"}
 	cmd.Long = "Prints messages, decoded by the topic's schema. It acknowledges nothing, and creates no subscription and no topic.\n" +
-		"The stored messages of all partitions come in the order of their publish times."
-	cmd.Example = "  geminga tail orders\n  geminga tail orders --since 15m --follow\n  geminga tail orders --since earliest -o json"
+		"The stored messages of all partitions come in the order of their publish times,\nand with --offset, unless it follows, one partition after the other."
+	cmd.Example = "  geminga tail orders\n  geminga tail orders --since 15m --follow\n  geminga tail orders --since earliest -o json\n" +
+		"  geminga tail orders --partition 2 --offset 1500 --count 1"
 	f := cmd.Flags()
 	f.Uint32VarP(&t.last, "last", "l", 10, "begin with the last `NUMBER` messages")
 	f.StringVar(&t.since, "since", "", "begin at a `TIME`: earliest, how long ago, or a date and time")
 	f.BoolVarP(&t.follow, "follow", "f", false, "go on with new messages until Ctrl-C")
+	f.Uint64VarP(&t.count, "count", "c", 0, "stop after this `NUMBER` of messages")
+	f.Var(&t.offset, "offset", "begin at this one of Kafka's offsets, a `NUMBER`, in each partition")
+	f.Var(&t.partition, "partition", "read only the partition with this `NUMBER`")
 	session.CompleteWith(cmd, "since", "earliest")
 	cmd.PreRunE = func(*cobra.Command, []string) (err error) {
 		switch {
 		case t.since != "" && f.Changed("last"):
 			err = errors.New("give --last or --since, not both")
+		case t.offset.given && (t.since != "" || f.Changed("last")):
+			err = errors.New("--offset does not go with --last or --since")
+		case f.Changed("count") && t.count == 0:
+			err = errors.New("--count must be more than 0")
 		case t.since == "earliest":
 			t.start.Start = client.Earliest()
 		case t.since != "":
@@ -72,9 +83,15 @@ func Tail(s *session.Session) *cobra.Command {
 }
 
 func (t *tailing) run(ctx context.Context, args []string) error {
-	return withTopic(ctx, t.Session, args[0], func(c connection) error {
+	return withTopic(ctx, t.Session, args[0], func(c connection) (err error) {
+		if c.topic, err = c.partition(ctx, t.partition); err != nil {
+			return err
+		}
 		if t.conn = c; !c.topic.IsPersistent() && !t.follow {
 			return session.Fail(session.Usage, errors.New("a non-persistent topic stores no messages"), "Add --follow.")
+		}
+		if t.offset.given {
+			return (&offsetReader{printer: &t.printer, offset: t.offset.value, count: t.count, follow: t.follow}).run(ctx)
 		}
 		partitions, err := t.awaitTopic(ctx)
 		if err != nil {
@@ -91,9 +108,15 @@ func (t *tailing) run(ctx context.Context, args []string) error {
 		if err != nil {
 			return err
 		}
-		return t.printAll(ctx, most)
+		if err := t.printAll(ctx, most); !errors.Is(err, errEnough) {
+			return err
+		}
+		return t.Out.Err()
 	})
 }
+
+// errEnough ends the printing when --count is reached.
+var errEnough = errors.New("enough messages are printed")
 
 func (t *tailing) printAll(ctx context.Context, stored int64) error {
 	defer t.progress(&t.written)()
@@ -194,9 +217,9 @@ func (t *tailing) goBack(ctx context.Context) (found int64, _ error) {
 }
 
 func (p *part) seek(ctx context.Context, m adminclient.StoredMessage) error {
-	id := client.MessageID{Partition: -1, BatchIndex: -1}
-	if n, err := fmt.Sscanf(m.ID, "%d:%d:%d", &id.Ledger, &id.Entry, &id.BatchIndex); n < 2 {
-		return fmt.Errorf("%w: the message id %q: %w", adminclient.ErrBadAnswer, m.ID, err)
+	id, err := parseID(m.ID)
+	if err != nil {
+		return fmt.Errorf("%w: %w", adminclient.ErrBadAnswer, err)
 	}
 	if p.first, p.stored = id.Position, true; m.Chunks > 1 { // its other chunks lie before it, and have its time
 		return p.reader.SeekTime(ctx, time.UnixMilli(m.PublishTime))
@@ -288,7 +311,10 @@ func (t *tailing) print(ctx context.Context, m *client.Message) error {
 	case err != nil:
 		return err
 	}
-	if t.written.Add(1); t.full() {
+	if uint64(t.written.Add(1)) == t.count {
+		return errEnough
+	}
+	if t.full() {
 		return t.flush()
 	}
 	return nil

@@ -118,8 +118,12 @@ func totals(o adminclient.Overview) []string {
 	if l := o.PublishLatency; l != nil && l.P99Ms > 0 {
 		in += fmt.Sprintf(", acknowledged in %.1f ms (p50), %.1f ms (p99)", l.P50Ms, l.P99Ms)
 	}
+	subscriptions := units.Plural(t.Subscriptions-t.KafkaGroups, "subscription")
+	if t.KafkaGroups > 0 {
+		subscriptions += ", " + units.Plural(t.KafkaGroups, "Kafka group")
+	}
 	return []string{
-		"Topics", fmt.Sprintf("%s, with %s, %s and %s", units.Count(t.Topics), units.Plural(t.Subscriptions, "subscription"),
+		"Topics", fmt.Sprintf("%s, with %s, %s and %s", units.Count(t.Topics), subscriptions,
 			units.Plural(t.Producers, "producer"), units.Plural(t.Consumers, "consumer")),
 		"In", in, "Out", session.Rates(t.MsgRateOut, t.BytesRateOut),
 		"Backlog", fmt.Sprintf("%s, %s stuck", units.Plural(t.Backlog, "entry"), units.Plural(t.StuckSubscriptions, "subscription")),

@@ -54,6 +54,12 @@ func (s *Session) namesOf(ctx context.Context, kind string, args []string, typed
 	switch {
 	case kind == "CLUSTER":
 		return admin.Clusters(ctx)
+	case kind == "GROUP":
+		list, err := admin.KafkaGroups(ctx, adminclient.Filter{Search: typed})
+		for _, g := range list.Items {
+			names = append(names, g.ID)
+		}
+		return names, err
 	case kind == "TOPIC":
 		return s.topicNames(ctx, admin, typed)
 	case kind == "SUBSCRIPTION" && len(args) > 0:

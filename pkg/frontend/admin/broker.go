@@ -7,6 +7,7 @@ import (
 	"geminga/pkg/broker"
 	"geminga/pkg/broker/balancer"
 	"geminga/pkg/broker/catalog"
+	"geminga/pkg/broker/kafkaadmin"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/replicator"
 	"geminga/pkg/broker/serving"
@@ -20,7 +21,7 @@ import (
 )
 
 // Broker is what Pulsar's routes call: the parts of a broker, with interfaces for the services that tests replace. Their errors
-// are answered as statusTable says. No service but Transactions may be nil.
+// are answered as statusTable says. No service but Transactions and Kafka may be nil.
 type Broker struct {
 	Authorizer   *catalog.Authorizer
 	Clusters     *catalog.Clusters
@@ -35,6 +36,10 @@ type Broker struct {
 
 	Transactions      *transactions.Service // nil: they are off
 	TopicTransactions TopicTransactions
+
+	Kafka         *kafkaadmin.Service // nil: the listener is off
+	DescribeTopic func(context.Context, naming.TopicName) (catalog.TopicInfo, error)
+	OffsetRange   func(ctx context.Context, name naming.TopicName, millis *int64) (serving.OffsetRange, error)
 
 	DynamicConfig DynamicConfig
 	Tenants       Tenants
@@ -61,6 +66,7 @@ func BrokerOf(server *broker.Server) *Broker {
 		Replicators: server.Replicators,
 		Bundles:     server.Balancer.Bundles, Stats: server.Stats, DynamicConfig: server.Settings, Standalone: server.Options.Standalone,
 		Transactions: server.Transactions, TopicTransactions: t,
+		DescribeTopic: c.Describe, OffsetRange: t.Messages.OffsetRange,
 	}
 }
 

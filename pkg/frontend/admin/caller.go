@@ -22,6 +22,7 @@ type sessionAnswer struct {
 	Version        string `json:"version,omitempty"`
 	Standalone     bool   `json:"standalone"`
 	WebSocket      bool   `json:"webSocket"`
+	Kafka          bool   `json:"kafka,omitempty"`
 	Authentication struct {
 		Enabled bool     `json:"enabled"`
 		Methods []string `json:"methods"`
@@ -57,6 +58,7 @@ func (a *sessionAPI) serveSession(w http.ResponseWriter, r *http.Request) error 
 	}
 	b := a.opts.Broker
 	s.Authenticated, s.Superuser = true, a.guard.authorize(r, authz.Request{Need: superuser}) == nil
+	s.Kafka = b.Kafka != nil
 	s.Cluster, s.Version, s.Standalone = b.Brokers.ClusterName(), b.Brokers.Version(), b.Standalone
 	return reply(w, s, nil)
 }

@@ -11,7 +11,7 @@
 // owner of each partition (partitioned.go).
 //
 // The routes that Pulsar lacks are below /admin/geminga/v1. They answer for the whole cluster, and do their work in the packages
-// inventory, overview and browse.
+// inventory, overview, browse and kafkagroups.
 //
 // Handlers run on net/http's goroutines and hold no state but the caches of those packages; everything in Options must be safe
 // for concurrent use. Every request has a deadline, and everything that a client sends is bounded.

@@ -11,6 +11,7 @@ import (
 
 	"geminga/pkg/broker"
 	"geminga/pkg/broker/catalog"
+	"geminga/pkg/broker/kafkaadmin"
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/serving"
@@ -110,6 +111,10 @@ var statusTable = []struct {
 	{transactions.ErrBadCall, http.StatusBadRequest},
 	{txnstate.ErrUnknown, http.StatusNotFound},
 	{txnstate.ErrCommitted, http.StatusConflict},
+	{kafkaadmin.ErrOff, http.StatusNotImplemented},
+	{kafkaadmin.ErrNoGroup, http.StatusNotFound},
+	{kafkaadmin.ErrGroupInUse, http.StatusConflict},
+	{kafkaadmin.ErrInvalid, http.StatusBadRequest},
 	{errNoWebURL, http.StatusServiceUnavailable},
 	{context.DeadlineExceeded, http.StatusServiceUnavailable},
 	{context.Canceled, http.StatusServiceUnavailable},

@@ -90,6 +90,9 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if strings.HasPrefix(r.URL.Path, "/admin/v2/schemas/") {
 		limit = maxSchemaBody
 	}
+	if strings.HasPrefix(r.URL.Path, pathKafka+"/") || strings.HasPrefix(r.URL.Path, pathKafkaHere+"/") {
+		limit = maxKafkaBody
+	}
 	body := http.MaxBytesReader(w, r.Body, limit)
 	r = withBody(r, &textBody{ReadCloser: body})
 	if r.URL.Path == transactions.CallsPath { // its body is binary

@@ -73,6 +73,7 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 	session := &sessionAPI{adapt, o, g}
 	browsing := &browseAPI{adapt, owners, b.Catalog, b.Messages, b.Schemas}
 	survey := newSurveyAPI(adapt, o, g, ps)
+	kafka := newKafkaAPI(adapt, g, survey.inventory)
 	txns := &transactionsAPI{adapt, owners, g, b.Transactions, b.TopicTransactions}
 
 	return []section{
@@ -97,6 +98,7 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 		{"Schemas", schemas.schemaRoutes()},
 		{"Transactions", txns.transactionRoutes()},
 		{"Beyond Pulsar", slices.Concat(session.sessionRoutes(), survey.surveyRoutes(), browsing.browseRoutes(), policies.levelRoutes())},
+		{"Kafka's groups, configs and offsets", kafka.kafkaRoutes()},
 		{"Not served", notServedRoutes()},
 	}
 }

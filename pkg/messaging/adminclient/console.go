@@ -185,6 +185,7 @@ type Overview struct {
 	Totals   struct {
 		Figures
 		Topics             int `json:"topics"`
+		KafkaGroups        int `json:"kafkaGroups"` // they are among the Subscriptions
 		StuckSubscriptions int `json:"stuckSubscriptions"`
 	} `json:"totals"`
 	PublishLatency *Latency `json:"publishLatency,omitempty"`

@@ -94,6 +94,7 @@ type decoders struct {
 	get       func(ctx context.Context, version int64) (schema.Stored, error)
 	byVersion map[int64]decoder
 	newest    *int64 // nil: not read yet; -1: the topic has no schema
+	off       bool   // values are shown as they are stored
 }
 
 type decoder struct {
@@ -127,7 +128,8 @@ func (ds *decoders) of(ctx context.Context, version int64) (d decoder, _ error) 
 // decode sets the whole value of a message. fault is what is wrong with its entry.
 func (ds *decoders) decode(ctx context.Context, m *Message, raw schemacodec.Message, fault error) (err error) {
 	d := decoder{fault: fault}
-	if m.SchemaVersion != nil && fault == nil && !m.Encrypted {
+	decodes := fault == nil && !m.Encrypted && !ds.off
+	if m.SchemaVersion != nil && decodes {
 		d, err = ds.of(ctx, *m.SchemaVersion)
 	}
 	if m.SchemaType = d.typeName; d.codec != nil {
@@ -135,7 +137,7 @@ func (ds *decoders) decode(ctx context.Context, m *Message, raw schemacodec.Mess
 	} else if m.Value = schemacodec.Show(raw.Value, math.MaxInt); d.fault != nil {
 		m.Value.Error = d.fault.Error()
 	}
-	if m.SchemaVersion == nil && fault == nil && !m.Encrypted && len(raw.Value) > 0 {
+	if m.SchemaVersion == nil && decodes && len(raw.Value) > 0 {
 		return ds.guess(ctx, m, raw)
 	}
 	return err

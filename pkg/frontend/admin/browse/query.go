@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -15,23 +16,27 @@ var ErrBadQuery = errors.New("bad query")
 // MaxPartitions can be browsed at once.
 const MaxPartitions = 1000
 
+const offsetPrefix = "offset:"
+
 // Query asks for a page.
 type Query struct {
-	from     Place
-	fromID   bool   // from is a message that the caller has named
-	fromTime *int64 // in place of from
-	cursor   Cursor // in place of both
-	backward bool
+	from       Place
+	fromID     bool   // from is a message that the caller has named
+	fromTime   *int64 // in place of from
+	fromOffset *int64 // in place of from
+	cursor     Cursor // in place of all those
+	backward   bool
 
 	key  *string
 	text string
+	raw  bool // values are not decoded by their schemas
 
 	limit, maxScanBytes, maxValueBytes int
 }
 
 // ParseQuery reads the parameters of a request.
 func ParseQuery(values url.Values) (*Query, error) {
-	q := &Query{text: values.Get("text")}
+	q := &Query{text: values.Get("text"), raw: values.Get("raw") == "true"}
 	if values.Get("key") != "" {
 		q.key = new(values.Get("key"))
 	}
@@ -42,7 +47,7 @@ func ParseQuery(values url.Values) (*Query, error) {
 		return nil
 	}
 	err := cmp.Or(q.parseStart(values.Get("from"), values.Get("cursor")), number(&q.limit, "limit", 50, 1000),
-		number(&q.maxScanBytes, "maxScanBytes", 16<<20, 256<<20), number(&q.maxValueBytes, "maxValueBytes", 64<<10, 16<<20))
+		number(&q.maxScanBytes, "maxScanBytes", 16<<20, 256<<20), number(&q.maxValueBytes, "maxValueBytes", 64<<10, maxChunked))
 	switch direction := values.Get("direction"); direction {
 	case "":
 		q.backward = q.from == latest()
@@ -65,12 +70,19 @@ func (q *Query) parseStart(from, cursor string) error {
 		}
 	} else if from == "" || from == "latest" {
 		q.from = latest()
+	} else if number, isOffset := strings.CutPrefix(from, offsetPrefix); isOffset {
+		offset, err := strconv.ParseInt(number, 10, 64)
+		if err != nil || offset < 0 {
+			return fmt.Errorf("an offset is a whole number from 0, not %.60q", number)
+		}
+		q.fromOffset = &offset
 	} else if millis, err := strconv.ParseInt(from, 10, 64); err == nil {
 		q.fromTime = &millis
 	} else if t, err := time.Parse(time.RFC3339, from); err == nil {
 		q.fromTime = new(t.UnixMilli())
 	} else if q.from, q.fromID = parsePlace(from); !q.fromID && from != "earliest" {
-		return fmt.Errorf("from must be latest, earliest, milliseconds since 1970, a time such as 2030-12-31T23:59:00Z, or ledger:entry, not %.60q", from)
+		return fmt.Errorf("from must be latest, earliest, milliseconds since 1970, a time such as 2030-12-31T23:59:00Z, "+
+			"offset:NUMBER, or ledger:entry, not %.60q", from)
 	}
 	return nil
 }
@@ -83,6 +95,12 @@ func (q *Query) Values() url.Values {
 	}
 	if q.fromTime != nil {
 		values.Set("from", strconv.FormatInt(*q.fromTime, 10))
+	}
+	if q.fromOffset != nil {
+		values.Set("from", offsetPrefix+strconv.FormatInt(*q.fromOffset, 10))
+	}
+	if q.raw {
+		values.Set("raw", "true")
 	}
 	if q.backward {
 		values.Set("direction", "backward")

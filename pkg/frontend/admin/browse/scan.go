@@ -67,7 +67,7 @@ func (p Partition) Scan(ctx context.Context, q *Query) (*Scanned, error) {
 		}
 		s := &scan{
 			query: q, text: strings.ToLower(q.text), log: newStoredLog(view), until: time.Now().Add(maxScanTime),
-			decoders: decoders{get: p.Schema, byVersion: map[int64]decoder{}},
+			decoders: decoders{get: p.Schema, byVersion: map[int64]decoder{}, off: q.raw},
 		}
 		if err := s.run(ctx, from); err == nil || !view.Outdated() || attempt == scanAttempts {
 			return &s.Scanned, err
@@ -84,7 +84,12 @@ type scan struct {
 	until    time.Time
 }
 
-func (s *scan) run(ctx context.Context, from Place) error {
+func (s *scan) run(ctx context.Context, from Place) (err error) {
+	if offset := s.query.fromOffset; offset != nil {
+		if from, err = s.log.findOffset(ctx, *offset); err != nil {
+			return err
+		}
+	}
 	if from.Entry = max(0, from.Entry); from == latest() {
 		from = s.log.end()
 	}

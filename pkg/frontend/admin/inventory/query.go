@@ -105,7 +105,8 @@ type Page struct {
 	Warnings []string `json:"warnings"`
 }
 
-func cut[T any](s *Snapshot, q *Query, all []T) (Page, []T) {
+// Cut returns the part of a list that a query asks for.
+func Cut[T any](s *Snapshot, q *Query, all []T) (Page, []T) {
 	rest := all[min(q.offset, len(all)):]
 	return Page{len(all), q.offset, s.AsOf, s.Warnings}, rest[:min(q.limit, len(rest))]
 }
@@ -136,7 +137,7 @@ func (s *Snapshot) pageOfTopics(v Viewer, q *Query) TopicPage {
 		}
 	}
 	slices.SortFunc(found, func(a, b ranked) int { return cmp.Or(cmp.Compare(a.figure, b.figure), a.index-b.index) })
-	page, found := cut(s, q, found)
+	page, found := Cut(s, q, found)
 	topics := make([]Topic, len(found))
 	for i, f := range found {
 		topics[i] = visible[f.index].shownTo(v)
@@ -166,7 +167,7 @@ func (s *Snapshot) Subscriptions(v Viewer, q *Query) SubscriptionPage {
 		}
 		return cmp.Compare(b.Backlog, a.Backlog)
 	})
-	page, found := cut(s, q, found)
+	page, found := Cut(s, q, found)
 	return SubscriptionPage{page, explainAll(found)}
 }
 

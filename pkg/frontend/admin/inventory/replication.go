@@ -134,7 +134,7 @@ func (s *Snapshot) Replication(v Viewer, q *Query) ReplicationPage {
 	slices.SortStableFunc(found, func(a, b *Replicator) int {
 		return cmp.Or(b.State.rank()-a.State.rank(), cmp.Compare(b.Backlog, a.Backlog), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Cluster, b.Cluster))
 	})
-	page, found := cut(s, q, found)
+	page, found := Cut(s, q, found)
 	byName := func(a, b Peer) int { return cmp.Compare(a.Cluster, b.Cluster) }
 	return ReplicationPage{page, append([]Peer{}, slices.SortedFunc(maps.Values(peers), byName)...), found}
 }

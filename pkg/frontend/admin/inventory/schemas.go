@@ -41,7 +41,7 @@ func (s *Snapshot) Schemas(ctx context.Context, registry *schema.Registry, v Vie
 		}
 	}
 	page := &SchemaPage{Schemas: []Schema{}}
-	page.Page, found = cut(s, q, found)
+	page.Page, found = Cut(s, q, found)
 	for _, t := range found {
 		switch newest, err := registry.Get(ctx, schema.IDOf(t.name), schema.Latest); {
 		case err == nil:

@@ -91,6 +91,7 @@ type Subscription struct {
 	Partition         int     `json:"partition"` // that the reason is about; -1: all that have a backlog
 
 	Transaction *topic.BlockingTransaction `json:"transaction,omitempty"` // that the reason is about
+	Group       *string                    `json:"group,omitempty"`       // the id of a Kafka group
 	Members     []topic.GroupMember        `json:"members,omitempty"`     // the first of a Kafka group's Consumers; only in a Detail
 }
 
@@ -146,6 +147,11 @@ func topicOf(name naming.TopicName, partitions int, parts ...*Part) *Topic {
 			} else {
 				byName[s.Name], t.subscriptions = &s, append(t.subscriptions, &s)
 			}
+		}
+	}
+	for _, s := range t.subscriptions {
+		if s.Type == typeKafka {
+			s.Group = new(groupID(s.Name, byName))
 		}
 	}
 	slices.Sort(t.Brokers)

@@ -101,21 +101,32 @@ func (s *Snapshot) tenantsOf(v Viewer) []Tenant {
 type Totals struct {
 	Figures
 	Topics             int `json:"topics"`
-	Subscriptions      int `json:"subscriptions"`
+	Subscriptions      int `json:"subscriptions"` // with the KafkaGroups
+	KafkaGroups        int `json:"kafkaGroups"`
 	StuckSubscriptions int `json:"stuckSubscriptions"`
 }
 
-// Totals returns them.
+// Totals returns them. A Kafka group counts once, however many topics it reads.
 func (s *Snapshot) Totals(v Viewer) (all Totals) {
 	for _, t := range s.visibleTo(v) {
 		all.add(&t.Figures)
 		all.Topics++
-		all.Subscriptions += t.Subscriptions
 		for _, sub := range t.subscriptions {
-			if sub.State == Stuck {
-				all.StuckSubscriptions++
+			if sub.Type != typeKafka {
+				all.count(sub.State == Stuck)
 			}
 		}
 	}
+	for _, shares := range s.Groups(v) {
+		all.KafkaGroups++
+		all.count(slices.ContainsFunc(shares, func(share groupShare) bool { return share.State == Stuck }))
+	}
 	return all
+}
+
+func (all *Totals) count(stuck bool) {
+	all.Subscriptions++
+	if stuck {
+		all.StuckSubscriptions++
+	}
 }

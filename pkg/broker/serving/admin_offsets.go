@@ -1,0 +1,50 @@
+package serving
+
+import (
+	"context"
+	"errors"
+
+	"geminga/pkg/broker/lifecycle"
+	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/offsetlog"
+	"geminga/pkg/sys/jobs"
+)
+
+var errClosedMeanwhile = lifecycle.NewTransient("the topic has just closed or moved")
+
+// OffsetRange is what Kafka's consumers can read of a partition.
+type OffsetRange struct {
+	Start int64 `json:"start"` // the first offset
+	End   int64 `json:"end"`   // the offset that the next message will get
+	// AtTime is the first offset whose record is not older than the time that was asked for, or else End.
+	AtTime *int64 `json:"atTime,omitempty"`
+}
+
+// OffsetRange returns that of a partition. millis is a time to look for, or nil.
+func (m *Messages) OffsetRange(ctx context.Context, name naming.TopicName, millis *int64) (OffsetRange, error) {
+	log, err := onTopic(ctx, m.caller, name, func(lt *Loaded, done func(*offsetlog.Log, error)) { lt.Topic.InspectOffsets(done) })
+	if err != nil {
+		return OffsetRange{}, err
+	}
+	r, err := rangeOf(ctx, log, millis)
+	if errors.Is(err, offsetlog.ErrClosed) {
+		return r, errClosedMeanwhile
+	}
+	return r, err
+}
+
+func rangeOf(ctx context.Context, log *offsetlog.Log, millis *int64) (r OffsetRange, err error) {
+	if r.Start, err = jobs.Await(ctx, "start of the log", log.Start); err != nil {
+		return r, err
+	}
+	r.End = max(r.Start, log.End()) // before the search, so that a record which comes in between is not passed over
+	if millis == nil {
+		return r, nil
+	}
+	found, err := jobs.Await(ctx, "offset for a time", func(done func(offsetlog.Found, error)) { log.FindTime(*millis, done) })
+	r.AtTime = new(r.End)
+	if found.Offset >= 0 {
+		r.AtTime = new(min(found.Offset, r.End))
+	}
+	return r, err
+}

@@ -1,0 +1,33 @@
+package kafka
+
+import (
+	"context"
+
+	"geminga/pkg/broker/kafkaadmin"
+	"geminga/pkg/broker/ownership"
+	"geminga/pkg/frontend/kafka/coordinator"
+	"geminga/pkg/frontend/kafka/group"
+	"geminga/pkg/frontend/kafka/operate"
+	"geminga/pkg/messaging/naming"
+)
+
+// ForREST returns what the admin REST calls, after Attach. It is nil for a nil front end.
+func (f *Frontend) ForREST() *kafkaadmin.Service {
+	if f == nil {
+		return nil
+	}
+	records := f.core.Catalog
+	return &kafkaadmin.Service{
+		Groups: &operate.Groups{
+			Coordinator: f.groups, Authorizer: records.Authorizer, TopicName: f.topicName, Permission: consumeWith,
+			Topic: func(ctx context.Context, name naming.TopicName) (group.Topic, error) {
+				t, err := records.Describe(ctx, name)
+				return asGroupTopic(t), err
+			},
+		},
+		Topics: &operate.Topics{Catalog: records, MaxMessageSize: f.core.Options.MaxMessageSize, CheckNewName: checkNewName, ConfigsOf: f.configsOf},
+		Locate: func(ctx context.Context, groupID string) (ownership.Location, error) {
+			return f.bundles.Locate(ctx, coordinator.TopicOf(groupID), false)
+		},
+	}
+}
