@@ -68,6 +68,7 @@ func (s *Server) catalogOptions(observer schema.Observer) catalog.Options {
 		ClusterName: o.ClusterName, DefaultNumberOfNamespaceBundles: o.DefaultNumberOfNamespaceBundles, MaxMessageSize: o.MaxMessageSize,
 		Deduplication: o.Topic.BrokerDeduplicationEnabled, Rules: o.Rules, Policies: o.Policies, Schemas: o.Schemas,
 		Authorization: o.Authorization, Logger: s.log, SchemaObserver: observer,
+		Retention: serving.RetentionOf(o.Ledger),
 
 		IsLoaded:           func(name naming.TopicName) bool { return s.Topics.Serving(name.String()) != nil },
 		Loaded:             func() []string { return s.Topics.Names() },

@@ -9,6 +9,7 @@ import (
 
 	"geminga/pkg/broker/balancer"
 	"geminga/pkg/broker/catalog"
+	"geminga/pkg/broker/groupoffsets"
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/metastore"
@@ -88,6 +89,7 @@ func (s *Server) start() {
 	if watch := s.Options.Watch; watch != nil {
 		s.Owners.Follow()
 		s.Catalog.Follow(s.Topics.ApplyPolicies)
+		watch(ctx, groupoffsets.Prefix, s.Topics.Groups.Changed)
 		watch(ctx, metadata.ClustersPrefix, s.Replicators.ClustersChanged)
 		if s.Options.Settings != nil {
 			watch(ctx, metadata.SettingsPrefix, s.Settings.changed)

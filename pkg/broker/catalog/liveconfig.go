@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"sync/atomic"
 
 	"geminga/pkg/messaging/policy"
@@ -41,7 +42,8 @@ func (c *liveConfig) effectivePolicies(topic, namespace policy.Policies) policy.
 	if rules.AutoPartitioned {
 		broker.AutoTopicCreation.Type, broker.AutoTopicCreation.Partitions = policy.Partitioned, new(int32(rules.DefaultPartitions))
 	}
-	p := topic.Over(topic.Globals().Over(namespace.Over(broker)))
+	inherited := topic.Globals().Over(namespace.Over(broker))
+	p := topic.WithOperatorsRetention(func() *policy.Retention { return cmp.Or(inherited.Retention, &c.opts.Retention) }).Over(inherited)
 	if o.ValidationEnforced { // cannot be turned off, as in Pulsar
 		p.SchemaValidation = new(true)
 	}

@@ -18,7 +18,8 @@ type Options struct {
 	ClusterName                     string
 	DefaultNumberOfNamespaceBundles int
 	MaxMessageSize                  int
-	Deduplication                   bool // brokerDeduplicationEnabled
+	Deduplication                   bool             // brokerDeduplicationEnabled
+	Retention                       policy.Retention // the broker's own
 	Rules                           TopicRules
 	Policies                        policy.Policies // the lowest level of those policies that no other setting stands for
 	Schemas                         SchemaOptions

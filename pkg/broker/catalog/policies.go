@@ -77,7 +77,7 @@ func (ps *Policies) EditTopicPolicies(ctx context.Context, name naming.TopicName
 		return err
 	}
 	level := policyLevel{name.Tenant, policiesKey(name), namespace}
-	return ps.editPolicies(ctx, level, policy.KeepingKafkaTopic(edit), func(ctx context.Context) (metadata.Txn, error) {
+	return ps.editPolicies(ctx, level, policy.KeepingKafkaTopic(policy.NotingRetention(edit)), func(ctx context.Context) (metadata.Txn, error) {
 		return ps.whileExists(ctx, name)
 	})
 }

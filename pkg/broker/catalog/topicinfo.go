@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"strings"
 
 	"geminga/pkg/broker/metastore"
+	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/topic"
@@ -22,6 +24,23 @@ type TopicInfo struct {
 	Partitions int // 0: it is not partitioned
 	// CreatedAt tells it from earlier topics of its name. It is in Unix milliseconds, and 0 where that is not stored.
 	CreatedAt int64
+}
+
+// ID is Kafka's id of the topic. It differs from that of every other topic, also from an earlier one of the same name. It begins with
+// its namespace's mark, so that it can be found without an index. Groups store it with their offsets, so its recipe can never change.
+func (t TopicInfo) ID() [16]byte {
+	sum, mark := sha256.Sum256(fmt.Append(nil, t.Name, " ", t.CreatedAt)), MarkOf(t.Name.NamespaceName())
+	copy(sum[:], mark[:])
+	return [16]byte(sum[:16])
+}
+
+// NamespaceMark begins the ids of all topics in a namespace. Several namespaces may have the same.
+type NamespaceMark [4]byte
+
+// MarkOf returns the mark of a namespace.
+func MarkOf(ns naming.NamespaceName) NamespaceMark {
+	sum := sha256.Sum256([]byte(ns.String()))
+	return NamespaceMark(sum[:])
 }
 
 // createdAt reads the field that the record of a partitioned topic and a list of ledgers both have.
@@ -84,4 +103,25 @@ func (c *Catalog) CreatePartitionsWith(ctx context.Context, name naming.TopicNam
 		c.policies.awaitChange(ctx, policiesKey(name), 0)
 	}
 	return err
+}
+
+// ErrOffsetsInUse says that a single partition cannot be deleted.
+var ErrOffsetsInUse = errors.New("Kafka's clients have used this partition, and its offsets must not begin again: truncate it, or delete the whole topic") //nolint:staticcheck // a name
+
+// CheckPartitionMayGo returns ErrOffsetsInUse for a partition that would come back under the same topic id and with the same offsets.
+func (c *Catalog) CheckPartitionMayGo(ctx context.Context, name naming.TopicName) error {
+	if name.Partition < 0 || !name.IsPersistent() {
+		return nil
+	}
+	if p, err := c.partitioned(ctx, name.Partitioned()); err != nil || !p.has(name.Partition) || p.deleting() {
+		return err
+	}
+	item, err := c.meta.Get(ctx, topic.Key(name))
+	if err != nil || !managedledger.OffsetsInUse(item.Value) {
+		return err
+	}
+	if r, err := c.Namespaces.namespace(ctx, name.NamespaceName()); err != nil || r.deleting() {
+		return err
+	}
+	return fmt.Errorf("%s: %w", name, ErrOffsetsInUse)
 }

@@ -55,8 +55,28 @@ func (s *Server) Serve(c net.Conn, protocol Protocol) error {
 	return s.Group.Serve(c)
 }
 
+// ServeAt serves a connection that is not on the network as if it had come to a port, which need not be open.
+func (s *Server) ServeAt(c net.Conn, port Port) error {
+	return s.Group.Serve(connAt{c, addrAt{c.LocalAddr(), &port}})
+}
+
+type connAt struct {
+	net.Conn
+	local addrAt
+}
+
+type addrAt struct {
+	net.Addr
+	port *Port
+}
+
+func (c connAt) LocalAddr() net.Addr { return c.local }
+
 // of returns the port that a connection has come to.
 func (ps *ports) of(local net.Addr) (other Port) {
+	if at, ok := local.(addrAt); ok {
+		return *at.port
+	}
 	tcp, _ := local.(*net.TCPAddr)
 	ps.mu.RLock()
 	defer ps.mu.RUnlock()

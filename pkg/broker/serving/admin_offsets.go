@@ -22,11 +22,16 @@ type OffsetRange struct {
 
 // OffsetRange returns that of a partition. millis is a time to look for, or nil.
 func (m *Messages) OffsetRange(ctx context.Context, name naming.TopicName, millis *int64) (OffsetRange, error) {
-	log, err := onTopic(ctx, m.caller, name, func(lt *Loaded, done func(*offsetlog.Log, error)) { lt.Topic.InspectOffsets(done) })
+	o, err := onTopic(ctx, m.caller, name, func(lt *Loaded, done func(openedLog, error)) {
+		lt.Topic.InspectOffsets(func(log *offsetlog.Log, err error) { done(openedLog{lt, log}, err) })
+	})
+	if err == nil {
+		err = o.topic.topics.owners.Confirm(ctx, o.topic.Bundle)
+	}
 	if err != nil {
 		return OffsetRange{}, err
 	}
-	r, err := rangeOf(ctx, log, millis)
+	r, err := rangeOf(ctx, o.log, millis)
 	if errors.Is(err, offsetlog.ErrClosed) {
 		return r, errClosedMeanwhile
 	}

@@ -10,6 +10,7 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/ledger"
@@ -65,6 +66,9 @@ func (t *Topics) DeleteTopic(ctx context.Context, name naming.TopicName, force b
 		}
 		return cmp.Or(err, unknown, fmt.Errorf("%s: %w", name, catalog.ErrNoSuchTopic))
 	}
+	if err := t.catalog.CheckPartitionMayGo(ctx, name); err != nil {
+		return err
+	}
 	if err := t.catalog.BeforeDeletion(ctx, name); err != nil {
 		return err
 	}
@@ -72,6 +76,9 @@ func (t *Topics) DeleteTopic(ctx context.Context, name naming.TopicName, force b
 		return t.deleteNonPersistent(ctx, name, force)
 	}
 	if !force {
+		if err := t.loaded.confirmGroups(ctx); err != nil {
+			return err
+		}
 		return t.caller.call(ctx, name, func(lt *Loaded, done func(error)) { t.loaded.deleteTopic(lt, false, done) })
 	}
 	b, err := t.lookups.Acquire(ctx, name)
@@ -120,7 +127,7 @@ func (t *Topics) Truncate(ctx context.Context, name naming.TopicName) error {
 
 // Compact starts a compaction of a topic that this broker serves.
 func (t *Topics) Compact(ctx context.Context, name naming.TopicName) error {
-	return t.caller.call(ctx, name, func(lt *Loaded, done func(error)) { done(lt.compact()) })
+	return t.caller.call(ctx, name, func(lt *Loaded, done func(error)) { done(lt.compact(lt.Topic.Compaction().Limit)) })
 }
 
 // Compactions returns the state and results of a topic's compactions.
@@ -192,9 +199,12 @@ type Connected struct {
 
 // Connected tells who uses a topic, without opening it.
 func (t *Topics) Connected(ctx context.Context, name naming.TopicName) (Connected, error) {
+	if err := t.loaded.confirmGroups(ctx); err != nil {
+		return Connected{}, err
+	}
 	lt := t.loaded.Serving(name.String())
 	if lt == nil {
-		return Connected{}, nil
+		return Connected{InUse: kafkareaders.HaveMembers(t.loaded.GroupsOfClosed(name, nil))}, nil
 	}
 	return jobs.Await(ctx, lt.FullName, func(done func(Connected, error)) {
 		lt.Exec.PostFunc(func() { done(Connected{lt.Topic.InUse(), lt.Topic.Subscriptions().NonDurable()}, nil) })

@@ -67,7 +67,7 @@ func (lt *Loaded) options(p *policy.Policies) topic.Options {
 	if bytes := p.CompactionThreshold; bytes != nil {
 		o.CompactionThreshold = *bytes
 	}
-	lt.setCompactionTimes(&o, p)
+	lt.setKafkaOptions(&o, p)
 	lt.setDispatchRates(&o, p)
 	if d := p.DelayedDelivery; d != nil {
 		o.DelayedDeliveryDisabled = !d.Active

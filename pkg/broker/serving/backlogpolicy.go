@@ -1,8 +1,10 @@
 package serving
 
 import (
+	"math"
 	"time"
 
+	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/topic"
 )
@@ -22,6 +24,7 @@ func (ts *Registry) MayDelete() bool {
 }
 
 func (lt *Loaded) setBacklogRules(r *topic.BacklogRules, p *policy.Policies) {
+	r.KafkaRetention = p.Kafka != nil && p.Kafka.OwnsRetention
 	if !lt.topics.MayDelete() {
 		return
 	}
@@ -41,4 +44,13 @@ func (lt *Loaded) setBacklogRules(r *topic.BacklogRules, p *policy.Policies) {
 
 var quotaActionNames = map[string]topic.QuotaAction{
 	policy.HoldProducers: topic.HoldProducers, policy.RefuseProducers: topic.RefuseProducers, policy.EvictBacklog: topic.EvictBacklog,
+}
+
+// RetentionOf returns the broker's retention as a policy.
+func RetentionOf(o managedledger.Options) policy.Retention {
+	r := policy.Retention{Minutes: int32(min(o.RetentionTime/time.Minute, math.MaxInt32)), MB: o.RetentionBytes >> 20}
+	if o.RetentionTime < 0 {
+		r.Minutes = -1
+	}
+	return r
 }

@@ -11,7 +11,6 @@ import (
 	"geminga/pkg/messaging/compaction"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/managedledger"
-	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/storage/ledger"
@@ -49,7 +48,7 @@ func (ts *Registry) compactWhenDue(ctx context.Context) {
 				}
 				lt.Topic.Compaction().Due(func(due bool) {
 					if due {
-						_ = lt.compact() // refused only while one runs, or the topic closes
+						_ = lt.compact(lt.Topic.Compaction().DueLimit) // refused only while one runs, or the topic closes
 					}
 				})
 			})
@@ -57,16 +56,28 @@ func (ts *Registry) compactWhenDue(ctx context.Context) {
 	}
 }
 
-// compact is called on the topic's executor.
-func (lt *Loaded) compact() error {
+// compactionBounds are what one compaction may take, and what it removes although it is the latest of its key.
+type compactionBounds struct {
+	limit     ledger.Position // nothing after it is compacted
+	retention time.Duration   // see topic.Options.CompactedRetention
+	expired   ledger.Position // all up to it is older than that
+	excess    int64           // so many bytes of the oldest entries go
+}
+
+// compact is called on the topic's executor. limit returns the last entry that it may take.
+func (lt *Loaded) compact(limit func() ledger.Position) error {
 	log, err := lt.Topic.Compaction().Begin()
 	if err != nil {
 		return err
 	}
-	ts, retention, limit := lt.topics, lt.Topic.CompactedRetention(), lt.Topic.Compaction().Limit()
+	ts := lt.topics
+	bounds := compactionBounds{limit: limit(), retention: lt.Topic.CompactedRetention(), excess: lt.Topic.Compaction().Excess()}
+	if bounds.retention > 0 {
+		bounds.expired = log.CompactedAgo(bounds.retention)
+	}
 	ts.compactions.Run(func() {
 		began := time.Now()
-		work, err := lt.compactInRounds(log, retention, limit)
+		work, err := lt.compactInRounds(log, bounds)
 		work.Took = time.Since(began)
 		if err != nil {
 			ts.log.Warn("topic is not compacted", "topic", lt.FullName, "reason", err)
@@ -81,27 +92,30 @@ func (lt *Loaded) compact() error {
 	return nil
 }
 
-// compactInRounds compacts at least what is stored now, and nothing after limit.
-func (lt *Loaded) compactInRounds(log *managedledger.ManagedLedger, retention time.Duration, limit ledger.Position) (work topic.CompactionWork, _ error) {
-	if limit == ledger.Earliest && log.Compacted() == nil {
+// compactInRounds compacts at least what is stored now, within the bounds.
+func (lt *Loaded) compactInRounds(log *managedledger.ManagedLedger, b compactionBounds) (work topic.CompactionWork, _ error) {
+	if b.limit == ledger.Earliest && log.Compacted() == nil {
 		return work, nil
 	}
 	o, last := &lt.topics.opts.Compaction, log.LastConfirmed()
 	for tries := 1; ; {
 		keys := compaction.New(o.KeepKeyless, cmp.Or(o.keysPerRound, compaction.KeysPerRound))
-		if retention > 0 {
-			keys.RemoveStoredBefore(time.Now().Add(-retention).UnixMilli())
+		if b.retention > 0 {
+			keys.RemoveStoredBefore(time.Now().Add(-b.retention).UnixMilli(), b.expired)
 		}
-		c := compactionRun{loaded: lt, keys: keys, lastIndex: -1, work: &work}
-		switch err := c.run(log, limit); {
+		keys.RemoveOldest(b.excess)
+		c := compactionRun{loaded: lt, keys: keys, lastIndex: -1, work: &work, offsets: offsetStamper{earlier: lt.Topic.Earlier()}}
+		switch err := c.run(log, b.limit); {
 		case errors.Is(err, errTombstonesNeeded) && tries < compactionTries:
 			tries++
 		case err != nil:
 			return work, err
 		default:
-			if work.Removed += keys.Removed; !c.full || !c.noted.Less(last) {
+			work.Removed += keys.Removed
+			if !c.full || !c.noted.Less(last) {
 				return work, nil
 			}
+			b.excess = 0
 		}
 	}
 }
@@ -111,6 +125,7 @@ type compactionRun struct {
 	loaded    *Loaded
 	keys      *compaction.Compactor
 	store     *managedledger.Compaction
+	offsets   offsetStamper
 	lastIndex int32
 	work      *topic.CompactionWork
 	noted     ledger.Position // the last entry of the first pass
@@ -163,9 +178,10 @@ func (c *compactionRun) withTombstonesNeeded(next func(after ledger.Position) er
 	return next(after)
 }
 
+func (c *compactionRun) step(call func(done func(error))) error { return c.loaded.step(call) }
+
 // step waits for a call to the storage, unless the topic is closed.
-func (c *compactionRun) step(call func(done func(error))) error {
-	lt := c.loaded
+func (lt *Loaded) step(call func(done func(error))) error {
 	if lt.topics.Serving(lt.FullName) != lt {
 		return ownership.ErrMoved
 	}
@@ -174,33 +190,47 @@ func (c *compactionRun) step(call func(done func(error))) error {
 	return jobs.AwaitErr(ctx, "compaction", call)
 }
 
-// pass shows visit all entries but markers and aborted ones, many at a time. They are copies, so a read that answers too late leaves
-// nothing to release.
+// pass shows visit all entries but markers and aborted ones, many at a time.
 func (c *compactionRun) pass(visit func([]ledger.Entry) error) error {
+	c.offsets.beginPass()
 	for read := int64(0); ; {
-		var copies []ledger.Entry
-		var n int
-		err := c.step(func(done func(error)) {
-			c.store.Read(read, func(entries []ledger.Entry, err error) {
-				n = len(entries)
-				for _, e := range entries {
-					if c.loaded.Topic.Judge(e.Payload.Data, e.Position) == txnbuffer.Committed {
-						plain := entryformat.RemoveStamp(slices.Clone(e.Payload.Data)) // its transaction is forgotten when the log is trimmed
-						copies = append(copies, ledger.Entry{Position: e.Position, Payload: ledger.Payload{Data: plain}})
-					}
-					e.Payload.Release()
-				}
-				done(err)
-			})
-		})
-		if err != nil || n == 0 {
+		entries, err := c.read(read)
+		if err != nil || len(entries) == 0 {
 			return err
 		}
-		if err := visit(copies); err != nil {
+		read += int64(len(entries))
+		committed := entries[:0]
+		for _, e := range entries {
+			if e.Payload.Data, err = c.offsets.stamp(c, e); err != nil {
+				return err
+			}
+			if c.loaded.Topic.Judge(e.Payload.Data, e.Position) == txnbuffer.Committed {
+				e.Payload.Data = entryformat.RemoveStamp(e.Payload.Data) // its transaction is forgotten when the log is trimmed
+				committed = append(committed, e)
+			}
+		}
+		if err := visit(committed); err != nil {
 			return err
 		}
-		read += int64(n)
 	}
+}
+
+// read returns copies, so that a read that answers too late leaves nothing to release.
+func (c *compactionRun) read(skip int64) ([]ledger.Entry, error) {
+	var copies []ledger.Entry
+	err := c.step(func(done func(error)) {
+		c.store.Read(skip, func(entries []ledger.Entry, err error) {
+			for _, e := range entries {
+				copies = append(copies, ledger.Entry{Position: e.Position, Payload: ledger.Payload{Data: slices.Clone(e.Payload.Data)}})
+				e.Payload.Release()
+			}
+			done(err)
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	return copies, nil
 }
 
 func (c *compactionRun) note(entries []ledger.Entry) error {
@@ -230,17 +260,4 @@ func (c *compactionRun) keep(entries []ledger.Entry) error {
 		return nil
 	}
 	return c.step(func(done func(error)) { c.store.Append(kept, done) })
-}
-
-// setCompactionTimes puts the periods that Kafka's configs give to compaction into a topic's options.
-func (lt *Loaded) setCompactionTimes(o *topic.Options, p *policy.Policies) {
-	k := p.Kafka
-	if k == nil {
-		return
-	}
-	o.TombstoneRetention = k.Tombstones()
-	o.CompactionLag, o.CompactionDelay = policy.Duration(k.CompactionLagMillis, time.Millisecond), policy.Duration(k.CompactionDelayMillis, time.Millisecond)
-	if k.KeysExpire && p.Retention != nil && lt.topics.MayDelete() {
-		o.CompactedRetention = max(0, p.Retention.Time())
-	}
 }

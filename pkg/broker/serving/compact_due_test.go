@@ -69,7 +69,7 @@ func TestRetentionEndsTheKeysOfATopicThatIsNoLongerCompacted(t *testing.T) {
 func TestCompactionLeavesYoungRecordsAlone(t *testing.T) {
 	onKafkaTopic(t, 0, func(k *kafkaTopic) {
 		brokertest.Steps(t, k.Broker.Catalog.Policies.EditTopicPolicies(k.T.Context(), k.name, func(p *policy.Policies) {
-			p.Kafka = &policy.KafkaTopic{CompactionLagMillis: 1, CompactionDelayMillis: time.Hour.Milliseconds()}
+			p.Kafka = &policy.KafkaTopic{NeedsKeys: true, CompactionLagMillis: 1, CompactionDelayMillis: time.Hour.Milliseconds()}
 		}), nil)
 		all := []kafkatest.Record{}
 		compactAfter := func(d time.Duration, wantDue bool, firstLeft int) {

@@ -43,9 +43,10 @@ func (*kafkaTopic) CloseProducer(uint64)          {}
 func onKafkaTopic(t *testing.T, seed uint64, test func(*kafkaTopic)) {
 	brokertest.OnStage(t, func(o *brokertest.Options) {
 		o.Ledger.MaxEntriesPerLedger, o.Ledger.MinRolloverTime, o.Ledger.RetentionTime = 5, time.Nanosecond, 0
-		o.Topic.Offsets, o.Topic.TombstoneRetention, o.KeepAliveInterval = true, tombstoneRetention, 1000*time.Hour
+		o.Topic.Offsets, o.KeepAliveInterval = true, 1000*time.Hour
 	}, func(g *brokertest.Stage) {
-		setPolicies(g, policy.Policies{CompactionThreshold: new(int64(1 << 40))})
+		compacts := &policy.KafkaTopic{NeedsKeys: true, TombstoneMillis: new(tombstoneRetention.Milliseconds())}
+		setPolicies(g, policy.Policies{CompactionThreshold: new(int64(1 << 40)), Kafka: compacts})
 		c := &compactedTopic{Stage: g, rnd: rand.New(rand.NewPCG(seed, 0)), name: brokertest.Parse(t, brokertest.Name(1))}
 		k := &kafkaTopic{compactedTopic: c, compactedAt: map[int64]time.Time{}}
 		k.connect()
@@ -115,9 +116,10 @@ func (k *kafkaTopic) fetch(at offsetlog.Position) offsetlog.Position {
 			k.T.Fatalf("offset %d of %d: %+v, %v", at.Offset, k.end, f, err)
 		}
 		for _, e := range f.Entries {
-			b, records, err := kafkatest.Read(kafkabatch.AppendFetched(nil, e.Payload.Data, 0))
+			b, records, err := kafkatest.Read(kafkabatch.AppendFetched(nil, e.Payload.Data))
 			brokertest.Steps(k.T, err, nil)
-			got = append(got, slices.DeleteFunc(records, func(r kafkatest.Record) bool { return r.Offset < at.Offset })...)
+			skipped := func(r kafkatest.Record) bool { return r.Offset < at.Offset || b.Attributes&kafkatest.ControlBit != 0 }
+			got = append(got, slices.DeleteFunc(records, skipped)...)
 			next = b.FirstOffset + int64(b.LastOffsetDelta) + 1
 		}
 		at = f.After(len(f.Entries))
@@ -182,7 +184,7 @@ func TestConsumersGetPastRecordsThatAreCompactedAway(t *testing.T) {
 
 func TestCompactionRemovesOldKafkaBatchesIfAsked(t *testing.T) {
 	onKafkaTopic(t, 0, func(k *kafkaTopic) {
-		k.on(func(t *topic.Topic) { t.Configure(topic.Options{CompactedRetention: time.Hour}) })
+		k.on(func(t *topic.Topic) { t.Configure(topic.Options{CompactedRetention: time.Hour, KafkaCompaction: true}) })
 		for _, key := range []string{"old", "young"} {
 			k.produce(kafkatest.Record{Key: []byte(key), Value: []byte("v")})
 			brokertest.Elapse(40 * time.Minute)

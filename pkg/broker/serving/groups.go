@@ -2,68 +2,88 @@ package serving
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"geminga/pkg/broker/catalog"
+	"geminga/pkg/broker/metastore"
+	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/topic"
 )
 
-// Groups knows where Kafka's groups are in topics, which the topics themselves do not. Its methods do not block.
-type Groups interface {
-	HaveOffsets(whole naming.TopicName) bool
-	// Offsets returns the committed offsets in a partition, by group.
-	Offsets(whole catalog.TopicInfo, partition int32) map[string]int64
-	// Members returns those that subscribe to a topic, by group.
-	Members(whole catalog.TopicInfo) map[string]topic.GroupMembers
+// confirmTimeout bounds the wait for the newest offsets of groups. After it, nothing is deleted until the next check.
+const confirmTimeout = 10 * time.Second
+
+// topicGroups implements topic.KafkaGroups.
+type topicGroups struct {
+	topics *Registry
+	name   naming.TopicName
+	whole  string
+	// id is nil if no group had anything under the topic's name when it was opened. All that comes later is then about this topic.
+	id []byte
 }
 
-// describeTimeout bounds what the groups may delay stats, which are needed most when the bookies do not answer.
-const describeTimeout = 500 * time.Millisecond
-
-// ShowGroups makes the stats of topics show groups as subscriptions.
-func (ts *Registry) ShowGroups(g Groups) { ts.groups.Store(&g) }
-
-// HasGroups reports whether a group may have an offset in a topic or partition.
-func (ts *Registry) HasGroups(name naming.TopicName) bool {
-	groups := ts.groups.Load()
-	return groups != nil && (*groups).HaveOffsets(name.Partitioned())
-}
-
-// AddGroups adds its groups to the stats of a topic or partition for which HasGroups has been true.
-func (ts *Registry) AddGroups(st *topic.Stats, name naming.TopicName, whole *catalog.TopicInfo) {
-	groups := *ts.groups.Load()
-	members := groups.Members(*whole)
-	for id, offset := range groups.Offsets(*whole, int32(max(0, name.Partition))) {
-		st.AddGroup(id, offset, members[id])
+// groupsOf finds out which groups are those of a topic that is being opened. It blocks.
+func (ts *Registry) groupsOf(ctx context.Context, name naming.TopicName) (*topicGroups, error) {
+	g := &topicGroups{topics: ts, name: name, whole: name.Partitioned().String()}
+	if !ts.Groups.Has(g.whole) {
+		return g, nil
 	}
+	info, err := ts.catalog.Describe(ctx, name.Partitioned())
+	if errors.Is(err, catalog.ErrNoSuchTopic) { // it is only named like a partition
+		return g, nil
+	}
+	id := info.ID()
+	g.id = id[:]
+	return g, err
 }
 
-// addGroups calls done when the stats have the topic's groups. On its executor.
-func (lt *Loaded) addGroups(st *topic.Stats, done func(*topic.Stats)) {
-	if st.EndOffset < 0 || !lt.topics.HasGroups(lt.Name) {
-		done(st)
+func (g *topicGroups) TopicID() []byte { return g.id }
+
+func (g *topicGroups) List() []kafkareaders.Group {
+	return g.topics.Groups.Groups(g.whole, g.id, int32(max(0, g.name.Partition)))
+}
+
+func (g *topicGroups) Confirm(done func(error)) {
+	if !g.topics.mayHaveGroups() {
+		done(nil)
 		return
 	}
-	add := func() {
-		lt.topics.AddGroups(st, lt.Name, lt.whole)
-		done(st)
+	go func() { done(g.topics.confirmGroups(g.topics.life.Context)) }()
+}
+
+// mayHaveGroups is false where nobody uses Kafka's protocol, so that such a cluster pays nothing for groups.
+func (ts *Registry) mayHaveGroups() bool {
+	return ts.meta.Watch != nil && (ts.dynamic.Load().Topic.Offsets || !ts.Groups.Unused())
+}
+
+// confirmGroups waits until the broker knows of every group that has got an answer.
+func (ts *Registry) confirmGroups(ctx context.Context) error {
+	if !ts.mayHaveGroups() {
+		return nil
 	}
-	if lt.whole != nil {
-		add()
-		return
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	return metastore.Unreachable(ts.Groups.Confirm(ctx, ts.meta.Get))
+}
+
+// GroupsOfClosed returns the groups of a topic or partition that is not open. summary may be nil. Any goroutine.
+func (ts *Registry) GroupsOfClosed(name naming.TopicName, summary *topic.Summary) []kafkareaders.Group {
+	if !name.IsPersistent() || ts.Groups.Unused() {
+		return nil
 	}
-	go func() {
-		ctx, cancel := context.WithTimeout(lt.topics.life.Context, describeTimeout)
-		defer cancel()
-		info, err := lt.topics.catalog.Describe(ctx, lt.Name.Partitioned())
-		lt.Exec.PostFunc(func() {
-			if err != nil {
-				done(st)
-				return
-			}
-			lt.whole = &info
-			add()
-		})
-	}()
+	g := topicGroups{topics: ts, name: name, whole: name.Partitioned().String()}
+	if summary != nil {
+		g.id = summary.Kafka.TopicID
+	}
+	return g.List()
+}
+
+// GroupStatsOfClosed is GroupsOfClosed with their lag, which is 0 without a summary.
+func (ts *Registry) GroupStatsOfClosed(name naming.TopicName, summary *topic.Summary) []kafkareaders.GroupStats {
+	if summary == nil {
+		summary = &topic.Summary{}
+	}
+	return kafkareaders.GroupStatsOf(ts.GroupsOfClosed(name, summary), summary.Kafka.Released, summary.EndOffset, summary.Kafka.Claim.Any)
 }

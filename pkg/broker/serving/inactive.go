@@ -1,6 +1,7 @@
 package serving
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -102,7 +103,9 @@ func (ts *Registry) deleteUnused(lt *Loaded, finished func(error)) {
 		})
 	}
 	prepare := func(time.Duration) {
-		lt.runBlocking(func(ctx context.Context) error { return ts.catalog.BeforeDeletion(ctx, lt.Name) }, failed, func() { ts.ifUnused(lt, remove, kept) })
+		lt.runBlocking(func(ctx context.Context) error {
+			return cmp.Or(ts.catalog.BeforeDeletion(ctx, lt.Name), ts.confirmGroups(ctx))
+		}, failed, func() { ts.ifUnused(lt, remove, kept) })
 	}
 	lt.Exec.PostFunc(func() { ts.ifUnused(lt, prepare, kept) })
 }

@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
@@ -43,10 +42,9 @@ type Loaded struct {
 	orphaned        bool                // as of its opening; see create.go
 	acceptedSchemas map[schemaUse]int64 // with their versions; on exec
 	deduplicates    bool
-	replicators     Replicators        // on exec; nil: it has had none
-	subscribes      subscribeLimit     // on exec
-	published       publishMeter       // on exec
-	whole           *catalog.TopicInfo // the topic that it is, or is a partition of; on exec, once the stats have needed it
+	replicators     Replicators    // on exec; nil: it has had none
+	subscribes      subscribeLimit // on exec
+	published       publishMeter   // on exec
 
 	// See idle.go.
 	asked, retiring atomic.Bool
@@ -86,6 +84,6 @@ func (lt *Loaded) Stats(o topic.StatsOptions, done func(*topic.Stats)) {
 	lt.Topic.Stats(o, func(st *topic.Stats) {
 		_, st.OwnerBroker, _ = strings.Cut(lt.topics.owners.Self().Web().Any(), "://")
 		st.PublishRateLimitedTimes = lt.RateLimited.Load()
-		lt.addGroups(st, done)
+		done(st)
 	})
 }

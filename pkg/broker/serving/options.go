@@ -68,6 +68,7 @@ func New(o Options, meta *metastore.Store, records *catalog.Catalog, owners *own
 	ts.Openings.PacerLimits, ts.closings.PacerLimits, ts.cleanups.PacerLimits = openingPace(), closingPace(), closingPace()
 	ts.compactions.SetLimit(compactionsAtOnce)
 	ts.reopens.SetLimit(reopensAtOnce)
+	ts.numberings.SetLimit(numberingsAtOnce)
 	ts.batches.New = func() any { return new(batch) }
 	ts.mu.byName = make(map[string]*Loaded)
 	ts.mu.byPolicies = make(map[string]map[*Loaded]struct{})
@@ -129,7 +130,7 @@ func (ts *Registry) OptionsAsPolicies() policy.Policies {
 		inactive.Mode = policy.CaughtUp
 	}
 	return policy.Policies{
-		Retention:      &policy.Retention{Minutes: int32(ts.opts.Ledger.RetentionTime / time.Minute), MB: ts.opts.Ledger.RetentionBytes >> 20},
+		Retention:      new(RetentionOf(ts.opts.Ledger)),
 		InactiveTopics: inactive, CompactionThreshold: new(int64(0)), Replication: []string{cluster},
 
 		PublishRate:   map[string]*policy.PublishRate{cluster: {Messages: publish.Messages, Bytes: publish.Bytes}},

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"geminga/pkg/broker/catalog"
+	"geminga/pkg/broker/groupoffsets"
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
@@ -44,12 +45,17 @@ type Registry struct {
 	meta    *metastore.Store
 	catalog *catalog.Catalog
 	owners  *ownership.Owners
-	groups  atomic.Pointer[Groups] // nil: the broker has no Kafka listener
+
+	// Groups has the offsets of Kafka's groups. A broker follows them even without a Kafka listener, since its topics must keep their backlogs.
+	Groups groupoffsets.Board
+	// mayNumber is set by the Kafka front end; see AllowNumberingIf.
+	mayNumber atomic.Pointer[func() bool]
 
 	TopicPool            *executor.Pool
 	TopicEnv             topic.Env // without its Options
 	batches              sync.Pool // of *batch
 	compactions, reopens jobs.Limit
+	numberings           jobs.Limit
 	LoadTimes            series.Summary
 	LoadsFailed          atomic.Int64
 
@@ -273,7 +279,10 @@ func (ts *Registry) load(lt *Loaded, finished func(error)) {
 		}
 		lt.policies.Store(&policies)
 		lt.deduplicates = *policies.Deduplication
-		lt.orphaned, err = ts.catalog.CreateIfMissing(ctx, lt.Name)
+		if lt.orphaned, err = ts.catalog.CreateIfMissing(ctx, lt.Name); err != nil || !lt.Name.IsPersistent() {
+			return err
+		}
+		env.Groups, err = ts.groupsOf(ctx, lt.Name)
 		return err
 	}, func(err error) { opened(nil, err) }, func() {
 		env.Options = lt.options(lt.policies.Load())

@@ -114,7 +114,7 @@ func (p *Producer) expected(err error) {
 	case p.request.Metadata[replication.KeyKafka] == "":
 		p.checkPolicies()
 	default:
-		p.Loaded.Topic.OpenOffsets(func(_ *offsetlog.Log, err error) {
+		p.Loaded.openOffsets(func(_ *offsetlog.Log, err error) {
 			if p.sendsKafka = err == nil; err != nil {
 				p.done(err)
 				return

@@ -108,8 +108,14 @@ func (tc *topicClients) consumerConns(subscription string, all bool) []Client {
 	return slices.Collect(maps.Keys(conns))
 }
 
-// Sessions returns the number of producers and consumers. Any goroutine.
-func (lt *Loaded) Sessions() int { return lt.clients.count() }
+// Sessions returns the number of producers and consumers, of both protocols. Any goroutine.
+func (lt *Loaded) Sessions() int {
+	n := lt.clients.count()
+	if lt.topics.Serving(lt.FullName) == lt && lt.Name.IsPersistent() {
+		n += lt.Topic.Fetchers().Active()
+	}
+	return n
+}
 
 // Client is the connection of a producer or consumer. Its methods are called on any goroutine.
 type Client interface {

@@ -7,6 +7,7 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/sys/jobs"
@@ -23,10 +24,13 @@ func (ts *Registry) SweepRules(name naming.TopicName) SweepRules {
 	r.Replicators, r.ReplicateFromEarliest = ts.otherClusters(name, &p), o.ReplicationFromEarliest
 	lt.setBacklogRules(&r.Backlog, &p)
 	var times topic.Options
-	lt.setCompactionTimes(&times, &p)
+	lt.setKafkaOptions(&times, &p)
 	r.CompactionLag, r.CompactionDelay, r.CompactedRetention = times.CompactionLag, times.CompactionDelay, times.CompactedRetention
 	if p.CompactionThreshold != nil {
 		r.Threshold = *p.CompactionThreshold
+	}
+	if times.KafkaCompaction && r.Threshold > 0 {
+		r.Threshold = max(r.Threshold, times.Segment.Bytes)
 	}
 	r.Retention.Time, r.Retention.Bytes = lt.retention()
 	if r.Retention.Compaction = r.Threshold > 0; ts.opts.Compaction.Check <= 0 {
@@ -75,7 +79,7 @@ func (ts *Registry) enforce(lt *Loaded, done func(error)) {
 			return
 		}
 		lt.Topic.Compaction().Due(func(due bool) {
-			if due && ts.opts.Compaction.Check > 0 && lt.compact() == nil {
+			if due && ts.opts.Compaction.Check > 0 && lt.compact(lt.Topic.Compaction().DueLimit) == nil {
 				done(nil) // compactions have their own queue, and this one ends the visit
 				return
 			}
@@ -108,6 +112,7 @@ type SweepRules struct {
 	Retention  topic.Retention
 	Threshold  int64 // of compaction
 	Inactivity catalog.TopicRules
+	Groups     []kafkareaders.Group // for the caller to fill in
 
 	Replicators           []string // the other clusters
 	ReplicateFromEarliest bool

@@ -114,7 +114,7 @@ func (st *Stats) withSnapshot(use func(*snapshot)) {
 		}
 		r.topicStats[i] = topicRow{last.stats.Load(), &last.meteredTopic}
 	}
-	r.closed = closedRows(st.Sweeper, loaded, st.opts.Metrics.topicLimit()/2)
+	r.closed = closedRows(&st.Sources, loaded, st.opts.Metrics.topicLimit()/2)
 	for _, t := range r.allTopicRows() {
 		for _, name := range slices.Sorted(maps.Keys(t.Subscriptions)) {
 			r.subs = append(r.subs, subscriptionRow{t.Subscriptions[name], t.loaded, name})
@@ -191,7 +191,7 @@ func (r *snapshot) allTopicRows() []topicRow { return slices.Concat(r.topicStats
 func (r *snapshot) storageRows() []topicRow  { return append(r.ledgerRows(), r.closed...) }
 
 func (r *snapshot) cursorRows() []subscriptionRow {
-	return slices.DeleteFunc(slices.Clone(r.subs), func(s subscriptionRow) bool { return !s.IsDurable || s.loaded.open == nil })
+	return slices.DeleteFunc(slices.Clone(r.subs), func(s subscriptionRow) bool { return !s.IsDurable || s.IsGroup || s.loaded.open == nil })
 }
 
 func (r *snapshot) blockedRows() (rows []blockedRow) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/broker/sweep"
+	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/observe/series"
@@ -14,14 +14,14 @@ import (
 
 // closedRows shows the backlogs and the storage of closed topics, from their summaries. Only the most series with the largest
 // backlogs name their topic; the others count in their namespace, so that open topics still find series of their own.
-func closedRows(sweeper *sweep.Sweeper, open []*serving.Loaded, most int) (rows []topicRow) {
+func closedRows(from *Sources, open []*serving.Loaded, most int) (rows []topicRow) {
 	now := time.Now()
-	for _, t := range sweeper.Closed() {
+	for _, t := range from.Sweeper.Closed() {
 		_, reopened := slices.BinarySearchFunc(open, t.FullName, func(lt *serving.Loaded, name string) int { return cmp.Compare(lt.FullName, name) })
 		if t.Summary != nil && t.Summary.Bytes > 0 && !reopened {
 			of := &meteredTopic{name: t.Name, fullName: t.FullName, bundle: t.Bundle, serial: t.Serial}
 			st := statsOfSummary(t.Summary, now)
-			sweeper.AddGroups(st, t)
+			st.AddKafkaReaders(kafkareaders.Stats{Groups: from.Topics.GroupStatsOfClosed(t.Name, t.Summary)}, topic.StatsOptions{})
 			rows = append(rows, topicRow{st, of})
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"geminga/pkg/broker/serving"
+	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/topic"
 )
 
@@ -18,7 +19,12 @@ func due(r *serving.SweepRules, s *topic.Summary, sinceVisit time.Duration, now 
 	}
 	v := visit{now, sinceVisit}
 	trim := s.TrimDue != 0 && now.UnixMilli() >= s.TrimDue && sinceVisit >= r.Retention.Time/100
-	return trim || v.compactionDue(r, s) || v.backlogDue(r, s) || v.deletionDue(r, s) || replicationDue(r, s)
+	return trim || groupsDue(r, s) || v.compactionDue(r, s) || v.backlogDue(r, s) || v.deletionDue(r, s) || replicationDue(r, s)
+}
+
+// groupsDue reports that Kafka's groups ask for something else than when the topic was closed.
+func groupsDue(r *serving.SweepRules, s *topic.Summary) bool {
+	return s.Bytes > 0 && kafkareaders.ClaimOf(r.Groups, r.Backlog.ForKafka()) != s.Kafka.Claim
 }
 
 // replicationDue reports that the topic has messages to send, or a replicator too many.
@@ -73,5 +79,6 @@ func (v visit) deletionDue(r *serving.SweepRules, s *topic.Summary) bool {
 		backlog += sub.Backlog
 	}
 	unused := backlog == 0 && (len(s.Subscriptions) == 0 || i.CaughtUp) && !s.Compacted && (r.Threshold <= 0 || s.Bytes == 0)
+	unused = unused && !s.ReadByOffset && len(r.Groups) == 0
 	return i.DeleteInactive && unused && (s.UnusedSince == 0 || v.over(s.UnusedSince, i.InactiveAfter))
 }

@@ -67,7 +67,6 @@ type ClosedTopic struct {
 	Summary  *topic.Summary // nil: the topic was not closed cleanly
 	noted    time.Time
 	deleted  bool
-	whole    atomic.Pointer[catalog.TopicInfo] // set only if it has groups
 
 	// Guarded by sweeper.mu.
 	visited, notBefore time.Time
@@ -96,7 +95,6 @@ func (w *Sweeper) Run(ctx context.Context) {
 			w.log.Warn("not all closed topics are swept", "reason", err)
 		}
 		w.visitDue(ctx)
-		w.describeForGroups(ctx)
 	}
 }
 
@@ -256,6 +254,7 @@ func (w *Sweeper) visitDue(ctx context.Context) {
 
 func (w *Sweeper) beginVisit(t *ClosedTopic) bool {
 	now, rules := time.Now(), w.topics.SweepRules(t.Name)
+	rules.Groups = w.topics.GroupsOfClosed(t.Name, t.Summary)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.mu.topics[t.FullName] != t || now.Before(t.notBefore) || !due(&rules, t.Summary, now.Sub(t.visited), now) {

@@ -96,6 +96,7 @@ var statusTable = []struct {
 	{entryformat.ErrBadPayload, http.StatusUnprocessableEntity},
 	{errNoPartitions, http.StatusNotAcceptable},
 	{topic.ErrInUse, http.StatusPreconditionFailed},
+	{catalog.ErrOffsetsInUse, http.StatusConflict},
 	{topic.ErrConsumerBusy, http.StatusPreconditionFailed},
 	{errBadBody, http.StatusBadRequest},
 	{errBadEntry, http.StatusPreconditionFailed},

@@ -29,7 +29,7 @@ const adminPatience = 25 * time.Second
 var (
 	errBadRequest     = errors.New("invalid request")
 	errBadPartitions  = errors.New("invalid number of partitions")
-	errBadReplication = errors.New("the replication factor must be 1 or more, or -1")
+	errBadReplication = fmt.Errorf("the replication factor must be from 1 to %d, or -1", topicconfig.MaxReplicationFactor)
 	errBadAssignment  = errors.New("invalid assignment of replicas")
 	errNotForCluster  = errors.New("not authorized for the cluster")
 	errNamedTwice     = fmt.Errorf("%w: it names this twice", errBadRequest)
@@ -123,4 +123,13 @@ func (f *Frontend) configsOf(ctx context.Context, name naming.TopicName) (t topi
 	}
 	t.MaxMessageSize = f.core.Options.MaxMessageSize
 	return t, err
+}
+
+// inheritedIn returns the policies of a namespace's topics that set none. The namespace may be one that its first topic will create.
+func (f *Frontend) inheritedIn(ctx context.Context, ns naming.NamespaceName) (policy.Policies, error) {
+	_, inherited, err := f.core.Catalog.Policies.PoliciesOfNamespace(ctx, ns)
+	if errors.Is(err, catalog.ErrNoNamespace) {
+		return f.core.Catalog.Policies.PoliciesOfBroker(), nil
+	}
+	return inherited, err
 }

@@ -60,7 +60,8 @@ func (c *conn) alterConfigs(ctx context.Context, r configResource, validateOnly 
 	if err != nil {
 		return err
 	}
-	if err := edit(t.Configs()); err != nil || validateOnly {
+	next := t.Configs()
+	if err := cmp.Or(edit(next), next.Check(t.Configs(), t.MaxMessageSize)); err != nil || validateOnly {
 		return err
 	}
 	var refused error

@@ -27,6 +27,7 @@ const (
 	codeInvalidTopic          = 17
 	codeInvalidRequiredAcks   = 21
 	codeTopicNotAuthorized    = 29
+	codeInvalidTimestamp      = 32
 	codeUnsupportedMechanism  = 33
 	codeIllegalSASLState      = 34
 	codeUnsupportedVersion    = 35
@@ -64,6 +65,8 @@ var codeTable = []struct {
 	{offsetlog.ErrOutOfRange, codeOffsetOutOfRange},
 	{kafkabatch.ErrCorrupt, codeCorruptMessage},
 	{kafkabatch.ErrInvalid, codeInvalidRecord},
+	{kafkabatch.ErrTimestamp, codeInvalidTimestamp},
+	{kafkabatch.ErrInflatesTooFar, codeMessageTooLarge},
 	{kafkabatch.ErrOldFormat, codeUnsupportedFormat},
 	{kafkabatch.ErrCodec, codeUnsupportedCodec},
 	{topic.OutOfSequence, codeOutOfOrderSequence},
@@ -106,5 +109,9 @@ func codeOf(err error) int16 {
 
 // retriable reports whether clients send a batch again after this code.
 func retriable(code int16) bool {
-	return code == codeNotLeader || code == codeStorageError || code == codeUnknownTopic || code == codeCorruptMessage
+	switch code {
+	case codeNotLeader, codeStorageError, codeUnknownTopic, codeUnknownTopicID, codeCorruptMessage:
+		return true
+	}
+	return false
 }

@@ -72,6 +72,9 @@ func (f *Frontend) newConn(base *ingress.Conn, sasl bool) ingress.Session {
 func (c *conn) Data(root *eventloop.Root, data []byte) (consumed, need int, err error) {
 	for {
 		rest := data[consumed:]
+		if c.logsInForSize(rest) {
+			return consumed, 0, nil
+		}
 		size, err := c.frameSize(rest)
 		switch {
 		case err != nil:
@@ -99,7 +102,7 @@ func (c *conn) Data(root *eventloop.Root, data []byte) (consumed, need int, err 
 
 // frameSize returns the size of the first frame, or how many bytes it takes to tell. The limit is known when no handler runs.
 func (c *conn) frameSize(data []byte) (int, error) {
-	if len(data) < 6 || c.busy {
+	if len(data) < 6 || c.busy || c.ending != nil && c.produce.answer == nil {
 		return 6, nil
 	}
 	size, limit := int64(binary.BigEndian.Uint32(data)), int64(maxRequest)

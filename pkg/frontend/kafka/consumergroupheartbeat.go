@@ -63,7 +63,7 @@ func (c *conn) resolveSubscription(ctx context.Context, req *kmsg.ConsumerGroupH
 	if req.SubscribedTopicRegex != nil {
 		sub.Regex = *req.SubscribedTopicRegex
 	}
-	for i, t := range c.consumableTopics(ctx, req.Group, len(sub.Names), func(i int) string { return sub.Names[i] }) {
+	for i, t := range c.consumableTopics(ctx, req.Group, len(sub.Names), func(i int) topicRef { return topicRef{name: sub.Names[i]} }) {
 		if t.err == nil {
 			beat.Topics = append(beat.Topics, t.Topic)
 		} else if !errors.Is(t.err, errBadName) { // of a bad name, Metadata tells the client

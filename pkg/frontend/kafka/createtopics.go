@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,8 +19,10 @@ import (
 
 const maxTopicName = 249
 
+var internalTopicNames = []string{"__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata"}
+
 // CreateTopics makes partitioned topics, each in one step with its configs. The bookies decide how many replicas there are and the
-// balancer who leads, so a replication factor and an assignment are only checked.
+// balancer who leads, so of a replication factor or an assignment only the number of replicas is kept, to be shown.
 func handleCreateTopics(ctx context.Context, c *conn, req *kmsg.CreateTopicsRequest) kmsg.Response {
 	resp := kmsg.NewPtrCreateTopicsResponse()
 	for _, t := range req.Topics {
@@ -46,10 +49,17 @@ func (c *conn) createTopic(ctx context.Context, t *kmsg.CreateTopicsRequestTopic
 	for _, config := range t.Configs {
 		err = cmp.Or(err, configs.Change(kmsg.IncrementalAlterConfigOpSet, config.Name, config.Value))
 	}
-	if err := cmp.Or(checkNewName(name), err); err != nil {
+	maxMessageSize := c.front.core.Options.MaxMessageSize
+	if err := cmp.Or(checkNewName(name), err, configs.Check(nil, maxMessageSize)); err != nil {
 		return err
 	}
-	made := topicconfig.New(configs, c.front.core.Options.MaxMessageSize)
+	made := topicconfig.New(configs, maxMessageSize)
+	if made.Own.Kafka.ReplicationFactor, err = factorWanted(t); err != nil {
+		return err
+	}
+	if made.Inherited, err = c.front.inheritedIn(ctx, name.NamespaceName()); err != nil {
+		return err
+	}
 	if !validateOnly {
 		if err := records.Namespaces.UseNamespaceAsAdmin(ctx, name.NamespaceName()); err != nil {
 			return err
@@ -58,10 +68,10 @@ func (c *conn) createTopic(ctx context.Context, t *kmsg.CreateTopicsRequestTopic
 			return err
 		}
 		if info, err := records.Describe(ctx, name); err == nil {
-			out.TopicID = topicID(info)
+			out.TopicID = info.ID()
 		}
 	}
-	out.NumPartitions, out.ReplicationFactor = int32(partitions), 1 // as in Metadata
+	out.NumPartitions, out.ReplicationFactor = int32(partitions), topicconfig.ReplicationFactor(&made.Own)
 	for _, e := range made.Entries() {
 		out.Configs = append(out.Configs, kmsg.CreateTopicsResponseTopicConfig{Name: e.Name, Value: &e.Value, Source: int8(e.Source)})
 	}
@@ -70,6 +80,9 @@ func (c *conn) createTopic(ctx context.Context, t *kmsg.CreateTopicsRequestTopic
 
 // checkNewName applies Kafka's rules. Topics that Pulsar's clients have made may have other names.
 func checkNewName(name naming.TopicName) error {
+	if slices.Contains(internalTopicNames, name.Local) { // a tool that reads one would find it empty, and report that all is well
+		return fmt.Errorf("%w: %s is one of Kafka's internal topics, which this cluster does not have", naming.ErrBadTopicName, name.Local)
+	}
 	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 	if n := name.Local; n == "." || n == ".." || len(n) > maxTopicName || strings.Trim(n, allowed) != "" {
 		return fmt.Errorf("%w: %.300q must be up to %d ASCII letters, digits, '.', '_' and '-', and not . or .. alone", naming.ErrBadTopicName, n, maxTopicName)
@@ -84,8 +97,6 @@ func partitionsWanted(t *kmsg.CreateTopicsRequestTopic, byDefault int) (int, err
 		return 0, fmt.Errorf("%w: with an assignment, the number of partitions and the replication factor must be -1", errBadRequest)
 	case assigned > 0:
 		n = assigned
-	case t.ReplicationFactor == 0 || t.ReplicationFactor < -1:
-		return 0, errBadReplication
 	case n == -1:
 		n = byDefault
 	}
@@ -100,4 +111,19 @@ func partitionsWanted(t *kmsg.CreateTopicsRequestTopic, byDefault int) (int, err
 		seen[a.Partition] = true
 	}
 	return n, nil
+}
+
+// factorWanted returns 0 for the default.
+func factorWanted(t *kmsg.CreateTopicsRequestTopic) (int16, error) {
+	n := int(t.ReplicationFactor)
+	if len(t.ReplicaAssignment) > 0 {
+		n = len(t.ReplicaAssignment[0].Replicas)
+	}
+	switch {
+	case n == -1:
+		return 0, nil
+	case n < 1 || n > topicconfig.MaxReplicationFactor:
+		return 0, errBadReplication
+	}
+	return int16(n), nil
 }

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -17,12 +18,19 @@ func handleDeleteRecords(ctx context.Context, c *conn, req *kmsg.DeleteRecordsRe
 	var offsets []int64
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			keys, offsets = append(keys, partitionKey{t.Topic, p.Partition}), append(offsets, p.Offset)
+			keys, offsets = append(keys, partitionKey{topicRef{name: t.Topic}, p.Partition}), append(offsets, p.Offset)
 		}
 	}
 	results := make([]kmsg.DeleteRecordsResponseTopicPartition, len(keys))
-	eachAtOnce(len(keys), func(i int) {
-		start, err := c.deleteRecords(ctx, keys[i], offsets[i])
+	confirmOwner := c.front.confirmOwner(ctx)
+	c.openPartitions(ctx, keys, authz.TenantAdmin, func(i int, p openPartition, err error) {
+		var start int64
+		if err == nil {
+			err = confirmOwner(&p)
+		}
+		if err == nil {
+			start, err = p.deleteRecords(ctx, offsets[i])
+		}
 		if err != nil {
 			start = -1
 		}
@@ -36,11 +44,9 @@ func handleDeleteRecords(ctx context.Context, c *conn, req *kmsg.DeleteRecordsRe
 	return resp
 }
 
-func (c *conn) deleteRecords(ctx context.Context, key partitionKey, before int64) (start int64, _ error) {
-	p, err := c.openPartition(ctx, key, authz.TenantAdmin)
-	if err != nil {
-		return 0, err
-	}
+var errOnlyCompacted = errors.New("records can be deleted only where cleanup.policy has delete")
+
+func (p *openPartition) deleteRecords(ctx context.Context, before int64) (start int64, _ error) {
 	if k := p.loaded.Policies().Kafka; k != nil && k.NeedsKeys && !k.KeysExpire {
 		return 0, errOnlyCompacted
 	}

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -8,20 +9,34 @@ import (
 	"geminga/pkg/security/authz"
 )
 
-// DeleteTopics removes topics with their messages, subscriptions and configs, also while clients use them.
+// DeleteTopics removes topics with their messages, subscriptions and configs, also while clients use them, as in Kafka.
 func handleDeleteTopics(ctx context.Context, c *conn, req *kmsg.DeleteTopicsRequest) kmsg.Response {
-	errs := administer(ctx, req.TopicNames, func(name string) string { return name }, func(ctx context.Context, i int) error {
-		t, err := c.describe(ctx, req.TopicNames[i], authz.TenantAdmin)
+	var refs []topicRef
+	for _, name := range req.TopicNames {
+		refs = append(refs, topicRef{name: name})
+	}
+	for _, t := range req.Topics {
+		refs = append(refs, refIn(t.Topic == nil, orEmpty(t.Topic), t.TopicID))
+	}
+	unlearned := c.front.learnIDs(ctx, len(refs), func(i int) topicRef { return refs[i] })
+	resp := kmsg.NewPtrDeleteTopicsResponse()
+	for _, ref := range refs {
+		out := kmsg.DeleteTopicsResponseTopic{TopicID: ref.id}
+		if !ref.byID {
+			out.Topic = &ref.name
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	errs := administer(ctx, refs, itself, func(ctx context.Context, i int) error {
+		t, err := c.describeRef(ctx, refs[i], authz.TenantAdmin, unlearned)
 		if err != nil {
 			return err
 		}
+		resp.Topics[i].Topic, resp.Topics[i].TopicID = cmp.Or(resp.Topics[i].Topic, new(c.front.kafkaName(t.Name))), t.ID()
 		return c.audit("DeleteTopics", t.Name, c.front.own.Topics(c.front.core).Delete(ctx, t.Name))
 	})
-	resp := kmsg.NewPtrDeleteTopicsResponse()
 	for i, err := range errs {
-		out := kmsg.DeleteTopicsResponseTopic{Topic: &req.TopicNames[i]}
-		out.ErrorCode, out.ErrorMessage = adminResult(err)
-		resp.Topics = append(resp.Topics, out)
+		resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage = adminResult(err)
 	}
 	return resp
 }

@@ -21,6 +21,9 @@ func handleDescribeConfigs(ctx context.Context, c *conn, req *kmsg.DescribeConfi
 	ctx, cancel := context.WithTimeout(ctx, adminPatience)
 	defer cancel()
 	resp := kmsg.NewPtrDescribeConfigsResponse()
+	req.Resources = distinct(req.Resources, func(r kmsg.DescribeConfigsRequestResource) string {
+		return fmt.Sprintf("%d %q %q", r.ResourceType, r.ResourceName, r.ConfigNames)
+	})
 	resp.Resources = make([]kmsg.DescribeConfigsResponseResource, len(req.Resources))
 	eachAtOnce(len(req.Resources), func(i int) {
 		r, out := &req.Resources[i], &resp.Resources[i]
@@ -50,7 +53,7 @@ func handleDescribeConfigs(ctx context.Context, c *conn, req *kmsg.DescribeConfi
 
 func (c *conn) configEntries(ctx context.Context, kind kmsg.ConfigResourceType, name string) ([]topicconfig.Entry, error) {
 	if kind == kmsg.ConfigResourceTypeBroker {
-		return c.front.brokerEntries(name)
+		return c.front.brokerEntries(ctx, name)
 	}
 	if kind != kmsg.ConfigResourceTypeTopic {
 		return nil, fmt.Errorf("%w: only topics and brokers have configs, not resources of type %d", errBadRequest, kind)
@@ -67,18 +70,22 @@ func (c *conn) configEntries(ctx context.Context, kind kmsg.ConfigResourceType, 
 }
 
 // brokerEntries returns none for the empty id, which asks for what was set for all brokers through Kafka's protocol.
-func (f *Frontend) brokerEntries(id string) ([]topicconfig.Entry, error) {
+func (f *Frontend) brokerEntries(ctx context.Context, id string) ([]topicconfig.Entry, error) {
 	if id == "" {
 		return nil, nil
 	}
 	if _, err := strconv.ParseUint(id, 10, 31); err != nil {
 		return nil, fmt.Errorf("%w: %.200q is not the id of a broker", errBadRequest, id)
 	}
+	inherited, err := f.inheritedIn(ctx, f.own.Namespace)
+	if err != nil {
+		return nil, err
+	}
 	rules := f.core.Catalog.Rules()
 	static := func(name string, value any, kind kmsg.ConfigType) topicconfig.Entry {
 		return topicconfig.Entry{Name: name, Value: fmt.Sprint(value), Type: kind, Source: kmsg.ConfigSourceStaticBrokerConfig}
 	}
-	return append(topicconfig.BrokerEntries(f.core.Options.MaxMessageSize),
+	return append(topicconfig.BrokerEntries(inherited, f.core.Options.MaxMessageSize),
 		static("auto.create.topics.enable", !rules.DisableAutoTopicCreation, kmsg.ConfigTypeBoolean),
 		static("broker.id", id, kmsg.ConfigTypeInt),
 		static("default.replication.factor", 1, kmsg.ConfigTypeInt),

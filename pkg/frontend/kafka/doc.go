@@ -8,7 +8,7 @@
 // handler may block, and may use the parts of conn that are marked for handlers.
 //
 // The requests of groups only translate names and check permissions (groups.go). Package coordinator runs and stores the groups,
-// package group has their rules, and package lag brings their offsets into the stats of topics. Likewise the requests of
+// package group has their rules, and broker/groupoffsets brings their offsets to the topics. Likewise the requests of
 // transactions (transactions.go) only lead to the coordinator that Pulsar's clients use too.
 //
 // # Non-obvious

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -29,6 +30,7 @@ type fetched struct {
 	bytes      int
 	failed     bool
 	full       bool // a limit has cut a partition short
+	passed     bool // some offsets have no record for the consumer, which must learn that
 }
 
 type fetchedPartition struct {
@@ -41,6 +43,9 @@ type fetchedPartition struct {
 	aborted            abortedList
 	batches            []ledger.Payload
 	bytes              int
+	messages           int64
+	passed             int           // bytes of the entries that have no record for the consumer
+	endsInGap          bool          // the last entry was such a one
 	pause              time.Duration // for which the topic's dispatch rate holds back what is there
 }
 
@@ -51,7 +56,7 @@ func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Resp
 	var keys []partitionKey
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			keys = append(keys, partitionKey{t.Topic, p.Partition})
+			keys = append(keys, partitionKey{refIn(req.Version >= 13, t.Topic, t.TopicID), p.Partition})
 			f.partitions = append(f.partitions, fetchedPartition{
 				offset: p.FetchOffset, limit: int(p.PartitionMaxBytes), start: -1, stable: -1, end: -1, committed: req.IsolationLevel == readCommitted,
 			})
@@ -61,19 +66,48 @@ func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Resp
 	defer wait.Stop()
 	readers, errs := c.openReaders(ctx, keys)
 	for i := range f.partitions {
-		f.partitions[i].reader, f.partitions[i].err = readers[i], errs[i]
+		f.partitions[i].begin(c, readers[i], errs[i])
 	}
 	c.readers.turn++
 	for more := true; more; {
 		for i := range f.partitions { // each is first in turn, so that none starves
 			f.read(ctx, &f.partitions[(i+c.readers.turn)%len(f.partitions)])
 		}
-		more = !f.failed && !f.full && len(keys) > 0 && f.bytes < int(req.MinBytes) && f.await(ctx, wait.C)
+		more = !f.failed && !f.full && !f.passed && len(keys) > 0 && f.bytes < int(req.MinBytes) && f.await(ctx, wait.C)
 	}
+	confirmOwner, now := c.front.confirmOwner(ctx), time.Now()
 	for i := range f.partitions {
-		f.partitions[i].readAhead(&c.front.ahead)
+		f.partitions[i].finish(c, confirmOwner, now)
 	}
 	return f
+}
+
+func (p *fetchedPartition) begin(c *conn, r *partitionReader, err error) {
+	p.reader, p.err = r, err
+	if r == nil {
+		return
+	}
+	if r.inDeletedTopic(p.offset) {
+		p.err = offsetlog.ErrOutOfRange
+	}
+	r.loaded.Topic.Fetchers().Begin(c, p.offset, c.asFetcher)
+}
+
+func (p *fetchedPartition) finish(c *conn, confirmOwner func(*openPartition) error, now time.Time) {
+	r := p.reader
+	if r == nil {
+		return
+	}
+	if errors.Is(p.err, offsetlog.ErrOutOfRange) { // it makes the consumer give up its position
+		p.err = cmp.Or(confirmOwner(&r.openPartition), p.err)
+	}
+	r.loaded.Topic.Fetchers().End(c, p.offset, p.messages, int64(p.bytes), now)
+	r.reached.offset = p.offset
+	p.readAhead(&c.front.ahead)
+	if p.endsInGap {
+		skip := kafkabatch.SkipBatch(p.offset)
+		p.batches, p.bytes = append(p.batches, ledger.Payload{Data: skip}), p.bytes+len(skip)
+	}
 }
 
 // readAhead begins the next read of a partition whose consumer is behind.
@@ -86,12 +120,12 @@ func (p *fetchedPartition) readAhead(budget *offsetlog.AheadBudget) {
 // read adds to a partition until it is at its end or at a limit.
 func (f *fetched) read(ctx context.Context, p *fetchedPartition) {
 	for p.pause = 0; p.err == nil; {
-		room := min(p.limit-p.bytes, min(maxFetch, int(f.request.MaxBytes))-f.bytes)
+		room := min(p.limit-p.bytes-p.passed, min(maxFetch, int(f.request.MaxBytes))-f.bytes)
 		// A batch that does not fit is read in vain, and the next one is probably as large as the last.
 		tight := room <= 0 || room < min(p.reader.lastBatch, p.limit)
 		tail := p.reader.log.Tail()
 		end := tail.Limit(p.committed)
-		full := tight && f.bytes > 0 && p.offset < end
+		full := tight && (f.bytes > 0 || p.passed > 0) && p.offset < end
 		if p.offset < end {
 			p.pause = p.reader.pause()
 		}
@@ -122,6 +156,11 @@ func (f *fetched) readOnce(p *fetchedPartition, room int) bool {
 		entry := &got.Entries[taken]
 		verdict := r.loaded.Topic.Judge(entry.Payload.Data, entry.Position)
 		batch := batchOf(entry.Payload, verdict == txnbuffer.Marker || verdict == txnbuffer.IsAborted && p.committed)
+		if len(batch.Data) == 0 {
+			p.passed += len(entry.Payload.Data)
+			p.endsInGap, f.passed = true, true
+			continue
+		}
 		r.lastBatch = len(batch.Data)
 		if room -= len(batch.Data); room < 0 && f.bytes > 0 || p.committed && !p.aborted.add(entry.Payload.Data, verdict) {
 			f.full = true
@@ -131,6 +170,8 @@ func (f *fetched) readOnce(p *fetchedPartition, room int) bool {
 		p.batches, p.bytes, f.bytes = append(p.batches, batch), p.bytes+len(batch.Data), f.bytes+len(batch.Data)
 		first, next, _ := kafkabatch.Offsets(got.Entries[taken].Payload.Data)
 		r.delivered(next-first, int64(len(batch.Data)))
+		p.messages += next - first
+		p.endsInGap = false
 	}
 	if taken > 0 {
 		r.next = got.After(taken)
@@ -139,15 +180,15 @@ func (f *fetched) readOnce(p *fetchedPartition, room int) bool {
 	return taken > 0 && (taken == len(got.Entries) || r.pause() > 0)
 }
 
-// batchOf converts an entry unless it is one of Kafka's, which clients hide themselves if need be.
+// batchOf converts an entry unless it is one of Kafka's, which clients hide themselves if need be. It may return nothing.
 func batchOf(entry ledger.Payload, hidden bool) ledger.Payload {
 	if batch, ok := kafkabatch.Stored(entry.Data); ok {
 		return ledger.Payload{Data: batch, Owner: entry.Owner}
 	}
 	if hidden {
-		return ledger.Payload{Data: kafkabatch.AppendEmpty(nil, entry.Data)}
+		return ledger.Payload{}
 	}
-	return ledger.Payload{Data: kafkabatch.AppendFetched(nil, entry.Data, -1)}
+	return ledger.Payload{Data: kafkabatch.AppendFetched(nil, entry.Data)}
 }
 
 // await reports whether a partition has got more before the time is over. One whose topic has closed gets its error.
@@ -194,7 +235,11 @@ func (f *fetched) encode(w writer) (_ []byte, pieces []piece) {
 	}
 	w.length(len(f.request.Topics))
 	for _, t := range f.request.Topics {
-		w.string([]byte(t.Topic))
+		if version >= 13 {
+			w.b = append(w.b, t.TopicID[:]...)
+		} else {
+			w.string([]byte(t.Topic))
+		}
 		w.length(len(t.Partitions))
 		for i, p := range next[:len(t.Partitions)] {
 			w.int32(t.Partitions[i].Partition)

@@ -31,7 +31,7 @@ func handleListGroups(ctx context.Context, c *conn, req *kmsg.ListGroupsRequest)
 // DescribeGroups shows classic groups. As in Kafka, any other is dead, and from version 6 on not found.
 func handleDescribeGroups(ctx context.Context, c *conn, req *kmsg.DescribeGroupsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
-	for _, id := range req.Groups {
+	for _, id := range distinct(req.Groups, itself) {
 		g := kmsg.NewDescribeGroupsResponseGroup()
 		g.Group = id
 		switch d, err := c.front.groups.Describe(ctx, c.groupCaller(), id); {
@@ -70,7 +70,7 @@ func notFound(d *group.Description, wantedType string) *string {
 
 func handleConsumerGroupDescribe(ctx context.Context, c *conn, req *kmsg.ConsumerGroupDescribeRequest) kmsg.Response {
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
-	for _, id := range req.Groups {
+	for _, id := range distinct(req.Groups, itself) {
 		g := kmsg.NewConsumerGroupDescribeResponseGroup()
 		g.Group = id
 		switch d, err := c.front.groups.Describe(ctx, c.groupCaller(), id); {
@@ -145,7 +145,7 @@ func handleOffsetDelete(ctx context.Context, c *conn, req *kmsg.OffsetDeleteRequ
 	resp := kmsg.NewPtrOffsetDeleteResponse()
 	partitions := map[string][]int32{}
 	var names []string // of resp.Topics, as the groups know them
-	for i, topic := range c.consumableTopics(ctx, req.Group, len(req.Topics), func(i int) string { return req.Topics[i].Topic }) {
+	for i, topic := range c.consumableTopics(ctx, req.Group, len(req.Topics), func(i int) topicRef { return topicRef{name: req.Topics[i].Topic} }) {
 		t := &req.Topics[i]
 		answer := kmsg.OffsetDeleteResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {

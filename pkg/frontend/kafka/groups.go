@@ -11,10 +11,9 @@ import (
 	"geminga/pkg/broker/statelog"
 	"geminga/pkg/frontend/kafka/coordinator"
 	"geminga/pkg/frontend/kafka/group"
-	"geminga/pkg/frontend/kafka/lag"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
 	"geminga/pkg/security/authz"
+	"geminga/pkg/sys/jobs"
 )
 
 // Codes of the group requests, besides those of package group.
@@ -29,7 +28,7 @@ const (
 
 var errBadName = errors.New("no topic can have this name")
 
-// startGroups joins a coordinator to the broker, and shows its groups in the stats of topics.
+// startGroups joins a coordinator to the broker.
 func (f *Frontend) startGroups() {
 	core := f.core
 	f.bundles = statelog.Bundles{Owners: core.Owners, Namespaces: core.Catalog.Namespaces}
@@ -44,32 +43,28 @@ func (f *Frontend) startGroups() {
 		core.Transactions.ServeGroups(f.endInGroup)
 	}
 	context.AfterFunc(core.Lifecycle.Context, f.groups.Close)
-	if watch := core.Metadata.Watch; watch != nil {
-		board := &lag.Board{}
-		watch(core.Lifecycle.Context, lag.Prefix, board.Changed)
-		core.Topics.ShowGroups(groupOffsets{board})
+	go f.keepGroupsLoaded(core.Lifecycle.Context)
+}
+
+// loadGroupsInterval is how long the groups of a broker that has gone may be without a coordinator, if no client asks for them.
+const loadGroupsInterval = 30 * time.Second
+
+// keepGroupsLoaded loads the logs of the groups that this broker owns or should own, until ctx ends.
+func (f *Frontend) keepGroupsLoaded(ctx context.Context) {
+	isMine := func(ctx context.Context, topic string) bool {
+		at, err := f.bundles.Locate(ctx, topic, false)
+		return err == nil && at.OwnBundle() != nil
 	}
-}
-
-// groupOffsets implements serving.Groups.
-type groupOffsets struct{ board *lag.Board }
-
-func (g groupOffsets) HaveOffsets(name naming.TopicName) bool { return g.board.Has(name.String()) }
-
-func (g groupOffsets) Offsets(t catalog.TopicInfo, partition int32) map[string]int64 {
-	return g.board.Offsets(group.TopicRef{Name: t.Name.String(), ID: topicID(t)}, partition)
-}
-
-func (g groupOffsets) Members(t catalog.TopicInfo) map[string]topic.GroupMembers {
-	byGroup := map[string]topic.GroupMembers{}
-	for id, members := range g.board.Members(group.TopicRef{Name: t.Name.String(), ID: topicID(t)}) {
-		shown := topic.GroupMembers{Count: members.Count}
-		for _, m := range members.First {
-			shown.First = append(shown.First, topic.GroupMember(m))
+	for jobs.Receive(ctx, time.After(loadGroupsInterval)) {
+		if f.core.Lifecycle.Leaving.Load() {
+			continue
 		}
-		byGroup[id] = shown
+		round, cancel := context.WithTimeout(ctx, loadGroupsInterval)
+		if err := f.groups.LoadStored(round, isMine); err != nil {
+			f.log.Debug("not all groups are loaded", "error", err)
+		}
+		cancel()
 	}
-	return byGroup
 }
 
 func (f *Frontend) currentTopicID(ctx context.Context, topic string) (group.TopicID, bool, error) {
@@ -81,7 +76,7 @@ func (f *Frontend) currentTopicID(ctx context.Context, topic string) (group.Topi
 	if errors.Is(err, catalog.ErrNoSuchTopic) {
 		return group.TopicID{}, false, nil
 	}
-	return topicID(t), true, err
+	return t.ID(), true, err
 }
 
 // shownName is kafkaName for a full name, which is how groups keep their topics.
@@ -139,7 +134,7 @@ func (c *conn) consumableTopic(ctx context.Context, topic, groupID string) (grou
 }
 
 func asGroupTopic(t catalog.TopicInfo) group.Topic {
-	return group.Topic{Name: t.Name.String(), ID: topicID(t), Partitions: int32(partitionCount(t))}
+	return group.Topic{Name: t.Name.String(), ID: t.ID(), Partitions: int32(partitionCount(t))}
 }
 
 // askedTopic is the result of consumableTopic.
@@ -148,11 +143,22 @@ type askedTopic struct {
 	err error
 }
 
-func (c *conn) consumableTopics(ctx context.Context, groupID string, n int, name func(i int) string) []askedTopic {
+func (c *conn) consumableTopics(ctx context.Context, groupID string, n int, ref func(i int) topicRef) []askedTopic {
 	ctx, cancel := context.WithTimeout(ctx, metadataPatience)
 	defer cancel()
-	topics := make([]askedTopic, n)
-	eachAtOnce(n, func(i int) { topics[i].Topic, topics[i].err = c.consumableTopic(ctx, name(i), groupID) })
+	topics, unlearned := make([]askedTopic, n), c.front.learnIDs(ctx, n, ref)
+	eachAtOnce(n, func(i int) {
+		t, r := &topics[i], ref(i)
+		if r.byID {
+			r.name, t.err = c.front.nameOfID(r.id, unlearned)
+		}
+		if t.err == nil {
+			t.Topic, t.err = c.consumableTopic(ctx, r.name, groupID)
+		}
+		if t.err == nil && r.byID && t.ID != r.id {
+			t.err = errUnknownTopicID
+		}
+	})
 	return topics
 }
 
@@ -161,6 +167,8 @@ func (c *conn) offsetCode(t askedTopic, partition int32) int16 {
 	switch err := t.err; {
 	case errors.Is(err, authz.ErrDenied):
 		return codeTopicNotAuthorized
+	case errors.Is(err, errUnknownTopicID):
+		return codeUnknownTopicID
 	case err != nil && !errors.Is(err, errBadName):
 		return c.groupCode(0, err)
 	case partition < 0 || partition >= t.Partitions:

@@ -67,14 +67,24 @@ func (l *abortedList) encode(w *writer) {
 func handleDescribeProducers(ctx context.Context, c *conn, req *kmsg.DescribeProducersRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeProducersResponse()
 	var keys []partitionKey
-	for _, t := range req.Topics {
+	req.Topics = distinct(req.Topics, func(t kmsg.DescribeProducersRequestTopic) string { return t.Topic })
+	for i := range req.Topics {
+		t := &req.Topics[i]
+		t.Partitions = distinct(t.Partitions, itself)
 		for _, index := range t.Partitions {
-			keys = append(keys, partitionKey{t.Topic, index})
+			keys = append(keys, partitionKey{topicRef{name: t.Topic}, index})
 		}
 	}
+	confirmOwner := c.front.confirmOwner(ctx)
 	results := make([]kmsg.DescribeProducersResponseTopicPartition, len(keys))
-	eachAtOnce(len(keys), func(i int) {
-		producers, err := c.producersOf(ctx, keys[i])
+	c.openPartitions(ctx, keys, authz.Consume, func(i int, p openPartition, err error) {
+		var producers []topic.KafkaProducer
+		if err == nil {
+			err = confirmOwner(&p)
+		}
+		if err == nil {
+			producers, err = p.producers(ctx)
+		}
 		results[i].Partition, results[i].ErrorCode = keys[i].index, codeOf(err)
 		for _, p := range producers {
 			results[i].ActiveProducers = append(results[i].ActiveProducers, kmsg.DescribeProducersResponseTopicPartitionActiveProducer{
@@ -90,11 +100,7 @@ func handleDescribeProducers(ctx context.Context, c *conn, req *kmsg.DescribePro
 	return resp
 }
 
-func (c *conn) producersOf(ctx context.Context, key partitionKey) ([]topic.KafkaProducer, error) {
-	p, err := c.openPartition(ctx, key, authz.Consume)
-	if err != nil {
-		return nil, err
-	}
+func (p *openPartition) producers(ctx context.Context) ([]topic.KafkaProducer, error) {
 	return jobs.Await(ctx, "producers", func(done func([]topic.KafkaProducer, error)) {
 		p.loaded.Exec.PostFunc(func() { done(p.loaded.Topic.KafkaProducers()) })
 	})

@@ -143,12 +143,14 @@ func fetch(c *kafkatest.Client, topic string, offset int64) kmsg.FetchResponseTo
 func listed(t *testing.T, batches []byte) (text string) {
 	for len(batches) > 0 {
 		size := 12 + int(binary.BigEndian.Uint32(batches[8:]))
-		_, records, err := kafkatest.Read(batches[:size])
-		if err != nil {
-			t.Fatal(err)
+		batch, records, err := kafkatest.Read(batches[:size])
+		if err != nil || len(records) == 0 {
+			t.Fatal("a batch is damaged, or has no records, on which some clients crash:", err)
 		}
 		for _, r := range records {
-			text += fmt.Sprintf(" %d=%s", r.Offset, r.Value)
+			if batch.Attributes&kafkatest.ControlBit == 0 {
+				text += fmt.Sprintf(" %d=%s", r.Offset, r.Value)
+			}
 		}
 		batches = batches[size:]
 	}

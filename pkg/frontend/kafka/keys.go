@@ -25,18 +25,18 @@ func (k apiKey) alsoBeforeLogin() apiKey {
 	return k
 }
 
-// keyTable has the requests by their keys. Only Metadata and the consumer protocol name topics by their ids.
+// keyTable has the requests by their keys. The newest versions name topics by their ids.
 func keyTable() []apiKey {
 	return []apiKey{
-		kmsg.Produce:              {least: 0, most: 12, served: true},
-		kmsg.Fetch:                serve(4, 12, handleFetch),
+		kmsg.Produce:              {least: 0, most: 13, served: true},
+		kmsg.Fetch:                serve(4, 18, handleFetch),
 		kmsg.ListOffsets:          serve(1, 7, handleListOffsets),
-		kmsg.Metadata:             serve(0, 12, handleMetadata),
+		kmsg.Metadata:             serve(0, 13, handleMetadata),
 		kmsg.OffsetForLeaderEpoch: serve(2, 4, handleOffsetForLeaderEpoch),
 		kmsg.InitProducerID:       serve(0, 5, handleInitProducerID),
 
 		kmsg.CreateTopics:               serve(0, 7, handleCreateTopics),
-		kmsg.DeleteTopics:               serve(0, 5, handleDeleteTopics),
+		kmsg.DeleteTopics:               serve(0, 6, handleDeleteTopics),
 		kmsg.CreatePartitions:           serve(0, 3, handleCreatePartitions),
 		kmsg.DeleteRecords:              serve(0, 2, handleDeleteRecords),
 		kmsg.DescribeProducers:          serve(0, 0, handleDescribeProducers),
@@ -46,6 +46,8 @@ func keyTable() []apiKey {
 		kmsg.AlterConfigs:               serve(0, 2, handleAlterConfigs),
 		kmsg.IncrementalAlterConfigs:    serve(0, 1, handleIncrementalAlterConfigs),
 		kmsg.ListPartitionReassignments: serve(0, 0, handleListPartitionReassignments),
+		kmsg.AlterPartitionAssignments:  serve(0, 1, handleAlterPartitionReassignments),
+		kmsg.ElectLeaders:               serve(0, 2, handleElectLeaders),
 		kmsg.DescribeACLs:               serve(0, 3, handleDescribeACLs),
 		kmsg.CreateACLs:                 serve(0, 3, handleCreateACLs),
 		kmsg.DeleteACLs:                 serve(0, 3, handleDeleteACLs),
@@ -55,8 +57,8 @@ func keyTable() []apiKey {
 		kmsg.SyncGroup:              serve(0, 5, handleSyncGroup),
 		kmsg.Heartbeat:              serve(0, 4, handleHeartbeat),
 		kmsg.LeaveGroup:             serve(0, 5, handleLeaveGroup),
-		kmsg.OffsetCommit:           serve(1, 9, handleOffsetCommit),
-		kmsg.OffsetFetch:            serve(1, 9, handleOffsetFetch),
+		kmsg.OffsetCommit:           serve(1, 10, handleOffsetCommit),
+		kmsg.OffsetFetch:            serve(1, 10, handleOffsetFetch),
 		kmsg.OffsetDelete:           serve(0, 0, handleOffsetDelete),
 		kmsg.DescribeGroups:         serve(0, 6, handleDescribeGroups),
 		kmsg.ListGroups:             serve(0, 5, handleListGroups),
@@ -67,7 +69,7 @@ func keyTable() []apiKey {
 		kmsg.AddPartitionsToTxn:   serve(0, 3, handleAddPartitionsToTxn),
 		kmsg.AddOffsetsToTxn:      serve(0, 4, handleAddOffsetsToTxn),
 		kmsg.EndTxn:               serve(0, 5, handleEndTxn),
-		kmsg.TxnOffsetCommit:      serve(0, 5, handleTxnOffsetCommit),
+		kmsg.TxnOffsetCommit:      serve(0, 6, handleTxnOffsetCommit),
 		kmsg.WriteTxnMarkers:      serve(0, 1, handleWriteTxnMarkers),
 		kmsg.DescribeTransactions: serve(0, 0, handleDescribeTransactions),
 		kmsg.ListTransactions:     serve(0, 1, handleListTransactions),

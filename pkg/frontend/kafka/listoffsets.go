@@ -23,13 +23,17 @@ func handleListOffsets(ctx context.Context, c *conn, req *kmsg.ListOffsetsReques
 	var times []int64
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			keys, times = append(keys, partitionKey{t.Topic, p.Partition}), append(times, p.Timestamp)
+			keys, times = append(keys, partitionKey{topicRef{name: t.Topic}, p.Partition}), append(times, p.Timestamp)
 		}
 	}
 	readers, errs := c.openReaders(ctx, keys)
 	results := make([]kmsg.ListOffsetsResponseTopicPartition, len(keys))
+	confirmOwner := c.front.confirmOwner(ctx)
 	eachAtOnce(len(keys), func(i int) {
 		found, err := offsetlog.Found{Offset: -1, Timestamp: -1}, errs[i]
+		if err == nil {
+			err = confirmOwner(&readers[i].openPartition)
+		}
 		if err == nil {
 			found, err = readers[i].findReadable(ctx, times[i], req.IsolationLevel == readCommitted)
 		}

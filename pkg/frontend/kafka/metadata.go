@@ -6,14 +6,13 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/frontend/kafka/topicconfig"
-	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/policy"
 	"geminga/pkg/security/authz"
 )
 
@@ -28,24 +27,14 @@ func handleMetadata(ctx context.Context, c *conn, req *kmsg.MetadataRequest) kms
 	defer cancel()
 	resp, live := kmsg.NewPtrMetadataResponse(), c.front.nodes.live(ctx, c.Listener)
 	resp.ClusterID = orNull(c.front.own.ClusterID(ctx))
-	for _, n := range sortedNodes(live) {
+	brokers := sortedNodes(live)
+	for _, n := range brokers {
 		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: n.id, Host: n.host, Port: n.port})
 	}
 	if len(resp.Brokers) > 0 {
 		resp.ControllerID = resp.Brokers[0].NodeID // any broker takes an administrator's requests
 	}
-	topics := make([]namedTopic, len(req.Topics))
-	byID := sync.OnceValues(func() (map[[16]byte]namedTopic, error) { return c.topicsByID(ctx, req.Topics) })
-	eachAtOnce(len(topics), func(i int) {
-		t := &topics[i]
-		if t.name = *cmp.Or(req.Topics[i].Topic, new("")); t.name == "" && req.Version >= 12 {
-			all, err := byID()
-			id := req.Topics[i].TopicID
-			*t = cmp.Or(all[id], namedTopic{askedID: id, err: cmp.Or(err, errUnknownTopicID)})
-			return
-		}
-		t.info, t.err = c.describeOrCreate(ctx, t.name, req.Version < 4 || req.AllowAutoTopicCreation)
-	})
+	topics := c.askedTopics(ctx, req)
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
 		var err error
 		if topics, err = c.allTopics(ctx); err != nil {
@@ -55,7 +44,7 @@ func handleMetadata(ctx context.Context, c *conn, req *kmsg.MetadataRequest) kms
 	}
 	leaders := c.front.leadersOf(ctx, topics, live)
 	for _, t := range topics {
-		resp.Topics = append(resp.Topics, t.metadata(leaders))
+		resp.Topics = append(resp.Topics, c.front.metadataOf(ctx, t, leaders, brokers))
 	}
 	return resp
 }
@@ -73,36 +62,71 @@ type namedTopic struct {
 	askedID [16]byte // if that was not found
 }
 
-func (t *namedTopic) metadata(leaders leaders) kmsg.MetadataResponseTopic {
+// askedTopics returns each topic once, however often the request names it.
+func (c *conn) askedTopics(ctx context.Context, req *kmsg.MetadataRequest) []namedTopic {
+	var refs []topicRef
+	for _, t := range req.Topics {
+		refs = append(refs, refIn(orEmpty(t.Topic) == "" && req.Version >= 12, orEmpty(t.Topic), t.TopicID))
+	}
+	refs = distinct(refs, itself)
+	unlearned := c.front.learnIDs(ctx, len(refs), func(i int) topicRef { return refs[i] })
+	topics := make([]namedTopic, len(refs))
+	eachAtOnce(len(refs), func(i int) {
+		t := &topics[i]
+		if !refs[i].byID {
+			t.name = refs[i].name
+			t.info, t.err = c.describeOrCreate(ctx, t.name, req.Version < 4 || req.AllowAutoTopicCreation)
+			return
+		}
+		t.info, t.err = c.describeRef(ctx, refs[i], authz.Lookup, unlearned)
+		if errors.Is(t.err, authz.ErrDenied) { // the client must not learn that the topic exists
+			t.err = errUnknownTopicID
+		}
+		if t.err != nil {
+			t.askedID = refs[i].id
+		} else {
+			t.name = c.front.kafkaName(t.info.Name)
+		}
+	})
+	return topics
+}
+
+func (f *Frontend) metadataOf(ctx context.Context, t namedTopic, leaders leaders, brokers []node) kmsg.MetadataResponseTopic {
+	var policies policy.Policies
+	if t.err == nil {
+		policies, t.err = f.core.Catalog.EffectivePolicies(ctx, t.info.Name)
+	}
 	out := kmsg.NewMetadataResponseTopic()
-	if out.Topic, out.ErrorCode = &t.name, codeOf(t.err); out.ErrorCode == codeNotLeader {
+	out.Topic, out.ErrorCode = &t.name, codeOf(t.err)
+	if out.ErrorCode == codeNotLeader {
 		out.ErrorCode = codeLeaderNotAvailable
 	}
+	if t.askedID != [16]byte{} {
+		out.Topic, out.TopicID = nil, t.askedID
+	}
 	if t.err != nil {
-		if out.TopicID = t.askedID; t.askedID != [16]byte{} {
-			out.Topic = nil
-		}
 		return out
 	}
-	out.TopicID = topicID(t.info)
+	out.TopicID = f.ids.add(t.info)
+	factor := topicconfig.ReplicationFactor(&policies)
 	for i := range int32(partitionCount(t.info)) {
 		p := kmsg.NewMetadataResponseTopicPartition()
 		p.Partition, p.Leader, p.ErrorCode = i, -1, codeLeaderNotAvailable
 		name, _ := partitionName(t.info, i)
 		if n, ok := leaders.of(name); ok {
-			p.Leader, p.Replicas, p.ISR, p.ErrorCode = n.id, []int32{n.id}, []int32{n.id}, 0
+			p.Leader, p.ErrorCode = n.id, 0
+		}
+		p.Replicas = replicasOf(p.Leader, factor, brokers)
+		if p.ErrorCode == 0 {
+			p.ISR = p.Replicas
 		}
 		out.Partitions = append(out.Partitions, p)
 	}
 	return out
 }
 
-func (c *conn) allTopics(ctx context.Context) ([]namedTopic, error) {
-	return c.topicsIn(ctx, c.front.own.Namespace)
-}
-
-func (c *conn) topicsIn(ctx context.Context, ns naming.NamespaceName) (topics []namedTopic, _ error) {
-	all, err := c.front.core.Catalog.DescribeAll(ctx, ns)
+func (c *conn) allTopics(ctx context.Context) (topics []namedTopic, _ error) {
+	all, err := c.front.core.Catalog.DescribeAll(ctx, c.front.own.Namespace)
 	for _, t := range all {
 		if c.may(authz.OnTopic(authz.Lookup, t.Name, "")) {
 			topics = append(topics, namedTopic{name: c.front.kafkaName(t.Name), info: t})

@@ -30,6 +30,8 @@ type nodeRecord struct {
 	ID          int32             `json:"id"`
 	Incarnation string            `json:"incarnation"` // of the run that listens
 	Listeners   map[string]string `json:"listeners"`   // host:port by name
+	// Numbers says that it can open a topic whose older messages have been given offsets. A build that cannot drops the field.
+	Numbers bool `json:"numbers,omitempty"`
 }
 
 // node is a broker as the clients of one listener see it.
@@ -85,7 +87,7 @@ func (n *nodes) store(ctx context.Context) error {
 		}
 		r.ID = int32(out.Versions[0])
 	}
-	r.Incarnation, r.Listeners = n.core.Options.Incarnation, n.own
+	r.Incarnation, r.Listeners, r.Numbers = n.core.Options.Incarnation, n.own, true
 	if err := meta.Put(ctx, key, item.Version, r, metastore.ErrConflict); err != nil {
 		return err
 	}
@@ -147,4 +149,13 @@ func (n *nodes) awaitAllListen(ctx context.Context) bool {
 		}
 	}
 	return true
+}
+
+// allNumber is allListen for brokers that can also open a topic whose older messages have been given offsets.
+func (n *nodes) allNumber() bool {
+	older := func(m ownership.Member) bool {
+		r, ok := n.recordOf(m)
+		return !ok || !r.Numbers
+	}
+	return n.core.Owners.Settled() && !slices.ContainsFunc(n.core.Owners.Live(), older)
 }

@@ -11,6 +11,9 @@ import (
 	"geminga/pkg/frontend/kafka/group"
 )
 
+// commitByIDSince is the version from which OffsetCommit and OffsetFetch name topics by their ids.
+const commitByIDSince = 10
+
 // OffsetCommit stores the offsets that have no fault of their own, all of them or none.
 func handleOffsetCommit(ctx context.Context, c *conn, req *kmsg.OffsetCommitRequest) kmsg.Response {
 	return c.commitOffsets(ctx, req, func(commit group.Commit) int16 {
@@ -24,9 +27,12 @@ func (c *conn) commitOffsets(ctx context.Context, req *kmsg.OffsetCommitRequest,
 		Retention: time.Duration(min(max(req.RetentionTimeMillis, 0), math.MaxInt64/int64(time.Millisecond))) * time.Millisecond,
 	}
 	resp := kmsg.NewPtrOffsetCommitResponse()
-	for i, topic := range c.consumableTopics(ctx, req.Group, len(req.Topics), func(i int) string { return req.Topics[i].Topic }) {
+	ref := func(i int) topicRef {
+		return refIn(req.Version >= commitByIDSince, req.Topics[i].Topic, req.Topics[i].TopicID)
+	}
+	for i, topic := range c.consumableTopics(ctx, req.Group, len(req.Topics), ref) {
 		t := &req.Topics[i]
-		answer := kmsg.OffsetCommitResponseTopic{Topic: t.Topic}
+		answer := kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
 		for _, p := range t.Partitions {
 			code := c.offsetCode(topic, p.Partition)
 			if code == 0 && len(orEmpty(p.Metadata)) > group.MaxOffsetMetadata {

@@ -18,8 +18,8 @@ import (
 func handleOffsetFetch(ctx context.Context, c *conn, req *kmsg.OffsetFetchRequest) kmsg.Response {
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	if req.Version >= 8 {
-		for i := range req.Groups {
-			resp.Groups = append(resp.Groups, c.fetchOffsets(ctx, &req.Groups[i], req.RequireStable))
+		for _, g := range distinct(req.Groups, func(g kmsg.OffsetFetchRequestGroup) string { return g.Group }) {
+			resp.Groups = append(resp.Groups, c.fetchOffsets(ctx, &g, req.RequireStable, req.Version >= commitByIDSince))
 		}
 		return resp
 	}
@@ -30,7 +30,7 @@ func handleOffsetFetch(ctx context.Context, c *conn, req *kmsg.OffsetFetchReques
 	for _, t := range req.Topics {
 		asked.Topics = append(asked.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions})
 	}
-	answer := c.fetchOffsets(ctx, &asked, req.RequireStable)
+	answer := c.fetchOffsets(ctx, &asked, req.RequireStable, false)
 	if resp.ErrorCode = answer.ErrorCode; answer.ErrorCode != 0 && req.Version < 2 { // it has errors only for partitions
 		for _, t := range asked.Topics {
 			answer.Topics = append(answer.Topics, offsetsIn(t, nil, answer.ErrorCode))
@@ -48,7 +48,7 @@ func handleOffsetFetch(ctx context.Context, c *conn, req *kmsg.OffsetFetchReques
 
 // fetchOffsets answers null topics with all that the group has. With stable, the client must ask again for a partition whose
 // offset a transaction may still change.
-func (c *conn) fetchOffsets(ctx context.Context, req *kmsg.OffsetFetchRequestGroup, stable bool) kmsg.OffsetFetchResponseGroup {
+func (c *conn) fetchOffsets(ctx context.Context, req *kmsg.OffsetFetchRequestGroup, stable, byID bool) kmsg.OffsetFetchResponseGroup {
 	resp := kmsg.OffsetFetchResponseGroup{Group: req.Group}
 	from := group.Member{Group: req.Group, ID: orEmpty(req.MemberID), Generation: req.MemberEpoch}
 	offsets, code, err := c.front.groups.Offsets(ctx, c.groupCaller(), from)
@@ -59,22 +59,54 @@ func (c *conn) fetchOffsets(ctx context.Context, req *kmsg.OffsetFetchRequestGro
 	if req.Topics == nil {
 		for _, name := range slices.Sorted(maps.Keys(byTopic)) {
 			all := kmsg.OffsetFetchRequestGroupTopic{Topic: c.front.shownName(name), Partitions: slices.Sorted(maps.Keys(byTopic[name]))}
+			all.TopicID = byTopic[name][all.Partitions[0]].TopicID
 			resp.Topics = append(resp.Topics, offsetsIn(all, byTopic[name], 0))
 		}
 	}
-	for _, t := range req.Topics {
-		switch name, err := c.consumableName(ctx, t.Topic, req.Group); {
-		case err == nil:
-			resp.Topics = append(resp.Topics, offsetsIn(t, byTopic[name.String()], 0))
-		case errors.Is(err, errBadName):
-			resp.Topics = append(resp.Topics, offsetsIn(t, nil, 0))
-		case errors.Is(err, authz.ErrDenied):
-			resp.Topics = append(resp.Topics, offsetsIn(t, nil, codeTopicNotAuthorized))
+	asked := mergeTopics(req.Topics)
+	for i, t := range c.askedForOffsets(ctx, req.Group, asked, byID) {
+		switch {
+		case t.err == nil:
+			resp.Topics = append(resp.Topics, offsetsIn(asked[i], byTopic[t.Name], 0))
+		case errors.Is(t.err, errBadName):
+			resp.Topics = append(resp.Topics, offsetsIn(asked[i], nil, 0))
+		case errors.Is(t.err, authz.ErrDenied), errors.Is(t.err, errUnknownTopicID):
+			resp.Topics = append(resp.Topics, offsetsIn(asked[i], nil, c.offsetCode(t, 0)))
 		default:
-			return kmsg.OffsetFetchResponseGroup{Group: req.Group, ErrorCode: c.groupCode(0, err)}
+			return kmsg.OffsetFetchResponseGroup{Group: req.Group, ErrorCode: c.groupCode(0, t.err)}
 		}
 	}
 	return resp
+}
+
+// mergeTopics names each topic and partition once. The answer for one can be a thousand times the size of its name.
+func mergeTopics(topics []kmsg.OffsetFetchRequestGroupTopic) (merged []kmsg.OffsetFetchRequestGroupTopic) {
+	indexes := map[topicRef]int{}
+	for _, t := range topics {
+		ref := topicRef{name: t.Topic, id: t.TopicID}
+		if i, seen := indexes[ref]; seen {
+			merged[i].Partitions = append(merged[i].Partitions, t.Partitions...)
+		} else {
+			indexes[ref], merged = len(merged), append(merged, t)
+		}
+	}
+	for i := range merged {
+		merged[i].Partitions = distinct(merged[i].Partitions, itself)
+	}
+	return merged
+}
+
+// askedForOffsets finds the full names of topics. For those that are given by name, that takes no look at the metadata.
+func (c *conn) askedForOffsets(ctx context.Context, groupID string, topics []kmsg.OffsetFetchRequestGroupTopic, byID bool) []askedTopic {
+	if byID {
+		return c.consumableTopics(ctx, groupID, len(topics), func(i int) topicRef { return topicRef{id: topics[i].TopicID, byID: true} })
+	}
+	asked := make([]askedTopic, len(topics))
+	for i, t := range topics {
+		name, err := c.consumableName(ctx, t.Topic, groupID)
+		asked[i] = askedTopic{group.Topic{Name: name.String()}, err}
+	}
+	return asked
 }
 
 // fetchedOffset is the answer for one partition.
@@ -96,7 +128,7 @@ func offsetsByTopic(offsets coordinator.Offsets, stable bool) map[string]map[int
 	}
 	for _, o := range offsets.Pending {
 		if stable {
-			put(o, fetchedOffset{group.Offset{Offset: -1, LeaderEpoch: -1}, codeUnstableOffset})
+			put(o, fetchedOffset{group.Offset{TopicID: o.TopicID, Offset: -1, LeaderEpoch: -1}, codeUnstableOffset})
 		}
 	}
 	return byTopic
@@ -104,7 +136,7 @@ func offsetsByTopic(offsets coordinator.Offsets, stable bool) map[string]map[int
 
 // offsetsIn answers -1 for a partition without a commit, which is no error.
 func offsetsIn(asked kmsg.OffsetFetchRequestGroupTopic, stored map[int32]fetchedOffset, code int16) kmsg.OffsetFetchResponseGroupTopic {
-	topic := kmsg.OffsetFetchResponseGroupTopic{Topic: asked.Topic}
+	topic := kmsg.OffsetFetchResponseGroupTopic{Topic: asked.Topic, TopicID: asked.TopicID}
 	for _, p := range asked.Partitions {
 		o, ok := stored[p]
 		if !ok {

@@ -10,16 +10,21 @@ import (
 // that is the end of the partition.
 func handleOffsetForLeaderEpoch(ctx context.Context, c *conn, req *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
+	confirmOwner := c.front.confirmOwner(ctx)
 	for _, t := range req.Topics {
 		keys := make([]partitionKey, len(t.Partitions))
 		for i, p := range t.Partitions {
-			keys[i] = partitionKey{t.Topic, p.Partition}
+			keys[i] = partitionKey{topicRef{name: t.Topic}, p.Partition}
 		}
 		readers, errs := c.openReaders(ctx, keys)
 		out := kmsg.OffsetForLeaderEpochResponseTopic{Topic: t.Topic}
 		for i, p := range t.Partitions {
 			result := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
-			if result.Partition, result.ErrorCode = p.Partition, codeOf(errs[i]); errs[i] == nil {
+			if errs[i] == nil {
+				errs[i] = confirmOwner(&readers[i].openPartition)
+			}
+			result.Partition, result.ErrorCode = p.Partition, codeOf(errs[i])
+			if errs[i] == nil {
 				result.LeaderEpoch, result.EndOffset = p.LeaderEpoch, readers[i].log.End()
 			}
 			out.Partitions = append(out.Partitions, result)

@@ -24,7 +24,7 @@ type Options struct {
 // Listener is a port. Its clients are told the addresses that the brokers advertise under the same name.
 type Listener struct {
 	Name       string
-	Address    string // host:port to listen on
+	Address    string // host:port to listen on; empty: its only clients are those of Frontend.Serve
 	Advertised string // host:port; a port of 0 stands for that of Address
 	TLS, SASL  bool
 }

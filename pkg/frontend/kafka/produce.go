@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 
-	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/eventloop"
@@ -31,12 +30,31 @@ type produceRequest struct {
 	topics reader // at their array
 }
 
+func (p *produceRequest) byID() bool { return p.version >= 13 }
+
+// topicIn reads the name of a topic, or its id.
+func (p *produceRequest) topicIn(r *reader) []byte {
+	if p.byID() {
+		return r.take(16)
+	}
+	return r.string()
+}
+
+// keyOf takes what topicIn has read.
+func (p *produceRequest) keyOf(topic []byte, index int32) partitionKey {
+	if p.byID() {
+		return partitionKey{topicRef{id: [16]byte(topic), byID: true}, index}
+	}
+	return partitionKey{topicRef{name: string(topic)}, index}
+}
+
 // walk calls topic for each topic with its number of partitions, then partition for each of those, until that returns false.
 // It reports whether the request is well-formed as far as it was read.
 func (p *produceRequest) walk(topic func(name []byte, partitions int), partition func(name []byte, index int32, records []byte) bool) bool {
 	r, count := p.topics, 0
 	for topics := r.length(); topics > 0 && !r.bad; topics-- {
-		name, partitions := r.string(), max(0, r.length())
+		name := p.topicIn(&r)
+		partitions := max(0, r.length())
 		if count += 1 + partitions; count > maxProducePartitions {
 			return false
 		}
@@ -76,6 +94,9 @@ func (c *conn) handleProduce(root *eventloop.Root, h header, r reader) (handled 
 			c.openSenders(missing)
 			return false, nil
 		}
+		if !c.checkBatches(root, &p) {
+			return false, nil
+		}
 		c.prepareAnswer(&p)
 	}
 	at := 0
@@ -83,7 +104,7 @@ func (c *conn) handleProduce(root *eventloop.Root, h header, r reader) (handled 
 		if at++; at <= st.done {
 			return true
 		}
-		if !c.publish(&p, st.byName[string(name)][index], ledger.Payload{Data: records, Owner: root}, name, index) {
+		if !c.publish(&p, st.senderOf(&p, name, index), ledger.Payload{Data: records, Owner: root}, name, index) {
 			return false
 		}
 		st.done++
@@ -101,6 +122,8 @@ func (c *conn) endProduce() {
 	st.answer.waiting--
 	st.answer = nil
 	clear(st.failed)
+	clear(st.checked)
+	st.checked = st.checked[:0]
 	c.writeAnswers()
 }
 
@@ -109,10 +132,10 @@ func (c *conn) missingSenders(p *produceRequest) (missing []partitionKey, wellFo
 	st := &c.produce
 	var seen map[partitionKey]bool
 	wellFormed = p.walk(nil, func(name []byte, index int32, _ []byte) bool {
-		if st.byName[string(name)][index] != nil {
+		if st.senderOf(p, name, index) != nil {
 			return true
 		}
-		if key := (partitionKey{string(name), index}); st.failed[key] == nil && !seen[key] {
+		if key := p.keyOf(name, index); st.failed[key] == nil && !seen[key] {
 			if seen == nil {
 				seen = map[partitionKey]bool{}
 			}
@@ -132,8 +155,13 @@ func (c *conn) prepareAnswer(p *produceRequest) {
 	w.begin(p.correlation)
 	w.length(max(0, topics.length()))
 	p.walk(func(name []byte, partitions int) {
-		w.string(name)
-		if w.length(partitions); partitions == 0 {
+		if p.byID() {
+			w.b = append(w.b, name...)
+		} else {
+			w.string(name)
+		}
+		w.length(partitions)
+		if partitions == 0 {
 			w.noTags()
 		}
 		left = partitions
@@ -164,11 +192,16 @@ func (c *conn) prepareAnswer(p *produceRequest) {
 // publish passes the next partition's batch on, or notes its error. False: a publish rate holds it back.
 func (c *conn) publish(p *produceRequest, s *sender, payload ledger.Payload, name []byte, index int32) bool {
 	st := &c.produce
-	h, err := c.checkBatch(p, payload.Data)
-	if s == nil {
-		err = cmp.Or(st.failed[partitionKey{string(name), index}], topic.ErrDropped)
-	} else if err == nil {
-		err = checkKeys(s.Loaded.Policies(), payload.Data)
+	checked := &st.checked[st.done]
+	h, err := &checked.Header, checked.err
+	switch {
+	case s == nil:
+		err = cmp.Or(st.failed[p.keyOf(name, index)], topic.ErrDropped)
+	case err == nil:
+		payload, err = c.toStore(s, checked, payload)
+	}
+	if s != nil {
+		err = s.keepOrder(h, err)
 	}
 	place := uint64(st.slots[st.done]) << placeFlags
 	if h.ProducerID >= 0 {
@@ -192,20 +225,6 @@ func (c *conn) publish(p *produceRequest, s *sender, payload ledger.Payload, nam
 	}
 	st.answer.waiting++
 	return true
-}
-
-func (c *conn) checkBatch(p *produceRequest, records []byte) (kafkabatch.Header, error) {
-	h, err := kafkabatch.Check(records)
-	switch {
-	case err != nil:
-	case p.acks < -1 || p.acks > 1:
-		err = errBadAcks
-	case len(records) > c.front.core.Options.MaxMessageSize:
-		err = errTooLarge
-	case h.Codec == kafkabatch.Zstd && p.version < 7:
-		err = kafkabatch.ErrCodec
-	}
-	return h, err
 }
 
 // received puts the result of one batch into its answer.

@@ -1,9 +1,11 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"time"
 
+	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/offsetlog"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/sys/jobs"
@@ -18,13 +20,21 @@ type partitionReader struct {
 	next      offsetlog.Position
 	ahead     *offsetlog.Ahead
 	lastBatch int // the size of the last batch that it has read
+	reached   *reached
+}
+
+// reached is how far a connection has read a partition. It outlasts the partition's reader.
+type reached struct {
+	topicID [16]byte
+	offset  int64
 }
 
 // readers are the partitions that a connection reads. Only its handlers use them.
 type readers struct {
-	byKey  map[partitionKey]*partitionReader
-	grants int64 // Authorizer.GrantChanges when they were opened
-	turn   int   // of the fetches
+	byKey   map[partitionKey]*partitionReader
+	reached map[string]*reached // by the partition's full name
+	grants  int64               // Authorizer.GrantChanges when they were opened
+	turn    int                 // of the fetches
 }
 
 // openReaders returns a reader or an error for each partition. It blocks while any has to be opened.
@@ -45,20 +55,46 @@ func (c *conn) openReaders(ctx context.Context, keys []partitionKey) ([]*partiti
 	if len(missing) == 0 {
 		return found, errs
 	}
-	eachAtOnce(len(missing), func(n int) {
-		i := missing[n]
-		if p, err := c.openPartition(ctx, keys[i], authz.Consume); err != nil {
-			errs[i] = err
-		} else {
-			found[i] = &partitionReader{openPartition: p}
+	missingKeys := make([]partitionKey, len(missing))
+	for n, i := range missing {
+		missingKeys[n] = keys[i]
+	}
+	c.openPartitions(ctx, missingKeys, authz.Consume, func(n int, p openPartition, err error) {
+		errs[missing[n]] = err
+		if err == nil {
+			found[missing[n]] = &partitionReader{openPartition: p}
 		}
 	})
 	for _, i := range missing {
-		if rs.byKey[keys[i]] = found[i]; found[i] == nil {
+		if found[i] == nil {
 			delete(rs.byKey, keys[i])
+		} else {
+			rs.add(keys[i], found[i])
 		}
 	}
 	return found, errs
+}
+
+func (rs *readers) add(key partitionKey, r *partitionReader) {
+	if rs.reached == nil || len(rs.reached) > maxReaders {
+		rs.reached = map[string]*reached{}
+	}
+	r.reached = rs.reached[r.loaded.FullName]
+	if r.reached == nil {
+		r.reached = &reached{topicID: r.id}
+	}
+	rs.byKey[key], rs.reached[r.loaded.FullName] = r, r.reached
+}
+
+// inDeletedTopic reports, once, that a Fetch goes on from an offset that the connection has reached in a deleted topic of the same name.
+// Many clients keep their position although the topic's id has changed, and would skip the first records of the new topic.
+func (r *partitionReader) inDeletedTopic(offset int64) bool {
+	if r.reached.topicID == r.id {
+		return false
+	}
+	stale := 0 < offset && offset <= r.reached.offset
+	*r.reached = reached{topicID: r.id}
+	return stale
 }
 
 // start returns the first offset that the partition has.
@@ -104,7 +140,17 @@ func (r *partitionReader) withinRate(size int) int {
 
 func (r *partitionReader) delivered(messages, bytes int64) {
 	r.loaded.Out.Add(messages, bytes)
+	r.loaded.Topic.CountFetched(messages, bytes)
 	if rate := r.loaded.Topic.DispatchRate(); rate != nil {
 		rate.Spend(messages, bytes, time.Now())
+	}
+}
+
+// asFetcher says who the connection is, for the stats of topics.
+func (c *conn) asFetcher() kafkareaders.Client {
+	client := c.groupClient()
+	return kafkareaders.Client{
+		Member: kafkareaders.Member{ClientID: client.ID, Host: client.Host}, Address: c.Remote, Software: cmp.Or(c.software, "Kafka"),
+		ConnectedSince: c.accepted,
 	}
 }

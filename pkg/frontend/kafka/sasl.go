@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"slices"
 	"strings"
@@ -139,4 +140,14 @@ func credentialsIn(mechanism, message string) (auth.Credentials, error) {
 		return auth.Credentials{Method: auth.MethodToken, Data: token}, nil
 	}
 	return auth.Credentials{Method: auth.MethodBasic, Data: fields[1] + ":" + fields[2]}, nil
+}
+
+// logsInForSize starts the login of a listener without SASL, and reports true, if the next frame is larger than the limit before
+// the login allows. A producer may send its first batch without any request before it that needs a login.
+func (c *conn) logsInForSize(data []byte) bool {
+	if c.busy || c.ending != nil || c.login.done || c.login.sasl || len(data) < 4 || binary.BigEndian.Uint32(data) <= maxBeforeLogin {
+		return false
+	}
+	_, _ = c.loggedIn() // without SASL, and before the login, it has no error
+	return true
 }

@@ -16,22 +16,42 @@ type sender struct {
 	ingress.Sender
 	key partitionKey
 	id  uint64
+
+	refused map[int64]refusedBatch // by producer id; see keepOrder
 }
 
 // produceState is what a connection keeps for Produce. Loop-owned.
 type produceState struct {
-	byName map[string]map[int32]*sender
-	byID   map[uint64]*sender
-	failed map[partitionKey]error // could not be opened for the present request
-	grants int64                  // Authorizer.GrantChanges when the senders were last checked
+	byName    map[string]map[int32]*sender
+	byTopicID map[string]map[int32]*sender // those that were opened by the id of their topic
+	byID      map[uint64]*sender
+	failed    map[partitionKey]error // could not be opened for the present request
+	grants    int64                  // Authorizer.GrantChanges when the senders were last checked
 
 	// A request that a publish rate has held back goes on where it was.
 	answer *answer
 	number uint64
 	done   int // partitions
 
-	slots []int // where each partition of the present request is in its answer
-	meta  entryformat.Metadata
+	checked []checkedBatch // for each partition of the present request
+	slots   []int          // where each partition of the present request is in its answer
+	meta    entryformat.Metadata
+}
+
+// senderOf takes what produceRequest.topicIn has read, and returns nil if the partition has no producer.
+func (st *produceState) senderOf(p *produceRequest, topic []byte, index int32) *sender {
+	if p.byID() {
+		return st.byTopicID[string(topic)][index]
+	}
+	return st.byName[string(topic)][index]
+}
+
+// placeOf returns the map that has the senders of a topic, and its key there.
+func (st *produceState) placeOf(t topicRef) (map[string]map[int32]*sender, string) {
+	if t.byID {
+		return st.byTopicID, string(t.id[:])
+	}
+	return st.byName, t.name
 }
 
 // openSenders opens producers, and then has the request handled again.
@@ -40,43 +60,50 @@ func (c *conn) openSenders(keys []partitionKey) {
 	limit := ingress.CheckCount(len(st.byID)+len(keys)-1, c.front.core.Options.Limits.Producers)
 	c.pause()
 	c.aside(func() {
-		eachAtOnce(len(keys), func(i int) {
-			if errs[i] = limit; limit == nil {
-				opened[i], errs[i] = c.openSender(keys[i])
+		if limit != nil {
+			return
+		}
+		c.openPartitions(c.ctx, keys, authz.Produce, func(i int, p openPartition, err error) {
+			if err == nil {
+				opened[i], err = c.openSender(keys[i], p)
 			}
+			errs[i] = err
 		})
 	}, func() {
 		if st.byID == nil {
-			st.byName, st.byID, st.failed = map[string]map[int32]*sender{}, map[uint64]*sender{}, map[partitionKey]error{}
+			st.byName, st.byTopicID = map[string]map[int32]*sender{}, map[string]map[int32]*sender{}
+			st.byID, st.failed = map[uint64]*sender{}, map[partitionKey]error{}
 		}
 		for i, s := range opened {
 			if s == nil {
-				c.refused(keys[i], errs[i])
-				continue
-			}
-			if st.byName[s.key.topic] == nil {
-				st.byName[s.key.topic] = map[int32]*sender{}
-			}
-			if st.byName[s.key.topic][s.key.index], st.byID[s.id] = s, s; c.IsClosed {
-				c.closeSender(s)
+				c.refused(keys[i], cmp.Or(limit, errs[i]))
+			} else {
+				c.addSender(s)
 			}
 		}
 	})
 }
 
+func (c *conn) addSender(s *sender) {
+	byTopic, key := c.produce.placeOf(s.key.topic)
+	if byTopic[key] == nil {
+		byTopic[key] = map[int32]*sender{}
+	}
+	byTopic[key][s.key.index], c.produce.byID[s.id] = s, s
+	if c.IsClosed {
+		c.closeSender(s)
+	}
+}
+
 func (c *conn) refused(key partitionKey, err error) {
 	c.produce.failed[key] = err
 	if !retriable(codeOf(err)) {
-		c.Warn(ingress.KindNotAdmitted, "Kafka producer refused", "client", c.clientID, "topic", key.topic, "reason", err)
+		c.Warn(ingress.KindNotAdmitted, "Kafka producer refused", "client", c.clientID, "topic", c.front.describeForLog(key.topic), "reason", err)
 	}
 }
 
 // openSender blocks.
-func (c *conn) openSender(key partitionKey) (*sender, error) {
-	p, err := c.openPartition(c.ctx, key, authz.Produce)
-	if err != nil {
-		return nil, err
-	}
+func (c *conn) openSender(key partitionKey, p openPartition) (*sender, error) {
 	s, answered := &sender{key: key, id: c.front.producerIDs.Add(1)}, make(chan error, 1)
 	s.Producer = c.front.core.Topics.OpenProducer(&serving.ProducerRequest{
 		ProducerRequest: topic.ProducerRequest{
@@ -94,8 +121,10 @@ func (c *conn) openSender(key partitionKey) (*sender, error) {
 func (c *conn) closeSender(s *sender) {
 	st := &c.produce
 	delete(st.byID, s.id)
-	if delete(st.byName[s.key.topic], s.key.index); len(st.byName[s.key.topic]) == 0 {
-		delete(st.byName, s.key.topic)
+	byTopic, key := st.placeOf(s.key.topic)
+	delete(byTopic[key], s.key.index)
+	if len(byTopic[key]) == 0 {
+		delete(byTopic, key)
 	}
 	c.CloseSender(&s.Sender, nil)
 }

@@ -3,7 +3,9 @@ package kafka
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"geminga/pkg/broker/catalog"
@@ -67,7 +69,7 @@ func (c *conn) describe(ctx context.Context, name string, need authz.Need) (cata
 
 // partitionKey is a partition as a client names it.
 type partitionKey struct {
-	topic string
+	topic topicRef
 	index int32
 }
 
@@ -75,27 +77,73 @@ type partitionKey struct {
 type openPartition struct {
 	loaded *serving.Loaded
 	log    *offsetlog.Log
+	id     [16]byte // of its topic
 }
 
-// openPartition opens one for a client that has a permission on it. It blocks.
-func (c *conn) openPartition(ctx context.Context, key partitionKey, need authz.Need) (p openPartition, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, metastore.RetryFor)
-	defer cancel()
-	t, err := c.describe(ctx, key.topic, need)
+// openPartitions opens partitions for a client that has a permission on them, and calls opened for each, many at a time. It blocks.
+func (c *conn) openPartitions(ctx context.Context, keys []partitionKey, need authz.Need, opened func(i int, p openPartition, err error)) {
+	unlearned := c.front.learnIDs(ctx, len(keys), func(i int) topicRef { return keys[i].topic })
+	eachAtOnce(len(keys), func(i int) {
+		ctx, cancel := context.WithTimeout(ctx, metastore.RetryFor)
+		defer cancel()
+		t, err := c.describeRef(ctx, keys[i].topic, need, unlearned)
+		if err != nil {
+			opened(i, openPartition{}, err)
+			return
+		}
+		p, err := c.openPartition(ctx, t, keys[i].index, need)
+		if err == nil && keys[i].topic.byID { // the topic may have been deleted and made again meanwhile
+			_, err = c.describeRef(ctx, keys[i].topic, need, unlearned)
+		}
+		opened(i, p, err)
+	})
+}
+
+func (c *conn) openPartition(ctx context.Context, t catalog.TopicInfo, index int32, need authz.Need) (openPartition, error) {
+	name, err := partitionName(t, index)
 	if err != nil {
-		return p, err
-	}
-	name, err := partitionName(t, key.index)
-	if err != nil {
-		return p, err
+		return openPartition{}, err
 	}
 	if !c.front.nodes.awaitAllListen(ctx) {
 		c.Warn(ingress.KindNotAdmitted, "Kafka client has to wait", "reason", errNotAllListen)
-		return p, errNotAllListen
+		return openPartition{}, errNotAllListen
 	}
-	p.loaded, p.log, err = c.front.core.Topics.OpenLog(ctx, c.identity, authz.OnTopic(need, name, ""))
-	return p, err
+	loaded, log, err := c.front.core.Topics.OpenLog(ctx, c.identity, authz.OnTopic(need, name, ""))
+	if serving.IsWaitingForUpgrade(err) {
+		c.Warn(ingress.KindNotAdmitted, "Kafka client has to wait", "reason", err)
+	}
+	return openPartition{loaded, log, t.ID()}, err
 }
+
+// confirmOwner returns a function that returns nil if this broker still owned a partition after the request had come. An owner that
+// was paused or cut off must not tell a client where the log ends: its successor may have written more. It reads each bundle's record once.
+func (f *Frontend) confirmOwner(ctx context.Context) func(*openPartition) error {
+	var confirmed sync.Map
+	return func(p *openPartition) error {
+		confirm, _ := confirmed.LoadOrStore(p.loaded.Bundle, sync.OnceValue(func() error {
+			ctx, cancel := context.WithTimeout(ctx, metadataPatience)
+			defer cancel()
+			return f.core.Owners.Confirm(ctx, p.loaded.Bundle)
+		}))
+		return confirm.(func() error)()
+	}
+}
+
+// distinct removes the items whose key an earlier one has. Otherwise a small request could ask for one large answer many times.
+func distinct[T any, K comparable](items []T, key func(T) K) []T {
+	if len(items) < 2 {
+		return items
+	}
+	seen := map[K]bool{}
+	return slices.DeleteFunc(items, func(item T) bool {
+		k := key(item)
+		again := seen[k]
+		seen[k] = true
+		return again
+	})
+}
+
+func itself[T any](v T) T { return v }
 
 // eachAtOnce calls do for 0 to n-1, many at a time.
 func eachAtOnce(n int, do func(i int)) {

@@ -22,7 +22,7 @@ var stateNames = []string{
 // DescribeTransactions shows a transactional id to the role that owns it.
 func handleDescribeTransactions(ctx context.Context, c *conn, req *kmsg.DescribeTransactionsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeTransactionsResponse()
-	for _, id := range req.TransactionalIDs {
+	for _, id := range distinct(req.TransactionalIDs, itself) {
 		var p txnstate.ProducerInfo
 		err := c.inSession(ctx, id, -1, -1, func(ctx context.Context, from txnstate.Session) (err error) {
 			p, err = c.front.core.Transactions.Producer(ctx, from.Caller, id)

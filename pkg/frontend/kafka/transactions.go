@@ -192,8 +192,11 @@ func handleEndTxn(ctx context.Context, c *conn, req *kmsg.EndTxnRequest) kmsg.Re
 // TxnOffsetCommit goes to the group's coordinator, which asks the transaction's. From version 5 on it adds the group itself.
 func handleTxnOffsetCommit(ctx context.Context, c *conn, req *kmsg.TxnOffsetCommitRequest) kmsg.Response {
 	plain := &kmsg.OffsetCommitRequest{Group: req.Group, Generation: req.Generation, MemberID: req.MemberID, InstanceID: req.InstanceID}
+	if req.Version >= 6 {
+		plain.Version = commitByIDSince
+	}
 	for _, t := range req.Topics {
-		topic := kmsg.OffsetCommitRequestTopic{Topic: t.Topic}
+		topic := kmsg.OffsetCommitRequestTopic{Topic: t.Topic, TopicID: t.TopicID}
 		for _, p := range t.Partitions {
 			topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{
 				Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata,
@@ -203,7 +206,7 @@ func handleTxnOffsetCommit(ctx context.Context, c *conn, req *kmsg.TxnOffsetComm
 	}
 	resp := kmsg.NewPtrTxnOffsetCommitResponse()
 	for _, t := range c.commitOffsets(ctx, plain, func(commit group.Commit) int16 { return c.commitInTransaction(ctx, req, commit) }).Topics {
-		topic := kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic}
+		topic := kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
 		for _, p := range t.Partitions {
 			topic.Partitions = append(topic.Partitions, kmsg.TxnOffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: p.ErrorCode})
 		}

@@ -18,6 +18,8 @@ type Compactor struct {
 	compactedUpTo   ledger.Position
 	tombstonesAfter ledger.Position
 	storedSince     int64 // ms
+	expiredUpTo     ledger.Position
+	excess          int64
 	seeds           [2]maphash.Seed
 	latest          keyTable             // of the entries after compactedUpTo
 	lastChunks      map[digest]messageID // by chunkDigest
@@ -31,7 +33,7 @@ type Compactor struct {
 func New(keepKeyless bool, maxKeys int) *Compactor {
 	return &Compactor{
 		keepKeyless: keepKeyless, maxKeys: maxKeys,
-		compactedUpTo: ledger.Earliest, tombstonesAfter: ledger.Latest, LastApplied: ledger.Earliest,
+		compactedUpTo: ledger.Earliest, tombstonesAfter: ledger.Latest, LastApplied: ledger.Earliest, expiredUpTo: ledger.Earliest,
 		seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, lastChunks: map[digest]messageID{},
 	}
 }
@@ -43,8 +45,23 @@ func (c *Compactor) CompactedUpTo(p ledger.Position) { c.compactedUpTo = p }
 // KeepTombstonesAfter makes a tombstone after p stay as the latest message of its key. It must precede Keep.
 func (c *Compactor) KeepTombstonesAfter(p ledger.Position) { c.tombstonesAfter = p }
 
-// RemoveStoredBefore makes Keep remove all of Kafka's batches that the broker has stored before a time, in ms.
-func (c *Compactor) RemoveStoredBefore(millis int64) { c.storedSince = millis }
+// RemoveStoredBefore makes Keep remove the entries that the broker has stored before a time, in ms. Kafka's batches carry that time.
+// Of Pulsar's, which carry only their producer's, it removes those up to a position.
+func (c *Compactor) RemoveStoredBefore(millis int64, upTo ledger.Position) {
+	c.storedSince, c.expiredUpTo = millis, upTo
+}
+
+// RemoveOldest makes Keep remove the first entries of the earlier round's result, as long as they have at most so many bytes together.
+func (c *Compactor) RemoveOldest(bytes int64) { c.excess = bytes }
+
+// expired takes each entry once, in order.
+func (c *Compactor) expired(e *entry, at ledger.Position, payload []byte) bool {
+	c.excess -= int64(len(payload))
+	if c.excess >= 0 && !c.compactedUpTo.Less(at) || !c.expiredUpTo.Less(at) {
+		return true
+	}
+	return entryformat.IsKafkaEntry(payload) && int64(e.meta.PublishTime) < c.storedSince
+}
 
 func (c *Compactor) digest(key []byte) digest {
 	return digest{maphash.Bytes(c.seeds[0], key), maphash.Bytes(c.seeds[1], key)}
@@ -91,6 +108,7 @@ type Rest struct {
 func (c *Compactor) Keep(at ledger.Position, payload []byte) (Rest, error) {
 	c.judged += 1 << indexBits
 	e, id, whole := parseMetadata(payload), c.judged, Rest{Payload: payload, LastIndex: -1}
+	expired := c.expired(&e, at, payload)
 	if e.meta.IsMarker {
 		return Rest{}, nil
 	}
@@ -103,7 +121,6 @@ func (c *Compactor) Keep(at ledger.Position, payload []byte) (Rest, error) {
 		}
 	}
 	e.parseMessages(payload)
-	expired := entryformat.IsKafkaEntry(payload) && int64(e.meta.PublishTime) < c.storedSince
 	rest, left, removed := Rest{Payload: payload, Messages: make([]int64, (len(e.messages)+63)/64)}, 0, c.Removed
 	for i := range e.messages {
 		switch m := &e.messages[i]; {

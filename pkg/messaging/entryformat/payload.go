@@ -124,6 +124,7 @@ type Metadata struct {
 	UncompressedSize  uint32
 	NumMessages       int32 // 1 for a message that is not a batch
 	Chunks, ChunkID   int32 // Chunks 0: not chunked
+	ChunkedSize       int32 // of all chunks together
 	Marker            int32
 	Batch             bool // num_messages_in_batch is there
 	IsMarker          bool
@@ -203,6 +204,8 @@ func (m *Metadata) setOptional(f *protoscan.Fields) {
 		f.SetBytes(&m.UUID)
 	case 27:
 		f.SetI32(&m.Chunks)
+	case 28:
+		f.SetI32(&m.ChunkedSize)
 	case 29:
 		f.SetI32(&m.ChunkID)
 	case 100:

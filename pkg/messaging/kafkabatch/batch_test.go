@@ -22,7 +22,7 @@ func sample() []kafkatest.Record {
 	return []kafkatest.Record{
 		{Offset: 40, Timestamp: 1000, Key: []byte("k"), Value: bytes.Repeat([]byte("value"), 20_000)},
 		{Offset: 41, Timestamp: 3000, Key: []byte{0xff, 0}, Value: []byte{}},
-		{Offset: 42, Timestamp: 900, Key: []byte{}, Headers: []kmsg.Header{{Key: "a", Value: []byte("1")}, {Key: "a", Value: []byte{0xfe}}}},
+		{Offset: 42, Timestamp: 900, Key: []byte{}, Headers: []kmsg.Header{{Key: "a", Value: []byte("1")}, {Key: "a", Value: []byte("é")}}},
 		{Offset: 43, Timestamp: 2000, Value: []byte("no key")},
 	}
 }
@@ -45,9 +45,9 @@ func text(records []kafkatest.Record) (s string) {
 
 func expectFetched(t *testing.T, entry []byte, offsets int32, want []kafkatest.Record) kmsg.RecordBatch {
 	t.Helper()
-	fetched := AppendFetched([]byte("before"), entry, 7)
+	fetched := AppendFetched([]byte("before"), entry)
 	b, got, err := kafkatest.Read(bytes.TrimPrefix(fetched, []byte("before")))
-	if err != nil || b.FirstOffset != 40 || b.LastOffsetDelta != offsets-1 || b.PartitionLeaderEpoch != 7 || text(got) != text(want) {
+	if err != nil || b.FirstOffset != 40 || b.LastOffsetDelta != offsets-1 || text(got) != text(want) {
 		t.Fatalf("%v, offset %d+%d, epoch %d:\n%.300s\nwant\n%.300s", err, b.FirstOffset, b.LastOffsetDelta, b.PartitionLeaderEpoch, text(got), text(want))
 	}
 	return b
@@ -141,7 +141,7 @@ func pulsarMessages(t *testing.T, entry []byte) (meta *pulsarpb.MessageMetadata,
 }
 
 func TestEveryCodecToPulsarAndBack(t *testing.T) {
-	want := []string{`"k"/false 1000 100000 null=false`, `"/wA="/true 3000 0 null=false`, `""/false 900 0 null=true a="1" a="\xfe"`, `none 2000 6 null=false`}
+	want := []string{`"k"/false 1000 100000 null=false`, `"/wA="/true 3000 0 null=false`, `""/false 900 0 null=true a="1" a="é"`, `none 2000 6 null=false`}
 	framed := kafkatest.Batch(sample(), func(b *kmsg.RecordBatch) { b.Records = xerial.Encode(nil, b.Records) })
 	framed[atAttributes+1] = byte(Snappy)
 	batches := [][]byte{kafkatest.Seal(framed)}
@@ -216,17 +216,57 @@ func TestSingleMessagesOfPulsar(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeConvertedKeepsItsOffsets(t *testing.T) {
+func TestWhatCannotBeConvertedArrivesAsItIs(t *testing.T) {
 	type meta = pulsarpb.MessageMetadata
 	zstd, three := pulsarpb.CompressionType_ZSTD.Enum(), new(int32(3))
-	for _, m := range []*meta{
-		{EncryptionKeys: []*pulsarpb.EncryptionKeys{{Key: new("k"), Value: []byte("v")}}},
-		{NumChunksFromMsg: three},
-		{NumMessagesInBatch: three},
-		{NumMessagesInBatch: three, Compression: zstd, UncompressedSize: new(uint32(100))},
-		{Compression: zstd, UncompressedSize: new(uint32(MaxInflated + 1))},
+	keys := []*pulsarpb.EncryptionKeys{{Key: new("k"), Value: []byte("v")}}
+	for _, c := range []struct {
+		meta   *meta
+		reason string
+	}{
+		{&meta{EncryptionKeys: keys}, "encrypted"},
+		{&meta{EncryptionKeys: keys, NumMessagesInBatch: three}, "encrypted"},
+		{&meta{EncryptionKeys: keys, NumChunksFromMsg: three}, "encrypted"},
+		{&meta{NumChunksFromMsg: three, ChunkId: new(int32(2))}, "does not have all others"},
+		{&meta{NumChunksFromMsg: three, TotalChunkMsgSize: new(int32(MaxInflated + 1))}, "chunk 1 of 3, and the message has more than"},
+		{&meta{NumMessagesInBatch: three}, "malformed"},
+		{&meta{NumMessagesInBatch: three, Compression: zstd, UncompressedSize: new(uint32(100))}, "malformed"},
+		{&meta{Compression: zstd, UncompressedSize: new(uint32(MaxInflated + 1))}, "more than"},
 	} {
-		expectFetched(t, pulsarEntry(m, []byte("some bytes")), m.GetNumMessagesInBatch(), nil)
+		c.meta.PartitionKey = new("key")
+		_, got, err := kafkatest.Read(AppendFetched(nil, pulsarEntry(c.meta, []byte("some bytes"))))
+		if err != nil || len(got) != 1 || len(got[0].Headers) != 2 {
+			t.Fatalf("%s: %v, %v", c.reason, got, err)
+		}
+		r, stored := got[0], &meta{}
+		if r.Offset != 39+int64(c.meta.GetNumMessagesInBatch()) || string(r.Key) != "key" || string(r.Value) != "some bytes" {
+			t.Errorf("%s: %+v", c.reason, r)
+		}
+		if h := r.Headers[0]; h.Key != UnconvertedHeader || !strings.Contains(string(h.Value), c.reason) {
+			t.Errorf("the header %s is %q, want %q", h.Key, h.Value, c.reason)
+		}
+		if proto.Unmarshal(r.Headers[1].Value, stored) != nil || !proto.Equal(stored, c.meta) {
+			t.Errorf("%s: the metadata is %v", c.reason, stored)
+		}
+	}
+}
+
+func TestHeadersThatAreNoTextBecomeBase64(t *testing.T) {
+	headers := []kmsg.Header{
+		{Key: "id", Value: []byte{0, 0, 1, 0x90, 0xff}}, {Key: "text", Value: []byte("é")}, {Key: "id", Value: []byte("a")},
+		{Key: "bad\xff", Value: []byte("v")},
+	}
+	converted := ToPulsar(entryOf(kafkatest.Batch([]kafkatest.Record{{Value: []byte("v"), Headers: headers}}, nil)))
+	_, got, err := kafkatest.Read(AppendFetched(nil, converted))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var properties string
+	for _, h := range got[0].Headers {
+		properties += " " + h.Key + "=" + string(h.Value)
+	}
+	if want := ` id=AAABkP8= text=é id=YQ== bad` + "\uFFFD" + `=v kafka.base64=["id"]`; properties != want {
+		t.Errorf("the properties are%s, want%s", properties, want)
 	}
 }
 
@@ -237,7 +277,7 @@ func TestInflatingHasALimit(t *testing.T) {
 		batch, _ := Stored(entry)
 		converted := ToPulsar(entry)
 		meta, _ := pulsarMessages(t, converted)
-		if len(meta.Properties) != 1 || !strings.Contains(meta.Properties[0].GetValue(), "cannot be inflated") || !bytes.HasSuffix(converted, batch) {
+		if len(meta.Properties) != 1 || !strings.Contains(meta.Properties[0].GetValue(), "too large") || !bytes.HasSuffix(converted, batch) {
 			t.Errorf("codec %d: %v", codec, meta)
 		}
 	}
@@ -247,6 +287,7 @@ func TestInflatingHasALimit(t *testing.T) {
 func decodeEverything(t *testing.T, b []byte) {
 	if len(b) >= headerSize {
 		batch := kafkatest.Seal(slices.Clone(b))
+		_, _ = new(Checker).Check(batch, Rules{}, inflateLittle)
 		if _, err := Check(batch); err == nil {
 			LatestTime(batch, 0)
 			entry := entryOf(batch)
@@ -256,7 +297,7 @@ func decodeEverything(t *testing.T, b []byte) {
 		}
 	}
 	entry := append(entryformat.AppendBrokerEntry(nil, entryformat.BrokerEntry{Index: 1 << 40, HasIndex: true}), b...)
-	if fetched := AppendFetched(nil, entry, 0); fetched != nil {
+	if fetched := AppendFetched(nil, entry); fetched != nil {
 		if _, _, err := kafkatest.Read(fetched); err != nil {
 			t.Fatalf("%x: %v", b, err)
 		}
@@ -287,20 +328,6 @@ func TestDamagedInput(t *testing.T) {
 				b[random.IntN(len(b))] = byte(random.Uint32())
 			}
 			decodeEverything(t, b)
-		}
-	}
-}
-
-func BenchmarkCheck(b *testing.B) {
-	records := make([]kafkatest.Record, 5000)
-	for i := range records {
-		records[i].Value = make([]byte, 100)
-	}
-	batch := kafkatest.Batch(records, nil)
-	b.SetBytes(int64(len(batch)))
-	for b.Loop() {
-		if _, err := Check(batch); err != nil {
-			b.Fatal(err)
 		}
 	}
 }

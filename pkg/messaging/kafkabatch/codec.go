@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"sync"
@@ -31,8 +30,6 @@ const (
 // MaxInflated is the most that the records of a batch are inflated to.
 const MaxInflated = 64 << 20
 
-var errTooLarge = fmt.Errorf("more than %d bytes", MaxInflated)
-
 // Making these costs much more than using them on a small batch. The options are valid, so there are no errors.
 //
 //nolint:gochecknoglobals // free memory belongs to the process
@@ -47,75 +44,8 @@ var (
 	}}
 )
 
-func inflate(codec Codec, body []byte) (out []byte, err error) {
-	switch codec {
-	case None:
-		return body, nil
-	case Gzip:
-		var r *gzip.Reader
-		if r, err = gzip.NewReader(bytes.NewReader(body)); err == nil {
-			out, err = readLimited(r)
-		}
-	case Snappy:
-		out, err = inflateSnappy(body)
-	case LZ4:
-		out, err = readLimited(lz4.NewReader(bytes.NewReader(body)))
-	case Zstd:
-		out, err = inflateZstd(body)
-	default:
-		err = ErrCodec
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w: the records cannot be inflated: %w", ErrCorrupt, err)
-	}
-	return out, nil
-}
-
-func inflateZstd(body []byte) ([]byte, error) {
-	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(MaxInflated))
-	if err != nil {
-		return nil, err
-	}
-	defer d.Close()
-	return d.DecodeAll(body, nil)
-}
-
-func readLimited(r io.Reader) ([]byte, error) {
-	out, err := io.ReadAll(io.LimitReader(r, MaxInflated+1))
-	if len(out) > MaxInflated {
-		return nil, errTooLarge
-	}
-	return out, err
-}
-
 // xerialHeader begins the framing of Java's snappy library: a magic number and two versions. Blocks with their sizes follow.
 const xerialHeader = "\x82SNAPPY\x00" + "\x00\x00\x00\x01" + "\x00\x00\x00\x01"
-
-func inflateSnappy(body []byte) (out []byte, err error) {
-	if len(body) < len(xerialHeader) || string(body[:8]) != xerialHeader[:8] {
-		return appendSnappyBlock(nil, body)
-	}
-	for body = body[len(xerialHeader):]; len(body) > 0 && err == nil; {
-		block, rest, ok := cutSized(body)
-		if !ok {
-			return nil, io.ErrUnexpectedEOF
-		}
-		out, err = appendSnappyBlock(out, block)
-		body = rest
-	}
-	return out, err
-}
-
-func appendSnappyBlock(out, block []byte) ([]byte, error) {
-	n, err := snappy.DecodedLen(block)
-	if err != nil || n > MaxInflated-len(out) {
-		return nil, cmp.Or(err, errTooLarge)
-	}
-	start := len(out)
-	out = slices.Grow(out, n)[:start+n]
-	_, err = snappy.Decode(out[start:], block)
-	return out, err
-}
 
 // cutSized splits off a piece that has its size in front, in four bytes.
 func cutSized(b []byte) (piece, rest []byte, ok bool) {

@@ -1,6 +1,9 @@
 package kafkabatch
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"math"
+)
 
 // ControlBatch returns the marker that ends a producer's transaction. Like a producer's batch it has the base offset 0.
 func ControlBatch(producer int64, epoch int16, commit bool, now int64) []byte {
@@ -18,11 +21,13 @@ func ControlBatch(producer int64, epoch int16, commit bool, now int64) []byte {
 	return batch
 }
 
-// AppendEmpty appends a batch that has the offsets of an entry and none of its records.
-func AppendEmpty(dst, entry []byte) []byte {
-	first, next, ok := Offsets(entry)
-	if !ok {
-		return dst
-	}
-	return appendEmptyBatch(dst, first, next, -1)
+// noProducer is an id that no producer is ever given.
+const noProducer = math.MaxInt32 << 16
+
+// SkipBatch returns a batch without records for applications that moves a consumer on to an offset. It is the commit marker of a
+// producer that does not exist. An empty batch would be simpler, but some clients do not get past one, and some crash.
+func SkipBatch(next int64) []byte {
+	batch := ControlBatch(noProducer, 0, true, 0)
+	binary.BigEndian.PutUint64(batch, uint64(next-1))
+	return batch
 }

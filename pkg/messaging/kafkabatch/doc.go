@@ -8,5 +8,5 @@
 // producer's, with the base offset and the leader epoch filled in, and is sent to Kafka's consumers as it is.
 //
 // A conversion keeps the number and order of the messages: the batch index is the offset minus the base offset. It never fails.
-// Kafka's consumers get an empty batch for what cannot be converted, and Pulsar's get one message that holds the whole batch.
+// What cannot be converted arrives as it is, in one record or message, with a header or property that says why.
 package kafkabatch

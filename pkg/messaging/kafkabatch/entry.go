@@ -71,7 +71,7 @@ func Detach(batch []byte) {
 
 // GapEntry returns an entry without records that moves a consumer on to an offset.
 func GapEntry(next int64) []byte {
-	return AppendEntry(nil, appendEmptyBatch(nil, 0, 1, -1), Stamp{BaseOffset: next - 1, LeaderEpoch: -1})
+	return AppendEntry(nil, SkipBatch(1), Stamp{BaseOffset: next - 1, LeaderEpoch: -1})
 }
 
 // Stored returns the batch in an entry, ready for a consumer, or false if one of Pulsar's producers has made the entry.
@@ -110,20 +110,16 @@ func Offsets(entry []byte) (first, next int64, ok bool) {
 
 func millis(t uint64) int64 { return int64(min(t, math.MaxInt64)) }
 
-// AppendFetched appends the batch that one of Kafka's consumers gets for an entry. leaderEpoch is for Pulsar's entries; Kafka's
-// keep the one of their append. An entry without offsets gives nothing.
-func AppendFetched(dst, entry []byte, leaderEpoch int32) []byte {
+// AppendFetched appends the batch that one of Kafka's consumers gets for an entry. It appends nothing for an entry without offsets,
+// for a marker of Pulsar's, and for a chunk that is part of a later record.
+func AppendFetched(dst, entry []byte) []byte {
 	if batch, ok := Stored(entry); ok {
 		return append(dst, batch...)
 	}
-	info, ok := InfoOf(entry)
-	if !ok {
-		return dst
+	if info, ok := InfoOf(entry); ok {
+		return appendFromPulsar(dst, entry, info)
 	}
-	if out, err := appendFromPulsar(dst, entry, info, leaderEpoch); err == nil {
-		return out
-	}
-	return appendEmptyBatch(dst, info.First, info.Next, leaderEpoch)
+	return dst
 }
 
 // Filter returns one of Kafka's entries with only the records that keep accepts, compressed as they were. They keep their offsets.

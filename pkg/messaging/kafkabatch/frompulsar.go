@@ -4,15 +4,29 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"geminga/pkg/messaging/entryformat"
-	"geminga/rpc/pulsarpb"
 )
 
-var errNotConvertible = errors.New("the entry cannot be converted")
+// The headers of a record that holds an entry of Pulsar's as it is stored.
+const (
+	// UnconvertedHeader says why the entry was not converted.
+	UnconvertedHeader = "pulsar.unconverted"
+	// MetadataHeader has the entry's MessageMetadata, which says how it is encrypted, compressed, batched or chunked.
+	MetadataHeader = "pulsar.metadata"
+)
+
+// Why an entry is not converted.
+var (
+	errEncrypted     = errors.New("the message is encrypted")
+	errMalformed     = errors.New("the message is malformed")
+	errMessageSize   = fmt.Errorf("the message has more than %d bytes", MaxInflated)
+	errChunksMissing = errors.New("this is the last chunk of a message, and the topic does not have all others")
+)
 
 // recompressAbove is the size from which records that were compressed are compressed again. Gzip is the only codec that every
 // client has, and smaller batches are not worth its time.
@@ -61,7 +75,11 @@ func (m *pulsarMessage) addProperty(b []byte) {
 			pair[field-1] = content
 		}
 	})
-	m.headers = appendNullable(appendNullable(m.headers, pair[0]), pair[1])
+	m.addHeader(pair[0], pair[1])
+}
+
+func (m *pulsarMessage) addHeader(name, value []byte) {
+	m.headers = appendNullable(appendNullable(m.headers, name), value)
 	m.headerCount++
 }
 
@@ -124,43 +142,81 @@ func (b *batchBuilder) addBatch(body []byte) bool {
 // plainBody returns the body of an entry as the application made it.
 func plainBody(meta *entryformat.Metadata, body []byte) ([]byte, error) {
 	switch {
-	case meta.Encrypted || meta.Chunks > 1 || meta.IsMarker:
-		return nil, errNotConvertible
-	case meta.Compression != pulsarpb.CompressionType_NONE && meta.UncompressedSize > MaxInflated:
-		return nil, errTooLarge
+	case meta.Encrypted:
+		return nil, errEncrypted
+	case meta.Chunks > 1 && joinable(meta):
+		return nil, errChunksMissing
+	case meta.Chunks > 1:
+		return nil, fmt.Errorf("this is chunk %d of %d, and %w", meta.ChunkID+1, meta.Chunks, errMessageSize)
+	case meta.Compressed() && meta.UncompressedSize > MaxInflated:
+		return nil, errMessageSize
 	}
-	return entryformat.Decompress(meta.Compression, body, meta.UncompressedSize)
+	plain, err := entryformat.Decompress(meta.Compression, body, meta.UncompressedSize)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errMalformed, err)
+	}
+	return plain, nil
 }
 
-func appendFromPulsar(dst, entry []byte, info Info, leaderEpoch int32) ([]byte, error) {
-	var section entryformat.Section
-	var meta entryformat.Metadata
-	if section.Parse(entry) != nil || meta.Parse(section.Metadata) != nil {
-		return nil, errNotConvertible
+// appendFromPulsar appends the batch for an entry that InfoOf can read, or nothing for a marker and for a chunk that is part of a later
+// record.
+func appendFromPulsar(dst, entry []byte, info Info) []byte {
+	var c chunk
+	if c.parse(entry) && c.meta.ChunkID < c.meta.Chunks-1 || c.meta.IsMarker {
+		return dst
 	}
-	body, err := plainBody(&meta, section.Body)
+	out, err := appendConverted(dst, &c.section, &c.meta, info)
 	if err != nil {
-		return nil, err
+		return appendUnconverted(dst, &c.section, info, err)
 	}
-	b := batchBuilder{
-		out:         append(slices.Grow(dst, headerSize+len(body)), make([]byte, headerSize)...),
+	return out
+}
+
+func newBatchBuilder(dst []byte, size int, info Info) batchBuilder {
+	return batchBuilder{
+		out:         append(slices.Grow(dst, headerSize+size), make([]byte, headerSize)...),
 		header:      Header{BaseOffset: info.First, LastOffsetDelta: int32(info.Next - info.First - 1), FirstTimestamp: -1, MaxTimestamp: -1},
 		publishTime: info.PublishTime,
 	}
+}
+
+func appendConverted(dst []byte, section *entryformat.Section, meta *entryformat.Metadata, info Info) ([]byte, error) {
+	body, err := plainBody(meta, section.Body)
+	if err != nil {
+		return nil, err
+	}
+	b := newBatchBuilder(dst, len(body), info)
 	var whole pulsarMessage
 	switch {
 	case meta.Batch && b.addBatch(body):
 	case !meta.Batch && whole.parse(section.Metadata, &wholeFields):
 		b.add(0, &whole, body)
 	default:
-		return nil, errNotConvertible
+		return nil, errMalformed
 	}
-	if at := len(dst) + headerSize; meta.Compression != pulsarpb.CompressionType_NONE && len(b.out)-at > recompressAbove {
+	if b.header.Records == 0 { // another cluster's compaction has left nothing of it
+		return dst, nil
+	}
+	if at := len(dst) + headerSize; meta.Compressed() && len(b.out)-at > recompressAbove {
 		b.header.Codec = Gzip
 		if b.out, err = appendDeflated(slices.Clone(b.out[:at]), Gzip, b.out[at:]); err != nil {
 			return nil, err
 		}
 	}
-	putHeader(b.out[len(dst):], &b.header, leaderEpoch)
+	putHeader(b.out[len(dst):], &b.header, -1)
 	return b.out, nil
+}
+
+// appendUnconverted appends a batch whose only record is the entry's body. The record has the entry's last offset, so that a consumer
+// gets it from any of them.
+func appendUnconverted(dst []byte, section *entryformat.Section, info Info, reason error) []byte {
+	b := newBatchBuilder(dst, len(section.Metadata)+len(section.Body), info)
+	var m pulsarMessage
+	m.parse(section.Metadata, &wholeFields)
+	m.nullValue = false
+	m.addHeader([]byte(UnconvertedHeader), []byte(reason.Error()))
+	m.addHeader([]byte(MetadataHeader), section.Metadata)
+	b.add(b.header.LastOffsetDelta, &m, section.Body)
+	putHeader(b.out[len(dst):], &b.header, -1)
+	return b.out
 }

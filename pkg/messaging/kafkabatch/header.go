@@ -80,9 +80,17 @@ func HeaderOf(batch []byte) Header {
 	}
 }
 
-// Check checks that a producer has sent exactly one sound batch. It does not look into compressed records, and allocates only
+// Check checks that there is exactly one sound batch. It does not look into compressed records, as a Checker does, and allocates only
 // for an error.
 func Check(batch []byte) (Header, error) {
+	h, err := checkHeader(batch)
+	if err == nil && h.Codec == None {
+		_, err = checkRecords(&h, batch[headerSize:])
+	}
+	return h, err
+}
+
+func checkHeader(batch []byte) (Header, error) {
 	if err := checkFrame(batch); err != nil {
 		return Header{}, err
 	}
@@ -100,10 +108,8 @@ func Check(batch []byte) (Header, error) {
 		return h, fmt.Errorf("%w: producer %d has epoch %d and sequence %d", ErrInvalid, h.ProducerID, h.ProducerEpoch, h.BaseSequence)
 	case h.Transactional && h.ProducerID < 0:
 		return h, fmt.Errorf("%w: it is transactional and has no producer id", ErrInvalid)
-	case h.Codec != None || plainlySound(batch[headerSize:], h.Records):
-		return h, nil
 	}
-	return h, eachRecord(&h, batch[headerSize:], func(Record) {})
+	return h, nil
 }
 
 func checkFrame(batch []byte) error {
@@ -148,12 +154,4 @@ func putHeader(batch []byte, h *Header, leaderEpoch int32) {
 func putLengthAndChecksum(batch []byte) {
 	binary.BigEndian.PutUint32(batch[atLength:], uint32(len(batch)-atLeaderEpoch))
 	binary.BigEndian.PutUint32(batch[atChecksum:], crc32.Checksum(batch[atAttributes:], castagnoli))
-}
-
-// appendEmptyBatch appends a batch that has the offsets from first to before next, and no records.
-func appendEmptyBatch(dst []byte, first, next int64, leaderEpoch int32) []byte {
-	start := len(dst)
-	dst = append(dst, make([]byte, headerSize)...)
-	putHeader(dst[start:], &Header{BaseOffset: first, LastOffsetDelta: int32(next - first - 1), FirstTimestamp: -1, MaxTimestamp: -1}, leaderEpoch)
-	return dst
 }

@@ -21,7 +21,9 @@ type Record struct {
 // Records calls visit for the records of a batch that has passed Check, in order. It may fail after some calls.
 func Records(batch []byte, visit func(Record)) error {
 	h := HeaderOf(batch)
-	body, err := inflate(h.Codec, batch[headerSize:])
+	var f inflater
+	defer f.close()
+	body, err := f.inflate(h.Codec, batch[headerSize:], MaxInflated)
 	if err != nil {
 		return err
 	}

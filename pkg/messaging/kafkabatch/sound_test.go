@@ -9,7 +9,7 @@ import (
 )
 
 func TestTheQuickCheckAcceptsOnlyWhatTheFullOneDoes(t *testing.T) {
-	if batch := kafkatest.Batch(sample(), nil); !plainlySound(batch[headerSize:], 4) {
+	if _, ok := checkRecordsQuickly(&Header{Records: 4}, kafkatest.Batch(sample(), nil)[headerSize:]); !ok {
 		t.Error("an ordinary batch needs the full check")
 	}
 	batch, random, accepted := kafkatest.Batch(sample()[1:], nil), rand.New(rand.NewPCG(1, 2)), 0
@@ -19,12 +19,14 @@ func TestTheQuickCheckAcceptsOnlyWhatTheFullOneDoes(t *testing.T) {
 		for range 1 + random.IntN(3) {
 			body[random.IntN(len(body))] = byte(random.Uint32() >> (24 + random.IntN(8)))
 		}
-		if !plainlySound(body, h.Records) {
+		quick, ok := checkRecordsQuickly(&h, body)
+		if !ok {
 			continue
 		}
 		accepted++
-		if err := eachRecord(&h, body, func(Record) {}); err != nil {
-			t.Fatalf("%x: %v", body, err)
+		full := noRecords()
+		if err := eachRecord(&h, body, func(r Record) { full.add(r.Timestamp, r.Key == nil) }); err != nil || full != quick {
+			t.Fatalf("%x: %v; found %+v, want %+v", body, err, quick, full)
 		}
 	}
 	if accepted == 0 {

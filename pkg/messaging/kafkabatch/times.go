@@ -22,7 +22,7 @@ func (h *Header) hasMaxTimestamp() bool { return h.AppendTime || h.MaxTimestamp 
 func Timestamps(entry []byte, least int64, visit func(offset, timestamp int64)) {
 	batch, ok := Stored(entry)
 	if !ok {
-		if batch = AppendFetched(nil, entry, -1); batch == nil {
+		if batch = AppendFetched(nil, entry); batch == nil {
 			return
 		}
 	}

@@ -1,9 +1,13 @@
 package kafkabatch
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/binary"
+	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -15,6 +19,10 @@ import (
 
 // UnconvertedProperty marks a message whose payload is a whole record batch. Its value says why the batch was not converted.
 const UnconvertedProperty = "kafka.unconverted"
+
+// Base64Property has a JSON array with the names of the headers whose values are in Base64. Pulsar's properties are text, and some
+// of its clients fail on other bytes.
+const Base64Property = "kafka.base64"
 
 const (
 	compressAbove = 4 << 20 // records that came uncompressed stay so up to this size
@@ -112,12 +120,7 @@ func appendMessage(dst []byte, r *Record, baseOffset int64) []byte {
 	const sequenceID = 8
 	f, start := &batchedFields, len(dst)
 	dst = append(dst, 0, 0, 0, 0)
-	for headers := (reader{b: r.headers}); len(headers.b) > 0; {
-		key, value := headers.bytes(), headers.bytes()
-		dst = protowire.AppendTag(dst, f.properties, protowire.BytesType)
-		dst = protowire.AppendVarint(dst, uint64(2+protowire.SizeBytes(len(key))+protowire.SizeBytes(len(value))))
-		dst = appendBytes(appendBytes(dst, 1, key), 2, value)
-	}
+	dst = appendProperties(dst, r.headers)
 	if r.Key != nil {
 		key, isBase64 := PulsarKey(r.Key)
 		if dst = appendBytes(dst, f.key, key); isBase64 {
@@ -133,4 +136,45 @@ func appendMessage(dst []byte, r *Record, baseOffset int64) []byte {
 	}
 	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-4))
 	return append(dst, r.Value...)
+}
+
+// appendProperties converts encoded headers. If one value of a name is not UTF-8, all of that name are put into Base64.
+func appendProperties(dst, encoded []byte) []byte {
+	var binaryNames map[string]bool
+	for headers := (reader{b: encoded}); len(headers.b) > 0; {
+		name, value := headers.bytes(), headers.bytes()
+		if utf8.Valid(value) {
+			continue
+		}
+		if binaryNames == nil {
+			binaryNames = map[string]bool{}
+		}
+		binaryNames[string(asText(name))] = true
+	}
+	for headers := (reader{b: encoded}); len(headers.b) > 0; {
+		name, value := asText(headers.bytes()), headers.bytes()
+		if binaryNames[string(name)] {
+			value = base64.StdEncoding.AppendEncode(nil, value)
+		}
+		dst = appendProperty(dst, name, value)
+	}
+	if binaryNames == nil {
+		return dst
+	}
+	names, _ := json.Marshal(slices.Sorted(maps.Keys(binaryNames))) // texts cannot fail
+	return appendProperty(dst, []byte(Base64Property), names)
+}
+
+// asText replaces what is not UTF-8 in a header's name, as Kafka's Java client does when it reads one.
+func asText(name []byte) []byte {
+	if utf8.Valid(name) {
+		return name
+	}
+	return bytes.ToValidUTF8(name, []byte("\uFFFD"))
+}
+
+func appendProperty(dst, name, value []byte) []byte {
+	dst = protowire.AppendTag(dst, batchedFields.properties, protowire.BytesType)
+	dst = protowire.AppendVarint(dst, uint64(2+protowire.SizeBytes(len(name))+protowire.SizeBytes(len(value))))
+	return appendBytes(appendBytes(dst, 1, name), 2, value)
 }

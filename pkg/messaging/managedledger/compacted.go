@@ -15,8 +15,9 @@ type Compacted struct {
 	Entries   int64           `json:"entries"`
 	Bytes     int64           `json:"bytes"`
 	Horizon   ledger.Position `json:"horizon"`
-	Last      ledger.Position `json:"last"`      // of the last entry that was kept; ledger.Earliest: none
-	LastIndex int32           `json:"lastIndex"` // of the last message that was kept of it; -1: no batch
+	First     ledger.Position `json:"first,omitzero"` // of the first entry that was kept; zero if an earlier build has left it out
+	Last      ledger.Position `json:"last"`           // of the last entry that was kept; ledger.Earliest: none
+	LastIndex int32           `json:"lastIndex"`      // of the last message that was kept of it; -1: no batch
 	// StartOffset is the first offset of all that was compacted, if any of that had offsets.
 	StartOffset int64 `json:"startOffset,omitempty"`
 	HasOffsets  bool  `json:"hasOffsets,omitempty"`

@@ -127,6 +127,13 @@ func (c *Compaction) Read(skip int64, done func([]ledger.Entry, error)) {
 	})
 }
 
+// StartAt gives the first offset of an input that begins with numbered entries, which do not carry theirs.
+func (c *Compaction) StartAt(offset int64) {
+	if !c.result.HasOffsets {
+		c.result.StartOffset, c.result.HasOffsets = offset, true
+	}
+}
+
 // PreviousHorizon returns the position up to which the input comes from the old compacted ledger.
 func (c *Compaction) PreviousHorizon() ledger.Position {
 	if c.previous == nil {
@@ -145,6 +152,9 @@ func (c *Compaction) EndAt(last ledger.Position) {
 func (c *Compaction) Append(kept []CompactedEntry, done func(error)) {
 	r, payloads := &c.result, make([]ledger.Payload, len(kept))
 	first := ledger.EntryID(r.Entries)
+	if first == 0 {
+		r.First = kept[0].Position
+	}
 	for i := range kept {
 		payloads[i].Data = kept[i].encode()
 		r.Entries, r.Bytes, r.Last = r.Entries+1, r.Bytes+int64(len(payloads[i].Data)), kept[i].Position

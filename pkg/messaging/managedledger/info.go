@@ -44,7 +44,7 @@ type Info struct {
 	// Offsets are dropped by builds that do not know them. That does no harm until Kafka's clients have seen them, and then Format
 	// is set.
 	Offsets Offsets `json:"offsets,omitzero"`
-	// Transactions is nil unless Format is formatTransactions.
+	// Transactions is nil unless a transaction has used the log. Format is then formatTransactions or a later one.
 	Transactions *Transactions `json:"transactions,omitempty"`
 	// Replication is what Keeper.Replication gave. Builds that do not know it drop it, and may then store an entry of another cluster twice.
 	Replication json.RawMessage `json:"replication,omitempty"`
@@ -83,7 +83,7 @@ func DecodeInfo(b []byte) (Info, error) {
 	if err := json.Unmarshal(b, &info); err != nil {
 		return Info{}, fmt.Errorf("%w: ledger list: %w", ErrCorrupt, err)
 	}
-	if info.Format != "" && info.Format != formatOffsets && info.Format != formatTransactions {
+	if !slices.Contains([]string{"", formatOffsets, formatTransactions, formatNumbered}, info.Format) {
 		return Info{}, fmt.Errorf("%w: ledger list: format %q is of a later build", ErrCorrupt, info.Format)
 	}
 	for i, l := range info.Ledgers {
@@ -136,6 +136,9 @@ func (i *Info) dropOpen(keep ledger.ID) {
 // trim removes closed ledgers.
 func (i *Info) trim(ids []ledger.ID) {
 	i.remove(func(l LedgerInfo) bool { return l.Closed && slices.Contains(ids, l.ID) })
+	if i.Offsets.Numbered && i.Ledgers[0].ID >= i.Offsets.FirstLedger {
+		i.Offsets.Earlier = nil
+	}
 }
 
 // remove moves ledgers to Deleting.

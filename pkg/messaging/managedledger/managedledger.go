@@ -102,7 +102,7 @@ func (m *ManagedLedger) addIndexes(info *Info) {
 	if k := m.trimmer.keeper; k != nil && k.Checkpoint != nil {
 		info.Offsets.Checkpoint = k.Checkpoint()
 	}
-	if k := m.trimmer.keeper; k != nil && info.Format == formatTransactions {
+	if k := m.trimmer.keeper; k != nil && info.Transactions != nil {
 		info.Transactions = k.Transactions()
 	}
 	if k := m.trimmer.keeper; k != nil && k.Replication != nil {

@@ -17,6 +17,7 @@ type Op struct {
 	Messages int32  // messages in the entry
 	// Barrier marks an op without an entry, which completes when everything added before it has.
 	Barrier bool
+	Chunk   bool // the entry is a part of a larger message; the caller's, too
 
 	times struct{ added, sent time.Duration } // since addStats.start
 }

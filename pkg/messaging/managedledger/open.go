@@ -195,7 +195,7 @@ func (o *opening) create() {
 func (o *opening) save() {
 	o.info.Epoch = o.env.Epoch
 	o.info.addOpen(o.created)
-	if o.opts.Offsets && o.info.Offsets.FirstLedger == 0 {
+	if o.opts.Offsets && o.info.Offsets.FirstLedger == 0 && !o.info.hasEntriesBefore(o.created.ID) {
 		o.info.Offsets.FirstLedger = o.created.ID
 	}
 	o.info.dropCompacting()

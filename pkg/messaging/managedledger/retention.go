@@ -36,7 +36,7 @@ func (m *ManagedLedger) Trim(done func()) {
 	t := &m.trimmer
 	t.requests++
 	trim := func() {
-		m.trimClosed(func() {
+		t.trimAndWait(func() {
 			t.requests--
 			done()
 		})
@@ -50,14 +50,6 @@ func (m *ManagedLedger) Trim(done func()) {
 			trim()
 		}
 	})
-}
-
-func (m *ManagedLedger) trimClosed(done func()) {
-	if m.trimmer.trim(); !m.trimmer.putting {
-		done()
-		return
-	}
-	m.list.change(func(*Info) {}, func() { m.trimClosed(done) })
 }
 
 // Roll switches to a new ledger, unless the current one is empty or the list is full.
@@ -75,10 +67,42 @@ func (m *ManagedLedger) Roll(done func()) {
 // entry do not.
 func (m *ManagedLedger) Truncate(before ledger.ID, done func()) {
 	m.trimmer.truncateBefore = max(m.trimmer.truncateBefore, before)
-	m.trimClosed(done)
+	m.trimmer.trimAndWait(done)
 }
 
 // Retention returns what SetRetention has set.
 func (m *ManagedLedger) Retention() (time.Duration, int64) {
 	return m.opts.RetentionTime, m.opts.RetentionBytes
+}
+
+// PauseTrimming keeps all entries until resume is called. done runs when no trim is under way any more, as that of Trim does.
+func (m *ManagedLedger) PauseTrimming(done func()) (resume func()) {
+	m.assertCurrent()
+	t := &m.trimmer
+	t.pauses++
+	t.trimAndWait(done)
+	return func() { t.pauses-- }
+}
+
+// Segment is a size and an age at which the current ledger is closed, so that retention can take its entries. 0: no limit.
+type Segment struct {
+	Bytes int64
+	Age   time.Duration
+}
+
+// SetSegment changes the limits. They are checked every RetentionCheckInterval.
+func (m *ManagedLedger) SetSegment(s Segment) { m.trimmer.segment = s }
+
+// maxSegments keeps small segments from filling the list. Beyond so many ledgers, only the broker's settings close one.
+const maxSegments = 1000
+
+func (t *trimmer) closeSegment() {
+	s, limit := t.shared.snapshot(), t.segment
+	if s.end < 0 || len(s.segments) >= maxSegments {
+		return
+	}
+	age := time.Since(t.arrivals.storedAt(ledger.Position{Ledger: s.open().ref.ID}))
+	if limit.Bytes > 0 && t.currentBytes() >= limit.Bytes || limit.Age > 0 && age >= limit.Age {
+		t.roll(func() {})
+	}
 }

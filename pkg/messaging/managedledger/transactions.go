@@ -21,7 +21,9 @@ func (m *ManagedLedger) Transactions() *Transactions { return m.list.info.Transa
 func (m *ManagedLedger) UseTransactions(done func()) {
 	m.assertCurrent()
 	m.list.change(func(info *Info) {
-		info.Offsets.InUse, info.Format = info.offsetsInUse(), formatTransactions
+		info.Offsets.InUse = info.offsetsInUse()
+		info.Format = max(info.Format, formatTransactions)
+		info.Transactions = &Transactions{} // the put takes it from Keeper.Transactions
 	}, done)
 }
 

@@ -10,8 +10,8 @@ import (
 )
 
 // trimmer removes the closed ledgers that nobody needs. It runs on the topic's executor. A ledger is needed until every durable
-// cursor has stored a mark-delete position at or after its last entry, and while Hold, the read limit, a compaction or
-// retention keeps it.
+// cursor has stored a mark-delete position at or after its last entry, and while Hold, the read limit, a compaction,
+// retention or Keeper.Readers keeps it.
 //
 // Non-durable cursors keep nothing: they skip what is trimmed. The ledger with the last entry stays a little longer:
 // see trim_last.go.
@@ -34,13 +34,16 @@ type trimmer struct {
 	measure      func(done func()) // ManagedLedger.measureForRetention
 	keeper       *Keeper           // nil: the ledger with the last entry stays
 
+	segment        Segment
 	hold           ledger.Position // see Hold
 	holding        bool
 	truncateBefore ledger.ID // see Truncate
 	compactions    int       // under way
 	requests       int       // calls of Trim under way
-	putting        bool
-	again          bool // trim was called during the put
+	pauses         int       // see PauseTrimming
+	putting        bool      // or asking Keeper.Readers before that
+	again          bool      // trim was called meanwhile
+	waiting        []func()  // until neither is the case
 	timer          *executor.Timer
 }
 
@@ -49,34 +52,74 @@ const maxDeleting = 1000
 
 // trim takes the ledgers that nobody needs out of the list.
 func (t *trimmer) trim() {
-	replays := t.keeper == nil && (t.list.info.Offsets.FirstLedger != 0 || t.list.info.Transactions != nil) // from a checkpoint
-	if *t.state != stateOpen || replays {
-		return
-	}
 	if t.putting {
 		t.again = true
 		return
 	}
-	unneeded := t.unneeded()
-	if len(unneeded) == 0 {
+	if len(t.unneeded(ledger.Latest)) == 0 {
 		return
 	}
 	t.putting = true
+	if t.keeper == nil || t.keeper.Readers == nil {
+		t.trimBefore(ledger.Latest)
+		return
+	}
+	t.keeper.Readers(t.trimBefore)
+}
+
+// trimBefore goes on when the readers without a cursor have said which is the first entry that they need.
+func (t *trimmer) trimBefore(read ledger.Position) {
+	unneeded := t.unneeded(read)
+	if len(unneeded) == 0 {
+		t.endTrim()
+		return
+	}
 	t.list.change(func(info *Info) {
-		if info.trim(unneeded); t.keeper != nil {
+		info.trim(unneeded)
+		if t.keeper != nil {
 			info.NextIndex = t.keeper.NextIndex()
 		}
 	}, func() {
-		t.putting = false
 		t.shared.view.Store(t.shared.view.Load().without(unneeded))
 		t.env.Metrics.trimmed(len(unneeded))
 		t.log.Info("ledgers trimmed", "ledgers", len(unneeded), "first", t.shared.snapshot().first())
 		t.list.deleteLedgers()
-		if t.again {
-			t.again = false
-			t.trim()
-		}
+		t.again = t.again || len(t.waiting) > 0
+		t.endTrim()
 	})
+}
+
+func (t *trimmer) endTrim() {
+	again := t.again
+	t.putting, t.again = false, false
+	if again {
+		t.trim()
+	}
+	if t.putting || *t.state != stateOpen {
+		return
+	}
+	waiting := t.waiting
+	t.waiting = nil
+	for _, done := range waiting {
+		done()
+	}
+}
+
+// trimAndWait calls done when no trim is under way any more.
+func (t *trimmer) trimAndWait(done func()) {
+	t.trim()
+	if t.putting {
+		t.waiting = append(t.waiting, done)
+	} else {
+		done()
+	}
+}
+
+// mayTrim is false while the log's user replays entries from a checkpoint, and so does not know its readers either.
+func (t *trimmer) mayTrim() bool {
+	info := &t.list.info
+	recovering := t.keeper == nil && (t.opts.Offsets || info.Offsets.FirstLedger != 0 || info.Transactions != nil)
+	return *t.state == stateOpen && !recovering && t.pauses == 0 && !info.Offsets.Numbering
 }
 
 // trimAndSchedule is for callers that have closed or dropped a ledger, which may need a later check.
@@ -85,13 +128,17 @@ func (t *trimmer) trimAndSchedule() {
 	t.scheduleCheck()
 }
 
-// unneeded returns the ledgers to trim, which are the oldest ones.
-func (t *trimmer) unneeded() (ids []ledger.ID) {
+// unneeded returns the ledgers to trim, which are the oldest ones. read is the answer of Keeper.Readers.
+func (t *trimmer) unneeded(read ledger.Position) (ids []ledger.ID) {
+	if !t.mayTrim() {
+		return nil
+	}
 	s := t.shared.snapshot()
 	from, ok := t.firstNeeded(s)
 	if !ok {
 		return nil
 	}
+	from = minPosition(from, maxPosition(read, ledger.Position{Ledger: t.truncateBefore}))
 	newerBytes := t.newerBytes(s)
 	room := maxDeleting - len(t.list.info.Deleting)
 	for i, seg := range s.segments[:len(s.segments)-1] {
@@ -185,6 +232,7 @@ func (t *trimmer) scheduleCheck() {
 		}
 		t.trim()
 		t.freeIdle()
+		t.closeSegment()
 		t.measure(func() {})
 		t.list.deleteLedgers()
 		if len(t.list.info.Deleting) > 0 && !t.putting {

@@ -2,6 +2,7 @@ package managedledger
 
 import (
 	"encoding/json"
+	"geminga/pkg/storage/ledger"
 	"time"
 )
 
@@ -16,6 +17,10 @@ type Keeper struct {
 	Transactions func() *Transactions
 	// Replication is stored with every put of the list, like Checkpoint. It may be nil.
 	Replication func() json.RawMessage
+	// Readers gives done the first entry that a reader without a cursor needs, on the topic's executor. It is asked before each trim.
+	// HasGroups reports that some of those readers store their positions. Both may be nil.
+	Readers   func(done func(first ledger.Position))
+	HasGroups func() bool
 }
 
 // TrimToEnd lets trimming take the ledger with the last entry too. Call it when nothing has to be recovered from that entry.
@@ -50,8 +55,10 @@ func (t *trimmer) retains() bool { return t.opts.RetentionTime != 0 && t.opts.Re
 // Readers, and a first subscription that is yet to come, have acknowledged nothing. Unless retention says what they get, they
 // get the time for which the ledger could have stayed open, whether the topic has moved or not.
 func (t *trimmer) lastKeptFor(requested bool) time.Duration {
-	switch durable := len(t.cursors.durable); {
-	case !t.retains() && (durable == 0 && t.shared.compacted.Load() == nil || len(t.cursors.open) > durable):
+	durable := len(t.cursors.durable)
+	subscribed := durable > 0 || requested && t.keeper.HasGroups != nil && t.keeper.HasGroups()
+	switch {
+	case !t.retains() && (!subscribed && t.shared.compacted.Load() == nil || len(t.cursors.open) > durable):
 		return t.opts.MaxRolloverTime
 	case requested:
 		return 0
@@ -82,7 +89,11 @@ func (t *trimmer) freeIdle() {
 	}
 }
 
-// TrimDue returns when the oldest ledger is trimmed if nothing but time passes, or false if that never happens.
+// EndOfOldestLedger returns the last entry of the ledger that is trimmed next.
+func (m *ManagedLedger) EndOfOldestLedger() ledger.Position { return m.shared.snapshot().lastOf(0) }
+
+// TrimDue returns when the oldest ledger is trimmed if nothing but time passes, or false if that never happens. It does not ask
+// Keeper.Readers.
 func (m *ManagedLedger) TrimDue() (time.Time, bool) {
 	m.assertCurrent()
 	t, s := &m.trimmer, m.shared.snapshot()

@@ -9,11 +9,27 @@ import (
 type View struct {
 	shared    *sharedLog
 	log       snapshot
-	Compacted *Compacted // nil: none
-	kept      int64      // entries of the compacted ledger
-	skipped   int64      // entries of the log up to its horizon
-	heldBack  int64      // entries beyond the read limit, if it leaves those out
+	Compacted *Compacted      // nil: none
+	kept      int64           // entries of the compacted ledger
+	logFrom   ledger.Position // the compacted ledger stands for the entries before this one
+	skipped   int64           // entries of the log up to its horizon
+	heldBack  int64           // entries beyond the read limit, if it leaves those out
+	numbers   Numberer
 	hidden    func(entry []byte, at ledger.Position) bool
+}
+
+// Numberer knows the offsets of entries that were stored before the log had any.
+type Numberer interface {
+	Has(ledger.Position) bool
+	// Stamp releases entries of one ledger, of which Has knows the first. It gives done copies that carry their offsets, at least one.
+	Stamp(entries []ledger.Entry, done func([]ledger.Entry, error))
+}
+
+// Number makes the view's entries carry their offsets, also the older ones.
+func (v *View) Number(n Numberer) { v.numbers = n }
+
+func (v *View) numbered(i int64) bool {
+	return v.numbers != nil && v.InLog(i) && v.numbers.Has(v.Position(i))
 }
 
 // View returns what is confirmed now. For a while, new entries are cached for its reader. Any goroutine.
@@ -28,7 +44,7 @@ func (m *ManagedLedger) View() View {
 			continue
 		}
 		if c := v.Compacted; c != nil {
-			v.kept, v.skipped = c.Entries, v.log.rank(c.Horizon)
+			v.kept, v.skipped, v.logFrom = c.Entries, v.log.rank(c.Horizon), after(c.Horizon)
 		}
 		return v
 	}
@@ -48,7 +64,27 @@ func (v *View) Hides(entry []byte, at ledger.Position) bool {
 
 // Uncompacted returns a view of the same moment without the compacted ledger: all entries that the log still has.
 func (v *View) Uncompacted() View {
-	return View{shared: v.shared, log: v.log, heldBack: v.heldBack, hidden: v.hidden}
+	return View{shared: v.shared, log: v.log, heldBack: v.heldBack, numbers: v.numbers, hidden: v.hidden}
+}
+
+// FirstInLog returns the first entry that the log still has, compacted or not.
+func (v *View) FirstInLog() ledger.Position { return v.log.first() }
+
+// CountTrimmed gives done the number of entries in the compacted ledger that the log no longer has. done may run inline.
+func (v *View) CountTrimmed(done func(int64, error)) {
+	c := v.Compacted
+	if c.Last.Less(v.log.first()) {
+		done(c.Entries, nil)
+		return
+	}
+	c.search(v.shared.env.Bookies, v.log.first(), 0, c.Entries, done)
+}
+
+// PreferLog returns a view that has all of the log, after those compacted entries that CountTrimmed has counted.
+func (v *View) PreferLog(trimmed int64) View {
+	whole := *v
+	whole.kept, whole.skipped, whole.logFrom = trimmed, 0, minPosition(v.logFrom, v.log.first())
+	return whole
 }
 
 // Len returns the number of entries.
@@ -69,7 +105,7 @@ func (v *View) Position(i int64) ledger.Position {
 
 // Find returns the number of the first entry at p or after it. If that may be in the compacted ledger, it returns 0 and false.
 func (v *View) Find(p ledger.Position) (int64, bool) {
-	if v.Compacted != nil && !v.Compacted.Horizon.Less(p) {
+	if v.Compacted != nil && p.Less(v.logFrom) {
 		return 0, false
 	}
 	return min(v.kept+v.log.rank(before(p))-v.skipped, v.Len()), true
@@ -77,7 +113,7 @@ func (v *View) Find(p ledger.Position) (int64, bool) {
 
 // Cached returns entries from i on, as far as the cache has them. The caller releases them.
 func (v *View) Cached(i int64, max ledger.Limits) []ledger.Entry {
-	if !v.InLog(i) {
+	if !v.InLog(i) || v.numbered(i) {
 		return nil
 	}
 	return v.shared.lookup(nil, v.span(i, max))
@@ -92,10 +128,21 @@ func (v *View) span(i int64, max ledger.Limits) span {
 // Fetch reads entries of one ledger from the bookies, from i on and at least one. done runs on another goroutine and releases them,
 // also after an error.
 func (v *View) Fetch(i int64, max ledger.Limits, done func([]ledger.Entry, error)) {
+	if numbers := v.numbers; v.numbered(i) {
+		v.shared.fetch(v.log, v.span(i, max), func(entries []ledger.Entry, err error) {
+			if err != nil {
+				done(entries, err)
+				return
+			}
+			numbers.Stamp(entries, done)
+		})
+		return
+	}
 	if v.InLog(i) {
 		v.shared.fetch(v.log, v.span(i, max), done)
 		return
 	}
+	max.Entries = int(min(int64(max.Entries), v.kept-i))
 	v.Compacted.read(v.shared.env.Bookies, i, max, func(kept []CompactedEntry, err error) {
 		entries := make([]ledger.Entry, len(kept))
 		for i := range kept {

@@ -8,6 +8,9 @@
 // Compaction leaves gaps and does not move it. The end counts only entries that are on a quorum. The last stable
 // offset is where the oldest open transaction begins.
 //
+// That is the form of a topic with cleanup.policy=compact. On any other, readers get all that the log still has, and from the compacted
+// ledger only what lies before that.
+//
 // Every entry also carries the largest timestamp up to it. That ascends even if timestamps do not, so a search by time bisects too.
 //
 // A request works on one managedledger.View. If what it reads is trimmed or compacted meanwhile, it begins again with a new one.

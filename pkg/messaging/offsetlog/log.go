@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/numbering"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 )
@@ -36,11 +37,15 @@ func (t Tail) Limit(committed bool) int64 {
 type Log struct {
 	managed     *managedledger.ManagedLedger
 	exec        *executor.Executor
-	firstLedger ledger.ID // earlier entries have no offsets
+	firstLedger ledger.ID        // earlier entries have no offsets
+	earlier     *numbering.Table // of the entries in the log that do not carry their offsets; nil: all do
 
 	deleted atomic.Int64 // see SetStart
 	oldest  atomic.Pointer[oldestEntry]
 	used    atomic.Bool
+
+	compacts atomic.Bool // see SetCompacts
+	trimmed  atomic.Pointer[trimmedCount]
 
 	mu      sync.Mutex // guards the three below
 	tail    Tail
@@ -56,12 +61,43 @@ type oldestEntry struct {
 	offset int64
 }
 
-// New returns the Log of a managed ledger, on the topic's executor. Callbacks will run on exec.
-func New(m *managedledger.ManagedLedger, exec *executor.Executor, tail Tail) *Log {
-	l := &Log{managed: m, exec: exec, firstLedger: m.Offsets().FirstLedger, tail: tail}
-	l.deleted.Store(m.Offsets().Start)
-	return l
+// trimmedCount is the last answer of View.CountTrimmed.
+type trimmedCount struct {
+	compacted, firstInLog ledger.ID
+	entries               int64
 }
+
+// New returns the Log of a managed ledger, on the topic's executor. Callbacks will run on exec.
+func New(m *managedledger.ManagedLedger, exec *executor.Executor, tail Tail) (*Log, error) {
+	stored := m.Offsets()
+	l := &Log{managed: m, exec: exec, firstLedger: stored.FirstLedger, tail: tail}
+	l.deleted.Store(stored.Start)
+	if stored.Numbered {
+		l.firstLedger = 0
+	}
+	if stored.Numbered && stored.Earlier != nil {
+		counted, err := numbering.Decode(stored.Earlier)
+		if err != nil {
+			return nil, err
+		}
+		l.earlier = counted.Table(ScanOn(m, exec))
+	}
+	return l, nil
+}
+
+// ScanOn returns what reads a log for package numbering.
+func ScanOn(m *managedledger.ManagedLedger, exec *executor.Executor) numbering.Scan {
+	return func(from ledger.Position, visit func(ledger.Entry) bool, done func(error)) {
+		m.Scan(exec, from, visit, done)
+	}
+}
+
+// Earlier returns the offsets of the entries in the log that do not carry theirs, or nil.
+func (l *Log) Earlier() *numbering.Table { return l.earlier }
+
+// SetCompacts says whether the topic has Kafka's cleanup.policy=compact. Only then do readers get the compacted form of entries that
+// the log still has.
+func (l *Log) SetCompacts(compacts bool) { l.compacts.Store(compacts) }
 
 // Executor returns where the callbacks run that do not run inline. It is a good place to convert entries.
 func (l *Log) Executor() *executor.Executor { return l.exec }
@@ -83,6 +119,10 @@ func (l *Log) Tail() Tail {
 
 func (l *Log) use() (_ Tail, closed bool) {
 	l.used.Store(true)
+	return l.state()
+}
+
+func (l *Log) state() (_ Tail, closed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.tail, l.closed

@@ -61,7 +61,8 @@ func (l *Log) Start(done func(start int64, err error)) {
 // Read gives done the entries from a position on, up to about maxBytes and at least one. At the end of the log it gives none; it never
 // waits. The first entry may begin before the offset, or after it if compaction has removed that.
 //
-// With committed, the log ends at the last stable offset. Aborted entries are not left out.
+// With committed, the log ends at the last stable offset. Aborted entries are not left out. In place of the last chunk of a message
+// comes an entry with the whole message, unless a chunk is missing.
 func (l *Log) Read(from Position, maxBytes int, committed bool, done func(Fetched, error)) {
 	l.begin(func(r *request) {
 		f := Fetched{Start: r.start, Stable: r.tail.Stable, End: r.tail.End, limit: r.tail.Limit(committed), from: hint{offset: from.Offset}}
@@ -88,7 +89,7 @@ func (r *request) find(p Position, then func(i int64)) {
 				then(max(i, r.first))
 				return
 			}
-		} else if c != nil && c.ID == h.compacted {
+		} else if c != nil && c.ID == h.compacted && !r.view.InLog(h.index-1) {
 			then(h.index)
 			return
 		}
@@ -97,7 +98,9 @@ func (r *request) find(p Position, then func(i int64)) {
 		then(r.first)
 		return
 	}
-	r.bisect(func(info kafkabatch.Info) bool { return info.Next <= p.Offset }, then)
+	// Each entry has an offset at least, so a reader near the end finds its place among the newest entries, which are cached.
+	end, _ := r.view.Find(following(r.tail.Last))
+	r.bisect(end-(r.tail.End-p.Offset), func(info kafkabatch.Info) bool { return info.Next <= p.Offset }, then)
 }
 
 // fetch completes f with the entries from number i on.
@@ -124,18 +127,7 @@ func (r *request) fetch(f Fetched, i int64, maxBytes int, done func(Fetched, err
 	} else {
 		f.from.compacted, f.from.index = r.view.Compacted.ID, i
 	}
-	r.read(i, ledger.Limits{Entries: maxEntries, Bytes: max(1, maxBytes)}, finish)
-}
-
-// LedgerOf gives done a ledger before which all records precede an offset, the last such if it can be known.
-func (l *Log) LedgerOf(offset int64, done func(ledger.ID, error)) {
-	l.begin(func(r *request) {
-		r.find(Position{Offset: offset}, func(i int64) {
-			if !r.view.InLog(i) {
-				done(0, nil)
-				return
-			}
-			done(r.view.Position(i).Ledger, nil)
-		})
-	}, func(err error) { done(0, err) })
+	r.read(i, ledger.Limits{Entries: maxEntries, Bytes: max(1, maxBytes)}, func(entries []ledger.Entry) {
+		r.joinChunks(i, entries, finish)
+	})
 }

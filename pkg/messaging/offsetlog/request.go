@@ -16,6 +16,7 @@ type request struct {
 	log    *Log
 	run    func(*request)
 	failed func(error)
+	inLog  bool // it is only about the log, without the compacted ledger
 
 	tail  Tail
 	view  managedledger.View // has every entry of tail, and perhaps newer ones
@@ -25,19 +26,65 @@ type request struct {
 
 // begin finds the start and the end of the log, and then calls run.
 func (l *Log) begin(run func(*request), failed func(error)) {
-	tail, closed := l.use()
+	(&request{log: l, run: run, failed: failed}).begin()
+}
+
+// begin starts the request with a new view, at first and whenever its view is outdated.
+func (r *request) begin() {
+	l := r.log
+	if !r.inLog { // the topic asks those questions itself
+		l.used.Store(true)
+	}
+	tail, closed := l.state()
 	if closed {
-		failed(ErrClosed)
+		r.failed(ErrClosed)
 		return
 	}
-	r := &request{log: l, run: run, failed: failed, tail: tail, view: l.managed.View()}
+	r.tail, r.view, r.first = tail, l.managed.View(), 0
+	if l.earlier != nil {
+		r.view.Number(l.earlier)
+	}
+	switch {
+	case r.inLog:
+		r.view = r.view.Uncompacted()
+	case r.view.Compacted != nil && !l.compacts.Load():
+		r.preferLog()
+		return
+	}
+	r.findStart()
+}
+
+// preferLog makes the view take from the compacted ledger only what the log no longer has.
+func (r *request) preferLog() {
+	count := trimmedCount{compacted: r.view.Compacted.ID, firstInLog: r.view.FirstInLog().Ledger}
+	if known := r.log.trimmed.Load(); known != nil && known.compacted == count.compacted && known.firstInLog == count.firstInLog {
+		r.view = r.view.PreferLog(known.entries)
+		r.findStart()
+		return
+	}
+	r.view.CountTrimmed(func(entries int64, err error) {
+		r.log.exec.PostFunc(func() {
+			if err != nil {
+				r.readFailed(err)
+				return
+			}
+			count.entries = entries
+			r.log.trimmed.Store(&count)
+			r.view = r.view.PreferLog(entries)
+			r.findStart()
+		})
+	})
+}
+
+func (r *request) findStart() {
+	l := r.log
 	if c := r.view.Compacted; c != nil && c.HasOffsets {
 		r.startAt(c.StartOffset)
 		return
 	}
 	from := ledger.Position{Ledger: l.firstLedger}
 	if c := r.view.Compacted; c != nil && !c.Horizon.Less(from) { // it was made when the log was empty
-		from = ledger.Position{Ledger: c.Horizon.Ledger, Entry: c.Horizon.Entry + 1}
+		from = following(c.Horizon)
 	}
 	r.first, _ = r.view.Find(from)
 	at := r.view.Position(r.first)
@@ -45,7 +92,7 @@ func (l *Log) begin(run func(*request), failed func(error)) {
 	case oldest != nil && oldest.at == at:
 		r.startAt(oldest.offset)
 	case r.first == r.view.Len():
-		r.startAt(tail.End)
+		r.startAt(r.tail.End)
 	default:
 		r.probe(r.first, func(info kafkabatch.Info) {
 			l.oldest.Store(&oldestEntry{at, info.First})
@@ -68,18 +115,31 @@ func (r *request) read(i int64, limits ledger.Limits, then func([]ledger.Entry))
 	}
 	r.view.Fetch(i, limits, func(entries []ledger.Entry, err error) {
 		r.log.exec.PostFunc(func() {
-			if err == nil {
-				then(entries)
+			if err != nil {
+				release(entries)
+				r.readFailed(err)
 				return
 			}
-			release(entries)
-			if _, closed := r.log.use(); closed || r.view.Outdated() {
-				r.log.begin(r.run, r.failed)
-				return
-			}
-			r.failed(err)
+			then(entries)
 		})
 	})
+}
+
+func (r *request) readFailed(err error) {
+	if _, closed := r.log.state(); closed || r.view.Outdated() {
+		r.begin()
+		return
+	}
+	r.failed(err)
+}
+
+// numbered returns the position of entry i if that does not carry its offsets, and has some all the same.
+func (r *request) numbered(i int64) (ledger.Position, bool) {
+	if r.log.earlier == nil || !r.view.InLog(i) {
+		return ledger.Position{}, false
+	}
+	at := r.view.Position(i)
+	return at, r.log.earlier.Has(at)
 }
 
 // probe gives then the offsets of entry i. An entry from before the topic had offsets has the zero Info.
@@ -99,24 +159,34 @@ func (r *request) probe(i int64, then func(kafkabatch.Info)) {
 	})
 }
 
-// bisect gives then the first entry that precedes is false for, or the view's length.
-func (r *request) bisect(precedes func(kafkabatch.Info) bool, then func(i int64)) {
+// bisect gives then the first entry from number low on that precedes is false for, or the view's length. precedes may look only at
+// Next and LatestTime.
+func (r *request) bisect(low int64, precedes func(kafkabatch.Info) bool, then func(i int64)) {
 	var narrow func(low, high int64)
 	narrow = func(low, high int64) {
-		if low == high {
-			then(low)
+		if low >= high {
+			then(high)
 			return
 		}
 		middle := low + (high-low)/2
-		r.probe(middle, func(info kafkabatch.Info) {
+		decide := func(info kafkabatch.Info) {
 			if precedes(info) {
 				narrow(middle+1, high)
 			} else {
 				narrow(low, middle)
 			}
-		})
+		}
+		if at, ok := r.numbered(middle); ok { // the bounds of its page often decide, which saves reading all of that
+			least, most := r.log.earlier.Bounds(at)
+			info := kafkabatch.Info{Next: least.Next, LatestTime: least.LatestTime}
+			if precedes(info) == precedes(kafkabatch.Info{Next: most.Next, LatestTime: most.LatestTime}) {
+				decide(info)
+				return
+			}
+		}
+		r.probe(middle, decide)
 	}
-	narrow(r.first, r.view.Len())
+	narrow(max(low, r.first), r.view.Len())
 }
 
 func release(entries []ledger.Entry) {

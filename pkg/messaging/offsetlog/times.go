@@ -27,7 +27,7 @@ func (l *Log) FindLatestTime(done func(Found, error)) {
 				done(found, nil)
 				return
 			}
-			r.bisect(func(info kafkabatch.Info) bool { return info.Next <= r.start }, func(i int64) {
+			r.bisect(0, func(info kafkabatch.Info) bool { return info.Next <= r.start }, func(i int64) {
 				r.scan(i, 1, func(entry []byte) bool {
 					r.timestamps(entry, found.Timestamp+1, func(f Found) {
 						if f.Timestamp > found.Timestamp {
@@ -43,7 +43,7 @@ func (l *Log) FindLatestTime(done func(Found, error)) {
 
 func (r *request) firstSince(millis int64, then func(Found)) {
 	found := none()
-	r.bisect(func(info kafkabatch.Info) bool { return info.Next <= r.start || info.LatestTime < millis }, func(i int64) {
+	r.bisect(0, func(info kafkabatch.Info) bool { return info.Next <= r.start || info.LatestTime < millis }, func(i int64) {
 		r.scan(i, 1, func(entry []byte) bool {
 			r.timestamps(entry, millis, func(f Found) {
 				if found == none() {

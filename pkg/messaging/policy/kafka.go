@@ -1,6 +1,9 @@
 package policy
 
-import "time"
+import (
+	"strconv"
+	"time"
+)
 
 // KafkaTopic holds the configs that Kafka's clients have given a topic, and what they ask for beyond Pulsar's policies.
 type KafkaTopic struct {
@@ -13,6 +16,37 @@ type KafkaTopic struct {
 	CompactionLagMillis int64 `json:"compactionLagMillis,omitempty"`
 	// CompactionDelayMillis is the age below which a message is never compacted.
 	CompactionDelayMillis int64 `json:"compactionDelayMillis,omitempty"`
+
+	// ReplicationFactor is the one that the topic was given, and is shown. The bookies decide how many replicas there are. 0: none.
+	ReplicationFactor int16           `json:"replicationFactor,omitempty"`
+	RetentionSource   RetentionSource `json:"retentionSource,omitempty"`
+	// OwnsRetention is set only in policies in force. It says that the topic's retention or compaction is Kafka's own.
+	OwnsRetention bool `json:"-"`
+}
+
+// The configs that the broker reads from KafkaTopic.Configs.
+const (
+	ConfigRetentionMs    = "retention.ms"
+	ConfigRetentionBytes = "retention.bytes"
+	ConfigCleanupPolicy  = "cleanup.policy"
+	ConfigSegmentBytes   = "segment.bytes"
+	ConfigSegmentMs      = "segment.ms"
+)
+
+// DefaultSegmentBytes is Kafka's.
+const DefaultSegmentBytes = 1 << 30
+
+// Number returns a config that is a whole number, or byDefault if it is not set.
+func (k *KafkaTopic) Number(name string, byDefault int64) int64 {
+	value, set := k.Configs[name]
+	if !set {
+		return byDefault
+	}
+	n, err := strconv.ParseInt(value, 10, 64)
+	if err != nil {
+		return byDefault
+	}
+	return n
 }
 
 // Tombstones is how long compaction keeps them, and 0 where the topic does not say.

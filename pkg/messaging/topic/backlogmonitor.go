@@ -4,15 +4,19 @@ import (
 	"log/slog"
 	"time"
 
+	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/sys/executor"
 )
 
-// BacklogRules bound what durable subscriptions keep. A zero rule is off and costs nothing.
+// BacklogRules bound what durable subscriptions and Kafka's readers keep. A zero rule is off and costs nothing.
 type BacklogRules struct {
 	TTL                    time.Duration
 	SubscriptionExpiration time.Duration
 	SizeQuota, AgeQuota    Quota
+
+	// KafkaRetention says that the topic has Kafka's own retention or compaction. As in Kafka, those do not wait for groups.
+	KafkaRetention bool
 
 	// The longest interval between two checks of each rule; -1: no checks.
 	TTLCheck, SubscriptionCheck, QuotaCheck time.Duration
@@ -33,6 +37,7 @@ type BacklogMonitor struct {
 	logger    *slog.Logger
 	managed   *managedledger.ManagedLedger // nil: not persistent
 	subs      *subscriptionSet
+	kafka     *kafkareaders.Set // nil: not persistent
 	producers *producerSet
 	running   func() bool // the topic is open and not closing
 

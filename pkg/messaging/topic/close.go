@@ -13,6 +13,8 @@ import (
 const drainTimeout = 2 * time.Second
 
 type closing struct {
+	whileOpening func(error) // ends a step of the recovery that waits for a put, if the log is lost
+
 	done       []func(error)
 	timer      *executor.Timer
 	timedOut   bool
@@ -59,6 +61,10 @@ func (t *Topic) lost(err error) {
 	t.env.Logger.Info("topic lost", "error", err)
 	t.closing.lost = err
 	t.publisher.abort()
+	if failed := t.closing.whileOpening; failed != nil {
+		t.closing.whileOpening = nil
+		t.exec.PostFunc(func() { failed(err) })
+	}
 	if t.state != running {
 		t.advanceClose()
 		return

@@ -20,6 +20,7 @@ func (t *Topic) Configure(o Options) {
 	t.compaction.configure(t.opts)
 	if t.managed != nil {
 		t.managed.SetTombstoneRetention(next.TombstoneRetention)
+		t.applyKafkaOptions()
 	}
 	if t.dedup != nil {
 		t.dedup.opts = t.opts
@@ -66,6 +67,9 @@ func (o *Options) with(n *Options) Options {
 	next.CompactedRetention = n.CompactedRetention
 	next.CompactionLag = n.CompactionLag
 	next.CompactionDelay = n.CompactionDelay
+	next.CompactedBytes = n.CompactedBytes
+	next.KafkaCompaction = n.KafkaCompaction
+	next.Segment = n.Segment
 	return next
 }
 

@@ -17,6 +17,3 @@ func (t *Topic) Delete(force bool, done func(error)) {
 	t.closing.remove = true
 	t.Close(done)
 }
-
-// InUse reports that producers or consumers are connected.
-func (t *Topic) InUse() bool { return t.producers.len() > 0 || t.subs.hasConsumers() }

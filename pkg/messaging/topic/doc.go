@@ -15,7 +15,8 @@
 //	  producerSet                 names, access modes, topic epochs   producerset.go, access.go
 //	  publisher                   messages in flight, receipts        publish.go
 //	  deduplicator                sequence ids and their snapshots    dedup*.go
-//	  offsetTracker               Kafka's offsets and producers       offsets.go, brokerentry.go
+//	  offsetTracker               Kafka's offsets and producers       offsets*.go, brokerentry.go
+//	  kafkareaders.Set            Kafka's groups and fetchers         readers.go, stats_kafka.go
 //	  txnTracker                  transactions, read limit, markers   txn.go, txn_publish.go, txn_participant.go, txn_stats.go
 //	  BacklogMonitor              TTL, quotas, subscription expiry    backlogmonitor.go, expiry.go, quota.go
 //	  MessageFinder               finds and reads stored messages     finder.go

@@ -18,7 +18,9 @@ func (s *subscription) expireTo(p ledger.Position, done func(error)) {
 }
 
 func (b *BacklogMonitor) checkTTL(done func(error)) {
-	b.expireOlder(b.subs.list(false), b.rules.TTL, func(_ bool, err error) { done(err) })
+	b.expireOlder(b.subs.list(false), b.rules.TTL, func(_ bool, err error) {
+		b.releaseGroups(func() { done(err) })
+	})
 }
 
 // returnTime is how long after the opening of a topic no subscription expires: a consumer that has opened it is about to connect.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/numbering"
 	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
@@ -30,6 +31,7 @@ type MessageFinder struct {
 	indexed    bool                                            // Options.AppendIndex
 	lastStored *storedEntry                                    // the publisher's
 	judge      func([]byte, ledger.Position) txnbuffer.Verdict // Topic.Judge
+	earlier    func() *numbering.Table                         // Topic.Earlier
 
 	searched ledger.Position // the last search for the last message began here,
 	found    LastMessage     // and had this result
@@ -201,7 +203,11 @@ func (f *MessageFinder) View() (managedledger.View, error) {
 	if err != nil {
 		return managedledger.View{}, err
 	}
-	return m.ReadableView(func(entry []byte, at ledger.Position) bool { return f.judge(entry, at) != txnbuffer.Committed }), nil
+	view := m.ReadableView(func(entry []byte, at ledger.Position) bool { return f.judge(entry, at) != txnbuffer.Committed })
+	if earlier := f.earlier(); earlier != nil {
+		view.Number(earlier)
+	}
+	return view, nil
 }
 
 // BytesAfter estimates the size of the entries after a position.

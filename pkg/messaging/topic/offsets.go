@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/idempotence"
 	"geminga/pkg/messaging/kafkabatch"
+	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/offsetlog"
 	"geminga/pkg/messaging/txnbuffer"
@@ -28,6 +30,7 @@ const (
 type offsetTracker struct {
 	managed   *managedledger.ManagedLedger
 	log       *offsetlog.Log
+	chunked   *kafkareaders.ChunkedMessages
 	tail      offsetlog.Tail
 	producers idempotence.State
 	markers   int64  // of transactions, in a row at the end
@@ -46,14 +49,20 @@ func (t *Topic) recoverOffsets(done func(error)) {
 	m, numbers := t.managed, &t.publisher.brokerEntry
 	checkpoint := m.Offsets().Checkpoint
 	producers, err := idempotence.Decode(checkpoint.Producers)
-	if err != nil {
+	if err := cmp.Or(err, t.kafka.Chunked.Decode(checkpoint.Chunked)); err != nil {
 		done(err)
 		return
 	}
 	numbers.latest = max(numbers.latest, checkpoint.LatestTime)
-	o := &offsetTracker{managed: m, producers: producers, markers: checkpoint.Markers}
+	o := &offsetTracker{managed: m, chunked: &t.kafka.Chunked, producers: producers, markers: checkpoint.Markers}
 	o.tail = offsetlog.Tail{Last: m.LastConfirmed(), End: int64(numbers.next), Stable: int64(numbers.next), LatestTime: numbers.latest}
-	o.log = offsetlog.New(m, t.env.Subscriptions.For(t.fullName), o.tail)
+	if o.log, err = offsetlog.New(m, t.env.Subscriptions.For(t.fullName), o.tail); err != nil {
+		done(corrupt(err))
+		return
+	}
+	if !m.NeedsNumbering() {
+		t.kafka.SetLog(o.log)
+	}
 	t.offsets, t.publisher.idempotent = o, &o.producers
 	if !m.OffsetsInUse() {
 		done(nil)
@@ -61,6 +70,7 @@ func (t *Topic) recoverOffsets(done func(error)) {
 	}
 	m.Scan(t.exec, m.Next(checkpoint.At), func(e ledger.Entry) bool {
 		o.note(e.Payload.Data)
+		o.chunked.Stored(e.Payload.Data, e.Position)
 		return true
 	}, done)
 }
@@ -75,6 +85,9 @@ func (o *offsetTracker) stored(ops []managedledger.Op, first ledger.Position, tx
 			last, o.tail.Last = op.Payload.Data, first
 			o.tail.End += int64(op.Messages)
 			o.note(last)
+			if op.Chunk {
+				o.chunked.Stored(last, first)
+			}
 			first.Entry++
 		}
 	}
@@ -92,8 +105,14 @@ func (o *offsetTracker) stored(ops []managedledger.Op, first ledger.Position, tx
 
 // advance shows the tail to Kafka's consumers. txns may be nil.
 func (o *offsetTracker) advance(txns *txnbuffer.Buffer) {
-	if o.tail.Stable = o.tail.End; txns != nil && len(txns.Open()) > 0 {
-		o.tail.Stable = txns.Open()[0].FirstOffset
+	o.tail.Stable = o.tail.End
+	if txns != nil && len(txns.Open()) > 0 {
+		oldest := &txns.Open()[0]
+		o.tail.Stable = oldest.FirstOffset
+		if earlier := o.log.Earlier(); earlier != nil && earlier.Has(oldest.First) { // it began before the topic had offsets
+			least, _ := earlier.Bounds(oldest.First)
+			o.tail.Stable = least.Next - 1
+		}
 	}
 	o.log.Advance(o.tail)
 }
@@ -101,6 +120,25 @@ func (o *offsetTracker) advance(txns *txnbuffer.Buffer) {
 // endOfMessages is the offset that a group commits when it has read everything. Most clients do not count the markers after the last
 // message, and their groups would seem to lag for ever.
 func (o *offsetTracker) endOfMessages() int64 { return o.tail.End - o.markers }
+
+func (t *Topic) endOfMessages() int64 {
+	if t.offsets == nil {
+		return 0
+	}
+	return t.offsets.endOfMessages()
+}
+
+// applyKafkaOptions passes on the options that Kafka's configs give to a persistent topic.
+func (t *Topic) applyKafkaOptions() {
+	if t.opts.KafkaCompaction { // there a segment is what a compaction takes
+		t.managed.SetSegment(managedledger.Segment{})
+	} else {
+		t.managed.SetSegment(t.opts.Segment)
+	}
+	if t.offsets != nil {
+		t.offsets.log.SetCompacts(t.opts.KafkaCompaction)
+	}
+}
 
 // note takes an entry that is stored, by this owner or an earlier one.
 func (o *offsetTracker) note(entry []byte) {
@@ -127,7 +165,10 @@ func idempotentBatch(h *kafkabatch.Header, offset, now int64) idempotence.Batch 
 func (o *offsetTracker) checkpoint() managedledger.Checkpoint {
 	o.entries, o.bytes, o.saving = 0, 0, false
 	o.producers.Expire(time.Now().UnixMilli())
-	return managedledger.Checkpoint{At: o.tail.Last, LatestTime: o.tail.LatestTime, Markers: o.markers, Producers: o.producers.Encode()}
+	return managedledger.Checkpoint{
+		At: o.tail.Last, LatestTime: o.tail.LatestTime, Markers: o.markers, Producers: o.producers.Encode(),
+		Chunked: o.chunked.Encode(o.managed.First().Ledger),
+	}
 }
 
 // OpenOffsets admits Kafka's clients, and gives done what they read from. The first call in a topic's life stores that builds
@@ -139,6 +180,8 @@ func (t *Topic) OpenOffsets(done func(*offsetlog.Log, error)) {
 	}
 	t.usage.count++
 	switch {
+	case t.managed != nil && t.opts.Offsets && t.managed.NeedsNumbering():
+		done(nil, fmt.Errorf("%s: %w", t.fullName, ErrNotNumbered))
 	case t.offsets == nil:
 		done(nil, fmt.Errorf("%s: %w", t.fullName, ErrNoOffsets))
 	case t.managed.OffsetsInUse():
@@ -191,13 +234,13 @@ func (t *Topic) DeleteRecords(before int64, done func(start int64, err error)) {
 			})
 		})
 	}
-	o.log.LedgerOf(before, func(in ledger.ID, err error) {
+	o.log.PositionOf(before, func(first ledger.Position, err error) {
 		t.exec.PostFunc(func() {
 			if err != nil || !t.isRunning() {
 				answer(err)
 				return
 			}
-			t.managed.SetStart(before, in, stored)
+			t.managed.SetStart(before, o.chunked.FirstNeeded(before, first).Ledger, stored)
 		})
 	})
 }

@@ -111,7 +111,7 @@ func (w *kafkaWorld) consume(at offsetlog.Position, maxBytes int) (records []kaf
 			w.t.Fatalf("offset %d: %v", at.Offset, err)
 		}
 		for _, e := range f.Entries {
-			_, got, err := kafkatest.Read(kafkabatch.AppendFetched(nil, e.Payload.Data, 0))
+			_, got, err := kafkatest.Read(kafkabatch.AppendFetched(nil, e.Payload.Data))
 			if err != nil {
 				w.t.Fatal(err)
 			}
@@ -243,7 +243,7 @@ func (w *kafkaWorld) expectTimes(model []int64, start, millis int64) {
 	}
 }
 
-func TestEntriesFromBeforeTheOffsetsAreNotInTheLog(t *testing.T) {
+func TestATopicWithOlderEntriesMustBeNumberedFirst(t *testing.T) {
 	inKafkaWorld(t, func(w *kafkaWorld) {
 		w.options.Offsets = false
 		w.mustOpen()
@@ -253,11 +253,12 @@ func TestEntriesFromBeforeTheOffsetsAreNotInTheLog(t *testing.T) {
 		}
 		w.close()
 		w.options.Offsets = true
-		w.start()
-		w.expectBounds(0, 0)
-		w.expectAnswers("0", timedBatch(5, 6))
-		w.expectRecords([]int64{5, 6}, offsetlog.Position{}, 1)
-		w.expectTimes([]int64{5, 6}, 0, 0)
+		w.mustOpen()
+		opened := make(chan error, 1)
+		w.topic.exec.PostFunc(func() { w.topic.OpenOffsets(func(_ *offsetlog.Log, err error) { opened <- err }) })
+		if err := <-opened; !errors.Is(err, ErrNotNumbered) {
+			t.Errorf("with offsets: %v", err)
+		}
 	})
 }
 
@@ -320,16 +321,25 @@ func TestTailingNeedsNoBookieAndCountsAsUse(t *testing.T) {
 			t.Errorf("%d reads from bookies", n)
 		}
 		w.on(func() { w.topic.RemoveProducer(w.p, nil) })
-		unusedAfter := func(use func()) (d time.Duration) {
+		var uses uint64
+		usedBy := func(use func()) (used bool) {
 			use()
 			time.Sleep(time.Minute)
-			w.on(func() { w.topic.UnusedFor(false, func(got time.Duration) { d = got }) })
-			return d
+			w.on(func() {
+				_, now := w.topic.Idle()
+				used, uses = now != uses, now
+				w.topic.UnusedFor(false, func(d time.Duration) {
+					if d != 0 {
+						t.Error("a topic in which a client may have an offset counts as unused")
+					}
+				})
+			})
+			return used
 		}
 		idle, fetch, wait := func() {}, func() { w.consume(at, 1) }, func() { w.log.Wait(&waiter, at.Offset) }
-		got := []time.Duration{unusedAfter(idle), unusedAfter(idle), unusedAfter(fetch), unusedAfter(wait), unusedAfter(idle)}
-		if !slices.Equal(got, []time.Duration{0, time.Minute, 0, 0, 0}) {
-			t.Errorf("unused for %v", got)
+		got := []bool{usedBy(idle), usedBy(idle), usedBy(fetch), usedBy(wait), usedBy(idle)}
+		if !slices.Equal(got, []bool{true, false, true, true, true}) {
+			t.Errorf("used: %v", got)
 		}
 		w.close()
 		if _, err := w.read(at, 1); woken != 21 || !errors.Is(err, offsetlog.ErrClosed) {

@@ -3,6 +3,7 @@ package topic
 import (
 	"errors"
 	"fmt"
+	"geminga/pkg/messaging/managedledger"
 	"time"
 )
 
@@ -76,6 +77,13 @@ type Options struct {
 	CompactionLag time.Duration
 	// CompactionDelay is the age below which compaction leaves a message alone.
 	CompactionDelay time.Duration
+	// CompactedBytes is the size beyond which compaction removes the oldest records although they are the latest of their keys. 0: none.
+	CompactedBytes int64
+	// KafkaCompaction says that the topic has cleanup.policy=compact. Kafka's consumers then read the compacted form, and a compaction
+	// that nobody has asked for takes only whole segments.
+	KafkaCompaction bool
+	// Segment has Kafka's segment.bytes and segment.ms.
+	Segment managedledger.Segment
 
 	ReadRetryMin time.Duration // first wait after a failed read; doubles
 	ReadRetryMax time.Duration

@@ -145,7 +145,7 @@ func (w *publisher) publish(batch []Message, read time.Time, accepting bool) {
 			w.addReceipt(&f, NoPosition, nil)
 			continue
 		}
-		op := managedledger.Op{Payload: m.Payload, Messages: f.messages, Time: int64(min(m.PublishTime, math.MaxInt64))}
+		op := managedledger.Op{Payload: m.Payload, Messages: f.messages, Chunk: m.Chunk, Time: int64(min(m.PublishTime, math.MaxInt64))}
 		switch {
 		case f.barrier:
 			op = managedledger.Op{Barrier: true}

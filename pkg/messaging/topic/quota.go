@@ -43,7 +43,7 @@ func (q Quota) evicts() bool { return q.Limit > 0 && q.Action == EvictBacklog }
 func (q Quota) blocks() bool { return q.Limit > 0 && q.Action != EvictBacklog }
 
 // check returns an error if a backlog of n units keeps producers out.
-func (q Quota) check(subscription string, n int64, unit string) error {
+func (q Quota) check(reader string, n int64, unit string) error {
 	if !q.blocks() || n < q.Limit {
 		return nil
 	}
@@ -51,7 +51,7 @@ func (q Quota) check(subscription string, n int64, unit string) error {
 	if q.Action == RefuseProducers {
 		cause = ErrQuotaRefuses
 	}
-	return fmt.Errorf("%w: subscription %q is at least %d %s behind, the quota is %d", cause, subscription, n, unit, q.Limit)
+	return fmt.Errorf("%w: %s is at least %d %s behind, the quota is %d", cause, reader, n, unit, q.Limit)
 }
 
 // evictionCounts count the quota checks that evicted something.
@@ -65,27 +65,27 @@ func (b *BacklogMonitor) WithinQuotas(done func(error)) {
 		done(nil)
 		return
 	}
-	b.longestBacklog(func(name string, longest backlog) {
-		if longest.entries == 0 {
+	b.longestBacklog(func(name string, first ledger.Position, found bool) {
+		if !found {
 			done(nil)
 			return
 		}
-		seconds := int64(time.Since(b.managed.StoredAt(longest.first)) / time.Second)
+		seconds := int64(time.Since(b.managed.StoredAt(first)) / time.Second)
 		if err := age.check(name, seconds, "seconds"); err != nil || !size.blocks() {
 			done(err)
 			return
 		}
-		b.managed.BytesAtLeast(preceding(longest.first), size.Limit-1, func(bytes int64, err error) {
+		b.managed.BytesAtLeast(preceding(first), size.Limit-1, func(bytes int64, err error) {
 			if err != nil && b.running() {
-				b.logger.Warn("backlog cannot be measured, only its known part counts", "subscription", name, "error", err)
+				b.logger.Warn("backlog cannot be measured, only its known part counts", "of", name, "error", err)
 			}
 			done(size.check(name, bytes, "bytes"))
 		})
 	})
 }
 
-// longestBacklog finds the durable subscription whose backlog begins first. That backlog is both the largest and the oldest.
-func (b *BacklogMonitor) longestBacklog(done func(subscription string, longest backlog)) {
+// longestOfSubscriptions finds the durable subscription whose backlog begins first.
+func (b *BacklogMonitor) longestOfSubscriptions(done func(subscription string, longest backlog)) {
 	measure := func(s *subscription, done func(backlog, error)) { done(s.backlog.measure(), nil) }
 	collect(b.subs, b.subs.list(false), measure, func(all map[*subscription]backlog, _ error) {
 		name, longest := "", backlog{}
@@ -112,7 +112,7 @@ func (b *BacklogMonitor) CheckQuotas(done func(error)) {
 					b.logger.Warn("producers closed", "reason", exceeded)
 					b.producers.closeAllAfterReceipts()
 				}
-				done(errors.Join(bySize, byAge))
+				b.releaseGroups(func() { done(errors.Join(bySize, byAge)) })
 			})
 		})
 	})
@@ -125,7 +125,7 @@ func (b *BacklogMonitor) evictBySize(done func(error)) {
 		done(nil)
 		return
 	}
-	b.longestBacklog(func(_ string, longest backlog) {
+	b.longestOfSubscriptions(func(_ string, longest backlog) {
 		if longest.entries == 0 {
 			done(nil)
 			return

@@ -9,6 +9,7 @@ import (
 	"time"
 	"unsafe"
 
+	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/ledger"
@@ -41,7 +42,7 @@ func (t *Topic) Stats(o StatsOptions, done func(*Stats)) {
 		if waiting--; waiting == 0 {
 			st.MsgOutCounter, st.BytesOutCounter = t.out.Messages.Load(), t.out.Bytes.Load()
 			t.replication.addInbound(st, now)
-			done(st)
+			t.addKafkaReaders(st, o, done)
 		}
 	}
 	add := func(name string, sub *SubscriptionStats) {
@@ -64,6 +65,17 @@ func (t *Topic) Stats(o StatsOptions, done func(*Stats)) {
 		})
 	}
 	finish()
+}
+
+func (t *Topic) addKafkaReaders(st *Stats, o StatsOptions, done func(*Stats)) {
+	if t.offsets == nil {
+		done(st)
+		return
+	}
+	t.kafka.Stats(func(readers kafkareaders.Stats) {
+		st.AddKafkaReaders(readers, o)
+		done(st)
+	})
 }
 
 func (t *Topic) ownStats(now time.Time) *Stats {
@@ -138,20 +150,6 @@ func (st *Stats) add(name string, s *SubscriptionStats) {
 	st.EarliestMsgPublishTimeInBacklogs = earlier(st.EarliestMsgPublishTimeInBacklogs, s.EarliestMsgPublishTimeInBacklog)
 	if s.BacklogAge > st.OldestBacklogMessageAgeSeconds {
 		st.OldestBacklogMessageAgeSeconds, st.OldestBacklogMessageSubscriptionName = s.BacklogAge, name
-	}
-}
-
-// AddGroup shows a Kafka group as a subscription whose backlog is its lag, in messages. Like a reader it is not durable, since
-// it retains nothing. A subscription of the same name keeps that name.
-func (st *Stats) AddGroup(id string, committed int64, members GroupMembers) {
-	for st.Subscriptions[id] != nil {
-		id += " (Kafka)"
-	}
-	lag := max(0, st.EndOffset-committed)
-	st.Subscriptions[id] = &SubscriptionStats{
-		Type: "Failover", IsGroup: true, Members: members, MsgBacklog: lag, MsgBacklogNoDelayed: lag, BacklogSize: -1, BacklogAge: -1,
-		Consumers: []ConsumerStats{}, SubscriptionProperties: map[string]string{"protocol": "kafka"},
-		DeliveryStats: DeliveryStats{Serial: st.groupsSerial},
 	}
 }
 

@@ -155,7 +155,7 @@ type SubscriptionStats struct {
 
 	Cursor        managedledger.CursorActivity `json:"-"`
 	ConsumerCount int                          `json:"-"`
-	IsGroup       bool                         `json:"-"` // see Stats.AddGroup
+	IsGroup       bool                         `json:"-"` // see Stats.AddKafkaReaders
 	Members       GroupMembers                 `json:"-"`
 	Stalled       time.Duration                `json:"-"`
 	BacklogAge    int64                        `json:"-"` // s; -1: none, or not known
@@ -183,18 +183,6 @@ type ConsumerStats struct {
 	Metadata                     map[string]string `json:"metadata"`
 
 	ConsumerID uint64 `json:"-"`
-}
-
-// GroupMembers are those of a Kafka group that subscribe to a topic, whichever partitions they read.
-type GroupMembers struct {
-	Count int
-	First []GroupMember
-}
-
-// GroupMember is a client of Kafka's protocol.
-type GroupMember struct {
-	ClientID string `json:"clientId"`
-	Host     string `json:"host"`
 }
 
 // DrainingHash is a hash that has moved to another consumer, which waits until this one has acknowledged its messages.

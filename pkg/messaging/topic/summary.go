@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
@@ -24,6 +25,10 @@ type Summary struct {
 	Uncompacted int64 `json:"uncompacted,omitempty"` // bytes
 	UnusedSince int64 `json:"unusedSince,omitempty"`
 	EndOffset   int64 `json:"endOffset,omitempty"` // for the lag of Kafka's groups
+
+	// ReadByOffset says that the topic is never deleted as inactive. Kafka is what it knew of Kafka's readers.
+	ReadByOffset bool                 `json:"readByOffset,omitempty"`
+	Kafka        kafkareaders.Summary `json:"kafka,omitzero"`
 
 	// TrimDue is when the oldest ledger can be deleted, as long as Retention is in force.
 	TrimDue   int64     `json:"trimDue,omitempty"`
@@ -102,9 +107,14 @@ func (t *Topic) Enforce(done func(error)) {
 // resumePeriods continues the periods of inactivity that had begun before the topic was closed. The subscriptions have not run yet.
 func (t *Topic) resumePeriods() {
 	var before Summary
-	if t.managed == nil || json.Unmarshal(t.managed.Summary(), &before) != nil {
+	if t.managed == nil {
 		return
 	}
+	if json.Unmarshal(t.managed.Summary(), &before) != nil {
+		t.kafka.Resume(nil)
+		return
+	}
+	t.kafka.Resume(&before.Kafka)
 	if before.UnusedSince != 0 {
 		t.usage.since = time.UnixMilli(before.UnusedSince)
 	}
@@ -124,8 +134,16 @@ func (t *Topic) beginSummary() {
 	s := &Summary{Checked: u.enforced && u.enforcedAt == u.count, Subscriptions: map[string]SubscriptionSummary{}}
 	s.Retention.Time, s.Retention.Bytes = m.Retention()
 	s.Retention.Compaction = t.opts.CompactionThreshold > 0
-	if due, ok := m.TrimDue(); ok {
+	due, ok := m.TrimDue()
+	if ok {
+		due, ok = t.kafka.TrimDue(due)
+	}
+	if ok {
 		s.TrimDue = due.UnixMilli()
+	}
+	s.ReadByOffset, s.Kafka = m.OffsetsInUse(), t.kafka.Summary()
+	if t.env.Groups != nil {
+		s.Kafka.TopicID = t.env.Groups.TopicID()
 	}
 	if u.count == u.seen {
 		s.UnusedSince = millis(u.since)

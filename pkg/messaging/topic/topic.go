@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/txn"
@@ -27,6 +28,9 @@ type Env struct {
 	Unacked       *UnackedLimit  // shared by the topics of a broker; nil: no limit
 	// Verify asks the coordinators of transactions; nil: there are none.
 	Verify txn.Verifier
+	// Groups are those of Kafka's that read the topic; nil: there are none.
+	Groups KafkaGroups
+
 	// Lost is called on the topic's executor, once at most, when another owner has taken the topic or its log has failed.
 	// Its producers and consumers have been closed; the broker forgets the topic.
 	Lost func(*Topic, error)
@@ -94,8 +98,9 @@ type Topic struct {
 
 	producers  producerSet
 	publisher  publisher
-	dedup      *deduplicator  // nil: off
-	offsets    *offsetTracker // nil: the topic has none
+	dedup      *deduplicator     // nil: off
+	offsets    *offsetTracker    // nil: the topic has none
+	kafka      *kafkareaders.Set // nil: not persistent
 	txns       txnTracker
 	subs       subscriptionSet
 	backlog    BacklogMonitor
@@ -163,6 +168,7 @@ func Open(env Env, name naming.TopicName, done func(*Topic, error)) {
 func (t *Topic) setLog(log messageLog) {
 	t.log, t.publisher.log = log, log
 	t.txns.setUp(t)
+	t.setUpKafkaReaders()
 	t.replication.topic, t.publisher.replication = t, &t.replication
 	t.subs = subscriptionSet{
 		topicName: t.fullName, persistent: t.name.IsPersistent(), exec: t.exec, log: log, slots: map[string]*slot{},
@@ -171,12 +177,12 @@ func (t *Topic) setLog(log messageLog) {
 	}
 	t.backlog = BacklogMonitor{
 		exec: t.exec, logger: t.env.Logger, managed: t.managed, subs: &t.subs, producers: &t.producers,
-		running: t.isRunning, rules: &t.opts.Backlog,
+		running: t.isRunning, rules: &t.opts.Backlog, kafka: t.kafka,
 	}
 	t.finder = MessageFinder{
 		topicName: t.fullName, exec: t.exec, log: log, managed: t.managed, names: t.env.Names, metrics: t.env.Metrics,
 		indexed: t.opts.AppendIndex || t.hasOffsets(), lastStored: &t.publisher.last, ready: t.ready, managedLedger: t.managedLedger,
-		judge: t.Judge,
+		judge: t.Judge, earlier: t.Earlier,
 	}
 	t.admin = SubscriptionAdmin{
 		subs: &t.subs, finder: &t.finder, backlog: &t.backlog, managed: t.managed, wholeBatchesOnly: t.opts.WholeBatchesOnly,
@@ -191,7 +197,9 @@ func Key(n naming.TopicName) string {
 
 // recover restores the deduplication state, the message index, the offsets, the transactions and the durable subscriptions, in that order.
 func (t *Topic) recover(done func(error)) {
-	steps := []func(func(error)){t.recoverDedup, t.recoverIndex, t.recoverOffsets, t.txns.recover, t.subs.recover, t.replication.recover}
+	steps := []func(func(error)){
+		t.recoverDedup, t.endNumbering, t.recoverIndex, t.recoverOffsets, t.txns.recover, t.subs.recover, t.replication.recover,
+	}
 	var next func(error)
 	next = func(err error) {
 		if err != nil || len(steps) == 0 {
@@ -225,7 +233,7 @@ func (t *Topic) recoverIndex(done func(error)) {
 		done(nil)
 		return
 	}
-	if last.Entry == ledger.NoEntry {
+	if offsets := t.managed.Offsets(); last.Entry == ledger.NoEntry || offsets.Numbered && last.Ledger < offsets.FirstLedger {
 		t.publisher.brokerEntry.next = t.managed.NextIndex()
 		done(nil)
 		return
@@ -242,6 +250,7 @@ func (t *Topic) opened(err error, done func(*Topic, error)) {
 	t.state, t.usage.opened, t.backlog.opened = running, true, time.Now()
 	t.resumePeriods()
 	if t.managed != nil {
+		t.applyKafkaOptions()
 		t.managed.EstimateSizes()
 		t.managed.TrimToEnd(t.keeper())
 	}
@@ -256,7 +265,7 @@ func (t *Topic) keeper() managedledger.Keeper {
 
 		Replication: t.replication.checkpoint,
 	}
-	k.Transactions = t.txns.checkpoint
+	k.Transactions, k.Readers, k.HasGroups = t.txns.checkpoint, t.kafka.Need, t.kafka.HasGroups
 	if o := t.offsets; o != nil { // entries in flight do not count: if they are never stored, their offsets would be missing
 		k.NextIndex, k.Checkpoint = func() uint64 { return uint64(o.tail.End) }, o.checkpoint
 	}

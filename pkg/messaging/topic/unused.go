@@ -17,17 +17,17 @@ type usage struct {
 func (t *Topic) Idle() (idle bool, uses uint64) {
 	t.exec.AssertCurrent()
 	t.countOffsetReads()
-	return t.idle() && !t.txns.hasOpen() && !t.compaction.stats.Running, t.usage.count
+	return t.idle() && !t.txns.hasOpen() && !t.compaction.busy(), t.usage.count
 }
 
 // UnusedFor gives done the time since the first call of an unbroken series that found the topic unused; 0 if it is in use.
 // A topic is unused without producers, consumers, open transactions and subscriptions; with caughtUp, subscriptions without a backlog do not
-// count. done runs on the topic's executor, so no client can connect before it returns.
+// count. One that Kafka's clients have used is never unused. done runs on the topic's executor, so no client can connect before it returns.
 func (t *Topic) UnusedFor(caughtUp bool, done func(time.Duration)) {
 	t.exec.AssertCurrent()
 	t.countOffsetReads()
 	u := &t.usage
-	if !t.idle() || t.txns.hasOpen() || t.compaction.retainsMessages() || t.subs.ofClients() > 0 && !caughtUp {
+	if !t.idle() || t.txns.hasOpen() || t.compaction.retainsMessages() || t.isReadByOffset() || t.subs.ofClients() > 0 && !caughtUp {
 		u.since = time.Time{}
 		done(0)
 		return

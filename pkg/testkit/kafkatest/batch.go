@@ -15,6 +15,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// The attributes of a batch that say what it is.
+const (
+	TransactionalBit = 0x10
+	ControlBit       = 0x20
+)
+
 // Record is a record with its absolute offset and timestamp. Nil is null.
 type Record struct {
 	Offset, Timestamp int64

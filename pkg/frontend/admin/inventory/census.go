@@ -8,6 +8,7 @@ import (
 
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
+	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/topic"
 )
@@ -94,9 +95,9 @@ func progressOf(s *topic.SubscriptionStats, now time.Time) (idle time.Duration, 
 	return max(idle, s.Stalled), since(s.LastAckedTimestamp) < stuckAfter
 }
 
-func closedPart(name string, summary *topic.Summary, now time.Time) *Part {
+func closedPart(name string, summary *topic.Summary, groups []kafkareaders.GroupStats, now time.Time) *Part {
 	if summary == nil {
-		return &Part{Name: name, Incomplete: true}
+		return &Part{Name: name, Incomplete: true, Subscriptions: closedGroups(groups, nil)}
 	}
 	p := &Part{Name: name, Figures: Figures{StorageBytes: summary.Bytes}, Replicators: replicatorsOf(stats.ReplicationOfSummary(summary, now))}
 	for id, of := range summary.Subscriptions {
@@ -113,7 +114,26 @@ func closedPart(name string, summary *topic.Summary, now time.Time) *Part {
 		p.Figures.Backlog, p.Figures.BacklogBytes = p.Figures.Backlog+s.Backlog, max(p.Figures.BacklogBytes, s.BacklogBytes)
 		p.Subscriptions = append(p.Subscriptions, s)
 	}
+	for _, s := range closedGroups(groups, summary.Subscriptions) {
+		p.Figures.Backlog += s.Backlog
+		p.Subscriptions = append(p.Subscriptions, s)
+	}
 	return p
+}
+
+// closedGroups names the groups as the stats of an open topic do. Nobody reads a closed topic, so a group with a lag is stuck.
+func closedGroups(groups []kafkareaders.GroupStats, subscriptions map[string]topic.SubscriptionSummary) (all []Subscription) {
+	for _, g := range groups {
+		s := Subscription{Name: g.ID, Type: typeKafka, Durable: true, Consumers: g.MemberCount, Backlog: g.Lag, BacklogAgeSeconds: -1, State: Empty}
+		if _, taken := subscriptions[s.Name]; taken {
+			s.Name += topic.GroupSuffix
+		}
+		if g.Lag > 0 {
+			s.State, s.Reason = Stuck, string(topic.ReasonNoConsumers)
+		}
+		all = append(all, s)
+	}
+	return all
 }
 
 // commitWatch tells since when Kafka's groups stand still. A topic's owner hears of their offsets, and not of their commits.

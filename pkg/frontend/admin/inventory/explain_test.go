@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/topic"
 )
@@ -66,7 +67,8 @@ func TestAKafkaGroupIsJudgedByItsCommits(t *testing.T) {
 		{140, 50, 15, "stuck: The Kafka group has messages to read, and has committed nothing for at least 35 seconds"}, {141, 50, 16, "moving"},
 	} {
 		st := &topic.Stats{EndOffset: step.end, Subscriptions: map[string]*topic.SubscriptionStats{}}
-		st.AddGroup("g", step.committed, topic.GroupMembers{})
+		groups := kafkareaders.GroupStatsOf([]kafkareaders.Group{{ID: "g", Offset: step.committed}}, 0, step.end, true)
+		st.AddKafkaReaders(kafkareaders.Stats{Groups: groups}, topic.StatsOptions{})
 		if got := verdict(watch, st, time.Unix(1e9+step.second, 0)); !strings.HasPrefix(got, step.want) {
 			t.Errorf("%+v: %s", step, got)
 		}

@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"geminga/pkg/messaging/topic"
 	"slices"
 	"strings"
 )
@@ -62,7 +63,7 @@ func (q *Query) MatchesGroup(id string, f GroupFigures) bool {
 // groupID undoes what the stats of a topic do to the name of a group when a subscription has taken it.
 func groupID(name string, byName map[string]*Subscription) string {
 	for {
-		shorter, marked := strings.CutSuffix(name, " (Kafka)")
+		shorter, marked := strings.CutSuffix(name, topic.GroupSuffix)
 		taken := byName[shorter]
 		if !marked || taken == nil || taken.Type == typeKafka {
 			return name

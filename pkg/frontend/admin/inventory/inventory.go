@@ -111,7 +111,7 @@ func (inv *Inventory) take() *Snapshot {
 	if err := inv.readAll(ctx); err != nil {
 		s.Warnings = append(s.Warnings, "the metadata does not answer, so the topics that nobody has open may be missing or out of date: "+err.Error())
 	}
-	s.tenants, s.namespaces, s.topics = inv.stored.tenants, inv.stored.namespaces, assemble(parts, &inv.stored)
+	s.tenants, s.namespaces, s.topics = inv.stored.tenants, inv.stored.namespaces, inv.assemble(parts, &inv.stored)
 	for _, p := range parts {
 		s.items += 1 + len(p.Subscriptions)
 	}
@@ -171,11 +171,11 @@ func (inv *Inventory) openEverywhere(ctx context.Context, only Choice) (map[stri
 }
 
 // assemble adds the closed topics to the open parts, and returns the topics by name.
-func assemble(parts map[string]*Part, s *stored) (topics []*Topic) {
+func (inv *Inventory) assemble(parts map[string]*Part, s *stored) (topics []*Topic) {
 	now := time.Now()
 	for name, summary := range s.summaries {
 		if full := name.String(); parts[full] == nil {
-			parts[full] = closedPart(full, summary, now)
+			parts[full] = closedPart(full, summary, inv.from.Stats.Topics.GroupStatsOfClosed(name, summary), now)
 		}
 	}
 	partitions := map[naming.TopicName][]*Part{}
@@ -220,7 +220,7 @@ func (inv *Inventory) Describe(ctx context.Context, v Viewer, name naming.TopicN
 		return nil, err
 	}
 	s := inv.decode(records, nil)
-	topics := assemble(parts, &s)
+	topics := inv.assemble(parts, &s)
 	if name.Partition >= 0 && name.Partition < s.partitions[whole] {
 		topics = []*Topic{topicOf(name, 0, parts[name.String()])}
 	}

@@ -132,7 +132,7 @@ func (inv *Inventory) addFigures(ctx context.Context, rows []Topic) bool {
 		return false
 	}
 	s := inv.decode(records, nil)
-	topics := assemble(parts, &s)
+	topics := inv.assemble(parts, &s)
 	for i := range rows {
 		at, found := slices.BinarySearchFunc(topics, rows[i].Name, func(t *Topic, name string) int { return cmp.Compare(t.Name, name) })
 		if !found {

@@ -69,6 +69,7 @@ func onPartition[T any](ctx context.Context, c *Coordinator, at groupAt, who Cal
 	p, id := at.partition, at.id
 	type outcome struct {
 		value     T
+		revision  uint64
 		unchecked *group.Scope
 	}
 	var allowed group.Scope
@@ -78,10 +79,13 @@ func onPartition[T any](ctx context.Context, c *Coordinator, at groupAt, who Cal
 				answer(outcome{unchecked: &scope})
 				return
 			}
-			do(p, now, func(v T) { answer(outcome{value: v}) })
+			do(p, now, func(v T) { answer(outcome{value: v, revision: p.Machine.Revision(id)}) })
 		})
-		if err != nil || out.unchecked == nil {
-			return out.value, err
+		if err != nil {
+			return zero, err
+		}
+		if out.unchecked == nil {
+			return out.value, awaitPublished(ctx, p, out.revision)
 		}
 		switch err := who.check(ctx, id, *out.unchecked); {
 		case err == nil:

@@ -1,14 +1,15 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"hash/crc32"
+	"sync"
 	"time"
 
 	"geminga/pkg/broker/statelog"
 	"geminga/pkg/frontend/kafka/group"
-	"geminga/pkg/frontend/kafka/lag"
 )
 
 func layout() statelog.Layout {
@@ -32,24 +33,27 @@ type Env struct {
 type Coordinator struct {
 	env  Env
 	logs *statelog.Set[machine]
+
+	offsetsRetention time.Duration
 }
 
 // machine is the groups of one log.
 type machine struct {
 	*group.Groups
-	changed chan struct{} // holds a token while there are changes that have not been published
+	*publication
 }
 
 type partition = statelog.Partition[machine]
 
 // New returns a coordinator that has loaded nothing. Close it.
 func New(env Env, opts group.Options) *Coordinator {
-	c := &Coordinator{env: env}
+	opts.EnsureDefaults()
+	c := &Coordinator{env: env, offsetsRetention: opts.OffsetsRetention}
 	c.logs = statelog.NewSet(env.Env, layout(), statelog.Hooks[machine]{
-		New: func(int) machine { return machine{group.New(opts, rand.Text), make(chan struct{}, 1)} },
+		New: func(int) machine { return machine{group.New(opts, rand.Text), newPublication()} },
 		Stepped: func(p *partition, changed bool) {
 			if changed {
-				p.Machine.noteChange()
+				signal(p.Machine.changed)
 			}
 		},
 		Chores: c.doChores,
@@ -67,19 +71,13 @@ func partitionOf(groupID string) int { return int(crc32.ChecksumIEEE([]byte(grou
 
 // doChores runs what waits for the metadata or for other brokers, until the partition ends.
 func (c *Coordinator) doChores(p *partition) {
+	var publishing sync.WaitGroup
+	defer publishing.Wait()
+	publishing.Go(func() { c.keepPublishing(p) })
 	sweep := time.NewTicker(sweepInterval)
 	defer sweep.Stop()
-	publisher := lag.NewPublisher(blockingStore{c.env.Store}, p.Index, p.Lease.Owner)
-	var pause <-chan time.Time
-	changed := p.Machine.changed
-	p.Machine.noteChange() // the last owner may not have published its last commits
 	for {
 		select {
-		case <-changed:
-			publish(p, publisher)
-			changed, pause = nil, time.After(publishInterval)
-		case <-pause:
-			changed = p.Machine.changed
 		case <-sweep.C:
 			c.sweepDeletedTopics(p)
 			c.sweepTransactions(p)
@@ -87,4 +85,17 @@ func (c *Coordinator) doChores(p *partition) {
 			return
 		}
 	}
+}
+
+// LoadStored loads the logs for which isMine is true, although no client has asked for them. Members and offsets expire only in a
+// log that is loaded, and topics keep messages for them until then.
+func (c *Coordinator) LoadStored(ctx context.Context, isMine func(ctx context.Context, topic string) bool) error {
+	stored, err := c.logs.Stored(ctx)
+	for _, index := range stored {
+		if c.logs.Serving(index) == nil && isMine(ctx, layout().TopicOf(index)) {
+			_, failed := c.logs.Partition(ctx, index)
+			err = cmp.Or(err, failed)
+		}
+	}
+	return err
 }

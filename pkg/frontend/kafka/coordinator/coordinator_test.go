@@ -14,7 +14,6 @@ import (
 
 	"geminga/pkg/broker/statelog"
 	"geminga/pkg/frontend/kafka/group"
-	"geminga/pkg/frontend/kafka/lag"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
@@ -198,9 +197,9 @@ func TestAReplacedCoordinatorAnswersNothing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				a, b := w.broker(), w.broker()
+				a := w.broker()
 				must(t, a.commit(outsider("g"), at("t", 0, 1)))
-				must(t, b.commit(outsider("g"), at("t", 0, 2)))
+				must(t, w.broker().commit(outsider("g"), at("t", 0, 2)))
 				if err := request(a); !errors.Is(err, statelog.ErrNotCoordinator) {
 					t.Fatal(err)
 				}
@@ -351,70 +350,6 @@ func TestATopicThatComesDuringTheCheckIsCheckedToo(t *testing.T) {
 		}}
 		if _, err := b.Delete(t.Context(), who, "g"); !errors.Is(err, authz.ErrDenied) {
 			t.Fatal(err)
-		}
-	})
-}
-
-func TestMembersReachTheBoard(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		b := w.broker()
-		var board lag.Board
-		b.client.Watch(t.Context(), lag.Prefix, board.Changed)
-		shows := func(topic, want string) {
-			t.Helper()
-			time.Sleep(publishInterval + time.Millisecond)
-			if got := fmt.Sprint(board.Members(group.TopicRef{Name: topic, ID: group.TopicID{1}})); got != want {
-				t.Fatalf("the board shows %s for %s, want %s", got, topic, want)
-			}
-		}
-		must(t, b.commit(outsider("g"), at("t", 0, 1), at("u", 0, 1)))
-		join := joinOf("g", "secret", "t")
-		join.Client.ID, join.Client.Host = "reader", "/10.0.0.1"
-		m := b.joinAlone(join)
-		shows("t", "map[g:{1 [{reader /10.0.0.1}]}]")
-		shows("u", "map[]")
-		_, err := b.Leave(t.Context(), anybody, "g", []group.Member{m})
-		must(t, err)
-		shows("t", "map[]")
-	})
-}
-
-func TestOffsetsReachTheBoard(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		a := w.broker()
-		var board lag.Board
-		a.client.Watch(t.Context(), lag.Prefix, board.Changed)
-		shows := func(id byte, want string) {
-			t.Helper()
-			time.Sleep(publishInterval + time.Millisecond)
-			if got := fmt.Sprint(board.Offsets(group.TopicRef{Name: "t", ID: group.TopicID{id}}, 1)); got != want {
-				t.Fatalf("the board shows %s, want %s", got, want)
-			}
-		}
-		must(t, a.commit(outsider("h"), at("t", 1, 7), at("t", 0, 8), at("u", 1, 9)))
-		must(t, a.commit(outsider("g"), at("t", 1, 0)))
-		before := w.bookies.Count(bookietest.Commit)
-		for n := range int64(100) {
-			must(t, a.commit(outsider("g"), at("t", 1, n)))
-		}
-		shows(1, "map[g:99 h:7]")
-		if n := w.bookies.Count(bookietest.Commit) - before; n > 5 {
-			t.Errorf("100 commits have cost %d transactions of the metadata", n)
-		}
-		shows(2, "map[]")
-
-		must(t, a.commit(outsider("g"), at("t", 1, 100)))
-		synctest.Wait()
-		must(t, a.commit(outsider("g"), at("t", 1, 101))) // the replaced broker tries to publish this later
-		b := w.broker()
-		must(t, b.commit(outsider("g"), at("t", 1, 102)))
-		shows(1, "map[g:102 h:7]")
-		for _, id := range []string{"g", "h"} {
-			_, err := b.Delete(t.Context(), anybody, id)
-			must(t, err)
-		}
-		if shows(1, "map[]"); len(w.bookies.Items(lag.Prefix)) > 0 {
-			t.Error("keys of deleted groups are left")
 		}
 	})
 }

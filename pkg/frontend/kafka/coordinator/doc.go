@@ -12,6 +12,7 @@
 //
 //   - No answer leaves before everything that its partition has changed so far is on a quorum.
 //   - A coordinator that has been replaced answers no commit and no read of offsets, even if it has not been told yet.
+//   - No answer about a group leaves before the topics' owners can see every message that the group needs (package groupoffsets).
 //   - The next coordinator has all members, assignments and offsets, so that the groups go on without a rebalance.
-//   - Until the first request for a group there is no goroutine, timer, ledger or key.
+//   - Until a cluster has had a group there is no goroutine, timer, ledger or key.
 package coordinator

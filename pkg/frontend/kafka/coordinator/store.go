@@ -8,16 +8,16 @@ import (
 	"geminga/pkg/storage/metadata"
 )
 
-// blockingStore implements lag.Store.
+// blockingStore implements groupoffsets.Store.
 type blockingStore struct{ async managedledger.Store }
 
 func (s blockingStore) List(ctx context.Context, prefix string) ([]metadata.Item, error) {
 	return await(ctx, func(done func([]metadata.Item, error)) { s.async.List(prefix, done) })
 }
 
-func (s blockingStore) Commit(ctx context.Context, txn metadata.Txn) error {
+func (s blockingStore) Commit(ctx context.Context, txn metadata.Txn) (metadata.Outcome, error) {
 	out, err := await(ctx, func(done func(metadata.Outcome, error)) { s.async.Commit(txn, done) })
-	return cmp.Or(err, out.Err)
+	return out, cmp.Or(err, out.Err)
 }
 
 // await waits for a request to the metadata.

@@ -68,7 +68,8 @@ type consumer struct {
 
 	// These are not stored.
 	expires, revokeBy time.Time
-	isNew             bool // the targets have not been computed with it
+	isNew             bool                // the targets have not been computed with it
+	heldSince         map[Partition]int32 // see holdsSince
 }
 
 // Epochs with a meaning of their own.
@@ -94,6 +95,50 @@ func (c *consumers) checkEpoch(from Member) Code {
 		return StaleMemberEpoch
 	}
 	return OK
+}
+
+// checkCommit accepts an earlier epoch for the partitions that the member has held since then (KIP-1251). A commit may be under way
+// while a heartbeat raises the epoch.
+func (c *consumers) checkCommit(r Commit) Code {
+	code := c.checkEpoch(r.Member)
+	m := c.members[r.ID]
+	if code != StaleMemberEpoch || r.Generation > m.epoch {
+		return code
+	}
+	for _, o := range r.Offsets {
+		if since, holds := m.holdsSince(Partition{o.TopicID, o.Partition}); !holds || r.Generation < since {
+			return StaleMemberEpoch
+		}
+	}
+	return OK
+}
+
+// holdsSince returns the epoch in which a member got a partition. That is not stored. A coordinator that has not seen it takes the
+// member's previous epoch: no other member can have had the partition in between, since this one would have needed two new epochs
+// to give it up and to get it back.
+func (m *consumer) holdsSince(p Partition) (epoch int32, holds bool) {
+	if !m.assigned.has(p) && !m.revoking.has(p) {
+		return 0, false
+	}
+	if since, known := m.heldSince[p]; known {
+		return since, true
+	}
+	return max(1, m.previousEpoch), true
+}
+
+// noteHeld follows each step that may have changed what a member holds.
+func (m *consumer) noteHeld(before *consumer) {
+	if m.epoch == before.epoch && slices.Equal(m.assigned, before.assigned) && slices.Equal(m.revoking, before.revoking) {
+		return
+	}
+	m.heldSince = map[Partition]int32{}
+	for _, p := range slices.Concat(m.assigned, m.revoking) {
+		since, held := before.holdsSince(p)
+		if !held {
+			since = m.epoch
+		}
+		m.heldSince[p] = since
+	}
 }
 
 func (c *consumers) static(instanceID string) *consumer {

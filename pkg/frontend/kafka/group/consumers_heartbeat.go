@@ -144,6 +144,7 @@ func (c *consumers) advance(now time.Time, m *consumer, r *ConsumerHeartbeat) Co
 		c.nextEpoch(now)
 	}
 	c.reconcile(now, m, r)
+	m.noteHeld(&before)
 	if !sameStored(m, &before) {
 		c.store(m)
 	}

@@ -15,6 +15,8 @@ type Groups struct {
 	changes codec
 	due     time.Time
 	ended   recentEnds
+
+	revision uint64 // see Revision
 }
 
 // Client says who a member is.
@@ -41,6 +43,7 @@ type group struct {
 	pending    map[int64]pending // by producer
 	scope      *Scope            // nil: to be computed
 	due        time.Time
+	revision   uint64 // see Groups.Revision
 }
 
 // keepEmptyFor is how long a group without members and offsets is still listed.
@@ -49,13 +52,13 @@ const keepEmptyFor = 10 * time.Minute
 // New returns an empty set. newID makes the unique part of members' ids, which must be hard to guess.
 func New(opts Options, newID func() string) *Groups {
 	opts.EnsureDefaults()
-	return &Groups{opts: opts, newID: newID, byID: map[string]*group{}}
+	return &Groups{opts: opts, newID: newID, byID: map[string]*group{}, revision: 1}
 }
 
 func (s *Groups) getOrAdd(id string) *group {
 	g := s.byID[id]
 	if g == nil {
-		g = &group{set: s, id: id, offsets: map[string]*topicOffsets{}, pending: map[int64]pending{}}
+		g = &group{set: s, id: id, offsets: map[string]*topicOffsets{}, pending: map[int64]pending{}, revision: 1}
 		g.classic = classic{group: g, members: map[string]*classicMember{}, pending: map[string]time.Time{}}
 		g.consumers = consumers{group: g, members: map[string]*consumer{}}
 		s.byID[id] = g
@@ -136,12 +139,14 @@ func (g *group) empty() bool { return len(g.classic.members)+len(g.consumers.mem
 // membersChanged follows every change of who the members are or of what they subscribe to.
 func (g *group) membersChanged(now time.Time) {
 	g.scope, g.changedAt = nil, now
+	g.revise()
 	g.tickAt(now) // offsets may have lost their last subscriber
 	g.storeHeader()
 }
 
 func (g *group) remove() {
 	delete(g.set.byID, g.id)
+	g.revise()
 	g.set.changes.begin(groupRemoved, g.id)
 }
 

@@ -45,7 +45,7 @@ type committed struct {
 
 // Commit stores all offsets or none.
 func (s *Groups) Commit(now time.Time, r Commit) Code {
-	if code := s.checkCommit(now, r.Member); code != OK || len(r.Offsets) == 0 {
+	if code := s.checkCommit(now, r); code != OK || len(r.Offsets) == 0 {
 		return code
 	}
 	if slices.ContainsFunc(r.Offsets, func(o Offset) bool { return len(o.Metadata) > MaxOffsetMetadata }) {
@@ -60,6 +60,9 @@ func (s *Groups) Commit(now time.Time, r Commit) Code {
 func (g *group) commit(now time.Time, offsets []Offset, retention time.Duration) {
 	for _, o := range offsets {
 		c := committed{o.Offset, o.LeaderEpoch, o.Metadata, now, retention}
+		if !g.movesForward(o) {
+			g.revise()
+		}
 		g.putOffset(o.Topic, o.TopicID, o.Partition, c)
 		g.set.changes.offset(g.id, o.Topic, o.TopicID, o.Partition, c)
 		g.tickAt(g.expiry(c))
@@ -70,14 +73,15 @@ func compareOffsets(a, b Offset) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
-func (s *Groups) checkCommit(now time.Time, from Member) Code {
+func (s *Groups) checkCommit(now time.Time, r Commit) Code {
+	from := r.Member
 	switch g := s.byID[from.Group]; {
 	case from.Generation < 0 && (g == nil || g.empty()):
 		return OK
 	case g == nil:
 		return IllegalGeneration
 	case g.isConsumer:
-		return g.consumers.checkEpoch(from)
+		return g.consumers.checkCommit(r)
 	}
 	c, m, code := s.currentMember(from)
 	if code != OK {
@@ -167,32 +171,6 @@ func (s *Groups) CommittedTopics() []TopicRef {
 	return slices.Collect(maps.Keys(refs))
 }
 
-// Position is a group's offsets in one topic, by partition.
-type Position struct {
-	Group     string
-	Topic     TopicRef
-	Committed time.Time // last
-	Offsets   map[int32]int64
-	Members   []Client // those that subscribe to the topic, in the order of their ids
-}
-
-// Positions returns the offsets of all groups, in no order.
-func (s *Groups) Positions() (all []Position) {
-	for _, g := range s.byID {
-		members := g.membersByTopic()
-		for name, t := range g.offsets {
-			at := Position{Group: g.id, Topic: TopicRef{name, t.id}, Members: members[name], Offsets: make(map[int32]int64, len(t.partitions))}
-			for p, c := range t.partitions {
-				if at.Offsets[p] = c.offset; c.at.After(at.Committed) {
-					at.Committed = c.at
-				}
-			}
-			all = append(all, at)
-		}
-	}
-	return all
-}
-
 // ForgetTopic deletes all groups' offsets in a topic that has been deleted.
 func (s *Groups) ForgetTopic(now time.Time, topic TopicRef) {
 	for _, g := range inOrder(s.byID) {
@@ -208,6 +186,7 @@ func (s *Groups) ForgetTopic(now time.Time, topic TopicRef) {
 func (g *group) deleteOffset(topic string, partition int32) {
 	if g.dropOffset(topic, partition) {
 		g.set.changes.offsetRemoved(g.id, topic, partition)
+		g.revise()
 	}
 }
 

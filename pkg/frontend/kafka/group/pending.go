@@ -42,7 +42,7 @@ func (e *recentEnds) has(t Transaction) bool {
 
 // CommitIn stores offsets, all or none, that count when their transaction commits. A producer that names no member is not checked.
 func (s *Groups) CommitIn(t Transaction, r Commit) Code {
-	switch code := s.checkProducer(r.Member); {
+	switch code := s.checkProducer(r); {
 	case code != OK || len(r.Offsets) == 0:
 		return code
 	case s.ended.has(t):
@@ -63,14 +63,15 @@ func (s *Groups) CommitIn(t Transaction, r Commit) Code {
 	return OK
 }
 
-func (s *Groups) checkProducer(from Member) Code {
+func (s *Groups) checkProducer(r Commit) Code {
+	from := r.Member
 	switch g := s.byID[from.Group]; {
 	case from.Generation < 0 && from.ID == "" && from.InstanceID == "":
 		return OK
 	case g == nil:
 		return IllegalGeneration
 	case g.isConsumer:
-		if code := g.consumers.checkEpoch(from); code != StaleMemberEpoch {
+		if code := g.consumers.checkCommit(r); code != StaleMemberEpoch {
 			return code
 		}
 		return IllegalGeneration // producers know no other

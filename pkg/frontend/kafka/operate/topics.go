@@ -36,7 +36,7 @@ func (t *Topics) Create(ctx context.Context, name naming.TopicName, partitions i
 	for config, value := range wanted {
 		changes[config] = &value
 	}
-	if err := cmp.Or(t.CheckNewName(name), change(configs, changes)); err != nil {
+	if err := cmp.Or(t.CheckNewName(name), t.change(configs, changes)); err != nil {
 		return 0, err
 	}
 	if err := t.Catalog.Namespaces.UseNamespaceAsAdmin(ctx, name.NamespaceName()); err != nil {
@@ -45,7 +45,8 @@ func (t *Topics) Create(ctx context.Context, name naming.TopicName, partitions i
 	return partitions, t.Catalog.CreatePartitionsWith(ctx, name, partitions, topicconfig.New(configs, t.MaxMessageSize).Own)
 }
 
-func change(configs topicconfig.Configs, changes map[string]*string) error {
+func (t *Topics) change(configs topicconfig.Configs, changes map[string]*string) error {
+	before := maps.Clone(configs)
 	for _, name := range slices.Sorted(maps.Keys(changes)) {
 		op := kmsg.IncrementalAlterConfigOpSet
 		if changes[name] == nil {
@@ -54,6 +55,9 @@ func change(configs topicconfig.Configs, changes map[string]*string) error {
 		if err := configs.Change(op, name, changes[name]); err != nil {
 			return invalidConfig{err}
 		}
+	}
+	if err := configs.Check(before, t.MaxMessageSize); err != nil {
+		return invalidConfig{err}
 	}
 	return nil
 }
@@ -89,14 +93,14 @@ func (t *Topics) ChangeConfigs(ctx context.Context, name naming.TopicName, chang
 	if err != nil {
 		return err
 	}
-	if err := change(topic.Configs(), changes); err != nil {
+	if err := t.change(topic.Configs(), changes); err != nil {
 		return err
 	}
 	var refused error
 	err = t.Catalog.Policies.EditTopicPolicies(ctx, name, func(p *policy.Policies) {
 		topic.Own = *p
 		configs := topic.Configs()
-		if refused = change(configs, changes); refused == nil {
+		if refused = t.change(configs, changes); refused == nil {
 			*p = topic.With(configs)
 		}
 	})

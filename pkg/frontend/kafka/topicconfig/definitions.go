@@ -3,6 +3,7 @@ package topicconfig
 import (
 	"errors"
 	"fmt"
+	"geminga/pkg/messaging/policy"
 	"math"
 	"slices"
 	"strconv"
@@ -14,18 +15,24 @@ import (
 // ErrInvalid is about an unknown name, or a value that a config cannot have.
 var ErrInvalid = errors.New("invalid config")
 
-// The configs that have an effect.
+// The configs that act, or that are refused where they cannot. All others only tune the files and replicas of a Kafka broker.
 const (
-	cleanupPolicy     = "cleanup.policy"
+	cleanupPolicy     = policy.ConfigCleanupPolicy
+	compressionType   = "compression.type"
+	timestampAfter    = "message.timestamp.after.max.ms"
+	timestampBefore   = "message.timestamp.before.max.ms"
+	timestampDistance = "message.timestamp.difference.max.ms"
 	deleteRetentionMs = "delete.retention.ms"
 	maxCompactionLag  = "max.compaction.lag.ms"
 	minCompactionLag  = "min.compaction.lag.ms"
+	minInsyncReplicas = "min.insync.replicas"
+	remoteStorage     = "remote.storage.enable"
 	maxMessageBytes   = "max.message.bytes"
 	timestampType     = "message.timestamp.type"
-	retentionBytes    = "retention.bytes"
-	retentionMs       = "retention.ms"
-	segmentBytes      = "segment.bytes"
-	segmentMs         = "segment.ms"
+	retentionBytes    = policy.ConfigRetentionBytes
+	retentionMs       = policy.ConfigRetentionMs
+	segmentBytes      = policy.ConfigSegmentBytes
+	segmentMs         = policy.ConfigSegmentMs
 )
 
 const (
@@ -65,7 +72,7 @@ var definitionTable = []definition{
 	{name: cleanupPolicy, kind: kmsg.ConfigTypeList, fallback: "delete", choices: []string{"compact", "delete"}, ofBroker: "log.cleanup.policy"},
 	integer("compression.gzip.level", "-1", -1, 9, ""),
 	integer("compression.lz4.level", "9", 1, 17, ""),
-	choice("compression.type", "compression.type", "producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"),
+	choice(compressionType, "compression.type", "producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"),
 	integer("compression.zstd.level", "3", -131072, 22, ""),
 	long(deleteRetentionMs, "86400000", 0, "log.cleaner.delete.retention.ms"),
 	long("file.delete.delay.ms", "60000", 0, ""),
@@ -80,17 +87,17 @@ var definitionTable = []definition{
 	integer(maxMessageBytes, "1048588", 0, math.MaxInt32, "message.max.bytes"),
 	{name: "message.downconversion.enable", kind: kmsg.ConfigTypeBoolean, retired: true},
 	{name: "message.format.version", kind: kmsg.ConfigTypeString, retired: true},
-	long("message.timestamp.after.max.ms", never, 0, ""),
-	long("message.timestamp.before.max.ms", never, 0, ""),
-	{name: "message.timestamp.difference.max.ms", kind: kmsg.ConfigTypeLong, most: math.MaxInt64, retired: true},
+	long(timestampAfter, never, 0, ""),
+	long(timestampBefore, never, 0, ""),
+	{name: timestampDistance, kind: kmsg.ConfigTypeLong, most: math.MaxInt64, retired: true},
 	choice(timestampType, "log.message.timestamp.type", "CreateTime", "LogAppendTime"),
 	{name: "min.cleanable.dirty.ratio", kind: kmsg.ConfigTypeDouble, fallback: "0.5", most: 1},
 	long(minCompactionLag, "0", 0, "log.cleaner.min.compaction.lag.ms"),
-	integer("min.insync.replicas", "1", 1, math.MaxInt32, "min.insync.replicas"),
+	integer(minInsyncReplicas, "1", 1, math.MaxInt32, "min.insync.replicas"),
 	boolean("preallocate", ""),
 	boolean("remote.log.copy.disable", ""),
 	boolean("remote.log.delete.on.disable", ""),
-	boolean("remote.storage.enable", ""),
+	boolean(remoteStorage, ""),
 	long(retentionBytes, "-1", math.MinInt64, "log.retention.bytes"),
 	long(retentionMs, "604800000", -1, "log.retention.ms"),
 	integer(segmentBytes, "1073741824", 14, math.MaxInt32, "log.segment.bytes"),

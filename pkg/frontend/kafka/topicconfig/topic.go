@@ -2,6 +2,7 @@ package topicconfig
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -17,7 +18,7 @@ const (
 	mebibyte        = 1 << 20
 	weekInMinutes   = 7 * 24 * 60
 
-	// A compaction rewrites all keys, so it waits for so many new bytes, or until one of them is segment.ms old.
+	// compactionThreshold is the most that the policy gets. Where cleanup.policy has compact, the segments decide when it is time.
 	compactionThreshold = 16 << 20
 )
 
@@ -28,12 +29,31 @@ type Topic struct {
 	MaxMessageSize int             // the broker's
 }
 
-// New returns a topic as a Kafka client creates it. It has Kafka's defaults for what it does not set, and stays while unused.
+// New returns a topic as a Kafka client creates it. For what it does not set it has the operator's retention, or else Kafka's
+// defaults, and it stays while unused.
 func New(c Configs, maxMessageSize int) Topic {
+	k := cmp.Or(c.stored(), &policy.KafkaTopic{})
+	k.RetentionSource = policy.RetentionOfCreation
 	return Topic{MaxMessageSize: maxMessageSize, Own: policy.Policies{
-		Retention: c.retention(), CompactionThreshold: c.threshold(), MaxMessageSize: c.messageSize(maxMessageSize), Kafka: c.stored(),
+		Retention: c.retention(), CompactionThreshold: c.threshold(), MaxMessageSize: c.messageSize(maxMessageSize), Kafka: k,
 		InactiveTopics: &policy.InactiveTopics{Mode: policy.WithoutSubscriptions, Seconds: math.MaxInt32},
 	}}
+}
+
+// Check refuses configs that could not act as they do in Kafka. It looks only at those that differ from before, so that a topic which
+// has such a config already can still be changed.
+func (c Configs) Check(before Configs, maxMessageSize int) error {
+	changed := func(name string) bool { return c[name] != before[name] }
+	switch {
+	case changed(remoteStorage) && c[remoteStorage] == "true":
+		return fmt.Errorf("%w: %s cannot be true, since the cluster has no tiered storage", ErrInvalid, remoteStorage)
+	case changed(maxMessageBytes) && c[maxMessageBytes] != "" && c.number(maxMessageBytes) > int64(maxMessageSize):
+		return fmt.Errorf("%w: %s is %s, and must be at most the brokers' maxMessageSize, %d",
+			ErrInvalid, maxMessageBytes, c[maxMessageBytes], maxMessageSize)
+	case (changed(minCompactionLag) || changed(maxCompactionLag)) && c.number(minCompactionLag) > c.number(maxCompactionLag):
+		return fmt.Errorf("%w: %s must be at most %s", ErrInvalid, minCompactionLag, maxCompactionLag)
+	}
+	return nil
 }
 
 func (c Configs) retention() *policy.Retention {
@@ -120,6 +140,9 @@ func (t Topic) Configs() Configs {
 		maps.Copy(c, t.Own.Kafka.Configs)
 	}
 	actual, expected := fromPolicies(t.Own), fromPolicies(New(c, t.MaxMessageSize).Own)
+	if t.compactsOnlyForPulsar() {
+		actual[cleanupPolicy] = expected[cleanupPolicy]
+	}
 	for _, name := range []string{retentionMs, retentionBytes, cleanupPolicy, maxMessageBytes} {
 		if value, set := actual[name]; !set {
 			delete(c, name)
@@ -130,10 +153,20 @@ func (t Topic) Configs() Configs {
 	return c
 }
 
+// compactsOnlyForPulsar reports a Kafka topic whose cleanup.policy lacks compact. A threshold set for Pulsar's table views does not
+// change that, since Kafka's consumers still get every record that the log has.
+func (t Topic) compactsOnlyForPulsar() bool {
+	return t.Own.IsKafkaTopic() && t.Own.CompactionThreshold != nil && (t.Own.Kafka == nil || !t.Own.Kafka.NeedsKeys)
+}
+
 // inForce returns the configs that the policies of all levels amount to.
 func (t Topic) inForce() Configs {
-	c := fromPolicies(t.Own.Over(t.Own.Globals().Over(t.Inherited)))
+	inherited := t.Own.Globals().Over(t.Inherited)
+	c := fromPolicies(t.Own.WithOperatorsRetention(func() *policy.Retention { return inherited.Retention }).Over(inherited))
 	c[maxMessageBytes] = cmp.Or(c[maxMessageBytes], strconv.Itoa(t.MaxMessageSize))
+	if t.compactsOnlyForPulsar() {
+		delete(c, cleanupPolicy)
+	}
 	return c
 }
 
@@ -151,15 +184,24 @@ func (t Topic) With(next Configs) policy.Policies {
 	if changed(cleanupPolicy) || changed(segmentBytes) && before[cleanupPolicy] != "" {
 		p.CompactionThreshold = c.threshold()
 	}
+	old := *cmp.Or(t.Own.Kafka, &policy.KafkaTopic{})
 	if changed(retentionMs, retentionBytes, cleanupPolicy) {
-		t.keepInheritedRetention(before, c)
+		if old.RetentionSource != policy.RetentionOfCreation {
+			t.keepInheritedRetention(before, c)
+			old.RetentionSource = policy.RetentionOfUnknown
+		}
 		p.Retention = c.retention()
 	}
 	if changed(maxMessageBytes) {
 		p.MaxMessageSize = c.messageSize(t.MaxMessageSize)
 	}
-	if p.Kafka = c.stored(); t.Own.Kafka != nil && (t.Own.Kafka.KeysExpire || t.Own.Kafka.NeedsKeys && changed(cleanupPolicy)) {
+	p.Kafka = c.stored()
+	if old.KeysExpire || old.NeedsKeys && changed(cleanupPolicy) {
 		p.Kafka = c.storedAfterCompaction()
+	}
+	if old.RetentionSource != policy.RetentionOfUnknown || old.ReplicationFactor != 0 {
+		p.Kafka = cmp.Or(p.Kafka, &policy.KafkaTopic{})
+		p.Kafka.RetentionSource, p.Kafka.ReplicationFactor = old.RetentionSource, old.ReplicationFactor
 	}
 	return p
 }
@@ -206,8 +248,10 @@ func (t Topic) Entries() (all []Entry) {
 }
 
 // BrokerEntries returns the defaults of new topics, under the names that they have at a Kafka broker.
-func BrokerEntries(maxMessageSize int) (all []Entry) {
-	defaults := New(nil, maxMessageSize).inForce()
+func BrokerEntries(inherited policy.Policies, maxMessageSize int) (all []Entry) {
+	t := New(nil, maxMessageSize)
+	t.Inherited = inherited
+	defaults := t.inForce()
 	for _, d := range definitionTable {
 		if d.ofBroker != "" {
 			all = append(all, Entry{d.ofBroker, defaults.value(d.name), d.kind, kmsg.ConfigSourceDefaultConfig})

@@ -1,0 +1,31 @@
+package serving
+
+import (
+	"time"
+
+	"geminga/pkg/messaging/policy"
+	"geminga/pkg/messaging/topic"
+)
+
+// setKafkaOptions puts what Kafka's configs say about compaction and segments into a topic's options.
+func (lt *Loaded) setKafkaOptions(o *topic.Options, p *policy.Policies) {
+	k := p.Kafka
+	if k == nil {
+		return
+	}
+	o.TombstoneRetention = k.Tombstones()
+	o.CompactionLag = policy.Duration(k.CompactionLagMillis, time.Millisecond)
+	o.CompactionDelay = policy.Duration(k.CompactionDelayMillis, time.Millisecond)
+	o.KafkaCompaction = k.NeedsKeys && p.CompactionThreshold != nil && *p.CompactionThreshold > 0
+	o.Segment.Bytes = k.Number(policy.ConfigSegmentBytes, 0)
+	o.Segment.Age = policy.Duration(k.Number(policy.ConfigSegmentMs, 0), time.Millisecond)
+	if o.KafkaCompaction {
+		o.Segment.Bytes = k.Number(policy.ConfigSegmentBytes, policy.DefaultSegmentBytes)
+	}
+	if k.KeysExpire && p.Retention != nil && lt.topics.MayDelete() {
+		o.CompactedRetention = max(0, p.Retention.Time())
+		if o.KafkaCompaction && k.Number(policy.ConfigRetentionBytes, -1) >= 0 {
+			o.CompactedBytes = max(0, p.Retention.Bytes())
+		}
+	}
+}

@@ -1,0 +1,63 @@
+package group
+
+import "time"
+
+// Position is a group's part in one topic. It has offsets, members, or both.
+type Position struct {
+	Group     string
+	Topic     TopicRef
+	Committed time.Time       // of the latest offset
+	Offsets   map[int32]int64 // by partition
+	Members   []Client        // those that subscribe to the topic, in the order of their ids
+	Assigned  bool            // the group has never had members
+}
+
+// Positions returns those of all groups, in no order, with the latest Revision.
+func (s *Groups) Positions() (all []Position, revision uint64) {
+	for _, g := range s.byID {
+		members := g.membersByTopic()
+		for name, t := range g.offsets {
+			at := Position{
+				Group: g.id, Topic: TopicRef{name, t.id}, Offsets: make(map[int32]int64, len(t.partitions)),
+				Members: members[name], Assigned: g.changedAt.IsZero(),
+			}
+			for partition, c := range t.partitions {
+				at.Offsets[partition] = c.offset
+				if c.at.After(at.Committed) {
+					at.Committed = c.at
+				}
+			}
+			all = append(all, at)
+		}
+		for name, clients := range members {
+			if g.offsets[name] == nil {
+				all = append(all, Position{Group: g.id, Topic: TopicRef{Name: name}, Members: clients})
+			}
+		}
+	}
+	return all, s.revision
+}
+
+// Revision returns the number of the last change to a group's positions, other than an offset that has moved forward. Topics that go
+// by the Positions of that revision or a later one keep everything that the group needs. Revisions are not stored, and begin at 1.
+func (s *Groups) Revision(groupID string) uint64 {
+	if g := s.byID[groupID]; g != nil {
+		return g.revision
+	}
+	return s.revision
+}
+
+func (g *group) revise() {
+	g.set.revision++
+	g.revision = g.set.revision
+}
+
+// movesForward reports that the group has an offset in the same partition already, and that o is not before it.
+func (g *group) movesForward(o Offset) bool {
+	t := g.offsets[o.Topic]
+	if t == nil || t.id != o.TopicID {
+		return false
+	}
+	old, ok := t.partitions[o.Partition]
+	return ok && old.offset >= 0 && o.Offset >= old.offset
+}

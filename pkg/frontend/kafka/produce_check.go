@@ -1,0 +1,141 @@
+package kafka
+
+import (
+	"cmp"
+	"errors"
+	"math"
+
+	"geminga/pkg/frontend/kafka/topicconfig"
+	"geminga/pkg/messaging/kafkabatch"
+	"geminga/pkg/messaging/topic"
+	"geminga/pkg/storage/ledger"
+	"geminga/pkg/sys/eventloop"
+)
+
+// inflateOnLoop is how many bytes of one request the loop inflates itself, which takes about a millisecond. The rest of a larger
+// request is checked on a goroutine, while the connection waits.
+const inflateOnLoop = 512 << 10
+
+// checkedBatch is the result for one partition of a Produce.
+type checkedBatch struct {
+	kafkabatch.Checked
+	err error
+}
+
+// largeBatch is one that is checked on a goroutine.
+type largeBatch struct {
+	place   int // in produceState.checked
+	records []byte
+	rules   kafkabatch.Rules
+}
+
+// checkBatches checks all batches of a request before any is published. If it returns false, the request comes again when that is done.
+func (c *conn) checkBatches(root *eventloop.Root, p *produceRequest) bool {
+	st := &c.produce
+	if len(st.checked) > 0 {
+		return true
+	}
+	checker := c.front.checkers.Get().(*kafkabatch.Checker)
+	defer c.front.checkers.Put(checker)
+	now, budget := c.IO.Loop().Now().UnixMilli(), inflateOnLoop
+	var large []largeBatch
+	p.walk(nil, func(name []byte, index int32, records []byte) bool {
+		var rules kafkabatch.Rules
+		if s := st.senderOf(p, name, index); s != nil {
+			rules = topicconfig.BatchRules(s.Loaded.Policies(), now)
+		}
+		var result checkedBatch
+		result.Checked, result.err = checker.Check(records, rules, max(0, budget))
+		budget -= result.Inflated
+		if refusal := c.refusalOf(p, &result.Header, records); refusal != nil {
+			result.err = refusal
+		} else if errors.Is(result.err, kafkabatch.ErrInflatesTooFar) {
+			large, budget = append(large, largeBatch{len(st.checked), records, rules}), 0
+		}
+		st.checked = append(st.checked, result)
+		return true
+	})
+	if len(large) == 0 {
+		return true
+	}
+	root.Retain()
+	c.pause()
+	c.aside(func() { c.checkLarge(large) }, root.Release)
+	return false
+}
+
+// refusalOf returns why a batch is refused whatever its records are.
+func (c *conn) refusalOf(p *produceRequest, h *kafkabatch.Header, records []byte) error {
+	switch {
+	case p.acks < -1 || p.acks > 1:
+		return errBadAcks
+	case len(records) > c.front.core.Options.MaxMessageSize:
+		return errTooLarge
+	case h.Codec == kafkabatch.Zstd && p.version < 7:
+		return kafkabatch.ErrCodec
+	}
+	return nil
+}
+
+// checkLarge blocks. Each check may take MaxInflated of memory, so only a few run at a time.
+func (c *conn) checkLarge(batches []largeBatch) {
+	checker := c.front.checkers.Get().(*kafkabatch.Checker)
+	defer c.front.checkers.Put(checker)
+	for _, b := range batches {
+		result := &c.produce.checked[b.place]
+		select {
+		case c.front.largeChecks <- struct{}{}:
+			result.Checked, result.err = checker.Check(b.records, b.rules, kafkabatch.MaxInflated)
+			<-c.front.largeChecks
+		case <-c.ctx.Done():
+			result.err = topic.ErrDropped
+		}
+	}
+}
+
+// toStore returns the payload of a batch that has passed its check.
+func (c *conn) toStore(s *sender, checked *checkedBatch, sent ledger.Payload) (ledger.Payload, error) {
+	batch, replaced := checked.ToStore(sent.Data)
+	most := c.front.core.Options.MaxMessageSize
+	if own := s.Loaded.Policies().MaxMessageSize; own != nil && *own > 0 {
+		most = min(most, int(*own))
+	}
+	switch {
+	case max(len(batch), len(sent.Data)) > most:
+		return sent, errTooLarge
+	case replaced:
+		return ledger.Payload{Data: batch}, nil
+	}
+	return sent, nil
+}
+
+// refusedBatch is the first batch of a producer that a sender has refused, while the client has not sent one in its place.
+type refusedBatch struct {
+	epoch    int16
+	sequence int32
+}
+
+// maxRefused bounds the producers whose refusals a sender remembers. A client has one at a time.
+const maxRefused = 16
+
+// keepOrder returns the error for a batch, given that of its checks. A topic lets a producer that it does not know begin at any sequence.
+// So if the first batch is refused, the second would be stored, and the parts of the first that the client sends next never could be.
+// keepOrder therefore refuses the batches that follow a refused one, as a topic does for the producers that it knows.
+func (s *sender) keepOrder(h *kafkabatch.Header, err error) error {
+	if h.ProducerID < 0 || h.Records == 0 || err == nil && len(s.refused) == 0 {
+		return err
+	}
+	first, waits := s.refused[h.ProducerID]
+	ahead := (h.BaseSequence - first.sequence) & math.MaxInt32
+	switch {
+	case waits && first.epoch == h.ProducerEpoch && ahead > 0 && ahead < math.MaxInt32/2:
+		return cmp.Or[error](err, topic.OutOfSequence)
+	case err == nil:
+		delete(s.refused, h.ProducerID)
+		return nil
+	case s.refused == nil || len(s.refused) >= maxRefused:
+		s.refused = map[int64]refusedBatch{}
+	}
+	s.refused[h.ProducerID] = refusedBatch{h.ProducerEpoch, h.BaseSequence}
+	return err
+}

@@ -1,0 +1,55 @@
+package topic
+
+import (
+	"errors"
+
+	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/numbering"
+	"geminga/pkg/storage/ledger"
+)
+
+// ErrNotNumbered says that a topic has messages from before it had offsets. The broker counts them while the topic serves, stores the
+// result with ManagedLedger.BeginNumbering, and opens the topic again.
+var ErrNotNumbered = errors.New("the topic's older messages have no offsets yet")
+
+// endNumbering counts the entries that have come since the broker's count, and gives the topic its offsets.
+func (t *Topic) endNumbering(done func(error)) {
+	m := t.managed
+	if m == nil || !m.Offsets().Numbering {
+		done(nil)
+		return
+	}
+	counter, err := numbering.Decode(m.Offsets().Earlier)
+	if err != nil {
+		done(corrupt(err))
+		return
+	}
+	m.Scan(t.exec, counter.Next(), func(e ledger.Entry) bool {
+		counter.Add(e)
+		return true
+	}, func(err error) {
+		var numbers managedledger.Numbers
+		if err == nil {
+			numbers.Earlier, err = counter.Encode()
+		}
+		if err != nil {
+			done(err)
+			return
+		}
+		numbers.Start, numbers.End, numbers.LatestTime = counter.Offsets()
+		t.closing.whileOpening = done
+		m.EndNumbering(numbers, func() {
+			t.closing.whileOpening = nil
+			t.finder.indexed = true
+			done(nil)
+		})
+	})
+}
+
+// Earlier returns the offsets of the entries in the log that do not carry theirs, or nil. Any goroutine.
+func (t *Topic) Earlier() *numbering.Table {
+	if t.offsets == nil {
+		return nil
+	}
+	return t.offsets.log.Earlier()
+}

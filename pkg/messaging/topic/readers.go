@@ -1,0 +1,95 @@
+package topic
+
+import (
+	"strconv"
+	"time"
+
+	"geminga/pkg/messaging/kafkareaders"
+	"geminga/pkg/storage/ledger"
+)
+
+// A topic has two kinds of readers: its subscriptions, and Kafka's groups and fetchers. Whoever must know who reads asks the
+// functions in this file, which answer for both. Trimming has the cursors of the first kind, and asks Keeper.Readers for the second.
+
+// KafkaGroups are the groups that read a topic by Kafka's protocol.
+type KafkaGroups interface {
+	kafkareaders.Groups
+	// TopicID returns Kafka's id of the whole topic, or nil if that is not known.
+	TopicID() []byte
+}
+
+func (t *Topic) setUpKafkaReaders() {
+	if t.managed == nil {
+		return
+	}
+	t.kafka = kafkareaders.New(kafkareaders.Env{
+		Exec: t.exec, Managed: t.managed, Groups: t.env.Groups, EndOfMessages: t.endOfMessages,
+		Rules: func() kafkareaders.Rules { return t.opts.Backlog.ForKafka() },
+	})
+}
+
+// ForKafka returns what the rules let Kafka's readers keep.
+func (r *BacklogRules) ForKafka() kafkareaders.Rules {
+	if r.KafkaRetention {
+		return kafkareaders.Rules{Ignored: true}
+	}
+	rules := kafkareaders.Rules{MaxAge: max(0, r.TTL)}
+	if age := time.Duration(r.AgeQuota.Limit) * time.Second; r.AgeQuota.evicts() && (rules.MaxAge == 0 || age < rules.MaxAge) {
+		rules.MaxAge = age
+	}
+	if r.SizeQuota.evicts() {
+		rules.MaxBytes = r.SizeQuota.Limit
+	}
+	return rules
+}
+
+// Fetchers returns the connections that read a persistent topic by Kafka's protocol, or nil. Any goroutine.
+func (t *Topic) Fetchers() *kafkareaders.Fetchers {
+	if t.kafka == nil {
+		return nil
+	}
+	return &t.kafka.Fetchers
+}
+
+// CountFetched adds what Kafka's consumers have got to the counters of the topic and the broker. Any goroutine.
+func (t *Topic) CountFetched(messages, bytes int64) {
+	t.out.add(messages, bytes)
+	t.env.Metrics.Out.add(messages, bytes)
+}
+
+// InUse reports that producers or consumers of either protocol are connected, or that members of a group subscribe to the topic.
+func (t *Topic) InUse() bool {
+	return t.producers.len() > 0 || t.subs.hasConsumers() || t.kafka != nil && t.kafka.InUse()
+}
+
+// isReadByOffset reports that somebody may have an offset in the topic. Kafka's clients can store one anywhere, as Flink and Spark do.
+// If the topic were deleted and made again, that offset would name another message.
+func (t *Topic) isReadByOffset() bool {
+	return t.kafka != nil && (t.managed.OffsetsInUse() || t.kafka.HasGroups())
+}
+
+// longestBacklog finds the durable subscription or the group whose backlog begins first. That backlog is both the largest and the oldest.
+func (b *BacklogMonitor) longestBacklog(done func(reader string, first ledger.Position, found bool)) {
+	b.longestOfSubscriptions(func(name string, longest backlog) {
+		if b.kafka == nil {
+			done("", ledger.Position{}, false)
+			return
+		}
+		b.kafka.LongestBacklog(func(group kafkareaders.Backlog, found bool) {
+			if found && (longest.entries == 0 || group.First.Less(longest.first)) {
+				done("Kafka group "+strconv.Quote(group.Group), group.First, true)
+				return
+			}
+			done("subscription "+strconv.Quote(name), longest.first, longest.entries > 0)
+		})
+	})
+}
+
+// releaseGroups applies the TTL and the quotas that evict to Kafka's groups.
+func (b *BacklogMonitor) releaseGroups(done func()) {
+	if b.kafka == nil {
+		done()
+		return
+	}
+	b.kafka.Release(done)
+}
