@@ -186,7 +186,7 @@ func (c *consumer) receive(frame []byte) error {
 	}
 	switch {
 	case in.Type == "isEndOfTopic":
-		return c.socket.writeJSON(map[string]bool{"endOfTopic": c.consumer.EndOfTopic()})
+		c.socket.sendEndOfTopic(c.consumer.EndOfTopic)
 	case c.window.anonymous:
 		c.window.free()
 	case in.Type == "permit":

@@ -2,6 +2,7 @@
 //
 //	server.go     paths, admission, and the look at all sockets each second: expiry, permissions, pings, silence
 //	socket.go     one WebSocket: a goroutine reads, and one writes
+//	control.go    pings, pongs and answers, which wait for a gap between two messages
 //	producer.go   frames → client.Producer → receipts
 //	consumer.go   client.Consumer → frames; window.go says when the next may go, and what is due to come again
 //

@@ -110,7 +110,7 @@ func (s *Server) admit(r *http.Request) (*socket, error) {
 	if err != nil {
 		return nil, err
 	}
-	k := &socket{server: s, identity: id}
+	k := &socket{server: s, identity: id, turn: make(chan struct{}, 1)}
 	if k.endpoint, err = k.parse(r); err != nil {
 		return nil, err
 	}
@@ -169,8 +169,12 @@ func (s *Server) upgrade(w http.ResponseWriter, r *http.Request, k *socket) erro
 	conn, err := ws.Accept(hijacker{w, k}, r, &ws.AcceptOptions{
 		Subprotocols:       []string{subprotocol},
 		InsecureSkipVerify: true, // Identify has judged the origin
-		OnPingReceived:     func(context.Context, []byte) bool { k.touch(); return true },
 		OnPongReceived:     func(context.Context, []byte) { k.touch() },
+		OnPingReceived: func(_ context.Context, payload []byte) (libraryAnswers bool) {
+			k.touch()
+			k.sendPong(payload)
+			return false
+		},
 	})
 	if err != nil {
 		k.endpoint.close(s.life)

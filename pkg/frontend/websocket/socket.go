@@ -5,11 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"strings"
 	"sync/atomic"
 	"time"
+	"unicode/utf8"
 
 	ws "github.com/coder/websocket"
 
@@ -41,9 +43,11 @@ type socket struct {
 	life context.Context
 	end  context.CancelCauseFunc
 
-	active  atomic.Int64 // Unix nanoseconds of the last frame in either direction; our pings do not count
-	writing atomic.Int32
-	pinged  time.Time // the watcher's
+	turn    chan struct{} // held by whoever writes
+	control control
+
+	active atomic.Int64 // Unix nanoseconds of the last frame in either direction; our pings do not count
+	pinged time.Time    // the watcher's
 	// authorizedAt is one more than the count of changes at which the permissions were last checked; 0 asks for a check.
 	authorizedAt atomic.Int64
 }
@@ -83,7 +87,7 @@ func (k *socket) run() {
 	code, name := closeCodeOf(cause)
 	const maxReason = 123 // bytes, by RFC 6455
 	reason := cause.Error()
-	_ = k.conn.Close(code, strings.ToValidUTF8(reason[:min(len(reason), maxReason)], ""))
+	_ = k.write(func() error { return k.conn.Close(code, strings.ToValidUTF8(reason[:min(len(reason), maxReason)], "")) })
 	close(closed)
 	<-read
 	s.metrics.closed(k.kind, name)
@@ -119,6 +123,8 @@ func (k *socket) readAll() error {
 			return errPeerGone
 		case k.life.Err() != nil:
 			return context.Cause(k.life)
+		case !utf8.Valid(frame): // also a binary one, whose texts the decoder of JSON would change
+			return fmt.Errorf("%w: it is not UTF-8", errBadFrame)
 		}
 		k.touch()
 		if err := k.endpoint.receive(frame); err != nil {
@@ -136,8 +142,8 @@ func (k *socket) writeJSON(v any) error {
 }
 
 func (k *socket) write(f func() error) error {
-	k.writing.Add(1)
-	defer k.writing.Add(-1)
+	k.turn <- struct{}{}
+	defer func() { <-k.turn }()
 	if f() != nil {
 		return errPeerGone
 	}
@@ -152,13 +158,9 @@ func (k *socket) checkTimes(now time.Time) {
 		k.end(auth.ErrExpired)
 	case o.SessionIdleTimeout > 0 && silent >= o.SessionIdleTimeout:
 		k.end(errIdle)
-	case o.PingDuration > 0 && silent >= o.PingDuration && now.Sub(k.pinged) >= o.PingDuration && k.writing.Load() == 0:
+	case o.PingDuration > 0 && silent >= o.PingDuration && now.Sub(k.pinged) >= o.PingDuration:
 		k.pinged = now
-		go func() {
-			ctx, cancel := context.WithTimeout(k.server.life, o.PingDuration)
-			defer cancel()
-			_ = k.conn.Ping(ctx) // the pong counts whenever it comes
-		}()
+		k.sendPing()
 	}
 }
 
