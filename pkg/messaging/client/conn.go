@@ -330,11 +330,11 @@ func (cn *conn) withdraw(producer uint64) {
 		}
 		return f.producer == producer
 	})
+	cn.room.raise()
 	cn.mu.Unlock()
 	for _, f := range piped {
 		cn.unpipe(f)
 	}
-	cn.room.raise()
 }
 
 func (cn *conn) send(cmd *pulsarpb.BaseCommand) {
