@@ -21,7 +21,6 @@ const (
 	maxRedirects = 10
 	maxAnswer    = 256 << 20
 	dialTimeout  = 5 * time.Second
-	busyRetries  = 5
 )
 
 // Options say where the brokers are, and who asks them.
@@ -36,6 +35,10 @@ type Options struct {
 	UserAgent string
 	// Warn gets the text of each Warning header in the answer to a change.
 	Warn func(text string)
+	// Idempotent promises that no request does harm when it acts twice. A call then outlasts a broker or a proxy that restarts.
+	Idempotent bool
+	// Transport, if set, takes the place of TLS and of the environment's proxy.
+	Transport http.RoundTripper
 }
 
 // Client calls one cluster.
@@ -43,6 +46,9 @@ type Client struct {
 	opts    Options
 	http    http.Client
 	working atomic.Int32 // the index of the URL that answered last
+	reached atomic.Bool  // a broker has answered
+
+	isPulsar atomic.Pointer[bool] // nil: not asked yet
 }
 
 // New connects to nothing yet.
@@ -52,6 +58,9 @@ func New(o Options) *Client {
 	c.http.Transport = &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext,
 		TLSClientConfig: o.TLS, MaxIdleConnsPerHost: 16, IdleConnTimeout: 20 * time.Second,
+	}
+	if o.Transport != nil {
+		c.http.Transport = o.Transport
 	}
 	c.http.CheckRedirect = checkRedirect
 	return c
@@ -94,11 +103,11 @@ func (c *Client) Do(ctx context.Context, method, path string, body, answer any) 
 		if err == nil {
 			return decode(text, answer)
 		}
-		if method != http.MethodGet || StatusOf(err) != http.StatusServiceUnavailable || attempt == busyRetries {
+		if !c.repeats(method, err, attempt) {
 			return err
 		}
 		select {
-		case <-time.After(100 * time.Millisecond << attempt):
+		case <-time.After(pauseAfter(err, attempt)):
 		case <-ctx.Done():
 			return err
 		}
@@ -142,6 +151,7 @@ func (c *Client) ask(ctx context.Context, method, target string, content []byte)
 		return nil, withoutPath(err)
 	}
 	defer resp.Body.Close()
+	c.reached.Store(true)
 	text, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer+1))
 	switch {
 	case err != nil:
@@ -149,7 +159,7 @@ func (c *Client) ask(ctx context.Context, method, target string, content []byte)
 	case len(text) > maxAnswer:
 		return nil, fmt.Errorf("%w: it is longer than %d MiB", ErrBadAnswer, maxAnswer>>20)
 	case resp.StatusCode >= http.StatusMultipleChoices:
-		return nil, refusal(resp.StatusCode, text)
+		return nil, refusal(resp, text)
 	}
 	if method != http.MethodGet && c.opts.Warn != nil {
 		for _, w := range resp.Header.Values("Warning") {

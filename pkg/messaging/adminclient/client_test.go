@@ -8,9 +8,11 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"geminga/pkg/messaging/naming"
 )
@@ -116,5 +118,86 @@ func TestAnswersOfOtherServers(t *testing.T) {
 	}
 	if _, err := clientOf(t, serve(t, false, answer(200, "<html>"))).Tenants(t.Context()); !errors.Is(err, ErrBadAnswer) {
 		t.Errorf("no JSON: %v", err)
+	}
+}
+
+func TestARateLimitIsWaitedOut(t *testing.T) {
+	var refusals atomic.Int32
+	b := serve(t, false, func(w http.ResponseWriter, r *http.Request) {
+		if refusals.Add(-1) >= 0 {
+			answer(429, "")(w, r)
+		}
+	})
+	refusals.Store(2)
+	if err := clientOf(t, b).Skip(t.Context(), topic, "s", 1); err != nil || b.requests.Load() != 3 {
+		t.Errorf("%v, after %d requests", err, b.requests.Load())
+	}
+	refusals.Store(1000)
+	impatient := New(Options{URLs: []string{b.URL}, Timeout: 50 * time.Millisecond})
+	if _, err := impatient.Tenants(t.Context()); err == nil {
+		t.Error("the timeout does not end the call")
+	}
+	told := refusal(&http.Response{StatusCode: 429, Header: http.Header{"Retry-After": {"7"}}}, nil)
+	if pause := pauseAfter(told, 0); pause < 7*time.Second || pause > 9*time.Second {
+		t.Error("Retry-After: 7 gives a pause of", pause)
+	}
+}
+
+func TestAnIdempotentClientOutlastsARestart(t *testing.T) {
+	for name, fail := range map[string]http.HandlerFunc{
+		"502": answer(502, ""), "503": answer(503, ""), "504": answer(504, ""),
+		"no answer": func(w http.ResponseWriter, _ *http.Request) {
+			conn, _, _ := http.NewResponseController(w).Hijack()
+			conn.Close()
+		},
+	} {
+		var requests atomic.Int32
+		b := serve(t, false, func(w http.ResponseWriter, r *http.Request) {
+			if requests.Add(1) == 2 {
+				fail(w, r)
+			}
+		})
+		c := New(Options{URLs: []string{b.URL}, Idempotent: true})
+		for range 2 {
+			if err := c.UnloadTopic(t.Context(), topic); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+		c.Close()
+	}
+}
+
+func TestSchemaRoutesAreEncodedAsTheBrokerDecodesThem(t *testing.T) {
+	for status, decodings := range map[int]int{http.StatusOK: 1, http.StatusNotFound: 2} {
+		b := serve(t, false, func(w http.ResponseWriter, r *http.Request) {
+			if strings.HasSuffix(r.URL.Path, "/session") {
+				w.WriteHeader(status)
+				return
+			}
+			name := strings.Split(r.RequestURI, "/")[6]
+			for range decodings {
+				name, _ = url.QueryUnescape(name)
+			}
+			fmt.Fprintf(w, `{"data":%q}`, name)
+		})
+		c := clientOf(t, b)
+		for _, name := range []string{"plain", "a+b", "50%off", "a b", "a%20b", "a%2Fb", "ä?#"} {
+			if s, err := c.Schema(t.Context(), topic.WithLocal(name), 0); err != nil || s.Data != name {
+				t.Errorf("a broker that decodes %d times reads %q as %q: %v", decodings, name, s.Data, err)
+			}
+		}
+	}
+}
+
+func TestACursorKnowsWhatIsAcknowledgedBehindItsPosition(t *testing.T) {
+	c, err := parseCursor("3:0", "[(3:1..3:3],(3:5..3:6],(4:-1..4:0]]")
+	var got []string
+	for _, p := range []Position{{3, 0, 0}, {3, 1, 0}, {3, 2, 0}, {3, 3, 0}, {3, 4, 0}, {3, 5, 0}, {3, 6, 0}, {3, 7, 0}, {4, 0, 0}, {4, 1, 0}} {
+		if c.HasAcknowledged(p) {
+			got = append(got, p.String())
+		}
+	}
+	if want := "3:0 3:2 3:3 3:6 4:0"; err != nil || strings.Join(got, " ") != want {
+		t.Errorf("%v: %v, want %s", got, err, want)
 	}
 }

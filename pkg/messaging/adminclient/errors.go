@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
+	"time"
 )
 
 // Errors that are no refusals.
@@ -19,6 +21,8 @@ var (
 type Error struct {
 	Status int
 	Reason string
+
+	retryAfter time.Duration
 }
 
 func (e *Error) Error() string { return e.Reason }
@@ -35,7 +39,7 @@ func StatusOf(err error) int {
 func IsNotFound(err error) bool { return StatusOf(err) == http.StatusNotFound }
 
 // refusal reads an error's body. Pulsar and proxies answer some with a page of HTML.
-func refusal(status int, body []byte) *Error {
+func refusal(resp *http.Response, body []byte) *Error {
 	var answer struct{ Reason, Message string }
 	_ = json.Unmarshal(body, &answer)
 	text := strings.TrimSpace(string(body))
@@ -45,7 +49,9 @@ func refusal(status int, body []byte) *Error {
 	case answer.Message != "":
 		text = answer.Message
 	case text == "" || text[0] == '<':
-		text = fmt.Sprintf("%d %s", status, http.StatusText(status))
+		text = fmt.Sprintf("%d %s", resp.StatusCode, http.StatusText(resp.StatusCode))
 	}
-	return &Error{status, fmt.Sprintf("%.2000s", strings.TrimSpace(text))}
+	text, _, _ = strings.Cut(text, "\nStacktrace:")
+	seconds, _ := strconv.ParseUint(resp.Header.Get("Retry-After"), 10, 16) // a date counts as none
+	return &Error{resp.StatusCode, fmt.Sprintf("%.2000s", strings.TrimSpace(text)), time.Duration(seconds) * time.Second}
 }

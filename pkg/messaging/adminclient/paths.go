@@ -41,10 +41,6 @@ func subscriptionPath(t naming.TopicName, subscription string) string {
 	return TopicPath(t) + "/subscription/" + escape(once)
 }
 
-func schemaPath(t naming.TopicName) string {
-	return root + "/schemas/" + namespaceSegments(t.NamespaceName()) + "/" + escape(t.Partitioned().Local)
-}
-
 func forced(force bool) string {
 	if force {
 		return "?force=true"

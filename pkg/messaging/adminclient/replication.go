@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+
+	"geminga/pkg/messaging/naming"
 )
 
 // ClusterData is Pulsar's record of a cluster, with the fields that it has.
@@ -68,4 +70,35 @@ type Replication struct {
 // Replication asks a Geminga for it.
 func (c *Client) Replication(ctx context.Context, f Filter) (Replication, error) {
 	return get[Replication](ctx, c, fmt.Sprint(ownRoot, "/replication", f.query(), "&limit=", cmp.Or(f.Limit, maxPage)))
+}
+
+// Move is what a Geminga notes of a partition that is moved to it. Its stats show it with the other cluster's replicator.
+type Move struct {
+	// Backlog is the position in the other cluster up to which no policy refuses an entry.
+	Backlog Position `json:"backlog"`
+	// Subscriptions lacks those that a client has created, until a Carry with Rewind has given them their position.
+	Subscriptions map[string]*Passed `json:"subscriptions"`
+}
+
+// Passed is what a subscription has acknowledged without a consumer.
+type Passed struct {
+	Skipped []Range `json:"skipped"`
+	// CarriedFrom is the position in the other cluster up to which its entries were acknowledged, and CarriedTo the last of those here.
+	CarriedFrom Position `json:"carriedFrom"`
+	CarriedTo   Position `json:"carriedTo"`
+}
+
+func movePath(t naming.TopicName, cluster string) string {
+	return TopicPath(t) + "/replicationSource/" + escape(cluster) + "/move"
+}
+
+// BeginMove makes a Geminga keep a Move for a partition, or changes its Backlog.
+func (c *Client) BeginMove(ctx context.Context, t naming.TopicName, cluster string, backlog Position) (m Move, err error) {
+	err = c.Do(ctx, http.MethodPut, movePath(t, cluster), backlog, &m)
+	return m, err
+}
+
+// EndMove makes it forget that.
+func (c *Client) EndMove(ctx context.Context, t naming.TopicName, cluster string) error {
+	return c.Do(ctx, http.MethodDelete, movePath(t, cluster), nil, nil)
 }

@@ -81,6 +81,25 @@ func (c *Client) GrowTopic(ctx context.Context, t Topic) error {
 	return c.Do(ctx, http.MethodPost, TopicPath(t.Name)+"/partitions", t.Partitions, nil)
 }
 
+// CreateLocalTopic is CreateTopic without the clusters that the topic is replicated to.
+func (c *Client) CreateLocalTopic(ctx context.Context, t Topic) error {
+	if t.Partitions == 0 {
+		return c.CreateTopic(ctx, t)
+	}
+	return c.Do(ctx, http.MethodPut, TopicPath(t.Name)+"/partitions?createLocalTopicOnly=true", t.Partitions, nil)
+}
+
+// GrowLocalTopic is GrowTopic without the clusters that the topic is replicated to.
+func (c *Client) GrowLocalTopic(ctx context.Context, t Topic) error {
+	return c.Do(ctx, http.MethodPost, TopicPath(t.Name)+"/partitions?updateLocalTopicOnly=true", t.Partitions, nil)
+}
+
+// Created returns when a partition, or a topic without any, was created. It is empty if the broker does not say.
+func (c *Client) Created(ctx context.Context, name naming.TopicName) (string, error) {
+	answer, err := get[struct{ CreationDate string }](ctx, c, TopicPath(name)+"/internal-info")
+	return answer.CreationDate, err
+}
+
 // DeleteTopic deletes it with its messages. Without force it fails while clients are connected.
 func (c *Client) DeleteTopic(ctx context.Context, t Topic, force bool) error {
 	path := TopicPath(t.Name)

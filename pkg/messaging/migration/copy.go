@@ -267,8 +267,8 @@ func (j *Job) copySubscriptions(ctx context.Context, p *partition) error {
 		}
 		// Once the consumers have moved, what changes the position on Pulsar is not their work: somebody clears the backlog there.
 		moved := len(to.Consumers) > 0 && len(from.Consumers) == 0
-		if at, known := p.from.internal.Acknowledged[name]; err == nil && known && !moved && p.to.internal.Entries > 0 && (!exists || to.Backlog > 0) {
-			err = j.carry(ctx, p.name, name, at)
+		if at, known := p.from.internal.Cursors[name]; err == nil && known && !moved && p.to.internal.Entries > 0 && (!exists || to.Backlog > 0) {
+			err = j.carry(ctx, p.name, name, at.Acknowledged)
 		}
 		if err != nil {
 			return j.geminga.failed(fmt.Sprintf("subscription %q of %s", name, p.name), err)
@@ -279,7 +279,7 @@ func (j *Job) copySubscriptions(ctx context.Context, p *partition) error {
 
 func (j *Job) carry(ctx context.Context, name naming.TopicName, subscription string, to adminclient.Position) error {
 	return j.persist(ctx, http.StatusServiceUnavailable, func() error {
-		_, err := j.geminga.AcknowledgeReplicated(ctx, name, subscription, j.pulsar.name, to)
+		_, err := j.geminga.AcknowledgeReplicated(ctx, name, subscription, adminclient.Carry{Position: to, Cluster: j.pulsar.name})
 		return err
 	})
 }

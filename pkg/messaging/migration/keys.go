@@ -27,7 +27,7 @@ func (v *view) compacted() bool { return v.internal.Compacted.Entries > 0 }
 // linkWithKeys is link for a namespace whose topics and subscriptions are on Geminga.
 func (j *Job) linkWithKeys(ctx context.Context, ns *namespace) error {
 	parts := slices.DeleteFunc(partitionsOf(ns), func(p *partition) bool {
-		_, begun := p.from.internal.Acknowledged[naming.CompactionSubscription]
+		_, begun := p.from.internal.Cursors[naming.CompactionSubscription]
 		return !begun && !p.from.compacted() && p.from.hold == nil
 	})
 	if err := j.lookAt(ctx, parts); err != nil {

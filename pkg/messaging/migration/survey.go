@@ -109,8 +109,8 @@ func (v *view) hasSent(to *cluster, earlier view) bool {
 }
 
 func (v *view) hasPassed(to *cluster, entry adminclient.Position) bool {
-	sent, known := v.internal.Acknowledged[naming.ReplicatorSubscription(to.name)]
-	return known && !sent.Before(entry)
+	sent, known := v.internal.Cursors[naming.ReplicatorSubscription(to.name)]
+	return known && !sent.Acknowledged.Before(entry)
 }
 
 // durable returns the names of the subscriptions that are moved.
