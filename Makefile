@@ -246,7 +246,7 @@ campaign.replication: build ## three clusters replicate for ten minutes, with ki
 	$(INTEGRATION) -timeout 60m -v -run '^TestThreeClusters' ./replication -bin ../../$(BIN) -replication.for 10m $(ARGS)
 
 campaign.pulsar: build ## replicate with Pulsar 4.2.4 and 5.0.1, both ways; needs Maven and Java 21
-	$(INTEGRATION) -timeout 30m -v -run '^TestWithPulsar$$' ./replication -bin ../../$(BIN) -pulsar 4.2.4,5.0.1 $(ARGS)
+	$(INTEGRATION) -timeout 30m -v -run '^TestWithPulsar' ./replication -bin ../../$(BIN) -pulsar 4.2.4,5.0.1 $(ARGS)
 
 campaign.bank: build ## transactions of both protocols move amounts for ten minutes, while brokers and bookies are killed
 	$(INTEGRATION) -timeout 60m -v -run '^TestBank$$' ./cluster -bin ../../$(BIN) -bank.for 10m $(ARGS)

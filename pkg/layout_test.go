@@ -25,7 +25,7 @@ type rules struct {
 }
 
 var layout = map[string]rules{
-	"broker":              {"auth authz balancer catalog entryformat eventloop groupoffsets ingress lifecycle managedledger metadata metastore naming ownership policy replicator schema serving stats sweep topic tracing transactions txn", true, true},
+	"broker":              {"auth authz balancer catalog entryformat eventloop groupoffsets ingress lifecycle managedledger metadata metastore naming ownership peerclients policy replicator schema serving stats sweep topic tracing transactions txn", true, true},
 	"broker/balance":      {"", false, false},
 	"broker/balancer":     {"balance catalog jobs ledger lifecycle metadata metastore naming ownership serving", true, true},
 	"broker/catalog":      {"auth authz jobs ledger lifecycle managedledger metadata metastore naming policy schema topic", true, true},
@@ -36,11 +36,13 @@ var layout = map[string]rules{
 	"broker/lifecycle":    {"ledger schema", false, false},
 	"broker/metastore":    {"jobs lifecycle managedledger metadata schema", false, false},
 	"broker/ownership":    {"catalog jobs ledger lifecycle metadata metastore naming series", true, true},
-	"broker/replicator":   {"auth catalog certs client entryformat executor jobs kafkabatch ledger metadata metastore naming protocol pulsarpb replication schema series serving topic", true, true},
+	"broker/replicator":   {"adminclient auth catalog certs client entryformat executor jobs kafkabatch ledger metadata metastore naming protocol pulsarpb replication schema series serving topic", true, true},
 	"broker/serving":      {"auth authz catalog compaction entryformat executor groupoffsets jobs kafkabatch kafkareaders ledger lifecycle managedledger metastore naming numbering offsetlog ownership policy pulsarpb replication schema series topic txn txnbuffer", true, true},
 	"broker/stats":        {"auth balance balancer executor ingress kafkareaders managedledger metadata naming ownership schema series serving sweep topic", false, true},
 	"broker/sweep":        {"catalog jobs kafkareaders lifecycle metadata metastore naming ownership serving topic", true, true},
 	"broker/statelog":     {"catalog executor jobs ledger lifecycle managedledger metadata naming ownership", true, true},
+
+	"broker/peerclients": {"metadata metastore", true, true},
 
 	"cli":          {"configs groups manage messages migrate monitor policies regions session", false, false},
 	"cli/brokers":  {"adminclient client contexts naming session", false, false},
@@ -57,7 +59,7 @@ var layout = map[string]rules{
 	"cli/terminal": {"", true, true},
 	"cli/units":    {"", false, false},
 
-	"frontend/admin":               {"auth authz balancer broker browse catalog entryformat health inventory jobs kafkaadmin kafkagroups ledger lifecycle managedledger naming origin overview ownership policy replicator schema serving stats textfile topic transactions txn txnstate", true, false},
+	"frontend/admin":               {"auth authz balancer broker browse catalog entryformat health inventory jobs kafkaadmin kafkagroups ledger lifecycle managedledger naming origin overview ownership policy replication replicator schema serving stats textfile topic transactions txn txnstate", true, false},
 	"broker/transactions":          {"auth authz catalog jobs lifecycle managedledger naming ownership recordcodec series statelog txn txnstate", true, true},
 	"broker/transactions/txnstate": {"recordcodec", false, false},
 
@@ -71,7 +73,7 @@ var layout = map[string]rules{
 	"frontend/kafka/group":       {"recordcodec", false, false},
 	"frontend/kafka/operate":     {"auth authz catalog coordinator group kafkaadmin naming policy topicconfig", false, false},
 	"frontend/kafka/topicconfig": {"kafkabatch policy", false, false},
-	"frontend/pulsar":            {"auth authz broker catalog entryformat eventloop executor ingress ledger lifecycle managedledger metadata metastore naming ownership protocol pulsarpb replication schema serving statelog topic tracing transactions txn txnstate", true, true},
+	"frontend/pulsar":            {"auth authz broker catalog entryformat eventloop executor ingress ledger lifecycle managedledger metadata metastore naming ownership peerclients protocol pulsarpb replication schema serving statelog topic tracing transactions txn txnstate", true, true},
 	"frontend/restproducer":      {"authz client gateway health naming pulsarpb schema schemacodec textfile", false, true},
 	"frontend/websocket":         {"auth authz client gateway health naming pulsarpb", true, true},
 

@@ -5,6 +5,9 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -69,6 +72,31 @@ func startPulsar(t *testing.T, name, version string) *region {
 	return newRegion(t, name, p, url)
 }
 
+// in returns the region for a subtest.
+func (r *region) in(t *testing.T) *region {
+	other := *r
+	other.t = t
+	return &other
+}
+
+func (r *region) isPulsar() bool { return strings.HasPrefix(r.broker.Name, "pulsar") }
+
+// wipe sets a standalone up anew, under its name and at its addresses.
+func (r *region) wipe() {
+	r.t.Helper()
+	r.broker.Kill()
+	for _, data := range []string{"standalone", "metadata", "bookkeeper"} {
+		testkit.AllSucceed(r.t, os.RemoveAll(filepath.Join(filepath.Dir(r.broker.Log), data)))
+	}
+	ctx := testkit.Deadline(r.t, 5*time.Minute)
+	if r.isPulsar() {
+		testkit.AllSucceed(r.t, r.broker.Start(), realpulsar.WaitReady(ctx, r.broker))
+	} else {
+		testkit.Restart(ctx, r.t, r.broker)
+	}
+	r.client = testkit.NewClient(r.t, r.url)
+}
+
 func (r *region) must(method, path, body string) string {
 	r.t.Helper()
 	return testkit.MustAdmin(r.t, r.broker, method, path, body)
@@ -86,12 +114,26 @@ func namesOf(all []*region) string {
 // introduce registers the regions with each other, and creates the tenant acme.
 func introduce(all ...*region) {
 	for _, r := range all {
-		for _, other := range all {
-			if other != r {
-				r.must("PUT", "clusters/"+other.name, other.record)
-			}
+		r.meet(all)
+	}
+}
+
+func (r *region) meet(all []*region) {
+	for _, other := range all {
+		if other != r {
+			r.must("PUT", "clusters/"+other.name, other.record)
 		}
-		r.must("PUT", "tenants/acme", `{"allowedClusters":`+namesOf(all)+`}`)
+	}
+	tenant := `{"allowedClusters":` + namesOf(all) + `}`
+	r.create("tenants/acme", tenant)
+	r.must("POST", "tenants/acme", tenant)
+}
+
+// create may come after another region's replicator, for which a standalone creates tenants and namespaces.
+func (r *region) create(path, body string) {
+	r.t.Helper()
+	if status, text := testkit.AdminCall(r.t.Context(), r.broker, "PUT", path, body); status >= 300 && status != http.StatusConflict {
+		r.t.Fatalf("PUT %s: %d %s", path, status, text)
 	}
 }
 
@@ -111,6 +153,7 @@ func restPath(topicName string) string { return strings.Replace(topicName, "://"
 // stats has what both kinds of broker show. It is empty while the topic is missing or moves.
 type stats struct {
 	MsgInCounter  int64
+	StorageSize   int64
 	Replication   map[string]*topic.ReplicatorStats
 	Subscriptions map[string]struct{ MsgBacklog int64 }
 }

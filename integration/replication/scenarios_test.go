@@ -62,6 +62,7 @@ func TestWithPulsar(t *testing.T) {
 			kafka := freeAddr(t)
 			ours, theirs := startGeminga(t, "geminga", kafkaSets(kafka)...), startPulsar(t, "pulsar", version)
 			scenarios(t, ours, theirs, kafka)
+			t.Run("encryption is required there", func(t *testing.T) { encrypted(t, ours.in(t), theirs.in(t)) })
 			t.Run("global topic policies", func(t *testing.T) {
 				const events = "persistent://acme/plain/__change_events"
 				theirs.publish("persistent://acme/plain/global", "m")
@@ -109,23 +110,22 @@ func scenarios(t *testing.T, ours, theirs *region, kafka string) {
 	introduce(ours, theirs)
 	share("plain", false, ours, theirs)
 	share("once", true, ours, theirs)
-	in := func(t *testing.T, r *region) *region {
-		return &region{t, r.name, r.broker, r.url, r.client, r.link, r.record}
-	}
-	t.Run("interleaved producers, and links that break", func(t *testing.T) { interleaved(t, in(t, ours), in(t, theirs)) })
+	t.Run("interleaved producers, and links that break", func(t *testing.T) { interleaved(t, ours.in(t), theirs.in(t)) })
 	for _, way := range [][2]*region{{ours, theirs}, {theirs, ours}} {
 		for name, scenario := range map[string]func(*testing.T, *region, *region){
 			"schemas": schemas, "partitions": partitions, "chunks and replicate_to": chunks, "a consumer changes sides": changeSides,
+			"the largest messages": largest, "odd names": oddNames, "a schema before the first message": schemaFirst,
+			"a dead letter": deadLetter, "exclusive access there": exclusiveThere,
 		} {
-			t.Run(name+" from "+way[0].name, func(t *testing.T) { scenario(t, in(t, way[0]), in(t, way[1])) })
+			t.Run(name+" from "+way[0].name, func(t *testing.T) { scenario(t, way[0].in(t), way[1].in(t)) })
 		}
 	}
-	t.Run("only what is committed", func(t *testing.T) { transactions(t, in(t, ours), in(t, theirs), kafka) })
+	t.Run("only what is committed", func(t *testing.T) { transactions(t, ours.in(t), theirs.in(t), kafka) })
 	t.Run("Kafka's records for Pulsar's consumers", func(t *testing.T) {
 		const name = "persistent://acme/plain/converted"
 		ours.must("PUT", restPath(name)+"/partitions", "1")
 		produceRecords(t, kafka, "converted", "k1", "k2")
-		m := in(t, theirs).receive(pulsar.ConsumerOptions{Topic: name, SubscriptionName: "s"}, 2)[1]
+		m := theirs.in(t).receive(pulsar.ConsumerOptions{Topic: name, SubscriptionName: "s"}, 2)[1]
 		if m.Key() != "k2" || len(m.Payload()) != 400 || m.Properties()["k"] != "h" || m.GetReplicatedFrom() != ours.name {
 			t.Errorf("key %q, %d bytes, properties %v, from %q", m.Key(), len(m.Payload()), m.Properties(), m.GetReplicatedFrom())
 		}
@@ -160,8 +160,9 @@ func interleaved(t *testing.T, both ...*region) {
 	}
 	for round := range uint64(rounds) {
 		for i, r := range both {
-			r.await(name, "a connection", func(st stats) bool {
-				return st.Replication[both[1-i].name] != nil && st.Replication[both[1-i].name].Connected
+			to := both[1-i]
+			r.await(name, "a connection", func(st stats) bool { // a Pulsar gets one only for a message
+				return st.Replication[to.name] != nil && (st.Replication[to.name].Connected || to.isPulsar())
 			})
 			r.link.SetRoundTrip(400 * time.Millisecond)
 		}

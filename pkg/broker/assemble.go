@@ -8,6 +8,7 @@ import (
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/broker/peerclients"
 	"geminga/pkg/broker/replicator"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
@@ -34,7 +35,9 @@ func (s *Server) assemble() (err error) {
 	if s.Owners, err = ownership.New(s.ownershipOptions(), s.Metadata, s.Catalog.Namespaces, s.Lifecycle); err != nil {
 		return err
 	}
-	s.Replicators = replicator.New(o.Replication, replicator.Self{Cluster: o.ClusterName, Version: o.Version}, s.log, s.Metadata, s.Catalog)
+	self := replicator.Self{Cluster: o.ClusterName, Version: o.Version, MaxMessageSize: o.MaxMessageSize}
+	s.Replicators = replicator.New(o.Replication, self, s.log, s.Metadata, s.Catalog)
+	s.PeerClients = peerclients.New(s.Metadata, s.log)
 	if o.Transactions.Enabled {
 		if s.Transactions, err = transactions.New(o.Transactions, s.transactionsEnv()); err != nil {
 			return err
@@ -119,6 +122,7 @@ func (s *Server) servingOptions() serving.Options {
 	return serving.Options{
 		ClusterName: o.ClusterName, Loops: o.Loops, ExecutorThreads: o.ExecutorThreads, DynamicOptions: o.ofTopics(),
 		Compaction: o.Compaction, Ledger: o.Ledger, Cache: o.Cache, Bookies: o.Bookies, Logger: s.log, MeterProvider: o.MeterProvider,
+		MaxMessageSize: o.MaxMessageSize,
 
 		Verify:           verify,
 		KnowsAllSettings: s.Settings.synced,

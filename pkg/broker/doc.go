@@ -9,7 +9,7 @@
 //	ownership   who owns a bundle; lookups; addresses
 //	serving     open topics; admits producers and consumers; applies policies
 //	gateway     a client inside the broker, for the front ends that serve any topic
-//	replicator  sends messages and positions to other clusters
+//	replicator  sends messages and positions to other clusters; peerclients tells a Pulsar's replicators from clients
 //	statelog    state machines that move and are fenced like topics
 //	transactions  their coordinators
 //	kafkaadmin  what the admin REST may ask of the front end for Kafka

@@ -14,6 +14,7 @@ import (
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/broker/peerclients"
 	"geminga/pkg/broker/replicator"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
@@ -37,6 +38,7 @@ type Core struct {
 	Settings  *DynamicConfig
 
 	Replicators  *replicator.Manager
+	PeerClients  *peerclients.Table
 	Transactions *transactions.Service // nil: they are off
 }
 
@@ -91,6 +93,7 @@ func (s *Server) start() {
 		s.Catalog.Follow(s.Topics.ApplyPolicies)
 		watch(ctx, groupoffsets.Prefix, s.Topics.Groups.Changed)
 		watch(ctx, metadata.ClustersPrefix, s.Replicators.ClustersChanged)
+		watch(ctx, metadata.PeerClientsPrefix, s.PeerClients.Changed)
 		if s.Options.Settings != nil {
 			watch(ctx, metadata.SettingsPrefix, s.Settings.changed)
 		}

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"net/http"
 	"strconv"
+	"time"
 
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/client"
@@ -18,62 +18,39 @@ import (
 
 // The functions in this file wait for another cluster.
 
-// errNoTopic says that the other cluster lacks the topic, and that there is no reason to create it.
-var errNoTopic = errors.New("the topic does not exist there")
+// Why a replicator stays without a session, although nothing is wrong.
+var (
+	errNoTopic   = errors.New("the topic does not exist there, and there is no reason to create it")
+	errNotNeeded = errors.New("there is nothing to send")
+)
 
-// prepareTopic makes sure that a topic is of the same kind in another cluster, and has at least as many partitions. A producer must
-// not come first: it could make that cluster create the topic in its own way.
-func (m *Manager) prepareTopic(ctx context.Context, to *remote, name naming.TopicName, create bool) error {
-	here, err := m.catalog.Partitions(ctx, name.Partitioned())
+// attempt says what a replicator connects for.
+type attempt struct {
+	create bool // the topic there
+	needed bool // it has something to send
+	kafka  bool // it announces Kafka's batches
+	rename bool // see errEarlierLog
+}
+
+// connect opens the session. Without anything to send it only checks that a Pulsar can be reached: while a replicator is
+// connected there, no producer gets exclusive access.
+func (s *session) connect(ctx context.Context, to *remote, a attempt) error {
+	r := s.replicator
+	if err := r.manager.prepareTopic(ctx, to, r.topic.name, a.create); err != nil {
+		return err
+	}
+	broker, err := to.Broker(ctx)
 	if err != nil {
 		return err
 	}
-	if here > 0 {
-		name = name.Partitioned()
+	if !broker.IsGeminga() && !a.needed {
+		return errNotNeeded
 	}
-	for attempt := 0; ; attempt++ {
-		missing, enough, err := to.comparePartitions(ctx, name, here)
-		switch {
-		case err != nil || enough:
-			return err
-		case !create:
-			return errNoTopic
-		case here == 0 && (m.opts.NoTopicCreation || !name.IsPersistent() || len(to.webURLs) == 0):
-			return nil // the producer may create it
-		case m.opts.NoTopicCreation || attempt > 0:
-			return fmt.Errorf("%w: %s has %d partitions here, and there it is missing or has fewer", errRefused, name, here)
-		}
-		if err := to.createOrGrow(ctx, name, here, missing); err != nil {
-			return err
-		}
-	}
+	return s.open(ctx, to, a)
 }
 
-func (r *remote) comparePartitions(ctx context.Context, name naming.TopicName, here int) (missing, enough bool, _ error) {
-	there, err := r.Partitions(ctx, name.String())
-	switch {
-	case client.HasCode(err, pulsarpb.ServerError_TopicNotFound), here > 0 && there == 0 && err == nil && !name.IsPersistent():
-		return true, false, nil
-	case err != nil:
-		return false, false, err
-	case (here == 0) != (there == 0):
-		return false, false, fmt.Errorf("%w: %s has %d partitions here and %d there, where 0 is a topic without any", errRefused, name, here, there)
-	}
-	return false, there >= here, nil
-}
-
-func (r *remote) createOrGrow(ctx context.Context, name naming.TopicName, partitions int, missing bool) error {
-	switch {
-	case partitions == 0:
-		return r.changeTopic(ctx, http.MethodPut, name, "", "")
-	case missing:
-		return r.changeTopic(ctx, http.MethodPut, name, "/partitions?createLocalTopicOnly=true", strconv.Itoa(partitions))
-	}
-	return r.changeTopic(ctx, http.MethodPost, name, "/partitions?updateLocalTopicOnly=true", strconv.Itoa(partitions))
-}
-
-// open registers the session's producer. kafka announces Kafka's batches.
-func (s *session) open(ctx context.Context, to *remote, kafka, create bool) (err error) {
+// open registers the session's producer.
+func (s *session) open(ctx context.Context, to *remote, a attempt) (err error) {
 	r := s.replicator
 	m, name := r.manager, r.topic.name
 	o := client.PipeOptions{
@@ -81,14 +58,18 @@ func (s *session) open(ctx context.Context, to *remote, kafka, create bool) (err
 		ConnectionGroup: strconv.Itoa(int(crc32.ChecksumIEEE([]byte(name.String())) % uint32(m.opts.Connections))),
 		Receipt:         s.receive, Writable: r.wake, Ended: func(err error) { r.exec.PostFunc(func() { r.ended(s, err) }) },
 	}
-	if s.announcedKafka = kafka; kafka {
+	s.remote, s.announcedKafka, s.renamed = to, a.kafka, a.rename
+	if a.rename {
+		o.Name += "-" + r.topic.log
+	}
+	if a.kafka {
 		o.Metadata[replication.KeyKafka] = "true"
 	}
-	if !create { // the topic may be in the middle of its deletion
+	if !a.create { // the topic may be in the middle of its deletion
 		o.Metadata[serving.KeyExisting] = "true"
 	}
 	s.pipe, err = to.OpenPipe(ctx, o)
-	if !create && client.HasCode(err, pulsarpb.ServerError_TopicNotFound) {
+	if !a.create && client.HasCode(err, pulsarpb.ServerError_TopicNotFound) {
 		return errNoTopic
 	}
 	if client.HasCode(err, pulsarpb.ServerError_IncompatibleSchema) { // a Pulsar that enforces validation wants one, and any of its own will do
@@ -97,9 +78,26 @@ func (s *session) open(ctx context.Context, to *remote, kafka, create bool) (err
 		}
 	}
 	if err == nil {
-		s.bySource = s.pipe.Features().GetSupportsReplDedupByLidAndEid()
+		broker := s.pipe.Broker()
+		s.bySource, s.toPulsar = broker.Features.GetSupportsReplDedupByLidAndEid(), !broker.IsGeminga()
 	}
 	return err
+}
+
+// identifyTimeout is short, because the replicator takes no other step meanwhile.
+const identifyTimeout = 5 * time.Second
+
+// identify returns a name for the log that the session writes to. If the other cluster does not tell when that was created, the
+// connection stands for it: no cluster is set up anew while one lasts.
+func (s *session) identify(ctx context.Context) string {
+	if admin := s.remote.admin; admin != nil {
+		ctx, cancel := context.WithTimeout(ctx, identifyTimeout)
+		defer cancel()
+		if created, err := admin.Created(ctx, s.replicator.topic.name); err == nil {
+			return "created " + created
+		}
+	}
+	return "connection " + s.pipe.Broker().Connection
 }
 
 // translate returns the other cluster's version of a schema; nil if the schema has been deleted here.

@@ -4,7 +4,7 @@
 //	Manager                 a client and an admin client for each cluster    manager.go, peer.go, remote.go
 //	  topicReplicators      one topic's replicators                          topic.go
 //	    subscriptionSync    snapshots and updates                            subscriptions.go
-//	    replicator          a consumer here and a producer there             replicator.go, connect.go, markers.go
+//	    replicator          a consumer here and a producer there             replicator.go, connect.go, partitions.go, markers.go, idle.go
 //	      session           one registration of that producer                session.go
 //
 // A topicReplicators runs on its topic's executor, and a replicator on that of its subscription. What waits for another cluster
@@ -23,4 +23,5 @@
 //     pile up in its backlog (TestEntriesOfOthersNeedNoConnection).
 //   - A replicator that has nothing to send does not create its topic in the other cluster again, or two clusters could never delete
 //     one (TestDeletedTopicStaysDeleted).
+//   - A replicator is connected to a Pulsar only while it has something to send (TestAPulsarGetsNoIdleProducer).
 package replicator

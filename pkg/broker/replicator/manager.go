@@ -43,6 +43,9 @@ type Manager struct {
 	opts    Options
 	cluster string
 	version string
+
+	maxMessageSize int
+
 	life    context.Context
 	log     *slog.Logger
 	catalog *catalog.Catalog
@@ -52,8 +55,11 @@ type Manager struct {
 	warned time.Time // of snapshots
 }
 
-// Self is how a broker names itself to other clusters.
-type Self struct{ Cluster, Version string }
+// Self describes this broker.
+type Self struct {
+	Cluster, Version string
+	MaxMessageSize   int
+}
 
 // New returns a manager that is connected to nothing.
 func New(o Options, self Self, log *slog.Logger, meta *metastore.Store, records *catalog.Catalog) *Manager {
@@ -64,7 +70,10 @@ func New(o Options, self Self, log *slog.Logger, meta *metastore.Store, records 
 			return (&net.Dialer{}).DialContext(ctx, "tcp", address)
 		}
 	}
-	return &Manager{opts: o, cluster: self.Cluster, version: self.Version, life: meta.Life.Context, log: log, catalog: records, peers: map[string]*peer{}}
+	return &Manager{
+		opts: o, cluster: self.Cluster, version: self.Version, maxMessageSize: self.MaxMessageSize,
+		life: meta.Life.Context, log: log, catalog: records, peers: map[string]*peer{},
+	}
 }
 
 // ClustersChanged takes changed records of clusters from a watch. The replicators to those connect again.

@@ -19,6 +19,7 @@ const (
 // queuedMarker waits until the other cluster has all entries up to a position.
 type queuedMarker struct {
 	replication.Marker
+	log    string // the other cluster's, as the topic knew it; a Response is for any
 	after  ledger.Position
 	queued time.Time
 	done   func(ok bool) // on the replicator's executor
@@ -39,17 +40,18 @@ func (q *markerQueue) expire(upTo time.Time) {
 	}
 }
 
-// queue has a marker sent behind the entries up to a position. done may be nil. Any goroutine.
-func (r *replicator) queue(m replication.Marker, after ledger.Position, done func(ok bool)) {
-	if done == nil {
-		done = func(bool) {}
+// queue has a marker sent. Its done may be nil. Any goroutine.
+func (r *replicator) queue(m queuedMarker) {
+	m.queued = time.Now()
+	if m.done == nil {
+		m.done = func(bool) {}
 	}
 	r.exec.PostFunc(func() {
 		if r.stopped || r.markers.len() == maxMarkers {
-			done(false)
+			m.done(false)
 			return
 		}
-		r.markers.waiting = append(r.markers.waiting, queuedMarker{m, after, time.Now(), done})
+		r.markers.waiting = append(r.markers.waiting, m)
 		r.advance()
 	})
 }
@@ -60,9 +62,13 @@ func (r *replicator) sendMarkers() {
 		return
 	}
 	q.expire(time.Now().Add(-r.manager.opts.SnapshotTimeout))
-	if s != nil {
+	if s != nil && s.log != "" {
 		acknowledged := r.consumer.Acknowledged()
 		q.waiting = slices.DeleteFunc(q.waiting, func(m queuedMarker) bool {
+			if m.Type != replication.Response && m.log != s.log {
+				m.done(false)
+				return true
+			}
 			due := !acknowledged.Less(m.after) && len(s.markers) < maxMarkers
 			if due {
 				r.lastUsed = time.Now()

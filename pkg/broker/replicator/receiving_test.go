@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"geminga/pkg/broker/peerclients"
 	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/naming"
@@ -30,12 +31,18 @@ type pulsarReplicator struct {
 
 func newPulsarReplicator(t *testing.T, url, topicName string, credentials client.Credentials) *pulsarReplicator {
 	t.Helper()
-	c := check[*client.Client](t)(client.New(client.Options{URL: url, Replicator: true, Credentials: credentials}))
+	return openAsPulsar(t, client.Options{URL: url, Credentials: credentials}, topicName)
+}
+
+func openAsPulsar(t *testing.T, o client.Options, topicName string) *pulsarReplicator {
+	t.Helper()
+	o.Replicator = true
+	c := check[*client.Client](t)(client.New(o))
 	t.Cleanup(c.Close)
 	p := &pulsarReplicator{t: t, answers: make(chan string, 10)}
 	p.pipe = check[*client.Pipe](t)(c.OpenPipe(t.Context(), client.PipeOptions{
 		Topic: brokertest.Parse(t, topicName), Name: naming.ReplicatorProducer("old", "east"),
-		Receipt: func(sequence, highest uint64) { p.answers <- fmt.Sprint(sequence, ":", highest) },
+		Receipt: func(r client.Receipt) { p.answers <- fmt.Sprint(r.Sequence, ":", r.Highest) },
 		Ended:   func(err error) { p.answers <- err.Error() },
 	}))
 	return p
@@ -139,4 +146,83 @@ func TestBacklogSurvivesPoliciesThatAreOutOfDate(t *testing.T) {
 	east.link.cut(true)
 	east.awaitSent()
 	west.has("a", "b")
+}
+
+func TestAReplicatorDoesNotKeepAConsumerFromGivingASchema(t *testing.T) {
+	east := mesh(t, 1)[0]
+	east.must("PUT", ordersAPI+"/partitions", "2")
+	for _, partition := range []string{"-partition-0", "-partition-1"} {
+		newPulsarReplicator(t, east.broker.Self().ServiceURL, orders+partition, nil)
+		k := brokertest.Connect(t, east.broker)
+		subscribe := brokertest.Subscribing{Topic: orders + partition, Name: "s"}.Command(k.Id())
+		subscribe.Subscribe.Schema = &pulsarpb.Schema{Name: new(""), Type: pulsarpb.Schema_Avro.Enum(), SchemaData: record("").Data}
+		k.Send(subscribe)
+		k.Expect(pulsarpb.BaseCommand_SUCCESS)
+	}
+}
+
+// A dead letter has the properties of the message that it was made of.
+func TestAnEntryWithTheSourcePropertyOfAnother(t *testing.T) {
+	east := mesh(t, 1)[0]
+	old := newPulsarReplicator(t, east.broker.Self().ServiceURL, orders, nil)
+	for i, stale := range []string{"900:5", "1:0", "900:5"} {
+		m := fromOld(stale, 1000)
+		m.Properties = append(m.Properties, fromOld(fmt.Sprint("7:", min(i, 1)), 0).Properties...)
+		old.write(check[[]byte](t)(entryformat.AppendSection(nil, m, fmt.Append(nil, i))), false, stale)
+	}
+	old.send("7:2", 1000, "next")
+	east.has("0", "1", "next")
+}
+
+const javaClient = "Pulsar-Java-v5.0.1"
+
+// toldSize returns the limit that a Java client's producer goes by once it has been let in, and how often it had to connect.
+func (r *region) toldSize(producer string) (size, attempts int) {
+	r.t.Helper()
+	c := check[*client.Client](r.t)(client.New(client.Options{URL: r.broker.Self().ServiceURL, Version: javaClient}))
+	defer c.Close()
+	for attempts = 1; attempts < 5; attempts++ {
+		o := client.PipeOptions{Topic: brokertest.Parse(r.t, orders), Name: producer, Ended: func(error) {}}
+		if pipe, err := c.OpenPipe(r.t.Context(), o); err == nil {
+			return pipe.MaxMessageSize(), attempts
+		}
+	}
+	return 0, attempts
+}
+
+func TestOnlyAPulsarsReplicatorIsToldAHigherLimit(t *testing.T) {
+	east := mesh(t, 1)[0]
+	replicator := naming.ReplicatorProducer("old", "east")
+	wants := func(producer string, size, attempts int) {
+		t.Helper()
+		if gotSize, gotAttempts := east.toldSize(producer); gotSize != size || gotAttempts != attempts {
+			t.Errorf("%s is told %d at attempt %d, want %d at %d", producer, gotSize, gotAttempts, size, attempts)
+		}
+	}
+	wants("a", 5<<20, 1)
+	wants(replicator, 1<<30, 2)
+	wants("b", 5<<20, 2) // it has the replicator's address, role and version
+	wants(replicator, 1<<30, 1)
+	if size := brokertest.Dial(t, east.broker).Handshake().GetMaxMessageSize(); size != 5<<20 {
+		t.Errorf("another client is told %d", size)
+	}
+
+	brokertest.Eventually(t, "it is stored", func() bool {
+		return len(check[[]metadata.Item](t)(east.broker.Metadata.List(t.Context(), metadata.PeerClientsPrefix))) == 1
+	})
+	east.crash()
+	key := peerclients.KeyOf("127.0.0.1:1", "", javaClient)
+	brokertest.Eventually(t, "the next broker knows it", func() bool { return east.broker.PeerClients.Guess(key) })
+	wants(replicator, 1<<30, 1)
+}
+
+func TestAnEntryThatNoConsumerCouldTakeStopsOnlyItsTopic(t *testing.T) {
+	east := mesh(t, 1, func(o *brokertest.Options) { o.MaxMessageSize = 1024 })[0]
+	east.toldSize(naming.ReplicatorProducer("old", "east"))
+	old := openAsPulsar(t, client.Options{URL: east.broker.Self().ServiceURL, Version: javaClient}, orders)
+	old.send("7:0", 1000, strings.Repeat("x", 11_000))
+	old.write(check[[]byte](t)(entryformat.AppendSection(nil, fromOld("7:1", 1000), make([]byte, 20_000))), false, client.ErrProducerClosed.Error())
+	if n := east.stats(ordersAPI).MsgInCounter; n != 1 {
+		t.Errorf("%d messages are stored", n)
+	}
 }

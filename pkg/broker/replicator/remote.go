@@ -6,8 +6,6 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -15,8 +13,8 @@ import (
 	"time"
 
 	"geminga/pkg/broker/catalog"
+	"geminga/pkg/messaging/adminclient"
 	"geminga/pkg/messaging/client"
-	"geminga/pkg/messaging/naming"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/certs"
 )
@@ -47,6 +45,7 @@ type remote struct {
 	files       *certs.Source // nil: without TLS
 	dial        func(ctx context.Context, address string) (net.Conn, error)
 	webURLs     []string
+	admin       *adminclient.Client // nil: the record has no address for it
 	transport   *http.Transport
 }
 
@@ -68,6 +67,9 @@ func openRemote(m *Manager, record catalog.Cluster) (_ *remote, err error) {
 	}
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return r.connect(ctx, address) }
 	r.transport = &http.Transport{DialContext: dial, DialTLSContext: dial, IdleConnTimeout: keepAlive}
+	if len(r.webURLs) > 0 {
+		r.admin = adminclient.New(adminclient.Options{URLs: r.webURLs, Transport: r, Timeout: operationTimeout, UserAgent: "Geminga/" + m.version})
+	}
 	r.Client, err = client.New(client.Options{
 		URL: brokers, Credentials: r.credentials.Credentials, ListenerName: d.ListenerName, Version: "Geminga " + m.version + " replicator",
 		OperationTimeout: operationTimeout, KeepAlive: keepAlive, Dial: r.connect, Replicator: true,
@@ -161,32 +163,4 @@ func (r *remote) RoundTrip(request *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	return r.transport.RoundTrip(request)
-}
-
-// changeTopic makes a request of the admin API about a topic. That the topic exists already is no error.
-func (r *remote) changeTopic(ctx context.Context, method string, name naming.TopicName, rest, body string) (err error) {
-	path := "/admin/v2/" + name.Domain + "/" + name.NamespaceName().String() + "/" + url.PathEscape(name.Local) + rest
-	err = fmt.Errorf("%w: it has no serviceUrl, or with TLS no serviceUrlTls, to create %s by", errRefused, name)
-	for _, web := range r.webURLs {
-		var request *http.Request
-		if request, err = http.NewRequestWithContext(ctx, method, web+path, strings.NewReader(body)); err != nil {
-			return err
-		}
-		request.Header.Set("Content-Type", "application/json")
-		var answer *http.Response
-		if answer, err = (&http.Client{Transport: r}).Do(request); err == nil {
-			return outcomeOf(answer, method+" "+path)
-		}
-	}
-	return err
-}
-
-func outcomeOf(answer *http.Response, request string) error {
-	defer answer.Body.Close()
-	if answer.StatusCode < 300 || answer.StatusCode == http.StatusConflict {
-		return nil
-	}
-	var refusal struct{ Reason string }
-	_ = json.NewDecoder(io.LimitReader(answer.Body, 64<<10)).Decode(&refusal) // the status is enough
-	return fmt.Errorf("%w: %s: %s %.300s", errRefused, request, answer.Status, refusal.Reason)
 }

@@ -45,8 +45,11 @@ type replicator struct {
 	consumer *topic.Consumer // nil: the topic has closed it
 	session  *session        // nil: not connected
 	stopped  bool
-	eager    bool // connect also without anything to send
+	eager    bool // try to connect also without anything to send
 	fresh    bool // and create the topic for that
+	expected bool // a non-persistent topic has producers, whose messages cannot wait for a session
+	accepted bool // see topic.Replication.Accepted
+	rename   bool // see errEarlierLog
 	kafka    bool // the other cluster takes Kafka's batches, and one has come up
 	busy     bool // a goroutine is connecting, or registering a schema
 	paused   bool
@@ -61,6 +64,7 @@ type replicator struct {
 	atConnect bool // the failure is over with the next connection, and not only with the next receipt
 	out       series.Meter
 	lastUsed  time.Time
+	idle      idleWatch
 }
 
 // wake posts advance. Any goroutine.
@@ -92,6 +96,7 @@ func (r *replicator) stop() {
 	if r.retry != nil {
 		r.retry.Stop()
 	}
+	r.idle.stop()
 	if c := r.consumer; c != nil {
 		r.consumer = nil
 		c.Close(nil)
@@ -106,9 +111,11 @@ func (r *replicator) advance() {
 	switch s := r.session; {
 	case r.busy || r.retry != nil:
 	case s == nil:
-		if r.eager || r.paused || r.markers.len() > 0 {
+		if r.eager || r.needsSession() {
 			r.connect()
 		}
+	case s.log == "" && r.markers.len() > 0:
+		r.identify(s)
 	case !r.paused || s.inFlight() > 0:
 	case r.kafka && !s.announcedKafka:
 		r.disconnect()
@@ -127,6 +134,8 @@ func (r *replicator) advance() {
 	r.consumer.Resume()
 }
 
+func (r *replicator) needsSession() bool { return r.paused || r.expected || r.markers.len() > 0 }
+
 // acknowledge moves the subscription over the entries that have their receipts or need none.
 func (r *replicator) acknowledge() {
 	to, s := r.skipped, r.session
@@ -139,6 +148,7 @@ func (r *replicator) acknowledge() {
 			r.setFailure(nil)
 		}
 		if err != nil {
+			r.rename = r.rename || errors.Is(err, errEarlierLog)
 			r.disconnect()
 			r.fail(err, false)
 		}
@@ -185,7 +195,7 @@ func (r *replicator) send(at ledger.Position, entry []byte) bool {
 	}
 	c := replication.Copy{From: r.manager.cluster, Position: at, Kafka: entryformat.IsKafkaEntry(entry)}
 	if c.Kafka {
-		if r.kafka = s.pipe.Features().GetSupportsKafkaBatches(); !r.kafka {
+		if r.kafka = s.pipe.Broker().Features.GetSupportsKafkaBatches(); !r.kafka {
 			return r.send(at, kafkabatch.ToPulsar(entry))
 		}
 		if !s.announcedKafka {
@@ -234,34 +244,67 @@ func (r *replicator) background(work func(context.Context) error, done func(erro
 
 func (r *replicator) connect() {
 	s := &session{replicator: r, schemas: map[int64][]byte{}}
-	create, kafka := r.fresh || r.paused || !r.topic.name.IsPersistent(), r.kafka
+	a := attempt{create: r.fresh || r.paused || !r.topic.name.IsPersistent(), needed: r.needsSession(), kafka: r.kafka, rename: r.rename}
 	r.kafka = false // the next try learns again whether the other cluster takes them
 	r.background(func(ctx context.Context) error {
-		return r.peer.use(ctx, func(to *remote) error {
-			if err := r.manager.prepareTopic(ctx, to, r.topic.name, create); err != nil {
-				return err
-			}
-			return s.open(ctx, to, kafka, create)
-		})
+		return r.peer.use(ctx, func(to *remote) error { return s.connect(ctx, to, a) })
 	}, func(err error) {
 		switch {
 		case errors.Is(err, errNoTopic):
 			r.eager = false
 			r.markers.expire(time.Now())
 			r.setFailure(nil)
+		case errors.Is(err, errNotNeeded):
+			r.eager, r.fresh = false, false
+			r.setFailure(nil)
 		case err != nil:
 			r.fail(err, true)
 		case r.stopped:
 			s.close()
 		default:
-			r.session, r.kafka, r.eager, r.fresh, s.since, r.lastUsed = s, kafka, true, false, time.Now(), time.Now()
-			if r.atConnect {
-				r.setFailure(nil)
-			}
-			if s.ended != nil {
-				r.ended(s, s.ended)
-			}
+			r.begin(s)
 		}
+	})
+}
+
+func (r *replicator) begin(s *session) {
+	s.since = time.Now()
+	r.session, r.lastUsed = s, s.since
+	r.kafka, r.eager, r.fresh = s.announcedKafka, !s.toPulsar, false
+	if r.atConnect {
+		r.setFailure(nil)
+	}
+	if s.toPulsar {
+		r.leaveSoon(s)
+	}
+	if s.ended != nil {
+		r.ended(s, s.ended)
+	}
+}
+
+// identify finds out which log a session writes to, before any marker is sent there.
+func (r *replicator) identify(s *session) {
+	var log string
+	r.background(func(ctx context.Context) error {
+		log = s.identify(ctx)
+		return nil
+	}, func(error) {
+		if r.session == s {
+			s.log = log
+			r.topic.exec.PostFunc(func() { r.topic.positions.setLog(r.peer.name, log) })
+		}
+	})
+}
+
+// firstStored takes the position that the first entry of a session has got there.
+func (r *replicator) firstStored(s *session, at ledger.Position) {
+	t, news := r.topic, s.toPulsar && !s.renamed && !r.accepted
+	r.accepted = r.accepted || news
+	t.exec.PostFunc(func() {
+		if news && t.part.Running() {
+			t.part.SetAccepted(r.peer.name)
+		}
+		t.positions.stored(r.peer.name, at)
 	})
 }
 
@@ -300,15 +343,6 @@ func (r *replicator) disconnect() {
 	if s := r.session; s != nil {
 		r.session, r.paused = nil, r.paused || s.inFlight() > 0
 		s.close()
-	}
-}
-
-// disconnectIfIdle lets the other cluster see that nobody uses the topic.
-func (r *replicator) disconnectIfIdle() {
-	if s := r.session; !r.paused && (s == nil || s.inFlight() == 0) && time.Since(r.lastUsed) >= idleAfter {
-		r.eager = false
-		r.disconnect()
-		r.setFailure(nil)
 	}
 }
 

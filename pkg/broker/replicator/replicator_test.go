@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"geminga/pkg/frontend/admin/inventory"
+	"geminga/pkg/messaging/adminclient"
 	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/replication"
 	"geminga/pkg/messaging/topic"
@@ -478,5 +479,49 @@ func TestAConsumersSubscriptionWithAReplicatorsNameSurvives(t *testing.T) {
 		}
 		check[any](t)(nil, k.Unsubscribe(t.Context()))
 		east.refuses(405, "replicator", "PUT", ordersAPI+"/subscription/"+name, "")
+	}
+}
+
+func TestWhateverIsAcceptedFitsThroughTheLink(t *testing.T) {
+	const most = 1024
+	east, west := pair(t, func(o *brokertest.Options) { o.MaxMessageSize = most })
+	p, accepted, refused := east.producer(client.ProducerOptions{}), 0, 0
+	for padding := 9_000; padding < 10_200; padding += 20 {
+		m := &client.Outgoing{Payload: make([]byte, most), Properties: map[string]string{"p": strings.Repeat("x", padding)}}
+		switch _, err := p.Send(t.Context(), m); {
+		case err == nil:
+			accepted++
+		case client.HasCode(err, pulsarpb.ServerError_NotAllowedError):
+			refused++
+		}
+	}
+	east.awaitSent()
+	if n := len(west.messages(orders)); n != accepted || accepted < 30 || refused == 0 {
+		t.Errorf("%d of %d accepted messages have arrived, and %d were refused", n, accepted, refused)
+	}
+}
+
+func TestAMessageThatJavaConsumersThereWouldDiscardIsNotSent(t *testing.T) {
+	east, west := pair(t, func(o *brokertest.Options) {
+		if o.ClusterName == "west" {
+			o.MaxMessageSize = 1024
+		}
+	})
+	east.publish(strings.Repeat("x", 1025))
+	east.awaitBlocked(west, topic.ReasonPeerRefuses, "maxMessageSize is 1024")
+}
+
+func TestOddNamesAreCreatedAsTheyAre(t *testing.T) {
+	east, west := pair(t)
+	names := []string{"50%off", "a b", "a%20b", "a+b", "a?b#c", "ä"}
+	for _, local := range names {
+		path := adminclient.TopicPath(brokertest.Parse(t, "acme/shop/"+local))
+		east.must("PUT", path+"/partitions", "2")
+		east.send(east.producer(client.ProducerOptions{Topic: "acme/shop/" + local + "-partition-1"}), "m")
+		brokertest.Eventually(t, local, func() bool { return west.stats(path+"-partition-1").MsgInCounter == 1 })
+	}
+	const list = "/persistent/acme/shop/partitioned"
+	if here, there := east.must("GET", list, ""), west.must("GET", list, ""); here != there {
+		t.Errorf("west has %s, want %s", there, here)
 	}
 }

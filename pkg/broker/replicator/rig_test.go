@@ -1,8 +1,11 @@
 package replicator_test
 
 import (
+	"bufio"
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,9 +22,11 @@ import (
 
 	"geminga/pkg/frontend/admin"
 	"geminga/pkg/messaging/client"
+	"geminga/pkg/messaging/protocol"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
+	"geminga/rpc/pulsarpb"
 )
 
 const (
@@ -42,6 +47,8 @@ type region struct {
 	client  *client.Client
 	link    link
 	others  []*region
+	// intercept, if set, may answer a request to the admin REST itself.
+	intercept atomic.Pointer[func(http.ResponseWriter, *http.Request) bool]
 }
 
 // link is the network from one region to all others.
@@ -50,6 +57,8 @@ type link struct {
 	deaf    atomic.Bool // what comes back is lost
 	stalled atomic.Bool // writes wait
 	written atomic.Int64
+	// disguise, if set, changes what the other regions say of themselves.
+	disguise atomic.Pointer[func(*pulsarpb.CommandConnected)]
 
 	mu    sync.Mutex
 	conns []net.Conn
@@ -60,6 +69,7 @@ type linkConn struct {
 	link   *link
 	closed chan struct{}
 	close  func()
+	in     io.Reader
 }
 
 func (l *link) dial(ctx context.Context, address string) (net.Conn, error) {
@@ -84,11 +94,37 @@ func (c *linkConn) Close() error {
 }
 
 func (c *linkConn) Read(b []byte) (n int, err error) {
+	if c.in == nil {
+		if c.in, err = c.greeting(); err != nil {
+			return 0, err
+		}
+	}
 	for {
-		if n, err = c.Conn.Read(b); err != nil || !c.link.deaf.Load() {
+		if n, err = c.in.Read(b); err != nil || !c.link.deaf.Load() {
 			return n, err
 		}
 	}
+}
+
+// greeting returns all that the connection reads, with CONNECTED in disguise.
+func (c *linkConn) greeting() (io.Reader, error) {
+	disguise, in := c.link.disguise.Load(), bufio.NewReader(c.Conn)
+	head, err := in.Peek(4)
+	if disguise == nil || err != nil || head[0] != 0 { // an answer by HTTP begins with a letter
+		return in, err
+	}
+	b := make([]byte, 4+binary.BigEndian.Uint32(head))
+	var frame protocol.Frame
+	var cmd pulsarpb.BaseCommand
+	if _, err := io.ReadFull(in, b); err != nil {
+		return nil, err
+	}
+	if err := errors.Join(frame.Parse(b), frame.Unmarshal(&cmd)); err != nil {
+		return nil, err
+	}
+	(*disguise)(cmd.Connected)
+	b, err = protocol.AppendCommand(nil, &cmd)
+	return io.MultiReader(bytes.NewReader(b), in), err
 }
 
 func (c *linkConn) Write(b []byte) (int, error) {
@@ -126,18 +162,31 @@ func mesh(t *testing.T, n int, change ...func(*brokertest.Options)) []*region {
 		r.start()
 		all = append(all, r)
 	}
-	list, _ := json.Marshal(names)
 	for _, r := range all {
 		r.others = slices.DeleteFunc(slices.Clone(all), func(o *region) bool { return o == r })
-		for _, o := range r.others {
-			r.must("PUT", "/clusters/"+o.name, o.record())
-		}
-		r.must("PUT", "/tenants/acme", fmt.Sprintf(`{"allowedClusters":%s}`, list))
-		r.must("PUT", shopAPI, "")
-		r.must("POST", shopAPI+"/retention", `{"retentionTimeInMinutes":-1,"retentionSizeInMB":-1}`)
-		r.must("POST", shopAPI+"/replication", string(list))
+		r.setUp()
 	}
 	return all
+}
+
+func (r *region) setUp() {
+	names := []string{r.name}
+	for _, o := range r.others {
+		r.must("PUT", "/clusters/"+o.name, o.record())
+		names = append(names, o.name)
+	}
+	list, _ := json.Marshal(names)
+	r.must("PUT", "/tenants/acme", fmt.Sprintf(`{"allowedClusters":%s}`, list))
+	r.must("PUT", shopAPI, "")
+	r.must("POST", shopAPI+"/retention", `{"retentionTimeInMinutes":-1,"retentionSizeInMB":-1}`)
+	r.must("POST", shopAPI+"/replication", string(list))
+}
+
+// wipe replaces the region by an empty one of the same name.
+func (r *region) wipe() {
+	r.bookies = bookietest.New(bookietest.Options{})
+	r.crash()
+	r.setUp()
 }
 
 func pair(t *testing.T, change ...func(*brokertest.Options)) (east, west *region) {
@@ -160,7 +209,11 @@ func (r *region) start() {
 		}
 	})
 	handler := check[http.Handler](r.t)(admin.New(admin.Options{Broker: admin.BrokerOf(r.broker.Server), Authenticator: r.broker.Options.Authenticator}))
-	r.web = httptest.NewServer(handler)
+	r.web = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		if intercept := r.intercept.Load(); intercept == nil || !(*intercept)(w, request) {
+			handler.ServeHTTP(w, request)
+		}
+	}))
 	r.t.Cleanup(r.web.Close)
 	r.client = check[*client.Client](r.t)(client.New(client.Options{URL: r.broker.Self().ServiceURL}))
 	r.t.Cleanup(r.client.Close)

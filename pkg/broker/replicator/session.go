@@ -18,11 +18,16 @@ import (
 // session is one registration of a replicator's producer. Once it is open it belongs to the replicator's executor, except for inbox.
 type session struct {
 	replicator     *replicator
+	remote         *remote
 	pipe           *client.Pipe
 	since          time.Time
 	bySource       bool // receipts name the entries' positions, and not their sequence ids
+	toPulsar       bool
 	announcedKafka bool
-	ended          error // if that came before the replicator had taken the session
+	renamed        bool   // see errEarlierLog
+	hasStored      bool   // the other cluster has stored one of its entries
+	log            string // see identify; empty: not asked yet
+	ended          error  // if that came before the replicator had taken the session
 
 	schemas  map[int64][]byte // the other cluster's versions, by ours
 	frames   *client.Frames   // not yet written
@@ -34,9 +39,9 @@ type session struct {
 
 	inbox struct {
 		sync.Mutex
-		receipts []receipt
+		receipts []client.Receipt
 	}
-	taken []receipt
+	taken []client.Receipt
 }
 
 type receipt struct{ sequence, highest uint64 }
@@ -49,9 +54,9 @@ type sentEntry struct {
 }
 
 // receive runs on the connection's goroutine.
-func (s *session) receive(sequence, highest uint64) {
+func (s *session) receive(r client.Receipt) {
 	s.inbox.Lock()
-	s.inbox.receipts = append(s.inbox.receipts, receipt{sequence, highest})
+	s.inbox.receipts = append(s.inbox.receipts, r)
 	s.inbox.Unlock()
 	s.replicator.wake()
 }
@@ -71,9 +76,6 @@ func schemaOf(meta *entryformat.Metadata) (int64, bool) {
 func (s *session) add(c *replication.Copy, section *entryformat.Section, meta *entryformat.Metadata) error {
 	const commandSize = 64
 	size := len(section.Metadata) + len(section.Body) + len(c.From) + replication.CopyOverhead + commandSize
-	if most := s.pipe.MaxMessageSize(); size > protocol.MaxFrameSize(most) {
-		return fmt.Errorf("%w: the entry %s has %d bytes, and maxMessageSize is %d there", errRefused, c.Position, size, most)
-	}
 	if s.frames == nil {
 		s.frames = client.NewFrames()
 	}
@@ -84,6 +86,9 @@ func (s *session) add(c *replication.Copy, section *entryformat.Section, meta *e
 	})
 	b = c.Append(b, section)
 	protocol.EndSend(b[start:])
+	if most := s.pipe.MaxMessageSize(); len(b)-start > protocol.MaxFrameSize(most) || s.wouldBeDiscarded(section, meta) {
+		return fmt.Errorf("%w: the entry %s has %d bytes, and maxMessageSize is %d there", errRefused, c.Position, len(b)-start, most)
+	}
 	s.frames.Bytes = b
 
 	e := sentEntry{expected: receipt{sequence: meta.SequenceID}, through: c.Position, size: int32(len(b) - start), messages: meta.NumMessages}
@@ -91,7 +96,8 @@ func (s *session) add(c *replication.Copy, section *entryformat.Section, meta *e
 		e.expected = receipt{uint64(c.Position.Ledger), uint64(c.Position.Entry)}
 	}
 	if !s.replicator.topic.name.IsPersistent() { // nothing is sent again, so receipts do not matter
-		s.replicator.out.Add(time.Now(), int64(e.messages), int64(e.size))
+		s.replicator.lastUsed = time.Now()
+		s.replicator.out.Add(s.replicator.lastUsed, int64(e.messages), int64(e.size))
 		return nil
 	}
 	if s.inFlight() == 0 {
@@ -102,6 +108,13 @@ func (s *session) add(c *replication.Copy, section *entryformat.Section, meta *e
 	}
 	s.sent, s.bytes = append(s.sent, e), s.bytes+int(e.size)
 	return nil
+}
+
+// wouldBeDiscarded reports a message that is within the limit here and just above it there. The other cluster would store it, and
+// its Java consumers would acknowledge it as corrupt.
+func (s *session) wouldBeDiscarded(section *entryformat.Section, meta *entryformat.Metadata) bool {
+	size := len(section.Body)
+	return meta.Chunks <= 1 && size > s.pipe.MaxMessageSize() && size <= s.replicator.manager.maxMessageSize
 }
 
 func (s *session) flush() {
@@ -131,7 +144,12 @@ func (s *session) sendMarker(m *replication.Marker, done func(ok bool)) {
 // mostKept bounds the room for entries in flight that a session keeps after a burst.
 const mostKept = 1 << 15
 
-var errReceipt = errors.New("a receipt is not that of the oldest entry without one")
+var (
+	errReceipt = errors.New("a receipt is not that of the oldest entry without one")
+	// errEarlierLog ends a session whose Pulsar drops entries that it has never stored. It keeps the highest position for each name of
+	// a producer, also that of an earlier cluster of our name. The next session has a name of its own.
+	errEarlierLog = errors.New("it takes new entries for duplicates of those that an earlier cluster of this name has sent")
+)
 
 // confirmed is what some receipts have confirmed.
 type confirmed struct {
@@ -148,16 +166,12 @@ func (s *session) takeReceipts() (c confirmed, err error) {
 		return c, nil
 	}
 	for _, got := range s.taken {
-		if got.sequence == markerSequence && len(s.markers) > 0 {
+		if got.Sequence == markerSequence && len(s.markers) > 0 {
 			s.markers[0](true)
 			s.markers = slices.Delete(s.markers, 0, 1)
 			continue
 		}
-		if !s.bySource {
-			got.highest = 0
-		}
-		if s.inFlight() == 0 || s.sent[s.head].expected != got {
-			err = errReceipt
+		if err = s.check(got); err != nil {
 			break
 		}
 		e := &s.sent[s.head]
@@ -171,6 +185,24 @@ func (s *session) takeReceipts() (c confirmed, err error) {
 		}
 	}
 	return c, err
+}
+
+// check matches a receipt with the oldest entry that has none.
+func (s *session) check(got client.Receipt) error {
+	r, names := s.replicator, receipt{sequence: got.Sequence}
+	if s.bySource {
+		names.highest = got.Highest
+	}
+	switch duplicate := got.Position.Entry < 0; {
+	case s.inFlight() == 0 || s.sent[s.head].expected != names:
+		return errReceipt
+	case duplicate && s.toPulsar && s.bySource && !s.renamed && !r.accepted:
+		return errEarlierLog
+	case !duplicate && !s.hasStored:
+		s.hasStored = true
+		r.firstStored(s, ledger.Position{Ledger: ledger.ID(got.Position.Ledger), Entry: ledger.EntryID(got.Position.Entry)})
+	}
+	return nil
 }
 
 func (s *session) close() {

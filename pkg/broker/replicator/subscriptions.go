@@ -23,6 +23,8 @@ type subscriptionSync struct {
 	wait       time.Duration
 
 	updates map[updateKey]updateState
+	round   int               // counts startOver
+	logs    map[string]string // by cluster, of its latest session
 }
 
 type updateKey struct{ subscription, cluster string }
@@ -33,7 +35,7 @@ type updateState struct {
 }
 
 func newSubscriptionSync(t *topicReplicators) *subscriptionSync {
-	s := &subscriptionSync{topicReplicators: t, updates: map[updateKey]updateState{}}
+	s := &subscriptionSync{topicReplicators: t, updates: map[updateKey]updateState{}, logs: map[string]string{}}
 	t.part.OnMarker, t.part.OnReplicated = s.take, s.schedule
 	return s
 }
@@ -50,6 +52,7 @@ func (s *subscriptionSync) schedule() {
 func (s *subscriptionSync) tick() {
 	s.part.Acknowledged(func(acknowledged map[string]ledger.Position) {
 		if s.part.Running() && len(s.byCluster) > 0 {
+			s.applyLogs()
 			for name, p := range acknowledged {
 				s.update(name, p)
 			}
@@ -85,9 +88,41 @@ func (s *subscriptionSync) snapshot(now time.Time) {
 }
 
 func (s *subscriptionSync) request(id string, after ledger.Position) {
-	for _, r := range s.byCluster {
-		r.queue(replication.Marker{Type: replication.Request, Snapshot: id}, after, nil)
+	for cluster, r := range s.byCluster {
+		m := replication.Marker{Type: replication.Request, Snapshot: id}
+		r.queue(queuedMarker{Marker: m, log: s.part.Snapshots().Logs[cluster], after: after})
 	}
+}
+
+// setLog takes the log that a session writes to. s may be nil.
+func (s *subscriptionSync) setLog(cluster, log string) {
+	if s == nil {
+		return
+	}
+	s.logs[cluster] = log
+	s.applyLogs()
+}
+
+// applyLogs is called again for each snapshot, because a topic without replicated subscriptions keeps no Snapshots.
+func (s *subscriptionSync) applyLogs() {
+	for cluster, log := range s.logs {
+		if s.part.Snapshots().SetLog(cluster, log) {
+			s.startOver()
+		}
+	}
+}
+
+// stored takes the position that an entry has got in another cluster. s may be nil.
+func (s *subscriptionSync) stored(cluster string, at ledger.Position) {
+	if s != nil && s.part.Snapshots().Stored(cluster, at) {
+		s.startOver()
+	}
+}
+
+// startOver forgets the updates that were sent or are under way.
+func (s *subscriptionSync) startOver() {
+	s.updates, s.wait = map[updateKey]updateState{}, 0
+	s.round++
 }
 
 // update tells the clusters that do not know it yet of the newest snapshot that a subscription has passed.
@@ -113,13 +148,23 @@ func (s *subscriptionSync) update(name string, acknowledged ledger.Position) {
 			continue
 		}
 		s.updates[key] = updateState{there: there}
-		r.queue(replication.Marker{Type: replication.Update, Subscription: name, Position: there}, ledger.Earliest, func(ok bool) {
-			s.exec.PostFunc(func() { s.updated(key, snapshot, ok) })
-		})
+		s.sendUpdate(r, key, snapshot)
 	}
 	if all {
 		s.part.Snapshots().Confirm(name, snapshot.Local)
 	}
+}
+
+func (s *subscriptionSync) sendUpdate(r *replicator, key updateKey, snapshot replication.Snapshot) {
+	m := replication.Marker{Type: replication.Update, Subscription: key.subscription, Position: snapshot.Remote[key.cluster]}
+	round := s.round
+	r.queue(queuedMarker{Marker: m, log: s.part.Snapshots().Logs[key.cluster], after: ledger.Earliest, done: func(ok bool) {
+		s.exec.PostFunc(func() {
+			if round == s.round {
+				s.updated(key, snapshot, ok)
+			}
+		})
+	}})
 }
 
 func (s *subscriptionSync) updated(key updateKey, snapshot replication.Snapshot, ok bool) {
@@ -147,7 +192,8 @@ func (s *subscriptionSync) take(from string, entry []byte) {
 		s.manager.log.Debug("marker ignored", "topic", s.name.String(), "cluster", from, "reason", err)
 	case r == nil: // as in Pulsar, positions need replication in both directions
 	case m.Type == replication.Request:
-		r.queue(replication.Marker{Type: replication.Response, Snapshot: m.Snapshot, Position: last}, last, nil)
+		response := replication.Marker{Type: replication.Response, Snapshot: m.Snapshot, Position: replication.Seal(last, s.log)}
+		r.queue(queuedMarker{Marker: response, after: last})
 	case m.Type == replication.Response:
 		if again := s.part.Snapshots().Answer(from, m, last, time.Now()); again != "" {
 			s.request(again, ledger.Earliest)
@@ -167,5 +213,6 @@ func (s *subscriptionSync) follow(from string, m replication.Marker) {
 		failed(err)
 		return
 	}
-	s.part.Follow(m.Subscription, m.Position, failed)
+	to, _ := replication.Unseal(m.Position, s.log) // an update from another log still creates the subscription
+	s.part.Follow(m.Subscription, to, failed)
 }

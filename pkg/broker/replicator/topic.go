@@ -12,12 +12,8 @@ import (
 	"geminga/pkg/sys/executor"
 )
 
-const (
-	// idleAfter is when the replicators of a topic without clients disconnect, if they have had nothing to send.
-	idleAfter = 5 * time.Minute
-	// freshFor is how long after its creation a topic is created in other clusters even if it has no messages.
-	freshFor = 10 * time.Second
-)
+// freshFor is how long after its creation a topic is created in other clusters even if it has no messages.
+const freshFor = 10 * time.Second
 
 // topicReplicators are the replicators of one topic. It runs on the topic's executor; name and log never change.
 type topicReplicators struct {
@@ -42,6 +38,9 @@ func (m *Manager) NewReplicators(lt *serving.Loaded) serving.Replicators {
 	if !m.opts.NoSubscriptions && lt.Name.IsPersistent() {
 		t.positions = newSubscriptionSync(t)
 	}
+	if !lt.Name.IsPersistent() {
+		t.part.OnProducer = t.checkProducers
+	}
 	return t
 }
 
@@ -55,12 +54,17 @@ func (t *topicReplicators) Configure(clusters []string, lazy bool) {
 	fresh := time.Since(time.UnixMilli(t.loaded.Topic.LedgerStats().CreatedAt)) < freshFor
 	for _, cluster := range clusters {
 		if t.byCluster[cluster] == nil {
-			r := &replicator{manager: t.manager, topic: t, peer: t.manager.peer(cluster), exec: t.part.Executor(cluster), eager: !lazy, fresh: fresh}
+			r := &replicator{
+				manager: t.manager, topic: t, peer: t.manager.peer(cluster), exec: t.part.Executor(cluster),
+				eager: !lazy, fresh: fresh, accepted: t.part.Accepted(cluster),
+			}
 			t.byCluster[cluster] = r
 			t.subscribe(r)
 		}
 	}
-	if t.idleCheck == nil && len(t.byCluster) > 0 && t.name.IsPersistent() {
+	if !t.name.IsPersistent() {
+		t.checkProducers()
+	} else if t.idleCheck == nil && len(t.byCluster) > 0 {
 		t.checkIdle()
 	}
 	t.positions.schedule()
@@ -94,15 +98,4 @@ func (t *topicReplicators) subscribe(r *replicator) {
 		}
 		t.exec.PostFunc(func() { t.exec.After(time.Second, executor.Func(func() { t.subscribe(r) })) })
 	})
-}
-
-func (t *topicReplicators) checkIdle() {
-	t.idleCheck = t.exec.After(idleAfter, executor.Func(func() {
-		if !t.loaded.Topic.InUse() {
-			for _, r := range t.byCluster {
-				r.exec.PostFunc(r.disconnectIfIdle)
-			}
-		}
-		t.checkIdle()
-	}))
 }

@@ -46,6 +46,9 @@ func (p *Producer) Add(loop int, now time.Time, m *topic.Message, meta *entryfor
 	b.count += int64(m.Messages)
 	added = &b.messages[len(b.messages)-1]
 	added.Producer, added.Refused = p.InTopic, refusalOf(lt.policies.Load(), meta, len(m.Payload.Data))
+	if lt.tooLargeToReplicate(meta, len(m.Payload.Data)) {
+		added.Refused = topic.TooLargeToReplicate
+	}
 	return added, first
 }
 

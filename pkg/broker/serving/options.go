@@ -27,6 +27,7 @@ type Options struct {
 	ClusterName     string
 	Loops           int // of the front ends, each of which gathers its own batches
 	ExecutorThreads int
+	MaxMessageSize  int
 	DynamicOptions
 	Compaction CompactionOptions
 	Ledger     managedledger.Options

@@ -124,6 +124,15 @@ func (p *Producer) expected(err error) {
 	}
 }
 
+// tooLargeToReplicate keeps out what a replicator could not pass on, and a copy that no consumer could take.
+func (lt *Loaded) tooLargeToReplicate(meta *entryformat.Metadata, size int) bool {
+	most := lt.topics.opts.MaxMessageSize
+	if size <= most || most == 0 {
+		return false
+	}
+	return (meta.Replicated || len(lt.policies.Load().Replication) > 1) && replication.TooLarge(size, most, meta.Replicated)
+}
+
 // CheckKafkaBatch checks the body of a replicator's entry whose metadata say that it is one of Kafka's batches.
 func (p *Producer) CheckKafkaBatch(meta *entryformat.Metadata, body []byte) error {
 	h, err := kafkabatch.Check(body)
@@ -144,11 +153,20 @@ func (s *Subscriptions) SetReplicated(ctx context.Context, name naming.TopicName
 }
 
 // Carry acknowledges what has come from a cluster, up to a position there.
-func (s *Subscriptions) Carry(ctx context.Context, name naming.TopicName, subscription, cluster string, to MessageID) (topic.Carried, error) {
-	return onTopic(ctx, s.caller, name, func(lt *Loaded, done func(topic.Carried, error)) {
-		at := ledger.Position{Ledger: ledger.ID(max(0, to.Ledger)), Entry: ledger.EntryID(to.Entry)}
-		lt.Topic.Replication().Carry(subscription, cluster, at, done)
+func (s *Subscriptions) Carry(ctx context.Context, name naming.TopicName, r topic.CarryRequest) (topic.Carried, error) {
+	return onTopic(ctx, s.caller, name, func(lt *Loaded, done func(topic.Carried, error)) { lt.Topic.Replication().Carry(r, done) })
+}
+
+// BeginMove notes that a topic is moved here from a cluster, whose last entry is backlog.
+func (s *Subscriptions) BeginMove(ctx context.Context, name naming.TopicName, from string, backlog ledger.Position) (*replication.MoveStats, error) {
+	return onTopic(ctx, s.caller, name, func(lt *Loaded, done func(*replication.MoveStats, error)) {
+		lt.Topic.Replication().BeginMove(from, backlog, done)
 	})
+}
+
+// EndMove forgets that.
+func (s *Subscriptions) EndMove(ctx context.Context, name naming.TopicName, cluster string) error {
+	return s.caller.call(ctx, name, func(lt *Loaded, done func(error)) { lt.Topic.Replication().EndMove(cluster, done) })
 }
 
 // ResetSource makes a topic take the entries of a cluster again, whatever it has got before.

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"geminga/pkg/messaging/naming"
 )
 
 // topicClients is the producers and consumers of a topic. When a new one conflicts with them, their connections are probed.
@@ -66,7 +68,12 @@ func (tc *topicClients) needFixedSchema() bool {
 			}
 		}
 	}
-	return len(tc.producers) > 0
+	for name := range tc.producers {
+		if _, _, replicator := naming.ClustersOfProducer(name); !replicator { // a replicator brings each message's schema
+			return true
+		}
+	}
+	return false
 }
 
 func (tc *topicClients) count() int {

@@ -16,8 +16,10 @@ import (
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
+	"geminga/pkg/messaging/replication"
 	"geminga/pkg/messaging/schema"
 	"geminga/pkg/messaging/topic"
+	"geminga/pkg/storage/ledger"
 )
 
 // Broker is what Pulsar's routes call: the parts of a broker, with interfaces for the services that tests replace. Their errors
@@ -177,7 +179,9 @@ type Subscriptions interface {
 	AnalyzeBacklog(ctx context.Context, name naming.TopicName, subscription string, from serving.MessagePosition, within time.Duration) (topic.Analysis, error)
 	IsReplicated(ctx context.Context, name naming.TopicName, subscription string) (bool, error)
 	SetReplicated(ctx context.Context, name naming.TopicName, subscription string, on bool) error
-	Carry(ctx context.Context, name naming.TopicName, subscription, cluster string, to serving.MessageID) (topic.Carried, error)
+	Carry(ctx context.Context, name naming.TopicName, r topic.CarryRequest) (topic.Carried, error)
+	BeginMove(ctx context.Context, name naming.TopicName, from string, backlog ledger.Position) (*replication.MoveStats, error)
+	EndMove(ctx context.Context, name naming.TopicName, cluster string) error
 	ResetSource(ctx context.Context, name naming.TopicName, cluster string) error
 }
 

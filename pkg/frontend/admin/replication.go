@@ -5,13 +5,15 @@ import (
 	"net/http"
 	"net/url"
 
-	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/topic"
+	"geminga/pkg/storage/ledger"
 )
 
 // replicationRoutes are those of single topics and subscriptions. The clusters of a namespace or a topic are a policy.
 func (a *subscriptionsAPI) replicationRoutes() []route {
 	const status = pathSubscription + "/replicatedSubscriptionStatus"
+	const move = pathTopic + "/replicationSource/{cluster}/move"
 	return []route{
 		{"GET", status, mayConsume, "whether a subscription's position goes to other clusters, for each partition", a.on.persistent(a.serveReplicated)},
 		{"POST", status, mayConsume, "say whether it does", a.on.persistent(a.setReplicated)},
@@ -19,6 +21,9 @@ func (a *subscriptionsAPI) replicationRoutes() []route {
 			"acknowledge what has come from `cluster`, up to `ledgerId` and `entryId` there (not in Pulsar)", a.on.partition(a.carry)},
 		{"DELETE", pathTopic + "/replicationSource/{cluster}", tenantAdmin,
 			"take a cluster's entries again, whatever has come from it before (not in Pulsar)", a.on.persistent(a.resetSource)},
+		{"PUT", move, tenantAdmin,
+			"begin a partition's move from a cluster, whose last entry is `ledgerId` and `entryId` (not in Pulsar)", a.on.partition(a.beginMove)},
+		{"DELETE", move, tenantAdmin, "end it (not in Pulsar)", a.on.partition(a.endMove)},
 	}
 }
 
@@ -53,20 +58,49 @@ func (a *subscriptionsAPI) setReplicated(name naming.TopicName, w http.ResponseW
 	})
 }
 
+// sourcePosition is an entry of another cluster.
+type sourcePosition struct {
+	Ledger *int64 `json:"ledgerId"`
+	Entry  *int64 `json:"entryId"`
+}
+
+func (p sourcePosition) isSet() bool { return p.Ledger != nil && p.Entry != nil }
+
+func (p sourcePosition) position() ledger.Position {
+	return ledger.Position{Ledger: ledger.ID(max(0, *p.Ledger)), Entry: ledger.EntryID(*p.Entry)}
+}
+
 func (a *subscriptionsAPI) carry(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
 	var to struct {
+		sourcePosition
 		Cluster string `json:"cluster"`
-		Ledger  *int64 `json:"ledgerId"`
-		Entry   *int64 `json:"entryId"`
+		Rewind  bool   `json:"rewind"`
 	}
 	if err := readJSON(r, &to); err != nil {
 		return err
 	}
-	if to.Cluster == "" || to.Ledger == nil || to.Entry == nil {
+	if to.Cluster == "" || !to.isSet() {
 		return fmt.Errorf("%w: the body needs cluster, ledgerId and entryId", errBadValue)
 	}
-	carried, err := a.subscriptions.Carry(r.Context(), name, subscriptionOf(r), to.Cluster, serving.MessageID{Ledger: *to.Ledger, Entry: *to.Entry})
+	request := topic.CarryRequest{Subscription: subscriptionOf(r), Cluster: to.Cluster, To: to.position(), Rewind: to.Rewind}
+	carried, err := a.subscriptions.Carry(r.Context(), name, request)
 	return reply(w, carried, err)
+}
+
+func (a *subscriptionsAPI) beginMove(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
+	var last sourcePosition
+	if err := readJSON(r, &last); err != nil {
+		return err
+	}
+	if !last.isSet() {
+		return fmt.Errorf("%w: the body needs ledgerId and entryId", errBadValue)
+	}
+	move, err := a.subscriptions.BeginMove(r.Context(), name, r.PathValue("cluster"), last.position())
+	return reply(w, move, err)
+}
+
+func (a *subscriptionsAPI) endMove(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
+	return replyNoContent(w, a.subscriptions.EndMove(r.Context(), name, r.PathValue("cluster")))
 }
 
 func (a *subscriptionsAPI) resetSource(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {

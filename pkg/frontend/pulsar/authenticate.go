@@ -37,7 +37,7 @@ func (c *conn) maxFrame() int {
 	if !c.connected && c.server.opts.Authenticator != nil {
 		return maxAuthFrame
 	}
-	return protocol.MaxFrameSize(c.server.opts.MaxMessageSize)
+	return c.maxMessageFrame()
 }
 
 // checkCredentials runs check on a goroutine of its own. Back on the loop it calls accepted, or closes the connection.

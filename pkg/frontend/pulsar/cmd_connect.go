@@ -69,7 +69,7 @@ func (c *conn) replyConnected() {
 		Connected: &pulsarpb.CommandConnected{
 			ServerVersion:   proto.String("Geminga " + c.server.opts.Version),
 			ProtocolVersion: proto.Int32(c.version),
-			MaxMessageSize:  proto.Int32(int32(c.server.opts.MaxMessageSize)),
+			MaxMessageSize:  proto.Int32(int32(c.chooseMessageSize())),
 			FeatureFlags: &pulsarpb.FeatureFlags{
 				SupportsTopicWatchers: proto.Bool(c.server.opts.Watch != nil), SupportsGetPartitionedMetadataWithoutAutoCreation: proto.Bool(true),
 				SupportsReplDedupByLidAndEid: proto.Bool(true), SupportsKafkaBatches: trueOrAbsent(c.server.opts.Topic.Offsets),

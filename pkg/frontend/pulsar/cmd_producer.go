@@ -21,6 +21,7 @@ import (
 //     gets producer_ready=false at once, and true later. One that cannot get access is ProducerFenced.
 //   - A name in use is ProducerBusy, unless the old producer is the same client's (lower epoch) or its connection is dead.
 //   - A repeated request for a registered id gets the same answer; while the first is under way, ServiceNotReady.
+//   - A connection that was told the wrong limit of message size for its producer is closed: see package peerclients.
 func handleProducer(c *conn, cmd *pulsarpb.BaseCommand) error {
 	req := cmd.Producer
 	id := req.GetProducerId()
@@ -31,6 +32,9 @@ func handleProducer(c *conn, cmd *pulsarpb.BaseCommand) error {
 			c.fail(req.GetRequestId(), errRequestPending)
 		}
 		return nil
+	}
+	if err := c.checkLimitOfClient(req.GetProducerName()); err != nil {
+		return err
 	}
 	name, err := naming.ParseTopicName(req.GetTopic())
 	if err == nil {
@@ -107,6 +111,10 @@ func (p *producer) opened(err error) {
 		if !c.IsClosed && p.state != closing {
 			c.fail(request, err)
 		}
+		return
+	}
+	if err := c.checkLimitOfReplicator(p.name); err != nil {
+		c.IO.Close(err)
 		return
 	}
 	p.name, p.state = p.InTopic.Name, ready

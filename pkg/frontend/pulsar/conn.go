@@ -31,6 +31,7 @@ type conn struct {
 	sourceReceipts bool  // see conn.bySource
 	version        int32 // of the protocol, the older of both sides'
 	clientVersion  string
+	limit          sizeLimit
 	opened         time.Time
 	pinged         time.Time // zero: no PING is unanswered
 	probes         []probe

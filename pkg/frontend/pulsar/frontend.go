@@ -18,6 +18,7 @@ import (
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
+	"geminga/pkg/broker/peerclients"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/transactions"
 )
@@ -56,6 +57,7 @@ type Frontend struct {
 	metadata  *metastore.Store
 
 	transactions *transactions.Service // nil: they are off
+	peerClients  *peerclients.Table
 
 	commands             []command
 	errors               errorTable
@@ -76,7 +78,7 @@ func New(o Options) *Frontend {
 func (s *Frontend) Attach(ctx context.Context, core *broker.Core) (err error) {
 	s.opts, s.log, s.life = core.Options, core.Options.Logger, core.Lifecycle
 	s.catalog, s.listeners, s.lookups, s.topics, s.ingress = core.Catalog, core.Owners.Listeners, core.Owners.Lookups, core.Topics, core.Ingress
-	s.metadata, s.transactions = core.Metadata, core.Transactions
+	s.metadata, s.transactions, s.peerClients = core.Metadata, core.Transactions, core.PeerClients
 	for _, l := range s.ingress.Group.Loops() {
 		st := &loopState{}
 		st.out.loop = l

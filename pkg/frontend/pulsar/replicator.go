@@ -12,7 +12,8 @@ func (c *conn) bySource(m *topic.Message) {
 	if m.Marker {
 		m.HighestSequenceID = replication.MarkerReceipt
 	} else if origin := replication.OriginOf(c.state.section.Metadata); origin.HasPosition && origin.Cluster != nil {
-		m.SequenceID, m.HighestSequenceID, m.BySource = uint64(origin.Position.Ledger), uint64(origin.Position.Entry), true
+		m.SequenceID, m.HighestSequenceID, m.BySource = uint64(origin.Receipt.Ledger), uint64(origin.Receipt.Entry), true
+		m.StaleSource = origin.Receipt != origin.Position
 	}
 }
 

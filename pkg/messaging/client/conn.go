@@ -3,6 +3,7 @@ package client
 import (
 	"bufio"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -40,7 +41,7 @@ type conn struct {
 
 	// Fixed by the handshake.
 	maxMessageSize int
-	features       *pulsarpb.FeatureFlags
+	broker         Broker
 
 	mu       sync.Mutex
 	out      []outFrame
@@ -152,7 +153,7 @@ func (cn *conn) handshake(in *bufio.Reader) error {
 			if size := cmd.Connected.GetMaxMessageSize(); size > 0 {
 				cn.maxMessageSize = int(size)
 			}
-			cn.features = cmd.Connected.FeatureFlags
+			cn.broker = Broker{cmd.Connected.GetServerVersion(), cmd.Connected.FeatureFlags, rand.Text()}
 			return nil
 		}
 		if err := cn.handle(cmd, nil); err != nil {

@@ -27,6 +27,7 @@ func (k *Consumer) ReceiveEntry(ctx context.Context) (Entry, error) {
 	if e.err != nil {
 		return Entry{}, e.damaged(e.err)
 	}
+	e.partition.entryDone(e.position) // else a rewind would begin at the start
 	return Entry{e.position, e.section, e.meta}, nil
 }
 

@@ -27,6 +27,28 @@ func (c *Client) anyBroker(ctx context.Context) (cn *conn, err error) {
 	return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
 }
 
+// Broker is what a broker has said of itself on a connection.
+type Broker struct {
+	Version  string
+	Features *pulsarpb.FeatureFlags
+	// Connection differs between any two connections.
+	Connection string
+}
+
+// IsGeminga reports that it is no Pulsar.
+func (b Broker) IsGeminga() bool { return strings.HasPrefix(b.Version, "Geminga") }
+
+// Broker describes one of those of the service URL.
+func (c *Client) Broker(ctx context.Context) (Broker, error) {
+	ctx, cancel := c.operation(ctx)
+	defer cancel()
+	cn, err := c.anyBroker(ctx)
+	if err != nil {
+		return Broker{}, err
+	}
+	return cn.broker, nil
+}
+
 // ask sends a request to any broker, again after passing errors. check returns the error within an answer.
 func (c *Client) ask(ctx context.Context, build func(*uint64) *pulsarpb.BaseCommand, check func(*pulsarpb.BaseCommand) error) error {
 	ctx, cancel := c.operation(ctx)
@@ -104,7 +126,8 @@ func (c *Client) routeOf(r *pulsarpb.CommandLookupTopicResponse, seed string) (r
 	return route{address: addresses[0]}, nil
 }
 
-// Partitions returns the number of a topic's partitions, and 0 if it is not partitioned. It creates no topic.
+// Partitions returns the number of a topic's partitions, and 0 if it is not partitioned. It creates no topic, unless the
+// broker lacks the feature SupportsGetPartitionedMetadataWithoutAutoCreation. Such a broker never says that a topic is missing.
 func (c *Client) Partitions(ctx context.Context, topic string) (int, error) {
 	name, err := naming.ParseTopicName(topic)
 	if err != nil {

@@ -23,9 +23,15 @@ type PipeOptions struct {
 	Schema          *Schema
 	ConnectionGroup string
 
-	Receipt  func(sequence, highest uint64)
+	Receipt  func(Receipt)
 	Writable func()      // Room was 0, and no longer is
 	Ended    func(error) // once, unless OpenPipe fails
+}
+
+// Receipt is a broker's answer to a SEND.
+type Receipt struct {
+	Sequence, Highest uint64
+	Position          Position // its entry is negative if nothing was stored, as for a duplicate
 }
 
 // Pipe is one registration of a producer whose user makes the SEND frames and matches the receipts, as a replicator does. It keeps
@@ -60,7 +66,8 @@ func (p *Pipe) register(ctx context.Context, s session) error {
 		return &pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_PRODUCER.Enum(), Producer: &pulsarpb.CommandProducer{
 			RequestId: request, Topic: new(p.opts.Topic.String()), ProducerId: &s.id, ProducerName: &p.opts.Name, UserProvidedProducerName: new(true),
 			Metadata: pairsOf(p.opts.Metadata), Schema: p.opts.Schema.encode(),
-			Epoch: new(uint64(time.Now().UnixMicro())), // so that it replaces the one of a broker that was killed
+			Encrypted: new(true),                           // else a policy would refuse the producer, whatever it sends; each entry is still checked
+			Epoch:     new(uint64(time.Now().UnixMicro())), // so that it replaces the one of a broker that was killed
 		}}
 	})
 	return err
@@ -79,7 +86,8 @@ func (*Pipe) closeCommand(id uint64, request *uint64) *pulsarpb.BaseCommand {
 func (p *Pipe) handle(s session, cmd *pulsarpb.BaseCommand, _ []byte) {
 	switch {
 	case cmd.SendReceipt != nil:
-		p.opts.Receipt(cmd.SendReceipt.GetSequenceId(), cmd.SendReceipt.GetHighestSequenceId())
+		r := cmd.SendReceipt
+		p.opts.Receipt(Receipt{r.GetSequenceId(), r.GetHighestSequenceId(), positionOf(r.MessageId)})
 	case cmd.SendError != nil:
 		p.end(&ServerError{cmd.SendError.GetError(), cmd.SendError.GetMessage()})
 		p.link.abandon(s)
@@ -103,8 +111,8 @@ func (p *Pipe) Address() string { return cmp.Or(p.session.route.broker, p.sessio
 // MaxMessageSize is the broker's.
 func (p *Pipe) MaxMessageSize() int { return p.session.maxMessageSize }
 
-// Features are the broker's.
-func (p *Pipe) Features() *pulsarpb.FeatureFlags { return p.session.features }
+// Broker describes the topic's owner.
+func (p *Pipe) Broker() Broker { return p.session.broker }
 
 // RegisterSchema returns the version that a schema has in the topic, and adds it if the topic allows that.
 func (p *Pipe) RegisterSchema(ctx context.Context, s *Schema) (version []byte, _ error) {
@@ -216,7 +224,7 @@ func (cn *conn) takePipeReceipt(in *bufio.Reader) bool {
 	p, ok := l.user.(*Pipe)
 	if ok {
 		_, _ = in.Discard(size) // it is in the buffer
-		p.opts.Receipt(r.SequenceID, r.HighestSequenceID)
+		p.opts.Receipt(Receipt{r.SequenceID, r.HighestSequenceID, Position{Ledger: int64(r.Ledger), Entry: int64(r.Entry)}})
 	}
 	return ok
 }

@@ -3,6 +3,7 @@ package entrycopy
 import (
 	"bytes"
 	"encoding/binary"
+	"iter"
 	"strconv"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -19,6 +20,7 @@ const SourceProperty = "__MSG_PROP_REPL_SOURCE_POSITION"
 const (
 	fieldProperties     = 4
 	fieldReplicatedFrom = 5
+	fieldReplicateTo    = 7
 	fieldSchemaVersion  = 16
 	fieldTxnLeast       = 22
 	fieldTxnMost        = 23
@@ -30,15 +32,22 @@ type Source struct {
 	Cluster       []byte
 	Ledger, Entry int64
 	HasPosition   bool // older Pulsars send none
+	// FirstLedger and FirstEntry differ if an application has copied the SourceProperty from a message that it consumed, as dead
+	// letter policies do. Pulsar's replicator then adds a second one, but expects the first in the receipt.
+	FirstLedger, FirstEntry int64
 }
 
 // SourceOf reads it from MessageMetadata. Cluster is nil for an entry of this cluster.
 func SourceOf(metadata []byte) (o Source) {
+	first := true
 	for f := (protoscan.Fields{Rest: metadata}); f.Next(); {
 		if f.Num == fieldReplicatedFrom {
 			f.SetBytes(&o.Cluster)
 		} else if text, ok := sourceValue(&f); ok {
 			o.Ledger, o.Entry, o.HasPosition = parsePosition(text)
+			if first {
+				o.FirstLedger, o.FirstEntry, first = o.Ledger, o.Entry, !o.HasPosition
+			}
 		}
 	}
 	return o
@@ -67,6 +76,37 @@ func parsePosition(text []byte) (_, _ int64, ok bool) {
 	return int64(id), int64(entry), badLedger == nil && badEntry == nil
 }
 
+// NamesCluster reports whether the replicate_to of MessageMetadata has a cluster.
+func NamesCluster(metadata []byte, cluster string) bool {
+	for f := (protoscan.Fields{Rest: metadata}); f.Next(); {
+		if name, ok := f.Bytes(); ok && f.Num == fieldReplicateTo && string(name) == cluster {
+			return true
+		}
+	}
+	return false
+}
+
+// lastKnownField is the highest of Pulsar's MessageMetadata. Its replicators drop the fields that they do not know.
+const lastKnownField = 32
+
+// UnchangedFields yields the encoded fields of MessageMetadata that an entry and its copies have in common.
+func UnchangedFields(metadata []byte) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for f, rest := (protoscan.Fields{Rest: metadata}), metadata; f.Next(); rest = f.Rest {
+			if !isReplaced(&f) && f.Num != fieldReplicatedFrom && f.Num <= lastKnownField && !yield(rest[:len(rest)-len(f.Rest)]) {
+				return
+			}
+		}
+	}
+}
+
+// isReplaced reports a field that a copy does not take from its entry. An entry has the SourceProperty if an application has copied
+// it from a message that it consumed.
+func isReplaced(f *protoscan.Fields) bool {
+	_, isSource := sourceValue(f)
+	return isSource || f.Num == fieldSchemaVersion || f.Num == fieldTxnLeast || f.Num == fieldTxnMost || f.Num == fieldKafkaBatch
+}
+
 // Changes say how an entry differs in the other cluster.
 type Changes struct {
 	From          string
@@ -81,10 +121,7 @@ func (c *Changes) Append(dst []byte, section *entryformat.Section) []byte {
 	start := len(dst)
 	dst = entryformat.BeginSection(dst)
 	for f, rest := (protoscan.Fields{Rest: section.Metadata}), section.Metadata; f.Next(); rest = f.Rest {
-		switch _, isSource := sourceValue(&f); {
-		case isSource: // an application has copied it from a message that it consumed
-		case f.Num == fieldSchemaVersion, f.Num == fieldTxnLeast, f.Num == fieldTxnMost, f.Num == fieldKafkaBatch:
-		default:
+		if !isReplaced(&f) {
 			dst = append(dst, rest[:len(rest)-len(f.Rest)]...)
 		}
 	}

@@ -145,7 +145,7 @@ func (s *sender) open(ctx context.Context) (err error) {
 	}
 	s.pipe, err = s.brokers.OpenPipe(ctx, client.PipeOptions{
 		Topic: s.name, Name: naming.ReplicatorProducer(j.pulsar.name, j.geminga.name), Writable: s.wake, Ended: func(err error) { s.ended <- err },
-		Receipt: func(uint64, uint64) {
+		Receipt: func(client.Receipt) {
 			s.unconfirmed.Add(-1)
 			s.wake()
 		},

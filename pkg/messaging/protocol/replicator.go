@@ -33,7 +33,7 @@ func BeginSend(b []byte, s *Send) []byte {
 // EndSend fills in the size of a frame.
 func EndSend(frame []byte) { binary.BigEndian.PutUint32(frame, uint32(len(frame)-lengthSize)) }
 
-// Decode reads a SEND_RECEIPT from Frame.Body, without its message id.
+// Decode reads a SEND_RECEIPT from Frame.Body.
 func (r *SendReceipt) Decode(body []byte) error {
 	*r = SendReceipt{}
 	var req protoscan.Required
@@ -44,6 +44,8 @@ func (r *SendReceipt) Decode(body []byte) error {
 			req.Saw(0, f.SetU64(&r.ProducerID))
 		case 2:
 			req.Saw(1, f.SetU64(&r.SequenceID))
+		case 3:
+			r.decodeID(f.Raw)
 		case 4:
 			f.SetU64(&r.HighestSequenceID)
 		}
@@ -52,4 +54,15 @@ func (r *SendReceipt) Decode(body []byte) error {
 		return badCommand("SEND_RECEIPT")
 	}
 	return nil
+}
+
+func (r *SendReceipt) decodeID(id []byte) {
+	for f := (protoscan.Fields{Rest: id}); f.Next(); {
+		switch f.Num {
+		case 1:
+			f.SetU64(&r.Ledger)
+		case 2:
+			f.SetU64(&r.Entry)
+		}
+	}
 }

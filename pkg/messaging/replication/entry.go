@@ -16,23 +16,26 @@ const (
 	KeyKafka = "geminga.replicator.kafka" // it is going to send Kafka's batches
 )
 
-// The fields of MessageMetadata that say where an entry comes from and goes to.
-const (
-	fieldReplicatedFrom = 5
-	fieldReplicateTo    = 7
-)
+// fieldReplicatedFrom is that of MessageMetadata.
+const fieldReplicatedFrom = 5
 
 // Origin is where an entry was published. Cluster aliases the metadata.
 type Origin struct {
 	Cluster     []byte
 	Position    ledger.Position
 	HasPosition bool // older Pulsars send none
+	// Receipt is the position that the entry's receipt must name. See entrycopy.Source.
+	Receipt ledger.Position
 }
 
 // OriginOf reads it from MessageMetadata. Cluster is nil for an entry of this cluster.
 func OriginOf(metadata []byte) Origin {
 	s := entrycopy.SourceOf(metadata)
-	return Origin{s.Cluster, ledger.Position{Ledger: ledger.ID(s.Ledger), Entry: ledger.EntryID(s.Entry)}, s.HasPosition}
+	return Origin{
+		Cluster: s.Cluster, HasPosition: s.HasPosition,
+		Position: ledger.Position{Ledger: ledger.ID(s.Ledger), Entry: ledger.EntryID(s.Entry)},
+		Receipt:  ledger.Position{Ledger: ledger.ID(s.FirstLedger), Entry: ledger.EntryID(s.FirstEntry)},
+	}
 }
 
 // StoredOrigin is OriginOf for a stored entry. It also returns the entry's publish time.
@@ -50,15 +53,7 @@ func IsFor(cluster string, meta *entryformat.Metadata, metadata []byte) bool {
 	if meta.Replicated || meta.IsMarker {
 		return false
 	}
-	if !meta.ReplicateTo {
-		return true
-	}
-	for f := (protoscan.Fields{Rest: metadata}); f.Next(); {
-		if name, ok := f.Bytes(); ok && f.Num == fieldReplicateTo && string(name) == cluster {
-			return true
-		}
-	}
-	return false
+	return !meta.ReplicateTo || entrycopy.NamesCluster(metadata, cluster)
 }
 
 // Copy says how an entry differs in the other cluster.
@@ -71,6 +66,21 @@ type Copy struct {
 
 // CopyOverhead is the most by which a copy is larger than its entry, apart from the cluster's name.
 const CopyOverhead = 160
+
+// A client takes frames of maxMessageSize and 10 KiB, which must also hold the command of a delivery. The copy of an entry needs room
+// for CopyOverhead and for a cluster's name besides.
+const (
+	deliverable = 10<<10 - 48
+	copyRoom    = 464
+)
+
+// TooLarge reports that an entry could not be delivered to a consumer: a copy as it is, and any other entry once it has been copied.
+func TooLarge(size, maxMessageSize int, isCopy bool) bool {
+	if !isCopy {
+		size += copyRoom
+	}
+	return size > maxMessageSize+deliverable
+}
 
 // Append appends the payload section that a replicator sends for an entry.
 func (c *Copy) Append(dst []byte, section *entryformat.Section) []byte {

@@ -29,6 +29,8 @@ type Snapshots struct {
 	Covered ledger.Position `json:"covered,omitzero"`
 	// Confirmed has, by subscription, Local of the newest snapshot whose Update all clusters have got.
 	Confirmed map[string]ledger.Position `json:"confirmed,omitempty"`
+	// Logs has, by cluster, the log that the positions there were taken from. See logs.go.
+	Logs map[string]string `json:"logs,omitempty"`
 
 	started map[string]*rounds // by id
 }

@@ -9,6 +9,8 @@ type Watermark struct {
 	// LatestTime is the highest publish time among the entries up to the watermark.
 	LatestTime uint64 `json:"latestTime,omitempty"`
 	Log        string `json:"log,omitempty"` // see KeyLog
+	// Since is where the entries of the other cluster's present log begin here, if it has had an earlier one.
+	Since ledger.Position `json:"since,omitzero"`
 
 	admitted ledger.Position // with the entries in flight
 	inFlight int
@@ -47,8 +49,11 @@ func (w *Watermark) Complete(p ledger.Position) {
 	w.inFlight--
 }
 
-// Recover takes an entry that an earlier owner has stored.
-func (w *Watermark) Recover(p ledger.Position, published uint64) {
+// Recover takes an entry that an earlier owner has stored here.
+func (w *Watermark) Recover(p, here ledger.Position, published uint64) {
+	if !w.Stored.Less(p) {
+		w.Since = here
+	}
 	w.Stored, w.LatestTime = p, max(w.LatestTime, published)
 }
 

@@ -111,6 +111,7 @@ func (t *Topic) addProducer(r *ProducerRequest) (*Producer, error) {
 		p.dedup = t.dedup.state.connect(p.Name, p.ClientVersion)
 	}
 	t.producers.add(p, r)
+	t.replication.producerAdded(p)
 	return p, nil
 }
 

@@ -27,6 +27,8 @@ type Message struct {
 	Replicated bool
 	// BySource says that SequenceID and HighestSequenceID are its ledger and entry in that cluster, which do.
 	BySource bool
+	// StaleSource says that they are only for its receipt, and that its metadata name another position. See entrycopy.Source.
+	StaleSource bool
 	// KafkaBatch says that its body is one of Kafka's batches. Only a replicator may send that, after OpenOffsets.
 	KafkaBatch bool
 	// Marker says that it is a note from one cluster to another, and no message. It is answered and not stored.

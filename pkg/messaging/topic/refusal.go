@@ -17,12 +17,15 @@ const (
 	NotInTransaction
 	NotOwnTransaction
 	TooManyTransactions
+	TooLargeToReplicate
 )
 
 func (r Refusal) Error() string {
 	switch r {
 	case TooLarge:
 		return "the message is larger than the topic's maxMessageSize"
+	case TooLargeToReplicate:
+		return "with its metadata and what replication adds, the message is too large for the broker's maxMessageSize"
 	case TooLate:
 		return "the message's delay is longer than maxDeliveryDelayInMillis"
 	case NotReplicator:

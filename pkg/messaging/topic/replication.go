@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
@@ -23,7 +24,10 @@ type Replication struct {
 	OnMarker func(from string, entry []byte)
 	// OnReplicated, if set, is called when a subscription has become a replicated one.
 	OnReplicated func()
+	// OnProducer, if set, is called when a producer of this cluster has connected.
+	OnProducer func()
 
+	moving  atomic.Bool // state.Move is set; for the subscriptions' executors
 	topic   *Topic
 	state   replicationState
 	unsaved int64 // entries since the state was last stored
@@ -36,6 +40,8 @@ type replicationState struct {
 	Sources    map[string]*replication.Watermark `json:"sources,omitempty"`
 	Replicated map[string]bool                   `json:"replicated,omitempty"` // by subscription
 	Snapshots  replication.Snapshots             `json:"snapshots,omitzero"`
+	Accepted   map[string]bool                   `json:"accepted,omitempty"` // see Replication.Accepted
+	Move       *replication.Move                 `json:"move,omitempty"`
 }
 
 // Replication returns the part that other clusters are served by.
@@ -55,6 +61,10 @@ func (r *Replication) recover(done func(error)) {
 		}
 	}
 	maps.DeleteFunc(r.state.Replicated, func(name string, _ bool) bool { return t.subs.slots[name] == nil })
+	if m := r.state.Move; m != nil {
+		maps.DeleteFunc(m.Subscriptions, func(name string, _ *replication.Passed) bool { return t.subs.slots[name] == nil })
+		r.moving.Store(true)
+	}
 	r.recoverSources(func(err error) {
 		waiting := 1
 		finish := func(failed error) {
@@ -75,7 +85,8 @@ func (r *Replication) recover(done func(error)) {
 
 // checkpoint returns nil for a topic that has nothing to do with other clusters.
 func (r *Replication) checkpoint() json.RawMessage {
-	if r.unsaved = 0; len(r.state.Sources)+len(r.state.Replicated) == 0 {
+	r.unsaved = 0
+	if len(r.state.Sources)+len(r.state.Replicated)+len(r.state.Accepted) == 0 && r.state.Move == nil {
 		return nil
 	}
 	value, _ := json.Marshal(&r.state) // of numbers and texts
@@ -173,6 +184,27 @@ func (r *Replication) Backlog(done func(bool)) {
 // Last returns the topic's last entry. Any goroutine.
 func (r *Replication) Last() ledger.Position { return r.topic.log.LastConfirmed() }
 
+// HasProducers reports that one of this cluster is connected.
+func (r *Replication) HasProducers() bool { return r.topic.producers.len() > 0 }
+
+func (r *Replication) producerAdded(p *Producer) {
+	if r.OnProducer != nil && p.inbound == nil {
+		r.OnProducer()
+	}
+}
+
+// Accepted reports that a cluster has stored an entry of this log, so that it calls only those duplicates which it has got before.
+func (r *Replication) Accepted(cluster string) bool { return r.state.Accepted[cluster] }
+
+// SetAccepted notes that.
+func (r *Replication) SetAccepted(cluster string) {
+	if r.state.Accepted == nil {
+		r.state.Accepted = map[string]bool{}
+	}
+	r.state.Accepted[cluster] = true
+	r.save(func(error) {})
+}
+
 // Running reports that the topic is open and not closing.
 func (r *Replication) Running() bool { return r.topic.isRunning() }
 
@@ -197,15 +229,27 @@ func (r *Replication) SetReplicated(name string, on bool, done func(error)) {
 	if r.state.Replicated == nil {
 		r.state.Replicated = map[string]bool{}
 	}
-	if r.state.Replicated[name] = true; !on {
-		r.forget(name)
+	r.state.Replicated[name] = true
+	if !on {
+		r.stopReplicating(name)
 	} else if r.OnReplicated != nil {
 		r.OnReplicated()
 	}
 	r.save(done)
 }
 
+// forget is called when a subscription has been removed.
 func (r *Replication) forget(subscription string) {
+	r.stopReplicating(subscription)
+	if m := r.state.Move; m != nil && m.Subscriptions[subscription] != nil {
+		delete(m.Subscriptions, subscription)
+		if r.Running() { // else the next owner would take a new subscription of that name for this one
+			r.save(func(error) {})
+		}
+	}
+}
+
+func (r *Replication) stopReplicating(subscription string) {
 	delete(r.state.Replicated, subscription)
 	delete(r.state.Snapshots.Confirmed, subscription)
 	if len(r.state.Replicated) == 0 {

@@ -19,8 +19,9 @@ type inbound struct {
 	cluster   string
 	watermark *replication.Watermark // nil: the topic is not persistent
 	counts    *inboundCounters
-	markers   ring[[]byte] // in flight
-	repeated  bool         // it has sent a duplicate
+	markers   ring[[]byte]          // in flight
+	sources   ring[ledger.Position] // of the entries in flight that move the watermark
+	repeated  bool                  // it has sent a duplicate
 }
 
 // inboundCounters outlast the connections of a replicator.
@@ -39,7 +40,7 @@ func (r *Replication) recoverSources(done func(error)) {
 	m.Scan(r.topic.exec, m.Next(from), func(e ledger.Entry) bool {
 		origin, published := replication.StoredOrigin(e.Payload.Data)
 		if w := r.state.Sources[string(origin.Cluster)]; w != nil && origin.HasPosition {
-			w.Recover(origin.Position, published)
+			w.Recover(origin.Position, e.Position, published)
 		}
 		return true
 	}, done)
@@ -64,6 +65,9 @@ func (r *Replication) Expect(cluster, log string, done func(error)) {
 		r.state.Sources[cluster] = w
 	case w.Log != log:
 		t.env.Logger.Info("another topic replicates under a known cluster's name, so its positions count anew", "cluster", cluster)
+		if w.Log != "" && log != "" { // geminga migrate names no log when it sends a cluster's entries
+			w.Since = r.next()
+		}
 		w.Reset()
 	case r.saving == 0:
 		done(nil)
@@ -104,30 +108,54 @@ func (r *Replication) admit(m *Message, f *inFlight) {
 		in.markers.push(bytes.Clone(m.Payload.Data))
 	case t.name.Local == naming.ChangeEventsTopic:
 		f.barrier = true
-	case m.Refused != 0:
+	case m.Refused != 0 && !r.isMovedBacklog(m):
 		// A later entry would raise the watermark, and this one would count as a duplicate when it comes again.
 		f.refused, f.barrier = m.Refused, true
 		t.producers.remove(p)
 		p.drained = func() { p.out.sink.CloseProducer(p.ID) }
 	case m.BySource && in.watermark != nil:
-		switch in.watermark.Admit(f.source(), m.PublishTime) {
-		case replication.Duplicate:
-			if in.counts.duplicates++; !in.repeated {
-				t.env.Logger.Info("a replicator sends entries again, which are dropped", "cluster", in.cluster, "from", f.source(), "stored", in.watermark.Stored)
-			}
-			f.barrier, in.repeated = true, true
-		case replication.Restart:
-			t.env.Logger.Warn("a replicator sends new entries with old positions: its cluster has been set up anew", "cluster", in.cluster, "position", f.source())
-			f.watermarked = true
-		case replication.Append:
-			f.watermarked = true
-		}
+		r.admitBySource(m, f)
 	}
 }
 
+func (r *Replication) admitBySource(m *Message, f *inFlight) {
+	in, source, log := m.Producer.inbound, m.source(), r.topic.env.Logger
+	switch in.watermark.Admit(source, m.PublishTime) {
+	case replication.Duplicate:
+		if !in.repeated {
+			log.Info("a replicator sends entries again, which are dropped", "cluster", in.cluster, "from", source, "stored", in.watermark.Stored)
+		}
+		in.counts.duplicates++
+		f.barrier, in.repeated = true, true
+		return
+	case replication.Restart:
+		log.Warn("a replicator sends new entries with old positions: its cluster has been set up anew", "cluster", in.cluster, "position", source)
+		in.watermark.Since = r.next()
+	}
+	f.watermarked = true
+	in.sources.push(source)
+}
+
+// next returns a position behind all stored entries, and not behind any that is to come.
+func (r *Replication) next() ledger.Position {
+	p := r.Last()
+	p.Entry++
+	return p
+}
+
+// isMovedBacklog reports that a policy refuses a message which its cluster has taken before a move, perhaps before the policy was set.
+func (r *Replication) isMovedBacklog(m *Message) bool {
+	move := r.moveFrom(m.Producer.inbound.cluster)
+	return move != nil && m.BySource && m.Refused != TooLargeToReplicate && !move.Backlog.Less(m.source())
+}
+
 // source is the position of a replicated entry in its cluster. See Message.BySource.
-func (f *inFlight) source() ledger.Position {
-	return ledger.Position{Ledger: ledger.ID(f.sequence), Entry: ledger.EntryID(f.highest)}
+func (m *Message) source() ledger.Position {
+	if m.StaleSource {
+		origin, _ := replication.StoredOrigin(m.Payload.Data)
+		return origin.Position
+	}
+	return ledger.Position{Ledger: ledger.ID(m.SequenceID), Entry: ledger.EntryID(m.HighestSequenceID)}
 }
 
 // forged reports that an ordinary producer's message names a cluster whose watermark the next owner would take from it.
@@ -146,7 +174,7 @@ func (r *Replication) completed(f *inFlight, now time.Time) {
 		in.counts.in.Add(now, int64(f.messages), int64(f.size))
 	}
 	if f.watermarked {
-		in.watermark.Complete(f.source())
+		in.watermark.Complete(in.sources.pop())
 	}
 	if f.marker {
 		entry := in.markers.pop()
@@ -165,51 +193,4 @@ func (r *Replication) entriesStored(n int64, last ledger.Position) {
 		r.unsaved = 0
 		r.topic.managed.SaveCheckpoint()
 	}
-}
-
-// Carried is the result of Carry.
-type Carried struct {
-	Acknowledged int64 `json:"acknowledged"` // entries
-	// Reached says that the topic has got that position's entry or a later one, so that no more are to come.
-	Reached bool `json:"reached"`
-}
-
-// Carry acknowledges, in a subscription, the entries that came from a cluster and lie at or before a position there. All others stay.
-func (r *Replication) Carry(name, cluster string, to ledger.Position, done func(Carried, error)) {
-	var result Carried
-	if _, err := r.subscription(name); err != nil {
-		done(result, err)
-		return
-	}
-	if w := r.state.Sources[cluster]; w != nil {
-		result.Reached = !w.Stored.Less(to)
-	}
-	collectOne(&r.topic.subs, name, func(s *subscription, done func(Carried, error)) {
-		var nobody Consumer
-		var one [1]ledger.Position
-		s.managed.Scan(ledger.Earliest, func(e ledger.Entry) bool {
-			origin, _ := replication.StoredOrigin(e.Payload.Data)
-			switch {
-			case s.ended:
-				return false
-			case string(origin.Cluster) != cluster || !origin.HasPosition:
-				return true
-			case to.Less(origin.Position):
-				return false
-			}
-			one[0] = e.Position
-			s.dispatcher.removeAcked(&nobody, e.Position)
-			s.dispatcher.redeliveries.advance(e.Position)
-			s.cursor.Delete(one[:], nil)
-			result.Acknowledged++
-			return true
-		}, func(err error) {
-			if err != nil || s.ended {
-				done(result, err)
-				return
-			}
-			s.cursor.Delete(nil, func(err error) { done(result, err) })
-			s.dispatcher.readMoreEntries()
-		})
-	}, done)
 }

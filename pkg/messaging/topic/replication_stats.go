@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"geminga/pkg/messaging/replication"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -40,6 +41,8 @@ type ReplicatorStats struct {
 	BacklogSize        int64  `json:"backlogSize"`
 	Duplicates         int64  `json:"duplicates"`                   // entries that came again and were dropped
 	LastSourcePosition string `json:"lastSourcePosition,omitempty"` // of the last entry that came, in that cluster
+
+	Move *replication.MoveStats `json:"move,omitempty"` // while the topic is moved here from that cluster
 }
 
 // The reasons for which a replicator's backlog does not shrink, besides those of any subscription.
@@ -79,6 +82,9 @@ func (r *Replication) addInbound(st *Stats, now time.Time) {
 			of(cluster).LastSourcePosition = w.Stored.String()
 		}
 	}
+	if m := r.state.Move; m != nil {
+		of(m.Cluster).Move = m.Stats()
+	}
 	for cluster, counts := range r.inbound {
 		s, in := of(cluster), counts.in.Read(now)
 		s.MsgRateIn, s.MsgThroughputIn, s.MsgInCount, s.BytesInCount, s.Duplicates = in.Rate, in.Throughput, in.Count, in.Bytes, counts.duplicates
@@ -114,5 +120,5 @@ func (st *ReplicatorStats) Merge(o *ReplicatorStats) {
 	st.Connected, st.Outbound = st.Connected && o.Connected, st.Outbound || o.Outbound
 	st.ReplicationDelayInSeconds = max(st.ReplicationDelayInSeconds, o.ReplicationDelayInSeconds)
 	st.InboundConnection, st.OutboundConnection = common(st.InboundConnection, o.InboundConnection), common(st.OutboundConnection, o.OutboundConnection)
-	st.LastSourcePosition = ""
+	st.LastSourcePosition, st.Move = "", nil
 }

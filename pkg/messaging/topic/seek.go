@@ -55,6 +55,7 @@ func (s *subscription) seek(p ledger.Position, unacked ackSet, done func(error))
 			f()
 		}
 	}
+	defer s.notePosition(s.cursor.MarkDeleted(), true)
 	if unacked == nil {
 		s.cursor.Seek(p, stored)
 	} else {

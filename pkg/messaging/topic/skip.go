@@ -5,10 +5,12 @@ import "geminga/pkg/storage/ledger"
 // skipTo acknowledges everything up to and including p.
 func (s *subscription) skipTo(p ledger.Position, done func(error)) {
 	p = s.skippable(p)
-	if s.cursor.MarkDeleted().Less(p) {
+	before := s.cursor.MarkDeleted()
+	if before.Less(p) {
 		s.dispatcher.removeSkipped(p)
 	}
 	s.cursor.MarkDelete(p, done)
+	s.notePosition(before, false)
 	s.dispatcher.readMoreEntries()
 }
 

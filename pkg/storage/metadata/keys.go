@@ -64,6 +64,7 @@ const (
 	KafkaNodesPrefix  = "/kafka/nodes/"
 	LeftoversPrefix   = "/leftovers/"
 	SettingsPrefix    = "/settings/"
+	PeerClientsPrefix = "/peerclients/"
 
 	TopicPoliciesPrefix  = "/topicpolicies/"
 	SchemasPrefix        = "/schemas/"
