@@ -129,6 +129,9 @@ func (s *shop) startKafkaGroup(t *testing.T, address string) {
 	var offsets kadm.Offsets
 	offsets.AddOffset("clicks", 0, 10, -1)
 	testkit.AllSucceed(t, client.ProduceSync(ctx, records...).FirstErr(), admin.CommitAllOffsets(ctx, "analytics", offsets))
+	if *screenshots != "" {
+		testkit.AllSucceed(t, admin.CommitAllOffsets(ctx, "audit", offsets))
+	}
 	member := testkit.Must[*kgo.Client](t)(kgo.NewClient(kgo.SeedBrokers(address), kgo.ClientID("analytics-1"), kgo.ConsumerGroup("analytics"),
 		kgo.ConsumeTopics("clicks"), kgo.DisableAutoCommit()))
 	t.Cleanup(member.Close)

@@ -141,3 +141,10 @@ test('a difference gives back both texts', () => {
   }
   assert.equal(diff('a\nb\nc', 'x\nb\ny').map(([mark]) => mark).join(''), '-+ -+');
 });
+
+test('the pages for Kafka say that its listener is off', async () => {
+  for (const path of ['groups', 'group?id=billing']) {
+    await visit(page, path);
+    await see(page, 'The listener for Kafka’s protocol is off');
+  }
+});

@@ -25,6 +25,14 @@ const views = [
   ['policies', `${shop}/orders/policies`],
   ['all-subscriptions', 'subscriptions'],
   ['groups', 'groups'],
+  ['group', 'group?id=analytics'],
+  ['group-reset', 'group?id=audit', async () => {
+    await press(page, 'Reset the offsets');
+    await press(page, 'Preview');
+    await rowsOf(page, 'Preview').waitFor();
+  }],
+  ['kafka', 'topics/persistent/public/default/clicks/kafka'],
+  ['offset', 'topics/persistent/public/default/clicks/messages?from=offset:10'],
   ['members', 'topics/persistent/public/default/clicks/subscriptions?group=analytics'],
   ['replication', 'replication'],
   ['transactions', 'transactions'],

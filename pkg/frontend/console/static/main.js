@@ -4,13 +4,15 @@ import { h } from './lib/dom.js';
 import { here, links } from './lib/links.js';
 import { bookiesPage } from './pages/bookies.js';
 import { brokersPage } from './pages/brokers.js';
+import { groupPage } from './pages/groups/group.js';
+import { groupsPage } from './pages/groups/groups.js';
 import { loginPage, unreachablePage } from './pages/login.js';
 import { missingPage } from './pages/missing.js';
 import { namespacePage } from './pages/namespace.js';
 import { overviewPage } from './pages/overview.js';
 import { replicationPage } from './pages/replication.js';
 import { schemasPage } from './pages/schemas.js';
-import { groupsPage, subscriptionsPage } from './pages/subscriptions.js';
+import { subscriptionsPage } from './pages/subscriptions.js';
 import { tenantsPage } from './pages/tenants.js';
 import { topicPage } from './pages/topic/topic.js';
 import { topicsPage } from './pages/topics.js';
@@ -29,6 +31,7 @@ const routes = [
   ['topics', [4, 5], topicPage, links.topics()],
   ['subscriptions', [0], subscriptionsPage, links.subscriptions()],
   ['groups', [0], groupsPage, links.groups],
+  ['group', [0], groupPage, links.groups],
   ['schemas', [0], schemasPage, links.schemas],
   ['replication', [0], replicationPage, links.replication],
   ['tenants', [0, 1], tenantsPage, links.tenants],

@@ -11,7 +11,7 @@ const own = '/admin/geminga/v1';
 const pulsar = '/admin/v2';
 
 /** The lists come from a snapshot. After a change, each of them is asked once for a new one. */
-const upToDate = new Set(['overview', 'topics', 'subscriptions', 'namespaces']);
+const upToDate = new Set(['overview', 'topics', 'subscriptions', 'namespaces', 'kafka/groups']);
 
 /** The most topics or subscriptions that a list has had. */
 let longestList = 0;
@@ -26,7 +26,7 @@ export const listPause = () => Math.min(60_000, Math.max(3000, 3 * longestList))
  * @param {AbortSignal} [signal]
  * @returns {Promise<A>}
  */
-async function list(name, query, signal) {
+export async function list(name, query, signal) {
   /** @type {A & {total?: number, tenants?: T.Tenant[]}} */
   const answer = await request('GET', `${own}/${name}${queryText({ fresh: upToDate.has(name) ? '' : 'true', ...query })}`, { signal });
   upToDate.add(name);
@@ -127,11 +127,13 @@ export async function getStats(topic, partitioned, query, signal) {
 /**
  * Sends a message by the REST producer, which encodes it by the topic's schema. It returns the message's id.
  * @param {TopicName} topic
- * @param {{payload: string, key?: string, properties: Record<string, string>}} message
+ * @param {{payload: string | null, key?: string, properties: Record<string, string>}} message without a payload it is a tombstone
+ * @param {string} partition empty for that of the key
  */
-export async function send(topic, message) {
+export async function send(topic, message, partition) {
+  const path = `/topics/${topic.path}${partition && `/partitions/${partition}`}`;
   const answer = /** @type {{messagePublishResults: {messageId: string, errorCode: number, errorMsg?: string}[]}} */ (
-    await change('POST', `/topics/${topic.path}`, { payloadFormat: 'latestSchema', messages: [message] }));
+    await change('POST', path, { payloadFormat: 'latestSchema', messages: [message] }));
   const [result] = answer.messagePublishResults;
   if (!result || result.errorCode !== 0) throw new Error(result?.errorMsg ?? 'The broker has not stored the message.');
   return result.messageId;

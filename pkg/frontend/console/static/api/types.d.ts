@@ -5,6 +5,7 @@ export interface Session {
   version?: string;
   standalone?: boolean;
   webSocket: boolean;
+  kafka?: boolean;
   authentication: { enabled: boolean; methods: string[] };
   authorization: boolean;
   authenticated: boolean;
@@ -83,6 +84,7 @@ export interface Subscription {
   why: string;
   advice: string;
   partition: number;
+  group?: string;
   members?: { clientId: string; host: string }[];
 }
 
@@ -174,7 +176,7 @@ export interface RaftGroup {
 export interface Overview {
   time: number;
   warnings: string[];
-  totals: Figures & { topics: number; stuckSubscriptions: number };
+  totals: Figures & { topics: number; kafkaGroups: number; stuckSubscriptions: number };
   publishLatency?: Latency;
   brokers?: Broker[];
   bookies?: Bookie[];
@@ -189,6 +191,13 @@ export interface Data {
   error?: string;
 }
 
+export interface Header {
+  key: string;
+  keyEncoding?: 'base64';
+  value: string;
+  encoding?: 'base64';
+}
+
 export interface Message {
   id: string;
   partition: number;
@@ -201,6 +210,8 @@ export interface Message {
   key?: Data;
   value: Data;
   properties?: Record<string, string>;
+  /** All properties in their order, if a name is repeated or something is not text. */
+  headers?: Header[];
   schemaVersion?: number;
   schemaType?: string;
   chunks?: number;
@@ -283,4 +294,77 @@ export interface Transaction {
   producedPartitions: Record<string, unknown>;
   ackedPartitions: Record<string, Record<string, unknown>>;
   groups?: string[];
+}
+
+export interface GroupSummary {
+  id: string;
+  state: string;
+  type: string;
+  protocolType: string;
+  memberCount: number;
+  lag: number | null;
+}
+
+export interface ListedGroup extends GroupSummary {
+  topics: string[];
+  progress: State;
+  why: string;
+}
+
+export interface GroupMember {
+  id: string;
+  instanceId?: string;
+  clientId: string;
+  host: string;
+  partitions: Record<string, number[]>;
+}
+
+export interface GroupPosition {
+  topic: string;
+  partition: number;
+  offset: number | null;
+  start: number | null;
+  end: number | null;
+  lag: number | null;
+  member?: string;
+}
+
+export interface Group extends GroupSummary {
+  assignor: string;
+  members: GroupMember[];
+  partitions: GroupPosition[];
+  warnings: string[];
+}
+
+export interface GroupReset {
+  to?: string;
+  offset?: number;
+  time?: number;
+  shift?: number;
+  topics: string[];
+  partitions: number[];
+}
+
+export interface OffsetRange {
+  partition: number;
+  start: number;
+  end: number;
+}
+
+export interface OffsetMove extends OffsetRange {
+  topic: string;
+  from: number | null;
+  to: number;
+  limited?: boolean;
+}
+
+export interface TopicConfig {
+  name: string;
+  value: string;
+  own: boolean;
+}
+
+export interface TopicConfigs {
+  kafkaTopic: boolean;
+  configs: TopicConfig[];
 }

@@ -28,6 +28,8 @@ export const links = {
    * @param {Query} [query]
    */
   topic: (name, tab = '', query = {}) => `#/topics/${topicName(name).path}${tab && `/${tab}`}${queryText(query)}`,
+  /** @param {string} id may be empty, or anything else that a path cannot hold */
+  group: (id) => `#/group${queryText({ id })}`,
   /** @param {string} name */
   tenant: (name) => `#/tenants/${encodeURIComponent(name)}`,
   /**

@@ -57,11 +57,12 @@ function troubles({ warnings, brokers = [], bookies = [], groups = [] }) {
 function summary({ totals, brokers, bookies }) {
   const link = (/** @type {string} */ href, /** @type {number} */ n) => h('a', { href }, count(n));
   const stuck = totals.stuckSubscriptions ? h('a', { class: 'bad', href: links.subscriptions({ state: 'stuck' }) }, `${count(totals.stuckSubscriptions)} stuck`) : 'none stuck';
+  const groups = totals.kafkaGroups > 0 && h('div', {}, 'with ', h('a', { href: links.groups }, plural(totals.kafkaGroups, 'Kafka group')));
   return figures([
     !!brokers && ['Brokers', link(links.brokers, brokers.length), `${brokers.filter(({ ready }) => ready).length} ready`],
     !!bookies && ['Bookies', link(links.bookies, bookies.length), `${bookies.filter(({ state }) => state === 'writable').length} writable`],
     ['Topics', link(links.topics(), totals.topics), `${bytes(totals.storageBytes)} stored`],
-    ['Subscriptions', link(links.subscriptions(), totals.subscriptions), stuck],
+    ['Subscriptions', link(links.subscriptions(), totals.subscriptions), [groups, stuck]],
     ['Producers', count(totals.producers), `${rate(totals.msgRateIn)} in`],
     ['Consumers', count(totals.consumers), `${rate(totals.msgRateOut)} out`],
   ]);

@@ -21,13 +21,6 @@ export const stateColumns = [
 /** @param {Subscription} s */
 export const oldest = (s) => (s.backlogAgeSeconds >= 0 && s.backlog > 0 ? duration(s.backlogAgeSeconds) : muted('–'));
 
-/**
- * A figure that is not known of a Kafka group, whose members talk to its coordinator and not to the topic.
- * @param {Subscription} s
- * @param {import('../lib/dom.js').Child} value
- */
-export const unlessGroup = (s, value) => (s.type === 'Kafka' ? muted('–') : value);
-
 /** @param {Subscription} s */
 export const subscriptionKey = (s) => JSON.stringify([s.topic, s.name, s.type === 'Kafka']);
 

@@ -6,7 +6,7 @@ import { openReader } from '../../api/reader.js';
 
 /**
  * @typedef {object} View which messages are wanted
- * @property {string} from latest, earliest, a time in milliseconds, or a message id
+ * @property {string} from latest, earliest, a time in milliseconds, offset:NUMBER, or a message id
  * @property {string} partition empty for all
  * @property {string} key
  * @property {string} text

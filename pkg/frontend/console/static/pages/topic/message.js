@@ -12,6 +12,9 @@ const maxKeyInLine = 100;
 /** @param {Data} data */
 const bytesOf = ({ encoding, data }) => (encoding === 'base64' ? Uint8Array.from(atob(data), (c) => c.charCodeAt(0)) : new TextEncoder().encode(data));
 
+/** @param {Uint8Array} content */
+const hex = (content) => [badge('hex'), ' ', mono(Array.from(content, (byte) => byte.toString(16).padStart(2, '0')).join(' '))];
+
 /** @param {number} time */
 export const exactTime = (time) => localTime(time).replace('T', ' ');
 
@@ -24,8 +27,7 @@ export function brief(data) {
   if (data.encoding === 'null') return muted('no value');
   if (data.size === 0 && !data.data) return muted('empty');
   if (data.encoding !== 'base64') return preview(data.data, data.encoding === 'json');
-  const start = bytesOf({ ...data, data: data.data.slice(0, 64) });
-  return [badge('hex'), ' ', mono(Array.from(start, (byte) => byte.toString(16).padStart(2, '0')).join(' '))];
+  return hex(bytesOf({ ...data, data: data.data.slice(0, 64) }));
 }
 
 /**
@@ -40,6 +42,12 @@ function whole(label, data) {
       : code(data.encoding === 'base64' ? hexDump(bytesOf(data)) : data.data, label, { plain: data.encoding !== 'json' }));
 }
 
+/** @param {import('../../api/types.js').Header} header */
+function property({ key, keyEncoding, value, encoding }) {
+  const part = (/** @type {string} */ data, /** @type {'base64' | undefined} */ as) => (as ? hex(bytesOf({ encoding: as, data, size: 0 })) : mono(data));
+  return h('div', {}, muted(part(key, keyEncoding), ' = '), part(value, encoding));
+}
+
 /**
  * All that is known of a message.
  * @param {import('../../lib/names.js').TopicName} topic
@@ -48,7 +56,7 @@ function whole(label, data) {
 export function messageDetail(topic, m) {
   const stored = topic.domain === 'persistent';
   const link = links.topic(topic.full, 'messages', { from: m.id, partition: m.partition >= 0 && !/-partition-\d+$/.test(topic.full) ? m.partition : '' });
-  const properties = Object.entries(m.properties ?? {});
+  const properties = m.headers ?? Object.entries(m.properties ?? {}).map(([key, value]) => ({ key, value }));
   const longKey = m.key && (m.key.encoding !== 'text' || m.key.size > maxKeyInLine) ? m.key : undefined;
   const about = facts([
     ['Key', m.key && !longKey && brief(m.key)],
@@ -71,6 +79,6 @@ export function messageDetail(topic, m) {
     stack(
       about,
       properties.length > 0 && h('div', { class: 'field' }, h('h3', {}, 'Properties'),
-        properties.map(([name, value]) => h('div', {}, muted(mono(name), ' = '), mono(value)))),
+        properties.map(property)),
       stored && row(button('Copy a link to this message', () => copy(new URL(link, location.href).href), { kind: 'small', icon: 'link' }))));
 }

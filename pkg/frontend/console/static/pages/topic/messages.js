@@ -18,7 +18,11 @@ import { openSend } from './send.js';
 const greeting = '{"greeting": "Hello, Geminga!"}';
 
 /** @param {string} from */
-const kindOf = (from) => (from === 'latest' || from === 'earliest' ? from : /^\d+$/.test(from) ? 'time' : 'id');
+function kindOf(from) {
+  if (from === 'latest' || from === 'earliest') return from;
+  if (from.startsWith('offset:')) return 'offset';
+  return /^\d+$/.test(from) ? 'time' : 'id';
+}
 
 /**
  * The controls that choose messages.
@@ -34,8 +38,14 @@ function viewControls({ name, detail }, view, change) {
     value: localTime(kind === 'time' ? Number(view.from) : Date.now() - 3600_000).slice(0, 19),
   });
   const id = input('id', { 'aria-label': 'Id of the first message', placeholder: 'ledger:entry', size: 12, value: kind === 'id' ? view.from : '', onchange: move });
-  const start = select('from', [['latest', 'Newest first'], ['earliest', 'Oldest first'], ['time', 'From a time'], ['id', 'From an id']], kind,
-    { 'aria-label': 'Where to begin', onchange: move });
+  const offset = input('offset', {
+    inputmode: 'numeric', 'aria-label': 'Offset of the first message', placeholder: 'offset', size: 12, onchange: move,
+    value: kind === 'offset' ? view.from.slice('offset:'.length) : '',
+  });
+  /** @type {[string, string][]} */
+  const starts = [['latest', 'Newest first'], ['earliest', 'Oldest first'], ['time', 'From a time'], ['id', 'From an id']];
+  if (session.kafka) starts.push(['offset', 'From an offset']);
+  const start = select('from', starts, kind, { 'aria-label': 'Where to begin', onchange: move });
   const partition = select('partition', [['', 'All partitions'], ...detail.partitions.map((_, i) => /** @type {[string, string]} */ ([String(i), `Partition ${i}`]))],
     view.partition, { 'aria-label': 'Partition', onchange: (event) => change({ partition: valueOf(event) }) });
 
@@ -44,11 +54,14 @@ function viewControls({ name, detail }, view, change) {
     start.value = chosen;
     time.hidden = chosen !== 'time';
     id.hidden = chosen !== 'id';
+    offset.hidden = chosen !== 'offset';
   }
 
   function move() {
     show(start.value);
-    const from = { time: time.value && String(Date.parse(time.value)), id: id.value.trim() }[start.value] ?? start.value;
+    const from = {
+      time: time.value && String(Date.parse(time.value)), id: id.value.trim(), offset: offset.value.trim() && `offset:${offset.value.trim()}`,
+    }[start.value] ?? start.value;
     if (start.value === 'id' && partitions > 0) partition.value ||= '0';
     if (from) change({ from, partition: partition.value });
   }
@@ -63,7 +76,7 @@ function viewControls({ name, detail }, view, change) {
   return {
     show,
     elements: [
-      name.domain === 'persistent' && [start, time, id, partitions > 0 && partition],
+      name.domain === 'persistent' && [start, time, id, offset, partitions > 0 && partition],
       input('key', { 'aria-label': 'Exact key', placeholder: 'Exact key', size: 12, value: view.key, oninput: filter('key') }),
       searchBox('Text in key, value or properties', view.text, filter('text')),
     ],
@@ -86,6 +99,7 @@ function messageTable({ name, detail }, rows, open, toggle) {
       { title: 'Details', kind: 'tools opener', cell: (m) => iconButton(isOpen(m) ? 'down' : 'right', `Details of ${m.id}`, () => toggle(m), { 'aria-expanded': isOpen(m) }) },
       { title: 'Published', cell: (m) => [h('span', { class: 'wide' }, exactTime(m.publishTime).replace(today, '')), h('span', { class: 'narrow' }, clock(m.publishTime))] },
       detail.topic.partitions > 0 && name.domain === 'persistent' && { title: 'Partition', kind: 'number wide', cell: (m) => m.partition },
+      rows.some((m) => m.offset) && { title: 'Offset', kind: 'number wide', cell: (m) => m.offset },
       name.domain === 'persistent' && { title: 'Id', kind: 'wide muted', cell: (m) => m.id },
       { title: 'Key', kind: 'key', cell: (m) => brief(m.key) },
       { title: 'Value', kind: 'value', cell: (m) => brief(m.value) },
@@ -103,7 +117,7 @@ function nothing(context, { view, end }, live) {
   const sendOne = context.detail.topic.may.produce && button('Send the first message', () => openSend(context, greeting), { icon: 'send' });
   if (view.key || view.text) return empty('search', 'No message matches', live ? 'New ones that do will appear here.' : !end && 'So far. There are more to search.');
   if (live) return empty('inbox', 'Waiting for messages', 'They appear here as they are published.', sendOne);
-  if (kindOf(view.from) === 'time' || kindOf(view.from) === 'id') return empty('inbox', 'No messages from there on');
+  if (view.from !== 'latest' && view.from !== 'earliest') return empty('inbox', 'No messages from there on');
   return empty('inbox', 'No messages', 'None has been sent, or all are acknowledged and no retention keeps them.', sendOne);
 }
 
@@ -116,7 +130,8 @@ export function messagesTab(context) {
   }
 
   const { from = 'latest', partition = '', key = '', text = '' } = page.query;
-  let view = { from, partition, key, text };
+  // To Kafka's clients a topic without partitions is partition 0.
+  let view = { from, partition: context.detail.topic.partitions > 0 ? partition : '', key, text };
   let live = !stored || (page.query.live === 'true' && from === 'latest');
   let reading = new AbortController();
   let feed = newFeed();

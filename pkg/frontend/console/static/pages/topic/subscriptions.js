@@ -1,8 +1,8 @@
 import { getStats } from '../../api/admin.js';
 import { h, render } from '../../lib/dom.js';
 import { bytes, count, rate } from '../../lib/format.js';
-import { setQuery } from '../../lib/links.js';
-import { oldest, stateColumns, subscriptionKey, unlessGroup } from '../../ui/backlog.js';
+import { links, setQuery } from '../../lib/links.js';
+import { oldest, stateColumns, subscriptionKey } from '../../ui/backlog.js';
 import { menu } from '../../ui/menu.js';
 import { badge, button, card, empty, facts, iconButton, muted, notice, since, stack } from '../../ui/parts.js';
 import { figure, pages, table } from '../../ui/table.js';
@@ -56,7 +56,7 @@ function explanation(s) {
   return [
     s.advice && notice(s.state === 'stuck' ? 'bad' : 'accent', h('strong', {}, 'What to do. '), s.advice),
     kafka && memberTable(s),
-    kafka ? muted('The offsets of a Kafka group are changed with Kafka’s tools, such as kafka-consumer-groups.') : facts([
+    kafka ? h('a', { href: links.group(s.group ?? s.name) }, 'The group’s page, with its offsets') : facts([
       ['Size of the backlog', bytes(s.backlogBytes)],
       ['Oldest in it', oldest(s)],
       ['Delivered, not acknowledged', count(s.unacked)],
@@ -117,7 +117,7 @@ export function subscriptionsTab(context) {
         { title: 'Details', kind: 'tools opener', cell: (s) => iconButton(isOpen(s) ? 'down' : 'right', `Details of ${s.name}`, () => toggle(s), { 'aria-expanded': isOpen(s) }) },
         { title: 'Subscription', kind: 'main', cell: (s) => [h('strong', {}, h('bdi', {}, s.name)), ' ', h('small', {}, s.type === 'Kafka' ? 'Kafka group' : s.type)] },
         { title: 'Consumers', kind: 'number wide', cell: (s) => figure(s.consumers) },
-        { title: 'Out', kind: 'number wide', cell: (s) => unlessGroup(s, figure(s.msgRateOut, rate)) },
+        { title: 'Out', kind: 'number wide', cell: (s) => figure(s.msgRateOut, rate) },
         { title: 'Backlog', kind: 'number', cell: (s) => figure(s.backlog) },
         ...stateColumns,
         { title: 'Actions', kind: 'tools', cell: (s) => menu(`Actions on ${s.name}`, subscriptionActions(context, s), 'small') },

@@ -1,5 +1,6 @@
 import { getStats, getTopic, paths } from '../../api/admin.js';
 import { hasStatus } from '../../api/http.js';
+import { session } from '../../api/session.js';
 import { h, render } from '../../lib/dom.js';
 import { byteRate, bytes, count, plural, rate } from '../../lib/format.js';
 import { links } from '../../lib/links.js';
@@ -13,6 +14,7 @@ import { forbidden } from '../missing.js';
 import { permissions } from '../permissions.js';
 import { policies } from '../policies.js';
 import { topicActions } from './actions.js';
+import { kafkaTab } from './kafka.js';
 import { messagesTab } from './messages.js';
 import { partitionsTab } from './partitions.js';
 import { producersTab } from './producers.js';
@@ -40,6 +42,7 @@ const allTabs = [
   { label: 'Subscriptions', build: subscriptionsTab, count: (d) => d.subscriptions.length },
   { label: 'Producers', build: producersTab, count: (d) => d.topic.producers },
   { label: 'Partitions', build: partitionsTab, count: (d) => d.topic.partitions },
+  { label: 'Kafka', build: kafkaTab },
   { label: 'Schema', build: schemaTab },
   { label: 'Policies', build: ({ page, name }) => policies(page, 'topic', baseOf(name).path), needs: 'admin' },
   { label: 'Permissions', build: ({ page, name }) => permissions(page, paths.topic(baseOf(name)), 'this topic'), needs: 'admin' },
@@ -76,7 +79,9 @@ function incompleteNotice({ page, name, detail: { topic }, refresh }) {
  * @param {string} tab
  */
 function tabBar({ name, detail }, tab) {
-  const offered = allTabs.filter(({ label, needs }) => (!needs || detail.topic.may[needs]) && (label !== 'Partitions' || detail.topic.partitions > 0));
+  /** @type {Record<string, boolean>} */
+  const applies = { Partitions: detail.topic.partitions > 0, Kafka: Boolean(session.kafka) && name.domain === 'persistent' };
+  const offered = allTabs.filter(({ label, needs }) => (!needs || detail.topic.may[needs]) && (applies[label] ?? true));
   return tabs('Topic', offered.map(({ label, count: of }) => (
     { label, href: links.topic(name.full, label.toLowerCase()), current: label.toLowerCase() === tab, count: of?.(detail) })));
 }
