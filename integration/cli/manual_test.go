@@ -105,6 +105,10 @@ func TestSecuredCluster(t *testing.T) {
 	})
 	t.Run("groups from any broker", func(t *testing.T) { testGroupsFromAnyBroker(t, u.in(t), c) })
 	t.Run("commands outlive their broker", func(t *testing.T) { outliveTheOwner(t, u.in(t), c) })
+	t.Run("groups outlive their broker", func(t *testing.T) {
+		u.in(t).awaitShown("Group a/b\n…\nLag 11\n…", "groups", "show", "a/b")
+		u.in(t).ok("groups", "delete", "a/b", "--yes")
+	})
 }
 
 // The context has no service URL, so the commands know only the owner that the admin REST has told them.

@@ -28,7 +28,7 @@ test('three groups on two topics count as three', async () => {
 
 test('a group with members shows their partitions, and can be neither reset nor deleted', async () => {
   await visit(page, 'group?id=busy');
-  await seeRow('Members', /^worker-1.*127\.0\.0\.1clicks public\/default 0, 1$/);
+  await seeRow('Members', /^worker-1.*127\.0\.0\.10, 1 of clicks public\/default$/);
   await seeRow('Offsets', /^clicks public\/default104106worker-1$/);
   await checkAccessible(page);
   for (const open of [() => press(page, 'Reset the offsets'), () => act(page, 'the group', 'Delete the group')]) {

@@ -9,7 +9,7 @@ import (
 // GroupFigures is what the topics of one of Kafka's groups tell about it.
 type GroupFigures struct {
 	Topics   []string `json:"topics"`
-	Lag      *int64   `json:"lag"`      // nil: no topic tells of the group
+	Lag      *int64   `json:"lag"`      // nil: no topic tells of the group, or one is incomplete
 	Progress State    `json:"progress"` // the worst on any topic
 	Why      string   `json:"why"`
 
@@ -47,6 +47,9 @@ func (g Groups) Of(id string) GroupFigures {
 		if share.State.rank() > f.Progress.rank() {
 			f.Progress, f.Why = share.State, share.explained().Why
 		}
+	}
+	if slices.ContainsFunc(f.topics, func(t *Topic) bool { return t.Incomplete }) {
+		f.Lag = nil
 	}
 	return f
 }

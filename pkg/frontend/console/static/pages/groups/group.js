@@ -60,7 +60,7 @@ function offsetTable(g, rows) {
 /** @param {GroupMember} m */
 function shares({ partitions }) {
   const all = Object.entries(partitions);
-  return all.length === 0 ? muted('none') : all.map(([topic, numbers]) => h('div', {}, topicLink(topic), ` ${numbers.join(', ')}`));
+  return all.length === 0 ? muted('none') : all.map(([topic, numbers]) => h('div', {}, `${numbers.join(', ')} of `, topicLink(topic)));
 }
 
 /** @param {GroupMember[]} rows */

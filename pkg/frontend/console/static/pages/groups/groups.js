@@ -34,7 +34,7 @@ export function groupsPage(page) {
       const { groups, ...rest } = await getGroups(query, signal);
       return { rows: groups, ...rest };
     },
-    filters: [{ name: 'state', label: 'Progress', options: stateOptions }],
+    filters: [{ name: 'state', label: 'Progress', options: () => [['', 'Any progress'], ...stateOptions().slice(1)] }],
     columns: [
       { title: 'Group', kind: 'main', cell: (g) => [groupLink(g.id), ' ', topicsInBrief(g.topics)] },
       { title: 'State', cell: (g) => groupState(g.state) },
