@@ -83,7 +83,8 @@ func testGroupsAreReset(t *testing.T, b broker) {
 		{"--to 0", "0:0 1:2 2:0"},
 		{"--to 1h", "0:10 1:10 2:0"},
 	} {
-		args, before := append([]string{"groups", "reset", "rewinder"}, strings.Fields(step[0])...), committed(t, c, "rewinder", "rewind")
+		args, before := append([]string{"groups", "reset", "rewinder"}, strings.Fields(step[0])...),
+			committed(t, c, "rewinder", "rewind")
 		b.fails(2, "add --yes", args...)
 		testkit.WantLine(t, b.ok(append(args, "--dry-run", "--yes")...), "Nothing was changed.")
 		if got := committed(t, c, "rewinder", "rewind"); got != before {
@@ -95,13 +96,15 @@ func testGroupsAreReset(t *testing.T, b broker) {
 		}
 	}
 	b.shows(strings.Join([]string{
-		"TOPIC PARTITION FROM TO LAG NOTE", "public/default/rewind 0 10 1 9 -", "public/default/rewind 1 10 2 8 the partition goes from 2 to 10",
+		"TOPIC PARTITION FROM TO LAG NOTE", "public/default/rewind 0 10 1 9 -",
+		"public/default/rewind 1 10 2 8 the partition goes from 2 to 10",
 		"Nothing was changed. It would get 17 messages again, and never get 0.",
 	}, "\n"), "groups", "reset", "rewinder", "--to", "1", "--partition", "0,1", "--dry-run")
 	b.fails(2, "no partition has reached the offset", "groups", "reset", "rewinder", "--to", "1577836800000", "--yes")
 	b.fails(2, "has no partition 3", "groups", "reset", "rewinder", "--to", "0", "--partition", "3", "--yes")
 	b.fails(3, "topics list", "groups", "reset", "rewinder", "--to", "0", "--topic", "rewind", "--topic", "rewnid", "--yes")
-	if status, answer := b.post("/admin/geminga/v1/kafka/group/reset?id=rewinder", `{"to":"earliest","dry_run":true}`); status != 400 {
+	if status, answer := b.post("/admin/geminga/v1/kafka/group/reset?id=rewinder",
+		`{"to":"earliest","dry_run":true}`); status != 400 {
 		t.Errorf("a misspelt field: %d %s", status, answer)
 	}
 
@@ -121,7 +124,8 @@ func testGroupsWithMembers(t *testing.T, b broker) {
 	for protocol, options := range map[string][]kgo.Opt{"classic": nil, "consumer": {kgo.ServerSideBalancer()}} {
 		group := "team-" + protocol
 		b.ok("groups", "reset", group, "--topic", "team-a", "--topic", "team-b", "--to", "3", "--yes")
-		member := b.kafkaClient(append(options, kgo.ConsumerGroup(group), kgo.ConsumeTopics("team-a"), kgo.ClientID("ann"), kgo.DisableAutoCommit())...)
+		member := b.kafkaClient(append(options, kgo.ConsumerGroup(group), kgo.ConsumeTopics("team-a"), kgo.ClientID("ann"),
+			kgo.DisableAutoCommit())...)
 		b.awaitShown(strings.Join([]string{
 			"Group " + group, "State Stable", "Protocol " + protocol, "Assignor …", "Members 1", "Lag 14",
 			"TOPIC PARTITION START OFFSET END LAG CLIENT",
@@ -159,7 +163,13 @@ func TestAGroupCountsOnce(t *testing.T) {
 		u.ok("groups", "reset", group, "--topic", "a", "--topic", "b", "--to", "earliest", "--yes")
 	}
 	const topics = " Empty 0 2 public/default/a,public/default/b"
-	u.awaitShown("GROUP …\none"+topics+"\nthree"+topics+"\ntwo"+topics, "groups", "list")
+	const list = "GROUP …\none" + topics + "\nthree" + topics + "\ntwo" + topics
+	u.awaitShown(list, "groups", "list")
+	testkit.WantLine(t, u.ok("cluster", "status"), "2, with 1 subscription, 3 Kafka groups, ")
+
+	testkit.AllSucceed(t, p.Term(time.Minute))
+	testkit.Restart(testkit.Deadline(t, time.Minute), t, p)
+	u.awaitShown(list, "groups", "list")
 	testkit.WantLine(t, u.ok("cluster", "status"), "2, with 1 subscription, 3 Kafka groups, ")
 }
 
@@ -170,7 +180,8 @@ func TestWithoutAKafkaListener(t *testing.T) {
 	u.ok("topics", "create", "t", "--retention", "36h", "--retention-size", "1.5MiB")
 	u.shows("POLICY FROM VALUE\nretention topic time=1d12h size=2MiB", "policies", "list", "t", "retention")
 	for _, command := range []string{
-		"groups list", "groups show g", "groups reset g --to 0", "groups delete g --yes", "configs list t", "configs set t flush.ms=1",
+		"groups list", "groups show g", "groups reset g --to 0", "groups delete g --yes", "configs list t",
+		"configs set t flush.ms=1",
 		"topics offsets t", "topics create k --config flush.ms=1", "tail t --offset 0", "consume t --offset 0",
 	} {
 		u.fails(1, "set kafkaListeners on every broker", strings.Fields(command)...)
@@ -188,9 +199,11 @@ func testGroupsFromAnyBroker(t *testing.T, u user, cluster *harness.Cluster) {
 	u.ok("topics", "create", "open", "secret", "--kafka", "--partitions", "6")
 	u.ok("permissions", "grant", "open", "reader", "consume")
 	fill(t, c, "open")
-	readerToken := u.write("reader.token", testkit.RunDaemon(t, "brokerd", "tokens", "create", "--private-key", cluster.Secret("clients/token.key"), "--subject", "reader"))
+	readerToken := u.write("reader.token", testkit.RunDaemon(t, "brokerd", "tokens", "create", "--private-key",
+		cluster.Secret("clients/token.key"), "--subject", "reader"))
 	readerAt := func(broker int, args ...string) []string {
-		return append(args, "--context", "secure", "--url", "https://"+cluster.Brokers[broker%2].HTTP, "--token-file", readerToken)
+		return append(args, "--context", "secure", "--url", "https://"+cluster.Brokers[broker%2].HTTP, "--token-file",
+			readerToken)
 	}
 
 	names := []string{"a/b", "100%", "%41", "a+b c", "größe 日本", "..", "x&id=y#?;"}
@@ -208,7 +221,8 @@ func testGroupsFromAnyBroker(t *testing.T, u user, cluster *harness.Cluster) {
 		}
 		u.prints("8\n9\n18\n19\n", readerAt(broker, "tail", "open", "--offset", "8")...)
 		for _, command := range []string{
-			"groups reset new --topic secret --to 0 --dry-run", "groups reset new --topic missing --to 0 --dry-run", "topics offsets secret",
+			"groups reset new --topic secret --to 0 --dry-run", "groups reset new --topic missing --to 0 --dry-run",
+			"topics offsets secret",
 			"configs list secret", "configs set open flush.ms=1", "topics create mine --kafka", "tail secret --offset 0",
 		} {
 			u.fails(4, "reader", readerAt(broker, strings.Fields(command)...)...)

@@ -103,7 +103,8 @@ func testKeysGoWhereKafkaPutsThem(t *testing.T, b broker) {
 
 func testPartitionsAndTombstones(t *testing.T, b broker) {
 	b.ok("topics", "create", "graves", "--partitions", "3")
-	b.prints("Sent 1 message to public/default/graves-partition-1.\n", "produce", "graves", "--partition", "1", "--key", "a", "--tombstone")
+	b.prints("Sent 1 message to public/default/graves-partition-1.\n", "produce", "graves", "--partition", "1", "--key", "a",
+		"--tombstone")
 	b.run(0, "b=1\nc=\n", "produce", "graves", "--partition", "1", "-K", "=", "--tombstone")
 	b.run(0, "d=\n", "produce", "graves", "--partition", "1", "-K", "=")
 	var got []string

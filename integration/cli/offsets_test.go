@@ -1,13 +1,17 @@
 package cli
 
 import (
+	"fmt"
+	"net/http"
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"geminga/integration/internal/harness"
 	"geminga/integration/internal/testkit"
 )
 
@@ -23,7 +27,8 @@ func testReadingFromAnOffset(t *testing.T, b broker) {
 	b.prints("9\n", "consume", "numbered-partition-0", "--offset", "9", "--drain")
 	b.prints("", "tail", "numbered", "--offset", "2510")
 	b.prints("0\n1\n", "tail", "numbered", "--partition", "0", "--since", "earliest", "--count", "2")
-	b.fails(5, "only 1 of 2 messages came", "consume", "numbered", "--partition", "0", "--offset", "9", "--count", "2", "--idle", "300ms")
+	b.fails(5, "only 1 of 2 messages came", "consume", "numbered", "--partition", "0", "--offset", "9", "--count", "2", "--idle",
+		"300ms")
 	b.fails(2, "--offset goes with neither", "consume", "numbered", "s", "--offset", "0")
 	b.prints("[]\n", "subscriptions", "list", "numbered", "-o", "json")
 
@@ -68,7 +73,8 @@ func testConfigs(t *testing.T, b broker) {
 		return ""
 	}
 	b.ok("topics", "create", "tuned", "--partitions", "6", "--retention", "90s", "--config", "cleanup.policy=compact,delete")
-	if policy, millis := inKafka("tuned", "cleanup.policy"), inKafka("tuned", "retention.ms"); policy != "compact,delete" || millis != "90000" {
+	if policy, millis := inKafka("tuned", "cleanup.policy"), inKafka("tuned", "retention.ms"); policy != "compact,delete" ||
+		millis != "90000" {
 		t.Errorf("Kafka's clients see %s and %s", policy, millis)
 	}
 	b.ok("produce", "tuned", "--key", "ann", "m")
@@ -94,4 +100,31 @@ func testConfigs(t *testing.T, b broker) {
 	}
 	b.ok("topics", "create", "untuned", "--partitions", "2")
 	b.fails(2, "makes it one of Kafka's topics", "configs", "set", "untuned", "flush.ms=1")
+}
+
+func TestOffsetsOfATopicThatIsOlderThanTheListener(t *testing.T) {
+	t.Parallel()
+	b := broker{kafka: testkit.Must[string](t)(harness.FreeAddr())}
+	b.proc, _ = testkit.StartStandalone(t)
+	b.user = newUser(t, "GEMINGA_URL=http://"+b.proc.HTTP)
+	b.run(0, numbers(1, 9), "produce", "old", "--batch", "3")
+	testkit.AllSucceed(t, b.proc.Term(time.Minute))
+	b.proc.Args = append(b.proc.Args, "--set", "kafkaListeners=PLAINTEXT://"+b.kafka)
+	testkit.Restart(testkit.Deadline(t, time.Minute), t, b.proc)
+	b.run(0, numbers(10, 15), "produce", "old", "--batch", "3")
+
+	const notYet = "when the first of Kafka's clients uses it"
+	b.fails(6, notYet, "topics", "offsets", "old")
+	b.fails(6, notYet, "tail", "old", "--offset", "0")
+	resp := testkit.Must[*http.Response](t)(http.Get("http://" + b.proc.HTTP +
+		"/admin/geminga/v1/messages/persistent/public/default/old?from=offset:1"))
+	if resp.Body.Close(); resp.StatusCode != http.StatusConflict {
+		t.Errorf("browsing from an offset: %s", resp.Status)
+	}
+
+	for i, r := range b.records("old", 15) {
+		b.prints(numbers(i+1, 15), "tail", "old", "--offset", fmt.Sprint(r.Offset))
+		testkit.WantLine(t, b.ok("tail", "old", "--offset", fmt.Sprint(r.Offset), "--count", "1", "-o", "json"),
+			fmt.Sprintf(`"offset":%d`, r.Offset))
+	}
 }

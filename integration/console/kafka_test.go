@@ -12,7 +12,8 @@ import (
 	"geminga/integration/internal/testkit"
 )
 
-// The topics "views" and "clicks" have two partitions of ten records. Three groups stand at the offset 4 in all, and one has a member.
+// The topics "views" and "clicks" have two partitions of ten records. Three groups stand at the offset 4 in all, and one has a
+// member.
 func TestKafka(t *testing.T) {
 	needBrowser(t)
 	t.Parallel()

@@ -95,6 +95,15 @@ test('messages are browsed from an offset, with all their headers', async () => 
   await see(page.locator('.detail'), 'hop = hex ff 01');
 });
 
+test('a topic without offsets says when it gets them', async () => {
+  await page.route('**/kafka/offsets/**', (route) => route.fulfill({ status: 409, json: { reason: 'no offsets' } }));
+  await visit(page, 'topics/persistent/public/default/views/kafka');
+  await see(page.locator('main'), 'No offsets yet');
+  await seeRow('Configs', /^cleanup\.policy/);
+  await page.unroute('**/kafka/offsets/**');
+  checkFaults(/status of 409/);
+});
+
 test('a topic is made with configs, and gets a key and a tombstone', async () => {
   await visit(page, 'topics');
   await press(page, 'Create a topic');

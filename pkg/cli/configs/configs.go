@@ -21,7 +21,8 @@ func Command(s *session.Session) *cobra.Command {
 	list := s.AdminCommand("list TOPIC [NAME...]", "List a topic's configs, and which of them it sets itself", listConfigs)
 	list.Aliases = []string{"get"}
 	set := s.AdminCommand("set TOPIC NAME=VALUE...", "Set configs of a topic, all or none", setConfigs)
-	set.Long = "Sets configs, with Kafka's names and units. It asks first if the change can delete messages, or moves keys to other partitions."
+	set.Long = "Sets configs, with Kafka's names and units. It asks first if the change can delete messages, " +
+		"or moves keys to other partitions."
 	set.Example = "  geminga configs set prices cleanup.policy=compact\n  geminga configs set clicks retention.ms=86400000"
 	unset := s.AdminCommand("unset TOPIC NAME...", "Give configs of a topic their defaults again", unsetConfigs)
 	return session.Group("configs", "Show and set Kafka's configs of a topic", list, s.Destructive(set), s.Destructive(unset))
@@ -75,7 +76,8 @@ func listConfigs(ctx context.Context, c session.Call) error {
 	for _, name := range c.Args[1:] {
 		config, known := t.config(name)
 		if !known {
-			return session.Fail(session.Usage, fmt.Errorf("there is no config %q", name), "geminga configs list "+c.Args[0]+" shows all.")
+			return session.Fail(session.Usage, fmt.Errorf("there is no config %q", name),
+				"geminga configs list "+c.Args[0]+" shows all.")
 		}
 		chosen = append(chosen, config)
 	}
@@ -150,7 +152,8 @@ func (t topic) risks(changes map[string]*string, partitions int) (lines []string
 		}
 	}
 	if sets && !t.KafkaTopic && partitions > 1 {
-		lines = append(lines, "This makes it one of Kafka's topics, for good. geminga, the console, and the REST and WebSocket producers",
+		lines = append(lines, "This makes it one of Kafka's topics, for good. geminga, the console, and the "+
+			"REST and WebSocket producers",
 			"then send keys where Kafka's Java producer does, and no longer where Pulsar's clients do.")
 	}
 	return lines

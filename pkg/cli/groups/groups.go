@@ -42,7 +42,8 @@ func listGroups(ctx context.Context, c session.Call) error {
 		for _, g := range list.Items {
 			rows = append(rows, []string{g.ID, g.State, units.Count(g.MemberCount), countOf(g.Lag), shortNames(g.Topics)})
 		}
-		c.Table([]string{"GROUP", "STATE", ">MEMBERS", ">LAG", "TOPICS"}, rows, "No group was found. A Kafka consumer with a group.id makes one.")
+		c.Table([]string{"GROUP", "STATE", ">MEMBERS", ">LAG", "TOPICS"}, rows,
+			"No group was found. A Kafka consumer with a group.id makes one.")
 	})
 }
 
@@ -98,7 +99,8 @@ func printPositions(c session.Call, g *adminclient.GroupDetail) {
 	var rows [][]string
 	for _, p := range g.Partitions {
 		rows = append(rows, []string{
-			session.Short(p.Topic), strconv.Itoa(p.Partition), offsetOf(p.Start), offsetOf(p.Offset), offsetOf(p.End), countOf(p.Lag), clients[p.Member],
+			session.Short(p.Topic), strconv.Itoa(p.Partition), offsetOf(p.Start), offsetOf(p.Offset), offsetOf(p.End),
+			countOf(p.Lag), clients[p.Member],
 		})
 	}
 	c.Out.Line("")

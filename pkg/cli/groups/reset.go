@@ -38,7 +38,8 @@ func resetCommand(s *session.Session) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&r.to, "to", "", "the `POSITION`: earliest, latest, an offset, how long ago, or a date and time")
 	f.Int64Var(&r.shift, "shift", 0, "move each committed offset by this `NUMBER`; a negative one goes back")
-	f.StringArrayVarP(&r.topics, "topic", "t", nil, "only this `TOPIC`; can be repeated (default: all in which the group has offsets)")
+	f.StringArrayVarP(&r.topics, "topic", "t", nil,
+		"only this `TOPIC`; can be repeated (default: all in which the group has offsets)")
 	f.IntSliceVar(&r.partitions, "partition", nil, "only the partitions with these `NUMBERS`, as in 0,2")
 	f.BoolVar(&r.dryRun, "dry-run", false, "show the new offsets, and change nothing")
 	session.CompleteWith(cmd, "to", "earliest", "latest")
@@ -52,7 +53,8 @@ func resetCommand(s *session.Session) *cobra.Command {
 		default:
 			r.request, err = parsePosition(r.to, time.Now())
 		}
-		return session.Fail(session.Usage, err, "--to is earliest, latest, an offset, or a time such as 2h or 2026-01-31T14:00. --shift is a number such as -10.")
+		return session.Fail(session.Usage, err,
+			"--to is earliest, latest, an offset, or a time such as 2h or 2026-01-31T14:00. --shift is a number such as -10.")
 	}
 	return s.Destructive(cmd)
 }

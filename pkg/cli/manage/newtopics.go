@@ -30,14 +30,17 @@ type creation struct {
 func createTopics(s *session.Session) *cobra.Command {
 	n := &creation{}
 	cmd := s.AdminCommand("create NAME...", "Create topics", n.run)
-	cmd.Long = "Creates topics. With --kafka or --config they are made as a Kafka client makes them: they have partitions, keep messages\n" +
+	cmd.Long = "Creates topics. With --kafka or --config they are made as a Kafka client makes them: they " +
+		"have partitions, keep messages\n" +
 		"as Kafka does, are not deleted while unused, and their keys go where Kafka's Java producer sends them."
 	cmd.Example = "  geminga topics create acme/shop/orders --partitions 4 --retention 7d\n" +
 		"  geminga topics create prices --partitions 6 --config cleanup.policy=compact"
 	f := cmd.Flags()
-	f.Uint16VarP(&n.partitions, "partitions", "p", 0, "the `NUMBER` of partitions; by default none, and for Kafka's topics the broker's number")
+	f.Uint16VarP(&n.partitions, "partitions", "p", 0,
+		"the `NUMBER` of partitions; by default none, and for Kafka's topics the broker's number")
 	f.StringVar(&n.retention, "retention", "", "keep messages that nobody needs for this `DURATION`, such as 7d, or unlimited")
-	f.StringVar(&n.retentionSize, "retention-size", "", "keep at most this `SIZE` of them in each partition, such as 10GiB, or unlimited")
+	f.StringVar(&n.retentionSize, "retention-size", "",
+		"keep at most this `SIZE` of them in each partition, such as 10GiB, or unlimited")
 	f.StringArrayVarP(&n.configPairs, "config", "c", nil, "one of Kafka's configs, as `NAME=VALUE`; can be repeated")
 	f.BoolVar(&n.kafka, "kafka", false, "make it one of Kafka's topics, as any --config does")
 	addMayExist(cmd, &n.mayExist)
@@ -107,7 +110,8 @@ func (n *creation) run(ctx context.Context, c session.Call) error {
 			}
 		}
 		if err := created(c, "topic", describeTopic(t), err, n.mayExist); err != nil {
-			return session.HintOn(session.NotFound, err, "Create it with geminga namespaces create "+name.NamespaceName().String()+".")
+			return session.HintOn(session.NotFound, err,
+				"Create it with geminga namespaces create "+name.NamespaceName().String()+".")
 		}
 	}
 	return nil

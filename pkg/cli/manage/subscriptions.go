@@ -114,7 +114,8 @@ func change(ctx context.Context, c session.Call, describe func(subscription) (st
 		return s, err
 	}
 	if s.stats.IsKafkaGroup() {
-		return s, session.Fail(session.Conflict, fmt.Errorf("%s is a Kafka group", s.name), "Use geminga groups reset or geminga groups delete.")
+		return s, session.Fail(session.Conflict, fmt.Errorf("%s is a Kafka group", s.name),
+			"Use geminga groups reset or geminga groups delete.")
 	}
 	what, err := describe(s)
 	if err != nil {

@@ -41,10 +41,30 @@ func (c *composer) prepare() error {
 	return nil
 }
 
+// useSchema checks the flags against the topic's schema, which may be nil.
+func (c *composer) useSchema(schema *client.Schema) (err error) {
+	if schema != nil && schema.Type != pulsarpb.Schema_None {
+		c.takesText = schema.Type == pulsarpb.Schema_String
+		if c.codec, err = codecOf(schema); err != nil {
+			return err
+		}
+	}
+	switch keyed := c.key+c.keySeparator != ""; {
+	case keyed && c.keyInValue():
+		return session.Invalidf(`the topic's schema has the key: write messages as {"key":…,"value":…}`)
+	case c.tombstone && !keyed && !c.keyInValue():
+		return session.Invalidf("a tombstone needs a key: give --key or --key-separator")
+	}
+	return nil
+}
+
+func (c *composer) keyInValue() bool { return c.codec != nil && c.codec.SeparatesKey() }
+
 // isOneTombstone reports whether the flags alone make the message.
 func (c *composer) isOneTombstone() bool { return c.tombstone && c.key != "" }
 
-// isBlank reports whether a line is no message. White space is one only where it can be a value, and has the separator if there is one.
+// isBlank reports whether a line is no message. White space is one only where it can be a value, and has the separator if
+// there is one.
 func (c *composer) isBlank(line []byte) bool {
 	if len(bytes.TrimSpace(line)) > 0 {
 		return false

@@ -41,7 +41,8 @@ func Consume(s *session.Session) *cobra.Command {
 	cmd.Long = "Prints each message on a line, decoded by the topic's schema, and acknowledges it once it is written.\n" +
 		"It creates a missing subscription, which from then on keeps the topic's messages. To only look, use geminga tail.\n" +
 		"It stops at a message that it cannot read, and leaves that in the backlog.\n" +
-		"It runs until Ctrl-C, unless --count, --drain or --idle says otherwise, and ends only when its acknowledgements are stored.\n" +
+		"It runs until Ctrl-C, unless --count, --drain or --idle says otherwise, and ends only when its " +
+		"acknowledgements are stored.\n" +
 		"With --offset in place of a subscription, it reads as a Kafka consumer without a group does, and acknowledges nothing."
 	cmd.Example = "  geminga consume orders billing --count 10\n  geminga consume orders backup --drain -o json >orders.jsonl\n" +
 		"  geminga consume orders --partition 2 --offset 1500 --drain"
@@ -63,7 +64,8 @@ func Consume(s *session.Session) *cobra.Command {
 		case !k.offset.given && len(args) < 2:
 			return session.UsageError(cmd, errors.New("SUBSCRIPTION is missing, or --offset in its place"))
 		case k.offset.given && (len(args) > 1 || f.Changed("from") || f.Changed("type") || k.create):
-			return session.Fail(session.Usage, errors.New("--offset goes with neither a subscription nor --from, --type or --create-topic"),
+			return session.Fail(session.Usage,
+				errors.New("--offset goes with neither a subscription nor --from, --type or --create-topic"),
 				"To move a subscription, use geminga subscriptions reset with an id that geminga tail --offset --verbose shows.")
 		}
 		return nil
@@ -79,7 +81,8 @@ func (k *consumption) run(ctx context.Context, args []string) error {
 		}
 		k.conn = c
 		if k.offset.given {
-			return (&offsetReader{printer: &k.printer, offset: k.offset.value, count: k.count, follow: !k.drain, idle: k.idle}).run(ctx)
+			reader := &offsetReader{printer: &k.printer, offset: k.offset.value, count: k.count, follow: !k.drain, idle: k.idle}
+			return reader.run(ctx)
 		}
 		err = k.Wait("Connecting", func() (err error) {
 			k.consumer, err = c.Subscribe(ctx, client.ConsumerOptions{Topics: []string{c.topic.String()}, Subscription: args[1],

@@ -105,7 +105,8 @@ func tooFew(written int64, count uint64, hint string) error {
 	if count == 0 {
 		return nil
 	}
-	return session.Fail(session.Unreachable, fmt.Errorf("only %d of %s came", written, units.Plural(int64(count), "message")), hint)
+	return session.Fail(session.Unreachable, fmt.Errorf("only %d of %s came", written, units.Plural(int64(count), "message")),
+		hint)
 }
 
 func pause(ctx context.Context, d time.Duration) error {
@@ -177,8 +178,9 @@ func (r *offsetReader) addMessage(ctx context.Context, raw *adminclient.RawMessa
 // messageOf returns what a reader would have received.
 func messageOf(raw *adminclient.RawMessage) (*client.Message, error) {
 	m := &client.Message{
-		PublishTime: time.UnixMilli(raw.PublishTime), Producer: raw.Producer, SchemaVersion: *cmp.Or(raw.SchemaVersion, new(client.NoSchema)),
-		NullValue: raw.Value.Encoding == schemacodec.AsNull, HasKey: raw.Key != nil,
+		PublishTime: time.UnixMilli(raw.PublishTime), Producer: raw.Producer,
+		SchemaVersion: *cmp.Or(raw.SchemaVersion, new(client.NoSchema)),
+		NullValue:     raw.Value.Encoding == schemacodec.AsNull, HasKey: raw.Key != nil,
 	}
 	if raw.EventTime > 0 {
 		m.EventTime = time.UnixMilli(raw.EventTime)

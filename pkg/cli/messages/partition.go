@@ -30,8 +30,8 @@ func (f *numberFlag) Set(text string) error {
 	return nil
 }
 
-// partition returns the chosen partition of the connection's topic, or all of that. As for Kafka's clients, a topic without partitions is
-// partition 0.
+// partition returns the chosen partition of the connection's topic, or all of that. As for Kafka's clients, a topic without
+// partitions is partition 0.
 func (c connection) partition(ctx context.Context, f numberFlag) (naming.TopicName, error) {
 	if !f.given {
 		return c.topic, nil
@@ -44,7 +44,8 @@ func (c connection) partition(ctx context.Context, f numberFlag) (naming.TopicNa
 	case err != nil, n == 0 && f.value == 0:
 		return c.topic, err
 	case f.value >= int64(n):
-		err = fmt.Errorf("%s has %s, and none with the number %d", session.Short(c.topic.String()), units.Plural(n, "partition"), f.value)
+		err = fmt.Errorf("%s has %s, and none with the number %d", session.Short(c.topic.String()), units.Plural(n, "partition"),
+			f.value)
 		return c.topic, session.Fail(session.NotFound, err, "Partitions count from 0.")
 	}
 	return c.topic.WithPartition(int(f.value)), nil

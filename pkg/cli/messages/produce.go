@@ -1,6 +1,7 @@
 package messages
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -50,7 +51,8 @@ func Produce(s *session.Session) *cobra.Command {
 	f.StringVarP(&p.key, "key", "k", "", "the `KEY` of all messages")
 	f.StringVarP(&p.keySeparator, "key-separator", "K", "", "each message begins with its key and this `TEXT`; \\t is a tab")
 	f.StringArrayVarP(&p.properties, "property", "p", nil, "a property of all messages, as `NAME=VALUE`; can be repeated")
-	f.BoolVarP(&p.tombstone, "tombstone", "Z", false, "send no value in place of an empty one, which deletes the key on a compacted topic")
+	f.BoolVarP(&p.tombstone, "tombstone", "Z", false,
+		"send no value in place of an empty one, which deletes the key on a compacted topic")
 	f.Var(&p.partition, "partition", "send to the partition with this `NUMBER`, whatever the key")
 	p.encoding.AddFlag(cmd)
 	f.StringVar(&p.file, "file", "", "send all of this `FILE`, or with - all of standard input, as one message")
@@ -132,24 +134,14 @@ func (p *production) open(ctx context.Context, c connection) (*client.Producer, 
 	if err != nil && !errors.Is(err, client.ErrNoSchema) {
 		return nil, err
 	}
-	// Bytes that are sent raw do not claim to fit the schema.
-	if schema != nil && !p.raw {
-		p.takesText = schema.Type == pulsarpb.Schema_String
-		if o.Schema = schema; schema.Type != pulsarpb.Schema_None {
-			if p.codec, err = codecOf(schema); err != nil {
-				return nil, err
-			}
-		}
+	if !p.raw { // bytes that are sent raw do not claim to fit the schema
+		o.Schema = schema
 	}
-	keyInValue := p.codec != nil && p.codec.SeparatesKey()
-	if keyInValue && p.key+p.keySeparator != "" {
-		return nil, session.Invalidf(`the topic's schema has the key: write messages as {"key":…,"value":…}`)
-	}
-	if p.tombstone && !keyInValue && p.key+p.keySeparator == "" {
-		return nil, session.Invalidf("a tombstone needs a key: give --key or --key-separator")
+	if err := p.useSchema(o.Schema); err != nil {
+		return nil, err
 	}
 	// A Key_Shared subscription gives a whole batch to the consumer of one key.
-	if o.BatchMessages = int(p.batch); p.batch == 0 && p.lines && p.keySeparator == "" && !keyInValue {
+	if o.BatchMessages = int(p.batch); p.batch == 0 && p.lines && p.keySeparator == "" && !p.keyInValue() {
 		o.BatchMessages = defaultBatch
 	} else if p.batch == 1 {
 		o.BatchMessages = 0
@@ -161,10 +153,8 @@ func (p *production) open(ctx context.Context, c connection) (*client.Producer, 
 func (p *production) sendAll(ctx context.Context, producer *client.Producer, next source, o *outcome) error {
 	sending, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	if p.lines && p.raw {
-		next = fromRawLines(interruptible(sending, p.In))
-	} else if p.lines {
-		next = fromTextLines(interruptible(sending, p.In), p.encoding.Charset)
+	if p.lines {
+		next = p.linesOf(interruptible(sending, p.In))
 	}
 	if p.lines && p.Interactive {
 		p.Err.Line("Each line is a message. Ctrl-D ends.")
@@ -198,6 +188,13 @@ func (p *production) sendAll(ctx context.Context, producer *client.Producer, nex
 		err = fmt.Errorf("%s %d: %w", p.unit(), o.FirstUnsent, err)
 	}
 	return cmp.Or(p.receipts.fill(o), err)
+}
+
+func (p *production) linesOf(in *bufio.Reader) source {
+	if p.raw {
+		return fromRawLines(in)
+	}
+	return fromTextLines(in, p.encoding.Charset)
 }
 
 func (p *production) unit() string {

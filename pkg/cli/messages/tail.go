@@ -52,8 +52,10 @@ func Tail(s *session.Session) *cobra.Command {
 	cmd := s.Command("tail TOPIC", "Print the last messages, or follow new ones; acknowledges nothing", t.run)
 	cmd.Aliases = []string{"peek"}
 	cmd.Long = "Prints messages, decoded by the topic's schema. It acknowledges nothing, and creates no subscription and no topic.\n" +
-		"The stored messages of all partitions come in the order of their publish times,\nand with --offset, unless it follows, one partition after the other."
-	cmd.Example = "  geminga tail orders\n  geminga tail orders --since 15m --follow\n  geminga tail orders --since earliest -o json\n" +
+		"The stored messages of all partitions come in the order of their publish times,\n" +
+		"and with --offset, unless it follows, one partition after the other."
+	cmd.Example = "  geminga tail orders\n  geminga tail orders --since 15m --follow\n" +
+		"  geminga tail orders --since earliest -o json\n" +
 		"  geminga tail orders --partition 2 --offset 1500 --count 1"
 	f := cmd.Flags()
 	f.Uint32VarP(&t.last, "last", "l", 10, "begin with the last `NUMBER` messages")

@@ -18,7 +18,8 @@ type Encoding struct {
 // AddFlag gives a command the flag.
 func (e *Encoding) AddFlag(cmd *cobra.Command) {
 	cmd.Flags().Var(e, "encoding", "the `NAME` of the input's encoding, such as windows-1252; UTF-8, UTF-16 and UTF-32 need none")
-	CompleteWith(cmd, "encoding", "windows-1250", "windows-1251", "windows-1252", "iso-8859-1", "shift_jis", "gbk", "utf-8", "utf-16le")
+	CompleteWith(cmd, "encoding", "windows-1250", "windows-1251", "windows-1252", "iso-8859-1", "shift_jis", "gbk", "utf-8",
+		"utf-16le")
 }
 
 // Type implements pflag.Value.

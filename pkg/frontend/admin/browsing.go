@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"geminga/pkg/broker/catalog"
+	"geminga/pkg/broker/kafkaadmin"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/frontend/admin/browse"
 	"geminga/pkg/messaging/managedledger"
@@ -24,6 +25,7 @@ type browseAPI struct {
 	catalog  Catalog
 	messages Messages
 	schemas  Schemas
+	broker   *Broker
 }
 
 func (a *browseAPI) browseRoutes() []route {
@@ -97,6 +99,13 @@ func (a *browseAPI) serveScan(name naming.TopicName, w http.ResponseWriter, r *h
 
 func (a *browseAPI) partition(name naming.TopicName) browse.Partition {
 	return browse.Partition{
+		CheckOffsets: func(ctx context.Context) error {
+			if a.broker.Kafka == nil {
+				return kafkaadmin.ErrOff
+			}
+			_, err := a.broker.OffsetRange(ctx, name, nil)
+			return err
+		},
 		View: func(ctx context.Context) (managedledger.View, error) { return a.messages.View(ctx, name) },
 		FindTime: func(ctx context.Context, millis int64) (ledger.Position, error) {
 			id, err := a.messages.FindTime(ctx, name, millis)

@@ -93,6 +93,7 @@ var statusTable = []struct {
 	{topic.ErrNothingToExpire, http.StatusConflict},
 	{topic.ErrEmpty, http.StatusPreconditionFailed},
 	{topic.ErrNoIndex, http.StatusPreconditionFailed},
+	{topic.ErrNoOffsets, http.StatusConflict},
 	{entryformat.ErrBadPayload, http.StatusUnprocessableEntity},
 	{errNoPartitions, http.StatusNotAcceptable},
 	{topic.ErrInUse, http.StatusPreconditionFailed},

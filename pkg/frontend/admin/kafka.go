@@ -44,8 +44,9 @@ func newKafkaAPI(on *adapter, g *guard, topics *inventory.Inventory) *kafkaAPI {
 	b := on.owners.opts.Broker
 	a := &kafkaAPI{on: on, owners: on.owners, guard: g, broker: b, inventory: topics}
 	a.cluster = &kafkagroups.Cluster{
-		Coordinator: a.coordinatorOf, Brokers: a.everyBroker, Topic: b.DescribeTopic, Range: a.rangeAtOwner, Authorize: b.Authorizer.Authorize,
-		Passes: func(err error) bool { return statusOf(err) == http.StatusServiceUnavailable },
+		Coordinator: a.coordinatorOf, Brokers: a.everyBroker, Topic: b.DescribeTopic, Range: a.rangeAtOwner,
+		Authorize: b.Authorizer.Authorize,
+		Passes:    func(err error) bool { return statusOf(err) == http.StatusServiceUnavailable },
 	}
 	return a
 }
@@ -53,19 +54,26 @@ func newKafkaAPI(on *adapter, g *guard, topics *inventory.Inventory) *kafkaAPI {
 func (a *kafkaAPI) kafkaRoutes() []route {
 	const forBrokers = "the same for a caller, of the groups that a broker coordinates; for other brokers"
 	rows := []route{
-		{"GET", pathKafka + "/groups", anybody, "a page of the groups that the caller may use, with their lag", a.on.broker(a.serveGroups)},
-		{"GET", pathKafka + "/group", anybody, "the group `id` with its members, offsets and lag, as of now", a.onGroup(a.serveGroup)},
-		{"POST", pathKafka + "/group/reset", anybody, "move the offsets of a group without members, or preview that", a.onGroup(a.resetGroup)},
-		{"DELETE", pathKafka + "/group", anybody, "delete a group without members, or its offsets in each `topic`", a.onGroup(a.deleteGroup)},
+		{"GET", pathKafka + "/groups", anybody, "a page of the groups that the caller may use, with their lag",
+			a.on.broker(a.serveGroups)},
+		{"GET", pathKafka + "/group", anybody, "the group `id` with its members, offsets and lag, as of now",
+			a.onGroup(a.serveGroup)},
+		{"POST", pathKafka + "/group/reset", anybody, "move the offsets of a group without members, or preview that",
+			a.onGroup(a.resetGroup)},
+		{"DELETE", pathKafka + "/group", anybody, "delete a group without members, or its offsets in each `topic`",
+			a.onGroup(a.deleteGroup)},
 		{"GET", pathKafkaHere + "/groups", superuser, forBrokers, a.on.broker(a.serveGroupsHere)},
 		{"GET", pathKafkaHere + "/group", superuser, forBrokers, a.onGroup(a.serveGroupHere)},
 		{"PUT", pathKafkaHere + "/group", superuser, forBrokers, a.onGroup(a.commitHere)},
 		{"DELETE", pathKafkaHere + "/group", superuser, forBrokers, a.onGroup(a.deleteHere)},
-		{"PUT", pathKafka + "/topics" + pathTopicName, tenantAdmin, "create a topic as a Kafka client would", a.on.persistent(a.createTopic)},
+		{"PUT", pathKafka + "/topics" + pathTopicName, tenantAdmin, "create a topic as a Kafka client would",
+			a.on.persistent(a.createTopic)},
 		{"GET", pathKafka + "/configs" + pathTopicName, mayLookUp, "a topic's configs", a.on.persistent(a.serveConfigs)},
 		{"POST", pathKafka + "/configs" + pathTopicName, tenantAdmin, "change some of them", a.on.persistent(a.changeConfigs)},
-		{"GET", pathKafka + "/offsets" + pathTopicName, mayConsume, "the first and the next offset of each partition", a.on.persistent(a.serveRanges)},
-		{"GET", pathPersistent + subpathOffsets, superuser, "those of one partition; for other brokers", a.on.owner(a.serveRangeHere)},
+		{"GET", pathKafka + "/offsets" + pathTopicName, mayConsume, "the first and the next offset of each partition",
+			a.on.persistent(a.serveRanges)},
+		{"GET", pathPersistent + subpathOffsets, superuser, "those of one partition; for other brokers",
+			a.on.owner(a.serveRangeHere)},
 	}
 	if a.broker.Kafka == nil {
 		for i := range rows {
@@ -204,12 +212,13 @@ func (a *kafkaAPI) rangeHere(ctx context.Context, name naming.TopicName, millis 
 	return unused, nil
 }
 
-func (a *kafkaAPI) rangeAtOwner(ctx context.Context, name naming.TopicName, millis *int64) (offsets serving.OffsetRange, err error) {
+func (a *kafkaAPI) rangeAtOwner(ctx context.Context, name naming.TopicName, millis *int64) (serving.OffsetRange, error) {
+	var offsets serving.OffsetRange
 	call := peerCall{method: http.MethodGet, subpath: subpathOffsets, answer: &offsets}
 	if millis != nil {
 		call.query = url.Values{"time": {strconv.FormatInt(*millis, 10)}}
 	}
-	err = a.owners.atOwner(ctx, name, call, func() (err error) {
+	err := a.owners.atOwner(ctx, name, call, func() (err error) {
 		offsets, err = a.rangeHere(ctx, name, millis)
 		return err
 	})
@@ -293,7 +302,8 @@ func (a *kafkaAPI) serveGroupsHere(w http.ResponseWriter, r *http.Request) error
 }
 
 func (g remoteGroups) Describe(ctx context.Context, who auth.Identity, groupID string) (group kafkaadmin.Group, err error) {
-	err = g.send(ctx, who, peerCall{method: http.MethodGet, subpath: "/group", query: url.Values{"id": {groupID}}, answer: &group})
+	err = g.send(ctx, who, peerCall{method: http.MethodGet, subpath: "/group", query: url.Values{"id": {groupID}},
+		answer: &group})
 	if statusOf(err) == http.StatusNotFound {
 		return group, fmt.Errorf("%w: %.200q", kafkaadmin.ErrNoGroup, groupID)
 	}
@@ -306,7 +316,8 @@ func (a *kafkaAPI) serveGroupHere(call kafkagroups.Call, w http.ResponseWriter, 
 }
 
 func (g remoteGroups) Commit(ctx context.Context, who auth.Identity, groupID string, offsets kafkaadmin.Offsets) error {
-	return g.send(ctx, who, peerCall{method: http.MethodPut, subpath: "/group", query: url.Values{"id": {groupID}}, body: offsets})
+	return g.send(ctx, who, peerCall{method: http.MethodPut, subpath: "/group", query: url.Values{"id": {groupID}},
+		body: offsets})
 }
 
 func (a *kafkaAPI) commitHere(call kafkagroups.Call, w http.ResponseWriter, r *http.Request) error {
@@ -318,7 +329,8 @@ func (a *kafkaAPI) commitHere(call kafkagroups.Call, w http.ResponseWriter, r *h
 }
 
 func (g remoteGroups) Delete(ctx context.Context, who auth.Identity, groupID string, topics []string) error {
-	return g.send(ctx, who, peerCall{method: http.MethodDelete, subpath: "/group", query: url.Values{"id": {groupID}, "topic": topics}})
+	return g.send(ctx, who, peerCall{method: http.MethodDelete, subpath: "/group",
+		query: url.Values{"id": {groupID}, "topic": topics}})
 }
 
 func (a *kafkaAPI) deleteHere(call kafkagroups.Call, w http.ResponseWriter, r *http.Request) error {

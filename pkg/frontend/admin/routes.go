@@ -71,7 +71,7 @@ func routes(o *Options, g *guard, ps *health.Handler) []section {
 	stats := &statsAPI{adapt, owners, b.Catalog, b.Topics, b.Policies, b.Stats}
 	schemas := &schemasAPI{adapt, b.Schemas}
 	session := &sessionAPI{adapt, o, g}
-	browsing := &browseAPI{adapt, owners, b.Catalog, b.Messages, b.Schemas}
+	browsing := &browseAPI{adapt, owners, b.Catalog, b.Messages, b.Schemas, b}
 	survey := newSurveyAPI(adapt, o, g, ps)
 	kafka := newKafkaAPI(adapt, g, survey.inventory)
 	txns := &transactionsAPI{adapt, owners, g, b.Transactions, b.TopicTransactions}

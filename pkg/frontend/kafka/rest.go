@@ -25,7 +25,8 @@ func (f *Frontend) ForREST() *kafkaadmin.Service {
 				return asGroupTopic(t), err
 			},
 		},
-		Topics: &operate.Topics{Catalog: records, MaxMessageSize: f.core.Options.MaxMessageSize, CheckNewName: checkNewName, ConfigsOf: f.configsOf},
+		Topics: &operate.Topics{Catalog: records, MaxMessageSize: f.core.Options.MaxMessageSize, CheckNewName: checkNewName,
+			ConfigsOf: f.configsOf},
 		Locate: func(ctx context.Context, groupID string) (ownership.Location, error) {
 			return f.bundles.Locate(ctx, coordinator.TopicOf(groupID), false)
 		},

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-	"unicode/utf8"
 
 	"geminga/pkg/broker/gateway"
 	"geminga/pkg/messaging/client"
@@ -114,10 +113,6 @@ func (p *producer) receive(frame []byte) error {
 		case <-p.socket.life.Done():
 			return nil
 		}
-	}
-	if !utf8.Valid(frame) { // package json would replace such bytes in keys and properties
-		p.fail(receipt{size: size}, badJSON, errors.New("the frame is not UTF-8"))
-		return nil
 	}
 	var in publication
 	if err := json.Unmarshal(frame, &in); err != nil {

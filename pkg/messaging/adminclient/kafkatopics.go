@@ -92,7 +92,8 @@ type RawPage struct {
 // It acknowledges nothing.
 func (c *Client) MessagesFromOffset(ctx context.Context, name naming.TopicName, offset int64, next string) (RawPage, error) {
 	const largestMessage = 64 << 20
-	query := url.Values{"raw": {"true"}, "direction": {"forward"}, "limit": {"1000"}, "maxValueBytes": {fmt.Sprint(largestMessage)}}
+	query := url.Values{"raw": {"true"}, "direction": {"forward"}, "limit": {"1000"},
+		"maxValueBytes": {fmt.Sprint(largestMessage)}}
 	if next == "" {
 		query.Set("from", fmt.Sprint("offset:", offset))
 	} else {

@@ -11,7 +11,8 @@ func (p *Policies) IsKafkaTopic() bool {
 	return p.Kafka != nil || p.InactiveTopics != nil && *p.InactiveTopics == ofKafka
 }
 
-// KeepingKafkaTopic returns an edit after which a Kafka topic still is one, so that removing a policy moves no key to another partition.
+// KeepingKafkaTopic returns an edit after which a Kafka topic still is one, so that removing a policy moves no key to another
+// partition.
 func KeepingKafkaTopic(edit func(*Policies)) func(*Policies) {
 	return func(p *Policies) {
 		was := p.IsKafkaTopic()

@@ -31,8 +31,8 @@ func (h Header) Bytes() (key, value []byte) {
 	return decode(h.Key, h.KeyEncoding), decode(h.Value, h.Encoding)
 }
 
-// ShowProperties returns the last value of each name, as Pulsar's clients do, with what is not UTF-8 in Base64. If that map leaves
-// something out, because a name is repeated or something is not UTF-8, it also returns all in their order.
+// ShowProperties returns the last value of each name, as Pulsar's clients do, with what is not UTF-8 in Base64. If that map
+// leaves something out, because a name is repeated or something is not UTF-8, it also returns all in their order.
 func ShowProperties(stored []*pulsarpb.KeyValue) (properties map[string]string, headers []Header) {
 	properties = make(map[string]string, len(stored))
 	encoded := encodedNames(stored)

@@ -27,7 +27,8 @@ func TestTextThatIsNotUTF8IsRefused(t *testing.T) {
 }
 
 func TestStringsHaveTheCharsetOfTheirSchema(t *testing.T) {
-	for charset, payload := range map[string]string{"UTF-8": "café", "ISO-8859-1": "caf\xe9", "UTF-16": "\xfe\xff\x00c\x00a\x00f\x00\xe9"} {
+	for charset, payload := range map[string]string{"UTF-8": "café", "ISO-8859-1": "caf\xe9",
+		"UTF-16": "\xfe\xff\x00c\x00a\x00f\x00\xe9"} {
 		codec, err := New(Schema{Type: "STRING", Properties: map[string]string{CharsetProperty: charset}})
 		if err != nil {
 			t.Fatal(err)

@@ -15,7 +15,8 @@ func TestToUTF8ReadsEveryFormOfUnicode(t *testing.T) {
 		unicode.UTF8, unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM), unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM),
 		utf32.UTF32(utf32.LittleEndian, utf32.IgnoreBOM), utf32.UTF32(utf32.BigEndian, utf32.IgnoreBOM),
 	}
-	for _, want := range []string{"7", "ok", "é=1", "日本語\n", "一一一\r\n", "да нет", `{"名前":"太郎"}`, "😀\n", "a\uFFFD\n", strings.Repeat("é😀\n", 5000)} {
+	for _, want := range []string{"7", "ok", "é=1", "日本語\n", "一一一\r\n", "да нет", `{"名前":"太郎"}`, "😀\n", "a\uFFFD\n",
+		strings.Repeat("é😀\n", 5000)} {
 		for _, form := range forms {
 			for _, mark := range []string{"", byteOrderMark} {
 				saved, _ := form.NewEncoder().Bytes([]byte(mark + want))
@@ -28,7 +29,8 @@ func TestToUTF8ReadsEveryFormOfUnicode(t *testing.T) {
 }
 
 func TestBinaryDataIsNotTakenForUTF16(t *testing.T) {
-	for _, data := range []string{"", "a\x00b\n", "\x00\x00\x00\x01\tvalue\n", "\x01\x00\x02\x00\n\x00", "\xff\t\xfe\n", "caf\xe9\n"} {
+	for _, data := range []string{"", "a\x00b\n", "\x00\x00\x00\x01\tvalue\n", "\x01\x00\x02\x00\n\x00", "\xff\t\xfe\n",
+		"caf\xe9\n"} {
 		if Decoder([]byte(data), nil) != nil {
 			t.Errorf("%q would be decoded", data)
 		}

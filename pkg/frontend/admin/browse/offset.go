@@ -2,12 +2,9 @@ package browse
 
 import (
 	"context"
-	"fmt"
 
 	"geminga/pkg/messaging/kafkabatch"
 )
-
-var errNoOffsets = fmt.Errorf("%w: the topic's messages have no offsets, which they get when the brokers have kafkaListeners", ErrBadQuery)
 
 // findOffset returns the place of the first message that has an offset or a later one.
 func (l *storedLog) findOffset(ctx context.Context, offset int64) (Place, error) {
@@ -25,8 +22,6 @@ func (l *storedLog) findOffset(ctx context.Context, offset int64) (Place, error)
 			return Place{}, err
 		}
 		switch from, next, ok := kafkabatch.Offsets(entries[0].payload); {
-		case !ok && middle == l.whole.Len()-1:
-			return Place{}, errNoOffsets
 		case !ok || next <= offset:
 			low = middle + 1
 		default:

@@ -19,6 +19,8 @@ type Partition struct {
 	View     func(context.Context) (managedledger.View, error)
 	FindTime func(ctx context.Context, millis int64) (ledger.Position, error)
 	Schema   func(ctx context.Context, version int64) (schema.Stored, error)
+	// CheckOffsets fails unless the indexes in the entries are Kafka's offsets. They change when older messages get theirs.
+	CheckOffsets func(context.Context) error
 }
 
 // Scanned is what a query has found in one partition.
@@ -57,6 +59,11 @@ func (p Partition) Scan(ctx context.Context, q *Query) (*Scanned, error) {
 	if q.fromTime != nil {
 		at, err := p.FindTime(ctx, *q.fromTime)
 		if from = placeOf(at, 0); err != nil {
+			return nil, err
+		}
+	}
+	if q.fromOffset != nil {
+		if err := p.CheckOffsets(ctx); err != nil {
 			return nil, err
 		}
 	}

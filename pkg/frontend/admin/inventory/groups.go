@@ -1,9 +1,10 @@
 package inventory
 
 import (
-	"geminga/pkg/messaging/topic"
 	"slices"
 	"strings"
+
+	"geminga/pkg/messaging/topic"
 )
 
 // GroupFigures is what the topics of one of Kafka's groups tell about it.

@@ -76,7 +76,8 @@ func TestAShiftWhoseAnswerIsLostMovesOnce(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld()
 		w.lostAnswers = 2
-		if _, err := w.cluster().Reset(t.Context(), Call{}, &Reset{Shift: new(int64(-2))}); err != nil || w.offsets() != "map[0:13 1:16]" {
+		if _, err := w.cluster().Reset(t.Context(), Call{}, &Reset{Shift: new(int64(-2))}); err != nil ||
+			w.offsets() != "map[0:13 1:16]" {
 			t.Errorf("%s: %v", w.offsets(), err)
 		}
 	})
@@ -100,7 +101,8 @@ func TestAnAssignmentRevealsNothingOfAForbiddenTopic(t *testing.T) {
 	w := newWorld()
 	w.group.Members = []kafkaadmin.Member{{ID: "m", Partitions: map[string][]int{secret: {0}, orders: {1}}}}
 	d, err := w.cluster().Describe(t.Context(), Call{})
-	if err != nil || *d.Lag != 7 || d.Partitions[1].Member != "m" || d.Partitions[2].Topic != secret || d.Partitions[2].End != nil {
+	if err != nil || *d.Lag != 7 || d.Partitions[1].Member != "m" || d.Partitions[2].Topic != secret ||
+		d.Partitions[2].End != nil {
 		t.Errorf("%+v: %v", d, err)
 	}
 }

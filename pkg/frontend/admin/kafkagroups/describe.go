@@ -22,7 +22,7 @@ type Detail struct {
 	Assignor   string              `json:"assignor"`
 	Members    []kafkaadmin.Member `json:"members"`
 	Partitions []Position          `json:"partitions"` // those with a committed offset or a member
-	Lag        *int64              `json:"lag"`        // the sum over those with an offset; nil: there is none, or one is not known
+	Lag        *int64              `json:"lag"`        // their sum; nil: none has an offset, or one is not known
 	Warnings   []string            `json:"warnings"`
 }
 

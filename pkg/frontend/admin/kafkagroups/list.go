@@ -65,7 +65,8 @@ func (c *Cluster) summaries(ctx context.Context, who auth.Identity) (byID map[st
 	byID, warnings = map[string]kafkaadmin.Summary{}, []string{}
 	for i, list := range lists {
 		if errs[i] != nil {
-			warnings = append(warnings, fmt.Sprintf("the groups that the broker %s coordinates are missing: %v", names[i], errs[i]))
+			warnings = append(warnings,
+				fmt.Sprintf("the groups that the broker %s coordinates are missing: %v", names[i], errs[i]))
 		}
 		for _, s := range list {
 			byID[s.ID] = s

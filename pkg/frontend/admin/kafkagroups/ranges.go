@@ -59,7 +59,8 @@ func (c *Cluster) rangesOf(ctx context.Context, t catalog.TopicInfo, partitions 
 	return ranges, err
 }
 
-func (c *Cluster) rangeOf(ctx context.Context, t catalog.TopicInfo, partition int, millis *int64) (r serving.OffsetRange, err error) {
+func (c *Cluster) rangeOf(ctx context.Context, t catalog.TopicInfo, partition int, millis *int64) (serving.OffsetRange, error) {
+	var r serving.OffsetRange
 	name := t.Name
 	switch {
 	case partition < 0 || partition >= max(1, t.Partitions):
@@ -67,7 +68,7 @@ func (c *Cluster) rangeOf(ctx context.Context, t catalog.TopicInfo, partition in
 	case t.Partitions > 0:
 		name = name.WithPartition(partition)
 	}
-	err = c.patiently(ctx, func() (err error) {
+	err := c.patiently(ctx, func() (err error) {
 		r, err = c.Range(ctx, name, millis)
 		return err
 	})

@@ -119,7 +119,8 @@ func (c *Cluster) plan(ctx context.Context, call Call, r *Reset) (*Plan, error) 
 func (r *Reset) checkMoves(moves []Move) error {
 	switch {
 	case len(moves) == 0:
-		return fmt.Errorf("%w: the group has no offsets to move; name a topic, and a position that is no shift", kafkaadmin.ErrInvalid)
+		return fmt.Errorf("%w: the group has no offsets to move; name a topic, and a position that is no shift",
+			kafkaadmin.ErrInvalid)
 	case r.Offset != nil && !slices.ContainsFunc(moves, func(m Move) bool { return *r.Offset <= m.End }):
 		// Such a number may be meant as a time, and would skip all messages.
 		return fmt.Errorf("%w: no partition has reached the offset %d; latest is the end", kafkaadmin.ErrInvalid, *r.Offset)
@@ -128,7 +129,7 @@ func (r *Reset) checkMoves(moves []Move) error {
 }
 
 // planTopic shifts only the partitions that have an offset.
-func (c *Cluster) planTopic(ctx context.Context, t catalog.TopicInfo, r *Reset, committed, exact map[int]int64) (moves []Move, _ error) {
+func (c *Cluster) planTopic(ctx context.Context, t catalog.TopicInfo, r *Reset, committed, exact map[int]int64) ([]Move, error) {
 	partitions := allPartitions(t)
 	switch {
 	case r.Offsets != nil:
@@ -142,12 +143,14 @@ func (c *Cluster) planTopic(ctx context.Context, t catalog.TopicInfo, r *Reset, 
 	if err != nil {
 		return nil, err
 	}
+	var moves []Move
 	for _, p := range ranges {
 		m := Move{Topic: t.Name.String(), Partition: p.Partition, Start: p.Start, End: p.End}
 		if offset, has := committed[p.Partition]; has {
 			m.From = &offset
 		} else if r.Shift != nil {
-			return nil, fmt.Errorf("%w: the group has no offset to shift in partition %d of %s", kafkaadmin.ErrInvalid, p.Partition, t.Name)
+			return nil, fmt.Errorf("%w: the group has no offset to shift in partition %d of %s", kafkaadmin.ErrInvalid,
+				p.Partition, t.Name)
 		}
 		wanted := r.wanted(p, committed[p.Partition], exact[p.Partition])
 		m.To = min(max(wanted, p.Start), p.End)

@@ -86,7 +86,8 @@ func (g *Groups) Describe(ctx context.Context, id auth.Identity, groupID string)
 	if err != nil {
 		return shown, err
 	}
-	shown = kafkaadmin.Group{Summary: summaryOf(&d), Assignor: d.Protocol, Members: []kafkaadmin.Member{}, Offsets: kafkaadmin.Offsets{}}
+	shown = kafkaadmin.Group{Summary: summaryOf(&d), Assignor: d.Protocol, Members: []kafkaadmin.Member{},
+		Offsets: kafkaadmin.Offsets{}}
 	for _, o := range offsets.Committed {
 		if o.Offset >= 0 { // clients commit -1 for none
 			shown.Offsets.Set(o.Topic, int(o.Partition), o.Offset)

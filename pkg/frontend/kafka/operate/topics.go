@@ -82,7 +82,8 @@ func (t *Topics) Configs(ctx context.Context, name naming.TopicName) (kafkaadmin
 	}
 	all := kafkaadmin.TopicConfigs{KafkaTopic: topic.Own.IsKafkaTopic()}
 	for _, e := range topic.Entries() {
-		all.Configs = append(all.Configs, kafkaadmin.Config{Name: e.Name, Value: e.Value, Own: e.Source == kmsg.ConfigSourceDynamicTopicConfig})
+		all.Configs = append(all.Configs,
+			kafkaadmin.Config{Name: e.Name, Value: e.Value, Own: e.Source == kmsg.ConfigSourceDynamicTopicConfig})
 	}
 	return all, nil
 }

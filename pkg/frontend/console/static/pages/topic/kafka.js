@@ -1,3 +1,4 @@
+import { hasStatus } from '../../api/http.js';
 import { changeConfigs, getConfigs, getOffsets } from '../../api/kafka.js';
 import { session } from '../../api/session.js';
 import { h, render, valueOf } from '../../lib/dom.js';
@@ -27,8 +28,13 @@ function offsetCard({ page, name, detail }) {
   /** @type {OffsetRange[]} */
   let ranges = [];
   page.poll(5000, async (signal) => {
-    ranges = (await getOffsets(name, signal)).partitions;
-    draw();
+    try {
+      ranges = (await getOffsets(name, signal)).partitions;
+      draw();
+    } catch (error) {
+      if (!hasStatus(error, 409)) throw error;
+      render(body, empty('info', 'No offsets yet', "A topic that is older than the Kafka listener gets them when one of Kafka's clients uses it."));
+    }
   });
 
   /**
