@@ -28,7 +28,7 @@
 //
 //	frontend    the protocols of clients, which do not know each other: pulsar, kafka, and on HTTP admin, websocket, restproducer, console
 //	broker      the core that they share; its doc.go lists the parts
-//	messaging   topics and their logs; names, stored entries and frames; policies, schemas, compaction; Kafka's batches and offsets;
+//	messaging   topics and their logs; names, stored entries and frames; policies, schemas, compaction; Kafka's batches, offsets and readers;
 //	            a topic's part in transactions and replication; the move from a Pulsar (migration, entrycopy);
 //	            our own clients of Pulsar's protocol (client) and REST (adminclient)
 //	storage     bookies, their journal and their client; the state machines of ledgers and of the metadata
@@ -36,6 +36,7 @@
 //	cli         the commands of geminga, which link nothing of brokers or bookies
 //	observe     health checks, metrics, traces and their export
 //	sys         I/O loops, executors, gossip, shared buffers, assertions and other tools that know nothing of messages
+//	model       a test: a broker under random clients of both protocols, beside a model of what each reader is owed
 //	testkit     for tests only: brokers and bookies in memory, a disk that crashes, collectors, virtual time
 //
 // Three rules give the shape. Down the path only: an upper package may import a lower one, never the reverse; the way

@@ -154,6 +154,8 @@ var layout = map[string]rules{
 	"testkit/bubble":      {"", false, true},
 	"testkit/gatewaytest": {"auth authtest authz bookietest brokertest bubble client gateway naming policy", false, false},
 	"testkit/kafkatest":   {"", false, false},
+
+	"model":               {"", false, false},
 	"testkit/otlptest":    {"", false, true},
 	"testkit/simdisk":     {"vfs", false, true},
 	"testkit/storagetest": {"journal ledger lifetime vfs", true, true},

@@ -143,7 +143,7 @@ func try(dir string, m mutation, seeds int) (string, error) {
 		return "", err
 	}
 	defer os.RemoveAll(temp)
-	file, overlay := filepath.Join(temp, m.file), filepath.Join(temp, "overlay.json")
+	file, overlay := filepath.Join(temp, filepath.Base(m.file)), filepath.Join(temp, "overlay.json")
 	list, err := json.Marshal(map[string]any{"Replace": map[string]string{path: file}})
 	if err != nil {
 		return "", err
@@ -151,7 +151,7 @@ func try(dir string, m mutation, seeds int) (string, error) {
 	if err := errors.Join(os.WriteFile(file, []byte(changed), 0o600), os.WriteFile(overlay, list, 0o600)); err != nil {
 		return "", err
 	}
-	cmd := exec.Command("go", "test", "-overlay", overlay, "-count=1", "-timeout=3m", "-run", "^"+m.run+"$",
+	cmd := exec.Command("go", "test", "-overlay", overlay, "-count=1", "-timeout=20m", "-run", "^"+m.run+"$",
 		"./"+filepath.ToSlash(dir), fmt.Sprintf("-properties.seeds=%d", seeds))
 	out, err := cmd.CombinedOutput()
 	var failed *exec.ExitError

@@ -1,6 +1,7 @@
 package transactions
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -26,14 +27,13 @@ import (
 // ErrDisabled is the answer of a broker that has no Service.
 var ErrDisabled = errors.New("Transactions are not enabled: set transactionCoordinatorEnabled=true") //nolint:staticcheck // it begins with Pulsar's words
 
-// adoptInterval is how long a coordinator may be without a broker if no client asks for it.
-const adoptInterval = 3 * time.Second
-
 // Options are the settings of transactions.
 type Options struct {
 	Enabled bool // transactionCoordinatorEnabled
 	txnstate.Options
 	Peers *http.Client // calls other brokers; nil: http.DefaultClient
+	// AdoptInterval is how long a coordinator may be without a broker if no client asks for it. The default is 3 s.
+	AdoptInterval time.Duration
 }
 
 // Env is what the service needs from its broker.
@@ -61,6 +61,8 @@ type Service struct {
 	peers   peers
 	groups  atomic.Pointer[GroupEnder]
 	meters  meters
+
+	adoptInterval time.Duration
 }
 
 // machine is one coordinator with the requests that wait for its transactions to finish.
@@ -85,7 +87,7 @@ func TopicOf(coordinator int) string { return layout().TopicOf(coordinator) }
 
 // New returns a service that has loaded nothing. It ends with the broker.
 func New(o Options, env Env) (*Service, error) {
-	s := &Service{env: env, bundles: statelog.Bundles{Owners: env.Owners, Namespaces: env.Catalog.Namespaces}}
+	s := &Service{adoptInterval: cmp.Or(o.AdoptInterval, 3*time.Second), env: env, bundles: statelog.Bundles{Owners: env.Owners, Namespaces: env.Catalog.Namespaces}}
 	s.peers.setUp(env, o.Peers)
 	s.logs = statelog.NewSet(statelog.Env{Bookies: env.Bookies, Store: env.Store, Acquire: s.bundles.Acquire, Logger: env.Logger}, layout(),
 		statelog.Hooks[*machine]{
@@ -114,7 +116,7 @@ func (s *Service) Count(ctx context.Context) (int, error) {
 
 // Run loads the coordinators that have a log and belong to this broker or to none, until the broker closes.
 func (s *Service) Run() {
-	ticker := time.NewTicker(adoptInterval)
+	ticker := time.NewTicker(s.adoptInterval)
 	defer ticker.Stop()
 	for ctx := s.env.Life.Context; jobs.Receive(ctx, ticker.C); {
 		if _, err := s.own(ctx); err != nil {

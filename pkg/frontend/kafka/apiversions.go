@@ -12,6 +12,7 @@ func handleAPIVersions(_ context.Context, c *conn, req *kmsg.ApiVersionsRequest)
 	if req.ClientSoftwareName != "" {
 		c.software = fmt.Sprintf("%.100s %.100s", req.ClientSoftwareName, req.ClientSoftwareVersion)
 	}
+	c.oldestAPIVersions = req.Version == 0
 	resp := kmsg.NewPtrApiVersionsResponse()
 	for key, k := range c.front.keys {
 		if k.served {

@@ -48,12 +48,13 @@ type conn struct {
 	fetches bool // it has sent a Fetch
 
 	// Handlers may use these too.
-	clientID string
-	software string // from ApiVersions
-	identity auth.Identity
-	login    login
-	readers  readers
-	refusal  error // set by a handler: the connection closes after its answer
+	clientID          string
+	software          string // from ApiVersions
+	oldestAPIVersions bool   // it has sent that in version 0
+	identity          auth.Identity
+	login             login
+	readers           readers
+	refusal           error // set by a handler: the connection closes after its answer
 }
 
 func (f *Frontend) newConn(base *ingress.Conn, sasl bool) ingress.Session {

@@ -25,12 +25,13 @@ const (
 // fetched is the result of a Fetch. It is encoded by hand, so that stored batches are not copied.
 type fetched struct {
 	*kmsg.FetchResponse
-	request    *kmsg.FetchRequest
-	partitions []fetchedPartition // in the order of the request
-	bytes      int
-	failed     bool
-	full       bool // a limit has cut a partition short
-	passed     bool // some offsets have no record for the consumer, which must learn that
+	request      *kmsg.FetchRequest
+	partitions   []fetchedPartition // in the order of the request
+	bytes        int
+	failed       bool
+	full         bool // a limit has cut a partition short
+	passed       bool // some offsets have no record for the consumer, which must learn that
+	showsMarkers bool // see conn.showsMarkers
 }
 
 type fetchedPartition struct {
@@ -52,7 +53,7 @@ type fetchedPartition struct {
 // Fetch returns whole batches from each partition's offset on, and waits for MinBytes unless a partition has an error or is full.
 // The first batch comes even if it is beyond the limits. There are no sessions. See abortedList for read_committed.
 func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Response {
-	f := &fetched{FetchResponse: kmsg.NewPtrFetchResponse(), request: req}
+	f := &fetched{FetchResponse: kmsg.NewPtrFetchResponse(), request: req, showsMarkers: c.showsMarkers(req)}
 	var keys []partitionKey
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
@@ -80,6 +81,12 @@ func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Resp
 		f.partitions[i].finish(c, confirmOwner, now)
 	}
 	return f
+}
+
+// showsMarkers recognizes the Reader of segmentio/kafka-go by its pair of versions, which no other client has. It hands markers to its
+// application as if they were records. So it gets none that moves it past offsets without records, and passes those with the next record.
+func (c *conn) showsMarkers(req *kmsg.FetchRequest) bool {
+	return c.oldestAPIVersions && req.Version == 10
 }
 
 func (p *fetchedPartition) begin(c *conn, r *partitionReader, err error) {
@@ -156,9 +163,8 @@ func (f *fetched) readOnce(p *fetchedPartition, room int) bool {
 		entry := &got.Entries[taken]
 		verdict := r.loaded.Topic.Judge(entry.Payload.Data, entry.Position)
 		batch := batchOf(entry.Payload, verdict == txnbuffer.Marker || verdict == txnbuffer.IsAborted && p.committed)
-		if len(batch.Data) == 0 {
-			p.passed += len(entry.Payload.Data)
-			p.endsInGap, f.passed = true, true
+		if len(batch.Data) == 0 || got.IsGap() {
+			f.pass(p, len(entry.Payload.Data))
 			continue
 		}
 		r.lastBatch = len(batch.Data)
@@ -178,6 +184,14 @@ func (f *fetched) readOnce(p *fetchedPartition, room int) bool {
 		p.offset = r.next.Offset
 	}
 	return taken > 0 && (taken == len(got.Entries) || r.pause() > 0)
+}
+
+// pass notes an entry that has no record for the consumer.
+func (f *fetched) pass(p *fetchedPartition, bytes int) {
+	if !f.showsMarkers {
+		p.passed += bytes
+		p.endsInGap, f.passed = true, true
+	}
 }
 
 // batchOf converts an entry unless it is one of Kafka's, which clients hide themselves if need be. It may return nothing.

@@ -31,6 +31,9 @@ type Fetched struct {
 	gap   bool  // the only entry is no stored one
 }
 
+// IsGap reports that the only entry is no stored one: compaction has removed everything from the offset to the end.
+func (f *Fetched) IsGap() bool { return f.gap }
+
 // After returns the position after the first n entries. They must not have been released yet.
 func (f *Fetched) After(n int) Position {
 	h := f.from

@@ -173,8 +173,11 @@ func (p *Peer) Send(cmd *pulsarpb.BaseCommand) {
 }
 
 // Frame reads one frame: its command and its payload section.
-func (p *Peer) Frame() (*pulsarpb.BaseCommand, []byte, error) {
-	_ = p.Conn.SetReadDeadline(time.Now().Add(Patience))
+func (p *Peer) Frame() (*pulsarpb.BaseCommand, []byte, error) { return p.FrameWithin(Patience) }
+
+// FrameWithin is Frame that waits for a given time.
+func (p *Peer) FrameWithin(patience time.Duration) (*pulsarpb.BaseCommand, []byte, error) {
+	_ = p.Conn.SetReadDeadline(time.Now().Add(patience))
 	var head [4]byte
 	if _, err := io.ReadFull(p.Conn, head[:]); err != nil {
 		return nil, nil, err

@@ -1,0 +1,20 @@
+// Package model has no code but its test, which runs a broker with both protocols under random operations in virtual time, beside a
+// model of what every reader is owed. It is the place where features meet, so every new one gets its operations and its rule here.
+//
+// The test checks three promises:
+//
+//   - Each reader gets every record that no rule of the operator has removed, in order and unchanged.
+//   - No reader gets a record of a transaction that is open or aborted.
+//   - An offset never names two records, and a record never has two offsets.
+//
+// The files are:
+//
+//	rules_test.go    what readers are owed, and which rule takes what away
+//	steps_test.go    the random operations
+//	world_test.go    the broker, its crashes, and time
+//	kafka_test.go    Kafka's producers and consumers
+//	pulsar_test.go   Pulsar's
+//
+// A failure prints its seed and its steps; -properties.first runs that seed. The order of goroutines is not seeded, so a failure that
+// depends on it may need several runs. testdata/mutations has faults that the test must find: make campaign WHAT=mutations.
+package model

@@ -1,0 +1,236 @@
+package model
+
+import (
+	"encoding/binary"
+	"errors"
+	"os"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"geminga/pkg/messaging/entryformat"
+	"geminga/pkg/messaging/protocol"
+	"geminga/pkg/messaging/txn"
+	"geminga/pkg/testkit/brokertest"
+	"geminga/rpc/pulsarpb"
+)
+
+const coordinatorTopic = "persistent://pulsar/system/transaction_coordinator_assign-partition-0"
+
+// pulsarProducer is a connection with one producer.
+type pulsarProducer struct {
+	*brokertest.Peer
+	world *world
+	txn   *txn.ID // nil outside a transaction
+}
+
+func (p pulsarProducer) send(meta *pulsarpb.MessageMetadata, body []byte) {
+	sequence := p.Id()
+	meta.ProducerName, meta.SequenceId = new("p"), sequence
+	if meta.PublishTime == nil {
+		meta.PublishTime = new(uint64(time.Now().UnixMilli()))
+	}
+	send := &pulsarpb.CommandSend{
+		ProducerId: new(uint64(1)), SequenceId: sequence, NumMessages: meta.NumMessagesInBatch, IsChunk: new(meta.Uuid != nil),
+	}
+	if p.txn != nil {
+		send.TxnidMostBits, send.TxnidLeastBits = &p.txn.Most, &p.txn.Least
+	}
+	section, err := entryformat.AppendSection(nil, meta, body)
+	p.world.must(err)
+	frame, err := protocol.AppendPayloadFrame(nil, &pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_SEND.Enum(), Send: send}, section)
+	p.world.must(err)
+	p.Write(frame)
+	p.Expect(pulsarpb.BaseCommand_SEND_RECEIPT)
+}
+
+func keyOf(r *record) *string {
+	if r.key == "" {
+		return nil
+	}
+	return &r.key
+}
+
+// produceByPulsar sends a message, a batch, or a message in chunks. id is nil outside a transaction.
+func (w *world) produceByPulsar(p *partition, id *txn.ID, in *transaction) {
+	producer := pulsarProducer{w.dialPulsar(), w, id}
+	defer hangUp(producer.Conn)
+	producer.Producer(p.name.String(), 1, "")
+	switch n := w.random.IntN(5); {
+	case n == 0 && in == nil:
+		w.sendChunks(producer, p)
+	case n <= 2:
+		w.sendBatch(producer, p, in)
+	default:
+		r := w.newRecord(p, in, 1)
+		w.note("produce %v to %s by Pulsar's protocol", r, p.name.Local)
+		producer.send(&pulsarpb.MessageMetadata{PartitionKey: keyOf(r)}, []byte(r.value))
+		w.store(p, r)
+	}
+}
+
+func (w *world) sendBatch(producer pulsarProducer, p *partition, in *transaction) {
+	var records []*record
+	var body []byte
+	for range 1 + w.random.IntN(3) {
+		r := w.newRecord(p, in, 1)
+		single, err := proto.Marshal(&pulsarpb.SingleMessageMetadata{PartitionKey: keyOf(r), PayloadSize: new(int32(len(r.value)))})
+		w.must(err)
+		body = append(append(binary.BigEndian.AppendUint32(body, uint32(len(single))), single...), r.value...)
+		records = append(records, r)
+	}
+	w.note("produce %v to %s in a batch of Pulsar's", records, p.name.Local)
+	producer.send(&pulsarpb.MessageMetadata{NumMessagesInBatch: new(int32(len(records)))}, body)
+	for _, r := range records {
+		w.store(p, r)
+	}
+}
+
+// sendChunks lets another producer come between the chunks. The message counts where its last chunk is.
+func (w *world) sendChunks(producer pulsarProducer, p *partition) {
+	const chunks = 3
+	r, sent := w.newRecord(p, nil, chunks), uint64(time.Now().UnixMilli())
+	w.note("produce %v to %s in chunks", r, p.name.Local)
+	for i, size := 0, len(r.value)/chunks; i < chunks; i++ {
+		producer.send(&pulsarpb.MessageMetadata{
+			PartitionKey: keyOf(r), PublishTime: &sent, Uuid: new(r.value[:size]),
+			ChunkId: new(int32(i)), NumChunksFromMsg: new(int32(chunks)), TotalChunkMsgSize: new(int32(len(r.value))),
+		}, []byte(r.value[i*size:][:size]))
+		if i < chunks-1 && w.oneIn(2) {
+			other := pulsarProducer{w.dialPulsar(), w, nil}
+			other.Producer(p.name.String(), 1, "")
+			w.sendBatch(other, p, nil)
+			hangUp(other.Conn)
+		}
+	}
+	w.store(p, r)
+}
+
+func (w *world) dialCoordinator() *brokertest.Peer {
+	c := w.dialPulsar()
+	c.Lookup(coordinatorTopic)
+	return c
+}
+
+func (w *world) beginByPulsar(t *topic, in *transaction) {
+	w.note("begin %s by Pulsar's protocol", in.name)
+	c := w.dialCoordinator()
+	defer hangUp(c.Conn)
+	c.Send(&pulsarpb.BaseCommand{
+		Type:   pulsarpb.BaseCommand_NEW_TXN.Enum(),
+		NewTxn: &pulsarpb.CommandNewTxn{RequestId: c.Id(), TxnTtlSeconds: new(uint64(transactionTimeout.Milliseconds()))},
+	})
+	begun := c.Expect(pulsarpb.BaseCommand_NEW_TXN_RESPONSE).NewTxnResponse
+	w.wantNoError(begun.Error, begun)
+	id := txn.ID{Most: begun.GetTxnidMostBits(), Least: begun.GetTxnidLeastBits()}
+	for _, p := range t.partitions {
+		c.Send(&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_ADD_PARTITION_TO_TXN.Enum(), AddPartitionToTxn: &pulsarpb.CommandAddPartitionToTxn{
+			RequestId: c.Id(), TxnidMostBits: &id.Most, TxnidLeastBits: &id.Least, Partitions: []string{p.name.String()},
+		}})
+		added := c.Expect(pulsarpb.BaseCommand_ADD_PARTITION_TO_TXN_RESPONSE).AddPartitionToTxnResponse
+		w.wantNoError(added.Error, added)
+		w.produceByPulsar(p, &id, in)
+	}
+	in.end = func(commit bool) {
+		c, action := w.dialCoordinator(), pulsarpb.TxnAction_ABORT
+		defer hangUp(c.Conn)
+		if commit {
+			action = pulsarpb.TxnAction_COMMIT
+		}
+		c.Send(&pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_END_TXN.Enum(), EndTxn: &pulsarpb.CommandEndTxn{
+			RequestId: c.Id(), TxnidMostBits: &id.Most, TxnidLeastBits: &id.Least, TxnAction: &action,
+		}})
+		ended := c.Expect(pulsarpb.BaseCommand_END_TXN_RESPONSE).EndTxnResponse
+		w.wantNoError(ended.Error, ended)
+	}
+}
+
+func (w *world) wantNoError(code *pulsarpb.ServerError, answer any) {
+	w.t.Helper()
+	if code != nil {
+		w.t.Fatal(answer)
+	}
+}
+
+// pulsarEntry is what a consumer acknowledges at once: a message, all its chunks, or a batch.
+type pulsarEntry struct {
+	ids      []*pulsarpb.MessageIdData
+	messages []delivered
+}
+
+// readByPulsar reads all partitions to their ends, and acknowledges some of the entries.
+func (w *world) readByPulsar(t *topic, r *reader) {
+	for _, p := range t.partitions {
+		at, c := r.places[p.index], w.dialPulsar()
+		c.Subscribe(brokertest.Subscribing{Topic: p.name.String(), Name: r.name, Id: 1})
+		if !at.holds {
+			at.beginHolding(p, nil)
+			w.applyRules()
+		}
+		entries := w.receiveAll(c)
+		var messages []delivered
+		for _, e := range entries {
+			messages = append(messages, e.messages...)
+		}
+		got, finished := w.check(r, p, messages), 0
+		for _, e := range entries[:w.random.IntN(len(entries)+1)] {
+			c.Ack(1, pulsarpb.CommandAck_Individual, e.ids...)
+			finished += len(e.messages)
+		}
+		w.note("the subscription %s reads %v from %s, and acknowledges %d", r.name, got, p.name.Local, finished)
+		if finished > 0 {
+			at.next = got[finished-1].number + 1
+		}
+		at.beginHolding(p, got)
+		w.applyRules()
+		hangUp(c.Conn)
+	}
+}
+
+func (w *world) receiveAll(c *brokertest.Peer) (entries []pulsarEntry) {
+	c.Flow(1, 1_000_000)
+	incomplete := map[string]*pulsarEntry{}
+	for {
+		cmd, payload, err := c.FrameWithin(time.Second)
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			return entries
+		}
+		w.must(err)
+		if cmd.Message == nil {
+			continue
+		}
+		var section entryformat.Section
+		var meta entryformat.Metadata
+		w.must(errors.Join(section.Parse(payload), section.Verify(), meta.Parse(section.Metadata)))
+		if meta.Chunks <= 1 {
+			entries = append(entries, pulsarEntry{[]*pulsarpb.MessageIdData{cmd.Message.MessageId}, w.unpack(&meta, section.Body)})
+			continue
+		}
+		if meta.ChunkID == 0 {
+			incomplete[string(meta.UUID)] = &pulsarEntry{messages: []delivered{{key: string(meta.PartitionKey), offset: -1}}}
+		}
+		if e := incomplete[string(meta.UUID)]; e != nil {
+			e.ids = append(e.ids, cmd.Message.MessageId)
+			e.messages[0].value += string(section.Body)
+			if len(e.ids) == int(meta.Chunks) {
+				entries = append(entries, *e)
+			}
+		}
+	}
+}
+
+func (w *world) unpack(meta *entryformat.Metadata, body []byte) (messages []delivered) {
+	body, err := entryformat.Decompress(meta.Compression, body, meta.UncompressedSize)
+	w.must(err)
+	if !meta.Batch {
+		return []delivered{{string(meta.PartitionKey), string(body), -1}}
+	}
+	for range meta.NumMessages {
+		var single pulsarpb.SingleMessageMetadata
+		start := 4 + int(binary.BigEndian.Uint32(body))
+		w.must(proto.Unmarshal(body[4:start], &single))
+		end := start + int(single.GetPayloadSize())
+		messages, body = append(messages, delivered{single.GetPartitionKey(), string(body[start:end]), -1}), body[end:]
+	}
+	return messages
+}

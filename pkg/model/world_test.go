@@ -1,0 +1,172 @@
+package model
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"geminga/pkg/broker"
+	"geminga/pkg/frontend/admin"
+	"geminga/pkg/frontend/kafka"
+	"geminga/pkg/messaging/naming"
+	"geminga/pkg/testkit/bookietest"
+	"geminga/pkg/testkit/brokertest"
+	"geminga/pkg/testkit/bubble"
+	"geminga/pkg/testkit/kafkatest"
+)
+
+var (
+	seedCount = flag.Int("properties.seeds", 8, "how many seeds the model is tried with")
+	firstSeed = flag.Int("properties.first", 0, "first seed")
+)
+
+const (
+	day              = 24 * time.Hour
+	offsetsRetention = 4 * day
+	stepsPerSeed     = 150
+)
+
+var namespace = naming.NamespaceName{Tenant: "public", Namespace: "default"}
+
+func TestRandomAcrossProtocols(t *testing.T) {
+	for seed := *firstSeed; seed < *firstSeed+*seedCount && !t.Failed(); seed++ {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				w := newWorld(t, uint64(seed))
+				for range stepsPerSeed {
+					w.step()
+				}
+				w.finish()
+			})
+		})
+	}
+}
+
+// world is bookies in memory, the one broker that runs on them now, and the model.
+type world struct {
+	t       *testing.T
+	random  *rand.Rand
+	began   time.Time
+	history []string
+
+	bookies *bookietest.Cluster
+	client  *bookietest.Client
+	broker  *brokertest.Broker
+	kafka   *kafka.Frontend // nil while the listener is off
+
+	brokerKeepsForEver bool
+	namespaceRetention time.Duration // 0: none
+	topics             []*topic
+	transactions       []*transaction // those that are open
+	serial             int
+}
+
+func newWorld(t *testing.T, seed uint64) *world {
+	w := &world{t: t, random: rand.New(rand.NewPCG(seed, 41)), began: time.Now(), bookies: bookietest.New(bookietest.Options{Groups: 1})}
+	t.Cleanup(w.bookies.Close)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log("the steps were:\n" + strings.Join(w.history, "\n"))
+		}
+	})
+	w.brokerKeepsForEver = w.oneIn(6)
+	w.start(!w.oneIn(3))
+	w.createTopic()
+	return w
+}
+
+func (w *world) oneIn(n int) bool { return w.random.IntN(n) == 0 }
+
+func pick[T any](w *world, from ...T) T { return from[w.random.IntN(len(from))] }
+
+func (w *world) note(format string, args ...any) {
+	w.history = append(w.history, fmt.Sprintf("%14v  ", time.Since(w.began).Round(time.Second))+fmt.Sprintf(format, args...))
+}
+
+func (w *world) must(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func (w *world) ctx() context.Context { return w.t.Context() }
+
+// start opens a broker whose ledgers are short, so that there is always something to trim. It checks seldom, so that days pass quickly.
+func (w *world) start(listener bool) {
+	const check = 20 * time.Minute
+	w.note("start a broker; with Kafka's listener: %t", listener)
+	w.client, w.kafka = w.bookies.Client(), nil
+	if listener {
+		o := kafka.Options{
+			Listeners: []kafka.Listener{{Name: "PLAINTEXT", Advertised: "broker:9092"}},
+			Namespace: namespace, ClusterID: func(context.Context) string { return "model" },
+			Topics: func(core *broker.Core) kafka.TopicAdmin { return admin.NewTopicAdmin(core, nil, false) },
+		}
+		o.Groups.OffsetsRetention = offsetsRetention
+		w.kafka = kafka.New(o)
+	}
+	w.broker = brokertest.StartOn(w.t, w.bookies, brokertest.InBubble, func(o *brokertest.Options) {
+		o.Bookies, o.Store, o.Watch = w.client, w.client, w.client.Watch
+		o.Standalone, o.Transactions.Enabled, o.Cache.CopyEntries = true, true, true
+		o.Ledger.MaxEntriesPerLedger, o.Ledger.MinRolloverTime, o.Ledger.RetentionCheckInterval = 3, time.Nanosecond, check
+		o.Rules.DeleteInactive, o.Rules.InactiveCheck, o.Rules.SweepInterval = true, check, check
+		o.Compaction.Check, o.Compaction.KeepTombstones = check, day
+		o.Load.ReportEvery, o.Transactions.AdoptInterval = check, time.Minute
+		o.Topic.Backlog.TTLCheck, o.Topic.Backlog.QuotaCheck = check, check
+		if w.brokerKeepsForEver {
+			o.Ledger.RetentionTime, o.Ledger.RetentionBytes = -1, -1
+		}
+		if listener {
+			o.Others, o.Topic.Offsets = []broker.Frontend{w.kafka}, true
+		}
+	})
+	synctest.Wait()
+}
+
+// restart replaces the broker. After a crash nothing that it had not stored reaches the bookies.
+func (w *world) restart(crash, listener bool) {
+	w.note("stop the broker; by a crash: %t", crash)
+	if crash {
+		w.client.Kill()
+	}
+	ctx, cancel := context.WithTimeout(w.ctx(), time.Minute)
+	defer cancel()
+	if err := w.broker.Close(ctx); !crash {
+		w.must(err)
+	}
+	w.start(listener)
+}
+
+func (w *world) sleep(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+func (w *world) pause(d time.Duration) {
+	w.sleep(d)
+	w.applyRules()
+}
+
+func (w *world) dialKafka() *kafkatest.Client {
+	mine, theirs := net.Pipe()
+	w.must(w.kafka.Serve(theirs))
+	return &kafkatest.Client{T: w.t, Conn: mine}
+}
+
+func (w *world) dialPulsar() *brokertest.Peer {
+	p := brokertest.Pipe(w.t, w.broker)
+	p.Handshake()
+	return p
+}
+
+func hangUp(c net.Conn) {
+	_ = c.Close()
+	synctest.Wait()
+}
