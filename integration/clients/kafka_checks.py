@@ -24,6 +24,16 @@ def until(what, condition):
         time.sleep(0.01)
 
 
+def two_protocols(read_to_the_end):
+    """Returns the checks on the topics that the runner has filled, if it has. read_to_the_end takes a name for a group, and a topic."""
+    wanted = {"markers": [b"a", b"b", b"c", b"d"], "compacted": [b"2"]}
+
+    def check(case):
+        return lambda name: equal(wanted[case], read_to_the_end(name, os.environ[f"{case.upper()}_TOPIC"]))
+
+    return {f"two-protocols/{case}": check(case) for case in wanted if "MARKERS_TOPIC" in os.environ}
+
+
 def run(checks):
     """Runs all at once. Each is given a name for its topic and its group."""
 

@@ -2,9 +2,9 @@ import os
 import time
 from functools import partial
 
-from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions, NewTopic
-from kafka_checks import CODECS, CREDENTIALS, equal, pem, run, until
+from kafka_checks import CODECS, CREDENTIALS, equal, pem, run, two_protocols, until
 
 PLAIN = {"bootstrap.servers": os.environ["KAFKA_BROKERS"]}
 START = int(time.time() * 1000)
@@ -144,6 +144,15 @@ def transactions(name):
     equal(2, source.committed([TopicPartition(name, 0)], 60)[0].offset)
 
 
+def read_to_the_end(name, topic):
+    consumer, got = Consumer({**PLAIN, "group.id": name, "enable.partition.eof": True}), []
+    consumer.assign([TopicPartition(topic, 0, 0)])
+    until("the end", lambda: got.extend(consumer.consume(1, 0.1)) or got and got[-1].error())
+    equal(KafkaError._PARTITION_EOF, got.pop().error().code())
+    consumer.close()
+    return [m.value() for m in got]
+
+
 def secure(protocol, settings):
     connection = {"bootstrap.servers": os.environ[f"KAFKA_{protocol}_BROKERS"], "security.protocol": protocol, "ssl.ca.location": pem("cacert")}
     return partial(round_trip, {}, connection={**connection, **settings})
@@ -167,5 +176,6 @@ else:
         "consumer-protocol/rebalance": partial(rebalance, {"group.protocol": "consumer"}),
         "group-admin/describe-delete": group_admin,
         "topic-admin/create-grow-delete": topic_admin,
+        **two_protocols(read_to_the_end),
         "configs/alter": configs,
     })

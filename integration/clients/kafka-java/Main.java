@@ -23,6 +23,11 @@ public final class Main {
     Fixture.start("transactions/commit-and-abort", Transactions::commitAndAbort);
     Fixture.start("transactions/fencing", Transactions::fencing);
     Fixture.start("transactions/offsets", Transactions::offsets);
+    Fixture.start("transactions/split-batch", Transactions::splitBatch);
+    if (System.getenv("MARKERS_TOPIC") != null) {
+      Fixture.start("two-protocols/markers", f -> Transactions.readToTheEnd(f, System.getenv("MARKERS_TOPIC"), "a", "b", "c", "d"));
+      Fixture.start("two-protocols/compacted", f -> Transactions.readToTheEnd(f, System.getenv("COMPACTED_TOPIC"), "2"));
+    }
     if (!quick) Fixture.start("transactions/timeout", Transactions::timeout);
     Fixture.start("groups/rebalance", f -> Groups.rebalance(f, "partition.assignment.strategy", RangeAssignor.class.getName()));
     Fixture.start("cooperative-groups/rebalance", f -> Groups.rebalance(f, "partition.assignment.strategy", CooperativeStickyAssignor.class.getName()));

@@ -33,6 +33,7 @@ public final class Security {
     connect(f, "SSL");
     f.settings.putAll(Map.of("ssl.keystore.type", "PEM", "ssl.keystore.certificate.chain", pem("client-cert"), "ssl.keystore.key", pem("client-key")));
     use(f);
+    f.producer().send(new ProducerRecord<>(f.name, "x".repeat(100_000))).get(); // larger than a request may be before a login
   }
 
   static void password(Fixture f, String password) throws Exception {

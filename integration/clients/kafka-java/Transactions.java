@@ -78,6 +78,33 @@ final class Transactions {
     expectFenced(p);
   }
 
+  /** The first batch is refused while the second is on its way. The client splits the first, and its parts must still be taken. */
+  static void splitBatch(Fixture f) throws Exception {
+    f.admin().createTopics(List.of(new NewTopic(f.name, 1, (short) 1).configs(Map.of("max.message.bytes", "10000")))).all().get();
+    f.awaitTopic();
+    var p = producer(f, "linger.ms", 1000, "batch.size", 16_384, "delivery.timeout.ms", 40_000);
+    List<String> sent = new ArrayList<>();
+    p.beginTransaction();
+    for (int i = 0; i < 20; i++) {
+      sent.add("%1000d".formatted(i));
+      p.send(new ProducerRecord<>(f.name, sent.get(i)));
+    }
+    p.commitTransaction();
+    Fixture.equal(sent, values(committedReader(f), 20));
+  }
+
+  static void readToTheEnd(Fixture f, String topic, String... want) throws Exception {
+    var partition = new TopicPartition(topic, 0);
+    var c = f.consumer("auto.offset.reset", "earliest", "isolation.level", "read_committed");
+    c.assign(List.of(partition));
+    Fixture.equal(List.of(want), values(c, want.length));
+    Fixture.until("the end", () -> {
+      Fixture.equal(0, c.poll(Fixture.POLL).count());
+      return c.position(partition) == c.endOffsets(List.of(partition)).get(partition);
+    });
+    Fixture.equal(3, f.admin().describeTopics(List.of(topic)).allTopicNames().get().get(topic).partitions().get(0).replicas().size());
+  }
+
   /** A role's transactional id is of no use to another, which may not abort its transaction either. */
   static void owner(Fixture f) throws Exception {
     Security.plain(f, System.getenv("TOKEN"));

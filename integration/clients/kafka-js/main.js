@@ -50,7 +50,29 @@ const roundTrip = (options) => async (topic) => {
   return admin;
 };
 
+// Checks that a member gets these values, and then waits for more instead of fetching again and again.
+const readsAndRests = (topic, values) => async (groupId) => {
+  const consumer = plain.consumer({ groupId, maxWaitTimeInMs: 1000 });
+  const got = [];
+  let fetches = 0;
+  consumer.on(consumer.events.FETCH, () => fetches++);
+  await consumer.connect();
+  await consumer.subscribe({ topic, fromBeginning: true });
+  await consumer.run({ eachMessage: async ({ message }) => got.push(`${message.value}`) });
+  await until(`${values.length} messages`, () => got.length >= values.length);
+  await sleep(2000);
+  await consumer.disconnect();
+  equal(got, values);
+  ok(fetches <= 20, `${fetches} fetches in two seconds`);
+};
+
+const mixedChecks = () => ({
+  'two-protocols/markers': readsAndRests(env.MARKERS_TOPIC, ['a', 'b', 'c', 'd']),
+  'two-protocols/compacted': readsAndRests(env.COMPACTED_TOPIC, ['2']),
+});
+
 const plainChecks = () => ({
+  ...(env.MARKERS_TOPIC ? mixedChecks() : {}),
   'produce-consume/fields': async (topic) => {
     const timestamp = `${Date.now()}`;
     const sent = [{ key: Buffer.from('key'), value: null, headers: { a: Buffer.from([255]) }, timestamp }, { key: null, value: Buffer.alloc(0), headers: {}, timestamp }];

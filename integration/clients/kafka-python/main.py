@@ -4,7 +4,7 @@ from functools import partial
 
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import NewPartitions, NewTopic
-from kafka_checks import CODECS, CREDENTIALS, equal, pem, run, until
+from kafka_checks import CODECS, CREDENTIALS, equal, pem, run, two_protocols, until
 
 PLAIN = {"bootstrap_servers": os.environ["KAFKA_BROKERS"].split(",")}
 START = int(time.time() * 1000)
@@ -62,6 +62,15 @@ def topic_admin(name):
     admin.close()
 
 
+def read_to_the_end(_, topic):
+    consumer, first, got = KafkaConsumer(auto_offset_reset="earliest", **PLAIN), TopicPartition(topic, 0), []
+    consumer.assign([first])
+    end = consumer.end_offsets([first])[first]
+    until("the end", lambda: got.extend(consumer.poll(100).get(first, [])) or consumer.position(first) == end)
+    consumer.close()
+    return [m.value for m in got]
+
+
 def secure(protocol, **settings):
     brokers = os.environ[f"KAFKA_{protocol}_BROKERS"].split(",")
     return partial(round_trip, {}, connection={"bootstrap_servers": brokers, "security_protocol": protocol, "ssl_cafile": pem("cacert"), **settings})
@@ -80,4 +89,5 @@ else:
         "seek/time": seek,
         "groups/commit": commit,
         "topic-admin/create-grow-delete": topic_admin,
+        **two_protocols(read_to_the_end),
     })

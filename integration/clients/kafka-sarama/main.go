@@ -34,6 +34,10 @@ func main() {
 	for _, codec := range []sarama.CompressionCodec{sarama.CompressionGZIP, sarama.CompressionSnappy, sarama.CompressionLZ4, sarama.CompressionZSTD} {
 		checks["compression/"+codec.String()] = func(f *fixture) { f.Producer.Compression = codec; f.exchange(0, 100) }
 	}
+	if topic := os.Getenv("MARKERS_TOPIC"); topic != "" {
+		checks["two-protocols/markers"] = reads(topic, "a", "b", "c", "d")
+		checks["two-protocols/compacted"] = reads(os.Getenv("COMPACTED_TOPIC"), "2")
+	}
 	if os.Getenv("PULSAR_CREDENTIALS") != "" {
 		checks = map[string]func(*fixture){"tls/certificate": certificate, "sasl-plain/password": password}
 	}
@@ -134,6 +138,32 @@ func configs(f *fixture) {
 	until("the config", func() bool {
 		return must(admin.DescribeConfig(sarama.ConfigResource{Type: sarama.TopicResource, Name: f.name, ConfigNames: []string{"retention.ms"}}))[0].Value == "3600000"
 	})
+}
+
+// reads checks that a topic has these values and no more.
+func reads(topic string, values ...string) func(*fixture) {
+	return func(f *fixture) {
+		f.Consumer.IsolationLevel, f.Consumer.Return.Errors = sarama.ReadCommitted, true
+		partition := must(must(sarama.NewConsumer(f.addrs(), f.Config)).ConsumePartition(topic, 0, sarama.OffsetOldest))
+		for patience := time.Minute; ; values = values[1:] {
+			if len(values) == 0 {
+				patience = time.Second
+			}
+			select {
+			case m := <-partition.Messages():
+				if len(values) == 0 || string(m.Value) != values[0] {
+					panic(fmt.Sprintf("got %q, and these are left: %q", m.Value, values))
+				}
+			case err := <-partition.Errors():
+				panic(err)
+			case <-time.After(patience):
+				if len(values) > 0 {
+					panic(fmt.Sprintf("waited in vain for %q", values))
+				}
+				return
+			}
+		}
+	}
 }
 
 func pem(name string) string { return filepath.Join(os.Getenv("PULSAR_CREDENTIALS"), name+".pem") }

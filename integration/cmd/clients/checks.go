@@ -32,6 +32,7 @@ var featureNames = []string{
 	"reader", "table-view", "compaction", "multi-topic", "pattern", "seek", "interceptors", "exclusive-producer", "deduplication",
 	"partitions-update", "consumer-stats", "terminate", "http-lookup", "reconnect", "transactions",
 	"idempotence", "groups", "cooperative-groups", "static-members", "consumer-protocol", "topic-admin", "group-admin", "configs",
+	"two-protocols",
 	"tls", "authentication", "authorization", "sasl-plain", "sasl-oauthbearer",
 	"kafka-topics", "kafka-configs", "kafka-consumer-groups", "kafka-transactions", "console-tools", "streams", "connect", "mirror-maker",
 	"pulsar-admin", "pulsar-client", "proxy", "websocket-proxy",

@@ -22,7 +22,8 @@ type client struct {
 var languageNames = map[string]string{
 	"cpp": "C++", "dotnet": ".NET", "go": "Go", "java": "Java", "node": "Node", "python": "Python", "rust": "Rust", "tools": "Tools",
 	"flink": "Flink", "spring": "Spring Boot",
-	"kafka-confluent": "confluent-kafka", "kafka-franz": "franz-go", "kafka-java": "Java", "kafka-js": "KafkaJS", "kafka-kcat": "kcat", "kafka-sarama": "Sarama",
+	"kafka-confluent": "confluent-kafka", "kafka-franz": "franz-go", "kafka-go": "kafka-go", "kafka-java": "Java",
+	"kafka-js": "KafkaJS", "kafka-kcat": "kcat", "kafka-sarama": "Sarama",
 }
 
 func (c client) speaksKafka() bool { return strings.HasPrefix(c.language, "kafka-") }

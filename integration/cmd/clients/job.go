@@ -14,6 +14,9 @@ import (
 // outside is the server that -url names.
 const outside = "outside"
 
+// httpURL is that of the first broker that a job starts.
+const httpURL = "http://localhost:8080"
+
 // job is the run of one client against one server.
 type job struct {
 	opts   *options
@@ -52,13 +55,17 @@ func (j job) round(ctx context.Context, dir, settingsFile string, creds *harness
 	if err != nil {
 		return err
 	}
+	mixed := j.client.speaksKafka() && creds == nil
+	if mixed {
+		settings = append(settings, "transactionCoordinatorEnabled=true")
+	}
 	o := harness.Options{Bin: j.opts.bin, Dir: dir, BrokerSets: settings, KafkaPorts: j.client.speaksKafka()}
 	servers, err := harness.StartWithCredentials(ctx, j.server, o, creds)
 	if err != nil {
 		return fmt.Errorf("%s: %w", j, err)
 	}
 	kill := httptest.NewServer(newKillHandler(ctx, servers))
-	env := []string{"PULSAR_URL=" + servers.ServiceURL(), "PULSAR_HTTP_URL=http://localhost:8080"}
+	env := []string{"PULSAR_URL=" + servers.ServiceURL(), "PULSAR_HTTP_URL=" + httpURL}
 	if creds == nil {
 		env = append(env, "KILL_URL="+kill.URL+"/kill")
 	} else {
@@ -68,7 +75,13 @@ func (j job) round(ctx context.Context, dir, settingsFile string, creds *harness
 		env = append(env, "KAFKA_BROKERS="+servers.KafkaBrokers("PLAINTEXT"),
 			"KAFKA_SSL_BROKERS="+servers.KafkaBrokers("SSL"), "KAFKA_SASL_SSL_BROKERS="+servers.KafkaBrokers("SASL_SSL"))
 	}
-	err = j.test(ctx, env...)
+	var topics []string
+	if mixed {
+		topics, err = makeMixedTopics(ctx, servers, httpURL)
+	}
+	if err == nil {
+		err = j.test(ctx, append(env, topics...)...)
+	}
 	kill.Close()
 	servers.Kill()
 	for _, p := range servers.All() {
