@@ -24,6 +24,7 @@ type groupSite struct {
 	brokers []*harness.Proc
 	seeds   []string
 	options []kgo.Opt
+	service string // the URL for Pulsar's clients
 }
 
 func (s *groupSite) brokerSets(more ...string) []string {
@@ -36,8 +37,8 @@ func (s *groupSite) brokerSets(more ...string) []string {
 
 func standaloneForGroups(t *testing.T, sets ...string) *groupSite {
 	s := &groupSite{t: t}
-	p, _ := testkit.StartStandalone(t, s.brokerSets(sets...)...)
-	s.brokers = append(s.brokers, p)
+	p, service := testkit.StartStandalone(t, s.brokerSets(sets...)...)
+	s.brokers, s.service = append(s.brokers, p), service
 	return s
 }
 
@@ -56,7 +57,7 @@ func clusterForGroups(t *testing.T, brokers int, sets ...string) *groupSite {
 // in returns the site for a subtest.
 func (s *groupSite) in(t *testing.T) *groupSite {
 	t.Parallel()
-	return &groupSite{t, s.brokers, s.seeds, s.options}
+	return &groupSite{t, s.brokers, s.seeds, s.options, s.service}
 }
 
 func (s *groupSite) ctx() context.Context { return testkit.Deadline(s.t, 45*time.Second) }

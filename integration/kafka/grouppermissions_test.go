@@ -72,7 +72,7 @@ func TestGroupPermissions(t *testing.T) {
 		"authenticationProviders=AuthenticationProviderToken", "tokenSecretKey=data:;base64,"+secret, "kafkaProtocolMap=PLAINTEXT:SASL_PLAINTEXT")
 	as := func(role string) *groupSite {
 		token := strings.TrimSpace(testkit.RunDaemon(t, "brokerd", "tokens", "create", "-sk", secret, "-s", role))
-		return &groupSite{t, root.brokers, root.seeds, []kgo.Opt{kgo.SASL(plain.Auth{User: role, Pass: token}.AsMechanism())}}
+		return &groupSite{t: t, brokers: root.brokers, seeds: root.seeds, options: []kgo.Opt{kgo.SASL(plain.Auth{User: role, Pass: token}.AsMechanism())}}
 	}
 	root = as("root")
 	root.createTopic("t")
