@@ -115,6 +115,9 @@ func (c *cluster) prepareBroker(m *machine) {
 		m.set("managedLedgerMaxEntriesPerLedger=100", "managedLedgerMinLedgerRolloverTimeMinutes=0",
 			"managedLedgerCursorMaxEntriesPerLedger=100", "brokerDeduplicationEntriesInterval=70")
 	}
+	if c.job.speaksKafka() {
+		m.set("kafkaListeners=PLAINTEXT://:9092")
+	}
 	m.set(c.job.Options.BrokerSets...)
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,7 +22,8 @@ import (
 type load struct {
 	client   pulsar.Client
 	topics   []*topic
-	defaults bool // the client has its default timeouts and backoff
+	kafka    *kafkaLoad // or nil
+	defaults bool       // the client has its default timeouts and backoff
 	pace     time.Duration
 	patience time.Duration
 	probes   int
@@ -69,7 +71,10 @@ func startLoad(c *cluster) (_ *load, err error) {
 		l.running.Go(func() { l.publish(ctx, t, producer) })
 		l.running.Go(func() { l.consume(ctx, t, func() bool { return false }) })
 	}
-	return l, nil
+	if c.job.speaksKafka() {
+		l.kafka, err = startKafkaLoad(c, path.Base(l.topics[1].log.Topic))
+	}
+	return l, err
 }
 
 // producer has a client of its own, so that all of that client's pauses are the producer's.
@@ -171,6 +176,9 @@ func (l *load) fullService() error {
 			return fmt.Errorf("no service: subscribing to %s: %w", topic, err)
 		}
 	}
+	if l.kafka != nil {
+		return errors.Join(l.progress(), l.kafka.progress())
+	}
 	return l.progress()
 }
 
@@ -197,6 +205,9 @@ func (l *load) check(v *verdict) error {
 	var errs []error
 	for _, t := range l.topics {
 		errs = append(errs, l.checkTopic(t, v))
+	}
+	if l.kafka != nil {
+		errs = append(errs, l.kafka.check(v))
 	}
 	return errors.Join(errs...)
 }

@@ -67,6 +67,15 @@ func TestOlderData(t *testing.T) {
 	}
 }
 
+// settingsFor keeps the offsets of groups for a hundred years, since the data gets older.
+func settingsFor(from, kafkaAddress string) []string {
+	sets := []string{"brokerDeduplicationEnabled=true"}
+	if exists(filepath.Join(from, "kafka.json")) {
+		sets = append(sets, "kafkaListeners=PLAINTEXT://"+kafkaAddress, "kafkaOffsetsRetentionMinutes=52560000", "transactionCoordinatorEnabled=true")
+	}
+	return sets
+}
+
 func openOlder(t *testing.T, from string) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
@@ -81,7 +90,9 @@ func openOlder(t *testing.T, from string) {
 	for _, daemon := range []string{"bookied", "brokerd"} {
 		run(t, filepath.Join(*binDir, daemon), "config", "--conf", filepath.Join(from, daemon+".conf"))
 	}
-	p, url, err := harness.NewStandalone(harness.Options{Bin: *binDir, Dir: dir, BrokerSets: []string{"brokerDeduplicationEnabled=true"}})
+	kafka, err := harness.FreeAddr()
+	check(t, err)
+	p, url, err := harness.NewStandalone(harness.Options{Bin: *binDir, Dir: dir, BrokerSets: settingsFor(from, kafka)})
 	check(t, err)
 	check(t, p.Start())
 	defer p.Kill()
@@ -91,6 +102,9 @@ func openOlder(t *testing.T, from string) {
 	defer client.Close()
 
 	checkState(ctx, t, p, client, filepath.Join(from, "state.json"))
+	if file := filepath.Join(from, "kafka.json"); exists(file) {
+		checkKafka(ctx, t, kafka, file)
+	}
 	m, digests := readJSON[manifest](t, filepath.Join(from, "manifest.json")), map[string]string{}
 	lastSequence := int64(-1)
 	for topic := range m.Topics {

@@ -4,10 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
-	"io/fs"
 	"net/http"
-	"os"
 	"reflect"
 	"strings"
 	"testing"
@@ -19,7 +16,7 @@ import (
 
 // checkState compares what the broker shows with a state.json, which the oldest build lacks.
 func checkState(ctx context.Context, t *testing.T, p *harness.Proc, client pulsar.Client, file string) {
-	if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) {
+	if !exists(file) {
 		return
 	}
 	for name, want := range readJSON[map[string]any](t, file) {
