@@ -162,7 +162,7 @@ func (f *fetched) readOnce(p *fetchedPartition, room int) bool {
 	for ; taken < len(got.Entries) && (taken == 0 || r.pause() == 0); taken++ {
 		entry := &got.Entries[taken]
 		verdict := r.loaded.Topic.Judge(entry.Payload.Data, entry.Position)
-		batch := batchOf(entry.Payload, verdict == txnbuffer.Marker || verdict == txnbuffer.IsAborted && p.committed)
+		batch := batchOf(entry.Payload, verdict, p.committed)
 		if len(batch.Data) == 0 || got.IsGap() {
 			f.pass(p, len(entry.Payload.Data))
 			continue
@@ -195,11 +195,11 @@ func (f *fetched) pass(p *fetchedPartition, bytes int) {
 }
 
 // batchOf converts an entry unless it is one of Kafka's, which clients hide themselves if need be. It may return nothing.
-func batchOf(entry ledger.Payload, hidden bool) ledger.Payload {
+func batchOf(entry ledger.Payload, verdict txnbuffer.Verdict, committed bool) ledger.Payload {
 	if batch, ok := kafkabatch.Stored(entry.Data); ok {
 		return ledger.Payload{Data: batch, Owner: entry.Owner}
 	}
-	if hidden {
+	if verdict == txnbuffer.Marker || verdict == txnbuffer.IsAborted && committed {
 		return ledger.Payload{}
 	}
 	return ledger.Payload{Data: kafkabatch.AppendFetched(nil, entry.Data)}

@@ -49,21 +49,29 @@ func (p Policies) WithOperatorsRetention(operators func() *Retention) Policies {
 	p.Kafka, k.OwnsRetention = &k, k.NeedsKeys
 	cleanup, hasCleanup := k.Configs[ConfigCleanupPolicy]
 	deletes := !hasCleanup || cleanup != "" && cleanup != "compact"
-	if p.Retention == nil || k.RetentionSource == RetentionOfPulsar || !deletes {
-		return p
+	if p.Retention != nil && k.RetentionSource != RetentionOfPulsar && deletes {
+		retention, isKafkas := k.retentionBeside(*p.Retention, operators())
+		p.Retention, k.OwnsRetention = &retention, k.NeedsKeys || isKafkas
 	}
+	return p
+}
+
+// retentionBeside replaces the halves of a topic's retention that are our default. isKafkas says that the result is a client's, or all
+// our default.
+func (k *KafkaTopic) retentionBeside(own Retention, operators *Retention) (_ Retention, isKafkas bool) {
 	_, hasTime := k.Configs[ConfigRetentionMs]
 	_, hasSize := k.Configs[ConfigRetentionBytes]
-	own, other := *p.Retention, operators()
 	defaultTime, defaultSize := !hasTime && own.Minutes == DefaultKafkaMinutes, !hasSize && own.MB < 0
-	yields := other.keeps() && (k.RetentionSource == RetentionOfCreation || other.MB < 0 && (other.Minutes < 0 || other.Minutes > own.Minutes))
+	yields := operators.keeps() && (k.RetentionSource == RetentionOfCreation || operators.keepsLongerThan(own))
 	if yields && defaultTime {
-		own.Minutes = other.Minutes
+		own.Minutes = operators.Minutes
 	}
 	if yields && defaultSize {
-		own.MB = other.MB
+		own.MB = operators.MB
 	}
-	p.Retention = &own
-	k.OwnsRetention = k.NeedsKeys || hasTime || hasSize || defaultTime && defaultSize && !yields
-	return p
+	return own, hasTime || hasSize || defaultTime && defaultSize && !yields
+}
+
+func (r *Retention) keepsLongerThan(other Retention) bool {
+	return r.MB < 0 && (r.Minutes < 0 || r.Minutes > other.Minutes)
 }
