@@ -1,7 +1,7 @@
 // Package serving holds the topics that are open on this broker, and admits their clients, whatever protocol those speak.
 //
 //	Registry                          opens, closes and deletes topics       registry.go, delete.go, arrivals.go, inactive.go, idle.go, visit.go
-//	  Loaded                          one of them, with its policies         loaded.go, applypolicies.go, *policy.go, compact.go
+//	  Loaded                          one of them, with its policies         loaded.go, applypolicies.go, *policy.go, compact.go, number.go
 //	Registry.OpenProducer             permission, quotas, schema, name       producer.go, batch.go, publishlimit.go
 //	Registry.Subscribe                permission, type, rate, schema         consumer.go, subscribelimit.go
 //	Topics, Subscriptions, Messages   what administrators do to a topic      admin_*.go
