@@ -84,7 +84,7 @@ var layout = map[string]rules{
 	"messaging/idempotence":   {"", false, false},
 	"messaging/kafkabatch":    {"entryformat protoscan pulsarpb", false, false},
 	"messaging/managedledger": {"executor invariant ledger metadata naming series tracing", false, true},
-	"messaging/migration":     {"adminclient client entrycopy naming pulsarpb", true, true},
+	"messaging/migration":     {"adminclient client entrycopy entryformat naming pulsarpb verification", true, true},
 	"messaging/naming":        {"", false, false},
 	"messaging/kafkareaders":  {"entryformat executor ledger managedledger offsetlog series", false, true},
 	"messaging/numbering":     {"entryformat ledger", false, true},
@@ -99,6 +99,8 @@ var layout = map[string]rules{
 	"messaging/txn":           {"", false, false},
 	"messaging/txnbuffer":     {"ledger txn", false, true},
 	"messaging/schemacodec":   {"pulsarpb textfile", false, false},
+
+	"messaging/verification": {"adminclient client entrycopy entryformat naming pulsarpb", false, false},
 
 	"observe/health":    {"", true, false},
 	"observe/series":    {"", false, true},

@@ -83,7 +83,8 @@ func schemaFirst(t *testing.T, from, to *region) {
 	from.await(name+"-partition-0", "a connection", func(st stats) bool {
 		return st.Replication[to.name] != nil && (st.Replication[to.name].Connected || to.isPulsar())
 	})
-	k := testkit.Must[pulsar.Consumer](t)(to.client.Subscribe(pulsar.ConsumerOptions{Topic: name, SubscriptionName: "s", Schema: schema}))
+	k := testkit.Must[pulsar.Consumer](t)(to.client.Subscribe(pulsar.ConsumerOptions{Topic: name, SubscriptionName: "s",
+		Schema: schema}))
 	defer k.Close()
 	testkit.Must[pulsar.MessageID](t)(p.Send(t.Context(), &pulsar.ProducerMessage{Value: map[string]any{"a": 7}}))
 	var value map[string]any
@@ -130,7 +131,8 @@ func encrypted(t *testing.T, from, to *region) {
 	const name = "persistent://acme/secret/t"
 	share("secret", false, from, to)
 	to.must("POST", "namespaces/acme/secret/encryptionRequired", "true")
-	from.sendEntry(name, &pulsarpb.MessageMetadata{EncryptionKeys: []*pulsarpb.EncryptionKeys{{Key: new("k"), Value: []byte("v")}}}, []byte("cipher"))
+	from.sendEntry(name, &pulsarpb.MessageMetadata{EncryptionKeys: []*pulsarpb.EncryptionKeys{{Key: new("k"),
+		Value: []byte("v")}}}, []byte("cipher"))
 	to.await(name, "the message", func(st stats) bool { return st.MsgInCounter == 1 })
 }
 
@@ -138,7 +140,8 @@ func encrypted(t *testing.T, from, to *region) {
 func (r *region) leftFor(o pulsar.ConsumerOptions) (n int) {
 	for since := time.Now(); time.Since(since) < time.Second; testkit.Wait(r.t.Context(), 50*time.Millisecond) {
 		var backlog struct{ Messages int }
-		_, text := testkit.AdminCall(r.t.Context(), r.broker, "POST", restPath(o.Topic)+"/subscription/"+o.SubscriptionName+"/analyzeBacklog", "")
+		_, text := testkit.AdminCall(r.t.Context(), r.broker, "POST",
+			restPath(o.Topic)+"/subscription/"+o.SubscriptionName+"/analyzeBacklog", "")
 		if !unmarshal(text, &backlog) || backlog.Messages != n {
 			n, since = backlog.Messages, time.Now()
 		}
@@ -151,7 +154,8 @@ func setUpAnew(t *testing.T, east, west *region) {
 	both := []*region{east, west}
 	introduce(both...)
 	share("once", true, both...)
-	o := pulsar.ConsumerOptions{Topic: "persistent://acme/once/orders", SubscriptionName: "billing", ReplicateSubscriptionState: true, AckWithResponse: true}
+	o := pulsar.ConsumerOptions{Topic: "persistent://acme/once/orders", SubscriptionName: "billing",
+		ReplicateSubscriptionState: true, AckWithResponse: true}
 	k := testkit.Must[pulsar.Consumer](t)(east.client.Subscribe(o))
 	defer k.Close()
 	for i := range 20 {
@@ -209,5 +213,23 @@ func TestWithPulsarAStandbyIsSetUpAnew(t *testing.T) {
 	for version := range strings.SplitSeq(*pulsars, ",") {
 		t.Run(version+" is the standby", func(t *testing.T) { setUpAnew(t, startGeminga(t, "east"), startPulsar(t, "west", version)) })
 		t.Run(version+" has a standby", func(t *testing.T) { setUpAnew(t, startPulsar(t, "east", version), startGeminga(t, "west")) })
+	}
+}
+
+func TestWithAnOlderBuild(t *testing.T) {
+	if *testkit.OlderBin == "" {
+		t.Skip("needs -older, with a build that replicates")
+	}
+	ours, own := startGeminga(t, "east"), *testkit.BinDir
+	*testkit.BinDir = *testkit.OlderBin
+	older := startGeminga(t, "west")
+	*testkit.BinDir = own
+	introduce(ours, older)
+	share("plain", false, ours, older)
+	share("once", true, ours, older)
+	for _, way := range [][2]*region{{ours, older}, {older, ours}} {
+		for _, scenario := range []func(*testing.T, *region, *region){schemas, partitions, chunks, changeSides, largest, deadLetter} {
+			scenario(t, way[0], way[1])
+		}
 	}
 }

@@ -132,7 +132,8 @@ func (r *region) meet(all []*region) {
 // create may come after another region's replicator, for which a standalone creates tenants and namespaces.
 func (r *region) create(path, body string) {
 	r.t.Helper()
-	if status, text := testkit.AdminCall(r.t.Context(), r.broker, "PUT", path, body); status >= 300 && status != http.StatusConflict {
+	status, text := testkit.AdminCall(r.t.Context(), r.broker, "PUT", path, body)
+	if status >= 300 && status != http.StatusConflict {
 		r.t.Fatalf("PUT %s: %d %s", path, status, text)
 	}
 }

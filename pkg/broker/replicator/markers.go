@@ -32,6 +32,9 @@ type markerQueue struct {
 
 func (q *markerQueue) len() int { return len(q.waiting) }
 
+// awaitLog reports that markers wait for a session whose log is not identified yet.
+func (q *markerQueue) awaitLog(s *session) bool { return s.log == "" && q.len() > 0 }
+
 // expire gives up the markers that were queued up to a time.
 func (q *markerQueue) expire(upTo time.Time) {
 	for len(q.waiting) > 0 && !q.waiting[0].queued.After(upTo) {

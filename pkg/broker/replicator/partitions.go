@@ -18,8 +18,8 @@ type remoteTopic struct {
 	unsure     bool // it answers 0 for a missing topic too
 }
 
-// prepareTopic makes sure that a topic is of the same kind in another cluster, and has at least as many partitions. A producer must
-// not come first: it could make that cluster create the topic in its own way.
+// prepareTopic makes sure that a topic is of the same kind in another cluster, and has at least as many partitions. A producer
+// must not come first: it could make that cluster create the topic in its own way.
 func (m *Manager) prepareTopic(ctx context.Context, to *remote, name naming.TopicName, create bool) error {
 	here, err := m.catalog.Partitions(ctx, name.Partitioned())
 	if err != nil {
@@ -34,23 +34,33 @@ func (m *Manager) prepareTopic(ctx context.Context, to *remote, name naming.Topi
 		if err != nil {
 			return err
 		}
-		missing := there.missing || there.unsure && !tried && (here > 0 || create)
-		switch {
-		case !missing && (here == 0) != (there.partitions == 0):
-			return fmt.Errorf("%w: %s has %d partitions here and %d there, where 0 is a topic without any", errRefused, name, here, there.partitions)
-		case !missing && there.partitions >= here:
-			return nil
-		case !create:
-			return errNoTopic
-		case here == 0 && (m.opts.NoTopicCreation || !name.IsPersistent() || to.admin == nil):
-			return nil // the producer may create it
-		case m.opts.NoTopicCreation || tried:
+		// An answer of 0 is the truth if it stays after the topic should have been created.
+		there.missing = there.missing || there.unsure && !tried && (here > 0 || create)
+		if done, err := m.judge(to, wanted, there, create); done || err != nil {
+			return err
+		}
+		if m.opts.NoTopicCreation || tried {
 			return fmt.Errorf("%w: %s has %d partitions here, and there it is missing or has fewer", errRefused, name, here)
 		}
-		if err := to.createOrGrow(ctx, wanted, missing); err != nil {
+		if err := to.createOrGrow(ctx, wanted, there.missing); err != nil {
 			return err
 		}
 	}
+}
+
+// judge reports whether the replicator can go on without creating or growing the topic there.
+func (m *Manager) judge(to *remote, here adminclient.Topic, there remoteTopic, create bool) (done bool, _ error) {
+	switch {
+	case !there.missing && (here.Partitions == 0) != (there.partitions == 0):
+		const format = "%w: %s has %d partitions here and %d there, where 0 is a topic without any"
+		return false, fmt.Errorf(format, errRefused, here.Name, here.Partitions, there.partitions)
+	case !there.missing && there.partitions >= here.Partitions:
+		return true, nil
+	case !create:
+		return false, errNoTopic
+	}
+	producerMayCreateIt := here.Partitions == 0 && (m.opts.NoTopicCreation || !here.Name.IsPersistent() || to.admin == nil)
+	return producerMayCreateIt, nil
 }
 
 // describe asks a Pulsar before 3.0.6 by its admin REST, because the question by the binary protocol may create the topic there.

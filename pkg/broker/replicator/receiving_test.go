@@ -221,7 +221,8 @@ func TestAnEntryThatNoConsumerCouldTakeStopsOnlyItsTopic(t *testing.T) {
 	east.toldSize(naming.ReplicatorProducer("old", "east"))
 	old := openAsPulsar(t, client.Options{URL: east.broker.Self().ServiceURL, Version: javaClient}, orders)
 	old.send("7:0", 1000, strings.Repeat("x", 11_000))
-	old.write(check[[]byte](t)(entryformat.AppendSection(nil, fromOld("7:1", 1000), make([]byte, 20_000))), false, client.ErrProducerClosed.Error())
+	old.write(check[[]byte](t)(entryformat.AppendSection(nil, fromOld("7:1", 1000), make([]byte, 20_000))), false,
+		client.ErrProducerClosed.Error())
 	if n := east.stats(ordersAPI).MsgInCounter; n != 1 {
 		t.Errorf("%d messages are stored", n)
 	}

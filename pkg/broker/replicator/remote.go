@@ -68,7 +68,8 @@ func openRemote(m *Manager, record catalog.Cluster) (_ *remote, err error) {
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return r.connect(ctx, address) }
 	r.transport = &http.Transport{DialContext: dial, DialTLSContext: dial, IdleConnTimeout: keepAlive}
 	if len(r.webURLs) > 0 {
-		r.admin = adminclient.New(adminclient.Options{URLs: r.webURLs, Transport: r, Timeout: operationTimeout, UserAgent: "Geminga/" + m.version})
+		r.admin = adminclient.New(adminclient.Options{URLs: r.webURLs, Transport: r, Timeout: operationTimeout,
+			UserAgent: "Geminga/" + m.version})
 	}
 	r.Client, err = client.New(client.Options{
 		URL: brokers, Credentials: r.credentials.Credentials, ListenerName: d.ListenerName, Version: "Geminga " + m.version + " replicator",

@@ -114,7 +114,7 @@ func (r *replicator) advance() {
 		if r.eager || r.needsSession() {
 			r.connect()
 		}
-	case s.log == "" && r.markers.len() > 0:
+	case r.markers.awaitLog(s):
 		r.identify(s)
 	case !r.paused || s.inFlight() > 0:
 	case r.kafka && !s.announcedKafka:
@@ -244,7 +244,8 @@ func (r *replicator) background(work func(context.Context) error, done func(erro
 
 func (r *replicator) connect() {
 	s := &session{replicator: r, schemas: map[int64][]byte{}}
-	a := attempt{create: r.fresh || r.paused || !r.topic.name.IsPersistent(), needed: r.needsSession(), kafka: r.kafka, rename: r.rename}
+	a := attempt{create: r.fresh || r.paused || !r.topic.name.IsPersistent(), needed: r.needsSession(), kafka: r.kafka,
+		rename: r.rename}
 	r.kafka = false // the next try learns again whether the other cluster takes them
 	r.background(func(ctx context.Context) error {
 		return r.peer.use(ctx, func(to *remote) error { return s.connect(ctx, to, a) })

@@ -146,8 +146,8 @@ const mostKept = 1 << 15
 
 var (
 	errReceipt = errors.New("a receipt is not that of the oldest entry without one")
-	// errEarlierLog ends a session whose Pulsar drops entries that it has never stored. It keeps the highest position for each name of
-	// a producer, also that of an earlier cluster of our name. The next session has a name of its own.
+	// errEarlierLog ends a session whose Pulsar drops entries that it has never stored. It keeps the highest position for each name
+	// of a producer, also that of an earlier cluster of our name. The next session has a name of its own.
 	errEarlierLog = errors.New("it takes new entries for duplicates of those that an earlier cluster of this name has sent")
 )
 

@@ -158,7 +158,9 @@ func (s *Subscriptions) Carry(ctx context.Context, name naming.TopicName, r topi
 }
 
 // BeginMove notes that a topic is moved here from a cluster, whose last entry is backlog.
-func (s *Subscriptions) BeginMove(ctx context.Context, name naming.TopicName, from string, backlog ledger.Position) (*replication.MoveStats, error) {
+func (s *Subscriptions) BeginMove(
+	ctx context.Context, name naming.TopicName, from string, backlog ledger.Position,
+) (*replication.MoveStats, error) {
 	return onTopic(ctx, s.caller, name, func(lt *Loaded, done func(*replication.MoveStats, error)) {
 		lt.Topic.Replication().BeginMove(from, backlog, done)
 	})

@@ -22,7 +22,8 @@ func (a *subscriptionsAPI) replicationRoutes() []route {
 		{"DELETE", pathTopic + "/replicationSource/{cluster}", tenantAdmin,
 			"take a cluster's entries again, whatever has come from it before (not in Pulsar)", a.on.persistent(a.resetSource)},
 		{"PUT", move, tenantAdmin,
-			"begin a partition's move from a cluster, whose last entry is `ledgerId` and `entryId` (not in Pulsar)", a.on.partition(a.beginMove)},
+			"begin a partition's move from a cluster, whose last entry is `ledgerId` and `entryId` (not in Pulsar)",
+			a.on.partition(a.beginMove)},
 		{"DELETE", move, tenantAdmin, "end it (not in Pulsar)", a.on.partition(a.endMove)},
 	}
 }

@@ -192,7 +192,8 @@ func TestSchemaRoutesAreEncodedAsTheBrokerDecodesThem(t *testing.T) {
 func TestACursorKnowsWhatIsAcknowledgedBehindItsPosition(t *testing.T) {
 	c, err := parseCursor("3:0", "[(3:1..3:3],(3:5..3:6],(4:-1..4:0]]")
 	var got []string
-	for _, p := range []Position{{3, 0, 0}, {3, 1, 0}, {3, 2, 0}, {3, 3, 0}, {3, 4, 0}, {3, 5, 0}, {3, 6, 0}, {3, 7, 0}, {4, 0, 0}, {4, 1, 0}} {
+	for _, p := range []Position{{3, 0, 0}, {3, 1, 0}, {3, 2, 0}, {3, 3, 0}, {3, 4, 0}, {3, 5, 0}, {3, 6, 0}, {3, 7, 0}, {4, 0, 0},
+		{4, 1, 0}} {
 		if c.HasAcknowledged(p) {
 			got = append(got, p.String())
 		}

@@ -83,7 +83,8 @@ type Move struct {
 // Passed is what a subscription has acknowledged without a consumer.
 type Passed struct {
 	Skipped []Range `json:"skipped"`
-	// CarriedFrom is the position in the other cluster up to which its entries were acknowledged, and CarriedTo the last of those here.
+	// CarriedFrom is the position in the other cluster up to which its entries were acknowledged, and CarriedTo the last of those
+	// here.
 	CarriedFrom Position `json:"carriedFrom"`
 	CarriedTo   Position `json:"carriedTo"`
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+
+	"geminga/pkg/messaging/naming"
 )
 
 // Transaction is one of either protocol.
@@ -46,4 +48,11 @@ func (c *Client) Transaction(ctx context.Context, coordinator, sequence uint64) 
 // AbortTransaction returns when all participants have ended it.
 func (c *Client) AbortTransaction(ctx context.Context, coordinator, sequence uint64) error {
 	return c.Do(ctx, http.MethodPost, fmt.Sprintf("/admin/v3/transactions/abortTransaction/%d/%d", coordinator, sequence), nil, nil)
+}
+
+// OpenTransactionsIn counts those that have published to a partition, and have not ended.
+func (c *Client) OpenTransactionsIn(ctx context.Context, t naming.TopicName) (int, error) {
+	path := "/admin/v3/transactions/transactionBufferStats/" + namespaceSegments(t.NamespaceName()) + "/" + escape(t.Local)
+	answer, err := get[struct{ OngoingTxnSize int }](ctx, c, path)
+	return answer.OngoingTxnSize, err
 }

@@ -66,7 +66,8 @@ func (p *Pipe) register(ctx context.Context, s session) error {
 		return &pulsarpb.BaseCommand{Type: pulsarpb.BaseCommand_PRODUCER.Enum(), Producer: &pulsarpb.CommandProducer{
 			RequestId: request, Topic: new(p.opts.Topic.String()), ProducerId: &s.id, ProducerName: &p.opts.Name, UserProvidedProducerName: new(true),
 			Metadata: pairsOf(p.opts.Metadata), Schema: p.opts.Schema.encode(),
-			Encrypted: new(true),                           // else a policy would refuse the producer, whatever it sends; each entry is still checked
+			// Else a policy would refuse the producer, whatever it sends. Each entry is still checked.
+			Encrypted: new(true),
 			Epoch:     new(uint64(time.Now().UnixMicro())), // so that it replaces the one of a broker that was killed
 		}}
 	})

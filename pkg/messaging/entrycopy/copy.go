@@ -100,8 +100,8 @@ func UnchangedFields(metadata []byte) iter.Seq[[]byte] {
 	}
 }
 
-// isReplaced reports a field that a copy does not take from its entry. An entry has the SourceProperty if an application has copied
-// it from a message that it consumed.
+// isReplaced reports a field that a copy does not take from its entry. An entry has the SourceProperty if an application has
+// copied it from a message that it consumed.
 func isReplaced(f *protoscan.Fields) bool {
 	_, isSource := sourceValue(f)
 	return isSource || f.Num == fieldSchemaVersion || f.Num == fieldTxnLeast || f.Num == fieldTxnMost || f.Num == fieldKafkaBatch

@@ -43,7 +43,8 @@ func TestSnapshotsForgetThePositionsOfALogThatIsGone(t *testing.T) {
 		s.Confirm("billing", here)
 		forgot := c.event(&s)
 		snapshot, due := s.Passed("billing", here)
-		if forgot != c.forgets || due != c.forgets || s.Due(here) != c.forgets || (snapshot.Remote["west"] == ledger.Earliest) != c.forgets {
+		if forgot != c.forgets || due != c.forgets || s.Due(here) != c.forgets ||
+			(snapshot.Remote["west"] == ledger.Earliest) != c.forgets {
 			t.Errorf("%s: forgot %t, an update is due %t: %+v", c.name, forgot, due, snapshot)
 		}
 		if snapshot.Remote["north"] != there {

@@ -20,7 +20,8 @@ type Move struct {
 type Passed struct {
 	// Skipped are the ranges that a skip, a seek, an expiry or another cluster's Update has passed, the oldest first.
 	Skipped []Range `json:"skipped,omitempty"`
-	// CarriedFrom is the position in the other cluster up to which its entries were acknowledged, and CarriedTo the last of those here.
+	// CarriedFrom is the position in the other cluster up to which its entries were acknowledged, and CarriedTo the last of those
+	// here.
 	CarriedFrom ledger.Position `json:"carriedFrom"`
 	CarriedTo   ledger.Position `json:"carriedTo"`
 }
@@ -31,7 +32,8 @@ type Range struct {
 	Through ledger.Position `json:"through"`
 }
 
-// maxSkipped bounds the ranges of a subscription. Beyond it the oldest two become one, so too much counts as skipped, never too little.
+// maxSkipped bounds the ranges of a subscription. Beyond it the oldest two become one, so too much counts as skipped, never too
+// little.
 const maxSkipped = 16
 
 // NewPassed returns that of a subscription which has passed nothing.

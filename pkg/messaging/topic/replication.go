@@ -193,7 +193,8 @@ func (r *Replication) producerAdded(p *Producer) {
 	}
 }
 
-// Accepted reports that a cluster has stored an entry of this log, so that it calls only those duplicates which it has got before.
+// Accepted reports that a cluster has stored an entry of this log, so that it calls only those duplicates which it has got
+// before.
 func (r *Replication) Accepted(cluster string) bool { return r.state.Accepted[cluster] }
 
 // SetAccepted notes that.

@@ -123,13 +123,15 @@ func (r *Replication) admitBySource(m *Message, f *inFlight) {
 	switch in.watermark.Admit(source, m.PublishTime) {
 	case replication.Duplicate:
 		if !in.repeated {
-			log.Info("a replicator sends entries again, which are dropped", "cluster", in.cluster, "from", source, "stored", in.watermark.Stored)
+			log.Info("a replicator sends entries again, which are dropped", "cluster", in.cluster, "from", source,
+				"stored", in.watermark.Stored)
 		}
 		in.counts.duplicates++
 		f.barrier, in.repeated = true, true
 		return
 	case replication.Restart:
-		log.Warn("a replicator sends new entries with old positions: its cluster has been set up anew", "cluster", in.cluster, "position", source)
+		log.Warn("a replicator sends new entries with old positions: its cluster has been set up anew", "cluster", in.cluster,
+			"position", source)
 		in.watermark.Since = r.next()
 	}
 	f.watermarked = true
@@ -143,7 +145,8 @@ func (r *Replication) next() ledger.Position {
 	return p
 }
 
-// isMovedBacklog reports that a policy refuses a message which its cluster has taken before a move, perhaps before the policy was set.
+// isMovedBacklog reports that a policy refuses a message which its cluster has taken before a move, perhaps before the policy was
+// set.
 func (r *Replication) isMovedBacklog(m *Message) bool {
 	move := r.moveFrom(m.Producer.inbound.cluster)
 	return move != nil && m.BySource && m.Refused != TooLargeToReplicate && !move.Backlog.Less(m.source())

@@ -100,7 +100,8 @@ type carrying struct {
 	since ledger.Position // see replication.Watermark
 }
 
-// Carry acknowledges, in a subscription, the entries that came from a cluster and lie at or before a position there. All others stay.
+// Carry acknowledges, in a subscription, the entries that came from a cluster and lie at or before a position there. All others
+// stay.
 func (r *Replication) Carry(request CarryRequest, done func(Carried, error)) {
 	if _, err := r.subscription(request.Subscription); err != nil {
 		done(Carried{}, err)
