@@ -256,7 +256,7 @@ campaign.bank: build ## transactions of both protocols move amounts for ten minu
 	$(INTEGRATION) -timeout 60m -v -run '^TestBank$$' ./cluster -bin ../../$(BIN) -bank.for 10m $(ARGS)
 
 campaign.migration: build ## move a real Pulsar by docs/migrating.md; needs Maven and Java; ARGS='-migration.pulsar 5.0.1 -secure'
-	$(INTEGRATION) -timeout 60m -v -run '^TestGuide$$' ./migration -bin ../../$(BIN) -migration.pulsar 4.2.4 $(ARGS)
+	$(INTEGRATION) -timeout 60m -v -run '^(TestGuide|TestEstatesOnPulsar)$$' ./migration -bin ../../$(BIN) -migration.pulsar 4.2.4 $(ARGS)
 
 campaign.full-size: build ## the integration tests at their full sizes, which make test reduces
 	$(INTEGRATION) -p 1 -parallel 1 -timeout 60m -v . $(SUBJECTS) -full $(ARGS)
@@ -339,6 +339,9 @@ measure.failover: build ## the time without receipts after 50 kills of a topic's
 
 measure.replication: build ## rate and CPU time of geo-replication beside Pulsar's, with and without a delay; needs Maven and Java
 	$(INTEGRATION) -timeout 60m -v -run '^TestRateAndCPU$$' ./replication -bin ../../$(BIN) -replication.entries 500000 $(BENCH)
+
+measure.verify: build ## time of geminga migrate verify for a million and ten million messages on Pulsar 5.0.1; needs Maven and Java 21
+	$(INTEGRATION) -timeout 120m -v -run '^TestVerifyTime$$' ./migration -bin ../../$(BIN) -migration.pulsar 5.0.1 -migration.verify 1000000,10000000 $(BENCH)
 
 measure.restart: build ## a bookie's start after a kill, with 1, 5 and 10 GiB
 	cd integration && $(GO) run ./cmd/restart -bin ../$(BIN) $(BENCH)

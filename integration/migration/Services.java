@@ -4,10 +4,12 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.BitSet;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executors;
@@ -21,8 +23,11 @@ import java.util.function.ToIntFunction;
 import org.apache.pulsar.client.api.AuthenticationFactory;
 import org.apache.pulsar.client.api.ClientBuilder;
 import org.apache.pulsar.client.api.Consumer;
+import org.apache.pulsar.client.api.Message;
+import org.apache.pulsar.client.api.MessageId;
 import org.apache.pulsar.client.api.Producer;
 import org.apache.pulsar.client.api.PulsarClient;
+import org.apache.pulsar.client.api.PulsarClientException;
 import org.apache.pulsar.client.api.Schema;
 import org.apache.pulsar.client.api.SubscriptionInitialPosition;
 import org.apache.pulsar.client.api.SubscriptionType;
@@ -218,10 +223,64 @@ public class Services {
     return "missing=" + missing;
   }
 
+  static final String LARGE = "acme/archive/large";
+  static final int LIMIT = 5 << 20;
+
+  /** The powers of two, the sizes just below the limit of one entry, and those that need two and three chunks. */
+  static List<Integer> sizes() {
+    List<Integer> all = new ArrayList<>(List.of(0));
+    for (int size = 1; size < LIMIT; size *= 2) {
+      all.add(size);
+    }
+    for (int size = LIMIT - 200; size <= LIMIT; size += 20) {
+      all.add(size);
+    }
+    all.addAll(List.of(6 << 20, 11 << 20));
+    return all;
+  }
+
+  static byte[] payload(int size) {
+    byte[] bytes = new byte[size];
+    new Random(size).nextBytes(bytes);
+    return bytes;
+  }
+
+  /** Publishes one message of each size: as one entry if the client allows that, and else in chunks. */
+  void publishSizes(PulsarClient client) throws Exception {
+    try (var plain = client.newProducer().topic(LARGE).enableBatching(false).create();
+        var chunking = client.newProducer().topic(LARGE).enableBatching(false).enableChunking(true).create()) {
+      for (int size : sizes()) {
+        try {
+          plain.send(payload(size));
+        } catch (PulsarClientException.InvalidMessageException tooLarge) {
+          chunking.send(payload(size));
+        }
+      }
+    }
+  }
+
+  /** Returns how many messages a cluster lacks of those that publishSizes has sent in some rounds. */
+  long missingSizes(PulsarClient client, int rounds) throws Exception {
+    List<Integer> wanted = new ArrayList<>();
+    for (int i = 0; i < rounds; i++) {
+      wanted.addAll(sizes());
+    }
+    try (var reader = client.newReader().topic(LARGE).startMessageId(MessageId.earliest).receiverQueueSize(10).create()) {
+      for (Message<byte[]> m; !wanted.isEmpty() && (m = reader.readNext(30, TimeUnit.SECONDS)) != null; ) {
+        if (Arrays.equals(m.getData(), payload(m.size()))) {
+          wanted.remove(Integer.valueOf(m.size()));
+        }
+      }
+    }
+    return wanted.size();
+  }
+
   String run(String[] command) throws Exception {
     PulsarClient client = client(command[1]);
     switch (command[0]) {
       case "fill" -> { return fill(client); }
+      case "large" -> publishSizes(client);
+      case "sizes" -> { return "missing=" + missingSizes(client, Integer.parseInt(command[2])); }
       case "add" -> {
         Topic t = new Topic(topics.size() * 10 + 1);
         t.consume(client, t.format, LIVE, Integer.MAX_VALUE).thenCompose(v -> t.consume(client, t.format, IDLE, 0))

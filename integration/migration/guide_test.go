@@ -20,6 +20,7 @@ import (
 	"geminga/integration/internal/realpulsar"
 	"geminga/integration/internal/testkit"
 	"geminga/pkg/messaging/adminclient"
+	"geminga/pkg/messaging/client"
 )
 
 var (
@@ -52,36 +53,50 @@ func TestGuide(t *testing.T) {
 	g := &guide{t: t, dir: testkit.WorkDir(t), start: time.Now()}
 	g.startClusters()
 	g.prepare()
-	if g.secret == nil {
-		g.old.fillPrices()
-	}
 	restored := g.old.remember("namespaces/acme/shop", "namespaces/acme/billing", "namespaces/acme/archive", "persistent/acme/shop/topic-0/messageTTL",
 		"persistent/acme/shop/topic-2/replication", "persistent/acme/shop/topic-4/backlogQuotaMap")
 	services := g.startServices()
-	services("fill", g.old.url)
+	services("fill", g.old.URL)
+	services("large", g.old.URL)
 
 	if g.secret != nil {
 		g.follow("With TLS and tokens")
 	} else {
 		g.follow("1. Name the clusters", "2. Plan", "3. Copy")
 	}
-	services("add", g.old.url)
+	services("large", g.fresh.URL)
+	services("producers", g.fresh.URL, "4")
+	services("producers", g.old.URL, "4")
+	began := time.Now()
+	g.follow("Going back")
+	t.Log("cancel took", testkit.Round(time.Since(began)))
+	restored()
+	services("sizes", g.old.URL, "2")
+
+	g.old.fillPrices()
+	services("large", g.old.URL)
+	if g.secret != nil {
+		g.run("geminga migrate copy --from old --link-to-geminga to-new --link-to-pulsar to-old")
+	} else {
+		g.follow("3. Copy")
+	}
+	services("add", g.old.URL)
 	g.follow("4. Switch the consumers")
-	services("producers", g.fresh.url, "4") // some too early: their messages must reach the consumers on Pulsar
-	services("consumers", g.fresh.url)
+	services("producers", g.fresh.URL, "4") // some too early: their messages must reach the consumers on Pulsar
+	services("consumers", g.fresh.URL)
 	g.follow("5. Switch the producers")
 	if out, err := g.shell("geminga migrate finish --from old --yes"); err == nil || !strings.Contains(out, "Producers are connected to Pulsar") {
 		t.Fatalf("finish with producers on Pulsar: %v\n%s", err, out)
 	}
-	services("producers", g.fresh.url, "1")
-	g.follow("6. Finish")
+	g.follow("6. Verify") // with producers on both sides
+	services("producers", g.fresh.URL, "1")
+	g.follow("7. Finish")
 	restored()
 	g.pulsar.Kill()
-	if g.secret == nil {
-		g.fresh.hasPrices("a:2 c:2 e:2")
-		g.fresh.compact()
-		g.fresh.hasPrices("a:2 c:2 e:2")
-	}
+	g.fresh.hasPrices("a:2 c:2 e:2")
+	g.fresh.compact()
+	g.fresh.hasPrices("a:2 c:2 e:2")
+	services("sizes", g.fresh.URL, "3")
 
 	g.fresh.has(`
 		namespaces/acme/shop/backlogQuotaMap => "limitSize":1000000000
@@ -96,7 +111,8 @@ func TestGuide(t *testing.T) {
 		persistent/acme/shop/topic-0/live/dispatchRate => 1000000
 		persistent/acme/shop/topic-4/backlogQuotaMap?isGlobal=true => "limitSize":900000000
 		schemas/acme/shop/topic-0/schema => "version":1`)
-	if result := services("check", g.fresh.url); !strings.Contains(result, " failed=0 ") || !strings.Contains(result, " half=0 idle=0") {
+	result := services("check", g.fresh.URL)
+	if !strings.Contains(result, " failed=0 ") || !strings.Contains(result, " half=0 idle=0") {
 		t.Error("a send has failed, or a subscription without consumers has not kept its position")
 	}
 }
@@ -146,14 +162,15 @@ func (g *guide) secureSets(web, service string) []string {
 
 // connect sends the token only with TLS.
 func (g *guide) connect(web, service string) side {
-	o := adminclient.Options{URLs: []string{web}}
+	o, binary := adminclient.Options{URLs: []string{web}}, &client.Options{URL: service}
 	if strings.HasPrefix(web, "https") {
 		read := func(name string) []byte { return testkit.Must[[]byte](g.t)(os.ReadFile(g.secret(name))) }
 		token := strings.TrimSpace(string(read("clients/admin.token")))
 		o.TLS, o.Authorization = &tls.Config{RootCAs: x509.NewCertPool()}, func() (string, error) { return "Bearer " + token, nil }
 		o.TLS.RootCAs.AppendCertsFromPEM(read("clients/ca.pem"))
+		binary.TLS, binary.Credentials = o.TLS, client.Token(token)
 	}
-	return side{g.t, adminclient.New(o), service}
+	return side{g.t, adminclient.New(o), binary}
 }
 
 func (g *guide) prepare() {
@@ -171,6 +188,7 @@ func (g *guide) prepare() {
 		g.old.do("PUT persistent/acme/shop/topic-%d/partitions 3", i)
 	}
 	g.old.do(`
+		PUT persistent/acme/archive/large
 		PUT persistent/acme/shop/topic-2
 		PUT persistent/acme/shop/topic-2/subscription/live
 		PUT persistent/acme/shop/topic-4
@@ -233,11 +251,16 @@ func (g *guide) follow(sections ...string) {
 			g.t.Fatalf("the guide has no commands under %q", title)
 		}
 		for _, command := range commands {
-			out, err := g.shell(strings.NewReplacer(g.addresses...).Replace(command[1]))
-			if g.t.Logf("%s $ %s\n%s", g.elapsed(), command[1], out); err != nil {
-				g.t.Fatal(err)
-			}
+			g.run(command[1])
 		}
+	}
+}
+
+func (g *guide) run(command string) {
+	g.t.Helper()
+	out, err := g.shell(strings.NewReplacer(g.addresses...).Replace(command))
+	if g.t.Logf("%s $ %s\n%s", g.elapsed(), command, out); err != nil {
+		g.t.Fatal(err)
 	}
 }
 

@@ -90,7 +90,7 @@ func (r *rig) start(name string, sets []string) (side, *adminclient.Client) {
 		}
 	}))
 	r.t.Cleanup(relay.Close)
-	s := side{r.t, adminclient.New(adminclient.Options{URLs: []string{"http://" + p.HTTP}}), service}
+	s := side{r.t, adminclient.New(adminclient.Options{URLs: []string{"http://" + p.HTTP}}), &client.Options{URL: service}}
 	r.web[s] = "http://" + p.HTTP
 	return s, adminclient.New(adminclient.Options{URLs: []string{relay.URL}})
 }
@@ -145,7 +145,9 @@ func (r *rig) locked(change func()) {
 
 func (r *rig) job() *migration.Job {
 	r.t.Helper()
-	return testkit.Must[*migration.Job](r.t)(migration.Open(r.t.Context(), r.options))
+	j := testkit.Must[*migration.Job](r.t)(migration.Open(r.t.Context(), r.options))
+	r.t.Cleanup(j.Close)
+	return j
 }
 
 // interrupted runs a command again and again, and ends each run at the first step that no earlier run has made; with -full, at each new request.
@@ -225,7 +227,7 @@ func (r *rig) consumes(s side, topic, subscription, want string) {
 
 // connect keeps a producer on a side until leave is called.
 func (r *rig) connect(s side) (leave func()) {
-	c := testkit.Must[*client.Client](r.t)(client.New(client.Options{URL: s.url}))
+	c := testkit.Must[*client.Client](r.t)(client.New(client.Options{URL: s.URL}))
 	r.t.Cleanup(c.Close)
 	testkit.Must[*client.Producer](r.t)(c.NewProducer(r.t.Context(), client.ProducerOptions{Topic: "persistent://acme/shop/orders"}))
 	return func() {
@@ -428,7 +430,7 @@ func TestABacklogThatIsNotSentIsAGap(t *testing.T) {
 	if status := testkit.Must[migration.Status](t)(r.job().Status(t.Context())); status.Total.SwitchConsumers {
 		t.Errorf("%+v", status)
 	}
-	r.refuses(finish, migration.ErrUnderWay, "has more entries than Geminga has got")
+	r.refuses(finish, migration.ErrUnderWay, "Geminga lacks messages that Pulsar has. (acme/shop/orders: 2 entries from ")
 	r.options.AcceptGaps = true
 	r.must(finish)
 }

@@ -18,7 +18,9 @@ import (
 const prices = "acme/shop/prices"
 
 func (s side) connect(context.Context, naming.TopicName) (*client.Client, error) {
-	return client.New(client.Options{URL: s.url, Replicator: true})
+	o := *s.Options
+	o.Replicator = true
+	return client.New(o)
 }
 
 // put publishes pairs key=value with a schema, in one batch if batched. An empty value deletes its key.

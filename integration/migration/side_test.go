@@ -10,13 +10,14 @@ import (
 
 	"geminga/integration/internal/testkit"
 	"geminga/pkg/messaging/adminclient"
+	"geminga/pkg/messaging/client"
 )
 
 // side is one of the two clusters.
 type side struct {
-	t     *testing.T
-	admin *adminclient.Client
-	url   string // of the binary protocol
+	t               *testing.T
+	admin           *adminclient.Client
+	*client.Options // of the binary protocol
 }
 
 // do sends lines "METHOD path [body]", whose paths are below /admin/v2.

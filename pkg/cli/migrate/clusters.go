@@ -33,7 +33,7 @@ func find(s *session.Session, name string) (c contexts.Context, err error) {
 
 // connect prints no warnings of the brokers, which would come for each topic. The plan has them once.
 func connect(s *session.Session, c contexts.Context) (_ *adminclient.Client, err error) {
-	o := adminclient.Options{Timeout: s.Timeout, UserAgent: "geminga/" + s.Version}
+	o := adminclient.Options{Timeout: s.Timeout, UserAgent: "geminga/" + s.Version, Idempotent: true}
 	o.URLs, _ = c.AdminURLs() // find has checked them
 	if o.TLS, err = c.TLS(); err != nil {
 		return nil, session.Invalid(err)

@@ -45,15 +45,19 @@ func Command(s *session.Session) *cobra.Command {
 	status := m.command("status", "Show what is under way, and whether clients can switch", m.status)
 	status.Flags().Var(session.Choice(&m.waitFor, "consumers", "producers", "finish"), "wait-for", "wait until a `STEP` is safe: consumers, producers or finish")
 	session.CompleteWith(status, "wait-for", "consumers", "producers", "finish")
-	finish := m.command("finish", "Take the link down once all clients are on Geminga, and restore Pulsar", m.finish)
+	verify := m.command("verify", "Read both sides, and name each message that consumers on Geminga would not get", m.verify)
+	verify.Long = "Reads every topic on Pulsar and on Geminga, and compares the messages and the positions of the subscriptions.\n" +
+		"After an interruption it goes on where it has stopped. It ends with code 6 unless Geminga has everything."
+	finish := m.command("finish", "Verify, take the link down once all clients are on Geminga, and restore Pulsar", m.finish)
 	cancel := m.command("cancel", "Take the link down while all clients are on Pulsar, and restore Pulsar", m.cancel)
 	for _, cmd := range []*cobra.Command{finish, cancel} {
 		s.Destructive(cmd).Flags().BoolVar(&m.force, "force", false, "also while clients are connected, or messages are under way")
 	}
 	for _, cmd := range []*cobra.Command{copyAll, status, finish} {
-		cmd.Flags().BoolVar(&m.acceptGaps, "accept-gaps", false, "count the move as safe although Pulsar may hold messages that it does not send")
+		cmd.Flags().BoolVar(&m.acceptGaps, "accept-gaps", false, "count the move as safe although Geminga may lack messages")
 	}
-	group := session.Group("migrate", "Move from a running Pulsar, with messages and subscriptions", plan, copyAll, status, finish, cancel)
+	group := session.Group("migrate", "Move from a running Pulsar, with messages and subscriptions",
+		plan, copyAll, status, verify, finish, cancel)
 	group.Long = "Moves tenants or namespaces, or all of them, from a running Pulsar to this cluster while their clients run.\n" +
 		"Each command can be interrupted and repeated, and needs a superuser on both sides."
 	group.Example = "  geminga migrate plan --from http://pulsar:8080\n  geminga migrate copy --from http://pulsar:8080 acme/shop"
@@ -75,10 +79,11 @@ func (m *move) command(name, short string, run func(context.Context) error) *cob
 		}
 		defer o.Pulsar.Close()
 		defer o.Geminga.Close()
-		if m.job, err = migration.Open(ctx, o); err == nil {
-			err = run(ctx)
+		if m.job, err = migration.Open(ctx, o); err != nil {
+			return explain(err)
 		}
-		return explain(err)
+		defer m.job.Close()
+		return explain(run(ctx))
 	})
 }
 
@@ -110,7 +115,7 @@ func explain(err error) error {
 	case errors.Is(err, migration.ErrKeys):
 		return session.Fail(session.Unreachable, err, "Nothing is lost: run copy again where the brokers of both clusters can be reached. --accept-gaps goes on without these keys.")
 	case errors.Is(err, migration.ErrUnderWay):
-		return session.Fail(session.Conflict, err, "geminga migrate status shows what is under way.")
+		return session.Fail(session.Conflict, err, "geminga migrate status shows what is under way, and verify what Geminga lacks.")
 	case errors.Is(err, migration.ErrStalled):
 		return session.Fail(session.Unreachable, err, "Nothing is lost: run the command again. --patience waits longer.")
 	case errors.Is(err, migration.ErrNoSuch):
@@ -126,10 +131,12 @@ func explain(err error) error {
 func (m *move) busy() (stop func()) {
 	return m.Err.Progress(func() string {
 		what, done, all := m.job.Doing()
-		if p := m.latest.Load(); p != nil {
+		if p := m.latest.Load(); p != nil && !p.Arrived {
 			return fmt.Sprintf("%s, %s to send, %s on Pulsar", bar(*p), units.Plural(p.ToSend, "entry"), clients(p.OnPulsar))
 		} else if all > 0 {
-			return fmt.Sprintf("%s %s %d of %d", what, terminal.Bar(done, all), done, all)
+			return fmt.Sprintf("%s %s %s of %s", what, terminal.Bar(done, all), units.Count(done), units.Count(all))
+		} else if p != nil {
+			return fmt.Sprintf("%s, %s on Pulsar", bar(*p), clients(p.OnPulsar))
 		}
 		return what
 	})
@@ -161,14 +168,7 @@ func (m *move) copy(ctx context.Context) error {
 		return m.Done("Pulsar has no namespace that is not moved already.")
 	}
 	if !m.noWait {
-		said := false
-		_, err = m.await(ctx, m.job.Update, func(p migration.Progress) bool {
-			if m.follow && p.SwitchConsumers && !said {
-				said = true
-				m.Err.Line("The backlog has arrived: consumers can switch. Positions are carried over until the move ends, or you press Ctrl-C.")
-			}
-			return p.Arrived && !m.follow
-		})
+		err = m.awaitCopy(ctx)
 	}
 	if m.follow && errors.Is(err, migration.ErrNoMove) {
 		return m.Done("The move has ended.")
@@ -180,6 +180,57 @@ func (m *move) copy(ctx context.Context) error {
 		return err
 	}
 	return m.Show(status, func() { printStatus(m.Out, status) })
+}
+
+// awaitCopy says what holds the copy up as soon as that is known, and with --follow when consumers can switch.
+func (m *move) awaitCopy(ctx context.Context) error {
+	said, arrived := map[string]bool{}, false
+	_, err := m.job.Await(ctx, m.job.Update, func(s migration.Status) bool {
+		m.latest.Store(&s.Total)
+		for _, f := range s.Findings {
+			if f.Text == migration.OpenTransaction && !said[f.Text] {
+				said[f.Text] = true
+				m.Err.Line("%s: %s", f.Level, terminal.Escape(f.String(), ""))
+			}
+		}
+		if m.follow && s.Total.SwitchConsumers && !arrived {
+			arrived = m.announceArrival(ctx)
+		}
+		return s.Total.Arrived && !m.follow
+	})
+	return err
+}
+
+// announceArrival reports whether it has said something.
+func (m *move) announceArrival(ctx context.Context) bool {
+	const goesOn = "Positions are carried over until the move ends, or you press Ctrl-C."
+	status, err := m.job.Status(ctx)
+	switch {
+	case err != nil || !status.Total.Arrived:
+		return false
+	case status.Total.SwitchConsumers:
+		m.Err.Line("The backlog has arrived: consumers can switch. %s", goesOn)
+	default:
+		m.Err.Line("The backlog has arrived with gaps, which geminga migrate verify names. %s", goesOn)
+	}
+	return true
+}
+
+func (m *move) verify(ctx context.Context) error {
+	stop := m.busy()
+	began := time.Now()
+	report, err := m.job.Verify(ctx)
+	if stop(); err != nil {
+		return err
+	}
+	if err := m.Show(report, func() { printReport(m.Out, report, time.Since(began)) }); err != nil || report.Complete {
+		return err
+	}
+	if len(report.Findings.Of(migration.Gap)) == 0 {
+		return session.Fail(session.Conflict, errors.New("not everything has arrived yet"), "Run copy, and then verify again.")
+	}
+	return session.Fail(session.Conflict, errors.New("the move has gaps"),
+		"Do not switch Pulsar off. -o json names more entries of each gap.")
 }
 
 func (m *move) await(ctx context.Context, look func(context.Context) (migration.Status, error), done func(migration.Progress) bool) (migration.Status, error) {
@@ -218,20 +269,30 @@ func (m *move) cancel(ctx context.Context) error {
 		"This stops replication in both directions. Pulsar's TTL, quotas and expiry then apply again, and delete what they do not keep.")
 }
 
-func (m *move) end(ctx context.Context, end func(context.Context, bool) ([]string, error), verb, result string, warning ...string) error {
+func (m *move) end(
+	ctx context.Context, end func(context.Context, bool) (migration.Ending, error), verb, result string, warning ...string,
+) error {
 	if m.force {
-		warning = append(warning, "With --force nothing is checked: messages that are under way stay where they are.")
+		warning = append(warning, "With --force nothing is checked or compared: messages that are under way stay where they are.")
 	}
 	if err := m.Confirm(ctx, func() ([]string, error) { return warning, nil }); err != nil {
 		return err
 	}
 	stop := m.busy()
-	names, err := end(ctx, m.force)
+	ending, err := end(ctx, m.force)
 	if stop(); err != nil {
 		return err
 	}
-	if len(names) == 0 {
+	if len(ending.Namespaces) == 0 {
 		return m.Done("The move is %s already.", strings.ToLower(verb))
 	}
-	return m.Done("%s the move of %s. %s", verb, units.Plural(len(names), "namespace"), result)
+	if r := ending.Report; r != nil {
+		for _, gap := range r.Findings {
+			m.Warn("accepted gap: " + gap.String())
+		}
+		if r.Complete {
+			result = verdict(*r) + " " + result
+		}
+	}
+	return m.Done("%s the move of %s. %s", verb, units.Plural(len(ending.Namespaces), "namespace"), result)
 }

@@ -3,6 +3,7 @@ package migrate
 import (
 	"cmp"
 	"fmt"
+	"time"
 
 	"geminga/pkg/cli/terminal"
 	"geminga/pkg/cli/units"
@@ -65,8 +66,37 @@ func printStatus(out *terminal.Stream, status migration.Status) {
 		producers = "safe"
 	}
 	if total.Finish {
-		finish = "safe"
+		finish = "safe to run: it compares both sides first"
 	}
 	out.Line("")
 	out.Fields("Switch consumers", consumers, "Switch producers", producers, "Finish", finish)
+}
+
+// printReport names each subject of a gap in a line of its own.
+func printReport(out *terminal.Stream, r migration.Report, took time.Duration) {
+	var rows [][]string
+	for _, n := range r.Namespaces {
+		rows = append(rows, []string{n.Name, units.Count(n.Partitions), units.Count(n.Subscriptions), units.Count(n.Entries),
+			units.Count(n.Messages), units.RoughSize(n.Bytes)})
+	}
+	out.Table([]string{"NAMESPACE", ">PARTITIONS", ">SUBSCRIPTIONS", ">ENTRIES", ">MESSAGES", ">READ"}, rows)
+	for _, gap := range r.Findings.Of(migration.Gap) {
+		out.Line("\n%s: %s", gap.Level, terminal.Escape(gap.Text, ""))
+		for _, subject := range gap.Subjects {
+			out.Line("  %s", terminal.Escape(subject, ""))
+		}
+	}
+	printFindings(out, r.Findings.Of(migration.Waiting, migration.Note))
+	out.Line("")
+	if r.Total.Resumed > 0 {
+		out.Line("An interrupted run had compared %s.", units.Plural(r.Total.Resumed, "entry"))
+	}
+	if r.Complete {
+		out.Line("%s That took %v.", verdict(r), took.Round(100*time.Millisecond))
+	}
+}
+
+func verdict(r migration.Report) string {
+	return fmt.Sprintf("Compared %s: Geminga has all that a consumer on Pulsar could get.",
+		units.Plural(r.Total.Messages, "message"))
 }

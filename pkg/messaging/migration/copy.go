@@ -1,16 +1,13 @@
 package migration
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
 	"slices"
 
 	"geminga/pkg/messaging/adminclient"
-	"geminga/pkg/messaging/naming"
 )
 
 // Copy brings everything but the messages over, and switches replication on. It adds and changes, and deletes nothing.
@@ -35,31 +32,30 @@ func (j *Job) begin(ctx context.Context, namespaces []*namespace) error {
 		return err
 	}
 	for _, ns := range namespaces {
-		if ns.state != stateLinked {
-			if err := j.journal.setState(ctx, ns.String(), stateCopying); err != nil {
+		if ns.state != linked {
+			if err := j.journal.setState(ctx, ns.String(), copying); err != nil {
 				return err
 			}
 		}
 	}
-	for _, step := range []func() error{
+	err := inTurn([]func() error{
 		func() error { return j.startAtEarliest(ctx) },
 		func() error { return j.register(ctx, j.geminga) },
 		func() error { return j.register(ctx, j.pulsar) },
 		func() error { return j.copyAll(ctx, namespaces) },
 		func() error { return j.Pause(ctx) }, // every broker must know the setting and the policies before a replicator starts
-	} {
-		if err := step(); err != nil {
-			return err
-		}
+	})
+	if err != nil {
+		return err
 	}
 	for _, ns := range namespaces {
 		if err := j.linkWithKeys(ctx, ns); err != nil {
 			return err
 		}
-		if err := j.journal.setState(ctx, ns.String(), stateLinked); err != nil {
+		if err := j.journal.setState(ctx, ns.String(), linked); err != nil {
 			return err
 		}
-		ns.state = stateLinked
+		ns.state = linked
 	}
 	return nil
 }
@@ -94,7 +90,7 @@ func (j *Job) copyTenant(ctx context.Context, name string) error {
 		to.AllowedClusters = append(to.AllowedClusters, j.geminga.name)
 	}
 	if adminclient.IsNotFound(err) {
-		err = j.geminga.CreateTenant(ctx, name, to)
+		err = unless(http.StatusConflict, j.geminga.CreateTenant(ctx, name, to))
 	} else if err == nil {
 		err = j.geminga.UpdateTenant(ctx, name, to)
 	}
@@ -106,49 +102,21 @@ func (j *Job) copyNamespace(ctx context.Context, ns *namespace) error {
 		return j.geminga.failed(ns, err)
 	}
 	values := j.values(ns)
-	if err := j.setNamespacePolicies(ctx, ns, values); err != nil {
+	if err := j.holdNamespace(ctx, ns, values); err != nil {
 		return err
 	}
-	if len(ns.Properties) > 0 {
-		if err := j.geminga.send(ctx, http.MethodPut, ns.path()+"/properties", ns.Properties); err != nil {
-			return err
-		}
+	if err := j.geminga.addProperties(ctx, ns.scope(), ns.Properties); err != nil {
+		return err
 	}
 	for subscription, roles := range ns.Auth.Subscriptions {
 		if err := j.geminga.SetSubscriptionRoles(ctx, ns.name, subscription, roles); err != nil {
 			return j.geminga.failed(ns, err)
 		}
 	}
-	if err := j.grant(ctx, adminclient.Scope{Namespace: ns.name}, ns.Auth.Roles); err != nil {
+	if err := j.grant(ctx, ns.scope(), ns.Auth.Roles); err != nil {
 		return err
 	}
-	return j.lift(ctx, ns.String(), values)
-}
-
-// setNamespacePolicies switches those off that wait for the end of the move, and sets the others.
-func (j *Job) setNamespacePolicies(ctx context.Context, ns *namespace, values []value) error {
-	var there map[string]json.RawMessage
-	if err := j.geminga.get(ctx, ns.path(), &there); err != nil {
-		return err
-	}
-	before := map[string]string{}
-	for _, v := range values {
-		if now := v.in(there, j.geminga.name); v.off != "" && now != "" {
-			before[v.at.Path] = now
-		}
-	}
-	text, _ := json.Marshal(before) // of texts
-	if err := j.journal.note(ctx, record{Kind: kindHeld, Owner: ns.String(), Value: string(text)}); err != nil {
-		return err
-	}
-	for _, v := range values {
-		if wanted := cmp.Or(v.off, j.forGeminga(v)); v.lacks == "" && wanted != "" && wanted != v.in(there, j.geminga.name) {
-			if err := j.geminga.set(ctx, v.at, wanted); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return j.lift(ctx, ns, values)
 }
 
 func (j *Job) grant(ctx context.Context, scope adminclient.Scope, roles map[string][]string) error {
@@ -161,137 +129,59 @@ func (j *Job) grant(ctx context.Context, scope adminclient.Scope, roles map[stri
 }
 
 func (j *Job) copyTopics(ctx context.Context, topics []*topic) error {
-	err := each(ctx, j, "Copying topics", topics, func(ctx context.Context, t *topic) error {
-		if !t.stored() {
-			return nil
-		}
-		if err := j.createTopic(ctx, t); err != nil {
-			return err
-		}
-		if err := j.copySchemas(ctx, t); err != nil {
-			return err
-		}
-		if len(t.properties) > 0 {
-			if err := j.geminga.send(ctx, http.MethodPut, adminclient.TopicPath(t.Name)+"/properties", t.properties); err != nil {
-				return err
-			}
-		}
-		if err := j.grant(ctx, adminclient.Scope{Topic: &t.Name}, t.roles); err != nil {
-			return err
-		}
-		if err := j.setTopicPolicies(ctx, t, false); err != nil {
-			return err
-		}
-		return j.lift(ctx, t.namespace.String(), t.values)
-	})
-	if err == nil {
-		for _, t := range topics {
-			j.copied[t.Name.String()] = t.Partitions
-		}
+	if err := each(ctx, j, "Copying topics", those(topics, (*topic).stored), j.copyTopic); err != nil {
+		return err
 	}
-	return err
-}
-
-// setTopicPolicies sets either those that wait for the end of the move, or the others.
-func (j *Job) setTopicPolicies(ctx context.Context, t *topic, atEnd bool) error {
-	for _, v := range t.values {
-		if v.lacks == "" && (v.off != "") == atEnd {
-			if err := j.geminga.set(ctx, v.at, v.json); err != nil {
-				return err
-			}
-		}
+	for _, t := range topics {
+		j.copied[t.String()] = t.Partitions
 	}
 	return nil
 }
 
+func (j *Job) copyTopic(ctx context.Context, t *topic) error {
+	if t.inGeminga != absent && t.namespace.state != linked {
+		if err := j.holdTopic(ctx, t); err != nil {
+			return err
+		}
+	}
+	return inTurn([]func() error{
+		func() error { return j.createTopic(ctx, t) },
+		func() error { return j.copySchemas(ctx, t) },
+		func() error { return j.geminga.addProperties(ctx, t.scope(), t.properties) },
+		func() error { return j.grant(ctx, t.scope(), t.roles) },
+		func() error { return j.setTopicPolicies(ctx, t, false) },
+		func() error { return j.lift(ctx, t.namespace, t.values) },
+	})
+}
+
 // createTopic may come after Pulsar's replicator, which also creates topics.
 func (j *Job) createTopic(ctx context.Context, t *topic) (err error) {
-	switch path := adminclient.TopicPath(t.Name); {
-	case t.inGeminga == absent && t.Partitions == 0:
-		err = j.geminga.send(ctx, http.MethodPut, path, nil)
+	switch {
 	case t.inGeminga == absent:
-		err = j.geminga.send(ctx, http.MethodPut, path+"/partitions?createLocalTopicOnly=true", t.Partitions)
+		err = j.geminga.CreateLocalTopic(ctx, t.Topic)
 	case t.inGeminga < t.Partitions:
-		err = j.geminga.send(ctx, http.MethodPost, path+"/partitions?updateLocalTopicOnly=true", t.Partitions)
+		err = j.geminga.GrowLocalTopic(ctx, t.Topic)
 	default:
 		return nil
 	}
 	if err != nil {
 		if now, _ := j.geminga.partitions(ctx, t.Name); now != t.Partitions || adminclient.StatusOf(err) == 0 {
-			return err
+			return j.geminga.failed(t.Name, err)
 		}
 	}
 	t.inGeminga = t.Partitions
 	return nil
 }
 
-// copySchemas suspends the topic's strategy if it must: the versions may have been added under another.
-func (j *Job) copySchemas(ctx context.Context, t *topic) error {
-	addAll := func() error {
-		for _, s := range slices.SortedFunc(slices.Values(t.schemas), func(a, b adminclient.Schema) int { return cmp.Compare(a.Version, b.Version) }) {
-			if _, err := j.geminga.AddSchema(ctx, t.Name, s); err != nil {
-				return j.geminga.failed(fmt.Sprint("version ", s.Version, " of the schema of ", t.Name), err)
-			}
-		}
-		return nil
-	}
-	strategy := &policy{unset: `"UNDEFINED"`}
-	at := strategy.at(adminclient.TopicPath(t.Name), strategyOf, false)
-	err := addAll()
-	if adminclient.StatusOf(err) == http.StatusConflict {
-		r := record{Owner: t.namespace.String(), Place: at}
-		if r.Value, err = j.geminga.topicPolicy(ctx, strategy, at); err == nil {
-			err = j.override(ctx, j.geminga, r, `"ALWAYS_COMPATIBLE"`)
-		}
-		if err == nil {
-			err = j.persist(ctx, http.StatusConflict, addAll)
-		}
-	}
-	if r, ok := j.overridden(j.geminga, t.namespace.String(), at); ok && err == nil {
-		return j.restore(ctx, j.geminga, r)
-	}
-	return err
-}
-
-// copySubscriptions creates them at the start, and acknowledges what they have acknowledged on Pulsar and has arrived.
-func (j *Job) copySubscriptions(ctx context.Context, p *partition) error {
-	if !p.name.IsPersistent() {
-		return nil
-	}
-	for _, name := range p.from.durable() {
-		from := p.from.Subscriptions[name]
-		to, exists := p.to.Subscriptions[name]
-		var err error
-		if !exists {
-			err = unless(http.StatusConflict, j.geminga.CreateSubscriptionAtStart(ctx, p.name, name, from.Properties))
-		}
-		// Once the consumers have moved, what changes the position on Pulsar is not their work: somebody clears the backlog there.
-		moved := len(to.Consumers) > 0 && len(from.Consumers) == 0
-		if at, known := p.from.internal.Cursors[name]; err == nil && known && !moved && p.to.internal.Entries > 0 && (!exists || to.Backlog > 0) {
-			err = j.carry(ctx, p.name, name, at.Acknowledged)
-		}
-		if err != nil {
-			return j.geminga.failed(fmt.Sprintf("subscription %q of %s", name, p.name), err)
-		}
-	}
-	return nil
-}
-
-func (j *Job) carry(ctx context.Context, name naming.TopicName, subscription string, to adminclient.Position) error {
-	return j.persist(ctx, http.StatusServiceUnavailable, func() error {
-		_, err := j.geminga.AcknowledgeReplicated(ctx, name, subscription, adminclient.Carry{Position: to, Cluster: j.pulsar.name})
-		return err
-	})
-}
-
 // Update follows a Copy. It copies the namespaces, topics and subscriptions that have appeared since, brings the positions of the
-// subscriptions up to date, and returns the status from just before that. It is ErrNoMove once the move has ended.
+// subscriptions up to date, and returns the status from just before that, for which it reads no logs.
+// It is ErrNoMove once the move has ended.
 func (j *Job) Update(ctx context.Context) (Status, error) {
-	s, err := j.survey(ctx, func(_, state string) bool { return state == "" || state == stateLinked })
+	s, err := j.survey(ctx, inState(func(s state) bool { return s == notCopied || s == linked }))
 	if err != nil {
 		return Status{}, err
 	}
-	if !slices.ContainsFunc(s.namespaces, func(ns *namespace) bool { return ns.state == stateLinked }) {
+	if !slices.ContainsFunc(s.namespaces, func(ns *namespace) bool { return ns.state == linked }) {
 		return Status{}, ErrNoMove
 	}
 	if err := j.lookAgain(ctx, s); err != nil {
@@ -315,14 +205,15 @@ func (j *Job) update(ctx context.Context, ns *namespace) error {
 		return err
 	}
 	var found Findings
-	if j.checkConflicts(ns, &found); len(found) > 0 {
+	j.checker(&found).checkConflicts(ns)
+	if len(found) > 0 {
 		return fmt.Errorf("%w: %s", ErrBlocked, found)
 	}
-	if ns.state == "" {
+	if ns.state == notCopied {
 		return j.begin(ctx, []*namespace{ns})
 	}
 	if len(added) > 0 {
-		if err := j.journal.load(ctx); err != nil || j.journal.state(ns.String()).Value != stateLinked { // another run may be finishing it
+		if err := j.journal.load(ctx); err != nil || j.journal.state(ns.String()) != linked { // another run may be finishing it
 			return err
 		}
 		if err := j.copyTopics(ctx, added); err != nil {

@@ -1,132 +1,162 @@
 package migration
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"slices"
 )
 
-// Finish ends the move of namespaces whose clients have all left Pulsar, and returns their names. Unless force is set it is ErrUnderWay
-// while anything would be left behind.
-func (j *Job) Finish(ctx context.Context, force bool) ([]string, error) {
-	s, err := j.survey(ctx, func(_, state string) bool { return state != stateFinished })
+// Ending is how a move has ended.
+type Ending struct {
+	Namespaces []string // empty: it had ended before
+	// Report is that of the comparison, with the gaps that were accepted. It is nil if this run has made none.
+	Report *Report
+}
+
+// Finish ends the move of namespaces whose clients have all left Pulsar. Unless force is set it compares both sides, and is
+// ErrUnderWay while anything would be left behind.
+func (j *Job) Finish(ctx context.Context, force bool) (e Ending, err error) {
+	s, err := j.survey(ctx, inState(func(s state) bool { return s != finished }))
 	if err != nil {
-		return nil, err
+		return e, err
 	}
-	if len(j.moves(underWay)) == 0 {
-		if len(j.moves(func(state string) bool { return state == stateFinished })) == 0 {
-			return nil, ErrNoMove
-		}
-		return nil, j.undoShared(ctx)
+	if len(j.moves(state.underWay)) == 0 {
+		return e, j.endAgain(ctx, finished)
 	}
+	open := &survey{namespaces: those(s.namespaces, func(ns *namespace) bool { return ns.state != closing })}
 	if !force {
-		if err := j.checkReady(ctx, s); err != nil {
-			return nil, err
+		if err := j.checkReady(ctx, open); err != nil {
+			return e, err
 		}
 	}
-	s.namespaces = slices.DeleteFunc(s.namespaces, func(ns *namespace) bool { return !underWay(ns.state) })
-	if err := j.readDetails(ctx, topicsOf(s.namespaces...)); err != nil {
-		return nil, err
+	isUnderWay := func(ns *namespace) bool { return ns.state.underWay() }
+	all := those(s.namespaces, isUnderWay)
+	open.namespaces = those(open.namespaces, isUnderWay)
+	steps := []func() error{
+		func() error { return j.readDetails(ctx, topicsOf(all...)) },
+		func() error { return j.copyAll(ctx, open.namespaces) },
+		func() error { return j.closeWayBack(ctx, open, force) },
+		func() error { return j.unlinkPulsar(ctx, all) },
+		func() error { return j.checkNothingCame(ctx, all, force) },
+		func() error { return j.release(ctx, all) },
 	}
-	open := slices.DeleteFunc(slices.Clone(s.namespaces), func(ns *namespace) bool { return ns.state == stateClosing })
-	for _, step := range []func() error{
-		func() error { return j.copyAll(ctx, open) },
-		func() error { return j.drain(ctx, open, force) },
-		func() error { return j.unlinkPulsar(ctx, s.namespaces) },
-		func() error { return j.checkNothingCame(ctx, s.namespaces, force) },
-		func() error { return j.release(ctx, s.namespaces) },
-	} {
-		if err := step(); err != nil {
-			return nil, err
-		}
+	if err := inTurn(steps); err != nil {
+		return e, err
 	}
-	return j.end(ctx, stateFinished)
+	if !force && len(open.namespaces) > 0 {
+		e.Report = new(comparisonOnly(open, j.names()))
+	}
+	e.Namespaces, err = j.end(ctx, all, finished)
+	return e, err
+}
+
+// comparisonOnly is reportOf for a survey whose link is down.
+func comparisonOnly(s *survey, names clusterNames) Report {
+	r := reportOf(s, names)
+	r.Findings = r.Findings.Of(Gap)
+	r.Complete = len(r.Findings) == 0
+	return r
 }
 
 // moves returns the chosen namespaces in some states. The journal also has those that have been deleted on Pulsar.
-func (j *Job) moves(wanted func(state string) bool) (names []string) {
-	for _, r := range j.journal.list(kindState, func(r record) bool { return wanted(r.Value) && j.covers(r.Owner) }) {
+func (j *Job) moves(wanted func(state) bool) (names []string) {
+	chosen := func(r record) bool { return wanted(state(r.Value)) && covers(j.opts.Only, r.Owner) }
+	for _, r := range j.journal.list(kindState, chosen) {
 		names = append(names, r.Owner)
 	}
 	slices.Sort(names)
 	return names
 }
 
+// endAgain does the last step of a move that has ended in a state.
+func (j *Job) endAgain(ctx context.Context, ended state) error {
+	if len(j.moves(func(s state) bool { return s == ended })) == 0 {
+		return ErrNoMove
+	}
+	return j.undoShared(ctx)
+}
+
 func (j *Job) checkReady(ctx context.Context, s *survey) error {
-	open := &survey{namespaces: slices.DeleteFunc(slices.Clone(s.namespaces), func(ns *namespace) bool { return ns.state == stateClosing })}
-	if err := j.lookAgain(ctx, open); err != nil {
+	if err := j.lookAgain(ctx, s); err != nil {
 		return err
 	}
-	status := j.status(open)
-	if status.Total.Finish {
+	return refusal(obstaclesToFinish(s, j.names(), j.opts.AcceptGaps))
+}
+
+func refusal(obstacles Findings) error {
+	if len(obstacles) == 0 {
 		return nil
 	}
-	found := status.Findings.Of(Waiting)
-	if !j.opts.AcceptGaps {
-		found = status.Findings.Of(Gap, Waiting)
+	return fmt.Errorf("%w: %s", ErrUnderWay, obstacles)
+}
+
+func obstaclesToFinish(s *survey, names clusterNames, acceptGaps bool) Findings {
+	status := statusOf(s, names, acceptGaps)
+	found := status.Findings.Of(Gap, Waiting)
+	if acceptGaps {
+		found = found.Of(Waiting)
 	}
-	for _, p := range partitionsOf(open.namespaces...) {
-		if len(p.from.Publishers) > 0 {
-			found.add(Waiting, "Producers are connected to Pulsar.", p.topic.Name.String())
+	for _, p := range partitionsOf(s.namespaces...) {
+		clients := p.from.clients()
+		if clients.Producers > 0 {
+			found.add(Waiting, "Producers are connected to Pulsar.", p.topic.String())
 		}
-		if p.from.consumers() > 0 {
-			found.add(Waiting, "Consumers are connected to Pulsar.", p.topic.Name.String())
+		if clients.Consumers > 0 {
+			found.add(Waiting, "Consumers are connected to Pulsar.", p.topic.String())
 		}
 	}
-	return fmt.Errorf("%w: %s", ErrUnderWay, found)
+	return found
 }
 
-func (j *Job) unlink(ctx context.Context, c *cluster, namespaces ...string) error {
-	return j.undo(ctx, kindList, func(r record) bool { return r.On == c.title && slices.Contains(namespaces, r.Owner) })
-}
-
-func namesOf(namespaces []*namespace) (names []string) {
-	for _, ns := range namespaces {
-		names = append(names, ns.String())
+// closeWayBack compares both sides while a refusal still leaves everything as it is. Then it stops the way back, so that nothing
+// writes to Pulsar's topics, and their ends show whether a producer has come after all.
+func (j *Job) closeWayBack(ctx context.Context, s *survey, force bool) error {
+	parts := partitionsOf(s.namespaces...)
+	unlink := func() error { return j.unlink(ctx, j.geminga, namesOf(s.namespaces)) }
+	steps := []func() error{
+		func() error { return j.verify(ctx, comparableIn(s.namespaces)) },
+		func() error { return j.lookAt(ctx, parts) },
+		func() error { return j.checkReady(ctx, s) },
+		unlink,
+		func() error { return j.Pause(ctx) },
+		func() error { return j.awaitAll(ctx, parts, hasUnsent) },
+		func() error { return j.verifyRest(ctx, s) },
 	}
-	return names
-}
-
-// awaitAll looks at partitions until pending gives no reason for any.
-func (j *Job) awaitAll(ctx context.Context, parts []*partition, pending func(*partition) string) error {
-	return j.await(ctx, func() (string, error) {
-		if err := j.lookAt(ctx, parts); err != nil {
-			return "", err
-		}
-		if parts = slices.DeleteFunc(parts, func(p *partition) bool { return pending(p) == "" }); len(parts) == 0 {
-			return "", nil
-		}
-		return pending(parts[0]) + " " + parts[0].name.String(), nil
-	})
-}
-
-// drain stops the way back first. Then nothing writes to Pulsar's topics, and their ends show whether a producer has come after all.
-func (j *Job) drain(ctx context.Context, namespaces []*namespace, force bool) error {
-	if err := j.unlink(ctx, j.geminga, namesOf(namespaces)...); err != nil {
+	if force {
+		steps = []func() error{unlink}
+	}
+	if err := inTurn(steps); err != nil {
 		return err
 	}
-	if !force {
-		if err := j.Pause(ctx); err != nil {
-			return err
-		}
-		if err := j.awaitAll(ctx, partitionsOf(namespaces...), func(p *partition) string {
-			if r, linked := p.from.replicator(j.geminga); p.from.exists && p.name.IsPersistent() && (!linked || r.Backlog > 0) {
-				return "Pulsar has not sent all of"
-			}
-			return ""
-		}); err != nil {
-			return err
-		}
-	}
-	for _, ns := range namespaces {
-		if err := j.journal.put(ctx, record{Kind: kindState, Owner: ns.String(), Value: stateClosing, Digest: digest(ns)}); err != nil {
+	for _, ns := range s.namespaces {
+		r := record{Kind: kindState, Owner: ns.String(), Value: string(closing), Digest: digest(ns)}
+		if err := j.journal.put(ctx, r); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func hasUnsent(p *partition) string {
+	if p.from.exists && p.name.IsPersistent() && (!p.from.linked || p.from.replicator.Backlog > 0) {
+		return "Pulsar has not sent all of"
+	}
+	return ""
+}
+
+// verifyRest compares the entries that Pulsar has got since the comparison.
+func (j *Job) verifyRest(ctx context.Context, s *survey) error {
+	grown := those(comparableIn(s.namespaces), func(p *partition) bool {
+		return p.compared == nil || p.compared.err == nil && p.compared.last.Before(p.from.internal.Last)
+	})
+	if len(grown) == 0 {
+		return nil
+	}
+	if err := j.verify(ctx, grown); err != nil || j.opts.AcceptGaps {
+		return err
+	}
+	return refusal(j.status(s).Findings.Of(Gap, Waiting))
 }
 
 // digest changes when a topic of Pulsar's gets an entry.
@@ -134,22 +164,26 @@ func digest(ns *namespace) string {
 	sum := sha256.New()
 	for _, p := range partitionsOf(ns) {
 		if in := p.from.internal; in.Entries > 0 {
-			fmt.Fprintln(sum, p.name, in.Last)
+			fmt.Fprintf(sum, "%s {%d %d %d}\n", p.name, in.Last.Ledger, in.Last.Entry, in.Last.BatchIndex)
 		}
 	}
 	return fmt.Sprintf("%.10x", sum.Sum(nil))
 }
 
+func (j *Job) unlink(ctx context.Context, c *cluster, namespaces []string) error {
+	return j.undo(ctx, kindList, func(r record) bool { return r.On == c.side && slices.Contains(namespaces, r.Owner) })
+}
+
 // unlinkPulsar opens every topic, because only then does Pulsar remove the replicator's cursor, which would keep all later messages.
 func (j *Job) unlinkPulsar(ctx context.Context, namespaces []*namespace) error {
-	if err := j.unlink(ctx, j.pulsar, namesOf(namespaces)...); err != nil {
+	if err := j.unlink(ctx, j.pulsar, namesOf(namespaces)); err != nil {
 		return err
 	}
 	if err := j.dropHolds(ctx, partitionsOf(namespaces...)); err != nil {
 		return err
 	}
 	return j.awaitAll(ctx, partitionsOf(namespaces...), func(p *partition) string {
-		if _, linked := p.from.replicator(j.geminga); linked {
+		if p.from.sent != nil {
 			return "Pulsar still has a replicator to Geminga for"
 		}
 		return ""
@@ -161,14 +195,15 @@ func (j *Job) checkNothingCame(ctx context.Context, namespaces []*namespace, for
 	if force {
 		return nil
 	}
-	now, err := j.survey(ctx, func(name, _ string) bool { return slices.Contains(namesOf(namespaces), name) })
+	names := namesOf(namespaces)
+	now, err := j.survey(ctx, selection{wanted: func(name string, _ state) bool { return slices.Contains(names, name) }})
 	if err != nil {
 		return err
 	}
 	for _, ns := range now.namespaces {
-		if digest(ns) != j.journal.state(ns.String()).Digest {
-			return fmt.Errorf("%w: the topics of %s have changed on Pulsar while the link was taken down. Run copy, which sends what has come, "+
-				"and then finish", ErrUnderWay, ns)
+		if noted, _ := j.journal.find(record{Kind: kindState, Owner: ns.String()}); digest(ns) != noted.Digest {
+			return fmt.Errorf("%w: the topics of %s have changed on Pulsar while the link was taken down. "+
+				"Run copy, which sends what has come, and then finish", ErrUnderWay, ns)
 		}
 	}
 	return nil
@@ -176,110 +211,49 @@ func (j *Job) checkNothingCame(ctx context.Context, namespaces []*namespace, for
 
 // release puts the policies in force that have waited. The topics' come first: they may keep what the namespace's would delete.
 func (j *Job) release(ctx context.Context, namespaces []*namespace) error {
-	err := each(ctx, j, "Setting policies", topicsOf(namespaces...), func(ctx context.Context, t *topic) error {
-		if t.inGeminga == absent {
-			return nil
-		}
-		return j.setTopicPolicies(ctx, t, true)
+	names := namesOf(namespaces)
+	topics := those(topicsOf(namespaces...), func(t *topic) bool { return t.inGeminga != absent })
+	return inTurn([]func() error{
+		func() error {
+			return j.undo(ctx, kindReader, func(r record) bool { return slices.Contains(names, r.Owner) })
+		},
+		func() error {
+			return each(ctx, j, "Setting policies", topics, func(ctx context.Context, t *topic) error {
+				return j.setTopicPolicies(ctx, t, true)
+			})
+		},
+		func() error {
+			return j.undo(ctx, kindPolicy, func(r record) bool { return r.On == onGeminga && slices.Contains(names, r.Owner) })
+		},
+		func() error { return j.Pause(ctx) },
+		func() error { return each(ctx, j, "Setting policies", namespaces, j.releaseNamespace) },
 	})
-	if err != nil {
-		return err
-	}
-	if err := j.Pause(ctx); err != nil {
-		return err
-	}
-	return each(ctx, j, "Setting policies", namespaces, j.releaseNamespace)
 }
 
-func (j *Job) releaseNamespace(ctx context.Context, ns *namespace) error {
-	r, held := j.journal.find(record{Kind: kindHeld, Owner: ns.String()})
-	if !held {
-		return nil
+// end restores Pulsar, and returns the names of the namespaces. Geminga's policies that are still overridden stay so: they keep
+// messages that may be nowhere else.
+func (j *Job) end(ctx context.Context, surveyed []*namespace, ended state) ([]string, error) {
+	if err := j.endMoves(ctx, partitionsOf(surveyed...)); err != nil {
+		return nil, err
 	}
-	var before map[string]string
-	if err := json.Unmarshal([]byte(r.Value), &before); err != nil {
-		return fmt.Errorf("the record of %s in %s: %w", ns, JournalNamespace, err)
+	if err := j.deleteCheckpoints(ctx); err != nil {
+		return nil, err
 	}
-	for _, v := range slices.Backward(j.values(ns)) {
-		if v.off == "" {
-			continue
-		}
-		// What the namespace had on Geminga wins over a mere default of Pulsar's.
-		if err := j.geminga.set(ctx, v.at, cmp.Or(v.json, before[v.at.Path], j.forGeminga(v))); err != nil {
-			return err
-		}
-	}
-	return j.journal.remove(ctx, r)
-}
-
-// end restores Pulsar. Geminga's policies that are still overridden stay so: they keep messages that may be nowhere else.
-func (j *Job) end(ctx context.Context, state string) ([]string, error) {
 	j.step.Store(&step{what: "Restoring Pulsar"})
-	names := j.moves(underWay)
+	names := j.moves(state.underWay)
 	for _, name := range names {
-		if err := j.undo(ctx, kindList, func(r record) bool { return r.Owner == name }); err != nil {
-			return nil, err
-		}
-		if err := j.undo(ctx, kindPolicy, func(r record) bool { return r.Owner == name && r.On == j.pulsar.title }); err != nil {
-			return nil, err
-		}
-		if err := j.journal.setState(ctx, name, state); err != nil {
+		own := func(r record) bool { return r.Owner == name }
+		err := inTurn([]func() error{
+			func() error { return j.undo(ctx, kindList, own) },
+			func() error { return j.undo(ctx, kindReader, own) },
+			func() error {
+				return j.undo(ctx, kindPolicy, func(r record) bool { return own(r) && r.On == onPulsar })
+			},
+			func() error { return j.journal.setState(ctx, name, ended) },
+		})
+		if err != nil {
 			return nil, err
 		}
 	}
 	return names, j.undoShared(ctx)
-}
-
-// Cancel ends the move of namespaces whose clients are all on Pulsar, and returns their names. Unless force is set it is ErrUnderWay
-// while Geminga has clients, or messages that Pulsar lacks. Geminga keeps its copy.
-func (j *Job) Cancel(ctx context.Context, force bool) ([]string, error) {
-	s, err := j.survey(ctx, func(_, state string) bool { return underWay(state) })
-	if err != nil {
-		return nil, err
-	}
-	if len(j.moves(underWay)) == 0 {
-		if len(j.moves(func(state string) bool { return state == stateCancelled })) == 0 {
-			return nil, ErrNoMove
-		}
-		return nil, j.undoShared(ctx)
-	}
-	if !force {
-		if err := j.checkReturned(ctx, s); err != nil {
-			return nil, err
-		}
-	}
-	for _, ns := range s.namespaces { // so that an Update does not link it again
-		if err := j.journal.setState(ctx, ns.String(), stateCopying); err != nil {
-			return nil, err
-		}
-	}
-	if err := j.unlinkPulsar(ctx, s.namespaces); err != nil {
-		return nil, err
-	}
-	return j.end(ctx, stateCancelled)
-}
-
-// checkReturned waits until Geminga has sent what it had at the first look. Later entries are Pulsar's, as Geminga has no producers.
-func (j *Job) checkReturned(ctx context.Context, s *survey) error {
-	var found Findings
-	first := map[*partition]view{}
-	for _, p := range partitionsOf(s.namespaces...) {
-		first[p] = p.to
-		if len(p.to.Publishers)+p.to.consumers() > 0 {
-			found.add(Waiting, "Clients are connected to Geminga.", p.topic.Name.String())
-		}
-		ns := p.topic.namespace
-		if _, returns := p.to.replicator(j.pulsar); !returns && p.to.internal.Entries > 0 && ns.state != stateCopying {
-			found.add(Waiting, "Geminga does not replicate to Pulsar, which lacks what has been published there since that ended.", p.topic.Name.String())
-		}
-	}
-	if len(found) > 0 {
-		return fmt.Errorf("%w: %s", ErrUnderWay, found)
-	}
-	return j.awaitAll(ctx, partitionsOf(s.namespaces...), func(p *partition) string {
-		if back, _ := p.to.replicator(j.pulsar); back.Backlog > 0 && !p.to.hasSent(j.pulsar, first[p]) {
-			return "Geminga has not sent Pulsar all of"
-		}
-		return ""
-	})
 }

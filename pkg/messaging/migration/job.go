@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,13 +28,13 @@ var (
 // Options say what is moved where. Both clients need a superuser's credentials.
 type Options struct {
 	Pulsar, Geminga *adminclient.Client
-	// PulsarBrokers and GemingaBrokers are used only for compacted topics.
+	// PulsarBrokers and GemingaBrokers are used to compare the two sides, and for compacted topics.
 	PulsarBrokers, GemingaBrokers Connect
 	// Only names tenants and namespaces; empty: all.
 	Only []string
 	// ToGeminga is how Pulsar's brokers reach Geminga, and ToPulsar the reverse. They are not needed where the cluster is registered.
 	ToGeminga, ToPulsar Link
-	// AcceptGaps lets a move count as safe although Pulsar may hold messages that it does not send.
+	// AcceptGaps lets a move count as safe although Pulsar may hold messages that consumers on Geminga do not get.
 	AcceptGaps bool
 	// Pause is the time that a change takes to reach all brokers, and that between two looks. The default is 2 s.
 	Pause time.Duration
@@ -51,26 +49,48 @@ type Job struct {
 	journal         *journal
 	copied          map[string]int // the partitions of each topic that this run has copied
 	hasKeys         sync.Map       // by name, the compacted partitions of which Geminga is known to lack nothing
+	checkpoints     *checkpoints
 	step            atomic.Pointer[step]
 }
 
-// Open asks both clusters for their names and settings.
+// Open asks both clusters for their names and settings. The caller closes the job.
 func Open(ctx context.Context, o Options) (j *Job, err error) {
 	o.Pause, o.Patience = cmp.Or(o.Pause, 2*time.Second), cmp.Or(o.Patience, 2*time.Minute)
-	j = &Job{opts: o, copied: map[string]int{}}
-	if j.pulsar, err = openCluster(ctx, "Pulsar", o.Pulsar); err != nil {
+	j = &Job{opts: o, copied: map[string]int{}, checkpoints: newCheckpoints()}
+	if j.pulsar, err = openCluster(ctx, onPulsar, o.Pulsar, o.PulsarBrokers); err != nil {
 		return nil, err
 	}
-	if j.geminga, err = openCluster(ctx, "Geminga", o.Geminga); err != nil {
+	if j.geminga, err = openCluster(ctx, onGeminga, o.Geminga, o.GemingaBrokers); err != nil {
 		return nil, err
 	}
 	// With the two mixed up, Pulsar's policies would be overwritten.
 	if _, err := o.Geminga.Session(ctx); err != nil {
 		return nil, fmt.Errorf("the cluster to move to, %q, does not answer as a Geminga: %w", j.geminga.name, err)
 	}
-	j.pulsar.connect, j.geminga.connect = o.PulsarBrokers, o.GemingaBrokers
 	j.journal = &journal{store: j.geminga, source: j.pulsar.name}
 	return j, nil
+}
+
+// Close ends the connections to the brokers.
+func (j *Job) Close() {
+	j.pulsar.close()
+	j.geminga.close()
+}
+
+func (j *Job) names() clusterNames { return clusterNames{j.pulsar.name, j.geminga.name} }
+
+func (j *Job) other(c *cluster) *cluster {
+	if c == j.pulsar {
+		return j.geminga
+	}
+	return j.pulsar
+}
+
+func (j *Job) clusterOn(s side) *cluster {
+	if s == onPulsar {
+		return j.pulsar
+	}
+	return j.geminga
 }
 
 // step is a part of the work whose progress can be shown.
@@ -86,20 +106,27 @@ func (j *Job) Doing() (what string, done, all int64) {
 	if s == nil {
 		return "Asking both clusters", 0, 0
 	}
-	return s.what, s.done.Load(), s.all
+	return s.what, min(s.done.Load(), s.all), s.all
 }
 
 const requestsAtOnce = 8
 
-// each works on several items at once, and stops at the first error.
+// each is atOnce with its progress shown.
 func each[T any](ctx context.Context, j *Job, what string, items []T, do func(context.Context, T) error) error {
 	s := &step{what: what, all: int64(len(items))}
 	j.step.Store(s)
+	return atOnce(ctx, items, func(ctx context.Context, item T) error {
+		defer s.done.Add(1)
+		return do(ctx, item)
+	})
+}
+
+// atOnce works on several items at a time, and stops at the first error.
+func atOnce[T any](ctx context.Context, items []T, do func(context.Context, T) error) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(requestsAtOnce)
 	for _, item := range items {
 		group.Go(func() error {
-			defer s.done.Add(1)
 			if err := ctx.Err(); err != nil {
 				return err
 			}
@@ -107,6 +134,16 @@ func each[T any](ctx context.Context, j *Job, what string, items []T, do func(co
 		})
 	}
 	return group.Wait()
+}
+
+// inTurn stops at the first error.
+func inTurn(steps []func() error) error {
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Pause waits between two looks.
@@ -147,70 +184,3 @@ func (j *Job) persist(ctx context.Context, status int, request func() error) err
 		}
 	}
 }
-
-const root = "/admin/v2"
-
-// cluster is one of the two sides.
-type cluster struct {
-	*adminclient.Client
-	title    string // in messages and in the journal
-	name     string
-	settings settings
-	connect  Connect
-}
-
-func openCluster(ctx context.Context, title string, client *adminclient.Client) (*cluster, error) {
-	c := &cluster{Client: client, title: title}
-	if err := c.readSettings(ctx); err != nil {
-		return nil, err
-	}
-	if c.name = c.settings.text("clusterName"); c.name == "" {
-		return nil, fmt.Errorf("%s: %w: its settings have no clusterName", title, adminclient.ErrBadAnswer)
-	}
-	return c, nil
-}
-
-func (c *cluster) readSettings(ctx context.Context) error {
-	return c.get(ctx, root+"/brokers/configuration/runtime", &c.settings)
-}
-
-// failed says which cluster an error comes from.
-func (c *cluster) failed(subject any, err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("%s, %v: %w", c.title, subject, err)
-}
-
-func (c *cluster) get(ctx context.Context, path string, answer any) error {
-	return c.failed("GET "+path, c.Do(ctx, http.MethodGet, path, nil, answer))
-}
-
-func (c *cluster) send(ctx context.Context, method, path string, body any) error {
-	return c.failed(method+" "+path, c.Do(ctx, method, path, body, nil))
-}
-
-// unless drops a refusal with a status: 409 of what exists already, 404 of what is gone.
-func unless(status int, err error) error {
-	if adminclient.StatusOf(err) == status {
-		return nil
-	}
-	return err
-}
-
-// settings are those in force on a broker.
-type settings map[string]any
-
-func (s settings) text(name string) string {
-	if s[name] == nil {
-		return ""
-	}
-	return fmt.Sprint(s[name])
-}
-
-func (s settings) number(name string) int64 {
-	n, _ := strconv.ParseFloat(s.text(name), 64)
-	return int64(n)
-}
-
-func (s settings) on(name string) bool { return s.text(name) == "true" }

@@ -12,51 +12,62 @@ import (
 	"sync"
 
 	"geminga/pkg/messaging/adminclient"
+	"geminga/pkg/messaging/naming"
 )
 
 // JournalNamespace has the journal in its properties. It is in a tenant that only superusers administer, because its records say
 // which requests a superuser sends later.
 const JournalNamespace = "pulsar/migration"
 
+const journalVersion = 1
+
+func journalScope() adminclient.Scope {
+	name, _ := naming.ParseNamespaceName(JournalNamespace) // it is valid
+	return adminclient.Scope{Namespace: name}
+}
+
+// recordKind is what a record stands for.
+type recordKind string
+
 const (
-	journalPath    = root + "/namespaces/" + JournalNamespace
-	journalVersion = 1
+	kindState   recordKind = "state"   // how far a namespace has got
+	kindPolicy  recordKind = "policy"  // a policy is overridden until the move ends
+	kindReader  recordKind = "reader"  // a policy is overridden while its topic is compared
+	kindHeld    recordKind = "held"    // those of a namespace on Geminga are off; Value has the ones that it had set, by their paths
+	kindList    recordKind = "list"    // the other cluster is added to a list of a namespace or a topic
+	kindTenant  recordKind = "tenant"  // the same of a tenant
+	kindCluster recordKind = "cluster" // the other cluster is registered
+	kindSetting recordKind = "setting" // a dynamic setting is changed
 )
 
-// What a record stands for.
+// state is how far a namespace has got.
+type state string
+
 const (
-	kindState   = "state"   // how far a namespace has got
-	kindPolicy  = "policy"  // a policy is overridden
-	kindHeld    = "held"    // those of a namespace on Geminga are off; Value has the ones that it had set, by their paths
-	kindList    = "list"    // the other cluster is added to a list of a namespace or a topic
-	kindTenant  = "tenant"  // the same of a tenant
-	kindCluster = "cluster" // the other cluster is registered
-	kindSetting = "setting" // a dynamic setting is changed
+	notCopied state = ""
+	copying   state = "copying"
+	linked    state = "linked"
+	closing   state = "closing" // everything has arrived and is compared, and the link is being taken down
+	finished  state = "finished"
+	cancelled state = "cancelled"
 )
 
-// The states of a namespace, which has none before its first copy.
-const (
-	stateCopying   = "copying"
-	stateLinked    = "linked"
-	stateClosing   = "closing" // everything has arrived, and the link is being taken down
-	stateFinished  = "finished"
-	stateCancelled = "cancelled"
-)
+func (s state) underWay() bool { return s == copying || s == linked || s == closing }
 
 // record is written before the change that it describes, and removed after that is undone.
 type record struct {
-	Version int    `json:"version"`
-	Source  string `json:"source"` // Pulsar's cluster name
-	Kind    string `json:"kind"`
-	On      string `json:"on,omitempty"`    // the title of the cluster that is changed
-	Owner   string `json:"owner,omitempty"` // the namespace or the tenant that needs the change; empty: all
-	Place   place  `json:"place,omitzero"`
-	Value   string `json:"value,omitempty"`  // the state, or what was there before; empty: nothing
-	Digest  string `json:"digest,omitempty"` // of the ends of Pulsar's topics, when everything had arrived
+	Version int        `json:"version"`
+	Source  string     `json:"source"` // Pulsar's cluster name
+	Kind    recordKind `json:"kind"`
+	On      side       `json:"on,omitempty"`    // the cluster that is changed
+	Owner   string     `json:"owner,omitempty"` // the namespace or the tenant that needs the change; empty: all
+	Place   place      `json:"place,omitzero"`
+	Value   string     `json:"value,omitempty"`  // the state, or what was there before; empty: nothing
+	Digest  string     `json:"digest,omitempty"` // of the ends of Pulsar's topics, when everything had arrived
 }
 
 func (r record) key() string {
-	sum := sha256.Sum256([]byte(strings.Join([]string{r.Source, r.Kind, r.On, r.Owner, r.Place.Path}, "\n")))
+	sum := sha256.Sum256([]byte(strings.Join([]string{r.Source, string(r.Kind), string(r.On), r.Owner, r.Place.Path}, "\n")))
 	return fmt.Sprintf("%x", sum[:10])
 }
 
@@ -70,8 +81,8 @@ type journal struct {
 }
 
 func (l *journal) load(ctx context.Context) error {
-	var properties map[string]string
-	if err := unless(http.StatusNotFound, l.store.get(ctx, journalPath+"/properties", &properties)); err != nil {
+	properties, err := l.store.properties(ctx, journalScope())
+	if err != nil {
 		return err
 	}
 	records := map[string]record{}
@@ -96,7 +107,7 @@ func (l *journal) create(ctx context.Context) error {
 	if err := unless(http.StatusConflict, err); err != nil {
 		return l.store.failed("tenant "+tenant, err)
 	}
-	return unless(http.StatusConflict, l.store.send(ctx, http.MethodPut, journalPath, struct{}{}))
+	return l.store.failed(JournalNamespace, unless(http.StatusConflict, l.store.CreateNamespace(ctx, journalScope().Namespace, 0)))
 }
 
 // find returns the record of the same change.
@@ -116,7 +127,7 @@ func (l *journal) put(ctx context.Context, r record) error {
 	text, _ := json.Marshal(r) // of texts
 	l.mu.Lock()                // all records are one value in the metadata, so writes at the same time would only conflict
 	defer l.mu.Unlock()
-	err := l.store.send(ctx, http.MethodPut, journalPath+"/properties", map[string]string{r.key(): string(text)})
+	err := l.store.addProperties(ctx, journalScope(), map[string]string{r.key(): string(text)})
 	if err == nil {
 		l.records[r.key()] = r
 	}
@@ -135,7 +146,7 @@ func (l *journal) remove(ctx context.Context, r record) error {
 	r.Source = l.source
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	err := l.store.send(ctx, http.MethodDelete, journalPath+"/property/"+r.key(), nil)
+	err := l.store.deleteProperty(ctx, journalScope().Namespace, r.key())
 	if err == nil {
 		delete(l.records, r.key())
 	}
@@ -143,7 +154,7 @@ func (l *journal) remove(ctx context.Context, r record) error {
 }
 
 // list returns the records of a kind with the longest paths first: those of topics before that of their namespace.
-func (l *journal) list(kind string, wanted func(record) bool) []record {
+func (l *journal) list(kind recordKind, wanted func(record) bool) []record {
 	l.mu.Lock()
 	all := slices.Collect(maps.Values(l.records))
 	l.mu.Unlock()
@@ -157,15 +168,11 @@ func (l *journal) list(kind string, wanted func(record) bool) []record {
 	return all
 }
 
-func (l *journal) state(namespace string) record {
+func (l *journal) state(namespace string) state {
 	r, _ := l.find(record{Kind: kindState, Owner: namespace})
-	return r
+	return state(r.Value)
 }
 
-func (l *journal) setState(ctx context.Context, namespace, state string) error {
-	return l.put(ctx, record{Kind: kindState, Owner: namespace, Value: state})
-}
-
-func underWay(state string) bool {
-	return state == stateCopying || state == stateLinked || state == stateClosing
+func (l *journal) setState(ctx context.Context, namespace string, s state) error {
+	return l.put(ctx, record{Kind: kindState, Owner: namespace, Value: string(s)})
 }

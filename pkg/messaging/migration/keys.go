@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 
 	"geminga/pkg/messaging/adminclient"
+	"geminga/pkg/messaging/client"
+	"geminga/pkg/messaging/entrycopy"
 	"geminga/pkg/messaging/naming"
 )
 
@@ -21,8 +23,6 @@ const (
 	holdName = "geminga-migration"
 	keysSent = "keysSent"
 )
-
-func (v *view) compacted() bool { return v.internal.Compacted.Entries > 0 }
 
 // linkWithKeys is link for a namespace whose topics and subscriptions are on Geminga.
 func (j *Job) linkWithKeys(ctx context.Context, ns *namespace) error {
@@ -41,7 +41,7 @@ func (j *Job) linkWithKeys(ctx context.Context, ns *namespace) error {
 		return err
 	}
 	if err := j.awaitAll(ctx, slices.Clone(parts), func(p *partition) string {
-		if _, linked := p.from.replicator(j.geminga); p.from.hold != nil && !linked {
+		if p.from.hold != nil && !p.from.linked {
 			return "Pulsar has no replicator to Geminga for"
 		}
 		return ""
@@ -63,7 +63,7 @@ func (j *Job) dropHolds(ctx context.Context, parts []*partition) error {
 
 // copyKeys leaves a partition alone whose log is being sent already. checkKeys finds what that one lacks.
 func (j *Job) copyKeys(ctx context.Context, p *partition) error {
-	if _, linked := p.from.replicator(j.geminga); linked || !p.from.exists {
+	if p.from.linked || !p.from.exists {
 		return nil
 	}
 	if err := unless(http.StatusConflict, j.pulsar.CreateSubscriptionAtStart(ctx, p.name, holdName, nil)); err != nil {
@@ -71,7 +71,7 @@ func (j *Job) copyKeys(ctx context.Context, p *partition) error {
 	}
 	switch err := j.sendKeys(ctx, p); {
 	case err == nil:
-		return j.pulsar.send(ctx, http.MethodPut, adminclient.TopicPath(p.name)+"/subscription/"+holdName+"/properties", map[string]string{keysSent: "true"})
+		return j.pulsar.setSubscriptionProperties(ctx, p.name, holdName, map[string]string{keysSent: "true"})
 	case j.opts.AcceptGaps && ctx.Err() == nil:
 		return nil
 	default:
@@ -83,16 +83,20 @@ func (j *Job) copyKeys(ctx context.Context, p *partition) error {
 // compacted or linked at a moment when no run was looking.
 func (j *Job) checkKeys(ctx context.Context, s *survey) error {
 	parts := slices.DeleteFunc(partitionsOf(s.namespaces...), func(p *partition) bool {
-		_, linked := p.from.replicator(j.geminga)
 		_, known := j.hasKeys.Load(p.name)
-		return !linked || known || !p.from.compacted() && !p.from.keysPending()
+		return !p.from.linked || known || !p.from.compacted() && !p.from.keysPending()
 	})
 	var unreachable atomic.Pointer[error] // so that a thousand partitions do not each wait for it
 	return each(ctx, j, "Checking compacted keys", parts, func(ctx context.Context, p *partition) error {
 		if failed := unreachable.Load(); failed != nil {
 			p.lacksKeys = *failed
-		} else if p.lacksKeys = j.compareKeys(ctx, p); isUnreachable(p.lacksKeys) {
+			return nil
+		}
+		p.lacksKeys = j.compareKeys(ctx, p)
+		if isUnreachable(p.lacksKeys) {
 			unreachable.Store(&p.lacksKeys)
+		} else if isRefusedByPolicy(p.lacksKeys) { // Verify gets past that
+			p.lacksKeys = nil
 		}
 		return ctx.Err()
 	})
@@ -106,7 +110,7 @@ func (j *Job) compareKeys(ctx context.Context, p *partition) error {
 		return errLacksKeys
 	}
 	oldest, exists, err := j.oldestCompacted(ctx, p)
-	if err != nil || !exists || !p.from.hasPassed(j.geminga, oldest) {
+	if err != nil || !exists || !p.from.hasSent(oldest) {
 		return err
 	}
 	first, exists, err := j.firstArrived(ctx, p)
@@ -120,12 +124,60 @@ func (j *Job) compareKeys(ctx context.Context, p *partition) error {
 	return nil
 }
 
-func (p *partition) reportKeys(found *Findings) {
-	switch subject := p.topic.Name.String(); {
-	case errors.Is(p.lacksKeys, errLacksKeys):
-		found.add(Gap, "Geminga lacks keys that only compaction has kept on Pulsar, and they cannot be put before the newer messages. "+
-			"Publish their values again; or cancel the move, delete the topic on Geminga, and copy again.", subject)
-	case p.lacksKeys != nil:
-		found.add(Gap, "It is not known whether Geminga has the keys that only compaction has kept: "+p.lacksKeys.Error()+".", subject)
+func positionOf(p client.Position) adminclient.Position {
+	return adminclient.Position{Ledger: p.Ledger, Entry: p.Entry}
+}
+
+// isOwn reports that an entry on Pulsar was published on Geminga.
+func (j *Job) isOwn(e *client.Entry) bool {
+	return e.Metadata.Replicated && string(entrycopy.SourceOf(e.Section.Metadata).Cluster) == j.geminga.name
+}
+
+// oldestCompacted returns the position of the first entry in Pulsar's compacted view that Geminga must get.
+func (j *Job) oldestCompacted(ctx context.Context, p *partition) (at adminclient.Position, exists bool, _ error) {
+	err := j.read(ctx, j.pulsar, reading{p.name, true, p.from.internal.Compacted.Entries, func(e *client.Entry) (bool, error) {
+		at, exists = positionOf(e.Position), !j.isOwn(e)
+		return !exists, nil
+	}})
+	return at, exists, err
+}
+
+// firstArrived returns the position on Pulsar of the first entry that Geminga has got from there.
+func (j *Job) firstArrived(ctx context.Context, p *partition) (at adminclient.Position, exists bool, _ error) {
+	err := j.read(ctx, j.geminga, reading{p.name, false, p.to.internal.Entries, func(e *client.Entry) (bool, error) {
+		origin := entrycopy.SourceOf(e.Section.Metadata)
+		at = adminclient.Position{Ledger: origin.Ledger, Entry: origin.Entry}
+		exists = origin.HasPosition && string(origin.Cluster) == j.pulsar.name
+		return !exists, nil
+	}})
+	return at, exists, err
+}
+
+// sendKeys sends the entries of the compacted view that lie before the log, which must be held.
+func (j *Job) sendKeys(ctx context.Context, p *partition) error {
+	stats, err := j.pulsar.InternalStats(ctx, p.name)
+	if err != nil {
+		return j.pulsar.failed(p.name, err)
 	}
+	first, begun, err := j.firstArrived(ctx, p)
+	if err != nil {
+		return err
+	}
+	s := &sender{job: j, name: p.name, schemas: map[int64][]byte{}, changed: make(chan struct{}, 1), ended: make(chan error, 1)}
+	defer s.close()
+	err = j.read(ctx, j.pulsar, reading{p.name, true, stats.Compacted.Entries, func(e *client.Entry) (bool, error) {
+		switch {
+		case len(stats.Ledgers) > 0 && e.Position.Ledger >= stats.Ledgers[0].ID:
+			return false, nil
+		case j.isOwn(e):
+			return true, nil
+		case begun && positionOf(e.Position).Before(first):
+			return false, errors.New("newer messages are on Geminga already")
+		}
+		return true, s.send(ctx, e)
+	}})
+	if err != nil {
+		return err
+	}
+	return s.await(ctx, func() bool { return s.unconfirmed.Load() == 0 })
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -22,26 +21,11 @@ type Link struct {
 
 const startAt = "replicationStartAt"
 
-func clusterPath(name string) string { return root + "/clusters/" + url.PathEscape(name) }
-
-func (j *Job) other(c *cluster) *cluster {
-	if c == j.pulsar {
-		return j.geminga
-	}
-	return j.pulsar
-}
-
-func (j *Job) side(title string) *cluster {
-	if title == j.pulsar.title {
-		return j.pulsar
-	}
-	return j.geminga
-}
-
 // registration is the record that a cluster has, or is to get, of the other.
 type registration struct {
-	fields map[string]any // nil: it cannot be known
+	fields adminclient.ClusterData // nil: it cannot be known
 	exists bool
+	ours   bool // the job has made it
 	write  bool
 }
 
@@ -52,35 +36,46 @@ func (r registration) address() string {
 	return settings(r.fields).text("brokerServiceUrl")
 }
 
-// registrationOn keeps a record that somebody else has made.
-func (j *Job) registrationOn(ctx context.Context, c *cluster) (r registration, _ error) {
+// writes reports whether the job must store a record. It keeps one that somebody else has made.
+func (l Link) writes(existing registration) bool {
+	if l.Record == nil {
+		return !existing.exists && !l.Needed
+	}
+	return !existing.exists || existing.ours
+}
+
+// recordWith completes the link by the record that its cluster has of itself.
+func (l Link) recordWith(own adminclient.ClusterData) adminclient.ClusterData {
+	suffix := ""
+	if l.Record["brokerClientTlsEnabled"] == true {
+		suffix = "Tls"
+	}
+	fields := adminclient.ClusterData{}
+	for _, name := range []string{"serviceUrl" + suffix, "brokerServiceUrl" + suffix} {
+		if address := settings(own).text(name); address != "" {
+			fields[name] = address
+		}
+	}
+	maps.Copy(fields, l.Record)
+	return fields
+}
+
+func (j *Job) registrationOn(ctx context.Context, c *cluster) (r registration, err error) {
 	to, link := j.other(c), j.opts.ToPulsar
 	if c == j.pulsar {
 		link = j.opts.ToGeminga
 	}
-	if err := unless(http.StatusNotFound, c.get(ctx, clusterPath(to.name), &r.fields)); err != nil {
+	if r.fields, err = c.recordOf(ctx, to.name); err != nil {
 		return r, err
 	}
-	_, ours := j.journal.find(record{Kind: kindCluster, On: c.title})
-	if r.exists = r.fields != nil; r.exists && (!ours || link.Record == nil) || link.Needed && link.Record == nil {
+	r.exists = r.fields != nil
+	_, r.ours = j.journal.find(record{Kind: kindCluster, On: c.side})
+	if !link.writes(r) {
 		return r, nil
 	}
-	var own settings
-	if err := unless(http.StatusNotFound, to.get(ctx, clusterPath(to.name), &own)); err != nil {
-		return r, err
-	}
-	suffix := ""
-	if link.Record["brokerClientTlsEnabled"] == true {
-		suffix = "Tls"
-	}
-	r.fields, r.write = map[string]any{}, true
-	for _, name := range []string{"serviceUrl" + suffix, "brokerServiceUrl" + suffix} {
-		if address := own.text(name); address != "" {
-			r.fields[name] = address
-		}
-	}
-	maps.Copy(r.fields, link.Record)
-	return r, nil
+	own, err := to.recordOf(ctx, to.name)
+	r.fields, r.write = link.recordWith(own), true
+	return r, err
 }
 
 func (j *Job) register(ctx context.Context, c *cluster) error {
@@ -88,14 +83,14 @@ func (j *Job) register(ctx context.Context, c *cluster) error {
 	if err != nil || !r.write {
 		return err
 	}
-	if err := j.journal.note(ctx, record{Kind: kindCluster, On: c.title}); err != nil {
+	if err := j.journal.note(ctx, record{Kind: kindCluster, On: c.side}); err != nil {
 		return err
 	}
-	method := http.MethodPut
+	name := j.other(c).name
 	if r.exists {
-		method = http.MethodPost
+		return c.failed("cluster "+name, c.UpdateCluster(ctx, name, r.fields))
 	}
-	return c.send(ctx, method, clusterPath(j.other(c).name), r.fields)
+	return c.failed("cluster "+name, unless(http.StatusConflict, c.CreateCluster(ctx, name, r.fields)))
 }
 
 // startAtEarliest makes Pulsar's new replicators send what is stored already. It must stay so until the end: a topic that is opened
@@ -105,15 +100,15 @@ func (j *Job) startAtEarliest(ctx context.Context) error {
 	if err := j.pulsar.readSettings(ctx); err != nil || earliest() {
 		return err
 	}
-	var stored settings
-	if err := unless(http.StatusNotFound, j.pulsar.get(ctx, root+"/brokers/configuration/values", &stored)); err != nil {
+	stored, err := j.pulsar.storedSettings(ctx)
+	if err != nil {
 		return err
 	}
-	r := record{Kind: kindSetting, On: j.pulsar.title, Place: place{Path: root + "/brokers/configuration/" + startAt}, Value: stored.text(startAt)}
+	r := record{Kind: kindSetting, On: onPulsar, Place: settingPlace(startAt), Value: stored.text(startAt)}
 	if err := j.journal.note(ctx, r); err != nil {
 		return err
 	}
-	if err := j.pulsar.send(ctx, http.MethodPost, r.Place.Path+"/earliest", nil); err != nil {
+	if err := j.pulsar.storeSetting(ctx, r.Place, "earliest"); err != nil {
 		return err
 	}
 	return j.await(ctx, func() (string, error) {
@@ -124,12 +119,11 @@ func (j *Job) startAtEarliest(ctx context.Context) error {
 	})
 }
 
-// edited returns a list of clusters with or without the other one. Every list that is sent comes from here.
-func (j *Job) edited(c *cluster, subject string, list []string, with bool) ([]string, error) {
-	other := j.other(c).name
-	list = slices.DeleteFunc(slices.Clone(list), func(name string) bool { return name == other })
-	if !slices.Contains(list, c.name) {
-		return nil, c.failed(subject, fmt.Errorf("%w: %q has no %q", errOwnAbsent, list, c.name))
+// editedList returns a cluster's list with or without the other one. Every list that is sent comes from here.
+func editedList(list []string, own, other string, with bool) ([]string, error) {
+	list = those(list, func(name string) bool { return name != other })
+	if !slices.Contains(list, own) {
+		return nil, fmt.Errorf("%w: %q has no %q", errOwnAbsent, list, own)
 	}
 	if with {
 		list = append(list, other)
@@ -141,44 +135,43 @@ func (j *Job) edited(c *cluster, subject string, list []string, with bool) ([]st
 const globalList = "global"
 
 // addToList adds the other cluster to a list of a namespace or a topic.
-func (j *Job) addToList(ctx context.Context, c *cluster, namespace, path string) error {
-	r := record{Kind: kindList, On: c.title, Owner: namespace, Place: place{Path: path}}
-	var list []string
-	err := c.get(ctx, path, &list)
+func (j *Job) addToList(ctx context.Context, c *cluster, ns *namespace, at place) error {
+	r := record{Kind: kindList, On: c.side, Owner: ns.String(), Place: at}
+	list, err := c.clusterList(ctx, at)
 	if err == nil && len(list) == 0 {
-		r.Value, err = globalList, c.get(ctx, withQuery(path, "isGlobal", "true"), &list)
+		r.Value = globalList
+		list, err = c.clusterList(ctx, at.global())
 	}
 	if err != nil || slices.Contains(list, j.other(c).name) {
 		return err
 	}
-	if list, err = j.edited(c, path, list, true); err != nil {
-		return err
+	if list, err = editedList(list, c.name, j.other(c).name, true); err != nil {
+		return c.failed(at.Path, err)
 	}
 	if err := j.journal.note(ctx, r); err != nil {
 		return err
 	}
-	return c.send(ctx, http.MethodPost, path, list)
+	return c.send(ctx, http.MethodPost, at.Path, list)
 }
 
 func (j *Job) removeFromList(ctx context.Context, c *cluster, r record) error {
-	var list, global []string
-	path := r.Place.Path
-	err := c.get(ctx, path, &list)
+	list, err := c.clusterList(ctx, r.Place)
 	if err != nil || !slices.Contains(list, j.other(c).name) {
-		return unless(http.StatusNotFound, err)
-	}
-	if list, err = j.edited(c, path, list, false); err != nil {
 		return err
 	}
+	if list, err = editedList(list, c.name, j.other(c).name, false); err != nil {
+		return c.failed(r.Place.Path, err)
+	}
 	if r.Value == globalList {
-		if err := c.get(ctx, withQuery(path, "isGlobal", "true"), &global); err != nil {
+		global, err := c.clusterList(ctx, r.Place.global())
+		if err != nil {
 			return err
 		}
 		if slices.Equal(slices.Sorted(slices.Values(list)), slices.Sorted(slices.Values(global))) {
-			return c.send(ctx, http.MethodDelete, path, nil)
+			return c.send(ctx, http.MethodDelete, r.Place.Path, nil)
 		}
 	}
-	return c.send(ctx, http.MethodPost, path, list)
+	return c.send(ctx, http.MethodPost, r.Place.Path, list)
 }
 
 // allow lets a tenant use the other cluster, or no longer.
@@ -187,11 +180,11 @@ func (j *Job) allow(ctx context.Context, c *cluster, name string, allowed bool) 
 	if err != nil || slices.Contains(tenant.AllowedClusters, j.other(c).name) == allowed {
 		return c.failed("tenant "+name, err)
 	}
-	if tenant.AllowedClusters, err = j.edited(c, "tenant "+name, tenant.AllowedClusters, allowed); err != nil {
-		return err
+	if tenant.AllowedClusters, err = editedList(tenant.AllowedClusters, c.name, j.other(c).name, allowed); err != nil {
+		return c.failed("tenant "+name, err)
 	}
 	if allowed {
-		if err := j.journal.note(ctx, record{Kind: kindTenant, On: c.title, Owner: name}); err != nil {
+		if err := j.journal.note(ctx, record{Kind: kindTenant, On: c.side, Owner: name}); err != nil {
 			return err
 		}
 	}
@@ -201,25 +194,25 @@ func (j *Job) allow(ctx context.Context, c *cluster, name string, allowed bool) 
 // link switches replication on, in both directions.
 func (j *Job) link(ctx context.Context, ns *namespace) error {
 	for _, c := range []*cluster{j.pulsar, j.geminga} {
-		var now namespacePolicies
-		if err := c.get(ctx, ns.path(), &now); err != nil {
+		_, now, err := c.namespacePolicies(ctx, ns.name)
+		if err != nil {
 			return err
 		}
 		if err := j.allow(ctx, c, ns.name.Tenant, true); err != nil {
 			return err
 		}
 		if len(now.Allowed) > 0 {
-			if err := j.addToList(ctx, c, ns.String(), ns.path()+"/allowedClusters"); err != nil {
+			if err := j.addToList(ctx, c, ns, allowedClustersOf(ns.scope())); err != nil {
 				return err
 			}
 		}
-		if err := j.addToList(ctx, c, ns.String(), ns.path()+"/replication"); err != nil {
+		if err := j.addToList(ctx, c, ns, replicationClustersOf(ns.scope())); err != nil {
 			return err
 		}
 	}
 	for _, t := range ns.topics {
 		if len(t.clusters) > 0 {
-			if err := j.addToList(ctx, j.pulsar, ns.String(), adminclient.TopicPath(t.Name)+"/replication"); err != nil {
+			if err := j.addToList(ctx, j.pulsar, ns, replicationClustersOf(t.scope())); err != nil {
 				return err
 			}
 		}
@@ -228,26 +221,9 @@ func (j *Job) link(ctx context.Context, ns *namespace) error {
 }
 
 // undo reverses the changes of a kind that are wanted, and forgets them.
-func (j *Job) undo(ctx context.Context, kind string, wanted func(record) bool) error {
+func (j *Job) undo(ctx context.Context, kind recordKind, wanted func(record) bool) error {
 	for _, r := range j.journal.list(kind, wanted) {
-		var err error
-		switch c := j.side(r.On); kind {
-		case kindPolicy:
-			err = c.set(ctx, r.Place, r.Value)
-		case kindList:
-			err = j.removeFromList(ctx, c, r)
-		case kindTenant:
-			err = j.allow(ctx, c, r.Owner, false)
-		case kindCluster:
-			err = j.persist(ctx, http.StatusPreconditionFailed, func() error { return c.send(ctx, http.MethodDelete, clusterPath(j.other(c).name), nil) })
-		case kindSetting:
-			if r.Value == "" {
-				err = c.send(ctx, http.MethodDelete, r.Place.Path, nil)
-			} else {
-				err = c.send(ctx, http.MethodPost, r.Place.Path+"/"+url.PathEscape(r.Value), nil)
-			}
-		}
-		if err := unless(http.StatusNotFound, err); err != nil {
+		if err := unless(http.StatusNotFound, j.reverse(ctx, r)); err != nil {
 			return err
 		}
 		if err := j.journal.remove(ctx, r); err != nil {
@@ -257,14 +233,32 @@ func (j *Job) undo(ctx context.Context, kind string, wanted func(record) bool) e
 	return nil
 }
 
+func (j *Job) reverse(ctx context.Context, r record) error {
+	switch c := j.clusterOn(r.On); r.Kind {
+	case kindList:
+		return j.removeFromList(ctx, c, r)
+	case kindTenant:
+		return j.allow(ctx, c, r.Owner, false)
+	case kindCluster:
+		name := j.other(c).name
+		return c.failed("cluster "+name, j.persist(ctx, http.StatusPreconditionFailed, func() error {
+			return c.DeleteCluster(ctx, name)
+		}))
+	case kindSetting:
+		return c.storeSetting(ctx, r.Place, r.Value)
+	default:
+		return c.setPolicy(ctx, r.Place, policyValue(r.Value))
+	}
+}
+
 // undoShared reverses what no namespace needs any more.
 func (j *Job) undoShared(ctx context.Context) error {
 	needed := map[string]bool{} // by owner
-	for _, r := range j.journal.list(kindState, func(r record) bool { return underWay(r.Value) }) {
+	for _, r := range j.journal.list(kindState, func(r record) bool { return state(r.Value).underWay() }) {
 		tenant, _, _ := strings.Cut(r.Owner, "/")
 		needed[tenant], needed[""] = true, true
 	}
-	for _, kind := range []string{kindTenant, kindSetting, kindCluster} {
+	for _, kind := range []recordKind{kindTenant, kindSetting, kindCluster} {
 		if err := j.undo(ctx, kind, func(r record) bool { return !needed[r.Owner] }); err != nil {
 			return err
 		}
