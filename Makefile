@@ -70,7 +70,7 @@ help: ## this list
 	@awk -F ':[^#]*## ' '/^## / { print "\n" substr($$0, 4) } \
 		/^[a-z]/ && NF == 2 { sub(/^[a-z]+\./, "  WHAT=", $$1); printf "  %-21s %s\n", $$1, $$2 }' Makefile
 
-## Install (docs/install.md)
+## Install (docs/start/install.md)
 .PHONY: install uninstall package stage
 
 HOST_GO  = CGO_ENABLED=0 GOOS= GOARCH= $(GO)
@@ -163,10 +163,10 @@ browser: build $(NODE_TOOLS) ## the console in a browser; needs Node.js and Chro
 	$(INTEGRATION) ./console -browser $(ARGS)
 
 client-suite: build ## the Go client's own tests, on a standalone and on a cluster
-	cd integration && $(GO) run ./cmd/clientsuite -bin ../$(BIN) -doc ../docs/reliability.md
+	cd integration && $(GO) run ./cmd/clientsuite -bin ../$(BIN) -doc ../docs/reference/reliability.md
 
 clients: build ## Pulsar's and Kafka's clients in all languages; integration/clients/README.md says what they need
-	cd integration && $(GO) run ./cmd/clients -bin ../$(BIN) -doc ../docs/compatibility.md -kafka-doc ../docs/kafka.md
+	cd integration && $(GO) run ./cmd/clients -bin ../$(BIN) -doc ../docs/reference/compatibility.md -kafka-doc ../docs/guides/kafka.md
 
 clients-fast: build ## Pulsar's Java client 4.2 and Python's program; Kafka's Java client and kcat
 	cd integration && $(AS_BUILD) $(GO) run ./cmd/clients -bin ../$(BIN) -fast -parallel 2 -clients java@4.2.4,python,kafka-java@4.3.1,kafka-kcat
@@ -174,7 +174,7 @@ clients-fast: build ## Pulsar's Java client 4.2 and Python's program; Kafka's Ja
 containers: images ## the compose files under faults; OBSERVERS=collector,prometheus,grafana adds the profile
 	cd integration && CGO_ENABLED=0 $(GO) test -count=1 -timeout 20m -v ./deploy/containers -docker -observers=$(OBSERVERS)
 
-alerts: build ## fire every alert; needs root and Prometheus; PICTURES=docs/dashboards draws the panels
+alerts: build ## fire every alert; needs root and Prometheus; PICTURES=docs/images/dashboards draws the panels
 	$(INTEGRATION) -timeout 20m -v ./deploy/dashboards -prometheus -pictures=$(abspath $(PICTURES))
 
 ## Long tests
@@ -255,7 +255,7 @@ campaign.pulsar: build ## replicate with Pulsar 4.2.4 and 5.0.1, both ways; need
 campaign.bank: build ## transactions of both protocols move amounts for ten minutes, while brokers and bookies are killed
 	$(INTEGRATION) -timeout 60m -v -run '^TestBank$$' ./cluster -bin ../../$(BIN) -bank.for 10m $(ARGS)
 
-campaign.migration: build ## move a real Pulsar by docs/migrating.md; needs Maven and Java; ARGS='-migration.pulsar 5.0.1 -secure'
+campaign.migration: build ## move a real Pulsar by docs/operating/migrating.md; needs Maven and Java; ARGS='-migration.pulsar 5.0.1 -secure'
 	$(INTEGRATION) -timeout 60m -v -run '^(TestGuide|TestEstatesOnPulsar)$$' ./migration -bin ../../$(BIN) -migration.pulsar 4.2.4 $(ARGS)
 
 campaign.full-size: build ## the integration tests at their full sizes, which make test reduces
@@ -276,7 +276,7 @@ campaign.chart: images ## lint the Helm chart and run its pods; needs Helm and D
 otelcol:
 	CGO_ENABLED=0 $(GO) build -C tools/otelcol -trimpath -o $(abspath $(BIN))/otelcol .
 
-## Measure (docs/performance.md); BENCH overrides the flags, as in BENCH='-count 100000'
+## Measure (docs/reference/performance.md); BENCH overrides the flags, as in BENCH='-count 100000'
 .PHONY: perf bench measure
 
 perf: build ## real clients under the loads of an IoT platform, as bin/report/report.html; ARGS='--against ADDRESS', ARGS=--help
@@ -357,13 +357,13 @@ conf: build ## deploy/conf, from the daemons' settings
 	env -i ./$(BIN)/brokerd config > deploy/conf/brokerd.conf
 	env -i ./$(BIN)/bookied config > deploy/conf/bookied.conf
 
-docs: ## the tables of docs/admin.md and docs/metrics.md, from the code
+docs: ## the tables of docs/reference/admin.md and docs/reference/metrics.md, from the code
 	$(GO) test ./pkg/frontend/admin -run Manual -update
 	$(GO) test ./pkg/observe/telemetry -run TestCatalog -update
 
-screenshots: build $(NODE_TOOLS) ## docs/console/*.png, made small by pngquant; every page in both themes and at phone width in bin/screenshots
+screenshots: build $(NODE_TOOLS) ## docs/images/console/*.png, made small by pngquant; every page in both themes and at phone width in bin/screenshots
 	$(INTEGRATION) -timeout 30m -v -run TestScreenshots ./console -browser -console.screenshots "$(abspath $(BIN))/screenshots"
-	for name in overview-light subscriptions-light messages-dark; do pngquant --force --strip --speed 1 --nofs -o docs/console/$$name.png $(BIN)/screenshots/$$name.png || exit; done
+	for name in overview-light subscriptions-light messages-dark; do pngquant --force --strip --speed 1 --nofs -o docs/images/console/$$name.png $(BIN)/screenshots/$$name.png || exit; done
 
 PROFILES := $(BIN)/profiles
 pgo: build ## cmd/daemons.pgo, the profile that builds are optimised with

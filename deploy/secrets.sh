@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes all secrets of a cluster with TLS, tokens and authorization. What exists is kept. docs/cluster-tls.md is the manual.
+# Makes all secrets of a cluster with TLS, tokens and authorization. What exists is kept. docs/operating/cluster-tls.md is the manual.
 #
 #   deploy/secrets.sh DIR BROKER-HOST,BROKER-HOST BOOKIE=HOST BOOKIE=HOST ...
 #

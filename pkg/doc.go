@@ -1,5 +1,5 @@
 // Package pkg is the map of Geminga: the path of a message, the packages on it, and four journeys through the code.
-// It holds no code; layout_test.go beside this file makes the map binding. docs/architecture.md gives the reasons.
+// It holds no code; layout_test.go beside this file makes the map binding. docs/internals/architecture.md gives the reasons.
 //
 //	 producer                                                                consumer
 //	    │ SEND frame                                                             ▲ MESSAGE frame

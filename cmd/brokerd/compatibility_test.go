@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// What docs/settings.md says about limits is so: the default and whether it can be changed of each, Pulsar's default as
+// What docs/reference/settings.md says about limits is so: the default and whether it can be changed of each, Pulsar's default as
 // far as its file names one; and no setting that can be changed is missing.
 func TestCompatibilityOfLimits(t *testing.T) {
-	text, err := os.ReadFile("../../docs/settings.md")
+	text, err := os.ReadFile("../../docs/reference/settings.md")
 	if err != nil {
 		t.Fatal(err)
 	}

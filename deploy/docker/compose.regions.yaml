@@ -1,4 +1,4 @@
-# Two clusters to try geo-replication with: `docker compose -f compose.regions.yaml up --wait`. docs/replication.md goes on from there.
+# Two clusters to try geo-replication with: `docker compose -f compose.regions.yaml up --wait`. docs/operating/replication.md goes on from there.
 # There is no volume: `down` deletes the data.
 #
 #            on the host                                        in the network

@@ -1,4 +1,4 @@
-# Three bookies and two brokers: `make images`, then `docker compose up` here. docs/containers.md is the manual.
+# Three bookies and two brokers: `make images`, then `docker compose up` here. docs/start/containers.md is the manual.
 #
 #   on the host              pulsar://localhost:6650,localhost:6652   http://localhost:8080 or :8082
 #   in the network geminga   pulsar://broker-1:6650,broker-2:6650     http://broker-1:8080

@@ -32,9 +32,9 @@ func TestNamespaces(t *testing.T) {
 	t.Run("splits under load", func(t *testing.T) { splitsUnderLoad(t, c, admin) })
 }
 
-// firstSession runs the script of docs/admin.md, which must print what its #> lines say.
+// firstSession runs the script of docs/reference/admin.md, which must print what its #> lines say.
 func firstSession(t *testing.T, broker *harness.Proc) {
-	_, script, _ := strings.Cut(string(testkit.Must[[]byte](t)(os.ReadFile("../../docs/admin.md"))), "\n## A first session\n")
+	_, script, _ := strings.Cut(string(testkit.Must[[]byte](t)(os.ReadFile("../../docs/reference/admin.md"))), "\n## A first session\n")
 	_, script, _ = strings.Cut(script, "```sh\n")
 	script, _, _ = strings.Cut(script, "```")
 	var want string

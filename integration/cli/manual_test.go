@@ -15,11 +15,11 @@ import (
 	"geminga/integration/internal/testkit"
 )
 
-// step is a command of docs/cli.md with what it prints.
+// step is a command of docs/guides/cli.md with what it prints.
 type step struct{ section, command, output string }
 
 func manual(t *testing.T) (steps []step) {
-	page := testkit.Must[[]byte](t)(os.ReadFile("../../docs/cli.md"))
+	page := testkit.Must[[]byte](t)(os.ReadFile("../../docs/guides/cli.md"))
 	for section := range strings.SplitSeq(string(page), "\n## ") {
 		title, _, _ := strings.Cut(section, "\n")
 		for _, block := range regexp.MustCompile("(?s)```console(\n.*?)```").FindAllStringSubmatch(section, -1) {

@@ -31,7 +31,7 @@ var (
 	rate     = flag.Int("migration.rate", 200, "messages a second during the move")
 )
 
-// guide is a move from a real Pulsar, by the commands of docs/migrating.md.
+// guide is a move from a real Pulsar, by the commands of docs/operating/migrating.md.
 type guide struct {
 	t          *testing.T
 	dir        string
@@ -242,7 +242,7 @@ func (g *guide) elapsed() time.Duration { return time.Since(g.start).Round(time.
 // follow runs the commands of some sections. Only their addresses are changed.
 func (g *guide) follow(sections ...string) {
 	g.t.Helper()
-	page := string(testkit.Must[[]byte](g.t)(os.ReadFile("../../docs/migrating.md")))
+	page := string(testkit.Must[[]byte](g.t)(os.ReadFile("../../docs/operating/migrating.md")))
 	for _, title := range sections {
 		_, section, _ := strings.Cut(page, "\n### "+title+"\n")
 		section, _, _ = strings.Cut(section, "\n##")

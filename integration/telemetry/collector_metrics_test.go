@@ -63,7 +63,7 @@ func checkKnownWorkload(t *testing.T, c *harness.Cluster, r *otlptest.Receiver) 
 	})
 }
 
-// documentedMetric is a row of docs/metrics.md that has an OTLP name.
+// documentedMetric is a row of docs/reference/metrics.md that has an OTLP name.
 type documentedMetric struct {
 	prometheus, name, kind, unit string
 	attributes                   []string
@@ -72,7 +72,7 @@ type documentedMetric struct {
 // documentedMetrics returns them by name. Of two rows, the later is the one with all switches on.
 func documentedMetrics(t *testing.T) map[string]documentedMetric {
 	rows := map[string]documentedMetric{}
-	text := string(testkit.Must[[]byte](t)(os.ReadFile("../../docs/metrics.md")))
+	text := string(testkit.Must[[]byte](t)(os.ReadFile("../../docs/reference/metrics.md")))
 	for line := range strings.Lines(strings.NewReplacer("`", "", " ", "").Replace(text)) {
 		if cell := strings.Split(line, "|"); len(cell) >= 8 && strings.Contains(cell[2], ".") {
 			rows[cell[2]] = documentedMetric{cell[1], cell[2], cell[3], cell[4], strings.Split(cell[5], ",")}

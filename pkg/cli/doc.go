@@ -1,5 +1,5 @@
 // Package cli is the command line, geminga. It knows brokers only as a client does, by the admin REST and the binary protocol,
-// and links nothing of their core or storage. docs/cli.md is its manual.
+// and links nothing of their core or storage. docs/guides/cli.md is its manual.
 //
 //	messages    produce, consume, tail
 //	manage      topics, subscriptions, namespaces, tenants, permissions, schemas, contexts

@@ -52,7 +52,7 @@ func (c cliCommand) rootPage(date string) string {
 	}
 	b.WriteString(".SH OPTIONS\n")
 	c.writeFlags(b)
-	b.WriteString(".SH SEE ALSO\n.BR brokerd (1),\nand the manual in\n.IR share/doc/geminga/docs/cli.md .\n")
+	b.WriteString(".SH SEE ALSO\n.BR brokerd (1),\nand the manual in\n.IR share/doc/geminga/docs/guides/cli.md .\n")
 	return b.String()
 }
 

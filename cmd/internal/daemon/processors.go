@@ -12,7 +12,7 @@ import (
 )
 
 // With idle processors, Go wakes a thread at nearly every hand-over between goroutines. So a daemon runs on one processor for as long
-// as that is enough (docs/decisions/031-one-processor-while-it-is-enough.md).
+// as that is enough (docs/internals/decisions/031-one-processor-while-it-is-enough.md).
 const (
 	loadWindow = 50 * time.Millisecond
 	// In cores. The same work costs more on all processors, so what is calm there is far from busy on one.

@@ -15,7 +15,7 @@ import (
 const usage = `usage: perf [FLAGS] [SCENARIO | GROUP | FILE.yaml]...
 
 Measures Geminga with real clients, checks every message, and writes report.html and report.json.
-Without a scenario it runs "all": the groups goals, iot, replicated and cluster. Manual: docs/performance/README.md
+Without a scenario it runs "all": the groups goals, iot, replicated and cluster. Manual: docs/internals/measuring.md
 
 `
 

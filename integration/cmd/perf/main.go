@@ -1,4 +1,4 @@
-// Command perf is make perf: see docs/performance/README.md.
+// Command perf is make perf: see docs/internals/measuring.md.
 package main
 
 import (

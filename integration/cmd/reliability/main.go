@@ -1,6 +1,6 @@
 //go:build linux
 
-// Command reliability puts clusters of real daemons through faults under a checked load; see docs/reliability.md.
+// Command reliability puts clusters of real daemons through faults under a checked load; see docs/reference/reliability.md.
 //
 //	reliability [flags] faults|failover|upgrade
 //

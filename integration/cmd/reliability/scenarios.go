@@ -141,7 +141,7 @@ func jump(c *cluster, n int) error {
 	return c.load.progress()
 }
 
-// upgrade does what docs/upgrading.md says, for one daemon.
+// upgrade does what docs/operating/upgrading.md says, for one daemon.
 func upgrade(c *cluster, n int) error {
 	m := c.all[n%len(c.all)]
 	c.note("upgrade %v", m)

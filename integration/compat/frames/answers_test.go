@@ -21,7 +21,7 @@ var (
 const (
 	pulsarFile      = "testdata/pulsar-4.2.4.txt"
 	differencesFile = "testdata/differences.txt"
-	compatibility   = "../../../docs/compatibility.md"
+	compatibility   = "../../../docs/reference/compatibility.md"
 )
 
 func TestAnswers(t *testing.T) {

@@ -2,7 +2,7 @@
 // one that Apache Pulsar gave. It consists of tests only.
 //
 //	testdata/pulsar-4.2.4.txt   Pulsar's answers, as recorded
-//	testdata/differences.txt    where Geminga answers otherwise on purpose; docs/compatibility.md must name each case
+//	testdata/differences.txt    where Geminga answers otherwise on purpose; docs/reference/compatibility.md must name each case
 //
 // To record again, start a Pulsar standalone with transactionCoordinatorEnabled=true, and run
 //

@@ -179,10 +179,10 @@ func readDifferences(t *testing.T) (all []difference) {
 }
 
 func TestDifferencesAreDocumented(t *testing.T) {
-	page := read(t, "../../../docs/compatibility.md")
+	page := read(t, "../../../docs/reference/compatibility.md")
 	for _, d := range readDifferences(t) {
 		if d.reason == "" || !strings.Contains(page, d.reason) {
-			t.Errorf("docs/compatibility.md does not say %q", d.reason)
+			t.Errorf("docs/reference/compatibility.md does not say %q", d.reason)
 		}
 	}
 }

@@ -2,7 +2,7 @@
 // answer with the one that Apache Pulsar gave. It consists of tests only.
 //
 //	testdata/pulsar-4.2.4.jsonl   the requests, and the answers of a fresh Apache Pulsar 4.2.4 standalone
-//	testdata/differences.txt      where Geminga answers otherwise, and why; docs/compatibility.md must give each reason
+//	testdata/differences.txt      where Geminga answers otherwise, and why; docs/reference/compatibility.md must give each reason
 //
 // Status, headers, fields and values are compared. Further fields of Geminga's are no difference. Of an error only the
 // status is recorded, and Geminga must give a reason. Of what depends on the clock, the client or the storage, only the type counts.

@@ -23,7 +23,7 @@ func TestBuiltInsAreValidAndInTheManual(t *testing.T) {
 	if err != nil || len(all) == 0 {
 		t.Fatal(all, err)
 	}
-	manual, _ := os.ReadFile("../../../docs/performance/README.md")
+	manual, _ := os.ReadFile("../../../docs/internals/measuring.md")
 	for _, s := range all {
 		if s.About == "" || !strings.Contains(string(manual), s.Name+"`") {
 			t.Errorf("%s is not described", s.Name)

@@ -6,7 +6,7 @@ import (
 )
 
 // A sync, a wake-up and a write to a consumer cost the same for one message as for a hundred. So a busy broker reads its producers
-// at a pace, but only those whose rate hardly depends on it (docs/decisions/030-paced-reads.md).
+// at a pace, but only those whose rate hardly depends on it (docs/internals/decisions/030-paced-reads.md).
 const (
 	// paceWindow is how long a rate is measured.
 	paceWindow = 100 * time.Millisecond

@@ -44,7 +44,7 @@ func showStatus(ctx context.Context, c session.Call) error {
 	}
 	if err == nil && len(st.Problems) > 0 {
 		return session.Fail(session.Unhealthy, fmt.Errorf("the cluster has %s", units.Plural(len(st.Problems), "problem")),
-			"The logs of the daemons that are named say more, and docs/troubleshooting.md explains them.")
+			"The logs of the daemons that are named say more, and docs/operating/troubleshooting.md explains them.")
 	}
 	return err
 }

@@ -5,7 +5,7 @@
 //
 // Unknown paths, methods and failures answer in Pulsar's shape, {"reason": "…"}, which its clients print.
 //
-// All of Pulsar's routes are rows of one table (routes.go), from which docs/admin.md is made; those of features that
+// All of Pulsar's routes are rows of one table (routes.go), from which docs/reference/admin.md is made; those of features that
 // Geminga lacks answer 501 (notserved.go). adapter.go parses the names in a path and answers errors. A request about one topic
 // is served by the topic's owner, and other brokers redirect there (owner.go). For a partitioned topic the broker calls the
 // owner of each partition (partitioned.go).

@@ -10,7 +10,7 @@ import (
 )
 
 // withAuthorization begins the description of what has no effect without it.
-const withAuthorization = "for [authorization](authorization.md): "
+const withAuthorization = "for [authorization](../operating/authorization.md): "
 
 func (a *policiesAPI) permissionRoutes() (routes []route) {
 	const (

@@ -9,7 +9,7 @@ import (
 	"geminga/pkg/security/authz"
 )
 
-// route is a row of the table of Pulsar's REST. docs/admin.md is made from the table.
+// route is a row of the table of Pulsar's REST. docs/reference/admin.md is made from the table.
 type route struct {
 	method      string // *: any
 	path        string // {domain} is persistent or non-persistent, another {value} any one part, * any rest

@@ -15,7 +15,7 @@ import (
 	"geminga/pkg/observe/health"
 )
 
-var update = flag.Bool("update", false, "rewrite the tables of docs/admin.md")
+var update = flag.Bool("update", false, "rewrite the tables of docs/reference/admin.md")
 
 func allRoutes() []section {
 	return routes(&Options{Broker: &Broker{}, Options: health.Options{Health: func(context.Context) error { return nil }}}, &guard{}, &health.Handler{})
@@ -44,7 +44,7 @@ func tableOf(s section) string {
 }
 
 func TestRoutesAreInTheManual(t *testing.T) {
-	const page, mark = "../../../docs/admin.md", "<!-- Made from the code by: go test ./pkg/frontend/admin -run Manual -update -->\n"
+	const page, mark = "../../../docs/reference/admin.md", "<!-- Made from the code by: go test ./pkg/frontend/admin -run Manual -update -->\n"
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
@@ -57,7 +57,7 @@ func TestRoutesAreInTheManual(t *testing.T) {
 	if *update {
 		err = os.WriteFile(page, []byte(want), 0o644)
 	} else if want != string(text) {
-		t.Errorf("docs/admin.md disagrees with the table of routes. %s", mark)
+		t.Errorf("docs/reference/admin.md disagrees with the table of routes. %s", mark)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -1,5 +1,5 @@
 // Package migration moves namespaces from a running Pulsar to a Geminga by the admin REST of both. Pulsar's replicators send
-// the messages, except those that only compaction has kept (keys.go, sender.go). docs/migrating.md is the guide, and
+// the messages, except those that only compaction has kept (keys.go, sender.go). docs/operating/migrating.md is the guide, and
 // pkg/cli/migrate has the commands.
 //
 //	Plan     reads both clusters                                                    plan.go, survey.go, details.go

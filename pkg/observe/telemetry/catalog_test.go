@@ -30,10 +30,10 @@ import (
 	"geminga/pkg/testkit/bookietest"
 )
 
-var update = flag.Bool("update", false, "rewrite the tables of docs/metrics.md")
+var update = flag.Bool("update", false, "rewrite the tables of docs/reference/metrics.md")
 
 const (
-	catalogPath = "../../../docs/metrics.md"
+	catalogPath = "../../../docs/reference/metrics.md"
 	catalogMark = "<!-- Everything below is made by make docs. -->\n"
 )
 
@@ -209,7 +209,7 @@ func TestCatalog(t *testing.T) {
 	if *update {
 		succeeds(t, os.WriteFile(catalogPath, []byte(want), 0o644))
 	} else if string(page) != want {
-		t.Error("docs/metrics.md is stale: run make docs")
+		t.Error("docs/reference/metrics.md is stale: run make docs")
 	}
 
 	// Users' queries name these. A line is a name, a type and the labels.

@@ -8,5 +8,5 @@
 //  2. Has it been granted the action on the namespace or on the topic?
 //  3. May it use the subscription, by the subscription's roles and by subscriptionAuthMode? The compactor's is for admins only.
 //
-// docs/authorization.md is the manual.
+// docs/operating/authorization.md is the manual.
 package authz
