@@ -166,7 +166,7 @@ client-suite: build ## the Go client's own tests, on a standalone and on a clust
 	cd integration && $(GO) run ./cmd/clientsuite -bin ../$(BIN) -doc ../docs/reference/reliability.md
 
 clients: build ## Pulsar's and Kafka's clients in all languages; integration/clients/README.md says what they need
-	cd integration && $(GO) run ./cmd/clients -bin ../$(BIN) -doc ../docs/reference/compatibility.md -kafka-doc ../docs/guides/kafka.md
+	cd integration && $(GO) run ./cmd/clients -bin ../$(BIN) -doc ../docs/reference/compatibility.md -kafka-doc ../docs/reference/kafka.md
 
 clients-fast: build ## Pulsar's Java client 4.2 and Python's program; Kafka's Java client and kcat
 	cd integration && $(AS_BUILD) $(GO) run ./cmd/clients -bin ../$(BIN) -fast -parallel 2 -clients java@4.2.4,python,kafka-java@4.3.1,kafka-kcat

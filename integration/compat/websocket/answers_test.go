@@ -23,7 +23,7 @@ var (
 const (
 	pulsarFile      = "testdata/pulsar-4.2.4.txt"
 	differencesFile = "testdata/differences.txt"
-	page            = "../../../docs/guides/websocket.md"
+	page            = "../../../docs/reference/websocket.md"
 )
 
 // broker is the one that the script asks, with a namespace for it.

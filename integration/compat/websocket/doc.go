@@ -2,7 +2,7 @@
 // frame and answer with the one that Apache Pulsar gave. It consists of tests only.
 //
 //	testdata/pulsar-4.2.4.txt   Pulsar's answers, as recorded
-//	testdata/differences.txt    where Geminga answers otherwise on purpose; docs/guides/websocket.md must name each case
+//	testdata/differences.txt    where Geminga answers otherwise on purpose; docs/reference/websocket.md must name each case
 //
 // To record again, start a Pulsar standalone, and run
 //

@@ -1,4 +1,4 @@
-// Package restproducer serves Pulsar's REST producer: a POST with messages as text, which a schema encodes. docs/guides/websocket.md
+// Package restproducer serves Pulsar's REST producer: a POST with messages as text, which a schema encodes. docs/reference/websocket.md
 // has the fields.
 //
 // Each request has a producer of its own, so nothing outlives it: no producer keeps a topic from being deleted, or creates it again.

@@ -1,4 +1,4 @@
-// Package websocket serves Pulsar's WebSocket API: producers, consumers and readers that speak JSON. docs/guides/websocket.md has the frames.
+// Package websocket serves Pulsar's WebSocket API: producers, consumers and readers that speak JSON. docs/reference/websocket.md has the frames.
 //
 //	server.go     paths, admission, and the look at all sockets each second: expiry, permissions, pings, silence
 //	socket.go     one WebSocket: a goroutine reads, and one writes
