@@ -1,4 +1,4 @@
-# docs/start/install.md is the manual.
+# docs/operating/kubernetes.md is the manual.
 
 # What the names of all objects begin with. Empty: the release's name.
 fullnameOverride: ""

@@ -1,4 +1,4 @@
-# Makes the Secrets of docs/start/install.md as directories of $1, and prints a superuser's token.
+# Makes the Secrets of docs/operating/kubernetes.md as directories of $1, and prints a superuser's token.
 set -eu
 PATH=$PWD/bin/image:$PATH
 cd "$1"
