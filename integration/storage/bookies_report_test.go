@@ -11,7 +11,7 @@ import (
 	"geminga/integration/internal/ledgers"
 )
 
-// report gathers what faults cost, for docs/reference/performance.md.
+// report gathers what faults cost, for docs/reference/reliability.md.
 type report struct {
 	rows     map[rowKey][]ledgers.Gaps
 	times    map[rowKey][]time.Duration

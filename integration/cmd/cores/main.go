@@ -3,7 +3,7 @@
 //	cores serial    locks and goroutines, under the highest rate on many topics with a high GOMAXPROCS
 //	cores burst     a burst that meets daemons on one processor, beside daemons that keep all
 //
-// Without an argument it does both. docs/reference/performance.md explains the figures.
+// Without an argument it does both. docs/internals/measuring.md explains the figures.
 package main
 
 import (

@@ -396,7 +396,7 @@ func TestOlderBuildsRefuseOnlyATopicThatHasHadTransactions(t *testing.T) {
 
 var manyAborted = flag.Int("aborted", 2000, "transactions of TestManyAbortedTransactions")
 
-// It prints figures that docs/reference/performance.md quotes. The bookies are in memory, so opening costs only processor time.
+// It prints figures that decision 040 quotes. The bookies are in memory, so opening costs only processor time.
 func TestManyAbortedTransactions(t *testing.T) {
 	inTxnWorld(t, func(w *txnWorld) {
 		const atOnce = 1000
