@@ -29,6 +29,10 @@ type topic struct {
 }
 
 type partition struct {
+	// compactedBefore is the number of the first record after the last compaction. One before it that no rule retains may be left
+	// only in the compacted ledger, from which the next compaction can take it.
+	compactedBefore int
+
 	topic    *topic
 	index    int32
 	name     naming.TopicName
@@ -245,7 +249,7 @@ func (w *world) learnOffset(p *partition, r *record, offset int64) {
 func (at *place) beginHolding(p *partition, seen []*record) {
 	at.holds = true
 	for _, r := range p.records[at.next:] {
-		if r.retained || slices.Contains(seen, r) {
+		if r.retained || slices.Contains(seen, r) && r.number >= p.compactedBefore {
 			at.held[r] = true
 		}
 	}

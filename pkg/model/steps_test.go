@@ -159,6 +159,7 @@ func (w *world) readWith(t *topic, r *reader) {
 func (w *world) compact(p *partition) {
 	w.note("compact %s", p.name.Local)
 	w.administer(w.broker.Services().Topics.Compact(w.ctx(), p.name))
+	p.compactedBefore = len(p.records)
 	if p.topic.compacts {
 		p.compact(func(*record) bool { return true })
 	}

@@ -72,7 +72,7 @@ func (f *inflater) readAll(r io.Reader, limit int) error {
 		switch {
 		case len(f.out) > limit:
 			return ErrInflatesTooFar
-		case err == io.EOF: //nolint:errorlint // a wrapped one says that the input is cut short
+		case err == io.EOF: // a wrapped one says that the input is cut short
 			return nil
 		case err != nil:
 			return err
