@@ -195,7 +195,7 @@ campaign.race: ## all unit tests with the race detector
 	$(RACE) ./... $(ARGS)
 
 campaign.properties: ## topics under random operations
-	$(GO) test ./pkg/messaging/topic -run '^TestRandom' -timeout 60m -properties.seeds 2000 $(ARGS)
+	$(GO) test ./pkg/messaging/subscription ./pkg/messaging/topic -run '^TestRandom' -timeout 60m -properties.seeds 2000 $(ARGS)
 
 campaign.model: ## a broker under random clients of both protocols, policies, pauses of days and crashes
 	$(GO) test ./pkg/model -timeout 120m -properties.seeds 300 $(ARGS)
@@ -204,7 +204,7 @@ campaign.client: ## the broker's own client under random faults
 	$(GO) test ./pkg/messaging/client -run '^TestRandom' -client.seeds 2000 $(ARGS)
 
 campaign.mutations: ## put faults into the code one by one: each must make a property or the model fail
-	$(call tool,mutate) $(ARGS) pkg/messaging/topic pkg/model
+	$(call tool,mutate) $(ARGS) pkg/messaging/subscription pkg/messaging/topic pkg/model
 
 campaign.journal: ## crash, flip and cut the journal, and compare it with a model
 	$(GO) test ./pkg/storage/journal -count=1 -timeout 60m -v -run 'Sweep|TestBitFlips|TestTruncatedFiles|TestRandom|Summar' -journal.sweeps 25 $(ARGS)

@@ -11,7 +11,7 @@
 //	│ ingress        limits and throttles    serving  admits clients, applies policies      │
 //	│    │ one batch per (loop turn, topic)                        one batch per loop ▲     │
 //	│ ═══▼═══════ executor: the topic's serial executor ══════   ═══ the subscription's ═══ │
-//	│ topic          producers, deduplication, order             dispatcher → consumer      │
+//	│ topic          producers, dedup, order            subscription  dispatcher → consumer │
 //	│ managedledger  one endless log out of many ledgers         cursor              ▲      │
 //	│    │ Append(batch)             entry cache ──────────────── read ──────────────┘      │
 //	│ bookieclient   one ordered gRPC stream per ledger group                               │
@@ -64,20 +64,20 @@
 //
 // Deliver: from permits to MESSAGE.
 //
-//	1 pulsar/cmd_flow.go:handleFlow                   ══▶ the subscription's executor: topic/consumer.go:Consumer.Flow
-//	2 topic/read.go:dispatcher.readMoreEntries        reads while a consumer has permits and a writable connection
+//	1 pulsar/cmd_flow.go:handleFlow                   ══▶ the subscription's executor: subscription/consumer.go:Consumer.Flow
+//	2 subscription/read.go:dispatcher.readMoreEntries        reads while a consumer has permits and a writable connection
 //	3 managedledger/cursor_read.go:Cursor.Read        answers from the cache, never beyond LastConfirmed
 //	4 bookieclient/read.go:Client.Read                on a miss ══▶ bookie/replica/read.go:LedgerService.Read of any replica
 //	5 managedledger/cursor_read.go:cursorReader.park  at the end of the log: waits for cursorset.go:cursorSet.wakeAll
-//	6 topic/dispatch.go:dispatcher.dispatch           chooses a consumer for each entry; what nobody can take is read again later
-//	7 topic/dispatch.go:dispatcher.flushDeliveries    calls pulsar/sink.go:sink.Deliver once for each consumer ══▶ the loop
+//	6 subscription/dispatch.go:dispatcher.dispatch           chooses a consumer for each entry; what nobody can take is read again later
+//	7 subscription/dispatch.go:dispatcher.flushDeliveries    calls pulsar/sink.go:sink.Deliver once for each consumer ══▶ the loop
 //	8 pulsar/loop.go:writeDeliveries                  deliver.go:conn.deliver writes the header and refers to the payload
 //	9 pulsar/resume.go:sink.resumeIfWritable          wakes consumers whose connection had been full
 //
 // Acknowledge: from ACK to ACK_RESPONSE.
 //
-//	1 pulsar/cmd_ack.go:handleAck                         ══▶ the subscription's executor: topic/ack.go:Consumer.Ack
-//	2 topic/ack.go:subscription.ackIndividual             or ackCumulative: removes the pending entries, and unblocks consumers
+//	1 pulsar/cmd_ack.go:handleAck                         ══▶ the subscription's executor: subscription/ack.go:Consumer.Ack
+//	2 subscription/ack.go:Subscription.ackIndividual             or ackCumulative: removes the pending entries, and unblocks consumers
 //	3 managedledger/cursor.go:Cursor.Delete               or MarkDelete: moves the mark-delete position, or records a range behind it
 //	4 managedledger/cursor_store.go:cursorStore.changed   writes at once if a receipt is wanted, else within a second
 //	5 managedledger/cursor_store.go:cursorStore.append    appends what has changed to the cursor's own ledger; a quiet one puts it in its key

@@ -135,15 +135,15 @@ func (c *config) registerBroker(s *settings.Set) {
 	s.Duration(&c.shutdown, "brokerShutdownTimeoutMs", 60000, time.Millisecond, "how long a clean shutdown may take")
 
 	t := &o.Topic
-	s.Bool(&t.BrokerDeduplicationEnabled, "brokerDeduplicationEnabled", false, "drop what a producer sends a second time with the same sequence id")
-	s.Int(&t.BrokerDeduplicationEntriesInterval, "brokerDeduplicationEntriesInterval", 1000, settings.Range{Min: 1, Max: unlimited}, "entries between two snapshots of the sequence ids").In("entries")
-	s.Int(&t.BrokerDeduplicationMaxNumberOfProducers, "brokerDeduplicationMaxNumberOfProducers", 10_000, settings.Range{Min: 1, Max: unlimited}, "producers in a snapshot").In("producers")
-	s.Duration(&t.BrokerDeduplicationProducerInactivityTimeout, "brokerDeduplicationProducerInactivityTimeoutMinutes", 360, time.Minute, "minutes after which a producer that is gone is forgotten")
-	s.Int(&t.DispatcherMaxReadBatchSize, "dispatcherMaxReadBatchSize", 500, settings.Range{Min: 1, Max: 100_000}, "entries that one read asks for").In("entries").Dynamic()
-	s.Int(&t.DispatcherMaxReadSizeBytes, "dispatcherMaxReadSizeBytes", 5<<20, settings.Range{Min: 1, Max: unlimited}, "bytes that one read asks for; a subscription that catches up reads up to 2 MiB ahead into the cache").In("bytes").Dynamic()
-	s.Int(&t.DispatcherMaxRoundRobinBatchSize, "dispatcherMaxRoundRobinBatchSize", 20, settings.Range{Min: 1, Max: 100_000}, "entries to one shared consumer before the next one's turn").In("entries").Dynamic()
-	s.Limit(&t.MaxUnackedMessagesPerConsumer, "maxUnackedMessagesPerConsumer", 50_000, "unacknowledged messages that block a shared consumer; 0: no limit").In("messages").Dynamic()
-	s.Limit(&t.MaxUnackedMessagesPerSubscription, "maxUnackedMessagesPerSubscription", 200_000, "unacknowledged messages that block a shared subscription; 0: no limit").In("messages").Dynamic()
+	s.Bool(&t.Dedup.Enabled, "brokerDeduplicationEnabled", false, "drop what a producer sends a second time with the same sequence id")
+	s.Int(&t.Dedup.EntriesInterval, "brokerDeduplicationEntriesInterval", 1000, settings.Range{Min: 1, Max: unlimited}, "entries between two snapshots of the sequence ids").In("entries")
+	s.Int(&t.Dedup.MaxProducers, "brokerDeduplicationMaxNumberOfProducers", 10_000, settings.Range{Min: 1, Max: unlimited}, "producers in a snapshot").In("producers")
+	s.Duration(&t.Dedup.ProducerInactivityTimeout, "brokerDeduplicationProducerInactivityTimeoutMinutes", 360, time.Minute, "minutes after which a producer that is gone is forgotten")
+	s.Int(&t.Subscriptions.DispatcherMaxReadBatchSize, "dispatcherMaxReadBatchSize", 500, settings.Range{Min: 1, Max: 100_000}, "entries that one read asks for").In("entries").Dynamic()
+	s.Int(&t.Subscriptions.DispatcherMaxReadSizeBytes, "dispatcherMaxReadSizeBytes", 5<<20, settings.Range{Min: 1, Max: unlimited}, "bytes that one read asks for; a subscription that catches up reads up to 2 MiB ahead into the cache").In("bytes").Dynamic()
+	s.Int(&t.Subscriptions.DispatcherMaxRoundRobinBatchSize, "dispatcherMaxRoundRobinBatchSize", 20, settings.Range{Min: 1, Max: 100_000}, "entries to one shared consumer before the next one's turn").In("entries").Dynamic()
+	s.Limit(&t.Subscriptions.MaxUnackedMessagesPerConsumer, "maxUnackedMessagesPerConsumer", 50_000, "unacknowledged messages that block a shared consumer; 0: no limit").In("messages").Dynamic()
+	s.Limit(&t.Subscriptions.MaxUnackedMessagesPerSubscription, "maxUnackedMessagesPerSubscription", 200_000, "unacknowledged messages that block a shared subscription; 0: no limit").In("messages").Dynamic()
 }
 
 // parseConfig reads the flags that the commands share.
@@ -270,14 +270,14 @@ func (c *config) brokerOptions() broker.Options {
 // noLimit turns Pulsar's 0 for "no limit" and "no delay" into the package's -1.
 func noLimit(o topic.Options) topic.Options {
 	for _, p := range []*int{
-		&o.MaxUnackedMessagesPerConsumer, &o.MaxUnackedMessagesPerSubscription,
-		&o.KeySharedLookAheadMsgInReplayThresholdPerConsumer, &o.KeySharedLookAheadMsgInReplayThresholdPerSubscription,
+		&o.Subscriptions.MaxUnackedMessagesPerConsumer, &o.Subscriptions.MaxUnackedMessagesPerSubscription,
+		&o.Subscriptions.KeySharedLookAheadMsgInReplayThresholdPerConsumer, &o.Subscriptions.KeySharedLookAheadMsgInReplayThresholdPerSubscription,
 	} {
 		if *p == 0 {
 			*p = -1
 		}
 	}
-	for _, p := range []*time.Duration{&o.ActiveConsumerFailoverDelay, &o.KeySharedUnblockingInterval} {
+	for _, p := range []*time.Duration{&o.Subscriptions.ActiveConsumerFailoverDelay, &o.Subscriptions.KeySharedUnblockingInterval} {
 		if *p == 0 {
 			*p = -1
 		}

@@ -44,7 +44,7 @@ func (c *backlogSettings) register(s *settings.Set, t *topic.Options) {
 		}
 		return nil
 	}).Dynamic()
-	s.Int(&t.BacklogScanMaxEntries, "subscriptionBacklogScanMaxEntries", 10_000, settings.Range{Min: 1, Max: math.MaxInt64}, "most entries that analyzeBacklog reads").In("entries").Dynamic()
+	s.Int(&t.Subscriptions.BacklogScanMaxEntries, "subscriptionBacklogScanMaxEntries", 10_000, settings.Range{Min: 1, Max: math.MaxInt64}, "most entries that analyzeBacklog reads").In("entries").Dynamic()
 }
 
 func (c *backlogSettings) fill(p *policy.Policies, t *topic.Options) {

@@ -26,6 +26,6 @@ func (c *policySettings) fill(p *policy.Policies, t *topic.Options) {
 	p.MaxTopics, p.SubscriptionTypes, p.EncryptionRequired = new(int32(max(0, c.maxTopics))), c.types, c.encrypted
 	p.CompactionThreshold = new(int64(max(0, c.compactAt)))
 	p.DelayedDelivery = &policy.DelayedDelivery{
-		Active: !t.DelayedDeliveryDisabled, TickMillis: t.DelayedDeliveryTickTime.Milliseconds(), MaxMillis: int64(max(0, c.maxDelay)),
+		Active: !t.Subscriptions.DelayedDeliveryDisabled, TickMillis: t.Subscriptions.DelayedDeliveryTickTime.Milliseconds(), MaxMillis: int64(max(0, c.maxDelay)),
 	}
 }

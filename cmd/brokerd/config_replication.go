@@ -20,8 +20,8 @@ func (c *config) registerReplication(s *settings.Set) {
 		return nil
 	}).Dynamic()
 	s.Func("dispatchThrottlingRatePerReplicatorInMsg", "0", "messages per second that each replicator reads; 0 or less: no limit",
-		rate(&t.DispatchRatePerReplicator.Messages)).In("messages per second").Dynamic()
-	s.Func("dispatchThrottlingRatePerReplicatorInByte", "0", "the same in bytes", rate(&t.DispatchRatePerReplicator.Bytes)).In("bytes per second").Dynamic()
+		rate(&t.Subscriptions.DispatchRatePerReplicator.Messages)).In("messages per second").Dynamic()
+	s.Func("dispatchThrottlingRatePerReplicatorInByte", "0", "the same in bytes", rate(&t.Subscriptions.DispatchRatePerReplicator.Bytes)).In("bytes per second").Dynamic()
 	s.Int(&r.Connections, "replicationConnectionsPerBroker", 4, settings.Range{Min: 1, Max: 256}, "connections to each broker of another cluster").In("connections")
 	s.Int(&r.Window, "replicationProducerQueueSizeBytes", 32<<20, settings.Range{Min: 1 << 10, Max: 1 << 30},
 		"what a replicator may have sent without a receipt; it keeps only the positions").In("bytes")

@@ -21,7 +21,7 @@ func (c *config) registerStorage(s *settings.Set) {
 	s.Int(&l.MaxUnackedRanges, "managedLedgerMaxUnackedRangesToPersist", 200_000, settings.Range{Min: 1, Max: unlimited}, "acknowledged ranges kept in a cursor's stored state").In("ranges")
 	s.Int(&l.MaxBatchDeletedIndexes, "managedLedgerMaxBatchDeletedIndexToPersist", 200_000, settings.Range{Min: 1, Max: unlimited}, "partly acknowledged batches that a cursor keeps").In("batches")
 	s.Func("acknowledgmentAtBatchIndexLevelEnabled", "true", "acknowledge single messages of a batch; false: only whole batches",
-		settings.Inverted(&c.options.Topic.WholeBatchesOnly))
+		settings.Inverted(&c.options.Topic.Subscriptions.WholeBatchesOnly))
 	s.Int(&c.cacheMB, "managedLedgerCacheSizeMB", 256, settings.Range{Min: 1, Max: 1 << 20}, "MiB of the entry cache of the broker").In("MiB")
 	s.Bool(&c.cacheCopy, "managedLedgerCacheCopyEntries", false, "copy entries into the cache instead of keeping their receive buffers").Dynamic()
 }

@@ -36,8 +36,8 @@ func TestUnackedLimitSettings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if o := c.brokerOptions().Topic; o.MaxUnackedMessagesPerBroker != 7 || o.MaxUnackedMessagesPerSubscriptionOnBrokerBlocked != 0.5 {
-		t.Errorf("%d, %v", o.MaxUnackedMessagesPerBroker, o.MaxUnackedMessagesPerSubscriptionOnBrokerBlocked)
+	if o := c.brokerOptions().Topic; o.Subscriptions.MaxUnackedMessagesPerBroker != 7 || o.Subscriptions.MaxUnackedMessagesPerSubscriptionOnBrokerBlocked != 0.5 {
+		t.Errorf("%d, %v", o.Subscriptions.MaxUnackedMessagesPerBroker, o.Subscriptions.MaxUnackedMessagesPerSubscriptionOnBrokerBlocked)
 	}
 	for _, bad := range []string{"0", "1.1", "-1", "NaN", "x"} {
 		if _, _, _, _, err := parseConfig("test", []string{"--set", "maxUnackedMessagesPerSubscriptionOnBrokerBlocked=" + bad}); err == nil {
@@ -91,7 +91,7 @@ func TestSettingsGoTogether(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if o := c.brokerOptions(); o.Topic.MaxUnackedMessagesPerConsumer != -1 || o.Limits.SubscribeRate.Times != 0 || o.Limits.Connections != 0 {
+	if o := c.brokerOptions(); o.Topic.Subscriptions.MaxUnackedMessagesPerConsumer != -1 || o.Limits.SubscribeRate.Times != 0 || o.Limits.Connections != 0 {
 		t.Errorf("%+v, %+v", o.Topic, o.Limits)
 	}
 }

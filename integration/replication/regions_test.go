@@ -18,7 +18,7 @@ import (
 	"geminga/integration/internal/realpulsar"
 	"geminga/integration/internal/testkit"
 	"geminga/integration/internal/wan"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 )
 
 var (
@@ -155,7 +155,7 @@ func restPath(topicName string) string { return strings.Replace(topicName, "://"
 type stats struct {
 	MsgInCounter  int64
 	StorageSize   int64
-	Replication   map[string]*topic.ReplicatorStats
+	Replication   map[string]*topicstats.Replicator
 	Subscriptions map[string]struct{ MsgBacklog int64 }
 }
 
@@ -191,7 +191,7 @@ func awaitSent(topicName string, all ...*region) {
 func (r *region) awaitBlocked(topicName string, to *region, words string) {
 	r.t.Helper()
 	r.await(topicName, words, func(st stats) bool {
-		return strings.Contains(cmp.Or(st.Replication[to.name], &topic.ReplicatorStats{}).WhyIdle, words)
+		return strings.Contains(cmp.Or(st.Replication[to.name], &topicstats.Replicator{}).WhyIdle, words)
 	})
 }
 

@@ -69,7 +69,7 @@ func (s *Server) catalogOptions(observer schema.Observer) catalog.Options {
 	o := s.Options
 	return catalog.Options{
 		ClusterName: o.ClusterName, DefaultNumberOfNamespaceBundles: o.DefaultNumberOfNamespaceBundles, MaxMessageSize: o.MaxMessageSize,
-		Deduplication: o.Topic.BrokerDeduplicationEnabled, Rules: o.Rules, Policies: o.Policies, Schemas: o.Schemas,
+		Deduplication: o.Topic.Dedup.Enabled, Rules: o.Rules, Policies: o.Policies, Schemas: o.Schemas,
 		Authorization: o.Authorization, Logger: s.log, SchemaObserver: observer,
 		Retention: serving.RetentionOf(o.Ledger),
 

@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"geminga/pkg/broker/metastore"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/storage/metadata"
 )
 
@@ -148,7 +148,7 @@ func (dc *DynamicConfig) optionsWith(stored map[string]string) (Options, map[str
 // DynamicSettings returns the names of the settings that can be changed at run time.
 func (dc *DynamicConfig) DynamicSettings() ([]string, error) {
 	if dc.own == nil {
-		return nil, topic.ErrNotSupported
+		return nil, refusal.ErrNotSupported
 	}
 	return dc.own.Dynamic(), nil
 }
@@ -156,7 +156,7 @@ func (dc *DynamicConfig) DynamicSettings() ([]string, error) {
 // RuntimeSettings returns every setting's value in force on this broker; secrets are masked.
 func (dc *DynamicConfig) RuntimeSettings() (map[string]string, error) {
 	if dc.own == nil {
-		return nil, topic.ErrNotSupported
+		return nil, refusal.ErrNotSupported
 	}
 	dc.mu.Lock()
 	defer dc.mu.Unlock()

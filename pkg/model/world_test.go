@@ -2,7 +2,6 @@ package model
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -19,11 +18,7 @@ import (
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/bubble"
 	"geminga/pkg/testkit/kafkatest"
-)
-
-var (
-	seedCount = flag.Int("properties.seeds", 8, "how many seeds the model is tried with")
-	firstSeed = flag.Int("properties.first", 0, "first seed")
+	"geminga/pkg/testkit/seeds"
 )
 
 const (
@@ -35,7 +30,10 @@ const (
 var namespace = naming.NamespaceName{Tenant: "public", Namespace: "default"}
 
 func TestRandomAcrossProtocols(t *testing.T) {
-	for seed := *firstSeed; seed < *firstSeed+*seedCount && !t.Failed(); seed++ {
+	for seed := range seeds.Each(8) {
+		if t.Failed() {
+			break
+		}
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				w := newWorld(t, uint64(seed))

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/rpc/pulsarpb"
 )
@@ -75,10 +75,10 @@ func TestTransientTopicDirectory(t *testing.T) {
 	if st, err := d.Topics.TopicStats(ctx, n); err != nil || st.MsgInCounter != 1 {
 		t.Errorf("%d messages, %v", st.MsgInCounter, err)
 	}
-	if _, err := d.Messages.ReadEntry(ctx, n, 0, 0); !errors.Is(err, topic.ErrNoEntry) {
+	if _, err := d.Messages.ReadEntry(ctx, n, 0, 0); !errors.Is(err, refusal.ErrNoEntry) {
 		t.Errorf("an entry: %v", err)
 	}
-	if err := d.Topics.DeleteTopic(ctx, n, false); !errors.Is(err, topic.ErrInUse) {
+	if err := d.Topics.DeleteTopic(ctx, n, false); !errors.Is(err, refusal.ErrInUse) {
 		t.Errorf("deleted in use: %v", err)
 	}
 	if err := d.Topics.DeleteTopic(ctx, n, true); err != nil {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/replication"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/testkit/brokertest"
 )
@@ -63,7 +63,7 @@ func TestAnUpdateFromAnotherLogOnlyCreatesTheSubscription(t *testing.T) {
 	east.must("POST", "/tenants/acme", `{"allowedClusters":["east","west","old"]}`)
 	last := east.publish("a", "b")
 	east.must("POST", shopAPI+"/replication", `["east","old"]`)
-	east.awaitReplicator(&region{name: "old"}, "exists", func(*topic.ReplicatorStats) bool { return true })
+	east.awaitReplicator(&region{name: "old"}, "exists", func(*topicstats.Replicator) bool { return true })
 	old := newPulsarReplicator(t, east.broker.Self().ServiceURL, orders, nil)
 	at := ledger.Position{Ledger: ledger.ID(last.Ledger), Entry: ledger.EntryID(last.Entry)}
 	for _, p := range []ledger.Position{at, replication.Seal(at, "an earlier log")} {

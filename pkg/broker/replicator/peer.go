@@ -9,7 +9,7 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/messaging/client"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/sys/jobs"
 	"geminga/rpc/pulsarpb"
 )
@@ -32,11 +32,11 @@ type peer struct {
 	remote   *remote
 	failure  error
 	failedAt time.Time
-	warned   map[topic.Reason]time.Time
+	warned   map[topicstats.Reason]time.Time
 }
 
 func newPeer(m *Manager, name string) *peer {
-	p := &peer{manager: m, name: name, opening: make(chan struct{}, 1), warned: map[topic.Reason]time.Time{}}
+	p := &peer{manager: m, name: name, opening: make(chan struct{}, 1), warned: map[topicstats.Reason]time.Time{}}
 	p.requests.SetLimit(requestsAtOnce)
 	return p
 }
@@ -118,15 +118,15 @@ var (
 	errSchema   = errors.New("the schema is refused")
 )
 
-func reasonOf(err error) topic.Reason {
+func reasonOf(err error) topicstats.Reason {
 	_, answered := errors.AsType[*client.ServerError](err)
 	switch {
 	case errors.Is(err, errSettings):
-		return topic.ReasonClusterSettings
+		return topicstats.ReasonClusterSettings
 	case errors.Is(err, errSchema):
-		return topic.ReasonSchemaRefused
+		return topicstats.ReasonSchemaRefused
 	case errors.Is(err, errRefused), answered && !client.HasCode(err, pulsarpb.ServerError_ServiceNotReady):
-		return topic.ReasonPeerRefuses
+		return topicstats.ReasonPeerRefuses
 	}
-	return topic.ReasonPeerUnreachable
+	return topicstats.ReasonPeerUnreachable
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"geminga/pkg/messaging/client"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/rpc/pulsarpb"
 )
@@ -51,9 +51,9 @@ func TestAPulsarThatCannotBeReachedShowsBeforeTheFirstMessage(t *testing.T) {
 	east.seesPulsars(true)
 	east.link.cut(false)
 	east.must("PUT", ordersAPI, "")
-	east.awaitBlocked(west, topic.ReasonPeerUnreachable, "the link is down")
+	east.awaitBlocked(west, topicstats.ReasonPeerUnreachable, "the link is down")
 	east.link.cut(true)
-	east.awaitReplicator(west, "at rest", func(st *topic.ReplicatorStats) bool { return st.BlockedOn == "" && !st.Connected })
+	east.awaitReplicator(west, "at rest", func(st *topicstats.Replicator) bool { return st.BlockedOn == "" && !st.Connected })
 }
 
 func TestANonPersistentTopicIsConnectedToAPulsarWhileItHasProducers(t *testing.T) {

@@ -12,7 +12,8 @@ import (
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/replication"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/subscription"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/observe/series"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
@@ -42,8 +43,8 @@ type replicator struct {
 	woken   atomic.Bool // advance is posted
 	failing atomic.Bool // failure is set; for the topic's executor
 
-	consumer *topic.Consumer // nil: the topic has closed it
-	session  *session        // nil: not connected
+	consumer *subscription.Consumer // nil: the topic has closed it
+	session  *session               // nil: not connected
 	stopped  bool
 	eager    bool // try to connect also without anything to send
 	fresh    bool // and create the topic for that
@@ -80,7 +81,7 @@ func (r *replicator) Run() {
 	r.advance()
 }
 
-func (r *replicator) attach(c *topic.Consumer) {
+func (r *replicator) attach(c *subscription.Consumer) {
 	if r.stopped {
 		c.Close(nil)
 		return
@@ -157,12 +158,12 @@ func (r *replicator) acknowledge() {
 		to = r.skipped
 	}
 	if r.skipped = ledger.Earliest; to != ledger.Earliest && r.topic.name.IsPersistent() {
-		r.consumer.Ack(topic.AckRequest{Type: topic.AckCumulative, Positions: []ledger.Position{to}})
+		r.consumer.Ack(subscription.AckRequest{Type: subscription.AckCumulative, Positions: []ledger.Position{to}})
 	}
 }
 
 // Deliver implements topic.Sink.
-func (r *replicator) Deliver(_ *topic.Consumer, ds []topic.Delivery) {
+func (r *replicator) Deliver(_ *subscription.Consumer, ds []subscription.Delivery) {
 	for i := range ds {
 		if r.delivered += int64(ds[i].Messages); !r.paused {
 			r.paused = !r.send(ds[i].Entry.Position, ds[i].Entry.Payload.Data)
@@ -371,7 +372,7 @@ func (r *replicator) setFailure(err error) {
 }
 
 // Describe implements topic.ReplicatorSink.
-func (r *replicator) Describe(st *topic.ReplicatorStats) {
+func (r *replicator) Describe(st *topicstats.Replicator) {
 	now, s := time.Now(), r.session
 	out := r.out.Read(now)
 	st.MsgRateOut, st.MsgThroughputOut, st.MsgOutCount, st.BytesOutCount = out.Rate, out.Throughput, out.Count, out.Bytes
@@ -382,7 +383,7 @@ func (r *replicator) Describe(st *topic.ReplicatorStats) {
 	case r.failure != nil && (s == nil || st.ReplicationBacklog > 0):
 		st.BlockedOn, st.WhyIdle = reasonOf(r.failure), fmt.Sprintf("cluster %s: %v", r.peer.name, r.failure)
 	case s != nil && s.inFlight() > 0 && now.Sub(s.progress) > slowAfter:
-		st.BlockedOn = topic.ReasonPeerSlow
+		st.BlockedOn = topicstats.ReasonPeerSlow
 		st.WhyIdle = fmt.Sprintf("cluster %s: no receipt has come for %v", r.peer.name, now.Sub(s.progress).Round(time.Second))
 	}
 }
@@ -394,9 +395,6 @@ func (r *replicator) CloseConsumer(uint64) {
 	r.topic.exec.PostFunc(func() { r.topic.subscribe(r) })
 }
 
-// Receipts and the other methods of topic.Sink concern producers and clients.
-func (*replicator) Receipts([]topic.Receipt) {}
-
-func (*replicator) CloseProducer(uint64)                {}
-func (*replicator) ActiveChanged(*topic.Consumer, bool) {}
-func (*replicator) ReachedEnd(*topic.Consumer)          {}
+// ActiveChanged and ReachedEnd concern only clients.
+func (*replicator) ActiveChanged(*subscription.Consumer, bool) {}
+func (*replicator) ReachedEnd(*subscription.Consumer)          {}

@@ -15,6 +15,7 @@ import (
 	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/replication"
 	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/rpc/pulsarpb"
@@ -118,7 +119,7 @@ func TestEachEntryOnceWhateverEnds(t *testing.T) {
 			east.awaitSent()
 			east.link.deaf.Store(true)
 			east.publish("a", "b")
-			west.awaitReplicator(east, "three entries", func(st *topic.ReplicatorStats) bool { return st.MsgInCount == 3 })
+			west.awaitReplicator(east, "three entries", func(st *topicstats.Replicator) bool { return st.MsgInCount == 3 })
 			east.link.cut(false)
 			fault(east, west)
 			had := payloadsOf(west.messages(orders))
@@ -141,7 +142,7 @@ func TestNothingPassesARefusedEntry(t *testing.T) {
 	large := strings.Repeat("x", 1000)
 	east.publish("a", large, "b")
 	east.link.cut(true)
-	east.awaitBlocked(west, topic.ReasonPeerRefuses, "maxMessageSize")
+	east.awaitBlocked(west, topicstats.ReasonPeerRefuses, "maxMessageSize")
 	west.has("a")
 	west.must("DELETE", ordersAPI+"/maxMessageSize", "")
 	east.awaitSent()
@@ -155,8 +156,8 @@ func TestEntryAboveThePeersLimitCanBeSkipped(t *testing.T) {
 		}
 	})
 	east.publish("a", strings.Repeat("x", 100_000), "b")
-	east.awaitReplicator(west, "two entries wait", func(st *topic.ReplicatorStats) bool { return st.ReplicationBacklog == 2 })
-	east.awaitBlocked(west, topic.ReasonPeerRefuses, "maxMessageSize is 1024")
+	east.awaitReplicator(west, "two entries wait", func(st *topicstats.Replicator) bool { return st.ReplicationBacklog == 2 })
+	east.awaitBlocked(west, topicstats.ReasonPeerRefuses, "maxMessageSize is 1024")
 	east.must("POST", ordersAPI+"/subscription/pulsar.repl.west/skip/1", "")
 	east.awaitSent()
 	west.has("a", "b")
@@ -178,7 +179,7 @@ func TestSchemas(t *testing.T) {
 	east.send(east.producer(client.ProducerOptions{Schema: second}), "two")
 	east.send(east.producer(client.ProducerOptions{Topic: orders + "-other"}), "not held up")
 
-	east.awaitBlocked(west, topic.ReasonSchemaRefused, "version 0")
+	east.awaitBlocked(west, topicstats.ReasonSchemaRefused, "version 0")
 	brokertest.Eventually(t, "the other topic", func() bool { return west.stats(ordersAPI+"-other").MsgInCounter == 1 })
 	west.has("plain")
 	west.must("PUT", shopAPI+"/schemaCompatibilityStrategy", `"ALWAYS_COMPATIBLE"`)
@@ -224,7 +225,7 @@ func TestOtherKindOfTopicStopsTheReplicator(t *testing.T) {
 	east, west := pair(t)
 	west.must("PUT", ordersAPI+"/partitions?createLocalTopicOnly=true", "2")
 	east.publish("m")
-	east.awaitBlocked(west, topic.ReasonPeerRefuses, "0 partitions here and 2 there")
+	east.awaitBlocked(west, topicstats.ReasonPeerRefuses, "0 partitions here and 2 there")
 }
 
 func TestEntriesOfOthersNeedNoConnection(t *testing.T) {
@@ -233,7 +234,7 @@ func TestEntriesOfOthersNeedNoConnection(t *testing.T) {
 	east.publish(numbered("m", 50)...)
 	east.awaitSent()
 	west.awaitSent()
-	if st := west.awaitBlocked(east, topic.ReasonPeerUnreachable, "the link is down"); st.Connected {
+	if st := west.awaitBlocked(east, topicstats.ReasonPeerUnreachable, "the link is down"); st.Connected {
 		t.Fatalf("%+v", st)
 	}
 	west.publish("waits")
@@ -345,12 +346,12 @@ func TestWrongRecordOfACluster(t *testing.T) {
 	east.publish("a")
 	east.awaitSent()
 	east.must("POST", "/clusters/west", `{"brokerServiceUrl":"pulsar://127.0.0.1:1","authenticationPlugin":"Kerberos","authenticationParameters":"secret"}`)
-	if st := east.awaitBlocked(west, topic.ReasonClusterSettings, "Kerberos"); strings.Contains(st.WhyIdle, "secret") {
+	if st := east.awaitBlocked(west, topicstats.ReasonClusterSettings, "Kerberos"); strings.Contains(st.WhyIdle, "secret") {
 		t.Fatal(st.WhyIdle)
 	}
 	east.publish("b")
 	east.must("POST", "/clusters/west", east.record())
-	east.awaitBlocked(west, topic.ReasonPeerRefuses, `are those of the cluster "east"`)
+	east.awaitBlocked(west, topicstats.ReasonPeerRefuses, `are those of the cluster "east"`)
 	east.must("POST", "/clusters/west", west.record())
 	east.awaitSent()
 	west.has("a", "b")
@@ -371,7 +372,7 @@ func TestLimitsOfClientsDoNotApply(t *testing.T) {
 
 	east.must("POST", shopAPI+"/replicatorDispatchRate", `{"dispatchThrottlingRateInMsg":1,"ratePeriodInSecond":3600}`)
 	east.publish("d", "e", "f")
-	east.awaitBlocked(west, topic.ReasonRate, "")
+	east.awaitBlocked(west, topicstats.ReasonRate, "")
 	east.must("DELETE", shopAPI+"/replicatorDispatchRate", "")
 	east.awaitSent()
 }
@@ -380,9 +381,9 @@ func TestDeletedTopicStaysDeleted(t *testing.T) {
 	east, west := pair(t)
 	east.publish("a")
 	east.awaitSent()
-	west.awaitReplicator(east, "connected", func(st *topic.ReplicatorStats) bool { return st.Connected })
+	west.awaitReplicator(east, "connected", func(st *topicstats.Replicator) bool { return st.Connected })
 	east.must("DELETE", ordersAPI, "")
-	west.awaitReplicator(east, "resting", func(st *topic.ReplicatorStats) bool { return !st.Connected && st.BlockedOn == "" })
+	west.awaitReplicator(east, "resting", func(st *topicstats.Replicator) bool { return !st.Connected && st.BlockedOn == "" })
 	west.must("DELETE", ordersAPI, "")
 	for _, r := range []*region{east, west} {
 		r.must("DELETE", shopAPI, "")
@@ -412,7 +413,7 @@ func TestReplicationGoesOnAfterABacklogQuota(t *testing.T) {
 	west.must("POST", shopAPI+"/backlogQuota", `{"limitSize":1000,"policy":"producer_exception"}`)
 	large := strings.Repeat("x", 2000)
 	east.publish(large)
-	east.awaitBlocked(west, topic.ReasonPeerRefuses, "ProducerBlockedQuota")
+	east.awaitBlocked(west, topicstats.ReasonPeerRefuses, "ProducerBlockedQuota")
 	east.publish("b")
 	west.must("POST", billing+"/skip_all", "")
 	east.awaitSent()
@@ -452,7 +453,7 @@ func TestAConsumersSubscriptionWithAReplicatorsNameSurvives(t *testing.T) {
 	east.crash()
 
 	east.must("POST", shopAPI+"/replication", `["east","west"]`)
-	east.awaitReplicator(west, "exists", func(*topic.ReplicatorStats) bool { return true })
+	east.awaitReplicator(west, "exists", func(*topicstats.Replicator) bool { return true })
 	east.refuses(405, "replicator", "PUT", ordersAPI+"/subscription/pulsar.repl.west~/properties", "{}")
 	east.link.cut(false)
 	east.publish("b")
@@ -508,7 +509,7 @@ func TestAMessageThatJavaConsumersThereWouldDiscardIsNotSent(t *testing.T) {
 		}
 	})
 	east.publish(strings.Repeat("x", 1025))
-	east.awaitBlocked(west, topic.ReasonPeerRefuses, "maxMessageSize is 1024")
+	east.awaitBlocked(west, topicstats.ReasonPeerRefuses, "maxMessageSize is 1024")
 }
 
 func TestOddNamesAreCreatedAsTheyAre(t *testing.T) {

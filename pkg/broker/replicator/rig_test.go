@@ -23,7 +23,7 @@ import (
 	"geminga/pkg/frontend/admin"
 	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/protocol"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/rpc/pulsarpb"
@@ -274,14 +274,14 @@ func (r *region) refuses(status int, words, method, path, body string) {
 }
 
 // stats are empty while the topic is missing or moves.
-func (r *region) stats(path string) (st topic.Stats) {
+func (r *region) stats(path string) (st topicstats.Topic) {
 	r.t.Helper()
 	_, text := r.call("GET", path+"/stats", "")
 	_ = json.Unmarshal([]byte(text), &st)
 	return st
 }
 
-func (r *region) awaitReplicator(to *region, what string, ok func(*topic.ReplicatorStats) bool) (st *topic.ReplicatorStats) {
+func (r *region) awaitReplicator(to *region, what string, ok func(*topicstats.Replicator) bool) (st *topicstats.Replicator) {
 	r.t.Helper()
 	defer func() {
 		if r.t.Failed() {
@@ -298,13 +298,13 @@ func (r *region) awaitReplicator(to *region, what string, ok func(*topic.Replica
 func (r *region) awaitSent() {
 	r.t.Helper()
 	for _, to := range r.others {
-		r.awaitReplicator(to, "no backlog", func(st *topic.ReplicatorStats) bool { return st.ReplicationBacklog == 0 })
+		r.awaitReplicator(to, "no backlog", func(st *topicstats.Replicator) bool { return st.ReplicationBacklog == 0 })
 	}
 }
 
-func (r *region) awaitBlocked(to *region, why topic.Reason, words string) *topic.ReplicatorStats {
+func (r *region) awaitBlocked(to *region, why topicstats.Reason, words string) *topicstats.Replicator {
 	r.t.Helper()
-	return r.awaitReplicator(to, string(why), func(st *topic.ReplicatorStats) bool {
+	return r.awaitReplicator(to, string(why), func(st *topicstats.Replicator) bool {
 		return st.BlockedOn == why && strings.Contains(st.WhyIdle, words)
 	})
 }

@@ -8,6 +8,8 @@ import (
 
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/sys/executor"
 )
@@ -88,12 +90,12 @@ func (t *topicReplicators) subscribe(r *replicator) {
 		t.remove(r)
 		return
 	}
-	t.part.Subscribe(r.peer.name, r, func(c *topic.Consumer, err error) {
+	t.part.Subscribe(r.peer.name, r, func(c *subscription.Consumer, err error) {
 		if err == nil {
 			r.attach(c)
 			return
 		}
-		if !errors.Is(err, topic.ErrNotReady) && !errors.Is(err, topic.ErrConsumerClosed) {
+		if !errors.Is(err, refusal.ErrNotReady) && !errors.Is(err, refusal.ErrConsumerClosed) {
 			t.manager.log.Warn("replicator cannot read, and will try again", "topic", t.name.String(), "cluster", r.peer.name, "reason", err)
 		}
 		t.exec.PostFunc(func() { t.exec.After(time.Second, executor.Func(func() { t.subscribe(r) })) })

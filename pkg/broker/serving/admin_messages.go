@@ -14,6 +14,8 @@ import (
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/storage/ledger"
@@ -81,7 +83,7 @@ func (m *Messages) ReadEntry(ctx context.Context, name naming.TopicName, ledgerI
 	case err != nil:
 		return StoredEntry{}, err
 	case verdict == txnbuffer.Trimmed:
-		return StoredEntry{}, fmt.Errorf("%s of %s: %w", at, name, topic.ErrNoEntry)
+		return StoredEntry{}, fmt.Errorf("%s of %s: %w", at, name, refusal.ErrNoEntry)
 	case verdict == txnbuffer.Marker:
 		return parseHidden(payload, StoredEntry{})
 	case verdict == txnbuffer.IsAborted || !readable:
@@ -132,7 +134,7 @@ func (m *Messages) FindInBacklog(ctx context.Context, name naming.TopicName, sub
 	}
 	return m.findEntry(ctx, name, func(lt *Loaded, done func(ledger.Position, error)) {
 		lt.Topic.Subscriptions().FindInBacklog(subscription, n, func(p ledger.Position, err error) {
-			if !errors.Is(err, topic.ErrNoSubscription) || !lt.policies.Load().AutoSubscriptionCreation.Allow {
+			if !errors.Is(err, refusal.ErrNoSubscription) || !lt.policies.Load().AutoSubscriptionCreation.Allow {
 				done(p, err)
 				return
 			}
@@ -169,7 +171,7 @@ func (m *Messages) View(ctx context.Context, name naming.TopicName) (managedledg
 
 // LastMessage returns where a topic ends.
 func (m *Messages) LastMessage(ctx context.Context, name naming.TopicName) (MessagePosition, error) {
-	last, err := onTopic(ctx, m.caller, name, func(lt *Loaded, done func(topic.LastMessage, error)) { lt.Topic.Finder().LastMessage(done) })
+	last, err := onTopic(ctx, m.caller, name, func(lt *Loaded, done func(subscription.LastMessage, error)) { lt.Topic.Finder().LastMessage(done) })
 	return MessagePosition{MessageID: IDAt(last.Position), BatchIndex: last.BatchIndex}, err
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/topic"
 )
 
@@ -120,8 +121,8 @@ func (s *Subscriptions) ResetToTime(ctx context.Context, name naming.TopicName, 
 }
 
 // AnalyzeBacklog counts the messages of a backlog from a position, within a time limit.
-func (s *Subscriptions) AnalyzeBacklog(ctx context.Context, name naming.TopicName, subscription string, from MessagePosition, within time.Duration) (topic.Analysis, error) {
-	return onTopic(ctx, s.caller, name, func(lt *Loaded, done func(topic.Analysis, error)) {
-		lt.Topic.Subscriptions().Analyze(subscription, from.inTopic().Position, within, done)
+func (s *Subscriptions) AnalyzeBacklog(ctx context.Context, name naming.TopicName, sub string, from MessagePosition, within time.Duration) (subscription.Analysis, error) {
+	return onTopic(ctx, s.caller, name, func(lt *Loaded, done func(subscription.Analysis, error)) {
+		lt.Topic.Subscriptions().Analyze(sub, from.inTopic().Position, within, done)
 	})
 }

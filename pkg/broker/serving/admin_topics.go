@@ -12,7 +12,9 @@ import (
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 	"geminga/pkg/sys/jobs"
@@ -131,8 +133,8 @@ func (t *Topics) Compact(ctx context.Context, name naming.TopicName) error {
 }
 
 // Compactions returns the state and results of a topic's compactions.
-func (t *Topics) Compactions(ctx context.Context, name naming.TopicName) (topic.CompactionStats, error) {
-	return onTopic(ctx, t.caller, name, func(lt *Loaded, done func(topic.CompactionStats, error)) {
+func (t *Topics) Compactions(ctx context.Context, name naming.TopicName) (topicstats.Compaction, error) {
+	return onTopic(ctx, t.caller, name, func(lt *Loaded, done func(topicstats.Compaction, error)) {
 		done(lt.Topic.Compaction().Stats(), nil)
 	})
 }
@@ -154,7 +156,7 @@ func (t *Topics) CheckBacklogQuotas(ctx context.Context) error {
 	for range all {
 		select {
 		case err := <-results:
-			if !errors.Is(err, topic.ErrNotReady) {
+			if !errors.Is(err, refusal.ErrNotReady) {
 				errs = append(errs, err)
 			}
 		case <-ctx.Done():
@@ -165,9 +167,9 @@ func (t *Topics) CheckBacklogQuotas(ctx context.Context) error {
 }
 
 // TopicStats returns the figures of a topic that exists and that this broker serves; it is opened if need be.
-func (t *Topics) TopicStats(ctx context.Context, name naming.TopicName) (topic.Stats, error) {
-	return onTopic(ctx, t.caller, name, func(lt *Loaded, done func(topic.Stats, error)) {
-		lt.Topic.Stats(topic.StatsOptions{}, func(st *topic.Stats) { done(*st, nil) })
+func (t *Topics) TopicStats(ctx context.Context, name naming.TopicName) (topicstats.Topic, error) {
+	return onTopic(ctx, t.caller, name, func(lt *Loaded, done func(topicstats.Topic, error)) {
+		lt.Topic.Stats(topicstats.Options{}, func(st *topicstats.Topic) { done(*st, nil) })
 	})
 }
 
@@ -175,9 +177,9 @@ func (t *Topics) TopicStats(ctx context.Context, name naming.TopicName) (topic.S
 const lastPublishTimeout = time.Second
 
 // StatsOf is TopicStats with options.
-func (t *Topics) StatsOf(ctx context.Context, name naming.TopicName, o topic.StatsOptions) (*topic.Stats, error) {
-	return onTopic(ctx, t.caller, name, func(lt *Loaded, done func(*topic.Stats, error)) {
-		gather := executor.Func(sync.OnceFunc(func() { lt.Stats(o, func(st *topic.Stats) { done(st, nil) }) }))
+func (t *Topics) StatsOf(ctx context.Context, name naming.TopicName, o topicstats.Options) (*topicstats.Topic, error) {
+	return onTopic(ctx, t.caller, name, func(lt *Loaded, done func(*topicstats.Topic, error)) {
+		gather := executor.Func(sync.OnceFunc(func() { lt.Stats(o, func(st *topicstats.Topic) { done(st, nil) }) }))
 		timer := lt.Exec.After(lastPublishTimeout, gather)
 		lt.Topic.LoadLastPublishTime(func() {
 			timer.Stop()

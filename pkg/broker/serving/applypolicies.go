@@ -59,24 +59,24 @@ func (lt *Loaded) options(p *policy.Policies) topic.Options {
 		}
 	}
 	limit(&o.MaxProducersPerTopic, p.MaxProducers, 0)
-	limit(&o.MaxConsumersPerTopic, p.MaxConsumers, 0)
-	limit(&o.MaxConsumersPerSubscription, p.MaxConsumersPerSubscription, 0)
+	limit(&o.Subscriptions.MaxConsumersPerTopic, p.MaxConsumers, 0)
+	limit(&o.Subscriptions.MaxConsumersPerSubscription, p.MaxConsumersPerSubscription, 0)
 	limit(&o.MaxSubscriptionsPerTopic, p.MaxSubscriptions, 0)
-	limit(&o.MaxUnackedMessagesPerConsumer, p.MaxUnackedPerConsumer, -1)
-	limit(&o.MaxUnackedMessagesPerSubscription, p.MaxUnackedPerSubscription, -1)
+	limit(&o.Subscriptions.MaxUnackedMessagesPerConsumer, p.MaxUnackedPerConsumer, -1)
+	limit(&o.Subscriptions.MaxUnackedMessagesPerSubscription, p.MaxUnackedPerSubscription, -1)
 	if bytes := p.CompactionThreshold; bytes != nil {
 		o.CompactionThreshold = *bytes
 	}
 	lt.setKafkaOptions(&o, p)
 	lt.setDispatchRates(&o, p)
 	if d := p.DelayedDelivery; d != nil {
-		o.DelayedDeliveryDisabled = !d.Active
-		o.DelayedDeliveryTickTime = cmp.Or(policy.Duration(d.TickMillis, time.Millisecond), o.DelayedDeliveryTickTime)
+		o.Subscriptions.DelayedDeliveryDisabled = !d.Active
+		o.Subscriptions.DelayedDeliveryTickTime = cmp.Or(policy.Duration(d.TickMillis, time.Millisecond), o.Subscriptions.DelayedDeliveryTickTime)
 	}
 	if seconds := p.DeduplicationInterval; seconds != nil { // 0: only by the number of entries
-		o.BrokerDeduplicationSnapshotInterval = cmp.Or(time.Duration(*seconds)*time.Second, math.MaxInt64)
+		o.Dedup.SnapshotInterval = cmp.Or(time.Duration(*seconds)*time.Second, math.MaxInt64)
 	}
-	o.BrokerDeduplicationEnabled = lt.deduplicates
+	o.Dedup.Enabled = lt.deduplicates
 	lt.setBacklogRules(&o.Backlog, p)
 	return o
 }

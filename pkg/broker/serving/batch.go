@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/entryformat"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/topic"
 )
 
@@ -47,7 +48,7 @@ func (p *Producer) Add(loop int, now time.Time, m *topic.Message, meta *entryfor
 	added = &b.messages[len(b.messages)-1]
 	added.Producer, added.Refused = p.InTopic, refusalOf(lt.policies.Load(), meta, len(m.Payload.Data))
 	if lt.tooLargeToReplicate(meta, len(m.Payload.Data)) {
-		added.Refused = topic.TooLargeToReplicate
+		added.Refused = refusal.TooLargeToReplicate
 	}
 	return added, first
 }

@@ -11,7 +11,7 @@ import (
 	"geminga/pkg/messaging/compaction"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/managedledger"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/jobs"
@@ -93,7 +93,7 @@ func (lt *Loaded) compact(limit func() ledger.Position) error {
 }
 
 // compactInRounds compacts at least what is stored now, within the bounds.
-func (lt *Loaded) compactInRounds(log *managedledger.ManagedLedger, b compactionBounds) (work topic.CompactionWork, _ error) {
+func (lt *Loaded) compactInRounds(log *managedledger.ManagedLedger, b compactionBounds) (work topicstats.CompactionWork, _ error) {
 	if b.limit == ledger.Earliest && log.Compacted() == nil {
 		return work, nil
 	}
@@ -127,7 +127,7 @@ type compactionRun struct {
 	store     *managedledger.Compaction
 	offsets   offsetStamper
 	lastIndex int32
-	work      *topic.CompactionWork
+	work      *topicstats.CompactionWork
 	noted     ledger.Position // the last entry of the first pass
 	full      bool            // the round ends there, before the log does
 }

@@ -9,8 +9,9 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/schema"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/sys/executor"
@@ -32,14 +33,14 @@ func checkSubscription(name string, properties map[string]string) error {
 		return err
 	}
 	if stored, _ := json.Marshal(properties); len(stored) > maxSubscriptionProperties {
-		return fmt.Errorf("subscription properties of %d bytes, more than %d: %w", len(stored), maxSubscriptionProperties, topic.ErrNotAllowed)
+		return fmt.Errorf("subscription properties of %d bytes, more than %d: %w", len(stored), maxSubscriptionProperties, refusal.ErrNotAllowed)
 	}
 	return nil
 }
 
 // ConsumerRequest asks for a consumer on a topic, which is opened if need be.
 type ConsumerRequest struct {
-	topic.SubscribeRequest
+	subscription.Request
 	Topic       naming.TopicName
 	CreateTopic bool // if the policies allow it
 	Client      Client
@@ -54,8 +55,8 @@ func (r *ConsumerRequest) check() error {
 	switch {
 	case len(r.ConsumerName) > MaxClientName:
 		return fmt.Errorf("consumer of %d bytes: %w", len(r.ConsumerName), ErrBadName)
-	case r.ReadCompacted && r.Type != topic.Exclusive && r.Type != topic.Failover:
-		return fmt.Errorf("readCompacted on a %s subscription: %w", r.Type, topic.ErrNotAllowed)
+	case r.ReadCompacted && r.Type != subscription.Exclusive && r.Type != subscription.Failover:
+		return fmt.Errorf("readCompacted on a %s subscription: %w", r.Type, refusal.ErrNotAllowed)
 	}
 	return checkSubscription(r.Subscription, r.Properties)
 }
@@ -63,7 +64,7 @@ func (r *ConsumerRequest) check() error {
 // Consumer is a consumer that has passed all checks.
 type Consumer struct {
 	Loaded  *Loaded
-	InTopic *topic.Consumer
+	InTopic *subscription.Consumer
 
 	request *ConsumerRequest
 	done    func(*Consumer, error)
@@ -92,7 +93,7 @@ func (ts *Registry) Subscribe(r *ConsumerRequest, done func(*Consumer, error)) {
 func (k *Consumer) awaitSubscribeRate() {
 	lt, r := k.Loaded, k.request
 	if r.Client.Gone() {
-		k.done(nil, topic.ErrConsumerClosed)
+		k.done(nil, refusal.ErrConsumerClosed)
 	} else if wait := lt.subscribes.pass(subscriber{r.Host, r.ConsumerName, r.ConsumerID}, lt.subscribeRate(), time.Now()); wait > 0 {
 		lt.Exec.After(wait, executor.Func(k.awaitSubscribeRate))
 	} else {
@@ -116,9 +117,9 @@ func (k *Consumer) checkSchema() {
 func (k *Consumer) register(probed bool) {
 	lt, r := k.Loaded, k.request
 	r.Existing, r.Schema = !lt.policies.Load().AutoSubscriptionCreation.Allow, nil
-	lt.Topic.Subscribe(r.SubscribeRequest, func(t *topic.Consumer, err error) {
-		full := errors.Is(err, topic.ErrTooManyConsumers)
-		taken := full || errors.Is(err, topic.ErrConsumerBusy) || errors.Is(err, topic.ErrConsumerAssign) || errors.Is(err, topic.ErrTypeMismatch)
+	lt.Topic.Subscribe(r.Request, func(t *subscription.Consumer, err error) {
+		full := errors.Is(err, refusal.ErrTooManyConsumers)
+		taken := full || errors.Is(err, refusal.ErrConsumerBusy) || errors.Is(err, refusal.ErrConsumerAssign) || errors.Is(err, refusal.ErrTypeMismatch)
 		switch {
 		case taken && !probed:
 			lt.retryIfGone(lt.clients.consumerConns(r.Subscription, full), r.Client, func() { k.register(true) }, func() { k.done(nil, err) })

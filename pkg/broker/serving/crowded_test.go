@@ -13,7 +13,7 @@ import (
 func TestTooManyConsumers(t *testing.T) {
 	s, _ := brokertest.Start(t, func(o *brokertest.Options) {
 		o.ConnectionLivenessCheckTimeout = 100 * time.Millisecond
-		o.Topic.MaxConsumersPerTopic, o.Topic.MaxSubscriptionsPerTopic = 1, 2
+		o.Topic.Subscriptions.MaxConsumersPerTopic, o.Topic.MaxSubscriptionsPerTopic = 1, 2
 	})
 	old, next := brokertest.Connect(t, s), brokertest.Connect(t, s)
 	old.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "a", Id: 1})

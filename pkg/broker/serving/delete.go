@@ -11,6 +11,7 @@ import (
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/topic"
 )
 
@@ -24,7 +25,7 @@ func (ts *Registry) deletions(text string) *atomic.Int64 {
 // requests for it wait meanwhile, and may then create a new one.
 func (ts *Registry) deleteTopic(lt *Loaded, force bool, done func(error)) {
 	if !force && lt.Topic.InUse() {
-		done(fmt.Errorf("%s: %w", lt.FullName, topic.ErrInUse))
+		done(fmt.Errorf("%s: %w", lt.FullName, refusal.ErrInUse))
 		return
 	}
 	ts.mu.Lock()

@@ -18,6 +18,7 @@ import (
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/sys/eventloop"
@@ -37,7 +38,7 @@ func TestDeleteTopic(t *testing.T) {
 	p.Publish(1, 0, "gone")
 	p.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Id: 7})
 	n := brokertest.Parse(t, brokertest.Name(1))
-	brokertest.Steps(t, d.Topics.DeleteTopic(ctx, n, false), topic.ErrInUse, d.Topics.DeleteTopic(ctx, n, true), nil)
+	brokertest.Steps(t, d.Topics.DeleteTopic(ctx, n, false), refusal.ErrInUse, d.Topics.DeleteTopic(ctx, n, true), nil)
 	told := []pulsarpb.BaseCommand_Type{}
 	for range 2 {
 		cmd, _, err := p.Frame()
@@ -219,7 +220,7 @@ func TestDeletePartitions(t *testing.T) {
 	p.Producer(n.WithPartition(1).String(), 1, "")
 	brokertest.Steps(t,
 		d.Topics.DeleteTopic(ctx, n, true), catalog.ErrPartitioned,
-		remove(false), topic.ErrInUse,
+		remove(false), refusal.ErrInUse,
 		remove(true), nil,
 		remove(true), catalog.ErrNoSuchTopic,
 	)
@@ -277,9 +278,9 @@ func TestSubscriptionsOfAdministrators(t *testing.T) {
 		t.Errorf("%q, %v", got, err)
 	}
 	brokertest.Steps(t,
-		d.Subscriptions.DeleteSubscription(ctx, n, "a", false), topic.ErrConsumerBusy,
+		d.Subscriptions.DeleteSubscription(ctx, n, "a", false), refusal.ErrConsumerBusy,
 		d.Subscriptions.DeleteSubscription(ctx, n, "a", true), nil,
-		d.Subscriptions.DeleteSubscription(ctx, n, "a", true), topic.ErrNoSubscription,
+		d.Subscriptions.DeleteSubscription(ctx, n, "a", true), refusal.ErrNoSubscription,
 		d.Subscriptions.DeleteSubscription(ctx, brokertest.Parse(t, brokertest.Name(2)), "a", true), catalog.ErrNoSuchTopic,
 	)
 	p.Expect(pulsarpb.BaseCommand_CLOSE_CONSUMER)
@@ -324,7 +325,7 @@ func TestDeleteWhileTopicsAreMade(t *testing.T) {
 		t.Errorf("%+v, %v", e, err)
 	}
 	_, err = d.Messages.ReadEntry(ctx, n, int64(id.GetLedgerId()), 1)
-	brokertest.Steps(t, err, topic.ErrNoEntry)
+	brokertest.Steps(t, err, refusal.ErrNoEntry)
 	_, err = d.Messages.ReadEntry(ctx, brokertest.Parse(t, brokertest.Name(2)), 0, 0)
 	brokertest.Steps(t, err, catalog.ErrNoSuchTopic)
 }

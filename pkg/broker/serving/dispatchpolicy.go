@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/policy"
+	"geminga/pkg/messaging/ratelimit"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/sys/executor"
 )
@@ -13,26 +14,26 @@ import (
 func (lt *Loaded) setDispatchRates(o *topic.Options, p *policy.Policies) {
 	cluster := lt.topics.opts.ClusterName
 	if r := p.DispatchRate[cluster]; r != nil {
-		o.DispatchRatePerTopic = lt.dispatchRate(r)
+		o.Subscriptions.DispatchRatePerTopic = lt.dispatchRate(r)
 	}
 	if r := p.SubscriptionDispatchRate[cluster]; r != nil {
-		o.DispatchRatePerSubscription = lt.dispatchRate(r)
+		o.Subscriptions.DispatchRatePerSubscription = lt.dispatchRate(r)
 	}
 	if r := p.ReplicatorDispatchRate[cluster]; r != nil {
-		o.DispatchRatePerReplicator = lt.dispatchRate(r)
+		o.Subscriptions.DispatchRatePerReplicator = lt.dispatchRate(r)
 	}
 	if len(p.NamedDispatchRate) > 0 {
-		rates := topic.RatesByName{}
+		rates := ratelimit.ByName{}
 		for name, r := range p.NamedDispatchRate {
 			if r != nil {
 				rates[name] = lt.dispatchRate(r)
 			}
 		}
-		o.DispatchRateOf = &rates
+		o.Subscriptions.DispatchRateOf = &rates
 	}
 }
 
-func (lt *Loaded) dispatchRate(r *policy.DispatchRate) topic.MaxRate {
+func (lt *Loaded) dispatchRate(r *policy.DispatchRate) ratelimit.Rate {
 	seconds := int64(max(1, r.Seconds))
 	var published Rate
 	if r.Relative {
@@ -44,7 +45,7 @@ func (lt *Loaded) dispatchRate(r *policy.DispatchRate) topic.MaxRate {
 		}
 		return min(n, math.MaxInt64/2) + published*seconds
 	}
-	return topic.MaxRate{Messages: limit(r.Messages, published.Messages), Bytes: limit(r.Bytes, published.Bytes), Period: time.Duration(seconds) * time.Second}
+	return ratelimit.Rate{Messages: limit(r.Messages, published.Messages), Bytes: limit(r.Bytes, published.Bytes), Period: time.Duration(seconds) * time.Second}
 }
 
 // publishMeter measures what was published to a topic in the last second, only while a dispatch rate is relative to that.

@@ -10,6 +10,7 @@ import (
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/sys/executor"
 	"geminga/pkg/sys/jobs"
 )
@@ -80,8 +81,8 @@ func (t *Traffic) Add(messages, bytes int64) {
 }
 
 // Stats adds what the broker knows of the topic. On its executor.
-func (lt *Loaded) Stats(o topic.StatsOptions, done func(*topic.Stats)) {
-	lt.Topic.Stats(o, func(st *topic.Stats) {
+func (lt *Loaded) Stats(o topicstats.Options, done func(*topicstats.Topic)) {
+	lt.Topic.Stats(o, func(st *topicstats.Topic) {
 		_, st.OwnerBroker, _ = strings.Cut(lt.topics.owners.Self().Web().Any(), "://")
 		st.PublishRateLimitedTimes = lt.RateLimited.Load()
 		done(st)

@@ -14,6 +14,7 @@ import (
 	"geminga/pkg/messaging/numbering"
 	"geminga/pkg/messaging/offsetlog"
 	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/jobs"
 )
@@ -95,7 +96,7 @@ func (lt *Loaded) countOlder(log *managedledger.ManagedLedger, nextIndex int64) 
 	counter.KeepIndexes(nextIndex)
 	if log.Compacted() != nil {
 		c := compactionRun{
-			loaded: lt, keys: compaction.New(true, compaction.KeysPerRound), lastIndex: -1, work: &topic.CompactionWork{},
+			loaded: lt, keys: compaction.New(true, compaction.KeysPerRound), lastIndex: -1, work: &topicstats.CompactionWork{},
 			offsets: offsetStamper{earlier: counter.Table(scan), counter: counter, firstInLog: log.First()},
 		}
 		if err := c.run(log, ledger.Earliest); err != nil {

@@ -16,7 +16,10 @@ import (
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
+	"geminga/pkg/messaging/ratelimit"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/messaging/txn"
 	"geminga/pkg/sys/executor"
 	"geminga/pkg/sys/jobs"
@@ -60,7 +63,7 @@ type DynamicOptions struct {
 // New starts the executors of topics and subscriptions; StopExecutors ends them.
 func New(o Options, meta *metastore.Store, records *catalog.Catalog, owners *ownership.Owners, life *lifecycle.State) (*Registry, error) {
 	ledgers, err := managedledger.NewMetrics(o.MeterProvider)
-	topics, badTopics := topic.NewMetrics(o.MeterProvider)
+	topics, badTopics := topicstats.NewMetrics(o.MeterProvider)
 	cache, badCache := managedledger.NewCache(o.Cache)
 	if err := cmp.Or(err, badTopics, badCache); err != nil {
 		return nil, err
@@ -80,7 +83,7 @@ func New(o Options, meta *metastore.Store, records *catalog.Catalog, owners *own
 		LedgerOptions: o.Ledger,
 		Subscriptions: executor.NewPool(executor.Options{Name: "subscription", Threads: o.ExecutorThreads}),
 		Names:         topic.NewNameSource(o.ClusterName + "-" + me.ID + "-" + me.Incarnation),
-		Unacked:       topic.NewUnackedLimit(o.Topic),
+		Unacked:       subscription.NewUnackedLimit(o.Topic.Subscriptions),
 		Verify:        o.Verify,
 		Logger:        o.Logger,
 		Metrics:       topics,
@@ -95,7 +98,7 @@ func New(o Options, meta *metastore.Store, records *catalog.Catalog, owners *own
 // Reconfigure puts options in force, in topics that are open and in those to come.
 func (ts *Registry) Reconfigure(o DynamicOptions) {
 	if before := ts.dynamic.Swap(&o); before != nil && before.Topic != o.Topic {
-		ts.TopicEnv.Unacked.Set(o.Topic)
+		ts.TopicEnv.Unacked.Set(o.Topic.Subscriptions)
 	}
 	ts.Openings.SetLimit(o.MaxLoads)
 	ts.TopicEnv.Ledger.Cache.SetCopyEntries(o.CopyEntries)
@@ -123,7 +126,7 @@ func (ts *Registry) OptionsAsPolicies() policy.Policies {
 	now, rules, cluster := ts.dynamic.Load(), ts.catalog.Rules(), ts.opts.ClusterName
 	o, publish, subscribe := &now.Topic, now.PublishRate, now.SubscribeRate
 	limit := func(n int) *int32 { return new(int32(max(0, n))) }
-	dispatch := func(r topic.MaxRate) map[string]*policy.DispatchRate {
+	dispatch := func(r ratelimit.Rate) map[string]*policy.DispatchRate {
 		return map[string]*policy.DispatchRate{cluster: {Messages: r.Messages, Bytes: r.Bytes, Seconds: 1}}
 	}
 	inactive := &policy.InactiveTopics{Mode: policy.WithoutSubscriptions, Seconds: int32(rules.InactiveAfter.Seconds()), Delete: rules.DeleteInactive}
@@ -136,15 +139,15 @@ func (ts *Registry) OptionsAsPolicies() policy.Policies {
 
 		PublishRate:   map[string]*policy.PublishRate{cluster: {Messages: publish.Messages, Bytes: publish.Bytes}},
 		SubscribeRate: map[string]*policy.SubscribeRate{cluster: {Times: int32(subscribe.Times), Seconds: int32(subscribe.Period.Seconds())}},
-		DispatchRate:  dispatch(o.DispatchRatePerTopic), SubscriptionDispatchRate: dispatch(o.DispatchRatePerSubscription),
-		ReplicatorDispatchRate: dispatch(o.DispatchRatePerReplicator),
+		DispatchRate:  dispatch(o.Subscriptions.DispatchRatePerTopic), SubscriptionDispatchRate: dispatch(o.Subscriptions.DispatchRatePerSubscription),
+		ReplicatorDispatchRate: dispatch(o.Subscriptions.DispatchRatePerReplicator),
 
-		MaxProducers: limit(o.MaxProducersPerTopic), MaxConsumers: limit(o.MaxConsumersPerTopic),
-		MaxConsumersPerSubscription: limit(o.MaxConsumersPerSubscription), MaxSubscriptions: limit(o.MaxSubscriptionsPerTopic),
-		MaxUnackedPerConsumer: limit(o.MaxUnackedMessagesPerConsumer), MaxUnackedPerSubscription: limit(o.MaxUnackedMessagesPerSubscription),
+		MaxProducers: limit(o.MaxProducersPerTopic), MaxConsumers: limit(o.Subscriptions.MaxConsumersPerTopic),
+		MaxConsumersPerSubscription: limit(o.Subscriptions.MaxConsumersPerSubscription), MaxSubscriptions: limit(o.MaxSubscriptionsPerTopic),
+		MaxUnackedPerConsumer: limit(o.Subscriptions.MaxUnackedMessagesPerConsumer), MaxUnackedPerSubscription: limit(o.Subscriptions.MaxUnackedMessagesPerSubscription),
 
-		DeduplicationInterval: new(int32(o.BrokerDeduplicationSnapshotInterval.Seconds())),
-		DelayedDelivery:       &policy.DelayedDelivery{Active: !o.DelayedDeliveryDisabled, TickMillis: o.DelayedDeliveryTickTime.Milliseconds()},
+		DeduplicationInterval: new(int32(o.Dedup.SnapshotInterval.Seconds())),
+		DelayedDelivery:       &policy.DelayedDelivery{Active: !o.Subscriptions.DelayedDeliveryDisabled, TickMillis: o.Subscriptions.DelayedDeliveryTickTime.Milliseconds()},
 	}
 }
 

@@ -8,7 +8,8 @@ import (
 
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/subscription"
 )
 
 // Checks of producers, consumers and messages against the policies.
@@ -23,9 +24,9 @@ func (lt *Loaded) mayProduce(encrypted bool) error {
 	return nil
 }
 
-func (lt *Loaded) maySubscribe(kind topic.SubType) error {
+func (lt *Loaded) maySubscribe(kind subscription.Type) error {
 	if types := lt.policies.Load().SubscriptionTypes; len(types) > 0 && !slices.Contains(types, kind.String()) {
-		return fmt.Errorf("%s subscription on %s, whose subscriptionTypesEnabled are %s: %w", kind, lt.FullName, types, topic.ErrNotAllowed)
+		return fmt.Errorf("%s subscription on %s, whose subscriptionTypesEnabled are %s: %w", kind, lt.FullName, types, refusal.ErrNotAllowed)
 	}
 	return nil
 }
@@ -39,14 +40,14 @@ func (lt *Loaded) subscribeRate() *SubscribeRate {
 
 // refusalOf checks a message against the policies, on its loop. Chunks are as large as the broker's limit allows, so the
 // topic's maxMessageSize does not apply to them.
-func refusalOf(p *policy.Policies, m *entryformat.Metadata, size int) topic.Refusal {
+func refusalOf(p *policy.Policies, m *entryformat.Metadata, size int) refusal.Reason {
 	switch delay, most := p.DelayedDelivery, p.MaxMessageSize; {
 	case p.EncryptionRequired && !m.Encrypted:
-		return topic.NotEncrypted
+		return refusal.NotEncrypted
 	case most != nil && *most > 0 && size > int(*most) && m.Chunks == 0:
-		return topic.TooLarge
+		return refusal.TooLarge
 	case m.DeliverAt > 0 && delay != nil && delay.Active && delay.MaxMillis > 0 && m.DeliverAt-int64(m.PublishTime) > delay.MaxMillis:
-		return topic.TooLate
+		return refusal.TooLate
 	}
 	return 0
 }

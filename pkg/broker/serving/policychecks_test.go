@@ -31,7 +31,7 @@ func TestRefusedMessagesKeepTheirPlace(t *testing.T) {
 		"encrypted":                {EncryptionRequired: true},
 	} {
 		for _, topic := range []string{"t", "non-persistent://public/default/t"} {
-			brokertest.OnStage(t, func(o *brokertest.Options) { o.Topic.BrokerDeduplicationEnabled, o.Topic.AppendIndex = true, true }, func(g *brokertest.Stage) {
+			brokertest.OnStage(t, func(o *brokertest.Options) { o.Topic.Dedup.Enabled, o.Topic.AppendIndex = true, true }, func(g *brokertest.Stage) {
 				g.Producer(topic, 2, "")
 				g.Subscribe(brokertest.Subscribing{Topic: topic, Name: "s", Id: 7})
 				reader := g.Join()
@@ -74,7 +74,9 @@ func TestDispatchRatePolicies(t *testing.T) {
 		{policy.Policies{SubscriptionDispatchRate: rate("here", relative), NamedDispatchRate: rate("s", slow)}, 30},
 		{policy.Policies{NamedDispatchRate: rate("other", slow)}, 120},
 	} {
-		brokertest.OnStage(t, func(o *brokertest.Options) { o.ClusterName, o.Topic.DispatchRatePerSubscription.Messages = "here", 2 }, func(g *brokertest.Stage) {
+		brokertest.OnStage(t, func(o *brokertest.Options) {
+			o.ClusterName, o.Topic.Subscriptions.DispatchRatePerSubscription.Messages = "here", 2
+		}, func(g *brokertest.Stage) {
 			consumer := g.Join()
 			_ = consumer.Conn.SetDeadline(time.Time{})
 			consumer.Subscribe(brokertest.Subscribing{Topic: brokertest.Name(1), Name: "s", Id: 1})
@@ -153,7 +155,7 @@ func TestMaxTopicsHoldsForCreationsAtOnce(t *testing.T) {
 }
 
 func TestSnapshotIntervalPolicy(t *testing.T) {
-	brokertest.OnStage(t, func(o *brokertest.Options) { o.Topic.BrokerDeduplicationEnabled = true }, func(g *brokertest.Stage) {
+	brokertest.OnStage(t, func(o *brokertest.Options) { o.Topic.Dedup.Enabled = true }, func(g *brokertest.Stage) {
 		for i, seconds := range []int32{3600, 0, 5} {
 			setPolicies(g, policy.Policies{DeduplicationInterval: &seconds})
 			brokertest.Elapse(10 * time.Minute)

@@ -7,6 +7,7 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/schema"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/security/auth"
@@ -137,7 +138,7 @@ func (p *Producer) register(probed bool) {
 	r.Schema = nil // it may be large
 	lt.Topic.AddProducer(r.ProducerRequest, func(t *topic.Producer, last int64, err error) {
 		switch {
-		case (errors.Is(err, topic.ErrProducerBusy) || errors.Is(err, topic.ErrProducerFenced)) && !probed:
+		case (errors.Is(err, refusal.ErrProducerBusy) || errors.Is(err, refusal.ErrProducerFenced)) && !probed:
 			lt.retryIfGone(lt.clients.producerConns(r.Name, lt.Topic.ExclusiveProducer()), r.Client, func() { p.register(true) }, func() { p.done(err) })
 		case err != nil:
 			p.done(err)

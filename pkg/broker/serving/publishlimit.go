@@ -7,11 +7,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/ratelimit"
 )
 
 // Rate bounds what is published per second; 0: not bounded.
-type Rate = topic.MaxRate
+type Rate = ratelimit.Rate
 
 // maxWoken is how many connections are woken at a time if only bytes are limited.
 const maxWoken = 16
@@ -30,7 +30,7 @@ type PublishLimit struct {
 	on atomic.Bool // false: no limit, nothing else is looked at
 	mu struct {
 		sync.Mutex
-		rate   topic.RateLimit
+		rate   ratelimit.Limit
 		queue  []Waiter
 		timer  *time.Timer
 		armed  bool

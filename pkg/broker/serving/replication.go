@@ -11,6 +11,7 @@ import (
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/offsetlog"
 	"geminga/pkg/messaging/policy"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/replication"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/security/authz"
@@ -87,7 +88,7 @@ func (p *Producer) admitReplicator(from, to string) {
 	lt, r, ts := p.Loaded, p.request, p.Loaded.topics
 	log, fromGeminga := r.Metadata[replication.KeyLog]
 	if own := ts.opts.ClusterName; fromGeminga && to != own {
-		p.done(fmt.Errorf("the addresses of the cluster %q are those of the cluster %q: %w", to, own, topic.ErrNotAllowed))
+		p.done(fmt.Errorf("the addresses of the cluster %q are those of the cluster %q: %w", to, own, refusal.ErrNotAllowed))
 		return
 	}
 	ordinary := func(err error) {

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 
 	"geminga/pkg/broker"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/bubble"
 	"geminga/rpc/pulsarpb"
@@ -24,7 +24,7 @@ func (topicSettings) Dynamic() []string { return []string{"unacked"} }
 func (topicSettings) With(stored map[string]string) (o broker.Options, values map[string]string, err error) {
 	values = map[string]string{"unacked": "2"}
 	maps.Copy(values, stored)
-	o.Topic.MaxUnackedMessagesPerConsumer, err = strconv.Atoi(values["unacked"])
+	o.Topic.Subscriptions.MaxUnackedMessagesPerConsumer, err = strconv.Atoi(values["unacked"])
 	return o, values, err
 }
 
@@ -104,9 +104,9 @@ func TestTopicSettingsArrive(t *testing.T) {
 
 // unackedOf is how many messages the consumers of a topic have not acknowledged.
 func unackedOf(s *brokertest.Broker, i int) int {
-	got := make(chan topic.Stats, 1)
+	got := make(chan topicstats.Topic, 1)
 	lt := s.Topics.Serving(brokertest.Name(i))
-	lt.Exec.PostFunc(func() { lt.Topic.Stats(topic.StatsOptions{}, func(st *topic.Stats) { got <- *st }) })
+	lt.Exec.PostFunc(func() { lt.Topic.Stats(topicstats.Options{}, func(st *topicstats.Topic) { got <- *st }) })
 	st := <-got
 	n := int64(0)
 	for _, sub := range st.Subscriptions {

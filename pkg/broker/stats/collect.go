@@ -9,7 +9,7 @@ import (
 
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/managedledger"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/observe/series"
 	"geminga/pkg/sys/executor"
 )
@@ -38,7 +38,7 @@ type Stats struct {
 type lastStats struct {
 	meteredTopic
 	asked atomic.Bool // and has not answered: it is not asked again, so nothing piles up behind a stuck executor
-	stats atomic.Pointer[topic.Stats]
+	stats atomic.Pointer[topicstats.Topic]
 }
 
 // snapshot is the figures of a broker at one time.
@@ -52,23 +52,23 @@ type snapshot struct {
 }
 
 type topicRow struct {
-	*topic.Stats
+	*topicstats.Topic
 	loaded *meteredTopic
 }
 
 type subscriptionRow struct {
-	*topic.SubscriptionStats
+	*topicstats.Subscription
 	loaded *meteredTopic
 	name   string
 }
 
 type consumerRow struct {
-	*topic.ConsumerStats
+	*topicstats.Consumer
 	of *subscriptionRow
 }
 
 type producerRow struct {
-	*topic.PublisherStats
+	*topicstats.Publisher
 	loaded *meteredTopic
 }
 
@@ -131,16 +131,16 @@ func (st *Stats) refreshStats(loaded []*serving.Loaded) {
 		if last == nil {
 			st.serials++
 			last = &lastStats{meteredTopic: meteredTopic{name: lt.Name, fullName: lt.FullName, bundle: lt.Bundle, open: lt, serial: st.serials}}
-			last.stats.Store(&topic.Stats{})
+			last.stats.Store(&topicstats.Topic{})
 		}
 		if all[lt] = last; last.asked.CompareAndSwap(false, true) {
 			ask = append(ask, lt)
 		}
 	}
 	st.last = all
-	o := topic.StatsOptions{Brief: true, NoPublishers: !st.opts.Metrics.Producers, NoConsumers: !st.opts.Metrics.Consumers}
+	o := topicstats.Options{Brief: true, NoPublishers: !st.opts.Metrics.Producers, NoConsumers: !st.opts.Metrics.Consumers}
 	select {
-	case <-askTopics(ask, o, func(i int, stats *topic.Stats) {
+	case <-askTopics(ask, o, func(i int, stats *topicstats.Topic) {
 		all[ask[i]].stats.Store(stats)
 		all[ask[i]].asked.Store(false)
 	}):
@@ -149,7 +149,7 @@ func (st *Stats) refreshStats(loaded []*serving.Loaded) {
 }
 
 // askTopics calls answer for each topic, on its executor. The channel is closed when all have answered.
-func askTopics(loaded []*serving.Loaded, o topic.StatsOptions, answer func(i int, st *topic.Stats)) <-chan struct{} {
+func askTopics(loaded []*serving.Loaded, o topicstats.Options, answer func(i int, st *topicstats.Topic)) <-chan struct{} {
 	all := make(chan struct{})
 	if len(loaded) == 0 {
 		close(all)
@@ -159,7 +159,7 @@ func askTopics(loaded []*serving.Loaded, o topic.StatsOptions, answer func(i int
 	ask = func(indexes []int) {
 		n := min(len(indexes), topicsPerTask)
 		for _, i := range indexes[:n] {
-			loaded[i].Stats(o, func(st *topic.Stats) {
+			loaded[i].Stats(o, func(st *topicstats.Topic) {
 				if answer(i, st); answered.Add(1) == int64(len(loaded)) {
 					close(all)
 				}

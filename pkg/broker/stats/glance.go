@@ -8,17 +8,17 @@ import (
 	"geminga/pkg/broker/balancer"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 )
 
 // OpenTopics calls visit with the brief stats of each topic that is open here and that keep accepts, in no order. The stats are nil if the
 // topic does not answer in time.
-func (st *Stats) OpenTopics(keep func(naming.TopicName) bool, visit func(*serving.Loaded, *topic.Stats)) {
+func (st *Stats) OpenTopics(keep func(naming.TopicName) bool, visit func(*serving.Loaded, *topicstats.Topic)) {
 	loaded := slices.DeleteFunc(st.Topics.All(nil), func(lt *serving.Loaded) bool { return !keep(lt.Name) || st.Topics.Serving(lt.FullName) != lt })
-	answers := make([]atomic.Pointer[topic.Stats], len(loaded))
-	o := topic.StatsOptions{Brief: true, NoPublishers: true, NoConsumers: true}
+	answers := make([]atomic.Pointer[topicstats.Topic], len(loaded))
+	o := topicstats.Options{Brief: true, NoPublishers: true, NoConsumers: true}
 	select {
-	case <-askTopics(loaded, o, func(i int, stats *topic.Stats) { answers[i].Store(stats) }):
+	case <-askTopics(loaded, o, func(i int, stats *topicstats.Topic) { answers[i].Store(stats) }):
 	case <-time.After(collectTimeout):
 	}
 	for i, lt := range loaded {

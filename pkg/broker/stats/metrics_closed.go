@@ -9,6 +9,7 @@ import (
 	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/observe/series"
 )
 
@@ -21,7 +22,7 @@ func closedRows(from *Sources, open []*serving.Loaded, most int) (rows []topicRo
 		if t.Summary != nil && t.Summary.Bytes > 0 && !reopened {
 			of := &meteredTopic{name: t.Name, fullName: t.FullName, bundle: t.Bundle, serial: t.Serial}
 			st := statsOfSummary(t.Summary, now)
-			st.AddKafkaReaders(kafkareaders.Stats{Groups: from.Topics.GroupStatsOfClosed(t.Name, t.Summary)}, topic.StatsOptions{})
+			st.AddKafkaReaders(kafkareaders.Stats{Groups: from.Topics.GroupStatsOfClosed(t.Name, t.Summary)}, topicstats.Options{})
 			rows = append(rows, topicRow{st, of})
 		}
 	}
@@ -35,17 +36,17 @@ func closedRows(from *Sources, open []*serving.Loaded, most int) (rows []topicRo
 	return rows
 }
 
-func statsOfSummary(s *topic.Summary, now time.Time) *topic.Stats {
-	st := &topic.Stats{
+func statsOfSummary(s *topic.Summary, now time.Time) *topicstats.Topic {
+	st := &topicstats.Topic{
 		StorageSize: s.Bytes, Activity: &managedledger.Activity{Replicas: s.Replicas}, OldestBacklogMessageAgeSeconds: -1,
-		BacklogQuotaLimitSize: -1, BacklogQuotaLimitTime: -1, Subscriptions: make(map[string]*topic.SubscriptionStats, len(s.Subscriptions)),
+		BacklogQuotaLimitSize: -1, BacklogQuotaLimitTime: -1, Subscriptions: make(map[string]*topicstats.Subscription, len(s.Subscriptions)),
 	}
 	for name, stored := range s.Subscriptions {
-		sub := &topic.SubscriptionStats{
+		sub := &topicstats.Subscription{
 			IsDurable: true, MsgBacklog: stored.Backlog, MsgBacklogNoDelayed: stored.Backlog, BacklogSize: stored.BacklogBytes, BacklogAge: -1,
 		}
 		if stored.Backlog > 0 {
-			sub.BlockedOn, sub.BacklogAge = topic.ReasonNoConsumers, max(0, now.UnixMilli()-stored.OldestStored)/1000
+			sub.BlockedOn, sub.BacklogAge = topicstats.ReasonNoConsumers, max(0, now.UnixMilli()-stored.OldestStored)/1000
 			sub.Stalled = now.Sub(time.UnixMilli(max(stored.IdleSince, stored.OldestStored)))
 		}
 		st.Subscriptions[name] = sub

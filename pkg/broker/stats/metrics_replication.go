@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/observe/series"
 )
 
 // replicatorRow is a topic's traffic with one other cluster.
 type replicatorRow struct {
-	*topic.ReplicatorStats
+	*topicstats.Replicator
 	loaded  *meteredTopic
 	cluster string
 }
@@ -48,14 +49,14 @@ func (r *snapshot) blockedReplicatorRows() (rows []blockedReplicatorRow) {
 }
 
 // ReplicationOfSummary returns what a closed topic has yet to send, by cluster.
-func ReplicationOfSummary(s *topic.Summary, now time.Time) (all map[string]*topic.ReplicatorStats) {
+func ReplicationOfSummary(s *topic.Summary, now time.Time) (all map[string]*topicstats.Replicator) {
 	for cluster, stored := range s.Replicators {
-		r := &topic.ReplicatorStats{Outbound: true, ReplicationBacklog: stored.Backlog, BacklogSize: stored.BacklogBytes}
+		r := &topicstats.Replicator{Outbound: true, ReplicationBacklog: stored.Backlog, BacklogSize: stored.BacklogBytes}
 		if stored.Backlog > 0 {
-			r.BlockedOn, r.ReplicationDelayInSeconds = topic.ReasonClosed, max(0, now.UnixMilli()-stored.OldestStored)/1000
+			r.BlockedOn, r.ReplicationDelayInSeconds = topicstats.ReasonClosed, max(0, now.UnixMilli()-stored.OldestStored)/1000
 		}
 		if all == nil {
-			all = map[string]*topic.ReplicatorStats{}
+			all = map[string]*topicstats.Replicator{}
 		}
 		all[cluster] = r
 	}

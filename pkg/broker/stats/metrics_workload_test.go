@@ -15,7 +15,7 @@ import (
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
@@ -50,7 +50,7 @@ func openConsumer(g *brokertest.Stage, topic, subscription string, permits uint3
 	return p
 }
 
-func statsOf(g *brokertest.Stage, text string, o topic.StatsOptions) *topic.Stats {
+func statsOf(g *brokertest.Stage, text string, o topicstats.Options) *topicstats.Topic {
 	st, err := g.Broker.Services().Topics.StatsOf(g.T.Context(), brokertest.Parse(g.T, text), o)
 	if err != nil {
 		g.T.Fatal(err)
@@ -133,12 +133,12 @@ func TestRatesDoNotDependOnWhoAsks(t *testing.T) {
 				g.Publish(1, i, "x")
 				if brokertest.Elapse(250 * time.Millisecond); (i+1)%every == 0 {
 					scrape().has(map[string]float64{"pulsar_in_messages_total": float64(i + 1)})
-					statsOf(g, brokertest.Name(1), topic.StatsOptions{})
+					statsOf(g, brokertest.Name(1), topicstats.Options{})
 				}
 			}
 			for _, want := range []float64{4, 2, 0} {
 				scrape().has(map[string]float64{"pulsar_rate_in": want})
-				scrape().has(map[string]float64{"pulsar_rate_in": statsOf(g, brokertest.Name(1), topic.StatsOptions{}).MsgRateIn})
+				scrape().has(map[string]float64{"pulsar_rate_in": statsOf(g, brokertest.Name(1), topicstats.Options{}).MsgRateIn})
 				brokertest.Elapse(10 * time.Second)
 			}
 		})
@@ -225,7 +225,7 @@ func TestScrapeDoesNotWaitForAStuckTopic(t *testing.T) {
 
 func TestThrottlesShow(t *testing.T) {
 	const now, limited = "geminga_broker_connection_throttled", "pulsar_broker_connection_rate_limit_count_total"
-	observed(t, func(o *brokertest.Options) { o.Topic.DispatchRatePerSubscription.Messages = 1 }, func(g *brokertest.Stage, scrape func() scraped) {
+	observed(t, func(o *brokertest.Options) { o.Topic.Subscriptions.DispatchRatePerSubscription.Messages = 1 }, func(g *brokertest.Stage, scrape func() scraped) {
 		openConsumer(g, brokertest.Name(1), "s", 1000)
 		g.Broker.Change(func(o *broker.Options) { o.Admission.TopicRate = serving.Rate{Messages: 1} })
 		synctest.Wait()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/rpc/pulsarpb"
 )
@@ -26,7 +27,7 @@ func TestStatsOfAKnownWorkload(t *testing.T) {
 	observed(t, func(*brokertest.Options) {}, func(g *brokertest.Stage, _ func() scraped) {
 		began := time.Now().UnixMilli()
 		c, size := runWorkload(g)
-		st := statsOf(g, brokertest.Name(1), topic.StatsOptions{})
+		st := statsOf(g, brokertest.Name(1), topicstats.Options{})
 		s := st.Subscriptions["s"]
 		figuresOf(g, map[string][2]any{
 			"owner": {st.OwnerBroker, "me:8080"}, "created": {st.TopicCreationTimeStamp, began}, "published": {st.LastPublishTimeStamp, began + 70},
@@ -37,7 +38,7 @@ func TestStatsOfAKnownWorkload(t *testing.T) {
 			"first sent": {s.Consumers[0].FirstMessagesSentTimestamp, began + 7}, "last sent": {s.LastConsumedTimestamp, began + 56},
 			"earliest": {s.EarliestMsgPublishTimeInBacklog, 0}, "quota": {st.BacklogQuotaLimitSize, -1},
 		})
-		st = statsOf(g, brokertest.Name(1), topic.StatsOptions{NoPublishers: true, NoConsumers: true, NoBacklogSize: true, EarliestTime: true})
+		st = statsOf(g, brokertest.Name(1), topicstats.Options{NoPublishers: true, NoConsumers: true, NoBacklogSize: true, EarliestTime: true})
 		s = st.Subscriptions["s"]
 		figuresOf(g, map[string][2]any{
 			"clients": {len(st.Publishers) + len(s.Consumers), 0}, "unacked": {s.UnackedMessages, 3},
@@ -59,7 +60,7 @@ func TestStatsOfAKnownWorkload(t *testing.T) {
 			Type: pulsarpb.BaseCommand_UNSUBSCRIBE.Enum(), Unsubscribe: &pulsarpb.CommandUnsubscribe{ConsumerId: new(uint64(7)), RequestId: c.Id()},
 		})
 		c.Expect(pulsarpb.BaseCommand_SUCCESS)
-		figuresOf(g, map[string][2]any{"delivered, without the subscription": {statsOf(g, brokertest.Name(1), topic.StatsOptions{}).MsgOutCounter, 8}})
+		figuresOf(g, map[string][2]any{"delivered, without the subscription": {statsOf(g, brokertest.Name(1), topicstats.Options{}).MsgOutCounter, 8}})
 	})
 }
 
@@ -69,11 +70,11 @@ func TestStatsWhileBookiesDoNotAnswer(t *testing.T) {
 		brokertest.Steps(g.T, g.Broker.Unload(g.T.Context(), brokertest.Name(1)), nil)
 		g.Join()
 		g.Cluster.Hold(1)
-		st := statsOf(g, brokertest.Name(1), topic.StatsOptions{})
+		st := statsOf(g, brokertest.Name(1), topicstats.Options{})
 		figuresOf(g, map[string][2]any{"backlog": {st.MsgBacklog, 5}, "published": {st.LastPublishTimeStamp, 0}, "age": {st.OldestBacklogMessageAgeSeconds, -1}})
 		g.Cluster.Release(1)
 		synctest.Wait()
-		figuresOf(g, map[string][2]any{"published, by the stored entry": {statsOf(g, brokertest.Name(1), topic.StatsOptions{}).LastPublishTimeStamp, 1}})
+		figuresOf(g, map[string][2]any{"published, by the stored entry": {statsOf(g, brokertest.Name(1), topicstats.Options{}).LastPublishTimeStamp, 1}})
 	})
 }
 
@@ -110,7 +111,7 @@ func TestCompactionShows(t *testing.T) {
 			g.Write(brokertest.FrameWith(g.T, 1, uint64(i), &pulsarpb.MessageMetadata{PartitionKey: &key}, "x"))
 			g.Expect(pulsarpb.BaseCommand_SEND_RECEIPT)
 		}
-		size := statsOf(g, brokertest.Name(1), topic.StatsOptions{}).AverageMsgSize
+		size := statsOf(g, brokertest.Name(1), topicstats.Options{}).AverageMsgSize
 		brokertest.Steps(g.T, g.Broker.Services().Topics.Compact(g.T.Context(), brokertest.Parse(g.T, brokertest.Name(1))), nil)
 		brokertest.Elapse(3 * time.Second)
 		scrape().has(map[string]float64{

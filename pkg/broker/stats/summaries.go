@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"path"
 
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 )
 
 // TopicSummary is a topic in broker-stats/topics.
@@ -24,28 +24,28 @@ type TopicSummary struct {
 	ProducerCount          int     `json:"producerCount"`
 	PendingAddEntriesCount int     `json:"pendingAddEntriesCount"`
 
-	Publishers    []topic.PublisherStats            `json:"publishers"`
+	Publishers    []topicstats.Publisher            `json:"publishers"`
 	Subscriptions map[string]*SubscriptionSummary   `json:"subscriptions"`
-	Replication   map[string]*topic.ReplicatorStats `json:"replication"`
+	Replication   map[string]*topicstats.Replicator `json:"replication"`
 }
 
 // SubscriptionSummary is a subscription in broker-stats/topics.
 type SubscriptionSummary struct {
-	Type              string       `json:"type"`
-	MsgBacklog        int64        `json:"msgBacklog"`
-	BlockedOn         topic.Reason `json:"blockedOn,omitempty"`
-	MsgRateOut        float64      `json:"msgRateOut"`
-	MsgThroughputOut  float64      `json:"msgThroughputOut"`
-	MessageAckRate    float64      `json:"messageAckRate"`
-	MsgRateRedeliver  float64      `json:"msgRateRedeliver"`
-	MsgRateExpired    float64      `json:"msgRateExpired"`
-	MsgDropRate       float64      `json:"msgDropRate"`
-	UnackedMessages   int64        `json:"unackedMessages"`
-	BlockedOnUnacked  bool         `json:"blockedSubscriptionOnUnackedMsgs"`
-	SinceFirstUnacked int64        `json:"numberOfEntriesSinceFirstNotAckedMessage"`
-	Ranges            int          `json:"totalNonContiguousDeletedMessagesRange"`
+	Type              string            `json:"type"`
+	MsgBacklog        int64             `json:"msgBacklog"`
+	BlockedOn         topicstats.Reason `json:"blockedOn,omitempty"`
+	MsgRateOut        float64           `json:"msgRateOut"`
+	MsgThroughputOut  float64           `json:"msgThroughputOut"`
+	MessageAckRate    float64           `json:"messageAckRate"`
+	MsgRateRedeliver  float64           `json:"msgRateRedeliver"`
+	MsgRateExpired    float64           `json:"msgRateExpired"`
+	MsgDropRate       float64           `json:"msgDropRate"`
+	UnackedMessages   int64             `json:"unackedMessages"`
+	BlockedOnUnacked  bool              `json:"blockedSubscriptionOnUnackedMsgs"`
+	SinceFirstUnacked int64             `json:"numberOfEntriesSinceFirstNotAckedMessage"`
+	Ranges            int               `json:"totalNonContiguousDeletedMessagesRange"`
 
-	Consumers []topic.ConsumerStats `json:"consumers"`
+	Consumers []topicstats.Consumer `json:"consumers"`
 }
 
 // TopicSummaries are by namespace, bundle, domain and name.
@@ -55,9 +55,9 @@ type TopicSummaries map[string]map[string]map[string]map[string]*TopicSummary
 func (st *Stats) TopicSummaries(ctx context.Context) (TopicSummaries, error) {
 	loaded := st.Topics.AllServing()
 	summaries := make([]*TopicSummary, len(loaded))
-	o := topic.StatsOptions{Brief: true, NoPublishers: st.opts.Metrics.NoPublisherStats}
+	o := topicstats.Options{Brief: true, NoPublishers: st.opts.Metrics.NoPublisherStats}
 	select {
-	case <-askTopics(loaded, o, func(i int, stats *topic.Stats) { summaries[i] = summarize(stats) }):
+	case <-askTopics(loaded, o, func(i int, stats *topicstats.Topic) { summaries[i] = summarize(stats) }):
 	case <-ctx.Done():
 		return nil, fmt.Errorf("stats of %d topics: %w", len(loaded), ctx.Err())
 	}
@@ -75,7 +75,7 @@ func submap[V any](m map[string]map[string]V, key string) map[string]V {
 	return m[key]
 }
 
-func summarize(st *topic.Stats) *TopicSummary {
+func summarize(st *topicstats.Topic) *TopicSummary {
 	t := &TopicSummary{
 		MsgRateIn: st.MsgRateIn, MsgRateOut: st.MsgRateOut, MsgThroughputIn: st.MsgThroughputIn, MsgThroughputOut: st.MsgThroughputOut,
 		MsgInCount: st.MsgInCounter, BytesInCount: st.BytesInCounter, MsgOutCount: st.MsgOutCounter, BytesOutCount: st.BytesOutCounter,

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/refusal"
 )
 
 // adapter makes an http.HandlerFunc of a function that returns an error. It sets the deadline, parses the names in the
@@ -65,7 +65,7 @@ func (a *adapter) owner(serve topicHandler) http.HandlerFunc {
 func (a *adapter) persistent(serve topicHandler) http.HandlerFunc {
 	return a.topic(func(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
 		if !name.IsPersistent() {
-			return fmt.Errorf("%w: %s stores no messages", topic.ErrNotAllowed, name)
+			return fmt.Errorf("%w: %s stores no messages", refusal.ErrNotAllowed, name)
 		}
 		return serve(name, w, r)
 	})
@@ -75,6 +75,6 @@ func (a *adapter) persistent(serve topicHandler) http.HandlerFunc {
 // partitioned topic as a whole.
 func (a *adapter) partition(serve topicHandler) http.HandlerFunc {
 	return a.persistent(func(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
-		return a.owners.plainOrPartitioned(w, r, name, func() error { return serve(name, w, r) }, refusePartitioned(name, topic.ErrNotAllowed))
+		return a.owners.plainOrPartitioned(w, r, name, func() error { return serve(name, w, r) }, refusePartitioned(name, refusal.ErrNotAllowed))
 	})
 }

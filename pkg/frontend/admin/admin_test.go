@@ -14,7 +14,8 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/observe/health"
 )
 
@@ -52,14 +53,14 @@ func (f *fakeBroker) StoredPartitions(context.Context, naming.TopicName) ([]int,
 }
 
 func (f *fakeBroker) CreateTopic(context.Context, naming.TopicName) error {
-	return topic.ErrNotSupported
+	return refusal.ErrNotSupported
 }
 
-func (f *fakeBroker) StatsOf(_ context.Context, name naming.TopicName, _ topic.StatsOptions) (*topic.Stats, error) {
+func (f *fakeBroker) StatsOf(_ context.Context, name naming.TopicName, _ topicstats.Options) (*topicstats.Topic, error) {
 	if name.Local != "orders" && name.Local != "a/b c" {
 		return nil, fmt.Errorf("%s: %w", name, catalog.ErrNoSuchTopic)
 	}
-	return &topic.Stats{MsgInCounter: 7, Subscriptions: map[string]*topic.SubscriptionStats{"s": {MsgBacklog: 3}}}, nil
+	return &topicstats.Topic{MsgInCounter: 7, Subscriptions: map[string]*topicstats.Subscription{"s": {MsgBacklog: 3}}}, nil
 }
 
 func (f *fakeBroker) NonPersistentTopics(context.Context, naming.NamespaceName) []string {

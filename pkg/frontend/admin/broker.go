@@ -18,7 +18,9 @@ import (
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/replication"
 	"geminga/pkg/messaging/schema"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -155,10 +157,10 @@ type Topics interface {
 	Trim(ctx context.Context, name naming.TopicName) error
 	Truncate(ctx context.Context, name naming.TopicName) error
 	Compact(ctx context.Context, name naming.TopicName) error
-	Compactions(ctx context.Context, name naming.TopicName) (topic.CompactionStats, error)
+	Compactions(ctx context.Context, name naming.TopicName) (topicstats.Compaction, error)
 	CheckBacklogQuotas(ctx context.Context) error
-	TopicStats(ctx context.Context, name naming.TopicName) (topic.Stats, error)
-	StatsOf(ctx context.Context, name naming.TopicName, o topic.StatsOptions) (*topic.Stats, error)
+	TopicStats(ctx context.Context, name naming.TopicName) (topicstats.Topic, error)
+	StatsOf(ctx context.Context, name naming.TopicName, o topicstats.Options) (*topicstats.Topic, error)
 	Internals(ctx context.Context, name naming.TopicName) (topic.Internals, error)
 	Connected(ctx context.Context, name naming.TopicName) (serving.Connected, error)
 }
@@ -176,7 +178,7 @@ type Subscriptions interface {
 	ExpireTo(ctx context.Context, name naming.TopicName, subscription string, to serving.MessagePosition) error
 	Reset(ctx context.Context, name naming.TopicName, subscription string, to serving.MessagePosition) error
 	ResetToTime(ctx context.Context, name naming.TopicName, subscription string, millis int64) error
-	AnalyzeBacklog(ctx context.Context, name naming.TopicName, subscription string, from serving.MessagePosition, within time.Duration) (topic.Analysis, error)
+	AnalyzeBacklog(ctx context.Context, name naming.TopicName, subscription string, from serving.MessagePosition, within time.Duration) (subscription.Analysis, error)
 	IsReplicated(ctx context.Context, name naming.TopicName, subscription string) (bool, error)
 	SetReplicated(ctx context.Context, name naming.TopicName, subscription string, on bool) error
 	Carry(ctx context.Context, name naming.TopicName, r topic.CarryRequest) (topic.Carried, error)

@@ -22,6 +22,7 @@ import (
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/schema"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/observe/health"
@@ -88,26 +89,26 @@ var statusTable = []struct {
 	{schema.ErrIncompatible, http.StatusConflict},
 	{schema.ErrInvalid, http.StatusUnprocessableEntity},
 	{topic.ErrCompacting, http.StatusConflict},
-	{topic.ErrNoEntry, http.StatusNotFound},
-	{topic.ErrNoSubscription, http.StatusNotFound},
+	{refusal.ErrNoEntry, http.StatusNotFound},
+	{refusal.ErrNoSubscription, http.StatusNotFound},
 	{topic.ErrNothingToExpire, http.StatusConflict},
 	{topic.ErrEmpty, http.StatusPreconditionFailed},
 	{topic.ErrNoIndex, http.StatusPreconditionFailed},
 	{topic.ErrNoOffsets, http.StatusConflict},
 	{entryformat.ErrBadPayload, http.StatusUnprocessableEntity},
 	{errNoPartitions, http.StatusNotAcceptable},
-	{topic.ErrInUse, http.StatusPreconditionFailed},
+	{refusal.ErrInUse, http.StatusPreconditionFailed},
 	{catalog.ErrOffsetsInUse, http.StatusConflict},
-	{topic.ErrConsumerBusy, http.StatusPreconditionFailed},
+	{refusal.ErrConsumerBusy, http.StatusPreconditionFailed},
 	{errBadBody, http.StatusBadRequest},
 	{errBadEntry, http.StatusPreconditionFailed},
 	{naming.ErrBadTopicName, http.StatusPreconditionFailed},
 	{naming.ErrBadNamespace, http.StatusPreconditionFailed},
 	{errBeyondPartitions, http.StatusPreconditionFailed},
 	{errBadCount, http.StatusPreconditionFailed},
-	{topic.ErrNotSupported, http.StatusNotImplemented},
-	{topic.ErrNotAllowed, http.StatusMethodNotAllowed},
-	{topic.ErrNotReady, http.StatusServiceUnavailable},
+	{refusal.ErrNotSupported, http.StatusNotImplemented},
+	{refusal.ErrNotAllowed, http.StatusMethodNotAllowed},
+	{refusal.ErrNotReady, http.StatusServiceUnavailable},
 	{transactions.ErrDisabled, http.StatusServiceUnavailable},
 	{transactions.ErrNoCoordinator, http.StatusNotFound},
 	{transactions.ErrBadCall, http.StatusBadRequest},

@@ -11,6 +11,7 @@ import (
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/topic"
 )
 
@@ -95,7 +96,7 @@ func ledgerStats(id, entries, size int64) object {
 	return object{"ledgerId": id, "entries": entries, "size": size, "offloaded": false, "underReplicated": false}
 }
 
-func cursorStats(c *topic.CursorInternals, added int64) object {
+func cursorStats(c *subscription.CursorInternals, added int64) object {
 	ranges := make([]string, len(c.Deleted))
 	for i, r := range c.Deleted {
 		ranges[i] = fmt.Sprintf("(%s..%s]", r[0], r[1])

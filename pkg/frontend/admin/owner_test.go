@@ -10,7 +10,9 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 )
 
 // placed is a broker that serves the topics whose names say so: here, there, or nowhere yet, which this broker takes when
@@ -34,8 +36,8 @@ func (p *placed) CreateTopic(_ context.Context, n naming.TopicName) error {
 	return p.note("create %s", n.Local)
 }
 
-func (p *placed) StatsOf(_ context.Context, n naming.TopicName, _ topic.StatsOptions) (*topic.Stats, error) {
-	return &topic.Stats{}, p.note("stats %s", n.Local)
+func (p *placed) StatsOf(_ context.Context, n naming.TopicName, _ topicstats.Options) (*topicstats.Topic, error) {
+	return &topicstats.Topic{}, p.note("stats %s", n.Local)
 }
 
 func (p *placed) Internals(_ context.Context, n naming.TopicName) (topic.Internals, error) {
@@ -121,7 +123,7 @@ func TestDeletePartitionsElsewhere(t *testing.T) {
 		want string
 	}{
 		{nil, 204, ""},
-		{topic.ErrInUse, 412, topic.ErrInUse.Error()},
+		{refusal.ErrInUse, 412, refusal.ErrInUse.Error()},
 		{catalog.ErrNoSuchTopic, 404, catalog.ErrNoSuchTopic.Error()},
 	} {
 		other.asked, other.fail = nil, c.fail

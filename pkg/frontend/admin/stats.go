@@ -12,7 +12,7 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/stats"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/observe/health"
 )
 
@@ -51,8 +51,8 @@ func (a *statsAPI) serveStats(name naming.TopicName, w http.ResponseWriter, r *h
 }
 
 // statsHere follows the query. getPreciseBacklog changes nothing, because backlogs are always counted exactly.
-func (a *statsAPI) statsHere(ctx context.Context, name naming.TopicName, query url.Values) (*topic.Stats, error) {
-	return a.topics.StatsOf(ctx, name, topic.StatsOptions{
+func (a *statsAPI) statsHere(ctx context.Context, name naming.TopicName, query url.Values) (*topicstats.Topic, error) {
+	return a.topics.StatsOf(ctx, name, topicstats.Options{
 		NoPublishers:  strings.EqualFold(query.Get("excludePublishers"), "true"),
 		NoConsumers:   strings.EqualFold(query.Get("excludeConsumers"), "true"),
 		NoBacklogSize: strings.EqualFold(query.Get("subscriptionBacklogSize"), "false"),
@@ -61,9 +61,9 @@ func (a *statsAPI) statsHere(ctx context.Context, name naming.TopicName, query u
 }
 
 type partitionedStats struct {
-	topic.Stats
-	Metadata   partitionsAnswer        `json:"metadata"`
-	Partitions map[string]*topic.Stats `json:"partitions"`
+	topicstats.Topic
+	Metadata   partitionsAnswer             `json:"metadata"`
+	Partitions map[string]*topicstats.Topic `json:"partitions"`
 }
 
 func (a *statsAPI) servePartitionedStats(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
@@ -76,13 +76,13 @@ func (a *statsAPI) servePartitionedStats(name naming.TopicName, w http.ResponseW
 	}
 	query := r.URL.Query()
 	query.Del(queryAuthoritative)
-	all := partitionedStats{Metadata: partitionsAnswer{Partitions: n}, Partitions: map[string]*topic.Stats{}}
+	all := partitionedStats{Metadata: partitionsAnswer{Partitions: n}, Partitions: map[string]*topicstats.Topic{}}
 	if all.Metadata.Properties, err = topicProperties(r.Context(), a.policies, name); err != nil {
 		return err
 	}
-	all.Merge(&topic.Stats{}) // so that lists are empty, not null, when no partition has been used
+	all.Merge(&topicstats.Topic{}) // so that lists are empty, not null, when no partition has been used
 	for first := 0; first < n; first += statsAtOnce {
-		stats, errs := make([]*topic.Stats, min(statsAtOnce, n-first)), [statsAtOnce]error{}
+		stats, errs := make([]*topicstats.Topic, min(statsAtOnce, n-first)), [statsAtOnce]error{}
 		var wg sync.WaitGroup
 		for i := range stats {
 			wg.Go(func() { stats[i], errs[i] = a.statsAtOwner(r.Context(), name.WithPartition(first+i), query) })
@@ -104,8 +104,8 @@ func (a *statsAPI) servePartitionedStats(name naming.TopicName, w http.ResponseW
 	return nil
 }
 
-func (a *statsAPI) statsAtOwner(ctx context.Context, name naming.TopicName, query url.Values) (*topic.Stats, error) {
-	stats := &topic.Stats{}
+func (a *statsAPI) statsAtOwner(ctx context.Context, name naming.TopicName, query url.Values) (*topicstats.Topic, error) {
+	stats := &topicstats.Topic{}
 	err := a.owners.atOwner(ctx, name, peerCall{method: http.MethodGet, subpath: "/stats", query: query, answer: stats}, func() (err error) {
 		stats, err = a.statsHere(ctx, name, query)
 		return err

@@ -10,7 +10,7 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 )
 
 // halves has a topic "p" of 40 partitions, of which the last has never been used and the odd ones are elsewhere.
@@ -27,18 +27,18 @@ func (b halves) Locate(_ context.Context, n naming.TopicName, _ bool) (ownership
 	return ownership.Location{Here: b.other == "" || n.Partition%2 == 0, Owned: true, Addresses: ownership.Addresses{WebURL: b.other}}, nil
 }
 
-func (halves) StatsOf(_ context.Context, n naming.TopicName, o topic.StatsOptions) (*topic.Stats, error) {
+func (halves) StatsOf(_ context.Context, n naming.TopicName, o topicstats.Options) (*topicstats.Topic, error) {
 	if n.Partition == 39 {
 		return nil, catalog.ErrNoSuchTopic
 	}
-	s := &topic.SubscriptionStats{MsgBacklog: 2}
+	s := &topicstats.Subscription{MsgBacklog: 2}
 	if !o.NoConsumers {
-		both := []topic.ConsumerStats{{ConsumerName: "a", AvailablePermits: 1}, {ConsumerName: "b", AvailablePermits: 10}}
-		s.Consumers = []topic.ConsumerStats{both[n.Partition%2], both[1-n.Partition%2]}
+		both := []topicstats.Consumer{{ConsumerName: "a", AvailablePermits: 1}, {ConsumerName: "b", AvailablePermits: 10}}
+		s.Consumers = []topicstats.Consumer{both[n.Partition%2], both[1-n.Partition%2]}
 	}
-	return &topic.Stats{
+	return &topicstats.Topic{
 		MsgInCounter: 1, BytesInCounter: 100, TopicCreationTimeStamp: int64(100 - n.Partition), LastPublishTimeStamp: int64(n.Partition),
-		Publishers: []topic.PublisherStats{{ProducerName: n.Local, MsgRateIn: 1}}, Subscriptions: map[string]*topic.SubscriptionStats{"s": s},
+		Publishers: []topicstats.Publisher{{ProducerName: n.Local, MsgRateIn: 1}}, Subscriptions: map[string]*topicstats.Subscription{"s": s},
 	}, nil
 }
 

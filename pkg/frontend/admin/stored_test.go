@@ -11,7 +11,7 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/refusal"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -94,15 +94,15 @@ func TestChanges(t *testing.T) {
 	}{
 		{"DELETE", orders, "", nil, 204, "", "delete orders false"},
 		{"DELETE", orders + "?force=true", "", nil, 204, "", "delete orders true"},
-		{"DELETE", orders, "", topic.ErrInUse, 412, `{"reason":"topic has connected`, "delete orders false"},
+		{"DELETE", orders, "", refusal.ErrInUse, 412, `{"reason":"topic has connected`, "delete orders false"},
 		{"DELETE", orders, "", catalog.ErrNoSuchTopic, 404, `{"reason":`, "delete orders false"},
 		{"DELETE", orders + "/partitions?force=true", "", nil, 204, "", "delete partitions of orders, delete orders-partition-0 true"},
 		{"GET", orders + "/subscriptions", "", nil, 200, "[]", "subscriptions of orders"},
 		{"DELETE", orders + "/subscription/a%2Fb", "", nil, 204, "", "delete a/b of orders false"},
-		{"DELETE", orders + "/subscription/s", "", topic.ErrConsumerBusy, 412, `{"reason":`, "delete s of orders false"},
+		{"DELETE", orders + "/subscription/s", "", refusal.ErrConsumerBusy, 412, `{"reason":`, "delete s of orders false"},
 		{"GET", orders + "/ledger/x/entry/0", "", nil, 412, `{"reason":"ledger and entry`, ""},
 		{"GET", orders + "/ledger/1/entry/-1", "", nil, 412, `{"reason":`, ""},
-		{"GET", orders + "/ledger/1/entry/0", "", topic.ErrNoEntry, 404, `{"reason":`, ""},
+		{"GET", orders + "/ledger/1/entry/0", "", refusal.ErrNoEntry, 404, `{"reason":`, ""},
 		{"GET", "/admin/v2/tenants", "", nil, 200, `["public"]`, "tenants"},
 		{"PUT", "/admin/v2/tenants/acme", "{}", nil, 204, "", "tenant acme {}"},
 		{"GET", "/admin/v2/namespaces/acme", "", nil, 200, `["acme/default"]`, "namespaces of acme"},

@@ -12,7 +12,7 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/refusal"
 )
 
 // subscriptionsAPI serves subscriptions and their backlogs (backlogs.go).
@@ -103,7 +103,7 @@ func (a *subscriptionsAPI) deleteSubscription(name naming.TopicName, w http.Resp
 	}
 	return a.owners.plainOrPartitioned(w, r, name, func() error { return replyNoContent(w, remove(name)) }, func(n int) error {
 		c := peerCall{method: http.MethodDelete, subpath: subscriptionPath(subscription), force: forced(r)}
-		return replyNoContent(w, changeWhereNeeded(name, n, fmt.Errorf("%q: %w", subscription, topic.ErrNoSubscription), func(p naming.TopicName) error {
+		return replyNoContent(w, changeWhereNeeded(name, n, fmt.Errorf("%q: %w", subscription, refusal.ErrNoSubscription), func(p naming.TopicName) error {
 			return a.owners.atOwner(ctx, p, c, func() error { return remove(p) })
 		}))
 	})

@@ -16,7 +16,7 @@ import (
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/observe/health"
 )
 
@@ -195,7 +195,7 @@ func (a *topicsAPI) serveConnected(name naming.TopicName, w http.ResponseWriter,
 	return a.owners.plainOrPartitioned(w, r, name, func() error {
 		c, err := a.topics.Connected(r.Context(), name)
 		return reply(w, c, err)
-	}, refusePartitioned(name, topic.ErrNotAllowed))
+	}, refusePartitioned(name, refusal.ErrNotAllowed))
 }
 
 // checkUnused runs before the first partition is deleted, so that a topic in use is not deleted in part.
@@ -209,7 +209,7 @@ func (a *topicsAPI) checkUnused(r *http.Request, name naming.TopicName) error {
 	}
 	all, err := a.subscriptions.connected(r, name, n)
 	if i := slices.IndexFunc(all, func(c serving.Connected) bool { return c.InUse }); i >= 0 {
-		return fmt.Errorf("nothing is deleted: %s: %w", name.WithPartition(i), topic.ErrInUse)
+		return fmt.Errorf("nothing is deleted: %s: %w", name.WithPartition(i), refusal.ErrInUse)
 	}
 	return err
 }
@@ -246,7 +246,7 @@ func (a *topicsAPI) unload(name naming.TopicName, w http.ResponseWriter, r *http
 
 func (a *topicsAPI) terminate(name naming.TopicName, w http.ResponseWriter, r *http.Request) error {
 	if n, err := a.catalog.Partitions(r.Context(), name); err != nil || n > 0 {
-		return cmp.Or(err, fmt.Errorf("%w: %s has partitions, use terminate/partitions", topic.ErrNotAllowed, name))
+		return cmp.Or(err, fmt.Errorf("%w: %s has partitions, use terminate/partitions", refusal.ErrNotAllowed, name))
 	}
 	return a.owners.hereOrRedirect(w, r, name, func() error {
 		last, err := a.topics.Terminate(r.Context(), name)
@@ -258,7 +258,7 @@ func (a *topicsAPI) terminatePartitions(name naming.TopicName, w http.ResponseWr
 	ctx := r.Context()
 	n, err := a.catalog.Partitions(ctx, name)
 	if err != nil || n == 0 {
-		return cmp.Or(err, fmt.Errorf("%w: %s has no partitions, use terminate", topic.ErrNotAllowed, name))
+		return cmp.Or(err, fmt.Errorf("%w: %s has no partitions, use terminate", refusal.ErrNotAllowed, name))
 	}
 	last := make([]serving.MessageID, n)
 	err = catalog.EachPartition(name, n, func(p naming.TopicName) error {

@@ -11,6 +11,8 @@ import (
 	"geminga/pkg/broker/transactions"
 	"geminga/pkg/broker/transactions/txnstate"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/messaging/txn"
 	"geminga/pkg/storage/ledger"
@@ -79,10 +81,10 @@ func (a *transactionsAPI) inBuffer(st *topic.TransactionStats, r *http.Request) 
 	return inBufferStats{Aborted: answer.State == txn.Aborted || answer.State == txn.Expired}, err
 }
 
-func pendingOf(st *topic.TransactionStats, r *http.Request) ([]topic.PendingAcks, error) {
+func pendingOf(st *topic.TransactionStats, r *http.Request) ([]subscription.PendingAcks, error) {
 	pending, ok := st.PendingAcks[subscriptionOf(r)]
 	if !ok {
-		return nil, fmt.Errorf("%s: %w", subscriptionOf(r), topic.ErrNoSubscription)
+		return nil, fmt.Errorf("%s: %w", subscriptionOf(r), refusal.ErrNoSubscription)
 	}
 	return pending, nil
 }
@@ -97,7 +99,7 @@ type inPendingAckStats struct {
 	Cumulative string `json:"cumulativeAckPosition,omitempty"`
 }
 
-func cumulativeOf(pending []topic.PendingAcks, id txn.ID) inPendingAckStats {
+func cumulativeOf(pending []subscription.PendingAcks, id txn.ID) inPendingAckStats {
 	for i := range pending {
 		if p := &pending[i]; p.ID == id && p.Cumulative != nil {
 			return inPendingAckStats{positionText(*p.Cumulative)}

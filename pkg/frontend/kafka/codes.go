@@ -10,6 +10,7 @@ import (
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/offsetlog"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/schema"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/security/authz"
@@ -69,24 +70,24 @@ var codeTable = []struct {
 	{kafkabatch.ErrInflatesTooFar, codeMessageTooLarge},
 	{kafkabatch.ErrOldFormat, codeUnsupportedFormat},
 	{kafkabatch.ErrCodec, codeUnsupportedCodec},
-	{topic.OutOfSequence, codeOutOfOrderSequence},
-	{topic.StaleEpoch, codeInvalidProducerEpoch},
-	{topic.TooLarge, codeMessageTooLarge},
+	{refusal.OutOfSequence, codeOutOfOrderSequence},
+	{refusal.StaleEpoch, codeInvalidProducerEpoch},
+	{refusal.TooLarge, codeMessageTooLarge},
 	{errTooLarge, codeMessageTooLarge},
 	{errUnknownTopicID, codeUnknownTopicID},
 	{errBadAcks, codeInvalidRequiredAcks},
-	{topic.NoTransactions, codeInvalidRecord},
-	{topic.NotInTransaction, codeNotInTransaction},
-	{topic.NotOwnTransaction, codeTransactionalIDDenied},
-	{topic.TooManyTransactions, codePolicyViolation},
+	{refusal.NoTransactions, codeInvalidRecord},
+	{refusal.NotInTransaction, codeNotInTransaction},
+	{refusal.NotOwnTransaction, codeTransactionalIDDenied},
+	{refusal.TooManyTransactions, codePolicyViolation},
 	{topic.ErrQuotaHolds, codeStorageError}, // clients keep their messages, and try again
 	{errOnlyCompacted, codePolicyViolation},
 	{topic.ErrQuotaRefuses, codePolicyViolation},
-	{topic.ErrTerminated, codePolicyViolation},
-	{topic.ErrTooManyProducers, codePolicyViolation},
-	{topic.ErrProducerFenced, codePolicyViolation},
-	{topic.ErrProducerBusy, codePolicyViolation},
-	{topic.NotEncrypted, codePolicyViolation},
+	{refusal.ErrTerminated, codePolicyViolation},
+	{refusal.ErrTooManyProducers, codePolicyViolation},
+	{refusal.ErrProducerFenced, codePolicyViolation},
+	{refusal.ErrProducerBusy, codePolicyViolation},
+	{refusal.NotEncrypted, codePolicyViolation},
 	{serving.ErrNotEncrypted, codePolicyViolation},
 	{schema.ErrIncompatible, codePolicyViolation},
 	{ingress.ErrTooManyHandles, codePolicyViolation},

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"geminga/pkg/messaging/topic"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"geminga/pkg/messaging/ratelimit"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func TestFetchWaitsForAnyPartition(t *testing.T) {
@@ -85,8 +85,8 @@ func TestATopicOfPulsarsClientsIsAKafkaTopic(t *testing.T) {
 
 func TestFetchKeepsTheDispatchRateOfATopic(t *testing.T) {
 	batch := batchOf(slices.Repeat([]string{"x"}, 50)...)
-	for rate, batches := range map[topic.MaxRate]int{{Messages: 1}: 1, {Bytes: 1}: 1, {Messages: 1000}: 3} {
-		c := start(t, func(o *brokertest.Options) { o.Topic.DispatchRatePerTopic = rate }).dialWith("a")
+	for rate, batches := range map[ratelimit.Rate]int{{Messages: 1}: 1, {Bytes: 1}: 1, {Messages: 1000}: 3} {
+		c := start(t, func(o *brokertest.Options) { o.Topic.Subscriptions.DispatchRatePerTopic = rate }).dialWith("a")
 		for range 3 {
 			produce(c, "a", batch)
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/messaging/txn"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/pkg/testkit/kafkatest"
@@ -205,7 +205,7 @@ func TestOpenTransactionInKafkasRequests(t *testing.T) {
 	}
 	expectStart(-1)
 	r.expectCommitted("plain", "open")
-	if st, err := r.Services().Topics.StatsOf(t.Context(), r.name, topic.StatsOptions{}); err != nil || st.EndOffset != 3 {
+	if st, err := r.Services().Topics.StatsOf(t.Context(), r.name, topicstats.Options{}); err != nil || st.EndOffset != 3 {
 		t.Errorf("groups lag until offset %d, which counts markers: %v", st.EndOffset, err)
 	}
 }

@@ -14,12 +14,13 @@ import (
 // maxProducePartitions bounds the partitions of one request, and so the size of its answer.
 const maxProducePartitions = 100_000
 
-// A batch's receipt brings back where in the answer its result belongs, shifted over these flags.
-const (
-	placeIdempotent = 1 << iota
-	placeAbortable  // the client knows TRANSACTION_ABORTABLE
-	placeFlags      = iota
-)
+// sentBatch is the token of a batch: it says where the result belongs when the receipt comes.
+type sentBatch struct {
+	answer     uint64 // its number in the connection's answerQueue
+	place      int    // in that answer
+	idempotent bool
+	abortable  bool // the client knows TRANSACTION_ABORTABLE
+}
 
 var errMustRetry = errors.New("an idempotent producer has to send a batch again, and later ones must not overtake it")
 
@@ -203,24 +204,20 @@ func (c *conn) publish(p *produceRequest, s *sender, payload ledger.Payload, nam
 	if s != nil {
 		err = s.keepOrder(h, err)
 	}
-	place := uint64(st.slots[st.done]) << placeFlags
-	if h.ProducerID >= 0 {
-		place |= placeIdempotent
-	}
-	if p.version >= 11 {
-		place |= placeAbortable
-	}
+	sent := st.newToken()
+	*sent = sentBatch{answer: st.number, place: st.slots[st.done], idempotent: h.ProducerID >= 0, abortable: p.version >= 11}
 	if err != nil {
 		st.answer.waiting++
-		c.received(&topic.Receipt{SequenceID: st.number, HighestSequenceID: place, Err: err})
+		c.received(&topic.Receipt{Token: sent, Err: err})
 		return true
 	}
-	m := topic.Message{Payload: payload, Messages: h.Records, SequenceID: st.number, HighestSequenceID: place, LeaderEpoch: -1}
+	m := topic.Message{Payload: payload, Messages: h.Records, Token: sent, LeaderEpoch: -1}
 	m.Txn = topic.Claim{InTxn: h.Transactional, Add: h.Transactional && p.version >= 12}
 	if k := s.Loaded.Policies().Kafka; k != nil {
 		m.AppendTime = k.AppendTime
 	}
 	if c.Publish(&s.Sender, &m, &st.meta) == nil {
+		st.spareTokens = append(st.spareTokens, sent)
 		return false
 	}
 	st.answer.waiting++
@@ -229,8 +226,10 @@ func (c *conn) publish(p *produceRequest, s *sender, payload ledger.Payload, nam
 
 // received puts the result of one batch into its answer.
 func (c *conn) received(r *topic.Receipt) {
-	a := c.answers.at(r.SequenceID)
-	result, idempotent := a.buf[r.HighestSequenceID>>placeFlags:], r.HighestSequenceID&placeIdempotent != 0
+	sent := r.Token.(*sentBatch)
+	c.produce.spareTokens = append(c.produce.spareTokens, sent)
+	a := c.answers.at(sent.answer)
+	result := a.buf[sent.place:]
 	a.waiting--
 	s := c.produce.byID[r.ProducerID]
 	if s != nil {
@@ -242,11 +241,12 @@ func (c *conn) received(r *topic.Receipt) {
 		return
 	}
 	code := codeOf(r.Err)
-	if code == codeNotInTransaction && r.HighestSequenceID&placeAbortable != 0 {
+	if code == codeNotInTransaction && sent.abortable {
 		code = codeAbortAndGoOn
 	}
 	binary.BigEndian.PutUint16(result, uint16(code))
-	if a.failed = true; idempotent && retriable(code) {
+	a.failed = true
+	if sent.idempotent && retriable(code) {
 		c.ending = errMustRetry
 	}
 	if s != nil && errors.Is(r.Err, topic.ErrDropped) {

@@ -7,6 +7,7 @@ import (
 
 	"geminga/pkg/frontend/kafka/topicconfig"
 	"geminga/pkg/messaging/kafkabatch"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/eventloop"
@@ -129,7 +130,7 @@ func (s *sender) keepOrder(h *kafkabatch.Header, err error) error {
 	ahead := (h.BaseSequence - first.sequence) & math.MaxInt32
 	switch {
 	case waits && first.epoch == h.ProducerEpoch && ahead > 0 && ahead < math.MaxInt32/2:
-		return cmp.Or[error](err, topic.OutOfSequence)
+		return cmp.Or[error](err, refusal.OutOfSequence)
 	case err == nil:
 		delete(s.refused, h.ProducerID)
 		return nil

@@ -36,6 +36,18 @@ type produceState struct {
 	checked []checkedBatch // for each partition of the present request
 	slots   []int          // where each partition of the present request is in its answer
 	meta    entryformat.Metadata
+
+	spareTokens []*sentBatch
+}
+
+func (st *produceState) newToken() *sentBatch {
+	n := len(st.spareTokens)
+	if n == 0 {
+		return &sentBatch{}
+	}
+	token := st.spareTokens[n-1]
+	st.spareTokens = st.spareTokens[:n-1]
+	return token
 }
 
 // senderOf takes what produceRequest.topicIn has read, and returns nil if the partition has no producer.
@@ -193,11 +205,3 @@ func (in *inbox) CloseProducer(id uint64) {
 		}
 	})
 }
-
-// The rest of topic.Sink is for consumers of subscriptions, which a Kafka client never is.
-
-func (*inbox) Deliver(*topic.Consumer, []topic.Delivery) {}
-func (*inbox) CloseConsumer(uint64)                      {}
-func (*inbox) ActiveChanged(*topic.Consumer, bool)       {}
-func (*inbox) ReachedEnd(*topic.Consumer)                {}
-func (*inbox) Room() int                                 { return 0 }

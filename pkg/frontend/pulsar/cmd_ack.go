@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"geminga/pkg/messaging/protocol"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/txn"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/eventloop"
@@ -64,8 +64,8 @@ func (c *conn) ackDone(consumer, request uint64, id txn.ID, err error) {
 // ackTask is an acknowledgement on its way to the subscription's executor. It is reused.
 type ackTask struct {
 	pool      *ackPool
-	consumer  *topic.Consumer
-	request   topic.AckRequest
+	consumer  *subscription.Consumer
+	request   subscription.AckRequest
 	positions []ledger.Position
 	sets      [][]int64
 	words     []int64
@@ -93,9 +93,9 @@ func (t *ackTask) load(a *protocol.Ack) {
 		t.request.AckSets = t.sets
 	}
 	t.request.Positions = t.positions
-	t.request.Type = topic.AckIndividual
+	t.request.Type = subscription.AckIndividual
 	if a.Type == pulsarpb.CommandAck_Cumulative {
-		t.request.Type = topic.AckCumulative
+		t.request.Type = subscription.AckCumulative
 	}
 }
 

@@ -3,6 +3,7 @@ package pulsar
 import (
 	"google.golang.org/protobuf/proto"
 
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/ledger"
 	"geminga/rpc/pulsarpb"
@@ -19,7 +20,7 @@ func handleGetLastMessageID(c *conn, cmd *pulsarpb.BaseCommand) error {
 	}
 	t, request, partition := k.topic, req.GetRequestId(), int32(k.loaded.Name.Partition)
 	t.Executor().PostFunc(func() {
-		t.LastMessage(func(m topic.LastMessage, err error) {
+		t.LastMessage(func(m subscription.LastMessage, err error) {
 			c.Post(func() {
 				if err != nil {
 					c.fail(request, err)
@@ -43,7 +44,7 @@ func messageID(p ledger.Position) *pulsarpb.MessageIdData {
 	return &pulsarpb.MessageIdData{LedgerId: proto.Uint64(uint64(p.Ledger)), EntryId: proto.Uint64(uint64(p.Entry))}
 }
 
-func lastMessageID(m topic.LastMessage, partition int32) *pulsarpb.MessageIdData {
+func lastMessageID(m subscription.LastMessage, partition int32) *pulsarpb.MessageIdData {
 	if m.Position.Entry == ledger.NoEntry {
 		m.Position = topic.NoPosition
 	}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/refusal"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -20,7 +20,7 @@ func handleSeek(c *conn, cmd *pulsarpb.BaseCommand) error {
 		c.fail(request, errNoConsumer)
 		return nil
 	case req.MessageId == nil && req.MessagePublishTime == nil:
-		c.fail(request, fmt.Errorf("seek to nowhere: %w", topic.ErrBadRequest))
+		c.fail(request, fmt.Errorf("seek to nowhere: %w", refusal.ErrBadRequest))
 		return nil
 	}
 	t := k.topic

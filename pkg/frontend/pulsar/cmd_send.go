@@ -7,6 +7,7 @@ import (
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/protocol"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/messaging/txn"
 	"geminga/pkg/storage/ledger"
@@ -130,13 +131,13 @@ func (c *conn) sendError(s *protocol.Send, code protocol.ServerError, text strin
 // appendRefusal writes SEND_ERROR for a message that a policy has refused. One that was dropped gets no answer: its producer
 // is closed, and the client sends it again.
 func appendRefusal(buf []byte, r *topic.Receipt) []byte {
-	refusal, ok := errors.AsType[topic.Refusal](r.Err)
+	reason, ok := errors.AsType[refusal.Reason](r.Err)
 	if !ok {
 		return buf
 	}
 	code := pulsarpb.ServerError_NotAllowedError
-	if refusal == topic.NotEncrypted {
+	if reason == refusal.NotEncrypted {
 		code = pulsarpb.ServerError_MetadataError // the client connects again, and learns that its producer is refused
 	}
-	return protocol.AppendSendError(buf, r.ProducerID, r.SequenceID, code, refusal.Error())
+	return protocol.AppendSendError(buf, r.ProducerID, r.SequenceID, code, reason.Error())
 }

@@ -5,8 +5,9 @@ import (
 
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/serving"
+	"geminga/pkg/messaging/keyshared"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 	"geminga/rpc/pulsarpb"
 )
@@ -44,8 +45,8 @@ func handleSubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 	c.consumers[id] = k
 	policy, ranges := keysOf(req)
 	c.server.topics.Subscribe(&serving.ConsumerRequest{
-		SubscribeRequest: topic.SubscribeRequest{
-			Subscription: k.subscription, Type: topic.SubType(req.GetSubType()), Durable: req.GetDurable(),
+		Request: subscription.Request{
+			Subscription: k.subscription, Type: subscription.Type(req.GetSubType()), Durable: req.GetDurable(),
 			Start: startOf(req), ConsumerID: id, ConsumerName: req.GetConsumerName(),
 			StartTime: startTimeOf(req), Properties: properties(req.SubscriptionProperties), Epoch: epochOf(req.ConsumerEpoch),
 			Keys: policy, KeyRanges: ranges, ReadCompacted: req.GetReadCompacted(),
@@ -70,17 +71,17 @@ type consumer struct {
 	closeReason  error
 	admitted     *serving.Consumer
 	loaded       *serving.Loaded
-	topic        *topic.Consumer
+	topic        *subscription.Consumer
 }
 
 // keysOf is how a Key_Shared consumer shares keys with others.
-func keysOf(req *pulsarpb.CommandSubscribe) (p topic.KeyPolicy, ranges []topic.KeyRange) {
+func keysOf(req *pulsarpb.CommandSubscribe) (p keyshared.Policy, ranges []keyshared.Range) {
 	meta := req.GetKeySharedMeta()
 	p.Sticky = meta.GetKeySharedMode() == pulsarpb.KeySharedMode_STICKY
 	p.OutOfOrder = meta.GetAllowOutOfOrderDelivery()
 	if p.Sticky {
 		for _, r := range meta.GetHashRanges() {
-			ranges = append(ranges, topic.KeyRange{Start: r.GetStart(), End: r.GetEnd()})
+			ranges = append(ranges, keyshared.Range{Start: r.GetStart(), End: r.GetEnd()})
 		}
 	}
 	return p, ranges

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/refusal"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -19,7 +19,7 @@ func handleUnsubscribe(c *conn, cmd *pulsarpb.BaseCommand) error {
 		return nil
 	}
 	k.topic.Unsubscribe(req.GetForce(), func(err error) {
-		if errors.Is(err, topic.ErrConsumerBusy) {
+		if errors.Is(err, refusal.ErrConsumerBusy) {
 			err = fmt.Errorf("%q: %w", k.subscription, errOtherConsumers)
 		}
 		c.Post(func() {

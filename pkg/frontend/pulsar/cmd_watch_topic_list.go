@@ -9,7 +9,7 @@ import (
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/refusal"
 	"geminga/rpc/pulsarpb"
 )
 
@@ -22,7 +22,7 @@ func handleWatchTopicList(c *conn, cmd *pulsarpb.BaseCommand) error {
 	ns, err := naming.ParseNamespaceName(req.GetNamespace())
 	pattern, bad := catalog.CompilePattern(req.GetTopicsPattern())
 	if c.server.opts.Watch == nil {
-		err = fmt.Errorf("topic watchers: %w", topic.ErrNotSupported)
+		err = fmt.Errorf("topic watchers: %w", refusal.ErrNotSupported)
 	}
 	if err = cmp.Or(err, bad, ingress.CheckCount(len(c.watchers), c.server.opts.Limits.Consumers)); err != nil {
 		c.fail(request, err)

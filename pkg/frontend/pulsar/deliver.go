@@ -5,18 +5,18 @@ import (
 
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/protocol"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/subscription"
 	"geminga/rpc/pulsarpb"
 )
 
 // serves reports whether the consumer is still open on this connection.
-func (c *conn) serves(t *topic.Consumer) bool {
+func (c *conn) serves(t *subscription.Consumer) bool {
 	k := c.consumers[t.ID]
 	return !c.IsClosed && k != nil && k.topic == t && k.state == ready
 }
 
 // activeChanged tells the client that its failover consumer is or is not active.
-func (c *conn) activeChanged(t *topic.Consumer, active bool) {
+func (c *conn) activeChanged(t *subscription.Consumer, active bool) {
 	if !c.serves(t) || !c.knowsActiveChange() {
 		return
 	}
@@ -29,7 +29,7 @@ func (c *conn) activeChanged(t *topic.Consumer, active bool) {
 }
 
 // reachedEnd tells the client that its consumer will get nothing more.
-func (c *conn) reachedEnd(t *topic.Consumer) {
+func (c *conn) reachedEnd(t *subscription.Consumer) {
 	if c.serves(t) && c.knowsEndOfTopic() {
 		c.reply(&pulsarpb.BaseCommand{
 			Type:              pulsarpb.BaseCommand_REACHED_END_OF_TOPIC.Enum(),

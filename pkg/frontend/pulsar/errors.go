@@ -11,7 +11,9 @@ import (
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/protocol"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/schema"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/storage/ledger"
@@ -46,25 +48,25 @@ type errorCode struct {
 func errorCodes() []errorCode {
 	return []errorCode{
 		{authz.ErrDenied, pulsarpb.ServerError_AuthorizationError},
-		{topic.ErrProducerBusy, pulsarpb.ServerError_ProducerBusy},
-		{topic.ErrTooManyProducers, pulsarpb.ServerError_ProducerBusy},
-		{topic.ErrProducerFenced, pulsarpb.ServerError_ProducerFenced},
+		{refusal.ErrProducerBusy, pulsarpb.ServerError_ProducerBusy},
+		{refusal.ErrTooManyProducers, pulsarpb.ServerError_ProducerBusy},
+		{refusal.ErrProducerFenced, pulsarpb.ServerError_ProducerFenced},
 		{topic.ErrQuotaHolds, pulsarpb.ServerError_ProducerBlockedQuotaExceededError},
 		{topic.ErrQuotaRefuses, pulsarpb.ServerError_ProducerBlockedQuotaExceededException},
-		{topic.ErrTerminated, pulsarpb.ServerError_TopicTerminatedError},
-		{topic.ErrConsumerBusy, pulsarpb.ServerError_ConsumerBusy},
-		{topic.ErrTypeMismatch, pulsarpb.ServerError_ConsumerBusy},
-		{topic.ErrTooManyConsumers, pulsarpb.ServerError_ConsumerBusy},
-		{topic.ErrConsumerAssign, pulsarpb.ServerError_ConsumerAssignError},
-		{topic.ErrNotAllowed, pulsarpb.ServerError_NotAllowedError},
-		{topic.ErrNotSupported, pulsarpb.ServerError_NotAllowedError},
-		{topic.ErrBadRequest, pulsarpb.ServerError_NotAllowedError},
-		{topic.ErrTxnConflict, pulsarpb.ServerError_TransactionConflict},
-		{topic.ErrTxnNotOpen, pulsarpb.ServerError_InvalidTxnStatus},
-		{topic.ErrNoSubscription, pulsarpb.ServerError_SubscriptionNotFound},
-		{topic.ErrNotReady, pulsarpb.ServerError_ServiceNotReady},
-		{topic.ErrConsumerClosed, pulsarpb.ServerError_ServiceNotReady},
-		{topic.ErrBadSnapshot, pulsarpb.ServerError_PersistenceError},
+		{refusal.ErrTerminated, pulsarpb.ServerError_TopicTerminatedError},
+		{refusal.ErrConsumerBusy, pulsarpb.ServerError_ConsumerBusy},
+		{refusal.ErrTypeMismatch, pulsarpb.ServerError_ConsumerBusy},
+		{refusal.ErrTooManyConsumers, pulsarpb.ServerError_ConsumerBusy},
+		{refusal.ErrConsumerAssign, pulsarpb.ServerError_ConsumerAssignError},
+		{refusal.ErrNotAllowed, pulsarpb.ServerError_NotAllowedError},
+		{refusal.ErrNotSupported, pulsarpb.ServerError_NotAllowedError},
+		{refusal.ErrBadRequest, pulsarpb.ServerError_NotAllowedError},
+		{subscription.ErrTxnConflict, pulsarpb.ServerError_TransactionConflict},
+		{subscription.ErrTxnNotOpen, pulsarpb.ServerError_InvalidTxnStatus},
+		{refusal.ErrNoSubscription, pulsarpb.ServerError_SubscriptionNotFound},
+		{refusal.ErrNotReady, pulsarpb.ServerError_ServiceNotReady},
+		{refusal.ErrConsumerClosed, pulsarpb.ServerError_ServiceNotReady},
+		{refusal.ErrBadSnapshot, pulsarpb.ServerError_PersistenceError},
 		{errEmptyVersion, pulsarpb.ServerError_IncompatibleSchema},
 		{schema.ErrIncompatible, pulsarpb.ServerError_IncompatibleSchema},
 		{schema.ErrInvalid, pulsarpb.ServerError_IncompatibleSchema},

@@ -12,7 +12,7 @@ import (
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/protocol"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/rpc/pulsarpb"
@@ -22,9 +22,9 @@ import (
 func TestTransientTexts(t *testing.T) {
 	table := errorTable{errorCodes(), fatalWords()}
 	for _, err := range []error{
-		ownership.ErrNotOwner, metastore.ErrNoOwner, metastore.ErrUnreachable, lifecycle.ErrShuttingDown, errRequestPending, ownership.ErrMoved, topic.ErrNotReady, topic.ErrConsumerClosed,
+		ownership.ErrNotOwner, metastore.ErrNoOwner, metastore.ErrUnreachable, lifecycle.ErrShuttingDown, errRequestPending, ownership.ErrMoved, refusal.ErrNotReady, refusal.ErrConsumerClosed,
 		ledger.ErrUnknown, ledger.ErrNoBookies, metadata.ErrBadVersion, context.DeadlineExceeded,
-		fmt.Errorf("persistent://a/b/ConsumerBusy-TopicNotFound: %w", topic.ErrNotReady),
+		fmt.Errorf("persistent://a/b/ConsumerBusy-TopicNotFound: %w", refusal.ErrNotReady),
 	} {
 		code := table.codeOf(err)
 		if code != pulsarpb.ServerError_ServiceNotReady {
@@ -37,8 +37,8 @@ func TestTransientTexts(t *testing.T) {
 		}
 	}
 	for err, want := range map[error]protocol.ServerError{
-		topic.ErrProducerBusy: pulsarpb.ServerError_ProducerBusy, topic.ErrConsumerBusy: pulsarpb.ServerError_ConsumerBusy,
-		topic.ErrNoSubscription: pulsarpb.ServerError_SubscriptionNotFound, catalog.ErrNoSuchTopic: pulsarpb.ServerError_TopicNotFound,
+		refusal.ErrProducerBusy: pulsarpb.ServerError_ProducerBusy, refusal.ErrConsumerBusy: pulsarpb.ServerError_ConsumerBusy,
+		refusal.ErrNoSubscription: pulsarpb.ServerError_SubscriptionNotFound, catalog.ErrNoSuchTopic: pulsarpb.ServerError_TopicNotFound,
 		naming.ErrBadTopicName: pulsarpb.ServerError_InvalidTopicName,
 	} {
 		if got := table.codeOf(fmt.Errorf("wrapped: %w", err)); got != want {

@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/rpc/pulsarpb"
@@ -12,7 +13,9 @@ import (
 
 // Who is active is told to consumers of failover subscriptions, after the answer to SUBSCRIBE even if there is no delay.
 func TestActiveConsumerChange(t *testing.T) {
-	s, _ := brokertest.Start(t, func(o *brokertest.Options) { o.Topic = topic.Options{ActiveConsumerFailoverDelay: -1} })
+	s, _ := brokertest.Start(t, func(o *brokertest.Options) {
+		o.Topic = topic.Options{Subscriptions: subscription.Options{ActiveConsumerFailoverDelay: -1}}
+	})
 	p := brokertest.Connect(t, s)
 	p.Lookup(brokertest.Name(1))
 	kind := pulsarpb.CommandSubscribe_Failover

@@ -7,6 +7,7 @@ import (
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/protocol"
 	"geminga/pkg/messaging/replication"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/eventloop"
@@ -67,10 +68,10 @@ type receipt struct {
 
 type delivery struct {
 	c          *conn
-	consumer   *topic.Consumer
+	consumer   *subscription.Consumer
 	epoch      *uint64 // the consumer's when the entry was dispatched
 	dispatched int64   // Unix nanoseconds; 0 when traces are off
-	topic.Delivery
+	subscription.Delivery
 }
 
 type closeNotice struct {
@@ -124,7 +125,7 @@ func writeReceipts(rs []receipt) {
 			if p != nil {
 				p.Answered(st.out.loop.Now())
 			}
-			if r.Spans != nil {
+			if r.Token != nil {
 				c.traceReceipt(&r.Receipt)
 			}
 			if r.Err != nil {

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/sys/executor"
 )
 
@@ -27,11 +27,11 @@ type waitingConsumers struct {
 	resuming bool        // a further round follows on the last. Loop-owned
 
 	mu    sync.Mutex
-	queue []*topic.Consumer
+	queue []*subscription.Consumer
 }
 
 // Wait implements topic.SharedSink.
-func (s *sink) Wait(k *topic.Consumer) {
+func (s *sink) Wait(k *subscription.Consumer) {
 	w := &s.waiting
 	w.mu.Lock()
 	w.queue = append(w.queue, k)

@@ -3,6 +3,7 @@ package pulsar
 import (
 	"sync/atomic"
 
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/topic"
 	"geminga/rpc/pulsarpb"
 )
@@ -29,7 +30,7 @@ func (s *sink) Receipts(rs []topic.Receipt) {
 }
 
 // Deliver implements topic.Sink.
-func (s *sink) Deliver(consumer *topic.Consumer, ds []topic.Delivery) {
+func (s *sink) Deliver(consumer *subscription.Consumer, ds []subscription.Delivery) {
 	if s.c.Gone() {
 		for i := range ds {
 			ds[i].Entry.Payload.Release()
@@ -62,12 +63,14 @@ func (s *sink) close(what pulsarpb.BaseCommand_Type, id uint64) {
 }
 
 // ActiveChanged implements topic.Sink. It is posted as the answer to the SUBSCRIBE was, and so comes after it.
-func (s *sink) ActiveChanged(consumer *topic.Consumer, active bool) {
+func (s *sink) ActiveChanged(consumer *subscription.Consumer, active bool) {
 	s.c.Post(func() { s.c.activeChanged(consumer, active) })
 }
 
 // ReachedEnd implements topic.Sink.
-func (s *sink) ReachedEnd(consumer *topic.Consumer) { s.c.Post(func() { s.c.reachedEnd(consumer) }) }
+func (s *sink) ReachedEnd(consumer *subscription.Consumer) {
+	s.c.Post(func() { s.c.reachedEnd(consumer) })
+}
 
 // minRoom is what a connection gets at a time, once it has read everything, while its loop's output budget is used up.
 const minRoom = 32 << 10

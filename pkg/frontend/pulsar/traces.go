@@ -97,13 +97,14 @@ func (c *conn) tracePublish(p *producer, m *topic.Message) {
 			links = []trace.Link{{SpanContext: spans[0].SpanContext()}}
 		}
 	}
-	m.Spans, m.Payload = &spans, tracing.Mark(m.Payload, spans[0].SpanContext())
+	m.Token, m.Payload = &spans, tracing.Mark(m.Payload, spans[0].SpanContext())
 }
 
 // traceReceipt ends the spans of tracePublish.
 func (c *conn) traceReceipt(r *topic.Receipt) {
-	spans, err := *r.Spans, r.Err
-	*r.Spans = nil // the topic's slice of receipts keeps the pointer
+	token := r.Token.(*tracing.Spans)
+	spans, err := *token, r.Err
+	*token = nil // the topic's slice of receipts keeps the pointer
 	if err == nil && c.IsClosed {
 		err = errNoReceipt
 	}

@@ -12,6 +12,7 @@ import (
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/entryformat"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/observe/tracing"
 	"geminga/pkg/storage/ledger"
@@ -93,7 +94,7 @@ func TestSampleOfABrokenBatch(t *testing.T) {
 }
 
 func TestAcknowledgedMessagesAreNotTracedAgain(t *testing.T) {
-	d := delivery{Delivery: topic.Delivery{AckSet: []int64{0b10}}}
+	d := delivery{Delivery: subscription.Delivery{AckSet: []int64{0b10}}}
 	for index, want := range map[int32]bool{-1: false, 0: true, 1: false, 65: true} {
 		if d.acknowledged(sampled{index: index}) != want {
 			t.Errorf("message %d: want %t", index, want)
@@ -111,7 +112,7 @@ func unsampled(flags ...string) func() {
 	return func() {
 		st.section, st.meta = section, meta
 		c.tracePublish(p, &topic.Message{})
-		c.traceDelivery(&consumer{loaded: lt}, &delivery{Delivery: topic.Delivery{Entry: ledger.Entry{Payload: ledger.Payload{Data: entry}}}})
+		c.traceDelivery(&consumer{loaded: lt}, &delivery{Delivery: subscription.Delivery{Entry: ledger.Entry{Payload: ledger.Payload{Data: entry}}}})
 	}
 }
 

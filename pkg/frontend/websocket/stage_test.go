@@ -14,7 +14,7 @@ import (
 	ws "github.com/coder/websocket"
 
 	"geminga/pkg/messaging/client"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/testkit/gatewaytest"
 )
 
@@ -104,7 +104,7 @@ func (g *stage) send(name string, payloads ...string) {
 	}
 }
 
-func (g *stage) stats(name string) topic.Stats {
+func (g *stage) stats(name string) topicstats.Topic {
 	synctest.Wait()
 	stats, err := g.Broker.Topics.Admin.TopicStats(g.Ctx, g.Topic(name))
 	g.OK(err)

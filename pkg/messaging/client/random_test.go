@@ -22,7 +22,7 @@ func TestRandomFaultsLoseAndStallNothing(t *testing.T) {
 	for seed := range *seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			onStage(t, func(g *stage) { g.runRandom(seed) }, func(o *brokertest.Options) {
-				o.Topic.BrokerDeduplicationEnabled, o.Ledger.RetentionTime, o.Ledger.RetentionBytes = true, time.Hour, 1<<30
+				o.Topic.Dedup.Enabled, o.Ledger.RetentionTime, o.Ledger.RetentionBytes = true, time.Hour, 1<<30
 			})
 		})
 	}

@@ -33,7 +33,7 @@ func ordinary(n int) []kafkatest.Record {
 
 // withBody returns a batch of three records that has other bytes in their place.
 func withBody(codec Codec, body []byte) []byte {
-	batch := append(kafkatest.Batch(ordinary(3), nil)[:headerSize], body...)
+	batch := slices.Concat(kafkatest.Batch(ordinary(3), nil)[:headerSize], body)
 	batch[atAttributes+1] = byte(codec)
 	return kafkatest.Seal(batch)
 }

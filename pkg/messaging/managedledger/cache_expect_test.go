@@ -13,7 +13,7 @@ import (
 // over; those that all have read do not, nor any in the last eighth of the budget.
 func TestCacheWaitsForReaders(t *testing.T) {
 	all := ledger.Limits{Entries: blockSize, Bytes: 1 << 20}
-	read := func(c *Cache) { release(look(c, 1, 0, all)) }
+	read := func(c *Cache) { ledger.ReleaseEntries(look(c, 1, 0, all)) }
 	everything := make([]ledger.Position, blockSize)
 	for i := range everything {
 		everything[i] = ledger.Position{Ledger: 1, Entry: ledger.EntryID(i)}
@@ -72,7 +72,7 @@ func TestCacheEvictsWhatAllHaveRead(t *testing.T) {
 				pass(tc.pause)
 				c.insert(e, 1, first, block, tc.readers)
 				for range tc.reads {
-					release(look(c, 1, first, ledger.Limits{Entries: blockSize, Bytes: all}))
+					ledger.ReleaseEntries(look(c, 1, first, ledger.Limits{Entries: blockSize, Bytes: all}))
 				}
 			}
 			if c.Bytes() != int64(tc.want) || int(owner.refs.Load()) != 1+tc.want/size {

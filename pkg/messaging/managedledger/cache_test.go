@@ -84,7 +84,7 @@ func TestCacheFindsNeighbours(t *testing.T) {
 					t.Errorf("got %s, want %s", e.Position, want)
 				}
 			}
-			release(got)
+			ledger.ReleaseEntries(got)
 		}
 		if got := look(c, 8, 60, ledger.Limits{Entries: 1, Bytes: 1}); len(got) != 0 {
 			t.Error("found another ledger's entry")
@@ -121,7 +121,7 @@ func TestCacheEvictsByTime(t *testing.T) {
 		if c.Entries() != 0 || owner.refs.Load() != 5 {
 			t.Errorf("%d entries after their time, %d references", c.Entries(), owner.refs.Load())
 		}
-		release(held)
+		ledger.ReleaseEntries(held)
 	})
 }
 
@@ -141,7 +141,7 @@ func TestCacheKeepsItsBudget(t *testing.T) {
 		if got := look(c, 1+999%5, 999*64, ledger.Limits{Entries: 64, Bytes: 1 << 20}); len(got) != 64 {
 			t.Error("the newest block is not there")
 		} else {
-			release(got)
+			ledger.ReleaseEntries(got)
 		}
 		if owner.refs.Load() != 1+c.Entries() {
 			t.Errorf("%d references for %d entries", owner.refs.Load(), c.Entries())
@@ -165,7 +165,7 @@ func TestCachePolicyIsReadAtEachInsert(t *testing.T) {
 		if len(got) != 3 || got[2].Payload.Data[0] != 1 {
 			t.Errorf("got %v", got)
 		}
-		release(got)
+		ledger.ReleaseEntries(got)
 		c.SetCopyEntries(false)
 		c.insert(e, 1, 3, payloads(owner, 1, 10), 0)
 		if owner.refs.Load() != 3 {
@@ -192,7 +192,7 @@ func TestCacheUnderRace(t *testing.T) {
 				if i%50 == 0 {
 					c.Sweep()
 				}
-				release(got)
+				ledger.ReleaseEntries(got)
 			}
 			done <- struct{}{}
 		})

@@ -65,7 +65,7 @@ func (c *Compacted) read(bookies Bookies, index int64, max ledger.Limits, done f
 			kept[i], err = decodeCompactedEntry(entries[i])
 		}
 		if err != nil {
-			release(entries)
+			ledger.ReleaseEntries(entries)
 			kept = nil
 		}
 		done(kept, err)

@@ -43,7 +43,7 @@ func (b *bisection) next() {
 			err = ErrBadPosition
 		}
 		if err != nil {
-			release(entries)
+			ledger.ReleaseEntries(entries)
 			b.done(ledger.Position{}, err)
 			return
 		}
@@ -52,7 +52,7 @@ func (b *bisection) next() {
 		} else {
 			b.high = middle
 		}
-		release(entries)
+		ledger.ReleaseEntries(entries)
 		b.next()
 	})
 }

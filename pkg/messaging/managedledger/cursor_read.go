@@ -244,7 +244,7 @@ func (r *cursorReader) fetch(s snapshot, want span) {
 
 func (r *cursorReader) fetched(generation int, extended bool, entries []ledger.Entry, err error) {
 	if err != nil || r.closed || generation != r.generation {
-		release(entries)
+		ledger.ReleaseEntries(entries)
 	}
 	switch {
 	case r.closed:

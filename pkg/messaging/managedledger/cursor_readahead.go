@@ -64,7 +64,7 @@ func (r *cursorReader) cacheFetched(entries []ledger.Entry, extended bool) []led
 	r.shared.cache(entries[:n], 0)
 	if rest := entries[n:]; len(rest) > 0 {
 		r.shared.cache(rest, 1)
-		release(rest)
+		ledger.ReleaseEntries(rest)
 	}
 	return entries[:n]
 }
@@ -94,7 +94,7 @@ func (r *cursorReader) prefetched(entries []ledger.Entry, err error) {
 		a.record(entries, r.env.Cache)
 		r.shared.cache(entries, 1)
 	}
-	release(entries)
+	ledger.ReleaseEntries(entries)
 	if a.prefetching = false; a.awaited {
 		a.awaited, r.phase = false, readTrying
 		r.pump()

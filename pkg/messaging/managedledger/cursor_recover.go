@@ -69,7 +69,7 @@ func (o *cursorOpening) read(first, last ledger.EntryID, done func([]ledger.Entr
 				done(entries)
 			}
 			o.store.activity.ReadBytes += payloadBytes(entries)
-			release(entries)
+			ledger.ReleaseEntries(entries)
 		})
 	})
 }

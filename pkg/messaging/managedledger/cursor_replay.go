@@ -119,7 +119,7 @@ func (r *replay) extendOverGaps(s snapshot, run span) span {
 // fetched picks the requested entries out of a response, which starts with one of them.
 func (r *replay) fetched(entries []ledger.Entry, err error) {
 	if err != nil {
-		release(entries)
+		ledger.ReleaseEntries(entries)
 		r.finish(err)
 		return
 	}
@@ -155,7 +155,7 @@ func (r *replay) take(e ledger.Entry) {
 
 func (r *replay) finish(err error) {
 	if r.c.closed {
-		release(r.out)
+		ledger.ReleaseEntries(r.out)
 		return
 	}
 	if len(r.out) > 0 {

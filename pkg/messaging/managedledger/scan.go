@@ -41,7 +41,7 @@ func (r *scan) read(from ledger.Position, n int) {
 	r.m.env.Bookies.Read(s.segments[i].ref, from.Entry, ledger.EntryID(s.size(i)-1), want.max, func(entries []ledger.Entry, err error) {
 		err = want.verify(entries, err)
 		r.exec.PostFunc(func() {
-			defer release(entries)
+			defer ledger.ReleaseEntries(entries)
 			switch {
 			case err != nil && !r.m.Exists(from): // trimmed meanwhile
 				r.read(from, n)

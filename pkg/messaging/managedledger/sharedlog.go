@@ -83,9 +83,3 @@ func (s span) verify(entries []ledger.Entry, err error) error {
 	}
 	return nil
 }
-
-func release(entries []ledger.Entry) {
-	for _, e := range entries {
-		e.Payload.Release()
-	}
-}

@@ -96,7 +96,7 @@ func (e *sizeEstimator) sample(seg segment, from, bytes int64) {
 	n := min(max(quarter, sampled), seg.entries-from) // one read may cover several quarters of a short ledger
 	e.env.Bookies.Read(seg.ref, ledger.EntryID(from), ledger.EntryID(from+n-1), ledger.Limits{Entries: sampled, Bytes: 16 << 10}, func(entries []ledger.Entry, err error) {
 		size := payloadBytes(entries)
-		release(entries)
+		ledger.ReleaseEntries(entries)
 		e.env.Executor.PostFunc(func() {
 			if e.sampling = err == nil && len(entries) > 0 && e.state.live(); e.sampling {
 				n := max(quarter, int64(len(entries)))

@@ -1,6 +1,7 @@
 package offsetlog
 
 import (
+	"geminga/pkg/storage/ledger"
 	"sync/atomic"
 	"time"
 )
@@ -38,7 +39,7 @@ func (l *Log) ReadAhead(from Position, maxBytes int, committed bool, budget *Ahe
 	}
 	l.Read(from, maxBytes, committed, func(f Fetched, err error) {
 		a.got, a.err = f, err
-		a.expiry = time.AfterFunc(keepAhead, func() { release(a.end().Entries) })
+		a.expiry = time.AfterFunc(keepAhead, func() { ledger.ReleaseEntries(a.end().Entries) })
 		close(a.done)
 	})
 	return a

@@ -19,12 +19,12 @@ func (r *request) joinChunks(i int64, entries []ledger.Entry, then func([]ledger
 		return
 	}
 	if last > 0 {
-		release(entries[last:])
+		ledger.ReleaseEntries(entries[last:])
 		then(entries[:last])
 		return
 	}
 	at, chunks := entries[0].Position, kafkabatch.NewChunks(entries[0].Payload.Data)
-	release(entries)
+	ledger.ReleaseEntries(entries)
 	r.collectChunks(chunks, i, max(r.first, i-maxChunkDistance), int64(chunks.Missing()), func() {
 		then([]ledger.Entry{{Position: at, Payload: ledger.Payload{Data: chunks.Join()}}})
 	})

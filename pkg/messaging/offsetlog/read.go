@@ -54,7 +54,7 @@ func following(p ledger.Position) ledger.Position {
 }
 
 // Release releases the payloads of all entries.
-func (f *Fetched) Release() { release(f.Entries) }
+func (f *Fetched) Release() { ledger.ReleaseEntries(f.Entries) }
 
 // Start gives done the first offset of the log.
 func (l *Log) Start(done func(start int64, err error)) {
@@ -115,7 +115,7 @@ func (r *request) fetch(f Fetched, i int64, maxBytes int, done func(Fetched, err
 				break
 			}
 		}
-		release(entries[n:])
+		ledger.ReleaseEntries(entries[n:])
 		if f.Entries = entries[:n]; n == 0 { // compaction has removed the rest, and the consumer has to get to the end
 			f.Entries, f.gap = []ledger.Entry{{Payload: ledger.Payload{Data: kafkabatch.GapEntry(f.limit)}}}, true
 		}

@@ -116,7 +116,7 @@ func (r *request) read(i int64, limits ledger.Limits, then func([]ledger.Entry))
 	r.view.Fetch(i, limits, func(entries []ledger.Entry, err error) {
 		r.log.exec.PostFunc(func() {
 			if err != nil {
-				release(entries)
+				ledger.ReleaseEntries(entries)
 				r.readFailed(err)
 				return
 			}
@@ -147,7 +147,7 @@ func (r *request) probe(i int64, then func(kafkabatch.Info)) {
 	r.read(i, ledger.Limits{Entries: 1, Bytes: 1}, func(entries []ledger.Entry) {
 		at := entries[0].Position
 		info, ok := kafkabatch.InfoOf(entries[0].Payload.Data)
-		release(entries)
+		ledger.ReleaseEntries(entries)
 		switch {
 		case at.Ledger < r.log.firstLedger:
 			then(kafkabatch.Info{})
@@ -187,10 +187,4 @@ func (r *request) bisect(low int64, precedes func(kafkabatch.Info) bool, then fu
 		r.probe(middle, decide)
 	}
 	narrow(max(low, r.first), r.view.Len())
-}
-
-func release(entries []ledger.Entry) {
-	for i := range entries {
-		entries[i].Payload.Release()
-	}
 }

@@ -73,7 +73,7 @@ func (r *request) scan(i int64, n int, visit func(entry []byte) bool, then func(
 	}
 	r.read(i, ledger.Limits{Entries: n, Bytes: 1 << 20}, func(entries []ledger.Entry) {
 		r.log.exec.PostFunc(func() {
-			defer release(entries)
+			defer ledger.ReleaseEntries(entries)
 			for _, e := range entries {
 				if !visit(e.Payload.Data) {
 					then()

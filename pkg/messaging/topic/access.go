@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"geminga/pkg/messaging/refusal"
 )
 
 // AccessMode of a producer, numbered as in the protocol.
@@ -53,16 +55,16 @@ func (s *producerSet) admitAccessMode(r *ProducerRequest, old *Producer) error {
 	}
 	switch {
 	case r.AccessMode > ProducerExclusiveWithFencing:
-		return fmt.Errorf("producer access mode %d: %w", r.AccessMode, ErrBadRequest)
+		return fmt.Errorf("producer access mode %d: %w", r.AccessMode, refusal.ErrBadRequest)
 	case r.AccessMode == ProducerShared:
 		if s.exclusive != nil && s.exclusive != old {
-			return fmt.Errorf("%s has an exclusive producer: %w", s.topicName, ErrProducerBusy)
+			return fmt.Errorf("%s has an exclusive producer: %w", s.topicName, refusal.ErrProducerBusy)
 		}
 		return nil
 	case r.TopicEpoch>>ownerShift > uint64(s.ownerEpoch):
-		return fmt.Errorf("topic epoch %d was never given: %w", r.TopicEpoch, ErrBadRequest)
+		return fmt.Errorf("topic epoch %d was never given: %w", r.TopicEpoch, refusal.ErrBadRequest)
 	case r.TopicEpoch != 0 && r.TopicEpoch < s.topicEpoch:
-		return fmt.Errorf("%q on %s has epoch %d, another got %d: %w", r.Name, s.topicName, r.TopicEpoch, s.topicEpoch, ErrProducerFenced)
+		return fmt.Errorf("%q on %s has epoch %d, another got %d: %w", r.Name, s.topicName, r.TopicEpoch, s.topicEpoch, refusal.ErrProducerFenced)
 	case others == 0:
 		return nil
 	case r.AccessMode == ProducerExclusiveWithFencing, s.exclusive != nil && r.TopicEpoch > s.topicEpoch:
@@ -71,7 +73,7 @@ func (s *producerSet) admitAccessMode(r *ProducerRequest, old *Producer) error {
 	case r.AccessMode == ProducerWaitForExclusive:
 		return errWait
 	}
-	return fmt.Errorf("%s has other producers: %w", s.topicName, ErrProducerFenced)
+	return fmt.Errorf("%s has other producers: %w", s.topicName, refusal.ErrProducerFenced)
 }
 
 // fenceAllBut spares the replicators of other clusters too.
@@ -121,6 +123,6 @@ func (s *producerSet) failWaiting(match func(*ProducerRequest) bool) {
 		return true
 	})
 	for _, w := range failed {
-		w.done(nil, -1, ErrNotReady)
+		w.done(nil, -1, refusal.ErrNotReady)
 	}
 }

@@ -3,6 +3,8 @@ package topic
 import (
 	"slices"
 	"testing"
+
+	"geminga/pkg/messaging/refusal"
 )
 
 func (w *world) remove(p *Producer) { w.on(func() { w.topic.RemoveProducer(p, nil) }) }
@@ -17,32 +19,32 @@ func TestExclusiveProducer(t *testing.T) {
 		}
 		s := w.mustProducer(shared)
 		_, _, err := w.producer(alone("a", 0, 0, one))
-		fails(t, "beside a shared one", err, ErrProducerFenced)
+		fails(t, "beside a shared one", err, refusal.ErrProducerFenced)
 		w.remove(s)
 
 		a := w.mustProducer(alone("a", 0, 0, one))
 		_, _, err = w.producer(shared)
-		fails(t, "shared beside it", err, ErrProducerBusy)
+		fails(t, "shared beside it", err, refusal.ErrProducerBusy)
 		_, _, err = w.producer(alone("b", 0, 0, two))
-		fails(t, "another", err, ErrProducerFenced)
+		fails(t, "another", err, refusal.ErrProducerFenced)
 
 		// It may come back, and keeps its epoch; the registration it leaves behind lets nobody else in.
 		again := w.mustProducer(alone("a", 1, a.TopicEpoch, two))
 		same(t, "epoch", again.TopicEpoch, a.TopicEpoch)
 		w.remove(a)
 		_, _, err = w.producer(shared)
-		fails(t, "shared beside it", err, ErrProducerBusy)
+		fails(t, "shared beside it", err, refusal.ErrProducerBusy)
 
 		// Who is fenced is closed, and cannot come back.
 		b := w.mustProducer(ProducerRequest{ID: 3, Name: "b", AccessMode: ProducerExclusiveWithFencing, Sink: one})
 		equal(t, "told", two.told(), []string{two.name + ": close producer 1"})
 		_, _, err = w.producer(alone("a", 2, again.TopicEpoch, two))
-		fails(t, "fenced", err, ErrProducerFenced)
+		fails(t, "fenced", err, refusal.ErrProducerFenced)
 		w.remove(b)
 		_, _, err = w.producer(alone("a", 2, again.TopicEpoch, two))
-		fails(t, "fenced for good", err, ErrProducerFenced)
+		fails(t, "fenced for good", err, refusal.ErrProducerFenced)
 		_, _, err = w.producer(alone("a", 2, 1<<60, two))
-		fails(t, "an epoch that nobody gave", err, ErrBadRequest)
+		fails(t, "an epoch that nobody gave", err, refusal.ErrBadRequest)
 		w.remove(w.mustProducer(shared))
 		one.told()
 
@@ -53,7 +55,7 @@ func TestExclusiveProducer(t *testing.T) {
 		w.mustProducer(alone("b", 1, b.TopicEpoch, two))
 		equal(t, "told", one.told(), []string{one.name + ": close producer 1"})
 		_, _, err = w.producer(alone("a", 4, old.TopicEpoch, one))
-		fails(t, "fenced", err, ErrProducerFenced)
+		fails(t, "fenced", err, refusal.ErrProducerFenced)
 	})
 }
 

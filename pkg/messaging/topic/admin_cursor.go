@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -16,20 +17,10 @@ type MessagePosition struct {
 	Excluded   bool
 }
 
-// maxResetBatch is the largest batch that a reset may point into; a larger one is redelivered whole.
-const maxResetBatch = 1 << 17
-
 // Reset is Consumer.Seek for an administrator. Delivery continues at the position, or after it if it is excluded.
 func (a *SubscriptionAdmin) Reset(name string, at MessagePosition, done func(error)) {
 	a.finder.findBoundary(at, at.Excluded, func(p ledger.Position, passed, of int32) {
-		var unacked ackSet
-		if passed > 0 && of <= maxResetBatch && !a.wholeBatchesOnly {
-			unacked = make(ackSet, (of+63)/64)
-			for i := passed; i < of; i++ {
-				unacked[i/64] |= 1 << (i % 64)
-			}
-		}
-		a.subs.forNamed(name, func(s *subscription, done func(error)) { s.seek(p, unacked, done) }, done)
+		a.subs.forNamed(name, func(s *subscription.Subscription, done func(error)) { s.Reset(p, passed, of, done) }, done)
 	}, done)
 }
 
@@ -47,16 +38,16 @@ func (a *SubscriptionAdmin) ResetToTime(name string, millis int64, done func(err
 // ExpireTo skips the messages up to a position, including it unless it is excluded. It skips only whole batches.
 func (a *SubscriptionAdmin) ExpireTo(name string, at MessagePosition, done func(error)) {
 	a.finder.findBoundary(at, !at.Excluded, func(p ledger.Position, _, _ int32) {
-		a.subs.forNamed(name, func(s *subscription, done func(error)) {
-			if last := s.lastConfirmed(); last.Less(at.Position) && at.Position != ledger.Latest {
+		a.subs.forNamed(name, func(s *subscription.Subscription, done func(error)) {
+			if last := a.managed.LastConfirmed(); last.Less(at.Position) && at.Position != ledger.Latest {
 				done(fmt.Errorf("%w: %s is behind the last message, %s", ErrNothingToExpire, at.Position, last))
 				return
 			}
-			to := preceding(p)
+			to := p.Preceding()
 			if floor := a.managed.Floor(to); floor.Less(to) { // else it is trimmed, and compacted messages may follow it
 				to = floor
 			}
-			s.expireTo(to, done)
+			s.ExpireTo(to, done)
 		}, done)
 	}, done)
 }
@@ -64,14 +55,7 @@ func (a *SubscriptionAdmin) ExpireTo(name string, at MessagePosition, done func(
 // Skip acknowledges the first n entries of a subscription's backlog, or of all durable ones for "". Consumers stay connected
 // and keep what they have received.
 func (a *SubscriptionAdmin) Skip(name string, n int64, done func(error)) {
-	a.subs.forNamed(name, func(s *subscription, done func(error)) {
-		if n <= 0 {
-			done(nil)
-			return
-		}
-		p, _ := s.managed.Nth(n)
-		s.skipTo(p, done)
-	}, done)
+	a.subs.forNamed(name, func(s *subscription.Subscription, done func(error)) { s.Skip(n, done) }, done)
 }
 
 // Expire skips the messages older than age in a subscription, or in all durable ones for "".
@@ -81,8 +65,8 @@ func (a *SubscriptionAdmin) Expire(name string, age time.Duration, done func(err
 		done(err)
 		return
 	}
-	a.subs.forEach(subs, func(s *subscription, done func(error)) {
-		if name != "" && s.backlog.measure().entries == 0 {
+	a.subs.forEach(subs, func(s *subscription.Subscription, done func(error)) {
+		if name != "" && s.Backlog().Entries == 0 {
 			done(fmt.Errorf("%w: %q has no backlog", ErrNothingToExpire, name))
 			return
 		}

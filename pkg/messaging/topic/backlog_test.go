@@ -1,12 +1,16 @@
 package topic
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"geminga/pkg/messaging/dedup"
 	"geminga/pkg/messaging/entryformat"
+	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 	"geminga/rpc/pulsarpb"
 )
@@ -15,7 +19,7 @@ import (
 type backlogged struct {
 	*world
 	p       *Producer
-	c       *Consumer
+	c       *subscription.Consumer
 	out, in *lockedSink
 	next    uint64
 }
@@ -39,7 +43,7 @@ func (b *backlogged) connect() {
 func (b *backlogged) consume() {
 	b.in = b.sink()
 	r := durable("s", b.in)
-	r.Type = Shared
+	r.Type = subscription.Shared
 	b.c = b.mustSubscribe(r)
 	b.flow(b.c, 100_000)
 }
@@ -178,7 +182,7 @@ func TestQuotasKeepProducersOut(t *testing.T) {
 		{AgeQuota: Quota{100, HoldProducers}}: ErrQuotaHolds, {AgeQuota: Quota{100, RefuseProducers}}: ErrQuotaRefuses,
 	} {
 		withBacklog(t, Options{}, func(b *backlogged) {
-			b.mustSubscribe(SubscribeRequest{Subscription: "reader", Start: ledger.Earliest, Sink: b.sink()})
+			b.mustSubscribe(subscription.Request{Subscription: "reader", Start: ledger.Earliest, Sink: b.sink()})
 			b.publish(2, 0)
 			b.rule(rules)
 			b.pass(time.Minute)
@@ -249,12 +253,15 @@ func TestSkipCountsTheUnacknowledged(t *testing.T) {
 		b.connect()
 		b.publish(6, 0)
 		got := b.in.took()
-		b.ack(b.c, AckRequest{Positions: []ledger.Position{got[1].at, got[3].at, got[4].at, got[7].at}})
-		b.exec(b.c.Executor(), func() {
-			for i, want := range []int64{1, 1, 2, 2, 2, 3, 4, 4, 5, 6} {
-				same(t, "entries up to "+got[i].at.String(), b.c.sub.managed.BacklogTo(got[i].at), want)
-			}
-		})
+		b.ack(b.c, subscription.AckRequest{Positions: []ledger.Position{got[1].at, got[3].at, got[4].at, got[7].at}})
+		for i, at := range []int{0, 2, 5, 6, 8, 9} {
+			b.do(func(done func(error)) {
+				b.topic.Subscriptions().FindInBacklog("s", int64(i+1), func(p ledger.Position, err error) {
+					same(t, fmt.Sprint("entry ", i+1, " of the backlog"), p, got[at].at)
+					done(err)
+				})
+			})
+		}
 		b.do(func(done func(error)) { b.topic.Subscriptions().Skip("s", 3, done) })
 		b.has("skipped", 3)
 		b.crash()
@@ -283,7 +290,7 @@ func TestResetIntoABatch(t *testing.T) {
 }
 
 func TestRetentionAndTruncate(t *testing.T) {
-	withBacklog(t, Options{BrokerDeduplicationEnabled: true}, func(b *backlogged) {
+	withBacklog(t, Options{Dedup: dedup.Options{Enabled: true}}, func(b *backlogged) {
 		for range 3 {
 			b.close()
 			b.connect()
@@ -316,7 +323,7 @@ func TestRetentionAndTruncate(t *testing.T) {
 		fails(t, "while closing", b.try(func(done func(error)) {
 			b.topic.Truncate(done)
 			b.topic.Close(func(error) {})
-		}), ErrNotReady)
+		}), refusal.ErrNotReady)
 	})
 }
 

@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"log/slog"
 	"time"
 
@@ -23,9 +24,9 @@ type BacklogRules struct {
 }
 
 func (r *BacklogRules) ensureDefaults() {
-	setDefault(&r.TTLCheck, 5*time.Minute)
-	setDefault(&r.SubscriptionCheck, 5*time.Minute)
-	setDefault(&r.QuotaCheck, time.Minute)
+	r.TTLCheck = cmp.Or(r.TTLCheck, 5*time.Minute)
+	r.SubscriptionCheck = cmp.Or(r.SubscriptionCheck, 5*time.Minute)
+	r.QuotaCheck = cmp.Or(r.QuotaCheck, time.Minute)
 }
 
 func (r *BacklogRules) hasQuota() bool { return r.SizeQuota.Limit > 0 || r.AgeQuota.Limit > 0 }

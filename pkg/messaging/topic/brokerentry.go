@@ -130,7 +130,7 @@ func (a *brokerEntryAppender) replicatedKafkaEntry(m *Message, offset int64) []b
 
 // continueAfter takes the next index from the topic's last entry. If that entry predates the setting, indexes start at 0.
 func (a *brokerEntryAppender) continueAfter(payload []byte) {
-	if entry := brokerEntryOf(payload); entry.HasIndex {
+	if entry := entryformat.BrokerEntryOf(payload); entry.HasIndex {
 		a.next, a.latest = entry.Index+1, int64(entry.LatestTime)
 	}
 }

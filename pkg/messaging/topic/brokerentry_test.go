@@ -5,15 +5,18 @@ import (
 	"testing"
 	"time"
 
+	"geminga/pkg/messaging/dedup"
 	"geminga/pkg/messaging/entryformat"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/testkit/entrytest"
 )
 
 // stored reads the topic from its start: what the broker wrote in front of each entry, and the entries without it.
 func (w *world) stored() (front []entryformat.BrokerEntry, entries [][]byte) {
 	w.t.Helper()
 	in := w.sink()
-	c := w.mustSubscribe(SubscribeRequest{Subscription: "reader" + in.name, Start: ledger.Earliest, Sink: in})
+	c := w.mustSubscribe(subscription.Request{Subscription: "reader" + in.name, Start: ledger.Earliest, Sink: in})
 	w.flow(c, 1000)
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -38,14 +41,14 @@ func (w *world) stored() (front []entryformat.BrokerEntry, entries [][]byte) {
 // log, whether the topic was closed, or its broker has crashed, meanwhile. A duplicate takes none.
 func TestIndexesOfMessages(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.options = Options{AppendIndex: true, AppendBrokerTimestamp: true, BrokerDeduplicationEnabled: true}
+		w.options = Options{AppendIndex: true, AppendBrokerTimestamp: true, Dedup: dedup.Options{Enabled: true}}
 		var sent [][]byte
 		var want []uint64
 		next, sequence := uint64(0), uint64(0)
 		send := func(p *Producer, messages ...int32) {
 			var batch []Message
 			for _, n := range messages {
-				payload := payloadOf(t, "p", sequence, n)
+				payload := entrytest.From(t, "p", sequence, n)
 				sent = append(sent, payload)
 				n = max(1, n)
 				batch = append(batch, Message{

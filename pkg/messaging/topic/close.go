@@ -4,6 +4,8 @@ import (
 	"errors"
 	"time"
 
+	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 )
@@ -39,9 +41,9 @@ func (t *Topic) Close(done func(error)) {
 	case opening, running:
 		t.state = draining
 		t.backlog.schedule()
-		t.txns.participant.close()
+		t.txns.participant.Close()
 		for done := range t.closing.requests {
-			(*done)(ErrNotReady)
+			(*done)(refusal.ErrNotReady)
 		}
 		t.closing.timer = t.exec.After(drainTimeout, executor.Func(func() {
 			t.closing.timedOut = true
@@ -83,7 +85,7 @@ func (t *Topic) advanceClose() {
 			t.closeParts()
 		}
 	case ending:
-		if len(t.subs.slots) == 0 && !c.closingLog && (t.dedup == nil || !t.dedup.writing) {
+		if len(t.subs.slots) == 0 && !c.closingLog && (t.dedup == nil || !t.dedup.Writing()) {
 			t.closeLog()
 		}
 	}
@@ -94,23 +96,23 @@ func (t *Topic) closeParts() {
 	c := &t.closing
 	c.timer.Stop()
 	t.state = ending
-	t.termination.finish(ledger.Position{}, ErrNotReady)
+	t.termination.finish(ledger.Position{}, refusal.ErrNotReady)
 	t.publisher.abort()
 	t.producers.closeAll()
 	if t.countOffsetReads(); t.offsets != nil {
 		t.offsets.log.Close()
 	}
 	t.beginSummary()
-	t.subs.closeAll(func(s *subscription, summary SubscriptionSummary, err error) {
-		if c.summary != nil && s.durable {
-			c.summary.Subscriptions[s.name] = summary
+	t.subs.closeAll(func(s *subscription.Subscription, summary SubscriptionSummary, err error) {
+		if c.summary != nil && s.Durable() {
+			c.summary.Subscriptions[s.Name()] = summary
 		}
 		if err != nil && c.lost == nil {
 			c.errs = append(c.errs, err)
 		}
 	})
 	if t.dedup != nil && c.lost == nil {
-		t.dedup.close(!c.remove, t.advanceClose)
+		t.dedup.Close(!c.remove, t.advanceClose)
 	}
 	t.advanceClose()
 }
@@ -154,4 +156,15 @@ func (t *Topic) untilClosed(done func(error)) (once func(error)) {
 	}
 	t.closing.requests[&once] = true
 	return once
+}
+
+// EndDispatch stops deliveries for good, and calls done when the consumers have acknowledged what they have got, or after a
+// bounded wait. So the next owner delivers nothing again. Producers go on meanwhile. Close must follow. done runs on the
+// topic's executor.
+func (t *Topic) EndDispatch(done func()) {
+	if t.ready() != nil || t.managed == nil {
+		done()
+		return
+	}
+	t.subs.forEach(t.subs.list(false), (*subscription.Subscription).EndDispatch, func(error) { done() })
 }

@@ -5,30 +5,12 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/storage/ledger"
 )
 
 // ErrCompacting says that a compaction of the topic is in progress.
 var ErrCompacting = errors.New("Compaction already in progress") // Pulsar's words
-
-// CompactionStats describe the compactions since the topic was opened.
-type CompactionStats struct {
-	LastRemoved   int64 `json:"lastCompactionRemovedEventCount"`
-	LastSucceeded int64 `json:"lastCompactionSucceedTimestamp"`
-	LastFailed    int64 `json:"lastCompactionFailedTimestamp"`
-	LastMillis    int64 `json:"lastCompactionDurationTimeInMills"`
-
-	Running           bool           `json:"-"`
-	LastError         error          `json:"-"`
-	Succeeded, Failed int64          `json:"-"`
-	Work              CompactionWork `json:"-"` // total
-}
-
-// CompactionWork is what compactions have removed, read and written, and how long they took.
-type CompactionWork struct {
-	Removed, BytesRead, BytesWritten int64
-	Took                             time.Duration
-}
 
 // CompactionTracker knows when a topic needs compacting, admits one compaction at a time, and records the results. The broker
 // does the compacting. It runs on the topic's executor.
@@ -36,7 +18,7 @@ type CompactionTracker struct {
 	managed       *managedledger.ManagedLedger                 // nil: not persistent
 	managedLedger func() (*managedledger.ManagedLedger, error) // Topic.managedLedger
 	opts          *Options
-	stats         CompactionStats
+	stats         topicstats.Compaction
 	suspended     bool            // see Suspend
 	closedBySize  ledger.Position // as of the last call of Due
 }
@@ -49,7 +31,7 @@ func (t *CompactionTracker) configure(o *Options) {
 }
 
 // Stats returns the compaction stats.
-func (t *CompactionTracker) Stats() CompactionStats { return t.stats }
+func (t *CompactionTracker) Stats() topicstats.Compaction { return t.stats }
 
 // Begin returns the log for the caller to compact. End must follow.
 func (t *CompactionTracker) Begin() (*managedledger.ManagedLedger, error) {
@@ -93,7 +75,7 @@ func (t *CompactionTracker) Limit() ledger.Position {
 }
 
 // End records the result.
-func (t *CompactionTracker) End(work CompactionWork, err error) {
+func (t *CompactionTracker) End(work topicstats.CompactionWork, err error) {
 	c, now := &t.stats, time.Now().UnixMilli()
 	c.Running, c.LastError, c.LastMillis = false, err, work.Took.Milliseconds()
 	c.Work.Took += work.Took

@@ -2,6 +2,8 @@ package topic
 
 import (
 	"time"
+
+	"geminga/pkg/messaging/ratelimit"
 )
 
 // Configure applies valid options (Options.Validate) to an open topic, and soon after to its subscriptions. Only the options
@@ -23,45 +25,26 @@ func (t *Topic) Configure(o Options) {
 		t.applyKafkaOptions()
 	}
 	if t.dedup != nil {
-		t.dedup.opts = t.opts
+		t.dedup.Configure(&next.Dedup)
 	}
 	t.backlog.rules = &next.Backlog
 	t.backlog.schedule()
-	shared := withRate(t.dispatchRate.Load(), next.DispatchRatePerTopic)
-	t.dispatchRate.Store(shared)
+	shared := ratelimit.WithRate(t.subEnv.DispatchRate.Load(), next.Subscriptions.DispatchRatePerTopic)
+	t.subEnv.DispatchRate.Store(shared)
 	for _, s := range t.subs.slots {
-		s.sub.exec.PostFunc(func() { s.sub.configure(&next, shared) })
+		s.sub.Executor().PostFunc(func() { s.sub.Configure(&next.Subscriptions, shared) })
 	}
 }
 
 // with returns o with the dynamic options of n.
 func (o *Options) with(n *Options) Options {
 	next := *o
-	next.DispatcherMaxReadBatchSize = n.DispatcherMaxReadBatchSize
-	next.DispatcherMaxReadSizeBytes = n.DispatcherMaxReadSizeBytes
-	next.DispatcherMaxRoundRobinBatchSize = n.DispatcherMaxRoundRobinBatchSize
-	next.DispatchRatePerTopic = n.DispatchRatePerTopic
-	next.DispatchRatePerSubscription = n.DispatchRatePerSubscription
-	next.DispatchRatePerReplicator = n.DispatchRatePerReplicator
+	next.Subscriptions = o.Subscriptions.With(&n.Subscriptions)
+	next.Dedup.SnapshotInterval = n.Dedup.SnapshotInterval
 	next.ReplicationFromEarliest = n.ReplicationFromEarliest
-	next.DispatchRateOf = n.DispatchRateOf
-	next.DelayedDeliveryDisabled = n.DelayedDeliveryDisabled
-	next.DelayedDeliveryTickTime = n.DelayedDeliveryTickTime
-	next.BrokerDeduplicationSnapshotInterval = n.BrokerDeduplicationSnapshotInterval
-	next.DispatchThrottlingOnlyOfBacklog = n.DispatchThrottlingOnlyOfBacklog
-	next.MaxUnackedMessagesPerConsumer = n.MaxUnackedMessagesPerConsumer
-	next.MaxUnackedMessagesPerSubscription = n.MaxUnackedMessagesPerSubscription
-	next.MaxUnackedMessagesPerBroker = n.MaxUnackedMessagesPerBroker
-	next.MaxUnackedMessagesPerSubscriptionOnBrokerBlocked = n.MaxUnackedMessagesPerSubscriptionOnBrokerBlocked
-	next.KeySharedLookAheadMsgInReplayThresholdPerConsumer = n.KeySharedLookAheadMsgInReplayThresholdPerConsumer
-	next.KeySharedLookAheadMsgInReplayThresholdPerSubscription = n.KeySharedLookAheadMsgInReplayThresholdPerSubscription
-	next.KeySharedUnblockingInterval = n.KeySharedUnblockingInterval
 	next.MaxProducersPerTopic = n.MaxProducersPerTopic
-	next.MaxConsumersPerTopic = n.MaxConsumersPerTopic
-	next.MaxConsumersPerSubscription = n.MaxConsumersPerSubscription
 	next.MaxSubscriptionsPerTopic = n.MaxSubscriptionsPerTopic
 	next.Backlog = n.Backlog
-	next.BacklogScanMaxEntries = n.BacklogScanMaxEntries
 	next.CompactionThreshold = n.CompactionThreshold
 	next.TombstoneRetention = n.TombstoneRetention
 	next.CompactedRetention = n.CompactedRetention
@@ -71,24 +54,6 @@ func (o *Options) with(n *Options) Options {
 	next.KafkaCompaction = n.KafkaCompaction
 	next.Segment = n.Segment
 	return next
-}
-
-// sameRates reports that the dispatch rates for a subscription are equal.
-func (o *Options) sameRates(n *Options, subscription string, replicator bool) bool {
-	return o.DispatchRatePerTopic == n.DispatchRatePerTopic && o.rateOf(subscription, replicator) == n.rateOf(subscription, replicator) &&
-		o.DispatchThrottlingOnlyOfBacklog == n.DispatchThrottlingOnlyOfBacklog
-}
-
-func (o *Options) rateOf(subscription string, replicator bool) MaxRate {
-	if replicator {
-		return o.DispatchRatePerReplicator
-	}
-	if o.DispatchRateOf != nil {
-		if r, ok := (*o.DispatchRateOf)[subscription]; ok {
-			return r
-		}
-	}
-	return o.DispatchRatePerSubscription
 }
 
 // CompactedRetention returns the option of that name.

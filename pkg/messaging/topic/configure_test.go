@@ -3,12 +3,17 @@ package topic
 import (
 	"fmt"
 	"reflect"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/testkit/entrytest"
 )
 
 // configure changes options of the open topic and waits until nothing moves.
@@ -21,75 +26,77 @@ func (w *world) configure(change func(*Options)) {
 		w.t.Fatal(err)
 	}
 	if w.unacked != nil {
-		w.unacked.Set(o)
+		w.unacked.Set(o.Subscriptions)
 	}
 	w.on(func() { w.topic.Configure(w.options) })
 }
 
-// Every option arrives in every subscription that is open, opening or yet to come, or in none: those that change what a
-// subscription is, or what was stored, stay.
+// Every option changes on an open topic, except those that change what a subscription is, or what was stored.
+func TestWhichOptionsChange(t *testing.T) {
+	stay := strings.Fields(`AppendBrokerTimestamp AppendIndex Offsets
+		Dedup.Enabled Dedup.EntriesInterval Dedup.MaxProducers Dedup.ProducerInactivityTimeout
+		Subscriptions.WholeBatchesOnly Subscriptions.DelayedDeliveryStrict Subscriptions.ReadRetryMin Subscriptions.ReadRetryMax
+		Subscriptions.ActiveConsumerFailoverDelay Subscriptions.ActiveConsumerFailoverConsistentHashing
+		Subscriptions.SubscriptionKeySharedHashRanges Subscriptions.SubscriptionKeySharedConsistentHashingReplicaPoints
+		Subscriptions.KeySharedPermitAllowanceBytes`)
+	var before, next Options
+	var changeEach func(name string, f reflect.Value)
+	changeEach = func(name string, f reflect.Value) {
+		switch f.Kind() {
+		case reflect.Struct:
+			for field, value := range f.Fields() {
+				changeEach(strings.TrimPrefix(name+"."+field.Name, "."), value)
+			}
+			return
+		case reflect.Bool:
+			f.SetBool(true)
+		case reflect.Pointer:
+			f.Set(reflect.New(f.Type().Elem()))
+		default:
+			f.Set(reflect.ValueOf(3).Convert(f.Type()))
+		}
+		same(t, name+" changes", before.with(&next) == next, !slices.Contains(stay, name))
+		f.SetZero()
+	}
+	changeEach("", reflect.ValueOf(&next).Elem())
+}
+
+// New options arrive in every subscription that is open, opening or yet to come.
 func TestConfigureArrives(t *testing.T) {
-	stay := map[string]bool{
-		"WholeBatchesOnly": true, "ActiveConsumerFailoverDelay": true, "ActiveConsumerFailoverConsistentHashing": true,
-		"SubscriptionKeySharedHashRanges": true, "SubscriptionKeySharedConsistentHashingReplicaPoints": true,
-		"DelayedDeliveryStrict": true, "KeySharedPermitAllowanceBytes": true,
-		"AppendBrokerTimestamp": true, "AppendIndex": true, "Offsets": true,
-		"BrokerDeduplicationEnabled": true, "BrokerDeduplicationEntriesInterval": true,
-		"BrokerDeduplicationMaxNumberOfProducers": true, "BrokerDeduplicationProducerInactivityTimeout": true,
-		"ReadRetryMin": true, "ReadRetryMax": true,
-	}
-	fields := reflect.TypeFor[Options]()
-	for i := range fields.NumField() {
-		name := fields.Field(i).Name
-		inWorld(t, func(w *world) {
-			w.mustOpen()
-			w.mustSubscribe(shared(KeyShared, 1, w.sink()))
-			next := w.options
-			next.EnsureDefaults()
-			switch f := reflect.ValueOf(&next).Elem().Field(i); f.Kind() {
-			case reflect.Bool:
-				f.SetBool(!f.Bool())
-			case reflect.Float64:
-				f.SetFloat(f.Float() / 2)
-			case reflect.Pointer:
-				f.Set(reflect.New(f.Type().Elem()))
-			case reflect.Struct:
-				f.Field(0).SetInt(7)
-			default:
-				f.SetInt(f.Int() + 3)
-			}
-			w.on(func() {
-				w.topic.subs.open(managedledger.CursorOptions{Name: "opening", Durable: false, Initial: ledger.Latest})
-				w.topic.Configure(next)
-				w.topic.subs.open(managedledger.CursorOptions{Name: "later", Durable: false, Initial: ledger.Latest})
-			})
-			for sub, slot := range w.topic.subs.slots {
-				got := reflect.ValueOf(slot.sub.opts).Elem().Field(i).Interface()
-				want := reflect.ValueOf(next).Field(i).Interface()
-				if (got == want) == stay[name] {
-					t.Errorf("%s of %q: %v, options %v", name, sub, got, want)
-				}
-				if keys := slot.sub.dispatcher.keys; keys != nil && keys.opts != slot.sub.opts {
-					t.Errorf("%s: keys go by other options", name)
-				}
-			}
-			same(t, "subscriptions", len(w.topic.subs.slots), 3)
+	inWorld(t, func(w *world) {
+		w.mustOpen()
+		open := func(name string) {
+			w.topic.subs.open(managedledger.CursorOptions{Name: name, Durable: true, Initial: ledger.Latest})
+		}
+		w.on(func() { open("open") })
+		w.options.Subscriptions.MaxConsumersPerSubscription = 1
+		w.on(func() {
+			open("opening")
+			w.topic.Configure(w.options)
+			open("later")
 		})
-	}
+		for _, name := range []string{"open", "opening", "later"} {
+			r := shared(subscription.Shared, 1, w.sink())
+			r.Subscription = name
+			w.mustSubscribe(r)
+			_, err := w.subscribe(r)
+			fails(t, "a second consumer of "+name, err, refusal.ErrTooManyConsumers)
+		}
+	})
 }
 
 // Rates of dispatch change while a subscription waits for tokens: to higher ones, to lower ones, to none and back; and each
 // holds from then on.
 func TestConfigureRates(t *testing.T) {
 	const bodies = 100
-	size := int64(len(payloadOf(t, "p", 1000, 0)))
+	size := int64(len(entrytest.From(t, "p", 1000, 0)))
 	for what, set := range map[string]func(*Options, int64){
-		"topic":               func(o *Options, r int64) { o.DispatchRatePerTopic.Messages = r },
-		"topic, bytes":        func(o *Options, r int64) { o.DispatchRatePerTopic.Bytes = r * size },
-		"subscription":        func(o *Options, r int64) { o.DispatchRatePerSubscription.Messages = r },
-		"subscription, bytes": func(o *Options, r int64) { o.DispatchRatePerSubscription.Bytes = r * size },
+		"topic":               func(o *Options, r int64) { o.Subscriptions.DispatchRatePerTopic.Messages = r },
+		"topic, bytes":        func(o *Options, r int64) { o.Subscriptions.DispatchRatePerTopic.Bytes = r * size },
+		"subscription":        func(o *Options, r int64) { o.Subscriptions.DispatchRatePerSubscription.Messages = r },
+		"subscription, bytes": func(o *Options, r int64) { o.Subscriptions.DispatchRatePerSubscription.Bytes = r * size },
 		"both": func(o *Options, r int64) {
-			o.DispatchRatePerTopic.Messages, o.DispatchRatePerSubscription.Messages = r, 2*r
+			o.Subscriptions.DispatchRatePerTopic.Messages, o.Subscriptions.DispatchRatePerSubscription.Messages = r, 2*r
 		},
 	} {
 		for _, begin := range []int64{0, 1, 500} {
@@ -98,7 +105,7 @@ func TestConfigureRates(t *testing.T) {
 					set(&w.options, begin)
 					w.mustOpen()
 					in := &countingSink{lockedSink: w.sink()}
-					w.flow(w.mustSubscribe(shared(Shared, 1, in)), 1<<20)
+					w.flow(w.mustSubscribe(shared(subscription.Shared, 1, in)), 1<<20)
 					p := w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()})
 					if begin == 0 {
 						w.configure(func(o *Options) { set(o, 1) })
@@ -135,13 +142,13 @@ func TestConfigureRates(t *testing.T) {
 // An option of another kind changes nothing about the rates: what was spent stays spent.
 func TestConfigureKeepsTokens(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.options.DispatchRatePerTopic.Messages, w.options.DispatchRatePerSubscription.Messages = 10, 10
+		w.options.Subscriptions.DispatchRatePerTopic.Messages, w.options.Subscriptions.DispatchRatePerSubscription.Messages = 10, 10
 		w.mustOpen()
 		in := &countingSink{lockedSink: w.sink()}
-		w.flow(w.mustSubscribe(shared(Shared, 1, in)), 1<<20)
+		w.flow(w.mustSubscribe(shared(subscription.Shared, 1, in)), 1<<20)
 		w.publishMany(w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()}), 500, 0)
 		for i := range 100 {
-			w.configure(func(o *Options) { o.DispatcherMaxReadBatchSize = 10 + i })
+			w.configure(func(o *Options) { o.Subscriptions.DispatcherMaxReadBatchSize = 10 + i })
 			<-time.After(10 * time.Millisecond)
 		}
 		if n, _ := in.count(); n > 11 {
@@ -153,18 +160,18 @@ func TestConfigureKeepsTokens(t *testing.T) {
 // Limits of what may be unacknowledged: a raised one, or none, goes on at once, a lowered one blocks until half of it.
 func TestConfigureUnacked(t *testing.T) {
 	for what, set := range map[string]func(*Options, int){
-		"consumer":     func(o *Options, n int) { o.MaxUnackedMessagesPerConsumer = n },
-		"subscription": func(o *Options, n int) { o.MaxUnackedMessagesPerSubscription = n },
+		"consumer":     func(o *Options, n int) { o.Subscriptions.MaxUnackedMessagesPerConsumer = n },
+		"subscription": func(o *Options, n int) { o.Subscriptions.MaxUnackedMessagesPerSubscription = n },
 		"broker": func(o *Options, n int) {
-			o.MaxUnackedMessagesPerBroker, o.MaxUnackedMessagesPerSubscriptionOnBrokerBlocked = max(0, n), 0.1
+			o.Subscriptions.MaxUnackedMessagesPerBroker, o.Subscriptions.MaxUnackedMessagesPerSubscriptionOnBrokerBlocked = max(0, n), 0.1
 		},
 	} {
-		for _, kind := range []SubType{Shared, KeyShared} {
+		for _, kind := range []subscription.Type{subscription.Shared, subscription.KeyShared} {
 			t.Run(fmt.Sprint(what, "/", kind), func(t *testing.T) {
 				inWorld(t, func(w *world) {
-					w.options.DispatcherMaxReadBatchSize = 1
+					w.options.Subscriptions.DispatcherMaxReadBatchSize = 1
 					set(&w.options, 10)
-					w.unacked = NewUnackedLimit(w.options)
+					w.unacked = subscription.NewUnackedLimit(w.options.Subscriptions)
 					w.mustOpen()
 					in := w.timedSink()
 					c := w.mustSubscribe(shared(kind, 1, in))
@@ -182,7 +189,7 @@ func TestConfigureUnacked(t *testing.T) {
 						w.configure(func(o *Options) { set(o, n) })
 					}
 					ack := func(n int) {
-						if err := w.ack(c, AckRequest{Positions: got[:n]}); err != nil {
+						if err := w.ack(c, subscription.AckRequest{Positions: got[:n]}); err != nil {
 							t.Fatal(err)
 						}
 						got = got[n:]
@@ -216,55 +223,23 @@ func TestConfigureLimits(t *testing.T) {
 		w.mustOpen()
 		for i := range uint64(3) {
 			w.mustProducer(ProducerRequest{ID: i, Sink: w.sink()})
-			w.mustSubscribe(shared(Shared, i, w.sink()))
+			w.mustSubscribe(shared(subscription.Shared, i, w.sink()))
 		}
 		w.configure(func(o *Options) {
-			o.MaxProducersPerTopic, o.MaxConsumersPerSubscription, o.MaxSubscriptionsPerTopic = 3, 3, 1
+			o.MaxProducersPerTopic, o.Subscriptions.MaxConsumersPerSubscription, o.MaxSubscriptionsPerTopic = 3, 3, 1
 		})
 		_, _, err := w.producer(ProducerRequest{ID: 7, Sink: w.sink()})
-		fails(t, "producer", err, ErrTooManyProducers)
-		_, err = w.subscribe(shared(Shared, 7, w.sink()))
-		fails(t, "consumer", err, ErrTooManyConsumers)
+		fails(t, "producer", err, refusal.ErrTooManyProducers)
+		_, err = w.subscribe(shared(subscription.Shared, 7, w.sink()))
+		fails(t, "consumer", err, refusal.ErrTooManyConsumers)
 		_, err = w.subscribe(durable("other", w.sink()))
-		fails(t, "subscription", err, ErrNotAllowed)
+		fails(t, "subscription", err, refusal.ErrNotAllowed)
 		w.configure(func(o *Options) {
-			o.MaxProducersPerTopic, o.MaxConsumersPerSubscription, o.MaxSubscriptionsPerTopic, o.MaxConsumersPerTopic = 4, 0, 2, 4
+			o.MaxProducersPerTopic, o.Subscriptions.MaxConsumersPerSubscription, o.MaxSubscriptionsPerTopic, o.Subscriptions.MaxConsumersPerTopic = 4, 0, 2, 4
 		})
 		w.mustProducer(ProducerRequest{ID: 7, Sink: w.sink()})
-		w.mustSubscribe(shared(Shared, 7, w.sink()))
+		w.mustSubscribe(shared(subscription.Shared, 7, w.sink()))
 		_, err = w.subscribe(durable("other", w.sink()))
-		fails(t, "fifth consumer", err, ErrTooManyConsumers)
+		fails(t, "fifth consumer", err, refusal.ErrTooManyConsumers)
 	})
-}
-
-// The size of a read and of a turn change for the next read.
-func TestConfigureReads(t *testing.T) {
-	inWorld(t, func(w *world) {
-		w.mustOpen()
-		in := w.timedSink()
-		c := w.mustSubscribe(shared(Shared, 1, in))
-		asked := &askedCursor{cursor: c.sub.cursor}
-		w.exec(c.Executor(), func() { c.sub.setCursor(asked) })
-		w.publishMany(w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()}), 5000, 0)
-		for _, size := range []int{7, 300, 1} {
-			w.configure(func(o *Options) { o.DispatcherMaxReadBatchSize, o.DispatcherMaxReadSizeBytes = size, 1000*size })
-			w.flow(c, 1000)
-			same(t, "entries of a read", asked.most.Entries, size)
-			if asked.most.Bytes > 1000*size {
-				t.Errorf("%d bytes", asked.most.Bytes)
-			}
-			asked.most = ledger.Limits{}
-		}
-	})
-}
-
-// askedCursor notes the largest read.
-type askedCursor struct {
-	cursor
-	most ledger.Limits
-}
-
-func (c *askedCursor) Read(limits ledger.Limits, done func([]ledger.Entry, error)) {
-	c.most = ledger.Limits{Entries: max(c.most.Entries, limits.Entries), Bytes: max(c.most.Bytes, limits.Bytes)}
-	c.cursor.Read(limits, done)
 }

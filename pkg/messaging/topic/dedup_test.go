@@ -12,9 +12,11 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"google.golang.org/protobuf/proto"
 
+	"geminga/pkg/messaging/dedup"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/rpc/pulsarpb"
@@ -52,29 +54,6 @@ func TestResendOfAnEncryptedBatch(t *testing.T) {
 	})
 }
 
-func TestSnapshotHasOnlyStoredFingerprints(t *testing.T) {
-	const producers, batches, inFlight = 16, maxFingerprints + 100, 3
-	d := newDedupState()
-	for i := range producers {
-		p := d.get(fmt.Sprint(i))
-		p.persisted = progress{sequenceMark{1, lastChunk}, 1}
-		for fingerprint := range uint64(batches) {
-			p.batches.add(fingerprint)
-		}
-		p.batches.inFlight = inFlight
-	}
-	got := newDedupState()
-	if err := got.decode(d.encode(time.Now(), 1000)); err != nil {
-		t.Fatal(err)
-	}
-	same(t, "producers", len(got.producers), producers)
-	var want []uint64
-	for fingerprint := uint64(batches - inFlight - snapshotFingerprints/producers); fingerprint < batches-inFlight; fingerprint++ {
-		want = append(want, fingerprint)
-	}
-	equal(t, "fingerprints", got.producers["7"].batches.stored(maxFingerprints), want)
-}
-
 type dedupRig struct {
 	w         *world
 	producers map[string]*Producer
@@ -85,8 +64,8 @@ func (r *dedupRig) run(t *testing.T, d *datadriven.TestData) string {
 	w := r.w
 	switch d.Cmd {
 	case "open":
-		w.options = Options{BrokerDeduplicationEnabled: !d.HasArg("off")}
-		maybe(d, "interval", &w.options.BrokerDeduplicationEntriesInterval)
+		w.options = Options{Dedup: dedup.Options{Enabled: !d.HasArg("off")}}
+		d.MaybeScanArgs(t, "interval", &w.options.Dedup.EntriesInterval)
 		r.producers, r.sinks = map[string]*Producer{}, map[string]*lockedSink{}
 		if err := w.open(); err != nil {
 			return err.Error() + "\n"
@@ -120,7 +99,7 @@ func (r *dedupRig) producer(t *testing.T, d *datadriven.TestData) string {
 	if d.HasArg("as") {
 		d.ScanArgs(t, "as", &label)
 	}
-	maybe(d, "epoch", &epoch)
+	d.MaybeScanArgs(t, "epoch", &epoch)
 	sink := r.w.sink()
 	p, last, err := r.w.producer(ProducerRequest{ID: 1, Name: name, Epoch: uint64(epoch), Sink: sink})
 	if err != nil {
@@ -180,7 +159,7 @@ func (r *dedupRig) receipts() string {
 func (r *dedupRig) log() string {
 	w := r.w
 	sink := w.sink()
-	c := w.mustSubscribe(SubscribeRequest{Subscription: "reader", Start: ledger.Earliest, ConsumerID: 1, Sink: sink})
+	c := w.mustSubscribe(subscription.Request{Subscription: "reader", Start: ledger.Earliest, ConsumerID: 1, Sink: sink})
 	w.flow(c, 1000)
 	out := strings.Trim(fmt.Sprint(sink.taken()), "[]")
 	w.closeConsumer(c)
@@ -195,79 +174,21 @@ func (r *dedupRig) snapshot() string {
 	if it.Version == 0 {
 		return "none\n"
 	}
-	d := newDedupState()
-	if err := d.decode(it.Value); err != nil {
+	at, sequenceIDs, err := dedup.Describe(it.Value)
+	if err != nil {
 		return err.Error() + "\n"
 	}
-	out := fmt.Sprintf("up to entry %d\n", d.position.Entry)
-	for _, name := range slices.Sorted(maps.Keys(d.producers)) {
-		out += fmt.Sprintf("%s: %d\n", name, d.producers[name].persisted.sequence)
+	out := fmt.Sprintf("up to entry %d\n", at.Entry)
+	for _, name := range slices.Sorted(maps.Keys(sequenceIDs)) {
+		out += fmt.Sprintf("%s: %d\n", name, sequenceIDs[name])
 	}
 	return out
-}
-
-func TestSnapshotCodec(t *testing.T) {
-	now := time.Unix(1e9, 0)
-	d := newDedupState()
-	d.position = ledger.Position{Ledger: 12, Entry: 34}
-	for i := range 50 {
-		p := d.get(fmt.Sprintf("producer-%d", i))
-		p.persisted = progress{sequenceMark{int64(i * 1000), lastChunk}, int64(i * 1001)}
-		p.active = now.Add(-time.Duration(i) * time.Second)
-	}
-	d.get("chunked").persisted = progress{sequenceMark{7, 3}, unknownReach}
-	d.get("chunked").active = now
-	d.get("fresh") // nothing stored: not in the snapshot
-	b := d.encode(now, 1000)
-	got := newDedupState()
-	if err := got.decode(b); err != nil {
-		t.Fatal(err)
-	}
-	same(t, "position", got.position, d.position)
-	same(t, "producers", len(got.producers), 51)
-	for name, p := range got.producers {
-		same(t, name, p.persisted, d.producers[name].persisted)
-		same(t, name, p.pushed, p.persisted)
-		same(t, name, p.active.Unix(), d.producers[name].active.Unix())
-	}
-
-	// With too many, those connected and those active lately are kept.
-	d.producers["producer-40"].connected = 1
-	got = newDedupState()
-	if err := got.decode(d.encode(now, 3)); err != nil {
-		t.Fatal(err)
-	}
-	equal(t, "kept", slices.Sorted(maps.Keys(got.producers)), []string{"chunked", "producer-0", "producer-40"})
-
-	for cut := range len(b) {
-		if newDedupState().decode(b[:cut]) == nil {
-			t.Fatalf("the first %d bytes are accepted", cut)
-		}
-	}
-	for i := range b {
-		c := slices.Clone(b)
-		c[i] ^= 0x10
-		if newDedupState().decode(c) == nil {
-			t.Fatalf("a change of byte %d is accepted", i)
-		}
-	}
-}
-
-func TestForgetProducers(t *testing.T) {
-	now := time.Unix(1e9, 0)
-	d := newDedupState()
-	d.get("old").active = now.Add(-time.Hour)
-	d.get("connected").connected = 1
-	d.get("in flight").pushed = progress{sequenceMark{1, lastChunk}, 1}
-	d.get("recent").active = now
-	d.removeInactive(now.Add(-time.Minute))
-	equal(t, "left", slices.Sorted(maps.Keys(d.producers)), []string{"connected", "in flight", "recent"})
 }
 
 // A snapshot that cannot be written is tried again, and none is lost by it.
 func TestSnapshotFailure(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.options = Options{BrokerDeduplicationEnabled: true, BrokerDeduplicationEntriesInterval: 2}
+		w.options = Options{Dedup: dedup.Options{Enabled: true, EntriesInterval: 2}}
 		w.mustOpen()
 		r := &dedupRig{w: w}
 		p := w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()})
@@ -284,7 +205,7 @@ func TestSnapshotFailure(t *testing.T) {
 // A policy that shortens the time between snapshots reaches a topic that is open.
 func TestSnapshotIntervalChanges(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.options = Options{BrokerDeduplicationEnabled: true}
+		w.options = Options{Dedup: dedup.Options{Enabled: true}}
 		w.mustOpen()
 		r := &dedupRig{w: w}
 		p := w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()})
@@ -292,7 +213,7 @@ func TestSnapshotIntervalChanges(t *testing.T) {
 		w.send(p, 0)
 		same(t, "with the default", r.snapshot(), "none\n")
 		next := w.options
-		next.BrokerDeduplicationSnapshotInterval = time.Second
+		next.Dedup.SnapshotInterval = time.Second
 		w.on(func() { w.topic.Configure(next) })
 		w.send(p, 1)
 		synctest.Wait()
@@ -317,7 +238,7 @@ func (s *slowStore) Commit(txn metadata.Txn, done func(metadata.Outcome, error))
 // Close waits for a snapshot in flight, and ends also if that snapshot fails.
 func TestCloseAfterSnapshotFailure(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.options = Options{BrokerDeduplicationEnabled: true, BrokerDeduplicationEntriesInterval: 2}
+		w.options = Options{Dedup: dedup.Options{Enabled: true, EntriesInterval: 2}}
 		w.mustOpen()
 		slow := &slowStore{Store: w.client}
 		w.on(func() { w.topic.env.Ledger.Store = slow })
@@ -335,8 +256,8 @@ func TestCloseAfterSnapshotFailure(t *testing.T) {
 // them: a producer that sends again what was stored gets the answer that it is a duplicate.
 func TestSequencesOutliveTrimmedLedgers(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.options.BrokerDeduplicationEnabled = true
-		w.options.BrokerDeduplicationEntriesInterval = 30
+		w.options.Dedup.Enabled = true
+		w.options.Dedup.EntriesInterval = 30
 		w.ledgers = managedledger.Options{MaxEntriesPerLedger: 5, MinRolloverTime: 1}
 		w.mustOpen()
 		p := w.mustProducer(ProducerRequest{ID: 1, Name: "p", Sink: w.sink()})

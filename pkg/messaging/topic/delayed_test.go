@@ -3,55 +3,18 @@ package topic
 import (
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
-	"unsafe"
 
 	"google.golang.org/protobuf/proto"
 
 	"geminga/pkg/messaging/entryformat"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 	"geminga/rpc/pulsarpb"
 )
-
-func TestDelayHeap(t *testing.T) {
-	if size := unsafe.Sizeof(delayedEntry{}); size != 24 {
-		t.Errorf("%d bytes per message", size)
-	}
-	for seed := range uint64(20) {
-		r := rand.New(rand.NewPCG(seed, 3))
-		var h delayHeap
-		var all []delayedEntry
-		for range 3000 {
-			if r.IntN(3) > 0 || len(h) == 0 {
-				e := delayedEntry{r.Uint64N(50)<<16 | r.Uint64N(9), ledger.Position{Ledger: ledger.ID(r.IntN(3)), Entry: ledger.EntryID(r.IntN(1000))}}
-				h.push(e)
-				all = append(all, e)
-				continue
-			}
-			least := slices.MinFunc(all, func(a, b delayedEntry) int {
-				if a.before(&b) {
-					return -1
-				}
-				return 1
-			})
-			got := h.pop()
-			if least.before(&got) {
-				t.Fatalf("%v before %v", got, least)
-			}
-			all = slices.Delete(all, slices.Index(all, got), slices.Index(all, got)+1)
-		}
-		for len(h) > 0 {
-			h.pop()
-		}
-		if cap(h) > 1024 {
-			t.Errorf("%d places are kept", cap(h))
-		}
-	}
-}
 
 // timedSink notes when messages come.
 type timedSink struct {
@@ -70,7 +33,7 @@ type arrival struct {
 
 func (w *world) timedSink() *timedSink { return &timedSink{lockedSink: w.sink()} }
 
-func (s *timedSink) Deliver(c *Consumer, ds []Delivery) {
+func (s *timedSink) Deliver(c *subscription.Consumer, ds []subscription.Delivery) {
 	s.mu.Lock()
 	for i := range ds {
 		var section entryformat.Section
@@ -119,17 +82,17 @@ func (w *world) sendDelayed(p *Producer, first uint64, after ...time.Duration) {
 	w.on(func() { p.topic.Publish(batch, time.Now()) })
 }
 
-func shared(kind SubType, id uint64, in Sink) SubscribeRequest {
-	return SubscribeRequest{
+func shared(kind subscription.Type, id uint64, in subscription.Sink) subscription.Request {
+	return subscription.Request{
 		Subscription: "s", Type: kind, Durable: true, Start: ledger.Earliest, ConsumerID: id, ConsumerName: fmt.Sprint("c", id), Sink: in,
 	}
 }
 
 // One that is due waits for nobody; figures tell what waits; who wants order gets it at once.
 func TestDelayedDelivery(t *testing.T) {
-	for _, kind := range []SubType{Shared, KeyShared} {
+	for _, kind := range []subscription.Type{subscription.Shared, subscription.KeyShared} {
 		inWorld(t, func(w *world) {
-			w.options.DelayedDeliveryStrict = true
+			w.options.Subscriptions.DelayedDeliveryStrict = true
 			w.mustOpen()
 			p := w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()})
 			in, plain := w.timedSink(), w.sink()
@@ -173,11 +136,11 @@ func TestDelayedDelivery(t *testing.T) {
 
 func TestDelayedDeliveryDisabled(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.options.DelayedDeliveryDisabled = true
+		w.options.Subscriptions.DelayedDeliveryDisabled = true
 		w.mustOpen()
 		p := w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()})
 		in := w.timedSink()
-		w.flow(w.mustSubscribe(shared(Shared, 1, in)), 5)
+		w.flow(w.mustSubscribe(shared(subscription.Shared, 1, in)), 5)
 		w.sendDelayed(p, 0, time.Hour)
 		equal(t, "at once", in.sequences(), []uint64{0})
 	})
@@ -189,10 +152,10 @@ func TestDelayedMessagesOverCrashes(t *testing.T) {
 	for seed := range uint64(8) {
 		inWorld(t, func(w *world) {
 			r := rand.New(rand.NewPCG(seed, 4))
-			kind := []SubType{Shared, KeyShared}[seed%2]
-			w.options.DelayedDeliveryStrict = seed%4 < 2
+			kind := []subscription.Type{subscription.Shared, subscription.KeyShared}[seed%2]
+			w.options.Subscriptions.DelayedDeliveryStrict = seed%4 < 2
 			tick := time.Second
-			if w.options.DelayedDeliveryStrict {
+			if w.options.Subscriptions.DelayedDeliveryStrict {
 				tick = time.Millisecond
 			}
 			const messages = 300
@@ -203,7 +166,7 @@ func TestDelayedMessagesOverCrashes(t *testing.T) {
 				began := time.Now()
 				p := w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()})
 				sinks := []*timedSink{w.timedSink(), w.timedSink()}
-				consumers := []*Consumer{}
+				consumers := []*subscription.Consumer{}
 				for i, in := range sinks {
 					c := w.mustSubscribe(shared(kind, uint64(i), in))
 					w.flow(c, messages*3)
@@ -224,7 +187,7 @@ func TestDelayedMessagesOverCrashes(t *testing.T) {
 						var done []ledger.Position
 						for _, a := range in.arrivals() {
 							late := a.when.Sub(time.UnixMilli(a.due))
-							if acked[a.sequence] || late < 0 || late > tick && a.when.Sub(began) > tick && kind == Shared {
+							if acked[a.sequence] || late < 0 || late > tick && a.when.Sub(began) > tick && kind == subscription.Shared {
 								t.Errorf("seed %d: %d came %v after its time, acknowledged %t", seed, a.sequence, late, acked[a.sequence])
 							}
 							if life == 2 || r.IntN(3) > 0 {
@@ -233,7 +196,7 @@ func TestDelayedMessagesOverCrashes(t *testing.T) {
 							}
 						}
 						if len(done) > 0 {
-							if err := w.ack(consumers[i], AckRequest{Positions: done}); err != nil {
+							if err := w.ack(consumers[i], subscription.AckRequest{Positions: done}); err != nil {
 								t.Fatal(err)
 							}
 						}
@@ -248,36 +211,4 @@ func TestDelayedMessagesOverCrashes(t *testing.T) {
 			}
 		})
 	}
-}
-
-// A thousand that are early and one permit: what is due behind them is found in a few reads.
-func TestDelayedMessagesAreReadManyAtATime(t *testing.T) {
-	inWorld(t, func(w *world) {
-		w.mustOpen()
-		p := w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()})
-		after := make([]time.Duration, 1000)
-		for i := range after {
-			after[i] = time.Hour
-		}
-		w.sendDelayed(p, 0, append(after, 0)...)
-		in := w.timedSink()
-		c := w.mustSubscribe(shared(Shared, 1, in))
-		counted := &countingCursor{cursor: c.sub.cursor}
-		w.exec(c.Executor(), func() { c.sub.setCursor(counted) })
-		w.flow(c, 1)
-		equal(t, "due", in.sequences(), []uint64{1000})
-		if counted.reads > 20 {
-			t.Errorf("%d reads", counted.reads)
-		}
-	})
-}
-
-type countingCursor struct {
-	cursor
-	reads int
-}
-
-func (c *countingCursor) Read(limits ledger.Limits, done func([]ledger.Entry, error)) {
-	c.reads++
-	c.cursor.Read(limits, done)
 }

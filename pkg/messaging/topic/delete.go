@@ -1,6 +1,10 @@
 package topic
 
-import "fmt"
+import (
+	"fmt"
+
+	"geminga/pkg/messaging/refusal"
+)
 
 // Delete closes the topic and deletes its messages, subscriptions and deduplication state. With connected producers or
 // consumers it fails with ErrInUse; with force it closes them, and their clients find no topic or create a new one. After
@@ -11,7 +15,7 @@ func (t *Topic) Delete(force bool, done func(error)) {
 		return
 	}
 	if !force && t.InUse() {
-		done(fmt.Errorf("%s: %w", t.fullName, ErrInUse))
+		done(fmt.Errorf("%s: %w", t.fullName, refusal.ErrInUse))
 		return
 	}
 	t.closing.remove = true

@@ -7,8 +7,11 @@ import (
 	"testing/synctest"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
+	"geminga/pkg/testkit/entrytest"
 )
 
 func (w *world) delete(force bool) error {
@@ -38,18 +41,18 @@ func (w *world) entry(p ledger.Position) (int, error) {
 // of earlier ones are stored.
 func TestDelete(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.options.BrokerDeduplicationEnabled = true
-		w.options.BrokerDeduplicationEntriesInterval = 1
+		w.options.Dedup.Enabled = true
+		w.options.Dedup.EntriesInterval = 1
 		w.mustOpen()
 		out, in := w.sink(), w.sink()
 		p := w.mustProducer(ProducerRequest{Name: "p", Sink: out})
 		c := w.mustSubscribe(durable("s", in))
 		w.flow(c, 10)
 		w.send(p, 0, 1, 2)
-		if err := w.ack(c, AckRequest{Positions: []ledger.Position{w.topic.log.LastConfirmed()}}); err != nil {
+		if err := w.ack(c, subscription.AckRequest{Positions: []ledger.Position{w.topic.log.LastConfirmed()}}); err != nil {
 			t.Error(err)
 		}
-		if err := w.delete(false); !errors.Is(err, ErrInUse) {
+		if err := w.delete(false); !errors.Is(err, refusal.ErrInUse) {
 			t.Errorf("in use: %v", err)
 		}
 		w.send(p, 3)
@@ -70,7 +73,7 @@ func TestDelete(t *testing.T) {
 			})
 		}
 		synctest.Wait()
-		if err := w.delete(true); !errors.Is(err, ErrNotReady) {
+		if err := w.delete(true); !errors.Is(err, refusal.ErrNotReady) {
 			t.Errorf("deleted twice: %v", err)
 		}
 		w.mustOpen()
@@ -111,8 +114,8 @@ func (s *lateStore) Commit(txn metadata.Txn, done func(metadata.Outcome, error))
 func TestSnapshotAfterDelete(t *testing.T) {
 	for _, again := range []bool{false, true} {
 		inWorld(t, func(w *world) {
-			w.options.BrokerDeduplicationEnabled = true
-			w.options.BrokerDeduplicationEntriesInterval = 2
+			w.options.Dedup.Enabled = true
+			w.options.Dedup.EntriesInterval = 2
 			w.mustOpen()
 			late := &lateStore{Store: w.client}
 			w.on(func() { w.topic.env.Ledger.Store = late })
@@ -179,16 +182,16 @@ func TestReadEntry(t *testing.T) {
 		w.mustOpen()
 		p := w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()})
 		at := w.topic.log.LastConfirmed()
-		if _, err := w.entry(at); !errors.Is(err, ErrNoEntry) {
+		if _, err := w.entry(at); !errors.Is(err, refusal.ErrNoEntry) {
 			t.Errorf("empty topic: %v", err)
 		}
 		w.send(p, 0, 1)
 		at = w.topic.log.LastConfirmed()
-		if n, err := w.entry(at); err != nil || n != len(payloadOf(t, "p", 1, 0)) {
+		if n, err := w.entry(at); err != nil || n != len(entrytest.From(t, "p", 1, 0)) {
 			t.Errorf("%d bytes, %v", n, err)
 		}
 		at.Entry++
-		if _, err := w.entry(at); !errors.Is(err, ErrNoEntry) {
+		if _, err := w.entry(at); !errors.Is(err, refusal.ErrNoEntry) {
 			t.Errorf("behind the end: %v", err)
 		}
 	})

@@ -2,13 +2,15 @@ package topic
 
 import (
 	"fmt"
-	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"geminga/pkg/messaging/subscription"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/testkit/entrytest"
 )
 
 // publishMany publishes entries of so many messages and waits until they are stored.
@@ -19,7 +21,7 @@ func (w *world) publishMany(p *Producer, entries int, messages int32) {
 			seq := uint64(i) * uint64(max(1, messages))
 			batch = append(batch, Message{
 				Producer: p, SequenceID: seq, HighestSequenceID: seq + uint64(max(1, messages)) - 1, Messages: max(1, messages),
-				Payload: ledger.Payload{Data: payloadOf(w.t, p.Name, seq, messages)},
+				Payload: ledger.Payload{Data: entrytest.From(w.t, p.Name, seq, messages)},
 			})
 		}
 		w.on(func() { p.topic.Publish(batch, time.Now()) })
@@ -34,7 +36,7 @@ type countingSink struct {
 	messages, largest int
 }
 
-func (s *countingSink) Deliver(_ *Consumer, ds []Delivery) {
+func (s *countingSink) Deliver(_ *subscription.Consumer, ds []subscription.Delivery) {
 	n := 0
 	for i := range ds {
 		n += int(ds[i].Messages)
@@ -57,17 +59,19 @@ func (s *countingSink) count() (messages, largest int) {
 // subscription and of entries; and deliveries are spread over the second.
 func TestDispatchRateIsPrecise(t *testing.T) {
 	const rate, seconds = 500, 5
-	size := int64(len(payloadOf(t, "p", 1000, 0)))
+	size := int64(len(entrytest.From(t, "p", 1000, 0)))
 	for what, set := range map[string]func(*Options){
-		"subscription":        func(o *Options) { o.DispatchRatePerSubscription.Messages = rate },
-		"subscription, bytes": func(o *Options) { o.DispatchRatePerSubscription.Bytes = rate * size },
-		"topic":               func(o *Options) { o.DispatchRatePerTopic.Messages = rate },
+		"subscription":        func(o *Options) { o.Subscriptions.DispatchRatePerSubscription.Messages = rate },
+		"subscription, bytes": func(o *Options) { o.Subscriptions.DispatchRatePerSubscription.Bytes = rate * size },
+		"topic":               func(o *Options) { o.Subscriptions.DispatchRatePerTopic.Messages = rate },
 		"both": func(o *Options) {
-			o.DispatchRatePerTopic.Messages, o.DispatchRatePerSubscription.Messages = 2*rate, rate
+			o.Subscriptions.DispatchRatePerTopic.Messages, o.Subscriptions.DispatchRatePerSubscription.Messages = 2*rate, rate
 		},
-		"backlog only": func(o *Options) { o.DispatchRatePerTopic.Messages, o.DispatchThrottlingOnlyOfBacklog = rate, true },
+		"backlog only": func(o *Options) {
+			o.Subscriptions.DispatchRatePerTopic.Messages, o.Subscriptions.DispatchThrottlingOnlyOfBacklog = rate, true
+		},
 	} {
-		for _, kind := range []SubType{Exclusive, Shared, KeyShared} {
+		for _, kind := range []subscription.Type{subscription.Exclusive, subscription.Shared, subscription.KeyShared} {
 			for _, batch := range []int32{0, 10} {
 				if batch > 0 && what == "subscription, bytes" {
 					continue
@@ -91,7 +95,7 @@ func TestDispatchRateIsPrecise(t *testing.T) {
 							}
 							before = n
 						}
-						if why := w.stats().Subscriptions["s"].BlockedOn; why != ReasonRate {
+						if why := w.stats().Subscriptions["s"].BlockedOn; why != topicstats.ReasonRate {
 							t.Errorf("blocked on %q", why)
 						}
 					})
@@ -104,7 +108,7 @@ func TestDispatchRateIsPrecise(t *testing.T) {
 // Subscriptions share the rate of their topic, each about as much as the others.
 func TestDispatchRateIsShared(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.options.DispatchRatePerTopic.Messages = 600
+		w.options.Subscriptions.DispatchRatePerTopic.Messages = 600
 		w.mustOpen()
 		p := w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()})
 		var sinks []*countingSink
@@ -134,12 +138,12 @@ func TestDispatchRateIsShared(t *testing.T) {
 func TestDispatchRateOnlyOfBacklog(t *testing.T) {
 	for _, only := range []bool{false, true} {
 		inWorld(t, func(w *world) {
-			w.options.DispatchRatePerSubscription.Messages = 1
-			w.options.DispatchThrottlingOnlyOfBacklog = only
+			w.options.Subscriptions.DispatchRatePerSubscription.Messages = 1
+			w.options.Subscriptions.DispatchThrottlingOnlyOfBacklog = only
 			w.mustOpen()
 			p := w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()})
 			in := w.timedSink()
-			w.flow(w.mustSubscribe(shared(Shared, 1, in)), 1000)
+			w.flow(w.mustSubscribe(shared(subscription.Shared, 1, in)), 1000)
 			for i := range uint64(10) {
 				w.send(p, i)
 			}
@@ -150,31 +154,4 @@ func TestDispatchRateOnlyOfBacklog(t *testing.T) {
 			same(t, fmt.Sprint("only of backlog ", only), len(in.sequences()), want)
 		})
 	}
-}
-
-// Who waits for tokens is woken once, by a timer, and who has read everything is not woken at all.
-func TestDispatchRateDoesNotPoll(t *testing.T) {
-	inWorld(t, func(w *world) {
-		w.options.DispatchRatePerSubscription.Messages = 1
-		w.mustOpen()
-		p := w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()})
-		in := w.timedSink()
-		c := w.mustSubscribe(shared(Exclusive, 1, in))
-		counted := &countingCursor{cursor: c.sub.cursor}
-		w.exec(c.Executor(), func() { c.sub.setCursor(counted) })
-		w.publishMany(p, 4, 10) // each a debt of nine seconds
-		w.flow(c, 1000)
-		var came []int
-		start := time.Now()
-		for range 35 {
-			<-time.After(time.Second)
-			synctest.Wait()
-			for _, a := range in.arrivals() {
-				came = append(came, int(a.when.Sub(start).Round(time.Second)/time.Second))
-			}
-		}
-		if !slices.Equal(came, []int{0, 10, 20, 30}) || counted.reads > 5 {
-			t.Errorf("came after %v seconds, by %d reads", came, counted.reads)
-		}
-	})
 }

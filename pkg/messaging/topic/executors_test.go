@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"geminga/pkg/messaging/subscription"
 )
 
 // goroutine is the first words of this goroutine's stack, which name it.
@@ -23,7 +25,7 @@ type whereSink struct {
 	where map[string]int
 }
 
-func (s *whereSink) Deliver(c *Consumer, ds []Delivery) {
+func (s *whereSink) Deliver(c *subscription.Consumer, ds []subscription.Delivery) {
 	s.lockedSink.Deliver(c, ds)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -36,7 +38,7 @@ func TestDispatchIsNotOnTheTopicsExecutor(t *testing.T) {
 	for _, size := range []int{100, 250, 500, 750, 1000} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			inWorld(t, func(w *world) {
-				w.apart, w.options.DispatcherMaxReadBatchSize = true, size
+				w.apart, w.options.Subscriptions.DispatcherMaxReadBatchSize = true, size
 				w.mustOpen()
 				names := map[string]string{}
 				for _, p := range w.pools {
@@ -45,10 +47,10 @@ func TestDispatchIsNotOnTheTopicsExecutor(t *testing.T) {
 					}
 				}
 				var sinks []*whereSink
-				for i, typ := range []SubType{Exclusive, Failover, Shared, KeyShared} {
+				for i, typ := range []subscription.Type{subscription.Exclusive, subscription.Failover, subscription.Shared, subscription.KeyShared} {
 					s := &whereSink{w.sink(), map[string]int{}}
 					sinks = append(sinks, s)
-					w.flow(w.mustSubscribe(SubscribeRequest{
+					w.flow(w.mustSubscribe(subscription.Request{
 						Subscription: fmt.Sprint("sub", i), Type: typ, ConsumerID: 1, Sink: s, Durable: true,
 					}), 5000)
 				}

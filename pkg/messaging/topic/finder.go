@@ -6,8 +6,12 @@ import (
 	"fmt"
 	"time"
 
+	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/numbering"
+	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/subscription"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
@@ -27,14 +31,15 @@ type MessageFinder struct {
 	log        messageLog
 	managed    *managedledger.ManagedLedger // the same as log; nil: not persistent
 	names      *NameSource                  // for temporary cursors
-	metrics    *Metrics
+	metrics    *topicstats.Metrics
 	indexed    bool                                            // Options.AppendIndex
+	exactUpTo  int64                                           // see seekScan
 	lastStored *storedEntry                                    // the publisher's
 	judge      func([]byte, ledger.Position) txnbuffer.Verdict // Topic.Judge
 	earlier    func() *numbering.Table                         // Topic.Earlier
 
-	searched ledger.Position // the last search for the last message began here,
-	found    LastMessage     // and had this result
+	searched ledger.Position          // the last search for the last message began here,
+	found    subscription.LastMessage // and had this result
 
 	ready         func() error                                 // Topic.ready
 	managedLedger func() (*managedledger.ManagedLedger, error) // Topic.managedLedger
@@ -60,7 +65,7 @@ func (f *MessageFinder) FindTime(millis int64, done func(ledger.Position, error)
 		done(ledger.Position{}, err)
 		return
 	}
-	f.searchTime(max(0, millis), seekScan, func(p ledger.Position, err error) {
+	f.searchTime(max(0, millis), func(p ledger.Position, err error) {
 		if p == m.First() && millis <= 0 {
 			p = ledger.Earliest
 		}
@@ -69,20 +74,20 @@ func (f *MessageFinder) FindTime(millis int64, done func(ledger.Position, error)
 }
 
 // searchTime finds the first entry at a time or after it.
-func (f *MessageFinder) searchTime(millis, exact int64, done func(ledger.Position, error)) {
+func (f *MessageFinder) searchTime(millis int64, done func(ledger.Position, error)) {
 	if f.managed == nil {
-		done(ledger.Position{}, errNonPersistent)
+		done(ledger.Position{}, refusal.ErrNonPersistent)
 		return
 	}
 	began := time.Now()
 	var entries, bytes int64
-	q := managedledger.TimeQuery{Time: millis, Exact: exact, Disorder: seekDisorder, TimeOf: func(payload []byte) int64 {
+	q := managedledger.TimeQuery{Time: millis, Exact: f.exactUpTo, Disorder: seekDisorder, TimeOf: func(payload []byte) int64 {
 		entries, bytes = entries+1, bytes+int64(len(payload))
-		return publishTime(payload)
+		return entryformat.PublishTime(payload)
 	}}
 	f.managed.FindTime(q, func(p ledger.Position, err error) {
-		f.metrics.Searched.add(entries, bytes)
-		f.metrics.searchEnded(began)
+		f.metrics.Searched.Add(entries, bytes)
+		f.metrics.SearchEnded(began)
 		done(p, cmp.Or(f.ready(), err))
 	})
 }
@@ -95,7 +100,7 @@ func (f *MessageFinder) FindIndex(index int64, done func(ledger.Position, error)
 		return
 	}
 	precedes := func(payload []byte) bool {
-		last, ok := brokerIndex(payload)
+		last, ok := entryformat.BrokerIndex(payload)
 		return !ok || last < uint64(index)
 	}
 	m.OpenCursor(managedledger.CursorOptions{Name: f.names.Next(), Initial: ledger.Earliest, Executor: f.exec}, func(c *managedledger.Cursor, err error) {
@@ -106,7 +111,7 @@ func (f *MessageFinder) FindIndex(index int64, done func(ledger.Position, error)
 		last := m.LastConfirmed()
 		c.Bisect(0, precedes, func(p ledger.Position, err error) {
 			if c.Close(nil); err == nil && last.Less(p) {
-				err = fmt.Errorf("index %d: %w", index, ErrNoEntry)
+				err = fmt.Errorf("index %d: %w", index, refusal.ErrNoEntry)
 			}
 			done(p, err)
 		})
@@ -114,9 +119,9 @@ func (f *MessageFinder) FindIndex(index int64, done func(ledger.Position, error)
 }
 
 // LastMessage finds the last message that the topic's readers can get.
-func (f *MessageFinder) LastMessage(done func(LastMessage, error)) {
+func (f *MessageFinder) LastMessage(done func(subscription.LastMessage, error)) {
 	if err := f.ready(); err != nil {
-		done(LastMessage{}, err)
+		done(subscription.LastMessage{}, err)
 		return
 	}
 	last := f.log.LastConfirmed()
@@ -124,10 +129,10 @@ func (f *MessageFinder) LastMessage(done func(LastMessage, error)) {
 		last = f.managed.LastReadable()
 	}
 	if last == f.lastStored.position && !f.lastStored.stamped {
-		done(LastMessage{Position: last, BatchIndex: f.lastStored.batchIndex}, nil)
+		done(subscription.LastMessage{Position: last, BatchIndex: f.lastStored.batchIndex}, nil)
 		return
 	}
-	f.lastMessageUpTo(last, 1, func(m LastMessage, err error) {
+	f.lastMessageUpTo(last, 1, func(m subscription.LastMessage, err error) {
 		if err == nil && !last.Less(f.searched) {
 			f.searched, f.found = last, m
 		}
@@ -135,9 +140,35 @@ func (f *MessageFinder) LastMessage(done func(LastMessage, error)) {
 	})
 }
 
+// lastCompactedMessage is LastMessage for a consumer that reads compacted.
+func (f *MessageFinder) lastCompactedMessage(done func(subscription.LastMessage, error)) {
+	if m, ok := f.lastInCompacted(f.log.LastConfirmed()); ok {
+		done(m, nil)
+		return
+	}
+	f.LastMessage(func(m subscription.LastMessage, err error) {
+		if compacted, ok := f.lastInCompacted(m.Position); ok {
+			m = compacted
+		}
+		done(m, err)
+	})
+}
+
+// lastInCompacted returns the last message of the compacted ledger, unless the log, which ends at last, has a later one.
+func (f *MessageFinder) lastInCompacted(last ledger.Position) (subscription.LastMessage, bool) {
+	if f.managed == nil {
+		return subscription.LastMessage{}, false
+	}
+	compacted := f.managed.Compacted()
+	if compacted == nil || last.Entry != ledger.NoEntry && compacted.Horizon.Less(last) {
+		return subscription.LastMessage{}, false
+	}
+	return subscription.LastMessage{Position: compacted.Last, BatchIndex: compacted.LastIndex}, true
+}
+
 // lastMessageUpTo searches backwards from an entry for one that readers get. It reads n entries at first, then more and more.
-func (f *MessageFinder) lastMessageUpTo(last ledger.Position, n ledger.EntryID, done func(LastMessage, error)) {
-	found := LastMessage{Position: last, BatchIndex: -1}
+func (f *MessageFinder) lastMessageUpTo(last ledger.Position, n ledger.EntryID, done func(subscription.LastMessage, error)) {
+	found := subscription.LastMessage{Position: last, BatchIndex: -1}
 	switch {
 	case last.Entry == ledger.NoEntry:
 		done(found, nil)
@@ -152,8 +183,8 @@ func (f *MessageFinder) lastMessageUpTo(last ledger.Position, n ledger.EntryID, 
 	}
 	found.Position = ledger.Earliest
 	f.managed.Scan(f.exec, from, func(e ledger.Entry) bool {
-		if entry := e.Payload.Data; !last.Less(e.Position) && !isMarker(entry) && f.judge(entry, e.Position) == txnbuffer.Committed {
-			found.Position, found.BatchIndex = e.Position, lastBatchIndex(entry)
+		if entry := e.Payload.Data; !last.Less(e.Position) && !entryformat.IsMarker(entry) && f.judge(entry, e.Position) == txnbuffer.Committed {
+			found.Position, found.BatchIndex = e.Position, entryformat.LastBatchIndex(entry)
 		}
 		return e.Position.Less(last)
 	}, func(err error) {
@@ -161,7 +192,7 @@ func (f *MessageFinder) lastMessageUpTo(last ledger.Position, n ledger.EntryID, 
 			done(found, err)
 			return
 		}
-		f.lastMessageUpTo(f.managed.Floor(preceding(from)), min(8*n, 1<<20), done)
+		f.lastMessageUpTo(f.managed.Floor(from.Preceding()), min(8*n, 1<<20), done)
 	})
 }
 
@@ -187,12 +218,12 @@ func (f *MessageFinder) findBoundary(at MessagePosition, after bool, done func(p
 	}
 	f.ReadEntry(p, func(payload []byte, err error) {
 		switch {
-		case errors.Is(err, ErrNoEntry): // the compacted ledger may have it, with more messages
+		case errors.Is(err, refusal.ErrNoEntry): // the compacted ledger may have it, with more messages
 			done(p, 0, 1)
 		case err != nil:
 			failed(err)
 		default:
-			cut(at.BatchIndex, max(1, lastBatchIndex(payload)+1))
+			cut(at.BatchIndex, max(1, entryformat.LastBatchIndex(payload)+1))
 		}
 	})
 }
@@ -226,7 +257,7 @@ func (f *MessageFinder) ReadEntry(p ledger.Position, done func(payload []byte, e
 		return
 	}
 	if !f.log.Exists(p) {
-		done(nil, fmt.Errorf("%s of %s: %w", p, f.topicName, ErrNoEntry))
+		done(nil, fmt.Errorf("%s of %s: %w", p, f.topicName, refusal.ErrNoEntry))
 		return
 	}
 	f.log.OpenCursor(managedledger.CursorOptions{
@@ -238,14 +269,14 @@ func (f *MessageFinder) ReadEntry(p ledger.Position, done func(payload []byte, e
 		}
 		c.ReadAt([]ledger.Position{p}, func(entries []ledger.Entry, err error) {
 			if err == nil && len(entries) == 0 {
-				err = fmt.Errorf("%s of %s: %w", p, f.topicName, ErrNoEntry)
+				err = fmt.Errorf("%s of %s: %w", p, f.topicName, refusal.ErrNoEntry)
 			}
 			if err != nil {
 				done(nil, err)
 			} else {
 				done(entries[0].Payload.Data, nil)
 			}
-			release(entries)
+			ledger.ReleaseEntries(entries)
 			c.Close(func(error) {})
 		})
 	})
@@ -269,3 +300,11 @@ func (f *MessageFinder) inspectEntry(at ledger.Position, look func(payload []byt
 		})
 	})
 }
+
+// Producers' clocks differ, so publish times need not ascend. A seek finds the first message at or after its time if times
+// are out of order by at most seekDisorder, or if the topic has at most seekScan entries. For clocks that differ by more,
+// AppendBrokerTimestamp gives all entries the broker's clock.
+const (
+	seekDisorder = 10 * 60 * 1000 // ms
+	seekScan     = 10_000         // entries
+)

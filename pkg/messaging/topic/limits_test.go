@@ -5,16 +5,18 @@ import (
 	"sync"
 	"testing"
 
+	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 )
 
 // Too many consumers of a topic or of a subscription, and too many subscriptions, are refused; who leaves makes room.
 func TestLimits(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.options.MaxConsumersPerTopic, w.options.MaxConsumersPerSubscription, w.options.MaxSubscriptionsPerTopic = 3, 2, 2
+		w.options.Subscriptions.MaxConsumersPerTopic, w.options.Subscriptions.MaxConsumersPerSubscription, w.options.MaxSubscriptionsPerTopic = 3, 2, 2
 		w.mustOpen()
-		join := func(sub string, id uint64) (*Consumer, error) {
-			r := shared(Shared, id, w.sink())
+		join := func(sub string, id uint64) (*subscription.Consumer, error) {
+			r := shared(subscription.Shared, id, w.sink())
 			r.Subscription = sub
 			return w.subscribe(r)
 		}
@@ -23,7 +25,7 @@ func TestLimits(t *testing.T) {
 			_, err := join(sub, 99)
 			fails(t, what, err, want)
 		}
-		var cs []*Consumer
+		var cs []*subscription.Consumer
 		for i, sub := range []string{"a", "a", "b"} {
 			c, err := join(sub, uint64(i))
 			if err != nil {
@@ -31,18 +33,18 @@ func TestLimits(t *testing.T) {
 			}
 			cs = append(cs, c)
 		}
-		refused("third of the subscription", "a", ErrTooManyConsumers)
-		refused("fourth of the topic", "b", ErrTooManyConsumers)
-		refused("third subscription", "c", ErrNotAllowed)
+		refused("third of the subscription", "a", refusal.ErrTooManyConsumers)
+		refused("fourth of the topic", "b", refusal.ErrTooManyConsumers)
+		refused("third subscription", "c", refusal.ErrNotAllowed)
 		w.on(func() {
-			w.topic.CreateSubscription("c", ledger.Latest, nil, func(err error) { fails(t, "created", err, ErrNotAllowed) })
+			w.topic.CreateSubscription("c", ledger.Latest, nil, func(err error) { fails(t, "created", err, refusal.ErrNotAllowed) })
 			w.topic.CreateSubscription("a", ledger.Latest, nil, func(err error) { fails(t, "exists", err, nil) })
 		})
 		w.closeConsumer(cs[2])
-		refused("still too many of the subscription", "a", ErrTooManyConsumers)
-		fails(t, "wrong type", func() error { _, err := w.subscribe(durable("a", w.sink())); return err }(), ErrTooManyConsumers)
+		refused("still too many of the subscription", "a", refusal.ErrTooManyConsumers)
+		fails(t, "wrong type", func() error { _, err := w.subscribe(durable("a", w.sink())); return err }(), refusal.ErrTooManyConsumers)
 		w.closeConsumer(cs[1])
-		fails(t, "wrong type", func() error { _, err := w.subscribe(durable("a", w.sink())); return err }(), ErrTypeMismatch)
+		fails(t, "wrong type", func() error { _, err := w.subscribe(durable("a", w.sink())); return err }(), refusal.ErrTypeMismatch)
 		w.seek(cs[0], ledger.Earliest) // all are closed
 		fails(t, "unsubscribe", w.unsubscribe(UnsubscribeRequest{Subscription: "b"}), nil)
 		for i, sub := range []string{"a", "a", "c"} {
@@ -50,11 +52,14 @@ func TestLimits(t *testing.T) {
 				t.Errorf("%d: %v", i, err)
 			}
 		}
-		refused("too many again", "c", ErrTooManyConsumers)
+		refused("too many again", "c", refusal.ErrTooManyConsumers)
 		fails(t, "forced", w.unsubscribe(UnsubscribeRequest{Subscription: "a", Force: true}), nil)
-		if n := w.topic.consumers.Load(); n != 1 {
-			t.Errorf("%d consumers are counted, there is one", n)
+		for i := range uint64(2) { // one of the three places is still taken
+			if _, err := join("d", 10+i); err != nil {
+				t.Errorf("after the forced unsubscribe: %v", err)
+			}
 		}
+		refused("too many in the end", "c", refusal.ErrTooManyConsumers)
 	})
 }
 
@@ -62,13 +67,13 @@ func TestLimits(t *testing.T) {
 func TestConsumersComeAtOnce(t *testing.T) {
 	for range 20 {
 		inWorld(t, func(w *world) {
-			w.options.MaxConsumersPerTopic = 5
+			w.options.Subscriptions.MaxConsumersPerTopic = 5
 			w.mustOpen()
 			var mu sync.Mutex
 			in := 0
 			w.on(func() {
 				for i := range 12 {
-					w.topic.Subscribe(durable(fmt.Sprint("s", i), w.sink()), func(c *Consumer, err error) {
+					w.topic.Subscribe(durable(fmt.Sprint("s", i), w.sink()), func(c *subscription.Consumer, err error) {
 						mu.Lock()
 						defer mu.Unlock()
 						if err == nil {
@@ -102,7 +107,7 @@ func TestJoiningLooksAtNobody(t *testing.T) {
 		w.mustOpen()
 		asked := 0
 		for i := range uint64(10) {
-			c, err := w.subscribe(shared(Shared, i, askedSink{w.sink(), &asked}))
+			c, err := w.subscribe(shared(subscription.Shared, i, askedSink{w.sink(), &asked}))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -112,7 +117,7 @@ func TestJoiningLooksAtNobody(t *testing.T) {
 			t.Fatal("nobody was looked at for permits")
 		}
 		asked = 0
-		c, err := w.subscribe(shared(Shared, 99, w.sink()))
+		c, err := w.subscribe(shared(subscription.Shared, 99, w.sink()))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/entryformat"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 	"geminga/rpc/pulsarpb"
 )
@@ -24,8 +25,8 @@ func TestMarkersThatOlderBuildsStoredAreHidden(t *testing.T) {
 		got := b.in.took()
 		same(t, "deliveries", len(got), 2)
 		b.has("the markers are acknowledged", 2)
-		var last LastMessage
-		b.on(func() { b.topic.Finder().LastMessage(func(m LastMessage, _ error) { last = m }) })
-		same(t, "last message", last, LastMessage{Position: got[1].at, BatchIndex: 4})
+		var last subscription.LastMessage
+		b.on(func() { b.topic.Finder().LastMessage(func(m subscription.LastMessage, _ error) { last = m }) })
+		same(t, "last message", last, subscription.LastMessage{Position: got[1].at, BatchIndex: 4})
 	})
 }

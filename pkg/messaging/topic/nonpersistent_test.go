@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 )
@@ -36,11 +38,11 @@ func TestTransientTopic(t *testing.T) {
 		}
 		w.flow(ca, 10)
 		equal(t, "what was dropped", a.taken(), nil)
-		if err := w.ack(ca, AckRequest{Positions: []ledger.Position{{Entry: 1}}}); err != nil {
+		if err := w.ack(ca, subscription.AckRequest{Positions: []ledger.Position{{Entry: 1}}}); err != nil {
 			t.Error(err)
 		}
 		w.exec(ca.Executor(), func() { ca.Redeliver(nil) })
-		b.fakeSink.blocked = true // it does not read
+		b.blocked = true // it does not read
 		w.send(p, 4)
 		equal(t, "reads", a.taken(), []uint64{4})
 		equal(t, "does not read", b.taken(), nil)
@@ -71,11 +73,11 @@ func TestTransientTopic(t *testing.T) {
 func TestTransientTopicRefuses(t *testing.T) {
 	inTransientWorld(t, func(w *world) {
 		p := w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()})
-		if _, _, err := w.producer(ProducerRequest{Name: "p", Sink: w.sink()}); !errors.Is(err, ErrProducerBusy) {
+		if _, _, err := w.producer(ProducerRequest{Name: "p", Sink: w.sink()}); !errors.Is(err, refusal.ErrProducerBusy) {
 			t.Errorf("the same name: %v", err)
 		}
 		c := w.mustSubscribe(durable("s", w.sink()))
-		if _, err := w.subscribe(durable("s", w.sink())); !errors.Is(err, ErrConsumerBusy) {
+		if _, err := w.subscribe(durable("s", w.sink())); !errors.Is(err, refusal.ErrConsumerBusy) {
 			t.Errorf("exclusive: %v", err)
 		}
 		w.send(p, 0, 1)
@@ -85,15 +87,15 @@ func TestTransientTopicRefuses(t *testing.T) {
 			c.SeekTime(0, func(err error) { got <- err })
 		})
 		for range 2 {
-			if err := <-got; !errors.Is(err, ErrNotAllowed) {
+			if err := <-got; !errors.Is(err, refusal.ErrNotAllowed) {
 				t.Errorf("seek: %v", err)
 			}
 		}
-		if _, err := w.entry(ledger.Position{}); !errors.Is(err, ErrNoEntry) {
+		if _, err := w.entry(ledger.Position{}); !errors.Is(err, refusal.ErrNoEntry) {
 			t.Errorf("entry: %v", err)
 		}
-		last := make(chan LastMessage, 1)
-		c.Executor().PostFunc(func() { c.LastMessage(func(m LastMessage, _ error) { last <- m }) })
+		last := make(chan subscription.LastMessage, 1)
+		c.Executor().PostFunc(func() { c.LastMessage(func(m subscription.LastMessage, _ error) { last <- m }) })
 		if m := <-last; m.Position.Entry != 1 || m.MarkDeleted.Entry != 1 {
 			t.Errorf("%+v", m)
 		}
@@ -109,7 +111,7 @@ func TestTransientTopicRefuses(t *testing.T) {
 
 // Shared subscriptions pass over who cannot take more; keys stay with their consumers; delays do not count.
 func TestTransientShared(t *testing.T) {
-	for _, kind := range []SubType{Shared, KeyShared} {
+	for _, kind := range []subscription.Type{subscription.Shared, subscription.KeyShared} {
 		inTransientWorld(t, func(w *world) {
 			p := w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()})
 			sinks := []*timedSink{w.timedSink(), w.timedSink()}
@@ -125,7 +127,7 @@ func TestTransientShared(t *testing.T) {
 			for i, in := range sinks {
 				for _, a := range in.arrivals() {
 					count++
-					if o, ok := owner[a.key]; ok && o != i && kind == KeyShared {
+					if o, ok := owner[a.key]; ok && o != i && kind == subscription.KeyShared {
 						t.Errorf("key %s is at both", a.key)
 					}
 					owner[a.key] = i

@@ -12,6 +12,7 @@ import (
 	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/offsetlog"
+	"geminga/pkg/messaging/ratelimit"
 	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/storage/ledger"
 )
@@ -94,7 +95,7 @@ func (o *offsetTracker) stored(ops []managedledger.Op, first ledger.Position, tx
 	if last == nil {
 		return
 	}
-	o.tail.LatestTime = int64(brokerEntryOf(last).LatestTime)
+	o.tail.LatestTime = int64(entryformat.BrokerEntryOf(last).LatestTime)
 	o.advance(txns)
 	if !o.saving && (o.entries >= checkpointEntries || o.bytes >= checkpointBytes || o.producers.Len() > 2*idempotence.MaxProducers) &&
 		o.managed.OffsetsInUse() {
@@ -283,4 +284,9 @@ func (t *Topic) countOffsetReads() {
 }
 
 // DispatchRate returns the limit that Kafka's consumers share with the subscriptions, or nil. Any goroutine.
-func (t *Topic) DispatchRate() *RateLimit { return t.dispatchRate.Load() }
+func (t *Topic) DispatchRate() *ratelimit.Limit { return t.subEnv.DispatchRate.Load() }
+
+func firstOffset(payload []byte) int64 {
+	first, _, _ := kafkabatch.Offsets(payload)
+	return first
+}

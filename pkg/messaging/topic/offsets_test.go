@@ -18,8 +18,11 @@ import (
 	"geminga/pkg/messaging/idempotence"
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/offsetlog"
+	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/testkit/bookietest"
+	"geminga/pkg/testkit/entrytest"
 	"geminga/pkg/testkit/kafkatest"
 )
 
@@ -64,7 +67,7 @@ func (w *kafkaWorld) produce(batches ...[]byte) string {
 	defer w.conn.mu.Unlock()
 	var answers []string
 	for _, r := range w.conn.receipts {
-		names := map[error]string{nil: fmt.Sprint(r.Offset), OutOfSequence: "sequence", StaleEpoch: "epoch", ErrDropped: "dropped"}
+		names := map[error]string{nil: fmt.Sprint(r.Offset), refusal.OutOfSequence: "sequence", refusal.StaleEpoch: "epoch", ErrDropped: "dropped"}
 		answers = append(answers, names[r.Err])
 	}
 	w.conn.receipts = nil
@@ -193,7 +196,7 @@ func TestOffsetsAgainstAModel(t *testing.T) {
 					}
 				case 5:
 					p := w.mustProducer(ProducerRequest{Sink: w.sink()})
-					m := Message{Producer: p, Messages: 1, PublishTime: 1, Payload: ledger.Payload{Data: payloadOf(t, p.Name, 0, 0)}}
+					m := Message{Producer: p, Messages: 1, PublishTime: 1, Payload: ledger.Payload{Data: entrytest.From(t, p.Name, 0, 0)}}
 					w.on(func() { w.topic.Publish([]Message{m, m}, time.Now()) })
 					model = append(model, 1, 1)
 				default:
@@ -377,7 +380,7 @@ func TestIdempotentProducers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inKafkaWorld(t, func(w *kafkaWorld) {
-				w.options.BrokerDeduplicationEnabled = true
+				w.options.Dedup.Enabled = true
 				w.start()
 				w.expectAnswers("0 2", a, b)
 				w.hold()
@@ -431,7 +434,7 @@ func TestKillBetweenAppendAndAnswer(t *testing.T) {
 }
 
 func TestSubscriptionsGetKafkaBatchesConverted(t *testing.T) {
-	for _, kind := range []SubType{Exclusive, Failover, Shared, KeyShared} {
+	for _, kind := range []subscription.Type{subscription.Exclusive, subscription.Failover, subscription.Shared, subscription.KeyShared} {
 		inKafkaWorld(t, func(w *kafkaWorld) {
 			w.start()
 			w.produce(timedBatch(1, 2))
@@ -439,14 +442,14 @@ func TestSubscriptionsGetKafkaBatchesConverted(t *testing.T) {
 			second := time.Now()
 			w.produce(timedBatch(3, 4, 5))
 			sink := w.sink()
-			request := SubscribeRequest{Subscription: "s", Type: kind, Durable: true, Start: ledger.Earliest, Sink: sink}
-			delivered := func(c *Consumer) (got string) {
+			request := subscription.Request{Subscription: "s", Type: kind, Durable: true, Start: ledger.Earliest, Sink: sink}
+			delivered := func(c *subscription.Consumer) (got string) {
 				w.flow(c, 100)
 				time.Sleep(time.Minute)
 				synctest.Wait()
 				for _, d := range sink.order {
 					var md entryformat.Metadata
-					if !parseMetadata(d.Entry.Payload.Data, &md) || entryformat.IsKafkaEntry(d.Entry.Payload.Data) {
+					if !entryformat.ParseMetadata(d.Entry.Payload.Data, &md) || entryformat.IsKafkaEntry(d.Entry.Payload.Data) {
 						t.Fatal("the entry is not converted")
 					}
 					got += fmt.Sprintf("key %s: %d of %d; ", md.PartitionKey, d.Messages, md.NumMessages)
@@ -455,9 +458,9 @@ func TestSubscriptionsGetKafkaBatchesConverted(t *testing.T) {
 				return got
 			}
 			c := w.mustSubscribe(request)
-			got, last := delivered(c), LastMessage{}
-			w.exec(c.Executor(), func() { c.LastMessage(func(m LastMessage, _ error) { last = m }) })
-			err := w.ack(c, AckRequest{Positions: []ledger.Position{last.Position}, AckSets: [][]int64{{0b100}}})
+			got, last := delivered(c), subscription.LastMessage{}
+			w.exec(c.Executor(), func() { c.LastMessage(func(m subscription.LastMessage, _ error) { last = m }) })
+			err := w.ack(c, subscription.AckRequest{Positions: []ledger.Position{last.Position}, AckSets: [][]int64{{0b100}}})
 			w.closeConsumer(c)
 			got += delivered(w.mustSubscribe(request))
 			if want := "key 1: 2 of 2; key 3: 3 of 3; key 1: 2 of 2; key 3: 1 of 3; "; got != want || last.BatchIndex != 2 {

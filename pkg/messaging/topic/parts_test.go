@@ -6,20 +6,22 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/testkit/entrytest"
 )
 
 // sendBatch sends a batch of n messages.
 func (w *world) sendBatch(p *Producer, seq uint64, n int32) {
 	w.on(func() {
 		w.topic.Publish([]Message{{
-			Producer: p, SequenceID: seq, Messages: n, Payload: ledger.Payload{Data: payloadOf(w.t, p.Name, seq, n)},
+			Producer: p, SequenceID: seq, Messages: n, Payload: ledger.Payload{Data: entrytest.From(w.t, p.Name, seq, n)},
 		}}, time.Now())
 	})
 }
 
 // deliveries returns what was delivered since the last call, sets the ack sets of it.
-func (s *lockedSink) deliveries() []Delivery {
+func (s *lockedSink) deliveries() []subscription.Delivery {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	ds := s.order
@@ -37,7 +39,7 @@ func (s *lockedSink) sets() (out []string) {
 // TestPartsOfBatchesSurviveACrash: what has a receipt, individual or cumulative, does not come again from the next
 // owner; the rest does, with the set that says which messages it is. Without a receipt that is so after a clean close.
 func TestPartsOfBatchesSurviveACrash(t *testing.T) {
-	for _, kind := range []SubType{Exclusive, Shared, Failover, KeyShared} {
+	for _, kind := range []subscription.Type{subscription.Exclusive, subscription.Shared, subscription.Failover, subscription.KeyShared} {
 		inWorld(t, func(w *world) {
 			w.mustOpen()
 			p := w.mustProducer(ProducerRequest{ID: 7, Sink: w.sink()})
@@ -52,10 +54,10 @@ func TestPartsOfBatchesSurviveACrash(t *testing.T) {
 			<-time.After(2 * time.Second) // a failover consumer waits for its turn
 			ds := in.deliveries()
 			same(t, "delivered", len(ds), 4)
-			fails(t, "parts", w.ack(c, AckRequest{
+			fails(t, "parts", w.ack(c, subscription.AckRequest{
 				Positions: []ledger.Position{ds[1].Entry.Position, ds[2].Entry.Position}, AckSets: [][]int64{{0b0011}, nil},
 			}), nil)
-			fails(t, "less of it", w.ack(c, AckRequest{Positions: []ledger.Position{ds[1].Entry.Position}, AckSets: [][]int64{{0b1001}}}), nil)
+			fails(t, "less of it", w.ack(c, subscription.AckRequest{Positions: []ledger.Position{ds[1].Entry.Position}, AckSets: [][]int64{{0b1001}}}), nil)
 			w.crash()
 
 			w.mustOpen()
@@ -66,11 +68,11 @@ func TestPartsOfBatchesSurviveACrash(t *testing.T) {
 			<-time.After(2 * time.Second) // a failover consumer waits for its turn
 			equal(t, kind.String(), in.sets(), []string{"", "1", ""})
 			w.exec(c.Executor(), func() {
-				c.Ack(AckRequest{Positions: []ledger.Position{ds[3].Entry.Position}, AckSets: [][]int64{{0b1100}}})
+				c.Ack(subscription.AckRequest{Positions: []ledger.Position{ds[3].Entry.Position}, AckSets: [][]int64{{0b1100}}})
 			})
-			if c.sub.dispatcher.singleActive() {
-				fails(t, "cumulative", w.ack(c, AckRequest{
-					Type: AckCumulative, Positions: []ledger.Position{ds[0].Entry.Position}, AckSets: [][]int64{{0b1000}},
+			if kind == subscription.Exclusive || kind == subscription.Failover {
+				fails(t, "cumulative", w.ack(c, subscription.AckRequest{
+					Type: subscription.AckCumulative, Positions: []ledger.Position{ds[0].Entry.Position}, AckSets: [][]int64{{0b1000}},
 				}), nil)
 			}
 			w.closeConsumer(c)
@@ -83,7 +85,7 @@ func TestPartsOfBatchesSurviveACrash(t *testing.T) {
 			w.flow(c, 100)
 			<-time.After(2 * time.Second) // a failover consumer waits for its turn
 			first := ""
-			if c.sub.dispatcher.singleActive() {
+			if kind == subscription.Exclusive || kind == subscription.Failover {
 				first = "0001"
 			}
 			equal(t, kind.String()+" again", in.sets(), []string{first, "1", "0011"})
@@ -95,7 +97,7 @@ func TestPartsOfBatchesSurviveACrash(t *testing.T) {
 // TestWholeBatchesOnly: with acknowledgmentAtBatchIndexLevelEnabled=false parts are not acknowledged; all of a batch is.
 func TestWholeBatchesOnly(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.options.WholeBatchesOnly = true
+		w.options.Subscriptions.WholeBatchesOnly = true
 		w.mustOpen()
 		p := w.mustProducer(ProducerRequest{ID: 7, Sink: w.sink()})
 		w.sendBatch(p, 0, 4)
@@ -106,15 +108,15 @@ func TestWholeBatchesOnly(t *testing.T) {
 		w.flow(c, 100)
 		<-time.After(2 * time.Second) // a failover consumer waits for its turn
 		ds := in.deliveries()
-		ack := func(kind AckType, i int, set int64) {
-			fails(t, "ack", w.ack(c, AckRequest{Type: kind, Positions: []ledger.Position{ds[i].Entry.Position}, AckSets: [][]int64{{set}}}), nil)
+		ack := func(kind subscription.AckType, i int, set int64) {
+			fails(t, "ack", w.ack(c, subscription.AckRequest{Type: kind, Positions: []ledger.Position{ds[i].Entry.Position}, AckSets: [][]int64{{set}}}), nil)
 		}
-		ack(AckIndividual, 0, 0b0011)
-		ack(AckIndividual, 0, 0b1100)
-		ack(AckIndividual, 2, 0)
+		ack(subscription.AckIndividual, 0, 0b0011)
+		ack(subscription.AckIndividual, 0, 0b1100)
+		ack(subscription.AckIndividual, 2, 0)
 		w.exec(c.Executor(), func() { c.Redeliver(nil) })
 		equal(t, "after parts", in.sets(), []string{"", ""})
-		ack(AckCumulative, 1, 0b0011)
+		ack(subscription.AckCumulative, 1, 0b0011)
 		w.exec(c.Executor(), func() { c.Redeliver(nil) })
 		equal(t, "after a cumulative part", in.sets(), []string{""})
 	})
@@ -134,10 +136,21 @@ func TestTooLargeASetIsRefused(t *testing.T) {
 		ds := in.deliveries()
 		large := make([]int64, 1<<16)
 		large[len(large)-1] = 1
-		fails(t, "ack", w.ack(c, AckRequest{
+		fails(t, "ack", w.ack(c, subscription.AckRequest{
 			Positions: []ledger.Position{ds[0].Entry.Position, ds[1].Entry.Position}, AckSets: [][]int64{large, nil},
 		}), managedledger.ErrTooManyBatches)
 		w.exec(c.Executor(), func() { c.Redeliver(nil) })
 		equal(t, "again", in.sets(), []string{""})
 	})
+}
+
+func bitsOf(set []int64) string {
+	var out []byte
+	for i := 0; i < 64*len(set); i++ {
+		out = append(out, '0'+byte(uint64(set[i/64])>>(i%64)&1))
+	}
+	for len(out) > 1 && out[len(out)-1] == '0' {
+		out = out[:len(out)-1]
+	}
+	return string(out)
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"geminga/pkg/messaging/dedup"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/txn"
 )
 
@@ -51,7 +53,7 @@ type Producer struct {
 	removed bool
 	pending int    // messages in flight
 	drained func() // if not nil, called when the last message in flight has its receipt
-	dedup   *dedupProducer
+	dedup   *dedup.Producer
 	counts  producerCounters
 
 	role       string
@@ -77,7 +79,7 @@ func (t *Topic) AddProducer(r ProducerRequest, done func(p *Producer, lastSequen
 	}
 	last := int64(-1)
 	if p.dedup != nil {
-		last = t.dedup.state.lastSequenceID(p.dedup)
+		last = t.dedup.LastSequenceID(p.dedup)
 	}
 	done(p, last, nil)
 }
@@ -92,7 +94,7 @@ func (t *Topic) addProducer(r *ProducerRequest) (*Producer, error) {
 		}
 	}
 	if t.log.Terminated() {
-		return nil, fmt.Errorf("%s: %w", t.fullName, ErrTerminated)
+		return nil, fmt.Errorf("%s: %w", t.fullName, refusal.ErrTerminated)
 	}
 	if r.Name == "" {
 		r.Name = t.env.Names.Next()
@@ -108,7 +110,7 @@ func (t *Topic) addProducer(r *ProducerRequest) (*Producer, error) {
 	if r.Source != "" {
 		t.replication.connect(r.Source, p)
 	} else if t.dedup != nil && !r.Kafka {
-		p.dedup = t.dedup.state.connect(p.Name, p.ClientVersion)
+		p.dedup = t.dedup.Connect(p.Name, p.ClientVersion)
 	}
 	t.producers.add(p, r)
 	t.replication.producerAdded(p)

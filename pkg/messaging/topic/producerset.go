@@ -3,6 +3,7 @@ package topic
 import (
 	"fmt"
 
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -41,12 +42,12 @@ func (s *producerSet) admit(r *ProducerRequest, limit int) error {
 	old := s.byName[r.Name]
 	// Another id on the same connection is another producer, however often it has reconnected.
 	if old != nil && (old.Epoch >= r.Epoch || old.out.sink == r.Sink && old.ID != r.ID) {
-		return fmt.Errorf("%q on %s: %w", r.Name, s.topicName, ErrProducerBusy)
+		return fmt.Errorf("%q on %s: %w", r.Name, s.topicName, refusal.ErrProducerBusy)
 	}
 	if r.Source != "" {
 		limit, r.AccessMode = 0, ProducerShared
 	} else if old != nil && old.inbound != nil {
-		return fmt.Errorf("%q on %s is a replicator: %w", r.Name, s.topicName, ErrProducerBusy)
+		return fmt.Errorf("%q on %s is a replicator: %w", r.Name, s.topicName, refusal.ErrProducerBusy)
 	} else if err := s.admitAccessMode(r, old); err != nil {
 		return err
 	}
@@ -56,7 +57,7 @@ func (s *producerSet) admit(r *ProducerRequest, limit int) error {
 	case old != nil:
 		s.close(old)
 	case limit > 0 && s.len() >= limit:
-		return fmt.Errorf("%s has %d producers: %w", s.topicName, limit, ErrTooManyProducers)
+		return fmt.Errorf("%s has %d producers: %w", s.topicName, limit, refusal.ErrTooManyProducers)
 	}
 	return nil
 }
@@ -92,7 +93,7 @@ func (s *producerSet) remove(p *Producer) {
 		s.exclusive = nil
 	}
 	if p.dedup != nil {
-		p.dedup.disconnect()
+		p.dedup.Disconnect()
 	}
 	if p.out.producers--; p.out.producers == 0 {
 		delete(s.outboxes, p.out.sink)

@@ -4,14 +4,16 @@ import (
 	"math"
 	"time"
 
+	"geminga/pkg/messaging/dedup"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/idempotence"
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/txnbuffer"
-	"geminga/pkg/observe/tracing"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/invariant"
+	"geminga/pkg/sys/ring"
 )
 
 // Message is one SEND: a message, or a batch that travels and is stored as one entry.
@@ -33,13 +35,14 @@ type Message struct {
 	KafkaBatch bool
 	// Marker says that it is a note from one cluster to another, and no message. It is answered and not stored.
 	Marker  bool
-	Refused Refusal
+	Refused refusal.Reason
 	// AppendTime and LeaderEpoch are for one of Kafka's batches. With AppendTime its records get the broker's time.
 	AppendTime  bool
 	LeaderEpoch int32
 	Txn         Claim
 
-	Spans *tracing.Spans // nil unless sampled; comes back in the Receipt
+	// Token is the front end's own, and comes back in the Receipt. A pointer costs no allocation.
+	Token any
 }
 
 // Publish stores messages in order. Each gets one Receipt: stored, duplicate, refused, or dropped because its producer was
@@ -79,17 +82,17 @@ func (t *Topic) completed(ops []managedledger.Op, first ledger.Position) {
 // publisher appends a topic's messages to its log and sends their receipts. It runs on the topic's executor.
 type publisher struct {
 	log         messageLog
-	dedup       *deduplicator      // nil: off
-	idempotent  *idempotence.State // nil: the topic has no offsets
-	txns        *txnbuffer.Buffer  // nil: no transaction has used the topic
-	limitReads  func()             // txnTracker.moveLimit
+	dedup       *dedup.Deduplicator // nil: off
+	idempotent  *idempotence.State  // nil: the topic has no offsets
+	txns        *txnbuffer.Buffer   // nil: no transaction has used the topic
+	limitReads  func()              // txnTracker.moveLimit
 	replication *Replication
 	brokerEntry brokerEntryAppender
 	counts      publishCounters
 
 	// pending mirrors the log's queue: ops complete in the order of Add, so its front belongs to the next completion. The
 	// log does not return its ops after Lost, and they need receipts too.
-	pending ring[inFlight]
+	pending ring.Queue[inFlight]
 	aborted bool // pending was answered with ErrDropped; later completions are ignored
 
 	last storedEntry // the last entry that this owner stored
@@ -108,17 +111,17 @@ type storedEntry struct {
 
 // inFlight is a message between Publish and its receipt.
 type inFlight struct {
-	spans    *tracing.Spans
+	token    any
 	producer *Producer
 	sequence uint64
 	highest  uint64
-	dedup    dedupTicket
+	dedup    dedup.Ticket
 	size     int
 	received time.Duration // since publishCounters.opened
 	messages int32
 	chunk    bool
 	endsTxn  bool
-	refused  Refusal
+	refused  refusal.Reason
 	barrier  bool // stores no entry, and completes after everything added before it
 
 	marker, watermarked bool // of a replicator, see Replication.admit
@@ -126,7 +129,7 @@ type inFlight struct {
 	offset, appendTime int64 // of the Receipt
 }
 
-func (w *publisher) idle() bool { return w.pending.len() == 0 }
+func (w *publisher) idle() bool { return w.pending.Len() == 0 }
 
 // publish adds a batch to the log. Unless the topic is accepting, every message is dropped.
 func (w *publisher) publish(batch []Message, read time.Time, accepting bool) {
@@ -137,7 +140,7 @@ func (w *publisher) publish(batch []Message, read time.Time, accepting bool) {
 		p := m.Producer
 		f := inFlight{
 			producer: p, sequence: m.SequenceID, highest: m.HighestSequenceID,
-			size: len(m.Payload.Data), messages: m.Messages, spans: m.Spans, chunk: m.Chunk, received: received,
+			size: len(m.Payload.Data), messages: m.Messages, token: m.Token, chunk: m.Chunk, received: received,
 		}
 		if p.removed || !accepting {
 			w.addReceipt(&f, ledger.Position{}, ErrDropped)
@@ -158,7 +161,7 @@ func (w *publisher) publish(batch []Message, read time.Time, accepting bool) {
 			f.offset = w.brokerEntry.apply(&op, m, nil)
 		}
 		p.pending++
-		w.pending.push(f)
+		w.pending.Push(f)
 		ops = append(ops, op)
 	}
 	if len(ops) > 0 {
@@ -178,14 +181,16 @@ func (w *publisher) admit(m *Message, f *inFlight) (answerNow bool) {
 	case m.Marker:
 		f.barrier = true
 	case m.Replicated && w.replication.forged(m):
-		f.refused, f.barrier = NotReplicator, true
+		f.refused, f.barrier = refusal.NotReplicator, true
 	case m.Refused != 0:
 		f.refused, f.barrier = m.Refused, true
 	case p.kafka:
 		w.admitKafka(m, f)
 	case p.dedup != nil && !m.Replicated:
-		f.dedup, f.barrier = w.dedup.state.admit(p.dedup, m)
-		return f.barrier && p.pending == 0 && f.dedup.isStored()
+		f.dedup, f.barrier = w.dedup.Admit(p.dedup, dedup.Send{
+			Entry: m.Payload.Data, SequenceID: m.SequenceID, HighestSequenceID: m.HighestSequenceID, Messages: m.Messages,
+		})
+		return f.barrier && p.pending == 0 && f.dedup.IsStored()
 	}
 	return false
 }
@@ -193,7 +198,7 @@ func (w *publisher) admit(m *Message, f *inFlight) (answerNow bool) {
 // addMarker adds the marker of a transaction. from only takes its receipt.
 func (w *publisher) addMarker(from *Producer, op managedledger.Op) {
 	from.pending++
-	w.pending.push(inFlight{producer: from, endsTxn: true})
+	w.pending.Push(inFlight{producer: from, endsTxn: true})
 	w.log.Add([]managedledger.Op{op})
 }
 
@@ -206,9 +211,9 @@ func (w *publisher) admitKafka(m *Message, f *inFlight) {
 		case idempotence.Duplicate:
 			f.barrier, f.offset, at = true, original.Offset, original.Time
 		case idempotence.OutOfSequence:
-			f.barrier, f.refused = true, OutOfSequence
+			f.barrier, f.refused = true, refusal.OutOfSequence
 		case idempotence.StaleEpoch:
-			f.barrier, f.refused = true, StaleEpoch
+			f.barrier, f.refused = true, refusal.StaleEpoch
 		}
 	}
 	if m.AppendTime {
@@ -223,7 +228,7 @@ func (w *publisher) completed(ops []managedledger.Op, first ledger.Position) {
 	now := time.Now()
 	last := -1
 	for i := range ops {
-		f := w.pending.pop()
+		f := w.pending.Pop()
 		p := f.producer
 		position := NoPosition
 		if !f.barrier {
@@ -235,31 +240,31 @@ func (w *publisher) completed(ops []managedledger.Op, first ledger.Position) {
 			}
 			w.last.position = position
 			last = i
-			f.dedup.stored()
+			f.dedup.Stored()
 		}
 		if p.inbound != nil {
 			w.replication.completed(&f, now)
 		}
-		w.addReceipt(&f, position, f.refused.orNil())
+		w.addReceipt(&f, position, f.refused.OrNil())
 		w.countAnswered(p)
 	}
 	if last >= 0 {
 		entry := ops[last].Payload.Data
-		w.last.batchIndex, w.last.stamped = lastBatchIndex(entry), entryformat.Stamp(entry) != nil
+		w.last.batchIndex, w.last.stamped = entryformat.LastBatchIndex(entry), entryformat.Stamp(entry) != nil
 		w.replication.entriesStored(entries, w.last.position)
 	}
 	tally.flush(&w.counts, now)
 	w.flush()
 	if w.dedup != nil && entries > 0 {
-		w.dedup.entriesStored(entries, w.last.position, now)
+		w.dedup.EntriesStored(entries, w.last.position, now)
 	}
 }
 
 // abort answers everything in flight with ErrDropped, when nothing will complete any more.
 func (w *publisher) abort() {
 	w.aborted = true
-	for w.pending.len() > 0 {
-		f := w.pending.pop()
+	for w.pending.Len() > 0 {
+		f := w.pending.Pop()
 		w.addReceipt(&f, ledger.Position{}, ErrDropped)
 		w.countAnswered(f.producer)
 	}
@@ -283,7 +288,7 @@ func (w *publisher) addReceipt(f *inFlight, position ledger.Position, err error)
 	}
 	o.receipts = append(o.receipts, Receipt{
 		ProducerID: f.producer.ID, SequenceID: f.sequence, HighestSequenceID: f.highest,
-		Position: position, Size: f.size, Err: err, Spans: f.spans, Offset: f.offset, AppendTime: f.appendTime,
+		Position: position, Size: f.size, Err: err, Token: f.token, Offset: f.offset, AppendTime: f.appendTime,
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -75,7 +76,7 @@ func (b *BacklogMonitor) WithinQuotas(done func(error)) {
 			done(err)
 			return
 		}
-		b.managed.BytesAtLeast(preceding(first), size.Limit-1, func(bytes int64, err error) {
+		b.managed.BytesAtLeast(first.Preceding(), size.Limit-1, func(bytes int64, err error) {
 			if err != nil && b.running() {
 				b.logger.Warn("backlog cannot be measured, only its known part counts", "of", name, "error", err)
 			}
@@ -85,13 +86,13 @@ func (b *BacklogMonitor) WithinQuotas(done func(error)) {
 }
 
 // longestOfSubscriptions finds the durable subscription whose backlog begins first.
-func (b *BacklogMonitor) longestOfSubscriptions(done func(subscription string, longest backlog)) {
-	measure := func(s *subscription, done func(backlog, error)) { done(s.backlog.measure(), nil) }
-	collect(b.subs, b.subs.list(false), measure, func(all map[*subscription]backlog, _ error) {
-		name, longest := "", backlog{}
+func (b *BacklogMonitor) longestOfSubscriptions(done func(name string, longest subscription.Backlog)) {
+	measure := func(s *subscription.Subscription, done func(subscription.Backlog, error)) { done(s.Backlog(), nil) }
+	collect(b.subs, b.subs.list(false), measure, func(all map[*subscription.Subscription]subscription.Backlog, _ error) {
+		name, longest := "", subscription.Backlog{}
 		for s, l := range all {
-			if l.entries > 0 && (longest.entries == 0 || l.first.Less(longest.first)) {
-				name, longest = s.name, l
+			if l.Entries > 0 && (longest.Entries == 0 || l.First.Less(longest.First)) {
+				name, longest = s.Name(), l
 			}
 		}
 		done(name, longest)
@@ -125,12 +126,12 @@ func (b *BacklogMonitor) evictBySize(done func(error)) {
 		done(nil)
 		return
 	}
-	b.longestOfSubscriptions(func(_ string, longest backlog) {
-		if longest.entries == 0 {
+	b.longestOfSubscriptions(func(_ string, longest subscription.Backlog) {
+		if longest.Entries == 0 {
 			done(nil)
 			return
 		}
-		b.managed.BytesAtLeast(preceding(longest.first), q.Limit, func(bytes int64, err error) {
+		b.managed.BytesAtLeast(longest.First.Preceding(), q.Limit, func(bytes int64, err error) {
 			if err != nil || bytes <= q.Limit {
 				done(err)
 				return
@@ -158,15 +159,9 @@ func (b *BacklogMonitor) findEviction(q Quota, done func(error)) {
 // evict skips the entries up to to in the backlogs that begin at within or before it.
 func (b *BacklogMonitor) evict(within, to ledger.Position, done func(error)) {
 	limit := b.rules.SizeQuota.Limit
-	collect(b.subs, b.subs.list(false), func(s *subscription, done func(int64, error)) {
-		if left := s.backlog.measure(); left.entries == 0 || within.Less(left.first) {
-			done(0, nil)
-			return
-		}
-		n := s.managed.BacklogTo(s.skippable(to))
-		s.log.Info("backlog evicted", "entries", n, "quota", limit)
-		s.skipTo(to, func(err error) { done(n, err) })
-	}, func(evicted map[*subscription]int64, err error) {
+	collect(b.subs, b.subs.list(false), func(s *subscription.Subscription, done func(int64, error)) {
+		s.Evict(within, to, limit, done)
+	}, func(evicted map[*subscription.Subscription]int64, err error) {
 		for _, n := range evicted {
 			if n > 0 {
 				b.evictions.bySize++

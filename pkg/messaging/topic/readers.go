@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/kafkareaders"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -53,8 +54,8 @@ func (t *Topic) Fetchers() *kafkareaders.Fetchers {
 
 // CountFetched adds what Kafka's consumers have got to the counters of the topic and the broker. Any goroutine.
 func (t *Topic) CountFetched(messages, bytes int64) {
-	t.out.add(messages, bytes)
-	t.env.Metrics.Out.add(messages, bytes)
+	t.subEnv.Out.Add(messages, bytes)
+	t.env.Metrics.Out.Add(messages, bytes)
 }
 
 // InUse reports that producers or consumers of either protocol are connected, or that members of a group subscribe to the topic.
@@ -70,17 +71,17 @@ func (t *Topic) isReadByOffset() bool {
 
 // longestBacklog finds the durable subscription or the group whose backlog begins first. That backlog is both the largest and the oldest.
 func (b *BacklogMonitor) longestBacklog(done func(reader string, first ledger.Position, found bool)) {
-	b.longestOfSubscriptions(func(name string, longest backlog) {
+	b.longestOfSubscriptions(func(name string, longest subscription.Backlog) {
 		if b.kafka == nil {
 			done("", ledger.Position{}, false)
 			return
 		}
 		b.kafka.LongestBacklog(func(group kafkareaders.Backlog, found bool) {
-			if found && (longest.entries == 0 || group.First.Less(longest.first)) {
+			if found && (longest.Entries == 0 || group.First.Less(longest.First)) {
 				done("Kafka group "+strconv.Quote(group.Group), group.First, true)
 				return
 			}
-			done("subscription "+strconv.Quote(name), longest.first, longest.entries > 0)
+			done("subscription "+strconv.Quote(name), longest.First, longest.Entries > 0)
 		})
 	})
 }

@@ -10,7 +10,9 @@ import (
 
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/replication"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 )
@@ -120,7 +122,7 @@ func (r *Replication) slot(cluster string) *slot {
 func (r *Replication) nameFor(cluster string) string {
 	slots := r.topic.subs.slots
 	for name, s := range slots {
-		if to, _ := naming.ClusterOfSubscription(name); s.sub.replicator && to == cluster {
+		if to, _ := naming.ClusterOfSubscription(name); s.sub.IsReplicator() && to == cluster {
 			return name
 		}
 	}
@@ -133,7 +135,7 @@ func (r *Replication) nameFor(cluster string) string {
 
 // Subscribe connects the replicator to a cluster. It gets the entries as they are stored, and no limit of consumers applies to it.
 // done is as for Topic.Subscribe.
-func (r *Replication) Subscribe(cluster string, sink ReplicatorSink, done func(*Consumer, error)) {
+func (r *Replication) Subscribe(cluster string, sink subscription.ReplicatorSink, done func(*subscription.Consumer, error)) {
 	if err := r.topic.ready(); err != nil {
 		done(nil, err)
 		return
@@ -143,12 +145,12 @@ func (r *Replication) Subscribe(cluster string, sink ReplicatorSink, done func(*
 		s.await(func() { r.Subscribe(cluster, sink, done) }, func(err error) { done(nil, err) })
 		return
 	}
-	s.sub.exec.PostFunc(func() {
-		if s.sub.ended {
-			done(nil, ErrConsumerClosed)
+	s.sub.Executor().PostFunc(func() {
+		if s.sub.Ended() {
+			done(nil, refusal.ErrConsumerClosed)
 			return
 		}
-		s.sub.connect(SubscribeRequest{Subscription: s.name, Durable: s.durable, ConsumerName: s.name, Sink: sink}, done)
+		s.sub.Connect(subscription.Request{Subscription: s.name, Durable: s.durable, ConsumerName: s.name, Sink: sink}, done)
 	})
 }
 
@@ -160,7 +162,7 @@ func (r *Replication) Executor(cluster string) *executor.Executor {
 // Clusters returns those for which the topic keeps a backlog.
 func (r *Replication) Clusters() (clusters []string) {
 	for name, s := range r.topic.subs.slots {
-		if cluster, _ := naming.ClusterOfSubscription(name); s.sub.replicator {
+		if cluster, _ := naming.ClusterOfSubscription(name); s.sub.IsReplicator() {
 			clusters = append(clusters, cluster)
 		}
 	}
@@ -174,9 +176,9 @@ func (r *Replication) Remove(cluster string, done func(error)) {
 
 // Backlog tells done whether any replicator has one.
 func (r *Replication) Backlog(done func(bool)) {
-	subs := slices.DeleteFunc(r.topic.subs.list(false), func(s *subscription) bool { return !s.replicator })
-	collect(&r.topic.subs, subs, func(s *subscription, done func(bool, error)) { done(s.cursor.Backlog() > 0, nil) },
-		func(has map[*subscription]bool, _ error) {
+	subs := slices.DeleteFunc(r.topic.subs.list(false), func(s *subscription.Subscription) bool { return !s.IsReplicator() })
+	collect(&r.topic.subs, subs, func(s *subscription.Subscription, done func(bool, error)) { done(s.BacklogEntries() > 0, nil) },
+		func(has map[*subscription.Subscription]bool, _ error) {
 			done(slices.Contains(slices.Collect(maps.Values(has)), true))
 		})
 }
@@ -240,60 +242,48 @@ func (r *Replication) SetReplicated(name string, on bool, done func(error)) {
 }
 
 // forget is called when a subscription has been removed.
-func (r *Replication) forget(subscription string) {
-	r.stopReplicating(subscription)
-	if m := r.state.Move; m != nil && m.Subscriptions[subscription] != nil {
-		delete(m.Subscriptions, subscription)
+func (r *Replication) forget(name string) {
+	r.stopReplicating(name)
+	if m := r.state.Move; m != nil && m.Subscriptions[name] != nil {
+		delete(m.Subscriptions, name)
 		if r.Running() { // else the next owner would take a new subscription of that name for this one
 			r.save(func(error) {})
 		}
 	}
 }
 
-func (r *Replication) stopReplicating(subscription string) {
-	delete(r.state.Replicated, subscription)
-	delete(r.state.Snapshots.Confirmed, subscription)
+func (r *Replication) stopReplicating(name string) {
+	delete(r.state.Replicated, name)
+	delete(r.state.Snapshots.Confirmed, name)
 	if len(r.state.Replicated) == 0 {
 		r.state.Snapshots = replication.Snapshots{}
 	}
 }
 
 // subscription returns a durable one of the topic's clients.
-func (r *Replication) subscription(name string) (*subscription, error) {
+func (r *Replication) subscription(name string) (*subscription.Subscription, error) {
 	subs, err := r.topic.subs.namedPersistent(name)
 	switch {
 	case err != nil:
 		return nil, err
-	case name == "" || subs[0].replicator || !subs[0].durable:
-		return nil, fmt.Errorf("%q is not a durable subscription of consumers: %w", name, ErrNotAllowed)
+	case name == "" || subs[0].IsReplicator() || !subs[0].Durable():
+		return nil, fmt.Errorf("%q is not a durable subscription of consumers: %w", name, refusal.ErrNotAllowed)
 	}
 	return subs[0], nil
 }
 
 // Acknowledged gives done the position up to which each replicated subscription has acknowledged everything.
 func (r *Replication) Acknowledged(done func(map[string]ledger.Position)) {
-	subs := slices.DeleteFunc(r.topic.subs.list(false), func(s *subscription) bool { return !r.state.Replicated[s.name] })
-	collect(&r.topic.subs, subs, func(s *subscription, done func(ledger.Position, error)) { done(s.acknowledged(), nil) },
-		func(marks map[*subscription]ledger.Position, _ error) {
+	subs := slices.DeleteFunc(r.topic.subs.list(false), func(s *subscription.Subscription) bool { return !r.state.Replicated[s.Name()] })
+	collect(&r.topic.subs, subs, func(s *subscription.Subscription, done func(ledger.Position, error)) { done(s.Acknowledged(), nil) },
+		func(marks map[*subscription.Subscription]ledger.Position, _ error) {
 			byName := make(map[string]ledger.Position, len(marks))
 			for s, p := range marks {
-				byName[s.name] = p
+				byName[s.Name()] = p
 			}
 			done(byName)
 		})
 }
-
-// acknowledged is the mark-delete position, or the log's end if only trimmed ledgers lie between the two.
-func (s *subscription) acknowledged() ledger.Position {
-	last, mark := s.lastConfirmed(), s.cursor.MarkDeleted()
-	if mark.Less(last) && s.cursor.Backlog() == 0 {
-		return last
-	}
-	return mark
-}
-
-// Acknowledged returns the position up to which the consumer's subscription has acknowledged everything.
-func (c *Consumer) Acknowledged() ledger.Position { return c.sub.acknowledged() }
 
 // Follow moves a subscription forward to where it is in another cluster. A missing one is created, as a replicated one.
 func (r *Replication) Follow(name string, to ledger.Position, done func(error)) {
@@ -314,23 +304,23 @@ func (r *Replication) Follow(name string, to ledger.Position, done func(error)) 
 	case err != nil, to.Entry < 0:
 		done(err)
 	case r.Last().Less(to):
-		done(fmt.Errorf("%w: %s is behind the last message, %s", ErrNoEntry, to, r.Last()))
+		done(fmt.Errorf("%w: %s is behind the last message, %s", refusal.ErrNoEntry, to, r.Last()))
 	default:
-		t.subs.forEach([]*subscription{s}, func(s *subscription, done func(error)) { s.skipTo(to, done) }, done)
+		t.subs.forEach([]*subscription.Subscription{s}, func(s *subscription.Subscription, done func(error)) { s.SkipTo(to, done) }, done)
 	}
 }
 
 // checkNotReplicator refuses a client the name of a replicator's subscription, unless an older build has given it to consumers.
-func (t *Topic) checkNotReplicator(subscription string) error {
-	if s := t.subs.slots[subscription]; s != nil && !s.sub.replicator {
+func (t *Topic) checkNotReplicator(name string) error {
+	if s := t.subs.slots[name]; s != nil && !s.sub.IsReplicator() {
 		return nil
 	}
-	if _, reserved := naming.ClusterOfSubscription(subscription); reserved {
-		return errReplicators(subscription)
+	if _, reserved := naming.ClusterOfSubscription(name); reserved {
+		return errReplicators(name)
 	}
 	return nil
 }
 
-func errReplicators(subscription string) error {
-	return fmt.Errorf("the subscription %q is a replicator's, which comes and goes with the replication clusters: %w", subscription, ErrNotAllowed)
+func errReplicators(name string) error {
+	return fmt.Errorf("the subscription %q is a replicator's, which comes and goes with the replication clusters: %w", name, refusal.ErrNotAllowed)
 }

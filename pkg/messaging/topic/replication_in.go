@@ -6,9 +6,11 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/replication"
 	"geminga/pkg/observe/series"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/sys/ring"
 )
 
 // maxSources bounds the clusters whose watermarks a topic keeps.
@@ -19,9 +21,9 @@ type inbound struct {
 	cluster   string
 	watermark *replication.Watermark // nil: the topic is not persistent
 	counts    *inboundCounters
-	markers   ring[[]byte]          // in flight
-	sources   ring[ledger.Position] // of the entries in flight that move the watermark
-	repeated  bool                  // it has sent a duplicate
+	markers   ring.Queue[[]byte]          // in flight
+	sources   ring.Queue[ledger.Position] // of the entries in flight that move the watermark
+	repeated  bool                        // it has sent a duplicate
 }
 
 // inboundCounters outlast the connections of a replicator.
@@ -55,7 +57,7 @@ func (r *Replication) Expect(cluster, log string, done func(error)) {
 		done(err)
 		return
 	case w == nil && len(r.state.Sources) == maxSources:
-		done(fmt.Errorf("%s has had replicators of %d clusters: %w", t.fullName, maxSources, ErrNotAllowed))
+		done(fmt.Errorf("%s has had replicators of %d clusters: %w", t.fullName, maxSources, refusal.ErrNotAllowed))
 		return
 	case w == nil:
 		if r.state.Sources == nil {
@@ -105,7 +107,7 @@ func (r *Replication) admit(m *Message, f *inFlight) {
 	switch {
 	case m.Marker:
 		f.barrier, f.marker = true, true
-		in.markers.push(bytes.Clone(m.Payload.Data))
+		in.markers.Push(bytes.Clone(m.Payload.Data))
 	case t.name.Local == naming.ChangeEventsTopic:
 		f.barrier = true
 	case m.Refused != 0 && !r.isMovedBacklog(m):
@@ -135,7 +137,7 @@ func (r *Replication) admitBySource(m *Message, f *inFlight) {
 		in.watermark.Since = r.next()
 	}
 	f.watermarked = true
-	in.sources.push(source)
+	in.sources.Push(source)
 }
 
 // next returns a position behind all stored entries, and not behind any that is to come.
@@ -149,7 +151,7 @@ func (r *Replication) next() ledger.Position {
 // set.
 func (r *Replication) isMovedBacklog(m *Message) bool {
 	move := r.moveFrom(m.Producer.inbound.cluster)
-	return move != nil && m.BySource && m.Refused != TooLargeToReplicate && !move.Backlog.Less(m.source())
+	return move != nil && m.BySource && m.Refused != refusal.TooLargeToReplicate && !move.Backlog.Less(m.source())
 }
 
 // source is the position of a replicated entry in its cluster. See Message.BySource.
@@ -177,10 +179,10 @@ func (r *Replication) completed(f *inFlight, now time.Time) {
 		in.counts.in.Add(now, int64(f.messages), int64(f.size))
 	}
 	if f.watermarked {
-		in.watermark.Complete(in.sources.pop())
+		in.watermark.Complete(in.sources.Pop())
 	}
 	if f.marker {
-		entry := in.markers.pop()
+		entry := in.markers.Pop()
 		r.topic.exec.PostFunc(func() {
 			if r.OnMarker != nil && r.Running() {
 				r.OnMarker(in.cluster, entry)

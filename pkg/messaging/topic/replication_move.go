@@ -1,9 +1,8 @@
 package topic
 
 import (
-	"fmt"
-
 	"geminga/pkg/messaging/replication"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -30,7 +29,7 @@ func (r *Replication) untouchedBy(cluster string) map[string]*replication.Passed
 		return all
 	}
 	for name, s := range slots {
-		if s.durable && !s.sub.replicator {
+		if s.durable && !s.sub.IsReplicator() {
 			all[name] = replication.NewPassed()
 		}
 	}
@@ -55,26 +54,19 @@ func (r *Replication) moveFrom(cluster string) *replication.Move {
 	return nil
 }
 
-// notePosition is called after something other than a consumer's acknowledgement has moved the subscription from a position.
-// everythingAgain says that it has also forgotten the acknowledgements behind its new one.
-func (s *subscription) notePosition(before ledger.Position, everythingAgain bool) {
-	r, now := &s.topic.replication, s.cursor.MarkDeleted()
-	if !r.moving.Load() || now == before && !everythingAgain {
+// noteMoved records what a subscription has passed without consuming it.
+func (r *Replication) noteMoved(name string, from, to ledger.Position, rewound bool) {
+	if r.state.Move == nil || r.state.Move.Subscriptions[name] == nil || !r.Running() {
 		return
 	}
-	s.topic.exec.PostFunc(func() {
-		if r.state.Move == nil || r.state.Move.Subscriptions[s.name] == nil || !r.Running() {
-			return
-		}
-		passed := r.state.Move.Subscriptions[s.name]
-		if before.Less(now) {
-			passed.Skip(replication.Range{After: before, Through: now})
-		}
-		if everythingAgain {
-			passed.Rewind(now)
-		}
-		r.save(func(error) {})
-	})
+	passed := r.state.Move.Subscriptions[name]
+	if from.Less(to) {
+		passed.Skip(replication.Range{After: from, Through: to})
+	}
+	if rewound {
+		passed.Rewind(to)
+	}
+	r.save(func(error) {})
 }
 
 // CarryRequest says where a subscription is in another cluster.
@@ -147,71 +139,19 @@ func (c *carrying) judge(e ledger.Entry) (theirs, covered bool) {
 	return theirs, theirs && !c.To.Less(origin.Position)
 }
 
-func (c *carrying) run(s *subscription, done func(Carried, error)) {
-	if !c.Rewind {
-		c.acknowledge(s, done)
-		return
-	}
-	c.rewind(s, func(err error) {
+func (c *carrying) run(s *subscription.Subscription, done func(Carried, error)) {
+	acknowledge := func(err error) {
 		if err != nil {
 			done(Carried{}, err)
 			return
 		}
-		c.acknowledge(s, done)
-	})
-}
-
-// rewind goes back to the oldest entry that To does not cover, if the subscription has passed any such entry.
-func (c *carrying) rewind(s *subscription, done func(error)) {
-	oldest, passed := ledger.Latest, false
-	s.topic.managed.Scan(s.exec, ledger.Earliest, func(e ledger.Entry) bool {
-		theirs, covered := c.judge(e)
-		if s.ended || covered {
-			return !s.ended
-		}
-		if oldest == ledger.Latest {
-			oldest = e.Position
-		}
-		passed = s.cursor.IsDeleted(e.Position)
-		return !passed && !theirs // the other cluster's entries are passed in their order
-	}, func(err error) {
-		switch {
-		case err != nil:
-			done(err)
-		case s.ended:
-			done(fmt.Errorf("subscription %q: %w", s.name, ErrNotReady))
-		case passed:
-			s.seek(oldest, nil, done)
-		default:
-			done(nil)
-		}
-	})
-}
-
-func (c *carrying) acknowledge(s *subscription, done func(Carried, error)) {
-	var result Carried
-	var nobody Consumer
-	var one [1]ledger.Position
-	s.managed.Scan(ledger.Earliest, func(e ledger.Entry) bool {
-		switch theirs, covered := c.judge(e); {
-		case s.ended, theirs && !covered:
-			return false
-		case !theirs:
-			return true
-		}
-		one[0] = e.Position
-		s.dispatcher.removeAcked(&nobody, e.Position)
-		s.dispatcher.redeliveries.advance(e.Position)
-		s.cursor.Delete(one[:], nil)
-		result.Acknowledged++
-		result.last = e.Position
-		return true
-	}, func(err error) {
-		if err != nil || s.ended {
-			done(result, err)
-			return
-		}
-		s.cursor.Delete(nil, func(err error) { done(result, err) })
-		s.dispatcher.readMoreEntries()
-	})
+		s.AcknowledgeCovered(c.judge, func(entries int64, last ledger.Position, err error) {
+			done(Carried{Acknowledged: entries, last: last}, err)
+		})
+	}
+	if c.Rewind {
+		s.RewindToUncovered(c.judge, acknowledge)
+	} else {
+		acknowledge(nil)
+	}
 }

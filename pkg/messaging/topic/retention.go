@@ -1,6 +1,10 @@
 package topic
 
-import "time"
+import (
+	"time"
+
+	"geminga/pkg/messaging/subscription"
+)
 
 // SetRetention sets how long, and up to what size, messages that no subscription needs are kept. Negative: no limit.
 func (t *Topic) SetRetention(age time.Duration, bytes int64) {
@@ -12,12 +16,12 @@ func (t *Topic) SetRetention(age time.Duration, bytes int64) {
 // Trim deletes the ledgers that neither a subscription nor retention keeps. done runs on the topic's executor.
 func (t *Topic) Trim(done func(error)) {
 	done = t.untilClosed(done)
-	t.subs.forNamed("", func(s *subscription, stored func(error)) { s.cursor.Delete(nil, stored) }, func(err error) {
+	t.subs.forNamed("", (*subscription.Subscription).StoreCursor, func(err error) {
 		if err != nil {
 			done(err)
 			return
 		}
-		t.dedup.snapshotNow(func() { t.managed.Trim(func() { done(nil) }) })
+		t.dedup.SnapshotNow(func() { t.managed.Trim(func() { done(nil) }) })
 	})
 }
 
@@ -31,12 +35,12 @@ func (t *Topic) Truncate(done func(error)) {
 	done = t.untilClosed(done)
 	m.Roll(func() {
 		last, keep := m.LastConfirmed(), m.Stats().Current.ID
-		t.subs.forEach(t.subs.list(true), func(s *subscription, done func(error)) { s.skipTo(last, done) }, func(err error) {
+		t.subs.forEach(t.subs.list(true), func(s *subscription.Subscription, done func(error)) { s.SkipTo(last, done) }, func(err error) {
 			if err != nil {
 				done(err)
 				return
 			}
-			m.DropCompacted(func() { t.dedup.snapshotNow(func() { m.Truncate(keep, func() { done(nil) }) }) })
+			m.DropCompacted(func() { t.dedup.SnapshotNow(func() { m.Truncate(keep, func() { done(nil) }) }) })
 		})
 	})
 }

@@ -4,6 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"geminga/pkg/messaging/dedup"
+	"geminga/pkg/messaging/entryformat"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -26,7 +29,7 @@ func withoutRetention(t *testing.T, o Options, test func(b *backlogged)) {
 }
 
 func TestIdleTopicIsFreed(t *testing.T) {
-	o := Options{AppendIndex: true, BrokerDeduplicationEnabled: true, BrokerDeduplicationSnapshotInterval: 1000 * time.Hour}
+	o := Options{AppendIndex: true, Dedup: dedup.Options{Enabled: true, SnapshotInterval: 1000 * time.Hour}}
 	withoutRetention(t, o, func(b *backlogged) {
 		b.publish(3, 0)
 		b.pass(10 * time.Minute)
@@ -38,7 +41,7 @@ func TestIdleTopicIsFreed(t *testing.T) {
 		b.pass(6 * time.Minute)
 		b.stores("idle", 0)
 		b.on(func() {
-			b.topic.Finder().LastMessage(func(m LastMessage, err error) {
+			b.topic.Finder().LastMessage(func(m subscription.LastMessage, err error) {
 				same(t, "error", err, nil)
 				same(t, "last entry", m.Position.Entry, ledger.NoEntry)
 			})
@@ -48,7 +51,7 @@ func TestIdleTopicIsFreed(t *testing.T) {
 		b.next--
 		b.publish(2, 0)
 		same(t, "receipts", b.out.answers(), "3:duplicate 4→0")
-		index, _ := brokerIndex(b.in.order[0].Entry.Payload.Data)
+		index, _ := entryformat.BrokerIndex(b.in.order[0].Entry.Payload.Data)
 		same(t, "index", index, 24)
 	})
 }
@@ -74,7 +77,7 @@ func TestLastLedgerWaitsForReaders(t *testing.T) {
 		withoutRetention(t, Options{}, func(b *backlogged) {
 			b.publish(3, 0)
 			if reader {
-				b.mustSubscribe(SubscribeRequest{Subscription: "reader", Start: ledger.Earliest, Sink: b.sink()})
+				b.mustSubscribe(subscription.Request{Subscription: "reader", Start: ledger.Earliest, Sink: b.sink()})
 				b.acknowledgeAll()
 			} else {
 				same(t, "unsubscribe", b.unsubscribe(UnsubscribeRequest{Subscription: "s", Force: true}), nil)

@@ -5,10 +5,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 )
 
-func (w *world) seek(c *Consumer, p ledger.Position) {
+func (w *world) seek(c *subscription.Consumer, p ledger.Position) {
 	w.t.Helper()
 	got := make(chan error, 1)
 	c.Executor().PostFunc(func() { c.Seek(p, func(err error) { got <- err }) })
@@ -55,16 +56,16 @@ func TestSeekOfReader(t *testing.T) {
 		p := w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()})
 		w.send(p, 0, 1)
 		in := w.sink()
-		r := SubscribeRequest{Subscription: "r", Start: ledger.Latest, ConsumerID: 1, Sink: in}
+		r := subscription.Request{Subscription: "r", Start: ledger.Latest, ConsumerID: 1, Sink: in}
 		c := w.mustSubscribe(r)
 		w.seek(c, ledger.Earliest)
 		c = w.mustSubscribe(r)
 		w.flow(c, 10)
 		equal(t, "after seek", in.taken(), []uint64{0, 1})
-		<-time.After(2 * seekGrace)
+		<-time.After(2 * time.Minute)
 		equal(t, "subscriptions", keys(w.stats().Subscriptions), []string{"r"})
 		w.seek(c, ledger.Earliest)
-		<-time.After(2 * seekGrace)
+		<-time.After(2 * time.Minute)
 		synctest.Wait()
 		equal(t, "subscriptions", keys(w.stats().Subscriptions), nil)
 	})

@@ -11,6 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"geminga/pkg/messaging/entryformat"
+	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 	"geminga/rpc/pulsarpb"
 )
@@ -33,9 +35,10 @@ func (w *world) sendAt(p *Producer, times ...uint64) {
 	w.on(func() { p.topic.Publish(batch, time.Now()) })
 }
 
-func (w *world) seekTime(c *Consumer, at uint64, scan int64) error {
+func (w *world) seekTime(c *subscription.Consumer, at uint64, scan int64) error {
 	got := make(chan error, 1)
-	c.Executor().PostFunc(func() { c.seekTime(at, scan, func(err error) { got <- err }) })
+	w.on(func() { w.topic.finder.exactUpTo = scan })
+	c.Executor().PostFunc(func() { c.SeekTime(at, func(err error) { got <- err }) })
 	err := <-got
 	synctest.Wait()
 	return err
@@ -104,7 +107,7 @@ func TestSeekTimeWithoutOrder(t *testing.T) {
 			}
 		}
 		w.closeConsumer(c)
-		if err := w.seekTime(c, 5, seekScan); !errors.Is(err, ErrConsumerClosed) {
+		if err := w.seekTime(c, 5, seekScan); !errors.Is(err, refusal.ErrConsumerClosed) {
 			t.Errorf("closed consumer: %v", err)
 		}
 	})
@@ -126,7 +129,7 @@ func TestSeekTimeInterrupted(t *testing.T) {
 		synctest.Wait()
 		w.closeConsumer(c)
 		w.release()
-		if err := <-got; err != nil && !errors.Is(err, ErrConsumerClosed) {
+		if err := <-got; err != nil && !errors.Is(err, refusal.ErrConsumerClosed) {
 			t.Error(err)
 		}
 	})

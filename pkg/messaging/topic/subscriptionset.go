@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 )
@@ -16,7 +18,7 @@ type subscriptionSet struct {
 	exec       *executor.Executor
 	log        messageLog
 
-	create  func(name string, durable bool) *subscription
+	create  func(name string, durable bool) *subscription.Subscription
 	ready   func() error // Topic.ready
 	changed func()       // called when a slot has finished opening or is gone
 	removed func(name string)
@@ -46,7 +48,7 @@ type slot struct {
 	name    string
 	durable bool
 	state   slotState
-	sub     *subscription
+	sub     *subscription.Subscription
 	waiting []func(error) // called at the next change of state
 }
 
@@ -92,7 +94,7 @@ func (ss *subscriptionSet) recover(done func(error)) {
 // ofClients counts the subscriptions, without those of replicators.
 func (ss *subscriptionSet) ofClients() (n int) {
 	for _, s := range ss.slots {
-		if !s.sub.replicator {
+		if !s.sub.IsReplicator() {
 			n++
 		}
 	}
@@ -102,7 +104,7 @@ func (ss *subscriptionSet) ofClients() (n int) {
 // checkLimit returns an error if another subscription would exceed maxSubscriptionsPerTopic.
 func (ss *subscriptionSet) checkLimit(limit int) error {
 	if limit > 0 && ss.ofClients() >= limit {
-		return fmt.Errorf("%s has %d subscriptions: %w", ss.topicName, limit, ErrNotAllowed)
+		return fmt.Errorf("%s has %d subscriptions: %w", ss.topicName, limit, refusal.ErrNotAllowed)
 	}
 	return nil
 }
@@ -112,18 +114,14 @@ func (ss *subscriptionSet) open(o managedledger.CursorOptions) *slot {
 	s := &slot{name: o.Name, durable: o.Durable, sub: ss.create(o.Name, o.Durable)}
 	ss.slots[o.Name] = s
 	if !ss.persistent {
-		s.sub.setCursor(&emptyCursor{last: s.sub.lastConfirmed})
-		s.sub.properties = o.Properties
+		s.sub.OpenNonPersistent(o.Properties)
 		ss.exec.PostFunc(func() { ss.opened(s, nil) })
 		return s
 	}
-	o.Inclusive, o.Executor = true, s.sub.exec
+	o.Inclusive, o.Executor = true, s.sub.Executor()
 	ss.log.OpenCursor(o, func(c *managedledger.Cursor, err error) {
 		if err == nil {
-			s.sub.setManagedCursor(c)
-			if err = s.sub.recoverTxnAcks(); err != nil {
-				c.Close(nil)
-			}
+			err = s.sub.Open(c)
 		}
 		ss.exec.PostFunc(func() { ss.opened(s, err) })
 	})
@@ -156,29 +154,29 @@ func (ss *subscriptionSet) remove(s *slot, done func(error)) {
 		ss.log.DeleteCursor(s.name, finish)
 		return
 	}
-	s.sub.exec.PostFunc(func() {
-		s.sub.cursor.Close(func(error) { ss.exec.PostFunc(func() { finish(nil) }) })
+	s.sub.Executor().PostFunc(func() {
+		s.sub.CloseCursor(func(error) { ss.exec.PostFunc(func() { finish(nil) }) })
 	})
 }
 
 // removeEnded removes a subscription that has ended by itself, unless the topic is already closing it.
-func (ss *subscriptionSet) removeEnded(sub *subscription) {
-	if s := ss.slots[sub.name]; s != nil && s.sub == sub && s.state == slotOpen {
+func (ss *subscriptionSet) removeEnded(sub *subscription.Subscription) {
+	if s := ss.slots[sub.Name()]; s != nil && s.sub == sub && s.state == slotOpen {
 		ss.remove(s, func(error) {})
 	}
 }
 
 // closeAll closes the consumers and cursors of all subscriptions, and calls closed for each before its slot is removed.
-func (ss *subscriptionSet) closeAll(closed func(*subscription, SubscriptionSummary, error)) {
+func (ss *subscriptionSet) closeAll(closed func(*subscription.Subscription, SubscriptionSummary, error)) {
 	for name, s := range ss.slots {
 		s.state = slotDeleting
-		s.sub.exec.PostFunc(func() {
-			summary := s.sub.summary()
-			s.sub.shutDown(func(err error) {
+		s.sub.Executor().PostFunc(func() {
+			summary := summarize(s.sub)
+			s.sub.Close(func(err error) {
 				ss.exec.PostFunc(func() {
 					closed(s.sub, summary, err)
 					delete(ss.slots, name)
-					s.wake(ErrNotReady)
+					s.wake(refusal.ErrNotReady)
 					ss.changed()
 				})
 			})
@@ -200,7 +198,7 @@ func (ss *subscriptionSet) allOpen() bool {
 // Replicators are no consumers.
 func (ss *subscriptionSet) hasConsumers() bool {
 	for _, s := range ss.slots {
-		if !s.sub.replicator && (s.state != slotOpen || s.sub.connected.Load() > 0) {
+		if !s.sub.IsReplicator() && (s.state != slotOpen || s.sub.HasConsumers()) {
 			return true
 		}
 	}
@@ -208,7 +206,7 @@ func (ss *subscriptionSet) hasConsumers() bool {
 }
 
 // list returns the open subscriptions: the durable ones, and with readers also the others.
-func (ss *subscriptionSet) list(readers bool) (subs []*subscription) {
+func (ss *subscriptionSet) list(readers bool) (subs []*subscription.Subscription) {
 	for _, s := range ss.slots {
 		if s.state == slotOpen && (s.durable || readers) {
 			subs = append(subs, s.sub)
@@ -218,21 +216,21 @@ func (ss *subscriptionSet) list(readers bool) (subs []*subscription) {
 }
 
 // named returns the subscription with a name, or all durable ones for "".
-func (ss *subscriptionSet) named(name string) ([]*subscription, error) {
+func (ss *subscriptionSet) named(name string) ([]*subscription.Subscription, error) {
 	switch s, err := ss.slots[name], ss.ready(); {
 	case err != nil:
 		return nil, err
 	case name == "":
 		return ss.list(false), nil
 	case s == nil || s.state != slotOpen:
-		return nil, fmt.Errorf("%q of %s: %w", name, ss.topicName, ErrNoSubscription)
+		return nil, fmt.Errorf("%q of %s: %w", name, ss.topicName, refusal.ErrNoSubscription)
 	default:
-		return []*subscription{s.sub}, nil
+		return []*subscription.Subscription{s.sub}, nil
 	}
 }
 
 // namedPersistent is named for requests that need stored messages.
-func (ss *subscriptionSet) namedPersistent(name string) ([]*subscription, error) {
+func (ss *subscriptionSet) namedPersistent(name string) ([]*subscription.Subscription, error) {
 	if err := ss.checkPersistent(); err != nil {
 		return nil, err
 	}
@@ -241,7 +239,7 @@ func (ss *subscriptionSet) namedPersistent(name string) ([]*subscription, error)
 
 func (ss *subscriptionSet) checkPersistent() error {
 	if !ss.persistent {
-		return fmt.Errorf("%s: %w", ss.topicName, errNonPersistent)
+		return fmt.Errorf("%s: %w", ss.topicName, refusal.ErrNonPersistent)
 	}
 	return nil
 }

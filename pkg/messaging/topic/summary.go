@@ -8,6 +8,8 @@ import (
 
 	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/subscription"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 )
@@ -74,6 +76,9 @@ func (t *Topic) Summary() *Summary {
 	return t.closing.summary
 }
 
+// removalPoll is how often Enforce looks whether the subscriptions that it has expired are gone.
+const removalPoll = 5 * time.Millisecond
+
 // Enforce applies TTL, subscription expiry, quotas and retention now, without waiting for their next checks. done runs on the
 // topic's executor.
 func (t *Topic) Enforce(done func(error)) {
@@ -96,7 +101,7 @@ func (t *Topic) Enforce(done func(error)) {
 		step := steps[0]
 		steps = steps[1:]
 		if !t.subs.allOpen() { // an expired subscription keeps its ledgers until it is removed
-			t.exec.After(ackPoll, executor.Func(func() { steps = slices.Insert(steps, 0, step); next(nil) }))
+			t.exec.After(removalPoll, executor.Func(func() { steps = slices.Insert(steps, 0, step); next(nil) }))
 			return
 		}
 		step(next)
@@ -119,8 +124,8 @@ func (t *Topic) resumePeriods() {
 		t.usage.since = time.UnixMilli(before.UnusedSince)
 	}
 	for _, s := range t.subs.list(false) {
-		if since := before.Subscriptions[s.name].IdleSince; since != 0 {
-			s.exec.PostFunc(func() { s.lastActive = time.UnixMilli(since) })
+		if since := before.Subscriptions[s.Name()].IdleSince; since != 0 {
+			s.Executor().PostFunc(func() { s.SetIdleSince(time.UnixMilli(since)) })
 		}
 	}
 }
@@ -146,18 +151,17 @@ func (t *Topic) beginSummary() {
 		s.Kafka.TopicID = t.env.Groups.TopicID()
 	}
 	if u.count == u.seen {
-		s.UnusedSince = millis(u.since)
+		s.UnusedSince = topicstats.Millis(u.since)
 	}
 	t.closing.summary = s
 }
 
-func (s *subscription) summary() SubscriptionSummary {
-	b := s.backlog.measure()
-	summary := SubscriptionSummary{Backlog: b.entries, BacklogBytes: b.bytes, first: b.first, replicator: s.replicator}
-	if len(s.dispatcher.consumers) == 0 {
-		summary.IdleSince = millis(s.lastActive)
+// summarize runs on the subscription's executor.
+func summarize(s *subscription.Subscription) SubscriptionSummary {
+	b := s.Backlog()
+	return SubscriptionSummary{
+		IdleSince: topicstats.Millis(s.IdleSince()), Backlog: b.Entries, BacklogBytes: b.Bytes, first: b.First, replicator: s.IsReplicator(),
 	}
-	return summary
 }
 
 // storeSummary hands the summary to the log, when the subscriptions have added theirs.
@@ -169,7 +173,7 @@ func (t *Topic) storeSummary() {
 	}
 	for name, sub := range s.Subscriptions {
 		if sub.Backlog > 0 {
-			sub.OldestStored = millis(m.StoredAt(sub.first))
+			sub.OldestStored = topicstats.Millis(m.StoredAt(sub.first))
 			s.Subscriptions[name] = sub
 		}
 		if cluster, _ := naming.ClusterOfSubscription(name); sub.replicator {

@@ -3,6 +3,7 @@ package topic
 import (
 	"fmt"
 
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -29,7 +30,7 @@ func (t *Topic) Terminate(done func(last ledger.Position, err error)) {
 	case err != nil:
 		done(ledger.Position{}, err)
 	case !t.name.IsPersistent():
-		done(ledger.Position{}, fmt.Errorf("terminate %s: %w", t.fullName, errNonPersistent))
+		done(ledger.Position{}, fmt.Errorf("terminate %s: %w", t.fullName, refusal.ErrNonPersistent))
 	default:
 		t.termination.waiting = append(t.termination.waiting, done)
 		t.advanceTermination()
@@ -45,25 +46,8 @@ func (t *Topic) advanceTermination() {
 	t.log.Terminate(func() {
 		t.producers.closeAll()
 		for _, s := range t.subs.slots {
-			s.sub.exec.PostFunc(func() {
-				s.sub.dispatcher.terminated = true
-				s.sub.dispatcher.notifyEnd()
-			})
+			s.sub.Executor().PostFunc(s.sub.TopicTerminated)
 		}
 		e.finish(t.log.LastConfirmed(), nil)
 	})
-}
-
-// notifyEnd tells each consumer of a terminated topic, once, that the backlog is empty. It waits for the consumer's first
-// permits: before those, the client may not have registered the consumer.
-func (d *dispatcher) notifyEnd() {
-	if len(d.consumers) == 0 || d.cursor.Backlog() > 0 {
-		return
-	}
-	for _, c := range d.consumers {
-		if !c.notifiedEnd && c.granted > 0 {
-			c.notifiedEnd = true
-			c.Sink.ReachedEnd(c)
-		}
-	}
 }

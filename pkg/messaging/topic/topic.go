@@ -8,9 +8,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"geminga/pkg/messaging/dedup"
 	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/ratelimit"
+	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/subscription"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/messaging/txn"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
@@ -23,9 +28,9 @@ type Env struct {
 	Ledger        managedledger.Env
 	LedgerOptions managedledger.Options
 	Options       Options
-	Subscriptions *executor.Pool // runs the subscriptions
-	Names         *NameSource    // names clients that give none; shared by the topics of a broker
-	Unacked       *UnackedLimit  // shared by the topics of a broker; nil: no limit
+	Subscriptions *executor.Pool             // runs the subscriptions
+	Names         *NameSource                // names clients that give none; shared by the topics of a broker
+	Unacked       *subscription.UnackedLimit // shared by the topics of a broker; nil: no limit
 	// Verify asks the coordinators of transactions; nil: there are none.
 	Verify txn.Verifier
 	// Groups are those of Kafka's that read the topic; nil: there are none.
@@ -37,8 +42,8 @@ type Env struct {
 	// Replicators are the clusters for which the topic keeps a backlog from its opening on. Replication.Subscribe adds others.
 	Replicators []string
 
-	Logger  *slog.Logger // nil: discarded
-	Metrics *Metrics     // nil: not measured
+	Logger  *slog.Logger        // nil: discarded
+	Metrics *topicstats.Metrics // nil: not measured
 }
 
 // NameSource generates names that are unique in the cluster, for producers, consumers and temporary cursors. Any goroutine.
@@ -61,7 +66,6 @@ type messageLog interface {
 	Add(ops []managedledger.Op)
 	LastConfirmed() ledger.Position // any goroutine
 	Exists(p ledger.Position) bool  // any goroutine
-	Hold(p ledger.Position)
 	Cursors() []string
 	OpenCursor(o managedledger.CursorOptions, done func(*managedledger.Cursor, error))
 	DeleteCursor(name string, done func(error))
@@ -98,9 +102,9 @@ type Topic struct {
 
 	producers  producerSet
 	publisher  publisher
-	dedup      *deduplicator     // nil: off
-	offsets    *offsetTracker    // nil: the topic has none
-	kafka      *kafkareaders.Set // nil: not persistent
+	dedup      *dedup.Deduplicator // nil: off
+	offsets    *offsetTracker      // nil: the topic has none
+	kafka      *kafkareaders.Set   // nil: not persistent
 	txns       txnTracker
 	subs       subscriptionSet
 	backlog    BacklogMonitor
@@ -110,10 +114,7 @@ type Topic struct {
 
 	replication Replication
 
-	// Subscriptions share these across their executors.
-	consumers    atomic.Int32
-	dispatchRate atomic.Pointer[RateLimit] // nil: no limit
-	out          Traffic                   // includes subscriptions that are gone
+	subEnv subscription.Env
 
 	state       topicState
 	closing     closing
@@ -133,7 +134,7 @@ func Open(env Env, name naming.TopicName, done func(*Topic, error)) {
 		env.Logger = slog.New(slog.DiscardHandler)
 	}
 	if env.Metrics == nil {
-		env.Metrics = noMetrics()
+		env.Metrics = topicstats.NoMetrics()
 	}
 	fullName := name.String()
 	t := &Topic{
@@ -144,7 +145,7 @@ func Open(env Env, name naming.TopicName, done func(*Topic, error)) {
 		exec:      env.Ledger.Executor,
 		producers: newProducerSet(fullName, env.Ledger.Epoch),
 	}
-	t.dispatchRate.Store(withRate(nil, env.Options.DispatchRatePerTopic))
+	t.subEnv.DispatchRate.Store(ratelimit.WithRate(nil, env.Options.Subscriptions.DispatchRatePerTopic))
 	t.publisher.counts = publishCounters{opened: time.Now(), broker: env.Metrics}
 	t.env.Logger = env.Logger.With("topic", t.fullName)
 	t.env.Ledger.Listener = listener{t}
@@ -169,11 +170,11 @@ func (t *Topic) setLog(log messageLog) {
 	t.log, t.publisher.log = log, log
 	t.txns.setUp(t)
 	t.setUpKafkaReaders()
+	t.setUpSubscriptionEnv()
 	t.replication.topic, t.publisher.replication = t, &t.replication
 	t.subs = subscriptionSet{
 		topicName: t.fullName, persistent: t.name.IsPersistent(), exec: t.exec, log: log, slots: map[string]*slot{},
-		create: func(name string, durable bool) *subscription { return newSubscription(t, name, durable) },
-		ready:  t.ready, changed: t.advanceClose, removed: t.replication.forget,
+		create: t.newSubscription, ready: t.ready, changed: t.advanceClose, removed: t.replication.forget,
 	}
 	t.backlog = BacklogMonitor{
 		exec: t.exec, logger: t.env.Logger, managed: t.managed, subs: &t.subs, producers: &t.producers,
@@ -182,11 +183,9 @@ func (t *Topic) setLog(log messageLog) {
 	t.finder = MessageFinder{
 		topicName: t.fullName, exec: t.exec, log: log, managed: t.managed, names: t.env.Names, metrics: t.env.Metrics,
 		indexed: t.opts.AppendIndex || t.hasOffsets(), lastStored: &t.publisher.last, ready: t.ready, managedLedger: t.managedLedger,
-		judge: t.Judge, earlier: t.Earlier,
+		judge: t.Judge, earlier: t.Earlier, exactUpTo: seekScan,
 	}
-	t.admin = SubscriptionAdmin{
-		subs: &t.subs, finder: &t.finder, backlog: &t.backlog, managed: t.managed, wholeBatchesOnly: t.opts.WholeBatchesOnly,
-	}
+	t.admin = SubscriptionAdmin{subs: &t.subs, finder: &t.finder, backlog: &t.backlog, managed: t.managed}
 	t.compaction = CompactionTracker{managed: t.managed, managedLedger: t.managedLedger, opts: t.opts}
 }
 
@@ -214,16 +213,15 @@ func (t *Topic) recover(done func(error)) {
 }
 
 func (t *Topic) recoverDedup(done func(error)) {
-	if !t.opts.BrokerDeduplicationEnabled {
+	if !t.opts.Dedup.Enabled {
 		done(nil)
 		return
 	}
-	t.dedup = &deduplicator{
-		env: &t.env.Ledger, topicKey: Key(t.name), log: t.log, logger: t.env.Logger, opts: t.opts,
-		running: t.isRunning,
-	}
+	t.dedup = dedup.New(dedup.Env{
+		Ledger: &t.env.Ledger, TopicKey: Key(t.name), Log: t.managed, Logger: t.env.Logger, Running: t.isRunning,
+	}, &t.opts.Dedup)
 	t.publisher.dedup = t.dedup
-	t.dedup.recover(done)
+	t.dedup.Recover(done)
 }
 
 func (t *Topic) recoverIndex(done func(error)) {
@@ -261,7 +259,7 @@ func (t *Topic) opened(err error, done func(*Topic, error)) {
 func (t *Topic) keeper() managedledger.Keeper {
 	k := managedledger.Keeper{
 		NextIndex: func() uint64 { return t.publisher.brokerEntry.next },
-		Release:   func() { t.dedup.snapshotNow(func() {}) },
+		Release:   func() { t.dedup.SnapshotNow(func() {}) },
 
 		Replication: t.replication.checkpoint,
 	}
@@ -298,7 +296,7 @@ func (t *Topic) accepting() bool { return t.state == running && !t.termination.i
 func (t *Topic) ready() error {
 	t.exec.AssertCurrent()
 	if t.state != running {
-		return fmt.Errorf("%s: %w", t.fullName, ErrNotReady)
+		return fmt.Errorf("%s: %w", t.fullName, refusal.ErrNotReady)
 	}
 	return nil
 }
@@ -312,7 +310,7 @@ func (l listener) Lost(err error)                                          { l.t
 // managedLedger returns the managed ledger, with an error unless the topic is persistent and running.
 func (t *Topic) managedLedger() (*managedledger.ManagedLedger, error) {
 	if t.managed == nil {
-		return nil, fmt.Errorf("%s: %w", t.fullName, errNonPersistent)
+		return nil, fmt.Errorf("%s: %w", t.fullName, refusal.ErrNonPersistent)
 	}
 	return t.managed, t.ready()
 }

@@ -8,7 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geminga/pkg/messaging/dedup"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/testkit/seeds"
 )
 
 // TestRandomTopic lets producers with deduplication send through everything that may happen to a topic: connections that
@@ -17,7 +20,7 @@ import (
 // was not delivered again, nor what lies before a seek, and each producer's messages came in order on Exclusive and
 // Failover subscriptions.
 func TestRandomTopic(t *testing.T) {
-	for seed := range seeds(100) {
+	for seed := range seeds.Each(100) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inWorld(t, func(w *world) {
 				r := &topicRun{w: w, t: t, rnd: rand.New(rand.NewPCG(uint64(seed), 5)), acked: map[ledger.Position]bool{}}
@@ -32,8 +35,8 @@ type topicRun struct {
 	t         *testing.T
 	rnd       *rand.Rand
 	producers []*stubborn
-	kind      SubType
-	consumer  *Consumer
+	kind      subscription.Type
+	consumer  *subscription.Consumer
 	in        *lockedSink
 	pending   []sent
 	acked     map[ledger.Position]bool
@@ -54,8 +57,8 @@ type stubborn struct {
 }
 
 func (r *topicRun) run() {
-	r.w.options = Options{BrokerDeduplicationEnabled: true, BrokerDeduplicationEntriesInterval: 7}
-	r.kind = SubType(r.rnd.IntN(4))
+	r.w.options = Options{Dedup: dedup.Options{Enabled: true, EntriesInterval: 7}}
+	r.kind = subscription.Type(r.rnd.IntN(4))
 	r.floor = ledger.Earliest
 	for i := range 3 {
 		r.producers = append(r.producers, &stubborn{name: fmt.Sprint("p", i)})
@@ -236,7 +239,7 @@ func (r *topicRun) skip(expire bool) {
 }
 
 func (r *topicRun) deliveries() {
-	single := r.kind == Exclusive || r.kind == Failover
+	single := r.kind == subscription.Exclusive || r.kind == subscription.Failover
 	for _, m := range r.in.took() {
 		r.known = append(r.known, m.at)
 		if m.at.Less(r.floor) {
@@ -259,12 +262,12 @@ func (r *topicRun) ack() {
 		return
 	}
 	n := 1 + r.rnd.IntN(len(r.pending))
-	q := AckRequest{}
+	q := subscription.AckRequest{}
 	for _, m := range r.pending[:n] {
 		q.Positions = append(q.Positions, m.at)
 	}
-	if single := r.kind == Exclusive || r.kind == Failover; single && r.rnd.IntN(2) == 0 {
-		q.Type, q.Positions = AckCumulative, q.Positions[n-1:]
+	if single := r.kind == subscription.Exclusive || r.kind == subscription.Failover; single && r.rnd.IntN(2) == 0 {
+		q.Type, q.Positions = subscription.AckCumulative, q.Positions[n-1:]
 	}
 	if err := r.w.ack(r.consumer, q); err != nil {
 		return // the outcome is unknown
@@ -287,7 +290,7 @@ func (r *topicRun) unfinished() bool {
 // check reads the whole log.
 func (r *topicRun) check() {
 	in := r.w.sink()
-	c := r.w.mustSubscribe(SubscribeRequest{Subscription: "reader", Start: ledger.Earliest, Sink: in})
+	c := r.w.mustSubscribe(subscription.Request{Subscription: "reader", Start: ledger.Earliest, Sink: in})
 	r.w.flow(c, 1<<20)
 	next := map[string]uint64{}
 	for _, m := range in.took() {

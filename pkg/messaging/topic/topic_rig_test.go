@@ -1,9 +1,8 @@
 package topic
 
 import (
+	"bytes"
 	"fmt"
-	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -12,11 +11,14 @@ import (
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/managedledger"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/messaging/subscription"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/messaging/txn"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/bubble"
+	"geminga/pkg/testkit/entrytest"
 )
 
 // world is bookies in memory and a broker process that owns one topic, in a synctest bubble.
@@ -27,7 +29,7 @@ type world struct {
 	pool    *executor.Pool
 	names   *NameSource
 	options Options
-	unacked *UnackedLimit
+	unacked *subscription.UnackedLimit
 	ledgers managedledger.Options
 	epoch   ledger.Epoch
 	topic   *Topic
@@ -153,7 +155,7 @@ func (w *world) crash() {
 
 func (w *world) sink() *lockedSink {
 	w.sinks++
-	return &lockedSink{fakeSink: newFakeSink(w.t, fmt.Sprintf("s%d", w.sinks))}
+	return &lockedSink{t: w.t, name: fmt.Sprintf("s%d", w.sinks)}
 }
 
 func (w *world) producer(r ProducerRequest) (*Producer, int64, error) {
@@ -179,27 +181,27 @@ func (w *world) send(p *Producer, seqs ...uint64) {
 	var batch []Message
 	for _, s := range seqs {
 		batch = append(batch, Message{
-			Producer: p, SequenceID: s, Messages: 1, Payload: ledger.Payload{Data: payloadOf(w.t, p.Name, s, 0)},
+			Producer: p, SequenceID: s, Messages: 1, Payload: ledger.Payload{Data: entrytest.From(w.t, p.Name, s, 0)},
 		})
 	}
 	w.on(func() { p.topic.Publish(batch, time.Now()) })
 }
 
-func (w *world) subscribe(r SubscribeRequest) (*Consumer, error) {
+func (w *world) subscribe(r subscription.Request) (*subscription.Consumer, error) {
 	type result struct {
-		c   *Consumer
+		c   *subscription.Consumer
 		err error
 	}
 	got := make(chan result, 1)
 	w.topic.exec.PostFunc(func() {
-		w.topic.Subscribe(r, func(c *Consumer, err error) { got <- result{c, err} })
+		w.topic.Subscribe(r, func(c *subscription.Consumer, err error) { got <- result{c, err} })
 	})
 	res := <-got
 	synctest.Wait()
 	return res.c, res.err
 }
 
-func (w *world) mustSubscribe(r SubscribeRequest) *Consumer {
+func (w *world) mustSubscribe(r subscription.Request) *subscription.Consumer {
 	w.t.Helper()
 	c, err := w.subscribe(r)
 	if err != nil {
@@ -208,17 +210,17 @@ func (w *world) mustSubscribe(r SubscribeRequest) *Consumer {
 	return c
 }
 
-func (w *world) flow(c *Consumer, n uint32) { w.exec(c.Executor(), func() { c.Flow(n) }) }
+func (w *world) flow(c *subscription.Consumer, n uint32) { w.exec(c.Executor(), func() { c.Flow(n) }) }
 
 // ack acknowledges and waits for the receipt.
-func (w *world) ack(c *Consumer, r AckRequest) error {
+func (w *world) ack(c *subscription.Consumer, r subscription.AckRequest) error {
 	got := make(chan error, 1)
 	r.Done = func(err error) { got <- err }
 	c.Executor().PostFunc(func() { c.Ack(r) })
 	return <-got
 }
 
-func (w *world) closeConsumer(c *Consumer) {
+func (w *world) closeConsumer(c *subscription.Consumer) {
 	w.exec(c.Executor(), func() { c.Close(nil) })
 }
 
@@ -230,52 +232,58 @@ func (w *world) unsubscribe(r UnsubscribeRequest) error {
 	return err
 }
 
-func (w *world) stats() Stats {
-	got := make(chan Stats, 1)
-	w.topic.exec.PostFunc(func() { w.topic.Stats(StatsOptions{}, func(s *Stats) { got <- *s }) })
+func (w *world) stats() topicstats.Topic {
+	got := make(chan topicstats.Topic, 1)
+	w.topic.exec.PostFunc(func() { w.topic.Stats(topicstats.Options{}, func(s *topicstats.Topic) { got <- *s }) })
 	return <-got
 }
 
-// lockedSink is a fakeSink that several executors may call.
+// lockedSink is the connection of producers and consumers. It records what it is told, on any executor.
 type lockedSink struct {
-	mu sync.Mutex
-	*fakeSink
+	t    testing.TB
+	name string
+
+	mu       sync.Mutex
+	blocked  bool
+	events   []string
+	order    []subscription.Delivery
+	receipts []Receipt
 }
 
 func (s *lockedSink) Receipts(rs []Receipt) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.fakeSink.Receipts(rs)
+	s.receipts = append(s.receipts, rs...)
 }
 
-func (s *lockedSink) Deliver(c *Consumer, ds []Delivery) {
+func (s *lockedSink) Deliver(_ *subscription.Consumer, ds []subscription.Delivery) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.fakeSink.Deliver(c, ds)
+	for _, d := range ds {
+		d.Entry.Payload.Data = bytes.Clone(d.Entry.Payload.Data) // the memory is not ours any more after Release
+		d.Entry.Payload.Release()
+		s.order = append(s.order, d)
+	}
 }
 
-func (s *lockedSink) CloseProducer(id uint64) {
+func (s *lockedSink) note(what string, id uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.fakeSink.CloseProducer(id)
+	s.events = append(s.events, fmt.Sprintf("%s: %s %d", s.name, what, id))
 }
 
-func (s *lockedSink) CloseConsumer(id uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.fakeSink.CloseConsumer(id)
-}
-
-func (s *lockedSink) ActiveChanged(c *Consumer, active bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.fakeSink.ActiveChanged(c, active)
-}
+func (s *lockedSink) CloseProducer(id uint64)                    { s.note("close producer", id) }
+func (s *lockedSink) CloseConsumer(id uint64)                    { s.note("close consumer", id) }
+func (s *lockedSink) ActiveChanged(*subscription.Consumer, bool) {}
+func (s *lockedSink) ReachedEnd(*subscription.Consumer)          {}
 
 func (s *lockedSink) Room() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.fakeSink.Room()
+	if s.blocked {
+		return 0
+	}
+	return 1 << 20
 }
 
 // sent is a message as its producer made it.
@@ -340,7 +348,7 @@ func (s *lockedSink) answers() string {
 func (s *lockedSink) told() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	out := slices.DeleteFunc(s.events, func(e string) bool { return !strings.Contains(e, "close") })
+	out := s.events
 	s.events = nil
 	return out
 }

@@ -8,8 +8,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geminga/pkg/messaging/dedup"
+	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/testkit/bookietest"
+	"geminga/pkg/testkit/entrytest"
 )
 
 func equal[T comparable](t *testing.T, what string, got, want []T) {
@@ -33,8 +37,8 @@ func fails(t *testing.T, what string, err, want error) {
 	}
 }
 
-func durable(name string, sink Sink) SubscribeRequest {
-	return SubscribeRequest{
+func durable(name string, sink subscription.Sink) subscription.Request {
+	return subscription.Request{
 		Subscription: name, Durable: true, Start: ledger.Earliest, ConsumerID: 1, ConsumerName: "c", Sink: sink,
 	}
 }
@@ -69,11 +73,11 @@ func TestPublishAndConsume(t *testing.T) {
 }
 
 // stopAt acknowledges up to the entry.
-func (w *world) stopAt(c *Consumer, entry int) {
+func (w *world) stopAt(c *subscription.Consumer, entry int) {
 	w.t.Helper()
 	p := w.topic.log.LastConfirmed()
 	p.Entry = ledger.EntryID(entry)
-	if err := w.ack(c, AckRequest{Type: AckCumulative, Positions: []ledger.Position{p}}); err != nil {
+	if err := w.ack(c, subscription.AckRequest{Type: subscription.AckCumulative, Positions: []ledger.Position{p}}); err != nil {
 		w.t.Error(err)
 	}
 }
@@ -111,7 +115,7 @@ func TestProducerNames(t *testing.T) {
 		one, two := w.sink(), w.sink()
 		first := w.mustProducer(ProducerRequest{ID: 1, Name: "p", Sink: one})
 		_, _, err := w.producer(ProducerRequest{ID: 1, Name: "p", Sink: two})
-		fails(t, "same name", err, ErrProducerBusy)
+		fails(t, "same name", err, refusal.ErrProducerBusy)
 
 		// The client comes back on another connection before the old one is known to be dead.
 		w.hold()
@@ -159,9 +163,9 @@ func TestCloseAnswersWhatIsInFlight(t *testing.T) {
 		w.exec(topic.exec, func() { topic.Close(func(error) { closed++ }) })
 		same(t, "closed again", closed, 2)
 		_, _, err := w.producer(ProducerRequest{Name: "q", Sink: out})
-		fails(t, "producer", err, ErrNotReady)
+		fails(t, "producer", err, refusal.ErrNotReady)
 		_, err = w.subscribe(durable("s", out))
-		fails(t, "consumer", err, ErrNotReady)
+		fails(t, "consumer", err, refusal.ErrNotReady)
 		w.topic = nil
 	})
 }
@@ -189,7 +193,7 @@ func TestLost(t *testing.T) {
 		w.exec(c.Executor(), func() { // the connection does not know yet
 			c.Flow(1)
 			c.Redeliver(nil)
-			c.Ack(AckRequest{Positions: []ledger.Position{{}}})
+			c.Ack(subscription.AckRequest{Positions: []ledger.Position{{}}})
 			c.Close(nil)
 		})
 	})
@@ -209,26 +213,26 @@ func TestSubscriptions(t *testing.T) {
 			want  []uint64
 		}{{ledger.Earliest, []uint64{0, 1, 2, 3}}, {ledger.Latest, nil}, {at, []uint64{2, 3}}} {
 			in := w.sink()
-			c := w.mustSubscribe(SubscribeRequest{Subscription: "r", Start: x.start, ConsumerID: 1, Sink: in})
+			c := w.mustSubscribe(subscription.Request{Subscription: "r", Start: x.start, ConsumerID: 1, Sink: in})
 			w.flow(c, 10)
 			equal(t, "from "+x.start.String(), in.taken(), x.want)
 			_, err := w.subscribe(durable("r", in))
-			fails(t, "durable", err, ErrNotAllowed)
+			fails(t, "durable", err, refusal.ErrNotAllowed)
 			w.closeConsumer(c)
 			equal(t, "subscriptions", keys(w.stats().Subscriptions), nil)
 		}
 
-		_, err := w.subscribe(SubscribeRequest{Subscription: "k", Type: KeyShared + 1, Durable: true})
-		fails(t, "no type", err, ErrBadRequest)
-		_, err = w.subscribe(SubscribeRequest{Durable: true})
-		fails(t, "no name", err, ErrBadRequest)
+		_, err := w.subscribe(subscription.Request{Subscription: "k", Type: subscription.KeyShared + 1, Durable: true})
+		fails(t, "no type", err, refusal.ErrBadRequest)
+		_, err = w.subscribe(subscription.Request{Durable: true})
+		fails(t, "no name", err, refusal.ErrBadRequest)
 
 		in := w.sink()
 		c := w.mustSubscribe(durable("s", in))
 		_, err = w.subscribe(durable("s", in))
-		fails(t, "second", err, ErrConsumerBusy)
-		fails(t, "unsubscribe by an administrator", w.unsubscribe(UnsubscribeRequest{Subscription: "s"}), ErrConsumerBusy)
-		fails(t, "unknown", w.unsubscribe(UnsubscribeRequest{Subscription: "x"}), ErrNoSubscription)
+		fails(t, "second", err, refusal.ErrConsumerBusy)
+		fails(t, "unsubscribe by an administrator", w.unsubscribe(UnsubscribeRequest{Subscription: "s"}), refusal.ErrConsumerBusy)
+		fails(t, "unknown", w.unsubscribe(UnsubscribeRequest{Subscription: "x"}), refusal.ErrNoSubscription)
 		w.flow(c, 1)
 		if err := w.unsubscribe(UnsubscribeRequest{Subscription: "s", Consumer: c}); err != nil {
 			t.Error(err)
@@ -263,7 +267,7 @@ func TestSubscribeWhileItEnds(t *testing.T) {
 			}
 			c := w.mustSubscribe(r)
 			r.Sink = second
-			got := make(chan *Consumer, 1)
+			got := make(chan *subscription.Consumer, 1)
 			w.exec(c.Executor(), func() {
 				if isDurable {
 					c.Unsubscribe(false, func(err error) {
@@ -275,7 +279,7 @@ func TestSubscribeWhileItEnds(t *testing.T) {
 					c.Close(nil)
 				}
 				w.topic.exec.PostFunc(func() {
-					w.topic.Subscribe(r, func(c *Consumer, err error) {
+					w.topic.Subscribe(r, func(c *subscription.Consumer, err error) {
 						if err != nil {
 							t.Error(err)
 						}
@@ -291,10 +295,10 @@ func TestSubscribeWhileItEnds(t *testing.T) {
 	})
 }
 
-func (w *world) lastMessage(c *Consumer) LastMessage {
-	got := make(chan LastMessage, 1)
+func (w *world) lastMessage(c *subscription.Consumer) subscription.LastMessage {
+	got := make(chan subscription.LastMessage, 1)
 	c.Executor().PostFunc(func() {
-		c.LastMessage(func(m LastMessage, err error) {
+		c.LastMessage(func(m subscription.LastMessage, err error) {
 			if err != nil {
 				w.t.Error(err)
 			}
@@ -318,7 +322,7 @@ func TestLastMessage(t *testing.T) {
 		same(t, "one", m.BatchIndex, -1)
 		w.on(func() {
 			w.topic.Publish([]Message{{
-				Producer: p, SequenceID: 1, Messages: 5, Payload: ledger.Payload{Data: payloadOf(t, "p", 1, 5)},
+				Producer: p, SequenceID: 1, Messages: 5, Payload: ledger.Payload{Data: entrytest.From(t, "p", 1, 5)},
 			}}, time.Now())
 		})
 		w.stopAt(c, 0)
@@ -339,7 +343,7 @@ func TestStats(t *testing.T) {
 		w.mustOpen()
 		p := w.mustProducer(ProducerRequest{ID: 3, Name: "p", Sink: w.sink(), Metadata: map[string]string{"k": "v"}})
 		r := durable("s", w.sink())
-		r.Type = Shared
+		r.Type = subscription.Shared
 		c := w.mustSubscribe(r)
 		w.flow(c, 2)
 		w.send(p, 0, 1, 2, 3)
@@ -382,7 +386,7 @@ func TestReadFailures(t *testing.T) {
 // What fails while a topic opens closes it again; the next attempt finds everything.
 func TestOpenFails(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.options = Options{BrokerDeduplicationEnabled: true}
+		w.options = Options{Dedup: dedup.Options{Enabled: true}}
 		w.mustOpen()
 		p := w.mustProducer(ProducerRequest{Name: "p", Sink: w.sink()})
 		w.mustSubscribe(durable("s", w.sink()))

@@ -8,9 +8,12 @@ import (
 
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/participant"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/txn"
 	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/sys/ring"
 )
 
 // pageReads is how many pages of aborted transactions a recovery reads at a time.
@@ -21,7 +24,7 @@ const pageReads = 32
 type txnTracker struct {
 	topic       *Topic
 	buffer      *txnbuffer.Buffer // nil until a transaction uses the topic
-	participant participant
+	participant participant.Participant
 	last        ledger.Position // up to here the buffer has seen the log
 
 	entries, bytes   int   // since the last snapshot
@@ -39,7 +42,10 @@ type txnTracker struct {
 
 func (x *txnTracker) setUp(t *Topic) {
 	x.topic = t
-	x.participant.setUp(t, t.exec, "", func(e txn.End) { t.EndTransaction(e, func(error) {}) })
+	x.participant.SetUp(participant.Env{
+		Exec: t.exec, Topic: t.fullName, Verify: t.env.Verify, Logger: t.env.Logger, UseTransactions: x.useFromAnywhere,
+		End: func(e txn.End) { t.EndTransaction(e, func(error) {}) },
+	})
 }
 
 func (x *txnTracker) setBuffer(b *txnbuffer.Buffer) {
@@ -118,7 +124,7 @@ func (x *txnTracker) replay(from ledger.Position, done func(error)) {
 			o.advance(x.buffer)
 		}
 		for _, o := range x.buffer.Open() {
-			x.participant.join(o.ID, txn.Details{})
+			x.participant.Join(o.ID, txn.Details{})
 		}
 		done(cmp.Or(err, corrupt(failed)))
 	})
@@ -142,6 +148,15 @@ func (x *txnTracker) use(then func()) {
 			x.waitingForFormat = nil
 		})
 	}
+}
+
+// useFromAnywhere is use for any goroutine.
+func (x *txnTracker) useFromAnywhere(then func()) {
+	if x.inUse.Load() {
+		then()
+		return
+	}
+	x.topic.exec.PostFunc(func() { x.use(then) })
 }
 
 // stored takes the ops that the log has completed, before their receipts are sent and before cursors are woken.
@@ -181,7 +196,7 @@ func (x *txnTracker) note(entry []byte, at ledger.Position) error {
 func (x *txnTracker) moveLimit() {
 	limit := ledger.Latest
 	if open := x.buffer.Open(); len(open) > 0 {
-		limit = preceding(open[0].First)
+		limit = open[0].First.Preceding()
 	} else if x.buffer.Writing() {
 		limit = x.last
 	}
@@ -195,7 +210,7 @@ func (x *txnTracker) checkpoint() *managedledger.Transactions {
 }
 
 // hasOpen reports that a transaction has written to the topic, or is about to, and has not ended.
-func (x *txnTracker) hasOpen() bool { return len(x.participant.joined) > 0 }
+func (x *txnTracker) hasOpen() bool { return x.participant.Len() > 0 }
 
 // EndTransaction stores the outcome of a transaction's messages. It writes a marker even if it knows none: a later owner may have
 // them, and then the marker fails. done runs on the topic's executor, and must not call the topic.
@@ -211,23 +226,25 @@ func (t *Topic) EndTransaction(e txn.End, done func(error)) {
 		x.use(func() { retry(nil) })
 		return
 	}
-	x.participant.ended(e)
+	x.participant.Ended(e)
 	stamp, control := x.buffer.End(e)
-	x.markerReceipts.waiting.push(done)
+	x.markerReceipts.waiting.Push(done)
 	t.publisher.addMarker(x.markers, t.publisher.brokerEntry.marker(e, stamp, control, time.Now().UnixMilli()))
 }
 
 // markerSink stands in for a connection, so that markers get receipts like messages.
 type markerSink struct {
-	Sink    // nil: only Receipts is called
-	waiting ring[func(error)]
+	waiting ring.Queue[func(error)]
 }
+
+// CloseProducer implements Sink. The producer of markers is never closed.
+func (s *markerSink) CloseProducer(uint64) {}
 
 // Receipts implements Sink.
 func (s *markerSink) Receipts(rs []Receipt) {
 	for i := range rs {
-		if done := s.waiting.pop(); rs[i].Err != nil {
-			done(ErrNotReady)
+		if done := s.waiting.Pop(); rs[i].Err != nil {
+			done(refusal.ErrNotReady)
 		} else {
 			done(nil)
 		}
@@ -245,4 +262,26 @@ func (t *Topic) Judge(entry []byte, at ledger.Position) txnbuffer.Verdict {
 // Readable reports that no open transaction holds back the stored entry at a position. Ask before Judge. Any goroutine.
 func (t *Topic) Readable(at ledger.Position) bool {
 	return t.managed == nil || !t.managed.LastReadable().Less(at)
+}
+
+// EndAcks stores the outcome of a transaction's acknowledgements on a subscription. done runs on the executor of either, and must not
+// call the topic.
+func (t *Topic) EndAcks(name string, e txn.End, done func(error)) {
+	switch s, err := t.subs.slots[name], t.ready(); {
+	case err != nil || t.managed == nil:
+		done(err)
+	case s == nil || !t.txns.inUse.Load():
+		// The marker proves that no later owner has the subscription, and makes the format allow the cursor's notes.
+		t.EndTransaction(e, func(err error) {
+			if err != nil || s == nil {
+				done(err)
+				return
+			}
+			t.exec.PostFunc(func() { t.EndAcks(name, e, done) })
+		})
+	case s.state != slotOpen:
+		s.await(func() { t.EndAcks(name, e, done) }, done)
+	default:
+		s.sub.Executor().PostFunc(func() { s.sub.EndAcks(e, done) })
+	}
 }

@@ -10,20 +10,22 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/txn"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/testkit/seeds"
 )
 
 func TestPendingAcksAreNotRedelivered(t *testing.T) {
-	forEachType(t, func(w *txnWorld, kind SubType) {
+	forEachType(t, func(w *txnWorld, kind subscription.Type) {
 		w.start()
 		c, a, b := w.consumer(kind, 100), w.begin(), w.begin()
 		w.sendIn(plain, 1, 2, 3)
 		c.expect(1, 2, 3)
-		w.expectError(c.ackIn(a, AckIndividual, 1), nil)
-		w.expectError(c.ackIn(a, AckIndividual, 1), nil)
-		w.expectError(c.ackIn(b, AckIndividual, 1), ErrTxnConflict)
-		w.expectError(c.ackIn(b, AckIndividual, 2), nil)
+		w.expectError(c.ackIn(a, subscription.AckIndividual, 1), nil)
+		w.expectError(c.ackIn(a, subscription.AckIndividual, 1), nil)
+		w.expectError(c.ackIn(b, subscription.AckIndividual, 1), subscription.ErrTxnConflict)
+		w.expectError(c.ackIn(b, subscription.AckIndividual, 2), nil)
 		if n := w.stats().Subscriptions["s"].UnackedMessages; n > 1 {
 			w.t.Errorf("%d are unacknowledged", n)
 		}
@@ -38,8 +40,8 @@ func TestPendingAcksAreNotRedelivered(t *testing.T) {
 		w.end(a, commit, "s")
 		w.end(b, abort, "s")
 		c.expect(2)
-		w.expectError(c.ackIn(w.begin(), AckIndividual, 1), ErrTxnConflict)
-		w.expectError(c.ackIn(b, AckIndividual, 2), ErrTxnNotOpen)
+		w.expectError(c.ackIn(w.begin(), subscription.AckIndividual, 1), subscription.ErrTxnConflict)
+		w.expectError(c.ackIn(b, subscription.AckIndividual, 2), subscription.ErrTxnNotOpen)
 		w.restart()
 		w.end(a, commit, "s", "gone")
 		w.consumer(kind, 100).expect(2, 3)
@@ -56,24 +58,24 @@ func (c *txnConsumer) expectLeft(want int64) {
 }
 
 func TestTwoTransactionsInOneBatch(t *testing.T) {
-	forEachType(t, func(w *txnWorld, kind SubType) {
-		w.options.WholeBatchesOnly = kind == Failover // transactions count messages in any case
+	forEachType(t, func(w *txnWorld, kind subscription.Type) {
+		w.options.Subscriptions.WholeBatchesOnly = kind == subscription.Failover // transactions count messages in any case
 		w.start()
 		c, a, b, last := w.consumer(kind, 100), w.begin(), w.begin(), w.begin()
 		w.publish(w.message(plain, 1, 3))
 		c.expect(1)
-		w.expectError(c.ackIn(a, AckIndividual, 1, 0b110), nil)
-		w.expectError(c.ackIn(b, AckIndividual, 1, 0b100), ErrTxnConflict)
-		w.expectError(c.ackIn(b, AckIndividual, 1), ErrTxnConflict)
-		w.expectError(c.ackIn(b, AckIndividual, 1, 0b101), nil)
-		w.expectError(c.ackIn(last, AckIndividual, 1, 0b011), nil)
+		w.expectError(c.ackIn(a, subscription.AckIndividual, 1, 0b110), nil)
+		w.expectError(c.ackIn(b, subscription.AckIndividual, 1, 0b100), subscription.ErrTxnConflict)
+		w.expectError(c.ackIn(b, subscription.AckIndividual, 1), subscription.ErrTxnConflict)
+		w.expectError(c.ackIn(b, subscription.AckIndividual, 1, 0b101), nil)
+		w.expectError(c.ackIn(last, subscription.AckIndividual, 1, 0b011), nil)
 		w.end(b, abort, "s")
 		c.expectLeft(0b010)
 		w.end(a, commit, "s")
-		w.expectError(c.ackIn(w.begin(), AckIndividual, 1, 0b100), ErrTxnConflict)
+		w.expectError(c.ackIn(w.begin(), subscription.AckIndividual, 1, 0b100), subscription.ErrTxnConflict)
 		w.end(last, abort, "s")
 		c.expectLeft(0b110)
-		repeats := AckRequest{Txn: w.begin(), Positions: []ledger.Position{c.at[1]}, AckSets: [][]int64{{0b100}}, RepeatsEarlier: true}
+		repeats := subscription.AckRequest{Txn: w.begin(), Positions: []ledger.Position{c.at[1]}, AckSets: [][]int64{{0b100}}, RepeatsEarlier: true}
 		w.expectError(w.ack(c.Consumer, repeats), nil)
 		w.restart()
 		w.consumer(kind, 100).expectLeft(0b100)
@@ -83,20 +85,20 @@ func TestTwoTransactionsInOneBatch(t *testing.T) {
 func TestCumulativeAckInATransaction(t *testing.T) {
 	inTxnWorld(t, func(w *txnWorld) {
 		w.start()
-		c, a, b := w.consumer(Exclusive, 100), w.begin(), w.begin()
+		c, a, b := w.consumer(subscription.Exclusive, 100), w.begin(), w.begin()
 		w.sendIn(plain, 1, 2)
 		w.publish(w.message(plain, 3, 3))
 		c.expect(1, 2, 3)
-		w.expectError(c.ackIn(a, AckCumulative, 1), nil)
-		w.expectError(c.ackIn(b, AckCumulative, 2), ErrTxnConflict)
-		w.expectError(c.ackIn(b, AckIndividual, 1), ErrTxnConflict)
+		w.expectError(c.ackIn(a, subscription.AckCumulative, 1), nil)
+		w.expectError(c.ackIn(b, subscription.AckCumulative, 2), subscription.ErrTxnConflict)
+		w.expectError(c.ackIn(b, subscription.AckIndividual, 1), subscription.ErrTxnConflict)
 		w.end(a, abort, "s")
 		c.expect() // the application asks for that
 
-		w.expectError(c.ackIn(b, AckCumulative, 2), nil)
-		w.expectError(c.ackIn(b, AckCumulative, 3, 0b110), nil)
+		w.expectError(c.ackIn(b, subscription.AckCumulative, 2), nil)
+		w.expectError(c.ackIn(b, subscription.AckCumulative, 3, 0b110), nil)
 		w.restart()
-		next := w.consumer(Exclusive, 100)
+		next := w.consumer(subscription.Exclusive, 100)
 		next.expect() // until it is known where to go on
 		if st := w.stats().Subscriptions["s"]; st.BlockedByTransaction == nil || st.BlockedByTransaction.Sequence != b.Least {
 			t.Errorf("blocked on %s: %s", st.BlockedOn, st.WhyIdle)
@@ -104,8 +106,8 @@ func TestCumulativeAckInATransaction(t *testing.T) {
 		w.end(b, commit, "s")
 		next.expectLeft(0b110)
 		next.at = c.at
-		w.expectError(next.ackIn(w.begin(), AckCumulative, 2), ErrTxnConflict)
-		w.expectError(next.ackIn(w.begin(), AckCumulative, 3, 0b110), ErrTxnConflict)
+		w.expectError(next.ackIn(w.begin(), subscription.AckCumulative, 2), subscription.ErrTxnConflict)
+		w.expectError(next.ackIn(w.begin(), subscription.AckCumulative, 3, 0b110), subscription.ErrTxnConflict)
 	})
 }
 
@@ -113,14 +115,14 @@ func TestAckInATransactionIsDurableBeforeItsAnswer(t *testing.T) {
 	inTxnWorld(t, func(w *txnWorld) {
 		w.options.Backlog.SubscriptionExpiration = time.Minute
 		w.start()
-		c, id := w.consumer(Shared, 100), w.begin()
+		c, id := w.consumer(subscription.Shared, 100), w.begin()
 		w.sendIn(plain, 1, 2)
 		c.expect(1, 2)
-		w.expectError(c.ackIn(id, AckIndividual, 1), nil)
+		w.expectError(c.ackIn(id, subscription.AckIndividual, 1), nil)
 		w.client.Cut()
 		answered := make(chan error, 1)
 		w.exec(c.Executor(), func() {
-			c.Ack(AckRequest{Txn: id, Positions: []ledger.Position{c.at[2]}, Done: func(err error) { answered <- err }})
+			c.Ack(subscription.AckRequest{Txn: id, Positions: []ledger.Position{c.at[2]}, Done: func(err error) { answered <- err }})
 		})
 		if len(answered) > 0 {
 			t.Fatalf("answered without the bookies: %v", <-answered)
@@ -129,7 +131,7 @@ func TestAckInATransactionIsDurableBeforeItsAnswer(t *testing.T) {
 		w.expectError(<-answered, nil)
 		w.restart()
 		time.Sleep(30 * time.Minute) // the subscription does not expire meanwhile
-		w.consumer(Shared, 100).expect()
+		w.consumer(subscription.Shared, 100).expect()
 	})
 }
 
@@ -143,7 +145,7 @@ type modelMessage struct {
 type txnModel struct {
 	w    *txnWorld
 	r    *rand.Rand
-	kind SubType
+	kind subscription.Type
 	c    *txnConsumer
 
 	open    []txn.ID
@@ -209,10 +211,10 @@ func (m *txnModel) ack(id txn.ID) {
 		return
 	}
 	size := m.sizes[msg.at]
-	err := m.w.ack(m.c.Consumer, AckRequest{
+	err := m.w.ack(m.c.Consumer, subscription.AckRequest{
 		Txn: id, Positions: []ledger.Position{msg.at}, AckSets: [][]int64{{(1<<size - 1) &^ (1 << msg.index)}}, BatchSizes: []int32{int32(size)},
 	})
-	if conflict := acked && other != id; conflict != errors.Is(err, ErrTxnConflict) || !conflict && err != nil {
+	if conflict := acked && other != id; conflict != errors.Is(err, subscription.ErrTxnConflict) || !conflict && err != nil {
 		m.w.t.Fatalf("acknowledge %v in %s: %v, want a conflict: %t", msg, id, err, conflict)
 	}
 	if err == nil {
@@ -255,10 +257,10 @@ func (m *txnModel) step() {
 
 // Of each subscription type, every other run crashes after each step.
 func TestRandomTransactions(t *testing.T) {
-	for seed := range seeds(24) {
+	for seed := range seeds.Each(24) {
 		inTxnWorld(t, func(w *txnWorld) {
 			m := &txnModel{
-				w: w, r: rand.New(rand.NewPCG(uint64(seed), 0)), kind: SubType(seed % 4), aborted: map[txn.ID]bool{},
+				w: w, r: rand.New(rand.NewPCG(uint64(seed), 0)), kind: subscription.Type(seed % 4), aborted: map[txn.ID]bool{},
 				writer: map[ledger.Position]txn.ID{}, sizes: map[ledger.Position]int{}, acks: map[modelMessage]txn.ID{},
 			}
 			w.ledgers.RetentionTime, w.options.Offsets = 0, seed%3 == 0

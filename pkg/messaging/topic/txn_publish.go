@@ -4,7 +4,10 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/kafkabatch"
+	"geminga/pkg/messaging/participant"
+	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/txn"
+	"geminga/pkg/sys/ring"
 )
 
 // Claim says that a message belongs to a transaction. The zero value says that it does not.
@@ -20,7 +23,7 @@ type Claim struct {
 // unverified are the messages of a producer from the first one whose transaction the coordinator has not confirmed. They keep their
 // order, and their questions are asked side by side.
 type unverified struct {
-	messages ring[heldMessage]
+	messages ring.Queue[heldMessage]
 	asking   map[txn.Question]*verification
 }
 
@@ -34,7 +37,7 @@ type heldMessage struct {
 type verification struct {
 	answered bool
 	dropped  bool
-	refused  Refusal
+	refused  refusal.Reason
 	id       txn.ID // of the open transaction
 	over     bool   // its client had ended it before they came, as far as can be told
 }
@@ -60,7 +63,7 @@ func (x *txnTracker) admit(batch []Message, read time.Time) []Message {
 		}
 		m.Payload.Retain()
 		p.pending++
-		p.unverified.messages.push(held)
+		p.unverified.messages.Push(held)
 	}
 	x.ready = ready
 	return ready
@@ -74,9 +77,9 @@ func (x *txnTracker) resolve(m *Message) (q txn.Question, ask bool) {
 	case m.Refused != 0 || m.Marker || p.inbound != nil || p.removed || m.Txn.MayBeStale && m.Txn.ID == p.staleTxn:
 		m.Txn = Claim{}
 	case t.env.Verify == nil:
-		m.refuse(NoTransactions)
+		m.refuse(refusal.NoTransactions)
 	case t.managed == nil:
-		m.refuse(NotPersistent)
+		m.refuse(refusal.NotPersistent)
 	case p.kafka:
 		return x.resolveKafka(m)
 	case x.buffer == nil || !x.buffer.MayWrite(m.Txn.ID):
@@ -90,7 +93,7 @@ func (x *txnTracker) resolveKafka(m *Message) (q txn.Question, ask bool) {
 	if x.buffer != nil {
 		if id, epoch, ok := x.buffer.OfProducer(h.ProducerID); ok && h.ProducerEpoch <= epoch {
 			if m.Txn.ID = id; h.ProducerEpoch < epoch {
-				m.refuse(StaleEpoch)
+				m.refuse(refusal.StaleEpoch)
 			}
 			return q, false
 		}
@@ -98,49 +101,49 @@ func (x *txnTracker) resolveKafka(m *Message) (q txn.Question, ask bool) {
 	return txn.Question{Producer: txn.Producer{Kafka: true, ID: h.ProducerID, Epoch: h.ProducerEpoch}, Add: m.Txn.Add, Role: m.Producer.role}, true
 }
 
-func (m *Message) refuse(r Refusal) { m.Refused, m.Txn = r, Claim{} }
+func (m *Message) refuse(r refusal.Reason) { m.Refused, m.Txn = r, Claim{} }
 
 func (x *txnTracker) verify(p *Producer, q txn.Question) *verification {
 	u := p.unverified
 	if v := u.asking[q]; v != nil {
 		return v
 	}
-	v, i := &verification{}, &inquiry{question: q, wanted: func() bool { return !p.removed }}
+	v, i := &verification{}, &participant.Inquiry{Question: q, Wanted: func() bool { return !p.removed }}
 	finish := func() {
 		v.answered = true
 		delete(u.asking, q)
 		x.release(p)
 	}
-	i.failed = func() {
+	i.Failed = func() {
 		v.dropped = true
 		finish()
 	}
-	i.done = func(a txn.Answer) {
+	i.Done = func(a txn.Answer) {
 		x.decide(v, i, a)
 		finish()
 	}
 	u.asking[q] = v
-	x.participant.verify(i)
+	x.participant.Verify(i)
 	return v
 }
 
-func (x *txnTracker) decide(v *verification, i *inquiry, a txn.Answer) {
-	switch v.refused = NotInTransaction; a.State {
+func (x *txnTracker) decide(v *verification, i *participant.Inquiry, a txn.Answer) {
+	switch v.refused = refusal.NotInTransaction; a.State {
 	case txn.Open:
-		if x.buffer.Begin(a.ID, i.question.Producer) != nil {
-			v.refused = TooManyTransactions
+		if x.buffer.Begin(a.ID, i.Question.Producer) != nil {
+			v.refused = refusal.TooManyTransactions
 			return
 		}
 		v.id, v.refused = a.ID, 0
-		x.participant.join(a.ID, a.Details)
+		x.participant.Join(a.ID, a.Details)
 	case txn.Fenced:
-		v.refused = StaleEpoch
+		v.refused = refusal.StaleEpoch
 	case txn.Denied:
-		v.refused = NotOwnTransaction
+		v.refused = refusal.NotOwnTransaction
 	case txn.Committed: // a client commits only when it has all receipts
 		v.over = true
 	case txn.Aborted, txn.Unknown:
-		v.over = !i.overtaken
+		v.over = !i.Overtaken()
 	}
 }
 
@@ -149,17 +152,17 @@ func (x *txnTracker) release(p *Producer) {
 	u, t := p.unverified, x.topic
 	var read time.Time
 	accepting, ready := t.accepting(), x.ready[:0]
-	for u.messages.len() > 0 {
-		held := u.messages.peek()
+	for u.messages.Len() > 0 {
+		held := u.messages.Peek()
 		if held.of != nil && !held.of.answered {
 			break
 		}
-		u.messages.pop()
+		u.messages.Pop()
 		accepting = accepting && (held.of == nil || !held.of.dropped)
 		x.settle(&held.Message, held.of)
 		ready, read = append(ready, held.Message), held.read
 	}
-	if u.messages.len() == 0 {
+	if u.messages.Len() == 0 {
 		p.unverified = nil
 		x.unverified--
 	}
@@ -185,7 +188,7 @@ func (x *txnTracker) settle(m *Message, v *verification) {
 	case v != nil && v.refused != 0:
 		m.refuse(v.refused)
 	case x.buffer == nil || !x.buffer.MayWrite(m.Txn.ID):
-		m.refuse(NotInTransaction)
+		m.refuse(refusal.NotInTransaction)
 	}
 }
 

@@ -8,8 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/txn"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/testkit/entrytest"
 )
 
 // fakeCoordinator answers from a table. While it is held, its answers are decided and do not arrive.
@@ -73,7 +75,7 @@ func inTxnWorld(t *testing.T, fn func(w *txnWorld)) {
 	t.Helper()
 	inWorld(t, func(w *world) {
 		c := &fakeCoordinator{states: map[txn.ID]txn.State{}, producers: map[txn.Producer]txn.ID{}, began: time.Now()}
-		w.verify, w.apart, w.options.ActiveConsumerFailoverDelay, w.options.KeySharedUnblockingInterval = c.verify, true, -1, -1
+		w.verify, w.apart, w.options.Subscriptions.ActiveConsumerFailoverDelay, w.options.Subscriptions.KeySharedUnblockingInterval = c.verify, true, -1, -1
 		fn(&txnWorld{world: w, coordinator: c})
 	})
 }
@@ -106,7 +108,7 @@ func (w *txnWorld) decide(id txn.ID, s txn.State) {
 // message returns a batch of n messages, or for 0 a single one. With the zero id it is a plain one.
 func (w *txnWorld) message(id txn.ID, seq uint64, n int32) Message {
 	return Message{
-		Producer: w.p, SequenceID: seq, Messages: max(1, n), Payload: ledger.Payload{Data: payloadOf(w.t, "p", seq, n)},
+		Producer: w.p, SequenceID: seq, Messages: max(1, n), Payload: ledger.Payload{Data: entrytest.From(w.t, "p", seq, n)},
 		Txn: Claim{ID: id, InTxn: id != txn.ID{}},
 	}
 }
@@ -170,21 +172,21 @@ const commit, abort = true, false
 
 // txnConsumer is a consumer of the subscription "s", or a reader.
 type txnConsumer struct {
-	*Consumer
+	*subscription.Consumer
 	w    *txnWorld
 	sink *lockedSink
 	at   map[uint64]ledger.Position // by sequence id
 }
 
-func (w *txnWorld) consumer(kind SubType, permits uint32) *txnConsumer {
-	return w.connect(SubscribeRequest{Subscription: "s", Durable: true, Type: kind}, permits)
+func (w *txnWorld) consumer(kind subscription.Type, permits uint32) *txnConsumer {
+	return w.connect(subscription.Request{Subscription: "s", Durable: true, Type: kind}, permits)
 }
 
 func (w *txnWorld) reader() *txnConsumer {
-	return w.connect(SubscribeRequest{Subscription: w.names.Next()}, 1000)
+	return w.connect(subscription.Request{Subscription: w.names.Next()}, 1000)
 }
 
-func (w *txnWorld) connect(r SubscribeRequest, permits uint32) *txnConsumer {
+func (w *txnWorld) connect(r subscription.Request, permits uint32) *txnConsumer {
 	w.t.Helper()
 	c := &txnConsumer{w: w, sink: w.sink(), at: map[uint64]ledger.Position{}}
 	r.Start, r.Sink = ledger.Earliest, c.sink
@@ -206,9 +208,9 @@ func (c *txnConsumer) expect(want ...uint64) {
 }
 
 // ackIn acknowledges an entry, or with left all its messages but those bits.
-func (c *txnConsumer) ackIn(id txn.ID, kind AckType, seq uint64, left ...int64) error {
+func (c *txnConsumer) ackIn(id txn.ID, kind subscription.AckType, seq uint64, left ...int64) error {
 	defer synctest.Wait()
-	return c.w.ack(c.Consumer, AckRequest{Txn: id, Type: kind, Positions: []ledger.Position{c.at[seq]}, AckSets: [][]int64{left}})
+	return c.w.ack(c.Consumer, subscription.AckRequest{Txn: id, Type: kind, Positions: []ledger.Position{c.at[seq]}, AckSets: [][]int64{left}})
 }
 
 func (w *txnWorld) expectError(err, want error) {
@@ -229,7 +231,7 @@ func (w *txnWorld) await(request func(done func(error))) {
 
 func (w *txnWorld) lastMessage() (last ledger.Position) {
 	w.await(func(done func(error)) {
-		w.topic.finder.LastMessage(func(m LastMessage, err error) {
+		w.topic.finder.LastMessage(func(m subscription.LastMessage, err error) {
 			last = m.Position
 			done(err)
 		})

@@ -12,20 +12,24 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/subscription"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/messaging/txn"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/testkit/entrytest"
 )
 
 var plain txn.ID
 
-func forEachType(t *testing.T, fn func(w *txnWorld, kind SubType)) {
-	for kind := range KeyShared + 1 {
+func forEachType(t *testing.T, fn func(w *txnWorld, kind subscription.Type)) {
+	for kind := range subscription.KeyShared + 1 {
 		t.Run(kind.String(), func(t *testing.T) { inTxnWorld(t, func(w *txnWorld) { fn(w, kind) }) })
 	}
 }
 
 func TestOpenTransactionHoldsBackAndAbortedIsNeverDelivered(t *testing.T) {
-	forEachType(t, func(w *txnWorld, kind SubType) {
+	forEachType(t, func(w *txnWorld, kind subscription.Type) {
 		w.start()
 		c, a, b := w.consumer(kind, 100), w.begin(), w.begin()
 		w.sendIn(plain, 1)
@@ -49,7 +53,7 @@ func TestOpenTransactionHoldsBackAndAbortedIsNeverDelivered(t *testing.T) {
 		c.expect(1, 3, 4)
 		w.reader().expect(1, 3, 4)
 		for _, seq := range []uint64{1, 3, 4} {
-			w.expectError(c.ackIn(plain, AckIndividual, seq), nil)
+			w.expectError(c.ackIn(plain, subscription.AckIndividual, seq), nil)
 		}
 		if n := w.stats().Subscriptions["s"].MsgBacklog; n != 0 {
 			w.t.Errorf("%d markers or aborted messages stay in the backlog", n)
@@ -58,7 +62,7 @@ func TestOpenTransactionHoldsBackAndAbortedIsNeverDelivered(t *testing.T) {
 }
 
 func TestHiddenEntriesUseNoPermits(t *testing.T) {
-	forEachType(t, func(w *txnWorld, kind SubType) {
+	forEachType(t, func(w *txnWorld, kind subscription.Type) {
 		w.start()
 		for seq := range uint64(50) {
 			id := w.begin()
@@ -71,7 +75,7 @@ func TestHiddenEntriesUseNoPermits(t *testing.T) {
 
 func TestReadAheadStopsAtTheLimit(t *testing.T) {
 	inTxnWorld(t, func(w *txnWorld) {
-		w.options.DispatcherMaxReadBatchSize = 7
+		w.options.Subscriptions.DispatcherMaxReadBatchSize = 7
 		w.start()
 		var want []uint64
 		for seq := range uint64(100) {
@@ -87,12 +91,12 @@ func TestReadAheadStopsAtTheLimit(t *testing.T) {
 func TestWriteAfterTheEndIsRefused(t *testing.T) {
 	inTxnWorld(t, func(w *txnWorld) {
 		w.start()
-		c, ended, notAdded := w.consumer(Shared, 100), w.begin(), w.begin()
+		c, ended, notAdded := w.consumer(subscription.Shared, 100), w.begin(), w.begin()
 		w.sendIn(ended, 1)
 		w.end(ended, commit)
 		w.decide(notAdded, txn.NotAdded)
 		w.publish(w.message(ended, 2, 0), w.message(notAdded, 3, 0), w.message(txn.ID{Least: 99}, 4, 0), w.message(plain, 5, 0))
-		w.expectReceipts(nil, NotInTransaction, NotInTransaction, NotInTransaction, nil)
+		w.expectReceipts(nil, refusal.NotInTransaction, refusal.NotInTransaction, refusal.NotInTransaction, nil)
 		c.expect(1, 5)
 	})
 }
@@ -101,7 +105,7 @@ func TestEndOvertakesTheAnswer(t *testing.T) {
 	inTxnWorld(t, func(w *txnWorld) {
 		w.start()
 		w.sendIn(plain, 1)
-		c, id := w.consumer(Shared, 100), w.begin()
+		c, id := w.consumer(subscription.Shared, 100), w.begin()
 		c.expect(1)
 		w.coordinator.hold()
 		m := w.message(id, 2, 3)
@@ -109,21 +113,21 @@ func TestEndOvertakesTheAnswer(t *testing.T) {
 		w.publish(m, w.message(plain, 3, 0))
 		acked := make(chan error, 1)
 		w.exec(c.Executor(), func() {
-			c.Ack(AckRequest{Txn: id, Positions: []ledger.Position{c.at[1]}, Done: func(err error) { acked <- err }})
+			c.Ack(subscription.AckRequest{Txn: id, Positions: []ledger.Position{c.at[1]}, Done: func(err error) { acked <- err }})
 		})
 		w.end(id, abort, "", "s")
 		w.coordinator.release()
-		w.expectError(<-acked, ErrTxnNotOpen)
-		w.expectReceipts(nil, NotInTransaction, nil)
+		w.expectError(<-acked, subscription.ErrTxnNotOpen)
+		w.expectReceipts(nil, refusal.NotInTransaction, nil)
 		c.expect(3)
 	})
 }
 
 func TestSendsKeepTheirOrderAndAreDeduplicated(t *testing.T) {
 	inTxnWorld(t, func(w *txnWorld) {
-		w.options.BrokerDeduplicationEnabled = true
+		w.options.Dedup.Enabled = true
 		w.start()
-		c, a, b := w.consumer(Exclusive, 100), w.begin(), w.begin()
+		c, a, b := w.consumer(subscription.Exclusive, 100), w.begin(), w.begin()
 		w.coordinator.hold()
 		w.publish(w.message(a, 1, 0), w.message(plain, 2, 0), w.message(b, 3, 0), w.message(a, 4, 0), w.message(a, 4, 0))
 		w.send(w.mustProducer(ProducerRequest{Name: "other", Sink: w.sink()}), 9)
@@ -136,7 +140,7 @@ func TestSendsKeepTheirOrderAndAreDeduplicated(t *testing.T) {
 		w.restart()
 		w.sendIn(b, 3, 5)
 		w.end(b, commit)
-		w.consumer(Exclusive, 100).expect(9, 1, 2, 3, 4, 5)
+		w.consumer(subscription.Exclusive, 100).expect(9, 1, 2, 3, 4, 5)
 	})
 }
 
@@ -149,7 +153,7 @@ func TestMessagesWaitForACoordinatorThatIsDown(t *testing.T) {
 		time.Sleep(time.Minute)
 		w.expectReceipts()
 		down(false)
-		time.Sleep(2 * askAgainMax)
+		time.Sleep(2 * time.Second)
 		w.expectReceipts(nil)
 
 		down(true)
@@ -169,7 +173,7 @@ func TestMessagesWaitForACoordinatorThatIsDown(t *testing.T) {
 func TestStaleIDOfTheGoClient(t *testing.T) {
 	inTxnWorld(t, func(w *txnWorld) {
 		w.start()
-		c := w.consumer(Shared, 100)
+		c := w.consumer(subscription.Shared, 100)
 		batch := func(id txn.ID, seq uint64) {
 			m := w.message(id, seq, 2)
 			m.Txn.MayBeStale = true
@@ -182,22 +186,22 @@ func TestStaleIDOfTheGoClient(t *testing.T) {
 		batch(aborted, 3)
 		w.decide(expired, txn.Expired)
 		batch(expired, 4)
-		w.expectReceipts(nil, nil, nil, NotInTransaction)
+		w.expectReceipts(nil, nil, nil, refusal.NotInTransaction)
 		c.expect(2, 3)
 	})
 }
 
 func TestTopicsWithoutTransactionsRefuseThem(t *testing.T) {
-	for want, set := range map[Refusal]func(*txnWorld){
-		NoTransactions: func(w *txnWorld) { w.verify = nil },
-		NotPersistent:  func(w *txnWorld) { w.domain = "non-persistent://" },
+	for want, set := range map[refusal.Reason]func(*txnWorld){
+		refusal.NoTransactions: func(w *txnWorld) { w.verify = nil },
+		refusal.NotPersistent:  func(w *txnWorld) { w.domain = "non-persistent://" },
 	} {
 		inTxnWorld(t, func(w *txnWorld) {
 			set(w)
 			w.start()
 			w.sendIn(w.begin(), 1)
 			w.expectReceipts(want)
-			w.expectError(w.consumer(Shared, 1).ackIn(w.begin(), AckIndividual, 1), want)
+			w.expectError(w.consumer(subscription.Shared, 1).ackIn(w.begin(), subscription.AckIndividual, 1), want)
 		})
 	}
 }
@@ -243,10 +247,10 @@ func TestLastMessageIsOneThatReadersGet(t *testing.T) {
 func TestDelayedMessageOfATransaction(t *testing.T) {
 	inTxnWorld(t, func(w *txnWorld) {
 		w.start()
-		c := w.consumer(Shared, 100)
+		c := w.consumer(subscription.Shared, 100)
 		for seq, outcome := range []bool{abort, commit} {
 			m := w.message(w.begin(), uint64(seq), 0)
-			m.Payload.Data = delayedPayload(t, "", uint64(seq), 0, time.Now().Add(time.Minute).UnixMilli())
+			m.Payload.Data = entrytest.Delayed(t, "", uint64(seq), 0, time.Now().Add(time.Minute).UnixMilli())
 			w.publish(m)
 			w.end(m.Txn.ID, outcome)
 		}
@@ -264,7 +268,7 @@ func TestNoPolicyTakesAPartOfAnOpenTransaction(t *testing.T) {
 			inTxnWorld(t, func(w *txnWorld) {
 				w.options.Backlog, w.ledgers = rules, managedledger.Options{}
 				w.start()
-				w.closeConsumer(w.consumer(Shared, 0).Consumer)
+				w.closeConsumer(w.consumer(subscription.Shared, 0).Consumer)
 				id := w.begin()
 				w.sendIn(plain, 1)
 				w.roll()
@@ -277,7 +281,7 @@ func TestNoPolicyTakesAPartOfAnOpenTransaction(t *testing.T) {
 				}
 				w.restart()
 				w.end(id, commit)
-				w.consumer(Shared, 100).expect(2, 3)
+				w.consumer(subscription.Shared, 100).expect(2, 3)
 			})
 		})
 	}
@@ -312,15 +316,15 @@ func TestOpenTransactionKeepsItsTopicAndItsLedgers(t *testing.T) {
 }
 
 func TestFormerOwnerCannotEndATransaction(t *testing.T) {
-	for _, subscription := range []string{"", "s", "new"} {
+	for _, name := range []string{"", "s", "new"} {
 		inTxnWorld(t, func(w *txnWorld) {
 			w.start()
-			w.consumer(Shared, 0)
+			w.consumer(subscription.Shared, 0)
 			w.end(w.begin(), commit)
 			former := w.topic
 			w.start()
-			if w.tell(former, subscription, txn.End{ID: w.begin(), Commit: true}) == nil {
-				t.Errorf("it has ended one for %q", subscription)
+			if w.tell(former, name, txn.End{ID: w.begin(), Commit: true}) == nil {
+				t.Errorf("it has ended one for %q", name)
 			}
 		})
 	}
@@ -329,10 +333,10 @@ func TestFormerOwnerCannotEndATransaction(t *testing.T) {
 func TestTransactionThatItsCoordinatorHasLost(t *testing.T) {
 	inTxnWorld(t, func(w *txnWorld) {
 		w.start()
-		c, id := w.consumer(Shared, 100), w.begin()
+		c, id := w.consumer(subscription.Shared, 100), w.begin()
 		w.sendIn(plain, 1)
 		c.expect(1)
-		w.expectError(c.ackIn(id, AckIndividual, 1), nil)
+		w.expectError(c.ackIn(id, subscription.AckIndividual, 1), nil)
 		w.sendIn(id, 2)
 		w.decide(id, txn.Unknown)
 		time.Sleep(59 * time.Minute)
@@ -347,18 +351,18 @@ func TestTransactionThatItsCoordinatorHasLost(t *testing.T) {
 func TestStatsNameTheTransaction(t *testing.T) {
 	inTxnWorld(t, func(w *txnWorld) {
 		w.start()
-		c, acks, writes := w.consumer(Shared, 100), w.begin(), w.begin()
+		c, acks, writes := w.consumer(subscription.Shared, 100), w.begin(), w.begin()
 		w.sendIn(plain, 1)
 		c.expect(1)
-		w.expectError(c.ackIn(acks, AckIndividual, 1), nil)
+		w.expectError(c.ackIn(acks, subscription.AckIndividual, 1), nil)
 		w.sendIn(writes, 2)
 		w.restart()
-		w.consumer(Shared, 100)
+		w.consumer(subscription.Shared, 100)
 		time.Sleep(90 * time.Second)
 		for i, id := range []txn.ID{writes, acks} {
 			st := w.stats()
 			s, want := st.Subscriptions["s"], fmt.Sprintf(`messages wait for the end of transaction %s of role "billing", open for 1m30s`, id)
-			if s.BlockedOn != ReasonTransaction || s.WhyIdle != want || s.BlockedByTransaction.Sequence != id.Least {
+			if s.BlockedOn != topicstats.ReasonTransaction || s.WhyIdle != want || s.BlockedByTransaction.Sequence != id.Least {
 				t.Errorf("blocked on %q: %s", s.BlockedOn, s.WhyIdle)
 			}
 			if st.OngoingTxnCount != int64(1-i) || st.AbortedTxnCount != int64(i) || st.MsgInCounter != 0 {

@@ -51,8 +51,8 @@ func (t *Topic) UnusedFor(caughtUp bool, done func(time.Duration)) {
 	}
 	for _, s := range t.subs.slots {
 		waiting++
-		s.sub.exec.PostFunc(func() {
-			n := s.sub.cursor.Backlog()
+		s.sub.Executor().PostFunc(func() {
+			n := s.sub.BacklogEntries()
 			t.exec.PostFunc(func() {
 				backlog += n
 				finish()

@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geminga/pkg/messaging/refusal"
+	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -49,7 +51,7 @@ func TestUnusedFor(t *testing.T) {
 		look("backlog", true, 0)
 		look("backlog", true, 0)
 		c = w.mustSubscribe(durable("s", in))
-		if err := w.ack(c, AckRequest{Positions: []ledger.Position{w.topic.log.LastConfirmed()}}); err != nil {
+		if err := w.ack(c, subscription.AckRequest{Positions: []ledger.Position{w.topic.log.LastConfirmed()}}); err != nil {
 			t.Fatal(err)
 		}
 		w.closeConsumer(c)
@@ -69,7 +71,7 @@ func TestSubscribeExisting(t *testing.T) {
 		w.mustOpen()
 		r := durable("s", w.sink())
 		r.Existing = true
-		if _, err := w.subscribe(r); !errors.Is(err, ErrNoSubscription) {
+		if _, err := w.subscribe(r); !errors.Is(err, refusal.ErrNoSubscription) {
 			t.Errorf("made: %v", err)
 		}
 		equal(t, "subscriptions", w.subscriptions(), nil)

@@ -65,3 +65,8 @@ func (p Position) Less(q Position) bool { return p.Compare(q) < 0 }
 
 // String returns "12:7".
 func (p Position) String() string { return fmt.Sprintf("%d:%d", p.Ledger, p.Entry) }
+
+// Preceding returns the position before p in its ledger, which for the first entry is that of NoEntry.
+func (p Position) Preceding() Position {
+	return Position{Ledger: p.Ledger, Entry: max(p.Entry-1, NoEntry)}
+}

@@ -49,3 +49,10 @@ type Mover interface {
 	// Move says that another group would serve the writer better. It may be ignored, and must not block.
 	Move()
 }
+
+// ReleaseEntries releases the payloads of entries.
+func ReleaseEntries(entries []Entry) {
+	for i := range entries {
+		entries[i].Payload.Release()
+	}
+}

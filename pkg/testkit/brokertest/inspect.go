@@ -7,7 +7,7 @@ import (
 
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/sys/jobs"
 )
 
@@ -29,13 +29,13 @@ func (s *Broker) serving(name string) (*serving.Loaded, error) {
 
 // TopicStats returns figures of a topic in the shape that Pulsar's administrators know. ErrTopicNotHere says that it is
 // not open on this broker.
-func (s *Broker) TopicStats(ctx context.Context, name string) (topic.Stats, error) {
+func (s *Broker) TopicStats(ctx context.Context, name string) (topicstats.Topic, error) {
 	lt, err := s.serving(name)
 	if err != nil {
-		return topic.Stats{}, err
+		return topicstats.Topic{}, err
 	}
-	return jobs.Await(ctx, "stats of "+lt.FullName, func(done func(topic.Stats, error)) {
-		lt.Exec.PostFunc(func() { lt.Stats(topic.StatsOptions{}, func(st *topic.Stats) { done(*st, nil) }) })
+	return jobs.Await(ctx, "stats of "+lt.FullName, func(done func(topicstats.Topic, error)) {
+		lt.Exec.PostFunc(func() { lt.Stats(topicstats.Options{}, func(st *topicstats.Topic) { done(*st, nil) }) })
 	})
 }
 

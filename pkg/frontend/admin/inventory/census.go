@@ -11,6 +11,7 @@ import (
 	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 )
 
 // Choice says which open topics are wanted. The zero value is all of them.
@@ -34,7 +35,7 @@ func (c Choice) accepts() func(naming.TopicName) bool {
 func (inv *Inventory) OpenHere(only Choice) []Part {
 	parts, now, named := []Part{}, time.Now(), map[string]bool{}
 	inv.from.Stats.OpenTopics(only.accepts(),
-		func(lt *serving.Loaded, st *topic.Stats) {
+		func(lt *serving.Loaded, st *topicstats.Topic) {
 			p := inv.commits.openPart(lt.FullName, st, now)
 			for i := range p.Subscriptions {
 				if s := &p.Subscriptions[i]; only.Members && s.Type == typeKafka && !named[s.Name] {
@@ -49,7 +50,7 @@ func (inv *Inventory) OpenHere(only Choice) []Part {
 	return parts
 }
 
-func (c *commitWatch) openPart(name string, st *topic.Stats, now time.Time) Part {
+func (c *commitWatch) openPart(name string, st *topicstats.Topic, now time.Time) Part {
 	if st == nil {
 		return Part{Name: name, Incomplete: true}
 	}
@@ -86,7 +87,7 @@ func (c *commitWatch) openPart(name string, st *topic.Stats, now time.Time) Part
 
 // progressOf returns for how long a backlog is known not to have moved. Stats measure that only from the first time they are asked, so
 // an old backlog with no recent delivery counts too.
-func progressOf(s *topic.SubscriptionStats, now time.Time) (idle time.Duration, movedLately bool) {
+func progressOf(s *topicstats.Subscription, now time.Time) (idle time.Duration, movedLately bool) {
 	since := func(millis ...int64) time.Duration { return now.Sub(time.UnixMilli(slices.Max(millis))) }
 	idle = min(time.Duration(max(0, s.BacklogAge))*time.Second, since(s.LastAckedTimestamp, s.LastConsumedTimestamp, s.LastConsumedFlowTimestamp))
 	if !s.IsDurable { // a reader need not acknowledge
@@ -103,7 +104,7 @@ func closedPart(name string, summary *topic.Summary, groups []kafkareaders.Group
 	for id, of := range summary.Subscriptions {
 		s := Subscription{Name: id, Durable: true, Backlog: of.Backlog, BacklogBytes: of.BacklogBytes, BacklogAgeSeconds: -1, State: Empty}
 		if s.Backlog > 0 {
-			s.State, s.Reason = Stuck, string(topic.ReasonNoConsumers)
+			s.State, s.Reason = Stuck, string(topicstats.ReasonNoConsumers)
 		}
 		if s.Backlog > 0 && of.OldestStored > 0 {
 			s.BacklogAgeSeconds = max(0, now.UnixMilli()-of.OldestStored) / 1000
@@ -126,10 +127,10 @@ func closedGroups(groups []kafkareaders.GroupStats, subscriptions map[string]top
 	for _, g := range groups {
 		s := Subscription{Name: g.ID, Type: typeKafka, Durable: true, Consumers: g.MemberCount, Backlog: g.Lag, BacklogAgeSeconds: -1, State: Empty}
 		if _, taken := subscriptions[s.Name]; taken {
-			s.Name += topic.GroupSuffix
+			s.Name += topicstats.GroupSuffix
 		}
 		if g.Lag > 0 {
-			s.State, s.Reason = Stuck, string(topic.ReasonNoConsumers)
+			s.State, s.Reason = Stuck, string(topicstats.ReasonNoConsumers)
 		}
 		all = append(all, s)
 	}

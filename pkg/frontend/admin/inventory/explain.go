@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 )
 
 // State says in a word how a backlog fares.
@@ -27,20 +27,20 @@ func (s State) rank() int { return slices.Index([]State{Empty, Moving, Waiting, 
 const stuckAfter = 30 * time.Second
 
 const (
-	typeKafka                        = "Kafka"
-	reasonNotCommitting topic.Reason = "notCommitting"
+	typeKafka                             = "Kafka"
+	reasonNotCommitting topicstats.Reason = "notCommitting"
 )
 
 // judge returns the state of a backlog that has not moved for idle.
-func judge(reason topic.Reason, idle time.Duration, movedLately bool) State {
+func judge(reason topicstats.Reason, idle time.Duration, movedLately bool) State {
 	switch {
-	case reason == topic.ReasonNoConsumers:
+	case reason == topicstats.ReasonNoConsumers:
 		return Stuck
-	case reason == topic.ReasonDelayed, reason == topic.ReasonRate:
+	case reason == topicstats.ReasonDelayed, reason == topicstats.ReasonRate:
 		return Waiting
 	case idle >= stuckAfter:
 		return Stuck
-	case movedLately && reason != topic.ReasonTransaction:
+	case movedLately && reason != topicstats.ReasonTransaction:
 		return Moving
 	}
 	return Waiting
@@ -50,37 +50,37 @@ type words struct{ why, advice string }
 
 const acknowledgeEach = "Make sure that the application acknowledges each message, also when its handling fails. "
 
-func wordsOf(reason topic.Reason) words {
-	return map[topic.Reason]words{
-		topic.ReasonNoConsumers: {"No consumer is connected.",
+func wordsOf(reason topicstats.Reason) words {
+	return map[topicstats.Reason]words{
+		topicstats.ReasonNoConsumers: {"No consumer is connected.",
 			"Start a consumer with this subscription. If nobody needs it any more, delete it: it keeps its messages on the disks."},
-		topic.ReasonStorage: {"The bookies do not give the next messages; the broker keeps trying.",
+		topicstats.ReasonStorage: {"The bookies do not give the next messages; the broker keeps trying.",
 			"Check that the bookies run and that every group has a leader."},
-		topic.ReasonFailoverDelay: {"The active consumer has just changed, and the new one is served after the failover delay.",
+		topicstats.ReasonFailoverDelay: {"The active consumer has just changed, and the new one is served after the failover delay.",
 			"If this lasts, look for a consumer that keeps reconnecting."},
-		topic.ReasonNoPermits: {"The consumers ask for no more messages: their receiver queues are full.",
+		topicstats.ReasonNoPermits: {"The consumers ask for no more messages: their receiver queues are full.",
 			"The application is slow, blocked or paused. Look at what it does with the message in hand, or add consumers."},
-		topic.ReasonNotWritable: {"The consumers do not read from their connections.",
+		topicstats.ReasonNotWritable: {"The consumers do not read from their connections.",
 			"Their processes hang or their network is congested. Check them, and restart those that hang."},
-		topic.ReasonUnackedConsumer: {"The consumers have as many unacknowledged messages as each may have.",
+		topicstats.ReasonUnackedConsumer: {"The consumers have as many unacknowledged messages as each may have.",
 			acknowledgeEach + "If it needs more at once, raise the policy maxUnackedMessagesPerConsumer."},
-		topic.ReasonUnackedSubscription: {"The subscription has as many unacknowledged messages as it may have.",
+		topicstats.ReasonUnackedSubscription: {"The subscription has as many unacknowledged messages as it may have.",
 			acknowledgeEach + "If it needs more at once, raise the policy maxUnackedMessagesPerSubscription."},
-		topic.ReasonUnackedBroker: {"The broker has as many unacknowledged messages as it allows, and this subscription holds a large share.",
+		topicstats.ReasonUnackedBroker: {"The broker has as many unacknowledged messages as it allows, and this subscription holds a large share.",
 			acknowledgeEach + "If it needs more at once, raise the setting maxUnackedMessagesPerBroker."},
-		topic.ReasonLookAhead: {"So many messages wait for the consumers of their keys that the broker reads no further.",
+		topicstats.ReasonLookAhead: {"So many messages wait for the consumers of their keys that the broker reads no further.",
 			"One slow consumer holds up the others. Find the one without permits or with most unacknowledged messages, and repair or close it."},
-		topic.ReasonDraining: {"Keys have moved to another consumer, which must wait until the former one has acknowledged their messages.",
+		topicstats.ReasonDraining: {"Keys have moved to another consumer, which must wait until the former one has acknowledged their messages.",
 			"Find the consumer with draining hashes, and make it acknowledge or close it."},
-		topic.ReasonKeys: {"The messages that wait have the keys of consumers that cannot take more.",
+		topicstats.ReasonKeys: {"The messages that wait have the keys of consumers that cannot take more.",
 			"Find the consumer without permits, and repair or close it. More consumers do not help if most messages have one key."},
-		topic.ReasonRate: {"As much is delivered as the dispatch rate allows.",
+		topicstats.ReasonRate: {"As much is delivered as the dispatch rate allows.",
 			"To deliver faster, raise the policy dispatchRate or subscriptionDispatchRate."},
-		topic.ReasonTransaction: {"Messages wait for the end of a transaction.",
+		topicstats.ReasonTransaction: {"Messages wait for the end of a transaction.",
 			"It ends when its client commits or aborts, or at its timeout. If that client is gone for good, abort the transaction."},
-		topic.ReasonReading: {"The next messages are being read.", "If this lasts, check the bookies and their disks."},
-		topic.ReasonDelayed: {"Messages wait for the time of delivery that their producers have set.", ""},
-		topic.ReasonUnacked: {"Everything has been delivered, and is not acknowledged.",
+		topicstats.ReasonReading: {"The next messages are being read.", "If this lasts, check the bookies and their disks."},
+		topicstats.ReasonDelayed: {"Messages wait for the time of delivery that their producers have set.", ""},
+		topicstats.ReasonUnacked: {"Everything has been delivered, and is not acknowledged.",
 			acknowledgeEach + "Reconnecting the consumers delivers these messages again."},
 		reasonNotCommitting: {"The Kafka group has messages to read, and has not been seen to commit.",
 			"If it has members, they hang or never commit. If it has none, start a consumer with this group.id, or delete the group."},
@@ -89,7 +89,7 @@ func wordsOf(reason topic.Reason) words {
 
 // explained returns the subscription with its words. They are made for the few rows that are shown.
 func (s Subscription) explained() Subscription {
-	reason := topic.Reason(s.Reason)
+	reason := topicstats.Reason(s.Reason)
 	w := wordsOf(reason)
 	if s.Transaction != nil {
 		w.why = "Messages wait for the end of " + s.Transaction.String() + "."
@@ -101,9 +101,9 @@ func (s Subscription) explained() Subscription {
 		w = s.whileMoving(reason, w)
 	case s.State == Stuck && s.Type == typeKafka:
 		w.why = "The Kafka group has messages to read, and has committed nothing for at least " + inWords(s.IdleSeconds) + "."
-	case s.State == Stuck && reason != topic.ReasonNoConsumers:
+	case s.State == Stuck && reason != topicstats.ReasonNoConsumers:
 		w.why = strings.TrimSpace(w.why + " Nothing has been acknowledged for at least " + inWords(s.IdleSeconds) + ".")
-	case s.State == Waiting && reason != topic.ReasonRate && reason != topic.ReasonTransaction:
+	case s.State == Waiting && reason != topicstats.ReasonRate && reason != topicstats.ReasonTransaction:
 		w.advice = ""
 	}
 	if s.Why, s.Advice = cmp.Or(w.why, "Messages are being delivered."), w.advice; s.Partition >= 0 {
@@ -112,15 +112,15 @@ func (s Subscription) explained() Subscription {
 	return s
 }
 
-func (s Subscription) whileMoving(reason topic.Reason, blocked words) words {
+func (s Subscription) whileMoving(reason topicstats.Reason, blocked words) words {
 	switch {
 	case s.Type == typeKafka:
 		return words{why: "The Kafka group is committing its offsets."}
-	case reason == topic.ReasonUnacked && s.BacklogAgeSeconds >= int64(2*stuckAfter/time.Second):
+	case reason == topicstats.ReasonUnacked && s.BacklogAgeSeconds >= int64(2*stuckAfter/time.Second):
 		return words{"Messages are being acknowledged, but one of " + inWords(s.BacklogAgeSeconds) + " ago has been delivered and is not.", blocked.advice}
-	case reason == topic.ReasonNoPermits:
+	case reason == topicstats.ReasonNoPermits:
 		return words{"The consumers take messages as fast as they can handle them.", "If the backlog grows, add consumers."}
-	case reason == topic.ReasonUnacked, reason == topic.ReasonReading, reason == "":
+	case reason == topicstats.ReasonUnacked, reason == topicstats.ReasonReading, reason == "":
 		return words{why: "Messages are being delivered and acknowledged."}
 	}
 	return words{"Messages are being acknowledged. " + blocked.why, blocked.advice}

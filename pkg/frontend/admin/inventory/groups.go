@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 )
 
 // GroupFigures is what the topics of one of Kafka's groups tell about it.
@@ -67,7 +67,7 @@ func (q *Query) MatchesGroup(id string, f GroupFigures) bool {
 // groupID undoes what the stats of a topic do to the name of a group when a subscription has taken it.
 func groupID(name string, byName map[string]*Subscription) string {
 	for {
-		shorter, marked := strings.CutSuffix(name, topic.GroupSuffix)
+		shorter, marked := strings.CutSuffix(name, topicstats.GroupSuffix)
 		taken := byName[shorter]
 		if !marked || taken == nil || taken.Type == typeKafka {
 			return name

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 )
 
 // Replicator is the traffic of a topic with one other cluster.
@@ -35,20 +35,20 @@ func (f *ReplicationFigures) add(o *ReplicationFigures) {
 	f.Backlog, f.BacklogBytes, f.DelaySeconds = f.Backlog+o.Backlog, f.BacklogBytes+o.BacklogBytes, max(f.DelaySeconds, o.DelaySeconds)
 }
 
-var replicatorWordsTable = map[topic.Reason]words{
-	topic.ReasonPeerUnreachable: {"The other cluster cannot be reached.",
+var replicatorWordsTable = map[topicstats.Reason]words{
+	topicstats.ReasonPeerUnreachable: {"The other cluster cannot be reached.",
 		"Check that it runs, and its addresses and certificates in the cluster's record. The messages wait here meanwhile."},
-	topic.ReasonPeerRefuses: {"The other cluster refuses the topic or its next message.",
+	topicstats.ReasonPeerRefuses: {"The other cluster refuses the topic or its next message.",
 		"Remove the cause there. To give up one entry, skip it in the subscription pulsar.repl.CLUSTER."},
-	topic.ReasonSchemaRefused: {"The other cluster refuses the schema of the next message.",
+	topicstats.ReasonSchemaRefused: {"The other cluster refuses the schema of the next message.",
 		"Make the topic's schemas compatible there, or relax its schemaCompatibilityStrategy."},
-	topic.ReasonPeerSlow:        {"The other cluster does not confirm what it is sent.", "Check its bookies and its publish rates, and the network."},
-	topic.ReasonClusterSettings: {"The record of the other cluster cannot be used.", "Have a superuser correct it."},
-	topic.ReasonRate:            {"As much is sent as the rate allows.", "To send faster, raise the policy replicatorDispatchRate."},
-	topic.ReasonClosed:          {"Nobody has the topic open. The next sweep of closed topics sends its messages.", ""},
+	topicstats.ReasonPeerSlow:        {"The other cluster does not confirm what it is sent.", "Check its bookies and its publish rates, and the network."},
+	topicstats.ReasonClusterSettings: {"The record of the other cluster cannot be used.", "Have a superuser correct it."},
+	topicstats.ReasonRate:            {"As much is sent as the rate allows.", "To send faster, raise the policy replicatorDispatchRate."},
+	topicstats.ReasonClosed:          {"Nobody has the topic open. The next sweep of closed topics sends its messages.", ""},
 }
 
-func replicatorsOf(byCluster map[string]*topic.ReplicatorStats) (all []Replicator) {
+func replicatorsOf(byCluster map[string]*topicstats.Replicator) (all []Replicator) {
 	for cluster, st := range byCluster {
 		r := Replicator{Cluster: cluster, Connected: st.Connected, State: Empty, ReplicationFigures: ReplicationFigures{
 			Rates{st.MsgRateIn, st.MsgRateOut, st.MsgThroughputIn, st.MsgThroughputOut}, st.ReplicationBacklog, st.BacklogSize, st.ReplicationDelayInSeconds,
@@ -57,7 +57,7 @@ func replicatorsOf(byCluster map[string]*topic.ReplicatorStats) (all []Replicato
 		case why == "" && r.Backlog > 0:
 			r.State = Moving
 		case why == "":
-		case r.Backlog == 0, why == topic.ReasonRate, why == topic.ReasonClosed, r.DelaySeconds < int64(stuckAfter.Seconds()):
+		case r.Backlog == 0, why == topicstats.ReasonRate, why == topicstats.ReasonClosed, r.DelaySeconds < int64(stuckAfter.Seconds()):
 			r.State = Waiting
 		default:
 			r.State = Stuck

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"geminga/pkg/messaging/naming"
-	"geminga/pkg/messaging/topic"
+	"geminga/pkg/messaging/topicstats"
 )
 
 // Rates are per second.
@@ -90,9 +90,9 @@ type Subscription struct {
 	Advice            string  `json:"advice"`
 	Partition         int     `json:"partition"` // that the reason is about; -1: all that have a backlog
 
-	Transaction *topic.BlockingTransaction `json:"transaction,omitempty"` // that the reason is about
-	Group       *string                    `json:"group,omitempty"`       // the id of a Kafka group
-	Members     []topic.GroupMember        `json:"members,omitempty"`     // the first of a Kafka group's Consumers; only in a Detail
+	Transaction *topicstats.BlockingTransaction `json:"transaction,omitempty"` // that the reason is about
+	Group       *string                         `json:"group,omitempty"`       // the id of a Kafka group
+	Members     []topicstats.GroupMember        `json:"members,omitempty"`     // the first of a Kafka group's Consumers; only in a Detail
 }
 
 // merge adds the same subscription on another partition. The worst partition gives the reason.

@@ -1,0 +1,262 @@
+package subscription
+
+import (
+	"time"
+
+	"geminga/pkg/messaging/entryformat"
+	"geminga/pkg/messaging/kafkabatch"
+	"geminga/pkg/messaging/keyshared"
+	"geminga/pkg/messaging/txnbuffer"
+	"geminga/pkg/storage/ledger"
+	"geminga/pkg/sys/invariant"
+)
+
+// dispatch delivers entries that were read. An entry that no consumer can take is released, and waits in the cache, where its
+// memory is accounted for (announceReplays).
+//
+// known is what Key_Shared remembers of replayed entries, by position; it saves parsing them again.
+func (d *dispatcher) dispatch(entries []ledger.Entry, replayed bool, known []replayEntry) {
+	d.turns.endTurn()
+	var bytes, early int
+	var now time.Time
+	for i := range entries {
+		e := &entries[i]
+		bytes += len(e.Payload.Data)
+		if (replayed || d.redeliveries.mayBeAcked(e.Position)) && d.cursor.IsDeleted(e.Position) {
+			d.redeliveries.remove(e.Position)
+			e.Payload.Release()
+			continue
+		}
+		if d.topic.Judge(e.Payload.Data, e.Position) != txnbuffer.Committed {
+			d.hidden = append(d.hidden, e.Position)
+			e.Payload.Release()
+			continue
+		}
+		d.convertKafkaEntry(e)
+		var info entryInfo
+		if info, known = knownInfo(known, e.Position); info.messages == 0 {
+			info = d.inspect(e.Payload.Data)
+		}
+		if d.txns != nil && d.txns.withholds(e.Position, info) {
+			e.Payload.Release()
+			continue
+		}
+		if info.deliverAt > 0 && d.delaysDelivery(replayed) {
+			if now.IsZero() {
+				now = time.Now()
+			}
+			if info.deliverAt > now.UnixMilli() {
+				d.delays.add(e.Position, info)
+				e.Payload.Release()
+				early++
+				continue
+			}
+		}
+		d.route(e, info)
+	}
+	d.acknowledgeHidden()
+	d.announceReplays()
+	if !replayed {
+		d.delays.lastEarly = early
+	}
+	if len(entries) > 0 {
+		d.reader.entrySize.sample(float64(bytes) / float64(len(entries)))
+		d.flushDeliveries()
+	}
+}
+
+func (d *dispatcher) delaysDelivery(replayed bool) bool {
+	return !replayed && !d.singleActive() && !d.opts.DelayedDeliveryDisabled
+}
+
+// acknowledgeHidden acknowledges markers and aborted entries, which nobody else will.
+func (d *dispatcher) acknowledgeHidden() {
+	if len(d.hidden) > 0 {
+		d.cursor.Delete(d.hidden, nil)
+		d.hidden = d.hidden[:0]
+	}
+}
+
+// convertKafkaEntry leaves other entries as they are, and all that go to a replicator.
+func (d *dispatcher) convertKafkaEntry(e *ledger.Entry) {
+	if d.replicator || !entryformat.IsKafkaEntry(e.Payload.Data) {
+		return
+	}
+	stored := e.Payload
+	e.Payload = ledger.Payload{Data: kafkabatch.ToPulsar(stored.Data)}
+	stored.Release()
+}
+
+// announceReplays lets the cache keep the entries that no consumer could take.
+func (d *dispatcher) announceReplays() {
+	if len(d.replayHints) > 0 {
+		d.cursor.WillReadAt(d.replayHints)
+		d.replayHints = d.replayHints[:0]
+	}
+}
+
+// route assigns an entry to a consumer, leaves it to be read again, or skips it: a marker, or a key that the consumer filters out.
+func (d *dispatcher) route(e *ledger.Entry, info entryInfo) {
+	if info.marker {
+		e.Payload.Release()
+		d.cursor.Delete([]ledger.Position{e.Position}, nil)
+		return
+	}
+	if info.chunk.message != 0 {
+		d.routeChunk(e, info)
+		return
+	}
+	switch c := d.choose(e.Position, info.hash); {
+	case c == nil && d.managed != nil && d.managed.Unread(e.Position):
+		e.Payload.Release()
+	case c == nil:
+		d.addToReplay(e.Position, keyshared.ReplayInfo{Hash: info.hash, Messages: info.messages})
+		e.Payload.Release()
+		d.replayHints = append(d.replayHints, e.Position)
+	case c.filter != nil && !c.filter.accepts(e.Payload.Data):
+		e.Payload.Release()
+	default:
+		d.addDelivery(c, e, info)
+	}
+}
+
+// choose returns the consumer for an entry, or nil if none can take it now.
+func (d *dispatcher) choose(p ledger.Position, h keyshared.Hash) *Consumer {
+	if d.keys != nil {
+		return d.keys.choose(p, h)
+	}
+	if d.singleActive() {
+		if c := d.active.receiver(); c != nil && c.budget() > 0 {
+			return c
+		}
+		return nil
+	}
+	return d.turns.next(d.consumers, d.opts.DispatcherMaxRoundRobinBatchSize)
+}
+
+// addDelivery adds an entry to the consumer's next batch, and charges its permits.
+func (d *dispatcher) addDelivery(c *Consumer, e *ledger.Entry, info entryInfo) {
+	messages := info.messages
+	unacked := ackSet(d.cursor.BatchAckSet(e.Position))
+	if d.txns != nil {
+		if left, ok := d.txns.state.Deliverable(e.Position, []int64(unacked)); ok {
+			unacked = ackSet(left)
+		}
+	}
+	if unacked != nil {
+		messages = unacked.left(messages)
+	}
+	c.delivered += int64(messages)
+	if c.allowance != nil {
+		c.allowance.spend(messages, len(e.Payload.Data))
+	}
+	c.outMsgs += int(messages)
+	if info.chunked {
+		c.outChunks++
+	}
+	c.out = append(c.out, Delivery{Entry: *e, AckSet: unacked, Redelivery: d.redeliveries.count(e.Position), Messages: messages})
+	d.redeliveries.advance(e.Position)
+	if d.singleActive() || !d.persistent {
+		return
+	}
+	if invariant.Enabled {
+		for _, o := range d.consumers {
+			_, twice := o.pending.get(e.Position)
+			invariant.Assert(!twice, "%v is pending at consumer %q already", e.Position, o.Name)
+		}
+	}
+	if info.chunk.message != 0 && !info.chunk.last {
+		messages = 0 // else a consumer could be blocked in the middle of a message, with nothing to acknowledge
+	}
+	c.pending.set(e.Position, pendingEntry{messages, info.hash})
+	d.unacked.add(c, int64(messages))
+	if d.keys != nil {
+		d.keys.hold(c, info.hash)
+	}
+}
+
+// addToReplay queues an entry to be read again when a consumer can take it.
+func (d *dispatcher) addToReplay(p ledger.Position, info keyshared.ReplayInfo) {
+	if d.keys != nil {
+		d.keys.add(p, info)
+		return
+	}
+	d.replay.add(p)
+}
+
+// flushDeliveries sends each consumer its batch, in one call of its Sink.
+func (d *dispatcher) flushDeliveries() {
+	now := time.Now()
+	var entries int
+	var allMessages, allBytes int64
+	for _, c := range d.consumers {
+		if len(c.out) == 0 {
+			continue
+		}
+		var bytes, redelivered int64
+		for i := range c.out {
+			out := &c.out[i]
+			bytes += int64(len(out.Entry.Payload.Data))
+			if out.Redelivery > 0 {
+				redelivered += int64(out.Messages)
+			}
+		}
+		messages := int64(c.outMsgs)
+		c.perEntry.sample(c.outMsgs, len(c.out))
+		c.counts.delivered(now, messages, bytes, redelivered, c.outChunks)
+		d.counts.delivered(now, messages, bytes, redelivered, c.outChunks)
+		d.topicOut.Add(messages, bytes)
+		d.brokerOut.Add(messages, bytes)
+		entries, allMessages, allBytes = entries+len(c.out), allMessages+messages, allBytes+bytes
+		c.Sink.Deliver(c, c.out)
+		clear(c.out)
+		c.out, c.outMsgs, c.outChunks = c.out[:0], 0, 0
+	}
+	if d.rates != nil && entries > 0 {
+		d.rates.spend(entries, allMessages, allBytes, now)
+	}
+}
+
+// entryInfo is what dispatch needs from an entry's metadata.
+type entryInfo struct {
+	messages  int32
+	hash      keyshared.Hash // Key_Shared only
+	chunked   bool
+	marker    bool  // see isMarker
+	deliverAt int64 // ms; 0: at once
+	chunk     chunk
+}
+
+// knownInfo looks p up in known, which is sorted, and drops the positions before p. info has no messages if p is unknown.
+func knownInfo(known []replayEntry, p ledger.Position) (info entryInfo, rest []replayEntry) {
+	for len(known) > 0 && known[0].at.Less(p) {
+		known = known[1:]
+	}
+	if len(known) > 0 && known[0].at == p {
+		info = entryInfo{messages: known[0].Messages, hash: known[0].Hash}
+	}
+	return info, known
+}
+
+// inspect parses an entry's metadata. A malformed entry counts as one message: it is delivered as it is, and the client
+// reports it.
+func (d *dispatcher) inspect(payload []byte) entryInfo {
+	var section entryformat.Section
+	var md entryformat.Metadata
+	info := entryInfo{messages: 1}
+	parsed := section.Parse(payload) == nil && md.Parse(section.Metadata) == nil // parseMetadata, without its call
+	if parsed {
+		info.messages, info.deliverAt, info.chunked = max(1, md.NumMessages), md.DeliverAt, md.Chunks > 1
+		info.marker = md.IsMarker
+	}
+	switch {
+	case info.chunked && d.kind == Shared && d.persistent:
+		info.chunk = newChunk(&md)
+	case d.keys == nil:
+	case parsed:
+		info.hash = d.keys.hasher.Hash(&md)
+	default:
+		info.hash = d.keys.hasher.None()
+	}
+	return info
+}
