@@ -46,12 +46,3 @@ func (r Reason) Text() string {
 		ReasonUnacked:             "all messages are delivered and not acknowledged",
 	}[r]
 }
-
-// The reasons for which a replicator's backlog does not shrink, besides those of any subscription.
-const (
-	ReasonPeerUnreachable Reason = "peerUnreachable"
-	ReasonPeerRefuses     Reason = "peerRefuses"
-	ReasonSchemaRefused   Reason = "schemaRefused"
-	ReasonPeerSlow        Reason = "peerSlow"
-	ReasonClusterSettings Reason = "clusterSettings"
-)

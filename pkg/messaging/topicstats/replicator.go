@@ -57,3 +57,12 @@ func (st *Replicator) Merge(o *Replicator) {
 	st.InboundConnection, st.OutboundConnection = common(st.InboundConnection, o.InboundConnection), common(st.OutboundConnection, o.OutboundConnection)
 	st.LastSourcePosition, st.Move = "", nil
 }
+
+// The reasons for which a replicator's backlog does not shrink, besides those of any subscription.
+const (
+	ReasonPeerUnreachable Reason = "peerUnreachable"
+	ReasonPeerRefuses     Reason = "peerRefuses"
+	ReasonSchemaRefused   Reason = "schemaRefused"
+	ReasonPeerSlow        Reason = "peerSlow"
+	ReasonClusterSettings Reason = "clusterSettings"
+)
