@@ -120,10 +120,15 @@ func TestCompactedKeysArriveBeforeTheLog(t *testing.T) {
 	testkit.WantLine(t, r.cli(r.fresh, 0, "migrate", "status", "acme/shop", "--wait-for", "finish", "--from", r.web[r.old], "--pause", "5ms"), "100%")
 	r.must(copyAll)
 	r.must(finish)
+	r.consumes(r.fresh, "prices", "audit", "1")
+
+	// Without retention, only a compaction keeps the keys once the subscriptions have passed them.
+	r.fresh.do("PUT persistent/%s/unload", prices)
+	r.fresh.put(false, "g=1")
+	r.fresh.do("POST persistent/%[1]s/subscription/audit/skip_all\nPOST persistent/%[1]s/trim", prices)
 	r.fresh.hasPrices("a:2 c:2 e:2 f:1 g:1")
 	r.fresh.compact()
 	r.fresh.hasPrices("a:2 c:2 e:2 f:1 g:1")
-	r.consumes(r.fresh, "prices", "audit", "1")
 }
 
 func TestKeysThatAreNotCopiedAreAGap(t *testing.T) {

@@ -98,7 +98,10 @@ func (c checker) checkConflicts(ns *namespace) {
 	}
 }
 
-const unreadableText = "A broker fails on a topic. Repair or delete it, or move the other namespaces first."
+const (
+	unreadableText = "A broker fails on a topic. Repair or delete it, or move the other namespaces first."
+	keepsKeyless   = "topicCompactionRetainNullKey"
+)
 
 func (c checker) checkPartitionConflicts(p *partition) {
 	if p.unreadable != nil {
@@ -108,6 +111,10 @@ func (c checker) checkPartitionConflicts(p *partition) {
 	if p.topic.namespace.state == cancelled && p.from.compacted() && p.to.internal.Entries > 0 {
 		const text = "Geminga has a compacted topic from a cancelled move, and would keep the keys that were deleted since. " +
 			"Delete it there."
+		c.found.add(Blocker, text, p.topic.String())
+	}
+	if p.from.hasCompaction() && c.pulsar.on(keepsKeyless) && !c.geminga.on(keepsKeyless) {
+		const text = "Pulsar's compaction keeps messages without a key, and Geminga's would remove them. Set " + keepsKeyless + "=true."
 		c.found.add(Blocker, text, p.topic.String())
 	}
 	if p.to.terminated() && !p.caughtUp {

@@ -44,6 +44,16 @@ func TestWhatAPlanFinds(t *testing.T) {
 	}
 }
 
+func TestACompactionThatWouldKeepLessIsABlocker(t *testing.T) {
+	p := arrivedPartition()
+	p.from.internal.Compacted.Entries = 1
+	for want, onGeminga := range map[string]bool{"": true, "blocker: Pulsar's compaction keeps messages without a key": false} {
+		c := checker{testNames, settings{keepsKeyless: true}, settings{keepsKeyless: onGeminga}, &Findings{}}
+		c.checkConflicts(p.topic.namespace)
+		wantFinding(t, want, *c.found, want)
+	}
+}
+
 func TestSizesThatDifferAreNamed(t *testing.T) {
 	const larger = "note: Pulsar takes larger messages than Geminga, and one of them would stop its topic's copy. "
 	for want, sizes := range map[string][2]int{

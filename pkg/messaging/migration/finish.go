@@ -39,6 +39,7 @@ func (j *Job) Finish(ctx context.Context, force bool) (e Ending, err error) {
 		func() error { return j.closeWayBack(ctx, open, force) },
 		func() error { return j.unlinkPulsar(ctx, all) },
 		func() error { return j.checkNothingCame(ctx, all, force) },
+		func() error { return j.compactOnGeminga(ctx, all) },
 		func() error { return j.release(ctx, all) },
 	}
 	if err := inTurn(steps); err != nil {

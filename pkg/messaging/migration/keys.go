@@ -24,12 +24,45 @@ const (
 	keysSent = "keysSent"
 )
 
+// hasCompaction is true from the start of a topic's first compaction on.
+func (v *view) hasCompaction() bool {
+	_, begun := v.internal.Cursors[naming.CompactionSubscription]
+	return begun || v.compacted()
+}
+
+// compactOnGeminga must come before the end of unlimited retention. Until then the keys are ordinary messages there, which go as
+// soon as the subscriptions have passed them.
+func (j *Job) compactOnGeminga(ctx context.Context, namespaces []*namespace) error {
+	parts := those(partitionsOf(namespaces...), func(p *partition) bool { return p.from.hasCompaction() && p.to.internal.Entries > 0 })
+	return each(ctx, j, "Compacting topics", parts, func(ctx context.Context, p *partition) error {
+		return j.geminga.failed("the compaction of "+p.name.String(), j.compact(ctx, p.name))
+	})
+}
+
+func (j *Job) compact(ctx context.Context, name naming.TopicName) error {
+	for start := true; ; {
+		if start {
+			if err := unless(http.StatusConflict, j.geminga.Compact(ctx, name)); err != nil {
+				return err
+			}
+		}
+		c, err := j.geminga.Compaction(ctx, name)
+		if err != nil || c.Status == "SUCCESS" {
+			return err
+		}
+		if c.Status == "ERROR" {
+			return errors.New(c.LastError)
+		}
+		start = c.Status != "RUNNING" // the topic has moved
+		if err := j.Pause(ctx); err != nil {
+			return err
+		}
+	}
+}
+
 // linkWithKeys is link for a namespace whose topics and subscriptions are on Geminga.
 func (j *Job) linkWithKeys(ctx context.Context, ns *namespace) error {
-	parts := slices.DeleteFunc(partitionsOf(ns), func(p *partition) bool {
-		_, begun := p.from.internal.Cursors[naming.CompactionSubscription]
-		return !begun && !p.from.compacted() && p.from.hold == nil
-	})
+	parts := those(partitionsOf(ns), func(p *partition) bool { return p.from.hasCompaction() || p.from.hold != nil })
 	if err := j.lookAt(ctx, parts); err != nil {
 		return err
 	}
