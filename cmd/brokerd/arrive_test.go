@@ -18,6 +18,7 @@ func TestSettingsArrive(t *testing.T) {
 		"journalDirectIO", "journalDirectory", "journalMaxSizeMB", "journalSyncData", "journalWriteTimeoutSeconds", "logFormat", "logLevel", "metadataStoreUrl",
 		"pprofEnabled", "standaloneBookies", "webServicePort", "adaptiveProcessorsEnabled",
 		"kafkaListeners", "kafkaAdvertisedListeners", "kafkaProtocolMap", "kafkaTenant", "kafkaNamespace",
+		"kafkaDefaultReplicationFactor",
 	}
 	others := map[string]string{ // than the default, where it is neither a number nor a truth
 		"allowAutoTopicCreationType": "partitioned", "brokerDeleteInactiveTopicsMode": "delete_when_subscriptions_caught_up",

@@ -18,6 +18,7 @@ import (
 	"geminga/pkg/frontend/admin"
 	"geminga/pkg/frontend/kafka"
 	"geminga/pkg/frontend/kafka/group"
+	"geminga/pkg/frontend/kafka/topicconfig"
 	"geminga/pkg/frontend/pulsar"
 	"geminga/pkg/messaging/naming"
 )
@@ -28,6 +29,7 @@ type kafkaSettings struct {
 	protocols             []string
 	tenant, namespace     string
 	groups                group.Options
+	replicationFactor     int
 }
 
 func (k *kafkaSettings) register(s *settings.Set) {
@@ -38,6 +40,8 @@ func (k *kafkaSettings) register(s *settings.Set) {
 	s.List(&k.protocols, "kafkaProtocolMap", "", "NAME:PROTOCOL,…: the security protocols of Kafka listeners with other names")
 	s.String(&k.tenant, "kafkaTenant", "public", "tenant of the topics that Kafka's clients name without one")
 	s.String(&k.namespace, "kafkaNamespace", "default", "their namespace")
+	s.Int(&k.replicationFactor, "kafkaDefaultReplicationFactor", 1, settings.Range{Min: 1, Max: topicconfig.MaxReplicationFactor},
+		"the factor that Kafka's clients are shown for a topic that was given none; the bookies decide the real one").In("replicas")
 	k.registerGroups(s)
 }
 
@@ -80,6 +84,7 @@ func (c *config) kafkaOptions() (o kafka.Options, err error) {
 	if o.Namespace, err = naming.ParseNamespaceName(k.tenant + "/" + k.namespace); err != nil {
 		return o, fmt.Errorf("%w: kafkaTenant and kafkaNamespace: %w", settings.ErrBadSetting, err)
 	}
+	o.ReplicationFactor = k.replicationFactor
 	o.Groups = k.groups
 	if err := o.Groups.Validate(); err != nil {
 		return o, fmt.Errorf("%w: the settings that begin with kafkaGroup: %w", settings.ErrBadSetting, err)

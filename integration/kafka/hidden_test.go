@@ -31,6 +31,9 @@ func TestNoRecordIsHidden(t *testing.T) {
 		"table-view":     (*groupSite).tableViewHidesNothing,
 		"active-segment": (*groupSite).activeSegmentIsNotCompacted,
 		"full-segment":   (*groupSite).fullSegmentsAreCompacted,
+		"trimmed-view":   (*groupSite).tableViewLeavesNoGaps,
+		"keyless":        (*groupSite).pulsarsKeylessMessagesStay,
+		"internal-name":  (*groupSite).internalNameIsNoTopic,
 		"chunks":         (*groupSite).chunksArriveAsOneRecord,
 		"encrypted":      (*groupSite).encryptedArrivesAsItIs,
 		"binary-header":  (*groupSite).binaryHeaderIsText,
@@ -55,6 +58,33 @@ func (s *groupSite) tableViewHidesNothing(topic string) {
 	if first := testkit.Must[pulsar.Message](s.t)(reader.Next(s.ctx())); string(first.Payload()) == "1" {
 		s.t.Error("Pulsar's reader of the compacted topic gets the old value")
 	}
+}
+
+// When retention has taken the log, a consumer must be told so, and not get what the table view has kept.
+func (s *groupSite) tableViewLeavesNoGaps(topic string) {
+	s.createWith(topic, "cleanup.policy=delete", "retention.bytes=1")
+	s.writeApart(topic, "a=1", "no key", "a=2")
+	s.writeApart(topic, "b="+strings.Repeat("x", 600<<10), "c="+strings.Repeat("x", 600<<10))
+	s.compactNow(topic + "-partition-0")
+	s.awaitStart(topic, 3)
+}
+
+func (s *groupSite) pulsarsKeylessMessagesStay(topic string) {
+	s.createWith(topic, "cleanup.policy=compact")
+	s.write(topic, "a=1")
+	s.send(pulsar.ProducerOptions{Topic: topic}, &pulsar.ProducerMessage{Payload: []byte("no key")})
+	s.write(topic, "a=2")
+	s.compactNow(topic + "-partition-0")
+	s.wantRecords("1:no key 2:a=2", s.readUntil(topic, 2))
+}
+
+func (s *groupSite) internalNameIsNoTopic(string) {
+	const name = "__consumer_offsets"
+	s.rest("PUT", inDefault+name+"/partitions", "1")
+	if found := testkit.Must[kadm.Metadata](s.t)(s.admin().Metadata(s.ctx(), name)).Topics[name]; found.Err == nil {
+		s.t.Errorf("Metadata shows %+v", found)
+	}
+	s.write("public/default/"+name, "a")
 }
 
 func (s *groupSite) activeSegmentIsNotCompacted(topic string) {

@@ -3,6 +3,7 @@ package kafka
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -25,6 +26,10 @@ func TestGroupsHoldMessages(t *testing.T) {
 		"closed":         (*groupSite).backlogStaysOnAClosedTopic,
 		"subscription":   (*groupSite).subscriptionDoesNotTakeTheBacklog,
 		"eviction":       (*groupSite).quotaEvictsTheBacklog,
+		"no-commit":      (*groupSite).groupWithoutOffsetsHolds,
+		"new-partition":  (*groupSite).otherPartitionsAreHeld,
+		"beyond-the-end": (*groupSite).offsetBeyondTheEndHolds,
+		"other-config":   (*groupSite).unrelatedConfigEndsNoHold,
 		"blocking-quota": (*groupSite).quotaRefusesProducers,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -98,6 +103,51 @@ func (s *groupSite) backlogStaysOnAClosedTopic(topic string) {
 	s.rest("PUT", inDefault+topic+"/unload", "")
 	s.awaitHousekeeping()
 	s.wantRecords("1:b 2:c", s.readUntil(topic, 2, kgo.ConsumerGroup(topic)))
+}
+
+// The member stops, or crashes, before its first commit.
+func (s *groupSite) groupWithoutOffsetsHolds(topic string) {
+	m := s.member(topic, topic)
+	s.awaitShares(1, m)
+	m.stop()
+	s.writeApart(topic, "a", "b", "c")
+	s.awaitHousekeeping()
+	s.wantRecords("0:a 1:b 2:c", s.readUntil(topic, 2, kgo.ConsumerGroup(topic), kgo.DisableAutoCommit()))
+	testkit.Must[kadm.DeleteGroupResponse](s.t)(s.admin().DeleteGroup(s.ctx(), topic))
+	s.writeApart(topic, "d")
+	testkit.AwaitTrue(s.t, "the backlog of the deleted group to go", func() bool {
+		start, _ := s.bounds(topic)
+		return start >= 3
+	})
+}
+
+// The group's clients choose their partitions themselves, and have not seen partition 0 yet.
+func (s *groupSite) otherPartitionsAreHeld(topic string) {
+	s.rest("POST", inDefault+topic+"/partitions", "2")
+	testkit.AllSucceed(s.t, s.commit(topic, topic, 1, 0))
+	s.writeApart(topic, "a", "b", "c")
+	s.awaitHousekeeping()
+	s.wantRecords("0:a 1:b 2:c", s.readUntil(topic, 2))
+}
+
+func (s *groupSite) offsetBeyondTheEndHolds(topic string) {
+	s.commitNow(topic, topic, 100)
+	s.writeApart(topic, "a", "b", "c")
+	s.awaitHousekeeping()
+	s.wantRecords("0:a 1:b 2:c", s.readUntil(topic, 2))
+}
+
+// A retention of 1 MiB would let the first record go.
+func (s *groupSite) unrelatedConfigEndsNoHold(topic string) {
+	s.rest("POST", inDefault+topic+"/retention", `{"retentionTimeInMinutes":1,"retentionSizeInMB":1}`)
+	s.commitNow(topic, topic, 0)
+	change := []kadm.AlterConfig{{Name: "max.message.bytes", Value: new("1000000")}}
+	testkit.AllSucceed(s.t, testkit.Must[kadm.AlterConfigsResponses](s.t)(s.admin().AlterTopicConfigs(s.ctx(), change, topic))[0].Err)
+	s.writeApart(topic, slices.Repeat([]string{strings.Repeat("x", 600<<10)}, 4)...)
+	s.awaitHousekeeping()
+	if start, _ := s.bounds(topic); start != 0 {
+		s.t.Errorf("the topic begins at offset %d", start)
+	}
 }
 
 func (s *groupSite) subscriptionDoesNotTakeTheBacklog(topic string) {

@@ -94,7 +94,11 @@ func TestAConsumerNoticesThatItsTopicIsAnother(t *testing.T) {
 // Terraform's provider replaces a topic whose replicas it does not count as it has asked.
 func TestTheReplicationFactorIsShownAsItWasGiven(t *testing.T) {
 	t.Parallel()
-	s := standaloneForGroups(t)
+	s := standaloneForGroups(t, "kafkaDefaultReplicationFactor=5")
+	s.createTopic("older")
+	if shown := testkit.Must[kadm.TopicDetails](t)(s.admin().ListTopics(s.ctx(), "older"))["older"].Partitions[0]; len(shown.Replicas) != 5 {
+		t.Errorf("a topic without a factor has the partition %+v", shown)
+	}
 	want := func(n int) {
 		t.Helper()
 		for _, p := range testkit.Must[kadm.TopicDetails](t)(s.admin().ListTopics(s.ctx(), "t"))["t"].Partitions {

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -77,6 +78,9 @@ func (w *world) produceByKafka(p *partition, producer *kmsg.InitProducerIDRespon
 	var batch []kafkatest.Record
 	for range 1 + w.random.IntN(3) {
 		r := w.newRecord(p, txn, 1)
+		if p.topic.compacts {
+			r.key = cmp.Or(r.key, "a")
+		}
 		k := kafkatest.Record{Timestamp: time.Now().UnixMilli(), Value: []byte(r.value)}
 		if r.key != "" {
 			k.Key = []byte(r.key)
@@ -159,8 +163,13 @@ func (w *world) readByKafka(t *topic, r *reader) {
 	if r.kind == group {
 		w.heartbeat(c, t, r, -1)
 	}
-	if slices.ContainsFunc(r.places, func(at *place) bool { return at.offset >= 0 }) {
+	if r.kind == group || slices.ContainsFunc(r.places, func(at *place) bool { return at.offset >= 0 }) {
 		r.active = time.Now()
+		for _, p := range t.partitions {
+			if at := r.places[p.index]; r.kind != ownOffsets && !at.holds {
+				at.beginHolding(p, nil)
+			}
+		}
 	}
 	w.applyRules()
 }

@@ -88,7 +88,7 @@ type reader struct {
 	kind   readerKind
 	name   string
 	places []*place // by partition
-	// active is when a group last had a member or a commit, and zero if it has no offsets.
+	// active is when a group last had a member or a commit, and zero if it has had neither.
 	active time.Time
 }
 
@@ -147,7 +147,7 @@ func (w *world) applyRules() {
 				r.retained = r.retained && !r.olderThan(keeps)
 			}
 			if t.compacts {
-				p.compact(func(r *record) bool { return r.olderThan(t.segment) })
+				p.compact(p.mayBeInClosedSegment)
 			}
 		}
 		for _, r := range t.readers {
@@ -163,7 +163,7 @@ func (r *reader) applyRules(t *topic, kafkasRetention bool) {
 			at.holds, at.offset = false, -1
 		}
 		for held := range at.held {
-			withoutOffset := r.kind == group && at.offset < 0 && held.olderThan(offsetsRetention)
+			withoutOffset := r.kind != subscription && at.offset < 0 && held.olderThan(offsetsRetention)
 			if expired || withoutOffset || r.kind != subscription && kafkasRetention || t.ttl > 0 && held.olderThan(t.ttl) {
 				delete(at.held, held)
 			}
@@ -171,11 +171,19 @@ func (r *reader) applyRules(t *topic, kafkasRetention bool) {
 	}
 }
 
-// compact hides the records that have a later one with their key. If the first of them is due, its segment may hold the others too.
+// mayBeInClosedSegment reports that a segment which has run out of time can hold a record. Any earlier record may have begun one.
+func (p *partition) mayBeInClosedSegment(r *record) bool {
+	segment := p.topic.segment
+	return slices.ContainsFunc(p.records[:r.number+1], func(first *record) bool {
+		return first.olderThan(segment) && r.stored.Sub(first.stored) <= segment+early
+	})
+}
+
+// compact hides the records that are due, and have a later one with their key.
 func (p *partition) compact(due func(*record) bool) {
 	latest := map[string]*record{}
 	for _, r := range p.records {
-		if !r.is(committed) {
+		if !r.is(committed) || r.key == "" {
 			continue
 		}
 		if earlier := latest[r.key]; earlier != nil && due(earlier) {
@@ -271,7 +279,7 @@ func (p *partition) remove(before int, fromSubscriptions bool) {
 func (w *world) newRecord(p *partition, txn *transaction, chunks int) *record {
 	w.serial++
 	r := &record{value: strings.Repeat(fmt.Sprintf("r%05d", w.serial), chunks), offset: -1, txn: txn}
-	if p.topic.compacts || !w.oneIn(4) {
+	if !w.oneIn(4) {
 		r.key = pick(w, "a", "b", "c")
 	}
 	return r

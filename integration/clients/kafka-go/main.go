@@ -164,8 +164,8 @@ func readsAndRests(topic string, values ...string) func(context.Context, *fixtur
 		if m, err := reader.ReadMessage(ctx); !errors.Is(err, context.DeadlineExceeded) {
 			panic(fmt.Sprintf("after the last value: %q at offset %d, error %v", m.Value, m.Offset, err))
 		}
-		if stats := reader.Stats(); stats.Fetches > 20 {
-			panic(fmt.Sprintf("%d fetches in two seconds", stats.Fetches))
+		if stats := reader.Stats(); stats.Fetches > 20 || stats.Errors > 0 {
+			panic(fmt.Sprintf("%d fetches and %d errors in two seconds", stats.Fetches, stats.Errors))
 		}
 		ok(reader.Close())
 	}

@@ -16,16 +16,13 @@ const (
 	txnKeys  = 1000
 )
 
-// Position is a group's part in one topic. It has offsets, members, or both.
+// Position is a group's part in one topic. It may have neither offsets nor members, if members have subscribed to the topic.
 type Position struct {
 	Group, Topic string
 	TopicID      [16]byte        // of the offsets
 	Offsets      map[int32]int64 // by partition
 	Committed    time.Time       // of the latest offset
 	Members      []kafkareaders.Member
-	// Assigned says that the group has never had members. Its clients choose their partitions themselves, so it needs only those
-	// in which it has offsets.
-	Assigned bool
 }
 
 // Store is blocking access to the metadata. Commit also returns the error of an outcome.

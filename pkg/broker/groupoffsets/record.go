@@ -30,9 +30,8 @@ const (
 // record is the value of a key.
 type record struct {
 	offsets                            // in the topic that has had the latest commit
-	Others          []offsets          `json:"others,omitempty"`   // in other topics of this name
-	Members         map[string]members `json:"members,omitempty"`  // of the groups that have any
-	Assigned        []string           `json:"assigned,omitempty"` // the groups with Position.Assigned, sorted
+	Others          []offsets          `json:"others,omitempty"`  // in other topics of this name
+	Members         map[string]members `json:"members,omitempty"` // of the groups that have any, or no offsets
 	RetentionMillis int64              `json:"retentionMillis,omitempty"`
 }
 
@@ -55,11 +54,8 @@ func newRecord(positions []Position, retention time.Duration) *record {
 	r := &record{Members: map[string]members{}, RetentionMillis: retention.Milliseconds()}
 	var topics []offsets
 	for _, at := range positions {
-		if len(at.Members) > 0 {
+		if len(at.Members) > 0 || len(at.Offsets) == 0 {
 			r.Members[at.Group] = listMembers(at.Members)
-		}
-		if at.Assigned {
-			r.Assigned = append(r.Assigned, at.Group)
 		}
 		if len(at.Offsets) == 0 {
 			continue
@@ -71,7 +67,6 @@ func newRecord(positions []Position, retention time.Duration) *record {
 		}
 		topics[i].Groups[at.Group] = at.Offsets
 	}
-	slices.Sort(r.Assigned)
 	if len(topics) > 0 {
 		r.offsets, r.Others = topics[0], topics[1:]
 	}
@@ -124,7 +119,7 @@ func (r *record) merged() *record {
 	}
 	merged := &record{
 		offsets: lowest(r.offsets), Members: map[string]members{withMembers: all},
-		Assigned: []string{withOffsets}, RetentionMillis: r.RetentionMillis,
+		RetentionMillis: r.RetentionMillis,
 	}
 	for _, o := range r.Others {
 		merged.Others = append(merged.Others, lowest(o))
@@ -143,13 +138,12 @@ func (r *record) appendGroups(all []kafkareaders.Group, topicID []byte, partitio
 			continue
 		}
 		for id, byPartition := range topic.Groups {
-			_, assigned := slices.BinarySearch(r.Assigned, id)
 			earlier, listed := committed[id]
 			if offset, ok := byPartition[partition]; ok && offset >= 0 {
 				if !listed || earlier == kafkareaders.NoOffset || offset < earlier {
 					committed[id] = offset
 				}
-			} else if !listed && !assigned {
+			} else if !listed {
 				committed[id] = kafkareaders.NoOffset
 			}
 		}

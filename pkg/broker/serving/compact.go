@@ -61,6 +61,7 @@ type compactionBounds struct {
 	limit     ledger.Position // nothing after it is compacted
 	retention time.Duration   // see topic.Options.CompactedRetention
 	expired   ledger.Position // all up to it is older than that
+	keyless   bool            // messages without a key stay, whatever the broker's setting
 	excess    int64           // so many bytes of the oldest entries go
 }
 
@@ -72,6 +73,7 @@ func (lt *Loaded) compact(limit func() ledger.Position) error {
 	}
 	ts := lt.topics
 	bounds := compactionBounds{limit: limit(), retention: lt.Topic.CompactedRetention(), excess: lt.Topic.Compaction().Excess()}
+	bounds.keyless = lt.Topic.CompactsForKafka() // only Pulsar's producers can have written them, and have got no error
 	if bounds.retention > 0 {
 		bounds.expired = log.CompactedAgo(bounds.retention)
 	}
@@ -99,7 +101,7 @@ func (lt *Loaded) compactInRounds(log *managedledger.ManagedLedger, b compaction
 	}
 	o, last := &lt.topics.opts.Compaction, log.LastConfirmed()
 	for tries := 1; ; {
-		keys := compaction.New(o.KeepKeyless, cmp.Or(o.keysPerRound, compaction.KeysPerRound))
+		keys := compaction.New(o.KeepKeyless || b.keyless, cmp.Or(o.keysPerRound, compaction.KeysPerRound))
 		if b.retention > 0 {
 			keys.RemoveStoredBefore(time.Now().Add(-b.retention).UnixMilli(), b.expired)
 		}

@@ -24,7 +24,7 @@ func due(r *serving.SweepRules, s *topic.Summary, sinceVisit time.Duration, now 
 
 // groupsDue reports that Kafka's groups ask for something else than when the topic was closed.
 func groupsDue(r *serving.SweepRules, s *topic.Summary) bool {
-	return s.Bytes > 0 && kafkareaders.ClaimOf(r.Groups, r.Backlog.ForKafka()) != s.Kafka.Claim
+	return s.Bytes > 0 && kafkareaders.ClaimOf(r.Groups, s.Kafka.End, r.Backlog.ForKafka()) != s.Kafka.Claim
 }
 
 // replicationDue reports that the topic has messages to send, or a replicator too many.

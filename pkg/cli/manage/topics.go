@@ -226,8 +226,8 @@ func compactTopic(ctx context.Context, c session.Call) error {
 		return err
 	}
 	err = c.Confirm(ctx, func() ([]string, error) {
-		return []string{"This compacts " + describeTopic(t) + ". Kafka's consumers, and others that read compacted,",
-			"then get only the latest message of each key, and by default none without a key."}, nil
+		return []string{"This compacts " + describeTopic(t) + ". Consumers that read compacted then get only the latest",
+			"message of each key, and by default none without a key. Kafka's do so with cleanup.policy=compact."}, nil
 	})
 	if err != nil {
 		return err

@@ -71,17 +71,22 @@ func (c *conn) createTopic(ctx context.Context, t *kmsg.CreateTopicsRequestTopic
 			out.TopicID = info.ID()
 		}
 	}
-	out.NumPartitions, out.ReplicationFactor = int32(partitions), topicconfig.ReplicationFactor(&made.Own)
+	out.NumPartitions, out.ReplicationFactor = int32(partitions), topicconfig.ReplicationFactor(&made.Own, c.front.own.ReplicationFactor)
 	for _, e := range made.Entries() {
 		out.Configs = append(out.Configs, kmsg.CreateTopicsResponseTopicConfig{Name: e.Name, Value: &e.Value, Source: int8(e.Source)})
 	}
 	return nil
 }
 
+// errInternalTopic refuses one of internalTopicNames. A tool that read such a topic would find it empty, and report that all is well.
+func errInternalTopic(name string) error {
+	return fmt.Errorf("%w: %s is one of Kafka's internal topics, which this cluster does not have", naming.ErrBadTopicName, name)
+}
+
 // checkNewName applies Kafka's rules. Topics that Pulsar's clients have made may have other names.
 func checkNewName(name naming.TopicName) error {
-	if slices.Contains(internalTopicNames, name.Local) { // a tool that reads one would find it empty, and report that all is well
-		return fmt.Errorf("%w: %s is one of Kafka's internal topics, which this cluster does not have", naming.ErrBadTopicName, name.Local)
+	if slices.Contains(internalTopicNames, name.Local) {
+		return errInternalTopic(name.Local)
 	}
 	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 	if n := name.Local; n == "." || n == ".." || len(n) > maxTopicName || strings.Trim(n, allowed) != "" {

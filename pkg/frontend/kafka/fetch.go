@@ -35,6 +35,7 @@ type fetched struct {
 }
 
 type fetchedPartition struct {
+	asked              int64 // the offset in the request
 	reader             *partitionReader
 	offset             int64 // the next to read
 	limit              int
@@ -59,7 +60,7 @@ func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Resp
 		for _, p := range t.Partitions {
 			keys = append(keys, partitionKey{refIn(req.Version >= 13, t.Topic, t.TopicID), p.Partition})
 			f.partitions = append(f.partitions, fetchedPartition{
-				offset: p.FetchOffset, limit: int(p.PartitionMaxBytes), start: -1, stable: -1, end: -1, committed: req.IsolationLevel == readCommitted,
+				asked: p.FetchOffset, offset: p.FetchOffset, limit: int(p.PartitionMaxBytes), start: -1, stable: -1, end: -1, committed: req.IsolationLevel == readCommitted,
 			})
 		}
 	}
@@ -78,7 +79,11 @@ func handleFetch(ctx context.Context, c *conn, req *kmsg.FetchRequest) kmsg.Resp
 	}
 	confirmOwner, now := c.front.confirmOwner(ctx), time.Now()
 	for i := range f.partitions {
-		f.partitions[i].finish(c, confirmOwner, now)
+		p := &f.partitions[i]
+		p.finish(c, confirmOwner, now)
+		if f.showsMarkers && p.err == nil && len(p.batches) == 0 && p.offset == p.end {
+			p.stable, p.end = p.asked, p.asked // this client takes an answer without records for an error, unless it is at the end
+		}
 	}
 	return f
 }

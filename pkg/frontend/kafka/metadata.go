@@ -108,7 +108,7 @@ func (f *Frontend) metadataOf(ctx context.Context, t namedTopic, leaders leaders
 		return out
 	}
 	out.TopicID = f.ids.add(t.info)
-	factor := topicconfig.ReplicationFactor(&policies)
+	factor := topicconfig.ReplicationFactor(&policies, f.own.ReplicationFactor)
 	for i := range int32(partitionCount(t.info)) {
 		p := kmsg.NewMetadataResponseTopicPartition()
 		p.Partition, p.Leader, p.ErrorCode = i, -1, codeLeaderNotAvailable

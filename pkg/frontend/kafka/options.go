@@ -17,6 +17,8 @@ type Options struct {
 	Groups    group.Options
 	// ClusterID returns what Metadata calls the cluster. It may wait to learn that, and is empty if it cannot.
 	ClusterID func(context.Context) string
+	// ReplicationFactor is shown for the topics that were given none.
+	ReplicationFactor int
 	// Topics returns what deletes and grows topics for this broker.
 	Topics func(*broker.Core) TopicAdmin
 }

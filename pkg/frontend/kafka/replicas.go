@@ -80,7 +80,7 @@ func (c *conn) changeFactor(ctx context.Context, t *kmsg.AlterPartitionAssignmen
 	policies := c.front.core.Catalog.Policies
 	own, _, err := policies.PoliciesOfTopic(ctx, info.Name)
 	switch {
-	case err != nil, factor == 0, factor == int(topicconfig.ReplicationFactor(&own)):
+	case err != nil, factor == 0, factor == int(topicconfig.ReplicationFactor(&own, c.front.own.ReplicationFactor)):
 		return err
 	case !mayChange:
 		return fmt.Errorf("%w, and the request forbids to change it", errBadReplication)

@@ -23,6 +23,9 @@ const metadataPatience = 5 * time.Second
 
 // topicName translates what a client calls a topic: t, tenant/namespace/t, or the full name.
 func (f *Frontend) topicName(name string) (naming.TopicName, error) {
+	if slices.Contains(internalTopicNames, name) { // a topic that Pulsar's clients have named so is reached by its full name
+		return naming.TopicName{}, errInternalTopic(name)
+	}
 	if !strings.Contains(name, "/") {
 		name = f.own.Namespace.String() + "/" + name
 	}
@@ -35,7 +38,7 @@ func (f *Frontend) topicName(name string) (naming.TopicName, error) {
 
 // kafkaName is the reverse of topicName, in the shortest form.
 func (f *Frontend) kafkaName(name naming.TopicName) string {
-	if name.NamespaceName() == f.own.Namespace && !strings.Contains(name.Local, "/") {
+	if name.NamespaceName() == f.own.Namespace && !strings.Contains(name.Local, "/") && !slices.Contains(internalTopicNames, name.Local) {
 		return name.Local
 	}
 	return name.NamespaceName().String() + "/" + name.Local

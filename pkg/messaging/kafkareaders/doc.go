@@ -10,7 +10,7 @@
 //
 //   - Nothing from a group's committed offset on is trimmed, except by Rules.MaxAge and Rules.MaxBytes. If the groups cannot be
 //     confirmed, nothing is trimmed at all.
-//   - A group that subscribes to the topic, and has no offset in this partition, keeps every message for Group.Retention.
+//   - A group that has used the topic, and has no valid offset in this partition, keeps every message for Group.Retention.
 //   - A fetcher keeps what it has not got yet, while it is connected and has fetched in the last ten minutes. When the topic closes
 //     under fetchers, or its owner dies, nothing is trimmed in the first minute of the next opening.
 //   - A reader that keeps the last chunk of a message keeps all its chunks.

@@ -22,14 +22,14 @@ type Claim struct {
 	Rules       Rules         `json:"rules,omitzero"`
 }
 
-// ClaimOf returns the zero Claim if the groups keep nothing.
-func ClaimOf(groups []Group, rules Rules) Claim {
+// ClaimOf returns the zero Claim if the groups keep nothing. An offset beyond the end counts as none, because its consumer will be reset.
+func ClaimOf(groups []Group, end int64, rules Rules) Claim {
 	if len(groups) == 0 || rules.Ignored {
 		return Claim{}
 	}
 	c := Claim{Any: true, Lowest: nobody, Rules: rules}
 	for _, g := range groups {
-		if g.Offset == NoOffset {
+		if g.Offset == NoOffset || g.Offset > end {
 			c.Uncommitted = max(c.Uncommitted, g.Retention)
 		} else {
 			c.Lowest = min(c.Lowest, g.Offset)
@@ -38,7 +38,14 @@ func ClaimOf(groups []Group, rules Rules) Claim {
 	return c
 }
 
-func (s *Set) claim() Claim { return ClaimOf(s.groups(), s.env.Rules()) }
+func (s *Set) claim() Claim { return ClaimOf(s.groups(), s.end(), s.env.Rules()) }
+
+func (s *Set) end() int64 {
+	if s.log == nil {
+		return nobody
+	}
+	return s.env.End()
+}
 
 // asksMoreThan reports that c may keep a message that other does not.
 func (c Claim) asksMoreThan(other Claim) bool {

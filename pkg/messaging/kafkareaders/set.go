@@ -49,6 +49,8 @@ type Env struct {
 	Managed *managedledger.ManagedLedger
 	Groups  Groups // nil: there are none
 	Rules   func() Rules
+	// End returns the offset that the next message will get.
+	End func() int64
 	// EndOfMessages returns the offset that a group commits when it has read everything.
 	EndOfMessages func() int64
 }

@@ -8,6 +8,7 @@ type Summary struct {
 	TopicID []byte `json:"topicId,omitempty"`
 	// Claim is what the groups asked for when the topic last decided what to trim.
 	Claim    Claim `json:"claim,omitzero"`
+	End      int64 `json:"end,omitempty"`      // see ClaimOf
 	Released int64 `json:"released,omitempty"` // see Lag
 	// ReturnBy is the time, in ms since 1970, until which fetchers may come back. With Fetched it counts from the next opening.
 	ReturnBy int64 `json:"returnBy,omitempty"`
@@ -30,7 +31,7 @@ func (s *Set) Resume(before *Summary) {
 
 // Summary returns the summary, without the topic's id.
 func (s *Set) Summary() Summary {
-	summary := Summary{Claim: s.last.claim, Released: s.released, Fetched: s.Fetchers.lowest() != nobody}
+	summary := Summary{Claim: s.last.claim, End: s.end(), Released: s.released, Fetched: s.Fetchers.lowest() != nobody}
 	if !s.last.known {
 		summary.Claim = s.claim()
 	}

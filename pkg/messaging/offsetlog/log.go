@@ -44,8 +44,8 @@ type Log struct {
 	oldest  atomic.Pointer[oldestEntry]
 	used    atomic.Bool
 
-	compacts atomic.Bool // see SetCompacts
-	trimmed  atomic.Pointer[trimmedCount]
+	source  atomic.Uint32
+	trimmed atomic.Pointer[trimmedCount]
 
 	mu      sync.Mutex // guards the three below
 	tail    Tail
@@ -95,9 +95,18 @@ func ScanOn(m *managedledger.ManagedLedger, exec *executor.Executor) numbering.S
 // Earlier returns the offsets of the entries in the log that do not carry theirs, or nil.
 func (l *Log) Earlier() *numbering.Table { return l.earlier }
 
-// SetCompacts says whether the topic has Kafka's cleanup.policy=compact. Only then do readers get the compacted form of entries that
-// the log still has.
-func (l *Log) SetCompacts(compacts bool) { l.compacts.Store(compacts) }
+// Source says what readers get of a topic that has a compacted ledger.
+type Source uint32
+
+// The sources.
+const (
+	LogFirst       Source = iota // the log, and before its start what the compacted ledger has
+	LogOnly                      // only the log, so that it has no gaps, and a reader that has missed something is told
+	CompactedFirst               // the compacted ledger, and after its end the log
+)
+
+// SetSource changes the source, which at first is LogFirst.
+func (l *Log) SetSource(s Source) { l.source.Store(uint32(s)) }
 
 // Executor returns where the callbacks run that do not run inline. It is a good place to convert entries.
 func (l *Log) Executor() *executor.Executor { return l.exec }

@@ -44,10 +44,10 @@ func (r *request) begin() {
 	if l.earlier != nil {
 		r.view.Number(l.earlier)
 	}
-	switch {
-	case r.inLog:
+	switch source := Source(l.source.Load()); {
+	case r.inLog || source == LogOnly:
 		r.view = r.view.Uncompacted()
-	case r.view.Compacted != nil && !l.compacts.Load():
+	case r.view.Compacted != nil && source == LogFirst:
 		r.preferLog()
 		return
 	}

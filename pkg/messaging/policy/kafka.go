@@ -22,6 +22,8 @@ type KafkaTopic struct {
 	RetentionSource   RetentionSource `json:"retentionSource,omitempty"`
 	// OwnsRetention is set only in policies in force. It says that the topic's retention or compaction is Kafka's own.
 	OwnsRetention bool `json:"-"`
+	// OnlyDeletes is set only in policies in force. It says that no compaction has ever been Kafka's, as far as is known.
+	OnlyDeletes bool `json:"-"`
 }
 
 // The configs that the broker reads from KafkaTopic.Configs.

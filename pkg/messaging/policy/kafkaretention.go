@@ -46,6 +46,7 @@ func (p Policies) WithOperatorsRetention(operators func() *Retention) Policies {
 		return p
 	}
 	k := *cmp.Or(p.Kafka, &KafkaTopic{})
+	k.OnlyDeletes = p.HasKafkasCleanupPolicy() && !k.NeedsKeys && !k.KeysExpire
 	p.Kafka, k.OwnsRetention = &k, k.NeedsKeys
 	cleanup, hasCleanup := k.Configs[ConfigCleanupPolicy]
 	deletes := !hasCleanup || cleanup != "" && cleanup != "compact"

@@ -7,8 +7,22 @@ import "math"
 //
 // A topic that was made without any config may have no Kafka policy. It is known by its policy for inactivity.
 func (p *Policies) IsKafkaTopic() bool {
-	ofKafka := InactiveTopics{Mode: WithoutSubscriptions, Seconds: math.MaxInt32}
-	return p.Kafka != nil || p.InactiveTopics != nil && *p.InactiveTopics == ofKafka
+	return p.Kafka != nil || p.staysForKafka()
+}
+
+func (p *Policies) staysForKafka() bool {
+	return p.InactiveTopics != nil && *p.InactiveTopics == InactiveTopics{Mode: WithoutSubscriptions, Seconds: math.MaxInt32}
+}
+
+// HasKafkasCleanupPolicy reports that a topic's own policies are those of one that a Kafka client has made, or that has been given
+// a cleanup.policy. On any other topic, Pulsar's compaction stands for that config.
+func (p *Policies) HasKafkasCleanupPolicy() bool {
+	if k := p.Kafka; k != nil {
+		if _, set := k.Configs[ConfigCleanupPolicy]; set || k.RetentionSource == RetentionOfCreation {
+			return true
+		}
+	}
+	return p.staysForKafka()
 }
 
 // KeepingKafkaTopic returns an edit after which a Kafka topic still is one, so that removing a policy moves no key to another

@@ -52,9 +52,13 @@ func (o *Options) with(n *Options) Options {
 	next.CompactionDelay = n.CompactionDelay
 	next.CompactedBytes = n.CompactedBytes
 	next.KafkaCompaction = n.KafkaCompaction
+	next.KafkaOnlyDeletes = n.KafkaOnlyDeletes
 	next.Segment = n.Segment
 	return next
 }
 
 // CompactedRetention returns the option of that name.
 func (t *Topic) CompactedRetention() time.Duration { return t.opts.CompactedRetention }
+
+// CompactsForKafka returns the option KafkaCompaction.
+func (t *Topic) CompactsForKafka() bool { return t.opts.KafkaCompaction }

@@ -137,8 +137,18 @@ func (t *Topic) applyKafkaOptions() {
 		t.managed.SetSegment(t.opts.Segment)
 	}
 	if t.offsets != nil {
-		t.offsets.log.SetCompacts(t.opts.KafkaCompaction)
+		t.offsets.log.SetSource(t.opts.sourceForKafka())
 	}
+}
+
+func (o *Options) sourceForKafka() offsetlog.Source {
+	switch {
+	case o.KafkaCompaction:
+		return offsetlog.CompactedFirst
+	case o.KafkaOnlyDeletes:
+		return offsetlog.LogOnly
+	}
+	return offsetlog.LogFirst
 }
 
 // note takes an entry that is stored, by this owner or an earlier one.

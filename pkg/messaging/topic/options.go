@@ -41,6 +41,8 @@ type Options struct {
 	// KafkaCompaction says that the topic has cleanup.policy=compact. Kafka's consumers then read the compacted form, and a compaction
 	// that nobody has asked for takes only whole segments.
 	KafkaCompaction bool
+	// KafkaOnlyDeletes says that the topic has cleanup.policy=delete. Kafka's consumers then get nothing from the compacted ledger.
+	KafkaOnlyDeletes bool
 	// Segment has Kafka's segment.bytes and segment.ms.
 	Segment managedledger.Segment
 }

@@ -25,6 +25,7 @@ func (t *Topic) setUpKafkaReaders() {
 	}
 	t.kafka = kafkareaders.New(kafkareaders.Env{
 		Exec: t.exec, Managed: t.managed, Groups: t.env.Groups, EndOfMessages: t.endOfMessages,
+		End:   func() int64 { return t.offsets.tail.End },
 		Rules: func() kafkareaders.Rules { return t.opts.Backlog.ForKafka() },
 	})
 }

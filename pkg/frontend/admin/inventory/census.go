@@ -122,14 +122,19 @@ func closedPart(name string, summary *topic.Summary, groups []kafkareaders.Group
 	return p
 }
 
-// closedGroups names the groups as the stats of an open topic do. Nobody reads a closed topic, so a group with a lag is stuck.
+// closedGroups names the groups as the stats of an open topic do. Nobody reads a closed topic, so a group with a lag is
+// stuck, unless it has members, which are about to open it.
 func closedGroups(groups []kafkareaders.GroupStats, subscriptions map[string]topic.SubscriptionSummary) (all []Subscription) {
 	for _, g := range groups {
 		s := Subscription{Name: g.ID, Type: typeKafka, Durable: true, Consumers: g.MemberCount, Backlog: g.Lag, BacklogAgeSeconds: -1, State: Empty}
 		if _, taken := subscriptions[s.Name]; taken {
 			s.Name += topicstats.GroupSuffix
 		}
-		if g.Lag > 0 {
+		switch {
+		case g.Lag == 0:
+		case g.MemberCount > 0:
+			s.State, s.Reason = Waiting, string(reasonNotCommitting)
+		default:
 			s.State, s.Reason = Stuck, string(topicstats.ReasonNoConsumers)
 		}
 		all = append(all, s)

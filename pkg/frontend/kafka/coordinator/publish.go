@@ -130,7 +130,7 @@ func asPublished(positions []group.Position) []groupoffsets.Position {
 	all := make([]groupoffsets.Position, len(positions))
 	for i, at := range positions {
 		all[i] = groupoffsets.Position{
-			Group: at.Group, Topic: at.Topic.Name, TopicID: at.Topic.ID, Offsets: at.Offsets, Committed: at.Committed, Assigned: at.Assigned,
+			Group: at.Group, Topic: at.Topic.Name, TopicID: at.Topic.ID, Offsets: at.Offsets, Committed: at.Committed,
 		}
 		for _, client := range at.Members {
 			all[i].Members = append(all[i].Members, kafkareaders.Member{ClientID: client.ID, Host: client.Host})

@@ -38,7 +38,7 @@ func TestWhatAGroupNeedsIsPublishedBeforeItsAnswer(t *testing.T) {
 		b, shows := w.broker(), w.board()
 		must(t, b.commit(outsider("g"), at("t", 0, 5), at("u", 0, 1)))
 		shows("t", 1, 0, " g=5")
-		shows("t", 1, 1, "") // its clients choose their partitions
+		shows("t", 1, 1, " g=-1")
 		must(t, b.commit(outsider("g"), at("t", 0, 9)))
 		shows("t", 1, 0, " g=5")
 		must(t, b.commit(outsider("g"), at("t", 0, 2)))
@@ -54,7 +54,7 @@ func TestWhatAGroupNeedsIsPublishedBeforeItsAnswer(t *testing.T) {
 		_, err := b.Leave(t.Context(), anybody, "g", []group.Member{m})
 		must(t, err)
 		shows("t", 1, 1, " g=-1")
-		shows("v", 1, 0, "")
+		shows("v", 1, 0, " g=-1")
 		shows("t", 2, 0, "") // a later topic of that name
 	})
 }

@@ -15,7 +15,7 @@
 //	consumers the consumer protocol                        consumers.go, consumers_heartbeat.go, assignors.go
 //	offsets   commits, their deletion and expiry           offsets.go
 //	pending   offsets in open transactions                 pending.go
-//	positions what topics keep for the groups              positions.go
+//	positions what topics keep for the groups              positions.go, subscribed.go
 //	records   what is stored, and its format               records.go
 //
 // Promises:

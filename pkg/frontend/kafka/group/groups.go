@@ -40,13 +40,14 @@ type group struct {
 	isConsumer bool      // the last member to join spoke the consumer protocol
 	changedAt  time.Time // see membersChanged; zero: it never had members
 	offsets    map[string]*topicOffsets
+	subscribed map[string]bool   // the topics that members subscribe to, or did; see subscribed.go
 	pending    map[int64]pending // by producer
 	scope      *Scope            // nil: to be computed
 	due        time.Time
 	revision   uint64 // see Groups.Revision
 }
 
-// keepEmptyFor is how long a group without members and offsets is still listed.
+// keepEmptyFor is how long a group without members, offsets and topics is still listed.
 const keepEmptyFor = 10 * time.Minute
 
 // New returns an empty set. newID makes the unique part of members' ids, which must be hard to guess.
@@ -59,6 +60,7 @@ func (s *Groups) getOrAdd(id string) *group {
 	g := s.byID[id]
 	if g == nil {
 		g = &group{set: s, id: id, offsets: map[string]*topicOffsets{}, pending: map[int64]pending{}, revision: 1}
+		g.subscribed = map[string]bool{}
 		g.classic = classic{group: g, members: map[string]*classicMember{}, pending: map[string]time.Time{}}
 		g.consumers = consumers{group: g, members: map[string]*consumer{}}
 		s.byID[id] = g
@@ -91,6 +93,9 @@ func (s *Groups) Resume(now time.Time) {
 	for _, g := range inOrder(s.byID) {
 		g.classic.resume(now)
 		g.consumers.resume(now)
+		for _, topic := range g.currentScope().subscribed { // an older build has not noted them
+			g.noteSubscribed(topic)
+		}
 		g.tick(now)
 	}
 }
@@ -113,7 +118,9 @@ func (g *group) tick(now time.Time) {
 	g.classic.tick(now)
 	g.consumers.tick(now)
 	g.expireOffsets(now)
-	if g.empty() && len(g.offsets)+len(g.pending) == 0 && len(g.classic.pending) == 0 && g.reached(now, g.changedAt.Add(keepEmptyFor)) {
+	g.expireSubscribed(now)
+	unused := g.empty() && len(g.offsets)+len(g.subscribed)+len(g.pending)+len(g.classic.pending) == 0
+	if unused && g.reached(now, g.changedAt.Add(keepEmptyFor)) {
 		g.remove()
 	}
 }

@@ -149,6 +149,9 @@ func (s *Groups) DeleteOffsets(now time.Time, id string, partitions map[string][
 		for _, p := range partitions[topic] {
 			g.deleteOffset(topic, p)
 		}
+		if g.offsets[topic] == nil {
+			g.forgetSubscribed(topic)
+		}
 	}
 	g.tickAt(now)
 	return subscribed, OK
@@ -177,6 +180,9 @@ func (s *Groups) ForgetTopic(now time.Time, topic TopicRef) {
 		if t := g.offsets[topic.Name]; t != nil && t.id == topic.ID {
 			for _, p := range slices.Sorted(maps.Keys(t.partitions)) {
 				g.deleteOffset(topic.Name, p)
+			}
+			if !g.subscribes(topic.Name) {
+				g.forgetSubscribed(topic.Name)
 			}
 			g.tickAt(now)
 		}

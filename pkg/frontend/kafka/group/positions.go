@@ -2,14 +2,13 @@ package group
 
 import "time"
 
-// Position is a group's part in one topic. It has offsets, members, or both.
+// Position is a group's part in one topic. It may have neither offsets nor members, if members have subscribed to the topic.
 type Position struct {
 	Group     string
 	Topic     TopicRef
 	Committed time.Time       // of the latest offset
 	Offsets   map[int32]int64 // by partition
 	Members   []Client        // those that subscribe to the topic, in the order of their ids
-	Assigned  bool            // the group has never had members
 }
 
 // Positions returns those of all groups, in no order, with the latest Revision.
@@ -19,7 +18,7 @@ func (s *Groups) Positions() (all []Position, revision uint64) {
 		for name, t := range g.offsets {
 			at := Position{
 				Group: g.id, Topic: TopicRef{name, t.id}, Offsets: make(map[int32]int64, len(t.partitions)),
-				Members: members[name], Assigned: g.changedAt.IsZero(),
+				Members: members[name],
 			}
 			for partition, c := range t.partitions {
 				at.Offsets[partition] = c.offset
@@ -29,9 +28,9 @@ func (s *Groups) Positions() (all []Position, revision uint64) {
 			}
 			all = append(all, at)
 		}
-		for name, clients := range members {
+		for name := range g.subscribed {
 			if g.offsets[name] == nil {
-				all = append(all, Position{Group: g.id, Topic: TopicRef{Name: name}, Members: clients})
+				all = append(all, Position{Group: g.id, Topic: TopicRef{Name: name}, Members: members[name]})
 			}
 		}
 	}

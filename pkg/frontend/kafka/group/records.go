@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"geminga/pkg/sys/recordcodec"
 )
@@ -50,6 +52,9 @@ func (s *Groups) Snapshot() []byte {
 			m.fields(c.begin(consumerPut, g.id))
 		}
 		g.eachOffset(func(topic string, id TopicID, partition int32, o committed) { c.offset(g.id, topic, id, partition, o) })
+		for _, topic := range slices.Sorted(maps.Keys(g.subscribed)) {
+			c.offsetRemoved(g.id, topic, subscribedPartition)
+		}
 		for _, p := range inOrder(g.pending) {
 			p.fields(c.begin(pendingPut, g.id))
 		}
@@ -107,6 +112,7 @@ func (g *group) apply(k kind, c *codec) {
 	case offsetRemoved:
 		c.partition(&name, &partition)
 		g.dropOffset(name, partition)
+		g.applySubscribed(name, partition)
 	case pendingPut:
 		var p pending
 		p.fields(c)
@@ -126,9 +132,19 @@ func (g *group) storeHeader() { g.header(g.set.changes.begin(groupHeader, g.id))
 
 func (g *group) storeMemberRemoved(id string) { g.set.changes.begin(memberRemoved, g.id).Text(&id) }
 
-func (c *classic) store(m *classicMember) { m.fields(c.set.changes.begin(classicMemberPut, c.id)) }
+func (c *classic) store(m *classicMember) {
+	m.fields(c.set.changes.begin(classicMemberPut, c.id))
+	for _, topic := range m.topics {
+		c.noteSubscribed(topic)
+	}
+}
 
-func (c *consumers) store(m *consumer) { m.fields(c.set.changes.begin(consumerPut, c.id)) }
+func (c *consumers) store(m *consumer) {
+	m.fields(c.set.changes.begin(consumerPut, c.id))
+	for _, topic := range m.topics {
+		c.noteSubscribed(topic.Name)
+	}
+}
 
 func (g *group) storePending(p pending) {
 	g.putPending(p)

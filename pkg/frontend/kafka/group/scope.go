@@ -7,7 +7,7 @@ import (
 
 // Scope is what decides who may use a group. Its lists are sorted.
 type Scope struct {
-	Topics []string // those that members subscribe to, and those with offsets
+	Topics []string // those that members subscribe to or did, and those with offsets
 	Roles  []string // of the members that name no topic, such as the workers of Kafka Connect
 
 	subscribed []string
@@ -49,6 +49,7 @@ func (g *group) currentScope() *Scope {
 			topics[o.Topic] = true
 		}
 	}
+	maps.Copy(topics, g.subscribed)
 	sc.Topics = sortedSet(slices.AppendSeq(slices.Collect(maps.Keys(topics)), maps.Keys(g.offsets)))
 	sc.Roles = sortedSet(sc.Roles)
 	g.scope = sc

@@ -27,16 +27,16 @@ func BatchRules(p *policy.Policies, now int64) (r kafkabatch.Rules) {
 	return r
 }
 
-// ReplicationFactor returns how many replicas a topic is shown with. One that was given no factor has enough for its
-// min.insync.replicas, so that tools do not take it for ill.
-func ReplicationFactor(p *policy.Policies) int16 {
+// ReplicationFactor returns how many replicas a topic is shown with. One that was given no factor has the default, and at least
+// enough for its min.insync.replicas, so that tools do not take it for ill.
+func ReplicationFactor(p *policy.Policies, byDefault int) int16 {
 	switch k := p.Kafka; {
 	case k == nil:
-		return 1
+		return int16(max(1, byDefault))
 	case k.ReplicationFactor > 0:
 		return k.ReplicationFactor
 	default:
-		return int16(min(k.Number(minInsyncReplicas, 1), MaxReplicationFactor))
+		return int16(min(max(k.Number(minInsyncReplicas, 1), int64(byDefault)), MaxReplicationFactor))
 	}
 }
 

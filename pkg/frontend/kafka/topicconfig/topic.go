@@ -156,7 +156,7 @@ func (t Topic) Configs() Configs {
 // compactsOnlyForPulsar reports a Kafka topic whose cleanup.policy lacks compact. A threshold set for Pulsar's table views does not
 // change that, since Kafka's consumers still get every record that the log has.
 func (t Topic) compactsOnlyForPulsar() bool {
-	return t.Own.IsKafkaTopic() && t.Own.CompactionThreshold != nil && (t.Own.Kafka == nil || !t.Own.Kafka.NeedsKeys)
+	return t.Own.HasKafkasCleanupPolicy() && t.Own.CompactionThreshold != nil && (t.Own.Kafka == nil || !t.Own.Kafka.NeedsKeys)
 }
 
 // inForce returns the configs that the policies of all levels amount to.
@@ -182,10 +182,22 @@ func (t Topic) With(next Configs) policy.Policies {
 		})
 	}
 	if changed(cleanupPolicy) || changed(segmentBytes) && before[cleanupPolicy] != "" {
-		p.CompactionThreshold = c.threshold()
+		p.CompactionThreshold = next.threshold()
 	}
 	old := *cmp.Or(t.Own.Kafka, &policy.KafkaTopic{})
+	// What only shows one of Pulsar's policies must not become Kafka's by a change of something else. Groups would stop holding.
+	for _, together := range [][]string{{cleanupPolicy}, {retentionMs, retentionBytes}} {
+		for _, name := range together {
+			if _, stored := old.Configs[name]; !stored && !changed(together...) {
+				delete(c, name)
+			}
+		}
+	}
+	if !t.Own.IsKafkaTopic() && p.Retention != nil {
+		old.RetentionSource = policy.RetentionOfPulsar
+	}
 	if changed(retentionMs, retentionBytes, cleanupPolicy) {
+		c.adopt(next, retentionMs, retentionBytes)
 		if old.RetentionSource != policy.RetentionOfCreation {
 			t.keepInheritedRetention(before, c)
 			old.RetentionSource = policy.RetentionOfUnknown
@@ -204,6 +216,15 @@ func (t Topic) With(next Configs) policy.Policies {
 		p.Kafka.RetentionSource, p.Kafka.ReplicationFactor = old.RetentionSource, old.ReplicationFactor
 	}
 	return p
+}
+
+// adopt takes some configs from others, where those have them.
+func (c Configs) adopt(others Configs, names ...string) {
+	for _, name := range names {
+		if value, set := others[name]; set {
+			c[name] = value
+		}
+	}
 }
 
 // keepInheritedRetention adds to next the half of the policy that the topic has inherited, unless that is to keep nothing.
