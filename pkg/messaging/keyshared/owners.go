@@ -34,7 +34,7 @@ func (o *Owners[C]) Reset(a Assignment) {
 
 // Join gives a consumer its hashes. ranges count only with Sticky. After an error nothing has changed.
 func (o *Owners[C]) Join(c *C, name string, ranges []Range) error {
-	if err := o.selector.join(c, name, ranges); err != nil {
+	if err := o.selector.Join(c, name, ranges); err != nil {
 		return err
 	}
 	o.consumers = append(o.consumers, c)
@@ -44,13 +44,13 @@ func (o *Owners[C]) Join(c *C, name string, ranges []Range) error {
 
 // Leave frees the hashes of a consumer that has joined.
 func (o *Owners[C]) Leave(c *C) {
-	o.selector.leave(c)
+	o.selector.Leave(c)
 	o.consumers = slices.DeleteFunc(o.consumers, func(other *C) bool { return other == c })
 	o.update()
 }
 
 func (o *Owners[C]) update() {
-	o.spans = o.selector.spans(o.spans[:0])
+	o.spans = o.selector.Spans(o.spans[:0])
 	o.index.build(o.spans)
 }
 

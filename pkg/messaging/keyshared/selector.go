@@ -12,9 +12,9 @@ import (
 // selector assigns the hashes to consumers, as Pulsar's StickyKeyConsumerSelector does. Only a consumer that has
 // joined leaves.
 type selector[C any] interface {
-	join(c *C, name string, ranges []Range) error
-	leave(c *C)
-	spans(dst space[C]) space[C]
+	Join(c *C, name string, ranges []Range) error
+	Leave(c *C)
+	Spans(dst space[C]) space[C]
 }
 
 // splitRanges gives a new consumer the lower half of the largest range. The range of one that leaves goes to its neighbour.
@@ -23,7 +23,7 @@ type splitRanges[C any] struct{ ranges space[C] }
 
 // The last range ends at keyHashes and not before, so that halves come out as clients expect: the first of two consumers
 // keeps (32768, 65536].
-func (s *splitRanges[C]) join(c *C, _ string, _ []Range) error {
+func (s *splitRanges[C]) Join(c *C, _ string, _ []Range) error {
 	if len(s.ranges) == 0 {
 		s.ranges = space[C]{{Hashes, c}}
 		return nil
@@ -43,7 +43,7 @@ func (s *splitRanges[C]) join(c *C, _ string, _ []Range) error {
 	return nil
 }
 
-func (s *splitRanges[C]) leave(c *C) {
+func (s *splitRanges[C]) Leave(c *C) {
 	i := slices.IndexFunc(s.ranges, func(r span[C]) bool { return r.owner == c })
 	switch {
 	case i < 0:
@@ -54,7 +54,7 @@ func (s *splitRanges[C]) leave(c *C) {
 	s.ranges = slices.Delete(s.ranges, i, i+1)
 }
 
-func (s *splitRanges[C]) spans(dst space[C]) space[C] {
+func (s *splitRanges[C]) Spans(dst space[C]) space[C] {
 	for _, r := range s.ranges {
 		dst = dst.add(r.end, r.owner)
 	}
@@ -77,7 +77,7 @@ type ringPoint[C any] struct {
 	name   string
 }
 
-func (r *hashRing[C]) join(c *C, name string, _ []Range) error {
+func (r *hashRing[C]) Join(c *C, name string, _ []Range) error {
 	used := map[int]bool{}
 	for _, p := range r.points {
 		if p.name == name {
@@ -104,11 +104,11 @@ func (r *hashRing[C]) join(c *C, name string, _ []Range) error {
 	return nil
 }
 
-func (r *hashRing[C]) leave(c *C) {
+func (r *hashRing[C]) Leave(c *C) {
 	r.points = slices.DeleteFunc(r.points, func(p ringPoint[C]) bool { return p.owner == c })
 }
 
-func (r *hashRing[C]) spans(dst space[C]) space[C] {
+func (r *hashRing[C]) Spans(dst space[C]) space[C] {
 	if len(r.points) == 0 {
 		return dst
 	}
@@ -127,7 +127,7 @@ type stickyRange[C any] struct {
 	name  string
 }
 
-func (s *stickyRanges[C]) join(c *C, name string, ranges []Range) error {
+func (s *stickyRanges[C]) Join(c *C, name string, ranges []Range) error {
 	if len(ranges) == 0 || len(ranges) > Hashes {
 		return fmt.Errorf("consumer %q names %d ranges of hashes: %w", name, len(ranges), refusal.ErrConsumerAssign)
 	}
@@ -149,11 +149,11 @@ func (s *stickyRanges[C]) join(c *C, name string, ranges []Range) error {
 	return nil
 }
 
-func (s *stickyRanges[C]) leave(c *C) {
+func (s *stickyRanges[C]) Leave(c *C) {
 	s.ranges = slices.DeleteFunc(s.ranges, func(r stickyRange[C]) bool { return r.owner == c })
 }
 
-func (s *stickyRanges[C]) spans(dst space[C]) space[C] {
+func (s *stickyRanges[C]) Spans(dst space[C]) space[C] {
 	for _, r := range s.ranges {
 		dst = dst.add(r.Start-1, nil).add(r.End, r.owner)
 	}

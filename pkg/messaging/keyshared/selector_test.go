@@ -80,7 +80,7 @@ func TestRingIsFair(t *testing.T) {
 
 func TestNoHashesLeft(t *testing.T) {
 	a := &splitRanges[consumer]{ranges: space[consumer]{{1, &consumer{}}, {2, &consumer{}}}}
-	if err := a.join(&consumer{}, "", nil); !errors.Is(err, refusal.ErrConsumerAssign) {
+	if err := a.Join(&consumer{}, "", nil); !errors.Is(err, refusal.ErrConsumerAssign) {
 		t.Errorf("%v, expected %v", err, refusal.ErrConsumerAssign)
 	}
 }

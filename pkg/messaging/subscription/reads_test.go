@@ -71,9 +71,11 @@ func TestDispatchRateDoesNotPoll(t *testing.T) {
 		for second := range 35 {
 			time.Sleep(time.Second / 2)
 			r.settle()
-			for len(came) < len(in.order) {
-				came = append(came, second)
-			}
+			r.on(func() { // A timer delivers next, and only the executor orders that after this look.
+				for len(came) < len(in.order) {
+					came = append(came, second)
+				}
+			})
 			time.Sleep(time.Second / 2)
 		}
 		r.settle()
