@@ -201,7 +201,7 @@ campaign.model: ## a broker under random clients of both protocols, policies, pa
 	$(GO) test ./pkg/model -timeout 120m -properties.seeds 300 $(ARGS)
 
 campaign.client: ## the broker's own client under random faults
-	$(GO) test ./pkg/messaging/client -run '^TestRandom' -client.seeds 2000 $(ARGS)
+	$(GO) test ./pkg/remote/client -run '^TestRandom' -client.seeds 2000 $(ARGS)
 
 campaign.mutations: ## put faults into the code one by one: each must make a property or the model fail
 	$(call tool,mutate) $(ARGS) pkg/messaging/subscription pkg/messaging/topic pkg/model

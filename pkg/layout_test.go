@@ -77,14 +77,11 @@ var layout = map[string]rules{
 	"frontend/restproducer":      {"authz client gateway health naming pulsarpb schema schemacodec textfile", false, true},
 	"frontend/websocket":         {"auth authz client gateway health naming pulsarpb", true, true},
 
-	"messaging/adminclient":   {"naming", false, false},
-	"messaging/client":        {"entryformat murmur3 naming protocol protoscan pulsarpb", true, true},
 	"messaging/compaction":    {"entryformat kafkabatch ledger pulsarpb", false, false},
 	"messaging/entryformat":   {"protoscan pulsarpb", false, false},
 	"messaging/idempotence":   {"", false, false},
 	"messaging/kafkabatch":    {"entryformat protoscan pulsarpb", false, false},
 	"messaging/managedledger": {"executor invariant ledger metadata naming series tracing", false, true},
-	"messaging/migration":     {"adminclient client entrycopy entryformat naming pulsarpb verification", true, true},
 	"messaging/naming":        {"", false, false},
 	"messaging/kafkareaders":  {"entryformat executor ledger managedledger offsetlog series", false, true},
 	"messaging/numbering":     {"entryformat ledger", false, true},
@@ -92,7 +89,6 @@ var layout = map[string]rules{
 	"messaging/pendingack":    {"ledger txn", false, false},
 	"messaging/policy":        {"schema", false, false},
 	"messaging/protocol":      {"protoscan pulsarpb", false, false},
-	"messaging/entrycopy":     {"entryformat kafkabatch protoscan", false, false},
 	"messaging/replication":   {"entrycopy entryformat ledger protoscan pulsarpb", false, false},
 	"messaging/schema":        {"metadata naming pulsarpb", false, true},
 	"messaging/dedup":         {"bounds entryformat ledger managedledger metadata refusal", false, false},
@@ -107,12 +103,16 @@ var layout = map[string]rules{
 	"messaging/txnbuffer":     {"ledger txn", false, true},
 	"messaging/schemacodec":   {"pulsarpb textfile", false, false},
 
-	"messaging/verification": {"adminclient client entrycopy entryformat naming pulsarpb", false, false},
-
 	"observe/health":    {"", true, false},
 	"observe/series":    {"", false, true},
 	"observe/telemetry": {"series textfile tracing", true, true},
 	"observe/tracing":   {"ledger", false, false},
+
+	"remote/adminclient":  {"naming", false, false},
+	"remote/client":       {"entryformat murmur3 naming protocol protoscan pulsarpb", true, true},
+	"remote/entrycopy":    {"entryformat kafkabatch protoscan", false, false},
+	"remote/migration":    {"adminclient client entrycopy entryformat naming pulsarpb verification", true, true},
+	"remote/verification": {"adminclient client entrycopy entryformat naming pulsarpb", false, false},
 
 	"security/auth":   {"textfile", true, true},
 	"security/authz":  {"auth naming policy", false, false},
@@ -266,7 +266,7 @@ func TestOnlyAFrontEndKnowsItsProtocol(t *testing.T) {
 	}
 	for name, r := range layout {
 		for imported := range strings.FieldsSeq(r.imports) {
-			if (name == "messaging/client" || name == "broker/replicator") && imported == "protocol" { // the other end of that protocol
+			if (name == "remote/client" || name == "broker/replicator") && imported == "protocol" { // the other end of that protocol
 				continue
 			}
 			if owner := owners[imported]; !strings.HasPrefix(name, owner) && !strings.HasPrefix(name, "testkit/") {

@@ -18,7 +18,7 @@ import (
 	"geminga/pkg/frontend/admin"
 	"geminga/pkg/frontend/restproducer"
 	"geminga/pkg/frontend/websocket"
-	"geminga/pkg/messaging/client"
+	"geminga/pkg/remote/client"
 	"geminga/pkg/security/auth"
 )
 

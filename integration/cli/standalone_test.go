@@ -19,7 +19,7 @@ import (
 
 	"geminga/integration/internal/harness"
 	"geminga/integration/internal/testkit"
-	"geminga/pkg/messaging/client"
+	"geminga/pkg/remote/client"
 	"geminga/rpc/pulsarpb"
 )
 

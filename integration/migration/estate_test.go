@@ -15,9 +15,9 @@ import (
 	"geminga/integration/internal/harness"
 	"geminga/integration/internal/realpulsar"
 	"geminga/integration/internal/testkit"
-	"geminga/pkg/messaging/adminclient"
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/remote/adminclient"
+	"geminga/pkg/remote/client"
 )
 
 // estate is a namespace that is moved by the commands, from a real Pulsar or from a Geminga that stands for one.

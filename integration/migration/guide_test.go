@@ -19,8 +19,8 @@ import (
 	"geminga/integration/internal/harness"
 	"geminga/integration/internal/realpulsar"
 	"geminga/integration/internal/testkit"
-	"geminga/pkg/messaging/adminclient"
-	"geminga/pkg/messaging/client"
+	"geminga/pkg/remote/adminclient"
+	"geminga/pkg/remote/client"
 )
 
 var (

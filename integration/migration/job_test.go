@@ -24,9 +24,9 @@ import (
 	"time"
 
 	"geminga/integration/internal/testkit"
-	"geminga/pkg/messaging/adminclient"
-	"geminga/pkg/messaging/client"
-	"geminga/pkg/messaging/migration"
+	"geminga/pkg/remote/adminclient"
+	"geminga/pkg/remote/client"
+	"geminga/pkg/remote/migration"
 )
 
 // rig is two Gemingas, of which "old" stands for Pulsar. A job reaches both through relays that watch it and can interrupt it.

@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"geminga/integration/internal/testkit"
-	"geminga/pkg/messaging/adminclient"
-	"geminga/pkg/messaging/client"
-	"geminga/pkg/messaging/migration"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/remote/adminclient"
+	"geminga/pkg/remote/client"
+	"geminga/pkg/remote/migration"
 	"geminga/rpc/pulsarpb"
 )
 

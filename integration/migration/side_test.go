@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"geminga/integration/internal/testkit"
-	"geminga/pkg/messaging/adminclient"
-	"geminga/pkg/messaging/client"
+	"geminga/pkg/remote/adminclient"
+	"geminga/pkg/remote/client"
 )
 
 // side is one of the two clusters.

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"geminga/integration/internal/testkit"
-	"geminga/pkg/messaging/adminclient"
-	"geminga/pkg/messaging/client"
+	"geminga/pkg/remote/adminclient"
+	"geminga/pkg/remote/client"
 	"geminga/rpc/pulsarpb"
 )
 

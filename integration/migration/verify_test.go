@@ -12,13 +12,13 @@ import (
 	"time"
 
 	"geminga/integration/internal/testkit"
-	"geminga/pkg/messaging/adminclient"
-	"geminga/pkg/messaging/client"
-	"geminga/pkg/messaging/entrycopy"
-	"geminga/pkg/messaging/migration"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/replication"
-	"geminga/pkg/messaging/verification"
+	"geminga/pkg/remote/adminclient"
+	"geminga/pkg/remote/client"
+	"geminga/pkg/remote/entrycopy"
+	"geminga/pkg/remote/migration"
+	"geminga/pkg/remote/verification"
 )
 
 var compared = flag.String("migration.verify", "", "numbers of messages for TestVerifyTime, separated by commas; none skips it")

@@ -10,8 +10,8 @@ import (
 	"github.com/apache/pulsar-client-go/pulsar"
 
 	"geminga/integration/internal/testkit"
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/replication"
+	"geminga/pkg/remote/client"
 	"geminga/rpc/pulsarpb"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/apache/pulsar-client-go/pulsar"
 	plog "github.com/apache/pulsar-client-go/pulsar/log"
 
-	"geminga/pkg/messaging/client"
+	"geminga/pkg/remote/client"
 	"geminga/rpc/pulsarpb"
 )
 

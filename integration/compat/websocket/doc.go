@@ -8,5 +8,5 @@
 //
 //	go test ./compat/websocket -record 127.0.0.1:6650 -record.http 127.0.0.1:8080
 //
-// This also runs pkg/messaging/client against that Pulsar. It creates namespaces public/sockets-*, and leaves them there.
+// This also runs pkg/remote/client against that Pulsar. It creates namespaces public/sockets-*, and leaves them there.
 package websocket

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/observe/health"
+	"geminga/pkg/remote/client"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/security/origin"

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/replication"
 	"geminga/pkg/messaging/schema"
+	"geminga/pkg/remote/client"
 	"geminga/rpc/pulsarpb"
 )
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"testing"
 
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/replication"
+	"geminga/pkg/remote/client"
 	"geminga/pkg/testkit/brokertest"
 )
 

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"net/http"
 
-	"geminga/pkg/messaging/adminclient"
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/remote/adminclient"
+	"geminga/pkg/remote/client"
 	"geminga/rpc/pulsarpb"
 )
 

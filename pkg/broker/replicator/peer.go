@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/remote/client"
 	"geminga/pkg/sys/jobs"
 	"geminga/rpc/pulsarpb"
 )

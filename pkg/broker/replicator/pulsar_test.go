@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/remote/client"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/rpc/pulsarpb"
 )

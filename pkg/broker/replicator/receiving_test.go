@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"geminga/pkg/broker/peerclients"
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/protocol"
 	"geminga/pkg/messaging/replication"
+	"geminga/pkg/remote/client"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/storage/metadata"

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"geminga/pkg/broker/catalog"
-	"geminga/pkg/messaging/adminclient"
-	"geminga/pkg/messaging/client"
+	"geminga/pkg/remote/adminclient"
+	"geminga/pkg/remote/client"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/certs"
 )

@@ -8,13 +8,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/replication"
 	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/observe/series"
+	"geminga/pkg/remote/client"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 )

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"geminga/pkg/frontend/admin/inventory"
-	"geminga/pkg/messaging/adminclient"
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/replication"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/remote/adminclient"
+	"geminga/pkg/remote/client"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/rpc/pulsarpb"

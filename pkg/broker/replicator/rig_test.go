@@ -21,9 +21,9 @@ import (
 	"time"
 
 	"geminga/pkg/frontend/admin"
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/protocol"
 	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/remote/client"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/brokertest"
 	"geminga/rpc/pulsarpb"

@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/protocol"
 	"geminga/pkg/messaging/replication"
+	"geminga/pkg/remote/client"
 	"geminga/pkg/storage/ledger"
 )
 

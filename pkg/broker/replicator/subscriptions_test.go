@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"geminga/pkg/messaging/client"
+	"geminga/pkg/remote/client"
 	"geminga/pkg/testkit/brokertest"
 )
 

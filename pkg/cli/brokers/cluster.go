@@ -10,9 +10,9 @@ import (
 
 	"geminga/pkg/cli/contexts"
 	"geminga/pkg/cli/session"
-	"geminga/pkg/messaging/adminclient"
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/remote/adminclient"
+	"geminga/pkg/remote/client"
 )
 
 // Cluster says how to reach one.

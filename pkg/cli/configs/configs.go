@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"geminga/pkg/cli/session"
-	"geminga/pkg/messaging/adminclient"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/remote/adminclient"
 )
 
 // Command returns the commands for configs.

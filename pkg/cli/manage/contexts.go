@@ -13,7 +13,7 @@ import (
 
 	"geminga/pkg/cli/contexts"
 	"geminga/pkg/cli/session"
-	"geminga/pkg/messaging/adminclient"
+	"geminga/pkg/remote/adminclient"
 	"geminga/pkg/sys/textfile"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/units"
-	"geminga/pkg/messaging/adminclient"
+	"geminga/pkg/remote/adminclient"
 )
 
 // Namespaces returns the commands for namespaces.

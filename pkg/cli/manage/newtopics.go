@@ -11,7 +11,7 @@ import (
 	"geminga/pkg/cli/configs"
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/units"
-	"geminga/pkg/messaging/adminclient"
+	"geminga/pkg/remote/adminclient"
 )
 
 const noLimit = -1

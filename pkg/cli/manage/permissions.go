@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"geminga/pkg/cli/session"
-	"geminga/pkg/messaging/adminclient"
+	"geminga/pkg/remote/adminclient"
 )
 
 // Permissions returns the commands for permissions.

@@ -12,8 +12,8 @@ import (
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/terminal"
 	"geminga/pkg/cli/units"
-	"geminga/pkg/messaging/adminclient"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/remote/adminclient"
 )
 
 // removal deletes namespaces, and the topics that they had when the user was asked. The broker's own forced deletion would also take

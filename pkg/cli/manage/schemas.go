@@ -16,8 +16,8 @@ import (
 
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/units"
-	"geminga/pkg/messaging/adminclient"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/remote/adminclient"
 	"geminga/pkg/sys/textfile"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/units"
-	"geminga/pkg/messaging/adminclient"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/remote/adminclient"
 )
 
 // Topics returns the commands for topics.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"geminga/pkg/messaging/client"
+	"geminga/pkg/remote/client"
 )
 
 // maxUnconfirmedWrites is how far printing may run ahead of the brokers' receipts.

@@ -10,9 +10,9 @@ import (
 
 	"geminga/pkg/cli/brokers"
 	"geminga/pkg/cli/session"
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/schemacodec"
+	"geminga/pkg/remote/client"
 	"geminga/pkg/sys/textfile"
 	"geminga/rpc/pulsarpb"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"geminga/pkg/cli/session"
-	"geminga/pkg/messaging/client"
+	"geminga/pkg/remote/client"
 	"geminga/rpc/pulsarpb"
 )
 

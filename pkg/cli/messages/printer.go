@@ -18,8 +18,8 @@ import (
 
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/units"
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/schemacodec"
+	"geminga/pkg/remote/client"
 	"geminga/rpc/pulsarpb"
 )
 

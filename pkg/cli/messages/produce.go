@@ -14,7 +14,7 @@ import (
 
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/units"
-	"geminga/pkg/messaging/client"
+	"geminga/pkg/remote/client"
 	"geminga/pkg/sys/textfile"
 	"geminga/rpc/pulsarpb"
 )

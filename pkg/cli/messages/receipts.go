@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"geminga/pkg/cli/units"
-	"geminga/pkg/messaging/client"
+	"geminga/pkg/remote/client"
 )
 
 // receipts counts what the brokers have answered. Messages go by their numbers in the input, from 1.

@@ -15,9 +15,9 @@ import (
 
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/units"
-	"geminga/pkg/messaging/adminclient"
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/remote/adminclient"
+	"geminga/pkg/remote/client"
 	"geminga/rpc/pulsarpb"
 )
 

@@ -8,8 +8,8 @@ import (
 	"geminga/pkg/cli/brokers"
 	"geminga/pkg/cli/contexts"
 	"geminga/pkg/cli/session"
-	"geminga/pkg/messaging/adminclient"
-	"geminga/pkg/messaging/migration"
+	"geminga/pkg/remote/adminclient"
+	"geminga/pkg/remote/migration"
 )
 
 // find reads a flag that names a cluster: by the URL of its admin REST, by a client.conf, or by a context.

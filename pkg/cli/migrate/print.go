@@ -7,7 +7,7 @@ import (
 
 	"geminga/pkg/cli/terminal"
 	"geminga/pkg/cli/units"
-	"geminga/pkg/messaging/migration"
+	"geminga/pkg/remote/migration"
 )
 
 func printPlan(out *terminal.Stream, plan migration.Plan) {

@@ -11,7 +11,7 @@ import (
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/terminal"
 	"geminga/pkg/cli/units"
-	"geminga/pkg/messaging/adminclient"
+	"geminga/pkg/remote/adminclient"
 )
 
 // Cluster returns the commands for the cluster as a whole.

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"geminga/pkg/cli/session"
-	"geminga/pkg/messaging/adminclient"
+	"geminga/pkg/remote/adminclient"
 	"geminga/pkg/sys/textfile"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"geminga/pkg/cli/session"
 	"geminga/pkg/cli/units"
-	"geminga/pkg/messaging/adminclient"
+	"geminga/pkg/remote/adminclient"
 )
 
 // Replication returns the commands that start, stop and watch it.

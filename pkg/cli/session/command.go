@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"geminga/pkg/cli/units"
-	"geminga/pkg/messaging/adminclient"
+	"geminga/pkg/remote/adminclient"
 )
 
 // Command returns a command whose arguments are checked and completed as its usage says: "skip TOPIC SUBSCRIPTION COUNT",

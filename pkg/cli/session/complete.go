@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"geminga/pkg/cli/terminal"
-	"geminga/pkg/messaging/adminclient"
+	"geminga/pkg/remote/adminclient"
 )
 
 // A person waits at the prompt.

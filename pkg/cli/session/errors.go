@@ -14,7 +14,7 @@ import (
 	"syscall"
 
 	"geminga/pkg/cli/terminal"
-	"geminga/pkg/messaging/adminclient"
+	"geminga/pkg/remote/adminclient"
 )
 
 // Code is an exit code. Scripts depend on the numbers.

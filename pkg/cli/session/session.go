@@ -15,7 +15,7 @@ import (
 	"geminga/pkg/cli/contexts"
 	"geminga/pkg/cli/terminal"
 	"geminga/pkg/cli/units"
-	"geminga/pkg/messaging/adminclient"
+	"geminga/pkg/remote/adminclient"
 )
 
 // Process is the world that a command runs in.

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"geminga/pkg/cli/units"
-	"geminga/pkg/messaging/adminclient"
+	"geminga/pkg/remote/adminclient"
 )
 
 // TopicOrderTable has the broker's name for each value of --sort.

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"geminga/pkg/cli/contexts"
-	"geminga/pkg/messaging/adminclient"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/remote/adminclient"
 )
 
 // Flags choose a cluster, or change a part of the way to it.

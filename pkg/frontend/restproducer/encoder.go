@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"geminga/pkg/broker/gateway"
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/schema"
 	"geminga/pkg/messaging/schemacodec"
+	"geminga/pkg/remote/client"
 	"geminga/rpc/pulsarpb"
 )
 

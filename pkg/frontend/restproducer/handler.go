@@ -15,9 +15,9 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"geminga/pkg/broker/gateway"
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/observe/health"
+	"geminga/pkg/remote/client"
 	"geminga/pkg/security/authz"
 )
 

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"testing"
 
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/policy"
+	"geminga/pkg/remote/client"
 	"geminga/pkg/testkit/gatewaytest"
 )
 

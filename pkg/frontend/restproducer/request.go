@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"geminga/pkg/broker/gateway"
-	"geminga/pkg/messaging/client"
+	"geminga/pkg/remote/client"
 	"geminga/pkg/sys/textfile"
 )
 

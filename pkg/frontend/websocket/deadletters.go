@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"geminga/pkg/broker/gateway"
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/remote/client"
 	"geminga/rpc/pulsarpb"
 )
 

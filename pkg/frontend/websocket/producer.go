@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"geminga/pkg/broker/gateway"
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/remote/client"
 	"geminga/pkg/security/authz"
 	"geminga/rpc/pulsarpb"
 )

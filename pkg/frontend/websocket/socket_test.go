@@ -14,7 +14,7 @@ import (
 
 	ws "github.com/coder/websocket"
 
-	"geminga/pkg/messaging/client"
+	"geminga/pkg/remote/client"
 	"geminga/rpc/pulsarpb"
 )
 

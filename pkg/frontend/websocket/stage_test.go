@@ -13,8 +13,8 @@ import (
 
 	ws "github.com/coder/websocket"
 
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/topicstats"
+	"geminga/pkg/remote/client"
 	"geminga/pkg/testkit/gatewaytest"
 )
 

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/remote/client"
 )
 
 const (

@@ -1,8 +1,8 @@
 package replication
 
 import (
-	"geminga/pkg/messaging/entrycopy"
 	"geminga/pkg/messaging/entryformat"
+	"geminga/pkg/remote/entrycopy"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/protoscan"
 )

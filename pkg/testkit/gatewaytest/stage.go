@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"geminga/pkg/broker/gateway"
-	"geminga/pkg/messaging/client"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
+	"geminga/pkg/remote/client"
 	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/testkit/authtest"
