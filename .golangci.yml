@@ -79,9 +79,9 @@ linters:
         linters: [revive]
         text: (cyclomatic|cognitive-complexity|exported|argument-limit)
       # The harness is test code that several packages share.
-      - path: pkg/testkit/brokertest/
-        linters: [errcheck, errorlint, gochecknoglobals]
-      - path: pkg/testkit/brokertest/
+      - path: pkg/testkit/(brokertest|logtest)/
+        linters: [errcheck, errorlint, forbidigo, gochecknoglobals]
+      - path: pkg/testkit/(brokertest|logtest)/
         linters: [revive]
         text: exported
       - path: pkg/sys/invariant/

@@ -65,26 +65,26 @@
 //
 // Deliver: from permits to MESSAGE.
 //
-//	1 pulsar/cmd_flow.go:handleFlow                   ══▶ the subscription's executor: subscription/consumer.go:Consumer.Flow
-//	2 subscription/read.go:dispatcher.readMoreEntries        reads while a consumer has permits and a writable connection
-//	3 managedledger/cursor_read.go:Cursor.Read        answers from the cache, never beyond LastConfirmed
-//	4 bookieclient/read.go:Client.Read                on a miss ══▶ bookie/replica/read.go:LedgerService.Read of any replica
-//	5 managedledger/cursor_read.go:cursorReader.park  at the end of the log: waits for cursorset.go:cursorSet.wakeAll
-//	6 subscription/dispatch.go:dispatcher.dispatch           chooses a consumer for each entry; what nobody can take is read again later
-//	7 subscription/dispatch.go:dispatcher.flushDeliveries    calls pulsar/sink.go:sink.Deliver once for each consumer ══▶ the loop
-//	8 pulsar/loop.go:writeDeliveries                  deliver.go:conn.deliver writes the header and refers to the payload
-//	9 pulsar/resume.go:sink.resumeIfWritable          wakes consumers whose connection had been full
+//	1 pulsar/cmd_flow.go:handleFlow                        ══▶ the subscription's executor: subscription/consumer.go:Consumer.Flow
+//	2 subscription/read.go:dispatcher.readMoreEntries      reads while a consumer has permits and a writable connection
+//	3 cursor/read.go:Cursor.Read                           answers from the cache, never beyond LastConfirmed
+//	4 bookieclient/read.go:Client.Read                     on a miss ══▶ bookie/replica/read.go:LedgerService.Read of any replica
+//	5 cursor/read.go:reader.park                           at the end of the log: waits for set.go:Set.WakeAll
+//	6 subscription/dispatch.go:dispatcher.dispatch         chooses a consumer for each entry; what nobody can take is read again later
+//	7 subscription/dispatch.go:dispatcher.flushDeliveries  calls pulsar/sink.go:sink.Deliver once for each consumer ══▶ the loop
+//	8 pulsar/loop.go:writeDeliveries                       deliver.go:conn.deliver writes the header and refers to the payload
+//	9 pulsar/resume.go:sink.resumeIfWritable               wakes consumers whose connection had been full
 //
 // Acknowledge: from ACK to ACK_RESPONSE.
 //
-//	1 pulsar/cmd_ack.go:handleAck                         ══▶ the subscription's executor: subscription/ack.go:Consumer.Ack
-//	2 subscription/ack.go:Subscription.ackIndividual             or ackCumulative: removes the pending entries, and unblocks consumers
-//	3 managedledger/cursor.go:Cursor.Delete               or MarkDelete: moves the mark-delete position, or records a range behind it
-//	4 managedledger/cursor_store.go:cursorStore.changed   writes at once if a receipt is wanted, else within a second
-//	5 managedledger/cursor_store.go:cursorStore.append    appends what has changed to the cursor's own ledger; a quiet one puts it in its key
-//	6 (steps 5 to 8 of Publish)                           it is an append like any other
-//	7 managedledger/cursor_store.go:stateAppend.Appended  ══▶ the subscription's executor: cursor_store.go:cursorStore.written
-//	8 pulsar/cmd_ack.go:conn.ackDone                      on the loop: ACK_RESPONSE for each acknowledgement in that entry
+//	1 pulsar/cmd_ack.go:handleAck                     ══▶ the subscription's executor: subscription/ack.go:Consumer.Ack
+//	2 subscription/ack.go:Subscription.ackIndividual  or ackCumulative: removes the pending entries, and unblocks consumers
+//	3 cursor/cursor.go:Cursor.Delete                  or MarkDelete: moves the mark-delete position, or records a range behind it
+//	4 cursor/store.go:store.changed                   writes at once if a receipt is wanted, else within a second
+//	5 cursor/store.go:store.append                    appends what has changed to the cursor's own ledger; a quiet one puts it in its key
+//	6 (steps 5 to 8 of Publish)                       it is an append like any other
+//	7 cursor/store.go:stateAppend.Appended            ══▶ the subscription's executor: store.go:store.written
+//	8 pulsar/cmd_ack.go:conn.ackDone                  on the loop: ACK_RESPONSE for each acknowledgement in that entry
 //
 // Change of owner: broker A is gone, and a client asks broker B.
 //
@@ -95,7 +95,7 @@
 //	 5 managedledger/open.go:opening.loaded         has read the topic's list of ledgers; B gives up if it has a newer epoch
 //	 6 managedledger/open.go:opening.fence          raises the open ledger's epoch and learns its last entry; A's appends now fail
 //	 7 managedledger/open.go:opening.save           stores the list by compare-and-set, with the old ledger closed and a new one
-//	 8 topic/topic.go:Topic.recover                 restores deduplication; managedledger/cursor_open.go:cursorOpening.load each cursor
+//	 8 topic/topic.go:Topic.recover                 restores deduplication; cursor/open.go:opening.load each cursor
 //	 9 managedledger/add.go:appender.handleFailure  in A, if it lives, gets ErrFenced and calls serving/registry.go:Registry.lost
 //	10 ownership/ownership.go:Owners.Lost           A closes the bundle's topics, and their clients look them up again
 //

@@ -17,7 +17,7 @@ import (
 	"geminga/cmd/internal/settings"
 	"geminga/pkg/broker"
 	"geminga/pkg/frontend/pulsar"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/entrycache"
 	"geminga/pkg/messaging/topic"
 )
 
@@ -260,7 +260,7 @@ func (c *config) brokerOptions() broker.Options {
 		o.Ledger.MinRolloverTime = time.Nanosecond // to the package, 0 is the default
 	}
 	o.Ledger.CursorMaxEntriesPerLedger = int64(c.cursorEntries)
-	o.Cache = managedledger.CacheOptions{Bytes: int64(c.cacheMB) << 20, CopyEntries: c.cacheCopy}
+	o.Cache = entrycache.Options{Bytes: int64(c.cacheMB) << 20, CopyEntries: c.cacheCopy}
 	c.policies.fill(&o.Policies, &o.Topic)
 	c.backlog.fill(&o.Policies, &o.Topic)
 	o.Settings = startupSettings{c.loaded}

@@ -26,6 +26,9 @@ import (
 	"geminga/pkg/broker/transactions"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/entrycache"
+	"geminga/pkg/messaging/managedledger/sharedlog"
+	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/schema"
@@ -57,8 +60,8 @@ type Options struct {
 	// VerifyClient checks the certificates of clients if TLSConfig accepts them unchecked.
 	VerifyClient func([]*x509.Certificate) ([][]*x509.Certificate, error)
 
-	Bookies managedledger.Bookies
-	Store   managedledger.Store
+	Bookies sharedlog.Bookies
+	Store   versionedkey.Store
 	Watch   metastore.Watch   // nil: owner records are not watched; a lost topic is noticed by its next write
 	Members ownership.Members // nil: this broker is alone
 	// CommitTime tells how long Bookies take for an append; nil: no time.
@@ -95,7 +98,7 @@ type Options struct {
 
 	Topic  topic.Options
 	Ledger managedledger.Options
-	Cache  managedledger.CacheOptions
+	Cache  entrycache.Options
 
 	Logger        *slog.Logger
 	MeterProvider metric.MeterProvider

@@ -13,7 +13,7 @@ import (
 	"geminga/pkg/broker/balancer"
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/sys/eventloop"
 	"geminga/pkg/testkit/bookietest"
@@ -300,7 +300,7 @@ func TestBusyLoopTellsSuccessorBeforeItCloses(t *testing.T) {
 }
 
 type lateCommits struct {
-	managedledger.Store
+	versionedkey.Store
 	delay atomic.Int64
 }
 

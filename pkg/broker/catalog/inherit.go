@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/cursor"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/metadata"
@@ -91,10 +91,10 @@ func cursorsNamed(cursors []metadata.Item, names []string) []metadata.Item {
 func (c *Catalog) SubscriptionsOfPartitions(ctx context.Context, name naming.TopicName, n int) ([]string, error) {
 	prefix := strings.TrimSuffix(metadata.CursorPrefix(topic.Key(name.WithPartition(0))), "0/")
 	cursors, err := c.meta.List(ctx, prefix)
-	return cursorNames(slices.DeleteFunc(cursors, func(cursor metadata.Item) bool {
-		index, _, _ := strings.Cut(cursor.Key[len(prefix):], "/")
+	return cursorNames(slices.DeleteFunc(cursors, func(item metadata.Item) bool {
+		index, _, _ := strings.Cut(item.Key[len(prefix):], "/")
 		i, _ := strconv.Atoi(index)
 		alike := index != strconv.Itoa(i) || i < 0 || i >= n // another topic whose name begins alike
-		return alike || managedledger.IsReplicatorCursor(cursor)
+		return alike || cursor.IsReplicators(item)
 	})), err
 }

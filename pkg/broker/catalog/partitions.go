@@ -12,7 +12,7 @@ import (
 
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/metastore"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/logerror"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/storage/metadata"
@@ -63,7 +63,7 @@ func (c *Catalog) partitioned(ctx context.Context, name naming.TopicName) (parti
 	p := partitioned{version: item.Version}
 	if err == nil && item.Version != 0 {
 		if bad := json.Unmarshal(item.Value, &p); bad != nil {
-			err = fmt.Errorf("%w: %s: %w", managedledger.ErrCorrupt, item.Key, bad)
+			err = fmt.Errorf("%w: %s: %w", logerror.ErrCorrupt, item.Key, bad)
 		}
 	}
 	return p, err

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/messaging/schema"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/sys/jobs"
@@ -16,8 +16,8 @@ import (
 
 // Store reads and writes the metadata for callers that may block. A call that gets no answer fails with ErrUnreachable.
 type Store struct {
-	Async managedledger.Store // for callers that must not block
-	Watch Watch               // nil: changes are not watched
+	Async versionedkey.Store // for callers that must not block
+	Watch Watch              // nil: changes are not watched
 	Life  *lifecycle.State
 }
 
@@ -34,7 +34,7 @@ var (
 const Timeout = 2 * time.Second
 
 // New returns a store whose requests are not retried once the broker is closing. watch may be nil.
-func New(store managedledger.Store, watch Watch, life *lifecycle.State) *Store {
+func New(store versionedkey.Store, watch Watch, life *lifecycle.State) *Store {
 	return &Store{store, watch, life}
 }
 

@@ -11,6 +11,7 @@ import (
 	"geminga/pkg/messaging/compaction"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/sharedlog"
 	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/storage/ledger"
@@ -247,14 +248,14 @@ func (c *compactionRun) note(entries []ledger.Entry) error {
 }
 
 func (c *compactionRun) keep(entries []ledger.Entry) error {
-	var kept []managedledger.CompactedEntry
+	var kept []sharedlog.CompactedEntry
 	for _, e := range entries {
 		rest, err := c.keys.Keep(e.Position, e.Payload.Data)
 		if err != nil {
 			return err
 		}
 		if e.Payload.Data = rest.Payload; rest.Payload != nil {
-			kept, c.lastIndex = append(kept, managedledger.CompactedEntry{Entry: e, Messages: rest.Messages}), rest.LastIndex
+			kept, c.lastIndex = append(kept, sharedlog.CompactedEntry{Entry: e, Messages: rest.Messages}), rest.LastIndex
 			c.work.BytesWritten += int64(len(rest.Payload))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/logerror"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/topic"
@@ -70,7 +71,7 @@ func (ts *Registry) forceDelete(name naming.TopicName, b *ownership.Bundle, done
 		env := ts.TopicEnv.Ledger
 		env.Executor, env.Epoch = lt.Exec, b.Epoch
 		managedledger.Remove(env, topic.Key(name), func(err error) {
-			if errors.Is(err, managedledger.ErrLost) {
+			if errors.Is(err, logerror.ErrLost) {
 				ts.owners.Lost(b)
 			}
 			ts.finishDelete(lt, err)

@@ -14,6 +14,8 @@ import (
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/entrycache"
+	"geminga/pkg/messaging/managedledger/sharedlog"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/ratelimit"
@@ -34,9 +36,9 @@ type Options struct {
 	DynamicOptions
 	Compaction CompactionOptions
 	Ledger     managedledger.Options
-	Cache      managedledger.CacheOptions
+	Cache      entrycache.Options
 
-	Bookies       managedledger.Bookies
+	Bookies       sharedlog.Bookies
 	Logger        *slog.Logger
 	MeterProvider metric.MeterProvider
 
@@ -64,7 +66,7 @@ type DynamicOptions struct {
 func New(o Options, meta *metastore.Store, records *catalog.Catalog, owners *ownership.Owners, life *lifecycle.State) (*Registry, error) {
 	ledgers, err := managedledger.NewMetrics(o.MeterProvider)
 	topics, badTopics := topicstats.NewMetrics(o.MeterProvider)
-	cache, badCache := managedledger.NewCache(o.Cache)
+	cache, badCache := entrycache.New(o.Cache)
 	if err := cmp.Or(err, badTopics, badCache); err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ import (
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/metastore"
 	"geminga/pkg/broker/ownership"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/logerror"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/topic"
 	"geminga/pkg/observe/series"
@@ -338,7 +338,7 @@ func (ts *Registry) openFailed(lt *Loaded, err error) {
 	if !errors.Is(err, ledger.ErrOutage) { // an outage is logged once, not for each client that tries
 		ts.log.Warn("topic cannot be opened", "topic", lt.FullName, "error", err)
 	}
-	if errors.Is(err, managedledger.ErrLost) {
+	if errors.Is(err, logerror.ErrLost) {
 		ts.owners.Lost(lt.Bundle)
 	}
 }
@@ -347,7 +347,7 @@ func (ts *Registry) openFailed(lt *Loaded, err error) {
 // closed its producers and consumers, and shuts itself down.
 func (ts *Registry) lost(lt *Loaded, err error) {
 	ts.log.Warn("topic lost", "topic", lt.FullName, "error", err)
-	if errors.Is(err, managedledger.ErrLost) {
+	if errors.Is(err, logerror.ErrLost) {
 		ts.owners.Lost(lt.Bundle)
 	}
 	ts.unload(lt, func(error) {})

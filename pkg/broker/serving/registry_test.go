@@ -9,7 +9,7 @@ import (
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/sys/jobs"
@@ -125,6 +125,6 @@ func (s slowCommits) Commit(txn metadata.Txn, done func(metadata.Outcome, error)
 }
 
 type slowCommits struct {
-	managedledger.Store
+	versionedkey.Store
 	*bubble.Bottleneck
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/logerror"
 	"geminga/pkg/sys/executor"
 )
 
@@ -125,7 +126,7 @@ func (p *Partition[M]) replay(records []byte, isSnapshot bool) error {
 
 // lost ends the partition because its log has failed. Any goroutine.
 func (p *Partition[M]) lost(err error) {
-	if errors.Is(err, managedledger.ErrLost) {
+	if errors.Is(err, logerror.ErrLost) {
 		p.end(ErrNotCoordinator)
 		p.Lease.Lost()
 		return

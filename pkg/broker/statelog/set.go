@@ -11,7 +11,8 @@ import (
 	"time"
 
 	"geminga/pkg/broker/lifecycle"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/sharedlog"
+	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/sys/executor"
 	"geminga/pkg/sys/jobs"
@@ -46,8 +47,8 @@ type Machine interface {
 
 // Env is what a set needs from its broker.
 type Env struct {
-	Bookies managedledger.Bookies
-	Store   managedledger.Store
+	Bookies sharedlog.Bookies
+	Store   versionedkey.Store
 	// Acquire returns the ownership of a name that Layout.TopicOf gives, and takes it if it is free. It returns
 	// ErrNotCoordinator if another broker has it.
 	Acquire func(ctx context.Context, topic string) (Lease, error)

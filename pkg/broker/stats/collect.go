@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"geminga/pkg/broker/serving"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/entrycache"
 	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/observe/series"
 	"geminga/pkg/sys/executor"
@@ -48,7 +48,7 @@ type snapshot struct {
 	closed     []topicRow // of closed topics that store something
 	subs       []subscriptionRow
 	stale      int
-	cache      managedledger.CacheStats
+	cache      entrycache.Stats
 }
 
 type topicRow struct {

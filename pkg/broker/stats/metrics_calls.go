@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/messaging/schema"
 	"geminga/pkg/observe/series"
 	"geminga/pkg/storage/metadata"
@@ -72,13 +72,13 @@ func NewCallMeter(maxSeries int) *CallMeter {
 }
 
 // Measure returns a store whose calls are measured.
-func (m *CallMeter) Measure(store managedledger.Store) managedledger.Store {
+func (m *CallMeter) Measure(store versionedkey.Store) versionedkey.Store {
 	return measuredStore{store, m}
 }
 
 // measuredStore counts what the broker asks of the metadata.
 type measuredStore struct {
-	store   managedledger.Store
+	store   versionedkey.Store
 	metrics *CallMeter
 }
 

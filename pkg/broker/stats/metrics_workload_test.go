@@ -13,7 +13,7 @@ import (
 	"geminga/pkg/broker/lifecycle"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/broker/stats"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/sharedlog"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/storage/ledger"
@@ -22,7 +22,7 @@ import (
 	"geminga/rpc/pulsarpb"
 )
 
-type threeReplicas struct{ managedledger.Bookies }
+type threeReplicas struct{ sharedlog.Bookies }
 
 func (threeReplicas) Replicas(ledger.GroupID) int { return 3 }
 

@@ -18,7 +18,8 @@ import (
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/statelog"
 	"geminga/pkg/broker/transactions/txnstate"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/sharedlog"
+	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/txn"
 	"geminga/pkg/sys/jobs"
@@ -38,8 +39,8 @@ type Options struct {
 
 // Env is what the service needs from its broker.
 type Env struct {
-	Bookies managedledger.Bookies
-	Store   managedledger.Store
+	Bookies sharedlog.Bookies
+	Store   versionedkey.Store
 	Catalog *catalog.Catalog
 	Owners  *ownership.Owners
 	Life    *lifecycle.State

@@ -7,7 +7,7 @@ import (
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/kafkabatch"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/logerror"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/offsetlog"
 	"geminga/pkg/messaging/refusal"
@@ -92,7 +92,7 @@ var codeTable = []struct {
 	{schema.ErrIncompatible, codePolicyViolation},
 	{ingress.ErrTooManyHandles, codePolicyViolation},
 	{catalog.ErrTooManyTopics, codePolicyViolation},
-	{managedledger.ErrCorrupt, codeUnknownServerError},
+	{logerror.ErrCorrupt, codeUnknownServerError},
 }
 
 // codeOf returns the code for an error about a partition. After one that is not in the table, clients ask for the leader again.

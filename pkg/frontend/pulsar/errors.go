@@ -8,7 +8,7 @@ import (
 	"geminga/pkg/broker/ingress"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/logerror"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/protocol"
 	"geminga/pkg/messaging/refusal"
@@ -86,8 +86,8 @@ func errorCodes() []errorCode {
 		{naming.ErrBadTopicName, pulsarpb.ServerError_InvalidTopicName},
 		{naming.ErrBadNamespace, pulsarpb.ServerError_InvalidTopicName},
 		{entryformat.ErrChecksum, pulsarpb.ServerError_ChecksumError},
-		{managedledger.ErrBadPosition, pulsarpb.ServerError_MetadataError},
-		{managedledger.ErrCorrupt, pulsarpb.ServerError_PersistenceError},
+		{logerror.ErrBadPosition, pulsarpb.ServerError_MetadataError},
+		{logerror.ErrCorrupt, pulsarpb.ServerError_PersistenceError},
 		{metadata.ErrTooLarge, pulsarpb.ServerError_NotAllowedError},
 		{ledger.ErrUnreadable, pulsarpb.ServerError_ServiceNotReady},
 	}

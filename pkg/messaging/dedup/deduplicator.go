@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/cursor"
+	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/messaging/managedledger/logerror"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 )
@@ -105,9 +108,9 @@ func (d *Deduplicator) load(snapshot metadata.Item, done func(error)) {
 		done(nil)
 		return
 	}
-	d.env.Log.OpenCursor(managedledger.CursorOptions{
+	d.env.Log.OpenCursor(cursor.Options{
 		Name: replayCursor, Initial: d.state.position, Executor: d.env.Ledger.Executor,
-	}, func(c *managedledger.Cursor, err error) {
+	}, func(c *cursor.Cursor, err error) {
 		if err != nil {
 			done(err)
 			return
@@ -116,7 +119,7 @@ func (d *Deduplicator) load(snapshot metadata.Item, done func(error)) {
 	})
 }
 
-func (d *Deduplicator) replay(c *managedledger.Cursor, done func(error)) {
+func (d *Deduplicator) replay(c *cursor.Cursor, done func(error)) {
 	if !c.HasMore() {
 		d.state.position = d.env.Log.LastConfirmed()
 		c.Close(done)
@@ -186,11 +189,11 @@ func (d *Deduplicator) commit(txn metadata.Txn, done func(metadata.Outcome, erro
 // checkOwner returns an error unless a topic's record was written by the owner with that epoch.
 func checkOwner(record metadata.Item, epoch ledger.Epoch) error {
 	if record.Version == 0 {
-		return managedledger.ErrLost
+		return logerror.ErrLost
 	}
-	info, err := managedledger.DecodeInfo(record.Value)
+	info, err := ledgerlist.Decode(record.Value)
 	if err == nil && info.Epoch != epoch {
-		err = fmt.Errorf("%w: epoch %d", managedledger.ErrLost, info.Epoch)
+		err = fmt.Errorf("%w: epoch %d", logerror.ErrLost, info.Epoch)
 	}
 	return err
 }

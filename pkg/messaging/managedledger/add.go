@@ -6,7 +6,11 @@ import (
 	"log/slog"
 	"time"
 
+	"geminga/pkg/messaging/managedledger/cursor"
+	"geminga/pkg/messaging/managedledger/logerror"
+	"geminga/pkg/messaging/managedledger/sharedlog"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/sys/executor"
 )
 
 // Limits of one Bookies.Append.
@@ -25,10 +29,10 @@ type appender struct {
 	opts    *Options
 	log     *slog.Logger
 	state   *state
-	shared  *sharedLog
+	shared  *sharedlog.Log
 	list    *ledgerList
 	times   *timeIndex
-	cursors *cursorSet
+	cursors *cursor.Set
 	events  appenderEvents
 
 	pending    ring
@@ -154,7 +158,7 @@ func (a *appender) handleAcks(w *ledgerWriter) {
 func (a *appender) handleFailure(err error) {
 	switch {
 	case errors.Is(err, ledger.ErrFenced):
-		a.events.lost(fmt.Errorf("%w: %w: %s", ErrLost, err, a.current.ref))
+		a.events.lost(fmt.Errorf("%w: %w: %s", logerror.ErrLost, err, a.current.ref))
 	case errors.Is(err, ledger.ErrShutdown), errors.Is(err, ledger.ErrBadCommand): // another ledger would fail too
 		a.events.lost(err)
 	default:
@@ -192,22 +196,22 @@ func (a *appender) complete(last ledger.EntryID) {
 		a.countAdded(end, entries, size)
 	}
 	a.notifyListener(first, end)
-	a.cursors.wakeAll()
+	a.cursors.WakeAll()
 }
 
 // cacheBatch caches the entries that are being completed, if the log has readers.
 func (a *appender) cacheBatch(first ledger.EntryID) {
-	cache, lastView := a.env.Cache, a.shared.lastView.Load()
-	if cache == nil || len(a.cursors.open) == 0 && lastView < 0 {
+	cache, lastView := a.env.Cache, a.shared.LastView.Load()
+	if cache == nil || a.cursors.CountOpen() == 0 && lastView < 0 {
 		return
 	}
-	horizon := cache.expiryHorizon()
-	readers := a.cursors.activeSince(horizon)
+	horizon := cache.ExpiryHorizon()
+	readers := a.cursors.ActiveSince(horizon)
 	if lastView >= int64(horizon) {
 		readers++
 	}
-	if readers > 0 || len(a.cursors.open) > 0 {
-		cache.insert(a.env.Executor, a.current.ref.ID, first, a.batch, readers)
+	if readers > 0 || a.cursors.CountOpen() > 0 {
+		cache.Insert(a.env.Executor, a.current.ref.ID, first, a.batch, readers)
 	}
 }
 
@@ -231,8 +235,8 @@ func (a *appender) notifyListener(first ledger.EntryID, end uint64) {
 
 // stop drops the pending ops, whose outcome stays unknown.
 func (a *appender) stop() {
-	stopTimer(&a.roll.stallTimer)
-	stopTimer(&a.roll.ageTimer)
+	executor.StopTimer(&a.roll.stallTimer)
+	executor.StopTimer(&a.roll.ageTimer)
 	a.env.Bookies.Abandon(a.current.ref)
 	if n := a.pending.len(); n > 0 {
 		a.stats.failed += int64(n)

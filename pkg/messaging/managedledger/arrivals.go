@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/messaging/managedledger/sharedlog"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -17,32 +19,32 @@ const (
 // all entries up to its position had been stored. So an entry may seem younger than it is, and never older. Where marks are
 // missing, after a crash or a build without them, the closing of the entry's ledger counts. It runs on the topic's executor.
 type arrivalIndex struct {
-	shared *sharedLog
+	shared *sharedlog.Log
 	list   *ledgerList
 
-	marks marks
+	marks ledgerlist.Marks
 	since int64 // of the first entry that the newest mark covers
 }
 
 // add records that the entries up to last are stored.
 func (x *arrivalIndex) add(last ledger.Position) {
 	now := time.Now().UnixMilli()
-	if n := len(x.marks); n > 0 && x.marks[n-1].at.Ledger == last.Ledger && now >= x.marks[n-1].value && now-x.since < arrivalGrain {
-		x.marks[n-1] = mark{last, now}
+	if n := len(x.marks); n > 0 && x.marks[n-1].At.Ledger == last.Ledger && now >= x.marks[n-1].Value && now-x.since < arrivalGrain {
+		x.marks[n-1] = ledgerlist.Mark{At: last, Value: now}
 		return
 	}
-	x.marks = x.marks.since(x.shared.snapshot().first()).thin(maxArrivals, func(m mark) int64 { return now - m.value })
-	x.marks, x.since = append(x.marks, mark{last, now}), now
+	x.marks = x.marks.Since(x.shared.Snapshot().First()).Thin(maxArrivals, func(m ledgerlist.Mark) int64 { return now - m.Value })
+	x.marks, x.since = append(x.marks, ledgerlist.Mark{At: last, Value: now}), now
 }
 
 // storedAt returns the latest time at which the entry p can have been stored.
 func (x *arrivalIndex) storedAt(p ledger.Position) time.Time {
 	at := int64(never)
-	if i := x.marks.find(p); i < len(x.marks) {
-		at = x.marks[i].value
+	if i := x.marks.Find(p); i < len(x.marks) {
+		at = x.marks[i].Value
 	}
 	ledgers := x.list.info.Ledgers
-	if i, ok := slices.BinarySearchFunc(ledgers, p.Ledger, compareID); ok && ledgers[i].Closed {
+	if i, ok := slices.BinarySearchFunc(ledgers, p.Ledger, ledgerlist.CompareID); ok && ledgers[i].Closed {
 		at = min(at, ledgers[i].ClosedAt)
 	}
 	if at == never {
@@ -67,11 +69,11 @@ func (m *ManagedLedger) StoredBy(t time.Time) ledger.Position {
 		}
 		last = ledger.Position{Ledger: l.ID, Entry: ledger.EntryID(l.Entries - 1)}
 	}
-	for _, k := range m.arrivals.marks.since(last) {
-		if k.value > by {
+	for _, k := range m.arrivals.marks.Since(last) {
+		if k.Value > by {
 			break
 		}
-		last = k.at
+		last = k.At
 	}
 	return last
 }

@@ -4,8 +4,9 @@ import (
 	"fmt"
 	"testing"
 
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/cursor"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/testkit/logtest"
 )
 
 // BenchmarkReceipt acknowledges every second entry with a receipt, one after the other, behind some holes: the time and
@@ -28,7 +29,7 @@ func BenchmarkReceipt(b *testing.B) {
 				}
 				p.ps = append(p.ps[:0], ledger.Position{Ledger: 1, Entry: next})
 				next += 2
-				on(p.sub, func() { c.Delete(p.ps, done) })
+				logtest.On(p.sub, func() { c.Delete(p.ps, done) })
 			}
 			for range holes {
 				ack(nil)
@@ -45,11 +46,11 @@ func BenchmarkReceipt(b *testing.B) {
 }
 
 // durable opens a durable cursor.
-func (p *path) durable(tb testing.TB) *managedledger.Cursor {
-	ready := make(chan *managedledger.Cursor, 1)
-	on(p.exec, func() {
-		o := managedledger.CursorOptions{Name: "d", Durable: true, Initial: ledger.Earliest, Executor: p.sub}
-		p.ml.OpenCursor(o, func(c *managedledger.Cursor, err error) {
+func (p *path) durable(tb testing.TB) *cursor.Cursor {
+	ready := make(chan *cursor.Cursor, 1)
+	logtest.On(p.exec, func() {
+		o := cursor.Options{Name: "d", Durable: true, Initial: ledger.Earliest, Executor: p.sub}
+		p.ml.OpenCursor(o, func(c *cursor.Cursor, err error) {
 			if err != nil {
 				tb.Error(err)
 			}

@@ -4,10 +4,13 @@ import (
 	"testing"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/cursor"
+	"geminga/pkg/messaging/managedledger/entrycache"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/sys/executor"
 	"geminga/pkg/sys/invariant"
+	"geminga/pkg/testkit/logtest"
 )
 
 // instant stores nothing and acknowledges at once: what is left is the cost of the managed ledger itself.
@@ -53,10 +56,10 @@ func (b *instant) Commit(txn metadata.Txn, done func(metadata.Outcome, error)) {
 // path is a topic that adds batches, and a subscription that reads and acknowledges them.
 type path struct {
 	exec, sub *executor.Executor
-	cache     *managedledger.Cache
+	cache     *entrycache.Cache
 	bookies   *instant
 	ml        *managedledger.ManagedLedger
-	cursor    *managedledger.Cursor
+	cursor    *cursor.Cursor
 	ops       []managedledger.Op
 	left      int
 	done      chan struct{}
@@ -79,9 +82,9 @@ func (p *path) finished(n int) {
 
 func newPath(tb testing.TB, batch int, reading bool) *path {
 	p := &path{exec: executor.New("topic"), sub: executor.New("sub"), done: make(chan struct{}, 1)}
-	p.cache, _ = managedledger.NewCache(managedledger.CacheOptions{Bytes: 4 << 20})
-	owner := &root{roots: &roots{}}
-	owner.refs.Store(1)
+	p.cache, _ = entrycache.New(entrycache.Options{Bytes: 4 << 20})
+	owner := &logtest.Root{Roots: &logtest.Roots{}}
+	owner.Refs.Store(1)
 	for range batch {
 		p.ops = append(p.ops, managedledger.Op{Payload: ledger.Payload{Data: make([]byte, 128), Owner: owner}, Messages: 1})
 	}
@@ -90,7 +93,7 @@ func newPath(tb testing.TB, batch int, reading bool) *path {
 	ready := make(chan error)
 	env := managedledger.Env{Bookies: b, Store: b, Executor: p.exec, Cache: p.cache, Epoch: 1, Listener: p}
 	o := managedledger.Options{MaxEntriesPerLedger: 1 << 40, MaxBytesPerLedger: 1 << 60}
-	managedledger.Open(env, topicKey, o, func(m *managedledger.ManagedLedger, err error) {
+	managedledger.Open(env, logtest.TopicKey, o, func(m *managedledger.ManagedLedger, err error) {
 		p.ml = m
 		ready <- err
 	})
@@ -98,8 +101,8 @@ func newPath(tb testing.TB, batch int, reading bool) *path {
 		tb.Fatal(err)
 	}
 	if reading {
-		on(p.exec, func() {
-			p.ml.OpenCursor(managedledger.CursorOptions{Name: "c", Executor: p.sub}, func(c *managedledger.Cursor, err error) {
+		logtest.On(p.exec, func() {
+			p.ml.OpenCursor(cursor.Options{Name: "c", Executor: p.sub}, func(c *cursor.Cursor, err error) {
 				p.cursor = c
 				p.read = p.deliver
 				c.Read(ledger.Limits{Entries: 500}, p.read)

@@ -3,7 +3,9 @@ package managedledger
 import (
 	"fmt"
 
+	"geminga/pkg/messaging/managedledger/logerror"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/sys/executor"
 )
 
 // Close waits for the pending ops and closes the current ledger in the list, so that the next owner has nothing to fence.
@@ -12,7 +14,7 @@ import (
 func (m *ManagedLedger) Close(done func(error)) {
 	m.assertCurrent()
 	if m.state != stateOpen {
-		m.env.Executor.PostFunc(func() { done(ErrClosed) })
+		m.env.Executor.PostFunc(func() { done(logerror.ErrClosed) })
 		return
 	}
 	m.state, m.closeDone = stateClosing, done
@@ -50,10 +52,10 @@ func (m *ManagedLedger) lose(err error) {
 // end stops everything; no op completes afterwards.
 func (m *ManagedLedger) end(s state) {
 	m.state = s
-	m.list.key.stop()
-	stopTimer(&m.trimmer.timer)
-	stopTimer(&m.times.timer)
-	stopTimer(&m.list.timer)
+	m.list.key.Stop()
+	executor.StopTimer(&m.trimmer.timer)
+	executor.StopTimer(&m.times.timer)
+	executor.StopTimer(&m.list.timer)
 	m.appender.stop()
 }
 
@@ -63,3 +65,10 @@ func (m *ManagedLedger) SetSummary(value []byte) { m.list.summary = value }
 
 // Summary returns the value that the log was closed with before this opening; nil after a crash.
 func (m *ManagedLedger) Summary() []byte { return m.summary }
+
+// Drop ends the managed ledger at once and releases what it holds, as the end of its process would. It stores nothing.
+func (m *ManagedLedger) Drop() {
+	if m.state.live() {
+		m.end(stateClosed)
+	}
+}

@@ -6,6 +6,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"geminga/pkg/messaging/managedledger/entrycache"
+	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/messaging/managedledger/logerror"
+	"geminga/pkg/messaging/managedledger/sharedlog"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -17,9 +21,9 @@ import (
 // Any goroutine may call its methods, one at a time. Each done runs on another goroutine, and never if the managed ledger ends first.
 type Compaction struct {
 	m        *ManagedLedger
-	log      snapshot
-	previous *Compacted
-	result   Compacted
+	log      sharedlog.Snapshot
+	previous *ledgerlist.Compacted
+	result   ledgerlist.Compacted
 	// firstLedger is Offsets.FirstLedger.
 	firstLedger ledger.ID
 }
@@ -54,16 +58,16 @@ func (c *Compaction) addToList(ref ledger.Ref, done func(error)) {
 	m := c.m
 	if m.state != stateOpen {
 		m.env.Bookies.Delete(ref, ignore)
-		done(ErrClosed)
+		done(logerror.ErrClosed)
 		return
 	}
-	c.result = Compacted{ID: ref.ID, Group: ref.Group, Last: ledger.Earliest}
-	m.list.change(func(info *Info) {
-		info.dropCompacting()
-		info.Compacting = DeletingLedger{ID: ref.ID, Group: ref.Group}
+	c.result = ledgerlist.Compacted{ID: ref.ID, Group: ref.Group, Last: ledger.Earliest}
+	m.list.change(func(info *ledgerlist.Info) {
+		info.DropCompacting()
+		info.Compacting = ledgerlist.DeletingLedger{ID: ref.ID, Group: ref.Group}
 	}, func() {
-		c.log, c.previous = m.shared.snapshot(), m.Compacted()
-		c.result.Horizon, c.firstLedger = c.log.floor(m.shared.readable(c.log)), m.Offsets().FirstLedger
+		c.log, c.previous = m.shared.Snapshot(), m.Compacted()
+		c.result.Horizon, c.firstLedger = c.log.Floor(m.shared.Readable(c.log)), m.Offsets().FirstLedger
 		if old := c.previous; old != nil {
 			c.result.StartOffset, c.result.HasOffsets = old.StartOffset, old.HasOffsets
 		}
@@ -80,18 +84,18 @@ func (c *Compaction) TombstonesNeeded(keep time.Duration, done func(after ledger
 	c.post(func() {
 		m, slowest := c.m, ledger.Latest
 		keep = cmp.Or(m.opts.TombstoneRetention, keep)
-		for _, name := range m.cursors.durable {
-			if mark := m.cursors.storedMark(name); mark == nil {
+		for _, name := range m.cursors.Durable() {
+			if mark := m.cursors.StoredMark(name); mark == nil {
 				slowest = ledger.Earliest
-			} else if !m.cursors.find(name).logOnly.Load() {
-				slowest = minPosition(slowest, *mark)
+			} else if m.cursors.MayReadCompacted(name) {
+				slowest = ledger.MinPosition(slowest, *mark)
 			}
 		}
 		if keep >= 0 {
-			slowest = maxPosition(slowest, m.StoredBy(time.Now().Add(-keep)))
+			slowest = ledger.MaxPosition(slowest, m.StoredBy(time.Now().Add(-keep)))
 		}
-		if slowest = maxPosition(slowest, before(m.First())); m.OffsetsInUse() {
-			slowest = minPosition(slowest, m.list.info.Offsets.compactedAgo(keep))
+		if slowest = ledger.MaxPosition(slowest, m.First().Preceding()); m.OffsetsInUse() {
+			slowest = ledger.MinPosition(slowest, m.list.info.Offsets.CompactedAgo(keep))
 		}
 		done(slowest)
 	})
@@ -103,7 +107,7 @@ func (c *Compaction) Read(skip int64, done func([]ledger.Entry, error)) {
 	max := ledger.Limits{Entries: 1000, Bytes: 4 << 20}
 	if old := c.previous; old != nil {
 		if skip < old.Entries {
-			old.read(c.m.env.Bookies, skip, max, func(kept []CompactedEntry, err error) {
+			c.m.shared.ReadCompacted(old, skip, max, func(kept []sharedlog.CompactedEntry, err error) {
 				entries := make([]ledger.Entry, len(kept))
 				for i := range kept {
 					entries[i] = kept[i].Entry
@@ -112,14 +116,14 @@ func (c *Compaction) Read(skip int64, done func([]ledger.Entry, error)) {
 			})
 			return
 		}
-		skip += c.log.rank(old.Horizon) - old.Entries
+		skip += c.log.Rank(old.Horizon) - old.Entries
 	}
-	if max.Entries = int(min(int64(max.Entries), c.log.rank(c.result.Horizon)-skip)); max.Entries <= 0 {
+	if max.Entries = int(min(int64(max.Entries), c.log.Rank(c.result.Horizon)-skip)); max.Entries <= 0 {
 		done(nil, nil)
 		return
 	}
-	p := c.log.nth(skip + 1)
-	c.m.shared.fetch(c.log, span{ledger: p.Ledger, first: p.Entry, max: max}, func(entries []ledger.Entry, err error) {
+	p := c.log.Nth(skip + 1)
+	c.m.shared.Fetch(c.log, entrycache.Span{Ledger: p.Ledger, First: p.Entry, Max: max}, func(entries []ledger.Entry, err error) {
 		if err == nil && !c.result.HasOffsets && c.firstLedger != 0 && p.Ledger >= c.firstLedger {
 			c.result.StartOffset, c.result.HasOffsets = c.m.env.FirstOffset(entries[0].Payload.Data), true
 		}
@@ -145,21 +149,21 @@ func (c *Compaction) PreviousHorizon() ledger.Position {
 // EndAt makes the input end with an entry of the log, at the earliest where the old compacted ledger does. The rest is left for
 // another compaction.
 func (c *Compaction) EndAt(last ledger.Position) {
-	c.result.Horizon = maxPosition(c.PreviousHorizon(), minPosition(last, c.result.Horizon))
+	c.result.Horizon = ledger.MaxPosition(c.PreviousHorizon(), ledger.MinPosition(last, c.result.Horizon))
 }
 
 // Append stores copies of at least one entry, in the order of their positions.
-func (c *Compaction) Append(kept []CompactedEntry, done func(error)) {
+func (c *Compaction) Append(kept []sharedlog.CompactedEntry, done func(error)) {
 	r, payloads := &c.result, make([]ledger.Payload, len(kept))
 	first := ledger.EntryID(r.Entries)
 	if first == 0 {
 		r.First = kept[0].Position
 	}
 	for i := range kept {
-		payloads[i].Data = kept[i].encode()
+		payloads[i].Data = kept[i].Encode()
 		r.Entries, r.Bytes, r.Last = r.Entries+1, r.Bytes+int64(len(payloads[i].Data)), kept[i].Position
 	}
-	c.m.env.Bookies.Append(r.ref(), c.m.env.Epoch, first, payloads, &compactionAppend{last: ledger.EntryID(r.Entries - 1), done: done})
+	c.m.env.Bookies.Append(r.Ref(), c.m.env.Epoch, first, payloads, &compactionAppend{last: ledger.EntryID(r.Entries - 1), done: done})
 }
 
 type compactionAppend struct {
@@ -181,16 +185,16 @@ func (c *Compaction) Commit(lastIndex int32, done func(error)) {
 	r.LastIndex = lastIndex
 	c.post(func() {
 		err := errCompactionDropped
-		m.list.change(func(info *Info) {
+		m.list.change(func(info *ledgerlist.Info) {
 			if info.Compacting.ID == r.ID {
-				info.Compacting = DeletingLedger{}
-				info.dropCompacted()
+				info.Compacting = ledgerlist.DeletingLedger{}
+				info.DropCompacted()
 				info.Compacted, err = &r, nil
-				info.Offsets.compacted(r.Horizon)
+				info.Offsets.Compacted(r.Horizon)
 			}
 		}, func() {
-			m.shared.compacted.Store(m.list.info.Compacted)
-			m.env.Bookies.Close(r.ref(), ledger.EntryID(r.Entries-1), ignore)
+			m.shared.Compacted.Store(m.list.info.Compacted)
+			m.env.Bookies.Close(r.Ref(), ledger.EntryID(r.Entries-1), ignore)
 			done(err)
 		})
 	})
@@ -201,14 +205,14 @@ func (c *Compaction) End() {
 	m := c.m
 	m.env.Executor.PostFunc(func() {
 		if c.result.ID != 0 {
-			m.env.Bookies.Abandon(c.result.ref())
+			m.env.Bookies.Abandon(c.result.Ref())
 		}
 		if m.state != stateOpen {
 			return
 		}
-		m.list.change(func(info *Info) {
+		m.list.change(func(info *ledgerlist.Info) {
 			if info.Compacting.ID == c.result.ID {
-				info.dropCompacting()
+				info.DropCompacting()
 			}
 		}, func() {
 			m.trimmer.compactions--

@@ -1,10 +1,10 @@
 package managedledger
 
 import (
-	"fmt"
 	"time"
 
-	"geminga/pkg/storage/ledger"
+	"geminga/pkg/messaging/managedledger/cursor"
+	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/storage/metadata"
 )
 
@@ -12,21 +12,10 @@ import (
 // cursors are the items of another topic's cursors: the new topic gets one of the same name and properties for each, before its
 // first entry. The last operation creates the topic's key.
 func CreateOps(key string, cursors []metadata.Item) ([]metadata.Operation, error) {
-	start := ackState{mark: ledger.Earliest}
-	state, _, _ := appendRecord(nil, recordLink{}, start.content(), recordLimits{})
-	var ops []metadata.Operation
-	for _, item := range cursors {
-		name, ok := metadata.CursorName(item.Key)
-		model, err := decodeCursorInfo(item.Value)
-		if !ok || err != nil {
-			return nil, fmt.Errorf("%w: %s", ErrCorrupt, item.Key)
-		}
-		value, err := (&cursorInfo{State: state, Properties: model.Properties, CreatedAt: time.Now().UnixMilli(), LogOnly: true}).encode()
-		if err != nil {
-			return nil, err
-		}
-		ops = append(ops, metadata.Put(metadata.CursorKey(key, name), value))
+	ops, err := cursor.CreateOps(key, cursors)
+	if err != nil {
+		return nil, err
 	}
-	value, err := (&Info{CreatedAt: time.Now().UnixMilli()}).Encode()
+	value, err := (&ledgerlist.Info{CreatedAt: time.Now().UnixMilli()}).Encode()
 	return append(ops, metadata.Put(key, value)), err
 }

@@ -5,6 +5,10 @@ import (
 	"fmt"
 	"log/slog"
 
+	"geminga/pkg/messaging/managedledger/cursor"
+	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/messaging/managedledger/logerror"
+	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 )
@@ -16,19 +20,17 @@ func (m *ManagedLedger) Delete(done func(error)) {
 	m.assertCurrent()
 	m.env.Executor.PostFunc(func() {
 		if m.state == stateLost {
-			done(ErrLost)
+			done(logerror.ErrLost)
 			return
 		}
-		m.finishClose(ErrClosed)
+		m.finishClose(logerror.ErrClosed)
 		if m.state.live() {
 			m.end(stateClosed)
 		}
-		for _, c := range m.cursors.open {
-			c.executor.PostFunc(c.drop)
-		}
+		m.cursors.DropAll()
 		(&topicDeletion{env: m.env, key: m.key, log: m.log, done: func(err error) {
 			if err == nil {
-				m.cursors.durable = nil
+				m.cursors.ForgetDurable()
 			}
 			done(err)
 		}}).load()
@@ -51,7 +53,7 @@ type topicDeletion struct {
 	log     *slog.Logger
 	done    func(error)
 	tries   int
-	info    Info
+	info    ledgerlist.Info
 	version int64 // of the list
 }
 
@@ -64,7 +66,7 @@ func (d *topicDeletion) retry(err error) {
 		d.done(fmt.Errorf("managedledger: delete %s: %w", d.key, err))
 		return
 	}
-	d.env.after(backoff(d.tries), d.load)
+	d.env.after(versionedkey.Backoff(d.tries), d.load)
 }
 
 func (d *topicDeletion) load() {
@@ -80,11 +82,11 @@ func (d *topicDeletion) load() {
 }
 
 func (d *topicDeletion) loaded(item metadata.Item) {
-	d.info, d.version = Info{}, item.Version
+	d.info, d.version = ledgerlist.Info{}, item.Version
 	if item.Version != 0 {
-		info, err := DecodeInfo(item.Value)
+		info, err := ledgerlist.Decode(item.Value)
 		if err == nil && info.Epoch > d.env.Epoch {
-			err = fmt.Errorf("%w: epoch %d", ErrLost, info.Epoch)
+			err = fmt.Errorf("%w: epoch %d", logerror.ErrLost, info.Epoch)
 		}
 		if err != nil {
 			d.done(err)
@@ -92,8 +94,8 @@ func (d *topicDeletion) loaded(item metadata.Item) {
 		}
 		d.info = info
 	}
-	d.info.remove(func(LedgerInfo) bool { return true })
-	d.info.dropCompacted()
+	d.info.Remove(func(ledgerlist.Ledger) bool { return true })
+	d.info.DropCompacted()
 	d.env.Store.List(metadata.CursorPrefix(d.key), func(items []metadata.Item, err error) {
 		d.post(func() {
 			switch {
@@ -119,12 +121,12 @@ func (d *topicDeletion) remove(cursors []metadata.Item) {
 		txn = txn.Then(metadata.Delete(d.key), metadata.Delete(metadata.DedupKey(d.key)))
 	}
 	for _, item := range cursors {
-		info, err := decodeCursorInfo(item.Value)
+		ledgers, err := cursor.Ledgers(item)
 		if err != nil {
 			d.log.Error("cursor record unreadable, its ledger stays", "key", item.Key, "err", err)
 		}
-		for _, ref := range info.ledgers() {
-			d.info.Deleting = append(d.info.Deleting, DeletingLedger{ID: ref.ID, Group: ref.Group})
+		for _, ref := range ledgers {
+			d.info.Deleting = append(d.info.Deleting, ledgerlist.DeletingLedger{ID: ref.ID, Group: ref.Group})
 		}
 		txn = txn.If(item.Key, item.Version).Then(metadata.Delete(item.Key))
 	}

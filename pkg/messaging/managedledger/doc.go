@@ -21,31 +21,21 @@
 //   - LastConfirmed never decreases. Cursors and compactions read nothing beyond the read limit, and nothing beyond it is trimmed.
 //   - A stalled ledger group delays adds by LedgerStallTimeout, not by an election.
 //   - A deposed owner completes nothing that its successor does not see, and gets Lost.
-//   - An acknowledgement with a receipt survives a crash, unless more than MaxUnackedRanges holes precede it, which is
-//     logged. Others do after CursorFlushInterval. The same holds within batches.
 //
 // A ManagedLedger runs on its topic's executor and a Cursor on its subscription's, without locks; invariants builds assert
-// that. They share the sharedLog, a few atomic fields of each cursor, and the Cache, whose shards have locks. The package
-// starts no goroutines.
+// that. They are in separate packages, and share only the sharedlog.Log, a few atomic fields of each cursor, and the cache.
+// No package here starts goroutines.
 //
 // Where things are:
 //
 //	ManagedLedger  managedledger.go     invariants; open.go recovery, close.go, delete.go
 //	  appender     add.go               appends; rollover.go when a ledger is full, failover.go when its group fails
-//	  ledgerList   ledgerlist.go        updates of the topic's key; info.go its format, versionedkey.go compare-and-set
+//	  ledgerList   ledgerlist.go        updates of the topic's key; package ledgerlist has its format
 //	  trimmer      trim.go              which ledgers are deleted; trim_last.go the newest of them, retention.go the settings
-//	  arrivalIndex arrivals.go          when entries were stored, by the broker's clock; marks.go its format
+//	  arrivalIndex arrivals.go          when entries were stored, by the broker's clock
 //	  sizeIndex    sizeindex.go         exact sizes, for quotas and retention
 //	  timeIndex    timeindex.go         speeds up the search by time in findtime.go
-//	  sharedLog    sharedlog.go         reads for all executors; logview.go position arithmetic, size.go estimates
-//	               transactions.go      the read limit, and what the list has for transactions
-//	  cursorSet    cursorset.go         the topic's cursors, and waking them
-//	Cursor         cursor.go            acknowledge and seek; cursor_open.go, cursor_recover.go recovery
-//	  cursorState  cursor_state.go      mark-delete and read position; ackset.go holes, batches.go batch indexes
-//	  cursorReader cursor_read.go       Read; cursor_readahead.go, cursor_compacted.go
-//	  replay       cursor_replay.go     ReadAt, for redelivery
-//	  cursorStore  cursor_store.go      writes the state; cursor_record.go, cursor_delta.go its format; cursor_notes.go
-//	               cursor_quiet.go      when the state is in the key, and when in a ledger
+//	  cursor.Set   cursors.go           the topic's cursors; transactions.go their read limit
 //	View           view.go              reads without a cursor; offsets.go what the list has for Kafka's offsets
 //	Compaction     compaction.go        writes the ledger that compacted.go reads
 //
@@ -62,14 +52,6 @@
 //     order (TestCrashAtEveryStep).
 //   - Listener.Completed may call Add. Rollover waits, because the completed ops are still in the ring
 //     (TestAddInsideCompleted).
-//   - The goroutine that clears cursorReader.waiting resumes the Read (cursorReader.park).
-//   - An update of unknown outcome may still apply late. Its retry expects the same version, so only one succeeds
-//     (versionedKey).
 //   - The list is updated before bookies delete, and names the pending deletes (trimmer; TestTrimCrashAtEveryRequest). A
 //     deleted topic's ledgers get their own key (leftovers.go; TestDeletionCutShort).
-//   - A cursor may point into a trimmed ledger; cursorState.snapshot advances it (TestTrim).
-//   - A cursor's delta only follows a confirmed record. After a failure the state goes to a new ledger
-//     (stateAppend.handle; TestAcknowledgementsSurviveACrashAtEveryRequest).
-//   - The backlog is computed from positions, not kept in a counter (TestBacklogIsWhatCountingFinds).
-//   - A cached entry pins its whole receive buffer, unless CopyEntries is set.
 package managedledger

@@ -3,7 +3,10 @@ package managedledger
 import (
 	"time"
 
+	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/sys/executor"
 )
 
 // A failover replaces a ledger whose group is silent or fails an append:
@@ -74,7 +77,7 @@ func (a *appender) startFailover(why cause, err error) {
 		"silent", time.Since(w.lastProgress), "err", err)
 	r.resume, r.phase, r.cause = r.phase, phaseReplacing, why
 	r.since, r.stalledAt, r.attempts = time.Now(), w.lastConfirmed(), 0
-	stopTimer(&r.stallTimer)
+	executor.StopTimer(&r.stallTimer)
 	if ready := r.resume == phasePrepared || r.resume == phaseDraining; ready && r.next.Group != w.ref.Group {
 		a.decideFailover(r.next)
 		return
@@ -90,7 +93,7 @@ func (a *appender) startFailover(why cause, err error) {
 		a.createLedger(w.ref.Group, a.decideFailover)
 		return
 	}
-	a.createLedgerAfter(backoff(r.emptyFailures), w.ref.Group, a.decideFailover)
+	a.createLedgerAfter(versionedkey.Backoff(r.emptyFailures), w.ref.Group, a.decideFailover)
 }
 
 // cancelFailover keeps a stalled ledger that acknowledges again before its replacement exists. Creating one can take as long
@@ -122,10 +125,10 @@ func (a *appender) decideFailover(next ledger.Ref) {
 	a.env.Bookies.Abandon(w.ref)
 	last, size := w.lastConfirmed(), w.confirmedSize.Load()
 	var empty bool
-	a.list.change(func(info *Info) {
-		empty = info.closeAt(w.ref.ID, last, size)
-		info.dropOpen(next.ID)
-		info.addOpen(next)
+	a.list.change(func(info *ledgerlist.Info) {
+		empty = info.CloseAt(w.ref.ID, last, size)
+		info.DropOpen(next.ID)
+		info.AddOpen(next)
 	}, func() {
 		a.finishFailover(next)
 		if !empty {

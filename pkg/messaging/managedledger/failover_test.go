@@ -8,66 +8,63 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/cursor"
+	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/messaging/managedledger/logerror"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/testkit/bookietest"
+	"geminga/pkg/testkit/logtest"
 )
-
-// wired is a node whose client is watched.
-func (w *world) wired(epoch ledger.Epoch, o managedledger.Options) *node {
-	n := w.node(epoch, o)
-	n.wire = &tripwire{Client: n.client}
-	return n
-}
 
 // TestLateAcknowledgementIsIgnored: the decision to close the ledger at S is taken but not put yet, and the old group
 // acknowledges what lies behind S. Completing it would complete it twice.
 func TestLateAcknowledgementIsIgnored(t *testing.T) {
-	inWorld(t, func(w *world) {
-		n := w.wired(1, managedledger.Options{})
+	logtest.InWorld(t, func(w *logtest.World) {
+		n := w.Wired(1, managedledger.Options{})
 		var ref ledger.Ref
 		var late ledger.Waiter
-		n.wire.waiter = func(r ledger.Ref, w ledger.Waiter) { ref, late = r, w }
-		n.mustOpen()
-		n.add("a")
+		n.Wire.Waiter = func(r ledger.Ref, w ledger.Waiter) { ref, late = r, w }
+		n.MustOpen()
+		n.Add("a")
 		synctest.Wait()
-		w.cluster.LoseAcks(ref.Group, true)
-		n.add("b", "c")
-		pass(249 * time.Millisecond)
+		w.Cluster.LoseAcks(ref.Group, true)
+		n.Add("b", "c")
+		logtest.Pass(249 * time.Millisecond)
 		old, oldWaiter := ref, late
 		synctest.Wait()
-		w.cluster.FailNext(bookietest.Commit, 3, ledger.ErrUnknown) // decided, but not put for a while
-		pass(6 * time.Millisecond)
+		w.Cluster.FailNext(bookietest.Commit, 3, ledger.ErrUnknown) // decided, but not put for a while
+		logtest.Pass(6 * time.Millisecond)
 		synctest.Wait()
-		on(n.exec, func() {})
+		logtest.On(n.Exec, func() {})
 		oldWaiter.Appended(old, 2, nil)
 		synctest.Wait()
-		expect(t, "completed while the decision stands", texts(n.results()), "a")
-		pass(time.Second)
-		expect(t, "completed", texts(n.results()), "a b c")
-		if last := n.results()[2].pos; last.Ledger == old.ID {
+		logtest.Expect(t, "completed while the decision stands", logtest.Texts(n.Results()), "a")
+		logtest.Pass(time.Second)
+		logtest.Expect(t, "completed", logtest.Texts(n.Results()), "a b c")
+		if last := n.Results()[2].Pos; last.Ledger == old.ID {
 			t.Errorf("completed in the old ledger: %s", last)
 		}
 		oldWaiter.Appended(old, 2, nil)
 		oldWaiter.Appended(old, 2, ledger.ErrFenced)
 		synctest.Wait()
-		if err := n.lostErr(); err != nil {
+		if err := n.LostErr(); err != nil {
 			t.Errorf("lost by the old ledger's word: %v", err)
 		}
-		w.cluster.LoseAcks(old.Group, false)
-		expect(t, "read", texts(n.everything()), "a b c")
+		w.Cluster.LoseAcks(old.Group, false)
+		logtest.Expect(t, "read", logtest.Texts(n.Everything()), "a b c")
 	})
 }
 
 func TestAbandonedAppendsHoldNothing(t *testing.T) {
-	inWorld(t, func(w *world) {
-		n := w.node(1, managedledger.Options{})
-		n.mustOpen()
-		w.cluster.LoseAcks(n.current().Group, true)
-		n.add("a", "b")
-		pass(300 * time.Millisecond)
+	logtest.InWorld(t, func(w *logtest.World) {
+		n := w.Node(1, managedledger.Options{})
+		n.MustOpen()
+		w.Cluster.LoseAcks(n.Current().Group, true)
+		n.Add("a", "b")
+		logtest.Pass(300 * time.Millisecond)
 		synctest.Wait()
-		expect(t, "completed", texts(n.results()), "a b")
-		if held := w.cluster.Retained(); held != 0 {
+		logtest.Expect(t, "completed", logtest.Texts(n.Results()), "a b")
+		if held := w.Cluster.Retained(); held != 0 {
 			t.Errorf("%d payloads are held by the old ledger's appends", held)
 		}
 	})
@@ -75,259 +72,259 @@ func TestAbandonedAppendsHoldNothing(t *testing.T) {
 
 // TestStallsBackOff: on a machine where every group is slow, ledgers are not replaced over and over.
 func TestStallsBackOff(t *testing.T) {
-	inWorld(t, func(w *world) {
-		n := w.node(1, managedledger.Options{})
-		n.mustOpen()
+	logtest.InWorld(t, func(w *logtest.World) {
+		n := w.Node(1, managedledger.Options{})
+		n.MustOpen()
 		for g := range ledger.GroupID(3) {
-			w.cluster.Delay(g+1, 3*time.Second)
+			w.Cluster.Delay(g+1, 3*time.Second)
 		}
 		for i := range 20 {
-			n.add(fmt.Sprint(i))
-			pass(3 * time.Second)
+			n.Add(fmt.Sprint(i))
+			logtest.Pass(3 * time.Second)
 		}
 		synctest.Wait()
-		if done := len(n.results()); done < 18 {
+		if done := len(n.Results()); done < 18 {
 			t.Errorf("%d of 20 have completed", done)
 		}
-		on(n.exec, func() {
-			if r := n.ml.Stats().Failovers; r > 5 {
+		logtest.On(n.Exec, func() {
+			if r := n.Ml.Stats().Failovers; r > 5 {
 				t.Errorf("%d ledgers replaced", r)
 			}
 		})
 		for g := range ledger.GroupID(3) {
-			w.cluster.Delay(g+1, 0)
+			w.Cluster.Delay(g+1, 0)
 		}
 	})
 }
 
 // TestPreparedLedgerIsUsedInTrouble: the next ledger is there already, in another group, so that only the list has to be put.
 func TestPreparedLedgerIsUsedInTrouble(t *testing.T) {
-	inWorld(t, func(w *world) {
-		n := w.node(1, managedledger.Options{MaxEntriesPerLedger: 8, MinRolloverTime: 1})
-		n.mustOpen()
-		pass(time.Millisecond)
-		n.add("1", "2", "3", "4", "5", "6", "7")
+	logtest.InWorld(t, func(w *logtest.World) {
+		n := w.Node(1, managedledger.Options{MaxEntriesPerLedger: 8, MinRolloverTime: 1})
+		n.MustOpen()
+		logtest.Pass(time.Millisecond)
+		n.Add("1", "2", "3", "4", "5", "6", "7")
 		synctest.Wait()
-		created := w.cluster.Count(bookietest.Create)
-		w.cluster.LoseAcks(n.current().Group, true)
-		n.add("8")
-		pass(251 * time.Millisecond)
+		created := w.Cluster.Count(bookietest.Create)
+		w.Cluster.LoseAcks(n.Current().Group, true)
+		n.Add("8")
+		logtest.Pass(251 * time.Millisecond)
 		synctest.Wait()
-		expect(t, "completed", texts(n.results()), "1 2 3 4 5 6 7 8")
-		if got := w.cluster.Count(bookietest.Create); got != created {
+		logtest.Expect(t, "completed", logtest.Texts(n.Results()), "1 2 3 4 5 6 7 8")
+		if got := w.Cluster.Count(bookietest.Create); got != created {
 			t.Errorf("%d more ledgers were created", got-created)
 		}
-		w.cluster.LoseAcks(1, false)
-		expect(t, "read", texts(n.everything()), "1 2 3 4 5 6 7 8")
+		w.Cluster.LoseAcks(1, false)
+		logtest.Expect(t, "read", logtest.Texts(n.Everything()), "1 2 3 4 5 6 7 8")
 	})
 }
 
 // TestPreparedLedgerInTheSameGroupIsDropped: there is one group only, so the prepared ledger is no way out.
 func TestPreparedLedgerInTheSameGroupIsDropped(t *testing.T) {
-	inWorld(t, func(w *world) {
-		w.cluster.Down(2)
-		w.cluster.Down(3)
-		n := w.node(1, managedledger.Options{MaxEntriesPerLedger: 8, MinRolloverTime: 1})
-		n.mustOpen()
-		pass(time.Millisecond)
-		n.add("1", "2", "3", "4", "5", "6", "7")
+	logtest.InWorld(t, func(w *logtest.World) {
+		w.Cluster.Down(2)
+		w.Cluster.Down(3)
+		n := w.Node(1, managedledger.Options{MaxEntriesPerLedger: 8, MinRolloverTime: 1})
+		n.MustOpen()
+		logtest.Pass(time.Millisecond)
+		n.Add("1", "2", "3", "4", "5", "6", "7")
 		synctest.Wait()
-		w.cluster.Up(2)
-		w.cluster.FailNext(bookietest.Append, 1, ledger.ErrOverloaded)
-		n.add("8")
+		w.Cluster.Up(2)
+		w.Cluster.FailNext(bookietest.Append, 1, ledger.ErrOverloaded)
+		n.Add("8")
 		synctest.Wait()
-		expect(t, "completed", texts(n.results()), "1 2 3 4 5 6 7 8")
-		info, err := managedledger.DecodeInfo(w.cluster.Item(topicKey).Value)
-		if err != nil || len(info.Ledgers) != 2 || len(w.cluster.Ledgers()) != 2 {
-			t.Errorf("list %+v, ledgers %v, %v", info, w.cluster.Ledgers(), err)
+		logtest.Expect(t, "completed", logtest.Texts(n.Results()), "1 2 3 4 5 6 7 8")
+		info, err := ledgerlist.Decode(w.Cluster.Item(logtest.TopicKey).Value)
+		if err != nil || len(info.Ledgers) != 2 || len(w.Cluster.Ledgers()) != 2 {
+			t.Errorf("list %+v, ledgers %v, %v", info, w.Cluster.Ledgers(), err)
 		}
 	})
 }
 
 // TestAddInsideCompleted: the listener adds while it is told, at the moment at which the ledger is rolled.
 func TestAddInsideCompleted(t *testing.T) {
-	inWorld(t, func(w *world) {
-		n := w.node(1, managedledger.Options{MaxEntriesPerLedger: 5, MinRolloverTime: 1})
-		n.mustOpen()
-		pass(time.Millisecond)
+	logtest.InWorld(t, func(w *logtest.World) {
+		n := w.Node(1, managedledger.Options{MaxEntriesPerLedger: 5, MinRolloverTime: 1})
+		n.MustOpen()
+		logtest.Pass(time.Millisecond)
 		for g := range ledger.GroupID(3) {
-			w.cluster.Delay(g+1, time.Millisecond)
+			w.Cluster.Delay(g+1, time.Millisecond)
 		}
 		added := 1
-		n.onDone = func(ops []managedledger.Op) {
+		n.OnDone = func(ops []managedledger.Op) {
 			for range ops {
 				for range 2 {
 					if added < 60 {
-						p := w.roots.payload(fmt.Sprint(added))
-						n.ml.Add([]managedledger.Op{{Payload: p}})
+						p := w.Roots.Payload(fmt.Sprint(added))
+						n.Ml.Add([]managedledger.Op{{Payload: p}})
 						p.Release()
 						added++
 					}
 				}
 			}
 		}
-		n.add("0")
-		pass(time.Second)
+		n.Add("0")
+		logtest.Pass(time.Second)
 		synctest.Wait()
-		all := n.results()
+		all := n.Results()
 		if len(all) != 60 {
 			t.Fatalf("%d have completed", len(all))
 		}
 		for i, d := range all {
-			if d.text != fmt.Sprint(i) {
-				t.Fatalf("completed %s", texts(all))
+			if d.Text != fmt.Sprint(i) {
+				t.Fatalf("completed %s", logtest.Texts(all))
 			}
 		}
-		expect(t, "read", texts(n.everything()), texts(all))
-		if n.current().ID < 3 {
-			t.Errorf("not rolled: %s", n.current())
+		logtest.Expect(t, "read", logtest.Texts(n.Everything()), logtest.Texts(all))
+		if n.Current().ID < 3 {
+			t.Errorf("not rolled: %s", n.Current())
 		}
 	})
 }
 
 func TestRolloverByAge(t *testing.T) {
-	inWorld(t, func(w *world) {
-		n := w.node(1, managedledger.Options{})
-		n.mustOpen()
-		first := n.current()
-		pass(9 * time.Hour)
-		if n.current() != first {
+	logtest.InWorld(t, func(w *logtest.World) {
+		n := w.Node(1, managedledger.Options{})
+		n.MustOpen()
+		first := n.Current()
+		logtest.Pass(9 * time.Hour)
+		if n.Current() != first {
 			t.Error("an empty ledger was rolled")
 		}
-		n.add("a")
-		pass(5 * time.Hour)
+		n.Add("a")
+		logtest.Pass(5 * time.Hour)
 		synctest.Wait()
-		if n.current() == first {
+		if n.Current() == first {
 			t.Error("an old ledger was not rolled")
 		}
-		n.add("b")
+		n.Add("b")
 		synctest.Wait()
-		expect(t, "read", texts(n.everything()), "a b")
+		logtest.Expect(t, "read", logtest.Texts(n.Everything()), "a b")
 	})
 }
 
 // TestFullLedgerIsNotRolledBeforeItsTime: managedLedgerMinLedgerRolloverTimeMinutes.
 func TestFullLedgerIsNotRolledBeforeItsTime(t *testing.T) {
-	inWorld(t, func(w *world) {
-		n := w.node(1, managedledger.Options{MaxBytesPerLedger: 100})
-		n.mustOpen()
-		first := n.current()
+	logtest.InWorld(t, func(w *logtest.World) {
+		n := w.Node(1, managedledger.Options{MaxBytesPerLedger: 100})
+		n.MustOpen()
+		first := n.Current()
 		for range 9 {
-			n.add("12345678901234567890")
-			pass(time.Minute)
+			n.Add("12345678901234567890")
+			logtest.Pass(time.Minute)
 		}
-		if n.current() != first {
+		if n.Current() != first {
 			t.Error("rolled before 10 minutes")
 		}
-		pass(2 * time.Minute)
-		n.add("x")
+		logtest.Pass(2 * time.Minute)
+		n.Add("x")
 		synctest.Wait()
-		n.add("y")
+		n.Add("y")
 		synctest.Wait()
-		if n.current() == first {
+		if n.Current() == first {
 			t.Error("not rolled after 10 minutes")
 		}
 	})
 }
 
 func TestCloseWaitsForPendingOps(t *testing.T) {
-	inWorld(t, func(w *world) {
-		n := w.node(1, managedledger.Options{})
-		n.mustOpen()
-		w.cluster.Delay(1, 100*time.Millisecond)
-		n.add("a", "b")
-		if err := n.close(); err != nil {
+	logtest.InWorld(t, func(w *logtest.World) {
+		n := w.Node(1, managedledger.Options{})
+		n.MustOpen()
+		w.Cluster.Delay(1, 100*time.Millisecond)
+		n.Add("a", "b")
+		if err := n.Close(); err != nil {
 			t.Error(err)
 		}
-		expect(t, "completed", texts(n.results()), "a b")
-		info, err := managedledger.DecodeInfo(w.cluster.Item(topicKey).Value)
+		logtest.Expect(t, "completed", logtest.Texts(n.Results()), "a b")
+		info, err := ledgerlist.Decode(w.Cluster.Item(logtest.TopicKey).Value)
 		if err != nil || len(info.Ledgers) != 1 || !info.Ledgers[0].Closed || info.Ledgers[0].Entries != 2 {
 			t.Errorf("list %+v, %v", info, err)
 		}
-		n.add("too late")
-		mustBe(t, n.close(), managedledger.ErrClosed)
+		n.Add("too late")
+		logtest.MustBe(t, n.Close(), logerror.ErrClosed)
 	})
 }
 
 func TestCloseGivesUp(t *testing.T) {
-	inWorld(t, func(w *world) {
-		n := w.node(1, managedledger.Options{})
-		n.mustOpen()
+	logtest.InWorld(t, func(w *logtest.World) {
+		n := w.Node(1, managedledger.Options{})
+		n.MustOpen()
 		for g := range ledger.GroupID(4) {
-			w.cluster.Hold(g)
+			w.Cluster.Hold(g)
 		}
-		n.add("a")
+		n.Add("a")
 		start := time.Now()
-		mustBe(t, n.close(), ledger.ErrUnknown)
+		logtest.MustBe(t, n.Close(), ledger.ErrUnknown)
 		if took := time.Since(start); took != 5*time.Second {
 			t.Errorf("took %s", took)
 		}
 		for g := range ledger.GroupID(4) {
-			w.cluster.Release(g)
+			w.Cluster.Release(g)
 		}
 	})
 }
 
 func TestOpenGivesUp(t *testing.T) {
-	inWorld(t, func(w *world) {
-		w.cluster.Down(0)
-		n := w.node(1, managedledger.Options{})
+	logtest.InWorld(t, func(w *logtest.World) {
+		w.Cluster.Down(0)
+		n := w.Node(1, managedledger.Options{})
 		start := time.Now()
-		mustBe(t, n.open(), ledger.ErrUnknown)
+		logtest.MustBe(t, n.Open(), ledger.ErrUnknown)
 		if took := time.Since(start); took != 30*time.Second {
 			t.Errorf("took %s", took)
 		}
-		w.cluster.Up(0)
-		n.mustOpen()
+		w.Cluster.Up(0)
+		n.MustOpen()
 	})
 }
 
 // TestOpenSaysWhatIsGone: the bookies prove that a ledger of the topic, or of a cursor, does not exist. That is no want of an
 // answer, and whoever looks for the fault has to be told.
 func TestOpenSaysWhatIsGone(t *testing.T) {
-	inWorld(t, func(w *world) {
-		n := w.node(1, managedledger.Options{OpenTimeout: time.Second})
-		n.mustOpen()
-		n.add("a", "b")
+	logtest.InWorld(t, func(w *logtest.World) {
+		n := w.Node(1, managedledger.Options{OpenTimeout: time.Second})
+		n.MustOpen()
+		n.Add("a", "b")
 		synctest.Wait()
-		c := n.mustCursor(managedledger.CursorOptions{Name: "c", Durable: true, Initial: ledger.Earliest})
-		on(n.sub, c.MakeBusy)
-		topics := w.cluster.Ledgers()
-		on(n.sub, func() { c.Delete([]ledger.Position{n.results()[0].pos}, func(error) {}) })
-		pass(2 * time.Second)
+		c := n.MustCursor(cursor.Options{Name: "c", Durable: true, Initial: ledger.Earliest})
+		n.MakeBusy(c)
+		topics := w.Cluster.Ledgers()
+		logtest.On(n.Sub, func() { c.Delete([]ledger.Position{n.Results()[0].Pos}, func(error) {}) })
+		logtest.Pass(2 * time.Second)
 		synctest.Wait()
-		n.kill()
-		for _, ref := range w.cluster.Ledgers() {
+		n.Kill()
+		for _, ref := range w.Cluster.Ledgers() {
 			if !slices.Contains(topics, ref) {
-				w.cluster.Apply(ref.Group, ledger.Command{Op: ledger.OpDelete, Ledger: ref.ID})
+				w.Cluster.Apply(ref.Group, ledger.Command{Op: ledger.OpDelete, Ledger: ref.ID})
 			}
 		}
-		n = w.node(2, managedledger.Options{OpenTimeout: time.Second})
-		n.mustOpen()
-		_, err := n.cursor(managedledger.CursorOptions{Name: "c", Durable: true})
-		mustBe(t, err, ledger.ErrNoLedger)
-		current := n.current()
-		n.kill()
-		w.cluster.Apply(current.Group, ledger.Command{Op: ledger.OpDelete, Ledger: current.ID})
-		err = w.node(3, managedledger.Options{OpenTimeout: time.Second}).open()
-		mustBe(t, err, ledger.ErrNoLedger)
-		mustBe(t, err, ledger.ErrUnknown)
+		n = w.Node(2, managedledger.Options{OpenTimeout: time.Second})
+		n.MustOpen()
+		_, err := n.Cursor(cursor.Options{Name: "c", Durable: true})
+		logtest.MustBe(t, err, ledger.ErrNoLedger)
+		current := n.Current()
+		n.Kill()
+		w.Cluster.Apply(current.Group, ledger.Command{Op: ledger.OpDelete, Ledger: current.ID})
+		err = w.Node(3, managedledger.Options{OpenTimeout: time.Second}).Open()
+		logtest.MustBe(t, err, ledger.ErrNoLedger)
+		logtest.MustBe(t, err, ledger.ErrUnknown)
 	})
 }
 
 // TestNoLedgerTakesAnything: every group refuses every append for a while. Ledgers are not made by the thousand.
 func TestNoLedgerTakesAnything(t *testing.T) {
-	inWorld(t, func(w *world) {
-		n := w.node(1, managedledger.Options{})
-		n.mustOpen()
-		w.cluster.FailNext(bookietest.Append, 1<<30, ledger.ErrReadOnly)
-		n.add("a")
-		pass(10 * time.Second)
+	logtest.InWorld(t, func(w *logtest.World) {
+		n := w.Node(1, managedledger.Options{})
+		n.MustOpen()
+		w.Cluster.FailNext(bookietest.Append, 1<<30, ledger.ErrReadOnly)
+		n.Add("a")
+		logtest.Pass(10 * time.Second)
 		synctest.Wait()
-		if made := w.cluster.Count(bookietest.Create); made > 25 {
+		if made := w.Cluster.Count(bookietest.Create); made > 25 {
 			t.Errorf("%d ledgers in 10 s", made)
 		}
-		if left := len(w.cluster.Ledgers()); left > 2 {
+		if left := len(w.Cluster.Ledgers()); left > 2 {
 			t.Errorf("%d ledgers left", left)
 		}
 	})
@@ -335,67 +332,67 @@ func TestNoLedgerTakesAnything(t *testing.T) {
 
 // TestEntryThatNoLedgerTakes: going on would try for ever.
 func TestEntryThatNoLedgerTakes(t *testing.T) {
-	inWorld(t, func(w *world) {
-		n := w.node(1, managedledger.Options{})
-		n.mustOpen()
-		w.cluster.FailNext(bookietest.Append, 1, ledger.ErrBadCommand)
-		n.add("a")
+	logtest.InWorld(t, func(w *logtest.World) {
+		n := w.Node(1, managedledger.Options{})
+		n.MustOpen()
+		w.Cluster.FailNext(bookietest.Append, 1, ledger.ErrBadCommand)
+		n.Add("a")
 		synctest.Wait()
-		mustBe(t, n.lostErr(), ledger.ErrBadCommand)
+		logtest.MustBe(t, n.LostErr(), ledger.ErrBadCommand)
 	})
 }
 
 // TestBrokenStreamAfterAStall: the stalled group comes back with an acknowledgement, but then its stream breaks, before
 // the other ledger is there: there is no way back.
 func TestBrokenStreamAfterAStall(t *testing.T) {
-	inWorld(t, func(w *world) {
-		n := w.wired(1, managedledger.Options{})
+	logtest.InWorld(t, func(w *logtest.World) {
+		n := w.Wired(1, managedledger.Options{})
 		var late ledger.Waiter
-		n.wire.waiter = func(_ ledger.Ref, w ledger.Waiter) { late = w }
-		n.mustOpen()
-		old := n.current()
-		w.cluster.LoseAcks(old.Group, true)
-		n.add("a")
+		n.Wire.Waiter = func(_ ledger.Ref, w ledger.Waiter) { late = w }
+		n.MustOpen()
+		old := n.Current()
+		w.Cluster.LoseAcks(old.Group, true)
+		n.Add("a")
 		synctest.Wait()
-		w.cluster.Hold(0)
-		pass(300 * time.Millisecond)
-		w.cluster.LoseAcks(old.Group, false)
+		w.Cluster.Hold(0)
+		logtest.Pass(300 * time.Millisecond)
+		w.Cluster.LoseAcks(old.Group, false)
 		synctest.Wait()
-		expect(t, "completed", texts(n.results()), "a")
+		logtest.Expect(t, "completed", logtest.Texts(n.Results()), "a")
 		late.Appended(old, 0, ledger.ErrUnknown)
-		w.cluster.Release(0)
+		w.Cluster.Release(0)
 		synctest.Wait()
-		if n.current() == old {
+		if n.Current() == old {
 			t.Error("stays with a broken stream")
 		}
-		n.add("b")
+		n.Add("b")
 		synctest.Wait()
-		expect(t, "read", texts(n.everything()), "a b")
+		logtest.Expect(t, "read", logtest.Texts(n.Everything()), "a b")
 	})
 }
 
 // TestGroupComesBackBeforeTheMetadata: the group stands still for a moment while the metadata have no leader, so that there is no
 // other ledger to go on in. The topic goes on as soon as its group does.
 func TestGroupComesBackBeforeTheMetadata(t *testing.T) {
-	inWorld(t, func(w *world) {
-		n := w.node(1, managedledger.Options{})
-		n.mustOpen()
-		old := n.current()
-		w.cluster.LoseAcks(old.Group, true)
-		w.cluster.Hold(0)
-		n.add("a")
-		pass(300 * time.Millisecond)
-		n.add("b")
-		w.cluster.LoseAcks(old.Group, false)
+	logtest.InWorld(t, func(w *logtest.World) {
+		n := w.Node(1, managedledger.Options{})
+		n.MustOpen()
+		old := n.Current()
+		w.Cluster.LoseAcks(old.Group, true)
+		w.Cluster.Hold(0)
+		n.Add("a")
+		logtest.Pass(300 * time.Millisecond)
+		n.Add("b")
+		w.Cluster.LoseAcks(old.Group, false)
 		synctest.Wait()
-		n.add("c")
+		n.Add("c")
 		synctest.Wait()
-		expect(t, "completed without metadata", texts(n.results()), "a b c")
-		w.cluster.Release(0)
+		logtest.Expect(t, "completed without metadata", logtest.Texts(n.Results()), "a b c")
+		w.Cluster.Release(0)
 		synctest.Wait()
-		if left := w.cluster.Ledgers(); n.current() != old || len(left) != 1 {
-			t.Errorf("in %s, not %s; there are %v", n.current(), old, left)
+		if left := w.Cluster.Ledgers(); n.Current() != old || len(left) != 1 {
+			t.Errorf("in %s, not %s; there are %v", n.Current(), old, left)
 		}
-		expect(t, "read", texts(n.everything()), "a b c")
+		logtest.Expect(t, "read", logtest.Texts(n.Everything()), "a b c")
 	})
 }

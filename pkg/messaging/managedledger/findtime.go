@@ -1,6 +1,9 @@
 package managedledger
 
-import "geminga/pkg/storage/ledger"
+import (
+	"geminga/pkg/messaging/managedledger/logerror"
+	"geminga/pkg/storage/ledger"
+)
 
 // TimeQuery asks for the first entry whose time is Time or later. Times are not negative, and need not ascend.
 type TimeQuery struct {
@@ -29,20 +32,20 @@ type timeSearch struct {
 // bisect narrows the range from first to last to at most least entries. It continues after a probe whose time is before
 // early, and otherwise before it.
 func (f *timeSearch) bisect(first, last ledger.Position, early, least int64, then func(first ledger.Position)) {
-	log := f.m.shared.snapshot()
-	low, high := log.rank(before(first)), log.rank(last)
+	log := f.m.shared.Snapshot()
+	low, high := log.Rank(first.Preceding()), log.Rank(last)
 	if high-low <= least {
 		then(first)
 		return
 	}
-	probe := log.nth(low + (high-low)/2 + 1)
+	probe := log.Nth(low + (high-low)/2 + 1)
 	f.scan(probe, func(e ledger.Entry) bool {
 		switch {
 		case e.Position != probe: // trimmed meanwhile
 		case f.TimeOf(e.Payload.Data) < early:
-			first = after(probe)
+			first = probe.Following()
 		default:
-			last = before(probe)
+			last = probe.Preceding()
 		}
 		return false
 	}, func() { f.bisect(first, last, early, least, then) })
@@ -51,11 +54,11 @@ func (f *timeSearch) bisect(first, last ledger.Position, early, least int64, the
 // searchFrom skips the spans from p on that are too early, and searches the next span or gap.
 func (f *timeSearch) searchFrom(p ledger.Position) {
 	const fewEntries = 64
-	x, log := &f.m.times, f.m.shared.snapshot()
-	p = log.ceil(p)
+	x, log := &f.m.times, f.m.shared.Snapshot()
+	p = log.Ceil(p)
 	spans := x.spans[x.from(p):]
 	for len(spans) > 0 && !p.Less(spans[0].first) && spans[0].latest < f.Time {
-		p, spans = log.next(spans[0].last), spans[1:]
+		p, spans = log.Next(spans[0].last), spans[1:]
 	}
 	switch {
 	case f.last.Less(p):
@@ -63,7 +66,7 @@ func (f *timeSearch) searchFrom(p ledger.Position) {
 	case len(spans) == 0:
 		f.read(p, f.last)
 	case p.Less(spans[0].first):
-		f.read(p, before(spans[0].first))
+		f.read(p, spans[0].first.Preceding())
 	default:
 		s := spans[0]
 		f.bisect(p, s.last, f.Time-s.disorder, fewEntries, func(p ledger.Position) { f.read(p, s.last) })
@@ -90,7 +93,7 @@ func (f *timeSearch) read(first, last ledger.Position) {
 			f.done(seen.last, nil)
 			return
 		}
-		f.searchFrom(after(last))
+		f.searchFrom(last.Following())
 	})
 }
 
@@ -100,7 +103,7 @@ func (f *timeSearch) scan(from ledger.Position, visit func(ledger.Entry) bool, t
 	m.Scan(m.env.Executor, from, func(e ledger.Entry) bool { return m.state == stateOpen && visit(e) }, func(err error) {
 		switch {
 		case m.state != stateOpen:
-			f.done(ledger.Position{}, ErrClosed)
+			f.done(ledger.Position{}, logerror.ErrClosed)
 		case err != nil:
 			f.done(ledger.Position{}, err)
 		default:

@@ -9,17 +9,19 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/cursor"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/bookietest"
+	"geminga/pkg/testkit/logtest"
 )
 
 // The result is that of reading every entry, whatever is left of the index; with an index few are read.
 func TestFindTime(t *testing.T) {
-	inWorld(t, func(w *world) {
+	logtest.InWorld(t, func(w *logtest.World) {
 		r, opts := rand.New(rand.NewPCG(1, 2)), managedledger.Options{MaxEntriesPerLedger: 80_000, MinRolloverTime: 1}
-		n := w.node(1, opts)
-		n.mustOpen()
+		n := w.Node(1, opts)
+		n.MustOpen()
 		var times []int64
 		add := func(thousands int, skew int64) {
 			for range thousands {
@@ -29,7 +31,7 @@ func TestFindTime(t *testing.T) {
 					times = append(times, at)
 					ops[i] = managedledger.Op{Time: at, Payload: ledger.Payload{Data: binary.BigEndian.AppendUint64(nil, uint64(at))}}
 				}
-				on(n.exec, func() { n.ml.Add(ops) })
+				logtest.On(n.Exec, func() { n.Ml.Add(ops) })
 				synctest.Wait()
 			}
 		}
@@ -39,13 +41,15 @@ func TestFindTime(t *testing.T) {
 				read++
 				return int64(binary.BigEndian.Uint64(b))
 			}}
-			on(n.exec, func() { n.ml.FindTime(q, func(p ledger.Position, err error) { mustBe(w.t, err, nil); found <- p }) })
-			want := n.ml.Next(n.ml.LastConfirmed())
+			logtest.On(n.Exec, func() {
+				n.Ml.FindTime(q, func(p ledger.Position, err error) { logtest.MustBe(w.T, err, nil); found <- p })
+			})
+			want := n.Ml.Next(n.Ml.LastConfirmed())
 			if i := slices.IndexFunc(times, func(t int64) bool { return t >= at }); i >= 0 {
-				want = n.ml.Nth(int64(i) + 1)
+				want = n.Ml.Nth(int64(i) + 1)
 			}
 			if got := <-found; got != want || read > most {
-				w.t.Errorf("%s: time %d at %v after %d entries, want %v after at most %d", what, at, got, read, want, most)
+				w.T.Errorf("%s: time %d at %v after %d entries, want %v after at most %d", what, at, got, read, want, most)
 			}
 		}
 		findSome := func(what string, most int) {
@@ -55,28 +59,28 @@ func TestFindTime(t *testing.T) {
 			}
 		}
 		takeOver := func() {
-			n.kill()
-			n = w.node(n.epoch+1, opts)
-			n.mustOpen()
+			n.Kill()
+			n = w.Node(n.Epoch+1, opts)
+			n.MustOpen()
 		}
 		add(40, 50)
 		findSome("good clocks", 200)
 		add(29, 300_000)
 		findSome("a slow clock", 17_000)
-		pass(2 * time.Second)
+		logtest.Pass(2 * time.Second)
 		add(5, 0)
 		takeOver()
 		add(3, 700)
 		findSome("after a crash", 17_000)
-		mustBe(w.t, n.close(), nil)
+		logtest.MustBe(w.T, n.Close(), nil)
 		takeOver()
 		find("after a hand-over", 1e6+int64(len(times)), 20)
 		for _, stored := range [][]byte{nil, {2, 4, 0xff}} {
-			mustBe(w.t, n.close(), nil)
-			info := w.listed()
+			logtest.MustBe(w.T, n.Close(), nil)
+			info := w.Listed()
 			info.Times = stored
 			value, _ := info.Encode()
-			w.cluster.Transact(metadata.Txn{}.Then(metadata.Put(topicKey, value)))
+			w.Cluster.Transact(metadata.Txn{}.Then(metadata.Put(logtest.TopicKey, value)))
 			takeOver()
 			find("without an index", 1e6+20_000, len(times))
 			find("with a part of it", 1e6+int64(len(times)), len(times)-19_000)
@@ -86,31 +90,31 @@ func TestFindTime(t *testing.T) {
 }
 
 func TestRequestsOfARecovery(t *testing.T) {
-	inWorld(t, func(w *world) {
+	logtest.InWorld(t, func(w *logtest.World) {
 		names := []string{"a", "b", "c"}
-		old := w.node(1, managedledger.Options{})
-		old.mustOpen()
-		old.add("1", "2", "3", "4")
+		old := w.Node(1, managedledger.Options{})
+		old.MustOpen()
+		old.Add("1", "2", "3", "4")
 		for _, name := range names {
-			c := old.mustCursor(managedledger.CursorOptions{Name: name, Durable: true, Initial: ledger.Earliest})
-			on(old.sub, c.MakeBusy)
+			c := old.MustCursor(cursor.Options{Name: name, Durable: true, Initial: ledger.Earliest})
+			old.MakeBusy(c)
 			synctest.Wait()
-			on(old.sub, func() { c.Delete([]ledger.Position{old.ml.Nth(2)}, func(error) {}) })
+			logtest.On(old.Sub, func() { c.Delete([]ledger.Position{old.Ml.Nth(2)}, func(error) {}) })
 		}
 		synctest.Wait()
-		old.kill()
-		gets, reads := w.cluster.Count(bookietest.Get), w.cluster.Count(bookietest.Read)
-		n := w.node(2, managedledger.Options{})
-		n.mustOpen()
-		var last *managedledger.Cursor
+		old.Kill()
+		gets, reads := w.Cluster.Count(bookietest.Get), w.Cluster.Count(bookietest.Read)
+		n := w.Node(2, managedledger.Options{})
+		n.MustOpen()
+		var last *cursor.Cursor
 		for _, name := range names {
-			last = n.mustCursor(managedledger.CursorOptions{Name: name, Durable: true})
+			last = n.MustCursor(cursor.Options{Name: name, Durable: true})
 		}
-		on(n.exec, n.ml.EstimateSizes)
+		logtest.On(n.Exec, n.Ml.EstimateSizes)
 		synctest.Wait()
-		if gets, reads = w.cluster.Count(bookietest.Get)-gets, w.cluster.Count(bookietest.Read)-reads; gets != 1 || reads != len(names)+1 {
-			w.t.Errorf("%d gets and %d reads", gets, reads)
+		if gets, reads = w.Cluster.Count(bookietest.Get)-gets, w.Cluster.Count(bookietest.Read)-reads; gets != 1 || reads != len(names)+1 {
+			w.T.Errorf("%d gets and %d reads", gets, reads)
 		}
-		expect(w.t, "backlog", texts(n.readAll(last)), "1 3 4")
+		logtest.Expect(w.T, "backlog", logtest.Texts(n.ReadAll(last)), "1 3 4")
 	})
 }

@@ -6,6 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/messaging/managedledger/logerror"
+	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 )
@@ -16,12 +19,12 @@ type ledgerList struct {
 	env        *Env
 	log        *slog.Logger
 	state      *state
-	addIndexes func(*Info) // sets the fields that hold indexes
-	lost       func(error) // a put has failed
+	addIndexes func(*ledgerlist.Info) // sets the fields that hold indexes
+	lost       func(error)            // a put has failed
 
-	key     versionedKey
-	info    Info   // as last stored
-	summary []byte // for the last put
+	key     versionedkey.Key
+	info    ledgerlist.Info // as last stored
+	summary []byte          // for the last put
 	queue   []listChange
 	putting bool
 	timer   *executor.Timer    // of refreshSoon
@@ -29,12 +32,12 @@ type ledgerList struct {
 }
 
 type listChange struct {
-	apply func(*Info)
+	apply func(*ledgerlist.Info)
 	done  func()
 }
 
 // change calls done when the change is stored. If it cannot be stored, the managed ledger is lost.
-func (l *ledgerList) change(apply func(*Info), done func()) {
+func (l *ledgerList) change(apply func(*ledgerlist.Info), done func()) {
 	l.queue = append(l.queue, listChange{apply, done})
 	if !l.putting {
 		l.put()
@@ -42,7 +45,7 @@ func (l *ledgerList) change(apply func(*Info), done func()) {
 }
 
 // refresh stores the list with the current indexes, and without the ledgers that the bookies have deleted.
-func (l *ledgerList) refresh() { l.change(func(*Info) {}, func() {}) }
+func (l *ledgerList) refresh() { l.change(func(*ledgerlist.Info) {}, func() {}) }
 
 // refreshDelay is the most that a crash loses of the arrivalIndex.
 const refreshDelay = time.Minute
@@ -60,27 +63,27 @@ func (l *ledgerList) refreshSoon() {
 }
 
 func (l *ledgerList) put() {
-	changes, info := l.queue, l.info.clone()
+	changes, info := l.queue, l.info.Clone()
 	l.queue = nil
 	for _, c := range changes {
 		c.apply(&info)
 	}
-	info.Deleting = slices.DeleteFunc(info.Deleting, func(d DeletingLedger) bool { return l.deleted[d.ID] })
+	info.Deleting = slices.DeleteFunc(info.Deleting, func(d ledgerlist.DeletingLedger) bool { return l.deleted[d.ID] })
 	l.addIndexes(&info)
-	stopTimer(&l.timer)
+	executor.StopTimer(&l.timer)
 	value, err := info.Encode()
 	if err != nil {
 		l.lost(err)
 		return
 	}
 	l.putting = true
-	l.key.put(value, func(err error) {
+	l.key.Put(value, func(err error) {
 		l.putting = false
 		if !l.state.live() {
 			return
 		}
 		if err != nil {
-			l.lost(lostIfConflict(err))
+			l.lost(logerror.LostIfConflict(err))
 			return
 		}
 		l.info = info
@@ -104,7 +107,7 @@ func (l *ledgerList) deleteLedgers() {
 			continue
 		}
 		l.deleted[d.ID] = false
-		l.env.Bookies.Delete(d.ref(), func(err error) {
+		l.env.Bookies.Delete(d.Ref(), func(err error) {
 			l.env.Executor.PostFunc(func() {
 				if err != nil {
 					delete(l.deleted, d.ID)
@@ -120,6 +123,6 @@ func (l *ledgerList) deleteLedgers() {
 // forgetDeleted forgets the deleted ledgers that the stored list no longer names.
 func (l *ledgerList) forgetDeleted() {
 	maps.DeleteFunc(l.deleted, func(id ledger.ID, done bool) bool {
-		return done && !slices.ContainsFunc(l.info.Deleting, func(d DeletingLedger) bool { return d.ID == id })
+		return done && !slices.ContainsFunc(l.info.Deleting, func(d ledgerlist.DeletingLedger) bool { return d.ID == id })
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 )
@@ -14,7 +15,7 @@ import (
 type leftovers struct {
 	key     string
 	version int64
-	ledgers []DeletingLedger
+	ledgers []ledgerlist.DeletingLedger
 }
 
 func (l *leftovers) put() (metadata.Operation, error) {
@@ -49,8 +50,8 @@ func DeleteLeftovers(env Env, done func(error)) {
 type leftoverCleanup struct {
 	env          Env
 	records      []leftovers
-	ledgers      []DeletingLedger         // to be deleted
-	failedGroups map[ledger.GroupID]error // not asked again
+	ledgers      []ledgerlist.DeletingLedger // to be deleted
+	failedGroups map[ledger.GroupID]error    // not asked again
 	err          error
 	done         func(error)
 }
@@ -70,10 +71,10 @@ func (c *leftoverCleanup) deleteNext() {
 		if c.failedGroups[l.Group] != nil {
 			continue
 		}
-		c.env.Bookies.Delete(l.ref(), func(err error) {
+		c.env.Bookies.Delete(l.Ref(), func(err error) {
 			if err != nil {
 				c.failedGroups[l.Group] = err
-				c.err = errors.Join(c.err, fmt.Errorf("%s: %w", l.ref(), err))
+				c.err = errors.Join(c.err, fmt.Errorf("%s: %w", l.Ref(), err))
 			}
 			c.deleteNext()
 		})
@@ -88,7 +89,7 @@ func (c *leftoverCleanup) updateRecords() {
 		r := c.records[0]
 		c.records = c.records[1:]
 		all := len(r.ledgers)
-		r.ledgers = slices.DeleteFunc(r.ledgers, func(l DeletingLedger) bool { return c.failedGroups[l.Group] == nil })
+		r.ledgers = slices.DeleteFunc(r.ledgers, func(l ledgerlist.DeletingLedger) bool { return c.failedGroups[l.Group] == nil })
 		if len(r.ledgers) == all {
 			continue
 		}

@@ -7,32 +7,34 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/logerror"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/bookietest"
+	"geminga/pkg/testkit/logtest"
 )
 
 // TestDeletedWhileAnEarlierOwnerOpensACursor: its ledger does not answer, so it is still being opened when the next owner deletes the topic. Were
 // its record to come back, the next topic of this name would have a subscription that nobody has made.
 func TestDeletedWhileAnEarlierOwnerOpensACursor(t *testing.T) {
-	inWorld(t, func(w *world) {
-		w.doomed().kill()
-		n := w.node(2, managedledger.Options{})
-		n.mustOpen()
-		for _, ref := range w.cluster.Ledgers() {
-			w.cluster.Down(ref.Group)
+	logtest.InWorld(t, func(w *logtest.World) {
+		topicToDelete(w).Kill()
+		n := w.Node(2, managedledger.Options{})
+		n.MustOpen()
+		for _, ref := range w.Cluster.Ledgers() {
+			w.Cluster.Down(ref.Group)
 		}
 		opened, deleted := make(chan error, 1), make(chan error, 1)
 		go func() {
-			_, err := n.cursor(durableAt("c", ledger.Earliest))
+			_, err := n.Cursor(logtest.DurableAt("c", ledger.Earliest))
 			opened <- err
 		}()
 		synctest.Wait()
-		managedledger.Remove(w.node(3, managedledger.Options{}).env(), topicKey, func(err error) { deleted <- err })
-		mustBe(t, <-deleted, nil)
-		mustBe(t, <-opened, managedledger.ErrLost)
-		pass(time.Minute)
-		if left := w.cluster.Items("/cursors"); len(left) != 0 {
+		managedledger.Remove(w.Node(3, managedledger.Options{}).Env(), logtest.TopicKey, func(err error) { deleted <- err })
+		logtest.MustBe(t, <-deleted, nil)
+		logtest.MustBe(t, <-opened, logerror.ErrLost)
+		logtest.Pass(time.Minute)
+		if left := w.Cluster.Items("/cursors"); len(left) != 0 {
 			t.Errorf("left: %v", left)
 		}
 	})
@@ -41,20 +43,20 @@ func TestDeletedWhileAnEarlierOwnerOpensACursor(t *testing.T) {
 // TestDeletedWhileAnEarlierOwnerOpens: an owner has put its new ledger into the list, and does not know it yet, when the next owner deletes
 // the topic. The earlier one may make the topic anew, but not with that ledger, which is deleted.
 func TestDeletedWhileAnEarlierOwnerOpens(t *testing.T) {
-	inWorld(t, func(w *world) {
-		w.doomed().kill()
-		n := w.node(2, managedledger.Options{})
-		n.client.UnknownNext(bookietest.Commit, 1)
+	logtest.InWorld(t, func(w *logtest.World) {
+		topicToDelete(w).Kill()
+		n := w.Node(2, managedledger.Options{})
+		n.Client.UnknownNext(bookietest.Commit, 1)
 		opened := make(chan error, 1)
-		go func() { opened <- n.open() }()
+		go func() { opened <- n.Open() }()
 		synctest.Wait()
 		deleted := make(chan error, 1)
-		managedledger.Remove(w.node(3, managedledger.Options{}).env(), topicKey, func(err error) { deleted <- err })
-		mustBe(t, <-deleted, nil)
+		managedledger.Remove(w.Node(3, managedledger.Options{}).Env(), logtest.TopicKey, func(err error) { deleted <- err })
+		logtest.MustBe(t, <-deleted, nil)
 		synctest.Wait()
-		mustBe(t, <-opened, nil)
-		for _, l := range w.listed().Ledgers {
-			if _, there := w.cluster.State(ledger.Ref{ID: l.ID, Group: l.Group}); !there {
+		logtest.MustBe(t, <-opened, nil)
+		for _, l := range w.Listed().Ledgers {
+			if _, there := w.Cluster.State(ledger.Ref{ID: l.ID, Group: l.Group}); !there {
 				t.Errorf("ledger %d is in the list, and deleted", l.ID)
 			}
 		}
@@ -63,22 +65,22 @@ func TestDeletedWhileAnEarlierOwnerOpens(t *testing.T) {
 
 // TestDeletionWithManySubscriptions: a topic has more than a transaction of the metadata takes.
 func TestDeletionWithManySubscriptions(t *testing.T) {
-	inWorld(t, func(w *world) {
-		w.doomed().kill()
+	logtest.InWorld(t, func(w *logtest.World) {
+		topicToDelete(w).Kill()
 		for i := range metadata.MaxTxnParts + 10 {
-			key := metadata.CursorKey(topicKey, fmt.Sprint(i))
-			w.cluster.Transact(metadata.Txn{}.Then(metadata.Put(key, []byte("{}"))))
+			key := metadata.CursorKey(logtest.TopicKey, fmt.Sprint(i))
+			w.Cluster.Transact(metadata.Txn{}.Then(metadata.Put(key, []byte("{}"))))
 		}
 		deleted := make(chan error, 1)
-		managedledger.Remove(w.node(2, managedledger.Options{}).env(), topicKey, func(err error) { deleted <- err })
-		mustBe(t, <-deleted, nil)
+		managedledger.Remove(w.Node(2, managedledger.Options{}).Env(), logtest.TopicKey, func(err error) { deleted <- err })
+		logtest.MustBe(t, <-deleted, nil)
 		synctest.Wait()
 		for _, prefix := range []string{"/topics", "/cursors", metadata.LeftoversPrefix} {
-			if left := w.cluster.Items(prefix); len(left) != 0 {
+			if left := w.Cluster.Items(prefix); len(left) != 0 {
 				t.Errorf("%d records are left below %s", len(left), prefix)
 			}
 		}
-		if left := w.cluster.Ledgers(); len(left) != 0 {
+		if left := w.Cluster.Ledgers(); len(left) != 0 {
 			t.Errorf("left: %v", left)
 		}
 	})

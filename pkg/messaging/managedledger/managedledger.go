@@ -3,10 +3,14 @@ package managedledger
 import (
 	"log/slog"
 	"math"
-	"slices"
 	"time"
 
+	"geminga/pkg/messaging/managedledger/cursor"
+	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/messaging/managedledger/sharedlog"
+	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/storage/ledger"
+	"geminga/pkg/storage/metadata"
 	"geminga/pkg/sys/executor"
 	"geminga/pkg/sys/invariant"
 )
@@ -27,7 +31,7 @@ type ManagedLedger struct {
 	log   *slog.Logger
 	state state
 
-	shared   sharedLog
+	shared   sharedlog.Log
 	list     ledgerList
 	appender appender
 	trimmer  trimmer
@@ -35,7 +39,7 @@ type ManagedLedger struct {
 	arrivals arrivalIndex
 	sizes    sizeEstimator
 	exact    sizeIndex
-	cursors  cursorSet
+	cursors  *cursor.Set
 	summary  []byte // of the last close
 
 	closeDone  func(error) // of a Close under way
@@ -55,27 +59,36 @@ const (
 // live reports that ops may still complete.
 func (s state) live() bool { return s == stateOpen || s == stateClosing }
 
-// newManagedLedger connects the components. info is the value of key.
-func newManagedLedger(env Env, opts Options, log *slog.Logger, key versionedKey, info Info) *ManagedLedger {
-	m := &ManagedLedger{env: env, opts: opts, key: key.key, log: log}
-	m.shared.env = &m.env
-	m.shared.lastView.Store(math.MinInt64)
-	m.shared.compacted.Store(info.Compacted)
+// storedLog is what the metadata has of a managed ledger.
+type storedLog struct {
+	key     versionedkey.Key
+	info    ledgerlist.Info // the value of key
+	cursors []metadata.Item
+}
+
+// newManagedLedger connects the components.
+func newManagedLedger(env Env, opts Options, log *slog.Logger, stored storedLog) *ManagedLedger {
+	key, info := stored.key, stored.info
+	m := &ManagedLedger{env: env, opts: opts, key: key.Name, log: log}
+	m.shared = sharedlog.Log{Bookies: env.Bookies, EntryCache: env.Cache, Executor: env.Executor, Counters: &env.Metrics.Counters}
+	m.shared.LastView.Store(math.MinInt64)
+	m.shared.Compacted.Store(info.Compacted)
+	m.cursors = cursor.NewSet(m.cursorEnv(), stored.cursors)
 	m.list = ledgerList{
 		env: &m.env, log: log, state: &m.state, addIndexes: m.addIndexes, lost: m.lose,
 		key: key, info: info, deleted: map[ledger.ID]bool{},
 	}
 	m.times = timeIndex{env: &m.env, state: &m.state, shared: &m.shared, save: m.list.refresh, spans: decodeTimes(info.Times)}
-	m.arrivals = arrivalIndex{shared: &m.shared, list: &m.list, marks: decodeMarks(info.Arrivals)}
-	m.exact = sizeIndex{m: m, marks: decodeMarks(info.Sizes)}
+	m.arrivals = arrivalIndex{shared: &m.shared, list: &m.list, marks: ledgerlist.DecodeMarks(info.Arrivals)}
+	m.exact = sizeIndex{m: m, marks: ledgerlist.DecodeMarks(info.Sizes)}
 	m.sizes = sizeEstimator{env: &m.env, state: &m.state, shared: &m.shared}
 	m.trimmer = trimmer{
-		env: &m.env, opts: &m.opts, log: log, state: &m.state, shared: &m.shared, list: &m.list, cursors: &m.cursors,
+		env: &m.env, opts: &m.opts, log: log, state: &m.state, shared: &m.shared, list: &m.list, cursors: m.cursors,
 		arrivals: &m.arrivals, roll: m.Roll, measure: m.measureForRetention,
 		currentBytes: func() int64 { return m.appender.current.bytes }, truncateBefore: info.Offsets.StartLedger,
 	}
 	m.appender = appender{
-		env: &m.env, opts: &m.opts, log: log, state: &m.state, shared: &m.shared, list: &m.list, times: &m.times, cursors: &m.cursors,
+		env: &m.env, opts: &m.opts, log: log, state: &m.state, shared: &m.shared, list: &m.list, times: &m.times, cursors: m.cursors,
 		events: appenderEvents{
 			lost:     m.lose,
 			stored:   m.stored,
@@ -91,14 +104,14 @@ func newManagedLedger(env Env, opts Options, log *slog.Logger, key versionedKey,
 // stored updates the indexes when the entries up to last are confirmed.
 func (m *ManagedLedger) stored(last ledger.Position) {
 	m.arrivals.add(last)
-	m.exact.add(mark{last, m.appender.current.confirmedSize.Load()})
+	m.exact.add(ledgerlist.Mark{At: last, Value: m.appender.current.confirmedSize.Load()})
 	m.list.refreshSoon()
 	m.trimmer.scheduleCheck()
 }
 
-func (m *ManagedLedger) addIndexes(info *Info) {
-	info.Times, info.Arrivals = m.times.encode(), m.arrivals.marks.since(m.First()).encode()
-	info.Sizes, m.exact.unsaved = m.exact.marks.since(m.First()).encode(), 0
+func (m *ManagedLedger) addIndexes(info *ledgerlist.Info) {
+	info.Times, info.Arrivals = m.times.encode(), m.arrivals.marks.Since(m.First()).Encode()
+	info.Sizes, m.exact.unsaved = m.exact.marks.Since(m.First()).Encode(), 0
 	if k := m.trimmer.keeper; k != nil && k.Checkpoint != nil {
 		info.Offsets.Checkpoint = k.Checkpoint()
 	}
@@ -117,28 +130,25 @@ func (m *ManagedLedger) Name() string { return m.key }
 func (m *ManagedLedger) Pending() int { return m.appender.pending.len() }
 
 // LastConfirmed returns the last readable entry; its Entry is ledger.NoEntry while the topic has none. Any goroutine.
-func (m *ManagedLedger) LastConfirmed() ledger.Position { return m.shared.view.Load().lastConfirmed() }
+func (m *ManagedLedger) LastConfirmed() ledger.Position { return m.shared.View.Load().LastConfirmed() }
 
 // First returns the first entry, or where it will be. Any goroutine.
-func (m *ManagedLedger) First() ledger.Position { return m.shared.snapshot().first() }
+func (m *ManagedLedger) First() ledger.Position { return m.shared.Snapshot().First() }
 
 // Next returns the first entry after p, or where it will be. Any goroutine.
-func (m *ManagedLedger) Next(p ledger.Position) ledger.Position { return m.shared.snapshot().next(p) }
+func (m *ManagedLedger) Next(p ledger.Position) ledger.Position { return m.shared.Snapshot().Next(p) }
 
 // Floor returns the last entry at p or before it; its Entry is ledger.NoEntry when there is none. Any goroutine.
-func (m *ManagedLedger) Floor(p ledger.Position) ledger.Position { return m.shared.snapshot().floor(p) }
+func (m *ManagedLedger) Floor(p ledger.Position) ledger.Position { return m.shared.Snapshot().Floor(p) }
 
 // Exists reports that p is a readable entry. Any goroutine.
-func (m *ManagedLedger) Exists(p ledger.Position) bool { return m.shared.snapshot().exists(p) }
+func (m *ManagedLedger) Exists(p ledger.Position) bool { return m.shared.Snapshot().Exists(p) }
 
 // Nth returns entry n of the log, counted from 1, or the nearest one. Any goroutine.
 func (m *ManagedLedger) Nth(n int64) ledger.Position {
-	s := m.shared.snapshot()
-	return s.nth(min(max(n, 1), s.total()))
+	s := m.shared.Snapshot()
+	return s.Nth(min(max(n, 1), s.Total()))
 }
-
-// Cursors returns the names of the durable cursors.
-func (m *ManagedLedger) Cursors() []string { return slices.Clone(m.cursors.durable) }
 
 // Terminated reports whether this owner or an earlier one has called Terminate.
 func (m *ManagedLedger) Terminated() bool { return m.list.info.Terminated }
@@ -147,7 +157,7 @@ func (m *ManagedLedger) Terminated() bool { return m.list.info.Terminated }
 // that is stored, and never if the managed ledger ends first.
 func (m *ManagedLedger) Terminate(done func()) {
 	m.assertCurrent()
-	m.list.change(func(info *Info) { info.Terminated = true }, done)
+	m.list.change(func(info *ledgerlist.Info) { info.Terminated = true }, done)
 }
 
 // Stats describe a managed ledger.
@@ -157,35 +167,28 @@ type Stats struct {
 	Bytes         int64 // as far as known
 	LastConfirmed ledger.Position
 	Current       ledger.Ref
-	Compacted     *Compacted // nil: none
-	Pending       int        // ops not completed
-	Cursors       int        // open
-	Failovers     int        // ledgers replaced by a failover
-	CreatedAt     int64      // see Info
+	Compacted     *ledgerlist.Compacted // nil: none
+	Pending       int                   // ops not completed
+	Cursors       int                   // open
+	Failovers     int                   // ledgers replaced by a failover
+	CreatedAt     int64                 // see Info
 }
 
 // Stats returns the current figures.
 func (m *ManagedLedger) Stats() Stats {
-	s := m.shared.snapshot()
+	s := m.shared.Snapshot()
 	st := Stats{
-		Ledgers: len(s.segments), Entries: s.total(), Bytes: m.appender.current.bytes, LastConfirmed: s.last(), Current: m.appender.current.ref,
-		Pending: m.appender.pending.len(), Cursors: len(m.cursors.open), Failovers: m.appender.roll.failovers, CreatedAt: m.list.info.CreatedAt,
+		Ledgers: len(s.Segments), Entries: s.Total(), Bytes: m.appender.current.bytes, LastConfirmed: s.Last(), Current: m.appender.current.ref,
+		Pending: m.appender.pending.len(), Cursors: m.cursors.CountOpen(), Failovers: m.appender.roll.failovers, CreatedAt: m.list.info.CreatedAt,
 		Compacted: m.Compacted(),
 	}
-	for _, seg := range s.segments {
-		st.Bytes += seg.bytes + seg.estimate
+	for _, seg := range s.Segments {
+		st.Bytes += seg.Bytes + seg.Estimate
 	}
 	return st
 }
 
 func ignore(error) {}
-
-func stopTimer(t **executor.Timer) {
-	if *t != nil {
-		(*t).Stop()
-		*t = nil
-	}
-}
 
 func (m *ManagedLedger) assertCurrent() {
 	if invariant.Enabled {

@@ -5,29 +5,30 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/testkit/logtest"
 )
 
 // A topic whose list is full keeps its ledger going, and can be opened again.
 func TestFullListOfLedgers(t *testing.T) {
-	inWorld(t, func(w *world) {
+	logtest.InWorld(t, func(w *logtest.World) {
 		opts := managedledger.Options{MaxEntriesPerLedger: 1, MinRolloverTime: 1, MaxLedgers: 5}
-		n := w.node(1, opts)
-		n.mustOpen()
+		n := w.Node(1, opts)
+		n.MustOpen()
 		for range 20 {
-			n.add("x")
-			pass(time.Second)
+			n.Add("x")
+			logtest.Pass(time.Second)
 		}
 		var st managedledger.Stats
-		on(n.exec, func() { st = n.ml.Stats() })
-		if err := n.lostErr(); err != nil || st.Entries != 20 || st.Ledgers > 5 || st.Ledgers < 4 {
+		logtest.On(n.Exec, func() { st = n.Ml.Stats() })
+		if err := n.LostErr(); err != nil || st.Entries != 20 || st.Ledgers > 5 || st.Ledgers < 4 {
 			t.Errorf("%+v, lost: %v", st, err)
 		}
-		n.kill()
-		next := w.node(2, opts)
-		next.mustOpen()
-		next.add("y")
-		pass(time.Second)
-		if got := len(next.results()); got != 1 {
+		n.Kill()
+		next := w.Node(2, opts)
+		next.MustOpen()
+		next.Add("y")
+		logtest.Pass(time.Second)
+		if got := len(next.Results()); got != 1 {
 			t.Errorf("%d entries added by the next owner", got)
 		}
 	})

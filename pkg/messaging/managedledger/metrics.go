@@ -9,16 +9,16 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
+
+	"geminga/pkg/messaging/managedledger/sharedlog"
 )
 
 const meterName = "geminga/managedledger"
 
 // Metrics count for all managed ledgers of a broker, closed ones included. They count per batch, not per entry.
 type Metrics struct {
-	Added, AddedBytes, AddsFailed         atomic.Int64
-	Reads, ReadBytes, ReadsFailed, Misses atomic.Int64
-	MarkDeletes, Persists, PersistsFailed atomic.Int64
-	RangesTruncated, BatchesTruncated     atomic.Int64
+	sharedlog.Counters
+	Added, AddedBytes, AddsFailed atomic.Int64
 
 	rollovers     metric.Int64Counter
 	nearlyFull    metric.Int64Counter
@@ -76,20 +76,4 @@ func (m *Metrics) trimmed(ledgers int) { m.trims.Add(context.Background(), int64
 func (m *Metrics) rolled(c cause, took time.Duration) {
 	m.rollovers.Add(context.Background(), 1, m.causes[c])
 	m.switchLatency.Record(context.Background(), took.Seconds())
-}
-
-// CacheStats are the figures of a Cache, in entries unless they say bytes.
-type CacheStats struct {
-	Bytes, MaxBytes                   int64
-	Entries, Inserted, Evicted        int64
-	Hits, HitBytes, Misses, MissBytes int64
-}
-
-// Stats returns the figures.
-func (c *Cache) Stats() CacheStats {
-	n := &c.counts
-	return CacheStats{
-		Bytes: c.Bytes(), MaxBytes: max(0, c.options.Bytes), Entries: c.Entries(), Inserted: n.inserted.Load(), Evicted: n.evicted.Load(),
-		Hits: n.hits.Load(), HitBytes: n.hitBytes.Load(), Misses: n.misses.Load(), MissBytes: n.missBytes.Load(),
-	}
 }

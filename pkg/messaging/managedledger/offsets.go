@@ -1,48 +1,14 @@
 package managedledger
 
 import (
-	"encoding/json"
 	"time"
 
+	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/storage/ledger"
 )
 
-// formatOffsets is Info.Format once Kafka's clients have used a topic.
-const formatOffsets = "2"
-
-// formatNumbered is Info.Format once entries from before the log had offsets are given some. Builds without it would hide them.
-const formatNumbered = "4"
-
-// Offsets is the part of the list for a log whose messages have Kafka's offsets. The offsets themselves are in the entries.
-type Offsets struct {
-	FirstLedger ledger.ID `json:"firstLedger"` // the entries of earlier ledgers carry none; 0: the log has no offsets
-	// Start is the offset before which records were deleted on request. The ledgers before StartLedger hold only such records.
-	Start       int64      `json:"start,omitempty"`
-	StartLedger ledger.ID  `json:"startLedger,omitempty"`
-	Checkpoint  Checkpoint `json:"checkpoint,omitzero"`
-	InUse       bool       `json:"inUse,omitempty"` // says what formatOffsets does, in a list of a later format
-	// Compactions are marks: the time at which the log up to each had been compacted.
-	Compactions []byte `json:"compactions,omitempty"`
-
-	// Numbered says that the entries before FirstLedger have offsets too: those of the compacted ledger carry them, and Earlier has
-	// those of the log. While Numbering, Earlier has only the first ones, and the next opening counts the rest.
-	Numbered  bool   `json:"numbered,omitempty"`
-	Numbering bool   `json:"numbering,omitempty"`
-	Earlier   []byte `json:"earlier,omitempty"`
-}
-
-// Checkpoint is what the log's user has derived from the entries up to At. Every put of the list has the newest one. So it is fenced
-// and deleted with the list, and no entry after it is ever trimmed.
-type Checkpoint struct {
-	At         ledger.Position `json:"at"`
-	LatestTime int64           `json:"latestTime,omitempty"`
-	Markers    int64           `json:"markers,omitempty"` // of transactions, in a row up to At
-	Producers  []byte          `json:"producers,omitempty"`
-	Chunked    json.RawMessage `json:"chunked,omitempty"` // builds that do not know it drop it
-}
-
 // Offsets returns what is stored.
-func (m *ManagedLedger) Offsets() Offsets { return m.list.info.Offsets }
+func (m *ManagedLedger) Offsets() ledgerlist.Offsets { return m.list.info.Offsets }
 
 // SaveCheckpoint stores the list, for the sake of its Checkpoint and its Transactions.
 func (m *ManagedLedger) SaveCheckpoint() {
@@ -52,17 +18,15 @@ func (m *ManagedLedger) SaveCheckpoint() {
 }
 
 // OffsetsInUse reports whether UseOffsets has succeeded, under any owner.
-func (m *ManagedLedger) OffsetsInUse() bool { return m.list.info.offsetsInUse() }
-
-func (i *Info) offsetsInUse() bool { return i.Format == formatOffsets || i.Offsets.InUse }
+func (m *ManagedLedger) OffsetsInUse() bool { return m.list.info.OffsetsInUse() }
 
 // UseOffsets makes the builds that know no offsets refuse the list. They would append entries without any, and misread Kafka's.
 // done runs when that is stored, and never if the managed ledger ends first.
 func (m *ManagedLedger) UseOffsets(done func()) {
 	m.assertCurrent()
-	m.list.change(func(info *Info) {
-		if info.Offsets.InUse = info.Format == formatTransactions; !info.Offsets.InUse {
-			info.Format = formatOffsets
+	m.list.change(func(info *ledgerlist.Info) {
+		if info.Offsets.InUse = info.Format == ledgerlist.FormatTransactions; !info.Offsets.InUse {
+			info.Format = ledgerlist.FormatOffsets
 		}
 	}, done)
 }
@@ -71,7 +35,7 @@ func (m *ManagedLedger) UseOffsets(done func()) {
 // as in UseOffsets.
 func (m *ManagedLedger) SetStart(offset int64, in ledger.ID, done func()) {
 	m.assertCurrent()
-	m.list.change(func(info *Info) {
+	m.list.change(func(info *ledgerlist.Info) {
 		info.Offsets.Start, info.Offsets.StartLedger = max(info.Offsets.Start, offset), max(info.Offsets.StartLedger, in)
 	}, func() {
 		done()
@@ -82,40 +46,10 @@ func (m *ManagedLedger) SetStart(offset int64, in ledger.ID, done func()) {
 // SetTombstoneRetention overrides the time that is given to Compaction.TombstonesNeeded, unless it is 0.
 func (m *ManagedLedger) SetTombstoneRetention(keep time.Duration) { m.opts.TombstoneRetention = keep }
 
-const maxCompactionMarks = 64
-
-// compacted notes that the log up to horizon is compacted now.
-func (o *Offsets) compacted(horizon ledger.Position) {
-	ms, now := decodeMarks(o.Compactions), time.Now().UnixMilli()
-	if o.FirstLedger != 0 && horizon.Entry != ledger.NoEntry && len(ms.since(horizon)) == 0 {
-		o.Compactions = append(ms.thin(maxCompactionMarks, func(m mark) int64 { return now - m.value }), mark{horizon, now}).encode()
-	}
-}
-
-// compactedAgo returns the position up to which the log has been compacted for at least age. A negative age is never reached.
-func (o *Offsets) compactedAgo(age time.Duration) ledger.Position {
-	last := ledger.Earliest
-	for _, m := range decodeMarks(o.Compactions) {
-		if age < 0 || time.Since(time.UnixMilli(m.value)) < age {
-			break
-		}
-		last = m.at
-	}
-	return last
-}
-
 // NeedsNumbering reports that the log has no offsets yet, or has entries from before it got them that can still be given some.
 func (m *ManagedLedger) NeedsNumbering() bool {
 	info := &m.list.info
-	return !info.offsetsInUse() && (info.Offsets.FirstLedger == 0 || info.hasEntriesBefore(info.Offsets.FirstLedger))
-}
-
-func (i *Info) hasEntriesBefore(first ledger.ID) bool {
-	if len(i.Ledgers) > 0 && i.Ledgers[0].ID < first {
-		return true
-	}
-	c := i.Compacted
-	return c != nil && c.Entries > 0 && c.First.Ledger < first
+	return !info.OffsetsInUse() && (info.Offsets.FirstLedger == 0 || info.HasEntriesBefore(info.Offsets.FirstLedger))
 }
 
 // BeginNumbering stores the offsets of the entries that have been counted. Nothing is trimmed until EndNumbering, which belongs to the
@@ -125,8 +59,8 @@ func (m *ManagedLedger) BeginNumbering(earlier []byte, done func()) {
 	if m.state != stateOpen {
 		return
 	}
-	m.list.change(func(info *Info) {
-		info.Format, info.Offsets.Numbering, info.Offsets.Earlier = formatNumbered, true, earlier
+	m.list.change(func(info *ledgerlist.Info) {
+		info.Format, info.Offsets.Numbering, info.Offsets.Earlier = ledgerlist.FormatNumbered, true, earlier
 	}, done)
 }
 
@@ -140,12 +74,12 @@ type Numbers struct {
 // EndNumbering makes the current ledger, which must be empty, the first whose entries carry offsets. done is as in UseOffsets.
 func (m *ManagedLedger) EndNumbering(n Numbers, done func()) {
 	m.assertCurrent()
-	s := m.shared.snapshot()
-	m.list.change(func(info *Info) {
+	s := m.shared.Snapshot()
+	m.list.change(func(info *ledgerlist.Info) {
 		info.NextIndex = uint64(n.End)
-		info.Offsets = Offsets{
-			FirstLedger: s.open().ref.ID, InUse: true, Numbered: true, Earlier: n.Earlier,
-			Checkpoint: Checkpoint{At: s.last(), LatestTime: n.LatestTime},
+		info.Offsets = ledgerlist.Offsets{
+			FirstLedger: s.Open().Ref.ID, InUse: true, Numbered: true, Earlier: n.Earlier,
+			Checkpoint: ledgerlist.Checkpoint{At: s.Last(), LatestTime: n.LatestTime},
 		}
 		if info.Compacted != nil {
 			c := *info.Compacted
@@ -153,18 +87,18 @@ func (m *ManagedLedger) EndNumbering(n Numbers, done func()) {
 			info.Compacted = &c
 		}
 	}, func() {
-		m.shared.compacted.Store(m.list.info.Compacted)
+		m.shared.Compacted.Store(m.list.info.Compacted)
 		done()
 	})
 }
 
 // OffsetsInUse is ManagedLedger.OffsetsInUse for the value of a topic's key. It is false if that cannot be read.
 func OffsetsInUse(value []byte) bool {
-	info, err := DecodeInfo(value)
-	return err == nil && info.offsetsInUse()
+	info, err := ledgerlist.Decode(value)
+	return err == nil && info.OffsetsInUse()
 }
 
 // CompactedAgo returns a position up to which all entries were stored at least age ago, although the log may no longer have them.
 func (m *ManagedLedger) CompactedAgo(age time.Duration) ledger.Position {
-	return m.list.info.Offsets.compactedAgo(age)
+	return m.list.info.Offsets.CompactedAgo(age)
 }

@@ -4,8 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"time"
 
+	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/messaging/managedledger/logerror"
+	"geminga/pkg/messaging/managedledger/sharedlog"
+	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/sys/executor"
@@ -27,20 +30,18 @@ type opening struct {
 	opts    Options
 	key     string
 	log     *slog.Logger
-	stored  versionedKey
+	stored  versionedkey.Key
 	done    func(*ManagedLedger, error)
 	timeout *executor.Timer
 	tries   int
 	lastErr error // why the last attempt failed
 
-	info        Info
+	info        ledgerlist.Info
 	at          int // next ledger of info to look at
 	toClose     []fencedLedger
 	created     ledger.Ref // the new ledger; kept when the opening starts again
 	maybeListed bool       // created may be in the list
 	summary     []byte
-	names       []string
-	listed      map[string]metadata.Item
 }
 
 type fencedLedger struct {
@@ -54,23 +55,15 @@ func Open(env Env, key string, opts Options, done func(*ManagedLedger, error)) {
 	env.ensureDefaults()
 	opts.EnsureDefaults()
 	o := &opening{env: env, opts: opts, key: key, done: done, log: env.Logger.With("topic", key, "epoch", env.Epoch)}
-	o.stored = versionedKey{store: env.Store, executor: env.Executor, key: key}
+	o.stored = versionedkey.Key{Store: env.Store, Executor: env.Executor, Name: key}
 	env.Executor.PostFunc(func() {
 		if err := opts.Validate(); err != nil {
 			o.finish(nil, err)
 			return
 		}
-		o.timeout = env.after(opts.OpenTimeout, func() { o.finish(nil, timeoutError(opts.OpenTimeout, o.lastErr)) })
+		o.timeout = env.after(opts.OpenTimeout, func() { o.finish(nil, logerror.Timeout(opts.OpenTimeout, o.lastErr)) })
 		o.load()
 	})
-}
-
-// timeoutError is the error of an opening that has timed out. lastErr is nil if its last attempt got no answer.
-func timeoutError(limit time.Duration, lastErr error) error {
-	if lastErr == nil {
-		return fmt.Errorf("no answer within %s: %w", limit, ledger.ErrUnknown)
-	}
-	return fmt.Errorf("tried for %s: %w: %w", limit, ledger.ErrUnknown, lastErr)
 }
 
 // post runs f on the executor, unless the opening has ended.
@@ -90,7 +83,7 @@ func (o *opening) retry(what string, err error, step func()) {
 	}
 	o.lastErr = fmt.Errorf("%s: %w", what, err)
 	o.log.Debug("opening is delayed", "at", what, "err", err)
-	o.env.after(backoff(o.tries), func() {
+	o.env.after(versionedkey.Backoff(o.tries), func() {
 		if o.done != nil {
 			step()
 		}
@@ -111,15 +104,15 @@ func (o *opening) load() {
 }
 
 func (o *opening) loaded(item metadata.Item) {
-	o.info, o.at, o.toClose = Info{}, 0, nil
-	if item.Version == 0 && o.stored.version != 0 && o.created.ID != 0 {
+	o.info, o.at, o.toClose = ledgerlist.Info{}, 0, nil
+	if item.Version == 0 && o.stored.Version != 0 && o.created.ID != 0 {
 		// The topic has been deleted meanwhile, and this ledger with it if the list named it already.
 		o.env.Bookies.Delete(o.created, ignore)
 		o.created, o.maybeListed = ledger.Ref{}, false
 	}
-	o.stored.version = item.Version
+	o.stored.Version = item.Version
 	if item.Version != 0 {
-		info, err := DecodeInfo(item.Value)
+		info, err := ledgerlist.Decode(item.Value)
 		if err != nil {
 			o.finish(nil, err)
 			return
@@ -127,7 +120,7 @@ func (o *opening) loaded(item metadata.Item) {
 		o.info = info
 	}
 	if o.info.Epoch > o.env.Epoch {
-		o.finish(nil, fmt.Errorf("%w: epoch %d, ours is %d", ErrLost, o.info.Epoch, o.env.Epoch))
+		o.finish(nil, fmt.Errorf("%w: epoch %d, ours is %d", logerror.ErrLost, o.info.Epoch, o.env.Epoch))
 		return
 	}
 	o.fence()
@@ -142,7 +135,7 @@ func (o *opening) fence() {
 		o.create()
 		return
 	}
-	ref := o.info.Ledgers[o.at].ref()
+	ref := o.info.Ledgers[o.at].Ref()
 	o.env.Bookies.Fence(ref, o.env.Epoch, func(last ledger.EntryID, err error) {
 		o.post(func() { o.fenced(ref, last, err) })
 	})
@@ -151,7 +144,7 @@ func (o *opening) fence() {
 func (o *opening) fenced(ref ledger.Ref, last ledger.EntryID, err error) {
 	switch {
 	case errors.Is(err, ledger.ErrFenced):
-		o.finish(nil, fmt.Errorf("%w: %w: %s", ErrLost, err, ref))
+		o.finish(nil, fmt.Errorf("%w: %w: %s", logerror.ErrLost, err, ref))
 	case err != nil:
 		// This includes ErrNoLedger. Either a newer owner has dropped the ledger, which the list will show, or the topic's
 		// data is lost, which the timeout will report.
@@ -160,7 +153,7 @@ func (o *opening) fenced(ref ledger.Ref, last ledger.EntryID, err error) {
 		if ref == o.created { // an earlier put of ours was applied after all
 			o.created = ledger.Ref{}
 		}
-		if !o.info.closeAt(ref.ID, last, o.info.Ledgers[o.at].Bytes) {
+		if !o.info.CloseAt(ref.ID, last, o.info.Ledgers[o.at].Bytes) {
 			o.toClose = append(o.toClose, fencedLedger{ref, last})
 			o.at++
 		}
@@ -169,7 +162,7 @@ func (o *opening) fenced(ref ledger.Ref, last ledger.EntryID, err error) {
 }
 
 func (o *opening) create() {
-	if o.created.ID > o.info.lastID() {
+	if o.created.ID > o.info.LastID() {
 		o.save()
 		return
 	}
@@ -194,23 +187,23 @@ func (o *opening) create() {
 
 func (o *opening) save() {
 	o.info.Epoch = o.env.Epoch
-	o.info.addOpen(o.created)
-	if o.opts.Offsets && o.info.Offsets.FirstLedger == 0 && !o.info.hasEntriesBefore(o.created.ID) {
+	o.info.AddOpen(o.created)
+	if o.opts.Offsets && o.info.Offsets.FirstLedger == 0 && !o.info.HasEntriesBefore(o.created.ID) {
 		o.info.Offsets.FirstLedger = o.created.ID
 	}
-	o.info.dropCompacting()
+	o.info.DropCompacting()
 	o.summary, o.info.Summary = o.info.Summary, nil
-	o.info.dateClosed()
+	o.info.DateClosed()
 	value, err := o.info.Encode()
 	if err != nil {
 		o.finish(nil, err)
 		return
 	}
 	o.maybeListed = true
-	o.stored.put(value, func(err error) {
+	o.stored.Put(value, func(err error) {
 		switch {
 		case o.done == nil:
-		case errors.Is(err, errConflict):
+		case errors.Is(err, logerror.ErrConflict):
 			o.retry("list", err, o.load)
 		case err != nil:
 			o.finish(nil, err)
@@ -235,24 +228,18 @@ func (o *opening) listCursors() {
 				o.retry("cursors", err, o.listCursors)
 				return
 			}
-			o.listed = make(map[string]metadata.Item, len(items))
-			for _, item := range items {
-				if name, ok := metadata.CursorName(item.Key); ok {
-					o.names, o.listed[name] = append(o.names, name), item
-				}
-			}
-			o.finish(o.build(), nil)
+			o.finish(o.build(items), nil)
 		})
 	})
 }
 
-func (o *opening) build() *ManagedLedger {
-	m := newManagedLedger(o.env, o.opts, o.log, o.stored, o.info)
-	m.cursors.durable, m.cursors.listed, m.summary = o.names, o.listed, o.summary
-	var closed []segment
+func (o *opening) build(cursors []metadata.Item) *ManagedLedger {
+	m := newManagedLedger(o.env, o.opts, o.log, storedLog{key: o.stored, info: o.info, cursors: cursors})
+	m.summary = o.summary
+	var closed []sharedlog.Segment
 	for _, l := range o.info.Ledgers {
 		if l.Closed {
-			closed = append(closed, segment{ref: l.ref(), entries: l.Entries, bytes: l.Bytes})
+			closed = append(closed, sharedlog.Segment{Ref: l.Ref(), Entries: l.Entries, Bytes: l.Bytes})
 		}
 	}
 	m.appender.startLedger(o.created, closed)
@@ -271,7 +258,7 @@ func (o *opening) finish(m *ManagedLedger, err error) {
 		o.timeout.Stop()
 	}
 	if err != nil {
-		o.stored.stop()
+		o.stored.Stop()
 		if o.created != (ledger.Ref{}) && !o.maybeListed {
 			o.env.Bookies.Delete(o.created, ignore)
 		}

@@ -6,16 +6,20 @@ import (
 	"log/slog"
 	"time"
 
+	"geminga/pkg/messaging/managedledger/cursor"
+	"geminga/pkg/messaging/managedledger/entrycache"
+	"geminga/pkg/messaging/managedledger/sharedlog"
+	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 )
 
 // Env holds the dependencies of a managed ledger.
 type Env struct {
-	Bookies  Bookies
-	Store    Store
+	Bookies  sharedlog.Bookies
+	Store    versionedkey.Store
 	Executor *executor.Executor // the topic's
-	Cache    *Cache             // nil: nothing is cached
+	Cache    *entrycache.Cache  // nil: nothing is cached
 	Epoch    ledger.Epoch       // of the ownership
 	Listener Listener
 	// FirstOffset returns that of an entry, for a log with offsets. Any goroutine.
@@ -85,22 +89,6 @@ type Options struct {
 	MaxUnackedRangesInMetadata int
 }
 
-// A cursor's state must fit into one entry or one metadata value. A larger one would be refused, and the cursor could store
-// nothing more. A range takes 3 to 7 bytes as long as its ledger has less than two million entries.
-const (
-	unackedRangesLimit           = 1_000_000
-	unackedRangesInMetadataLimit = 300_000
-	maxMetadataBytes             = 2800 << 10 // in base64 it is a third more; values have at most 4 MiB
-)
-
-func (o *Options) fullRecordLimits() recordLimits {
-	return recordLimits{ranges: o.MaxUnackedRanges, batches: o.MaxBatchDeletedIndexes, bytes: maxRecordBytes}
-}
-
-func (o *Options) metadataLimits() recordLimits {
-	return recordLimits{ranges: o.MaxUnackedRangesInMetadata, batches: o.MaxUnackedRangesInMetadata, bytes: maxMetadataBytes}
-}
-
 // ledgersLimit leaves a quarter of a 4 MiB metadata value, at about 100 bytes a ledger, for failovers and new owners.
 const ledgersLimit = 30_000
 
@@ -141,12 +129,12 @@ func (o *Options) Validate() error {
 	check(o.CloseTimeout > 0, "CloseTimeout", o.CloseTimeout)
 	check(o.CursorMaxEntriesPerLedger > 0, "CursorMaxEntriesPerLedger", o.CursorMaxEntriesPerLedger)
 	check(o.CursorFlushInterval > 0, "CursorFlushInterval", o.CursorFlushInterval)
-	check(o.MaxUnackedRanges > 0 && o.MaxUnackedRanges <= unackedRangesLimit,
-		fmt.Sprintf("MaxUnackedRanges, of 1 to %d,", unackedRangesLimit), o.MaxUnackedRanges)
-	check(o.MaxBatchDeletedIndexes > 0 && o.MaxBatchDeletedIndexes <= unackedRangesLimit,
-		fmt.Sprintf("MaxBatchDeletedIndexes, of 1 to %d,", unackedRangesLimit), o.MaxBatchDeletedIndexes)
-	check(o.MaxUnackedRangesInMetadata > 0 && o.MaxUnackedRangesInMetadata <= unackedRangesInMetadataLimit,
-		fmt.Sprintf("MaxUnackedRangesInMetadata, of 1 to %d,", unackedRangesInMetadataLimit), o.MaxUnackedRangesInMetadata)
+	check(o.MaxUnackedRanges > 0 && o.MaxUnackedRanges <= cursor.UnackedRangesLimit,
+		fmt.Sprintf("MaxUnackedRanges, of 1 to %d,", cursor.UnackedRangesLimit), o.MaxUnackedRanges)
+	check(o.MaxBatchDeletedIndexes > 0 && o.MaxBatchDeletedIndexes <= cursor.UnackedRangesLimit,
+		fmt.Sprintf("MaxBatchDeletedIndexes, of 1 to %d,", cursor.UnackedRangesLimit), o.MaxBatchDeletedIndexes)
+	check(o.MaxUnackedRangesInMetadata > 0 && o.MaxUnackedRangesInMetadata <= cursor.UnackedRangesInMetadataLimit,
+		fmt.Sprintf("MaxUnackedRangesInMetadata, of 1 to %d,", cursor.UnackedRangesInMetadataLimit), o.MaxUnackedRangesInMetadata)
 	return errors.Join(errs...)
 }
 

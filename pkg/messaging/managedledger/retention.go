@@ -22,8 +22,8 @@ func (m *ManagedLedger) SetRetention(age time.Duration, bytes int64) {
 // between two openings of the topic.
 func (m *ManagedLedger) Hold(p ledger.Position) {
 	m.assertCurrent()
-	t, s := &m.trimmer, m.shared.snapshot()
-	moved := !t.holding || s.next(p).Ledger != s.next(t.hold).Ledger
+	t, s := &m.trimmer, m.shared.Snapshot()
+	moved := !t.holding || s.Next(p).Ledger != s.Next(t.hold).Ledger
 	t.hold, t.holding = p, true
 	if moved {
 		t.trim()
@@ -97,11 +97,11 @@ func (m *ManagedLedger) SetSegment(s Segment) { m.trimmer.segment = s }
 const maxSegments = 1000
 
 func (t *trimmer) closeSegment() {
-	s, limit := t.shared.snapshot(), t.segment
-	if s.end < 0 || len(s.segments) >= maxSegments {
+	s, limit := t.shared.Snapshot(), t.segment
+	if s.End < 0 || len(s.Segments) >= maxSegments {
 		return
 	}
-	age := time.Since(t.arrivals.storedAt(ledger.Position{Ledger: s.open().ref.ID}))
+	age := time.Since(t.arrivals.storedAt(ledger.Position{Ledger: s.Open().Ref.ID}))
 	if limit.Bytes > 0 && t.currentBytes() >= limit.Bytes || limit.Age > 0 && age >= limit.Age {
 		t.roll(func() {})
 	}

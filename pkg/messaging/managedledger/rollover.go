@@ -3,6 +3,9 @@ package managedledger
 import (
 	"time"
 
+	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/messaging/managedledger/sharedlog"
+	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 )
@@ -107,7 +110,7 @@ func (a *appender) rolloverDue(fraction float64) bool {
 
 // watchAge rolls the ledger at MaxRolloverTime even if the topic is idle.
 func (a *appender) watchAge() {
-	stopTimer(&a.roll.ageTimer)
+	executor.StopTimer(&a.roll.ageTimer)
 	a.roll.ageTimer = a.env.after(a.opts.MaxRolloverTime, func() {
 		a.roll.ageTimer = nil
 		if !a.state.live() {
@@ -130,7 +133,7 @@ func (a *appender) prepareNext() {
 	}
 	a.createLedger(0, func(ref ledger.Ref) {
 		generation := a.roll.generation
-		a.list.change(func(info *Info) { info.addOpen(ref) }, func() {
+		a.list.change(func(info *ledgerlist.Info) { info.AddOpen(ref) }, func() {
 			if generation == a.roll.generation {
 				a.roll.phase, a.roll.next = phasePrepared, ref
 				a.advance()
@@ -145,7 +148,7 @@ func (a *appender) createLedger(avoid ledger.GroupID, done func(ledger.Ref)) {
 	a.env.Bookies.Create(a.env.Epoch, avoid, func(ref ledger.Ref, err error) {
 		a.env.Executor.PostFunc(func() {
 			switch wanted := a.state.live() && generation == a.roll.generation; {
-			case err == nil && wanted && ref.ID > a.list.info.lastID():
+			case err == nil && wanted && ref.ID > a.list.info.LastID():
 				done(ref)
 			case err == nil:
 				a.env.Bookies.Delete(ref, ignore)
@@ -156,7 +159,7 @@ func (a *appender) createLedger(avoid ledger.GroupID, done func(ledger.Ref)) {
 				if a.roll.attempts == 0 {
 					a.log.Warn("cannot create a ledger; it is tried until there is one", "avoid", avoid, "err", err)
 				}
-				a.createLedgerAfter(backoff(a.roll.attempts), avoid, done)
+				a.createLedgerAfter(versionedkey.Backoff(a.roll.attempts), avoid, done)
 				a.roll.attempts++
 			}
 		})
@@ -179,9 +182,9 @@ func (a *appender) rollIfDrained() {
 		return
 	}
 	last, next := w.lastConfirmed(), a.roll.next
-	a.list.change(func(info *Info) {
-		info.closeAt(w.ref.ID, last, w.bytes)
-		info.dropOpen(next.ID) // left by abandoned rollovers
+	a.list.change(func(info *ledgerlist.Info) {
+		info.CloseAt(w.ref.ID, last, w.bytes)
+		info.DropOpen(next.ID) // left by abandoned rollovers
 	}, func() {})
 	a.env.Bookies.Close(w.ref, last, ignore)
 	a.env.Metrics.rolled(causeFull, time.Since(a.roll.since))
@@ -194,21 +197,21 @@ func (a *appender) switchTo(ref ledger.Ref) {
 	for _, done := range a.current.onRolled {
 		a.env.Executor.PostFunc(done)
 	}
-	a.startLedger(ref, a.shared.view.Load().allClosed(a.current.bytes))
+	a.startLedger(ref, a.shared.View.Load().AllClosed(a.current.bytes))
 	a.roll.phase, a.roll.next = phaseSteady, ledger.Ref{}
 	a.roll.generation++
 	a.pending.sent = a.pending.head
-	stopTimer(&a.roll.stallTimer)
+	executor.StopTimer(&a.roll.stallTimer)
 	a.send()
 	a.events.switched()
 }
 
 // startLedger makes ref the current ledger, and publishes a view in which it follows the closed ones.
-func (a *appender) startLedger(ref ledger.Ref, closed []segment) {
+func (a *appender) startLedger(ref ledger.Ref, closed []sharedlog.Segment) {
 	a.current = newLedgerWriter(a, ref)
-	view := newLogView(closed, ref, &a.current.confirmed)
-	view.openBytes = &a.current.confirmedSize
-	a.shared.view.Store(view)
+	view := sharedlog.NewView(closed, ref, &a.current.confirmed)
+	view.OpenBytes = &a.current.confirmedSize
+	a.shared.View.Store(view)
 	a.watchAge()
 }
 
@@ -221,9 +224,9 @@ func (a *appender) closeIfDrained() {
 	a.roll.generation++
 	w := a.current
 	last := w.lastConfirmed()
-	a.list.change(func(info *Info) {
-		info.closeAt(w.ref.ID, last, w.bytes)
-		info.dropOpen(0)
+	a.list.change(func(info *ledgerlist.Info) {
+		info.CloseAt(w.ref.ID, last, w.bytes)
+		info.DropOpen(0)
 		info.Summary = a.list.summary
 	}, func() {
 		if last != ledger.NoEntry {

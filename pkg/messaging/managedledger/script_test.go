@@ -11,9 +11,12 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/cursor"
+	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/testkit/bookietest"
 	"geminga/pkg/testkit/bubble"
+	"geminga/pkg/testkit/logtest"
 )
 
 // TestScripts runs testdata/*. A script has brokers a, b, … that take the topic, groups 1 to 3 and 0 for the metadata,
@@ -24,18 +27,18 @@ func TestScripts(t *testing.T) {
 			return
 		}
 		bubble.Test(t, func(t *testing.T) {
-			w := newWorld(t)
-			s := &script{world: w, brokers: map[string]*node{}, cursors: map[string]*managedledger.Cursor{}}
+			w := logtest.NewWorld(t)
+			s := &script{World: w, brokers: map[string]*logtest.Node{}, cursors: map[string]*cursor.Cursor{}}
 			datadriven.RunTest(t, path, s.run)
-			w.end()
+			w.End()
 		})
 	})
 }
 
 type script struct {
-	*world
-	brokers map[string]*node
-	cursors map[string]*managedledger.Cursor
+	*logtest.World
+	brokers map[string]*logtest.Node
+	cursors map[string]*cursor.Cursor
 	out     strings.Builder
 }
 
@@ -52,32 +55,32 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "open":
 		s.open(t, d, broker)
 	case "add":
-		n.add(strings.Fields(d.Input)...)
+		n.Add(strings.Fields(d.Input)...)
 	case "sleep":
 		wait, err := time.ParseDuration(d.CmdArgs[0].Key)
 		if err != nil {
 			t.Fatal(err)
 		}
-		pass(wait)
+		logtest.Pass(wait)
 	case "hold", "release", "down", "up", "lose-acks", "answer":
 		s.group(t, d)
 	case "fail", "unknown":
 		kind := bookietest.Kind(d.CmdArgs[0].Key)
 		if d.Cmd == "fail" {
-			s.cluster.FailNext(kind, 1, ledger.ErrUnknown)
+			s.Cluster.FailNext(kind, 1, ledger.ErrUnknown)
 		} else {
-			s.cluster.UnknownNext(kind, 1)
+			s.Cluster.UnknownNext(kind, 1)
 		}
 	case "kill":
-		n.kill()
+		n.Kill()
 	case "cut":
-		n.client.Cut()
+		n.Client.Cut()
 	case "heal":
-		n.client.Heal()
+		n.Client.Heal()
 	case "close":
-		fmt.Fprintf(&s.out, "closed: %v\n", n.close())
+		fmt.Fprintf(&s.out, "closed: %v\n", n.Close())
 	case "read":
-		fmt.Fprintf(&s.out, "%s\n", positions(n.everything()))
+		fmt.Fprintf(&s.out, "%s\n", logtest.Positions(n.Everything()))
 	default:
 		s.cursorCommand(t, d, n, broker)
 	}
@@ -92,16 +95,16 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 }
 
 func (s *script) open(t *testing.T, d *datadriven.TestData, broker string) {
-	n := s.node(ledger.Epoch(len(s.brokers)+1), managedledger.Options{MinRolloverTime: 1, OpenTimeout: 3 * time.Second})
-	d.MaybeScanArgs(t, "entries", &n.opts.MaxEntriesPerLedger)
-	d.MaybeScanArgs(t, "cursor-entries", &n.opts.CursorMaxEntriesPerLedger)
-	d.MaybeScanArgs(t, "ranges", &n.opts.MaxUnackedRanges)
+	n := s.Node(ledger.Epoch(len(s.brokers)+1), managedledger.Options{MinRolloverTime: 1, OpenTimeout: 3 * time.Second})
+	d.MaybeScanArgs(t, "entries", &n.Opts.MaxEntriesPerLedger)
+	d.MaybeScanArgs(t, "cursor-entries", &n.Opts.CursorMaxEntriesPerLedger)
+	d.MaybeScanArgs(t, "ranges", &n.Opts.MaxUnackedRanges)
 	s.brokers[broker] = n
-	if err := n.open(); err != nil {
+	if err := n.Open(); err != nil {
 		fmt.Fprintf(&s.out, "%v\n", err)
 		return
 	}
-	pass(time.Millisecond) // so that the ledger has an age
+	logtest.Pass(time.Millisecond) // so that the ledger has an age
 }
 
 func (s *script) group(t *testing.T, d *datadriven.TestData) {
@@ -110,23 +113,23 @@ func (s *script) group(t *testing.T, d *datadriven.TestData) {
 	g := ledger.GroupID(id)
 	switch d.Cmd {
 	case "hold":
-		s.cluster.Hold(g)
+		s.Cluster.Hold(g)
 	case "release":
-		s.cluster.Release(g)
+		s.Cluster.Release(g)
 	case "down":
-		s.cluster.Down(g)
+		s.Cluster.Down(g)
 	case "up":
-		s.cluster.Up(g)
+		s.Cluster.Up(g)
 	case "lose-acks":
-		s.cluster.LoseAcks(g, true)
+		s.Cluster.LoseAcks(g, true)
 	case "answer":
-		s.cluster.LoseAcks(g, false)
+		s.Cluster.LoseAcks(g, false)
 	}
 }
 
-func (s *script) cursorCommand(t *testing.T, d *datadriven.TestData, n *node, broker string) {
+func (s *script) cursorCommand(t *testing.T, d *datadriven.TestData, n *logtest.Node, broker string) {
 	if d.Cmd == "cursor" {
-		c, err := n.cursor(managedledger.CursorOptions{Name: "s", Durable: true, Initial: ledger.Earliest})
+		c, err := n.Cursor(cursor.Options{Name: "s", Durable: true, Initial: ledger.Earliest})
 		if err != nil {
 			fmt.Fprintf(&s.out, "%v\n", err)
 			return
@@ -138,24 +141,24 @@ func (s *script) cursorCommand(t *testing.T, d *datadriven.TestData, n *node, br
 	c := s.cursors[broker]
 	switch d.Cmd {
 	case "next":
-		got, err := n.read(c, 3)
-		fmt.Fprintf(&s.out, "%s %v\n", positions(got), err)
+		got, err := n.Read(c, 3)
+		fmt.Fprintf(&s.out, "%s %v\n", logtest.Positions(got), err)
 	case "ack":
 		ps := parsePositions(t, d.Input)
-		on(n.sub, func() { c.Delete(ps, s.receipt("ack")) })
+		logtest.On(n.Sub, func() { c.Delete(ps, s.receipt("ack")) })
 	case "ack-quietly":
 		ps := parsePositions(t, d.Input)
-		on(n.sub, func() { c.Delete(ps, nil) })
+		logtest.On(n.Sub, func() { c.Delete(ps, nil) })
 	case "ack-up-to":
 		ps := parsePositions(t, d.Input)
-		on(n.sub, func() { c.MarkDelete(ps[0], s.receipt("ack-up-to")) })
+		logtest.On(n.Sub, func() { c.MarkDelete(ps[0], s.receipt("ack-up-to")) })
 	case "seek":
 		ps := parsePositions(t, d.Input)
-		on(n.sub, func() { c.Seek(ps[0], s.receipt("seek")) })
+		logtest.On(n.Sub, func() { c.Seek(ps[0], s.receipt("seek")) })
 	case "rewind":
-		on(n.sub, c.Rewind)
+		logtest.On(n.Sub, c.Rewind)
 	case "close-cursor":
-		on(n.sub, func() { c.Close(s.receipt("close-cursor")) })
+		logtest.On(n.Sub, func() { c.Close(s.receipt("close-cursor")) })
 	case "place":
 	default:
 		t.Fatalf("unknown command %s", d.Cmd)
@@ -168,8 +171,8 @@ func (s *script) receipt(what string) func(error) {
 	return func(err error) { fmt.Fprintf(&s.out, "%s: %v\n", what, err) }
 }
 
-func (s *script) place(n *node, c *managedledger.Cursor) {
-	on(n.sub, func() {
+func (s *script) place(n *logtest.Node, c *cursor.Cursor) {
+	logtest.On(n.Sub, func() {
 		fmt.Fprintf(&s.out, "mark %s, read position %s, backlog %d\n", c.MarkDeleted(), c.ReadPosition(), c.Backlog())
 	})
 }
@@ -195,17 +198,6 @@ func parsePositions(t *testing.T, text string) (ps []ledger.Position) {
 	return ps
 }
 
-func positions(ds []done) string {
-	var b strings.Builder
-	for i, d := range ds {
-		if i > 0 {
-			b.WriteByte(' ')
-		}
-		fmt.Fprintf(&b, "%s=%s", d.pos, d.text)
-	}
-	return b.String()
-}
-
 // report says what has completed, and who is lost, since the last time.
 func (s *script) report() {
 	for name := byte('a'); ; name++ {
@@ -213,26 +205,26 @@ func (s *script) report() {
 		if n == nil {
 			return
 		}
-		n.mu.Lock()
-		if len(n.completed) > n.told {
-			fmt.Fprintf(&s.out, "%c completed %s\n", name, positions(n.completed[n.told:]))
-			n.told = len(n.completed)
+		n.Mu.Lock()
+		if len(n.Stored) > n.Told {
+			fmt.Fprintf(&s.out, "%c completed %s\n", name, logtest.Positions(n.Stored[n.Told:]))
+			n.Told = len(n.Stored)
 		}
-		for ; len(n.barriers) > n.toldBarriers; n.toldBarriers++ {
+		for ; len(n.Barriers) > n.ToldBarriers; n.ToldBarriers++ {
 			fmt.Fprintf(&s.out, "%c completed barrier\n", name)
 		}
-		if n.lost != nil && !n.toldLost {
-			fmt.Fprintf(&s.out, "%c lost: %v\n", name, n.lost)
-			n.toldLost = true
+		if n.LostBy != nil && !n.ToldLost {
+			fmt.Fprintf(&s.out, "%c lost: %v\n", name, n.LostBy)
+			n.ToldLost = true
 		}
-		n.mu.Unlock()
+		n.Mu.Unlock()
 	}
 }
 
 // list shows the ledgers as the metadata and the groups know them.
 func (s *script) list() {
-	item := s.cluster.Item(topicKey)
-	info, err := managedledger.DecodeInfo(item.Value)
+	item := s.Cluster.Item(logtest.TopicKey)
+	info, err := ledgerlist.Decode(item.Value)
 	if err != nil {
 		fmt.Fprintf(&s.out, "%v\n", err)
 		return
@@ -241,16 +233,16 @@ func (s *script) list() {
 	named := map[ledger.ID]bool{}
 	for _, l := range info.Ledgers {
 		named[l.ID] = true
-		st, ok := s.cluster.State(ledger.Ref{ID: l.ID, Group: l.Group})
+		st, ok := s.Cluster.State(ledger.Ref{ID: l.ID, Group: l.Group})
 		what := "open"
 		if l.Closed {
 			what = fmt.Sprintf("closed, %d entries, %d bytes", l.Entries, l.Bytes)
 		}
 		fmt.Fprintf(&s.out, "  ledger %d group %d %s; there: exists %t, last %d, closed %t\n", l.ID, l.Group, what, ok, st.Last, st.Closed)
 	}
-	for _, ref := range s.cluster.Ledgers() {
+	for _, ref := range s.Cluster.Ledgers() {
 		if !named[ref.ID] {
-			st, _ := s.cluster.State(ref)
+			st, _ := s.Cluster.State(ref)
 			fmt.Fprintf(&s.out, "  not listed: %s, last %d\n", ref, st.Last)
 		}
 	}

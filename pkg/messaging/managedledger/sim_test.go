@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/cursor"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/testkit/bookietest"
+	"geminga/pkg/testkit/logtest"
 )
 
 var (
@@ -29,14 +31,14 @@ var (
 //   - no position ever has two contents, whoever reads it when;
 //   - every acknowledgement with a receipt is kept, and nothing is deleted that was not asked for;
 //   - backlog is what counting finds;
-//   - no payload is held at the end (inWorld), LastConfirmed never goes back (node.Completed).
+//   - no payload is held at the end (inWorld), LastConfirmed never goes back (node.Stored).
 func TestSimulation(t *testing.T) {
 	for i := range uint64(*simSeeds) {
 		seed := *simFirst + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			inWorld(t, func(w *world) {
+			logtest.InWorld(t, func(w *logtest.World) {
 				s := &sim{
-					world: w, rand: rand.New(rand.NewPCG(seed, 0)), contents: map[ledger.Position]string{},
+					World: w, rand: rand.New(rand.NewPCG(seed, 0)), contents: map[ledger.Position]string{},
 					asked: map[ledger.Position]bool{}, acked: map[ledger.Position]bool{}, trims: seed%2 == 0,
 				}
 				s.run()
@@ -46,12 +48,12 @@ func TestSimulation(t *testing.T) {
 }
 
 type sim struct {
-	*world
+	*logtest.World
 	rand     *rand.Rand
 	epoch    ledger.Epoch
-	owner    *node
-	cursor   *managedledger.Cursor
-	old      []*node
+	owner    *logtest.Node
+	cursor   *cursor.Cursor
+	old      []*logtest.Node
 	text     int
 	trims    bool
 	contents map[ledger.Position]string
@@ -76,7 +78,7 @@ func (s *sim) step() {
 	case n < 45 && len(s.old) > 0:
 		s.add(s.old[s.rand.IntN(len(s.old))])
 	case n < 55:
-		pass(time.Duration(s.rand.IntN(400)) * time.Millisecond)
+		logtest.Pass(time.Duration(s.rand.IntN(400)) * time.Millisecond)
 	case n < 65:
 		s.breakGroup()
 	case n < 72:
@@ -94,8 +96,8 @@ func (s *sim) step() {
 	}
 }
 
-func (s *sim) add(n *node) {
-	if n == nil || n.dead || n.ml == nil {
+func (s *sim) add(n *logtest.Node) {
+	if n == nil || n.Dead || n.Ml == nil {
 		return
 	}
 	var ts []string
@@ -107,38 +109,38 @@ func (s *sim) add(n *node) {
 		s.text++
 		ts = append(ts, strconv.Itoa(s.text))
 	}
-	n.add(ts...)
+	n.Add(ts...)
 }
 
 func (s *sim) breakGroup() {
 	g := ledger.GroupID(s.rand.IntN(4)) // the metadata too
 	switch s.rand.IntN(4) {
 	case 0:
-		s.cluster.Hold(g)
+		s.Cluster.Hold(g)
 	case 1:
-		s.cluster.Down(g)
+		s.Cluster.Down(g)
 	case 2:
-		s.cluster.LoseAcks(g, true)
+		s.Cluster.LoseAcks(g, true)
 	case 3:
-		s.cluster.Delay(g, time.Duration(s.rand.IntN(600))*time.Millisecond)
+		s.Cluster.Delay(g, time.Duration(s.rand.IntN(600))*time.Millisecond)
 	}
 }
 
 func (s *sim) healGroups() {
 	for g := range ledger.GroupID(4) {
-		s.cluster.Release(g)
-		s.cluster.Up(g)
-		s.cluster.LoseAcks(g, false)
-		s.cluster.Delay(g, 0)
+		s.Cluster.Release(g)
+		s.Cluster.Up(g)
+		s.Cluster.LoseAcks(g, false)
+		s.Cluster.Delay(g, 0)
 	}
 }
 
 func (s *sim) healAll() {
 	s.healGroups()
 	for _, n := range s.old {
-		n.client.Heal()
+		n.Client.Heal()
 	}
-	pass(5 * time.Second)
+	logtest.Pass(5 * time.Second)
 }
 
 func (s *sim) fault() {
@@ -148,9 +150,9 @@ func (s *sim) fault() {
 	}
 	k := kinds[s.rand.IntN(len(kinds))]
 	if s.rand.IntN(2) == 0 && k != bookietest.Read { // a read that is carried out but not answered is nothing but a leak
-		s.cluster.UnknownNext(k, 1+s.rand.IntN(2))
+		s.Cluster.UnknownNext(k, 1+s.rand.IntN(2))
 	} else {
-		s.cluster.FailNext(k, 1+s.rand.IntN(2), ledger.ErrUnknown)
+		s.Cluster.FailNext(k, 1+s.rand.IntN(2), ledger.ErrUnknown)
 	}
 }
 
@@ -172,15 +174,15 @@ func (s *sim) takeOver() {
 	if n := s.owner; n != nil {
 		switch s.rand.IntN(4) {
 		case 0:
-			n.kill()
+			n.Kill()
 			again = s.rand.IntN(2) == 0
 		case 1:
-			n.client.Cut()
+			n.Client.Cut()
 		case 2:
 			if s.cursor != nil {
-				on(n.sub, func() { s.cursor.Close(func(error) {}) })
+				logtest.On(n.Sub, func() { s.cursor.Close(func(error) {}) })
 			}
-			on(n.exec, func() { n.ml.Close(func(error) {}) })
+			logtest.On(n.Exec, func() { n.Ml.Close(func(error) {}) })
 		}
 		s.old = append(s.old, n)
 		s.owner, s.cursor = nil, nil
@@ -189,19 +191,19 @@ func (s *sim) takeOver() {
 		if !again || try > 0 {
 			s.epoch++
 		}
-		n := s.node(s.epoch, s.options())
-		err := n.open()
+		n := s.Node(s.epoch, s.options())
+		err := n.Open()
 		if err == nil {
 			s.owner = n
-			if s.cursor, err = n.cursor(managedledger.CursorOptions{Name: "s", Durable: true, Initial: ledger.Earliest}); err == nil {
+			if s.cursor, err = n.Cursor(cursor.Options{Name: "s", Durable: true, Initial: ledger.Earliest}); err == nil {
 				return
 			}
 			s.old = append(s.old, n)
 			s.owner = nil
 		}
-		n.client.Kill()
+		n.Client.Kill()
 		if try > 4 {
-			s.t.Fatalf("nobody can open: %v", err)
+			s.T.Fatalf("nobody can open: %v", err)
 		}
 		s.healGroups()
 	}
@@ -210,13 +212,13 @@ func (s *sim) takeOver() {
 // ack deletes some entries, with or without a receipt.
 func (s *sim) ack() {
 	n, c := s.owner, s.cursor
-	all := n.results()
+	all := n.Results()
 	if len(all) == 0 {
 		return
 	}
 	var ps []ledger.Position
 	for range 1 + s.rand.IntN(4) {
-		ps = append(ps, all[s.rand.IntN(len(all))].pos)
+		ps = append(ps, all[s.rand.IntN(len(all))].Pos)
 	}
 	done := func(error) {}
 	if s.rand.IntN(3) > 0 {
@@ -237,15 +239,15 @@ func (s *sim) ack() {
 			}
 		}
 		for _, d := range all {
-			if d.pos.Compare(ps[0]) <= 0 {
-				s.asked[d.pos] = true
+			if d.Pos.Compare(ps[0]) <= 0 {
+				s.asked[d.Pos] = true
 			}
 		}
 	}
 	for _, p := range ps {
 		s.asked[p] = true
 	}
-	on(n.sub, func() {
+	logtest.On(n.Sub, func() {
 		if cumulative {
 			c.MarkDelete(ps[0], done)
 		} else {
@@ -255,42 +257,42 @@ func (s *sim) ack() {
 }
 
 // observe remembers what a position holds.
-func (s *sim) observe(who string, ds []done) {
+func (s *sim) observe(who string, ds []logtest.Done) {
 	for _, d := range ds {
-		if was, ok := s.contents[d.pos]; ok && was != d.text {
-			s.t.Fatalf("%s finds %q at %s, where %q was", who, d.text, d.pos, was)
+		if was, ok := s.contents[d.Pos]; ok && was != d.Text {
+			s.T.Fatalf("%s finds %q at %s, where %q was", who, d.Text, d.Pos, was)
 		}
-		s.contents[d.pos] = d.text
+		s.contents[d.Pos] = d.Text
 	}
 }
 
 func (s *sim) check() {
-	s.t.Helper()
+	s.T.Helper()
 	synctest.Wait()
-	all := s.owner.everything()
+	all := s.owner.Everything()
 	s.observe("the owner", all)
 	at, seen := map[ledger.Position]string{}, map[string]bool{}
 	for i, d := range all {
-		if seen[d.text] {
-			s.t.Fatalf("%q is read twice", d.text)
+		if seen[d.Text] {
+			s.T.Fatalf("%q is read twice", d.Text)
 		}
-		if i > 0 && !all[i-1].pos.Less(d.pos) {
-			s.t.Fatalf("%s is read after %s", d.pos, all[i-1].pos)
+		if i > 0 && !all[i-1].Pos.Less(d.Pos) {
+			s.T.Fatalf("%s is read after %s", d.Pos, all[i-1].Pos)
 		}
-		seen[d.text] = true
-		at[d.pos] = d.text
+		seen[d.Text] = true
+		at[d.Pos] = d.Text
 	}
 	for _, n := range append(s.old, s.owner) {
 		before := 0
-		for _, d := range n.results() {
-			if gone := d.pos.Ledger < s.owner.ml.First().Ledger; gone && s.trims && s.asked[d.pos] {
+		for _, d := range n.Results() {
+			if gone := d.Pos.Ledger < s.owner.Ml.First().Ledger; gone && s.trims && s.asked[d.Pos] {
 				continue
 			}
-			if at[d.pos] != d.text {
-				s.t.Fatalf("epoch %d completed %q at %s, where the owner finds %q", n.epoch, d.text, d.pos, at[d.pos])
+			if at[d.Pos] != d.Text {
+				s.T.Fatalf("epoch %d completed %q at %s, where the owner finds %q", n.Epoch, d.Text, d.Pos, at[d.Pos])
 			}
-			if v, _ := strconv.Atoi(d.text); v <= before {
-				s.t.Fatalf("epoch %d completed %d after %d", n.epoch, v, before)
+			if v, _ := strconv.Atoi(d.Text); v <= before {
+				s.T.Fatalf("epoch %d completed %d after %d", n.Epoch, v, before)
 			} else {
 				before = v
 			}
@@ -299,24 +301,24 @@ func (s *sim) check() {
 	s.checkCursor(all)
 }
 
-func (s *sim) checkCursor(all []done) {
-	s.t.Helper()
-	on(s.owner.sub, func() {
+func (s *sim) checkCursor(all []logtest.Done) {
+	s.T.Helper()
+	logtest.On(s.owner.Sub, func() {
 		var want int64
 		for _, d := range all {
-			deleted := s.cursor.IsDeleted(d.pos)
+			deleted := s.cursor.IsDeleted(d.Pos)
 			if !deleted {
 				want++
 			}
-			if deleted && !s.asked[d.pos] {
-				s.t.Errorf("%s is deleted, nobody has asked for it", d.pos)
+			if deleted && !s.asked[d.Pos] {
+				s.T.Errorf("%s is deleted, nobody has asked for it", d.Pos)
 			}
-			if !deleted && s.acked[d.pos] {
-				s.t.Errorf("%s is not deleted though a receipt says so", d.pos)
+			if !deleted && s.acked[d.Pos] {
+				s.T.Errorf("%s is not deleted though a receipt says so", d.Pos)
 			}
 		}
 		if got := s.cursor.Backlog(); got != want {
-			s.t.Errorf("backlog %d, counted %d", got, want)
+			s.T.Errorf("backlog %d, counted %d", got, want)
 		}
 		s.cursor.CheckInvariants()
 	})

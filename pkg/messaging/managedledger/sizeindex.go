@@ -4,6 +4,9 @@ import (
 	"slices"
 	"sort"
 
+	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/messaging/managedledger/logerror"
+	"geminga/pkg/messaging/managedledger/sharedlog"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -20,112 +23,110 @@ const (
 type sizeIndex struct {
 	m *ManagedLedger
 
-	marks   marks
+	marks   ledgerlist.Marks
 	unsaved int64          // bytes
 	queue   []sizeQuestion // the first is being answered
 }
 
 // sizeQuestion is asked again after each read, because the log may have changed meanwhile.
 type sizeQuestion struct {
-	try    func(s snapshot) (missing stretch, answered bool)
+	try    func(s sharedlog.Snapshot) (missing stretch, answered bool)
 	failed func(error)
 }
 
 // stretch is the entries of one ledger after from and up to to. The value of either may be unknownSize.
 type stretch struct {
-	from, to mark
+	from, to ledgerlist.Mark
 	// stopAt, if not 0, ends the reading at the first entry whose mark has at least that value.
 	stopAt int64
 }
 
-const unknownSize = -1
-
 // add records the size of the current ledger up to its newest entry.
-func (x *sizeIndex) add(newest mark) {
+func (x *sizeIndex) add(newest ledgerlist.Mark) {
 	var marked int64
-	if n := len(x.marks); n > 0 && x.marks[n-1].at.Ledger == newest.at.Ledger {
-		marked = x.marks[n-1].value
+	if n := len(x.marks); n > 0 && x.marks[n-1].At.Ledger == newest.At.Ledger {
+		marked = x.marks[n-1].Value
 	}
-	if newest.value-marked < sizeStride {
+	if newest.Value-marked < sizeStride {
 		return
 	}
 	x.learn(newest)
-	if x.unsaved += newest.value - marked; x.unsaved >= saveSizesAfter && x.m.state == stateOpen {
+	if x.unsaved += newest.Value - marked; x.unsaved >= saveSizesAfter && x.m.state == stateOpen {
 		x.unsaved = 0
 		x.m.list.refresh()
 	}
 }
 
 // learn adds marks. It thins before it adds any, so that the question that waits for them finds them all.
-func (x *sizeIndex) learn(ks ...mark) {
-	s := x.m.shared.snapshot()
-	x.marks = x.marks.since(s.first()).thin(maxSizeMarks, func(k mark) int64 {
-		return max(0, s.bytesFrom(min(s.find(k.at.Ledger), len(s.segments)-1))-k.value)
+func (x *sizeIndex) learn(ks ...ledgerlist.Mark) {
+	s := x.m.shared.Snapshot()
+	x.marks = x.marks.Since(s.First()).Thin(maxSizeMarks, func(k ledgerlist.Mark) int64 {
+		return max(0, s.BytesFrom(min(s.Find(k.At.Ledger), len(s.Segments)-1))-k.Value)
 	})
 	for _, k := range ks {
-		if i := x.marks.find(k.at); k.at.Entry >= 0 && (i == len(x.marks) || x.marks[i].at != k.at) {
+		if i := x.marks.Find(k.At); k.At.Entry >= 0 && (i == len(x.marks) || x.marks[i].At != k.At) {
 			x.marks = slices.Insert(x.marks, i, k)
 		}
 	}
 }
 
 // marksOf returns the marks of segment i, with one before its first entry and one at its last.
-func (x *sizeIndex) marksOf(s snapshot, i int) marks {
-	id := s.segments[i].ref.ID
-	start, end := mark{at: ledger.Position{Ledger: id, Entry: ledger.NoEntry}}, mark{s.lastOf(i), s.exactBytes(i)}
-	return slices.Concat(marks{start}, x.marks[x.marks.find(start.at):x.marks.find(end.at)], marks{end})
+func (x *sizeIndex) marksOf(s sharedlog.Snapshot, i int) ledgerlist.Marks {
+	id := s.Segments[i].Ref.ID
+	start, end := ledgerlist.Mark{At: ledger.Position{Ledger: id, Entry: ledger.NoEntry}}, ledgerlist.Mark{At: s.LastOf(i), Value: s.ExactBytes(i)}
+	return slices.Concat(ledgerlist.Marks{start}, x.marks[x.marks.Find(start.At):x.marks.Find(end.At)], ledgerlist.Marks{end})
 }
 
 // rest returns the stretch from the last mark of segment i to its end.
-func (x *sizeIndex) rest(s snapshot, i int) stretch {
+func (x *sizeIndex) rest(s sharedlog.Snapshot, i int) stretch {
 	ms := x.marksOf(s, i)
 	return stretch{from: ms[len(ms)-2], to: ms[len(ms)-1]}
 }
 
 // atLeast returns a size that the entries after p have at least, and that exceeds limit if they do. If it takes a read to tell,
 // it returns what to read.
-func (x *sizeIndex) atLeast(s snapshot, p ledger.Position, limit int64) (bytes int64, missing stretch, answered bool) {
-	if !p.Less(s.last()) {
+func (x *sizeIndex) atLeast(s sharedlog.Snapshot, p ledger.Position, limit int64) (bytes int64, missing stretch, answered bool) {
+	if !p.Less(s.Last()) {
 		return 0, stretch{}, true
 	}
-	p = before(s.next(p))
-	first := s.find(p.Ledger)
-	for i := len(s.segments) - 1; i >= first; i-- {
+	p = s.Next(p).Preceding()
+	first := s.Find(p.Ledger)
+	for i := len(s.Segments) - 1; i >= first; i-- {
 		if bytes > limit {
 			return bytes, stretch{}, true
 		}
-		if s.exactBytes(i) == unknownSize {
+		if s.ExactBytes(i) == sharedlog.UnknownSize {
 			return bytes, x.rest(s, i), false
 		}
-		bytes += s.exactBytes(i)
+		bytes += s.ExactBytes(i)
 	}
 	ms := x.marksOf(s, first)
-	i := ms.find(p)
-	least := bytes - ms[i].value
+	i := ms.Find(p)
+	least := bytes - ms[i].Value
 	switch {
-	case ms[i].at == p || least > limit || bytes-ms[i-1].value <= limit:
+	case ms[i].At == p || least > limit || bytes-ms[i-1].Value <= limit:
 		return least, stretch{}, true
-	case p.Entry-ms[i-1].at.Entry < ms[i].at.Entry-p.Entry:
-		return least, stretch{from: ms[i-1], to: mark{p, unknownSize}}, false
+	case p.Entry-ms[i-1].At.Entry < ms[i].At.Entry-p.Entry:
+		return least, stretch{from: ms[i-1], to: ledgerlist.Mark{At: p, Value: sharedlog.UnknownSize}}, false
 	}
-	return least, stretch{from: mark{p, unknownSize}, to: ms[i]}, false
+	return least, stretch{from: ledgerlist.Mark{At: p, Value: sharedlog.UnknownSize}, to: ms[i]}, false
 }
 
 // cut returns the first position that leaves at most so many bytes after it, or what to read to find it.
-func (x *sizeIndex) cut(s snapshot, bytes int64) (_ ledger.Position, missing stretch, answered bool) {
-	for i := len(s.segments) - 1; i >= 0; i-- {
-		size := s.exactBytes(i)
-		if size == unknownSize {
+func (x *sizeIndex) cut(s sharedlog.Snapshot, bytes int64) (_ ledger.Position, missing stretch, answered bool) {
+	for i := len(s.Segments) - 1; i >= 0; i-- {
+		size := s.ExactBytes(i)
+		if size == sharedlog.UnknownSize {
 			return ledger.Position{}, x.rest(s, i), false
 		}
 		if size > bytes {
 			ms, excess := x.marksOf(s, i), size-bytes
-			n := sort.Search(len(ms), func(n int) bool { return ms[n].value >= excess })
-			return ms[n].at, stretch{ms[n-1], ms[n], excess}, ms[n].at == after(ms[n-1].at)
+			n := sort.Search(len(ms), func(n int) bool { return ms[n].Value >= excess })
+			return ms[n].At, stretch{ms[n-1], ms[n], excess}, ms[n].At == ms[n-1].At.Following()
 		}
 		bytes -= size
 	}
-	return before(s.first()), stretch{}, true
+	return s.First().Preceding(), stretch{}, true
 }
 
 func (x *sizeIndex) ask(q sizeQuestion) {
@@ -138,11 +139,11 @@ func (x *sizeIndex) ask(q sizeQuestion) {
 func (x *sizeIndex) answer(err error) {
 	for ; len(x.queue) > 0; x.queue, err = x.queue[1:], nil {
 		if x.m.state != stateOpen {
-			err = ErrClosed
+			err = logerror.ErrClosed
 		}
 		if err != nil {
 			x.queue[0].failed(err)
-		} else if missing, answered := x.queue[0].try(x.m.shared.snapshot()); !answered {
+		} else if missing, answered := x.queue[0].try(x.m.shared.Snapshot()); !answered {
 			x.read(missing)
 			return
 		}
@@ -151,27 +152,27 @@ func (x *sizeIndex) answer(err error) {
 
 // read measures a stretch, and goes on answering.
 func (x *sizeIndex) read(r stretch) {
-	m, backwards := x.m, r.from.value == unknownSize
-	previous, last, marked := r.from, mark{r.from.at, max(0, r.from.value)}, r.from.value
-	m.Scan(m.env.Executor, after(r.from.at), func(e ledger.Entry) bool {
-		if e.Position != after(last.at) || m.state != stateOpen { // trimmed or closed meanwhile
+	m, backwards := x.m, r.from.Value == sharedlog.UnknownSize
+	previous, last, marked := r.from, ledgerlist.Mark{At: r.from.At, Value: max(0, r.from.Value)}, r.from.Value
+	m.Scan(m.env.Executor, r.from.At.Following(), func(e ledger.Entry) bool {
+		if e.Position != last.At.Following() || m.state != stateOpen { // trimmed or closed meanwhile
 			return false
 		}
-		previous, last = last, mark{e.Position, last.value + int64(len(e.Payload.Data))}
-		if !backwards && last.value-marked >= sizeStride {
+		previous, last = last, ledgerlist.Mark{At: e.Position, Value: last.Value + int64(len(e.Payload.Data))}
+		if !backwards && last.Value-marked >= sizeStride {
 			x.learn(last)
-			marked = last.value
+			marked = last.Value
 		}
-		return last.at != r.to.at && (r.stopAt == 0 || last.value < r.stopAt)
+		return last.At != r.to.At && (r.stopAt == 0 || last.Value < r.stopAt)
 	}, func(err error) {
-		switch s := m.shared.snapshot(); {
-		case err != nil || m.state != stateOpen || !s.exists(r.to.at):
+		switch s := m.shared.Snapshot(); {
+		case err != nil || m.state != stateOpen || !s.Exists(r.to.At):
 		case backwards:
-			x.learn(mark{r.from.at, r.to.value - last.value})
+			x.learn(ledgerlist.Mark{At: r.from.At, Value: r.to.Value - last.Value})
 		case r.stopAt != 0:
 			x.learn(previous, last)
-		case last.at == s.lastOf(s.find(last.at.Ledger)) && s.exactBytes(s.find(last.at.Ledger)) == unknownSize:
-			m.setLedgerSize(last.at.Ledger, max(1, last.value))
+		case last.At == s.LastOf(s.Find(last.At.Ledger)) && s.ExactBytes(s.Find(last.At.Ledger)) == sharedlog.UnknownSize:
+			m.setLedgerSize(last.At.Ledger, max(1, last.Value))
 		default:
 			x.learn(last)
 		}
@@ -181,9 +182,9 @@ func (x *sizeIndex) read(r stretch) {
 
 // setLedgerSize records the size of a ledger that was open in a crash.
 func (m *ManagedLedger) setLedgerSize(id ledger.ID, bytes int64) {
-	m.shared.changeClosed(id, func(seg *segment) { seg.bytes, seg.estimate = bytes, 0 })
-	m.list.change(func(info *Info) {
-		if i, ok := slices.BinarySearchFunc(info.Ledgers, id, compareID); ok {
+	m.shared.ChangeClosed(id, func(seg *sharedlog.Segment) { seg.Bytes, seg.Estimate = bytes, 0 })
+	m.list.change(func(info *ledgerlist.Info) {
+		if i, ok := slices.BinarySearchFunc(info.Ledgers, id, ledgerlist.CompareID); ok {
 			info.Ledgers[i].Bytes = bytes
 		}
 	}, m.trimmer.trim)
@@ -195,7 +196,7 @@ func (m *ManagedLedger) BytesAtLeast(p ledger.Position, limit int64, done func(i
 	m.assertCurrent()
 	var bytes int64
 	m.exact.ask(sizeQuestion{
-		try: func(s snapshot) (missing stretch, answered bool) {
+		try: func(s sharedlog.Snapshot) (missing stretch, answered bool) {
 			if bytes, missing, answered = m.exact.atLeast(s, p, limit); answered {
 				done(bytes, nil)
 			}
@@ -209,10 +210,10 @@ func (m *ManagedLedger) BytesAtLeast(p ledger.Position, limit int64, done func(i
 // meanwhile do not count. done runs on the executor, perhaps inline.
 func (m *ManagedLedger) PositionForBacklogSize(bytes int64, done func(ledger.Position, error)) {
 	m.assertCurrent()
-	end := m.shared.snapshot().endMark()
+	end := m.shared.Snapshot().EndMark()
 	m.exact.ask(sizeQuestion{
-		try: func(s snapshot) (stretch, bool) {
-			p, missing, answered := m.exact.cut(s, bytes+s.bytesSince(end))
+		try: func(s sharedlog.Snapshot) (stretch, bool) {
+			p, missing, answered := m.exact.cut(s, bytes+s.BytesSince(end))
 			if answered {
 				done(p, nil)
 			}
@@ -228,7 +229,7 @@ func (m *ManagedLedger) measureForRetention(done func()) {
 		done()
 		return
 	}
-	m.BytesAtLeast(m.shared.snapshot().lastOf(0), m.opts.RetentionBytes-1, func(_ int64, err error) {
+	m.BytesAtLeast(m.shared.Snapshot().LastOf(0), m.opts.RetentionBytes-1, func(_ int64, err error) {
 		if err != nil && m.state == stateOpen {
 			m.log.Warn("cannot measure a ledger; retention counts it as empty for now", "err", err)
 		}

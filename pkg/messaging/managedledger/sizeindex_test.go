@@ -11,17 +11,18 @@ import (
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/bookietest"
+	"geminga/pkg/testkit/logtest"
 )
 
 // sizedLog is a log beside the sizes of its entries.
 type sizedLog struct {
-	*node
+	*logtest.Node
 	sizes []int64
 }
 
 func (l *sizedLog) addSized(size, count int) {
 	for range count {
-		l.add(strings.Repeat("x", size))
+		l.Add(strings.Repeat("x", size))
 		l.sizes = append(l.sizes, int64(size))
 	}
 	synctest.Wait()
@@ -29,31 +30,31 @@ func (l *sizedLog) addSized(size, count int) {
 
 // takeOver opens the log elsewhere. Without marks, the list is as the released builds leave it.
 func (l *sizedLog) takeOver(marks bool) {
-	l.kill()
+	l.Kill()
 	if !marks {
-		info := l.w.listed()
+		info := l.W.Listed()
 		info.Sizes, info.Arrivals = nil, nil
 		value, _ := info.Encode()
-		l.w.cluster.Transact(metadata.Txn{}.Then(metadata.Put(topicKey, value)))
+		l.W.Cluster.Transact(metadata.Txn{}.Then(metadata.Put(logtest.TopicKey, value)))
 	}
-	l.node = l.w.node(l.epoch+1, l.opts)
-	l.mustOpen()
+	l.Node = l.W.Node(l.Epoch+1, l.Opts)
+	l.MustOpen()
 }
 
 // check asks about the entries after the first n, with limits on both sides of their size.
 func (l *sizedLog) check(n int) {
 	p, exact := ledger.Earliest, int64(0)
 	if n > 0 {
-		p = l.ml.Nth(int64(n))
+		p = l.Ml.Nth(int64(n))
 	}
 	for _, size := range l.sizes[n:] {
 		exact += size
 	}
-	on(l.exec, func() {
+	logtest.On(l.Exec, func() {
 		for _, limit := range []int64{exact / 2, exact * 2, exact - 1, exact} {
-			l.ml.BytesAtLeast(p, limit, func(bytes int64, err error) {
+			l.Ml.BytesAtLeast(p, limit, func(bytes int64, err error) {
 				if err != nil || bytes > exact || bytes > limit != (exact > limit) {
-					l.w.t.Errorf("after %s are %d bytes; with the limit %d: %d, %v", p, exact, limit, bytes, err)
+					l.W.T.Errorf("after %s are %d bytes; with the limit %d: %d, %v", p, exact, limit, bytes, err)
 				}
 			})
 		}
@@ -67,30 +68,30 @@ func (l *sizedLog) checkCut(bytes int64) {
 		left -= l.sizes[n-1]
 	}
 	got := make(chan ledger.Position, 1)
-	on(l.exec, func() {
-		l.ml.PositionForBacklogSize(bytes, func(p ledger.Position, err error) {
-			mustBe(l.w.t, err, nil)
+	logtest.On(l.Exec, func() {
+		l.Ml.PositionForBacklogSize(bytes, func(p ledger.Position, err error) {
+			logtest.MustBe(l.W.T, err, nil)
 			got <- p
 		})
 	})
-	if p := <-got; n == 0 && p.Entry != ledger.NoEntry || n > 0 && p != l.ml.Nth(int64(n)) {
-		l.w.t.Errorf("%d bytes are left after entry %d, not after %s", bytes, n, p)
+	if p := <-got; n == 0 && p.Entry != ledger.NoEntry || n > 0 && p != l.Ml.Nth(int64(n)) {
+		l.W.T.Errorf("%d bytes are left after entry %d, not after %s", bytes, n, p)
 	}
 }
 
 func TestExactSizes(t *testing.T) {
 	for seed := range uint64(4) {
-		inWorld(t, func(w *world) {
+		logtest.InWorld(t, func(w *logtest.World) {
 			rnd := rand.New(rand.NewPCG(seed, 0))
-			l := &sizedLog{node: w.node(1, managedledger.Options{})}
-			l.mustOpen()
+			l := &sizedLog{Node: w.Node(1, managedledger.Options{})}
+			l.MustOpen()
 			for range 40 {
 				switch rnd.IntN(8) {
 				case 0:
 					l.takeOver(rnd.IntN(2) == 0)
 				case 1:
-					on(l.exec, func() { l.ml.Roll(func() {}) })
-					pass(2 * time.Minute)
+					logtest.On(l.Exec, func() { l.Ml.Roll(func() {}) })
+					logtest.Pass(2 * time.Minute)
 				case 2, 3:
 					l.addSized(1+rnd.IntN(700_000), 1+rnd.IntN(2))
 				default:
@@ -106,37 +107,37 @@ func TestExactSizes(t *testing.T) {
 }
 
 func TestALedgerIsMeasuredOnce(t *testing.T) {
-	inWorld(t, func(w *world) {
-		l := &sizedLog{node: w.node(1, managedledger.Options{})}
-		l.mustOpen()
+	logtest.InWorld(t, func(w *logtest.World) {
+		l := &sizedLog{Node: w.Node(1, managedledger.Options{})}
+		l.MustOpen()
 		l.addSized(1<<20, 1)
 		l.addSized(10, 100)
 		l.takeOver(false)
 		l.check(0)
 		l.takeOver(true)
-		reads := w.cluster.Count(bookietest.Read)
+		reads := w.Cluster.Count(bookietest.Read)
 		l.check(0)
 		l.check(1)
-		if n := w.cluster.Count(bookietest.Read) - reads; n != 0 {
+		if n := w.Cluster.Count(bookietest.Read) - reads; n != 0 {
 			t.Errorf("%d more reads", n)
 		}
 	})
 }
 
 func TestRetentionMeasuresWhatACrashLeft(t *testing.T) {
-	inWorld(t, func(w *world) {
-		l := &sizedLog{node: w.node(1, managedledger.Options{})}
-		l.mustOpen()
+	logtest.InWorld(t, func(w *logtest.World) {
+		l := &sizedLog{Node: w.Node(1, managedledger.Options{})}
+		l.MustOpen()
 		for range 3 {
 			l.addSized(1000, 1)
 			l.addSized(1, 100)
 			l.takeOver(false)
 		}
 		for _, step := range []struct{ bytes, entries int64 }{{2201, 303}, {2200, 202}, {1100, 101}} {
-			on(l.exec, func() { l.ml.SetRetention(-1, step.bytes) })
+			logtest.On(l.Exec, func() { l.Ml.SetRetention(-1, step.bytes) })
 			synctest.Wait()
-			on(l.exec, func() {
-				if got := l.ml.Stats().Entries; got != step.entries {
+			logtest.On(l.Exec, func() {
+				if got := l.Ml.Stats().Entries; got != step.entries {
 					t.Errorf("%d bytes retain %d entries, want %d", step.bytes, got, step.entries)
 				}
 			})

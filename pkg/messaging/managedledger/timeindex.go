@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"geminga/pkg/messaging/managedledger/sharedlog"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 )
@@ -41,14 +42,16 @@ func (s *timeSpan) join(next *timeSpan) {
 	s.last, s.earliest, s.latest = next.last, min(s.earliest, next.earliest), max(s.latest, next.latest)
 }
 
-func (s *timeSpan) entries(log snapshot) int64 { return log.rank(s.last) - log.rank(before(s.first)) }
+func (s *timeSpan) entries(log sharedlog.Snapshot) int64 {
+	return log.Rank(s.last) - log.Rank(s.first.Preceding())
+}
 
 // timeIndex lets FindTime skip entries. It has gaps where an owner crashed or kept no index; a search fills those that it reads.
 // It runs on the topic's executor.
 type timeIndex struct {
 	env    *Env
 	state  *state
-	shared *sharedLog
+	shared *sharedlog.Log
 	save   func() // has encode called and its result stored
 
 	spans   []timeSpan // ascending, without overlaps
@@ -75,12 +78,12 @@ func (x *timeIndex) sealTail(minEntries int64) {
 }
 
 func (x *timeIndex) addSpan(s timeSpan) {
-	log := x.shared.snapshot()
+	log := x.shared.Snapshot()
 	x.insert(s, log)
 	if x.unsaved < saveTimesAfter || x.timer != nil || *x.state != stateOpen {
 		return
 	}
-	x.timer = x.env.after(time.Duration(1+len(log.segments)/100)*time.Second, func() { // a long list is put less often
+	x.timer = x.env.after(time.Duration(1+len(log.Segments)/100)*time.Second, func() { // a long list is put less often
 		if x.timer = nil; *x.state == stateOpen {
 			x.save()
 		}
@@ -93,14 +96,14 @@ func (x *timeIndex) from(p ledger.Position) int {
 	return i
 }
 
-func (x *timeIndex) insert(s timeSpan, log snapshot) {
-	x.spans = slices.Delete(x.spans, 0, x.from(log.first()))
+func (x *timeIndex) insert(s timeSpan, log sharedlog.Snapshot) {
+	x.spans = slices.Delete(x.spans, 0, x.from(log.First()))
 	i := x.from(s.first)
 	if s.empty() || i < len(x.spans) && !s.last.Less(x.spans[i].first) { // another search was faster
 		return
 	}
 	x.unsaved += s.entries(log)
-	if i > 0 && log.next(x.spans[i-1].last) == s.first && x.spans[i-1].entries(log) < spanEntries {
+	if i > 0 && log.Next(x.spans[i-1].last) == s.first && x.spans[i-1].entries(log) < spanEntries {
 		x.spans[i-1].join(&s)
 	} else if x.spans = slices.Insert(x.spans, i, s); len(x.spans) > maxSpans {
 		x.shorten(log)
@@ -109,10 +112,10 @@ func (x *timeIndex) insert(s timeSpan, log snapshot) {
 
 // shorten joins the two smallest neighbours, or drops a much smaller span that has a gap before it. The newest one may
 // still grow, and stays.
-func (x *timeIndex) shorten(log snapshot) {
+func (x *timeIndex) shorten(log sharedlog.Snapshot) {
 	best, least, joins, previous := 0, int64(math.MaxInt64), false, int64(0)
 	for i := range x.spans {
-		n, touches := x.spans[i].entries(log), i > 0 && log.next(x.spans[i-1].last) == x.spans[i].first
+		n, touches := x.spans[i].entries(log), i > 0 && log.Next(x.spans[i-1].last) == x.spans[i].first
 		cost := 8 * n
 		if touches {
 			cost = previous + n
@@ -129,12 +132,12 @@ func (x *timeIndex) shorten(log snapshot) {
 
 // encode returns Info.Times: seven varints for each span. A short log is quick to read and stores none.
 func (x *timeIndex) encode() (b []byte) {
-	if x.shared.snapshot().total() < spanEntries {
+	if x.shared.Snapshot().Total() < spanEntries {
 		return nil
 	}
 	x.sealTail(0)
 	x.unsaved = 0
-	stopTimer(&x.timer)
+	executor.StopTimer(&x.timer)
 	for _, s := range x.spans {
 		for _, v := range [...]int64{int64(s.first.Ledger), int64(s.first.Entry), int64(s.last.Ledger), int64(s.last.Entry), s.earliest, s.latest, s.disorder} {
 			b = binary.AppendVarint(b, v)

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"geminga/pkg/messaging/managedledger/sharedlog"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -13,7 +14,7 @@ func TestTimeIndexStaysShortAndTrue(t *testing.T) {
 	const parts = 1000
 	var confirmed atomic.Int64
 	confirmed.Store(parts*spanEntries - 1)
-	log, r := newLogView(nil, ledger.Ref{ID: 1}, &confirmed).snapshot(), rand.New(rand.NewPCG(1, 2))
+	log, r := sharedlog.NewView(nil, ledger.Ref{ID: 1}, &confirmed).Snapshot(), rand.New(rand.NewPCG(1, 2))
 	times := r.Perm(2 * parts)
 	sum := func(first, last ledger.EntryID) (s timeSpan) {
 		for i := first; i <= last; i++ {

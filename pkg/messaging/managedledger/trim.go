@@ -5,6 +5,9 @@ import (
 	"log/slog"
 	"time"
 
+	"geminga/pkg/messaging/managedledger/cursor"
+	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/messaging/managedledger/sharedlog"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 )
@@ -25,9 +28,9 @@ type trimmer struct {
 	opts         *Options
 	log          *slog.Logger
 	state        *state
-	shared       *sharedLog
+	shared       *sharedlog.Log
 	list         *ledgerList
-	cursors      *cursorSet
+	cursors      *cursor.Set
 	arrivals     *arrivalIndex
 	currentBytes func() int64      // sent to the current ledger
 	roll         func(done func()) // ManagedLedger.Roll
@@ -74,15 +77,15 @@ func (t *trimmer) trimBefore(read ledger.Position) {
 		t.endTrim()
 		return
 	}
-	t.list.change(func(info *Info) {
-		info.trim(unneeded)
+	t.list.change(func(info *ledgerlist.Info) {
+		info.Trim(unneeded)
 		if t.keeper != nil {
 			info.NextIndex = t.keeper.NextIndex()
 		}
 	}, func() {
-		t.shared.view.Store(t.shared.view.Load().without(unneeded))
+		t.shared.View.Store(t.shared.View.Load().Without(unneeded))
 		t.env.Metrics.trimmed(len(unneeded))
-		t.log.Info("ledgers trimmed", "ledgers", len(unneeded), "first", t.shared.snapshot().first())
+		t.log.Info("ledgers trimmed", "ledgers", len(unneeded), "first", t.shared.Snapshot().First())
 		t.list.deleteLedgers()
 		t.again = t.again || len(t.waiting) > 0
 		t.endTrim()
@@ -133,64 +136,64 @@ func (t *trimmer) unneeded(read ledger.Position) (ids []ledger.ID) {
 	if !t.mayTrim() {
 		return nil
 	}
-	s := t.shared.snapshot()
+	s := t.shared.Snapshot()
 	from, ok := t.firstNeeded(s)
 	if !ok {
 		return nil
 	}
-	from = minPosition(from, maxPosition(read, ledger.Position{Ledger: t.truncateBefore}))
+	from = ledger.MinPosition(from, ledger.MaxPosition(read, ledger.Position{Ledger: t.truncateBefore}))
 	newerBytes := t.newerBytes(s)
 	room := maxDeleting - len(t.list.info.Deleting)
-	for i, seg := range s.segments[:len(s.segments)-1] {
-		newerBytes -= seg.bytes
-		end := s.lastOf(i)
+	for i, seg := range s.Segments[:len(s.Segments)-1] {
+		newerBytes -= seg.Bytes
+		end := s.LastOf(i)
 		if !end.Less(from) || len(ids) >= room || t.retained(end, newerBytes) {
 			break
 		}
-		ids = append(ids, seg.ref.ID)
+		ids = append(ids, seg.Ref.ID)
 	}
 	return ids
 }
 
 // newerBytes returns the size of the log, without the ledgers whose size is unknown.
-func (t *trimmer) newerBytes(s snapshot) int64 {
+func (t *trimmer) newerBytes(s sharedlog.Snapshot) int64 {
 	bytes := t.currentBytes()
-	for _, seg := range s.segments {
-		bytes += seg.bytes
+	for _, seg := range s.Segments {
+		bytes += seg.Bytes
 	}
 	return bytes
 }
 
 // firstNeeded returns the first entry that somebody needs, or false while a durable cursor's position is unknown.
-func (t *trimmer) firstNeeded(s snapshot) (ledger.Position, bool) {
+func (t *trimmer) firstNeeded(s sharedlog.Snapshot) (ledger.Position, bool) {
 	from, ok := t.firstUnread(s)
-	if last := s.last(); last.Ledger >= t.truncateBefore && t.keepsLast(s) {
-		from = minPosition(from, last)
+	if last := s.Last(); last.Ledger >= t.truncateBefore && t.keepsLast(s) {
+		from = ledger.MinPosition(from, last)
 	}
 	if t.holding {
-		from = minPosition(from, s.next(t.hold))
+		from = ledger.MinPosition(from, s.Next(t.hold))
 	}
 	return from, ok
 }
 
 // firstUnread returns the first entry that a durable cursor, the next compaction or an open transaction needs, or false as firstNeeded does.
-func (t *trimmer) firstUnread(s snapshot) (ledger.Position, bool) {
+func (t *trimmer) firstUnread(s sharedlog.Snapshot) (ledger.Position, bool) {
 	from := ledger.Latest
-	if c := t.shared.compacted.Load(); c != nil {
-		from = s.next(c.Horizon)
+	if c := t.shared.Compacted.Load(); c != nil {
+		from = s.Next(c.Horizon)
 	} else if t.opts.AwaitCompaction || t.compactions > 0 {
-		from = s.first()
+		from = s.First()
 	}
-	from = maxPosition(from, ledger.Position{Ledger: t.truncateBefore})
-	if limit := t.shared.readLimit.Load(); limit != nil {
-		from = minPosition(from, s.next(*limit))
+	from = ledger.MaxPosition(from, ledger.Position{Ledger: t.truncateBefore})
+	if limit := t.shared.ReadLimit.Load(); limit != nil {
+		from = ledger.MinPosition(from, s.Next(*limit))
 	}
-	for _, name := range t.cursors.durable {
-		mark := t.cursors.storedMark(name)
+	for _, name := range t.cursors.Durable() {
+		mark := t.cursors.StoredMark(name)
 		if mark == nil {
 			return ledger.Earliest, false
 		}
-		from = minPosition(from, s.next(*mark))
+		from = ledger.MinPosition(from, s.Next(*mark))
 	}
 	return from, true
 }
@@ -211,8 +214,8 @@ func (t *trimmer) discard(ref ledger.Ref) {
 		}
 		t.env.Executor.PostFunc(func() {
 			if t.state.live() {
-				t.list.change(func(info *Info) {
-					info.Deleting = append(info.Deleting, DeletingLedger{ID: ref.ID, Group: ref.Group})
+				t.list.change(func(info *ledgerlist.Info) {
+					info.Deleting = append(info.Deleting, ledgerlist.DeletingLedger{ID: ref.ID, Group: ref.Group})
 				}, t.scheduleCheck)
 			}
 		})
@@ -221,8 +224,8 @@ func (t *trimmer) discard(ref ledger.Ref) {
 
 // scheduleCheck polls for what no event announces: the end of retention, an idle topic, and failed deletes to retry.
 func (t *trimmer) scheduleCheck() {
-	s := t.shared.snapshot()
-	if t.timer != nil || len(s.segments) == 1 && (s.end < 0 || t.keeper == nil) && len(t.list.info.Deleting) == 0 {
+	s := t.shared.Snapshot()
+	if t.timer != nil || len(s.Segments) == 1 && (s.End < 0 || t.keeper == nil) && len(t.list.info.Deleting) == 0 {
 		return
 	}
 	t.timer = t.env.after(t.opts.RetentionCheckInterval, func() {

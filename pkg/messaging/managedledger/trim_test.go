@@ -10,9 +10,12 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/cursor"
+	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
 	"geminga/pkg/testkit/bookietest"
+	"geminga/pkg/testkit/logtest"
 )
 
 // trimmer keeps nothing that cursors do not need.
@@ -20,95 +23,62 @@ func trimmer() managedledger.Options {
 	return managedledger.Options{MaxEntriesPerLedger: 10, MinRolloverTime: 1, RetentionTime: 1}
 }
 
-// addSlowly adds n entries, so that ledgers are rolled as soon as they are full.
-func (n *node) addSlowly(count int) {
-	for range count {
-		n.add(fmt.Sprint(len(n.results())))
-		pass(time.Millisecond)
-	}
-	synctest.Wait()
-}
-
-func (n *node) receive(what string, f func(done func(error))) {
-	n.w.t.Helper()
-	ch := make(chan error, 1)
-	on(n.sub, func() { f(func(err error) { ch <- err }) })
-	if err := <-ch; err != nil {
-		n.w.t.Errorf("%s: %v", what, err)
-	}
-	synctest.Wait()
-}
-
-// listed returns the topic's list in the metadata.
-func (w *world) listed() managedledger.Info {
-	w.t.Helper()
-	info, err := managedledger.DecodeInfo(w.cluster.Items(topicKey)[0].Value)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	return info
-}
-
-func durableAt(name string, p ledger.Position) managedledger.CursorOptions {
-	return managedledger.CursorOptions{Name: name, Durable: true, Initial: p, Inclusive: true}
-}
-
 // TestTrim: a ledger goes when the last of all durable cursors has stored that it is behind it, whatever others do.
 func TestTrim(t *testing.T) {
-	inWorld(t, func(w *world) {
-		n := w.node(1, trimmer())
-		n.mustOpen()
-		a := n.mustCursor(durableAt("a", ledger.Earliest))
-		b := n.mustCursor(durableAt("b", ledger.Earliest))
-		reader := n.mustCursor(managedledger.CursorOptions{Name: "reader", Initial: ledger.Earliest})
-		n.addSlowly(55)
-		all := n.results()
+	logtest.InWorld(t, func(w *logtest.World) {
+		n := w.Node(1, trimmer())
+		n.MustOpen()
+		a := n.MustCursor(logtest.DurableAt("a", ledger.Earliest))
+		b := n.MustCursor(logtest.DurableAt("b", ledger.Earliest))
+		reader := n.MustCursor(cursor.Options{Name: "reader", Initial: ledger.Earliest})
+		n.AddSlowly(55)
+		all := n.Results()
 		first := func(want int) {
 			t.Helper()
-			if got := n.ml.First(); got != all[want].pos {
-				t.Errorf("first is %s, want %s", got, all[want].pos)
+			if got := n.Ml.First(); got != all[want].Pos {
+				t.Errorf("first is %s, want %s", got, all[want].Pos)
 			}
 		}
-		n.receive("hole", func(done func(error)) { reader.Delete([]ledger.Position{all[8].pos, all[33].pos}, done) })
-		n.receive("a", func(done func(error)) { a.MarkDelete(all[34].pos, done) })
+		n.Receive("hole", func(done func(error)) { reader.Delete([]ledger.Position{all[8].Pos, all[33].Pos}, done) })
+		n.Receive("a", func(done func(error)) { a.MarkDelete(all[34].Pos, done) })
 		first(0)
-		n.receive("b", func(done func(error)) { b.MarkDelete(all[18].pos, done) })
+		n.Receive("b", func(done func(error)) { b.MarkDelete(all[18].Pos, done) })
 		ledgers := 0
 		for ledgers = range all {
-			if all[ledgers].pos.Ledger == all[18].pos.Ledger {
+			if all[ledgers].Pos.Ledger == all[18].Pos.Ledger {
 				break
 			}
 		}
 		first(ledgers)
-		n.receive("b, the last entry of a ledger", func(done func(error)) { b.MarkDelete(last(all, 18), done) })
+		n.Receive("b, the last entry of a ledger", func(done func(error)) { b.MarkDelete(last(all, 18), done) })
 		start := after(all, last(all, 18))
 		first(start)
-		if info := w.listed(); info.Ledgers[0].ID != all[start].pos.Ledger {
+		if info := w.Listed(); info.Ledgers[0].ID != all[start].Pos.Ledger {
 			t.Errorf("list %v", info)
 		}
-		for _, ref := range w.cluster.Ledgers() {
-			if slices.ContainsFunc(all[:start], func(d done) bool { return d.pos.Ledger == ref.ID }) {
+		for _, ref := range w.Cluster.Ledgers() {
+			if slices.ContainsFunc(all[:start], func(d logtest.Done) bool { return d.Pos.Ledger == ref.ID }) {
 				t.Errorf("ledger %s is still there", ref)
 			}
 		}
-		on(n.sub, func() {
-			for _, c := range []*managedledger.Cursor{a, b, reader} {
+		logtest.On(n.Sub, func() {
+			for _, c := range []*cursor.Cursor{a, b, reader} {
 				c.CheckInvariants()
 			}
 			if a.Backlog() != 20 || b.Backlog() != int64(55-start) || reader.Backlog() != int64(55-start-1) {
 				t.Errorf("backlogs %d, %d, %d", a.Backlog(), b.Backlog(), reader.Backlog())
 			}
 		})
-		expect(t, "reader", positions(n.readAll(reader)), positions(append(append([]done{}, all[start:33]...), all[34:]...)))
-		n.receive("seek", func(done func(error)) { a.Seek(all[3].pos, done) })
-		expect(t, "after a seek to what is gone", positions(n.readAll(a)), positions(all[start:]))
-		expect(t, "everything", positions(n.everything()), positions(all[start:]))
-		n.kill()
-		n = w.node(2, trimmer())
-		n.mustOpen()
-		expect(t, "the next owner", positions(n.everything()), positions(all[start:]))
-		b = n.mustCursor(durableAt("b", ledger.Earliest))
-		on(n.sub, func() {
+		logtest.Expect(t, "reader", logtest.Positions(n.ReadAll(reader)), logtest.Positions(append(append([]logtest.Done{}, all[start:33]...), all[34:]...)))
+		n.Receive("seek", func(done func(error)) { a.Seek(all[3].Pos, done) })
+		logtest.Expect(t, "after a seek to what is gone", logtest.Positions(n.ReadAll(a)), logtest.Positions(all[start:]))
+		logtest.Expect(t, "everything", logtest.Positions(n.Everything()), logtest.Positions(all[start:]))
+		n.Kill()
+		n = w.Node(2, trimmer())
+		n.MustOpen()
+		logtest.Expect(t, "the next owner", logtest.Positions(n.Everything()), logtest.Positions(all[start:]))
+		b = n.MustCursor(logtest.DurableAt("b", ledger.Earliest))
+		logtest.On(n.Sub, func() {
 			if b.Backlog() != int64(55-start) {
 				t.Errorf("backlog %d", b.Backlog())
 			}
@@ -117,16 +87,16 @@ func TestTrim(t *testing.T) {
 }
 
 // last returns the last entry of the ledger of entry i; after the index of the entry behind p.
-func last(all []done, i int) ledger.Position {
-	for i+1 < len(all) && all[i+1].pos.Ledger == all[i].pos.Ledger {
+func last(all []logtest.Done, i int) ledger.Position {
+	for i+1 < len(all) && all[i+1].Pos.Ledger == all[i].Pos.Ledger {
 		i++
 	}
-	return all[i].pos
+	return all[i].Pos
 }
 
-func after(all []done, p ledger.Position) int {
+func after(all []logtest.Done, p ledger.Position) int {
 	for i := range all {
-		if p.Less(all[i].pos) {
+		if p.Less(all[i].Pos) {
 			return i
 		}
 	}
@@ -136,26 +106,26 @@ func after(all []done, p ledger.Position) int {
 // TestTrimWithoutCursors: without durable cursors every full ledger goes at once, and the metadata stays small however
 // many there were; a Hold keeps what is behind it.
 func TestTrimWithoutCursors(t *testing.T) {
-	inWorld(t, func(w *world) {
-		n := w.node(1, trimmer())
-		n.mustOpen()
-		n.addSlowly(25)
-		all := n.results()
-		on(n.exec, func() { n.ml.Hold(all[len(all)-1].pos) })
-		held := all[len(all)-1].pos.Ledger
-		n.addSlowly(40)
-		if got := n.ml.First().Ledger; got != held {
+	logtest.InWorld(t, func(w *logtest.World) {
+		n := w.Node(1, trimmer())
+		n.MustOpen()
+		n.AddSlowly(25)
+		all := n.Results()
+		logtest.On(n.Exec, func() { n.Ml.Hold(all[len(all)-1].Pos) })
+		held := all[len(all)-1].Pos.Ledger
+		n.AddSlowly(40)
+		if got := n.Ml.First().Ledger; got != held {
 			t.Errorf("first is in %d, %d is held", got, held)
 		}
 		for range 40 {
-			n.addSlowly(25)
-			on(n.exec, func() { n.ml.Hold(n.ml.LastConfirmed()) })
+			n.AddSlowly(25)
+			logtest.On(n.Exec, func() { n.Ml.Hold(n.Ml.LastConfirmed()) })
 		}
 		synctest.Wait()
-		if info := w.listed(); len(info.Ledgers) > 5 || len(info.Deleting) > 5 {
+		if info := w.Listed(); len(info.Ledgers) > 5 || len(info.Deleting) > 5 {
 			t.Errorf("list %v", info)
 		}
-		if got := len(w.cluster.Ledgers()); got > 5 {
+		if got := len(w.Cluster.Ledgers()); got > 5 {
 			t.Errorf("%d ledgers", got)
 		}
 	})
@@ -174,17 +144,17 @@ func TestRetention(t *testing.T) {
 		{time: -1, bytes: 10},
 		{time: time.Minute, bytes: 10},
 	} {
-		inWorld(t, func(w *world) {
+		logtest.InWorld(t, func(w *logtest.World) {
 			o := trimmer()
 			o.RetentionTime, o.RetentionBytes = tc.time, tc.bytes
-			n := w.node(1, o)
-			n.mustOpen()
-			n.addSlowly(35)
-			if kept := n.ml.First() == n.results()[0].pos; kept != tc.kept {
+			n := w.Node(1, o)
+			n.MustOpen()
+			n.AddSlowly(35)
+			if kept := n.Ml.First() == n.Results()[0].Pos; kept != tc.kept {
 				t.Errorf("%v: kept at once: %t", tc, kept)
 			}
-			pass(time.Hour)
-			if kept := n.ml.First() == n.results()[0].pos; kept != tc.later {
+			logtest.Pass(time.Hour)
+			if kept := n.Ml.First() == n.Results()[0].Pos; kept != tc.later {
 				t.Errorf("%v: kept for an hour: %t", tc, kept)
 			}
 		})
@@ -194,22 +164,22 @@ func TestRetention(t *testing.T) {
 // TestFailedDeletionsAreMadeUpFor: the bookies refuse deletions, then the owner dies; the next one deletes, and the list
 // forgets.
 func TestFailedDeletionsAreMadeUpFor(t *testing.T) {
-	inWorld(t, func(w *world) {
-		n := w.node(1, trimmer())
-		n.mustOpen()
-		n.client.FailNext(bookietest.Delete, 100, ledger.ErrReadOnly)
-		n.addSlowly(35)
-		if info := w.listed(); len(info.Deleting) < 2 {
+	logtest.InWorld(t, func(w *logtest.World) {
+		n := w.Node(1, trimmer())
+		n.MustOpen()
+		n.Client.FailNext(bookietest.Delete, 100, ledger.ErrReadOnly)
+		n.AddSlowly(35)
+		if info := w.Listed(); len(info.Deleting) < 2 {
 			t.Fatalf("list %v", info)
 		}
-		n.kill()
-		n = w.node(2, trimmer())
-		n.mustOpen()
-		pass(5 * time.Minute)
+		n.Kill()
+		n = w.Node(2, trimmer())
+		n.MustOpen()
+		logtest.Pass(5 * time.Minute)
 		synctest.Wait()
-		info := w.listed()
-		if len(info.Deleting) != 0 || len(w.cluster.Ledgers()) != len(info.Ledgers) {
-			t.Errorf("list %v, ledgers %v", info, w.cluster.Ledgers())
+		info := w.Listed()
+		if len(info.Deleting) != 0 || len(w.Cluster.Ledgers()) != len(info.Ledgers) {
+			t.Errorf("list %v, ledgers %v", info, w.Cluster.Ledgers())
 		}
 	})
 }
@@ -220,14 +190,14 @@ func TestTrimCrashAtEveryRequest(t *testing.T) {
 	steps := 0
 	for n := 0; n <= steps; n++ {
 		for _, carriedOut := range []bool{false, true} {
-			inWorld(t, func(w *world) {
-				wire := &tripwire{Client: w.cluster.Client()}
+			logtest.InWorld(t, func(w *logtest.World) {
+				wire := &logtest.Tripwire{Client: w.Cluster.Client()}
 				what := fmt.Sprintf("crash at request %d, carried out %t", n, carriedOut)
-				acked := w.trimmingLife(wire, n, carriedOut)
+				acked := trimmingLife(w, wire, n, carriedOut)
 				if n == 0 {
-					steps = wire.calls
+					steps = wire.Calls
 				}
-				w.checkTrimmed(what, acked)
+				checkTrimmed(w, what, acked)
 			})
 		}
 	}
@@ -237,55 +207,55 @@ func TestTrimCrashAtEveryRequest(t *testing.T) {
 }
 
 // trimmingLife adds and acknowledges in order until the wire trips; it returns how many had been asked to be deleted.
-func (w *world) trimmingLife(wire *tripwire, trip int, after bool) (asked int) {
-	n := w.node(1, trimmer())
-	n.opts.MaxEntriesPerLedger, n.opts.CursorMaxEntriesPerLedger = 4, 5
-	n.client.Kill() // the wire's is used
-	n.wire = wire
-	n.mustOpen()
-	c := n.mustCursor(durableAt("s", ledger.Earliest))
-	wire.calls, wire.left, wire.after = 0, trip, after
+func trimmingLife(w *logtest.World, wire *logtest.Tripwire, trip int, after bool) (asked int) {
+	n := w.Node(1, trimmer())
+	n.Opts.MaxEntriesPerLedger, n.Opts.CursorMaxEntriesPerLedger = 4, 5
+	n.Client.Kill() // the wire's is used
+	n.Wire = wire
+	n.MustOpen()
+	c := n.MustCursor(logtest.DurableAt("s", ledger.Earliest))
+	wire.Calls, wire.Left, wire.After = 0, trip, after
 	for i := range 20 {
-		n.add(strconv.Itoa(i))
-		pass(time.Millisecond)
+		n.Add(strconv.Itoa(i))
+		logtest.Pass(time.Millisecond)
 		synctest.Wait()
-		if all := n.results(); i%3 == 2 && len(all) > i-1 {
-			on(n.sub, func() { c.MarkDelete(all[i-1].pos, func(error) {}) })
+		if all := n.Results(); i%3 == 2 && len(all) > i-1 {
+			logtest.On(n.Sub, func() { c.MarkDelete(all[i-1].Pos, func(error) {}) })
 			asked = i
 			synctest.Wait()
 		}
 	}
-	n.kill()
+	n.Kill()
 	return asked
 }
 
-func (w *world) checkTrimmed(what string, asked int) {
-	w.t.Helper()
-	before := w.listed()
+func checkTrimmed(w *logtest.World, what string, asked int) {
+	w.T.Helper()
+	before := w.Listed()
 	for _, l := range before.Ledgers {
-		if _, ok := w.cluster.State(ledger.Ref{ID: l.ID, Group: l.Group}); !ok {
-			w.t.Errorf("%s: ledger %d is in the list, and gone", what, l.ID)
+		if _, ok := w.Cluster.State(ledger.Ref{ID: l.ID, Group: l.Group}); !ok {
+			w.T.Errorf("%s: ledger %d is in the list, and gone", what, l.ID)
 		}
 	}
-	n := w.node(2, trimmer())
-	n.mustOpen()
-	all := n.everything()
+	n := w.Node(2, trimmer())
+	n.MustOpen()
+	all := n.Everything()
 	for i, d := range all {
-		if v, _ := strconv.Atoi(d.text); i == 0 && v > asked || i > 0 && d.text != strconv.Itoa(atoi(all[i-1].text)+1) {
-			w.t.Errorf("%s: read %s, %d may be gone", what, texts(all), asked)
+		if v, _ := strconv.Atoi(d.Text); i == 0 && v > asked || i > 0 && d.Text != strconv.Itoa(atoi(all[i-1].Text)+1) {
+			w.T.Errorf("%s: read %s, %d may be gone", what, logtest.Texts(all), asked)
 			break
 		}
 	}
-	n.mustCursor(durableAt("s", ledger.Earliest))
-	pass(5 * time.Minute)
+	n.MustCursor(logtest.DurableAt("s", ledger.Earliest))
+	logtest.Pass(5 * time.Minute)
 	synctest.Wait()
-	now := w.listed()
+	now := w.Listed()
 	if len(now.Deleting) > 0 {
-		w.t.Errorf("%s: still to be deleted: %v", what, now.Deleting)
+		w.T.Errorf("%s: still to be deleted: %v", what, now.Deleting)
 	}
 	for _, d := range before.Deleting {
-		if _, ok := w.cluster.State(ledger.Ref{ID: d.ID, Group: d.Group}); ok {
-			w.t.Errorf("%s: ledger %d is left over", what, d.ID)
+		if _, ok := w.Cluster.State(ledger.Ref{ID: d.ID, Group: d.Group}); ok {
+			w.T.Errorf("%s: ledger %d is left over", what, d.ID)
 		}
 	}
 }
@@ -297,16 +267,16 @@ func atoi(s string) int {
 
 // TestDeletedTopicLeavesNoTrimmedLedger: a topic is deleted while its bookies still have what was trimmed.
 func TestDeletedTopicLeavesNoTrimmedLedger(t *testing.T) {
-	inWorld(t, func(w *world) {
-		n := w.node(1, trimmer())
-		n.mustOpen()
-		w.cluster.FailNext(bookietest.Delete, 2, ledger.ErrReadOnly)
-		n.addSlowly(35)
+	logtest.InWorld(t, func(w *logtest.World) {
+		n := w.Node(1, trimmer())
+		n.MustOpen()
+		w.Cluster.FailNext(bookietest.Delete, 2, ledger.ErrReadOnly)
+		n.AddSlowly(35)
 		ch := make(chan error, 1)
-		on(n.exec, func() { n.ml.Delete(func(err error) { ch <- err }) })
-		mustBe(t, <-ch, nil)
+		logtest.On(n.Exec, func() { n.Ml.Delete(func(err error) { ch <- err }) })
+		logtest.MustBe(t, <-ch, nil)
 		synctest.Wait()
-		if left := w.cluster.Ledgers(); len(left) != 0 || len(w.cluster.Items(metadata.CursorPrefix(topicKey))) != 0 {
+		if left := w.Cluster.Ledgers(); len(left) != 0 || len(w.Cluster.Items(metadata.CursorPrefix(logtest.TopicKey))) != 0 {
 			t.Errorf("left: %v", left)
 		}
 	})
@@ -315,76 +285,76 @@ func TestDeletedTopicLeavesNoTrimmedLedger(t *testing.T) {
 // TestSeekBackDuringAWrite: an acknowledgement is on its way to the bookies while the cursor goes back. That it is stored says
 // nothing about what the cursor needs now.
 func TestSeekBackDuringAWrite(t *testing.T) {
-	inWorld(t, func(w *world) {
-		n := w.wired(1, trimmer())
+	logtest.InWorld(t, func(w *logtest.World) {
+		n := w.Wired(1, trimmer())
 		var ref ledger.Ref
-		n.wire.waiter = func(r ledger.Ref, _ ledger.Waiter) { ref = r }
-		n.mustOpen()
-		c := n.mustCursor(durableAt("c", ledger.Earliest))
-		on(n.sub, c.MakeBusy)
-		n.addSlowly(35)
-		all := n.results()
-		n.receive("the first", func(done func(error)) { c.MarkDelete(all[0].pos, done) })
+		n.Wire.Waiter = func(r ledger.Ref, _ ledger.Waiter) { ref = r }
+		n.MustOpen()
+		c := n.MustCursor(logtest.DurableAt("c", ledger.Earliest))
+		n.MakeBusy(c)
+		n.AddSlowly(35)
+		all := n.Results()
+		n.Receive("the first", func(done func(error)) { c.MarkDelete(all[0].Pos, done) })
 		group := ref.Group // of the cursor's ledger
-		w.cluster.LoseAcks(group, true)
+		w.Cluster.LoseAcks(group, true)
 		answers := make(chan error, 2)
 		receipt := func(err error) { answers <- err }
-		on(n.sub, func() { c.MarkDelete(all[30].pos, receipt) })
+		logtest.On(n.Sub, func() { c.MarkDelete(all[30].Pos, receipt) })
 		synctest.Wait()
-		on(n.sub, func() { c.Seek(all[5].pos, receipt) })
-		w.cluster.LoseAcks(group, false)
+		logtest.On(n.Sub, func() { c.Seek(all[5].Pos, receipt) })
+		w.Cluster.LoseAcks(group, false)
 		for range 2 {
 			if err := <-answers; err != nil {
 				t.Error(err)
 			}
 		}
 		synctest.Wait()
-		expect(t, "after the seek", positions(n.readAll(c)), positions(all[5:]))
+		logtest.Expect(t, "after the seek", logtest.Positions(n.ReadAll(c)), logtest.Positions(all[5:]))
 	})
 }
 
-// marked has a topic with five messages and a cursor that has acknowledged up to one of them. The reference follows the ledger that was
+// markedCursor has a topic with five messages and a cursor that has acknowledged up to one of them. The reference follows the ledger that was
 // written to last, which is the cursor's.
-func (w *world) marked(i int) (n *node, c *managedledger.Cursor, last *ledger.Ref) {
-	w.t.Helper()
-	n, last = w.wired(1, managedledger.Options{}), &ledger.Ref{}
-	n.wire.waiter = func(r ledger.Ref, _ ledger.Waiter) { *last = r }
-	n.mustOpen()
-	n.addSlowly(5)
-	c = n.mustCursor(durableAt("c", ledger.Earliest))
-	on(n.sub, c.MakeBusy)
-	n.receive("acknowledgement", func(done func(error)) { c.MarkDelete(n.results()[i].pos, done) })
+func markedCursor(w *logtest.World, i int) (n *logtest.Node, c *cursor.Cursor, last *ledger.Ref) {
+	w.T.Helper()
+	n, last = w.Wired(1, managedledger.Options{}), &ledger.Ref{}
+	n.Wire.Waiter = func(r ledger.Ref, _ ledger.Waiter) { *last = r }
+	n.MustOpen()
+	n.AddSlowly(5)
+	c = n.MustCursor(logtest.DurableAt("c", ledger.Earliest))
+	n.MakeBusy(c)
+	n.Receive("acknowledgement", func(done func(error)) { c.MarkDelete(n.Results()[i].Pos, done) })
 	return n, c, last
 }
 
 // TestCursorLedgersGoInTheEnd: a cursor leaves a group that has no quorum, then another is deleted whose ledger is in such a group.
 // What they had there goes when the group is back, however long that takes.
 func TestCursorLedgersGoInTheEnd(t *testing.T) {
-	inWorld(t, func(w *world) {
-		n, c, ref := w.marked(0)
-		all := n.results()
+	logtest.InWorld(t, func(w *logtest.World) {
+		n, c, ref := markedCursor(w, 0)
+		all := n.Results()
 		old := *ref
-		w.cluster.Down(old.Group)
-		n.receive("in trouble", func(done func(error)) { c.MarkDelete(all[1].pos, done) })
+		w.Cluster.Down(old.Group)
+		n.Receive("in trouble", func(done func(error)) { c.MarkDelete(all[1].Pos, done) })
 		young := *ref
 		if young.Group == old.Group {
 			t.Fatalf("still in %s", young)
 		}
-		w.cluster.Down(young.Group)
+		w.Cluster.Down(young.Group)
 		ch := make(chan error, 1)
-		on(n.exec, func() { n.ml.DeleteCursor("c", func(err error) { ch <- err }) })
+		logtest.On(n.Exec, func() { n.Ml.DeleteCursor("c", func(err error) { ch <- err }) })
 		if err := <-ch; err != nil {
 			t.Fatal(err)
 		}
-		pass(10 * time.Minute)
-		w.cluster.Up(old.Group)
-		w.cluster.Up(young.Group)
-		pass(10 * time.Minute)
+		logtest.Pass(10 * time.Minute)
+		w.Cluster.Up(old.Group)
+		w.Cluster.Up(young.Group)
+		logtest.Pass(10 * time.Minute)
 		synctest.Wait()
-		if left := w.cluster.Ledgers(); len(left) != 1 || left[0] != n.current() {
-			t.Errorf("ledgers %v, of which the topic has %s", left, n.current())
+		if left := w.Cluster.Ledgers(); len(left) != 1 || left[0] != n.Current() {
+			t.Errorf("ledgers %v, of which the topic has %s", left, n.Current())
 		}
-		if info := w.listed(); len(info.Deleting) != 0 {
+		if info := w.Listed(); len(info.Deleting) != 0 {
 			t.Errorf("list %v", info)
 		}
 	})
@@ -393,55 +363,55 @@ func TestCursorLedgersGoInTheEnd(t *testing.T) {
 // TestCursorClosedWithoutItsGroup: a broker ends in order before the group that a cursor's ledger is in has deleted that. The next owner
 // finds the state, and what is left of the ledger.
 func TestCursorClosedWithoutItsGroup(t *testing.T) {
-	inWorld(t, func(w *world) {
-		n, c, ref := w.marked(2)
-		all := n.results()
+	logtest.InWorld(t, func(w *logtest.World) {
+		n, c, ref := markedCursor(w, 2)
+		all := n.Results()
 		old := *ref
-		w.cluster.Hold(old.Group)
-		n.receive("close", c.Close)
-		mustBe(t, n.close(), nil)
-		n.client.Shutdown()
-		w.cluster.Release(old.Group)
-		n = w.node(2, managedledger.Options{})
-		n.mustOpen()
-		c = n.mustCursor(durableAt("c", ledger.Earliest))
+		w.Cluster.Hold(old.Group)
+		n.Receive("close", c.Close)
+		logtest.MustBe(t, n.Close(), nil)
+		n.Client.Shutdown()
+		w.Cluster.Release(old.Group)
+		n = w.Node(2, managedledger.Options{})
+		n.MustOpen()
+		c = n.MustCursor(logtest.DurableAt("c", ledger.Earliest))
 		synctest.Wait()
-		if _, there := w.cluster.State(old); there {
+		if _, there := w.Cluster.State(old); there {
 			t.Errorf("%s is still there", old)
 		}
-		expect(t, "left", positions(n.readAll(c)), positions(all[3:]))
+		logtest.Expect(t, "left", logtest.Positions(n.ReadAll(c)), logtest.Positions(all[3:]))
 	})
 }
 
 // TestCursorClosedTwiceWithoutItsGroup: the next owner ends in order as well before the group is back, with another state.
 func TestCursorClosedTwiceWithoutItsGroup(t *testing.T) {
-	inWorld(t, func(w *world) {
-		n, c, ref := w.marked(1)
-		all, old := n.results(), *ref
-		w.cluster.Hold(old.Group)
+	logtest.InWorld(t, func(w *logtest.World) {
+		n, c, ref := markedCursor(w, 1)
+		all, old := n.Results(), *ref
+		w.Cluster.Hold(old.Group)
 		for epoch := ledger.Epoch(2); epoch < 4; epoch++ {
-			n.receive("close", c.Close)
-			mustBe(t, n.close(), nil)
-			n.client.Shutdown()
-			n = w.node(epoch, managedledger.Options{})
-			n.mustOpen()
-			c = n.mustCursor(durableAt("c", ledger.Earliest))
-			on(n.sub, func() { c.MarkDelete(all[epoch].pos, nil) })
+			n.Receive("close", c.Close)
+			logtest.MustBe(t, n.Close(), nil)
+			n.Client.Shutdown()
+			n = w.Node(epoch, managedledger.Options{})
+			n.MustOpen()
+			c = n.MustCursor(logtest.DurableAt("c", ledger.Earliest))
+			logtest.On(n.Sub, func() { c.MarkDelete(all[epoch].Pos, nil) })
 		}
-		w.cluster.Release(old.Group)
-		pass(10 * time.Minute)
+		w.Cluster.Release(old.Group)
+		logtest.Pass(10 * time.Minute)
 		synctest.Wait()
-		if _, there := w.cluster.State(old); there {
+		if _, there := w.Cluster.State(old); there {
 			t.Errorf("%s is still there", old)
 		}
 	})
 }
 
-// deletion deletes the topic and waits for as long as it may take; nil if there is no answer.
-func (n *node) deletion() (err error) {
+// deleteTopic deletes the topic and waits for as long as it may take; nil if there is no answer.
+func deleteTopic(n *logtest.Node) (err error) {
 	ch := make(chan error, 1)
-	on(n.exec, func() { n.ml.Delete(func(err error) { ch <- err }) })
-	pass(time.Minute)
+	logtest.On(n.Exec, func() { n.Ml.Delete(func(err error) { ch <- err }) })
+	logtest.Pass(time.Minute)
 	synctest.Wait()
 	select {
 	case err = <-ch:
@@ -450,30 +420,30 @@ func (n *node) deletion() (err error) {
 	return err
 }
 
-// deletedAgain has the next owner delete the topic, of which nothing may be left then.
-func (w *world) deletedAgain(what string) {
-	w.t.Helper()
-	n := w.node(2, managedledger.Options{})
-	n.mustOpen()
-	if err := n.deletion(); err != nil {
-		w.t.Errorf("%s: %v", what, err)
+// deleteAgain has the next owner delete the topic, of which nothing may be left then.
+func deleteAgain(w *logtest.World, what string) {
+	w.T.Helper()
+	n := w.Node(2, managedledger.Options{})
+	n.MustOpen()
+	if err := deleteTopic(n); err != nil {
+		w.T.Errorf("%s: %v", what, err)
 	}
-	if err := w.leftovers(); err != nil {
-		w.t.Errorf("%s: %v", what, err)
+	if err := deleteLeftovers(w); err != nil {
+		w.T.Errorf("%s: %v", what, err)
 	}
-	if refs := w.cluster.Ledgers(); len(refs) != 0 || len(w.cluster.Items("/topics")) != 0 || len(w.cluster.Items("/cursors")) != 0 {
-		w.t.Errorf("%s: left: %v, %v, %v", what, refs, w.cluster.Items("/topics"), w.cluster.Items("/cursors"))
+	if refs := w.Cluster.Ledgers(); len(refs) != 0 || len(w.Cluster.Items("/topics")) != 0 || len(w.Cluster.Items("/cursors")) != 0 {
+		w.T.Errorf("%s: left: %v, %v, %v", what, refs, w.Cluster.Items("/topics"), w.Cluster.Items("/cursors"))
 	}
 }
 
-// doomed has a topic with some ledgers and a cursor that has one.
-func (w *world) doomed() *node {
-	n := w.wired(1, managedledger.Options{MaxEntriesPerLedger: 2, MinRolloverTime: 1})
-	n.mustOpen()
-	n.addSlowly(7)
-	c := n.mustCursor(durableAt("c", ledger.Earliest))
-	on(n.sub, c.MakeBusy)
-	n.receive("acknowledgement", func(done func(error)) { c.MarkDelete(n.results()[0].pos, done) })
+// topicToDelete has a topic with some ledgers and a cursor that has one.
+func topicToDelete(w *logtest.World) *logtest.Node {
+	n := w.Wired(1, managedledger.Options{MaxEntriesPerLedger: 2, MinRolloverTime: 1})
+	n.MustOpen()
+	n.AddSlowly(7)
+	c := n.MustCursor(logtest.DurableAt("c", ledger.Earliest))
+	n.MakeBusy(c)
+	n.Receive("acknowledgement", func(done func(error)) { c.MarkDelete(n.Results()[0].Pos, done) })
 	return n
 }
 
@@ -483,49 +453,49 @@ func TestDeletionCutShort(t *testing.T) {
 	steps := 0
 	for i := 0; i <= steps; i++ {
 		for _, carriedOut := range []bool{false, true} {
-			inWorld(t, func(w *world) {
-				n := w.doomed()
-				n.wire.mu.Lock()
-				n.wire.calls, n.wire.left, n.wire.after = 0, i, carriedOut
-				n.wire.mu.Unlock()
-				_ = n.deletion()
+			logtest.InWorld(t, func(w *logtest.World) {
+				n := topicToDelete(w)
+				n.Wire.Mu.Lock()
+				n.Wire.Calls, n.Wire.Left, n.Wire.After = 0, i, carriedOut
+				n.Wire.Mu.Unlock()
+				_ = deleteTopic(n)
 				if i == 0 {
-					steps = n.wire.calls
+					steps = n.Wire.Calls
 				}
-				n.kill()
-				w.deletedAgain(fmt.Sprintf("crash at request %d, carried out %t", i, carriedOut))
+				n.Kill()
+				deleteAgain(w, fmt.Sprintf("crash at request %d, carried out %t", i, carriedOut))
 			})
 		}
 	}
 }
 
-// leftovers has the bookies delete what deleted topics have left.
-func (w *world) leftovers() error {
-	client, ch := w.cluster.Client(), make(chan error, 1)
+// deleteLeftovers has the bookies delete what deleted topics have left.
+func deleteLeftovers(w *logtest.World) error {
+	client, ch := w.Cluster.Client(), make(chan error, 1)
 	managedledger.DeleteLeftovers(managedledger.Env{Bookies: client, Store: client}, func(err error) { ch <- err })
 	return <-ch
 }
 
 // checkLeft fails unless the ledgers that are left, all of one group, are those that a record of leftovers names.
-func (w *world) checkLeft(group ledger.GroupID) {
-	w.t.Helper()
-	if left := len(w.cluster.Items("/topics")) + len(w.cluster.Items("/cursors")); left != 0 {
-		w.t.Errorf("%d records are left", left)
+func checkLeft(w *logtest.World, group ledger.GroupID) {
+	w.T.Helper()
+	if left := len(w.Cluster.Items("/topics")) + len(w.Cluster.Items("/cursors")); left != 0 {
+		w.T.Errorf("%d records are left", left)
 	}
-	var named []managedledger.DeletingLedger
-	for _, item := range w.cluster.Items(metadata.LeftoversPrefix) {
+	var named []ledgerlist.DeletingLedger
+	for _, item := range w.Cluster.Items(metadata.LeftoversPrefix) {
 		if err := json.Unmarshal(item.Value, &named); err != nil {
-			w.t.Error(err)
+			w.T.Error(err)
 		}
 	}
-	refs := w.cluster.Ledgers()
+	refs := w.Cluster.Ledgers()
 	for _, ref := range refs {
-		if ref.Group != group || !slices.Contains(named, managedledger.DeletingLedger{ID: ref.ID, Group: ref.Group}) {
-			w.t.Errorf("%s is left", ref)
+		if ref.Group != group || !slices.Contains(named, ledgerlist.DeletingLedger{ID: ref.ID, Group: ref.Group}) {
+			w.T.Errorf("%s is left", ref)
 		}
 	}
 	if len(refs) != len(named) || len(refs) == 0 {
-		w.t.Errorf("left: %v, named: %v", refs, named)
+		w.T.Errorf("left: %v, named: %v", refs, named)
 	}
 }
 
@@ -533,28 +503,28 @@ func (w *world) checkLeft(group ledger.GroupID) {
 // those ledgers when the group is back, whether the topic could be opened or not.
 func TestDeletionWithoutAGroup(t *testing.T) {
 	for _, open := range []bool{true, false} {
-		inWorld(t, func(w *world) {
-			n := w.doomed()
-			ledgers := w.listed().Ledgers
+		logtest.InWorld(t, func(w *logtest.World) {
+			n := topicToDelete(w)
+			ledgers := w.Listed().Ledgers
 			group := ledgers[len(ledgers)-1].Group
-			w.cluster.Down(group)
+			w.Cluster.Down(group)
 			if open {
-				mustBe(t, n.deletion(), nil)
+				logtest.MustBe(t, deleteTopic(n), nil)
 			} else {
-				n.kill()
-				n = w.node(2, managedledger.Options{})
-				mustBe(t, n.open(), ledger.ErrUnknown)
+				n.Kill()
+				n = w.Node(2, managedledger.Options{})
+				logtest.MustBe(t, n.Open(), ledger.ErrUnknown)
 				ch := make(chan error, 1)
-				managedledger.Remove(n.env(), topicKey, func(err error) { ch <- err })
-				mustBe(t, <-ch, nil)
+				managedledger.Remove(n.Env(), logtest.TopicKey, func(err error) { ch <- err })
+				logtest.MustBe(t, <-ch, nil)
 				synctest.Wait()
 			}
-			w.checkLeft(group)
-			mustBe(t, w.leftovers(), ledger.ErrUnknown)
-			w.checkLeft(group)
-			w.cluster.Up(group)
-			mustBe(t, w.leftovers(), nil)
-			if refs, items := w.cluster.Ledgers(), w.cluster.Items("/leftovers"); len(refs)+len(items) != 0 {
+			checkLeft(w, group)
+			logtest.MustBe(t, deleteLeftovers(w), ledger.ErrUnknown)
+			checkLeft(w, group)
+			w.Cluster.Up(group)
+			logtest.MustBe(t, deleteLeftovers(w), nil)
+			if refs, items := w.Cluster.Ledgers(), w.Cluster.Items("/leftovers"); len(refs)+len(items) != 0 {
 				t.Errorf("left: %v, %v", refs, items)
 			}
 		})

@@ -1,19 +1,22 @@
 package managedledger
 
 import (
+	"geminga/pkg/messaging/managedledger/entrycache"
+	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/messaging/managedledger/sharedlog"
 	"geminga/pkg/storage/ledger"
 )
 
 // View is a topic at one moment, for readers without a cursor: the compacted ledger, if there is one, followed by the log after its
 // horizon. Its entries are numbered from 0. It keeps nothing from being trimmed. Any goroutine may use it.
 type View struct {
-	shared    *sharedLog
-	log       snapshot
-	Compacted *Compacted      // nil: none
-	kept      int64           // entries of the compacted ledger
-	logFrom   ledger.Position // the compacted ledger stands for the entries before this one
-	skipped   int64           // entries of the log up to its horizon
-	heldBack  int64           // entries beyond the read limit, if it leaves those out
+	shared    *sharedlog.Log
+	log       sharedlog.Snapshot
+	Compacted *ledgerlist.Compacted // nil: none
+	kept      int64                 // entries of the compacted ledger
+	logFrom   ledger.Position       // the compacted ledger stands for the entries before this one
+	skipped   int64                 // entries of the log up to its horizon
+	heldBack  int64                 // entries beyond the read limit, if it leaves those out
 	numbers   Numberer
 	hidden    func(entry []byte, at ledger.Position) bool
 }
@@ -35,16 +38,16 @@ func (v *View) numbered(i int64) bool {
 // View returns what is confirmed now. For a while, new entries are cached for its reader. Any goroutine.
 func (m *ManagedLedger) View() View {
 	if cache := m.env.Cache; cache != nil {
-		m.shared.lastView.Store(int64(cache.now()))
+		m.shared.LastView.Store(int64(cache.Now()))
 	}
 	for {
 		// If a compaction ended between these loads, the log could be trimmed beyond the horizon, or end before it.
-		v := View{shared: &m.shared, Compacted: m.Compacted(), log: m.shared.snapshot()}
+		v := View{shared: &m.shared, Compacted: m.Compacted(), log: m.shared.Snapshot()}
 		if v.Compacted != m.Compacted() {
 			continue
 		}
 		if c := v.Compacted; c != nil {
-			v.kept, v.skipped, v.logFrom = c.Entries, v.log.rank(c.Horizon), after(c.Horizon)
+			v.kept, v.skipped, v.logFrom = c.Entries, v.log.Rank(c.Horizon), c.Horizon.Following()
 		}
 		return v
 	}
@@ -53,7 +56,7 @@ func (m *ManagedLedger) View() View {
 // ReadableView is View up to the read limit. hidden is for View.Hides.
 func (m *ManagedLedger) ReadableView(hidden func(entry []byte, at ledger.Position) bool) View {
 	v := m.View()
-	v.heldBack, v.hidden = v.log.total()-v.log.rank(m.shared.readable(v.log)), hidden
+	v.heldBack, v.hidden = v.log.Total()-v.log.Rank(m.shared.Readable(v.log)), hidden
 	return v
 }
 
@@ -68,31 +71,31 @@ func (v *View) Uncompacted() View {
 }
 
 // FirstInLog returns the first entry that the log still has, compacted or not.
-func (v *View) FirstInLog() ledger.Position { return v.log.first() }
+func (v *View) FirstInLog() ledger.Position { return v.log.First() }
 
 // CountTrimmed gives done the number of entries in the compacted ledger that the log no longer has. done may run inline.
 func (v *View) CountTrimmed(done func(int64, error)) {
 	c := v.Compacted
-	if c.Last.Less(v.log.first()) {
+	if c.Last.Less(v.log.First()) {
 		done(c.Entries, nil)
 		return
 	}
-	c.search(v.shared.env.Bookies, v.log.first(), 0, c.Entries, done)
+	v.shared.SearchCompacted(c, v.log.First(), 0, c.Entries, done)
 }
 
 // PreferLog returns a view that has all of the log, after those compacted entries that CountTrimmed has counted.
 func (v *View) PreferLog(trimmed int64) View {
 	whole := *v
-	whole.kept, whole.skipped, whole.logFrom = trimmed, 0, minPosition(v.logFrom, v.log.first())
+	whole.kept, whole.skipped, whole.logFrom = trimmed, 0, ledger.MinPosition(v.logFrom, v.log.First())
 	return whole
 }
 
 // Len returns the number of entries.
-func (v *View) Len() int64 { return v.kept + v.log.total() - v.skipped - v.heldBack }
+func (v *View) Len() int64 { return v.kept + v.log.Total() - v.skipped - v.heldBack }
 
 // Outdated reports that some of the entries may have been deleted since.
 func (v *View) Outdated() bool {
-	return v.Compacted != v.shared.compacted.Load() || v.log.first() != v.shared.snapshot().first()
+	return v.Compacted != v.shared.Compacted.Load() || v.log.First() != v.shared.Snapshot().First()
 }
 
 // InLog reports that entry i does not come from the compacted ledger.
@@ -100,7 +103,7 @@ func (v *View) InLog(i int64) bool { return i >= v.kept }
 
 // Position returns where entry i of the log is, or for Len where the next one will be.
 func (v *View) Position(i int64) ledger.Position {
-	return v.log.next(v.log.nth(i - v.kept + v.skipped))
+	return v.log.Next(v.log.Nth(i - v.kept + v.skipped))
 }
 
 // Find returns the number of the first entry at p or after it. If that may be in the compacted ledger, it returns 0 and false.
@@ -108,7 +111,7 @@ func (v *View) Find(p ledger.Position) (int64, bool) {
 	if v.Compacted != nil && p.Less(v.logFrom) {
 		return 0, false
 	}
-	return min(v.kept+v.log.rank(before(p))-v.skipped, v.Len()), true
+	return min(v.kept+v.log.Rank(p.Preceding())-v.skipped, v.Len()), true
 }
 
 // Cached returns entries from i on, as far as the cache has them. The caller releases them.
@@ -116,20 +119,20 @@ func (v *View) Cached(i int64, max ledger.Limits) []ledger.Entry {
 	if !v.InLog(i) || v.numbered(i) {
 		return nil
 	}
-	return v.shared.lookup(nil, v.span(i, max))
+	return v.shared.Lookup(nil, v.span(i, max))
 }
 
-func (v *View) span(i int64, max ledger.Limits) span {
+func (v *View) span(i int64, max ledger.Limits) entrycache.Span {
 	p := v.Position(i)
-	max.Entries = int(min(int64(max.Entries), v.log.size(v.log.find(p.Ledger))-int64(p.Entry)))
-	return span{ledger: p.Ledger, first: p.Entry, max: max}
+	max.Entries = int(min(int64(max.Entries), v.log.Size(v.log.Find(p.Ledger))-int64(p.Entry)))
+	return entrycache.Span{Ledger: p.Ledger, First: p.Entry, Max: max}
 }
 
 // Fetch reads entries of one ledger from the bookies, from i on and at least one. done runs on another goroutine and releases them,
 // also after an error.
 func (v *View) Fetch(i int64, max ledger.Limits, done func([]ledger.Entry, error)) {
 	if numbers := v.numbers; v.numbered(i) {
-		v.shared.fetch(v.log, v.span(i, max), func(entries []ledger.Entry, err error) {
+		v.shared.Fetch(v.log, v.span(i, max), func(entries []ledger.Entry, err error) {
 			if err != nil {
 				done(entries, err)
 				return
@@ -139,11 +142,11 @@ func (v *View) Fetch(i int64, max ledger.Limits, done func([]ledger.Entry, error
 		return
 	}
 	if v.InLog(i) {
-		v.shared.fetch(v.log, v.span(i, max), done)
+		v.shared.Fetch(v.log, v.span(i, max), done)
 		return
 	}
 	max.Entries = int(min(int64(max.Entries), v.kept-i))
-	v.Compacted.read(v.shared.env.Bookies, i, max, func(kept []CompactedEntry, err error) {
+	v.shared.ReadCompacted(v.Compacted, i, max, func(kept []sharedlog.CompactedEntry, err error) {
 		entries := make([]ledger.Entry, len(kept))
 		for i := range kept {
 			entries[i] = kept[i].Entry

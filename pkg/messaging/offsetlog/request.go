@@ -5,6 +5,7 @@ import (
 
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/logerror"
 	"geminga/pkg/storage/ledger"
 )
 
@@ -154,7 +155,7 @@ func (r *request) probe(i int64, then func(kafkabatch.Info)) {
 		case ok:
 			then(info)
 		default:
-			r.failed(fmt.Errorf("%w: entry %s has no offsets", managedledger.ErrCorrupt, at))
+			r.failed(fmt.Errorf("%w: entry %s has no offsets", logerror.ErrCorrupt, at))
 		}
 	})
 }

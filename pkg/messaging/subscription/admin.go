@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/cursor"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/storage/ledger"
@@ -62,7 +62,7 @@ func (s *Subscription) Analyze(from ledger.Position, deadline time.Time, done fu
 func (s *Subscription) Internals() CursorInternals {
 	c := CursorInternals{Durable: s.durable, Connected: len(s.dispatcher.consumers) > 0}
 	if s.managed != nil {
-		c.CursorDetails = s.managed.Details()
+		c.Details = s.managed.Details()
 		c.Reading = s.dispatcher.reader.ahead
 		c.Replaying = s.dispatcher.reader.replayInFlight()
 	}
@@ -81,6 +81,6 @@ type Analysis struct {
 
 // CursorInternals describe the cursor of a subscription.
 type CursorInternals struct {
-	managedledger.CursorDetails
+	cursor.Details
 	Durable, Connected, Reading, Replaying bool
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/cursor"
 	"geminga/pkg/observe/series"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
@@ -26,7 +26,7 @@ type Backlog struct {
 type backlogTracker struct {
 	exec       *executor.Executor
 	log        Log
-	cursor     *managedledger.Cursor
+	cursor     *cursor.Cursor
 	readQueues *sync.Map // *readQueue by executor
 	ended      bool      // the subscription has ended
 

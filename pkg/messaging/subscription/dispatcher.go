@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"geminga/pkg/messaging/keyshared"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/cursor"
 	"geminga/pkg/messaging/ratelimit"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/topicstats"
@@ -37,8 +37,8 @@ type dispatcher struct {
 	replicator   bool // gets Kafka's entries as they are, and has a rate of its own
 	exec         *executor.Executor
 	opts         *Options
-	cursor       cursor
-	managed      *managedledger.Cursor // the same as cursor; nil: not persistent
+	cursor       logCursor
+	managed      *cursor.Cursor // the same as cursor; nil: not persistent
 	lastReadable func() ledger.Position
 	topic        Topic
 

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/logerror"
 	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/messaging/txnbuffer"
 	"geminga/pkg/storage/ledger"
@@ -196,7 +196,7 @@ func (f *fakeCursor) DeleteBatchIndexes(p ledger.Position, unacked []int64) ([]i
 	left := and(f.parts[int(p.Entry)], unacked)
 	switch {
 	case len(left) > 8:
-		return nil, managedledger.ErrTooManyBatches
+		return nil, logerror.ErrTooManyBatches
 	case len(left) > 0:
 		f.parts[int(p.Entry)] = left
 	}

@@ -366,7 +366,7 @@ func (r *randomRun) join() { r.joinWith(r.ranges()) }
 func (r *randomRun) ranges() []keyshared.Range {
 	const part = keyshared.Hashes / 8
 	from, to := r.rnd.Int32N(8), r.rnd.Int32N(8)
-	return []keyshared.Range{{min(from, to) * part, (max(from, to)+1)*part - 1}}
+	return []keyshared.Range{{Start: min(from, to) * part, End: (max(from, to)+1)*part - 1}}
 }
 
 func (r *randomRun) joinWith(ranges []keyshared.Range) {
@@ -619,7 +619,7 @@ func (r *randomRun) finish() {
 	r.f.failing = 0
 	r.limit.add(-r.others)
 	r.others = 0
-	r.joinWith([]keyshared.Range{{0, keyshared.Hashes - 1}})
+	r.joinWith([]keyshared.Range{{Start: 0, End: keyshared.Hashes - 1}})
 	m := r.consumers[0]
 	for round := 0; r.f.Backlog() > 0 && !r.t.Failed(); round++ {
 		if round > 10_000 {

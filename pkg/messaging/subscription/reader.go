@@ -4,7 +4,7 @@ import (
 	"errors"
 	"log/slog"
 
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/logerror"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
 )
@@ -30,12 +30,12 @@ type cursorReader struct {
 
 func (r *cursorReader) replayInFlight() bool { return len(r.replaying) > 0 }
 
-func (r *cursorReader) readAhead(c cursor, limits ledger.Limits) {
+func (r *cursorReader) readAhead(c logCursor, limits ledger.Limits) {
 	r.ahead, r.aheadGeneration = true, r.generation
 	c.Read(limits, r.onAhead)
 }
 
-func (r *cursorReader) readAt(c cursor, positions []ledger.Position) {
+func (r *cursorReader) readAt(c logCursor, positions []ledger.Position) {
 	r.replaying, r.replayGeneration = positions, r.generation
 	c.ReadAt(positions, r.onReplay)
 }
@@ -64,7 +64,7 @@ func (r *cursorReader) succeeded(err error, o *Options) bool {
 	switch {
 	case err == nil:
 		r.failures = 0
-	case errors.Is(err, managedledger.ErrClosed) || errors.Is(err, ledger.ErrShutdown):
+	case errors.Is(err, logerror.ErrClosed) || errors.Is(err, ledger.ErrShutdown):
 		r.log.Debug("reads have ended", "error", err)
 		r.retry.Start(o.ReadRetryMax)
 	default:
@@ -79,14 +79,14 @@ func (r *cursorReader) succeeded(err error, o *Options) bool {
 }
 
 // invalidate makes the reads in flight stale, and cancels a retry.
-func (r *cursorReader) invalidate(c cursor) {
+func (r *cursorReader) invalidate(c logCursor) {
 	r.generation++
 	r.cancelWaiting(c)
 	r.retry.Stop()
 }
 
 // cancelWaiting cancels a read ahead that waits for new entries.
-func (r *cursorReader) cancelWaiting(c cursor) {
+func (r *cursorReader) cancelWaiting(c logCursor) {
 	if r.ahead && c.CancelRead() {
 		r.ahead = false
 	}

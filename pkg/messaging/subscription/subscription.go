@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/cursor"
 	"geminga/pkg/messaging/ratelimit"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/topicstats"
@@ -14,8 +14,8 @@ import (
 	"geminga/pkg/sys/executor"
 )
 
-// cursor is what a subscription needs from a managedledger.Cursor.
-type cursor interface {
+// logCursor is what a subscription needs from a managedledger.Cursor.
+type logCursor interface {
 	Read(limits ledger.Limits, done func([]ledger.Entry, error))
 	CancelRead() bool
 	WillReadAt(positions []ledger.Position)
@@ -47,8 +47,8 @@ type Subscription struct {
 	log           *slog.Logger
 	lastConfirmed func() ledger.Position
 
-	cursor     cursor
-	managed    *managedledger.Cursor // the same as cursor; nil: not persistent
+	cursor     logCursor
+	managed    *cursor.Cursor // the same as cursor; nil: not persistent
 	properties map[string]string
 	dispatcher dispatcher
 	backlog    backlogTracker
@@ -131,10 +131,10 @@ func (s *Subscription) HasConsumers() bool { return s.connected.Load() > 0 }
 // Ended reports that the subscription delivers nothing any more, and takes no consumer.
 func (s *Subscription) Ended() bool { return s.ended }
 
-func (s *Subscription) setCursor(c cursor) { s.cursor, s.dispatcher.cursor = c, c }
+func (s *Subscription) setCursor(c logCursor) { s.cursor, s.dispatcher.cursor = c, c }
 
 // Open gives a subscription of a persistent topic its cursor. After an error the cursor is closed.
-func (s *Subscription) Open(c *managedledger.Cursor) error {
+func (s *Subscription) Open(c *cursor.Cursor) error {
 	s.setCursor(c)
 	s.managed, s.dispatcher.managed = c, c
 	s.backlog = backlogTracker{exec: s.exec, log: s.env.Log, cursor: c, readQueues: &s.metrics.OldestReads}

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"geminga/pkg/messaging/keyshared"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/logerror"
 	"geminga/pkg/messaging/participant"
 	"geminga/pkg/messaging/pendingack"
 	"geminga/pkg/messaging/refusal"
@@ -63,7 +63,7 @@ func (s *Subscription) recoverTxnAcks() error {
 	}
 	state, err := pendingack.Decode(notes)
 	if err != nil {
-		return fmt.Errorf("%w: %w", managedledger.ErrCorrupt, err)
+		return fmt.Errorf("%w: %w", logerror.ErrCorrupt, err)
 	}
 	a := s.txnAcks()
 	a.state = state

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/messaging/topicstats"
 	"geminga/pkg/storage/ledger"
 )
@@ -190,7 +191,7 @@ func (t *CompactionTracker) lags(horizon ledger.Position) bool {
 }
 
 // mayHaveExpired is true once in each CompactedRetention and at least daily, since only a compaction finds old records.
-func (t *CompactionTracker) mayHaveExpired(c *managedledger.Compacted) bool {
+func (t *CompactionTracker) mayHaveExpired(c *ledgerlist.Compacted) bool {
 	keep, last := t.opts.CompactedRetention, time.UnixMilli(max(t.stats.LastSucceeded, t.stats.LastFailed))
 	return keep > 0 && c != nil && c.Last != ledger.Earliest && time.Since(last) >= min(keep, 24*time.Hour)
 }

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/cursor"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
@@ -66,7 +66,7 @@ func TestConfigureArrives(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.mustOpen()
 		open := func(name string) {
-			w.topic.subs.open(managedledger.CursorOptions{Name: name, Durable: true, Initial: ledger.Latest})
+			w.topic.subs.open(cursor.Options{Name: name, Durable: true, Initial: ledger.Latest})
 		}
 		w.on(func() { open("open") })
 		w.options.Subscriptions.MaxConsumersPerSubscription = 1

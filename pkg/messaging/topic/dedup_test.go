@@ -15,6 +15,7 @@ import (
 	"geminga/pkg/messaging/dedup"
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
@@ -223,7 +224,7 @@ func TestSnapshotIntervalChanges(t *testing.T) {
 
 // slowStore leaves the commit of a deduplication snapshot unanswered, for the test to answer.
 type slowStore struct {
-	managedledger.Store
+	versionedkey.Store
 	answer func(metadata.Outcome, error)
 }
 

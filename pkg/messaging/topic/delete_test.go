@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
@@ -97,7 +97,7 @@ func TestDelete(t *testing.T) {
 
 // lateStore keeps the first commit of a deduplication snapshot back, with an answer that leaves its outcome open.
 type lateStore struct {
-	managedledger.Store
+	versionedkey.Store
 	held *metadata.Txn
 }
 

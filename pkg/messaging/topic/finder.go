@@ -8,6 +8,7 @@ import (
 
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/cursor"
 	"geminga/pkg/messaging/numbering"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/subscription"
@@ -103,7 +104,7 @@ func (f *MessageFinder) FindIndex(index int64, done func(ledger.Position, error)
 		last, ok := entryformat.BrokerIndex(payload)
 		return !ok || last < uint64(index)
 	}
-	m.OpenCursor(managedledger.CursorOptions{Name: f.names.Next(), Initial: ledger.Earliest, Executor: f.exec}, func(c *managedledger.Cursor, err error) {
+	m.OpenCursor(cursor.Options{Name: f.names.Next(), Initial: ledger.Earliest, Executor: f.exec}, func(c *cursor.Cursor, err error) {
 		if err != nil {
 			done(ledger.Position{}, err)
 			return
@@ -260,9 +261,9 @@ func (f *MessageFinder) ReadEntry(p ledger.Position, done func(payload []byte, e
 		done(nil, fmt.Errorf("%s of %s: %w", p, f.topicName, refusal.ErrNoEntry))
 		return
 	}
-	f.log.OpenCursor(managedledger.CursorOptions{
+	f.log.OpenCursor(cursor.Options{
 		Name: f.names.Next(), Initial: p, Inclusive: true, Executor: f.exec,
-	}, func(c *managedledger.Cursor, err error) {
+	}, func(c *cursor.Cursor, err error) {
 		if err != nil {
 			done(nil, err)
 			return
@@ -284,9 +285,9 @@ func (f *MessageFinder) ReadEntry(p ledger.Position, done func(payload []byte, e
 
 // inspectEntry calls look with an entry's payload, if the entry exists. It also works while the topic opens.
 func (f *MessageFinder) inspectEntry(at ledger.Position, look func(payload []byte), done func(error)) {
-	f.log.OpenCursor(managedledger.CursorOptions{
+	f.log.OpenCursor(cursor.Options{
 		Name: f.names.Next(), Initial: at, Inclusive: true, Executor: f.exec,
-	}, func(c *managedledger.Cursor, err error) {
+	}, func(c *cursor.Cursor, err error) {
 		if err != nil {
 			done(err)
 			return

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/cursor"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/sys/executor"
@@ -50,7 +51,7 @@ func (l *nonPersistentLog) Exists(ledger.Position) bool { return false }
 
 func (l *nonPersistentLog) Cursors() []string { return nil }
 
-func (l *nonPersistentLog) OpenCursor(o managedledger.CursorOptions, done func(*managedledger.Cursor, error)) {
+func (l *nonPersistentLog) OpenCursor(o cursor.Options, done func(*cursor.Cursor, error)) {
 	o.Executor.PostFunc(func() { done(nil, refusal.ErrNonPersistent) })
 }
 

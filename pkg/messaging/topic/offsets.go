@@ -11,6 +11,7 @@ import (
 	"geminga/pkg/messaging/kafkabatch"
 	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/ledgerlist"
 	"geminga/pkg/messaging/offsetlog"
 	"geminga/pkg/messaging/ratelimit"
 	"geminga/pkg/messaging/txnbuffer"
@@ -173,10 +174,10 @@ func idempotentBatch(h *kafkabatch.Header, offset, now int64) idempotence.Batch 
 	return idempotence.Batch{Producer: h.ProducerID, Epoch: h.ProducerEpoch, Sequence: h.BaseSequence, Records: h.Records, Offset: offset, Time: now}
 }
 
-func (o *offsetTracker) checkpoint() managedledger.Checkpoint {
+func (o *offsetTracker) checkpoint() ledgerlist.Checkpoint {
 	o.entries, o.bytes, o.saving = 0, 0, false
 	o.producers.Expire(time.Now().UnixMilli())
-	return managedledger.Checkpoint{
+	return ledgerlist.Checkpoint{
 		At: o.tail.Last, LatestTime: o.tail.LatestTime, Markers: o.markers, Producers: o.producers.Encode(),
 		Chunked: o.chunked.Encode(o.managed.First().Ledger),
 	}

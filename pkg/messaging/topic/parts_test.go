@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/logerror"
 	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/testkit/entrytest"
@@ -138,7 +138,7 @@ func TestTooLargeASetIsRefused(t *testing.T) {
 		large[len(large)-1] = 1
 		fails(t, "ack", w.ack(c, subscription.AckRequest{
 			Positions: []ledger.Position{ds[0].Entry.Position, ds[1].Entry.Position}, AckSets: [][]int64{large, nil},
-		}), managedledger.ErrTooManyBatches)
+		}), logerror.ErrTooManyBatches)
 		w.exec(c.Executor(), func() { c.Redeliver(nil) })
 		equal(t, "again", in.sets(), []string{""})
 	})

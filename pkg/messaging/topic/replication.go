@@ -8,7 +8,8 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/cursor"
+	"geminga/pkg/messaging/managedledger/logerror"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/replication"
@@ -58,7 +59,7 @@ func (r *Replication) recover(done func(error)) {
 	}
 	if stored := t.managed.ReplicationState(); stored != nil {
 		if err := json.Unmarshal(stored, &r.state); err != nil {
-			done(fmt.Errorf("%w: the state of replication: %w", managedledger.ErrCorrupt, err))
+			done(fmt.Errorf("%w: the state of replication: %w", logerror.ErrCorrupt, err))
 			return
 		}
 	}
@@ -114,8 +115,8 @@ func (r *Replication) slot(cluster string) *slot {
 	if start.Entry++; t.opts.ReplicationFromEarliest {
 		start = ledger.Earliest
 	}
-	return t.subs.open(managedledger.CursorOptions{Name: name, Durable: t.name.IsPersistent(), Initial: start,
-		Properties: map[string]string{managedledger.ReplicatorProperty: "true"}})
+	return t.subs.open(cursor.Options{Name: name, Durable: t.name.IsPersistent(), Initial: start,
+		Properties: map[string]string{cursor.ReplicatorProperty: "true"}})
 }
 
 // nameFor returns the name that the subscription of the replicator to a cluster has, or is to get.

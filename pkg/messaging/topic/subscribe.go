@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/cursor"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/subscription"
@@ -34,7 +34,7 @@ func (t *Topic) Subscribe(r subscription.Request, done func(*subscription.Consum
 			done(nil, err)
 			return
 		}
-		s = t.subs.open(managedledger.CursorOptions{Name: r.Subscription, Durable: r.Durable, Initial: r.Start, Properties: r.Properties})
+		s = t.subs.open(cursor.Options{Name: r.Subscription, Durable: r.Durable, Initial: r.Start, Properties: r.Properties})
 	}
 	if s.durable != r.Durable {
 		done(nil, fmt.Errorf("%q is a subscription with durable=%t: %w", s.name, s.durable, refusal.ErrNotAllowed))
@@ -74,7 +74,7 @@ func (t *Topic) CreateSubscription(name string, start ledger.Position, propertie
 			done(err)
 			return
 		}
-		s = t.subs.open(managedledger.CursorOptions{Name: name, Durable: true, Initial: start, Properties: properties})
+		s = t.subs.open(cursor.Options{Name: name, Durable: true, Initial: start, Properties: properties})
 	}
 	switch {
 	case !s.durable:

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/cursor"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/storage/ledger"
@@ -81,7 +81,7 @@ func (ss *subscriptionSet) recover(done func(error)) {
 	}
 	var failed error
 	for _, name := range names {
-		s := ss.open(managedledger.CursorOptions{Name: name, Durable: true, Initial: ledger.Latest})
+		s := ss.open(cursor.Options{Name: name, Durable: true, Initial: ledger.Latest})
 		s.waiting = append(s.waiting, func(err error) {
 			failed = cmp.Or(failed, err)
 			if missing--; missing == 0 {
@@ -110,7 +110,7 @@ func (ss *subscriptionSet) checkLimit(limit int) error {
 }
 
 // open adds a subscription and starts opening its cursor. The slot is still opening when open returns.
-func (ss *subscriptionSet) open(o managedledger.CursorOptions) *slot {
+func (ss *subscriptionSet) open(o cursor.Options) *slot {
 	s := &slot{name: o.Name, durable: o.Durable, sub: ss.create(o.Name, o.Durable)}
 	ss.slots[o.Name] = s
 	if !ss.persistent {
@@ -119,7 +119,7 @@ func (ss *subscriptionSet) open(o managedledger.CursorOptions) *slot {
 		return s
 	}
 	o.Inclusive, o.Executor = true, s.sub.Executor()
-	ss.log.OpenCursor(o, func(c *managedledger.Cursor, err error) {
+	ss.log.OpenCursor(o, func(c *cursor.Cursor, err error) {
 		if err == nil {
 			err = s.sub.Open(c)
 		}

@@ -11,6 +11,7 @@ import (
 	"geminga/pkg/messaging/dedup"
 	"geminga/pkg/messaging/kafkareaders"
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/cursor"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/ratelimit"
 	"geminga/pkg/messaging/refusal"
@@ -67,7 +68,7 @@ type messageLog interface {
 	LastConfirmed() ledger.Position // any goroutine
 	Exists(p ledger.Position) bool  // any goroutine
 	Cursors() []string
-	OpenCursor(o managedledger.CursorOptions, done func(*managedledger.Cursor, error))
+	OpenCursor(o cursor.Options, done func(*cursor.Cursor, error))
 	DeleteCursor(name string, done func(error))
 	Stats() managedledger.Stats
 	Terminated() bool

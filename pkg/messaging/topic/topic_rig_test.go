@@ -10,6 +10,7 @@ import (
 
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/entrycache"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/subscription"
 	"geminga/pkg/messaging/topicstats"
@@ -77,7 +78,7 @@ func (w *world) open() error {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	cache, err := managedledger.NewCache(managedledger.CacheOptions{})
+	cache, err := entrycache.New(entrycache.Options{})
 	if err != nil {
 		w.t.Fatal(err)
 	}

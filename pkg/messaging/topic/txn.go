@@ -8,6 +8,8 @@ import (
 
 	"geminga/pkg/messaging/entryformat"
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/messaging/managedledger/logerror"
 	"geminga/pkg/messaging/participant"
 	"geminga/pkg/messaging/refusal"
 	"geminga/pkg/messaging/txn"
@@ -84,7 +86,7 @@ func corrupt(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%w: %w", managedledger.ErrCorrupt, err)
+	return fmt.Errorf("%w: %w", logerror.ErrCorrupt, err)
 }
 
 func (x *txnTracker) loadPages(pages []ledger.Position, done func(error)) {
@@ -203,10 +205,10 @@ func (x *txnTracker) moveLimit() {
 	x.topic.managed.SetReadLimit(limit)
 }
 
-func (x *txnTracker) checkpoint() *managedledger.Transactions {
+func (x *txnTracker) checkpoint() *ledgerlist.Transactions {
 	x.entries, x.bytes = 0, 0
 	x.buffer.Trim(x.topic.managed.First().Ledger)
-	return &managedledger.Transactions{At: x.last, Snapshot: x.buffer.Snapshot()}
+	return &ledgerlist.Transactions{At: x.last, Snapshot: x.buffer.Snapshot()}
 }
 
 // hasOpen reports that a transaction has written to the topic, or is about to, and has not ended.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/cursor"
 	"geminga/pkg/observe/series"
 )
 
@@ -153,12 +154,12 @@ type Subscription struct {
 	Consumers              []Consumer        `json:"consumers"`
 	SubscriptionProperties map[string]string `json:"subscriptionProperties"`
 
-	Cursor        managedledger.CursorActivity `json:"-"`
-	ConsumerCount int                          `json:"-"`
-	IsGroup       bool                         `json:"-"` // see Stats.AddKafkaReaders
-	Members       GroupMembers                 `json:"-"`
-	Stalled       time.Duration                `json:"-"`
-	BacklogAge    int64                        `json:"-"` // s; -1: none, or not known
+	Cursor        cursor.Activity `json:"-"`
+	ConsumerCount int             `json:"-"`
+	IsGroup       bool            `json:"-"` // see Stats.AddKafkaReaders
+	Members       GroupMembers    `json:"-"`
+	Stalled       time.Duration   `json:"-"`
+	BacklogAge    int64           `json:"-"` // s; -1: none, or not known
 
 	Replicator *Replicator `json:"-"` // of a replicator's subscription
 }

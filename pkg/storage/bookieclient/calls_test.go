@@ -11,7 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/sharedlog"
+	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/storage/bookierpc"
 	"geminga/pkg/storage/ledger"
 	"geminga/pkg/storage/metadata"
@@ -21,8 +22,8 @@ import (
 
 // The seams that the client is made for.
 var (
-	_ managedledger.Bookies = (*Client)(nil)
-	_ managedledger.Store   = (*Client)(nil)
+	_ sharedlog.Bookies  = (*Client)(nil)
+	_ versionedkey.Store = (*Client)(nil)
 )
 
 // wait turns a callback into a result, and sees that it does not come from inside the call.

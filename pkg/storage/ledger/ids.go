@@ -70,3 +70,27 @@ func (p Position) String() string { return fmt.Sprintf("%d:%d", p.Ledger, p.Entr
 func (p Position) Preceding() Position {
 	return Position{Ledger: p.Ledger, Entry: max(p.Entry-1, NoEntry)}
 }
+
+// Following returns the position after p in its ledger. Nothing follows Latest.
+func (p Position) Following() Position {
+	if p == Latest {
+		return p
+	}
+	return Position{Ledger: p.Ledger, Entry: p.Entry + 1}
+}
+
+// MinPosition returns the earlier one.
+func MinPosition(a, b Position) Position {
+	if b.Less(a) {
+		return b
+	}
+	return a
+}
+
+// MaxPosition returns the later one.
+func MaxPosition(a, b Position) Position {
+	if a.Less(b) {
+		return b
+	}
+	return a
+}

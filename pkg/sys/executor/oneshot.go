@@ -31,3 +31,11 @@ func (t *OneShot) Run() {
 	t.pending = nil
 	t.fire()
 }
+
+// StopTimer stops a timer and forgets it, unless it is nil.
+func StopTimer(t **Timer) {
+	if *t != nil {
+		(*t).Stop()
+		*t = nil
+	}
+}

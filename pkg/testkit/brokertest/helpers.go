@@ -13,7 +13,7 @@ import (
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/broker/serving"
 	"geminga/pkg/messaging/entryformat"
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/messaging/protocol"
@@ -45,7 +45,7 @@ func Steps(t *testing.T, pairs ...error) {
 
 // HeldStore is a Store whose reads can be held back.
 type HeldStore struct {
-	managedledger.Store
+	versionedkey.Store
 	mu struct {
 		sync.Mutex
 		held    bool

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 
-	"geminga/pkg/messaging/managedledger"
+	"geminga/pkg/messaging/managedledger/versionedkey"
 	"geminga/pkg/storage/metadata"
 )
 
 // blockingStore implements groupoffsets.Store.
-type blockingStore struct{ async managedledger.Store }
+type blockingStore struct{ async versionedkey.Store }
 
 func (s blockingStore) List(ctx context.Context, prefix string) ([]metadata.Item, error) {
 	return await(ctx, func(done func([]metadata.Item, error)) { s.async.List(prefix, done) })

@@ -1,0 +1,76 @@
+package ledgerlist
+
+import (
+	"encoding/json"
+	"time"
+
+	"geminga/pkg/storage/ledger"
+)
+
+// FormatOffsets is Info.Format once Kafka's clients have used a topic.
+const FormatOffsets = "2"
+
+// FormatNumbered is Info.Format once entries from before the log had offsets are given some. Builds without it would hide them.
+const FormatNumbered = "4"
+
+// Offsets is the part of the list for a log whose messages have Kafka's offsets. The offsets themselves are in the entries.
+type Offsets struct {
+	FirstLedger ledger.ID `json:"firstLedger"` // the entries of earlier ledgers carry none; 0: the log has no offsets
+	// Start is the offset before which records were deleted on request. The ledgers before StartLedger hold only such records.
+	Start       int64      `json:"start,omitempty"`
+	StartLedger ledger.ID  `json:"startLedger,omitempty"`
+	Checkpoint  Checkpoint `json:"checkpoint,omitzero"`
+	InUse       bool       `json:"inUse,omitempty"` // says what formatOffsets does, in a list of a later format
+	// Compactions are marks: the time at which the log up to each had been compacted.
+	Compactions []byte `json:"compactions,omitempty"`
+
+	// Numbered says that the entries before FirstLedger have offsets too: those of the compacted ledger carry them, and Earlier has
+	// those of the log. While Numbering, Earlier has only the first ones, and the next opening counts the rest.
+	Numbered  bool   `json:"numbered,omitempty"`
+	Numbering bool   `json:"numbering,omitempty"`
+	Earlier   []byte `json:"earlier,omitempty"`
+}
+
+// Checkpoint is what the log's user has derived from the entries up to At. Every put of the list has the newest one. So it is fenced
+// and deleted with the list, and no entry after it is ever trimmed.
+type Checkpoint struct {
+	At         ledger.Position `json:"at"`
+	LatestTime int64           `json:"latestTime,omitempty"`
+	Markers    int64           `json:"markers,omitempty"` // of transactions, in a row up to At
+	Producers  []byte          `json:"producers,omitempty"`
+	Chunked    json.RawMessage `json:"chunked,omitempty"` // builds that do not know it drop it
+}
+
+// OffsetsInUse reports that Kafka's clients have used the log.
+func (i *Info) OffsetsInUse() bool { return i.Format == FormatOffsets || i.Offsets.InUse }
+
+const maxCompactionMarks = 64
+
+// Compacted notes that the log up to horizon is compacted now.
+func (o *Offsets) Compacted(horizon ledger.Position) {
+	ms, now := DecodeMarks(o.Compactions), time.Now().UnixMilli()
+	if o.FirstLedger != 0 && horizon.Entry != ledger.NoEntry && len(ms.Since(horizon)) == 0 {
+		o.Compactions = append(ms.Thin(maxCompactionMarks, func(m Mark) int64 { return now - m.Value }), Mark{horizon, now}).Encode()
+	}
+}
+
+// CompactedAgo returns the position up to which the log has been compacted for at least age. A negative age is never reached.
+func (o *Offsets) CompactedAgo(age time.Duration) ledger.Position {
+	last := ledger.Earliest
+	for _, m := range DecodeMarks(o.Compactions) {
+		if age < 0 || time.Since(time.UnixMilli(m.Value)) < age {
+			break
+		}
+		last = m.At
+	}
+	return last
+}
+
+// HasEntriesBefore reports that the log or its compacted ledger has entries from before a ledger.
+func (i *Info) HasEntriesBefore(first ledger.ID) bool {
+	if len(i.Ledgers) > 0 && i.Ledgers[0].ID < first {
+		return true
+	}
+	c := i.Compacted
+	return c != nil && c.Entries > 0 && c.First.Ledger < first
+}

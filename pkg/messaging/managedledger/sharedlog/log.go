@@ -1,0 +1,87 @@
+package sharedlog
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"geminga/pkg/messaging/managedledger/entrycache"
+	"geminga/pkg/messaging/managedledger/ledgerlist"
+	"geminga/pkg/observe/tracing"
+	"geminga/pkg/storage/ledger"
+	"geminga/pkg/sys/executor"
+)
+
+// Log is the read side of a managed ledger: which entries exist, and access to them in the cache and on the bookies.
+// The topic's executor updates it; any goroutine may use it.
+type Log struct {
+	Bookies    Bookies
+	EntryCache *entrycache.Cache  // nil: nothing is cached
+	Executor   *executor.Executor // the topic's
+	Counters   *Counters
+
+	View      atomic.Pointer[View]
+	Compacted atomic.Pointer[ledgerlist.Compacted]
+	ReadLimit atomic.Pointer[ledger.Position] // nil: none
+	LastView  atomic.Int64                    // time of the last View, by the cache's clock
+	stats     readStats
+}
+
+// Snapshot returns the entries that are confirmed now.
+func (l *Log) Snapshot() Snapshot { return l.View.Load().Snapshot() }
+
+// ChangeClosed publishes a view in which a closed ledger is changed, unless that is trimmed. On the topic's executor.
+func (l *Log) ChangeClosed(id ledger.ID, change func(*Segment)) {
+	v := l.View.Load()
+	closed := slices.Clone(v.Segments[:len(v.Segments)-1])
+	if i := slices.IndexFunc(closed, func(s Segment) bool { return s.Ref.ID == id }); i >= 0 {
+		change(&closed[i])
+		l.View.Store(v.withClosed(closed))
+	}
+}
+
+// Lookup appends the start of a span, as far as the cache has it.
+func (l *Log) Lookup(out []ledger.Entry, want entrycache.Span) []ledger.Entry {
+	if l.EntryCache == nil {
+		return out
+	}
+	return l.EntryCache.Lookup(out, want)
+}
+
+// LookupAt appends the entries at the first positions, as far as the cache has them.
+func (l *Log) LookupAt(out []ledger.Entry, ps []ledger.Position) []ledger.Entry {
+	if l.EntryCache == nil {
+		return out
+	}
+	return l.EntryCache.LookupAt(out, ps)
+}
+
+// Cache inserts consecutive entries from the bookies, which so many readers are expected to ask for.
+func (l *Log) Cache(entries []ledger.Entry, readers int) {
+	if l.EntryCache == nil {
+		return
+	}
+	payloads := make([]ledger.Payload, len(entries))
+	for i := range entries {
+		payloads[i] = tracing.ForCache(entries[i].Payload)
+	}
+	l.EntryCache.InsertFetched(l.Executor, entries[0].Position, payloads, readers)
+}
+
+// Fetch reads a span of confirmed entries from the bookies, verifies the response, and counts a cache miss. done runs on another
+// goroutine and releases the entries, also after an error.
+func (l *Log) Fetch(s Snapshot, want entrycache.Span, done func([]ledger.Entry, error)) {
+	i := s.Find(want.Ledger)
+	l.Bookies.Read(s.Segments[i].Ref, want.First, ledger.EntryID(s.Size(i)-1), want.Max, func(entries []ledger.Entry, err error) {
+		l.countFetched(entries)
+		done(entries, want.Verify(entries, err))
+	})
+}
+
+// Readable returns the position up to which s may be read. A limit is set before the entries that it holds back are added, so it
+// must be loaded after s.
+func (l *Log) Readable(s Snapshot) ledger.Position {
+	if limit := l.ReadLimit.Load(); limit != nil {
+		return ledger.MinPosition(*limit, s.Last())
+	}
+	return s.Last()
+}
