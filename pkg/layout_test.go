@@ -63,7 +63,7 @@ var layout = map[string]rules{
 	"broker/transactions":          {"auth authz catalog jobs lifecycle naming ownership recordcodec series sharedlog statelog txn txnstate versionedkey", true, true},
 	"broker/transactions/txnstate": {"recordcodec", false, false},
 
-	"frontend/admin/browse":      {"entryformat kafkabatch ledger managedledger protoscan pulsarpb schema schemacodec", true, false},
+	"frontend/admin/browse":      {"entryformat jobs kafkabatch ledger managedledger protoscan pulsarpb schema schemacodec", true, false},
 	"frontend/admin/inventory":   {"authz catalog jobs kafkareaders naming ownership schema serving stats topic topicstats", true, true},
 	"frontend/admin/kafkagroups": {"auth authz catalog inventory jobs kafkaadmin naming serving", false, false},
 	"frontend/admin/overview":    {"authz bookieclient health inventory ownership stats", true, true},

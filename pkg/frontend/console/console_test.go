@@ -1,7 +1,6 @@
 package console
 
 import (
-	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -22,47 +21,33 @@ func ask(t *testing.T, method, path, etag string) *httptest.ResponseRecorder {
 	return w
 }
 
-// openedFiles notes which files are read.
-type openedFiles map[string]bool
-
-func (o openedFiles) Open(name string) (fs.File, error) {
-	o[name] = true
-	return static.Open(name)
-}
-
-func TestEverySourceIsUsed(t *testing.T) {
-	opened := openedFiles{"static/api/types.d.ts": true}
-	_, unread := readFiles(opened)
-	err := fs.WalkDir(static, "static", func(name string, entry fs.DirEntry, err error) error {
-		if err == nil && !entry.IsDir() && !opened[name] {
-			t.Errorf("nothing refers to %s", name)
-		}
-		return err
-	})
-	if err != nil || unread != nil {
-		t.Fatal(err, unread)
-	}
-}
-
-func TestEverythingThatThePageNamesIsServed(t *testing.T) {
-	files, err := readFiles(static)
+func TestThePageReachesEveryFileAndNoMissingOne(t *testing.T) {
+	files, err := readFiles()
 	if err != nil {
 		t.Fatal(err)
 	}
-	references := regexp.MustCompile(`(?:href=|src=|url\(|@import )"([^"#]+)"`)
-	used := map[string]bool{"/": true}
-	for path, f := range files {
-		for _, m := range references.FindAllStringSubmatch(string(f.content), -1) {
-			target, err := (&url.URL{Path: path}).Parse(m[1])
+	references := regexp.MustCompile(`(?m)(?:(?:icon|stylesheet)" href=|src=|url\(|@import )"([^"#]+)"|^import .*'(\.[^']+)';`)
+	reached := map[string]bool{"/": true}
+	for next := []string{"/"}; len(next) > 0; next = next[1:] {
+		path := next[0]
+		for _, m := range references.FindAllStringSubmatch(string(files[path].content), -1) {
+			target, err := (&url.URL{Path: path}).Parse(m[1] + m[2])
 			if err != nil || target.Host != "" || files[target.Path].content == nil {
-				t.Fatalf("%s refers to %s, which is not served: %v", path, m[1], err)
+				t.Fatalf("%s refers to %s, which is not served: %v", path, m[1]+m[2], err)
 			}
-			used[target.Path] = true
+			if !reached[target.Path] {
+				reached[target.Path] = true
+				next = append(next, target.Path)
+			}
 		}
 	}
-	for path := range files {
-		if !used[path] {
-			t.Errorf("nothing refers to %s", path)
+	for path, f := range files {
+		kept := strings.Contains(f.cacheControl, "immutable")
+		if path != "/" && kept != reached[path] {
+			t.Errorf("%s: browsers keep it: %v; the page reaches it: %v", path, kept, reached[path])
+		}
+		if kept && strings.HasSuffix(path, ".js") && !strings.Contains(string(files["/"].content), path) {
+			t.Errorf("the page does not name %s", path)
 		}
 	}
 }

@@ -3,8 +3,7 @@
 // The files hold no data, so they need no credentials. The page gets all that it shows from the admin REST and the
 // WebSocket API, as any other client would; this package knows nothing of the broker.
 //
-// static has plain ES modules. They are served as one file, and so are the style sheets (join.go), because a request costs a
-// browser more than a module's code does:
+// static has plain ES modules, which are served as they are. A browser fetches them once for each build:
 //
 //	main.js   signs in, and shows the page that the address names
 //	pages     one module for each page, and in topic one for each tab of a topic

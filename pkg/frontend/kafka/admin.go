@@ -11,6 +11,7 @@ import (
 	"geminga/pkg/messaging/naming"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/security/authz"
+	"geminga/pkg/sys/jobs"
 )
 
 // What the requests of administrators share. Any broker serves them, and a change needs what Pulsar's REST API needs for it.
@@ -91,7 +92,7 @@ func administer[T any, K comparable](ctx context.Context, items []T, key func(T)
 	for _, item := range items {
 		count[key(item)]++
 	}
-	eachAtOnce(len(items), func(i int) {
+	jobs.All(len(items), func(i int) {
 		if errs[i] = errNamedTwice; count[key(items[i])] == 1 {
 			errs[i] = do(ctx, i)
 		}
@@ -102,7 +103,7 @@ func administer[T any, K comparable](ctx context.Context, items []T, key func(T)
 // audit logs a change that has succeeded, and returns err.
 func (c *conn) audit(request string, name naming.TopicName, err error) error {
 	if err == nil {
-		c.front.log.Info("Kafka client changed a topic", "request", request, "topic", name.String(), "role", c.identity.Role, "remote", c.Remote)
+		c.front.log.Info("Kafka client changed a topic", "request", request, "topic", name.String(), "role", c.login.identity.Role, "remote", c.Remote)
 	}
 	return err
 }

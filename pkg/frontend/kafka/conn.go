@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"geminga/pkg/broker/ingress"
-	"geminga/pkg/security/auth"
 	"geminga/pkg/security/authz"
 	"geminga/pkg/sys/eventloop"
 )
@@ -51,7 +50,6 @@ type conn struct {
 	clientID          string
 	software          string // from ApiVersions
 	oldestAPIVersions bool   // it has sent that in version 0
-	identity          auth.Identity
 	login             login
 	readers           readers
 	refusal           error // set by a handler: the connection closes after its answer
@@ -60,8 +58,8 @@ type conn struct {
 func (f *Frontend) newConn(base *ingress.Conn, sasl bool) ingress.Session {
 	c := &conn{Conn: base, front: f, opened: base.IO.Loop().Now(), accepted: time.Now()}
 	c.ctx, c.cancel = context.WithCancel(f.core.Lifecycle.Context)
-	c.inbox.c, c.login.sasl = c, sasl
-	c.login.done = !sasl && f.core.Options.Authenticator == nil
+	c.inbox.c = c
+	c.login = newLogin(sasl, f.core.Options.Authenticator != nil)
 	if base.Refusal != nil { // Kafka has no answer for it
 		c.Warn(ingress.KindRefused, "connection refused: "+base.Refusal.Error())
 		base.IO.Close(base.Refusal)
@@ -107,7 +105,7 @@ func (c *conn) frameSize(data []byte) (int, error) {
 		return 6, nil
 	}
 	size, limit := int64(binary.BigEndian.Uint32(data)), int64(maxRequest)
-	if !c.login.done {
+	if !c.login.admitted {
 		limit = maxBeforeLogin
 	} else if kmsg.Key(binary.BigEndian.Uint16(data[4:])) == kmsg.Produce {
 		limit = max(maxProduce, 2*int64(c.front.core.Options.MaxMessageSize))
@@ -123,7 +121,7 @@ func (c *conn) frameSize(data []byte) (int, error) {
 
 // request handles one. If it reports false, the connection is paused or throttled, and the request comes again.
 func (c *conn) request(root *eventloop.Root, frame []byte) (handled bool, _ error) {
-	if c.login.rawToken {
+	if c.login.state == loginBeforeRawToken {
 		return c.start(frame, c.rawLogin), nil
 	}
 	r := reader{b: frame}
@@ -241,7 +239,7 @@ func (c *conn) Tick(now time.Time) {
 	case c.busy:
 	case c.ReadsPaused():
 		c.opened = now
-	case c.login.sasl && !c.login.done && now.Sub(c.opened) > loginTimeout, len(c.answers.owed) == 0 && now.Sub(c.IO.LastRead()) > idleTimeout:
+	case c.login.bySASL && !c.login.admitted && now.Sub(c.opened) > loginTimeout, len(c.answers.owed) == 0 && now.Sub(c.IO.LastRead()) > idleTimeout:
 		c.IO.Close(errIdle)
 	}
 }
@@ -269,7 +267,7 @@ func (c *conn) Probe(done func(alive bool)) { done(!c.Gone()) }
 // authorize returns nil if the client's role has a permission. It may block.
 func (c *conn) authorize(ctx context.Context, r authz.Request) error {
 	if a := c.front.core.Catalog.Authorizer; a.Authorizes() {
-		return a.Authorize(ctx, c.identity, r)
+		return a.Authorize(ctx, c.login.identity, r)
 	}
 	return nil
 }
@@ -277,5 +275,5 @@ func (c *conn) authorize(ctx context.Context, r authz.Request) error {
 // may is authorize for the many items of a list. It does not block, and may lag behind a grant by a moment.
 func (c *conn) may(r authz.Request) bool {
 	a := c.front.core.Catalog.Authorizer
-	return !a.Authorizes() || a.AuthorizeByWatch(c.identity, r) == nil
+	return !a.Authorizes() || a.AuthorizeByWatch(c.login.identity, r) == nil
 }

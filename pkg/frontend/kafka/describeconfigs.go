@@ -10,6 +10,7 @@ import (
 
 	"geminga/pkg/frontend/kafka/topicconfig"
 	"geminga/pkg/security/authz"
+	"geminga/pkg/sys/jobs"
 )
 
 // maxConfigResources bounds those of one request, since the answer for each is a hundred times its size.
@@ -25,7 +26,7 @@ func handleDescribeConfigs(ctx context.Context, c *conn, req *kmsg.DescribeConfi
 		return fmt.Sprintf("%d %q %q", r.ResourceType, r.ResourceName, r.ConfigNames)
 	})
 	resp.Resources = make([]kmsg.DescribeConfigsResponseResource, len(req.Resources))
-	eachAtOnce(len(req.Resources), func(i int) {
+	jobs.All(len(req.Resources), func(i int) {
 		r, out := &req.Resources[i], &resp.Resources[i]
 		out.ResourceType, out.ResourceName = r.ResourceType, r.ResourceName
 		if i >= maxConfigResources {

@@ -11,6 +11,7 @@ import (
 	"geminga/pkg/broker/transactions"
 	"geminga/pkg/frontend/kafka/coordinator"
 	"geminga/pkg/frontend/kafka/group"
+	"geminga/pkg/sys/jobs"
 )
 
 // The kinds of keys in FindCoordinator.
@@ -68,7 +69,7 @@ func (c *conn) findCoordinators(ctx context.Context, keys []string, topicOf func
 	}
 	all := noCoordinators(keys, codeCoordinatorNotAvailable, "the coordinator's broker has no Kafka listener of this name")
 	topics, live := slices.Collect(maps.Keys(byTopic)), c.front.nodes.live(ctx, c.Listener)
-	eachAtOnce(len(topics), func(i int) {
+	jobs.All(len(topics), func(i int) {
 		at, err := c.front.bundles.Locate(ctx, topics[i], false)
 		n, listens := live[at.Service().Any()]
 		for _, j := range byTopic[topics[i]] {

@@ -88,11 +88,11 @@ func (f *Frontend) shownName(topic string) string {
 }
 
 func (c *conn) groupClient() group.Client {
-	return group.Client{ID: c.clientID, Host: "/" + c.Host(), Role: c.identity.Role}
+	return group.Client{ID: c.clientID, Host: "/" + c.Host(), Role: c.login.identity.Role}
 }
 
 func (c *conn) groupCaller() coordinator.Caller {
-	who := coordinator.Caller{Role: c.identity.Role}
+	who := coordinator.Caller{Role: c.login.identity.Role}
 	if !c.may(authz.Request{Need: authz.Superuser}) {
 		who.MayConsume = func(ctx context.Context, topic, groupID string) error {
 			_, err := c.consumableName(ctx, topic, groupID)
@@ -147,7 +147,7 @@ func (c *conn) consumableTopics(ctx context.Context, groupID string, n int, ref 
 	ctx, cancel := context.WithTimeout(ctx, metadataPatience)
 	defer cancel()
 	topics, unlearned := make([]askedTopic, n), c.front.learnIDs(ctx, n, ref)
-	eachAtOnce(n, func(i int) {
+	jobs.All(n, func(i int) {
 		t, r := &topics[i], ref(i)
 		if r.byID {
 			r.name, t.err = c.front.nameOfID(r.id, unlearned)

@@ -7,6 +7,7 @@ import (
 
 	"geminga/pkg/broker/catalog"
 	"geminga/pkg/messaging/naming"
+	"geminga/pkg/sys/jobs"
 )
 
 // leaders are the owners of the bundles that one request is about.
@@ -56,7 +57,7 @@ func (f *Frontend) leadersOf(ctx context.Context, topics []namedTopic, live map[
 	defer cancel()
 	keys := slices.Collect(maps.Keys(l.owners))
 	found := make([]*node, len(keys))
-	eachAtOnce(len(keys), func(i int) {
+	jobs.All(len(keys), func(i int) {
 		at, err := f.core.Owners.Lookups.LocateBundle(ctx, keys[i].namespace, keys[i].hashes, false)
 		if n, ok := live[at.Service().Any()]; ok && err == nil {
 			found[i] = &n

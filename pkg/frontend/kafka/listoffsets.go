@@ -29,7 +29,7 @@ func handleListOffsets(ctx context.Context, c *conn, req *kmsg.ListOffsetsReques
 	readers, errs := c.openReaders(ctx, keys)
 	results := make([]kmsg.ListOffsetsResponseTopicPartition, len(keys))
 	confirmOwner := c.front.confirmOwner(ctx)
-	eachAtOnce(len(keys), func(i int) {
+	jobs.All(len(keys), func(i int) {
 		found, err := offsetlog.Found{Offset: -1, Timestamp: -1}, errs[i]
 		if err == nil {
 			err = confirmOwner(&readers[i].openPartition)

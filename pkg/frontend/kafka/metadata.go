@@ -14,6 +14,7 @@ import (
 	"geminga/pkg/frontend/kafka/topicconfig"
 	"geminga/pkg/messaging/policy"
 	"geminga/pkg/security/authz"
+	"geminga/pkg/sys/jobs"
 )
 
 // ownerPatience is how long Metadata waits for the owner of a bundle. The other partitions must not wait for a dead broker.
@@ -71,7 +72,7 @@ func (c *conn) askedTopics(ctx context.Context, req *kmsg.MetadataRequest) []nam
 	refs = distinct(refs, itself)
 	unlearned := c.front.learnIDs(ctx, len(refs), func(i int) topicRef { return refs[i] })
 	topics := make([]namedTopic, len(refs))
-	eachAtOnce(len(refs), func(i int) {
+	jobs.All(len(refs), func(i int) {
 		t := &topics[i]
 		if !refs[i].byID {
 			t.name = refs[i].name

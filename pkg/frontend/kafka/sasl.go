@@ -25,32 +25,24 @@ var (
 	errOtherRole   = errors.New("a connection cannot change its role")
 )
 
-// login is the progress of a connection's authentication.
-type login struct {
-	sasl      bool // its listener demands it
-	done      bool
-	mechanism string // of the last SaslHandshake, until its SaslAuthenticate
-	rawToken  bool   // after SaslHandshake 0, the next frame is the SASL message itself
-}
-
 // loggedIn reports whether requests may be served. On a listener without SASL it first authenticates the client by its
 // certificate, or as the anonymous role, and has the request wait for that.
 func (c *conn) loggedIn() (bool, error) {
-	switch {
-	case c.login.done && !c.identity.Expires.IsZero() && c.identity.Expired(c.IO.Loop().Now()):
-		return false, auth.ErrExpired
-	case c.login.done:
-		return true, nil
-	case c.login.sasl:
-		return false, errNotLoggedIn
+	if c.login.state != loginByCertificate {
+		err := c.login.check(c.IO.Loop().Now())
+		return err == nil, err
 	}
+	c.logInByCertificate()
+	return false, nil
+}
+
+func (c *conn) logInByCertificate() {
 	var credentials auth.Credentials
 	if chain := c.IO.PeerChain(); len(chain) > 0 {
 		credentials = auth.Credentials{Method: auth.MethodTLS, Certificate: chain[0]}
 	}
 	c.pause()
 	c.aside(func() { c.refusal = c.authenticate(c.ctx, credentials) }, func() { c.ending = c.refusal })
-	return false, nil
 }
 
 // authenticate blocks. Without authentication in the broker, any credentials pass, as they do for Pulsar's clients.
@@ -61,15 +53,13 @@ func (c *conn) authenticate(ctx context.Context, credentials auth.Credentials) (
 		defer cancel()
 		id, err = a.Connect(ctx, credentials, auth.Original{})
 	}
-	if err == nil && c.login.done && id.Role != c.identity.Role {
-		err = errOtherRole
+	if err == nil {
+		err = c.login.accept(id)
 	}
 	if err != nil {
 		c.Warn(ingress.KindAuthentication, "Kafka connection closed: authentication failed", "client", c.clientID, "error", err)
-		return err
 	}
-	c.identity, c.login.done = id, true
-	return nil
+	return err
 }
 
 // SaslHandshake chooses the mechanism, at first and again before the credentials expire.
@@ -77,12 +67,12 @@ func handleSASLHandshake(_ context.Context, c *conn, req *kmsg.SASLHandshakeRequ
 	resp := kmsg.NewPtrSASLHandshakeResponse()
 	resp.SupportedMechanisms = []string{mechanismPlain, mechanismBearer}
 	switch {
-	case !c.login.sasl:
+	case !c.login.bySASL:
 		resp.ErrorCode, resp.SupportedMechanisms = codeIllegalSASLState, nil
 	case !slices.Contains(resp.SupportedMechanisms, req.Mechanism):
 		resp.ErrorCode = codeUnsupportedMechanism
 	default:
-		c.login.mechanism, c.login.rawToken = req.Mechanism, req.Version == 0
+		c.login.handshake(req.Mechanism, req.Version)
 	}
 	return resp
 }
@@ -90,7 +80,7 @@ func handleSASLHandshake(_ context.Context, c *conn, req *kmsg.SASLHandshakeRequ
 // SaslAuthenticate checks the credentials, and tells how long they last. After a failure the connection closes.
 func handleSASLAuthenticate(ctx context.Context, c *conn, req *kmsg.SASLAuthenticateRequest) kmsg.Response {
 	resp := kmsg.NewPtrSASLAuthenticateResponse()
-	if c.login.mechanism == "" {
+	if c.login.state != loginBeforeAuthenticate {
 		resp.ErrorCode, resp.ErrorMessage, c.refusal = codeIllegalSASLState, new("SaslHandshake must come first"), errNotLoggedIn
 		return resp
 	}
@@ -99,15 +89,16 @@ func handleSASLAuthenticate(ctx context.Context, c *conn, req *kmsg.SASLAuthenti
 		return noAnswer{resp} // clients take a failed authentication as final
 	case c.refusal != nil:
 		resp.ErrorCode, resp.ErrorMessage = codeSASLFailed, new("Failed to authenticate: "+c.refusal.Error())
-	case !c.identity.Expires.IsZero():
-		resp.SessionLifetimeMillis = max(1, time.Until(c.identity.Expires).Milliseconds())
+	case !c.login.identity.Expires.IsZero():
+		resp.SessionLifetimeMillis = max(1, time.Until(c.login.identity.Expires).Milliseconds())
 	}
 	return resp
 }
 
 // rawLogin is SaslAuthenticate for the oldest clients: an empty frame says that it has succeeded.
 func (c *conn) rawLogin(message []byte, a *answer) error {
-	if c.login.rawToken, c.refusal = false, c.logIn(c.ctx, message); c.refusal == nil {
+	c.refusal = c.logIn(c.ctx, message)
+	if c.refusal == nil {
 		a.buf = append(a.buf, 0, 0, 0, 0)
 	}
 	return nil
@@ -115,7 +106,7 @@ func (c *conn) rawLogin(message []byte, a *answer) error {
 
 func (c *conn) logIn(ctx context.Context, message []byte) error {
 	credentials, err := credentialsIn(c.login.mechanism, string(message))
-	if c.login.mechanism = ""; err != nil {
+	if err != nil {
 		return err
 	}
 	return c.authenticate(ctx, credentials)
@@ -145,9 +136,9 @@ func credentialsIn(mechanism, message string) (auth.Credentials, error) {
 // logsInForSize starts the login of a listener without SASL, and reports true, if the next frame is larger than the limit before
 // the login allows. A producer may send its first batch without any request before it that needs a login.
 func (c *conn) logsInForSize(data []byte) bool {
-	if c.busy || c.ending != nil || c.login.done || c.login.sasl || len(data) < 4 || binary.BigEndian.Uint32(data) <= maxBeforeLogin {
+	if c.busy || c.ending != nil || c.login.state != loginByCertificate || len(data) < 4 || binary.BigEndian.Uint32(data) <= maxBeforeLogin {
 		return false
 	}
-	_, _ = c.loggedIn() // without SASL, and before the login, it has no error
+	c.logInByCertificate()
 	return true
 }

@@ -120,9 +120,9 @@ func (c *conn) openSender(key partitionKey, p openPartition) (*sender, error) {
 	s.Producer = c.front.core.Topics.OpenProducer(&serving.ProducerRequest{
 		ProducerRequest: topic.ProducerRequest{
 			ID: s.id, Kafka: true, Sink: &c.inbox, Address: c.Remote, ClientVersion: cmp.Or(c.software, "Kafka"),
-			Role: c.identity.Role, Metadata: map[string]string{"client.id": c.clientID},
+			Role: c.login.identity.Role, Metadata: map[string]string{"client.id": c.clientID},
 		},
-		Topic: p.loaded.Name, Client: c, Identity: c.identity,
+		Topic: p.loaded.Name, Client: c, Identity: c.login.identity,
 	}, func(err error) { answered <- err })
 	if err := <-answered; err != nil {
 		return nil, err

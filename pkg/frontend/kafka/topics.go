@@ -86,7 +86,7 @@ type openPartition struct {
 // openPartitions opens partitions for a client that has a permission on them, and calls opened for each, many at a time. It blocks.
 func (c *conn) openPartitions(ctx context.Context, keys []partitionKey, need authz.Need, opened func(i int, p openPartition, err error)) {
 	unlearned := c.front.learnIDs(ctx, len(keys), func(i int) topicRef { return keys[i].topic })
-	eachAtOnce(len(keys), func(i int) {
+	jobs.All(len(keys), func(i int) {
 		ctx, cancel := context.WithTimeout(ctx, metastore.RetryFor)
 		defer cancel()
 		t, err := c.describeRef(ctx, keys[i].topic, need, unlearned)
@@ -111,7 +111,7 @@ func (c *conn) openPartition(ctx context.Context, t catalog.TopicInfo, index int
 		c.Warn(ingress.KindNotAdmitted, "Kafka client has to wait", "reason", errNotAllListen)
 		return openPartition{}, errNotAllListen
 	}
-	loaded, log, err := c.front.core.Topics.OpenLog(ctx, c.identity, authz.OnTopic(need, name, ""))
+	loaded, log, err := c.front.core.Topics.OpenLog(ctx, c.login.identity, authz.OnTopic(need, name, ""))
 	if serving.IsWaitingForUpgrade(err) {
 		c.Warn(ingress.KindNotAdmitted, "Kafka client has to wait", "reason", err)
 	}
@@ -147,15 +147,3 @@ func distinct[T any, K comparable](items []T, key func(T) K) []T {
 }
 
 func itself[T any](v T) T { return v }
-
-// eachAtOnce calls do for 0 to n-1, many at a time.
-func eachAtOnce(n int, do func(i int)) {
-	if n == 1 {
-		do(0)
-		return
-	}
-	_ = jobs.Each(n, func(i int) error {
-		do(i)
-		return nil
-	})
-}

@@ -69,7 +69,7 @@ func handleListTransactions(ctx context.Context, c *conn, req *kmsg.ListTransact
 	if s == nil {
 		return resp
 	}
-	all, err := s.Producers(ctx, s.Caller(c.identity))
+	all, err := s.Producers(ctx, s.Caller(c.login.identity))
 	if err != nil {
 		resp.ErrorCode = codeCoordinatorLoading
 	}

@@ -17,6 +17,7 @@ import (
 	"geminga/pkg/frontend/kafka/group"
 	"geminga/pkg/messaging/txn"
 	"geminga/pkg/security/authz"
+	"geminga/pkg/sys/jobs"
 )
 
 // Codes of the requests of transactions.
@@ -89,7 +90,7 @@ func (c *conn) inSession(ctx context.Context, transactionalID string, id int64, 
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, txnPatience, errTxnWaits)
 	defer cancel()
-	from := txnstate.Session{Caller: s.Caller(c.identity), TransactionalID: transactionalID, Producer: txnstate.Producer{ID: id, Epoch: epoch}}
+	from := txnstate.Session{Caller: s.Caller(c.login.identity), TransactionalID: transactionalID, Producer: txnstate.Producer{ID: id, Epoch: epoch}}
 	from.Connected = c.accepted
 	return do(ctx, from)
 }
@@ -121,7 +122,7 @@ func handleAddPartitionsToTxn(ctx context.Context, c *conn, req *kmsg.AddPartiti
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	resp.Topics = make([]kmsg.AddPartitionsToTxnResponseTopic, len(req.Topics))
 	byTopic := make([][]txnstate.Member, len(req.Topics))
-	eachAtOnce(len(req.Topics), func(i int) { byTopic[i], resp.Topics[i] = c.partitionsToAdd(ctx, req.Topics[i]) })
+	jobs.All(len(req.Topics), func(i int) { byTopic[i], resp.Topics[i] = c.partitionsToAdd(ctx, req.Topics[i]) })
 	var members []txnstate.Member
 	var code int16
 	for i, some := range byTopic {
@@ -220,7 +221,7 @@ func (c *conn) commitInTransaction(ctx context.Context, req *kmsg.TxnOffsetCommi
 	if s == nil {
 		return codeTransactionalIDDenied
 	}
-	who := s.Caller(c.identity)
+	who := s.Caller(c.login.identity)
 	q := txn.Question{Producer: txn.Producer{Kafka: true, ID: req.ProducerID, Epoch: req.ProducerEpoch}, Add: req.Version >= 5, Role: who.Role}
 	var refusal int16
 	code, err := c.front.groups.CommitIn(ctx, c.groupCaller(), commit, func(ctx context.Context) (t group.Transaction, _ error) {

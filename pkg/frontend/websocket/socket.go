@@ -28,8 +28,8 @@ var (
 	errPeerGone     = errors.New("the peer has gone")
 )
 
-// lastWords is how long a socket that has ended may take to write the receipts that are due.
-const lastWords = 5 * time.Second
+// closeTimeout is how long a socket that has ended may take to write the receipts that are due.
+const closeTimeout = 5 * time.Second
 
 // socket is one WebSocket and its endpoint.
 type socket struct {
@@ -74,7 +74,7 @@ func (k *socket) run() {
 	context.AfterFunc(k.life, func() {
 		select {
 		case <-closed:
-		case <-time.After(lastWords):
+		case <-time.After(closeTimeout):
 		case <-s.life.Done():
 		}
 		k.transport.Close()

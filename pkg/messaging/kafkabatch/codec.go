@@ -6,11 +6,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
-	"slices"
 	"sync"
 
 	"github.com/klauspost/compress/gzip"
-	"github.com/klauspost/compress/snappy"
+	"github.com/klauspost/compress/snappy/xerial"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 )
@@ -68,12 +67,7 @@ func appendDeflated(dst []byte, codec Codec, body []byte) ([]byte, error) {
 		err := writeAndClose(w, body)
 		return out.Bytes(), err
 	case Snappy:
-		dst = append(dst, xerialHeader...)
-		for piece := range slices.Chunk(body, 32<<10) {
-			block := snappy.Encode(nil, piece)
-			dst = append(binary.BigEndian.AppendUint32(dst, uint32(len(block))), block...)
-		}
-		return dst, nil
+		return append(dst, xerial.Encode(nil, body)...), nil
 	case LZ4:
 		out := bytes.NewBuffer(dst)
 		w := lz4.NewWriter(out)

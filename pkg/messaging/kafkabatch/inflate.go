@@ -156,6 +156,8 @@ func (f *inflater) inflateZstd(body []byte, limit int) (err error) {
 	}
 }
 
+// inflateSnappy does not use package xerial, which accepts stray bytes at the end and S2's extensions. Kafka's consumers fail on
+// both, so a batch with them must get no receipt.
 func (f *inflater) inflateSnappy(body []byte, limit int) error {
 	if len(body) < len(xerialHeader) || string(body[:8]) != xerialHeader[:8] {
 		return f.appendSnappyBlock(body, limit)

@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"geminga/pkg/sys/jobs"
 	"slices"
-	"sync"
 )
 
 // Page is the answer to a query.
@@ -26,16 +26,9 @@ func Browse(ctx context.Context, q *Query, partitions []int, scan func(ctx conte
 		return nil, fmt.Errorf("%w: %w", ErrBadQuery, err)
 	}
 	scanned, errs := make([]*Scanned, len(partitions)), make([]error, len(partitions))
-	var running sync.WaitGroup
-	slots := make(chan struct{}, scansAtOnce)
-	for i, partition := range partitions {
-		slots <- struct{}{}
-		running.Go(func() {
-			scanned[i], errs[i] = scan(ctx, partition, q.forPartition(partition, len(partitions)))
-			<-slots
-		})
-	}
-	running.Wait()
+	jobs.Some(len(partitions), scansAtOnce, func(i int) {
+		scanned[i], errs[i] = scan(ctx, partitions[i], q.forPartition(partitions[i], len(partitions)))
+	})
 	if err := cmp.Or(errs...); err != nil { // a page without that partition would look complete
 		return nil, err
 	}

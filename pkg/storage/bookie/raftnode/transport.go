@@ -88,7 +88,7 @@ func (t *Transport) DecodePeer(b []byte) raft.ServerAddress { return raft.Server
 func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	err := t.appendWhenDue(id, args, resp)
 	if !isHeartbeat(args) {
-		t.outwait(id, args.Term, err)
+		t.awaitFollowerAfterFailure(id, args.Term, err)
 	}
 	if err != nil || resp.Success || len(args.Entries) == 0 || resp.NoRetryBackoff || resp.Term > args.Term {
 		return err
@@ -105,8 +105,8 @@ func isHeartbeat(args *raft.AppendEntriesRequest) bool {
 	return args.PrevLogEntry == 0 && len(args.Entries) == 0
 }
 
-// outwait waits for a follower if a call to it has failed. See absences.
-func (t *Transport) outwait(id raft.ServerID, term uint64, err error) {
+// awaitFollowerAfterFailure waits for a follower if a call to it has failed. See absences.
+func (t *Transport) awaitFollowerAfterFailure(id raft.ServerID, term uint64, err error) {
 	if err == nil {
 		return
 	}
@@ -219,7 +219,7 @@ func (t *Transport) InstallSnapshot(
 	t.Lagging.sending(id, args.LastLogIndex, t.snapshotTimeout)
 	defer func() {
 		t.Lagging.sent(id, args.LastLogIndex, err == nil && resp.Success)
-		t.outwait(id, args.Term, err)
+		t.awaitFollowerAfterFailure(id, args.Term, err)
 	}()
 	if err := t.checkHealth(); err != nil {
 		return err
