@@ -34,6 +34,7 @@ var layout = map[string]rules{
 	"broker/ingress":      {"entryformat eventloop jobs lifecycle metastore serving topic", false, true},
 	"broker/kafkaadmin":   {"auth naming ownership", false, false},
 	"broker/lifecycle":    {"ledger schema", false, false},
+	"broker/membership":   {"bookieclient cluster clusteruuid lifetime metadata ownership", true, true},
 	"broker/metastore":    {"jobs lifecycle metadata schema versionedkey", false, false},
 	"broker/ownership":    {"catalog jobs ledger lifecycle metadata metastore naming series", true, true},
 	"broker/replicator":   {"adminclient auth catalog certs client entryformat executor jobs kafkabatch ledger metadata metastore naming protocol pulsarpb refusal replication schema series serving subscription topic topicstats", true, true},

@@ -15,12 +15,12 @@ import (
 // openAuthentication reads the keys that check clients, and the credentials for other brokers.
 func (s *server) openAuthentication() (err error) {
 	if s.credentials, err = s.readCredentials(); err != nil {
-		if s.conf.authn.enabled {
+		if s.conf.Authentication.Enabled {
 			return err
 		}
 		s.log.Warn("other brokers are called without credentials", "error", err)
 	}
-	if !s.conf.authn.enabled {
+	if !s.conf.Authentication.Enabled {
 		return nil
 	}
 	if s.authenticator, err = s.newAuthenticator(); err != nil {
@@ -33,18 +33,18 @@ func (s *server) openAuthentication() (err error) {
 }
 
 func (s *server) newAuthenticator() (*auth.Authenticator, error) {
-	a := s.conf.authn
-	a.providers.OpenID.Logger, a.providers.OpenID.Kubernetes = s.log, auth.InPod()
-	for _, class := range a.classes {
-		p, err := auth.NewProvider(class, a.providers)
+	a := s.conf.Authentication
+	a.Providers.OpenID.Logger, a.Providers.OpenID.Kubernetes = s.log, auth.InPod()
+	for _, class := range a.Classes {
+		p, err := auth.NewProvider(class, a.Providers)
 		if err != nil {
 			return nil, err
 		}
-		a.options.Providers = append(a.options.Providers, p)
+		a.Options.Providers = append(a.Options.Providers, p)
 	}
-	a.options.RefreshCheck = cmp.Or(time.Duration(a.refreshSeconds)*time.Second, math.MaxInt64)
-	a.options.NoAuthorization = !s.conf.options.Authorization.Enabled
-	return auth.New(a.options)
+	a.Options.RefreshCheck = cmp.Or(time.Duration(a.RefreshSeconds)*time.Second, math.MaxInt64)
+	a.Options.NoAuthorization = !s.conf.Options.Authorization.Enabled
+	return auth.New(a.Options)
 }
 
 // readCredentials does not depend on authenticationEnabled, so that it can be turned on broker by broker.
@@ -52,22 +52,22 @@ func (s *server) readCredentials() (auth.Client, error) {
 	if s.standalone() {
 		return auth.Client{}, nil
 	}
-	c, err := auth.NewClient(s.conf.authn.clientPlugin, s.conf.authn.clientParameters)
-	if c.Method() == auth.MethodTLS && !s.conf.callsByTLS() {
+	c, err := auth.NewClient(s.conf.Authentication.ClientPlugin, s.conf.Authentication.ClientParameters)
+	if c.Method() == auth.MethodTLS && !s.conf.CallsByTLS() {
 		return auth.Client{}, errors.New("brokerClientAuthenticationPlugin: AuthenticationTls needs brokerClientTlsEnabled=true and webServicePortTls")
 	}
 	return c, err
 }
 
 func (s *server) authenticationWarnings() (all []string) {
-	if t := s.conf.authn.providers.Token; t.SecretKey != "" && t.PublicKey != "" {
+	if t := s.conf.Authentication.Providers.Token; t.SecretKey != "" && t.PublicKey != "" {
 		all = append(all, "tokenPublicKey is not used, because tokenSecretKey is set")
 	}
 	switch {
 	case s.standalone():
 	case s.credentials.Method() == "" && s.peerFiles().CertFile == "":
 		all = append(all, "without brokerClientAuthenticationPlugin, requests that need several brokers fail, such as the stats of a partitioned topic")
-	case s.credentials.Method() != "" && !s.conf.callsByTLS():
+	case s.credentials.Method() != "" && !s.conf.CallsByTLS():
 		all = append(all, "without brokerClientTlsEnabled, this broker sends its credentials unencrypted to any member of the gossip")
 	}
 	return all
@@ -75,7 +75,7 @@ func (s *server) authenticationWarnings() (all []string) {
 
 // peerFiles prefers the certificate of AuthenticationTls to that of the brokerClient settings.
 func (s *server) peerFiles() certs.Options {
-	o := s.conf.tls.client.options()
+	o := s.conf.TLS.Client.Options()
 	if c := s.credentials; c.CertFile != "" {
 		o.CertFile, o.KeyFile, o.DecodePair = c.CertFile, c.KeyFile, nil
 	}
@@ -85,6 +85,6 @@ func (s *server) peerFiles() certs.Options {
 // addCredentials makes the client that calls other brokers prove this one's role.
 func (s *server) addCredentials(brokers func() []ownership.Member) {
 	s.peers.Transport = s.credentials.Transport(s.peers.Transport, func(origin string) bool {
-		return slices.ContainsFunc(brokers(), func(m ownership.Member) bool { return m.Web().For(s.conf.callsByTLS()) == origin })
+		return slices.ContainsFunc(brokers(), func(m ownership.Member) bool { return m.Web().For(s.conf.CallsByTLS()) == origin })
 	})
 }

@@ -8,10 +8,13 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
 
+	"geminga/cmd/internal/brokerconf"
 	"geminga/pkg/broker/ownership"
 	"geminga/pkg/observe/telemetry"
 	"geminga/pkg/security/certs"
@@ -19,15 +22,20 @@ import (
 
 // authenticating opens the authentication of a broker, and returns all that it has said and would show of its settings.
 func authenticating(t *testing.T, file string, args ...string) (s *server, said string, _ error) {
-	c, log, err := parseFile(t, file, args...)
+	path := filepath.Join(t.TempDir(), "broker.conf")
+	if err := os.WriteFile(path, []byte(file), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c, set, _, report, err := brokerconf.Parse("test", append(args, "--conf", path))
 	var out strings.Builder
+	report.Log(slog.New(slog.NewTextHandler(&out, nil)), "brokerd")
 	if err == nil {
-		c.loaded.Print(&out)
-		fmt.Fprint(&out, c.loaded.Values())
+		set.Print(&out)
+		fmt.Fprint(&out, set.Values())
 		s = &server{conf: c, log: slog.New(slog.NewTextHandler(&out, nil))}
 		err = s.openAuthentication()
 	}
-	return s, fmt.Sprint(err, log, out.String()), err
+	return s, fmt.Sprint(err, out.String()), err
 }
 
 func TestBadAuthenticationSettings(t *testing.T) {

@@ -5,7 +5,7 @@ package main
 //
 // files is the limit of the process, 0 if unknown; most is brokerMaxConnections, 0 for no limit.
 func connectionLimit(files uint64, most int) int {
-	if files == 0 || files > unlimited {
+	if files == 0 || files > 1<<30 {
 		return most
 	}
 	room := max(int(files)-descriptorsForOthers-int(files/50), int(files/2))

@@ -4,27 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
+	"geminga/pkg/broker/membership"
 	"geminga/pkg/sys/cluster"
 )
-
-// What a broker's gossip says of it.
-const (
-	servicePulsar      = "pulsar"
-	serviceIncarnation = "inc"
-	serviceWeb         = "web"
-	servicePulsarTLS   = "ssl"
-	serviceWebTLS      = "https"
-)
-
-// shortenURL leaves out the host if it is that of the broker's id: gossip has 512 bytes for all of a member's addresses.
-func shortenURL(url, id string) string { return strings.Replace(url, "//"+withoutPort(id), "//:", 1) }
-
-func expandURL(url, id string) string { return strings.Replace(url, "//:", "//"+withoutPort(id), 1) }
-
-func withoutPort(id string) string { return id[:strings.LastIndex(id, ":")+1] }
 
 var errNoGossip = errors.New("gossip has not begun: no bookie has told the id of the cluster yet")
 
@@ -43,14 +27,14 @@ func (s *server) join(ctx context.Context, bookies []string) {
 			return
 		}
 		s.background.Go(func() { s.followBookies(ctx) })
-		s.background.Go(func() { s.watchCutOff(ctx) })
+		s.background.Go(func() { s.members.WatchCutOff(ctx, s.client, s.broker.Ingress.SetCutOff, s.log) })
 	}
 	s.logWhenReady(ctx, bookies)
 }
 
 // followBookies passes the bookies' addresses from gossip to the client: they may all have restarted with new ones.
 func (s *server) followBookies(ctx context.Context) {
-	c := s.members.cluster.Load()
+	c := s.members.Gossip()
 	changed, stop := c.Subscribe()
 	defer stop()
 	for {
@@ -82,22 +66,17 @@ func (s *server) openGossip() error {
 	if err != nil {
 		return fmt.Errorf("gossipPort: %w", err)
 	}
-	s.members.cluster.Store(c)
+	s.members.Follow(c)
 	return nil
 }
 
 func (s *server) gossipOptions() cluster.Options {
 	return cluster.Options{
 		Name: s.broker.Self().ID, Role: cluster.Broker, Cluster: s.client.ClusterID(), UUID: &s.uuid,
-		Services: map[string]string{
-			servicePulsar: s.broker.Self().ServiceURL, serviceIncarnation: s.broker.Self().Incarnation,
-			serviceWeb:       s.conf.webURL(),
-			servicePulsarTLS: shortenURL(s.broker.Self().TLSURL, s.broker.Self().ID),
-			serviceWebTLS:    shortenURL(s.conf.internalURL("https"), s.broker.Self().ID),
-		},
-		Bind:      s.conf.address(s.conf.gossip),
-		Advertise: s.conf.gossipAdvertise(),
-		Join:      s.conf.join, SecretKey: []byte(s.conf.gossipKey), Keyring: s.conf.links.Keyring(),
+		Services:  membership.Services(s.broker.Self(), s.conf.WebURL(), s.conf.InternalURL("https")),
+		Bind:      s.conf.Address(s.conf.Gossip),
+		Advertise: s.conf.GossipAdvertise(),
+		Join:      s.conf.Join, SecretKey: []byte(s.conf.GossipKey), Keyring: s.conf.Links.Keyring(),
 		Logger: s.log, MeterProvider: s.tele.MeterProvider(),
 	}
 }
@@ -123,7 +102,7 @@ func (s *server) logWhenReady(ctx context.Context, bookies []string) {
 
 // ready is nil when the broker serves and the others can know of it.
 func (s *server) ready(ctx context.Context) error {
-	if !s.standalone() && s.members.cluster.Load() == nil {
+	if !s.standalone() && s.members.Gossip() == nil {
 		return errNoGossip
 	}
 	if err := s.client.Strangers(); err != nil {

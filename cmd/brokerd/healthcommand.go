@@ -4,25 +4,26 @@ import (
 	"context"
 	"crypto/tls"
 
+	"geminga/cmd/internal/brokerconf"
 	"geminga/cmd/internal/daemon"
 	"geminga/pkg/security/certs"
 )
 
 // healthCommand reads the same settings as run, to find the HTTP port.
 func healthCommand(ctx context.Context, args []string) error {
-	conf, _, _, _, err := parseConfig("brokerd health", args)
+	conf, _, _, _, err := brokerconf.Parse("brokerd health", args)
 	if err != nil {
 		return err
 	}
-	if port, open := conf.mainPort("http"); open {
-		return daemon.AskReady(ctx, conf.bind, port)
+	if port, open := conf.MainPort("http"); open {
+		return daemon.AskReady(ctx, conf.Bind, port)
 	}
 	// The certificate need not name a local address, and neither question nor answer is secret.
 	config := &tls.Config{InsecureSkipVerify: true}
-	if conf.tls.requireCert {
-		files := conf.tls.client.options()
+	if conf.TLS.RequireCert {
+		files := conf.TLS.Client.Options()
 		if files.CertFile == "" {
-			files = conf.tls.server.options()
+			files = conf.TLS.Server.Options()
 		}
 		source, err := certs.Open(files)
 		if err != nil {
@@ -31,5 +32,5 @@ func healthCommand(ctx context.Context, args []string) error {
 		defer source.Close()
 		config.Certificates = []tls.Certificate{*source.Certificate()}
 	}
-	return daemon.AskReadyTLS(ctx, conf.bind, conf.tls.webPort, config)
+	return daemon.AskReadyTLS(ctx, conf.Bind, conf.TLS.WebPort, config)
 }

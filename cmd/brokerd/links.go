@@ -11,37 +11,25 @@ import (
 
 	"google.golang.org/grpc/test/bufconn"
 
-	"geminga/cmd/internal/daemon"
-	"geminga/cmd/internal/settings"
 	"geminga/pkg/security/certs"
 	"geminga/pkg/storage/bookie"
 )
 
 type dialFunc = func(ctx context.Context, address string) (net.Conn, error)
 
-func (c *config) registerLinks(s *settings.Set) {
-	c.links.Register(s, daemon.LinkNames{
-		Cert: "bookkeeperTLSCertificateFilePath", Key: "bookkeeperTLSKeyFilePath", Trust: "bookkeeperTLSTrustCertsFilePath",
-		Refresh: "bookkeeperTlsCertFilesRefreshDurationSeconds", Required: "bookkeeperTLSClientAuthentication",
-	})
-}
-
-// checksClients reports whether the broker turns some clients away. They must not reach the data through a bookie instead.
-func (c *config) checksClients() bool { return c.authn.enabled || c.tls.requireCert }
-
 // openLinks prepares the connections of a broker in a cluster.
 func (s *server) openLinks() (err error) {
-	if err := s.conf.links.CheckGossip(s.log, s.conf.gossipKey); err != nil {
+	if err := s.conf.Links.CheckGossip(s.log, s.conf.GossipKey); err != nil {
 		return err
 	}
-	if s.links, err = s.conf.links.Open(s.log, s.tele.MeterProvider()); err != nil {
+	if s.links, err = s.conf.Links.Open(s.log, s.tele.MeterProvider()); err != nil {
 		return err
 	}
 	s.dialBookie = s.links.Dialer()
-	if s.links == nil && s.conf.checksClients() {
+	if s.links == nil && s.conf.ChecksClients() {
 		s.log.Warn("clients must authenticate, but anybody who reaches a bookie can read and change all data: set clusterSecretsDirectory")
 	}
-	if shareCA(s.conf.links.TrustFile(), s.conf.tls.server.options().TrustFile) {
+	if shareCA(s.conf.Links.TrustFile(), s.conf.TLS.Server.Options().TrustFile) {
 		s.log.Warn("tlsTrustCertsFilePath holds a CA of the cluster: a client with a certificate of that CA can read and change all data on the bookies")
 	}
 	return nil
@@ -69,7 +57,7 @@ func shareCA(a, b string) bool {
 // privateListeners connects a secured standalone to its bookies in memory, because any user of the machine can reach a port on
 // loopback. It returns their listeners by address, and none for an open standalone.
 func (s *server) privateListeners(members []bookie.Member) map[string]net.Listener {
-	if !s.conf.checksClients() && !s.conf.links.TLS() {
+	if !s.conf.ChecksClients() && !s.conf.Links.TLS() {
 		return nil
 	}
 	listeners := map[string]net.Listener{}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"geminga/cmd/internal/brokerconf"
 	"geminga/pkg/security/certs"
 )
 
@@ -77,7 +78,7 @@ func TestLinksSecuredStandaloneOpensNoBookiePort(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	conf, _, _, report, err := parseConfig("test", onFreePorts(fmt.Sprint("bookiePort=", l.Addr().(*net.TCPAddr).Port), "journalMaxSizeMB=1",
+	conf, _, _, report, err := brokerconf.Parse("test", onFreePorts(fmt.Sprint("bookiePort=", l.Addr().(*net.TCPAddr).Port), "journalMaxSizeMB=1",
 		"authenticationEnabled=true", "authenticationProviders=org.apache.pulsar.broker.authentication.AuthenticationProviderToken",
 		"tokenSecretKey=data:;base64,"+strings.Repeat("A", 44)))
 	if err != nil {
@@ -100,7 +101,7 @@ func TestLinksSecuredStandaloneOpensNoBookiePort(t *testing.T) {
 
 func TestLinksRefuseIncompleteSettings(t *testing.T) {
 	for _, set := range []string{"bookkeeperTLSClientAuthentication=true", "bookkeeperTLSTrustCertsFilePath=ca.crt", "clusterSecurityPhase=off"} {
-		if _, _, _, _, err := parseConfig("test", []string{"--set", set}); err == nil {
+		if _, _, _, _, err := brokerconf.Parse("test", []string{"--set", set}); err == nil {
 			t.Errorf("%s is accepted", set)
 		}
 	}

@@ -10,14 +10,14 @@ import (
 
 // openWebPorts opens the HTTP ports; the broker has opened those of the binary protocol.
 func (s *server) openWebPorts() (err error) {
-	for _, e := range s.conf.binds {
-		if !s.conf.servesScheme(e.url.Scheme) {
+	for _, e := range s.conf.Binds {
+		if !s.conf.ServesScheme(e.Url.Scheme) {
 			s.log.Warn("a port of bindAddresses stays closed: its scheme is unknown or needs tlsCertificateFilePath", "entry", e.String())
 		}
 	}
 	o := s.adminOptions()
 	o.Mounts, o.WebSocket = append(o.Mounts, s.gateways.mounts()...), s.gateways.webSocket != nil
-	if s.conf.console {
+	if s.conf.Console {
 		pages, err := console.New()
 		if err != nil {
 			return err
@@ -27,21 +27,21 @@ func (s *server) openWebPorts() (err error) {
 	if s.http, err = s.openWebScheme(o, "http", "webServicePort"); err != nil || s.serverCerts == nil {
 		return err
 	}
-	o.TLS, o.VerifyClient = s.portTLS(&s.conf.tls.web), s.serverCerts.VerifyClient
+	o.TLS, o.VerifyClient = s.portTLS(&s.conf.TLS.Web), s.serverCerts.VerifyClient
 	s.https, err = s.openWebScheme(o, "https", "webServicePortTls")
 	return err
 }
 
 // openWebScheme returns the main port of a scheme, or nil if that is closed.
 func (s *server) openWebScheme(o admin.Options, scheme, setting string) (main *health.Server, err error) {
-	if o.Address = s.conf.mainAddress(scheme); o.Address != "" {
+	if o.Address = s.conf.MainAddress(scheme); o.Address != "" {
 		if main, err = admin.Open(o, s.guardWebPort); err != nil {
 			return nil, fmt.Errorf("%s: %w", setting, err)
 		}
 		s.webPorts = append(s.webPorts, main)
 	}
-	for _, b := range s.conf.bindAddresses(scheme) {
-		if b.Address == s.conf.mainAddress(scheme) {
+	for _, b := range s.conf.BindAddresses(scheme) {
+		if b.Address == s.conf.MainAddress(scheme) {
 			continue
 		}
 		o.Address, o.Listener = b.Address, b.Listener
@@ -68,8 +68,8 @@ func (s *server) portsForLog() (args []any) {
 	if s.https != nil {
 		args = append(args, "https", s.https.Addr().String())
 	}
-	for _, l := range s.conf.kafka.listeners {
-		args = append(args, "kafka."+l.name, s.kafka.Advertised(l.name))
+	for _, l := range s.conf.Kafka.Listeners {
+		args = append(args, "kafka."+l.Name, s.kafka.Advertised(l.Name))
 	}
 	return args
 }

@@ -93,7 +93,7 @@ type brokerStatus struct {
 func (s *server) status(ctx context.Context) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	st := brokerStatus{BrokerID: s.broker.Self().ID, Cluster: s.conf.cluster, UUID: s.uuid.Get(), Readiness: health.NewReadiness()}
+	st := brokerStatus{BrokerID: s.broker.Self().ID, Cluster: s.conf.Cluster, UUID: s.uuid.Get(), Readiness: health.NewReadiness()}
 	st.Add("broker", s.checkReady(ctx))
 	st.Add(health.WritesCheck, s.writable())
 	st.Readiness.Warnings, st.Storage = s.warnings(), s.client.Storage()

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	_ "embed" // the list of Pulsar's settings
 	"errors"
 	"fmt"
 	"log/slog"
@@ -10,10 +11,12 @@ import (
 	"sync"
 	"time"
 
+	"geminga/cmd/internal/brokerconf"
 	"geminga/cmd/internal/daemon"
 	"geminga/cmd/internal/settings"
 	"geminga/cmd/internal/version"
 	"geminga/pkg/broker"
+	"geminga/pkg/broker/membership"
 	"geminga/pkg/frontend/admin"
 	"geminga/pkg/frontend/kafka"
 	"geminga/pkg/frontend/pulsar"
@@ -30,15 +33,15 @@ import (
 
 // server is everything that a running brokerd holds, in the order in which it was opened.
 type server struct {
-	conf    *config
+	conf    *brokerconf.Config
 	log     *slog.Logger
 	tele    *telemetry.Telemetry
 	bookies []*bookie.Bookie // standalone only
 	client  *bookieclient.Client
 	broker  *broker.Server
-	uuid    clusteruuid.Pin // of the bookies' cluster
-	kafka   *kafka.Frontend // nil: no listener
-	members members         // gossip; unused in standalone
+	uuid    clusteruuid.Pin    // of the bookies' cluster
+	kafka   *kafka.Frontend    // nil: no listener
+	members membership.Members // gossip; unused in standalone
 
 	pulsar   *pulsar.Frontend
 	gateways gateways
@@ -61,19 +64,19 @@ type server struct {
 
 // runCommand serves until a signal comes.
 func runCommand(ctx context.Context, args []string) error {
-	conf, _, _, report, err := parseConfig("brokerd run", args)
+	conf, _, _, report, err := brokerconf.Parse("brokerd run", args)
 	if err != nil {
 		return err
 	}
-	if conf.metadataURL == "" {
+	if conf.MetadataURL == "" {
 		return errNoBookies
 	}
-	bookies, err := conf.bookies()
+	bookies, err := conf.Bookies()
 	if err != nil {
 		return err
 	}
 	// Not localhost: that would send clients to themselves, and brokers on two machines would have one name.
-	if conf.everywhere, err = os.Hostname(); err != nil {
+	if conf.Everywhere, err = os.Hostname(); err != nil {
 		return fmt.Errorf("set advertisedAddress: %w", err)
 	}
 	s, err := newServer(conf, report)
@@ -89,8 +92,8 @@ func runCommand(ctx context.Context, args []string) error {
 	return daemon.Finish(s.tele, "brokerd", s.wait(ctx), s.close)
 }
 
-func newServer(conf *config, report settings.Report) (*server, error) {
-	tele, err := daemon.OpenTelemetry(conf.log, telemetry.Options{ServiceName: "brokerd", Instance: conf.brokerID(), Cluster: conf.cluster})
+func newServer(conf *brokerconf.Config, report settings.Report) (*server, error) {
+	tele, err := daemon.OpenTelemetry(conf.Log, telemetry.Options{ServiceName: "brokerd", Instance: conf.BrokerID(), Cluster: conf.Cluster})
 	if err != nil {
 		return nil, err
 	}
@@ -104,17 +107,17 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	if err := s.openAuthentication(); err != nil {
 		return err
 	}
-	if s.origins, err = s.conf.originGuard(); err != nil {
+	if s.origins, err = s.conf.OriginGuard(); err != nil {
 		return err
 	}
 	if err := s.openTLS(); err != nil {
 		return err
 	}
 	s.peers.Transport = s.uuid.Transport(s.peers.Transport)
-	s.members.ports.dial = (&strangerCheck{members: &s.members, transport: s.peers.Transport, tls: s.conf.callsByTLS(), log: s.log}).dial
+	s.members.CheckForStrangers(s.peers.Transport, s.conf.CallsByTLS(), s.log)
 	s.addCredentials(s.members.Brokers)
 	s.client, err = bookieclient.Open(bookieclient.Options{
-		Bookies: bookies, ClusterID: s.conf.bookieCluster, UUID: &s.uuid, Logger: s.log, MeterProvider: s.tele.MeterProvider(),
+		Bookies: bookies, ClusterID: s.conf.BookieCluster, UUID: &s.uuid, Logger: s.log, MeterProvider: s.tele.MeterProvider(),
 		Tracer: s.tele.Tracer(), Dial: s.dialBookie, Embedded: s.embedded(), Gather: true,
 	})
 	if err != nil {
@@ -123,12 +126,12 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	if err := s.checkCluster(ctx); err != nil {
 		return err
 	}
-	o, front := s.conf.brokerOptions(), s.conf.pulsarOptions()
-	o.AdvertisedWebURL = s.conf.webURL()
-	o.ID = s.conf.brokerID()
+	o, front := s.conf.BrokerOptions(), s.conf.PulsarOptions()
+	o.AdvertisedWebURL = s.conf.WebURL()
+	o.ID = s.conf.BrokerID()
 	s.addTLS(&o, &front)
 	o.Authenticator, o.Transactions.Peers = s.authenticator, s.peers
-	o.Replication.Credentials, o.Replication.TLSFiles = s.credentials, s.conf.tls.client.options()
+	o.Replication.Credentials, o.Replication.TLSFiles = s.credentials, s.conf.TLS.Client.Options()
 	o.Bookies, o.Store, o.Watch = s.client, &checkedStore{Client: s.client}, s.client.Watch
 	o.CommitTime = s.client.CommitTime
 	if o.Standalone = s.standalone(); !o.Standalone {
@@ -151,7 +154,7 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 	if err := s.openWebPorts(); err != nil {
 		return err
 	}
-	s.log.With("cluster", s.conf.cluster).Info("brokerd listens", s.portsForLog()...)
+	s.log.With("cluster", s.conf.Cluster).Info("brokerd listens", s.portsForLog()...)
 	ctx, s.stopBackground = context.WithCancel(ctx)
 	s.background.Go(func() { s.join(ctx, bookies) })
 	return nil
@@ -159,13 +162,13 @@ func (s *server) openBroker(ctx context.Context, bookies []string) (err error) {
 
 // checkCluster asks the bookies that answer for their cluster id. None answering is no error: they may come later.
 func (s *server) checkCluster(ctx context.Context) error {
-	if s.conf.bookieCluster == "" {
+	if s.conf.BookieCluster == "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	if err := s.client.CheckCluster(ctx); err != nil {
-		return fmt.Errorf("bookieClusterId is %q: %w: check metadataStoreUrl", s.conf.bookieCluster, err)
+		return fmt.Errorf("bookieClusterId is %q: %w: check metadataStoreUrl", s.conf.BookieCluster, err)
 	}
 	return nil
 }
@@ -181,23 +184,23 @@ func (s *server) adminOptions() admin.Options {
 			Status:   s.status,
 			Health:   s.healthy,
 			Metrics:  s.tele.Handler(),
-			Pprof:    s.conf.pprof,
+			Pprof:    s.conf.Pprof,
 			Logger:   s.log,
 		},
 		Broker:  services,
 		Origins: s.origins,
 		Storage: s.storage,
 		Client:  s.peers,
-		PeerTLS: s.conf.callsByTLS(),
+		PeerTLS: s.conf.CallsByTLS(),
 
 		Authenticator:       s.authenticator,
-		AuthenticateMetrics: s.conf.authz.metrics,
+		AuthenticateMetrics: s.conf.Authorization.Metrics,
 	}
 }
 
 // wait returns nil after a signal, and else why the daemon cannot go on.
 func (s *server) wait(ctx context.Context) error {
-	defer s.conf.processors.Adapt()()
+	defer s.conf.Processors.Adapt()()
 	for _, b := range s.bookies {
 		go func() {
 			select {
@@ -224,7 +227,7 @@ const webShutdown = 8 * time.Second
 
 // close is safe after a partial open. The broker goes first: it answers what is under way and hands its topics over.
 func (s *server) close() error {
-	ctx, cancel := context.WithTimeout(context.Background(), s.conf.shutdown)
+	ctx, cancel := context.WithTimeout(context.Background(), s.conf.Shutdown)
 	defer cancel()
 	if s.stopBackground != nil {
 		s.stopBackground()
@@ -236,7 +239,7 @@ func (s *server) close() error {
 		errs = append(errs, s.broker.Close(ctx))
 	}
 	s.gateways.closeClient()
-	if c := s.members.cluster.Load(); c != nil {
+	if c := s.members.Gossip(); c != nil {
 		errs = append(errs, c.Close())
 	}
 	web, cancelWeb := context.WithTimeout(ctx, webShutdown)
@@ -255,3 +258,5 @@ func (s *server) close() error {
 	s.links.Close()
 	return errors.Join(errs...)
 }
+
+var errNoBookies = errors.New("run needs the setting metadataStoreUrl=bookied:host:port,…; to try things out use brokerd standalone")

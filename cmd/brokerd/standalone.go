@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 
+	"geminga/cmd/internal/brokerconf"
 	"geminga/cmd/internal/daemon"
 	"geminga/pkg/storage/bookie"
 	"geminga/pkg/storage/bookieclient"
@@ -17,11 +18,11 @@ import (
 // standaloneCommand runs bookies and a broker in one process. The data directories are prepared at the first start;
 // afterwards their number is fixed.
 func standaloneCommand(ctx context.Context, args []string) error {
-	conf, _, data, report, err := parseConfig("brokerd standalone", args)
+	conf, _, data, report, err := brokerconf.Parse("brokerd standalone", args)
 	if err != nil {
 		return err
 	}
-	if given := conf.metadataURL; given != "" {
+	if given := conf.MetadataURL; given != "" {
 		return fmt.Errorf("metadataStoreUrl is %q, but standalone has its own bookies: use brokerd run", given)
 	}
 	s, err := newServer(conf, report)
@@ -43,7 +44,7 @@ func (s *server) openStandalone(ctx context.Context, data string) error {
 	for _, m := range members {
 		b, err := bookie.Open(ctx, bookie.Options{
 			DataDir: filepath.Join(data, m.ID), ListenAddress: m.Address, Listener: listeners[m.Address], Dial: s.dialBookie,
-			ReplicationFactor: len(members), Journal: s.conf.journalOf(m.ID), Logger: s.log, MeterProvider: s.tele.MeterProvider(),
+			ReplicationFactor: len(members), Journal: s.conf.JournalOf(m.ID), Logger: s.log, MeterProvider: s.tele.MeterProvider(),
 			Tracer: s.tele.Tracer(), Standalone: true,
 		})
 		if errors.Is(err, syscall.EADDRINUSE) {
@@ -66,11 +67,11 @@ func (s *server) embedded() map[string]bookieclient.Embedded {
 }
 
 // initBookies makes the data directories of the embedded bookies unless they are there.
-func initBookies(data string, conf *config) ([]bookie.Member, error) {
+func initBookies(data string, conf *brokerconf.Config) ([]bookie.Member, error) {
 	var members []bookie.Member
-	for i := range conf.standaloneCount {
+	for i := range conf.StandaloneCount {
 		members = append(members, bookie.Member{
-			ID: fmt.Sprintf("bookie-%d", i+1), Address: fmt.Sprintf("127.0.0.1:%d", conf.standalonePort+i),
+			ID: fmt.Sprintf("bookie-%d", i+1), Address: fmt.Sprintf("127.0.0.1:%d", conf.StandalonePort+i),
 		})
 	}
 	present, err := filepath.Glob(filepath.Join(data, "bookie-*"))
@@ -102,13 +103,4 @@ func addresses(members []bookie.Member) []string {
 		out = append(out, m.Address)
 	}
 	return out
-}
-
-// journalOf returns the journal options of an embedded bookie. With journalDirectory, each gets a subdirectory.
-func (c *config) journalOf(id string) bookie.JournalOptions {
-	j := bookie.JournalOptions{SegmentSize: int64(c.journalMB) << 20, NoSync: c.journalNoSync, Buffered: c.journalBuffered, WriteTimeout: c.journalTimeout}
-	if c.journalDir != "" {
-		j.Dir = filepath.Join(c.journalDir, id)
-	}
-	return j
 }

@@ -4,8 +4,8 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net/http"
-	"slices"
 
+	"geminga/cmd/internal/brokerconf"
 	"geminga/pkg/broker"
 	"geminga/pkg/frontend/pulsar"
 	"geminga/pkg/security/certs"
@@ -13,13 +13,13 @@ import (
 
 // openTLS reads the certificates of the TLS ports, and makes the client that calls other brokers.
 func (s *server) openTLS() (err error) {
-	t := &s.conf.tls
-	if s.conf.servesTLS() {
-		if s.serverCerts, err = s.openCerts("broker", t.server.options()); err != nil {
+	t := &s.conf.TLS
+	if s.conf.ServesTLS() {
+		if s.serverCerts, err = s.openCerts("broker", t.Server.Options()); err != nil {
 			return fmt.Errorf("files of the TLS ports: %w", err)
 		}
 	}
-	for _, warning := range s.conf.tlsWarnings() {
+	for _, warning := range s.conf.TLSWarnings() {
 		s.log.Warn(warning)
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
@@ -30,47 +30,31 @@ func (s *server) openTLS() (err error) {
 		return nil
 	}
 	if s.peerCerts, err = s.openCerts("broker-client", s.peerFiles()); err != nil {
-		if s.conf.servesTLS() {
+		if s.conf.ServesTLS() {
 			return fmt.Errorf("files of the brokerClient settings: %w", err)
 		}
 		s.log.Warn("the files of the brokerClient settings are not used", "error", err)
 		return nil
 	}
-	transport.DialTLSContext = s.peerCerts.Dialer(t.peer.config())
+	transport.DialTLSContext = s.peerCerts.Dialer(t.Peer.Config())
 	return nil
 }
 
 func (s *server) openCerts(name string, o certs.Options) (*certs.Source, error) {
-	o.Name, o.Refresh, o.Logger, o.MeterProvider = name, s.conf.tls.refresh, s.log, s.tele.MeterProvider()
+	o.Name, o.Refresh, o.Logger, o.MeterProvider = name, s.conf.TLS.Refresh, s.log, s.tele.MeterProvider()
 	return certs.Open(o)
 }
 
-// tlsWarnings names settings that protect less than they seem to.
-func (c *config) tlsWarnings() []string {
-	t := &c.tls
-	all := slices.Concat(t.binary.warnings, t.web.warnings, t.peer.warnings)
-	if t.peerEnabled && !c.callsByTLS() {
-		all = append(all, "brokerClientTlsEnabled has no effect without webServicePortTls")
-	}
-	if t.requireCert && t.allowUntrusted {
-		all = append(all, "with tlsAllowInsecureConnection, any certificate satisfies tlsRequireTrustedClientCertOnConnect")
-	}
-	if t.requireCert && c.mainAddress("pulsar")+c.mainAddress("http") != "" {
-		all = append(all, "the plain ports ask for no certificate; empty values of brokerServicePort and webServicePort close them")
-	}
-	return all
-}
-
-func (s *server) portTLS(a *tlsAlgorithms) *tls.Config {
-	config := a.config()
+func (s *server) portTLS(a *brokerconf.TLSAlgorithms) *tls.Config {
+	config := a.Config()
 	config.DynamicRecordSizingDisabled = true // small first records help only browsers
-	switch t := &s.conf.tls; {
-	case t.requireCert && t.allowUntrusted:
+	switch t := &s.conf.TLS; {
+	case t.RequireCert && t.AllowUntrusted:
 		config.ClientAuth = tls.RequireAnyClientCert
-	case t.requireCert:
+	case t.RequireCert:
 		config.ClientAuth = tls.RequireAndVerifyClientCert
-	case t.server.options().TrustFile == "":
-	case t.allowUntrusted:
+	case t.Server.Options().TrustFile == "":
+	case t.AllowUntrusted:
 		config.ClientAuth = tls.RequestClientCert
 	default:
 		config.ClientAuth = tls.VerifyClientCertIfGiven
@@ -80,10 +64,10 @@ func (s *server) portTLS(a *tlsAlgorithms) *tls.Config {
 
 func (s *server) addTLS(o *broker.Options, front *pulsar.Options) {
 	c := s.conf
-	front.AdvertisedURLTLS, o.AdvertisedWebURLTLS, o.PeerTLS = c.internalURL("pulsar+ssl"), c.internalURL("https"), c.callsByTLS()
+	front.AdvertisedURLTLS, o.AdvertisedWebURLTLS, o.PeerTLS = c.InternalURL("pulsar+ssl"), c.InternalURL("https"), c.CallsByTLS()
 	if s.serverCerts != nil {
-		front.ListenAddress, front.ListenAddressTLS = c.mainAddress("pulsar"), c.mainAddress("pulsar+ssl")
-		front.BindAddressesTLS = c.bindAddresses("pulsar+ssl")
-		front.TLSConfig, o.VerifyClient = s.portTLS(&c.tls.binary), s.serverCerts.VerifyClient
+		front.ListenAddress, front.ListenAddressTLS = c.MainAddress("pulsar"), c.MainAddress("pulsar+ssl")
+		front.BindAddressesTLS = c.BindAddresses("pulsar+ssl")
+		front.TLSConfig, o.VerifyClient = s.portTLS(&c.TLS.Binary), s.serverCerts.VerifyClient
 	}
 }

@@ -7,6 +7,7 @@
 //	metastore   blocking reads and writes of the metadata
 //	catalog     tenants, namespaces, partitions, policies, permissions, schemas
 //	ownership   who owns a bundle; lookups; addresses
+//	membership  which other brokers live, by gossip and by their ports
 //	groupoffsets  brings the offsets of Kafka's groups from their coordinators to the topics' owners
 //	serving     open topics; admits producers and consumers; applies policies
 //	gateway     a client inside the broker, for the front ends that serve any topic

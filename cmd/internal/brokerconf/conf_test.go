@@ -1,0 +1,28 @@
+package brokerconf
+
+import (
+	"bytes"
+	"os"
+	"testing"
+
+	"geminga/cmd/internal/settings"
+)
+
+// The file that operators start from is what brokerd config prints where nothing is set.
+func TestConfFile(t *testing.T) {
+	set := (&Config{}).register()
+	if _, err := set.Load(settings.Sources{}); err != nil {
+		t.Fatal(err)
+	}
+	var want bytes.Buffer
+	if err := set.Print(&want); err != nil {
+		t.Fatal(err)
+	}
+	got, err := os.ReadFile("../../../deploy/conf/brokerd.conf")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Equal(got, want.Bytes()) {
+		t.Error("deploy/conf/brokerd.conf is stale: make conf writes it anew")
+	}
+}

@@ -1,0 +1,34 @@
+package membership
+
+import (
+	"strings"
+
+	"geminga/pkg/broker/ownership"
+)
+
+// What a broker's gossip says of it.
+const (
+	servicePulsar      = "pulsar"
+	serviceIncarnation = "inc"
+	serviceWeb         = "web"
+	servicePulsarTLS   = "ssl"
+	serviceWebTLS      = "https"
+)
+
+// shortenURL leaves out the host if it is that of the broker's id: gossip has 512 bytes for all of a member's addresses.
+func shortenURL(url, id string) string { return strings.Replace(url, "//"+withoutPort(id), "//:", 1) }
+
+func expandURL(url, id string) string { return strings.Replace(url, "//:", "//"+withoutPort(id), 1) }
+
+func withoutPort(id string) string { return id[:strings.LastIndex(id, ":")+1] }
+
+// Services returns what a broker gossips of itself. Other brokers call it at the two web URLs.
+func Services(self ownership.Member, webURL, webURLTLS string) map[string]string {
+	return map[string]string{
+		servicePulsar:      self.ServiceURL,
+		serviceIncarnation: self.Incarnation,
+		serviceWeb:         webURL,
+		servicePulsarTLS:   shortenURL(self.TLSURL, self.ID),
+		serviceWebTLS:      shortenURL(webURLTLS, self.ID),
+	}
+}
